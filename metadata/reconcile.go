@@ -59,6 +59,7 @@ func Reconcile(kvs []KV, compacted func(topic string) bool) (*Reconciliation, er
 			if compacted(name) {
 				t.Configs = map[string]string{"cleanup.policy": "compact"}
 			}
+			t.Shards, t.Unsigned = found.placement(img, name)
 			c.Adopted = append(c.Adopted, name)
 		}
 		c.fitTopic(t, found, r)
@@ -120,12 +121,46 @@ func chooseTopic(known *Topic, found []*reportedTopic) *reportedTopic {
 	return best
 }
 
-// fitTopic writes a topic with all partitions that the backup or a broker has.
-func (c *Reconciliation) fitTopic(t *Topic, found *reportedTopic, r Restore) {
-	count := int32(len(t.Partitions))
-	for n := range found.ends {
+// placement returns Topic.Shards and Topic.Unsigned for a topic that is newer than the backup. A link may
+// have brought it since, with its keys where the source put them.
+func (t *reportedTopic) placement(img *Image, name string) (shards int32, unsigned bool) {
+	count := t.partitions()
+	if t.placedBy(count, img.cluster.record.Shards != shardsAsKafka) {
+		return 0, false
+	}
+	if name == OffsetsTopic {
+		count-- // the last one is for the groups of TrialPrefix
+	}
+	for _, unsigned := range []bool{false, true} {
+		if count > 0 && t.placedBy(count, unsigned) {
+			return count, unsigned
+		}
+	}
+	return 0, false
+}
+
+// placedBy says whether all reported keys are where a rule puts them.
+func (t *reportedTopic) placedBy(shards int32, unsigned bool) bool {
+	for n, logs := range t.ends {
+		for _, l := range logs {
+			if slices.ContainsFunc(l.Keys, func(hash int32) bool { return shardOfHash(hash, shards, unsigned) != n }) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func (t *reportedTopic) partitions() (count int32) {
+	for n := range t.ends {
 		count = max(count, n+1)
 	}
+	return count
+}
+
+// fitTopic writes a topic with all partitions that the backup or a broker has.
+func (c *Reconciliation) fitTopic(t *Topic, found *reportedTopic, r Restore) {
+	count := max(int32(len(t.Partitions)), found.partitions())
 	for n := range count {
 		old := &Partition{}
 		if t.has(n) {

@@ -24,6 +24,9 @@ type ReportedLog struct {
 	LogEnd
 	// Resumed has the epoch and offset of the first record after each earlier restore.
 	Resumed []LogEnd `json:",omitempty"`
+	// Keys has the KeyHash of some groups, transactional ids or share partitions in a coordinator's log
+	// that is newer than the backup. They show how keys were given to partitions.
+	Keys []int32 `json:",omitempty"`
 }
 
 // AddEpoch is called for each leader epoch of the log, the oldest first.

@@ -128,3 +128,39 @@ func TestEndOfThePauseStartsElections(t *testing.T) {
 		t.Error("the unclean elections that the pause held back do not happen")
 	}
 }
+
+func TestRestoreFindsHowKeysWerePlaced(t *testing.T) {
+	for _, c := range []struct {
+		topic              string
+		partitions, shards int32
+		unsigned           bool
+		wantShards         int32
+	}{
+		{OffsetsTopic, 5, 5, true, 0}, // the cluster's own
+		{OffsetsTopic, 6, 5, false, 5},
+		{OffsetsTopic, 6, 5, true, 5},
+		{OffsetsTopic, 2, 1, false, 1},
+		{TransactionsTopic, 5, 5, false, 5},
+		{ShareStateTopic, 5, 5, false, 5},
+	} {
+		logs := make([]ReportedLog, c.partitions)
+		for n := range c.partitions {
+			logs[n] = ReportedLog{Name: c.topic, PartitionID: PartitionID{ID{2}, n}}
+		}
+		keys := []string{"clerks", "auditors", "billing", "shipping", "search", "payments", "invoices"}
+		for _, key := range keys {
+			l := &logs[HashShard(key, c.shards, c.unsigned)]
+			l.Keys = append(l.Keys, KeyHash(key))
+		}
+		img := restoredWith(t, map[int32][]ReportedLog{1: logs}, 3, time.Time{})
+		topic := img.Topic(c.topic)
+		if topic.Shards != c.wantShards {
+			t.Errorf("%+v: %d shards", c, topic.Shards)
+		}
+		for _, key := range keys {
+			if got, want := img.ShardIn(topic, key), HashShard(key, c.shards, c.unsigned); got != want {
+				t.Errorf("%+v: %s is looked for in %d, and is in %d", c, key, got, want)
+			}
+		}
+	}
+}

@@ -29,10 +29,18 @@ func (i *Image) ShardIn(t *Topic, key string) int32 {
 
 // HashShard is the partition of a key among n: as Kafka chooses it, or if unsigned as gregor does.
 func HashShard(key string, n int32, unsigned bool) int32 {
-	var hash int32
+	return shardOfHash(KeyHash(key), n, unsigned)
+}
+
+// KeyHash is Java's String.hashCode.
+func KeyHash(key string) (hash int32) {
 	for _, unit := range utf16.Encode([]rune(key)) {
 		hash = 31*hash + int32(unit)
 	}
+	return hash
+}
+
+func shardOfHash(hash, n int32, unsigned bool) int32 {
 	if !unsigned && hash < 0 {
 		hash = -hash // the least number stays what it is, and is 0 below as in Kafka
 	}

@@ -86,6 +86,44 @@ func TestRestoreOfABackupFromBeforeTheSwitch(t *testing.T) {
 	}
 }
 
+// The backup does not say how the source gave its keys to partitions, so the logs have to.
+func TestRestoreOfABackupFromBeforeTheLink(t *testing.T) {
+	t.Parallel()
+	f := newFollowing(t)
+	c := newCluster(t, 1, fewShards...)
+	c.start(bothRoles, 1)
+	f.here = c.nodes[1]
+	v := values(t, c.config(1, bothRoles)...)
+	file := backUp(t, v)
+	f.create(f.source, "orders", nil)
+	f.write(f.source, "orders", "a")
+	commit := func(n *Node, group string) {
+		f.must(f.admin(n).CommitAllOffsets(f.ctx, group, kadm.Offsets{"orders": {0: {Topic: "orders", At: 1, LeaderEpoch: -1}}}))
+	}
+	groups := []string{"clerks", "auditors", "billing", "shipping", "search", "here-test"}
+	for _, group := range groups[:5] {
+		commit(f.source, group)
+	}
+	f.must(f.begins(f.source, "payments", "orders", "b").EndTransaction(f.ctx, kgo.TryCommit))
+	f.add(follow.AddRequest{})
+	f.copied()
+	commit(f.here, "here-test")
+	f.mustSwitch()
+	c.stop(1)
+	restoreFrom(t, v, file)
+	c.start(bothRoles, 1)
+	for _, group := range groups {
+		offsets, err := f.admin(c.nodes[1]).FetchOffsets(f.ctx, group)
+		if o, _ := offsets.Lookup("orders", 0); err != nil || o.At != 1 {
+			t.Errorf("%s is at %d: %v", group, o.At, err)
+		}
+	}
+	described, err := f.admin(c.nodes[1]).DescribeTransactions(f.ctx, "payments")
+	if err != nil || described["payments"].State != "CompleteCommit" {
+		t.Errorf("the transaction is %+v: %v", described, err)
+	}
+}
+
 // An update of a share group's state must not replace the one before.
 func TestShareStatesAreNeverCompacted(t *testing.T) {
 	t.Parallel()

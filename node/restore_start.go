@@ -24,7 +24,7 @@ func (n *Node) awaitRestore(ctx context.Context) error {
 	}
 	if r.Pending {
 		n.security.know(func() *metadata.Image { return img }) // brokers log in here to report
-		if err := n.reportLogs(ctx, r); err != nil {
+		if err := n.reportLogs(ctx, r, img); err != nil {
 			return err
 		}
 		if r, err = n.awaitReconciled(ctx); err != nil {
@@ -49,7 +49,7 @@ func (n *Node) readRestore(ctx context.Context) (metadata.Restore, error) {
 	return metadata.ReadRestore(kvs)
 }
 
-func (n *Node) reportLogs(ctx context.Context, r metadata.Restore) error {
+func (n *Node) reportLogs(ctx context.Context, r metadata.Restore, backup *metadata.Image) error {
 	if !n.quorum.broker {
 		return nil
 	}
@@ -67,6 +67,12 @@ func (n *Node) reportLogs(ctx context.Context, r metadata.Restore) error {
 		}
 		for _, e := range l.EpochEntries() {
 			report.AddEpoch(e.Epoch, e.StartOffset)
+		}
+		if metadata.IsInternal(tp.Topic) && backup.TopicByID(report.Topic) == nil {
+			var err error
+			if report.Keys, err = shardKeys(l); err != nil {
+				n.log.Warn().Err(err).Str("log", tp.String()).Msg("the restore of the metadata goes on with some of this log's keys")
+			}
 		}
 		logs = append(logs, report)
 	}

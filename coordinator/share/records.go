@@ -19,6 +19,12 @@ func snapshotKey(k Key) []byte {
 	return records.Encode(&records.ShareSnapshotKey{GroupID: k.Group, TopicID: k.Topic, Partition: k.Partition})
 }
 
+// CoordinatorKeyOf is [Key.CoordinatorKey] for the key of a record. known is false if that cannot be read.
+func CoordinatorKeyOf(recordKey []byte) (key string, known bool) {
+	_, k, known, err := parseKey(recordKey)
+	return k.CoordinatorKey(), known && err == nil
+}
+
 // parseKey reads a key. known is false for a type of a later version.
 func parseKey(b []byte) (kind int16, k Key, known bool, err error) {
 	r, err := records.ShareStates.Decode(b, nil)

@@ -55,7 +55,7 @@ func start(t *testing.T, name string, layout harness.Layout, more ...string) *cl
 	bin := ""
 	if name == "gregor" {
 		var err error
-		if bin, err = world.gregor(); err != nil {
+		if bin, err = world.Gregor(); err != nil {
 			t.Fatal(err)
 		}
 	}

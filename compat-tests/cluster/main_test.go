@@ -1,12 +1,9 @@
 package cluster
 
 import (
-	"errors"
 	"flag"
-	"fmt"
 	"os"
 	"path/filepath"
-	"sync"
 	"testing"
 
 	"github.com/gregor-broker/gregor/compat-tests/harness"
@@ -21,42 +18,18 @@ var (
 )
 
 // world is what one run of the test binary shares.
-var world struct {
-	dir    string
-	gregor func() (string, error) // its binary, built once
-}
+var world harness.Workplace
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	os.Exit(run(m))
-}
-
-func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "gregor-cluster-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 2
-	}
-	world.dir = dir
-	world.gregor = sync.OnceValues(func() (string, error) { return harness.BuildGregor(dir) })
-	code := m.Run()
-	if *keepFlag {
-		fmt.Fprintln(os.Stderr, "kept", dir)
-	} else if err := os.RemoveAll(dir); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-	}
-	return code
+	os.Exit(world.Run("cluster", *keepFlag, m.Run))
 }
 
 // missing ends the test: in CI what is not there is a failure, anywhere else it
 // is skipped aloud.
 func missing(t *testing.T, err error) {
 	t.Helper()
-	var m *harness.MissingError
-	if errors.As(err, &m) && os.Getenv("CI") != "true" {
-		t.Skip(m.What + ": " + m.Reason)
-	}
-	t.Fatal(err)
+	harness.Must(t, err)
 }
 
 // long skips what takes too long for every day.
@@ -119,7 +92,7 @@ func apart(n int) harness.Layout {
 // home is a directory of one test.
 func home(t *testing.T) string {
 	t.Helper()
-	dir, err := os.MkdirTemp(world.dir, filepath.Base(t.Name())+"-")
+	dir, err := os.MkdirTemp(world.Dir, filepath.Base(t.Name())+"-")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -89,7 +89,7 @@ type follower struct {
 
 func startGregor(t *testing.T, brokers int, more ...string) follower {
 	t.Helper()
-	bin, err := world.gregor()
+	bin, err := world.Gregor()
 	must(t, err)
 	f, err := harness.StartFollower(bin, home(t, "gregor"), brokers, more...)
 	must(t, err)

@@ -3,13 +3,11 @@ package follow
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -24,10 +22,7 @@ var (
 	turnsFlag    = flag.Int("turns", 2, "how often the source suffers each fault")
 )
 
-var world struct {
-	dir    string
-	gregor func() (string, error)
-}
+var world harness.Workplace
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -39,33 +34,13 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, "SKIPPED: following Apache Kafka needs a JVM; -kafka runs it, as make compat does")
 		return 0
 	}
-	dir, err := os.MkdirTemp("", "gregor-follow-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 2
-	}
-	world.dir = dir
-	world.gregor = sync.OnceValues(func() (string, error) { return harness.BuildGregor(dir) })
-	code := m.Run()
-	if *keepFlag {
-		fmt.Fprintln(os.Stderr, "kept", dir)
-	} else if err := os.RemoveAll(dir); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-	}
-	return code
+	return world.Run("follow", *keepFlag, m.Run)
 }
 
 // must ends the test of an error. What the machine lacks skips it aloud, but fails it in CI.
 func must(t *testing.T, err error) {
 	t.Helper()
-	if err == nil {
-		return
-	}
-	var m *harness.MissingError
-	if errors.As(err, &m) && os.Getenv("CI") != "true" {
-		t.Skip(m.What + ": " + m.Reason)
-	}
-	t.Fatal(err)
+	harness.Must(t, err)
 }
 
 // patience is how long anything may take on a busy machine.
@@ -98,7 +73,7 @@ func unless(holds bool, format string, args ...any) error {
 // home is a directory of the test.
 func home(t *testing.T, name string) string {
 	t.Helper()
-	dir := filepath.Join(world.dir, strings.ReplaceAll(t.Name(), "/", "-"), name)
+	dir := filepath.Join(world.Dir, strings.ReplaceAll(t.Name(), "/", "-"), name)
 	must(t, os.MkdirAll(dir, 0o755))
 	return dir
 }

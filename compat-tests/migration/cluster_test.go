@@ -35,7 +35,7 @@ func TestClusters(t *testing.T) {
 		"separate": {Brokers: harness.Here(2), Controllers: harness.Here(1)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bin, err := world.gregor()
+			bin, err := world.Gregor()
 			must(t, err)
 			dir := t.TempDir()
 			nodes, err := harness.NewClusterOf("", harness.SmallJVM, dir, layout, "offsets.topic.num.partitions=5", "transaction.state.log.num.partitions=5",

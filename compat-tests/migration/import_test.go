@@ -22,7 +22,7 @@ func newSingle(t *testing.T, release string) *single {
 	t.Helper()
 	s := &single{dir: t.TempDir()}
 	if *keepFlag {
-		s.dir = filepath.Join(world.dir, strings.ReplaceAll(t.Name(), "/", "-"))
+		s.dir = filepath.Join(world.Dir, strings.ReplaceAll(t.Name(), "/", "-"))
 		must(t, os.MkdirAll(s.dir, 0o755))
 	}
 	ports, err := harness.FreePorts(3)
@@ -86,7 +86,7 @@ func gregorImport(t *testing.T, bin string, args ...string) string {
 // TestSingleNode moves one node with everything in it, and back.
 func TestSingleNode(t *testing.T) {
 	onEach(t, func(t *testing.T, release string) {
-		bin, err := world.gregor()
+		bin, err := world.Gregor()
 		must(t, err)
 		s := newSingle(t, release)
 		kafka, err := harness.KafkaFrom(release, s.file, s.addr)

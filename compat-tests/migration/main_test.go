@@ -2,12 +2,10 @@
 package migration
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/gregor-broker/gregor/compat-tests/harness"
@@ -21,10 +19,7 @@ var (
 	volumeFlag   = flag.Int("gigabytes", 0, "time the import of so many GB")
 )
 
-var world struct {
-	dir    string
-	gregor func() (string, error)
-}
+var world harness.Workplace
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -36,33 +31,13 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, "SKIPPED: moving from Apache Kafka needs a JVM; -kafka runs it, as make compat does")
 		return 0
 	}
-	dir, err := os.MkdirTemp("", "gregor-migration-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 2
-	}
-	world.dir = dir
-	world.gregor = sync.OnceValues(func() (string, error) { return harness.BuildGregor(dir) })
-	code := m.Run()
-	if *keepFlag {
-		fmt.Fprintln(os.Stderr, "kept", dir)
-	} else if err := os.RemoveAll(dir); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-	}
-	return code
+	return world.Run("migration", *keepFlag, m.Run)
 }
 
 // must ends the test of an error. What the machine lacks skips it aloud, but fails it in CI.
 func must(t *testing.T, err error) {
 	t.Helper()
-	if err == nil {
-		return
-	}
-	var m *harness.MissingError
-	if errors.As(err, &m) && os.Getenv("CI") != "true" {
-		t.Skip(m.What + ": " + m.Reason)
-	}
-	t.Fatal(err)
+	harness.Must(t, err)
 }
 
 // onEach runs f for each release that was asked for.

@@ -35,7 +35,7 @@ func mirrorProperties(t *testing.T, kafka, gregor string) string {
 
 // TestMirrorMaker moves clients from Kafka to gregor while both run, step by step as docs/migration.md says.
 func TestMirrorMaker(t *testing.T) {
-	bin, err := world.gregor()
+	bin, err := world.Gregor()
 	must(t, err)
 	kafka, err := harness.Kafka(t.TempDir(), "offsets.topic.num.partitions=3")
 	must(t, err)

@@ -13,7 +13,7 @@ import (
 
 // TestQuickstart moves a Kafka as its own documentation sets it up: the metadata names the controllers (KIP-853), not the file.
 func TestQuickstart(t *testing.T) {
-	bin, err := world.gregor()
+	bin, err := world.Gregor()
 	must(t, err)
 	ports, err := harness.FreePorts(2)
 	must(t, err)

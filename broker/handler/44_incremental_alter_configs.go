@@ -147,7 +147,13 @@ func (b *Broker) trySettings(ops []metadata.ConfigOp, replace bool) error {
 			changes[op.Key] = nil
 		}
 	}
-	return b.CheckSettings(b.Config.Preview(changes, replace), slices.Collect(maps.Keys(changes)))
+	next, named := b.Config.Preview(changes, replace), slices.Sorted(maps.Keys(changes))
+	for _, key := range named {
+		if err := next.CheckListenerCase(key); err != nil {
+			return err
+		}
+	}
+	return b.CheckSettings(next, named)
 }
 
 func gateIncrementalAlterConfigs(b *Broker, r *Request, next Func) (kmsg.Response, error) {

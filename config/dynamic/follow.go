@@ -37,7 +37,9 @@ func Follow(v *config.Values, nodeID int32, log zerolog.Logger) func(*metadata.D
 		// Only the keys: a value may be a password.
 		keys := slices.AppendSeq(slices.Collect(maps.Keys(img.Config(all))), maps.Keys(img.Config(own)))
 		slices.Sort(keys)
-		log.Info().Int64("revision", img.Revision).Strs("keys", slices.Compact(keys)).Msg("dynamic configuration changed")
+		keys = slices.Compact(keys)
+		warnOfCapitals(v, keys, log)
+		log.Info().Int64("revision", img.Revision).Strs("keys", keys).Msg("dynamic configuration changed")
 	}
 }
 
@@ -46,6 +48,16 @@ func warnOfPlaceholders(v *config.Values, settings map[string]string, log zerolo
 	for _, key := range sortedConfigs(settings) {
 		if v.HasPlaceholder(key, settings[key]) {
 			log.Warn().Str("key", key).Msg("a dynamic setting has a placeholder, which is not resolved: its text is the value. Delete it, and set it in the node's configuration")
+		}
+	}
+}
+
+// warnOfCapitals tells of keys that no broker could refuse: those for all brokers, and those that
+// an earlier version took or an import brought.
+func warnOfCapitals(v *config.Values, keys []string, log zerolog.Logger) {
+	for _, key := range keys {
+		if err := v.CheckListenerCase(key); err != nil {
+			log.Warn().Str("key", key).Msg(err.Error())
 		}
 	}
 }

@@ -136,3 +136,15 @@ func TestStoredPlaceholderIsWarnedOf(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestStoredKeyWithAListenerInCapitalsIsWarnedOf(t *testing.T) {
+	v, stored := config.Defaults(), map[string]string{"listener.name.A.ssl.client.auth": "required", "listener.name.b.ssl.client.auth": "required"}
+	if err := v.SetDynamic(nil, stored); err != nil {
+		t.Fatal(err)
+	}
+	var log strings.Builder
+	warnOfCapitals(v, sortedConfigs(stored), zerolog.New(&log))
+	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "listener.name.a.ssl.client.auth") {
+		t.Error(text)
+	}
+}

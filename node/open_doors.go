@@ -44,6 +44,15 @@ func (n *Node) warnOfOpenDoors(v *config.Values, listeners []config.Listener) {
 		}
 		return
 	}
+	for user := range strings.SplitSeq(v.String("super.users"), ";") {
+		user = strings.TrimSpace(user)
+		name := strings.TrimPrefix(user, "User:")
+		if strings.Contains(name, "User:") {
+			warn("super.users", user+" is one name: a semicolon stands between users")
+		} else if auth.MisspeltName(name) {
+			warn("super.users", user+": no certificate has this name. Write it as the audit log does, without quotes or blanks between its parts, and double each backslash in a file")
+		}
+	}
 	if v.Bool("allow.everyone.if.no.acl.found") {
 		warn("allow.everyone.if.no.acl.found", "everybody may do everything with what no access control entry names")
 	}

@@ -26,6 +26,9 @@ func TestWarnOfOpenDoors(t *testing.T) {
 		"the same, certificates":   {[]string{standard, "super.users=User:ANONYMOUS", "listener.security.protocol.map=X:SSL", "ssl.client.auth=required"}, ""},
 		"the same on loopback":     {[]string{standard, "super.users=User:ANONYMOUS", "listeners=X://127.0.0.1:9092"}, ""},
 		"the same behind SASL":     {[]string{standard, "super.users=User:ANONYMOUS", "listener.security.protocol.map=X:SASL_PLAINTEXT"}, ""},
+		"name as keytool has it":   {[]string{standard, "super.users=User:CN=a, O=b"}, "no certificate has this name"},
+		"commas between users":     {[]string{standard, "super.users=User:a,User:b"}, "a semicolon stands between users"},
+		"names of certificates":    {[]string{standard, `super.users=User:CN=*.a,O=b \, c;User:admin`}, ""},
 		"everybody without a list": {[]string{standard, "allow.everyone.if.no.acl.found=true"}, "no access control entry names"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -72,17 +73,29 @@ func openStore(ctx context.Context, v *config.Values, q *quorum, port *controlle
 // embed. They may all be still to start.
 func dialControllers(ctx context.Context, v *config.Values, controllers []string, connect dial, log zerolog.Logger) (metadata.Store, error) {
 	log.Info().Strs("controllers", controllers).Msg("waiting for the controllers")
+	var reached atomic.Bool
+	noting := func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := connect(ctx, network, address)
+		if err == nil {
+			reached.Store(true)
+		}
+		return conn, err
+	}
 	for {
 		store, err := etcd.Dial(ctx, etcd.DialOptions{
 			Options:     etcd.Options{Prefix: v.String("metadata.etcd.prefix"), Log: log},
 			Endpoints:   controllers,
-			Dial:        connect,
+			Dial:        noting,
 			DialTimeout: v.Duration("metadata.etcd.dial.timeout.ms"),
 		})
 		if err == nil || ctx.Err() != nil {
 			return store, err
 		}
-		log.Warn().Err(err).Msg("no controller answers yet")
+		event := log.Warn().Err(err)
+		if reached.Swap(false) {
+			event.Str("hint", "a controller took the connection. It waits for the others, or refuses this node: then its log says why, as failed authentication")
+		}
+		event.Msg("no controller answers yet")
 		if err := sleep(ctx, dialPause); err != nil {
 			return nil, err
 		}

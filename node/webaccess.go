@@ -2,6 +2,7 @@ package node
 
 import (
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -14,6 +15,9 @@ import (
 // that do on any of them, and by certificates as on the first with TLS.
 func (n *Node) newGate(v *config.Values) *webaccess.Gate {
 	o := webaccess.Options{Scram: n.security.scram, Authorizer: n.access, Welcome: n.welcome(v)}
+	o.Failed = func(from netip.Addr) { // without the name, which may be a password in the wrong field
+		n.log.Info().Str("error", "wrong user name or password over HTTP").Stringer("client", from).Msg("failed authentication")
+	}
 	mechanisms, sasl := map[string]bool{}, false
 	for _, l := range n.forClients(v) {
 		secured := n.security.listeners[l.Name]

@@ -34,6 +34,8 @@ type Options struct {
 	Welcome func() Welcome
 	// Authorizer is nil where everybody may do everything.
 	Authorizer *access.Authorizer
+	// Failed is told of each wrong user or password. It may be nil.
+	Failed func(from netip.Addr)
 	// Now replaces the clock.
 	Now func() time.Time
 }
@@ -174,6 +176,9 @@ func (g *Gate) Login(ctx context.Context, from netip.Addr, user, password string
 	case err != nil:
 		return auth.Principal{}, err
 	case p == nil:
+		if g.o.Failed != nil {
+			g.o.Failed(from)
+		}
 		return auth.Principal{}, ErrLogin
 	}
 	g.proofs.put(key, p)

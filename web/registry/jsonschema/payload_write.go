@@ -1,6 +1,7 @@
 package jsonschema
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -137,10 +138,17 @@ func (c *checkCounter) firstCause(e *js.ValidationError) (first *js.ValidationEr
 	return first
 }
 
-// Example has every property with a value of its type. It does not heed limits and patterns.
+// Example has every property with a value of its type, format or choices. It does not heed limits and patterns.
 func (s *schema) Example(string) []byte { return appendExample(nil, s.root, nil) }
 
 var typeExamples = map[string]string{"string": `""`, "integer": "0", "number": "0", "boolean": "false", "array": "[]", "object": "{}"}
+
+// formatExamples are for the common formats that refuse an empty string.
+var formatExamples = map[string]string{
+	"date": `"2026-01-31"`, "time": `"13:45:00Z"`, "date-time": `"2026-01-31T13:45:00Z"`, "duration": `"PT1H"`,
+	"uuid": `"00000000-0000-0000-0000-000000000000"`, "email": `"name@example.com"`, "hostname": `"example.com"`,
+	"uri": `"https://example.com"`, "iri": `"https://example.com"`, "ipv4": `"192.0.2.1"`, "ipv6": `"2001:db8::1"`,
+}
 
 // appendExample does not enter the schemas again that it is inside of.
 func appendExample(b []byte, s *js.Schema, inside []*js.Schema) []byte {
@@ -150,6 +158,10 @@ func appendExample(b []byte, s *js.Schema, inside []*js.Schema) []byte {
 	}
 	inside = append(inside, s)
 	switch parts := slices.Concat(s.AllOf, s.AnyOf, s.OneOf); {
+	case s.Const != nil:
+		return appendValue(b, *s.Const)
+	case s.Enum != nil && len(s.Enum.Values) > 0:
+		return appendValue(b, s.Enum.Values[0])
 	case len(s.Properties) > 0:
 		separator := byte('{')
 		for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
@@ -163,10 +175,21 @@ func appendExample(b []byte, s *js.Schema, inside []*js.Schema) []byte {
 		return appendExample(b, parts[len(parts)-1], inside)
 	case s.Types != nil:
 		for _, name := range s.Types.ToStrings() {
+			if name == "string" && s.Format != nil && formatExamples[s.Format.Name] != "" {
+				return append(b, formatExamples[s.Format.Name]...)
+			}
 			if example, ok := typeExamples[name]; ok {
 				return append(b, example...)
 			}
 		}
 	}
 	return append(b, "null"...)
+}
+
+func appendValue(b []byte, value any) []byte {
+	if text, ok := value.(string); ok {
+		return registry.AppendText(b, text)
+	}
+	text, _ := json.Marshal(value) // it came out of JSON
+	return append(b, text...)
 }

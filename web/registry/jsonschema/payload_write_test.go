@@ -38,3 +38,13 @@ func TestPayloadIsBounded(t *testing.T) {
 		t.Errorf("checks that double 60 times: %v", err)
 	}
 }
+
+func TestExampleFitsFormatsAndChoices(t *testing.T) {
+	s := encoderOf(t, `{"properties":{"at":{"type":"string","format":"time"},"day":{"type":["null","string"],"format":"date"},
+		"id":{"type":"string","format":"uuid"},"kind":{"const":7},"mail":{"type":"string","format":"email"},"n":{"type":"integer","format":"date"},
+		"paid":{"type":"string","format":"date-time"},"site":{"type":"string","format":"uri"},"state":{"type":"string","enum":["<new>","paid"]}}}`)
+	example := s.Example("")
+	if _, err := s.Payload(example, ""); err != nil || !strings.Contains(string(example), `"<new>"`) {
+		t.Errorf("%s: %v", example, err)
+	}
+}

@@ -10,12 +10,21 @@ type diffLine struct{ Sign, Text string }
 
 // comparedLines has everything in which two versions can differ.
 func (s schemaVersion) comparedLines() []string {
-	text := strings.TrimSpace(s.Text()) + "\n" + s.referenceLines()
-	if s.Metadata != nil || s.RuleSet != nil {
-		contract, _ := json.MarshalIndent(map[string]any{"metadata": s.Metadata, "ruleSet": s.RuleSet}, "", "  ") // it came out of JSON
-		text += string(contract)
-	}
+	text := strings.TrimSpace(s.Text()) + "\n" + s.referenceLines() + s.Contract()
 	return strings.Split(strings.TrimSpace(text), "\n")
+}
+
+// Contract is the metadata and the rules as people read them, or empty if there are none.
+func (s schemaVersion) Contract() string {
+	if s.Metadata == nil && s.RuleSet == nil {
+		return ""
+	}
+	var text strings.Builder
+	e := json.NewEncoder(&text)
+	e.SetEscapeHTML(false) // Rules are full of > and &&, and the page escapes them itself.
+	e.SetIndent("", "  ")
+	_ = e.Encode(map[string]any{"metadata": s.Metadata, "ruleSet": s.RuleSet}) // it came out of JSON
+	return strings.TrimSpace(text.String())
 }
 
 // diff keeps the longest common sequence of lines. If the part that differs is too long for that, it is

@@ -1,6 +1,8 @@
 package console
 
 import (
+	"context"
+	"net/http"
 	"strings"
 	"testing"
 )
@@ -43,5 +45,26 @@ func TestIndentationIsBounded(t *testing.T) {
 	}
 	if got := indented(`["\"[",1]`); got != "[\n  \"\\\"[\",\n  1\n]" {
 		t.Errorf("indented as %s", got)
+	}
+}
+
+// subjectWithRule is a registry whose only version has a rule.
+type subjectWithRule struct{ oneSubject }
+
+func (s subjectWithRule) Ask(ctx context.Context, who Viewer, method, path string, body []byte) (int, []byte) {
+	if path != "/subjects/s/versions/latest" {
+		return s.oneSubject.Ask(ctx, who, method, path, body)
+	}
+	return http.StatusOK, []byte(`{"version":1,"schema":"\"int\"","ruleSet":{"domainRules":[{"name":"<b>","expr":"message > 0 && true"}]}}`)
+}
+
+func TestRulesAreShownAsWritten(t *testing.T) {
+	site := newWorld(t, 1).site()
+	site.o.Schemas = subjectWithRule{}
+	for _, path := range []string{"/ui/schema?subject=s", "/ui/schema?subject=s&since=1"} {
+		shows(t, site, path, "ruleSet", "&lt;b&gt;", "message &gt; 0 &amp;&amp; true")
+	}
+	if page := get(t, site, "/ui/schema?subject=s&version=1").Body.String(); strings.Contains(page, "Metadata and rules") {
+		t.Error("a version without rules has a heading for them")
 	}
 }

@@ -39,6 +39,8 @@ type messagesBody struct {
 	// Next is where to go on, Searching that there may be more of what was looked for.
 	Next      string
 	Searching bool
+	// NotUnderstood says that no record was read, because of how the search is written.
+	NotUnderstood bool
 	// Download is the address of a file with all that the search finds.
 	Download string
 	// Looked is how many records were read, of Bytes bytes; Percent how much of the topic.
@@ -78,6 +80,7 @@ func showMessages(v *visit) (*view, error) {
 	wanted, err := newMatch(b.In, b.Query)
 	if err != nil {
 		v.notice("The search was not understood: %s.", err)
+		b.NotUnderstood = true
 		return shown, nil
 	}
 	b.Download = topicURL(head.Name, "/download?"+url.Values{"in": {b.In}, "q": {b.Query}, "p": {b.Partition}, "at": {b.From}, "order": {b.Order}}.Encode())
@@ -224,6 +227,15 @@ func parseDate(text string) (time.Time, bool) {
 	return time.Time{}, false
 }
 
+func parseTimeOfDay(text string) (time.Time, bool) {
+	for _, form := range []string{"15:04:05", "15:04"} {
+		if t, err := time.Parse(form, text); err == nil {
+			return t, true
+		}
+	}
+	return time.Time{}, false
+}
+
 // parseTime reads a time as people write it, in UTC: also one of today, or how long ago.
 func parseTime(text string, now time.Time) (time.Time, error) {
 	text = strings.TrimSpace(text)
@@ -236,11 +248,9 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 	if t, ok := parseDate(text); ok {
 		return t, nil
 	}
-	now = now.UTC()
-	for _, form := range []string{"15:04:05", "15:04"} {
-		if t, err := time.Parse(form, text); err == nil {
-			return time.Date(now.Year(), now.Month(), now.Day(), t.Hour(), t.Minute(), t.Second(), 0, time.UTC), nil
-		}
+	if t, ok := parseTimeOfDay(text); ok {
+		now = now.UTC()
+		return time.Date(now.Year(), now.Month(), now.Day(), t.Hour(), t.Minute(), t.Second(), 0, time.UTC), nil
 	}
 	return time.Time{}, errQuery
 }

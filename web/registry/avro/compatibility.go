@@ -26,6 +26,9 @@ type comparison struct {
 	// renamed are the writer's fields that an alias gives another name.
 	renamed map[*recordField]string
 	steps   int
+	// layouts has what sameLayout answered, and assumed the pairs that it took for the same, in their order.
+	layouts map[[2]*dataType]bool
+	assumed [][2]*dataType
 }
 
 // Incompatible says why a reader with this schema cannot read what the writer wrote.
@@ -37,7 +40,9 @@ func (s *Schema) Incompatible(writer registry.Schema) []string {
 	if whole := (style{normal: true, inline: true}); s.normalized == w.normalized && write(s.text, s.refs, whole) == write(w.text, w.refs, whole) {
 		return nil // Readers apply no aliases to their own schema.
 	}
-	c := &comparison{seen: map[[2]*dataType]bool{}, renamed: map[*recordField]string{}, defaults: defaultCheck{reading: true}}
+	c := &comparison{
+		seen: map[[2]*dataType]bool{}, layouts: map[[2]*dataType]bool{}, renamed: map[*recordField]string{}, defaults: defaultCheck{reading: true},
+	}
 	if c.compare(s.model.root, w.model.root); c.steps > mostSteps {
 		return []string{"the schemas are too large to compare"}
 	}
@@ -97,7 +102,7 @@ func (c *comparison) compare(reader, writer *dataType) {
 
 func (c *comparison) union(reader, writer *dataType) {
 	// Java reads two unions with the same layout branch by branch, whatever their namespaces.
-	byPosition := slices.ContainsFunc(writer.branches, (*dataType).isNamed) && c.sameLayout(reader, writer, map[[2]*dataType]bool{})
+	byPosition := slices.ContainsFunc(writer.branches, (*dataType).isNamed) && c.sameLayout(reader, writer)
 	for i, branch := range writer.branches {
 		if byPosition {
 			c.compare(reader.branches[i], branch)
@@ -107,16 +112,27 @@ func (c *comparison) union(reader, writer *dataType) {
 	}
 }
 
-func (c *comparison) sameLayout(a, b *dataType, seen map[[2]*dataType]bool) bool {
-	if seen[[2]*dataType{a, b}] {
+// sameLayout remembers its answers, since each optional record asks for all that it contains. Types may
+// contain themselves: a pair that is being compared counts as the same.
+func (c *comparison) sameLayout(a, b *dataType) bool {
+	pair := [2]*dataType{a, b}
+	if same, known := c.layouts[pair]; known {
+		return same
+	}
+	start := len(c.assumed)
+	c.layouts[pair], c.assumed = true, append(c.assumed, pair)
+	c.steps += 1 + len(a.symbols)
+	if c.steps <= mostSteps && a.kind == b.kind && a.name.short == b.name.short && a.size == b.size && maps.Equal(a.symbols, b.symbols) &&
+		(a.element == nil || c.sameLayout(a.element, b.element)) && slices.EqualFunc(a.branches, b.branches, c.sameLayout) &&
+		slices.EqualFunc(a.fields, b.fields, func(a, b *recordField) bool { return a.name == b.name && c.sameLayout(a.of, b.of) }) {
 		return true
 	}
-	seen[[2]*dataType{a, b}] = true
-	c.steps += 1 + len(a.symbols)
-	same := func(a, b *dataType) bool { return c.sameLayout(a, b, seen) }
-	return c.steps <= mostSteps && a.kind == b.kind && a.name.short == b.name.short && a.size == b.size && maps.Equal(a.symbols, b.symbols) &&
-		(a.element == nil || same(a.element, b.element)) && slices.EqualFunc(a.branches, b.branches, same) &&
-		slices.EqualFunc(a.fields, b.fields, func(a, b *recordField) bool { return a.name == b.name && same(a.of, b.of) })
+	// What was taken for the same because this pair was is open again.
+	for _, stale := range c.assumed[start:] {
+		delete(c.layouts, stale)
+	}
+	c.layouts[pair], c.assumed = false, c.assumed[:start]
+	return false
 }
 
 // branchFor is the branch that a reader takes for a type. It tries no other if that one fails.

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -93,6 +95,9 @@ var (
 func (s *calls) do(ctx context.Context, c *call) reply {
 	ctx, cancel := context.WithTimeoutCause(ctx, patience, kerr.RequestTimedOut)
 	defer cancel()
+	if failure := s.numberLatest(ctx, c); failure != nil {
+		return *failure
+	}
 	for pause := firstPause; ; pause = min(2*pause, mostPause) {
 		r, err := s.once(ctx, c)
 		if err == nil {
@@ -108,6 +113,29 @@ func (s *calls) do(ctx context.Context, c *call) reply {
 			return failed(unanswered(err))
 		}
 	}
+}
+
+// numberLatest has a call that deletes the latest version name its number. Otherwise a second attempt
+// after a lost answer would delete the version before, too. It returns the answer if the leader gave none.
+func (s *calls) numberLatest(ctx context.Context, c *call) *reply {
+	if c.Method != http.MethodDelete {
+		return nil
+	}
+	_, path, _ := splitContext(c.Path) // A wrong context is refused with the call itself.
+	_, names, _ := find(c.Method, path)
+	if number, err := (&request{names: names}).number(); err != nil || number != registry.Latest {
+		return nil
+	}
+	versions := slices.Clip(c.Path[:len(c.Path)-1])
+	listed := s.do(ctx, &call{Method: http.MethodGet, Path: versions})
+	if listed.Status >= http.StatusInternalServerError {
+		return &listed
+	}
+	var numbers []int
+	if json.Unmarshal(listed.Body, &numbers) == nil && len(numbers) > 0 {
+		c.Path = append(versions, strconv.Itoa(slices.Max(numbers)))
+	}
+	return nil
 }
 
 // mayBeDone says of an error that is no answer whether the request may have been done.

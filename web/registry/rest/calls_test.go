@@ -1,0 +1,66 @@
+package rest
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"testing"
+
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// ledByAnother is a cluster in which broker 2 leads the registry's topic.
+func ledByAnother(t *testing.T) *metadata.Image {
+	t.Helper()
+	cluster := metadata.Inheritance{
+		ClusterID: "MkU3OEVBNTcwNTJENDM2Qg", Brokers: []metadata.Heir{{ID: 2, Epoch: 1}},
+		Topics: []*metadata.Topic{{Name: Topic, ID: metadata.ID{1}, Partitions: []*metadata.Partition{{Leader: 2, Replicas: []int32{2}, ISR: []int32{2}}}}},
+	}
+	ops, err := cluster.Ops(2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var kvs []metadata.KV
+	for _, op := range ops {
+		kvs = append(kvs, metadata.KV{Key: op.Key, Value: op.Value, CreateRevision: 1, ModRevision: 1})
+	}
+	img, err := metadata.FromKVs(kvs, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return img
+}
+
+func TestLostAnswerDeletesNoSecondVersion(t *testing.T) {
+	s, img, lost := newSession(t), ledByAnother(t), false
+	for _, fields := range []string{intField, longField, ""} {
+		s.want("POST /subjects/:.c:s/versions", recordBody(fields), 200)
+	}
+	forward := func(ctx context.Context, _ int32, message []byte) ([]byte, error) {
+		var m envelope
+		if err := json.Unmarshal(message, &m); err != nil {
+			return nil, err
+		}
+		r, err := finish(s.api.answer(ctx, m.Args, s.run))
+		if err != nil {
+			return nil, err
+		}
+		if m.Args.Method == http.MethodDelete && !lost {
+			lost = true
+			return nil, io.ErrUnexpectedEOF
+		}
+		return json.Marshal(enveloped{Results: &r})
+	}
+	broker := &calls{Cluster: Cluster{NodeID: 1, Image: func() *metadata.Image { return img }, Forward: forward}}
+	deleteLatest := func(subject string) reply {
+		return broker.do(t.Context(), &call{Method: http.MethodDelete, Path: []string{"contexts", "c", "subjects", subject, "versions", "latest"}})
+	}
+	if r := deleteLatest("s"); r.Status != http.StatusOK || string(r.Body) != "3" || !lost {
+		t.Errorf("status %d, %s; an answer was lost: %v", r.Status, r.Body, lost)
+	}
+	s.want("GET /subjects/:.c:s/versions", "", 200, "[1,2]")
+	if r := deleteLatest("other"); r.Status != http.StatusNotFound {
+		t.Errorf("status %d, %s", r.Status, r.Body)
+	}
+}

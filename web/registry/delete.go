@@ -35,7 +35,8 @@ func (s *State) DeleteSubject(subject string, permanent, again bool) ([]int32, [
 		numbers = append(numbers, v.Number)
 	}
 	if !permanent {
-		last := gone[len(gone)-1].Number
+		// The record replaces that of an earlier deletion, so it has to cover those versions, too.
+		last := h.versions[len(h.versions)-1].Number
 		return numbers, s.records(Record{key{Type: keyDelete, Subject: subject}.bytes(), encode(subjectValue{subject, last})}), nil
 	}
 	out := []Record{s.lastIDs()}

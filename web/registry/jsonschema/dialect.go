@@ -1,6 +1,8 @@
 package jsonschema
 
 import (
+	"encoding/json"
+	"slices"
 	"strings"
 
 	js "github.com/santhosh-tekuri/jsonschema/v6"
@@ -33,13 +35,14 @@ func draftOf(dialect string) string {
 }
 
 // forCompiler is a whole schema in a draft that the compiler knows.
-func forCompiler(tree any) any {
+func (l *loader) forCompiler(tree any) any {
 	out := plain(tree, keywords)
 	if root, ok := tree.(*object); ok {
 		if dialect, _ := root.values["$schema"].(string); strings.Contains(dialect, "draft-03") {
 			fromDraft3(tree, out, keywords)
 		}
 	}
+	l.pinLinks(out, keywords, false)
 	return out
 }
 
@@ -61,6 +64,7 @@ func fromDraft3(tree, out any, at role) {
 		if at == keywords && members != nil {
 			addRequired(tree, members)
 			renameKeywords(members)
+			rewriteForms(members)
 		}
 	}
 }
@@ -87,13 +91,48 @@ func renameKeywords(members map[string]any) {
 	}
 	all := asList(members["extends"])
 	for _, banned := range asList(members["disallow"]) {
-		if name, ok := banned.(string); ok {
-			banned = map[string]any{"type": name}
+		all = append(all, map[string]any{"not": ofType(banned)})
+	}
+	if types := asList(members["type"]); slices.ContainsFunc(types, func(t any) bool { _, named := t.(string); return !named || t == "any" }) {
+		alternatives := make([]any, len(types))
+		for i, t := range types {
+			alternatives[i] = ofType(t)
 		}
-		all = append(all, map[string]any{"not": banned})
+		delete(members, "type")
+		all = append(all, map[string]any{"anyOf": alternatives})
 	}
 	if len(all) > 0 {
 		members["allOf"] = append(all, asList(members["allOf"])...)
+	}
+}
+
+// ofType is the schema for a type of draft 3, which is a name or a schema.
+func ofType(t any) any {
+	switch name, named := t.(string); {
+	case name == "any":
+		return map[string]any{}
+	case named:
+		return map[string]any{"type": name}
+	}
+	return t
+}
+
+// rewriteForms replaces values that draft 4 does not allow for a keyword that it still has.
+func rewriteForms(members map[string]any) {
+	dependencies, _ := members["dependencies"].(map[string]any)
+	for name, needed := range dependencies {
+		if _, one := needed.(string); one {
+			dependencies[name] = []any{needed}
+		}
+	}
+	if first, ok := members["items"].([]any); ok && len(first) == 0 {
+		members["items"] = map[string]any{}
+		if others, ok := members["additionalItems"].(map[string]any); ok {
+			members["items"] = others
+			delete(members, "additionalItems")
+		} else if members["additionalItems"] == false {
+			members["maxItems"] = json.Number("0")
+		}
 	}
 }
 

@@ -52,7 +52,7 @@ func (Format) Parse(text string, references []registry.Reference) (registry.Sche
 	compiler.DefaultDraft(js.Draft7)
 	compiler.UseLoader(sources)
 	compiler.UseRegexpEngine(new(patterns).parse)
-	if err := compiler.AddResource(base+"this", forCompiler(tree)); err != nil {
+	if err := compiler.AddResource(base+"this", sources.forCompiler(tree)); err != nil {
 		return nil, explain(err)
 	}
 	root, err := compiler.Compile(base + "this")
@@ -111,7 +111,7 @@ func (l *loader) Load(address string) (any, error) {
 			}
 			l.loaded = append(l.loaded, source.Text)
 			l.anchors.count(tree, keywords)
-			return forCompiler(tree), nil
+			return l.forCompiler(tree), nil
 		}
 	}
 	return nil, fmt.Errorf("the schema refers to %q, and has no reference of that name", name)

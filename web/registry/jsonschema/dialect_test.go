@@ -1,0 +1,27 @@
+package jsonschema
+
+import "testing"
+
+// TestDraft3 has keywords of draft 3, and what draft 7 says for them.
+func TestDraft3(t *testing.T) {
+	for old, now := range map[string]string{
+		`"type":"any"`:          `{}`,
+		`"type":["null","any"]`: `{}`,
+		`"disallow":"any"`:      `false`,
+		`"type":["null",{"type":"string","maxLength":2}]`:                 `{"type":["null","string"],"maxLength":2}`,
+		`"type":[{"type":"object","properties":{"a":{"required":true}}}]`: `{"type":"object","required":["a"]}`,
+		`"dependencies":{"a":"b"}`:                                        `{"dependencies":{"a":["b"]}}`,
+		`"items":[],"additionalItems":{"type":"null"}`:                    `{"items":{"type":"null"}}`,
+		`"items":[],"additionalItems":false`:                              `{"maxItems":0}`,
+		`"items":[]`:                                                      `{}`,
+	} {
+		t.Run(old, func(t *testing.T) {
+			a, b := parseText(t, `{"$schema":"http://json-schema.org/draft-03/schema#",`+old+`}`), parseText(t, now)
+			for _, v := range samples {
+				if (a.root.Validate(v) == nil) != (b.root.Validate(v) == nil) {
+					t.Fatalf("it judges %s otherwise than %s", key(v), now)
+				}
+			}
+		})
+	}
+}

@@ -36,11 +36,19 @@ func (s *schema) Incompatible(writer registry.Schema) []string {
 		readers: extensions{}.collect(reads), writers: extensions{}.collect(writes),
 		seen: map[[2]protoreflect.FullName]bool{}, enums: map[[2]protoreflect.FullName]bool{},
 	}
-	if is, was := s.compiled.written.pkg, w.compiled.written.pkg; is != was {
+	if is, was := s.recordsPackage(), w.recordsPackage(); is != was {
 		c.add("PACKAGE_CHANGED", "the package is %q, and was %q in the writer's schema", is, was)
 	}
 	c.scope(reads, writes)
 	return c.reasons
+}
+
+// recordsPackage is the package of the [recordsFile], as it was written.
+func (s *schema) recordsPackage() string {
+	if file := recordsFile(s.file); file != s.file {
+		return string(file.Package())
+	}
+	return s.compiled.written.pkg
 }
 
 // extensions are found by their place in a record, wherever a file declares them.
@@ -88,6 +96,12 @@ func (c *comparison) scope(reader, writer parent) {
 		}
 		c.message(r, w)
 		c.scope(r, w)
+	}
+	// An enum may be declared only for the fields of other files.
+	for _, w := range listOf(writer.Enums()) {
+		if r := reader.Enums().ByName(w.Name()); r != nil {
+			c.enum(r, w)
+		}
 	}
 	for _, w := range listOf(writer.Extensions()) {
 		if r := c.readers[placeOf(w)]; r != nil {

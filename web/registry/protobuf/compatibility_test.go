@@ -24,6 +24,8 @@ func TestIncompatible(t *testing.T) {
 		"enum value renumbered":    {"message M { E a = 1; } enum E { X = 0; Y = 1; }", "message M { E a = 1; } enum E { X = 0; N = 1; Y = 2; }", "Y is 2, and was 1"},
 		"enum value retired":       {"message M { E a = 1; } enum E { X = 0; Y = 1; }", "message M { E a = 1; } enum E { X = 0; reserved 1; Y = 2; }", ""},
 		"enum in a map renumbered": {"message M { map<int32, E> a = 1; } enum E { X = 0; Y = 1; }", "message M { map<int32, E> a = 1; } enum E { X = 0; Y = 2; }", "Y is 2"},
+		"enum for other files":     {"enum E { X = 0; Y = 1; }", "enum E { X = 0; N = 1; Y = 2; }", "Y is 2, and was 1"},
+		"nested one for others":    {"message M { enum E { X = 0; Y = 1; } }", "message M { enum E { X = 0; Y = 2; } }", "Y is 2, and was 1"},
 		"closed enum shrunk":       {"2message M { optional E a = 1; } enum E { X = 0; Y = 1; }", "2message M { optional E a = 1; } enum E { X = 0; }", ""},
 		"required enum shrunk":     {"2message M { required E a = 1; } enum E { X = 0; Y = 1; }", "2message M { required E a = 1; } enum E { X = 0; }", "lacks values"},
 		"required enum grown":      {"2message M { required E a = 1; } enum E { X = 0; }", "2message M { required E a = 1; } enum E { Y = 1; X = 0; }", ""},
@@ -160,6 +162,14 @@ func TestFileThatOnlyImportsStandsForItsImport(t *testing.T) {
 	}
 	if len(wrapper("string").Incompatible(wrapper("int32"))) == 0 {
 		t.Error("a number can become a string")
+	}
+	inline := parseText(t, `syntax = "proto3"; package p; message M { int32 a = 1; }`)
+	if reasons := append(inline.Incompatible(wrapper("int32")), wrapper("int32").Incompatible(inline)...); len(reasons) > 0 {
+		t.Error(reasons)
+	}
+	moved := parseText(t, `syntax = "proto3"; import public "m.proto";`, ref("m.proto", `syntax = "proto3"; package q; message M { int32 a = 1; }`))
+	if len(moved.Incompatible(wrapper("int32"))) == 0 {
+		t.Error("the package can change")
 	}
 	if shown, err := wrapper("int32").JSON([]byte("\x00\x08\x01")); string(shown) != `{"a":1}` {
 		t.Errorf("a record is shown as %s, %v", shown, err)

@@ -21,3 +21,10 @@ type MessageSet interface {
 	// MessageOf names the message that a payload holds. It is empty if the schema has no such message.
 	MessageOf(payload []byte) string
 }
+
+// Union is a Schema whose records can be of several types, which Decoder.JSON does not name.
+type Union interface {
+	Schema
+	// BranchOf names the type that a payload holds. It is empty if the schema is of one type only.
+	BranchOf(payload []byte) string
+}

@@ -28,13 +28,28 @@ var (
 // a union is its value without the name of the branch.
 func (s *Schema) JSON(payload []byte) ([]byte, error) {
 	r := &payloadReader{in: payload}
-	if r.value(s.layout(), 0); len(r.in) > 0 {
+	l := s.layout()
+	if l.kind == "bytes" { // Serializers write no length where bytes are all there is, although Avro has one.
+		r.in = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
+	}
+	if r.value(l, 0); len(r.in) > 0 {
 		r.fail(fmt.Errorf("%d bytes follow the value", len(r.in)))
 	}
 	if r.err != nil {
 		return nil, r.err
 	}
 	return r.out, nil
+}
+
+var _ registry.Union = (*Schema)(nil)
+
+// BranchOf implements registry.Union.
+func (s *Schema) BranchOf(payload []byte) string {
+	l, r := s.layout(), &payloadReader{in: payload}
+	if i, ok := r.choice(l, len(l.branches)); ok {
+		return l.branches[i].name
+	}
+	return ""
 }
 
 // payloadReader turns a payload into JSON. It keeps the first error.

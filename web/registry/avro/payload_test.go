@@ -15,9 +15,10 @@ const (
 )
 
 var payloads = []struct{ schema, text, hex string }{
-	{amountType, `12.50`, "0404e2"},
-	{`{"type":"bytes","logicalType":"decimal","precision":5,"scale":-2}`, `125000`, "0404e2"},
-	{`{"type":"bytes","logicalType":"decimal","precision":3,"scale":5}`, `0.00125`, "027d"},
+	{amountType, `12.50`, "04e2"},
+	{`["null",` + amountType + `]`, `12.50`, "020404e2"},
+	{`{"type":"bytes","logicalType":"decimal","precision":5,"scale":-2}`, `125000`, "04e2"},
+	{`{"type":"bytes","logicalType":"decimal","precision":3,"scale":5}`, `0.00125`, "7d"},
 	{`{"type":"fixed","name":"F","size":4,"logicalType":"decimal","precision":8,"scale":3}`, `-0.129`, "ffffff7f"},
 	{millisType, `"2026-01-01T00:00:00Z"`, "80a0d5edee66"},
 	{millisType, `"1969-12-31T23:59:59.999Z"`, "01"},
@@ -27,7 +28,9 @@ var payloads = []struct{ schema, text, hex string }{
 	{`{"type":"long","connect.name":"io.debezium.time.MicroTimestamp"}`, `"1970-01-01T00:00:00.000002"`, "04"},
 	{`{"type":"record","name":"io.debezium.data.VariableScaleDecimal","fields":[{"name":"scale","type":"int"},{"name":"value","type":"bytes"}]}`, `1.250`, "060404e2"},
 	{`{"type":"fixed","name":"U","size":16,"logicalType":"uuid"}`, `"00010203-0405-0607-0809-0a0b0c0d0e0f"`, "000102030405060708090a0b0c0d0e0f"},
-	{`"bytes"`, `"a\u00ff"`, "0461ff"},
+	{`"bytes"`, `"a\u00ff"`, "61ff"}, // Serializers write no length where bytes are all there is.
+	{`"bytes"`, `""`, ""},
+	{`{"type":"array","items":"bytes"}`, `["a\u00ff"]`, "020461ff00"},
 	{`"float"`, `0.1`, "cdcccc3d"},
 	{`"double"`, `"-Infinity"`, "000000000000f0ff"},
 	{`{"type":"map","values":{"type":"array","items":"boolean"}}`, `{"b":[true,false],"a":[]}`, "0402620401000002610000"},
@@ -53,7 +56,7 @@ func TestPayloadsAreReadAndWritten(t *testing.T) {
 
 func TestPayloadOfWhatPeopleType(t *testing.T) {
 	for _, p := range []struct{ schema, text, want string }{
-		{amountType, `"12.5"`, "0404e2"},
+		{amountType, `"12.5"`, "04e2"},
 		{amountType, `"12,50"`, "a decimal number is expected"},
 		{amountType, `12.505`, "the number would have to be rounded to 2 digits behind the point"},
 		{amountType, `12345678`, "the number has more than 9 digits"},

@@ -42,6 +42,10 @@ func (s *Schema) Payload(text []byte, _ string) ([]byte, error) {
 	if err := w.value(s.layout(), v); err != nil {
 		return nil, cmp.Or(w.limit, err)
 	}
+	if s.layout().kind == "bytes" { // Deserializers would take the length for data: see JSON.
+		_, lengthSize := binary.Varint(w.out)
+		return w.out[lengthSize:], nil
+	}
 	return w.out, nil
 }
 

@@ -2,7 +2,6 @@ package protobuf
 
 import (
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -36,16 +35,19 @@ var (
 // JSON shows a message. The payload begins with the indexes of the message in the file, from the
 // outside in; none means the first one.
 func (s *schema) JSON(payload []byte) ([]byte, error) {
-	message, payload, err := s.message(payload)
+	message, fields, err := s.message(payload)
 	if err != nil {
+		if first, _ := s.messageAt([]int64{0}, s.inText); first != nil && len(payload) > 0 && s.fits(first, payload) {
+			err = fmt.Errorf("the record is a %s without the indexes that belong before it, as KafkaJS's client writes it", first.FullName())
+		}
 		return nil, err
 	}
-	if countFields(message, payload, 0) > maxFields {
+	if countFields(message, fields, 0) > maxFields {
 		return nil, errLarge
 	}
 	value := dynamicpb.NewMessage(message)
 	options := proto.UnmarshalOptions{AllowPartial: true, RecursionLimit: maxDepth, Resolver: s.types}
-	if err := options.Unmarshal(payload, value); err != nil {
+	if err := options.Unmarshal(fields, value); err != nil {
 		return nil, fmt.Errorf("the record is not a %s: %s", message.FullName(), strings.TrimPrefix(err.Error(), "proto:\u00a0"))
 	}
 	w := &jsonWriter{types: s.types}
@@ -238,11 +240,7 @@ func (w *jsonWriter) value(f protoreflect.FieldDescriptor, v protoreflect.Value,
 }
 
 func (w *jsonWriter) string(s string) {
-	text, err := json.Marshal(s)
-	if err != nil {
-		text = []byte(`""`)
-	}
-	w.Write(text)
+	w.Write(registry.AppendText(nil, strings.ToValidUTF8(s, "\ufffd")))
 }
 
 // wellKnown writes the types that have a form of their own in JSON.

@@ -44,7 +44,7 @@ func TestJSON(t *testing.T) {
 		`"at":"2020-01-01T00:00:00Z","any":{"@type":"type.googleapis.com/p.Second","text":"<é>"},"s":"w","aB":""}`
 	for name, tc := range map[string]struct{ payload, want string }{
 		"first message": {"\x00" + encode("p.First", all), `{"long":"-5","d":[1.5,"NaN","-Infinity"],"by":{"x":{"long":"1","raw":"","e":"ZERO"},"y":{"long":"0","raw":"","e":"ZERO"}},` +
-			`"raw":"/w==","e":"ONE","at":"2020-01-01T00:00:00Z","any":{"@type":"type.googleapis.com/p.Second","value":{"text":"\u003cé\u003e"}},"s":"w","aB":""}`},
+			`"raw":"/w==","e":"ONE","at":"2020-01-01T00:00:00Z","any":{"@type":"type.googleapis.com/p.Second","value":{"text":"<é>"}},"s":"w","aB":""}`},
 		"by its index":        {"\x02\x02" + encode("p.Second", `{"text":"a"}`), `{"text":"a"}`},
 		"first in long":       {"\x02\x00" + encode("p.First", `{}`), `{"long":"0","raw":"","e":"ZERO"}`},
 		"inner, after a map":  {"\x06\x00\x02\x00" + encode("p.First.In.Deep", `{"b":false}`), `{"b":false}`},

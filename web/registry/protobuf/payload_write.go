@@ -28,7 +28,7 @@ func (s *schema) Payload(text []byte, message string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if text, err = standardJSON(descriptor, text); err != nil {
+	if text, err = s.standardJSON(descriptor, text); err != nil {
 		return nil, err
 	}
 	value := dynamicpb.NewMessage(descriptor)
@@ -76,24 +76,27 @@ func (s *schema) messageNamed(name string) (protoreflect.MessageDescriptor, erro
 }
 
 // standardJSON writes the short forms out, which protojson does not know.
-func standardJSON(m protoreflect.MessageDescriptor, text []byte) ([]byte, error) {
+func (s *schema) standardJSON(m protoreflect.MessageDescriptor, text []byte) ([]byte, error) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	var v any
 	if err := cmp.Or(json.Unmarshal(text, new(json.RawMessage)), d.Decode(&v)); err != nil {
 		return nil, fmt.Errorf("this is not JSON: %w", err)
 	}
-	v, err := expandMessage(m, v, 0)
+	v, err := s.expandMessage(m, v, 0)
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(v)
 }
 
-func expandMessage(m protoreflect.MessageDescriptor, v any, depth int) (_ any, err error) {
+func (s *schema) expandMessage(m protoreflect.MessageDescriptor, v any, depth int) (_ any, err error) {
 	members, ok := v.(map[string]any)
 	if !ok || depth > maxDepth {
 		return fieldsOfReadable(m.FullName(), v)
+	}
+	if m.FullName() == anyMessage {
+		return s.expandAny(members, depth+1)
 	}
 	for name, member := range members {
 		named := m.Fields().ByTextName(name)
@@ -102,7 +105,7 @@ func expandMessage(m protoreflect.MessageDescriptor, v any, depth int) (_ any, e
 			return nil, fmt.Errorf("%s cannot be written: JSON has the same name for the field %s", name, f.Name())
 		}
 		if f != nil && f.Message() != nil {
-			if members[name], err = expandField(f, member, depth+1); err != nil {
+			if members[name], err = s.expandField(f, member, depth+1); err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
 			}
 		}
@@ -110,19 +113,43 @@ func expandMessage(m protoreflect.MessageDescriptor, v any, depth int) (_ any, e
 	return members, nil
 }
 
-func expandField(f protoreflect.FieldDescriptor, v any, depth int) (_ any, err error) {
+const anyMessage = "google.protobuf.Any"
+
+// expandAny takes an Any as it is shown, with its message under "value". protojson wants the fields beside "@type".
+func (s *schema) expandAny(members map[string]any, depth int) (_ any, err error) {
+	url, _ := members["@type"].(string)
+	kind, unknown := s.types.FindMessageByURL(url)
+	if unknown != nil {
+		return members, nil //nolint:nilerr // protojson names the type
+	}
+	m := kind.Descriptor()
+	switch {
+	case m.FullName() == anyMessage:
+		members["value"], err = s.expandMessage(m, members["value"], depth)
+		return members, err
+	case m.FullName().Parent() == "google.protobuf": // Those with a form of their own stay under "value".
+		return members, nil
+	}
+	own := cmp.Or(m.Fields().ByJSONName("value"), m.Fields().ByTextName("value"))
+	if fields, ok := members["value"].(map[string]any); ok && len(members) == 2 && (own == nil || own.Message() == nil) {
+		fields["@type"], members = url, fields
+	}
+	return s.expandMessage(m, members, depth)
+}
+
+func (s *schema) expandField(f protoreflect.FieldDescriptor, v any, depth int) (_ any, err error) {
 	switch {
 	case f.IsList():
 		items, _ := v.([]any) // protojson refuses anything else
 		for i := 0; i < len(items) && err == nil; i++ {
-			items[i], err = expandMessage(f.Message(), items[i], depth)
+			items[i], err = s.expandMessage(f.Message(), items[i], depth)
 		}
 	case !f.IsMap():
-		return expandMessage(f.Message(), v, depth)
+		return s.expandMessage(f.Message(), v, depth)
 	case f.MapValue().Message() != nil:
 		entries, _ := v.(map[string]any)
 		for key, entry := range entries {
-			if entries[key], err = expandMessage(f.MapValue().Message(), entry, depth); err != nil {
+			if entries[key], err = s.expandMessage(f.MapValue().Message(), entry, depth); err != nil {
 				break
 			}
 		}

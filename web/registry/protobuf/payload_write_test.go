@@ -1,6 +1,7 @@
 package protobuf
 
 import (
+	"cmp"
 	"encoding/hex"
 	"strings"
 	"testing"
@@ -111,6 +112,35 @@ func TestIndexOfAMessageAfterAMap(t *testing.T) {
 		}
 		if name := s.MessageOf([]byte(tc.byDescriptor)); tc.byDescriptor != tc.payload && name != "" {
 			t.Errorf("%q would be written again as %s, with another index", tc.byDescriptor, name)
+		}
+	}
+}
+
+func TestAnyIsWrittenAsItIsShown(t *testing.T) {
+	s := parseText(t, `syntax = "proto3"; import "google/protobuf/any.proto"; import "google/protobuf/struct.proto"; import "google/type/date.proto";
+		message Envelope { google.protobuf.Any any = 1; google.protobuf.Struct more = 2; }
+		message Login { google.type.Date on = 1; } message Text { string value = 1; } message Box { Text value = 1; }`)
+	const login = `{"@type":"x/Login","value":{"on":"2026-01-31"}}`
+	for _, tc := range []struct{ typed, shown string }{
+		{typed: login},
+		{`{"@type":"x/Login","on":"2026-01-31"}`, login},
+		{typed: `{"@type":"x/Text","value":{"value":"AT&T"}}`},
+		{typed: `{"@type":"x/google.protobuf.Struct","value":{"a":1}}`},
+		{typed: `{"@type":"x/google.protobuf.Any","value":` + login + `}`},
+		{`{"@type":"x/Box","value":{"value":"a"}}`, `{"@type":"x/Box","value":{"value":{"value":"a"}}}`},
+	} {
+		b, err := s.Payload([]byte(`{"any":`+tc.typed+`}`), "")
+		if shown, _ := s.JSON(b); err != nil || string(shown) != `{"any":`+cmp.Or(tc.shown, tc.typed)+`}` {
+			t.Errorf("%s is shown as %s, %v", tc.typed, shown, err)
+		}
+	}
+}
+
+func TestMessageWithoutIndexesIsNamed(t *testing.T) {
+	s := parseText(t, `syntax = "proto3"; message M { string a = 1; int32 b = 2; }`)
+	for payload, want := range map[string]bool{"\x0a\x03abc\x10\x01": true, "\x0a\x09": false, "\x02\x02": false} {
+		if _, err := s.JSON([]byte(payload)); err == nil || strings.Contains(err.Error(), "KafkaJS") != want {
+			t.Errorf("%q: %v", payload, err)
 		}
 	}
 }

@@ -139,8 +139,15 @@ func (c *comparison) judge(r *js.Schema, w written) []string {
 	if len(reasons) == 0 {
 		return nil
 	}
-	if cases := c.cases(w); cases != nil && !slices.ContainsFunc(cases, func(one written) bool { return len(c.reads(r, one)) > 0 }) {
-		return nil
+	if cases := c.cases(w); cases != nil {
+		var ofCase []string
+		for i := 0; i < len(cases) && len(ofCase) == 0; i++ {
+			ofCase = c.reads(r, cases[i])
+		}
+		// A record that matches twice shows only in its own alternative.
+		if len(ofCase) == 0 || len(ofCase) == 1 && strings.HasSuffix(ofCase[0], tellApart) {
+			return ofCase
+		}
 	}
 	if len(w.all) == 0 && w.kinds == anything {
 		return []string{place(r) + " was added where the writer's schema allows anything; " +
@@ -253,6 +260,8 @@ func (c *comparison) enum(why *reasons, r *js.Schema, w written) {
 	}
 }
 
+const tellApart = `objects can be told apart by a property with a "const", if it is "required"`
+
 // combined judges the keywords that combine schemas.
 func (c *comparison) combined(why *reasons, r *js.Schema, w written) {
 	for _, s := range append([]*js.Schema{r.Ref, r.RecursiveRef, target(r.DynamicRef)}, r.AllOf...) {
@@ -270,7 +279,7 @@ func (c *comparison) combined(why *reasons, r *js.Schema, w written) {
 		}
 		for j, other := range r.OneOf {
 			if i >= 0 && j != i && !c.apart(other, w, true, 0) {
-				why.add(r, "oneOf", "may match a value of the writer's schema twice, with schemas %d and %d", i, j)
+				why.add(r, "oneOf", "may match a value of the writer's schema twice, with schemas %d and %d; %s", i, j, tellApart)
 				break
 			}
 		}

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"math"
 	"reflect"
@@ -174,7 +175,20 @@ func (v *Verdict) invalid(err error) error {
 	if errors.As(err, &own) {
 		return err
 	}
-	return refuse(InvalidSchema, "Invalid schema of type %s, details: %v", shorten(v.content.Type), err)
+	return refuse(InvalidSchema, "Invalid schema of type %s, details: %v%s", shorten(v.content.Type), err, v.content.likelyType())
+}
+
+// likelyType is a hint for who has left the type out, and so has said Avro.
+func (c *Content) likelyType() string {
+	var top struct{ Properties, Fields json.RawMessage }
+	switch {
+	case c.Type != Avro:
+	case json.Unmarshal([]byte(c.Text), &top) == nil && top.Properties != nil && top.Fields == nil:
+		return ". It looks like one for the schemaType " + JSON
+	case strings.Contains(c.Text, "message ") && !strings.Contains(c.Text, `"type"`):
+		return ". It looks like one for the schemaType " + Protobuf
+	}
+	return ""
 }
 
 func (v *Verdict) parse(old *Version) (Schema, error) {

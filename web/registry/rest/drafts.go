@@ -1,8 +1,10 @@
 package rest
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"strings"
 	"time"
@@ -74,8 +76,28 @@ func (a *api) register(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := r.misplacedSchema(d); err != nil {
+		return nil, err
+	}
 	d.Amends = true
 	return a.registerDraft(ctx, r, d)
+}
+
+// misplacedSchema refuses a request that has nothing to register but unknown members, as a file with a schema has.
+// It would stand for the latest version, and its sender would be told of a success.
+func (r *request) misplacedSchema(d registry.Draft) error {
+	if d.Text != "" || d.Metadata != nil || d.RuleSet != nil || len(d.Tags) > 0 {
+		return nil
+	}
+	strict := json.NewDecoder(bytes.NewReader(r.Body))
+	strict.DisallowUnknownFields()
+	if err := strict.Decode(new(draftRequest)); err != nil {
+		return &registry.Error{
+			Code:    registry.InvalidSchema,
+			Message: `The request has no "schema" with the schema's text as a string, but an ` + shorten(strings.TrimPrefix(err.Error(), "json: ")),
+		}
+	}
+	return nil
 }
 
 func (a *api) registerDraft(ctx context.Context, r *request, d registry.Draft) (any, error) {

@@ -318,3 +318,26 @@ func TestUnreadableVersionLetsNoChangeThrough(t *testing.T) {
 	s.want("DELETE /subjects/s/versions/1", "", 200)
 	s.want(register, recordBody(""), 200, `"version":4`)
 }
+
+// A file that is sent as it is has no member "schema". That must not pass for the latest version.
+func TestSchemaWithoutItsEnvelope(t *testing.T) {
+	s := newSession(t)
+	s.want(register, recordBody(intField), 200)
+	s.want(register, `{"type":"record","name":"R","fields":[`+textField+`]}`, 422, `has no \"schema\"`)
+	s.want(register, `{"schemaType":"AVRO","shema":"\"int\""}`, 422, `has no \"schema\"`, "shema")
+	s.want(register, `{"subject":"s",`+owner+`}`, 200, `"version":2`)
+}
+
+func TestRefusalNamesTheLikelyType(t *testing.T) {
+	s := newSession(t)
+	s.want(register, schemaBody("", message), 422, "schemaType PROTOBUF")
+	s.want(register, schemaBody("", `{"type":"object","properties":{}}`), 422, "schemaType JSON")
+	s.want(register, recordBody(`{"name":"properties","type":"message "}`), 422, "!schemaType")
+}
+
+// Clients put the path after an address that may end with a slash.
+func TestPathAfterTwoSlashes(t *testing.T) {
+	s := newSession(t)
+	s.want("POST //subjects/s/versions", recordBody(intField), 200)
+	s.want("DELETE /subjects//s", "", 404)
+}

@@ -157,7 +157,8 @@ func parse(w http.ResponseWriter, r *http.Request) (*call, *route, *reply) {
 
 // splitPath takes a path apart. Only then its parts are unescaped: subjects may have slashes.
 func splitPath(escaped string) ([]string, error) {
-	escaped = strings.TrimSuffix(strings.TrimPrefix(escaped, "/"), "/")
+	// Clients put the path after an address that may end with a slash.
+	escaped = strings.TrimSuffix(strings.TrimLeft(escaped, "/"), "/")
 	if escaped == "" {
 		return nil, nil
 	}

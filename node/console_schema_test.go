@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/web/registry/decode"
 )
 
@@ -59,6 +60,49 @@ func TestConsoleReadsRecordsBySchema(t *testing.T) {
 	for path, want := range map[string]string{"/ui/topics/t/records/0/0": "schema 2", "/ui/topics/t/records/0/2": "not as schema 2 says", "/ui/topics/t/records/0/3": "hex"} {
 		if _, page := d.do(http.MethodGet, path, ""); !strings.Contains(page, want) {
 			t.Errorf("%s lacks %q\n%s", path, want, page)
+		}
+	}
+}
+
+func startSchemaUser(t *testing.T) consoleUser {
+	t.Helper()
+	u := startConsoleUser(t)
+	u.grant(topicRight(metadata.ACLAll, "t"))
+	u.grant(topicRight(metadata.ACLAll, "_schemas"))
+	return u
+}
+
+// Each context counts its ids from 1. Deserializers tell them apart by the topic's subject.
+func TestConsoleFindsSchemasInContexts(t *testing.T) {
+	t.Parallel()
+	u := startSchemaUser(t)
+	const write = "/ui/topics/t/write"
+	u.sends("/ui/new-schema", `subject=other&schema="bytes"`, "is registered")
+	u.sends("/ui/new-schema", "subject=:.team:t-value&schema="+billSchema, "is registered")
+	u.sends(write, "value=hello", "does not fit version 1 of :.team:t-value")
+	record := u.address(u.sends(write, `value={"sum":12.5}`, "The record was written", `{"sum":12.50}`), "/ui/topics/t/records/")
+	u.sees(u.address(u.sees(record), write+"?"), `"sum":12.50`, ":.team:t-value, version 1")
+}
+
+func TestConsoleNamesTheTypeOfARecord(t *testing.T) {
+	t.Parallel()
+	u := startSchemaUser(t)
+	const (
+		write  = "/ui/topics/t/write"
+		events = `[{"type":"record","name":"Made","fields":[{"name":"orderId","type":"int"}]},{"type":"record","name":"Gone","fields":[{"name":"orderId","type":"int"}]}]`
+	)
+	u.sends("/ui/new-schema", "subject=a&schema="+events, "is registered")
+	u.sends("/ui/new-schema", "subject=p&kind=PROTOBUF&schema="+url.QueryEscape(`syntax = "proto3"; message A {} message B { int32 order_id = 1; }`), "is registered")
+	for form, want := range map[string]string{
+		`value-subject=a&value={"Gone":{"orderId":7}}`:         "schema 1, Gone",
+		`value-subject=p&value-message=B&value={"order_id":7}`: "schema 2, B",
+	} {
+		u.sees(u.address(u.sends(write, form, "The record was written"), "/ui/topics/t/records/"), want)
+	}
+	// Protobuf is shown with the names of its JSON. People know those of the schema.
+	for query, want := range map[string]int{"$.orderId==7": 2, "$.order_id==7": 1} {
+		if found := u.sees("/ui/topics/t/download?in=json&q=" + query); strings.Count(found, `"offset"`) != want {
+			t.Errorf("%s finds %s, want %d records", query, found, want)
 		}
 	}
 }

@@ -12,6 +12,10 @@ type decoded struct {
 	json []byte
 	// schema is the id that the record names, empty if the registry has no such schema.
 	schema string
+	// id, by and payload are set with json.
+	id      decode.ID
+	by      registry.Schema
+	payload []byte
 }
 
 // decode reads a record's key and value if they were written with schemas.
@@ -20,6 +24,8 @@ func (v *visit) decode(r *record) {
 		r.decodedKey, r.decodedValue = v.decoded(r, r.Key, decode.KeyHeader), v.decoded(r, r.Value, decode.ValueHeader)
 	}
 }
+
+var subjectSuffixes = map[string]string{decode.KeyHeader: "-key", decode.ValueHeader: "-value"}
 
 func (v *visit) decoded(r *record, data []byte, header string) decoded {
 	if data == nil {
@@ -31,7 +37,12 @@ func (v *visit) decoded(r *record, data []byte, header string) decoded {
 			named = h.Value
 		}
 	}
-	text, id, ok, err := decode.JSON(data, named, func(id decode.ID) registry.Schema { return v.site.o.Schemas.Schema(v.Context(), id) })
+	var d decoded
+	text, id, ok, err := decode.JSON(data, named, func(id decode.ID) registry.Schema {
+		d.id, d.id.Subject = id, r.Topic+subjectSuffixes[header]
+		d.by = v.site.o.Schemas.Schema(v.Context(), d.id)
+		return d.by
+	})
 	switch {
 	case !ok:
 		return decoded{}
@@ -41,7 +52,20 @@ func (v *visit) decoded(r *record, data []byte, header string) decoded {
 		v.notice("Records with the schema %s are not decoded: %s", id, err)
 		return decoded{schema: id.String()}
 	}
-	return decoded{text, id.String()}
+	d.json, d.schema = text, id.String()
+	_, d.payload, _ = decode.Split(data, named)
+	return d
+}
+
+// typeName is empty unless the schema can have several types of records. Their JSON may look alike.
+func (d decoded) typeName() string {
+	switch s := d.by.(type) {
+	case registry.MessageSet:
+		return s.MessageOf(d.payload)
+	case registry.Union:
+		return s.BranchOf(d.payload)
+	}
+	return ""
 }
 
 // show is read for bytes that may have a schema.
@@ -49,6 +73,9 @@ func (d decoded) show(data []byte, most int) content {
 	if d.json != nil {
 		c := read(d.json, "", most)
 		c.Kind, c.Size = "schema "+d.schema, int64(len(data))
+		if name := d.typeName(); name != "" {
+			c.Kind += ", " + name
+		}
 		return c
 	}
 	c := read(data, "", most)

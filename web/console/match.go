@@ -2,13 +2,18 @@ package console
 
 import (
 	"bytes"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
 
+	"github.com/gregor-broker/gregor/web/registry"
 	"github.com/gregor-broker/gregor/web/registry/decimal"
 )
 
@@ -44,13 +49,47 @@ func newMatch(in, text string) (match, error) {
 	return func(r *record) bool { return has(r.value()) }, nil
 }
 
-// containing looks for a text. One without capitals finds them, too.
+// containing looks for a text, also where JSON has escaped it. One without capitals finds them, too.
 func containing(text string) func([]byte) bool {
-	want := []byte(text)
-	if strings.ToLower(text) != text {
-		return func(b []byte) bool { return bytes.Contains(b, want) }
+	want, anyCase := []byte(text), strings.ToLower(text) == text
+	has := func(b []byte) bool {
+		return bytes.Contains(b, want) || anyCase && bytes.Contains(bytes.ToLower(b), want)
 	}
-	return func(b []byte) bool { return bytes.Contains(b, want) || bytes.Contains(bytes.ToLower(b), want) }
+	return func(b []byte) bool { return has(b) || bytes.IndexByte(b, '\\') >= 0 && has(unescaped(b)) }
+}
+
+// unescaped has the characters that JSON's escapes stand for, except \n and its like.
+// Python writes all beyond ASCII as \u00fc, Go does so with & and <, and PHP writes \/.
+func unescaped(b []byte) []byte {
+	const unitSize = len(`\u00fc`)
+	out := make([]byte, 0, len(b))
+	for len(b) > 0 {
+		size := 1
+		switch r, ok := escapedUnit(b); {
+		case ok:
+			size = unitSize
+			if low, _ := escapedUnit(b[size:]); utf16.DecodeRune(r, low) != utf8.RuneError {
+				r, size = utf16.DecodeRune(r, low), 2*unitSize
+			}
+			out = utf8.AppendRune(out, r)
+		case len(b) > 1 && b[0] == '\\' && strings.IndexByte(`\/"`, b[1]) >= 0:
+			out, size = append(out, b[1]), 2
+		default:
+			out = append(out, b[0])
+		}
+		b = b[size:]
+	}
+	return out
+}
+
+// escapedUnit reads \u and four hexadecimal digits.
+func escapedUnit(b []byte) (unit rune, ok bool) {
+	var n [2]byte
+	if len(b) < 6 || b[0] != '\\' || b[1] != 'u' {
+		return 0, false
+	}
+	_, err := hex.Decode(n[:], b[2:6])
+	return rune(n[0])<<8 | rune(n[1]), err == nil
 }
 
 // matchKey compares whole keys, as text, as the JSON of their schema, or as the number that the bytes are.
@@ -203,11 +242,27 @@ func (q *query) matches(r *record) bool {
 	d := json.NewDecoder(bytes.NewReader(r.value()))
 	d.UseNumber()
 	var v any
-	return d.Decode(&v) == nil && q.within(v, q.path)
+	_, protobuf := r.decodedValue.by.(registry.MessageSet)
+	return d.Decode(&v) == nil && q.within(v, q.path, protobuf)
+}
+
+// protobufJSONName is what a field is shown as: order_id as orderId.
+func protobufJSONName(field string) string {
+	var name strings.Builder
+	for i, r := range field {
+		switch {
+		case r == '_':
+		case i > 0 && field[i-1] == '_':
+			name.WriteRune(unicode.ToUpper(r))
+		default:
+			name.WriteRune(r)
+		}
+	}
+	return name.String()
 }
 
 // within follows a path, which may have many ends.
-func (q *query) within(v any, path []step) bool {
+func (q *query) within(v any, path []step, protobuf bool) bool {
 	if len(path) == 0 {
 		return q.holds(v)
 	}
@@ -216,24 +271,27 @@ func (q *query) within(v any, path []step) bool {
 	case map[string]any:
 		if s.all {
 			for _, one := range v {
-				if q.within(one, rest) {
+				if q.within(one, rest, protobuf) {
 					return true
 				}
 			}
 			return false
 		}
 		one, ok := v[s.field]
-		return ok && s.index == noIndex && q.within(one, rest)
+		if !ok && protobuf {
+			one, ok = v[protobufJSONName(s.field)]
+		}
+		return ok && s.index == noIndex && q.within(one, rest, protobuf)
 	case []any:
 		if s.all {
 			for _, one := range v {
-				if q.within(one, rest) {
+				if q.within(one, rest, protobuf) {
 					return true
 				}
 			}
 			return false
 		}
-		return s.index != noIndex && s.index < len(v) && q.within(v[s.index], rest)
+		return s.index != noIndex && s.index < len(v) && q.within(v[s.index], rest, protobuf)
 	}
 	return false
 }

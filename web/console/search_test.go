@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -68,4 +69,29 @@ func TestDownload(t *testing.T) {
 	if files < 2 || offset != 300 {
 		t.Errorf("%d records in %d files", offset, files)
 	}
+}
+
+func TestSearchFindsEscapedText(t *testing.T) {
+	r := &record{Value: []byte(`{"name":"M\u00dcller","in":{"firm":"AT\u0026T"},"mood":"\ud83d\ude00","url":"a\/b","path":"c:\\u0041","cut":"\ud83d"}`)}
+	for text, want := range map[string]bool{"müller": true, "Müller": false, "AT&T": true, "😀": true, "a/b": true, `\u0026`: true, "c:A": false, `c:\A`: false} {
+		if m, _ := newMatch(inValue, text); m(r) != want {
+			t.Errorf("%s: want %t", text, want)
+		}
+	}
+	if m, _ := newMatch(inJSON, "$.in contains AT&T"); !m(r) {
+		t.Error("AT&T is not found in an object")
+	}
+}
+
+// FuzzUnescaped wants of a string what JSON's own reader makes of it.
+func FuzzUnescaped(f *testing.F) {
+	f.Add(`\u00fc\ud83d\ude00\ud83d\/\\u0041\"`)
+	f.Add(`\u00`)
+	f.Fuzz(func(t *testing.T, text string) {
+		got := string(unescaped([]byte(text)))
+		var want string
+		if json.Unmarshal([]byte(`"`+text+`"`), &want) == nil && utf8.ValidString(text) && !strings.ContainsAny(want, "\b\f\n\r\t") && got != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	})
 }

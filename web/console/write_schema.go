@@ -111,10 +111,10 @@ func (v *visit) fillPart(form url.Values, field string, data []byte, d decoded) 
 	}
 	id, payload, ok := decode.Split(data, nil)
 	var versions []schemaVersion
-	if !ok || v.registry(http.MethodGet, "/schemas/ids/"+id.String()+"/versions", nil, &versions) != nil || len(versions) == 0 {
+	if !ok || v.registry(http.MethodGet, "/schemas/ids/"+id.String()+"/versions?subject="+url.QueryEscape(d.id.Subject), nil, &versions) != nil || len(versions) == 0 {
 		return false
 	}
-	encoder, ok := v.site.o.Schemas.Schema(v.Context(), id).(registry.Encoder)
+	encoder, ok := d.by.(registry.Encoder)
 	if !ok {
 		return false
 	}

@@ -33,6 +33,8 @@ type ID struct {
 	Number int32
 	// GUID is the schema's id in every registry, as 8-4-4-4-12 hexadecimal digits.
 	GUID string
+	// Subject is that of the record's topic, or empty. It tells in which context Number counts.
+	Subject string
 }
 
 func (id ID) String() string {

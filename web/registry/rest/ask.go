@@ -27,12 +27,12 @@ func (s *Server) Ask(ctx context.Context, who webaccess.Client, method, path str
 	return out.Status, out.Body
 }
 
-// HasSubject says whether a subject has a version. It asks for no right: a user who writes to a topic
-// has to learn that its consumers expect a schema.
+// HasSubject says whether a subject has a version, in any context. It asks for no right: a user who writes to
+// a topic has to learn that its consumers expect a schema.
 func (s *Server) HasSubject(ctx context.Context, subject string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookUpTime)
 	defer cancel()
-	status := s.calls.do(ctx, &call{Method: http.MethodGet, Path: []string{"subjects", subject, "versions"}}).Status
+	status := s.calls.do(ctx, &call{Method: http.MethodGet, Path: []string{"subjects", subject, "versions", "latest"}}).Status
 	if status != http.StatusOK && status != http.StatusNotFound {
 		return false, fmt.Errorf("The schema registry answers %d.", status)
 	}

@@ -86,7 +86,7 @@ func (s *Server) load(ctx context.Context, id decode.ID) (_ registry.Schema, tex
 	if id.GUID != "" {
 		path = []string{"schemas", "guids", id.GUID}
 	}
-	answer := s.look(ctx, path)
+	answer := s.look(ctx, path, id.Subject)
 	if answer == nil {
 		return nil, 0
 	}
@@ -105,9 +105,10 @@ func (s *Server) load(ctx context.Context, id decode.ID) (_ registry.Schema, tex
 	return found, textBytes + len(answer.Schema)
 }
 
-// look asks the leader for a schema.
-func (s *Server) look(ctx context.Context, path []string) *schemaAnswer {
-	r := s.calls.do(ctx, &call{Method: http.MethodGet, Path: path, Query: url.Values{"deleted": {"true"}, "referenceFormat": {"qualified"}}})
+// look asks the leader for a schema. The subject may be empty; it chooses the context of an id.
+func (s *Server) look(ctx context.Context, path []string, subject string) *schemaAnswer {
+	query := url.Values{"deleted": {"true"}, "referenceFormat": {"qualified"}, "subject": {subject}}
+	r := s.calls.do(ctx, &call{Method: http.MethodGet, Path: path, Query: query})
 	answer := &schemaAnswer{}
 	if r.Status != http.StatusOK || json.Unmarshal(r.Body, answer) != nil {
 		return nil
@@ -122,7 +123,7 @@ func (s *Server) sources(ctx context.Context, refs []registry.Ref, seen map[regi
 		at := registry.Ref{Subject: r.Subject, Version: r.Version}
 		source := seen[at]
 		if source == nil {
-			answer := s.look(ctx, []string{"subjects", r.Subject, "versions", strconv.Itoa(int(r.Version))})
+			answer := s.look(ctx, []string{"subjects", r.Subject, "versions", strconv.Itoa(int(r.Version))}, "")
 			if answer == nil || len(seen) == mostSources {
 				return nil, false
 			}

@@ -104,7 +104,11 @@ func (h *history) withID(id int32) *Version {
 func (s *State) Sharing(v *Version, deleted bool) []*Version {
 	context, _ := SplitSubject(v.Subject)
 	out := []*Version{}
-	for p := range s.contexts[context].ids[v.ID].places {
+	id := s.contexts[context].ids[v.ID]
+	if id == nil {
+		return out // It was deleted for good since the caller found it.
+	}
+	for p := range id.places {
 		if other := s.at(p); deleted || !other.Deleted {
 			out = append(out, other)
 		}
@@ -128,7 +132,7 @@ func (s *State) ByGUID(guid string) (out []*Version) {
 			continue
 		}
 		for _, kind := range []string{Avro, JSON, Protobuf} {
-			if id, ok := c.contents[contentKey{kind, guid}]; ok {
+			if id, ok := c.contents[contentKey{kind, guid}]; ok && c.ids[id] != nil {
 				out = append(out, s.at(c.ids[id].first))
 				break
 			}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -135,11 +136,11 @@ func matchHeader(text string) match {
 type query struct {
 	path []step
 	op   string
-	// want is the text of a string, or of anything else in JSON. number and date are set if it is one.
-	want   string
-	number *decimal.Number
-	date   *time.Time
-	quoted bool
+	// want is the text of a string, or of anything else in JSON. number, date and timeOfDay are set if it is one.
+	want            string
+	number          *decimal.Number
+	date, timeOfDay *time.Time
+	quoted          bool
 }
 
 // step is one part of a path: a field, an element, or with all every element or field.
@@ -152,6 +153,15 @@ type step struct {
 const noIndex = -1
 
 var errQuery = errors.New(`a query looks like this: $.order.id == 7, $.items[0].sku == "A-1", $.name contains ann, or $.order`)
+
+var (
+	errComparisons = errors.New("a query has one comparison, without && or ||; text that looks like a second one needs quotes")
+
+	secondComparison = regexp.MustCompile(`(?i)(&&|\|\||\s(and|or)\s)\s*\$[.\[]`)
+	oneQuotedText    = regexp.MustCompile(`^("(\\.|[^"\\])*"|'[^']*')$`)
+	// quotedField is the inside of ["name"] or ['name'], where the name may have a ].
+	quotedField = regexp.MustCompile(`^("(?:\\.|[^"\\])*"|'[^']*')\]`)
+)
 
 func parseQuery(text string) (*query, error) {
 	rest, ok := strings.CutPrefix(strings.TrimSpace(text), "$")
@@ -186,6 +196,9 @@ func (q *query) compare(op, want string) (*query, error) {
 	if want == "" {
 		return nil, errQuery
 	}
+	if secondComparison.MatchString(want) && !oneQuotedText.MatchString(want) {
+		return nil, errComparisons
+	}
 	if n := len(want); n >= 2 && want[0] == '\'' && want[n-1] == '\'' {
 		q.want, q.quoted = want[1:n-1], true
 	} else if want[0] == '"' {
@@ -198,6 +211,8 @@ func (q *query) compare(op, want string) (*query, error) {
 	}
 	if at, ok := parseDate(q.want); ok {
 		q.date = &at
+	} else if at, ok := parseTimeOfDay(q.want); ok {
+		q.timeOfDay = &at
 	}
 	return q, nil
 }
@@ -217,11 +232,16 @@ func parseStep(rest string) (step, string, error) {
 		return s, rest, nil
 	}
 	inside, after, ok := strings.Cut(rest[1:], "]")
+	if quoted := quotedField.FindStringSubmatch(rest[1:]); quoted != nil {
+		inside, after = quoted[1], rest[1+len(quoted[0]):]
+	}
 	if !ok {
 		return s, "", errQuery
 	}
 	if n := len(inside); n >= 2 && (inside[0] == '\'' || inside[0] == '"') && inside[n-1] == inside[0] {
-		s.field = inside[1 : n-1]
+		if json.Unmarshal([]byte(inside), &s.field) != nil {
+			s.field = inside[1 : n-1]
+		}
 		return s, after, nil
 	}
 	if s.all = inside == "*"; s.all {
@@ -296,7 +316,7 @@ func (q *query) within(v any, path []step, protobuf bool) bool {
 	return false
 }
 
-// holds compares numbers as numbers, dates as times, and all else as text.
+// holds compares numbers as numbers, dates and times of day as times, and all else as text.
 func (q *query) holds(v any) bool {
 	if q.op == "" {
 		return true
@@ -305,6 +325,11 @@ func (q *query) holds(v any) bool {
 	if !isText {
 		b, _ := json.Marshal(v) // it came out of JSON
 		text = string(b)
+	}
+	if q.timeOfDay != nil && q.op != "contains" {
+		if at, ok := parseTimeOfDay(text); ok {
+			return compared(q.op, at.Compare(*q.timeOfDay))
+		}
 	}
 	switch {
 	case q.op == "contains":

@@ -150,6 +150,7 @@ func TestQueries(t *testing.T) {
 
 func FuzzQuery(f *testing.F) {
 	f.Add(`$.a[0]['b'] == "c"`, `{"a":[{"b":"c"}]}`)
+	f.Add(`$["a\"]"] > 9:30`, `{"a\"]":"13:45:00"}`)
 	f.Fuzz(func(_ *testing.T, query, value string) {
 		if q, err := parseQuery(query); err == nil {
 			q.matches(&record{Value: []byte(value)})

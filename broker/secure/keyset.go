@@ -106,7 +106,7 @@ func keysClient(entry *auth.LoginEntry) (*http.Client, error) {
 	if s.trustType == "" {
 		s.trustType = typeJKS
 	}
-	c, err := load(s)
+	c, err := load(s, false)
 	if err != nil {
 		return nil, err
 	}

@@ -27,8 +27,8 @@ type credentials struct {
 	client   *tls.Config
 }
 
-// load reads the stores and checks all settings.
-func load(s tlsSettings) (*credentials, error) {
+// load reads the stores and checks all settings. serves is false for a client, whose key has no say in the suites.
+func load(s tlsSettings, serves bool) (*credentials, error) {
 	own, err := s.keyStore()
 	if err != nil {
 		return nil, err
@@ -38,7 +38,11 @@ func load(s tlsSettings) (*credentials, error) {
 		return nil, err
 	}
 	trusted := poolOf(authorities)
-	base, cautions, err := s.base(own)
+	var served *tls.Certificate
+	if serves {
+		served = own
+	}
+	base, cautions, err := s.base(served)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +145,7 @@ func newTLS(v *config.Values, listener string, sasl, server, nodes bool) (*TLS, 
 }
 
 func (t *TLS) load(s tlsSettings) (*credentials, error) {
-	c, err := load(s)
+	c, err := load(s, t.serves)
 	switch {
 	case err != nil || !t.serves:
 		return c, err

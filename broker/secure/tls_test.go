@@ -209,3 +209,17 @@ func TestOwnCertificateMustSuitClientAuth(t *testing.T) {
 		}
 	}
 }
+
+// A suite of TLS 1.2 names the kind of the server's key. The client's may be of another kind.
+func TestSuitesOfAClientNeedNotFitItsKey(t *testing.T) {
+	a := must(certify.New())
+	v := storesOf(t, issue(a, asUsual, "alice"), a.PEM, "ssl.cipher.suites=TLS_AES_256_GCM_SHA384,TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384")
+	if d, err := NewDialer(v, "X", "SSL", "", nil); err != nil {
+		t.Error(err)
+	} else if highest := d.tls.now.Load().client.MaxVersion; highest != tls.VersionTLS12 {
+		t.Errorf("the client offers %s, with suites that the list lacks", tls.VersionName(highest))
+	}
+	if _, err := NewListener(v, "X", "SSL", Options{}); err == nil {
+		t.Error("a listener starts that can serve no suite of the list")
+	}
+}

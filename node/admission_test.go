@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 
@@ -105,6 +106,37 @@ func TestDynamicTLSSettingsHoldFromTheStart(t *testing.T) {
 	}
 	c.stop(1)
 	c.start("broker,controller", 1)
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.nodes[1].Addr("")), kgo.DialTLSConfig(a.Client("")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if client.Ping(t.Context()) == nil {
+		t.Error("a client without a certificate gets in after the restart")
+	}
+}
+
+// The store that a request named a year ago is gone, and the node's configuration has a new one.
+func TestUnusableDynamicKeyStoreOpensNoListener(t *testing.T) {
+	t.Parallel()
+	a := testutil.NewAuthority(t)
+	c := newCluster(t, 1, append(between(t, a, "SSL"), "ssl.client.auth=requested")...)
+	c.start("broker,controller", 1)
+	store := a.Store(t.TempDir(), "last-year.pem", pkix.Name{CommonName: "node"}, "127.0.0.1")
+	answers, err := admin(t, c.nodes[1].Addr(""), asNode(a, "SSL")...).AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{
+		{Name: "listener.name.plaintext.ssl.client.auth", Value: new("required")}, {Name: "listener.name.plaintext.ssl.keystore.location", Value: &store},
+	}, 1)
+	if err != nil || answers[0].Err != nil {
+		t.Fatal(answers, err)
+	}
+	c.stop(1)
+	if err := os.Remove(store); err != nil {
+		t.Fatal(err)
+	}
+	c.start("broker,controller", 1)
+	if _, err := admin(t, c.nodes[1].Addr(""), asNode(a, "SSL")...).BrokerMetadata(t.Context()); err != nil {
+		t.Error(err)
+	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.nodes[1].Addr("")), kgo.DialTLSConfig(a.Client("")))
 	if err != nil {
 		t.Fatal(err)

@@ -245,7 +245,9 @@ func (n *Node) start(ctx context.Context, o Options) error {
 		return err
 	}
 	n.background.Go(func() { n.warnOfUnheeded(own) })
-	n.security.watcher.Look() // dynamic TLS settings hold for the first client, too
+	if err := n.security.watcher.Begin(); err != nil { // dynamic TLS settings hold for the first client, too
+		return err
+	}
 	if err := n.followUsersDir(ctx, o.Config); err != nil {
 		return err
 	}

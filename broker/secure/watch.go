@@ -51,6 +51,21 @@ func (w *Watcher) Run(ctx context.Context) {
 	}
 }
 
+// Begin is the first Look of a node that has its dynamic settings. An error says that a listener
+// would let in clients whom they keep out.
+func (w *Watcher) Begin() error {
+	w.Look()
+	for _, l := range w.listeners {
+		if l.tls == nil {
+			continue
+		}
+		if err := l.tls.takeUpParts(w.log); err != nil {
+			return fmt.Errorf("listener %s: %w", l.Name, err)
+		}
+	}
+	return nil
+}
+
 // Look takes up what has changed. What does not do changes nothing.
 func (w *Watcher) Look() {
 	for _, l := range w.listeners {

@@ -107,6 +107,8 @@ type ACLQuestion struct {
 	Operation ACLOperation
 	Type      ACLResourceType
 	Name      string
+	// Personally leaves out the entries for User:*.
+	Personally bool
 }
 
 // ACLAnswer says what the entries say to a question.
@@ -167,7 +169,7 @@ func (s *ACLSet) about(t ACLResourceType, name string) func(yield func(ACLResour
 }
 
 func (e *aclEntry) isFor(q ACLQuestion) bool {
-	return (e.Principal == q.Principal || e.Principal == "User:*") && e.host.matches(q.Host)
+	return (e.Principal == q.Principal || e.Principal == "User:*" && !q.Personally) && e.host.matches(q.Host)
 }
 
 func (e *aclEntry) meets(q ACLQuestion) bool {

@@ -17,16 +17,27 @@ func (i *Image) NodesUse(listener string, asking int32) bool {
 	return i.controller.fence != 0 && uses(i.controller.record.ID, i.controller.record.Listener)
 }
 
-// BrokersGoBy reports whether a registered broker that is no controller shows a distinguished name
-// to controllers. A registration that an earlier version wrote may be of any name.
-func (i *Image) BrokersGoBy(name string) bool {
+// BrokersUse is NodesUse for brokers that say which listener they use. Such a broker takes every client
+// of that listener for a node.
+func (i *Image) BrokersUse(listener string, asking int32) bool {
+	for _, b := range i.regs {
+		if b.liveRev != 0 && b.id != asking && strings.EqualFold(b.live.Listener, listener) {
+			return true
+		}
+	}
+	return false
+}
+
+// BrokersGoingBy lists the registered brokers that are no controllers and show a distinguished name to
+// controllers. A registration that an import or an earlier version wrote may be of any name.
+func (i *Image) BrokersGoingBy(name string) (ids []int32) {
 	for _, b := range i.regs {
 		if b.regRevision == 0 || i.Controller(b.id) != nil {
 			continue
 		}
 		if shown := b.reg.Certificate; shown == nil || strings.EqualFold(*shown, name) {
-			return true
+			ids = append(ids, b.id)
 		}
 	}
-	return false
+	return ids
 }

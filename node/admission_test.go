@@ -56,7 +56,7 @@ func TestNameInACertificateReplacesNoPassword(t *testing.T) {
 }
 
 // A controller whose machine is gone would hold up each connection for seconds.
-func TestSuperUserWaitsForNoOtherController(t *testing.T) {
+func TestWhoHasTheRightWaitsForNoOtherController(t *testing.T) {
 	t.Parallel()
 	a := testutil.NewAuthority(t)
 	c := newCluster(t, 1, append(between(t, a, "SSL"), "super.users=User:CN=node;User:CN=broker")...)
@@ -80,12 +80,17 @@ func TestSuperUserWaitsForNoOtherController(t *testing.T) {
 	running := c.nodes[1]
 	n := &Node{ctx: t.Context(), access: running.access, quorum: &quorum{listener: running.quorum.listener, address: root.Addr().String()}}
 	n.security = &security{listeners: running.security.listeners}
+	n.security.know(running.controller.Image)
 	n.security.nodes = n.security.listeners["CONTROLLER"].NodeCertificates([]string{other.Addr().String()})
 	port := splitPort(root, n.admit)
 	defer port.close()
 	go http.Serve(port.members, http.NotFoundHandler())
 	if !reachesStore(t, a, n, a.Store(t.TempDir(), "broker.pem", pkix.Name{CommonName: "broker"}, "127.0.0.1")) {
 		t.Error("a super user is refused")
+	}
+	setClusterAction(t, running, "User:CN=other", metadata.ACLAllow)
+	if !reachesStore(t, a, n, a.Store(t.TempDir(), "other.pem", pkix.Name{CommonName: "other"}, "127.0.0.1")) {
+		t.Error("a broker with an entry is refused")
 	}
 	other.Close()
 	if <-asked {

@@ -71,16 +71,26 @@ func (s *controllerServer) close() {
 
 // controllerClient is who is at the other end of a connection.
 type controllerClient struct {
-	info    handler.ConnInfo
-	who     auth.Principal
-	expired func() bool
+	info handler.ConnInfo
+	who  auth.Principal
+	// admitted is nil where nobody looked who connects.
+	admitted *secure.Admitted
+}
+
+// logsInAgain is as secure.Admitted's.
+func (c *controllerClient) logsInAgain(frame []byte) (taken bool, err error) {
+	if c.admitted != nil {
+		taken, err = c.admitted.LogsInAgain(frame)
+		c.who = c.admitted.Who
+	}
+	return taken, err
 }
 
 func (s *controllerServer) client(c net.Conn) *controllerClient {
-	o := &controllerClient{who: auth.Anonymous, expired: func() bool { return false }}
+	o := &controllerClient{who: auth.Anonymous}
 	o.info = handler.ConnInfo{Listener: s.name, FromNodes: !s.secured}
 	if a, ok := c.(*secure.Admitted); ok {
-		o.who, o.expired = a.Who, a.Expired
+		o.who, o.admitted = a.Who, a
 		o.info.FromNodes = o.info.FromNodes || a.Node
 	}
 	o.info.Principal = o.who.String()
@@ -100,8 +110,13 @@ func (s *controllerServer) serve(c net.Conn) {
 	r := bufio.NewReader(c)
 	for {
 		frame, err := readRequest(r)
-		if err != nil || client.expired() {
+		if err != nil || c.SetWriteDeadline(time.Now().Add(answerTimeout)) != nil {
 			return
+		}
+		if taken, err := client.logsInAgain(frame); err != nil {
+			return
+		} else if taken {
+			continue
 		}
 		answer, err := s.answer(client, frame)
 		if err != nil {

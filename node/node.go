@@ -533,6 +533,7 @@ func (n *Node) answerCalls(o Options) error {
 	n.asked = serveController(n.port.kafka, name, n.security.listeners[name] != nil, h)
 	n.onClose(closeControllerServer, n.asked.close)
 	n.background.Go(n.stayRegistered)
+	n.background.Go(n.warnOfAdmittingName)
 	if n.storeOwned && n.quorum.observes() {
 		n.background.Go(func() { n.awaitVote(o.Config) })
 	}

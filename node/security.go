@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -12,15 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gregor-broker/gregor/auth"
-	"github.com/gregor-broker/gregor/broker/access"
-	"github.com/gregor-broker/gregor/broker/handler"
 	"github.com/gregor-broker/gregor/broker/secure"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/protocol"
 )
 
 // security is how this node's listeners are secured, and how it connects to those of
@@ -150,70 +143,6 @@ func (n *Node) otherControllers() (addresses []string) {
 	}
 	slices.Sort(addresses)
 	return slices.DeleteFunc(slices.Compact(addresses), func(address string) bool { return address == n.quorum.address })
-}
-
-// admit finds out who connects to the controllers' port. Requests of Kafka's protocol are
-// looked at one by one. Whoever speaks to the store itself can change all metadata: with
-// access control that takes the right to act for the cluster.
-func (n *Node) admit(c net.Conn) (*secure.Admitted, error) {
-	l := n.security.listeners[n.quorum.listener.Name]
-	a, err := l.Admit(c, func(h protocol.Header, _ []byte) (kmsg.Response, error) {
-		return handler.ControllerVersions(h.Version), nil
-	})
-	if err == nil && l != nil {
-		err = n.authorize(a)
-	}
-	if errors.Is(err, secure.ErrRefused) || errors.Is(err, secure.ErrHandshake) {
-		n.log.Info().Err(err).Str("listener", n.quorum.listener.Name).Stringer("client", c.RemoteAddr()).Msg("failed authentication")
-	}
-	return a, err
-}
-
-// authorize finds out whether a connection is a node's, and refuses others the metadata store.
-func (n *Node) authorize(a *secure.Admitted) error {
-	if !a.LoginMissing && n.mayDoEverything(a.Who) {
-		return nil // a look at its certificate could wait for a controller that is gone
-	}
-	a.Node = a.Node || n.isRegisteredBroker(a) || n.security.nodes.Has(n.ctx, a)
-	switch {
-	case a.Node:
-	case a.LoginMissing:
-		return fmt.Errorf("%w: no login by SASL, and the certificate %q is not a node's", secure.ErrRefused, a.Certificate())
-	case a.First[0] != 0 && !n.actsForCluster(a.Who, a.RemoteAddr()):
-		return fmt.Errorf("%w: %s may not act for the cluster; if it is a node, add it to super.users", secure.ErrRefused, a.Who)
-	}
-	return nil
-}
-
-// isRegisteredBroker serves clusters whose brokers have the controllers' distinguished name and no
-// right for it. Such a broker has nothing else to show: it serves no key before it has the metadata, and
-// its key may have been renewed meanwhile. The name counts only while the cluster has such a broker.
-func (n *Node) isRegisteredBroker(a *secure.Admitted) bool {
-	if !n.security.nodes.SharesName(a) || n.security.clusterID() == "" {
-		return false
-	}
-	client := clientAt(a.Who, a.RemoteAddr())
-	return (*n.security.image.Load())().BrokersGoBy(a.Certificate()) &&
-		!n.access.Foresee(client, access.ClusterAction).DeniedByName(client.Principal)
-}
-
-func (n *Node) mayDoEverything(who auth.Principal) bool {
-	return n.access == nil || n.access.IsSuperUser(who.String())
-}
-
-func (n *Node) actsForCluster(who auth.Principal, from net.Addr) bool {
-	if n.security.clusterID() == "" {
-		return false // the entries are not known yet
-	}
-	return n.access.Decide(clientAt(who, from), access.ClusterAction).Allowed
-}
-
-func clientAt(who auth.Principal, from net.Addr) access.Client {
-	client := access.Client{Principal: who.String()}
-	if tcp, ok := from.(*net.TCPAddr); ok {
-		client.Host = tcp.AddrPort().Addr().Unmap()
-	}
-	return client
 }
 
 // nodeLogins is handler.Broker's NodeLogins.

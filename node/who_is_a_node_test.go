@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -89,6 +90,33 @@ func TestClientIDMakesNoNode(t *testing.T) {
 	}
 }
 
+// A cluster is secured with passwords before it gets an authorizer. Each node has a user of its own.
+func TestBrokersWithOwnUsersChangeTheirListener(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	start := func(roles string, id int32, user, listener string) {
+		c.lines = []string{
+			"inter.broker.listener.name=" + listener, "listener.security.protocol.map=OLD:PLAINTEXT,NEW:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+			"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN",
+			"listener.name.new.plain.sasl.jaas.config=" + strings.Replace(plainEntry, `"admin" password="admin-`, `"`+user+`" password="`+user+"-", 1),
+		}
+		if roles == "broker" {
+			c.lines = append(c.lines, "listeners=OLD://127.0.0.1:0,NEW://127.0.0.1:0")
+		}
+		c.start(roles, id)
+	}
+	start("controller", 1, "admin", "OLD")
+	start("broker", 2, "alice", "OLD")
+	start("broker", 3, "bob", "NEW")
+	c.await(2, "two brokers", serving(2))
+	c.await(3, "two brokers", serving(2))
+	if _, err := c.nodes[3].call(t.Context(), 2, []byte("{}")); err != nil {
+		t.Error("the broker that was restarted first:", err)
+	}
+	c.stop(3)
+	c.stop(2)
+}
+
 // withoutRights is a cluster whose controllers' listener is SSL, and whose certificates have no rights.
 func withoutRights(t *testing.T, a *testutil.Authority) []string {
 	return append(between(t, a, "SSL"), "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "super.users=User:ANONYMOUS;User:CN=broker")
@@ -119,12 +147,11 @@ func TestOwnNameCountsOnlyWhereBrokersGoByIt(t *testing.T) {
 	c.stop(3)
 	startBroker(3, "ssl.keystore.location="+sameName)
 	c.stop(3)
-	if _, err := c.nodes[1].controller.CreateACLs(t.Context(), []metadata.ACL{{
-		ACLResource: metadata.ACLResource{Type: metadata.ACLCluster, Name: metadata.ACLClusterName, Pattern: metadata.ACLPatternLiteral},
-		ACLEntry:    metadata.ACLEntry{Principal: "User:CN=node", Host: "*", Operation: metadata.ACLClusterAction, Permission: metadata.ACLDeny},
-	}}); err != nil {
-		t.Fatal(err)
+	setClusterAction(t, c.nodes[1], "User:*", metadata.ACLDeny)
+	if !reachesStore(t, a, c.nodes[1], sameName) {
+		t.Error("an entry for everybody locks the broker out")
 	}
+	setClusterAction(t, c.nodes[1], "User:CN=node", metadata.ACLDeny)
 	if reachesStore(t, a, c.nodes[1], sameName) {
 		t.Error("the name counts against an entry that denies it the right")
 	}

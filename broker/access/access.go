@@ -114,15 +114,16 @@ func (d Decision) String() string {
 // ByDefault says that neither an entry nor super.users gave the answer.
 func (d Decision) ByDefault() bool { return d.entry == nil && d.rule != superUserRule }
 
-// DeniedByName says that an entry for this very principal refused it.
-func (d Decision) DeniedByName(principal string) bool {
-	return !d.Allowed && d.entry != nil && d.entry.Principal == principal
-}
-
 const superUserRule = "SuperUser"
 
 // Foresee answers a question that no client asked, and does not count it.
 func (a *Authorizer) Foresee(c Client, q Question) Decision { return a.decide(c, q) }
+
+// DeniesByName reports whether an entry for this very principal refuses it, whatever those for everybody say.
+func (a *Authorizer) DeniesByName(c Client, q Question) bool {
+	answer := a.acls().Decide(metadata.ACLQuestion{Principal: c.Principal, Host: c.Host, Operation: q.Operation, Type: q.Type, Name: q.Name, Personally: true})
+	return answer.Rule != nil && !answer.Allowed()
+}
 
 // Decide answers a question and counts it.
 func (a *Authorizer) Decide(c Client, q Question) Decision {

@@ -50,7 +50,7 @@ func (b *Broker) mayActAsNode(r *Request) bool {
 			return d.Allowed
 		}
 	} else if withSASL {
-		return ownLogin
+		return ownLogin || b.Cluster.Image().BrokersUse(c.Listener, b.NodeID)
 	}
 	return ownLogin || b.Cluster.Image().NodesUse(c.Listener, b.NodeID)
 }

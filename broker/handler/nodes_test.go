@@ -58,7 +58,8 @@ func TestNodesOnOtherListeners(t *testing.T) {
 		want                      bool
 	}{
 		{nil, "OWN", "SECURE", "User:node", true},
-		{nil, "SECURE", "SECURE", "User:alice", false},
+		{nil, "SECURE", "SECURE", "User:other-node", true},
+		{nil, "OWN", "SECURE", "User:alice", false},
 		{nil, earlierVersion, "USERS", "User:node", false},
 		{nil, "OLD", "OLD", "User:ANONYMOUS", true},
 		{nil, "OWN", "OLD", "User:ANONYMOUS", false},

@@ -29,21 +29,61 @@ type Admitted struct {
 	// refuses it unless it has the certificate of a node.
 	LoginMissing bool
 
-	left  []byte
-	until time.Time
+	// While reports whether the reason for its admission still holds. The connection fails when it
+	// does not. It may be nil.
+	While func() bool
+
+	left []byte
+	// session is nil where the connection is in clear.
+	session *Session
 }
+
+var errRightLost = errors.New("the other end has lost the right to this connection")
 
 func (a *Admitted) Read(p []byte) (int, error) {
-	if len(a.left) == 0 {
-		return a.Conn.Read(p)
+	if len(a.left) > 0 {
+		n := copy(p, a.left)
+		a.left = a.left[n:]
+		return n, nil
 	}
-	n := copy(p, a.left)
-	a.left = a.left[n:]
-	return n, nil
+	n, err := a.Conn.Read(p)
+	if a.While != nil && !a.While() {
+		return 0, errRightLost
+	}
+	return n, err
 }
 
-// Expired says that the other end had to prove again who it is.
-func (a *Admitted) Expired() bool { return !a.until.IsZero() && time.Now().After(a.until) }
+// Write ends a watch of the metadata store, which goes on without requests. A request of Kafka's
+// protocol gets its answer, also the one that took the right away.
+func (a *Admitted) Write(p []byte) (int, error) {
+	if a.While != nil && a.ForStore() && !a.While() {
+		return 0, errRightLost
+	}
+	return a.Conn.Write(p)
+}
+
+// ForStore says that the other end speaks HTTP. Kafka's requests begin with the upper byte of a length.
+func (a *Admitted) ForStore() bool { return a.First[0] != 0 }
+
+// LogsInAgain answers a frame of Kafka's protocol if it belongs to a new login (KIP-368). An error
+// ends the connection: the login failed, or the last one has run out.
+func (a *Admitted) LogsInAgain(frame []byte) (taken bool, err error) {
+	if a.session == nil {
+		return false, nil
+	}
+	if !a.session.Bare() && len(frame) < smallestRequest {
+		return false, io.ErrUnexpectedEOF
+	}
+	if taken, err = a.session.Takes(frame, time.Now()); !taken {
+		return false, err
+	}
+	err = a.answer(a.session, frame)
+	a.Who = a.session.who // the same principal, but it may have come by a token
+	return true, err
+}
+
+// smallestRequest has a key, a version and a correlation id.
+const smallestRequest = 8
 
 // recordHandshake is the first byte of a TLS connection.
 const recordHandshake = 0x16
@@ -86,7 +126,7 @@ func (l *Listener) Admit(conn net.Conn, versions func(protocol.Header, []byte) (
 	own, _ := l.OwnLogins()
 	a.LoginMissing = s.stage != known
 	a.Node = !a.LoginMissing && slices.Contains(own, s.who.String())
-	a.Who, a.until = s.who, s.until
+	a.Who, a.session = s.who, s
 	return a, nil
 }
 
@@ -119,21 +159,26 @@ func (a *Admitted) converse(s *Session) error {
 		if err != nil {
 			return err
 		}
-		if int64(len(frame)) < size || !s.Bare() && size < 8 {
+		if int64(len(frame)) < size || !s.Bare() && size < smallestRequest {
 			return io.ErrUnexpectedEOF
 		}
-		answer, err := s.Answer(frame, time.Now())
-		if errors.Is(err, ErrRefused) {
-			time.Sleep(s.Delay()) //nolint:forbidigo // guessing takes time
-		}
-		if len(answer) > 0 {
-			if _, werr := a.Write(answer); err == nil {
-				err = werr
-			}
-		}
-		if err != nil {
+		if err := a.answer(s, frame); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// answer does one step of SASL.
+func (a *Admitted) answer(s *Session, frame []byte) error {
+	answer, err := s.Answer(frame, time.Now())
+	if errors.Is(err, ErrRefused) {
+		time.Sleep(s.Delay()) //nolint:forbidigo // guessing takes time
+	}
+	if len(answer) > 0 {
+		if _, werr := a.Write(answer); err == nil {
+			err = werr
+		}
+	}
+	return err
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/gregor-broker/gregor/auth"
 )
 
 // NodeCertificates tells the certificates of nodes from others of the same authority.
@@ -45,37 +47,57 @@ func servedKeys(addresses []string) (keys []*servedKey) {
 	return keys
 }
 
-// Has reports whether a connection came with the certificate of a node. n may be nil.
-func (n *NodeCertificates) Has(ctx context.Context, a *Admitted) bool {
-	conn, secured := a.Conn.(*Conn)
-	if n == nil || !secured {
-		return false
+// shown are the certificates that a connection came with, verified or not.
+func (a *Admitted) shown() []*x509.Certificate {
+	if conn, secured := a.Conn.(*Conn); secured {
+		return conn.ConnectionState().PeerCertificates
 	}
-	state := conn.ConnectionState()
-	if len(state.PeerCertificates) == 0 {
-		return false
-	}
-	own, leaf := n.tls.now.Load().own.Leaf, state.PeerCertificates[0]
-	if bytes.Equal(own.RawSubjectPublicKeyInfo, leaf.RawSubjectPublicKeyInfo) {
-		return true // the handshake proved that it has the private key
-	}
-	controllers := n.controllers
-	if n.Registered != nil && subjectOf(own) == subjectOf(leaf) {
-		controllers = append(servedKeys(slices.DeleteFunc(n.Registered(), n.isConfigured)), controllers...)
-	}
-	return n.isServed(ctx, state.PeerCertificates, controllers)
+	return nil
 }
 
-// SharesName reports whether a connection came with a trusted client certificate that has this node's
-// distinguished name, on a listener where that name is the principal. n may be nil.
-func (n *NodeCertificates) SharesName(a *Admitted) bool {
-	conn, secured := a.Conn.(*Conn)
-	if n == nil || !secured || n.tls.sasl {
+// SharesKey reports whether a connection came with this node's own key. The handshake proved that it has
+// the private one. n may be nil.
+func (n *NodeCertificates) SharesKey(a *Admitted) bool {
+	shown := a.shown()
+	return n != nil && len(shown) > 0 && bytes.Equal(n.tls.now.Load().own.Leaf.RawSubjectPublicKeyInfo, shown[0].RawSubjectPublicKeyInfo)
+}
+
+// Has reports whether a connection came with the certificate of a node. n may be nil.
+func (n *NodeCertificates) Has(ctx context.Context, a *Admitted) bool {
+	shown := a.shown()
+	if n == nil || len(shown) == 0 {
 		return false
 	}
+	if n.SharesKey(a) {
+		return true
+	}
+	controllers := n.controllers
+	if n.Registered != nil && subjectOf(n.tls.now.Load().own.Leaf) == subjectOf(shown[0]) {
+		controllers = append(servedKeys(slices.DeleteFunc(n.Registered(), n.isConfigured)), controllers...)
+	}
+	return n.isServed(ctx, shown, controllers)
+}
+
+// OwnName is this node's distinguished name and its principal. The name is empty if it identifies
+// nobody on this listener. n may be nil.
+func (n *NodeCertificates) OwnName() (string, auth.Principal) {
+	if n == nil || n.tls.sasl {
+		return "", auth.Principal{}
+	}
 	name := subjectOf(n.tls.now.Load().own.Leaf)
-	identifies := name != "" && !strings.Contains(name, "*")
-	return identifies && name == a.Certificate() && n.tls.trusts(conn.ConnectionState(), x509.ExtKeyUsageClientAuth)
+	user, err := n.tls.rules.Apply(name)
+	if err != nil || strings.Contains(name, "*") {
+		return "", auth.Principal{}
+	}
+	return name, auth.User(user)
+}
+
+// SharesName reports whether a connection came with a trusted client certificate that has OwnName.
+// n may be nil.
+func (n *NodeCertificates) SharesName(a *Admitted) bool {
+	conn, secured := a.Conn.(*Conn)
+	name, _ := n.OwnName()
+	return secured && name != "" && name == a.Certificate() && n.tls.trusts(conn.ConnectionState(), x509.ExtKeyUsageClientAuth)
 }
 
 func (n *NodeCertificates) isConfigured(address string) bool {

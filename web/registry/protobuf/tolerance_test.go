@@ -95,3 +95,12 @@ func TestNormalizedTextOrdersFields(t *testing.T) {
 		t.Errorf("the nested message has moved to index %d", at)
 	}
 }
+
+// Java leaves out the dot before an option's name, even where the package hides that name from protoc.
+func TestOptionsThatThePackageHides(t *testing.T) {
+	const text = `syntax = "proto3"; package io.confluent.shop; import "confluent/meta.proto";
+		message M { option (confluent.message_meta) = { doc: "d" }; string mail = 1 [(confluent.field_meta) = { tags: "PII" }]; }`
+	asProtoc := parseText(t, strings.ReplaceAll(text, "(confluent", "(.confluent")).Canonical()
+	wantText(t, parseText(t, text), asProtoc)
+	wantText(t, parseText(t, strings.Replace(text, `import "confluent/meta.proto";`, "", 1)), asProtoc)
+}

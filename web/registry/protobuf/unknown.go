@@ -31,7 +31,8 @@ func extensionsOf(file *descriptorpb.FileDescriptorProto) extensionSet {
 }
 
 // declares says whether an option is left to the compiler: it is one of the language, or the
-// file sees its extension from a scope.
+// file sees its extension from a scope. A full name gets the dot before it that Java leaves out.
+// Without it the compiler would look for confluent.field_meta inside a package io.confluent.
 func (n *node) declares(o *descriptorpb.UninterpretedOption, scope protoreflect.FullName) bool {
 	if !o.Name[0].GetIsExtension() {
 		return true
@@ -42,7 +43,11 @@ func (n *node) declares(o *descriptorpb.UninterpretedOption, scope protoreflect.
 			return true
 		}
 	}
-	return n.visible[protoreflect.FullName(name)]
+	if !n.visible[protoreflect.FullName(name)] {
+		return false
+	}
+	o.Name[0].NamePart = proto.String("." + name)
+	return true
 }
 
 // lacksMeta says whether the file has Confluent's options without their import, as Connect writes

@@ -8,9 +8,8 @@ import (
 // logicalType is what a value means beyond its type. It is zero for one that readers ignore, which is
 // any that is unknown or invalid.
 type logicalType struct {
-	name string
-	// precision is 0 if it is not known.
-	precision, scale int
+	name  string
+	scale int
 }
 
 // annotated has the type that each logical type of the specification belongs to, if there is only one.
@@ -19,9 +18,6 @@ var annotated = map[string]string{
 	"timestamp-millis": "long", "timestamp-micros": "long", "timestamp-nanos": "long",
 	"local-timestamp-millis": "long", "local-timestamp-micros": "long", "local-timestamp-nanos": "long",
 }
-
-// connectPrecision is what Kafka Connect writes for a column whose precision it was not told.
-const connectPrecision = 64
 
 // logicalTypeOf reads the attributes of a primitive type or a fixed.
 func logicalTypeOf(v *value) logicalType {
@@ -38,22 +34,20 @@ func logicalTypeOf(v *value) logicalType {
 
 func decimalOf(l *layout, v *value) logicalType {
 	// Connect's converter also reads the decimals that Avro calls invalid.
-	if parameters := v.get("connect.parameters"); parameters.get("scale") != nil {
-		if l.precision == connectPrecision && parameters.get("connect.decimal.precision") == nil {
-			l.precision = 0
-		}
-		return logicalType{l.meaning, l.precision, l.scale}
+	if v.get("connect.parameters").get("scale") != nil {
+		return logicalType{l.meaning, l.scale}
 	}
 	if l.precision <= 0 || l.scale < 0 || l.kind == "fixed" && float64(l.precision) > math.Log10(2)*(8*float64(l.size)-1) {
 		return logicalType{}
 	}
-	return logicalType{l.meaning, l.precision, l.scale}
+	return logicalType{l.meaning, l.scale}
 }
 
 func (l logicalType) isDecimal() bool { return l.name == "decimal" || l.name == "big-decimal" }
 
 // meanings finds values that a reader gets without an error, but as something else. Java converts by the
-// reader's logical type alone. A type may gain or lose one, as its values stay the same.
+// reader's logical type alone. A type may gain or lose one, as its values stay the same. Readers do not
+// look at a decimal's precision.
 func (c *comparison) meanings(reader, writer *dataType) {
 	switch r, w := reader.logical, writer.logical; {
 	case r.name != w.name:
@@ -62,7 +56,5 @@ func (c *comparison) meanings(reader, writer *dataType) {
 		}
 	case r.scale != w.scale:
 		c.add("TYPE_MISMATCH", "the reader's decimal has the scale %d and the writer's %d, so it would read other numbers", r.scale, w.scale)
-	case r.precision > 0 && r.precision < w.precision:
-		c.add("TYPE_MISMATCH", "the reader's decimal has %d digits and the writer's %d", r.precision, w.precision)
 	}
 }

@@ -24,7 +24,7 @@ func TestLogicalTypesKeepTheirMeaning(t *testing.T) {
 		"a scale that is left out":  {decimal(9, 2), strings.Replace(decimal(9, 2), `,"scale":2`, "", 1), "scale 0"},
 		"another scale in a union":  {decimal(9, 2), `["null",` + decimal(9, 3) + `]`, "scale 3"},
 		"another scale of a fixed":  {fixed(4, 2), fixed(4, 1), "scale 1"},
-		"fewer digits":              {decimal(9, 2), decimal(4, 2), "4 digits"},
+		"fewer digits":              {decimal(9, 2), decimal(4, 2), ""},
 		"more digits":               {decimal(4, 2), decimal(9, 2), ""},
 		"decimal as text":           {decimal(9, 2), `"string"`, "decimal"},
 		"text as decimal":           {`"string"`, decimal(9, 2), "decimal"},

@@ -118,10 +118,10 @@ func (s *calls) do(ctx context.Context, c *call) reply {
 // numberLatest has a call that deletes the latest version name its number. Otherwise a second attempt
 // after a lost answer would delete the version before, too. It returns the answer if the leader gave none.
 func (s *calls) numberLatest(ctx context.Context, c *call) *reply {
-	if c.Method != http.MethodDelete {
+	_, path, _ := splitContext(c.Path) // A wrong context is refused with the call itself.
+	if c.Method != http.MethodDelete || len(path) == 0 || path[0] != "subjects" {
 		return nil
 	}
-	_, path, _ := splitContext(c.Path) // A wrong context is refused with the call itself.
 	_, names, _ := find(c.Method, path)
 	if number, err := (&request{names: names}).number(); err != nil || number != registry.Latest {
 		return nil

@@ -63,4 +63,12 @@ func TestLostAnswerDeletesNoSecondVersion(t *testing.T) {
 	if r := deleteLatest("other"); r.Status != http.StatusNotFound {
 		t.Errorf("status %d, %s", r.Status, r.Body)
 	}
+
+	// An encryption key is deleted only by a number that its owner names.
+	s.want("POST /dek-registry/v1/keks", `{"name":"k","kmsType":"local-kms","kmsKeyId":"id"}`, 200)
+	s.want("POST /dek-registry/v1/keks/k/deks/s", `{"encryptedKeyMaterial":"m"}`, 200)
+	latestKey := &call{Method: http.MethodDelete, Path: []string{"dek-registry", "v1", "keks", "k", "deks", "s", "versions", "latest"}}
+	if r := broker.do(t.Context(), latestKey); r.Status != http.StatusUnprocessableEntity {
+		t.Errorf("the latest key: status %d, %s", r.Status, r.Body)
+	}
 }

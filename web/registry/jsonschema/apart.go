@@ -18,9 +18,6 @@ func (c *comparison) apart(s *js.Schema, w written, onlyNamed bool, depth int) b
 	if c.spend(w.size()); depth > maxApart {
 		return false
 	}
-	if slices.ContainsFunc(w.not, func(no *js.Schema) bool { return c.same(no, s) }) {
-		return true
-	}
 	both := w.and(s)
 	if onlyNamed && both.kinds == anything && w.names() && (written{}).and(s).names() {
 		w.kinds, both.kinds = objects, objects // Who names properties means objects, and often does not say so.
@@ -31,6 +28,11 @@ func (c *comparison) apart(s *js.Schema, w written, onlyNamed bool, depth int) b
 	if values, ok := w.values(); ok && listed(s) != nil && !overlap(values, listed(s)) {
 		return true
 	}
+	for _, no := range w.not {
+		if slices.ContainsFunc(c.twinsOf(s, no.among), func(i int) bool { return i != no.but }) {
+			return true
+		}
+	}
 	for _, list := range [][]*js.Schema{s.AnyOf, s.OneOf} {
 		if len(list) > 0 && !slices.ContainsFunc(list, func(a *js.Schema) bool { return !c.apart(a, w, onlyNamed, depth+1) }) {
 			return true
@@ -40,14 +42,6 @@ func (c *comparison) apart(s *js.Schema, w written, onlyNamed bool, depth int) b
 		if part != nil && c.apart(part, w, onlyNamed, depth+1) {
 			return true
 		}
-	}
-	for _, no := range w.not {
-		if c.includes(no, written{kinds: w.kinds}.and(s)) {
-			return true // All that s allows is ruled out already.
-		}
-	}
-	if both.kinds&(both.kinds-1) != 0 {
-		return c.apartInCases(s, w, onlyNamed, depth)
 	}
 	apart := false
 	switch both.kinds {
@@ -61,7 +55,34 @@ func (c *comparison) apart(s *js.Schema, w written, onlyNamed bool, depth int) b
 	case objects:
 		apart = c.apartObjects(s, w, onlyNamed, depth)
 	}
-	return apart || c.apartInCases(s, w, onlyNamed, depth)
+	return apart || c.rulesOut(w, s) || c.apartInCases(s, w, onlyNamed, depth)
+}
+
+// twinsOf lists the indexes of the schemas that are the same as s. Each alternative of a oneOf asks for them.
+func (c *comparison) twinsOf(s *js.Schema, among []*js.Schema) []int {
+	question := [2]*js.Schema{s, among[0]}
+	found, known := c.twins[question]
+	if !known {
+		for i, other := range among {
+			if c.same(other, s) {
+				found = append(found, i)
+			}
+		}
+		c.twins[question] = found
+	}
+	return found
+}
+
+// rulesOut reports whether the writer's schema forbids all that s allows.
+func (c *comparison) rulesOut(w written, s *js.Schema) bool {
+	for _, no := range w.not {
+		for i, other := range no.among {
+			if i != no.but && c.includes(other, written{kinds: w.kinds}.and(s)) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (c *comparison) apartInCases(s *js.Schema, w written, onlyNamed bool, depth int) bool {

@@ -38,6 +38,8 @@ type comparison struct {
 	ids    map[*js.Schema]int
 	// patterns is what byText found.
 	patterns map[*js.Schema]map[string]*js.Schema
+	// twins is what twinsOf found, by a schema and the first of a list.
+	twins map[[2]*js.Schema][]int
 
 	equal      map[[2]*js.Schema]bool
 	equalTrail [][2]*js.Schema
@@ -56,7 +58,7 @@ func (s *schema) Incompatible(writer registry.Schema) (why []string) {
 		return []string{`"$dynamicRef" or "$recursiveRef" can mean several schemas, depending on the way to it, and cannot be compared`}
 	}
 	c := &comparison{
-		judged: map[string][]string{}, ids: map[*js.Schema]int{},
+		judged: map[string][]string{}, ids: map[*js.Schema]int{}, twins: map[[2]*js.Schema][]int{},
 		patterns: map[*js.Schema]map[string]*js.Schema{}, equal: map[[2]*js.Schema]bool{},
 	}
 	defer func() {
@@ -66,10 +68,7 @@ func (s *schema) Incompatible(writer registry.Schema) (why []string) {
 			panic(problem)
 		}
 	}()
-	why = slices.Clone(c.reads(s.root, written{kinds: anything}.and(w.root)))
-	slices.Sort(why)
-	why = slices.Compact(why)
-	return why[:min(len(why), maxReasons)]
+	return c.reads(s.root, written{kinds: anything}.and(w.root))
 }
 
 // tooMuch is what a comparison panics with to end from any depth.
@@ -103,6 +102,10 @@ func (c *comparison) reads(r *js.Schema, w written) []string {
 		delete(c.judged, stale)
 	}
 	c.trail = c.trail[:start]
+	// A schema that is used twice brings its reasons twice, so the list would double at each level.
+	slices.Sort(reasons)
+	reasons = slices.Compact(reasons)
+	reasons = slices.Clone(reasons[:min(len(reasons), maxReasons)])
 	c.judged[pair] = reasons
 	return reasons
 }
@@ -117,18 +120,25 @@ func (c *comparison) includes(r *js.Schema, w written) bool {
 // pair names a question, so that it is not asked twice.
 func (c *comparison) pair(r *js.Schema, w written) string {
 	key := strconv.AppendInt(strconv.AppendBool(nil, c.exact), int64(w.kinds), 10)
-	for _, list := range [][]*js.Schema{{r}, w.all, w.not, w.split} {
-		key = append(key, '|')
+	for _, list := range [][]*js.Schema{{r}, w.all, w.split} {
 		for _, s := range list {
-			id, ok := c.ids[s]
-			if !ok {
-				id = len(c.ids)
-				c.ids[s] = id
-			}
-			key = append(strconv.AppendInt(key, int64(id), 36), ',')
+			key = c.appendID(key, s)
 		}
+		key = append(key, '|')
+	}
+	for _, no := range w.not {
+		key = strconv.AppendInt(append(c.appendID(key, no.among[0]), '/'), int64(no.but), 36)
 	}
 	return string(key)
+}
+
+func (c *comparison) appendID(key []byte, s *js.Schema) []byte {
+	id, ok := c.ids[s]
+	if !ok {
+		id = len(c.ids)
+		c.ids[s] = id
+	}
+	return strconv.AppendInt(append(key, ','), int64(id), 36)
 }
 
 func (c *comparison) judge(r *js.Schema, w written) []string {
@@ -167,19 +177,20 @@ func (c *comparison) cases(w written) []written {
 		if len(s.AnyOf) > 0 {
 			all = nil
 			c.spend(len(s.AnyOf) * len(w.all))
-			for _, a := range s.AnyOf {
+			for i, a := range s.AnyOf {
+				w.alternative = i
 				all = append(all, w.and(a))
 			}
 		}
 		if len(s.OneOf) == 0 {
 			return all
 		}
-		c.spend(len(all) * len(s.OneOf) * (len(w.all) + len(s.OneOf)/8))
+		c.spend(len(all) * len(s.OneOf) * w.size())
 		var each []written
 		for _, one := range all {
 			for i, a := range s.OneOf {
 				found := one.and(a)
-				found.not = slices.Concat(one.not, s.OneOf[:i], s.OneOf[i+1:])
+				found.not, found.alternative = append(slices.Clip(one.not), ruledOut{s.OneOf, i}), i
 				each = append(each, found)
 			}
 		}
@@ -298,7 +309,9 @@ func (c *comparison) combined(why *reasons, r *js.Schema, w written) {
 // with the fewest reasons lacks.
 func (c *comparison) oneThatReads(alternatives []*js.Schema, w written) (int, string) {
 	closest := ""
-	for i, s := range alternatives {
+	for n := range alternatives {
+		i := (w.alternative + n) % len(alternatives) // Most alternatives keep their place.
+		s := alternatives[i]
 		reasons := c.reads(s, w)
 		if len(reasons) == 0 {
 			return i, ""
@@ -314,7 +327,7 @@ func (c *comparison) oneThatReads(alternatives []*js.Schema, w written) (int, st
 // writer's schema asks of them under the same condition.
 func (c *comparison) condition(why *reasons, r *js.Schema, w written) {
 	then, otherwise := w.and(r.If), w
-	otherwise.not = append(slices.Clip(w.not), r.If)
+	otherwise.not = append(slices.Clip(w.not), ruledOut{[]*js.Schema{r.If}, -1})
 	for _, s := range w.all {
 		if s.If != nil && c.same(s.If, r.If) {
 			then, otherwise = then.and(s.Then), otherwise.and(s.Else)

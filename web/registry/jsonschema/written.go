@@ -15,9 +15,17 @@ type written struct {
 	all   []*js.Schema
 	kinds kinds
 	// not has the schemas that the writer's own oneOf rules out.
-	not []*js.Schema
+	not []ruledOut
 	// split has the schemas whose alternatives were looked at one by one already.
 	split []*js.Schema
+	// alternative is the index of the one that is looked at. It only says where a search begins.
+	alternative int
+}
+
+// ruledOut is all schemas of a list but the one at an index.
+type ruledOut struct {
+	among []*js.Schema
+	but   int
 }
 
 // size is what it costs to look at it.

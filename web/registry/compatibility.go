@@ -24,7 +24,7 @@ func (v *Verdict) Problems(number int32) ([]string, error) {
 		return problems, nil
 	}
 	for _, old := range slices.Backward(olds) {
-		if group := v.view.Group; group != "" && old.Metadata.property(group) != v.content.Metadata.property(group) {
+		if !v.inGroupOf(old) {
 			continue
 		}
 		problems, err := v.compare(old)
@@ -49,13 +49,47 @@ func (v *Verdict) compare(old *Version) (problems []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if v.view.Level.newReadsOld() {
-		problems = append(problems, v.schema.Incompatible(parsed)...)
-	}
-	if v.view.Level.oldReadsNew() {
-		problems = append(problems, parsed.Incompatible(v.schema)...)
+	problems = v.between(v.schema, parsed)
+	// Clients differ in which schema they take where a name stands for two, so both ways have to be compatible.
+	for _, choose := range []func([]Reference) []Reference{FirstOfEachName, nearestOfEachName} {
+		if len(problems) > 0 {
+			break
+		}
+		is := v.parseWith(choose(v.of.refs), v.content.Text, v.schema)
+		was := v.parseWith(choose(v.of.sourceOf(old).References), old.Text, parsed)
+		if is == v.schema && was == parsed {
+			continue
+		}
+		if problems = v.between(is, was); len(problems) > 0 {
+			problems = append(problems, "the references reach two versions under one name, and some clients take the incompatible one")
+		}
 	}
 	return problems, nil
+}
+
+// parseWith parses a text with other references. The usual schema stands in if there are none, or no client could use them.
+func (v *Verdict) parseWith(references []Reference, text string, usual Schema) Schema {
+	if references != nil {
+		if other, err := v.parser.Parse(v.content.Type, text, references); err == nil {
+			return other
+		}
+	}
+	return usual
+}
+
+func (v *Verdict) between(is, was Schema) (problems []string) {
+	if v.view.Level.newReadsOld() {
+		problems = append(problems, is.Incompatible(was)...)
+	}
+	if v.view.Level.oldReadsNew() {
+		problems = append(problems, was.Incompatible(is)...)
+	}
+	return problems
+}
+
+func (v *Verdict) inGroupOf(old *Version) bool {
+	group := v.view.Group
+	return group == "" || old.Metadata.property(group) == v.content.Metadata.property(group)
 }
 
 // validate refuses in a new schema what is tolerated in one that is stored or imported.

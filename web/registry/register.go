@@ -192,12 +192,17 @@ func (c *Content) likelyType() string {
 }
 
 func (v *Verdict) parse(old *Version) (Schema, error) {
-	i, _ := slices.BinarySearchFunc(v.of.history.versions, old.Number, byNumber)
-	source := v.of.sources[i]
+	source := v.of.sourceOf(old)
 	if source == nil {
 		return nil, errors.New("it refers to schemas that do not exist")
 	}
 	return v.parser.Registered(old.Type, source)
+}
+
+// sourceOf is nil for a version that lacks a reference.
+func (c *Case) sourceOf(old *Version) *Source {
+	i, _ := slices.BinarySearchFunc(c.history.versions, old.Number, byNumber)
+	return c.sources[i]
 }
 
 // ErrStale says that a Case is not as it was: it has to be considered again.

@@ -31,6 +31,18 @@ var anyNames = avro.WithLaxNames(func(string) error { return nil })
 
 // Parse checks a schema; see registry.Format.
 func (Format) Parse(text string, references []registry.Reference) (registry.Schema, error) {
+	s, err := parseSchema(text, references)
+	if err == nil {
+		return s, nil
+	}
+	// References may reach two versions of a type. Java reads only the first.
+	if first := registry.FirstOfEachName(references); first != nil {
+		return parseSchema(text, first)
+	}
+	return nil, err
+}
+
+func parseSchema(text string, references []registry.Reference) (registry.Schema, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, fmt.Errorf("the schema is empty")
 	}

@@ -1,0 +1,65 @@
+package rest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/gregor-broker/gregor/web/registry"
+)
+
+func references(all ...string) string {
+	for i, one := range all {
+		subject, version, _ := strings.Cut(one, "@")
+		all[i] = fmt.Sprintf(`{"name":%q,"subject":%[1]q,"version":%s}`, subject, version)
+	}
+	return `"references":[` + strings.Join(all, ",") + `]`
+}
+
+// An order has a customer and an address, and the customer has an address of its own version.
+func TestOneNameWithTwoVersionsAmongReferences(t *testing.T) {
+	for kind, texts := range map[string]struct{ address, number, grows, grown, customer, order string }{
+		registry.Avro: {
+			`{"type":"record","name":"address","fields":[{"name":"zip","type":"string"}]}`, "int", "]", `,{"name":"n","type":"int","default":0}]`,
+			`{"type":"record","name":"customer","fields":[{"name":"a","type":"address"}]}`,
+			`{"type":"record","name":"order","fields":[{"name":"c","type":"customer"},{"name":"a","type":"address"}]}`,
+		},
+		registry.Protobuf: {
+			`syntax = "proto3"; message A { string zip = 1; }`, "int32", "}", "int32 n = 2; }",
+			`syntax = "proto3"; import "address"; message C { A a = 1; }`,
+			`syntax = "proto3"; import "customer"; import "address"; message O { C c = 1; A a = 2; }`,
+		},
+		registry.JSON: {
+			`{"type":"string"}`, "integer", `"string"`, `["string","null"]`,
+			`{"properties":{"a":{"$ref":"address"}}}`,
+			`{"properties":{"c":{"$ref":"customer"},"a":{"$ref":"address"}}}`,
+		},
+	} {
+		t.Run(kind, func(t *testing.T) {
+			s := newSession(t)
+			for i, address := range []string{texts.address, strings.Replace(texts.address, "string", texts.number, 1)} {
+				s.want("POST /subjects/address/versions?force=true", schemaBody(kind, address), 200)
+				s.want("POST /subjects/customer/versions?force=true", schemaBody(kind, texts.customer, references(fmt.Sprint("address@", i+1))), 200)
+			}
+			s.want(register, schemaBody(kind, texts.order, references("customer@1", "address@1")), 200)
+			s.want(register, schemaBody(kind, texts.order, references("customer@2", "address@1")), 409)
+			s.want(register, schemaBody(kind, texts.order, references("customer@1", "address@2")), 409)
+			s.want("POST /subjects/other/versions", schemaBody(kind, texts.order, references("customer@1", "address@2")), 200)
+
+			// An address that grows may come before the customer has it.
+			s.want("POST /subjects/address/versions?force=true", schemaBody(kind, strings.Replace(texts.address, texts.grows, texts.grown, 1)), 200, `"version":3`)
+			s.want(register, schemaBody(kind, texts.order, references("customer@1", "address@3")), 200, `"version":2`)
+		})
+	}
+}
+
+func TestNearerReferenceCountsIfTheFirstDoesNotDo(t *testing.T) {
+	s := newSession(t)
+	proto := func(text string, more ...string) string {
+		return schemaBody(registry.Protobuf, `syntax = "proto3"; `+text, more...)
+	}
+	s.want("POST /subjects/address/versions", proto(`message A {}`), 200)
+	s.want("POST /subjects/address/versions", proto(`message A {} message B {}`), 200)
+	s.want("POST /subjects/customer/versions", proto(`import "address"; message C { A a = 1; }`, references("address@1")), 200)
+	s.want(register, proto(`import "customer"; import "address"; message O { C c = 1; B b = 2; }`, references("customer@1", "address@2")), 200)
+}

@@ -239,6 +239,9 @@ func (s *State) put(v *Version) {
 	if found {
 		old := h.versions[i]
 		s.forget(c, old)
+		if old.Content != v.Content {
+			clear(s.sources) // what refers to it means something else now
+		}
 		next = slices.Clone(h.versions)
 		next[i] = v
 	} else {

@@ -63,3 +63,16 @@ func TestNearerReferenceCountsIfTheFirstDoesNotDo(t *testing.T) {
 	s.want("POST /subjects/customer/versions", proto(`import "address"; message C { A a = 1; }`, references("address@1")), 200)
 	s.want(register, proto(`import "customer"; import "address"; message O { C c = 1; B b = 2; }`, references("customer@1", "address@2")), 200)
 }
+
+func TestImportOverAReferredVersion(t *testing.T) {
+	named := func(kind string) string {
+		return `{"type":"record","name":"a","fields":[{"name":"f","type":"` + kind + `"}]}`
+	}
+	s := newSession(t)
+	s.want("PUT /mode", `{"mode":"IMPORT"}`, 200)
+	s.want("POST /subjects/a/versions", schemaBody(registry.Avro, named("int"), `"id":1`, `"version":1`), 200)
+	s.want(register, schemaBody(registry.Avro, `["a"]`, `"id":2`, references("a@1")), 200)
+	s.want("GET /schemas/ids/2?format=resolved", "", 200, "int")
+	s.want("POST /subjects/a/versions", schemaBody(registry.Avro, named("long"), `"id":3`, `"version":1`), 200)
+	s.want("GET /schemas/ids/2?format=resolved", "", 200, "long")
+}

@@ -9,7 +9,22 @@ import (
 // Find returns the newest version of the subject that has the draft's schema, nil if none
 // does. Deleted ones count only if asked for.
 func (v *Verdict) Find(deleted bool) *Version {
-	return v.find(func(old *Version) bool { return deleted || !old.Deleted })
+	counts := func(old *Version) bool { return deleted || !old.Deleted }
+	found := v.find(func(old *Version) bool { return counts(old) && !v.miscounts(old) })
+	if found == nil && v.of.draft.Normalize {
+		return v.find(counts) // Only nested messages are miscounted, and few producers write those.
+	}
+	return found
+}
+
+// miscounts says whether a client that normalizes would write indexes that mean other messages in a version's text.
+func (v *Verdict) miscounts(old *Version) bool {
+	if d := &v.of.draft; !d.Normalize || !v.normalized || d.Amends {
+		return false
+	}
+	parsed, _ := v.parse(old) // What cannot be parsed is not Indexed.
+	s, ok := parsed.(Indexed)
+	return ok && s.NormalizingShiftsIndexes()
 }
 
 func (v *Verdict) find(counts func(*Version) bool) *Version {
@@ -113,6 +128,8 @@ func (v *Verdict) answers(old *Version) bool {
 		return false
 	case v.of.mode != ReadWrite || d.ID >= 0:
 		return true
+	case v.miscounts(old):
+		return false
 	case d.Number > 0 && numbered && !d.Again:
 		return false // A client names the version to learn that another one was quicker.
 	case d.Number == Latest && (old != v.of.history.latest() || !numbered && !sameMetadata(d.Metadata, old.Metadata)):

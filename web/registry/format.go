@@ -86,6 +86,13 @@ type Sent interface {
 	SentFormat() string
 }
 
+// Indexed is a Schema whose records name their type by its place in the text.
+type Indexed interface {
+	Schema
+	// NormalizingShiftsIndexes says whether a type has another place in the normalized text.
+	NormalizingShiftsIndexes() bool
+}
+
 // FieldLister is a Schema with named fields.
 type FieldLister interface {
 	Schema

@@ -30,6 +30,15 @@ func (s *schema) inText(all protoreflect.MessageDescriptors) []protoreflect.Mess
 	})
 }
 
+// NormalizingShiftsIndexes implements [registry.Indexed]. A normalized text spells no map out.
+func (s *schema) NormalizingShiftsIndexes() bool { return s.shiftsIndexes(s.file) }
+
+func (s *schema) shiftsIndexes(in parent) bool {
+	return slices.ContainsFunc(listOf(in.Messages()), func(m protoreflect.MessageDescriptor) bool {
+		return s.compiled.written.needsEntries(m) || s.shiftsIndexes(m)
+	})
+}
+
 func inDescriptor(all protoreflect.MessageDescriptors) []protoreflect.MessageDescriptor {
 	return listOf(all)
 }

@@ -64,6 +64,24 @@ func TestNearerReferenceCountsIfTheFirstDoesNotDo(t *testing.T) {
 	s.want(register, proto(`import "customer"; import "address"; message O { C c = 1; B b = 2; }`, references("customer@1", "address@2")), 200)
 }
 
+// Java's serializer counts the entries of maps for the index of a nested message, unless it normalizes.
+func TestNormalizingProducerGetsATextWithItsIndexes(t *testing.T) {
+	body := schemaBody(registry.Protobuf, `syntax = "proto3"; message M { repeated TagsEntry tags = 1;
+		message TagsEntry { option map_entry = true; string key = 1; string value = 2; } message Inner { int32 a = 1; } }`)
+	s := newSession(t)
+	s.want(register, body, 200, `"id":1`, "message TagsEntry")
+	s.want("POST /subjects/s?normalize=true", body, 200, `"id":1`)
+	for range 2 {
+		s.want(register+"?normalize=true", body, 200, `"id":2`, "!message TagsEntry")
+	}
+	s.want(register, body, 200, `"id":1`)
+
+	s = newSession(t)
+	s.want(register+"?normalize=true", body, 200, `"id":1`)
+	s.want(register, body, 200, `"id":2`)
+	s.want("POST /subjects/s?normalize=true", body, 200, `"id":1`)
+}
+
 func TestImportOverAReferredVersion(t *testing.T) {
 	named := func(kind string) string {
 		return `{"type":"record","name":"a","fields":[{"name":"f","type":"` + kind + `"}]}`

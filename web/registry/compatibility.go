@@ -87,6 +87,14 @@ func (v *Verdict) between(is, was Schema) (problems []string) {
 	return problems
 }
 
+// repeatsLatest says whether the draft has the schema that its group's producers write already. Only metadata or
+// rules are new then. They must not be refused for a history that other rules have let in.
+func (v *Verdict) repeatsLatest() bool {
+	last := v.of.history.latest()
+	return last != nil && v.schema != nil && last.Type == v.content.Type && v.inGroupOf(last) &&
+		(v.hasText(last) || v.hasMeaning(last)) && len(v.reservedFields()) == 0
+}
+
 func (v *Verdict) inGroupOf(old *Version) bool {
 	group := v.view.Group
 	return group == "" || old.Metadata.property(group) == v.content.Metadata.property(group)

@@ -230,7 +230,10 @@ func (v *Verdict) Plan() (*Version, error) {
 	if found := v.find(v.answers); found != nil {
 		return found, nil
 	}
-	if err := cmp.Or(v.of.permit(), d.RuleSet.check(), v.validate()); err != nil || v.of.mode == Import || d.Force {
+	if err := cmp.Or(v.of.permit(), d.RuleSet.check()); err != nil || v.repeatsLatest() {
+		return nil, err
+	}
+	if err := v.validate(); err != nil || v.of.mode == Import || d.Force {
 		return nil, err
 	}
 	problems, err := v.Problems(0)

@@ -16,6 +16,33 @@ func references(all ...string) string {
 	return `"references":[` + strings.Join(all, ",") + `]`
 }
 
+// Another registry or release took the versions, and producers write with the last one.
+func TestLatestVersionGetsRulesWhateverCameBefore(t *testing.T) {
+	decimal := func(scale int) string {
+		return fmt.Sprintf(`{"name":"d","type":{"type":"bytes","logicalType":"decimal","precision":9,"scale":%d}}`, scale)
+	}
+	for name, latest := range map[string]string{"another scale": decimal(3), "a wrong default": decimal(2) + "," + badDefault} {
+		t.Run(name, func(t *testing.T) {
+			s := newSession(t)
+			s.stored(1, recordBody(decimal(2), `"id":1`))
+			s.stored(2, recordBody(latest, `"id":2`))
+			s.want("PUT /config", `{"compatibility":"BACKWARD_TRANSITIVE","defaultRuleSet":`+positive+`}`, 200)
+			s.want(register, recordBody(latest), 200, `"version":3`, "positive")
+			s.want(register, "{"+owner+"}", 200, `"version":4`, "owner")
+			s.want(register, recordBody(decimal(3)+`,{"name":"b","type":"int","default":0}`), 409)
+		})
+	}
+}
+
+func TestLatestSchemaIsComparedInAnotherGroup(t *testing.T) {
+	major := func(n string) string { return `"metadata":{"properties":{"major":"` + n + `"}}` }
+	s := newSession(t)
+	s.want("PUT /config", `{"compatibilityGroup":"major"}`, 200)
+	s.want(register, recordBody(intField, major("1")), 200)
+	s.want(register, recordBody(textField, major("2")), 200)
+	s.want(register, "{"+major("1")+"}", 409)
+}
+
 // An order has a customer and an address, and the customer has an address of its own version.
 func TestOneNameWithTwoVersionsAmongReferences(t *testing.T) {
 	for kind, texts := range map[string]struct{ address, number, grows, grown, customer, order string }{

@@ -329,8 +329,11 @@ func (s *State) identify(context string, v *Version) error {
 		return nil
 	}
 	if id, ok := c.contents[v.key()]; ok {
-		v.ID = id
-		return nil
+		// A guid runs the parts of metadata and rules together, so different ones can have the same.
+		if known := s.withID(context, id); known != nil && sameMetadata(known.Metadata, v.Metadata) && sameRules(known.RuleSet, v.RuleSet) {
+			v.ID = id
+			return nil
+		}
 	}
 	if c.last == math.MaxInt32 {
 		return refuse(NotPermitted, "there are no ids left in context %s", context)

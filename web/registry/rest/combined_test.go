@@ -121,3 +121,16 @@ func TestImportOverAReferredVersion(t *testing.T) {
 	s.want("POST /subjects/a/versions", schemaBody(registry.Avro, named("long"), `"id":3`, `"version":1`), 200)
 	s.want("GET /schemas/ids/2?format=resolved", "", 200, "long")
 }
+
+// A guid does not say where one part of a rule ends.
+func TestOtherRulesWithTheSameGUIDHaveTheirOwnID(t *testing.T) {
+	rule := func(action string) string {
+		return recordBody(intField, `"ruleSet":{"domainRules":[{"name":"r","type":"CEL","kind":"CONDITION","mode":"WRITE","`+action+`":"DLQ"}]}`)
+	}
+	s := newSession(t)
+	s.want(register, rule("onSuccess"), 200, `"id":1`)
+	for range 2 {
+		s.want(register, rule("onFailure"), 200, `"id":2`, `"version":2`)
+	}
+	s.want("GET /schemas/ids/2", "", 200, "onFailure")
+}

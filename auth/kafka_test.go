@@ -71,7 +71,7 @@ func TestMappingRules(t *testing.T) {
 			t.Errorf("%s makes of %s %q, %v; Kafka says %q", fields[0], fields[1], got, err, want)
 		}
 	})
-	for _, text := range []string{`RULE:(?=x)y/a/`, `RULE:(a)\1/a/`, `RULE:a/$/`, `RULE:a/${n}/`, `RULE:(/a/`} {
+	for _, text := range []string{`RULE:(?=x)y/a/`, `RULE:(a)\1/a/`, `RULE:a/$/`, `RULE:a/${n}/`, `RULE:(/a/`, `RULE:\QCN=a/a/`} {
 		if _, err := ParseMappingRules(text); err == nil || !strings.Contains(err.Error(), text) {
 			t.Errorf("%s: %v", text, err)
 		}

@@ -71,8 +71,12 @@ func parseRule(text string) (r mappingRule, rest string, err error) {
 	if r.pattern, err = regexp.Compile(pattern); err != nil {
 		return r, "", fmt.Errorf("%w (look-around and back references are not supported)", err)
 	}
-	r.whole = regexp.MustCompile(`\A(?:` + pattern + `)\z`)
-	r.last = regexp.MustCompile(`\A(?s:.*)(` + pattern + `)\z`)
+	if r.whole, err = regexp.Compile(`\A(?:` + pattern + `)\z`); err == nil {
+		r.last, err = regexp.Compile(`\A(?s:.*)(` + pattern + `)\z`)
+	}
+	if err != nil {
+		return r, "", fmt.Errorf(`%w (a \Q needs its \E)`, err)
+	}
 	if r.replacement, err = parseReplacement(replacement, r.pattern); err != nil {
 		return r, "", err
 	}

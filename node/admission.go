@@ -38,12 +38,17 @@ func (n *Node) admit(c net.Conn) (*secure.Admitted, error) {
 // with the right that let it in. The next one may then show another proof.
 func (n *Node) authorize(a *secure.Admitted) error {
 	client, name := clientAt(a.Who, a.RemoteAddr()), a.Certificate()
+	anonymous := clientAt(auth.Anonymous, a.RemoteAddr())
 	switch {
 	case a.Node, !a.LoginMissing && n.mayDoEverything(a.Who):
 	case n.security.nodes.SharesKey(a):
 		a.Node = true
 	case !a.LoginMissing && n.actsForCluster(client):
 		a.While = func() bool { return n.actsForCluster(client) }
+	case a.AlsoAnonymous && n.mayDoEverything(auth.Anonymous):
+		a.Who = auth.Anonymous
+	case a.AlsoAnonymous && n.actsForCluster(anonymous):
+		a.Node, a.While = true, func() bool { return n.actsForCluster(anonymous) }
 	case n.security.nodes.SharesName(a) && len(n.brokersInNeedOf(name, client)) > 0:
 		a.Node, a.While = true, func() bool { return len(n.brokersInNeedOf(name, client)) > 0 }
 		n.log.Info().Str("name", name).Stringer("client", a.RemoteAddr()).Msg("a connection passes as a node by the controllers' distinguished name")

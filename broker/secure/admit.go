@@ -28,6 +28,9 @@ type Admitted struct {
 	// LoginMissing says that the listener has SASL and the other end skipped it. The caller
 	// refuses it unless it has the certificate of a node.
 	LoginMissing bool
+	// AlsoAnonymous says that it showed a certificate where none is asked for, and would have been
+	// anonymous without.
+	AlsoAnonymous bool
 
 	// While reports whether the reason for its admission still holds. The connection fails when it
 	// does not. It may be nil.
@@ -127,6 +130,7 @@ func (l *Listener) Admit(conn net.Conn, versions func(protocol.Header, []byte) (
 	a.LoginMissing = s.stage != known
 	a.Node = !a.LoginMissing && slices.Contains(own, s.who.String())
 	a.Who, a.session = s.who, s
+	a.AlsoAnonymous = l.sasl == nil && !s.who.Is(auth.Anonymous) && l.tls.onlyInvites()
 	return a, nil
 }
 

@@ -66,3 +66,41 @@ func TestRefusedStoreIsTriedAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestValidCertificateIsNotReplacedByOneThatIsNot(t *testing.T) {
+	a := must(certify.New())
+	expired := func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }
+	early := func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) }
+	for _, c := range []struct {
+		what         string
+		old, renewed func(*x509.Certificate)
+		taken        bool
+	}{
+		{"expired", asUsual, expired, false},
+		{"not valid yet", asUsual, early, false},
+		{"nothing to lose", expired, early, true},
+	} {
+		l := must(NewListener(storesOf(t, issue(a, c.old, "node"), a.PEM), "X", "SSL", Options{}))
+		replaceKeyStore(t, l, issue(a, c.renewed, "node"))
+		l.tls.renew(zerolog.Nop())
+		if taken := l.tls.renewed.Load() == 1; taken != c.taken {
+			t.Errorf("%s: taken up: %v", c.what, taken)
+		}
+	}
+}
+
+func TestExpiredCertificateIsLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := must(certify.New())
+		store := issue(a, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(time.Hour) }, "node")
+		var log strings.Builder
+		w := NewWatcher([]*Listener{must(NewListener(storesOf(t, store, a.PEM), "X", "SSL", Options{}))}, zerolog.New(&log))
+		for _, want := range []int{0, 1, 1} {
+			w.Look()
+			if strings.Count(log.String(), "expired") != want {
+				t.Errorf("want %d lines: %s", want, &log)
+			}
+			<-time.After(2 * time.Hour)
+		}
+	})
+}

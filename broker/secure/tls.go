@@ -74,6 +74,8 @@ func (s *tlsSettings) mayReplace(old, renewed *tls.Certificate) error {
 	switch {
 	case old == nil || renewed == nil:
 		return nil
+	case validNow(old.Leaf) && !validNow(renewed.Leaf):
+		return fmt.Errorf("the new certificate is not valid now, only from %s to %s", renewed.Leaf.NotBefore.Format(time.RFC3339), renewed.Leaf.NotAfter.Format(time.RFC3339))
 	case !s.allowName && !sameSubject(old.Leaf, renewed.Leaf):
 		return fmt.Errorf("the new certificate is for %s and not for %s (ssl.allow.dn.changes)", renewed.Leaf.Subject, old.Leaf.Subject)
 	case s.allowAlternatives:
@@ -127,6 +129,8 @@ type TLS struct {
 	renewing sync.Mutex
 	// Changes of settings and files that were taken up, and those that were not.
 	renewed, refused atomic.Int64
+	// toldExpired is the last certificate that tellOfExpiry logged.
+	toldExpired atomic.Pointer[x509.Certificate]
 }
 
 // newTLS reads what a listener's keys say. A server needs a key store.
@@ -177,6 +181,15 @@ func (t *TLS) successor(s tlsSettings) (*credentials, error) {
 		}
 	}
 	return c, s.mayReplace(old.own, c.own)
+}
+
+// tellOfExpiry logs once for each certificate. Clients only say that they cannot verify it, and
+// many hang up without an alert that would name the cause.
+func (t *TLS) tellOfExpiry(log zerolog.Logger) {
+	if leaf := t.now.Load().own.Leaf; !validNow(leaf) && t.toldExpired.Swap(leaf) != leaf {
+		log.Error().Str("listener", t.listener).Stringer("subject", leaf.Subject).Time("begins", leaf.NotBefore).Time("expires", leaf.NotAfter).
+			Msg("the certificate in use has expired or is not valid yet, so clients refuse it: replace the key store")
+	}
 }
 
 // renew takes up settings and files that changed since the last look. If they do not work,
@@ -250,8 +263,15 @@ func (t *TLS) principal(state tls.ConnectionState) (auth.Principal, error) {
 	if err == nil {
 		name, err = t.rules.Apply(name)
 	}
-	if err != nil {
-		return auth.Principal{}, err
+	switch {
+	case err == nil:
+		return auth.User(name), nil
+	case t.onlyInvites():
+		return auth.Anonymous, nil
 	}
-	return auth.User(name), nil
+	return auth.Principal{}, err
 }
+
+// onlyInvites reports whether nodes show certificates that ssl.client.auth does not ask for. Kafka takes
+// them for anonymous there, so a certificate may add rights and takes none away.
+func (t *TLS) onlyInvites() bool { return t.now.Load().server.ClientAuth == tls.RequestClientCert }

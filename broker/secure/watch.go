@@ -71,6 +71,7 @@ func (w *Watcher) Look() {
 	for _, l := range w.listeners {
 		if l.tls != nil {
 			l.tls.renew(w.log)
+			l.tls.tellOfExpiry(w.log)
 		}
 	}
 }

@@ -23,25 +23,35 @@ func (v *Verdict) Problems(number int32) ([]string, error) {
 	if problems := v.reservedFields(); len(problems) > 0 || v.view.Level == None {
 		return problems, nil
 	}
+	all := number == 0 && v.view.Level.transitive()
+	problems := v.against(olds, all, v.view.lenient())
+	if len(problems) > 0 && !v.view.lenient() && len(v.against(olds, all, true)) == 0 {
+		problems = append(problems, lenientHint)
+	}
+	return problems, nil
+}
+
+// against compares the draft with the newest version of its group, or with all of them.
+func (v *Verdict) against(olds []*Version, all, lenient bool) []string {
 	for _, old := range slices.Backward(olds) {
 		if !v.inGroupOf(old) {
 			continue
 		}
-		problems, err := v.compare(old)
+		problems, err := v.compare(old, lenient)
 		switch {
 		case err != nil:
 			// Another registry wrote it, and records may have been written with it.
-			return []string{fmt.Sprintf("version %d cannot be compared: %v; check the change yourself and register it with force=true, or delete that version", old.Number, err)}, nil
+			return []string{fmt.Sprintf("version %d cannot be compared: %v; check the change yourself and register it with force=true, or delete that version", old.Number, err)}
 		case len(problems) > 0:
-			return append(problems, comparedWith(old, v.view.Level)...), nil
-		case number != 0 || !v.view.Level.transitive():
-			return nil, nil
+			return append(problems, comparedWith(old, v.view.Level)...)
+		case !all:
+			return nil
 		}
 	}
-	return nil, nil
+	return nil
 }
 
-func (v *Verdict) compare(old *Version) (problems []string, err error) {
+func (v *Verdict) compare(old *Version, lenient bool) (problems []string, err error) {
 	if old.Type != v.content.Type {
 		return []string{fmt.Sprintf("the old schema is of type %s, the new one of type %s", old.Type, v.content.Type)}, nil
 	}
@@ -49,7 +59,7 @@ func (v *Verdict) compare(old *Version) (problems []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	problems = v.between(v.schema, parsed)
+	problems = v.between(v.schema, parsed, lenient)
 	// Clients differ in which schema they take where a name stands for two, so both ways have to be compatible.
 	for _, choose := range []func([]Reference) []Reference{FirstOfEachName, nearestOfEachName} {
 		if len(problems) > 0 {
@@ -60,7 +70,7 @@ func (v *Verdict) compare(old *Version) (problems []string, err error) {
 		if is == v.schema && was == parsed {
 			continue
 		}
-		if problems = v.between(is, was); len(problems) > 0 {
+		if problems = v.between(is, was, lenient); len(problems) > 0 {
 			problems = append(problems, "the references reach two versions under one name, and some clients take the incompatible one")
 		}
 	}
@@ -77,12 +87,12 @@ func (v *Verdict) parseWith(references []Reference, text string, usual Schema) S
 	return usual
 }
 
-func (v *Verdict) between(is, was Schema) (problems []string) {
+func (v *Verdict) between(is, was Schema, lenient bool) (problems []string) {
 	if v.view.Level.newReadsOld() {
-		problems = append(problems, is.Incompatible(was)...)
+		problems = append(problems, incompatible(is, was, lenient)...)
 	}
 	if v.view.Level.oldReadsNew() {
-		problems = append(problems, was.Incompatible(is)...)
+		problems = append(problems, incompatible(was, is, lenient)...)
 	}
 	return problems
 }

@@ -67,6 +67,8 @@ type ConfigView struct {
 	ValidateNewSchemas *bool `json:"validateNewSchemas"`
 	// Group is a property of the metadata: only schemas with the same value are compared.
 	Group string `json:"compatibilityGroup"`
+	// Policy may be LENIENT; see [Lenient]. Other values have no effect.
+	Policy string `json:"compatibilityPolicy"`
 	// Alias is the subject that is meant by this one.
 	Alias string `json:"alias"`
 	// What new versions get of metadata and rules, below and above what they say.

@@ -29,10 +29,18 @@ type comparison struct {
 	// layouts has what sameLayout answered, and assumed the pairs that it took for the same, in their order.
 	layouts map[[2]*dataType]bool
 	assumed [][2]*dataType
+	lenient bool
 }
 
 // Incompatible says why a reader with this schema cannot read what the writer wrote.
-func (s *Schema) Incompatible(writer registry.Schema) []string {
+func (s *Schema) Incompatible(writer registry.Schema) []string { return s.incompatible(writer, false) }
+
+// IncompatibleLeniently implements [registry.Lenient]. It ignores logical types.
+func (s *Schema) IncompatibleLeniently(writer registry.Schema) []string {
+	return s.incompatible(writer, true)
+}
+
+func (s *Schema) incompatible(writer registry.Schema, lenient bool) []string {
 	w, ok := writer.(*Schema)
 	if !ok {
 		return []string{"the writer's schema is not of Avro"}
@@ -42,6 +50,7 @@ func (s *Schema) Incompatible(writer registry.Schema) []string {
 	}
 	c := &comparison{
 		seen: map[[2]*dataType]bool{}, layouts: map[[2]*dataType]bool{}, renamed: map[*recordField]string{}, defaults: defaultCheck{reading: true},
+		lenient: lenient,
 	}
 	if c.compare(s.model.root, w.model.root); c.steps > mostSteps {
 		return []string{"the schemas are too large to compare"}

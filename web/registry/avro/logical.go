@@ -50,6 +50,7 @@ func (l logicalType) isDecimal() bool { return l.name == "decimal" || l.name == 
 // look at a decimal's precision.
 func (c *comparison) meanings(reader, writer *dataType) {
 	switch r, w := reader.logical, writer.logical; {
+	case c.lenient:
 	case r.name != w.name:
 		if r.name != "" && w.name != "" || reader.kind != writer.kind && (r.isDecimal() || w.isDecimal()) {
 			c.add("TYPE_MISMATCH", "the reader would take the writer's %s for a %s", cmp.Or(w.name, writer.kind), cmp.Or(r.name, reader.kind))

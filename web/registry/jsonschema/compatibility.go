@@ -30,6 +30,8 @@ type comparison struct {
 	steps int
 	// exact says that no default stands in for a required property.
 	exact bool
+	// lenient leaves out properties that only one of the schemas names.
+	lenient bool
 	// judged has the reasons of each pair. A pair that is being judged counts as readable, since
 	// schemas may contain themselves. trail has the readable ones in their order, to take back
 	// those that relied on a pair that turned out not to be.
@@ -46,7 +48,14 @@ type comparison struct {
 }
 
 // Incompatible implements [registry.Schema].
-func (s *schema) Incompatible(writer registry.Schema) (why []string) {
+func (s *schema) Incompatible(writer registry.Schema) []string { return s.incompatible(writer, false) }
+
+// IncompatibleLeniently implements [registry.Lenient]. Objects may gain and lose properties, open or closed.
+func (s *schema) IncompatibleLeniently(writer registry.Schema) []string {
+	return s.incompatible(writer, true)
+}
+
+func (s *schema) incompatible(writer registry.Schema, lenient bool) (why []string) {
 	w, ok := writer.(*schema)
 	if !ok {
 		return []string{"the writer's schema is not a JSON Schema"}
@@ -59,7 +68,7 @@ func (s *schema) Incompatible(writer registry.Schema) (why []string) {
 	}
 	c := &comparison{
 		judged: map[string][]string{}, ids: map[*js.Schema]int{}, twins: map[[2]*js.Schema][]int{},
-		patterns: map[*js.Schema]map[string]*js.Schema{}, equal: map[[2]*js.Schema]bool{},
+		patterns: map[*js.Schema]map[string]*js.Schema{}, equal: map[[2]*js.Schema]bool{}, lenient: lenient,
 	}
 	defer func() {
 		if problem := recover(); problem == tooMuch {

@@ -264,10 +264,16 @@ func (c *comparison) object(why *reasons, r *js.Schema, w written) {
 // properties compares what objects have, by the names of the reader's schema, then by those of the
 // writer's, and at last what neither names.
 func (c *comparison) properties(why *reasons, r *js.Schema, w written) {
+	lenient := c.lenient && !c.exact
 	for _, name := range slices.Sorted(maps.Keys(r.Properties)) {
-		*why = append(*why, c.reads(r.Properties[name], w.property(name))...)
+		if !lenient || c.declares(w, name) {
+			*why = append(*why, c.reads(r.Properties[name], w.property(name))...)
+		}
 	}
 	others := rest(r)
+	if lenient && others.Bool != nil {
+		others = allowed
+	}
 	for _, s := range w.all {
 		for name := range s.Properties {
 			c.spend(1 + len(r.PatternProperties))
@@ -318,7 +324,9 @@ func (c *comparison) properties(why *reasons, r *js.Schema, w written) {
 			why.add(r, "patternProperties", "has %q, which allows less than the writer's schema", p)
 		}
 	}
-	*why = append(*why, c.reads(others, w.other())...)
+	if unnamed := w.other(); !lenient || len(unnamed.all) > 0 {
+		*why = append(*why, c.reads(others, unnamed)...)
+	}
 }
 
 // dependencies judges what the presence of a property asks for.

@@ -19,6 +19,7 @@ type comparison struct {
 	// readers and writers are the extensions that the two files declare.
 	readers, writers extensions
 	reasons          []string
+	lenient          bool
 	// enums has what [comparison.enum] answered.
 	enums map[[2]protoreflect.FullName]bool
 	// seen has the pairs of messages that were compared, for messages that contain themselves.
@@ -26,7 +27,14 @@ type comparison struct {
 }
 
 // Incompatible implements [registry.Schema].
-func (s *schema) Incompatible(writer registry.Schema) []string {
+func (s *schema) Incompatible(writer registry.Schema) []string { return s.incompatible(writer, false) }
+
+// IncompatibleLeniently implements [registry.Lenient]. It leaves out the rules of meanings.go.
+func (s *schema) IncompatibleLeniently(writer registry.Schema) []string {
+	return s.incompatible(writer, true)
+}
+
+func (s *schema) incompatible(writer registry.Schema, lenient bool) []string {
 	w, ok := writer.(*schema)
 	if !ok {
 		return []string{"the writer's schema is not of Protobuf"}
@@ -34,7 +42,7 @@ func (s *schema) Incompatible(writer registry.Schema) []string {
 	reads, writes := recordsFile(s.file), recordsFile(w.file)
 	c := &comparison{
 		readers: extensions{}.collect(reads), writers: extensions{}.collect(writes),
-		seen: map[[2]protoreflect.FullName]bool{}, enums: map[[2]protoreflect.FullName]bool{},
+		seen: map[[2]protoreflect.FullName]bool{}, enums: map[[2]protoreflect.FullName]bool{}, lenient: lenient,
 	}
 	if is, was := s.recordsPackage(), w.recordsPackage(); is != was {
 		c.add("PACKAGE_CHANGED", "the package is %q, and was %q in the writer's schema", is, was)

@@ -9,11 +9,17 @@ import (
 
 // The changes in this file keep the encoding. A reader gets another value than was written, or none.
 
+func (c *comparison) addMeaning(errorType, format string, args ...any) {
+	if !c.lenient {
+		c.add(errorType, format, args...)
+	}
+}
+
 // renumbered finds a field whose name has another number now. A schema that retires one of the two
 // numbers says that it means two fields.
 func (c *comparison) renumbered(reader, writer protoreflect.MessageDescriptor, w protoreflect.FieldDescriptor) {
 	if r := reader.Fields().ByName(w.Name()); r != nil && r.Number() != w.Number() && !retires(reader, w.Number()) && !retires(writer, r.Number()) {
-		c.add("FIELD_NUMBER_CHANGED", "field %s had the number %d in the writer's schema; if it is another field, reserve the old number", place(r), w.Number())
+		c.addMeaning("FIELD_NUMBER_CHANGED", "field %s had the number %d in the writer's schema; if it is another field, reserve the old number", place(r), w.Number())
 	}
 }
 
@@ -43,7 +49,7 @@ func (c *comparison) enum(reader, writer protoreflect.EnumDescriptor) (knowsAll 
 	for _, w := range listOf(writer.Values()) {
 		knowsAll = knowsAll && reader.Values().ByNumber(w.Number()) != nil
 		if r := reader.Values().ByName(w.Name()); r != nil && r.Number() != w.Number() && !retiresValue(reader, w.Number()) && !retiresValue(writer, r.Number()) {
-			c.add("ENUM_CONST_NUMBER_CHANGED", "in enum %s, %s is %d, and was %d in the writer's schema", relative(reader), r.Name(), r.Number(), w.Number())
+			c.addMeaning("ENUM_CONST_NUMBER_CHANGED", "in enum %s, %s is %d, and was %d in the writer's schema", relative(reader), r.Name(), r.Number(), w.Number())
 		}
 	}
 	c.enums[pair] = knowsAll
@@ -56,12 +62,12 @@ func (c *comparison) scalar(at, reader, writer protoreflect.FieldDescriptor) {
 		// A closed enum leaves its field unset for a number that it does not know.
 		knowsAll := writer.Enum() != nil && c.enum(e, writer.Enum())
 		if !knowsAll && e.IsClosed() && reader.Cardinality() == protoreflect.Required {
-			c.add("ENUM_CONST_REMOVED", "field %s is required, and its enum lacks values that the writer's schema allows", place(at))
+			c.addMeaning("ENUM_CONST_REMOVED", "field %s is required, and its enum lacks values that the writer's schema allows", place(at))
 		}
 	}
 	if at == reader && !reader.IsList() && writer.Cardinality() == protoreflect.Optional {
 		if is, was := unsetValue(reader), unsetValue(writer); is != was {
-			c.add("FIELD_DEFAULT_CHANGED", "field %s has the default %.100q, and had %.100q in the writer's schema; records do not hold defaults", place(at), is, was)
+			c.addMeaning("FIELD_DEFAULT_CHANGED", "field %s has the default %.100q, and had %.100q in the writer's schema; records do not hold defaults", place(at), is, was)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/web/console"
@@ -22,7 +23,7 @@ import (
 func (n *Node) console(o *Options) *console.Site {
 	return console.New(console.Options{
 		Memory: o.MemoryLimit, Cluster: consoleCluster{n}, Schemas: n.registry, BrokerID: n.id, Version: o.Version, Now: o.Now, ReadOnly: o.Config.Bool("console.read.only"),
-		RegistryOff: o.Config.String(registryAddress) == "", Links: consoleLinks{n, n.follow},
+		RegistryOff: o.Config.String(registryAddress) == "", Links: consoleLinks{n, n.follow}, Reads: n.mayRead,
 		Door: console.Door{
 			Current: n.consoleDoor, Login: n.gate.Login, Stamp: n.gate.Stamp, Operator: n.operator(o.Config),
 			Tell: func(path string) {
@@ -33,6 +34,10 @@ func (n *Node) console(o *Options) *console.Site {
 			return console.TopicDefaults{MinInSync: o.Config.Int("min.insync.replicas"), Cleanup: strings.Join(o.Config.List("log.cleanup.policy"), ",")}
 		},
 	})
+}
+
+func (n *Node) mayRead(who console.Viewer, topic string) bool {
+	return n.access == nil || n.access.Foresee(access.ClientOf(who), access.Question{Operation: metadata.ACLRead, Type: metadata.ACLTopic, Name: topic}).Allowed
 }
 
 // consoleDoor says who comes in without a login. Testing opens the console no wider than Kafka's listeners

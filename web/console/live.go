@@ -59,7 +59,12 @@ func (v *visit) liveForm() liveForm {
 
 // shows says whether a topic is in the list. Internal ones have to be asked for by name.
 func (f *liveForm) shows(v *visit, t *metadata.Topic) bool {
-	return !f.onlyErrors && contains(t.Name, f.topic) && (!t.Internal || f.topic != "") && (v.sees == nil || v.sees(t.Name))
+	return !f.onlyErrors && contains(t.Name, f.topic) && (!t.Internal || f.topic != "") && v.reads(t.Name)
+}
+
+// reads keeps topics out of the list that the viewer may not read: one of them would have a whole fetch refused.
+func (v *visit) reads(topic string) bool {
+	return (v.sees == nil || v.sees(topic)) && (v.site.o.Reads == nil || v.site.o.Reads(v.who, topic))
 }
 
 func showLive(v *visit) (*view, error) {
@@ -258,6 +263,9 @@ func (t *tail) take(resp *kmsg.FetchResponse) (moved map[partition]bool, failed 
 	moved = map[partition]bool{}
 	var rows []liveRow
 	for _, topic := range resp.Topics {
+		if !t.v.reads(topic.Topic) {
+			continue // The right has gone. A session has topics that the request did not name, and so were not checked.
+		}
 		for _, p := range topic.Partitions {
 			tp := partition{topic.Topic, p.Partition}
 			if p.ErrorCode != 0 {
@@ -403,6 +411,10 @@ const heartbeat = 15 * time.Second
 func (t *tail) write(w http.ResponseWriter) {
 	flush := http.NewResponseController(w)
 	send := func(event string, data any) bool {
+		// The stream outlasts logins and passwords.
+		if who, err := t.v.site.admit(t.v.Request); err != nil || who != t.v.who {
+			return false
+		}
 		text, err := json.Marshal(data) // in which a line end is no line end
 		if err == nil {
 			_, err = fmt.Fprintf(w, "event: %s\ndata: %s\n\n", event, text)

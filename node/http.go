@@ -13,6 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/config"
 )
 
@@ -156,14 +157,14 @@ func ready(w http.ResponseWriter, r *http.Request, checks []check) {
 
 // loopbackOnly serves peers on this machine. The address is bound to loopback
 // already; this also keeps out a browser that another site sent here, whose
-// request names a foreign host.
+// request names a foreign host, and those whom a proxy passes on.
 func loopbackOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host, _, err := net.SplitHostPort(r.Host)
 		if err != nil {
 			host = r.Host
 		}
-		if !loopback(r.RemoteAddr) || (host != "localhost" && !loopback(net.JoinHostPort(host, "0"))) {
+		if !loopback(r.RemoteAddr) || auth.Forwarded(r.Header) || (host != "localhost" && !loopback(net.JoinHostPort(host, "0"))) {
 			http.Error(w, "profiles are for this machine only", http.StatusForbidden)
 			return
 		}

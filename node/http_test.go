@@ -104,6 +104,7 @@ func TestProfilesStayOnLoopback(t *testing.T) {
 		"bound to all":         {"0.0.0.0:1", "127.0.0.1:5", "127.0.0.1:1", 404},
 		"foreign peer":         {"127.0.0.1:1", "10.0.0.1:5", "127.0.0.1:1", 403},
 		"rebound foreign name": {"127.0.0.1:1", "127.0.0.1:5", "evil.example:1", 403},
+		"through a proxy":      {"127.0.0.1:1", "127.0.0.1:5", "localhost:1", 403},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bound, err := net.ResolveTCPAddr("tcp", tc.bound)
@@ -112,6 +113,9 @@ func TestProfilesStayOnLoopback(t *testing.T) {
 			}
 			req := httptest.NewRequest(http.MethodGet, "/debug/pprof/cmdline", nil)
 			req.RemoteAddr, req.Host = tc.remote, tc.host
+			if name == "through a proxy" {
+				req.Header.Set("X-Forwarded-For", "192.0.2.1")
+			}
 			rec := httptest.NewRecorder()
 			adminHandler(bound, http.NotFoundHandler(), nil, nil).ServeHTTP(rec, req)
 			if rec.Code != tc.want {

@@ -1,6 +1,11 @@
 package auth
 
-import "slices"
+import (
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+)
 
 // forwardingHeaders are what proxies add.
 var forwardingHeaders = []string{"Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-Ip", "Cf-Connecting-Ip", "True-Client-Ip"}
@@ -9,4 +14,17 @@ var forwardingHeaders = []string{"Forwarded", "Via", "X-Forwarded-For", "X-Forwa
 // address is not the requester's.
 func Forwarded(headers map[string][]string) bool {
 	return slices.ContainsFunc(forwardingHeaders, func(name string) bool { return len(headers[name]) > 0 })
+}
+
+// OwnHost says whether an HTTP request names its host in a way that no other site can: names in the
+// public name system have a dot, and may lead anywhere.
+func OwnHost(host string) bool {
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		host = name
+	}
+	host = strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), "."))
+	if _, err := netip.ParseAddr(host); err == nil {
+		return true
+	}
+	return host != "" && (!strings.Contains(host, ".") || strings.HasSuffix(host, ".localhost") || strings.HasSuffix(host, ".internal"))
 }

@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"errors"
-	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -84,7 +83,7 @@ func (s *Site) admit(r *http.Request) (Viewer, error) {
 func (d *Door) Welcomes(r *http.Request) bool {
 	from, _ := netip.ParseAddrPort(r.RemoteAddr) // none is no loopback address
 	now, local := d.now(), from.Addr().Unmap().IsLoopback() && !auth.Forwarded(r.Header)
-	return ownHost(r.Host) && (now.Open || now.Strangers && (now.Guarded || local))
+	return auth.OwnHost(r.Host) && (now.Open || now.Strangers && (now.Guarded || local))
 }
 
 // session finds a login whose password has not changed since.
@@ -102,19 +101,6 @@ func behindLogin(p page) page {
 		}
 		return p(v)
 	}
-}
-
-// ownHost says whether a request names its host in a way that no other site can: names in the
-// public name system have a dot, and may lead anywhere.
-func ownHost(host string) bool {
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
-	}
-	host = strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), "."))
-	if _, err := netip.ParseAddr(host); err == nil {
-		return true
-	}
-	return host != "" && (!strings.Contains(host, ".") || strings.HasSuffix(host, ".localhost") || strings.HasSuffix(host, ".internal"))
 }
 
 // loginBody is the page to log in on.

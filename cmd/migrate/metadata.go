@@ -54,6 +54,7 @@ func (p *Plan) readMetadata(dir string) error {
 	}
 	p.State = state
 	p.dropUnknown()
+	p.dropIdle()
 	p.epoch = p.brokerEpoch()
 	return nil
 }

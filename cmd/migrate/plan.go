@@ -38,6 +38,8 @@ type Plan struct {
 	State *kraft.State
 	// Dropped are configurations of topics that no release of gregor knows, which Kafka 4 ignores.
 	Dropped []string
+	// Idle are dynamic settings of brokers that are left out because Kafka did not apply them.
+	Idle []string
 
 	config      *config.Values
 	metadataDir string
@@ -241,6 +243,9 @@ func (p *Plan) refuseMetadata() (problems []error) {
 	}
 	if tiered := p.tiered(); len(tiered) > 0 {
 		problems = append(problems, fmt.Errorf("these topics have records in tiered storage, which gregor does not have: %s. Set remote.log.copy.disable=true, which keeps new records here. When retention has removed the others, set remote.storage.enable=false with remote.log.delete.on.disable=true", list(tiered)))
+	}
+	if settings := p.placeholders(); len(settings) > 0 {
+		problems = append(problems, fmt.Errorf("these dynamic settings have placeholders, which gregor resolves only in a node's file: %s. While Kafka runs, give them their values with kafka-configs.sh, or move them to the files", list(settings)))
 	}
 	if p.controls() {
 		if err := node.CanInherit(p.config, p.ClusterID, p.State); err != nil {

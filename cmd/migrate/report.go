@@ -37,6 +37,9 @@ func (p *Plan) Report(w io.Writer) {
 	if len(p.Dropped) > 0 {
 		say("configurations of topics without any meaning, which are left out: %s", list(p.Dropped))
 	}
+	if len(p.Idle) > 0 {
+		say("dynamic settings that Kafka stores and does not apply, which are left out: %s", list(p.Idle))
+	}
 }
 
 func (p *Plan) reportMetadata(say func(string, ...any)) {

@@ -105,3 +105,26 @@ func TestRoutesForTestsAreGuardedAsTheCluster(t *testing.T) {
 		})
 	}
 }
+
+// A page of another site can have its host name lead to this machine. It is no client of a listener on loopback.
+func TestForeignHostNeedsALogin(t *testing.T) {
+	t.Parallel()
+	n := startWithLogin(t, withRegistry, "testing.enable=true", "listeners=CLIENTS://127.0.0.1:0,MORE://127.0.0.1:0,LOCAL://127.0.0.1:0",
+		"authorizer.class.name="+access.StandardAuthorizer, "super.users=User:ANONYMOUS")
+	for host, served := range map[string]bool{"localhost:1": true, "broker": true, "127.0.0.1:1": true, "other.example:1": false} {
+		for _, address := range []string{n.ConsoleURL(), n.SchemaRegistryURL() + "/subjects", "http://" + n.HTTPAddr() + "/test/faults", "http://" + n.HTTPAddr() + "/follow"} {
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address, http.NoBody)
+			if err != nil {
+				t.Fatal(err)
+			}
+			req.Host = host
+			resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _ = resp.Body.Close(); (resp.StatusCode == http.StatusOK) != served {
+				t.Errorf("%s as %s: %d", address, host, resp.StatusCode)
+			}
+		}
+	}
+}

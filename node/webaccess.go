@@ -12,7 +12,7 @@ import (
 )
 
 // newGate knows the users of HTTP as the clients' listeners know theirs: by the passwords
-// that do on any of them, and by certificates as on the first with TLS.
+// and the certificates that do on any of them.
 func (n *Node) newGate(v *config.Values) *webaccess.Gate {
 	o := webaccess.Options{Scram: n.security.scram, Authorizer: n.access, Welcome: n.welcome(v)}
 	o.Failed = func(from netip.Addr) { // without the name, which may be a password in the wrong field
@@ -23,6 +23,8 @@ func (n *Node) newGate(v *config.Values) *webaccess.Gate {
 		secured := n.security.listeners[l.Name]
 		if o.Certificates == nil && secured.HTTPS() != nil {
 			o.Certificates = secured
+		} else if secured.HTTPS() != nil {
+			o.MoreCertificates = append(o.MoreCertificates, secured)
 		}
 		plain, scram := secured.Passwords()
 		if plain != nil {

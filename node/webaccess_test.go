@@ -38,7 +38,7 @@ func TestGateAsksAsListenersDo(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := startNode(t, Options{}, append([]string{"metadata.store=memory", "log.dirs=" + t.TempDir()}, tc.lines...)...)
-			r := httptest.NewRequest(http.MethodGet, "/", nil)
+			r := httptest.NewRequest(http.MethodGet, "http://localhost/", nil)
 			r.RemoteAddr = "127.0.0.1:1"
 			if tc.user != "" {
 				r.SetBasicAuth(tc.user, tc.password)
@@ -107,7 +107,7 @@ func TestStrangersFromElsewhere(t *testing.T) {
 		}
 		gate := n.newGate(v)
 		enters := func(from string, header http.Header) bool {
-			_, err := gate.Identify(&http.Request{RemoteAddr: from, Header: header})
+			_, err := gate.Identify(&http.Request{RemoteAddr: from, Host: "localhost", Header: header})
 			return err == nil
 		}
 		far, proxied := enters("192.0.2.1:1", nil), enters("127.0.0.1:1", http.Header{"X-Forwarded-For": {"192.0.2.1"}})

@@ -1,7 +1,11 @@
 package secure
 
 import (
+	"cmp"
 	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"slices"
 
 	"github.com/gregor-broker/gregor/auth"
 )
@@ -25,6 +29,60 @@ func (l *Listener) DemandsLogin() bool {
 // Holder names the principal of a client by its certificate, Anonymous where it showed none.
 func (l *Listener) Holder(state tls.ConnectionState) (auth.Principal, error) {
 	return l.tls.principal(state)
+}
+
+// Misses reports whether the listener would refuse a client for want of a trusted certificate.
+func (l *Listener) Misses(state tls.ConnectionState) bool {
+	return l.clientAuth() == tls.RequireAndVerifyClientCert && !l.tls.trusts(state, x509.ExtKeyUsageClientAuth)
+}
+
+func (l *Listener) clientAuth() tls.ClientAuthType { return l.tls.now.Load().server.ClientAuth }
+
+// SharedPort are listeners with TLS whose clients come to one port. It serves the first one's certificate.
+type SharedPort []*Listener
+
+var errUntrusted = errors.New("no listener trusts the client's certificate")
+
+// HTTPS lets in whom one of the listeners would. It is nil if there is none.
+func (p SharedPort) HTTPS() *tls.Config {
+	switch len(p) {
+	case 0:
+		return nil
+	case 1:
+		return p[0].HTTPS()
+	}
+	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		// The trust stores may differ, so the handshake verifies no chain. Each listener does that for itself.
+		c := p[0].tls.now.Load().server.Clone()
+		c.ClientAuth, c.ClientCAs = tls.NoClientCert, nil
+		if slices.ContainsFunc(p, func(l *Listener) bool { return l.clientAuth() != tls.NoClientCert }) {
+			c.ClientAuth = tls.RequestClientCert
+		}
+		c.VerifyConnection = func(state tls.ConnectionState) error {
+			if !slices.ContainsFunc(p, func(l *Listener) bool { return !l.Misses(state) }) {
+				return errUntrusted
+			}
+			return nil
+		}
+		return c, nil
+	}}
+}
+
+// Holder names a client as the first listener would that knows it by its certificate, or is Anonymous. On a
+// listener with SASL a certificate is no login.
+func (p SharedPort) Holder(state tls.ConnectionState) (auth.Principal, error) {
+	var refused error
+	for _, l := range p {
+		if l.sasl != nil || l.clientAuth() == tls.NoClientCert {
+			continue
+		}
+		who, err := l.Holder(state)
+		if err == nil && !who.Is(auth.Anonymous) {
+			return who, nil
+		}
+		refused = cmp.Or(refused, err)
+	}
+	return auth.Anonymous, refused
 }
 
 // Passwords says whom the listener knows by a password: the users of PLAIN, and the

@@ -30,16 +30,26 @@ type bucket struct{ until time.Time }
 func (a *attempts) take(from netip.Addr) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	now, b := a.now(), a.bucket(from)
+	b := a.bucket(from)
+	if wait := b.wait(a.now()); wait > 0 {
+		return wait
+	}
+	b.until = b.until.Add(failurePause)
+	return 0
+}
+
+// pending is what take would return, and counts nothing.
+func (a *attempts) pending(from netip.Addr) time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.bucket(from).wait(a.now())
+}
+
+func (b *bucket) wait(now time.Time) time.Duration {
 	if b.until.Before(now) {
 		b.until = now
 	}
-	next := b.until.Add(failurePause)
-	if wait := next.Sub(now) - mostFailures*failurePause; wait > 0 {
-		return wait
-	}
-	b.until = next
-	return 0
+	return max(0, b.until.Sub(now)-(mostFailures-1)*failurePause)
 }
 
 // giveBack takes the count of an attempt back that did not fail.

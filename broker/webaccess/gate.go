@@ -27,9 +27,10 @@ type Options struct {
 	Plain      []auth.PlainUsers
 	Mechanisms []string
 	Scram      func(mechanism, user string, token bool) *auth.ScramCredential
-	// Certificates is the listener whose certificate and rules for clients' certificates
-	// hold; nil where there is no TLS.
-	Certificates *secure.Listener
+	// Certificates is the listener whose certificate is served; nil where there is no TLS. Its rules
+	// for clients' certificates hold, and so do those of MoreCertificates.
+	Certificates     *secure.Listener
+	MoreCertificates []*secure.Listener
 	// Welcome says whom Kafka's listeners serve at the moment. Nil stands for no stranger.
 	Welcome func() Welcome
 	// Authorizer is nil where everybody may do everything.
@@ -52,6 +53,7 @@ type Welcome struct {
 // Gate knows the broker's users. Its methods may be called from any goroutine.
 type Gate struct {
 	o        Options
+	https    secure.SharedPort
 	proofs   proofs
 	attempts attempts
 	// hashing holds a token while a password is checked, waiting counts who wants it.
@@ -67,7 +69,11 @@ func New(o Options) *Gate {
 	if o.Welcome == nil {
 		o.Welcome = func() Welcome { return Welcome{} }
 	}
-	return &Gate{o: o, proofs: newProofs(), attempts: attempts{now: o.Now, hosts: map[netip.Prefix]*bucket{}}, hashing: make(chan struct{}, 1)}
+	g := &Gate{o: o, proofs: newProofs(), attempts: attempts{now: o.Now, hosts: map[netip.Prefix]*bucket{}}, hashing: make(chan struct{}, 1)}
+	if o.Certificates.HTTPS() != nil {
+		g.https = append(secure.SharedPort{o.Certificates}, o.MoreCertificates...)
+	}
+	return g
 }
 
 // Client is who sent a request.
@@ -121,21 +127,25 @@ func (g *Gate) Identify(r *http.Request) (Client, error) {
 		c.Principal, err = g.Login(r.Context(), c.Address, user, password)
 		return c, err
 	}
-	if r.TLS != nil && g.o.Certificates != nil {
-		if c.Principal, err = g.o.Certificates.Holder(*r.TLS); err != nil {
+	uncertified := false
+	if r.TLS != nil && g.https != nil {
+		if c.Principal, err = g.https.Holder(*r.TLS); err != nil {
 			return c, fmt.Errorf("%w: %w", ErrLogin, err)
 		}
+		// The handshake lets them through for the sake of another listener's passwords.
+		uncertified = c.Principal.Is(auth.Anonymous) && g.o.Certificates.Misses(*r.TLS)
 	}
-	if g.LacksLogin(c, r) && g.o.Authorizer != nil {
+	if g.LacksLogin(c, r) && (g.o.Authorizer != nil || uncertified) {
 		return c, ErrLogin
 	}
 	return c, nil
 }
 
 // LacksLogin says that a client is anonymous, and that Kafka's listeners would not serve it so.
+// A request that names a foreign host is not from this machine: a page of that site may have sent it.
 func (g *Gate) LacksLogin(c Client, r *http.Request) bool {
 	w := g.o.Welcome()
-	welcome := w.Strangers || w.LocalStrangers && c.Address.IsLoopback() && !auth.Forwarded(r.Header)
+	welcome := w.Strangers || w.LocalStrangers && c.Address.IsLoopback() && !auth.Forwarded(r.Header) && auth.OwnHost(r.Host)
 	return c.Principal.Is(auth.Anonymous) && !welcome
 }
 
@@ -159,19 +169,17 @@ func (g *Gate) Login(ctx context.Context, from netip.Addr, user, password string
 	if user == "" || password == "" {
 		return auth.Principal{}, ErrLogin
 	}
-	// Who was let in before is not held up by others who guess behind the same address.
+	// Who was let in before from an address is not held up by others who guess behind it. A password
+	// that is only known from elsewhere has to wait, or guessers would learn when they are right.
 	key := g.proofs.key(user, password)
-	if p := g.proofs.get(key); p != nil && g.fits(user, password, p) {
+	keyHere := g.proofs.keyAt(key, from)
+	if g.remembered(user, password, keyHere) != nil {
 		return auth.User(user), nil
 	}
-	// An attempt counts before it is known to fail, so that many at once are no way around.
-	if wait := g.attempts.take(from); wait > 0 {
+	if wait := g.attempts.pending(from); wait > 0 {
 		return auth.Principal{}, &TooManyError{wait}
 	}
-	p, err := g.check(ctx, user, password, key)
-	if err != nil || p != nil {
-		g.attempts.giveBack(from)
-	}
+	p, err := g.check(ctx, from, user, password, key)
 	switch {
 	case err != nil:
 		return auth.Principal{}, err
@@ -181,8 +189,15 @@ func (g *Gate) Login(ctx context.Context, from netip.Addr, user, password string
 		}
 		return auth.Principal{}, ErrLogin
 	}
-	g.proofs.put(key, p)
+	g.proofs.put(keyHere, p)
 	return auth.User(user), nil
+}
+
+func (g *Gate) remembered(user, password string, key proofKey) *proof {
+	if p := g.proofs.get(key); p != nil && g.fits(user, password, p) {
+		return p
+	}
+	return nil
 }
 
 // fits says whether what proved a password once still does: the user may be gone, or have
@@ -229,12 +244,12 @@ func (g *Gate) plain(user, password string) bool {
 const mostWaiting = 64
 
 // check returns what proves a password, nil if it is wrong.
-func (g *Gate) check(ctx context.Context, user, password string, key proofKey) (*proof, error) {
+func (g *Gate) check(ctx context.Context, from netip.Addr, user, password string, key proofKey) (*proof, error) {
 	if g.plain(user, password) {
 		return &proof{mechanism: auth.Plain}, nil
 	}
-	if len(g.o.Mechanisms) == 0 {
-		return nil, nil
+	if p := g.remembered(user, password, key); p != nil {
+		return p, nil
 	}
 	defer g.waiting.Add(-1)
 	if g.waiting.Add(1) > mostWaiting {
@@ -246,9 +261,26 @@ func (g *Gate) check(ctx context.Context, user, password string, key proofKey) (
 	case <-ctx.Done():
 		return nil, ErrBusy
 	}
-	if p := g.proofs.get(key); p != nil && g.fits(user, password, p) {
+	if p := g.remembered(user, password, key); p != nil {
 		return p, nil // found by another request of the same client
 	}
+	// An attempt counts when it has its turn. So many guesses at once are no way around the limit,
+	// and many right passwords at once do not reach it.
+	if wait := g.attempts.take(from); wait > 0 {
+		return nil, &TooManyError{wait}
+	}
+	p, err := g.hash(user, password, key)
+	if err != nil || p != nil {
+		g.attempts.giveBack(from)
+	}
+	if p != nil {
+		g.proofs.put(key, p)
+	}
+	return p, err
+}
+
+// hash tries a password with each mechanism of SCRAM.
+func (g *Gate) hash(user, password string, key proofKey) (*proof, error) {
 	for _, mechanism := range g.o.Mechanisms {
 		c := g.o.Scram(mechanism, user, false)
 		known := c != nil

@@ -16,7 +16,7 @@ import (
 // address; nil stands for everybody. The others are told that the port speaks HTTPS. It
 // sets the server's ConnContext and wraps its Handler.
 func (g *Gate) Serve(s *http.Server, l net.Listener, clear func(remote net.Addr) bool) error {
-	config := g.o.Certificates.HTTPS()
+	config := g.https.HTTPS()
 	if config == nil {
 		return s.Serve(l)
 	}

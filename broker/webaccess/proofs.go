@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
+	"net/netip"
 	"sync"
 )
 
@@ -27,8 +28,8 @@ type proofs struct {
 	known map[proofKey]*proof
 }
 
-// mostProofs is more than there are users at a time.
-const mostProofs = 4096
+// mostProofs is more than there are users, and addresses of theirs, at a time.
+const mostProofs = 32 << 10
 
 func newProofs() proofs {
 	secret := make([]byte, sha256.Size)
@@ -42,6 +43,12 @@ func (p *proofs) key(user, password string) (key proofKey) {
 	_, _ = m.Write([]byte(user + password))
 	m.Sum(key[:0])
 	return key
+}
+
+// keyAt is the key of a login from one address.
+func (p *proofs) keyAt(key proofKey, from netip.Addr) proofKey {
+	address := from.As16()
+	return sha256.Sum256(append(key[:], address[:]...))
 }
 
 func (p *proofs) get(key proofKey) *proof {

@@ -1,0 +1,68 @@
+package webaccess
+
+import (
+	"errors"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+)
+
+// A password that is remembered is no way around the limit: it would tell a guesser at once that he is right.
+func TestGuessingARememberedPassword(t *testing.T) {
+	g, _ := newGate(t)
+	guesser := netip.MustParseAddr("192.0.2.2")
+	for user, password := range map[string]string{"alice": "alice-pw", "bob": "bob-pw"} {
+		if _, err := g.Login(t.Context(), netip.MustParseAddr("192.0.2.1"), user, password); err != nil {
+			t.Fatal(err)
+		}
+		for g.attempts.take(guesser) == 0 {
+			continue
+		}
+		if _, err := g.Login(t.Context(), guesser, user, password); !errors.As(err, new(*TooManyError)) {
+			t.Errorf("%s: %v", user, err)
+		}
+	}
+}
+
+// The tasks of one program log in together, as after a broker's restart. None of them has failed.
+func TestRightPasswordsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, _ := newGate(t)
+		g.hashing <- struct{}{}
+		var tasks sync.WaitGroup
+		for range mostWaiting {
+			tasks.Go(func() {
+				if _, err := g.Login(t.Context(), netip.MustParseAddr("192.0.2.1"), "alice", "alice-pw"); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		synctest.Wait()
+		<-g.hashing
+		tasks.Wait()
+	})
+}
+
+// Guesses that come together count like those that come one by one.
+func TestWrongPasswordsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, _ := newGate(t)
+		g.hashing <- struct{}{}
+		var guesses sync.WaitGroup
+		var checked atomic.Int32
+		for range mostWaiting {
+			guesses.Go(func() {
+				if _, err := g.Login(t.Context(), netip.MustParseAddr("192.0.2.1"), "bob", "wrong"); errors.Is(err, ErrLogin) {
+					checked.Add(1)
+				}
+			})
+		}
+		synctest.Wait()
+		<-g.hashing
+		if guesses.Wait(); checked.Load() != mostFailures {
+			t.Errorf("%d guesses were checked", checked.Load())
+		}
+	})
+}

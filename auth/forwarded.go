@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -19,8 +18,8 @@ func Forwarded(headers map[string][]string) bool {
 // OwnHost says whether an HTTP request names its host in a way that no other site can: names in the
 // public name system have a dot, and may lead anywhere.
 func OwnHost(host string) bool {
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
+	if i := strings.LastIndexByte(host, ':'); strings.Count(host, ":") == 1 || i > 0 && host[i-1] == ']' {
+		host = host[:i]
 	}
 	host = strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), "."))
 	if _, err := netip.ParseAddr(host); err == nil {

@@ -22,10 +22,10 @@ func (c *comparison) apart(s *js.Schema, w written, onlyNamed bool, depth int) b
 	if onlyNamed && both.kinds == anything && w.names() && (written{}).and(s).names() {
 		w.kinds, both.kinds = objects, objects // Who names properties means objects, and often does not say so.
 	}
-	if both.kinds == 0 {
+	if c.spend(both.fewest / valuesPerStep); both.kinds == 0 {
 		return true
 	}
-	if values, ok := w.values(); ok && listed(s) != nil && !overlap(values, listed(s)) {
+	if values, ok := both.values(); ok && len(values) == 0 {
 		return true
 	}
 	for _, no := range w.not {

@@ -258,8 +258,7 @@ func (c *comparison) keywords(r *js.Schema, w written) []string {
 }
 
 func (c *comparison) enum(why *reasons, r *js.Schema, w written) {
-	allowed := listed(r)
-	if allowed == nil {
+	if listed(r) == nil {
 		return
 	}
 	values, ok := w.values()
@@ -267,11 +266,8 @@ func (c *comparison) enum(why *reasons, r *js.Schema, w written) {
 		why.add(r, "enum", "lists the values that are allowed, and the writer's schema allows others")
 		return
 	}
-	c.spend(len(allowed) + len(values))
-	known := map[string]bool{}
-	for _, v := range allowed {
-		known[key(v)] = true
-	}
+	c.spend(len(values))
+	known := factsOf(r).has
 	for _, v := range values {
 		if name := key(v); !known[name] {
 			why.add(r, "enum", "does not have %.60s, which the writer's schema allows", name)

@@ -20,9 +20,9 @@ func checkedFormat(s *js.Schema) string {
 }
 
 // dropBesideRefs takes out what stands beside a $ref up to draft 7. Validators ignore all of it, and the
-// compiler only the keywords of draft 4.
-func dropBesideRefs(root *js.Schema) {
-	seen := map[*js.Schema]bool{nil: true}
+// compiler only the keywords of draft 4. It returns all schemas that still count.
+func dropBesideRefs(root *js.Schema) (all []*js.Schema) {
+	seen := map[*js.Schema]bool{nil: true, allowed: true, forbidden: true} // These two belong to all schemas.
 	for open := []*js.Schema{root}; len(open) > 0; {
 		s := open[len(open)-1]
 		if open = open[:len(open)-1]; seen[s] {
@@ -31,11 +31,13 @@ func dropBesideRefs(root *js.Schema) {
 		if seen[s] = true; s.Ref != nil && s.DraftVersion < 2019 {
 			s.Const, s.Contains, s.PropertyNames, s.If, s.Then, s.Else = nil, nil, nil, nil, nil, nil
 		}
+		all = append(all, s)
 		first, others := items(s)
 		open = append(append(append(open, inPlace(s)...), first...), s.Not, others, s.Contains, s.UnevaluatedItems)
 		open = append(open, s.PropertyNames, asSchema(s.AdditionalProperties), s.UnevaluatedProperties)
 		open = slices.AppendSeq(slices.AppendSeq(open, maps.Values(s.Properties)), maps.Values(s.PatternProperties))
 	}
+	return all
 }
 
 // inPlace lists the schemas that a value of s may meet as well. Some are nil.

@@ -34,6 +34,16 @@ func events(n int, kind string) string {
 	}) + `}}`
 }
 
+func longList(leaf string) string {
+	return `{"anyOf":[{"type":"` + leaf + `"},{"enum":[` + joined(20_000, func(i int) string { return fmt.Sprintf(`"v%d"`, i) }) + `],"allOf":[` + labelledValues(100) + `]}]}`
+}
+
+func nestedAlternatives(leaf string) string {
+	times := func(text string) string { return joined(500, func(int) string { return text }) }
+	return `{"properties":{"v":{"type":"` + leaf + `"},` + joined(500, func(i int) string { return fmt.Sprintf(`"p%d":{"$ref":"#/definitions/a"}`, i) }) +
+		`},"definitions":{"a":{"anyOf":[` + times(`{"$ref":"#/definitions/b"}`) + `]},"b":{"anyOf":[` + times(`{"type":"string"}`) + `]}}}`
+}
+
 // TestLargeSchemasCanGrow has pairs of which the second allows more than the first.
 func TestLargeSchemasCanGrow(t *testing.T) {
 	chain := func(class, _ int) int { return class + 1 }
@@ -42,12 +52,14 @@ func TestLargeSchemasCanGrow(t *testing.T) {
 		return strings.NewReplacer(`{"oneOf":[{"type":"null"},`, "", `"}]}`, `"}`).Replace(classes(60, 2, chain, leaf))
 	}
 	for name, pair := range map[string][2]string{
-		"types that are used twice":   {plainChain("integer"), plainChain("number")},
-		"optional ones":               {classes(60, 2, chain, "integer"), classes(60, 2, chain, "number")},
-		"classes that use each other": {classes(60, 4, web, "integer"), classes(60, 4, web, "number")},
-		"values with labels":          {labelledValues(250), labelledValues(251)},
-		"one more event":              {events(150, "integer"), events(151, "integer")},
-		"all events widened":          {events(100, "integer"), events(100, "number")},
+		"types that are used twice":    {plainChain("integer"), plainChain("number")},
+		"optional ones":                {classes(60, 2, chain, "integer"), classes(60, 2, chain, "number")},
+		"classes that use each other":  {classes(60, 4, web, "integer"), classes(60, 4, web, "number")},
+		"values with labels":           {labelledValues(250), labelledValues(251)},
+		"one more event":               {events(150, "integer"), events(151, "integer")},
+		"all events widened":           {events(100, "integer"), events(100, "number")},
+		"a long list of values":        {longList("integer"), longList("number")},
+		"alternatives of alternatives": {nestedAlternatives("integer"), nestedAlternatives("number")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			narrow, wide := parseText(t, pair[0]), parseText(t, pair[1])

@@ -45,7 +45,7 @@ func (c *comparison) sameKeywords(a, b *js.Schema) bool {
 	if evaluates(a) != evaluates(b) || checkedFormat(a) != checkedFormat(b) {
 		return false
 	}
-	return equalTo(a.Bool, b.Bool) && kindsOfTypes(a.Types) == kindsOfTypes(b.Types) && sameValues(listed(a), listed(b)) &&
+	return equalTo(a.Bool, b.Bool) && kindsOfTypes(a.Types) == kindsOfTypes(b.Types) && sameValues(a, b) &&
 		equalTo(a.MinProperties, b.MinProperties) && equalTo(a.MaxProperties, b.MaxProperties) && sameSet(a.Required, b.Required) &&
 		equalTo(a.MinItems, b.MinItems) && equalTo(a.MaxItems, b.MaxItems) && a.UniqueItems == b.UniqueItems &&
 		equalTo(a.MinContains, b.MinContains) && equalTo(a.MaxContains, b.MaxContains) &&
@@ -95,10 +95,6 @@ func sameNumber(a, b *big.Rat) bool {
 
 func samePattern(a, b js.Regexp) bool {
 	return a == b || a != nil && b != nil && a.String() == b.String()
-}
-
-func sameValues(a, b []any) bool {
-	return (a == nil) == (b == nil) && slices.EqualFunc(a, b, func(a, b any) bool { return key(a) == key(b) })
 }
 
 // byText has the schemas of patternProperties by the text of their pattern.

@@ -59,7 +59,7 @@ func (Format) Parse(text string, references []registry.Reference) (registry.Sche
 	if err != nil {
 		return nil, explain(err)
 	}
-	dropBesideRefs(root)
+	learnFacts(dropBesideRefs(root))
 	s := &schema{root: root}
 	var canonical, normalized strings.Builder
 	write(&canonical, tree, false)

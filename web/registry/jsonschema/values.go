@@ -141,6 +141,9 @@ func limit(why *reasons, r *js.Schema, keyword string, w written, of func(*js.Sc
 func (c *comparison) text(why *reasons, r *js.Schema, w written) {
 	atLeast(why, r, "minLength", w, func(s *js.Schema) *int { return s.MinLength })
 	atMost(why, r, "maxLength", w, func(s *js.Schema) *int { return s.MaxLength })
+	if r.Format != nil || r.Pattern != nil {
+		c.spend(w.fewest / 8) // Each listed value may be matched.
+	}
 	if name := checkedFormat(r); name != "" && !slices.ContainsFunc(w.all, func(s *js.Schema) bool { return checkedFormat(s) == name }) {
 		// To check the format regex would compile a pattern, and change the schema's list of them.
 		if values, ok := w.values(); !ok || name == "regex" || slices.ContainsFunc(values, func(v any) bool { return r.Format.Validate(v) != nil }) {
@@ -205,7 +208,7 @@ func hasDefault(s *js.Schema) bool {
 	if s == nil || s.Default == nil {
 		return false
 	}
-	return kindsOf(s, 0)&kindOf(*s.Default) != 0 && (listed(s) == nil || overlap(listed(s), []any{*s.Default}))
+	return kindsOf(s, 0)&kindOf(*s.Default) != 0 && (listed(s) == nil || factsOf(s).has[key(*s.Default)])
 }
 
 // never reports whether a schema allows nothing.

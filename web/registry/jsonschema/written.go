@@ -20,6 +20,8 @@ type written struct {
 	split []*js.Schema
 	// alternative is the index of the one that is looked at. It only says where a search begins.
 	alternative int
+	// fewest is the length of the shortest list of values in all, or 0.
+	fewest int
 }
 
 // ruledOut is all schemas of a list but the one at an index.
@@ -28,8 +30,13 @@ type ruledOut struct {
 	but   int
 }
 
+// valuesPerStep is how many listed values cost as much as a schema.
+const valuesPerStep = 64
+
 // size is what it costs to look at it.
-func (w written) size() int { return 1 + len(w.all) + (len(w.not)+len(w.split))/8 }
+func (w written) size() int {
+	return 1 + len(w.all) + (len(w.not)+len(w.split))/8 + w.fewest/valuesPerStep
+}
 
 // and adds schemas that the values meet, too, with those that these refer to.
 func (w written) and(more ...*js.Schema) written {
@@ -42,6 +49,9 @@ func (w written) and(more ...*js.Schema) written {
 		}
 		w.all = append(w.all, s)
 		w.kinds &= kindsOf(s, 0)
+		if n := len(listed(s)); n > 0 && (w.fewest == 0 || n < w.fewest) {
+			w.fewest = n
+		}
 		more = append(append(slices.Clip(more), s.AllOf...), s.Ref, s.RecursiveRef, target(s.DynamicRef))
 	}
 	return w
@@ -53,51 +63,6 @@ func target(r *js.DynamicRef) *js.Schema {
 		return nil
 	}
 	return r.Ref
-}
-
-// kindsOf is a set that has at least the kinds of the values that a schema allows.
-func kindsOf(s *js.Schema, depth int) kinds {
-	if s.Bool != nil && !*s.Bool {
-		return 0
-	}
-	k := kindsOfTypes(s.Types)
-	if values := listed(s); values != nil {
-		var found kinds
-		for _, v := range values {
-			found |= kindOf(v)
-		}
-		k &= found
-	}
-	if depth == 3 { // Schemas may contain themselves.
-		return k
-	}
-	if s.Ref != nil {
-		k &= kindsOf(s.Ref, depth+1)
-	}
-	for _, alternatives := range [][]*js.Schema{s.AnyOf, s.OneOf} {
-		var found kinds
-		for _, a := range alternatives {
-			found |= kindsOf(a, depth+1)
-		}
-		if len(alternatives) > 0 {
-			k &= found
-		}
-	}
-	return k
-}
-
-// listed has the values that a schema names, or nil if it does not list them.
-func listed(s *js.Schema) []any {
-	if s.Const != nil {
-		if s.Enum != nil && !overlap(s.Enum.Values, []any{*s.Const}) {
-			return []any{}
-		}
-		return []any{*s.Const}
-	}
-	if s.Enum != nil {
-		return s.Enum.Values
-	}
-	return nil
 }
 
 // values lists all that the writer can have written, if that can be told.
@@ -112,18 +77,22 @@ func (w written) values() ([]any, bool) {
 		}
 		return all, true
 	}
+	var lists []*facts
 	for _, s := range w.all {
-		if values := listed(s); values != nil {
-			all := []any{}
-			for _, v := range values {
-				if kindOf(v)&w.kinds != 0 {
-					all = append(all, v)
-				}
-			}
-			return all, true
+		if f := factsOf(s); f.values != nil {
+			lists = append(lists, f)
 		}
 	}
-	return nil, false
+	if lists == nil {
+		return nil, false
+	}
+	shortest, all := slices.MinFunc(lists, func(a, b *facts) int { return len(a.values) - len(b.values) }), []any{}
+	for i, v := range shortest.values {
+		if shortest.valueKinds[i]&w.kinds != 0 && !slices.ContainsFunc(lists, func(f *facts) bool { return f != shortest && !f.has[shortest.keys[i]] }) {
+			all = append(all, v)
+		}
+	}
+	return all, true
 }
 
 // exactly is a schema that allows one value and says all about it that a schema can say.
@@ -153,6 +122,7 @@ func exactly(value any) *js.Schema {
 			s.Properties[name] = exactly(member)
 		}
 	}
+	learnFacts([]*js.Schema{s})
 	return s
 }
 
@@ -220,11 +190,14 @@ func (w written) tuple() int {
 	return most
 }
 
-var (
-	yes, no = true, false
-	// allowed and forbidden are the schemas true and false.
-	allowed, forbidden = &js.Schema{Bool: &yes}, &js.Schema{Bool: &no}
-)
+// allowed and forbidden are the schemas true and false.
+var allowed, forbidden = always(true), always(false)
+
+func always(allows bool) *js.Schema {
+	s := &js.Schema{Bool: &allows}
+	learnFacts([]*js.Schema{s})
+	return s
+}
 
 // asSchema gives a keyword whose value may be a boolean as a schema. It is allowed if not there.
 func asSchema(value any) *js.Schema {

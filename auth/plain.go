@@ -18,6 +18,15 @@ func (u PlainUsers) check(user, password string) bool {
 	return subtle.ConstantTimeCompare(a[:], b[:]) == 1 && known
 }
 
+// passwordFault is the log's reason for a refused password. A name that is nobody's is left out:
+// people type their password there.
+func passwordFault(mechanism string, user Principal, known bool) string {
+	if known {
+		return fmt.Sprintf("wrong password of %q", user)
+	}
+	return "no such user for " + mechanism
+}
+
 // plainServer speaks PLAIN (RFC 4616).
 type plainServer struct {
 	users PlainUsers
@@ -39,7 +48,8 @@ func (s *plainServer) Step(message []byte) ([]byte, bool, error) {
 	case password == "":
 		return nil, false, refuse("Authentication failed: password not specified")
 	case !s.users.check(user, password):
-		return nil, false, refuse("Authentication failed: Invalid username or password")
+		_, known := s.users[user]
+		return nil, false, fmt.Errorf("%w: %s", refuse("Authentication failed: Invalid username or password"), passwordFault(Plain, User(user), known))
 	case as != "" && as != user:
 		return nil, false, refuse(otherAuthorization)
 	}

@@ -49,7 +49,8 @@ func TestPlain(t *testing.T) {
 	} {
 		s := NewPlainServer(users)
 		_, done, err := s.Step([]byte(strings.ReplaceAll(message, "~", "\x00")))
-		if want == "" && (err != nil || !done || !s.Identity().Principal.Is(User("alice"))) || want != "" && (err == nil || err.Error() != want || done) {
+		told, refused := errors.AsType[*Refusal](err)
+		if want == "" && (err != nil || !done || !s.Identity().Principal.Is(User("alice"))) || want != "" && (!refused || told.Text != want || done) {
 			t.Errorf("%s: %v, %v, want %q", message, done, err, want)
 		}
 	}

@@ -74,13 +74,15 @@ func NewScramCredential(mechanism string, salted, salt []byte, iterations int) *
 
 // scramServer speaks SCRAM (RFC 5802) without channel binding.
 type scramServer struct {
-	newHash func() hash.Hash
-	lookup  ScramLookup
-	nonce   string
-	decoys  []byte
+	mechanism string
+	newHash   func() hash.Hash
+	lookup    ScramLookup
+	nonce     string
+	decoys    []byte
 
 	credential *ScramCredential
-	known      bool
+	// known says that the credential is no decoy, token that the name is a delegation token's.
+	known, token bool
 	// header is what the first message had before its bare part, first that part,
 	// offer the answer to it.
 	header, first, offer string
@@ -93,14 +95,14 @@ type scramServer struct {
 // decoys is a text that strangers do not know and that never changes: from it come
 // the salts of users that do not exist, who are told from others by nothing.
 func NewScramServer(mechanism string, lookup ScramLookup, nonce string, decoys []byte) Server {
-	return &scramServer{newHash: scramHash(mechanism), lookup: lookup, nonce: nonce, decoys: decoys}
+	return &scramServer{mechanism: mechanism, newHash: scramHash(mechanism), lookup: lookup, nonce: nonce, decoys: decoys}
 }
 
 func (s *scramServer) Identity() Identity { return s.who }
 
 var (
 	errScram      = errors.New("malformed SCRAM message")
-	errScramProof = errors.New("the proof does not fit the credential, or there is no such user")
+	errScramProof = errors.New("invalid credentials")
 	errScramNonce = errors.New("the nonce is not the server's")
 )
 
@@ -145,16 +147,15 @@ func (s *scramServer) offerSalt(message string) ([]byte, error) {
 			return nil, refuse(otherAuthorization)
 		}
 	}
-	token := false
 	for _, e := range fields[2:] {
 		name, value, ok := strings.Cut(e, "=")
 		if !ok || name == "" || value == "" {
 			return nil, errScram
 		}
-		token = token || name == "tokenauth" && strings.EqualFold(value, "true")
+		s.token = s.token || name == "tokenauth" && strings.EqualFold(value, "true")
 	}
 	s.who.Principal = User(user)
-	if s.credential = s.lookup(user, token); s.credential != nil {
+	if s.credential = s.lookup(user, s.token); s.credential != nil {
 		s.known = true
 		if owner := s.credential.Owner; owner != nil {
 			s.who = *owner
@@ -208,9 +209,20 @@ func (s *scramServer) verify(message string) ([]byte, error) {
 		key[i] ^= proof[i]
 	}
 	if !hmac.Equal(hashed(s.newHash, key), s.credential.StoredKey) || !s.known {
-		return nil, errScramProof
+		return nil, fmt.Errorf("%w: %s", errScramProof, s.cause())
 	}
 	return []byte("v=" + base64.StdEncoding.EncodeToString(keyed(s.newHash, s.credential.ServerKey, said))), nil
+}
+
+// cause says why a proof does not fit. It is for the log: the client is told none of it.
+func (s *scramServer) cause() string {
+	switch {
+	case s.token && s.known:
+		return fmt.Sprintf("wrong HMAC for a delegation token of %q", s.who.Principal)
+	case s.token:
+		return "the delegation token is unknown or has expired"
+	}
+	return passwordFault(s.mechanism, s.who.Principal, s.known)
 }
 
 // printable says whether a text is a nonce: visible ASCII without commas.

@@ -167,7 +167,7 @@ func (s *Session) Answer(frame []byte, now time.Time) ([]byte, error) {
 		return s.answerVersions(h, body)
 	}
 	if (h.Key != keyHandshake || h.Version < 0 || h.Version > 1) && (h.Key != keyAuthenticate || h.Version < 0 || h.Version > 2) {
-		return nil, fmt.Errorf("%w: %s", errOrder, kmsg.NameForKey(h.Key))
+		return nil, s.outOfOrder(h.Key)
 	}
 	req, err := protocol.Decode(h.Key, h.Version, body)
 	if err != nil {
@@ -184,6 +184,16 @@ func (s *Session) Answer(frame []byte, now time.Time) ([]byte, error) {
 		return nil, err
 	}
 	return protocol.AppendResponse(nil, h.CorrelationID, resp), err
+}
+
+// outOfOrder is the error for a request that is no part of a login. Before any mechanism was chosen, the
+// client has no settings for SASL. It sees only a closed connection, so the log has to name that.
+func (s *Session) outOfOrder(key int16) error {
+	if s.stage != fresh && s.stage != versioned || key == keyVersions || key == keyHandshake || key == keyAuthenticate {
+		return fmt.Errorf("%w: %s", errOrder, kmsg.NameForKey(key))
+	}
+	s.l.failed.Add(1)
+	return fmt.Errorf("%w: the client sent %s without a login by SASL", ErrRefused, kmsg.NameForKey(key))
 }
 
 func (s *Session) answerVersions(h protocol.Header, body []byte) ([]byte, error) {

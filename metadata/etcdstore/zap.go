@@ -1,11 +1,14 @@
 package etcdstore
 
 import (
+	"context"
+	"slices"
 	"strings"
 
 	"github.com/rs/zerolog"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+	"google.golang.org/grpc/status"
 )
 
 // ZapLogger returns a logger for etcd's code that writes to log. What etcd
@@ -42,6 +45,15 @@ func harmless(message string) bool {
 	return strings.HasSuffix(message, "since there are still pending configuration changes to apply")
 }
 
+// calledOff reports whether the client warns of a call that we ended ourselves, with no other
+// fault to tell. Dial does that to all servers but the first that answers.
+func calledOff(message string, fields []zapcore.Field) bool {
+	return message == "retrying of unary invoker failed" && slices.ContainsFunc(fields, func(f zapcore.Field) bool {
+		err, ok := f.Interface.(error)
+		return ok && strings.HasPrefix(status.Convert(err).Message(), context.Canceled.Error())
+	})
+}
+
 func level(l zapcore.Level) zerolog.Level {
 	switch {
 	case l >= zapcore.ErrorLevel:
@@ -74,7 +86,7 @@ func (c *zapCore) Check(e zapcore.Entry, ce *zapcore.CheckedEntry) *zapcore.Chec
 // Write implements zapcore.Core.
 func (c *zapCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	l := level(e.Level)
-	if harmless(e.Message) {
+	if harmless(e.Message) || calledOff(e.Message, fields) {
 		l = zerolog.DebugLevel
 	}
 	if c.log.GetLevel() > l {

@@ -47,9 +47,12 @@ func (n *Node) warnOfOpenDoors(v *config.Values, listeners []config.Listener) {
 	for user := range strings.SplitSeq(v.String("super.users"), ";") {
 		user = strings.TrimSpace(user)
 		name := strings.TrimPrefix(user, "User:")
-		if strings.Contains(name, "User:") {
+		switch kind, _, _ := strings.Cut(user, ":"); {
+		case kind != "User" && strings.EqualFold(kind, "User"):
+			warn("super.users", user+" is nobody: a principal begins with User: in just this spelling")
+		case strings.Contains(name, "User:"):
 			warn("super.users", user+" is one name: a semicolon stands between users")
-		} else if auth.MisspeltName(name) {
+		case auth.MisspeltName(name):
 			warn("super.users", user+": no certificate has this name. Write it as the audit log does, without quotes or blanks between its parts, and double each backslash in a file")
 		}
 	}

@@ -28,6 +28,7 @@ func TestWarnOfOpenDoors(t *testing.T) {
 		"the same behind SASL":     {[]string{standard, "super.users=User:ANONYMOUS", "listener.security.protocol.map=X:SASL_PLAINTEXT"}, ""},
 		"name as keytool has it":   {[]string{standard, "super.users=User:CN=a, O=b"}, "no certificate has this name"},
 		"commas between users":     {[]string{standard, "super.users=User:a,User:b"}, "a semicolon stands between users"},
+		"type in lower case":       {[]string{standard, "super.users=user:a"}, "begins with User:"},
 		"names of certificates":    {[]string{standard, `super.users=User:CN=*.a,O=b \, c;User:admin`}, ""},
 		"everybody without a list": {[]string{standard, "allow.everyone.if.no.acl.found=true"}, "no access control entry names"},
 	} {

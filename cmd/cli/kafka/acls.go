@@ -102,6 +102,7 @@ func runACLs(ctx context.Context, c *call) error {
 	defer end()
 	switch {
 	case c.has("add"):
+		warnOfIdleEntries(c)
 		return addACLs(ctx, c, admin, wanted)
 	case c.has("remove"):
 		return removeACLs(ctx, c, admin, wanted)
@@ -364,6 +365,22 @@ func printACLs(c *call, all []rules, principal string) {
 		own := slices.DeleteFunc(slices.Clone(r.all), func(one rule) bool { return principal != "" && one.principal != principal })
 		if len(own) > 0 {
 			fmt.Fprintf(c.Out, "Current ACLs for resource `%s`:\n\t%s\n\n", r.of, strings.Join(texts(own), "\n\t"))
+		}
+	}
+}
+
+// warnOfIdleEntries tells of options that are taken and then apply to nobody. A denial of that kind leaves
+// open what was to be shut.
+func warnOfIdleEntries(c *call) {
+	for _, side := range []string{"allow", "deny"} {
+		if c.has(side+"-host") && !c.has(side+"-principal") {
+			fmt.Fprintf(c.Err, "warning: --%s-host has no effect without --%[1]s-principal\n", side)
+		}
+		for _, principal := range c.values[side+"-principal"] {
+			c.WarnOfPrincipal(principal)
+		}
+		for _, host := range c.values[side+"-host"] {
+			c.WarnOfHost(host)
 		}
 	}
 }

@@ -1,0 +1,34 @@
+package cli
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+
+	"github.com/gregor-broker/gregor/auth"
+)
+
+// WarnOfPrincipal tells if the principal of an access control entry can be nobody's. Brokers store
+// such an entry, as Kafka does.
+func (s *Session) WarnOfPrincipal(principal string) {
+	var why string
+	switch kind, name, _ := strings.Cut(strings.TrimSpace(principal), ":"); {
+	case kind != "User" && strings.EqualFold(kind, "User"):
+		why = "a principal begins with User: in just this spelling"
+	case strings.Contains(name, "User:"):
+		why = "it is one name; repeat the option for each user"
+	case auth.MisspeltName(name):
+		why = "write a certificate's name as the audit log does, without quotes or blanks between its parts"
+	default:
+		return
+	}
+	fmt.Fprintf(s.Err, "warning: %q matches nobody: %s\n", principal, why)
+}
+
+// WarnOfHost tells if the host of an access control entry can be no client's. Brokers check ranges themselves.
+func (s *Session) WarnOfHost(host string) {
+	host = strings.TrimSpace(host)
+	if _, err := netip.ParseAddr(host); err != nil && host != "*" && !strings.Contains(host, "/") {
+		fmt.Fprintf(s.Err, "warning: the host %q matches no client: it has to be an IP address, a range or *\n", host)
+	}
+}

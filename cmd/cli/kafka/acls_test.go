@@ -1,0 +1,33 @@
+package kafka_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/kafka"
+)
+
+// Kafka stores entries that can match nobody. A denial of that kind leaves open what was to be shut.
+func TestEntriesThatMatchNobodyAreWarnedOf(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t, brokertest.With("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+		brokertest.With("super.users", "User:ANONYMOUS"))
+	for options, want := range map[string]string{
+		"--deny-principal|User:eve|--deny-host|localhost":                                 `"localhost" matches no client`,
+		"--deny-principal|user:eve":                                                       `"user:eve" matches nobody`,
+		"--allow-principal|User:CN=alice, OU=ops":                                         "without quotes or blanks",
+		"--allow-principal|User:alice,User:bob":                                           "repeat the option",
+		"--allow-principal|User:alice|--deny-host|10.0.0.1":                               "--deny-host has no effect without --deny-principal",
+		"--allow-principal|User:CN=alice,OU=ops|--allow-host|::1|--allow-host|10.0.0.0/8": "",
+		"--deny-principal|User:*|--deny-host|*":                                           "",
+	} {
+		var out, warned strings.Builder
+		args := append([]string{"--bootstrap-server", b.Addr(), "--add", "--topic", "t"}, strings.Split(options, "|")...)
+		code := kafka.Run(t.Context(), &cli.Session{Out: &out, Err: &warned}, "kafka-acls", args)
+		if got := warned.String(); code != 0 || (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("%s: ends with %d, warns %q, want %q\n%s", options, code, got, want, out.String())
+		}
+	}
+}

@@ -210,6 +210,18 @@ func (b *builder) checkPlaceholders() {
 	}
 }
 
+// Unreplaced returns the keys of a tool's resolved properties in which a placeholder is left, by the
+// rule of checkPlaceholders.
+func Unreplaced(props map[string]string) (keys []string) {
+	meant := func(parts []string) bool { return props[providersKey] != "" || usualProviders[parts[1]] != "" }
+	for _, key := range sortedKeys(props) {
+		if slices.ContainsFunc(placeholder.FindAllStringSubmatch(props[key], -1), meant) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
 // HasPlaceholder reports whether a dynamic value looks like a provider's placeholder. Any name counts
 // in a password, as another node may have providers that this one lacks.
 func (v *Values) HasPlaceholder(key, value string) bool {

@@ -53,6 +53,7 @@ func (s *Session) Connect(ctx context.Context, props Properties, more ...kgo.Opt
 	}
 	if err := await(ctx, client); err != nil {
 		client.Close()
+		s.warnOfPlaceholders(props)
 		return nil, err
 	}
 	return client, nil

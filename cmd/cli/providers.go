@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 
 	"github.com/gregor-broker/gregor/config"
@@ -21,4 +22,12 @@ func (s *Session) resolve(props Properties) (Properties, error) {
 		resolved[l.Key] = l.Value
 	}
 	return resolved, nil
+}
+
+// warnOfPlaceholders names a likely cause of a failed login. A placeholder that is left is no error
+// by itself, as its text may be the password.
+func (s *Session) warnOfPlaceholders(props Properties) {
+	for _, key := range config.Unreplaced(props) {
+		fmt.Fprintf(s.Err, "warning: %s has a placeholder that none of config.providers has replaced\n", key)
+	}
 }

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -66,6 +68,20 @@ func TestProvidersInFilesOfBrokerAndTools(t *testing.T) {
 	}
 	if props, err := cli.Standard(loadProperties).Load(path); err != nil || props["ssl.key.password"] != "grüße" {
 		t.Errorf("a tool's: %v, %v", props, err)
+	}
+}
+
+func TestToolNamesAPlaceholderThatNoProviderReplaced(t *testing.T) {
+	const entry = `org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="%s";`
+	for password, warns := range map[string]bool{"${env:hunter2}": true, "pa${ss:hunter2}": false} {
+		var warned strings.Builder
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		props := cli.Properties{"bootstrap.servers": "127.0.0.1:1", "sasl.jaas.config": fmt.Sprintf(entry, password)}
+		_, err := (&cli.Session{Err: &warned}).Connect(ctx, props)
+		if got := warned.String(); err == nil || strings.Contains(got, "sasl.jaas.config has a placeholder") != warns || strings.Contains(got, "hunter2") {
+			t.Errorf("%s: %v, warned %q", password, err, got)
+		}
 	}
 }
 

@@ -25,7 +25,7 @@ func (n *Node) console(o *Options) *console.Site {
 		Memory: o.MemoryLimit, Cluster: consoleCluster{n}, Schemas: n.registry, BrokerID: n.id, Version: o.Version, Now: o.Now, ReadOnly: o.Config.Bool("console.read.only"),
 		RegistryOff: o.Config.String(registryAddress) == "", Links: consoleLinks{n, n.follow}, Reads: n.mayRead,
 		Door: console.Door{
-			Current: n.consoleDoor, Login: n.gate.Login, Stamp: n.gate.Stamp, Operator: n.operator(o.Config),
+			Current: n.consoleDoor, Login: n.gate.Login, Mechanisms: n.gate.Mechanisms(), Stamp: n.gate.Stamp, Operator: n.operator(o.Config),
 			Tell: func(path string) {
 				n.log.Info().Str("path", path).Msg("who opens this path of the console within ten minutes is logged in")
 			},

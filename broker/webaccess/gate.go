@@ -316,5 +316,8 @@ func (g *Gate) Allows(c Client, request string, operation metadata.ACLOperation,
 // Welcome says whom Kafka's listeners serve at the moment.
 func (g *Gate) Welcome() Welcome { return g.o.Welcome() }
 
+// Mechanisms are those of SCRAM whose passwords count.
+func (g *Gate) Mechanisms() []string { return g.o.Mechanisms }
+
 // Guarded says whether clients from elsewhere are served without a login, under access control.
 func (g *Gate) Guarded() bool { return g.o.Welcome().Strangers && g.o.Authorizer != nil }

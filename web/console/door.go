@@ -34,6 +34,8 @@ type Door struct {
 	Current func() Door
 	// Login checks a user's password for somebody at an address.
 	Login func(ctx context.Context, from netip.Addr, user, password string) (auth.Principal, error)
+	// Mechanisms are those of SCRAM whose passwords Login and the clients' listeners take.
+	Mechanisms []string
 	// Stamp changes when a user's password does, which ends what was begun with the old one.
 	Stamp func(user string) string
 	// Operator is who comes in by a link from the log, which Tell writes there.

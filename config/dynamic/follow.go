@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/rs/zerolog"
 
@@ -34,6 +35,7 @@ func Follow(v *config.Values, nodeID int32, log zerolog.Logger) func(*metadata.D
 		}
 		warnOfPlaceholders(v, img.Config(all), log)
 		warnOfPlaceholders(v, img.Config(own), log)
+		warnOfUnknownListeners(v, img.Config(own), log)
 		// Only the keys: a value may be a password.
 		keys := slices.AppendSeq(slices.Collect(maps.Keys(img.Config(all))), maps.Keys(img.Config(own)))
 		slices.Sort(keys)
@@ -58,6 +60,26 @@ func warnOfCapitals(v *config.Values, keys []string, log zerolog.Logger) {
 	for _, key := range keys {
 		if err := v.CheckListenerCase(key); err != nil {
 			log.Warn().Str("key", key).Msg(err.Error())
+		}
+	}
+}
+
+// warnOfUnknownListeners tells of a mistyped name. Such a key is not refused, as the next start may
+// bring the listener.
+func warnOfUnknownListeners(v *config.Values, settings map[string]string, log zerolog.Logger) {
+	listeners, err := v.Listeners()
+	if err != nil {
+		return // the start has checked them
+	}
+	known := slices.Clone(v.List("controller.listener.names")) // a broker connects with their settings
+	for _, l := range listeners {
+		known = append(known, l.Name)
+	}
+	for _, key := range sortedConfigs(settings) {
+		rest, prefixed := strings.CutPrefix(key, "listener.name.")
+		name, _, _ := strings.Cut(rest, ".")
+		if prefixed && !slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, name) }) {
+			log.Warn().Str("key", key).Msg("a dynamic setting has no effect: this node has no such listener")
 		}
 	}
 }

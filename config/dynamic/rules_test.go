@@ -148,3 +148,18 @@ func TestStoredKeyWithAListenerInCapitalsIsWarnedOf(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestKeyOfAnUnknownListenerIsWarnedOf(t *testing.T) {
+	v, _, err := config.Build(config.Source{Name: "f"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var log strings.Builder
+	warnOfUnknownListeners(v, map[string]string{
+		"listener.name.external.ssl.client.auth": "required", "listener.name.plaintext.max.connections": "9",
+		"listener.name.controller.ssl.client.auth": "required", "log.retention.ms": "1",
+	}, zerolog.New(&log))
+	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "listener.name.external.") {
+		t.Error(text)
+	}
+}

@@ -34,7 +34,7 @@ func TestRegistryKnowsClientsAsTheListenersDo(t *testing.T) {
 		"certificates on all":                   {sasl + "," + ssl, []string{both}, [5]int{refused, refused, 200, 200, refused}},
 		"a trust store of its own":              {sasl + "," + ssl, []string{both, ownTrust + otherFile}, [5]int{refused, refused, unverified, 200, 200}},
 		"TLS that asks for no certificate":      {sasl + "," + ssl, []string{both, noneAsked}, [5]int{unverified, 200, unverified, 200, unverified}},
-		"certificates first, no authorizer":     {ssl + "," + sasl, []string{unguarded}, [5]int{unverified, 200, 200, 200, unverified}},
+		"certificates first and no authorizer":  {ssl + "," + sasl, []string{unguarded}, [5]int{unverified, 200, 200, 200, unverified}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -89,7 +89,7 @@ func TestSecurityPage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for heading, port := range map[string]string{"One node": "9092", "Three nodes": "9093"} {
+	for heading, port := range map[string]string{"One node": "9092", "Three nodes": "9093", "Separate controllers": "9093"} {
 		t.Run(heading, func(t *testing.T) {
 			ports := strings.NewReplacer("1909", freeStem(), "909", freeStem(), "964", freeStem(), "808", freeStem())
 			dir := t.TempDir()
@@ -98,7 +98,7 @@ func TestSecurityPage(t *testing.T) {
 				commands = append(commands, commandsOf(t, "security.md", section))
 			}
 			script := ports.Replace(strings.Join(commands, "\n"))
-			if heading == "Three nodes" { // one of the two runs uses Kafka's own scripts
+			if heading == "Three nodes" { // one of the runs uses Kafka's own scripts
 				for name := range scripts {
 					script = strings.ReplaceAll(script, "gregor "+strings.TrimSuffix(name, ".sh"), name)
 				}

@@ -19,6 +19,18 @@ func checkedFormat(s *js.Schema) string {
 	return s.Format.Name
 }
 
+// retiredDependencies says whether a schema has "dependencies" in a draft that no longer knows them.
+// Java's validator ignores them there, and others still check them.
+func retiredDependencies(s *js.Schema) bool { return len(s.Dependencies) > 0 && s.DraftVersion >= 2019 }
+
+// keptDependencies are the writer's "dependencies" if every validator that checks the reader's keyword checks them too.
+func keptDependencies(writer, reader *js.Schema, keyword string) map[string]any {
+	if retiredDependencies(writer) && (keyword != "dependencies" || !retiredDependencies(reader)) {
+		return nil
+	}
+	return writer.Dependencies
+}
+
 // dropBesideRefs takes out what stands beside a $ref up to draft 7. Validators ignore all of it, and the
 // compiler only the keywords of draft 4. It returns all schemas that still count.
 func dropBesideRefs(root *js.Schema) (all []*js.Schema) {

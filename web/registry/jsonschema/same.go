@@ -42,7 +42,7 @@ func (c *comparison) sameKeywords(a, b *js.Schema) bool {
 	sameMap := func(a, b map[string]*js.Schema) bool { return maps.EqualFunc(a, b, c.same) }
 	firstA, restA := items(a)
 	firstB, restB := items(b)
-	if evaluates(a) != evaluates(b) || checkedFormat(a) != checkedFormat(b) {
+	if evaluates(a) != evaluates(b) || checkedFormat(a) != checkedFormat(b) || retiredDependencies(a) != retiredDependencies(b) {
 		return false
 	}
 	return equalTo(a.Bool, b.Bool) && kindsOfTypes(a.Types) == kindsOfTypes(b.Types) && sameValues(a, b) &&

@@ -356,7 +356,7 @@ func (c *comparison) dependentNames(why *reasons, r *js.Schema, w written, keywo
 	c.spend(len(names) * len(w.all))
 	for _, needed := range names {
 		if !w.requires(needed) && !slices.ContainsFunc(w.all, func(s *js.Schema) bool {
-			old, _ := s.Dependencies[name].([]string)
+			old, _ := keptDependencies(s, r, keyword)[name].([]string)
 			return slices.Contains(old, needed) || slices.Contains(s.DependentRequired[name], needed)
 		}) {
 			why.add(r, keyword, "asks for %q beside %q, and the writer's schema does not", needed, name)
@@ -370,7 +370,7 @@ func (c *comparison) dependentSchema(why *reasons, r *js.Schema, w written, keyw
 	}
 	w = w.and(&js.Schema{Required: []string{name}})
 	for _, s := range w.all {
-		if old, ok := s.Dependencies[name].(*js.Schema); ok {
+		if old, ok := keptDependencies(s, r, keyword)[name].(*js.Schema); ok {
 			w = w.and(old)
 		}
 		w = w.and(s.DependentSchemas[name])

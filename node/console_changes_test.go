@@ -181,6 +181,26 @@ func TestConsoleChangesAccess(t *testing.T) {
 	}
 }
 
+// Spaces around a typed name are dropped, but other tools can make a user who has them.
+func TestConsoleSetsThePasswordOfTheUserThatIsMeant(t *testing.T) {
+	t.Parallel()
+	u := startConsoleUser(t)
+	u.grant(clusterRight(metadata.ACLAlter))
+	u.sends("/ui/access/user", "user=+alice&mechanism=SCRAM-SHA-512&password=hers&again=hers")
+	spaced := metadata.ScramUpsertion{
+		ScramID: metadata.ScramID{User: "alice ", Mechanism: metadata.ScramSHA512}, Iterations: 4096, Salt: []byte("salt"), SaltedPassword: make([]byte, 64),
+	}
+	if made, err := u.node.controller.AlterScram(t.Context(), nil, []metadata.ScramUpsertion{spaced}); err != nil || made[0].Err != nil {
+		t.Fatal(made, err)
+	}
+	u.sends("/ui/access/user", "user=alice+&mechanism=SCRAM-SHA-512&password=new&again=new")
+	for user, password := range map[string]string{"alice": "hers", "alice ": "new"} {
+		if _, err := u.node.gate.Login(t.Context(), netip.IPv6Loopback(), user, password); err != nil {
+			t.Errorf("%q: %v", user, err)
+		}
+	}
+}
+
 // openTransaction has the transactional id "pay" write to the topic t.
 func (u consoleUser) openTransaction() *kgo.Client {
 	t := u.t

@@ -133,6 +133,15 @@ func (v *visit) mechanism() int8 {
 	return int8(slices.Index(scramMechanisms, v.FormValue("mechanism")) + 1)
 }
 
+// meantUser is the form's user. Spaces around the name are a slip, unless there is a user who has them.
+func (v *visit) meantUser() string {
+	typed := v.FormValue("user")
+	if slices.ContainsFunc(v.img.Scram().IDs(), func(id metadata.ScramID) bool { return id.User == typed }) {
+		return typed
+	}
+	return v.trimmed("user")
+}
+
 func setPassword(v *visit) (string, error) {
 	const iterations = 4096
 	password, salt := v.PostFormValue("password"), []byte(rand.Text())
@@ -145,7 +154,7 @@ func setPassword(v *visit) (string, error) {
 	}
 	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	req.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
-		{Name: v.trimmed("user"), Mechanism: v.mechanism(), Iterations: iterations, Salt: salt, SaltedPassword: salted},
+		{Name: v.meantUser(), Mechanism: v.mechanism(), Iterations: iterations, Salt: salt, SaltedPassword: salted},
 	}
 	return "/ui/access?done=password-set", v.alterCredentials(req)
 }

@@ -86,6 +86,12 @@ var (
 	ErrBusy = errors.New("too many logins at once; try again in a moment")
 )
 
+// wrongPasswordError is ErrLogin for somebody who has given a password.
+type wrongPasswordError struct{}
+
+func (wrongPasswordError) Error() string { return "the user name or the password is wrong" }
+func (wrongPasswordError) Unwrap() error { return ErrLogin }
+
 // TooManyError says that somebody guesses. Even the right password does not help before
 // Wait is over.
 type TooManyError struct{ Wait time.Duration }
@@ -187,7 +193,7 @@ func (g *Gate) Login(ctx context.Context, from netip.Addr, user, password string
 		if g.o.Failed != nil {
 			g.o.Failed(from)
 		}
-		return auth.Principal{}, ErrLogin
+		return auth.Principal{}, wrongPasswordError{}
 	}
 	g.proofs.put(keyHere, p)
 	return auth.User(user), nil

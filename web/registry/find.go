@@ -17,6 +17,19 @@ func (v *Verdict) Find(deleted bool) *Version {
 	return found
 }
 
+// registered is the version that a registration asks for, or nil if it has to be made.
+func (v *Verdict) registered() *Version {
+	found := v.find(func(old *Version) bool { return v.answers(old) && !v.miscounts(old) })
+	if found != nil || !v.of.draft.Normalize {
+		return found
+	}
+	// Only the latest version can get a normalized twin. That of an older one would take the latest's place, or be refused.
+	if found = v.find(v.answers); found == v.of.history.latest() && v.of.mode == ReadWrite {
+		return nil
+	}
+	return found
+}
+
 // miscounts says whether a client that normalizes would write indexes that mean other messages in a version's text.
 func (v *Verdict) miscounts(old *Version) bool {
 	if d := &v.of.draft; !d.Normalize || !v.normalized || d.Amends {
@@ -128,8 +141,6 @@ func (v *Verdict) answers(old *Version) bool {
 		return false
 	case v.of.mode != ReadWrite || d.ID >= 0:
 		return true
-	case v.miscounts(old):
-		return false
 	case d.Number > 0 && numbered && !d.Again:
 		return false // A client names the version to learn that another one was quicker.
 	case d.Number == Latest && (old != v.of.history.latest() || !numbered && !sameMetadata(d.Metadata, old.Metadata)):

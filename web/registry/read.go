@@ -132,8 +132,9 @@ func (s *State) ByGUID(guid string) (out []*Version) {
 			continue
 		}
 		for _, kind := range []string{Avro, JSON, Protobuf} {
-			if id, ok := c.contents[contentKey{kind, guid}]; ok && c.ids[id] != nil {
-				out = append(out, s.at(c.ids[id].first))
+			ids := c.contents[contentKey{kind, guid}]
+			if i := slices.IndexFunc(ids, func(id int32) bool { return c.ids[id] != nil }); i >= 0 {
+				out = append(out, s.at(c.ids[ids[i]].first))
 				break
 			}
 		}

@@ -227,7 +227,7 @@ func (c *Case) permit() error {
 func (v *Verdict) Plan() (*Version, error) {
 	d := &v.of.draft
 	// Serializers register their schema at every start, so what is there is answered in any mode.
-	if found := v.find(v.answers); found != nil {
+	if found := v.registered(); found != nil {
 		return found, nil
 	}
 	if err := cmp.Or(v.of.permit(), d.RuleSet.check()); err != nil || v.repeatsLatest() {
@@ -328,7 +328,7 @@ func (s *State) identify(context string, v *Version) error {
 		}
 		return nil
 	}
-	if id, ok := c.contents[v.key()]; ok {
+	for _, id := range c.contents[v.key()] {
 		// A guid runs the parts of metadata and rules together, so different ones can have the same.
 		if known := s.withID(context, id); known != nil && sameMetadata(known.Metadata, v.Metadata) && sameRules(known.RuleSet, v.RuleSet) {
 			v.ID = id

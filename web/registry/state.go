@@ -78,8 +78,8 @@ type context struct {
 	// last is the highest id that was ever given.
 	last int32
 	ids  map[int32]*identity
-	// contents find the id of a content.
-	contents map[contentKey]int32
+	// contents find the ids of a content, the lowest first.
+	contents map[contentKey][]int32
 }
 
 // identity is who has an id.
@@ -205,7 +205,7 @@ func (s *State) records(out ...Record) []Record {
 func (s *State) context(name string) *context {
 	c := s.contexts[name]
 	if c == nil {
-		c = &context{ids: map[int32]*identity{}, contents: map[contentKey]int32{}}
+		c = &context{ids: map[int32]*identity{}, contents: map[contentKey][]int32{}}
 		s.contexts[name] = c
 	}
 	return c
@@ -256,8 +256,8 @@ func (s *State) put(v *Version) {
 		c.ids[v.ID] = &identity{first: v.place(), places: map[place]bool{}}
 	}
 	c.ids[v.ID].places[v.place()] = true
-	if id, known := c.contents[v.key()]; !known || v.ID < id {
-		c.contents[v.key()] = v.ID
+	if at, known := slices.BinarySearch(c.contents[v.key()], v.ID); !known {
+		c.contents[v.key()] = slices.Insert(c.contents[v.key()], at, v.ID)
 	}
 	for _, r := range v.References {
 		to := place{JoinSubject(name, r.Subject), r.Version}
@@ -292,7 +292,8 @@ func (s *State) forget(c *context, v *Version) {
 	}
 	if len(id.places) == 0 {
 		delete(c.ids, v.ID)
-		if c.contents[v.key()] == v.ID {
+		others := slices.DeleteFunc(c.contents[v.key()], func(other int32) bool { return other == v.ID })
+		if c.contents[v.key()] = others; len(others) == 0 {
 			delete(c.contents, v.key())
 		}
 	}

@@ -109,6 +109,20 @@ func TestNormalizingProducerGetsATextWithItsIndexes(t *testing.T) {
 	s.want("POST /subjects/s?normalize=true", body, 200, `"id":1`)
 }
 
+// A new version would be refused, or would put the old schema in the place of the latest.
+func TestNormalizingProducerOfAnOlderVersionKeepsItsID(t *testing.T) {
+	proto := func(field, message string) string {
+		return schemaBody(registry.Protobuf, `syntax = "proto3"; message M { repeated TagsEntry tags = 1; `+field+`
+			message TagsEntry { option map_entry = true; string key = 1; string value = 2; } message Inner {} } `+message)
+	}
+	for _, later := range []string{proto("int32 later = 2;", ""), proto("", "message Later {}")} {
+		s := newSession(t)
+		s.want(register, proto("", ""), 200, `"id":1`)
+		s.want(register, later, 200, `"id":2`)
+		s.want(register+"?normalize=true", proto("", ""), 200, `"id":1`)
+	}
+}
+
 func TestImportOverAReferredVersion(t *testing.T) {
 	named := func(kind string) string {
 		return `{"type":"record","name":"a","fields":[{"name":"f","type":"` + kind + `"}]}`
@@ -133,4 +147,8 @@ func TestOtherRulesWithTheSameGUIDHaveTheirOwnID(t *testing.T) {
 		s.want(register, rule("onFailure"), 200, `"id":2`, `"version":2`)
 	}
 	s.want("GET /schemas/ids/2", "", 200, "onFailure")
+	s.want("POST /subjects/other/versions", rule("onFailure"), 200, `"id":2`)
+	s.want("DELETE /subjects/s/versions/1", "", 200)
+	s.want("DELETE /subjects/s/versions/1?permanent=true", "", 200)
+	s.want("POST /subjects/third/versions", rule("onFailure"), 200, `"id":2`)
 }

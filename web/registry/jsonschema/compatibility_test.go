@@ -119,6 +119,7 @@ func TestIncompatible(t *testing.T) {
 			`{"oneOf":[{"properties":{"t":{"const":"a"}}},{"properties":{"t":{"const":"b"}},"required":["b"]},{"properties":{"t":{"const":"c"}}}]}`,
 			"twice, with schemas 0 and 2",
 		},
+		"oneOf of booleans":     {`{"enum":["auto",false]}`, `{"oneOf":[{"enum":["auto",false]},{"const":true}]}`, ""},
 		"oneOf that overlaps":   {`{"type":"integer"}`, `{"oneOf":[{"type":"integer"},{"type":"number"}]}`, "twice"},
 		"oneOf widened":         {`{"oneOf":[{"type":"null"},{"type":"string","maxLength":5}]}`, `{"oneOf":[{"type":"string","maxLength":8},{"type":"null"}]}`, ""},
 		"oneOf as it was":       {`{"oneOf":[{"minimum":5},{"maximum":9}]}`, `{"oneOf":[{"maximum":9},{"minimum":5}]}`, ""},

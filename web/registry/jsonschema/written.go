@@ -67,7 +67,13 @@ func target(r *js.DynamicRef) *js.Schema {
 
 // values lists all that the writer can have written, if that can be told.
 func (w written) values() ([]any, bool) {
-	if w.kinds&^(null|boolean) == 0 {
+	var lists []*facts
+	for _, s := range w.all {
+		if f := factsOf(s); f.values != nil {
+			lists = append(lists, f)
+		}
+	}
+	if lists == nil && w.kinds&^(null|boolean) == 0 {
 		all := []any{}
 		if w.kinds&null != 0 {
 			all = append(all, nil)
@@ -76,12 +82,6 @@ func (w written) values() ([]any, bool) {
 			all = append(all, true, false)
 		}
 		return all, true
-	}
-	var lists []*facts
-	for _, s := range w.all {
-		if f := factsOf(s); f.values != nil {
-			lists = append(lists, f)
-		}
 	}
 	if lists == nil {
 		return nil, false

@@ -21,11 +21,22 @@ import (
 
 // console makes the pages under /ui.
 func (n *Node) console(o *Options) *console.Site {
+	links := o.Config.String("console.login.link")
+	door := func() console.Door {
+		d := n.consoleDoor()
+		switch {
+		case links == "off":
+			d.Links = console.NoLinks
+		case links == "auto" && (d.Logins || n.access != nil):
+			d.Links = console.LinksFromThisMachine
+		}
+		return d
+	}
 	return console.New(console.Options{
 		Memory: o.MemoryLimit, Cluster: consoleCluster{n}, Schemas: n.registry, BrokerID: n.id, Version: o.Version, Now: o.Now, ReadOnly: o.Config.Bool("console.read.only"),
 		RegistryOff: o.Config.String(registryAddress) == "", Links: consoleLinks{n, n.follow}, Reads: n.mayRead,
 		Door: console.Door{
-			Current: n.consoleDoor, Login: n.gate.Login, Mechanisms: n.gate.Mechanisms(), Stamp: n.gate.Stamp, Operator: n.operator(o.Config),
+			Current: door, Login: n.gate.Login, Mechanisms: n.gate.Mechanisms(), Stamp: n.gate.Stamp, Operator: n.operator(o.Config),
 			Tell: func(path string) {
 				n.log.Info().Str("path", path).Msg("who opens this path of the console within ten minutes is logged in")
 			},

@@ -2,6 +2,7 @@ package node
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/gregor-broker/gregor/broker/access"
@@ -31,6 +32,37 @@ func TestHTTPFollowsDynamicClientAuth(t *testing.T) {
 				t.Errorf("%s, %s: %d", step.asked, address, status)
 			}
 		}
+	}
+}
+
+// Logs are collected, and read by people who are no operators.
+func TestLinkFromTheLogServesOnlyThisMachineOfASecuredBroker(t *testing.T) {
+	t.Parallel()
+	const (
+		given, refused = http.StatusSeeOther, http.StatusForbidden
+		noLogins       = "listener.security.protocol.map=CLIENTS:PLAINTEXT"
+	)
+	for name, c := range map[string]struct {
+		lines           []string
+		here, elsewhere int
+	}{
+		"logins":         {nil, given, refused},
+		"access control": {[]string{noLogins, "authorizer.class.name=" + access.StandardAuthorizer}, given, refused},
+		"not secured":    {[]string{noLogins}, given, given},
+		"on":             {[]string{"console.login.link=on"}, given, given},
+		"off":            {[]string{noLogins, "console.login.link=off"}, refused, refused},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			site := startWithLogin(t, c.lines...).admin
+			for from, want := range map[string]int{"127.0.0.1:1": c.here, "192.0.2.7:1": c.elsewhere} {
+				r, answer := httptest.NewRequest(http.MethodPost, "http://localhost/ui/login/link", nil), httptest.NewRecorder()
+				r.RemoteAddr = from
+				if site.ServeHTTP(answer, r); answer.Code != want {
+					t.Errorf("from %s: %d, not %d", from, answer.Code, want)
+				}
+			}
+		})
 	}
 }
 

@@ -30,7 +30,9 @@ type Door struct {
 	// Logins says that a listener of the broker demands a login. Changes of access need one then,
 	// even where anybody may look: a password that is set here opens that listener.
 	Logins bool
-	// Current, if it is set, gives the four fields above for each request: listeners can change.
+	// Links says from where a link from the log can be asked for and used.
+	Links LinkReach
+	// Current, if it is set, gives the five fields above for each request: listeners can change.
 	Current func() Door
 	// Login checks a user's password for somebody at an address.
 	Login func(ctx context.Context, from netip.Addr, user, password string) (auth.Principal, error)
@@ -41,6 +43,27 @@ type Door struct {
 	// Operator is who comes in by a link from the log, which Tell writes there.
 	Operator auth.Principal
 	Tell     func(path string)
+}
+
+// LinkReach says whom a link from the log serves.
+type LinkReach int
+
+// Logs are often collected, so those who can read one need not be the broker's operators.
+const (
+	LinksFromAnywhere LinkReach = iota
+	LinksFromThisMachine
+	NoLinks
+)
+
+// takesLinks says whether the sender of a request may log in by a link from the log.
+func (d *Door) takesLinks(r *http.Request) bool {
+	reach := d.now().Links
+	return reach == LinksFromAnywhere || reach == LinksFromThisMachine && isLocal(r) && auth.OwnHost(r.Host)
+}
+
+func isLocal(r *http.Request) bool {
+	from, _ := netip.ParseAddrPort(r.RemoteAddr) // none is no loopback address
+	return from.Addr().Unmap().IsLoopback() && !auth.Forwarded(r.Header)
 }
 
 // now is who comes in without a login at the moment.
@@ -83,9 +106,8 @@ func (s *Site) admit(r *http.Request) (Viewer, error) {
 
 // Welcomes says whether a request comes in without a login.
 func (d *Door) Welcomes(r *http.Request) bool {
-	from, _ := netip.ParseAddrPort(r.RemoteAddr) // none is no loopback address
-	now, local := d.now(), from.Addr().Unmap().IsLoopback() && !auth.Forwarded(r.Header)
-	return auth.OwnHost(r.Host) && (now.Open || now.Strangers && (now.Guarded || local))
+	now := d.now()
+	return auth.OwnHost(r.Host) && (now.Open || now.Strangers && (now.Guarded || isLocal(r)))
 }
 
 // session finds a login whose password has not changed since.
@@ -111,7 +133,9 @@ type loginBody struct {
 	// Link is the secret of a link from the log, Asked that one was written there.
 	Link         string
 	Asked, Clear bool
-	Error        string
+	// TakesLinks says that this visitor may use one.
+	TakesLinks bool
+	Error      string
 }
 
 // page of this site that somebody wanted to see; the overview if it is none.
@@ -124,9 +148,9 @@ func nextPage(next string) string {
 }
 
 func (v *visit) loginPage(err error) *view {
-	local := v.who.Address.IsLoopback() && !auth.Forwarded(v.Header)
 	b := &loginBody{Next: nextPage(v.FormValue("next")), User: v.PostFormValue("user"), Link: v.URL.Query().Get("link"), Asked: v.URL.Query().Has("asked")}
-	b.Clear = v.TLS == nil && !local && !strings.EqualFold(v.Header.Get("X-Forwarded-Proto"), "https")
+	b.TakesLinks = v.site.o.Door.takesLinks(v.Request)
+	b.Clear = v.TLS == nil && !isLocal(v.Request) && !strings.EqualFold(v.Header.Get("X-Forwarded-Proto"), "https")
 	shown := &view{template: "login", Title: "Log in", Section: "login", Body: b}
 	if err != nil {
 		b.Error, shown.status = err.Error(), http.StatusUnauthorized
@@ -180,6 +204,9 @@ func (s *Site) serveDoor(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/ui/logout":
 		s.sessions.end(w, r)
 		shown = &view{redirect: "/ui/login"}
+	case (r.URL.Path == "/ui/login/link" || v.FormValue("link") != "") && !s.o.Door.takesLinks(r):
+		shown = v.loginPage(errors.New("A link from the log is not taken from here."))
+		shown.status = http.StatusForbidden
 	case r.URL.Path == "/ui/login/link":
 		if secret := s.sessions.newLink(s.o.Now()); secret != "" {
 			s.o.Door.Tell("/ui/login?link=" + secret)

@@ -41,6 +41,27 @@ func (g *guest) do(method, path, form string, header ...string) *httptest.Respon
 	return rec
 }
 
+func TestLinkOfThisMachineServesNobodyElse(t *testing.T) {
+	s, told := newWorld(t, 1).site(), ""
+	s.o.Door = Door{Links: LinksFromThisMachine, Operator: auth.User("admin"), Tell: func(path string) { told = path }}
+	here := &guest{t: t, site: s, host: "localhost:9644", remote: "127.0.0.1:1"}
+	here.do("POST", "/ui/login/link", "")
+	secret := strings.TrimPrefix(told, "/ui/login?")
+	for name, rec := range map[string]*httptest.ResponseRecorder{
+		"from elsewhere":  (&guest{t: t, site: s, host: "localhost:9644", remote: "192.0.2.7:1"}).do("POST", "/ui/login", secret),
+		"in the address":  (&guest{t: t, site: s, host: "localhost:9644", remote: "192.0.2.7:1"}).do("POST", told, ""),
+		"by another host": (&guest{t: t, site: s, host: "kafka.example.com", remote: "127.0.0.1:1"}).do("POST", "/ui/login", secret),
+		"through a proxy": here.do("POST", "/ui/login", secret, "X-Forwarded-For", "192.0.2.7"),
+	} {
+		if rec.Code != http.StatusForbidden || strings.Contains(rec.Body.String(), "Write a link") {
+			t.Errorf("%s: %d", name, rec.Code)
+		}
+	}
+	if rec := here.do("POST", "/ui/login", secret); rec.Code != http.StatusSeeOther {
+		t.Errorf("from this machine: %d", rec.Code)
+	}
+}
+
 func TestWhoMayLook(t *testing.T) {
 	s := newWorld(t, 1).site()
 	for _, c := range []struct {

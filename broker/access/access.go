@@ -114,6 +114,13 @@ func (d Decision) String() string {
 // ByDefault says that neither an entry nor super.users gave the answer.
 func (d Decision) ByDefault() bool { return d.entry == nil && d.rule != superUserRule }
 
+// DeniedByName says that an entry for this very principal refused it.
+//
+// Deprecated: an entry for everybody can hide that one. Use Authorizer.DeniesByName.
+func (d Decision) DeniedByName(principal string) bool {
+	return !d.Allowed && d.entry != nil && d.entry.Principal == principal
+}
+
 const superUserRule = "SuperUser"
 
 // Foresee answers a question that no client asked, and does not count it.

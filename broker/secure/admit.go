@@ -65,6 +65,11 @@ func (a *Admitted) Write(p []byte) (int, error) {
 	return a.Conn.Write(p)
 }
 
+// Expired says that the other end had to prove again who it is.
+func (a *Admitted) Expired() bool {
+	return a.session != nil && !a.session.until.IsZero() && time.Now().After(a.session.until)
+}
+
 // ForStore says that the other end speaks HTTP. Kafka's requests begin with the upper byte of a length.
 func (a *Admitted) ForStore() bool { return a.First[0] != 0 }
 

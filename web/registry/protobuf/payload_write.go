@@ -130,11 +130,33 @@ func (s *schema) expandAny(members map[string]any, depth int) (_ any, err error)
 	case m.FullName().Parent() == "google.protobuf": // Those with a form of their own stay under "value".
 		return members, nil
 	}
-	own := cmp.Or(m.Fields().ByJSONName("value"), m.Fields().ByTextName("value"))
-	if fields, ok := members["value"].(map[string]any); ok && len(members) == 2 && (own == nil || own.Message() == nil) {
+	if fields, ok := members["value"].(map[string]any); ok && len(members) == 2 && isWhole(m, fields) {
 		fields["@type"], members = url, fields
 	}
 	return s.expandMessage(m, members, depth)
+}
+
+// isWhole says whether what an Any has under "value" is its message. It may also be that message's own field of this name.
+func isWhole(m protoreflect.MessageDescriptor, members map[string]any) bool {
+	own := fieldNamed(m, "value")
+	if own == nil || own.Message() == nil || len(members) == 0 {
+		return true
+	}
+	_, deeper := members["value"].(map[string]any)
+	return hasFields(m, members) && (deeper || !hasFields(own.Message(), members))
+}
+
+func hasFields(m protoreflect.MessageDescriptor, members map[string]any) bool {
+	for name := range members {
+		if fieldNamed(m, name) == nil {
+			return false
+		}
+	}
+	return true
+}
+
+func fieldNamed(m protoreflect.MessageDescriptor, name string) protoreflect.FieldDescriptor {
+	return cmp.Or(m.Fields().ByJSONName(name), m.Fields().ByTextName(name))
 }
 
 func (s *schema) expandField(f protoreflect.FieldDescriptor, v any, depth int) (_ any, err error) {

@@ -119,7 +119,8 @@ func TestIndexOfAMessageAfterAMap(t *testing.T) {
 func TestAnyIsWrittenAsItIsShown(t *testing.T) {
 	s := parseText(t, `syntax = "proto3"; import "google/protobuf/any.proto"; import "google/protobuf/struct.proto"; import "google/type/date.proto";
 		message Envelope { google.protobuf.Any any = 1; google.protobuf.Struct more = 2; }
-		message Login { google.type.Date on = 1; } message Text { string value = 1; } message Box { Text value = 1; }`)
+		message Login { google.type.Date on = 1; } message Text { string value = 1; } message Box { Text value = 1; }
+		message Free { google.protobuf.Struct value = 1; }`)
 	const login = `{"@type":"x/Login","value":{"on":"2026-01-31"}}`
 	for _, tc := range []struct{ typed, shown string }{
 		{typed: login},
@@ -127,6 +128,8 @@ func TestAnyIsWrittenAsItIsShown(t *testing.T) {
 		{typed: `{"@type":"x/Text","value":{"value":"AT&T"}}`},
 		{typed: `{"@type":"x/google.protobuf.Struct","value":{"a":1}}`},
 		{typed: `{"@type":"x/google.protobuf.Any","value":` + login + `}`},
+		{typed: `{"@type":"x/Free","value":{"value":{"a":1}}}`},
+		{typed: `{"@type":"x/Box","value":{"value":{"value":"a"}}}`},
 		{`{"@type":"x/Box","value":{"value":"a"}}`, `{"@type":"x/Box","value":{"value":{"value":"a"}}}`},
 	} {
 		b, err := s.Payload([]byte(`{"any":`+tc.typed+`}`), "")

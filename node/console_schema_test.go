@@ -84,6 +84,18 @@ func TestConsoleFindsSchemasInContexts(t *testing.T) {
 	u.sees(u.address(u.sees(record), write+"?"), `"sum":12.50`, ":.team:t-value, version 1")
 }
 
+// A guid covers the names of references, and not what they stand for in a context.
+func TestConsoleWritesByTheReferencesOfTheContext(t *testing.T) {
+	t.Parallel()
+	u := startSchemaUser(t)
+	for context, symbols := range map[string]string{"": `"ON","OFF"`, ":.team:": `"OFF","ON"`} {
+		u.sends("/ui/new-schema", "subject="+context+`state&schema={"type":"enum","name":"State","symbols":[`+symbols+"]}", "is registered")
+		u.sends("/ui/new-schema", "subject="+context+`lamp&references=State=state:1&schema=["State"]`, "is registered")
+	}
+	u.sends("/ui/new-schema", `subject=:.team:t-value&references=State=state:1&schema=["State"]`, "is registered")
+	u.sends("/ui/topics/t/write", `value="ON"`, "The record was written", `"ON"`)
+}
+
 func TestConsoleNamesTheTypeOfARecord(t *testing.T) {
 	t.Parallel()
 	u := startSchemaUser(t)

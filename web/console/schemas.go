@@ -31,7 +31,6 @@ type schemaVersion struct {
 	Subject    string
 	Version    int
 	ID         int32
-	GUID       string
 	SchemaType string
 	Schema     string
 	References []registry.Ref

@@ -57,7 +57,7 @@ func (v *visit) findSchema(p *recordPart) error {
 	if err != nil {
 		return err
 	}
-	encoder, ok := v.site.o.Schemas.Schema(v.Context(), decode.ID{Number: version.ID, GUID: version.GUID}).(registry.Encoder)
+	encoder, ok := v.site.o.Schemas.Schema(v.Context(), decode.ID{Number: version.ID, Subject: version.Subject}).(registry.Encoder)
 	if !ok {
 		return errors.New("The schema cannot be read.")
 	}

@@ -22,7 +22,7 @@ func (c *comparison) apart(s *js.Schema, w written, onlyNamed bool, depth int) b
 	if onlyNamed && both.kinds == anything && w.names() && (written{}).and(s).names() {
 		w.kinds, both.kinds = objects, objects // Who names properties means objects, and often does not say so.
 	}
-	if c.spend(both.fewest / valuesPerStep); both.kinds == 0 {
+	if c.spend(both.valueSteps()); both.kinds == 0 {
 		return true
 	}
 	if values, ok := both.values(); ok && len(values) == 0 {

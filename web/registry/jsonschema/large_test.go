@@ -2,6 +2,7 @@ package jsonschema
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -70,5 +71,15 @@ func TestLargeSchemasCanGrow(t *testing.T) {
 				t.Errorf("the way back has the reasons %q", reasons)
 			}
 		})
+	}
+}
+
+// Each value of the shortest list is looked up in all others.
+func TestEachListOfValuesCounts(t *testing.T) {
+	const lists, values = 20, 640
+	enum := `{"enum":[` + joined(values, strconv.Itoa) + `]}`
+	s := parseText(t, `{"allOf":[`+joined(lists, func(int) string { return enum })+`]}`)
+	if steps, least := (written{kinds: anything}).and(s.root).size(), (lists-1)*values/lookUpsPerStep; steps < least {
+		t.Errorf("a look at the writer's values counts as %d steps, want %d or more", steps, least)
 	}
 }

@@ -1,6 +1,7 @@
 package jsonschema
 
 import (
+	"cmp"
 	"encoding/json"
 	"math/big"
 	"slices"
@@ -20,8 +21,8 @@ type written struct {
 	split []*js.Schema
 	// alternative is the index of the one that is looked at. It only says where a search begins.
 	alternative int
-	// fewest is the length of the shortest list of values in all, or 0.
-	fewest int
+	// lists is how many schemas in all list their values, and fewest the length of the shortest list, or 0.
+	lists, fewest int
 }
 
 // ruledOut is all schemas of a list but the one at an index.
@@ -30,12 +31,20 @@ type ruledOut struct {
 	but   int
 }
 
-// valuesPerStep is how many listed values cost as much as a schema.
-const valuesPerStep = 64
+// So many listed values, and so many look-ups of one in another list, cost as much as a schema.
+const (
+	valuesPerStep  = 64
+	lookUpsPerStep = 2
+)
 
 // size is what it costs to look at it.
 func (w written) size() int {
-	return 1 + len(w.all) + (len(w.not)+len(w.split))/8 + w.fewest/valuesPerStep
+	return 1 + len(w.all) + (len(w.not)+len(w.split))/8 + w.valueSteps()
+}
+
+// valueSteps is what values costs, which looks each value of the shortest list up in the others.
+func (w written) valueSteps() int {
+	return w.fewest/valuesPerStep + (w.lists-1)*w.fewest/lookUpsPerStep
 }
 
 // and adds schemas that the values meet, too, with those that these refer to.
@@ -49,8 +58,8 @@ func (w written) and(more ...*js.Schema) written {
 		}
 		w.all = append(w.all, s)
 		w.kinds &= kindsOf(s, 0)
-		if n := len(listed(s)); n > 0 && (w.fewest == 0 || n < w.fewest) {
-			w.fewest = n
+		if n := len(listed(s)); n > 0 {
+			w.lists, w.fewest = w.lists+1, min(n, cmp.Or(w.fewest, n))
 		}
 		more = append(append(slices.Clip(more), s.AllOf...), s.Ref, s.RecursiveRef, target(s.DynamicRef))
 	}

@@ -1,6 +1,7 @@
 package webaccess
 
 import (
+	"context"
 	"errors"
 	"net/netip"
 	"sync"
@@ -65,4 +66,33 @@ func TestWrongPasswordsAtOnce(t *testing.T) {
 			t.Errorf("%d guesses were checked", checked.Load())
 		}
 	})
+}
+
+// A guess that gives up its wait is not counted. So it must not learn from the wait that it was wrong.
+func TestGuessesThatDoNotWait(t *testing.T) {
+	for user, password := range map[string]string{"alice": "alice-pw", "bob": "bob-pw"} {
+		g, _ := newGate(t)
+		if _, err := g.Login(t.Context(), netip.MustParseAddr("192.0.2.1"), user, password); err != nil {
+			t.Fatal(err)
+		}
+		g.hashing <- struct{}{}
+		impatient, giveUp := context.WithCancel(t.Context())
+		giveUp()
+		guesser := netip.MustParseAddr("192.0.2.2")
+		for range mostFailures {
+			if _, err := g.Login(impatient, guesser, user, "wrong"); err == nil {
+				t.Fatal("a wrong password logs in")
+			}
+		}
+		if _, err := g.Login(impatient, guesser, user, password); err == nil {
+			t.Errorf("%s: a guess beyond the limit is told that it is right", user)
+		}
+		if _, err := g.Login(impatient, netip.MustParseAddr("192.0.2.3"), user, password); err != nil {
+			t.Errorf("%s from another address: %v", user, err)
+		}
+		<-g.hashing
+		if _, err := g.Login(t.Context(), guesser, user, password); err != nil {
+			t.Errorf("%s in its turn: %v", user, err)
+		}
+	}
 }

@@ -56,6 +56,8 @@ type Gate struct {
 	https    secure.SharedPort
 	proofs   proofs
 	attempts attempts
+	// outOfTurn counts the passwords that were looked at before their turn, and did not log in.
+	outOfTurn attempts
 	// hashing holds a token while a password is checked, waiting counts who wants it.
 	hashing chan struct{}
 	waiting atomic.Int32
@@ -70,6 +72,7 @@ func New(o Options) *Gate {
 		o.Welcome = func() Welcome { return Welcome{} }
 	}
 	g := &Gate{o: o, proofs: newProofs(), attempts: attempts{now: o.Now, hosts: map[netip.Prefix]*bucket{}}, hashing: make(chan struct{}, 1)}
+	g.outOfTurn = attempts{now: o.Now, hosts: map[netip.Prefix]*bucket{}}
 	if o.Certificates.HTTPS() != nil {
 		g.https = append(secure.SharedPort{o.Certificates}, o.MoreCertificates...)
 	}
@@ -250,13 +253,29 @@ func (g *Gate) plain(user, password string) bool {
 const mostWaiting = 64
 
 // check returns what proves a password, nil if it is wrong.
-func (g *Gate) check(ctx context.Context, from netip.Addr, user, password string, key proofKey) (*proof, error) {
+func (g *Gate) check(ctx context.Context, from netip.Addr, user, password string, key proofKey) (p *proof, err error) {
+	// A guesser learns from having to wait that he is wrong, and can hang up before his attempt counts.
+	// So answers out of turn have a limit of their own. Beyond it nobody is refused, but all wait.
+	if g.outOfTurn.take(from) > 0 {
+		return g.checkInTurn(ctx, from, user, password, key)
+	}
+	if p = g.withoutHashing(user, password, key); p == nil {
+		p, err = g.checkInTurn(ctx, from, user, password, key)
+	}
+	if p != nil {
+		g.outOfTurn.giveBack(from)
+	}
+	return p, err
+}
+
+func (g *Gate) withoutHashing(user, password string, key proofKey) *proof {
 	if g.plain(user, password) {
-		return &proof{mechanism: auth.Plain}, nil
+		return &proof{mechanism: auth.Plain}
 	}
-	if p := g.remembered(user, password, key); p != nil {
-		return p, nil
-	}
+	return g.remembered(user, password, key)
+}
+
+func (g *Gate) checkInTurn(ctx context.Context, from netip.Addr, user, password string, key proofKey) (*proof, error) {
 	defer g.waiting.Add(-1)
 	if g.waiting.Add(1) > mostWaiting {
 		return nil, ErrBusy
@@ -267,13 +286,14 @@ func (g *Gate) check(ctx context.Context, from netip.Addr, user, password string
 	case <-ctx.Done():
 		return nil, ErrBusy
 	}
-	if p := g.remembered(user, password, key); p != nil {
-		return p, nil // found by another request of the same client
-	}
 	// An attempt counts when it has its turn. So many guesses at once are no way around the limit,
 	// and many right passwords at once do not reach it.
 	if wait := g.attempts.take(from); wait > 0 {
 		return nil, &TooManyError{wait}
+	}
+	if p := g.withoutHashing(user, password, key); p != nil { // another request of the same client may have found it
+		g.attempts.giveBack(from)
+		return p, nil
 	}
 	p, err := g.hash(user, password, key)
 	if err != nil || p != nil {

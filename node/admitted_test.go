@@ -164,3 +164,24 @@ func TestClientOfAControllerLogsInAgain(t *testing.T) {
 		})
 	}
 }
+
+// The controller goes by the backup's entries during a restore, and by none while it loads the result.
+func TestBrokerWithAnEntryComesThroughARestore(t *testing.T) {
+	t.Parallel()
+	a := testutil.NewAuthority(t)
+	c := newCluster(t, 1, withoutRights(t, a)...)
+	c.own = map[int32][]string{2: {"ssl.keystore.location=" + a.Store(t.TempDir(), "2.pem", pkix.Name{CommonName: "two"})}}
+	c.start(bothRoles, 1)
+	setClusterAction(t, c.nodes[1], "User:CN=two", metadata.ACLAllow)
+	c.start("broker", 2)
+	createOn(t, c.nodes[1], "t", 2)
+	v := values(t, c.config(1, bothRoles)...)
+	file := backUp(t, v)
+	appendTo(t, c.nodes[1], "t", "a")
+	c.stop(2)
+	c.stop(1)
+
+	restoreFrom(t, v, file)
+	c.startRestored(2)
+	wantValues(t, c.nodes[1], "t", "a")
+}

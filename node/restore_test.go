@@ -76,7 +76,7 @@ func wantValues(t *testing.T, n *Node, topic string, want ...string) {
 // startRestored starts controller 1 and the brokers that it waits for.
 func (c *testCluster) startRestored(ids ...int32) (brokers *testCluster) {
 	c.t.Helper()
-	brokers = &testCluster{t: c.t, dir: c.dir, voters: c.voters, nodes: map[int32]*Node{}}
+	brokers = &testCluster{t: c.t, dir: c.dir, voters: c.voters, lines: c.lines, own: c.own, nodes: map[int32]*Node{}}
 	c.t.Cleanup(brokers.stopAll)
 	started := make(chan error)
 	go func() { started <- brokers.tryStart("broker", ids...) }()

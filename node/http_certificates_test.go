@@ -1,6 +1,7 @@
 package node
 
 import (
+	"crypto/tls"
 	"net/http"
 	"testing"
 
@@ -65,5 +66,33 @@ func TestRegistryKnowsClientsAsTheListenersDo(t *testing.T) {
 				t.Errorf("got %v, want %v", got, c.want)
 			}
 		})
+	}
+}
+
+// Clients with several keys in their store choose by the authorities that the server names.
+func TestRegistryNamesTheAuthoritiesOfAllListeners(t *testing.T) {
+	t.Parallel()
+	first, second := testutil.NewAuthority(t), testutil.NewAuthority(t)
+	n := startNode(t, Options{Store: memstore.New()}, append(between(t, first, "SSL"), "log.dirs="+t.TempDir(), withRegistry,
+		"listeners=PLAINTEXT://127.0.0.1:0,ONE://127.0.0.1:0,TWO://127.0.0.1:0", "listener.security.protocol.map=PLAINTEXT:SSL,ONE:SSL,TWO:SSL",
+		"listener.name.two.ssl.truststore.location="+second.File(t.TempDir(), "second.pem", second.PEM), "super.users=User:CN=node;User:CN=alice,OU=Ops")...)
+	for listener, issuer := range map[string]*testutil.Authority{"ONE": first, "TWO": second} {
+		config := first.Client("")
+		config.GetClientCertificate = func(asked *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			if len(asked.AcceptableCAs) != 2 {
+				t.Errorf("%d authorities are named", len(asked.AcceptableCAs))
+			}
+			return &issuer.Client("alice").Certificates[0], nil
+		}
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, n.SchemaRegistryURL()+"/subjects", http.NoBody)
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp, err := (&http.Transport{TLSClientConfig: config, DisableKeepAlives: true}).RoundTrip(req)
+		if err != nil {
+			t.Errorf("a client of %s: %v", listener, err)
+		} else if _ = resp.Body.Close(); resp.StatusCode != http.StatusOK {
+			t.Errorf("a client of %s: %s", listener, resp.Status)
+		}
 	}
 }

@@ -54,10 +54,14 @@ func (p SharedPort) HTTPS() *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		// The trust stores may differ, so the handshake verifies no chain. Each listener does that for itself.
 		c := p[0].tls.now.Load().server.Clone()
-		c.ClientAuth, c.ClientCAs = tls.NoClientCert, nil
-		if slices.ContainsFunc(p, func(l *Listener) bool { return l.clientAuth() != tls.NoClientCert }) {
-			c.ClientAuth = tls.RequestClientCert
+		c.ClientAuth = tls.NoClientCert
+		var named []*x509.Certificate // a client with several keys chooses by them
+		for _, l := range p {
+			if now := l.tls.now.Load(); now.server.ClientAuth != tls.NoClientCert {
+				c.ClientAuth, named = tls.RequestClientCert, append(named, now.trusted...)
+			}
 		}
+		c.ClientCAs = poolOf(named)
 		c.VerifyConnection = func(state tls.ConnectionState) error {
 			if !slices.ContainsFunc(p, func(l *Listener) bool { return !l.Misses(state) }) {
 				return errUntrusted

@@ -22,6 +22,7 @@ import (
 type credentials struct {
 	settings tlsSettings
 	own      *tls.Certificate
+	trusted  []*x509.Certificate
 	cautions []caution
 	server   *tls.Config
 	client   *tls.Config
@@ -46,7 +47,7 @@ func load(s tlsSettings, serves bool) (*credentials, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &credentials{settings: s, own: own, cautions: cautions, server: base, client: base.Clone()}
+	c := &credentials{settings: s, own: own, trusted: authorities, cautions: cautions, server: base, client: base.Clone()}
 	if own != nil {
 		c.server.Certificates = []tls.Certificate{*own}
 		c.client.Certificates = c.server.Certificates

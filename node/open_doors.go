@@ -30,6 +30,10 @@ func (n *Node) warnOfOpenDoors(v *config.Values, listeners []config.Listener) {
 			warn(certificates, "listener "+l.Name+" asks clients for no certificate, as it has SASL; listener.name."+strings.ToLower(l.Name)+"."+certificates+" makes it")
 		}
 	}
+	protocols, _ := v.SecurityProtocols() // the start has checked them
+	for _, name := range v.List("controller.listener.names") {
+		withTLS = withTLS || strings.HasSuffix(protocols[strings.ToUpper(name)], "SSL") // a broker shows its key there
+	}
 	if v.IsSet("ssl.keystore.location") && !withTLS {
 		warn("ssl.keystore.location", "has no effect: no listener speaks TLS, see listener.security.protocol.map")
 	}

@@ -16,9 +16,13 @@ func TestWarnOfOpenDoors(t *testing.T) {
 		lines []string
 		want  string
 	}{
-		"nothing":                  {nil, ""},
-		"list without authorizer":  {[]string{"super.users=User:a"}, "authorizer.class.name is not set"},
-		"key store without TLS":    {[]string{"ssl.keystore.location=x"}, "no listener speaks TLS"},
+		"nothing":                 {nil, ""},
+		"list without authorizer": {[]string{"super.users=User:a"}, "authorizer.class.name is not set"},
+		"key store without TLS":   {[]string{"ssl.keystore.location=x"}, "no listener speaks TLS"},
+		"key store for controllers": {[]string{
+			"ssl.keystore.location=x", "process.roles=broker", "node.id=2", "controller.quorum.voters=1@localhost:9093",
+			"controller.listener.names=C", "listener.security.protocol.map=X:PLAINTEXT,C:SSL",
+		}, ""},
 		"certificate beside SASL":  {[]string{"listener.security.protocol.map=X:SASL_SSL", "ssl.client.auth=required"}, "listener.name.x.ssl.client.auth makes it"},
 		"certificate of listener":  {[]string{"listener.security.protocol.map=X:SASL_SSL", "ssl.client.auth=required", "listener.name.x.ssl.client.auth=required"}, ""},
 		"anonymous super user":     {[]string{standard, "super.users=User:a;User:ANONYMOUS"}, "whoever reaches listener X may do everything"},

@@ -43,6 +43,7 @@ func TestRefusals(t *testing.T) {
 		"remote.log.storage.manager.class.name=NoStorage",
 		"remote.log.metadata.manager.listener.name=PLAINTEXT", "rlmm.config.remote.log.metadata.topic.replication.factor=1",
 		"rlmm.config.remote.log.metadata.topic.num.partitions=1")
+	s.set(t, "initial.broker.registration.timeout.ms=300000") // A Kafka that was killed has to outwait its old session.
 	kafka, err := harness.KafkaFrom(harness.KafkaVersion, s.file, s.addr)
 	must(t, err)
 	t.Cleanup(kafka.Kill)

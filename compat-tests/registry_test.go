@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/gregor-broker/gregor/compat-tests/harness"
+	"github.com/gregor-broker/gregor/compat-tests/login"
 )
 
 // withRegistry starts a gregor whose schema registry has a port of its own.
@@ -26,7 +27,11 @@ func withRegistry(t *testing.T) (b *harness.Broker, url string) {
 		t.Fatal(err)
 	}
 	address := fmt.Sprintf("127.0.0.1:%d", port)
-	return ownBroker(t, "gregor", "schema.registry.address="+address), "http://" + address
+	user := ""
+	if l := login.Current(); l != nil {
+		user = l.User + ":" + l.Password + "@"
+	}
+	return ownBroker(t, "gregor", "schema.registry.address="+address), "http://" + user + address
 }
 
 // TestSchemaRegistryClients has each client register, serialize and read back in every
@@ -107,7 +112,7 @@ func TestCopiedSchemas(t *testing.T) {
 	b, url := withRegistry(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	producer, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("_schemas"))
+	producer, err := login.NewClient(kgo.SeedBrokers(b.Addr), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("_schemas"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/compat-tests/harness"
+	"github.com/gregor-broker/gregor/compat-tests/login"
 )
 
 // collector stands for OpenTelemetry's, and keeps what it is sent.
@@ -59,9 +60,12 @@ func TestClientMetrics(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	out, err := exec.CommandContext(t.Context(), bin, "kafka-client-metrics", "--bootstrap-server", b.Addr, "--alter", "--name", "all",
-		"--metrics", "org.apache.kafka.producer.,org.apache.kafka.consumer.,org.apache.kafka.stream.", "--interval", "100").CombinedOutput()
-	if err != nil {
+	tool := exec.CommandContext(t.Context(), bin, "kafka-client-metrics", "--bootstrap-server", b.Addr, "--alter", "--name", "all",
+		"--metrics", "org.apache.kafka.producer.,org.apache.kafka.consumer.,org.apache.kafka.stream.", "--interval", "100")
+	if file := login.JavaFile(); file != "" {
+		tool.Args = append(tool.Args, "--command-config", file)
+	}
+	if out, err := tool.CombinedOutput(); err != nil {
 		t.Fatalf("kafka-client-metrics: %v\n%s", err, out)
 	}
 	await := func(what string, has func() (string, bool)) {

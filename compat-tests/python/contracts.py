@@ -5,7 +5,8 @@ usage: contracts.py URL
 
 import json
 import sys
-from urllib.request import urlopen
+from base64 import b64encode
+from urllib.request import Request, urlopen
 
 from confluent_kafka.schema_registry import SchemaRegistryClient
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
@@ -17,6 +18,9 @@ from confluent_kafka.serialization import MessageField, SerializationContext, Se
 
 url = sys.argv[1]
 LocalKmsDriver.register()
+# urlopen takes no login in an address.
+login, _, address = url.removeprefix("http://").rpartition("@")
+headers = {"Authorization": "Basic " + b64encode(login.encode()).decode()} if login else {}
 
 
 def with_rules(kind, **more):
@@ -30,7 +34,7 @@ def with_rules(kind, **more):
 fields = [{"name": "total", "type": "int"}, {"name": "mail", "type": "string"}]
 key = {"encrypt.kek.name": "orders", "encrypt.kms.type": "local-kms", "encrypt.kms.key.id": "key"}
 for subject, params in {"plain": key, "rotating": {**key, "encrypt.dek.expiry.days": "1"}}.items():
-    urlopen(f"{url}/subjects/{subject}-value/versions", json.dumps({
+    urlopen(Request(f"http://{address}/subjects/{subject}-value/versions", headers=headers), json.dumps({
         "schema": json.dumps({"type": "record", "name": "Order", "fields": fields}),
         "schemaTagsToAdd": [{"schemaEntity": {"entityPath": "Order.mail", "entityType": "sr_field"}, "tags": ["PII"]}],
         "ruleSet": {"domainRules": [

@@ -2,6 +2,7 @@ package group
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -463,6 +464,7 @@ func TestConsumersNeverShareAPartition(t *testing.T) {
 				case rapid.IntRange(0, 4).Draw(rt, "answer lost") == 0:
 					*c = before
 					c.full = true
+					c.target = nil // It is told again. For one that goes on with the old one, see TestLateOwnerCannotCommit.
 				}
 			},
 			"adopt": func(rt *rapid.T) {
@@ -510,6 +512,36 @@ func TestConsumersNeverShareAPartition(t *testing.T) {
 			rt.Fatalf("%d partitions are owned, %d are subscribed to; group %+v", total, want, w.s.consumer("g"))
 		}
 	})
+}
+
+// A member that is still taking partitions up says that it has none, which counts as giving them back, as in
+// Kafka. If it misses the answer, it takes up what another has by then. Only that other may commit.
+func TestLateOwnerCannotCommit(t *testing.T) {
+	w := newWorld(t)
+	w.img = testTopics(t, 1, map[string]int{"t": 2})
+	late, other := newClient("late", "t"), newClient("other", "t")
+	beat := func(c *client) {
+		if err := c.heartbeat(w); err != nil {
+			t.Fatal(err)
+		}
+	}
+	beat(late)
+	beat(other)
+	late.full = true
+	unanswered := *late
+	beat(&unanswered)
+	settle(w, other)
+	late.adopt()
+	if count(late.owned) != 2 || count(other.owned) != 1 {
+		t.Fatalf("they own %v and %v", late.owned, other.owned)
+	}
+	for c, want := range map[*client]error{late: kerr.StaleMemberEpoch, other: nil} {
+		ticket := w.ticket()
+		w.apply(w.s.OffsetCommit(w.now, ticket, commitRequest(c.id, c.epoch, other.owned[testID("t")][0], 1)))
+		if code := w.replies[ticket].(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode; !errors.Is(kerr.ErrorForCode(code), want) {
+			t.Errorf("the commit of %s: %v", c.id, kerr.ErrorForCode(code))
+		}
+	}
 }
 
 // TestOffsetsBeforeTheirGroup: of a log that was compacted, offsets may come before

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 )
@@ -112,6 +111,5 @@ func (s *schema) messageAt(path []int64, counted func(protoreflect.MessageDescri
 // fits says whether a message knows each field of a payload.
 func (s *schema) fits(m protoreflect.MessageDescriptor, payload []byte) bool {
 	value := dynamicpb.NewMessage(m)
-	options := proto.UnmarshalOptions{AllowPartial: true, RecursionLimit: maxDepth, Resolver: s.types}
-	return countFields(m, payload, 0) <= maxFields && options.Unmarshal(payload, value) == nil && len(value.GetUnknown()) == 0
+	return countFields(m, payload, 0) <= maxFields && unmarshal(payload, value, s.types) == nil && len(value.GetUnknown()) == 0
 }

@@ -46,8 +46,7 @@ func (s *schema) JSON(payload []byte) ([]byte, error) {
 		return nil, errLarge
 	}
 	value := dynamicpb.NewMessage(message)
-	options := proto.UnmarshalOptions{AllowPartial: true, RecursionLimit: maxDepth, Resolver: s.types}
-	if err := options.Unmarshal(fields, value); err != nil {
+	if err := unmarshal(fields, value, s.types); err != nil {
 		return nil, fmt.Errorf("the record is not a %s: %s", message.FullName(), strings.TrimPrefix(err.Error(), "proto:\u00a0"))
 	}
 	w := &jsonWriter{types: s.types}
@@ -56,6 +55,16 @@ func (s *schema) JSON(payload []byte) ([]byte, error) {
 		return nil, errLarge
 	}
 	return []byte(w.String()), nil
+}
+
+// unmarshal reads what a producer wrote. The library panics at a map's entry that repeats its key with another wire type.
+func unmarshal(fields []byte, into proto.Message, types *dynamicpb.Types) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("its fields cannot be read: %v", cause)
+		}
+	}()
+	return proto.UnmarshalOptions{AllowPartial: true, RecursionLimit: maxDepth, Resolver: types}.Unmarshal(fields, into)
 }
 
 // shownName is a field's name in JSON, unless that also means another field, as with user_id and userId.
@@ -165,8 +174,7 @@ func (w *jsonWriter) unpack(m protoreflect.Message) protoreflect.Message {
 		return nil
 	}
 	inner := kind.New()
-	options := proto.UnmarshalOptions{AllowPartial: true, RecursionLimit: maxDepth, Resolver: w.types}
-	if options.Unmarshal(m.Get(fields.ByNumber(2)).Bytes(), inner.Interface()) != nil {
+	if unmarshal(m.Get(fields.ByNumber(2)).Bytes(), inner.Interface(), w.types) != nil {
 		return nil
 	}
 	return inner

@@ -79,6 +79,9 @@ func FuzzJSON(f *testing.F) {
 	s := parseText(f, shown)
 	f.Add([]byte("\x00\x08\x01\x12\x08abcdefgh\x1a\x05\x0a\x01x\x12\x00"))
 	f.Add([]byte("\x02\x02\x0a\x01a"))
+	// An entry of a map has its key twice, the second time with another wire type.
+	f.Add([]byte("\x00\x1a\x05\x0a\x01x\x08\x61"))
+	f.Add([]byte("\x08\x01\x12\x08a\x01\x12defgh\x1a\x05\x0a\x01x\x08\x61"))
 	f.Add([]byte("\x00\x3a\x1a\x0a\x10/google.protobuf.Any\x12\x00"))
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		if text, err := s.JSON(payload); err == nil && !json.Valid(text) {

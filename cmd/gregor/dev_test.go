@@ -5,12 +5,14 @@ import (
 	"context"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // TestDev starts three brokers by the one command that has no configuration, uses them,
@@ -58,6 +60,9 @@ func TestDev(t *testing.T) {
 		if resp.StatusCode != http.StatusNoContent {
 			t.Fatalf("reset: %s", resp.Status)
 		}
+		for _, seed := range seeds {
+			awaitNoTopics(ctx, t, seed)
+		}
 	}
 	if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
@@ -67,6 +72,20 @@ func TestDev(t *testing.T) {
 	}
 	if left, _ := filepath.Glob(filepath.Join(dir, "gregor-dev-*")); len(left) > 0 {
 		t.Errorf("%v stays", left)
+	}
+}
+
+// awaitNoTopics asks one broker until it has heard of a reset. Each question takes a round trip, so none needs a pause.
+func awaitNoTopics(ctx context.Context, t *testing.T, addr string) {
+	t.Helper()
+	for broker := newClient(t, addr).SeedBrokers()[0]; ; {
+		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, broker)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !slices.ContainsFunc(resp.Topics, func(topic kmsg.MetadataResponseTopic) bool { return !topic.IsInternal }) {
+			return
+		}
 	}
 }
 

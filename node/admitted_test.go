@@ -155,6 +155,7 @@ func TestClientOfAControllerLogsInAgain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := dialWire(t, c.nodes[1].quorum.address)
+			// A session refuses a new login within a second of the last, as in Kafka.
 			first := [][2]string{{"hs PLAIN", "0"}, {"sa ~alice~alice-secret", "0 for 60000"}, {"sleep 1s", ""}, {"hs PLAIN", "0"}}
 			for _, step := range append(first, steps...) {
 				if got := w.say(step[0]); got != step[1] {

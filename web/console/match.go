@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
 
@@ -266,21 +265,6 @@ func (q *query) matches(r *record) bool {
 	return d.Decode(&v) == nil && q.within(v, q.path, protobuf)
 }
 
-// protobufJSONName is what a field is shown as: order_id as orderId.
-func protobufJSONName(field string) string {
-	var name strings.Builder
-	for i, r := range field {
-		switch {
-		case r == '_':
-		case i > 0 && field[i-1] == '_':
-			name.WriteRune(unicode.ToUpper(r))
-		default:
-			name.WriteRune(r)
-		}
-	}
-	return name.String()
-}
-
 // within follows a path, which may have many ends.
 func (q *query) within(v any, path []step, protobuf bool) bool {
 	if len(path) == 0 {
@@ -299,7 +283,7 @@ func (q *query) within(v any, path []step, protobuf bool) bool {
 		}
 		one, ok := v[s.field]
 		if !ok && protobuf {
-			one, ok = v[protobufJSONName(s.field)]
+			one, ok = v[registry.DefaultJSONName(s.field)]
 		}
 		return ok && s.index == noIndex && q.within(one, rest, protobuf)
 	case []any:

@@ -7,6 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/gregor-broker/gregor/web/registry"
 )
 
 // checkNames refuses a descriptor whose names are none, since the text that is printed from it
@@ -84,7 +86,7 @@ func checkFields(fields []*descriptorpb.FieldDescriptorProto) error {
 			}
 		}
 		if f.JsonName == nil {
-			f.JsonName = proto.String(defaultJSONName(f.GetName()))
+			f.JsonName = proto.String(registry.DefaultJSONName(f.GetName()))
 		}
 	}
 	return nil

@@ -10,6 +10,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/gregor-broker/gregor/web/registry"
 )
 
 // printer writes a descriptor as the text of a .proto file, always in the same form.
@@ -269,7 +271,7 @@ func (p *printer) field(f protoreflect.FieldDescriptor) {
 	if f.HasDefault() {
 		options = append([]option{{"default", defaultOf(f)}}, options...)
 	}
-	if !f.IsExtension() && f.JSONName() != defaultJSONName(string(f.Name())) {
+	if !f.IsExtension() && f.JSONName() != registry.DefaultJSONName(string(f.Name())) {
 		options = append(options, option{"json_name", quote(f.JSONName())})
 	}
 	line := fmt.Sprintf("%s%s %s = %d%s", p.label(f), what, name, f.Number(), p.inline(options))
@@ -459,24 +461,6 @@ func quote(s string) string {
 		}
 	}
 	b.WriteByte('"')
-	return b.String()
-}
-
-// defaultJSONName is the name that a field has in JSON unless it says otherwise.
-func defaultJSONName(name string) string {
-	var b strings.Builder
-	upper := false
-	for _, c := range name {
-		switch {
-		case c == '_':
-			upper = true
-			continue
-		case upper && 'a' <= c && c <= 'z':
-			c -= 'a' - 'A'
-		}
-		upper = false
-		b.WriteRune(c)
-	}
 	return b.String()
 }
 

@@ -10,6 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/gregor-broker/gregor/web/registry"
 )
 
 // Java's serializers and Connect's converter write texts that protoc refuses. What the compiler
@@ -72,11 +74,11 @@ func (n *node) takeOut() {
 		})
 		// Columns such as user_id and userId have one name in JSON, which records do not use.
 		if f, ok := e.descriptor.(*descriptorpb.FieldDescriptorProto); ok && f.Extendee == nil && file.GetSyntax() == "proto3" {
-			inMessage := [2]string{string(e.name.Parent()), defaultJSONName(f.GetName())}
+			inMessage := [2]string{string(e.name.Parent()), registry.DefaultJSONName(f.GetName())}
 			if jsonNames[inMessage] {
 				aside.fieldName = f.GetName()
 				f.Name = proto.String(fmt.Sprintf("%s_field%d", f.GetName(), i))
-				f.JsonName = proto.String(defaultJSONName(f.GetName()))
+				f.JsonName = proto.String(registry.DefaultJSONName(f.GetName()))
 			}
 			jsonNames[inMessage] = true
 		}
@@ -104,8 +106,8 @@ func (n *node) putBack(linked *descriptorpb.FileDescriptorProto) {
 		e := &all[i]
 		if f, ok := e.descriptor.(*descriptorpb.FieldDescriptorProto); ok {
 			if name := aside.fieldName; name != "" {
-				if f.GetJsonName() == defaultJSONName(f.GetName()) {
-					f.JsonName = proto.String(defaultJSONName(name))
+				if f.GetJsonName() == registry.DefaultJSONName(f.GetName()) {
+					f.JsonName = proto.String(registry.DefaultJSONName(name))
 				}
 				f.Name, e.name = &name, e.name.Parent().Append(protoreflect.Name(name))
 			}
@@ -132,7 +134,7 @@ func isMap(entry element, users []element) bool {
 		return false
 	}
 	f := users[0].descriptor.(*descriptorpb.FieldDescriptorProto)
-	return f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REPEATED && defaultJSONName("_"+f.GetName())+"Entry" == string(entry.name.Name())
+	return f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REPEATED && registry.DefaultJSONName("_"+f.GetName())+"Entry" == string(entry.name.Name())
 }
 
 // needsEntries says whether a message's maps have to stay spelled out. Java counts the messages

@@ -36,6 +36,7 @@ var layers = map[string]layer{
 	},
 	"metadata/memstore":          {ours: []string{"metadata"}},
 	"metadata/backup":            {ours: []string{"metadata"}},
+	"metadata/balance":           {ours: []string{"metadata"}},
 	"metadata/etcd":              {ours: []string{"metadata"}, third: []string{zerolog}},
 	"metadata/etcdstore":         {ours: []string{"metadata", "metadata/etcd"}, third: append([]string{zerolog}, etcd...)},
 	"metadata/etcdembed":         {ours: []string{"metadata", "metadata/etcd", "metadata/etcdstore"}, third: append([]string{zerolog, "google.golang.org/protobuf"}, etcd...)},
@@ -194,7 +195,7 @@ var unboundPrefixes = []string{"bench", "compat-tests", "internal/sim", "interna
 
 // pure packages hold decisions only. What happens at what time, in what order
 // and on which goroutine is their caller's, so a test can play every schedule.
-var pure = []string{"auth", "protocol", "protocol/internal/gunzip", "metadata", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "web/registry", "web/registry/decode", "web/registry/jsonschema", "web/registry/protobuf"}
+var pure = []string{"auth", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "web/registry", "web/registry/decode", "web/registry/jsonschema", "web/registry/protobuf"}
 
 // pureForbidden are the standard packages that a pure package has no use for.
 // sync is allowed in protocol for pools of codecs only; see pureExceptions.

@@ -1,0 +1,161 @@
+package balance
+
+// The values of balancer.mode. Draining works in every mode.
+const (
+	ModeOff  = "off"
+	ModeHeal = "heal"
+	ModeFull = "full"
+)
+
+// State is what the balancer is doing.
+type State string
+
+// The states of the balancer.
+const (
+	// Idle means that no move is running or planned. There may be obstacles.
+	Idle State = "idle"
+	// Moving means that moves are running.
+	Moving State = "moving"
+	// Waiting means that no move is running, and that something is due later; see Status.Waiting.
+	Waiting State = "waiting"
+	// Paused means that an operator has paused the balancer.
+	Paused State = "paused"
+)
+
+// Reason is why a partition moves.
+type Reason string
+
+// The reasons of moves, the most urgent first.
+const (
+	ForHealing Reason = "heal"
+	ForDrain   Reason = "drain"
+	ForSpace   Reason = "space"
+	ForRacks   Reason = "racks"
+	ForCounts  Reason = "replicas"
+	ForBytes   Reason = "bytes"
+	// ForLeaders only reorders replicas, and copies nothing.
+	ForLeaders Reason = "leaders"
+)
+
+// ObstacleKind is why a replica cannot move.
+type ObstacleKind string
+
+// The kinds of obstacles.
+const (
+	TooFewBrokers ObstacleKind = "brokers"
+	TooLittleRoom ObstacleKind = "space"
+	NoLeader      ObstacleKind = "no_leader"
+	Pinned        ObstacleKind = "pinned"
+	// Reassigning means that somebody else is reassigning the partition.
+	Reassigning ObstacleKind = "reassigning"
+	// Outage means that too many brokers are down to heal a partition that still has min.insync.replicas.
+	Outage ObstacleKind = "outage"
+	// Stuck means that a move made no progress and was cancelled. The balancer tries again later.
+	Stuck ObstacleKind = "stuck"
+)
+
+// MaxListed is the most moves and the most obstacles that a Status or a DrainCheck lists.
+const MaxListed = 200
+
+// Status is the response of GET /balance.
+type Status struct {
+	Mode  string `json:"mode"`
+	State State  `json:"state"`
+	// Waiting is a sentence that says which moves are held back and why, or empty. It names no topic.
+	Waiting string `json:"waiting,omitempty"`
+	// Throttle is balancer.throttle.bytes.per.second.
+	Throttle int64 `json:"throttleBytesPerSecond"`
+	// Progress covers the running and the planned moves.
+	Progress
+	Running int            `json:"runningMoves"`
+	Planned int            `json:"plannedMoves"`
+	Brokers []BrokerStatus `json:"brokers"`
+	// Moves has the running moves, and then the next planned moves.
+	Moves []MoveStatus `json:"moves"`
+	// Blocked counts all obstacles, of which Obstacles lists the first.
+	Blocked   int        `json:"blocked"`
+	Obstacles []Obstacle `json:"obstacles"`
+}
+
+// Progress says how far some moves are. A new controller starts counting BytesDone again.
+type Progress struct {
+	BytesDone int64 `json:"bytesDone"`
+	BytesLeft int64 `json:"bytesLeft"`
+	// SecondsLeft is an estimate, or -1 if there is none.
+	SecondsLeft int64 `json:"secondsLeft"`
+}
+
+// BrokerStatus is one registered broker. Its Progress covers the moves to and from the broker.
+type BrokerStatus struct {
+	ID   int32  `json:"id"`
+	Rack string `json:"rack,omitempty"`
+	// Mode is broker.mode: normal, maintenance or drain.
+	Mode string `json:"mode"`
+	Up   bool   `json:"up"`
+	// HealsInSeconds is the time until the replicas of a broker that is down are rebuilt elsewhere, 0 if that is due.
+	// It is absent if the broker is up or will not be healed.
+	HealsInSeconds *int64 `json:"healsInSeconds,omitempty"`
+	// Replicas includes replicas that are being added or removed. A drain is complete when Replicas is 0.
+	Replicas int   `json:"replicas"`
+	Leaders  int   `json:"leaders"`
+	Bytes    int64 `json:"bytes"`
+	// Capacity and Free are the sums over the broker's disks, 0 if they are unknown.
+	Capacity int64 `json:"capacityBytes"`
+	Free     int64 `json:"freeBytes"`
+	// MovesIn and MovesOut count running and planned moves.
+	MovesIn  int `json:"movesIn"`
+	MovesOut int `json:"movesOut"`
+	// Blocked counts the replicas that should leave the broker and cannot.
+	Blocked int `json:"blocked"`
+	Progress
+}
+
+// Move gives a partition other replicas, or the same replicas in another order.
+type Move struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	// From and To are the whole lists of replicas, the preferred leader first.
+	From   []int32 `json:"from"`
+	To     []int32 `json:"to"`
+	Reason Reason  `json:"reason"`
+	// Bytes is what the move copies: the size of the partition, times the number of new replicas.
+	Bytes int64 `json:"bytes"`
+}
+
+// MoveStatus is a running or a planned move.
+type MoveStatus struct {
+	Move
+	Running bool `json:"running"`
+	Progress
+}
+
+// Obstacle says why a replica that should leave a broker stays there.
+type Obstacle struct {
+	Topic     string       `json:"topic"`
+	Partition int32        `json:"partition"`
+	Broker    int32        `json:"broker"`
+	Kind      ObstacleKind `json:"kind"`
+	// Message is a sentence that says what to do. It names no topic.
+	Message string `json:"message"`
+}
+
+// Proposal is the response of GET /balance/plan: what balancer.mode=full would do now, whatever the mode is.
+type Proposal struct {
+	// Moves is complete, the most urgent first.
+	Moves       []Move     `json:"moves"`
+	Bytes       int64      `json:"bytes"`
+	SecondsLeft int64      `json:"seconds"`
+	Blocked     int        `json:"blocked"`
+	Obstacles   []Obstacle `json:"obstacles"`
+}
+
+// DrainCheck is the response of GET /balance/drain?brokers=4,5: whether these brokers can be emptied together.
+type DrainCheck struct {
+	// Possible is false if the other brokers are too few or have too little room. Other obstacles pass by themselves.
+	Possible    bool       `json:"possible"`
+	Replicas    int        `json:"replicas"`
+	Bytes       int64      `json:"bytes"`
+	SecondsLeft int64      `json:"seconds"`
+	Blocked     int        `json:"blocked"`
+	Obstacles   []Obstacle `json:"obstacles"`
+}

@@ -144,6 +144,9 @@ var layers = map[string]layer{
 	"internal/lint": {},
 	"internal/dist": {},
 
+	// The bucket. Only cmd/gregor links the S3 driver.
+	"storage/remote": {ours: []string{"storage/vfs"}},
+
 	"internal/loglimit": {third: []string{zerolog}},
 	"internal/overlap":  {},
 	"internal/nodeauth": {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}, third: []string{zerolog}},

@@ -41,7 +41,8 @@ type (
 		live        liveRecord
 		liveRev     int64 // 0 = no sign of life
 		liveLease   LeaseID
-		offline     Replicas // as live says
+		offline     Replicas         // as live says
+		degraded    DegradedReplicas // as live says
 	}
 	// stagedTopic holds partitions that no topic names; nil where there is
 	// none of that number.
@@ -227,7 +228,9 @@ func (e *editor) del(key string) error {
 	case strings.HasPrefix(key, prefixTopics):
 		e.delTopic(strings.TrimPrefix(key, prefixTopics))
 	case strings.HasPrefix(key, prefixLive):
-		return e.editBroker(key, prefixLive, func(b *brokerState) { b.live, b.liveRev, b.liveLease, b.offline = liveRecord{}, 0, 0, nil })
+		return e.editBroker(key, prefixLive, func(b *brokerState) {
+			b.live, b.liveRev, b.liveLease, b.offline, b.degraded = liveRecord{}, 0, 0, nil, DegradedReplicas{}
+		})
 	case strings.HasPrefix(key, prefixReg):
 		return e.editBroker(key, prefixReg, func(b *brokerState) { b.reg, b.regRevision = regRecord{}, 0 })
 	case strings.HasPrefix(key, prefixEpoch):
@@ -237,6 +240,7 @@ func (e *editor) del(key string) error {
 	case strings.HasPrefix(key, prefixConfigs):
 		if r, ok := parseConfigKey(strings.TrimPrefix(key, prefixConfigs)); ok {
 			e.configs.del(r)
+			e.brokersChanged = e.brokersChanged || r.Type == ConfigBroker // by their modes
 		}
 	case strings.HasPrefix(key, prefixQuotas):
 		e.delQuota(key)
@@ -275,6 +279,7 @@ func (e *editor) putConfig(kv KV) error {
 		return err
 	}
 	e.configs.set(r, &configState{values: record.Configs, revision: kv.ModRevision})
+	e.brokersChanged = e.brokersChanged || r.Type == ConfigBroker // by their modes
 	return nil
 }
 
@@ -465,7 +470,8 @@ func (e *editor) putLive(kv KV) error {
 		return err
 	}
 	return e.editBroker(kv.Key, prefixLive, func(b *brokerState) {
-		b.live, b.liveRev, b.liveLease, b.offline = r, kv.ModRevision, kv.Lease, r.offline()
+		b.live, b.liveRev, b.liveLease, b.offline = r, kv.ModRevision, kv.Lease, replicasOf(r.Offline)
+		b.degraded = r.Degraded.replicas()
 	})
 }
 
@@ -496,7 +502,7 @@ func (e *editor) editBroker(key, prefix string, change func(*brokerState)) error
 	default:
 		e.img.regs = slices.Insert(e.img.regs, n, next)
 	}
-	if prefix != prefixLive || !next.offline.Equal(was.offline) {
+	if prefix != prefixLive || !next.offline.Equal(was.offline) || !next.degraded.Equal(was.degraded) {
 		e.brokersChanged = true
 	}
 	return nil
@@ -510,7 +516,11 @@ func (e *editor) rebuildBrokers() {
 		if s.regRevision == 0 {
 			continue
 		}
-		b := s.broker()
+		mode := ModeNormal
+		if c, ok := e.configs.get(configOfBroker(s.id)); ok {
+			mode = modeIn(c.values)
+		}
+		b := s.broker(mode)
 		if old := e.img.Broker(s.id); old != nil && sameBroker(old, b) {
 			b = old
 		}
@@ -519,16 +529,18 @@ func (e *editor) rebuildBrokers() {
 	e.img.brokers = brokers
 }
 
-func (s *brokerState) broker() *Broker {
+func (s *brokerState) broker(mode BrokerMode) *Broker {
 	b := &Broker{
 		ID: s.id, Epoch: s.epoch, Revision: s.regRevision, Incarnation: ID(s.reg.Incarnation), Rack: s.reg.Rack,
 		// Whatever the record says: no broker is up without an epoch.
 		Fenced:       s.reg.Fenced || s.reg.Pending || s.epoch == 0,
 		ShuttingDown: s.reg.ShuttingDown,
-		Cordoned:     s.reg.Cordoned,
+		Cordoned:     s.reg.Cordoned || mode == ModeDrain,
+		Mode:         mode,
+		Marked:       s.reg.Degraded,
 	}
 	if s.live.Incarnation == s.reg.Incarnation {
-		b.Offline = s.offline
+		b.Offline, b.Reported = s.offline, s.degraded
 	}
 	for _, ep := range s.reg.Endpoints {
 		b.Endpoints = append(b.Endpoints, Endpoint(ep))
@@ -538,7 +550,8 @@ func (s *brokerState) broker() *Broker {
 
 func sameBroker(a, b *Broker) bool {
 	return a.ID == b.ID && a.Epoch == b.Epoch && a.Revision == b.Revision && a.Incarnation == b.Incarnation && a.Rack == b.Rack &&
-		a.Fenced == b.Fenced && a.ShuttingDown == b.ShuttingDown && a.Cordoned == b.Cordoned && slices.Equal(a.Endpoints, b.Endpoints) && a.Offline.Equal(b.Offline)
+		a.Fenced == b.Fenced && a.ShuttingDown == b.ShuttingDown && a.Cordoned == b.Cordoned && slices.Equal(a.Endpoints, b.Endpoints) && a.Offline.Equal(b.Offline) &&
+		a.Mode == b.Mode && a.Marked == b.Marked && a.Reported.Equal(b.Reported)
 }
 
 // settleBrokers makes the public view of brokers that changed, and derives from it the

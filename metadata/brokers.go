@@ -101,6 +101,8 @@ type Liveness struct {
 	Serves          []FeatureRange
 	// Cordoned is that of Broker. It counts once the broker is Ready, and so knows its dynamic settings.
 	Cordoned bool
+	// Degraded is Broker.Reported.
+	Degraded DegradedReplicas
 	// Listener is the one at which the broker reaches others.
 	Listener string
 }
@@ -119,12 +121,7 @@ func (r Replicas) Equal(o Replicas) bool { return maps.EqualFunc(r, o, slices.Eq
 
 func (l Liveness) record() liveRecord {
 	r := liveRecord{V: 1, Incarnation: textID(l.Incarnation), Ready: l.Ready, Stopping: l.Stopping, Cordoned: l.Cordoned, ACLParts: true, Follows: true, Listener: l.Listener}
-	for topic, partitions := range l.Offline {
-		if r.Offline == nil {
-			r.Offline = map[textID][]int32{}
-		}
-		r.Offline[textID(topic)] = partitions
-	}
+	r.Offline, r.Degraded = l.Offline.record(), l.Degraded.record()
 	r.Serves = levelsOf(l.Serves)
 	return r
 }
@@ -140,12 +137,23 @@ func levelsOf(features []FeatureRange) map[string][2]int16 {
 	return out
 }
 
-func (r *liveRecord) offline() Replicas {
-	if len(r.Offline) == 0 {
+func (r Replicas) record() map[textID][]int32 {
+	if len(r) == 0 {
+		return nil
+	}
+	out := make(map[textID][]int32, len(r))
+	for topic, partitions := range r {
+		out[textID(topic)] = partitions
+	}
+	return out
+}
+
+func replicasOf(record map[textID][]int32) Replicas {
+	if len(record) == 0 {
 		return nil
 	}
 	out := Replicas{}
-	for topic, partitions := range r.Offline {
+	for topic, partitions := range record {
 		out[ID(topic)] = partitions
 	}
 	return out
@@ -168,7 +176,7 @@ func (i *Image) Says(id int32, l Liveness, lease LeaseID) bool {
 	s := i.brokerState(id)
 	return s != nil && s.liveRev != 0 && s.liveLease == lease &&
 		s.live.Incarnation == textID(l.Incarnation) && s.live.Ready == l.Ready && s.live.Stopping == l.Stopping && s.live.Cordoned == l.Cordoned &&
-		s.offline.Equal(l.Offline) && maps.Equal(s.live.Serves, levelsOf(l.Serves))
+		s.offline.Equal(l.Offline) && s.degraded.Equal(l.Degraded) && maps.Equal(s.live.Serves, levelsOf(l.Serves))
 }
 
 // Bury returns the changes that remove what a dead incarnation of a node left under

@@ -148,7 +148,7 @@ func forgetELR(img *Image, env *Env, resource ConfigResource, config []Change) (
 			if len(p.ELR) == 0 {
 				continue
 			}
-			r.active = next.activeAt(t.ID, int32(n))
+			r.active, r.health = next.activeAt(t.ID, int32(n)), next.healthAt(t.ID, int32(n))
 			if to := p.reassess(r); to != p && len(to.ELR) == 0 && !to.Recovering {
 				changes = append(changes, putPart(t.ID, int32(n), to, p.Revision))
 			}

@@ -35,7 +35,8 @@ func (next *Partition) settle(old *Partition, r rules) *Partition {
 			next.ELR, next.LastKnownELR = nil, nil
 		}
 	}
-	if next.Leader == old.Leader && next.Recovering == old.Recovering && slices.Equal(next.Replicas, old.Replicas) &&
+	next.GivingBack = next.GivingBack && !r.legacy && next.Leader == old.Leader && next.successor(r.health, r.electable) == next.Replicas[0]
+	if next.Leader == old.Leader && next.Recovering == old.Recovering && next.GivingBack == old.GivingBack && slices.Equal(next.Replicas, old.Replicas) &&
 		sameSet(next.ISR, old.ISR) && sameSet(next.ELR, old.ELR) && sameSet(next.LastKnownELR, old.LastKnownELR) &&
 		sameSet(next.Adding, old.Adding) && sameSet(next.Removing, old.Removing) {
 		return old
@@ -99,17 +100,20 @@ func (next *Partition) elect(r rules) {
 	}
 }
 
-// electComplete keeps or elects a leader that is known to have all committed records, the first in
-// order of preference, and reports whether there is one. Otherwise the partition has no leader.
+// electComplete keeps or elects a leader that is known to have all committed records, the first of the
+// least degraded in order of preference, and reports whether there is one. Otherwise the partition has no leader.
 func (next *Partition) electComplete(r rules) bool {
 	if slices.Contains(next.ISR, next.Leader) {
+		next.relieveLeader(r)
 		return true
 	}
 	next.Leader = NoLeader
 	if inSync := keep(intersect(next.Replicas, next.ISR), r.active); len(inSync) > 0 {
-		next.Leader = inSync[0]
+		next.Leader = r.health.best(inSync)
 	} else if eligible := keep(intersect(next.Replicas, next.ELR), r.electable); len(eligible) > 0 {
-		next.Leader, next.ISR, next.ELR = eligible[0], eligible[:1:1], without(next.ELR, eligible[:1])
+		next.Leader = r.health.best(eligible)
+		next.ISR = []int32{next.Leader}
+		next.ELR = without(next.ELR, next.ISR)
 	}
 	return next.Leader != NoLeader
 }

@@ -44,6 +44,10 @@ type rules struct {
 	// foreign says whether a broker is registering with other disks than it last served with:
 	// empty ones, or a snapshot. Its logs then prove nothing.
 	foreign func(id int32) bool
+	// health orders the candidates within the ISR and within the ELR.
+	health Health
+	// anyDegraded spares a sweep of a healthy cluster the lookups.
+	anyDegraded bool
 	// reportsLoss is used by the legacy rules only.
 	reportsLoss func(id int32) bool
 
@@ -53,7 +57,7 @@ type rules struct {
 	common bool
 	// unclean permits a leader that may lack committed records.
 	unclean bool
-	// drained says that the leader has asked to be removed by a reassignment; see ISRChange.Drained.
+	// drained says that the leader has asked to be replaced; see ISRChange.Drained.
 	drained bool
 
 	// recoveryWait and patience are Env.RecoveryWait and Env.Patience.
@@ -82,13 +86,16 @@ func (i *Image) rulesOf(env *Env, t *Topic) rules {
 	r := i.brokerRules()
 	r.minISR, r.common = max(1, i.intConfig(t, minISRKey, env.MinInsyncReplicas)), i.commonMinISR(t)
 	r.unclean = i.boolConfig(t, uncleanKey, env.UncleanLeaderElection) && !i.DeletionPaused()
-	r.recoveryWait, r.patience = env.RecoveryWait, env.Patience
+	r.recoveryWait, r.patience, r.anyDegraded = env.RecoveryWait, env.Patience, i.AnyDegraded()
 	return r
 }
 
 // at makes the rules of a topic those of one of its partitions.
 func (r *rules) at(img *Image, env *Env, topic ID, n int32) {
 	r.active, r.ends, r.epochs = img.activeAt(topic, n), env.LogEnds.of(topic, n), env.LogEpochs[PartitionID{topic, n}]
+	if r.health = nil; r.anyDegraded {
+		r.health = img.healthAt(topic, n)
+	}
 }
 
 // rulesFor returns the rules of one partition of a topic.

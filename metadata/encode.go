@@ -62,6 +62,7 @@ type partitionRecord struct {
 	Recovering     bool    `json:"recovering,omitempty"`
 	Reassigned     bool    `json:"reassigned,omitempty"`
 	LogsLost       bool    `json:"logsLost,omitempty"`
+	GivingBack     bool    `json:"givingBack,omitempty"`
 }
 
 type endpointRecord struct {
@@ -86,6 +87,8 @@ type regRecord struct {
 	LostRecords   bool  `json:"lostRecords,omitempty"`
 	// Cordoned is what the broker said last. It is kept here so that it holds while the broker is down.
 	Cordoned bool `json:"cordoned,omitempty"`
+	// Degraded is Broker.Marked.
+	Degraded Degradation `json:"degraded,omitempty"`
 	// Stamp is the broker epoch in the stamps of the log directories.
 	Stamp int64 `json:"stamp,omitempty"`
 	// Pending registrations wait for the controller to take the former
@@ -125,6 +128,8 @@ type liveRecord struct {
 	// Offline are the replicas in log directories that failed: partitions by
 	// topic, ascending.
 	Offline map[textID][]int32 `json:"offline,omitempty"`
+	// Degraded is Broker.Reported.
+	Degraded degradedRecord `json:"degraded,omitzero"`
 	// Serves has the lowest and highest levels of the features that it serves. Earlier
 	// versions say nothing of it. It is here because only the broker itself writes this
 	// record: an earlier controller would leave it out of the registration.
@@ -230,6 +235,7 @@ func (p *Partition) record() partitionRecord {
 		V: 1, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
 		Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, LastKnownELR: p.LastKnownELR,
 		Adding: p.Adding, Removing: p.Removing, Recovering: p.Recovering, Reassigned: p.Reassigned, LogsLost: p.LogsLost,
+		GivingBack: p.GivingBack,
 	}
 }
 
@@ -238,6 +244,6 @@ func (r partitionRecord) partition(revision int64) *Partition {
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch,
 		Replicas: r.Replicas, ISR: r.ISR, ELR: r.ELR, LastKnownELR: r.LastKnownELR,
 		Adding: r.Adding, Removing: r.Removing, Recovering: r.Recovering, Reassigned: r.Reassigned,
-		LogsLost: r.LogsLost, Revision: revision,
+		LogsLost: r.LogsLost, GivingBack: r.GivingBack, Revision: revision,
 	}
 }

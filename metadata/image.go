@@ -96,6 +96,8 @@ type Partition struct {
 	// LogsLost says that a restore of the metadata found no log of the partition. Only an unclean
 	// election gives it a leader, so that it is not served as empty by mistake.
 	LogsLost bool
+	// GivingBack asks the leader to hand the partition over to the preferred leader; see GiveBack.
+	GivingBack bool
 	// Revision is where the partition's key last changed: what a
 	// compare-and-set of it compares.
 	Revision int64
@@ -119,8 +121,14 @@ type Broker struct {
 	Fenced bool
 	// ShuttingDown brokers are handing over their leadership.
 	ShuttingDown bool
-	// Cordoned brokers have all their log directories in cordoned.log.dirs, and get no new replicas.
+	// Cordoned brokers get no new replicas: all their log directories are in cordoned.log.dirs, or their Mode is ModeDrain.
 	Cordoned bool
+	// Mode is broker.mode.
+	Mode BrokerMode
+	// Marked is why the controller has marked all replicas of the broker as degraded, and Reported is
+	// what the broker says itself. Image.Degradation combines them with the Mode.
+	Marked   Degradation
+	Reported DegradedReplicas
 	// Offline are the replicas that the broker has in log directories that
 	// failed, as it said last. They lead nothing and are not in sync.
 	Offline Replicas

@@ -33,7 +33,7 @@ type ISRChange struct {
 	// Recovering says that the leader, elected without proof of holding all
 	// committed records, has not recovered yet.
 	Recovering bool
-	// Drained is the request of a leader that a reassignment removes. It says that all members of
+	// Drained is the request of a leader that a reassignment removes, or that has a Successor. It says that all members of
 	// NewISR that stay have every record that the leader has acknowledged, and that the leader
 	// acknowledges only committed records from now on.
 	Drained bool `json:",omitempty"`
@@ -97,8 +97,7 @@ func AlterISR(img *Image, env *Env, req ISRRequest, retried bool) ([]ISRResult, 
 				guards[ref] = append(guards[ref], img.joinGuards(ch.NewISR, p.ISR)...)
 			}
 			if next.Leader != req.BrokerID {
-				// The change completed a reassignment that drops the
-				// leader. It happens, and the leader has to learn of it.
+				// The change completed a handover. It happens, and the leader has to learn of it.
 				r.Err = kerr.NewLeaderElected
 				break
 			}

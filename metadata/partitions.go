@@ -112,7 +112,8 @@ func ElectLeaders(img *Image, env *Env, kind ElectionType, topics []TopicPartiti
 }
 
 // GiveBack plans for brokers to lead the partitions whose preferred leader they are,
-// where they are in sync and up; to says which brokers.
+// where they are in sync, up and not degraded; to says which brokers. The present leader is
+// asked to hand the partition over (GivingBack), so that no acks=1 record is lost.
 func GiveBack(img *Image, to func(id int32) bool) []Plan {
 	edits := newPartitionEdits(img)
 	for _, t := range img.topics.all() {
@@ -120,8 +121,15 @@ func GiveBack(img *Image, to func(id int32) bool) []Plan {
 			if p.Leader == p.Replicas[0] || !to(p.Replicas[0]) {
 				continue
 			}
-			if next := p.electPreferred(img.activeAt(t.ID, int32(n))); next != p {
+			switch next := p.electPreferred(img, t.ID, int32(n)); {
+			case next == p:
+			case img.LegacyElections():
 				edits.set(t, int32(n), next)
+			case !p.GivingBack:
+				asking := *p
+				asking.GivingBack = true
+				asking.PartitionEpoch++
+				edits.set(t, int32(n), &asking)
 			}
 		}
 	}
@@ -140,7 +148,7 @@ func (e *partitionEdits) elect(env *Env, kind ElectionType, topic string, n int3
 	case kind == PreferredElection && p.Leader == p.Replicas[0], kind == UncleanElection && p.Leader != NoLeader:
 		r.fail(kerr.ElectionNotNeeded, "Leader election not needed for topic partition.")
 	case kind == PreferredElection:
-		next := p.electPreferred(e.img.activeAt(t.ID, n))
+		next := p.electPreferred(e.img, t.ID, n)
 		if next == p {
 			r.fail(kerr.PreferredLeaderNotAvailable, "The preferred leader was not available.")
 			break
@@ -164,14 +172,14 @@ func (e *partitionEdits) elect(env *Env, kind ElectionType, topic string, n int3
 }
 
 // electPreferred returns the partition led by its first replica; p itself if
-// that one is not in sync or not up.
-func (p *Partition) electPreferred(active func(int32) bool) *Partition {
+// that one is not in sync, not up or degraded.
+func (p *Partition) electPreferred(img *Image, topic ID, n int32) *Partition {
 	first := p.Replicas[0]
-	if !slices.Contains(p.ISR, first) || !active(first) {
+	if !slices.Contains(p.ISR, first) || !img.activeAt(topic, n)(first) || img.Degradation(first, topic, n) != Healthy {
 		return p
 	}
 	next := *p
-	next.Leader = first
+	next.Leader, next.GivingBack = first, false
 	next.LeaderEpoch++
 	next.PartitionEpoch++
 	return &next

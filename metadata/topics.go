@@ -242,6 +242,9 @@ func assignmentProblem(img *Image, ids []int32, rf int, current []int32) string 
 		if img.Broker(id) == nil {
 			return fmt.Sprintf("The manual partition assignment includes broker %d, but no such broker is registered.", id)
 		}
+		if img.Broker(id).Mode == ModeDrain && !slices.Contains(current, id) {
+			return fmt.Sprintf("The manual partition assignment includes broker %d, but it is being drained (broker.mode).", id)
+		}
 		if img.Broker(id).Cordoned && !slices.Contains(current, id) {
 			return fmt.Sprintf("The manual partition assignment includes broker %d, but all its log directories are cordoned.", id)
 		}
@@ -265,7 +268,7 @@ func newPartition(img *Image, replicas []int32) *Partition {
 		}
 	}
 	if len(p.ISR) > 0 {
-		p.Leader = p.ISR[0]
+		p.Leader = img.healthAt(ID{}, 0).best(p.ISR) // no broker has listed a replica that is new
 	}
 	return p
 }

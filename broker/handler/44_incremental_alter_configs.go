@@ -19,7 +19,8 @@ import (
 //     metrics are changed in the cluster's metadata; the change works on this
 //     broker when the answer leaves.
 //   - A broker's loggers are changed on that broker (KIP-412) and not kept.
-//   - Settings of another broker are refused, as Kafka's brokers do.
+//   - Settings of another broker are refused, as Kafka's brokers do. The exception is
+//     broker.mode, because that broker may be down.
 func incrementalAlterConfigs(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.IncrementalAlterConfigsRequest)
 	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
@@ -35,7 +36,7 @@ func incrementalAlterConfigs(b *Broker, r *Request) (kmsg.Response, error) {
 	for i := range req.Resources {
 		res := &req.Resources[i]
 		t, name := res.ResourceType, res.ResourceName
-		if err, text := c.problem(t, name); err != nil {
+		if err, text := c.problem(t, name); err != nil && !c.changesOnlyMode(res) {
 			answer(t, name, err.Code, &text)
 			continue
 		}
@@ -85,6 +86,14 @@ func configResource(t kmsg.ConfigResourceType, name string) metadata.ConfigResou
 
 func (c *configChange) count(t kmsg.ConfigResourceType, name string) {
 	c.counts[configResource(t, name)]++
+}
+
+// changesOnlyMode says whether a resource is a broker of which nothing but broker.mode is changed.
+func (c *configChange) changesOnlyMode(res *kmsg.IncrementalAlterConfigsRequestResource) bool {
+	id, err := strconv.ParseInt(res.ResourceName, 10, 32)
+	return res.ResourceType == kmsg.ConfigResourceTypeBroker && err == nil && strconv.FormatInt(id, 10) == res.ResourceName &&
+		c.counts[configResource(res.ResourceType, res.ResourceName)] == 1 &&
+		len(res.Configs) == 1 && res.Configs[0].Name == metadata.BrokerModeKey
 }
 
 // problem says what is wrong with a resource before one looks at its keys.

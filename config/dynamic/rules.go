@@ -122,6 +122,9 @@ func checkBrokerConfigs(v *config.Values, allBrokers bool, configs map[string]st
 			return refuse("%s", err)
 		}
 	}
+	if slices.Equal(changed, []string{metadata.BrokerModeKey}) {
+		return nil // it fits any settings, and these may be another broker's
+	}
 	level := config.DynamicBroker
 	if allBrokers {
 		level = config.DynamicDefaultBroker

@@ -188,6 +188,8 @@ type Controller struct {
 	stopping bool
 	// offline is what SetOffline was called with.
 	offline metadata.Replicas
+	// degraded is what SetDegraded was called with.
+	degraded metadata.DegradedReplicas
 	// dead are the processes that DeclareDead was last told of, by node.
 	dead map[int32]metadata.ID
 

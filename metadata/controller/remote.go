@@ -263,6 +263,8 @@ func (c *Controller) answer(ctx context.Context, m callMessage) callAnswer {
 		return answerOp(ctx, c, m, c.registerController)
 	case opUnregisterController:
 		return answerOp(ctx, c, m, c.unregisterController)
+	case opMarkDegraded:
+		return answerOp(ctx, c, m, c.markDegraded)
 	case opAlterPartition:
 		return answerOp(ctx, c, m, c.alterPartition)
 	case opAddLink:

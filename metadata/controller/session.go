@@ -81,7 +81,7 @@ func (c *Controller) liveness(img *metadata.Image) metadata.Liveness {
 	ready := c.Image().Standing(c.opts.NodeID, c.opts.Incarnation) >= metadata.Fenced && c.isStamped(img)
 	return metadata.Liveness{
 		Incarnation: c.opts.Incarnation, Ready: ready, Stopping: c.stopping, Offline: c.offline, Serves: c.served(img), Listener: c.opts.Listener,
-		Cordoned: c.opts.Cordoned != nil && c.opts.Cordoned(),
+		Cordoned: c.opts.Cordoned != nil && c.opts.Cordoned(), Degraded: c.degraded,
 	}
 }
 

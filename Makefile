@@ -9,6 +9,8 @@ CHAOSTIME ?= 10m
 CHAOSBROKERS ?= 3
 CHAOSCONTROLLERS ?= 3
 CHAOSCLIENTS ?= all
+# SeaweedFS's program, for make compat. `micromamba install -c conda-forge seaweedfs` installs it.
+WEED ?= weed
 PKGS     ?= ./...
 # Many tests wait for elections and timeouts, so more of them run at a time than a small machine has
 # processors. Vet is part of `make lint`.
@@ -177,6 +179,7 @@ compat: build
 		$(GO) run ./chaos -follow -rounds 6 -clients all -brokers 3 -rate 4 $$with || failed=1; \
 	done; \
 	$(GO) test ./console -count=1 -browser || failed=1; \
+	GREGOR_TEST_WEED=$(WEED) $(GO) test -C .. ./storage/remote/s3 -count=1 -run TestSeaweedFS || failed=1; \
 	$(GO) run ./suites || failed=1; \
 	GOMEMLIMIT=512MiB $(GO) run ./suites || failed=1; \
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT1) || failed=1; \

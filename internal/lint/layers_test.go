@@ -145,7 +145,9 @@ var layers = map[string]layer{
 	"internal/dist": {},
 
 	// The bucket. Only cmd/gregor links the S3 driver.
-	"storage/remote": {ours: []string{"storage/vfs"}},
+	"storage/remote":           {ours: []string{"storage/vfs"}},
+	"storage/remote/storetest": {ours: []string{"storage/remote"}},
+	"storage/remote/s3":        {ours: []string{"storage/remote"}, third: []string{minio}},
 
 	"internal/loglimit": {third: []string{zerolog}},
 	"internal/overlap":  {},
@@ -230,6 +232,7 @@ const (
 	datadriven = "github.com/cockroachdb/datadriven"
 	prometheus = "github.com/prometheus/client_golang"
 	promModel  = "github.com/prometheus/client_model"
+	minio      = "github.com/minio/minio-go/v7"
 	jose       = "github.com/go-jose/go-jose/v4"
 	pkcs8      = "github.com/youmark/pkcs8"
 	pkcs12     = "software.sslmate.com/src/go-pkcs12"

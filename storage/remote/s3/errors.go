@@ -1,0 +1,66 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+// explain turns an error of minio-go into an error of package remote that tells the operator what to check.
+func (s *store) explain(ctx context.Context, call, name string, err error) error {
+	var (
+		credentials *credentialsError
+		response    minio.ErrorResponse
+	)
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		err = ctx.Err()
+	case errors.As(err, &credentials):
+		err = credentials
+	case errors.As(err, &response) && response.StatusCode != 0:
+		err = s.explainResponse(response)
+	default:
+		err = fmt.Errorf("%w: %s", remote.ErrUnavailable, s.identity.redact(err.Error()))
+	}
+	return fmt.Errorf("%s %s: %w", call, name, err)
+}
+
+func (s *store) explainResponse(r minio.ErrorResponse) error {
+	said := fmt.Sprintf("HTTP %d", r.StatusCode)
+	// For a response that is no S3 error, the code is the status line and the message is the body. Such a body is left out,
+	// because a proxy's error page may repeat the headers of the request.
+	if r.Code != "" && !strings.Contains(r.Code, " ") {
+		said += fmt.Sprintf(", %.300q", s.identity.redact(r.Code+": "+r.Message))
+	}
+	otherRegion := r.Region != "" && r.Region != s.region
+	switch {
+	case r.Code == minio.NoSuchKey:
+		return remote.ErrNotFound
+	case r.Code == minio.NoSuchBucket:
+		return fmt.Errorf("%w: create the bucket %q, or correct remote.storage.url (%s)", remote.ErrNoBucket, s.bucket, said)
+	case r.StatusCode == http.StatusRequestedRangeNotSatisfiable:
+		return remote.ErrShort
+	case otherRegion && (r.StatusCode == http.StatusBadRequest || r.StatusCode/100 == 3):
+		return fmt.Errorf("%w: set the region in remote.storage.url to %.64q instead of %q (%s)", remote.ErrWrongRegion, r.Region, s.region, said)
+	case r.StatusCode == http.StatusMovedPermanently || r.Code == minio.InvalidRegion || r.Code == "IllegalLocationConstraintException":
+		return fmt.Errorf("%w: set the bucket's region in remote.storage.url instead of %q (%s)", remote.ErrWrongRegion, s.region, said)
+	case r.StatusCode == http.StatusInsufficientStorage || strings.Contains(r.Code, "QuotaExceeded") || strings.Contains(r.Code, "StorageFull"):
+		return fmt.Errorf("%w (%s)", remote.ErrFull, said)
+	case r.Code == "RequestTimeTooSkewed":
+		return fmt.Errorf("%w: correct the clock of this machine (%s)", remote.ErrDenied, said)
+	case r.StatusCode == http.StatusForbidden || r.StatusCode == http.StatusUnauthorized || r.Code == "ExpiredToken" || r.Code == "InvalidToken" ||
+		r.Code == minio.AuthorizationHeaderMalformed:
+		return fmt.Errorf("%w: check the credentials from %s, and their permissions for the bucket %q (%s)", remote.ErrDenied, s.identity.source, s.bucket, said)
+	case r.StatusCode >= 500 || r.StatusCode == http.StatusTooManyRequests || r.StatusCode == http.StatusRequestTimeout || r.Code == "RequestTimeout":
+		return fmt.Errorf("%w (%s)", remote.ErrUnavailable, said)
+	}
+	return fmt.Errorf("the server rejected the request (%s)", said)
+}

@@ -1,0 +1,223 @@
+package s3
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/johannesboyne/gofakes3"
+	"github.com/johannesboyne/gofakes3/backend/s3mem"
+
+	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/storage/remote/storetest"
+)
+
+const (
+	testKey    = "MADEUPKEY"
+	testSecret = "made-up-secret"
+)
+
+// isolate hides the credentials of whoever runs the tests, and points every address of credentials at a mock that must stay unused.
+func isolate(t *testing.T) {
+	t.Helper()
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
+			t.Setenv(name, "")
+		}
+	}
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("USERPROFILE", os.Getenv("HOME"))
+	unused := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		t.Errorf("unexpected request for credentials: %s %s", r.Method, r.URL)
+		w.WriteHeader(http.StatusNotFound)
+	}))
+	t.Setenv("AWS_EC2_METADATA_SERVICE_ENDPOINT", unused)
+	t.Setenv("AWS_ENDPOINT_URL_STS", unused)
+	t.Setenv("GCE_METADATA_HOST", strings.TrimPrefix(unused, "http://"))
+}
+
+func useStaticKeys(t *testing.T) {
+	t.Helper()
+	isolate(t)
+	t.Setenv("AWS_ACCESS_KEY_ID", testKey)
+	t.Setenv("AWS_SECRET_ACCESS_KEY", testSecret)
+}
+
+func serve(t *testing.T, handler http.Handler) (url string) {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func mustOpen(t *testing.T, url string) remote.Store {
+	t.Helper()
+	store, err := remote.Open(url, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return store
+}
+
+// fakeS3 has the empty bucket "backups", and checks no signature.
+func fakeS3(t *testing.T) http.Handler {
+	backend := s3mem.New()
+	if err := backend.CreateBucket("backups"); err != nil {
+		t.Fatal(err)
+	}
+	return gofakes3.New(backend).Server()
+}
+
+func writeError(w http.ResponseWriter, status int, code, more string) {
+	w.WriteHeader(status)
+	fmt.Fprintf(w, "<Error><Code>%s</Code>%s</Error>", code, more)
+}
+
+// faultyServer plays the faults of package remote in HTTP.
+type faultyServer struct {
+	next  http.Handler
+	fault atomic.Int32
+}
+
+func (s *faultyServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		return // the client gave up
+	}
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	switch fault := remote.Fault(s.fault.Load()); {
+	case fault == remote.Unavailable:
+		writeError(w, http.StatusServiceUnavailable, "SlowDown", "")
+	case fault == remote.NoAnswer:
+		<-r.Context().Done()
+	case fault == remote.Full && r.Method == http.MethodPut:
+		writeError(w, http.StatusInsufficientStorage, "XMinioStorageFull", "")
+	case fault == remote.NotStored && r.Method == http.MethodPut:
+	case fault == remote.ResponseLost:
+		s.next.ServeHTTP(httptest.NewRecorder(), r)
+		panic(http.ErrAbortHandler)
+	case fault == remote.ShortRange:
+		whole := httptest.NewRecorder()
+		s.next.ServeHTTP(whole, r)
+		maps.Copy(w.Header(), whole.Header())
+		w.WriteHeader(whole.Code)
+		w.Write(whole.Body.Bytes()[:whole.Body.Len()/2])
+	default:
+		s.next.ServeHTTP(w, r)
+	}
+}
+
+// runContract gives each part of the contract a prefix of its own in the bucket "backups".
+func runContract(t *testing.T, listed int, s3 http.Handler) {
+	parts := 0
+	storetest.Run(t, listed, func(t *testing.T) storetest.Subject {
+		parts++
+		server := &faultyServer{next: s3}
+		u, err := remote.ParseURL(fmt.Sprintf("s3://backups/part/%d?endpoint=%s", parts, serve(t, server)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		store, err := Open(u)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return storetest.Subject{Store: store, Fail: func(fault remote.Fault) { server.fault.Store(int32(fault)) }}
+	})
+}
+
+func TestContract(t *testing.T) {
+	useStaticKeys(t)
+	runContract(t, 1005, fakeS3(t))
+}
+
+func TestErrorsSayWhatToCheck(t *testing.T) {
+	useStaticKeys(t)
+	t.Setenv("AWS_SESSION_TOKEN", "made-up-token")
+	respond := func(status int, code, more string) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) { writeError(w, status, code, more) }
+	}
+	for name, c := range map[string]struct {
+		server http.HandlerFunc
+		kind   error
+		text   string
+	}{
+		"wrong secret": {respond(403, "SignatureDoesNotMatch", ""), remote.ErrDenied, "check the credentials from AWS_ACCESS_KEY_ID"},
+		"wrong bucket": {fakeS3(t).ServeHTTP, remote.ErrNoBucket, `create the bucket "other"`},
+		"wrong region": {respond(400, "AuthorizationHeaderMalformed", "<Region>eu-west-1</Region>"), remote.ErrWrongRegion, `to "eu-west-1" instead of "us-east-1"`},
+		"redirect": {func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("X-Amz-Bucket-Region", "eu-north-1")
+			writeError(w, 301, "PermanentRedirect", "")
+		}, remote.ErrWrongRegion, `to "eu-north-1"`},
+		"wrong clock": {respond(403, "RequestTimeTooSkewed", ""), remote.ErrDenied, "clock"},
+		"quota":       {respond(403, "QuotaExceeded", ""), remote.ErrFull, "QuotaExceeded"},
+		"message with secrets": {
+			respond(400, "InvalidToken", "<Message>made-up-token or "+testSecret+"\nis wrong</Message>"), remote.ErrDenied, `[hidden] or [hidden]\nis wrong`,
+		},
+		"page of a proxy": {func(w http.ResponseWriter, r *http.Request) {
+			w.WriteHeader(400)
+			fmt.Fprint(w, r.Header)
+		}, nil, "rejected the request (HTTP 400)"},
+	} {
+		store := mustOpen(t, "s3://other?endpoint="+serve(t, c.server))
+		_, getErr := store.Get(t.Context(), "id", 0, 1)
+		_, listErr := store.List(t.Context(), "", "", 1)
+		for _, err := range []error{getErr, listErr, store.Put(t.Context(), "id", strings.NewReader("x"), 1), store.Delete(t.Context(), "id")} {
+			if err == nil || c.kind != nil && !errors.Is(err, c.kind) || !strings.Contains(err.Error(), c.text) || strings.Contains(err.Error(), "made-up") {
+				t.Errorf("%s: %v; want %q and no secret", name, err, c.text)
+			}
+		}
+	}
+}
+
+func TestEachCallIsOneRequest(t *testing.T) {
+	useStaticKeys(t)
+	var requests atomic.Int32
+	store := mustOpen(t, "s3://backups?endpoint="+serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		requests.Add(1)
+		writeError(w, 503, "SlowDown", "")
+	})))
+	if _, err := store.Get(t.Context(), "id", 0, 1); !errors.Is(err, remote.ErrUnavailable) || requests.Load() != 1 {
+		t.Errorf("%d requests, %v", requests.Load(), err)
+	}
+}
+
+func TestServerThatIgnoresRangesOrOrder(t *testing.T) {
+	useStaticKeys(t)
+	store := mustOpen(t, "s3://backups?endpoint="+serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("list-type") {
+			fmt.Fprint(w, "<ListBucketResult><Contents><Key>b</Key></Contents><Contents><Key>a</Key></Contents></ListBucketResult>")
+			return
+		}
+		w.Header().Set("Last-Modified", "Mon, 02 Jan 2006 15:04:05 GMT")
+		fmt.Fprint(w, "the whole object")
+	})))
+	if got, err := store.Get(t.Context(), "id", 4, 5); err == nil || !strings.Contains(err.Error(), "ignored the requested range") {
+		t.Errorf("Get = %q, %v", got, err)
+	}
+	if got, err := store.List(t.Context(), "", "", 10); err == nil || !strings.Contains(err.Error(), "order") {
+		t.Errorf("List = %v, %v", got, err)
+	}
+}
+
+func TestPutHasTheRegionAndEncryptionOfTheURL(t *testing.T) {
+	useStaticKeys(t)
+	t.Setenv("AWS_REGION", "us-west-2")
+	for parameters, want := range map[string][3]string{
+		"":                             {"/us-west-2/s3/", "", ""},
+		"&region=eu-west-1&sse=AES256": {"/eu-west-1/s3/", "AES256", ""},
+		"&sse=aws:kms&sse-kms-key-id=alias/kafka": {"/us-west-2/s3/", "aws:kms", "alias/kafka"},
+	} {
+		got := headersOfAPut(t, "s3", parameters)
+		if !strings.Contains(got.Get("Authorization"), want[0]) || got.Get("X-Amz-Server-Side-Encryption") != want[1] ||
+			got.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id") != want[2] || got.Get("X-Amz-Content-Sha256") != "UNSIGNED-PAYLOAD" {
+			t.Errorf("%q: %v", parameters, got)
+		}
+	}
+}

@@ -1,0 +1,102 @@
+package balance
+
+// Cluster is what the planner knows.
+type Cluster struct {
+	Brokers []Broker
+	// Partitions has the partitions of each topic next to each other. A replica on a broker that is not in Brokers stays where it is.
+	Partitions []Partition
+}
+
+// Broker is a broker as the planner sees it.
+type Broker struct {
+	ID   int32
+	Rack string
+	// Down and Cordoned brokers get no replicas. Draining and Lost brokers are emptied.
+	Down, Cordoned, Draining, Lost bool
+	// Capacity is the size of the broker's disks, or 0 if it is unknown. Used includes what running moves have yet to copy
+	// to the broker, and Outgoing is what they will remove from it.
+	Capacity, Used, Outgoing int64
+	// LargestRoom is the most that one of the disks can take below the high mark.
+	LargestRoom int64
+	// High says that a disk is above the high mark.
+	High bool
+}
+
+// Partition is a partition as the planner sees it.
+type Partition struct {
+	Topic  string
+	Number int32
+	// Size is the size of one replica.
+	Size int64
+	// Replicas has the preferred leader first. During a reassignment it is the target.
+	Replicas []int32
+	// Lost are the replicas to rebuild although their brokers are not lost.
+	Lost []int32
+	// Moving says that the balancer is moving the partition. It is planned again when that move has ended.
+	Moving bool
+	// Blocked is why no replica can move now: NoLeader, Reassigning or Stuck. It is empty otherwise.
+	Blocked ObstacleKind
+	// Pinned partitions move only for a drain or for healing.
+	Pinned bool
+	// UnderReplicated partitions do not move for an even spread, and only UnderMinISR partitions are healed during an outage.
+	UnderReplicated, UnderMinISR bool
+	// Resting partitions have moved lately. They are not swapped for bytes, because sizes change all the time.
+	Resting bool
+}
+
+// Settings say what a plan may do besides emptying the brokers that are draining or lost.
+type Settings struct {
+	// HighPercent is log.dir.high.percent. No move takes a broker beyond this mark.
+	HighPercent int
+	// Space moves replicas off brokers that are High.
+	Space bool
+	// Even spreads each partition across racks, and evens out replicas, bytes and leaders once they are far enough apart.
+	Even bool
+	// Eager evens out small differences too. It is for finishing what an earlier plan has begun.
+	Eager bool
+	// Outage says that so many brokers are down that they will probably come back.
+	Outage bool
+}
+
+// Result is a plan. Its moves can be carried out in any order, and no partition has more than one.
+type Result struct {
+	// Moves has the most urgent first.
+	Moves     []Move
+	Obstacles []Obstacle
+}
+
+// Copies says whether moves for the reason copy records.
+func (r Reason) Copies() bool { return r != ForLeaders }
+
+// Optional says whether moves for the reason only make the cluster more even.
+func (r Reason) Optional() bool { return r != ForHealing && r != ForDrain && r != ForSpace }
+
+// Reasons returns all reasons, the most urgent first.
+func Reasons() []Reason {
+	return []Reason{ForHealing, ForDrain, ForSpace, ForRacks, ForCounts, ForBytes, ForLeaders}
+}
+
+// ObstacleKinds returns all kinds of obstacles.
+func ObstacleKinds() []ObstacleKind {
+	return []ObstacleKind{TooFewBrokers, TooLittleRoom, NoLeader, Pinned, Reassigning, Outage, Stuck}
+}
+
+func (k ObstacleKind) message() string {
+	switch k {
+	case TooFewBrokers:
+		return "No other broker can take the replica: the others have one already, are down or cordoned, or are in the wrong rack. " +
+			"Add or start a broker, or lower the replication factor."
+	case TooLittleRoom:
+		return "No other broker has room for the replica. Add a broker, lower the retention, or raise log.dir.high.percent."
+	case NoLeader:
+		return "The partition has no leader to copy from. Start a broker that has a replica."
+	case Pinned:
+		return "Somebody chose the replicas of the partition. Reassign it yourself, or unpin its topic."
+	case Reassigning:
+		return "Somebody else is reassigning the partition. Wait for that reassignment, or cancel it."
+	case Outage:
+		return "More than a third of the brokers or a whole rack is down, and the partition still has min.insync.replicas. " +
+			"Drain the brokers that will not return."
+	}
+	return "A move of the partition made no progress and was cancelled. The balancer will try again; see the logs of the brokers."
+}

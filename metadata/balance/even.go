@@ -1,0 +1,159 @@
+package balance
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Evening out begins only when a broker is clearly off, and then goes further. So a cluster that is nearly even stays as it is.
+const (
+	// Replicas and leaders begin to move when a broker has this many, and this part, too many or too few.
+	countsOff        = 3
+	countsOffPercent = 10
+	// Bytes begin to move when a broker is this much, and this part of its share, off. They move until it is within bytesBandPercent.
+	bytesOff         = 1 << 30
+	bytesOffPercent  = 20
+	bytesBandPercent = 10
+	// maxPasses bounds the passes of evenCounts.
+	maxPasses = 10
+	// maxSwapSteps bounds the replicas that evenBytes looks at in one round.
+	maxSwapSteps = 4_000_000
+)
+
+// spreadAcrossRacks moves the second replica of a rack while another rack has none.
+func (p *planner) spreadAcrossRacks() {
+	if len(p.openRacks) < 2 {
+		return
+	}
+	p.eachPartition(false, func(t *part) {
+		for t.free() {
+			crowded := replica{t, -1}
+			for at, b := range t.on {
+				if (replica{t, at}).othersInRack(b.rack) && (crowded.at < 0 || b.count-b.quota >= t.on[crowded.at].count-t.on[crowded.at].quota) {
+					crowded.at = at
+				}
+			}
+			if crowded.at < 0 || !p.lacksRack(crowded) {
+				return
+			}
+			to := receiver(p.staying, func(b *broker) bool { return !crowded.othersInRack(b.rack) && p.accepts(b, crowded) })
+			if to == nil {
+				return
+			}
+			p.moveInTopic(crowded, to, ForRacks)
+		}
+	})
+}
+
+func farOff(have, should int) bool {
+	off := max(have-should, should-have)
+	return off >= countsOff && off*100 >= should*countsOffPercent
+}
+
+// evenCounts moves replicas from brokers above their quotas to brokers below.
+func (p *planner) evenCounts() {
+	p.Eager = p.Eager || slices.ContainsFunc(p.staying, func(b *broker) bool { return farOff(b.count, b.quota) || b.count == 0 && b.quota > 0 })
+	for pass := 0; p.Eager && pass < maxPasses; pass++ {
+		before := p.changes
+		needy := slices.DeleteFunc(slices.Clone(p.staying), func(b *broker) bool { return b.count >= b.quota })
+		if len(needy) == 0 {
+			return
+		}
+		if p.giveSurplus(needy, pass); p.changes == before && pass >= 2 {
+			return
+		}
+	}
+}
+
+// giveSurplus is one pass of evenCounts. In the first, a broker with k too many of n gives every (n/k)th replica, and so a
+// like part of each topic and of its bytes. Later passes do the rest with the smallest replicas, and from the third on
+// even if a topic gets less even.
+func (p *planner) giveSurplus(needy []*broker, pass int) {
+	for i, b := range p.staying {
+		b.rate, b.credit = 0, float64(max(0, b.count-b.quota))
+		if pass == 0 && b.count > b.quota {
+			b.rate, b.credit = b.credit/float64(b.count), (float64(i)+0.5)/float64(len(p.staying))
+		}
+	}
+	p.eachPartition(pass > 0, func(t *part) {
+		for at, b := range t.on {
+			if b.credit += b.rate; b.credit < 1 || b.count <= b.quota || !t.free() {
+				continue
+			}
+			r := replica{t, at}
+			to := receiver(needy, func(to *broker) bool { return to.count < to.quota && p.accepts(to, r) })
+			if to != nil && (pass >= 2 || float64(to.ofTopic)/to.weight < float64(b.ofTopic)/b.weight) {
+				p.moveInTopic(r, to, ForCounts)
+				b.credit--
+			}
+		}
+	})
+}
+
+func (b *broker) surplus() int64 { return b.bytes - b.share }
+
+// offBy says whether a broker's bytes differ from its share by more than a percentage.
+func (b *broker) offBy(percent int64) bool {
+	return max(b.surplus(), -b.surplus()) > max(b.share/100*percent, bytesOff/bytesOffPercent*percent)
+}
+
+// evenBytes swaps large replicas for small ones, which leaves the counts as they are. Each swap brings two brokers closer
+// to each other, so the swaps come to an end.
+func (p *planner) evenBytes() {
+	brokers := slices.DeleteFunc(slices.Clone(p.staying), func(b *broker) bool { return !b.receives() })
+	uneven := slices.DeleteFunc(slices.Clone(brokers), func(b *broker) bool { return !b.offBy(bytesOffPercent) })
+	if len(uneven) == 0 {
+		return
+	}
+	on := p.replicasOn((*broker).receives)
+	for _, b := range brokers {
+		on[b] = slices.DeleteFunc(on[b], func(r replica) bool { return !r.free() || r.Resting })
+	}
+	steps := 0
+	for _, b := range uneven {
+		for swapped := true; swapped && b.offBy(bytesBandPercent); {
+			slices.SortStableFunc(brokers, func(x, y *broker) int { return cmp.Compare(b.gapTo(y), b.gapTo(x)) })
+			swapped = slices.ContainsFunc(brokers, func(other *broker) bool {
+				if other.surplus() > 0 == (b.surplus() > 0) || steps > maxSwapSteps {
+					return false
+				}
+				if steps += len(on[b]) + len(on[other]); b.surplus() > 0 {
+					return p.swap(b, other, on)
+				}
+				return p.swap(other, b, on)
+			})
+		}
+	}
+}
+
+func (b *broker) gapTo(other *broker) int64 {
+	return max(b.surplus()-other.surplus(), other.surplus()-b.surplus())
+}
+
+// swap exchanges the smallest replica of a light broker for the replica of a heavy broker that closes most of their gap.
+func (p *planner) swap(heavy, light *broker, on map[*broker][]replica) bool {
+	small := -1
+	for i, r := range on[light] {
+		if (small < 0 || r.Size < on[light][small].Size) && r.mayGoTo(heavy) && r.keepsRacks(heavy) && p.hasRoom(heavy, r.Size) {
+			small = i
+		}
+	}
+	if small < 0 {
+		return false
+	}
+	gap := heavy.gapTo(light)
+	large, best := -1, gap/20 // less is not worth two moves
+	for i, r := range on[heavy] {
+		gain := r.Size - on[light][small].Size
+		if gain > best && gain <= gap/5*3 && r.mayGoTo(light) && r.keepsRacks(light) && p.hasRoom(light, r.Size) && p.staysLow(light, gain) {
+			large, best = i, gain
+		}
+	}
+	if large < 0 {
+		return false
+	}
+	p.move(on[heavy][large], light, ForBytes)
+	p.move(on[light][small], heavy, ForBytes)
+	on[heavy][large], on[light][small] = on[light][small], on[heavy][large]
+	return true
+}

@@ -101,6 +101,7 @@ type editor struct {
 	ids     smapEdit[ID, *Topic]
 	staged  smapEdit[ID, *stagedTopic]
 	configs smapEdit[ConfigResource, *configState]
+	tiers   smapEdit[PartitionID, *Tier]
 
 	replicas replicaMapEdit
 	decoder  partitionDecoder
@@ -128,6 +129,7 @@ func newEditor(base *Image) *editor {
 		ids:         base.ids.edit(token),
 		staged:      base.staged.edit(token),
 		configs:     base.configs.edit(token),
+		tiers:       base.tiers.edit(token),
 		quotas:      base.quotas.sorted().edit(token),
 		scram:       base.scram.sorted().edit(token),
 		tokens:      base.tokens.sorted().edit(token),
@@ -143,6 +145,7 @@ func (e *editor) done(revision int64) *Image {
 	e.img.ids = e.ids.done()
 	e.img.staged = e.staged.done()
 	e.img.configs = e.configs.done()
+	e.img.tiers = e.tiers.done()
 	e.img.replicas = e.replicas.done()
 	if e.acls != nil {
 		e.img.acls = e.acls.done()
@@ -175,6 +178,8 @@ func (e *editor) put(kv KV) error {
 		return e.putPartition(kv)
 	case strings.HasPrefix(key, prefixTopics):
 		return e.putTopic(kv)
+	case strings.HasPrefix(key, prefixTier):
+		return e.putTier(kv)
 	case strings.HasPrefix(key, prefixLive):
 		return e.putLive(kv)
 	case strings.HasPrefix(key, prefixReg):
@@ -242,6 +247,8 @@ func (e *editor) del(key string) error {
 			e.configs.del(r)
 			e.brokersChanged = e.brokersChanged || r.Type == ConfigBroker // by their modes
 		}
+	case strings.HasPrefix(key, prefixTier):
+		e.delTier(key)
 	case strings.HasPrefix(key, prefixQuotas):
 		e.delQuota(key)
 	case strings.HasPrefix(key, prefixScram):
@@ -635,6 +642,8 @@ type Delta struct {
 	Controller bool
 	// Link says that the link came, went or changed.
 	Link bool
+	// Tiers holds the partitions whose tier keys came, went or changed.
+	Tiers []PartitionID
 	// Relisted says that the store was listed again between the two images, so that events were missed. What the new image
 	// lacks was then not necessarily deleted: the store may have been restored to an earlier state.
 	Relisted bool
@@ -670,6 +679,7 @@ func Diff(old, new *Image) *Delta {
 			d.Configs = append(d.Configs, r)
 		}
 	})
+	d.Tiers = diffTiers(old, new)
 	d.Brokers = diffBrokers(old.brokers, new.brokers)
 	d.Controller = old.controller.fence != new.controller.fence
 	was, is := old.Link(), new.Link()
@@ -714,5 +724,5 @@ func diffBrokers(a, b []*Broker) []int32 {
 
 // Empty says that nothing differs that anyone outside the controller sees.
 func (d *Delta) Empty() bool {
-	return len(d.Topics) == 0 && len(d.Configs) == 0 && len(d.Brokers) == 0 && !d.Controller && !d.Link
+	return len(d.Topics) == 0 && len(d.Configs) == 0 && len(d.Brokers) == 0 && len(d.Tiers) == 0 && !d.Controller && !d.Link
 }

@@ -120,7 +120,7 @@ func (r Replicas) Has(topic ID, partition int32) bool {
 func (r Replicas) Equal(o Replicas) bool { return maps.EqualFunc(r, o, slices.Equal[[]int32]) }
 
 func (l Liveness) record() liveRecord {
-	r := liveRecord{V: 1, Incarnation: textID(l.Incarnation), Ready: l.Ready, Stopping: l.Stopping, Cordoned: l.Cordoned, ACLParts: true, Follows: true, Listener: l.Listener}
+	r := liveRecord{V: 1, Incarnation: textID(l.Incarnation), Ready: l.Ready, Stopping: l.Stopping, Cordoned: l.Cordoned, ACLParts: true, Follows: true, Tiers: true, Listener: l.Listener}
 	r.Offline, r.Degraded = l.Offline.record(), l.Degraded.record()
 	r.Serves = levelsOf(l.Serves)
 	return r

@@ -23,6 +23,7 @@
 //	controllers/<id>        the address of a node with the controller role
 //	topics/<name>           topic id, number of partitions, configs
 //	parts/<topic id>/<n>    state of one partition
+//	tier/<topic id>/<n>     what the bucket has of one partition (tier.go)
 //	brokers/reg/<id>        what a broker reported about itself, and its fencing
 //	brokers/epoch/<id>      rewritten once per accepted registration; its
 //	                        modification revision is the broker epoch

@@ -138,6 +138,8 @@ type liveRecord struct {
 	ACLParts bool `json:"aclParts,omitempty"`
 	// Follows says that the broker knows links and shadows.
 	Follows bool `json:"follows,omitempty"`
+	// Tiers says that the broker knows tiered partitions.
+	Tiers bool `json:"tiers,omitempty"`
 	// Listener is the one at which it reaches brokers. Earlier versions say nothing of it.
 	Listener string `json:"listener,omitempty"`
 }

@@ -37,6 +37,7 @@ type Image struct {
 	tokens   *TokenSet
 	acls     *ACLSet
 	follow   followState
+	tiers    smap[PartitionID, *Tier]
 
 	controllers []ControllerNode // by id
 }
@@ -173,6 +174,7 @@ func Empty() *Image {
 		ids:     smap[ID, *Topic]{cmp: compareID},
 		staged:  smap[ID, *stagedTopic]{cmp: compareID},
 		configs: smap[ConfigResource, *configState]{cmp: compareResource},
+		tiers:   smap[PartitionID, *Tier]{cmp: comparePartition},
 
 		replicas: replicaMap{cmp: cmp.Compare[int32]},
 		controller: controllerState{

@@ -148,6 +148,7 @@ var layers = map[string]layer{
 	"storage/remote":           {ours: []string{"storage/vfs"}},
 	"storage/remote/storetest": {ours: []string{"storage/remote"}},
 	"storage/remote/s3":        {ours: []string{"storage/remote"}, third: []string{minio}},
+	"replication/tier/object":  {ours: []string{"metadata", "protocol", "storage"}, third: []string{kerr}},
 
 	"internal/loglimit": {third: []string{zerolog}},
 	"internal/overlap":  {},

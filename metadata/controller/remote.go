@@ -267,6 +267,10 @@ func (c *Controller) answer(ctx context.Context, m callMessage) callAnswer {
 		return answerOp(ctx, c, m, c.markDegraded)
 	case opAlterPartition:
 		return answerOp(ctx, c, m, c.alterPartition)
+	case opAlterTier:
+		return answerOp(ctx, c, m, c.alterTier)
+	case opDropTiers:
+		return answerOp(ctx, c, m, c.dropTiers)
 	case opAddLink:
 		return answerOp(ctx, c, m, c.addLink)
 	case opChangeLink:

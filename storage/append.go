@@ -109,6 +109,9 @@ func (l *Log) appendLocked(records []byte, cfg *LogConfig, opts AppendOptions) (
 		} else if dup != nil {
 			return l.duplicateResult(dup), false, nil
 		}
+		if err := l.Full(); err != nil && opts.Origin == Client {
+			return AppendResult{}, false, err
+		}
 		if err := l.prepareActive(); err != nil {
 			return AppendResult{}, false, err
 		}
@@ -261,13 +264,15 @@ func (l *Log) loadForAppend(s *segment) error {
 }
 
 // write puts the batches at the end of the active segment. A failed or short write is undone as far
-// as the disk lets it, and the directory goes offline: the effect of a second try on the file is
-// unknown. Under mu.
+// as the disk lets it. Unless only space was lacking, the directory goes offline: the effect
+// of a second try on the file is unknown. Under mu.
 func (l *Log) write(records []byte) error {
 	pos := l.tail.size
 	if err := writeFull(l.out.file, records, pos); err != nil {
 		if terr := l.out.file.Truncate(pos); terr != nil {
 			l.log.Error().Err(terr).Str("log", l.tp.String()).Msg("cannot undo a failed write")
+		} else if lacksSpace(err) {
+			return l.dir.failOpen(err)
 		}
 		return l.dir.fail(err)
 	}

@@ -61,6 +61,8 @@ func (m *Manager) assignDuties(now time.Time) {
 	add(o.StartCheckpointInterval, m.checkpointing(logStartFile))
 	add(o.HighWatermarkInterval, m.checkpointing(highWatermarkFile))
 	add(0, m.removeDue)
+	add(0, m.watchSpace)
+	add(0, m.freeSpace)
 	add(0, m.countStrays)
 }
 
@@ -112,12 +114,13 @@ func (m *Manager) Start() {
 		return
 	}
 	b.running, b.quit = true, make(chan struct{})
+	m.started.Store(true)
 	b.lines.Go(m.loop)
 	m.cleaner.start()
 }
 
 func (m *Manager) loop() {
-	ticker := time.NewTicker(min(m.opts.FlushCheckInterval, m.opts.HighWatermarkInterval, m.opts.RetentionCheckInterval))
+	ticker := time.NewTicker(min(m.opts.FlushCheckInterval, m.opts.HighWatermarkInterval, m.opts.RetentionCheckInterval, spaceInterval))
 	defer ticker.Stop()
 	for {
 		select {

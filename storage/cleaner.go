@@ -376,7 +376,7 @@ func (c *cleaner) fail(l *Log, bytes int64, err error, now time.Time) {
 		return // no harm done
 	case errors.As(err, &storage):
 		return // told when it went offline
-	case vfs.NoSpace(err), vfs.TooManyOpen(err), errors.Is(err, errNoMemory):
+	case vfs.NoSpace(err), errors.Is(err, errNoRoom), vfs.TooManyOpen(err), errors.Is(err, errNoMemory):
 		u.retry = now.Add(retryNoSpace)
 	case errors.As(err, &corrupt), errors.Is(err, errMapTooSmall), errors.Is(err, errSegmentTooLarge):
 	default:

@@ -66,6 +66,9 @@ func (w *cleanSegment) writeOut() error {
 	if err := w.c.step(len(w.buf)); err != nil {
 		return err
 	}
+	if w.c.l.ReserveExhausted() {
+		return errNoRoom
+	}
 	if err := writeFull(w.file, w.buf, w.seg.size.Load()-int64(len(w.buf))); err != nil {
 		return err
 	}

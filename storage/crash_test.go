@@ -274,7 +274,12 @@ func runFault(seed uint64, n int, fault vfs.Fault, kinds []vfs.OpKind) (hit bool
 		if !errors.Is(stepErr, kerr.KafkaStorageError) && !errors.Is(stepErr, kerr.CorruptMessage) {
 			return true, fmt.Errorf("step failed with %w", stepErr)
 		}
-		if err := r.mustBeOffline(); err != nil {
+		var full *FullError
+		if errors.As(stepErr, &full) {
+			if err := r.l.Flush(); err != nil || r.l.Full() == nil {
+				return true, fmt.Errorf("the directory should be full and work: %w", err)
+			}
+		} else if err := r.mustBeOffline(); err != nil {
 			return true, err
 		}
 	}

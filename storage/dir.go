@@ -20,7 +20,7 @@ import (
 
 // logDir is one of log.dirs. It goes offline with the first failed write, fsync or rename in it, for the life of the
 // process: after such an error nobody knows what the disk holds, and trying again can succeed with data lost (the kernel
-// drops dirty pages after a failed fsync).
+// drops dirty pages after a failed fsync). A lack of space is no such failure; see space.go.
 type logDir struct {
 	fs     vfs.FS
 	path   string
@@ -29,6 +29,7 @@ type logDir struct {
 	lock   io.Closer
 	onFail func(dir string, err error)
 
+	space   *dirSpace
 	failure atomic.Pointer[storageError]
 
 	// clean says whether the marker was there at start; epoch is the broker epoch in it, beside the ids of the directories
@@ -76,9 +77,12 @@ func (d *logDir) fail(err error) error {
 	return d.failure.Load()
 }
 
-// failOpen is fail for an error of opening or making a file, before which nothing was changed that cannot be done again:
-// running out of descriptors fails the request, not the directory.
+// failOpen is fail for an error of work that can be done again: running out of descriptors or of space fails the request, not
+// the directory.
 func (d *logDir) failOpen(err error) error {
+	if lacksSpace(err) {
+		return fmt.Errorf("%w (%w)", &d.space.full, err)
+	}
 	if vfs.TooManyOpen(err) {
 		return clientErrorf(kerr.KafkaStorageError, "%v", err)
 	}
@@ -88,8 +92,11 @@ func (d *logDir) failOpen(err error) error {
 // openDir locks a directory and reads its meta.properties; dir_ids.go writes it. The clean-shutdown marker is read and
 // removed, and the removal made durable, before anything is written: a marker that came back after a crash would have damage
 // trusted.
-func openDir(o *Options, dir string) (*logDir, error) {
-	d := &logDir{fs: o.FS, path: dir, onFail: o.OnDirFailure, epoch: -1, written: map[string]map[TopicPartition]int64{}, lock: o.Locks[dir]}
+func openDir(o *Options, dir string, space *dirSpace) (*logDir, error) {
+	d := &logDir{
+		fs: o.FS, path: dir, space: space, onFail: o.OnDirFailure, epoch: -1, written: map[string]map[TopicPartition]int64{},
+		lock: o.Locks[dir],
+	}
 	delete(o.Locks, dir)
 	if err := d.open(o); err != nil {
 		if d.lock != nil {
@@ -109,6 +116,7 @@ func (d *logDir) open(o *Options) (err error) {
 			return err
 		}
 	}
+	d.space.file.find()
 	if err := d.identify(o); err != nil {
 		return err
 	}

@@ -68,7 +68,7 @@
 // segment may be closed and opened again as the cache of open files has room.
 //
 // With preallocate the file is as long as a segment may become from the start, its blocks reserved,
-// so that a full disk shows when the segment begins. The unused part is cut off when the segment is
+// unless the volume has no room for a whole segment. The unused part is cut off when the segment is
 // sealed, or the log closed.
 //
 // Retention, truncation and compaction take segments out of service by renaming (.deleted) or
@@ -129,6 +129,9 @@
 //     disk lets us, the directory goes offline for the life of the process, every request to a log
 //     in it gets KAFKA_STORAGE_ERROR, and it gets no clean marker. Nothing is tried again: after a
 //     failed fsync the kernel drops the dirty pages, and a second one succeeds.
+//   - Anything but an fsync finds no space: the directory is full, not offline (space.go). Only an
+//     operation that cannot be repeated, such as a truncation, still takes the directory offline
+//     when the reserve is used up.
 //
 // After an acknowledged flush (Log.Flush, flush.messages, flush.ms) everything below the recovery
 // point survives a power cut. Without a flush, as in Kafka, everything acknowledged survives the

@@ -31,6 +31,8 @@ type Manager struct {
 	brokerEpoch atomic.Int64
 	// producerExpirationMs is producer.id.expiration.ms.
 	producerExpirationMs atomic.Int64
+	spaceLimits          atomic.Pointer[SpaceLimits]
+	started              atomic.Bool
 	background           background
 	cleaner              *cleaner
 	movePace             movePace
@@ -65,7 +67,12 @@ func Open(opts Options) (*Manager, error) {
 		moves: map[TopicPartition]*Move{}, preferred: map[TopicPartition]string{}, leftovers: map[TopicPartition][]string{},
 		strays: map[TopicPartition][]strayLog{},
 	}
-	m.files = vfs.Bounded(opts.FS, opts.Dirs)
+	m.SetSpaceLimits(opts.Space)
+	watched := &spaceFS{FS: opts.FS}
+	for _, dir := range opts.Dirs {
+		watched.dirs = append(watched.dirs, newDirSpace(m, opts.FS, dir))
+	}
+	m.files = vfs.Bounded(watched, opts.Dirs)
 	m.patient = vfs.NewPatient(m.files)
 	m.opts.FS = m.patient
 	m.movePace.init()
@@ -77,12 +84,15 @@ func Open(opts Options) (*Manager, error) {
 	if len(opts.Dirs) == 0 {
 		return nil, errors.New("storage: no log directory")
 	}
-	if err := m.openDirs(); err != nil {
+	if err := m.openDirs(watched.dirs); err != nil {
 		m.unlock()
 		for _, lock := range opts.Locks {
 			lock.Close()
 		}
 		return nil, err
+	}
+	for _, d := range m.dirs {
+		m.watchSpace(d, opts.Now())
 	}
 	m.assignDuties(opts.Now())
 	m.noteMissing()
@@ -96,15 +106,15 @@ func Open(opts Options) (*Manager, error) {
 
 // openDirs opens the directories and loads their logs. An error of a directory takes that one offline; what is returned
 // must keep the broker from starting.
-func (m *Manager) openDirs() error {
-	for _, name := range m.opts.Dirs {
-		d, err := openDir(&m.opts, name)
+func (m *Manager) openDirs(spaces []*dirSpace) error {
+	for i, name := range m.opts.Dirs {
+		d, err := openDir(&m.opts, name, spaces[i])
 		var fatal *fatalError
 		if errors.As(err, &fatal) || errors.Is(err, vfs.ErrLocked) {
 			return err
 		}
 		if err != nil {
-			d = &logDir{fs: m.opts.FS, path: name, onFail: m.opts.OnDirFailure, epoch: -1}
+			d = &logDir{fs: m.opts.FS, path: name, space: spaces[i], onFail: m.opts.OnDirFailure, epoch: -1}
 			_ = d.fail(err) // told below
 		}
 		m.dirs = append(m.dirs, d)
@@ -376,7 +386,7 @@ func (m *Manager) Log(tp TopicPartition) *Log {
 func (m *Manager) Dirs() []DirInfo {
 	out := make([]DirInfo, 0, len(m.dirs))
 	for _, d := range m.dirs {
-		info := DirInfo{Path: d.path, ID: d.id, Err: d.err(), TotalBytes: -1, UsableBytes: -1, Strays: d.strayCount.usage()}
+		info := DirInfo{Path: d.path, ID: d.id, Err: d.err(), TotalBytes: -1, UsableBytes: -1, Strays: d.strayCount.usage(), Space: m.Space(d.path)}
 		if info.Err == nil {
 			if total, usable, err := d.fs.Usage(d.path); err == nil {
 				info.TotalBytes, info.UsableBytes = total, usable

@@ -166,7 +166,7 @@ func (mv *Move) failed(err error) error {
 	switch {
 	case err == nil || !errors.As(err, &target):
 		return err
-	case vfs.NoSpace(err):
+	case vfs.NoSpace(err), errors.Is(err, errNoRoom):
 		return fmt.Errorf("no room in %s: %w", mv.to.path, target.error)
 	}
 	return mv.to.failOpen(target.error)

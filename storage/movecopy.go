@@ -269,6 +269,9 @@ func (mv *Move) copySegment(c *copiedSegment, size int64, pace func(n int) error
 		} else if err != nil {
 			return mv.source(err)
 		}
+		if mv.to.space.exhausted() {
+			return target(errNoRoom)
+		}
 		if err := writeFull(c.file, mv.buf[:n], c.bytes); err != nil {
 			return target(err)
 		}

@@ -1,14 +1,11 @@
 package storage
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -174,38 +171,21 @@ func TestPreallocatedSegmentAfterKill(t *testing.T) {
 	}
 }
 
-// TestNoSpaceToPreallocate: as in Kafka a full disk takes the directory offline when a segment is begun, and who appends
-// hears of a storage error.
+// TestNoSpaceToPreallocate: a segment that does not fit as a whole grows with its records.
 func TestNoSpaceToPreallocate(t *testing.T) {
-	full := vfs.Fault{Err: syscall.ENOSPC}
-	open := func(rule vfs.Rule) *Manager {
-		m, err := Open(Options{FS: vfs.NewFaulty(vfs.NewMem(), rule), Dirs: []string{"/d"}, NodeID: 1})
-		if err != nil {
-			t.Fatal(err)
+	disk := vfs.NewFaulty(vfs.NewMem(), func(op vfs.Op) *vfs.Fault {
+		if op.Kind == vfs.OpReserve {
+			return &vfs.Fault{Err: syscall.ENOSPC}
 		}
-		t.Cleanup(func() { _ = m.Close(t.Context()) })
-		return m
-	}
-	offline := func(m *Manager, err error) {
-		t.Helper()
-		if !errors.Is(err, kerr.KafkaStorageError) || !errors.Is(err, syscall.ENOSPC) || m.Dirs()[0].Err == nil {
-			t.Errorf("%v, directory %v", err, m.Dirs()[0].Err)
-		}
-	}
-	m := open(vfs.FailNth(0, full, vfs.OpReserve))
-	_, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, preallocatedConfig())
-	offline(m, err)
-
-	m = open(vfs.FailNth(1, full, vfs.OpReserve))
+		return nil
+	})
+	m, err := Open(Options{FS: disk, Dirs: []string{"/d"}, NodeID: 1})
+	must(t, err)
 	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, preallocatedConfig())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for n := 0; err == nil; n++ {
+	must(t, err)
+	for l.Segments() < 2 {
 		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, []protocol.Record{{Value: make([]byte, 10_000)}})
-		if _, err = l.AppendAsLeader(b, AppendOptions{Version: 9}); n > 100 {
-			t.Fatal("no segment was begun")
-		}
+		must(t, second(l.AppendAsLeader(b, AppendOptions{Version: 9})))
 	}
-	offline(m, err)
+	must(t, m.Close(t.Context()))
 }

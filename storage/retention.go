@@ -115,7 +115,7 @@ func (l *Log) expired(segs []*segment, logEnd int64, now time.Time) (n int, reas
 			break
 		}
 		switch {
-		case i+1 < len(segs) && end <= start:
+		case end <= start && (i+1 < len(segs) || l.Full() != nil):
 			reason = "below the log start"
 		case !cfg.Delete:
 			return n, reason, nil, nil

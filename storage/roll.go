@@ -197,7 +197,10 @@ func (l *Log) finishRoll(s seal) error {
 	if err := l.fs.Insist(s.old.trim); err != nil {
 		return err
 	}
-	return s.old.writeIndexes(false)
+	if err := s.old.writeIndexes(false); !lacksSpace(err) {
+		return err
+	}
+	return nil // the indexes stay in memory, and the next flush writes them
 }
 
 // pendingSnapshot is a producer snapshot that is not written yet.

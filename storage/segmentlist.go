@@ -53,7 +53,11 @@ func createLogFile(fsys vfs.FS, name string, cfg *LogConfig) (f vfs.File, padded
 	if err != nil || !cfg.Preallocate {
 		return f, false, err
 	}
-	if err := f.Preallocate(cfg.SegmentBytes); err != nil {
+	err = f.Preallocate(cfg.SegmentBytes)
+	if vfs.NoSpace(err) && f.Truncate(0) == nil {
+		return f, false, nil // a whole segment does not fit, but records may, and retention needs a new segment to delete the last one
+	}
+	if err != nil {
 		f.Close()
 		return nil, false, err
 	}

@@ -152,7 +152,11 @@ func (m *Manager) StampBrokerEpoch(epoch int64) error {
 	var wg sync.WaitGroup
 	for i, d := range m.dirs {
 		wg.Go(func() {
-			if err := d.writeStamp(func(s *Stamp) { s.BrokerEpoch = epoch }); err != nil && d.err() == nil {
+			err := d.writeStamp(func(s *Stamp) { s.BrokerEpoch = epoch })
+			if lacksSpace(err) {
+				_ = d.fail(err) // waiting for space would keep the broker from serving its other directories
+			}
+			if d.err() == nil {
 				errs[i] = err
 			}
 		})

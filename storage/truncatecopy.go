@@ -22,8 +22,7 @@ import (
 // log is unchanged, and the truncation can be tried again.
 var ErrNoCopy = errors.New("cannot set committed records aside before a truncation")
 
-// copyHeadroom is the free space that a copy must leave: a write to another log that finds the disk full takes the whole
-// log directory offline.
+// copyHeadroom is the free space that a copy must leave for the writes to other logs.
 const copyHeadroom = 16 << 20
 
 // SetAsideAndStartAt moves all records to a stray; the next record gets off.

@@ -117,4 +117,5 @@ type DirInfo struct {
 	Err                     error      // not nil: offline
 	TotalBytes, UsableBytes int64      // of the volume; -1 if unknown
 	Strays                  StrayUsage // these are among the used bytes of the volume
+	Space                   DirSpace
 }

@@ -50,7 +50,7 @@ func (m *Mem) KillClone() *Mem {
 }
 
 func (m *Mem) cloneWith(c *cloner) *Mem {
-	return &Mem{root: c.clone(m.root), locks: map[string]bool{}, size: m.size}
+	return &Mem{root: c.clone(m.root), locks: map[string]bool{}, size: m.size, limited: m.limited}
 }
 
 // nodeKey is the key of a map that is never iterated. The simulator's runtime gives all plain pointers one hash, so that their

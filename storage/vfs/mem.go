@@ -20,6 +20,8 @@ type Mem struct {
 	names []dirOp // changes of names that no SyncDir has made durable, in order
 	locks map[string]bool
 	size  int64 // what Usage reports as the size of the volume
+	// limited says that writes beyond size fail.
+	limited bool
 }
 
 // memNode is a file or a directory, apart from its names.
@@ -310,7 +312,7 @@ func (l *memLock) Close() error {
 func (m *Mem) Usage(string) (total, usable int64, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.size, m.size - m.root.bytes(), nil
+	return m.size, max(m.size-m.root.bytes(), 0), nil
 }
 
 func (n *memNode) bytes() int64 {

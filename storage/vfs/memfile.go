@@ -47,10 +47,18 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	if err := f.check("write"); err != nil {
 		return 0, err
 	}
+	end, err := f.m.fit(f.n, off+int64(len(p)))
+	if err != nil {
+		err = memError("write", f.name, err)
+		if end <= off {
+			return 0, err
+		}
+		p = p[:end-off]
+	}
 	f.n.ops = append(f.n.ops, fileOp{off, append([]byte{}, p...)})
 	f.n.data = writeAt(f.n.data, p, off)
 	f.n.modTime = time.Now()
-	return len(p), nil
+	return len(p), err
 }
 
 // writeAt puts p at off, with zeros in a gap before it.
@@ -90,6 +98,9 @@ func (f *memFile) Preallocate(size int64) error {
 	defer f.m.mu.Unlock()
 	if err := f.check("preallocate"); err != nil {
 		return err
+	}
+	if _, err := f.m.fit(f.n, size); err != nil {
+		return memError("preallocate", f.name, err)
 	}
 	if size > int64(len(f.n.data)) {
 		f.n.truncate(size)

@@ -1,0 +1,212 @@
+package storage
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// A log directory that runs out of space is full, not failed. Records stop before the volume is exhausted, so that the small
+// writes that keep the broker alive still fit:
+//
+//	free space below the reserve     the directory is full until twice the reserve is free, and rejects producers
+//	below half of the reserve        the cleaner and the followers of users' topics stop, too
+//	no space for a write             spaceFS makes the directory full, and repeats the write if the reserve file can make room
+
+// DefaultReserve as SpaceLimits.MinFreeBytes is 5% of the volume, within 16 and 256 MiB, and at most a quarter of the volume.
+const DefaultReserve = -1
+
+const (
+	leastDefaultReserve = 16 << 20 // the embedded etcd allocates 4 MiB at a time
+	mostDefaultReserve  = 256 << 20
+	// leastToResume is the free space that ends the state of being full in a directory without a reserve.
+	leastToResume = 1 << 20
+	// quotaPause is how long a directory stays full after a write found no space although the volume reports enough, as with a
+	// quota. Only another write can show whether there is space again.
+	quotaPause = 30 * time.Second
+	// spaceInterval is the time between two measurements of an idle directory.
+	spaceInterval = time.Second
+)
+
+// SpaceLimits says when a log directory is short of space. With the zero value a directory is full only after a write has failed.
+type SpaceLimits struct {
+	MinFreeBytes int64 // log.dir.min.free.bytes: the reserve, or DefaultReserve
+	HighPercent  int   // log.dir.high.percent; 0: no limit
+}
+
+func (s SpaceLimits) reserve(total int64) int64 {
+	if s.MinFreeBytes >= 0 {
+		return s.MinFreeBytes
+	}
+	return min(max(total/20, leastDefaultReserve), mostDefaultReserve, total/4)
+}
+
+// DirSpace is the last measurement of a log directory's volume.
+type DirSpace struct {
+	// TotalBytes is 0 if the volume could not be measured. FreeBytes includes the reserve file.
+	TotalBytes, FreeBytes int64
+	ReserveBytes          int64
+	// High says that more than SpaceLimits.HighPercent of the volume is in use.
+	High bool
+	// Full says that the directory rejects producers.
+	Full bool
+}
+
+// FullError rejects records because a log directory is full. It wraps kerr.KafkaStorageError, which clients retry.
+type FullError struct {
+	Broker int32
+	// Dir is empty if the directory is on another broker and its path is not known.
+	Dir string
+}
+
+func (e *FullError) Error() string {
+	dir := "a log directory"
+	if e.Dir != "" {
+		dir = "log directory " + e.Dir
+	}
+	return fmt.Sprintf("%s of broker %d is full: delete topics or records, lower retention.ms or retention.bytes, or enlarge the volume", dir, e.Broker)
+}
+
+func (e *FullError) Unwrap() error { return kerr.KafkaStorageError }
+
+// dirSpace watches the free space of one log directory.
+type dirSpace struct {
+	fs      vfs.FS // not a spaceFS
+	full    FullError
+	limits  *atomic.Pointer[SpaceLimits]
+	log     zerolog.Logger
+	now     func() time.Time
+	changed func(dir string)
+
+	last atomic.Pointer[DirSpace]
+	// unmeasured is how many bytes may be written before the next measurement.
+	unmeasured atomic.Int64
+
+	mu        sync.Mutex // held while the volume is measured or the reserve file changes
+	file      reserveFile
+	fullUntil time.Time
+}
+
+func newDirSpace(m *Manager, files vfs.FS, dir string) *dirSpace {
+	s := &dirSpace{
+		fs: files, full: FullError{m.opts.NodeID, dir}, limits: &m.spaceLimits, log: m.opts.Log, now: m.opts.Now, changed: m.opts.OnDirFull,
+		file: reserveFile{fs: files, dir: dir, running: &m.started},
+	}
+	s.last.Store(&DirSpace{})
+	return s
+}
+
+// err is a *FullError while the directory is full.
+func (s *dirSpace) err() error {
+	if s.last.Load().Full {
+		return &s.full
+	}
+	return nil
+}
+
+// exhausted says that the half of the reserve is in use that the cleaner and the followers may use.
+func (s *dirSpace) exhausted() bool {
+	last := s.last.Load()
+	return last.FreeBytes < last.ReserveBytes/2
+}
+
+// wrote counts written bytes, so that fast writers cannot use up the reserve between two periodic measurements.
+func (s *dirSpace) wrote(n int) {
+	if s.unmeasured.Add(-int64(n)) < 0 && s.mu.TryLock() {
+		defer s.mu.Unlock()
+		s.measure(false)
+	}
+}
+
+// refused is told of a write that found no space. It reports whether the reserve file has made room.
+func (s *dirSpace) refused() (madeRoom bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.measure(true)
+	return s.file.release()
+}
+
+// check measures the volume, and adapts the reserve file.
+func (s *dirSpace) check() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.measure(false)
+	if last := s.last.Load(); last.TotalBytes > 0 {
+		s.file.adapt(last)
+	}
+}
+
+// measure asks the volume for its free space. Under mu.
+func (s *dirSpace) measure(refused bool) {
+	limits, was := s.limits.Load(), s.last.Load()
+	var next DirSpace
+	enough := true
+	if total, usable, err := s.fs.Usage(s.full.Dir); err == nil && total > 0 {
+		next = DirSpace{TotalBytes: total, FreeBytes: usable + s.file.bytes, ReserveBytes: limits.reserve(total)}
+		next.High = limits.HighPercent > 0 && float64(total-next.FreeBytes) > float64(total)*float64(limits.HighPercent)/100
+		enough = next.FreeBytes/2 >= next.ReserveBytes && next.FreeBytes >= leastToResume
+	}
+	now := s.now()
+	if refused && enough {
+		s.fullUntil = now.Add(quotaPause)
+	}
+	next.Full = refused || next.FreeBytes < next.ReserveBytes || was.Full && (!enough || now.Before(s.fullUntil))
+	s.unmeasured.Store(max(next.ReserveBytes, next.FreeBytes-next.ReserveBytes, leastToResume) / 8)
+	s.last.Store(&next)
+	if next.Full != was.Full {
+		s.report(next)
+	}
+}
+
+func (s *dirSpace) report(now DirSpace) {
+	level, text := zerolog.InfoLevel, "log directory has space again, and accepts records"
+	if now.Full {
+		level, text = zerolog.ErrorLevel, "log directory is full, and rejects producers: delete topics or records, lower retention, or enlarge the volume"
+	}
+	s.log.WithLevel(level).Str("dir", s.full.Dir).Int64("free_bytes", now.FreeBytes).Int64("reserve_bytes", now.ReserveBytes).Msg(text)
+	if s.changed != nil {
+		go s.changed(s.full.Dir) // the writer may hold locks
+	}
+}
+
+// SetSpaceLimits changes the limits. They apply from the next measurement on.
+func (m *Manager) SetSpaceLimits(limits SpaceLimits) { m.spaceLimits.Store(&limits) }
+
+// Space returns the last measurement of a log directory, which is normally at most a second old. It asks no disk.
+func (m *Manager) Space(dir string) DirSpace {
+	if d := m.dirAt(dir); d != nil && d.err() == nil {
+		return *d.space.last.Load()
+	}
+	return DirSpace{}
+}
+
+// Full returns a *FullError while the log's directory is full. The log then rejects appends of clients.
+func (l *Log) Full() error { return l.dir.space.err() }
+
+// ReserveExhausted says that the rest of the directory's reserve is only for the broker's own writes.
+func (l *Log) ReserveExhausted() bool { return l.dir.space.exhausted() }
+
+// watchSpace is the duty that measures a directory.
+func (m *Manager) watchSpace(d *logDir, _ time.Time) {
+	if d.err() == nil {
+		d.space.check()
+	}
+}
+
+// freeSpace is the duty that deletes from a full directory all that may be deleted, without the usual delays.
+func (m *Manager) freeSpace(d *logDir, now time.Time) {
+	if d.err() != nil || d.space.err() == nil {
+		return
+	}
+	const never = 100 * 365 * 24 * time.Hour
+	m.removeDue(d, now.Add(never)) // first, because retention writes indexes and snapshots
+	m.retain(d, now)
+	m.removeDue(d, now.Add(never))
+	d.space.check()
+}

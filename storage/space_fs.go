@@ -1,0 +1,95 @@
+package storage
+
+import (
+	"errors"
+	"path"
+	"strings"
+
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// spaceFS is the one place where a lack of space is noticed. An operation that finds no space makes its log directory full, and is
+// repeated if the reserve file has made room. Otherwise its error is a *noSpaceError. Syncs are left alone: after a failed sync
+// nobody knows what the disk holds, whatever the cause.
+type spaceFS struct {
+	vfs.FS
+	dirs []*dirSpace
+}
+
+// noSpaceError is the error of an operation that found no space, and that can be repeated later.
+type noSpaceError struct{ error }
+
+func (e *noSpaceError) Unwrap() error { return e.error }
+
+func lacksSpace(err error) bool {
+	var e *noSpaceError
+	return errors.As(err, &e)
+}
+
+// of returns the innermost log directory that has a name, or nil.
+func (f *spaceFS) of(name string) (in *dirSpace) {
+	longest := 0
+	for _, s := range f.dirs {
+		dir := path.Clean(s.full.Dir)
+		if rest, ok := strings.CutPrefix(name, dir); ok && (rest == "" || rest[0] == '/') && len(dir) > longest {
+			in, longest = s, len(dir)
+		}
+	}
+	if in == nil && len(f.dirs) == 1 {
+		return f.dirs[0] // as with "." or "/"
+	}
+	return in
+}
+
+// try runs an operation that needs space. s may be nil.
+func (s *dirSpace) try(op func() error) error {
+	err := op()
+	for s != nil && err != nil && vfs.NoSpace(err) {
+		if !s.refused() {
+			return &noSpaceError{err}
+		}
+		err = op()
+	}
+	return err
+}
+
+func (f *spaceFS) open(open func(string) (vfs.File, error), name string) (vfs.File, error) {
+	file := &spaceFile{space: f.of(name)}
+	err := file.space.try(func() (err error) {
+		file.File, err = open(name)
+		return err
+	})
+	if err != nil || file.space == nil {
+		return file.File, err
+	}
+	return file, nil
+}
+
+func (f *spaceFS) Create(name string) (vfs.File, error) { return f.open(f.FS.Create, name) }
+func (f *spaceFS) Open(name string) (vfs.File, error)   { return f.open(f.FS.Open, name) }
+
+func (f *spaceFS) OpenOrCreate(name string) (vfs.File, error) {
+	return f.open(f.FS.OpenOrCreate, name)
+}
+
+func (f *spaceFS) MkdirAll(name string) error {
+	return f.of(name).try(func() error { return f.FS.MkdirAll(name) })
+}
+
+func (f *spaceFS) Rename(oldName, newName string) error {
+	return f.of(newName).try(func() error { return f.FS.Rename(oldName, newName) })
+}
+
+type spaceFile struct {
+	vfs.File
+	space *dirSpace
+}
+
+func (f *spaceFile) WriteAt(p []byte, off int64) (n int, err error) {
+	err = f.space.try(func() (err error) {
+		n, err = f.File.WriteAt(p, off)
+		return err
+	})
+	f.space.wrote(n)
+	return n, err
+}

@@ -1,0 +1,266 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// smallVolume is a volume of 4 MiB, whose default reserve is 1 MiB, with one log.
+type smallVolume struct {
+	t    *testing.T
+	mem  *vfs.Mem
+	disk *vfs.Faulty
+	now  time.Time
+	m    *Manager
+	l    *Log
+}
+
+const smallCapacity, smallReserve = 4 << 20, 1 << 20
+
+var smallLog = TopicPartition{Topic: "big"}
+
+func newSmallVolume(t *testing.T, minFree int64) *smallVolume {
+	v := &smallVolume{t: t, mem: vfs.NewMem(), now: time.Now()}
+	v.mem.SetCapacity(smallCapacity)
+	v.open(minFree)
+	return v
+}
+
+func (v *smallVolume) open(minFree int64) {
+	v.t.Helper()
+	v.disk = vfs.NewFaulty(v.mem, nil)
+	ReleaseReserves(v.disk, []string{"/d"})
+	m, err := Open(Options{
+		FS: v.disk, Dirs: []string{"/d"}, NodeID: 7, Now: func() time.Time { return v.now },
+		Space: SpaceLimits{MinFreeBytes: minFree, HighPercent: 50},
+	})
+	must(v.t, err)
+	v.t.Cleanup(func() { _ = m.Close(v.t.Context()) })
+	must(v.t, m.StampBrokerEpoch(m.Stamp().BrokerEpoch+1))
+	must(v.t, m.DirErr("/d"))
+	v.m = m
+	v.l, err = m.CreateLog(smallLog, TopicID{1}, DefaultLogConfig())
+	must(v.t, err)
+	m.started.Store(true) // as Start does; the test calls Tick in place of the background loop
+	v.tick()
+}
+
+func (v *smallVolume) tick() {
+	v.now = v.now.Add(time.Second)
+	v.m.Tick(v.now)
+}
+
+func (v *smallVolume) append(origin Origin) error {
+	b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: v.now.UnixMilli()}, []protocol.Record{{Key: []byte("k"), Value: make([]byte, 30_000)}})
+	_, err := v.l.AppendAsLeader(b, AppendOptions{Version: 9, Origin: origin})
+	v.l.SetHighWatermark(v.l.LogEndOffset())
+	return err
+}
+
+// fill appends until the log rejects a batch because the directory is full.
+func (v *smallVolume) fill(origin Origin) {
+	v.t.Helper()
+	var err error
+	for err == nil {
+		err = v.append(origin)
+	}
+	var full *FullError
+	if !errors.As(err, &full) || !errors.Is(err, kerr.KafkaStorageError) || !strings.Contains(err.Error(), "/d of broker 7 is full: delete") {
+		v.t.Fatalf("the append failed with %v", err)
+	}
+	must(v.t, v.m.DirErr("/d"))
+}
+
+// exhaust lets another program take the last byte of the volume.
+func (v *smallVolume) exhaust() {
+	v.t.Helper()
+	f, err := v.mem.OpenOrCreate("/other")
+	must(v.t, err)
+	defer f.Close()
+	size, _ := f.Size()
+	if _, err := f.WriteAt(make([]byte, v.usable()+1), size); !vfs.NoSpace(err) || v.usable() != 0 {
+		v.t.Fatalf("%v, with %d bytes free", err, v.usable())
+	}
+}
+
+func (v *smallVolume) usable() int64 {
+	_, usable, _ := v.mem.Usage("/")
+	return usable
+}
+
+func (v *smallVolume) readsAll() {
+	v.t.Helper()
+	s, err := v.l.Read(v.l.LogStartOffset(), smallCapacity, v.l.LogEndOffset(), true)
+	must(v.t, err)
+	defer s.Release()
+	if int64(s.Len) != v.l.Size() || s.Len == 0 {
+		v.t.Fatalf("read %d of %d bytes", s.Len, v.l.Size())
+	}
+}
+
+func TestFullDirectoryAcceptsRecordsAfterADeletion(t *testing.T) {
+	for name, free := range map[string]func(*smallVolume){
+		"topic": func(v *smallVolume) {
+			must(v.t, v.m.DeleteLog(smallLog))
+			l, err := v.m.CreateLog(smallLog, TopicID{2}, DefaultLogConfig())
+			must(v.t, err)
+			v.l = l
+		},
+		"records": func(v *smallVolume) { must(v.t, v.l.SetLogStartOffset(v.l.LogEndOffset())) },
+		"retention": func(v *smallVolume) {
+			cfg := v.l.Config()
+			cfg.RetentionMs = 1
+			v.l.SetConfig(cfg)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := newSmallVolume(t, DefaultReserve)
+			if s := v.m.Space("/d"); s.Full || s.High || s.ReserveBytes != smallReserve || s.FreeBytes <= v.usable() {
+				t.Fatalf("an empty directory with its reserve file: %+v", s)
+			}
+			v.fill(Client)
+			v.tick()
+			if s := v.m.Space("/d"); !s.Full || !s.High || s.FreeBytes < smallReserve*3/4 || v.l.LogStartOffset() != 0 {
+				t.Fatalf("%+v; the log starts at %d", s, v.l.LogStartOffset())
+			}
+			v.readsAll()
+			must(t, v.append(Coordinator))
+			free(v)
+			v.tick()
+			must(t, v.append(Client))
+		})
+	}
+}
+
+func TestFullDirectoryStaysFullUntilTwiceTheReserveIsFree(t *testing.T) {
+	v := newSmallVolume(t, DefaultReserve)
+	v.fill(Client)
+	for _, c := range []struct {
+		added int64
+		full  bool
+	}{{smallReserve / 2, true}, {smallReserve * 2, false}} {
+		v.m.SetSpaceLimits(SpaceLimits{MinFreeBytes: smallReserve})
+		v.mem.SetCapacity(smallCapacity + c.added)
+		if v.tick(); (v.append(Client) != nil) != c.full {
+			t.Errorf("with %d more bytes: %+v", c.added, v.m.Space("/d"))
+		}
+	}
+}
+
+func TestStartWithNoFreeByte(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		t.Run(fmt.Sprint("clean=", clean), func(t *testing.T) {
+			v := newSmallVolume(t, DefaultReserve)
+			v.fill(Client)
+			end := v.l.LogEndOffset()
+			for range 5 { // the other program takes whatever the running broker releases
+				v.exhaust()
+				v.tick()
+			}
+			if clean {
+				must(t, v.mem.Remove("/other"))
+				must(t, v.m.Close(t.Context()))
+			}
+			v.mem = v.mem.KillClone()
+			v.exhaust()
+			v.open(DefaultReserve)
+			if v.l.LogEndOffset() != end || v.l.Full() == nil {
+				t.Fatalf("the log ends at %d, not %d: %+v", v.l.LogEndOffset(), end, v.m.Space("/d"))
+			}
+			v.readsAll()
+		})
+	}
+}
+
+func TestWriteWithoutSpaceIsRepeatedWithTheReserveFile(t *testing.T) {
+	v := newSmallVolume(t, DefaultReserve)
+	v.exhaust()
+	must(t, v.append(Coordinator))
+	if v.l.Full() == nil {
+		t.Error("the directory is not full")
+	}
+}
+
+// Without any reserve every kind of write meets ENOSPC: records, indexes of a rolled segment, snapshots and checkpoints.
+func TestExhaustedVolumeLosesNothing(t *testing.T) {
+	v := newSmallVolume(t, 0)
+	cfg := v.l.Config()
+	cfg.SegmentBytes = 1 << 20
+	v.l.SetConfig(cfg)
+	v.fill(Client)
+	v.exhaust()
+	end := v.l.LogEndOffset()
+	v.now = v.now.Add(time.Hour)
+	v.tick()
+	if err := v.l.Flush(); !lacksSpace(err) || v.l.Err() != nil {
+		t.Fatalf("flush: %v; the directory: %v", err, v.l.Err())
+	}
+	v.mem.SetCapacity(2 * smallCapacity)
+	v.tick()
+	must(t, v.append(Client))
+	must(t, v.l.Flush())
+	size := v.l.Size()
+	v.mem = v.mem.CrashClone(1)
+	v.open(0)
+	if v.l.LogEndOffset() != end+1 || v.l.Size() != size {
+		t.Errorf("the log ends at %d with %d bytes, want %d with %d", v.l.LogEndOffset(), v.l.Size(), end+1, size)
+	}
+}
+
+func TestQuotaKeepsADirectoryFullForAWhile(t *testing.T) {
+	v := newSmallVolume(t, 0)
+	v.disk.SetRule(vfs.FailNth(0, vfs.Fault{Err: syscall.ENOSPC, Short: 9}, vfs.OpWrite))
+	v.fill(Client)
+	if v.tick(); v.l.Full() == nil {
+		t.Error("the directory has space again at once")
+	}
+	v.now = v.now.Add(quotaPause)
+	v.tick()
+	must(t, v.append(Client))
+	v.readsAll()
+}
+
+func TestSyncWithoutSpaceFailsTheDirectory(t *testing.T) {
+	v := newSmallVolume(t, 0)
+	must(t, v.append(Client))
+	v.disk.SetRule(vfs.FailNth(0, vfs.Fault{Err: syscall.ENOSPC}, vfs.OpSync))
+	if err := v.l.Flush(); err == nil || v.l.Err() == nil {
+		t.Errorf("flush: %v; the directory: %v", err, v.l.Err())
+	}
+}
+
+func TestCleanerUsesOnlyHalfOfTheReserve(t *testing.T) {
+	v := newSmallVolume(t, DefaultReserve)
+	cfg := v.l.Config()
+	cfg.SegmentBytes, cfg.Compact, cfg.Delete = 1<<20, true, false
+	v.l.SetConfig(cfg)
+	v.fill(Client)
+	v.m.SetSpaceLimits(SpaceLimits{MinFreeBytes: 3 * smallReserve})
+	if v.tick(); v.m.Clean(v.now) != 0 || v.l.Err() != nil {
+		t.Fatalf("cleaned in the second half of the reserve; the directory: %v", v.l.Err())
+	}
+	v.m.SetSpaceLimits(SpaceLimits{MinFreeBytes: smallReserve})
+	v.now = v.now.Add(retryNoSpace)
+	if v.tick(); v.l.Full() == nil || v.m.Clean(v.now) == 0 {
+		t.Fatalf("did not clean in the first half of the reserve: %+v", v.m.Space("/d"))
+	}
+	v.tick()
+	must(t, v.append(Client))
+}
+
+func TestDefaultReserve(t *testing.T) {
+	for total, want := range map[int64]int64{32 << 20: 8 << 20, 64 << 20: 16 << 20, 2000 << 20: 100 << 20, 1 << 40: 256 << 20} {
+		if got := (SpaceLimits{MinFreeBytes: DefaultReserve}).reserve(total); got != want {
+			t.Errorf("a volume of %d bytes has a reserve of %d, want %d", total, got, want)
+		}
+	}
+}

@@ -83,7 +83,7 @@ type cluster struct {
 // It stores its logs in a temporary directory and its metadata in memory. So that consumer groups start
 // without delay, these settings are 0: group.initial.rebalance.delay.ms,
 // group.consumer.assignment.interval.ms, group.streams.initial.rebalance.delay.ms and
-// group.streams.assignment.interval.ms.
+// group.streams.assignment.interval.ms. The broker keeps no reserve of disk space, so it works on a nearly full disk.
 func Start(tb testing.TB, opts ...Option) *Broker {
 	tb.Helper()
 	return startAll(tb, 1, opts)[0]

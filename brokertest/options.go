@@ -36,6 +36,8 @@ func defaults(dir string) []Option {
 		With("http.address", ""),
 		With("schema.registry.address", "127.0.0.1:0"),
 		With("metadata.store", "memory"),
+		With("log.dir.min.free.bytes", "0"),
+		With("log.dir.high.percent", "100"),
 		With("group.initial.rebalance.delay.ms", "0"),
 		With("group.consumer.assignment.interval.ms", "0"),
 		With("group.streams.initial.rebalance.delay.ms", "0"),

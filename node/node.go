@@ -261,6 +261,7 @@ func (n *Node) start(ctx context.Context, o Options) error {
 	if err := n.dirs.Claim(o.FS, o.Config.LogDirs()); err != nil {
 		return err
 	}
+	storage.ReleaseReserves(o.FS, o.Config.LogDirs())
 	if err := n.listen(ctx, o.Config); err != nil {
 		return err
 	}

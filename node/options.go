@@ -84,6 +84,7 @@ func storageOptions(o Options, dirs *datadir.Directories, onDirFailure func(stri
 		ProducerIDExpirationMs:     v.Int64("producer.id.expiration.ms"),
 		ProducerIDExpirationCheck:  v.Duration("producer.id.expiration.check.interval.ms"),
 		Cleaner:                    cleanerConfig(v),
+		Space:                      spaceLimits(v),
 		OnDirFailure:               onDirFailure,
 	}
 }
@@ -115,12 +116,16 @@ func cleanerConfig(v *config.Values) storage.CleanerConfig {
 	return c
 }
 
-// followCleaner gives the logs the keys of compaction when the cluster changes
-// them.
+func spaceLimits(v *config.Values) storage.SpaceLimits {
+	return storage.SpaceLimits{MinFreeBytes: v.Int64("log.dir.min.free.bytes"), HighPercent: v.Int("log.dir.high.percent")}
+}
+
+// followCleaner gives the logs the keys of compaction and of disk space when the cluster changes them.
 func (n *Node) followCleaner(v *config.Values) func(*metadata.Delta, *metadata.Image) {
 	return func(d *metadata.Delta, _ *metadata.Image) {
 		if len(d.Configs) > 0 {
 			n.logs.SetCleaner(cleanerConfig(v))
+			n.logs.SetSpaceLimits(spaceLimits(v))
 		}
 	}
 }

@@ -46,7 +46,7 @@ func (n *Node) metadataSpace() error {
 	return nil
 }
 
-// logDirsReady warns of an offline log directory. The broker stays ready while it has another.
+// logDirsReady warns of a log directory that is offline or short of space. The broker stays ready while one is online.
 func (n *Node) logDirsReady() error {
 	if err := n.anyDirOnline(); err != nil {
 		return err
@@ -55,6 +55,9 @@ func (n *Node) logDirsReady() error {
 		if n.logs.DirErr(dir) != nil {
 			return adminhttp.Warning("the log directory " + dir + " is offline")
 		}
+	}
+	if warning := n.logs.SpaceWarning(); warning != "" {
+		return adminhttp.Warning(warning)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -456,7 +457,7 @@ func (f *fetcher) locate(n *followed, r *FetchRequest) (wait time.Duration) {
 	case err != nil:
 		return f.delay(n)
 	}
-	at.MaxBytes = f.cfg.maxBytes
+	at.MaxBytes = cmp.Or(at.MaxBytes, f.cfg.maxBytes)
 	if f.heldBack(n, at.Offset) {
 		return f.postpone(n, f.throttlePause())
 	}

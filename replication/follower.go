@@ -45,6 +45,9 @@ func (p *Partition) position(epoch int32) (FetchPosition, error) {
 		PartitionID: PartitionID{Topic: p.id, Partition: p.index}, LeaderEpoch: epoch,
 		LastEpoch: log.LatestEpoch(), Offset: log.LogEndOffset(), LogStart: log.LogStartOffset(),
 	}
+	if p.refusesCopies(log) != nil {
+		at.MaxBytes = 1 // the records would be dropped
+	}
 	if p.syncingCopies.Load() > 0 { // after the offset was read, so that no sync of that offset is missed
 		return FetchPosition{}, errSyncing
 	}
@@ -87,12 +90,20 @@ func (p *Partition) take(epoch int32, asked int64, f *Fetched) error {
 	if p.missesRemoval(log, f) || p.isLeader() && p.laggedPastRemoval(log, f) {
 		return errMissesRemoval
 	}
+	if full := p.refusesCopies(log); full != nil && len(f.Records) > 0 {
+		return p.takeStartOnly(log, f, asked, full)
+	}
+	return p.takeRecords(log, f, asked, realigns)
+}
+
+// takeRecords is take for a response that continues the log at asked. The caller holds role.
+func (p *Partition) takeRecords(log *storage.Log, f *Fetched, asked int64, realigned bool) error {
 	if p.isLeader() {
-		return p.takeFromSource(log, f, realigns)
+		return p.takeFromSource(log, f, realigned)
 	}
 	end, bytes := asked, int64(0)
 	if len(f.Records) > 0 {
-		res, err := p.appendCopy(log, f.Records, epoch)
+		res, err := p.appendCopy(log, f.Records, p.state.leaderEpoch)
 		if err != nil {
 			return err
 		}

@@ -140,8 +140,9 @@ func (m *Manager) laneAt(dir string) *lane {
 }
 
 // choose is the lane of a replica without a log: the one that was asked for (MoveReplica), else the one with the fewest, of
-// those whose directory can be used. A directory that is cordoned or known to hang is left out where another can be had. A
-// replica that is not new may be on a directory that is offline, and gets its place there. The caller holds placement.mu.
+// those whose directory can be used. A directory that is cordoned, short of space or known to hang is left out where another can be
+// had. A replica that is not new may be on a directory that is offline, and gets its place there. The caller holds
+// placement.mu.
 func (m *Manager) choose(tp storage.TopicPartition, isNew bool) *lane {
 	offline := func(l *lane) bool { return m.opts.Logs.DirErr(l.dir) != nil }
 	if !isNew {
@@ -161,7 +162,10 @@ func (m *Manager) choose(tp storage.TopicPartition, isNew bool) *lane {
 		}
 		return best
 	}
+	space := func(l *lane) storage.DirSpace { return m.opts.Logs.Space(l.dir) }
 	for _, bad := range []func(*lane) bool{
+		func(l *lane) bool { return offline(l) || cordoned(l) || l.hangs() || space(l).Full || space(l).High },
+		func(l *lane) bool { return offline(l) || cordoned(l) || l.hangs() || space(l).Full },
 		func(l *lane) bool { return offline(l) || cordoned(l) || l.hangs() },
 		func(l *lane) bool { return offline(l) || cordoned(l) },
 		func(l *lane) bool { return offline(l) || l.hangs() },

@@ -186,6 +186,20 @@ func (m *Manager) Space(dir string) DirSpace {
 	return DirSpace{}
 }
 
+// SpaceWarning describes the first full directory, or else the first directory above SpaceLimits.HighPercent. It is empty if all
+// directories have enough space.
+func (m *Manager) SpaceWarning() (warning string) {
+	for _, d := range m.dirs {
+		switch s := m.Space(d.path); {
+		case s.Full:
+			return d.space.full.Error()
+		case s.High && warning == "":
+			warning = fmt.Sprintf("the volume of log directory %s is %d%% full", d.path, 100-s.FreeBytes*100/s.TotalBytes)
+		}
+	}
+	return warning
+}
+
 // Full returns a *FullError while the log's directory is full. The log then rejects appends of clients.
 func (l *Log) Full() error { return l.dir.space.err() }
 

@@ -132,6 +132,9 @@ func TestFullDirectoryAcceptsRecordsAfterADeletion(t *testing.T) {
 			if s := v.m.Space("/d"); !s.Full || !s.High || s.FreeBytes < smallReserve*3/4 || v.l.LogStartOffset() != 0 {
 				t.Fatalf("%+v; the log starts at %d", s, v.l.LogStartOffset())
 			}
+			if warning := v.m.SpaceWarning(); !strings.Contains(warning, "/d of broker 7 is full") {
+				t.Errorf("the warning is %q", warning)
+			}
 			v.readsAll()
 			must(t, v.append(Coordinator))
 			free(v)

@@ -81,6 +81,9 @@ func (c *produceCall) explain(b *Broker, w *partitionPlan) {
 			out.ErrorRecords = append(out.ErrorRecords, e)
 		}
 	}
+	if full, ok := errors.AsType[*storage.FullError](err); ok {
+		out.ErrorMessage = kmsg.StringPtr(full.Error())
+	}
 	if errors.Is(err, replication.ErrShadow) {
 		out.ErrorMessage = shadowMessage(b.Cluster.Image().Link(), p.Topic())
 	}

@@ -228,6 +228,7 @@ func (d *devCluster) start(ctx context.Context, i int) error {
 		"node.id=" + strconv.Itoa(i+1),
 		"log.dirs=" + filepath.Join(d.dir.path, strconv.Itoa(i+1)),
 		"testing.enable=true", "metadata.store=memory", "controlled.shutdown.enable=false",
+		"log.dir.min.free.bytes=0", "log.dir.high.percent=100",
 		"default.replication.factor=" + replicas, "offsets.topic.replication.factor=" + replicas, "transaction.state.log.replication.factor=" + replicas,
 		"share.coordinator.state.topic.replication.factor=" + replicas,
 		"offsets.topic.num.partitions=4", "transaction.state.log.num.partitions=4",

@@ -45,6 +45,13 @@ groups:
         annotations:
           summary: "The log directory {{ $labels.dir }} of {{ $labels.instance }} failed"
           description: "Its replicas are offline. The broker's log says why."
+      - alert: KafkaLogDirectoryFull
+        expr: gregor_log_dir_full == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The log directory {{ $labels.dir }} of {{ $labels.instance }} is full"
+          description: "Partitions that need it reject producers. Delete topics or records, lower retention, or enlarge the volume."
       - alert: KafkaDiskFillsUp
         expr: >-
           gregor_log_dir_usable_bytes / gregor_log_dir_volume_bytes < 0.1

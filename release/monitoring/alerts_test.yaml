@@ -58,6 +58,21 @@ tests:
               summary: The disk of /full on a:9644 will soon be full
               description: Less than 10% is free, or the disk will be full within a day at the rate of the last six hours.
   - interval: 1m
+    name: a full directory
+    input_series:
+      - series: gregor_log_dir_full{instance="a:9644",dir="/d"}
+        values: 0x4 1x10
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: KafkaLogDirectoryFull
+      - eval_time: 7m
+        alertname: KafkaLogDirectoryFull
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: "a:9644", dir: /d}
+            exp_annotations:
+              summary: The log directory /d of a:9644 is full
+              description: Partitions that need it reject producers. Delete topics or records, lower retention, or enlarge the volume.
+  - interval: 1m
     name: records that are set aside
     input_series:
       - series: gregor_log_dir_stray_bytes{instance="a:9644",dir="/d"}

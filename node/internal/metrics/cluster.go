@@ -115,6 +115,11 @@ func (c *Cluster) Collect(ch chan<- prometheus.Metric) {
 			online = 0
 		}
 		dir("log_dir_online", "1 while the log directory works.", online)
+		full := 0.0
+		if d.Space.Full {
+			full = 1
+		}
+		dir("log_dir_full", "1 while the log directory is full and rejects producers.", full)
 		dir("log_dir_volume_bytes", "Size of the volume that holds the log directory.", float64(d.TotalBytes))
 		dir("log_dir_usable_bytes", "Bytes that can still be written to the log directory.", float64(d.UsableBytes))
 		dir("log_dir_strays", "Directories ending in -stray: logs and truncated records that were set aside.", float64(d.Strays.Strays))

@@ -275,7 +275,7 @@ func runFault(seed uint64, n int, fault vfs.Fault, kinds []vfs.OpKind) (hit bool
 			return true, fmt.Errorf("step failed with %w", stepErr)
 		}
 		var full *FullError
-		if errors.As(stepErr, &full) {
+		if errors.As(stepErr, &full) && r.l.Err() == nil { // a truncation cannot be repeated, and fails the directory
 			if err := r.l.Flush(); err != nil || r.l.Full() == nil {
 				return true, fmt.Errorf("the directory should be full and work: %w", err)
 			}

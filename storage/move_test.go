@@ -423,6 +423,10 @@ func runMoveFault(seed uint64, n int, fault vfs.Fault) (in string, err error) {
 	if stepErr != nil && r.l.Dir() != home {
 		return in, stepErr // nothing may fail after the log has its new place, but for the removal of what is left
 	}
+	r.now = r.now.Add(quotaPause) // a directory that was full has space again
+	for _, d := range r.m.dirs {
+		r.m.watchSpace(d, r.now)
+	}
 	if r.l.Err() == nil {
 		if err := r.model.compare(r.l); err != nil {
 			return in, err

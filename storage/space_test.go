@@ -60,7 +60,8 @@ func (v *smallVolume) tick() {
 }
 
 func (v *smallVolume) append(origin Origin) error {
-	b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: v.now.UnixMilli()}, []protocol.Record{{Key: []byte("k"), Value: make([]byte, 30_000)}})
+	record := protocol.Record{Key: fmt.Append(nil, v.l.LogEndOffset()/10), Value: make([]byte, 30_000)}
+	b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: v.now.UnixMilli()}, []protocol.Record{record})
 	_, err := v.l.AppendAsLeader(b, AppendOptions{Version: 9, Origin: origin})
 	v.l.SetHighWatermark(v.l.LogEndOffset())
 	return err

@@ -24,6 +24,8 @@ func (n *Node) registered() error {
 		return adminhttp.Warning("this node has lost its session with the metadata store, so its metadata may be outdated")
 	case n.quorum.broker && img.DeletionPaused():
 		return adminhttp.Warning("log.deletion.paused is set, and the logs grow without limit")
+	case n.quorum.broker && (b.Marked != metadata.Healthy || b.Mode == metadata.ModeMaintenance):
+		return adminhttp.Warning("the replicas of this broker are degraded: " + string(b.Degradation()))
 	}
 	return nil
 }
@@ -54,6 +56,9 @@ func (n *Node) logDirsReady() error {
 	for _, dir := range n.logs.DirPaths() {
 		if n.logs.DirErr(dir) != nil {
 			return adminhttp.Warning("the log directory " + dir + " is offline")
+		}
+		if n.partitions != nil && n.partitions.DirDegradation(dir) == metadata.Stalled {
+			return adminhttp.Warning("the log directory " + dir + " is stalled, or was a short time ago")
 		}
 	}
 	if warning := n.logs.SpaceWarning(); warning != "" {
@@ -88,6 +93,9 @@ func (n *Node) caughtUp(now func() time.Time) func() error {
 		img := n.controller.Image()
 		if b := img.Broker(n.id); b == nil || !b.Active() {
 			return errors.New("this broker does not follow its leaders yet")
+		}
+		if d := img.Broker(n.id).Degradation(); d != metadata.Healthy && d != metadata.InMaintenance {
+			return nil // leaders do not let its replicas join
 		}
 		electing := now().Sub(began) < electionGrace
 		if count := countPartitions(img, func(p *metadata.Partition) bool { return catchingUp(p, n.id, electing) }); count > 0 {

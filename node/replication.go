@@ -57,6 +57,7 @@ func (n *Node) replicationOptions(o Options) replication.Options {
 		AlterPartition: func(ctx context.Context, changes []metadata.ISRChange) []metadata.ISRResult {
 			return n.controller.AlterPartition(ctx, changes)
 		},
+		Degraded: func(replicas metadata.DegradedReplicas) { n.controller.SetDegraded(replicas) },
 		Offline: func(replicas metadata.Replicas) {
 			if err := n.controller.SetOffline(replicas); err != nil {
 				n.fail(err)

@@ -33,7 +33,7 @@ func (n *Node) routeHTTP(o Options, server *broker.Metrics) {
 	}
 	parts := []prometheus.Collector{server, cluster, n.security.watcher}
 	if n.quorum.broker {
-		cluster.Throttles, cluster.Moves = n.partitions.Throttles, n.partitions.Moves
+		cluster.Throttles, cluster.Moves, cluster.Degraded = n.partitions.Throttles, n.partitions.Moves, n.partitions.DegradedReplicas
 		parts = append(parts, &metrics.Coordinators{
 			Groups: n.groups, GroupEvents: &n.groupEvents, Transactions: n.txns, TxnEvents: &n.txnEvents, Shares: n.shares, DeadLetters: n.deadLetters, Schemas: n.schemas, SchemaServer: n.registry,
 			Markers: n.markers.Pending, Repaired: n.reconciler.Repaired, Verifications: &n.verifications, HandedOn: &n.handedOn, Producers: n.partitions.ProducerStats,

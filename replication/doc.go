@@ -16,8 +16,10 @@
 //	             its fetchers
 //	moves.go     moves replicas from one log directory to another
 //	insync.go    proposes ISR changes to the controller
-//	handover.go  lets a leader that a reassignment removes give up its partition without
-//	             losing records that were acknowledged with acks=1
+//	handover.go  lets a leader give up its partition without losing records that were
+//	             acknowledged with acks=1
+//	degraded.go  what a leader does about degraded replicas; dir_health.go and calls.go find
+//	             stalled log directories, degraded_dirs.go reports their replicas
 //	log_report.go
 //	             describes a replica's log to the controller for an election by log comparison
 //	removals.go  keeps followers from missing tombstones and transaction markers that
@@ -52,6 +54,7 @@
 //
 // Locks are taken in this order and never in reverse:
 //
+//	Manager.degradedMu  what was reported of degraded replicas
 //	placement.mu     which partitions are in which lane
 //	Manager.mu       which partitions exist
 //	lane.mu          a lane's pending work and its progress

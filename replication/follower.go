@@ -63,6 +63,7 @@ func (p *Partition) appendCopy(log *storage.Log, records []byte, epoch int32) (s
 		p.syncingCopies.Add(1)
 		defer p.syncingCopies.Add(-1)
 	}
+	defer p.dirHealth.Load().begin().end()
 	return log.AppendAsFollower(records, epoch)
 }
 

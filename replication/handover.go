@@ -8,12 +8,13 @@ import (
 	"github.com/gregor-broker/gregor/storage"
 )
 
-// handover is how a leader that a reassignment removes gives up its partition without losing
-// records that it acknowledged with acks=1 (rule 20 of docs/guarantees.md):
+// handover is how a leader gives up its partition without losing records that it acknowledged with
+// acks=1: when a reassignment removes it, when it is degraded, or when the preferred leader is to lead
+// again (rules 20 and 21 of docs/guarantees.md).
 //
 //  1. From now on the leader acknowledges only committed records (NeedsConfirmation).
 //  2. It waits until the replicas that stay in the ISR have everything that it wrote before.
-//  3. It asks the controller to complete the reassignment (ISRChange.Drained).
+//  3. It asks the controller to be replaced (ISRChange.Drained).
 //
 // A stalled follower must not block acks=1 writers, so the leader abandons step 2 after a second,
 // and tries again later with twice the time.
@@ -41,9 +42,9 @@ func (h *handover) reset() {
 	h.end, h.untilMs, h.failures = 0, 0, 0
 }
 
-// awaitsHandover says whether a reassignment waits for this leader. The caller holds role and leads.
+// awaitsHandover says whether this leader is to be replaced. The caller holds role and leads.
 func (p *Partition) awaitsHandover() bool {
-	return p.state.moving != nil && p.state.moving.AwaitsHandover(int(p.state.minISR))
+	return p.state.moving != nil && p.state.moving.AwaitsHandover(int(p.state.minISR)) || p.hasSuccessor()
 }
 
 // handoverIsDue says whether advanceHandover has a step to take. The caller holds role and mu, and leads.
@@ -99,6 +100,6 @@ func (p *Partition) continueHandoverIn(d time.Duration) {
 func (p *Partition) isDrained() bool {
 	s := &p.state
 	return !slices.ContainsFunc(p.followers, func(r Replica) bool {
-		return r.LogEnd < p.handover.end && slices.Contains(s.isr.Committed, r.ID) && !slices.Contains(s.moving.Removing, r.ID)
+		return r.LogEnd < p.handover.end && slices.Contains(s.isr.Committed, r.ID) && !slices.Contains(s.removing(), r.ID)
 	})
 }

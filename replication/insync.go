@@ -222,6 +222,9 @@ func (p *Partition) proposal() (ch metadata.ISRChange, ok bool) {
 
 // mayPropose reports whether proposal has something to look at more closely.
 func (p *Partition) mayPropose() bool {
+	if p.Stalled() {
+		return false // the followers are not to blame for their lag
+	}
 	p.role.RLock()
 	defer p.role.RUnlock()
 	log, err := p.leads()
@@ -242,6 +245,8 @@ func (p *Partition) nextInSync(log *storage.Log) []int32 {
 	for i := range p.followers {
 		if r := &p.followers[i]; p.mayJoin(r) {
 			next = append(next, r.ID)
+		} else if p.holdsUpWrites(r, next) {
+			next = slices.DeleteFunc(next, func(id int32) bool { return id == r.ID })
 		}
 	}
 	return next
@@ -258,6 +263,7 @@ func (p *Partition) inviteFollowers() {
 	if p.handoverIsDue() {
 		p.env.mayGrow(p)
 	}
+	p.dismissDegraded()
 	if len(p.state.isr.Committed) > len(p.followers) {
 		return
 	}

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,9 +47,7 @@ type lane struct {
 	// hungAt is the progress at which the directory was seen to hang, -1 if it has
 	// finished a turn since.
 	hungAt atomic.Int64
-	// told guards the word that the directory hangs; silent is set once nobody wants it.
-	told   sync.Mutex
-	silent bool
+	health *dirHealth
 	// placed is how many replicas have their place here, under placement.mu.
 	placed int
 
@@ -69,6 +68,8 @@ type lane struct {
 	// before the first, unopened are the replicas whose log could not be opened.
 	applied  *turn
 	unopened unopened
+	// stepping is the present step, which health counts like an append.
+	stepping call
 }
 
 // turn is one call of Manager.Apply.
@@ -88,19 +89,16 @@ const (
 	// each lookEvery. Looks are counted and not time: a process that was stopped
 	// for a while has a disk that is as good as before. What is wrongly taken to hang,
 	// because its disk is slow, is only not waited for, and gets no new replicas until
-	// its next step.
+	// its next step. That it is stalled takes longer; see dirHealth.
 	lookEvery  = 250 * time.Millisecond
 	hangsAfter = 4
-	// tellAfter is how much longer it has to hang until people hear of it: where a
-	// machine is busy, a second without a step is nothing to worry about.
-	tellAfter = 4 * time.Second
 )
 
 func newLane(m *Manager, dir string, number int) *lane {
 	l := &lane{m: m, dir: dir, env: m.env, finished: make(chan struct{}), parts: map[PartitionID]*Partition{}}
 	l.unopened.isNew = map[*Partition]bool{}
 	l.hungAt.Store(-1)
-	l.env.stalled = l.hangs
+	l.env.stalled, l.health = l.hangs, m.watchDir(l)
 	client := fmt.Sprintf("broker-%d", m.opts.NodeID)
 	if number > 0 {
 		client += fmt.Sprintf("-dir-%d", number)
@@ -132,6 +130,7 @@ func (l *lane) run() {
 		if t == nil && !again {
 			return
 		}
+		l.stepping = l.health.begin()
 		if again {
 			l.reopen()
 		}
@@ -139,6 +138,7 @@ func (l *lane) run() {
 			l.finish(t)
 		}
 		l.reopenLater()
+		l.stepping.end()
 	}
 }
 
@@ -157,9 +157,7 @@ func (l *lane) finish(t *turn) {
 	l.apply(t)
 	l.applied = t
 	l.step()
-	if l.hungAt.Swap(-1) >= 0 {
-		l.m.opts.Log.Info().Str("dir", l.dir).Msg("the log directory responds again")
-	}
+	l.hungAt.Store(-1)
 	l.mu.Lock()
 	l.done = t.number
 	close(l.finished)
@@ -169,10 +167,14 @@ func (l *lane) finish(t *turn) {
 }
 
 // step notes that the directory let something be done.
-func (l *lane) step() { l.progress.Add(1) }
+func (l *lane) step() {
+	l.progress.Add(1)
+	l.stepping.end()
+	l.stepping = l.health.begin()
+}
 
-// hangs reports whether the lane is where it was when it was seen to hang.
-func (l *lane) hangs() bool { return l.hungAt.Load() == l.progress.Load() }
+// hangs reports whether the directory is stalled, or the lane is where it was when it was seen to hang.
+func (l *lane) hangs() bool { return l.health.rejects.Load() || l.hungAt.Load() == l.progress.Load() }
 
 // reached returns whether a turn is finished, and else what is closed when one is.
 func (l *lane) reached(turn int64) (yes bool, next <-chan struct{}) {
@@ -201,25 +203,8 @@ func (l *lane) await(turn int64) {
 			at, looks = now, 0
 		} else if looks++; looks == hangsAfter {
 			l.hungAt.Store(at)
-			time.AfterFunc(tellAfter, func() { l.tell(at) })
 		}
 	}
-}
-
-// tell warns of a directory that still hangs where it was seen to.
-func (l *lane) tell(at int64) {
-	l.told.Lock()
-	defer l.told.Unlock()
-	if !l.silent && l.hungAt.Load() == at && l.hangs() {
-		l.m.opts.Log.Warn().Str("dir", l.dir).Msg("the log directory hangs; metadata changes for its replicas are delayed")
-	}
-}
-
-// hush ends the warnings.
-func (l *lane) hush() {
-	l.told.Lock()
-	defer l.told.Unlock()
-	l.silent = true
 }
 
 // awaitDone returns when a turn is finished, or ctx ends.
@@ -446,6 +431,7 @@ func (l *lane) create(t *metadata.Topic, n int32, effective func() config.TopicC
 func (l *lane) newReplica(t *metadata.Topic, n int32, cfg *config.TopicConfig, log *storage.Log, err error) *Partition {
 	p := newPartition(&l.env, t.Name, storage.TopicID(t.ID), n, t.Internal, log, err)
 	p.missing, p.volume = errors.Is(err, errMissing), l.m.volumeOf(p.id, p.index)
+	p.dirHealth.Store(cmp.Or(l.m.healthOf(p.dir()), l.health))
 	l.setConfig(p, cfg)
 	l.setPart(PartitionID{Topic: p.id, Partition: n}, p)
 	return p
@@ -512,7 +498,8 @@ func (l *lane) assign(p *Partition, part *metadata.Partition, t *turn) {
 	}
 	changed, err := p.assign(assignment{
 		leader: leader, leaderEpoch: part.LeaderEpoch, partitionEpoch: part.PartitionEpoch,
-		replicas: part.Replicas, isr: part.ISR, recovering: part.Recovering, link: linkOf(t.img, p.id, p.index), moving: moving(t.img, part),
+		replicas: part.Replicas, isr: part.ISR, recovering: part.Recovering, givingBack: part.GivingBack,
+		link: linkOf(t.img, p.id, p.index), moving: moving(t.img, part),
 	})
 	if err != nil {
 		m.opts.Log.Error().Err(err).Stringer("partition", p.TopicPartition()).Msg("cannot lead: writing the leader epoch failed")

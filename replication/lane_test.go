@@ -143,7 +143,7 @@ func TestDirectoryHangs(t *testing.T) {
 			}
 			produce(t, p, 1)
 		}
-		if err := w.m.AwaitTopic(patience(t, time.Minute), "u"); !errors.Is(err, context.DeadlineExceeded) {
+		if err := w.m.AwaitTopic(patience(t, 2*time.Second), "u"); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("u is said to be made: %v", err)
 		}
 

@@ -22,7 +22,7 @@ func (p *Partition) Report() LogReport {
 	if p.missing {
 		return LogReport{End: metadata.LostLog}
 	}
-	if !p.lockRoleUnlessStalled() {
+	if p.Stalled() || !p.lockRoleUnlessStalled() {
 		return LogReport{End: metadata.NoLog}
 	}
 	defer p.role.RUnlock()

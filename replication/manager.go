@@ -51,6 +51,12 @@ type Options struct {
 	// directories, whenever that changes. It must not block, and may be nil.
 	// A node passes the replicas to Controller.SetOffline.
 	Offline func(metadata.Replicas)
+	// Degraded is told likewise which replicas are in stalled or full log directories. A node passes
+	// them to Controller.SetDegraded.
+	Degraded func(metadata.DegradedReplicas)
+	// Stalled is called when a log directory has stalled, so that the connections whose requests hang
+	// can be closed. It must not block, and may be nil.
+	Stalled func()
 }
 
 // Manager holds the partitions of this broker and keeps them as metadata says.
@@ -85,6 +91,9 @@ type Manager struct {
 	// offlineMu serialises what Options.Offline is told; offline is that.
 	offlineMu sync.Mutex
 	offline   metadata.Replicas
+	// degradedMu and degraded are the same for Options.Degraded.
+	degradedMu sync.Mutex
+	degraded   metadata.DegradedReplicas
 	// unopened is set once a log could not be made though its directory is in order,
 	// as for want of file descriptors.
 	unopened atomic.Bool
@@ -163,7 +172,7 @@ func New(o Options) *Manager {
 		elapsed:     o.elapsed,
 		maxLagMs:    o.Config.Int64("replica.lag.time.max.ms"),
 		brokerState: m.brokerState, registration: m.registration,
-		offline: m.replicaOffline, isrChanges: new(ISRChanges),
+		offline: m.replicaOffline, isrChanges: new(ISRChanges), degraded: new(atomic.Pointer[metadata.Image]),
 	}
 	if o.elapsed == nil {
 		began := o.Now()
@@ -196,7 +205,7 @@ func (m *Manager) Close() {
 	m.stop()
 	m.moves.close()
 	for _, l := range m.lanes {
-		l.hush()
+		l.health.close()
 		l.close()
 		l.fetchers.close()
 	}
@@ -268,10 +277,10 @@ func (m *Manager) OnLeadership(fn func(LeadershipChange)) {
 
 // Partition finds a replica by the topic's name: UNKNOWN_TOPIC_OR_PARTITION if
 // there is no such partition in the cluster, NOT_LEADER_OR_FOLLOWER if it is
-// on other brokers only.
+// on other brokers only, or in a stalled log directory.
 func (m *Manager) Partition(topic string, index int32) (*Partition, error) {
 	if p := m.host(topic).partition(index); p != nil {
-		return p, nil
+		return unlessStalled(p)
 	}
 	img := m.image.Load()
 	if img == nil {
@@ -284,7 +293,7 @@ func (m *Manager) Partition(topic string, index int32) (*Partition, error) {
 // no such topic, else as Partition.
 func (m *Manager) PartitionByID(id storage.TopicID, index int32) (*Partition, error) {
 	if p := m.host(id).partition(index); p != nil {
-		return p, nil
+		return unlessStalled(p)
 	}
 	img := m.image.Load()
 	if img == nil {
@@ -355,6 +364,11 @@ func (m *Manager) all() []*Partition {
 func (m *Manager) Apply(delta *metadata.Delta, img *metadata.Image) {
 	first := m.image.Load() == nil
 	m.image.Store(img)
+	if img.AnyDegraded() {
+		m.env.degraded.Store(img)
+	} else {
+		m.env.degraded.Store(nil)
+	}
 	granted := m.opts.Incarnation == metadata.ID{} || img.Standing(m.opts.NodeID, m.opts.Incarnation) >= metadata.Fenced
 	if granted {
 		epoch, _ := m.brokerState(m.opts.NodeID)
@@ -376,6 +390,7 @@ func (m *Manager) Apply(delta *metadata.Delta, img *metadata.Image) {
 	}
 	t := &turn{number: m.turns.Load() + 1, delta: delta, img: img, granted: granted, listings: m.listings}
 	m.place(t, first)
+	m.reportDegraded()
 	for _, l := range m.lanes {
 		l.give(t)
 	}
@@ -567,6 +582,10 @@ type Stats struct {
 func (m *Manager) Stats() Stats {
 	var st Stats
 	for _, p := range m.all() {
+		if p.Stalled() {
+			st.Partitions++
+			continue
+		}
 		s := p.Snapshot()
 		if s.Err != nil && !errors.Is(s.Err, kerr.KafkaStorageError) {
 			continue // deleted since

@@ -27,6 +27,8 @@ type Partition struct {
 	// log is nil if there is none; state.offline says why. When the log moves to another directory,
 	// relocate replaces it and holds role exclusively.
 	log atomic.Pointer[storage.Log]
+	// dirHealth is that of the log's directory; nil if nobody watches it.
+	dirHealth atomic.Pointer[dirHealth]
 
 	// role guards what metadata decides. It is held shared across appends and reads, so that none
 	// of them straddles a change of leadership or a truncation. state is replaced, never changed in
@@ -107,12 +109,14 @@ type environment struct {
 	// offline says whether a broker has reported that the log directory of its replica failed. It
 	// is nil if brokers never report that.
 	offline func(id int32, topic storage.TopicID, partition int32) bool
+	// degraded holds the newest image while any replica of the cluster is degraded; see degraded.go.
+	degraded *atomic.Pointer[metadata.Image]
 	// rackOf is the rack of a broker and whether it is up; nil unless consumers are sent to
 	// replicas in their rack (replica.selector.class).
 	rackOf func(id int32) (rack string, up bool)
 	// stalled says whether the log directory is known to hang; nil if nobody watches it.
 	stalled func() bool
-	// mayGrow is called for a partition with a follower that may join its in-sync set; it does not
+	// mayGrow is called for a partition whose in-sync set or leader may have to change; it does not
 	// block.
 	mayGrow func(p *Partition)
 	// leaderThrottle and followerThrottle bound the replication of partitions that are listed for
@@ -145,6 +149,8 @@ type state struct {
 	// moving is the partition's metadata during a reassignment, nil otherwise and in a cluster with
 	// legacy elections.
 	moving *metadata.Partition
+	// givingBack is metadata.Partition.GivingBack.
+	givingBack bool
 	// recovering means that the leader was elected without proof of having all that was committed.
 	recovering bool
 	// link is not nil for a shadow.
@@ -157,6 +163,14 @@ func (s *state) requiredISR() int32 {
 		return int32(s.moving.RequiredISR(int(s.minISR)))
 	}
 	return int32(EffectiveMinISR(s.minISR, len(s.replicas)))
+}
+
+// removing returns the replicas that a reassignment removes.
+func (s *state) removing() []int32 {
+	if s.moving == nil {
+		return nil
+	}
+	return s.moving.Removing
 }
 
 // enoughInSync is NOT_ENOUGH_REPLICAS where acks=all is refused. The caller holds role.
@@ -207,6 +221,9 @@ func (p *Partition) Index() int32 { return p.index }
 // Gone is not nil once the replica was deleted or moved away. Its watches are woken then and must
 // be closed.
 func (p *Partition) Gone() error {
+	if p.Stalled() {
+		return nil // not known yet
+	}
 	p.role.RLock()
 	defer p.role.RUnlock()
 	return p.state.gone
@@ -334,6 +351,9 @@ type Checked struct {
 // Check is the first half of Append. It validates the records, which is most of the work for the
 // CPU, and writes nothing.
 func (p *Partition) Check(records []byte, o AppendOptions) (Checked, error) {
+	if p.Stalled() {
+		return Checked{}, errStalled
+	}
 	p.role.RLock()
 	log, err := p.takes(&o)
 	p.role.RUnlock()
@@ -355,13 +375,18 @@ func (p *Partition) AppendChecked(c *Checked) (storage.AppendResult, error) {
 }
 
 func (p *Partition) appendChecked(c *Checked, beforeSync func()) (storage.AppendResult, error) {
+	if p.Stalled() {
+		return storage.AppendResult{}, errStalled
+	}
 	p.role.RLock()
 	defer p.role.RUnlock()
 	log, err := p.takes(&c.opts)
 	if err != nil {
 		return storage.AppendResult{}, err
 	}
+	writing := p.dirHealth.Load().begin()
 	res, err := log.AppendNotifying(c.records, p.state.leaderEpoch, beforeSync)
+	writing.end()
 	if errors.Is(err, kerr.OutOfOrderSequenceNumber) && p.isIsolated() {
 		// A new leader may have the batches that this one lacks, and the producer would give up on a gap that is none.
 		return res, fmt.Errorf("%w: a sequence is missing, and this broker cannot confirm that it still leads", kerr.NotLeaderForPartition)
@@ -420,6 +445,7 @@ func (p *Partition) appended(end, bytes int64) {
 	p.logEnd = max(p.logEnd, end)
 	p.progress.append(p.logEnd, bytes)
 	p.advance()
+	p.dismissDegraded()
 }
 
 // advance recomputes the leader's high watermark and notifies the waiters whose bound moved since
@@ -466,10 +492,10 @@ func (p *Partition) nowForLag() int64 {
 	return p.env.clockMs()
 }
 
-// eligible says whether a replica could be in the ISR.
+// eligible says whether a replica could be in the ISR. The caller holds role.
 func (p *Partition) eligible(id int32) bool {
 	_, ok := p.env.brokerState(id)
-	return ok && (p.env.offline == nil || !p.env.offline(id, p.id, p.index))
+	return ok && (p.env.offline == nil || !p.env.offline(id, p.id, p.index)) && !p.dispensable(id, p.state.isr.Committed)
 }
 
 // moved sets the high watermark and notifies the waiters for which something changed since the last
@@ -553,8 +579,10 @@ func (p *Partition) moveStable() (moved, lags bool) {
 
 // watch links n. Its bound is not looked at: the watcher reads the partition after this.
 func (p *Partition) watch(n *Watch) {
-	p.role.RLock()
-	defer p.role.RUnlock()
+	if !p.Stalled() { // otherwise that read fails
+		p.role.RLock()
+		defer p.role.RUnlock()
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	g := &p.progress

@@ -54,6 +54,19 @@ func (pl *placement) lanesOf(topic string) []*lane {
 	return lanes
 }
 
+// each calls visit with every replica that the metadata has.
+func (pl *placement) each(visit func(topic string, partition int32, l *lane)) {
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	for topic, places := range pl.places {
+		for n, p := range places {
+			if p.left == 0 {
+				visit(topic, n, p.lane)
+			}
+		}
+	}
+}
+
 // place follows a turn: replicas that come get a place, and those that go lose it
 // when their lane has done with them.
 func (m *Manager) place(t *turn, first bool) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
 )
@@ -58,16 +59,23 @@ type ReadResult struct {
 	Late bool
 }
 
+func nothingRead() ReadResult {
+	return ReadResult{HighWatermark: Unknown, LastStableOffset: Unknown, LogStartOffset: Unknown, LogEndOffset: Unknown, PreferredReplica: -1}
+}
+
 // Read returns batches from an offset on up to the bound of the reader.
 //
 // Errors: OFFSET_OUT_OF_RANGE, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH,
 // KAFKA_STORAGE_ERROR, UNKNOWN_TOPIC_OR_PARTITION.
 func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
+	if p.Stalled() {
+		return nothingRead(), errStalled
+	}
 	p.role.RLock()
 	defer p.role.RUnlock()
 	log, err := p.readable(o.CurrentLeaderEpoch, o.AllowFollower && o.ReplicaID < 0)
 	if err != nil {
-		return ReadResult{HighWatermark: Unknown, LastStableOffset: Unknown, LogStartOffset: Unknown, LogEndOffset: Unknown, PreferredReplica: -1}, err
+		return nothingRead(), err
 	}
 	res := p.offsets(log)
 	if o.LastFetchedEpoch != NoEpoch {
@@ -84,7 +92,9 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 		return res, nil // it has read further at the source, and waits for the shadow
 	}
 	upTo := res.end(BoundOf(o.ReplicaID, o.Isolation))
-	if res.Slice, err = log.Read(o.Offset, o.MaxBytes, upTo, o.MinOneBatch); err != nil {
+	reading := p.dirHealth.Load().begin()
+	res.Slice, err = log.Read(o.Offset, o.MaxBytes, upTo, o.MinOneBatch)
+	if reading.end(); err != nil {
 		if o.ReplicaID < 0 && o.Offset > res.LogEndOffset && p.isLeader() && p.isIsolated() {
 			// A new leader may have what this one lacks. A consumer that is told that its position
 			// does not exist would start over, one that is sent away finds the new leader.
@@ -196,7 +206,8 @@ func (p *Partition) preferred(o ReadOptions) int32 {
 	for i := range p.followers {
 		r := &p.followers[i]
 		rack, up := rackOf(r.ID)
-		if !up || rack != o.Rack || !slices.Contains(p.state.isr.Committed, r.ID) || r.LogEnd < o.Offset || r.LogStart > o.Offset {
+		if !up || rack != o.Rack || !slices.Contains(p.state.isr.Committed, r.ID) || r.LogEnd < o.Offset || r.LogStart > o.Offset ||
+			p.degradation(r.ID) != metadata.Healthy {
 			continue
 		}
 		if best == nil || r.LogEnd > best.LogEnd || r.LogEnd == best.LogEnd && r.CaughtUpMs > best.CaughtUpMs {

@@ -19,6 +19,7 @@ type assignment struct {
 	replicas       []int32
 	isr            []int32
 	recovering     bool
+	givingBack     bool
 	link           *metadata.Link
 	moving         *metadata.Partition
 }
@@ -61,6 +62,7 @@ func (p *Partition) assign(a assignment) (changed bool, err error) {
 	}
 	s.leader, s.leaderEpoch, s.partitionEpoch = a.leader, a.leaderEpoch, a.partitionEpoch
 	s.replicas, s.isr.Committed, s.recovering, s.moving = a.replicas, a.isr, a.recovering, a.moving
+	s.givingBack = a.givingBack
 	wasOfSource, newLink := s.ofSource(), s.link != a.link
 	s.link = a.link
 	switched := wasOfSource && !s.ofSource()
@@ -132,6 +134,9 @@ const staleFor = time.Second
 // Successor is the broker that has led since this broker resigned, if the resignation was less
 // than within ago and no producer has been redirected since (SendAway).
 func (p *Partition) Successor(within time.Duration) (leader int32, ok bool) {
+	if p.Stalled() {
+		return -1, false
+	}
 	p.role.RLock()
 	defer p.role.RUnlock()
 	s := &p.state
@@ -153,6 +158,9 @@ func (p *Partition) SendAway() { p.sentAway.Store(true) }
 // this broker has just resigned it returns at once, because then it is the client
 // that does not know yet, and where it cannot lead at all.
 func (p *Partition) AwaitLeadership(ctx context.Context) bool {
+	if p.Stalled() {
+		return false
+	}
 	p.awaitRole(ctx, func() bool {
 		return p.isLeader() || !p.resigned.IsZero() && p.env.now().Sub(p.resigned) < staleFor
 	})
@@ -323,7 +331,7 @@ func (p *Partition) lost() bool {
 	return log == nil || log.Err() != nil
 }
 
-// fail tells everybody who waits. The caller holds role.
+// fail tells everybody who waits.
 func (p *Partition) fail(why error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -106,6 +106,9 @@ func (m *Manager) ProducerStats(now time.Time, limit time.Duration) ProducerStat
 }
 
 func (p *Partition) producers() (known int, oldestTxnMs int64, leads bool) {
+	if p.Stalled() {
+		return 0, -1, false
+	}
 	p.role.RLock()
 	defer p.role.RUnlock()
 	log, err := p.usable()

@@ -127,6 +127,9 @@ func (c *Collector) partitions(out *series, img *metadata.Image) map[string]map[
 	ends := map[string]map[int32]int64{}
 	labels := []string{"topic", "partition"}
 	for p := range c.s.Partitions.Partitions {
+		if p.Stalled() {
+			continue
+		}
 		s := p.Snapshot()
 		if s.Err != nil {
 			continue

@@ -39,6 +39,7 @@ type Cluster struct {
 	Dirs                func() []storage.DirInfo
 	Throttles           func() (asLeader, asFollower replication.ThrottleStats) // nil without partitions
 	Moves               func() replication.MoveStats                            // nil without partitions
+	Degraded            func() map[metadata.Degradation]int                     // nil without partitions
 	Cleaner             func() storage.CleanerStats
 	Now                 func() time.Time
 	UncleanElections    func() int64
@@ -94,6 +95,12 @@ func (c *Cluster) Collect(ch chan<- prometheus.Metric) {
 	gauge("partitions_at_min_isr", "Partitions led by this broker whose ISR has exactly min.insync.replicas members.", float64(s.AtMinISR))
 	gauge("partitions_leaderless", "Partitions with a replica on this broker that have no leader.", float64(s.Leaderless))
 	gauge("partitions_offline", "Replicas in a log directory that failed.", float64(s.OfflineReplicas))
+	if c.Degraded != nil {
+		counts, desc := c.Degraded(), gaugeDesc("replicas_degraded", "Replicas on this broker that are degraded, by reason.", "reason")
+		for _, reason := range metadata.Degradations() {
+			ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(counts[reason]), string(reason))
+		}
+	}
 
 	if c.Throttles != nil {
 		asLeader, asFollower := c.Throttles()

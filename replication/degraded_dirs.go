@@ -1,0 +1,198 @@
+package replication
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// This file is what a broker does about its own degraded log directories: it reports their replicas
+// to the cluster, and rejects the requests that would hang.
+
+// errStalled sends clients to look for another leader.
+var errStalled = fmt.Errorf("%w: the log directory is stalled", kerr.NotLeaderForPartition)
+
+// Stalled says that the replica's log directory hangs now, so that any other method may block.
+func (p *Partition) Stalled() bool {
+	h := p.dirHealth.Load()
+	return h != nil && h.rejects.Load()
+}
+
+// unlessStalled is the result of a lookup.
+func unlessStalled(p *Partition) (*Partition, error) {
+	if p.Stalled() {
+		return nil, errStalled
+	}
+	return p, nil
+}
+
+// watchDir makes the dirHealth of a lane.
+func (m *Manager) watchDir(l *lane) *dirHealth {
+	log := m.opts.Log.With().Str("dir", l.dir).Logger()
+	return newDirHealth(dirEvents{
+		timeout: func() time.Duration { return m.opts.Config.Duration("log.dir.stall.timeout.ms") },
+		probe: func() {
+			if err := m.opts.Logs.Probe(l.dir); err != nil { // an error is a response too
+				log.Debug().Err(err).Msg("probe the log directory")
+			}
+		},
+		stallChanged: func(stalled bool) {
+			if stalled {
+				log.Warn().Msg("the log directory is stalled; its replicas are degraded")
+				m.stallBegan(l.health)
+			} else {
+				log.Info().Msg("the stalled log directory responds again; its replicas stay degraded while it is probed")
+				m.stallEnded(l.health)
+			}
+		},
+		onRecovery: func() {
+			log.Info().Msg("the log directory has recovered from its stall")
+			m.reportDegraded()
+		},
+	})
+}
+
+// stallBegan reports the directory, and sends away whoever waits for one of its replicas. The clients
+// of a single broker have nowhere else to go, so they keep waiting.
+func (m *Manager) stallBegan(h *dirHealth) {
+	img := m.image.Load()
+	h.rejects.Store(img != nil && len(img.Brokers()) > 1)
+	m.reportDegraded()
+	if !h.rejects.Load() {
+		return
+	}
+	for _, p := range m.replicasIn(h) {
+		go p.fail(errStalled) // with open transactions even Partition.mu can wait for the log
+	}
+	if m.opts.Stalled != nil {
+		m.opts.Stalled()
+	}
+}
+
+func (m *Manager) stallEnded(h *dirHealth) {
+	h.rejects.Store(false)
+	for _, p := range m.replicasIn(h) {
+		go p.resumeAfterStall()
+	}
+}
+
+func (m *Manager) replicasIn(h *dirHealth) []*Partition {
+	return slices.DeleteFunc(m.all(), func(p *Partition) bool { return p.dirHealth.Load() != h })
+}
+
+// resumeAfterStall gives the followers in the ISR a full lag period, because a stalled leader served no fetch.
+func (p *Partition) resumeAfterStall() {
+	p.role.RLock()
+	defer p.role.RUnlock()
+	if _, err := p.leads(); err != nil || p.env.mayGrow == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i := range p.followers {
+		if r := &p.followers[i]; slices.Contains(p.state.isr.Committed, r.ID) {
+			r.CaughtUpMs = p.env.clockMs()
+		}
+	}
+	p.env.mayGrow(p) // for what was not proposed meanwhile
+}
+
+// SetDirFull marks the replicas of a log directory as degraded because it is full, or removes that
+// mark. It does not block.
+func (m *Manager) SetDirFull(dir string, full bool) {
+	if h := m.healthOf(dir); h != nil && h.full.Swap(full) != full {
+		go m.reportDegraded()
+	}
+}
+
+func (m *Manager) healthOf(dir string) *dirHealth {
+	for _, l := range m.lanes {
+		if l.dir == dir {
+			return l.health
+		}
+	}
+	return nil
+}
+
+// Stalled says whether a log directory hangs now.
+func (m *Manager) Stalled() bool {
+	return slices.ContainsFunc(m.lanes, func(l *lane) bool { return l.health.isStalled() })
+}
+
+// DirDegradation says why the replicas of a log directory are degraded.
+func (m *Manager) DirDegradation(dir string) metadata.Degradation {
+	if h := m.healthOf(dir); h != nil {
+		return h.degradation()
+	}
+	return metadata.Healthy
+}
+
+// reportDegraded tells which replicas are degraded, if they are not the ones told last.
+func (m *Manager) reportDegraded() {
+	if m.opts.Degraded == nil || m.image.Load() == nil {
+		return // the first Apply reports
+	}
+	m.degradedMu.Lock()
+	defer m.degradedMu.Unlock()
+	if now := m.degradedReplicas(); !now.Equal(m.degraded) {
+		m.degraded = now
+		m.opts.Degraded(now)
+	}
+}
+
+// degradedReplicas lists replicas only if the directories differ, so that the report of a broker with
+// one directory is short. It goes by the placement, which also has the replicas whose creation hangs.
+func (m *Manager) degradedReplicas() metadata.DegradedReplicas {
+	reasons, alike := make(map[*dirHealth]metadata.Degradation, len(m.lanes)), true
+	for _, l := range m.lanes {
+		reasons[l.health] = l.health.degradation()
+		alike = alike && reasons[l.health] == reasons[m.lanes[0].health]
+	}
+	if len(m.lanes) > 0 && alike {
+		return metadata.DegradedReplicas{All: reasons[m.lanes[0].health]}
+	}
+	img := m.image.Load()
+	some := map[metadata.Degradation]metadata.Replicas{}
+	m.placement.each(func(topic string, n int32, l *lane) {
+		h, t := l.health, img.Topic(topic)
+		if p := m.host(topic).partition(n); p != nil {
+			h = p.dirHealth.Load() // it may have been moved
+		}
+		if reason := reasons[h]; reason != metadata.Healthy && t != nil {
+			if some[reason] == nil {
+				some[reason] = metadata.Replicas{}
+			}
+			some[reason][t.ID] = append(some[reason][t.ID], n)
+		}
+	})
+	for _, replicas := range some {
+		for _, partitions := range replicas {
+			slices.Sort(partitions)
+		}
+	}
+	return metadata.DegradedReplicas{Some: some}
+}
+
+// ownDegradation is what this broker knows of its own replica, whether or not the metadata shows that yet.
+func (p *Partition) ownDegradation() metadata.Degradation {
+	d := p.degradation(p.env.nodeID)
+	if h := p.dirHealth.Load(); h != nil {
+		return d.Or(h.degradation())
+	}
+	return d
+}
+
+// DegradedReplicas counts the degraded replicas of this broker by their reason.
+func (m *Manager) DegradedReplicas() map[metadata.Degradation]int {
+	counts := map[metadata.Degradation]int{}
+	for _, p := range m.all() {
+		if reason := p.ownDegradation(); reason != metadata.Healthy {
+			counts[reason]++
+		}
+	}
+	return counts
+}

@@ -1,0 +1,178 @@
+package replication
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+const (
+	// After a stall the directory stays degraded until it has responded to probes for firstProbation.
+	// That time doubles with each stall within relapseWithin of the last recovery.
+	probeEvery       = time.Second
+	firstProbation   = 30 * time.Second
+	longestProbation = 30 * time.Minute
+	relapseWithin    = time.Hour
+)
+
+// dirHealth watches one log directory for stalls. It counts the calls that somebody waits for: appends,
+// reads and the steps of the lane. Background fsyncs are slow on sound disks too, and count only if such
+// a call waits for one. The watch has no goroutine, and no timer while the directory is idle.
+type dirHealth struct {
+	calls calls
+	// watching says that the timer is set, or that look runs.
+	watching atomic.Bool
+	// rejects says that requests for the replicas are rejected, because they would hang.
+	rejects atomic.Bool
+	full    atomic.Bool
+
+	dirEvents
+	timer *time.Timer
+
+	mu     sync.Mutex
+	closed bool
+	// stalled says that a call has exceeded the timeout and is still in flight.
+	stalled bool
+	// probesLeft is above 0 from the beginning of a stall to the recovery.
+	probesLeft int
+	probing    bool
+	probation  time.Duration
+	recovered  time.Time
+}
+
+// dirEvents connects a dirHealth with its manager. The functions are called without a lock.
+type dirEvents struct {
+	// timeout is log.dir.stall.timeout.ms; 0 switches the watch off.
+	timeout func() time.Duration
+	probe   func()
+	// stallChanged is called when a stall begins, and when its calls have returned.
+	stallChanged func(stalled bool)
+	// onRecovery is called when the probes are over.
+	onRecovery func()
+}
+
+func newDirHealth(events dirEvents) *dirHealth {
+	h := &dirHealth{dirEvents: events}
+	h.timer = time.AfterFunc(time.Hour, h.look)
+	h.timer.Stop()
+	return h
+}
+
+// begin counts a call until its end. A nil dirHealth counts nothing.
+func (h *dirHealth) begin() call {
+	if h == nil {
+		return call{}
+	}
+	c := h.calls.begin()
+	if !h.watching.Load() {
+		h.watch()
+	}
+	return c
+}
+
+func (h *dirHealth) watch() {
+	if h.watching.CompareAndSwap(false, true) {
+		h.timer.Reset(lookEvery)
+	}
+}
+
+// look is the observer. One runs at a time.
+func (h *dirHealth) look() {
+	age, timeout := time.Duration(h.calls.look())*lookEvery, h.timeout()
+	stalled := timeout > 0 && age >= timeout
+	h.mu.Lock()
+	if h.closed {
+		h.mu.Unlock()
+		return // watching stays set
+	}
+	changed := stalled != h.stalled
+	h.stalled = stalled
+	if stalled {
+		h.beginProbation()
+	} else if h.probesLeft > 0 && !h.probing {
+		h.probing = true
+		time.AfterFunc(probeEvery, h.probeOnce)
+	}
+	h.mu.Unlock()
+	if changed {
+		h.stallChanged(stalled)
+	}
+	if stalled || !h.calls.idle() {
+		h.timer.Reset(lookEvery)
+		return
+	}
+	h.watching.Store(false)
+	if !h.calls.idle() { // a call that began just now has found watching set
+		h.watch()
+	}
+}
+
+// beginProbation starts the probes anew. The caller holds mu.
+func (h *dirHealth) beginProbation() {
+	switch {
+	case h.probesLeft > 0: // the directory has not recovered from the last stall
+	case h.probation > 0 && time.Since(h.recovered) < relapseWithin:
+		h.probation = min(2*h.probation, longestProbation)
+	default:
+		h.probation = firstProbation
+	}
+	h.probesLeft = int(h.probation / probeEvery)
+}
+
+// probeOnce makes one probe. A probe that hangs is a stall like any other.
+func (h *dirHealth) probeOnce() {
+	h.mu.Lock()
+	closed := h.closed
+	h.mu.Unlock()
+	if closed {
+		return
+	}
+	c := h.begin()
+	h.probe()
+	c.end()
+
+	h.mu.Lock()
+	if !h.stalled {
+		h.probesLeft--
+	}
+	recovered := h.probesLeft == 0 && !h.closed
+	if h.probing = h.probesLeft > 0 && !h.stalled; h.probing {
+		time.AfterFunc(probeEvery, h.probeOnce)
+	}
+	if recovered {
+		h.recovered = time.Now()
+	}
+	h.mu.Unlock()
+	if recovered {
+		h.onRecovery()
+	}
+}
+
+// isStalled says that a call has exceeded the timeout and is still in flight.
+func (h *dirHealth) isStalled() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.stalled
+}
+
+// degradation says why the replicas in the directory are degraded.
+func (h *dirHealth) degradation() metadata.Degradation {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch {
+	case h.probesLeft > 0:
+		return metadata.Stalled
+	case h.full.Load():
+		return metadata.DiskFull
+	}
+	return metadata.Healthy
+}
+
+// close ends the looks and the probes. It does not wait for a probe that hangs.
+func (h *dirHealth) close() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.closed = true
+}

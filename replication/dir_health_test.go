@@ -1,0 +1,215 @@
+package replication
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+const stallTimeout = 5 * time.Second
+
+func quietHealth(timeout time.Duration) *dirHealth {
+	return newDirHealth(dirEvents{timeout: func() time.Duration { return timeout }, probe: func() {}, stallChanged: func(bool) {}, onRecovery: func() {}})
+}
+
+func pass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+func (h *dirHealth) callFor(d time.Duration) {
+	c := h.begin()
+	pass(d)
+	c.end()
+}
+
+func TestOldestCallDecidesOnAStall(t *testing.T) {
+	for _, timeout := range []time.Duration{time.Second, stallTimeout, time.Minute} { // the last is more looks than there are groups
+		synctest.Test(t, func(t *testing.T) {
+			h := quietHealth(timeout)
+			defer h.close()
+			last := h.begin()
+			for range 20 { // the directory is never idle, but each call returns in time
+				pass(timeout / 3)
+				next := h.begin()
+				last.end()
+				last = next
+			}
+			pass(timeout - lookEvery)
+			if h.degradation() != metadata.Healthy {
+				t.Fatalf("stalled before %v", timeout)
+			}
+			h.callFor(2 * lookEvery) // other calls that return prove nothing
+			if !h.isStalled() {
+				t.Fatalf("not stalled after %v", timeout)
+			}
+			last.end()
+		})
+	}
+}
+
+func TestStallWatchCanBeDisabled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := quietHealth(0)
+		if h.callFor(time.Minute); h.degradation() != metadata.Healthy {
+			t.Error(h.degradation())
+		}
+		if pass(2 * lookEvery); h.watching.Load() {
+			t.Error("an idle directory has a timer")
+		}
+	})
+}
+
+func TestCountingACallAllocatesNothing(t *testing.T) {
+	h := quietHealth(0)
+	defer h.close()
+	if n := testing.AllocsPerRun(100, func() { h.begin().end() }); n != 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
+func TestProbationDoublesWithRelapses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := quietHealth(stallTimeout)
+		stall := func(want time.Duration) {
+			t.Helper()
+			h.callFor(2 * stallTimeout)
+			if pass(want - time.Second); h.isStalled() || h.degradation() != metadata.Stalled {
+				t.Fatalf("just before %v of probes: %q, hangs: %v", want, h.degradation(), h.isStalled())
+			}
+			if pass(2 * time.Second); h.degradation() != metadata.Healthy {
+				t.Fatalf("not recovered after %v", want)
+			}
+		}
+		for _, seconds := range []time.Duration{30, 60, 120, 240, 480, 960, 1800, 1800} {
+			stall(seconds * time.Second)
+		}
+		pass(relapseWithin)
+		stall(firstProbation)
+	})
+}
+
+// Each change of the degradation changes a partition's leader once at most.
+func TestRepeatedStallsChangeLeadersRarely(t *testing.T) {
+	for every, most := range map[time.Duration]int{10 * time.Second: 1, time.Minute: 5} {
+		synctest.Test(t, func(t *testing.T) {
+			h := quietHealth(stallTimeout)
+			defer h.close()
+			changes, was := 0, metadata.Healthy
+			watchFor := func(d time.Duration) {
+				for range d / lookEvery {
+					if pass(lookEvery); h.degradation() != was {
+						changes, was = changes+1, h.degradation()
+					}
+				}
+			}
+			for range 10 * time.Minute / every {
+				c := h.begin()
+				watchFor(6 * time.Second)
+				c.end()
+				watchFor(every - 6*time.Second)
+			}
+			if changes == 0 || changes > most {
+				t.Errorf("a stall every %v: %d changes", every, changes)
+			}
+		})
+	}
+}
+
+// reports keeps what a manager tells of its degraded replicas.
+type reports struct {
+	mu     sync.Mutex
+	last   metadata.DegradedReplicas
+	stalls int
+}
+
+func (r *reports) get() (metadata.DegradedReplicas, int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.last, r.stalls
+}
+
+func reportingWorld(t *testing.T, dirs ...string) (*world, *vfs.Faulty, *reports) {
+	faulty, told := vfs.NewFaulty(vfs.NewMem(), nil), &reports{}
+	logs := disk{fs: faulty, dirs: dirs}.open(t)
+	w := &world{tb: t, img: metadata.Empty(), m: New(Options{
+		Logs: logs, NodeID: 1, Config: config.Defaults(), Now: time.Now, Log: zerolog.Nop(),
+		Degraded: func(d metadata.DegradedReplicas) { told.mu.Lock(); told.last = d; told.mu.Unlock() },
+		Stalled:  func() { told.mu.Lock(); told.stalls++; told.mu.Unlock() },
+	})}
+	t.Cleanup(func() { w.m.Close(); closeLogs(t, logs) })
+	return w, faulty, told
+}
+
+func TestStalledDirectoryIsReportedAndRejectsRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, faulty, told := reportingWorld(t, "/a", "/b")
+		topic := testTopic{name: "t", n: 1, partitions: 2, replicas: []int32{1, 2}}
+		w.set(topic)
+		bad, good := w.find("t", 0), w.find("t", 1)
+		produce(t, bad, 1)
+		_, release := hang(faulty, bad.dir(), vfs.OpWrite, ".log")
+		go produce(t, bad, 1)
+		pass(stallTimeout + 2*lookEvery)
+
+		want := metadata.DegradedReplicas{Some: map[metadata.Degradation]metadata.Replicas{metadata.Stalled: {topic.id(): {0}}}}
+		if got, stalls := told.get(); !got.Equal(want) || stalls != 1 || !w.m.Stalled() {
+			t.Errorf("reported %+v after %d stalls", got, stalls)
+		}
+		_, lookup := w.m.Partition("t", 0)
+		_, write := bad.Append(batchOf(1, "v"), AppendOptions{Acks: 1, Version: 13})
+		_, read := bad.Read(from(0))
+		if slices.ContainsFunc([]error{lookup, write, read}, func(err error) bool { return !errors.Is(err, kerr.NotLeaderForPartition) }) {
+			t.Errorf("lookup: %v, write: %v, read: %v", lookup, write, read)
+		}
+		if r, counts := bad.Report(), w.m.DegradedReplicas(); r.End != metadata.NoLog || counts[metadata.Stalled] != 1 || w.m.Stats().Partitions != 2 {
+			t.Errorf("report %+v, counts %v", r, counts)
+		}
+		produce(t, good, 1)
+
+		release()
+		pass(time.Second)
+		produce(t, w.find("t", 0), 1) // it may be the only replica that can lead
+		if got, _ := told.get(); !got.Equal(want) || w.m.Stalled() {
+			t.Errorf("during the probes: %+v", got)
+		}
+		pass(firstProbation)
+		if got, _ := told.get(); got.Worst() != metadata.Healthy {
+			t.Errorf("after the probes: %+v", got)
+		}
+	})
+}
+
+func TestHangingProbeOrMetadataChangeIsAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, faulty, told := reportingWorld(t, "/a")
+		expect := func(when string, reason metadata.Degradation, stalls int) {
+			t.Helper()
+			if got, n := told.get(); !got.Equal(metadata.DegradedReplicas{All: reason}) || n != stalls {
+				t.Fatalf("%s: %+v after %d stalls", when, got, n)
+			}
+		}
+		_, release := hang(faulty, "/a", vfs.OpMkdir, "")
+		w.set(topicT)
+		pass(stallTimeout)
+		expect("the creation of a log hangs", metadata.Stalled, 1)
+		release()
+		_, release = hang(faulty, "/a", vfs.OpSync, ".probe")
+		pass(2 * firstProbation)
+		expect("a probe hangs", metadata.Stalled, 2)
+		release()
+		w.m.SetDirFull("/a", true)
+		pass(firstProbation + 2*time.Second)
+		expect("recovered, but full", metadata.DiskFull, 2)
+	})
+}

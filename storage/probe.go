@@ -1,0 +1,31 @@
+package storage
+
+import (
+	"errors"
+	"path"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+const probeFile = ".probe"
+
+// Probe writes and syncs a small file in a log directory, and removes it. The caller learns from the duration whether the
+// disk responds. An error does not take the directory offline, because no record depends on the file.
+func (m *Manager) Probe(dir string) error {
+	d := m.dirAt(dir)
+	if d == nil {
+		return clientErrorf(kerr.LogDirNotFound, "%s is not among the log directories", dir)
+	}
+	if err := d.err(); err != nil {
+		return err
+	}
+	name := path.Join(d.path, probeFile)
+	f, err := d.fs.Create(name)
+	if err != nil {
+		return err
+	}
+	if _, err = f.WriteAt([]byte("probe\n"), 0); err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close(), d.fs.Remove(name))
+}

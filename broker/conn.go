@@ -69,11 +69,21 @@ type conn struct {
 	// has to make room for another; the server's mutex guards it.
 	used   atomic.Int64
 	ousted bool
+
+	// noticed is the value of Server.notices that the connection has acted on; see redirect.go.
+	noticed uint64
+	// closesForRefresh ends the connection after the response to the request in process.
+	closesForRefresh bool
+	// sendsWithoutAcks is set once the client has produced with acks=0.
+	sendsWithoutAcks bool
+	// ofNode is set while the client is another node. Other goroutines read it.
+	ofNode atomic.Bool
 }
 
 func newConn(s *Server, nc net.Conn, listener string, addr netip.Addr) *conn {
 	c := &conn{s: s, nc: nc, addr: addr, listener: strings.ToLower(listener), principal: auth.Anonymous}
 	c.used.Store(time.Now().UnixNano())
+	c.noticed = s.notices.Load() &^ turningAway
 	c.cpu.all = &s.clocks
 	c.stripe = int(s.begun.Add(1) % uint32(len(s.mem.caches)))
 	c.buffers = &s.mem.caches[c.stripe]
@@ -146,10 +156,12 @@ func (c *conn) serve() {
 	c.ownDraining, endDraining = context.WithCancel(c.s.draining)
 	defer endDraining()
 	err := c.loop()
-	if errors.Is(err, handler.ErrSilent) {
-		stop := context.AfterFunc(c.s.draining, func() { _ = c.nc.Close() })
-		_, _ = io.Copy(io.Discard, c.nc) // until the client gives up or the server shuts down
-		stop()
+	switch {
+	case errors.Is(err, handler.ErrSilent):
+		c.discardInput()
+	case errors.Is(err, errRefresh), errors.Is(err, errTurnedAway):
+		c.release()
+		c.closeGently()
 	}
 	_ = c.nc.Close()
 	c.release()
@@ -168,6 +180,12 @@ func (c *conn) serve() {
 	}
 	ev.Err(err).Str("listener", c.info.Listener).Str("client", c.info.RemoteHost).Str("client_id", c.clientID).
 		Msg("closing connection")
+}
+
+// discardInput reads until the client gives up, a deadline passes, or the server shuts down.
+func (c *conn) discardInput() {
+	defer context.AfterFunc(c.s.draining, c.cut)()
+	_, _ = io.Copy(io.Discard, c.nc)
 }
 
 // release gives back what the connection held when it ended, possibly in the middle of a request.
@@ -294,6 +312,9 @@ func (c *conn) loop() (err error) {
 		}
 		if err := c.handle(frame); err != nil {
 			return err
+		}
+		if c.closesForRefresh && !c.sendsWithoutAcks {
+			return errRefresh
 		}
 		c.trusted = true
 		if c.delay > 0 {

@@ -14,7 +14,9 @@ import (
 
 const (
 	keyProduce          = 0
+	keyMetadata         = 3
 	keyApiVersions      = 18
+	keyDescribeLogDirs  = 35
 	keyShareFetch       = 78
 	keyCreateTopics     = 19
 	keyDeleteTopics     = 20
@@ -39,6 +41,7 @@ func (c *conn) handle(frame []byte) error {
 	// Clients send the same id with every request; keep one string of it.
 	if h.ClientID != c.clientID {
 		c.clientID = h.ClientID
+		c.ofNode.Store(b.FromNode(&c.info, h.ClientID))
 	}
 	h.ClientID = c.clientID
 
@@ -49,6 +52,11 @@ func (c *conn) handle(frame []byte) error {
 		r.Ctx, r.Draining = c.ownCtx, c.ownDraining
 	}
 	r.Memory, r.Polls = c, c
+	if notices := c.s.notices.Load(); notices != c.noticed {
+		if err := c.heed(notices, api, body); err != nil {
+			return err
+		}
+	}
 	if l := c.limits(); l != nil {
 		return c.handleMetered(api, l, body, len(frame), start)
 	}
@@ -85,6 +93,8 @@ func (c *conn) answer(resp kmsg.Response, err error, start time.Time) error {
 	h := r.Header
 	if err == nil && resp != nil {
 		err = c.sender.send(h.CorrelationID, resp)
+	} else if err == nil {
+		c.sendsWithoutAcks = true
 	}
 	c.request = nil
 	r.Release()

@@ -30,6 +30,12 @@
 // connections share. Counters and small buffers exist once for each stripe of connections
 // (stripes.go), and the budget takes its lock only when a share is used up.
 //
+// # Failures
+//
+// A client that waits for a lost broker, or for a request that hangs, learns nothing until its own timeout.
+// The node can have the server prompt clients to look for new leaders (redirect.go). For this, each
+// request reads one shared word.
+//
 // # Timeouts
 //
 // Three limits apply to a client: connections.max.idle.ms between requests, a minimum rate within

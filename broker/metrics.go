@@ -30,6 +30,8 @@ type Metrics struct {
 	accepted, refused, open, throttled   atomic.Int64
 	closedIdle, closedSlow, closedFaulty atomic.Int64
 	closedLarge, ousted, paused          atomic.Int64
+	closedRefresh, turnedAway, hanging   atomic.Int64
+	refreshes                            atomic.Int64
 	buffers                              func() int64
 	claims                               func() (used, limit int64, waiting int)
 
@@ -92,6 +94,10 @@ func (m *Metrics) closed(err error) {
 		m.closedSlow.Add(1)
 	case errors.Is(err, errMemory):
 		m.closedLarge.Add(1)
+	case errors.Is(err, errRefresh):
+		m.closedRefresh.Add(1)
+	case errors.Is(err, errTurnedAway):
+		m.turnedAway.Add(1)
 	default:
 		m.closedFaulty.Add(1)
 	}
@@ -166,7 +172,11 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	counter(m.closedSlow.Load(), "connections_closed_total", closedHelp, "reason", "slow")
 	counter(m.closedLarge.Load(), "connections_closed_total", closedHelp, "reason", "memory")
 	counter(m.ousted.Load(), "connections_closed_total", closedHelp, "reason", "room")
+	counter(m.closedRefresh.Load(), "connections_closed_total", closedHelp, "reason", "refresh")
+	counter(m.turnedAway.Load(), "connections_closed_total", closedHelp, "reason", "fenced")
+	counter(m.hanging.Load(), "connections_closed_total", closedHelp, "reason", "hanging")
 	counter(m.closedFaulty.Load(), "connections_closed_total", closedHelp, "reason", "error")
+	counter(m.refreshes.Load(), "metadata_refreshes_total", "Times that this broker prompted its clients to refresh their metadata, because another broker was lost.")
 	gauge(m.open.Load(), "connections", "Connections open now.")
 	if m.buffers != nil {
 		gauge(m.buffers(), "buffer_bytes", "Bytes of buffers that requests and responses hold now.")

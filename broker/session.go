@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -118,10 +119,12 @@ func (c *conn) maxIdle() time.Duration {
 }
 
 // cut ends the connection from another goroutine, whatever it does.
-func (c *conn) cut() {
+func (c *conn) cut() { _ = c.socket().Close() }
+
+// socket is the connection below TLS. Other goroutines may close it.
+func (c *conn) socket() net.Conn {
 	if t, ok := c.nc.(*secure.Conn); ok {
-		_ = t.Below().Close()
-		return
+		return t.Below()
 	}
-	_ = c.nc.Close()
+	return c.nc
 }

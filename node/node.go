@@ -163,6 +163,7 @@ type Node struct {
 	verifications handler.Verifications
 	handedOn      handler.HandedOn
 	server        *broker.Server
+	serverMade    atomic.Bool // for the parts that start before the server
 	admin         *adminhttp.Server
 	// registryServer is where clients reach the registry; nil when that is off.
 	registryServer *adminhttp.RegistryServer
@@ -297,6 +298,7 @@ func (n *Node) start(ctx context.Context, o Options) error {
 		n.guard(o.Config)
 		if n.quorum.broker {
 			n.background.Go(func() { n.completeTopics(o.Config) })
+			n.background.Go(func() { n.promptClients(o.Config) })
 		}
 	}
 	if n.security.tokenSecret != "" {
@@ -339,6 +341,7 @@ func (n *Node) serve(ctx context.Context, o Options) error {
 	if n.server, err = broker.New(serving); err != nil {
 		return err
 	}
+	n.serverMade.Store(true)
 	n.onShutdown(closeConnections, "connections", n.drain)
 	if err := n.limitConnections(ctx, o.Config); err != nil {
 		return err

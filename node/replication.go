@@ -53,6 +53,7 @@ func (n *Node) replicationOptions(o Options) replication.Options {
 	return replication.Options{
 		Isolated: isolated, Logs: n.logs, NodeID: n.id, Config: o.Config, Now: o.Now, Log: n.log, Incarnation: n.incarnation,
 		Cores:   runtime.GOMAXPROCS(0),
+		Stalled: n.closeHanging,
 		Connect: func(leader int32, clientID string) replication.Leader { return n.peers.Leader(leader, clientID) },
 		AlterPartition: func(ctx context.Context, changes []metadata.ISRChange) []metadata.ISRResult {
 			return n.controller.AlterPartition(ctx, changes)

@@ -111,3 +111,15 @@ func (f *Call) checkReplica() error {
 	f.turn = f.engine.sessions.turns.Add(1)
 	return nil
 }
+
+// promptsRefresh reports whether the request is to fail with FETCH_SESSION_TOPIC_ID_ERROR, after which
+// clients fetch metadata and begin a new session, without a backoff. Kafka sends this error only
+// within a session, from v13 on, so a client without a session may not know it.
+func (f *Call) promptsRefresh() bool {
+	stale := f.from.StaleMetadata
+	if stale == nil || !*stale || f.resp.replica || f.req.Version < 13 || f.req.SessionEpoch <= 0 {
+		return false
+	}
+	*stale = false
+	return true
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/metadata"
@@ -53,6 +54,9 @@ type Origin struct {
 	Ctx, Draining context.Context
 	// Polls limits the memory of requests that wait for records; nil for no limit.
 	Polls Polls
+	// StaleMetadata, if it is not nil, is true while the client should refresh its metadata. The
+	// request that tells the client sets it to false.
+	StaleMetadata *bool
 }
 
 // Polls limits the memory of long polls that name all their partitions.
@@ -101,6 +105,10 @@ func (e *Engine) Serve(f *Call, from Origin) *Response {
 	f.limits()
 	if err := f.checkReplica(); err != nil {
 		f.resp.ErrorCode = protocol.Code(err)
+		return &f.resp
+	}
+	if f.promptsRefresh() {
+		f.resp.ErrorCode = kerr.FetchSessionTopicIDError.Code
 		return &f.resp
 	}
 	s, err := e.sessions.open(f)

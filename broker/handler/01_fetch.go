@@ -38,12 +38,16 @@ import (
 //     more than it should (KIP-73).
 //   - A consumer that names its rack may be told to read from a replica there, and replicas that do
 //     not lead serve consumers up to the high watermark that they know (KIP-392).
+//   - After the loss of another broker, one request of a consumer's session gets
+//     FETCH_SESSION_TOPIC_ID_ERROR, which makes the consumer refresh its metadata; see ConnInfo.StaleMetadata.
 //   - The cost of a session's poll depends on how many partitions have news, not on how many are
 //     subscribed; see package fetching.
 func fetch(b *Broker, r *Request) (kmsg.Response, error) {
 	f := &r.fetch
 	f.b, f.Request = b, r
-	from := fetching.Origin{Client: f, Ctx: r.Ctx, Draining: r.Draining, Listener: r.Conn.Listener, Polls: r.Polls}
+	from := fetching.Origin{
+		Client: f, Ctx: r.Ctx, Draining: r.Draining, Listener: r.Conn.Listener, Polls: r.Polls, StaleMetadata: &r.Conn.StaleMetadata,
+	}
 	return b.fetches.Serve(&f.call, from), nil
 }
 

@@ -63,6 +63,8 @@ type ConnInfo struct {
 	SoftwareName, SoftwareVersion string
 	// Misdirected closes the connection after the response, because the client meant to reach another broker.
 	Misdirected bool
+	// StaleMetadata means that another broker was lost, and that this client has not been told to refresh its metadata yet.
+	StaleMetadata bool
 
 	onClose []func()
 	retries awaitedRetries

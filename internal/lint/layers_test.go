@@ -167,6 +167,7 @@ var layers = map[string]layer{
 		third: []string{prometheus},
 	},
 	"node/internal/liveness":  {ours: []string{"metadata", "metadata/controller", "node/internal/neterr", "node/internal/retry"}, third: []string{kmsg, zerolog}},
+	"node/internal/refresh":   {ours: []string{"metadata", "node/internal/neterr", "node/internal/retry"}, third: []string{zerolog}},
 	"node/internal/users":     {ours: []string{"auth", "metadata", "metadata/controller", "node/internal/retry", "storage/vfs"}, third: []string{zerolog}},
 	"node/internal/firstacls": {ours: []string{"auth", "metadata"}},
 	"node/internal/rpc":       {ours: []string{"metadata"}, third: []string{kerr}},

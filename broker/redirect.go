@@ -1,0 +1,141 @@
+package broker
+
+import (
+	"errors"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/broker/handler"
+	"github.com/gregor-broker/gregor/broker/secure"
+)
+
+// The parts of Server.notices.
+const (
+	turningAway uint64 = 1
+	oneRefresh  uint64 = 2
+)
+
+const (
+	// hangingAfter is how long CloseHanging lets the requests in process take.
+	hangingAfter = 250 * time.Millisecond
+	// closingTime is how long a client may take to close its side of a connection.
+	closingTime = 10 * time.Second
+)
+
+var (
+	errRefresh    = errors.New("the client is to refresh its metadata")
+	errTurnedAway = errors.New("this broker is fenced, and its metadata is out of date")
+)
+
+// RefreshMetadata prompts the clients that are connected now to refresh their metadata, once for each connection.
+// Call it when another broker was lost without closing its connections: no client asks for metadata while it waits
+// for a response.
+//
+// A consumer's fetch session gets an error, and librdkafka's connections for records are closed between two requests.
+// Other clients' producers are left alone. Whatever made Java's and franz-go's producers refresh their metadata also
+// stopped their partitions on healthy brokers, for up to 30 s.
+func (s *Server) RefreshMetadata() {
+	s.notices.Add(oneRefresh)
+	s.o.Metrics.refreshes.Add(1)
+}
+
+// TurnAway sets whether the server sends clients to other brokers. Turn it on while the broker knows that it is fenced
+// and its metadata does not show that yet, because the broker cannot name the new leaders then. The server closes the
+// connections that hang in a request, and each connection that asks for records, groups or the leaders of topics.
+// It continues to serve other nodes and admin tools. TurnAway does not block.
+func (s *Server) TurnAway(on bool) {
+	if !on {
+		s.notices.And(^turningAway)
+	} else if s.notices.Or(turningAway)&turningAway == 0 {
+		s.CloseHanging()
+	}
+}
+
+// CloseHanging closes each client connection whose current request does not end within a moment, so that the client
+// looks for another leader. Call it when requests may hang, as they do on a stalled disk. A long poll is closed too,
+// which costs its client only a new connection. CloseHanging does not block.
+func (s *Server) CloseHanging() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closing {
+		return
+	}
+	busy := map[*conn]int64{}
+	for c := range s.conns {
+		if !c.idle.Load() && !c.ofNode.Load() {
+			busy[c] = c.used.Load()
+		}
+	}
+	s.running.Go(func() {
+		select {
+		case <-time.After(hangingAfter):
+		case <-s.draining.Done():
+			return
+		}
+		for c, used := range busy {
+			// The goroutine of the connection may hang in sendfile, and Close would wait for it.
+			if !c.idle.Load() && c.used.Load() == used && !c.ofNode.Load() && closeWrite(c.socket()) == nil {
+				s.o.Metrics.hanging.Add(1)
+			}
+		}
+	})
+}
+
+// heed acts on the server's notices, before the request in process is handled. An error ends the connection.
+func (c *conn) heed(notices uint64, api *handler.API, body []byte) error {
+	switch {
+	case c.ofNode.Load():
+	case notices&turningAway != 0:
+		if !c.isAdminRequest(api, body) {
+			return errTurnedAway
+		}
+		return nil
+	case !isLibrdkafka(&c.info):
+		c.info.StaleMetadata = true
+	case api.Key == keyFetch && !c.sendsWithoutAcks:
+		return errRefresh // a long poll would only delay the refresh
+	case api.Key == keyProduce:
+		c.closesForRefresh = true // after the response, or a producer without retries would lose the records
+	default:
+		return nil // librdkafka does not repeat every other request
+	}
+	c.noticed = notices &^ turningAway
+	return nil
+}
+
+// isAdminRequest reports whether the request in process is one that an operator needs to examine this broker, or to
+// reach the cluster through it.
+func (c *conn) isAdminRequest(api *handler.API, body []byte) bool {
+	if api.Key != keyMetadata {
+		return api.Controllers || api.Key == keyDescribeLogDirs
+	}
+	return api.Decode(c.request, body) == nil && len(c.request.Body.(*kmsg.MetadataRequest).Topics) == 0
+}
+
+// isLibrdkafka recognizes librdkafka and the clients that are built on it, such as confluent-kafka-go and rust-rdkafka.
+func isLibrdkafka(c *handler.ConnInfo) bool {
+	return strings.Contains(c.SoftwareName, "rdkafka") || strings.HasPrefix(c.SoftwareName, "confluent-kafka-")
+}
+
+// closeGently ends the connection so that the client gets all responses that were sent. Closing a socket with unread
+// requests would reset the connection, and a reset discards the responses that are under way. The client would then
+// repeat requests that took effect. The unread requests take no effect.
+func (c *conn) closeGently() {
+	if t, ok := c.nc.(*secure.Conn); ok {
+		_ = t.CloseWrite() // TLS has an end of its own
+	}
+	if closeWrite(c.socket()) == nil && c.nc.SetReadDeadline(time.Now().Add(closingTime)) == nil {
+		c.discardInput()
+	}
+}
+
+// closeWrite closes the sending side of a connection, or all of a connection that has no sides.
+func closeWrite(nc net.Conn) error {
+	if half, ok := nc.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return nc.Close()
+}

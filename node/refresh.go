@@ -1,0 +1,32 @@
+package node
+
+import (
+	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/refresh"
+)
+
+// promptClients has this broker's clients refresh their metadata whenever another broker is lost.
+func (n *Node) promptClients(v *config.Values) {
+	listener := v.InterBrokerListener()
+	p := &refresh.Prompter{
+		Metadata: n.controller, NodeID: n.id, Dial: n.network.DialContext, Refresh: n.server.RefreshMetadata, Log: n.log,
+		Enabled: func() bool { return v.Bool("failure.detector.metadata.refresh.enable") },
+		Address: func(img *metadata.Image, id int32) (string, bool) { return brokerAddress(img, id, listener) },
+	}
+	p.Run(n.ctx)
+}
+
+// closeHanging frees the clients whose requests wait for a stalled disk.
+func (n *Node) closeHanging() {
+	if n.serverMade.Load() {
+		n.server.CloseHanging()
+	}
+}
+
+// turnAway sets whether clients are sent to other brokers; see broker.Server.TurnAway.
+func (n *Node) turnAway(on bool) {
+	if n.serverMade.Load() {
+		n.server.TurnAway(on)
+	}
+}

@@ -60,6 +60,8 @@ type Layout struct {
 	// Controllers are processes of their own, with the node ids from 101 on.
 	// Where there is none, every broker is a controller too.
 	Controllers []Place
+	// Voters, if it is not 0, lets only so many of the brokers be controllers too.
+	Voters int
 	// Release is that of Apache Kafka, KafkaVersion where it is empty.
 	Release string
 }
@@ -135,7 +137,7 @@ func (l Layout) members() ([]member, error) {
 	var out []member
 	for i, p := range l.Brokers {
 		m := member{Place: p, id: i + 1, broker: port()}
-		if len(l.Controllers) == 0 {
+		if len(l.Controllers) == 0 && (l.Voters == 0 || i < l.Voters) {
 			m.controller = port()
 		}
 		out = append(out, m)

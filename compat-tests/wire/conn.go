@@ -32,6 +32,9 @@ func Dial(addr string) (*Conn, error) {
 	return &Conn{Timeout: 15 * time.Second, c: c}, nil
 }
 
+// Over uses a connection that is open already, and lets a request take up to timeout.
+func Over(c net.Conn, timeout time.Duration) *Conn { return &Conn{Timeout: timeout, c: c} }
+
 // Close closes the connection.
 func (c *Conn) Close() error { return c.c.Close() }
 

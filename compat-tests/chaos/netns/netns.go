@@ -2,7 +2,7 @@
 // network namespaces joined by a bridge, so that brokers can be cut off from
 // each other while clients still reach them. The bridge is in a namespace too,
 // where no firewall of this machine sees what goes over it. It needs root, ip
-// and iptables.
+// and nft (nftables).
 package netns
 
 import (
@@ -29,7 +29,7 @@ func Supported() error {
 	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
 		return errors.New("network namespaces need Linux and root")
 	}
-	for _, program := range []string{"ip", "iptables", "nsenter"} {
+	for _, program := range []string{"ip", "nft", "nsenter"} {
 		if _, err := exec.LookPath(program); err != nil {
 			return err
 		}
@@ -37,8 +37,14 @@ func Supported() error {
 	return nil
 }
 
-// New makes the networks of n brokers. Close takes them away.
+// mostHosts is how many brokers have room in the network's addresses.
+const mostHosts = 240
+
+// New makes the networks of n brokers. Close takes them away. A process can have one Net at a time.
 func New(n int) (*Net, error) {
+	if n > mostHosts {
+		return nil, fmt.Errorf("a network has room for %d brokers, not for %d", mostHosts, n)
+	}
 	pid := os.Getpid()
 	x := &Net{name: fmt.Sprintf("gch%d", pid%1_000_000), prefix: fmt.Sprintf("10.%d.%d.", 64+pid/256%64, pid%256)}
 	if err := x.make(n); err != nil {
@@ -83,6 +89,11 @@ func (x *Net) make(n int) error {
 				return err
 			}
 		}
+		if err := x.nft(i, "add table ip faults",
+			"add chain ip faults in { type filter hook input priority 0; }",
+			"add chain ip faults out { type filter hook output priority 0; }"); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -100,49 +111,78 @@ func (x *Net) Command(i int) []string {
 // Cut drops everything that broker i gets from the others (in), or sends to
 // them (out), until Heal.
 func (x *Net) Cut(i int, others []int, in, out bool) error {
+	var matches []string
 	for _, o := range others {
 		if in {
-			if err := x.iptables(i, "-A", "INPUT", "-s", x.Host(o), "-j", "DROP"); err != nil {
-				return err
-			}
+			matches = append(matches, "in ip saddr "+x.Host(o))
 		}
 		if out {
-			if err := x.iptables(i, "-A", "OUTPUT", "-d", x.Host(o), "-j", "DROP"); err != nil {
-				return err
-			}
+			matches = append(matches, "out ip daddr "+x.Host(o))
 		}
 	}
-	return nil
+	return x.drop(i, matches...)
 }
 
 // CutPorts drops what goes between node i and others to or from TCP ports,
 // until Heal.
 func (x *Net) CutPorts(i int, others []int, ports ...string) error {
+	var matches []string
 	for _, o := range others {
 		for _, port := range ports {
-			for _, end := range []string{"--dport", "--sport"} {
-				for _, way := range [][]string{{"INPUT", "-s"}, {"OUTPUT", "-d"}} {
-					if err := x.iptables(i, "-A", way[0], way[1], x.Host(o), "-p", "tcp", end, port, "-j", "DROP"); err != nil {
-						return err
-					}
-				}
+			for _, end := range []string{" tcp dport ", " tcp sport "} {
+				matches = append(matches, "in ip saddr "+x.Host(o)+end+port, "out ip daddr "+x.Host(o)+end+port)
 			}
 		}
 	}
-	return nil
+	return x.drop(i, matches...)
+}
+
+// Unplug drops all packets of broker i, those of clients too, until Heal.
+func (x *Net) Unplug(i int) error { return x.drop(i, "in iifname eth0", "out oifname eth0") }
+
+// Lose drops a random share of the packets that broker i receives, until Heal.
+func (x *Net) Lose(i int, percent float64) error {
+	return x.drop(i, fmt.Sprintf("in iifname eth0 numgen random mod 10000 < %.0f counter", percent*100))
+}
+
+// Lost returns how many packets of broker i Lose has dropped.
+func (x *Net) Lost(i int) (packets int, err error) {
+	out, err := exec.Command("nsenter", x.Command(i)[1], "nft", "list chain ip faults in").Output()
+	if err != nil {
+		return 0, err
+	}
+	_, counter, _ := strings.Cut(string(out), "counter packets ")
+	_, err = fmt.Sscan(counter, &packets)
+	return packets, err
 }
 
 // Heal ends all cuts.
 func (x *Net) Heal() error {
 	var failed error
 	for i := range x.spaces {
-		failed = errors.Join(failed, x.iptables(i, "-F"))
+		failed = errors.Join(failed, x.HealOne(i))
 	}
 	return failed
 }
 
-func (x *Net) iptables(i int, args ...string) error {
-	return run("ip", append([]string{"netns", "exec", x.spaces[i], "iptables", "-w"}, args...)...)
+// HealOne ends the cuts that were made for broker i.
+func (x *Net) HealOne(i int) error { return x.nft(i, "flush table ip faults") }
+
+// drop adds a rule for each match, which begins with the name of its chain.
+func (x *Net) drop(i int, matches ...string) error {
+	if len(matches) == 0 {
+		return nil
+	}
+	rules := make([]string, len(matches))
+	for n, match := range matches {
+		rules[n] = "add rule ip faults " + match + " drop"
+	}
+	return x.nft(i, rules...)
+}
+
+// nft runs commands in the network of broker i. They take effect together.
+func (x *Net) nft(i int, commands ...string) error {
+	return run("nsenter", x.Command(i)[1], "nft", strings.Join(commands, "; "))
 }
 
 // Close takes the networks away, and with the bridge's its way from here. The

@@ -108,15 +108,36 @@ const (
 
 // Fail breaks the disk: every call on it answers EIO, and what was not synced
 // is lost.
-func (v *Volume) Fail() error {
+func (v *Volume) Fail() error { return v.control(shutdown, withoutFlushing) }
+
+// The requests that fsfreeze makes.
+const (
+	freeze = 0xc0045877 // _IOWR('X', 119, int)
+	thaw   = 0xc0045878
+)
+
+// Stall makes every write to the disk hang until Resume. A process that hangs there cannot be killed.
+func (v *Volume) Stall() error { return v.control(freeze, 0) }
+
+// Resume ends Stall.
+func (v *Volume) Resume() error { return v.control(thaw, 0) }
+
+// control makes a request of the volume's file system, and never of the file system around it.
+func (v *Volume) control(request uintptr, argument uint32) error {
 	d, err := os.Open(v.dir)
 	if err != nil {
 		return err
 	}
 	defer d.Close()
-	how := uint32(withoutFlushing)
-	if _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, d.Fd(), shutdown, uintptr(unsafe.Pointer(&how))); errno != 0 {
-		return fmt.Errorf("shut %s down: %w", v.dir, errno)
+	var own, around syscall.Stat_t
+	if err := errors.Join(syscall.Fstat(int(d.Fd()), &own), syscall.Stat(filepath.Dir(v.dir), &around)); err != nil {
+		return err
+	}
+	if own.Dev == around.Dev {
+		return fmt.Errorf("%s is not mounted", v.dir)
+	}
+	if _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, d.Fd(), request, uintptr(unsafe.Pointer(&argument))); errno != 0 {
+		return fmt.Errorf("request %#x to the file system at %s: %w", request, v.dir, errno)
 	}
 	return nil
 }

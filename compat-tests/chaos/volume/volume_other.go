@@ -29,3 +29,9 @@ func (*Volume) Restore() error { return errNotHere }
 
 // Close is for Linux.
 func (*Volume) Close() error { return errNotHere }
+
+// Stall is for Linux.
+func (*Volume) Stall() error { return errNotHere }
+
+// Resume is for Linux.
+func (*Volume) Resume() error { return errNotHere }

@@ -1,0 +1,184 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/compat-tests/wire"
+)
+
+// connection is a connection to one broker, which is opened again after an error.
+type connection struct {
+	address string
+	open    *wire.Conn
+}
+
+func (c *connection) ask(ctx context.Context, timeout time.Duration, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if c.open == nil {
+		nc, err := new(net.Dialer).DialContext(ctx, "tcp", c.address)
+		if err != nil {
+			return nil, err
+		}
+		c.open = wire.Over(nc, recoveryLimit)
+	}
+	open := c.open
+	stop := context.AfterFunc(ctx, func() { _ = open.Close() })
+	resp, err := open.Do(req)
+	if !stop() || err != nil {
+		c.close()
+	}
+	return resp, err
+}
+
+func (c *connection) close() {
+	if c.open != nil {
+		_ = c.open.Close()
+		c.open = nil
+	}
+}
+
+// metadataRequest asks for a topic, or only for the brokers if the name is empty.
+func metadataRequest(topic string) *kmsg.MetadataRequest {
+	req := &kmsg.MetadataRequest{Version: 8, Topics: []kmsg.MetadataRequestTopic{}}
+	if topic != "" {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
+	}
+	return req
+}
+
+// writer is a producer for one partition without backoffs or cached leaders, so that its times are the cluster's.
+type writer struct {
+	topic     string
+	partition int32
+	acks      int16
+	timeout   time.Duration
+	// brokers are those that the writer uses.
+	brokers []int32
+	conns   map[int32]*connection
+	asked   int
+	// leader is 0 while it is not known, and found is when the writer learned of it.
+	leader int32
+	found  time.Time
+}
+
+func (c *cluster) newWriter(topic string, partition int, brokers []int32) *writer {
+	w := &writer{topic: topic, partition: int32(partition), acks: -1, timeout: recoveryLimit, brokers: brokers, conns: map[int32]*connection{}}
+	for _, id := range brokers {
+		w.conns[id] = &connection{address: c.node(id).Addr}
+	}
+	return w
+}
+
+func (w *writer) close() {
+	for _, c := range w.conns {
+		c.close()
+	}
+}
+
+var errNoLeader = errors.New("the partition has no leader among the writer's brokers")
+
+// findLeader asks the next of the brokers.
+func (w *writer) findLeader(ctx context.Context) error {
+	w.asked++
+	resp, err := w.conns[w.brokers[w.asked%len(w.brokers)]].ask(ctx, w.timeout, metadataRequest(w.topic))
+	if err != nil {
+		return err
+	}
+	for _, p := range resp.(*kmsg.MetadataResponse).Topics[0].Partitions {
+		if p.Partition == w.partition && slices.Contains(w.brokers, p.Leader) {
+			w.leader = p.Leader
+			if w.found.IsZero() {
+				w.found = time.Now()
+			}
+			return nil
+		}
+	}
+	return errNoLeader
+}
+
+// write makes one attempt to write a record.
+func (w *writer) write(ctx context.Context, value string) error {
+	if w.leader == 0 {
+		if err := w.findLeader(ctx); err != nil {
+			return err
+		}
+	}
+	batch := wire.NewBatch(time.Now().UnixMilli(), wire.Rec{Value: []byte(value)})
+	resp, err := w.conns[w.leader].ask(ctx, w.timeout, &kmsg.ProduceRequest{
+		Version: 8, Acks: w.acks, TimeoutMillis: 30_000,
+		Topics: []kmsg.ProduceRequestTopic{{
+			Topic: w.topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: w.partition, Records: batch.Bytes()}},
+		}},
+	})
+	if err == nil {
+		err = kerr.ErrorForCode(resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
+	}
+	if err != nil {
+		w.leader = 0
+	}
+	return err
+}
+
+// writeSteadily writes ten records a second to each partition of a topic, through some brokers, until stop is called.
+// It gives up on a response after a second.
+func (c *cluster) writeSteadily(ctx context.Context, topic string, partitions int, brokers []int32) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	for partition := range partitions {
+		running.Go(func() {
+			w := c.newWriter(topic, partition, brokers)
+			defer w.close()
+			for w.timeout = time.Second; ctx.Err() == nil; _ = sleep(ctx, 100*time.Millisecond) {
+				_ = w.write(ctx, "steady") // the next record follows in any case
+			}
+		})
+	}
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// readAll counts the records of a topic by their values. It writes a last record to each partition, to know the end.
+func (c *cluster) readAll(ctx context.Context, topic string, partitions int) (map[string]int, error) {
+	const last = "the last record"
+	for partition := range partitions {
+		w := c.newWriter(topic, partition, c.ids())
+		defer w.close()
+		if err := poll(ctx, 100*time.Millisecond, "a write", func(ctx context.Context) error { return w.write(ctx, last) }); err != nil {
+			return nil, err
+		}
+	}
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.addresses(c.ids())...), kgo.ConsumeTopics(topic))
+	if err != nil {
+		return nil, err
+	}
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(ctx, recoveryLimit)
+	defer cancel()
+	counts, ended := map[string]int{}, map[int32]bool{}
+	for len(ended) < partitions {
+		fetches := cl.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return nil, err
+		}
+		fetches.EachRecord(func(r *kgo.Record) {
+			if string(r.Value) == last {
+				ended[r.Partition] = true
+			} else {
+				counts[string(r.Value)]++
+			}
+		})
+	}
+	return counts, nil
+}

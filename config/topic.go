@@ -47,6 +47,11 @@ type TopicConfig struct {
 	RemoteDeleteOnDisable bool  // remote.log.delete.on.disable
 	LocalRetentionBytes   int64 // -2: RetentionBytes
 	LocalRetentionMs      int64 // -2: RetentionMs
+	RemoteCopyLagMs       int64 // -1: the local retention
+	RemoteCopyLagBytes    int64 // -1: the local retention
+	// Backup says that the broker has a bucket and remote.backup.enable=true. BackedUp says that this topic is neither tiered nor
+	// left out of that backup.
+	Backup, BackedUp bool
 
 	// Strict is true for batch.validation=strict, which validates batches as thoroughly as Kafka does.
 	Strict bool
@@ -98,9 +103,13 @@ func (v *Values) Topic(overrides map[string]string) TopicConfig {
 		RemoteDeleteOnDisable:     get("remote.log.delete.on.disable").flag,
 		LocalRetentionBytes:       num("local.retention.bytes"),
 		LocalRetentionMs:          num("local.retention.ms"),
+		RemoteCopyLagMs:           num("remote.copy.lag.ms"),
+		RemoteCopyLagBytes:        num("remote.copy.lag.bytes"),
+		Backup:                    v.HasBucket() && v.Bool("remote.backup.enable"),
 		Strict:                    get("batch.validation").Raw == "strict",
 		DeletionPaused:            v.Bool("log.deletion.paused"),
 	}
+	c.BackedUp = c.Backup && !c.RemoteStorage && !c.RemoteCopyDisable
 	if internal := get("internal.segment.bytes"); !internal.Null {
 		c.SegmentBytes = int32(internal.num)
 	}

@@ -19,6 +19,8 @@ type ConfigRules struct {
 	// client, with the code of the *kerr.Error in its chain or else
 	// INVALID_CONFIG.
 	Validate func(r ConfigResource, configs map[string]string, changed []string) error
+	// ValidateChange checks a change of a topic's configs that Validate has accepted. It may be nil.
+	ValidateChange func(old, next map[string]string) error
 	// IsList says whether APPEND and SUBTRACT apply to a key.
 	IsList func(t ConfigType, key string) bool
 	// Default returns the value of a key that was not set: what APPEND and
@@ -103,6 +105,12 @@ func alterConfig(img *Image, env *Env, a ConfigAlteration, d *ConfigDecision) {
 	if err, message := env.Rules.check(a.Resource, next, changed); err != nil {
 		r.fail(err, message)
 		return
+	}
+	if validate := env.Rules.ValidateChange; validate != nil && a.Resource.Type == ConfigTopic {
+		if err := validate(old, next); err != nil {
+			r.fail(kerr.InvalidConfig, err.Error())
+			return
+		}
 	}
 	if problem := minISRProblem(img, a.Resource, a.Ops, next); problem != "" {
 		r.fail(kerr.InvalidConfig, problem)

@@ -65,6 +65,8 @@ type rules struct {
 	// ends and epochs are what the replicas have reported of their logs. ends is nil if nobody asks them.
 	ends   map[int32]LogEnd
 	epochs map[int32][]EpochStart
+	// tier is the partition's tier key, if logs were reported.
+	tier *Tier
 }
 
 // electable says whether a broker is active and has a session.
@@ -93,6 +95,9 @@ func (i *Image) rulesOf(env *Env, t *Topic) rules {
 // at makes the rules of a topic those of one of its partitions.
 func (r *rules) at(img *Image, env *Env, topic ID, n int32) {
 	r.active, r.ends, r.epochs = img.activeAt(topic, n), env.LogEnds.of(topic, n), env.LogEpochs[PartitionID{topic, n}]
+	if r.tier = nil; len(r.ends) > 0 {
+		r.tier = img.Tier(topic, n)
+	}
 	if r.health = nil; r.anyDegraded {
 		r.health = img.healthAt(topic, n)
 	}

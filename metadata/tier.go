@@ -62,6 +62,16 @@ func (k *Tier) ContinuedBy(logEnd int64, epochAtEnd int32) bool {
 	return logEnd >= k.End && (epochAtEnd < 0 || k.Epoch < 0 || epochAtEnd == k.Epoch)
 }
 
+// continuingTier returns the candidates whose logs pass T3, or nil if the partition is not tiered. Any other leader would begin
+// again at End, and lose what these logs have after it. Local retention stays below End, so among these logs no offset that an
+// election compares is missing for that reason.
+func (r *rules) continuingTier(candidates []int32) []int32 {
+	if !r.tier.IsTiered() {
+		return nil
+	}
+	return keep(candidates, func(id int32) bool { return r.continues(id, LogEnd{Epoch: r.tier.Epoch, Offset: r.tier.End}) })
+}
+
 func (k *Tier) valid() bool {
 	return 0 <= k.Start && k.Start <= k.End && k.Bytes >= 0 && (k.Start == k.End) == (k.Object == TierObject{})
 }

@@ -12,7 +12,8 @@ import (
 const DeleteToHighWatermark = -1
 
 // DeleteRecords makes the records below before unreadable on this replica, the
-// leader, at once; the returned wait ends when the other replicas followed.
+// leader, at once; the returned wait ends when the other replicas followed. In a tiered
+// partition they become unreadable when the tier key has the new start.
 //
 // Errors: OFFSET_OUT_OF_RANGE (negative or above the high watermark),
 // POLICY_VIOLATION (a topic that is only compacted, or a shadow), INVALID_TOPIC_EXCEPTION
@@ -39,7 +40,7 @@ func (p *Partition) DeleteRecords(before int64) (*LowWatermarkWait, error) {
 	if before < 0 {
 		return nil, fmt.Errorf("%w: %d is no offset", kerr.OffsetOutOfRange, before)
 	}
-	if err := log.SetLogStartOffset(before); err != nil {
+	if err := p.raiseStart(log, before); err != nil {
 		return nil, err
 	}
 	p.mu.Lock()
@@ -93,7 +94,11 @@ func (p *Partition) lowMoved() {
 	if len(p.lows) == 0 {
 		return
 	}
-	low := p.log.Load().LogStartOffset()
+	log := p.log.Load()
+	if p.startsInKey(log) && !p.Tier().IsTiered() {
+		return // the first tier key is on its way, and must have the new start
+	}
+	low := min(log.LogStartOffset(), p.tierStart(log))
 	for _, r := range p.followers {
 		if p.eligible(r.ID) {
 			low = min(low, r.LogStart)

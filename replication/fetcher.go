@@ -688,10 +688,17 @@ func (f *fetcher) rebase(ctx context.Context, n *followed) error {
 	if leader, ok := f.link.(PreviousEpochs); ok && err == nil && start > n.at.Offset {
 		start, previous, err = leader.PreviousEpoch(ctx, req)
 	}
+	var producers []byte
+	if err == nil && start > n.at.Offset {
+		producers, err = n.p.leadersProducers(ctx, n.epoch, start)
+	}
 	if err != nil {
 		return err
 	}
 	changed, err := n.p.rebase(n.epoch, start, end, previous)
+	if err == nil && changed && producers != nil {
+		err = n.p.setProducers(n.epoch, producers)
+	}
 	switch {
 	case err != nil:
 		return err

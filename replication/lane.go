@@ -268,6 +268,7 @@ func (l *lane) apply(t *turn) {
 	if first {
 		return // what follows is for replicas that were there before
 	}
+	l.applyTiers(delta, t.img)
 	if delta.Link {
 		l.applyLink(before, t)
 	}
@@ -496,13 +497,14 @@ func (l *lane) assign(p *Partition, part *metadata.Partition, t *turn) {
 		// leader elected, or us in another epoch.
 		leader = metadata.NoLeader
 	}
+	l.applyTier(p, t.img)
 	changed, err := p.assign(assignment{
 		leader: leader, leaderEpoch: part.LeaderEpoch, partitionEpoch: part.PartitionEpoch,
 		replicas: part.Replicas, isr: part.ISR, recovering: part.Recovering, givingBack: part.GivingBack,
 		link: linkOf(t.img, p.id, p.index), moving: moving(t.img, part),
 	})
 	if err != nil {
-		m.opts.Log.Error().Err(err).Stringer("partition", p.TopicPartition()).Msg("cannot lead: writing the leader epoch failed")
+		m.opts.Log.Error().Err(err).Stringer("partition", p.TopicPartition()).Msg("cannot lead the partition")
 	}
 	m.show(p)
 	leads := leader == m.opts.NodeID

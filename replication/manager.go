@@ -57,6 +57,8 @@ type Options struct {
 	// Stalled is called when a log directory has stalled, so that the connections whose requests hang
 	// can be closed. It must not block, and may be nil.
 	Stalled func()
+	// Tiering is nil without a bucket. A node sets it to its tier.Copier.
+	Tiering Tiering
 }
 
 // Manager holds the partitions of this broker and keeps them as metadata says.
@@ -173,6 +175,7 @@ func New(o Options) *Manager {
 		maxLagMs:    o.Config.Int64("replica.lag.time.max.ms"),
 		brokerState: m.brokerState, registration: m.registration,
 		offline: m.replicaOffline, isrChanges: new(ISRChanges), degraded: new(atomic.Pointer[metadata.Image]),
+		tiering: o.Tiering,
 	}
 	if o.elapsed == nil {
 		began := o.Now()
@@ -548,6 +551,7 @@ func logConfig(c config.TopicConfig) storage.LogConfig {
 	if c.Strict {
 		v = storage.Strict
 	}
+	remote := remoteConfig(c)
 	if c.DeletionPaused {
 		c.RetentionMs, c.RetentionBytes = -1, -1
 		c.MinCompactionLagMs, c.MaxCompactionLagMs = math.MaxInt64, math.MaxInt64
@@ -562,7 +566,7 @@ func logConfig(c config.TopicConfig) storage.LogConfig {
 		Compression: c.Compression, GzipLevel: c.GzipLevel, LZ4Level: c.LZ4Level, ZstdLevel: c.ZstdLevel,
 		Preallocate: c.Preallocate, Validation: v,
 		DeleteRetentionMs: c.DeleteRetentionMs, MinCompactionLagMs: c.MinCompactionLagMs, MaxCompactionLagMs: c.MaxCompactionLagMs,
-		MinCleanableRatio: c.MinCleanableRatio,
+		MinCleanableRatio: c.MinCleanableRatio, Remote: remote,
 	}
 }
 

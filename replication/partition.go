@@ -74,6 +74,8 @@ type Partition struct {
 	pending  *pendingChange
 	handover handover
 
+	tier tierState
+
 	// syncingCopies counts the appends of a follower that wait for an fsync.
 	syncingCopies atomic.Int32
 	// unbroken is not nil while this replica catches up and can have missed no tombstone or marker.
@@ -123,6 +125,7 @@ type environment struct {
 	// it.
 	leaderThrottle, followerThrottle *throttle
 	isrChanges                       *ISRChanges
+	tiering                          Tiering // nil without a bucket
 	source                           *fromSource
 }
 
@@ -391,8 +394,11 @@ func (p *Partition) appendChecked(c *Checked, beforeSync func()) (storage.Append
 		// A new leader may have the batches that this one lacks, and the producer would give up on a gap that is none.
 		return res, fmt.Errorf("%w: a sequence is missing, and this broker cannot confirm that it still leads", kerr.NotLeaderForPartition)
 	}
-	if err != nil || res.Duplicate {
-		return res, err
+	if err != nil {
+		return res, p.withBucketTrouble(err)
+	}
+	if res.Duplicate {
+		return res, nil
 	}
 	p.mu.Lock()
 	p.appended(res.LastOffset+1, int64(c.bytes))

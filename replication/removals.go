@@ -59,12 +59,12 @@ func (p *Partition) noteLag(replica int32, offset, nowMs int64) {
 	}
 }
 
-// firstNeededRemoval is the offset from which a fetching follower still needs tombstones and markers. The leader waits longer
-// for a follower's next fetch than the follower relies on.
+// firstNeededRemoval is the offset from which a fetching follower or the copier still needs tombstones and markers. The leader
+// waits longer for a follower's next fetch than the follower relies on.
 func (p *Partition) firstNeededRemoval() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	first := int64(math.MaxInt64)
+	first := offsetAt(&p.tier.removalsFrom)
 	for _, f := range p.lagging {
 		if p.env.clockMs()-f.atMs <= 2*p.env.maxCopyPause().Milliseconds() {
 			first = min(first, f.offset)

@@ -72,6 +72,13 @@ func (p *Partition) assign(a assignment) (changed bool, err error) {
 		return changed, nil
 	}
 	begins := p.isLeader() && (changed || switched)
+	if begins && (!wasLeader || !s.ofSource()) { // the copier handles what the source of a mirror topic has cut
+		if err := p.continueTier(); err != nil {
+			s.offline = err
+			p.fail(kerr.KafkaStorageError)
+			return changed, err
+		}
+	}
 	if begins {
 		s.epochStart = p.log.Load().LogEndOffset()
 	}
@@ -95,7 +102,8 @@ func (p *Partition) assign(a assignment) (changed bool, err error) {
 		if s.leader < 0 {
 			p.SendAway() // as who comes now is
 		}
-		p.followers = nil
+		p.followers, p.tier.wantedStart = nil, 0
+		p.tier.cutTo.Store(nil)
 		p.acks.failAll(kerr.NotLeaderForPartition)
 		p.failLows(kerr.NotLeaderForPartition)
 	}

@@ -184,10 +184,10 @@ func (p *Partition) followSourceStart(log *storage.Log) error {
 	p.mu.Lock()
 	start := min(p.copying.sourceStart, p.watermark.Load())
 	p.mu.Unlock()
-	if start <= log.LogStartOffset() {
+	if start <= p.tierStart(log) {
 		return nil
 	}
-	if err := log.SetLogStartOffset(start); err != nil {
+	if err := p.raiseStart(log, start); err != nil || p.startsInKey(log) {
 		return err
 	}
 	p.mu.Lock()
@@ -204,6 +204,7 @@ func (p *Partition) followSourceStart(log *storage.Log) error {
 func (p *Partition) cutAsLeader(start, end int64) {
 	s, c := &p.state, p.copying
 	s.epochStart = min(s.epochStart, p.logEnd)
+	p.noteCut(p.logEnd)
 	for i, r := range p.followers {
 		p.followers[i] = NewReplica(r.ID, s.isr.InMaximal(r.ID), p.env.clockMs())
 	}

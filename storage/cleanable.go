@@ -53,8 +53,8 @@ func (l *Log) cleanable(now time.Time) (cleanJob, error) {
 	segs := *l.segs.Load()
 	sealed := segs[:len(segs)-1]
 	n := len(sealed) // as many segments may be cleaned
-	if stable := l.LastStableOffset(); stable < segs[n].base {
-		n = max(floorSegment(sealed, stable), 0)
+	if below := l.cleanableForCopy(now, min(l.LastStableOffset(), segs[n].base)); below < segs[n].base {
+		n = max(floorSegment(sealed, below), 0)
 	}
 	first := max(floorSegment(sealed, j.from), 0)
 	n, err := l.oldEnough(sealed[:n], first, now)

@@ -43,6 +43,7 @@ type LogConfig struct {
 	MinCompactionLagMs   int64
 	MaxCompactionLagMs   int64
 	MinCleanableRatio    float64
+	Remote               RemoteConfig
 }
 
 // DefaultLogConfig returns Kafka's defaults.

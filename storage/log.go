@@ -95,6 +95,7 @@ type Log struct {
 	indexRemade atomic.Bool // a segment may have remade set
 
 	keepRemovalsFrom atomic.Pointer[func() int64] // see KeepRemovalsFrom
+	copied           atomic.Pointer[copiedState]  // nil unless there is a bucket
 
 	removed atomic.Bool // by DeleteLog
 	moving  atomic.Bool // a Move is under way

@@ -103,6 +103,7 @@ func (mv *Move) handOver() error {
 	n.hw.Store(l.hw.Load())
 	n.mayBeCommitted = l.mayBeCommitted
 	n.keepRemovalsFrom.Store(l.keepRemovalsFrom.Load())
+	n.copied.Store(l.copied.Load())
 	n.recoveryPoint.Store(l.tail.end)
 	n.firstUnstable.Store(l.firstUnstable.Load())
 	n.txnsEnded.Store(l.txnsEnded.Load())

@@ -74,7 +74,12 @@ func (l *Log) deleteExpired(now time.Time) (n int, doubt *segment, err error) {
 	l.mu.Lock() // so that all is noted of what was appended below end
 	segs, end := *l.segs.Load(), l.tail.end
 	l.mu.Unlock()
-	n, reason, doubt, err := l.expired(segs, end, now)
+	var reason string
+	if l.cfg.Load().Remote.Tiered {
+		n, reason, err = l.expiredLocally(segs, end, now)
+	} else {
+		n, reason, doubt, err = l.expired(segs, end, now)
+	}
 	if err != nil {
 		return 0, nil, l.lookupError(err)
 	}
@@ -106,11 +111,7 @@ func (l *Log) expired(segs []*segment, logEnd int64, now time.Time) (n int, reas
 	cfg, hw, start := l.cfg.Load(), l.hw.Load(), l.start.Load()
 	excess := l.Size() - cfg.RetentionBytes
 	for i, s := range segs {
-		end := logEnd
-		if i+1 < len(segs) {
-			end = segs[i+1].base
-		}
-		size := s.size.Load()
+		end, size := segmentEnd(segs, i, logEnd), s.size.Load()
 		if end > hw || (i+1 == len(segs) && size == 0) {
 			break
 		}

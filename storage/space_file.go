@@ -21,7 +21,7 @@ type reserveFile struct {
 	fs      vfs.FS
 	dir     string
 	bytes   int64
-	half    int64 // of the size that the file should have
+	half    int64        // of the size that the file should have
 	running *atomic.Bool // the broker has started
 }
 

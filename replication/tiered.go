@@ -1,0 +1,238 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/storage"
+)
+
+// This file is what a replica does with the tier key of its partition. tiered_leader.go is what the copier sees of a leader.
+
+// Tiering connects the replicas with the copier (replication/tier).
+type Tiering interface {
+	// Wake asks the copier to look at a partition soon. It does not block.
+	Wake(p *Partition)
+	// Trouble says why records cannot be copied to the bucket now, or returns nil. It does not block.
+	Trouble() error
+	// LeadersProducers asks a leader for Partition.ProducersAtStart.
+	LeadersProducers(ctx context.Context, leader int32, req ProducersRequest) ([]byte, error)
+}
+
+// ProducersRequest asks a leader for the state of the producers at its local log start.
+type ProducersRequest struct {
+	PartitionID
+	LeaderEpoch int32
+	Start       int64
+}
+
+// tierState is the part of a Partition that concerns the bucket. Its zero value is right for a cluster without a bucket.
+type tierState struct {
+	key atomic.Pointer[metadata.Tier]
+	// wantedStart is the log start that DeleteRecords or the source of a mirror topic asks for. It is under Partition.mu.
+	wantedStart int64
+	// cutTo points to the lowest offset to which the leader of a mirror topic has cut its log since the copier last looked.
+	cutTo atomic.Pointer[int64]
+	// removalsFrom points to the offset from which a new series still needs tombstones and markers.
+	removalsFrom atomic.Pointer[int64]
+}
+
+// Tier returns the tier key as this replica has applied it, or nil if the partition has none.
+func (p *Partition) Tier() *metadata.Tier { return p.tier.key.Load() }
+
+// tierStart is the log start that clients are told. Followers are told the start of the local log.
+func (p *Partition) tierStart(log *storage.Log) int64 {
+	key := p.Tier()
+	if !key.IsTiered() {
+		return log.LogStartOffset()
+	}
+	// A new leader's high watermark can be below the key's start for a moment.
+	return min(key.Start, max(p.highWatermark(), log.LogStartOffset()))
+}
+
+// setTier gives the replica its tier key. The files below the start of a tiered log are deleted by the next retention.
+func (p *Partition) setTier(key *metadata.Tier) error {
+	old := p.tier.key.Swap(key)
+	if old == key {
+		return nil
+	}
+	p.role.RLock()
+	defer p.role.RUnlock()
+	log, err := p.usable()
+	if err != nil {
+		return nil //nolint:nilerr // a replica that is offline has nothing to update
+	}
+	if key == nil {
+		log.SetCopied(storage.Copied{})
+		return nil
+	}
+	log.SetCopied(storage.Copied{End: key.End, Epoch: key.Epoch, Tiered: key.Tiered})
+	if old != nil && old.Start == key.Start && old.Tiered == key.Tiered {
+		return nil
+	}
+	if start := min(key.Start, log.HighWatermark()); key.Tiered && start > log.LogStartOffset() {
+		err = log.SetLogStartOffset(start)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for n := p.watches; n != nil; n = n.next {
+		n.w.push(n, 0, false) // the next response carries the new log start
+	}
+	p.lowMoved()
+	return err
+}
+
+// applyTiers gives the lane's replicas the tier keys that have changed.
+func (l *lane) applyTiers(delta *metadata.Delta, img *metadata.Image) {
+	for _, id := range delta.Tiers {
+		if p := l.parts[id]; p != nil {
+			l.applyTier(p, img)
+			l.step()
+		}
+	}
+}
+
+func (l *lane) applyTier(p *Partition, img *metadata.Image) {
+	if err := p.setTier(img.Tier(metadata.ID(p.id), p.index)); err != nil {
+		l.m.opts.Log.Error().Err(err).Stringer("partition", p.TopicPartition()).Msg("cannot raise the log start to that of the tier key")
+	}
+}
+
+func continues(log *storage.Log, key *metadata.Tier) bool {
+	return key.ContinuedBy(log.LogEndOffset(), log.EpochAt(key.End-1))
+}
+
+// continueTier enforces rule T3 for a replica that becomes the leader: a log that lacks the bucket's last record is set aside, and
+// begins again after that record. So an unclean election loses nothing that was copied, and no offset gets a second record. The
+// caller holds role exclusively.
+func (p *Partition) continueTier() error {
+	key, log := p.Tier(), p.log.Load()
+	if !key.IsTiered() || continues(log, key) {
+		return nil
+	}
+	restart := log.SetAsideAndStartAt
+	if log.Size() == 0 {
+		restart = log.TruncateFullyAndStartAt
+	}
+	if err := restart(key.End); err != nil {
+		return fmt.Errorf("the log lacks records that the bucket has, and cannot begin again at offset %d: %w", key.End, err)
+	}
+	p.mu.Lock()
+	p.watermark.Store(log.HighWatermark())
+	p.mu.Unlock()
+	return log.SetPreviousEpoch(key.Epoch)
+}
+
+// startsInKey says whether the log start belongs to the tier key, which only the copier changes. The caller holds role.
+func (p *Partition) startsInKey(log *storage.Log) bool {
+	return p.Tier().IsTiered() || p.env.tiering != nil && log.Config().Remote.Tiered
+}
+
+// raiseStart deletes the records below a committed offset as the leader. For a tiered partition that happens later, when the
+// tier key has the new start. The caller holds role.
+func (p *Partition) raiseStart(log *storage.Log, start int64) error {
+	if !p.startsInKey(log) {
+		return log.SetLogStartOffset(start)
+	}
+	if p.env.tiering == nil {
+		return fmt.Errorf("%w: %s is tiered, and this broker has no remote.storage.url", kerr.KafkaStorageError, p.TopicPartition())
+	}
+	if hw := p.highWatermark(); start > hw {
+		return fmt.Errorf("%w: log start %d above the high watermark %d", kerr.OffsetOutOfRange, start, hw)
+	}
+	p.mu.Lock()
+	higher := start > p.tier.wantedStart
+	p.tier.wantedStart = max(p.tier.wantedStart, start)
+	p.mu.Unlock()
+	if higher {
+		p.env.tiering.Wake(p)
+	}
+	return nil
+}
+
+// ProducersAtStart serves a ProducersRequest.
+func (p *Partition) ProducersAtStart(req ProducersRequest) ([]byte, error) {
+	p.role.RLock()
+	defer p.role.RUnlock()
+	log, err := p.readable(req.LeaderEpoch, false)
+	if err != nil {
+		return nil, err
+	}
+	return log.ProducersAtStart(req.Start)
+}
+
+// leadersProducers is for a follower that is about to begin again at its leader's local log start. It returns nil unless the
+// partition is tiered: only then does that start hide batches that have not expired.
+func (p *Partition) leadersProducers(ctx context.Context, epoch int32, start int64) ([]byte, error) {
+	if !p.Tier().IsTiered() || p.env.tiering == nil {
+		return nil, nil
+	}
+	leader, _, follows := p.followsWhom()
+	if !follows {
+		return nil, nil // the leader of a mirror topic, whose source is asked as a consumer would
+	}
+	return p.env.tiering.LeadersProducers(ctx, leader, ProducersRequest{PartitionID{Topic: p.id, Partition: p.index}, epoch, start})
+}
+
+// setProducers gives a follower that has just begun again the result of leadersProducers.
+func (p *Partition) setProducers(epoch int32, snapshot []byte) error {
+	p.role.RLock()
+	defer p.role.RUnlock()
+	log, err := p.follows(epoch)
+	if err != nil {
+		return err
+	}
+	return log.SetProducers(snapshot)
+}
+
+// withBucketTrouble adds to the error of a full disk that the bucket is the cause, if local retention waits for it.
+func (p *Partition) withBucketTrouble(err error) error {
+	if p.env.tiering == nil || !errors.As(err, new(*storage.FullError)) {
+		return err
+	}
+	if trouble := p.env.tiering.Trouble(); trouble != nil {
+		return fmt.Errorf("%w; tiered topics keep their records on disk, because %s", err, trouble.Error())
+	}
+	return err
+}
+
+// remoteConfig resolves the values of a topic's remote keys that refer to other keys.
+func remoteConfig(c config.TopicConfig) storage.RemoteConfig {
+	r := storage.RemoteConfig{Tiered: c.RemoteStorage, CopyDisabled: c.RemoteCopyDisable, BackedUp: c.BackedUp}
+	if !r.Tiered {
+		return r
+	}
+	r.LocalRetentionMs, r.LocalRetentionBytes = c.EffectiveLocalRetention()
+	orLocal := func(lag, local int64) int64 {
+		if lag == -1 {
+			return local
+		}
+		return lag
+	}
+	ms, bytes := orLocal(c.RemoteCopyLagMs, r.LocalRetentionMs), orLocal(c.RemoteCopyLagBytes, r.LocalRetentionBytes)
+	// A backup must not lack the records that the delay would hold back.
+	if ms != 0 && bytes != 0 && max(ms, bytes) > 0 && !c.Backup {
+		r.CopyLagMs, r.CopyLagBytes = ms, bytes
+	}
+	if c.DeletionPaused {
+		r.LocalRetentionMs, r.LocalRetentionBytes = -1, -1
+	}
+	return r
+}
+
+// noOffset is above all offsets.
+const noOffset = math.MaxInt64
+
+func offsetAt(p *atomic.Pointer[int64]) int64 {
+	if offset := p.Load(); offset != nil {
+		return *offset
+	}
+	return noOffset
+}

@@ -1,0 +1,277 @@
+package storage
+
+import (
+	"errors"
+	"io"
+	"math"
+	"path"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// A Log is what is on disk. This file has all that storage knows about the copy of a log in the bucket: how far the copy goes, so
+// that local retention and the cleaner stay below its end, and the measurements that the copier needs.
+
+// RemoteConfig is the part of a topic's configuration that concerns the bucket.
+type RemoteConfig struct {
+	// Tiered is remote.storage.enable. The local limits then replace RetentionMs and RetentionBytes for the files, and apply
+	// only below Copied.End. CopyDisabled is remote.log.copy.disable.
+	Tiered, CopyDisabled bool
+	// BackedUp says that the bucket has a copy of a log that is not tiered.
+	BackedUp                              bool
+	LocalRetentionMs, LocalRetentionBytes int64 // -1: no limit
+	// CopyLagMs and CopyLagBytes delay the copy of a segment until one of them is reached. 0 means that there is no delay at all,
+	// and -1 that this limit is never reached.
+	CopyLagMs, CopyLagBytes int64
+}
+
+// Copied says how much of a log is in the bucket.
+type Copied struct {
+	// End is the offset after the bucket's last record, and Epoch is the leader epoch of that record, or -1.
+	End   int64
+	Epoch int32
+	// Tiered says that readers get the records below End from the bucket if the disk lacks them.
+	Tiered bool
+}
+
+type copiedState struct {
+	Copied
+	// cleanerHeldMs is when the cleaner first had to wait at this End, or 0.
+	cleanerHeldMs atomic.Int64
+}
+
+// cleanerPatience is how long the cleaner waits for a copy that does not advance.
+const cleanerPatience = time.Hour
+
+// SetCopied tells the log how far the bucket has it.
+func (l *Log) SetCopied(c Copied) {
+	if old := l.copied.Load(); old == nil || old.Copied != c {
+		l.copied.Store(&copiedState{Copied: c})
+	}
+}
+
+// CleanedBelow is the offset below which this replica's cleaner may have removed records, or -1.
+func (l *Log) CleanedBelow() int64 { return l.cleaned.Load() }
+
+// cleanableForCopy is the offset below which the cleaner may work now. The copier has to begin a whole new copy once the cleaner has
+// passed it, because a tombstone may be gone. That is expensive, but better than a disk that stays full.
+func (l *Log) cleanableForCopy(now time.Time, wanted int64) int64 {
+	if !l.cfg.Load().Remote.BackedUp {
+		return wanted
+	}
+	l.copied.CompareAndSwap(nil, new(copiedState))
+	c := l.copied.Load()
+	if c.End >= wanted {
+		return wanted
+	}
+	c.cleanerHeldMs.CompareAndSwap(0, now.UnixMilli())
+	if l.Full() != nil || now.UnixMilli()-c.cleanerHeldMs.Load() >= cleanerPatience.Milliseconds() {
+		return wanted
+	}
+	return c.End
+}
+
+// deletableBelow is the offset below which the bucket has this log's records (rule T2).
+func (l *Log) deletableBelow(logEnd int64) int64 {
+	c := l.copied.Load()
+	if c == nil || !c.Tiered || logEnd < c.End {
+		return 0
+	}
+	if epoch := l.EpochAt(c.End - 1); epoch >= 0 && c.Epoch >= 0 && epoch != c.Epoch {
+		return 0
+	}
+	return c.End
+}
+
+// expiredLocally is expired for a tiered log.
+func (l *Log) expiredLocally(segs []*segment, logEnd int64, now time.Time) (n int, reason string, err error) {
+	cfg, start := l.cfg.Load().Remote, l.start.Load()
+	below, excess := min(l.deletableBelow(logEnd), l.hw.Load()), l.Size()-cfg.LocalRetentionBytes
+	for i, s := range segs {
+		end, size := segmentEnd(segs, i, logEnd), s.size.Load()
+		switch {
+		case i+1 < len(segs) && end <= start:
+			reason = "below the log start"
+		case end > below || i+1 == len(segs) && size == 0:
+			return n, reason, nil
+		case cfg.LocalRetentionBytes >= 0 && excess >= size:
+			reason = "local.retention.bytes"
+		default:
+			if aged, err := s.agedFor(cfg.LocalRetentionMs, now); !aged {
+				return n, reason, err
+			}
+			reason = "local.retention.ms"
+		}
+		excess -= size
+		n++
+	}
+	return n, reason, nil
+}
+
+func segmentEnd(segs []*segment, i int, logEnd int64) int64 {
+	if i+1 < len(segs) {
+		return segs[i+1].base
+	}
+	return logEnd
+}
+
+// agedFor says whether a segment is older than ms by its timestamps or by its arrival, whichever is older. Nothing is lost if that
+// is wrong, and a timestamp in the future must not keep a segment on disk. A negative ms is never reached.
+func (s *segment) agedFor(ms int64, now time.Time) (bool, error) {
+	if ms < 0 {
+		return false, nil
+	}
+	newest := s.lastAppend()
+	claimed, _, err := s.maxTimestamp()
+	var corrupt *CorruptError
+	if err != nil && !errors.As(err, &corrupt) {
+		return false, err
+	}
+	if err == nil && claimed >= 0 {
+		newest = min(newest, claimed)
+	}
+	return now.UnixMilli()-newest > ms, nil
+}
+
+// ExpiredBelow returns where the log would start if retention.ms and retention.bytes applied to the disk alone.
+func (l *Log) ExpiredBelow(now time.Time) (int64, error) {
+	l.mu.Lock()
+	segs, end := *l.segs.Load(), l.tail.end
+	l.mu.Unlock()
+	n, _, _, err := l.expired(segs, end, now)
+	if err != nil {
+		return 0, l.lookupError(err)
+	}
+	if n == 0 {
+		return l.start.Load(), nil
+	}
+	return max(segmentEnd(segs, n-1, end), l.start.Load()), nil
+}
+
+// Backlog describes the part of a log from some offset on.
+type Backlog struct {
+	// Bytes may be too high by up to one segment. SealedBytes leaves the active segment out.
+	Bytes, SealedBytes int64
+	// Sealed counts the segments that take no more appends, and FirstEnd is where the first of them ends. FirstEnd is math.MaxInt64
+	// if there is no such segment.
+	Sealed   int
+	FirstEnd int64
+}
+
+// BacklogFrom describes the log from an offset on. It does no I/O.
+func (l *Log) BacklogFrom(offset int64) Backlog {
+	b := Backlog{FirstEnd: math.MaxInt64}
+	if offset >= l.LogEndOffset() {
+		return b
+	}
+	segs := *l.segs.Load()
+	segs = segs[max(floorSegment(segs, offset), 0):]
+	_, position, _ := segs[0].offsets.searchOffset(offset - segs[0].base)
+	b.Bytes, b.Sealed = sizeOfSegments(segs)-position, len(segs)-1
+	if b.Sealed > 0 {
+		b.FirstEnd, b.SealedBytes = segs[1].base, sizeOfSegments(segs[:b.Sealed])-position
+	}
+	return b
+}
+
+func sizeOfSegments(segs []*segment) (bytes int64) {
+	for _, s := range segs {
+		bytes += s.size.Load()
+	}
+	return bytes
+}
+
+// BytesFrom counts exactly the bytes of the batches that end at or above an offset.
+func (l *Log) BytesFrom(offset int64) (int64, error) {
+	segs := *l.segs.Load()
+	segs = segs[max(floorSegment(segs, offset), 0):]
+	size := l.segmentLimit(segs[0])
+	h, err := segs[0].acquire()
+	if err != nil {
+		return 0, l.lookupError(err)
+	}
+	defer h.release()
+	position, _, err := segs[0].find(h, offset, size)
+	if errors.Is(err, io.EOF) {
+		position, err = size, nil
+	}
+	if err != nil {
+		return 0, l.lookupError(err)
+	}
+	return size - position + sizeOfSegments(segs[1:]), nil
+}
+
+// LaggedBelow returns where the segments from an offset on end that are older than ms, or that are followed by so many bytes. A
+// negative limit is never reached. Without such a segment it returns the offset.
+func (l *Log) LaggedBelow(offset, ms, bytes int64, now time.Time) (int64, error) {
+	logEnd, segs := l.LogEndOffset(), *l.segs.Load()
+	segs = segs[max(floorSegment(segs, offset), 0):]
+	newer := sizeOfSegments(segs)
+	for i, s := range segs {
+		if newer -= s.size.Load(); bytes < 0 || newer < bytes {
+			aged, err := s.agedFor(ms, now)
+			if err != nil {
+				return offset, l.lookupError(err)
+			}
+			if !aged {
+				break
+			}
+		}
+		offset = max(offset, segmentEnd(segs, i, logEnd))
+	}
+	return offset, nil
+}
+
+// ArrivedMs is a time at which all batches of the slice were in the log. The slice is not empty.
+func (s *Slice) ArrivedMs() int64 { return s.segs[max(floorSegment(s.segs, s.UpTo-1), 0)].lastAppend() }
+
+// EachAborted is Aborted with the offsets of the markers. The slice is not empty.
+func (s *Slice) EachAborted(f func(t AbortedTxn, marker int64)) error {
+	err := s.log.eachAborted(s.segs, s.Start, s.UpTo, func(e abortedTxn) { f(AbortedTxn{e.producerID, e.firstOffset}, e.lastOffset) })
+	if err != nil {
+		return s.log.lookupError(err)
+	}
+	return nil
+}
+
+// ProducersAtStart returns the state of the producers at the log start, which must be start, in the form of a snapshot file. The
+// batches of these producers may be only in the bucket, so a follower that begins at start cannot learn the state from the log.
+func (l *Log) ProducersAtStart(start int64) ([]byte, error) {
+	l.hk.Lock()
+	defer l.hk.Unlock()
+	if err := l.inService(); err != nil {
+		return nil, err
+	}
+	if now := l.start.Load(); now != start {
+		return nil, clientErrorf(kerr.OffsetOutOfRange, "the log starts at %d, not at %d", now, start)
+	}
+	ps := newProducers()
+	if err := l.replay(ps, start, nil); err != nil {
+		return nil, l.lookupError(err)
+	}
+	return ps.snapshot(), nil
+}
+
+// SetProducers durably gives a log that was just emptied the result of ProducersAtStart.
+func (l *Log) SetProducers(snapshot []byte) error {
+	l.hk.Lock()
+	defer l.hk.Unlock()
+	if err := l.inService(); err != nil {
+		return err
+	}
+	end := l.LogEndOffset()
+	name := path.Join(l.path, fileName(end, snapshotSuffix))
+	if err := newProducers().restore(name, snapshot); err != nil || end != l.start.Load() {
+		return err
+	}
+	if err := writeFileAtomic(l.fs, name, snapshot); err != nil {
+		return l.dir.failOpen(err)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	err := l.producers.restore(name, snapshot)
+	l.publishTxns()
+	return err
+}

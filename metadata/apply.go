@@ -541,6 +541,7 @@ func (s *brokerState) broker(mode BrokerMode) *Broker {
 		ID: s.id, Epoch: s.epoch, Revision: s.regRevision, Incarnation: ID(s.reg.Incarnation), Rack: s.reg.Rack,
 		// Whatever the record says: no broker is up without an epoch.
 		Fenced:       s.reg.Fenced || s.reg.Pending || s.epoch == 0,
+		Failed:       s.reg.Failed,
 		ShuttingDown: s.reg.ShuttingDown,
 		Cordoned:     s.reg.Cordoned || mode == ModeDrain,
 		Mode:         mode,
@@ -557,7 +558,7 @@ func (s *brokerState) broker(mode BrokerMode) *Broker {
 
 func sameBroker(a, b *Broker) bool {
 	return a.ID == b.ID && a.Epoch == b.Epoch && a.Revision == b.Revision && a.Incarnation == b.Incarnation && a.Rack == b.Rack &&
-		a.Fenced == b.Fenced && a.ShuttingDown == b.ShuttingDown && a.Cordoned == b.Cordoned && slices.Equal(a.Endpoints, b.Endpoints) && a.Offline.Equal(b.Offline) &&
+		a.Fenced == b.Fenced && a.Failed == b.Failed && a.ShuttingDown == b.ShuttingDown && a.Cordoned == b.Cordoned && slices.Equal(a.Endpoints, b.Endpoints) && a.Offline.Equal(b.Offline) &&
 		a.Mode == b.Mode && a.Marked == b.Marked && a.Reported.Equal(b.Reported)
 }
 

@@ -273,7 +273,7 @@ func Form(id string, features map[string]int16, minInsyncReplicas int) []Change 
 // NextBrokerChanges returns the controller's next changes to the brokers, or nothing if no
 // broker needs a change. The caller must sweep the partitions before it calls again.
 //
-// A broker is fenced when it has no liveness record, unless awaited (which may be nil)
+// A broker is fenced when it is declared failed, or has no liveness record, unless awaited (which may be nil)
 // says that the controller still waits for a new record. Fencing is then the only change returned:
 // fencing two brokers from one view could leave a partition that still had an ISR member with
 // none. The same applies to a broker that is shutting down.
@@ -291,7 +291,7 @@ func NextBrokerChanges(img *Image, awaited func(id int32) bool) []Plan {
 	var coming []Plan
 	for _, s := range img.regs {
 		changes, leaves := s.step(img)
-		if changes == nil || leaves && !s.alive() && awaited != nil && awaited(s.id) {
+		if changes == nil || leaves && !s.alive() && !s.reg.Failed && awaited != nil && awaited(s.id) {
 			continue
 		}
 		plan := Plan{Commit: changes, Guard: []Compare{{Key: liveKey(s.id), Target: ModRevision, Revision: s.liveRev}}}
@@ -331,9 +331,9 @@ func (s *brokerState) step(img *Image) (changes []Change, leaves bool) {
 		}, false
 	case reg.Pending:
 		return nil, false // fenced already, and nobody to grant anything
-	case !alive && !reg.Fenced:
+	case (!alive || reg.Failed) && !reg.Fenced:
 		reg.Fenced, reg.ShuttingDown, leaves = true, false, true
-	case alive && reg.Fenced && s.live.Ready && !s.live.Stopping && img.TooOld(s.id) == "":
+	case alive && reg.Fenced && !reg.Failed && s.live.Ready && !s.live.Stopping && img.TooOld(s.id) == "":
 		reg.Fenced = false
 		return append([]Change{s.putReg(reg)}, s.noteServed()...), false
 	case alive && !reg.Fenced && s.live.Stopping && !reg.ShuttingDown:

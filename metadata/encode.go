@@ -89,6 +89,8 @@ type regRecord struct {
 	Cordoned bool `json:"cordoned,omitempty"`
 	// Degraded is Broker.Marked.
 	Degraded Degradation `json:"degraded,omitempty"`
+	// Failed is the mark of DeclareFailed. A controller of an earlier version drops it.
+	Failed bool `json:"failed,omitempty"`
 	// Stamp is the broker epoch in the stamps of the log directories.
 	Stamp int64 `json:"stamp,omitempty"`
 	// Pending registrations wait for the controller to take the former

@@ -120,6 +120,8 @@ type Broker struct {
 	Endpoints []Endpoint
 	// Fenced brokers lead nothing and are shown to no client.
 	Fenced bool
+	// Failed brokers are declared failed by the failure detector. The controller fences them, and keeps them fenced.
+	Failed bool
 	// ShuttingDown brokers are handing over their leadership.
 	ShuttingDown bool
 	// Cordoned brokers get no new replicas: all their log directories are in cordoned.log.dirs, or their Mode is ModeDrain.

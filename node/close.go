@@ -27,6 +27,7 @@ const (
 	closeControllerServer
 	closePeers
 	closeNodes
+	closeHeartbeats
 	closeLogs
 	closeStore
 	closeControllerPort

@@ -36,6 +36,7 @@ import (
 	"github.com/gregor-broker/gregor/node/internal/controllerport"
 	"github.com/gregor-broker/gregor/node/internal/cutover"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
+	"github.com/gregor-broker/gregor/node/internal/liveness"
 	"github.com/gregor-broker/gregor/node/internal/reconcile"
 	"github.com/gregor-broker/gregor/node/internal/rpc"
 	"github.com/gregor-broker/gregor/node/internal/users"
@@ -126,6 +127,8 @@ type Node struct {
 	nodes *peer.Peers
 	// calls are the calls between brokers.
 	calls *rpc.Router
+	// monitor exchanges heartbeats with other nodes; nil in a cluster of one node.
+	monitor *liveness.Monitor
 	// security is set before anything listens.
 	security *security
 	network  Network
@@ -294,7 +297,7 @@ func (n *Node) start(ctx context.Context, o Options) error {
 	if err := n.serve(ctx, o); err != nil {
 		return err
 	}
-	if !n.quorum.alone() || o.Shared {
+	if n.monitor != nil {
 		n.guard(o.Config)
 		if n.quorum.broker {
 			n.background.Go(func() { n.completeTopics(o.Config) })
@@ -479,7 +482,7 @@ func (n *Node) join(ctx context.Context, o Options) error {
 	if n.quorum.broker {
 		n.failures = handler.NewFailures(o.Faults != nil || o.Config.Bool("testing.enable"))
 	}
-	n.nodes = newNodes(o.Config, n.id, n.image, n.dialNode)
+	n.nodes = newNodes(o.Config, n.id, n.image, nodeAddress, n.dialNode)
 	n.onClose(closeNodes, n.nodes.Close)
 	if !n.quorum.broker {
 		return n.joinController(ctx, o)
@@ -517,6 +520,7 @@ func (n *Node) join(ctx context.Context, o Options) error {
 	n.controller = c
 	n.onShutdown(closeController, "controller", func(context.Context) error { return c.Close() })
 	n.security.know(c.Image)
+	n.newMonitor(o)
 	n.newFollow(o)
 	n.registerCalls()
 	if err := n.answerCalls(o); err != nil {
@@ -549,6 +553,7 @@ func (n *Node) joinController(ctx context.Context, o Options) error {
 	n.controller = c
 	n.onShutdown(closeController, "controller", func(context.Context) error { return c.Close() })
 	n.security.know(c.Image)
+	n.newMonitor(o)
 	if err := n.answerCalls(o); err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,22 +10,24 @@ import (
 	"github.com/gregor-broker/gregor/broker/peer"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/liveness"
 )
 
 // newNodes makes the way to the other nodes as parts of the cluster: to the
 // controller, and to brokers where they listen for brokers.
-func newNodes(v *config.Values, id int32, image func() *metadata.Image, connect dial) *peer.Peers {
+func newNodes(v *config.Values, id int32, image func() *metadata.Image, address addressOf, connect dial) *peer.Peers {
 	listener := v.InterBrokerListener()
 	return peer.New(peer.Options{
 		ClientID: fmt.Sprintf("node-%d", id),
-		Address:  func(id int32) (string, bool) { return nodeAddress(image(), id, listener) },
+		Address:  func(id int32) (string, bool) { return address(image(), id, listener) },
 		Dial:     connect,
 
 		ConnectTimeout: v.Duration("socket.connection.setup.timeout.ms"),
 		RequestTimeout: v.Duration("controller.socket.timeout.ms"),
 	})
 }
+
+// addressOf finds where a node is reached, given the name of the inter-broker listener.
+type addressOf func(img *metadata.Image, id int32, listener string) (string, bool)
 
 func nodeAddress(img *metadata.Image, id int32, listener string) (string, bool) {
 	if address, ok := controllerAddress(img, id, listener); ok {
@@ -48,10 +49,14 @@ func controllerAddress(img *metadata.Image, id int32, listener string) (string, 
 
 // call asks another node; see controller.Call.
 func (n *Node) call(ctx context.Context, id int32, message []byte) ([]byte, error) {
+	return callOver(ctx, n.nodes, id, message)
+}
+
+func callOver(ctx context.Context, nodes *peer.Peers, id int32, message []byte) ([]byte, error) {
 	req := kmsg.NewPtrEnvelopeRequest()
 	req.RequestData = message
 	req.ClientHostAddress = []byte{}
-	resp, err := n.nodes.Request(ctx, id, req)
+	resp, err := nodes.Request(ctx, id, req)
 	if err != nil {
 		return nil, err
 	}
@@ -60,34 +65,4 @@ func (n *Node) call(ctx context.Context, id int32, message []byte) ([]byte, erro
 		return nil, kerr.ErrorForCode(answer.ErrorCode)
 	}
 	return answer.ResponseData, nil
-}
-
-// guard watches over the processes of other nodes; see liveness.Detector.
-func (n *Node) guard(v *config.Values) {
-	listener := v.InterBrokerListener()
-	s := &liveness.Detector{
-		Controller: n.controller, NodeID: n.id, Candidate: n.quorum.controller, Log: n.log,
-		Address: func(img *metadata.Image, id int32) (string, bool) {
-			if address, ok := brokerAddress(img, id, listener); ok {
-				return address, true
-			}
-			return controllerAddress(img, id, listener)
-		},
-		Gone: n.memberGone, Dial: n.dialNode, Probe: n.network.DialContext,
-	}
-	n.background.Go(func() { s.Run(n.ctx, func(f func()) { n.background.Go(f) }) })
-}
-
-// memberGone lets the store elect another leader, if it keeps members in nodes and
-// the one of a dead process was it.
-func (n *Node) memberGone(ctx context.Context, id int32) {
-	store, ok := n.store.(interface {
-		MemberGone(ctx context.Context, name string) error
-	})
-	if !ok {
-		return
-	}
-	if err := store.MemberGone(ctx, strconv.Itoa(int(id))); err != nil && ctx.Err() == nil {
-		n.log.Warn().Err(err).Int32("node", id).Msg("cannot trigger an etcd leader election; etcd elects a leader after its timeout")
-	}
 }

@@ -22,6 +22,8 @@ func (n *Node) registered() error {
 		return errors.New("this broker is not registered in the cluster")
 	case n.controller.Isolated(): // only a warning: records are still written and read
 		return adminhttp.Warning("this node has lost its session with the metadata store, so its metadata may be outdated")
+	case n.monitor != nil && n.monitor.CutOff():
+		return adminhttp.Warning("this broker gets no heartbeats from the cluster, and may have been declared failed")
 	case n.quorum.broker && img.DeletionPaused():
 		return adminhttp.Warning("log.deletion.paused is set, and the logs grow without limit")
 	case n.quorum.broker && (b.Marked != metadata.Healthy || b.Mode == metadata.ModeMaintenance):

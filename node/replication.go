@@ -48,7 +48,7 @@ func brokerAddress(img *metadata.Image, id int32, listener string) (string, bool
 func (n *Node) replicationOptions(o Options) replication.Options {
 	var isolated func() bool
 	if !n.quorum.alone() || o.Shared {
-		isolated = func() bool { return n.controller.Isolated() }
+		isolated = func() bool { return n.controller.Isolated() || n.monitor.CutOff() }
 	}
 	return replication.Options{
 		Isolated: isolated, Logs: n.logs, NodeID: n.id, Config: o.Config, Now: o.Now, Log: n.log, Incarnation: n.incarnation,

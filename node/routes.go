@@ -40,6 +40,9 @@ func (n *Node) routeHTTP(o Options, server *broker.Metrics) {
 			MaxTimeout: o.Config.Duration("transaction.max.timeout.ms"), Now: o.Now,
 		}, metrics.Follow{Image: n.controller.Image, Figures: n.follow.Figures, Copied: n.partitions.SourceStats})
 	}
+	if n.monitor != nil {
+		parts = append(parts, metrics.FailureDetector{Of: n.monitor})
+	}
 	if n.access != nil {
 		parts = append(parts, metrics.Authorizer{Of: n.access})
 	}

@@ -27,6 +27,8 @@ type Conn struct {
 	answered bool
 	// used is when a request on it ended last, if it is one of Peers.
 	used time.Time
+	// owed is only kept for a fetcher; see silent.go.
+	owed owed
 }
 
 // Conn returns a connection of the caller's own, which is not made yet.
@@ -136,7 +138,7 @@ const minAnswer = 4
 // read reads the answer to the request with a correlation id.
 func (c *Conn) read(buf []byte, correlation int32) ([]byte, error) {
 	var head [4]byte
-	if _, err := io.ReadFull(c.net, head[:]); err != nil {
+	if _, err := io.ReadFull((*progressReader)(c), head[:]); err != nil {
 		return nil, err
 	}
 	size := int64(int32(binary.BigEndian.Uint32(head[:])))
@@ -147,7 +149,7 @@ func (c *Conn) read(buf []byte, correlation int32) ([]byte, error) {
 		buf = make([]byte, size)
 	}
 	buf = buf[:size]
-	if _, err := io.ReadFull(c.net, buf); err != nil {
+	if _, err := io.ReadFull((*progressReader)(c), buf); err != nil {
 		return nil, err
 	}
 	if got := int32(binary.BigEndian.Uint32(buf)); got != correlation {

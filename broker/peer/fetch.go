@@ -39,16 +39,26 @@ func (p *Peers) Leader(id int32, clientID string) *Leader {
 }
 
 // Connect implements replication.Connector.
-func (l *Leader) Connect(ctx context.Context) error { return l.conn.connect(ctx) }
+func (l *Leader) Connect(ctx context.Context) error {
+	l.conn.expect(0)
+	err := l.conn.connect(ctx)
+	l.conn.settle(ctx, err)
+	return err
+}
 
 // Close closes the connection.
-func (l *Leader) Close() { l.conn.Close() }
+func (l *Leader) Close() {
+	l.conn.Close()
+	l.conn.expectNothing()
+}
 
 // Fetch implements replication.Leader. It copies no records and allocates
 // nothing per partition once its memory has grown to fit the responses.
 func (l *Leader) Fetch(ctx context.Context, req *replication.FetchRequest, resp *replication.FetchResponse) error {
 	l.encode(req)
+	l.conn.expect(req.MaxWait)
 	frame, err := l.conn.Do(ctx, &l.req, l.buf[:0])
+	l.conn.settle(ctx, err)
 	if err != nil {
 		return err
 	}

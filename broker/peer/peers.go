@@ -75,6 +75,10 @@ type Peers struct {
 	mu     sync.Mutex
 	nodes  map[int32]*node
 	closed bool
+	// fetching are the connections of fetchers.
+	fetching map[*Conn]bool
+	// created is the zero of the clock in silent.go.
+	created time.Time
 }
 
 // node is what is known of the way to one broker, under Peers.mu.
@@ -92,7 +96,7 @@ type node struct {
 
 // New returns peers to whom nothing is connected yet.
 func New(o Options) *Peers {
-	return &Peers{opts: o.withDefaults(), nodes: map[int32]*node{}}
+	return &Peers{opts: o.withDefaults(), nodes: map[int32]*node{}, fetching: map[*Conn]bool{}, created: time.Now()}
 }
 
 // Close closes the idle connections. Requests under way end with their contexts.

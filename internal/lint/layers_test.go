@@ -160,13 +160,13 @@ var layers = map[string]layer{
 	"node/internal/controllerport": {ours: []string{"auth", "broker/handler", "broker/secure", "protocol"}, third: []string{kmsg}},
 	"node/internal/metrics": {
 		ours: []string{
-			"broker/access", "broker/handler",
+			"broker/access", "broker/handler", "node/internal/liveness",
 			"coordinator/group", "coordinator/runtime", "coordinator/share", "coordinator/share/sharepartition/deadletter", "coordinator/txn",
 			"metadata", "node/follow", "replication", "storage", "web/registry/rest",
 		},
 		third: []string{prometheus},
 	},
-	"node/internal/liveness":  {ours: []string{"metadata", "metadata/controller", "node/internal/neterr", "node/internal/retry"}, third: []string{kmsg, zerolog}},
+	"node/internal/liveness":  {ours: []string{"metadata", "metadata/controller", "node/internal/neterr", "node/internal/retry", "node/internal/rpc"}, third: []string{kerr, kmsg, zerolog}},
 	"node/internal/refresh":   {ours: []string{"metadata", "node/internal/neterr", "node/internal/retry"}, third: []string{zerolog}},
 	"node/internal/users":     {ours: []string{"auth", "metadata", "metadata/controller", "node/internal/retry", "storage/vfs"}, third: []string{zerolog}},
 	"node/internal/firstacls": {ours: []string{"auth", "metadata"}},

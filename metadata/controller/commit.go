@@ -193,9 +193,13 @@ func (c *Controller) write(img *metadata.Image, txn metadata.Txn) (int64, error)
 	timeout := max(c.txnTimeout, minTxnTimeout+time.Duration(len(txn.Then))*opTimeout)
 	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
+	c.unansweredSince.CompareAndSwap(nil, new(time.Now()))
 	result, err := c.opts.Store.Txn(ctx, txn)
 	if err == nil {
 		c.txnTimeout = 0
+	}
+	if err == nil || ctx.Err() == nil && !errors.Is(err, metadata.ErrUnavailable) && !errors.Is(err, metadata.ErrLeaderChanged) {
+		c.unansweredSince.Store(nil)
 	}
 	switch {
 	case err != nil:

@@ -154,6 +154,10 @@ type Controller struct {
 	subscribers []Subscriber
 	// probing is set while probe runs.
 	probing atomic.Bool
+	// reopen holds a token after ReopenWatch.
+	reopen chan struct{}
+	// unansweredSince is when the decision loop began the first write to which the store has not responded.
+	unansweredSince atomic.Pointer[time.Time]
 
 	// wake holds a token when the decision loop may have something to do.
 	wake chan struct{}
@@ -226,6 +230,7 @@ func New(opts Options) (*Controller, error) {
 		wake:  make(chan struct{}, 1),
 		fresh: make(chan struct{}, 1),
 
+		reopen:     make(chan struct{}, 1),
 		retryDelay: defaultRetryDelay,
 	}
 	c.env = *c.envOf(Settings{})

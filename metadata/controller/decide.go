@@ -134,6 +134,9 @@ func (c *Controller) decisionLoop() {
 			return
 		}
 		err := c.turn()
+		if err == nil {
+			c.unansweredSince.Store(nil) // a write that timed out is no longer needed
+		}
 		if c.rebalanceIn > 0 {
 			timer.Reset(c.rebalanceIn)
 			c.rebalanceIn = 0
@@ -224,7 +227,7 @@ func (c *Controller) ensureElected(img *metadata.Image) (*metadata.Image, bool, 
 		return img, false, nil
 	}
 	self := metadata.Candidate{ID: c.opts.NodeID, Incarnation: c.opts.Incarnation, Address: c.opts.Address, Listener: c.opts.Listener}
-	if changes := self.Elect(img, s.lease); changes != nil {
+	if changes := self.Elect(img, s.lease); !c.standsAside(img) && changes != nil {
 		next, err := c.commit(img, changes)
 		if err != nil {
 			return img, false, err
@@ -235,7 +238,7 @@ func (c *Controller) ensureElected(img *metadata.Image) (*metadata.Image, bool, 
 	// election was lost.
 	was := s.fence
 	s.fence = 0
-	if img.ControllerID() == c.opts.NodeID && img.ControllerIncarnation() == c.opts.Incarnation {
+	if c.isElected(img) {
 		s.fence = img.ControllerFence()
 	}
 	if s.fence != 0 && s.fence != was {

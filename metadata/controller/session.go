@@ -2,7 +2,6 @@ package controller
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -23,6 +22,8 @@ type session struct {
 	stop context.CancelFunc
 	// fence is the create revision of our key as controller, 0 if we are not.
 	fence int64
+	// asideUntil is until when this node leaves a vacant election to others; see standsAside.
+	asideUntil time.Time
 }
 
 // ensureSession has a lease, or gets one.
@@ -137,9 +138,6 @@ func (c *Controller) presenceChanges(img *metadata.Image) []metadata.Change {
 	return changes
 }
 
-// buryTimeout bounds the first attempt to end a dead process's session.
-const buryTimeout = 100 * time.Millisecond
-
 // DeclareDead ends the session of another node's process that was observed to be
 // gone, so that failover need not wait for the session timeout: the controller
 // fences the broker as if the session had expired. A node that was wrongly declared dead
@@ -147,32 +145,12 @@ const buryTimeout = 100 * time.Millisecond
 func (c *Controller) DeclareDead(ctx context.Context, id int32, incarnation metadata.ID) error {
 	c.noteDead(id, incarnation)
 	c.signal() // its session may have ended before, and the broker be waited for
-	for timeout := buryTimeout; ; timeout = min(2*timeout, minTxnTimeout) {
-		img := c.newest.load()
-		if now, alive := img.Alive(id); alive && now != incarnation {
-			return nil
+	_, err := c.writeAside(ctx, func(img *metadata.Image) metadata.Plan {
+		now, alive := img.Alive(id)
+		if alive && now != incarnation || img.ControllerID() == id && img.ControllerIncarnation() != incarnation {
+			return metadata.Plan{}
 		}
-		if img.ControllerID() == id && img.ControllerIncarnation() != incarnation {
-			return nil
-		}
-		changes := metadata.Bury(img, id)
-		if len(changes) == 0 {
-			return nil
-		}
-		// The dead process may have led the store's members: what they were
-		// asked in that moment is lost, and nobody says so.
-		short, cancel := context.WithTimeout(ctx, timeout)
-		result, err := c.opts.Store.Txn(short, metadata.TxnOf(nil, changes))
-		cancel()
-		switch {
-		case err == nil && result.Succeeded:
-			return nil
-		case ctx.Err() != nil || c.ctx.Err() != nil:
-			return errors.Join(err, ctx.Err())
-		case errors.Is(err, metadata.ErrLeaderChanged), errors.Is(err, context.DeadlineExceeded):
-			continue // nobody answered
-		}
-		// Somebody was faster.
-		_ = c.awaitNews(img.Revision)
-	}
+		return metadata.Plan{Commit: metadata.Bury(img, id)}
+	})
+	return err
 }

@@ -60,6 +60,10 @@ func (c *Controller) follow(from int64) error {
 	for {
 		select {
 		case <-w.Ready():
+		case <-c.reopen:
+			if movable, ok := w.(interface{ Reopen() }); ok {
+				movable.Reopen()
+			}
 		case <-probes.C:
 			if c.probing.CompareAndSwap(false, true) {
 				c.wg.Go(c.probe) // a store that hangs must not hold up the watch

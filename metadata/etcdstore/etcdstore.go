@@ -45,6 +45,8 @@ type Store struct {
 	dial   func(ctx context.Context, network, address string) (net.Conn, error)
 	// tellsProgress says that the servers say a word in a watch when they are asked to.
 	tellsProgress bool
+	// remote says that the client has a choice of servers in other processes.
+	remote bool
 	// background ends with the client.
 	background sync.WaitGroup
 }
@@ -87,6 +89,7 @@ func Dial(ctx context.Context, o DialOptions) (*Store, error) {
 		return nil, errors.Join(cause.explain(err), client.Close())
 	}
 	s := New(client, o.Options)
+	s.remote = true
 	// Before 3.5.8 that word could overtake events, which the client then took for seen.
 	// Only releases that are much newer refuse to tell their version.
 	s.tellsProgress = version == versionRefused || !older(version, 3, 5, 8)

@@ -24,6 +24,8 @@ const (
 	// and pagePause how long it has for a page of a listing.
 	openPause = time.Second
 	pagePause = 3 * time.Second
+	// hurriedPause replaces openPause when a server is known to hang: the client may choose that one again.
+	hurriedPause = 100 * time.Millisecond
 	// wordTime is how long a watch is silent before the server is asked for a word, and how
 	// long that may take.
 	wordTime = 2 * time.Second
@@ -149,8 +151,8 @@ type stream struct {
 }
 
 // open opens a watch; end ends it.
-func (s *Store) open(ctx context.Context, prefix string, from int64) (w stream, end context.CancelFunc, err error) {
-	return soonest(ctx, openPause, func(ctx context.Context) (stream, error) {
+func (s *Store) open(ctx context.Context, prefix string, from int64, pause time.Duration) (w stream, end context.CancelFunc, err error) {
+	return soonest(ctx, pause, func(ctx context.Context) (stream, error) {
 		// The client puts watches on the stream that it has, which may hang, unless they say
 		// something that the others do not.
 		ctx = grpcmetadata.AppendToOutgoingContext(ctx, "gregor-watch", strconv.FormatInt(watchStreams.Add(1), 10))

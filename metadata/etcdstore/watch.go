@@ -33,6 +33,9 @@ type watcher struct {
 	ended  chan struct{}
 	// room holds a token when pending was emptied.
 	room chan struct{}
+	// reopen holds a token after Reopen. hurried belongs to the goroutine, and says that Reopen ended the last stream.
+	reopen  chan struct{}
+	hurried bool
 
 	mu      sync.Mutex
 	pending []metadata.Event
@@ -43,7 +46,7 @@ type watcher struct {
 func (s *Store) Watch(ctx context.Context, prefix string, fromRevision int64) metadata.Watcher {
 	w := &watcher{
 		store: s, prefix: s.prefix + prefix,
-		ready: make(chan struct{}, 1), room: make(chan struct{}, 1), ended: make(chan struct{}),
+		ready: make(chan struct{}, 1), room: make(chan struct{}, 1), ended: make(chan struct{}), reopen: make(chan struct{}, 1),
 	}
 	// A member that lost its quorum must say so instead of falling silent.
 	w.ctx, w.cancel = context.WithCancel(clientv3.WithRequireLeader(ctx))
@@ -72,6 +75,16 @@ func (w *watcher) Close() {
 	w.cancel()
 	<-w.ended
 }
+
+// Reopen continues the watch at another server, without losing or repeating an event. It is for a caller
+// who knows that the watch lags. A watch at a server in this process stays there.
+func (w *watcher) Reopen() {
+	if w.store.remote {
+		offer(w.reopen)
+	}
+}
+
+var errLags = errors.New("the watch is behind that of other nodes")
 
 func offer(ch chan struct{}) {
 	select {
@@ -106,6 +119,9 @@ func (w *watcher) pump(next int64) {
 		} else {
 			sampled.Info().Err(err).Int64("revision", next).Msg("etcd watch ended, watching again") // as in each failover
 		}
+		if w.hurried = errors.Is(err, errLags); w.hurried {
+			continue
+		}
 		select {
 		case <-time.After(reopenDelay):
 		case <-w.ctx.Done():
@@ -137,11 +153,19 @@ func (w *watcher) stream(next int64) (int64, error) {
 func (w *watcher) streamFrom(first, next int64) (int64, error) {
 	// Fragments are put together by the client, so that a revision of any
 	// size arrives whole.
-	from, end, err := w.store.open(w.ctx, w.prefix, first)
+	pause := openPause
+	if w.hurried {
+		pause = hurriedPause
+	}
+	from, end, err := w.store.open(w.ctx, w.prefix, first, pause)
 	if err != nil {
 		return next, err
 	}
 	defer end()
+	select {
+	case <-w.reopen: // it was about the stream before
+	default:
+	}
 	silence, due := w.store.listen()
 	for {
 		var resp clientv3.WatchResponse
@@ -151,6 +175,8 @@ func (w *watcher) streamFrom(first, next int64) (int64, error) {
 				return next, errors.New("etcd: watch stream closed")
 			}
 			resp = r
+		case <-w.reopen:
+			return next, errLags
 		case <-due:
 			if err := silence.lasted(from.ctx); err != nil {
 				return next, err

@@ -1,4 +1,3 @@
-// Package liveness is the failure detector for processes that died on a machine that still runs.
 package liveness
 
 import (
@@ -17,16 +16,16 @@ import (
 	"github.com/gregor-broker/gregor/node/internal/retry"
 )
 
-// Detector detects dead processes by their closed connections, long before
+// PortWatch detects dead processes by their closed connections, long before
 // their sessions expire. The controller keeps a connection to every broker that
 // is up, and the other nodes that may become controller keep a connection to the controller.
 // If a connection ends and repeated attempts find no listener at the port,
 // the process is gone and is declared dead. Every other failure
 // (a flaky connection, a host that does not respond, a process that hangs) is left
-// to the session timeout.
+// to the Monitor and the session timeout.
 //
 // One goroutine watches the metadata, and one watches each process. All of them end with ctx.
-type Detector struct {
+type PortWatch struct {
 	Controller *controller.Controller
 	NodeID     int32
 	// Candidate says that this node may become controller.
@@ -70,7 +69,7 @@ const (
 )
 
 // Run watches until ctx ends. spawn starts a goroutine that the caller waits for.
-func (d *Detector) Run(ctx context.Context, spawn func(func())) {
+func (d *PortWatch) Run(ctx context.Context, spawn func(func())) {
 	d.sleep = retry.Sleep
 	d.watched, d.declared = map[process]context.CancelFunc{}, map[metadata.ID]bool{}
 	for {
@@ -117,7 +116,7 @@ func sameBrokers(a, b []*metadata.Broker) bool {
 }
 
 // processes are those that this node has to watch.
-func (d *Detector) processes(img *metadata.Image) map[process]bool {
+func (d *PortWatch) processes(img *metadata.Image) map[process]bool {
 	out := map[process]bool{}
 	add := func(id int32, incarnation metadata.ID) {
 		if address, ok := d.Address(img, id); ok && id != d.NodeID {
@@ -143,7 +142,7 @@ func (d *Detector) processes(img *metadata.Image) map[process]bool {
 // A process that was never reached may have died before it could be, or the way
 // to it is closed: it is declared dead after a longer time, and only once. If it
 // lives, it comes back and is left alone.
-func (d *Detector) watch(ctx context.Context, p process) {
+func (d *PortWatch) watch(ctx context.Context, p process) {
 	// A process that dies closes its connections one after the other, and its
 	// port when it likes: it stays one that was reached.
 	reached := false
@@ -176,13 +175,13 @@ func (d *Detector) watch(ctx context.Context, p process) {
 	}
 }
 
-func (d *Detector) isDeclared(incarnation metadata.ID) bool {
+func (d *PortWatch) isDeclared(incarnation metadata.ID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.declared[incarnation]
 }
 
-func (d *Detector) declare(incarnation metadata.ID) {
+func (d *PortWatch) declare(incarnation metadata.ID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.declared) >= maxDeclared {
@@ -194,7 +193,7 @@ func (d *Detector) declare(incarnation metadata.ID) {
 // hold connects, says a request, so that the other side knows what kind of
 // connection this is, and returns when the connection has ended; false if it was
 // not made.
-func (d *Detector) hold(ctx context.Context, address string) bool {
+func (d *PortWatch) hold(ctx context.Context, address string) bool {
 	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
 	conn, err := d.Dial(dialing, "tcp", address)
 	cancel()
@@ -222,7 +221,7 @@ func (d *Detector) hold(ctx context.Context, address string) bool {
 }
 
 // refused says whether nobody listens at an address.
-func (d *Detector) refused(ctx context.Context, address string, pause time.Duration) bool {
+func (d *PortWatch) refused(ctx context.Context, address string, pause time.Duration) bool {
 	for n := range refusals {
 		if n > 0 && d.sleep(ctx, pause) != nil {
 			return false

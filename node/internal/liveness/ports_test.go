@@ -28,7 +28,7 @@ func TestDyingProcess(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var slept []time.Duration
-	s := &Detector{
+	s := &PortWatch{
 		Probe:      (&net.Dialer{}).DialContext,
 		Controller: c, NodeID: 1, Dial: (&net.Dialer{}).DialContext, Log: zerolog.Nop(), declared: map[metadata.ID]bool{},
 		sleep: func(_ context.Context, d time.Duration) error {

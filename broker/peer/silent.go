@@ -1,0 +1,71 @@
+package peer
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// owed tracks since when a leader has owed a fetcher the next byte. The debt outlasts failed attempts and new
+// connections, and a large response on a slow link renews it with each read.
+type owed struct {
+	// since is a reading of Peers.clock, or 0 while nothing is owed.
+	since atomic.Int64
+	// listed says that the connection is in Peers.fetching.
+	listed bool
+}
+
+func (p *Peers) clock() time.Duration { return time.Since(p.created) + 1 }
+
+// SilentLeaders lists the brokers that have owed a fetcher the next byte for at least d, beyond the wait that the
+// fetch allowed.
+func (p *Peers) SilentLeaders(d time.Duration) (ids []int32) {
+	latest := int64(p.clock() - d)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for c := range p.fetching {
+		if since := c.owed.since.Load(); since != 0 && since <= latest {
+			ids = append(ids, c.id)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// expect notes that the leader has to respond within wait.
+func (c *Conn) expect(wait time.Duration) {
+	c.owed.since.CompareAndSwap(0, int64(c.peers.clock()+wait))
+	if !c.owed.listed {
+		c.owed.listed = true
+		c.peers.mu.Lock()
+		defer c.peers.mu.Unlock()
+		c.peers.fetching[c] = true
+	}
+}
+
+// settle ends the debt if the leader has responded, or the fetcher no longer waits.
+func (c *Conn) settle(ctx context.Context, err error) {
+	if err == nil || ctx.Err() != nil {
+		c.owed.since.Store(0)
+	}
+}
+
+func (c *Conn) expectNothing() {
+	c.owed.since.Store(0)
+	c.owed.listed = false
+	c.peers.mu.Lock()
+	defer c.peers.mu.Unlock()
+	delete(c.peers.fetching, c)
+}
+
+// progressReader reads from the connection, and renews the debt with each byte.
+type progressReader Conn
+
+func (c *progressReader) Read(b []byte) (int, error) {
+	n, err := c.net.Read(b)
+	if n > 0 && c.owed.since.Load() != 0 {
+		c.owed.since.Store(int64(c.peers.clock()))
+	}
+	return n, err
+}

@@ -1,0 +1,147 @@
+package liveness
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/retry"
+	"github.com/gregor-broker/gregor/node/internal/rpc"
+)
+
+// The names of the calls, as they go on the wire.
+const (
+	heartbeatCall = "heartbeat"
+	observeCall   = "observe"
+)
+
+// identity names one process of a node.
+type identity struct {
+	ID          int32       `json:"id"`
+	Incarnation metadata.ID `json:"incarnation"`
+}
+
+// news is what a node tells another of its own metadata.
+type news struct {
+	// Revision is that of the last change.
+	Revision int64 `json:"revision,omitempty"`
+	// FailedAt is a revision at which the other node is declared failed, or 0.
+	FailedAt int64 `json:"failedAt,omitempty"`
+}
+
+type heartbeat struct {
+	From identity `json:"from"`
+	To   identity `json:"to"`
+	news
+	// Fence names the controller's election, and LimitMs is the silence that the sender tolerates. Both
+	// are 0 if the sender does not decide about the receiver.
+	Fence   int64 `json:"fence,omitempty"`
+	LimitMs int64 `json:"limitMs,omitempty"`
+	// Echo is the Clock of the last response that the sender got. The time at which a heartbeat is read
+	// proves nothing, because the heartbeat may have waited in the socket of a frozen process.
+	Echo time.Duration `json:"echo,omitempty"`
+}
+
+type heartbeatResponse struct {
+	// Stranger says that another process is at the address.
+	Stranger bool `json:"stranger,omitempty"`
+	news
+	// Clock is the age of the responding process. It is 0 if the process does not take part.
+	Clock time.Duration `json:"clock,omitempty"`
+	// Stalled says that a metadata write of the process stalls.
+	Stalled bool `json:"stalled,omitempty"`
+	// SilentLeaders are the brokers from which the fetchers of the process get nothing.
+	SilentLeaders []int32 `json:"silentLeaders,omitempty"`
+}
+
+// observeRequest asks a second observer to send heartbeats to a process for some time.
+type observeRequest struct {
+	Process identity `json:"process"`
+	WaitMs  int64    `json:"waitMs"`
+}
+
+// report is what a second observer found. The zero value says nothing.
+type report struct {
+	Heard  bool `json:"heard,omitempty"`
+	Missed bool `json:"missed,omitempty"`
+}
+
+// Register adds the handlers of the detector's calls. They use no disk and no lock of a partition.
+func (m *Monitor) Register(calls *rpc.Router) {
+	calls.Handle(heartbeatCall, rpc.Typed(m.answerHeartbeat))
+	calls.Handle(observeCall, rpc.Typed(m.observe))
+}
+
+func (m *Monitor) answerHeartbeat(_ context.Context, h heartbeat) heartbeatResponse {
+	if h.To != m.self {
+		return heartbeatResponse{Stranger: true}
+	}
+	t, img := m.timing(), m.o.Controller.Image()
+	r := heartbeatResponse{news: m.newsFor(img, h.From)}
+	if t.timeout == 0 {
+		return r
+	}
+	r.Clock, r.Stalled = m.clock(), m.o.Stalled()
+	if h.Fence != 0 {
+		r.SilentLeaders = m.o.SilentLeaders(t.link())
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.own.heard(h.news)
+	m.own.watchedBy(h, r.Clock, img.ControllerID() == m.self.ID)
+	m.publish(img)
+	return r
+}
+
+func (m *Monitor) newsFor(img *metadata.Image, other identity) news {
+	n := news{Revision: img.ChangedAt()}
+	if b := img.Broker(other.ID); b != nil && b.Incarnation == other.Incarnation && b.Failed {
+		n.FailedAt = b.Revision
+	}
+	return n
+}
+
+// exchange sends a heartbeat. A node of an earlier version, or one that refuses the call, has responded too.
+func (m *Monitor) exchange(ctx context.Context, h heartbeat) (r heartbeatResponse, responded bool) {
+	r, err := rpc.Ask[heartbeatResponse](ctx, m.o.Calls, h.To.ID, heartbeatCall, h)
+	var refusal *kerr.Error
+	return r, err == nil && !r.Stranger || errors.Is(err, rpc.ErrUnknownCall) || errors.As(err, &refusal)
+}
+
+// observeSteps divides a second observer's wait, so that its own pause counts as one step at most.
+const observeSteps = 4
+
+func (m *Monitor) observe(ctx context.Context, q observeRequest) report {
+	img := m.o.Controller.Image()
+	b := img.Broker(q.Process.ID)
+	if (b == nil || b.Incarnation != q.Process.Incarnation) && q.Process != controllerOf(img) {
+		return report{} // this node does not know where the process is
+	}
+	step := max(time.Duration(min(q.WaitMs, m.o.SessionTimeout.Milliseconds()))*time.Millisecond/observeSteps, time.Millisecond)
+	trying, stop := context.WithCancel(ctx)
+	defer stop()
+	heard := make(chan bool, 1)
+	go func() {
+		h := heartbeat{From: m.self, To: q.Process, news: m.newsFor(img, q.Process)}
+		for {
+			if _, ok := m.exchange(trying, h); ok || retry.Sleep(trying, step) != nil {
+				heard <- ok
+				stop()
+				return
+			}
+		}
+	}()
+	for range observeSteps {
+		_ = retry.Sleep(trying, step)
+	}
+	stop()
+	ok := <-heard
+	return report{Heard: ok, Missed: !ok && ctx.Err() == nil}
+}
+
+func controllerOf(img *metadata.Image) identity {
+	return identity{img.ControllerID(), img.ControllerIncarnation()}
+}

@@ -1,0 +1,84 @@
+package liveness
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// beatsPerTimeout divides failure.detector.timeout.ms into beats. Above manyBrokers the controller
+	// sends fewer heartbeats.
+	beatsPerTimeout     = 10
+	slowBeatsPerTimeout = 4
+	manyBrokers         = 100
+	// shortestTimeout replaces a lower failure.detector.timeout.ms.
+	shortestTimeout = 100 * time.Millisecond
+	// pauseMemory is how long a pause of a node raises the node's limit.
+	pauseMemory = 10 * time.Minute
+)
+
+// timing is what the configuration says.
+type timing struct {
+	// timeout is failure.detector.timeout.ms, the lowest limit. 0 switches the detector off.
+	timeout time.Duration
+	// session is broker.session.timeout.ms. A higher limit would be of no use.
+	session time.Duration
+}
+
+// beat is the time between two heartbeats.
+func (t timing) beat(brokers int) time.Duration {
+	if brokers > manyBrokers {
+		return t.timeout / slowBeatsPerTimeout
+	}
+	return t.timeout / beatsPerTimeout
+}
+
+// link is how long a link between two nodes must be dead to count as broken.
+func (t timing) link() time.Duration { return 3 * t.timeout }
+
+// silence measures for how long a process has not responded. Its time passes only in the observer's
+// own beats, so an observer that stood still accuses nobody.
+type silence struct {
+	// clock is the sum of all beats, and length the sum since the last response.
+	clock, length time.Duration
+	// longest is the longest silence that has ended.
+	longest time.Duration
+	// pauses are the silences that ended within pauseMemory. Each is longer than all later ones.
+	pauses []pause
+	// responses counts the responses since the process was last overdue.
+	responses int
+}
+
+type pause struct{ ended, length time.Duration }
+
+// beat lets one beat of the observer pass.
+func (s *silence) beat(d time.Duration, t timing) {
+	s.clock += d
+	s.length += d
+	for len(s.pauses) > 0 && s.clock-s.pauses[0].ended > pauseMemory {
+		s.pauses = s.pauses[1:]
+	}
+	if s.length > s.limit(t)/2 {
+		s.responses = 0
+	}
+}
+
+// responded ends the silence. A pause that came near the limit, or passed it narrowly, shows a busy
+// machine and raises the limit. A silence of more than twice the limit was an outage: the failover was
+// right, and the next one should be as quick.
+func (s *silence) responded(t timing) {
+	if s.length > t.timeout/2 && s.length <= 2*s.limit(t) {
+		s.pauses = slices.DeleteFunc(s.pauses, func(p pause) bool { return p.length <= s.length })
+		s.pauses = append(s.pauses, pause{ended: s.clock, length: s.length})
+	}
+	s.length, s.longest = 0, max(s.longest, s.length)
+	s.responses++
+}
+
+// limit is the silence after which the process may be declared failed.
+func (s *silence) limit(t timing) time.Duration {
+	if len(s.pauses) == 0 {
+		return t.timeout
+	}
+	return max(t.timeout, min(2*s.pauses[0].length, t.session))
+}

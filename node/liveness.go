@@ -1,0 +1,76 @@
+package node
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/liveness"
+	"github.com/gregor-broker/gregor/node/internal/rpc"
+)
+
+// watchedAddress is where the failure detector reaches a node. A broker is no use without its own listener, so that comes first.
+func watchedAddress(img *metadata.Image, id int32, listener string) (string, bool) {
+	if address, ok := brokerAddress(img, id, listener); ok {
+		return address, true
+	}
+	return controllerAddress(img, id, listener)
+}
+
+// newMonitor lets this node respond to heartbeats, unless it is a cluster by itself.
+func (n *Node) newMonitor(o Options) {
+	if n.quorum.alone() && !o.Shared {
+		return
+	}
+	v := o.Config
+	nodes := newNodes(v, n.id, n.image, watchedAddress, n.dialNode)
+	n.onClose(closeHeartbeats, nodes.Close)
+	silentLeaders := func(time.Duration) []int32 { return nil }
+	if n.peers != nil {
+		silentLeaders = n.peers.SilentLeaders
+	}
+	n.monitor = liveness.NewMonitor(liveness.Options{
+		Controller: n.controller, NodeID: n.id, Candidate: n.quorum.controller, Log: n.log,
+		Calls: rpc.New(n.id, func(ctx context.Context, id int32, message []byte) ([]byte, error) {
+			return callOver(ctx, nodes, id, message)
+		}),
+		Timeout:        func() time.Duration { return v.Duration("failure.detector.timeout.ms") },
+		SessionTimeout: v.Duration("broker.session.timeout.ms"),
+		Stalled:        func() bool { return n.controller.WriteStalls(v.Duration("log.dir.stall.timeout.ms")) },
+		SilentLeaders:  silentLeaders, Gone: n.memberGone, Changed: n.conditionChanged,
+	})
+	n.monitor.Register(n.calls)
+}
+
+// guard starts both parts of the failure detector.
+func (n *Node) guard(v *config.Values) {
+	listener := v.InterBrokerListener()
+	ports := &liveness.PortWatch{
+		Controller: n.controller, NodeID: n.id, Candidate: n.quorum.controller, Log: n.log,
+		Address: func(img *metadata.Image, id int32) (string, bool) { return watchedAddress(img, id, listener) },
+		Gone:    n.memberGone, Dial: n.dialNode, Probe: n.network.DialContext,
+	}
+	n.background.Go(func() { ports.Run(n.ctx, func(f func()) { n.background.Go(f) }) })
+	n.background.Go(func() { n.monitor.Run(n.ctx) })
+}
+
+// conditionChanged is told by the failure detector how this node stands, and must not block.
+func (n *Node) conditionChanged(c liveness.Condition) {
+	n.turnAway(c.Replaced)
+}
+
+// memberGone lets the store elect another leader, if it keeps members in nodes and
+// the one of a dead process was it.
+func (n *Node) memberGone(ctx context.Context, id int32) {
+	store, ok := n.store.(interface {
+		MemberGone(ctx context.Context, name string) error
+	})
+	if !ok {
+		return
+	}
+	if err := store.MemberGone(ctx, strconv.Itoa(int(id))); err != nil && ctx.Err() == nil {
+		n.log.Warn().Err(err).Int32("node", id).Msg("cannot trigger an etcd leader election; etcd elects a leader after its timeout")
+	}
+}

@@ -200,6 +200,8 @@ func (e *editor) put(kv KV) error {
 		return e.putACLs(kv)
 	case strings.HasPrefix(key, prefixControllers):
 		return e.putControllerNode(kv)
+	case key == BackupKey:
+		return e.putBackup(kv)
 	case key == keyProducerIDs:
 		r, err := decode[producerRecord](kv)
 		e.img.producer = producerState{next: r.Next, revision: kv.ModRevision}
@@ -259,6 +261,8 @@ func (e *editor) del(key string) error {
 		e.delACLs(key)
 	case strings.HasPrefix(key, prefixControllers):
 		e.delControllerNode(key)
+	case key == BackupKey:
+		e.img.backup = nil
 	case key == keyProducerIDs:
 		e.img.producer = producerState{}
 	case key == keyController:

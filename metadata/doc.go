@@ -40,6 +40,7 @@
 //	follow_count            counts links
 //	follow_cuts/<n>         where the logs ended at the switch (cutover)
 //	follow_copied           which ACLs and quotas came from the source
+//	backup                  the restore points in the bucket (backup_state.go)
 //	restore/...             the last restore from a backup (restore.go)
 //
 // Values are JSON objects (encode.go). A reader ignores unknown fields and rejects a

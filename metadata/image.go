@@ -36,6 +36,7 @@ type Image struct {
 	scram    *ScramSet
 	tokens   *TokenSet
 	acls     *ACLSet
+	backup   *BackupState
 	follow   followState
 	tiers    smap[PartitionID, *Tier]
 

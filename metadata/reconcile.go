@@ -23,6 +23,8 @@ type Reconciliation struct {
 	// Forked are the partitions that lose a replica, because its log is set aside. That happens
 	// only with LegacyElections. Otherwise the replica stays, and sets aside what it truncates.
 	Forked []string
+	// Survived are the partitions of which a broker has more than the restore point.
+	Survived []PartitionID
 }
 
 // reportedTopic is what brokers have of one topic id.
@@ -65,6 +67,7 @@ func Reconcile(kvs []KV, compacted func(topic string) bool) (*Reconciliation, er
 		}
 		c.fitTopic(t, found, r, img.LegacyElections())
 	}
+	c.Ops = append(c.Ops, putSurvived(c.Survived)...)
 	// The elections wait for all registered replicas, so every broker that has reported counts as registered.
 	for _, id := range r.reported {
 		c.Ops = append(c.Ops, Op{Kind: OpPut, Key: regKey(id), Value: encode(regRecord{V: 1, Fenced: true, Certificate: new("")})})
@@ -174,6 +177,9 @@ func (c *Reconciliation) fitTopic(t *Topic, found *reportedTopic, r Restore, leg
 		next := old.fitted(found.ends[n], r.firstEpoch())
 		if legacy && len(next.chooseLegacy(found.ends[n])) > 0 {
 			c.Forked = append(c.Forked, fmt.Sprint(t.Name, "-", n))
+		}
+		if survivedPoint(found.ends[n]) {
+			c.Survived = append(c.Survived, PartitionID{t.ID, n})
 		}
 		if next.LogsLost {
 			c.Offline = append(c.Offline, fmt.Sprint(t.Name, "-", n))

@@ -45,6 +45,8 @@ type Restore struct {
 	// FirstRevision is above all revisions of the store that was lost. An embedded store continues
 	// from this revision, so that no broker epoch is used twice.
 	FirstRevision int64 `json:"firstRevision"`
+	// Source is set for a restore from a bucket. The brokers then build the logs that they lack before they report.
+	Source RestoreSource `json:"source,omitzero"`
 
 	reported []int32
 	revision int64
@@ -85,8 +87,7 @@ func (r Restore) Guard() Compare { return Compare{Key: RestoreKey, Revision: r.r
 // Knows says whether the metadata accounts for the logs of a broker: it took part in the
 // restore, or joined afterwards.
 func (r Restore) Knows(img *Image, broker int32) bool {
-	s := img.brokerState(broker)
-	return slices.Contains(r.Brokers, broker) || s != nil && s.epoch != 0
+	return slices.Contains(r.Brokers, broker) || img.HasRegistered(broker)
 }
 
 // DeletionPaused says whether log.deletion.paused is set for all brokers.
@@ -100,6 +101,11 @@ func (i *Image) DeletionPaused() bool {
 // Revisions and producer ids continue from the time in microseconds. No cluster uses them up faster,
 // and a backup that is restored twice does not issue the same revisions or ids twice.
 func Restoration(backup []KV, revision int64, node int32, brokers []int32, now time.Time) (Restore, []Op, error) {
+	return RestorationFrom(RestoreSource{}, backup, revision, node, brokers, now)
+}
+
+// RestorationFrom is Restoration for the metadata of a restore point.
+func RestorationFrom(source RestoreSource, backup []KV, revision int64, node int32, brokers []int32, now time.Time) (Restore, []Op, error) {
 	img, err := FromKVs(backup, revision)
 	if err != nil {
 		return Restore{}, nil, err
@@ -112,7 +118,7 @@ func Restoration(backup []KV, revision int64, node int32, brokers []int32, now t
 			return Restore{}, nil, err
 		}
 	}
-	r := Restore{V: 1, Node: node, Brokers: brokers, Pending: true, FirstRevision: max(revision+restoreMargin, now.UnixMicro())}
+	r := Restore{V: 1, Node: node, Brokers: brokers, Pending: true, FirstRevision: max(revision+restoreMargin, now.UnixMicro()), Source: source}
 	defaults := map[string]string{}
 	maps.Copy(defaults, img.Config(allBrokers()))
 	defaults[deletionPausedKey] = "true"

@@ -24,6 +24,8 @@ type ReportedLog struct {
 	// Keys has the KeyHash of some groups, transactional ids or share partitions in a coordinator's log
 	// that is newer than the backup. They show how keys were given to partitions.
 	Keys []int32 `json:",omitempty"`
+	// AtPoint says that the log ends where the restore point does.
+	AtPoint bool `json:",omitempty"`
 }
 
 // AddEpoch is called for each leader epoch of the log, the oldest first.

@@ -1,0 +1,71 @@
+package metadata
+
+import (
+	"fmt"
+	"slices"
+)
+
+// SurvivedPrefix begins the keys that list Reconciliation.Survived. They stay until the next restore.
+const SurvivedPrefix = prefixRestore + "survived/"
+
+// RestoreSource names the restore point of a restore from a bucket.
+type RestoreSource struct {
+	Point string `json:"point"`
+	// Newest is the newest restore point in the bucket, and ElapsedMs is its age at the restore. Together they show how far the
+	// offsets of the lost cluster may have come.
+	Newest    string `json:"newest"`
+	ElapsedMs int64  `json:"elapsedMs"`
+}
+
+// SkipEpoch is the leader epoch of the empty batch with which a restored log skips the offsets that the lost cluster may have
+// used. It is above every epoch of that cluster, and not above the epoch that Reconcile gives the partition.
+func (r Restore) SkipEpoch(leaderEpoch int32) int32 {
+	return max(leaderEpoch+epochMargin, r.firstEpoch())
+}
+
+// HasRegistered says whether a broker has registered since the metadata was created or restored.
+func (i *Image) HasRegistered(broker int32) bool {
+	s := i.brokerState(broker)
+	return s != nil && s.epoch != 0
+}
+
+// survivedPoint says whether one of a partition's logs would win an election against a log that ends at the restore point.
+func survivedPoint(logs map[int32]ReportedLog) bool {
+	for _, built := range logs {
+		for _, other := range logs {
+			if built.AtPoint && other.aheadOf(built.LogEnd) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+type survivedRecord struct {
+	V          int           `json:"v"`
+	Partitions []PartitionID `json:"partitions"`
+}
+
+func (r survivedRecord) version() int { return r.V }
+
+func putSurvived(partitions []PartitionID) (ops []Op) {
+	for some := range slices.Chunk(partitions, logsPerValue) {
+		ops = append(ops, Op{Key: fmt.Sprint(SurvivedPrefix, len(ops)), Value: encode(survivedRecord{V: 1, Partitions: some})})
+	}
+	return ops
+}
+
+// ReadSurvived returns the partitions in a listing of SurvivedPrefix.
+func ReadSurvived(kvs []KV) (map[PartitionID]bool, error) {
+	survived := map[PartitionID]bool{}
+	for _, kv := range kvs {
+		r, err := decode[survivedRecord](kv)
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range r.Partitions {
+			survived[p] = true
+		}
+	}
+	return survived, nil
+}

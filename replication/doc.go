@@ -20,6 +20,7 @@
 //	             acknowledged with acks=1
 //	degraded.go  what a leader does about degraded replicas; dir_health.go and calls.go find
 //	             stalled log directories, degraded_dirs.go reports their replicas
+//	hold.go      stops all high watermarks for a moment, for a restore point
 //	log_report.go
 //	             describes a replica's log to the controller for an election by log comparison
 //	removals.go  keeps followers from missing tombstones and transaction markers that
@@ -65,6 +66,7 @@
 //	Partition.role   which broker leads, in which epoch; held shared across an append,
 //	                 so that an append never straddles a change of leadership
 //	Partition.mu     high watermark, follower progress, waiters
+//	Hold.mu          which partitions wait for the release
 //	Watcher.mu, ProduceWait.mu, the log's own locks: storage calls nothing here
 //	                 while it holds one of its locks
 //

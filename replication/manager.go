@@ -187,6 +187,7 @@ func New(o Options) *Manager {
 	if o.Config.String("replica.selector.class") == rackAwareSelector {
 		m.env.rackOf = m.rackOf
 	}
+	m.env.holds = new(holdState)
 	m.epoch.Store(Unknown)
 	m.moves = newMoves(m)
 	var ctx context.Context

@@ -50,6 +50,8 @@ type Partition struct {
 	followers []Replica
 	// lagging are the followers for which the cleaner keeps tombstones and markers; see removals.go.
 	lagging []laggingFetch
+	// saved is the high watermark at the last hold that the partition noticed; see hold.go.
+	saved savedWatermark
 	// advanceDue says that a timer will call advanceAgain.
 	advanceDue bool
 	progress   progress
@@ -96,6 +98,8 @@ type Partition struct {
 type environment struct {
 	nodeID int32
 	now    func() time.Time
+	// holds is nil if the high watermarks are never held.
+	holds *holdState
 	// elapsed is how long the process has run.
 	elapsed func() time.Duration
 	// maxLagMs is replica.lag.time.max.ms.
@@ -463,7 +467,7 @@ func (p *Partition) advance() {
 		ISR: s.isr, Followers: p.followers, MinISR: s.requiredISR(),
 		NowMs: p.nowForLag(), MaxLagMs: p.env.maxLagMs, Eligible: p.eligible,
 	}
-	p.moved(Watermark(progress))
+	p.moved(p.unlessHeld(Watermark(progress)))
 	if len(s.isr.Committed) > len(p.followers) || p.advanceDue {
 		return
 	}

@@ -239,6 +239,7 @@ func (p *Partition) lead(newLeadership bool) {
 		p.logEnd = p.log.Load().LogEndOffset()
 		p.progress.restart(p.logEnd)
 		p.handover.reset()
+		p.missHold()
 	}
 	known := p.followers
 	p.followers = nil

@@ -1,0 +1,190 @@
+package replication
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/storage"
+)
+
+// A restore point needs the high watermarks of all brokers as of one moment. So every broker holds its high watermarks until all
+// brokers do. No client can hear of a record above a held high watermark in that time. Whatever caused a record below the held
+// high watermarks is therefore below them too, and no clock is involved.
+//
+// A hold visits no partition, so its length does not depend on their number. A partition saves its high watermark when it first
+// wants to advance after the hold began, and any other partition still has the high watermark of that moment.
+
+// holdState has the current hold of a broker, from its beginning until its cuts are collected.
+type holdState struct {
+	current atomic.Pointer[Hold]
+	count   atomic.Int64
+}
+
+func (hs *holdState) load() *Hold {
+	if hs == nil {
+		return nil
+	}
+	return hs.current.Load()
+}
+
+// Hold is one stop of all high watermarks of a broker. Appends and replication continue.
+type Hold struct {
+	m      *Manager
+	number int64
+	image  *metadata.Image
+	expiry *time.Timer
+
+	// released is set under mu.
+	released atomic.Bool
+	mu       sync.Mutex
+	waiting  []*Partition
+}
+
+// savedWatermark is a partition's high watermark at the beginning of a hold.
+type savedWatermark struct {
+	hold int64
+	// offset is Unknown if the leadership began after the hold.
+	offset int64
+	waits  bool
+}
+
+// Hold stops the high watermarks of all partitions that this broker leads, until Release is called or limit has passed. It
+// replaces an earlier hold, which then has no cuts.
+func (m *Manager) Hold(limit time.Duration) *Hold {
+	h := &Hold{m: m, number: m.env.holds.count.Add(1), image: m.image.Load()}
+	h.expiry = time.AfterFunc(limit, func() { h.release() })
+	if earlier := m.env.holds.current.Swap(h); earlier != nil {
+		earlier.Release()
+	}
+	return h
+}
+
+// Image is the metadata that the broker had applied when the hold began.
+func (h *Hold) Image() *metadata.Image { return h.image }
+
+// Release lets the high watermarks advance again. It returns false if the hold had already ended.
+func (h *Hold) Release() (held bool) {
+	h.expiry.Stop()
+	return h.release()
+}
+
+func (h *Hold) release() (held bool) {
+	h.mu.Lock()
+	held = !h.released.Swap(true)
+	waiting := h.waiting
+	h.waiting = nil
+	h.mu.Unlock()
+	for _, p := range waiting {
+		if p.role.TryRLock() {
+			p.resume()
+			continue
+		}
+		go func() { // the lock's holder may wait for a stalled disk, which must not delay the other partitions
+			p.role.RLock()
+			p.resume()
+		}()
+	}
+	return held
+}
+
+// resume advances the high watermark after a hold. The caller has taken role shared, and resume unlocks it.
+func (p *Partition) resume() {
+	defer p.role.RUnlock()
+	if _, err := p.leads(); err == nil {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.advance()
+	}
+}
+
+// unlessHeld returns the high watermark that the leader may have now, if it could otherwise have mark. The caller holds mu.
+func (p *Partition) unlessHeld(mark int64) int64 {
+	h := p.env.holds.load()
+	if h == nil {
+		return mark
+	}
+	current := p.watermark.Load()
+	if p.saved.hold != h.number {
+		p.saved = savedWatermark{hold: h.number, offset: current}
+	}
+	if mark == current || h.released.Load() {
+		return mark
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.released.Load() {
+		return mark
+	}
+	if !p.saved.waits {
+		p.saved.waits, h.waiting = true, append(h.waiting, p)
+	}
+	return current
+}
+
+// missHold notes that a new leader has no cut in the current hold. Its high watermark came from the previous leader, which may
+// have been released already. The caller holds mu.
+func (p *Partition) missHold() {
+	if h := p.env.holds.load(); h != nil {
+		p.saved = savedWatermark{hold: h.number, offset: Unknown}
+	}
+}
+
+// Cut is the high watermark that a partition had during a hold.
+type Cut struct {
+	Partition   *Partition
+	LeaderEpoch int32
+	// Offset is Unknown if the leader did not know yet which records were committed.
+	Offset int64
+}
+
+// Cuts ends the hold, and returns the cuts of the partitions that this broker has led since before the hold. It leaves out
+// partitions in stalled log directories. ok is false if another hold has begun.
+func (h *Hold) Cuts() (cuts []Cut, ok bool) {
+	h.Release()
+	for _, p := range h.m.all() {
+		if c, led := p.cutAt(h); led {
+			cuts = append(cuts, c)
+		}
+	}
+	return cuts, h.m.env.holds.current.CompareAndSwap(h, nil)
+}
+
+func (p *Partition) cutAt(h *Hold) (c Cut, led bool) {
+	if p.Stalled() || !p.lockRoleUnlessStalled() {
+		return c, false
+	}
+	defer p.role.RUnlock()
+	if _, err := p.leads(); err != nil {
+		return c, false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	c = Cut{Partition: p, LeaderEpoch: p.state.leaderEpoch, Offset: p.watermark.Load()}
+	if p.saved.hold == h.number {
+		c.Offset = p.saved.offset
+	}
+	if c.Offset == Unknown {
+		return c, false
+	}
+	// The leader of a mirror partition has no epoch of its own, and its log may end below epochStart after a truncation.
+	if c.Offset < min(p.state.epochStart, p.logEnd) {
+		c.Offset = Unknown
+	}
+	return c, true
+}
+
+// Log returns the log in which the cut was taken. It fails once the leader epoch has changed. A caller that reads the log calls
+// Log again afterwards, because a replica may truncate its log as soon as it follows.
+func (c Cut) Log() (*storage.Log, error) {
+	p := c.Partition
+	p.role.RLock()
+	defer p.role.RUnlock()
+	if p.state.leaderEpoch != c.LeaderEpoch {
+		return nil, kerr.NotLeaderForPartition
+	}
+	return p.leads()
+}

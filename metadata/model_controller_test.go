@@ -9,6 +9,7 @@ import (
 type question struct {
 	part
 	history
+	degraded
 	disks                                                  [4]disk
 	kind                                                   byte
 	minISR                                                 uint8
@@ -35,7 +36,7 @@ func (c *checker) facts(q question) metadata.Facts {
 	f := metadata.Facts{
 		MinISR: int(q.minISR), TimedOut: q.timedOut || c.without.timeout, Drained: q.drained,
 		Registered: q.registered.ids(), Active: q.active.ids(), Alive: q.alive.ids(), Unclean: q.unclean.ids(), Foreign: q.foreign.ids(),
-		Ends: map[int32]metadata.LogEnd{}, Epochs: map[int32][]metadata.EpochStart{},
+		Health: q.health, Ends: map[int32]metadata.LogEnd{}, Epochs: map[int32][]metadata.EpochStart{},
 	}
 	for _, id := range (q.replicas() & q.alive).ids() {
 		d := q.disks[id]
@@ -85,7 +86,7 @@ func (c *checker) ask(q question) answer {
 	}
 	a := answer{newEpoch: p.LeaderEpoch > 0, part: part{
 		leader: uint8(max(p.Leader, 0)), isr: setOf(p.ISR), elr: setOf(p.ELR), lke: setOf(p.LastKnownELR),
-		adding: setOf(p.Adding), removing: setOf(p.Removing),
+		adding: setOf(p.Adding), removing: setOf(p.Removing), givingBack: p.GivingBack,
 	}}
 	for i, id := range p.Replicas {
 		a.order[i] = uint8(id)
@@ -95,7 +96,7 @@ func (c *checker) ask(q question) answer {
 
 // decide has the controller decide, and the brokers follow it at once.
 func (c *checker) decide(s *state, q question) {
-	q.minISR, q.lost = s.minISR, s.offline
+	q.minISR, q.lost, q.degraded = s.minISR, s.offline, s.degraded
 	q.part, q.registered, q.active, q.alive = s.part, 0b1110&^s.unregistered, 0b1110&^s.fenced&^s.offline, s.up
 	if s.part.isr&q.active == 0 {
 		q.history, q.disks = s.history, s.disks

@@ -1,6 +1,7 @@
 package metadata_test
 
 import (
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 )
 
@@ -82,6 +83,9 @@ func (c *checker) running(s *state, id uint8, to yield) {
 			to("%d stops cleanly", id, n)
 		}
 	}
+	if c.may&mayDegrade != 0 {
+		c.degrade(s, id, to)
+	}
 	if c.may&mayExpire != 0 && s.hw[id] > s.disks[id].start {
 		n := *s
 		n.disks[id].start, n.disks[id].noEpoch = s.hw[id], false
@@ -89,6 +93,30 @@ func (c *checker) running(s *state, id uint8, to yield) {
 	}
 	if s.leads() && id != s.leader && !s.offline.has(id) {
 		c.fetch(s, id, to)
+	}
+}
+
+// degrade yields the changes of a replica's degradation. A stalled replica keeps working, as one does that is being probed.
+func (c *checker) degrade(s *state, id uint8, to yield) {
+	become := func(what string, d degraded) {
+		before := *s
+		c.decide(&before, question{kind: 's'})
+		n := before
+		n.degraded = d
+		c.decide(&n, question{kind: 's'})
+		c.judgeDegradation(&before, &n)
+		to(what, id, n)
+	}
+	if me := one(id); (s.maintained | s.stalled).has(id) {
+		become("%d recovers", degraded{s.maintained &^ me, s.stalled &^ me})
+	} else {
+		become("%d goes into maintenance", degraded{s.maintained | me, s.stalled})
+		become("the disk of %d stalls", degraded{s.maintained, s.stalled | me})
+	}
+	if id == s.order[0] && s.leader != id && s.isr.has(id) && !(s.maintained | s.stalled).has(id) {
+		n := *s
+		n.givingBack = true
+		to("the partition is to be given back to %d", id, n)
 	}
 }
 
@@ -141,11 +169,11 @@ func (c *checker) leading(s *state, to yield) {
 			leadership.LogEnd, leadership.NowMs, leadership.MaxLagMs = int64(end), 100, 10
 		}
 		switch {
-		case s.isr.has(id) && c.may&mayStall != 0 && r.LogEnd < int64(end):
+		case s.isr.has(id) && (c.may&mayStall != 0 || s.dispensable(id)) && r.LogEnd < int64(end):
 			n.caughtUp &^= one(id)
 			c.decide(&n, question{kind: 'i', isr: s.isr &^ one(id)})
 			to("%d stalls and leaves the ISR", id, n)
-		case !s.isr.has(id) && r.MayJoin(leadership, 0, !s.fenced.has(id)):
+		case !s.isr.has(id) && r.MayJoin(leadership, 0, !s.fenced.has(id) && !s.dispensable(id)):
 			if !r.CaughtUp(int64(end), 100, 10) {
 				c.finding = "flaps: a follower joins the ISR that is out of sync"
 			}
@@ -153,11 +181,16 @@ func (c *checker) leading(s *state, to yield) {
 			to("%d joins the ISR", id, n)
 		}
 	}
-	if (drained || c.without.drain) && s.metadata().AwaitsHandover(int(s.minISR)) {
+	if (drained || c.without.drain) && s.awaitsHandover() {
 		n := *s
 		c.decide(&n, question{kind: 'i', isr: s.isr, drained: true})
-		to("%d asks to complete the reassignment", l, n)
+		to("%d asks to be replaced", l, n)
 	}
+}
+
+func (s *state) awaitsHandover() bool {
+	p := s.metadata()
+	return p.AwaitsHandover(int(s.minISR)) || p.Successor(s.health) != metadata.NoLeader
 }
 
 // starts yields the starts of a broker, with all that may have become of its disk meanwhile.

@@ -13,6 +13,7 @@ type Facts struct {
 	// TimedOut says that unclean.recovery.timeout.ms is over for the replicas that are down.
 	TimedOut bool
 	Drained  bool
+	Health   Health
 }
 
 func (f *Facts) rules() rules {
@@ -21,7 +22,7 @@ func (f *Facts) rules() rules {
 	}
 	return rules{
 		registered: among(f.Registered), active: among(f.Active), alive: among(f.Alive), lossy: among(f.Unclean), foreign: among(f.Foreign),
-		minISR: f.MinISR, common: true, ends: f.Ends, epochs: f.Epochs,
+		minISR: f.MinISR, common: true, ends: f.Ends, epochs: f.Epochs, health: f.Health,
 		recoveryWait: func(int32, []int32) bool { return !f.TimedOut },
 	}
 }

@@ -4,8 +4,9 @@ package metadata_test
 // the promise permits it.
 func (c *checker) judgeElection(s *state, old part, q question) {
 	log := s.disks[s.leader].log
-	if old.leader != 0 && s.up.has(old.leader) && !s.replicas().has(old.leader) && !s.has(log, s.disks[old.leader].log) {
-		c.finding = "acks=1: a reassignment drops records of a healthy leader"
+	relieved := s.isr.has(old.leader) || !s.replicas().has(old.leader)
+	if old.leader != 0 && s.up.has(old.leader) && relieved && !s.stalled.has(old.leader) && !s.has(log, s.disks[old.leader].log) {
+		c.finding = "acks=1: records of a healthy leader are dropped"
 	}
 	if s.has(log, s.committed) {
 		return
@@ -57,5 +58,17 @@ func (c *checker) judgeWait(s *state) {
 		c.finding = "no leader: all registered replicas are up"
 	case kafkaLeads && s.lke.has(s.kafka) && s.lke&down == 0:
 		c.finding = "waits: Kafka would lead, and no member of the last known ELR is down"
+	}
+}
+
+// judgeDegradation compares a swept partition before and after the degradation of a replica has changed.
+func (c *checker) judgeDegradation(before, s *state) {
+	switch {
+	case (before.leader == 0) != (s.leader == 0):
+		c.finding = "degraded: it decides whether the partition has a leader"
+	case before.replicas() == s.replicas() && (before.isr != s.isr || before.elr != s.elr || before.lke != s.lke):
+		c.finding = "degraded: it changes a rank"
+	case s.stalled.has(s.leader) && s.isr&s.up&^s.stalled != 0:
+		c.finding = "degraded: a stalled replica leads although another member of the ISR could"
 	}
 }

@@ -33,6 +33,7 @@ type part struct {
 	order                           [3]uint8
 	leader                          uint8
 	isr, elr, lke, adding, removing set
+	givingBack                      bool
 }
 
 func (p part) replicas() set { return (one(p.order[0]) | one(p.order[1]) | one(p.order[2])) &^ 1 }
@@ -40,6 +41,7 @@ func (p part) replicas() set { return (one(p.order[0]) | one(p.order[1]) | one(p
 func (p part) metadata() *metadata.Partition {
 	m := &metadata.Partition{
 		Leader: metadata.NoLeader, ISR: p.isr.ids(), ELR: p.elr.ids(), LastKnownELR: p.lke.ids(), Adding: p.adding.ids(), Removing: p.removing.ids(),
+		GivingBack: p.givingBack,
 	}
 	if p.leader != 0 {
 		m.Leader = int32(p.leader)
@@ -84,6 +86,23 @@ type disk struct {
 	noEpoch    bool // it does not know the epoch of the record before its start
 }
 
+// degraded are the brokers with a degraded replica. One kind can hand over, and the other cannot.
+type degraded struct{ maintained, stalled set }
+
+func (d degraded) health(id int32) metadata.Degradation {
+	switch {
+	case d.stalled.has(uint8(id)):
+		return metadata.Stalled
+	case d.maintained.has(uint8(id)):
+		return metadata.InMaintenance
+	}
+	return metadata.Healthy
+}
+
+func (s *state) dispensable(id uint8) bool {
+	return s.stalled.has(id) && metadata.Health(s.health).Dispensable(int32(id), isrs[s.isr], s.requiredISR())
+}
+
 type state struct {
 	part
 	history
@@ -93,6 +112,8 @@ type state struct {
 
 	// offline are the brokers that are up and have lost the directory of the log.
 	up, fenced, unregistered, clean, offline set
+
+	degraded
 
 	// The leader's memory: the offset of each follower's last fetch plus 1, who has caught up
 	// within replica.lag.time.max.ms, and whether its epoch has a record.

@@ -29,6 +29,7 @@ const (
 	mayRestoreMetadata
 	mayChangeMinISR
 	mayRestoreHot // a snapshot from the last run, with a tail that was truncated since
+	mayDegrade    // maintenance and stalled disks; also giving the partition back to its preferred leader
 	// mayFail are all failures of brokers and disks that the promise covers.
 	mayFail = mayLoseDirectory - 1
 )
@@ -80,6 +81,8 @@ func TestModel(t *testing.T) {
 		{name: "directory", replicas: r2, records: 2, may: mayKill | mayCutPower | mayLoseDirectory},
 		{name: "restored-metadata", replicas: r2, records: 2, may: mayKill | mayCutPower | mayRestoreMetadata},
 		{name: "changed-minimum", replicas: r2, records: 2, may: mayStop | mayKill | mayStall | mayChangeMinISR},
+		{name: "degraded", replicas: r2, records: 2, crashes: 1, may: mayKill | mayDegrade},
+		{name: "degraded-rf3", replicas: r3, records: 1, may: mayDegrade},
 	}
 	if *largeModel {
 		const all = mayFail &^ mayExpire
@@ -90,6 +93,9 @@ func TestModel(t *testing.T) {
 			{name: "rf3-changed-minimum", replicas: r3, records: 2, crashes: 3, may: disks | mayStop | mayStall | mayChangeMinISR},
 			{name: "rf2-3records", replicas: r2, records: 3, may: mayFail},
 			{name: "rf2-everything", replicas: r2, records: 2, may: mayRestoreHot - 1},
+			{name: "degraded-rf2-disks", replicas: r2, records: 2, may: disks | mayStop | mayStall | mayDegrade},
+			{name: "degraded-rf3-kill", replicas: r3, records: 1, crashes: 1, may: mayKill | mayCutPower | mayDegrade},
+			{name: "degraded-move", replicas: r2, moved: []int32{3, 2}, records: 2, may: mayDegrade},
 			{name: "move-1-to-2", replicas: r1, moved: []int32{2}, records: 2, may: mayFail},
 			{name: "move-12-to-32", replicas: r2, moved: []int32{3, 2}, records: 2, crashes: 2, may: all},
 			{name: "move-123-to-23", replicas: r3, moved: []int32{2, 3}, records: 2, crashes: 2, may: all},
@@ -120,6 +126,7 @@ func TestModelWithout(t *testing.T) {
 		{name: "last-epoch", without: mutation{lastEpoch: true}, minISR: 1, may: mayKill | mayExpire, want: "offsets"},
 		{name: "caught-up", without: mutation{caughtUp: true}, minISR: 2, may: mayStall, want: "flaps"},
 		{name: "drain", without: mutation{drain: true}, minISR: 1, moved: []int32{2, 3}, want: "acks=1"},
+		{name: "drain-for-maintenance", without: mutation{drain: true}, minISR: 1, may: mayDegrade, want: "acks=1"},
 	} {
 		sc.replicas, sc.records = r3, 2
 		if sc.without.lastEpoch {

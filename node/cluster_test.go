@@ -23,6 +23,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/etcdembed"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // testCluster is several nodes in this process that embed the metadata
@@ -36,6 +37,8 @@ type testCluster struct {
 	lines  []string
 	// own are the lines of single nodes.
 	own map[int32][]string
+	// files are the file systems of single nodes; the others have the real one.
+	files map[int32]vfs.FS
 	// log also gets what the nodes in this process log, as JSON; it may be nil.
 	log io.Writer
 }
@@ -95,7 +98,7 @@ func (c *testCluster) tryStart(roles string, ids ...int32) error {
 			log := zerolog.New(out).With().Int32("node", id).Logger().Level(zerolog.InfoLevel)
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
-			n, err := Start(ctx, Options{Config: values(c.t, lines...), Log: log})
+			n, err := Start(ctx, Options{Config: values(c.t, lines...), Log: log, FS: c.files[id]})
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {

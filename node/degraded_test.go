@@ -1,0 +1,202 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/adminhttp"
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// stallingCluster has three brokers whose disks can hang, and the topic t. No timeout but the stall timeout can free a
+// writer in these tests, and that is off unless a test sets it: on a busy machine a short one would hit healthy disks.
+type stallingCluster struct {
+	*testCluster
+	disks map[int32]*vfs.Faulty
+}
+
+func startStallingCluster(t *testing.T, minISR string, own map[int32][]string, replicas [][]int32, lines ...string) *stallingCluster {
+	t.Helper()
+	lines = append(lines, "log.dir.stall.timeout.ms=0", "replica.lag.time.max.ms=600000", "failure.detector.timeout.ms=0")
+	c := &stallingCluster{newCluster(t, 3, lines...), map[int32]*vfs.Faulty{}}
+	c.own, c.files = own, map[int32]vfs.FS{}
+	for id := int32(1); id <= 3; id++ {
+		c.disks[id] = vfs.NewFaulty(vfs.Volatile{FS: vfs.OS{}}, nil)
+		c.files[id] = c.disks[id]
+	}
+	c.start("broker,controller", 1, 2, 3)
+	c.await(1, "three brokers", serving(3))
+	topic := metadata.NewTopic{Name: "t", Partitions: -1, ReplicationFactor: -1, Configs: map[string]*string{"min.insync.replicas": &minISR}}
+	for n, ids := range replicas {
+		topic.Assignment = append(topic.Assignment, metadata.PartitionAssignment{Partition: int32(n), Replicas: ids})
+	}
+	if r := c.nodes[1].controller.CreateTopics(t.Context(), []metadata.NewTopic{topic}, false); r[0].Err != nil {
+		t.Fatal(r)
+	}
+	c.awaitInSync("t")
+	return c
+}
+
+// hang makes all writes of the brokers hang until release is called, or the test ends.
+func (c *stallingCluster) hang(ids ...int32) (release func()) {
+	until := make(chan struct{})
+	for _, id := range ids {
+		c.disks[id].SetRule(func(op vfs.Op) *vfs.Fault {
+			if op.Kind != vfs.OpWrite {
+				return nil
+			}
+			return &vfs.Fault{Until: until}
+		})
+	}
+	release = sync.OnceFunc(func() { close(until) })
+	c.t.Cleanup(release)
+	return release
+}
+
+func (c *stallingCluster) producer(opts ...kgo.Opt) *kgo.Client {
+	return c.client(append([]kgo.Opt{
+		kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MetadataMinAge(10 * time.Millisecond),
+		kgo.ProduceRequestTimeout(10 * time.Minute), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
+	}, opts...)...)
+}
+
+// write produces a record in the background. The result waits for its acknowledgement.
+func (c *stallingCluster) write(cl *kgo.Client, partition int32, value string) (acknowledged func()) {
+	done := make(chan error, 1)
+	cl.Produce(context.Background(), &kgo.Record{Partition: partition, Value: []byte(value)}, func(_ *kgo.Record, err error) { done <- err })
+	return func() {
+		c.t.Helper()
+		select {
+		case err := <-done:
+			if err != nil {
+				c.t.Fatal(err)
+			}
+		case <-time.After(time.Minute):
+			c.t.Fatalf("%q is not acknowledged: %+v", value, c.nodes[2].controller.Image().Topic("t").Partitions[partition])
+		}
+	}
+}
+
+// alter sets a config of a broker, or of all brokers, through broker 3.
+func (c *stallingCluster) alter(cl *kgo.Client, broker, key, value string) error {
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: broker,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
+	}}
+	resp, err := req.RequestWith(c.t.Context(), cl.Broker(3))
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.Resources[0].ErrorCode)
+}
+
+func TestHungDiskFreesWriters(t *testing.T) {
+	t.Parallel()
+	for role, replicas := range map[string][]int32{"leader": {1, 2, 3}, "follower": {2, 1, 3}} {
+		t.Run(role, func(t *testing.T) {
+			t.Parallel()
+			c := startStallingCluster(t, "2", map[int32][]string{1: {"log.dir.stall.timeout.ms=500"}}, [][]int32{replicas})
+			cl := c.producer()
+			c.write(cl, 0, "before")()
+			release := c.hang(1)
+			c.write(cl, 0, "during")()
+			c.await(2, "broker 2 leads without broker 1", func(img *metadata.Image) bool {
+				p := img.Topic("t").Partitions[0]
+				return p.Leader == 2 && !slices.Contains(p.ISR, 1)
+			})
+			if w := adminhttp.Warning(""); !errors.As(c.nodes[1].logDirsReady(), &w) || !strings.Contains(w.Error(), "stalled") {
+				t.Errorf("readiness warns of %q", w)
+			}
+			if counts := c.nodes[1].partitions.DegradedReplicas(); counts[metadata.Stalled] != 1 {
+				t.Errorf("degraded replicas: %v", counts)
+			}
+			release()
+			c.write(cl, 0, "after")()
+			if lost := c.missing("t", []string{"before", "during", "after"}); len(lost) > 0 {
+				t.Errorf("lost: %q", lost)
+			}
+		})
+	}
+}
+
+func TestAllDisksStall(t *testing.T) {
+	t.Parallel()
+	c := startStallingCluster(t, "1", nil, [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}})
+	admin := c.client()
+	release := c.hang(1, 2, 3)
+	var writes []func()
+	for n := range int32(3) {
+		writes = append(writes, c.write(c.producer(kgo.DisableIdempotentWrite()), n, fmt.Sprint(n)))
+	}
+	if err := c.alter(admin, "", "log.dir.stall.timeout.ms", "250"); err != nil {
+		t.Fatal(err)
+	}
+	c.await(2, "all brokers are stalled", func(img *metadata.Image) bool {
+		for _, p := range img.Topic("t").Partitions {
+			if p.Leader == metadata.NoLeader || len(p.ISR) != 3 {
+				t.Errorf("%+v", p)
+			}
+		}
+		return !slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool { return b.Degradation() != metadata.Stalled })
+	})
+	release()
+	for _, acknowledged := range writes {
+		acknowledged()
+	}
+	if lost := c.missing("t", []string{"0", "1", "2"}); len(lost) > 0 {
+		t.Errorf("lost: %q", lost)
+	}
+}
+
+// The followers' disks hang while the mode changes, so that each handover begins with acknowledged records that only the leader has.
+func TestMaintenanceAndResumeLoseNoRecord(t *testing.T) {
+	t.Parallel()
+	c := startStallingCluster(t, "2", nil, [][]int32{{1, 2, 3}}, "leader.imbalance.check.interval.seconds=1")
+	cl := c.producer(kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()))
+	if err := c.alter(cl, "1", "log.retention.ms", "1"); !errors.Is(err, kerr.InvalidRequest) {
+		t.Errorf("another key of another broker: %v", err)
+	}
+	if err := c.alter(cl, "1", metadata.BrokerModeKey, "asleep"); err == nil {
+		t.Error("an unknown mode is accepted")
+	}
+	var written []string
+	for _, step := range []struct {
+		mode     metadata.BrokerMode
+		from, to int32
+	}{{metadata.ModeMaintenance, 1, 2}, {metadata.ModeNormal, 2, 1}} {
+		release := c.hang(step.to)
+		for i := range 10 {
+			written = append(written, fmt.Sprint(step.mode, i))
+			c.write(cl, 0, written[len(written)-1])()
+		}
+		if err := c.alter(cl, "1", metadata.BrokerModeKey, string(step.mode)); err != nil {
+			t.Fatal(err)
+		}
+		c.await(step.from, "the leader is to be replaced", func(img *metadata.Image) bool {
+			p := img.Topic("t").Partitions[0]
+			return img.BrokerMode(1) == step.mode && (step.to == 2 || p.GivingBack || p.Leader != step.from)
+		})
+		release()
+		for id := range c.nodes {
+			c.await(id, "the handover", func(img *metadata.Image) bool {
+				p := img.Topic("t").Partitions[0]
+				return p.Leader == step.to && len(p.ISR) == 3
+			})
+		}
+	}
+	if lost := c.missing("t", written); len(lost) > 0 {
+		t.Errorf("lost: %q", lost)
+	}
+}

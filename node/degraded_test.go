@@ -28,7 +28,7 @@ type stallingCluster struct {
 
 func startStallingCluster(t *testing.T, minISR string, own map[int32][]string, replicas [][]int32, lines ...string) *stallingCluster {
 	t.Helper()
-	lines = append(lines, "log.dir.stall.timeout.ms=0", "replica.lag.time.max.ms=600000", "failure.detector.timeout.ms=0")
+	lines = append(lines, "log.dir.stall.timeout.ms=0", "replica.lag.time.max.ms=600000")
 	c := &stallingCluster{newCluster(t, 3, lines...), map[int32]*vfs.Faulty{}}
 	c.own, c.files = own, map[int32]vfs.FS{}
 	for id := int32(1); id <= 3; id++ {

@@ -59,6 +59,7 @@ func (n *Node) guard(v *config.Values) {
 // conditionChanged is told by the failure detector how this node stands, and must not block.
 func (n *Node) conditionChanged(c liveness.Condition) {
 	n.turnAway(c.Replaced)
+	n.alone.Store(c.Alone)
 }
 
 // memberGone lets the store elect another leader, if it keeps members in nodes and

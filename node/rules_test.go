@@ -41,7 +41,8 @@ import (
 //     [replication.TestAssignIgnoresReplays], [replication.TestLogThatCannotBeMade],
 //     [controller.TestRunningNodeStopsWhenTheMetadataGoesBack], [controller.TestStartRefusesAStoreBehindTheStamp].
 //  11. A broker that cannot confirm its session assumes that it may have been replaced: [replication.TestIsolatedLeader],
-//     [replication.TestIsolatedWithoutOthers], [handler.TestWritesWithoutController], [controller.TestIsolated].
+//     [replication.TestIsolatedWithoutOthers], [handler.TestWritesWithoutController], [controller.TestIsolated],
+//     [liveness.TestLostBroker], [liveness.TestOldHeartbeatProvesNothing], [replication.TestAbandonedLeader].
 //  12. An unknown outcome counts as the stricter one: [metadata.TestAlterISRTriedBefore], [metadata.TestTriedBefore],
 //     [controller.TestCommitWhoseOutcomeIsOpen], [controller.TestTurnAfterAWrite], [controller.TestUnderFaults],
 //     [replication.TestSimulationFinds].

@@ -3,6 +3,8 @@ package replication
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -98,6 +100,33 @@ func TestIsolatedWithoutOthers(t *testing.T) {
 			}
 			if _, err := p.ListOffset(TimestampLatest, ListOptions{CurrentLeaderEpoch: -1, ReplicaID: -1}); !errors.Is(err, wantList) {
 				t.Errorf("list: %v", err)
+			}
+		})
+	}
+}
+
+// TestAbandonedLeader: a producer with acks=all is sent away only if its leader hears neither a follower nor any other node.
+func TestAbandonedLeader(t *testing.T) {
+	const timeout = 4500 * time.Millisecond
+	for _, alone := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			p := ledBy1(t, 1, 2)
+			p.env.isolated = func() bool { return true }
+			produce(t, p, 1)
+			p.env.alone = func() bool { return alone }
+			var w ProduceWait
+			began, part := time.Now(), w.Add(p, 1)
+			w.Wait(t.Context(), timeout)
+			var wantAppend error
+			want, after := kerr.RequestTimedOut, timeout
+			if alone {
+				want, after, wantAppend = kerr.NotLeaderForPartition, ConfirmWithin, kerr.NotLeaderForPartition
+			}
+			if err := w.Err(part); !errors.Is(err, want) || time.Since(began) != after {
+				t.Errorf("alone %v: %v after %v", alone, err, time.Since(began))
+			}
+			if _, err := p.Append(batchOf(1, "v"), AppendOptions{Acks: -1, Version: 13}); !errors.Is(err, wantAppend) {
+				t.Errorf("alone %v, the next append: %v", alone, err)
 			}
 		})
 	}

@@ -38,6 +38,8 @@ type Options struct {
 	// another one: it may have been replaced as leader without knowing. Nil if
 	// that cannot be. It is called for every append. A node sets it to Controller.Isolated.
 	Isolated func() bool
+	// Alone says that this broker hears no other node; nil if that cannot be. It is called for every append.
+	Alone func() bool
 	// Connect makes the connection of one fetcher to a leader. Without it
 	// nothing is copied from other brokers.
 	Connect func(leader int32, clientID string) Leader
@@ -169,6 +171,7 @@ func New(o Options) *Manager {
 	m.placement.places = map[string]map[int32]*place{}
 	m.env = environment{
 		isolated:    o.Isolated,
+		alone:       o.Alone,
 		nodeID:      o.NodeID,
 		now:         o.Now,
 		elapsed:     o.elapsed,

@@ -107,6 +107,8 @@ type environment struct {
 	// isolated says that this broker cannot confirm that it still takes part in the cluster. It is
 	// nil if that cannot happen.
 	isolated func() bool
+	// alone is Options.Alone.
+	alone func() bool
 	// brokerState is the registered epoch of a broker and whether it may be in an ISR: neither
 	// fenced nor shutting down.
 	brokerState func(id int32) (epoch int64, eligible bool)
@@ -308,6 +310,21 @@ func (p *Partition) unconfirmed() bool {
 	return len(p.state.isr.OutOfSync(p.env.nodeID, p.followers, p.logEnd, p.env.clockMs(), ConfirmWithin.Milliseconds()-1)) > 0
 }
 
+var errUnconfirmed = fmt.Errorf("%w: neither this broker nor its followers can confirm that it still leads", kerr.NotLeaderForPartition)
+
+func (e *environment) isAlone() bool { return e.alone != nil && e.alone() }
+
+// abandoned reports that neither the followers nor any other node are in touch with this leader. A producer with
+// acks=all then finds the next leader sooner if it is sent away than if it waits for its timeout.
+func (p *Partition) abandoned() bool {
+	if !p.env.isAlone() {
+		return false
+	}
+	p.role.RLock()
+	defer p.role.RUnlock()
+	return p.isLeader() && p.isIsolated() && p.unconfirmed()
+}
+
 // AppendOptions goes with Append.
 type AppendOptions struct {
 	// Acks as in Produce: with -1 the append is rejected with NOT_ENOUGH_REPLICAS while the ISR is
@@ -434,8 +451,8 @@ func (p *Partition) takes(o *AppendOptions) (*storage.Log, error) {
 		return nil, fmt.Errorf("%w: cannot append to internal topic %s", kerr.InvalidTopicException, p.topic)
 	case o.CheckLeaderEpoch && o.LeaderEpoch != s.leaderEpoch:
 		return nil, fmt.Errorf("%w: appended in epoch %d, now %d", kerr.NotLeaderForPartition, o.LeaderEpoch, s.leaderEpoch)
-	case o.Acks != -1 && o.Origin == storage.Client && p.isIsolated() && p.unconfirmed():
-		return nil, fmt.Errorf("%w: neither this broker nor its followers can confirm that it still leads", kerr.NotLeaderForPartition)
+	case (o.Acks != -1 || p.env.isAlone()) && o.Origin == storage.Client && p.isIsolated() && p.unconfirmed():
+		return nil, errUnconfirmed
 	case o.Acks == -1:
 		return log, s.enoughInSync()
 	}

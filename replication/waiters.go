@@ -147,7 +147,7 @@ func (w *ProduceWait) completed(a *ack, err error) {
 }
 
 // Wait returns when every part is committed or has failed, at the latest after timeout or when ctx
-// ends; parts still open then fail with REQUEST_TIMED_OUT.
+// ends; parts still open then fail with REQUEST_TIMED_OUT. The parts of a leader that is abandoned fail sooner.
 func (w *ProduceWait) Wait(ctx context.Context, timeout time.Duration) {
 	w.mu.Lock()
 	if w.pending == 0 {
@@ -158,18 +158,30 @@ func (w *ProduceWait) Wait(ctx context.Context, timeout time.Duration) {
 	w.idle = idle
 	w.mu.Unlock()
 
-	timer := time.NewTimer(timeout)
+	timer := time.NewTimer(min(timeout, ConfirmWithin))
 	defer timer.Stop()
-	select {
-	case <-idle:
-		return
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	for _, part := range w.parts {
-		if part.ack != nil {
-			part.ack.p.giveUp(part.ack, kerr.RequestTimedOut)
+	for {
+		select {
+		case <-idle:
+			return
+		case <-timer.C:
+		case <-ctx.Done():
 		}
+		timeout -= ConfirmWithin
+		over := timeout <= 0 || ctx.Err() != nil
+		for _, part := range w.parts {
+			switch a := part.ack; {
+			case a == nil:
+			case over:
+				a.p.giveUp(a, kerr.RequestTimedOut)
+			case a.p.abandoned():
+				a.p.giveUp(a, errUnconfirmed)
+			}
+		}
+		if over {
+			return
+		}
+		timer.Reset(min(timeout, ConfirmWithin))
 	}
 }
 

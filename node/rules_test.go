@@ -83,7 +83,7 @@ func TestRulesHaveTheirTests(t *testing.T) {
 	dirs := map[string]string{
 		"node": ".", "controller": "../metadata/controller", "metadata": "../metadata", "replication": "../replication", "peer": "../broker/peer",
 		"storage": "../storage", "runtime": "../coordinator/runtime", "etcdstore": "../metadata/etcdstore",
-		"etcdembed": "../metadata/etcdembed", "memstore": "../metadata/memstore", "handler": "../broker/handler",
+		"etcdembed": "../metadata/etcdembed", "memstore": "../metadata/memstore", "handler": "../broker/handler", "liveness": "internal/liveness",
 	}
 	testutil.NamedTestsExist(t, "rules_test.go", dirs, 60)
 

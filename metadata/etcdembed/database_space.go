@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -27,6 +28,8 @@ const (
 	// worthwhile is how much of the database must be free, and more than is in
 	// use, to be given back: that stops the member while it copies what is in use.
 	worthwhile = 64 << 20
+	// allocatedAhead is how much the database can grow on a volume that another program has filled.
+	allocatedAhead = 1 << 20
 	// changeTimeout bounds what the members have to agree on.
 	changeTimeout = 5 * time.Second
 )
@@ -68,6 +71,9 @@ func (s *Store) keepRoom(ctx context.Context) {
 			s.log.Warn().Err(err).Msg("cannot make room in the metadata database")
 		}
 		s.report()
+		// etcd ends the process when a write finds no space, and its database is a sparse file. Without these blocks the member only
+		// stops sooner on a full volume.
+		_ = allocate(filepath.Join(s.dir, "member", "snap", "db"), s.room.server.Backend().Size()+allocatedAhead)
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():

@@ -1,0 +1,62 @@
+package replication
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+func TestWhatAFullFollowerCopies(t *testing.T) {
+	const capacity = 64 << 20
+	for name, c := range map[string]struct {
+		isr      []int32
+		internal bool
+		reserve  int64
+		copies   bool
+	}{
+		"in the ISR":                       {isr: []int32{2, 1}, reserve: capacity + 1, copies: true},
+		"in the ISR, reserve half used":    {isr: []int32{2, 1}, reserve: 3 * capacity},
+		"outside the ISR":                  {isr: []int32{2}, reserve: capacity + 1},
+		"outside the ISR, internal topics": {isr: []int32{2}, reserve: 3 * capacity, internal: true, copies: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			mem := vfs.NewMem()
+			mem.SetCapacity(capacity)
+			logs, err := storage.Open(storage.Options{FS: mem, Dirs: []string{"/d"}, NodeID: 1})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer closeLogs(t, logs)
+			log, err := logs.CreateLogIn("/d", storage.TopicPartition{Topic: "t"}, storage.TopicID{1}, storage.DefaultLogConfig())
+			if err != nil {
+				t.Fatal(err)
+			}
+			p := newPartition(ledBy1(t, 1).env, "t", storage.TopicID{1}, 0, c.internal, log, nil)
+			if _, err := p.assign(assignment{leader: 2, leaderEpoch: 1, partitionEpoch: 1, replicas: []int32{2, 1}, isr: c.isr}); err != nil {
+				t.Fatal(err)
+			}
+			take := func(offset, logStart int64) error {
+				b := batchOf(5, "v")
+				protocol.Batch(b).SetBaseOffset(offset)
+				protocol.Batch(b).SetLeaderEpoch(1)
+				return p.take(1, offset, &Fetched{Records: b, HighWatermark: offset + 5, LogStart: logStart})
+			}
+			if err := take(0, 0); err != nil {
+				t.Fatal(err)
+			}
+			logs.SetSpaceLimits(storage.SpaceLimits{MinFreeBytes: c.reserve})
+			logs.Tick(time.Now())
+
+			err = take(5, 3)
+			_, refused := errors.AsType[*storage.FullError](err)
+			at, _ := p.position(1)
+			if refused == c.copies || (at.Offset == 10) != c.copies || (at.MaxBytes == 0) != c.copies || log.LogStartOffset() != 3 {
+				t.Errorf("%v; the log starts at %d, and the next fetch is %+v", err, log.LogStartOffset(), at)
+			}
+		})
+	}
+}

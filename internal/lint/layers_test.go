@@ -113,7 +113,7 @@ var layers = map[string]layer{
 		third: []string{kgo, kadm, kmsg, kerr, "golang.org/x/text"},
 	},
 	"cmd/cli/short": {
-		ours:  []string{"cmd/cli", "broker/source", "coordinator/records", "metadata", "node/follow", "protocol"},
+		ours:  []string{"cmd/cli", "broker/source", "coordinator/records", "metadata", "metadata/balance", "node/follow", "protocol"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra},
 	},
 	"cmd/cli/...": {
@@ -124,7 +124,7 @@ var layers = map[string]layer{
 		ours:  []string{"protocol", "broker/handler", "broker/secure", "auth", "metadata", "storage", "storage/vfs", "config"},
 		third: []string{kmsg, kerr, zerolog, xsys, prometheus},
 	},
-	"web/console":      {ours: []string{"broker/failures", "broker/lag", "web/console/curves", "coordinator/records", "auth", "metadata", "protocol", "web/registry", "web/registry/decimal", "web/registry/decode"}, third: []string{kmsg, kerr, kbin}},
+	"web/console":      {ours: []string{"broker/failures", "broker/lag", "web/console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "web/registry", "web/registry/decimal", "web/registry/decode"}, third: []string{kmsg, kerr, kbin}},
 	"node":             {all: true},
 	"node/follow":      {ours: []string{"broker/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
 	"node/kafkanames":  {ours: []string{"broker/lag", "coordinator/group", "metadata", "replication", "storage"}, third: []string{prometheus}},

@@ -33,7 +33,7 @@ type flags struct {
 	given func(name string) bool
 }
 
-// Commands are topic, produce, consume, group and follow.
+// Commands are topic, produce, consume, group, broker, balance and follow.
 func Commands(s *cli.Session) []*cobra.Command {
 	s.Unreachable = func(node int32, address string) {
 		if node >= 0 {
@@ -44,7 +44,7 @@ func Commands(s *cli.Session) []*cobra.Command {
 		fmt.Fprintf(s.Err, "warning: the broker at %s stopped responding; retrying\n", address)
 	}
 	var all []*cobra.Command
-	for _, make := range []func(*flags) *cobra.Command{newTopic, newProduce, newConsume, newGroup} {
+	for _, make := range []func(*flags) *cobra.Command{newTopic, newProduce, newConsume, newGroup, newBroker, newBalance} {
 		f := &flags{session: s}
 		cmd := make(f)
 		p := cmd.PersistentFlags()

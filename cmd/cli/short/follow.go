@@ -22,16 +22,10 @@ import (
 )
 
 // following is one command of gregor follow, with the flags that all of them have.
-type following struct {
-	session *cli.Session
-	address string
-	config  string
-	timeout time.Duration
-	web     *cli.Web
-}
+type following struct{ webClient }
 
 func newFollow(s *cli.Session) *cobra.Command {
-	f := &following{session: s}
+	f := &following{webClient{session: s, root: "/follow", afterSilence: "gregor follow status shows the link's state"}}
 	cmd := &cobra.Command{
 		Use: "follow", Short: "Mirror a running Kafka cluster, then cut over to gregor", Args: oneOf, RunE: help,
 		Long: "A link mirrors another cluster, its source, at the same offsets. At the cutover (gregor follow switch), the mirror\n" +
@@ -54,76 +48,6 @@ func newFollow(s *cli.Session) *cobra.Command {
 		return err
 	})
 	return cmd
-}
-
-func (f *following) open() error {
-	props, err := f.session.LoadWithLogin(f.config)
-	if err != nil {
-		return fmt.Errorf("--config: %w", err)
-	}
-	if f.web, err = cli.NewWeb(f.address, props); err != nil {
-		return fmt.Errorf("--http or --config: %w", err)
-	}
-	if f.web.LogsIn() {
-		f.warnOfExposure("your password goes")
-	}
-	return nil
-}
-
-func (f *following) warnOfExposure(what string) {
-	if f.web.Exposed() {
-		fmt.Fprintf(f.session.Err, "warning: %s to %s without TLS; run this on the broker's machine, or through a tunnel or a proxy with https\n", what, f.web.Host())
-	}
-}
-
-// ask waits for an answer no longer than --timeout.
-func (f *following) ask(ctx context.Context, method, path string, body, answer any) error {
-	return f.askWithin(ctx, f.timeout, method, path, body, answer)
-}
-
-// errUnanswered says that the broker may or may not have done what was asked.
-var errUnanswered = errors.New("no response")
-
-// askWithin's errors say what to do next.
-func (f *following) askWithin(ctx context.Context, limit time.Duration, method, path string, body, answer any) error {
-	limited, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	err := f.web.Do(limited, method, "/follow"+path, body, answer)
-	refusal, refused := errors.AsType[*cli.WebError](err)
-	host := f.web.Host()
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, cli.ErrNotSent):
-		return fmt.Errorf("no broker responds at %s (--http says where a broker's http.address is): %s", host, plain(err.Error()))
-	case refused:
-		return errors.New(f.explain(refusal))
-	case ctx.Err() != nil:
-		err = fmt.Errorf("%w: interrupted", errUnanswered)
-	case limited.Err() != nil:
-		err = fmt.Errorf("%w from %s within %v (--timeout)", errUnanswered, host, limit)
-	default:
-		err = fmt.Errorf("%w from %s; is that a broker's http.address, and not its port for Kafka's clients? (%s)", errUnanswered, host, plain(err.Error()))
-	}
-	if method == http.MethodGet {
-		return err
-	}
-	return fmt.Errorf("%w\ngregor follow status shows the link's state", err)
-}
-
-func (f *following) explain(refusal *cli.WebError) string {
-	text, host := plain(refusal.Error()), f.web.Host()
-	switch {
-	case refusal.Status == http.StatusUnauthorized && f.web.LogsIn():
-		return host + " does not take the user name and password of --config"
-	case refusal.Status == http.StatusUnauthorized:
-		return host + " requires authentication: --config names a file whose sasl.jaas.config has a user of the broker. Where the broker has no users, run this on its machine"
-	case refusal.Text == "" && refusal.Status == http.StatusServiceUnavailable:
-		return host + " is not ready, and may be starting; try again in a moment"
-	case refusal.Text == "":
-		return fmt.Sprintf("%s responds with %s; --http must be the http.address of a gregor that is a broker, in a release that can follow", host, text)
-	}
-	return text
 }
 
 // linkName is the argument of most commands. Nothing in a name that it takes has a meaning in a URL or a shell.

@@ -169,16 +169,18 @@ func partitionName(topic string, partition int32) string {
 
 func tenths(seconds float64) string { return fmt.Sprintf("%.1f s", seconds) }
 
-func perSecond(bytes int64) string {
+func perSecond(bytes int64) string { return byteSize(bytes) + "/s" }
+
+func byteSize(bytes int64) string {
 	n, unit := float64(bytes), 0
-	for ; n >= 999.5 && unit < 3; unit++ {
+	for ; n >= 999.5 && unit < 4; unit++ {
 		n /= 1000
 	}
 	digits := 0
 	if n < 99.95 {
 		digits = 1
 	}
-	return strings.TrimSuffix(strconv.FormatFloat(n, 'f', digits, 64), ".0") + " " + []string{"B", "kB", "MB", "GB"}[unit] + "/s"
+	return strings.TrimSuffix(strconv.FormatFloat(n, 'f', digits, 64), ".0") + " " + []string{"B", "kB", "MB", "GB", "TB"}[unit]
 }
 
 func counted[N int | int64](n N, noun string) string {

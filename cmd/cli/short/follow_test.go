@@ -217,9 +217,9 @@ func TestSecretsInTheClearAreWarnedOf(t *testing.T) {
 	t.Parallel()
 	for address, warned := range map[string]bool{"gregor.example:9644": true, "192.0.2.1:9644": true, "https://gregor.example": false, "localhost:9644": false, "[::1]:9644": false} {
 		var errOut bytes.Buffer
-		f := &following{address: address, session: &cli.Session{Err: &errOut, Properties: func(string) (map[string]string, error) {
+		f := &following{webClient{address: address, session: &cli.Session{Err: &errOut, Properties: func(string) (map[string]string, error) {
 			return map[string]string{"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.jaas.config": loginOfAnn}, nil
-		}}}
+		}}}}
 		if err := f.open(); err != nil {
 			t.Fatal(err)
 		}

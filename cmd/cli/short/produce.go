@@ -107,7 +107,8 @@ func (p *producer) run(ctx context.Context, props cli.Properties, values []strin
 		fmt.Fprintf(p.session.Err, "%d %s written to %s\n", p.count, noun, p.topic)
 	}
 	if errors.Is(p.failed, kgo.ErrRecordTimeout) { // the client does not pass the broker's message on
-		p.failed = fmt.Errorf("%w\nA topic accepts no records while too few replicas are in sync, or while it is a mirror topic: see `gregor topic describe` and `gregor follow status`", p.failed)
+		p.failed = fmt.Errorf("%w\nA topic accepts no records while too few replicas are in sync, while a disk is full, or while it is a mirror topic: "+
+			"see `gregor topic describe`, `gregor health` and `gregor follow status`", p.failed)
 	}
 	return errors.Join(p.failed, err)
 }

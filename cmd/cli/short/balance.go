@@ -1,0 +1,295 @@
+package short
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/metadata/balance"
+)
+
+const (
+	defaultHTTPPort = "9644"
+	// shownRows bounds the moves and the partitions of one obstacle in the output for people.
+	shownRows = 20
+)
+
+// balancing is one command of gregor balance or gregor broker.
+type balancing struct {
+	*flags
+	httpAddress string
+}
+
+func (b *balancing) addHTTPFlag(cmd *cobra.Command) {
+	cmd.PersistentFlags().StringVar(&b.httpAddress, "http", "",
+		"the http.address of any broker, as host:port or URL (default: port "+defaultHTTPPort+" of the first bootstrap server)")
+}
+
+func (b *balancing) openWeb() (*webClient, error) {
+	props, err := b.properties()
+	if err != nil {
+		return nil, err
+	}
+	first, _, _ := strings.Cut(props["bootstrap.servers"], ",")
+	if _, rest, ok := strings.Cut(first, "://"); ok {
+		first = rest
+	}
+	host, _, _ := net.SplitHostPort(strings.TrimSpace(first)) // without a host, opening fails and names --http
+	w := &webClient{
+		session: b.session, config: b.config, timeout: b.timeout, address: cmp.Or(b.httpAddress, net.JoinHostPort(host, defaultHTTPPort)),
+		afterSilence: "gregor balance status shows the balancer's state",
+	}
+	return w, w.open()
+}
+
+// ask sends one request to a route of the balancer.
+func (b *balancing) ask(cmd *cobra.Command, method, path string, answer any) error {
+	w, err := b.openWeb()
+	if err != nil {
+		return err
+	}
+	return w.ask(cmd.Context(), method, path, nil, answer)
+}
+
+func newBalance(f *flags) *cobra.Command {
+	b := &balancing{flags: f}
+	cmd := &cobra.Command{
+		Use: "balance", Short: "Show, pause and resume the moves of the balancer", Args: oneOf, RunE: help,
+		Long: "The balancer moves replicas to new brokers, and away from brokers that are drained, lost or short of space.\n" +
+			"These commands go to the http.address of any broker.",
+	}
+	b.addHTTPFlag(cmd)
+	cmd.AddCommand(b.newStatus(), b.newPlan(), b.newUnpin(),
+		b.newSwitch("pause", "Cancel the balancer's moves and start no more, also those of a drain", "the balancer is paused; gregor balance resume continues"),
+		b.newSwitch("resume", "Let the balancer move replicas again", "the balancer is no longer paused"))
+	return cmd
+}
+
+func (b *balancing) newSwitch(verb, short, done string) *cobra.Command {
+	return &cobra.Command{
+		Use: verb, Short: short, Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := b.ask(cmd, http.MethodPost, "/balance/"+verb, nil); err != nil {
+				return err
+			}
+			return b.print(cmd.OutOrStdout(), map[string]bool{"paused": verb == "pause"}, &table{empty: done})
+		},
+	}
+}
+
+func (b *balancing) newUnpin() *cobra.Command {
+	return &cobra.Command{
+		Use: "unpin TOPIC", Short: "Let the balancer move the replicas of a topic that were assigned by hand", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := b.ask(cmd, http.MethodPost, "/balance/unpin?topic="+url.QueryEscape(args[0]), nil); err != nil {
+				return err
+			}
+			return b.print(cmd.OutOrStdout(), map[string]string{"unpinned": args[0]}, &table{empty: plain(args[0]) + " is no longer pinned"})
+		},
+	}
+}
+
+func (b *balancing) newStatus() *cobra.Command {
+	return &cobra.Command{
+		Use: "status", Short: "Show the brokers, the running moves, the time left, and what cannot move", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var s balance.Status
+			if err := b.ask(cmd, http.MethodGet, "/balance", &s); err != nil {
+				return err
+			}
+			if b.output == "json" {
+				return printJSON(cmd.OutOrStdout(), s)
+			}
+			return printBalance(cmd.OutOrStdout(), &s)
+		},
+	}
+}
+
+func printBalance(out io.Writer, s *balance.Status) error {
+	w := bufio.NewWriter(out)
+	fmt.Fprintf(w, "the balancer is %s (balancer.mode=%s)\n", plain(string(s.State)), plain(s.Mode))
+	if s.Running+s.Planned > 0 {
+		fmt.Fprintf(w, "%s running, %d planned; %s\n", counted(s.Running, "move"), s.Planned, progress(s.Progress))
+	}
+	if s.Waiting != "" {
+		fmt.Fprintln(w, plain(s.Waiting))
+	}
+	brokers := &table{head: []string{"BROKER", "STATE", "MODE", "REPLICAS", "LEADERS", "SIZE", "FREE", "MOVES IN", "MOVES OUT"}}
+	for _, b := range s.Brokers {
+		free := "?"
+		if b.Capacity > 0 {
+			free = byteSize(b.Free)
+		}
+		brokers.add(int64(b.ID), upOrDown(b), plain(b.Mode), int64(b.Replicas), int64(b.Leaders), byteSize(b.Bytes), free, int64(b.MovesIn), int64(b.MovesOut))
+	}
+	fmt.Fprintln(w)
+	_ = brokers.write(w) // Flush has the error
+	moves := &table{head: []string{"PARTITION", "FROM", "TO", "REASON", "PROGRESS"}}
+	for _, m := range s.Moves {
+		if m.Running && len(moves.rows) < shownRows {
+			moves.add(plain(partitionName(m.Topic, m.Partition)), idList(m.From), idList(m.To), plain(string(m.Reason)), progress(m.Progress))
+		}
+	}
+	if len(moves.rows) > 0 {
+		fmt.Fprintln(w)
+		_ = moves.write(w) // Flush has the error
+		printMore(w, s.Running-len(moves.rows), "running move")
+	}
+	fmt.Fprint(w, obstacleText(s.Blocked, s.Obstacles))
+	return w.Flush()
+}
+
+func upOrDown(b balance.BrokerStatus) string {
+	switch {
+	case b.Up:
+		return "up"
+	case b.HealsInSeconds == nil:
+		return "down"
+	case *b.HealsInSeconds > 0:
+		return "down, healed in " + roughly(*b.HealsInSeconds)
+	}
+	return "down, being healed"
+}
+
+// reassignmentFile is the input of kafka-reassign-partitions --reassignment-json-file.
+type reassignmentFile struct {
+	Version    int            `json:"version"`
+	Partitions []reassignment `json:"partitions"`
+}
+
+type reassignment struct {
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	Replicas  []int32 `json:"replicas"`
+}
+
+func (b *balancing) newPlan() *cobra.Command {
+	return &cobra.Command{
+		Use: "plan", Short: "Show the moves that would balance the cluster now, and change nothing", Args: cobra.NoArgs,
+		Long:    "Shows what balancer.mode=full would do now, whatever the mode is. -o json prints all moves as a file for kafka-reassign-partitions.",
+		Example: "  gregor balance plan\n  gregor balance plan -o json > plan.json",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var p balance.Proposal
+			if err := b.ask(cmd, http.MethodGet, "/balance/plan", &p); err != nil {
+				return err
+			}
+			if b.output != "json" {
+				return printPlan(cmd.OutOrStdout(), &p)
+			}
+			file := reassignmentFile{Version: 1, Partitions: make([]reassignment, len(p.Moves))}
+			for i, m := range p.Moves {
+				file.Partitions[i] = reassignment{m.Topic, m.Partition, m.To}
+			}
+			fmt.Fprint(b.session.Err, obstacleText(p.Blocked, p.Obstacles))
+			return printJSON(cmd.OutOrStdout(), file)
+		},
+	}
+}
+
+func printPlan(out io.Writer, p *balance.Proposal) error {
+	w := bufio.NewWriter(out)
+	moves := &table{head: []string{"PARTITION", "FROM", "TO", "REASON", "SIZE"}, empty: "no moves are planned"}
+	for _, m := range p.Moves[:min(len(p.Moves), shownRows)] {
+		moves.add(plain(partitionName(m.Topic, m.Partition)), idList(m.From), idList(m.To), plain(string(m.Reason)), byteSize(m.Bytes))
+	}
+	_ = moves.write(w) // Flush has the error
+	printMore(w, len(p.Moves)-shownRows, "move")
+	if len(p.Moves) > 0 {
+		fmt.Fprintf(w, "%s would copy %s%s\n", counted(len(p.Moves), "move"), byteSize(p.Bytes), within(p.SecondsLeft))
+	}
+	fmt.Fprint(w, obstacleText(p.Blocked, p.Obstacles))
+	return w.Flush()
+}
+
+func printMore(w io.Writer, n int, noun string) {
+	if n > 0 {
+		fmt.Fprintf(w, "and %s\n", counted(n, "more "+noun))
+	}
+}
+
+// obstacleText has a line for each reason why replicas cannot move, with their topics. It is empty if there is none.
+func obstacleText(blocked int, listed []balance.Obstacle) string {
+	if blocked == 0 {
+		return ""
+	}
+	var reasons []string
+	topics := map[string][]string{}
+	seen := map[[2]string]bool{}
+	for _, o := range listed {
+		if topics[o.Message] == nil {
+			reasons = append(reasons, o.Message)
+		}
+		if key := [2]string{o.Message, o.Topic}; !seen[key] {
+			seen[key] = true
+			topics[o.Message] = append(topics[o.Message], o.Topic)
+		}
+	}
+	var text strings.Builder
+	fmt.Fprintf(&text, "%s cannot move:\n", counted(blocked, "replica"))
+	for _, reason := range reasons {
+		names := topics[reason]
+		list := strings.Join(names[:min(len(names), shownRows)], ", ")
+		if len(names) > shownRows || blocked > len(listed) {
+			list += ", ..."
+		}
+		fmt.Fprintf(&text, "  %s: %s\n", plain(list), plain(reason))
+	}
+	return text.String()
+}
+
+func progress(p balance.Progress) string {
+	total := p.BytesDone + p.BytesLeft
+	if total <= 0 {
+		return "nothing to copy"
+	}
+	text := fmt.Sprintf("%d%% of %s", int(100*float64(p.BytesDone)/float64(total)), byteSize(total))
+	if p.SecondsLeft > 0 {
+		text += ", about " + roughly(p.SecondsLeft) + " left"
+	}
+	return text
+}
+
+func within(seconds int64) string {
+	if seconds <= 0 {
+		return ""
+	}
+	return " in about " + roughly(seconds)
+}
+
+// roughly writes an estimate in one unit.
+func roughly(seconds int64) string {
+	switch {
+	case seconds < 120:
+		return fmt.Sprintf("%d s", seconds)
+	case seconds < 2*3600:
+		return fmt.Sprintf("%d min", (seconds+30)/60)
+	}
+	return fmt.Sprintf("%.1f h", float64(seconds)/3600)
+}
+
+func idList(ids []int32) string {
+	texts := make([]string, len(ids))
+	for i, id := range ids {
+		texts[i] = strconv.Itoa(int(id))
+	}
+	return strings.Join(texts, ",")
+}
+
+// poller paces a command that waits: quickly at first, because small drains end at once.
+type poller struct{ pause time.Duration }
+
+// wait is false if the command was interrupted.
+func (p *poller) wait(cmd *cobra.Command) bool {
+	p.pause = min(max(2*p.pause, 50*time.Millisecond), 2*time.Second)
+	return cli.Pause(cmd.Context(), p.pause)
+}

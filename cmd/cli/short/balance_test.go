@@ -1,0 +1,146 @@
+package short_test
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/metadata/balance"
+)
+
+// playRoutes serves each path its responses in turn, and the last one from then on. A number is a status without a body.
+func playRoutes(t *testing.T, responses map[string][]any) (flag string) {
+	var mu sync.Mutex
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		left := responses[r.URL.Path]
+		if len(left) == 0 {
+			http.NotFound(w, r)
+			return
+		}
+		if len(left) > 1 {
+			responses[r.URL.Path] = left[1:]
+		}
+		if status, ok := left[0].(int); ok {
+			w.WriteHeader(status)
+			return
+		}
+		json.NewEncoder(w).Encode(left[0])
+	}))
+	t.Cleanup(server.Close)
+	return " --http " + server.URL
+}
+
+var tooFewBrokers = []balance.Obstacle{
+	{Topic: "orders", Broker: 2, Kind: balance.TooFewBrokers, Message: "Add a broker."},
+	{Topic: "orders", Partition: 1, Broker: 2, Kind: balance.TooFewBrokers, Message: "Add a broker."},
+	{Topic: "a\x1b[2J", Broker: 2, Kind: balance.TooFewBrokers, Message: "Add a broker."},
+}
+
+const tooFewText = "3 replicas cannot move:\n  orders, a\\x1b[2J: Add a broker.\n"
+
+func TestBalanceCommands(t *testing.T) {
+	t.Parallel()
+	move := balance.Move{Topic: "orders", Partition: 7, From: []int32{2, 1}, To: []int32{3, 1}, Reason: balance.ForDrain, Bytes: 4e9}
+	quarter := balance.Progress{BytesDone: 1e9, BytesLeft: 3e9, SecondsLeft: 600}
+	at := playRoutes(t, map[string][]any{
+		"/balance/pause": {http.StatusNoContent}, "/balance/resume": {http.StatusNoContent}, "/balance/unpin": {http.StatusNoContent},
+		"/balance/plan": {balance.Proposal{Moves: []balance.Move{move}, Bytes: 4e9, SecondsLeft: 95, Blocked: 3, Obstacles: tooFewBrokers}},
+		"/balance": {balance.Status{
+			Mode: balance.ModeOff, State: balance.Moving, Progress: quarter, Running: 1, Planned: 2,
+			Brokers: []balance.BrokerStatus{{ID: 2, Mode: "drain", HealsInSeconds: new(int64(300)), Replicas: 3, Bytes: 4e9, MovesOut: 3}},
+			Moves:   []balance.MoveStatus{{Move: move, Running: true, Progress: quarter}},
+		}},
+	})
+	for line, want := range map[string]string{
+		"pause":   "the balancer is paused; gregor balance resume continues\n",
+		"unpin t": "t is no longer pinned\n",
+		"resume":  "the balancer is no longer paused\n",
+		"plan":    "PARTITION  FROM  TO   REASON  SIZE\norders-7   2,1   3,1  drain   4 GB\n1 move would copy 4 GB in about 95 s\n" + tooFewText,
+		"status": "the balancer is moving (balancer.mode=off)\n1 move running, 2 planned; 25% of 4 GB, about 10 min left\n\n" +
+			"BROKER  STATE                  MODE   REPLICAS  LEADERS  SIZE  FREE  MOVES IN  MOVES OUT\n" +
+			"     2  down, healed in 5 min  drain         3        0  4 GB  ?            0          3\n\n" +
+			"PARTITION  FROM  TO   REASON  PROGRESS\norders-7   2,1   3,1  drain   25% of 4 GB, about 10 min left\n",
+	} {
+		if out, _, err := run(t, "unused:1", "", "balance "+line+at); err != nil || out != want {
+			t.Errorf("%s: %v\n%s", line, err, out)
+		}
+	}
+	out, errOut, err := run(t, "unused:1", "", "balance plan -o json"+at)
+	const file = `{"version":1,"partitions":[{"topic":"orders","partition":7,"replicas":[3,1]}]}`
+	if err != nil || strings.Join(strings.Fields(out), "") != file || errOut != tooFewText {
+		t.Errorf("%v\n%s\n%s", err, out, errOut)
+	}
+}
+
+// TestBrokerCommands runs real brokers, and plays the balancer.
+func TestBrokerCommands(t *testing.T) {
+	t.Parallel()
+	brokers := brokertest.StartCluster(t, 2)
+	client, err := kgo.NewClient(kgo.SeedBrokers(brokers[0].Addr()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	expectMode := func(line, want string) {
+		t.Helper()
+		configs, err := kadm.NewClient(client).DescribeBrokerConfigs(t.Context(), 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, c := range configs[0].Configs {
+			if c.Key == "broker.mode" && c.MaybeValue() == want {
+				return
+			}
+		}
+		t.Errorf("after %s the mode is not %s", line, want)
+	}
+	status := func(id int32, b balance.BrokerStatus, obstacles ...balance.Obstacle) balance.Status {
+		b.ID, b.Blocked = id, len(obstacles)
+		return balance.Status{Brokers: []balance.BrokerStatus{b}, Obstacles: obstacles}
+	}
+	half := balance.BrokerStatus{Mode: "drain", Up: true, Replicas: 2, Progress: balance.Progress{BytesDone: 5e6, BytesLeft: 5e6, SecondsLeft: 9}}
+	possible := []any{balance.DrainCheck{Possible: true, Replicas: 4, Bytes: 1e7, SecondsLeft: 18}}
+	voter := []any{map[string]any{"voters": []int{1}}}
+	expect := func(line string, routes map[string][]any, wantOut, wantErr string) {
+		t.Helper()
+		out, _, err := run(t, brokers[0].Addr(), "", "broker "+line+playRoutes(t, routes))
+		if !strings.Contains(out, wantOut) || (err != nil) != (wantErr != "") || err != nil && !strings.Contains(err.Error(), wantErr) {
+			t.Errorf("%s: %v\n%s", line, err, out)
+		}
+	}
+	expect("maintain x", nil, "", `"x" is no broker id`)
+	expect("maintain 9", nil, "", "there is no broker 9")
+	expect("drain 9", nil, "", "there is no broker 9")
+	expect("drain 9 --if-registered", nil, "broker 9 is not registered", "")
+	expect("remove 1", map[string][]any{"/duties": voter}, "", "node 1 is a voter")
+	expect("drain 1", map[string][]any{"/balance/drain": {balance.DrainCheck{Blocked: 3, Obstacles: tooFewBrokers}}}, "", "nothing was changed. "+strings.TrimSpace(tooFewText))
+	expectMode("the rejected commands", "normal")
+
+	brokers[1].Stop() // so broker 1 gets the changes, and has applied them when it responds
+	for _, c := range [][2]string{{"maintain", "maintenance"}, {"maintain", "maintenance"}, {"resume", "normal"}, {"resume", "normal"}} {
+		expect(c[0]+" 1", nil, "broker 1 is in "+c[1], "")
+		expectMode(c[0], c[1])
+	}
+	expect("drain 1 --wait", map[string][]any{"/balance/drain": possible, "/balance": {status(1, half), http.StatusServiceUnavailable, status(1, balance.BrokerStatus{})}},
+		"draining broker 1: 4 replicas with 10 MB to move in about 18 s\nto stop the drain, run: gregor broker resume 1\n"+
+			"2 replicas left; 50% of 10 MB, about 9 s left\nbroker 1 has no replicas\n", "")
+	expectMode("drain", "drain")
+	expect("drain 1 --wait", map[string][]any{"/balance/drain": possible, "/balance": {status(1, balance.BrokerStatus{Mode: "normal", Replicas: 2})}},
+		"", "not being drained any more")
+
+	lost := status(2, balance.BrokerStatus{Mode: "drain", Replicas: 1}, balance.Obstacle{Topic: "t", Broker: 2, Kind: balance.NoLeader, Message: "No leader."})
+	expect("remove 2", map[string][]any{"/duties": voter, "/balance/drain": possible, "/balance": {lost}}, "", "t: No leader.\nStart broker 2")
+	for range 2 {
+		expect("remove 2", map[string][]any{"/duties": voter, "/balance/drain": possible, "/balance": {balance.Status{}}}, "broker 2 is removed", "")
+	}
+	expect("maintain 2", nil, "", "there is no broker 2")
+}

@@ -1,0 +1,169 @@
+package short
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// All commands of gregor broker set a state and then watch the cluster, so that repeating or interrupting them is harmless.
+
+func newBroker(f *flags) *cobra.Command {
+	b := &balancing{flags: f}
+	cmd := &cobra.Command{
+		Use: "broker", Short: "Drain or remove a broker, or put it into maintenance", Args: oneOf, RunE: help,
+		Long: "These commands set broker.mode, also while the broker is down. You can repeat or interrupt each of them.\n" +
+			"drain and remove also need the http.address of a broker. gregor balance status lists the brokers and their modes.",
+	}
+	b.addHTTPFlag(cmd)
+	cmd.AddCommand(b.newDrain(), b.newRemove(),
+		b.newMode("maintain", metadata.ModeMaintenance, "Move a broker's leaderships away, and keep its replicas while it is down",
+			"is in maintenance, and hands over the leaderships that another broker can take"),
+		b.newMode("resume", metadata.ModeNormal, "End the maintenance or the drain of a broker", "is in normal service"))
+	return cmd
+}
+
+// brokerCommand makes a command whose arguments are broker ids.
+func (b *balancing) brokerCommand(verb, short string, do func(*brokerTask) error) *cobra.Command {
+	return &cobra.Command{
+		Use: verb + " BROKER...", Short: short,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			t := &brokerTask{balancing: b, cmd: cmd, out: cmd.OutOrStdout()}
+			for _, arg := range args {
+				id, err := strconv.ParseInt(arg, 10, 32)
+				if err != nil || id < 0 {
+					return fmt.Errorf("%q is no broker id; gregor balance status lists the brokers", arg)
+				}
+				t.ids = append(t.ids, int32(id))
+			}
+			if len(args) == 0 {
+				return fmt.Errorf("usage: %s", cmd.UseLine())
+			}
+			slices.Sort(t.ids)
+			t.ids = slices.Compact(t.ids)
+			if b.output == "json" {
+				t.out = b.session.Err
+			}
+			err := b.admin(cmd, func(_ context.Context, admin *cli.Admin) error {
+				t.admin = admin
+				if err := do(t); err != nil {
+					return errors.New(strings.TrimSpace(err.Error())) // keeps the broker's own message
+				}
+				return nil
+			})
+			if err != nil || b.output != "json" {
+				return err
+			}
+			return printJSON(cmd.OutOrStdout(), map[string]any{"command": verb, "brokers": append([]int32{}, t.ids...)})
+		},
+	}
+}
+
+// brokerTask is one run of a command for some brokers.
+type brokerTask struct {
+	*balancing
+	cmd   *cobra.Command
+	admin *cli.Admin
+	out   io.Writer
+	ids   []int32
+}
+
+func (b *balancing) newMode(verb string, mode metadata.BrokerMode, short, done string) *cobra.Command {
+	return b.brokerCommand(verb, short, func(t *brokerTask) error {
+		_, unknown, err := t.registered()
+		if err != nil {
+			return err
+		}
+		if len(unknown) > 0 && mode != metadata.ModeNormal { // the mode of an unregistered broker can still be removed
+			return errUnknownBrokers(unknown)
+		}
+		if err := t.setMode(t.ids, mode); err != nil {
+			return err
+		}
+		for _, id := range t.ids {
+			if slices.Contains(unknown, id) {
+				fmt.Fprintf(t.out, "broker %d is not registered, and has no mode\n", id)
+			} else {
+				fmt.Fprintf(t.out, "broker %d %s\n", id, done)
+			}
+		}
+		return nil
+	})
+}
+
+func errUnknownBrokers(ids []int32) error {
+	return fmt.Errorf("there is no broker %s; gregor balance status lists the brokers", idList(ids))
+}
+
+func (t *brokerTask) describeCluster() ([]kmsg.DescribeClusterResponseBroker, error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeFencedBrokers = true
+	resp, err := req.RequestWith(t.cmd.Context(), t.admin)
+	if err != nil {
+		return nil, err
+	}
+	return resp.Brokers, cli.Refusal(resp.ErrorCode, resp.ErrorMessage)
+}
+
+// registered splits the task's brokers into those that the cluster knows, up or down, and the others.
+func (t *brokerTask) registered() (known, unknown []int32, err error) {
+	brokers, err := t.describeCluster()
+	for _, id := range t.ids {
+		if slices.ContainsFunc(brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }) {
+			known = append(known, id)
+		} else {
+			unknown = append(unknown, id)
+		}
+	}
+	return known, unknown, err
+}
+
+// send sends a request to a broker that is up, and if possible to one that the task is not about. The client would send a change of
+// a broker's settings to that broker.
+func (t *brokerTask) send(req kmsg.Request) (kmsg.Response, error) {
+	brokers, err := t.describeCluster()
+	if err != nil {
+		return nil, err
+	}
+	brokers = slices.DeleteFunc(brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.IsFenced })
+	if len(brokers) == 0 {
+		return nil, errors.New("no broker is up")
+	}
+	other := slices.IndexFunc(brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return !slices.Contains(t.ids, b.NodeID) })
+	return t.admin.Broker(brokers[max(other, 0)].NodeID).Request(t.cmd.Context(), req)
+}
+
+func (t *brokerTask) setMode(ids []int32, mode metadata.BrokerMode) error {
+	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: metadata.BrokerModeKey, Op: kmsg.IncrementalAlterConfigOpDelete}
+	if mode != metadata.ModeNormal {
+		change.Op, change.Value = kmsg.IncrementalAlterConfigOpSet, kmsg.StringPtr(string(mode))
+	}
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	for _, id := range ids {
+		req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(id)),
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{change},
+		})
+	}
+	resp, err := t.send(req)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, r := range resp.(*kmsg.IncrementalAlterConfigsResponse).Resources {
+		if err := cli.Refusal(r.ErrorCode, r.ErrorMessage); err != nil {
+			errs = append(errs, fmt.Errorf("broker %s: %s", plain(r.ResourceName), plain(err.Error())))
+		}
+	}
+	return errors.Join(errs...)
+}

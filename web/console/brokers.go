@@ -14,7 +14,36 @@ func hostPort(e metadata.Endpoint) string {
 }
 
 func listBrokers(v *visit) (*view, error) {
-	return &view{template: "brokers", Title: "Brokers", Section: "brokers", Body: v.brokerRows()}, nil
+	b := v.balance()
+	return &view{
+		template: "brokers", Title: "Brokers", Section: "brokers", Body: map[string]any{"Rows": v.brokerRows(), "Balance": b},
+		Reloads: b != nil && b.Running > 0,
+	}, nil
+}
+
+var degradedStates = map[metadata.Degradation]status{
+	metadata.DiskFull:    {"Degraded: disk full", "warn"},
+	metadata.Unreachable: {"Degraded: unreachable", "warn"},
+	metadata.Stalled:     {"Degraded: disk stalled", "warn"},
+}
+
+// Full says that the broker is up and reports a full log directory.
+func (r brokerRow) Full() bool {
+	_, some := r.Reported.Some[metadata.DiskFull]
+	return !r.Fenced && (some || r.Reported.All == metadata.DiskFull)
+}
+
+// AllFull says that each log directory is full. The metadata does not name a single full directory among several.
+func (r brokerRow) AllFull() bool {
+	return r.Full() && (len(r.Dirs) == 1 || r.Reported.All == metadata.DiskFull)
+}
+
+// Tag is the broker's mode, or empty if that is normal.
+func (r brokerRow) Tag() string {
+	if r.Mode == metadata.ModeNormal {
+		return ""
+	}
+	return string(r.Mode)
 }
 
 type endpointRow struct{ Listener, Security, Address string }

@@ -17,7 +17,7 @@ import (
 // functions are what templates call.
 var functions = template.FuncMap{
 	"asset": assetURL, "num": number[int64], "count": number[int], "bytes": byteSize, "date": date, "stamp": stamp, "ago": ago, "ids": ids,
-	"plural": plural, "signed": signed, "percent": percent, "dict": dict, "words": words, "has": slices.Contains[[]string],
+	"bar": newProgressBar, "plural": plural, "signed": signed, "percent": percent, "dict": dict, "words": words, "has": slices.Contains[[]string],
 }
 
 // number groups digits: 12,345,678.

@@ -10,7 +10,7 @@ import (
 )
 
 type overviewBody struct {
-	Brokers, Up                int
+	Brokers, Up, Degraded      int
 	Topics, Partitions, Groups int
 	Trouble                    []troubled
 	TroubleTotal               int
@@ -34,6 +34,9 @@ func overview(v *visit) (*view, error) {
 		b.Brokers++
 		if r.State.Level != "bad" {
 			b.Up++
+		}
+		if _, degraded := degradedStates[r.Degradation()]; degraded {
+			b.Degraded++
 		}
 		if r.Size > 0 && (b.Fullest == nil || percent(r.Used, r.Size) > percent(b.Fullest.Used, b.Fullest.Size)) {
 			b.Fullest = r
@@ -85,6 +88,8 @@ func (v *visit) brokerRows() []brokerRow {
 			r.State = status{"Down", "bad"}
 		case b.ShuttingDown:
 			r.State = status{"Stopping", "warn"}
+		default:
+			r.State = cmp.Or(degradedStates[b.Degradation()], r.State)
 		}
 		if len(b.Endpoints) > 0 {
 			r.Address = hostPort(b.Endpoints[0])

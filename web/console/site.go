@@ -47,6 +47,8 @@ type Options struct {
 	Schemas Schemas
 	// Links tell of the cluster that this one follows; it may be nil.
 	Links Links
+	// Balancer may be nil.
+	Balancer Balancer
 	// Reads says whether a viewer may read a topic now, and writes no audit log. Nil stands for yes.
 	Reads func(who Viewer, topic string) bool
 	// RegistryOff says that this broker serves no registry to clients. Schemas are only shown then.

@@ -21,6 +21,8 @@ replicaCount: 3
 broker:
   # More nodes that are only brokers.
   replicaCount: 0
+  # Before "helm upgrade" removes brokers, a Job moves their replicas away. Another Job unregisters them afterwards.
+  drain: true
 dedicatedControllers:
   # Nodes that are only controllers: 0, 1, 3 or 5. With any, the nodes above are only brokers.
   # This cannot change after the installation.

@@ -170,8 +170,8 @@ func lostReplicas(installed, next chartShape, view clusterView) error {
 	if len(brokers) == 0 {
 		return nil
 	}
-	return fmt.Errorf("brokers that would go still have replicas: %s. Move them to brokers below %d with kafka-reassign-partitions, "+
-		"also those of internal topics, and wait until that has ended", strings.Join(brokers, ", "), next.pods)
+	return fmt.Errorf("brokers that would go still have replicas: %s. Move them to brokers below %d "+
+		"with gregor broker drain --wait", strings.Join(brokers, ", "), next.pods)
 }
 
 // clusterView is what the controllers say. err has the reasons of those that told no duties.

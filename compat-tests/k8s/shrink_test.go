@@ -90,14 +90,13 @@ func TestRemoveBrokers(t *testing.T) {
 	r.deploy("broker.replicaCount=1")
 	r.moveHello(1)
 	const reason = "broker 1 has 1"
-	r.expectHookRefuses(upgrade+"broker.replicaCount=0", reason)
+	r.expectHookRefuses(upgrade+"broker.replicaCount=0,broker.drain=false", reason)
 	r.expectHookRefuses("helm rollback kafka 1", reason)
 	r.run("helm rollback kafka 2")
 	if passed, log := r.preSync(secured + withOwnSecrets); passed || !strings.Contains(log, reason) {
 		t.Errorf("as Argo CD does it: passed %v, %s", passed, log)
 	}
-	r.moveHello(0)
-	r.deploy("broker.replicaCount=0")
+	r.deploy("broker.replicaCount=0,broker.drain=true")
 	r.await("the broker to go", func() bool { return len(r.pods()) == 1 })
 	r.expectHello()
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	apps "k8s.io/api/apps/v1"
+	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
 	networking "k8s.io/api/networking/v1"
 	policy "k8s.io/api/policy/v1"
@@ -48,7 +49,7 @@ func render(t *testing.T, args ...string) map[string]any {
 		object := map[string]any{
 			"StatefulSet": &apps.StatefulSet{}, "Service": &core.Service{}, "ConfigMap": &core.ConfigMap{}, "Secret": &core.Secret{}, "Pod": &core.Pod{},
 			"NetworkPolicy": &networking.NetworkPolicy{}, "PodDisruptionBudget": &policy.PodDisruptionBudget{},
-			"ServiceAccount": &core.ServiceAccount{}, "Certificate": &custom{}, "ServiceMonitor": &custom{},
+			"Job": &batch.Job{}, "ServiceAccount": &core.ServiceAccount{}, "Certificate": &custom{}, "ServiceMonitor": &custom{},
 		}[head.Kind]
 		if unknown, err := json.UnmarshalStrict(data, object); err != nil || len(unknown) > 0 {
 			t.Fatal(err, unknown, document)

@@ -229,6 +229,7 @@ func (d *devCluster) start(ctx context.Context, i int) error {
 		"log.dirs=" + filepath.Join(d.dir.path, strconv.Itoa(i+1)),
 		"testing.enable=true", "metadata.store=memory", "controlled.shutdown.enable=false",
 		"log.dir.min.free.bytes=0", "log.dir.high.percent=100",
+		"failure.detector.timeout.ms=0", // brokers in one process lose no machine
 		"default.replication.factor=" + replicas, "offsets.topic.replication.factor=" + replicas, "transaction.state.log.replication.factor=" + replicas,
 		"share.coordinator.state.topic.replication.factor=" + replicas,
 		"offsets.topic.num.partitions=4", "transaction.state.log.num.partitions=4",

@@ -67,6 +67,9 @@ import (
 //     [replication.TestLeaderAsksToBeRemovedWhenDrained], [metadata.TestAlterISRCompletesReassignment],
 //     [metadata.TestReassignmentKeepsMinISR], [metadata.TestReassignmentKeepsTheEligible],
 //     [metadata.TestRevertedReassignment], [node.TestReassignment].
+//  21. A degraded replica gives way only to less degraded members of the ISR: [metadata.TestModel], [metadata.TestAllDisksStall],
+//     [replication.TestDegradedFollowerLeavesWhenItHoldsUpWrites], [replication.TestLeaderWithASuccessorAsksWhenDrained],
+//     [node.TestHungDiskFreesWriters], [node.TestAllDisksStall], [node.TestMaintenanceAndResumeLoseNoRecord].
 //
 // The rules for following another cluster:
 //
@@ -96,7 +99,7 @@ func TestRulesHaveTheirTests(t *testing.T) {
 		t.Fatal(err)
 	}
 	rules := regexp.MustCompile(`(?m)^(\d+)\. \*\*(.+?)\.?\*\*`).FindAllSubmatch(page, -1)
-	if len(rules) != 20 {
+	if len(rules) != 21 {
 		t.Errorf("the page has %d rules", len(rules))
 	}
 	for _, r := range rules {

@@ -45,6 +45,13 @@ groups:
         annotations:
           summary: "The log directory {{ $labels.dir }} of {{ $labels.instance }} failed"
           description: "Its replicas are offline. The broker's log says why."
+      - alert: KafkaReplicasDegraded
+        expr: gregor_replicas_degraded{reason=~"stalled|unreachable"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} replicas of {{ $labels.instance }} are {{ $labels.reason }}"
+          description: "Other brokers lead these partitions where they can. Check the broker's disks and network."
       - alert: KafkaLogDirectoryFull
         expr: gregor_log_dir_full == 1
         for: 1m

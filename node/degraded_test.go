@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,16 +25,31 @@ import (
 type stallingCluster struct {
 	*testCluster
 	disks map[int32]*vfs.Faulty
+	// full is the broker whose volume has no free space, or 0.
+	full atomic.Int32
+}
+
+// fillable is a file system whose volume the test can declare full.
+type fillable struct {
+	vfs.FS
+	full func() bool
+}
+
+func (f fillable) Usage(string) (total, usable int64, err error) {
+	if f.full() {
+		return 1 << 40, 0, nil
+	}
+	return 1 << 40, 1 << 40, nil
 }
 
 func startStallingCluster(t *testing.T, minISR string, own map[int32][]string, replicas [][]int32, lines ...string) *stallingCluster {
 	t.Helper()
-	lines = append(lines, "log.dir.stall.timeout.ms=0", "replica.lag.time.max.ms=600000")
-	c := &stallingCluster{newCluster(t, 3, lines...), map[int32]*vfs.Faulty{}}
+	lines = append(lines, "log.dir.stall.timeout.ms=0", "replica.lag.time.max.ms=600000", "failure.detector.timeout.ms=0")
+	c := &stallingCluster{testCluster: newCluster(t, 3, lines...), disks: map[int32]*vfs.Faulty{}}
 	c.own, c.files = own, map[int32]vfs.FS{}
 	for id := int32(1); id <= 3; id++ {
 		c.disks[id] = vfs.NewFaulty(vfs.Volatile{FS: vfs.OS{}}, nil)
-		c.files[id] = c.disks[id]
+		c.files[id] = fillable{c.disks[id], func() bool { return c.full.Load() == id }}
 	}
 	c.start("broker,controller", 1, 2, 3)
 	c.await(1, "three brokers", serving(3))
@@ -128,6 +144,22 @@ func TestHungDiskFreesWriters(t *testing.T) {
 				t.Errorf("lost: %q", lost)
 			}
 		})
+	}
+}
+
+func TestFullDiskStopsNoProducer(t *testing.T) {
+	t.Parallel()
+	c := startStallingCluster(t, "2", nil, [][]int32{{1, 2, 3}}, "log.dir.min.free.bytes=1048576")
+	cl := c.producer()
+	c.write(cl, 0, "before")()
+	c.full.Store(1)
+	c.await(2, "broker 2 leads", func(img *metadata.Image) bool { return img.Topic("t").Partitions[0].Leader == 2 })
+	c.write(cl, 0, "during")()
+	c.await(2, "broker 1 has left the ISR", func(img *metadata.Image) bool { return len(img.Topic("t").Partitions[0].ISR) == 2 })
+	c.full.Store(0)
+	c.awaitInSync("t")
+	if lost := c.missing("t", []string{"before", "during"}); len(lost) > 0 {
+		t.Errorf("lost: %q", lost)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/storage"
 )
 
 // This file is the leader's side of the rule for degraded replicas in metadata/degraded.go. While no
@@ -59,16 +60,17 @@ func (p *Partition) hasSuccessor() bool {
 	return part.Successor(p.degradation) != metadata.NoLeader
 }
 
-// fullReplica returns a member of the ISR whose disk is full, and without which the ISR would be too small.
-func (p *Partition) fullReplica() (broker int32, ok bool) {
-	if p.env.degradedImage() == nil {
-		return metadata.NoLeader, false
+// refusedForFullFollower is a *storage.FullError if the ISR would be too small without a follower whose disk is full.
+// That follower must keep the rest of its space for markers. Internal topics may use the reserve.
+func (p *Partition) refusedForFullFollower(origin storage.Origin) error {
+	if p.env.degradedImage() == nil || origin != storage.Client || p.internal {
+		return nil
 	}
 	isr := p.state.isr.Committed
 	for _, id := range isr {
-		if p.degradation(id) == metadata.DiskFull && !p.dispensable(id, isr) {
-			return id, true
+		if id != p.env.nodeID && p.degradation(id) == metadata.DiskFull && !p.dispensable(id, isr) {
+			return &storage.FullError{Broker: id}
 		}
 	}
-	return metadata.NoLeader, false
+	return nil
 }

@@ -35,6 +35,7 @@ func (m *Manager) watchDir(l *lane) *dirHealth {
 	log := m.opts.Log.With().Str("dir", l.dir).Logger()
 	return newDirHealth(dirEvents{
 		timeout: func() time.Duration { return m.opts.Config.Duration("log.dir.stall.timeout.ms") },
+		full:    func() bool { return m.opts.Logs.Space(l.dir).Full },
 		probe: func() {
 			if err := m.opts.Logs.Probe(l.dir); err != nil { // an error is a response too
 				log.Debug().Err(err).Msg("probe the log directory")
@@ -99,14 +100,6 @@ func (p *Partition) resumeAfterStall() {
 		}
 	}
 	p.env.mayGrow(p) // for what was not proposed meanwhile
-}
-
-// SetDirFull marks the replicas of a log directory as degraded because it is full, or removes that
-// mark. It does not block.
-func (m *Manager) SetDirFull(dir string, full bool) {
-	if h := m.healthOf(dir); h != nil && h.full.Swap(full) != full {
-		go m.reportDegraded()
-	}
 }
 
 func (m *Manager) healthOf(dir string) *dirHealth {

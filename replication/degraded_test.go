@@ -1,12 +1,14 @@
 package replication
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
 	"testing"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/storage"
 )
 
 // degrade makes the leader's image one in which brokers 1 to 3 are marked with these reasons. It returns
@@ -93,6 +95,18 @@ func TestLeaderWithASuccessorAsksWhenDrained(t *testing.T) {
 		mustFollow(t, p, 2, 3)
 		if ch, _ := p.proposal(); !ch.Drained {
 			t.Errorf("%s: proposal %+v", name, ch)
+		}
+	}
+}
+
+func TestFullFollowerThatHasToStayStopsProducers(t *testing.T) {
+	for minISR, rejects := range map[int32]bool{1: false, 2: true} {
+		p := ledBy1(t, 1, 2)
+		p.setMinISR(minISR)
+		degrade(t, p, metadata.Healthy, metadata.DiskFull)
+		_, err := p.Append(batchOf(1, "v"), AppendOptions{Acks: 1, Version: 13})
+		if full, ok := errors.AsType[*storage.FullError](err); ok != rejects || ok && full.Broker != 2 || !ok && err != nil {
+			t.Errorf("min.insync.replicas=%d: %v", minISR, err)
 		}
 	}
 }

@@ -26,7 +26,6 @@ type dirHealth struct {
 	watching atomic.Bool
 	// rejects says that requests for the replicas are rejected, because they would hang.
 	rejects atomic.Bool
-	full    atomic.Bool
 
 	dirEvents
 	timer *time.Timer
@@ -47,6 +46,8 @@ type dirEvents struct {
 	// timeout is log.dir.stall.timeout.ms; 0 switches the watch off.
 	timeout func() time.Duration
 	probe   func()
+	// full says whether the directory is full. It does no I/O.
+	full func() bool
 	// stallChanged is called when a stall begins, and when its calls have returned.
 	stallChanged func(stalled bool)
 	// onRecovery is called when the probes are over.
@@ -160,11 +161,12 @@ func (h *dirHealth) isStalled() bool {
 // degradation says why the replicas in the directory are degraded.
 func (h *dirHealth) degradation() metadata.Degradation {
 	h.mu.Lock()
-	defer h.mu.Unlock()
+	probed := h.probesLeft > 0
+	h.mu.Unlock()
 	switch {
-	case h.probesLeft > 0:
+	case probed:
 		return metadata.Stalled
-	case h.full.Load():
+	case h.full():
 		return metadata.DiskFull
 	}
 	return metadata.Healthy

@@ -19,7 +19,10 @@ import (
 const stallTimeout = 5 * time.Second
 
 func quietHealth(timeout time.Duration) *dirHealth {
-	return newDirHealth(dirEvents{timeout: func() time.Duration { return timeout }, probe: func() {}, stallChanged: func(bool) {}, onRecovery: func() {}})
+	return newDirHealth(dirEvents{
+		timeout: func() time.Duration { return timeout }, full: func() bool { return false },
+		probe: func() {}, stallChanged: func(bool) {}, onRecovery: func() {},
+	})
 }
 
 func pass(d time.Duration) {
@@ -208,8 +211,7 @@ func TestHangingProbeOrMetadataChangeIsAStall(t *testing.T) {
 		pass(2 * firstProbation)
 		expect("a probe hangs", metadata.Stalled, 2)
 		release()
-		w.m.SetDirFull("/a", true)
 		pass(firstProbation + 2*time.Second)
-		expect("recovered, but full", metadata.DiskFull, 2)
+		expect("recovered", metadata.Healthy, 2)
 	})
 }

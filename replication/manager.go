@@ -202,6 +202,7 @@ func New(o Options) *Manager {
 			m.running.Go(func() { l.inSync.run(ctx) })
 		}
 	}
+	o.Logs.OnDirFull(func(string) { m.reportDegraded() })
 	return m
 }
 

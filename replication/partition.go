@@ -446,6 +446,9 @@ func (p *Partition) takes(o *AppendOptions) (*storage.Log, error) {
 			return nil, err
 		}
 	}
+	if err := p.refusedForFullFollower(o.Origin); err != nil {
+		return nil, p.withBucketTrouble(err)
+	}
 	switch {
 	case p.internal && o.Origin == storage.Client && !o.AllowInternal:
 		return nil, fmt.Errorf("%w: cannot append to internal topic %s", kerr.InvalidTopicException, p.topic)

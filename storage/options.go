@@ -47,9 +47,6 @@ type Options struct {
 
 	Space SpaceLimits // see Manager.SetSpaceLimits
 
-	// OnDirFull is told when a directory becomes full and when it has space again, on a goroutine of its own. Manager.Space has the
-	// present state.
-	OnDirFull func(dir string)
 	// OnDirFailure is told once for each directory that goes offline, on a goroutine of its own.
 	OnDirFailure func(dir string, err error)
 }

@@ -82,7 +82,7 @@ type dirSpace struct {
 	limits  *atomic.Pointer[SpaceLimits]
 	log     zerolog.Logger
 	now     func() time.Time
-	changed func(dir string)
+	changed atomic.Pointer[func(dir string)]
 
 	last atomic.Pointer[DirSpace]
 	// unmeasured is how many bytes may be written before the next measurement.
@@ -95,7 +95,7 @@ type dirSpace struct {
 
 func newDirSpace(m *Manager, files vfs.FS, dir string) *dirSpace {
 	s := &dirSpace{
-		fs: files, full: FullError{m.opts.NodeID, dir}, limits: &m.spaceLimits, log: m.opts.Log, now: m.opts.Now, changed: m.opts.OnDirFull,
+		fs: files, full: FullError{m.opts.NodeID, dir}, limits: &m.spaceLimits, log: m.opts.Log, now: m.opts.Now,
 		file: reserveFile{fs: files, dir: dir, running: &m.started},
 	}
 	s.last.Store(&DirSpace{})
@@ -170,8 +170,18 @@ func (s *dirSpace) report(now DirSpace) {
 		level, text = zerolog.ErrorLevel, "log directory is full, and rejects producers: delete topics or records, lower retention, or enlarge the volume"
 	}
 	s.log.WithLevel(level).Str("dir", s.full.Dir).Int64("free_bytes", now.FreeBytes).Int64("reserve_bytes", now.ReserveBytes).Msg(text)
-	if s.changed != nil {
-		go s.changed(s.full.Dir) // the writer may hold locks
+	if changed := s.changed.Load(); changed != nil {
+		go (*changed)(s.full.Dir) // the writer may hold locks
+	}
+}
+
+// OnDirFull has fn told when a directory becomes full and when it has space again, on a goroutine of its own. Space has the
+// present state. fn replaces the function of an earlier call.
+func (m *Manager) OnDirFull(fn func(dir string)) {
+	for _, d := range m.dirs {
+		if d.space != nil {
+			d.space.changed.Store(&fn)
+		}
 	}
 }
 

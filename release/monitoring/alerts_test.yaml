@@ -58,6 +58,21 @@ tests:
               summary: The disk of /full on a:9644 will soon be full
               description: Less than 10% is free, or the disk will be full within a day at the rate of the last six hours.
   - interval: 1m
+    name: degraded replicas
+    input_series:
+      - series: gregor_replicas_degraded{instance="a:9644",reason="stalled"}
+        values: 4x30
+      - series: gregor_replicas_degraded{instance="b:9644",reason="maintenance"}
+        values: 4x30
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: KafkaReplicasDegraded
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a:9644", reason: stalled}
+            exp_annotations:
+              summary: 4 replicas of a:9644 are stalled
+              description: Other brokers lead these partitions where they can. Check the broker's disks and network.
+  - interval: 1m
     name: a full directory
     input_series:
       - series: gregor_log_dir_full{instance="a:9644",dir="/d"}

@@ -39,6 +39,7 @@ func defaults(dir string) []Option {
 		With("log.dir.min.free.bytes", "0"),
 		With("log.dir.high.percent", "100"),
 		With("failure.detector.timeout.ms", "0"), // brokers in one process lose no machine
+		With("log.dir.stall.timeout.ms", "0"),    // a busy test machine must not move leaders
 		With("group.initial.rebalance.delay.ms", "0"),
 		With("group.consumer.assignment.interval.ms", "0"),
 		With("group.streams.initial.rebalance.delay.ms", "0"),

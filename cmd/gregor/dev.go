@@ -230,6 +230,7 @@ func (d *devCluster) start(ctx context.Context, i int) error {
 		"testing.enable=true", "metadata.store=memory", "controlled.shutdown.enable=false",
 		"log.dir.min.free.bytes=0", "log.dir.high.percent=100",
 		"failure.detector.timeout.ms=0", // brokers in one process lose no machine
+		"log.dir.stall.timeout.ms=0",    // a busy laptop must not move leaders
 		"default.replication.factor=" + replicas, "offsets.topic.replication.factor=" + replicas, "transaction.state.log.replication.factor=" + replicas,
 		"share.coordinator.state.topic.replication.factor=" + replicas,
 		"offsets.topic.num.partitions=4", "transaction.state.log.num.partitions=4",

@@ -20,6 +20,7 @@ const (
 func (n *Node) registerCalls() {
 	n.calls.Handle(rest.CallName, n.registry.Answer)
 	n.calls.Handle(followCall, rpc.Typed(n.follow.Answer))
+	n.calls.Handle(producersCall, rpc.Fallible(n.producersAtStart))
 	n.calls.Handle(failuresCall, n.answerFailures)
 	n.calls.Handle(curvesCall, rpc.Typed(func(_ context.Context, q curves.Question) *curves.Answer { return n.curves.Answer(q) }))
 	n.calls.Handle(invalidateCall, rpc.Typed(n.invalidateShareStatesHere))

@@ -144,6 +144,7 @@ type Node struct {
 	controller *controller.Controller
 	peers      *peer.Peers
 	partitions *replication.Manager
+	tier       tierParts
 	groups     *runtime.Runtime[*group.Shard]
 	txns       *runtime.Runtime[*txn.Shard]
 	markers    *driver.Markers
@@ -354,6 +355,7 @@ func (n *Node) serve(ctx context.Context, o Options) error {
 	n.background.Go(func() { n.adaptLimits(o.Config) })
 	n.background.Go(func() { n.follow.Run(n.ctx) })
 	n.background.Go(func() { n.reconciler.Run(n.ctx) })
+	n.runTier()
 	n.background.Go(func() { n.recordCurves(o.Now) }) // also without a console here: those of other brokers ask
 	if err := n.createFirstTopics(ctx, o.Shared); err != nil {
 		return err
@@ -491,7 +493,11 @@ func (n *Node) join(ctx context.Context, o Options) error {
 	}
 	n.peers = newPeers(o.Config, n.id, n.image, n.security.toBrokers)
 	n.onClose(closePeers, n.peers.Close)
-	n.partitions = replication.New(n.replicationOptions(o))
+	replicas := n.replicationOptions(o)
+	if err := n.openTier(o, &replicas); err != nil {
+		return err
+	}
+	n.partitions = replication.New(replicas)
 	n.onClose(closePartitions, n.partitions.Close)
 	cfg := groupConfig(o.Config)
 	cfg.Count = func(e group.Event) { n.groupEvents[e].Add(1) }

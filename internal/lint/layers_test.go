@@ -127,7 +127,7 @@ var layers = map[string]layer{
 	"web/console":      {ours: []string{"broker/failures", "broker/lag", "web/console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "web/registry", "web/registry/decimal", "web/registry/decode"}, third: []string{kmsg, kerr, kbin}},
 	"node":             {all: true},
 	"node/follow":      {ours: []string{"broker/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
-	"node/kafkanames":  {ours: []string{"broker/lag", "coordinator/group", "metadata", "replication", "storage"}, third: []string{prometheus}},
+	"node/kafkanames":  {ours: []string{"broker/lag", "coordinator/group", "metadata", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
 	"kraft":            {ours: []string{"metadata", "protocol"}},
 	"cmd/migrate":      {ours: []string{"config", "kraft", "metadata", "node", "storage", "storage/vfs"}, third: []string{xsys}},
 	"brokertest":       {ours: []string{"node", "config", "metadata", "metadata/memstore", "broker/faults", "auth", "internal/certify", "storage/vfs"}, third: []string{zerolog, kmsg}},
@@ -148,6 +148,10 @@ var layers = map[string]layer{
 	"storage/remote":           {ours: []string{"storage/vfs"}},
 	"storage/remote/storetest": {ours: []string{"storage/remote"}},
 	"storage/remote/s3":        {ours: []string{"storage/remote"}, third: []string{minio}},
+	"replication/tier": {
+		ours:  []string{"config", "metadata", "protocol", "replication", "replication/tier/object", "storage", "storage/remote"},
+		third: []string{kerr, zerolog},
+	},
 	"replication/tier/object":  {ours: []string{"metadata", "protocol", "storage"}, third: []string{kerr}},
 
 	"internal/loglimit": {third: []string{zerolog}},
@@ -162,7 +166,7 @@ var layers = map[string]layer{
 		ours: []string{
 			"broker/access", "broker/handler", "node/internal/liveness",
 			"coordinator/group", "coordinator/runtime", "coordinator/share", "coordinator/share/sharepartition/deadletter", "coordinator/txn",
-			"metadata", "node/follow", "replication", "storage", "web/registry/rest",
+			"metadata", "node/follow", "replication", "replication/tier", "storage", "web/registry/rest",
 		},
 		third: []string{prometheus},
 	},

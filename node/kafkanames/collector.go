@@ -20,6 +20,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/replication/tier"
 	"github.com/gregor-broker/gregor/storage"
 )
 
@@ -44,7 +45,9 @@ type Source struct {
 	Latencies func() (bounds []time.Duration, counts map[string][]int64)
 	// UncleanElections are those that this node decided as controller.
 	UncleanElections func() int64
-	Now              func() time.Time
+	// Copier is nil without a bucket.
+	Copier *tier.Copier
+	Now    func() time.Time
 }
 
 // patience bounds how long a scrape waits for groups and for other brokers.
@@ -80,6 +83,7 @@ func (c *Collector) collect(out *series) {
 	c.controller(out, img)
 	c.broker(out)
 	c.traffic(out)
+	c.remoteCopies(out)
 	c.requestTimes(out)
 	classicGroups(out, c.s.GroupCounts())
 	ends := c.partitions(out, img)

@@ -1,0 +1,24 @@
+package kafkanames
+
+import "github.com/gregor-broker/gregor/replication/tier"
+
+// remoteCopies reports what this broker copies to the bucket, in all and by topic.
+func (c *Collector) remoteCopies(out *series) {
+	if c.s.Copier == nil {
+		return
+	}
+	const bean = "kafka_server_brokertopicmetrics_"
+	send := func(t tier.TopicCopies, labels []string, values ...string) {
+		out.counter(bean+"remotecopybytes_total", "Bytes of records stored in the bucket.", t.CopiedBytes, labels, values...)
+		out.counter(bean+"remotecopyrequests_total", "Attempts to store an object in the bucket.", t.Objects+t.Errors, labels, values...)
+		out.counter(bean+"remotecopyerrors_total", "Failed attempts to copy records to the bucket, or to expire them there.", t.Errors, labels, values...)
+		out.gauge(bean+"remotecopylagbytes", "Bytes of closed segments that the bucket lacks.", float64(t.LagBytes), labels, values...)
+		out.gauge(bean+"remotecopylagsegments", "Closed segments that the bucket lacks.", float64(t.LagSegments), labels, values...)
+		out.gauge(bean+"remotelogsizebytes", "Bytes of records in the bucket.", float64(t.BucketBytes), labels, values...)
+	}
+	stats := c.s.Copier.Stats()
+	send(stats.All, nil)
+	for topic, t := range stats.Topics {
+		send(t, []string{"topic"}, topic)
+	}
+}

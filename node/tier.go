@@ -1,0 +1,62 @@
+package node
+
+import (
+	"context"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/rpc"
+	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/replication/tier"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+const producersCall = "producersAtStart"
+
+// tierParts are a broker's parts that use the bucket. All are nil without remote.storage.url.
+type tierParts struct {
+	store  remote.Store
+	bucket *tier.Bucket
+	copier *tier.Copier
+}
+
+// openTier opens the bucket without I/O, and connects the replicas with it.
+func (n *Node) openTier(o Options, replicas *replication.Options) error {
+	if !o.Config.HasBucket() {
+		return nil
+	}
+	text := o.Config.String("remote.storage.url")
+	url, err := remote.ParseURL(text)
+	if err == nil {
+		n.tier.store, err = remote.Open(text, nil)
+	}
+	if err != nil {
+		return at(o.Config, "remote.storage.url", err)
+	}
+	n.tier.bucket = tier.NewBucket(n.tier.store, n.image)
+	n.tier.copier = tier.NewCopier(tier.CopierOptions{
+		Store: n.tier.store, Bucket: n.tier.bucket, URL: url.String(), Dirs: n.logs.DirPaths(), Config: o.Config, Image: n.image, Now: o.Now, Log: n.log,
+		AlterTier: func(ctx context.Context, changes []metadata.TierChange) ([]metadata.TierResult, error) {
+			return n.controller.AlterTier(ctx, changes)
+		},
+		AskProducers: func(ctx context.Context, leader int32, req replication.ProducersRequest) ([]byte, error) {
+			answers, err := rpc.AskEach(ctx, n.calls, producersCall, n.producersAtStart, map[int32]replication.ProducersRequest{leader: req})
+			return answers[0], err
+		},
+	})
+	replicas.Tiering = n.tier.copier
+	return nil
+}
+
+func (n *Node) producersAtStart(_ context.Context, req replication.ProducersRequest) ([]byte, error) {
+	p, err := n.partitions.PartitionByID(req.Topic, req.Partition)
+	if err != nil {
+		return nil, err
+	}
+	return p.ProducersAtStart(req)
+}
+
+func (n *Node) runTier() {
+	if n.tier.copier != nil {
+		n.background.Go(func() { n.tier.copier.Run(n.ctx, n.partitions) })
+	}
+}

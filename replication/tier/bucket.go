@@ -1,0 +1,73 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/replication/tier/object"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+// Bucket tells whether a store is the bucket of this cluster. A network file system that is not mounted looks like an empty
+// directory, and a mistyped URL like an empty bucket. Records that were copied there would then be deleted from the disks.
+type Bucket struct {
+	store remote.Store
+	image func() *metadata.Image
+	// found says that the last search has found the id object.
+	found atomic.Bool
+}
+
+// NewBucket does no I/O.
+func NewBucket(store remote.Store, image func() *metadata.Image) *Bucket {
+	return &Bucket{store: store, image: image}
+}
+
+// ErrWrongBucket says that the store lacks the id object although the cluster has written to its bucket.
+var ErrWrongBucket = errors.New("this is not the bucket that the cluster has written to")
+
+// Check verifies the id object, and writes it if the cluster has never used a bucket. Call it before writing to the store.
+func (b *Bucket) Check(ctx context.Context) error {
+	err, img := b.findID(ctx), b.image()
+	if !errors.Is(err, ErrWrongBucket) || hasWritten(img) || img.BucketReadOnly() {
+		return err
+	}
+	content := img.ClusterID + "\n"
+	if err := b.store.Put(ctx, object.IDName(img.ClusterID), strings.NewReader(content), int64(len(content))); err != nil {
+		return err
+	}
+	return b.findID(ctx)
+}
+
+func (b *Bucket) findID(ctx context.Context) error {
+	name := object.IDName(b.image().ClusterID)
+	_, err := b.store.Get(ctx, name, 0, 1)
+	b.found.Store(err == nil)
+	if errors.Is(err, remote.ErrNotFound) {
+		return fmt.Errorf("%w: it has no object %s; check remote.storage.url, and that the file system is mounted", ErrWrongBucket, name)
+	}
+	return err
+}
+
+// checkUnlessFound saves the request while the bucket works.
+func (b *Bucket) checkUnlessFound(ctx context.Context) error {
+	if b.found.Load() {
+		return nil
+	}
+	return b.Check(ctx)
+}
+
+func hasWritten(img *metadata.Image) bool {
+	if img.Backup().Newest != "" {
+		return true
+	}
+	for _, key := range img.Tiers() {
+		if hasObjects(key) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,190 @@
+package tier
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/replication/tier/object"
+	"github.com/gregor-broker/gregor/storage"
+)
+
+// mostSegments bounds the files that one upload holds open.
+const mostSegments = 64
+
+// content is the bytes of one object: ranges of segment files, and the footer. The ranges are read twice, to build the footer and to
+// send them, so an upload needs memory for one chunk only. A range keeps its bytes whatever happens to the log.
+type content struct {
+	ctx   context.Context
+	pacer *pacer
+
+	// mu keeps close from releasing a range under a Read that an abandoned Put has left running.
+	mu     sync.Mutex
+	ranges []segmentRange
+	footer []byte
+}
+
+type segmentRange struct {
+	slice storage.Slice
+	// The bytes from `from` to `to` are yet to be sent. The slice may end with a part of a batch, which lies beyond `to`.
+	from, to int
+}
+
+// gather collects and checks the batches from the builder's offset up to another, and returns their footer.
+func (c *content) gather(log *storage.Log, b *object.Builder, upTo int64, rejectGaps bool, place object.Place) (*object.Footer, error) {
+	aborted := map[int64]object.Aborted{} // by the offset of the marker, because a transaction can overlap several ranges
+	add := func(batch protocol.Batch) error {
+		if rejectGaps && (batch.BaseOffset() > b.End() || batch.Count() <= batch.LastOffsetDelta()) {
+			return errCompacted
+		}
+		return b.Add(batch)
+	}
+	for b.End() < upTo && b.Bytes() < object.MaxBytes && len(c.ranges) < mostSegments {
+		slice, err := log.Read(b.End(), int(object.MaxBytes-b.Bytes()), upTo, b.Bytes() == 0)
+		if err != nil {
+			return nil, err
+		}
+		if slice.Len == 0 {
+			break
+		}
+		c.ranges = append(c.ranges, segmentRange{slice: slice})
+		r := &c.ranges[len(c.ranges)-1]
+		if r.to, err = eachBatch(&r.slice, add); err != nil {
+			return nil, err
+		}
+		place.Arrived = max(place.Arrived, slice.ArrivedMs())
+		err = slice.EachAborted(func(t storage.AbortedTxn, marker int64) {
+			aborted[marker] = object.Aborted{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset, LastOffset: marker}
+		})
+		if err != nil {
+			return nil, err
+		}
+		if r.to < slice.Len {
+			if r.to == 0 && b.Bytes() == 0 {
+				return nil, fmt.Errorf("%w: the batch at offset %d is cut off", kerr.CorruptMessage, b.End())
+			}
+			break
+		}
+	}
+	if b.Bytes() == 0 {
+		return nil, errNoBatches
+	}
+	for _, marker := range slices.Sorted(maps.Keys(aborted)) {
+		place.Aborted = append(place.Aborted, aborted[marker])
+	}
+	footer, err := b.Finish(place)
+	if err != nil {
+		return nil, err
+	}
+	c.footer = footer.Encode()
+	return footer, nil
+}
+
+// eachBatch calls f with the whole batches of a slice, and returns how many bytes they have.
+func eachBatch(slice *storage.Slice, f func(protocol.Batch) error) (done int, err error) {
+	buffer := make([]byte, min(slice.Len, object.ChunkBytes))
+	for done < slice.Len {
+		rest := buffer[:min(len(buffer), slice.Len-done)]
+		if err := slice.Fill(rest, done); err != nil {
+			return done, err
+		}
+		last, before := done+len(rest) == slice.Len, done
+		var batch protocol.Batch
+		for batch, rest, err = protocol.NextBatch(rest); err == nil; batch, rest, err = protocol.NextBatch(rest) {
+			if err := f(batch); err != nil {
+				return done, err
+			}
+			done += len(batch)
+		}
+		switch {
+		case !protocol.IsBatchShort(err):
+			return done, err
+		case last:
+			return done, nil
+		case done == before: // a batch is larger than the buffer
+			buffer = make([]byte, min(2*len(buffer), slice.Len-done))
+		}
+	}
+	return done, nil
+}
+
+// Read implements io.Reader.
+func (c *content) Read(p []byte) (n int, err error) {
+	if n, err = c.read(p[:min(len(p), object.ChunkBytes)]); err == nil {
+		err = c.pacer.wait(c.ctx, n)
+	}
+	return n, err
+}
+
+func (c *content) read(p []byte) (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range c.ranges {
+		if r := &c.ranges[i]; r.from < r.to {
+			p = p[:min(len(p), r.to-r.from)]
+			if err := r.slice.Fill(p, r.from); err != nil {
+				return 0, err
+			}
+			r.from += len(p)
+			return len(p), nil
+		}
+	}
+	if len(c.footer) == 0 {
+		return 0, io.EOF
+	}
+	n := copy(p, c.footer)
+	c.footer = c.footer[n:]
+	return n, nil
+}
+
+func (c *content) close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range c.ranges {
+		c.ranges[i].slice.Release()
+	}
+	c.ranges, c.footer = nil, nil
+}
+
+// pacer keeps all uploads of a broker together below remote.log.manager.copy.max.bytes.per.second.
+type pacer struct {
+	rate func() int64
+
+	mu sync.Mutex
+	// next is when more bytes may be sent, if the rate is still lastRate.
+	next     time.Time
+	lastRate int64
+}
+
+// wait returns when bytes may be sent. It notices a new rate within a second.
+func (p *pacer) wait(ctx context.Context, bytes int) error {
+	// The credit makes up for timers that fire late.
+	const credit = 50 * time.Millisecond
+	for rate := p.rate(); rate != math.MaxInt64; rate = p.rate() {
+		p.mu.Lock()
+		now := time.Now()
+		if rate != p.lastRate || now.Sub(p.next) > credit {
+			p.next, p.lastRate = now.Add(-credit), rate
+		}
+		left := p.next.Sub(now)
+		if left <= 0 {
+			p.next = p.next.Add(time.Duration(int64(bytes) * int64(time.Second) / rate))
+		}
+		p.mu.Unlock()
+		if left <= 0 {
+			break
+		}
+		if sleep(ctx, min(left, time.Second)); ctx.Err() != nil {
+			return ctx.Err()
+		}
+	}
+	return nil
+}

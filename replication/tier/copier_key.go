@@ -1,0 +1,104 @@
+package tier
+
+import (
+	"time"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/replication/tier/object"
+)
+
+func hasObjects(key *metadata.Tier) bool { return key != nil && key.Start < key.End }
+
+// newSeries returns a key without objects at offset 0, in a series above all that the partition has had. The metadata's revision
+// makes the number unique also among the series that were begun and given up.
+func (c *Copier) newSeries(p *replication.Partition, led replication.Led) metadata.Tier {
+	key := metadata.Tier{Folder: p.TopicID(), Series: c.o.Image().Revision, Epoch: -1, Began: c.o.Now().UnixMilli()}
+	if led.Key != nil {
+		key.Folder, key.Series = led.Key.Folder, max(key.Series, led.Key.Series+1)
+	}
+	return key
+}
+
+// raised returns the key with a start of at least start. If no object is left, the next object begins at start.
+func raised(key metadata.Tier, led replication.Led, start int64) metadata.Tier {
+	if start <= key.Start {
+		return key
+	}
+	if key.Start = start; start >= key.End {
+		key.Object, key.Bytes, key.OldestEnd, key.Oldest, key.Newest = metadata.TierObject{}, 0, 0, 0, 0
+	}
+	if start > key.End {
+		key.End, key.Epoch = start, led.Log.EpochAt(start-1)
+	}
+	return key
+}
+
+// extended returns the key with one more object. It reports false if the object, which followed previous, no longer continues the
+// key. The key's start may have risen into the object during the upload.
+func extended(key metadata.Tier, previous metadata.TierObject, e object.Entry) (metadata.Tier, bool) {
+	if key.Series != e.Name.Series || e.Name.End <= key.End || key.End < e.Start || hasObjects(&key) && key.Object != previous {
+		return key, false
+	}
+	if !hasObjects(&key) {
+		key.OldestEnd, key.Oldest = e.Name.End, e.Age
+	}
+	key.Object, key.End, key.Epoch = e.InKey(), e.Name.End, e.LastEpoch
+	key.Bytes, key.Newest = key.Bytes+e.Bytes, max(key.Newest, e.Age)
+	return key, true
+}
+
+// settle returns the key that a partition should have, as far as that does not depend on the bucket. periodic says that retention
+// is checked too.
+func (c *Copier) settle(p *replication.Partition, led replication.Led, periodic bool, now time.Time) (next metadata.Tier, changed bool, err error) {
+	switch r, key := led.Log.Config().Remote, led.Key; {
+	case r.Tiered:
+		next, err = c.settleTiered(p, led, periodic, now)
+	case key == nil:
+		return next, false, nil
+	case !r.BackedUp && (key.End > 0 || key.Tiered):
+		next = c.newSeries(p, led) // the cleanup deletes the objects of the earlier series
+	case key.Tiered:
+		next = raised(*key, led, led.Start) // tiering was switched off, and what the disk lacks is deleted
+		next.Tiered = false
+	case hasObjects(key) && led.Start >= key.OldestEnd:
+		next = raised(*key, led, led.Start) // a backup follows the log's own retention, an object at a time
+	default:
+		return *key, false, nil
+	}
+	return next, err == nil && (led.Key == nil || next != *led.Key), err
+}
+
+func (c *Copier) settleTiered(p *replication.Partition, led replication.Led, periodic bool, now time.Time) (metadata.Tier, error) {
+	var next metadata.Tier
+	switch key, continues := led.Key, led.ContinuesTier(); {
+	case !key.IsTiered() && (!hasObjects(key) || key.Compacted || !continues):
+		next = raised(c.newSeries(p, led), led, led.Start)
+	case !key.Tiered:
+		next = raised(*key, led, led.Start) // the objects of the backup become part of the log
+	case led.Mirror && !continues:
+		return c.restartMirror(p, led)
+	default:
+		next = *key
+	}
+	next.Tiered = true
+	next = raised(next, led, min(led.WantedStart, led.Log.HighWatermark()))
+	if !periodic || !led.Key.IsTiered() {
+		return next, nil
+	}
+	start, err := expiredWithoutList(led, now)
+	return raised(next, led, start), err
+}
+
+// restartMirror answers a source that has taken back records which the bucket has, as after an unclean election there. The
+// partition is copied again, from the source if the disk lacks its beginning.
+func (c *Copier) restartMirror(p *replication.Partition, led replication.Led) (metadata.Tier, error) {
+	c.o.Log.Warn().Stringer("partition", p.TopicPartition()).Int64("bucket_end", led.Key.End).
+		Msg("the source has truncated records that are in the bucket: the partition is copied again")
+	next := c.newSeries(p, led)
+	next.Tiered = true
+	if led.Start <= led.Key.Start || led.CutTo == 0 {
+		return raised(next, led, led.Start), nil
+	}
+	return next, p.CopyFromSourceAgain(led.Epoch)
+}

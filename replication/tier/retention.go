@@ -1,0 +1,132 @@
+package tier
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/replication/tier/object"
+)
+
+// Total retention of a tiered partition raises the start of its key. The log's size is the bytes in the bucket plus the bytes on disk
+// above the key's end: records that are in both places count once.
+
+// limits is the total retention of a partition at one moment.
+type limits struct {
+	// An object expires if its age is below before.
+	before int64
+	// bucketBytes is how much of retention.bytes the disk leaves for the bucket.
+	bucketBytes int64
+}
+
+// limitsOf returns limits that nothing reaches unless the partition is tiered. A backup follows the retention of its log.
+func limitsOf(led replication.Led, now time.Time) (limits, error) {
+	l, cfg := limits{before: math.MinInt64, bucketBytes: math.MaxInt64}, led.Log.Config()
+	if !cfg.Delete || !cfg.Remote.Tiered || !led.Key.IsTiered() {
+		return l, nil
+	}
+	if cfg.RetentionMs >= 0 {
+		l.before = now.UnixMilli() - cfg.RetentionMs
+	}
+	if cfg.RetentionBytes < 0 {
+		return l, nil
+	}
+	onlyOnDisk, err := led.Log.BytesFrom(led.Key.End)
+	l.bucketBytes = cfg.RetentionBytes - onlyOnDisk
+	return l, err
+}
+
+// expiredWithoutList returns the start that retention gives a tiered log if all of its objects have expired, and otherwise 0. The key
+// alone tells that, so retention also frees the disk while the bucket is down.
+func expiredWithoutList(led replication.Led, now time.Time) (int64, error) {
+	l, err := limitsOf(led, now)
+	if err != nil || hasObjects(led.Key) && led.Key.Newest >= l.before && l.bucketBytes > 0 {
+		return 0, err
+	}
+	start, err := led.Log.ExpiredBelow(now)
+	if start <= led.Start {
+		start = 0 // a log that starts above the key's end is not a case of retention; see mend
+	}
+	return max(start, led.Key.End), err
+}
+
+// mayExpire says whether reading the list of objects is worth its requests.
+func mayExpire(led replication.Led, now time.Time) bool {
+	l, err := limitsOf(led, now)
+	return err != nil || led.Key.Oldest < l.before || led.Key.Bytes > l.bucketBytes
+}
+
+// expire raises the start of a key past the objects that have expired, and counts the rest.
+func (c *Copier) expire(ctx context.Context, part *partition) (more bool, err error) {
+	led, leads := part.p.Led()
+	head, has := object.Head(led.Key)
+	if !leads || !has {
+		return false, nil
+	}
+	l, err := limitsOf(led, c.o.Now())
+	if err != nil {
+		return false, err
+	}
+	seen, footers := *led.Key, remembered(object.FootersIn(c.o.Store, c.folder(part.p, led.Key)))
+	bytes, err := bytesAbove(ctx, footers, head, seen.Start)
+	if err != nil {
+		return false, err
+	}
+	start, oldest := seen.Start, object.Entry{}
+	for e, err := range object.Walk(ctx, footers, head, object.Above(seen.Start)) {
+		if err != nil {
+			return false, err
+		}
+		if e.Age >= l.before && bytes-e.Bytes < l.bucketBytes {
+			oldest = e
+			break
+		}
+		start, bytes = e.Name.End, bytes-e.Bytes
+	}
+	if start == seen.Start && oldest.Name.End == seen.OldestEnd {
+		return false, nil
+	}
+	return false, c.alter(ctx, part.p, led.Epoch, func(now replication.Led) (metadata.Tier, bool) {
+		if now.Key == nil || now.Key.Series != seen.Series || now.Key.Start != seen.Start || now.Key.OldestEnd != seen.OldestEnd {
+			return metadata.Tier{}, false
+		}
+		next := *now.Key
+		next.Bytes += bytes - seen.Bytes // it may have got more objects since
+		if oldest.Name.End != 0 {
+			next.OldestEnd, next.Oldest = oldest.Name.End, oldest.Age
+		}
+		return raised(next, now, start), true
+	})
+}
+
+// bytesAbove counts the objects that end above an offset. It reads at most two footers.
+func bytesAbove(ctx context.Context, footers object.Footers, head object.Ref, offset int64) (bytes int64, err error) {
+	// Walk asks about groups too. A group that lies wholly above the offset is counted without being opened.
+	straddles := func(e object.Entry) bool {
+		if e.Start >= offset {
+			bytes += e.AllBytes
+		}
+		return e.Start < offset && e.Name.End > offset
+	}
+	for e, err := range object.Walk(ctx, footers, head, straddles) {
+		if err != nil {
+			return 0, err
+		}
+		bytes += e.Bytes
+	}
+	return bytes, nil
+}
+
+// remembered keeps the footers that one task has read.
+func remembered(footers object.Footers) object.Footers {
+	known := map[object.Ref]*object.Footer{}
+	return func(ctx context.Context, ref object.Ref) (f *object.Footer, err error) {
+		if f = known[ref]; f == nil {
+			f, err = footers(ctx, ref)
+			known[ref] = f
+		}
+		return f, err
+	}
+}

@@ -300,10 +300,10 @@ func TestAFullDiskNamesTheBucket(t *testing.T) {
 	withCopier(t, "", shortDisk, func(t *testing.T, l *copyLab) {
 		l.store.Fail(remote.Unavailable)
 		l.produce(15)
-		l.disk.SetCapacity(400_000)
+		l.disk.SetCapacity(1_400_000) // a directory stays full until 1 MiB is free
 		l.wait(5 * time.Second)
 		var err error
-		for n := 0; err == nil && n < 400; n++ {
+		for n := 0; err == nil && n < 1400; n++ {
 			err = l.append(protocol.BatchParams{}, "k", make([]byte, labValueBytes))
 		}
 		if !errors.As(err, new(*storage.FullError)) || !strings.Contains(err.Error(), "memory://lab") {

@@ -46,7 +46,7 @@ type Partition struct {
 
 // Settings say what a plan may do besides emptying the brokers that are draining or lost.
 type Settings struct {
-	// HighPercent is log.dir.high.percent. No move takes a broker beyond this mark.
+	// HighPercent is log.dir.high.percent. See LimitPercent.
 	HighPercent int
 	// Space moves replicas off brokers that are High.
 	Space bool
@@ -56,6 +56,15 @@ type Settings struct {
 	Eager bool
 	// Outage says that so many brokers are down that they will probably come back.
 	Outage bool
+}
+
+// LimitPercent is how full a move may make a broker: to the high mark, and for a drain halfway from there to full. An operator
+// has asked for the drain, which takes that room only where no broker has other room.
+func (s Settings) LimitPercent(reason Reason) int {
+	if reason == ForDrain {
+		return (s.HighPercent + 100) / 2
+	}
+	return s.HighPercent
 }
 
 // Result is a plan. Its moves can be carried out in any order, and no partition has more than one.

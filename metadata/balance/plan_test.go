@@ -96,6 +96,7 @@ func carryOut(t *testing.T, c Cluster, plan Result) (next Cluster, copies int) {
 			open[b.Rack] = true
 		}
 	}
+	draining := slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Draining })
 	gained := make([]int64, len(c.Brokers))
 	for _, m := range plan.Moves {
 		p := &next.Partitions[index[name{m.Topic, m.Partition}]]
@@ -111,6 +112,9 @@ func carryOut(t *testing.T, c Cluster, plan Result) (next Cluster, copies int) {
 			}
 			if b := c.Brokers[id]; !slices.Contains(m.From, id) {
 				gained[id], copies = gained[id]+p.Size, copies+1
+				if draining {
+					b.LargestRoom += b.Capacity/10 + 1
+				}
 				if leaves(id) || b.Cordoned || b.Down || b.Capacity > 0 && gained[id] > b.LargestRoom {
 					t.Fatalf("%+v goes to %+v", m, b)
 				}
@@ -233,7 +237,9 @@ func TestSmallClusters(t *testing.T) {
 		"pinned stays":            {[]Broker{{}, {}}, []Partition{with(on(0), pinned), with(on(0), pinned)}, full, ""},
 		"drain moves pinned":      {[]Broker{drained, {}, {}}, []Partition{with(on(0, 1), pinned)}, Settings{}, "drain [0 1]>[2 1];"},
 		"drain lacks brokers":     {[]Broker{drained, {}, {Cordoned: true}}, []Partition{on(0, 1)}, full, "brokers on 0;"},
-		"drain lacks room":        {[]Broker{drained, disk(12)}, []Partition{on(0)}, full, "space on 0;"},
+		"drain lacks room":        {[]Broker{drained, disk(11)}, []Partition{on(0)}, full, "space on 0;"},
+		"drain passes the mark":   {[]Broker{drained, disk(12)}, []Partition{on(0)}, full, "drain [0]>[1];"},
+		"healing keeps the mark":  {[]Broker{lost, disk(12)}, []Partition{on(0)}, full, "space on 0;"},
 		"drain keeps racks":       {[]Broker{{Draining: true, Rack: "a"}, {Rack: "b"}, {Rack: "b"}, {Rack: "a", Down: true}}, []Partition{on(0, 1)}, Settings{}, "brokers on 0;"},
 		"drain of a whole rack":   {[]Broker{{Draining: true, Rack: "a"}, {Rack: "b"}, {Rack: "b"}}, []Partition{on(0, 1)}, Settings{}, "drain [0 1]>[2 1];"},
 		"healing takes any rack":  {[]Broker{{Lost: true, Rack: "a"}, {Rack: "b"}, {Rack: "b"}, {Rack: "a", Down: true}}, []Partition{on(0, 1)}, Settings{}, "heal [0 1]>[2 1];"},

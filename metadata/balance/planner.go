@@ -212,8 +212,10 @@ func (b *broker) mark(percent int) int64 { return int64(float64(b.Capacity) * fl
 func (b *broker) finallyUsed() int64 { return b.Used - b.Outgoing + b.gained - b.shed }
 
 // hasRoom says whether a broker can take a replica even if all moves to the broker run before any move from it.
-func (p *planner) hasRoom(b *broker, size int64) bool {
-	return b.Capacity == 0 || size <= b.LargestRoom && b.Used+b.gained+size <= b.mark(p.HighPercent)
+func (p *planner) hasRoom(b *broker, size int64) bool { return p.hasRoomUpTo(b, size, p.HighPercent) }
+
+func (p *planner) hasRoomUpTo(b *broker, size int64, percent int) bool {
+	return b.Capacity == 0 || size <= b.LargestRoom+b.mark(percent-p.HighPercent) && b.Used+b.gained+size <= b.mark(percent)
 }
 
 // staysLow says whether a broker that grows by some bytes stays well below the high mark.

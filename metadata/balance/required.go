@@ -28,9 +28,16 @@ func (p *planner) evacuate() {
 func (p *planner) replace(r replica, reason Reason) {
 	anyRack := reason == ForHealing || !p.lacksRack(r)
 	allowed := func(b *broker) bool { return r.mayGoTo(b) && (anyRack || r.keepsRacks(b)) }
-	to := receiver(p.staying, func(b *broker) bool { return r.mayGoTo(b) && !r.othersInRack(b.rack) && p.hasRoom(b, r.Size) })
-	if to == nil {
-		to = receiver(p.staying, func(b *broker) bool { return allowed(b) && p.hasRoom(b, r.Size) })
+	var to *broker
+	for _, percent := range []int{p.HighPercent, p.LimitPercent(reason)} {
+		if to == nil {
+			to = receiver(p.staying, func(b *broker) bool {
+				return r.mayGoTo(b) && !r.othersInRack(b.rack) && p.hasRoomUpTo(b, r.Size, percent)
+			})
+		}
+		if to == nil {
+			to = receiver(p.staying, func(b *broker) bool { return allowed(b) && p.hasRoomUpTo(b, r.Size, percent) })
+		}
 	}
 	switch {
 	case to != nil:

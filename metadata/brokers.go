@@ -270,6 +270,18 @@ func Form(id string, features map[string]int16, minInsyncReplicas int) []Change 
 	return append([]Change{cluster}, defaultMinISR(Empty(), minInsyncReplicas, features)...)
 }
 
+// FormWithDefaults is Form for a cluster that begins with some dynamic configs for all brokers.
+func FormWithDefaults(id string, features map[string]int16, minInsyncReplicas int, defaults map[string]string) []Change {
+	changes := Form(id, features, minInsyncReplicas)
+	formed, err := Empty().With(changes)
+	if err != nil || len(defaults) == 0 {
+		return changes
+	}
+	all := maps.Clone(defaults)
+	maps.Copy(all, formed.Config(allBrokers()))
+	return []Change{changes[0], putConfig(Empty(), allBrokers(), all)}
+}
+
 // NextBrokerChanges returns the controller's next changes to the brokers, or nothing if no
 // broker needs a change. The caller must sweep the partitions before it calls again.
 //

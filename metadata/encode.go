@@ -62,6 +62,8 @@ type partitionRecord struct {
 	Recovering     bool    `json:"recovering,omitempty"`
 	Reassigned     bool    `json:"reassigned,omitempty"`
 	LogsLost       bool    `json:"logsLost,omitempty"`
+	MoveReason     string  `json:"move,omitempty"`
+	Vacated        []int32 `json:"vacated,omitempty"`
 	GivingBack     bool    `json:"givingBack,omitempty"`
 }
 
@@ -235,11 +237,15 @@ func (e *ValueError) Error() string {
 func (e *ValueError) Unwrap() error { return e.Err }
 
 func (p *Partition) record() partitionRecord {
+	reason := p.MoveReason
+	if !p.Reassigning() {
+		reason = ""
+	}
 	return partitionRecord{
 		V: 1, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
 		Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, LastKnownELR: p.LastKnownELR,
 		Adding: p.Adding, Removing: p.Removing, Recovering: p.Recovering, Reassigned: p.Reassigned, LogsLost: p.LogsLost,
-		GivingBack: p.GivingBack,
+		GivingBack: p.GivingBack, MoveReason: reason, Vacated: without(p.Vacated, p.Replicas),
 	}
 }
 
@@ -248,6 +254,6 @@ func (r partitionRecord) partition(revision int64) *Partition {
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch,
 		Replicas: r.Replicas, ISR: r.ISR, ELR: r.ELR, LastKnownELR: r.LastKnownELR,
 		Adding: r.Adding, Removing: r.Removing, Recovering: r.Recovering, Reassigned: r.Reassigned,
-		LogsLost: r.LogsLost, GivingBack: r.GivingBack, Revision: revision,
+		LogsLost: r.LogsLost, GivingBack: r.GivingBack, MoveReason: r.MoveReason, Vacated: r.Vacated, Revision: revision,
 	}
 }

@@ -93,8 +93,12 @@ type Partition struct {
 	// Recovering says that the leader was elected without proof of holding
 	// all committed records and has not yet said that it recovered.
 	Recovering bool
-	// Reassigned says that other replicas were chosen after the topic was created.
+	// Reassigned says that somebody chose the replicas, when the partition was created or later; see Pinned.
 	Reassigned bool
+	// MoveReason marks a reassignment under way as the balancer's, and says why the partition moves.
+	MoveReason string
+	// Vacated are brokers that were away when a move of the balancer dropped their replicas. Their logs are obsolete.
+	Vacated []int32
 	// LogsLost says that a restore of the metadata found no log of the partition. Only an unclean
 	// election gives it a leader, so that it is not served as empty by mistake.
 	LogsLost bool

@@ -191,6 +191,9 @@ type Reassignment struct {
 	Topic     string
 	Partition int32
 	Replicas  []int32
+	// Automatic says that nobody chose the replicas. Such a request does not pin the partition, and leaves it alone
+	// if it is pinned or being reassigned.
+	Automatic bool `json:",omitempty"`
 }
 
 // Reassign decides on reassignments (KIP-455). With allowRFChange, a partition
@@ -210,6 +213,7 @@ func Reassign(img *Image, env *Env, asked []Reassignment, allowRFChange bool) ([
 			r.fail(kerr.UnknownTopicOrPartition, fmt.Sprintf("Unable to find a topic named %s.", a.Topic))
 		case p == nil:
 			r.fail(kerr.UnknownTopicOrPartition, fmt.Sprintf("Unable to find partition %s:%d.", a.Topic, a.Partition))
+		case a.Automatic && (p.Pinned() || p.Reassigning()):
 		case a.Replicas == nil:
 			next = p.cancelReassignment(img.rulesFor(env, t, a.Partition), &r)
 		default:
@@ -224,8 +228,10 @@ func Reassign(img *Image, env *Env, asked []Reassignment, allowRFChange bool) ([
 			}
 			next = p.reassign(a.Replicas, img.rulesFor(env, t, a.Partition))
 		}
+		if next != nil && !a.Automatic {
+			next = p.chosen(next)
+		}
 		if next != nil && next != p {
-			next.Reassigned = true
 			edits.set(t, a.Partition, next)
 		}
 		results = append(results, r)
@@ -297,6 +303,7 @@ func (next *Partition) finishReassignment(old *Partition, r rules) {
 	if !next.canFinishReassignment(old, r.minISR) || dropsLeader && !r.drained && !r.legacy {
 		return
 	}
+	next.noteVacated(r)
 	next.Replicas, next.ISR = without(next.Replicas, next.Removing), without(next.ISR, next.Removing)
 	next.ELR, next.LastKnownELR = without(next.ELR, next.Removing), without(next.LastKnownELR, next.Removing)
 	next.Adding, next.Removing = nil, nil

@@ -165,7 +165,7 @@ func Completion(img *Image, topic string, broker int32, replicas int, rand Rand)
 			placer = newPlacer(up, rand)
 		}
 		ids, first := placer.fill(slices.Clone(p.Replicas), replicas), n%replicas
-		moves = append(moves, Reassignment{Topic: topic, Partition: int32(n), Replicas: slices.Concat(ids[first:], ids[:first])})
+		moves = append(moves, Reassignment{Topic: topic, Partition: int32(n), Replicas: slices.Concat(ids[first:], ids[:first]), Automatic: true})
 	}
 	return moves
 }

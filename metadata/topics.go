@@ -91,6 +91,7 @@ func createTopic(img *Image, env *Env, t NewTopic, d *TopicDecision) {
 	topic := &Topic{Name: t.Name, ID: t.ID, Configs: configs}
 	for n, ids := range replicas {
 		p := newPartition(img, ids)
+		p.Reassigned = len(t.Assignment) > 0
 		topic.Partitions = append(topic.Partitions, p)
 		d.Plan.Stage = append(d.Plan.Stage, putPart(t.ID, int32(n), p, img.partRevision(t.ID, int32(n))))
 	}
@@ -421,7 +422,9 @@ func createPartitions(img *Image, env *Env, req NewPartitions, maybeDone bool, d
 	}
 	for i, ids := range added {
 		n := have + int32(i)
-		d.Plan.Stage = append(d.Plan.Stage, putPart(t.ID, n, newPartition(img, ids), img.partRevision(t.ID, n)))
+		p := newPartition(img, ids)
+		p.Reassigned = req.Assignment != nil
+		d.Plan.Stage = append(d.Plan.Stage, putPart(t.ID, n, p, img.partRevision(t.ID, n)))
 	}
 	d.Plan.Commit = []Change{putTopic(t, req.Count, t.Configs, t.Revision)}
 	r.Partitions = req.Count

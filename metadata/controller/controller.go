@@ -306,6 +306,11 @@ func (c *Controller) start(ctx context.Context) error {
 // get its id. An empty id stands for a random one. A store whose members elect
 // a leader just now, as when all nodes of a cluster start, is asked again.
 func Form(ctx context.Context, store metadata.Store, id string, features map[string]int16, minInsyncReplicas int) (string, error) {
+	return FormWithDefaults(ctx, store, id, features, minInsyncReplicas, nil)
+}
+
+// FormWithDefaults is Form, and gives a cluster that it forms some dynamic configs for all brokers.
+func FormWithDefaults(ctx context.Context, store metadata.Store, id string, features map[string]int16, minInsyncReplicas int, defaults map[string]string) (string, error) {
 	for {
 		kvs, revision, err := load(ctx, store, metadata.ClusterKey)
 		if err != nil {
@@ -322,7 +327,7 @@ func Form(ctx context.Context, store metadata.Store, id string, features map[str
 			id = metadata.FormatID(newID())
 		}
 		// Whether it happened or not, the next look tells.
-		changes := metadata.Form(id, features, minInsyncReplicas)
+		changes := metadata.FormWithDefaults(id, features, minInsyncReplicas, defaults)
 		if _, err := store.Txn(ctx, metadata.TxnOf(nil, changes)); err != nil && !errors.Is(err, metadata.ErrUnavailable) {
 			return "", fmt.Errorf("controller: form cluster: %w", err)
 		}

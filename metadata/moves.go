@@ -1,0 +1,117 @@
+package metadata
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// The balancer's moves are ordinary reassignments with a mark (Partition.MoveReason). Nothing else of a plan is stored,
+// so a new controller plans again and goes on. The balancer changes no reassignment that lacks the mark.
+
+// Move is a request of the balancer for one partition.
+type Move struct {
+	PartitionID
+	// PartitionEpoch is that of the state on which the balancer decided.
+	PartitionEpoch int32
+	// Replicas is the target. nil cancels the balancer's move.
+	Replicas []int32
+	// Reason becomes the mark, and must not be empty.
+	Reason string
+}
+
+// Pinned says that somebody chose the replicas of the partition. The balancer then moves a replica only off a broker
+// that is drained or lost.
+func (p *Partition) Pinned() bool { return p.Reassigned }
+
+// MoveReplicas decides on the balancer's requests. It never elects uncleanly, and never changes the number of replicas.
+func MoveReplicas(img *Image, env *Env, moves []Move) ([]PartitionResult, []Plan) {
+	edits := newPartitionEdits(img)
+	results := make([]PartitionResult, len(moves))
+	for i, m := range moves {
+		r, t := &results[i], img.TopicByID(m.Topic)
+		p := edits.get(t, m.Partition)
+		if r.Partition = m.Partition; p == nil {
+			r.fail(kerr.UnknownTopicOrPartition, "The partition does not exist.")
+			continue
+		}
+		r.Topic = t.Name
+		rules := img.rulesFor(env, t, m.Partition)
+		rules.unclean = false
+		var next *Partition
+		switch {
+		case p.PartitionEpoch != m.PartitionEpoch:
+			r.fail(kerr.InvalidUpdateVersion, "The partition has changed.")
+		case p.Reassigning() && (p.MoveReason == "" || m.Replicas != nil):
+			r.fail(kerr.ReassignmentInProgress, "The partition is being reassigned.")
+		case m.Replicas == nil:
+			next = p.cancelReassignment(rules, r)
+		case p.Leader == NoLeader:
+			r.fail(kerr.LeaderNotAvailable, "The partition has no leader.")
+		case m.Reason == "" || !img.mayMove(p, m.Replicas):
+			r.fail(kerr.InvalidReplicaAssignment, "A new replica would be on a broker that is down or cordoned, or the number of replicas would change.")
+		default:
+			if next = p.reassign(m.Replicas, rules); next != p {
+				next.MoveReason = m.Reason
+			}
+		}
+		if next != nil && next != p {
+			edits.set(t, m.Partition, next)
+		}
+	}
+	return results, edits.plans()
+}
+
+// mayMove says whether a target has as many different brokers as the partition, and the new ones take replicas. A broker
+// that stays may be unregistered, so that two lost replicas can be replaced one after the other.
+func (i *Image) mayMove(p *Partition, target []int32) bool {
+	return len(target) == len(p.Replicas) && len(slices.Compact(slices.Sorted(slices.Values(target)))) == len(target) &&
+		!slices.ContainsFunc(without(target, p.Replicas), func(id int32) bool { return !i.active(id) || i.Broker(id).Cordoned })
+}
+
+// chosen returns the partition after an operator's reassignment, given the state that the reassignment leads to. The
+// partition is pinned also if it has these replicas already, and a move of the balancer becomes the operator's.
+func (p *Partition) chosen(next *Partition) *Partition {
+	if next == p {
+		if p.Reassigned && p.MoveReason == "" {
+			return p
+		}
+		next = new(*p)
+		next.PartitionEpoch++
+	}
+	next.Reassigned, next.MoveReason = true, ""
+	return next
+}
+
+// noteVacated is called when a reassignment is about to drop its replicas.
+func (next *Partition) noteVacated(r rules) {
+	if next.MoveReason != "" {
+		away := keep(next.Removing, func(id int32) bool { return !r.active(id) })
+		next.Vacated = keep(append(without(next.Vacated, away), away...), r.registered)
+	}
+	next.MoveReason = ""
+}
+
+// Unpin lets the balancer move the partitions of a topic again, except those that are being reassigned.
+func Unpin(img *Image, topic string) (Outcome, []Plan) {
+	t := img.Topic(topic)
+	if t == nil {
+		return Outcome{kerr.UnknownTopicOrPartition, "The topic does not exist."}, nil
+	}
+	edits := newPartitionEdits(img)
+	for n, p := range t.Partitions {
+		if p.Reassigned && (!p.Reassigning() || p.MoveReason != "") {
+			next := *p
+			next.Reassigned = false
+			next.PartitionEpoch++
+			edits.set(t, int32(n), &next)
+		}
+	}
+	return Outcome{}, edits.plans()
+}
+
+// ReplicaCount returns how many replicas a broker has, including those that reassignments add and remove.
+func (i *Image) ReplicaCount(broker int32) int {
+	on, _ := i.replicas.get(broker)
+	return on.n
+}

@@ -1,0 +1,76 @@
+package metadata_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// move asks for a move of the balancer, or without replicas for its cancellation.
+func (s *script) move(epochsBehind int32, replicas ...int32) error {
+	results, plans := metadata.MoveReplicas(s.img, s.env, []metadata.Move{{
+		PartitionID: metadata.PartitionID{Topic: s.img.Topic("t").ID}, PartitionEpoch: s.part().PartitionEpoch - epochsBehind, Replicas: replicas, Reason: "drain",
+	}})
+	s.carryOut(plans...)
+	return results[0].Err
+}
+
+func TestTheBalancerChangesOnlyItsOwnMoves(t *testing.T) {
+	s := threeBrokers(t, "2")
+	s.start(4, "", 0)
+	s.settle()
+	expect := func(what string, got, want error) {
+		t.Helper()
+		if !errors.Is(got, want) {
+			t.Errorf("%s: %v, want %v", what, got, want)
+		}
+	}
+	expect("an old decision", s.move(1, 1, 2, 4), kerr.InvalidUpdateVersion)
+	expect("fewer replicas", s.move(0, 1, 2), kerr.InvalidReplicaAssignment)
+	expect("a broker twice", s.move(0, 1, 2, 2), kerr.InvalidReplicaAssignment)
+	expect("an unknown broker", s.move(0, 1, 2, 9), kerr.InvalidReplicaAssignment)
+	expect("a move", s.move(0, 1, 2, 4), nil)
+	expect("a second move", s.move(0, 1, 3, 4), kerr.ReassignmentInProgress)
+
+	_, plans := metadata.Reassign(s.img, s.env, []metadata.Reassignment{{Topic: "t", Replicas: []int32{1, 2, 4}}}, false)
+	s.carryOut(plans...)
+	expect("cancelling an operator's reassignment", s.move(0), kerr.ReassignmentInProgress)
+
+	s.commit(metadata.Bury(s.img, 3))
+	s.settle()
+	s.alterISRTo(1, 2, 4)
+	if p := s.part(); p.Reassigning() || p.Vacated != nil {
+		t.Errorf("an operator's reassignment makes no log obsolete: %+v", p)
+	}
+}
+
+func TestAMoveRecordsTheBrokersThatMissedIt(t *testing.T) {
+	s := threeBrokers(t, "2")
+	s.start(4, "", 0)
+	s.commit(metadata.Bury(s.img, 3))
+	s.settle()
+	if err := s.move(0, 1, 2, 4); err != nil || s.part().MoveReason != "drain" {
+		t.Fatal(err, s.part())
+	}
+	if s.alterISRTo(1, 2, 4); !slices.Equal(s.part().Vacated, []int32{3}) || s.part().MoveReason != "" {
+		t.Fatalf("%+v", s.part())
+	}
+	s.start(3, "", 0)
+	s.settle()
+	if err := s.move(0, 1, 2, 3); err != nil || s.part().Vacated != nil {
+		t.Fatalf("a broker that is a replica again has no obsolete log: %v, %+v", err, s.part())
+	}
+}
+
+func (s *script) alterISRTo(ids ...int32) {
+	s.t.Helper()
+	r, plans := s.alterISR(s.part().Leader, s.change(ids...))
+	if r.Err != nil {
+		s.t.Fatal(r.Err)
+	}
+	s.carryOut(plans...)
+}

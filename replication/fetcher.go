@@ -461,6 +461,9 @@ func (f *fetcher) locate(n *followed, r *FetchRequest) (wait time.Duration) {
 	if f.heldBack(n, at.Offset) {
 		return f.postpone(n, f.throttlePause())
 	}
+	if pause := f.movePause(n, at.Offset); pause > 0 {
+		return f.postpone(n, pause)
+	}
 	if n.inSession && n.at == at {
 		return -1
 	}

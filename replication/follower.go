@@ -114,6 +114,7 @@ func (p *Partition) takeRecords(log *storage.Log, f *Fetched, asked int64, reali
 			p.env.followerThrottle.record(len(f.Records))
 		}
 	}
+	p.fetchedForMove(f.HighWatermark, end-asked, bytes)
 	p.mu.Lock()
 	p.logEnd = end
 	if bytes > 0 {

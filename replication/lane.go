@@ -293,18 +293,22 @@ func (l *lane) setStraysAside(img *metadata.Image) {
 			continue
 		}
 		if why := stray(log, img, l.m.opts.NodeID); why != "" {
-			l.setAside(log, why)
+			l.setAside(log, img, why)
 			l.step()
 		}
 	}
 }
 
-// setAside makes a log a stray, which only an operator brings back or deletes.
-func (l *lane) setAside(log *storage.Log, why string) {
-	tp, told := log.TopicPartition(), l.m.opts.Log
+// setAside makes a log a stray, which only an operator brings back. Only an operator deletes it, too, unless the metadata
+// records that a move of the balancer has made it obsolete.
+func (l *lane) setAside(log *storage.Log, img *metadata.Image, why string) {
+	tp, told, rename := log.TopicPartition(), l.m.opts.Log, l.m.opts.Logs.StrayLog
+	if t := img.TopicByID(log.ID()); t != nil && int(tp.Partition) < len(t.Partitions) && slices.Contains(t.Partitions[tp.Partition].Vacated, l.m.opts.NodeID) {
+		why, rename = "the balancer has rebuilt the replica on another broker, and the log will be deleted", l.m.opts.Logs.StrayObsoleteLog
+	}
 	told.Warn().Stringer("partition", tp).Stringer("topic_id", log.ID()).Str("dir", log.Dir()).
 		Msg("stray log set aside as -stray: " + why)
-	if err := l.m.opts.Logs.StrayLog(tp); err != nil {
+	if err := rename(tp); err != nil {
 		told.Error().Err(err).Stringer("partition", tp).Msg("setting a stray log aside failed")
 	}
 }
@@ -498,6 +502,7 @@ func (l *lane) assign(p *Partition, part *metadata.Partition, t *turn) {
 		leader = metadata.NoLeader
 	}
 	l.applyTier(p, t.img)
+	p.followMove(part)
 	changed, err := p.assign(assignment{
 		leader: leader, leaderEpoch: part.LeaderEpoch, partitionEpoch: part.PartitionEpoch,
 		replicas: part.Replicas, isr: part.ISR, recovering: part.Recovering, givingBack: part.GivingBack,
@@ -555,7 +560,7 @@ func (l *lane) retire(p *Partition, why error, at *turn) {
 	switch log := m.opts.Logs.Log(tp); {
 	case log == nil || log.ID() != p.id:
 	case at.listings != l.applied.listings:
-		l.setAside(log, "a new listing of the metadata does not have the replica")
+		l.setAside(log, at.img, "a new listing of the metadata does not have the replica")
 	default:
 		if err := m.opts.Logs.DeleteLog(tp); err != nil {
 			m.opts.Log.Error().Err(err).Stringer("partition", tp).Msg("deleting the log failed; it will be found stray at the next start")

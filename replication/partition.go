@@ -92,6 +92,8 @@ type Partition struct {
 	// throttledAsLeader and throttledAsFollower mean that the topic lists this replica to be
 	// throttled; see throttle.
 	throttledAsLeader, throttledAsFollower atomic.Bool
+	// movingCopies is nil unless the balancer's throttle applies; see followMove.
+	movingCopies atomic.Pointer[[]*movingCopy]
 }
 
 // environment is what a partition needs from its manager.
@@ -130,6 +132,7 @@ type environment struct {
 	// leaderThrottle and followerThrottle bound the replication of partitions that are listed for
 	// it.
 	leaderThrottle, followerThrottle *throttle
+	movesOut, movesIn                *moveThrottle
 	isrChanges                       *ISRChanges
 	tiering                          Tiering // nil without a bucket
 	source                           *fromSource

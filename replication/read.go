@@ -57,6 +57,8 @@ type ReadResult struct {
 	// Late means that a fetch with a later Turn came first, so this one does not count as progress.
 	// The follower may not send this position again by itself, so its session must read again.
 	Late bool
+	// move is not nil if the follower is a new replica of the balancer's; see CountMoved.
+	move *movingCopy
 }
 
 func nothingRead() ReadResult {
@@ -103,7 +105,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 		return res, err
 	}
 	if o.ReplicaID >= 0 {
-		if res.Late, err = p.progressed(o, res.LogEndOffset); err == nil && res.Slice.Len > 0 && p.mustWait(o.ReplicaID) {
+		if res.Late, err = p.progressed(o, res.LogEndOffset); err == nil && res.Slice.Len > 0 && (p.mustWait(o.ReplicaID) || p.moveMustWait(o.ReplicaID, &res)) {
 			res.Throttled = true
 			res.Slice.Release()
 			res.Slice = storage.Slice{}

@@ -15,8 +15,9 @@ import (
 
 // A stray is a directory named <topic>-<partition>.<unique>-stray. It holds records that were taken out of service although
 // nobody asked for their deletion: a whole log that the metadata has no place for (StrayLog), or the committed records that a
-// truncation removed (truncatecopy.go). A broker never deletes a stray, and never takes one back by itself, because the stray may
-// lack any amount of later history. Only an operator does: by hand, or with a restore of the metadata (RecallStrays).
+// truncation removed (truncatecopy.go). A broker deletes no stray but an obsolete log (dir_obsolete.go). It never takes one back by
+// itself, because the stray may lack any amount of later history. Only an operator does: by hand, or with a restore of the metadata
+// (RecallStrays).
 
 // strayLog is a stray that is a whole log with a topic id.
 type strayLog struct {
@@ -24,6 +25,8 @@ type strayLog struct {
 	name string // of its directory, within dir
 	tp   TopicPartition
 	id   TopicID
+	// obsolete is when the log was set aside as obsolete, or zero; see dir_obsolete.go.
+	obsolete time.Time
 }
 
 // unique is the part of the name that orders strays by the time at which they were set aside.
@@ -63,9 +66,11 @@ func (m *Manager) noteStray(d *logDir, name string) {
 	if err != nil || id == (TopicID{}) {
 		return
 	}
+	s := strayLog{dir: d, name: name, tp: tp, id: id}
+	s.obsolete = s.obsoleteSince()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.strays[tp] = append(m.strays[tp], strayLog{d, name, tp, id})
+	m.strays[tp] = append(m.strays[tp], s)
 }
 
 // SetAside is the log directory that holds a whole log of a partition as a stray, "" if there is none.

@@ -112,6 +112,7 @@ func (r *Response) count() {
 		case res.part == nil:
 		case r.replica:
 			res.part.SentToFollower(res.Slice.Len)
+			res.CountMoved()
 		default:
 			res.part.CountFetched(res.Slice.Len, res.code != 0)
 		}

@@ -1,0 +1,44 @@
+package replication
+
+import (
+	"testing"
+	"time"
+)
+
+// A leader has a backlog of 100 MB for each of two new replicas, and producers write twice the limit to one of the partitions.
+func TestMovesShareTheLimitAndProducersComeOnTop(t *testing.T) {
+	const limit, backlog, response, tick = 1_000_000, 100_000_000, 500_000, 10 * time.Millisecond
+	var now time.Duration
+	throttle := &moveThrottle{elapsed: func() time.Duration { return now }}
+	throttle.limit.Store(limit)
+	copies := [2]*movingCopy{{throttle: throttle, written: Unknown}, {throttle: throttle, written: Unknown}}
+	var written, sent [2]int64
+	lag := func(i int) int64 { return backlog + written[i] - sent[i] }
+	for ; lag(0) > 0 || lag(1) > 0; now += tick {
+		written[0] += 2 * limit / int64(time.Second/tick)
+		var allowed [2]int64
+		for i, c := range copies {
+			if c.noteWritten(written[i]); c.pause(min(lag(i), response)) == 0 {
+				allowed[i] = min(lag(i), response)
+			}
+		}
+		for i, c := range copies {
+			c.copied(allowed[i], allowed[i])
+			sent[i] += allowed[i]
+		}
+		if gained := 2*backlog - lag(0) - lag(1); float64(gained) > limit*now.Seconds()+3*response || lag(0) > backlog+response || now > 205*time.Second {
+			t.Fatalf("after %v the replicas lack %d and %d bytes", now, lag(0), lag(1))
+		}
+	}
+	if now < 195*time.Second {
+		t.Errorf("the copies took only %v", now)
+	}
+}
+
+func TestATinyLimitDoesNotInterruptACopy(t *testing.T) {
+	throttle := &moveThrottle{elapsed: func() time.Duration { return 0 }}
+	throttle.limit.Store(1)
+	if pause := throttle.charge(10 << 20); pause == 0 || pause >= new(environment).maxCopyPause() {
+		t.Errorf("a pause of %v", pause)
+	}
+}

@@ -33,9 +33,9 @@ const (
 	UseConsole
 	// ChangeAccess changes passwords, ACLs or quotas in the console.
 	ChangeAccess
-	// ReadLink reads the state of a cluster link.
+	// ReadLink reads the state of a cluster link, or of the balancer.
 	ReadLink
-	// ChangeLink adds, changes or ends a cluster link.
+	// ChangeLink adds, changes or ends a cluster link, or pauses the balancer.
 	ChangeLink
 	// ReadProtectedMetrics reads metrics for which the configuration requires a login.
 	ReadProtectedMetrics

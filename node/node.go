@@ -33,6 +33,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/node/follow"
 	"github.com/gregor-broker/gregor/node/internal/adminhttp"
+	"github.com/gregor-broker/gregor/node/internal/balancer"
 	"github.com/gregor-broker/gregor/node/internal/controllerport"
 	"github.com/gregor-broker/gregor/node/internal/cutover"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
@@ -157,6 +158,9 @@ type Node struct {
 	// follow is this broker's part in following another cluster.
 	follow  *follow.Service
 	cutover *cutover.Coordinators
+	// balancer moves replicas while this node is the controller. ownDirs is nil on a node that is no broker.
+	balancer *balancer.Balancer
+	ownDirs  *balancer.Local
 	// telemetry takes what clients push, and clientMetrics shows it; nil where nobody
 	// wants that.
 	telemetry     *telemetry.Service
@@ -303,10 +307,10 @@ func (n *Node) start(ctx context.Context, o Options) error {
 	if n.monitor != nil {
 		n.guard(o.Config)
 		if n.quorum.broker {
-			n.background.Go(func() { n.completeTopics(o.Config) })
 			n.background.Go(func() { n.promptClients(o.Config) })
 		}
 	}
+	n.balance(o)
 	if n.security.tokenSecret != "" {
 		n.background.Go(func() { n.sweepTokens(o.Config.Duration("delegation.token.expiry.check.interval.ms")) })
 	}
@@ -530,6 +534,7 @@ func (n *Node) join(ctx context.Context, o Options) error {
 	n.security.know(c.Image)
 	n.newMonitor(o)
 	n.newFollow(o)
+	n.newBalancer(o)
 	n.registerCalls()
 	if err := n.answerCalls(o); err != nil {
 		return err
@@ -562,6 +567,7 @@ func (n *Node) joinController(ctx context.Context, o Options) error {
 	n.onShutdown(closeController, "controller", func(context.Context) error { return c.Close() })
 	n.security.know(c.Image)
 	n.newMonitor(o)
+	n.newBalancer(o)
 	if err := n.answerCalls(o); err != nil {
 		return err
 	}

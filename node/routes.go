@@ -43,6 +43,7 @@ func (n *Node) routeHTTP(o Options, server *broker.Metrics) {
 	if n.monitor != nil {
 		parts = append(parts, metrics.FailureDetector{Of: n.monitor})
 	}
+	parts = append(parts, n.balancerMetrics())
 	if n.access != nil {
 		parts = append(parts, metrics.Authorizer{Of: n.access})
 	}
@@ -64,6 +65,8 @@ func (n *Node) routeHTTP(o Options, server *broker.Metrics) {
 		more["GET /metrics/kafka"] = n.kafkaMetrics(&o, server)
 		more["/follow"] = n.followAPI(n.follow).Handler()
 		more["/follow/"] = more["/follow"]
+		more["/balance"] = n.balanceAPI().Handler()
+		more["/balance/"] = more["/balance"]
 	}
 	n.protectRoutes(o.Config, more)
 	n.admin.Route(metrics.Handler(o.Version, parts...), more, []adminhttp.Check{
@@ -85,7 +88,7 @@ const (
 
 // protectRoutes adds what the configuration requires to the routes that name topics and groups, or take passwords.
 func (n *Node) protectRoutes(v *config.Values, routes map[string]http.Handler) {
-	takePasswords := []string{"/ui", "/ui/", "/follow", "/follow/", "/test/"}
+	takePasswords := []string{"/ui", "/ui/", "/follow", "/follow/", "/balance", "/balance/", "/test/"}
 	for _, path := range []string{"GET /metrics/kafka", "GET /metrics/clients"} {
 		if routes[path] != nil && v.Bool(metricsLoginRequired) {
 			guard := adminhttp.ClusterGuard{Gate: n.gate, Action: auth.ReadProtectedMetrics, Request: "Metrics", Operation: metadata.ACLDescribe}

@@ -21,6 +21,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/metadata/etcd"
 	"github.com/gregor-broker/gregor/metadata/memstore"
+	"github.com/gregor-broker/gregor/node/internal/balancer"
 	"github.com/gregor-broker/gregor/node/internal/controllerport"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
 	"github.com/gregor-broker/gregor/node/internal/retry"
@@ -200,7 +201,7 @@ func agreeOnCluster(ctx context.Context, store metadata.Store, o *Options, q *qu
 		}
 	}
 	if q.controller && (!dirs.HasLogs || o.Config.String("metadata.store") == "memory") {
-		id, err := controller.Form(ctx, store, asked, features(), ownSettings(o.Config).MinInsyncReplicas)
+		id, err := controller.FormWithDefaults(ctx, store, asked, features(), ownSettings(o.Config).MinInsyncReplicas, balancer.NewClusterDefaults(o.Config))
 		if err != nil {
 			return "", fmt.Errorf("metadata: %w", err)
 		}

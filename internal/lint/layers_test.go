@@ -166,7 +166,7 @@ var layers = map[string]layer{
 		ours: []string{
 			"broker/access", "broker/handler", "node/internal/liveness",
 			"coordinator/group", "coordinator/runtime", "coordinator/share", "coordinator/share/sharepartition/deadletter", "coordinator/txn",
-			"metadata", "node/follow", "replication", "replication/tier", "storage", "web/registry/rest",
+			"metadata", "metadata/balance", "node/follow", "node/internal/balancer", "replication", "replication/tier", "storage", "web/registry/rest",
 		},
 		third: []string{prometheus},
 	},
@@ -175,6 +175,9 @@ var layers = map[string]layer{
 	"node/internal/users":     {ours: []string{"auth", "metadata", "metadata/controller", "node/internal/retry", "storage/vfs"}, third: []string{zerolog}},
 	"node/internal/firstacls": {ours: []string{"auth", "metadata"}},
 	"node/internal/rpc":       {ours: []string{"metadata"}, third: []string{kerr}},
+	"node/internal/balancer": {
+		ours: []string{"config", "metadata", "metadata/balance", "node/internal/retry", "node/internal/rpc", "storage"}, third: []string{kerr, zerolog},
+	},
 	"node/internal/cutover": {
 		ours: []string{
 			"coordinator/group", "coordinator/runtime", "coordinator/share", "coordinator/share/persister", "coordinator/txn",
@@ -191,7 +194,7 @@ var layers = map[string]layer{
 	"node/internal/adminhttp": {
 		ours: []string{
 			"auth", "broker/webaccess",
-			"metadata", "node/follow", "node/internal/neterr", "node/internal/retry", "web/console",
+			"metadata", "metadata/balance", "node/follow", "node/internal/neterr", "node/internal/retry", "web/console",
 		},
 		third: []string{kerr, zerolog},
 	},

@@ -62,23 +62,27 @@ func (f Follow) Handler() http.Handler {
 		{"GET /follow/{name}/strays", metadata.ACLDescribe, f.strays},
 		{"POST /follow/{name}/strays", metadata.ACLDescribe, f.strays},
 	} {
-		mux.Handle(route.pattern, f.guarded(route.right, route.serve))
+		mux.Handle(route.pattern, guardedCommand(f.Gate, f.Log, followRequest, route.right, route.serve))
 	}
-	// A page of another site must not change anything through somebody's browser.
+	return sameOriginOnly(mux)
+}
+
+// sameOriginOnly keeps a page of another site from changing anything through somebody's browser.
+func sameOriginOnly(routes http.Handler) http.Handler {
 	protection := http.NewCrossOriginProtection()
 	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		Refuse(w, http.StatusForbidden, errors.New("a page of another site may not ask this"))
 	}))
-	return protection.Handler(mux)
+	return protection.Handler(routes)
 }
 
-// guarded serves those who have a right on the cluster.
-func (f Follow) guarded(right metadata.ACLOperation, serve followRoute) http.HandlerFunc {
+// guardedCommand serves those who have a right on the cluster. name is what the audit log calls the requests.
+func guardedCommand(gate *webaccess.Gate, log zerolog.Logger, name string, right metadata.ACLOperation, serve followRoute) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "no-store")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		changes := r.Method != http.MethodGet && r.Method != http.MethodHead
-		guard := ClusterGuard{Gate: f.Gate, Action: auth.ReadLink, Request: followRequest, Operation: right}
+		guard := ClusterGuard{Gate: gate, Action: auth.ReadLink, Request: name, Operation: right}
 		if changes {
 			guard.Action = auth.ChangeLink
 		}
@@ -87,7 +91,8 @@ func (f Follow) guarded(right metadata.ACLOperation, serve followRoute) http.Han
 			return
 		}
 		if changes {
-			f.Log.Info().Stringer("principal", who.Principal).Stringer("from", who.Address).Str("request", r.Pattern).Msg("received a gregor follow command")
+			log.Info().Stringer("principal", who.Principal).Stringer("from", who.Address).Str("request", r.Pattern).
+				Msg("received a gregor " + strings.ToLower(name) + " command")
 		}
 		r.Body = http.MaxBytesReader(w, &timelyBody{r.Body, http.NewResponseController(w), time.Now().Add(followBodyTime)}, maxFollowRequest)
 		switch body, err := serve(r, who); {

@@ -130,7 +130,7 @@ func (c *Cluster) Collect(ch chan<- prometheus.Metric) {
 		dir("log_dir_volume_bytes", "Size of the volume that holds the log directory.", float64(d.TotalBytes))
 		dir("log_dir_usable_bytes", "Bytes that can still be written to the log directory.", float64(d.UsableBytes))
 		dir("log_dir_strays", "Directories ending in -stray: logs and truncated records that were set aside.", float64(d.Strays.Strays))
-		dir("log_dir_stray_bytes", "Bytes in -stray directories. gregor never deletes these directories.", float64(d.Strays.Bytes))
+		dir("log_dir_stray_bytes", "Bytes in -stray directories. gregor deletes only those that the balancer has made obsolete.", float64(d.Strays.Bytes))
 		ch <- prometheus.MustNewConstMetric(gaugeDesc("log_committed_truncations_total", "Truncations that removed committed records and set them aside.", "dir"),
 			prometheus.CounterValue, float64(d.Strays.Truncations), d.Path)
 	}

@@ -1,0 +1,105 @@
+package balancer
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gregor-broker/gregor/metadata/balance"
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// unequalDisks makes /full look 90% used, and all other directories empty.
+type unequalDisks struct{ vfs.FS }
+
+func (unequalDisks) Usage(dir string) (total, usable int64, err error) {
+	if dir == "/full" {
+		return 100 * gib, 10 * gib, nil
+	}
+	return 100 * gib, 100 * gib, nil
+}
+
+func openLocal(w *world, files vfs.FS, dirs ...string) *Local {
+	logs, err := storage.Open(storage.Options{Dirs: dirs, FS: files, Now: time.Now, ClusterID: "lab", NodeID: 1})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return &Local{NodeID: 1, Config: w.values, Image: w.Image, Logs: logs, Now: time.Now}
+}
+
+func (l *Local) create(w *world, dir string, partition int32) (storage.TopicPartition, *storage.Log) {
+	tp := storage.TopicPartition{Topic: "t", Partition: partition}
+	log, err := l.Logs.CreateLogIn(dir, tp, w.Image().Topic("t").ID, storage.DefaultLogConfig())
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return tp, log
+}
+
+func TestOnlyObsoleteLogsAreDeleted(t *testing.T) {
+	inWorld(t, 3, balance.ModeOff, func(t *testing.T, w *world) {
+		w.create("t", 1)
+		files := vfs.NewMem()
+		l := openLocal(w, files, "/d")
+		for _, setAside := range []func(storage.TopicPartition) error{l.Logs.StrayLog, l.Logs.StrayObsoleteLog, l.Logs.StrayLog} {
+			if tp, _ := l.create(w, "/d", 0); setAside(tp) != nil {
+				t.Fatal("the log was not set aside")
+			}
+		}
+		l.Logs.Close(t.Context())
+		time.Sleep(keepObsolete - time.Minute)
+		l = openLocal(w, files, "/d")
+		defer l.Logs.Close(t.Context())
+		expect := func(when string, want int) {
+			l.tend(t.Context())
+			l.Logs.Tick(time.Now())
+			l.Logs.AwaitIdle()
+			entries, _ := files.List("/d")
+			if logs := slices.DeleteFunc(entries, func(e vfs.Info) bool { return !strings.HasPrefix(e.Name, "t-0") }); len(logs) != want {
+				t.Errorf("%s: %v", when, logs)
+			}
+		}
+		expect("within a day", 3)
+		time.Sleep(time.Minute)
+		w.set(0, "log.deletion.paused", "true")
+		expect("while deletion is paused", 3)
+		w.set(0, "log.deletion.paused", "false")
+		expect("after a day", 2)
+		expect("later", 2)
+	})
+}
+
+func TestReplicasLeaveAFillingDirectoryUnlessAnOperatorChoseIt(t *testing.T) {
+	inWorld(t, 3, balance.ModeOff, func(t *testing.T, w *world) {
+		w.create("t", 2)
+		l := openLocal(w, unequalDisks{vfs.NewMem()}, "/full", "/empty")
+		defer l.Logs.Close(t.Context())
+		for n := range int32(2) {
+			tp, log := l.create(w, "/full", n)
+			if _, err := log.AppendAsFollower(protocol.AppendBatch(nil, protocol.BatchParams{}, []protocol.Record{{Value: []byte("x")}}), 0); err != nil {
+				t.Fatal(err)
+			}
+			if n == 0 {
+				l.Logs.Prefer(tp, "/full")
+			}
+		}
+		var moved []placedLog
+		l.MoveReplica = func(_ context.Context, topic string, n int32, dir string) error {
+			moved = append(moved, placedLog{TopicPartition: storage.TopicPartition{Topic: topic, Partition: n}, dir: dir})
+			return nil
+		}
+		if l.tend(t.Context()); moved != nil {
+			t.Errorf("with balancer.mode=off: %v", moved)
+		}
+		w.set(0, modeKey, balance.ModeHeal)
+		l.tend(t.Context())
+		l.tend(t.Context())
+		if len(moved) != 1 || moved[0].Partition != 1 || moved[0].dir != "/empty" {
+			t.Error(moved)
+		}
+	})
+}

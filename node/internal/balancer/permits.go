@@ -1,0 +1,186 @@
+package balancer
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/balance"
+)
+
+const (
+	modeKey   = "balancer.mode"
+	pausedKey = "balancer.paused"
+
+	// afterOutside is how long nothing is evened out after somebody else's reassignment.
+	afterOutside = 24 * time.Hour
+	// afterShed is how long a disk may look fuller than it is after a replica has left: files are deleted after file.delete.delay.ms.
+	afterShed = 2 * time.Minute
+	// cruiseControl begins the names of the topics in which Cruise Control keeps its samples.
+	cruiseControl = "__KafkaCruiseControl"
+)
+
+// settings are the balancer's keys.
+type settings struct {
+	mode                   string
+	paused, deletionPaused bool
+	healAfter, settle      time.Duration
+	throttle               int64
+	highPercent            int
+}
+
+func settingsOf(v *config.Values) settings {
+	return settings{
+		mode: v.String(modeKey), paused: v.Bool(pausedKey), deletionPaused: v.Bool("log.deletion.paused"),
+		healAfter: v.Duration("balancer.heal.after.ms"), settle: v.Duration("balancer.settle.ms"),
+		throttle: v.Int64("balancer.throttle.bytes.per.second"), highPercent: v.Int("log.dir.high.percent"),
+	}
+}
+
+// NewClusterDefaults are the dynamic configs that a cluster begins with if this node forms it. Clusters that exist already, or come
+// from Kafka or a backup, are not formed, and so move nothing unless they are asked to.
+func NewClusterDefaults(v *config.Values) map[string]string {
+	if v.IsSet(modeKey) || v.Bool("testing.enable") || v.String("metadata.store") == "memory" {
+		return nil
+	}
+	return map[string]string{modeKey: balance.ModeFull}
+}
+
+// stopped says why nothing may move, or "".
+func (s settings) stopped(img *metadata.Image) string {
+	switch link := img.Link(); {
+	case s.paused:
+		return "the balancer is paused"
+	case s.deletionPaused || img.DeletionPaused():
+		return "log.deletion.paused is set"
+	case link != nil && link.State != metadata.LinkShadow && link.State != metadata.LinkOwn:
+		return "a cutover is in progress"
+	}
+	return ""
+}
+
+// permits say what the balancer may do at one moment.
+type permits struct {
+	settings settings
+	balance.Settings
+	// plans says whether there can be anything to plan.
+	plans bool
+	// stop is why all moves are cancelled, wait why none starts, and hold why none starts for an even spread.
+	stop, wait, hold string
+	// heldForGood says that the hold will not end by itself.
+	heldForGood bool
+	// lost are the brokers to heal, lostDirs those whose offline replicas are to be healed, and high those to move replicas off for space.
+	lost, lostDirs, high []int32
+	// healsAt is when the brokers that are down count as lost.
+	healsAt map[int32]time.Time
+	// until is when the permits change by the clock alone, or zero.
+	until time.Time
+	// basis differs between permits that lead to different plans.
+	basis string
+}
+
+// permitsAt decides when to heal and when to balance.
+func permitsAt(h *history, reports *survey, s settings, now time.Time) permits {
+	img := h.img
+	p := permits{settings: s, stop: s.stopped(img), Settings: balance.Settings{HighPercent: s.highPercent}}
+	p.plans = p.stop == "" && (s.mode != balance.ModeOff && len(img.Brokers()) > 1 || slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool {
+		return b.Mode == metadata.ModeDrain && img.ReplicaCount(b.ID) > 0
+	}))
+	if len(reports.old) > 0 {
+		p.wait = fmt.Sprintf("broker %d runs a version without the balancer", reports.old[0])
+	}
+	if s.mode != balance.ModeOff && len(img.Brokers()) > 1 {
+		p.Space, p.Outage = true, isOutage(img)
+		p.findTrouble(h, reports, now)
+	}
+	if s.mode == balance.ModeFull && len(img.Brokers()) > 1 {
+		p.hold = p.whyNotEven(h, reports, now)
+		p.Even = p.hold == ""
+	}
+	p.basis = fmt.Sprint(p.Settings, p.lost, p.lostDirs, p.high, reports.silent, reports.old)
+	return p
+}
+
+// passed says whether a time has come. If not, the permits last until then at most.
+func (p *permits) passed(at, now time.Time) bool {
+	if at.After(now) {
+		p.until = earliest(p.until, at)
+	}
+	return !at.After(now)
+}
+
+func (p *permits) findTrouble(h *history, reports *survey, now time.Time) {
+	p.healsAt = map[int32]time.Time{}
+	for _, b := range h.img.Brokers() {
+		was, report := h.broker(b.ID), reports.reports[b.ID]
+		if b.Mode != metadata.ModeNormal || h.img.ReplicaCount(b.ID) == 0 {
+			continue
+		}
+		if !was.up {
+			if p.healsAt[b.ID] = was.since.Add(p.settings.healAfter); p.passed(p.healsAt[b.ID], now) {
+				p.lost = append(p.lost, b.ID)
+			}
+			continue
+		}
+		if len(b.Offline) > 0 && p.passed(was.offlineSince.Add(p.settings.healAfter), now) {
+			p.lostDirs = append(p.lostDirs, b.ID)
+		}
+		if report.space(p.HighPercent).High && p.passed(was.shed.Add(afterShed), now) {
+			p.high = append(p.high, b.ID)
+		}
+	}
+}
+
+// isOutage says whether more than a third of the brokers is down, or all brokers of a rack that has several. A broker that is down
+// does not count once it is being drained or has no replicas.
+func isOutage(img *metadata.Image) bool {
+	type count struct{ all, down int }
+	var total count
+	racks := map[string]count{}
+	for _, b := range img.Brokers() {
+		down := 0
+		if !b.Active() {
+			if down = 1; b.Mode == metadata.ModeDrain || img.ReplicaCount(b.ID) == 0 {
+				continue
+			}
+		}
+		total, racks[b.Rack] = count{total.all + 1, total.down + down}, count{racks[b.Rack].all + 1, racks[b.Rack].down + down}
+	}
+	for _, rack := range racks {
+		if rack.all > 1 && rack.down == rack.all {
+			return true
+		}
+	}
+	return total.down*3 > total.all
+}
+
+// whyNotEven says why the cluster is not to be evened out now, or "".
+func (p *permits) whyNotEven(h *history, reports *survey, now time.Time) string {
+	h.img.TopicsFrom(cruiseControl, func(t *metadata.Topic) bool {
+		p.heldForGood = strings.HasPrefix(t.Name, cruiseControl)
+		return false
+	})
+	if p.heldForGood {
+		return "Cruise Control has topics in this cluster"
+	}
+	if end := h.outside.Add(afterOutside); !p.passed(end, now) {
+		return "somebody else has reassigned partitions, so the balancer waits until " + end.UTC().Format(time.RFC3339)
+	}
+	for _, b := range h.img.Brokers() {
+		switch was := h.broker(b.ID); {
+		case b.Mode == metadata.ModeDrain, !was.up && (slices.Contains(p.lost, b.ID) || h.img.ReplicaCount(b.ID) == 0):
+		case !was.up:
+			return fmt.Sprintf("broker %d is down", b.ID)
+		case b.Mode == metadata.ModeMaintenance:
+			return fmt.Sprintf("broker %d is in maintenance", b.ID)
+		case !p.passed(was.since.Add(p.settings.settle), now):
+			return fmt.Sprintf("broker %d has been up for less than balancer.settle.ms", b.ID)
+		case slices.Contains(reports.silent, b.ID):
+			return fmt.Sprintf("broker %d does not report its disks", b.ID)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,203 @@
+package balancer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/balance"
+	"github.com/gregor-broker/gregor/node/internal/rpc"
+)
+
+// commandCall carries the requests for /balance to the controller.
+const commandCall = "balanceCommand"
+
+// What a command asks for.
+const (
+	askStatus = "status"
+	askPlan   = "plan"
+	askDrain  = "drain"
+	askPause  = "pause"
+	askUnpin  = "unpin"
+)
+
+type command struct {
+	Ask     string  `json:"ask"`
+	Brokers []int32 `json:"brokers,omitempty"`
+	Paused  bool    `json:"paused,omitempty"`
+	Topic   string  `json:"topic,omitempty"`
+}
+
+type response struct {
+	Status   *balance.Status     `json:"status,omitempty"`
+	Proposal *balance.Proposal   `json:"proposal,omitempty"`
+	Drain    *balance.DrainCheck `json:"drain,omitempty"`
+	// NotFound names what does not exist, and Error is any other failure.
+	NotFound string `json:"notFound,omitempty"`
+	Error    string `json:"error,omitempty"`
+}
+
+// Status returns what the balancer is doing. Like the other requests, it is answered by the controller.
+func (b *Balancer) Status(ctx context.Context) (*balance.Status, error) {
+	r, err := b.send(ctx, command{Ask: askStatus})
+	return r.Status, err
+}
+
+// Propose returns what balancer.mode=full would move now.
+func (b *Balancer) Propose(ctx context.Context) (*balance.Proposal, error) {
+	r, err := b.send(ctx, command{Ask: askPlan})
+	return r.Proposal, err
+}
+
+// CheckDrain says whether some brokers can be emptied, besides those that are draining already.
+func (b *Balancer) CheckDrain(ctx context.Context, brokers []int32) (*balance.DrainCheck, error) {
+	r, err := b.send(ctx, command{Ask: askDrain, Brokers: brokers})
+	return r.Drain, err
+}
+
+// SetPaused sets balancer.paused for the cluster. A pause returns when the running moves have been cancelled.
+func (b *Balancer) SetPaused(ctx context.Context, paused bool) error {
+	_, err := b.send(ctx, command{Ask: askPause, Paused: paused})
+	return err
+}
+
+// Unpin lets the balancer move a topic again, and ends the wait after somebody else's reassignments.
+func (b *Balancer) Unpin(ctx context.Context, topic string) error {
+	_, err := b.send(ctx, command{Ask: askUnpin, Topic: topic})
+	return err
+}
+
+func (b *Balancer) send(ctx context.Context, c command) (r response, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	switch id := b.Cluster.Image().ControllerID(); {
+	case id < 0:
+		return r, errors.New("the cluster has no controller just now")
+	case id == b.NodeID:
+		r = b.execute(ctx, c)
+	default:
+		if r, err = rpc.Ask[response](ctx, b.Calls, id, commandCall, c); err != nil {
+			return r, fmt.Errorf("ask the controller, node %d: %w", id, err)
+		}
+	}
+	switch {
+	case r.NotFound != "":
+		return r, fmt.Errorf("%s: %w", r.NotFound, kerr.ResourceNotFound)
+	case r.Error != "":
+		return r, errors.New(r.Error)
+	}
+	return r, nil
+}
+
+// execute answers a command on the controller.
+func (b *Balancer) execute(ctx context.Context, c command) response {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := b.lock(ctx); err != nil {
+		return response{Error: "the balancer is busy: " + err.Error()}
+	}
+	defer b.unlock()
+	replaced := response{Error: fmt.Sprintf("node %d is no longer the controller", b.NodeID)}
+	if !b.observe() {
+		return replaced
+	}
+	switch {
+	case c.Ask == askPause:
+		return b.pause(ctx, c.Paused)
+	case c.Ask == askUnpin:
+		return b.unpin(ctx, c.Topic)
+	case c.Ask != askStatus && time.Since(b.survey.sizesAt) >= busyInterval:
+		b.refresh(ctx, true)
+	case time.Since(b.survey.at) >= busyInterval:
+		b.refresh(ctx, false)
+	}
+	switch {
+	case !b.isController(b.history.img):
+		return replaced
+	case c.Ask == askStatus:
+		return response{Status: b.status(time.Now())}
+	case c.Ask == askPlan:
+		return response{Proposal: b.propose(time.Now())}
+	case c.Ask == askDrain:
+		return b.checkDrain(c.Brokers, time.Now())
+	}
+	return response{Error: fmt.Sprintf("the controller does not know the request %q", c.Ask)}
+}
+
+func (b *Balancer) pause(ctx context.Context, paused bool) response {
+	results := b.Cluster.AlterConfigs(ctx, []metadata.ConfigAlteration{{
+		Resource: metadata.ConfigResource{Type: metadata.ConfigBroker},
+		Ops:      []metadata.ConfigOp{{Key: pausedKey, Kind: metadata.ConfigSet, Value: new(strconv.FormatBool(paused))}},
+	}}, false)
+	if r := results[0]; r.Err != nil {
+		return response{Error: fmt.Sprintf("set %s: %v %s", pausedKey, r.Err, r.Message)}
+	}
+	if b.observe() && paused {
+		b.plan = plan{}
+		b.cancelMoves(ctx)
+	}
+	return response{}
+}
+
+func (b *Balancer) unpin(ctx context.Context, topic string) response {
+	outcome, err := b.Cluster.Unpin(ctx, topic)
+	switch {
+	case err != nil:
+		return response{Error: err.Error()}
+	case outcome.Err != nil:
+		return response{NotFound: fmt.Sprintf("there is no topic %.300q", topic)}
+	}
+	b.history.outside = time.Time{}
+	return response{}
+}
+
+func (b *Balancer) propose(now time.Time) *balance.Proposal {
+	s := b.permits.settings
+	s.mode = balance.ModeFull
+	p := permitsAt(b.history, b.survey, s, now)
+	p.Even = true
+	result := balance.Plan(b.view(p, now), p.Settings)
+	return &balance.Proposal{
+		Moves: append([]balance.Move{}, result.Moves...), Bytes: bytesOf(result.Moves), SecondsLeft: secondsForAll(b.history.img, s.throttle, result.Moves),
+		Blocked: len(result.Obstacles), Obstacles: firstOf(result.Obstacles),
+	}
+}
+
+func (b *Balancer) checkDrain(brokers []int32, now time.Time) response {
+	img, check := b.history.img, &balance.DrainCheck{}
+	brokers = slices.Compact(slices.Sorted(slices.Values(brokers)))
+	for _, id := range brokers {
+		if img.Broker(id) == nil {
+			return response{NotFound: fmt.Sprintf("broker %d is not registered", id)}
+		}
+		check.Replicas += img.ReplicaCount(id)
+	}
+	cluster := b.view(b.permits, now)
+	for i := range cluster.Brokers {
+		broker := &cluster.Brokers[i]
+		broker.Draining = broker.Draining || slices.Contains(brokers, broker.ID)
+	}
+	// What passes by itself must not hide that there is no place for a replica.
+	passing := balance.Plan(cluster, balance.Settings{HighPercent: b.permits.HighPercent}).Obstacles
+	for i := range cluster.Partitions {
+		cluster.Partitions[i].Moving, cluster.Partitions[i].Blocked = false, ""
+	}
+	result := balance.Plan(cluster, balance.Settings{HighPercent: b.permits.HighPercent})
+	elsewhere := func(o balance.Obstacle) bool { return !slices.Contains(brokers, o.Broker) }
+	lasting := slices.DeleteFunc(result.Obstacles, elsewhere)
+	passing = slices.DeleteFunc(passing, func(o balance.Obstacle) bool {
+		return elsewhere(o) || o.Kind == balance.TooFewBrokers || o.Kind == balance.TooLittleRoom
+	})
+	moves := slices.DeleteFunc(result.Moves, func(m balance.Move) bool {
+		return !slices.ContainsFunc(without(m.From, m.To), func(id int32) bool { return slices.Contains(brokers, id) })
+	})
+	check.Possible, check.Blocked, check.Obstacles = len(lasting) == 0, len(lasting)+len(passing), firstOf(append(lasting, passing...))
+	check.Bytes, check.SecondsLeft = bytesOf(moves), secondsForAll(img, b.permits.settings.throttle, moves)
+	return response{Drain: check}
+}

@@ -1,0 +1,164 @@
+package balancer
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/balance"
+	"github.com/gregor-broker/gregor/node/internal/rpc"
+)
+
+const (
+	// reportCall is also the gate for rolling upgrades: a broker that does not know the call does not know the mark of a move.
+	reportCall    = "balanceReport"
+	reportTimeout = 5 * time.Second
+)
+
+// ReportRequest asks a broker for its Report. Sizes never go to the metadata store.
+type ReportRequest struct {
+	// Sizes asks for all partitions that the broker leads or is the preferred leader of.
+	Sizes bool `json:"sizes,omitempty"`
+}
+
+// Report is what a broker says of its disks and logs.
+type Report struct {
+	// Disks are the log directories that are online.
+	Disks []Disk `json:"disks"`
+	// Bytes is the size of all logs.
+	Bytes int64 `json:"bytes"`
+	// Logs has the partition, the size and the end offset of some logs, by topic id. Partitions that are being reassigned are always there.
+	Logs map[string][][3]int64 `json:"logs,omitempty"`
+}
+
+// Disk is one log directory.
+type Disk struct {
+	// Capacity is 0 if it is unknown.
+	Capacity int64 `json:"capacity"`
+	Free     int64 `json:"free"`
+	Cordoned bool  `json:"cordoned,omitempty"`
+}
+
+// roomBelow is what the disk can take until a percentage of it is used. It is negative for a disk above that.
+func (d Disk) roomBelow(percent int) int64 {
+	return int64(float64(d.Capacity)*float64(percent)/100) - (d.Capacity - d.Free)
+}
+
+// space returns the broker's disks as the planner sees them. Cordoned directories count only if there are no others.
+func (r *Report) space(highPercent int) (b balance.Broker) {
+	allCordoned := !slices.ContainsFunc(r.Disks, func(d Disk) bool { return !d.Cordoned })
+	for _, d := range r.Disks {
+		if d.Capacity > 0 && (allCordoned || !d.Cordoned) {
+			room := d.roomBelow(highPercent)
+			b.Capacity, b.Used, b.LargestRoom, b.High = b.Capacity+d.Capacity, b.Used+d.Capacity-d.Free, max(b.LargestRoom, room), b.High || room < 0
+		}
+	}
+	return b
+}
+
+// survey is what the brokers have reported.
+type survey struct {
+	at, sizesAt time.Time
+	// reports has the last report of each broker, without its Logs.
+	reports map[int32]Report
+	// silent are the brokers that are up and did not answer, and old those that run an earlier version.
+	silent, old []int32
+	sizes       map[metadata.PartitionID]int64
+	// joining are the logs that reassignments are filling.
+	joining map[replicaID]logState
+}
+
+type replicaID struct {
+	metadata.PartitionID
+	broker int32
+}
+
+type logState struct{ size, end int64 }
+
+type answer struct {
+	broker int32
+	report Report
+	err    error
+}
+
+func newSurvey() *survey {
+	return &survey{reports: map[int32]Report{}, sizes: map[metadata.PartitionID]int64{}}
+}
+
+// askBrokers returns the answers that the brokers which are up give in time.
+func (b *Balancer) askBrokers(ctx context.Context, img *metadata.Image, request ReportRequest) map[int32]answer {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	up := slices.DeleteFunc(slices.Clone(img.Brokers()), func(broker *metadata.Broker) bool { return !broker.Active() })
+	arrivals := make(chan answer, len(up))
+	for _, broker := range up {
+		go func() { // not waited for: this broker's own disk may hang
+			a := answer{broker: broker.ID}
+			if broker.ID == b.NodeID && b.Report != nil {
+				a.report = b.Report(request)
+			} else {
+				a.report, a.err = rpc.Ask[Report](ctx, b.Calls, broker.ID, reportCall, request)
+			}
+			arrivals <- a
+		}()
+	}
+	answers := map[int32]answer{}
+	for len(answers) < len(up) && ctx.Err() == nil {
+		select {
+		case a := <-arrivals:
+			answers[a.broker] = a
+		case <-ctx.Done():
+		}
+	}
+	return answers
+}
+
+// take replaces what the brokers have reported before. A partition that nobody reports keeps its size.
+func (s *survey) take(img *metadata.Image, answers map[int32]answer, now time.Time) {
+	s.at, s.silent, s.old, s.joining = now, nil, nil, map[replicaID]logState{}
+	maps.DeleteFunc(s.reports, func(id int32, _ Report) bool { return img.Broker(id) == nil })
+	for _, b := range img.Brokers() {
+		switch a, answered := answers[b.ID]; {
+		case !b.Active():
+		case errors.Is(a.err, rpc.ErrUnknownCall):
+			s.old = append(s.old, b.ID)
+		case !answered || a.err != nil:
+			s.silent = append(s.silent, b.ID)
+		default:
+			s.takeLogs(img, b.ID, a.report.Logs)
+			a.report.Logs = nil
+			s.reports[b.ID] = a.report
+		}
+	}
+}
+
+func (s *survey) takeLogs(img *metadata.Image, broker int32, byTopic map[string][][3]int64) {
+	for text, logs := range byTopic {
+		topic, err := metadata.ParseID(text)
+		if err != nil {
+			continue
+		}
+		for _, log := range logs {
+			id := metadata.PartitionID{Topic: topic, Partition: int32(log[0])}
+			_, p := partitionOf(img, id)
+			if p == nil {
+				continue
+			}
+			if p.Leader == broker || slices.Contains(p.ISR, broker) && s.sizes[id] == 0 {
+				s.sizes[id] = log[1]
+			}
+			if slices.Contains(p.Adding, broker) {
+				s.joining[replicaID{id, broker}] = logState{log[1], log[2]}
+			}
+		}
+	}
+}
+
+// sized is called after a take with all sizes, and forgets the partitions of deleted topics.
+func (s *survey) sized(img *metadata.Image) {
+	s.sizesAt = s.at
+	maps.DeleteFunc(s.sizes, func(id metadata.PartitionID, _ int64) bool { return img.TopicByID(id.Topic) == nil })
+}

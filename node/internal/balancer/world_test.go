@@ -1,0 +1,363 @@
+package balancer
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/balance"
+	"github.com/gregor-broker/gregor/node/internal/rpc"
+)
+
+const (
+	gib = 1 << 30
+	// copyRate is what a new replica of the world copies in a second.
+	copyRate = 10 << 20
+)
+
+var served = []metadata.FeatureRange{{Name: metadata.ElectionFeature, Max: 1}}
+
+// world is a cluster in simulated time. It has the real decisions of package metadata, and brokers that only count bytes.
+// Nodes 100 and 101 are controllers, each with a running Balancer.
+type world struct {
+	t         *testing.T
+	values    *config.Values
+	env       *metadata.Env
+	balancers map[int32]*Balancer
+
+	mu      sync.Mutex
+	img     *metadata.Image
+	changed chan struct{}
+	ids     byte
+	// size is that of every partition.
+	size     int64
+	capacity map[int32]int64
+	// filling is what the replicas outside the ISR have. Brokers in frozen copy nothing, and those in old know no call.
+	filling     map[replicaID]int64
+	frozen, old []int32
+	// copied counts the bytes of new replicas, reports the brokers' reports, and plans those with all sizes.
+	copied         int64
+	reports, plans int
+	mostMoves      int
+}
+
+func inWorld(t *testing.T, brokers int, mode string, play func(*testing.T, *world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{
+			t: t, values: config.Defaults(), img: metadata.Empty(), changed: make(chan struct{}), size: gib, balancers: map[int32]*Balancer{},
+			env: &metadata.Env{MinInsyncReplicas: 2, Rand: rand.New(rand.NewPCG(1, 2))}, capacity: map[int32]int64{}, filling: map[replicaID]int64{},
+		}
+		w.change(func() {
+			w.commit(metadata.FormWithDefaults("lab", map[string]int16{metadata.ElectionFeature: 1}, 0, map[string]string{modeKey: mode, "min.insync.replicas": "2"}))
+		})
+		w.elect(100)
+		for id := range int32(brokers) {
+			w.start(id + 1)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		for _, id := range []int32{100, 101} {
+			w.balancers[id] = New(Options{NodeID: id, Config: w.values, Cluster: w, Calls: rpc.New(id, w.call), Log: zerolog.Nop()})
+		}
+		for _, b := range w.balancers {
+			running.Go(func() { b.Run(ctx) })
+		}
+		running.Go(func() { w.replicate(ctx) })
+		defer running.Wait()
+		defer cancel()
+		play(t, w)
+	})
+}
+
+func (w *world) commit(changes []metadata.Change) {
+	var events []metadata.Event
+	for _, c := range changes {
+		at := w.img.Revision + 1
+		events = append(events, metadata.Event{KV: metadata.KV{Key: c.Key, Value: c.Value, CreateRevision: at, ModRevision: at}, Deleted: c.Kind != metadata.OpPut})
+	}
+	img, err := w.img.Apply(events)
+	if err != nil {
+		panic(err)
+	}
+	w.img = img
+}
+
+func (w *world) carryOut(plans ...metadata.Plan) {
+	var all []metadata.Change
+	for _, p := range plans {
+		all = slices.Concat(all, p.Stage, p.Commit)
+	}
+	w.commit(all)
+}
+
+// change makes a change, does what the controller would do then, and publishes the image.
+func (w *world) change(do func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	before := w.img
+	if do(); w.img == before {
+		return
+	}
+	for {
+		w.commit(metadata.Sweep(w.img, w.env))
+		next := metadata.NextBrokerChanges(w.img, nil)
+		if len(next) == 0 {
+			break
+		}
+		w.carryOut(next...)
+	}
+	if err := w.values.SetDynamic(w.img.Config(metadata.ConfigResource{Type: metadata.ConfigBroker}), nil); err != nil {
+		w.t.Error(err)
+	}
+	close(w.changed)
+	w.changed = make(chan struct{})
+}
+
+func (w *world) Image() *metadata.Image {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.img
+}
+
+func (w *world) Incarnation() metadata.ID { return metadata.ID{} }
+
+func (w *world) Await(ctx context.Context, done func(*metadata.Image) bool) error {
+	for {
+		w.mu.Lock()
+		img, changed := w.img, w.changed
+		w.mu.Unlock()
+		if done(img) {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (w *world) Move(_ context.Context, moves []metadata.Move) (results []metadata.PartitionResult, _ error) {
+	w.change(func() {
+		var plans []metadata.Plan
+		results, plans = metadata.MoveReplicas(w.img, w.env, moves)
+		w.carryOut(plans...)
+	})
+	return results, nil
+}
+
+func (w *world) Unpin(_ context.Context, topic string) (outcome metadata.Outcome, _ error) {
+	w.change(func() {
+		var plans []metadata.Plan
+		outcome, plans = metadata.Unpin(w.img, topic)
+		w.carryOut(plans...)
+	})
+	return outcome, nil
+}
+
+func (w *world) AlterConfigs(_ context.Context, alterations []metadata.ConfigAlteration, _ bool) (results []metadata.ConfigResult) {
+	w.change(func() {
+		for _, d := range metadata.AlterConfigs(w.img, w.env, alterations) {
+			results = append(results, d.Result)
+			w.carryOut(d.Plan)
+		}
+	})
+	return results
+}
+
+func (w *world) call(ctx context.Context, id int32, message []byte) ([]byte, error) {
+	if b := w.balancers[id]; b != nil {
+		return b.Calls.Answer(ctx, message), nil
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if slices.Contains(w.old, id) {
+		return []byte(`{"code":35}`), nil
+	}
+	return rpc.Typed(func(_ context.Context, request ReportRequest) Report { return w.report(id, request) })(ctx, message), nil
+}
+
+// each visits all partitions.
+func each(img *metadata.Image, visit func(metadata.PartitionID, *metadata.Partition)) {
+	for _, t := range img.Topics() {
+		for n, p := range t.Partitions {
+			visit(metadata.PartitionID{Topic: t.ID, Partition: int32(n)}, p)
+		}
+	}
+}
+
+func (w *world) report(broker int32, request ReportRequest) Report {
+	r := Report{Logs: map[string][][3]int64{}}
+	if w.reports++; request.Sizes && broker == 1 {
+		w.plans++
+	}
+	each(w.img, func(id metadata.PartitionID, p *metadata.Partition) {
+		size := w.size
+		if slices.Contains(p.Adding, broker) {
+			size = w.filling[replicaID{id, broker}]
+		}
+		if !slices.Contains(p.Replicas, broker) {
+			return
+		}
+		if r.Bytes += size; p.Reassigning() || request.Sizes && p.Leader == broker {
+			r.Logs[metadata.FormatID(id.Topic)] = append(r.Logs[metadata.FormatID(id.Topic)], [3]int64{int64(id.Partition), size, size})
+		}
+	})
+	capacity, set := w.capacity[broker]
+	if !set {
+		capacity = 1000 * gib
+	}
+	r.Disks = []Disk{{Capacity: capacity, Free: capacity - r.Bytes}}
+	return r
+}
+
+// replicate is the brokers: each second the replicas outside the ISR copy, and leaders ask for what follows from that.
+func (w *world) replicate(ctx context.Context) {
+	for w.Await(ctx, func(img *metadata.Image) (due bool) {
+		each(img, func(_ metadata.PartitionID, p *metadata.Partition) {
+			due = due || p.Reassigning() || len(p.ISR)+len(p.OfflineReplicas) < len(p.Replicas)
+		})
+		return due
+	}) == nil && ctx.Err() == nil {
+		time.Sleep(time.Second)
+		w.change(func() {
+			moves := map[int32]int{}
+			each(w.img, func(id metadata.PartitionID, p *metadata.Partition) {
+				for _, broker := range p.Joining() {
+					moves[broker]++
+					w.mostMoves = max(w.mostMoves, moves[broker])
+				}
+				if p.Leader != metadata.NoLeader {
+					w.copy(id, p)
+				}
+			})
+			maps.DeleteFunc(w.filling, func(r replicaID, _ int64) bool {
+				_, p := partitionOf(w.img, r.PartitionID)
+				return p == nil || !slices.Contains(p.Adding, r.broker)
+			})
+		})
+	}
+}
+
+func (w *world) copy(id metadata.PartitionID, p *metadata.Partition) {
+	isr := slices.Clone(p.ISR)
+	for _, broker := range without(p.Replicas, slices.Concat(p.ISR, p.OfflineReplicas, w.frozen)) {
+		r := replicaID{id, broker}
+		if slices.Contains(p.Adding, broker) {
+			bytes := min(copyRate, w.size-w.filling[r])
+			if w.filling[r], w.copied = w.filling[r]+bytes, w.copied+bytes; w.filling[r] < w.size {
+				continue
+			}
+		}
+		isr = append(isr, broker)
+	}
+	change := metadata.ISRChange{Topic: id.Topic, Partition: id.Partition, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Drained: true}
+	for _, broker := range isr {
+		change.NewISR = append(change.NewISR, metadata.ISRMember{BrokerID: broker, BrokerEpoch: -1})
+	}
+	request := metadata.ISRRequest{BrokerID: p.Leader, BrokerEpoch: w.img.Broker(p.Leader).Epoch, Changes: []metadata.ISRChange{change}}
+	_, plans := metadata.AlterISR(w.img, w.env, request, false)
+	w.carryOut(plans...)
+}
+
+func (w *world) newID() metadata.ID {
+	w.ids++
+	return metadata.ID{1, w.ids}
+}
+
+func (w *world) elect(id int32) {
+	w.change(func() {
+		w.commit(metadata.Bury(w.img, w.img.ControllerID()))
+		w.commit(metadata.Elect(w.img, id, metadata.ID{}, "", 0))
+	})
+}
+
+func (w *world) start(id int32) {
+	w.change(func() {
+		r := metadata.Registration{ID: id, Incarnation: w.newID()}
+		if b := w.img.Broker(id); b != nil {
+			r.PreviousEpoch = b.Epoch
+		}
+		w.commit(metadata.Register(w.img, r))
+		w.commit([]metadata.Change{metadata.Live(w.img, id, metadata.Liveness{Incarnation: r.Incarnation, Ready: true, Serves: served}, 0)})
+	})
+}
+
+func (w *world) stop(id int32) { w.change(func() { w.commit(metadata.Bury(w.img, id)) }) }
+
+// create makes a topic with three replicas, or on the given brokers.
+func (w *world) create(name string, partitions int32, on ...int32) {
+	w.change(func() {
+		t := metadata.NewTopic{Name: name, ID: w.newID(), Partitions: partitions, ReplicationFactor: 3}
+		for n := range partitions * int32(min(len(on), 1)) {
+			t.Partitions, t.ReplicationFactor, t.Assignment = -1, -1, append(t.Assignment, metadata.PartitionAssignment{Partition: n, Replicas: on})
+		}
+		d := metadata.CreateTopics(w.img, w.env, []metadata.NewTopic{t})[0]
+		if d.Result.Err != nil {
+			w.t.Fatal(d.Result)
+		}
+		w.carryOut(d.Plan)
+	})
+}
+
+// set changes a key of one broker, or of all if broker is 0.
+func (w *world) set(broker int, key, value string) {
+	r := metadata.ConfigResource{Type: metadata.ConfigBroker, Name: strings.TrimPrefix(strconv.Itoa(broker), "0")}
+	if got := w.AlterConfigs(w.t.Context(), []metadata.ConfigAlteration{{Resource: r, Ops: []metadata.ConfigOp{{Key: key, Value: &value}}}}, false); got[0].Err != nil {
+		w.t.Fatal(got)
+	}
+}
+
+// reassign is an operator's request. Without replicas it cancels.
+func (w *world) reassign(topic string, partition int32, replicas ...int32) {
+	w.change(func() {
+		results, plans := metadata.Reassign(w.img, w.env, []metadata.Reassignment{{Topic: topic, Partition: partition, Replicas: replicas}}, true)
+		if results[0].Err != nil {
+			w.t.Fatal(results)
+		}
+		w.carryOut(plans...)
+	})
+}
+
+func (w *world) status() *balance.Status {
+	w.t.Helper()
+	s, err := w.balancers[101].Status(w.t.Context())
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return s
+}
+
+// pass lets time pass, and returns how many bytes new replicas have copied since the last call.
+func (w *world) pass(d time.Duration) (copied int64) {
+	time.Sleep(d)
+	synctest.Wait()
+	w.change(func() { copied, w.copied = w.copied, 0 })
+	return copied
+}
+
+// expect compares the state and the number of replicas on each broker, as in "idle 6 6 0".
+func (w *world) expect(want string) *balance.Status {
+	w.t.Helper()
+	s := w.status()
+	got := string(s.State)
+	for _, b := range s.Brokers {
+		got += fmt.Sprint(" ", b.Replicas)
+	}
+	if got != want {
+		w.t.Fatalf("%q, want %q: %+v", got, want, s)
+	}
+	return s
+}

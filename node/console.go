@@ -34,7 +34,7 @@ func (n *Node) console(o *Options) *console.Site {
 	}
 	return console.New(console.Options{
 		Memory: o.MemoryLimit, Cluster: consoleCluster{n}, Schemas: n.registry, BrokerID: n.id, Version: o.Version, Now: o.Now, ReadOnly: o.Config.Bool("console.read.only"),
-		RegistryOff: o.Config.String(registryAddress) == "", Links: n.followAPI(n.follow), Reads: n.mayRead,
+		RegistryOff: o.Config.String(registryAddress) == "", Links: n.followAPI(n.follow), Balancer: n.balanceAPI(), Reads: n.mayRead,
 		Policy: policy, Decodes: n.registry.MayDecode,
 		Logins: console.Logins{
 			Check: n.gate.Login, Mechanisms: n.gate.Mechanisms(), Stamp: n.gate.Stamp, Operator: n.operator(o.Config),

@@ -3,6 +3,9 @@ package storage
 import (
 	"fmt"
 	"math"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -12,6 +15,15 @@ import (
 type Draft struct {
 	m   *Manager
 	log *Log
+	// start is the log start offset, once the draft is sealed.
+	start     int64
+	installed atomic.Bool
+}
+
+// offerKey names the log that an offered draft becomes.
+type offerKey struct {
+	tp TopicPartition
+	id TopicID
 }
 
 // Draft begins a log in a log directory. Its first batch must not begin below start.
@@ -36,7 +48,7 @@ func (m *Manager) Draft(dir string, tp TopicPartition, id TopicID, start, segmen
 	if err != nil {
 		return nil, l.dir.failOpen(err)
 	}
-	return &Draft{m, l}, nil
+	return &Draft{m: m, log: l}, nil
 }
 
 // End is the offset after the last batch.
@@ -77,6 +89,9 @@ func fitOneSegment(batches []byte) (size int, err error) {
 	return size, nil
 }
 
+// Producers returns the state of the producers at the end of the draft.
+func (d *Draft) Producers() []ProducerState { return d.log.ActiveProducers() }
+
 // Finish makes the draft durable, and takes it into service as the log of its partition. A log that the partition had becomes a
 // stray. start is the log start offset. If the draft has no batch, previousEpoch is the leader epoch of the record before its end.
 func (d *Draft) Finish(start int64, previousEpoch int32) error {
@@ -86,38 +101,78 @@ func (d *Draft) Finish(start int64, previousEpoch int32) error {
 			return err
 		}
 	}
-	end := d.End()
-	err := draft.close()
-	draft.shut()
+	err := d.seal(start)
 	if err == nil && m.Log(draft.tp) != nil {
 		err = m.StrayLog(draft.tp)
 	}
 	if err != nil {
 		return err
 	}
-	l, err := m.addLog(draft.dir, draft.tp, draft.ID(), m.opts.Defaults, func() (*Log, error) {
-		l := m.newLog(draft.dir, draft.tp, m.opts.Defaults)
-		if err := l.dir.vacate(l.path); err != nil {
-			return nil, err
-		}
-		if err := l.fs.Rename(draft.path, l.path); err != nil {
-			return nil, l.dir.fail(err)
-		}
-		l.id.Store(new(draft.ID()))
-		if err := l.load(loadState{clean: true, recoveryPoint: end, logStart: start, highWatermark: end}); err != nil {
-			return nil, l.dir.failOpen(fmt.Errorf("load %s: %w", l.tp, err))
-		}
-		l.parentUnsynced = true
-		return l, nil
-	})
+	l, err := m.addLog(draft.dir, draft.tp, draft.ID(), m.opts.Defaults, func() (*Log, error) { return d.install(m.opts.Defaults) })
 	if err != nil {
 		return err
 	}
 	return l.Flush() // outside of addLog's lock, so that the syncs of many logs overlap
 }
 
-// Discard removes a draft that was not finished.
+// Offer is Finish for a running broker, whose topic does not exist yet. The draft stays aside until CreateLogIn is called with
+// its partition and topic id, and then takes the place of the empty log.
+func (d *Draft) Offer(start int64) error {
+	if err := d.seal(start); err != nil {
+		return err
+	}
+	d.m.Prefer(d.log.tp, d.log.Dir())
+	d.m.offers.Store(offerKey{d.log.tp, d.log.ID()}, d)
+	return nil
+}
+
+// takeOffer returns the log that an offered draft becomes, or nil if no draft is offered.
+func (m *Manager) takeOffer(dir *logDir, tp TopicPartition, id TopicID, cfg LogConfig) (*Log, error) {
+	offered, found := m.offers.Load(offerKey{tp, id})
+	if !found {
+		return nil, nil //nolint:nilnil // no log, and nothing in the way of one
+	}
+	d := offered.(*Draft)
+	if d.log.dir != dir {
+		return nil, clientErrorf(kerr.KafkaStorageError, "the records of %s were restored in %s", tp, d.log.Dir())
+	}
+	l, err := d.install(cfg)
+	if err != nil {
+		return nil, err
+	}
+	m.offers.Delete(offerKey{tp, id})
+	return l, l.Flush()
+}
+
+func (d *Draft) seal(start int64) error {
+	d.start = start
+	defer d.log.shut()
+	return d.log.close()
+}
+
+// install renames a sealed draft and loads it. The new name is durable after the next flush.
+func (d *Draft) install(cfg LogConfig) (*Log, error) {
+	l, end := d.m.newLog(d.log.dir, d.log.tp, cfg), d.End()
+	if err := l.dir.vacate(l.path); err != nil {
+		return nil, err
+	}
+	if err := l.fs.Rename(d.log.path, l.path); err != nil {
+		return nil, l.dir.fail(err)
+	}
+	d.installed.Store(true)
+	l.id.Store(new(d.log.ID()))
+	if err := l.load(loadState{clean: true, recoveryPoint: end, logStart: d.start, highWatermark: end}); err != nil {
+		return nil, l.dir.failOpen(fmt.Errorf("load %s: %w", l.tp, err))
+	}
+	l.parentUnsynced = true
+	return l, nil
+}
+
+// Discard removes a draft, unless it has become a log.
 func (d *Draft) Discard() {
-	d.log.shut()
-	d.m.removeLater(d.log.dir, d.log.path, d.m.opts.Now())
+	d.m.offers.CompareAndDelete(offerKey{d.log.tp, d.log.ID()}, d)
+	if !d.installed.Load() {
+		d.log.shut()
+		d.m.removeLater(d.log.dir, d.log.path, d.m.opts.Now())
+	}
 }

@@ -122,6 +122,9 @@ func (m *Manager) reserve(d *logDir, tp TopicPartition) (*Log, error) {
 }
 
 func (m *Manager) makeLog(d *logDir, tp TopicPartition, id TopicID, cfg LogConfig) (*Log, error) {
+	if l, err := m.takeOffer(d, tp, id, cfg); l != nil || err != nil {
+		return l, err
+	}
 	l := m.newLog(d, tp, cfg)
 	found, err := d.occupantOf(m.files, l.path)
 	if err != nil {

@@ -41,6 +41,9 @@ type Manager struct {
 	// missing counts the log directories that the node had and that are not there.
 	missing atomic.Int32
 
+	// offers has a *Draft for each offerKey; see Draft.Offer.
+	offers sync.Map
+
 	mu   sync.RWMutex
 	logs map[TopicPartition]*Log
 	// changing are the logs that are just being made or taken out of service. A directory of their name may exist, so that

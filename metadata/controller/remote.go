@@ -269,6 +269,8 @@ func (c *Controller) answer(ctx context.Context, m callMessage) callAnswer {
 		return answerOp(ctx, c, m, c.alterPartition)
 	case opAlterTier:
 		return answerOp(ctx, c, m, c.alterTier)
+	case opUndelete:
+		return answerOp(ctx, c, m, c.undelete)
 	case opDropTiers:
 		return answerOp(ctx, c, m, c.dropTiers)
 	case opAddLink:

@@ -1,0 +1,74 @@
+package metadata
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Undeletion is a new topic whose logs the brokers have built from a restore point.
+type Undeletion struct {
+	// Topic has the new id and an assignment.
+	Topic NewTopic
+	// LeaderEpoch is above all epochs in the logs.
+	LeaderEpoch int32
+	// Builders has the epochs of the brokers that have built their logs. A broker that restarts discards such logs.
+	Builders map[int32]int64
+	// Tiers has the keys of the tiered partitions, whose older records stay in the folder of the deleted topic.
+	Tiers []UndeletedTier
+}
+
+// UndeletedTier is a tier key with its folder, which the JSON of a Tier lacks.
+type UndeletedTier struct {
+	Partition int32
+	Folder    ID
+	Key       Tier
+}
+
+// Undelete decides on the creation of such a topic. Only the replicas that were built are in the ISR.
+func Undelete(img *Image, env *Env, u Undeletion) TopicDecision {
+	d := CreateTopics(img, env, []NewTopic{u.Topic})[0]
+	if d.Result.Err != nil || d.Plan.Empty() {
+		return d
+	}
+	refuse := func(err *kerr.Error, message string) TopicDecision {
+		d.Result.fail(err, message)
+		return TopicDecision{Result: d.Result}
+	}
+	id := u.Topic.ID
+	d.Plan.Stage = nil
+	for _, a := range u.Topic.Assignment {
+		built := keep(a.Replicas, func(broker int32) bool {
+			epoch, found := u.Builders[broker]
+			return found && img.active(broker) && img.Broker(broker).Epoch == epoch
+		})
+		if len(built) == 0 {
+			return refuse(kerr.BrokerNotAvailable, fmt.Sprintf("The brokers that built partition %d have stopped.", a.Partition))
+		}
+		p := newPartition(img, built)
+		p.Replicas, p.LeaderEpoch = slices.Clone(a.Replicas), u.LeaderEpoch
+		d.Plan.Stage = append(d.Plan.Stage, putPart(id, a.Partition, p, img.partRevision(id, a.Partition)))
+	}
+	folders := map[ID]bool{}
+	for _, t := range u.Tiers {
+		if t.Key.Folder, folders[t.Folder] = t.Folder, true; !t.Key.valid() {
+			return refuse(kerr.InvalidRequest, "A tier key is invalid.")
+		}
+		d.Plan.Stage = append(d.Plan.Stage, PutTier(PartitionID{id, t.Partition}, t.Key, Unchecked))
+	}
+	if t := img.FolderUser(folders); t != nil {
+		return refuse(kerr.PolicyViolation, fmt.Sprintf("The topic '%s' uses the same tiered records.", t.Name))
+	}
+	return d
+}
+
+// FolderUser returns a topic that has objects in one of these folders of the bucket, or nil. Two topics must not share a folder.
+func (i *Image) FolderUser(folders map[ID]bool) *Topic {
+	for id, key := range i.Tiers() {
+		if t := i.TopicByID(id.Topic); t != nil && folders[key.Folder] {
+			return t
+		}
+	}
+	return nil
+}

@@ -185,6 +185,13 @@ var layers = map[string]layer{
 		},
 		third: []string{kmsg, kerr},
 	},
+	"node/internal/backup": {
+		ours: []string{
+			"config", "metadata", "metadata/backup", "node/internal/retry", "node/internal/rpc", "protocol",
+			"replication", "replication/tier/object", "storage", "storage/remote",
+		},
+		third: []string{kerr, klauspost, zerolog},
+	},
 	"node/internal/reconcile": {
 		ours: []string{
 			"coordinator/runtime", "coordinator/txn", "coordinator/txn/driver", "metadata", "node/internal/rpc", "protocol", "replication", "storage",
@@ -194,7 +201,7 @@ var layers = map[string]layer{
 	"node/internal/adminhttp": {
 		ours: []string{
 			"auth", "broker/webaccess",
-			"metadata", "metadata/balance", "node/follow", "node/internal/neterr", "node/internal/retry", "web/console",
+			"metadata", "metadata/balance", "node/follow", "node/internal/backup", "node/internal/neterr", "node/internal/retry", "web/console",
 		},
 		third: []string{kerr, zerolog},
 	},

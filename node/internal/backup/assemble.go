@@ -1,0 +1,181 @@
+package backup
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/gregor-broker/gregor/metadata"
+	snapshot "github.com/gregor-broker/gregor/metadata/backup"
+)
+
+// assembly is all that the coordinator has collected for a restore point.
+type assembly struct {
+	name    string
+	takenMs int64
+	records bool
+	// began is a revision from before the hold. metadata was read after the hold.
+	began    int64
+	metadata snapshot.Snapshot
+	// answers are by broker. A broker that took no part, or did not finish, has none.
+	answers map[int32]answer
+	// previous is nil for the first restore point.
+	previous *Point
+}
+
+// passing are the values of Cut.Behind that usually last only a moment.
+var passing = []string{behindNoLeader, behindNewLeader, behindUncommitted, behindCompacted, behindTiered}
+
+// assemble makes the restore point. unsettled says that a partition has just fallen behind, for a reason that is likely to pass.
+func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
+	img, err := metadata.FromKVs(a.metadata.KVs, a.metadata.Revision)
+	if err != nil {
+		return nil, false, err
+	}
+	p = &Point{Format: pointFormat, Name: a.name, TakenMs: a.takenMs, Records: a.records}
+	var earlier map[metadata.PartitionID]Cut
+	if a.previous != nil {
+		p.Previous, earlier = a.previous.Name, a.previous.cutsByID()
+	}
+	reports := a.leadersReports(img)
+	keys := map[metadata.PartitionID]*metadata.Tier{}
+	for _, t := range img.Topics() {
+		for n, part := range t.Partitions {
+			id := metadata.PartitionID{Topic: t.ID, Partition: int32(n)}
+			key := img.Tier(t.ID, id.Partition)
+			if !a.records {
+				if key.IsTiered() {
+					p.Cuts = append(p.Cuts, cutAtKey(id, key))
+				}
+				continue
+			}
+			r, reported := reports[id]
+			if reported && r.Behind == "" {
+				p.Cuts, keys[id] = append(p.Cuts, r.Cut), r.tierKey()
+				continue
+			}
+			cut := cutAtKey(id, key)
+			old, known := earlier[id]
+			if known && old.End > cut.End {
+				cut, keys[id] = old, a.previous.image.Tier(t.ID, id.Partition)
+			}
+			cut.Latest, cut.Rate = max(cut.Latest, old.Latest, r.Latest), max(old.Rate, r.Rate)
+			if cut.Behind = r.Behind; !reported {
+				cut.Behind = a.whyUnreported(part, known || key != nil)
+			}
+			unsettled = unsettled || old.Behind == "" && slices.Contains(passing, cut.Behind)
+			p.Cuts = append(p.Cuts, cut)
+		}
+	}
+	if a.previous != nil && slices.ContainsFunc(p.Cuts, func(c Cut) bool { return c.Behind == behindNoResponse }) {
+		p.Unfinished = a.previous.floor()
+	}
+	p.Bundles = a.bundlesOf(p.Cuts)
+	p.Metadata = snapshot.Snapshot{KVs: withKeys(a.metadata.KVs, keys), Revision: a.metadata.Revision}
+	return p, unsettled, p.validate()
+}
+
+// leadersReports returns the reports of the brokers that lead in the metadata, in the same epoch. A fenced leader may not know yet
+// that it was replaced.
+func (a *assembly) leadersReports(img *metadata.Image) map[metadata.PartitionID]report {
+	reports := map[metadata.PartitionID]report{}
+	for broker, answer := range a.answers {
+		for _, r := range answer.Reports {
+			t := img.TopicByID(r.Topic)
+			if t == nil || r.Partition < 0 || int(r.Partition) >= len(t.Partitions) {
+				continue
+			}
+			if part := t.Partitions[r.Partition]; part.Leader == broker && part.LeaderEpoch == r.LeaderEpoch {
+				reports[r.PartitionID] = r
+			}
+		}
+	}
+	return reports
+}
+
+func (r *report) tierKey() *metadata.Tier {
+	if r.Key == nil {
+		return nil
+	}
+	key := *r.Key
+	key.Folder = r.Folder
+	return &key
+}
+
+// whyUnreported returns Cut.Behind for a partition that its leader has not reported. It is "" for a partition that was created
+// during the hold or after it, and so had no records.
+func (a *assembly) whyUnreported(part *metadata.Partition, existed bool) string {
+	_, answered := a.answers[part.Leader]
+	switch {
+	case part.Leader == metadata.NoLeader:
+		return behindNoLeader
+	case !answered:
+		return behindNoResponse
+	case !existed && part.LeaderEpoch == 0 && part.Revision > a.began:
+		return ""
+	}
+	return behindNewLeader
+}
+
+// cutAtKey returns the cut that needs no bundle. The key may be nil.
+func cutAtKey(id metadata.PartitionID, key *metadata.Tier) Cut {
+	switch {
+	case key == nil:
+		return Cut{PartitionID: id}
+	case key.Tiered:
+		return Cut{PartitionID: id, Start: key.End, End: key.End, Latest: key.End}
+	}
+	return Cut{PartitionID: id, Start: key.Start, End: key.End, Latest: key.End}
+}
+
+// bundlesOf returns the bundles that the cuts may need, the oldest first.
+func (a *assembly) bundlesOf(cuts []Cut) (bundles []Bundle) {
+	spans := map[int32]Cut{}
+	for _, c := range cuts {
+		if span, found := spans[c.Broker]; c.First > 0 && found {
+			spans[c.Broker] = Cut{Broker: c.Broker, First: min(span.First, c.First), Last: max(span.Last, c.Last)}
+		} else if c.First > 0 {
+			spans[c.Broker] = c
+		}
+	}
+	if a.previous != nil {
+		bundles = slices.Clone(a.previous.Bundles)
+	}
+	for _, answer := range a.answers {
+		bundles = append(bundles, answer.Bundles...)
+	}
+	bundles = slices.DeleteFunc(bundles, func(b Bundle) bool { return !new(spans[b.Broker]).needs(b) })
+	slices.SortFunc(bundles, func(a, b Bundle) int {
+		return cmp.Or(strings.Compare(a.Point, b.Point), cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.Part, b.Part))
+	})
+	return slices.Compact(bundles)
+}
+
+// withKeys returns a listing in which some tier keys are replaced. A nil key is removed.
+func withKeys(kvs []metadata.KV, keys map[metadata.PartitionID]*metadata.Tier) []metadata.KV {
+	values := map[string][]byte{}
+	for id, key := range keys {
+		if key == nil {
+			values[metadata.PutTier(id, metadata.Tier{}, 0).Key] = nil
+		} else {
+			put := metadata.PutTier(id, *key, 0)
+			values[put.Key] = put.Value
+		}
+	}
+	return withValues(kvs, values)
+}
+
+// withValues returns a sorted listing in which some keys have other values. A key with a nil value is removed.
+func withValues(kvs []metadata.KV, values map[string][]byte) []metadata.KV {
+	out := slices.DeleteFunc(slices.Clone(kvs), func(kv metadata.KV) bool {
+		_, replaced := values[kv.Key]
+		return replaced
+	})
+	for key, value := range values {
+		if value != nil {
+			out = append(out, metadata.KV{Key: key, Value: value, CreateRevision: 1, ModRevision: 1})
+		}
+	}
+	slices.SortFunc(out, func(a, b metadata.KV) int { return strings.Compare(a.Key, b.Key) })
+	return out
+}

@@ -1,0 +1,167 @@
+package backup
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+// A bundle begins with an index, so that a restore loads only the runs that it needs. Numbers are big-endian.
+//
+//	"GRB1"
+//	for each run   topic id (16), partition (4), from (8), to (8), size (4), CRC-32C of its batches (4)
+//	CRC-32C of all this (4)
+//	the batches of the runs, in the same order
+const (
+	bundleMagic   = "GRB1"
+	runEntryBytes = 44
+	// bundleBytes is the size at which a broker begins its next bundle. A broker has one bundle in memory.
+	bundleBytes = 16 << 20
+	maxRuns     = 1 << 16
+	// maxRunBytes is above the largest batch that a broker can hold.
+	maxRunBytes = 1 << 30
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Bundle names a bundle, and says how long its index is.
+type Bundle struct {
+	Point  string `json:"point"`
+	Broker int32  `json:"broker"`
+	Part   int    `json:"part"`
+	Runs   int    `json:"runs"`
+}
+
+func (b Bundle) name() string { return fmt.Sprintf("%s/%d-%d", b.Point, b.Broker, b.Part) }
+
+func (b Bundle) indexBytes() int64 { return int64(len(bundleMagic) + b.Runs*runEntryBytes + 4) }
+
+// run has the batches that a partition's log has between two offsets. It has none where the log has a gap.
+type run struct {
+	id       metadata.PartitionID
+	from, to int64
+	size     uint32
+	crc      uint32
+	// position is where the batches begin in the bundle.
+	position int64
+}
+
+func encodeIndex(runs []run) []byte {
+	b := []byte(bundleMagic)
+	for _, r := range runs {
+		b = binary.BigEndian.AppendUint32(append(b, r.id.Topic[:]...), uint32(r.id.Partition))
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(r.from)), uint64(r.to))
+		b = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(b, r.size), r.crc)
+	}
+	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+func parseIndex(b []byte) ([]run, error) {
+	end := len(b) - 4
+	if end < len(bundleMagic) || string(b[:len(bundleMagic)]) != bundleMagic || (end-len(bundleMagic))%runEntryBytes != 0 ||
+		crc32.Checksum(b[:end], castagnoli) != binary.BigEndian.Uint32(b[end:]) {
+		return nil, fmt.Errorf("the index of the bundle is %w", errDamaged)
+	}
+	var runs []run
+	position := int64(len(b))
+	for e := b[len(bundleMagic):end]; len(e) > 0; e = e[runEntryBytes:] {
+		r := run{
+			id:   metadata.PartitionID{Topic: metadata.ID(e[:16]), Partition: int32(binary.BigEndian.Uint32(e[16:]))},
+			from: int64(binary.BigEndian.Uint64(e[20:])), to: int64(binary.BigEndian.Uint64(e[28:])),
+			size: binary.BigEndian.Uint32(e[36:]), crc: binary.BigEndian.Uint32(e[40:]), position: position,
+		}
+		if r.from < 0 || r.to <= r.from || r.size > maxRunBytes {
+			return nil, fmt.Errorf("the index of the bundle is %w: it has a run of %d bytes from %d to %d", errDamaged, r.size, r.from, r.to)
+		}
+		runs, position = append(runs, r), position+int64(r.size)
+	}
+	return runs, nil
+}
+
+// bundleWriter writes the bundles of one broker for one restore point.
+type bundleWriter struct {
+	store   remote.Store
+	cluster string
+	// next is the bundle that is being filled.
+	next    Bundle
+	runs    []run
+	batches []byte
+	written []Bundle
+}
+
+// add copies a run into the bundle, and stores the bundle when it is full.
+func (w *bundleWriter) add(ctx context.Context, id metadata.PartitionID, from, to int64, batches []byte) error {
+	w.runs = append(w.runs, run{id: id, from: from, to: to, size: uint32(len(batches)), crc: crc32.Checksum(batches, castagnoli)})
+	w.batches = append(w.batches, batches...)
+	if len(w.batches) < bundleBytes && len(w.runs) < maxRuns {
+		return nil
+	}
+	return w.flush(ctx)
+}
+
+func (w *bundleWriter) flush(ctx context.Context) error {
+	if len(w.runs) == 0 {
+		return nil
+	}
+	w.next.Runs = len(w.runs)
+	if err := putChecked(ctx, w.store, bundlesFolder(w.cluster)+w.next.name(), encodeIndex(w.runs), w.batches); err != nil {
+		return err
+	}
+	w.written = append(w.written, w.next)
+	w.next.Part++
+	w.runs, w.batches = w.runs[:0], w.batches[:0]
+	return nil
+}
+
+// loadedRun is a run with its batches, or with the reason why they cannot be had.
+type loadedRun struct {
+	run
+	batches []byte
+	err     error
+}
+
+// rangeGap is how many unwanted bytes between two runs are cheaper to load than a further request.
+const rangeGap = 1 << 20
+
+// loadRuns loads the wanted runs of a bundle. An error is about the whole bundle.
+func loadRuns(ctx context.Context, store remote.Store, cluster string, b Bundle, wanted func(metadata.PartitionID) bool) ([]loadedRun, error) {
+	name := bundlesFolder(cluster) + b.name()
+	index, err := store.Get(ctx, name, 0, b.indexBytes())
+	if err != nil {
+		return nil, err
+	}
+	all, err := parseIndex(index)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	var runs []loadedRun
+	for _, r := range all {
+		if wanted(r.id) {
+			runs = append(runs, loadedRun{run: r})
+		}
+	}
+	for rest := runs; len(rest) > 0; {
+		n, begin, end := 0, rest[0].position, rest[0].position
+		for ; n < len(rest) && rest[n].position <= end+rangeGap; n++ {
+			end = rest[n].position + int64(rest[n].size)
+		}
+		var data []byte
+		if end > begin {
+			if data, err = store.Get(ctx, name, begin, end-begin); err != nil {
+				return nil, err
+			}
+		}
+		for i := range rest[:n] {
+			r := &rest[i]
+			if r.batches = data[r.position-begin:][:r.size]; crc32.Checksum(r.batches, castagnoli) != r.crc {
+				r.err = fmt.Errorf("%s is %w: the CRC of the offsets %d to %d does not match", name, errDamaged, r.from, r.to-1)
+			}
+		}
+		rest = rest[n:]
+	}
+	return runs, nil
+}

@@ -1,0 +1,275 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/storage"
+)
+
+const (
+	// maxUncopied is the most that one restore point bundles of a partition. The copier has to catch up with the rest.
+	maxUncopied = 256 << 20
+	runBytes    = 1 << 20
+)
+
+// The values of Cut.Behind.
+const (
+	behindNoLeader    = "the partition had no leader"
+	behindNoResponse  = "its leader did not take part"
+	behindNewLeader   = "its leader changed, or its log directory did not respond"
+	behindUncommitted = "its leader did not know yet which records were committed"
+	behindCopier      = "more than 256 MiB were not copied yet"
+	behindCompacted   = "its log was compacted while the restore point was written"
+	behindTiered      = "its records were moved to the bucket while the restore point was written"
+	behindUnreadable  = "its log could not be read"
+)
+
+// report is what a leader tells the coordinator about one partition. If Behind is set, only Latest and Rate count.
+type report struct {
+	Cut
+	LeaderEpoch int32 `json:"leaderEpoch"`
+	// Key is the tier key that the bundles continue, or nil if the bundles have the whole log. Its JSON lacks Folder.
+	Key    *metadata.Tier `json:"key,omitempty"`
+	Folder metadata.ID    `json:"folder,omitzero"`
+}
+
+// chain is the records of a partition that this broker has bundled without a gap, in one leader epoch.
+type chain struct {
+	leaderEpoch int32
+	// The chain continues the tier key with this series and end. Both are 0 without a key.
+	series, keyEnd int64
+	// end is the offset up to which the chain goes, and endEpoch the leader epoch of the record before it.
+	end      int64
+	endEpoch int32
+	// first and last are the numbers of the restore points whose bundles have the chain. They are 0 while it is empty.
+	first, last int64
+}
+
+// bundler writes the bundles of this broker. It keeps its chains only in memory: after a restart or a leader change, the
+// bundles begin at the tier key again.
+type bundler struct {
+	o       *Options
+	chains  map[metadata.PartitionID]chain
+	bundles []Bundle
+	// latest has the log ends at the time latestAt, for the rates.
+	latest   map[metadata.PartitionID]int64
+	latestAt time.Time
+}
+
+// write bundles the records below the cuts of a hold. After an error the chains are as before.
+func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error) {
+	cuts, ok := job.hold.Cuts()
+	img := job.hold.Image()
+	if !ok {
+		return a, errNotHeld
+	}
+	w := &bundleWriter{store: b.o.Bucket, cluster: img.ClusterID, next: Bundle{Point: job.Point, Broker: b.o.NodeID}}
+	chains, latest, now := map[metadata.PartitionID]chain{}, map[metadata.PartitionID]int64{}, b.o.Now()
+	oldest := int64(math.MaxInt64)
+	for _, cut := range cuts {
+		id := metadata.PartitionID{Topic: metadata.ID(cut.Partition.TopicID()), Partition: cut.Partition.Index()}
+		topic := img.TopicByID(id.Topic)
+		log, err := cut.Log()
+		if topic == nil || err != nil {
+			continue // the coordinator names the partitions that no broker reports
+		}
+		p := partitionCut{Cut: cut, id: id, log: log, key: img.Tier(id.Topic, id.Partition)}
+		r := report{Cut: Cut{PartitionID: id, Latest: log.LogEndOffset()}, LeaderEpoch: cut.LeaderEpoch}
+		if before, known := b.latest[id]; known && now.After(b.latestAt) {
+			r.Rate = int64(float64(max(r.Latest-before, 0)) / now.Sub(b.latestAt).Seconds())
+		}
+		latest[id] = r.Latest
+		if b.o.Config.Topic(topic.Configs).RemoteCopyDisable {
+			p.leaveOut(&r)
+		} else if chains[id], err = b.extend(ctx, w, job, p, &r); err != nil {
+			return a, err
+		}
+		if first := chains[id].first; first > 0 {
+			oldest = min(oldest, first)
+		}
+		a.Reports = append(a.Reports, r)
+	}
+	if err := w.flush(ctx); err != nil {
+		return answer{}, err
+	}
+	a.Bundles = slices.DeleteFunc(slices.Concat(b.bundles, w.written), func(bundle Bundle) bool { return numberOf(bundle.Point) < oldest })
+	b.chains, b.bundles, b.latest, b.latestAt = chains, a.Bundles, latest, now
+	return a, nil
+}
+
+// partitionCut is a cut with the log and the tier key that the partition had at the hold.
+type partitionCut struct {
+	replication.Cut
+	id  metadata.PartitionID
+	log *storage.Log
+	key *metadata.Tier
+}
+
+func (r *report) setKey(key *metadata.Tier) {
+	if r.Key = key; key != nil {
+		r.Folder = key.Folder
+	}
+}
+
+// leaveOut reports a partition whose records are not backed up. Only what is tiered comes back.
+func (p *partitionCut) leaveOut(r *report) {
+	r.setKey(p.key)
+	if r.Start, r.End = r.Latest, r.Latest; p.key.IsTiered() {
+		r.Start, r.End = p.key.End, p.key.End
+	}
+}
+
+// extend bundles the records from the end of a partition's chain to its cut, and fills in the report. It returns an error only if
+// the bucket fails. A partition that is behind loses its chain.
+func (b *bundler) extend(ctx context.Context, w *bundleWriter, job *bundleJob, p partitionCut, r *report) (chain, error) {
+	if p.Offset == replication.Unknown {
+		r.Behind = behindUncommitted
+		return chain{}, nil
+	}
+	// The log start is read before the present key: local retention follows that key.
+	start := min(p.log.LogStartOffset(), p.Offset)
+	switch {
+	case p.key.IsTiered() && start <= p.key.End && p.key.End <= p.Offset:
+		start = p.key.End
+	case p.key.IsTiered() || p.Partition.Tier().IsTiered():
+		r.Behind = behindTiered
+		return chain{}, nil
+	case !p.continuesKey():
+		p.key = nil
+	}
+	c := p.resume(b.chains[p.id], start, job.Floor)
+	if c.end < p.Offset {
+		if r.Behind = p.measure(c.end); r.Behind != "" {
+			return chain{}, nil
+		}
+		gaps, err := p.copyTo(ctx, w, c.end)
+		if err != nil && !errors.Is(err, errUnreadable) {
+			return chain{}, err
+		}
+		switch _, deposed := p.Log(); {
+		case deposed != nil:
+			r.Behind = behindNewLeader
+		case err != nil:
+			r.Behind = behindUnreadable
+		case gaps && b.mayBeCompacted(p):
+			r.Behind = behindCompacted
+		}
+		if c.last = numberOf(job.Point); c.first == 0 {
+			c.first = c.last
+		}
+	}
+	if r.Behind != "" {
+		return chain{}, nil
+	}
+	c.end, c.endEpoch = p.Offset, epochBefore(p.log, p.Offset)
+	r.Start, r.End, r.Broker, r.First, r.Last = start, p.Offset, b.o.NodeID, c.first, c.last
+	r.setKey(p.key)
+	return c, nil
+}
+
+// continuesKey says whether the objects of the tier key and the log's records above them make up the log. They do not while the
+// copier writes a new series: after an unclean election, or after the cleaner has removed a tombstone that was never copied.
+func (p *partitionCut) continuesKey() bool {
+	switch k := p.key; {
+	case k == nil || k.End > p.Offset:
+		return false
+	case k.End <= p.log.LogStartOffset():
+		return true
+	default:
+		return p.log.CleanedBelow() <= k.End && k.ContinuedBy(p.Offset, epochBefore(p.log, k.End))
+	}
+}
+
+// resume returns the chain that the next run continues: the old one if it still holds, or else an empty one at the tier key.
+func (p *partitionCut) resume(old chain, start, floor int64) chain {
+	empty := chain{leaderEpoch: p.LeaderEpoch, end: start}
+	if p.key != nil {
+		empty.series, empty.keyEnd, empty.end = p.key.Series, p.key.End, max(start, p.key.End)
+	}
+	if old.first == 0 || old.first < floor || old.leaderEpoch != empty.leaderEpoch || old.series != empty.series || old.keyEnd != empty.keyEnd ||
+		old.end <= start || old.end > p.Offset || old.end < p.log.CleanedBelow() || old.endEpoch != epochBefore(p.log, old.end) {
+		return empty
+	}
+	return old
+}
+
+// epochBefore returns the leader epoch of the record before an offset, or -1 if the log does not know it.
+func epochBefore(log *storage.Log, offset int64) int32 {
+	for _, e := range slices.Backward(log.EpochEntries()) {
+		if e.StartOffset < offset {
+			return e.Epoch
+		}
+	}
+	return -1
+}
+
+// mayBeCompacted says whether the cleaner may have removed a record below the cut because of a record above it. The cleaner waits
+// for the copier, and notes its progress only when it has finished.
+func (b *bundler) mayBeCompacted(p partitionCut) bool {
+	key := b.o.Cluster.Image().Tier(p.id.Topic, p.id.Partition)
+	return p.log.Config().Compact && (p.log.CleanedBelow() > p.Offset || key != nil && key.End > p.Offset)
+}
+
+// measure returns why the records from an offset to the cut are not bundled, or "". It reads no records.
+func (p *partitionCut) measure(from int64) (behind string) {
+	if p.log.Size() <= maxUncopied {
+		return ""
+	}
+	for size := 0; from < p.Offset; {
+		s, err := p.log.Read(from, math.MaxInt32, p.Offset, true)
+		s.Release()
+		if size += s.Len; err != nil {
+			return behindUnreadable
+		}
+		if size > maxUncopied {
+			return behindCopier
+		}
+		if s.Len == 0 {
+			break
+		}
+		from = s.UpTo
+	}
+	return ""
+}
+
+var errUnreadable = errors.New("the log cannot be read")
+
+// copyTo adds the batches from an offset to the cut to the bundles. gaps says that some offsets have no record.
+func (p *partitionCut) copyTo(ctx context.Context, w *bundleWriter, from int64) (gaps bool, _ error) {
+	var batches []byte
+	for from < p.Offset {
+		s, err := p.log.Read(from, runBytes, p.Offset, true)
+		if err == nil {
+			batches, err = s.AppendTo(batches[:0])
+			s.Release()
+		}
+		size, to := wholeBatches(batches)
+		if err != nil || size == 0 && len(batches) > 0 {
+			return false, errUnreadable
+		}
+		_, gap := storage.FirstGap(batches[:size], from)
+		if size == 0 {
+			to, gap = p.Offset, true
+		}
+		if err := w.add(ctx, p.id, from, to, batches[:size]); err != nil {
+			return false, err
+		}
+		from, gaps = to, gaps || gap
+	}
+	return gaps, nil
+}
+
+// wholeBatches returns the size and the end offset of the first batches that are whole and intact. A read may cut the last one off.
+func wholeBatches(batches []byte) (size int, end int64) {
+	for b, rest, err := protocol.NextBatch(batches); err == nil && b.ValidCRC(); b, rest, err = protocol.NextBatch(rest) {
+		size, end = size+len(b), b.LastOffset()+1
+	}
+	return size, end
+}

@@ -1,0 +1,306 @@
+package backup
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+func inLab(t *testing.T, test func(t *testing.T, l *lab)) {
+	synctest.Test(t, func(t *testing.T) { test(t, newLab(t, remote.NewMemory())) })
+}
+
+func TestEachRestorePointHasTheRecordsOfItsMoment(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		empty := l.point()
+		l.produce(0, "a", "b")
+		first := l.point()
+		l.produce(0, "c")
+		l.produce(1, "x")
+		second := l.point()
+		puts := l.bucket.Count(remote.OpPut)
+		idle := l.point()
+		if got := l.bucket.Count(remote.OpPut) - puts; got != 1 {
+			t.Errorf("an idle cluster made %d puts for a restore point", got)
+		}
+		l.produce(0, "d")
+		l.copyOut(0, 0)
+		l.produce(0, "e")
+		copied := l.point()
+		must(t, l.log(0).SetLogStartOffset(2))
+		l.lead(1, 2, 1)
+		l.apply()
+		l.produce(1, "y")
+		last := l.point()
+		for p, want := range map[*Point]string{empty: "|", first: "ab|", second: "abc|x", idle: "abc|x", copied: "abcde|x", last: "cde|xy"} {
+			l.wantRestored(p, want)
+		}
+		if len(last.Bundles) != 2 {
+			t.Errorf("the last restore point needs the bundles %v", last.Bundles)
+		}
+	})
+}
+
+// A client writes "cause" to broker 1, and after the response "effect" to broker 2, while the hold is on its way to broker 2.
+func TestOnlyTheHoldKeepsAnEffectOutOfAPointWithoutItsCause(t *testing.T) {
+	for holds, want := range map[bool]string{true: "|", false: "|effect"} {
+		inLab(t, func(t *testing.T, l *lab) {
+			written := make(chan struct{})
+			l.deliver = func(message []byte, send func() []byte) ([]byte, error) {
+				if !isStep(message, stepHold) {
+					return send(), nil
+				}
+				synctest.Wait() // broker 1 holds
+				first := l.brokers[1]
+				if !holds {
+					first.hold.Release()
+				}
+				go func() {
+					l.produce(0, "cause")
+					l.produce(1, "effect")
+					close(written)
+				}()
+				synctest.Wait()
+				return send(), nil
+			}
+			// This is holdAll without its check that the holds have overlapped.
+			name, brokers := pointName(1, 1), []int32{1, 2}
+			_, err := l.term.askAll(t.Context(), brokers, question{Step: stepHold, Point: name, HoldMs: 25}, time.Second)
+			must(t, err)
+			if _, err = l.term.askAll(t.Context(), brokers, question{Step: stepRelease, Point: name}, time.Second); (err == nil) != holds {
+				t.Errorf("the release reported %v", err)
+			}
+			<-written
+			a := &assembly{name: name, records: true, answers: l.term.bundleAll(t.Context(), name, brokers)}
+			a.metadata.KVs, a.metadata.Revision, err = l.store.Get(t.Context(), "")
+			must(t, err)
+			p, _, err := a.assemble()
+			must(t, err)
+			data, err := p.encode()
+			must(t, errors.Join(err, putChecked(t.Context(), l.bucket, pointsFolder(labCluster)+name, data)))
+			l.wantRestored(p, want)
+		})
+	}
+}
+
+func TestNoRestorePointIsWrittenAfterAHoldThatEndedEarly(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.deliver = func(message []byte, send func() []byte) ([]byte, error) {
+			if isStep(message, stepHold) {
+				time.Sleep(26 * time.Millisecond)
+			}
+			return send(), nil
+		}
+		err := l.term.writePoint(t.Context())
+		if err == nil || !strings.Contains(err.Error(), "remote.backup.hold.ms") || len(l.names("")) > 0 {
+			t.Errorf("%v, and the bucket has %v", err, l.names(""))
+		}
+		for range holdsToRelax {
+			l.point() // with twice the limit
+		}
+		if err := l.term.writePoint(t.Context()); !errors.Is(err, errHoldMissed) {
+			t.Errorf("the limit has not come down again: %v", err)
+		}
+	})
+}
+
+func TestAPartitionWithoutACutKeepsItsPreviousOneAndIsNamed(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(1, "x")
+		complete := l.point()
+		l.produce(0, "a")
+		l.produce(1, "y")
+		l.deliver = func([]byte, func() []byte) ([]byte, error) { return nil, errDown }
+		l.term.previous = nil // as for a new coordinator
+		p := l.point()
+		l.wantRestored(p, "a|x")
+		if want := []string{"t-1 ends at offset 1: " + behindNoResponse}; !slices.Equal(p.Behind(), want) || l.Image().Backup().Behind != 1 {
+			t.Errorf("behind are %q", p.Behind())
+		}
+		chosen, err := Choose(t.Context(), l.bucket, Selection{})
+		if must(t, err); chosen.Name != complete.Name {
+			t.Errorf("a restore takes %s, and not the last complete restore point", chosen.Name)
+		}
+		time.Sleep(lookBack)
+		newest := l.point()
+		if chosen, err = Choose(t.Context(), l.bucket, Selection{}); err != nil || chosen.Name != newest.Name {
+			t.Errorf("after %v a restore takes %v, %v", lookBack, chosen, err)
+		}
+		l.deliver = nil
+		l.wantRestored(l.point(), "a|xy")
+	})
+}
+
+func TestABrokerKeepsBundlesThatTookLongerThanSeveralRestorePoints(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(1, "x")
+		l.deliver = func(message []byte, send func() []byte) ([]byte, error) {
+			response := send()
+			if isStep(message, stepBundle) {
+				l.deliver = func([]byte, func() []byte) ([]byte, error) { return nil, errBusy }
+				return nil, errDown
+			}
+			return response, nil
+		}
+		slow := l.point()
+		l.point()
+		l.deliver = nil
+		p := l.point()
+		if l.wantRestored(p, "|x"); len(p.Bundles) != 1 || p.Bundles[0].Point != slow.Name {
+			t.Errorf("the bundles are %v", p.Bundles)
+		}
+	})
+}
+
+func TestTheCutOfALeaderThatWasReplacedIsNotAccepted(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(1, "x")
+		l.lead(1, 2, 1) // broker 2 does not hear of it
+		if err := l.term.writePoint(t.Context()); !errors.Is(err, errUnsettled) {
+			t.Errorf("the first attempt ended with %v", err)
+		}
+		l.term.unsettled = unsettledTries
+		if p := l.point(); len(p.Behind()) != 1 {
+			t.Errorf("behind are %q", p.Behind())
+		}
+	})
+}
+
+func TestBundlesOfFailedAttemptsLeaveNoGap(t *testing.T) {
+	for _, fault := range []remote.Fault{remote.Unavailable, remote.NotStored, remote.ResponseLost} {
+		for _, folder := range []string{pointsFolder(labCluster), bundlesFolder(labCluster)} {
+			inLab(t, func(t *testing.T, l *lab) {
+				l.produce(0, "a")
+				l.point()
+				l.produce(0, "b")
+				l.bucket.SetRule(func(c remote.Call) remote.Fault {
+					if c.Op == remote.OpPut && strings.HasPrefix(c.Name, folder) {
+						return fault
+					}
+					return remote.NoFault
+				})
+				if err := l.term.writePoint(t.Context()); err == nil && len(l.term.previous.Behind()) == 0 {
+					t.Errorf("the fault %v in %s was not noticed", fault, folder)
+				}
+				l.bucket.Fail(remote.NoFault)
+				l.produce(0, "c")
+				l.wantRestored(l.point(), "abc|")
+			})
+		}
+	}
+}
+
+func TestALogThatDoesNotContinueItsKeyIsBundledWhole(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(0, "a", "lost")
+		l.copyOut(0, 0)
+		l.point()
+		must(t, l.log(0).TruncateTo(1)) // as an unclean election does
+		l.lead(0, metadata.NoLeader, 1)
+		l.apply()
+		l.lead(0, 1, 2)
+		l.apply()
+		l.produce(0, "b", "c")
+		l.wantRestored(l.point(), "abc|")
+	})
+}
+
+// clone returns a cluster with a copy of the metadata, which writes to the same bucket.
+func (l *lab) clone(kvs []metadata.KV) *lab {
+	other := newLab(l.t, l.bucket)
+	for _, kv := range kvs {
+		other.commit(metadata.Op{Key: kv.Key, Value: kv.Value})
+	}
+	return other
+}
+
+func (l *lab) wantStopped() {
+	l.t.Helper()
+	before := l.names("")
+	for range 2 {
+		if err := l.term.writePoint(l.t.Context()); err == nil || !l.Image().BucketReadOnly() || !slices.Equal(l.names(""), before) {
+			l.t.Errorf("the cluster went on: %v", err)
+		}
+	}
+}
+
+func TestOnlyOneOfTwoClustersWritesToABucket(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.point()
+		kvs, _, err := l.store.Get(t.Context(), "")
+		must(t, err)
+		clone := l.clone(kvs)
+		clone.point()
+		l.wantStopped()
+		clone.point()
+		must(t, l.brokers[2].TakeOver(t.Context()))
+		l.point()
+		clone.wantStopped()
+		l.point()
+	})
+}
+
+func TestARestoredClusterClaimsTheBucketAsItWasTold(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.point()
+		restore := func(claim Claim) (*lab, error) {
+			chosen, err := Choose(t.Context(), l.bucket, Selection{})
+			must(t, err)
+			s, _, err := chosen.Restoration(claim, time.Now())
+			return l.clone(s.KVs), err
+		}
+		if _, err := restore(Continue); err == nil || !strings.Contains(err.Error(), "--take-over") {
+			t.Errorf("a restore beside a running cluster: %v", err)
+		}
+		drill, err := restore(Drill)
+		must(t, err)
+		drill.wantStopped()
+		successor, err := restore(Seize)
+		must(t, err)
+		l.point() // before the successor has started
+		successor.point()
+		l.wantStopped()
+		time.Sleep(mayBeAlive)
+		third, err := restore(Continue)
+		must(t, err)
+		third.point()
+	})
+}
+
+func TestAnEmptyDirectoryIsNotTakenForTheBucket(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		must(t, l.bucket.Delete(t.Context(), pointsFolder(labCluster)+l.point().Name))
+		if err := l.term.writePoint(t.Context()); !errors.Is(err, remote.ErrNotFound) || len(l.names("")) > 0 {
+			t.Errorf("%v, and the bucket has %v", err, l.names(""))
+		}
+	})
+}
+
+func TestChooseGoesByTimeAndCluster(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		before := time.Now()
+		first, at := l.point(), time.Now()
+		l.point()
+		if chosen, err := Choose(t.Context(), l.bucket, Selection{At: at}); err != nil || chosen.Name != first.Name {
+			t.Errorf("%v, %v", chosen, err)
+		}
+		if _, err := Choose(t.Context(), l.bucket, Selection{At: before}); err == nil {
+			t.Error("a restore point from after the time was chosen")
+		}
+		for _, name := range []string{"README", "B/points/" + first.Name, "C/id", "C/zzzzz"} {
+			must(t, putChecked(t.Context(), l.bucket, name, []byte("x")))
+		}
+		if _, err := Choose(t.Context(), l.bucket, Selection{}); err == nil || !strings.Contains(err.Error(), labCluster+", B:") {
+			t.Errorf("two clusters: %v", err)
+		}
+		if _, err := Choose(t.Context(), l.bucket, Selection{Cluster: "B"}); !errors.Is(err, errDamaged) {
+			t.Errorf("a damaged restore point: %v", err)
+		}
+	})
+}

@@ -1,0 +1,84 @@
+package backup
+
+import (
+	"context"
+	"slices"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/retry"
+)
+
+const (
+	// takeOverGap is how many numbers a take-over skips. A restore point that the other cluster is just writing then has a lower
+	// number than ours, so the other cluster stops and this one does not.
+	takeOverGap = 1000
+	// maxNoted bounds the names of restore points that failed one after the other. Older ones are not checked any more.
+	maxNoted = 64
+)
+
+// continuedAfter returns the state of a cluster that takes all restore points up to a number for its past.
+func continuedAfter(s metadata.BackupState, number int64) metadata.BackupState {
+	s.Number, s.CheckFrom, s.OwnFrom = number, number+1, number+1
+	s.Noted, s.Drill, s.Other, s.TakeOver = nil, false, "", false
+	return s
+}
+
+// begun returns the state in which the next restore point is noted, and its name. listed has the bucket's restore points from
+// s.CheckFrom on. If another cluster has written one of them, the state says so and the name is empty.
+func begun(s metadata.BackupState, listed []Listed, random uint64) (_ metadata.BackupState, name string) {
+	if s.TakeOver {
+		last := s.Number
+		if len(listed) > 0 {
+			last = max(last, numberOf(listed[len(listed)-1].Name))
+		}
+		s, listed = continuedAfter(s, last+takeOverGap), nil
+	}
+	for _, p := range listed {
+		if !slices.Contains(s.Noted, p.Name) {
+			s.Other = p.Name
+			return s, ""
+		}
+	}
+	s.Number++
+	name = pointName(s.Number, random)
+	if s.Noted = append(slices.Clone(s.Noted), name); len(s.Noted) > maxNoted {
+		s.Noted = s.Noted[1:]
+		s.CheckFrom = numberOf(s.Noted[0])
+	}
+	return s, name
+}
+
+// completed returns the state after a restore point was written.
+func completed(s metadata.BackupState, p *Point) metadata.BackupState {
+	s.CheckFrom, s.Noted = numberOf(p.Name), []string{p.Name}
+	s.Newest, s.TakenMs, s.Behind = p.Name, p.TakenMs, len(p.Behind())
+	return s
+}
+
+// readState reads the state from the store, because the image may lack the last write.
+func readState(ctx context.Context, store metadata.Store) (metadata.BackupState, error) {
+	kvs, revision, err := retry.List(ctx, store, metadata.BackupKey)
+	if err != nil {
+		return metadata.BackupState{}, err
+	}
+	img, err := metadata.FromKVs(kvs, revision)
+	if err != nil {
+		return metadata.BackupState{}, err
+	}
+	return img.Backup(), nil
+}
+
+// TakeOver makes the cluster continue after the newest restore point in the bucket. It ends a drill, and makes any other cluster
+// that writes to the bucket stop.
+func (s *Service) TakeOver(ctx context.Context) error {
+	for {
+		state, err := readState(ctx, s.o.Metadata)
+		if err != nil {
+			return err
+		}
+		state.TakeOver = true
+		if done, err := retry.Commit(ctx, s.o.Metadata, state.Put()); done || err != nil {
+			return err
+		}
+	}
+}

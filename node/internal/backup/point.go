@@ -1,0 +1,215 @@
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/gregor-broker/gregor/metadata"
+	snapshot "github.com/gregor-broker/gregor/metadata/backup"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+const (
+	pointFormat = 1
+	// maxPointBytes bounds a restore point, compressed or not. A million partitions need less.
+	maxPointBytes = 1 << 30
+	pointWindow   = 1 << 20
+)
+
+// errDamaged is wrapped by the errors about the content of a restore point or a bundle.
+var errDamaged = errors.New("damaged")
+
+// Point is a restore point. It is stored in zstd with a checksum: one line of JSON, and then the file of `gregor metadata backup`.
+type Point struct {
+	Format int    `json:"format"`
+	Name   string `json:"name"`
+	// Previous is the newest restore point that the cluster had written or restored before this one.
+	Previous string `json:"previous,omitempty"`
+	// TakenMs is the time of the cuts, by the coordinator's clock.
+	TakenMs int64 `json:"takenMs"`
+	// Records is false if only tiered partitions have cuts, because remote.backup.enable was not set.
+	Records bool  `json:"records,omitempty"`
+	Cuts    []Cut `json:"cuts,omitempty"`
+	// Bundles has all bundles that the cuts need, the oldest first.
+	Bundles []Bundle `json:"bundles,omitempty"`
+	// Unfinished is the previous restore point's floor if a broker did not report. That broker may still be writing bundles, and
+	// would never finish a large backlog if it had to begin again for each restore point.
+	Unfinished int64 `json:"unfinished,omitempty"`
+
+	// Metadata has the tier keys that go with the cuts, which may be older than the rest of the metadata.
+	Metadata snapshot.Snapshot `json:"-"`
+	image    *metadata.Image
+}
+
+// Cut says which records of a partition a restore point has.
+type Cut struct {
+	metadata.PartitionID
+	// The restored log has the offsets from Start to End, exclusive. For a tiered partition these follow the records that stay
+	// in the bucket.
+	Start int64 `json:"start"`
+	End   int64 `json:"end"`
+	// The records above the tier key are in the bundles that Broker wrote for the restore points with the numbers First to Last.
+	// First is 0 if no bundle is needed.
+	Broker int32 `json:"broker,omitempty"`
+	First  int64 `json:"first,omitempty"`
+	Last   int64 `json:"last,omitempty"`
+	// Latest is the highest log end that was seen, and Rate is how many offsets the log has lately gained in a second.
+	Latest int64 `json:"latest"`
+	Rate   int64 `json:"rate,omitempty"`
+	// Behind says why the cut is older than the restore point, or is empty.
+	Behind string `json:"behind,omitempty"`
+}
+
+func (c *Cut) needs(b Bundle) bool {
+	number := numberOf(b.Point)
+	return c.First > 0 && c.Broker == b.Broker && c.First <= number && number <= c.Last
+}
+
+// Image returns the metadata of a restore point that was read or assembled.
+func (p *Point) Image() *metadata.Image { return p.image }
+
+// Behind describes the partitions that the restore point has in an older state than the others.
+func (p *Point) Behind() []string { return p.behind(p.Cuts) }
+
+func (p *Point) behind(cuts []Cut) (lines []string) {
+	for _, c := range cuts {
+		if c.Behind != "" {
+			lines = append(lines, fmt.Sprintf("%s ends at offset %d: %s", p.partitionName(c.PartitionID), c.End, c.Behind))
+		}
+	}
+	return lines
+}
+
+func (p *Point) partitionName(id metadata.PartitionID) string {
+	return fmt.Sprint(p.image.TopicByID(id.Topic).Name, "-", id.Partition)
+}
+
+// floor is the lowest number of the bundles that this restore point or a later one may need.
+func (p *Point) floor() int64 {
+	floor := numberOf(p.Name)
+	if p.Unfinished > 0 {
+		floor = min(floor, p.Unfinished)
+	}
+	for _, c := range p.Cuts {
+		if c.First > 0 {
+			floor = min(floor, c.First)
+		}
+	}
+	return floor
+}
+
+func (p *Point) cutsByID() map[metadata.PartitionID]Cut {
+	cuts := make(map[metadata.PartitionID]Cut, len(p.Cuts))
+	for _, c := range p.Cuts {
+		cuts[c.PartitionID] = c
+	}
+	return cuts
+}
+
+// validate checks what the readers rely on, and parses the metadata.
+func (p *Point) validate() (err error) {
+	if p.image, err = metadata.FromKVs(p.Metadata.KVs, p.Metadata.Revision); err != nil {
+		return err
+	}
+	if numberOf(p.Name) == 0 || p.Previous != "" && numberOf(p.Previous) == 0 {
+		return fmt.Errorf("%q or %q is not the name of a restore point", p.Name, p.Previous)
+	}
+	for _, c := range p.Cuts {
+		t := p.image.TopicByID(c.Topic)
+		if t == nil || c.Partition < 0 || int(c.Partition) >= len(t.Partitions) || c.Start < 0 || c.Start > c.End || c.Rate < 0 {
+			return fmt.Errorf("the cut of partition %d of the topic with the id %s is invalid", c.Partition, metadata.FormatID(c.Topic))
+		}
+	}
+	if len(p.cutsByID()) < len(p.Cuts) {
+		return errors.New("a partition has two cuts")
+	}
+	for _, b := range p.Bundles {
+		if numberOf(b.Point) == 0 || b.Broker < 0 || b.Part < 0 || b.Runs < 1 || b.Runs > maxRuns {
+			return fmt.Errorf("the bundle %q is invalid", b.name())
+		}
+	}
+	return nil
+}
+
+func (p *Point) encode() ([]byte, error) {
+	var out bytes.Buffer
+	w, err := zstd.NewWriter(&out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(pointWindow))
+	if err != nil {
+		return nil, err
+	}
+	err = errors.Join(json.NewEncoder(w).Encode(p), p.Metadata.Write(w), w.Close())
+	return out.Bytes(), err
+}
+
+func decodePoint(data []byte) (*Point, error) {
+	r, err := zstd.NewReader(bytes.NewReader(data), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(pointWindow))
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	return parsePoint(io.LimitReader(r, maxPointBytes))
+}
+
+func parsePoint(text io.Reader) (*Point, error) {
+	lines, p := bufio.NewReader(text), &Point{}
+	header, err := lines.ReadBytes('\n')
+	if err == nil {
+		err = json.Unmarshal(header, p)
+	}
+	if p.Format > pointFormat {
+		return nil, fmt.Errorf("the restore point has format %d, and this gregor reads up to %d", p.Format, pointFormat)
+	}
+	if err == nil {
+		p.Metadata, err = snapshot.Read(lines)
+	}
+	if err == nil {
+		_, err = io.Copy(io.Discard, lines) // zstd verifies its checksum at the end
+	}
+	if err == nil {
+		err = p.validate()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the restore point is %w: %w", errDamaged, err)
+	}
+	return p, nil
+}
+
+func readPoint(ctx context.Context, store remote.Store, cluster, name string) (*Point, error) {
+	path := pointsFolder(cluster) + name
+	data, err := remote.ReadAll(ctx, store, path, maxPointBytes)
+	if err != nil {
+		return nil, err
+	}
+	p, err := decodePoint(data)
+	if err == nil && (p.Name != name || p.image.ClusterID != cluster) {
+		err = fmt.Errorf("the restore point is %w: it has the content of %s%s", errDamaged, pointsFolder(p.image.ClusterID), p.Name)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return p, nil
+}
+
+// putChecked stores an object and looks it up again, because a broken store may confirm what it has not stored.
+func putChecked(ctx context.Context, store remote.Store, name string, parts ...[]byte) error {
+	var size int64
+	var readers []io.Reader
+	for _, part := range parts {
+		size, readers = size+int64(len(part)), append(readers, bytes.NewReader(part))
+	}
+	if err := store.Put(ctx, name, io.MultiReader(readers...), size); err != nil {
+		return err
+	}
+	stored, err := remote.Stat(ctx, store, name)
+	if err == nil && stored.Size != size {
+		err = fmt.Errorf("the bucket has %d of the %d bytes of %s", stored.Size, size, name)
+	}
+	return err
+}

@@ -1,0 +1,199 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/rpc"
+	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+// Cluster is this broker's controller.Controller.
+type Cluster interface {
+	Image() *metadata.Image
+	// Await returns once the metadata meets a condition.
+	Await(context.Context, func(*metadata.Image) bool) error
+	// DropTiers deletes the tier keys of deleted topics.
+	DropTiers(context.Context, []metadata.PartitionID) error
+	// Undelete creates a topic whose logs the brokers have built.
+	Undelete(context.Context, metadata.Undeletion) (metadata.TopicResult, error)
+}
+
+// Options are the parts of the broker that a Service works with. All are required.
+type Options struct {
+	NodeID int32
+	Config *config.Values
+	Bucket remote.Store
+	// Verify returns an error unless the bucket is that of this cluster.
+	Verify     func(context.Context) error
+	Metadata   metadata.Store
+	Cluster    Cluster
+	Partitions *replication.Manager
+	Logs       *storage.Manager
+	Calls      *rpc.Router
+	// IsOwnTopic says that a topic belongs to the brokers.
+	IsOwnTopic func(topic string) bool
+	Now        func() time.Time
+	Log        zerolog.Logger
+}
+
+// Service is one broker's part in the restore points. It has one goroutine that waits to become the coordinator, one more for the
+// cleanup while it is the coordinator, one that writes bundles, and one for each undelete.
+type Service struct {
+	o Options
+	// jobs and builds take work from calls to the goroutines of Run.
+	jobs   chan *bundleJob
+	builds chan *buildJob
+
+	mu sync.Mutex
+	// hold is the last hold of the high watermarks, for the restore point with the name heldFor.
+	hold    *replication.Hold
+	heldFor string
+	// job is the last job, which may be running.
+	job *bundleJob
+	// building has the undeletes by the id of the new topic.
+	building map[metadata.ID]*buildJob
+}
+
+// New registers the calls with which the brokers work together.
+func New(o Options) *Service {
+	s := &Service{o: o, jobs: make(chan *bundleJob, 1), builds: make(chan *buildJob), building: map[metadata.ID]*buildJob{}}
+	o.Calls.Handle(callName, rpc.Fallible(s.answer))
+	o.Calls.Handle(undeleteCall, rpc.Fallible(s.answerBuild))
+	return s
+}
+
+// Run writes restore points and bundles, and builds the logs of undeleted topics, until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	var parts sync.WaitGroup
+	defer parts.Wait()
+	parts.Go(func() { s.coordinate(ctx) })
+	parts.Go(func() { s.writeBundles(ctx) })
+	for {
+		select {
+		case job := <-s.builds:
+			parts.Go(func() { s.runBuild(ctx, job) })
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (s *Service) writeBundles(ctx context.Context) {
+	b := &bundler{o: &s.o}
+	for {
+		select {
+		case job := <-s.jobs:
+			job.result, job.err = b.write(ctx, job)
+			close(job.done)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+const callName = "backup"
+
+// The steps of a restore point in which the coordinator calls the brokers.
+const (
+	stepPrepare = "prepare"
+	stepHold    = "hold"
+	stepRelease = "release"
+	stepBundle  = "bundle"
+)
+
+type question struct {
+	Step  string `json:"step"`
+	Point string `json:"point"`
+	// HoldMs limits the hold.
+	HoldMs int64 `json:"holdMs,omitempty"`
+	// Floor is the lowest number of the bundles that the cuts may use. The cleanup may delete the others.
+	Floor int64 `json:"floor,omitempty"`
+}
+
+type answer struct {
+	// Pending says that the bundles are still being written. The coordinator asks again.
+	Pending bool     `json:"pending,omitempty"`
+	Reports []report `json:"reports,omitempty"`
+	Bundles []Bundle `json:"bundles,omitempty"`
+}
+
+type bundleJob struct {
+	question
+	hold *replication.Hold
+	// result and err are set before done is closed.
+	done   chan struct{}
+	result answer
+	err    error
+}
+
+// bundlePoll is how long a call waits for the bundles. It is well below the timeout of requests between nodes.
+const bundlePoll = 2 * time.Second
+
+var (
+	errBusy    = errors.New("the broker is still writing the bundles of an earlier restore point")
+	errNotHeld = errors.New("the hold of the high watermarks has ended")
+)
+
+func (s *Service) answer(ctx context.Context, q question) (answer, error) {
+	job, err := s.step(q)
+	if job == nil {
+		return answer{}, err
+	}
+	poll := time.NewTimer(bundlePoll)
+	defer poll.Stop()
+	select {
+	case <-job.done:
+		return job.result, job.err
+	case <-poll.C:
+		return answer{Pending: true}, nil
+	case <-ctx.Done():
+		return answer{}, ctx.Err()
+	}
+}
+
+// step does what needs no waiting, and returns the job of stepBundle.
+func (s *Service) step(q question) (*bundleJob, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case numberOf(q.Point) == 0:
+		return nil, errors.New("the restore point has no valid name")
+	case q.Step == stepBundle && s.job != nil && s.job.Point == q.Point:
+		return s.job, nil
+	case s.busy():
+		return nil, errBusy
+	case q.Step == stepPrepare:
+	case q.Step == stepHold:
+		s.hold, s.heldFor = s.o.Partitions.Hold(time.Duration(q.HoldMs)*time.Millisecond), q.Point
+	case s.heldFor != q.Point, q.Step == stepRelease && !s.hold.Release():
+		return nil, errNotHeld
+	case q.Step == stepBundle:
+		s.job = &bundleJob{question: q, hold: s.hold, done: make(chan struct{})}
+		s.hold, s.heldFor = nil, ""
+		s.jobs <- s.job // the channel has room, because the previous job is done
+		return s.job, nil
+	}
+	return nil, nil //nolint:nilnil // the other steps have no job
+}
+
+// busy says that a job is running. The caller holds mu.
+func (s *Service) busy() bool {
+	if s.job == nil {
+		return false
+	}
+	select {
+	case <-s.job.done:
+		return false
+	default:
+		return true
+	}
+}

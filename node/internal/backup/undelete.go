@@ -1,0 +1,187 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/rpc"
+)
+
+// An undelete makes a new topic from a restore point while the cluster runs. The broker that gets the request places the replicas
+// and has their brokers build the logs aside (undelete_build.go). Only then does the controller create the topic, and each broker
+// takes the log that it has built instead of an empty one. So nothing is stored about an undelete that fails.
+
+const (
+	// longestStride is how many restore points the search for a deleted topic steps over at most.
+	longestStride = 16
+	// createTimeout bounds the creation of the topic. It is well below buildLease.
+	createTimeout = 30 * time.Second
+)
+
+// UndeleteRequest is the body of gregor topic undelete.
+type UndeleteRequest struct {
+	Topic string `json:"topic"`
+	// As is the name of the new topic, if that is not Topic.
+	As string `json:"as,omitempty"`
+	// At selects the restore point. Without it, the last restore point that has the deleted topic is used.
+	At time.Time `json:"at,omitzero"`
+}
+
+// Undeleted is the result of an undelete.
+type Undeleted struct {
+	Topic      string    `json:"topic"`
+	Partitions int       `json:"partitions"`
+	Time       time.Time `json:"restorePointTime"`
+	// Behind describes the partitions that the restore point has in an older state.
+	Behind []string `json:"behind,omitempty"`
+}
+
+// Undelete creates a topic with the settings and records that a topic had at a restore point. It returns when the topic exists.
+func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted, error) {
+	img, name := s.o.Cluster.Image(), req.As
+	if name == "" {
+		name = req.Topic
+	}
+	switch {
+	case metadata.NameProblem(name) != "":
+		return nil, errors.New(metadata.NameProblem(name))
+	case s.o.IsOwnTopic(name):
+		return nil, fmt.Errorf("%s belongs to the brokers: choose another name with --as", name)
+	case img.Topic(name) != nil:
+		return nil, fmt.Errorf("the topic %s exists: delete it, or choose another name with --as", name)
+	}
+	p, stored, err := s.findTopic(ctx, img, req)
+	if err != nil {
+		return nil, err
+	}
+	old := p.image.Topic(req.Topic)
+	u, err := planUndeletion(img, p, old, name)
+	if err != nil {
+		return nil, err
+	}
+	order := buildOrder{
+		Point: p.Name, Deleted: old.ID, Topic: u.Topic, LeaderEpoch: u.LeaderEpoch - 1,
+		NowMs: s.o.Now().UnixMilli(), ElapsedMs: max(s.o.Now().UnixMilli()-p.TakenMs, 0),
+	}
+	if u.Builders, err = s.awaitBuilds(ctx, order); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, createTimeout)
+	defer cancel()
+	result, err := s.o.Cluster.Undelete(ctx, u)
+	if err != nil {
+		return nil, fmt.Errorf("the controller has not confirmed the topic, which may exist all the same: %w", err)
+	}
+	if result.Err != nil {
+		return nil, errors.New(result.Message)
+	}
+	s.o.Log.Info().Str("topic", name).Str("deleted_topic", req.Topic).Str("restore_point", p.Name).Msg("undeleted a topic")
+	return &Undeleted{Topic: name, Partitions: len(old.Partitions), Time: stored, Behind: p.behind(p.cutsOf(req.Topic))}, nil
+}
+
+// findTopic returns the restore point of a request, and when it was stored. It leaves out the restore points that a cleanup may be
+// deleting.
+func (s *Service) findTopic(ctx context.Context, img *metadata.Image, req UndeleteRequest) (found *Point, stored time.Time, _ error) {
+	listed, err := listPoints(ctx, s.o.Bucket, img.ClusterID, 0)
+	if err != nil {
+		return nil, stored, err
+	}
+	if oldest, ok := oldestKept(img.Backup(), listed, s.o.Config.Duration("remote.storage.keep.ms")); ok && img.Backup().OwnFrom <= numberOf(oldest) {
+		listed = slices.DeleteFunc(listed, func(p Listed) bool { return p.Name < oldest })
+	}
+	if !req.At.IsZero() {
+		listed = slices.DeleteFunc(listed, func(p Listed) bool { return p.storedAfter(req.At) })
+		listed = listed[max(len(listed)-1, 0):]
+	}
+	lastWith(len(listed), func(i int) bool {
+		if err != nil {
+			return true // ends the search
+		}
+		var p *Point
+		if p, err = readPoint(ctx, s.o.Bucket, img.ClusterID, listed[i].Name); err != nil {
+			return true
+		}
+		t := p.image.Topic(req.Topic)
+		if t == nil || req.At.IsZero() && img.TopicByID(t.ID) != nil {
+			return false
+		}
+		found, stored = p, listed[i].Time
+		return true
+	})
+	if err == nil && found == nil {
+		err = fmt.Errorf("found no restore point with a deleted topic %q; if the topic existed only briefly, give a time of its life with --at", req.Topic)
+	}
+	return found, stored, err
+}
+
+// lastWith looks for the last of n items that has a property, which holds for one range of the items. It goes back in growing strides
+// and then bisects, so the last call of has that returns true is for the result. It may miss a range that is shorter than a stride.
+func lastWith(n int, has func(i int) bool) {
+	for lacks, stride := n, 1; lacks > 0; stride = min(2*stride, longestStride) {
+		i := max(lacks-stride, 0)
+		if has(i) {
+			sort.Search(lacks-i-1, func(later int) bool { return !has(i + 1 + later) })
+			return
+		}
+		lacks = i
+	}
+}
+
+// planUndeletion places the new topic. A backed-up topic is downloaded and copied anew, and a tiered one takes over the folder.
+func planUndeletion(img *metadata.Image, p *Point, old *metadata.Topic, name string) (u metadata.Undeletion, _ error) {
+	if len(p.cutsOf(old.Name)) < len(old.Partitions) {
+		return u, fmt.Errorf("the restore point lacks the records of %s, because remote.backup.enable was not set", old.Name)
+	}
+	random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
+	first := old.Partitions[0]
+	replicas, problem := metadata.Place(img.Brokers(), len(old.Partitions), min(len(first.Replicas)-len(first.Adding), len(img.Brokers())), random)
+	if problem != "" {
+		return u, errors.New(problem)
+	}
+	id := metadata.NewID(func(b []byte) {
+		for i := range b {
+			b[i] = byte(random.Uint32())
+		}
+	})
+	u.Topic = metadata.NewTopic{Name: name, ID: id, Partitions: -1, ReplicationFactor: -1, Configs: map[string]*string{}}
+	for key, value := range old.Configs {
+		u.Topic.Configs[key] = &value
+	}
+	folders := map[metadata.ID]bool{}
+	for n, part := range old.Partitions {
+		u.Topic.Assignment = append(u.Topic.Assignment, metadata.PartitionAssignment{Partition: int32(n), Replicas: replicas[n]})
+		u.LeaderEpoch = max(u.LeaderEpoch, part.LeaderEpoch+2) // the epoch between is that of the batches that end the logs
+		if key := p.image.Tier(old.ID, int32(n)); key.IsTiered() {
+			u.Tiers, folders[key.Folder] = append(u.Tiers, metadata.UndeletedTier{Partition: int32(n), Folder: key.Folder, Key: *key}), true
+		}
+	}
+	if user := img.FolderUser(folders); user != nil {
+		return u, fmt.Errorf("the topic %s uses the same tiered records: restore a drill to read their past", user.Name)
+	}
+	return u, nil
+}
+
+// awaitBuilds has the active brokers build their logs, and returns their epochs. It asks all of them until the last has finished,
+// because a broker discards logs that nobody asks about.
+func (s *Service) awaitBuilds(ctx context.Context, order buildOrder) (map[int32]int64, error) {
+	for {
+		img, epochs, orders := s.o.Cluster.Image(), map[int32]int64{}, map[int32]buildOrder{}
+		for _, a := range order.Topic.Assignment {
+			for _, id := range a.Replicas {
+				if b := img.Broker(id); b != nil && b.Active() {
+					epochs[id], orders[id] = b.Epoch, order
+				}
+			}
+		}
+		done, err := rpc.AskEach(ctx, s.o.Calls, undeleteCall, s.answerBuild, orders)
+		if err != nil || !slices.Contains(done, false) {
+			return epochs, err
+		}
+	}
+}

@@ -1,0 +1,154 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage"
+)
+
+const (
+	undeleteCall = "undelete"
+	// buildLease is how long a broker builds and keeps the logs of an undelete without being asked about them.
+	buildLease = 2 * time.Minute
+)
+
+// buildOrder has all that makes the logs of an undelete, so that the replicas are equal byte for byte.
+type buildOrder struct {
+	Point   string            `json:"point"`
+	Deleted metadata.ID       `json:"deleted"`
+	Topic   metadata.NewTopic `json:"topic"`
+	// LeaderEpoch and NowMs are those of the batches that end each log. ElapsedMs is the age of the restore point.
+	LeaderEpoch int32 `json:"leaderEpoch"`
+	NowMs       int64 `json:"nowMs"`
+	ElapsedMs   int64 `json:"elapsedMs"`
+}
+
+// buildJob is this broker's part of one undelete.
+type buildJob struct {
+	buildOrder
+	// expired ends when the lease does.
+	lease   *time.Timer
+	expired context.Context //nolint:containedctx // the job's life, not a call's
+	// err is set before done is closed.
+	done chan struct{}
+	err  error
+}
+
+// answerBuild begins a job or renews its lease, and says whether the logs are built.
+func (s *Service) answerBuild(ctx context.Context, order buildOrder) (done bool, _ error) {
+	job, isNew := s.buildJob(order)
+	poll := time.NewTimer(bundlePoll)
+	defer poll.Stop()
+	if isNew {
+		select {
+		case s.builds <- job:
+		case <-poll.C:
+			s.forgetBuild(job)
+			return false, errors.New("the broker is starting or stopping")
+		}
+	}
+	select {
+	case <-job.done:
+		return true, job.err
+	case <-poll.C:
+		return false, nil
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+}
+
+func (s *Service) buildJob(order buildOrder) (_ *buildJob, isNew bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if job := s.building[order.Topic.ID]; job != nil && job.lease.Stop() {
+		job.lease.Reset(buildLease)
+		return job, false
+	}
+	expired, expire := context.WithCancel(context.Background())
+	job := &buildJob{buildOrder: order, lease: time.AfterFunc(buildLease, expire), expired: expired, done: make(chan struct{})}
+	s.building[order.Topic.ID] = job
+	return job, true
+}
+
+func (s *Service) forgetBuild(job *buildJob) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if job.lease.Stop(); s.building[job.Topic.ID] == job {
+		delete(s.building, job.Topic.ID)
+	}
+}
+
+// runBuild builds the logs of a job, and offers them to the storage until the topic exists or the lease ends.
+func (s *Service) runBuild(ctx context.Context, job *buildJob) {
+	defer s.forgetBuild(job)
+	leased, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(job.expired, cancel)()
+	builds, err := s.buildUndeleted(leased, job.buildOrder)
+	job.err = err
+	close(job.done)
+	exists := func(img *metadata.Image) bool { return img.TopicByID(job.Topic.ID) != nil }
+	if err == nil && (s.o.Cluster.Await(leased, exists) == nil || exists(s.o.Cluster.Image())) {
+		_ = s.o.Partitions.AwaitTopic(ctx, job.Topic.Name) // it fails only when the broker stops
+	}
+	for _, b := range builds {
+		b.discard()
+	}
+}
+
+func (s *Service) buildUndeleted(ctx context.Context, order buildOrder) (map[*reading]*build, error) {
+	bucket := &patientStore{Store: s.o.Bucket, log: s.o.Log}
+	p, err := readPoint(ctx, bucket, s.o.Cluster.Image().ClusterID, order.Point)
+	if err != nil {
+		return nil, err
+	}
+	dirs := newDirChooser(s.o.Logs, s.o.Config)
+	cuts, builds := p.cutsByID(), map[*reading]*build{}
+	for _, a := range order.Topic.Assignment {
+		c, found := cuts[metadata.PartitionID{Topic: order.Deleted, Partition: a.Partition}]
+		if !found {
+			return nil, fmt.Errorf("the restore point lacks partition %d", a.Partition)
+		}
+		if slices.Contains(a.Replicas, s.o.NodeID) {
+			b := p.newBuild(c, s.o.Logs, s.o.Config, dirs.next())
+			b.tp.Topic, b.id = order.Topic.Name, storage.TopicID(order.Topic.ID)
+			builds[b.reading] = b
+		}
+	}
+	return builds, p.buildAll(ctx, bucket, builds, func(b *build) error {
+		if b.damage != nil {
+			return fmt.Errorf("%s cannot be restored: %w", p.partitionName(b.PartitionID), b.damage)
+		}
+		return b.offer(order)
+	})
+}
+
+// offer ends the log of an undeleted topic. No coordinator knows the new topic, so its open transactions are aborted. Then the log
+// skips the offsets that the deleted topic may have used.
+func (b *build) offer(order buildOrder) error {
+	err := b.complete()
+	if err != nil {
+		return err
+	}
+	for _, producer := range b.draft.Producers() {
+		if producer.TxnStartOffset >= 0 && err == nil {
+			err = b.draft.Append(protocol.AppendControlBatch(nil, protocol.ControlParams{
+				BaseOffset: b.draft.End(), LeaderEpoch: order.LeaderEpoch, TimestampMs: order.NowMs, Type: protocol.ControlAbort,
+				ProducerID: producer.ProducerID, ProducerEpoch: producer.ProducerEpoch, CoordinatorEpoch: max(producer.CoordinatorEpoch, 0),
+			}))
+		}
+	}
+	if err == nil {
+		err = b.draft.Append(emptyBatch(skipTo(b.Cut, b.Cut, order.ElapsedMs)-1, order.LeaderEpoch))
+	}
+	if err != nil {
+		return err
+	}
+	return b.draft.Offer(b.Start)
+}

@@ -39,6 +39,8 @@ const (
 	ChangeLink
 	// ReadProtectedMetrics reads metrics for which the configuration requires a login.
 	ReadProtectedMetrics
+	// ChangeBucket makes the cluster the one that writes to its bucket, or brings a topic back from there.
+	ChangeBucket
 )
 
 // HTTPOrigin says where a request comes from.
@@ -78,6 +80,8 @@ func (p HTTPPolicy) NeedsLogin(action HTTPAction, from HTTPOrigin) bool {
 	case ReadLink:
 		return !consoleServes || p.NeedsLogin(UseAPI, from)
 	case ChangeLink: // A link makes brokers connect to the addresses that it names, and brings ACLs.
+		return !fromThisMachine || p.Authenticates
+	case ChangeBucket: // A take-over stops the backup of another cluster.
 		return !fromThisMachine || p.Authenticates
 	case ReadProtectedMetrics:
 	}

@@ -36,5 +36,8 @@ func TestNeedsLogin(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
+		if c.policy.NeedsLogin(ChangeBucket, c.from) != c.policy.NeedsLogin(ChangeLink, c.from) {
+			t.Errorf("%s: the bucket is not protected as a link is", name)
+		}
 	}
 }

@@ -33,6 +33,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/node/follow"
 	"github.com/gregor-broker/gregor/node/internal/adminhttp"
+	"github.com/gregor-broker/gregor/node/internal/backup"
 	"github.com/gregor-broker/gregor/node/internal/balancer"
 	"github.com/gregor-broker/gregor/node/internal/controllerport"
 	"github.com/gregor-broker/gregor/node/internal/cutover"
@@ -161,6 +162,8 @@ type Node struct {
 	// balancer moves replicas while this node is the controller. ownDirs is nil on a node that is no broker.
 	balancer *balancer.Balancer
 	ownDirs  *balancer.Local
+	// backup is nil without a bucket.
+	backup *backup.Service
 	// telemetry takes what clients push, and clientMetrics shows it; nil where nobody
 	// wants that.
 	telemetry     *telemetry.Service
@@ -484,7 +487,7 @@ func (n *Node) takeOver(files vfs.FS, dirs []string) error {
 // join registers the broker in the cluster and lets the metadata of the
 // cluster take its partitions into service.
 func (n *Node) join(ctx context.Context, o Options) error {
-	if err := n.awaitRestore(ctx); err != nil {
+	if err := n.awaitRestore(ctx, o); err != nil {
 		return err
 	}
 	if n.quorum.broker {
@@ -535,6 +538,7 @@ func (n *Node) join(ctx context.Context, o Options) error {
 	n.newMonitor(o)
 	n.newFollow(o)
 	n.newBalancer(o)
+	n.newBackup(o)
 	n.registerCalls()
 	if err := n.answerCalls(o); err != nil {
 		return err

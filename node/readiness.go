@@ -24,6 +24,8 @@ func (n *Node) registered() error {
 		return adminhttp.Warning("this node has lost its session with the metadata store, so its metadata may be outdated")
 	case n.monitor != nil && n.monitor.CutOff():
 		return adminhttp.Warning("this broker gets no heartbeats from the cluster, and may have been declared failed")
+	case n.backup != nil && img.Backup().Other != "":
+		return adminhttp.Warning("another cluster writes to the bucket, so this cluster has stopped copying to it")
 	case n.quorum.broker && img.DeletionPaused():
 		return adminhttp.Warning("log.deletion.paused is set, and the logs grow without limit")
 	case n.quorum.broker && (b.Marked != metadata.Healthy || b.Mode == metadata.ModeMaintenance):

@@ -30,18 +30,31 @@ type Restored struct {
 // brokers that have records, and defaults to the brokers in the backup. The restore completes when these
 // brokers have started; see metadata.Restoration.
 func RestoreMetadata(ctx context.Context, v *config.Values, path string, brokers []int32) (Restored, error) {
+	return restore(ctx, v, brokers, origin{name: path, path: path})
+}
+
+// origin is what a restore begins with: the metadata at a path, or that of a restore point.
+type origin struct {
+	name, path string
+	snapshot   backup.Snapshot
+	source     metadata.RestoreSource
+}
+
+func restore(ctx context.Context, v *config.Values, brokers []int32, from origin) (Restored, error) {
 	q, dirs, err := claimController(v)
 	if err != nil {
 		return Restored{}, err
 	}
 	defer dirs.Release()
-	s, err := ReadMetadataAt(v, path)
-	if err != nil {
-		return Restored{}, err
+	s := from.snapshot
+	if from.source.Point == "" { // a controller's own directory is read only while it is locked
+		if s, err = ReadMetadataAt(v, from.path); err != nil {
+			return Restored{}, err
+		}
 	}
-	r, ops, err := metadata.Restoration(s.KVs, s.Revision, v.NodeID(), brokers, time.Now())
+	r, ops, err := metadata.RestorationFrom(from.source, s.KVs, s.Revision, v.NodeID(), brokers, time.Now())
 	if err == nil {
-		err = checkBackup(v, s, path)
+		err = checkBackup(v, s, from.name)
 	}
 	if err != nil {
 		return Restored{}, err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
+	"github.com/gregor-broker/gregor/node/internal/backup"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
 	"github.com/gregor-broker/gregor/node/internal/retry"
 	"github.com/gregor-broker/gregor/storage"
@@ -16,7 +17,7 @@ import (
 
 // awaitRestore does this node's part in a restore of the metadata, and returns when that has ended.
 // It comes before the metadata has any effect on the logs.
-func (n *Node) awaitRestore(ctx context.Context) error {
+func (n *Node) awaitRestore(ctx context.Context, o Options) error {
 	r, err := n.readRestore(ctx)
 	if err != nil || !r.Happened() {
 		return err
@@ -25,12 +26,16 @@ func (n *Node) awaitRestore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	restorer, err := n.newRestorer(ctx, o, r, img)
+	if err != nil {
+		return err
+	}
 	if r.Pending {
 		n.security.know(func() *metadata.Image { return img }) // brokers log in here to report
 		if err := controller.ContinueAboveStamp(ctx, n.store, r, n.logs.MetadataWrite()); err != nil {
 			return err
 		}
-		if err := n.reportLogs(ctx, r, img); err != nil {
+		if err := n.reportLogs(ctx, r, img, restorer); err != nil {
 			return err
 		}
 		if r, err = n.awaitReconciled(ctx); err != nil {
@@ -44,7 +49,10 @@ func (n *Node) awaitRestore(ctx context.Context) error {
 			Way: "they could be truncated; see docs/recovery.md",
 		}
 	}
-	return nil
+	if restorer == nil {
+		return nil
+	}
+	return restorer.SkipOffsets(ctx, isOwnTopic)
 }
 
 func (n *Node) readRestore(ctx context.Context) (metadata.Restore, error) {
@@ -55,7 +63,7 @@ func (n *Node) readRestore(ctx context.Context) (metadata.Restore, error) {
 	return metadata.ReadRestore(kvs)
 }
 
-func (n *Node) reportLogs(ctx context.Context, r metadata.Restore, backup *metadata.Image) error {
+func (n *Node) reportLogs(ctx context.Context, r metadata.Restore, restored *metadata.Image, restorer *backup.Restorer) error {
 	if !n.quorum.broker {
 		return nil
 	}
@@ -66,22 +74,27 @@ func (n *Node) reportLogs(ctx context.Context, r metadata.Restore, backup *metad
 	}
 	// Outdated metadata, as in an etcd that was restored from its own snapshot, has made strays of the logs that it did not know.
 	if err := n.logs.RecallStrays(func(tp storage.TopicPartition, id storage.TopicID) bool {
-		t := backup.Topic(tp.Topic)
+		t := restored.Topic(tp.Topic)
 		return t == nil || t.ID == metadata.ID(id)
 	}); err != nil {
 		return fmt.Errorf("restore of the metadata: %w", err)
+	}
+	if restorer != nil {
+		if err := restorer.BuildLogs(ctx); err != nil {
+			return err
+		}
 	}
 	var logs []metadata.ReportedLog
 	for _, l := range n.logs.Logs() {
 		tp := l.TopicPartition()
 		report := metadata.ReportedLog{
 			Name: tp.Topic, PartitionID: metadata.PartitionID{Topic: metadata.ID(l.ID()), Partition: tp.Partition},
-			LogEnd: metadata.LogEnd{Epoch: -1, Offset: l.LogEndOffset()},
+			LogEnd: metadata.LogEnd{Epoch: -1, Offset: l.LogEndOffset()}, AtPoint: restorer.EndsAtPoint(l),
 		}
 		for _, e := range l.EpochEntries() {
 			report.AddEpoch(e.Epoch, e.StartOffset)
 		}
-		if metadata.IsInternal(tp.Topic) && backup.TopicByID(report.Topic) == nil {
+		if metadata.IsInternal(tp.Topic) && restored.TopicByID(report.Topic) == nil {
 			var err error
 			if report.Keys, err = shardKeys(l); err != nil {
 				n.log.Warn().Err(err).Str("log", tp.String()).Msg("the restore of the metadata continues with some of this log's keys")
@@ -128,6 +141,9 @@ func (n *Node) reconcile(ctx context.Context) error {
 	}
 	if _, err := retry.Commit(ctx, n.store, append(metadata.Batches(c.Ops, n.store.Limits(), c.Finish.If...), c.Finish)...); err != nil {
 		return err
+	}
+	if len(c.Survived) > 0 {
+		n.log.Warn().Int("partitions", len(c.Survived)).Msg("logs that survived have more records than the restore point, so the partitions are not all as of one moment")
 	}
 	n.log.Warn().Strs("topics_newer_than_the_backup", c.Adopted).Strs("partitions_without_a_log", c.Offline).Strs("partitions_with_a_log_set_aside", c.Forked).
 		Msg("the metadata is restored: check the settings of topics, then delete log.deletion.paused (docs/recovery.md)")

@@ -44,6 +44,9 @@ func (n *Node) routeHTTP(o Options, server *broker.Metrics) {
 		parts = append(parts, metrics.FailureDetector{Of: n.monitor})
 	}
 	parts = append(parts, n.balancerMetrics())
+	if n.backup != nil {
+		parts = append(parts, metrics.Backup{Image: n.image, Now: o.Now, Started: o.Now()})
+	}
 	if n.access != nil {
 		parts = append(parts, metrics.Authorizer{Of: n.access})
 	}
@@ -63,6 +66,7 @@ func (n *Node) routeHTTP(o Options, server *broker.Metrics) {
 		more["/ui"], more["/ui/"] = pages, pages
 		more["GET /{$}"] = http.RedirectHandler("/ui/", http.StatusFound) // who types only the address
 		more["GET /metrics/kafka"] = n.kafkaMetrics(&o, server)
+		more["/tier/"] = adminhttp.Tier{Gate: n.gate, Service: n.backup, Log: n.log}.Handler()
 		more["/follow"] = n.followAPI(n.follow).Handler()
 		more["/follow/"] = more["/follow"]
 		more["/balance"] = n.balanceAPI().Handler()
@@ -88,7 +92,7 @@ const (
 
 // protectRoutes adds what the configuration requires to the routes that name topics and groups, or take passwords.
 func (n *Node) protectRoutes(v *config.Values, routes map[string]http.Handler) {
-	takePasswords := []string{"/ui", "/ui/", "/follow", "/follow/", "/balance", "/balance/", "/test/"}
+	takePasswords := []string{"/ui", "/ui/", "/follow", "/follow/", "/balance", "/balance/", "/test/", "/tier/"}
 	for _, path := range []string{"GET /metrics/kafka", "GET /metrics/clients"} {
 		if routes[path] != nil && v.Bool(metricsLoginRequired) {
 			guard := adminhttp.ClusterGuard{Gate: n.gate, Action: auth.ReadProtectedMetrics, Request: "Metrics", Operation: metadata.ACLDescribe}

@@ -58,5 +58,6 @@ func (n *Node) producersAtStart(_ context.Context, req replication.ProducersRequ
 func (n *Node) runTier() {
 	if n.tier.copier != nil {
 		n.background.Go(func() { n.tier.copier.Run(n.ctx, n.partitions) })
+		n.background.Go(func() { n.backup.Run(n.ctx) })
 	}
 }

@@ -49,8 +49,28 @@ func nodeCommand(use, short string, run func(*cobra.Command, *config.Values) err
 
 // readingCommand makes a command that reads the metadata of the cluster, or that of --from.
 func readingCommand(use, short string, run func(*cobra.Command, backup.Snapshot, []etcd.Member) error) *cobra.Command {
+	return readingCommandWith(use, short, run, func(cmd *cobra.Command, url string, flags pointFlags) error {
+		point, _, err := flags.choose(cmd, url)
+		if err != nil {
+			return err
+		}
+		return run(cmd, point.Metadata, nil)
+	})
+}
+
+// readingCommandWith is readingCommand with another function for a bucket in --from.
+func readingCommandWith(use, short string, run func(*cobra.Command, backup.Snapshot, []etcd.Member) error,
+	inBucket func(cmd *cobra.Command, url string, flags pointFlags) error,
+) *cobra.Command {
 	var from string
+	var flags pointFlags
 	cmd := nodeCommand(use, short, func(cmd *cobra.Command, v *config.Values) (err error) {
+		if isBucket(from) {
+			return inBucket(cmd, from, flags)
+		}
+		if err := onlyForBuckets(cmd); err != nil {
+			return err
+		}
 		var s backup.Snapshot
 		var members []etcd.Member
 		if from != "" {
@@ -66,7 +86,8 @@ func readingCommand(use, short string, run func(*cobra.Command, backup.Snapshot,
 		}
 		return run(cmd, s, members)
 	})
-	cmd.Flags().StringVar(&from, "from", "", "read this backup, or this metadata directory of a controller, instead of the cluster")
+	cmd.Flags().StringVar(&from, "from", "", "read this backup, this metadata directory of a controller, or the bucket with this URL, instead of the cluster")
+	flags.register(cmd)
 	return cmd
 }
 
@@ -111,14 +132,28 @@ func saveBackup(s backup.Snapshot, path string) error {
 
 func newMetadataRestore() *cobra.Command {
 	var from string
-	cmd := restoringCommand("restore --from FILE", "Restore the metadata of a stopped cluster from a backup", func(*config.Values) string { return from })
-	cmd.Flags().StringVar(&from, "from", "", "a backup, a snapshot by etcdctl, or the metadata directory of a controller")
+	var bucket bucketRestore
+	cmd := restoringCommand("restore --from FILE|URL", "Restore a stopped cluster from a bucket, or its metadata from a file",
+		func(cmd *cobra.Command, v *config.Values, brokers []int32) (node.Restored, error) {
+			if isBucket(from) {
+				return bucket.run(cmd, v, from, brokers)
+			}
+			if err := onlyForBuckets(cmd); err != nil {
+				return node.Restored{}, err
+			}
+			return node.RestoreMetadata(cmd.Context(), v, from, brokers)
+		})
+	cmd.Flags().StringVar(&from, "from", "", "the URL of a bucket, a backup file, a snapshot by etcdctl, or the metadata directory of a controller")
+	bucket.register(cmd)
 	cmd.MarkFlagsOneRequired("from")
 	return cmd
 }
 
 func newMetadataStartOver() *cobra.Command {
-	return restoringCommand("start-over", "Recover from the loss of the quorum with this controller's metadata", node.MetadataDir)
+	return restoringCommand("start-over", "Recover from the loss of the quorum with this controller's metadata",
+		func(cmd *cobra.Command, v *config.Values, brokers []int32) (node.Restored, error) {
+			return node.RestoreMetadata(cmd.Context(), v, node.MetadataDir(v), brokers)
+		})
 }
 
 const afterRestore = `Restored the metadata. Next:
@@ -129,10 +164,10 @@ const afterRestore = `Restored the metadata. Next:
      gregor kafka-configs --bootstrap-server HOST:PORT --alter --entity-type brokers --entity-default --delete-config log.deletion.paused
 `
 
-func restoringCommand(use, short string, source func(*config.Values) string) *cobra.Command {
+func restoringCommand(use, short string, restore func(*cobra.Command, *config.Values, []int32) (node.Restored, error)) *cobra.Command {
 	var brokers []int32
 	cmd := nodeCommand(use, short, func(cmd *cobra.Command, v *config.Values) error {
-		done, err := node.RestoreMetadata(cmd.Context(), v, source(v), brokers)
+		done, err := restore(cmd, v, brokers)
 		if done.SetAside != "" {
 			fmt.Fprintln(cmd.OutOrStdout(), "The previous metadata is in", done.SetAside)
 		}

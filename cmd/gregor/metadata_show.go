@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+	"time"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -21,28 +22,55 @@ import (
 )
 
 func newMetadataStatus() *cobra.Command {
-	return readingCommand("status", "Show what the metadata holds, and the controllers that keep it", func(cmd *cobra.Command, s backup.Snapshot, members []etcd.Member) error {
-		img, err1 := metadata.FromKVs(s.KVs, s.Revision)
-		restore, err2 := metadata.ReadRestore(s.KVs)
-		if err := cmp.Or(err1, err2); err != nil {
+	return readingCommandWith("status", "Show what the metadata holds, and the controllers that keep it", func(cmd *cobra.Command, s backup.Snapshot, members []etcd.Member) error {
+		w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
+		if err := printContent(w, s); err != nil {
 			return err
 		}
-		var brokers []int32
-		for _, b := range img.Brokers() {
-			brokers = append(brokers, b.ID)
-		}
-		w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-		fmt.Fprintf(w, "cluster\t%s\nrevision\t%d\nbrokers\t%v\ntopics\t%d\ncredentials\t%d\nACLs\t%d\n",
-			quotedIfOdd(img.ClusterID), s.Revision, brokers, img.TopicCount(), len(img.Scram().IDs()), img.ACLs().Len())
-		if restore.Pending {
-			fmt.Fprintf(w, "restore\tcontroller %d waits for the brokers %v\n", restore.Node, restore.Awaited())
-		}
-		if img.DeletionPaused() {
-			fmt.Fprintln(w, "deletion\tpaused by log.deletion.paused")
+		if err := printState(w, s); err != nil {
+			return err
 		}
 		printMembers(w, members)
 		return w.Flush()
-	})
+	}, printBucketStatus)
+}
+
+func printContent(w io.Writer, s backup.Snapshot) error {
+	img, err := metadata.FromKVs(s.KVs, s.Revision)
+	if err != nil {
+		return err
+	}
+	var brokers []int32
+	for _, b := range img.Brokers() {
+		brokers = append(brokers, b.ID)
+	}
+	_, err = fmt.Fprintf(w, "cluster\t%s\nrevision\t%d\nbrokers\t%v\ntopics\t%d\ncredentials\t%d\nACLs\t%d\n",
+		quotedIfOdd(img.ClusterID), s.Revision, brokers, img.TopicCount(), len(img.Scram().IDs()), img.ACLs().Len())
+	return err
+}
+
+// printState shows what the cluster is waiting for or has stopped doing.
+func printState(w io.Writer, s backup.Snapshot) error {
+	img, err1 := metadata.FromKVs(s.KVs, s.Revision)
+	restore, err2 := metadata.ReadRestore(s.KVs)
+	if err := cmp.Or(err1, err2); err != nil {
+		return err
+	}
+	if restore.Pending {
+		fmt.Fprintf(w, "restore\tcontroller %d waits for the brokers %v\n", restore.Node, restore.Awaited())
+	}
+	if img.DeletionPaused() {
+		fmt.Fprintln(w, "deletion\tpaused by log.deletion.paused")
+	}
+	switch b := img.Backup(); {
+	case b.Drill:
+		fmt.Fprintln(w, "bucket\tnot written: this cluster is a drill")
+	case b.Other != "":
+		fmt.Fprintf(w, "bucket\tnot written: another cluster wrote the restore point %s\n", quotedIfOdd(b.Other))
+	case b.Newest != "":
+		fmt.Fprintf(w, "restore point\t%s (%s)\n", timeOfPoint(time.UnixMilli(b.TakenMs)), quotedIfOdd(b.Newest))
+	}
+	return nil
 }
 
 func printMembers(w io.Writer, members []etcd.Member) {

@@ -16,7 +16,7 @@ func newRootCommand() *cobra.Command {
 	root.SetVersionTemplate(versionLine())
 	addGroup(root, "run", "Run a broker:", newStartCommand(), newDevCommand())
 	addGroup(root, "node", "Prepare and maintain a node:",
-		newConfigCommand(), newFormatCommand(), newHealthCommand(), newImportCommand(), newMetadataCommand(), newRandomUUIDCommand())
+		newConfigCommand(), newFormatCommand(), newHealthCommand(), newImportCommand(), newMetadataCommand(), newRandomUUIDCommand(), newTierCommand())
 	root.AddCommand(newVersionCommand(), newChartCheckCommand())
 	return root
 }

@@ -18,7 +18,7 @@ import (
 
 func newTopic(f *flags) *cobra.Command {
 	cmd := &cobra.Command{Use: "topic", Short: "Create, list, describe and delete topics", Args: oneOf, RunE: help}
-	cmd.AddCommand(newTopicCreate(f), newTopicList(f), newTopicDescribe(f), newTopicDelete(f))
+	cmd.AddCommand(newTopicCreate(f), newTopicList(f), newTopicDescribe(f), newTopicDelete(f), newTopicUndelete(f))
 	return cmd
 }
 

@@ -1,0 +1,83 @@
+package short
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+)
+
+func newTopicUndelete(f *flags) *cobra.Command {
+	var address, as, at string
+	cmd := &cobra.Command{
+		Use:   "undelete TOPIC",
+		Short: "Bring a deleted topic back from the backup",
+		Long: "Creates a topic with the settings and records of the last restore point that has the deleted topic.\n" +
+			"The command goes to the http.address of any broker, and waits until the brokers have loaded the records.",
+		Example: "  gregor topic undelete orders\n  gregor topic undelete orders --at 2026-12-24T17:30:00Z --as orders-before",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			req := map[string]string{"topic": args[0], "as": as}
+			if at != "" {
+				if _, err := time.Parse(time.RFC3339, at); err != nil {
+					return fmt.Errorf("--at %q is not a time with a zone, such as 2026-12-24T17:30:00Z", at)
+				}
+				req["at"] = at
+			}
+			if f.given("brokers") {
+				return errors.New("-b does not apply here; --http says where a broker's http.address is")
+			}
+			return f.undelete(cmd, address, req)
+		},
+	}
+	cmd.Flags().StringVar(&address, "http", "localhost:9644", "the http.address of a broker, as host:port or URL")
+	cmd.Flags().StringVar(&as, "as", "", "give the new topic this name")
+	cmd.Flags().StringVar(&at, "at", "", "use the last restore point up to this time, also of a topic that still exists")
+	return cmd
+}
+
+func (f *flags) undelete(cmd *cobra.Command, address string, req map[string]string) error {
+	if _, err := f.properties(); err != nil {
+		return err
+	}
+	props, err := f.session.LoadWithLogin(f.config)
+	if err != nil {
+		return fmt.Errorf("--config: %w", err)
+	}
+	web, err := cli.NewWeb(address, props)
+	if err != nil {
+		return fmt.Errorf("--http or --config: %w", err)
+	}
+	if web.LogsIn() && web.Exposed() {
+		fmt.Fprintf(f.session.Err, "warning: your password goes to %s without TLS\n", web.Host())
+	}
+	ctx := cmd.Context()
+	if f.given("timeout") { // by default there is none, because a large topic takes long
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, f.timeout)
+		defer cancel()
+	}
+	var done struct {
+		Topic      string    `json:"topic"`
+		Partitions int       `json:"partitions"`
+		Time       time.Time `json:"restorePointTime"`
+		Behind     []string  `json:"behind,omitempty"`
+	}
+	if err := web.Do(ctx, http.MethodPost, "/tier/undelete", req, &done); err != nil {
+		return fmt.Errorf("the broker at %s (--http): %s", web.Host(), plain(err.Error()))
+	}
+	if f.output == "json" {
+		return json.NewEncoder(cmd.OutOrStdout()).Encode(done)
+	}
+	for _, line := range done.Behind {
+		fmt.Fprintln(f.session.Err, "warning:", plain(line))
+	}
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "Created %s from the restore point of %s.\n", plain(done.Topic), done.Time.UTC().Format(time.RFC3339))
+	return err
+}

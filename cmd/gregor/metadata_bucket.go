@@ -1,0 +1,143 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+// isBucket tells the URL of a bucket from the path of a file.
+func isBucket(from string) bool { return strings.Contains(from, "://") }
+
+// pointFlags select a restore point in a bucket.
+type pointFlags struct {
+	cluster, at string
+}
+
+func (f *pointFlags) register(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.cluster, "cluster", "", "the cluster id, if the bucket has several clusters")
+	cmd.Flags().StringVar(&f.at, "at", "", "use the last restore point up to this time, such as 2026-12-24T17:30:00Z")
+}
+
+// onlyForBuckets rejects flags that mean nothing for a file.
+func onlyForBuckets(cmd *cobra.Command) error {
+	for _, name := range []string{"cluster", "at", "drill", "take-over"} {
+		if cmd.Flags().Changed(name) {
+			return fmt.Errorf("--%s needs the URL of a bucket in --from", name)
+		}
+	}
+	return nil
+}
+
+func (f *pointFlags) choose(cmd *cobra.Command, url string) (*node.RestorePoint, remote.Store, error) {
+	var at time.Time
+	if f.at != "" {
+		var err error
+		if at, err = time.Parse(time.RFC3339, f.at); err != nil {
+			return nil, nil, fmt.Errorf("--at %q is not a time with a zone, such as 2026-12-24T17:30:00Z or 2026-12-24T18:30:00+01:00", f.at)
+		}
+	}
+	bucket, err := remote.Open(url, nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	point, err := node.ChooseRestorePoint(cmd.Context(), bucket, f.cluster, at)
+	return point, bucket, err
+}
+
+// printBucketStatus describes the restore point that a restore would use, for each cluster in a bucket.
+func printBucketStatus(cmd *cobra.Command, url string, flags pointFlags) error {
+	clusters := []string{flags.cluster}
+	if flags.cluster == "" {
+		bucket, err := remote.Open(url, nil)
+		if err == nil {
+			clusters, err = node.BucketClusters(cmd.Context(), bucket)
+		}
+		if err != nil {
+			return err
+		}
+		if len(clusters) == 0 {
+			return errors.New("the bucket has no restore point")
+		}
+	}
+	for i, cluster := range clusters {
+		flags.cluster = cluster
+		point, _, err := flags.choose(cmd, url)
+		if err != nil {
+			return fmt.Errorf("cluster %s: %w", cluster, err)
+		}
+		w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
+		if i > 0 {
+			fmt.Fprintln(w)
+		}
+		if err := errors.Join(printContent(w, point.Metadata), printPoint(w, point), w.Flush()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// shownBehind limits the partitions that a summary names. gregor tier ls has all.
+const shownBehind = 10
+
+func printPoint(w io.Writer, p *node.RestorePoint) error {
+	records := "of all topics"
+	if !p.Records {
+		records = "only the copied part of tiered topics, because remote.backup.enable was not set"
+	}
+	fmt.Fprintf(w, "restore points\t%d, from %s to %s\n", len(p.All), timeOfPoint(p.All[0].Time), timeOfPoint(p.All[len(p.All)-1].Time))
+	_, err := fmt.Fprintf(w, "restore point\t%s (%s)\nrecords\t%s\n", timeOfPoint(p.Time), p.Name, records)
+	behind := p.Behind()
+	for _, line := range behind[:min(len(behind), shownBehind)] {
+		fmt.Fprintf(w, "behind\t%s\n", quotedIfOdd(line))
+	}
+	if len(behind) > shownBehind {
+		fmt.Fprintf(w, "behind\t%d more partitions; gregor tier ls lists them\n", len(behind)-shownBehind)
+	}
+	return err
+}
+
+func timeOfPoint(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+// bucketRestore has the flags of a restore from a bucket.
+type bucketRestore struct {
+	pointFlags
+	drill, takeOver bool
+}
+
+func (f *bucketRestore) register(cmd *cobra.Command) {
+	f.pointFlags.register(cmd)
+	cmd.Flags().BoolVar(&f.drill, "drill", false, "try the restore: the restored cluster never writes to the bucket")
+	cmd.Flags().BoolVar(&f.takeOver, "take-over", false, "replace a cluster that may still be running: that cluster stops writing to the bucket")
+	cmd.MarkFlagsMutuallyExclusive("drill", "take-over")
+}
+
+func (f *bucketRestore) run(cmd *cobra.Command, v *config.Values, url string, brokers []int32) (node.Restored, error) {
+	point, _, err := f.choose(cmd, url)
+	if err != nil {
+		return node.Restored{}, err
+	}
+	claim := node.ContinueInBucket
+	if f.drill {
+		claim = node.DrillFromBucket
+	} else if f.takeOver {
+		claim = node.TakeBucketOver
+	}
+	done, err := node.RestoreFromPoint(cmd.Context(), v, point, claim, brokers)
+	if err != nil {
+		return done, err
+	}
+	w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
+	err = errors.Join(printPoint(w, point), w.Flush())
+	fmt.Fprintln(cmd.OutOrStdout(), "When the brokers start, they load their records from the bucket. Their logs show the progress.")
+	return done, err
+}

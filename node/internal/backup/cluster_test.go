@@ -1,0 +1,406 @@
+package backup_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/testutil"
+	_ "github.com/gregor-broker/gregor/metadata/etcdembed" // the controllers' store
+	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/node/internal/backup"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// cluster is three brokers in this process on empty directories. Broker 1 is the controller.
+type cluster struct {
+	t      *testing.T
+	bucket *remote.Memory
+	lines  []string
+	dir    string
+	port   int
+	nodes  [3]*node.Node
+}
+
+func newCluster(t *testing.T, bucket *remote.Memory) *cluster {
+	l, err := testutil.ListenKept()
+	must(t, err)
+	c := &cluster{t: t, bucket: bucket, dir: t.TempDir(), port: l.Addr().(*net.TCPAddr).Port}
+	must(t, l.Close())
+	url, withdraw := remote.Publish(fmt.Sprint("backup-", c.port), bucket)
+	t.Cleanup(withdraw)
+	t.Cleanup(c.stop)
+	c.lines = []string{
+		"remote.storage.url=" + url, "remote.backup.enable=true", "remote.backup.interval.ms=200", "remote.backup.hold.ms=30000",
+		"remote.log.manager.task.interval.ms=100", "log.cleaner.backoff.ms=100", "log.retention.check.interval.ms=100",
+		"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "group.initial.rebalance.delay.ms=0",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
+		"http.address=127.0.0.1:0", "schema.registry.address=127.0.0.1:0", "log.dir.min.free.bytes=0", "log.dir.high.percent=100",
+	}
+	return c
+}
+
+func (c *cluster) config(id int) *config.Values {
+	roles, listeners := "broker", "PLAINTEXT://127.0.0.1:0"
+	if id == 1 {
+		roles, listeners = "broker,controller", fmt.Sprintf("%s,CONTROLLER://127.0.0.1:%d", listeners, c.port)
+	}
+	return backup.Values(c.t, append([]string{
+		"process.roles=" + roles, "listeners=" + listeners, fmt.Sprint("node.id=", id), fmt.Sprint("controller.quorum.voters=1@127.0.0.1:", c.port),
+		"log.dirs=" + filepath.Join(c.dir, fmt.Sprint(id)),
+	}, c.lines...)...)
+}
+
+func (c *cluster) start() {
+	c.t.Helper()
+	var starting sync.WaitGroup
+	var errs [3]error
+	for i := range c.nodes {
+		v := c.config(i + 1)
+		log := zerolog.New(zerolog.ConsoleWriter{Out: c.t.Output(), NoColor: true}).With().Int("node", i+1).Logger().Level(zerolog.InfoLevel)
+		starting.Go(func() { c.nodes[i], errs[i] = node.Start(c.deadline(), node.Options{Config: v, Log: log}) })
+	}
+	starting.Wait()
+	must(c.t, errors.Join(errs[:]...))
+}
+
+func (c *cluster) stop() {
+	for i, n := range slices.Backward(c.nodes[:]) {
+		if n != nil {
+			if err := n.Close(context.Background()); err != nil {
+				c.t.Error(err)
+			}
+		}
+		c.nodes[i] = nil
+	}
+}
+
+func (c *cluster) deadline() context.Context {
+	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Minute)
+	c.t.Cleanup(cancel)
+	return ctx
+}
+
+func (c *cluster) options(more ...kgo.Opt) []kgo.Opt {
+	return append(more, kgo.SeedBrokers(c.nodes[0].Addr("")), kgo.MetadataMinAge(10*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.RequestRetries(1000))
+}
+
+func (c *cluster) client(more ...kgo.Opt) *kgo.Client {
+	cl, err := kgo.NewClient(c.options(more...)...)
+	must(c.t, err)
+	c.t.Cleanup(cl.Close)
+	return cl
+}
+
+// eventually polls, because no event tells of a change in the bucket or of another broker's metadata.
+func (c *cluster) eventually(what string, check func() error) {
+	c.t.Helper()
+	ctx := c.deadline()
+	for err := check(); err != nil; err = check() {
+		select {
+		case <-ctx.Done():
+			c.t.Fatalf("%s: %v", what, err)
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
+
+// awaitPoint waits until a restore would take a restore point that has no partition behind and meets a condition.
+func (c *cluster) awaitPoint(what string, met func(contents map[string]backup.Content) bool) {
+	c.t.Helper()
+	c.eventually(what, func() error {
+		p, err := node.ChooseRestorePoint(c.t.Context(), c.bucket, "", time.Time{})
+		if err != nil {
+			return err
+		}
+		contents := map[string]backup.Content{}
+		for _, content := range p.Contents("") {
+			contents[fmt.Sprint(content.Topic, "-", content.Partition)] = content
+		}
+		if len(p.Behind()) > 0 || !met(contents) {
+			return fmt.Errorf("the restore point has %+v", contents)
+		}
+		return nil
+	})
+}
+
+// restoredFrom restores a copy of the bucket on new directories, and starts that cluster.
+func restoredFrom(t *testing.T, bucket *remote.Memory, claim node.BucketClaim) *cluster {
+	c := newCluster(t, bucket)
+	p, err := node.ChooseRestorePoint(t.Context(), bucket, "", time.Time{})
+	must(t, err)
+	_, err = node.RestoreFromPoint(t.Context(), c.config(1), p, claim, nil)
+	must(t, err)
+	c.start()
+	return c
+}
+
+func (c *cluster) web(method, url, body string) (text string, _ error) {
+	req, err := http.NewRequestWithContext(c.t.Context(), method, url, strings.NewReader(body))
+	must(c.t, err)
+	req.Header.Set("Content-Type", "application/json")
+	req.Close = true
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return "", err
+	}
+	defer resp.Body.Close()
+	data, err := io.ReadAll(resp.Body)
+	if resp.StatusCode >= 300 {
+		err = fmt.Errorf("%s: %s", resp.Status, data)
+	}
+	return string(data), err
+}
+
+// pipe copies "in" to "out" in transactions, and writes the newest value for each of ten keys to "table". It returns when done
+// says so after a transaction. A transaction that aborts is repeated.
+func (c *cluster) pipe(done func(copied []*kgo.Record) bool) {
+	c.t.Helper()
+	s, err := kgo.NewGroupTransactSession(c.options(kgo.TransactionalID("pipe"), kgo.ConsumerGroup("pipe"), kgo.InstanceID("pipe"),
+		kgo.ConsumeTopics("in"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
+	must(c.t, err)
+	defer s.Close()
+	for ctx, transactions := c.deadline(), 1; ; transactions++ {
+		records := s.PollRecords(ctx, 10).Records()
+		must(c.t, errors.Join(ctx.Err(), s.Begin()))
+		var out []*kgo.Record
+		for _, r := range records {
+			out = append(out, &kgo.Record{Topic: "out", Key: r.Value, Value: r.Value}, &kgo.Record{Topic: "table", Key: r.Value[len(r.Value)-1:], Value: r.Value})
+		}
+		commit := s.ProduceSync(ctx, out...).FirstErr() == nil && transactions%7 != 0
+		committed, err := s.End(ctx, kgo.TransactionEndTry(commit))
+		must(c.t, err)
+		if committed && done(records) {
+			return
+		}
+	}
+}
+
+// readAll returns the committed records of a topic. It writes a last record to each partition, and reads up to that one.
+func (c *cluster) readAll(topic string, partitions int32) (records []*kgo.Record) {
+	c.t.Helper()
+	ctx := c.deadline()
+	cl := c.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	defer cl.Close()
+	for n := range partitions {
+		must(c.t, cl.ProduceSync(ctx, &kgo.Record{Topic: topic, Partition: n, Key: []byte("end"), Value: []byte("end")}).FirstErr())
+	}
+	for ended := int32(0); ended < partitions; {
+		fetches := cl.PollFetches(ctx)
+		must(c.t, fetches.Err())
+		for _, r := range fetches.Records() {
+			if string(r.Key) != "end" {
+				records = append(records, r)
+			} else if ended++; r.Offset < 1_000_000 {
+				c.t.Errorf("%s-%d goes on at offset %d, which the lost cluster may have used", topic, r.Partition, r.Offset)
+			}
+		}
+	}
+	return records
+}
+
+const schema = `{"schema":"\"string\""}`
+
+// fill creates the topics, an ACL, a schema and the offset of a group, and writes the numbers below count to "in".
+func (c *cluster) fill(count int) {
+	t, ctx := c.t, c.deadline()
+	cl := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	admin := kadm.NewClient(cl)
+	compacted := map[string]*string{"cleanup.policy": new("compact"), "segment.ms": new("100"), "min.cleanable.dirty.ratio": new("0.01")}
+	for topic, spec := range map[string]struct {
+		partitions int32
+		configs    map[string]*string
+	}{"in": {1, nil}, "out": {3, nil}, "table": {1, compacted}} {
+		c.eventually("create "+topic, func() error {
+			_, err := admin.CreateTopic(ctx, spec.partitions, 3, spec.configs, topic)
+			return err
+		})
+	}
+	var records []*kgo.Record
+	for n := range count {
+		records = append(records, &kgo.Record{Topic: "in", Value: []byte(strconv.Itoa(n))})
+	}
+	must(t, cl.ProduceSync(ctx, records...).FirstErr())
+	acls, err := admin.CreateACLs(ctx, kadm.NewACLs().Allow("User:reader").Topics("out").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead))
+	must(t, err)
+	must(t, acls[0].Err)
+	offsets := kadm.Offsets{}
+	offsets.AddOffset("in", 0, 7, -1)
+	c.eventually("commit an offset", func() error { return admin.CommitAllOffsets(ctx, "idle", offsets) })
+	c.eventually("register a schema", func() error {
+		_, err := c.web(http.MethodPost, c.nodes[0].SchemaRegistryURL()+"/subjects/out-value/versions", schema)
+		return err
+	})
+}
+
+func (c *cluster) wantFilled() {
+	t, ctx := c.t, c.deadline()
+	admin := kadm.NewClient(c.client())
+	acls, err := admin.DescribeACLs(ctx, kadm.NewACLs().Allow("User:reader").AllowHosts().Topics("out").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead))
+	if err != nil || len(acls) != 1 || len(acls[0].Described) != 1 {
+		t.Errorf("the ACLs are %+v, %v", acls, err)
+	}
+	var offsets kadm.OffsetResponses
+	c.eventually("find the group's coordinator", func() (err error) {
+		offsets, err = admin.FetchOffsets(ctx, "idle")
+		return err
+	})
+	if offsets["in"][0].At != 7 {
+		t.Errorf("the offsets of the idle group are %+v", offsets)
+	}
+	var text string
+	c.eventually("read the schema", func() (err error) {
+		text, err = c.web(http.MethodGet, c.nodes[1].SchemaRegistryURL()+"/schemas/ids/1", "")
+		return err
+	})
+	if !strings.Contains(text, `\"string\"`) {
+		t.Errorf("the schema is %s", text)
+	}
+}
+
+func TestADestroyedClusterIsRestoredWithExactCounts(t *testing.T) {
+	t.Parallel()
+	count := testutil.Size(400, 20_000)
+	c := newCluster(t, remote.NewMemory())
+	c.start()
+	c.fill(count)
+
+	// The copy of the bucket is all that is left of the cluster. The pipe is in a transaction while most restore points are taken.
+	copied := 0
+	for _, part := range []int{count / 4, count / 2} {
+		c.pipe(func(records []*kgo.Record) bool { copied += len(records); return copied >= part })
+		if part == count/4 {
+			c.awaitPoint("objects and bundles", func(contents map[string]backup.Content) bool {
+				return contents["table-0"].Copied > 0 && contents["out-0"].End > 0 && contents["_schemas-0"].End > 0
+			})
+		}
+	}
+	bucket := c.bucket.Clone()
+	c.stop()
+
+	c = restoredFrom(t, bucket, node.TakeBucketOver)
+	c.wantFilled()
+	c.pipe(func(records []*kgo.Record) bool {
+		return slices.ContainsFunc(records, func(r *kgo.Record) bool { return string(r.Value) == strconv.Itoa(count-1) })
+	})
+	c.awaitPoint("the restored cluster's records", func(contents map[string]backup.Content) bool { return contents["out-0"].End > 1_000_000 })
+	seen := map[string]int{}
+	out := c.readAll("out", 3)
+	for _, r := range out {
+		seen[string(r.Value)]++
+	}
+	if len(out) != count || len(seen) != count {
+		t.Errorf("out has %d records with %d values, want %d", len(out), len(seen), count)
+	}
+	table, want := map[string]string{}, map[string]string{}
+	for _, r := range c.readAll("table", 1) {
+		table[string(r.Key)] = string(r.Value)
+	}
+	for n := count - 10; n < count; n++ {
+		want[strconv.Itoa(n%10)] = strconv.Itoa(n)
+	}
+	if !maps.Equal(table, want) {
+		t.Errorf("the table is %v, want %v", table, want)
+	}
+}
+
+func TestADeletedTopicComesBackWithoutItsOpenTransaction(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, remote.NewMemory())
+	c.start()
+	c.fill(10)
+	ctx := c.deadline()
+	open := c.client(kgo.TransactionalID("open"))
+	must(t, open.BeginTransaction())
+	must(t, open.ProduceSync(ctx, &kgo.Record{Topic: "in", Value: []byte("uncommitted")}).FirstErr())
+	c.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents["in-0"].End == 11 })
+	undelete := func(body string) error {
+		_, err := c.web(http.MethodPost, "http://"+c.nodes[0].HTTPAddr()+"/tier/undelete", body)
+		return err
+	}
+	for body, want := range map[string]string{
+		`{"topic":"in"}`: "exists", `{"topic":"in","as":"copy"}`: "no restore point", `{"topic":"in","as":"../x"}`: "409",
+		`{"topic":"in","as":"__share_group_state"}`: "belongs to the brokers", `{"topic":`: "400",
+	} {
+		if err := undelete(body); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", body, err, want)
+		}
+	}
+	must(t, undelete(`{"topic":"in","as":"copy","at":"2999-01-01T00:00:00Z"}`))
+
+	_, err := kadm.NewClient(c.client()).DeleteTopic(ctx, "in")
+	must(t, err)
+	c.awaitPoint("the deletion", func(contents map[string]backup.Content) bool { return contents["in-0"].Topic == "" })
+	must(t, undelete(`{"topic":"in"}`))
+	for _, topic := range []string{"in", "copy"} {
+		if got := c.readAll(topic, 1); len(got) != 10 || got[9].Offset != 9 {
+			t.Errorf("%s has %d records", topic, len(got))
+		}
+	}
+	c.awaitPoint("the new topic", func(contents map[string]backup.Content) bool {
+		return contents["in-0"].Start == 0 && contents["in-0"].End > 1_000_000
+	})
+}
+
+func (c *cluster) objects() (names []string) {
+	for o, err := range remote.All(c.t.Context(), c.bucket, "", "") {
+		must(c.t, err)
+		names = append(names, o.Name)
+	}
+	return names
+}
+
+func TestADrillWritesNothingUntilItTakesOver(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, remote.NewMemory())
+	c.start()
+	c.fill(10)
+	c.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents["in-0"].End == 10 })
+	c.stop()
+	before := c.objects()
+
+	drill := restoredFrom(t, c.bucket, node.DrillFromBucket)
+	drill.pipe(func(records []*kgo.Record) bool { return len(records) > 0 })
+	if got := len(drill.readAll("in", 1)); got != 10 {
+		t.Errorf("the drill has %d records", got)
+	}
+	drill.stop()
+	drill.start()
+	if after := drill.objects(); !slices.Equal(after, before) {
+		t.Errorf("the drill changed the bucket from %q to %q", before, after)
+	}
+	_, err := drill.web(http.MethodPost, "http://"+drill.nodes[2].HTTPAddr()+"/tier/take-over", "")
+	must(t, err)
+	drill.awaitPoint("the drill's records", func(contents map[string]backup.Content) bool { return contents["in-0"].End > 1_000_000 })
+	drill.eventually("the age of the backup", func() error {
+		text, err := drill.web(http.MethodGet, "http://"+drill.nodes[1].HTTPAddr()+"/metrics", "")
+		if err == nil && !strings.Contains(text, "\ngregor_backup_age_seconds ") {
+			err = errors.New("it is not reported")
+		}
+		return err
+	})
+}

@@ -1,0 +1,44 @@
+package metrics
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// Backup reports the restore points of a cluster with a bucket. All brokers report the same.
+type Backup struct {
+	Image func() *metadata.Image
+	Now   func() time.Time
+	// Started stands in for the newest restore point until there is one, so that a backup that has never worked grows old too.
+	Started time.Time
+}
+
+var (
+	backupAge    = gaugeDesc("backup_age_seconds", "Age of the newest restore point, or the time since this broker started if there is none.")
+	backupBehind = gaugeDesc("backup_partitions_behind", "Partitions that the newest restore point has in an older state than the others.")
+	backupOther  = gaugeDesc("backup_other_cluster", "1 if another cluster writes to the bucket, so that this cluster has stopped writing there.")
+)
+
+// Describe implements prometheus.Collector.
+func (Backup) Describe(ch chan<- *prometheus.Desc) {
+	ch <- backupAge
+	ch <- backupBehind
+	ch <- backupOther
+}
+
+// Collect implements prometheus.Collector. A drill writes no restore points, and must not raise alerts.
+func (c Backup) Collect(ch chan<- prometheus.Metric) {
+	s, taken := c.Image().Backup(), c.Started
+	if s.Drill {
+		return
+	}
+	if s.Newest != "" {
+		taken = time.UnixMilli(s.TakenMs)
+	}
+	ch <- prometheus.MustNewConstMetric(backupAge, prometheus.GaugeValue, max(c.Now().Sub(taken).Seconds(), 0))
+	ch <- prometheus.MustNewConstMetric(backupBehind, prometheus.GaugeValue, float64(s.Behind))
+	ch <- prometheus.MustNewConstMetric(backupOther, prometheus.GaugeValue, map[bool]float64{true: 1}[s.Other != ""])
+}

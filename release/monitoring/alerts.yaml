@@ -151,3 +151,23 @@ groups:
         annotations:
           summary: "The source received {{ $value }} records after the cutover"
           description: "A client still writes to the source cluster. gregor follow strays shows these late writes, and copies them with --write."
+      - alert: KafkaBackupIsOld
+        expr: min by (job) (gregor_backup_age_seconds) > 600
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The newest restore point is {{ $value | humanizeDuration }} old"
+          description: "A restore would lose all that was written since. The log of the broker with the lowest id says why; see docs/backup.md."
+      - alert: KafkaBackupIsIncomplete
+        expr: max by (job) (gregor_backup_partitions_behind) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The restore points have an older state of {{ $value }} partitions"
+          description: "This is normal while the first copy is made. Otherwise gregor tier ls says why."
+      - alert: KafkaBucketUsedByAnotherCluster
+        expr: max by (job) (gregor_backup_other_cluster) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Another cluster writes to the bucket, so this cluster has stopped copying to it"
+          description: "Run gregor tier take-over against the real cluster; see docs/backup.md."

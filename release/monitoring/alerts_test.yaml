@@ -130,3 +130,18 @@ tests:
               description: This is normal while the first copy is made. Otherwise gregor follow status says why.
       - eval_time: 40m
         alertname: KafkaLinkFallsBehind
+  - interval: 1m
+    name: restore points stop
+    input_series:
+      - series: gregor_backup_age_seconds{job="gregor",instance="a:9644"}
+        values: 30x9 60+60x20
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: KafkaBackupIsOld
+      - eval_time: 29m
+        alertname: KafkaBackupIsOld
+        exp_alerts:
+          - exp_labels: {severity: critical, job: gregor}
+            exp_annotations:
+              summary: The newest restore point is 20m 0s old
+              description: A restore would lose all that was written since. The log of the broker with the lowest id says why; see docs/backup.md.

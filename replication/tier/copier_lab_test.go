@@ -101,6 +101,7 @@ func withCopier(t *testing.T, broker, topic string, test func(*testing.T, *copyL
 			l.partitions.Close()
 			l.must(l.logs.Close(context.Background()))
 		}()
+		synctest.Wait() // for the first scan
 		test(t, l)
 	})
 }

@@ -16,7 +16,7 @@ func acksOne(flags *flag.FlagSet) func(context.Context, *lab) error {
 	trials := flags.Int("n", 3, "trials for each fault and role")
 	length := flags.Duration("for", 5*time.Second, "how long the fault lasts")
 	faultNames := flags.String("faults", "cut,sigstop", "of "+namesOf(faults))
-	roleNames := flags.String("roles", "broker,voter,controller", "the leader, of "+namesOf(victims))
+	roleNames := flags.String("roles", "broker,voter,both", "the leader, of "+namesOf(victims))
 	return func(ctx context.Context, l *lab) error {
 		if err := checkNames(victims, strings.Split(*roleNames, ",")...); err != nil {
 			return err
@@ -41,14 +41,10 @@ func acksOne(flags *flag.FlagSet) func(context.Context, *lab) error {
 
 func (c *cluster) loseAcksOne(ctx context.Context, kind lossKind, length time.Duration) (string, error) {
 	const topic = "acks1"
-	if err := c.start(ctx); err != nil {
-		return "", err
-	}
-	r, err := c.roles(ctx)
+	victim, _, err := c.startWith(ctx, kind.role)
 	if err != nil {
 		return "", err
 	}
-	victim := victims[kind.role](c, r)
 	others := c.ids(victim)
 	if err := c.createTopic(ctx, topic, [][]int32{{victim, others[0], others[1]}}); err != nil {
 		return "", err

@@ -28,7 +28,7 @@ type clientTrial struct {
 func clients(flags *flag.FlagSet) func(context.Context, *lab) error {
 	var t clientTrial
 	faultNames := flags.String("faults", "sigstop", "of "+namesOf(faults))
-	roleNames := flags.String("roles", "voter", "the node that is hit: voter, controller or etcd-leader. A broken link leads to a node that is not the controller")
+	roleNames := flags.String("roles", "voter", "the node that is hit: voter, controller, etcd-leader or both. A broken link leads to a node that is not the controller")
 	refresh := flags.String("refresh", "true,false", "the values of failure.detector.metadata.refresh.enable")
 	libraries := flags.String("clients", allLibraries, "the libraries")
 	flags.IntVar(&t.each, "n", 3, "clients of each library and kind")
@@ -68,15 +68,11 @@ func clients(flags *flag.FlagSet) func(context.Context, *lab) error {
 const producedTopic, consumedTopic = "produced", "consumed"
 
 func (t clientTrial) run(ctx context.Context, c *cluster) (err error) {
-	if err := c.start(ctx); err != nil {
-		return err
-	}
 	defer c.kill()
-	r, err := c.roles(ctx)
+	victim, r, err := c.startWith(ctx, t.role)
 	if err != nil {
 		return err
 	}
-	victim := victims[t.role](c, r)
 	replicas := rotations(append([]int32{victim}, c.ids(victim)...))
 	if err := errors.Join(c.createTopic(ctx, producedTopic, replicas), c.createTopic(ctx, consumedTopic, replicas)); err != nil {
 		return err

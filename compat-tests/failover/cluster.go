@@ -4,15 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -223,82 +219,3 @@ func rotations(ids []int32) (replicas [][]int32) {
 	return replicas
 }
 
-// roles are the nodes with a special role.
-type roles struct{ controller, etcdLeader int32 }
-
-// plain returns the voters that have no special role.
-func (r roles) plain() []int32 {
-	return slices.DeleteFunc([]int32{1, 2, 3}, func(id int32) bool { return id == r.controller || id == r.etcdLeader })
-}
-
-// etcdElected matches the log line of an etcd member that has won an election. No API tells the leader.
-var etcdElected = regexp.MustCompile(`became leader at term (\d+)`)
-
-func (c *cluster) roles(ctx context.Context) (r roles, err error) {
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
-	resp, err := c.ask(ctx, 1, req)
-	if err != nil {
-		return r, err
-	}
-	if topics := resp.(*kmsg.DescribeQuorumResponse).Topics; len(topics) == 1 && len(topics[0].Partitions) == 1 {
-		r.controller = topics[0].Partitions[0].LeaderID
-	}
-	latest := 0
-	for _, id := range c.ids()[:voters] {
-		log, err := os.ReadFile(c.logFile(id))
-		if err != nil {
-			return r, err
-		}
-		for _, match := range etcdElected.FindAllSubmatch(log, -1) {
-			if term, _ := strconv.Atoi(string(match[1])); term > latest { // the pattern has only digits
-				latest, r.etcdLeader = term, id
-			}
-		}
-	}
-	if r.controller <= 0 || r.etcdLeader == 0 {
-		return r, fmt.Errorf("the roles are not known: %+v", r)
-	}
-	return r, nil
-}
-
-// metrics are the values of each metric's series, by the metric's name.
-type metrics map[string][]float64
-
-func (m metrics) sum(name string) (sum float64) {
-	for _, v := range m[name] {
-		sum += v
-	}
-	return sum
-}
-
-// metrics reads the metrics of some nodes.
-func (c *cluster) metrics(ctx context.Context, ids ...int32) (metrics, error) {
-	ctx, cancel := context.WithTimeout(ctx, recoveryLimit)
-	defer cancel()
-	all := metrics{}
-	for _, id := range ids {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.http[id-1]+"/metrics", nil)
-		if err != nil {
-			return nil, err
-		}
-		resp, err := direct.Do(req)
-		if err != nil {
-			return nil, err
-		}
-		text, err := io.ReadAll(resp.Body)
-		if err := errors.Join(err, resp.Body.Close()); err != nil {
-			return nil, err
-		}
-		for line := range strings.Lines(string(text)) {
-			value, err := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndexByte(line, ' ')+1:]), 64)
-			if end := strings.IndexAny(line, "{ "); err == nil && end > 0 {
-				all[line[:end]] = append(all[line[:end]], value)
-			}
-		}
-	}
-	return all, nil
-}
-
-// direct uses no proxy, which would not reach the nodes' networks.
-var direct = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}

@@ -65,14 +65,6 @@ func (c *cluster) hosts(ids []int32) (hosts []int) {
 	return hosts
 }
 
-// victims choose the node that a fault hits, in a cluster whose last node has no etcd member.
-var victims = map[string]func(*cluster, roles) int32{
-	"broker":      func(c *cluster, _ roles) int32 { return int32(len(c.nodes)) },
-	"voter":       func(_ *cluster, r roles) int32 { return r.plain()[0] },
-	"controller":  func(_ *cluster, r roles) int32 { return r.controller },
-	"etcd-leader": func(_ *cluster, r roles) int32 { return r.etcdLeader },
-}
-
 func namesOf[T any](table map[string]T) string {
 	return strings.Join(slices.Sorted(maps.Keys(table)), ", ")
 }
@@ -98,7 +90,7 @@ func (l *lab) prepare(count, size int, faultNames []string) error {
 		}
 	}
 	for range count {
-		c, err := l.newCluster(size)
+		c, err := l.newCluster(size, "log.level=debug")
 		if err == nil && slices.ContainsFunc(faultNames, func(name string) bool { return faults[name].volumes }) {
 			err = c.useVolumes()
 		}

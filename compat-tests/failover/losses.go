@@ -30,15 +30,14 @@ type lossKind struct{ fault, role string }
 type lossTimes struct {
 	// leader is when a broker named a new leader, and write when every partition had taken a write with acks=all.
 	leader, write time.Duration
-	// bothRoles means that the lost node was controller and etcd leader.
-	bothRoles bool
 }
 
 func losses(flags *flag.FlagSet) func(context.Context, *lab) error {
 	trials := flags.Int("n", 5, "trials for each fault and role")
 	side := flags.Int("clusters", 1, "clusters that run side by side")
 	faultNames := flags.String("faults", "sigstop,unplug", "of "+namesOf(faults))
-	roleNames := flags.String("roles", "broker,voter,controller,etcd-leader", "the lost node: broker has no etcd member, and voter has one")
+	roleNames := flags.String("roles", "broker,voter,controller,etcd-leader,both",
+		"the lost node: a broker has no etcd member, a voter has one, and both is controller and etcd leader in one")
 	return func(ctx context.Context, l *lab) error {
 		if err := checkNames(victims, strings.Split(*roleNames, ",")...); err != nil {
 			return err
@@ -53,8 +52,8 @@ func losses(flags *flag.FlagSet) func(context.Context, *lab) error {
 			}
 		}
 		results, err := l.runLosses(ctx, slices.Repeat(kinds, *trials))
-		fmt.Println("\n| fault | lost node | trials | in both roles | new leader, s: p50 | p95 | max | write, s: p50 | p95 | max | within 1.5 s | within 2.5 s |")
-		fmt.Println(strings.Repeat("|---", 12) + "|")
+		fmt.Println("\n| fault | lost node | trials | new leader, s: p50 | p95 | max | write, s: p50 | p95 | max | within 1.5 s | within 2.5 s |")
+		fmt.Println(strings.Repeat("|---", 11) + "|")
 		for _, kind := range kinds {
 			printLosses(kind, results[kind])
 		}
@@ -109,16 +108,11 @@ func (c *cluster) keepLogs(name string) (err error) {
 // loseNode is one trial. The lost node leads partition 0, and follows the others.
 func (c *cluster) loseNode(ctx context.Context, kind lossKind) (times lossTimes, err error) {
 	const topic = "losses"
-	if err := errors.Join(ctx.Err(), c.start(ctx)); err != nil {
-		return times, err
-	}
 	defer c.kill()
-	r, err := c.roles(ctx)
+	victim, _, err := c.startWith(ctx, kind.role)
 	if err != nil {
 		return times, err
 	}
-	victim := victims[kind.role](c, r)
-	times.bothRoles = victim == r.controller && victim == r.etcdLeader
 	others := c.ids(victim)
 	replicas := rotations([]int32{victim, voters + 1, others[0]})
 	if err := c.createTopic(ctx, topic, replicas); err != nil {
@@ -154,12 +148,9 @@ func (c *cluster) loseNode(ctx context.Context, kind lossKind) (times lossTimes,
 
 func printLosses(kind lossKind, trials []lossTimes) {
 	var leaders, writes []time.Duration
-	var both, usual, tolerable int
+	var usual, tolerable int
 	for _, t := range trials {
 		leaders, writes = append(leaders, t.leader), append(writes, t.write)
-		if t.bothRoles {
-			both++
-		}
 		if t.write <= usualLoss {
 			usual++
 		}
@@ -167,7 +158,7 @@ func printLosses(kind lossKind, trials []lossTimes) {
 			tolerable++
 		}
 	}
-	fmt.Printf("| %s | %s | %d | %d |", kind.fault, kind.role, len(trials), both)
+	fmt.Printf("| %s | %s | %d |", kind.fault, kind.role, len(trials))
 	for _, times := range [][]time.Duration{leaders, writes} {
 		for _, percent := range []float64{50, 95, 100} {
 			fmt.Printf(" %.2f |", percentile(times, percent).Seconds())

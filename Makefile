@@ -5,6 +5,7 @@
 GO       ?= go
 FUZZTIME ?= 5s
 SIMTIME  ?= 10m
+FAILOVER ?= losses
 CHAOSTIME ?= 10m
 CHAOSBROKERS ?= 3
 CHAOSCONTROLLERS ?= 3
@@ -38,7 +39,7 @@ export GOFLAGS  := $(strip $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -t
 # The linter and its hundreds of modules live in a module of their own.
 LINT     := $(GO) tool -modfile=internal/tools/go.mod golangci-lint
 
-.PHONY: run build sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom release publish ci vulncheck race-short portable test test-full test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint fmt fuzz bench compat containers chart k8s chaos up down clean
+.PHONY: run build sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom release publish ci vulncheck race-short portable test test-full test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint fmt fuzz bench compat containers chart k8s chaos failover up down clean
 
 ## run: build gregor and start it on port 9092 with its data in ./data
 run: build
@@ -205,6 +206,10 @@ k8s: build chart
 chaos: build
 	cd compat-tests && $(GO) run ./chaos -gregor $(CURDIR)/bin/gregor -brokers $(CHAOSBROKERS) -controllers $(CHAOSCONTROLLERS) -period 20s \
 		-clients $(CHAOSCLIENTS) -for $(CHAOSTIME) $(CHAOSFLAGS)
+
+## failover: what lost machines, stalled disks and broken links cost, in figures; needs root, see compat-tests/README.md
+failover: build
+	cd compat-tests && $(GO) run ./failover $(FAILOVER) -gregor $(CURDIR)/bin/gregor
 
 ## up: three brokers in containers, on ports 9092, 9192 and 9292
 up:

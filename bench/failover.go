@@ -24,7 +24,8 @@ type fault struct {
 var faults = []fault{
 	{name: "kill -9 of the leader", do: killed, undo: (*harness.Broker).Start},
 	{name: "kill -9 of leader and controller in one", do: killed, undo: (*harness.Broker).Start, controller: true},
-	{name: "SIGSTOP of the leader", do: signalled(syscall.SIGSTOP), undo: signalled(syscall.SIGCONT)},
+	{name: "SIGSTOP of the leader", do: frozen, undo: rebooted},
+	{name: "SIGSTOP of leader and controller in one", do: frozen, undo: rebooted, controller: true},
 	{name: "clean stop of the leader", do: (*harness.Broker).Stop, undo: (*harness.Broker).Start},
 }
 
@@ -33,8 +34,14 @@ func killed(n *harness.Broker) error {
 	return nil
 }
 
-func signalled(s syscall.Signal) func(*harness.Broker) error {
-	return func(n *harness.Broker) error { return syscall.Kill(n.Pid(), s) }
+// frozen stands in for a lost machine: the connections of the node stay open, and nothing responds.
+func frozen(n *harness.Broker) error { return syscall.Kill(n.Pid(), syscall.SIGSTOP) }
+
+// rebooted ends the frozen process, as the reboot of a lost machine does. A process that resumed after a short
+// pause would get a longer timeout from gregor's failure detector, and so delay the next measurement.
+func rebooted(n *harness.Broker) error {
+	n.Kill()
+	return n.Start()
 }
 
 // What the producer of the failover scenario does.

@@ -48,7 +48,7 @@ var scenarios = []scenario{
 	{number: "18", run: (*bench).sweep, uses: sharedClusters, limit: 4 * time.Minute},
 	{number: "19.2", run: (*bench).flushReplicated, uses: sharedClusters, limit: 3 * time.Minute},
 	{number: "16", run: (*bench).replicatedProduce, uses: sharedClusters, limit: 3 * time.Minute},
-	{number: "15", run: (*bench).failover, uses: sharedClusters, limit: 8 * time.Minute},
+	{number: "15", run: (*bench).failover, uses: sharedClusters, limit: 10 * time.Minute},
 	{number: "21", run: (*bench).securedSmallBatches, uses: ownBrokers, limit: 4 * time.Minute},
 	{number: "23", run: (*bench).compaction, uses: ownBrokers, limit: 4 * time.Minute},
 	{number: "24", run: (*bench).manyPartitionsFailover, uses: ownBrokers, limit: 6 * time.Minute},

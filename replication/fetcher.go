@@ -103,6 +103,8 @@ type followed struct {
 	leadersMark int64
 	failures    int   // in a row
 	err         error // the last of them
+	// early counts the failures in a row that did not raise the pause; see laggingTries.
+	early int
 }
 
 // fetchConfig is the replica.fetch.* keys.
@@ -115,6 +117,13 @@ type fetchConfig struct {
 // replica.fetch.backoff.ms. Most first failures are a leader that has yet to
 // hear that it is one, and producers wait for that.
 const firstBackoff = 10 * time.Millisecond
+
+// A new leader's metadata lags by some hundred milliseconds if its etcd member was lost together with the old
+// leader. Doubling pauses would double that wait, so the pause stays at its third step (40 ms) for laggingTries more.
+const (
+	laggingStep  = 2
+	laggingTries = 20
+)
 
 // loudAfter is how many failures of a partition in a row are nothing to tell an
 // operator: metadata that is on its way explains most of them.
@@ -589,11 +598,14 @@ func (f *fetcher) apply(ctx context.Context, n *followed, got *Fetched) {
 	defer f.mu.Unlock()
 	switch {
 	case f.parts[n.id] != n:
+	case errors.Is(err, kerr.UnknownLeaderEpoch) && n.failures == laggingStep && n.early < laggingTries:
+		n.err, n.early = err, n.early+1
+		f.postpone(n, f.cfg.pause(n.failures))
 	case err != nil:
 		n.err = err
 		f.delay(n)
 	default:
-		n.failures = 0
+		n.failures, n.early = 0, 0
 		if got.Err == nil && got.Diverging == nil {
 			n.leadersMark = got.HighWatermark
 		}

@@ -173,7 +173,7 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	counter(m.closedLarge.Load(), "connections_closed_total", closedHelp, "reason", "memory")
 	counter(m.ousted.Load(), "connections_closed_total", closedHelp, "reason", "room")
 	counter(m.closedRefresh.Load(), "connections_closed_total", closedHelp, "reason", "refresh")
-	counter(m.turnedAway.Load(), "connections_closed_total", closedHelp, "reason", "fenced")
+	counter(m.turnedAway.Load(), "connections_closed_total", closedHelp, "reason", "replaced")
 	counter(m.hanging.Load(), "connections_closed_total", closedHelp, "reason", "hanging")
 	counter(m.closedFaulty.Load(), "connections_closed_total", closedHelp, "reason", "error")
 	counter(m.refreshes.Load(), "metadata_refreshes_total", "Times that this broker prompted its clients to refresh their metadata, because another broker was lost.")

@@ -27,7 +27,7 @@ const (
 
 var (
 	errRefresh    = errors.New("the client is to refresh its metadata")
-	errTurnedAway = errors.New("this broker is fenced, and its metadata is out of date")
+	errTurnedAway = errors.New("this broker was replaced as leader, and its metadata is out of date")
 )
 
 // RefreshMetadata prompts the clients that are connected now to refresh their metadata, once for each connection.
@@ -42,8 +42,8 @@ func (s *Server) RefreshMetadata() {
 	s.o.Metrics.refreshes.Add(1)
 }
 
-// TurnAway sets whether the server sends clients to other brokers. Turn it on while the broker knows that it is fenced
-// and its metadata does not show that yet, because the broker cannot name the new leaders then. The server closes the
+// TurnAway sets whether the server sends clients to other brokers. Turn it on while other brokers replace this one and
+// its metadata does not show that yet, because the broker cannot name the new leaders then. The server closes the
 // connections that hang in a request, and each connection that asks for records, groups or the leaders of topics.
 // It continues to serve other nodes and admin tools. TurnAway does not block.
 func (s *Server) TurnAway(on bool) {

@@ -39,6 +39,7 @@ func (n *Node) newMonitor(o Options) {
 		Timeout:        func() time.Duration { return v.Duration("failure.detector.timeout.ms") },
 		SessionTimeout: v.Duration("broker.session.timeout.ms"),
 		Stalled:        func() bool { return n.controller.WriteStalls(v.Duration("log.dir.stall.timeout.ms")) },
+		DiskStalled:    func() bool { return n.partitions != nil && n.partitions.Stalled() },
 		SilentLeaders:  silentLeaders, Gone: n.memberGone, Changed: n.conditionChanged,
 	})
 	n.monitor.Register(n.calls)
@@ -58,7 +59,7 @@ func (n *Node) guard(v *config.Values) {
 
 // conditionChanged is told by the failure detector how this node stands, and must not block.
 func (n *Node) conditionChanged(c liveness.Condition) {
-	n.turnAway(c.Replaced)
+	n.turnAway(c.Replaced || c.Outdated)
 	n.alone.Store(c.Alone)
 }
 

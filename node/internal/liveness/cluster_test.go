@@ -44,6 +44,7 @@ type testNode struct {
 	calls *rpc.Router
 	// The rest is guarded by cluster.mu.
 	old, writesHang, readsHang, watchHangs bool
+	diskStalled                            bool
 	silentLeaders                          []int32
 	condition                              Condition
 	reopened, sent                         int
@@ -82,6 +83,7 @@ func (c *cluster) start(id int32, o controller.Options) {
 		Controller: n.c, NodeID: id, Candidate: !o.BrokerOnly, Calls: n.calls, SessionTimeout: session, Log: zerolog.Nop(),
 		Timeout:       func() time.Duration { return locked(c, &c.timeout) },
 		Stalled:       func() bool { return n.c.WriteStalls(stallLimit) },
+		DiskStalled:   func() bool { return locked(c, &n.diskStalled) },
 		SilentLeaders: func(time.Duration) []int32 { return locked(c, &n.silentLeaders) },
 		Gone:          func(context.Context, int32) {},
 		Changed:       func(now Condition) { c.set(func() { n.condition = now }) },

@@ -29,6 +29,8 @@ type Options struct {
 	SessionTimeout time.Duration
 	// Stalled says whether a metadata write of this node has waited too long.
 	Stalled func() bool
+	// DiskStalled says whether a log directory of this node hangs.
+	DiskStalled func() bool
 	// SilentLeaders lists the brokers that have owed this broker's fetchers a byte for that long.
 	SilentLeaders func(time.Duration) []int32
 	// Gone is as in PortWatch.

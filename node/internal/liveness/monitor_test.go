@@ -238,6 +238,24 @@ func TestStalledWrite(t *testing.T) {
 	}
 }
 
+// TestOutdatedNeedsBothStalls: a broker sends its clients away only if it can neither serve them nor name the new leaders.
+func TestOutdatedNeedsBothStalls(t *testing.T) {
+	inCluster(t, 3, func(_ *testing.T, c *cluster) {
+		n := c.nodes[3]
+		outdated := func() bool { return locked(c, &n.condition).Outdated }
+		c.set(func() { n.diskStalled = true })
+		c.never(time.Second, "outdated with current metadata", outdated)
+		c.set(func() { n.diskStalled = false })
+		c.cutFromStore(3)
+		c.createTopic(1, 2)
+		c.never(time.Second, "outdated with a sound disk", outdated)
+		c.set(func() { n.diskStalled = true })
+		c.between(0, 200*ms, "outdated", outdated)
+		c.heal()
+		c.between(0, 400*ms, "current again", not(outdated))
+	})
+}
+
 // TestStoreStandsForAll: nobody is to blame, also if some nodes reach the store again a little sooner than others.
 func TestStoreStandsForAll(t *testing.T) {
 	inCluster(t, 3, func(_ *testing.T, c *cluster) {

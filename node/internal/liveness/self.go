@@ -12,6 +12,9 @@ type Condition struct {
 	// Replaced says that another node knows this broker as failed, and this broker's metadata does not show
 	// that yet. Clients get outdated metadata here.
 	Replaced bool
+	// Outdated says that a log directory hangs, and that this broker's metadata stays behind that of other nodes,
+	// as when its etcd member is on the same disk. The broker cannot name the leaders that replace it.
+	Outdated bool
 	// Alone says that this broker has heard no other node for its limit.
 	Alone bool
 }
@@ -138,6 +141,7 @@ func (m *Monitor) noteCondition(img *metadata.Image, d time.Duration) {
 	}
 	now := Condition{Alone: cutOff && s.fence != 0 && s.quiet >= s.limit}
 	now.Replaced = s.behind >= replacedBeats && !now.Alone
+	now.Outdated = s.lag.beats >= replacedBeats && !now.Alone && m.o.DiskStalled()
 	if now != s.condition {
 		s.condition = now
 		m.o.Changed(now)

@@ -19,8 +19,9 @@ const (
 )
 
 const (
-	// hangingAfter is how long CloseHanging lets the requests in process take.
-	hangingAfter = 250 * time.Millisecond
+	// hangingAfter is how long CloseHanging lets the requests in process take. The new leaders should be known by
+	// then, because franz-go waits five seconds before it fetches metadata a second time.
+	hangingAfter = 750 * time.Millisecond
 	// closingTime is how long a client may take to close its side of a connection.
 	closingTime = 10 * time.Second
 )

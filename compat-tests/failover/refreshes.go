@@ -19,7 +19,7 @@ func refreshes(flags *flag.FlagSet) func(context.Context, *lab) error {
 	libraries := flags.String("clients", allLibraries, "the libraries")
 	return func(ctx context.Context, l *lab) (err error) {
 		const victim = voters + 1
-		c, err := l.newCluster(victim)
+		c, err := l.newCluster(victim, "balancer.mode=off")
 		if err != nil {
 			return err
 		}
@@ -49,11 +49,12 @@ func refreshes(flags *flag.FlagSet) func(context.Context, *lab) error {
 	}
 }
 
-// startUnprotectedClients starts producers without idempotence, which would hide a repeated request.
+// startUnprotectedClients starts producers without idempotence, which would hide a repeated request. They have few
+// requests in flight, because on a busy machine a longer queue would time out, and so cause duplicates of its own.
 func startUnprotectedClients(ctx context.Context, f *fleet, libraries []string) error {
 	settings := map[string][][]string{
 		"java":       {{"enable.idempotence=false"}},
-		"librdkafka": {{"acks=all", "linger.ms=0"}, {"acks=1", "linger.ms=0"}, {"acks=0", "linger.ms=0"}},
+		"librdkafka": {{"acks=all", "max.in.flight=5"}, {"acks=1", "max.in.flight=5"}, {"acks=0"}},
 		"franz-go":   {nil},
 	}
 	for _, library := range libraries {

@@ -131,20 +131,21 @@ func (b *broker) gapTo(other *broker) int64 {
 }
 
 // swap exchanges the smallest replica of a light broker for the replica of a heavy broker that closes most of their gap.
+// A broker above the high mark gets nothing in return.
 func (p *planner) swap(heavy, light *broker, on map[*broker][]replica) bool {
-	small := -1
+	small, smallSize := -1, int64(0)
 	for i, r := range on[light] {
-		if (small < 0 || r.Size < on[light][small].Size) && r.mayGoTo(heavy) && r.keepsRacks(heavy) && p.hasRoom(heavy, r.Size) {
-			small = i
+		if (small < 0 || r.Size < smallSize) && r.mayGoTo(heavy) && r.keepsRacks(heavy) && p.hasRoom(heavy, r.Size) {
+			small, smallSize = i, r.Size
 		}
 	}
-	if small < 0 {
+	if small < 0 && p.hasRoom(heavy, 0) {
 		return false
 	}
 	gap := heavy.gapTo(light)
 	large, best := -1, gap/20 // less is not worth two moves
 	for i, r := range on[heavy] {
-		gain := r.Size - on[light][small].Size
+		gain := r.Size - smallSize
 		if gain > best && gain <= gap/5*3 && r.mayGoTo(light) && r.keepsRacks(light) && p.hasRoom(light, r.Size) && p.staysLow(light, gain) {
 			large, best = i, gain
 		}
@@ -153,6 +154,11 @@ func (p *planner) swap(heavy, light *broker, on map[*broker][]replica) bool {
 		return false
 	}
 	p.move(on[heavy][large], light, ForBytes)
+	if small < 0 {
+		on[light] = append(on[light], on[heavy][large])
+		on[heavy] = slices.Delete(on[heavy], large, large+1)
+		return true
+	}
 	p.move(on[light][small], heavy, ForBytes)
 	on[heavy][large], on[light][small] = on[light][small], on[heavy][large]
 	return true

@@ -9,7 +9,7 @@ const (
 	// marginPercent is how far below the high mark optional moves leave a broker, so that it need not give replicas back soon.
 	marginPercent = 10
 	// maxRounds bounds how often the steps are repeated. One step can make room for an earlier one.
-	maxRounds = 5
+	maxRounds = 20
 )
 
 // Plan returns the moves that the cluster needs, and an obstacle for each replica that should move and cannot.

@@ -66,7 +66,7 @@ type Key struct {
 	// Own marks a key that Kafka does not have.
 	Own bool
 	// Tier is 1 for a key that has an effect. Other keys are accepted and described, but ignored: tier 2 is for
-	// features that are not implemented, 3 for tiered storage, and 4 for keys that have no meaning in gregor.
+	// features that are not implemented, 3 for Kafka's tiered storage plug-ins and threads, and 4 for keys that have no meaning in gregor.
 	Tier int
 	// Synonyms of a topic key are the broker keys that set its default, in order of precedence.
 	Synonyms []string

@@ -38,6 +38,7 @@ func (v *Values) checkRelations(at report) {
 		at(v.whichSet("log.cleaner.dedupe.buffer.size", "log.cleaner.threads"), "log.cleaner.dedupe.buffer.size must be at least 1MB per cleaner thread.")
 	}
 	v.checkCordoned(at)
+	v.checkRemoteDefaults(at)
 	if v.Origin("broker.mode").Level == StaticBroker && v.String("broker.mode") != "normal" {
 		at("broker.mode", "broker.mode is kept in the cluster's metadata and has no effect in a file: set it with gregor broker maintain or drain")
 	}

@@ -28,6 +28,13 @@ type ConfigRules struct {
 	Default func(t ConfigType, key string) string
 }
 
+func (rules ConfigRules) checkChange(old, next map[string]string) error {
+	if rules.ValidateChange == nil {
+		return nil
+	}
+	return rules.ValidateChange(old, next)
+}
+
 // check returns the error of configs that may not be, nil if they may.
 func (rules ConfigRules) check(r ConfigResource, configs map[string]string, changed []string) (*kerr.Error, string) {
 	if rules.Validate == nil {
@@ -106,8 +113,8 @@ func alterConfig(img *Image, env *Env, a ConfigAlteration, d *ConfigDecision) {
 		r.fail(err, message)
 		return
 	}
-	if validate := env.Rules.ValidateChange; validate != nil && a.Resource.Type == ConfigTopic {
-		if err := validate(old, next); err != nil {
+	if a.Resource.Type == ConfigTopic {
+		if err := env.Rules.checkChange(old, next); err != nil {
 			r.fail(kerr.InvalidConfig, err.Error())
 			return
 		}

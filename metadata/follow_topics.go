@@ -155,6 +155,10 @@ func updateShadow(img *Image, env *Env, t *Topic, s SourceTopic, d *TopicDecisio
 		if !checkShadowConfigs(env, &next, &d.Result) || maps.Equal(next.Configs, t.Configs) && !t.Gone && next.Unsigned == t.Unsigned {
 			return
 		}
+		if err := env.Rules.checkChange(t.Configs, next.Configs); err != nil {
+			d.Result.fail(kerr.InvalidConfig, err.Error())
+			return
+		}
 	}
 	d.Plan.Commit = []Change{putTopic(&next, count, next.Configs, t.Revision)}
 	if t.Configs[minISRKey] == next.Configs[minISRKey] {

@@ -12,7 +12,7 @@ type question struct {
 	degraded
 	disks                                                  [4]disk
 	kind                                                   byte
-	minISR                                                 uint8
+	minISR, bucket                                         uint8
 	isr, registered, active, alive, unclean, lost, foreign set
 	timedOut, drained                                      bool
 }
@@ -58,6 +58,9 @@ func (c *checker) facts(q question) metadata.Facts {
 		}
 		f.Ends[id] = end
 	}
+	if !c.without.tierFirst {
+		f.Tier = q.tierKey(q.bucket)
+	}
 	switch {
 	case c.without.stamp:
 		f.Foreign = nil
@@ -99,7 +102,7 @@ func (c *checker) decide(s *state, q question) {
 	q.minISR, q.lost, q.degraded = s.minISR, s.offline, s.degraded
 	q.part, q.registered, q.active, q.alive = s.part, 0b1110&^s.unregistered, 0b1110&^s.fenced&^s.offline, s.up
 	if s.part.isr&q.active == 0 {
-		q.history, q.disks = s.history, s.disks
+		q.history, q.disks, q.bucket = s.history, s.disks, s.bucket
 	}
 	a, known := c.answers[q]
 	if !known {
@@ -114,6 +117,7 @@ func (c *checker) decide(s *state, q question) {
 			s.kafka = old.leader
 		}
 		if s.leads() {
+			c.continueTier(s)
 			c.judgeElection(s, old, q)
 		}
 	}
@@ -132,6 +136,38 @@ func (c *checker) decide(s *state, q question) {
 		s.offline &= s.isr | s.elr // lane.go, othersHave
 	}
 	c.advance(s)
+}
+
+// tierKey is the key of a bucket that has a log, or nil if that is empty.
+func (h *history) tierKey(bucket uint8) *metadata.Tier {
+	if bucket == 0 {
+		return nil
+	}
+	return &metadata.Tier{Tiered: true, End: int64(h.length[bucket]), Epoch: int32(h.epoch[bucket])}
+}
+
+// continueTier is rule T3 at a new leader, and its judge.
+func (c *checker) continueTier(s *state) {
+	key, d := s.tierKey(s.bucket), &s.disks[s.leader]
+	if key == nil {
+		return
+	}
+	end := metadata.LogEnd{Epoch: int32(s.epoch[d.log]), Offset: int64(s.length[d.log])}
+	passes := key.ContinuedBy(end.Offset, int32(s.epoch[s.prefix(d.log, uint8(key.End))]))
+	if c.without.tierEpoch {
+		passes = !metadata.AheadOf(metadata.LogEnd{Epoch: key.Epoch, Offset: key.End}, end)
+	}
+	if !passes {
+		for _, id := range (s.replicas() & s.up &^ s.fenced &^ s.offline).ids() {
+			if s.has(s.disks[id].log, s.bucket) {
+				c.finding = "restarted: the leader begins at the bucket's end, although a replica that is up has the bucket's records"
+			}
+		}
+		*d, s.hw[s.leader] = disk{log: s.bucket, start: uint8(key.End)}, uint8(key.End)
+	}
+	if !s.has(d.log, s.bucket) {
+		c.finding = "bucket: the leader's log lacks records that were copied"
+	}
 }
 
 // follower is what the leader knows of it, at the time 100 and with a permitted lag of 10.

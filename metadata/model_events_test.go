@@ -86,9 +86,15 @@ func (c *checker) running(s *state, id uint8, to yield) {
 	if c.may&mayDegrade != 0 {
 		c.degrade(s, id, to)
 	}
-	if c.may&mayExpire != 0 && s.hw[id] > s.disks[id].start {
+	expirable := s.hw[id]
+	if c.may&mayTier != 0 { // rule T2
+		if expirable = min(expirable, s.length[s.bucket]); !s.has(s.disks[id].log, s.bucket) {
+			expirable = 0
+		}
+	}
+	if c.may&mayExpire != 0 && expirable > s.disks[id].start {
 		n := *s
-		n.disks[id].start, n.disks[id].noEpoch = s.hw[id], false
+		n.disks[id].start, n.disks[id].noEpoch = expirable, false
 		to("the committed records of %d expire", id, n)
 	}
 	if s.leads() && id != s.leader && !s.offline.has(id) {
@@ -156,6 +162,11 @@ func (c *checker) leading(s *state, to yield) {
 		n.disks[l].log, n.wrote = n.written, true
 		c.advance(&n)
 		to("%d appends a record", l, n)
+	}
+	if c.may&mayTier != 0 && s.hw[l] > s.length[s.bucket] {
+		n := *s
+		n.bucket = s.prefix(s.disks[l].log, s.hw[l])
+		to("%d copies the committed records to the bucket", l, n)
 	}
 	drained := true
 	for _, id := range s.order {

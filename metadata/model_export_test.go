@@ -13,6 +13,7 @@ type Facts struct {
 	// TimedOut says that unclean.recovery.timeout.ms is over for the replicas that are down.
 	TimedOut bool
 	Drained  bool
+	Tier     *Tier
 	Health   Health
 }
 
@@ -22,10 +23,13 @@ func (f *Facts) rules() rules {
 	}
 	return rules{
 		registered: among(f.Registered), active: among(f.Active), alive: among(f.Alive), lossy: among(f.Unclean), foreign: among(f.Foreign),
-		minISR: f.MinISR, common: true, ends: f.Ends, epochs: f.Epochs, health: f.Health,
+		minISR: f.MinISR, common: true, ends: f.Ends, epochs: f.Epochs, tier: f.Tier, health: f.Health,
 		recoveryWait: func(int32, []int32) bool { return !f.TimedOut },
 	}
 }
+
+// AheadOf is the comparison of two logs.
+func AheadOf(a, b LogEnd) bool { return a.aheadOf(b) }
 
 // Sweep is what the controller makes of a partition when brokers have changed.
 func (f *Facts) Sweep(p *Partition) *Partition { return p.reassess(f.rules()) }

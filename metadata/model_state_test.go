@@ -110,6 +110,8 @@ type state struct {
 	hw    [4]uint8
 	cut   [4]uint8 // with mayRestoreHot: the log before its last truncation in this run
 
+	bucket uint8 // the log that the bucket has
+
 	// offline are the brokers that are up and have lost the directory of the log.
 	up, fenced, unregistered, clean, offline set
 

@@ -30,6 +30,7 @@ const (
 	mayChangeMinISR
 	mayRestoreHot // a snapshot from the last run, with a tail that was truncated since
 	mayDegrade    // maintenance and stalled disks; also giving the partition back to its preferred leader
+	mayTier       // leaders copy committed records to the bucket, and records expire on disk only when they are there
 	// mayFail are all failures of brokers and disks that the promise covers.
 	mayFail = mayLoseDirectory - 1
 )
@@ -47,7 +48,7 @@ type scenario struct {
 
 // mutation switches single parts of the rules off, mostly by giving the controller wrong facts.
 type mutation struct {
-	stamp, asking, rankedFirst, rankedWait, timeout, forgetting, lastEpoch, caughtUp, drain bool
+	stamp, asking, rankedFirst, rankedWait, timeout, forgetting, lastEpoch, caughtUp, drain, tierFirst, tierEpoch bool
 }
 
 func check(t *testing.T, scenarios ...scenario) {
@@ -77,6 +78,7 @@ func TestModel(t *testing.T) {
 		{name: "stall", replicas: r2, records: 2, may: mayStall},
 		{name: "move", replicas: r1, moved: []int32{2}, records: 2, crashes: 1, may: mayKill | mayStall},
 		{name: "expiry", replicas: r2, records: 2, may: mayStop | mayKill | mayExpire},
+		{name: "tiered", replicas: r2, records: 2, may: mayKill | mayCutPower | mayExpire | mayTier},
 		{name: "unregistered", replicas: r2, records: 2, may: mayKill | mayCutPower | mayUnregister},
 		{name: "directory", replicas: r2, records: 2, may: mayKill | mayCutPower | mayLoseDirectory},
 		{name: "restored-metadata", replicas: r2, records: 2, may: mayKill | mayCutPower | mayRestoreMetadata},
@@ -96,6 +98,8 @@ func TestModel(t *testing.T) {
 			{name: "degraded-rf2-disks", replicas: r2, records: 2, may: disks | mayStop | mayStall | mayDegrade},
 			{name: "degraded-rf3-kill", replicas: r3, records: 1, crashes: 1, may: mayKill | mayCutPower | mayDegrade},
 			{name: "degraded-move", replicas: r2, moved: []int32{3, 2}, records: 2, may: mayDegrade},
+			{name: "rf2-tiered", replicas: r2, records: 3, may: mayFail | mayTier},
+			{name: "rf3-tiered", replicas: r3, records: 2, crashes: 3, may: mayFail | mayTier},
 			{name: "move-1-to-2", replicas: r1, moved: []int32{2}, records: 2, may: mayFail},
 			{name: "move-12-to-32", replicas: r2, moved: []int32{3, 2}, records: 2, crashes: 2, may: all},
 			{name: "move-123-to-23", replicas: r3, moved: []int32{2, 3}, records: 2, crashes: 2, may: all},
@@ -125,6 +129,8 @@ func TestModelWithout(t *testing.T) {
 		{name: "forgetting", without: mutation{forgetting: true}, minISR: 2, may: mayKill | mayUnregister, want: "no leader"},
 		{name: "last-epoch", without: mutation{lastEpoch: true}, minISR: 1, may: mayKill | mayExpire, want: "offsets"},
 		{name: "caught-up", without: mutation{caughtUp: true}, minISR: 2, may: mayStall, want: "flaps"},
+		{name: "tier-first", without: mutation{tierFirst: true}, minISR: 1, may: mayKill | mayCutPower | mayTier, want: "restarted"},
+		{name: "tier-epoch", without: mutation{tierEpoch: true}, minISR: 1, may: mayKill | mayCutPower | mayTier, want: "bucket"},
 		{name: "drain", without: mutation{drain: true}, minISR: 1, moved: []int32{2, 3}, want: "acks=1"},
 		{name: "drain-for-maintenance", without: mutation{drain: true}, minISR: 1, may: mayDegrade, want: "acks=1"},
 	} {

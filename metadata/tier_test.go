@@ -87,3 +87,19 @@ func TestATierKeyOutlivesItsTopicAndARestore(t *testing.T) {
 		t.Error("the key of the deleted topic stays")
 	}
 }
+
+// The stale log of broker 1 is ahead by its epoch. As leader it would begin again at 200, and 50 records would be lost.
+func TestAnElectionPrefersLogsThatContinueTheBucket(t *testing.T) {
+	all := []int32{1, 2}
+	f := metadata.Facts{
+		MinISR: 1, Registered: all, Active: all, Alive: all,
+		Ends:   map[int32]metadata.LogEnd{1: {Epoch: 6, Offset: 160}, 2: {Epoch: 5, Offset: 250}},
+		Epochs: map[int32][]metadata.EpochStart{1: {{Epoch: 5}, {Epoch: 6, Offset: 150}}, 2: {{Epoch: 5, Offset: 199}}},
+	}
+	for key, want := range map[metadata.Tier]int32{{End: 200, Epoch: 5, Tiered: true}: 2, {End: 200, Epoch: 5}: 1, {End: 300, Epoch: 5, Tiered: true}: 1} {
+		f.Tier = &key
+		if got := f.Sweep(&metadata.Partition{Leader: metadata.NoLeader, Replicas: all, LastKnownELR: all}).Leader; got != want {
+			t.Errorf("with the key %+v, broker %d leads", key, got)
+		}
+	}
+}

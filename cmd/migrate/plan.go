@@ -242,7 +242,7 @@ func (p *Plan) refuseMetadata() (problems []error) {
 		problems = append(problems, errors.New("the cluster is still on its way from ZooKeeper: finish that first"))
 	}
 	if tiered := p.tiered(); len(tiered) > 0 {
-		problems = append(problems, fmt.Errorf("these topics have records in tiered storage, which gregor does not have: %s. Set remote.log.copy.disable=true, which keeps new records here. When retention has removed the others, set remote.storage.enable=false with remote.log.delete.on.disable=true", list(tiered)))
+		problems = append(problems, fmt.Errorf("these topics have records in tiered storage, which gregor import cannot read: %s. Copy them with gregor follow instead. Or set remote.log.copy.disable=true, which keeps new records here. When retention has removed the others, set remote.storage.enable=false with remote.log.delete.on.disable=true", list(tiered)))
 	}
 	if settings := p.placeholders(); len(settings) > 0 {
 		problems = append(problems, fmt.Errorf("these dynamic settings have placeholders, which gregor resolves only in a node's file: %s. While Kafka runs, give them their values with kafka-configs.sh, or move them to the files", list(settings)))

@@ -55,7 +55,7 @@ func TestRefusals(t *testing.T) {
 	c.produce(c.cl, &kgo.Record{Topic: "cold", Value: []byte("far away")}, &kgo.Record{Topic: "warm", Value: []byte("here")})
 
 	refusedBy(t, exec.Command(bin, "import", s.file), "is in use: stop Kafka first")
-	refusedBy(t, exec.Command(bin, "import", s.file, "--dry-run"), "tiered storage, which gregor does not have: cold")
+	refusedBy(t, exec.Command(bin, "import", s.file, "--dry-run"), "tiered storage, which gregor import cannot read: cold")
 	if _, err := os.Stat(s.logs[0] + "-gregor"); err == nil {
 		t.Error("something was written beside a Kafka that runs")
 	}
@@ -63,7 +63,7 @@ func TestRefusals(t *testing.T) {
 	refused(t, bin, s.dir, "was not closed in order", s.file)
 	must(t, kafka.Start())
 	must(t, kafka.Stop())
-	refused(t, bin, s.dir, "tiered storage, which gregor does not have: cold", s.file)
+	refused(t, bin, s.dir, "tiered storage, which gregor import cannot read: cold", s.file)
 
 	// As docs/migration.md says.
 	must(t, kafka.Start())

@@ -29,6 +29,7 @@ func Rules(v *config.Values) metadata.ConfigRules {
 			}
 			return nil
 		},
+		ValidateChange: func(old, next map[string]string) error { return config.CheckTieredChange(v.Topic(old), v.Topic(next)) },
 		IsList: func(t metadata.ConfigType, key string) bool {
 			k := configKey(t, key)
 			return k != nil && k.Type == config.TypeList
@@ -99,7 +100,7 @@ func checkTopicConfigs(v *config.Values, configs map[string]string) error {
 		return fmt.Errorf("conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", c.MinCompactionLagMs, c.MaxCompactionLagMs)
 	}
 	if c.RemoteStorage {
-		return fmt.Errorf("Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.")
+		return v.CheckTiered(c)
 	}
 	return nil
 }

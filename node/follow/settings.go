@@ -25,14 +25,20 @@ const (
 	timestampDifferenceKey = "message.timestamp.difference.max.ms"
 	minISRKey              = "min.insync.replicas"
 	uncleanKey             = "unclean.leader.election.enable"
+	tieredKey              = "remote.storage.enable"
 )
 
 // settingsOf returns what is set for a shadow, and the keys of the source's topic that gregor does not take.
 func settingsOf(ours *config.Values, source source.Configs) (settings map[string]string, refused []string) {
 	settings = map[string]string{}
+	tiered := source.Values[tieredKey].Value == "true"
 	for key, c := range withTimestampKeys(source.Values) {
 		switch {
-		case slices.Contains(obsoleteKeys, key) || isTieredKey(key):
+		case slices.Contains(obsoleteKeys, key):
+		// A topic that is not tiered needs only the key that lets its shadow stop being tiered too.
+		case isTieredKey(key) && (!ours.AllowsTieredTopics() || !tiered && key != "remote.log.delete.on.disable"):
+		case key == tieredKey:
+			settings[key] = c.Value // also where it is a default of the source
 		case !counts(key, c, ours.TopicDefault(key)):
 		case config.ValidateTopicConfig(key, c.Value) == nil:
 			settings[key] = c.Value

@@ -39,3 +39,22 @@ func TestSettingsOfAShadow(t *testing.T) {
 		}
 	}
 }
+
+func TestSettingsOfATieredShadow(t *testing.T) {
+	ours, _, err := config.Build(config.Source{Lines: []config.Line{{Key: "remote.storage.url", Value: "file:///bucket"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	values := map[string]source.Config{
+		"remote.storage.enable": {Value: "true"}, "local.retention.ms": {Value: "60000", Origin: source.OfBroker},
+		"local.retention.bytes": {Value: "-2"}, "remote.log.delete.on.disable": {Value: "true", Origin: source.OfTopic},
+	}
+	want := map[string]string{"remote.storage.enable": "true", "local.retention.ms": "60000", "remote.log.delete.on.disable": "true"}
+	if got, _ := settingsOf(ours, source.Configs{Values: values}); !maps.Equal(got, want) {
+		t.Errorf("tiered: %v", got)
+	}
+	values["remote.storage.enable"] = source.Config{Value: "false", Origin: source.OfTopic}
+	if got, _ := settingsOf(ours, source.Configs{Values: values}); !maps.Equal(got, map[string]string{"remote.log.delete.on.disable": "true"}) {
+		t.Errorf("no longer tiered: %v", got)
+	}
+}

@@ -39,7 +39,10 @@ func (s *Service) warnings(ctx context.Context, img *metadata.Image, from *sourc
 	for _, t := range in.obstacles {
 		all = append(all, t.String()+" There is no cutover until then.")
 	}
-	all = slices.Concat(all, s.accessWarnings(link, in), tieredTopics(in.configs))
+	all = append(all, s.accessWarnings(link, in)...)
+	if !s.o.Config.AllowsTieredTopics() {
+		all = append(all, tieredTopics(in.configs)...)
+	}
 	if img.GaveLowProducerIDs() {
 		all = append(all, "Producers that have written to this cluster so far may have the ids of the source's. Restart them before the cutover.")
 	}
@@ -60,11 +63,11 @@ func fewerReplicas(topics []*source.Topic, brokers int) []string {
 	return []string{fmt.Sprintf("These topics get fewer replicas than they have at the source, only %d: %s. To keep theirs, start more brokers before you add the link.", brokers, some(names))}
 }
 
-// tieredTopics warns of the settings of tiered storage that are not copied. Defaults have no effect and do not count.
+// tieredTopics warns of the settings of tiered storage that a cluster without a bucket does not copy. Defaults have no effect and do not count.
 func tieredTopics(configs map[string]source.Configs) []string {
 	topics, keys := map[string]bool{}, map[string]bool{}
 	for topic, c := range configs {
-		tiered := c.Values["remote.storage.enable"].Value == "true"
+		tiered := c.Values[tieredKey].Value == "true"
 		for key, value := range c.Values {
 			if isTieredKey(key) && (ofTopic(value) || tiered && value.Origin != source.Default) {
 				topics[topic], keys[key] = true, true
@@ -75,6 +78,6 @@ func tieredTopics(configs map[string]source.Configs) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("These topics have tiered storage settings, which are not copied: %s (%s). This cluster stores all of their records on its "+
-		"local disks, including the records in the source's remote storage. Check the disk space, or leave the topics out with --topics.",
+		"local disks, including the records in the source's remote storage. Set remote.storage.url here, check the disk space, or leave the topics out with --topics.",
 		some(slices.Collect(maps.Keys(topics))), strings.Join(slices.Sorted(maps.Keys(keys)), ", "))}
 }

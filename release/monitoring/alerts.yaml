@@ -119,6 +119,12 @@ groups:
         annotations:
           summary: "{{ $value }} logs of {{ $labels.instance }} cannot be compacted"
           description: "These logs keep growing. The broker's log says why."
+      - alert: KafkaCopyToBucketFallsBehind
+        expr: gregor_tier_uncopied_seconds > 900
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has been behind with its copies to the bucket for more than 15 minutes"
+          description: "Tiered topics fill the disks in the meantime. This is normal while a large topic is first copied. Otherwise the broker's log says why."
       - alert: KafkaCertificateExpires
         expr: gregor_tls_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
         labels: {severity: warning}

@@ -114,6 +114,21 @@ tests:
               summary: Stray logs take more than 5% of the disk of /d on a:9644
               description: gregor never deletes directories that end with -stray. Remove those that you do not need.
   - interval: 1m
+    name: copies to the bucket that do not catch up
+    input_series:
+      - series: gregor_tier_uncopied_seconds{instance="a:9644"}
+        values: 0+60x30
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: KafkaCopyToBucketFallsBehind
+      - eval_time: 20m
+        alertname: KafkaCopyToBucketFallsBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a:9644"}
+            exp_annotations:
+              summary: a:9644 has been behind with its copies to the bucket for more than 15 minutes
+              description: Tiered topics fill the disks in the meantime. This is normal while a large topic is first copied. Otherwise the broker's log says why.
+  - interval: 1m
     name: a link that is behind, unless it is paused
     input_series:
       - series: gregor_follow_lag_seconds{instance="a:9644"}

@@ -100,7 +100,12 @@ func (l *lane) applyTiers(delta *metadata.Delta, img *metadata.Image) {
 }
 
 func (l *lane) applyTier(p *Partition, img *metadata.Image) {
-	if err := p.setTier(img.Tier(metadata.ID(p.id), p.index)); err != nil {
+	key := img.Tier(metadata.ID(p.id), p.index)
+	if key.IsTiered() && !p.Tier().IsTiered() && l.env.tiering == nil {
+		l.m.opts.Log.Error().Stringer("partition", p.TopicPartition()).
+			Msg("the partition is tiered, but this broker has no remote.storage.url: as leader it can neither read old records nor free its disk")
+	}
+	if err := p.setTier(key); err != nil {
 		l.m.opts.Log.Error().Err(err).Stringer("partition", p.TopicPartition()).Msg("cannot raise the log start to that of the tier key")
 	}
 }

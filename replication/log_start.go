@@ -9,7 +9,7 @@ func (p *Partition) announceStart() {
 	if err != nil {
 		return
 	}
-	start := log.LogStartOffset()
+	start := p.tierStart(log)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if start == p.announcedStart {

@@ -43,6 +43,8 @@ type Options struct {
 	// Connect makes the connection of one fetcher to a leader. Without it
 	// nothing is copied from other brokers.
 	Connect func(leader int32, clientID string) Leader
+	// Cold reads the records that only the bucket has. It is nil without a bucket. A node sets it to a tier.Reader.
+	Cold Cold
 	// Cores is how many cores the process may use, or 0 if that is not known. It decides the
 	// number of fetchers unless num.replica.fetchers is set.
 	Cores int
@@ -180,6 +182,7 @@ func New(o Options) *Manager {
 		offline: m.replicaOffline, isrChanges: new(ISRChanges), degraded: new(atomic.Pointer[metadata.Image]),
 		tiering: o.Tiering,
 	}
+	m.env.cold = o.Cold
 	if o.elapsed == nil {
 		began := o.Now()
 		m.env.elapsed = func() time.Duration { return o.Now().Sub(began) }

@@ -59,6 +59,7 @@ type Partition struct {
 	watches    *Watch
 	nStable    int // watches with BoundLastStable
 	listeners  []*listener
+	arrivals   []*func() // of OnArrival
 	lows       []*LowWatermarkWait
 	// announcedStart is the log start when announceStart last looked.
 	announcedStart int64
@@ -135,6 +136,7 @@ type environment struct {
 	movesOut, movesIn                *moveThrottle
 	isrChanges                       *ISRChanges
 	tiering                          Tiering // nil without a bucket
+	cold                             Cold    // likewise
 	source                           *fromSource
 }
 
@@ -731,8 +733,10 @@ type Snapshot struct {
 	LeaderEpoch, PartitionEpoch                 int32
 	IsLeader                                    bool
 	LogStart, HighWatermark, LastStable, LogEnd int64
-	Replicas, ISR                               []int32 // not to be changed
-	MinISR                                      int32
+	// LocalStart is the first offset on this replica's disk. It is above LogStart if the partition has cold records.
+	LocalStart    int64
+	Replicas, ISR []int32 // not to be changed
+	MinISR        int32
 	// RequiredISR is MinISR, but at most the replication factor.
 	RequiredISR int32
 	// Err is not nil when the replica cannot be used: KAFKA_STORAGE_ERROR or deleted. The offsets
@@ -749,7 +753,7 @@ func (p *Partition) Snapshot() Snapshot {
 	snap := Snapshot{
 		Leader: s.leader, LeaderEpoch: s.leaderEpoch, PartitionEpoch: s.partitionEpoch, IsLeader: p.isLeader(),
 		Replicas: s.replicas, ISR: s.isr.Committed, MinISR: s.minISR, RequiredISR: s.requiredISR(),
-		LogStart: Unknown, HighWatermark: Unknown, LastStable: Unknown, LogEnd: Unknown,
+		LogStart: Unknown, LocalStart: Unknown, HighWatermark: Unknown, LastStable: Unknown, LogEnd: Unknown,
 	}
 	log, err := p.usable()
 	if err != nil {
@@ -758,7 +762,8 @@ func (p *Partition) Snapshot() Snapshot {
 	}
 	// Read the offsets from the smallest to the largest, so that they stay in order during a
 	// concurrent append.
-	snap.LogStart = log.LogStartOffset()
+	snap.LogStart = p.tierStart(log)
+	snap.LocalStart = max(log.LogStartOffset(), snap.LogStart)
 	snap.LastStable = log.LastStableOffset()
 	snap.HighWatermark = max(p.highWatermark(), snap.LastStable)
 	snap.LogEnd = max(log.LogEndOffset(), snap.HighWatermark)

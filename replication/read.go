@@ -68,7 +68,7 @@ func nothingRead() ReadResult {
 // Read returns batches from an offset on up to the bound of the reader.
 //
 // Errors: OFFSET_OUT_OF_RANGE, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH,
-// KAFKA_STORAGE_ERROR, UNKNOWN_TOPIC_OR_PARTITION.
+// KAFKA_STORAGE_ERROR, UNKNOWN_TOPIC_OR_PARTITION, and Pending if a consumer's records are being loaded from the bucket.
 func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	if p.Stalled() {
 		return nothingRead(), errStalled
@@ -79,7 +79,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	if err != nil {
 		return nothingRead(), err
 	}
-	res := p.offsets(log)
+	res := p.offsets(log, o.ReplicaID)
 	if o.LastFetchedEpoch != NoEpoch {
 		if res.Diverging, err = p.diverging(log, o); err != nil || res.Diverging != nil {
 			return res, err
@@ -95,7 +95,12 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	}
 	upTo := res.end(BoundOf(o.ReplicaID, o.Isolation))
 	reading := p.dirHealth.Load().begin()
-	res.Slice, err = log.Read(o.Offset, o.MaxBytes, upTo, o.MinOneBatch)
+	fromBucket := false
+	if o.ReplicaID < 0 {
+		res.Slice, res.Aborted, fromBucket, err = p.readWithCold(log, o.Offset, o.MaxBytes, upTo, o.MinOneBatch)
+	} else {
+		res.Slice, err = log.Read(o.Offset, o.MaxBytes, upTo, o.MinOneBatch)
+	}
 	if reading.end(); err != nil {
 		if o.ReplicaID < 0 && o.Offset > res.LogEndOffset && p.isLeader() && p.isIsolated() {
 			// A new leader may have what this one lacks. A consumer that is told that its position
@@ -110,7 +115,9 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 			res.Slice.Release()
 			res.Slice = storage.Slice{}
 		}
-	} else if o.Isolation == 1 && res.Slice.Len > 0 {
+	} else if o.Isolation != 1 {
+		res.Aborted = nil
+	} else if res.Slice.Len > 0 && !fromBucket {
 		res.Aborted, err = res.Slice.Aborted()
 	}
 	if err != nil {
@@ -150,13 +157,21 @@ func (p *Partition) readable(epoch int32, allowFollower bool) (*storage.Log, err
 
 // offsets reads the offsets from the smallest to the largest, so that they stay in order during
 // concurrent appends.
-func (p *Partition) offsets(log *storage.Log) ReadResult {
+func (p *Partition) offsets(log *storage.Log, replicaID int32) ReadResult {
 	res := ReadResult{PreferredReplica: -1}
-	res.LogStartOffset = log.LogStartOffset()
+	res.LogStartOffset = p.startFor(log, replicaID)
 	res.LastStableOffset = log.LastStableOffset()
 	res.HighWatermark = max(p.highWatermark(), res.LastStableOffset)
 	res.LogEndOffset = max(log.LogEndOffset(), res.HighWatermark)
 	return res
+}
+
+// startFor is the log start that a reader is told. Followers copy only what is on disk.
+func (p *Partition) startFor(log *storage.Log, replicaID int32) int64 {
+	if replicaID >= 0 {
+		return log.LogStartOffset()
+	}
+	return p.tierStart(log)
 }
 
 // end is the offset below which a reader may read.
@@ -173,16 +188,21 @@ func (r *ReadResult) end(b Bound) int64 {
 
 // diverging compares the reader's last epoch with the log, see Diverges.
 func (p *Partition) diverging(log *storage.Log, o ReadOptions) (*EpochEnd, error) {
-	var ends EpochEnd
+	var (
+		ends EpochEnd
+		err  error
+	)
 	if o.ReplicaID >= 0 {
 		ends = p.epochEndForReplica(log, o.LastFetchedEpoch, o.Offset)
 	} else {
-		ends = p.epochEnd(log, o.LastFetchedEpoch)
+		ends, err = p.epochEndWithCold(log, o.LastFetchedEpoch)
 	}
 	switch {
+	case err != nil:
+		return nil, err
 	case ends == noEpochEnd:
 		return nil, fmt.Errorf("%w: the end of epoch %d is not known", kerr.OffsetOutOfRange, o.LastFetchedEpoch)
-	case o.Offset < log.LogStartOffset():
+	case o.Offset < p.startFor(log, o.ReplicaID):
 		return nil, fmt.Errorf("%w: %d is below the log start", kerr.OffsetOutOfRange, o.Offset)
 	case Diverges(ends, o.LastFetchedEpoch, o.Offset):
 		return &ends, nil
@@ -270,7 +290,7 @@ func (p *Partition) progressed(o ReadOptions, logEnd int64) (late bool, err erro
 // ReadBytes copies whole batches from offset on up to the log end, about maxBytes of them but at
 // least one if there is any. It appends them to dst and also returns the offset after them.
 // Coordinators load their state this way. It reads whatever is in the log, committed or not, from
-// any replica.
+// any replica. Below the local log start of a tiered partition it reads the bucket, and may return Pending.
 func (p *Partition) ReadBytes(dst []byte, offset int64, maxBytes int) (batches []byte, next int64, err error) {
 	p.role.RLock()
 	defer p.role.RUnlock()
@@ -278,7 +298,11 @@ func (p *Partition) ReadBytes(dst []byte, offset int64, maxBytes int) (batches [
 	if err != nil {
 		return dst, offset, err
 	}
-	return readWhole(log, dst, offset, maxBytes, log.LogEndOffset())
+	slice, _, _, err := p.readWithCold(log, offset, maxBytes, log.LogEndOffset(), true)
+	if err != nil {
+		return dst, offset, err
+	}
+	return appendWhole(dst, &slice, offset)
 }
 
 // Special timestamps of ListOffsets.
@@ -312,6 +336,7 @@ var notListed = ListedOffset{Timestamp: Unknown, Offset: Unknown, LeaderEpoch: N
 // A leader whose high watermark is still below the start of its epoch does not know yet how far its
 // predecessor had committed. For the latest offset and for offsets beyond the watermark, the result
 // is then OFFSET_NOT_AVAILABLE rather than an offset lower than one returned before (KIP-207).
+// A search by time returns Pending while it waits for the bucket.
 func (p *Partition) ListOffset(ts int64, o ListOptions) (ListedOffset, error) {
 	p.role.RLock()
 	defer p.role.RUnlock()
@@ -320,7 +345,7 @@ func (p *Partition) ListOffset(ts int64, o ListOptions) (ListedOffset, error) {
 	if err != nil {
 		return notListed, err
 	}
-	at := p.offsets(log)
+	at := p.offsets(log, o.ReplicaID)
 	var lagging error
 	if o.ReplicaID < 0 && p.isLeader() && (at.HighWatermark < p.state.epochStart || p.isIsolated()) {
 		lagging = kerr.OffsetNotAvailable
@@ -333,14 +358,18 @@ func (p *Partition) ListOffset(ts int64, o ListOptions) (ListedOffset, error) {
 	case TimestampLatest:
 		return ListedOffset{Unknown, upTo, p.state.leaderEpoch}, lagging
 	case TimestampEarliest, TimestampEarliestLocal:
+		start := at.LogStartOffset
 		if o.ReplicaID >= 0 { // a follower that begins here needs the epoch of the record before
-			return ListedOffset{Unknown, at.LogStartOffset, log.EpochAt(at.LogStartOffset - 1)}, nil
+			return ListedOffset{Unknown, start, log.EpochAt(start - 1)}, nil
 		}
-		return ListedOffset{Unknown, at.LogStartOffset, log.EpochAt(at.LogStartOffset)}, nil
+		if ts == TimestampEarliestLocal {
+			start = max(start, log.LogStartOffset())
+		}
+		return ListedOffset{Unknown, start, p.startEpoch(log, start)}, nil
 	case TimestampLatestTiered, TimestampEarliestPendingUpload:
-		return notListed, nil // there is no tiered storage
+		return p.copiedOffset(log, ts), nil
 	}
-	found, ok, err := searchTime(log, ts, at.LogEndOffset)
+	found, ok, err := p.searchTime(log, ts, at.LogEndOffset)
 	switch {
 	case err != nil:
 		return notListed, err
@@ -350,15 +379,9 @@ func (p *Partition) ListOffset(ts int64, o ListOptions) (ListedOffset, error) {
 	return notListed, lagging // where this log has none, a new leader's may
 }
 
-func searchTime(log *storage.Log, ts, upTo int64) (storage.TimestampOffset, bool, error) {
-	if ts == TimestampMax {
-		return log.MaxTimestampOffset()
-	}
-	return log.OffsetForTimestamp(ts, upTo)
-}
-
 // EpochEnd serves OffsetForLeaderEpoch (KIP-101, KIP-279): it returns the largest epoch not above the
-// requested epoch, and that epoch's end offset; -1 and -1 when they are not known.
+// requested epoch, and that epoch's end offset; -1 and -1 when they are not known. For an epoch that ended in
+// the cold records, it returns Pending while it waits for the bucket.
 func (p *Partition) EpochEnd(currentLeaderEpoch, epoch int32) (EpochEnd, error) {
 	p.role.RLock()
 	defer p.role.RUnlock()
@@ -366,7 +389,7 @@ func (p *Partition) EpochEnd(currentLeaderEpoch, epoch int32) (EpochEnd, error) 
 	if err != nil {
 		return noEpochEnd, err
 	}
-	return p.epochEnd(log, epoch), nil
+	return p.epochEndWithCold(log, epoch)
 }
 
 // ActiveProducers lists the producers the log remembers; only the leader is asked.
@@ -386,6 +409,11 @@ func readWhole(log *storage.Log, dst []byte, offset int64, maxBytes int, upTo in
 	if err != nil {
 		return dst, offset, err
 	}
+	return appendWhole(dst, &slice, offset)
+}
+
+// appendWhole appends the whole batches of a slice that was read at offset to dst, and releases the slice.
+func appendWhole(dst []byte, slice *storage.Slice, offset int64) (_ []byte, next int64, err error) {
 	defer slice.Release()
 	begin := len(dst)
 	if dst, err = slice.AppendTo(dst); err != nil {

@@ -129,6 +129,16 @@ func (l *Log) segmentLimit(s *segment) int64 {
 	return s.size.Load()
 }
 
+// FirstRecord returns the first record of a batch from elsewhere for which match says yes, within the limits on memory that the
+// log's own batches have. As in the log, a batch that nobody can read has no records.
+func (l *Log) FirstRecord(b protocol.Batch, match func(offset, ts int64) bool) (TimestampOffset, bool, error) {
+	first, found, err := l.inflater.firstRecord(b, match)
+	if isUnreadable(err) {
+		return TimestampOffset{}, false, nil
+	}
+	return first, found, err
+}
+
 // firstRecord returns the first record of a batch for which match says yes. It unpacks the batch no further than that.
 func (in *inflater) firstRecord(b protocol.Batch, match func(offset, ts int64) bool) (first TimestampOffset, found bool, err error) {
 	err = in.walk(b, decompressLimit, func(r *protocol.RecordStream) error {

@@ -32,6 +32,14 @@ type Slice struct {
 	log *Log
 	// segs are the log's segments as they were when it was read.
 	segs []*segment
+	// released is that of MemorySlice.
+	released func()
+}
+
+// MemorySlice returns a slice of batches that come from no log. Release calls released. Aborted must not be called: whoever has the
+// batches also knows their transactions.
+func MemorySlice(batches []byte, released func()) Slice {
+	return Slice{Mem: batches, Len: len(batches), released: released}
 }
 
 // File is the file that holds the bytes when Mem is nil. Its Fd may be vfs.NoFd; then AppendTo or Fill is the way.
@@ -84,5 +92,9 @@ func (s *Slice) Release() {
 	if s.h != nil {
 		s.h.release()
 		s.h = nil
+	}
+	if s.released != nil {
+		s.released()
+		s.released = nil
 	}
 }

@@ -79,6 +79,10 @@ func (f *Call) readPartition(e *entry, res *result) error {
 		ReplicaID: f.replicaID, BrokerEpoch: f.brokerEpoch, LogStart: e.logStart, Turn: f.turn,
 		AllowFollower: f.req.Version >= 11, Rack: f.req.Rack,
 	})
+	if err != nil && replication.IsPending(err) {
+		// The partition has no records yet, and the other partitions do not wait for it. Their arrival makes its watch ready.
+		err = nil
+	}
 	f.hurry = f.hurry || err != nil || res.Diverging != nil || res.PreferredReplica >= 0
 	return err
 }

@@ -1,6 +1,8 @@
 package handler
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,12 +18,12 @@ import (
 //     greatest timestamp (v7, KIP-734), -4 the start of what is on local disk
 //     (v8, KIP-405), -5 the end of what is tiered (v9, KIP-1005), -6 the start
 //     of what is to be tiered yet (v11, KIP-1023). One the version does not
-//     have is UNSUPPORTED_VERSION. There is no tiered storage: -4 is -2, and
-//     -5 and -6 are answered with -1.
+//     have is UNSUPPORTED_VERSION. For a topic that is not tiered, -4 is -2,
+//     and -5 and -6 are answered with -1.
 //   - v2 brought the isolation level (KIP-98), v4 the leader epoch (KIP-320),
 //     v5 OFFSET_NOT_AVAILABLE, which v4 and older read as
 //     LEADER_NOT_AVAILABLE (KIP-207), v6 is flexible, v10 brought the timeout
-//     for tiered look-ups, which none of ours needs.
+//     for lookups in the bucket. Those of one request run at the same time.
 //   - A partition that is asked for twice is answered once, with
 //     INVALID_REQUEST.
 func listOffsets(b *Broker, r *Request) (kmsg.Response, error) {
@@ -33,6 +35,7 @@ func listOffsets(b *Broker, r *Request) (kmsg.Response, error) {
 			asked[storage.TopicPartition{Topic: t.Topic, Partition: p.Partition}]++
 		}
 	}
+	var pending []func() error
 	for _, t := range req.Topics {
 		rt := kmsg.NewListOffsetsResponseTopic()
 		rt.Topic = t.Topic
@@ -49,12 +52,24 @@ func listOffsets(b *Broker, r *Request) (kmsg.Response, error) {
 				asked[tp] = 0
 				err = kerr.InvalidRequest
 			}
+			if topic, partition := len(resp.Topics), len(rt.Partitions); replication.IsPending(err) {
+				pending = append(pending, func() error {
+					found, err := b.listOffset(req, tp, p)
+					resp.Topics[topic].Partitions[partition] = listedPartition(req.Version, p.Partition, found, err)
+					return err
+				})
+			}
 			rt.Partitions = append(rt.Partitions, listedPartition(req.Version, p.Partition, found, err))
 		}
 		if len(rt.Partitions) > 0 {
 			resp.Topics = append(resp.Topics, rt)
 		}
 	}
+	timeout := time.Duration(0)
+	if req.Version >= 10 {
+		timeout = time.Duration(req.TimeoutMillis) * time.Millisecond
+	}
+	b.awaitBucket(r, timeout, pending)
 	return resp, nil
 }
 

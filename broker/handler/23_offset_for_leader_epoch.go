@@ -16,25 +16,33 @@ import (
 // names the largest epoch that is not above the one asked for; -1 and -1 when
 // the log does not know. v2 brought the current leader epoch (KIP-320), v3 the
 // replica id, v4 is flexible. Whoever asks gets the same answer, from the
-// leader only.
+// leader only. For an epoch that ended in the bucket, the response waits for the
+// bucket's list of objects.
 func offsetForLeaderEpoch(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.OffsetForLeaderEpochRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	var news leaders.Wait
 	defer news.End()
+	var pending []func() error
 	for _, t := range req.Topics {
 		rt := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		rt.Topic = t.Topic
-		for _, q := range t.Partitions {
-			rp := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-			rp.Partition = q.Partition
-			end, err := b.epochEnd(r, &news, req.ReplicaID, t.Topic, q)
-			rp.ErrorCode = protocol.Code(err)
-			rp.LeaderEpoch, rp.EndOffset = end.Epoch, end.EndOffset
-			rt.Partitions = append(rt.Partitions, rp)
+		rt.Partitions = make([]kmsg.OffsetForLeaderEpochResponseTopicPartition, len(t.Partitions))
+		for i, q := range t.Partitions {
+			rp := &rt.Partitions[i]
+			*rp = kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
+			look := func() error {
+				end, err := b.epochEnd(r, &news, req.ReplicaID, t.Topic, q)
+				rp.Partition, rp.ErrorCode, rp.LeaderEpoch, rp.EndOffset = q.Partition, protocol.Code(err), end.Epoch, end.EndOffset
+				return err
+			}
+			if replication.IsPending(look()) {
+				pending = append(pending, look)
+			}
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
+	b.awaitBucket(r, 0, pending)
 	return resp, nil
 }
 

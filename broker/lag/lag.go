@@ -42,7 +42,8 @@ func EndOf(topic string, partition int32) Position { return Position{topic, part
 type Unread struct {
 	// End is the high watermark.
 	End int64 `json:"end"`
-	// Timestamp is that of the first record from the position on. It is nil if there is no record.
+	// Timestamp is that of the first record from the position on. It is nil if there is no record, and
+	// negative if the time is not known.
 	Timestamp *int64 `json:"at,omitempty"`
 }
 

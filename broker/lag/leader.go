@@ -2,6 +2,7 @@ package lag
 
 import (
 	"context"
+	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -14,15 +15,33 @@ const (
 	recordBytes = 16 << 20
 	// mostMarkers is how many batches without records are passed. The next one counts as a record.
 	mostMarkers = 64
+	// bucketWait is how long one question waits for the times of cold records. The times that are missing then are unknown.
+	bucketWait = 500 * time.Millisecond
 )
 
 // Answer looks up positions in the partitions that this broker leads. The results for other
 // partitions are nil.
 func (m Meter) Answer(ctx context.Context, positions []Position) []*Unread {
 	found, r := make([]*Unread, len(positions)), &timeReader{budget: recordBytes}
+	var pending []func() error
 	for i, at := range positions {
-		if p, err := m.Partitions.Partition(at.Topic, at.Partition); err == nil && ctx.Err() == nil {
-			found[i] = r.unread(p, at.Offset)
+		p, err := m.Partitions.Partition(at.Topic, at.Partition)
+		if err != nil || ctx.Err() != nil {
+			continue
+		}
+		look := func() (err error) {
+			found[i], err = r.unreadWithCold(p, at.Offset)
+			return err
+		}
+		if replication.IsPending(look()) {
+			pending = append(pending, look)
+		}
+	}
+	if len(pending) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, bucketWait)
+		defer cancel()
+		for _, look := range pending {
+			_ = replication.Await(ctx, look) // the result says that the time is unknown
 		}
 	}
 	return found
@@ -33,13 +52,28 @@ type timeReader struct {
 	buffer []byte
 }
 
-func (r *timeReader) unread(p *replication.Partition, offset int64) *Unread {
+// unreadWithCold takes the time of a cold record from its object's footer, so that a scrape loads no records. With an error, the
+// result has the end of the partition and no time.
+func (r *timeReader) unreadWithCold(p *replication.Partition, offset int64) (*Unread, error) {
 	state := p.Snapshot()
 	if !state.IsLeader || state.Err != nil {
-		return nil
+		return nil, nil
 	}
-	u := &Unread{End: state.HighWatermark}
 	offset = max(offset, state.LogStart)
+	if offset >= state.LocalStart {
+		return r.unread(p, offset, state.HighWatermark), nil
+	}
+	at, isCold, err := p.ColdTime(offset)
+	if err != nil {
+		at = -1
+	} else if !isCold {
+		return r.unread(p, offset, state.HighWatermark), nil
+	}
+	return &Unread{End: state.HighWatermark, Timestamp: &at}, err
+}
+
+func (r *timeReader) unread(p *replication.Partition, offset, end int64) *Unread {
+	u := &Unread{End: end}
 	for passed := 0; offset < u.End && u.Timestamp == nil; passed++ {
 		read, err := p.Read(replication.ReadOptions{
 			Offset: offset, MaxBytes: 1, MinOneBatch: true, ReplicaID: -1, CurrentLeaderEpoch: replication.NoEpoch, LastFetchedEpoch: replication.NoEpoch,

@@ -46,7 +46,7 @@ const (
 	NotStored
 	// ResponseLost carries the call out, and then fails it with ErrUnavailable.
 	ResponseLost
-	// ShortRange ends the response to a Get early, which the caller sees as ErrShort.
+	// ShortRange ends the response to a Get early, which the caller sees as both ErrShort and ErrUnavailable.
 	ShortRange
 	// Damaged changes one bit of the bytes that a Get returns.
 	Damaged
@@ -146,7 +146,7 @@ func (f *Faulty) Get(ctx context.Context, name string, offset, length int64) ([]
 		}
 		switch fault {
 		case ShortRange:
-			return fmt.Errorf("get %s: %w: received %d of %d bytes", name, ErrShort, length/2, length)
+			return fmt.Errorf("get %s: %w: %w: received %d of %d bytes", name, ErrUnavailable, ErrShort, length/2, length)
 		case Damaged:
 			content[len(content)/2] ^= 1
 		}

@@ -48,6 +48,7 @@ var (
 	// ErrNotFound means that the bucket responded, and has no such object.
 	ErrNotFound = errors.New("the object does not exist")
 	// ErrShort means that a Get received fewer bytes than it asked for: the object or the response ends too early.
+	// If it was the response, the error also wraps ErrUnavailable.
 	ErrShort = errors.New("the object ends before the requested range")
 	// ErrNoBucket means that the bucket, or the directory of a file:// URL, does not exist.
 	ErrNoBucket = errors.New("the bucket does not exist")

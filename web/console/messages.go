@@ -356,9 +356,12 @@ func (v *visit) recordAt(t *metadata.Topic) (*record, span, error) {
 	case offset < p.start || offset >= p.end:
 		return nil, within, &failure{http.StatusNotFound, "The partition has no such offset now. It goes from " + number(p.start) + " to " + number(p.end-1) + "."}
 	}
-	r, _, err := s.next()
+	r, more, err := s.next()
 	if r == nil && err == nil {
 		err = s.streamError()
+	}
+	if r == nil && err == nil && more {
+		err = &failure{http.StatusServiceUnavailable, "The record is still being loaded. Reload the page."}
 	}
 	if slices.ContainsFunc(p.tooLarge, func(batch span) bool { return batch.Start <= offset && offset < batch.End }) {
 		err = &failure{http.StatusUnprocessableEntity, "This record's batch is too large for the console after decompression. Read the record with gregor consume."}

@@ -22,9 +22,11 @@ func (s span) Count() int64 { return s.End - s.Start }
 const (
 	atEnd   = -1
 	atStart = -2
+	// atLocalStart is the first offset on disk. The records of a tiered topic before it are in the bucket.
+	atLocalStart = -4
 )
 
-const listOffsetsVersion = 7
+const listOffsetsVersion = 8
 
 // offsetsAt asks the leaders for the offsets of partitions at times. Those that nobody can
 // tell are missing from the answer.

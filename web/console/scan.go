@@ -83,9 +83,14 @@ const (
 	fetchVersion                               = 12
 	// readers is how many partitions are read at a time.
 	readers = 8
+	// bucketWait is how long one fetch waits for records that are in the bucket.
+	bucketWait = 250 * time.Millisecond
 )
 
 var errHeld = errors.New("the records of all partitions together take too much memory; choose one partition")
+
+// errLoading means that the scan's time ran out while the broker was loading records from the bucket.
+var errLoading = errors.New("the records are still being loaded from the bucket")
 
 // place is where the stream goes on later.
 func (t *stream) place(back bool) int64 {
@@ -210,6 +215,11 @@ func (s *scan) read(t *stream) {
 		} else {
 			t.err = s.readOn(t)
 		}
+		if errors.Is(t.err, errLoading) {
+			t.err = nil // the stream is not done, so the page ends with a link to the next one
+			s.v.notice("Older records are still being loaded from the bucket.")
+			return
+		}
 		if s.stopped() {
 			return
 		}
@@ -235,6 +245,7 @@ func (s *scan) readBack(t *stream) error {
 	from, most := max(t.start, t.next-t.window), s.windowBytes()
 	records, reached, size, err := s.window(t, t.start, from, t.next, most)
 	if err != nil {
+		s.release(t)
 		return err
 	}
 	if reached < t.next && t.window > 1 {
@@ -299,14 +310,35 @@ func (s *scan) window(t *stream, least, from, to int64, most int) (records []rec
 	return records, min(reached, to), size, nil
 }
 
-// fetch asks the leader for records from an offset on.
+// fetch returns records from an offset on, and nothing only if there are none. A leader also responds with nothing while it loads
+// records from the bucket, and then fetch waits.
 func (s *scan) fetch(of partition, offset int64, most int) ([]byte, error) {
+	batches, end, err := s.fetchOnce(of, offset, most, 0)
+	if err != nil || len(batches) > 0 || offset >= end {
+		return batches, err
+	}
+	localStart, known := s.v.offsetsAt(map[partition]int64{of: atLocalStart})[of]
+	if !known {
+		return nil, errNoSpan
+	}
+	for offset < localStart && len(batches) == 0 && err == nil {
+		if s.stopped() {
+			return nil, errLoading
+		}
+		batches, _, err = s.fetchOnce(of, offset, most, bucketWait)
+	}
+	return batches, err
+}
+
+// fetchOnce asks the leader for records from an offset on. It also returns the high watermark.
+func (s *scan) fetchOnce(of partition, offset int64, most int, wait time.Duration) (batches []byte, end int64, _ error) {
 	leader, _ := s.v.img.Topic(of.Topic).LeaderOf(of.ID)
 	if leader < 0 {
-		return nil, errors.New("it has no leader")
+		return nil, 0, errors.New("it has no leader")
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.MaxBytes, req.SessionEpoch = fetchVersion, int32(most), -1
+	req.MinBytes, req.MaxWaitMillis = 1, int32(wait.Milliseconds())
 	topic, part := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
 	topic.Topic = of.Topic
 	part.Partition, part.FetchOffset, part.PartitionMaxBytes = of.ID, offset, int32(most)
@@ -314,20 +346,20 @@ func (s *scan) fetch(of partition, offset int64, most int) ([]byte, error) {
 	req.Topics = append(req.Topics, topic)
 	resp, err := ask[*kmsg.FetchResponse](s.v, leader, req)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	if err := failed(resp.ErrorCode, nil); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			s.mu.Lock()
 			s.bytes += int64(len(p.RecordBatches))
 			s.mu.Unlock()
-			return p.RecordBatches, failed(p.ErrorCode, nil)
+			return p.RecordBatches, p.HighWatermark, failed(p.ErrorCode, nil)
 		}
 	}
-	return nil, errors.New("the response has no records")
+	return nil, 0, errors.New("the response has no records")
 }
 
 // unpack appends the records of a batch that are within [from, to), and says how much memory

@@ -191,7 +191,7 @@ func addTimes(p *replication.Partition, s storage.ProducerState, o *txn.Open) er
 			oldest = b.MaxTimestamp()
 		}
 	}, func() bool { return marked || s.CoordinatorEpoch < 0 })
-	if !marked && (s.CoordinatorEpoch >= 0 || whole && p.Snapshot().LogStart > 0) {
+	if !marked && (s.CoordinatorEpoch >= 0 || whole && p.Snapshot().LocalStart > 0) {
 		o.AfterMs = oldest - 1 // its last marker is out of reach
 	}
 	return err
@@ -199,8 +199,9 @@ func addTimes(p *replication.Partition, s storage.ProducerState, o *txn.Open) er
 
 // readBack visits a log before an offset in pieces: the last piece first, and each from its beginning. It ends
 // when enough says so after a piece, or when much is read. whole says that it has come to the log's start.
+// That is the start on disk: a reconciliation must not depend on the bucket, and treats cold records like expired ones.
 func readBack(p *replication.Partition, end int64, visit func(protocol.Batch), enough func() bool) (whole bool, _ error) {
-	start := p.Snapshot().LogStart
+	start := p.Snapshot().LocalStart
 	var buf []byte
 	for step, read := int64(64), 0; end > start && read < evidenceBytes; step *= 2 {
 		from := max(start, end-step)

@@ -239,7 +239,7 @@ func faults(t *testing.T, s Subject) {
 	}
 
 	s.Fail(remote.ShortRange)
-	if got, err := s.Get(t.Context(), "kept", 1, 6); !errors.Is(err, remote.ErrShort) || got != nil {
+	if got, err := s.Get(t.Context(), "kept", 1, 6); !errors.Is(err, remote.ErrShort) || !errors.Is(err, remote.ErrUnavailable) || got != nil {
 		t.Errorf("a response that ends early: %q, %v", got, err)
 	}
 

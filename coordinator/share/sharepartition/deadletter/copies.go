@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -20,6 +21,8 @@ type content struct {
 // copies reads records of a log in the order of their offsets. It has one batch unpacked at a
 // time.
 type copies struct {
+	// ctx bounds the waits for records that are in the bucket.
+	ctx context.Context
 	log *replication.Partition
 	// next is the offset from which the log is read on, batches what was read before that.
 	next    int64
@@ -32,6 +35,8 @@ type copies struct {
 	content content
 	// err is why a record could not be copied.
 	err error
+	// unavailable is why the bucket could not be read. The records still exist, so their letters are tried again.
+	unavailable error
 }
 
 // Bounds of what is read to copy records.
@@ -41,8 +46,8 @@ const (
 )
 
 // copiesOf returns the records of a log from an offset on.
-func copiesOf(log *replication.Partition, first int64) *copies {
-	return &copies{log: log, next: first, offset: first - 1}
+func copiesOf(ctx context.Context, log *replication.Partition, first int64) *copies {
+	return &copies{ctx: ctx, log: log, next: first, offset: first - 1}
 }
 
 // at returns the record with an offset, which is no lower than at the last call. Of one that is
@@ -93,7 +98,14 @@ func (c *copies) unpack() error {
 
 // read reads some batches.
 func (c *copies) read() bool {
-	data, next, err := c.log.ReadBytes(nil, c.next, readBytes)
+	var (
+		data []byte
+		next int64
+	)
+	err := replication.Await(c.ctx, func() (err error) {
+		data, next, err = c.log.ReadBytes(nil, c.next, readBytes)
+		return err
+	})
 	if errors.Is(err, kerr.OffsetOutOfRange) {
 		// Retention took the first ones.
 		if start := c.log.Snapshot().LogStart; start > c.next {
@@ -103,7 +115,9 @@ func (c *copies) read() bool {
 		return false
 	}
 	if err != nil {
-		c.err = err
+		if c.err = err; c.next < c.log.Snapshot().LocalStart {
+			c.unavailable = err
+		}
 		return false
 	}
 	c.batches, c.next = data, next

@@ -94,7 +94,7 @@ func (w *Writer) Bury(ctx context.Context, k share.Key, log *replication.Partiti
 	next := l.First
 	for n := 1; ; n++ {
 		var err error
-		if next, err = w.write(ctx, k, log, l, next); err == nil {
+		if next, err = w.write(ctx, k, log, l, next, n == attempts); err == nil {
 			return
 		}
 		if n == attempts || errors.Is(err, errSettings) || ctx.Err() != nil {
@@ -141,8 +141,8 @@ func (w *Writer) topic(ctx context.Context, s Settings) (*metadata.Topic, error)
 const enable = "errors.deadletterqueue.group.enable"
 
 // write writes the letters from an offset on and returns the offset of the first that is not
-// written.
-func (w *Writer) write(ctx context.Context, k share.Key, log *replication.Partition, l sharepartition.Letter, next int64) (int64, error) {
+// written. If the bucket cannot be read, only the last attempt writes letters without their records.
+func (w *Writer) write(ctx context.Context, k share.Key, log *replication.Partition, l sharepartition.Letter, next int64, lastAttempt bool) (int64, error) {
 	s := w.o.Settings(k.Group)
 	t, err := w.topic(ctx, s)
 	if err != nil {
@@ -156,18 +156,21 @@ func (w *Writer) write(ctx context.Context, k share.Key, log *replication.Partit
 	defer func() { <-w.turns }()
 	var from *copies
 	if s.Copy {
-		from = copiesOf(log, next)
+		from = copiesOf(ctx, log, next)
 	}
 	to := k.Partition % int32(len(t.Partitions))
 	for most := l.Last - next + 1; next <= l.Last; {
 		some := l
 		some.Last = min(l.Last, next+most-1)
 		batch, after := w.batch(k, log, some, next, from, s.MaxBytes)
+		if from != nil && from.unavailable != nil && !lastAttempt {
+			return next, from.unavailable
+		}
 		err := w.produce(ctx, t.Name, to, batch)
 		if errors.Is(err, kerr.MessageTooLarge) && from != nil {
 			// The topic does not keep records as they are compressed here.
 			if after > next+1 {
-				most, from = 1, copiesOf(log, next)
+				most, from = 1, copiesOf(ctx, log, next)
 				continue
 			}
 			from.err = err

@@ -210,6 +210,9 @@ func (p *partition) fetch(d sharepartition.Demand, most int, first bool) (Fetche
 			p.window.Truncate(read.LogStartOffset)
 			continue
 		}
+		if replication.IsPending(err) {
+			return Fetched{}, nil // the arrival of the records wakes the member
+		}
 		if err != nil {
 			return Fetched{}, err
 		}

@@ -143,13 +143,17 @@ func (p *partition) dropIfIdle() {
 }
 
 // logEnds says where a leader epoch ends in the partition's log.
-func (p *partition) logEnds(storedEpoch int32) (share.LogEnds, error) {
+func (p *partition) logEnds(ctx context.Context, storedEpoch int32) (share.LogEnds, error) {
 	log := p.log.Snapshot()
 	if log.Err != nil {
 		return share.LogEnds{}, log.Err
 	}
 	ends := share.LogEnds{LeaderEpoch: storedEpoch, EpochEnd: log.LogEnd, LogEnd: log.LogEnd}
-	end, err := p.log.EpochEnd(p.epoch, storedEpoch)
+	var end replication.EpochEnd
+	err := replication.Await(ctx, func() (err error) {
+		end, err = p.log.EpochEnd(p.epoch, storedEpoch)
+		return err
+	})
 	if end.EndOffset >= 0 {
 		ends.EpochEnd = end.EndOffset
 	}
@@ -160,7 +164,7 @@ func (p *partition) storedState(ctx context.Context) (*share.State, error) {
 	if p.m.o.Load == nil {
 		return p.m.o.Persister.Read(ctx, p.key, p.epoch)
 	}
-	return p.m.o.Load(ctx, p.key, p.epoch, p.logEnds)
+	return p.m.o.Load(ctx, p.key, p.epoch, func(storedEpoch int32) (share.LogEnds, error) { return p.logEnds(ctx, storedEpoch) })
 }
 
 func (p *partition) read() error {
@@ -190,7 +194,11 @@ func (p *partition) read() error {
 		return err
 	}
 	p.window, p.stateEpoch, p.savedProgress = window, state.StateEpoch, stored
-	p.unlisten = p.log.OnHighWatermark(func(int64) { p.wake() })
+	ignoreWatermark, ignoreArrivals := p.log.OnHighWatermark(func(int64) { p.wake() }), p.log.OnArrival(p.wake)
+	p.unlisten = func() {
+		ignoreWatermark()
+		ignoreArrivals()
+	}
 	if state.Start == sharepartition.Unknown {
 		// At once: a new leader would choose another offset, and what came between would be
 		// lost to the group.
@@ -205,7 +213,11 @@ func (p *partition) read() error {
 // firstOffset is where a group begins that has no offset.
 func (p *partition) firstOffset(ctx context.Context) (int64, error) {
 	for {
-		offset, err := p.resetOffset()
+		var offset int64
+		err := replication.Await(ctx, func() (err error) {
+			offset, err = p.resetOffset()
+			return err
+		})
 		if !errors.Is(err, kerr.OffsetNotAvailable) {
 			return offset, err
 		}

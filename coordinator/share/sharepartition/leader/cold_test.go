@@ -1,0 +1,69 @@
+package leader
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/gregor-broker/gregor/coordinator/share"
+	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
+	"github.com/gregor-broker/gregor/internal/testutil/tiertest"
+)
+
+// startsAt is a share coordinator whose groups start at an offset.
+type startsAt int64
+
+func (s startsAt) Read(context.Context, share.Key, int32) (*share.State, error) {
+	return &share.State{Start: int64(s)}, nil
+}
+func (startsAt) Write(context.Context, share.Key, *share.Update) error { return nil }
+
+func TestShareGroupReadsColdRecords(t *testing.T) {
+	for name, c := range map[string]struct {
+		stored, want int64
+		reset        time.Duration
+	}{
+		"from its stored offset": {stored: 3, want: 3},
+		"from the earliest":      {stored: sharepartition.Unknown, reset: ResetEarliest},
+		"from a time":            {stored: sharepartition.Unknown, reset: 25 * time.Millisecond, want: 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := tiertest.New(t, tiertest.Options{})
+				p := b.Partition(0)
+				p.Fill(10, 10)
+				p.Elect(1)
+				p.Fill(20, 10)
+				p.Offload(20)
+				b.Bucket.SetLatency(time.Second)
+				m := New(Options{
+					Partitions: b.Partitions, Persister: startsAt(c.stored), Patience: time.Minute, Log: zerolog.Nop(),
+					Load: func(ctx context.Context, k share.Key, epoch int32, ends func(int32) (share.LogEnds, error)) (*share.State, error) {
+						if got, err := ends(0); err != nil || got.EpochEnd != 10 {
+							t.Errorf("epoch 0 ends at %d, %v", got.EpochEnd, err)
+						}
+						return startsAt(c.stored).Read(ctx, k, epoch)
+					},
+					Now: func() time.Time { return time.UnixMilli(1030) },
+					Settings: func(string) Settings {
+						return Settings{Limits: sharepartition.Limits{Locks: 100, Deliveries: 5, Lock: time.Hour}, Reset: c.reset}
+					},
+				})
+				defer m.Close()
+				began := time.Now()
+				got := m.fetch(t.Context(), "group", []PartitionID{{Topic: tiertest.TopicID}}, Fetch{
+					Demand: sharepartition.Demand{Member: "member", Most: 100}, MaxBytes: 1 << 20, MaxWait: time.Minute, Draining: t.Context(),
+				})
+				if len(got) != 1 || got[0].Err != nil || got[0].Deliveries[0].First != c.want || got[0].Deliveries[len(got[0].Deliveries)-1].Last != 19 {
+					t.Fatalf("got %+v, want the offsets %d to 19", got, c.want)
+				}
+				if got[0].Records.Release(); time.Since(began) != 2*time.Second {
+					t.Errorf("the member waited %v for a footer and a chunk", time.Since(began))
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,267 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/storage"
+)
+
+// This file has the reads of cold records: those of a tiered partition from the log start to the local log start, which only the
+// bucket has. One rule covers all readers: a method of Partition never waits for the bucket, and never returns an empty result for
+// data that is not in memory yet. It starts a load and returns the error Pending.
+
+// Pending is the error of a read that needs data from the bucket. The load goes on without the caller, who must read again: after
+// Done is closed (see Await), when its Watch is ready, or when its function from OnArrival is called. A caller that does not know
+// Pending passes on the retriable error REQUEST_TIMED_OUT.
+type Pending struct {
+	// Done is closed when another try is worthwhile. That try may be Pending again.
+	Done <-chan struct{}
+}
+
+func (*Pending) Error() string { return "the data is still being loaded from the bucket" }
+func (*Pending) Unwrap() error { return kerr.RequestTimedOut }
+
+// IsPending reports whether err is a Pending.
+func IsPending(err error) bool {
+	_, pending := errors.AsType[*Pending](err)
+	return pending
+}
+
+// Await repeats try until its error is no Pending, or ctx ends. It returns the last error. The caller must hold no lock (rule T5).
+func Await(ctx context.Context, try func() error) error {
+	for {
+		err := try()
+		pending, ok := errors.AsType[*Pending](err)
+		if !ok {
+			return err
+		}
+		select {
+		case <-pending.Done:
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+// Cold reads cold records; replication/tier implements it. Its methods are called under a partition's lock, so they respond from
+// memory or return Pending. Every other error is KAFKA_STORAGE_ERROR.
+type Cold interface {
+	// Read is like storage.Log.Read for an offset below the key's End. It also returns the aborted transactions in the slice.
+	Read(log ColdLog, offset int64, maxBytes int, upTo int64, minOneBatch bool) (storage.Slice, []storage.AbortedTxn, error)
+	// OffsetForTime returns the first cold record whose timestamp is ts or later. The offset is Unknown if there is none.
+	OffsetForTime(log ColdLog, ts int64) (storage.TimestampOffset, error)
+	// MaxTime returns the greatest timestamp of the objects that have cold records, or -1.
+	MaxTime(log ColdLog) (int64, error)
+	// TimeNear returns the timestamp of a record at most one chunk before an offset, and loads no records.
+	TimeNear(log ColdLog, offset int64) (int64, error)
+	// EpochEnd is like storage.Log.EndOffsetForEpoch. The offset is Unknown if the bucket has no later epoch.
+	EpochEnd(log ColdLog, epoch int32) (EpochEnd, error)
+}
+
+// ColdLog describes the cold records of a partition at one moment.
+type ColdLog struct {
+	Topic     string
+	Partition int32
+	Key       *metadata.Tier
+	// End is where the cold records end: the local log start, or the key's End if that is lower.
+	End int64
+	// Local is the replica's log, which bounds the memory for decompressing batches.
+	Local *storage.Log
+	// Arrived is called when a load has ended that a reader of the partition may wait for. It does not block.
+	Arrived func()
+}
+
+// noBucket is the Cold of a broker without remote.storage.url.
+type noBucket struct{}
+
+var errNoBucket = fmt.Errorf("%w: the records are in a bucket, and this broker has no remote.storage.url", kerr.KafkaStorageError)
+
+func (noBucket) Read(ColdLog, int64, int, int64, bool) (storage.Slice, []storage.AbortedTxn, error) {
+	return storage.Slice{}, nil, errNoBucket
+}
+
+func (noBucket) OffsetForTime(ColdLog, int64) (storage.TimestampOffset, error) {
+	return storage.TimestampOffset{}, errNoBucket
+}
+func (noBucket) MaxTime(ColdLog) (int64, error)            { return 0, errNoBucket }
+func (noBucket) TimeNear(ColdLog, int64) (int64, error)    { return 0, errNoBucket }
+func (noBucket) EpochEnd(ColdLog, int32) (EpochEnd, error) { return noEpochEnd, errNoBucket }
+
+func (p *Partition) cold() Cold {
+	if p.env.cold == nil {
+		return noBucket{}
+	}
+	return p.env.cold
+}
+
+// coldLog reports false if the partition has no cold records. Retention may raise the local log start at any time, but only up to
+// the End of a key that the partition already has. So the key is read second, and covers what the log has lost.
+func (p *Partition) coldLog(log *storage.Log) (ColdLog, bool) {
+	localStart := log.LogStartOffset()
+	key := p.Tier()
+	if !key.IsTiered() || key.Start >= min(localStart, key.End) {
+		return ColdLog{}, false
+	}
+	return ColdLog{Topic: p.topic, Partition: p.index, Key: key, End: min(localStart, key.End), Local: log, Arrived: p.arrived}, true
+}
+
+// readWithCold reads for a consumer, from the disk or from the bucket but never from both. fromBucket says that aborted has the
+// aborted transactions of the slice. The caller holds role.
+func (p *Partition) readWithCold(log *storage.Log, offset int64, maxBytes int, upTo int64, minOneBatch bool) (
+	slice storage.Slice, aborted []storage.AbortedTxn, fromBucket bool, err error,
+) {
+	if key := p.Tier(); key.IsTiered() && offset < key.Start {
+		return slice, nil, false, fmt.Errorf("%w: %d is below the log start %d", kerr.OffsetOutOfRange, offset, key.Start)
+	}
+	belowDisk := func() bool { return offset < log.LogStartOffset() && offset >= p.tierStart(log) }
+	for {
+		if !belowDisk() {
+			slice, err = log.Read(offset, maxBytes, upTo, minOneBatch)
+			if err == nil || !errors.Is(err, kerr.OffsetOutOfRange) || !belowDisk() { // retention may just have passed the offset
+				return slice, nil, false, err
+			}
+		}
+		localStart := log.LogStartOffset()
+		if cold, ok := p.coldLog(log); ok && offset < cold.End {
+			slice, aborted, err = p.cold().Read(cold, offset, maxBytes, upTo, minOneBatch)
+			return slice, aborted, true, err
+		}
+		if !p.isLeader() {
+			// A follower learns the local log start from its leader, possibly before the key that has the records below it.
+			return slice, nil, false, kerr.NotLeaderForPartition
+		}
+		if !belowDisk() {
+			continue // the log start has passed the offset meanwhile
+		}
+		offset = localStart // the log has a gap after the bucket's end, as after a restore
+	}
+}
+
+// searchTime finds the record for a timestamp of ListOffsets, or for TimestampMax. The caller holds role.
+func (p *Partition) searchTime(log *storage.Log, ts, upTo int64) (found storage.TimestampOffset, ok bool, err error) {
+	// The disk comes first, because records move from there to the cold part at any time, and never back.
+	if ts == TimestampMax {
+		found, ok, err = log.MaxTimestampOffset()
+	} else {
+		found, ok, err = log.OffsetForTimestamp(ts, upTo)
+	}
+	cold, hasCold := p.coldLog(log)
+	if err != nil || !hasCold {
+		return found, ok, err
+	}
+	if ts == TimestampMax {
+		if ok && found.Timestamp > cold.Key.Newest {
+			return found, true, nil
+		}
+		if ts, err = p.cold().MaxTime(cold); err != nil || ts < 0 || ok && found.Timestamp > ts {
+			return found, ok, err
+		}
+	}
+	if ts > cold.Key.Newest {
+		return found, ok, nil
+	}
+	earlier, err := p.cold().OffsetForTime(cold, ts)
+	if err != nil || earlier.Offset != Unknown {
+		return earlier, err == nil, err
+	}
+	return found, ok, nil
+}
+
+// epochEndWithCold is epochEnd for a log whose disk has forgotten the epochs of the cold records. The caller holds role.
+func (p *Partition) epochEndWithCold(log *storage.Log, epoch int32) (EpochEnd, error) {
+	local := p.epochEnd(log, epoch)
+	cold, hasCold := p.coldLog(log)
+	if !hasCold || epoch < 0 || epoch >= log.LatestEpoch() && local != noEpochEnd {
+		return local, nil
+	}
+	if first := log.EpochAt(log.LogStartOffset()); first >= 0 && epoch >= first {
+		return local, nil
+	}
+	end := EpochEnd{cold.Key.Epoch, Unknown}
+	if end.Epoch < 0 || epoch < end.Epoch {
+		var err error
+		if end, err = p.cold().EpochEnd(cold, epoch); err != nil {
+			return noEpochEnd, err
+		}
+	}
+	if end.EndOffset != Unknown {
+		return end, nil
+	}
+	if local == noEpochEnd {
+		return local, nil
+	}
+	return EpochEnd{end.Epoch, local.EndOffset}, nil
+}
+
+// startEpoch is the leader epoch of the record at the log start. For a cold record it is mostly unknown: monitoring tools ask for the
+// start of every partition all the time, and must neither wait for the bucket nor cause requests to it. The caller holds role.
+func (p *Partition) startEpoch(log *storage.Log, start int64) int32 {
+	if cold, hasCold := p.coldLog(log); hasCold && cold.Key.Epoch == 0 {
+		return 0
+	}
+	return log.EpochAt(start)
+}
+
+// copiedOffset serves the two timestamps of ListOffsets that ask how far a tiered partition is copied. The caller holds role.
+func (p *Partition) copiedOffset(log *storage.Log, ts int64) ListedOffset {
+	switch key := p.Tier(); {
+	case key.IsTiered() && ts == TimestampEarliestPendingUpload:
+		return ListedOffset{Unknown, key.End, log.EpochAt(key.End)}
+	case key.IsTiered() && key.Start < key.End:
+		return ListedOffset{Unknown, key.End - 1, key.Epoch}
+	case ts == TimestampEarliestPendingUpload && log.Config().Remote.Tiered:
+		start := log.LogStartOffset()
+		return ListedOffset{Unknown, start, log.EpochAt(start)}
+	}
+	return notListed
+}
+
+// ColdTime returns about the timestamp of the cold record at an offset, without loading records. It reports false if the record is
+// not cold.
+func (p *Partition) ColdTime(offset int64) (ts int64, isCold bool, err error) {
+	p.role.RLock()
+	defer p.role.RUnlock()
+	log, err := p.usable()
+	if err != nil {
+		return 0, false, err
+	}
+	cold, hasCold := p.coldLog(log)
+	if !hasCold || offset >= cold.End {
+		return 0, false, nil
+	}
+	ts, err = p.cold().TimeNear(cold, max(offset, cold.Key.Start))
+	return ts, true, err
+}
+
+// OnArrival calls fn whenever a read that was Pending is worth another try, until remove is called. fn must neither block nor call
+// the partition.
+func (p *Partition) OnArrival(fn func()) (remove func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.arrivals = append(p.arrivals, &fn)
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.arrivals = slices.DeleteFunc(p.arrivals, func(other *func()) bool { return other == &fn })
+	}
+}
+
+// arrived wakes the consumers of the partition. Followers never read cold records.
+func (p *Partition) arrived() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for n := p.watches; n != nil; n = n.next {
+		if n.bound != BoundLogEnd {
+			n.w.push(n, 0, true)
+		}
+	}
+	for _, fn := range p.arrivals {
+		(*fn)()
+	}
+}

@@ -1,0 +1,304 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/replication/tier/object"
+	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+// ReaderOptions goes with NewReader.
+type ReaderOptions struct {
+	Store     object.Getter
+	ClusterID func() string
+	// CacheBytes is remote.storage.cache.bytes. Footers may take a quarter, and chunks take the rest.
+	CacheBytes int64
+	// BytesPerSecond returns remote.log.manager.fetch.max.bytes.per.second. It may be nil.
+	BytesPerSecond func() int64
+	Log            zerolog.Logger
+}
+
+// Reader serves the cold records of all partitions of a broker from a cache in memory, and implements replication.Cold. No method
+// blocks: what is missing is loaded by a goroutine of its own, which does not end with the request that caused it. A client that
+// gives up after half a second therefore finds the data at its next try.
+//
+// reader_lookup.go finds things in footers, cache_chunks.go holds records, and cache_footers.go holds footers. One lock guards
+// everything, and is never held across a request. While nobody reads, a Reader has no goroutine, no timer and no data.
+type Reader struct {
+	o     ReaderOptions
+	ctx   context.Context
+	stop  context.CancelFunc
+	loads sync.WaitGroup
+
+	mu         sync.Mutex
+	partitions map[seriesID]*coldPartition
+	lookups    int
+	chunks     chunkCache
+	footers    footerCache
+	topics     map[string]*TopicReads
+	damaged    int64
+	// sweeper is not nil while something is cached.
+	sweeper *time.Timer
+	// toWake has the partitions whose readers unlock will wake.
+	toWake []func()
+}
+
+const (
+	// keepTime is how long a chunk or the result of a lookup stays after its last use.
+	keepTime = 10 * time.Second
+	// failureTime is how long a failure is reported before the next try, so that clients that retry at once do not flood the bucket.
+	failureTime = time.Second
+	sweepEvery  = 100 * time.Millisecond
+)
+
+// seriesID names a chain of objects, within which an offset always has the same record.
+type seriesID struct {
+	folder    metadata.ID
+	partition int32
+	series    int64
+}
+
+// coldPartition is what the Reader has of one partition.
+type coldPartition struct {
+	id      seriesID
+	topic   string
+	folder  string
+	arrived func()
+	chunks  []*chunk // in the order of their offsets
+	lookups map[question]*lookup
+}
+
+// load is what chunks and lookups have in common: readers wait for it, and it may fail.
+type load struct {
+	// done is nil once the load has ended.
+	done chan struct{}
+	err  error
+	// used is when a reader last asked, and reported when a reader first got err.
+	used, reported time.Time
+}
+
+func newLoad() load { return load{done: make(chan struct{}), used: time.Now()} }
+
+// result returns Pending, the failure, or nil.
+func (l *load) result() error {
+	if l.used = time.Now(); l.done != nil {
+		return &replication.Pending{Done: l.done}
+	}
+	if l.err != nil && l.reported.IsZero() {
+		l.reported = l.used
+	}
+	return l.err
+}
+
+// dueAgain says that the load has failed, and that readers have had time to see that.
+func (l *load) dueAgain() bool { return !l.reported.IsZero() && time.Since(l.reported) >= failureTime }
+
+// NewReader returns a Reader, which must be closed.
+func NewReader(o ReaderOptions) *Reader {
+	r := &Reader{o: o, partitions: map[seriesID]*coldPartition{}, topics: map[string]*TopicReads{}}
+	r.ctx, r.stop = context.WithCancel(context.Background())
+	r.footers = newFooterCache(o.CacheBytes / 4)
+	r.chunks.capacity = o.CacheBytes - r.footers.capacity
+	return r
+}
+
+// Close ends all loads.
+func (r *Reader) Close() {
+	r.mu.Lock()
+	r.stop()
+	if r.sweeper != nil {
+		r.sweeper.Stop()
+	}
+	r.mu.Unlock()
+	r.loads.Wait()
+}
+
+// unlock releases mu, and then wakes readers, because that takes the locks of their partitions.
+func (r *Reader) unlock() {
+	wake := r.toWake
+	r.toWake = nil
+	r.mu.Unlock()
+	for _, arrived := range wake {
+		arrived()
+	}
+}
+
+// spawn runs a load, unless the Reader is closed. The caller holds mu.
+func (r *Reader) spawn(load func()) {
+	if r.ctx.Err() == nil {
+		r.loads.Go(load)
+	}
+}
+
+// finish ends a load, and has its readers try again. The caller holds mu.
+func (r *Reader) finish(p *coldPartition, l *load, err error) {
+	close(l.done)
+	l.done, l.used = nil, time.Now()
+	if err != nil {
+		// The cause is only text, so that no error of a lower layer decides the error code.
+		l.err = fmt.Errorf("%w: cannot read %s-%d from the bucket: %s", kerr.KafkaStorageError, p.topic, p.id.partition, err.Error())
+		r.noteFailure(p, err)
+	}
+	r.toWake = append(r.toWake, p.arrived)
+}
+
+func (r *Reader) noteFailure(p *coldPartition, err error) {
+	if r.ctx.Err() != nil || errors.Is(err, kerr.KafkaStorageError) { // a lookup failed with a chunk, which has been noted
+		return
+	}
+	r.readsOf(p.topic).Errors++
+	event, message := r.o.Log.Warn(), "cannot read from the bucket; consumers get KAFKA_STORAGE_ERROR and retry"
+	if errors.Is(err, remote.ErrNotFound) || errors.Is(err, object.ErrDamaged) || errors.Is(err, remote.ErrShort) && !errors.Is(err, remote.ErrUnavailable) {
+		r.damaged++
+		event, message = r.o.Log.Error(), "an object in the bucket is missing or damaged, and consumers cannot get past it; run gregor tier check"
+	}
+	event.Err(err).Str("topic", p.topic).Int32("partition", p.id.partition).Msg(message)
+}
+
+// partitionOf returns the state of a partition, and makes sure that it will be swept. The caller holds mu.
+func (r *Reader) partitionOf(log replication.ColdLog) *coldPartition {
+	id := seriesID{log.Key.Folder, log.Partition, log.Key.Series}
+	p := r.partitions[id]
+	if p == nil {
+		p = &coldPartition{id: id, folder: object.Folder(r.o.ClusterID(), id.folder, id.partition), lookups: map[question]*lookup{}}
+		r.partitions[id] = p
+	}
+	p.topic, p.arrived = log.Topic, log.Arrived
+	if r.sweeper == nil && r.ctx.Err() == nil {
+		r.sweeper = time.AfterFunc(sweepEvery, r.sweep)
+	} else if len(r.partitions) == 1 && len(p.chunks)+len(p.lookups) == 0 && r.ctx.Err() == nil {
+		r.sweeper.Reset(sweepEvery) // it was waiting only for footers to expire
+	}
+	return p
+}
+
+// sweep drops what nobody has used for a while, and gives the memory to the chunks that wait for it.
+func (r *Reader) sweep() {
+	r.mu.Lock()
+	defer r.unlock()
+	if r.ctx.Err() != nil || r.sweeper == nil {
+		return
+	}
+	for id, p := range r.partitions {
+		r.sweepChunks(p)
+		for q, l := range p.lookups {
+			if l.done == nil && time.Since(l.used) >= keepTime {
+				r.dropLookup(p, q)
+			}
+		}
+		if len(p.chunks)+len(p.lookups) == 0 {
+			delete(r.partitions, id)
+		}
+	}
+	r.admit()
+	switch r.footers.trim(); {
+	case len(r.partitions) > 0:
+		r.sweeper.Reset(sweepEvery)
+	case r.footers.bytes > 0:
+		r.sweeper.Reset(footerKeepTime)
+	default:
+		r.sweeper = nil
+	}
+}
+
+// Read implements replication.Cold. The slice has whole batches of one chunk, and keeps that chunk in the cache until it is released.
+func (r *Reader) Read(log replication.ColdLog, offset int64, maxBytes int, upTo int64, minOneBatch bool) (storage.Slice, []storage.AbortedTxn, error) {
+	empty := storage.Slice{Start: offset, UpTo: offset, More: offset < upTo}
+	if offset >= upTo || maxBytes <= 0 && !minOneBatch {
+		return empty, nil, nil
+	}
+	c, err := r.hold(log, offset)
+	if err != nil {
+		return storage.Slice{}, nil, err
+	}
+	batches, next, err := cutBatches(c.data, offset, maxBytes, upTo, minOneBatch)
+	if err != nil || len(batches) == 0 {
+		r.release(c)
+		if err != nil {
+			return storage.Slice{}, nil, fmt.Errorf("%w: %s-%d at offset %d: %s", kerr.KafkaStorageError, log.Topic, log.Partition, offset, err.Error())
+		}
+		return empty, nil, nil
+	}
+	if next == c.End {
+		r.served(log, c)
+	}
+	slice := storage.MemorySlice(batches, func() { r.release(c) })
+	// More has the response leave at once, whatever fetch.min.bytes says, so that no waiting request holds a chunk.
+	slice.Start, slice.UpTo, slice.There, slice.More = offset, next, int64(len(batches)), true
+	return slice, c.of.AbortedIn(offset, next), nil
+}
+
+// cutBatches returns the batches from the one with offset on that fit into maxBytes and end below upTo, and the offset after them.
+func cutBatches(data []byte, offset int64, maxBytes int, upTo int64, minOneBatch bool) (batches []byte, next int64, err error) {
+	size := 0
+	for next = offset; size < len(data); {
+		batch, rest, err := protocol.NextBatch(data[size:])
+		switch {
+		case err != nil:
+			return nil, 0, err
+		case batch.LastOffset() < offset:
+			data = rest
+			continue
+		case batch.LastOffset() >= upTo, size+len(batch) > maxBytes && (size > 0 || !minOneBatch):
+			return data[:size:size], next, nil
+		}
+		size, next = size+len(batch), batch.LastOffset()+1
+	}
+	return data[:size:size], next, nil
+}
+
+// TopicReads counts the requests to the bucket that readers of a topic have caused.
+type TopicReads struct {
+	Requests, Bytes, Errors int64
+}
+
+// ReadStats is the state of a Reader, for metrics.
+type ReadStats struct {
+	Topics map[string]TopicReads
+	// Damaged counts the loads that found an object missing or damaged.
+	Damaged int64
+	// CacheBytes is the memory that is in use or reserved.
+	CacheBytes int64
+	// Waiting is how many chunks wait for memory.
+	Waiting int
+}
+
+// Stats returns the counts, and forgets those of the topics that the image lacks.
+func (r *Reader) Stats(img *metadata.Image) ReadStats {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.topics, func(name string, _ *TopicReads) bool { return img != nil && img.Topic(name) == nil })
+	stats := ReadStats{Topics: map[string]TopicReads{}, Damaged: r.damaged, CacheBytes: r.chunks.reserved + r.footers.bytes, Waiting: r.chunks.queue.Len()}
+	for name, reads := range r.topics {
+		stats.Topics[name] = *reads
+	}
+	return stats
+}
+
+// readsOf returns the counts of a topic. The caller holds mu.
+func (r *Reader) readsOf(topic string) *TopicReads {
+	if r.topics[topic] == nil {
+		r.topics[topic] = &TopicReads{}
+	}
+	return r.topics[topic]
+}
+
+// countRequest counts a request that has ended. The caller holds mu.
+func (r *Reader) countRequest(p *coldPartition, bytes int32, err error) {
+	reads := r.readsOf(p.topic)
+	if reads.Requests++; err == nil {
+		reads.Bytes += int64(bytes)
+	}
+}

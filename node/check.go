@@ -33,6 +33,9 @@ func (n *Node) configure(o *Options) error {
 	if o.Store == nil && v.String("metadata.store") != "memory" && !etcd.Linked() {
 		return at(v, "metadata.store", etcd.ErrNotLinked)
 	}
+	if err := checkBucketURL(v); err != nil {
+		return err
+	}
 	acls := func() *metadata.ACLSet { return (*n.security.image.Load())().ACLs() }
 	if n.access, err = access.New(v, acls, n.log); err != nil {
 		return err

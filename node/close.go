@@ -22,6 +22,7 @@ const (
 	closeSchemas
 	closeTransactions
 	closeGroups
+	closeColdReads
 	closePartitions
 	closeController
 	closeControllerServer

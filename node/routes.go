@@ -38,7 +38,7 @@ func (n *Node) routeHTTP(o Options, server *broker.Metrics) {
 			Groups: n.groups, GroupEvents: &n.groupEvents, Transactions: n.txns, TxnEvents: &n.txnEvents, Shares: n.shares, DeadLetters: n.deadLetters, Schemas: n.schemas, SchemaServer: n.registry,
 			Markers: n.markers.Pending, Repaired: n.reconciler.Repaired, Verifications: &n.verifications, HandedOn: &n.handedOn, Producers: n.partitions.ProducerStats,
 			MaxTimeout: o.Config.Duration("transaction.max.timeout.ms"), Now: o.Now,
-		}, metrics.Follow{Image: n.controller.Image, Figures: n.follow.Figures, Copied: n.partitions.SourceStats}, metrics.Tier{Copier: n.tier.copier})
+		}, metrics.Follow{Image: n.controller.Image, Figures: n.follow.Figures, Copied: n.partitions.SourceStats}, metrics.Tier{Reader: n.tier.reader, Image: n.image, Copier: n.tier.copier})
 	}
 	if n.monitor != nil {
 		parts = append(parts, metrics.FailureDetector{Of: n.monitor})

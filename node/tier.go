@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/rpc"
 	"github.com/gregor-broker/gregor/replication"
@@ -17,6 +18,15 @@ type tierParts struct {
 	store  remote.Store
 	bucket *tier.Bucket
 	copier *tier.Copier
+	reader *tier.Reader
+}
+
+// checkBucketURL also applies to a node that never opens the bucket, because DescribeConfigs would show keys in its URL.
+func checkBucketURL(v *config.Values) error {
+	if _, err := remote.ParseURL(v.String("remote.storage.url")); v.HasBucket() && err != nil {
+		return at(v, "remote.storage.url", err)
+	}
+	return nil
 }
 
 // openTier opens the bucket without I/O, and connects the replicas with it.
@@ -43,7 +53,12 @@ func (n *Node) openTier(o Options, replicas *replication.Options) error {
 			return answers[0], err
 		},
 	})
-	replicas.Tiering = n.tier.copier
+	n.tier.reader = tier.NewReader(tier.ReaderOptions{
+		Store: n.tier.store, ClusterID: func() string { return n.image().ClusterID }, CacheBytes: o.Config.Int64("remote.storage.cache.bytes"),
+		BytesPerSecond: func() int64 { return o.Config.Int64("remote.log.manager.fetch.max.bytes.per.second") }, Log: n.log,
+	})
+	n.onClose(closeColdReads, n.tier.reader.Close)
+	replicas.Tiering, replicas.Cold = n.tier.copier, n.tier.reader
 	return nil
 }
 

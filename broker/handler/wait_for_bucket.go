@@ -17,7 +17,7 @@ func (b *Broker) awaitBucket(r *Request, timeout time.Duration, lookups []func()
 		return
 	}
 	if timeout <= 0 {
-		timeout = time.Duration(min(b.Config.Int64("remote.list.offsets.request.timeout.ms"), fetching.LongestWait.Milliseconds())) * time.Millisecond
+		timeout = b.Config.Duration("remote.list.offsets.request.timeout.ms")
 	}
 	ctx, cancel := context.WithTimeout(r.Draining, min(timeout, fetching.LongestWait))
 	defer cancel()

@@ -45,8 +45,9 @@ type Source struct {
 	Latencies func() (bounds []time.Duration, counts map[string][]int64)
 	// UncleanElections are those that this node decided as controller.
 	UncleanElections func() int64
-	// Copier is nil without a bucket.
+	// Copier and Reader are nil without a bucket.
 	Copier *tier.Copier
+	Reader *tier.Reader
 	Now    func() time.Time
 }
 
@@ -84,6 +85,7 @@ func (c *Collector) collect(out *series) {
 	c.broker(out)
 	c.traffic(out)
 	c.remoteCopies(out)
+	c.remoteReads(out)
 	c.requestTimes(out)
 	classicGroups(out, c.s.GroupCounts())
 	ends := c.partitions(out, img)

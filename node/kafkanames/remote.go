@@ -22,3 +22,21 @@ func (c *Collector) remoteCopies(out *series) {
 		send(t, []string{"topic"}, topic)
 	}
 }
+
+// remoteReads reports what this broker reads from the bucket, in all and by topic.
+func (c *Collector) remoteReads(out *series) {
+	if c.s.Reader == nil {
+		return
+	}
+	const bean = "kafka_server_brokertopicmetrics_"
+	send := func(t tier.TopicReads, labels []string, values ...string) {
+		out.counter(bean+"remotefetchbytes_total", "Bytes read from the bucket for clients.", t.Bytes, labels, values...)
+		out.counter(bean+"remotefetchrequests_total", "Requests to the bucket for clients' reads.", t.Requests, labels, values...)
+		out.counter(bean+"remotefetcherrors_total", "Failed reads from the bucket.", t.Errors, labels, values...)
+	}
+	stats := c.s.Reader.Stats(c.s.Image())
+	send(stats.All, nil)
+	for topic, t := range stats.Topics {
+		send(t, []string{"topic"}, topic)
+	}
+}

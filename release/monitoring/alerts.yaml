@@ -119,6 +119,12 @@ groups:
         annotations:
           summary: "{{ $value }} logs of {{ $labels.instance }} cannot be compacted"
           description: "These logs keep growing. The broker's log says why."
+      - alert: KafkaObjectInBucketDamaged
+        expr: increase(gregor_tier_damaged_reads_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} found an object in the bucket missing or damaged"
+          description: "Consumers cannot get past its records. The broker's log names the object."
       - alert: KafkaCopyToBucketFallsBehind
         expr: gregor_tier_uncopied_seconds > 900
         labels: {severity: warning}

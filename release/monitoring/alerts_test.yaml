@@ -114,6 +114,21 @@ tests:
               summary: Stray logs take more than 5% of the disk of /d on a:9644
               description: gregor never deletes directories that end with -stray. Remove those that you do not need.
   - interval: 1m
+    name: a damaged object in the bucket
+    input_series:
+      - series: gregor_tier_damaged_reads_total{instance="a:9644"}
+        values: 0x10 1+1x10
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: KafkaObjectInBucketDamaged
+      - eval_time: 15m
+        alertname: KafkaObjectInBucketDamaged
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: "a:9644"}
+            exp_annotations:
+              summary: a:9644 found an object in the bucket missing or damaged
+              description: Consumers cannot get past its records. The broker's log names the object.
+  - interval: 1m
     name: copies to the bucket that do not catch up
     input_series:
       - series: gregor_tier_uncopied_seconds{instance="a:9644"}

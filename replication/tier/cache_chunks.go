@@ -33,8 +33,6 @@ type chunkCache struct {
 	// queue has the chunks that wait for memory. served has those that were served and that no slice holds. Both have the oldest
 	// chunk first.
 	queue, served list.List
-	// nextLoad is when the limit on bytes per second allows the next request.
-	nextLoad time.Time
 }
 
 // layout is what chunks need of their object's footer. It leaves out the list of objects, which is most of the footer, so that a
@@ -200,8 +198,11 @@ func (r *Reader) admit() {
 }
 
 func (r *Reader) loadChunk(c *chunk) {
-	r.awaitQuota(c.Bytes)
-	data, err := object.ReadChunk(r.ctx, r.o.Store, c.partition.folder, c.of.name, c.Chunk)
+	var data []byte
+	err := r.pacer.wait(r.ctx, int(c.Bytes))
+	if err == nil {
+		data, err = object.ReadChunk(r.ctx, r.o.Store, c.partition.folder, c.of.name, c.Chunk)
+	}
 	r.mu.Lock()
 	defer r.unlock()
 	r.countRequest(c.partition, c.Bytes, err)
@@ -211,26 +212,6 @@ func (r *Reader) loadChunk(c *chunk) {
 	}
 	r.finish(c.partition, &c.load, err)
 	r.admit()
-}
-
-// awaitQuota spaces the loads so that they stay within the limit on bytes per second.
-func (r *Reader) awaitQuota(bytes int32) {
-	if r.o.BytesPerSecond == nil {
-		return
-	}
-	cost := time.Duration(int64(bytes) * int64(time.Second) / max(r.o.BytesPerSecond(), 1))
-	r.mu.Lock()
-	wait := max(time.Until(r.chunks.nextLoad), 0)
-	r.chunks.nextLoad = time.Now().Add(wait + cost)
-	r.mu.Unlock()
-	if wait > 0 {
-		timer := time.NewTimer(wait)
-		defer timer.Stop()
-		select {
-		case <-timer.C:
-		case <-r.ctx.Done():
-		}
-	}
 }
 
 // drop removes a chunk that is neither loading nor held. The caller holds mu.

@@ -251,7 +251,8 @@ func superseded(err error) bool {
 
 // lostObject says that the bucket works, but an object is not what was written.
 func lostObject(err error) bool {
-	return errors.Is(err, remote.ErrNotFound) || errors.Is(err, remote.ErrShort) || errors.Is(err, object.ErrDamaged)
+	objectIsShort := errors.Is(err, remote.ErrShort) && !errors.Is(err, remote.ErrUnavailable) // or only the response was
+	return errors.Is(err, remote.ErrNotFound) || objectIsShort || errors.Is(err, object.ErrDamaged)
 }
 
 // ofWholeBucket says that other partitions would fail in the same way. The errors of logs and of the controller have Kafka's codes.

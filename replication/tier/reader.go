@@ -16,7 +16,6 @@ import (
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage"
-	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 // ReaderOptions goes with NewReader.
@@ -25,7 +24,7 @@ type ReaderOptions struct {
 	ClusterID func() string
 	// CacheBytes is remote.storage.cache.bytes. Footers may take a quarter, and chunks take the rest.
 	CacheBytes int64
-	// BytesPerSecond returns remote.log.manager.fetch.max.bytes.per.second. It may be nil.
+	// BytesPerSecond returns remote.log.manager.fetch.max.bytes.per.second.
 	BytesPerSecond func() int64
 	Log            zerolog.Logger
 }
@@ -41,6 +40,7 @@ type Reader struct {
 	ctx   context.Context
 	stop  context.CancelFunc
 	loads sync.WaitGroup
+	pacer pacer
 
 	mu         sync.Mutex
 	partitions map[seriesID]*coldPartition
@@ -48,6 +48,7 @@ type Reader struct {
 	chunks     chunkCache
 	footers    footerCache
 	topics     map[string]*TopicReads
+	all        TopicReads
 	damaged    int64
 	// sweeper is not nil while something is cached.
 	sweeper *time.Timer
@@ -109,6 +110,7 @@ func (l *load) dueAgain() bool { return !l.reported.IsZero() && time.Since(l.rep
 func NewReader(o ReaderOptions) *Reader {
 	r := &Reader{o: o, partitions: map[seriesID]*coldPartition{}, topics: map[string]*TopicReads{}}
 	r.ctx, r.stop = context.WithCancel(context.Background())
+	r.pacer.rate = o.BytesPerSecond
 	r.footers = newFooterCache(o.CacheBytes / 4)
 	r.chunks.capacity = o.CacheBytes - r.footers.capacity
 	return r
@@ -158,9 +160,9 @@ func (r *Reader) noteFailure(p *coldPartition, err error) {
 	if r.ctx.Err() != nil || errors.Is(err, kerr.KafkaStorageError) { // a lookup failed with a chunk, which has been noted
 		return
 	}
-	r.readsOf(p.topic).Errors++
+	r.count(p.topic, TopicReads{Errors: 1})
 	event, message := r.o.Log.Warn(), "cannot read from the bucket; consumers get KAFKA_STORAGE_ERROR and retry"
-	if errors.Is(err, remote.ErrNotFound) || errors.Is(err, object.ErrDamaged) || errors.Is(err, remote.ErrShort) && !errors.Is(err, remote.ErrUnavailable) {
+	if lostObject(err) {
 		r.damaged++
 		event, message = r.o.Log.Error(), "an object in the bucket is missing or damaged, and consumers cannot get past it; run gregor tier check"
 	}
@@ -266,6 +268,8 @@ type TopicReads struct {
 
 // ReadStats is the state of a Reader, for metrics.
 type ReadStats struct {
+	// All includes the topics that were deleted.
+	All    TopicReads
 	Topics map[string]TopicReads
 	// Damaged counts the loads that found an object missing or damaged.
 	Damaged int64
@@ -280,25 +284,27 @@ func (r *Reader) Stats(img *metadata.Image) ReadStats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.topics, func(name string, _ *TopicReads) bool { return img != nil && img.Topic(name) == nil })
-	stats := ReadStats{Topics: map[string]TopicReads{}, Damaged: r.damaged, CacheBytes: r.chunks.reserved + r.footers.bytes, Waiting: r.chunks.queue.Len()}
+	stats := ReadStats{All: r.all, Topics: map[string]TopicReads{}, Damaged: r.damaged, CacheBytes: r.chunks.reserved + r.footers.bytes, Waiting: r.chunks.queue.Len()}
 	for name, reads := range r.topics {
 		stats.Topics[name] = *reads
 	}
 	return stats
 }
 
-// readsOf returns the counts of a topic. The caller holds mu.
-func (r *Reader) readsOf(topic string) *TopicReads {
+// count adds to the counts of a topic. The caller holds mu.
+func (r *Reader) count(topic string, more TopicReads) {
 	if r.topics[topic] == nil {
 		r.topics[topic] = &TopicReads{}
 	}
-	return r.topics[topic]
+	for _, reads := range []*TopicReads{r.topics[topic], &r.all} {
+		reads.Requests, reads.Bytes, reads.Errors = reads.Requests+more.Requests, reads.Bytes+more.Bytes, reads.Errors+more.Errors
+	}
 }
 
 // countRequest counts a request that has ended. The caller holds mu.
 func (r *Reader) countRequest(p *coldPartition, bytes int32, err error) {
-	reads := r.readsOf(p.topic)
-	if reads.Requests++; err == nil {
-		reads.Bytes += int64(bytes)
+	if err != nil {
+		bytes = 0
 	}
+	r.count(p.topic, TopicReads{Requests: 1, Bytes: int64(bytes)})
 }

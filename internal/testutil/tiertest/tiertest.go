@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"strconv"
 	"testing"
 	"time"
@@ -69,6 +70,9 @@ func New(t testing.TB, o Options) *Broker {
 	t.Helper()
 	if o.CacheBytes == 0 {
 		o.CacheBytes = 256 << 20
+	}
+	if o.BytesPerSecond == nil {
+		o.BytesPerSecond = func() int64 { return math.MaxInt64 }
 	}
 	b := &Broker{t: t, Objects: remote.NewMemory(), image: metadata.Empty()}
 	b.Bucket = remote.NewFaulty(b.Objects)

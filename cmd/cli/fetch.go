@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -48,4 +49,30 @@ func (a *Admin) Fetch(ctx context.Context, f Fetch) (map[TopicPartition]*kmsg.Fe
 		}
 	}
 	return out, Refusal(resp.ErrorCode, nil)
+}
+
+// FetchOrFail is Fetch from a leader, for callers that take a response without records to mean that there are none. A leader also
+// sends no records while it loads them from tiered storage, and such a partition gets the error REQUEST_TIMED_OUT here.
+func (a *Admin) FetchOrFail(ctx context.Context, f Fetch) (map[TopicPartition]*kmsg.FetchResponseTopicPartition, error) {
+	answers, err := a.Fetch(ctx, f)
+	var empty []TopicPartition
+	for tp, answer := range answers {
+		if answer.ErrorCode == 0 && len(answer.RecordBatches) == 0 && f.Offsets[tp] < answer.HighWatermark {
+			empty = append(empty, tp)
+		}
+	}
+	if err != nil || len(empty) == 0 {
+		return answers, err
+	}
+	localStarts, err := a.OffsetAnswers(ctx, empty, earliestLocal)
+	if err != nil {
+		return nil, err
+	}
+	for _, start := range localStarts {
+		// A broker that is too old for this question has no tiered storage.
+		if tp := (TopicPartition{Topic: start.Topic, Partition: start.Partition}); start.ErrorCode == 0 && f.Offsets[tp] < start.Offset {
+			answers[tp].ErrorCode = kerr.RequestTimedOut.Code
+		}
+	}
+	return answers, nil
 }

@@ -23,6 +23,8 @@ type TopicPartition = protocol.TopicPartition
 const (
 	Latest   = -1
 	Earliest = -2
+	// earliestLocal is the first offset that the leader has on disk.
+	earliestLocal = -4
 	// LastStable is the end for readers of committed records. The protocol has no time for it.
 	LastStable = math.MinInt64
 )

@@ -39,7 +39,7 @@ func (r *Reader) Undrained(ctx context.Context, since time.Time, of []TopicParti
 	drained := map[TopicPartition]bool{}
 	for leader, offsets := range r.positions(topics, of) {
 		// A leader that fails has no answers, so its partitions stay undrained.
-		answers, _ := admin.Fetch(ctx, Fetch{Broker: leader, Topics: topics, Offsets: offsets, PartitionBytes: 1 << 20, Committed: r.committed})
+		answers, _ := admin.FetchOrFail(ctx, Fetch{Broker: leader, Topics: topics, Offsets: offsets, PartitionBytes: 1 << 20, Committed: r.committed})
 		for tp, answer := range answers {
 			drained[tp] = r.hasNothing(answer, offsets[tp])
 		}

@@ -154,7 +154,7 @@ func (c *content) close() {
 	c.ranges, c.footer = nil, nil
 }
 
-// pacer keeps all uploads of a broker together below remote.log.manager.copy.max.bytes.per.second.
+// pacer keeps all uploads of a broker together, or all its reads of chunks, below a number of bytes per second.
 type pacer struct {
 	rate func() int64
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -25,6 +26,8 @@ const coldRecords = 900
 func newColdSite(t *testing.T, loadTime time.Duration) *Site {
 	w := &coldWorld{newWorld(t, 1), time.Now().Add(loadTime)}
 	w.topic("t", 1, 1)
+	key := metadata.Tier{End: coldRecords, Object: metadata.TierObject{Name: "object"}, Tiered: true}
+	w.commit([]metadata.Change{metadata.PutTier(metadata.PartitionID{Topic: w.img.Topic("t").ID}, key, 0)})
 	for i := range 1000 {
 		w.write(partition{"t", 0}, 0, began.Add(time.Duration(i)*time.Second), protocol.None, protocol.Record{Value: fmt.Appendf(nil, "value-%04d", i)})
 	}
@@ -68,8 +71,12 @@ func TestPagesSayThatColdRecordsAreMissing(t *testing.T) {
 			t.Errorf("the download has %d records, and the end is %q", records, body[max(0, len(body)-200):])
 		}
 		search := topicURL("t", "?q=value-0007")
-		if body := get(t, site, search).Body.String(); !strings.Contains(body, "still being loaded from the bucket") || !strings.Contains(body, "c=") {
-			t.Errorf("the search has no notice, or no link to go on:\n%s", body)
+		if body := get(t, site, search).Body.String(); !strings.Contains(body, "still being loaded from the bucket") ||
+			!strings.Contains(body, "bucket=yes") || strings.Contains(body, "data-searching") {
+			t.Errorf("the search has no notice, or does not ask before it goes on:\n%s", body)
+		}
+		if body := get(t, site, search+"&bucket=yes").Body.String(); !strings.Contains(body, "data-searching") {
+			t.Errorf("the search does not go on by itself after the viewer agreed:\n%s", body)
 		}
 		if record := get(t, site, topicURL("t", "/records/0/7")); record.Code != http.StatusServiceUnavailable {
 			t.Errorf("the page of a record has the status %d", record.Code)

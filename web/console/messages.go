@@ -39,6 +39,8 @@ type messagesBody struct {
 	// Next is where to go on, Searching that there may be more of what was looked for.
 	Next      string
 	Searching bool
+	// AsksFirst means that the search goes on only when the viewer says so, because the next records are in the bucket.
+	AsksFirst bool
 	// NotUnderstood says that no record was read, because of how the search is written.
 	NotUnderstood bool
 	// TooLarge says that batches were left out, because they decompress to too much.
@@ -115,6 +117,10 @@ func showMessages(v *visit) (*view, error) {
 	if more && err == nil {
 		b.Next = v.with("c", s.cursor())
 		b.Searching = wanted != nil && len(b.Rows) < messagesShown
+		if b.AsksFirst = b.Searching && v.FormValue("bucket") == "" && s.reachedBucket(); b.AsksFirst {
+			b.Next = v.with("c", s.cursor(), "bucket", "yes")
+			v.notice("The search has reached records that are only in the bucket. Reading them takes longer, and the bucket's provider may charge for it.")
+		}
 	}
 	return shown, nil
 }

@@ -166,6 +166,25 @@ func (s *scan) next() (r *record, more bool, err error) {
 	return &one, true, s.fill([]*stream{t})
 }
 
+// reachedBucket says whether a stream goes on with records that its leader no longer has on disk.
+func (s *scan) reachedBucket() bool {
+	open := map[partition]int64{}
+	for _, t := range s.streams {
+		if !t.done(s.back) && s.v.img.Tier(s.v.img.Topic(t.Topic).ID, t.ID).IsTiered() {
+			open[t.partition] = atLocalStart
+		}
+	}
+	localStarts := s.v.offsetsAt(open)
+	return slices.ContainsFunc(s.streams, func(t *stream) bool {
+		next := t.place(s.back)
+		if s.back {
+			next--
+		}
+		localStart, known := localStarts[t.partition]
+		return known && next < localStart
+	})
+}
+
 // streamError is why one of the partitions could not be read to its end.
 func (s *scan) streamError() (err error) {
 	for _, t := range s.streams {

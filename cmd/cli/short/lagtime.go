@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -100,13 +101,21 @@ func lagSeconds(ctx context.Context, admin *cli.Admin, topic kadm.TopicDetail, r
 	return new(0.0), nil
 }
 
+// bucketWait is how long a read waits for a record that is in tiered storage.
+const bucketWait = 10 * time.Second
+
 // fetchFrom asks for a few bytes, and so gets little more than one batch.
 func fetchFrom(ctx context.Context, admin *cli.Admin, topic kadm.TopicDetail, partition int32, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
 	tp := cli.TopicPartition{Topic: topic.Topic, Partition: partition}
-	answers, err := admin.Fetch(ctx, cli.Fetch{
+	fetch := cli.Fetch{
 		Broker: topic.Partitions[partition].Leader, Topics: kadm.TopicDetails{topic.Topic: topic},
 		Offsets: map[cli.TopicPartition]int64{tp: offset}, PartitionBytes: 4 << 10,
-	})
+	}
+	answers, err := admin.FetchOrFail(ctx, fetch)
+	if answers[tp] != nil && answers[tp].ErrorCode == kerr.RequestTimedOut.Code {
+		fetch.Wait = bucketWait
+		answers, err = admin.FetchOrFail(ctx, fetch)
+	}
 	if answers[tp] == nil {
 		return nil, cmp.Or(err, cli.ErrUnanswered)
 	}

@@ -19,7 +19,7 @@ func TestCommandsWaitForTheBucket(t *testing.T) {
 	bucket := remote.NewFaulty(remote.NewMemory())
 	url, withdraw := remote.Publish("commands-wait", bucket)
 	defer withdraw()
-	b := brokertest.Start(t, brokertest.With("remote.storage.url", url),
+	b := brokertest.Start(t, brokertest.With("remote.storage.url", url), brokertest.With("remote.log.manager.task.interval.ms", "100"),
 		brokertest.With("log.retention.check.interval.ms", "50"), brokertest.With("log.initial.task.delay.ms", "0"))
 	b.CreateTopic("t", 1, "remote.storage.enable=true", "retention.ms=-1", "local.retention.ms=1")
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.DefaultProduceTopic("t"))

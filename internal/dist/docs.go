@@ -68,7 +68,7 @@ func linkedPackages() ([]linkedPackage, error) {
 	return packages, nil
 }
 
-var licenseName = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)(-.*|\.txt|\.md)?$`)
+var licenseName = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)(-.*|\.txt|\.md|\.golang)?$`)
 
 // licenseFiles looks in the package's directory and in its parents up to the module's, because
 // code that a module copied from elsewhere has its own license beside it.

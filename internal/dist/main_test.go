@@ -42,7 +42,10 @@ func checkDocs(t *testing.T, dir string) {
 	for name, parts := range map[string][]string{
 		"LICENSE": {"Apache License"}, "NOTICE": {"Apache Kafka"}, "CHANGELOG.md": {"0.3.0"}, "SECURITY.md": {"vulnerability"},
 		"docs/console.md": {"console/records-light.png"}, "docs/console/records-light.png": {"PNG"},
-		"THIRD_PARTY_LICENSES": {"\nGo: LICENSE\n", "\ngo.etcd.io/etcd/server/v3 v", "\ngithub.com/twmb/franz-go v", ": NOTICE\n"},
+		"THIRD_PARTY_LICENSES": {
+			"\nGo: LICENSE\n", "\ngo.etcd.io/etcd/server/v3 v", "\ngithub.com/twmb/franz-go v", ": NOTICE\n",
+			"\ngithub.com/minio/minio-go/v7 v", ": LICENSE.Golang\n",
+		},
 	} {
 		text, err := os.ReadFile(filepath.Join(dir, name))
 		for _, part := range parts {

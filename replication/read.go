@@ -403,15 +403,6 @@ func (p *Partition) ActiveProducers() ([]storage.ProducerState, error) {
 	return log.ActiveProducers(), nil
 }
 
-// readWhole appends whole batches of [offset, upTo) to dst.
-func readWhole(log *storage.Log, dst []byte, offset int64, maxBytes int, upTo int64) ([]byte, int64, error) {
-	slice, err := log.Read(offset, maxBytes, upTo, true)
-	if err != nil {
-		return dst, offset, err
-	}
-	return appendWhole(dst, &slice, offset)
-}
-
 // appendWhole appends the whole batches of a slice that was read at offset to dst, and releases the slice.
 func appendWhole(dst []byte, slice *storage.Slice, offset int64) (_ []byte, next int64, err error) {
 	defer slice.Release()

@@ -98,8 +98,6 @@ func TestModel(t *testing.T) {
 			{name: "degraded-rf2-disks", replicas: r2, records: 2, may: disks | mayStop | mayStall | mayDegrade},
 			{name: "degraded-rf3-kill", replicas: r3, records: 1, crashes: 1, may: mayKill | mayCutPower | mayDegrade},
 			{name: "degraded-move", replicas: r2, moved: []int32{3, 2}, records: 2, may: mayDegrade},
-			{name: "rf2-tiered", replicas: r2, records: 3, may: mayFail | mayTier},
-			{name: "rf3-tiered", replicas: r3, records: 2, crashes: 3, may: mayFail | mayTier},
 			{name: "move-1-to-2", replicas: r1, moved: []int32{2}, records: 2, may: mayFail},
 			{name: "move-12-to-32", replicas: r2, moved: []int32{3, 2}, records: 2, crashes: 2, may: all},
 			{name: "move-123-to-23", replicas: r3, moved: []int32{2, 3}, records: 2, crashes: 2, may: all},

@@ -1,0 +1,159 @@
+package tier_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+// tieredCluster is three brokers with the tiered topic t, which has one partition with one replica.
+type tieredCluster struct {
+	t       *testing.T
+	ctx     context.Context
+	brokers []*brokertest.Broker
+	admin   *kadm.Client
+}
+
+func (c *tieredCluster) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *tieredCluster) client(opts ...kgo.Opt) *kgo.Client {
+	var seeds []string
+	for _, b := range c.brokers {
+		seeds = append(seeds, b.Addr())
+	}
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(10*time.Millisecond), kgo.ProducerLinger(0),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))...)
+	c.must(err)
+	c.t.Cleanup(client.Close)
+	return client
+}
+
+// await repeats a request to the cluster until it has the wanted result.
+func (c *tieredCluster) await(what string, reached func() bool) {
+	c.t.Helper()
+	for !reached() {
+		select {
+		case <-c.ctx.Done():
+			c.t.Fatal("waited in vain for", what)
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}
+
+// offset returns the partition's offset from a listing, or -1.
+func (c *tieredCluster) offset(list func(context.Context, ...string) (kadm.ListedOffsets, error)) int64 {
+	listed, _ := list(c.ctx, "t")
+	if o, found := listed.Lookup("t", 0); found && o.Err == nil {
+		return o.Offset
+	}
+	return -1
+}
+
+func (c *tieredCluster) partition() kadm.PartitionDetail {
+	m, err := c.admin.Metadata(c.ctx, "t")
+	c.must(err)
+	return m.Topics["t"].Partitions[0]
+}
+
+// produce writes records with a new idempotent producer, and returns the offset of the last one.
+func (c *tieredCluster) produce(records int) (offset int64) {
+	producer := c.client()
+	for range records {
+		r, err := producer.ProduceSync(c.ctx, &kgo.Record{Topic: "t", Value: make([]byte, 1000)}).First()
+		c.must(err)
+		offset = r.Offset
+	}
+	return offset
+}
+
+// consume checks that the log has exactly the offsets from start to end.
+func (c *tieredCluster) consume(start, end int64) {
+	c.t.Helper()
+	consumer := c.client(kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	defer consumer.Close()
+	for next := start; next < end; {
+		fetches := consumer.PollFetches(c.ctx)
+		c.must(fetches.Err())
+		for _, r := range fetches.Records() {
+			if r.Offset != next {
+				c.t.Fatalf("got offset %d in the place of %d", r.Offset, next)
+			}
+			next++
+		}
+	}
+}
+
+// reassign asks to move the partition to the next broker, and returns that broker.
+func (c *tieredCluster) reassign(from int32) int32 {
+	var req kadm.AlterPartitionAssignmentsReq
+	req.Assign("t", 0, []int32{from%3 + 1})
+	resp, err := c.admin.AlterPartitionAssignments(c.ctx, req)
+	c.must(errors.Join(err, resp.Error()))
+	return from%3 + 1
+}
+
+func TestATieredTopicInACluster(t *testing.T) {
+	t.Parallel()
+	url, withdraw := remote.Publish("tiered-cluster", remote.NewMemory())
+	defer withdraw()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	c := &tieredCluster{t: t, ctx: ctx}
+	c.brokers = brokertest.StartCluster(t, 3, brokertest.With("remote.storage.url", url), brokertest.With("default.replication.factor", "1"),
+		brokertest.With("min.insync.replicas", "1"), brokertest.With("remote.log.manager.task.interval.ms", "50"),
+		brokertest.With("log.retention.check.interval.ms", "50"), brokertest.With("log.initial.task.delay.ms", "0"))
+	c.admin = kadm.NewClient(c.client())
+	c.brokers[0].CreateTopic("t", 1, "remote.storage.enable=true", "local.retention.bytes=1", "internal.segment.bytes=11000")
+	c.produce(1)
+	c.produce(24)
+	c.await("local retention", func() bool { return c.offset(c.admin.ListLocalLogStartOffsets) == 20 })
+
+	// The new replica copies only what is on disk, but knows the producer of offset 0.
+	second := c.reassign(c.partition().Leader)
+	c.await("the reassignment", func() bool { p := c.partition(); return p.Leader == second && slices.Equal(p.Replicas, []int32{second}) })
+	var set kadm.TopicsSet
+	set.Add("t", 0)
+	c.await("both producers at the new leader", func() bool {
+		described, _ := c.admin.DescribeProducers(ctx, set)
+		return len(described.SortedProducers()) == 2 && c.offset(c.admin.ListLocalLogStartOffsets) == 20
+	})
+	c.consume(0, 25)
+
+	var before kadm.Offsets
+	before.AddOffset("t", 0, 3, -1)
+	deleted, err := c.admin.DeleteRecords(ctx, before)
+	if c.must(errors.Join(err, deleted.Error())); deleted["t"][0].LowWatermark != 3 {
+		t.Errorf("DeleteRecords: %+v", deleted)
+	}
+	altered, err := c.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "remote.storage.enable", Value: new("false")}}, "t")
+	if c.must(err); !errors.Is(altered[0].Err, kerr.InvalidConfig) {
+		t.Errorf("switching tiering off without remote.log.delete.on.disable: %v", altered[0].Err)
+	}
+
+	// The only replica is lost. Another broker continues after the bucket's last record.
+	end := c.offset(c.admin.ListLatestRemoteOffsets) + 1
+	c.brokers[second-1].Stop()
+	third := c.reassign(second)
+	c.await("the unclean election", func() bool {
+		_, _ = c.admin.ElectLeaders(ctx, kadm.ElectLiveReplica, set)
+		return c.partition().Leader == third
+	})
+	if offset := c.produce(1); offset != end || end < 20 {
+		t.Errorf("the log continues at %d, and the bucket ended at %d", offset, end)
+	}
+	c.consume(3, end+1)
+}

@@ -124,7 +124,10 @@ func TestATieredTopicInACluster(t *testing.T) {
 
 	// The new replica copies only what is on disk, but knows the producer of offset 0.
 	second := c.reassign(c.partition().Leader)
-	c.await("the reassignment", func() bool { p := c.partition(); return p.Leader == second && slices.Equal(p.Replicas, []int32{second}) })
+	c.await("the reassignment", func() bool {
+		p := c.partition()
+		return p.Leader == second && slices.Equal(p.Replicas, []int32{second})
+	})
 	var set kadm.TopicsSet
 	set.Add("t", 0)
 	c.await("both producers at the new leader", func() bool {

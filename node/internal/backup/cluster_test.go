@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -151,12 +152,16 @@ func (c *cluster) awaitPoint(what string, met func(contents map[string]backup.Co
 // restoredFrom restores a copy of the bucket on new directories, and starts that cluster.
 func restoredFrom(t *testing.T, bucket *remote.Memory, claim node.BucketClaim) *cluster {
 	c := newCluster(t, bucket)
-	p, err := node.ChooseRestorePoint(t.Context(), bucket, "", time.Time{})
-	must(t, err)
-	_, err = node.RestoreFromPoint(t.Context(), c.config(1), p, claim, nil)
-	must(t, err)
-	c.start()
+	c.restore(claim)
 	return c
+}
+
+func (c *cluster) restore(claim node.BucketClaim) {
+	p, err := node.ChooseRestorePoint(c.t.Context(), c.bucket, "", time.Time{})
+	must(c.t, err)
+	_, err = node.RestoreFromPoint(c.t.Context(), c.config(1), p, claim, nil)
+	must(c.t, err)
+	c.start()
 }
 
 func (c *cluster) web(method, url, body string) (text string, _ error) {
@@ -328,6 +333,51 @@ func TestADestroyedClusterIsRestoredWithExactCounts(t *testing.T) {
 	}
 }
 
+func TestATieredTopicIsRestoredWithoutItsDownload(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, remote.NewMemory())
+	c.start()
+	ctx, cl := c.deadline(), c.client()
+	tiered := map[string]*string{"remote.storage.enable": new("true"), "segment.ms": new("100"), "local.retention.ms": new("100")}
+	c.eventually("create the topic", func() error {
+		_, err := kadm.NewClient(cl).CreateTopic(ctx, 1, 3, tiered, "cold")
+		return err
+	})
+	// The timestamps make each of the first records begin a segment.
+	for _, age := range []time.Duration{3 * time.Hour, 2 * time.Hour, 0} {
+		must(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "cold", Value: []byte("v"), Timestamp: time.Now().Add(-age)}).FirstErr())
+	}
+	c.awaitPoint("the objects", func(contents map[string]backup.Content) bool {
+		return contents["cold-0"].Tiered && contents["cold-0"].Copied >= 2 && contents["cold-0"].End == 3
+	})
+	bucket := c.bucket.Clone()
+	c.stop()
+
+	c = restoredFrom(t, bucket, node.TakeBucketOver)
+	if _, err := os.Stat(filepath.Join(c.dir, "1", "cold-0", "00000000000000000000.log")); err == nil {
+		t.Error("the restore has downloaded tiered records")
+	}
+	if got := c.readAll("cold", 1); len(got) != 3 {
+		t.Errorf("the restored topic has %d records", len(got))
+	}
+	_, err := kadm.NewClient(c.client()).DeleteTopic(ctx, "cold")
+	must(t, err)
+	c.awaitPoint("the deletion", func(contents map[string]backup.Content) bool { return contents["cold-0"].Topic == "" })
+	_, err = c.web(http.MethodPost, "http://"+c.nodes[0].HTTPAddr()+"/tier/undelete", `{"topic":"cold"}`)
+	must(t, err)
+	// The undeleted topic may have the last record of the first reading, so this one stops by count.
+	reader := c.client(kgo.ConsumeTopics("cold"))
+	for next := int64(0); next < 3; {
+		fetches := reader.PollRecords(ctx, 1)
+		must(t, fetches.Err())
+		for _, r := range fetches.Records() {
+			if next++; r.Offset != next-1 {
+				t.Fatalf("the undeleted topic has the offset %d in place of %d", r.Offset, next-1)
+			}
+		}
+	}
+}
+
 func TestADeletedTopicComesBackWithoutItsOpenTransaction(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, remote.NewMemory())
@@ -364,6 +414,34 @@ func TestADeletedTopicComesBackWithoutItsOpenTransaction(t *testing.T) {
 	c.awaitPoint("the new topic", func(contents map[string]backup.Content) bool {
 		return contents["in-0"].Start == 0 && contents["in-0"].End > 1_000_000
 	})
+}
+
+// Broker 3 has survived with a record that is newer than the restore point. The other brokers build their logs.
+func TestALogThatSurvivedLeadsAndLeavesNoGap(t *testing.T) {
+	t.Parallel()
+	old := newCluster(t, remote.NewMemory())
+	old.start()
+	old.fill(10)
+	old.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents["in-0"].End == 10 })
+	bucket := old.bucket.Clone()
+	ctx := old.deadline()
+	old.eventually("three replicas in sync", func() error {
+		topics, err := kadm.NewClient(old.client()).ListTopics(ctx, "in")
+		if err == nil && len(topics["in"].Partitions[0].ISR) < 3 {
+			err = errors.New("one is behind")
+		}
+		return err
+	})
+	must(t, old.client().ProduceSync(ctx, &kgo.Record{Topic: "in", Value: []byte("newer")}).FirstErr())
+	old.stop()
+
+	c := newCluster(t, bucket)
+	must(t, os.Rename(filepath.Join(old.dir, "3"), filepath.Join(c.dir, "3")))
+	c.restore(node.TakeBucketOver)
+	r, err := c.client().ProduceSync(ctx, &kgo.Record{Topic: "in", Value: []byte("next")}).First()
+	if err != nil || r.Offset != 11 {
+		t.Errorf("the next record has the offset %d, %v", r.Offset, err)
+	}
 }
 
 func (c *cluster) objects() (names []string) {

@@ -74,6 +74,8 @@ type conn struct {
 	noticed uint64
 	// closesForRefresh ends the connection after the response to the request in process.
 	closesForRefresh bool
+	// served is set once a request other than ApiVersions was handled.
+	served bool
 	// sendsWithoutAcks is set once the client has produced with acks=0.
 	sendsWithoutAcks bool
 	// ofNode is set while the client is another node. Other goroutines read it.
@@ -159,6 +161,8 @@ func (c *conn) serve() {
 	switch {
 	case errors.Is(err, handler.ErrSilent):
 		c.discardInput()
+	case errors.Is(err, errTurnedAway) && !c.served:
+		c.reset()
 	case errors.Is(err, errRefresh), errors.Is(err, errTurnedAway):
 		c.release()
 		c.closeGently()

@@ -96,6 +96,7 @@ func (c *conn) answer(resp kmsg.Response, err error, start time.Time) error {
 	} else if err == nil {
 		c.sendsWithoutAcks = true
 	}
+	c.served = c.served || h.Key != keyApiVersions
 	c.request = nil
 	r.Release()
 	c.settle()

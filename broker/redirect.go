@@ -133,6 +133,15 @@ func (c *conn) closeGently() {
 	}
 }
 
+// reset ends a connection that has no response to lose. franz-go takes an orderly end before the first response for
+// a lack of SASL, and waits five seconds. After a reset it asks another broker at once.
+func (c *conn) reset() {
+	if tcp, ok := c.socket().(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0)
+	}
+	c.cut()
+}
+
 // closeWrite closes the sending side of a connection, or all of a connection that has no sides.
 func closeWrite(nc net.Conn) error {
 	if half, ok := nc.(interface{ CloseWrite() error }); ok {

@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"io"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -133,14 +134,19 @@ func TestTurnAwaySparesNodesAndAdminTools(t *testing.T) {
 	dirs, configs := kmsg.NewPtrDescribeLogDirsRequest(), kmsg.NewPtrDescribeConfigsRequest()
 	dirs.Version, configs.Version = 4, 4
 	earlier, tool := b.dialAs("kgo"), b.dial()
+	earlier.ask(leaders)
 
 	b.s.TurnAway(true)
 	earlier.send(earlier.frame(write))
-	earlier.expectClosed()
+	if _, err := earlier.receive(); !errors.Is(err, io.EOF) {
+		t.Errorf("a connection that was served: %v, want an orderly end", err)
+	}
 	for _, req := range []kmsg.Request{write, fetchRequest(18), leaders, kmsg.NewPtrFindCoordinatorRequest()} {
 		c := b.dialAs("kgo")
 		c.send(c.frame(req))
-		c.expectClosed()
+		if _, err := c.receive(); !errors.Is(err, syscall.ECONNRESET) {
+			t.Errorf("%T on a new connection: %v, want a reset", req, err)
+		}
 	}
 	for _, req := range []kmsg.Request{apiVersionsRequest(3), brokers, dirs, configs} {
 		tool.ask(req)

@@ -2,10 +2,13 @@ package overlay
 
 import "fmt"
 
-// shortcuts let a seed reach what takes tens of thousands of requests and is no setting.
+// shortcuts let a seed reach what takes tens of thousands of requests, or hours, and is no setting.
 var shortcuts = []edit{
 	// Every fourth producer id of a transactional id begins shortly before its epochs run out.
 	{"coordinator/txn/init.go", "id: *req.TransactionalID, producerID: newID,", "id: *req.TransactionalID, producerID: newID, epoch: int16(newID % 4 / 3 * 32760),"},
+	// A broker that keeps failing is trusted again within the time that a recovery may take.
+	{"replication/dir_health.go", "longestProbation = 30 * time.Minute", "longestProbation = time.Minute"},
+	{"node/internal/liveness/decide.go", "longestHold   = 30 * time.Minute", "longestHold = time.Minute"},
 }
 
 // Shorten applies the shortcuts to the module at root.

@@ -28,6 +28,7 @@ var chores = []chore{
 	{"elect", (*client).electPreferred, true},
 	{"move-leaders", (*client).moveLeaders, true},
 	{"move-to-log-dir", (*client).moveToLogDir, true},
+	{"maintain", (*client).maintain, false},
 	{"configure", (*client).changeSetting, false},
 	{"delete-records", (*client).deleteRecords, false},
 	{"recreate-topic", (*client).recreateTopic, false},

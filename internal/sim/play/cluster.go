@@ -21,6 +21,7 @@ type cluster struct {
 	store           *world.Store
 	ledger          ledger
 	metadataWatch
+	balancerWatch
 	triggers
 	// disaster is nil unless faults may go beyond what the cluster has to survive without a loss.
 	disaster *disaster
@@ -95,6 +96,8 @@ func (c *cluster) healthy() error {
 	for i, m := range c.machines {
 		if b := img.Broker(m.id); !m.serves() || i < s.Brokers && (b == nil || !b.Active()) {
 			return fmt.Errorf("%v does not serve", m)
+		} else if b != nil && (b.Failed || b.Marked.Or(b.Reported.Worst()) != metadata.Healthy) {
+			return fmt.Errorf("%v is still degraded or declared failed: %+v", m, *b)
 		}
 	}
 	for _, t := range img.Topics() {

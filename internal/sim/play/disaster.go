@@ -267,11 +267,14 @@ func (c *cluster) runningBroker() int32 {
 // unregister is rejected where the broker has the only replica with a rank.
 func (s *simulation) unregister(m *machine) {
 	s.disaster.unregistered = m
-	resp, err := ask[*kmsg.UnregisterBrokerResponse](s.inspector, s.runningBroker(), &kmsg.UnregisterBrokerRequest{BrokerID: m.id})
-	s.tracef("CHORE unregistering %v: error %v", m, errors.Join(err, kerr.ErrorForCode(resp.ErrorCode)))
-	if s.image().Broker(m.id) == nil {
+	if s.askToUnregister(m); s.image().Broker(m.id) == nil {
 		s.disaster.unregistered = nil // the judge can go by the metadata
 	}
+}
+
+func (s *simulation) askToUnregister(m *machine) {
+	resp, err := ask[*kmsg.UnregisterBrokerResponse](s.inspector, s.runningBroker(), &kmsg.UnregisterBrokerRequest{BrokerID: m.id})
+	s.tracef("CHORE unregistering %v: error %v", m, errors.Join(err, kerr.ErrorForCode(resp.ErrorCode)))
 }
 
 // logsOf counts the registered replicas that have a log: the original ones, and those that a reassignment is adding.

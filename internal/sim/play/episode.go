@@ -30,6 +30,8 @@ func (s *simulation) episode() {
 		s.playAlone(flapping)
 	} else if s.Focus != onReplication && oneIn(5) {
 		s.playAlone(packetLoss)
+	} else if s.Brokers > replicas && s.Link == nil && formerRelease == nil && oneIn(4) {
+		s.replaceMachine(slices.DeleteFunc(enabled, s.loses))
 	} else if oneIn(12) {
 		s.returnSlowly()
 	} else if f := pick(enabled...); s.loses(f) || s.Unclean || oneIn(3) {
@@ -95,7 +97,7 @@ func (s *simulation) playAlone(f fault) {
 		return
 	}
 	world.Sleep(sessionTimeout + faultLength())
-	if f.service == elsewhere {
+	if f.service == elsewhere || f.service == everywhereIfDegraded && (s.image().LegacyElections() || !s.upgraded()) {
 		s.judgeService(m)
 	} else {
 		s.judgeService(nil)

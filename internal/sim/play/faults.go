@@ -24,10 +24,11 @@ type fault struct {
 type service int
 
 const (
-	stops      service = iota // nothing
-	elsewhere                 // the partitions that other brokers lead take writes
-	everywhere                // all replicated partitions take writes
-	unnoticed                 // the same, and no broker is fenced
+	stops                service = iota // nothing
+	elsewhere                           // the partitions that other brokers lead take writes
+	everywhereIfDegraded                // elsewhere in a cluster that knows no degraded replicas, and otherwise everywhere
+	everywhere                          // all replicated partitions take writes
+	unnoticed                           // the same, and no broker is fenced
 )
 
 // loss is what a fault does to a broker's data. Outside of a disaster, one that loses data comes alone.
@@ -55,7 +56,7 @@ var faults = []fault{
 	{"cluster-stop-and-lost-files", stops, losesFiles, stopClusterAndLoseFiles},
 	clusterCrash,
 	{"isolation", everywhere, losesNothing, func(m *machine) func() { return m.s.separate(m.host, m.s.network.Hosts()...) }},
-	{"cut-from-brokers", elsewhere, losesNothing, cutFromBrokers},
+	{"cut-from-brokers", everywhereIfDegraded, losesNothing, cutFromBrokers},
 	flapping,
 	{"cut-from-store", stops, losesNothing, func(m *machine) func() { return m.s.separate(m.host, m.cluster.store.Host) }},
 	{"one-way-cut", stops, losesNothing, cutOneWay},
@@ -66,7 +67,9 @@ var faults = []fault{
 	{"store-errors", stops, losesNothing, failStoreCalls},
 	{"early-lease-expiry", unnoticed, losesNothing, func(m *machine) func() { m.cluster.store.ExpireLeases(); return func() {} }},
 	{"slow-disk", stops, losesNothing, func(m *machine) func() { return slowDown(&m.disk.Latency, 500*time.Millisecond) }},
-	{"hung-disk", elsewhere, losesNothing, hangDisk},
+	{"hung-disk", everywhereIfDegraded, losesNothing, hangDisk},
+	{"full-disk", everywhereIfDegraded, losesNothing, fillDisk},
+	{"false-alarms", everywhere, losesNothing, raiseFalseAlarms},
 	{"disk-errors", elsewhere, losesNothing, breakDisk},
 	{"no-descriptors", stops, losesNothing, exhaustDescriptors},
 }

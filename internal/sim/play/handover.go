@@ -24,8 +24,8 @@ type handover struct {
 // leaders with records that their followers lack.
 func (c *cluster) noteHandover(h *history, old, next *metadata.Partition) {
 	s, img := c.sim, c.image()
-	if b := img.Broker(old.Leader); b != nil && !slices.Contains(next.Replicas, b.ID) && !slices.Contains(old.Adding, b.ID) {
-		if _, alive := img.Alive(b.ID); alive && b.Active() && !b.Offline.Has(h.id.Topic, h.id.Partition) && s.offers(metadata.ElectionFeature) {
+	if b := img.Broker(old.Leader); b != nil && givesWay(b, old, next) {
+		if _, alive := img.Alive(b.ID); alive && b.Active() && !b.Failed && b.Marked.Or(b.Reported.Worst()) == metadata.Healthy && !b.Offline.Has(h.id.Topic, h.id.Partition) && s.offers(metadata.ElectionFeature) {
 			h.handedOverIn = next.LeaderEpoch
 			c.judgeHandover(h)
 		}
@@ -44,6 +44,14 @@ func (c *cluster) noteHandover(h *history, old, next *metadata.Partition) {
 		c.lastBurst = time.Now()
 		s.writeBurst(h, to, func(written int) bool { return written < length })
 	}
+}
+
+// givesWay tells whether a leader was replaced for a reason that permits no loss: a reassignment has removed it, or it is in maintenance.
+func givesWay(leader *metadata.Broker, old, next *metadata.Partition) bool {
+	if leader.Mode == metadata.ModeMaintenance && next.Leader != leader.ID && slices.Contains(next.ISR, leader.ID) && next.Leader != next.Replicas[0] {
+		return true // an operator's election of the preferred leader waits for nothing
+	}
+	return !slices.Contains(next.Replicas, leader.ID) && !slices.Contains(old.Adding, leader.ID)
 }
 
 func removesLeader(p *metadata.Partition) bool {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -119,6 +120,7 @@ func (c *cluster) judgeTopic(d metadata.TopicDelta, before *metadata.Image, by *
 		if broken != "" {
 			c.sim.failf("%s: %s-%d went from %+v to %+v", broken, d.New.Name, n, *old, *next)
 		}
+		c.judgeMove(fmt.Sprint(d.New.Name, "-", n), before, old, next)
 		if h, _ := c.historyOf(metadata.PartitionID{Topic: d.New.ID, Partition: n}); h != nil {
 			c.judgePartition(h, d.New, old, next)
 		}

@@ -30,6 +30,11 @@ type machine struct {
 	faultEnded time.Time
 	// hadDiskErrors says that a fault has made file operations fail at some time.
 	hadDiskErrors bool
+	// shrinkings counts the faults that limit the disk to capacity bytes.
+	shrinkings int
+	capacity   int64
+	// operatorBusy says that an operator has changed the broker's mode, and will change it back.
+	operatorBusy bool
 	// holds counts the faults that keep the node down.
 	holds int
 	// foreign are files that an operator keeps in the log directories.
@@ -65,6 +70,8 @@ func (m *machine) start() {
 	if m.holds == 0 && m.life == nil {
 		ctx, cancel := context.WithCancel(context.Background())
 		m.life = &life{process: m.host.Spawn(), settings: m.settings(), interrupt: cancel, started: make(chan struct{})}
+		m.life.broken = m.shrinkings > 0
+		m.applyCapacity()
 		m.damagesAtStart[m.life.process] = len(m.damages)
 		go m.run(ctx, m.life)
 	}
@@ -105,6 +112,7 @@ func (m *machine) settings() []string {
 	lines := slices.DeleteFunc(m.s.properties(m), func(line string) bool { return strings.HasPrefix(line, key+"=") })
 	if m.release == today {
 		lines = append(lines, setting(key, millis(m.cluster.recoveryTimeout)))
+		lines = append(lines, m.s.balancerSettings()...)
 	}
 	return lines
 }

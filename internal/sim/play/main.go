@@ -43,7 +43,7 @@ func main() {
 		if formerRelease != nil {
 			s.episode() // today's release alone, with what the former one wrote
 		}
-		s.settle()
+		s.settle(s.judgeRest)
 		s.exit("")
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"sync/atomic"
 
+	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
@@ -33,6 +34,11 @@ func replicaManager(s server) *replication.Manager {
 		return *field[*replication.Manager](n, "partitions")
 	}
 	return nil
+}
+
+// controllerOf is only for today's release.
+func controllerOf(s server) *controller.Controller {
+	return *field[*controller.Controller](s, "controller")
 }
 
 // replicaView is what a broker believes about one of its replicas.

@@ -91,8 +91,8 @@ func (s *simulation) within(bound time.Duration, property string, goal func() er
 }
 
 // settle holds back new writes, which would hide a reader or a follower that waits for nothing. Then the cluster and all
-// models must come to their ends.
-func (s *simulation) settle() {
+// models must come to their ends. The judges that are passed run last, while still nobody writes.
+func (s *simulation) settle(judges ...func()) {
 	s.tracef("settling")
 	s.settling = true
 	s.settled.Notify()
@@ -112,6 +112,9 @@ func (s *simulation) settle() {
 	}
 	for _, goal := range s.goals {
 		s.eventually(goal)
+	}
+	for _, judge := range judges {
+		judge()
 	}
 	s.tracef("settled")
 	s.settling = false

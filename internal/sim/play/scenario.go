@@ -45,6 +45,10 @@ type scenario struct {
 	// OldFeatures begins without the newer protocols of groups and transactions. An operator switches them on.
 	OldFeatures      bool
 	OffsetsRetention time.Duration
+	// Balancer is balancer.mode, HealAfter is balancer.heal.after.ms, and Reserve is log.dir.min.free.bytes.
+	Balancer  string
+	HealAfter time.Duration
+	Reserve   int64
 	// Tiny has the settings of the brokers that are far below their defaults.
 	Tiny thresholds.Values
 	// ControllerSettings are those of nodes that are no brokers.
@@ -64,8 +68,12 @@ func drawScenario(f *focus, follows bool) scenario {
 		ControllerSettings: pick(nil, []string{"min.insync.replicas=2", "default.replication.factor=3"}),
 		Latency:            pick(time.Millisecond, 5*time.Millisecond, 20*time.Millisecond),
 	}
+	sc.Balancer, sc.HealAfter, sc.Reserve = pick("off", "heal", "full", "full"), pick(15*time.Second, time.Minute), pick[int64](0, 20_000, 100_000)
 	if follows || formerRelease == nil && sc.Focus == onEverything && oneIn(3) {
 		sc.Link, sc.Unclean = drawLink(), false // the side topic has the unclean elections
+	}
+	if sc.Link != nil || formerRelease != nil {
+		sc.Balancer = "off"
 	}
 	sc.Disasters = sc.Link == nil && formerRelease == nil && inPercent(sc.Focus.disasters)
 	if (sc.Disasters || sc.Focus == onTransactions) && oneIn(2) { // an absence of a minute then is like one of days
@@ -83,6 +91,9 @@ func drawScenario(f *focus, follows bool) scenario {
 		if !slices.Contains(sc.Chores, c.name) {
 			sc.Chores = append(sc.Chores, c.name)
 		}
+	}
+	if sc.Balancer == "full" && sc.Brokers > replicas && oneIn(2) { // an operator's reassignment stops the balancer for a day
+		sc.Chores = slices.DeleteFunc(sc.Chores, func(name string) bool { return name == "reassign" || name == "move-leaders" })
 	}
 	if sc.OldFeatures && !slices.Contains(sc.Chores, "raise-feature") {
 		sc.Chores = append(sc.Chores, "raise-feature")

@@ -27,6 +27,8 @@ var exceptions = []struct{ keys, why string }{
 		`broker\.session\.timeout\.ms|replica\.lag\.time\.max\.ms|offsets\.retention\.minutes|group\.\w+\.(session\.timeout|heartbeat\.interval)\.ms`,
 		"the scenario sets a small value, from which the judges derive their bounds",
 	},
+	{`balancer\..*|log\.dir\.(min\.free\.bytes|high\.percent)`, "the scenario sets it, or the judges of the balancer count on its default"},
+	{`remote\..*|log\.local\..*`, "the scenario sets it where there is a bucket"},
 	{`replica\.fetch\.wait\.max\.ms`, "idle fetches would take most of the CPU time"},
 	{`log\.cleaner\.dedupe\.buffer\.size`, "its minimum is 1 MB; log.cleaner.io.buffer.load.factor fills the map instead"},
 }

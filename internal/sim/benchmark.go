@@ -19,6 +19,8 @@ func chooseFaults(names string) (chosen []overlay.Fault, err error) {
 		return overlay.Reported, nil
 	case "seams":
 		return slices.Concat(overlay.Seams, overlay.Coordinators), nil
+	case "bucket":
+		return overlay.Bucket, nil
 	case "traps":
 		return overlay.Traps, nil
 	}

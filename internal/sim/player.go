@@ -50,7 +50,8 @@ func (p player) play(ctx context.Context, seed uint64) result {
 func (p player) playWithin(ctx context.Context, seed uint64, limit time.Duration) result {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, p.binary, "-seed", fmt.Sprint(seed), "-length", p.length.String(), fmt.Sprint("-follow=", p.follow), "-focus", p.focus)
+	cmd := exec.CommandContext(ctx, p.binary, "-seed", fmt.Sprint(seed), "-length", p.length.String(), fmt.Sprint("-follow=", p.follow), "-focus", p.focus,
+		fmt.Sprint("-bucket=", p.bucket))
 	// With the processor's AES instructions, hashes and so the order of maps would differ between machines.
 	cmd.Env = []string{"GODEBUG=cpu.aes=off", "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=2GiB", "TZ=UTC", overlay.SwitchVariable + "=" + p.plant}
 	if p.counters != "" {

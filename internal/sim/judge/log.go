@@ -63,6 +63,8 @@ type Log struct {
 	start int64
 	// accounted counts the records that were sent before the log was last read whole.
 	accounted int
+	// cutOff are the records of transactions that a restore has lost.
+	cutOff []*Record
 }
 
 const valueHeader = 8
@@ -192,6 +194,33 @@ func (l *Log) Lose(from int64) {
 		l.byOffset = l.byOffset[:l.End()-1]
 	}
 	l.start = min(l.start, from)
+}
+
+// Rewind notes a restore of the log up to an offset. Whether a transaction has committed by then is open again, but it is the
+// same in all logs: reopened has the transactions that other logs of the restore have already met.
+func (l *Log) Rewind(end int64, reopened map[*Txn]*Txn) {
+	for _, r := range l.sent {
+		if r.Txn == nil || !r.Txn.mayCommit() {
+			continue
+		}
+		if reopened[r.Txn] == nil {
+			reopened[r.Txn] = &Txn{CommitAsked: true}
+		}
+		if r.Txn, r.doubted = reopened[r.Txn], true; r.Offset >= 0 && r.first >= end {
+			l.cutOff = append(l.cutOff, r)
+		}
+	}
+	l.Lose(end)
+}
+
+// Whole returns an error if a transaction has committed after a restore that lacked one of its records.
+func (l *Log) Whole() error {
+	for _, r := range l.cutOff {
+		if r.Committed() {
+			return fmt.Errorf("P3 lost-write: a transaction is committed without its record %d, which the restore point lacks", r.number)
+		}
+	}
+	return nil
 }
 
 // ForgetOutcomes notes that a transaction coordinator has lost records. A transaction may then be committed in part, but never

@@ -24,7 +24,7 @@ type Fault struct {
 }
 
 // All lists the faults that can be planted.
-func All() []Fault { return slices.Concat(Faults, Reported, Traps, Seams, Coordinators) }
+func All() []Fault { return slices.Concat(Faults, Reported, Traps, Seams, Coordinators, Bucket) }
 
 // Explains tells whether the fault can cause a finding.
 func (f Fault) Explains(finding string) bool {

@@ -9,6 +9,8 @@ var shortcuts = []edit{
 	// A broker that keeps failing is trusted again within the time that a recovery may take.
 	{"replication/dir_health.go", "longestProbation = 30 * time.Minute", "longestProbation = time.Minute"},
 	{"node/internal/liveness/decide.go", "longestHold   = 30 * time.Minute", "longestHold = time.Minute"},
+	// The judges keep a slot for each offset.
+	{"node/internal/backup/skip.go", "skipMargin = 1_000_000", "skipMargin = 20_000"},
 }
 
 // Shorten applies the shortcuts to the module at root.

@@ -74,6 +74,9 @@ func (c *consumer) readToEnd(p *partition) error {
 func (c *cluster) auditReplicas(p *partition) error {
 	for _, id := range c.image().TopicByID(p.topic.id).Partitions[p.index].ISR {
 		m, reading := c.machines[id-1], judge.Reading{Position: p.DeleteBefore, Now: time.Now()}
+		if key := c.image().Tier(p.topic.id, p.index); key.IsTiered() {
+			reading.Position = max(reading.Position, key.End)
+		}
 		for _, name := range m.segments(p.String()) {
 			if err := p.Read(&reading, batchesBelow(m.readFile(name), p.End())); err != nil {
 				return fmt.Errorf("P19 log matching: %s of %v: %w", name, m, err)

@@ -22,6 +22,7 @@ type cluster struct {
 	ledger          ledger
 	metadataWatch
 	balancerWatch
+	backupWatch
 	triggers
 	// disaster is nil unless faults may go beyond what the cluster has to survive without a loss.
 	disaster *disaster
@@ -33,27 +34,34 @@ type cluster struct {
 	inspector *client
 }
 
-// formCluster starts the nodes in any order, while the first client already looks for coordinators.
-func (s *simulation) formCluster(noun string) *cluster {
+// newCluster makes machines with empty disks, and starts none.
+func (s *simulation) newCluster(noun string) *cluster {
 	c := &cluster{sim: s, noun: noun, settings: drawSettings(), store: world.NewStore(s.network.AddHost(s.Latency))}
 	c.ledger.Ledger = judge.NewLedger(s.OffsetsRetention)
 	c.recoveryTimeout = pick(20*time.Second, 5*time.Minute, 5*time.Minute)
 	s.tracef("each %s has %v, and waits %v for replicas that are down", noun, c.settings, c.recoveryTimeout)
 	c.watchMetadata()
-	spread := pick(time.Millisecond, 10*time.Second)
 	for i := range s.Brokers + s.Controllers {
 		disk := &world.Disk{Files: vfs.NewMem(), Latency: pick(time.Millisecond, 10*time.Millisecond, 30*time.Millisecond)}
 		m := &machine{s: s, cluster: c, id: int32(i + 1), host: s.network.AddHost(s.Latency), disk: disk, release: today}
 		m.damagesAtStart = map[*world.Process]int{}
 		c.machines = append(c.machines, m)
 		m.watchSteps()
+	}
+	c.inspector = c.newClient(noun + "-inspector")
+	c.inspector.timeout = 10 * time.Second
+	return c
+}
+
+// formCluster starts the nodes in any order, while the first client already looks for coordinators.
+func (s *simulation) formCluster(noun string) *cluster {
+	c, spread := s.newCluster(noun), pick(time.Millisecond, 10*time.Second)
+	for _, m := range c.machines {
 		time.AfterFunc(world.UpTo(spread), m.start)
 	}
 	if formerRelease != nil {
 		s.planRollout(c.machines)
 	}
-	c.inspector = c.newClient(noun + "-inspector")
-	c.inspector.timeout = 10 * time.Second
 	s.eventually(func() error {
 		_, err := c.inspector.coordinator(coordinatorKey{pick(ofGroup, ofTransaction), "first"})
 		return err

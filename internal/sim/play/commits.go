@@ -31,6 +31,10 @@ type history struct {
 	dropped int
 	// compacted says that the topic has had cleanup.policy=compact at some time.
 	compacted bool
+	// inBucket is the end of the records that the bucket has as a part of the log. No replica needs to have them.
+	inBucket int64
+	// commits are the moves of End.
+	commits []commit
 	// stable is the highest last stable offset of a leader.
 	stable int64
 	// replacedAt is when each former leader got its successor.
@@ -149,6 +153,8 @@ func (m *machine) judgeCommit(r *watchedReplica, mark int64) {
 	if mark > h.End {
 		from := h.End
 		h.Extend(files.readRange(from, mark), mark)
+		c.commits++
+		h.commits = append(h.commits, commit{mark, c.commits})
 		c.enterCommitted(t, files, from, mark)
 		c.judgeRanks(h, t)
 	}
@@ -158,6 +164,9 @@ func (m *machine) judgeCommit(r *watchedReplica, mark int64) {
 func (m *machine) judgeLeader(r *watchedReplica) {
 	log := r.log.Load()
 	h, t := m.cluster.historyOf(r.id)
+	if h != nil && log != nil && r.isPresent() {
+		m.judgeLocalStart(h, t, log.LogStartOffset())
+	}
 	if h == nil || log == nil || !r.isPresent() || *r.leader != m.id || t.Partitions[r.id.Partition].LeaderEpoch != *r.leaderEpoch {
 		return
 	}
@@ -166,7 +175,7 @@ func (m *machine) judgeLeader(r *watchedReplica) {
 		m.s.failf("P17 watermark order: log start, last stable offset and high watermark of %v at %v went from %v to %v, and the log ends at %d",
 			h, m, []int64{r.start, r.stable, r.highWatermark}, []int64{start, stable, mark}, log.LogEndOffset())
 	}
-	if limit := log.Config().RetentionBytes; r.epoch == *r.leaderEpoch && start > r.start && log.Size() < limit && !m.s.deletesRecords(t) {
+	if limit := log.Config().RetentionBytes; r.epoch == *r.leaderEpoch && start > r.start && log.Size() < limit && t.Configs["remote.storage.enable"] != "true" && !m.s.deletesRecords(t) {
 		m.s.failf("P18 repeatable read: retention has left %d bytes of %v at %v, with retention.bytes=%d", log.Size(), h, m, limit)
 	}
 	r.epoch, r.start, r.stable, r.highWatermark = *r.leaderEpoch, start, stable, mark

@@ -43,6 +43,7 @@ const (
 var (
 	clusterCrash = fault{"cluster-crash", stops, losesNothing, crashCluster}
 	flapping     = fault{"flapping-leaders", stops, losesNothing, flapLeaders}
+	bucketFaults = fault{"bucket-faults", unnoticed, losesNothing, disturbBucket}
 	packetLoss   = fault{"packet-loss", stops, losesNothing, losePackets}
 )
 
@@ -62,6 +63,7 @@ var faults = []fault{
 	{"one-way-cut", stops, losesNothing, cutOneWay},
 	{"slow-network", stops, losesNothing, func(m *machine) func() { return slowDown(&m.host.Latency, time.Second) }},
 	packetLoss,
+	bucketFaults,
 	{"reset-connections", unnoticed, losesNothing, resetConnections},
 	{"store-outage", everywhere, losesNothing, func(m *machine) func() { return m.s.separate(m.cluster.store.Host, m.s.network.Hosts()...) }},
 	{"store-errors", stops, losesNothing, failStoreCalls},

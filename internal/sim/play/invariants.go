@@ -49,6 +49,12 @@ func (c *cluster) judgeChange(old *metadata.Image, delta *metadata.Delta, by *wo
 	if img.ControllerFence() != old.ControllerFence() {
 		c.controller = by
 	}
+	for _, id := range delta.Tiers {
+		c.judgeTierKey(id, old.Tier(id.Topic, id.Partition))
+	}
+	if state := img.Backup(); state.Newest != old.Backup().Newest && old.ClusterID != "" && !c.restoring {
+		c.judgePoint(state)
+	}
 	nextID, _ := metadata.AllocateProducerIDs(img)
 	if oldID, _ := metadata.AllocateProducerIDs(old); nextID < oldID || img.ControllerEpoch() < old.ControllerEpoch() {
 		s.failf("P27 metadata monotone: the next producer id or the controller epoch went back at revision %d", img.Revision)
@@ -61,7 +67,7 @@ func (c *cluster) judgeChange(old *metadata.Image, delta *metadata.Delta, by *wo
 			c.deleted = append(c.deleted, d.Old.ID)
 		} else if slices.Contains(c.deleted, d.New.ID) && d.New.Link == "" {
 			s.failf("P27 metadata monotone: the deleted topic %s is back", d.New.Name)
-		} else {
+		} else if !c.restoring {
 			c.judgeTopic(d, old, by)
 		}
 	}

@@ -13,16 +13,18 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/sim/world"
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 func main() {
 	seed := flag.Uint64("seed", 1, "decides all that happens")
 	length := flag.Duration("length", 5*time.Minute, "simulated time after which no fault begins")
 	follows := flag.Bool("follow", false, "play a source and its follower")
+	withBucket := flag.Bool("bucket", false, "give the cluster a bucket")
 	focus := flag.String("focus", "", "the part of the broker that the seed plays; the seed picks one if this is empty")
 	flag.Parse()
 	world.Run(*seed, func() {
-		s := &simulation{scenario: drawScenario(drawFocus(*focus, *follows), *follows), began: time.Now()}
+		s := &simulation{scenario: drawScenario(drawFocus(*focus, *follows), *follows, *withBucket), began: time.Now()}
 		s.tracef("%+v", s.scenario)
 		time.AfterFunc(*length+time.Hour, func() { s.failf("P16 recovery: the seed has not ended an hour after its last episode began") })
 		if s.Stalls {
@@ -30,6 +32,9 @@ func main() {
 		}
 		s.clientHost, s.lookout = s.network.AddHost(s.Latency), s.network.AddHost(s.Latency)
 		s.machineAt, s.network.Tap = map[*world.Host]*machine{}, s.tapConnection
+		if s.Bucket != nil {
+			s.bucket = &bucket{objects: remote.NewMemory(), written: map[string]bool{}}
+		}
 		s.cluster = s.formCluster("node")
 		s.adoptFeatures()
 		s.startClients()
@@ -44,6 +49,10 @@ func main() {
 			s.episode() // today's release alone, with what the former one wrote
 		}
 		s.settle(s.judgeRest)
+		if s.Bucket != nil && s.Bucket.Backup {
+			s.destroyAndRestore()
+			s.episode()
+		}
 		s.exit("")
 	})
 }
@@ -58,6 +67,8 @@ type simulation struct {
 	clientHost, lookout *world.Host
 	// cluster is the one that clients are sent to.
 	*cluster
+	// bucket is nil unless the scenario has one.
+	bucket *bucket
 	// machineAt finds the machines of all clusters.
 	machineAt map[*world.Host]*machine
 	// migration is nil unless a second cluster follows the first and has not taken over yet.

@@ -15,6 +15,9 @@ func (m *machine) Write(line []byte) (int, error) {
 		return slices.ContainsFunc(texts, func(text string) bool { return bytes.Contains(line, []byte(text)) })
 	}
 	sound := !m.hadDiskErrors && len(m.damages) == 0
+	if s.bucket != nil && s.bucket.hadFaults && says("bucket", "restore point") {
+		return size, nil
+	}
 	unharmed := s.Link == nil && s.era == 0 && formerRelease == nil
 	if says(`"stack":`) && m.release == today ||
 		unharmed && sound && says(`"level":"error"`) && !says(`"message":"metadata store"`, "too small for the keys of one batch") ||

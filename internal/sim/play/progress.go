@@ -110,6 +110,7 @@ func (s *simulation) settle(judges ...func()) {
 	if s.migration != nil {
 		s.migration.audit()
 	}
+	s.eventually(s.backupCatchesUp)
 	for _, goal := range s.goals {
 		s.eventually(goal)
 	}

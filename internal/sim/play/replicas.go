@@ -135,6 +135,7 @@ func (r replicaState) agreesWith(other replicaState, h *history) error {
 	switch {
 	case r.end != other.end:
 		return fmt.Errorf("they end at %d and %d", r.end, other.end)
+	case h.inBucket > 0: // each replica deletes by its own segments
 	case *r.live.leader == r.m.id && other.start < r.start, *r.live.leader == other.m.id && r.start < other.start:
 		return fmt.Errorf("they start at %d and %d, and the leader's start is the higher one", r.start, other.start)
 	case h.compacted:

@@ -54,11 +54,13 @@ type scenario struct {
 	// ControllerSettings are those of nodes that are no brokers.
 	ControllerSettings []string
 	Faults, Chores     []string
+	// Bucket is nil unless the cluster has one.
+	Bucket *bucketPlan
 	// Link is nil unless a second cluster follows the first.
 	Link *linkPlan
 }
 
-func drawScenario(f *focus, follows bool) scenario {
+func drawScenario(f *focus, follows, withBucket bool) scenario {
 	sc := scenario{
 		Focus:   f,
 		Brokers: pick(3, 3, 3, 4, 5), Controllers: pick(0, 0, 1, 2), LogDirs: []string{"/a", "/b"}[:pick(1, 2)],
@@ -69,11 +71,13 @@ func drawScenario(f *focus, follows bool) scenario {
 		Latency:            pick(time.Millisecond, 5*time.Millisecond, 20*time.Millisecond),
 	}
 	sc.Balancer, sc.HealAfter, sc.Reserve = pick("off", "heal", "full", "full"), pick(15*time.Second, time.Minute), pick[int64](0, 20_000, 100_000)
-	if follows || formerRelease == nil && sc.Focus == onEverything && oneIn(3) {
+	if follows || formerRelease == nil && !withBucket && sc.Focus == onEverything && oneIn(3) {
 		sc.Link, sc.Unclean = drawLink(), false // the side topic has the unclean elections
 	}
 	if sc.Link != nil || formerRelease != nil {
 		sc.Balancer = "off"
+	} else if withBucket || oneIn(4) {
+		sc.Bucket = drawBucket()
 	}
 	sc.Disasters = sc.Link == nil && formerRelease == nil && inPercent(sc.Focus.disasters)
 	if (sc.Disasters || sc.Focus == onTransactions) && oneIn(2) { // an absence of a minute then is like one of days
@@ -85,6 +89,9 @@ func drawScenario(f *focus, follows bool) scenario {
 	sc.Lossy = sc.MinISR > 1 && !sc.WithoutELR && !sc.Unclean && !oneIn(3)
 	for _, f := range some(slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return sc.loses(f) && !sc.Lossy })) {
 		sc.Faults = append(sc.Faults, f.name)
+	}
+	if sc.Bucket != nil && !slices.Contains(sc.Faults, bucketFaults.name) {
+		sc.Faults = append(sc.Faults, bucketFaults.name)
 	}
 	sc.Chores = slices.Clone(sc.Focus.chores)
 	for _, c := range some(chores) {

@@ -190,8 +190,12 @@ func spanOf(b protocol.Batch) judge.Span {
 	return judge.Span{First: b.BaseOffset(), End: b.LastOffset() + 1, Epoch: b.LeaderEpoch()}
 }
 
-// agreed is the offset up to which the replica holds what was committed, at most limit.
+// agreed is the offset up to which the replica and the bucket hold what was committed, at most limit.
 func (r *replicaFiles) agreed(limit int64) int64 {
+	return max(r.agreedOnDisk(limit), min(limit, r.h.End, r.h.inBucket))
+}
+
+func (r *replicaFiles) agreedOnDisk(limit int64) int64 {
 	limit = min(limit, r.h.End)
 	if intact, torn := r.m.torn[r.h]; torn {
 		limit = min(limit, intact)

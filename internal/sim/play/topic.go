@@ -38,6 +38,8 @@ type topic struct {
 	retention  time.Duration
 	settings   []string
 	partitions []*partition
+	// tiered says that replicas delete what the bucket has.
+	tiered bool
 	// deleted is set before the deletion is asked for. Nothing is promised from then on.
 	deleted bool
 	// deleting counts DeleteRecords requests without an answer. They name the topic by name, and may hit its next life.
@@ -116,6 +118,7 @@ func (s *simulation) drawTopic(name string, kind topicKind) *topic {
 			t.retention, t.settings[1] = time.Nanosecond, setting("retention.bytes", 1, 10_000)
 		}
 	}
+	s.drawTiering(t)
 	for range pick(1, 2, 3, 6) {
 		t.addPartition()
 	}

@@ -1,0 +1,19 @@
+package overlay
+
+// Bucket each take away a rule of backups or of tiered storage. Only seeds with a bucket can find them.
+var Bucket = []Fault{
+	{"no-hold", "rule T6", "^T6", []edit{
+		after("replication", "func (p *Partition) unlessHeld(mark int64) int64 {", "return mark"),
+	}},
+	{"local-retention-passes-the-bucket", "rule T2", "^T2", []edit{
+		after("storage", "func (l *Log) deletableBelow(logEnd int64) int64 {", "return logEnd"),
+	}},
+	{"t3-by-log-end", "rule T3", "^T[13]|^P1 |^P19 |" + lost, []edit{
+		after("replication", "func continues(log *storage.Log, key *metadata.Tier) bool {",
+			"return log.LatestEpoch() > key.Epoch || log.LatestEpoch() == key.Epoch && log.LogEndOffset() >= key.End"),
+	}},
+	{"pending-taken-for-the-end", "cold reads", lost, []edit{
+		after("replication", "slice, aborted, err = p.cold().Read(cold, offset, maxBytes, upTo, minOneBatch)",
+			"if IsPending(err) { offset = localStart; continue }"),
+	}},
+}

@@ -79,6 +79,8 @@ func (c *testCluster) config(id int32, roles string) []string {
 	return append([]string{
 		"process.roles=" + roles, fmt.Sprintf("node.id=%d", id), "controller.quorum.voters=" + c.voters,
 		"listeners=" + strings.Join(listeners, ","), "log.dirs=" + filepath.Join(c.dir, fmt.Sprint(id)), "http.address=", "schema.registry.address=",
+		// On a busy machine the whole test process pauses for seconds, and its brokers would then doubt their leadership.
+		"failure.detector.timeout.ms=5000",
 	}, slices.Concat(c.lines, c.own[id])...)
 }
 

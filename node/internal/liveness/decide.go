@@ -187,7 +187,8 @@ func nextRecovery(v *view) decision {
 		case !m.watched || m.stalled:
 		case m.failed && m.responses >= responsesToRecover && m.failedFor >= v.timeout:
 			return decision{clearFailed, m.id, reasonResponds}
-		case m.failed && m.onlyMissedHere(v.timing):
+		case m.failed && m.onlyMissedHere(v.timing) && v.missedHereFor(m.id) >= m.limit:
+			// Not at once: a second observer may be the first to hear a broker that has just returned.
 			return decision{clearFailed, m.id, reasonObserved}
 		case m.failed && m.failedFor >= v.session && m.holdsUp && v.canDegrade:
 			// The process still renews its lease, so it runs, and some clients may reach it.
@@ -200,6 +201,14 @@ func nextRecovery(v *view) decision {
 		}
 	}
 	return decision{}
+}
+
+// missedHereFor is for how long the link from this node to a broker has been known to be broken.
+func (v *view) missedHereFor(id int32) time.Duration {
+	if n := slices.IndexFunc(v.links, func(l link) bool { return l.from == v.self && l.to == id }); n >= 0 {
+		return v.links[n].age
+	}
+	return 0
 }
 
 func hold(relapses int) time.Duration { return min(firstHold<<min(relapses, 16), longestHold) }

@@ -375,7 +375,7 @@ func (m *Monitor) brokenLinks(v *view, img *metadata.Image, d time.Duration) (li
 	steady := func(n *member) bool { return n != nil && n.responses >= responsesToRecover }
 	for i := range v.members {
 		n := &v.members[i]
-		if n.takesPart && n.onlyMissedHere(v.timing) {
+		if n.onlyMissedHere(v.timing) {
 			add(v.self, n.id)
 		}
 		if x := m.targetOf(img, n.id); x != nil && steady(n) {

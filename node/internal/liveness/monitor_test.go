@@ -135,6 +135,18 @@ func TestOnlyTheControllerMisses(t *testing.T) {
 	})
 }
 
+// TestReturnSeenByObserversFirst: a failed broker that only the second observers reach is unfenced as degraded, but not at once.
+func TestReturnSeenByObserversFirst(t *testing.T) {
+	inCluster(t, 3, func(_ *testing.T, c *cluster) {
+		c.cut(3)
+		time.Sleep(4 * time.Second)
+		c.heal()
+		c.cut(1, 3)
+		c.between(900*ms, 1700*ms, "the return", not(c.fenced(3)))
+		c.between(0, 300*ms, "degraded", c.degraded(3))
+	})
+}
+
 func TestBrokenLinks(t *testing.T) {
 	inCluster(t, 4, func(_ *testing.T, c *cluster) {
 		c.set(func() { c.nodes[4].silentLeaders = []int32{2} })

@@ -32,7 +32,7 @@ func TestLimitFollowsPauses(t *testing.T) {
 			for range beats {
 				s.beat(beat, defaults)
 			}
-			if s.length <= 2*want() {
+			if s.length < session {
 				all = append(all, pause{s.clock, s.length})
 			}
 			if s.responded(defaults); s.limit(defaults) != want() {

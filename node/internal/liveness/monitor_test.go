@@ -12,7 +12,7 @@ import (
 )
 
 // TestLostBroker: a silent broker is replaced after a second, has stopped trusting its leadership by then, and
-// returns after ten responses. The outage does not slow down the next failover.
+// returns after ten responses. An outage that outlasts a session does not slow down the next failover.
 func TestLostBroker(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
 		c.createTopic(3, 2, 1)
@@ -22,7 +22,7 @@ func TestLostBroker(t *testing.T) {
 			if !c.leads(2)() || !c.anyCutOff(3)() {
 				t.Fatalf("broker 2 leads: %v, broker 3 knows that it is cut off: %v", c.leads(2)(), c.anyCutOff(3)())
 			}
-			c.never(3*time.Second, "a healthy broker is cut off", c.anyCutOff(1, 2))
+			c.never(session, "a healthy broker is cut off", c.anyCutOff(1, 2))
 			if got := locked(c, &c.nodes[3].condition); got != (Condition{Alone: true}) {
 				t.Errorf("broker 3 is %+v", got)
 			}
@@ -36,8 +36,12 @@ func TestLostBroker(t *testing.T) {
 	})
 }
 
+// offBeat moves the events of a test away from the beats, so that their order is certain.
+const offBeat = 7 * ms
+
 func TestPauseRaisesTheLimit(t *testing.T) {
 	inCluster(t, 3, func(_ *testing.T, c *cluster) {
+		time.Sleep(offBeat)
 		changed := c.changed()
 		for _, pause := range []time.Duration{700 * ms, 1200 * ms, 2 * time.Second} {
 			c.lose(3)
@@ -47,6 +51,24 @@ func TestPauseRaisesTheLimit(t *testing.T) {
 		}
 		c.lose(3)
 		c.between(3800*ms, 4400*ms, "the fence", c.fenced(3))
+	})
+}
+
+// TestRepeatedPausesRaiseOneAlarm: the limit also adapts to pauses that are far above it.
+func TestRepeatedPausesRaiseOneAlarm(t *testing.T) {
+	inCluster(t, 3, func(_ *testing.T, c *cluster) {
+		time.Sleep(offBeat)
+		c.lose(3)
+		time.Sleep(3 * time.Second)
+		c.heal()
+		time.Sleep(2 * time.Second)
+		changed := c.changed()
+		for range 2 {
+			c.lose(3)
+			c.never(3*time.Second, "another false alarm", changed)
+			c.heal()
+			c.never(time.Second, "a change", changed)
+		}
 	})
 }
 

@@ -63,11 +63,10 @@ func (s *silence) beat(d time.Duration, t timing) {
 	}
 }
 
-// responded ends the silence. A pause that came near the limit, or passed it narrowly, shows a busy
-// machine and raises the limit. A silence of more than twice the limit was an outage: the failover was
-// right, and the next one should be as quick.
+// responded ends the silence. A process that responds again within a session has only paused, and may do
+// so again, so the pause raises the limit. No limit could have outlasted a longer silence.
 func (s *silence) responded(t timing) {
-	if s.length > t.timeout/2 && s.length <= 2*s.limit(t) {
+	if s.length > t.timeout/2 && s.length < t.session {
 		s.pauses = slices.DeleteFunc(s.pauses, func(p pause) bool { return p.length <= s.length })
 		s.pauses = append(s.pauses, pause{ended: s.clock, length: s.length})
 	}

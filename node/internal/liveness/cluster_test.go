@@ -48,6 +48,7 @@ type testNode struct {
 	silentLeaders                          []int32
 	condition                              Condition
 	reopened, sent                         int
+	frozenUntil                            time.Time
 }
 
 func inCluster(t *testing.T, size int32, test func(*testing.T, *cluster)) {
@@ -81,7 +82,7 @@ func (c *cluster) start(id int32, o controller.Options) {
 	})
 	n.m = NewMonitor(Options{
 		Controller: n.c, NodeID: id, Candidate: !o.BrokerOnly, Calls: n.calls, SessionTimeout: session, Log: zerolog.Nop(),
-		Timeout:       func() time.Duration { return locked(c, &c.timeout) },
+		Timeout:       func() time.Duration { return c.timeoutAt(n) },
 		Stalled:       func() bool { return n.c.WriteStalls(stallLimit) },
 		DiskStalled:   func() bool { return locked(c, &n.diskStalled) },
 		SilentLeaders: func(time.Duration) []int32 { return locked(c, &n.silentLeaders) },
@@ -220,6 +221,17 @@ func (c *cluster) cut(id int32, others ...int32) {
 
 func (c *cluster) cutFromStore(id int32) {
 	c.set(func() { n := c.nodes[id]; n.writesHang, n.readsHang, n.watchHangs = true, true, true })
+}
+
+// freeze stops the beats of a node and its responses to heartbeats.
+func (c *cluster) freeze(id int32, d time.Duration) {
+	c.set(func() { c.nodes[id].frozenUntil = time.Now().Add(d) })
+}
+
+// timeoutAt is where a frozen node stands, because each beat and each response begins with it.
+func (c *cluster) timeoutAt(n *testNode) time.Duration {
+	time.Sleep(time.Until(locked(c, &n.frozenUntil)))
+	return locked(c, &c.timeout)
 }
 
 // lose takes a machine off the network.

@@ -51,6 +51,8 @@ type heartbeatResponse struct {
 	news
 	// Clock is the age of the responding process. It is 0 if the process does not take part.
 	Clock time.Duration `json:"clock,omitempty"`
+	// Pause is the longest time for which the process has recently stood still.
+	Pause time.Duration `json:"pause,omitempty"`
 	// Stalled says that a metadata write of the process stalls.
 	Stalled bool `json:"stalled,omitempty"`
 	// SilentLeaders are the brokers from which the fetchers of the process get nothing.
@@ -93,6 +95,7 @@ func (m *Monitor) answerHeartbeat(_ context.Context, h heartbeat) heartbeatRespo
 	m.own.heard(h.news)
 	m.own.watchedBy(h, r.Clock, img.ControllerID() == m.self.ID)
 	m.publish(img)
+	r.Pause = m.lateness.recentPause()
 	return r
 }
 

@@ -55,6 +55,8 @@ type Monitor struct {
 	// links holds for how long each broken link has been known.
 	links map[[2]int32]time.Duration
 	own   ownState
+	// lateness counts the time by which a beat of this node is late as a silence of this node.
+	lateness silence
 	// probing says that a read of the store is under way. sinceProbe is the time since one succeeded.
 	probing    bool
 	sinceProbe time.Duration
@@ -110,6 +112,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	defer m.calls.Wait()
 	defer m.deadline.Store(0)
 	for ctx.Err() == nil {
+		began := time.Now()
 		img, t := m.o.Controller.Image(), m.timing()
 		beat := t.beat(len(img.Brokers()))
 		if t.timeout == 0 {
@@ -118,12 +121,21 @@ func (m *Monitor) Run(ctx context.Context) {
 		if busy := m.beat(ctx, img, t, beat); busy {
 			select {
 			case <-time.After(beat):
+				m.noteLateness(t, beat, time.Since(began)-beat)
 			case <-ctx.Done():
 			}
 		} else if m.o.Controller.Await(ctx, func(now *metadata.Image) bool { return now != img }) != nil {
 			return
 		}
 	}
+}
+
+func (m *Monitor) noteLateness(t timing, beat, late time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.lateness.clock += beat
+	m.lateness.beat(late, t)
+	m.lateness.responded(t)
 }
 
 // beat does the work of one beat, and says whether another has to follow although the metadata stays.
@@ -223,10 +235,11 @@ func (m *Monitor) send(ctx context.Context, img *metadata.Image, t timing, x *ta
 		if x.confirmed == 0 {
 			x.length = 0 // the process was starting, not pausing
 		}
+		x.reported = r.Pause
 		x.responded(t)
 		if x.limit(t) > limit {
 			m.o.Log.Info().Int32("node", x.ID).Int64("limit_ms", x.limit(t).Milliseconds()).
-				Msg("a node responded to a heartbeat late; the failure detector now waits longer for this node")
+				Msg("a node has paused; the failure detector now waits longer for this node")
 		}
 		x.last, x.confirmed, x.reports, x.askAt = r, sent, nil, 0
 		m.own.heard(r.news)

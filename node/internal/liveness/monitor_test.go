@@ -72,6 +72,21 @@ func TestRepeatedPausesRaiseOneAlarm(t *testing.T) {
 	})
 }
 
+// TestNewControllerKnowsEarlierPauses: otherwise each false alarm about a controller would reset all limits.
+func TestNewControllerKnowsEarlierPauses(t *testing.T) {
+	inCluster(t, 4, func(_ *testing.T, c *cluster) {
+		time.Sleep(offBeat)
+		c.freeze(4, 900*ms)
+		time.Sleep(2 * time.Second)
+		c.lose(1)
+		c.between(0, 1100*ms, "the controller's fence", c.fenced(1))
+		c.heal()
+		time.Sleep(3 * time.Second)
+		c.freeze(4, 1300*ms)
+		c.never(3*time.Second, "a false alarm", c.changed())
+	})
+}
+
 // TestLostController: a standby takes over, and the other brokers never doubt their leadership meanwhile.
 func TestLostController(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {

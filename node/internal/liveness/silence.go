@@ -45,6 +45,9 @@ type silence struct {
 	longest time.Duration
 	// pauses are the silences that ended within pauseMemory. Each is longer than all later ones.
 	pauses []pause
+	// reported is the longest recent pause that the process has noticed itself. An observer that has just
+	// begun to watch, as after a change of controllers, knows no other pauses.
+	reported time.Duration
 	// responses counts the responses since the process was last overdue.
 	responses int
 }
@@ -76,8 +79,13 @@ func (s *silence) responded(t timing) {
 
 // limit is the silence after which the process may be declared failed.
 func (s *silence) limit(t timing) time.Duration {
+	return max(t.timeout, 2*min(max(s.recentPause(), s.reported), t.session/2))
+}
+
+// recentPause is the longest pause within pauseMemory.
+func (s *silence) recentPause() time.Duration {
 	if len(s.pauses) == 0 {
-		return t.timeout
+		return 0
 	}
-	return max(t.timeout, min(2*s.pauses[0].length, t.session))
+	return s.pauses[0].length
 }

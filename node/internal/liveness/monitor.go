@@ -258,7 +258,7 @@ func (m *Monitor) askObservers(ctx context.Context, img *metadata.Image, t timin
 	if x.reports == nil {
 		x.reports = map[int32]report{}
 	}
-	reports := x.reports
+	reports, confirmed := x.reports, x.confirmed
 	maps.DeleteFunc(reports, func(id int32, _ report) bool {
 		return !slices.ContainsFunc(observers, func(b *metadata.Broker) bool { return b.ID == id })
 	})
@@ -271,6 +271,9 @@ func (m *Monitor) askObservers(ctx context.Context, img *metadata.Image, t timin
 			m.mu.Lock()
 			defer m.mu.Unlock()
 			reports[observer.ID] = r
+			if r.Heard && x.confirmed == confirmed {
+				x.heardAt = cmp.Or(x.heardAt, x.length)
+			}
 		})
 	}
 }

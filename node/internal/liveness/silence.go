@@ -1,6 +1,7 @@
 package liveness
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -41,6 +42,9 @@ func (t timing) link() time.Duration { return 3 * t.timeout }
 type silence struct {
 	// clock is the sum of all beats, and length the sum since the last response.
 	clock, length time.Duration
+	// heardAt is the length at which a second observer first heard the process, or 0. From then on the
+	// silence shows a broken link, and no pause.
+	heardAt time.Duration
 	// longest is the longest silence that has ended.
 	longest time.Duration
 	// pauses are the silences that ended within pauseMemory. Each is longer than all later ones.
@@ -69,11 +73,11 @@ func (s *silence) beat(d time.Duration, t timing) {
 // responded ends the silence. A process that responds again within a session has only paused, and may do
 // so again, so the pause raises the limit. No limit could have outlasted a longer silence.
 func (s *silence) responded(t timing) {
-	if s.length > t.timeout/2 && s.length < t.session {
-		s.pauses = slices.DeleteFunc(s.pauses, func(p pause) bool { return p.length <= s.length })
-		s.pauses = append(s.pauses, pause{ended: s.clock, length: s.length})
+	if paused := min(s.length, cmp.Or(s.heardAt, s.length)); paused > t.timeout/2 && paused < t.session {
+		s.pauses = slices.DeleteFunc(s.pauses, func(p pause) bool { return p.length <= paused })
+		s.pauses = append(s.pauses, pause{ended: s.clock, length: paused})
 	}
-	s.length, s.longest = 0, max(s.longest, s.length)
+	s.length, s.heardAt, s.longest = 0, 0, max(s.longest, s.length)
 	s.responses++
 }
 

@@ -16,6 +16,9 @@ func (l *Log) unshare(s *segment, size int64) (bool, error) {
 	if isShared, err := l.shared(s); err != nil || !isShared {
 		return false, err
 	}
+	if err := l.roomForCopy(size); err != nil {
+		return false, err
+	}
 	from, err := s.borrow()
 	if err != nil {
 		return false, err
@@ -34,6 +37,7 @@ func (l *Log) unshare(s *segment, size int64) (bool, error) {
 		err = cerr
 	}
 	if err != nil {
+		_ = l.fs.Remove(tmp) // it may hold the last free bytes; otherwise the next start removes it
 		return false, err
 	}
 	if err := renameDurably(l.fs, tmp, s.name(logSuffix)); err != nil {

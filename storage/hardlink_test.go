@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // sharing is a log with several segments, the files of which have second names in another directory.
@@ -87,6 +90,31 @@ func (s *sharing) bases(l *Log) (bases []int64) {
 		bases = append(bases, seg.base)
 	}
 	return bases
+}
+
+// TestCopyOfASharedFileLeavesTheVolumeItsSpace: the first append after an import copies the active segment.
+func TestCopyOfASharedFileLeavesTheVolumeItsSpace(t *testing.T) {
+	s := newSharing(t)
+	faulty := vfs.NewFaulty(vfs.OS{}, nil)
+	disk := &nearlyFull{FS: faulty, usable: copyHeadroom}
+	m, err := Open(Options{FS: disk, Dirs: []string{s.dir}, NodeID: 1, Defaults: s.cfg})
+	must(t, err)
+	defer s.close(m)
+	l, err := m.CreateLog(sharedLog, TopicID{1}, s.cfg)
+	must(t, err)
+	rejected := func() {
+		t.Helper()
+		_, err := l.AppendAsLeader(testBatch(1, time.Now().UnixMilli(), 10), AppendOptions{Version: 9})
+		left, _ := filepath.Glob(filepath.Join(s.dir, sharedLog.String(), "*"+tmpSuffix))
+		if !lacksSpace(err) || l.Err() != nil || len(left) > 0 {
+			t.Fatalf("%v; the directory: %v; left behind: %v", err, l.Err(), left)
+		}
+	}
+	rejected()
+	disk.usable = 1 << 30 // a quota does not show in the free space
+	faulty.SetRule(vfs.FailNth(0, vfs.Fault{Err: syscall.ENOSPC}, vfs.OpWrite))
+	rejected()
+	s.check()
 }
 
 // TestSharedFilesStay: whatever happens to a log whose files have second names, what is under these does not change.

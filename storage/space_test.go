@@ -261,6 +261,25 @@ func TestCleanerUsesOnlyHalfOfTheReserve(t *testing.T) {
 	must(t, v.append(Client))
 }
 
+// A segment that is being sent is cut by copying what stays.
+func TestTruncationWaitsForReadersIfNoCopyFits(t *testing.T) {
+	v := newSmallVolume(t, DefaultReserve)
+	for v.l.Full() == nil {
+		_, err := v.l.AppendAsLeader(testBatch(1, v.now.UnixMilli(), 30_000), AppendOptions{Version: 9})
+		must(t, err)
+	}
+	end := v.l.LogEndOffset()
+	sending, err := v.l.Read(0, smallCapacity, end, true)
+	must(t, err)
+	err = v.l.TruncateTo(end - 1)
+	sending.Release()
+	if !errors.Is(err, kerr.KafkaStorageError) || v.l.Err() != nil || v.l.LogEndOffset() != end {
+		t.Fatalf("%v; the directory: %v; the log ends at %d of %d", err, v.l.Err(), v.l.LogEndOffset(), end)
+	}
+	must(t, v.l.TruncateTo(end-1))
+	v.readsAll()
+}
+
 func TestDefaultReserve(t *testing.T) {
 	for total, want := range map[int64]int64{32 << 20: 8 << 20, 64 << 20: 16 << 20, 2000 << 20: 100 << 20, 1 << 40: 256 << 20} {
 		if got := (SpaceLimits{MinFreeBytes: DefaultReserve}).reserve(total); got != want {

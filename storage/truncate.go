@@ -16,7 +16,7 @@ import (
 // successor writes there.
 //
 // If off is below the high watermark, the removed records are set aside first. If there is no room for that, the error is
-// ErrNoCopy and the log is unchanged.
+// ErrNoCopy and the log is unchanged. The log is also unchanged if the rest of a segment has to be copied, and does not fit.
 func (l *Log) TruncateTo(off int64) error {
 	l.hk.Lock()
 	defer l.hk.Unlock()
@@ -36,6 +36,9 @@ func (l *Log) TruncateTo(off int64) error {
 	if err != nil {
 		return l.lookupError(err)
 	}
+	if err := l.roomToShorten(tail); err != nil {
+		return l.dir.failOpen(err)
+	}
 	truncate := func() error {
 		if err := l.lowerTo(tail.from); err != nil {
 			return err
@@ -49,6 +52,38 @@ func (l *Log) TruncateTo(off int64) error {
 		return l.truncateKeeping(tail, truncate)
 	}
 	return truncate()
+}
+
+// roomToShorten fails if shorten would need a copy that does not fit. It comes before any change, so that the truncation can be
+// tried again. Under hk.
+func (l *Log) roomToShorten(tail removedTail) error {
+	if tail.cut == nil {
+		return nil
+	}
+	noRoom := l.roomForCopy(tail.pos)
+	if noRoom == nil || l.isBeingRead(tail.cut) {
+		return noRoom
+	}
+	if isShared, err := l.shared(tail.cut); err != nil || !isShared {
+		return err
+	}
+	return noRoom
+}
+
+// isBeingRead says whether a segment's file has a user other than the segment itself and the appends.
+func (l *Log) isBeingRead(s *segment) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.h == nil {
+		return false
+	}
+	users := s.h.refs.Load() - 1
+	if l.out == s.h {
+		users--
+	}
+	return users > 0
 }
 
 // tailFrom finds what a truncation at off removes. Under hk.

@@ -133,14 +133,22 @@ func (l *Log) canRenameTo(dir string) (bool, error) {
 
 var errNoRoom = errors.New("the disk is too full")
 
+// roomForCopy is errNoRoom if a copy of that size would exhaust the volume. A segment can be larger than the whole reserve.
+func (l *Log) roomForCopy(size int64) error {
+	if _, usable, err := l.fs.Usage(l.dir.path); err == nil && size > 0 && usable < size+copyHeadroom {
+		return &noSpaceError{fmt.Errorf("%w: %s needs %d free bytes and has %d", errNoRoom, l.dir.path, size+copyHeadroom, usable)}
+	}
+	return nil
+}
+
 // copySegment copies the bytes of a segment from pos on into a new, synced file.
 func (l *Log) copySegment(s *segment, pos int64, name string) error {
 	size := s.size.Load() - pos
 	if size == 0 {
 		return nil
 	}
-	if _, usable, err := l.fs.Usage(l.dir.path); err == nil && usable < size+copyHeadroom {
-		return fmt.Errorf("%w: %s needs %d free bytes and has %d", errNoRoom, l.dir.path, size+copyHeadroom, usable)
+	if err := l.roomForCopy(size); err != nil {
+		return err
 	}
 	from, err := s.borrow()
 	if err != nil {

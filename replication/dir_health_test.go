@@ -193,6 +193,20 @@ func TestStalledDirectoryIsReportedAndRejectsRequests(t *testing.T) {
 	})
 }
 
+// A fetch session keeps its replicas, and so bypasses the lookup. The change of leaders that follows a stall
+// waits for the append that hangs, and keeps all readers of the role out meanwhile.
+func TestStalledReplicaRejectsAFetchWithoutItsLock(t *testing.T) {
+	p, h := ledBy1(t, 1, 2), quietHealth(0)
+	p.dirHealth.Store(h)
+	h.rejects.Store(true)
+	p.role.Lock()
+	defer p.role.Unlock()
+	_, err := p.Read(from(0))
+	if _, epoch := p.Leader(); !errors.Is(err, kerr.NotLeaderForPartition) || p.Gone() != nil || epoch != NoEpoch {
+		t.Errorf("%v, in epoch %d", err, epoch)
+	}
+}
+
 func TestHangingProbeOrMetadataChangeIsAStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, faulty, told := reportingWorld(t, "/a")

@@ -117,8 +117,12 @@ func (p *Partition) assign(a assignment) (changed bool, err error) {
 }
 
 // Leader is who leads and in which epoch, as far as this replica knows: it hears of
-// a change before the metadata that clients see is published.
+// a change before the metadata that clients see is published. A stalled replica knows of no leader,
+// because the change waits for the call that hangs.
 func (p *Partition) Leader() (id, epoch int32) {
+	if p.Stalled() {
+		return -1, NoEpoch
+	}
 	p.role.RLock()
 	defer p.role.RUnlock()
 	if s := &p.state; s.gone != nil && p.next.epoch > s.leaderEpoch {

@@ -94,6 +94,7 @@ func (next *Partition) elect(r rules) {
 	}
 	next.Leader = r.bestLog(candidates, without(intersect(candidates, next.LastKnownELR), missing))
 	next.ISR, next.Recovering, next.LogsLost = []int32{next.Leader}, true, false
+	next.noteBypassed(candidates, r)
 	next.ELR, next.LastKnownELR = nil, without(next.LastKnownELR, next.ISR)
 	if unclean {
 		next.LastKnownELR = nil // the new leader's log defines what is committed now

@@ -88,6 +88,7 @@ func (next *Partition) electLegacy(r rules) {
 	}
 	next.ISR, next.ELR, next.LastKnownELR = []int32{next.Leader}, nil, nil
 	next.Recovering, next.LogsLost = true, false
+	next.noteBypassed(candidates, r)
 }
 
 // AwaitsAllReplicas says, in a cluster with LegacyElections, that the last leader of a partition

@@ -64,6 +64,7 @@ type partitionRecord struct {
 	LogsLost       bool    `json:"logsLost,omitempty"`
 	MoveReason     string  `json:"move,omitempty"`
 	Vacated        []int32 `json:"vacated,omitempty"`
+	Bypassed       []int32 `json:"bypassed,omitempty"`
 	GivingBack     bool    `json:"givingBack,omitempty"`
 }
 
@@ -245,7 +246,7 @@ func (p *Partition) record() partitionRecord {
 		V: 1, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
 		Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, LastKnownELR: p.LastKnownELR,
 		Adding: p.Adding, Removing: p.Removing, Recovering: p.Recovering, Reassigned: p.Reassigned, LogsLost: p.LogsLost,
-		GivingBack: p.GivingBack, MoveReason: reason, Vacated: without(p.Vacated, p.Replicas),
+		GivingBack: p.GivingBack, MoveReason: reason, Vacated: without(p.Vacated, p.Replicas), Bypassed: without(p.Bypassed, p.ISR),
 	}
 }
 
@@ -254,6 +255,6 @@ func (r partitionRecord) partition(revision int64) *Partition {
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch,
 		Replicas: r.Replicas, ISR: r.ISR, ELR: r.ELR, LastKnownELR: r.LastKnownELR,
 		Adding: r.Adding, Removing: r.Removing, Recovering: r.Recovering, Reassigned: r.Reassigned,
-		LogsLost: r.LogsLost, GivingBack: r.GivingBack, MoveReason: r.MoveReason, Vacated: r.Vacated, Revision: revision,
+		LogsLost: r.LogsLost, GivingBack: r.GivingBack, MoveReason: r.MoveReason, Vacated: r.Vacated, Bypassed: r.Bypassed, Revision: revision,
 	}
 }

@@ -99,6 +99,9 @@ type Partition struct {
 	MoveReason string
 	// Vacated are brokers that were away when a move of the balancer dropped their replicas. Their logs are obsolete.
 	Vacated []int32
+	// Bypassed are brokers that were away at an election by log comparison, and have not been in the ISR since. Their logs may
+	// have committed records that the leader lacks, so they are set aside and kept if their replicas are dropped.
+	Bypassed []int32
 	// LogsLost says that a restore of the metadata found no log of the partition. Only an unclean
 	// election gives it a leader, so that it is not served as empty by mistake.
 	LogsLost bool

@@ -83,10 +83,16 @@ func (p *Partition) chosen(next *Partition) *Partition {
 	return next
 }
 
+// noteBypassed is called when one of the candidates is elected without proof that it has all committed records.
+func (next *Partition) noteBypassed(candidates []int32, r rules) {
+	away := without(next.Replicas, candidates)
+	next.Bypassed = keep(append(without(next.Bypassed, away), away...), r.registered)
+}
+
 // noteVacated is called when a reassignment is about to drop its replicas.
 func (next *Partition) noteVacated(r rules) {
 	if next.MoveReason != "" {
-		away := keep(next.Removing, func(id int32) bool { return !r.active(id) })
+		away := keep(without(next.Removing, next.Bypassed), func(id int32) bool { return !r.active(id) })
 		next.Vacated = keep(append(without(next.Vacated, away), away...), r.registered)
 	}
 	next.MoveReason = ""

@@ -74,3 +74,45 @@ func (s *script) alterISRTo(ids ...int32) {
 	}
 	s.carryOut(plans...)
 }
+
+// A replica that missed an election by log comparison may have the only copy of committed records.
+func TestAMoveMakesNoBypassedLogObsolete(t *testing.T) {
+	for name, tc := range map[string]struct {
+		rejoins bool
+		vacated []int32
+	}{"it stays away": {false, nil}, "it has been in the ISR again": {true, []int32{1}}} {
+		t.Run(name, func(t *testing.T) {
+			d := newDay(t, "1")
+			d.boot(4)
+			d.kill(2, 3, 1)
+			d.boot(2, 3)
+			_, plans := metadata.ElectLeaders(d.img, d.env, metadata.UncleanElection, nil)
+			d.carryOut(plans...)
+			if d.alterISRTo(2, 3); tc.rejoins {
+				d.boot(1)
+				d.alterISRTo(1, 2, 3)
+				d.kill(1)
+			}
+			if err := d.move(0, 4, 2, 3); err != nil {
+				t.Fatal(err)
+			}
+			if d.alterISRTo(2, 3, 4); d.part().Reassigning() || !slices.Equal(d.part().Vacated, tc.vacated) {
+				t.Errorf("%+v", d.part())
+			}
+		})
+	}
+}
+
+func TestAnElectionThatCompletesAMoveMakesNoLogObsolete(t *testing.T) {
+	d := newDay(t, "1")
+	d.reassign(1)
+	if err := d.move(0, 2); err != nil {
+		t.Fatal(err)
+	}
+	d.kill(1)
+	d.ends[2] = metadata.LogEnd{Offset: 100}
+	_, plans := metadata.ElectLeaders(d.img, d.env, metadata.UncleanElection, nil)
+	if d.carryOut(plans...); !slices.Equal(d.part().Replicas, []int32{2}) || d.part().Vacated != nil {
+		t.Errorf("broker 1 has the only copy of 400 records: %+v", d.part())
+	}
+}

@@ -199,6 +199,7 @@ func (w *world) set(topics ...testTopic) {
 		for n := range t.partitions {
 			put(fmt.Sprintf("parts/%s/%d", id, n), map[string]any{
 				"leader": t.replicas[0], "leaderEpoch": t.leaderEpoch(), "partitionEpoch": t.epoch, "replicas": t.replicas, "isr": t.inSync(),
+				"bypassed": t.bypassed,
 			})
 		}
 		put("topics/"+t.name, map[string]any{"id": id, "partitions": t.partitions, "configs": t.configs})
@@ -234,6 +235,7 @@ type testTopic struct {
 	replicas   []int32
 	configs    map[string]string
 	isr        []int32 // nil: all
+	bypassed   []int32
 	// sameLeader makes epoch that of the partition alone; the leader's is 0.
 	sameLeader bool
 }

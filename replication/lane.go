@@ -303,7 +303,7 @@ func (l *lane) setStraysAside(img *metadata.Image) {
 // records that a move of the balancer has made it obsolete.
 func (l *lane) setAside(log *storage.Log, img *metadata.Image, why string) {
 	tp, told, rename := log.TopicPartition(), l.m.opts.Log, l.m.opts.Logs.StrayLog
-	if t := img.TopicByID(log.ID()); t != nil && int(tp.Partition) < len(t.Partitions) && slices.Contains(t.Partitions[tp.Partition].Vacated, l.m.opts.NodeID) {
+	if slices.Contains(partitionOfLog(img, log).Vacated, l.m.opts.NodeID) {
 		why, rename = "the balancer has rebuilt the replica on another broker, and the log will be deleted", l.m.opts.Logs.StrayObsoleteLog
 	}
 	told.Warn().Stringer("partition", tp).Stringer("topic_id", log.ID()).Str("dir", log.Dir()).
@@ -311,6 +311,14 @@ func (l *lane) setAside(log *storage.Log, img *metadata.Image, why string) {
 	if err := rename(tp); err != nil {
 		told.Error().Err(err).Stringer("partition", tp).Msg("setting a stray log aside failed")
 	}
+}
+
+// partitionOfLog returns an empty partition if the image does not have the log's.
+func partitionOfLog(img *metadata.Image, log *storage.Log) *metadata.Partition {
+	if t, n := img.TopicByID(log.ID()), log.TopicPartition().Partition; t != nil && int(n) < len(t.Partitions) {
+		return t.Partitions[n]
+	}
+	return &metadata.Partition{}
 }
 
 // stray tells why a log found at start has no place in the image, or "".
@@ -561,6 +569,8 @@ func (l *lane) retire(p *Partition, why error, at *turn) {
 	case log == nil || log.ID() != p.id:
 	case at.listings != l.applied.listings:
 		l.setAside(log, at.img, "a new listing of the metadata does not have the replica")
+	case slices.Contains(partitionOfLog(at.img, log).Bypassed, m.opts.NodeID):
+		l.setAside(log, at.img, "a leader was elected while this broker was away, and may lack records of this log")
 	default:
 		if err := m.opts.Logs.DeleteLog(tp); err != nil {
 			m.opts.Log.Error().Err(err).Stringer("partition", tp).Msg("deleting the log failed; it will be found stray at the next start")

@@ -34,6 +34,19 @@ func TestOnlyAWatchedEventDeletesALog(t *testing.T) {
 	}
 }
 
+// The broker was cut off during an unclean election and a move, and its watch then brings both at once.
+func TestABypassedLogIsSetAside(t *testing.T) {
+	logs := newDisk(t).open(t)
+	defer closeLogs(t, logs)
+	w := newWorld(t, logs)
+	w.set(topicT)
+	produce(t, w.find("t", 0), 5)
+	w.set(testTopic{name: "t", n: 1, epoch: 1, partitions: 1, replicas: []int32{2}, bypassed: []int32{1}})
+	if logs.SetAside(storage.TopicPartition{Topic: "t"}, topicT.id()) == "" || len(logs.ObsoleteLogs()) > 0 {
+		t.Error("the log was deleted, or will be")
+	}
+}
+
 // withStray is a disk on which the five records of topicT are set aside.
 func withStray(t *testing.T, d disk) {
 	t.Helper()

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// keepObsolete is how long an obsolete log stays, so that an operator can still rescue records that an unclean election lost.
+	// keepObsolete is how long an obsolete log stays, so that an operator can still rescue acks=1 records that a failover lost.
 	keepObsolete = 24 * time.Hour
 	// dirMarginPercent is how far below the high mark moves between log directories leave both directories.
 	dirMarginPercent = 5

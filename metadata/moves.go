@@ -80,6 +80,7 @@ func (p *Partition) chosen(next *Partition) *Partition {
 		next.PartitionEpoch++
 	}
 	next.Reassigned, next.MoveReason = true, ""
+	next.Vacated = p.Vacated // what the operator drops has not been rebuilt
 	return next
 }
 

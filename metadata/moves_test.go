@@ -116,3 +116,15 @@ func TestAnElectionThatCompletesAMoveMakesNoLogObsolete(t *testing.T) {
 		t.Errorf("broker 1 has the only copy of 400 records: %+v", d.part())
 	}
 }
+
+func TestAnOperatorWhoEndsAMoveMakesNoLogObsolete(t *testing.T) {
+	d := newDay(t, "2")
+	d.boot(4)
+	d.kill(3)
+	if err := d.move(0, 1, 2, 4); err != nil {
+		t.Fatal(err)
+	}
+	if d.reassign(1, 2); d.part().Reassigning() || d.part().Vacated != nil {
+		t.Errorf("nothing has rebuilt the replica of broker 3: %+v", d.part())
+	}
+}

@@ -24,6 +24,12 @@ type Move struct {
 // that is drained or lost.
 func (p *Partition) Pinned() bool { return p.Reassigned }
 
+// MoveWaits says that a move of the balancer, or its cancellation, has nothing left to copy, and that some replica is out of
+// sync. It may be unable to end until that replica is replaced, so it takes a new target.
+func (p *Partition) MoveWaits() bool {
+	return p.MoveReason != "" && p.Reassigning() && len(p.ISR) < len(p.Replicas) && len(without(p.Joining(), p.ISR)) == 0
+}
+
 // MoveReplicas decides on the balancer's requests. It never elects uncleanly, and never changes the number of replicas.
 func MoveReplicas(img *Image, env *Env, moves []Move) ([]PartitionResult, []Plan) {
 	edits := newPartitionEdits(img)
@@ -42,7 +48,7 @@ func MoveReplicas(img *Image, env *Env, moves []Move) ([]PartitionResult, []Plan
 		switch {
 		case p.PartitionEpoch != m.PartitionEpoch:
 			r.fail(kerr.InvalidUpdateVersion, "The partition has changed.")
-		case p.Reassigning() && (p.MoveReason == "" || m.Replicas != nil):
+		case p.Reassigning() && (p.MoveReason == "" || m.Replicas != nil && !p.MoveWaits()):
 			r.fail(kerr.ReassignmentInProgress, "The partition is being reassigned.")
 		case m.Replicas == nil:
 			next = p.cancelReassignment(rules, r)
@@ -65,7 +71,7 @@ func MoveReplicas(img *Image, env *Env, moves []Move) ([]PartitionResult, []Plan
 // mayMove says whether a target has as many different brokers as the partition, and the new ones take replicas. A broker
 // that stays may be unregistered, so that two lost replicas can be replaced one after the other.
 func (i *Image) mayMove(p *Partition, target []int32) bool {
-	return len(target) == len(p.Replicas) && len(slices.Compact(slices.Sorted(slices.Values(target)))) == len(target) &&
+	return len(target) == len(p.Replicas)-len(p.Removing) && len(slices.Compact(slices.Sorted(slices.Values(target)))) == len(target) &&
 		!slices.ContainsFunc(without(target, p.Replicas), func(id int32) bool { return !i.active(id) || i.Broker(id).Cordoned })
 }
 

@@ -128,3 +128,30 @@ func TestAnOperatorWhoEndsAMoveMakesNoLogObsolete(t *testing.T) {
 		t.Errorf("nothing has rebuilt the replica of broker 3: %+v", d.part())
 	}
 }
+
+// Neither the move nor its cancellation can end while the replica that stays is down.
+func TestAMoveThatWaitsForALostReplicaTakesANewTarget(t *testing.T) {
+	for _, cancelled := range []bool{false, true} {
+		d := newDay(t, "2")
+		d.boot(4)
+		d.reassign(2, 1)
+		if err := d.move(0, 2, 3); err != nil {
+			t.Fatal(err)
+		}
+		d.kill(2)
+		if d.alterISRTo(1, 3); cancelled {
+			if err := d.move(0); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if d.part().AwaitsHandover(2) || !d.part().Reassigning() {
+			t.Fatalf("the move does not wait: %+v", d.part())
+		}
+		if err := d.move(0, 4, 3); err != nil {
+			t.Fatalf("cancelled: %v: %v", cancelled, err)
+		}
+		d.alterISRTo(1, 3, 4)
+		d.handOver()
+		d.expectReplicas(4, 3)
+	}
+}

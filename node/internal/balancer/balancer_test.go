@@ -90,6 +90,19 @@ func TestALostBrokerIsHealed(t *testing.T) {
 	})
 }
 
+// Without broker 2 the drain's move lacks min.insync.replicas, and can neither end nor be cancelled.
+func TestABrokerThatIsLostDuringAMoveIsHealed(t *testing.T) {
+	inWorld(t, 4, balance.ModeHeal, func(t *testing.T, w *world) {
+		w.create("t", 1, 1, 2)
+		w.set(1, metadata.BrokerModeKey, "drain")
+		w.pass(10 * time.Second)
+		w.expect("moving 1 1 1 0")
+		w.stop(2)
+		w.pass(2 * time.Hour)
+		w.expect("idle 0 0 1 1")
+	})
+}
+
 func TestALostLogDirectoryIsHealed(t *testing.T) {
 	inWorld(t, 4, balance.ModeHeal, func(t *testing.T, w *world) {
 		w.create("t", 4, 1, 2, 3)

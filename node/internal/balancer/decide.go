@@ -44,7 +44,10 @@ func (l load) admits(size int64) bool {
 // the plan is outdated. The rest reuses the queue's memory.
 func movesToStart(h *history, s *survey, p permits, queue []balance.Move, now time.Time) (starts []decision, rest []balance.Move, outdated bool) {
 	loads := map[int32]load{}
-	for _, move := range h.moves {
+	for moving, move := range h.moves {
+		if _, part := partitionOf(h.img, moving); part != nil && part.MoveWaits() {
+			continue // it must not keep out the moves that it waits for
+		}
 		for _, id := range move.joining {
 			loads[id] = load{loads[id].moves + 1, loads[id].bytes + move.size, loads[id].left + move.bytesLeftAt(id)}
 		}
@@ -88,7 +91,7 @@ func fits(img *metadata.Image, p permits, t *metadata.Topic, m balance.Move) boo
 		return false
 	}
 	part, leaving := t.Partitions[m.Partition], without(m.From, m.To)
-	if part.Reassigning() || part.Leader == metadata.NoLeader || !slices.Equal(part.Replicas, m.From) ||
+	if part.Reassigning() && !part.MoveWaits() || part.Leader == metadata.NoLeader || !slices.Equal(without(part.Replicas, part.Removing), m.From) ||
 		slices.ContainsFunc(without(m.To, m.From), func(id int32) bool { return !takesReplicas(img.Broker(id)) }) {
 		return false
 	}

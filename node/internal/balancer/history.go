@@ -133,15 +133,14 @@ func (h *history) notePartition(id metadata.PartitionID, old, p *metadata.Partit
 	case p.MoveReason != "" && move == nil:
 		h.moves[id] = &running{reason: balance.Reason(p.MoveReason), joining: p.Joining(), leaving: p.Removing, advanced: now}
 	case p.MoveReason != "":
-		move.joining, move.leaving = p.Joining(), p.Removing
+		move.reason, move.joining, move.leaving = balance.Reason(p.MoveReason), p.Joining(), p.Removing
 	case move != nil:
 		h.end(id, move, p, now)
 	}
 	if h.reassignedOutside(old, p) {
 		h.outside = now
 	}
-	if old == nil {
-		h.changed = true
+	if h.changed = h.changed || old == nil || p.MoveWaits(); old == nil {
 		return
 	}
 	if old.Pinned() != p.Pinned() || move == nil && p.MoveReason == "" && (p.Reassigning() != old.Reassigning() || !sameBrokers(old.Replicas, p.Replicas)) {

@@ -35,7 +35,7 @@ func (b *Balancer) view(p permits, now time.Time) balance.Cluster {
 	for _, t := range h.img.Topics() {
 		for n, from := range t.Partitions {
 			id := metadata.PartitionID{Topic: t.ID, Partition: int32(n)}
-			part := b.partitionView(t, id, now)
+			part := b.partitionView(p, t, id, now)
 			for _, broker := range from.OfflineReplicas {
 				if brokerOf(broker); slices.Contains(p.lostDirs, broker) {
 					part.Lost = append(part.Lost, broker)
@@ -58,7 +58,7 @@ func takesReplicas(b *metadata.Broker) bool {
 	return b != nil && b.Active() && !b.Cordoned && b.Degradation() == metadata.Healthy
 }
 
-func (b *Balancer) partitionView(t *metadata.Topic, id metadata.PartitionID, now time.Time) balance.Partition {
+func (b *Balancer) partitionView(allowed permits, t *metadata.Topic, id metadata.PartitionID, now time.Time) balance.Partition {
 	h, from := b.history, t.Partitions[id.Partition]
 	p := balance.Partition{
 		Topic: t.Name, Number: id.Partition, Size: b.survey.sizes[id], Replicas: from.Replicas, Pinned: from.Pinned(), Moving: from.MoveReason != "",
@@ -67,12 +67,15 @@ func (b *Balancer) partitionView(t *metadata.Topic, id metadata.PartitionID, now
 	if from.Reassigning() {
 		p.Replicas = without(from.Replicas, from.Removing)
 	}
+	if from.MoveWaits() {
+		p.Moving = !slices.ContainsFunc(p.Replicas, func(id int32) bool { return isDraining(h.img, id) || isLost(h.img, allowed, from, id) })
+	}
 	if p.UnderReplicated {
 		p.UnderMinISR = len(from.ISR) < from.RequiredISR(int(b.Config.Topic(t.Configs).MinInsyncReplicas))
 	}
 	switch {
 	case p.Moving:
-	case from.Reassigning():
+	case from.Reassigning() && from.MoveReason == "":
 		p.Blocked = balance.Reassigning
 	case from.Leader == metadata.NoLeader:
 		p.Blocked = balance.NoLeader

@@ -26,8 +26,9 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
 spec:
-  # The commands outlast a broker's restart by themselves, and a rejection should end the upgrade at once.
-  backoffLimit: 0
+  # A rejected drain should end the upgrade at once. The removal begins while the upgrade may be restarting pods, and a
+  # repeated upgrade would not run it again.
+  backoffLimit: {{ eq $job "drain" | ternary 0 5 }}
   template:
     metadata:
       labels:

@@ -79,6 +79,9 @@ func TestFewerBrokersAreDrainedFirst(t *testing.T) {
 		if job.Annotations["helm.sh/hook-weight"] != "-1" || pod.Labels["gregor/hook-of"] != "kafka" || pod.Labels["app.kubernetes.io/name"] != "" {
 			t.Errorf("%s must run before the check, pass the network policy, and not count as a node: %v, %v", name, job.Annotations, pod.Labels)
 		}
+		if retries := *job.Spec.BackoffLimit > 0; retries != (name == "Job/kafka-unregister") {
+			t.Errorf("%s has the backoffLimit %d", name, *job.Spec.BackoffLimit)
+		}
 		for _, v := range pod.Spec.Volumes {
 			if v.Secret != nil && len(v.Secret.Items) != 1 {
 				t.Errorf("%s has more than a client needs of %v", name, v.Secret)

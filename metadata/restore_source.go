@@ -23,6 +23,10 @@ func (r Restore) SkipEpoch(leaderEpoch int32) int32 {
 	return max(leaderEpoch+epochMargin, r.firstEpoch())
 }
 
+// RestoredSince says whether a restore lies between two leader epochs of a partition. A restore raises the epoch by far more than
+// elections do.
+func RestoredSince(earlier, epoch int32) bool { return epoch-earlier >= epochMargin/2 }
+
 // HasRegistered says whether a broker has registered since the metadata was created or restored.
 func (i *Image) HasRegistered(broker int32) bool {
 	s := i.brokerState(broker)

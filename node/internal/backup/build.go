@@ -70,8 +70,8 @@ func idOf(l *storage.Log) metadata.PartitionID {
 	return metadata.PartitionID{Topic: metadata.ID(l.ID()), Partition: l.TopicPartition().Partition}
 }
 
-// BuildLogs builds this broker's logs that are missing or end before the restore point. A partition whose records the bucket cannot
-// give gets no log, and so stays offline unless another broker has one.
+// BuildLogs builds this broker's logs that are missing or lack records of the restore point. A partition whose records the bucket
+// cannot give gets no log, and so stays offline unless another broker has one.
 func (r *Restorer) BuildLogs(ctx context.Context) error {
 	builds := r.plan()
 	err := r.point.buildAll(ctx, r.bucket, builds, func(b *build) error {
@@ -146,7 +146,7 @@ func (r *Restorer) plan() map[*reading]*build {
 			continue
 		case l == nil:
 			dir = dirs.next()
-		case l.ID() == storage.TopicID{}, idOf(l) == c.PartitionID && l.LogEndOffset() < c.End:
+		case l.ID() == storage.TopicID{}, idOf(l) == c.PartitionID && r.lacksRecords(l, c):
 			dir = l.Dir()
 		default:
 			continue // the log has all records of the restore point, or belongs to a newer topic of the same name
@@ -155,6 +155,17 @@ func (r *Restorer) plan() map[*reading]*build {
 		builds[b.reading] = b
 	}
 	return builds
+}
+
+// lacksRecords says whether a log lacks records of a cut. The log end alone does not tell: a log that was restored from an earlier
+// restore point has skipped the offsets of the later records, or has given them to other records.
+func (r *Restorer) lacksRecords(l *storage.Log, c Cut) bool {
+	if l.LogEndOffset() < c.End {
+		return true
+	}
+	t := r.point.image.TopicByID(c.Topic)
+	// The log of a mirror topic has the leader epochs of its source.
+	return !r.point.image.IsShadow(t) && metadata.RestoredSince(t.Partitions[c.Partition].LeaderEpoch, epochBefore(l, c.End))
 }
 
 // dirChooser spreads new logs over the log directories by their number.

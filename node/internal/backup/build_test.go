@@ -136,6 +136,26 @@ func TestALongerLogSurvivesAndAShorterOneIsSetAside(t *testing.T) {
 	})
 }
 
+// An operator restores with --at, finds that the time was too early, and restores again on the same directories.
+func TestALogFromAnEarlierRestorePointIsBuiltAgain(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(0, "a")
+		l.produce(1, "x")
+		older := l.point()
+		l.produce(0, "b")
+		newer := l.point()
+		logs := openLogs(t, vfs.NewMem(), 1)
+		for _, p := range []*Point{older, newer} {
+			r := l.restorer(p, logs)
+			must(t, r.BuildLogs(t.Context()))
+			must(t, r.SkipOffsets(t.Context(), func(string) bool { return false }))
+		}
+		if got := describe(t, logs); got != "ab..|x.." {
+			t.Errorf("the logs have %q", got)
+		}
+	})
+}
+
 func TestSkipPassesWhatTheLostClusterMayHaveUsed(t *testing.T) {
 	restored, newest := Cut{End: 100, Latest: 110, Rate: 1}, Cut{End: 5000, Latest: 5010, Rate: 50}
 	if got, want := skipTo(restored, newest, 60_000), int64(5010+skipMargin+2*50*60); got != want {

@@ -117,6 +117,26 @@ func (w *bundleWriter) flush(ctx context.Context) error {
 	return nil
 }
 
+// lookUp returns an error unless the bucket has all these bundles. It lists the folder of each restore point once.
+func lookUp(ctx context.Context, store remote.Store, cluster string, bundles []Bundle) error {
+	listed, stored := map[string]bool{}, map[string]bool{}
+	for _, b := range bundles {
+		if !listed[b.Point] {
+			listed[b.Point] = true
+			for o, err := range remote.All(ctx, store, bundlesFolder(cluster)+b.Point+"/", "") {
+				if err != nil {
+					return err
+				}
+				stored[o.Name] = true
+			}
+		}
+		if name := bundlesFolder(cluster) + b.name(); !stored[name] {
+			return fmt.Errorf("%s: %w", name, remote.ErrNotFound)
+		}
+	}
+	return nil
+}
+
 // loadedRun is a run with its batches, or with the reason why they cannot be had.
 type loadedRun struct {
 	run

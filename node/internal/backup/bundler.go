@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 const (
@@ -70,6 +71,9 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 	if !ok {
 		return a, errNotHeld
 	}
+	if err := b.forgetLost(ctx, img.ClusterID); err != nil {
+		return a, err
+	}
 	w := &bundleWriter{store: b.o.Bucket, cluster: img.ClusterID, next: Bundle{Point: job.Point, Broker: b.o.NodeID}}
 	chains, latest, now := map[metadata.PartitionID]chain{}, map[metadata.PartitionID]int64{}, b.o.Now()
 	oldest := int64(math.MaxInt64)
@@ -102,6 +106,22 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 	a.Bundles = slices.DeleteFunc(slices.Concat(b.bundles, w.written), func(bundle Bundle) bool { return numberOf(bundle.Point) < oldest })
 	b.chains, b.bundles, b.latest, b.latestAt = chains, a.Bundles, latest, now
 	return a, nil
+}
+
+// forgetLost drops the chains if the bucket lacks one of the bundles that were written last, as after a network file system was
+// mounted. The coordinator would reject these chains for as long as they last.
+func (b *bundler) forgetLost(ctx context.Context, cluster string) error {
+	if len(b.bundles) == 0 {
+		return nil
+	}
+	point := b.bundles[len(b.bundles)-1].Point
+	last := b.bundles[slices.IndexFunc(b.bundles, func(bundle Bundle) bool { return bundle.Point == point }):]
+	err := lookUp(ctx, b.o.Bucket, cluster, last)
+	if errors.Is(err, remote.ErrNotFound) {
+		b.chains, b.bundles = nil, nil
+		return nil
+	}
+	return err
 }
 
 // partitionCut is a cut with the log and the tier key that the partition had at the hold.

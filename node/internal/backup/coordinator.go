@@ -277,7 +277,27 @@ func (t *term) bundleAll(ctx context.Context, name string, brokers []int32) map[
 	if err != nil && ctx.Err() == nil {
 		t.o.Log.Warn().Err(err).Msg("some brokers could not write their bundles")
 	}
+	for _, id := range slices.Sorted(maps.Keys(answers)) {
+		if err := t.findBundles(ctx, answers[id].Bundles); err != nil {
+			delete(answers, id)
+			t.o.Log.Warn().Err(err).Int32("broker", id).
+				Msg("cannot find a broker's bundles in the bucket; check remote.storage.url on that broker, and that the file system is mounted")
+		}
+	}
 	return answers
+}
+
+// findBundles looks up the bundles that no restore point has used yet. A broker whose network file system is not mounted writes
+// its bundles to its own disk without an error, and no restore could read them.
+func (t *term) findBundles(ctx context.Context, bundles []Bundle) error {
+	found := map[Bundle]bool{}
+	if t.previous != nil {
+		for _, b := range t.previous.Bundles {
+			found[b] = true
+		}
+	}
+	unseen := slices.DeleteFunc(slices.Clone(bundles), func(b Bundle) bool { return found[b] })
+	return lookUp(ctx, t.o.Bucket, t.o.Cluster.Image().ClusterID, unseen)
 }
 
 // askAll asks brokers in parallel, again while they have no result. It returns the answers that it got, and the other brokers' errors.

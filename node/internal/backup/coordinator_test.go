@@ -282,6 +282,26 @@ func TestAnEmptyDirectoryIsNotTakenForTheBucket(t *testing.T) {
 	})
 }
 
+func TestBundlesInAnotherBucketDoNotCount(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(1, "x")
+		l.point()
+		l.brokers[2].o.Bucket = remote.NewMemory() // as if its file system were not mounted
+		l.produce(1, "y")
+		for range 2 {
+			p := l.point()
+			if l.wantRestored(p, "|x"); len(p.Behind()) != 1 {
+				t.Errorf("behind are %q", p.Behind())
+			}
+		}
+		l.brokers[2].o.Bucket = l.bucket
+		p := l.point()
+		if l.wantRestored(p, "|xy"); len(p.Behind()) > 0 {
+			t.Errorf("after the mount, behind are %q", p.Behind())
+		}
+	})
+}
+
 func TestChooseGoesByTimeAndCluster(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		before := time.Now()

@@ -160,10 +160,13 @@ func (r *Restorer) plan() map[*reading]*build {
 // lacksRecords says whether a log lacks records of a cut. The log end alone does not tell: a log that was restored from an earlier
 // restore point has skipped the offsets of the later records, or has given them to other records.
 func (r *Restorer) lacksRecords(l *storage.Log, c Cut) bool {
+	t := r.point.image.TopicByID(c.Topic)
+	if r.o.Config.Topic(t.Configs).RemoteCopyDisable && !r.point.image.Tier(c.Topic, c.Partition).IsTiered() {
+		return false // the topic is left out of the backup, so an empty log would take the place of its records
+	}
 	if l.LogEndOffset() < c.End {
 		return true
 	}
-	t := r.point.image.TopicByID(c.Topic)
 	// The log of a mirror topic has the leader epochs of its source.
 	return !r.point.image.IsShadow(t) && metadata.RestoredSince(t.Partitions[c.Partition].LeaderEpoch, epochBefore(l, c.End))
 }

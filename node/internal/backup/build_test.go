@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -151,6 +152,25 @@ func TestALogFromAnEarlierRestorePointIsBuiltAgain(t *testing.T) {
 			must(t, r.SkipOffsets(t.Context(), func(string) bool { return false }))
 		}
 		if got := describe(t, logs); got != "ab..|x.." {
+			t.Errorf("the logs have %q", got)
+		}
+	})
+}
+
+func TestAShorterLogOfATopicThatIsLeftOutStays(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(0, "a")
+		logs := openLogs(t, vfs.NewMem(), 1)
+		must(t, l.restorer(l.point(), logs).BuildLogs(t.Context())) // stands for a log that has lost its end
+		l.produce(0, "b")
+		l.put("topics/t", map[string]any{
+			"id": metadata.FormatID(labTopic), "partitions": 2, "configs": map[string]string{"remote.log.copy.disable": "true"},
+		})
+		l.apply()
+		p := l.point()
+		l.wantRestored(p, "|")
+		must(t, l.restorer(p, logs).BuildLogs(t.Context()))
+		if got := describe(t, logs); got != "a|" {
 			t.Errorf("the logs have %q", got)
 		}
 	})

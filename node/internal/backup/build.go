@@ -87,7 +87,23 @@ func (r *Restorer) BuildLogs(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("restore from remote.storage.url: %w", err)
 	}
+	r.warnOfLongerLogs()
 	return nil
+}
+
+// warnOfLongerLogs names the logs that keep a later state than the restore point. The controller notices such a log only if another
+// replica of the same partition was built.
+func (r *Restorer) warnOfLongerLogs() {
+	var longer []string
+	for _, l := range r.o.Logs.Logs() {
+		if c, found := r.cuts[idOf(l)]; found && l.LogEndOffset() > c.End {
+			longer = append(longer, l.TopicPartition().String())
+		}
+	}
+	if len(longer) > 0 {
+		r.o.Log.Warn().Int("partitions", len(longer)).Strs("first", longer[:min(len(longer), 5)]).
+			Msg("this broker keeps logs that end after the restore point; for the exact state of the restore point, restore on empty directories")
+	}
 }
 
 // buildAll reads the records of some builds, passes each build to end, and logs the progress.

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/rs/zerolog"
+
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -172,6 +174,25 @@ func TestAShorterLogOfATopicThatIsLeftOutStays(t *testing.T) {
 		must(t, l.restorer(p, logs).BuildLogs(t.Context()))
 		if got := describe(t, logs); got != "a|" {
 			t.Errorf("the logs have %q", got)
+		}
+	})
+}
+
+func TestABrokerNamesTheLogsThatAreNewerThanTheRestorePoint(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(0, "a")
+		older := l.point()
+		l.produce(0, "b")
+		newer := l.point()
+		logs := openLogs(t, vfs.NewMem(), 1)
+		for _, p := range []*Point{newer, older} {
+			var logged strings.Builder
+			r := l.restorer(p, logs)
+			r.o.Log = zerolog.New(&logged)
+			must(t, r.BuildLogs(t.Context()))
+			if strings.Contains(logged.String(), `"first":["t-0"]`) != (p == older) {
+				t.Errorf("the restore point %d logs %q", numberOf(p.Name), logged.String())
+			}
 		}
 	})
 }

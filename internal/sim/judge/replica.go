@@ -31,7 +31,8 @@ func Replay(batches []protocol.Batch, start int64, compacted bool) (*Replica, er
 	for i, b := range r.Batches {
 		if i > 0 {
 			before := r.Batches[i-1]
-			if gap := b.BaseOffset() - before.LastOffset() - 1; gap < 0 || gap > 0 && !compacted || b.LeaderEpoch() < before.LeaderEpoch() {
+			restored := b.Count() == 0 && before.Count() == 0 // a restore skips offsets between two empty batches
+			if gap := b.BaseOffset() - before.LastOffset() - 1; gap < 0 || gap > 0 && !compacted && !restored || b.LeaderEpoch() < before.LeaderEpoch() {
 				return nil, fmt.Errorf("offset %d of epoch %d follows offset %d of epoch %d", b.BaseOffset(), b.LeaderEpoch(), before.LastOffset(), before.LeaderEpoch())
 			}
 		}

@@ -280,6 +280,30 @@ func TestSmallClusters(t *testing.T) {
 	}
 }
 
+// With min.insync.replicas=2, four replicas in two racks survive the loss of either rack only if each rack has two.
+func TestTwoRacksKeepTwoReplicasEach(t *testing.T) {
+	// Even ids are in one rack, and odd ids in the other. Brokers 4 and 5 are empty.
+	for name, first := range map[string]Broker{
+		"evening out": {Rack: "0"},
+		"drain":       {Rack: "0", Draining: true},
+		"healing":     {Rack: "0", Lost: true, Down: true},
+	} {
+		c := grown(Cluster{Brokers: []Broker{first}}, 5, 2)
+		for n := range int32(12) {
+			c.Partitions = append(c.Partitions, Partition{Topic: "t", Number: n, Replicas: []int32{0, 1, 2, 3}})
+		}
+		plan := Plan(c, full)
+		if len(plan.Moves) == 0 || len(plan.Obstacles) > 0 {
+			t.Errorf("%s: %+v", name, plan)
+		}
+		for _, m := range plan.Moves {
+			if odd := m.To[0]%2 + m.To[1]%2 + m.To[2]%2 + m.To[3]%2; odd != 2 {
+				t.Errorf("%s: %+v leaves %d replicas in one rack", name, m, odd)
+			}
+		}
+	}
+}
+
 // BenchmarkPlan plans 100,000 partitions with three replicas, for 100 brokers in 5 racks.
 func BenchmarkPlan(b *testing.B) {
 	for _, added := range []int{0, 10, 50} {

@@ -238,13 +238,16 @@ func (r replica) mustLeave() Reason {
 }
 
 // othersInRack says whether the partition has another replica that stays in a rack.
-func (r replica) othersInRack(rack int) bool {
+func (r replica) othersInRack(rack int) bool { return r.countOthersInRack(rack) > 0 }
+
+// countOthersInRack counts the partition's other replicas that stay in a rack.
+func (r replica) countOthersInRack(rack int) (count int) {
 	for at, b := range r.on {
 		if at != r.at && b.rack == rack && (replica{r.part, at}).mustLeave() == "" {
-			return true
+			count++
 		}
 	}
-	return false
+	return count
 }
 
 // mayGoTo says whether a broker takes replicas and has none of the partition.
@@ -252,9 +255,10 @@ func (r replica) mayGoTo(b *broker) bool {
 	return b.receives() && !slices.Contains(r.on, b) && !slices.Contains(r.Lost, b.ID)
 }
 
-// keepsRacks says whether the partition is in no fewer racks if the replica goes to a broker.
+// keepsRacks says whether the partition is spread across racks no less evenly if the replica goes to a broker. The number of racks
+// alone does not tell: with replicas split 3+1 instead of 2+2, the loss of one rack leaves a single replica.
 func (r replica) keepsRacks(to *broker) bool {
-	return !r.othersInRack(to.rack) || r.othersInRack(r.on[r.at].rack)
+	return r.countOthersInRack(to.rack) <= r.countOthersInRack(r.on[r.at].rack)
 }
 
 // lacksRack says whether there is an open rack in which none of the other replicas stays.

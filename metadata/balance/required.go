@@ -23,20 +23,17 @@ func (p *planner) evacuate() {
 	})
 }
 
-// replace moves a replica that must leave, to a rack without another replica if possible. A drain waits rather than take a
+// replace moves a replica that must leave, to the rack with the fewest other replicas if possible. A drain waits rather than take a
 // partition out of a rack that has other brokers. Healing does not: a replica in any rack is better than none.
 func (p *planner) replace(r replica, reason Reason) {
 	anyRack := reason == ForHealing || !p.lacksRack(r)
 	allowed := func(b *broker) bool { return r.mayGoTo(b) && (anyRack || r.keepsRacks(b)) }
 	var to *broker
 	for _, percent := range []int{p.HighPercent, p.LimitPercent(reason)} {
-		if to == nil {
+		for others := 0; to == nil && others < len(r.on); others++ {
 			to = receiver(p.staying, func(b *broker) bool {
-				return r.mayGoTo(b) && !r.othersInRack(b.rack) && p.hasRoomUpTo(b, r.Size, percent)
+				return r.countOthersInRack(b.rack) == others && allowed(b) && p.hasRoomUpTo(b, r.Size, percent)
 			})
-		}
-		if to == nil {
-			to = receiver(p.staying, func(b *broker) bool { return allowed(b) && p.hasRoomUpTo(b, r.Size, percent) })
 		}
 	}
 	switch {

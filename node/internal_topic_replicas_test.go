@@ -1,6 +1,7 @@
 package node
 
 import (
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -56,7 +57,7 @@ func TestCoordinatorTopicsGrow(t *testing.T) {
 		p := img.Topic(metadata.OffsetsTopic).Partitions[5]
 		return len(p.Replicas) == 1 && p.Leader == 11
 	})
-	if moves := c.nodes[11].completions(c.nodes[11].controller.Image(), values(t, c.config(11, "broker")...)); len(moves) > 0 {
+	if moves := metadata.Completion(c.nodes[11].controller.Image(), metadata.OffsetsTopic, 11, 3, rand.New(rand.NewPCG(1, 0))); len(moves) > 0 {
 		t.Errorf("would be undone: %v", moves)
 	}
 

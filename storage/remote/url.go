@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // URL is a parsed value of remote.storage.url. It cannot hold a secret, so it may be logged and shown.
@@ -30,11 +31,16 @@ type URL struct {
 
 const maxURL = 2048
 
+// pattern compiles at the first use, so that a node without a bucket does not pay for it.
+func pattern(expr string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
+}
+
 var (
-	bucketPattern = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{1,220}[a-z0-9]$`)
-	regionPattern = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
-	kmsKeyPattern = regexp.MustCompile(`^[A-Za-z0-9:/_-]{1,512}$`)
-	hostPattern   = regexp.MustCompile(`^([A-Za-z0-9._-]+|\[[0-9A-Fa-f:.]+\])(:[0-9]{1,5})?$`)
+	bucketPattern = pattern(`^[a-z0-9][a-z0-9._-]{1,220}[a-z0-9]$`)
+	regionPattern = pattern(`^[A-Za-z0-9_-]{1,64}$`)
+	kmsKeyPattern = pattern(`^[A-Za-z0-9:/_-]{1,512}$`)
+	hostPattern   = pattern(`^([A-Za-z0-9._-]+|\[[0-9A-Fa-f:.]+\])(:[0-9]{1,5})?$`)
 )
 
 var (
@@ -68,7 +74,7 @@ func ParseURL(text string) (URL, error) {
 		return URL{}, errURLForm
 	}
 	u.Bucket, u.Path = parsed.Host, strings.Trim(parsed.Path, "/")
-	if !bucketPattern.MatchString(u.Bucket) {
+	if !bucketPattern().MatchString(u.Bucket) {
 		return URL{}, errors.New("a bucket's name has at least 3 lower-case letters, digits, dots or hyphens; give a server's address as ?endpoint=https://host:port")
 	}
 	if u.Path != "" && CheckName(u.Path) != nil {
@@ -114,12 +120,12 @@ func (u *URL) setParameter(name, value string) error {
 		if strings.Contains(host, "@") {
 			return errURLKeys
 		}
-		if scheme != "http" && scheme != "https" || !hostPattern.MatchString(host) {
+		if scheme != "http" && scheme != "https" || !hostPattern().MatchString(host) {
 			return errors.New("endpoint must be https://host:port or http://host:port, without a path")
 		}
 		u.Endpoint = scheme + "://" + host
 	case "region":
-		if !regionPattern.MatchString(value) {
+		if !regionPattern().MatchString(value) {
 			return errors.New("region must be a name such as eu-west-1")
 		}
 		u.Region = value
@@ -129,7 +135,7 @@ func (u *URL) setParameter(name, value string) error {
 		}
 		u.Encryption = value
 	case "sse-kms-key-id":
-		if !kmsKeyPattern.MatchString(value) {
+		if !kmsKeyPattern().MatchString(value) {
 			return errors.New("sse-kms-key-id must be the id, the alias or the ARN of a key")
 		}
 		u.KMSKey = value

@@ -161,7 +161,8 @@ func TestStartLogLeadsToEverything(t *testing.T) {
 		}
 	}
 	for _, event := range p.logs {
-		if event["message"] == "dynamic configuration changed" && fmt.Sprint(event["keys"]) != "[min.insync.replicas]" {
+		others := strings.NewReplacer("min.insync.replicas", "", "balancer.mode", "", " ", "").Replace(fmt.Sprint(event["keys"]))
+		if event["message"] == "dynamic configuration changed" && others != "[]" {
 			t.Errorf("a new cluster is configured with %v", event["keys"])
 		}
 	}

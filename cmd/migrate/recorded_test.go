@@ -197,7 +197,7 @@ func TestRefused(t *testing.T) {
 		"is in use":                            holdLock,
 		"metadata record of type 99":           appendMetadata(protocol.Record{Value: []byte{1, 99, 0}}),
 		"still on its way from ZooKeeper":      appendMetadata(protocol.Record{Value: []byte{1, 21, 0, 1, 0}}),
-		"does not have: codecs": appendMetadata(protocol.Record{
+		"cannot read: codecs": appendMetadata(protocol.Record{
 			Value: []byte("\x01\x04\x00\x02\x07codecs\x16remote.storage.enable\x05true\x00"),
 		}),
 		"as the user to whom Kafka's files belong": func(t *testing.T, dirs []string) {

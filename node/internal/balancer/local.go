@@ -41,7 +41,7 @@ type Local struct {
 // Report describes the broker.
 func (l *Local) Report(request ReportRequest) Report {
 	img, r := l.Image(), Report{Logs: map[string][][3]int64{}}
-	for _, dir := range l.dirs() {
+	for _, dir := range l.dirs(request.Sizes) {
 		r.Disks = append(r.Disks, dir.Disk)
 	}
 	for _, log := range l.Logs.Logs() {
@@ -61,9 +61,19 @@ type logDir struct {
 	path string
 }
 
-func (l *Local) dirs() (dirs []logDir) {
+// dirs has the last measurements, which can be a second old. With measure it also asks the disks, which may hang.
+func (l *Local) dirs(measure bool) (dirs []logDir) {
+	usable := map[string]int64{}
+	if measure {
+		for _, dir := range l.Logs.Dirs() {
+			usable[dir.Path] = dir.UsableBytes
+		}
+	}
 	for _, path := range l.Logs.DirPaths() {
 		if space := l.Logs.Space(path); l.Logs.DirErr(path) == nil {
+			if now, measured := usable[path]; measured && now >= 0 {
+				space.FreeBytes = min(space.FreeBytes, now+space.ReserveBytes) // the reserve file is free, and no larger than the reserve
+			}
 			dirs = append(dirs, logDir{Disk{space.TotalBytes, space.FreeBytes, l.Config.Cordoned(path)}, path})
 		}
 	}
@@ -152,7 +162,7 @@ func dirMoves(dirs []logDir, logs []placedLog, highPercent int) (moves []placedL
 }
 
 func (l *Local) makeSpace(ctx context.Context, highPercent int) {
-	dirs := l.dirs()
+	dirs := l.dirs(false)
 	if len(dirs) < 2 || !slices.ContainsFunc(dirs, func(d logDir) bool { return d.roomBelow(highPercent) < 0 }) {
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -100,6 +101,28 @@ func TestReplicasLeaveAFillingDirectoryUnlessAnOperatorChoseIt(t *testing.T) {
 		l.tend(t.Context())
 		if len(moved) != 1 || moved[0].Partition != 1 || moved[0].dir != "/empty" {
 			t.Error(moved)
+		}
+	})
+}
+
+// sharedDisk is a volume of 64 GiB, of which another program uses some.
+type sharedDisk struct {
+	vfs.FS
+	used atomic.Int64
+}
+
+func (d *sharedDisk) Usage(string) (total, usable int64, err error) {
+	return 64 * gib, 64*gib - d.used.Load(), nil
+}
+
+func TestAPlanSeesWhatWasJustWritten(t *testing.T) {
+	inWorld(t, 1, balance.ModeOff, func(t *testing.T, w *world) {
+		disk := &sharedDisk{FS: vfs.NewMem()}
+		l := openLocal(w, disk, "/d")
+		defer l.Logs.Close(t.Context())
+		disk.used.Store(44 * gib)
+		if d := l.Report(ReportRequest{Sizes: true}).Disks[0]; d.Free != 20*gib {
+			t.Errorf("%+v", d)
 		}
 	})
 }

@@ -20,7 +20,8 @@ const (
 
 // ReportRequest asks a broker for its Report. Sizes never go to the metadata store.
 type ReportRequest struct {
-	// Sizes asks for all partitions that the broker leads or is the preferred leader of.
+	// Sizes asks for all partitions that the broker leads or is the preferred leader of, and for a new measurement of its disks.
+	// Every plan begins with such a request.
 	Sizes bool `json:"sizes,omitempty"`
 }
 

@@ -16,6 +16,8 @@ type Broker struct {
 	// Capacity is the size of the broker's disks, or 0 if it is unknown. Used includes what running moves have yet to copy
 	// to the broker, and Outgoing is what they will remove from it.
 	Capacity, Used, Outgoing int64
+	// HighPercent is the broker's own high mark, or 0 for that of the Settings.
+	HighPercent int
 	// LargestRoom is the most that one of the disks can take below the high mark.
 	LargestRoom int64
 	// High says that a disk is above the high mark.
@@ -46,7 +48,7 @@ type Partition struct {
 
 // Settings say what a plan may do besides emptying the brokers that are draining or lost.
 type Settings struct {
-	// HighPercent is log.dir.high.percent. See LimitPercent.
+	// HighPercent is log.dir.high.percent, for brokers without a mark of their own. See Broker.LimitPercent.
 	HighPercent int
 	// Space moves replicas off brokers that are High.
 	Space bool
@@ -60,11 +62,11 @@ type Settings struct {
 
 // LimitPercent is how full a move may make a broker: to the high mark, and for a drain halfway from there to full. An operator
 // has asked for the drain, which takes that room only where no broker has other room.
-func (s Settings) LimitPercent(reason Reason) int {
+func (b *Broker) LimitPercent(reason Reason) int {
 	if reason == ForDrain {
-		return (s.HighPercent + 100) / 2
+		return (b.HighPercent + 100) / 2
 	}
-	return s.HighPercent
+	return b.HighPercent
 }
 
 // Result is a plan. Its moves can be carried out in any order, and no partition has more than one.

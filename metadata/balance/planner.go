@@ -121,6 +121,7 @@ func (p *planner) addBrokers(brokers []Broker) map[int32]*broker {
 			rack, racks[from.Rack], p.openRacks = len(racks), len(racks), append(p.openRacks, false)
 		}
 		b := &broker{Broker: from, rack: rack, weight: 1}
+		b.HighPercent = cmp.Or(b.HighPercent, p.HighPercent)
 		byID[b.ID], p.brokers = b, append(p.brokers, b)
 		if !b.leaving() {
 			p.staying = append(p.staying, b)
@@ -212,15 +213,15 @@ func (b *broker) mark(percent int) int64 { return int64(float64(b.Capacity) * fl
 func (b *broker) finallyUsed() int64 { return b.Used - b.Outgoing + b.gained - b.shed }
 
 // hasRoom says whether a broker can take a replica even if all moves to the broker run before any move from it.
-func (p *planner) hasRoom(b *broker, size int64) bool { return p.hasRoomUpTo(b, size, p.HighPercent) }
+func (p *planner) hasRoom(b *broker, size int64) bool { return p.hasRoomUpTo(b, size, b.HighPercent) }
 
 func (p *planner) hasRoomUpTo(b *broker, size int64, percent int) bool {
-	return b.Capacity == 0 || size <= b.LargestRoom+b.mark(percent-p.HighPercent) && b.Used+b.gained+size <= b.mark(percent)
+	return b.Capacity == 0 || size <= b.LargestRoom+b.mark(percent-b.HighPercent) && b.Used+b.gained+size <= b.mark(percent)
 }
 
 // staysLow says whether a broker that grows by some bytes stays well below the high mark.
 func (p *planner) staysLow(b *broker, growth int64) bool {
-	return b.Capacity == 0 || b.finallyUsed()+growth <= b.mark(p.HighPercent-marginPercent)
+	return b.Capacity == 0 || b.finallyUsed()+growth <= b.mark(b.HighPercent-marginPercent)
 }
 
 // free says whether the partition may move for an even spread.

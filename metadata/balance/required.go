@@ -29,10 +29,10 @@ func (p *planner) replace(r replica, reason Reason) {
 	anyRack := reason == ForHealing || !p.lacksRack(r)
 	allowed := func(b *broker) bool { return r.mayGoTo(b) && (anyRack || r.keepsRacks(b)) }
 	var to *broker
-	for _, percent := range []int{p.HighPercent, p.LimitPercent(reason)} {
+	for _, limitOf := range []Reason{ForHealing, reason} { // the high mark first
 		for others := 0; to == nil && others < len(r.on); others++ {
 			to = receiver(p.staying, func(b *broker) bool {
-				return r.countOthersInRack(b.rack) == others && allowed(b) && p.hasRoomUpTo(b, r.Size, percent)
+				return r.countOthersInRack(b.rack) == others && allowed(b) && p.hasRoomUpTo(b, r.Size, b.LimitPercent(limitOf))
 			})
 		}
 	}
@@ -77,11 +77,11 @@ func (p *planner) relieve(b *broker, replicas []replica) {
 		}
 	}
 	for _, r := range replicas {
-		if r.Size <= b.finallyUsed()-b.mark(p.HighPercent-marginPercent) {
+		if r.Size <= b.finallyUsed()-b.mark(b.HighPercent-marginPercent) {
 			try(r)
 		}
 	}
-	high := func() bool { return b.finallyUsed() > b.mark(p.HighPercent) }
+	high := func() bool { return b.finallyUsed() > b.mark(b.HighPercent) }
 	for _, r := range slices.Backward(replicas) {
 		if high() {
 			try(r)

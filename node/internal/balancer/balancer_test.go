@@ -341,6 +341,26 @@ func TestReplicasLeaveADiskAboveTheHighMark(t *testing.T) {
 	})
 }
 
+func TestEachBrokerHasItsOwnHighMark(t *testing.T) {
+	for name, lower := range map[string]func(*world){
+		"the reserve": func(w *world) { w.change(func() { w.reserve = 4 * gib }) },
+		"its own key": func(w *world) { w.set(1, highKey, "50") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 3, balance.ModeHeal, func(t *testing.T, w *world) {
+				w.change(func() { w.capacity[1] = 16*gib + gib/2 })
+				w.create("t", 13)
+				w.start(4)
+				w.pass(time.Hour)
+				w.expect("idle 13 13 13 0") // 79% of the disk
+				lower(w)
+				w.pass(time.Hour)
+				w.expect("idle 7 13 13 6")
+			})
+		})
+	}
+}
+
 func TestSmallPartitionsMoveManyAtATime(t *testing.T) {
 	inWorld(t, 4, balance.ModeOff, func(t *testing.T, w *world) {
 		w.change(func() { w.size = 1 << 20 })
@@ -384,7 +404,7 @@ func TestAnObsoleteLogStaysWhileItMayBeNeeded(t *testing.T) {
 }
 
 func TestDirMoves(t *testing.T) {
-	dirs := []logDir{{Disk{100, 10, false}, "high"}, {Disk{100, 100, true}, "cordoned"}, {Disk{100, 45, false}, "half"}, {Disk{100, 20, false}, "at the mark"}}
+	dirs := []logDir{{Disk{100, 10, false, 0}, "high"}, {Disk{100, 100, true, 0}, "cordoned"}, {Disk{100, 45, false, 0}, "half"}, {Disk{100, 20, false, 0}, "at the mark"}}
 	var logs []placedLog
 	for n, size := range []int64{1, 60, 12, 0, 9, 8} {
 		logs = append(logs, placedLog{storage.TopicPartition{Topic: "t", Partition: int32(n)}, "high", size})

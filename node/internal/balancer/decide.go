@@ -68,9 +68,8 @@ func movesToStart(h *history, s *survey, p permits, queue []balance.Move, now ti
 		part, joining := t.Partitions[m.Partition], without(m.To, m.From)
 		size := m.Bytes / int64(max(len(joining), 1))
 		if !isCalm(h, part, m.Reason, joining, now) || slices.ContainsFunc(joining, func(id int32) bool {
-			report := s.reports[id]
-			b := report.space(p.HighPercent)
-			return b.Capacity > 0 && float64(b.Used+loads[id].left+size) > float64(b.Capacity)*float64(p.LimitPercent(m.Reason))/100
+			b := s.space(h.img, id, p.HighPercent)
+			return b.Capacity > 0 && float64(b.Used+loads[id].left+size) > float64(b.Capacity)*float64(b.LimitPercent(m.Reason))/100
 		}) {
 			rest = append(rest, m)
 			continue

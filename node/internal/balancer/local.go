@@ -40,7 +40,7 @@ type Local struct {
 
 // Report describes the broker.
 func (l *Local) Report(request ReportRequest) Report {
-	img, r := l.Image(), Report{Logs: map[string][][3]int64{}}
+	img, r := l.Image(), Report{HighPercent: l.Config.Int(highKey), Logs: map[string][][3]int64{}}
 	for _, dir := range l.dirs(request.Sizes) {
 		r.Disks = append(r.Disks, dir.Disk)
 	}
@@ -74,7 +74,7 @@ func (l *Local) dirs(measure bool) (dirs []logDir) {
 			if now, measured := usable[path]; measured && now >= 0 {
 				space.FreeBytes = min(space.FreeBytes, now+space.ReserveBytes) // the reserve file is free, and no larger than the reserve
 			}
-			dirs = append(dirs, logDir{Disk{space.TotalBytes, space.FreeBytes, l.Config.Cordoned(path)}, path})
+			dirs = append(dirs, logDir{Disk{space.TotalBytes, space.FreeBytes, l.Config.Cordoned(path), space.ReserveBytes}, path})
 		}
 	}
 	return dirs
@@ -132,23 +132,24 @@ type placedLog struct {
 
 // dirMoves returns the logs to move out of the directories above the high mark, with their destinations.
 func dirMoves(dirs []logDir, logs []placedLog, highPercent int) (moves []placedLog) {
-	dirs, low := slices.Clone(dirs), highPercent-dirMarginPercent
+	dirs = slices.Clone(dirs)
+	room := func(d *logDir) int64 { return d.roomBelow(d.mark(highPercent) - dirMarginPercent) }
 	logs = slices.SortedFunc(slices.Values(logs), func(a, b placedLog) int {
 		return cmp.Or(cmp.Compare(b.size, a.size), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	for i := range dirs {
 		from := &dirs[i]
-		if from.Capacity == 0 || from.roomBelow(highPercent) >= 0 {
+		if from.Capacity == 0 || from.roomBelow(from.mark(highPercent)) >= 0 {
 			continue
 		}
 		freed := int64(0) // not room for other logs yet
 		for _, log := range logs {
-			if log.dir != from.path || log.size == 0 || from.roomBelow(low)+freed >= 0 {
+			if log.dir != from.path || log.size == 0 || room(from)+freed >= 0 {
 				continue
 			}
 			var to *logDir
 			for j := range dirs {
-				if d := &dirs[j]; !d.Cordoned && d.roomBelow(low) >= log.size && (to == nil || d.roomBelow(low) > to.roomBelow(low)) {
+				if d := &dirs[j]; !d.Cordoned && room(d) >= log.size && (to == nil || room(d) > room(to)) {
 					to = d
 				}
 			}
@@ -163,7 +164,7 @@ func dirMoves(dirs []logDir, logs []placedLog, highPercent int) (moves []placedL
 
 func (l *Local) makeSpace(ctx context.Context, highPercent int) {
 	dirs := l.dirs(false)
-	if len(dirs) < 2 || !slices.ContainsFunc(dirs, func(d logDir) bool { return d.roomBelow(highPercent) < 0 }) {
+	if len(dirs) < 2 || !slices.ContainsFunc(dirs, func(d logDir) bool { return d.roomBelow(d.mark(highPercent)) < 0 }) {
 		return
 	}
 	var logs []placedLog

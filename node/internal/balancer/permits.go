@@ -13,6 +13,7 @@ import (
 
 const (
 	modeKey   = "balancer.mode"
+	highKey   = "log.dir.high.percent"
 	pausedKey = "balancer.paused"
 
 	// afterOutside is how long nothing is evened out after somebody else's reassignment.
@@ -36,7 +37,7 @@ func settingsOf(v *config.Values) settings {
 	return settings{
 		mode: v.String(modeKey), paused: v.Bool(pausedKey), deletionPaused: v.Bool("log.deletion.paused"),
 		healAfter: v.Duration("balancer.heal.after.ms"), settle: v.Duration("balancer.settle.ms"),
-		throttle: v.Int64("balancer.throttle.bytes.per.second"), highPercent: v.Int("log.dir.high.percent"),
+		throttle: v.Int64("balancer.throttle.bytes.per.second"), highPercent: v.Int(highKey),
 	}
 }
 
@@ -100,7 +101,11 @@ func permitsAt(h *history, reports *survey, s settings, now time.Time) permits {
 		p.hold = p.whyNotEven(h, reports, now)
 		p.Even = p.hold == ""
 	}
-	p.basis = fmt.Sprint(p.Settings, p.lost, p.lostDirs, p.high, reports.silent, reports.old)
+	var marks []int
+	for _, b := range img.Brokers() {
+		marks = append(marks, reports.space(img, b.ID, p.HighPercent).HighPercent)
+	}
+	p.basis = fmt.Sprint(p.Settings, marks, p.lost, p.lostDirs, p.high, reports.silent, reports.old)
 	return p
 }
 
@@ -115,7 +120,7 @@ func (p *permits) passed(at, now time.Time) bool {
 func (p *permits) findTrouble(h *history, reports *survey, now time.Time) {
 	p.healsAt = map[int32]time.Time{}
 	for _, b := range h.img.Brokers() {
-		was, report := h.broker(b.ID), reports.reports[b.ID]
+		was := h.broker(b.ID)
 		if b.Mode != metadata.ModeNormal || h.img.ReplicaCount(b.ID) == 0 {
 			continue
 		}
@@ -128,7 +133,7 @@ func (p *permits) findTrouble(h *history, reports *survey, now time.Time) {
 		if len(b.Offline) > 0 && p.passed(was.offlineSince.Add(p.settings.healAfter), now) {
 			p.lostDirs = append(p.lostDirs, b.ID)
 		}
-		if report.space(p.HighPercent).High && p.passed(was.shed.Add(afterShed), now) {
+		if reports.space(h.img, b.ID, p.HighPercent).High && p.passed(was.shed.Add(afterShed), now) {
 			p.high = append(p.high, b.ID)
 		}
 	}

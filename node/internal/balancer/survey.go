@@ -1,10 +1,13 @@
 package balancer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
@@ -29,6 +32,8 @@ type ReportRequest struct {
 type Report struct {
 	// Disks are the log directories that are online.
 	Disks []Disk `json:"disks"`
+	// HighPercent is the broker's log.dir.high.percent.
+	HighPercent int `json:"highPercent,omitempty"`
 	// Bytes is the size of all logs.
 	Bytes int64 `json:"bytes"`
 	// Logs has the partition, the size and the end offset of some logs, by topic id. Partitions that are being reassigned are always there.
@@ -41,6 +46,17 @@ type Disk struct {
 	Capacity int64 `json:"capacity"`
 	Free     int64 `json:"free"`
 	Cordoned bool  `json:"cordoned,omitempty"`
+	// Reserve is the free space below which the directory is full.
+	Reserve int64 `json:"reserve,omitempty"`
+}
+
+// mark is the disk's high mark: log.dir.high.percent, or less if that would not leave twice the reserve free. A directory stays
+// full until that much is free, so a full directory is above its mark. Halfway from there to 100%, a drain still leaves the reserve.
+func (d Disk) mark(highPercent int) int {
+	if d.Capacity <= 0 {
+		return highPercent
+	}
+	return max(1, min(highPercent, int(100-200*float64(d.Reserve)/float64(d.Capacity))))
 }
 
 // roomBelow is what the disk can take until a percentage of it is used. It is negative for a disk above that.
@@ -48,14 +64,28 @@ func (d Disk) roomBelow(percent int) int64 {
 	return int64(float64(d.Capacity)*float64(percent)/100) - (d.Capacity - d.Free)
 }
 
-// space returns the broker's disks as the planner sees them. Cordoned directories count only if there are no others.
-func (r *Report) space(highPercent int) (b balance.Broker) {
+// space returns a broker's disks as the planner sees them. Cordoned directories count only if there are no others.
+func (s *survey) space(img *metadata.Image, broker int32, controllersPercent int) (b balance.Broker) {
+	r := s.reports[broker]
+	percent := cmp.Or(r.HighPercent, controllersPercent)
+	// The metadata has a change of the key before the broker reports it.
+	for _, name := range []string{"", strconv.Itoa(int(broker))} {
+		value := img.Config(metadata.ConfigResource{Type: metadata.ConfigBroker, Name: name})[highKey]
+		if n, err := strconv.Atoi(strings.TrimSpace(value)); err == nil {
+			percent = n
+		}
+	}
+	var marks int64 // weighted by capacity
 	allCordoned := !slices.ContainsFunc(r.Disks, func(d Disk) bool { return !d.Cordoned })
 	for _, d := range r.Disks {
 		if d.Capacity > 0 && (allCordoned || !d.Cordoned) {
-			room := d.roomBelow(highPercent)
+			room := d.roomBelow(d.mark(percent))
 			b.Capacity, b.Used, b.LargestRoom, b.High = b.Capacity+d.Capacity, b.Used+d.Capacity-d.Free, max(b.LargestRoom, room), b.High || room < 0
+			marks += d.Capacity * int64(d.mark(percent))
 		}
+	}
+	if b.HighPercent = percent; b.Capacity > 0 {
+		b.HighPercent = int(marks / b.Capacity)
 	}
 	return b
 }

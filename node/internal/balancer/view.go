@@ -17,8 +17,8 @@ func (b *Balancer) view(p permits, now time.Time) balance.Cluster {
 	var c balance.Cluster
 	index := map[int32]int{}
 	for _, from := range h.img.Brokers() {
-		report, reported := s.reports[from.ID]
-		broker := report.space(p.HighPercent)
+		_, reported := s.reports[from.ID]
+		broker := s.space(h.img, from.ID, p.HighPercent)
 		broker.ID, broker.Rack, broker.Cordoned, broker.Draining = from.ID, from.Rack, from.Cordoned, from.Mode == metadata.ModeDrain
 		broker.Down = !takesReplicas(from) && !from.Cordoned || !from.Active() || !reported || slices.Contains(s.silent, from.ID)
 		broker.Lost, broker.High = slices.Contains(p.lost, from.ID), slices.Contains(p.high, from.ID)

@@ -44,6 +44,7 @@ type world struct {
 	// size is that of every partition.
 	size     int64
 	capacity map[int32]int64
+	reserve  int64
 	// filling is what the replicas outside the ISR have. Brokers in frozen copy nothing, and those in old know no call.
 	filling     map[replicaID]int64
 	frozen, old []int32
@@ -219,7 +220,7 @@ func (w *world) report(broker int32, request ReportRequest) Report {
 	if !set {
 		capacity = 1000 * gib
 	}
-	r.Disks = []Disk{{Capacity: capacity, Free: capacity - r.Bytes}}
+	r.Disks = []Disk{{Capacity: capacity, Free: capacity - r.Bytes, Reserve: w.reserve}}
 	return r
 }
 

@@ -1,5 +1,7 @@
 package balance
 
+import "fmt"
+
 // Cluster is what the planner knows.
 type Cluster struct {
 	Brokers []Broker
@@ -22,6 +24,16 @@ type Broker struct {
 	LargestRoom int64
 	// High says that a disk is above the high mark.
 	High bool
+	// Full says that the broker counts as Down only because a log directory is full.
+	Full bool
+}
+
+// UsedPercent is the used share of the broker's disks, or 0 if their size is unknown.
+func (b *Broker) UsedPercent() int {
+	if b.Capacity <= 0 {
+		return 0
+	}
+	return int(100 * float64(b.Used) / float64(b.Capacity))
 }
 
 // Partition is a partition as the planner sees it.
@@ -92,13 +104,25 @@ func ObstacleKinds() []ObstacleKind {
 	return []ObstacleKind{TooFewBrokers, TooLittleRoom, NoLeader, Pinned, Reassigning, Outage, Stuck}
 }
 
+// noRoomMessage is the message of TooLittleRoom. It names the emptiest of the brokers that could otherwise take the replica.
+func noRoomMessage(b *Broker, reason Reason) string {
+	const none = "No other broker has room for the replica. "
+	if b.Full {
+		return fmt.Sprintf(none+"Broker %d has a full log directory. Free space there, or add a broker with more room.", b.ID)
+	}
+	limit := b.LimitPercent(reason)
+	if reason == ForSpace {
+		limit = max(0, limit-MarginPercent)
+	}
+	return fmt.Sprintf(none+"The disks of broker %d are %d%% used, and such moves may fill them to %d%%. "+
+		"Free space, add a broker with more room, or raise log.dir.high.percent.", b.ID, b.UsedPercent(), limit)
+}
+
 func (k ObstacleKind) message() string {
 	switch k {
 	case TooFewBrokers:
 		return "No other broker can take the replica: the others have one already, are down or cordoned, or are in the wrong rack. " +
 			"Add or start a broker, or lower the replication factor."
-	case TooLittleRoom:
-		return "No other broker has room for the replica. Add a broker, lower the retention, or raise log.dir.high.percent."
 	case NoLeader:
 		return "The partition has no leader to copy from. Start a broker that has a replica."
 	case Pinned:

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/gregor-broker/gregor/metadata"
@@ -300,6 +301,18 @@ func TestTwoRacksKeepTwoReplicasEach(t *testing.T) {
 			if odd := m.To[0]%2 + m.To[1]%2 + m.To[2]%2 + m.To[3]%2; odd != 2 {
 				t.Errorf("%s: %+v leaves %d replicas in one rack", name, m, odd)
 			}
+		}
+	}
+}
+
+func TestAnObstacleNamesTheBrokerWithoutRoom(t *testing.T) {
+	for want, target := range map[string]Broker{
+		"broker 1 are 89% used, and such moves may fill them to 90%": {ID: 1, Capacity: 100 * gib, Used: 89 * gib},
+		"Broker 1 has a full log directory":                          {ID: 1, Down: true, Full: true},
+	} {
+		plan := Plan(Cluster{[]Broker{{Draining: true}, target}, []Partition{{Topic: "t", Size: 10 * gib, Replicas: []int32{0}}}}, full)
+		if o := plan.Obstacles; len(o) != 1 || o[0].Kind != TooLittleRoom || !strings.Contains(o[0].Message, want) {
+			t.Errorf("no %q: %+v", want, plan)
 		}
 	}
 }

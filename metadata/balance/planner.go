@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// marginPercent is how far below the high mark optional moves leave a broker, so that it need not give replicas back soon.
-	marginPercent = 10
+	// MarginPercent is how far below the high mark optional moves leave a broker, so that it need not give replicas back soon.
+	MarginPercent = 10
 	// maxRounds bounds how often the steps are repeated. One step can make room for an earlier one.
 	maxRounds = 20
 )
@@ -221,7 +221,7 @@ func (p *planner) hasRoomUpTo(b *broker, size int64, percent int) bool {
 
 // staysLow says whether a broker that grows by some bytes stays well below the high mark.
 func (p *planner) staysLow(b *broker, growth int64) bool {
-	return b.Capacity == 0 || b.finallyUsed()+growth <= b.mark(b.HighPercent-marginPercent)
+	return b.Capacity == 0 || b.finallyUsed()+growth <= b.mark(b.HighPercent-MarginPercent)
 }
 
 // free says whether the partition may move for an even spread.
@@ -252,8 +252,10 @@ func (r replica) countOthersInRack(rack int) (count int) {
 }
 
 // mayGoTo says whether a broker takes replicas and has none of the partition.
-func (r replica) mayGoTo(b *broker) bool {
-	return b.receives() && !slices.Contains(r.on, b) && !slices.Contains(r.Lost, b.ID)
+func (r replica) mayGoTo(b *broker) bool { return b.receives() && r.isNewTo(b) }
+
+func (r replica) isNewTo(b *broker) bool {
+	return !slices.Contains(r.on, b) && !slices.Contains(r.Lost, b.ID)
 }
 
 // keepsRacks says whether the partition is spread across racks no less evenly if the replica goes to a broker. The number of racks
@@ -315,8 +317,10 @@ func (p *planner) moveInTopic(r replica, to *broker, reason Reason) {
 
 func (r Reason) urgency() int { return slices.Index(Reasons(), r) }
 
-func (p *planner) block(r replica, kind ObstacleKind) {
-	p.obstacles = append(p.obstacles, Obstacle{Topic: r.Topic, Partition: r.Number, Broker: r.on[r.at].ID, Kind: kind, Message: kind.message()})
+func (p *planner) block(r replica, kind ObstacleKind) { p.blockWith(r, kind, kind.message()) }
+
+func (p *planner) blockWith(r replica, kind ObstacleKind, message string) {
+	p.obstacles = append(p.obstacles, Obstacle{Topic: r.Topic, Partition: r.Number, Broker: r.on[r.at].ID, Kind: kind, Message: message})
 }
 
 func (p *planner) result() Result {

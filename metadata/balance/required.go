@@ -36,14 +36,27 @@ func (p *planner) replace(r replica, reason Reason) {
 			})
 		}
 	}
-	switch {
-	case to != nil:
-		p.moveInTopic(r, to, reason)
-	case slices.ContainsFunc(p.staying, allowed):
-		p.block(r, TooLittleRoom)
-	default:
-		p.block(r, TooFewBrokers)
+	if to == nil {
+		p.blockForLackOfPlace(r, reason, anyRack)
+		return
 	}
+	p.moveInTopic(r, to, reason)
+}
+
+// blockForLackOfPlace says why no broker takes a replica: for lack of room if there is a broker that lacks nothing else.
+func (p *planner) blockForLackOfPlace(r replica, reason Reason, anyRack bool) {
+	var emptiest *broker
+	for _, b := range p.staying {
+		suits := (!b.Down || b.Full) && !b.Cordoned && r.isNewTo(b) && (anyRack || r.keepsRacks(b))
+		if suits && (emptiest == nil || b.UsedPercent() < emptiest.UsedPercent()) {
+			emptiest = b
+		}
+	}
+	if emptiest == nil {
+		p.block(r, TooFewBrokers)
+		return
+	}
+	p.blockWith(r, TooLittleRoom, noRoomMessage(&emptiest.Broker, reason))
 }
 
 // accepts says whether a broker can take a replica that does not have to move, and would not have to give it back.
@@ -77,7 +90,7 @@ func (p *planner) relieve(b *broker, replicas []replica) {
 		}
 	}
 	for _, r := range replicas {
-		if r.Size <= b.finallyUsed()-b.mark(b.HighPercent-marginPercent) {
+		if r.Size <= b.finallyUsed()-b.mark(b.HighPercent-MarginPercent) {
 			try(r)
 		}
 	}
@@ -94,10 +107,8 @@ func (p *planner) relieve(b *broker, replicas []replica) {
 			p.block(r, Pinned)
 		case r.Blocked != "":
 			p.block(r, r.Blocked)
-		case slices.ContainsFunc(p.staying, func(to *broker) bool { return r.mayGoTo(to) && r.keepsRacks(to) }):
-			p.block(r, TooLittleRoom)
 		default:
-			p.block(r, TooFewBrokers)
+			p.blockForLackOfPlace(r, ForSpace, false)
 		}
 	}
 }

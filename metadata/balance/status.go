@@ -92,6 +92,8 @@ type BrokerStatus struct {
 	// Mode is broker.mode: normal, maintenance or drain.
 	Mode string `json:"mode"`
 	Up   bool   `json:"up"`
+	// Full says that a log directory of the broker is full.
+	Full bool `json:"full,omitempty"`
 	// HealsInSeconds is the time until the replicas of a broker that is down are rebuilt elsewhere, 0 if that is due.
 	// It is absent if the broker is up or will not be healed.
 	HealsInSeconds *int64 `json:"healsInSeconds,omitempty"`

@@ -117,7 +117,11 @@ func (b *balancing) newStatus() *cobra.Command {
 
 func printBalance(out io.Writer, s *balance.Status) error {
 	w := bufio.NewWriter(out)
-	fmt.Fprintf(w, "the balancer is %s (balancer.mode=%s)\n", plain(string(s.State)), plain(s.Mode))
+	state := plain(string(s.State))
+	if s.State == balance.Idle && s.Blocked > 0 {
+		state = "blocked"
+	}
+	fmt.Fprintf(w, "the balancer is %s (balancer.mode=%s)\n", state, plain(s.Mode))
 	if s.Running+s.Planned > 0 {
 		fmt.Fprintf(w, "%s running, %d planned; %s\n", counted(s.Running, "move"), s.Planned, progress(s.Progress))
 	}
@@ -151,14 +155,20 @@ func printBalance(out io.Writer, s *balance.Status) error {
 
 func upOrDown(b balance.BrokerStatus) string {
 	switch {
+	case b.Up && b.Full:
+		return "up, disk full"
 	case b.Up:
 		return "up"
 	case b.HealsInSeconds == nil:
 		return "down"
 	case *b.HealsInSeconds > 0:
 		return "down, healed in " + roughly(*b.HealsInSeconds)
+	case b.MovesOut > 0:
+		return "down, being healed"
+	case b.Blocked > 0:
+		return "down, cannot be healed"
 	}
-	return "down, being healed"
+	return "down"
 }
 
 // reassignmentFile is the input of kafka-reassign-partitions --reassignment-json-file.

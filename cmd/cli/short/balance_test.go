@@ -81,6 +81,20 @@ func TestBalanceCommands(t *testing.T) {
 	}
 }
 
+func TestBalanceStatusSaysWhatIsWrong(t *testing.T) {
+	t.Parallel()
+	due := new(int64(0))
+	out, _, err := run(t, "unused:1", "", "balance status"+playRoutes(t, map[string][]any{"/balance": {balance.Status{
+		State: balance.Idle, Blocked: 3, Obstacles: tooFewBrokers,
+		Brokers: []balance.BrokerStatus{{ID: 1, Up: true, Full: true}, {ID: 2, HealsInSeconds: due, Blocked: 3}, {ID: 3, HealsInSeconds: due, MovesOut: 1}},
+	}}}))
+	for _, want := range []string{"the balancer is blocked", "1  up, disk full", "2  down, cannot be healed", "3  down, being healed"} {
+		if err != nil || !strings.Contains(out, want) {
+			t.Errorf("no %q: %v\n%s", want, err, out)
+		}
+	}
+}
+
 // TestBrokerCommands runs real brokers, and plays the balancer.
 func TestBrokerCommands(t *testing.T) {
 	t.Parallel()

@@ -361,6 +361,23 @@ func TestEachBrokerHasItsOwnHighMark(t *testing.T) {
 	}
 }
 
+func TestStatusSaysWhyANewBrokerStaysEmpty(t *testing.T) {
+	inWorld(t, 3, balance.ModeFull, func(t *testing.T, w *world) {
+		w.change(func() { w.foreign = 750 * gib })
+		w.create("t", 8)
+		w.start(4)
+		w.pass(time.Hour)
+		if why := w.expect("idle 8 8 8 0").Waiting; !strings.Contains(why, "Broker 4") || !strings.Contains(why, "75%") || !strings.Contains(why, highKey) {
+			t.Error(why)
+		}
+		w.set(4, highKey, "95")
+		w.pass(time.Hour)
+		if why := w.expect("idle 6 6 6 6").Waiting; why != "" {
+			t.Error(why)
+		}
+	})
+}
+
 func TestSmallPartitionsMoveManyAtATime(t *testing.T) {
 	inWorld(t, 4, balance.ModeOff, func(t *testing.T, w *world) {
 		w.change(func() { w.size = 1 << 20 })

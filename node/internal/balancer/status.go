@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -145,7 +146,7 @@ func (b *Balancer) brokerStatuses(s *balance.Status, now time.Time) map[int32]*b
 	for i, from := range img.Brokers() {
 		to, report := &s.Brokers[i], b.survey.reports[from.ID]
 		*to = balance.BrokerStatus{ID: from.ID, Rack: from.Rack, Mode: string(img.BrokerMode(from.ID)), Up: from.Active(), Replicas: img.ReplicaCount(from.ID), Bytes: report.Bytes}
-		to.BytesDone, byID[from.ID] = b.history.done[from.ID], to
+		to.Full, to.BytesDone, byID[from.ID] = isFull(from), b.history.done[from.ID], to
 		for _, d := range report.Disks {
 			to.Capacity, to.Free = to.Capacity+d.Capacity, to.Free+d.Free
 		}
@@ -175,6 +176,8 @@ func (b *Balancer) state(now time.Time) (state balance.State, waiting string) {
 		waiting = "Replicas are not evened out, because " + p.hold + "."
 	case len(b.history.moves) == 0 && len(b.plan.queue) > 0:
 		waiting = "Moves wait for replicas to catch up, or for disk space to be freed."
+	case p.Even:
+		waiting = b.whyNotFilled()
 	}
 	replans := p.plans && (b.history.changed || b.history.ended || p.basis != b.plan.basis)
 	retries := slices.ContainsFunc(b.plan.obstacles, func(o balance.Obstacle) bool { return o.Kind == balance.Stuck })
@@ -187,6 +190,24 @@ func (b *Balancer) state(now time.Time) (state balance.State, waiting string) {
 		return balance.Waiting, waiting
 	}
 	return balance.Idle, waiting
+}
+
+// whyNotFilled names the broker with the fewest replicas among those that have less than the mean and no room for more, or is empty.
+func (b *Balancer) whyNotFilled() (why string) {
+	img, all := b.history.img, 0
+	for _, broker := range img.Brokers() {
+		all += img.ReplicaCount(broker.ID)
+	}
+	fewest := all / max(len(img.Brokers()), 1)
+	for _, broker := range img.Brokers() {
+		space, count := b.survey.space(img, broker.ID, b.permits.HighPercent), img.ReplicaCount(broker.ID)
+		limit := max(0, space.HighPercent-balance.MarginPercent)
+		if broker.Active() && !broker.Cordoned && count < fewest && space.Capacity > 0 && space.UsedPercent() >= limit {
+			fewest, why = count, fmt.Sprintf("Broker %d gets no more replicas, because its disks are %d%% used. "+
+				"Evening out fills them only to %d%%, which is %d points below its high mark (%s).", broker.ID, space.UsedPercent(), limit, balance.MarginPercent, highKey)
+		}
+	}
+	return why
 }
 
 // Figures are the balancer's metrics.

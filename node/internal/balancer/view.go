@@ -21,6 +21,7 @@ func (b *Balancer) view(p permits, now time.Time) balance.Cluster {
 		broker := s.space(h.img, from.ID, p.HighPercent)
 		broker.ID, broker.Rack, broker.Cordoned, broker.Draining = from.ID, from.Rack, from.Cordoned, from.Mode == metadata.ModeDrain
 		broker.Down = !takesReplicas(from) && !from.Cordoned || !from.Active() || !reported || slices.Contains(s.silent, from.ID)
+		broker.Full = isFull(from)
 		broker.Lost, broker.High = slices.Contains(p.lost, from.ID), slices.Contains(p.high, from.ID)
 		index[from.ID], c.Brokers = len(c.Brokers), append(c.Brokers, broker)
 	}
@@ -57,6 +58,8 @@ func (b *Balancer) view(p permits, now time.Time) balance.Cluster {
 func takesReplicas(b *metadata.Broker) bool {
 	return b != nil && b.Active() && !b.Cordoned && b.Degradation() == metadata.Healthy
 }
+
+func isFull(b *metadata.Broker) bool { return b.Active() && b.Degradation() == metadata.DiskFull }
 
 func (b *Balancer) partitionView(allowed permits, t *metadata.Topic, id metadata.PartitionID, now time.Time) balance.Partition {
 	h, from := b.history, t.Partitions[id.Partition]

@@ -45,6 +45,8 @@ type world struct {
 	size     int64
 	capacity map[int32]int64
 	reserve  int64
+	// foreign is what other programs use of each disk.
+	foreign int64
 	// filling is what the replicas outside the ISR have. Brokers in frozen copy nothing, and those in old know no call.
 	filling     map[replicaID]int64
 	frozen, old []int32
@@ -220,7 +222,7 @@ func (w *world) report(broker int32, request ReportRequest) Report {
 	if !set {
 		capacity = 1000 * gib
 	}
-	r.Disks = []Disk{{Capacity: capacity, Free: capacity - r.Bytes, Reserve: w.reserve}}
+	r.Disks = []Disk{{Capacity: capacity, Free: capacity - r.Bytes - w.foreign, Reserve: w.reserve}}
 	return r
 }
 

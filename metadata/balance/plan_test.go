@@ -311,7 +311,7 @@ func TestAnObstacleNamesTheBrokerWithoutRoom(t *testing.T) {
 		"Broker 1 has a full log directory":                          {ID: 1, Down: true, Full: true},
 	} {
 		plan := Plan(Cluster{[]Broker{{Draining: true}, target}, []Partition{{Topic: "t", Size: 10 * gib, Replicas: []int32{0}}}}, full)
-		if o := plan.Obstacles; len(o) != 1 || o[0].Kind != TooLittleRoom || !strings.Contains(o[0].Message, want) {
+		if o := plan.Obstacles; len(o) != 1 || o[0].Kind != TooLittleRoom || !o[0].OnlyReplica || !strings.Contains(o[0].Message, want) {
 			t.Errorf("no %q: %+v", want, plan)
 		}
 	}

@@ -320,7 +320,9 @@ func (r Reason) urgency() int { return slices.Index(Reasons(), r) }
 func (p *planner) block(r replica, kind ObstacleKind) { p.blockWith(r, kind, kind.message()) }
 
 func (p *planner) blockWith(r replica, kind ObstacleKind, message string) {
-	p.obstacles = append(p.obstacles, Obstacle{Topic: r.Topic, Partition: r.Number, Broker: r.on[r.at].ID, Kind: kind, Message: message})
+	p.obstacles = append(p.obstacles, Obstacle{
+		Topic: r.Topic, Partition: r.Number, Broker: r.on[r.at].ID, Kind: kind, Message: message, OnlyReplica: len(r.on) == 1,
+	})
 }
 
 func (p *planner) result() Result {

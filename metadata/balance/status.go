@@ -139,6 +139,8 @@ type Obstacle struct {
 	Kind      ObstacleKind `json:"kind"`
 	// Message is a sentence that says what to do. It names no topic.
 	Message string `json:"message"`
+	// OnlyReplica says that the partition has no other replica.
+	OnlyReplica bool `json:"onlyReplica,omitempty"`
 }
 
 // Proposal is the response of GET /balance/plan: what balancer.mode=full would do now, whatever the mode is.

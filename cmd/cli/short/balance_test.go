@@ -151,8 +151,16 @@ func TestBrokerCommands(t *testing.T) {
 	expect("drain 1 --wait", map[string][]any{"/balance/drain": possible, "/balance": {status(1, balance.BrokerStatus{Mode: "normal", Replicas: 2})}},
 		"", "not being drained any more")
 
-	lost := status(2, balance.BrokerStatus{Mode: "drain", Replicas: 1}, balance.Obstacle{Topic: "t", Broker: 2, Kind: balance.NoLeader, Message: "No leader."})
-	expect("remove 2", map[string][]any{"/duties": voter, "/balance/drain": possible, "/balance": {lost}}, "", "t: No leader.\nStart broker 2")
+	expect("maintain 1", nil, "broker 1 had broker.mode=drain; its drain has ended\n", "")
+	expect("drain 1", map[string][]any{"/balance/drain": possible}, "broker 1 had broker.mode=maintenance", "")
+	expect("maintain 2", nil, "if that was drain, its drain has ended\n", "")
+
+	resumed := []any{status(2, balance.BrokerStatus{Mode: "drain"}), status(2, balance.BrokerStatus{Mode: "normal"})}
+	expect("remove 2", map[string][]any{"/duties": voter, "/balance/drain": possible, "/balance": resumed}, "has no replicas", "not being drained any more")
+	lost := status(2, balance.BrokerStatus{Mode: "drain", Replicas: 1},
+		balance.Obstacle{Topic: "t", Broker: 2, Kind: balance.NoLeader, Message: "No leader.", OnlyReplica: true})
+	expect("remove 2", map[string][]any{"/duties": voter, "/balance/drain": possible, "/balance": {lost}},
+		"t: No leader.\n", "no leader. Start broker 2, or give up the records: delete these topics.\n")
 	for range 2 {
 		expect("remove 2", map[string][]any{"/duties": voter, "/balance/drain": possible, "/balance": {balance.Status{}}}, "broker 2 is removed", "")
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -87,7 +88,7 @@ func (b *balancing) newMode(verb string, mode metadata.BrokerMode, short, done s
 		if len(unknown) > 0 && mode != metadata.ModeNormal { // the mode of an unregistered broker can still be removed
 			return errUnknownBrokers(unknown)
 		}
-		if err := t.setMode(t.ids, mode); err != nil {
+		if err := t.replaceMode(t.ids, mode); err != nil {
 			return err
 		}
 		for _, id := range t.ids {
@@ -141,6 +142,55 @@ func (t *brokerTask) send(req kmsg.Request) (kmsg.Response, error) {
 	}
 	other := slices.IndexFunc(brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return !slices.Contains(t.ids, b.NodeID) })
 	return t.admin.Broker(brokers[max(other, 0)].NodeID).Request(t.cmd.Context(), req)
+}
+
+// modeTimeout bounds the question for a broker's mode, because a broker that hangs is a reason to change its mode.
+const modeTimeout = 2 * time.Second
+
+// modeOf returns "" if the broker does not tell its mode: no other broker describes its configs.
+func (t *brokerTask) modeOf(id int32) metadata.BrokerMode {
+	ctx, cancel := context.WithTimeout(t.cmd.Context(), modeTimeout)
+	defer cancel()
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(id)), ConfigNames: []string{metadata.BrokerModeKey}},
+	}
+	resp, err := req.RequestWith(ctx, t.admin.Broker(id))
+	if err != nil || len(resp.Resources) != 1 || len(resp.Resources[0].Configs) != 1 || resp.Resources[0].Configs[0].Value == nil {
+		return ""
+	}
+	return metadata.BrokerMode(*resp.Resources[0].Configs[0].Value)
+}
+
+// replaceMode is setMode, and says which drain or maintenance that ends: a broker has only one mode.
+func (t *brokerTask) replaceMode(ids []int32, mode metadata.BrokerMode) error {
+	other, replaces := map[metadata.BrokerMode]metadata.BrokerMode{
+		metadata.ModeDrain: metadata.ModeMaintenance, metadata.ModeMaintenance: metadata.ModeDrain,
+	}[mode]
+	if !replaces {
+		return t.setMode(ids, mode)
+	}
+	brokers, err := t.describeCluster()
+	if err != nil {
+		return err
+	}
+	was := map[int32]metadata.BrokerMode{}
+	for _, b := range brokers {
+		if !b.IsFenced && slices.Contains(ids, b.NodeID) {
+			was[b.NodeID] = t.modeOf(b.NodeID)
+		}
+	}
+	if err := t.setMode(ids, mode); err != nil {
+		return err
+	}
+	for _, id := range ids {
+		if was[id] == other {
+			fmt.Fprintf(t.out, "broker %d had broker.mode=%s; its %s has ended\n", id, other, other)
+		} else if was[id] == "" {
+			fmt.Fprintf(t.out, "broker %d does not tell its earlier mode; if that was %s, its %s has ended\n", id, other, other)
+		}
+	}
+	return nil
 }
 
 func (t *brokerTask) setMode(ids []int32, mode metadata.BrokerMode) error {

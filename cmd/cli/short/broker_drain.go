@@ -69,7 +69,7 @@ func (t *brokerTask) startDrain(w *webClient, ids []int32) error {
 	if !check.Possible {
 		return fmt.Errorf("cannot drain broker %s, and nothing was changed. %s", idList(ids), obstacleText(check.Blocked, check.Obstacles))
 	}
-	if err := t.setMode(ids, metadata.ModeDrain); err != nil {
+	if err := t.replaceMode(ids, metadata.ModeDrain); err != nil {
 		return err
 	}
 	fmt.Fprintf(t.out, "draining broker %s: %s with %s to move%s\n", idList(ids), counted(check.Replicas, "replica"), byteSize(check.Bytes), within(check.SecondsLeft))
@@ -90,6 +90,8 @@ type drainState struct {
 	// resumed lists the brokers that are not being drained, and hopeless says that a broker is down with the only copy of some records.
 	resumed  []int32
 	hopeless bool
+	// electable says that a partition without a leader has another replica.
+	electable bool
 }
 
 func drainStateOf(s *balance.Status, ids []int32) (d drainState) {
@@ -109,6 +111,7 @@ func drainStateOf(s *balance.Status, ids []int32) (d drainState) {
 		leaderless := func(o balance.Obstacle) bool { return o.Broker == b.ID && o.Kind == balance.NoLeader }
 		d.hopeless = d.hopeless || !b.Up && b.MovesOut == 0 && slices.ContainsFunc(obstacles, leaderless)
 	}
+	d.electable = slices.ContainsFunc(obstacles, func(o balance.Obstacle) bool { return o.Kind == balance.NoLeader && !o.OnlyReplica })
 	d.notes = obstacleText(blocked, obstacles)
 	if s.State == balance.Paused {
 		d.notes += "the balancer is paused; gregor balance resume continues the drain\n"
@@ -143,10 +146,13 @@ func (t *brokerTask) awaitDrain(w *webClient, ids []int32) error {
 			_, err := fmt.Fprintf(t.out, "broker %s has no replicas\n", idList(ids))
 			return err
 		case stopped >= settling && d.hopeless:
-			return fmt.Errorf("%sStart broker %s, or give up the records: run an unclean leader election for these partitions, or delete their topics.\n%s",
-				d.notes, idList(ids), drainContinues(ids))
+			advice := "delete these topics"
+			if d.electable {
+				advice += ", or run an unclean leader election for the partitions that have another replica"
+			}
+			return fmt.Errorf("some partitions have no leader. Start broker %s, or give up the records: %s.\n%s", idList(ids), advice, drainContinues(ids))
 		case stopped >= settling:
-			return fmt.Errorf("broker %s is not being drained any more: its broker.mode was changed", idList(d.resumed))
+			return errResumed(d.resumed)
 		}
 		if next := fmt.Sprintf("%s left; %s", counted(d.replicas, "replica"), progress(d.progress)); next != line && time.Since(reported) >= betweenReports {
 			line, reported = next, time.Now()
@@ -158,6 +164,10 @@ func (t *brokerTask) awaitDrain(w *webClient, ids []int32) error {
 		}
 	}
 	return errors.New("interrupted. " + drainContinues(ids))
+}
+
+func errResumed(ids []int32) error {
+	return fmt.Errorf("broker %s is not being drained any more: its broker.mode was changed", idList(ids))
 }
 
 func drainContinues(ids []int32) string {
@@ -199,7 +209,7 @@ func (b *balancing) newRemove() *cobra.Command {
 			}
 		}
 		for _, id := range t.ids {
-			if err := t.unregister(id); err != nil {
+			if err := t.unregister(w, id); err != nil {
 				return err
 			}
 		}
@@ -210,12 +220,34 @@ func (b *balancing) newRemove() *cobra.Command {
 	return cmd
 }
 
+// awaitDrainMode returns when a broker is in the mode drain, and fails if the broker has left that mode. If there is no response at
+// first, the mode counts as unchanged, because --http may name the broker that has just been stopped.
+func (t *brokerTask) awaitDrainMode(w *webClient, id int32) error {
+	resumed := false
+	for p, n := new(poller), 0; n < settling; n++ {
+		var s balance.Status
+		if err := w.ask(t.cmd.Context(), http.MethodGet, "/balance", nil, &s); err == nil {
+			resumed = slices.ContainsFunc(s.Brokers, func(b balance.BrokerStatus) bool { return b.ID == id && b.Mode != string(metadata.ModeDrain) })
+		}
+		if !resumed {
+			return nil
+		}
+		if !p.wait(t.cmd) {
+			break
+		}
+	}
+	return errResumed([]int32{id})
+}
+
 // unregister waits until a broker is stopped. The mode goes last, so that the broker gets no new replica before.
-func (t *brokerTask) unregister(id int32) error {
+func (t *brokerTask) unregister(w *webClient, id int32) error {
 	req := kmsg.NewPtrUnregisterBrokerRequest()
 	req.BrokerID = id
 	asked := false
 	for p, heard := new(poller), time.Now(); ; {
+		if err := t.awaitDrainMode(w, id); err != nil {
+			return err
+		}
 		resp, err := t.send(req)
 		if r, ok := resp.(*kmsg.UnregisterBrokerResponse); ok && err == nil {
 			err = cli.Refusal(r.ErrorCode, r.ErrorMessage)

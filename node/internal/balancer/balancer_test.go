@@ -378,6 +378,24 @@ func TestStatusSaysWhyANewBrokerStaysEmpty(t *testing.T) {
 	})
 }
 
+func TestADrainCountsItsOwnBytes(t *testing.T) {
+	inWorld(t, 3, balance.ModeOff, func(t *testing.T, w *world) {
+		w.create("t", 5, 1, 2)
+		w.set(1, "broker.mode", "drain")
+		w.pass(2 * time.Minute) // four moves have ended
+		check, err := w.balancers[101].CheckDrain(t.Context(), []int32{1})
+		if left := w.expect("moving 1 5 5").Brokers[0].BytesLeft; err != nil || left == 0 || check.Bytes != left {
+			t.Errorf("%d bytes are left: %+v, %v", left, check, err)
+		}
+		w.start(4)
+		w.set(3, "broker.mode", "drain")
+		w.pass(5 * time.Second)
+		if b := w.status().Brokers[2]; b.BytesDone+b.BytesLeft != 4*gib {
+			t.Errorf("%+v", b)
+		}
+	})
+}
+
 func TestSmallPartitionsMoveManyAtATime(t *testing.T) {
 	inWorld(t, 4, balance.ModeOff, func(t *testing.T, w *world) {
 		w.change(func() { w.size = 1 << 20 })

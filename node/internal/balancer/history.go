@@ -33,6 +33,7 @@ type history struct {
 type brokerHistory struct {
 	up    bool
 	epoch int64
+	mode  metadata.BrokerMode
 	// since is when the broker came up or went down, and offlineSince when one of its log directories failed.
 	since, offlineSince time.Time
 	// lagged is when one of its replicas last fell out of an ISR, and lostFollower when that happened to one of its followers.
@@ -119,6 +120,10 @@ func (h *history) noteBroker(id int32, now time.Time) {
 	// A broker that keeps restarting without becoming ready stays down.
 	if was.since.IsZero() || was.up != b.Active() || was.up && was.epoch != b.Epoch {
 		was.up, was.epoch, was.since = b.Active(), b.Epoch, now
+	}
+	if was.mode != b.Mode { // the progress of a drain begins with the drain
+		was.mode = b.Mode
+		delete(h.done, id)
 	}
 	if len(b.Offline) == 0 {
 		was.offlineSince = time.Time{}

@@ -194,6 +194,12 @@ func (b *Balancer) checkDrain(brokers []int32, now time.Time) response {
 	passing = slices.DeleteFunc(passing, func(o balance.Obstacle) bool {
 		return elsewhere(o) || o.Kind == balance.TooFewBrokers || o.Kind == balance.TooLittleRoom
 	})
+	for _, m := range b.allMoves() {
+		if m.Running { // the view has these moves as ended
+			m.Bytes = m.BytesLeft
+			result.Moves = append(result.Moves, m.Move)
+		}
+	}
 	moves := slices.DeleteFunc(result.Moves, func(m balance.Move) bool {
 		return !slices.ContainsFunc(without(m.From, m.To), func(id int32) bool { return slices.Contains(brokers, id) })
 	})

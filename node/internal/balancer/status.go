@@ -121,11 +121,21 @@ func (b *Balancer) status(now time.Time) *balance.Status {
 		if broker := &s.Brokers[i]; broker.Mode == string(metadata.ModeDrain) && broker.Replicas > broker.MovesOut {
 			broker.SecondsLeft = -1
 			if broker.MovesOut == 0 {
-				broker.BytesLeft = broker.Bytes
+				broker.BytesLeft = cmp.Or(b.bytesOn(broker.ID), broker.Bytes)
 			}
 		}
 	}
 	return s
+}
+
+// bytesOn is the size of a broker's replicas as a plan would count them, or 0 if no sizes are known.
+func (b *Balancer) bytesOn(broker int32) (bytes int64) {
+	for id, size := range b.survey.sizes {
+		if _, p := partitionOf(b.history.img, id); p != nil && slices.Contains(p.Replicas, broker) && !slices.Contains(p.Adding, broker) {
+			bytes += size
+		}
+	}
+	return bytes
 }
 
 // addProgress adds a move, or the part of it that concerns one of its new replicas.

@@ -76,7 +76,7 @@ func TestOffMovesNothingButDrains(t *testing.T) {
 func TestALostBrokerIsHealed(t *testing.T) {
 	inWorld(t, 4, balance.ModeHeal, func(t *testing.T, w *world) {
 		w.create("t", 8, 1, 2, 3)
-		w.pass(time.Minute) // so that the balancers notice the next change at once
+		w.pass(90 * time.Second) // between two surveys, so that the balancers notice the next change at once
 		w.stop(1)
 		if w.pass(29*time.Minute) > 0 || *w.expect("waiting 8 8 8 0").Brokers[0].HealsInSeconds != 60 {
 			t.Errorf("%+v", w.status())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -27,6 +28,15 @@ import (
 )
 
 const recordBytes = 10_000
+
+var large = flag.Bool("large", false, "move hundreds of MB, which takes minutes, and print the rates and the producers' latency")
+
+func size[T any](usual, withLarge T) T {
+	if *large {
+		return withLarge
+	}
+	return usual
+}
 
 // cluster is real nodes on one metadata store, each a broker and a controller.
 type cluster struct {
@@ -256,11 +266,11 @@ func (c *cluster) killController() {
 func TestThreeBrokersBecomeSixAndThreeAgain(t *testing.T) {
 	const partitions = 12
 	const throttle = 4_000_000
-	bytes, load := testutil.Size(2_400_000, 240_000_000), testutil.Size(200_000, 500_000)
+	bytes, load := size(2_400_000, 240_000_000), size(200_000, 500_000)
 	c := newCluster(t, 3, "balancer.mode=full", "balancer.paused=true", "replica.fetch.max.bytes=100000", fmt.Sprint("balancer.throttle.bytes.per.second=", throttle))
 	c.create(partitions)
 	c.fill(bytes)
-	if testutil.Full() {
+	if *large {
 		c.under(load, "nothing", func() { time.Sleep(15 * time.Second) })
 	}
 	for id := range int32(3) {
@@ -269,8 +279,13 @@ func TestThreeBrokersBecomeSixAndThreeAgain(t *testing.T) {
 	var plan balance.Proposal
 	c.await("a plan", func() bool { return c.request("GET", "/balance/plan", &plan) == http.StatusOK && len(plan.Moves) > 0 })
 	t.Logf("the plan copies %d MB in %d s", plan.Bytes/1e6, plan.SecondsLeft)
-	// A tiny throttle keeps the first moves running until the controller is gone.
+	// A tiny throttle keeps the first moves running until the controller is gone. Its loss shrinks ISRs, after which no move starts
+	// for a minute, so only `make test-full` kills it. TestNewBrokersFillAcrossAChangeOfController covers that in simulated time.
 	withoutController := func(begin func()) {
+		if !testutil.Full() && !*large {
+			begin()
+			return
+		}
 		c.set("balancer.throttle.bytes.per.second", "1")
 		begin()
 		c.killController()
@@ -315,12 +330,12 @@ func drainBehindThrottle(t *testing.T, partitions int32, backlog, throttle, load
 }
 
 func TestCopyingKeepsToTheThrottle(t *testing.T) {
-	drainBehindThrottle(t, testutil.Size[int32](3, 24), testutil.Size(3_000_000, 200_000_000), testutil.Size(1_000_000, 5_000_000), 200_000)
+	drainBehindThrottle(t, size[int32](3, 24), size(3_000_000, 200_000_000), size(1_000_000, 5_000_000), 200_000)
 }
 
 func TestAMoveEndsThoughProducersWriteTwiceTheThrottle(t *testing.T) {
-	throttle := testutil.Size(400_000, 2_000_000)
-	drainBehindThrottle(t, 1, throttle*testutil.Size(3, 30), throttle, 2*throttle)
+	throttle := size(400_000, 2_000_000)
+	drainBehindThrottle(t, 1, throttle*size(3, 30), throttle, 2*throttle)
 }
 
 func TestALostBrokerFindsItsLogsObsolete(t *testing.T) {

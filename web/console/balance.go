@@ -94,6 +94,8 @@ func (*balanceBody) Heals(b balance.BrokerStatus) string {
 		return ""
 	case *b.HealsInSeconds > 0:
 		return "healed in " + seconds(*b.HealsInSeconds)
+	case b.MovesOut == 0 && b.Blocked > 0:
+		return "cannot be healed"
 	}
 	return "being healed"
 }

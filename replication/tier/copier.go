@@ -227,6 +227,8 @@ func (c *Copier) finish(q *queue, done queued, more bool, err error) {
 	switch tp := done.part.p.TopicPartition(); {
 	case err != nil && ofWholeBucket(err):
 		c.o.Log.Warn().Err(err).Str("bucket", c.o.URL).Stringer("partition", tp).Msg("the bucket fails; records stay on disk until they are copied")
+	case errors.Is(err, kerr.RequestTimedOut), errors.Is(err, kerr.NotController), errors.Is(err, context.DeadlineExceeded):
+		c.o.Log.Warn().Err(err).Stringer("partition", tp).Msg("the controller did not store the tier key; trying again")
 	case err != nil:
 		c.o.Log.Error().Err(err).Str("bucket", c.o.URL).Stringer("partition", tp).Msg("cannot copy or expire the records of a partition in the bucket")
 	case failedBefore:

@@ -162,7 +162,11 @@ func TestStalledDirectoryIsReportedAndRejectsRequests(t *testing.T) {
 		bad, good := w.find("t", 0), w.find("t", 1)
 		produce(t, bad, 1)
 		_, release := hang(faulty, bad.dir(), vfs.OpWrite, ".log")
-		go produce(t, bad, 1)
+		go func() {
+			if _, err := bad.Append(batchOf(1, "v"), AppendOptions{Acks: -1, Version: 13}); err != nil {
+				t.Error(err)
+			}
+		}()
 		pass(stallTimeout + 2*lookEvery)
 
 		want := metadata.DegradedReplicas{Some: map[metadata.Degradation]metadata.Replicas{metadata.Stalled: {topic.id(): {0}}}}

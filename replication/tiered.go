@@ -67,7 +67,7 @@ func (p *Partition) setTier(key *metadata.Tier) error {
 	defer p.role.RUnlock()
 	log, err := p.usable()
 	if err != nil {
-		return nil //nolint:nilerr // a replica that is offline has nothing to update
+		return nil // a replica that is offline has nothing to update
 	}
 	if key == nil {
 		log.SetCopied(storage.Copied{})

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rs/zerolog"
+
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier/object"
@@ -50,11 +52,11 @@ func (c *Copier) mend(ctx context.Context, p *replication.Partition, led replica
 	if err != nil {
 		return err
 	}
-	event := c.o.Log.Warn()
+	level := zerolog.WarnLevel
 	if !hasObjects(&next) && !led.Mirror {
-		event = c.o.Log.Error()
+		level = zerolog.ErrorLevel
 	}
-	event.Stringer("partition", p.TopicPartition()).Int64("old_start", seen.Start).Int64("old_end", seen.End).
+	c.o.Log.WithLevel(level).Stringer("partition", p.TopicPartition()).Int64("old_start", seen.Start).Int64("old_end", seen.End).
 		Int64("start", next.Start).Int64("end", next.End).
 		Msg("the log began above the end of its tier key; the key now has the objects that were found in the bucket")
 	return nil

@@ -161,12 +161,12 @@ func (r *Reader) noteFailure(p *coldPartition, err error) {
 		return
 	}
 	r.count(p.topic, TopicReads{Errors: 1})
-	event, message := r.o.Log.Warn(), "cannot read from the bucket; consumers get KAFKA_STORAGE_ERROR and retry"
+	level, message := zerolog.WarnLevel, "cannot read from the bucket; consumers get KAFKA_STORAGE_ERROR and retry"
 	if lostObject(err) {
 		r.damaged++
-		event, message = r.o.Log.Error(), "an object in the bucket is missing or damaged, and consumers cannot get past it; run gregor tier check"
+		level, message = zerolog.ErrorLevel, "an object in the bucket is missing or damaged, and consumers cannot get past it; run gregor tier check"
 	}
-	event.Err(err).Str("topic", p.topic).Int32("partition", p.id.partition).Msg(message)
+	r.o.Log.WithLevel(level).Err(err).Str("topic", p.topic).Int32("partition", p.id.partition).Msg(message)
 }
 
 // partitionOf returns the state of a partition, and makes sure that it will be swept. The caller holds mu.

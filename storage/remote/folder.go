@@ -130,7 +130,7 @@ func (f *Folder) Get(ctx context.Context, name string, offset, length int64) ([]
 	if err != nil {
 		return nil, f.explain("get", name, err)
 	}
-	defer file.Close() //nolint:errcheck // nothing was written
+	defer file.Close()
 	content := make([]byte, length)
 	if n, err := file.ReadAt(content, offset); n < len(content) {
 		if errors.Is(err, io.EOF) {

@@ -109,8 +109,8 @@ func (r *Restorer) warnOfLongerLogs() {
 // buildAll reads the records of some builds, passes each build to end, and logs the progress.
 func (p *Point) buildAll(ctx context.Context, bucket *patientStore, builds map[*reading]*build, end func(*build) error) error {
 	var built atomic.Int64
-	progress := func() *zerolog.Event {
-		return bucket.log.Info().Str("restore_point", p.Name).Int64("logs_built", built.Load()).Int("logs", len(builds)).Int64("bytes_loaded", bucket.loaded.Load())
+	progress := func(e *zerolog.Event) {
+		e.Str("restore_point", p.Name).Int64("logs_built", built.Load()).Int("logs", len(builds)).Int64("bytes_loaded", bucket.loaded.Load())
 	}
 	readings := slices.SortedFunc(maps.Keys(builds), largestFirst)
 	var size int64
@@ -121,7 +121,7 @@ func (p *Point) buildAll(ctx context.Context, bucket *patientStore, builds map[*
 	var telling sync.WaitGroup
 	telling.Go(func() {
 		for ok := true; ok; ok = retry.Sleep(during, progressInterval) == nil {
-			progress().Int64("bytes_at_least", size).Msg("building logs from the bucket")
+			bucket.log.Info().Func(progress).Int64("bytes_at_least", size).Msg("building logs from the bucket")
 		}
 	})
 	err := p.readRecords(ctx, bucket, readings, func(r *reading) error {
@@ -133,7 +133,7 @@ func (p *Point) buildAll(ctx context.Context, bucket *patientStore, builds map[*
 	stop()
 	telling.Wait()
 	if err == nil {
-		progress().Msg("finished building logs from the bucket")
+		bucket.log.Info().Func(progress).Msg("finished building logs from the bucket")
 	}
 	return err
 }

@@ -64,7 +64,7 @@ func Choose(ctx context.Context, store remote.Store, s Selection) (*Chosen, erro
 		case err != nil && newest == nil:
 			return nil, fmt.Errorf("the restore point of %s cannot be read; --at selects an earlier one: %w", formatTime(listed.Time), err)
 		case err != nil:
-			return newest, nil //nolint:nilerr // an older restore point is only an alternative
+			return newest, nil // an older restore point is only an alternative
 		case newest != nil && (p.Records != newest.Records || !newest.descendsFrom(p)):
 			return newest, nil
 		case len(p.Behind()) == 0:

@@ -190,7 +190,7 @@ func (p *Point) readBundles(ctx context.Context, store remote.Store, all []*read
 func (r *reading) takeRun(run loadedRun) error {
 	switch {
 	case r.damage != nil || run.to <= r.position:
-		return nil
+		return nil //nolint:nilerr // the damage stays with its partition, and the other partitions go on
 	case run.from > r.position:
 		r.lacks(run.from)
 		return nil

@@ -95,10 +95,10 @@ func fits(img *metadata.Image, p permits, t *metadata.Topic, m balance.Move) boo
 		return false
 	}
 	mustLeave := func(id int32) bool { return isDraining(img, id) || isLost(img, p, part, id) }
-	switch {
-	case m.Reason == balance.ForDrain || m.Reason == balance.ForHealing:
+	switch m.Reason {
+	case balance.ForDrain, balance.ForHealing:
 		return slices.ContainsFunc(leaving, mustLeave) && (!part.Pinned() || len(slices.DeleteFunc(leaving, mustLeave)) == 0)
-	case m.Reason == balance.ForSpace:
+	case balance.ForSpace:
 		return p.Space && !part.Pinned()
 	}
 	return p.Even && !part.Pinned()

@@ -204,8 +204,12 @@ func TestCredentialsAreRenewedBeforeTheyExpire(t *testing.T) {
 			down  bool
 			want  string
 		}{
-			{0, false, "1"}, {29 * time.Minute, false, "1"}, {2 * time.Minute, false, "2"},
-			{45 * time.Minute, true, "2"}, {15 * time.Minute, true, ""}, {0, false, "3"},
+			{0, false, "1"},
+			{29 * time.Minute, false, "1"},
+			{2 * time.Minute, false, "2"},
+			{45 * time.Minute, true, "2"},
+			{15 * time.Minute, true, ""},
+			{0, false, "3"},
 		} {
 			time.Sleep(step.after)
 			down = step.down

@@ -251,14 +251,33 @@ func awaitListed(ctx context.Context, o *Options, members []remoteMember, self s
 	return nil
 }
 
-// listed says whether a member knows of one at this address, or does not answer.
+// listed says whether a member knows of one at this address and can be joined, or does not answer.
 func listed(ctx context.Context, o *Options, m remoteMember, self string) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	for _, peer := range m.PeerURLs {
 		if members := ask(ctx, o, addressOf(peer)).members; members != nil {
-			return slices.ContainsFunc(members, func(other remoteMember) bool { return other.at(self) })
+			return slices.ContainsFunc(members, func(other remoteMember) bool { return other.at(self) }) && !lacksVersion(ctx, o, addressOf(peer))
 		}
 	}
 	return true
+}
+
+// lacksVersion says that a member's cluster is so new that it has no version yet. A server that joins then fails to start,
+// because it finds no member that it is compatible with.
+func lacksVersion(ctx context.Context, o *Options, address string) bool {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/version", nil)
+	if err != nil {
+		return false
+	}
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: o.Dial}}
+	resp, err := client.Do(req)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = resp.Body.Close() }()
+	var versions struct {
+		Cluster string `json:"etcdcluster"`
+	}
+	return json.NewDecoder(io.LimitReader(resp.Body, maxMembersAnswer)).Decode(&versions) == nil && versions.Cluster == "not_decided"
 }

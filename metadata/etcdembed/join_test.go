@@ -21,7 +21,10 @@ func TestJoinWaitsForThoseBehind(t *testing.T) {
 	var asked atomic.Int32
 	member := func(behind int32) remoteMember {
 		var times atomic.Int32
-		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/members" {
+				return
+			}
 			asked.Add(1)
 			known := []remoteMember{{Name: "1", PeerURLs: []string{"http://elsewhere:1"}}}
 			if times.Add(1) > behind {

@@ -12,8 +12,18 @@ import (
 type owed struct {
 	// since is a reading of Peers.clock, or 0 while nothing is owed.
 	since atomic.Int64
+	// failedAt is a reading of Peers.clock if the last attempt has failed and no other has begun, and otherwise 0.
+	failedAt atomic.Int64
 	// listed says that the connection is in Peers.fetching.
 	listed bool
+}
+
+// debtLapse is how long a debt outlasts the last attempt. A connection that nobody uses any more says nothing about its link.
+const debtLapse = 10 * time.Second
+
+func (o *owed) lapsed(now time.Duration) bool {
+	failedAt := o.failedAt.Load()
+	return failedAt != 0 && now-time.Duration(failedAt) > debtLapse
 }
 
 func (p *Peers) clock() time.Duration { return time.Since(p.created) + 1 }
@@ -21,11 +31,11 @@ func (p *Peers) clock() time.Duration { return time.Since(p.created) + 1 }
 // SilentLeaders lists the brokers that have owed a fetcher the next byte for at least d, beyond the wait that the
 // fetch allowed.
 func (p *Peers) SilentLeaders(d time.Duration) (ids []int32) {
-	latest := int64(p.clock() - d)
+	now := p.clock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for c := range p.fetching {
-		if since := c.owed.since.Load(); since != 0 && since <= latest {
+		if since := c.owed.since.Load(); since != 0 && since <= int64(now-d) && !c.owed.lapsed(now) {
 			ids = append(ids, c.id)
 		}
 	}
@@ -35,7 +45,12 @@ func (p *Peers) SilentLeaders(d time.Duration) (ids []int32) {
 
 // expect notes that the leader has to respond within wait.
 func (c *Conn) expect(wait time.Duration) {
-	c.owed.since.CompareAndSwap(0, int64(c.peers.clock()+wait))
+	now := c.peers.clock()
+	if c.owed.lapsed(now) {
+		c.owed.since.Store(0)
+	}
+	c.owed.failedAt.Store(0)
+	c.owed.since.CompareAndSwap(0, int64(now+wait))
 	if !c.owed.listed {
 		c.owed.listed = true
 		c.peers.mu.Lock()
@@ -48,6 +63,8 @@ func (c *Conn) expect(wait time.Duration) {
 func (c *Conn) settle(ctx context.Context, err error) {
 	if err == nil || ctx.Err() != nil {
 		c.owed.since.Store(0)
+	} else {
+		c.owed.failedAt.Store(int64(c.peers.clock()))
 	}
 }
 

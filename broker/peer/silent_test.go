@@ -59,3 +59,24 @@ func TestSilentLeaders(t *testing.T) {
 		after(0, "after the fetcher has ended")
 	})
 }
+
+// A connection that failed once, and is not needed again, must not keep its leader marked as unreachable.
+func TestAnUnusedConnectionAccusesNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := New(Options{
+			Address: func(int32) (string, bool) { return "leader", true },
+			Dial:    func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("no route") },
+		})
+		l := p.Leader(7, "fetcher")
+		defer l.Close()
+		if l.Connect(t.Context()) == nil {
+			t.Fatal("connected")
+		}
+		for _, want := range [][]int32{{7}, nil} {
+			time.Sleep(debtLapse * 2 / 3)
+			if got := p.SilentLeaders(time.Second); !slices.Equal(got, want) {
+				t.Errorf("%v, want %v", got, want)
+			}
+		}
+	})
+}

@@ -183,6 +183,11 @@ func (s *simulation) restoreCluster(point *node.RestorePoint, claim node.BucketC
 	s.eventually(func() error { return s.endOperatorTasks(c) })
 	s.eventually(c.healthy)
 	c.restoring = false
+	for _, cut := range point.Cuts { // an idle partition has reached its cut before the judges watched it
+		if h, _ := c.historyOf(cut.PartitionID); h != nil {
+			h.Extend(judge.Stored{}, cut.End)
+		}
+	}
 	return c
 }
 

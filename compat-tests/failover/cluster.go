@@ -218,4 +218,3 @@ func rotations(ids []int32) (replicas [][]int32) {
 	}
 	return replicas
 }
-

@@ -184,9 +184,10 @@ func (t *brokerTask) replaceMode(ids []int32, mode metadata.BrokerMode) error {
 		return err
 	}
 	for _, id := range ids {
-		if was[id] == other {
+		switch was[id] {
+		case other:
 			fmt.Fprintf(t.out, "broker %d had broker.mode=%s; its %s has ended\n", id, other, other)
-		} else if was[id] == "" {
+		case "":
 			fmt.Fprintf(t.out, "broker %d does not tell its earlier mode; if that was %s, its %s has ended\n", id, other, other)
 		}
 	}

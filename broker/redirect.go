@@ -16,6 +16,7 @@ import (
 const (
 	turningAway uint64 = 1
 	oneRefresh  uint64 = 2
+	oneRepeat   uint64 = 1 << 32
 )
 
 const (
@@ -42,6 +43,9 @@ func (s *Server) RefreshMetadata() {
 	s.notices.Add(oneRefresh)
 	s.o.Metrics.refreshes.Add(1)
 }
+
+// RepeatRefresh prompts librdkafka's producers again. librdkafka asks any connected broker for the metadata, which may be the lost one.
+func (s *Server) RepeatRefresh() { s.notices.Add(oneRepeat) }
 
 // TurnAway sets whether the server sends clients to other brokers. Turn it on while other brokers replace this one and
 // its metadata does not show that yet, because the broker cannot name the new leaders then. The server closes the
@@ -94,6 +98,8 @@ func (c *conn) heed(notices uint64, api *handler.API, body []byte) error {
 			return errTurnedAway
 		}
 		return nil
+	case notices%oneRepeat == c.noticed%oneRepeat: // only a repeat
+		c.closesForRefresh = api.Key == keyProduce && isLibrdkafka(&c.info)
 	case !isLibrdkafka(&c.info):
 		c.info.StaleMetadata = true
 	case api.Key == keyFetch && !c.sendsWithoutAcks:

@@ -122,6 +122,24 @@ func TestRefreshClosesLibrdkafkaWithoutLosingAResponse(t *testing.T) {
 	}
 }
 
+func TestARepeatClosesOnlyLibrdkafkasProducers(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, nil)
+	topic := b.createTopic("t", 1, nil)
+	batch := records(protocol.BatchParams{}, 1, 10)
+	producer, consumer, other := b.dialAs("librdkafka"), b.dialAs("librdkafka"), b.dialAs("kgo")
+	b.s.RepeatRefresh()
+
+	if p := producer.produce(10, 1, "t", topic, 0, batch); p.ErrorCode != 0 {
+		t.Errorf("the request before the end: %+v", p)
+	}
+	producer.expectClosed()
+	for range 2 {
+		consumer.ask(fetchRequest(16))
+		other.produce(10, 1, "t", topic, 0, batch)
+	}
+}
+
 func TestTurnAwaySparesNodesAndAdminTools(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, nil)

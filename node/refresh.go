@@ -10,7 +10,7 @@ import (
 func (n *Node) promptClients(v *config.Values) {
 	listener := v.InterBrokerListener()
 	p := &refresh.Prompter{
-		Metadata: n.controller, NodeID: n.id, Dial: n.network.DialContext, Refresh: n.server.RefreshMetadata, Log: n.log,
+		Metadata: n.controller, NodeID: n.id, Dial: n.network.DialContext, Refresh: n.server.RefreshMetadata, Repeat: n.server.RepeatRefresh, Log: n.log,
 		Enabled: func() bool { return v.Bool("failure.detector.metadata.refresh.enable") },
 		Address: func(img *metadata.Image, id int32) (string, bool) { return brokerAddress(img, id, listener) },
 	}

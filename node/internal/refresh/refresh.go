@@ -8,8 +8,10 @@ package refresh
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -27,6 +29,10 @@ const (
 	processInterval = 30 * time.Second
 	// anyInterval is the least time between any two refreshes. The brokers of a lost rack share one or two.
 	anyInterval = time.Second
+	// A refresh is repeated after pauses from repeatPause to twice that. They are random so that the brokers differ: a client whose
+	// other connections all close at once has only the lost broker left to ask.
+	repeats     = 4
+	repeatPause = 300 * time.Millisecond
 )
 
 // Metadata is the part of controller.Controller that a Prompter reads.
@@ -46,7 +52,11 @@ type Prompter struct {
 	Dial    func(ctx context.Context, network, address string) (net.Conn, error)
 	// Refresh prompts the clients. It must not block.
 	Refresh func()
-	Log     zerolog.Logger
+	// Repeat prompts the clients that may have asked the lost broker. It must not block, and may be nil.
+	Repeat func()
+	Log    zerolog.Logger
+
+	repeating atomic.Bool
 
 	mu sync.Mutex
 	// last is the time of the latest refresh.
@@ -110,8 +120,23 @@ func (p *Prompter) follow(ctx context.Context, l *loss) {
 	}
 	for wait := spreadTime - time.Since(elected); retry.Sleep(ctx, wait) == nil && l.lasts(p.Metadata.Image()); {
 		if wait = p.refresh(l, elected.Add(spreadTime)); wait <= 0 {
+			p.repeat(ctx, l)
 			return
 		}
+	}
+}
+
+// repeat follows a refresh, unless the refresh for another lost broker is being repeated.
+func (p *Prompter) repeat(ctx context.Context, l *loss) {
+	if p.Repeat == nil || p.repeating.Swap(true) {
+		return
+	}
+	defer p.repeating.Store(false)
+	for range repeats {
+		if retry.Sleep(ctx, repeatPause+rand.N(repeatPause)) != nil || !l.lasts(p.Metadata.Image()) {
+			return
+		}
+		p.Repeat()
 	}
 }
 

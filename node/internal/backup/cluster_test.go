@@ -293,6 +293,9 @@ func TestADestroyedClusterIsRestoredWithExactCounts(t *testing.T) {
 	c := newCluster(t, remote.NewMemory())
 	c.start()
 	c.fill(count)
+	// An old first record makes the next write seal a segment, which is then copied, however fast the pipe is.
+	old := &kgo.Record{Topic: "table", Key: []byte("0"), Value: []byte("old"), Timestamp: time.Now().Add(-time.Minute)}
+	must(t, c.client().ProduceSync(c.deadline(), old).FirstErr())
 
 	// The copy of the bucket is all that is left of the cluster. The pipe is in a transaction while most restore points are taken.
 	copied := 0

@@ -408,7 +408,7 @@ func TestADeletedTopicComesBackWithoutItsOpenTransaction(t *testing.T) {
 	_, err := kadm.NewClient(c.client()).DeleteTopic(ctx, "in")
 	must(t, err)
 	c.awaitPoint("the deletion", func(contents map[string]backup.Content) bool { return contents["in-0"].Topic == "" })
-	must(t, undelete(`{"topic":"in"}`))
+	c.eventually("undelete, once this broker knows of the deletion", func() error { return undelete(`{"topic":"in"}`) })
 	for _, topic := range []string{"in", "copy"} {
 		if got := c.readAll(topic, 1); len(got) != 10 || got[9].Offset != 9 {
 			t.Errorf("%s has %d records", topic, len(got))

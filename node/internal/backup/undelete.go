@@ -99,7 +99,7 @@ func (s *Service) findTopic(ctx context.Context, img *metadata.Image, req Undele
 		listed = slices.DeleteFunc(listed, func(p Listed) bool { return p.storedAfter(req.At) })
 		listed = listed[max(len(listed)-1, 0):]
 	}
-	lastWith(len(listed), func(i int) bool {
+	hasTopic := func(i int) bool {
 		if err != nil {
 			return true // ends the search
 		}
@@ -113,7 +113,13 @@ func (s *Service) findTopic(ctx context.Context, img *metadata.Image, req Undele
 		}
 		found, stored = p, listed[i].Time
 		return true
-	})
+	}
+	lastWith(len(listed), hasTopic)
+	// The search skips restore points, and so may miss a topic that lived briefly. A recent one is worth a look at each.
+	const recent = 60
+	for i := len(listed) - 1; i >= max(len(listed)-recent, 0) && found == nil && err == nil; i-- {
+		hasTopic(i)
+	}
 	if err == nil && found == nil {
 		err = fmt.Errorf("found no restore point with a deleted topic %q; if the topic existed only briefly, give a time of its life with --at", req.Topic)
 	}

@@ -189,6 +189,9 @@ func (c *cluster) pipe(done func(copied []*kgo.Record) bool) {
 		kgo.ConsumeTopics("in"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
 	must(c.t, err)
 	defer s.Close()
+	// This aborts a transaction that was open at the restore point. The group's offsets would otherwise wait for its timeout.
+	_, _, err = s.Client().ProducerID(c.deadline())
+	must(c.t, err)
 	for ctx, transactions := c.deadline(), 1; ; transactions++ {
 		records := s.PollRecords(ctx, 10).Records()
 		must(c.t, errors.Join(ctx.Err(), s.Begin()))

@@ -271,7 +271,7 @@ func TestThreeBrokersBecomeSixAndThreeAgain(t *testing.T) {
 	c.create(partitions)
 	c.fill(bytes)
 	if *large {
-		c.under(load, "nothing", func() { time.Sleep(15 * time.Second) })
+		c.under(load, "nothing", func() { time.Sleep(15 * time.Second) }) // the time in which the latency without moves is measured
 	}
 	for id := range int32(3) {
 		c.start(4 + id)

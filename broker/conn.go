@@ -158,6 +158,8 @@ func (c *conn) serve() {
 	c.ownDraining, endDraining = context.WithCancel(c.s.draining)
 	defer endDraining()
 	err := c.loop()
+	// Count first, so that the metric has the cause when a client sees the effects.
+	c.s.o.Metrics.closed(err)
 	switch {
 	case errors.Is(err, handler.ErrSilent):
 		c.discardInput()
@@ -170,7 +172,6 @@ func (c *conn) serve() {
 	_ = c.nc.Close()
 	c.release()
 	c.info.Closed()
-	c.s.o.Metrics.closed(err)
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, errDraining) {
 		return
 	}

@@ -70,12 +70,7 @@ func askAll(ctx context.Context, o *Options, addresses []string) []answer {
 const maxMembersAnswer = 1 << 20
 
 func ask(ctx context.Context, o *Options, address string) (a answer) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/members", nil)
-	if err != nil {
-		return answer{}
-	}
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: o.Dial}}
-	resp, err := client.Do(req)
+	resp, err := getFromPeer(ctx, o, address, "/members")
 	if err != nil {
 		return answer{}
 	}
@@ -89,6 +84,16 @@ func ask(ctx context.Context, o *Options, address string) (a answer) {
 		return answer{}
 	}
 	return a
+}
+
+// getFromPeer sends a GET request to a member's peer port, on a connection of its own.
+func getFromPeer(ctx context.Context, o *Options, address, path string) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: o.Dial}}
+	return client.Do(req)
 }
 
 // askPause is the time between two rounds of questions to the others.
@@ -266,12 +271,7 @@ func listed(ctx context.Context, o *Options, m remoteMember, self string) bool {
 // lacksVersion says that a member's cluster is so new that it has no version yet. A server that joins then fails to start,
 // because it finds no member that it is compatible with.
 func lacksVersion(ctx context.Context, o *Options, address string) bool {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/version", nil)
-	if err != nil {
-		return false
-	}
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: o.Dial}}
-	resp, err := client.Do(req)
+	resp, err := getFromPeer(ctx, o, address, "/version")
 	if err != nil {
 		return false
 	}

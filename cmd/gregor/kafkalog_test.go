@@ -59,11 +59,6 @@ func TestLogAsKafka(t *testing.T) {
 // unusedPort is one that was free a moment ago.
 func unusedPort(t *testing.T) string {
 	t.Helper()
-	l, err := testutil.ListenKept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	_, port, _ := net.SplitHostPort(l.Addr().String())
+	_, port, _ := net.SplitHostPort(testutil.ClosedPort(t))
 	return port
 }

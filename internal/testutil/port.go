@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"testing"
 )
 
 // claims holds a UDP socket for each port that ListenKept gave out, until the process ends. The
@@ -33,4 +34,17 @@ func ListenKept() (net.Listener, error) {
 		failed = errors.Join(err, claim.Close())
 	}
 	return nil, errors.Join(errors.New("no port is free"), failed)
+}
+
+// ClosedPort returns an address at which nothing listens, and which no other test gets.
+func ClosedPort(t testing.TB) string {
+	t.Helper()
+	l, err := ListenKept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return l.Addr().String()
 }

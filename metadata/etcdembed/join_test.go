@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/gregor-broker/gregor/internal/testutil"
 )
 
 // TestJoinWaitsForThoseBehind: a member that has not heard of the new one yet
@@ -37,9 +39,8 @@ func TestJoinWaitsForThoseBehind(t *testing.T) {
 		t.Cleanup(s.Close)
 		return remoteMember{PeerURLs: []string{s.URL}}
 	}
-	dead := httptest.NewServer(http.NotFoundHandler())
-	dead.Close()
-	members := []remoteMember{member(0), member(2), {PeerURLs: []string{dead.URL}}, {PeerURLs: []string{"http://" + self}}}
+	dead := "http://" + testutil.ClosedPort(t)
+	members := []remoteMember{member(0), member(2), {PeerURLs: []string{dead}}, {PeerURLs: []string{"http://" + self}}}
 	if err := awaitListed(t.Context(), &Options{}, members, self); err != nil {
 		t.Fatal(err)
 	}

@@ -16,15 +16,16 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/goleak"
 
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/etcdstore"
 	"github.com/gregor-broker/gregor/metadata/storetest"
 )
 
-// startServer starts etcd as an operator would run it, with its own settings
-// and a port, and returns where it listens.
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+// startServer starts etcd as an operator would run it, with its own settings
+// and a port, and returns where it listens.
 func startServer(t *testing.T, more ...func(*embed.Config)) string {
 	t.Helper()
 	cfg := embed.NewConfig()
@@ -270,13 +271,8 @@ func TestForget(t *testing.T) {
 
 func TestDialReportsAnUnreachableServer(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := l.Addr().String()
-	_ = l.Close()
-	_, err = etcdstore.Dial(t.Context(), etcdstore.DialOptions{
+	addr := testutil.ClosedPort(t)
+	_, err := etcdstore.Dial(t.Context(), etcdstore.DialOptions{
 		Options: etcdstore.Options{Log: zerolog.Nop()}, Endpoints: []string{addr}, DialTimeout: 300 * time.Millisecond,
 	})
 	if err == nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/kafka"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/node"
 )
 
@@ -33,7 +34,7 @@ func TestVotersAsKafka(t *testing.T) {
 }
 
 func TestBootstrapController(t *testing.T) {
-	address := closedPort(t)
+	address := testutil.ClosedPort(t)
 	v, _, err := config.Build(config.Source{Lines: []config.Line{
 		{Key: "process.roles", Value: "controller"},
 		{Key: "listeners", Value: "CONTROLLER://" + address},

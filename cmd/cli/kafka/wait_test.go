@@ -3,7 +3,6 @@ package kafka_test
 import (
 	"bytes"
 	"io"
-	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -11,18 +10,8 @@ import (
 	"github.com/gregor-broker/gregor/brokertest"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/kafka"
+	"github.com/gregor-broker/gregor/internal/testutil"
 )
-
-// closedPort is an address at which nobody listens now.
-func closedPort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
 
 // announcer closes a channel once a text was written.
 type announcer struct {
@@ -41,7 +30,7 @@ func (a *announcer) Write(p []byte) (int, error) {
 // TestToolsWaitForTheBroker: what prepares topics is started beside the broker, and is
 // there first.
 func TestToolsWaitForTheBroker(t *testing.T) {
-	addr := closedPort(t)
+	addr := testutil.ClosedPort(t)
 	warned := &announcer{text: "could not be established", said: make(chan struct{})}
 	var out bytes.Buffer
 	code := make(chan int)
@@ -61,7 +50,7 @@ func TestToolsGiveUp(t *testing.T) {
 	s := &cli.Session{Out: &out, Err: io.Discard, Properties: func(string) (map[string]string, error) {
 		return map[string]string{"default.api.timeout.ms": "300"}, nil
 	}}
-	code := kafka.Run(t.Context(), s, "kafka-topics", []string{"--bootstrap-server", closedPort(t), "--command-config", "quick", "--list"})
+	code := kafka.Run(t.Context(), s, "kafka-topics", []string{"--bootstrap-server", testutil.ClosedPort(t), "--command-config", "quick", "--list"})
 	if want := "Error while executing topic command : Timed out waiting for a node assignment"; code != 1 || !strings.HasPrefix(out.String(), want) {
 		t.Errorf("exit code %d, printed %q, want %q", code, out.String(), want)
 	}

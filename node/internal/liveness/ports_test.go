@@ -8,6 +8,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/metadata/memstore"
@@ -17,7 +18,7 @@ import (
 // for a moment is as dead as any other, and nobody waits for it as for one that
 // was never reached.
 func TestDyingProcess(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := testutil.ListenKept()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,13 +11,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -61,20 +61,11 @@ func startSeaweedFS(t *testing.T, weed string) string {
 		"server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.volumeSizeLimitMB=128", "-volume.max=20",
 		"-volume.minFreeSpace=0", "-filer", "-s3", "-s3.ip.bind=127.0.0.1", "-s3.port.iceberg=0", "-s3.config=" + writeFile(t, dir, "s3.json", keys),
 	}
-	var (
-		endpoint string
-		held     []net.Listener
-	)
+	var endpoint string
 	for _, flag := range []string{"master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc", "s3.port.grpc", "s3.port"} {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		held, endpoint = append(held, listener), listener.Addr().String()
-		args = append(args, "-"+flag+"="+strconv.Itoa(listener.Addr().(*net.TCPAddr).Port))
-	}
-	for _, listener := range held {
-		listener.Close()
+		endpoint = testutil.ClosedPort(t)
+		_, port, _ := net.SplitHostPort(endpoint)
+		args = append(args, "-"+flag+"="+port)
 	}
 	log, err := os.Create(filepath.Join(dir, "log"))
 	if err != nil {
@@ -92,6 +83,7 @@ func startSeaweedFS(t *testing.T, weed string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// SeaweedFS does not signal when it can store objects, so this polls.
 	for deadline := time.Now().Add(5 * time.Minute); ; time.Sleep(500 * time.Millisecond) {
 		err := makeBucket(t, opened.(*store))
 		if err == nil {

@@ -386,6 +386,38 @@ func runNodeInProcess(lines string) error {
 	return n.Err()
 }
 
+// A controller that got a vote and then failed to start would take the majority from a single voter.
+func TestControllerOfAnotherClusterGetsNoVote(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, "controller.quorum.auto.join.enable=true")
+	c.voters, _, _ = strings.Cut(c.voters, ",")
+	c.start("broker,controller", 1)
+	c.lines = append(c.lines, "controller.quorum.voters=", "controller.quorum.bootstrap.servers="+strings.TrimPrefix(c.voters, "1@"))
+	if _, err := Format(vfs.OS{}, values(t, c.config(2, "broker,controller")...), NewClusterID(), false); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.tryStart("broker,controller", 2); err == nil || !strings.Contains(err.Error(), "belongs to cluster") {
+		t.Fatalf("started with a directory of another cluster: %v", err)
+	}
+	members, err := c.nodes[1].quorumServers(values(t, c.config(1, "broker,controller")...)).Members(t.Context())
+	if err != nil || len(members) != 1 {
+		t.Fatalf("members %+v, %v", members, err)
+	}
+}
+
+// After a restore, only one controller has metadata. The others must not form an empty cluster if they start first.
+func TestClusterWithABucketFormsWithAllVoters(t *testing.T) {
+	t.Parallel()
+	const bucket = "remote.storage.url=file:///mnt/backup"
+	for lines, want := range map[string]bool{
+		"": false, bucket: true, "metadata.etcd.form.with.all.voters=true": true, bucket + " metadata.etcd.form.with.all.voters=false": false,
+	} {
+		if got := formsWithAllVoters(values(t, strings.Fields(lines)...)); got != want {
+			t.Errorf("%q: %t", lines, got)
+		}
+	}
+}
+
 // TestControllerLostItsDisk: a controller whose metadata is gone does not come
 // back under its old name, but as a new member once the old one was removed; and
 // another one joins that nobody named before.

@@ -50,7 +50,8 @@ func openStore(ctx context.Context, v *config.Values, q *quorum, port *controlle
 		Name:            q.member,
 		Members:         q.members,
 		Contacts:        q.contacts,
-		FormWithAll:     v.Bool("metadata.etcd.form.with.all.voters"),
+		FormWithAll:     formsWithAllVoters(v),
+		CheckCluster:    dirs.CheckCluster,
 		AutoJoin:        v.Bool("controller.quorum.auto.join.enable"),
 		Prefix:          v.String("metadata.etcd.prefix"),
 		WALSegmentBytes: v.Int64("metadata.etcd.wal.segment.bytes"),
@@ -76,6 +77,12 @@ func openStore(ctx context.Context, v *config.Values, q *quorum, port *controlle
 		log.Info().Str("member", q.member).Interface("members", q.members).Msg("waiting for a majority of the controllers")
 	}
 	return etcd.Open(ctx, o)
+}
+
+// formsWithAllVoters is the default with a bucket: after a restore, a majority of the controllers is empty.
+func formsWithAllVoters(v *config.Values) bool {
+	const key = "metadata.etcd.form.with.all.voters"
+	return v.Bool(key) || !v.IsSet(key) && v.String("remote.storage.url") != ""
 }
 
 // dialControllers keeps the metadata in the members that controllers elsewhere

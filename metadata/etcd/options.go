@@ -35,6 +35,9 @@ type ServerOptions struct {
 	// is never an initial member, whichever members respond, because the writes that it
 	// acknowledged would be forgotten. The node may only join again.
 	Former bool
+	// CheckCluster is called with the Kafka cluster id of a quorum before the server joins the quorum. An error ends the start.
+	// CheckCluster may be nil.
+	CheckCluster func(id string) error
 	// Claim locks Dir for this process, and may create Dir. Claim is called once it is
 	// clear that the server may use Dir. Nil means that no other process knows Dir.
 	Claim func() error

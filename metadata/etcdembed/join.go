@@ -53,6 +53,12 @@ func (a answer) lists(address string) bool {
 	return slices.ContainsFunc(a.members, func(m remoteMember) bool { return m.at(address) })
 }
 
+// getsVote tells that the server at an address has no vote yet, and is on its way to get one.
+func (a answer) getsVote(address string, autoJoin bool) bool {
+	i := slices.IndexFunc(a.members, func(m remoteMember) bool { return m.at(address) })
+	return i < 0 && autoJoin || i >= 0 && a.members[i].IsLearner
+}
+
 // askAll asks members at the same time, and waits for all.
 func askAll(ctx context.Context, o *Options, addresses []string) []answer {
 	answers := make([]answer, len(addresses))
@@ -121,6 +127,7 @@ func prepare(ctx context.Context, o *Options) error {
 	if err := discardRemovedLearner(ctx, o, others); err != nil || Started(o.Dir) {
 		return err
 	}
+	checked := o.CheckCluster == nil
 	for told := ""; ; {
 		answers := askAll(ctx, o, others)
 		if ctx.Err() != nil {
@@ -133,6 +140,20 @@ func prepare(ctx context.Context, o *Options) error {
 		switch i := slices.IndexFunc(answers, answer.formed); {
 		case i < 0 && !o.Former && len(o.Contacts) == 0 && !anyLeavesOut(answers, self) && mayForm(answers, o.FormWithAll):
 			return nil
+		case i >= 0 && !checked && answers[i].getsVote(self, o.AutoJoin):
+			// A member that gets a vote and then fails to start would count against the majority.
+			id, err := clusterOf(ctx, o, answers[i].members)
+			if err != nil {
+				why, pause = "the controllers take no other one yet: "+err.Error(), outsiderPause
+				break
+			}
+			if id != "" {
+				if err := o.CheckCluster(id); err != nil {
+					return err
+				}
+			}
+			checked = true
+			continue
 		case i >= 0 && answers[i].lists(self):
 			if entered, err := enter(ctx, o, answers[i].members, self); entered || err != nil {
 				return err

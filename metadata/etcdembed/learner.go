@@ -14,12 +14,13 @@ import (
 	servererrors "go.etcd.io/etcd/server/v3/etcdserver/errors"
 	"go.uber.org/zap"
 
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/etcd"
 	"github.com/gregor-broker/gregor/metadata/etcdstore"
 )
 
 const (
-	// addTimeout bounds one attempt to become a learner.
+	// addTimeout bounds one request to the voters, such as an attempt to become a learner.
 	addTimeout = 15 * time.Second
 	// settlePause is the time between two attempts to get a vote or to change the address.
 	settlePause = 100 * time.Millisecond
@@ -27,6 +28,28 @@ const (
 
 // addLearner makes a server a member that has no vote yet.
 func addLearner(ctx context.Context, o *Options, members []remoteMember, address string) error {
+	return withVoters(ctx, o, members, func(ctx context.Context, voters *etcdstore.Store) error {
+		return voters.AddLearner(ctx, o.url(address))
+	})
+}
+
+// clusterOf reads the Kafka cluster id from the voters. The id is empty until a controller has written it.
+func clusterOf(ctx context.Context, o *Options, members []remoteMember) (id string, err error) {
+	err = withVoters(ctx, o, members, func(ctx context.Context, voters *etcdstore.Store) error {
+		kvs, revision, err := voters.Get(ctx, metadata.ClusterKey)
+		if err != nil {
+			return err
+		}
+		img, err := metadata.FromKVs(kvs, revision)
+		if err == nil {
+			id = img.ClusterID
+		}
+		return err
+	})
+	return id, err
+}
+
+func withVoters(ctx context.Context, o *Options, members []remoteMember, use func(context.Context, *etcdstore.Store) error) error {
 	var endpoints []string
 	for _, m := range members {
 		if !m.IsLearner {
@@ -37,11 +60,11 @@ func addLearner(ctx context.Context, o *Options, members []remoteMember, address
 	if err != nil {
 		return err
 	}
-	voters := etcdstore.New(client, etcdstore.Options{Log: o.Log})
+	voters := etcdstore.New(client, etcdstore.Options{Prefix: o.Prefix, Log: o.Log})
 	voters.Reach(clientv3.Config{}, o.Dial)
 	ctx, cancel := context.WithTimeout(ctx, addTimeout)
 	defer cancel()
-	return errors.Join(voters.AddLearner(ctx, o.url(address)), voters.Close())
+	return errors.Join(use(ctx, voters), voters.Close())
 }
 
 // joiningFile is there from before a joining member's first write until it has a vote.

@@ -206,17 +206,25 @@ func (d *Directories) findUnnamed(s *Survey) error {
 	return nil
 }
 
+// CheckCluster fails if the directories belong to another cluster than the metadata, whose cluster is id.
+func (d *Directories) CheckCluster(id string) error {
+	if d.Cluster == "" || d.Cluster == id {
+		return nil
+	}
+	return &Error{
+		Dir: d.Source, Cause: fmt.Sprintf("belongs to cluster %s, and the metadata to cluster %s", d.Cluster, id),
+		Way: "name the directories and the controllers of one cluster; if the metadata was replaced, run gregor metadata restore",
+	}
+}
+
 // Confirm decides what only the metadata of the cluster can tell, before anything is
 // written to the log directories. id is the cluster of the store.
 func (d *Directories) Confirm(ctx context.Context, store metadata.Store, files vfs.FS, node int32, asked, id string) error {
-	switch {
-	case d.Cluster == "" && asked != "" && asked != id:
+	if d.Cluster == "" && asked != "" && asked != id {
 		return fmt.Errorf("the metadata belongs to cluster %s, and the one asked for is %s", id, asked)
-	case d.Cluster != "" && d.Cluster != id:
-		return &Error{
-			Dir: d.Source, Cause: fmt.Sprintf("belongs to cluster %s, and the metadata to cluster %s", d.Cluster, id),
-			Way: "name the directories and the controllers of one cluster; if the metadata was replaced, run gregor metadata restore",
-		}
+	}
+	if err := d.CheckCluster(id); err != nil {
+		return err
 	}
 	d.Cluster = id
 	if d.Belonged && len(d.unproven) == 0 {

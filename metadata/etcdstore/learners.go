@@ -36,23 +36,24 @@ func (s *Store) Answers(ctx context.Context, address string) bool {
 func (s *Store) AddLearner(ctx context.Context, url string) error {
 	heard := map[uint64]time.Time{}
 	return OnceSound(ctx, soundPause, nil, func() error {
-		_, err := s.client.MemberAddAsLearner(ctx, []string{url})
-		switch err = rpctypes.Error(err); {
-		case errors.Is(err, rpctypes.ErrPeerURLExist), errors.Is(err, rpctypes.ErrMemberExist):
+		// Every member logs an error for a proposal that meets another learner, so look first.
+		learner, err := s.findMember(ctx, (*etcdserverpb.Member).GetIsLearner)
+		switch {
+		case err == nil && learner.PeerURLs[0] != url:
+			return errors.Join(rpctypes.ErrTooManyLearners, s.removeIfSilent(ctx, learner, heard))
+		case err != nil && !errors.Is(err, ErrNoMember):
+			return err
+		}
+		_, err = s.client.MemberAddAsLearner(ctx, []string{url})
+		if err = rpctypes.Error(err); errors.Is(err, rpctypes.ErrPeerURLExist) || errors.Is(err, rpctypes.ErrMemberExist) {
 			return nil
-		case errors.Is(err, rpctypes.ErrTooManyLearners):
-			return errors.Join(err, s.removeSilentLearner(ctx, heard))
 		}
 		return err
 	})
 }
 
-// removeSilentLearner keeps in heard when a learner was first seen or last answered.
-func (s *Store) removeSilentLearner(ctx context.Context, heard map[uint64]time.Time) error {
-	m, err := s.findMember(ctx, (*etcdserverpb.Member).GetIsLearner)
-	if err != nil {
-		return err
-	}
+// removeIfSilent keeps in heard when a learner was first seen or last responded.
+func (s *Store) removeIfSilent(ctx context.Context, m *etcdserverpb.Member, heard map[uint64]time.Time) error {
 	if heard[m.ID].IsZero() || s.Answers(ctx, peerAddress(m)) {
 		heard[m.ID] = time.Now()
 	}

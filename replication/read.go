@@ -367,7 +367,10 @@ func (p *Partition) ListOffset(ts int64, o ListOptions) (ListedOffset, error) {
 		}
 		return ListedOffset{Unknown, start, p.startEpoch(log, start)}, nil
 	case TimestampLatestTiered, TimestampEarliestPendingUpload:
-		return p.copiedOffset(log, ts), nil
+		if found := p.copiedOffset(log, ts); found.Offset < upTo { // as in Kafka, the offset is that of a readable record
+			return found, nil
+		}
+		return notListed, nil
 	}
 	found, ok, err := p.searchTime(log, ts, at.LogEndOffset)
 	switch {

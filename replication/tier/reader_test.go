@@ -460,6 +460,7 @@ func TestSpecialTimestamps(t *testing.T) {
 				t.Errorf("%s: %v, want %s", when, got, want)
 			}
 		}
+		want("in an empty log", "0@0 0@0 -1@-1 -1@-1")
 		p.Fill(10, 10)
 		want("before the first copy", "0@0 0@0 -1@-1 0@0")
 		p.Offload(5)
@@ -473,6 +474,8 @@ func TestSpecialTimestamps(t *testing.T) {
 			t.Errorf("a follower is told the start %d", found.Offset)
 		}
 		want("in a later epoch", "2@0 12@1 14@1 15@1")
+		p.Copy(20)
+		want("when no record waits for its copy", "2@0 12@1 19@1 -1@-1")
 		if gets := b.Bucket.Count(remote.OpGet); gets > 0 {
 			t.Errorf("%d requests to the bucket", gets)
 		}

@@ -127,7 +127,6 @@ func (p *Partition) readWithCold(log *storage.Log, offset int64, maxBytes int, u
 				return slice, nil, false, err
 			}
 		}
-		localStart := log.LogStartOffset()
 		if cold, ok := p.coldLog(log); ok && offset < cold.End {
 			slice, aborted, err = p.cold().Read(cold, offset, maxBytes, upTo, minOneBatch)
 			return slice, aborted, true, err
@@ -136,15 +135,29 @@ func (p *Partition) readWithCold(log *storage.Log, offset int64, maxBytes int, u
 			// A follower learns the local log start from its leader, possibly before the key that has the records below it.
 			return slice, nil, false, kerr.NotLeaderForPartition
 		}
-		if !belowDisk() {
-			continue // the log start has passed the offset meanwhile
+		if err := p.gapAfterKey(log); err != nil {
+			return slice, nil, false, err
 		}
-		offset = localStart // the log has a gap after the bucket's end, as after a restore
+		// The key has changed meanwhile.
 	}
+}
+
+// gapAfterKey fails if a tiered log begins above the end of its key, as after a restore of the metadata from a file. The records in
+// between may well be in the bucket, so no reader may pass them until the copier has added them to the key or raised its start.
+func (p *Partition) gapAfterKey(log *storage.Log) error {
+	localStart := log.LogStartOffset() // before the key; see coldLog
+	if key := p.Tier(); key.IsTiered() && key.End < localStart {
+		return fmt.Errorf("%w: the offsets %d to %d of %s have yet to be found in the bucket",
+			kerr.KafkaStorageError, key.End, localStart-1, p.TopicPartition())
+	}
+	return nil
 }
 
 // searchTime finds the record for a timestamp of ListOffsets, or for TimestampMax. The caller holds role.
 func (p *Partition) searchTime(log *storage.Log, ts, upTo int64) (found storage.TimestampOffset, ok bool, err error) {
+	if err := p.gapAfterKey(log); err != nil {
+		return found, false, err
+	}
 	// The disk comes first, because records move from there to the cold part at any time, and never back.
 	if ts == TimestampMax {
 		found, ok, err = log.MaxTimestampOffset()

@@ -146,14 +146,20 @@ func TestLogStartOfATieredPartition(t *testing.T) {
 	})
 }
 
-func TestGapAfterTheBucketLeadsToTheDisk(t *testing.T) {
+// After a restore of the metadata from a file, the key lacks objects that the bucket has until the copier has found them.
+func TestGapAfterTheKeyIsNotSkipped(t *testing.T) {
 	withColdLog(t, tiertest.Options{}, func(t *testing.T, _ *tiertest.Broker, p *tiertest.Partition) {
 		p.Fill(30, 10)
 		p.Copy(10)
 		p.DeleteLocal(20)
 		consumeRange(t, p, 0, 10, 1<<20)
-		if res, err := awaitRead(t, p, consumerAt(10)); err != nil || offsetsIn(t, res.Slice.Mem)[0] != 20 {
+		consumeRange(t, p, 20, 30, 1<<20)
+		if res, err := awaitRead(t, p, consumerAt(10)); !errors.Is(err, kerr.KafkaStorageError) {
 			t.Errorf("a read in the gap: %v, %v", offsetsIn(t, res.Slice.Mem), err)
+		}
+		found, err := p.ListOffset(1015, replication.ListOptions{ReplicaID: -1, CurrentLeaderEpoch: -1})
+		if !errors.Is(err, kerr.KafkaStorageError) {
+			t.Errorf("a search for the time of a record in the gap: %+v, %v", found, err)
 		}
 	})
 }

@@ -14,6 +14,6 @@ var Bucket = []Fault{
 	}},
 	{"pending-taken-for-the-end", "cold reads", lost, []edit{
 		after("replication", "slice, aborted, err = p.cold().Read(cold, offset, maxBytes, upTo, minOneBatch)",
-			"if IsPending(err) { offset = localStart; continue }"),
+			"if IsPending(err) { offset = log.LogStartOffset(); continue }"),
 	}},
 }

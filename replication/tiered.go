@@ -53,7 +53,7 @@ func (p *Partition) tierStart(log *storage.Log) int64 {
 	if !key.IsTiered() {
 		return log.LogStartOffset()
 	}
-	// A new leader's high watermark can be below the key's start for a moment.
+	// A follower's high watermark can be below the key's start.
 	return min(key.Start, max(p.highWatermark(), log.LogStartOffset()))
 }
 
@@ -119,8 +119,11 @@ func continues(log *storage.Log, key *metadata.Tier) bool {
 // caller holds role exclusively.
 func (p *Partition) continueTier() error {
 	key, log := p.Tier(), p.log.Load()
-	if !key.IsTiered() || continues(log, key) {
+	if !key.IsTiered() {
 		return nil
+	}
+	if continues(log, key) {
+		return p.startAtKey(log, key)
 	}
 	restart := log.SetAsideAndStartAt
 	if log.Size() == 0 {
@@ -133,6 +136,18 @@ func (p *Partition) continueTier() error {
 	p.watermark.Store(log.HighWatermark())
 	p.mu.Unlock()
 	return log.SetPreviousEpoch(key.Epoch)
+}
+
+// startAtKey raises the start of a new leader's log to that of the key. setTier stops at the high watermark, which is lower if the
+// replica lagged or has an old checkpoint. The log continues the key, so its records below the key's start are committed.
+func (p *Partition) startAtKey(log *storage.Log, key *metadata.Tier) error {
+	if key.Start <= log.LogStartOffset() {
+		return nil
+	}
+	p.mu.Lock()
+	p.watermark.Store(log.SetHighWatermark(max(p.watermark.Load(), key.Start)))
+	p.mu.Unlock()
+	return log.SetLogStartOffset(key.Start)
 }
 
 // startsInKey says whether the log start belongs to the tier key, which only the copier changes. The caller holds role.

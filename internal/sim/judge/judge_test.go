@@ -96,6 +96,17 @@ func TestUnwrittenRecordExcusesNoCleaning(t *testing.T) {
 	wantVerdict(t, "after the whole log was read", h.read(Reading{}, 0, gap, 2), "P3")
 }
 
+func TestRemovedTombstone(t *testing.T) {
+	for lastKey, property := range map[string]string{"c": "P18", "a": ""} {
+		h := newHistory(t)
+		h.Compacted, h.sent[2].Fleeting = true, true
+		last := &Record{Key: lastKey}
+		h.values = append(h.values, h.Send(last))
+		wantVerdict(t, "acknowledgement", h.Place(last, 3, second(0)), "")
+		wantVerdict(t, "the tombstone of a, followed by "+lastKey, h.read(Reading{}, 0, 1, gap, 4), property)
+	}
+}
+
 func TestVerdictsOnOffsets(t *testing.T) {
 	var r Register
 	unanswered := r.Send(&Commit{Offset: 5, Sent: second(1)})

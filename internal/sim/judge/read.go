@@ -107,7 +107,7 @@ func (l *Log) skip(r *Reading, to int64) error {
 		return fmt.Errorf("P3 lost-write: a reader went from offset %d to %d, past %v%s", r.Position, to, lost, l.laterOfKey(lost))
 	}
 	for offset := r.Position; offset < min(to, l.End()) && !r.Sparse; offset++ {
-		if gone := l.At(offset); gone != nil && gone.Fleeting && gone.Committed() {
+		if gone := l.At(offset); gone != nil && gone.Fleeting && gone.Committed() && !l.superseded(gone) {
 			if err := r.lacksTombstone(gone); err != nil {
 				return err
 			}
@@ -115,6 +115,12 @@ func (l *Log) skip(r *Reading, to int64) error {
 	}
 	r.Position = max(r.Position, to)
 	return nil
+}
+
+// superseded says that a later record of the key is committed. The cleaner then removes a tombstone at once, and the later
+// record is the one that a reader must get.
+func (l *Log) superseded(tombstone *Record) bool {
+	return slices.ContainsFunc(l.byKey[tombstone.Key], func(other *Record) bool { return other.Offset > tombstone.Offset && other.Committed() })
 }
 
 // lacksTombstone judges a log from which a tombstone was removed. The records that it deleted must have gone first.

@@ -138,6 +138,9 @@ func (c *client) watchLag(broker int32) error {
 		return err
 	}
 	for _, g := range resp.Groups {
+		if len(c.s.topics) == 0 { // a restore can leave no topic to judge
+			break
+		}
 		if _, err := c.fetchOffset(g.Group, c.s.topics[0].partitions[0]); err != nil {
 			return fmt.Errorf("group %s: %w", g.Group, err)
 		}

@@ -47,14 +47,14 @@ func Open(text string, fsys vfs.FS) (Store, error) {
 func open(u URL, fsys vfs.FS) (Store, error) {
 	switch u.Scheme {
 	case "file":
+		root := u.Path
+		if drive := strings.TrimPrefix(root, "/"); runtime.GOOS == "windows" && filepath.VolumeName(drive) != "" {
+			root = drive
+		}
 		if fsys == nil || fsys == vfs.FS(vfs.OS{}) {
-			// Objects are only opened to be read, so a restore also works from a mount that is read-only.
-			fsys = vfs.Foreign{}
+			fsys = privateFiles{root: root}
 		}
-		if drive := strings.TrimPrefix(u.Path, "/"); runtime.GOOS == "windows" && filepath.VolumeName(drive) != "" {
-			return NewFolder(fsys, drive), nil
-		}
-		return NewFolder(fsys, u.Path), nil
+		return NewFolder(fsys, root), nil
 	case "memory":
 		if store, found := published.Load(u.Bucket); found {
 			return store.(Store), nil

@@ -18,7 +18,8 @@ import (
 // takes the log that it has built instead of an empty one. So nothing is stored about an undelete that fails.
 
 const (
-	// longestStride is how many restore points the search for a deleted topic steps over at most.
+	// The search for a deleted topic reads each of the newest singleSteps restore points, and then one in longestStride.
+	singleSteps   = 60
 	longestStride = 16
 	// createTimeout bounds the creation of the topic. It is well below buildLease.
 	createTimeout = 30 * time.Second
@@ -115,22 +116,20 @@ func (s *Service) findTopic(ctx context.Context, img *metadata.Image, req Undele
 		return true
 	}
 	lastWith(len(listed), hasTopic)
-	// The search skips restore points, and so may miss a topic that lived briefly. A recent one is worth a look at each.
-	const recent = 60
-	for i := len(listed) - 1; i >= max(len(listed)-recent, 0) && found == nil && err == nil; i-- {
-		hasTopic(i)
-	}
 	if err == nil && found == nil {
 		err = fmt.Errorf("found no restore point with a deleted topic %q; if the topic existed only briefly, give a time of its life with --at", req.Topic)
 	}
 	return found, stored, err
 }
 
-// lastWith looks for the last of n items that has a property, which holds for one range of the items. It goes back in growing strides
-// and then bisects, so the last call of has that returns true is for the result. It may miss a range that is shorter than a stride.
+// lastWith looks for the last of n items that has a property, which holds for one range of the items. It goes back in single steps, then
+// in strides, and then bisects, so the last call of has that returns true is for the result. It may miss a range within a stride.
 func lastWith(n int, has func(i int) bool) {
-	for lacks, stride := n, 1; lacks > 0; stride = min(2*stride, longestStride) {
-		i := max(lacks-stride, 0)
+	for lacks := n; lacks > 0; {
+		i := lacks - 1
+		if n-lacks >= singleSteps {
+			i = max(lacks-longestStride, 0)
+		}
 		if has(i) {
 			sort.Search(lacks-i-1, func(later int) bool { return !has(i + 1 + later) })
 			return

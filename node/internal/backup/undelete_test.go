@@ -2,19 +2,25 @@ package backup
 
 import "testing"
 
-func TestLastWithFindsTheEndOfEveryRangeThatIsLongEnough(t *testing.T) {
-	const n = 100
+func TestLastWithFindsEveryRangeThatIsRecentOrLongEnough(t *testing.T) {
+	const n = 200
 	for from := range n {
-		for to := min(from+longestStride, n); to <= n; to++ {
-			found, calls := -1, 0
+		for to := from + 1; to <= n; to++ {
+			if to-from < longestStride && to <= n-singleSteps {
+				continue
+			}
+			found, asked := -1, map[int]bool{}
 			lastWith(n, func(i int) bool {
-				if calls++; from <= i && i < to {
+				if asked[i] {
+					t.Fatalf("the range from %d to %d: asked for %d twice", from, to, i)
+				}
+				if asked[i] = true; from <= i && i < to {
 					found = i
 				}
 				return found == i
 			})
-			if found != to-1 || calls > 16 {
-				t.Fatalf("the range from %d to %d: found %d with %d calls", from, to, found, calls)
+			if found != to-1 || len(asked) > singleSteps+16 {
+				t.Fatalf("the range from %d to %d: found %d with %d calls", from, to, found, len(asked))
 			}
 		}
 	}

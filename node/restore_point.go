@@ -85,7 +85,7 @@ func (n *Node) newBackup(o Options) {
 		return
 	}
 	n.backup = backup.New(backup.Options{
-		NodeID: n.id, Config: o.Config, Bucket: n.tier.store, Verify: n.tier.bucket.Check, Metadata: n.store, Cluster: n.controller, Partitions: n.partitions,
-		Logs: n.logs, Calls: n.calls, IsOwnTopic: isOwnTopic, Now: o.Now, Log: n.log,
+		NodeID: n.id, Config: o.Config, Bucket: n.tier.store, Verify: n.tier.bucket.Check, Mark: n.tier.bucket.Mark, Metadata: n.store,
+		Cluster: n.controller, Partitions: n.partitions, Logs: n.logs, Calls: n.calls, IsOwnTopic: isOwnTopic, Now: o.Now, Log: n.log,
 	})
 }

@@ -35,8 +35,14 @@ func (b *Bucket) Check(ctx context.Context) error {
 	if !errors.Is(err, ErrWrongBucket) || hasWritten(img) || img.BucketReadOnly() {
 		return err
 	}
-	content := img.ClusterID + "\n"
-	if err := b.store.Put(ctx, object.IDName(img.ClusterID), strings.NewReader(content), int64(len(content))); err != nil {
+	return b.Mark(ctx)
+}
+
+// Mark writes the id object. If the cluster has used another bucket, only an operator may ask for that.
+func (b *Bucket) Mark(ctx context.Context) error {
+	cluster := b.image().ClusterID
+	content := cluster + "\n"
+	if err := b.store.Put(ctx, object.IDName(cluster), strings.NewReader(content), int64(len(content))); err != nil {
 		return err
 	}
 	return b.findID(ctx)
@@ -47,7 +53,8 @@ func (b *Bucket) findID(ctx context.Context) error {
 	_, err := b.store.Get(ctx, name, 0, 1)
 	b.found.Store(err == nil)
 	if errors.Is(err, remote.ErrNotFound) {
-		return fmt.Errorf("%w: it has no object %s; check remote.storage.url, and that the file system is mounted", ErrWrongBucket, name)
+		return fmt.Errorf("%w: it has no object %s; check remote.storage.url, and that the file system is mounted; "+
+			"if the bucket is lost, run gregor tier take-over --new-bucket", ErrWrongBucket, name)
 	}
 	return err
 }

@@ -52,7 +52,7 @@ func (t Tier) guarded(serve http.HandlerFunc) http.HandlerFunc {
 }
 
 func (t Tier) takeOver(w http.ResponseWriter, r *http.Request) {
-	if err := t.Service.TakeOver(r.Context()); err != nil {
+	if err := t.Service.TakeOver(r.Context(), r.URL.Query().Get("new-bucket") == "true"); err != nil {
 		Refuse(w, http.StatusServiceUnavailable, err)
 		return
 	}

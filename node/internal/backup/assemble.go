@@ -50,6 +50,9 @@ func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
 				continue
 			}
 			r, reported := reports[id]
+			if r.Key != nil && key != nil && r.Key.Series < key.Series && key.Revision <= a.began {
+				reported = false // the leader does not know yet that verifyKeys has replaced its key
+			}
 			if reported && r.Behind == "" {
 				p.Cuts, keys[id] = append(p.Cuts, r.Cut), r.tierKey()
 				continue
@@ -130,13 +133,9 @@ func cutAtKey(id metadata.PartitionID, key *metadata.Tier) Cut {
 
 // bundlesOf returns the bundles that the cuts may need, the oldest first.
 func (a *assembly) bundlesOf(cuts []Cut) (bundles []Bundle) {
-	spans := map[int32]Cut{}
+	spans := map[Cut]bool{} // many cuts have the same span
 	for _, c := range cuts {
-		if span, found := spans[c.Broker]; c.First > 0 && found {
-			spans[c.Broker] = Cut{Broker: c.Broker, First: min(span.First, c.First), Last: max(span.Last, c.Last)}
-		} else if c.First > 0 {
-			spans[c.Broker] = c
-		}
+		spans[Cut{Broker: c.Broker, First: c.First, Last: c.Last}] = true
 	}
 	if a.previous != nil {
 		bundles = slices.Clone(a.previous.Bundles)
@@ -144,7 +143,15 @@ func (a *assembly) bundlesOf(cuts []Cut) (bundles []Bundle) {
 	for _, answer := range a.answers {
 		bundles = append(bundles, answer.Bundles...)
 	}
-	bundles = slices.DeleteFunc(bundles, func(b Bundle) bool { return !new(spans[b.Broker]).needs(b) })
+	bundles = slices.DeleteFunc(bundles, func(b Bundle) bool {
+		number := numberOf(b.Point)
+		for span := range spans {
+			if span.spans(b.Broker, number) {
+				return false
+			}
+		}
+		return true
+	})
 	slices.SortFunc(bundles, func(a, b Bundle) int {
 		return cmp.Or(strings.Compare(a.Point, b.Point), cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.Part, b.Part))
 	})

@@ -20,8 +20,9 @@ const cleanupInterval = 6 * time.Hour
 // garbage says what a cleanup deletes (rule T4). Everything that it does not recognize stays.
 type garbage struct {
 	cluster string
-	// Restore points and bundles go if their numbers are below these.
+	// Restore points and bundles go if their numbers are below these, except for the bundles in needed.
 	pointsBelow, bundlesBelow int64
+	needed                    map[string]bool
 	// keys has the folders that may be cleaned up, each with the tier keys that use it. The folder of a deleted topic has no keys.
 	keys map[string][]*metadata.Tier
 	// deleted has the tier keys of deleted topics, which go when their folders are empty.
@@ -50,7 +51,13 @@ func findGarbage(base, newest *Point, now *metadata.Image) (g garbage, found boo
 	if !mayDelete(now) || numberOf(base.Name) < now.Backup().OwnFrom {
 		return g, false
 	}
-	g = garbage{cluster: now.ClusterID, pointsBelow: numberOf(base.Name), bundlesBelow: min(base.floor(), newest.floor()), keys: map[string][]*metadata.Tier{}}
+	g = garbage{
+		cluster: now.ClusterID, pointsBelow: numberOf(base.Name), bundlesBelow: min(base.floor(), newest.floor()),
+		needed: map[string]bool{}, keys: map[string][]*metadata.Tier{},
+	}
+	for _, b := range slices.Concat(base.Bundles, newest.Bundles) {
+		g.needed[bundlesFolder(g.cluster)+b.name()] = true
+	}
 	wasDeleted := func(id metadata.PartitionID) bool {
 		return base.image.Tier(id.Topic, id.Partition) != nil && base.image.TopicByID(id.Topic) == nil && now.TopicByID(id.Topic) == nil
 	}
@@ -78,14 +85,14 @@ func (g *garbage) has(name string) bool {
 		return 0 < numberOf(file) && numberOf(file) < g.pointsBelow
 	}
 	if point, isBundle := strings.CutPrefix(path.Dir(name), bundlesFolder(g.cluster)); isBundle {
-		return 0 < numberOf(point) && numberOf(point) < g.bundlesBelow
+		return 0 < numberOf(point) && numberOf(point) < g.bundlesBelow && !g.needed[name]
 	}
 	keys, known := g.keys[folder]
 	parsed, err := object.ParseName(file)
 	return known && err == nil && !slices.ContainsFunc(keys, parsed.NeededBy)
 }
 
-// cleanUp runs a cleanup from time to time. Each follows a restore point, which has just checked for another cluster.
+// cleanUp runs a cleanup and verifies the tier keys from time to time. Each follows a restore point, which has just checked for another cluster.
 func (t *term) cleanUp(ctx context.Context) {
 	keep := t.o.Config.Duration("remote.storage.keep.ms")
 	for pause := time.Duration(0); retry.Sleep(ctx, pause) == nil; pause = min(cleanupInterval, keep/4) {
@@ -101,6 +108,9 @@ func (t *term) cleanUp(ctx context.Context) {
 			t.o.Log.Warn().Err(err).Int("deleted_objects", deleted).Msg("the cleanup of the bucket failed")
 		} else if deleted > 0 {
 			t.o.Log.Info().Int("deleted_objects", deleted).Msg("cleaned up the bucket")
+		}
+		if err := t.verifyKeys(ctx); err != nil && ctx.Err() == nil {
+			t.o.Log.Warn().Err(err).Msg("cannot check whether the bucket has lost objects")
 		}
 	}
 }

@@ -145,3 +145,36 @@ func TestCleanupRestsWhileDeletionIsPausedOrTheBucketIsNotOurs(t *testing.T) {
 		})
 	}
 }
+
+func TestAPartitionWithoutALeaderKeepsOnlyItsOwnBundles(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(1, "x")
+		needed := l.point().Bundles[0]
+		l.lead(1, metadata.NoLeader, 1)
+		l.apply()
+		l.term.unsettled = unsettledTries
+		for _, value := range []string{"a", "b"} {
+			l.produce(0, value)
+			l.point()
+		}
+		l.copyOut(0, 0)
+		l.age()
+		l.cleanUp()
+		if left := l.names(bundlesFolder(labCluster)); !slices.Equal(left, []string{bundlesFolder(labCluster) + needed.name()}) {
+			t.Errorf("the bundles %q are left", left)
+		}
+		l.wantRestored(l.point(), "ab|x")
+	})
+}
+
+func TestARestorePointNamesNoBundleBetweenThoseThatItNeeds(t *testing.T) {
+	var all []Bundle
+	for number := range int64(6) {
+		all = append(all, Bundle{Point: pointName(number+1, 0), Broker: 1})
+	}
+	a := &assembly{previous: &Point{Bundles: all}}
+	got := a.bundlesOf([]Cut{{Broker: 1, First: 1, Last: 2}, {Broker: 1, First: 1, Last: 1}, {Broker: 1, First: 5, Last: 5}, {Broker: 2, First: 1, Last: 6}, {}})
+	if want := []Bundle{all[0], all[1], all[4]}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

@@ -130,10 +130,10 @@ func (t *term) writePoint(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a := &assembly{name: name, began: state.Revision, previous: t.previous, records: t.o.Config.Bool("remote.backup.enable")}
-	var brokers []int32
+	brokers, records := t.prepareAll(ctx, name)
+	a := &assembly{name: name, began: state.Revision, previous: t.previous, records: records}
 	if a.records {
-		if brokers, err = t.holdAll(ctx, name); err != nil {
+		if err = t.holdAll(ctx, name, brokers); err != nil {
 			return err
 		}
 	}
@@ -190,19 +190,21 @@ func (t *term) begin(ctx context.Context) (s metadata.BackupState, name string, 
 	if err = t.loadPrevious(ctx, cluster, s.Newest); errors.Is(err, remote.ErrNotFound) && takesOver {
 		s.Newest, err = "", nil
 	} else if errors.Is(err, remote.ErrNotFound) {
-		err = fmt.Errorf("the bucket lacks the newest restore point: check remote.storage.url and the mount, or run gregor tier take-over: %w", err)
+		err = fmt.Errorf("the bucket lacks the newest restore point: check remote.storage.url and the mount, "+
+			"or run gregor tier take-over, with --new-bucket if the bucket is lost: %w", err)
 	}
-	if err == nil && !takesOver { // Verify may have to write, which it must not do before the take-over is stored
+	if err == nil {
 		err = t.o.Verify(ctx)
+	}
+	if err == nil && takesOver {
+		err = t.verifyKeys(ctx)
 	}
 	if err == nil {
 		s, err = t.store(ctx, s)
 	}
 	if err == nil && takesOver {
 		t.o.Log.Warn().Str("restore_point", name).Msg("this cluster takes the bucket over")
-		if err = t.o.Cluster.Await(ctx, func(img *metadata.Image) bool { return img.Revision >= s.Revision }); err == nil {
-			err = t.o.Verify(ctx)
-		}
+		err = t.o.Cluster.Await(ctx, func(img *metadata.Image) bool { return img.Revision >= s.Revision })
 	}
 	return s, name, err
 }
@@ -240,38 +242,54 @@ func (t *term) store(ctx context.Context, s metadata.BackupState) (metadata.Back
 	return s, err
 }
 
-// holdAll takes the cuts on all brokers that respond, and returns these brokers.
-func (t *term) holdAll(ctx context.Context, name string) ([]int32, error) {
-	var brokers []int32
+// prepareAll returns the brokers that take part. Records are backed up while any broker has remote.backup.enable, so that one
+// wrong file does not end the backup of all. The call also opens the connections, which must not happen during the hold.
+func (t *term) prepareAll(ctx context.Context, name string) (brokers []int32, records bool) {
 	for _, b := range t.o.Cluster.Image().Brokers() {
 		if !b.Fenced {
 			brokers = append(brokers, b.ID)
 		}
 	}
-	// The first call also opens the connections, which must not happen during the hold.
 	ready, err := t.askAll(ctx, brokers, question{Step: stepPrepare, Point: name}, callTimeout)
+	brokers = slices.Sorted(maps.Keys(ready))
+	disabled := slices.DeleteFunc(slices.Clone(brokers), func(id int32) bool { return ready[id].Records })
+	unknown := err != nil && t.previous != nil && t.previous.Records // a broker that does not respond may have the setting
+	if len(disabled) == len(brokers) && !unknown && !t.o.Config.Bool("remote.backup.enable") {
+		return nil, false
+	}
+	if len(disabled) > 0 {
+		t.o.Log.Warn().Ints32("brokers", disabled).Msg("some brokers lack remote.backup.enable=true; give all brokers the same value")
+	}
+	if errors.Is(err, rpc.ErrUnknownCall) {
+		err = fmt.Errorf("a broker has no remote.storage.url, or runs an older version: %w", err)
+	}
 	if err != nil && ctx.Err() == nil {
 		t.o.Log.Warn().Err(err).Msg("the restore point is written without some brokers")
 	}
-	brokers = slices.Sorted(maps.Keys(ready))
+	return brokers, true
+}
+
+// holdAll takes the cuts.
+func (t *term) holdAll(ctx context.Context, name string, brokers []int32) error {
 	limit := max(t.o.Config.Duration("remote.backup.hold.ms"), t.raisedHold)
 	_, holdErr := t.askAll(ctx, brokers, question{Step: stepHold, Point: name, HoldMs: limit.Milliseconds()}, limit+callTimeout)
 	_, releaseErr := t.askAll(ctx, brokers, question{Step: stepRelease, Point: name}, callTimeout)
 	if err := errors.Join(holdErr, releaseErr); err != nil {
 		t.raisedHold, t.goodHolds = min(2*limit, longestHold), 0
-		return nil, fmt.Errorf("%w of %v (remote.backup.hold.ms): %w", errHoldMissed, limit, err)
+		return fmt.Errorf("%w of %v (remote.backup.hold.ms): %w", errHoldMissed, limit, err)
 	}
 	if t.goodHolds++; t.goodHolds == holdsToRelax {
 		t.raisedHold, t.goodHolds = t.raisedHold/2, 0
 	}
-	return brokers, nil
+	return nil
 }
 
 func (t *term) bundleAll(ctx context.Context, name string, brokers []int32) map[int32]answer {
 	// Without a previous restore point nothing is known to keep older bundles.
 	q := question{Step: stepBundle, Point: name, Floor: numberOf(name)}
 	if t.previous != nil {
-		q.Floor = t.previous.floor()
+		// The bundles from before a take-over are not verified.
+		q.Floor = max(t.previous.floor(), t.o.Cluster.Image().Backup().OwnFrom)
 	}
 	answers, err := t.askAll(ctx, brokers, q, max(bundleTimeout, t.interval))
 	if err != nil && ctx.Err() == nil {

@@ -239,7 +239,7 @@ func TestOnlyOneOfTwoClustersWritesToABucket(t *testing.T) {
 		clone.point()
 		l.wantStopped()
 		clone.point()
-		must(t, l.brokers[2].TakeOver(t.Context()))
+		must(t, l.brokers[2].TakeOver(t.Context(), false))
 		l.point()
 		clone.wantStopped()
 		l.point()
@@ -321,6 +321,20 @@ func TestChooseGoesByTimeAndCluster(t *testing.T) {
 		}
 		if _, err := Choose(t.Context(), l.bucket, Selection{Cluster: "B"}); !errors.Is(err, errDamaged) {
 			t.Errorf("a damaged restore point: %v", err)
+		}
+	})
+}
+
+func TestRecordsAreBackedUpWhileAnyBrokerHasTheSetting(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(0, "a")
+		l.produce(1, "x")
+		without := Values(t, "remote.storage.url=memory://lab")
+		l.brokers[1].o.Config = without
+		l.wantRestored(l.point(), "a|x")
+		l.brokers[2].o.Config = without
+		if p := l.point(); p.Records || len(p.Cuts) > 0 {
+			t.Errorf("no broker has the setting, and the restore point has %v", p.Cuts)
 		}
 	})
 }

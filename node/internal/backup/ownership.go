@@ -69,8 +69,15 @@ func readState(ctx context.Context, store metadata.Store) (metadata.BackupState,
 }
 
 // TakeOver makes the cluster continue after the newest restore point in the bucket. It ends a drill, and makes any other cluster
-// that writes to the bucket stop.
-func (s *Service) TakeOver(ctx context.Context) error {
+// that writes to the bucket stop. newBucket confirms that a bucket which the cluster has never written to replaces the former one.
+func (s *Service) TakeOver(ctx context.Context, newBucket bool) error {
+	prepare := s.o.Verify
+	if newBucket {
+		prepare = s.o.Mark
+	}
+	if err := prepare(ctx); err != nil {
+		return err
+	}
 	for {
 		state, err := readState(ctx, s.o.Metadata)
 		if err != nil {

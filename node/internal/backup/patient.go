@@ -17,7 +17,7 @@ const (
 	longestReadPause = 10 * time.Second
 )
 
-// patientStore repeats reads while the bucket is unavailable, so that a restore of hours does not fail because of one request.
+// patientStore repeats reads while the bucket is unavailable, so that work of hours does not fail because of one request.
 type patientStore struct {
 	remote.Store
 	log    zerolog.Logger
@@ -47,7 +47,7 @@ func (s *patientStore) insist(ctx context.Context, call func() error) error {
 		if !errors.Is(err, remote.ErrUnavailable) {
 			return err
 		}
-		s.log.Warn().Err(err).Msg("the restore waits for the bucket")
+		s.log.Warn().Err(err).Msg("waiting for the bucket")
 		if err := retry.Sleep(ctx, pause); err != nil {
 			return err
 		}

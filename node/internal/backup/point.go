@@ -67,9 +67,10 @@ type Cut struct {
 	Behind string `json:"behind,omitempty"`
 }
 
-func (c *Cut) needs(b Bundle) bool {
-	number := numberOf(b.Point)
-	return c.First > 0 && c.Broker == b.Broker && c.First <= number && number <= c.Last
+func (c *Cut) needs(b Bundle) bool { return c.spans(b.Broker, numberOf(b.Point)) }
+
+func (c *Cut) spans(broker int32, number int64) bool {
+	return c.First > 0 && c.Broker == broker && c.First <= number && number <= c.Last
 }
 
 // Image returns the metadata of a restore point that was read or assembled.
@@ -91,14 +92,15 @@ func (p *Point) partitionName(id metadata.PartitionID) string {
 	return fmt.Sprint(p.image.TopicByID(id.Topic).Name, "-", id.Partition)
 }
 
-// floor is the lowest number of the bundles that this restore point or a later one may need.
+// floor is the lowest number of the bundles that a later restore point may need besides Bundles. No broker continues a cut that is
+// behind, so a partition without a leader keeps only its own bundles.
 func (p *Point) floor() int64 {
 	floor := numberOf(p.Name)
 	if p.Unfinished > 0 {
 		floor = min(floor, p.Unfinished)
 	}
 	for _, c := range p.Cuts {
-		if c.First > 0 {
+		if c.First > 0 && c.Behind == "" {
 			floor = min(floor, c.First)
 		}
 	}

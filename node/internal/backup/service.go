@@ -33,7 +33,9 @@ type Options struct {
 	Config *config.Values
 	Bucket remote.Store
 	// Verify returns an error unless the bucket is that of this cluster.
-	Verify     func(context.Context) error
+	Verify func(context.Context) error
+	// Mark makes a new bucket that of this cluster.
+	Mark       func(context.Context) error
 	Metadata   metadata.Store
 	Cluster    Cluster
 	Partitions *replication.Manager
@@ -120,6 +122,8 @@ type question struct {
 }
 
 type answer struct {
+	// Records is the broker's remote.backup.enable.
+	Records bool `json:"records,omitempty"`
 	// Pending says that the bundles are still being written. The coordinator asks again.
 	Pending bool     `json:"pending,omitempty"`
 	Reports []report `json:"reports,omitempty"`
@@ -146,7 +150,7 @@ var (
 func (s *Service) answer(ctx context.Context, q question) (answer, error) {
 	job, err := s.step(q)
 	if job == nil {
-		return answer{}, err
+		return answer{Records: s.o.Config.Bool("remote.backup.enable")}, err
 	}
 	poll := time.NewTimer(bundlePoll)
 	defer poll.Stop()

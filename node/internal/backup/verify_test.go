@@ -1,0 +1,145 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/replication/tier"
+	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// verifyBucket gives the brokers the real check of the bucket's id object.
+func (l *lab) verifyBucket() {
+	for _, b := range l.brokers {
+		bucket := tier.NewBucket(l.bucket, l.Image)
+		b.o.Verify, b.o.Mark = bucket.Check, bucket.Mark
+	}
+}
+
+// settledPoint is point after a change of tier keys. The brokers learn of the change only after the first attempt, which must not
+// use the keys that they report.
+func (l *lab) settledPoint() *Point {
+	l.t.Helper()
+	if err := l.term.writePoint(l.t.Context()); !errors.Is(err, errUnsettled) {
+		l.t.Errorf("the attempt with the former keys ended with %v", err)
+	}
+	l.apply()
+	return l.point()
+}
+
+func TestABackupBeginsAgainInANewBucket(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.verifyBucket()
+		l.produce(0, "a")
+		l.produce(1, "x")
+		l.point()
+		l.copyOut(0, 0)
+		l.produce(0, "b")
+		l.point()
+		for _, name := range l.names("") {
+			must(t, l.bucket.Delete(t.Context(), name))
+		}
+		if err := l.brokers[2].TakeOver(t.Context(), false); !errors.Is(err, tier.ErrWrongBucket) || !strings.Contains(err.Error(), "--new-bucket") {
+			t.Errorf("a take-over of what may be a file system that is not mounted: %v", err)
+		}
+		if err := l.term.writePoint(t.Context()); err == nil || len(l.names("")) > 0 {
+			t.Errorf("%v, and the bucket has %v", err, l.names(""))
+		}
+		must(t, l.brokers[2].TakeOver(t.Context(), true))
+		l.wantRestored(l.settledPoint(), "ab|x")
+	})
+}
+
+// The real cluster has gone on, and its cleanup has deleted what the drill's keys name.
+func TestADrillThatTakesOverLateCopiesAgain(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(1, "x")
+		l.copyOut(1, 0)
+		l.produce(0, "a")
+		l.copyOut(0, 0)
+		l.point()
+		chosen, err := Choose(t.Context(), l.bucket, Selection{})
+		must(t, err)
+		s, _, err := chosen.Restoration(Drill, time.Now())
+		must(t, err)
+		drill := l.clone(s.KVs)
+		drill.produce(0, "a", "d")
+		drill.produce(1, "x")
+		drill.apply()
+
+		l.produce(0, "b")
+		must(t, l.log(0).SetLogStartOffset(1))
+		l.copyOut(0, 1)
+		l.age()
+		l.cleanUp()
+
+		must(t, drill.brokers[1].TakeOver(t.Context(), false))
+		drill.wantRestored(drill.settledPoint(), "ad|x")
+		if key := drill.Image().Tier(labTopic, 1); key.End != 1 {
+			t.Errorf("the partition whose objects are there has the key %+v", key)
+		}
+	})
+}
+
+func TestATakeOverUsesNoEarlierBundle(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(0, "a")
+		first := l.point()
+		l.produce(0, "b")
+		l.point()
+		must(t, l.bucket.Delete(t.Context(), bundlesFolder(labCluster)+first.Bundles[0].name()))
+		must(t, l.brokers[1].TakeOver(t.Context(), false))
+		l.wantRestored(l.point(), "ab|")
+	})
+}
+
+func TestAPartitionThatHasLostAnObjectIsCopiedAgain(t *testing.T) {
+	for name, damage := range map[string]func(l *lab, older, newest string) error{
+		"an older object is missing":   func(l *lab, older, _ string) error { return l.bucket.Delete(l.t.Context(), older) },
+		"an older object is cut off":   func(l *lab, older, _ string) error { return putChecked(l.t.Context(), l.bucket, older, []byte("x")) },
+		"the newest object is missing": func(l *lab, _, newest string) error { return l.bucket.Delete(l.t.Context(), newest) },
+		"the newest object is damaged": func(l *lab, _, newest string) error {
+			o, err := remote.Stat(l.t.Context(), l.bucket, newest)
+			return errors.Join(err, putChecked(l.t.Context(), l.bucket, newest, make([]byte, o.Size)))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				l.produce(0, "a")
+				older := l.copyOut(0, 0)
+				l.produce(0, "b")
+				newest := l.copyOut(0, 0)
+				l.point()
+				must(t, damage(l, older, newest))
+				must(t, l.term.verifyKeys(t.Context()))
+				l.wantRestored(l.settledPoint(), "ab|")
+			})
+		})
+	}
+}
+
+func TestAKeyStaysIfTheDisksCannotReplaceItOrTheBucketIsWrong(t *testing.T) {
+	for name, prepare := range map[string]func(*lab){
+		"tiered": func(l *lab) {
+			key := *l.Image().Tier(labTopic, 0)
+			key.Tiered = true
+			l.commit(metadata.PutTier(metadata.PartitionID{Topic: labTopic}, key, 0).Op)
+		},
+		"not mounted": func(l *lab) { l.term.o.Verify = func(context.Context) error { return tier.ErrWrongBucket } },
+		"failing":     func(l *lab) { l.term.o.Bucket = remote.NewFolder(vfs.NewMem(), "/missing") },
+	} {
+		inLab(t, func(t *testing.T, l *lab) {
+			l.produce(0, "a")
+			must(t, l.bucket.Delete(t.Context(), l.copyOut(0, 0)))
+			prepare(l)
+			if err := l.term.verifyKeys(t.Context()); (err == nil) != (name == "tiered") || l.Image().Tier(labTopic, 0).End != 1 {
+				t.Errorf("%s: %v, key %+v", name, err, l.Image().Tier(labTopic, 0))
+			}
+		})
+	}
+}

@@ -73,3 +73,25 @@ func ReadSurvived(kvs []KV) (map[PartitionID]bool, error) {
 	}
 	return survived, nil
 }
+
+// TieredSince returns the topics that have a tiered partition in later metadata but not in a backup, and the writes that give the
+// backup these topics with their settings, partitions and tier keys.
+func TieredSince(backup, later *Image) (topics []string, ops []Op) {
+	for _, t := range later.Topics() {
+		since := false
+		for n := range int32(len(t.Partitions)) {
+			since = since || later.Tier(t.ID, n).IsTiered() && !backup.Tier(t.ID, n).IsTiered()
+		}
+		if !since {
+			continue
+		}
+		topics, ops = append(topics, t.Name), append(ops, putTopic(t, int32(len(t.Partitions)), t.Configs, Unchecked).Op)
+		for n, p := range t.Partitions {
+			ops = append(ops, putPart(t.ID, int32(n), p, Unchecked).Op)
+			if key := later.Tier(t.ID, int32(n)); key != nil {
+				ops = append(ops, PutTier(PartitionID{t.ID, int32(n)}, *key, Unchecked).Op)
+			}
+		}
+	}
+	return topics, ops
+}

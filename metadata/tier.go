@@ -9,8 +9,9 @@ import (
 
 const prefixTier = "tier/"
 
-// Tier is the tier key of a partition: it says which of the partition's records are in the bucket. Only the leader changes it
-// (AlterTier). The key outlives its topic, so that the cleanup of the bucket knows which folders belong to deleted topics.
+// Tier is the tier key of a partition: it says which of the partition's records are in the bucket. The leader changes it
+// (AlterTier), and the backup coordinator empties the key of a backed-up partition that has lost an object. The key outlives its
+// topic, so that the cleanup of the bucket knows which folders belong to deleted topics.
 type Tier struct {
 	// Folder is the topic id under which the objects are stored. It differs from the id of a topic that was undeleted.
 	Folder ID `json:"-"`

@@ -23,6 +23,8 @@ type Restored struct {
 	Brokers []int32
 	// SetAside is the directory that now has the controller's previous metadata, or "" if there was none.
 	SetAside string
+	// Tiered are the topics that were taken from the newest restore point, because they became tiered after the backup.
+	Tiered []string
 }
 
 // RestoreMetadata restores the metadata of a stopped cluster from path, which can be anything that
@@ -47,8 +49,12 @@ func restore(ctx context.Context, v *config.Values, brokers []int32, from origin
 	}
 	defer dirs.Release()
 	s := from.snapshot
+	var tiered []string
 	if from.source.Point == "" { // a controller's own directory is read only while it is locked
 		if s, err = ReadMetadataAt(v, from.path); err != nil {
+			return Restored{}, err
+		}
+		if s, tiered, err = withTieredSince(ctx, v, s); err != nil {
 			return Restored{}, err
 		}
 	}
@@ -59,7 +65,7 @@ func restore(ctx context.Context, v *config.Values, brokers []int32, from origin
 	if err != nil {
 		return Restored{}, err
 	}
-	done := Restored{Brokers: r.Brokers}
+	done := Restored{Brokers: r.Brokers, Tiered: tiered}
 	if q.external {
 		return done, withStore(ctx, v, q, func(store metadata.Store) error { return restoreExternal(ctx, store, ops) })
 	}

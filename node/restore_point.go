@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
+	snapshot "github.com/gregor-broker/gregor/metadata/backup"
 	"github.com/gregor-broker/gregor/node/internal/backup"
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/web/registry/rest"
@@ -52,6 +53,22 @@ func RestoreFromPoint(ctx context.Context, v *config.Values, point *RestorePoint
 		return Restored{}, err
 	}
 	return restore(ctx, v, brokers, origin{name: "the restore point", source: source, snapshot: s})
+}
+
+// withTieredSince adds to the metadata of a file what only the bucket knows.
+func withTieredSince(ctx context.Context, v *config.Values, s snapshot.Snapshot) (_ snapshot.Snapshot, topics []string, _ error) {
+	if !v.HasBucket() {
+		return s, nil, nil
+	}
+	bucket, err := bucketOfRestore(v)
+	if err == nil {
+		s, topics, err = backup.WithTieredSince(ctx, bucket, s)
+	}
+	if err != nil {
+		err = fmt.Errorf("cannot look in the bucket for topics that became tiered after the backup; to restore without their older records, "+
+			"add --override remote.storage.url= --override remote.backup.enable=false: %w", err)
+	}
+	return s, topics, err
 }
 
 func bucketOfRestore(v *config.Values) (remote.Store, error) {

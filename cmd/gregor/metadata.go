@@ -68,7 +68,7 @@ func readingCommandWith(use, short string, run func(*cobra.Command, backup.Snaps
 		if isBucket(from) {
 			return inBucket(cmd, from, flags)
 		}
-		if err := onlyForBuckets(cmd); err != nil {
+		if err := onlyForBuckets(cmd, from); err != nil {
 			return err
 		}
 		var s backup.Snapshot
@@ -138,7 +138,7 @@ func newMetadataRestore() *cobra.Command {
 			if isBucket(from) {
 				return bucket.run(cmd, v, from, brokers)
 			}
-			if err := onlyForBuckets(cmd); err != nil {
+			if err := onlyForBuckets(cmd, from); err != nil {
 				return node.Restored{}, err
 			}
 			return node.RestoreMetadata(cmd.Context(), v, from, brokers)
@@ -171,8 +171,15 @@ func restoringCommand(use, short string, restore func(*cobra.Command, *config.Va
 		if done.SetAside != "" {
 			fmt.Fprintln(cmd.OutOrStdout(), "The previous metadata is in", done.SetAside)
 		}
+		if err == nil && len(done.Tiered) > 0 {
+			fmt.Fprintf(cmd.OutOrStdout(), "These topics became tiered after the backup, and are as in the newest restore point: %q\n", done.Tiered)
+		}
 		if err == nil {
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), afterRestore, done.Brokers)
+			next := afterRestore
+			if drill, _ := cmd.Flags().GetBool("drill"); drill { // start-over has no such flag
+				next = afterDrill
+			}
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), next, done.Brokers)
 		}
 		return err
 	})

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -28,8 +30,11 @@ func (f *pointFlags) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.at, "at", "", "use the last restore point up to this time, such as 2026-12-24T17:30:00Z")
 }
 
-// onlyForBuckets rejects flags that mean nothing for a file.
-func onlyForBuckets(cmd *cobra.Command) error {
+// onlyForBuckets rejects flags that mean nothing for a file, and the directory of a bucket in the place of its URL.
+func onlyForBuckets(cmd *cobra.Command, from string) error {
+	if points, _ := fs.Glob(os.DirFS(from), "*/points"); len(points) > 0 { // the pattern is valid
+		return fmt.Errorf("%s is the directory of a bucket: give its URL, which is file:// and the absolute path", from)
+	}
 	for _, name := range []string{"cluster", "at", "drill", "take-over"} {
 		if cmd.Flags().Changed(name) {
 			return fmt.Errorf("--%s needs the URL of a bucket in --from", name)
@@ -40,7 +45,7 @@ func onlyForBuckets(cmd *cobra.Command) error {
 
 func (f *pointFlags) choose(cmd *cobra.Command, url string) (*node.RestorePoint, remote.Store, error) {
 	var at time.Time
-	if f.at != "" {
+	if cmd.Flags().Changed("at") {
 		var err error
 		if at, err = time.Parse(time.RFC3339, f.at); err != nil {
 			return nil, nil, fmt.Errorf("--at %q is not a time with a zone, such as 2026-12-24T17:30:00Z or 2026-12-24T18:30:00+01:00", f.at)
@@ -86,15 +91,20 @@ func printBucketStatus(cmd *cobra.Command, url string, flags pointFlags) error {
 	return nil
 }
 
+const withoutRecords = "warning: no broker had remote.backup.enable=true, so the restore point has records only of tiered topics."
+
 // shownBehind limits the partitions that a summary names. gregor tier ls has all.
 const shownBehind = 10
 
 func printPoint(w io.Writer, p *node.RestorePoint) error {
 	records := "of all topics"
+	if leftOut := p.LeftOut(); len(leftOut) > 0 {
+		records += fmt.Sprintf(", except those that remote.log.copy.disable=true keeps out of the bucket: %q", leftOut)
+	}
 	if !p.Records {
 		records = "only the copied part of tiered topics, because remote.backup.enable was not set"
 	}
-	fmt.Fprintf(w, "restore points\t%d, from %s to %s\n", len(p.All), timeOfPoint(p.All[0].Time), timeOfPoint(p.All[len(p.All)-1].Time))
+	fmt.Fprintf(w, "restore points\t%d, from %s to %s\n", len(p.All), timeOfPoint(p.Oldest), timeOfPoint(p.Newest))
 	_, err := fmt.Fprintf(w, "restore point\t%s (%s)\nrecords\t%s\n", timeOfPoint(p.Time), p.Name, records)
 	behind := p.Behind()
 	for _, line := range behind[:min(len(behind), shownBehind)] {
@@ -138,6 +148,18 @@ func (f *bucketRestore) run(cmd *cobra.Command, v *config.Values, url string, br
 	}
 	w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
 	err = errors.Join(printPoint(w, point), w.Flush())
-	fmt.Fprintln(cmd.OutOrStdout(), "When the brokers start, they load their records from the bucket. Their logs show the progress.")
+	if point.Records {
+		fmt.Fprintln(cmd.OutOrStdout(), "When the brokers start, they load their records from the bucket. Their logs show the progress.")
+	} else {
+		fmt.Fprintln(cmd.ErrOrStderr(), withoutRecords+" The others stay offline unless their logs survived; --at selects an earlier restore point.")
+	}
+	if f.at != "" {
+		fmt.Fprintln(cmd.OutOrStdout(), "A broker keeps the logs that it has, with all that was written or deleted since. To go back in time, use empty log directories.")
+	}
 	return done, err
 }
+
+const afterDrill = `Restored the metadata for a drill, which never writes to the bucket. Leave the real cluster as it is. Next:
+  1. Start this node first, and the drill's other controllers with controller.quorum.auto.join.enable=true.
+  2. Start the drill's brokers. None serves before these have started: %v
+`

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -60,10 +61,16 @@ func newTierList() *cobra.Command {
 	return pointCommand("ls", "List the offsets that the bucket has of each partition", func(cmd *cobra.Command, p *node.RestorePoint, _ remote.Store, topic string) error {
 		w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w, "TOPIC\tPARTITION\tKIND\tSTART\tCOPIED\tEND\tCOPIED BYTES\tBEHIND")
+		leftOut := p.LeftOut()
 		for _, c := range p.Contents(topic) {
 			kind := "backed up"
-			if c.Tiered {
+			switch out := slices.Contains(leftOut, c.Topic); {
+			case c.Tiered && out:
+				kind = "tiered, new records left out"
+			case c.Tiered:
 				kind = "tiered"
+			case out:
+				kind = "left out"
 			}
 			fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%d\t%d\t%s\n", quotedIfOdd(c.Topic), c.Partition, kind, c.Start, c.Copied, c.End, c.Bytes, quotedIfOdd(cmp.Or(c.Behind, "-")))
 		}
@@ -78,11 +85,19 @@ func newTierCheck() *cobra.Command {
 		for _, line := range findings {
 			fmt.Fprintln(cmd.OutOrStdout(), quotedIfOdd(line))
 		}
+		for _, c := range p.Contents(topic) {
+			if c.Behind != "" {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", quotedIfOdd(fmt.Sprintf("%s-%d ends at offset %d: %s", c.Topic, c.Partition, c.End, c.Behind)))
+			}
+		}
+		if !p.Records {
+			fmt.Fprintln(cmd.ErrOrStderr(), withoutRecords)
+		}
 		switch {
 		case err != nil:
 			return err
 		case len(findings) > 0:
-			return errors.New("the bucket lacks records")
+			return errors.New("the bucket lacks records; after gregor tier take-over, a running cluster copies the missing records of backed-up topics again")
 		}
 		_, err = fmt.Fprintf(cmd.OutOrStdout(), "Nothing is missing or damaged in %d partitions.\n", len(p.Contents(topic)))
 		return err
@@ -95,11 +110,15 @@ const takeOverTimeout = time.Minute
 
 func newTierTakeOver() *cobra.Command {
 	var address, properties string
+	var newBucket bool
 	cmd := &cobra.Command{
 		Use: "take-over", Short: "Make a running cluster the one that writes to its bucket", Args: cobra.NoArgs,
 		Long: `The cluster continues after the newest restore point in the bucket, whichever
 cluster wrote it. Any other cluster then stops writing to the bucket. A drill
-becomes an ordinary cluster.`,
+becomes an ordinary cluster. The cluster first verifies its objects, and copies
+each backed-up partition again of which the bucket lacks one.
+
+After the loss of the bucket, --new-bucket starts the backup in an empty one.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			props, err := newSession().LoadWithLogin(properties)
 			if err != nil {
@@ -114,7 +133,11 @@ becomes an ordinary cluster.`,
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), takeOverTimeout)
 			defer cancel()
-			if err := web.Do(ctx, http.MethodPost, "/tier/take-over", nil, nil); err != nil {
+			path := "/tier/take-over"
+			if newBucket {
+				path += "?new-bucket=true"
+			}
+			if err := web.Do(ctx, http.MethodPost, path, nil, nil); err != nil {
 				return fmt.Errorf("the broker at %s (--http): %s", web.Host(), quotedIfOdd(err.Error()))
 			}
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), "The cluster takes the bucket over with its next restore point.")
@@ -122,6 +145,7 @@ becomes an ordinary cluster.`,
 		},
 	}
 	cmd.Flags().StringVar(&address, "http", "localhost:9644", "the http.address of a broker, as host:port or URL")
+	cmd.Flags().BoolVar(&newBucket, "new-bucket", false, "accept a bucket that the cluster has never written to, because the former one is lost")
 	cmd.Flags().StringVar(&properties, "config", "", "a file with Kafka client properties, whose sasl.jaas.config has your credentials")
 	return cmd
 }

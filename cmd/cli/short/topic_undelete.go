@@ -68,6 +68,8 @@ func (f *flags) undelete(cmd *cobra.Command, address string, req map[string]stri
 		Partitions int       `json:"partitions"`
 		Time       time.Time `json:"restorePointTime"`
 		Behind     []string  `json:"behind,omitempty"`
+		// RetentionMs is the former retention.ms, if the new topic has -1 in its place.
+		RetentionMs *int64 `json:"retentionMs,omitempty"`
 	}
 	if err := web.Do(ctx, http.MethodPost, "/tier/undelete", req, &done); err != nil {
 		return fmt.Errorf("the broker at %s (--http): %s", web.Host(), plain(err.Error()))
@@ -79,5 +81,10 @@ func (f *flags) undelete(cmd *cobra.Command, address string, req map[string]stri
 		fmt.Fprintln(f.session.Err, "warning:", plain(line))
 	}
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "Created %s from the restore point of %s.\n", plain(done.Topic), done.Time.UTC().Format(time.RFC3339))
+	if err == nil && done.RetentionMs != nil {
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "The topic has retention.ms=-1, so that its old records do not expire at once. To resume retention, run:\n"+
+			"  gregor kafka-configs --bootstrap-server HOST:PORT --alter --entity-type topics --entity-name %s --add-config retention.ms=%d\n",
+			plain(done.Topic), *done.RetentionMs)
+	}
 	return err
 }

@@ -87,22 +87,23 @@ func (r *Restorer) BuildLogs(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("restore from remote.storage.url: %w", err)
 	}
-	r.warnOfLongerLogs()
+	r.warnOfLaterLogs()
 	return nil
 }
 
-// warnOfLongerLogs names the logs that keep a later state than the restore point. The controller notices such a log only if another
-// replica of the same partition was built.
-func (r *Restorer) warnOfLongerLogs() {
-	var longer []string
+// warnOfLaterLogs names the logs that keep a later state than the restore point: they have got new records, or deleted old ones. The
+// controller notices such a log only if another replica of the same partition was built.
+func (r *Restorer) warnOfLaterLogs() {
+	var later []string
 	for _, l := range r.o.Logs.Logs() {
-		if c, found := r.cuts[idOf(l)]; found && l.LogEndOffset() > c.End {
-			longer = append(longer, l.TopicPartition().String())
+		c, found := r.cuts[idOf(l)]
+		if found && (l.LogEndOffset() > c.End || l.LogStartOffset() > r.point.newReading(c, nil).Start) {
+			later = append(later, l.TopicPartition().String())
 		}
 	}
-	if len(longer) > 0 {
-		r.o.Log.Warn().Int("partitions", len(longer)).Strs("first", longer[:min(len(longer), 5)]).
-			Msg("this broker keeps logs that end after the restore point; for the exact state of the restore point, restore on empty directories")
+	if len(later) > 0 {
+		r.o.Log.Warn().Int("partitions", len(later)).Strs("first", later[:min(len(later), 5)]).
+			Msg("this broker keeps logs that begin or end later than in the restore point; for the exact state of the restore point, restore on empty directories")
 	}
 }
 
@@ -121,7 +122,7 @@ func (p *Point) buildAll(ctx context.Context, bucket *patientStore, builds map[*
 	var telling sync.WaitGroup
 	telling.Go(func() {
 		for ok := true; ok; ok = retry.Sleep(during, progressInterval) == nil {
-			bucket.log.Info().Func(progress).Int64("bytes_at_least", size).Msg("building logs from the bucket")
+			bucket.log.Info().Func(progress).Int64("bytes_at_least", max(size, bucket.loaded.Load())).Msg("building logs from the bucket")
 		}
 	})
 	err := p.readRecords(ctx, bucket, readings, func(r *reading) error {

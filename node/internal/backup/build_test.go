@@ -194,6 +194,13 @@ func TestABrokerNamesTheLogsThatAreNewerThanTheRestorePoint(t *testing.T) {
 				t.Errorf("the restore point %d logs %q", numberOf(p.Name), logged.String())
 			}
 		}
+		must(t, logs.Logs()[0].SetLogStartOffset(1))
+		var logged strings.Builder
+		r := l.restorer(newer, logs)
+		r.o.Log = zerolog.New(&logged)
+		if must(t, r.BuildLogs(t.Context())); !strings.Contains(logged.String(), `"first":["t-0"]`) {
+			t.Errorf("with a log that has deleted records, the restore logs %q", logged.String())
+		}
 	})
 }
 

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication/tier/object"
@@ -34,6 +35,16 @@ func (p *Point) Contents(topic string) (contents []Content) {
 		contents = append(contents, content)
 	}
 	return contents
+}
+
+// LeftOut returns the topics that have remote.log.copy.disable=true. The restore point has only their tiered records.
+func (p *Point) LeftOut() (topics []string) {
+	for _, t := range p.image.Topics() {
+		if strings.EqualFold(strings.TrimSpace(t.Configs["remote.log.copy.disable"]), "true") {
+			topics = append(topics, t.Name)
+		}
+	}
+	return topics
 }
 
 func (p *Point) cutsOf(topic string) (cuts []Cut) {

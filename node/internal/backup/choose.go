@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -24,15 +25,15 @@ const (
 type Selection struct {
 	// Cluster may be empty if the bucket has only one cluster.
 	Cluster string
-	// At excludes the restore points that were stored later. The zero time excludes none.
+	// At excludes the restore points that were taken later. The zero time excludes none.
 	At time.Time
 }
 
 // Chosen is the restore point that a Selection selects.
 type Chosen struct {
 	*Point
-	// Time is when the restore point was stored.
-	Time time.Time
+	// Time is when the restore point was taken. Oldest and Newest are the times of the cluster's first and last readable ones.
+	Time, Oldest, Newest time.Time
 	// All has all restore points of the cluster, the oldest first.
 	All []Listed
 }
@@ -51,32 +52,74 @@ func Choose(ctx context.Context, store remote.Store, s Selection) (*Chosen, erro
 	if len(all) == 0 {
 		return nil, fmt.Errorf("the bucket has no restore point of the cluster %q", cluster)
 	}
-	var newest *Chosen
-	for _, listed := range slices.Backward(all) {
-		if !s.At.IsZero() && listed.storedAfter(s.At) {
-			continue
+	c := &Chosen{All: all}
+	oldest, _, err := firstReadable(ctx, store, cluster, slices.All(all))
+	if err != nil {
+		return nil, err
+	}
+	newest, last, err := firstReadable(ctx, store, cluster, slices.Backward(all))
+	if err != nil {
+		return nil, err
+	}
+	c.Point, c.Oldest, c.Newest = newest, oldest.taken(), newest.taken()
+	if s.At.IsZero() && last < len(all)-1 {
+		return nil, fmt.Errorf("the restore point %s is %w; --at %s selects the one before it", all[last+1].Name, errDamaged, formatTime(c.Newest))
+	}
+	if !s.At.IsZero() {
+		if c.Point, last, err = lastUpTo(ctx, store, cluster, all, s.At); err != nil {
+			return nil, err
 		}
-		if newest != nil && newest.Time.Sub(listed.Time) > lookBack {
+		if c.Point == nil {
+			return nil, fmt.Errorf("the oldest restore point is of %s", formatTime(c.Oldest))
+		}
+	}
+	if len(c.Behind()) > 0 {
+		c.Point = c.completeOrSelf(ctx, store, all[:last])
+	}
+	c.Time = c.taken()
+	return c, nil
+}
+
+// completeOrSelf returns a slightly older restore point that has no partition behind, or p if there is none.
+func (p *Point) completeOrSelf(ctx context.Context, store remote.Store, earlier []Listed) *Point {
+	for _, listed := range slices.Backward(earlier) {
+		older, err := listed.read(ctx, store, p.image.ClusterID)
+		if err != nil || p.taken().Sub(older.taken()) > lookBack || older.Records != p.Records || !p.descendsFrom(older) {
 			break
 		}
-		p, err := readPoint(ctx, store, cluster, listed.Name)
-		switch {
-		case err != nil && newest == nil:
-			return nil, fmt.Errorf("the restore point of %s cannot be read; --at selects an earlier one: %w", formatTime(listed.Time), err)
-		case err != nil:
-			return newest, nil // an older restore point is only an alternative
-		case newest != nil && (p.Records != newest.Records || !newest.descendsFrom(p)):
-			return newest, nil
-		case len(p.Behind()) == 0:
-			return &Chosen{p, listed.Time, all}, nil
-		case newest == nil:
-			newest = &Chosen{p, listed.Time, all}
+		if len(older.Behind()) == 0 {
+			return older
 		}
 	}
-	if newest == nil {
-		return nil, fmt.Errorf("the oldest restore point is of %s", formatTime(all[0].Time))
+	return p
+}
+
+// firstReadable returns the first restore point that is neither damaged nor just deleted, and its index. There must be one to try.
+func firstReadable(ctx context.Context, store remote.Store, cluster string, listed iter.Seq2[int, Listed]) (p *Point, index int, err error) {
+	for i, l := range listed {
+		if p, err = l.read(ctx, store, cluster); !isDamage(err) {
+			return p, i, err
+		}
 	}
-	return newest, nil
+	return nil, 0, err
+}
+
+// lastUpTo returns the last readable restore point up to a time and its index, or nil. It compares in seconds, because times
+// are shown in seconds.
+func lastUpTo(ctx context.Context, store remote.Store, cluster string, listed []Listed, at time.Time) (found *Point, index int, _ error) {
+	for from, to := 0, len(listed); from < to; {
+		middle := (from + to) / 2
+		p, i, err := firstReadable(ctx, store, cluster, slices.All(listed[middle:to]))
+		switch {
+		case err != nil && !isDamage(err):
+			return nil, 0, err
+		case err != nil || p.taken().Truncate(time.Second).After(at):
+			to = middle
+		default:
+			found, index, from = p, middle+i, middle+i+1
+		}
+	}
+	return found, index, nil
 }
 
 // descendsFrom is false for an earlier restore point from before the last restore, which may belong to an abandoned past.
@@ -126,7 +169,7 @@ func (c *Chosen) Restoration(claim Claim, now time.Time) (snapshot.Snapshot, met
 	s := continuedAfter(metadata.BackupState{Newest: c.Name, TakenMs: c.TakenMs, Behind: len(c.Behind())}, numberOf(newest.Name))
 	s.Drill, s.TakeOver = claim == Drill, claim == Seize
 	kvs := withValues(c.Metadata.KVs, map[string][]byte{metadata.BackupKey: s.Put().Then[0].Value})
-	source := metadata.RestoreSource{Point: c.Name, Newest: newest.Name, ElapsedMs: age.Milliseconds()}
+	source := metadata.RestoreSource{Point: c.Name, Newest: newest.Name, ElapsedMs: max(age, now.Sub(c.Newest)).Milliseconds()}
 	return snapshot.Snapshot{KVs: kvs, Revision: c.Metadata.Revision}, source, nil
 }
 

@@ -58,6 +58,7 @@ func newCluster(t *testing.T, bucket *remote.Memory) *cluster {
 		"remote.storage.url=" + url, "remote.backup.enable=true", "remote.backup.interval.ms=200", "remote.backup.hold.ms=30000",
 		"remote.log.manager.task.interval.ms=100", "log.cleaner.backoff.ms=100", "log.retention.check.interval.ms=100",
 		"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "group.initial.rebalance.delay.ms=0",
+		"share.coordinator.state.topic.num.partitions=1",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
 		"http.address=127.0.0.1:0", "schema.registry.address=127.0.0.1:0", "log.dir.min.free.bytes=0", "log.dir.high.percent=100",
 	}
@@ -343,16 +344,9 @@ func TestATieredTopicIsRestoredWithoutItsDownload(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, remote.NewMemory())
 	c.start()
-	ctx, cl := c.deadline(), c.client()
-	tiered := map[string]*string{"remote.storage.enable": new("true"), "segment.ms": new("100"), "local.retention.ms": new("100")}
-	c.eventually("create the topic", func() error {
-		_, err := kadm.NewClient(cl).CreateTopic(ctx, 1, 3, tiered, "cold")
-		return err
-	})
-	// The timestamps make each of the first records begin a segment.
-	for _, age := range []time.Duration{3 * time.Hour, 2 * time.Hour, 0} {
-		must(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "cold", Value: []byte("v"), Timestamp: time.Now().Add(-age)}).FirstErr())
-	}
+	ctx := c.deadline()
+	c.createTopic("cold", map[string]*string{"remote.storage.enable": new("true"), "segment.ms": new("100"), "local.retention.ms": new("100")})
+	c.writeSegments("cold")
 	c.awaitPoint("the objects", func(contents map[string]backup.Content) bool {
 		return contents["cold-0"].Tiered && contents["cold-0"].Copied >= 2 && contents["cold-0"].End == 3
 	})
@@ -372,16 +366,7 @@ func TestATieredTopicIsRestoredWithoutItsDownload(t *testing.T) {
 	_, err = c.web(http.MethodPost, "http://"+c.nodes[0].HTTPAddr()+"/tier/undelete", `{"topic":"cold"}`)
 	must(t, err)
 	// The undeleted topic may have the last record of the first reading, so this one stops by count.
-	reader := c.client(kgo.ConsumeTopics("cold"))
-	for next := int64(0); next < 3; {
-		fetches := reader.PollRecords(ctx, 1)
-		must(t, fetches.Err())
-		for _, r := range fetches.Records() {
-			if next++; r.Offset != next-1 {
-				t.Fatalf("the undeleted topic has the offset %d in place of %d", r.Offset, next-1)
-			}
-		}
-	}
+	c.wantFirstOffsets("cold", 3)
 }
 
 func TestADeletedTopicComesBackWithoutItsOpenTransaction(t *testing.T) {

@@ -338,3 +338,33 @@ func TestRecordsAreBackedUpWhileAnyBrokerHasTheSetting(t *testing.T) {
 		}
 	})
 }
+
+func TestACopyOfTheBucketHasTheSameTimes(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		var points []*Point
+		for range 7 {
+			points = append(points, l.point())
+		}
+		time.Sleep(time.Hour)
+		copied, damaged := remote.NewMemory(), map[int]bool{0: true, 3: true, 4: true, 6: true}
+		for i, p := range points {
+			data, err := p.encode()
+			if must(t, err); damaged[i] {
+				data = data[:10]
+			}
+			must(t, putChecked(t.Context(), copied, pointsFolder(labCluster)+p.Name, data))
+		}
+		for at, want := range map[int]int{1: 1, 2: 2, 3: 2, 4: 2, 5: 5, 6: 5} {
+			chosen, err := Choose(t.Context(), copied, Selection{At: points[at].taken()})
+			if must(t, err); chosen.Name != points[want].Name || !chosen.Time.Equal(points[want].taken()) {
+				t.Errorf("the time of the restore point %d selects %s of %v", at+1, chosen.Name, chosen.Time)
+			}
+			if _, source, err := chosen.Restoration(Drill, time.Now()); err != nil || source.ElapsedMs < time.Hour.Milliseconds() {
+				t.Errorf("the gap in the offsets would count %d ms, %v", source.ElapsedMs, err)
+			}
+		}
+		if _, err := Choose(t.Context(), copied, Selection{}); !errors.Is(err, errDamaged) || !strings.Contains(err.Error(), "--at "+formatTime(points[5].taken())) {
+			t.Errorf("the newest restore point is damaged: %v", err)
+		}
+	})
+}

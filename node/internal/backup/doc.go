@@ -24,5 +24,6 @@
 // offsets that the lost cluster may have used (skip.go). To the rest of the broker this looks like a power cut, so groups,
 // transactions and schemas recover with no code of their own.
 //
-// undelete.go restores one topic in a running cluster. cleanup.go has the only code that deletes from the bucket.
+// undelete.go restores one topic in a running cluster. cleanup.go has the only code that deletes from the bucket, and
+// verify.go finds the objects that the bucket has lost. tiered_since.go completes metadata that is restored from a file.
 package backup

@@ -76,6 +76,8 @@ func openLogs(t *testing.T, disk vfs.FS, id int32) *storage.Manager {
 	return logs
 }
 
+func accept(context.Context) error { return nil }
+
 func newLab(t *testing.T, bucket remote.Store) *lab {
 	l := &lab{t: t, store: memstore.New(), bucket: remote.NewFaulty(bucket), brokers: map[int32]*labBroker{}, applied: metadata.Empty()}
 	l.config = Values(t, "remote.storage.url=memory://lab", "remote.backup.enable=true")
@@ -85,7 +87,7 @@ func newLab(t *testing.T, bucket remote.Store) *lab {
 		partitions := replication.New(replication.Options{Logs: logs, NodeID: id, Config: l.config, Now: time.Now, Log: zerolog.Nop()})
 		t.Cleanup(partitions.Close)
 		s := New(Options{
-			NodeID: id, Config: l.config, Bucket: l.bucket, Verify: func(context.Context) error { return nil }, Metadata: l.store, Cluster: l,
+			NodeID: id, Config: l.config, Bucket: l.bucket, Verify: accept, Mark: accept, Metadata: l.store, Cluster: l,
 			Partitions: partitions, Calls: rpc.New(id, l.send), Now: time.Now, Log: zerolog.Nop(),
 		})
 		go s.writeBundles(t.Context())

@@ -37,12 +37,9 @@ func numberOf(name string) int64 {
 // Listed is a restore point as the bucket lists it.
 type Listed struct {
 	Name string
-	// Time is when the restore point was stored, by the store's clock.
+	// Time is when the restore point was stored, by the store's clock. In a copy of a bucket, that is the time of the copy.
 	Time time.Time
 }
-
-// storedAfter compares in seconds, because times are shown in seconds.
-func (p Listed) storedAfter(t time.Time) bool { return p.Time.Truncate(time.Second).After(t) }
 
 // listPoints returns the restore points from a number on, the oldest first. It leaves out files with other names.
 func listPoints(ctx context.Context, store remote.Store, cluster string, from int64) (points []Listed, _ error) {

@@ -71,11 +71,12 @@ func readState(ctx context.Context, store metadata.Store) (metadata.BackupState,
 // TakeOver makes the cluster continue after the newest restore point in the bucket. It ends a drill, and makes any other cluster
 // that writes to the bucket stop. newBucket confirms that a bucket which the cluster has never written to replaces the former one.
 func (s *Service) TakeOver(ctx context.Context, newBucket bool) error {
-	prepare := s.o.Verify
-	if newBucket {
-		prepare = s.o.Mark
+	if !newBucket {
+		if err := s.o.Verify(ctx); err != nil {
+			return err
+		}
 	}
-	if err := prepare(ctx); err != nil {
+	if err := s.o.Mark(ctx); err != nil { // this also tells the operator of credentials that may only read
 		return err
 	}
 	for {

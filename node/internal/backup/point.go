@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -46,6 +47,8 @@ type Point struct {
 	// Metadata has the tier keys that go with the cuts, which may be older than the rest of the metadata.
 	Metadata snapshot.Snapshot `json:"-"`
 	image    *metadata.Image
+	// stored is Listed.Time, if the restore point was found in a listing.
+	stored time.Time
 }
 
 // Cut says which records of a partition a restore point has.
@@ -75,6 +78,15 @@ func (c *Cut) spans(broker int32, number int64) bool {
 
 // Image returns the metadata of a restore point that was read or assembled.
 func (p *Point) Image() *metadata.Image { return p.image }
+
+// taken is the time by which people select the restore point. The store's time is too late in a copy of the bucket, and TakenMs is
+// too late if the coordinator's clock was ahead.
+func (p *Point) taken() time.Time {
+	if taken := time.UnixMilli(p.TakenMs); p.stored.IsZero() || taken.Before(p.stored) {
+		return taken
+	}
+	return p.stored
+}
 
 // Behind describes the partitions that the restore point has in an older state than the others.
 func (p *Point) Behind() []string { return p.behind(p.Cuts) }
@@ -197,6 +209,14 @@ func readPoint(ctx context.Context, store remote.Store, cluster, name string) (*
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return p, nil
+}
+
+func (l Listed) read(ctx context.Context, store remote.Store, cluster string) (*Point, error) {
+	p, err := readPoint(ctx, store, cluster, l.Name)
+	if err == nil {
+		p.stored = l.Time
+	}
+	return p, err
 }
 
 // putChecked stores an object and looks it up again, because a broken store may confirm what it has not stored.

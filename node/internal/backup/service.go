@@ -34,7 +34,7 @@ type Options struct {
 	Bucket remote.Store
 	// Verify returns an error unless the bucket is that of this cluster.
 	Verify func(context.Context) error
-	// Mark makes a new bucket that of this cluster.
+	// Mark writes the object that Verify looks for.
 	Mark       func(context.Context) error
 	Metadata   metadata.Store
 	Cluster    Cluster

@@ -9,6 +9,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/rpc"
 )
@@ -41,6 +42,8 @@ type Undeleted struct {
 	Time       time.Time `json:"restorePointTime"`
 	// Behind describes the partitions that the restore point has in an older state.
 	Behind []string `json:"behind,omitempty"`
+	// RetentionMs is the former retention.ms, if the new topic has -1 in its place.
+	RetentionMs *int64 `json:"retentionMs,omitempty"`
 }
 
 // Undelete creates a topic with the settings and records that a topic had at a restore point. It returns when the topic exists.
@@ -57,7 +60,7 @@ func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted
 	case img.Topic(name) != nil:
 		return nil, fmt.Errorf("the topic %s exists: delete it, or choose another name with --as", name)
 	}
-	p, stored, err := s.findTopic(ctx, img, req)
+	p, err := s.findTopic(ctx, img, req)
 	if err != nil {
 		return nil, err
 	}
@@ -66,6 +69,7 @@ func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted
 	if err != nil {
 		return nil, err
 	}
+	retentionMs := suspendRetention(u.Topic.Configs, s.o.Config.Topic(old.Configs))
 	order := buildOrder{
 		Point: p.Name, Deleted: old.ID, Topic: u.Topic, LeaderEpoch: u.LeaderEpoch - 1,
 		NowMs: s.o.Now().UnixMilli(), ElapsedMs: max(s.o.Now().UnixMilli()-p.TakenMs, 0),
@@ -83,43 +87,41 @@ func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted
 		return nil, errors.New(result.Message)
 	}
 	s.o.Log.Info().Str("topic", name).Str("deleted_topic", req.Topic).Str("restore_point", p.Name).Msg("undeleted a topic")
-	return &Undeleted{Topic: name, Partitions: len(old.Partitions), Time: stored, Behind: p.behind(p.cutsOf(req.Topic))}, nil
+	return &Undeleted{Topic: name, Partitions: len(old.Partitions), Time: p.taken(), Behind: p.behind(p.cutsOf(req.Topic)), RetentionMs: retentionMs}, nil
 }
 
-// findTopic returns the restore point of a request, and when it was stored. It leaves out the restore points that a cleanup may be
-// deleting.
-func (s *Service) findTopic(ctx context.Context, img *metadata.Image, req UndeleteRequest) (found *Point, stored time.Time, _ error) {
+// findTopic returns the restore point of a request. It leaves out the restore points that a cleanup may be deleting.
+func (s *Service) findTopic(ctx context.Context, img *metadata.Image, req UndeleteRequest) (found *Point, _ error) {
 	listed, err := listPoints(ctx, s.o.Bucket, img.ClusterID, 0)
 	if err != nil {
-		return nil, stored, err
+		return nil, err
 	}
 	if oldest, ok := oldestKept(img.Backup(), listed, s.o.Config.Duration("remote.storage.keep.ms")); ok && img.Backup().OwnFrom <= numberOf(oldest) {
 		listed = slices.DeleteFunc(listed, func(p Listed) bool { return p.Name < oldest })
 	}
 	if !req.At.IsZero() {
-		listed = slices.DeleteFunc(listed, func(p Listed) bool { return p.storedAfter(req.At) })
-		listed = listed[max(len(listed)-1, 0):]
+		if found, _, err = lastUpTo(ctx, s.o.Bucket, img.ClusterID, listed, req.At); err == nil && (found == nil || found.image.Topic(req.Topic) == nil) {
+			err = fmt.Errorf("found no restore point of %s with a topic %q", formatTime(req.At), req.Topic)
+		}
+		return found, err
 	}
-	hasTopic := func(i int) bool {
+	lastWith(len(listed), func(i int) bool {
+		var p *Point
+		if err == nil {
+			p, err = listed[i].read(ctx, s.o.Bucket, img.ClusterID)
+		}
 		if err != nil {
 			return true // ends the search
 		}
-		var p *Point
-		if p, err = readPoint(ctx, s.o.Bucket, img.ClusterID, listed[i].Name); err != nil {
-			return true
+		if t := p.image.Topic(req.Topic); t != nil && img.TopicByID(t.ID) == nil {
+			found = p
 		}
-		t := p.image.Topic(req.Topic)
-		if t == nil || req.At.IsZero() && img.TopicByID(t.ID) != nil {
-			return false
-		}
-		found, stored = p, listed[i].Time
-		return true
-	}
-	lastWith(len(listed), hasTopic)
+		return found == p
+	})
 	if err == nil && found == nil {
 		err = fmt.Errorf("found no restore point with a deleted topic %q; if the topic existed only briefly, give a time of its life with --at", req.Topic)
 	}
-	return found, stored, err
+	return found, err
 }
 
 // lastWith looks for the last of n items that has a property, which holds for one range of the items. It goes back in single steps, then
@@ -170,6 +172,20 @@ func planUndeletion(img *metadata.Image, p *Point, old *metadata.Topic, name str
 		return u, fmt.Errorf("the topic %s uses the same tiered records: restore a drill to read their past", user.Name)
 	}
 	return u, nil
+}
+
+// suspendRetention keeps the records from expiring as soon as they are back: they have aged since the restore point. It returns the
+// retention.ms that it has replaced, or nil.
+func suspendRetention(configs map[string]*string, old config.TopicConfig) *int64 {
+	if !old.Delete || old.RetentionMs < 0 {
+		return nil
+	}
+	configs["retention.ms"] = new("-1")
+	if old.RemoteStorage && !old.RemoteCopyDisable { // the local limit would follow the total one
+		localMs, _ := old.EffectiveLocalRetention()
+		configs["local.retention.ms"] = new(fmt.Sprint(localMs))
+	}
+	return &old.RetentionMs
 }
 
 // awaitBuilds has the active brokers build their logs, and returns their epochs. It asks all of them until the last has finished,

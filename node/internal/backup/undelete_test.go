@@ -1,6 +1,9 @@
 package backup
 
-import "testing"
+import (
+	"maps"
+	"testing"
+)
 
 func TestLastWithFindsEveryRangeThatIsRecentOrLongEnough(t *testing.T) {
 	const n = 200
@@ -22,6 +25,23 @@ func TestLastWithFindsEveryRangeThatIsRecentOrLongEnough(t *testing.T) {
 			if found != to-1 || len(asked) > singleSteps+16 {
 				t.Fatalf("the range from %d to %d: found %d with %d calls", from, to, found, len(asked))
 			}
+		}
+	}
+}
+
+func TestTheRecordsOfAnUndeletedTopicDoNotExpire(t *testing.T) {
+	v := Values(t, "remote.storage.url=memory://lab")
+	for _, c := range []struct{ old, want map[string]string }{
+		{nil, map[string]string{"retention.ms": "-1"}},
+		{map[string]string{"cleanup.policy": "compact"}, nil},
+		{map[string]string{"retention.ms": "-1"}, nil},
+		{map[string]string{"retention.ms": "5", "remote.storage.enable": "true"}, map[string]string{"retention.ms": "-1", "local.retention.ms": "5"}},
+	} {
+		changed, old := map[string]*string{}, v.Topic(c.old)
+		former := suspendRetention(changed, old)
+		if !maps.EqualFunc(changed, c.want, func(a *string, b string) bool { return *a == b }) ||
+			(former != nil) != (c.want != nil) || former != nil && *former != old.RetentionMs {
+			t.Errorf("%v: changed %v, the former limit is %v", c.old, changed, former)
 		}
 	}
 }

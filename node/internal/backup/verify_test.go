@@ -50,6 +50,11 @@ func TestABackupBeginsAgainInANewBucket(t *testing.T) {
 		if err := l.term.writePoint(t.Context()); err == nil || len(l.names("")) > 0 {
 			t.Errorf("%v, and the bucket has %v", err, l.names(""))
 		}
+		l.bucket.Fail(remote.Full)
+		if err := l.brokers[2].TakeOver(t.Context(), true); !errors.Is(err, remote.ErrFull) || l.Image().Backup().TakeOver {
+			t.Errorf("a take-over of a bucket that takes no writes: %v", err)
+		}
+		l.bucket.Fail(remote.NoFault)
 		must(t, l.brokers[2].TakeOver(t.Context(), true))
 		l.wantRestored(l.settledPoint(), "ab|x")
 	})

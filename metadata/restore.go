@@ -122,27 +122,48 @@ func RestorationFrom(source RestoreSource, backup []KV, revision int64, node int
 	defaults := map[string]string{}
 	maps.Copy(defaults, img.Config(allBrokers()))
 	defaults[deletionPausedKey] = "true"
-	last := []Op{
+	var last []Op
+	if img.Backup().Drill && slices.ContainsFunc(img.Brokers(), func(b *Broker) bool { return !slices.Contains(brokers, b.ID) }) {
+		// The replicas that are left would commit nothing, not even the batch that ends a restored log.
+		defaults[minISRKey], last = "1", withoutOwnMinISR(img)
+	}
+	last = append(last, []Op{
 		{Key: RestoreKey, Value: encode(r)},
 		putConfig(img, allBrokers(), defaults).Op,
 		// The records of a producer whose id was used before could be dropped as duplicates.
 		{Key: keyProducerIDs, Value: encode(producerRecord{V: 1, Next: max(img.producer.next+restoreMargin, now.UnixMicro())})},
 		ContinueWriteNumbers(img.DecreeCount(), now),
 		{Key: keyCluster, Value: encode(img.cluster.record)},
-	}
+	}...)
 	if l := img.Link(); l != nil && l.State != LinkOwn {
 		// The cluster may have switched since. The source would then delete topics and records that are ours.
 		paused := *l
 		paused.State, paused.Paused, paused.Switch = LinkShadow, true, LinkSwitch{}
 		last = slices.Insert(last, 0, putLink(paused, Unchecked).Op)
 	}
+	replaced := map[string]bool{}
+	for _, op := range last {
+		replaced[op.Key] = true
+	}
 	var ops []Op
 	for _, kv := range backup {
-		if outlivesRestore(kv.Key) && !slices.ContainsFunc(last, func(op Op) bool { return op.Key == kv.Key }) {
+		if outlivesRestore(kv.Key) && !replaced[kv.Key] {
 			ops = append(ops, Op{Key: kv.Key, Value: kv.Value})
 		}
 	}
 	return r, append(ops, last...), nil
+}
+
+// withoutOwnMinISR returns the writes that make all topics use the brokers' min.insync.replicas.
+func withoutOwnMinISR(img *Image) (ops []Op) {
+	for _, t := range img.Topics() {
+		if _, set := t.Configs[minISRKey]; set {
+			configs := maps.Clone(t.Configs)
+			delete(configs, minISRKey)
+			ops = append(ops, putTopic(t, int32(len(t.Partitions)), configs, Unchecked).Op)
+		}
+	}
+	return ops
 }
 
 func brokersOfBackup(backup []KV, img *Image) (ids []int32, err error) {

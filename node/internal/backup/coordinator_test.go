@@ -368,3 +368,31 @@ func TestACopyOfTheBucketHasTheSameTimes(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyADrillOnFewerBrokersLowersMinISR(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		two := map[string]string{"min.insync.replicas": "2"}
+		l.put("configs/brokers/", map[string]any{"configs": two})
+		l.put("topics/t", map[string]any{"id": metadata.FormatID(labTopic), "partitions": 2, "configs": two})
+		l.point()
+		chosen, err := Choose(t.Context(), l.bucket, Selection{})
+		must(t, err)
+		for _, c := range []struct {
+			claim   Claim
+			brokers []int32
+			want    int32
+		}{{Drill, []int32{1}, 1}, {Drill, nil, 2}, {Seize, []int32{1}, 2}} {
+			s, source, err := chosen.Restoration(c.claim, time.Now())
+			must(t, err)
+			_, ops, err := metadata.RestorationFrom(source, s.KVs, s.Revision, 1, c.brokers, time.Now())
+			must(t, err)
+			restored := newLab(t, l.bucket)
+			restored.commit(ops...)
+			img := restored.Image()
+			must(t, restored.config.SetDynamic(img.Config(metadata.ConfigResource{Type: metadata.ConfigBroker}), nil))
+			if got := restored.config.Topic(img.Topic("t").Configs).MinInsyncReplicas; got != c.want {
+				t.Errorf("%+v: the topic has min.insync.replicas=%d", c, got)
+			}
+		}
+	})
+}

@@ -274,24 +274,30 @@ func Kcat() (string, error) {
 	return path, nil
 }
 
-// TieredStorage is a directory with the class NoStorage, which Kafka takes for a tiered storage.
-func TieredStorage() (string, error) {
+// TieredStorage returns the settings of a single Apache Kafka that has its tiered storage in a directory.
+func TieredStorage(dir string) ([]string, error) {
 	javac, err := Need("javac", "a tiered storage for Apache Kafka")
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	libs, err := KafkaJars()
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	program := source("java", "tiered", "NoStorage.java")
+	program := source("java", "tiered", "DirectoryStorage.java")
 	inputs, err := contents(program)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	return Installed("java-tiered", append(inputs, libs), func(dir string) error {
+	classes, err := Installed("java-tiered", append(inputs, libs), func(dir string) error {
 		return Run(dir, javac, "-nowarn", "-cp", libs+"/*", "-d", dir, program)
 	})
+	return []string{
+		"remote.log.storage.system.enable=true", "remote.log.storage.manager.class.path=" + classes + "/",
+		"remote.log.storage.manager.class.name=DirectoryStorage", "rsm.config.dir=" + dir, "remote.log.metadata.manager.listener.name=PLAINTEXT",
+		"rlmm.config.remote.log.metadata.topic.replication.factor=1", "rlmm.config.remote.log.metadata.topic.min.isr=1",
+		"rlmm.config.remote.log.metadata.topic.num.partitions=1",
+	}, err
 }
 
 // JUnitJars is a directory with Apache Kafka's own tests of its clients.

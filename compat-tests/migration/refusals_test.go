@@ -36,13 +36,10 @@ func refusedBy(t *testing.T, cmd *exec.Cmd, reason string) {
 func TestRefusals(t *testing.T) {
 	bin, err := world.Gregor()
 	must(t, err)
-	classes, err := harness.TieredStorage()
+	tiered, err := harness.TieredStorage(t.TempDir())
 	must(t, err)
 	s := newSingle(t, harness.KafkaVersion)
-	s.set(t, "remote.log.storage.system.enable=true", "remote.log.storage.manager.class.path="+classes+"/",
-		"remote.log.storage.manager.class.name=NoStorage",
-		"remote.log.metadata.manager.listener.name=PLAINTEXT", "rlmm.config.remote.log.metadata.topic.replication.factor=1",
-		"rlmm.config.remote.log.metadata.topic.num.partitions=1")
+	s.set(t, tiered...)
 	s.set(t, "initial.broker.registration.timeout.ms=300000") // A Kafka that was killed has to outwait its old session.
 	kafka, err := harness.KafkaFrom(harness.KafkaVersion, s.file, s.addr)
 	must(t, err)

@@ -181,6 +181,7 @@ compat: build
 	done; \
 	$(GO) test ./console -count=1 -browser || failed=1; \
 	GREGOR_TEST_WEED=$(WEED) $(GO) test -C .. ./storage/remote/s3 -count=1 -run TestSeaweedFS || failed=1; \
+	GREGOR_TEST_WEED=$(WEED) $(GO) test ./backup -count=1 -timeout 90m -long -v || failed=1; \
 	$(GO) run ./suites || failed=1; \
 	GOMEMLIMIT=512MiB $(GO) run ./suites || failed=1; \
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT1) || failed=1; \

@@ -87,6 +87,23 @@ func claim(address string) error {
 	return l.Close()
 }
 
+// FreeThousand returns the first two digits of ports that are free with each of the given last three digits. The ports are below those
+// of FreePorts.
+func FreeThousand(endings ...string) (string, error) {
+	var last error
+	for thousand := 10; thousand < 20; thousand++ {
+		for _, ending := range endings {
+			if last = claim(fmt.Sprint("127.0.0.1:", thousand, ending)); last != nil {
+				break
+			}
+		}
+		if last == nil {
+			return fmt.Sprint(thousand), nil
+		}
+	}
+	return "", fmt.Errorf("no free ports: %w", last)
+}
+
 // Full reports whether tests run at their full size, as `make test-full` and CI run them.
 func Full() bool { return os.Getenv("GREGOR_TEST_FULL") != "" }
 

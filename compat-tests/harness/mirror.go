@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 )
 
-// mirrorVersion is the newest release of MirrorMaker that is published everywhere.
+// mirrorVersion is the newest release of MirrorMaker and of the connectors for files that is published everywhere.
 const mirrorVersion = "4.3.1"
 
 // NewMirrorMaker makes the process of connect-mirror-maker.sh, with its properties.

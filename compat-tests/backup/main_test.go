@@ -1,0 +1,109 @@
+// Package backup plays docs/backup.md with real processes: as written, and under the load of Kafka Streams and Kafka Connect.
+package backup
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gregor-broker/gregor/compat-tests/harness"
+)
+
+var (
+	longFlag = flag.Bool("long", false, "run the tests: they take minutes, and need a JVM and SeaweedFS")
+	keepFlag = flag.Bool("keep", false, "keep the brokers' directories and logs")
+)
+
+var world harness.Workplace
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if !*longFlag {
+		fmt.Fprintln(os.Stderr, "SKIPPED: restoring clusters takes minutes and needs a JVM; -long runs it, as make compat does")
+		return
+	}
+	os.Exit(world.Run("backup", *keepFlag, m.Run))
+}
+
+// must ends the test if there is an error. A program that the machine lacks skips the test with a message, but fails it in CI.
+func must(t *testing.T, err error) {
+	t.Helper()
+	harness.Must(t, err)
+}
+
+// patience is how long any step may take on a busy machine.
+const patience = 6 * time.Minute
+
+// limited returns a context that ends after patience.
+func limited(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// await asks until there is no error.
+func await(t *testing.T, what string, ask func(ctx context.Context) error) {
+	t.Helper()
+	ctx, began := limited(t), time.Now()
+	if err := harness.Until(ctx, 500*time.Millisecond, func() error { return ask(ctx) }); err != nil {
+		t.Fatalf("waiting for %s: %v", what, err)
+	}
+	t.Logf("waited %.1f s for %s", time.Since(began).Seconds(), what)
+}
+
+// unless returns an error unless a condition holds.
+func unless(holds bool, format string, args ...any) error {
+	if holds {
+		return nil
+	}
+	return fmt.Errorf(format, args...)
+}
+
+func matches(text, pattern string) error {
+	return unless(regexp.MustCompile(pattern).MatchString(text), "nothing matches %q in:\n%s", pattern, text)
+}
+
+func expect(t *testing.T, text string, patterns ...string) {
+	t.Helper()
+	for _, pattern := range patterns {
+		must(t, matches(text, pattern))
+	}
+}
+
+// home creates a directory of the test.
+func home(t *testing.T, name string) string {
+	t.Helper()
+	dir := filepath.Join(world.Dir, strings.ReplaceAll(t.Name(), "/", "-"), name)
+	must(t, os.MkdirAll(dir, 0o755))
+	return dir
+}
+
+// call sends an HTTP request with a JSON body, and returns the body of a successful response.
+func call(ctx context.Context, method, url, body string) (string, error) {
+	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
+	if err != nil {
+		return "", err
+	}
+	req.Close = true
+	if body != "" {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return "", err
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return "", err
+	}
+	return string(text), unless(resp.StatusCode < 300, "%s %s: %s: %s", method, url, resp.Status, text)
+}

@@ -3,12 +3,14 @@ package node
 import (
 	"context"
 
+	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/rpc"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/web/console"
 )
 
 const producersCall = "producersAtStart"
@@ -74,5 +76,19 @@ func (n *Node) runTier() {
 	if n.tier.copier != nil {
 		n.background.Go(func() { n.tier.copier.Run(n.ctx, n.partitions) })
 		n.background.Go(func() { n.backup.Run(n.ctx) })
+	}
+}
+
+// consoleBucket is nil without a bucket.
+func (n *Node) consoleBucket(v *config.Values) *console.Bucket {
+	if !v.HasBucket() {
+		return nil
+	}
+	describe := access.Question{Operation: metadata.ACLDescribe, Type: metadata.ACLCluster, Name: metadata.ACLClusterName}
+	return &console.Bucket{
+		Backup: v.Bool("remote.backup.enable"), Interval: v.Duration("remote.backup.interval.ms"),
+		DescribesCluster: func(who console.Viewer) bool {
+			return n.access == nil || n.access.Foresee(access.ClientOf(who), describe).Allowed
+		},
 	}
 }

@@ -26,7 +26,7 @@ const coldRecords = 900
 func newColdSite(t *testing.T, loadTime time.Duration) *Site {
 	w := &coldWorld{newWorld(t, 1), time.Now().Add(loadTime)}
 	w.topic("t", 1, 1)
-	key := metadata.Tier{End: coldRecords, Object: metadata.TierObject{Name: "object"}, Tiered: true}
+	key := metadata.Tier{End: coldRecords, Bytes: 5e6, Object: metadata.TierObject{Name: "object"}, Tiered: true}
 	w.commit([]metadata.Change{metadata.PutTier(metadata.PartitionID{Topic: w.img.Topic("t").ID}, key, 0)})
 	for i := range 1000 {
 		w.write(partition{"t", 0}, 0, began.Add(time.Duration(i)*time.Second), protocol.None, protocol.Record{Value: fmt.Appendf(nil, "value-%04d", i)})

@@ -18,6 +18,9 @@ type span struct{ Start, End int64 }
 // Count is how many records there are at most: compaction leaves gaps.
 func (s span) Count() int64 { return s.End - s.Start }
 
+// Last is the offset of the last record, if there is one.
+func (s span) Last() int64 { return s.End - 1 }
+
 // The special times of ListOffsets.
 const (
 	atEnd   = -1

@@ -18,11 +18,12 @@ type overviewBody struct {
 	Fullest *brokerRow
 	Rows    []brokerRow
 	Active  []groupRow
+	Backup  *backupBody
 }
 
 func overview(v *visit) (*view, error) {
 	topics := v.topics()
-	b := &overviewBody{Topics: len(topics), Trouble: v.trouble(topics)}
+	b := &overviewBody{Topics: len(topics), Trouble: v.trouble(topics), Backup: v.backup(topics)}
 	for _, t := range topics {
 		b.Partitions += len(t.Partitions)
 	}

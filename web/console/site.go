@@ -49,6 +49,8 @@ type Options struct {
 	Links Links
 	// Balancer may be nil.
 	Balancer Balancer
+	// Bucket is nil without remote.storage.url.
+	Bucket *Bucket
 	// Reads says whether a viewer may read a topic now, and writes no audit log. Nil stands for yes.
 	Reads func(who Viewer, topic string) bool
 	// RegistryOff says that this broker serves no registry to clients. Schemas are only shown then.
@@ -73,6 +75,8 @@ type Site struct {
 	// searches and viewers hold a token for each of those that are under way.
 	searches, viewers chan struct{}
 	sessions          *sessions
+	// started is set only if there is a bucket.
+	started time.Time
 	// stopping ends with Stop.
 	stopping context.Context //nolint:containedctx // the site's life, not a call's
 	stop     context.CancelFunc
@@ -84,6 +88,9 @@ func New(o Options) *Site {
 		o.Policy, o.Logins = splitDoor(o.Door)
 	}
 	s := &Site{o: o, searches: make(chan struct{}, mostSearches), viewers: make(chan struct{}, mostViewers), sessions: newSessions(o.Now)}
+	if o.Bucket != nil {
+		s.started = o.Now()
+	}
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	mux := http.NewServeMux()
 	// A page of another site must not change anything through somebody's browser.
@@ -253,6 +260,8 @@ type frame struct {
 	ChangesSchemas bool
 	// Follows says that the cluster has a link.
 	Follows bool
+	// HasBucket says that remote.storage.url is set.
+	HasBucket bool
 	// LoggedIn says that Who has a session, Stranger that a login is possible.
 	LoggedIn, Stranger bool
 }
@@ -267,7 +276,7 @@ func (s *Site) render(w http.ResponseWriter, v *visit, status int, shown *view) 
 	_, loggedIn := s.session(v.Request)
 	err := templates()[shown.template].ExecuteTemplate(&out, "layout", frame{
 		view: shown, Notices: v.notices, Done: done[v.URL.Query().Get("done")], Who: v.who.Principal.Name, ReadOnly: s.o.ReadOnly, LoggedIn: loggedIn, Stranger: !loggedIn && s.o.Policy().offersLogin(),
-		ChangesSchemas: !s.o.ReadOnly && !s.o.RegistryOff, Follows: v.img.Link() != nil,
+		ChangesSchemas: !s.o.ReadOnly && !s.o.RegistryOff, Follows: v.img.Link() != nil, HasBucket: s.o.Bucket != nil,
 		Site: siteInfo{Cluster: v.img.ClusterID, Version: s.o.Version, Broker: s.o.BrokerID},
 	})
 	if err != nil {

@@ -18,10 +18,13 @@ type topicRow struct {
 	Replicas       int
 	Cleanup        string
 	Chart          *chart
+	// BucketUse is the result of bucketUse. BucketBytes is 0 if the viewer may not see it.
+	BucketUse   string
+	BucketBytes int64
 }
 
 func (v *visit) topicRow(t *metadata.Topic) topicRow {
-	r := topicRow{Topic: t, State: statusOf(v.worst(t)), Records: -1, Bytes: -1, Cleanup: t.Configs["cleanup.policy"]}
+	r := topicRow{Topic: t, State: statusOf(v.worst(t)), Records: -1, Bytes: -1, Cleanup: t.Configs["cleanup.policy"], BucketUse: v.bucketUse(t)}
 	if r.Cleanup == "" {
 		r.Cleanup = v.defaults.Cleanup
 	}
@@ -67,8 +70,12 @@ func listTopics(v *visit) (*view, error) {
 		spans = v.spans(all)
 	}
 	sizes, known := v.sizes(shown...)
+	seesBucket := v.seesBucket()
 	for _, t := range shown {
 		row := v.topicRow(t)
+		if seesBucket {
+			row.BucketBytes = v.bucketBytes(t)
+		}
 		for id := range t.Partitions {
 			tp := partition{t.Name, int32(id)}
 			if s, ok := spans[tp]; ok {
@@ -119,6 +126,9 @@ type partitionRow struct {
 	// Known says that Span is; Bytes is -1 where nobody told.
 	Known bool
 	Bytes int64
+	// These are set only if there is a bucket. BucketBytes is -1 if it is unknown.
+	OnDisk, InBucket span
+	BucketBytes      int64
 }
 
 func showPartitions(v *visit) (*view, error) {
@@ -144,6 +154,9 @@ func showPartitions(v *visit) (*view, error) {
 		if n, ok := sizes[tp]; ok && known {
 			rows[i].Bytes = n
 		}
+	}
+	if v.site.o.Bucket != nil {
+		v.placeRecords(head.Topic, rows)
 	}
 	return &view{template: "topic", Title: head.Name, Section: "topics", Body: map[string]any{"Head": head, "Rows": rows, "Pager": p, "MinInSync": least}}, nil
 }

@@ -66,6 +66,7 @@ func deadLetterSettings(v *config.Values, img *metadata.Image, id string) deadle
 	s := deadletter.Settings{
 		Topic: own[deadLetterTopic], Copy: own["errors.deadletterqueue.copy.record.enable"] == "true",
 		Prefix: v.String("errors.deadletterqueue.topic.name.prefix"), Create: v.Bool("errors.deadletterqueue.auto.create.topics.enable"),
+		RecordLocks: int(v.GroupInt("share.partition.max.record.locks", own)),
 	}
 	var topic map[string]string
 	if t := img.Topic(s.Topic); t != nil {

@@ -31,6 +31,7 @@ func (c *Coordinators) collectShares(s sink) {
 	s.counter("share_lock_timeouts_total", "Records whose acquisition lock expired.", n.Expired.Load())
 	s.counter("share_dead_letters_total", "Archived records that were sent to a dead-letter queue, whether or not the write succeeded.", n.Buried.Load())
 	s.counter("share_dead_letters_dropped_total", "Archived records that were not written to their dead-letter queue.", c.DeadLetters.Dropped.Load())
+	s.counter("share_dead_letters_incomplete_total", "Dead-letter records that were written without the original key and value.", c.DeadLetters.Incomplete.Load())
 	s.counter("share_dead_letter_writes_total", "Attempts to write a batch to a dead-letter queue.", c.DeadLetters.Writes.Load())
 	s.counter("share_dead_letter_write_failures_total", "Batches that could not be written to a dead-letter queue.", c.DeadLetters.FailedWrites.Load())
 	s.counter("share_acknowledge_requests_total", "ShareAcknowledge requests.", n.Acknowledges.Load())

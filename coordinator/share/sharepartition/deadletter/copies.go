@@ -16,7 +16,16 @@ import (
 type content struct {
 	key, value []byte
 	codec      protocol.Codec
+	// missing says why there is no key and no value. It is empty if the record was copied.
+	missing string
 }
+
+// The values of the header that says why a dead-letter record lacks the original key and value.
+const (
+	missingUnreadable  = "The record was deleted or could not be read."
+	missingUnavailable = "The record could not be read from the bucket."
+	missingTooLarge    = "The record is too large for the dead-letter topic."
+)
 
 // copies reads records of a log in the order of their offsets. It has one batch unpacked at a
 // time.
@@ -37,6 +46,8 @@ type copies struct {
 	err error
 	// unavailable is why the bucket could not be read. The records still exist, so their letters are tried again.
 	unavailable error
+	// The records below skipped are in the bucket, and are not read.
+	skipped int64
 }
 
 // Bounds of what is read to copy records.
@@ -50,9 +61,18 @@ func copiesOf(ctx context.Context, log *replication.Partition, first int64) *cop
 	return &copies{ctx: ctx, log: log, next: first, offset: first - 1}
 }
 
+// skipBucket continues with the first record on disk.
+func (c *copies) skipBucket() {
+	c.skipped = c.log.Snapshot().LocalStart
+	c.next = max(c.next, c.skipped)
+}
+
 // at returns the record with an offset, which is no lower than at the last call. Of one that is
-// gone or cannot be read there is nothing.
+// gone or cannot be read there is only the reason.
 func (c *copies) at(offset int64) content {
+	if offset < c.skipped {
+		return content{missing: missingUnavailable}
+	}
 	for c.offset < offset {
 		if r, ok := c.records.Skim(); ok {
 			c.offset = c.base + int64(r.OffsetDelta)
@@ -71,7 +91,7 @@ func (c *copies) at(offset int64) content {
 		}
 	}
 	if c.offset != offset {
-		return content{}
+		return content{missing: missingUnreadable}
 	}
 	return c.content
 }
@@ -116,7 +136,7 @@ func (c *copies) read() bool {
 	}
 	if err != nil {
 		if c.err = err; c.next < c.log.Snapshot().LocalStart {
-			c.unavailable = err
+			c.unavailable = fmt.Errorf("%w: %w", errBucket, err)
 		}
 		return false
 	}

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -37,6 +38,8 @@ type Settings struct {
 	Create bool
 	// MaxBytes is the size of the largest batch that the topic takes.
 	MaxBytes int
+	// RecordLocks is share.partition.max.record.locks.
+	RecordLocks int
 }
 
 // Peers sends requests to other brokers of the cluster.
@@ -62,11 +65,15 @@ type Writer struct {
 	o Options
 	// turns has room for those who have copies of records in memory.
 	turns chan struct{}
+	// waiting has, for each letter that waits for the bucket, the token of its newest call of Bury.
+	waiting sync.Map
 	// Writes counts the batches for dead-letter topics, FailedWrites those that were not
 	// written. A batch that is tried again counts again.
 	Writes, FailedWrites atomic.Int64
 	// Dropped counts the records that were archived without reaching their dead-letter topic.
 	Dropped atomic.Int64
+	// Incomplete counts the dead-letter records that were written without the original key and value, although the group copies them.
+	Incomplete atomic.Int64
 }
 
 // New returns a Writer.
@@ -86,28 +93,58 @@ const (
 // errSettings marks what no second attempt can mend.
 var errSettings = errors.New("the group's dead-letter topic cannot be used")
 
+type letterID struct {
+	key   share.Key
+	first int64
+}
+
 // Bury writes the records of a letter, which are in log, to the dead-letter topic of their group.
 // It gives up after some attempts, and at once where the settings do not allow it: the records
 // are archived then all the same, so that the group gets on.
+//
+// For records that it cannot read from the bucket, Bury waits without a limit, unless that holds
+// back records that are on disk. It then writes the letters without their records.
 func (w *Writer) Bury(ctx context.Context, k share.Key, log *replication.Partition, l sharepartition.Letter) {
 	pause := firstPause
-	next := l.First
-	for n := 1; ; n++ {
-		var err error
-		if next, err = w.write(ctx, k, log, l, next, n == attempts); err == nil {
+	next, epoch := l.First, log.Snapshot().LeaderEpoch
+	warn := func(err error, text string) {
+		w.o.Log.Warn().Err(err).Str("group", k.Group).Str("topic", log.Topic()).Int32("partition", k.Partition).
+			Int64("from", next).Int64("to", l.Last).Msg(text)
+	}
+	// Each load of a group's state sends the unwritten letters again. Only the newest call waits for the bucket.
+	id, token := letterID{k, l.First}, new(byte)
+	defer w.waiting.CompareAndDelete(id, token)
+	for failures, bucketFailures := 0, 0; ; {
+		if newest, _ := w.waiting.Load(id); bucketFailures > 0 && newest != any(token) {
 			return
 		}
-		if n == attempts || errors.Is(err, errSettings) || ctx.Err() != nil {
-			if ctx.Err() == nil {
-				w.Dropped.Add(l.Last - next + 1)
-				w.o.Log.Warn().Err(err).Str("group", k.Group).Str("topic", log.Topic()).Int32("partition", k.Partition).
-					Int64("from", next).Int64("to", l.Last).Msg("records are archived without being written to the dead-letter queue")
+		var err error
+		next, err = w.write(ctx, k, log, l, next, false)
+		if errors.Is(err, errBucket) && bucketFailures >= attempts-1 && holdsBackDisk(log, l.First, w.o.Settings(k.Group).RecordLocks) {
+			next, err = w.write(ctx, k, log, l, next, true)
+		}
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		if errors.Is(err, errBucket) {
+			if log.Snapshot().LeaderEpoch != epoch {
+				return // the next leader writes the letter
 			}
+			switch bucketFailures++; bucketFailures {
+			case 1:
+				w.waiting.Store(id, token)
+			case attempts:
+				warn(err, "records for the dead-letter queue wait for the bucket")
+			}
+		} else if failures++; failures == attempts || errors.Is(err, errSettings) {
+			w.Dropped.Add(l.Last - next + 1)
+			warn(err, "records are archived without being written to the dead-letter queue")
 			return
 		}
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
+			return
 		}
 		pause = min(2*pause, mostPause)
 	}
@@ -141,12 +178,17 @@ func (w *Writer) topic(ctx context.Context, s Settings) (*metadata.Topic, error)
 const enable = "errors.deadletterqueue.group.enable"
 
 // write writes the letters from an offset on and returns the offset of the first that is not
-// written. If the bucket cannot be read, only the last attempt writes letters without their records.
-func (w *Writer) write(ctx context.Context, k share.Key, log *replication.Partition, l sharepartition.Letter, next int64, lastAttempt bool) (int64, error) {
+// written. With skipBucket, letters lack the records that are only in the bucket.
+func (w *Writer) write(ctx context.Context, k share.Key, log *replication.Partition, l sharepartition.Letter, next int64, skipBucket bool) (int64, error) {
 	s := w.o.Settings(k.Group)
 	t, err := w.topic(ctx, s)
 	if err != nil {
 		return next, err
+	}
+	if s.Copy && !skipBucket {
+		if err := loadFromBucket(ctx, log, next); err != nil {
+			return next, err
+		}
 	}
 	select {
 	case w.turns <- struct{}{}:
@@ -155,44 +197,64 @@ func (w *Writer) write(ctx context.Context, k share.Key, log *replication.Partit
 	}
 	defer func() { <-w.turns }()
 	var from *copies
+	contentAt := func(int64) content { return content{} }
+	copyFrom := func(offset int64) {
+		if from = copiesOf(ctx, log, offset); skipBucket {
+			from.skipBucket()
+		}
+		contentAt = from.at
+	}
 	if s.Copy {
-		from = copiesOf(ctx, log, next)
+		copyFrom(next)
 	}
 	to := k.Partition % int32(len(t.Partitions))
 	for most := l.Last - next + 1; next <= l.Last; {
 		some := l
 		some.Last = min(l.Last, next+most-1)
-		batch, after := w.batch(k, log, some, next, from, s.MaxBytes)
-		if from != nil && from.unavailable != nil && !lastAttempt {
+		b := w.batch(k, log, some, next, contentAt, s.MaxBytes)
+		if from != nil && from.unavailable != nil {
 			return next, from.unavailable
 		}
-		err := w.produce(ctx, t.Name, to, batch)
+		err := w.produce(ctx, t.Name, to, b.bytes)
 		if errors.Is(err, kerr.MessageTooLarge) && from != nil {
 			// The topic does not keep records as they are compressed here.
-			if after > next+1 {
-				most, from = 1, copiesOf(ctx, log, next)
+			if b.end > next+1 {
+				most = 1
+				copyFrom(next)
 				continue
 			}
-			from.err = err
-			batch, after = w.batch(k, log, some, next, nil, s.MaxBytes)
-			err = w.produce(ctx, t.Name, to, batch)
+			some.Last = next
+			b = w.batch(k, log, some, next, tooLarge, s.MaxBytes)
+			err = w.produce(ctx, t.Name, to, b.bytes)
 		}
 		if err != nil {
 			return next, err
 		}
-		next = after
-	}
-	if from != nil && from.err != nil {
-		w.o.Log.Warn().Err(from.err).Str("group", k.Group).Str("topic", log.Topic()).Int32("partition", k.Partition).
-			Int64("from", l.First).Int64("to", l.Last).Msg("a record in the dead-letter queue lacks the original key and value")
+		if b.incomplete > 0 {
+			w.Incomplete.Add(b.incomplete)
+			w.o.Log.Warn().Err(from.err).Str("reason", b.missing).Str("group", k.Group).Str("topic", log.Topic()).Int32("partition", k.Partition).
+				Int64("from", next).Int64("to", b.end-1).Msg("a record in the dead-letter queue lacks the original key and value")
+		}
+		next = b.end
 	}
 	return next, nil
 }
 
-// batch makes one batch of letters, as many as it may have, with copies of their records unless
-// from is nil. They are compressed as the records were. One that is too large even so goes
-// without its copy.
-func (w *Writer) batch(k share.Key, log *replication.Partition, l sharepartition.Letter, next int64, from *copies, most int) ([]byte, int64) {
+// letters is a batch for the dead-letter topic.
+type letters struct {
+	bytes []byte
+	// end is the offset after the last original record.
+	end int64
+	// incomplete counts the letters that lack their record, and missing is the reason of the last of them.
+	incomplete int64
+	missing    string
+}
+
+func tooLarge(int64) content { return content{missing: missingTooLarge} }
+
+// batch makes one batch of letters, as many as it may have. They are compressed as the records
+// were. One that is too large even so goes without its copy.
+func (w *Writer) batch(k share.Key, log *replication.Partition, l sharepartition.Letter, next int64, contentAt func(int64) content, most int) (b letters) {
 	why := "Offset delivery count exceeded the threshold."
 	if l.Rejected {
 		why = "Offset rejected by client."
@@ -204,10 +266,7 @@ func (w *Writer) batch(k share.Key, log *replication.Partition, l sharepartition
 	p := protocol.BatchParams{BaseTimestamp: w.o.Now().UnixMilli()}
 	size := protocol.BatchHeaderLen
 	for ; next <= l.Last; next++ {
-		var c content
-		if from != nil {
-			c = from.at(next)
-		}
+		c := contentAt(next)
 		r := protocol.Record{OffsetDelta: int32(len(records)), Key: c.key, Value: c.value}
 		r.Headers = []protocol.RecordHeader{
 			header("topic", log.Topic()), header("partition", strconv.Itoa(int(k.Partition))),
@@ -215,24 +274,30 @@ func (w *Writer) batch(k share.Key, log *replication.Partition, l sharepartition
 			header("delivery.count", strconv.Itoa(int(l.Deliveries))), header("message", why),
 		}
 		n := perLetter + len(r.Key) + len(r.Value) + len(log.Topic()) + len(k.Group)
+		if c.missing != "" {
+			r.Headers, n = append(r.Headers, header("content.missing", c.missing)), n+perReason
+		}
 		if len(records) > 0 && (size+n > most || c.codec != p.Codec) {
 			break
+		}
+		if c.missing != "" {
+			b.incomplete, b.missing = b.incomplete+1, c.missing
 		}
 		p.Codec = c.codec
 		size += n
 		records = append(records, r)
 	}
-	batch := protocol.AppendBatch(make([]byte, 0, size), p, records)
-	if from != nil && len(records) == 1 && len(batch) > most {
-		from.err = fmt.Errorf("offset %d: %w", next-1, kerr.MessageTooLarge)
-		records[0].Key, records[0].Value = nil, nil
-		batch = protocol.AppendBatch(nil, p, records)
+	b.bytes, b.end = protocol.AppendBatch(make([]byte, 0, size), p, records), next
+	if len(records) == 1 && len(b.bytes) > most && len(records[0].Key)+len(records[0].Value) > 0 {
+		l.Last = next - 1
+		return w.batch(k, log, l, l.Last, tooLarge, most)
 	}
-	return batch, next
+	return b
 }
 
-// perLetter is more than what a letter takes beside the names and the record in it.
-const perLetter = 320
+// perLetter is more than what a letter takes beside the names and the record in it, and perReason
+// more than the header that says why the record is missing.
+const perLetter, perReason = 320, 100
 
 // produce writes a batch to a partition, wherever its leader is, and returns when it is
 // committed.

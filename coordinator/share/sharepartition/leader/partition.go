@@ -388,7 +388,7 @@ func (p *partition) bury() {
 			if p.m.o.Bury != nil {
 				p.m.o.Bury(p.m.ctx, p.key, p.log, l)
 			}
-			if p.m.ctx.Err() != nil {
+			if p.m.ctx.Err() != nil || p.log.Snapshot().LeaderEpoch != p.epoch {
 				return // the next leader does it
 			}
 			p.m.counts.Buried.Add(l.Last - l.First + 1)

@@ -29,7 +29,9 @@ type chunkCache struct {
 	capacity int64
 	// reserved counts the chunks that are loaded or loading, and evictable those in served.
 	reserved, evictable int64
-	loading             int
+	// stalled counts the chunks that responses have held for keepTime, because their clients do not read.
+	stalled int64
+	loading int
 	// queue has the chunks that wait for memory. served has those that were served and that no slice holds. Both have the oldest
 	// chunk first.
 	queue, served list.List
@@ -69,6 +71,9 @@ type chunk struct {
 	reminded  bool
 	wasServed bool
 	holders   int
+	// heldSince is when the chunk last got its first holder, and stalled says that the cache counts it as stalled.
+	heldSince time.Time
+	stalled   bool
 	// run is how many chunks before this one were read in order.
 	run int
 }
@@ -102,7 +107,9 @@ func (r *Reader) hold(log replication.ColdLog, offset int64) (*chunk, error) {
 	if err := c.result(); err != nil {
 		return nil, err
 	}
-	c.holders++
+	if c.holders++; c.holders == 1 {
+		c.heldSince = time.Now()
+	}
 	r.unlist(c)
 	return c, nil
 }
@@ -110,7 +117,9 @@ func (r *Reader) hold(log replication.ColdLog, offset int64) (*chunk, error) {
 func (r *Reader) release(c *chunk) {
 	r.mu.Lock()
 	defer r.unlock()
-	c.holders--
+	if c.holders--; c.holders == 0 && c.stalled {
+		c.stalled, r.chunks.stalled = false, r.chunks.stalled-c.size()
+	}
 	if c.used = time.Now(); c.holders == 0 && c.wasServed {
 		c.inServed = r.chunks.served.PushBack(c)
 		r.chunks.evictable += c.size()
@@ -176,13 +185,14 @@ func (r *Reader) enqueue(p *coldPartition, of *layout, index int) *chunk {
 	return c
 }
 
-// admit starts the loads that there is memory for, in the order of the queue. A chunk that is larger than the cache is loaded when
-// it is the only one. The caller holds mu.
+// admit starts the loads that there is memory for, in the order of the queue. A chunk that does not fit is loaded all the same if
+// all other chunks are stalled, or if there is none. So clients that stop reading slow the others down, but cannot stop them. The
+// caller holds mu.
 func (r *Reader) admit() {
 	cache := &r.chunks
 	for cache.queue.Len() > 0 && cache.loading < mostChunkLoads {
 		c := cache.queue.Front().Value.(*chunk)
-		for cache.reserved > 0 && cache.reserved+c.size() > cache.capacity {
+		for cache.reserved > cache.stalled && cache.reserved+c.size() > cache.capacity {
 			oldest := cache.served.Front()
 			if oldest == nil || time.Since(oldest.Value.(*chunk).used) < servedTime {
 				return
@@ -234,6 +244,8 @@ func (r *Reader) drop(c *chunk) {
 func (r *Reader) sweepChunks(p *coldPartition) {
 	for i := len(p.chunks) - 1; i >= 0; i-- {
 		switch c := p.chunks[i]; {
+		case c.holders > 0 && !c.stalled && time.Since(c.heldSince) >= keepTime:
+			c.stalled, r.chunks.stalled = true, r.chunks.stalled+c.size()
 		case c.holders > 0 || c.done != nil && c.queued == nil:
 		case time.Since(c.used) >= keepTime:
 			r.drop(c)

@@ -333,7 +333,7 @@ func TestCacheStaysWithinItsLimit(t *testing.T) {
 			_, err := awaitRead(t, p, consumerAt(0))
 			served <- err
 		}()
-		time.Sleep(time.Minute)
+		time.Sleep(9 * time.Second)
 		if stats := b.Reader.Stats(nil); len(served) > 0 || stats.Waiting != 1 || stats.CacheBytes > limit {
 			t.Fatalf("while the cache is held: %+v", stats)
 		}
@@ -346,6 +346,30 @@ func TestCacheStaysWithinItsLimit(t *testing.T) {
 		for offset := range int64(8) {
 			if consumeRange(t, p, offset, offset+1, 1<<20); b.Reader.Stats(nil).CacheBytes > limit {
 				t.Fatalf("at offset %d: %+v", offset, b.Reader.Stats(nil))
+			}
+		}
+	})
+}
+
+func TestClientsThatDoNotReadStopNobody(t *testing.T) {
+	const limit = 4 << 20
+	withColdLog(t, tiertest.Options{CacheBytes: limit}, func(t *testing.T, b *tiertest.Broker, p *tiertest.Partition) {
+		p.Fill(8, chunkRecord)
+		p.Offload(8)
+		for _, offset := range []int64{7, 5} {
+			var unsent storage.Slice
+			replication.Await(t.Context(), func() error {
+				res, err := p.Read(consumerAt(offset))
+				unsent = res.Slice
+				return err
+			})
+			defer time.AfterFunc(time.Hour, unsent.Release).Stop()
+		}
+		began := time.Now()
+		for offset := range int64(5) {
+			consumeRange(t, p, offset, offset+1, 1<<20)
+			if stats := b.Reader.Stats(nil); time.Since(began) > 20*time.Second || stats.CacheBytes > limit+object.ChunkBytes {
+				t.Fatalf("at offset %d, after %v: %+v", offset, time.Since(began), stats)
 			}
 		}
 	})

@@ -127,7 +127,7 @@ var layers = map[string]layer{
 	"web/console":      {ours: []string{"broker/failures", "broker/lag", "web/console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "web/registry", "web/registry/decimal", "web/registry/decode"}, third: []string{kmsg, kerr, kbin}},
 	"node":             {all: true},
 	"node/follow":      {ours: []string{"broker/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
-	"node/kafkanames":  {ours: []string{"broker/lag", "coordinator/group", "metadata", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
+	"node/kafkanames":  {ours: []string{"broker/lag", "coordinator/group", "metadata", "node/internal/backup", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
 	"kraft":            {ours: []string{"metadata", "protocol"}},
 	"cmd/migrate":      {ours: []string{"config", "kraft", "metadata", "node", "storage", "storage/vfs"}, third: []string{xsys}},
 	"brokertest":       {ours: []string{"node", "config", "metadata", "metadata/memstore", "broker/faults", "auth", "internal/certify", "storage/vfs"}, third: []string{zerolog, kmsg}},

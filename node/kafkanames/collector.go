@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/backup"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier"
 	"github.com/gregor-broker/gregor/storage"
@@ -45,9 +46,10 @@ type Source struct {
 	Latencies func() (bounds []time.Duration, counts map[string][]int64)
 	// UncleanElections are those that this node decided as controller.
 	UncleanElections func() int64
-	// Copier and Reader are nil without a bucket.
+	// Copier, Reader and Backup are nil without a bucket.
 	Copier *tier.Copier
 	Reader *tier.Reader
+	Backup *backup.Service
 	Now    func() time.Time
 }
 
@@ -86,6 +88,7 @@ func (c *Collector) collect(out *series) {
 	c.traffic(out)
 	c.remoteCopies(out)
 	c.remoteReads(out)
+	c.remoteDeletes(out)
 	c.requestTimes(out)
 	classicGroups(out, c.s.GroupCounts())
 	ends := c.partitions(out, img)

@@ -19,7 +19,8 @@ var confluentNames = func() map[string]string {
 		"kafka_network_requestmetrics_":     "requests",
 		"kafka_server_replicamanager_":      "isrshrinks isrexpands",
 		"kafka_server_brokertopicmetrics_": "messagesin bytesin bytesout totalproducerequests totalfetchrequests replicationbytesin replicationbytesout " +
-			"remotecopybytes remotecopyrequests remotecopyerrors",
+			"remotecopybytes remotecopyrequests remotecopyerrors remotefetchbytes remotefetchrequests remotefetcherrors " +
+			"remotedeleterequests remotedeleteerrors buildremotelogauxstaterequests buildremotelogauxstateerrors",
 	} {
 		for meter := range strings.FieldsSeq(meters) {
 			names[bean+meter+"_total"] = bean + meter + "persec" // a total, in spite of its name

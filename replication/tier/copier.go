@@ -92,7 +92,9 @@ func (c *Copier) Wake(p *replication.Partition) {
 
 // LeadersProducers implements replication.Tiering.
 func (c *Copier) LeadersProducers(ctx context.Context, leader int32, req replication.ProducersRequest) ([]byte, error) {
-	return c.o.AskProducers(ctx, leader, req)
+	state, err := c.o.AskProducers(ctx, leader, req)
+	c.countProducerRequest(req.Topic, err)
+	return state, err
 }
 
 // Trouble implements replication.Tiering.
@@ -128,8 +130,9 @@ type partition struct {
 	// wantsSeries says why the partition needs a new series although its key continues the log, or is empty.
 	wantsSeries string
 	// series is a whole copy that is under way. An upload that is running owns its content.
-	series *series
-	gauges TopicCopies
+	series    *series
+	gauges    TopicCopies
+	retention RetentionUse
 }
 
 // task is the state of one kind of work on a partition.

@@ -122,11 +122,11 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 	if changed {
 		return next, true
 	}
-	due, gauges := c.due(part, led, now), gaugesOf(led)
+	due, gauges, retention := c.due(part, led, now), gaugesOf(led), retentionUseOf(p, led)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if part.gauges = gauges; wantsSeries != "" && part.series == nil {
+	if part.gauges, part.retention = gauges, retention; wantsSeries != "" && part.series == nil {
 		part.wantsSeries = wantsSeries
 	}
 	if expires {

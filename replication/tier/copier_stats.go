@@ -14,11 +14,22 @@ type TopicCopies struct {
 	Objects, CopiedBytes, Errors int64
 	// BucketBytes is what the bucket has. LagBytes and LagSegments are the sealed segments that it lacks.
 	BucketBytes, LagBytes, LagSegments int64
+	// ProducerRequests counts how often a follower on this broker has asked its leader for the state of the producers, and
+	// ProducerErrors the requests that failed.
+	ProducerRequests, ProducerErrors int64
+}
+
+// RetentionUse is the size of a tiered partition in percent of retention.bytes and of local.retention.bytes. Each is 0 without a limit.
+type RetentionUse struct {
+	Topic        string
+	Partition    int32
+	Total, Local int64
 }
 
 func (t *TopicCopies) add(more TopicCopies) {
 	t.Objects, t.CopiedBytes, t.Errors = t.Objects+more.Objects, t.CopiedBytes+more.CopiedBytes, t.Errors+more.Errors
 	t.BucketBytes, t.LagBytes, t.LagSegments = t.BucketBytes+more.BucketBytes, t.LagBytes+more.LagBytes, t.LagSegments+more.LagSegments
+	t.ProducerRequests, t.ProducerErrors = t.ProducerRequests+more.ProducerRequests, t.ProducerErrors+more.ProducerErrors
 }
 
 // CopyStats has the figures of a broker.
@@ -28,6 +39,8 @@ type CopyStats struct {
 	Topics map[string]TopicCopies
 	// Uncopied is the longest time for which the copy of a partition has been due without catching up.
 	Uncopied time.Duration
+	// Retention has the tiered partitions that this broker leads.
+	Retention []RetentionUse
 }
 
 type copyCounters struct {
@@ -60,6 +73,40 @@ func gaugesOf(led replication.Led) (t TopicCopies) {
 	return t
 }
 
+// retentionUseOf returns the zero value unless the partition is tiered. It does no I/O, so the part of a segment that the bucket has
+// counts twice.
+func retentionUseOf(p *replication.Partition, led replication.Led) RetentionUse {
+	if !led.Key.IsTiered() {
+		return RetentionUse{}
+	}
+	percent := func(bytes, limit int64) int64 {
+		if limit <= 0 {
+			return 0
+		}
+		return bytes * 100 / limit
+	}
+	cfg := led.Log.Config()
+	return RetentionUse{
+		Topic: p.Topic(), Partition: p.TopicPartition().Partition,
+		Total: percent(led.Key.Bytes+led.Log.BacklogFrom(led.Key.End).Bytes, cfg.RetentionBytes),
+		Local: percent(led.Log.Size(), cfg.Remote.LocalRetentionBytes),
+	}
+}
+
+func (c *Copier) countProducerRequest(topic metadata.ID, err error) {
+	t := c.o.Image().TopicByID(topic)
+	if t == nil {
+		return
+	}
+	count := TopicCopies{ProducerRequests: 1}
+	if err != nil {
+		count.ProducerErrors = 1
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.counters.add(t.Name, count)
+}
+
 // Stats returns the figures as of the last scans. It waits neither for a disk nor for the bucket.
 func (c *Copier) Stats() CopyStats {
 	now := c.o.Now()
@@ -67,11 +114,15 @@ func (c *Copier) Stats() CopyStats {
 	defer c.mu.Unlock()
 	sums := copyCounters{all: c.counters.all, topics: maps.Clone(c.counters.topics)}
 	var uncopied time.Duration
+	var retention []RetentionUse
 	for p, part := range c.partitions {
 		sums.add(p.Topic(), part.gauges)
+		if part.retention.Topic != "" {
+			retention = append(retention, part.retention)
+		}
 		if !part.dueSince.IsZero() {
 			uncopied = max(uncopied, now.Sub(part.dueSince))
 		}
 	}
-	return CopyStats{All: sums.all, Topics: sums.topics, Uncopied: uncopied}
+	return CopyStats{All: sums.all, Topics: sums.topics, Uncopied: uncopied, Retention: retention}
 }

@@ -105,6 +105,7 @@ func (t *term) cleanUp(ctx context.Context) {
 		}
 		deleted, err := t.cleanUpOnce(ctx, keep)
 		if err != nil && ctx.Err() == nil {
+			t.deletes.failedCleanup()
 			t.o.Log.Warn().Err(err).Int("deleted_objects", deleted).Msg("the cleanup of the bucket failed")
 		} else if deleted > 0 {
 			t.o.Log.Info().Int("deleted_objects", deleted).Msg("cleaned up the bucket")
@@ -121,6 +122,7 @@ func (t *term) cleanUpOnce(ctx context.Context, keep time.Duration) (deleted int
 	if !found {
 		return 0, err
 	}
+	folders := foldersOf(img)
 	// Restore points go first, so that every restore point in the bucket is complete at any time.
 	for _, folder := range []string{pointsFolder(g.cluster), bundlesFolder(g.cluster), object.Topics(g.cluster)} {
 		for o, err := range remote.All(ctx, t.o.Bucket, folder, "") {
@@ -133,7 +135,8 @@ func (t *term) cleanUpOnce(ctx context.Context, keep time.Duration) (deleted int
 			if now := t.o.Cluster.Image(); !mayDelete(now) || now.Backup().OwnFrom != img.Backup().OwnFrom {
 				return deleted, nil
 			}
-			if err := t.o.Bucket.Delete(ctx, o.Name); err != nil {
+			err = t.o.Bucket.Delete(ctx, o.Name)
+			if t.deletes.request(folders, o.Name, err); err != nil {
 				return deleted, err
 			}
 			deleted++

@@ -55,6 +55,8 @@ type Service struct {
 	jobs   chan *bundleJob
 	builds chan *buildJob
 
+	deletes deleteCounters
+
 	mu sync.Mutex
 	// hold is the last hold of the high watermarks, for the restore point with the name heldFor.
 	hold    *replication.Hold

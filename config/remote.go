@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // HasBucket says whether remote.storage.url is set.
@@ -62,7 +63,9 @@ func (c TopicConfig) checkLocalRetention() (unit string, err error) {
 func (v *Values) CheckTiered(c TopicConfig) error {
 	if !v.AllowsTieredTopics() {
 		hint := ""
-		if v.Bool("remote.log.storage.system.enable") {
+		if !v.HasBucket() && slices.Equal(v.List("process.roles"), []string{"controller"}) {
+			hint = fmt.Sprintf(" Set remote.storage.url on all nodes: controller %d lacks it.", v.NodeID())
+		} else if v.Bool("remote.log.storage.system.enable") {
 			hint = " Set remote.storage.url on all nodes."
 		}
 		return errors.New("Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage." + hint)
@@ -98,8 +101,11 @@ func CheckTieredChange(old, next TopicConfig) error {
 	return nil
 }
 
-// checkRemoteDefaults is checkLocalRetention for the broker's defaults.
+// checkRemoteDefaults rejects a backup without a bucket, and is checkLocalRetention for the broker's defaults.
 func (v *Values) checkRemoteDefaults(at report) {
+	if v.Bool("remote.backup.enable") && !v.HasBucket() {
+		at("remote.backup.enable", "remote.backup.enable=true needs a bucket in remote.storage.url: nothing would be backed up")
+	}
 	if !v.AllowsTieredTopics() {
 		return
 	}

@@ -30,6 +30,10 @@ func TestSettingsOfTieredTopics(t *testing.T) {
 		{"", "", "Tiered Storage functionality is disabled in the broker."},
 		{"remote.log.storage.system.enable=true", "", "Set remote.storage.url"},
 		{bucket + "remote.log.storage.system.enable=false", "", "Tiered Storage functionality is disabled in the broker."},
+		{
+			"process.roles=controller node.id=7 listeners=C://:9093 controller.listener.names=C listener.security.protocol.map=C:PLAINTEXT " +
+				"controller.quorum.voters=7@localhost:9093", "", "controller 7 lacks it",
+		},
 		{bucket, "", "<nil>"},
 		{bucket, "cleanup.policy= retention.ms=-1 local.retention.ms=-1", "<nil>"},
 		{bucket, "cleanup.policy=compact,delete", "only supports topics with cleanup.policy=delete"},
@@ -57,5 +61,13 @@ func TestSettingsOfTieredTopics(t *testing.T) {
 	tiered := TopicConfig{RemoteStorage: true}
 	if CheckTieredChange(tiered, TopicConfig{}) == nil || CheckTieredChange(tiered, TopicConfig{RemoteDeleteOnDisable: true}) != nil {
 		t.Error("switching tiering off must need remote.log.delete.on.disable")
+	}
+}
+
+func TestBackupNeedsABucket(t *testing.T) {
+	for url, want := range map[string]string{"": "needs a bucket", "remote.storage.url=": "needs a bucket", "remote.storage.url=file:///bucket": "<nil>"} {
+		if _, err := buildFrom("remote.backup.enable=true " + url); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: %v", url, err)
+		}
 	}
 }

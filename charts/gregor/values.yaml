@@ -48,6 +48,26 @@ persistence:
   storageClass: ""
   annotations: {}
 
+# The bucket for backups and tiered storage.
+bucket:
+  # Such as s3://backups/kafka?region=eu-west-1. For a cloud identity, see serviceAccount.
+  url: ""
+  # Backs up the records of all topics. Without this, restore points have only the metadata and the tiered topics.
+  backup: false
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and with AWS_SESSION_TOKEN for temporary keys.
+  existingSecret: ""
+
+# Restores the cluster from the bucket before its nodes start. That happens only if all controllers' volumes are empty.
+restore:
+  # Takes the last restore point up to this time, such as "2026-12-24T17:30:00Z". Empty restores nothing.
+  at: ""
+  # The restored cluster never writes to the bucket, so it can run beside the real one.
+  drill: false
+  # Replaces a cluster that may still be running. Without this, the restore waits until the newest restore point is five minutes old.
+  takeOver: false
+  # The cluster id, if the bucket has several clusters.
+  cluster: ""
+
 auth:
   # Clients authenticate with SCRAM, and ACLs are enforced.
   enabled: false
@@ -173,6 +193,7 @@ affinity: {}
 topologySpreadConstraints: []
 priorityClassName: ""
 podAnnotations: {}
+podLabels: {}
 extraEnvVars: []
 extraVolumes: []
 extraVolumeMounts: []

@@ -17,7 +17,7 @@ func newRootCommand() *cobra.Command {
 	addGroup(root, "run", "Run a broker:", newStartCommand(), newDevCommand())
 	addGroup(root, "node", "Prepare and maintain a node:",
 		newConfigCommand(), newFormatCommand(), newHealthCommand(), newImportCommand(), newMetadataCommand(), newRandomUUIDCommand(), newTierCommand())
-	root.AddCommand(newVersionCommand(), newChartCheckCommand())
+	root.AddCommand(newVersionCommand(), newChartCheckCommand(), newChartRestoreCommand())
 	return root
 }
 

@@ -36,6 +36,16 @@ type Driver struct {
 	Clusters func(path string) (map[string]string, error)
 	Read     func(path, prefix string) ([]metadata.KV, int64, error)
 	Restore  func(ctx context.Context, o ServerOptions, ops []metadata.Op, firstRevision int64) (aside string, err error)
+	// Survey is the function of this name.
+	Survey func(context.Context, ServerOptions) Others
+}
+
+// Others is what the other members say about their data.
+type Others struct {
+	// HaveData says that a member has metadata, or may have.
+	HaveData bool
+	// Silent has the addresses of the members that do not respond.
+	Silent []string
 }
 
 // driver is written by the initialization of a package, and only read later.
@@ -96,6 +106,14 @@ func Restore(ctx context.Context, o ServerOptions, ops []metadata.Op, firstRevis
 		return "", ErrNotLinked
 	}
 	return driver.Restore(ctx, o, ops, firstRevision)
+}
+
+// Survey asks the other members of a stopped server whether they have metadata. It uses only Name, Members and Dial.
+func Survey(ctx context.Context, o ServerOptions) (Others, error) {
+	if driver == nil || driver.Survey == nil {
+		return Others{}, ErrNotLinked
+	}
+	return driver.Survey(ctx, o), nil
 }
 
 // MemberDir holds all data of a server with a directory.

@@ -4,8 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.uber.org/zap"
@@ -43,6 +45,26 @@ func restore(ctx context.Context, server etcd.ServerOptions, ops []metadata.Op, 
 		return "", err
 	}
 	return aside, os.Rename(etcd.MemberDir(made), etcd.MemberDir(o.Dir))
+}
+
+// survey implements etcd.Survey. A member that started without data tells of no members until it has formed or joined a cluster.
+func survey(ctx context.Context, server etcd.ServerOptions) (others etcd.Others) {
+	o := Options(server)
+	o.setDefaults()
+	var addresses []string
+	for _, name := range slices.Sorted(maps.Keys(o.Members)) {
+		if name != o.Name {
+			addresses = append(addresses, o.Members[name])
+		}
+	}
+	for i, a := range askAll(ctx, &o, addresses) {
+		if a.unclear || a.members != nil {
+			others.HaveData = true
+		} else if !a.isNew {
+			others.Silent = append(others.Silent, addresses[i])
+		}
+	}
+	return others
 }
 
 // fill makes a database, by a server that listens nowhere.

@@ -19,6 +19,13 @@ env:
         fieldPath: metadata.labels['topology.kubernetes.io/zone']
     {{- end }}
   {{- end }}
+  {{- with $secret := (.Values.bucket).existingSecret }}
+  {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" "AWS_SESSION_TOKEN" }}
+  - name: {{ . }}
+    valueFrom:
+      secretKeyRef: {name: {{ quote $secret }}, key: {{ . }}, optional: {{ eq . "AWS_SESSION_TOKEN" }}}
+  {{- end }}
+  {{- end }}
   {{- with .Values.extraEnvVars }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
@@ -51,4 +58,24 @@ volumeMounts:
 {{- $values := (first .).Values -}}
 resources:
   {{- ternary ($values.dedicatedControllers).resources dict (last .) | default $values.resources | toYaml | nindent 2 }}
+{{- end }}
+
+{{/* The arguments of the init container that restores. The first controller does the restore, for the brokers of this release. */}}
+{{- define "gregor.restoreArgs" -}}
+- chart-restore
+- /etc/gregor/config/server.properties
+- --node={{ if (.Values.dedicatedControllers).replicaCount }}{{ include "gregor.firstDedicatedID" . }}{{ else }}0{{ end }}
+- --brokers={{ include "gregor.podCount" . | int | until | join "," }}
+{{- with .Values.restore }}
+- {{ print "--at=" .at | quote }}
+{{- with .cluster }}
+- {{ print "--cluster=" . | quote }}
+{{- end }}
+{{- if .drill }}
+- --drill
+{{- end }}
+{{- if .takeOver }}
+- --take-over
+{{- end }}
+{{- end }}
 {{- end }}

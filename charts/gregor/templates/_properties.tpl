@@ -23,6 +23,10 @@ http.tls.required: true
 {{- if (.Values.http).requireLoginForMetrics }}
 http.metrics.login.required: true
 {{- end }}
+{{- with (.Values.bucket).url }}
+remote.storage.url: {{ quote . }}
+remote.backup.enable: {{ $.Values.bucket.backup | default false }}
+{{- end }}
 config.providers: env,file,dir
 config.providers.env.class: org.apache.kafka.common.config.provider.EnvVarConfigProvider
 config.providers.file.class: org.apache.kafka.common.config.provider.FileConfigProvider

@@ -12,6 +12,9 @@ metadata:
   namespace: {{ quote $.Release.Namespace }}
   labels:
     apps.kubernetes.io/pod-index: {{ int .ordinal | quote }}
+    {{- with $.Values.podLabels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
 spec:
   {{- include "gregor.podFields" $ | nindent 2 }}
   {{- with include "gregor.serviceAccountName" $ }}

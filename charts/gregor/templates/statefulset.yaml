@@ -24,7 +24,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- merge (fromYaml $selector) (include "gregor.labels" . | fromYaml) | toYaml | nindent 8 }}
+        {{- merge (fromYaml $selector) (.Values.podLabels | default dict) (include "gregor.labels" . | fromYaml) | toYaml | nindent 8 }}
       annotations:
         {{- /* The checksum leaves out the brokers of broker.replicaCount, so that adding one restarts no pod. */}}
         checksum/config: {{ print (include "gregor.serverProperties" .) (include "gregor.podProperties" (list . .Values.replicaCount)) | sha256sum | quote }}
@@ -62,6 +62,16 @@ spec:
                 labelSelector:
                   matchLabels:
                     {{- $selector | nindent 20 }}
+      {{- end }}
+      {{- /* Only the StatefulSet with the controllers restores. */}}
+      {{- if and (.Values.restore).at (or $dedicated (not (.Values.dedicatedControllers).replicaCount)) }}
+      initContainers:
+        - name: restore
+          {{- include "gregor.containerFields" . | nindent 10 }}
+          args:
+            {{- include "gregor.restoreArgs" . | nindent 12 }}
+          {{- include "gregor.nodeFields" . | nindent 10 }}
+          {{- include "gregor.nodeResources" (list . $dedicated) | nindent 10 }}
       {{- end }}
       containers:
         - name: gregor

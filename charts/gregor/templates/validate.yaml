@@ -67,6 +67,26 @@
 {{- end }}
 {{- end }}
 
+{{- with .Values.bucket }}
+{{- if and (not .url) (or .backup .existingSecret) }}{{ fail "bucket.backup and bucket.existingSecret need bucket.url" }}{{ end }}
+{{- if regexMatch "^[a-z0-9]+://[^/?]*@" (.url | default "") }}{{ fail "bucket.url is stored in a ConfigMap: put the keys into bucket.existingSecret" }}{{ end }}
+{{- if and .existingSecret (contains "credentials=machine" .url) }}{{ fail "set either bucket.existingSecret, or credentials=machine in bucket.url" }}{{ end }}
+{{- end }}
+
+{{- with .Values.restore }}
+{{- if and (not .at) (or .drill .takeOver .cluster) }}
+{{- fail "without restore.at, nothing would be restored and an empty cluster would start: set restore.at to the present time for the newest restore point" }}
+{{- end }}
+{{- if .at }}
+{{- if not ($.Values.bucket).url }}{{ fail "restore needs bucket.url" }}{{ end }}
+{{- if and .drill .takeOver }}{{ fail "set either restore.drill or restore.takeOver" }}{{ end }}
+{{- if not (or .drill $.Values.persistence.enabled) }}{{ fail "only a drill can do without persistence" }}{{ end }}
+{{- range list "metadata.etcd.form.with.all.voters" "controller.quorum.auto.join.enable" }}
+{{- if ne (dig . true $.Values.config | toString) "true" }}{{ fail (printf "restore needs %s=true, so that the other controllers join the restored one" .) }}{{ end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- with .Values.networkPolicy }}
 {{- if and (not .enabled) (values (.from | default dict) | compact) }}{{ fail "networkPolicy.from would keep no client out: set networkPolicy.enabled=true" }}{{ end }}
 {{- end }}

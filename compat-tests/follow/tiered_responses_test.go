@@ -174,9 +174,10 @@ func (s *transcript) listAll(topic, state string) {
 	}
 	for _, time := range times {
 		var got kmsg.ListOffsetsResponseTopicPartition
-		await(s.t, "the metadata of the tier", func(ctx context.Context) (err error) { // Kafka loads it after the topic's creation
+		// Kafka responds with REPLICA_NOT_AVAILABLE until it has loaded the tier's metadata, and now and then with REQUEST_TIMED_OUT.
+		await(s.t, "a response to ListOffsets", func(ctx context.Context) (err error) {
 			got, err = s.listOffset(ctx, topic, time)
-			return errors.Join(err, unless(got.ErrorCode != kerr.ReplicaNotAvailable.Code, "%v", kerr.ReplicaNotAvailable))
+			return errors.Join(err, unless(s.nodes[0].Name == "gregor" || got.ErrorCode == 0, "%v", kerr.ErrorForCode(got.ErrorCode)))
 		})
 		s.note(fmt.Sprintf("%s: ListOffsets %d", state, time), "%s, offset %d, time %d, epoch %d",
 			errorName(kerr.ErrorForCode(got.ErrorCode)), got.Offset, got.Timestamp, got.LeaderEpoch)

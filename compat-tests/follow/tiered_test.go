@@ -46,6 +46,7 @@ func (s side) listOffset(ctx context.Context, topic string, time int64) (kmsg.Li
 	asked := kmsg.NewListOffsetsRequestTopicPartition()
 	asked.Timestamp = time
 	req := kmsg.NewPtrListOffsetsRequest()
+	req.TimeoutMillis = 30_000
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}
 	resp, err := req.RequestWith(ctx, s.cl)
 	if err != nil {

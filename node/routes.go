@@ -45,7 +45,7 @@ func (n *Node) routeHTTP(o Options, server *broker.Metrics) {
 	}
 	parts = append(parts, n.balancerMetrics())
 	if n.backup != nil {
-		parts = append(parts, metrics.Backup{Image: n.image, Now: o.Now, Started: o.Now()})
+		parts = append(parts, metrics.Backup{Image: n.image, Now: o.Now, Hold: n.partitions.LastHold, Started: o.Now()})
 	}
 	if n.access != nil {
 		parts = append(parts, metrics.Authorizer{Of: n.access})

@@ -22,6 +22,8 @@ import (
 type holdState struct {
 	current atomic.Pointer[Hold]
 	count   atomic.Int64
+	// lasted is the length of the last hold that has ended.
+	lasted atomic.Int64
 }
 
 func (hs *holdState) load() *Hold {
@@ -36,6 +38,7 @@ type Hold struct {
 	m      *Manager
 	number int64
 	image  *metadata.Image
+	began  time.Time
 	expiry *time.Timer
 
 	// released is set under mu.
@@ -55,13 +58,16 @@ type savedWatermark struct {
 // Hold stops the high watermarks of all partitions that this broker leads, until Release is called or limit has passed. It
 // replaces an earlier hold, which then has no cuts.
 func (m *Manager) Hold(limit time.Duration) *Hold {
-	h := &Hold{m: m, number: m.env.holds.count.Add(1), image: m.image.Load()}
+	h := &Hold{m: m, number: m.env.holds.count.Add(1), image: m.image.Load(), began: time.Now()}
 	h.expiry = time.AfterFunc(limit, func() { h.release() })
 	if earlier := m.env.holds.current.Swap(h); earlier != nil {
 		earlier.Release()
 	}
 	return h
 }
+
+// LastHold is the length of the last hold that has ended, or 0 if there was none.
+func (m *Manager) LastHold() time.Duration { return time.Duration(m.env.holds.lasted.Load()) }
 
 // Image is the metadata that the broker had applied when the hold began.
 func (h *Hold) Image() *metadata.Image { return h.image }
@@ -74,7 +80,9 @@ func (h *Hold) Release() (held bool) {
 
 func (h *Hold) release() (held bool) {
 	h.mu.Lock()
-	held = !h.released.Swap(true)
+	if held = !h.released.Swap(true); held {
+		h.m.env.holds.lasted.Store(int64(time.Since(h.began)))
+	}
 	waiting := h.waiting
 	h.waiting = nil
 	h.mu.Unlock()

@@ -74,6 +74,10 @@ func TestHoldEndsByItself(t *testing.T) {
 		if err := wait.Err(0); err != nil || h.Release() {
 			t.Errorf("the hold did not end, and the producer got %v", err)
 		}
+		time.Sleep(time.Second)
+		if h.Release(); w.m.LastHold() != 25*time.Millisecond {
+			t.Errorf("the hold is reported to have lasted %v", w.m.LastHold())
+		}
 	})
 }
 

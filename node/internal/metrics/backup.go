@@ -8,10 +8,12 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// Backup reports the restore points of a cluster with a bucket. All brokers report the same.
+// Backup reports the restore points of a cluster with a bucket. All brokers report the same, except for the hold.
 type Backup struct {
 	Image func() *metadata.Image
 	Now   func() time.Time
+	// Hold returns the length of this broker's last hold.
+	Hold func() time.Duration
 	// Started stands in for the newest restore point until there is one, so that a backup that has never worked grows old too.
 	Started time.Time
 }
@@ -19,6 +21,7 @@ type Backup struct {
 var (
 	backupAge    = gaugeDesc("backup_age_seconds", "Age of the newest restore point, or the time since this broker started if there is none.")
 	backupBehind = gaugeDesc("backup_partitions_behind", "Partitions that the newest restore point has in an older state than the others.")
+	backupHold   = gaugeDesc("backup_hold_seconds", "How long the last attempt to write a restore point delayed commits on this broker.")
 	backupOther  = gaugeDesc("backup_other_cluster", "1 if another cluster writes to the bucket, so that this cluster has stopped writing there.")
 )
 
@@ -26,6 +29,7 @@ var (
 func (Backup) Describe(ch chan<- *prometheus.Desc) {
 	ch <- backupAge
 	ch <- backupBehind
+	ch <- backupHold
 	ch <- backupOther
 }
 
@@ -40,5 +44,6 @@ func (c Backup) Collect(ch chan<- prometheus.Metric) {
 	}
 	ch <- prometheus.MustNewConstMetric(backupAge, prometheus.GaugeValue, max(c.Now().Sub(taken).Seconds(), 0))
 	ch <- prometheus.MustNewConstMetric(backupBehind, prometheus.GaugeValue, float64(s.Behind))
+	ch <- prometheus.MustNewConstMetric(backupHold, prometheus.GaugeValue, c.Hold().Seconds())
 	ch <- prometheus.MustNewConstMetric(backupOther, prometheus.GaugeValue, map[bool]float64{true: 1}[s.Other != ""])
 }

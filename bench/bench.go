@@ -31,6 +31,8 @@ type bench struct {
 	groups, members, offsets int
 	// consumers are idle, backlog records wait for a share group, keys are compacted, partitions fail over.
 	consumers, backlog, keys, partitions int
+	// buckets are the sizes of the scenarios with a bucket.
+	buckets bucketSizes
 	// rates are the requests per second of the sweep.
 	rates []int
 	waits waits

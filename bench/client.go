@@ -384,17 +384,23 @@ func newConsumer(s *subject, l *load, end int64, partitionMax int) (*consumer, e
 // run reads until all partitions are at their end.
 func (c *consumer) run() error {
 	for !c.done() {
-		for i, at := range c.at {
-			binary.BigEndian.PutUint64(c.frame[at:], uint64(c.offsets[i]))
-		}
-		if err := c.c.write(c.frame); err != nil {
-			return err
-		}
-		if err := c.response(); err != nil {
+		if err := c.fetch(); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+var errNoBatch = errors.New("fetch: no whole batch in a response")
+
+func (c *consumer) fetch() error {
+	for i, at := range c.at {
+		binary.BigEndian.PutUint64(c.frame[at:], uint64(c.offsets[i]))
+	}
+	if err := c.c.write(c.frame); err != nil {
+		return err
+	}
+	return c.response()
 }
 
 func (c *consumer) done() bool {
@@ -444,7 +450,7 @@ func (c *consumer) response() error {
 	}
 	r.tags()
 	if r.err == nil && !progress {
-		return errors.New("fetch: no whole batch in a response")
+		return errNoBatch
 	}
 	return r.err
 }

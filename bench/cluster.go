@@ -25,7 +25,7 @@ type cluster struct {
 	nodes []*harness.Broker
 	// cl is for asking and ordering, not for what is measured.
 	cl *kgo.Client
-	// http is where each node of gregor serves profiles to the profiler.
+	// http is where each node of gregor serves profiles and metrics.
 	http     []string
 	profiler *profiler
 }
@@ -36,7 +36,7 @@ var rotations = [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}
 // startClusters starts a cluster of each broker, unless they run already.
 func (b *bench) startClusters() error {
 	for _, name := range names(b.brokers())[len(b.clusters):] {
-		c, err := b.newCluster(name, b.dir)
+		c, err := b.tools.newCluster(name, b.dir)
 		if err != nil {
 			return fmt.Errorf("cluster of %s: %w", name, err)
 		}
@@ -53,14 +53,14 @@ func (b *bench) stopClusters() {
 }
 
 // newCluster starts a cluster on both CPUs, with its data below dir.
-func (b *bench) newCluster(name, dir string) (*cluster, error) {
+func (t tools) newCluster(name, dir string) (*cluster, error) {
 	dir, err := os.MkdirTemp(dir, "cluster-")
 	if err != nil {
 		return nil, err
 	}
 	c := &cluster{name: name, dir: dir, http: make([]string, clusterNodes)}
 	err = onAnyCPU(func() error {
-		if err := c.prepare(b.tools); err != nil {
+		if err := c.prepare(t); err != nil {
 			return err
 		}
 		return harness.StartAll(c.nodes)
@@ -85,7 +85,7 @@ func (c *cluster) prepare(t tools) (err error) {
 		return err
 	}
 	for i, node := range c.nodes {
-		if c.http[i], err = t.profiler.listener(); err == nil {
+		if c.http[i], err = t.httpAddress(); err == nil {
 			err = node.Configure("http.address=" + c.http[i])
 		}
 		if err != nil {

@@ -39,7 +39,11 @@ func document(head string, results []result, plotFile string) string {
 		times = append(times, []string{r.number, fmt.Sprintf("%.0f", r.took.Seconds())})
 	}
 	var out report
-	out.body.WriteString("# gregor beside Apache Kafka and the machine's floor\n\n" + head)
+	title := "gregor beside Apache Kafka and the machine's floor"
+	if onlyBuckets(results) {
+		title = "Backup and tiered storage"
+	}
+	out.body.WriteString("# " + title + "\n\n" + head)
 	if failures.Len() > 0 {
 		out.body.WriteString("\n## Failed scenarios\n" + failures.String())
 	}
@@ -50,6 +54,10 @@ func document(head string, results []result, plotFile string) string {
 	out.body.WriteString(bodies.String())
 	out.section("Time of each scenario", times...)
 	return out.body.String()
+}
+
+func onlyBuckets(results []result) bool {
+	return !slices.ContainsFunc(results, func(r result) bool { return !usesBucket(r.number) })
 }
 
 // writeDocument writes the report to a file, and the plot beside it: report.md gets report.svg.
@@ -90,7 +98,7 @@ func (b *bench) conditionsNow() conditions {
 }
 
 // describe says what was measured, where and how.
-func (b *bench) describe(c conditions) string {
+func (b *bench) describe(c conditions, onlyBuckets bool) string {
 	steal, ticks := stolen()
 	items := []string{
 		"Machine: " + machine() + ".",
@@ -109,17 +117,11 @@ func (b *bench) describe(c conditions) string {
 	if realTime() {
 		items = append(items, "Brokers and client ran as real-time threads that take turns (SCHED_RR), ahead of all other work on the machine.")
 	}
-	items = append(items,
-		fmt.Sprintf("Both brokers: `%s`, data on the same file system. Replication factor 1 and no fsync, unless a scenario says otherwise.",
-			strings.Join(common, " ")),
-		fmt.Sprintf("A single broker runs on CPU %d and the client on CPU %d. The three brokers of a cluster share both CPUs with the client. "+
-			"Up to %d repetitions, taking turns; median (least–most). CPU is the broker process's own clock. System calls are counted in one more "+
-			"repetition, because counting costs.", brokerCPU, clientCPU, b.reps),
-		fmt.Sprintf("Bulk produce and fetch: %d MiB of records a repetition, and half of that in 3 and 16. Client: requests encoded before, five "+
-			"in flight, idempotent, acks=all; fetched records are dropped in the kernel (MSG_TRUNC).", b.size/megabyte),
-		"Floor: the same bytes over the same loopback with nothing but CRC-32C and pwrite (produce), sendfile of gregor's own files in the same "+
-			"chunks (fetch), echo (latency), exec and listen of a static Go program (start).",
-	)
+	if onlyBuckets {
+		items = append(items, b.bucketMethod()...)
+	} else {
+		items = append(items, b.method()...)
+	}
 	if b.fill {
 		items = append(items, "Free memory was first filled with page cache: a virtual machine charges the first use of memory to the process that "+
 			"touches it, at a multiple of what is measured here. Repetitions that still had to pay show as the greatest in their line.")
@@ -129,6 +131,30 @@ func (b *bench) describe(c conditions) string {
 		head += wrap("- "+item, "  ") + "\n"
 	}
 	return head
+}
+
+func (b *bench) method() []string {
+	return []string{
+		fmt.Sprintf("Both brokers: `%s`, data on the same file system. Replication factor 1 and no fsync, unless a scenario says otherwise.",
+			strings.Join(common, " ")),
+		fmt.Sprintf("A single broker runs on CPU %d and the client on CPU %d. The three brokers of a cluster share both CPUs with the client. "+
+			"Up to %d repetitions, taking turns; median (least–most). CPU is the broker process's own clock. System calls are counted in one more "+
+			"repetition, because counting costs.", brokerCPU, clientCPU, b.reps),
+		fmt.Sprintf("Bulk produce and fetch: %d MiB of records a repetition, and half of that in 3 and 16. Client: requests encoded before, five "+
+			"in flight, idempotent, acks=all; fetched records are dropped in the kernel (MSG_TRUNC).", b.size/megabyte),
+		"Floor: the same bytes over the same loopback with nothing but CRC-32C and pwrite (produce), sendfile of gregor's own files in the same " +
+			"chunks (fetch), echo (latency), exec and listen of a static Go program (start).",
+	}
+}
+
+func (b *bench) bucketMethod() []string {
+	return []string{
+		"The bucket is an S3 server inside the benchmark, on loopback, with TLS 1.3 and its objects in memory. No real cloud was measured. " +
+			"A scenario says where the bucket delays its responses.",
+		fmt.Sprintf("A single broker runs on CPU %d, and the client and the bucket on CPU %d. Median (least–most). CPU is the broker process's "+
+			"own clock. Replication factor 1, unless a scenario says otherwise.", brokerCPU, clientCPU),
+		fmt.Sprintf("Brokers with tiered topics copy and delete sooner than by default, so that the run need not wait: `%s`.", strings.Join(eagerTiering, " ")),
+	}
 }
 
 func (b *bench) configuration() string {

@@ -20,6 +20,8 @@ func TestWanted(t *testing.T) {
 		{"1", "10.1", false},
 		{"1,10.3", "10.3", true},
 		{"1", "1", true},
+		{"", "25.1", false},
+		{"25", "25.1", true},
 		{"1", "12", false},
 	} {
 		if got := wanted(c.only, c.number); got != c.want {

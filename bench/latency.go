@@ -258,7 +258,7 @@ func openLoop(rate int, d time.Duration, connections int, send, receive func(i i
 // manyThreads lets n goroutines go on while others block in system calls, until it
 // is undone: on one CPU Go would keep them waiting for a while.
 func manyThreads(n int) (undo func()) {
-	before := runtime.GOMAXPROCS(n)
+	before := runtime.GOMAXPROCS(max(n, runtime.GOMAXPROCS(0)))
 	return func() { runtime.GOMAXPROCS(before) }
 }
 

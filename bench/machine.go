@@ -165,6 +165,19 @@ func favour(threads []string, on bool) bool {
 	return len(threads) > 0
 }
 
+// hasten lets the calling thread preempt the other threads of its CPU when it wakes, as far as that is allowed, or takes that back.
+// A real-time thread would stop the CPU whenever Go's runtime has it wait busily for an ordinary thread of the same process.
+func hasten(on bool) {
+	attr := unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL}
+	if on {
+		attr.Nice, attr.Runtime = -20, uint64(100*time.Microsecond)
+	}
+	if unix.SchedSetAttr(0, &attr, 0) != nil {
+		attr.Nice = 0 // a short time slice needs no privilege
+		_ = unix.SchedSetAttr(0, &attr, 0)
+	}
+}
+
 // realTime tells whether this process was started with precedence.
 func realTime() bool {
 	attr, err := unix.SchedGetAttr(0, 0)

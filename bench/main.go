@@ -20,6 +20,7 @@
 //	requests.go   requests whose answers are looked at; members.go: members of
 //	              groups without a consumer behind them
 //	subject.go    starting and asking brokers; cluster.go: three of them
+//	bucket.go     an S3 server; tiered.go: brokers and topics that use it
 //	machine.go    CPU, memory, load; profile.go: CPU profiles of gregor
 //	report.go     a scenario's Markdown; document.go: the whole report; plot.go: SVG
 package main
@@ -36,7 +37,7 @@ import (
 	"time"
 )
 
-// memoryFileSystem holds the data of scenario 24.
+// memoryFileSystem holds the data of the scenarios with very many partitions.
 const memoryFileSystem = "/dev/shm"
 
 // options are the flags that only the supervisor uses.
@@ -74,7 +75,7 @@ func parseFlags() (b *bench, opts options, err error) {
 	var profiles profiler
 	quick := flag.Bool("quick", false, "small sizes: numbers that only show what broke")
 	size := flag.Int64("size", 384, "MiB per repetition")
-	flag.StringVar(&opts.only, "only", "", "scenarios to run, such as 1,4 (all)")
+	flag.StringVar(&opts.only, "only", "", "scenarios to run, such as 1,4 (all but 25)")
 	flag.StringVar(&opts.out, "out", "", "report to write, with the plot beside it (standard output, no plot)")
 	flag.StringVar(&opts.scratch, "dir", "", "where the brokers keep their data, the same file system for all (a temporary directory)")
 	flag.DurationVar(&opts.limit, "limit", 0, "time limit of the whole run; scenarios that it cuts off count as failed (none)")
@@ -91,6 +92,10 @@ func parseFlags() (b *bench, opts options, err error) {
 	flag.IntVar(&b.backlog, "backlog", 150_000, "records that wait for a share group")
 	flag.IntVar(&b.keys, "keys", 5_000_000, "keys that are compacted")
 	flag.IntVar(&b.partitions, "partitions", 100_000, "partitions of the large failover")
+	flag.IntVar(&b.buckets.partitions, "backup-partitions", 10_000, "partitions in a restore point")
+	flag.IntVar(&b.buckets.coldPartitions, "cold-partitions", 1000, "partitions that one fetch reads from the bucket, with 2 MiB each")
+	flag.IntVar(&b.buckets.objects, "cold-objects", 520, "objects of the partition whose first record is read; above 512 that takes one more GET")
+	flag.DurationVar(&b.buckets.interval, "backup-interval", time.Minute, "time between two restore points; scenario 25.4 takes three times as long")
 	flag.BoolVar(&b.calls, "syscalls", true, "count system calls (needs perf)")
 	flag.BoolVar(&b.fill, "fill", true, "fill free memory with page cache first")
 	flag.StringVar(&profiles.dir, "profiles", "", "directory for CPU profiles of gregor")
@@ -118,6 +123,7 @@ func quicken() error {
 		"size": "128", "warmup": "2s", "reps": "3", "latency": "2s", "idle": "2s", "syscalls": "false", "fill": "false",
 		"groups": "100", "members": "50", "offsets": "50000",
 		"consumers": "1000", "backlog": "30000", "keys": "500000", "partitions": "5000",
+		"backup-partitions": "1000", "cold-partitions": "300", "cold-objects": "20", "backup-interval": "5s",
 	} {
 		if given[name] {
 			continue
@@ -162,7 +168,7 @@ func (b *bench) supervise(opts options) (err error) {
 			if opts.out == "" && len(results) < len(list) {
 				return nil
 			}
-			return writeDocument(opts.out, b.describe(began), results)
+			return writeDocument(opts.out, b.describe(began, onlyBuckets(results)), results)
 		},
 	}
 	return s.run(ctx, list)

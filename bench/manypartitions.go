@@ -26,7 +26,7 @@ func (b *bench) manyPartitionsFailover() error {
 	topics := numbered("many-", max(b.partitions/manyPerTopic, 1))
 	partitions := len(topics) * manyPerTopic
 	b.logf("scenario 24: failover with %d partitions", partitions)
-	c, err := b.newCluster("gregor", b.memoryDir)
+	c, err := b.tools.newCluster("gregor", b.memoryDir)
 	if err != nil {
 		return err
 	}

@@ -10,8 +10,6 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
-
-	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
 // profiler takes one CPU profile for each scenario, of the first gregor that the scenario
@@ -22,15 +20,6 @@ type profiler struct {
 	// file is the name of the profile that is due, and empty once that profile has begun.
 	file    string
 	running sync.WaitGroup
-}
-
-// listener returns an address at which a broker shall serve profiles, or "" if none are taken.
-func (p *profiler) listener() (string, error) {
-	if p == nil {
-		return "", nil
-	}
-	port, err := harness.FreePort()
-	return fmt.Sprintf("127.0.0.1:%d", port), err
 }
 
 func (p *profiler) expect(scenario string) {

@@ -138,6 +138,11 @@ func (r *report) limitAim(what string, got, most float64) {
 	r.aims = append(r.aims, fmt.Sprintf("| %s | %.1f | below %g | %s |", what, got, most, verdict(got, most)))
 }
 
+// leastAim notes a number that shall reach least.
+func (r *report) leastAim(what string, got, least float64) {
+	r.aims = append(r.aims, fmt.Sprintf("| %s | %.0f | at least %g | %s |", what, got, least, verdict(least, got)))
+}
+
 func verdict(got, most float64) string {
 	if got <= most {
 		return "met"

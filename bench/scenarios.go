@@ -54,13 +54,21 @@ var scenarios = []scenario{
 	{number: "24", run: (*bench).manyPartitionsFailover, uses: ownBrokers, limit: 6 * time.Minute},
 	{number: "5", run: (*bench).tlsFetch, uses: ownBrokers, limit: 3 * time.Minute},
 	{number: "10.3", run: (*bench).loadCoordinator, uses: ownBrokers, limit: 6 * time.Minute},
+	{number: "25.1", run: (*bench).bucketCPU, uses: ownBrokers, limit: 2 * time.Minute},
+	{number: "25.2", run: (*bench).coldReads, uses: ownBrokers, limit: 4 * time.Minute},
+	{number: "25.3", run: (*bench).bucketLatency, uses: ownBrokers, limit: 5 * time.Minute},
+	{number: "25.4", run: (*bench).restorePoints, uses: ownBrokers, limit: 10 * time.Minute},
+	{number: "25.5", run: (*bench).restores, uses: ownBrokers, limit: 6 * time.Minute},
 }
+
+// usesBucket tells the scenarios that have a report of their own, and run only if they are asked for.
+func usesBucket(number string) bool { return strings.HasPrefix(number, "25.") }
 
 // wanted tells whether a scenario was asked for; 10 asks for all of 10.1, 10.2...
 func wanted(only, number string) bool {
 	whole, _, _ := strings.Cut(number, ".")
 	asked := strings.Split(only, ",")
-	return only == "" || slices.Contains(asked, number) || slices.Contains(asked, whole)
+	return only == "" && !usesBucket(number) || slices.Contains(asked, number) || slices.Contains(asked, whole)
 }
 
 // runScenario gives a scenario its brokers and runs it. The results are in b.report, also those

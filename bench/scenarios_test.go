@@ -34,6 +34,9 @@ func TestScenarios(t *testing.T) {
 			if sc.needs != "" {
 				t.Skipf("needs %s: run it with `go run . -quick -only %s`", sc.needs, sc.number)
 			}
+			if usesBucket(sc.number) && sc.number != "25.1" {
+				t.Skipf("takes long at any size: run it with `go run . -quick -no-kafka -only %s`", sc.number)
+			}
 			if err := b.runScenario(sc); err != nil {
 				t.Fatal(err)
 			}

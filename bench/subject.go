@@ -56,6 +56,17 @@ type tools struct {
 	// settings are for gregor only.
 	settings []string
 	profiler *profiler
+	// servesHTTP has gregor serve its metrics, also without a profiler.
+	servesHTTP bool
+}
+
+// httpAddress returns an address at which a broker shall serve profiles and metrics, or "" if nobody asks for them.
+func (t tools) httpAddress() (string, error) {
+	if t.profiler == nil && !t.servesHTTP {
+		return "", nil
+	}
+	port, err := harness.FreePort()
+	return fmt.Sprintf("127.0.0.1:%d", port), err
 }
 
 // build builds the programs as they are released: static and stripped. $GREGOR_BIN names a
@@ -94,7 +105,7 @@ func (t tools) prepare(name, dir string) (*subject, error) {
 	case "gregor":
 		s.profiler = t.profiler
 		settings := slices.Concat(common, t.both, t.settings)
-		if s.http, err = t.profiler.listener(); s.http != "" {
+		if s.http, err = t.httpAddress(); s.http != "" {
 			settings = append(settings, "http.address="+s.http)
 		}
 		if err == nil {

@@ -17,8 +17,6 @@ const (
 	// readers is how many partitions are read at a time, and bundlesAhead how many bundles.
 	readers      = 16
 	bundlesAhead = 8
-	// rangeBytes is how much of an object one request loads.
-	rangeBytes = 8 << 20
 )
 
 // reading is the records of one cut on their way out of the bucket.
@@ -72,8 +70,9 @@ func (p *Point) readRecords(ctx context.Context, store remote.Store, all []*read
 		}
 		return done(r)
 	}
+	ahead := newReadAhead()
 	err := inParallel(ctx, all, func(ctx context.Context, r *reading) error {
-		if err := r.note(r.readObjects(ctx, store, p.image.ClusterID)); err != nil || r.First > 0 {
+		if err := r.note(r.readObjects(ctx, store, ahead, p.image.ClusterID)); err != nil || r.First > 0 {
 			return err
 		}
 		return finish(r)
@@ -88,7 +87,7 @@ func (p *Point) readRecords(ctx context.Context, store remote.Store, all []*read
 	return inParallel(ctx, bundled, func(_ context.Context, r *reading) error { return finish(r) })
 }
 
-func (r *reading) readObjects(ctx context.Context, store remote.Store, cluster string) error {
+func (r *reading) readObjects(ctx context.Context, store remote.Store, ahead readAhead, cluster string) error {
 	head, found := object.Head(r.key)
 	if !found || r.position >= r.key.End {
 		return nil
@@ -106,7 +105,7 @@ func (r *reading) readObjects(ctx context.Context, store remote.Store, cluster s
 		if err != nil {
 			return err
 		}
-		if err := readChunks(ctx, store, folder+entry.Name.String(), footer.Chunks[footer.ChunkAt(r.position):], r.take); err != nil {
+		if err := readChunks(ctx, store, ahead, folder+entry.Name.String(), footer.Chunks[footer.ChunkAt(r.position):], r.take); err != nil {
 			return err
 		}
 		r.position = entry.Name.End
@@ -123,30 +122,6 @@ func lastFooter(read object.Footers) object.Footers {
 		}
 		return last, err
 	}
-}
-
-func readChunks(ctx context.Context, store remote.Store, name string, chunks []object.Chunk, take func([]byte) error) error {
-	for len(chunks) > 0 {
-		n, size := 0, int64(0)
-		for ; n < len(chunks) && size < rangeBytes; n++ {
-			size += int64(chunks[n].Bytes)
-		}
-		data, err := store.Get(ctx, name, chunks[0].Position, size)
-		if err != nil {
-			return err
-		}
-		for _, c := range chunks[:n] {
-			if err := c.Check(data[:c.Bytes]); err != nil {
-				return fmt.Errorf("%s: %w", name, err)
-			}
-			if err := take(data[:c.Bytes]); err != nil {
-				return err
-			}
-			data = data[c.Bytes:]
-		}
-		chunks = chunks[n:]
-	}
-	return nil
 }
 
 // readBundles passes the runs of all bundles to their readings. It loads several bundles at a time, and uses them in order.

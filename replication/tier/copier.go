@@ -117,6 +117,8 @@ func signal(ch chan struct{}) {
 // partition is what the copier remembers of a partition that this broker leads. None of it has to survive a restart.
 type partition struct {
 	p *replication.Partition
+	// oldest is the oldest object that retention has last left. Only the expiry task uses it.
+	oldest object.Entry
 
 	// These fields are under Copier.mu.
 	dir            *directory

@@ -21,6 +21,11 @@ type limits struct {
 	bucketBytes int64
 }
 
+// keep says whether the oldest object stays, if all objects have so many bytes.
+func (l limits) keep(oldest object.Entry, bytes int64) bool {
+	return oldest.Age >= l.before && bytes-oldest.Bytes < l.bucketBytes
+}
+
 // limitsOf returns limits that nothing reaches unless the partition is tiered. A backup follows the retention of its log.
 func limitsOf(led replication.Led, now time.Time) (limits, error) {
 	l, cfg := limits{before: math.MinInt64, bucketBytes: math.MaxInt64}, led.Log.Config()
@@ -69,7 +74,12 @@ func (c *Copier) expire(ctx context.Context, part *partition) (more bool, err er
 	if err != nil {
 		return false, err
 	}
-	seen, footers := *led.Key, remembered(object.FootersIn(c.o.Store, c.folder(part.p, led.Key)))
+	// A partition that has reached retention.bytes always exceeds it by a part of its oldest object, whose size the key lacks.
+	seen, known := *led.Key, part.oldest
+	if known.Name.Series == seen.Series && known.Name.End == seen.OldestEnd && seen.Start < seen.OldestEnd && l.keep(known, seen.Bytes) {
+		return false, nil
+	}
+	footers := remembered(object.FootersIn(c.o.Store, c.folder(part.p, led.Key)))
 	bytes, err := bytesAbove(ctx, footers, head, seen.Start)
 	if err != nil {
 		return false, err
@@ -79,8 +89,8 @@ func (c *Copier) expire(ctx context.Context, part *partition) (more bool, err er
 		if err != nil {
 			return false, err
 		}
-		if e.Age >= l.before && bytes-e.Bytes < l.bucketBytes {
-			oldest = e
+		if l.keep(e, bytes) {
+			oldest, part.oldest = e, e
 			break
 		}
 		start, bytes = e.Name.End, bytes-e.Bytes

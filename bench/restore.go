@@ -50,8 +50,15 @@ func (b *bench) restore(k *bucket, dir string, topics []string, partitions int) 
 	if err := s.start(); err != nil {
 		return nil, r, err
 	}
+	deadline := time.Now().Add(manyLimit)
 	for _, topic := range topics {
-		if err := s.awaitOffset(topic, partitions, latest, 0); err != nil {
+		if err := await("the leaders of "+topic, func() (bool, error) {
+			if time.Now().After(deadline) {
+				state, _ := s.partitions(topic) // only for the message
+				return false, fmt.Errorf("the restored broker does not serve %s, whose partitions are %+v:\n%s", topic, state, s.broker.Log())
+			}
+			return s.leads(topic, int32(partitions))
+		}); err != nil {
 			return nil, r, err
 		}
 	}

@@ -36,7 +36,7 @@ func (b *bench) restorePoints() error {
 		return err
 	}
 	with, lost, lostTime, err := b.latencyAndLoss()
-	if err != nil {
+	if with == nil {
 		return err
 	}
 	b.report.section(fmt.Sprintf("25.4 Acknowledgement at %d records/s with restore points, %d brokers, %d partitions, microseconds", steadyRate, clusterNodes, b.buckets.partitions),
@@ -46,14 +46,17 @@ func (b *bench) restorePoints() error {
 	b.report.note("One cluster after the other, with its data in `%s`. Each partition has three replicas and one record. %d producers write with "+
 		"acks=all to one more partition, which the backup coordinator leads. The brokers share two CPUs with the client and the bucket, and "+
 		"the bucket takes %s for each request.", memoryFileSystem, pointsProducers, farDelay)
+	b.report.latencyAims("restore points", with, without)
+	b.report.aim(fmt.Sprintf("hold with %d partitions, ms", b.buckets.partitions), holds.median, 5)
+	if err != nil { // of the restore, which leaves the figures above valid
+		return err
+	}
 	b.report.section("25.4 The hold of a restore point, and the loss when all brokers and disks are gone",
 		[]string{"", "hold, ms", "acknowledged records lost", "seconds of records lost"},
 		[]string{"gregor", holds.format("%.2f"), fmt.Sprint(lost), fmt.Sprintf("%.1f", lostTime.Seconds())})
 	b.report.note("The hold is the greatest `gregor_backup_hold_seconds` of the brokers, for each of %d restore points under the same load. For the "+
 		"loss, the cluster of the table above is killed at the worst moment: it uploads a restore point, which the bucket does not get. "+
 		"One new broker is then restored, and the producers' records are counted.", holdsMeasured)
-	b.report.latencyAims("restore points", with, without)
-	b.report.aim(fmt.Sprintf("hold with %d partitions, ms", b.buckets.partitions), holds.median, 5)
 	b.report.aim("records lost when all is gone, s", lostTime.Seconds(), 90)
 	return nil
 }
@@ -74,15 +77,16 @@ func (b *bench) startPointsCluster(settings ...string) (_ *pointsCluster, err er
 			c.stop()
 		}
 	}()
+	// This topic comes first, so that a restore point that is taken during the setup has it.
+	// The minimum lets the one broker of the restore commit records. Until then, acks=all waits for all three replicas anyway.
+	if err := c.createTopic("steady", rotations[:1], "min.insync.replicas=1"); err != nil {
+		return nil, err
+	}
 	topics := numbered("many-", max(b.buckets.partitions/manyPerTopic, 1))
 	if err := c.createMany(topics); err != nil {
 		return nil, err
 	}
 	if err := produceToEach(c.nodes[0].Addr, topics, manyPerTopic); err != nil {
-		return nil, err
-	}
-	// The minimum lets the one broker of the restore commit records. Until then, acks=all waits for all three replicas anyway.
-	if err := c.createTopic("steady", rotations[:1], "min.insync.replicas=1"); err != nil {
 		return nil, err
 	}
 	for range pointsProducers {

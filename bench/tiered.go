@@ -35,9 +35,8 @@ var (
 	allCold = []string{"remote.storage.enable=true", "local.retention.ms=1"}
 )
 
-// The timestamps of ListOffsets that tell where a partition's records are.
+// The timestamps of ListOffsets that tell where a tiered partition's records are.
 const (
-	latest        = -1
 	earliestLocal = -4
 	latestTiered  = -5
 )

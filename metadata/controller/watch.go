@@ -29,7 +29,7 @@ func (c *Controller) watchLoop() {
 		next, err := c.relist()
 		if err != nil {
 			if c.ctx.Err() == nil {
-				c.log.Error().Err(err).Msg("list metadata")
+				c.log.Warn().Err(err).Msg("cannot list the metadata; trying again")
 			}
 			continue // and watch again from where we are
 		}

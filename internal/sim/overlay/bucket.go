@@ -8,7 +8,7 @@ var Bucket = []Fault{
 	{"local-retention-passes-the-bucket", "rule T2", "^T2", []edit{
 		after("storage", "func (l *Log) deletableBelow(logEnd int64) int64 {", "return logEnd"),
 	}},
-	{"t3-by-log-end", "rule T3", "^T[13]|^P1 |^P19 |" + lost, []edit{
+	{"t3-by-log-end", "rule T3", "^T[13]|T6: no complete|^P1 |^P19 |" + lost, []edit{
 		after("replication", "func continues(log *storage.Log, key *metadata.Tier) bool {",
 			"return log.LatestEpoch() > key.Epoch || log.LatestEpoch() == key.Epoch && log.LogEndOffset() >= key.End"),
 	}},

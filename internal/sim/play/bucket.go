@@ -21,6 +21,8 @@ type bucketPlan struct {
 	// Backup is remote.backup.enable, and Keep is remote.storage.keep.ms.
 	Backup bool
 	Keep   time.Duration
+	// SlowHolds lets the brokers begin their holds far apart.
+	SlowHolds bool
 }
 
 const pointInterval = 10 * time.Second
@@ -72,6 +74,7 @@ func (m *machine) bucketSettings(p *world.Process) []string {
 		world.Sleep(world.UpTo(2 * s.Latency))
 		p.Now() // a process that is paused or dead stops here
 		m.judgeCall(call)
+		m.mayStretchHold(call)
 		for _, t := range b.troubles {
 			if oneIn(t.oneIn) {
 				return t.fault
@@ -85,6 +88,15 @@ func (m *machine) bucketSettings(p *world.Process) []string {
 		setting("remote.storage.url", url), setting("remote.storage.keep.ms", s.Bucket.Keep.Milliseconds()),
 		setting("remote.backup.enable", s.Bucket.Backup), setting("remote.backup.interval.ms", millis(pointInterval)),
 		setting("remote.log.manager.task.interval.ms", 1000, 5000), setting("remote.storage.cache.bytes", 4<<20, 256<<20),
+		setting("remote.backup.hold.ms", 25, 1000),
+	}
+}
+
+// mayStretchHold delays one broker's messages when a restore point begins. Otherwise the brokers begin their holds so close together
+// that hardly any commit falls between them.
+func (m *machine) mayStretchHold(call remote.Call) {
+	if m.s.Bucket.SlowHolds && call.Op == remote.OpList && kindOfObject(call.Name) == "points" && !m.s.calm {
+		time.AfterFunc(2*time.Second, slowDown(&pick(m.cluster.brokers()...).host.Latency, 400*time.Millisecond))
 	}
 }
 
@@ -180,5 +192,5 @@ func (s *simulation) backupCatchesUp() error {
 }
 
 func drawBucket() *bucketPlan {
-	return &bucketPlan{Backup: rand.N(4) > 0, Keep: pick(30*time.Second, 72*time.Hour)}
+	return &bucketPlan{Backup: rand.N(4) > 0, Keep: pick(30*time.Second, 72*time.Hour), SlowHolds: oneIn(2)}
 }

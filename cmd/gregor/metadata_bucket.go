@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -153,11 +155,17 @@ func (f *bucketRestore) run(cmd *cobra.Command, v *config.Values, url string, br
 	} else {
 		fmt.Fprintln(cmd.ErrOrStderr(), withoutRecords+" The others stay offline unless their logs survived; --at selects an earlier restore point.")
 	}
+	if !f.drill && slices.ContainsFunc(point.Image().Brokers(), func(b *metadata.Broker) bool { return !slices.Contains(done.Brokers, b.ID) }) {
+		fmt.Fprintln(cmd.ErrOrStderr(), fewerBrokers)
+	}
 	if f.at != "" {
 		fmt.Fprintln(cmd.OutOrStdout(), "A broker keeps the logs that it has, with all that was written or deleted since. To go back in time, use empty log directories.")
 	}
 	return done, err
 }
+
+const fewerBrokers = `warning: the restore leaves out some of the cluster's brokers. A partition with fewer replicas than min.insync.replicas is not usable
+until you add replicas, or lower that setting for the brokers and for each topic that has its own.`
 
 const afterDrill = `Restored the metadata for a drill, which never writes to the bucket. Leave the real cluster as it is. Next:
   1. Start this node first, and the drill's other controllers with controller.quorum.auto.join.enable=true.

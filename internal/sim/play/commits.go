@@ -62,6 +62,9 @@ func (c *cluster) historyOf(id metadata.PartitionID) (*history, *metadata.Topic)
 		c.histories[id] = &history{id: id, name: fmt.Sprint(t.Name, "-", id.Partition), files: map[int32]*replicaFiles{}, replacedAt: map[int32]time.Time{}}
 	}
 	h := c.histories[id]
+	if judged := c.sim.topicByID(t.ID); judged != nil && judged.kind == compacted { // also if a restored cluster never sees that policy
+		h.compacted = true
+	}
 	h.compacted = h.compacted || t.Internal || strings.Contains(t.Configs["cleanup.policy"], "compact")
 	return h, t
 }

@@ -185,6 +185,8 @@ func (c *Copier) seriesFor(part *partition, led replication.Led) *series {
 		return nil
 	case s != nil && s.epoch == led.Epoch && s.key.Compacted == cfg.Compact:
 		return s
+	case !led.ContinuesTier() && led.Key.Compacted != cfg.Compact:
+		why = "cleanup.policy has changed"
 	case !led.ContinuesTier():
 		why = "the log no longer continues the copy"
 	case why == "" && (hasObjects(led.Key) || !cfg.Compact && (led.Key == nil || !led.Key.Compacted)):

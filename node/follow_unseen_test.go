@@ -215,7 +215,7 @@ func TestCopiedGroupsFollowDeletionsAtTheSource(t *testing.T) {
 	admin := f.admin(f.source)
 	f.create(f.source, "orders", nil)
 	f.write(f.source, "orders", "a")
-	for _, group := range []string{"stays", "replays", "here-legacy"} {
+	for _, group := range []string{"stays", "replays", "emptied", "here-legacy"} {
 		f.commit(f.source, group, "orders", 1)
 	}
 	f.startShareGroup("queue", "orders", 1)
@@ -229,10 +229,14 @@ func TestCopiedGroupsFollowDeletionsAtTheSource(t *testing.T) {
 	f.must(err)
 	f.must(deleted.Error())
 	f.deleteShareOffsets("rewound", "orders")
+	// The link also sees a listed group without offsets if the group is deleted between two requests of the link.
+	emptied, err := admin.DeleteOffsets(f.ctx, "emptied", kadm.TopicsSet{"orders": {0: {}}})
+	f.must(err)
+	f.must(emptied.Error())
 	f.mustSwitch()
 	listed, err := f.admin(f.here).ListGroups(f.ctx)
 	f.must(err)
-	if got := slices.DeleteFunc(listed.Groups(), func(g string) bool { return g == "rewound" }); !slices.Equal(got, []string{"stays"}) {
+	if got := listed.Groups(); !slices.Equal(got, []string{"stays"}) {
 		t.Errorf("the groups are %q", got)
 	}
 	if at, start := f.committedAt("replays", "orders"), f.shareStart("rewound", "orders"); at != -1 || start != -1 {

@@ -15,6 +15,9 @@ func (d *duty) copyOffsets(ctx context.Context) error {
 	there, unread := d.source.Offsets(ctx)
 	groups := make([]GroupOffsets, 0, len(there))
 	for _, g := range there {
+		if len(g.Offsets) == 0 {
+			continue // a group without offsets counts as deleted, whether or not the source still lists the group
+		}
 		offsets := make([]Offset, 0, len(g.Offsets))
 		for _, o := range g.Offsets {
 			offsets = append(offsets, Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata})
@@ -49,7 +52,7 @@ func (d *duty) checkReservedNames(groups []GroupOffsets) error {
 		some(reserved), metadata.TrialPrefix)
 }
 
-// deletedGroups looks at the copied groups that the source no longer lists. Each is deleted, hidden or unknown.
+// deletedGroups looks at the copied groups for which the source lists no offsets. Each is deleted, hidden or unknown.
 // Only deleted groups are returned. The others are an error, because their members would continue from old offsets.
 func (d *duty) deletedGroups(ctx context.Context, listed []GroupOffsets) (deleted []GroupOffsets, _ error) {
 	here, err := d.o.Coordinators.Own(ctx)

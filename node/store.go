@@ -82,7 +82,7 @@ func openStore(ctx context.Context, v *config.Values, q *quorum, port *controlle
 // formsWithAllVoters is the default with a bucket: after a restore, a majority of the controllers is empty.
 func formsWithAllVoters(v *config.Values) bool {
 	const key = "metadata.etcd.form.with.all.voters"
-	return v.Bool(key) || !v.IsSet(key) && v.String("remote.storage.url") != ""
+	return v.Bool(key) || !v.IsSet(key) && v.HasBucket()
 }
 
 // dialControllers keeps the metadata in the members that controllers elsewhere

@@ -54,6 +54,7 @@ func TestChartRestoreHappensOnce(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		p := start(t, dir, nil, settings...)
+		// The node is another process, and neither it nor the bucket announces a restore point, so the test has to poll.
 		for point, err := node.ChooseRestorePoint(ctx, bucket, "", time.Time{}); err != nil || point.Name <= after; {
 			if time.Sleep(20 * time.Millisecond); ctx.Err() != nil {
 				t.Fatal("no restore point:", err, p.stop())

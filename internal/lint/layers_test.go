@@ -194,7 +194,8 @@ var layers = map[string]layer{
 	},
 	"node/internal/reconcile": {
 		ours: []string{
-			"coordinator/runtime", "coordinator/txn", "coordinator/txn/driver", "metadata", "node/internal/rpc", "protocol", "replication", "storage",
+			"coordinator/runtime", "coordinator/txn", "coordinator/txn/driver", "metadata", "node/internal/retry", "node/internal/rpc", "protocol",
+			"replication", "storage",
 		},
 		third: []string{kerr, zerolog},
 	},

@@ -185,7 +185,7 @@ func (r *Restorer) lacksRecords(l *storage.Log, c Cut) bool {
 		return true
 	}
 	// The log of a mirror topic has the leader epochs of its source.
-	return !r.point.image.IsShadow(t) && metadata.RestoredSince(t.Partitions[c.Partition].LeaderEpoch, epochBefore(l, c.End))
+	return !r.point.image.IsShadow(t) && metadata.RestoredSince(t.Partitions[c.Partition].LeaderEpoch, l.EpochAt(c.End-1))
 }
 
 // dirChooser spreads new logs over the log directories by their number.

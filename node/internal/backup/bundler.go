@@ -188,7 +188,7 @@ func (b *bundler) extend(ctx context.Context, w *bundleWriter, job *bundleJob, p
 	if r.Behind != "" {
 		return chain{}, nil
 	}
-	c.end, c.endEpoch = p.Offset, epochBefore(p.log, p.Offset)
+	c.end, c.endEpoch = p.Offset, p.log.EpochAt(p.Offset-1)
 	r.Start, r.End, r.Broker, r.First, r.Last = start, p.Offset, b.o.NodeID, c.first, c.last
 	r.setKey(p.key)
 	return c, nil
@@ -203,7 +203,7 @@ func (p *partitionCut) continuesKey() bool {
 	case k.End <= p.log.LogStartOffset():
 		return true
 	default:
-		return p.log.CleanedBelow() <= k.End && k.ContinuedBy(p.Offset, epochBefore(p.log, k.End))
+		return p.log.CleanedBelow() <= k.End && k.ContinuedBy(p.Offset, p.log.EpochAt(k.End-1))
 	}
 }
 
@@ -214,20 +214,10 @@ func (p *partitionCut) resume(old chain, start, floor int64) chain {
 		empty.series, empty.keyEnd, empty.end = p.key.Series, p.key.End, max(start, p.key.End)
 	}
 	if old.first == 0 || old.first < floor || old.leaderEpoch != empty.leaderEpoch || old.series != empty.series || old.keyEnd != empty.keyEnd ||
-		old.end <= start || old.end > p.Offset || old.end < p.log.CleanedBelow() || old.endEpoch != epochBefore(p.log, old.end) {
+		old.end <= start || old.end > p.Offset || old.end < p.log.CleanedBelow() || old.endEpoch != p.log.EpochAt(old.end-1) {
 		return empty
 	}
 	return old
-}
-
-// epochBefore returns the leader epoch of the record before an offset, or -1 if the log does not know it.
-func epochBefore(log *storage.Log, offset int64) int32 {
-	for _, e := range slices.Backward(log.EpochEntries()) {
-		if e.StartOffset < offset {
-			return e.Epoch
-		}
-	}
-	return -1
 }
 
 // mayBeCompacted says whether the cleaner may have removed a record below the cut because of a record above it. The cleaner waits

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/retry"
 	"github.com/gregor-broker/gregor/node/internal/rpc"
 	"github.com/gregor-broker/gregor/replication"
 )
@@ -44,7 +45,7 @@ func (r *Reconciler) runInquiries(ctx context.Context) {
 			again, pause = time.After(pause), min(2*pause, longestPause)
 		}
 		// Fenced producers that keep writing must not keep the coordinators busy.
-		if asked && !sleep(ctx, firstPause) {
+		if asked && retry.Sleep(ctx, firstPause) != nil {
 			return
 		}
 	}

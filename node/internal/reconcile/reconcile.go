@@ -147,13 +147,3 @@ const (
 	firstPause   = 10 * time.Millisecond
 	longestPause = time.Second
 )
-
-// sleep returns false if ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/retry"
 )
 
 // surveyTimeout bounds how long a survey that keeps failing holds up a coordinator. The leaders of the
@@ -50,7 +51,7 @@ func (r *Reconciler) runSurveys(ctx context.Context) {
 			return
 		}
 		// The shards of a broker load at about the same time, and share a survey.
-		if !sleep(ctx, firstPause) {
+		if retry.Sleep(ctx, firstPause) != nil {
 			return
 		}
 		r.mu.Lock()
@@ -74,7 +75,7 @@ func (r *Reconciler) surveyPatiently(ctx context.Context, shards map[int32]surve
 		case time.Since(began) > surveyTimeout:
 			r.o.Log.Warn().Err(err).Int("shards", len(shards)).Msg("the transaction coordinator starts before it was compared with all partitions")
 			return false
-		case !sleep(ctx, pause):
+		case retry.Sleep(ctx, pause) != nil:
 			return false
 		}
 	}

@@ -6,10 +6,12 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/retry"
+	"github.com/gregor-broker/gregor/node/internal/rpc"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -20,6 +22,8 @@ const cleanupInterval = 6 * time.Hour
 // garbage says what a cleanup deletes (rule T4). Everything that it does not recognize stays.
 type garbage struct {
 	cluster string
+	// base is the metadata of the oldest restore point that stays.
+	base *metadata.Image
 	// Restore points and bundles go if their numbers are below these, except for the bundles in needed.
 	pointsBelow, bundlesBelow int64
 	needed                    map[string]bool
@@ -44,6 +48,7 @@ func mayDelete(img *metadata.Image) bool {
 }
 
 // findGarbage decides on a cleanup. All restore points that are kept descend from base, and so need nothing older than base does.
+// The exception is an undeleted topic; see spareUndeleted.
 //
 // After a restore, the cleanup rests until base is a restore point of the restored cluster. An operator may have gone back to before
 // a wrong retention.ms, and the restore points of the abandoned past would delete those records a second time.
@@ -52,7 +57,7 @@ func findGarbage(base, newest *Point, now *metadata.Image) (g garbage, found boo
 		return g, false
 	}
 	g = garbage{
-		cluster: now.ClusterID, pointsBelow: numberOf(base.Name), bundlesBelow: min(base.floor(), newest.floor()),
+		cluster: now.ClusterID, base: base.image, pointsBelow: numberOf(base.Name), bundlesBelow: min(base.floor(), newest.floor()),
 		needed: map[string]bool{}, keys: map[string][]*metadata.Tier{},
 	}
 	for _, b := range slices.Concat(base.Bundles, newest.Bundles) {
@@ -76,6 +81,16 @@ func findGarbage(base, newest *Point, now *metadata.Image) (g garbage, found boo
 		}
 	}
 	return g, true
+}
+
+// spareUndeleted leaves the folders alone that a topic has taken over since base. The topic began with the key of an older restore
+// point, and the restore points since may need all that this key had. A key outlives its topic, so now has all such keys.
+func (g *garbage) spareUndeleted(now *metadata.Image) {
+	for id, key := range now.Tiers() {
+		if g.base.Tier(id.Topic, id.Partition) == nil {
+			delete(g.keys, object.Folder(g.cluster, key.Folder, id.Partition))
+		}
+	}
 }
 
 // has says whether an object of the bucket is garbage.
@@ -122,30 +137,75 @@ func (t *term) cleanUpOnce(ctx context.Context, keep time.Duration) (deleted int
 	if !found {
 		return 0, err
 	}
-	folders := foldersOf(img)
-	// Restore points go first, so that every restore point in the bucket is complete at any time.
-	for _, folder := range []string{pointsFolder(g.cluster), bundlesFolder(g.cluster), object.Topics(g.cluster)} {
-		for o, err := range remote.All(ctx, t.o.Bucket, folder, "") {
-			if err != nil {
-				return deleted, err
-			}
-			if !g.has(o.Name) {
-				continue
-			}
-			if now := t.o.Cluster.Image(); !mayDelete(now) || now.Backup().OwnFrom != img.Backup().OwnFrom {
-				return deleted, nil
-			}
-			err = t.o.Bucket.Delete(ctx, o.Name)
-			if t.deletes.request(folders, o.Name, err); err != nil {
-				return deleted, err
-			}
-			deleted++
+	// Restore points go first, so that every restore point in the bucket is complete at any time. No undelete can begin with a restore
+	// point that is gone, so the second check finds all undeletes that need the other objects, unless their topics exist by now.
+	for _, folders := range [][]string{{pointsFolder(g.cluster)}, {bundlesFolder(g.cluster), object.Topics(g.cluster)}} {
+		if waits, err := t.waitsForUndelete(ctx, g.pointsBelow); waits || err != nil {
+			return deleted, err
+		}
+		now, err := retry.LoadImage(ctx, t.o.Metadata) // this broker's image may lack a topic that was just undeleted
+		if err != nil {
+			return deleted, err
+		}
+		g.spareUndeleted(now)
+		count, finished, err := t.deleteIn(ctx, folders, &g, img)
+		if deleted += count; !finished {
+			return deleted, err
 		}
 	}
 	if len(g.deleted) == 0 {
 		return deleted, nil
 	}
 	return deleted, t.o.Cluster.DropTiers(ctx, g.deleted)
+}
+
+// deleteIn deletes the garbage in some folders, for as long as the cluster may. img is the metadata with which the cleanup began.
+func (t *term) deleteIn(ctx context.Context, folders []string, g *garbage, img *metadata.Image) (deleted int, finished bool, _ error) {
+	topics := foldersOf(img)
+	for _, folder := range folders {
+		for o, err := range remote.All(ctx, t.o.Bucket, folder, "") {
+			if err != nil {
+				return deleted, false, err
+			}
+			if !g.has(o.Name) {
+				continue
+			}
+			if now := t.o.Cluster.Image(); !mayDelete(now) || now.Backup().OwnFrom != img.Backup().OwnFrom {
+				return deleted, false, nil
+			}
+			err = t.o.Bucket.Delete(ctx, o.Name)
+			if t.deletes.request(topics, o.Name, err); err != nil {
+				return deleted, false, err
+			}
+			deleted++
+		}
+	}
+	return deleted, true, nil
+}
+
+// waitsForUndelete says whether a broker is building a topic from a restore point with a lower number than below. A fenced broker may
+// never return, so it is not asked; see Service.checkPointKept.
+func (t *term) waitsForUndelete(ctx context.Context, below int64) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	var waits atomic.Bool
+	err := inParallel(ctx, t.o.Cluster.Image().Brokers(), func(ctx context.Context, b *metadata.Broker) error {
+		if b.Fenced {
+			return nil
+		}
+		done, err := rpc.AskEach(ctx, t.o.Calls, undeleteCall, t.answerBuild, map[int32]buildQuestion{b.ID: {DoneBelow: below}})
+		if errors.Is(err, rpc.ErrUnknownCall) {
+			return nil // a broker without a bucket builds nothing
+		}
+		if err == nil && !done[0] {
+			waits.Store(true)
+		}
+		return err
+	})
+	if waits.Load() {
+		t.o.Log.Info().Msg("the cleanup of the bucket is put off, because a topic is being undeleted from a restore point that has expired")
+	}
+	return waits.Load(), err
 }
 
 // lookForGarbage reads what findGarbage needs.

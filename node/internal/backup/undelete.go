@@ -12,11 +12,13 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/rpc"
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 // An undelete makes a new topic from a restore point while the cluster runs. The broker that gets the request places the replicas
 // and has their brokers build the logs aside (undelete_build.go). Only then does the controller create the topic, and each broker
-// takes the log that it has built instead of an empty one. So nothing is stored about an undelete that fails.
+// takes the log that it has built instead of an empty one. So nothing is stored about an undelete that fails. The cleanup
+// asks the brokers about their builds, and leaves a restore point alone that expires meanwhile.
 
 const (
 	// The search for a deleted topic reads each of the newest singleSteps restore points, and then one in longestStride.
@@ -79,6 +81,11 @@ func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted
 	}
 	ctx, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
+	if len(u.Tiers) > 0 {
+		if err := s.checkPointKept(ctx, p); err != nil {
+			return nil, err
+		}
+	}
 	result, err := s.o.Cluster.Undelete(ctx, u)
 	if err != nil {
 		return nil, fmt.Errorf("the controller has not confirmed the topic, which may exist all the same: %w", err)
@@ -88,6 +95,16 @@ func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted
 	}
 	s.o.Log.Info().Str("topic", name).Str("deleted_topic", req.Topic).Str("restore_point", p.Name).Msg("undeleted a topic")
 	return &Undeleted{Topic: name, Partitions: len(old.Partitions), Time: p.taken(), Behind: p.behind(p.cutsOf(req.Topic)), RetentionMs: retentionMs}, nil
+}
+
+// checkPointKept is for a topic that goes on using objects of its restore point. A cleanup may have missed the undelete, because the
+// brokers that build were fenced for a time. A cleanup deletes the restore point before its objects.
+func (s *Service) checkPointKept(ctx context.Context, p *Point) error {
+	_, err := remote.Stat(ctx, &patientStore{Store: s.o.Bucket, log: s.o.Log}, pointsFolder(p.image.ClusterID)+p.Name)
+	if errors.Is(err, remote.ErrNotFound) {
+		return fmt.Errorf("the restore point of %s has expired during the undelete", formatTime(p.taken()))
+	}
+	return err
 }
 
 // findTopic returns the restore point of a request. It leaves out the restore points that a cleanup may be deleting.
@@ -192,11 +209,11 @@ func suspendRetention(configs map[string]*string, old config.TopicConfig) *int64
 // because a broker discards logs that nobody asks about.
 func (s *Service) awaitBuilds(ctx context.Context, order buildOrder) (map[int32]int64, error) {
 	for {
-		img, epochs, orders := s.o.Cluster.Image(), map[int32]int64{}, map[int32]buildOrder{}
+		img, epochs, orders := s.o.Cluster.Image(), map[int32]int64{}, map[int32]buildQuestion{}
 		for _, a := range order.Topic.Assignment {
 			for _, id := range a.Replicas {
 				if b := img.Broker(id); b != nil && b.Active() {
-					epochs[id], orders[id] = b.Epoch, order
+					epochs[id], orders[id] = b.Epoch, buildQuestion{buildOrder: order}
 				}
 			}
 		}

@@ -29,6 +29,13 @@ type buildOrder struct {
 	ElapsedMs   int64 `json:"elapsedMs"`
 }
 
+// buildQuestion asks whether a broker is done with builds: with that of the order, or with all that DoneBelow selects.
+type buildQuestion struct {
+	buildOrder
+	// DoneBelow is set by the cleanup, and selects the builds from the restore points with lower numbers.
+	DoneBelow int64 `json:"doneBelow,omitempty"`
+}
+
 // buildJob is this broker's part of one undelete.
 type buildJob struct {
 	buildOrder
@@ -40,9 +47,12 @@ type buildJob struct {
 	err  error
 }
 
-// answerBuild begins a job or renews its lease, and says whether the logs are built.
-func (s *Service) answerBuild(ctx context.Context, order buildOrder) (done bool, _ error) {
-	job, isNew := s.buildJob(order)
+// answerBuild answers a buildQuestion. For an order, it begins a job or renews its lease, and says whether the logs are built.
+func (s *Service) answerBuild(ctx context.Context, q buildQuestion) (done bool, _ error) {
+	if q.DoneBelow > 0 {
+		return !s.buildsBelow(q.DoneBelow), nil
+	}
+	job, isNew := s.buildJob(q.buildOrder)
 	poll := time.NewTimer(bundlePoll)
 	defer poll.Stop()
 	if isNew {
@@ -74,6 +84,19 @@ func (s *Service) buildJob(order buildOrder) (_ *buildJob, isNew bool) {
 	job := &buildJob{buildOrder: order, lease: time.AfterFunc(buildLease, expire), expired: expired, done: make(chan struct{})}
 	s.building[order.Topic.ID] = job
 	return job, true
+}
+
+// buildsBelow says whether a job uses a restore point with a lower number. A job counts from before it reads its restore point until
+// its topic exists or its lease has ended.
+func (s *Service) buildsBelow(number int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, job := range s.building {
+		if numberOf(job.Point) < number {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *Service) forgetBuild(job *buildJob) {

@@ -3,6 +3,7 @@ package metadata
 import (
 	"errors"
 	"iter"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -70,7 +71,11 @@ func (r *rules) continuingTier(candidates []int32) []int32 {
 	if !r.tier.IsTiered() {
 		return nil
 	}
-	return keep(candidates, func(id int32) bool { return r.continues(id, LogEnd{Epoch: r.tier.Epoch, Offset: r.tier.End}) })
+	// A log in which the bucket's last epoch begins only after End has the same records as that epoch's leader, less what was compacted.
+	afterGap := func(e EpochStart) bool { return e.Epoch == r.tier.Epoch && e.Offset >= r.tier.End }
+	return keep(candidates, func(id int32) bool {
+		return r.continues(id, LogEnd{Epoch: r.tier.Epoch, Offset: r.tier.End}) || slices.ContainsFunc(r.epochs[id], afterGap)
+	})
 }
 
 func (k *Tier) valid() bool {

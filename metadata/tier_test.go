@@ -103,3 +103,16 @@ func TestAnElectionPrefersLogsThatContinueTheBucket(t *testing.T) {
 		}
 	}
 }
+
+// The topic was compacted before it became tiered, and broker 2 fetched its log without the first records of epoch 5.
+func TestAGapAtTheEndOfTheBucketLosesNoElection(t *testing.T) {
+	all := []int32{1, 2}
+	f := metadata.Facts{
+		MinISR: 1, Registered: all, Active: all, Alive: all, Tier: &metadata.Tier{End: 200, Epoch: 5, Tiered: true},
+		Ends:   map[int32]metadata.LogEnd{1: {Epoch: 5, Offset: 240}, 2: {Epoch: 5, Offset: 250}},
+		Epochs: map[int32][]metadata.EpochStart{1: {{Epoch: 4}, {Epoch: 5, Offset: 190}}, 2: {{Epoch: 4}, {Epoch: 5, Offset: 210}}},
+	}
+	if got := f.Sweep(&metadata.Partition{Leader: metadata.NoLeader, Replicas: all, LastKnownELR: all}).Leader; got != 2 {
+		t.Errorf("broker %d leads", got)
+	}
+}

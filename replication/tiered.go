@@ -110,7 +110,12 @@ func (l *lane) applyTier(p *Partition, img *metadata.Image) {
 	}
 }
 
+// continues is the test of rule T3. A tiered log may have gaps from the time when its topic was compacted, and must not be set aside
+// for them. A backup with a gap at its end is simply copied again.
 func continues(log *storage.Log, key *metadata.Tier) bool {
+	if key.Tiered {
+		return key.ContinuedBy(log.LogEndOffset(), log.ClosestEpochAt(key.End-1, key.Epoch))
+	}
 	return key.ContinuedBy(log.LogEndOffset(), log.EpochAt(key.End-1))
 }
 

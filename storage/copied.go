@@ -79,7 +79,7 @@ func (l *Log) deletableBelow(logEnd int64) int64 {
 	if c == nil || !c.Tiered || logEnd < c.End {
 		return 0
 	}
-	if epoch := l.EpochAt(c.End - 1); epoch >= 0 && c.Epoch >= 0 && epoch != c.Epoch {
+	if epoch := l.ClosestEpochAt(c.End-1, c.Epoch); epoch >= 0 && c.Epoch >= 0 && epoch != c.Epoch {
 		return 0
 	}
 	return c.End

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"math"
 	"slices"
 	"sort"
 )
@@ -117,6 +118,27 @@ func (l *Log) EpochAt(offset int64) int32 {
 	l.epochMu.RLock()
 	defer l.epochMu.RUnlock()
 	return l.epochs.at(offset)
+}
+
+// ClosestEpochAt returns the leader epoch that an offset may have had, and that is closest to a wanted epoch. That is EpochAt, unless
+// the offset is in a gap before the first record of an epoch. A replica that fetched a compacted log sees an epoch begin at the first
+// record that is left, so replicas disagree on the epochs in such a gap. ClosestEpochAt may read the disk if wanted is above EpochAt.
+func (l *Log) ClosestEpochAt(offset int64, wanted int32) int32 {
+	known := l.EpochAt(offset)
+	if known < 0 || wanted <= known {
+		return known
+	}
+	_, epochs := l.RecordEpochs(math.MaxInt)
+	n := sort.Search(len(epochs), func(i int) bool { return epochs[i].StartOffset > offset })
+	if n == len(epochs) {
+		return known
+	}
+	rest, err := l.Read(max(offset, l.LogStartOffset()), 1, epochs[n].StartOffset, true)
+	defer rest.Release()
+	if err != nil || rest.Len > 0 {
+		return known
+	}
+	return min(wanted, epochs[n].Epoch)
 }
 
 // RecordEpochs returns the log end offset and the last leader epochs that have records below it, the oldest first.

@@ -1,11 +1,13 @@
 package tier
 
 import (
+	"math"
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier/object"
+	"github.com/gregor-broker/gregor/storage"
 )
 
 func hasObjects(key *metadata.Tier) bool { return key != nil && key.Start < key.End }
@@ -29,9 +31,17 @@ func raised(key metadata.Tier, led replication.Led, start int64) metadata.Tier {
 		key.Object, key.Bytes, key.OldestEnd, key.Oldest, key.Newest = metadata.TierObject{}, 0, 0, 0, 0
 	}
 	if start > key.End {
-		key.End, key.Epoch = start, led.Log.EpochAt(start-1)
+		key.End, key.Epoch = start, certainEpochAt(led.Log, start-1)
 	}
 	return key
+}
+
+// certainEpochAt returns the leader epoch of an offset, or -1 if the log has a gap there in which other replicas may know better.
+func certainEpochAt(log *storage.Log, offset int64) int32 {
+	if epoch := log.EpochAt(offset); epoch == log.ClosestEpochAt(offset, math.MaxInt32) {
+		return epoch
+	}
+	return -1
 }
 
 // extended returns the key with one more object. It reports false if the object, which followed previous, no longer continues the

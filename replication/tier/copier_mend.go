@@ -43,7 +43,7 @@ func (c *Copier) mend(ctx context.Context, p *replication.Partition, led replica
 		if err != nil && !lostObject(err) {
 			return err
 		}
-		if err == nil && found.ContinuedBy(led.Log.LogEndOffset(), led.Log.EpochAt(found.End-1)) {
+		if err == nil && found.ContinuedBy(led.Log.LogEndOffset(), led.Log.ClosestEpochAt(found.End-1, found.Epoch)) {
 			next = found
 			break
 		}

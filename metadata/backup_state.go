@@ -23,6 +23,8 @@ type BackupState struct {
 	Newest  string `json:"newest,omitempty"`
 	TakenMs int64  `json:"takenMs,omitempty"`
 	Behind  int    `json:"behind,omitempty"`
+	// Records says that Newest has the records of the backed-up topics. That is so if any broker has remote.backup.enable.
+	Records bool `json:"records,omitempty"`
 
 	// Drill marks a cluster that was restored only to try the restore.
 	Drill bool `json:"drill,omitempty"`

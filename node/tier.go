@@ -86,7 +86,7 @@ func (n *Node) consoleBucket(v *config.Values) *console.Bucket {
 	}
 	describe := access.Question{Operation: metadata.ACLDescribe, Type: metadata.ACLCluster, Name: metadata.ACLClusterName}
 	return &console.Bucket{
-		Backup: v.Bool("remote.backup.enable"), Interval: v.Duration("remote.backup.interval.ms"),
+		Interval: v.Duration("remote.backup.interval.ms"),
 		DescribesCluster: func(who console.Viewer) bool {
 			return n.access == nil || n.access.Foresee(access.ClientOf(who), describe).Allowed
 		},

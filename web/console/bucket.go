@@ -9,8 +9,7 @@ import (
 
 // Bucket has the settings of a broker with remote.storage.url.
 type Bucket struct {
-	// Backup is remote.backup.enable, and Interval is remote.backup.interval.ms.
-	Backup   bool
+	// Interval is remote.backup.interval.ms.
 	Interval time.Duration
 	// DescribesCluster says whether a viewer has DESCRIBE on the cluster, which sizes and the state of the backup need.
 	DescribesCluster func(who Viewer) bool
@@ -26,13 +25,13 @@ const (
 
 func (v *visit) bucketUse(t *metadata.Topic) string {
 	isSet := func(key string) bool { return strings.EqualFold(strings.TrimSpace(t.Configs[key]), "true") }
-	switch b := v.site.o.Bucket; {
-	case b == nil:
+	switch {
+	case v.site.o.Bucket == nil:
 	case isSet("remote.storage.enable") && isSet("remote.log.copy.disable"):
 		return tieredStopped
 	case isSet("remote.storage.enable"):
 		return tiered
-	case b.Backup && !isSet("remote.log.copy.disable"):
+	case v.img.Backup().Records && !v.img.BucketReadOnly() && !isSet("remote.log.copy.disable"):
 		return backedUp
 	}
 	return ""
@@ -89,8 +88,6 @@ type backupBody struct {
 	Taken   time.Time
 	Age     string
 	Overdue bool
-	// Records says that restore points have the records of all topics, and not only the metadata.
-	Records bool
 	// Bytes counts the objects of the topics that the viewer may see.
 	Bytes int64
 }
@@ -106,7 +103,7 @@ func (v *visit) backup(topics []*metadata.Topic) *backupBody {
 		return nil
 	}
 	settings := v.site.o.Bucket
-	b := &backupBody{BackupState: v.img.Backup(), Records: settings.Backup}
+	b := &backupBody{BackupState: v.img.Backup()}
 	for _, t := range topics {
 		b.Bytes += v.bucketBytes(t)
 	}

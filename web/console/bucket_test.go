@@ -26,7 +26,7 @@ func (w *world) putTier(topic string, key metadata.Tier) {
 }
 
 func bucketFor(describesCluster bool) *Bucket {
-	return &Bucket{Backup: true, Interval: time.Minute, DescribesCluster: func(Viewer) bool { return describesCluster }}
+	return &Bucket{Interval: time.Minute, DescribesCluster: func(Viewer) bool { return describesCluster }}
 }
 
 func lacks(t *testing.T, s *Site, path string, texts ...string) {
@@ -57,6 +57,11 @@ func TestPagesShowWhereRecordsAre(t *testing.T) {
 	}
 
 	s.o.Bucket = bucketFor(true)
+	for _, state := range []metadata.BackupState{{}, {Newest: "point"}, {Records: true, Drill: true}, {Records: true, Other: "point"}} {
+		w.setBackup(state)
+		lacks(t, s, "/ui/topics", "backed up")
+	}
+	w.setBackup(metadata.BackupState{Newest: "point", Records: true})
 	shows(t, s, "/ui/", "own objects", "7.0 MB")
 	shows(t, s, "/ui/topics", "On disk", "In the bucket", ">orders<", "backed up", "2.0 MB", ">scratch<", "not copied", ">t<", "2.0 kB", "tiered", "5.0 MB")
 	shows(t, s, topicURL("t", "/partitions"), "tiered", "On disk", "In the bucket", "2.0 kB", "900 to 999", "5.0 MB", "0 to 899")
@@ -87,15 +92,16 @@ func TestOverviewShowsTheBackup(t *testing.T) {
 		time.Sleep(11 * time.Minute)
 		warns("No restore point was written for 11 min")
 
-		state := metadata.BackupState{Newest: "point", TakenMs: time.Now().UnixMilli()}
+		state := metadata.BackupState{Newest: "point", TakenMs: time.Now().UnixMilli(), Records: true}
 		w.setBackup(state)
 		time.Sleep(42 * time.Second)
 		shows(t, s, "/ui/", "All is well", "Newest restore point", "42 s")
 		lacks(t, s, "/ui/", "remote.backup.enable")
-		s.o.Bucket.Backup = false
+		state.Records = false
+		w.setBackup(state)
 		shows(t, s, "/ui/", "42 s", "remote.backup.enable")
 
-		state.Behind = 3
+		state.Behind, state.Records = 3, true
 		w.setBackup(state)
 		warns("3 partitions are behind")
 

@@ -166,7 +166,7 @@ func (c *Chosen) Restoration(claim Claim, now time.Time) (snapshot.Snapshot, met
 		return snapshot.Snapshot{}, metadata.RestoreSource{}, fmt.Errorf("the newest restore point is only %s old, so its cluster may still be running: "+
 			"add --take-over to replace that cluster, or --drill to try the restore without writing to the bucket", age.Round(time.Second))
 	}
-	s := continuedAfter(metadata.BackupState{Newest: c.Name, TakenMs: c.TakenMs, Behind: len(c.Behind())}, numberOf(newest.Name))
+	s := continuedAfter(metadata.BackupState{Newest: c.Name, TakenMs: c.TakenMs, Behind: len(c.Behind()), Records: c.Records}, numberOf(newest.Name))
 	s.Drill, s.TakeOver = claim == Drill, claim == Seize
 	kvs := withValues(c.Metadata.KVs, map[string][]byte{metadata.BackupKey: s.Put().Then[0].Value})
 	source := metadata.RestoreSource{Point: c.Name, Newest: newest.Name, ElapsedMs: max(age, now.Sub(c.Newest)).Milliseconds()}

@@ -331,9 +331,11 @@ func TestRecordsAreBackedUpWhileAnyBrokerHasTheSetting(t *testing.T) {
 		l.produce(1, "x")
 		without := Values(t, "remote.storage.url=memory://lab")
 		l.brokers[1].o.Config = without
-		l.wantRestored(l.point(), "a|x")
+		if l.wantRestored(l.point(), "a|x"); !l.Image().Backup().Records {
+			t.Error("the metadata does not say that records are backed up")
+		}
 		l.brokers[2].o.Config = without
-		if p := l.point(); p.Records || len(p.Cuts) > 0 {
+		if p := l.point(); p.Records || len(p.Cuts) > 0 || l.Image().Backup().Records {
 			t.Errorf("no broker has the setting, and the restore point has %v", p.Cuts)
 		}
 	})

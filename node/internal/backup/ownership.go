@@ -51,7 +51,7 @@ func begun(s metadata.BackupState, listed []Listed, random uint64) (_ metadata.B
 // completed returns the state after a restore point was written.
 func completed(s metadata.BackupState, p *Point) metadata.BackupState {
 	s.CheckFrom, s.Noted = numberOf(p.Name), []string{p.Name}
-	s.Newest, s.TakenMs, s.Behind = p.Name, p.TakenMs, len(p.Behind())
+	s.Newest, s.TakenMs, s.Behind, s.Records = p.Name, p.TakenMs, len(p.Behind()), p.Records
 	return s
 }
 

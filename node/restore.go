@@ -25,6 +25,8 @@ type Restored struct {
 	SetAside string
 	// Tiered are the topics that were taken from the newest restore point, because they became tiered after the backup.
 	Tiered []string
+	// AnyOrder says that the other controllers may start before this one, because they form no cluster without it.
+	AnyOrder bool
 }
 
 // RestoreMetadata restores the metadata of a stopped cluster from path, which can be anything that
@@ -65,7 +67,7 @@ func restore(ctx context.Context, v *config.Values, brokers []int32, from origin
 	if err != nil {
 		return Restored{}, err
 	}
-	done := Restored{Brokers: r.Brokers, Tiered: tiered}
+	done := Restored{Brokers: r.Brokers, Tiered: tiered, AnyOrder: q.external || formsWithAllVoters(v)}
 	if q.external {
 		return done, withStore(ctx, v, q, func(store metadata.Store) error { return restoreExternal(ctx, store, ops) })
 	}

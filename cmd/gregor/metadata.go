@@ -158,11 +158,20 @@ func newMetadataStartOver() *cobra.Command {
 
 const afterRestore = `Restored the metadata. Next:
   1. Run gregor metadata set-aside on every other controller that has a copy of it.
-  2. Start this node first, and other controllers with controller.quorum.auto.join.enable=true.
+  2. %s
   3. Start the brokers. None serves before these have started: %v
   4. Check the settings of topics. Then resume retention and compaction:
      gregor kafka-configs --bootstrap-server HOST:PORT --alter --entity-type brokers --entity-default --delete-config log.deletion.paused
 `
+
+// startControllers is a step of afterRestore and afterDrill.
+func startControllers(done node.Restored) string {
+	const join = "the other controllers with controller.quorum.auto.join.enable=true"
+	if done.AnyOrder {
+		return "Start this node, and " + join + ", in any order."
+	}
+	return "Start this node first, and then " + join + "."
+}
 
 func restoringCommand(use, short string, restore func(*cobra.Command, *config.Values, []int32) (node.Restored, error)) *cobra.Command {
 	var brokers []int32
@@ -179,7 +188,7 @@ func restoringCommand(use, short string, restore func(*cobra.Command, *config.Va
 			if drill, _ := cmd.Flags().GetBool("drill"); drill { // start-over has no such flag
 				next = afterDrill
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), next, done.Brokers)
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), next, startControllers(done), done.Brokers)
 		}
 		return err
 	})

@@ -168,6 +168,6 @@ const fewerBrokers = `warning: the restore leaves out some of the cluster's brok
 until you add replicas, or lower that setting for the brokers and for each topic that has its own.`
 
 const afterDrill = `Restored the metadata for a drill, which never writes to the bucket. Leave the real cluster as it is. Next:
-  1. Start this node first, and the drill's other controllers with controller.quorum.auto.join.enable=true.
+  1. %s
   2. Start the drill's brokers. None serves before these have started: %v
 `

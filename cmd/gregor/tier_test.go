@@ -103,7 +103,7 @@ func TestCommandsThatReadABucket(t *testing.T) {
 	wantOfBucketCommand(t, true, "may still be running", restore...)
 	wantOfBucketCommand(t, true, "none of the others can be", append(restore, "--drill", "--take-over")...)
 	wantOfBucketCommand(t, true, "--drill needs the URL of a bucket", "metadata", "restore", "--from", "file", "--drill")
-	wantOfBucketCommand(t, false, `(?s)they load their records from the bucket.*for a drill.*have started: \[7\]`, append(restore, "--drill", "--brokers", "7")...)
+	wantOfBucketCommand(t, false, `(?s)they load their records from the bucket.*for a drill.*in any order.*have started: \[7\]`, append(restore, "--drill", "--brokers", "7")...)
 	wantOfBucketCommand(t, false, "leaves out some of the cluster's brokers", append(restore, "--take-over", "--brokers", "7", "--override", "log.dirs="+t.TempDir())...)
 
 	bundles, err := filepath.Glob(filepath.Join(dir, "*", "bundles"))

@@ -113,12 +113,21 @@ func (n *Node) caughtUp(now func() time.Time) func() error {
 // catchingUp reports whether a broker's replica is out of sync and can be expected to get in.
 func catchingUp(p *metadata.Partition, id int32, electing bool) bool {
 	switch {
-	case !slices.Contains(p.Replicas, id), slices.Contains(p.Adding, id), slices.Contains(p.OfflineReplicas, id):
+	case !slices.Contains(p.Replicas, id), slices.Contains(p.Adding, id), slices.Contains(p.OfflineReplicas, id), p.LogsLost:
 		return false
 	case p.Leader == metadata.NoLeader:
 		return electing
 	}
 	return !slices.Contains(p.ISR, id)
+}
+
+// allRestored warns of the partitions that a restore has left offline. They wait for an operator, so the node stays ready.
+func allRestored(img *metadata.Image) error {
+	if count := countPartitions(img, func(p *metadata.Partition) bool { return p.LogsLost }); count > 0 {
+		return adminhttp.Warning(fmt.Sprintf("partitions that could not be restored, because no disk has their records and the backup "+
+			"lacks them or is damaged: %d; restore again, or accept the loss with an unclean leader election", count))
+	}
+	return nil
 }
 
 func countPartitions(img *metadata.Image, counts func(*metadata.Partition) bool) (count int) {

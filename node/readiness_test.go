@@ -21,6 +21,7 @@ func TestWhichReplicasHoldARoll(t *testing.T) {
 		"on a failed disk":       {p: metadata.Partition{Leader: 2, Replicas: ids{1, 2}, ISR: ids{2}, OfflineReplicas: ids{1}}},
 		"of other brokers":       {p: metadata.Partition{Leader: 2, Replicas: ids{2, 3}, ISR: ids{2}}},
 		"no leader at the start": {p: metadata.Partition{Leader: -1, Replicas: ids{1, 2}}, electing: true, unready: true},
+		"not restored":           {p: metadata.Partition{Leader: -1, Replicas: ids{1, 2}, LogsLost: true}, electing: true},
 		"no leader for long":     {p: metadata.Partition{Leader: -1, Replicas: ids{1, 2}}},
 		"another is behind":      {p: metadata.Partition{Leader: 2, Replicas: ids{1, 2, 3}, ISR: ids{1, 2}}, needed: true},
 		"another is being added": {p: metadata.Partition{Leader: 1, Replicas: ids{1, 2}, ISR: ids{1}, Adding: ids{2}}},

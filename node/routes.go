@@ -45,7 +45,7 @@ func (n *Node) routeHTTP(o Options, server *broker.Metrics) {
 	}
 	parts = append(parts, n.balancerMetrics())
 	if n.backup != nil {
-		parts = append(parts, metrics.Backup{Image: n.image, Now: o.Now, Hold: n.partitions.LastHold, Started: o.Now()})
+		parts = append(parts, metrics.Backup{Image: n.image, Now: o.Now, Hold: n.partitions.LastHold, Damaged: n.backup.DamagedPartitions, Started: o.Now()})
 	}
 	if n.access != nil {
 		parts = append(parts, metrics.Authorizer{Of: n.access})
@@ -79,6 +79,7 @@ func (n *Node) routeHTTP(o Options, server *broker.Metrics) {
 		{Name: "logs", OK: n.logDirsReady},
 		{Name: "topics", OK: n.firstTopics.check},
 		{Name: "replicas", OK: n.caughtUp(o.Now)},
+		{Name: "partitions", OK: func() error { return allRestored(n.controller.Image()) }},
 	})
 	if pages != nil {
 		n.admin.OnShutdown(pages.Stop)

@@ -177,6 +177,12 @@ groups:
         annotations:
           summary: "The restore points have an older state of {{ $value }} partitions"
           description: "This is normal while the first copy is made. Otherwise gregor tier ls says why."
+      - alert: KafkaBucketLostObjects
+        expr: max by (job) (gregor_backup_partitions_damaged) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Objects of {{ $value }} partitions are missing or damaged in the bucket"
+          description: "Some restore points are incomplete, and tiered topics may have lost records. gregor tier check lists the objects; see docs/backup.md."
       - alert: KafkaBucketUsedByAnotherCluster
         expr: max by (job) (gregor_backup_other_cluster) > 0
         labels: {severity: critical}

@@ -175,3 +175,20 @@ tests:
             exp_annotations:
               summary: The newest restore point is 20m 0s old
               description: A restore would lose all that was written since. The log of the broker with the lowest id says why; see docs/backup.md.
+  - interval: 1m
+    name: the bucket loses objects
+    input_series:
+      - series: gregor_backup_partitions_damaged{job="gregor",instance="a:9644"}
+        values: 0x4 2x5
+      - series: gregor_backup_partitions_damaged{job="gregor",instance="b:9644"}
+        values: 0x10
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: KafkaBucketLostObjects
+      - eval_time: 6m
+        alertname: KafkaBucketLostObjects
+        exp_alerts:
+          - exp_labels: {severity: critical, job: gregor}
+            exp_annotations:
+              summary: Objects of 2 partitions are missing or damaged in the bucket
+              description: Some restore points are incomplete, and tiered topics may have lost records. gregor tier check lists the objects; see docs/backup.md.

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"path"
 	"sync"
+	"sync/atomic"
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication/tier/object"
@@ -24,6 +25,8 @@ type DeleteStats struct {
 type deleteCounters struct {
 	mu    sync.Mutex
 	stats DeleteStats
+	// damaged counts the partitions that lacked an object at the verification after the last cleanup or take-over.
+	damaged atomic.Int64
 }
 
 // Deletes returns what this broker has deleted from the bucket.

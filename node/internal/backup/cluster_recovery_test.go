@@ -119,6 +119,29 @@ func TestOneCommandStartsTheBackupInAnEmptyBucket(t *testing.T) {
 	restoredFrom(t, c.bucket, node.DrillFromBucket).wantFirstOffsets("t", 3)
 }
 
+func TestReadinessNamesPartitionsThatCannotBeRestored(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, remote.NewMemory())
+	c.start()
+	c.createTopic("t", nil)
+	must(t, c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: "t"}).FirstErr())
+	c.awaitPoint("the record", func(contents map[string]backup.Content) bool { return contents["t-0"].End == 1 })
+	c.stop()
+	for _, name := range c.objects() {
+		if strings.Contains(name, "/bundles/") {
+			must(t, c.bucket.Delete(t.Context(), name))
+		}
+	}
+	c = restoredFrom(t, c.bucket, node.DrillFromBucket)
+	c.eventually("a ready node with a warning", func() error {
+		text, err := c.web(http.MethodGet, "http://"+c.nodes[1].HTTPAddr()+"/readyz?verbose", "")
+		if err == nil && !strings.Contains(text, "[!]partitions ok, but partitions that could not be restored") {
+			err = fmt.Errorf("got %q", text)
+		}
+		return err
+	})
+}
+
 // acceptShared accepts the records of "jobs" as a member of a share group up to a value, and returns their values.
 func (c *cluster) acceptShared(last string) (values []string) {
 	c.t.Helper()

@@ -467,7 +467,7 @@ func TestADrillWritesNothingUntilItTakesOver(t *testing.T) {
 	drill.awaitPoint("the drill's records", func(contents map[string]backup.Content) bool { return contents["in-0"].End > 1_000_000 })
 	drill.eventually("the age of the backup", func() error {
 		text, err := drill.web(http.MethodGet, "http://"+drill.nodes[1].HTTPAddr()+"/metrics", "")
-		if err == nil && !strings.Contains(text, "\ngregor_backup_age_seconds ") {
+		if err == nil && (!strings.Contains(text, "\ngregor_backup_age_seconds ") || !strings.Contains(text, "\ngregor_backup_partitions_damaged 0")) {
 			err = errors.New("it is not reported")
 		}
 		return err

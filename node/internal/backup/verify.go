@@ -29,21 +29,31 @@ type loss struct {
 func (t *term) verifyKeys(ctx context.Context) error {
 	img := t.o.Cluster.Image()
 	losses, err := findLosses(ctx, &patientStore{Store: t.o.Bucket, log: t.o.Log}, img)
-	if err != nil || len(losses) == 0 {
+	if err == nil && len(losses) > 0 {
+		err = t.o.Verify(ctx) // a file system that is not mounted lacks all objects
+	}
+	if err != nil {
 		return err
 	}
-	if err := t.o.Verify(ctx); err != nil { // a file system that is not mounted lacks all objects
-		return err
-	}
+	t.deletes.damaged.Store(int64(len(losses)))
 	return inParallel(ctx, losses, func(ctx context.Context, l loss) error {
 		partition := fmt.Sprint(img.TopicByID(l.id.Topic).Name, "-", l.id.Partition)
 		if l.key.Tiered {
 			t.o.Log.Error().Err(l.why).Str("partition", partition).Msg("the bucket has lost records of a tiered partition; gregor tier check lists them")
 			return nil
 		}
-		t.o.Log.Warn().Err(l.why).Str("partition", partition).Msg("the bucket has lost records of a backed-up partition, which is copied again")
+		t.o.Log.Error().Err(l.why).Str("partition", partition).Msg("the bucket has lost records of a backed-up partition, which is copied again")
 		return t.emptyKey(ctx, l)
 	})
+}
+
+// DamagedPartitions counts the partitions that lacked an object at the last verification. It is 0 unless this broker is the coordinator,
+// because only the coordinator would notice a repair.
+func (s *Service) DamagedPartitions() int64 {
+	if coordinatorOf(s.o.Cluster.Image()) != s.o.NodeID {
+		return 0
+	}
+	return s.deletes.damaged.Load()
 }
 
 // findLosses costs about two requests for each partition that has objects. It reads no records.

@@ -32,6 +32,29 @@ func (l *lab) settledPoint() *Point {
 	return l.point()
 }
 
+func (l *lab) wantDamaged(want int64) {
+	l.t.Helper()
+	if got := l.term.DamagedPartitions(); got != want {
+		l.t.Errorf("%d partitions count as damaged, want %d", got, want)
+	}
+}
+
+func TestALossIsReportedForAsLongAsTheBrokerIsTheCoordinator(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(0, "a")
+		must(t, l.bucket.Delete(t.Context(), l.copyOut(0, 0)))
+		key := *l.Image().Tier(labTopic, 0)
+		key.Tiered = true
+		l.commit(metadata.PutTier(metadata.PartitionID{Topic: labTopic}, key, 0).Op)
+		for range 2 {
+			must(t, l.term.verifyKeys(t.Context()))
+			l.wantDamaged(1)
+		}
+		l.put("brokers/reg/1", map[string]any{"incarnation": metadata.FormatID(metadata.ID{1}), "fenced": true})
+		l.wantDamaged(0)
+	})
+}
+
 func TestABackupBeginsAgainInANewBucket(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.verifyBucket()
@@ -122,7 +145,10 @@ func TestAPartitionThatHasLostAnObjectIsCopiedAgain(t *testing.T) {
 				l.point()
 				must(t, damage(l, older, newest))
 				must(t, l.term.verifyKeys(t.Context()))
+				l.wantDamaged(1)
 				l.wantRestored(l.settledPoint(), "ab|")
+				must(t, l.term.verifyKeys(t.Context()))
+				l.wantDamaged(0)
 			})
 		})
 	}

@@ -8,27 +8,33 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// Backup reports the restore points of a cluster with a bucket. All brokers report the same, except for the hold.
+// Backup reports the restore points of a cluster with a bucket. All brokers report the same, except for the hold and
+// the damaged partitions.
 type Backup struct {
 	Image func() *metadata.Image
 	Now   func() time.Time
 	// Hold returns the length of this broker's last hold.
 	Hold func() time.Duration
+	// Damaged returns the number of partitions whose objects the bucket has lost.
+	Damaged func() int64
 	// Started stands in for the newest restore point until there is one, so that a backup that has never worked grows old too.
 	Started time.Time
 }
 
 var (
-	backupAge    = gaugeDesc("backup_age_seconds", "Age of the newest restore point, or the time since this broker started if there is none.")
-	backupBehind = gaugeDesc("backup_partitions_behind", "Partitions that the newest restore point has in an older state than the others.")
-	backupHold   = gaugeDesc("backup_hold_seconds", "How long the last attempt to write a restore point delayed commits on this broker.")
-	backupOther  = gaugeDesc("backup_other_cluster", "1 if another cluster writes to the bucket, so that this cluster has stopped writing there.")
+	backupAge     = gaugeDesc("backup_age_seconds", "Age of the newest restore point, or the time since this broker started if there is none.")
+	backupBehind  = gaugeDesc("backup_partitions_behind", "Partitions that the newest restore point has in an older state than the others.")
+	backupDamaged = gaugeDesc("backup_partitions_damaged",
+		"Partitions of which the last verification of the bucket found an object missing or damaged. Brokers other than the backup coordinator report 0.")
+	backupHold  = gaugeDesc("backup_hold_seconds", "How long the last attempt to write a restore point delayed commits on this broker.")
+	backupOther = gaugeDesc("backup_other_cluster", "1 if another cluster writes to the bucket, so that this cluster has stopped writing there.")
 )
 
 // Describe implements prometheus.Collector.
 func (Backup) Describe(ch chan<- *prometheus.Desc) {
 	ch <- backupAge
 	ch <- backupBehind
+	ch <- backupDamaged
 	ch <- backupHold
 	ch <- backupOther
 }
@@ -44,6 +50,7 @@ func (c Backup) Collect(ch chan<- prometheus.Metric) {
 	}
 	ch <- prometheus.MustNewConstMetric(backupAge, prometheus.GaugeValue, max(c.Now().Sub(taken).Seconds(), 0))
 	ch <- prometheus.MustNewConstMetric(backupBehind, prometheus.GaugeValue, float64(s.Behind))
+	ch <- prometheus.MustNewConstMetric(backupDamaged, prometheus.GaugeValue, float64(c.Damaged()))
 	ch <- prometheus.MustNewConstMetric(backupHold, prometheus.GaugeValue, c.Hold().Seconds())
 	ch <- prometheus.MustNewConstMetric(backupOther, prometheus.GaugeValue, map[bool]float64{true: 1}[s.Other != ""])
 }

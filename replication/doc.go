@@ -18,6 +18,7 @@
 //	insync.go    proposes ISR changes to the controller
 //	handover.go  lets a leader give up its partition without losing records that were
 //	             acknowledged with acks=1
+//	backlog.go   has a follower sync what it has copied before a reassignment relies on it
 //	degraded.go  what a leader does about degraded replicas; dir_health.go and calls.go find
 //	             stalled log directories, degraded_dirs.go reports their replicas
 //	hold.go      stops all high watermarks for a moment, for a restore point
@@ -66,6 +67,7 @@
 //	Partition.role   which broker leads, in which epoch; held shared across an append,
 //	                 so that an append never straddles a change of leadership
 //	Partition.mu     high watermark, follower progress, waiters
+//	backlog.mu       how far a follower has to sync
 //	Hold.mu          which partitions wait for the release
 //	Watcher.mu, ProduceWait.mu, the log's own locks: storage calls nothing here
 //	                 while it holds one of its locks

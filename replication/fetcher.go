@@ -463,7 +463,7 @@ func (f *fetcher) locate(n *followed, r *FetchRequest) (wait time.Duration) {
 		f.forget(n)
 		delete(f.parts, n.id)
 		return -1
-	case err != nil:
+	case err != nil, n.p.syncsBacklog(at.Offset):
 		return f.delay(n)
 	}
 	at.MaxBytes = cmp.Or(at.MaxBytes, f.cfg.maxBytes)

@@ -102,6 +102,7 @@ func (p *Partition) takeRecords(log *storage.Log, f *Fetched, asked int64, reali
 	if p.isLeader() {
 		return p.takeFromSource(log, f, realigned)
 	}
+	p.noteBacklog(asked, f)
 	end, bytes := asked, int64(0)
 	if len(f.Records) > 0 {
 		res, err := p.appendCopy(log, f.Records, p.state.leaderEpoch)

@@ -199,7 +199,7 @@ func (w *world) set(topics ...testTopic) {
 		for n := range t.partitions {
 			put(fmt.Sprintf("parts/%s/%d", id, n), map[string]any{
 				"leader": t.replicas[0], "leaderEpoch": t.leaderEpoch(), "partitionEpoch": t.epoch, "replicas": t.replicas, "isr": t.inSync(),
-				"bypassed": t.bypassed,
+				"bypassed": t.bypassed, "adding": t.adding, "removing": t.removing,
 			})
 		}
 		put("topics/"+t.name, map[string]any{"id": id, "partitions": t.partitions, "configs": t.configs})
@@ -236,6 +236,8 @@ type testTopic struct {
 	configs    map[string]string
 	isr        []int32 // nil: all
 	bypassed   []int32
+	// adding and removing are those of a reassignment.
+	adding, removing []int32
 	// sameLeader makes epoch that of the partition alone; the leader's is 0.
 	sameLeader bool
 }

@@ -514,7 +514,7 @@ func (l *lane) assign(p *Partition, part *metadata.Partition, t *turn) {
 	changed, err := p.assign(assignment{
 		leader: leader, leaderEpoch: part.LeaderEpoch, partitionEpoch: part.PartitionEpoch,
 		replicas: part.Replicas, isr: part.ISR, recovering: part.Recovering, givingBack: part.GivingBack,
-		link: linkOf(t.img, p.id, p.index), moving: moving(t.img, part),
+		link: linkOf(t.img, p.id, p.index), reassigning: part.Reassigning(), moving: moving(t.img, part),
 	})
 	if err != nil {
 		m.opts.Log.Error().Err(err).Stringer("partition", p.TopicPartition()).Msg("cannot lead the partition")

@@ -81,6 +81,8 @@ type Partition struct {
 
 	// syncingCopies counts the appends of a follower that wait for an fsync.
 	syncingCopies atomic.Int32
+	// backlog is not nil while this replica follows a partition that is being reassigned.
+	backlog atomic.Pointer[backlog]
 	// unbroken is not nil while this replica catches up and can have missed no tombstone or marker.
 	unbroken atomic.Pointer[unbrokenCopy]
 	// wasOld says that the log was older than delete.retention.ms at some time during the present catching up.

@@ -20,6 +20,7 @@ type assignment struct {
 	isr            []int32
 	recovering     bool
 	givingBack     bool
+	reassigning    bool
 	link           *metadata.Link
 	moving         *metadata.Partition
 }
@@ -52,6 +53,7 @@ func (p *Partition) assign(a assignment) (changed bool, err error) {
 	if s.gone != nil || a.partitionEpoch < s.partitionEpoch {
 		return false, nil
 	}
+	p.followReassignment(a)
 	wasLeader, oldEpoch := p.isLeader(), s.leaderEpoch
 	if a.partitionEpoch > s.partitionEpoch {
 		// Whatever was proposed was made or cannot be made any more.

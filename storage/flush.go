@@ -12,6 +12,18 @@ import (
 // Flush makes everything appended so far durable (fsync).
 func (l *Log) Flush() error { return l.flushTo(l.LogEndOffset()) }
 
+// FlushSoon has everything appended so far flushed in the background. RecoveryPoint tells how far that has come. A caller that
+// waits for an offset calls FlushSoon each time it looks, because a flush ends early if a roll comes between or the disk is full.
+func (l *Log) FlushSoon() {
+	l.mu.Lock()
+	work := !l.queued
+	l.flushDue, l.queued = true, true
+	l.mu.Unlock()
+	if work {
+		l.nudge(l)
+	}
+}
+
 // AppendSyncs predicts whether an append of these batches will wait for an fsync, because of flush.messages. The prediction
 // is only for scheduling: the append itself decides whether it syncs.
 func (l *Log) AppendSyncs(records []byte) bool {

@@ -72,6 +72,7 @@ type Log struct {
 	seals     []seal // rolled, not yet renamed and sealed
 	jitterMs  int64  // of the active segment
 	queued    bool   // housekeep is under way or asked for
+	flushDue  bool   // FlushSoon was called since the last housekeep
 
 	spareMu sync.Mutex // one maker of a spare at a time; before mu
 

@@ -237,11 +237,13 @@ func (l *Log) writeSnapshot(offset int64, data []byte) error {
 	return err
 }
 
-// housekeep does what appends left to do. The background loop calls it after a nudge.
+// housekeep does what appends and FlushSoon left to do. The background loop calls it after a nudge.
 func (l *Log) housekeep() error {
 	l.mu.Lock()
 	l.queued = false
 	rolled := len(l.seals) > 0
+	whole := l.flushDue && !l.closed && l.tail.end > l.recoveryPoint.Load()
+	l.flushDue = false
 	wants := l.ready && !l.closed && l.wantsSpare(l.cfg.Load())
 	l.mu.Unlock()
 	if wants {
@@ -249,10 +251,10 @@ func (l *Log) housekeep() error {
 			return err
 		}
 	}
-	if !rolled {
+	if !rolled && !whole {
 		return nil
 	}
 	l.hk.Lock()
 	defer l.hk.Unlock()
-	return l.flush(false)
+	return l.flush(whole)
 }

@@ -92,13 +92,44 @@ func (next *Partition) elect(r rules) {
 	if len(candidates) == 0 || len(next.silent(r)) > 0 || unclean && (!r.unclean || next.delaysUncleanElection(r)) {
 		return
 	}
-	next.Leader = r.bestLog(candidates, without(intersect(candidates, next.LastKnownELR), missing))
+	if !next.electBestLog(candidates, missing, next.LastKnownELR, r) {
+		return
+	}
 	next.ISR, next.Recovering, next.LogsLost = []int32{next.Leader}, true, false
-	next.noteBypassed(candidates, r)
+	next.noteBypassed(r)
 	next.ELR, next.LastKnownELR = nil, without(next.LastKnownELR, next.ISR)
 	if unclean {
 		next.LastKnownELR = nil // the new leader's log defines what is committed now
 	}
+}
+
+// electBestLog elects the winner of a log comparison, and reports whether there is one. ranked are the replicas that
+// have had all committed records.
+//
+// A replica that a reassignment is adding may have copied almost nothing, and its election can complete the reassignment.
+// So it wins only with more than the original replicas. If its log cannot be compared with a log that has been whole, it
+// does not take part while an original replica is expected, unless an operator has asked for the election.
+func (next *Partition) electBestLog(candidates, missing, ranked []int32, r rules) bool {
+	original := without(candidates, next.Adding)
+	ranked = without(intersect(candidates, ranked), missing)
+	if len(ranked) == 0 && len(without(original, missing)) == 0 && !r.forced && next.expectsOriginal(r) {
+		candidates = original
+	} else {
+		candidates = append(original, intersect(candidates, next.Adding)...)
+	}
+	if len(candidates) == 0 {
+		return false
+	}
+	next.Leader = r.bestLog(candidates, intersect(candidates, ranked))
+	return true
+}
+
+// expectsOriginal says that the broker of an original replica is running and has not lost the log. In a move of the balancer
+// the broker need only be registered: without the move, which nobody asked for, the partition would wait for that broker too.
+func (p *Partition) expectsOriginal(r rules) bool {
+	return slices.ContainsFunc(without(p.Replicas, p.Adding), func(id int32) bool {
+		return r.registered(id) && (p.MoveReason != "" || r.alive(id) && r.ends[id] != LostLog)
+	})
 }
 
 // electComplete keeps or elects a leader that is known to have all committed records, the first of the

@@ -82,13 +82,15 @@ func (next *Partition) electLegacy(r rules) {
 		return
 	case next.AwaitsAllReplicas() && allUp && len(intersect(candidates, missing)) == 0,
 		r.unclean && !next.delaysUncleanElection(r):
-		next.Leader = r.bestLog(candidates, nil)
+		if !next.electBestLog(candidates, missing, nil, r) {
+			return
+		}
 	default:
 		return
 	}
 	next.ISR, next.ELR, next.LastKnownELR = []int32{next.Leader}, nil, nil
 	next.Recovering, next.LogsLost = true, false
-	next.noteBypassed(candidates, r)
+	next.noteBypassed(r)
 }
 
 // AwaitsAllReplicas says, in a cluster with LegacyElections, that the last leader of a partition

@@ -55,8 +55,8 @@ type rules struct {
 	// says that the cluster has one for all brokers (KIP-966).
 	minISR int
 	common bool
-	// unclean permits a leader that may lack committed records.
-	unclean bool
+	// unclean permits a leader that may lack committed records. forced says that an operator has asked for that.
+	unclean, forced bool
 	// drained says that the leader has asked to be replaced; see ISRChange.Drained.
 	drained bool
 

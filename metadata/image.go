@@ -99,7 +99,7 @@ type Partition struct {
 	MoveReason string
 	// Vacated are brokers that were away when a move of the balancer dropped their replicas. Their logs are obsolete.
 	Vacated []int32
-	// Bypassed are brokers that were away at an election by log comparison, and have not been in the ISR since. Their logs may
+	// Bypassed are brokers whose logs an election by log comparison did not see, and that have not been in the ISR since. Their logs may
 	// have committed records that the leader lacks, so they are set aside and kept if their replicas are dropped.
 	Bypassed []int32
 	// LogsLost says that a restore of the metadata found no log of the partition. Only an unclean

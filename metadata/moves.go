@@ -90,9 +90,11 @@ func (p *Partition) chosen(next *Partition) *Partition {
 	return next
 }
 
-// noteBypassed is called when one of the candidates is elected without proof that it has all committed records.
-func (next *Partition) noteBypassed(candidates []int32, r rules) {
-	away := without(next.Replicas, candidates)
+// noteBypassed is called when a leader is elected without proof that it has all committed records. A broker that is up and
+// could not report its log is bypassed like one that is away.
+func (next *Partition) noteBypassed(r rules) {
+	candidates, missing := next.survey(r)
+	away := without(next.Replicas, without(candidates, missing))
 	next.Bypassed = keep(append(without(next.Bypassed, away), away...), r.registered)
 }
 

@@ -156,7 +156,7 @@ func (e *partitionEdits) elect(env *Env, kind ElectionType, topic string, n int3
 		e.set(t, n, next)
 	default:
 		rules := e.img.rulesFor(env, t, n)
-		rules.unclean, rules.patience = true, nil
+		rules.unclean, rules.forced, rules.patience = true, true, nil
 		next := p.reassess(rules)
 		if silent := p.silent(rules); next.Leader == NoLeader && len(silent) > 0 {
 			r.fail(kerr.EligibleLeadersNotAvailable, fmt.Sprintf("Brokers %v are up and did not say how far their logs go. Try again, or stop them.", silent))

@@ -221,3 +221,21 @@ func TestFollowerJoinsWithoutASyncIfNothingMoves(t *testing.T) {
 		}
 	})
 }
+
+// A node starts the background work of its logs after its fetchers.
+func TestSyncThatIsAskedForDuringTheStartIsMade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		logs := newDisk(t).open(t)
+		defer closeLogs(t, logs)
+		w := newWorld(t, logs)
+		w.set(movingTo1)
+		p := w.find("t", 0)
+		if err := p.take(2, 0, &Fetched{HighWatermark: 3, Records: leadersBatch(t, 0, 3)}); err != nil || !p.syncsBacklog(3) {
+			t.Fatalf("the follower does not wait for a sync (%v)", err)
+		}
+		logs.Start()
+		if synctest.Wait(); p.syncsBacklog(3) {
+			t.Error("the follower still waits")
+		}
+	})
+}

@@ -71,9 +71,14 @@ func (b *background) nudge(l *Log) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.work[l.dir] = append(b.work[l.dir], l)
-	if b.running && !b.busy[l.dir] {
-		b.busy[l.dir] = true
-		b.lines.Go(func() { b.runNudged(l.dir) })
+	b.beginNudged(l.dir)
+}
+
+// beginNudged has the work asked for in one directory done, unless somebody is at it. Under mu.
+func (b *background) beginNudged(d *logDir) {
+	if b.running && !b.busy[d] && len(b.work[d]) > 0 {
+		b.busy[d] = true
+		b.lines.Go(func() { b.runNudged(d) })
 	}
 }
 
@@ -116,6 +121,9 @@ func (m *Manager) Start() {
 	b.running, b.quit = true, make(chan struct{})
 	m.started.Store(true)
 	b.lines.Go(m.loop)
+	for _, d := range m.dirs {
+		b.beginNudged(d) // a log asks only once, and may have done so already
+	}
 	m.cleaner.start()
 }
 

@@ -57,14 +57,15 @@ func (c *Controller) writeAside(ctx context.Context, plan func(*metadata.Image) 
 		// asked in that moment is lost, and nobody says so.
 		short, cancel := context.WithTimeout(ctx, timeout)
 		result, err := c.opts.Store.Txn(short, metadata.TxnOf(p.Guard, p.Commit))
+		timedOut := short.Err() != nil // the embedded etcd reports that as ErrUnavailable
 		cancel()
+		unanswered = unanswered || err != nil
 		switch {
 		case err == nil && result.Succeeded:
 			return result.Revision, nil
 		case ctx.Err() != nil || c.ctx.Err() != nil:
 			return 0, errors.Join(err, ctx.Err(), c.ctx.Err())
-		case errors.Is(err, metadata.ErrLeaderChanged), errors.Is(err, context.DeadlineExceeded):
-			unanswered = true
+		case err != nil && timedOut, errors.Is(err, metadata.ErrLeaderChanged):
 			continue
 		}
 		// Somebody was faster, and this node's watch may hang at the failed process.

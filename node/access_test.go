@@ -225,6 +225,12 @@ func fill[T any](v T, set func(*T)) T { set(&v); return v }
 
 func accessRows(g *guarded) []accessRow {
 	text := func(s string) *string { return &s }
+	// The consumer group has a name of its own. Otherwise its type would depend on whether the classic member has expired.
+	onConsumerGroup := func(o metadata.ACLOperation) step {
+		s := onGroup(o)
+		s.name = "c"
+		return s
+	}
 	id := func() [16]byte { return g.node.controller.Image().Topic("t").ID }
 	produceOf := func(topicID bool, transaction *string, transactional bool) func(int16) kmsg.Request {
 		return func(int16) kmsg.Request {
@@ -472,13 +478,13 @@ func accessRows(g *guarded) []accessRow {
 		}, []step{onTxn(metadata.ACLDescribe)}},
 		{"", []int16{0, 1}, func(int16) kmsg.Request {
 			req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-			req.Group, req.MemberID, req.RebalanceTimeoutMillis = "g", "m", 1000
+			req.Group, req.MemberID, req.RebalanceTimeoutMillis = "c", "m", 1000
 			req.SubscribedTopicNames, req.Topics = []string{"t"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 			return req
-		}, []step{onGroup(metadata.ACLRead), onTopic(metadata.ACLDescribe)}},
+		}, []step{onConsumerGroup(metadata.ACLRead), onTopic(metadata.ACLDescribe)}},
 		{"", []int16{0, 1}, func(int16) kmsg.Request {
-			return fill(kmsg.NewPtrConsumerGroupDescribeRequest(), func(r **kmsg.ConsumerGroupDescribeRequest) { (*r).Groups = []string{"g"} })
-		}, []step{onGroup(metadata.ACLDescribe)}},
+			return fill(kmsg.NewPtrConsumerGroupDescribeRequest(), func(r **kmsg.ConsumerGroupDescribeRequest) { (*r).Groups = []string{"c"} })
+		}, []step{onConsumerGroup(metadata.ACLDescribe), onTopic(metadata.ACLDescribe)}},
 		{"", []int16{0, 1}, plain(kmsg.ListConfigResources), []step{anyCluster(metadata.ACLDescribeConfigs)}},
 		{"", []int16{0}, func(int16) kmsg.Request {
 			req := kmsg.NewPtrDescribeTopicPartitionsRequest()

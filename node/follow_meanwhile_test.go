@@ -386,9 +386,7 @@ func TestNoSwitchAfterARightIsLost(t *testing.T) {
 			denial := c.on.ResourcePatternType(kadm.ACLPatternLiteral).Deny("User:ANONYMOUS").DenyHosts("*").Operations(c.op)
 			_, err = admin.CreateACLs(f.ctx, denial)
 			f.must(err)
-			if r := f.switchOver(follow.SwitchRequest{Wait: true, PatienceMs: 3000}); r.Switched || !strings.Contains(r.Refusal, c.want) {
-				t.Fatalf("%+v", r)
-			}
+			f.switchExpires(c.want)
 			_, err = admin.DeleteACLs(f.ctx, denial)
 			f.must(err)
 			f.mustSwitch()

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,6 +19,8 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/memstore"
 	"github.com/gregor-broker/gregor/node/follow"
+	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -120,6 +124,22 @@ func (f *following) switchOver(r follow.SwitchRequest) *follow.SwitchResult {
 	result, err := f.here.Follow().Switch(f.ctx, "old", r)
 	f.must(err)
 	return result
+}
+
+// switchExpires wants a switch to give up, and to name the words as the reason. The reason is what the switch has waited for last.
+// On a busy machine it may not get to the words within its patience, so the patience grows.
+func (f *following) switchExpires(words string) {
+	f.t.Helper()
+	for patience := 2 * time.Second; ; patience *= 2 {
+		r := f.switchOver(follow.SwitchRequest{Wait: true, PatienceMs: patience.Milliseconds()})
+		if r.Switched || !r.GaveUp || f.here.controller.Image().Link().State != metadata.LinkShadow {
+			f.t.Fatalf("%+v", r)
+		}
+		if strings.Contains(r.Refusal, words) {
+			return
+		}
+		f.t.Logf("want %q, got after %v: %s", words, patience, r.Refusal)
+	}
 }
 
 func (f *following) mustSwitch() {
@@ -245,9 +265,7 @@ func TestDeletedTopicStaysUntilItIsGivenUp(t *testing.T) {
 	if err := f.here.Follow().Remove(f.ctx, "old", false); !errors.Is(err, kerr.PolicyViolation) {
 		t.Fatalf("removing the last copy: %v", err)
 	}
-	if r := f.switchOver(follow.SwitchRequest{Wait: true, PatienceMs: 2000}); r.Switched || !strings.Contains(r.Refusal, "created again") {
-		t.Fatalf("%+v", r)
-	}
+	f.switchExpires("created again")
 	_, err = f.admin(f.here).DeleteTopic(f.ctx, "orders")
 	f.must(err)
 	f.lookNow()
@@ -258,24 +276,44 @@ func TestDeletedTopicStaysUntilItIsGivenUp(t *testing.T) {
 func TestNoSwitchWhileTheSourceIsWritten(t *testing.T) {
 	t.Parallel()
 	f := newFollowing(t)
+	// The link's own requests cause the writes, so that the source never seems quiet because a producer is slow. A switch pauses
+	// for longer than writeEvery between two questions.
+	const writeEvery = 20 * time.Millisecond
+	var (
+		far     atomic.Pointer[Node]
+		mu      sync.Mutex
+		writing bool
+		last    time.Time
+		n       int64
+	)
+	setWriting := func(on bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		writing = on
+	}
+	defer setWriting(false)
+	address := f.relay(func() string { return far.Load().Addr("") }, func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if !writing || time.Since(last) < writeEvery {
+			return
+		}
+		p, err := far.Load().partitions.Partition("orders", 0)
+		if err == nil {
+			_, err = p.Append(records(false), replication.AppendOptions{Acks: 1, Version: 13, Origin: storage.Client, Now: time.Now()})
+		}
+		if err != nil {
+			t.Error(err)
+		}
+		last, n = time.Now(), n+1
+	})
+	f.source = inMemory(t, "advertised.listeners=PLAINTEXT://"+address)
+	far.Store(f.source)
 	f.create(f.source, "orders", nil)
 	f.add(follow.AddRequest{})
-	writing, stop := context.WithCancel(f.ctx)
-	written := make(chan int64)
-	c := f.client(f.source)
-	go func() {
-		var n int64
-		for ; writing.Err() == nil && c.ProduceSync(f.ctx, &kgo.Record{Topic: "orders"}).FirstErr() == nil; n++ {
-			time.Sleep(5 * time.Millisecond) // a slow producer
-		}
-		written <- n
-	}()
-	r := f.switchOver(follow.SwitchRequest{Wait: true, PatienceMs: 2500})
-	stop()
-	n := <-written
-	if r.Switched || !strings.Contains(r.Refusal, "orders-0") || f.here.controller.Image().Link().State != metadata.LinkShadow {
-		t.Fatalf("%+v", r)
-	}
+	setWriting(true)
+	f.switchExpires("still written to: orders-0")
+	setWriting(false)
 	f.mustSwitch()
 	if cut := f.here.controller.Image().Cuts(); len(cut) != 1 || cut[0].Offset != n {
 		t.Fatalf("cuts %v after %d records", cut, n)

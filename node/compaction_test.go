@@ -50,6 +50,7 @@ func (o *operator) create(topic string, partitions int32) (id [16]byte) {
 	if err != nil {
 		o.t.Fatal(err)
 	}
+	awaitTopic(o.t, o.n, topic)
 	return resp.Topics[0].TopicID
 }
 

@@ -54,7 +54,7 @@ func TestExternalEtcdServers(t *testing.T) {
 			keys := []string{
 				"metadata.etcd.endpoints=https://" + endpoint, "metadata.etcd.tls.ca.file=" + certs.ca,
 				"metadata.etcd.tls.cert.file=" + certs.cert, "metadata.etcd.tls.key.file=" + certs.key,
-				"metadata.etcd.username=root", "metadata.etcd.password=secret", "broker.session.timeout.ms=2000",
+				"metadata.etcd.username=root", "metadata.etcd.password=secret",
 			}
 			dir := t.TempDir()
 			for i, value := range []string{"a", "b"} {
@@ -177,6 +177,7 @@ func serveEtcd(t *testing.T, client, peers string, certs certificates) {
 	}
 	c.ListenClientUrls, c.AdvertiseClientUrls = parse(client), parse(client)
 	c.ListenPeerUrls, c.AdvertisePeerUrls, c.InitialCluster = parse(peers), parse(peers), "default="+peers
+	c.BcryptCost = 4 // With the default, logins use up the time of a session on a busy machine.
 	c.ClientTLSInfo = transport.TLSInfo{CertFile: certs.cert, KeyFile: certs.key, TrustedCAFile: certs.ca, ClientCertAuth: true}
 	server, err := embed.StartEtcd(c)
 	if err != nil {
@@ -188,7 +189,7 @@ func serveEtcd(t *testing.T, client, peers string, certs certificates) {
 // runEtcd runs a server as a process.
 func runEtcd(t *testing.T, binary, client, peers string, certs certificates) {
 	t.Helper()
-	cmd := exec.Command(binary, "--data-dir", t.TempDir(), "--log-level", "error",
+	cmd := exec.Command(binary, "--data-dir", t.TempDir(), "--log-level", "error", "--bcrypt-cost", "4",
 		"--listen-client-urls", client, "--advertise-client-urls", client,
 		"--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers, "--initial-cluster", "default="+peers,
 		"--cert-file", certs.cert, "--key-file", certs.key, "--trusted-ca-file", certs.ca, "--client-cert-auth")

@@ -9,7 +9,7 @@ import (
 // TestFalseAlarmEnds: a healthy broker that is declared failed is fenced, and its responses to heartbeats bring it back.
 func TestFalseAlarmEnds(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, "failure.detector.timeout.ms=1000", "http.address=127.0.0.1:0")
+	c := newCluster(t, 3, "http.address=127.0.0.1:0")
 	c.start("broker,controller", 1, 2, 3)
 	c.await(1, "three brokers", serving(3))
 	id := c.nodes[1].image().ControllerID()

@@ -131,7 +131,7 @@ func TestExternalEtcd(t *testing.T) {
 	t.Parallel()
 	endpoint := externalEtcd(t)
 	dir := t.TempDir()
-	keys := []string{"metadata.etcd.endpoints=" + endpoint, "metadata.etcd.prefix=/test", "broker.session.timeout.ms=1000"}
+	keys := []string{"metadata.etcd.endpoints=" + endpoint, "metadata.etcd.prefix=/test"}
 	n := startNode(t, Options{}, append(keys, "log.dirs="+dir)...)
 	cluster := n.ClusterID()
 	if err := produce(t, n.Addr(""), "t", "v"); err != nil {

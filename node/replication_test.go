@@ -23,7 +23,7 @@ func (c *testCluster) client(opts ...kgo.Opt) *kgo.Client {
 	for _, n := range c.nodes {
 		seeds = append(seeds, n.Addr(""))
 	}
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seeds...)}, opts...)...)
+	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.UnknownTopicRetries(-1)}, opts...)...)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -49,6 +49,24 @@ func (c *testCluster) createTopic(cl *kgo.Client, name string, partitions int32,
 	}
 	if err != nil {
 		c.t.Fatal(err)
+	}
+	for _, n := range c.nodes {
+		awaitTopic(c.t, n, name)
+	}
+}
+
+// awaitTopic waits until a node and all active brokers of its cluster know a topic. As in Kafka, the response to
+// CreateTopics does not wait for that.
+func awaitTopic(t testing.TB, n *Node, name string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	err := n.controller.Await(ctx, func(img *metadata.Image) bool { return img.Topic(name) != nil })
+	for revision := n.controller.Image().ChangedAt(); err == nil && !n.controller.AwaitApplied(ctx, revision); {
+		err = ctx.Err()
+	}
+	if err != nil {
+		t.Fatalf("not all brokers know the topic %s: %v", name, err)
 	}
 }
 
@@ -136,6 +154,9 @@ func TestFailoverOnExternalEtcd(t *testing.T) {
 }
 
 func failOver(t *testing.T, c *testCluster) {
+	// With these timeouts, only the closed connections of the dead process can explain a failover within half of the time.
+	const timeout = time.Minute
+	c.lines = append(c.lines, fmt.Sprint("broker.session.timeout.ms=", timeout.Milliseconds()), fmt.Sprint("failure.detector.timeout.ms=", timeout.Milliseconds()))
 	c.start("broker,controller", 1, 2)
 	kill := c.startProcess(3)
 	for id := range c.nodes {
@@ -156,9 +177,7 @@ func failOver(t *testing.T, c *testCluster) {
 	w.await(killed + 500)
 	acked, gap := w.stop()
 	t.Logf("%d records acknowledged, the longest gap %v", len(acked), gap)
-	// A session takes 9s. That a dead process is noticed by its connections
-	// leaves far less, on a machine that is not busy with anything else.
-	if gap > 6*time.Second {
+	if gap > timeout/2 {
 		t.Errorf("no record was acknowledged for %v", gap)
 	}
 	missing := c.missing("t", acked)
@@ -222,10 +241,9 @@ func (w *writer) count() int {
 	return len(w.acked)
 }
 
-// await waits until n records are acknowledged.
+// await waits until n records are acknowledged. It fails if the writer stalls, however slow the writer is otherwise.
 func (w *writer) await(n int) {
 	w.t.Helper()
-	late := time.After(60 * time.Second)
 	for {
 		w.mu.Lock()
 		got, more := len(w.acked), w.more
@@ -237,8 +255,8 @@ func (w *writer) await(n int) {
 		case <-more:
 		case <-w.done:
 			w.t.Fatal("the writer stopped")
-		case <-late:
-			w.t.Fatalf("%d records acknowledged, waiting for %d", got, n)
+		case <-time.After(time.Minute):
+			w.t.Fatalf("no acknowledgement for a minute after %d of %d records", got, n)
 		}
 	}
 }

@@ -52,6 +52,7 @@ func createOn(t *testing.T, n *Node, name string, replicas ...int32) {
 	if r := n.controller.CreateTopics(t.Context(), []metadata.NewTopic{topic}, false); r[0].Err != nil {
 		t.Fatal(r)
 	}
+	awaitTopic(t, n, name)
 }
 
 func appendTo(t *testing.T, n *Node, topic, value string, opts ...kgo.Opt) {

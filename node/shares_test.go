@@ -61,27 +61,22 @@ func groupConfig(t *testing.T, c *kgo.Client, group, key, value string) {
 
 // TestShareGroup: a new group gets its first record at once, not with the second heartbeat.
 func TestShareGroup(t *testing.T) {
-	b := brokertest.Start(t)
+	const heartbeatMs, sessionMs = "600000", "1200000" // longer than the test waits
+	b := brokertest.Start(t,
+		brokertest.With("group.share.heartbeat.interval.ms", heartbeatMs), brokertest.With("group.share.max.heartbeat.interval.ms", heartbeatMs),
+		brokertest.With("group.share.session.timeout.ms", sessionMs), brokertest.With("group.share.max.session.timeout.ms", sessionMs))
 	c := shareClient(t, b.Addr())
 	createTopic(t, c, "t", 3)
 	groupConfig(t, c, "g", "share.auto.offset.reset", "earliest")
 	produce(t, c, "t", 0, 100)
-	began := time.Now()
 	m := shareClient(t, b.Addr(), kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	seen := map[string]int{}
 	for len(seen) < 100 {
 		fs := m.PollFetches(ctx)
 		if err := fs.Err(); err != nil {
 			t.Fatalf("after %d records: %v", len(seen), err)
-		}
-		if len(seen) == 0 {
-			if took := time.Since(began); took > 3*time.Second {
-				t.Errorf("the first record took %v", took)
-			} else {
-				t.Logf("the first record took %v", took)
-			}
 		}
 		fs.EachRecord(func(r *kgo.Record) { seen[string(r.Value)]++ })
 	}

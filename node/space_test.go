@@ -72,7 +72,8 @@ func TestFullMetadata(t *testing.T) {
 		if warned { // the rest of the quota and the reserve can go quickly
 			value = make([]byte, 10*valueBytes)
 		}
-		_, err := others.Txn(t.Context(), metadata.Txn{Then: []metadata.Op{{Key: fmt.Sprint(i), Value: value}}})
+		// All members defragment meanwhile, and a write that waits for that on a busy disk times out.
+		_, err := retry.Commit(t.Context(), others, metadata.Txn{Then: []metadata.Op{{Key: fmt.Sprint(i), Value: value}}})
 		if errors.Is(err, metadata.ErrNoSpace) {
 			break
 		}

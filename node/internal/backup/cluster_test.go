@@ -108,7 +108,8 @@ func (c *cluster) deadline() context.Context {
 
 func (c *cluster) options(more ...kgo.Opt) []kgo.Opt {
 	return append(more, kgo.SeedBrokers(c.nodes[0].Addr("")), kgo.MetadataMinAge(10*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.RequestRetries(1000))
+		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.RequestRetries(1000),
+		kgo.UnknownTopicRetries(-1)) // Brokers learn of a new topic one after the other.
 }
 
 func (c *cluster) client(more ...kgo.Opt) *kgo.Client {

@@ -77,7 +77,7 @@ func (c *cluster) connect(opts ...kgo.Opt) *kgo.Client {
 	for _, n := range c.nodes {
 		seeds = append(seeds, n.Addr(""))
 	}
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(50*time.Millisecond))...)
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(50*time.Millisecond), kgo.UnknownTopicRetries(-1))...)
 	c.must(err)
 	c.t.Cleanup(client.Close)
 	return client

@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/node"
 )
 
@@ -71,6 +72,10 @@ func runStart(ctx context.Context, logTo io.Writer, file string, overrides []str
 	memory := limitMemory("/")
 	if memory.collector > 0 {
 		log.Debug().Int64("bytes", memory.collector).Msg("memory limit taken from the control group")
+	}
+
+	if err := background.Enable(); err != nil {
+		return err
 	}
 
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)

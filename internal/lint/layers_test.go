@@ -147,16 +147,17 @@ var layers = map[string]layer{
 	// The bucket. Only cmd/gregor links the S3 driver.
 	"storage/remote":           {ours: []string{"storage/vfs"}},
 	"storage/remote/storetest": {ours: []string{"storage/remote"}},
-	"storage/remote/s3":        {ours: []string{"storage/remote"}, third: []string{minio}},
+	"storage/remote/s3":        {ours: []string{"internal/background", "storage/remote"}, third: []string{minio}},
 	"replication/tier": {
-		ours:  []string{"config", "metadata", "protocol", "replication", "replication/tier/object", "storage", "storage/remote"},
+		ours:  []string{"config", "internal/background", "metadata", "protocol", "replication", "replication/tier/object", "storage", "storage/remote"},
 		third: []string{kerr, zerolog},
 	},
 	"replication/tier/object": {ours: []string{"metadata", "protocol", "storage"}, third: []string{kerr}},
 
-	"internal/loglimit": {third: []string{zerolog}},
-	"internal/overlap":  {},
-	"internal/nodeauth": {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}, third: []string{zerolog}},
+	"internal/loglimit":   {third: []string{zerolog}},
+	"internal/overlap":    {},
+	"internal/background": {},
+	"internal/nodeauth":   {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}, third: []string{zerolog}},
 
 	// The parts of node.
 	"node/internal/retry":          {ours: []string{"metadata"}},
@@ -187,7 +188,7 @@ var layers = map[string]layer{
 	},
 	"node/internal/backup": {
 		ours: []string{
-			"config", "metadata", "metadata/backup", "node/internal/retry", "node/internal/rpc", "protocol",
+			"config", "internal/background", "metadata", "metadata/backup", "node/internal/retry", "node/internal/rpc", "protocol",
 			"replication", "replication/tier/object", "storage", "storage/remote",
 		},
 		third: []string{kerr, klauspost, zerolog},

@@ -1,0 +1,91 @@
+// Package background lets long computations give way to the requests of clients.
+//
+// Go looks for sockets that have data only when no goroutine can run, and otherwise every 10 ms. So a request waits up to that long
+// while all processors encrypt uploads or go through all partitions. runtime.Gosched does not help, because the goroutine that calls
+// it can still run. Work.Yield waits for a pipe instead, which makes Go look at all sockets.
+//
+// Yield does nothing until the program calls Enable, because neither the simulator nor testing/synctest can wait for a pipe.
+package background
+
+import (
+	"io"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// pollEvery is how long a request may wait for background work.
+	pollEvery = 150 * time.Microsecond
+	// Requests use up all processors if busyTurns turns in a row have waited longer than pollEvery. Background work then runs busyShare
+	// times as long as it has waited, but at most longestSlice. Otherwise copies would fall behind just when the most records arrive.
+	busyTurns    = 32
+	busyShare    = 4
+	longestSlice = 50 * time.Millisecond
+	// pieceBytes takes less than pollEvery to read and to encrypt.
+	pieceBytes = 64 << 10
+)
+
+// scheduler lets one goroutine continue after each poll of the network. If all continued at once, a request would wait for all.
+type scheduler struct {
+	mu   sync.Mutex
+	poll func()
+	// delayed counts the last turns that have waited longer than pollEvery.
+	delayed int
+}
+
+var enabled atomic.Pointer[scheduler]
+
+// Enable turns Yield on for the whole process, and keeps a pipe open for that. On Windows it does nothing.
+var Enable = sync.OnceValue(func() error {
+	poll, err := newPoll()
+	if poll != nil {
+		enabled.Store(&scheduler{poll: poll})
+	}
+	return err
+})
+
+// next waits for the caller's turn, and returns how long the caller may run.
+func (s *scheduler) next(processors int) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	began := time.Now()
+	s.poll()
+	wait := time.Since(began)
+	if s.delayed++; wait <= pollEvery {
+		s.delayed = 0
+	}
+	// Each processor polls, so with more processors each has to poll less often.
+	slice := pollEvery * time.Duration(processors)
+	if s.delayed >= busyTurns {
+		return max(slice, min(busyShare*wait, longestSlice))
+	}
+	return slice
+}
+
+// Work is one goroutine's computation. The zero value is ready for use.
+type Work struct {
+	until time.Time
+}
+
+// Yield lets waiting requests go first if the work has used up its time. Call it often, and without holding a lock.
+func (w *Work) Yield() {
+	if s := enabled.Load(); s != nil && time.Until(w.until) <= 0 {
+		slice := s.next(runtime.GOMAXPROCS(0))
+		w.until = time.Now().Add(slice)
+	}
+}
+
+// Reader returns a reader that reads r in small pieces, and yields before each piece.
+func Reader(r io.Reader) io.Reader { return &reader{from: r} }
+
+type reader struct {
+	from io.Reader
+	work Work
+}
+
+func (r *reader) Read(p []byte) (int, error) {
+	r.work.Yield()
+	return r.from.Read(p[:min(len(p), pieceBytes)])
+}

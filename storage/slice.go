@@ -36,8 +36,8 @@ type Slice struct {
 	released func()
 }
 
-// MemorySlice returns a slice of batches that come from no log. Release calls released. Aborted must not be called: whoever has the
-// batches also knows their transactions.
+// MemorySlice returns a slice of batches that come from no log. Release calls released, and the memory may be reused from then on.
+// Aborted must not be called: whoever has the batches also knows their transactions.
 func MemorySlice(batches []byte, released func()) Slice {
 	return Slice{Mem: batches, Len: len(batches), released: released}
 }

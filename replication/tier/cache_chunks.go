@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier/object"
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 // A chunk first waits in the queue, then has its memory reserved and is loaded, and then stays until it has been served and its
@@ -78,7 +79,7 @@ type chunk struct {
 	run int
 }
 
-func (c *chunk) size() int64 { return int64(c.Bytes) + chunkOverhead }
+func (c *chunk) size() int64 { return remote.BufferBytes(int64(c.Bytes)) + chunkOverhead }
 
 // find returns the chunk that an offset is read from, or nil, and its place among the partition's chunks.
 func (p *coldPartition) find(offset int64) (*chunk, int) {
@@ -235,6 +236,8 @@ func (r *Reader) drop(c *chunk) {
 		r.finish(p, &c.load, nil)
 	case c.err == nil:
 		r.chunks.reserved -= c.size()
+		remote.Recycle(c.data)
+		c.data = nil
 	}
 }
 

@@ -12,13 +12,18 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage"
 )
 
-// mostSegments bounds the files that one upload holds open.
-const mostSegments = 64
+const (
+	// mostSegments bounds the files that one upload holds open.
+	mostSegments = 64
+	// checkBytes is how much is read and checked at a time, unless a batch is larger.
+	checkBytes = 256 << 10
+)
 
 // content is the bytes of one object: ranges of segment files, and the footer. The ranges are read twice, to build the footer and to
 // send them, so an upload needs memory for one chunk only. A range keeps its bytes whatever happens to the log.
@@ -90,8 +95,10 @@ func (c *content) gather(log *storage.Log, b *object.Builder, upTo int64, reject
 
 // eachBatch calls f with the whole batches of a slice, and returns how many bytes they have.
 func eachBatch(slice *storage.Slice, f func(protocol.Batch) error) (done int, err error) {
-	buffer := make([]byte, min(slice.Len, object.ChunkBytes))
+	var work background.Work
+	buffer := make([]byte, min(slice.Len, checkBytes))
 	for done < slice.Len {
+		work.Yield()
 		rest := buffer[:min(len(buffer), slice.Len-done)]
 		if err := slice.Fill(rest, done); err != nil {
 			return done, err

@@ -375,6 +375,25 @@ func TestClientsThatDoNotReadStopNobody(t *testing.T) {
 	})
 }
 
+func TestAHeldChunkKeepsItsBytesWhileMemoryIsReused(t *testing.T) {
+	withColdLog(t, tiertest.Options{CacheBytes: 5 << 20}, func(t *testing.T, _ *tiertest.Broker, p *tiertest.Partition) {
+		p.Fill(8, object.ChunkBytes-1000)
+		p.Offload(8)
+		var held storage.Slice
+		replication.Await(t.Context(), func() error {
+			res, err := p.Read(consumerAt(7))
+			held = res.Slice
+			return err
+		})
+		defer held.Release()
+		time.Sleep(time.Minute) // the chunk has expired, but a slow client is still receiving it
+		consumeRange(t, p, 0, 7, 1<<20)
+		if got := offsetsIn(t, held.Mem); !slices.Equal(got, []int64{7}) || cap(held.Mem) < object.ChunkBytes*7/8 {
+			t.Errorf("the held chunk has the offsets %v in %d bytes", got, cap(held.Mem))
+		}
+	})
+}
+
 func TestChunkLargerThanTheCache(t *testing.T) {
 	withColdLog(t, tiertest.Options{CacheBytes: 1000}, func(t *testing.T, _ *tiertest.Broker, p *tiertest.Partition) {
 		p.Fill(3, 5000)

@@ -131,7 +131,7 @@ func (f *Folder) Get(ctx context.Context, name string, offset, length int64) ([]
 		return nil, f.explain("get", name, err)
 	}
 	defer file.Close()
-	content := make([]byte, length)
+	content := NewBuffer(length)
 	if n, err := file.ReadAt(content, offset); n < len(content) {
 		if errors.Is(err, io.EOF) {
 			err = ErrShort

@@ -72,7 +72,7 @@ func (m *Memory) Get(ctx context.Context, name string, offset, length int64) ([]
 	case offset+length > int64(len(object.content)):
 		return nil, fmt.Errorf("get %s: %w", name, ErrShort)
 	}
-	return bytes.Clone(object.content[offset : offset+length]), nil
+	return append(NewBuffer(length)[:0], object.content[offset:offset+length]...), nil
 }
 
 // List implements Store.

@@ -23,7 +23,8 @@ type Store interface {
 	// Put stores the first size bytes of content, and replaces an object of the same name. Readers see the whole object or none of
 	// it. After an error the object may exist, or may appear later. Put starts no Read of content after it has returned.
 	Put(ctx context.Context, name string, content io.Reader, size int64) error
-	// Get returns exactly length bytes from offset on, or an error. The length must be positive. The caller owns the bytes.
+	// Get returns exactly length bytes from offset on, or an error. The length must be positive. The caller owns the bytes, and
+	// may pass them to Recycle.
 	Get(ctx context.Context, name string, offset, length int64) ([]byte, error)
 	// List returns the first objects whose names begin with prefix and sort above after, in the byte order of their names. The
 	// prefix need not end at a slash. The limit is 1 to MaxList, and fewer objects than limit mean that there are no more.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -77,7 +78,10 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 	w := &bundleWriter{store: b.o.Bucket, cluster: img.ClusterID, next: Bundle{Point: job.Point, Broker: b.o.NodeID}}
 	chains, latest, now := map[metadata.PartitionID]chain{}, map[metadata.PartitionID]int64{}, b.o.Now()
 	oldest := int64(math.MaxInt64)
+	var work background.Work
+	leftOut := map[*metadata.Topic]bool{} // resolving a topic's settings takes longer than the rest of an idle partition
 	for _, cut := range cuts {
+		work.Yield()
 		id := metadata.PartitionID{Topic: metadata.ID(cut.Partition.TopicID()), Partition: cut.Partition.Index()}
 		topic := img.TopicByID(id.Topic)
 		log, err := cut.Log()
@@ -90,7 +94,10 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 			r.Rate = int64(float64(max(r.Latest-before, 0)) / now.Sub(b.latestAt).Seconds())
 		}
 		latest[id] = r.Latest
-		if b.o.Config.Topic(topic.Configs).RemoteCopyDisable {
+		if _, known := leftOut[topic]; !known {
+			leftOut[topic] = b.o.Config.Topic(topic.Configs).RemoteCopyDisable
+		}
+		if leftOut[topic] {
 			p.leaveOut(&r)
 		} else if chains[id], err = b.extend(ctx, w, job, p, &r); err != nil {
 			return a, err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/metadata"
 	snapshot "github.com/gregor-broker/gregor/metadata/backup"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -226,7 +227,7 @@ func putChecked(ctx context.Context, store remote.Store, name string, parts ...[
 	for _, part := range parts {
 		size, readers = size+int64(len(part)), append(readers, bytes.NewReader(part))
 	}
-	if err := store.Put(ctx, name, io.MultiReader(readers...), size); err != nil {
+	if err := store.Put(ctx, name, background.Reader(io.MultiReader(readers...)), size); err != nil {
 		return err
 	}
 	stored, err := remote.Stat(ctx, store, name)

@@ -19,6 +19,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
+	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -144,8 +145,8 @@ func (s *store) Get(ctx context.Context, name string, offset, length int64) ([]b
 	case sent != "" && !strings.HasPrefix(sent, "bytes "+wanted+"/"):
 		return nil, fmt.Errorf("get %s: %w: asked for bytes %s, and received %.60q", name, remote.ErrShort, wanted, sent)
 	}
-	content := make([]byte, length)
-	if n, err := io.ReadFull(body, content); err != nil {
+	content := remote.NewBuffer(length)
+	if n, err := io.ReadFull(background.Reader(body), content); err != nil {
 		if ctx.Err() != nil {
 			return nil, s.explain(ctx, "get", name, err)
 		}

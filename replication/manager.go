@@ -433,6 +433,14 @@ func (m *Manager) AwaitTopic(ctx context.Context, name string) error {
 	return nil
 }
 
+// Applied returns a number that grows whenever the replicas in a log directory have taken over a change of the metadata.
+func (m *Manager) Applied(dir string) int64 {
+	l := m.laneAt(dir)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.done
+}
+
 // makeHost makes the entry of a topic, with room for its partitions.
 func (m *Manager) makeHost(t *metadata.Topic) {
 	m.mu.Lock()

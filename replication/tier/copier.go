@@ -122,13 +122,11 @@ type partition struct {
 
 	// These fields are under Copier.mu.
 	dir            *directory
-	scan           int64 // the last scan of dir that found the broker leading
+	listing        int64 // the last listing of dir that found the broker leading
 	upload, expiry task
 	// waitingSince is when committed records were first seen that are not copied, and dueSince when their copy became due. Both are
 	// zero if there are none.
 	waitingSince, dueSince time.Time
-	// checked is when retention was last checked.
-	checked time.Time
 	// wantsSeries says why the partition needs a new series although its key continues the log, or is empty.
 	wantsSeries string
 	// series is a whole copy that is under way. An upload that is running owns its content.

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier/object"
@@ -28,45 +29,110 @@ type directory struct {
 	path              string
 	wake              chan struct{}
 	uploads, expiries *queue
-	// scans counts the scans. Only the scanning goroutine uses it.
-	scans int64
 	// trouble is why a tiered partition of the directory cannot be copied, or nil.
 	trouble atomic.Pointer[error]
+
+	// Only the scanning goroutine uses these fields. listings counts how often watched was listed anew, and outdated says that the
+	// next scan has to do that.
+	watched  []watched
+	listings int64
+	outdated bool
+}
+
+// watched is a partition of the directory, as of the last look at it. log is nil before the first look.
+type watched struct {
+	p                    *replication.Partition
+	log                  *storage.Log
+	start, highWatermark int64
+	// quiet says that the look found neither new records nor work.
+	quiet bool
 }
 
 var errReadOnly = errors.New("this cluster is a drill, or another cluster writes to the bucket")
 
+// scanLoop looks at all partitions of a directory after each change of the metadata, and when retention is checked. In between it
+// looks only at the partitions that have new records or unfinished work, so that idle partitions cost almost nothing.
 func (c *Copier) scanLoop(ctx context.Context, d *directory, partitions *replication.Manager) {
 	ticker := time.NewTicker(min(scanEvery, c.interval))
 	defer ticker.Stop()
+	var applied int64
+	var checked time.Time
 	for {
-		c.scan(ctx, d, partitions)
+		now, latest := c.o.Now(), partitions.Applied(d.path)
+		periodic := now.Sub(checked).Abs() >= c.interval
+		if periodic {
+			checked = now
+		}
+		listed := periodic || d.outdated || latest != applied
+		if applied = latest; listed {
+			d.list(partitions)
+		}
+		changes := c.scan(d, periodic)
+		if listed {
+			c.forgetUnwatched(d)
+		}
+		c.changeKeys(ctx, changes)
 		select {
 		case <-ticker.C:
 		case <-d.wake:
+			d.outdated = true
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// scan looks at each partition that this broker leads in a directory. It does not use the bucket.
-func (c *Copier) scan(ctx context.Context, d *directory, partitions *replication.Manager) {
-	d.scans++
-	var changes []metadata.TierChange
+// list has the next scan look at all replicas in the directory.
+func (d *directory) list(partitions *replication.Manager) {
+	var work background.Work
+	clear(d.watched)
+	d.watched, d.listings, d.outdated = d.watched[:0], d.listings+1, false
 	for p := range partitions.Partitions {
-		if p.LogDir() != d.path || p.Stalled() {
-			continue
-		}
-		led, leads := p.Led()
-		if !leads || led.Key == nil && !copies(led.Log.Config().Remote) && !led.Log.Config().Remote.Tiered {
-			continue
-		}
-		if next, changed := c.look(d, p, led); changed {
-			changes = append(changes, changeOf(p, led, next))
+		if work.Yield(); p.LogDir() == d.path {
+			d.watched = append(d.watched, watched{p: p})
 		}
 	}
-	c.endScan(d)
+}
+
+// scan looks at the watched partitions that may have changed, and keeps those that the copier works on. It returns the changes of
+// keys that do not depend on the bucket. periodic says that retention is checked too.
+func (c *Copier) scan(d *directory, periodic bool) (changes []metadata.TierChange) {
+	var work background.Work
+	var trouble *error
+	kept := d.watched[:0]
+	for _, w := range d.watched {
+		if w.quiet && w.log.HighWatermark() == w.highWatermark && w.log.LogStartOffset() == w.start {
+			kept = append(kept, w)
+			continue
+		}
+		if work.Yield(); w.p.LogDir() != d.path || w.p.Stalled() {
+			d.outdated = true
+			continue
+		}
+		led, leads := w.p.Led()
+		if !leads || led.Key == nil && !copies(led.Log.Config().Remote) && !led.Log.Config().Remote.Tiered {
+			d.outdated = d.outdated || w.log != nil
+			continue
+		}
+		// A high watermark that has moved may be ahead of led, so the partition is quiet only after one more look.
+		highWatermark := led.Log.HighWatermark()
+		found := c.look(d, w.p, led, periodic)
+		if found.next != nil {
+			changes = append(changes, changeOf(w.p, led, *found.next))
+		}
+		if found.trouble != nil {
+			trouble = new(found.trouble)
+		}
+		moved := highWatermark != w.highWatermark && (w.log != nil || highWatermark != led.Stable)
+		kept = append(kept, watched{p: w.p, log: led.Log, start: led.Start, highWatermark: highWatermark, quiet: found.idle && !moved})
+	}
+	clear(d.watched[len(kept):])
+	d.watched = kept
+	d.trouble.Store(trouble)
+	return changes
+}
+
+func (c *Copier) changeKeys(ctx context.Context, changes []metadata.TierChange) {
 	for some := range slices.Chunk(changes, changesPerRequest) {
 		short, cancel := context.WithTimeout(ctx, alterTimeout)
 		results, err := c.o.AlterTier(short, some)
@@ -86,20 +152,26 @@ func (c *Copier) scan(ctx context.Context, d *directory, partitions *replication
 // copies says whether new records go to the bucket.
 func copies(r storage.RemoteConfig) bool { return r.BackedUp || r.Tiered && !r.CopyDisabled }
 
-// look returns the next key if a partition needs one that does not depend on the bucket. Otherwise it queues the partition's tasks.
-func (c *Copier) look(d *directory, p *replication.Partition, led replication.Led) (next metadata.Tier, changed bool) {
+// finding is the result of a look at a partition.
+type finding struct {
+	// next is the key that the partition needs, if that does not depend on the bucket.
+	next *metadata.Tier
+	// idle says that the partition has no work.
+	idle bool
+	// trouble is why a tiered partition cannot be copied.
+	trouble error
+}
+
+// look queues the tasks of a partition, unless the partition first needs another key.
+func (c *Copier) look(d *directory, p *replication.Partition, led replication.Led, periodic bool) (f finding) {
 	now := c.o.Now()
 	c.mu.Lock()
 	part := c.partitions[p]
 	if part == nil {
-		part = &partition{p: p}
+		part, periodic = &partition{p: p}, true
 		c.partitions[p] = part
 	}
-	part.dir, part.scan = d, d.scans
-	periodic := now.Sub(part.checked) >= c.interval
-	if periodic {
-		part.checked = now
-	}
+	part.dir, part.listing = d, d.listings
 	c.mu.Unlock()
 
 	if led.Key == nil || led.Key.End <= led.CutTo {
@@ -120,7 +192,7 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 		c.o.Log.Warn().Err(err).Stringer("partition", p.TopicPartition()).Msg("cannot check the retention of a tiered partition")
 	}
 	if changed {
-		return next, true
+		return finding{next: new(next)}
 	}
 	due, gauges, retention := c.due(part, led, now), gaugesOf(led), retentionUseOf(p, led)
 
@@ -144,29 +216,33 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 		part.dueSince, part.upload = time.Time{}, task{}
 		part.dropSeries()
 	}
-	return next, false
+	switch {
+	case part.dueSince.IsZero():
+		f.idle = err == nil && !expires && !part.upload.busy && !part.expiry.busy
+	case !led.Key.IsTiered():
+	case c.o.Image().BucketReadOnly():
+		f.trouble = errReadOnly
+	default:
+		f.trouble = part.upload.err
+	}
+	return f
 }
 
-// endScan forgets the partitions that the broker no longer leads.
-func (c *Copier) endScan(d *directory) {
-	var trouble *error
+// forgetUnwatched forgets the partitions that the broker no longer leads, once their tasks have ended.
+func (c *Copier) forgetUnwatched(d *directory) {
 	img := c.o.Image()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for p, part := range c.partitions {
 		switch {
-		case part.dir != d:
-		case part.scan != d.scans && !part.upload.busy && !part.expiry.busy:
+		case part.dir != d || part.listing == d.listings:
+		case part.upload.busy || part.expiry.busy:
+			d.outdated = true
+		default:
 			part.dropSeries()
 			delete(c.partitions, p)
-		case part.dueSince.IsZero() || !p.Tier().IsTiered():
-		case img.BucketReadOnly():
-			trouble = new(errReadOnly)
-		case part.upload.err != nil:
-			trouble = new(part.upload.err)
 		}
 	}
-	d.trouble.Store(trouble)
 	c.counters.forgetDeleted(img)
 }
 

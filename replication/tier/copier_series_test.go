@@ -54,7 +54,7 @@ func TestAQuietPartitionIsCopiedLate(t *testing.T) {
 		l.copier.mu.Lock()
 		l.copier.partitions[l.p].waitingSince = time.Now().Add(-longestWait) // saves the scans of six hours
 		l.copier.mu.Unlock()
-		l.wait(2 * time.Second)
+		l.wait(l.copier.interval)
 		l.expect(0, 1, 0)
 	})
 }
@@ -200,4 +200,27 @@ func TestABackupIsMadeAgain(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAnIdlePartitionIsLookedAtAgainAsSoonAsItChanges(t *testing.T) {
+	withCopier(t, backupOn, "", func(t *testing.T, l *copyLab) {
+		idle := func() {
+			t.Helper()
+			l.wait(3 * scanEvery)
+			if watched := l.copier.dirs["/d"].watched; len(watched) != 1 || !watched[0].quiet {
+				t.Fatalf("the copier watches %+v", watched)
+			}
+		}
+		l.produce(1)
+		idle()
+		l.produce(14) // which fills a segment
+		l.wait(scanEvery)
+		l.expect(0, 15, 0)
+		idle()
+		l.configure("remote.storage.enable=true")
+		l.wait(scanEvery)
+		if key := l.p.Tier(); !key.IsTiered() {
+			t.Errorf("the key is %+v", key)
+		}
+	})
 }

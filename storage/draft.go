@@ -18,6 +18,8 @@ type Draft struct {
 	// start is the log start offset, once the draft is sealed.
 	start     int64
 	installed atomic.Bool
+	// unsynced counts the bytes that were appended since the last sync.
+	unsynced int
 }
 
 // offerKey names the log that an offered draft becomes.
@@ -66,13 +68,21 @@ func (d *Draft) Append(batches []byte) error {
 			return err
 		}
 		d.log.SetHighWatermark(res.LastOffset + 1)
-		batches = batches[n:]
+		batches, d.unsynced = batches[n:], d.unsynced+n
 	}
-	return nil
+	if d.unsynced < draftSyncBytes {
+		return nil
+	}
+	d.unsynced = 0
+	return d.log.Flush()
 }
 
-// draftAppendBytes bounds one append, because a segment rolls only between appends.
-const draftAppendBytes = 1 << 20
+const (
+	// draftAppendBytes bounds one append, because a segment rolls only between appends.
+	draftAppendBytes = 1 << 20
+	// A draft is synced every draftSyncBytes, so that the disk writes during the download and not after it.
+	draftSyncBytes = 32 << 20
+)
 
 // fitOneSegment returns the size of the first batches that one append may write. The offsets of a segment are 32 bits apart at most.
 func fitOneSegment(batches []byte) (size int, err error) {

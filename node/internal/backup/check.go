@@ -102,7 +102,7 @@ func checkObjects(ctx context.Context, store remote.Store, folder string, key *m
 		if err == nil {
 			var footer *object.Footer
 			if footer, err = footers(ctx, entry.Ref); err == nil && records {
-				err = readChunks(ctx, store, nil, folder+entry.Name.String(), footer.Chunks, func([]byte) error { return nil })
+				err = readChunks(ctx, store, nil, objectChunks{folder + entry.Name.String(), footer.Chunks}.only, func(object.Chunk, []byte) error { return nil })
 			}
 			end = entry.Name.End
 		}

@@ -1,8 +1,10 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"iter"
 
 	"github.com/gregor-broker/gregor/replication/tier/object"
 )
@@ -30,63 +32,87 @@ func (a readAhead) reserve() bool {
 	}
 }
 
-// rangeLoad is one request for some chunks. data and err are set before done is closed.
-type rangeLoad struct {
+// objectChunks is some chunks of an object that follow each other.
+type objectChunks struct {
+	name   string
 	chunks []object.Chunk
-	done   chan struct{}
-	data   []byte
-	err    error
 }
 
-// loadRange starts to load the first chunks.
-func loadRange(ctx context.Context, store object.Getter, name string, chunks []object.Chunk) *rangeLoad {
+// rangeLoad is one request for some chunks. data and err are set before done is closed.
+type rangeLoad struct {
+	objectChunks
+	done chan struct{}
+	data []byte
+	err  error
+}
+
+// loadRange starts to load the first chunks, and removes them from rest.
+func loadRange(ctx context.Context, store object.Getter, rest *objectChunks) *rangeLoad {
 	n, size := 0, int64(0)
-	for ; n < len(chunks) && size < rangeBytes; n++ {
-		size += int64(chunks[n].Bytes)
+	for ; n < len(rest.chunks) && size < rangeBytes; n++ {
+		size += int64(rest.chunks[n].Bytes)
 	}
-	l := &rangeLoad{chunks: chunks[:n], done: make(chan struct{})}
+	l := &rangeLoad{objectChunks: objectChunks{rest.name, rest.chunks[:n]}, done: make(chan struct{})}
+	rest.chunks = rest.chunks[n:]
 	go func() {
 		defer close(l.done)
-		l.data, l.err = store.Get(ctx, name, chunks[0].Position, size)
+		l.data, l.err = store.Get(ctx, l.name, l.chunks[0].Position, size)
 	}()
 	return l
 }
 
-// readChunks passes the checked chunks of an object to take, in order.
-func readChunks(ctx context.Context, store object.Getter, ahead readAhead, name string, chunks []object.Chunk, take func([]byte) error) (err error) {
+// takeChunk gets a chunk whose bytes have been checked.
+type takeChunk func(c object.Chunk, batches []byte) error
+
+// only is the sequence of one object.
+func (o objectChunks) only(yield func(objectChunks, error) bool) { yield(o, nil) }
+
+// readChunks passes the chunks of some objects to take, in order. It reads ahead into the next object, so that the download does not
+// pause between objects. An error of objects is returned after the chunks before it have been taken.
+func readChunks(ctx context.Context, store object.Getter, ahead readAhead, objects iter.Seq2[objectChunks, error], take takeChunk) (err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var loads []*rangeLoad // all but the first have reserved their place in ahead
-	for {
-		for err == nil && len(chunks) > 0 && (len(loads) == 0 || ahead.reserve()) {
-			l := loadRange(ctx, store, name, chunks)
-			loads, chunks = append(loads, l), chunks[len(l.chunks):]
-		}
-		if len(loads) == 0 {
-			return err
-		}
+	takeOldest := func() {
 		if <-loads[0].done; err == nil {
-			err = loads[0].pass(name, take)
+			err = loads[0].pass(take)
 		}
 		if err != nil {
-			stop() // the next rounds only wait for the other loads to end
+			stop() // the next calls only wait for the other loads to end
 		}
 		if loads[0], loads = nil, loads[1:]; len(loads) > 0 {
 			<-ahead
 		}
 	}
+	var listErr error
+	for rest, failure := range objects {
+		for listErr = failure; listErr == nil && err == nil && len(rest.chunks) > 0; {
+			if len(loads) == 0 || ahead.reserve() {
+				loads = append(loads, loadRange(ctx, store, &rest))
+			} else {
+				takeOldest()
+			}
+		}
+		if listErr != nil || err != nil {
+			break
+		}
+	}
+	for len(loads) > 0 {
+		takeOldest()
+	}
+	return cmp.Or(err, listErr)
 }
 
-func (l *rangeLoad) pass(name string, take func([]byte) error) error {
+func (l *rangeLoad) pass(take takeChunk) error {
 	if l.err != nil {
 		return l.err
 	}
 	data := l.data
 	for _, c := range l.chunks {
 		if err := c.Check(data[:c.Bytes]); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
+			return fmt.Errorf("%s: %w", l.name, err)
 		}
-		if err := take(data[:c.Bytes]); err != nil {
+		if err := take(c, data[:c.Bytes]); err != nil {
 			return err
 		}
 		data = data[c.Bytes:]

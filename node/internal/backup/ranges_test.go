@@ -51,6 +51,7 @@ func TestRangesAreLoadedAheadAndTakenInOrder(t *testing.T) {
 		"one place left": {rangesAhead - 1, 2, -1, []byte{0, 1, 2, 3}, nil},
 		"no place left":  {rangesAhead, 4, -1, []byte{0, 1, 2, 3}, nil},
 		"a range fails":  {0, 1, rangeBytes, []byte{0}, remote.ErrNotFound},
+		"a footer fails": {0, 1, -1, []byte{0, 1, 2, 3}, errDamaged},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ahead, began := newReadAhead(), time.Now()
@@ -58,7 +59,12 @@ func TestRangesAreLoadedAheadAndTakenInOrder(t *testing.T) {
 				ahead.reserve()
 			}
 			var taken []byte
-			err := readChunks(t.Context(), slowRanges{content, c.missing}, ahead, "object", chunks, func(batches []byte) error {
+			objects := func(yield func(objectChunks, error) bool) {
+				if yield(objectChunks{"first", chunks[:1]}, nil) && yield(objectChunks{"second", chunks[1:]}, nil) && errors.Is(c.err, errDamaged) {
+					yield(objectChunks{}, c.err)
+				}
+			}
+			err := readChunks(t.Context(), slowRanges{content, c.missing}, ahead, objects, func(_ object.Chunk, batches []byte) error {
 				taken = append(taken, batches[0])
 				return nil
 			})

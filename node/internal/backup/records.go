@@ -94,23 +94,37 @@ func (r *reading) readObjects(ctx context.Context, store remote.Store, ahead rea
 	}
 	folder := object.Folder(cluster, r.key.Folder, r.Partition)
 	footers := lastFooter(object.FootersIn(store, folder))
-	for entry, err := range object.Walk(ctx, footers, head, object.Above(r.position)) {
-		if err != nil {
-			return err
+	listed := r.position
+	objects := func(yield func(objectChunks, error) bool) {
+		for entry, err := range object.Walk(ctx, footers, head, object.Above(listed)) {
+			var footer *object.Footer
+			if err == nil && entry.Start > listed {
+				err = fmt.Errorf("no object has the offsets up to %d: %w", entry.Start-1, remote.ErrNotFound)
+			}
+			if err == nil {
+				footer, err = footers(ctx, entry.Ref)
+			}
+			if err != nil {
+				yield(objectChunks{}, err)
+				return
+			}
+			if !yield(objectChunks{folder + entry.Name.String(), footer.Chunks[footer.ChunkAt(listed):]}, nil) {
+				return
+			}
+			listed = entry.Name.End
 		}
-		if entry.Start > r.position {
-			return fmt.Errorf("no object has the offsets up to %d: %w", entry.Start-1, remote.ErrNotFound)
-		}
-		footer, err := footers(ctx, entry.Ref)
-		if err != nil {
-			return err
-		}
-		if err := readChunks(ctx, store, ahead, folder+entry.Name.String(), footer.Chunks[footer.ChunkAt(r.position):], r.take); err != nil {
-			return err
-		}
-		r.position = entry.Name.End
 	}
-	return nil
+	err := readChunks(ctx, store, ahead, objects, func(c object.Chunk, batches []byte) error {
+		err := r.take(batches)
+		if err == nil {
+			r.position = c.End
+		}
+		return err
+	})
+	if err == nil {
+		r.position = listed
+	}
+	return err
 }
 
 // lastFooter saves the second request for the footer of a partition's only object.

@@ -218,21 +218,21 @@ func TestLogDirHangs(t *testing.T) {
 	faulty := vfs.NewFaulty(vfs.OS{}, nil)
 	c, good, bad, _ := startTwoDirs(t, faulty, "replica.lag.time.max.ms=1500")
 	const partitions = 4
-	create := func(name string, n int, replicas ...int32) error {
+	create := func(name string, timeout time.Duration, n int, replicas ...int32) error {
 		topic := kmsg.NewCreateTopicsRequestTopic()
 		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, -1, -1
 		for i := range n {
 			topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: replicas})
 		}
 		req := kmsg.NewPtrCreateTopicsRequest()
-		req.TimeoutMillis, req.Topics = 2500, append(req.Topics, topic)
+		req.TimeoutMillis, req.Topics = int32(timeout.Milliseconds()), append(req.Topics, topic)
 		resp, err := req.RequestWith(t.Context(), c.brokerClient(1))
 		if err != nil {
 			t.Fatal(err)
 		}
 		return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 	}
-	if err := create("t", partitions, 1, 2); err != nil {
+	if err := create("t", time.Minute, partitions, 1, 2); err != nil {
 		t.Fatal(err)
 	}
 	home := func(topic string) map[int32]string {
@@ -291,13 +291,13 @@ func TestLogDirHangs(t *testing.T) {
 		}
 		hung <- writer.ProduceSync(t.Context(), records...).FirstErr()
 	}()
-	if err := create("u", partitions, 1); !errors.Is(err, kerr.RequestTimedOut) {
+	if err := create("u", 2500*time.Millisecond, partitions, 1); !errors.Is(err, kerr.RequestTimedOut) {
 		t.Errorf("half of a topic could not be made: %v", err)
 	}
 	made := home("u")
 	write("u", func(n int32) bool { return made[n] == good })
 	began := time.Now()
-	if err := create("v", partitions, 1); err != nil {
+	if err := create("v", time.Minute, partitions, 1); err != nil {
 		t.Errorf("created: %v", err)
 	}
 	write("v", all)

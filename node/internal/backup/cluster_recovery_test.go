@@ -1,6 +1,7 @@
 package backup_test
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -22,9 +23,18 @@ import (
 
 func (c *cluster) createTopic(topic string, configs map[string]*string) {
 	c.t.Helper()
+	c.createPartitioned(topic, 1, configs)
+}
+
+// createPartitioned waits until three brokers can take the replicas.
+func (c *cluster) createPartitioned(topic string, partitions int32, configs map[string]*string) {
+	c.t.Helper()
 	admin := kadm.NewClient(c.client())
 	c.eventually("create "+topic, func() error {
-		_, err := admin.CreateTopic(c.deadline(), 1, 3, configs, topic)
+		_, err := admin.CreateTopic(c.deadline(), partitions, 3, configs, topic)
+		if errors.Is(err, kerr.TopicAlreadyExists) { // by an attempt that has timed out
+			return nil
+		}
 		return err
 	})
 }

@@ -61,6 +61,7 @@ func newCluster(t *testing.T, bucket *remote.Memory) *cluster {
 		"share.coordinator.state.topic.num.partitions=1",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
 		"http.address=127.0.0.1:0", "schema.registry.address=127.0.0.1:0", "log.dir.min.free.bytes=0", "log.dir.high.percent=100",
+		"failure.detector.timeout.ms=0", "log.dir.stall.timeout.ms=0", // A busy test machine must not shrink ISRs.
 	}
 	return c
 }
@@ -245,10 +246,7 @@ func (c *cluster) fill(count int) {
 		partitions int32
 		configs    map[string]*string
 	}{"in": {1, nil}, "out": {3, nil}, "table": {1, compacted}} {
-		c.eventually("create "+topic, func() error {
-			_, err := admin.CreateTopic(ctx, spec.partitions, 3, spec.configs, topic)
-			return err
-		})
+		c.createPartitioned(topic, spec.partitions, spec.configs)
 	}
 	var records []*kgo.Record
 	for n := range count {

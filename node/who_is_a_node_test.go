@@ -170,13 +170,13 @@ func TestJoinedControllerIsKnownByItsKeyAfterAStop(t *testing.T) {
 	c.start("controller", 1)
 	c.start("controller", 2)
 	c.start("controller", 3)
-	for voters := 0; voters < 3; { // nothing announces that a learner has got its vote
+	awaitTrue(t, "three voters", func() bool { // nothing announces that a learner has got its vote
 		members, err := c.nodes[1].quorumServers(values(t, c.config(1, "controller")...)).Members(t.Context())
-		if err != nil {
-			t.Fatal(err)
+		if err != nil { // an election may take longer than Members waits
+			t.Log(err)
 		}
-		voters = len(slices.DeleteFunc(members, func(m handler.QuorumMember) bool { return !m.Voter }))
-	}
+		return len(slices.DeleteFunc(members, func(m handler.QuorumMember) bool { return !m.Voter })) == 3
+	})
 	c.stopAll()
 
 	c.lines, c.own = lines, map[int32][]string{}

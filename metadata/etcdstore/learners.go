@@ -91,9 +91,9 @@ func (s *Store) AddMember(ctx context.Context, address string) error {
 }
 
 func (s *Store) findMember(ctx context.Context, wanted func(*etcdserverpb.Member) bool) (*etcdserverpb.Member, error) {
-	list, err := s.client.MemberList(ctx)
+	list, err := s.listMembers(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("etcd: members: %w", err)
+		return nil, err
 	}
 	if i := slices.IndexFunc(list.Members, wanted); i >= 0 {
 		return list.Members[i], nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
@@ -32,9 +33,9 @@ type Member = etcd.Member
 func (s *Store) Members(ctx context.Context) ([]Member, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*statusTimeout)
 	defer cancel()
-	list, err := s.client.MemberList(ctx)
+	list, err := s.listMembers(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("etcd: members: %w", err)
+		return nil, err
 	}
 	ctx, cancelStatus := context.WithTimeout(ctx, statusTimeout)
 	defer cancelStatus()
@@ -56,6 +57,18 @@ func (s *Store) Members(ctx context.Context) ([]Member, error) {
 		<-done
 	}
 	return members, nil
+}
+
+// listMembers asks again if the leader changes meanwhile. Only a client of remote servers does that by itself.
+func (s *Store) listMembers(ctx context.Context) (list *clientv3.MemberListResponse, _ error) {
+	err := OnceSound(ctx, soundPause, nil, func() (err error) {
+		list, err = s.client.MemberList(ctx)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("etcd: members: %w", err)
+	}
+	return list, nil
 }
 
 // Reach says how to connect to single servers, as their client and as their peer. It is called
@@ -87,16 +100,11 @@ var ErrNoMember = etcd.ErrNoMember
 func (s *Store) RemoveMember(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, removeTimeout)
 	defer cancel()
-	list, err := s.client.MemberList(ctx)
+	m, err := s.findMember(ctx, func(m *etcdserverpb.Member) bool { return m.Name == name })
 	if err != nil {
-		return fmt.Errorf("etcd: members: %w", err)
+		return err
 	}
-	for _, m := range list.Members {
-		if m.Name == name {
-			return s.removeMember(ctx, m.ID)
-		}
-	}
-	return ErrNoMember
+	return s.removeMember(ctx, m.ID)
 }
 
 // removeMember waits until the quorum is sound enough to lose a member.

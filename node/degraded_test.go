@@ -166,15 +166,13 @@ func TestFullDiskStopsNoProducer(t *testing.T) {
 func TestAllDisksStall(t *testing.T) {
 	t.Parallel()
 	c := startStallingCluster(t, "1", nil, [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}})
-	admin := c.client()
 	release := c.hang(1, 2, 3)
 	var writes []func()
 	for n := range int32(3) {
 		writes = append(writes, c.write(c.producer(kgo.DisableIdempotentWrite()), n, fmt.Sprint(n)))
 	}
-	if err := c.alter(admin, "", "log.dir.stall.timeout.ms", "250"); err != nil {
-		t.Fatal(err)
-	}
+	// Not through a client: a broker that finds its disk stalled closes the connections of slow requests, and this may be one.
+	c.alterConfigs(metadata.ConfigResource{Type: metadata.ConfigBroker}, map[string]string{"log.dir.stall.timeout.ms": "250"})
 	c.await(2, "all brokers are stalled", func(img *metadata.Image) bool {
 		for _, p := range img.Topic("t").Partitions {
 			if p.Leader == metadata.NoLeader || len(p.ISR) != 3 {

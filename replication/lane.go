@@ -137,6 +137,7 @@ func (l *lane) run() {
 		if t != nil {
 			l.finish(t)
 		}
+		l.m.changes.Add(1)
 		l.reopenLater()
 		l.stepping.end()
 	}

@@ -89,6 +89,8 @@ type Manager struct {
 	placement placement
 	turns     atomic.Int64
 	listings  int64 // see turn; only for Apply
+	// changes is not kept by lane, because a replica that has moved stays in the lane of its old directory.
+	changes atomic.Int64
 	// epoch is the broker epoch that this process was granted last, Unknown before.
 	// It is not that of its id: with the epoch of a process that replaced it, its
 	// fetches would vouch for what that one has on its disk (KIP-903).
@@ -433,13 +435,9 @@ func (m *Manager) AwaitTopic(ctx context.Context, name string) error {
 	return nil
 }
 
-// Applied returns a number that grows whenever the replicas in a log directory have taken over a change of the metadata.
-func (m *Manager) Applied(dir string) int64 {
-	l := m.laneAt(dir)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.done
-}
+// Changes returns a number that grows after replicas have taken over a change of the metadata, were opened late, or have moved to
+// another log directory.
+func (m *Manager) Changes() int64 { return m.changes.Load() }
 
 // makeHost makes the entry of a topic, with room for its partitions.
 func (m *Manager) makeHost(t *metadata.Topic) {

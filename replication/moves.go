@@ -267,6 +267,7 @@ func (ms *moves) finish(mv *move, err error) {
 	case err == nil:
 		log.Info().Msg("a replica was moved to another log directory")
 		mv.p.dirHealth.Store(ms.m.healthOf(mv.dir))
+		ms.m.changes.Add(1)
 		ms.m.reportDegraded()
 		if err := mv.copy.Finish(); err != nil {
 			log.Error().Err(err).Msg("the old place of a replica that was moved cannot be cleared")

@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -72,8 +73,9 @@ func withCopier(t *testing.T, broker, topic string, test func(*testing.T, *copyL
 		if l.config, _, err = config.Build(source); err != nil {
 			t.Fatal(err)
 		}
+		dirs := strings.Split(cmp.Or(pairs(broker)["log.dirs"], "/d"), ",")
 		l.logs, err = storage.Open(storage.Options{
-			FS: l.disk, Dirs: []string{"/d"}, ClusterID: labCluster, NodeID: 1, RetentionCheckInterval: 10 * time.Second,
+			FS: l.disk, Dirs: dirs, ClusterID: labCluster, NodeID: 1, RetentionCheckInterval: 10 * time.Second,
 			FlushCheckInterval: time.Minute, Space: storage.SpaceLimits{MinFreeBytes: 100_000},
 		})
 		l.must(err)

@@ -50,21 +50,21 @@ type watched struct {
 
 var errReadOnly = errors.New("this cluster is a drill, or another cluster writes to the bucket")
 
-// scanLoop looks at all partitions of a directory after each change of the metadata, and when retention is checked. In between it
-// looks only at the partitions that have new records or unfinished work, so that idle partitions cost almost nothing.
+// scanLoop looks at all partitions of a directory after each change of the broker's replicas, and when retention is checked. In
+// between it looks only at the partitions that have new records or unfinished work, so that idle partitions cost almost nothing.
 func (c *Copier) scanLoop(ctx context.Context, d *directory, partitions *replication.Manager) {
 	ticker := time.NewTicker(min(scanEvery, c.interval))
 	defer ticker.Stop()
-	var applied int64
+	var seen int64
 	var checked time.Time
 	for {
-		now, latest := c.o.Now(), partitions.Applied(d.path)
+		now, latest := c.o.Now(), partitions.Changes()
 		periodic := now.Sub(checked).Abs() >= c.interval
 		if periodic {
 			checked = now
 		}
-		listed := periodic || d.outdated || latest != applied
-		if applied = latest; listed {
+		listed := periodic || d.outdated || latest != seen
+		if seen = latest; listed {
 			d.list(partitions)
 		}
 		changes := c.scan(d, periodic)

@@ -224,3 +224,18 @@ func TestAnIdlePartitionIsLookedAtAgainAsSoonAsItChanges(t *testing.T) {
 		}
 	})
 }
+
+// A move between log directories changes no metadata.
+func TestAPartitionIsCopiedAtOnceInItsNewLogDirectory(t *testing.T) {
+	withCopier(t, backupOn+" log.dirs=/d,/e remote.log.manager.task.interval.ms=3600000", "", func(t *testing.T, l *copyLab) {
+		l.produce(1)
+		l.wait(3 * scanEvery)
+		l.must(l.partitions.MoveReplica(t.Context(), "t", 0, "/e"))
+		if l.wait(3 * scanEvery); l.p.LogDir() != "/e" {
+			t.Fatalf("the partition is in %s", l.p.LogDir())
+		}
+		l.produce(14) // which fills a segment
+		l.wait(scanEvery)
+		l.expect(0, 15, 0)
+	})
+}

@@ -87,12 +87,12 @@ func (s *Service) buildJob(order buildOrder) (_ *buildJob, isNew bool) {
 }
 
 // buildsBelow says whether a job uses a restore point with a lower number. A job counts from before it reads its restore point until
-// its topic exists or its lease has ended.
+// its topic exists or its lease has ended, even if it then still hangs on a stalled disk.
 func (s *Service) buildsBelow(number int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, job := range s.building {
-		if numberOf(job.Point) < number {
+		if numberOf(job.Point) < number && job.expired.Err() == nil {
 			return true
 		}
 	}

@@ -161,6 +161,24 @@ func TestACleanupWaitsForASlowUndelete(t *testing.T) {
 	}
 }
 
+// A build that hangs in a call, as on a stalled disk, cannot be cancelled.
+func TestACleanupDoesNotWaitForAnAbandonedBuildThatHangs(t *testing.T) {
+	withDeletedTopic(t, func(t *testing.T, u *undeleteLab) {
+		stall := make(chan struct{})
+		defer close(stall)
+		u.beforeDownload = func() { <-stall }
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := u.brokers[2].Undelete(ctx, UndeleteRequest{Topic: "t"}); err == nil {
+			t.Fatal("the undelete has succeeded")
+		}
+		time.Sleep(2 * buildLease)
+		if u.point(); u.cleanUp() == 0 {
+			t.Error("the cleanup still waits")
+		}
+	})
+}
+
 // chooseEarly begins an undelete, which stops when it has chosen its restore point. finish lets it go on, and returns its result.
 func (u *undeleteLab) chooseEarly() (finish func() error) {
 	resume, result := make(chan struct{}), make(chan error)

@@ -73,7 +73,7 @@ func (e LogEpochs) Add(p PartitionID, broker int32, epochs []EpochStart) {
 // candidates. Taking the highest log of all would be wrong: an uncommitted record of a later epoch
 // would displace committed records. Among equals the first in order of preference wins.
 func (r *rules) bestLog(candidates, ranked []int32) int32 {
-	if whole := r.continuingTier(candidates); len(whole) > 0 {
+	if whole := r.continuingTier(candidates, ranked); len(whole) > 0 {
 		candidates, ranked = whole, intersect(ranked, whole)
 	}
 	if len(ranked) == 0 {

@@ -67,13 +67,16 @@ func (k *Tier) ContinuedBy(logEnd int64, epochAtEnd int32) bool {
 // continuingTier returns the candidates whose logs pass T3, or nil if the partition is not tiered. Any other leader would begin
 // again at End, and lose what these logs have after it. Local retention stays below End, so among these logs no offset that an
 // election compares is missing for that reason.
-func (r *rules) continuingTier(candidates []int32) []int32 {
+func (r *rules) continuingTier(candidates, ranked []int32) []int32 {
 	if !r.tier.IsTiered() {
 		return nil
 	}
-	// A log in which the bucket's last epoch begins only after End has the same records as that epoch's leader, less what was compacted.
-	afterGap := func(e EpochStart) bool { return e.Epoch == r.tier.Epoch && e.Offset >= r.tier.End }
 	return keep(candidates, func(id int32) bool {
+		// A log in which the bucket's last epoch begins only after End has the same records as that epoch's leader, less what was
+		// compacted. If compaction has removed the whole epoch, only a rank tells such a log from a stale one.
+		afterGap := func(e EpochStart) bool {
+			return e.Offset >= r.tier.End && (e.Epoch == r.tier.Epoch || e.Epoch > r.tier.Epoch && slices.Contains(ranked, id))
+		}
 		return r.continues(id, LogEnd{Epoch: r.tier.Epoch, Offset: r.tier.End}) || slices.ContainsFunc(r.epochs[id], afterGap)
 	})
 }

@@ -116,3 +116,25 @@ func TestAGapAtTheEndOfTheBucketLosesNoElection(t *testing.T) {
 		t.Errorf("broker %d leads", got)
 	}
 }
+
+// Broker 2 fetched its log without any record of epoch 5, and has committed records of epoch 6 that broker 1 lacks.
+func TestAGapOverTheLastEpochOfTheBucketLosesNoElection(t *testing.T) {
+	all := []int32{1, 2}
+	f := metadata.Facts{
+		MinISR: 1, Registered: all, Active: all, Alive: all, Tier: &metadata.Tier{End: 200, Epoch: 5, Tiered: true},
+		Ends:   map[int32]metadata.LogEnd{1: {Epoch: 5, Offset: 205}, 2: {Epoch: 6, Offset: 250}},
+		Epochs: map[int32][]metadata.EpochStart{1: {{Epoch: 4}, {Epoch: 5, Offset: 190}}, 2: {{Epoch: 4}, {Epoch: 6, Offset: 210}}},
+	}
+	for _, c := range []struct {
+		ranked []int32
+		want   int32
+	}{
+		{all, 2},
+		{[]int32{2}, 2},
+		{[]int32{1}, 1}, // without a rank, broker 2 may as well have other records of epoch 4 there
+	} {
+		if got := f.Sweep(&metadata.Partition{Leader: metadata.NoLeader, Replicas: all, LastKnownELR: c.ranked}).Leader; got != c.want {
+			t.Errorf("with a rank for %v, broker %d leads", c.ranked, got)
+		}
+	}
+}

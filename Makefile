@@ -115,20 +115,20 @@ test-bench:
 
 # This is no part of `make test`: it compiles the broker once more, and its seeds take other courses with another Go.
 test-sim:
-	$(GO) run ./internal/sim -seed 1 -count 8
-	$(GO) run ./internal/sim -seed 1 -count 2 -follow
+	$(GO) run ./sim -seed 1 -count 8
+	$(GO) run ./sim -seed 1 -count 2 -follow
 
 ## model: search the large state spaces of the election model; takes some minutes and 2 GB
 model:
 	$(GO) test -vet=off -timeout 60m ./metadata -run 'TestModel$$' -large-model -v
 
-## simulate: whole clusters in simulated time, from random seeds, for SIMTIME of CPU; see internal/sim/README.md
+## simulate: whole clusters in simulated time, from random seeds, for SIMTIME of CPU; see sim/README.md
 simulate:
-	$(GO) run ./internal/sim -for $(SIMTIME) $(SIMFLAGS)
+	$(GO) run ./sim -for $(SIMTIME) $(SIMFLAGS)
 
 ## sim-reach: the statements that 200 seeds reach, and the branches that none of them takes
 sim-reach:
-	$(GO) run ./internal/sim -reach -seed 1 -count 200 -for 1h $(SIMFLAGS)
+	$(GO) run ./sim -reach -seed 1 -count 200 -for 1h $(SIMFLAGS)
 
 ## race: the same under the race detector, which needs a C compiler
 race: export CGO_ENABLED := 1

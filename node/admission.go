@@ -8,7 +8,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/handler"
 	"github.com/gregor-broker/gregor/broker/secure"
-	"github.com/gregor-broker/gregor/internal/nodeauth"
+	"github.com/gregor-broker/gregor/node/internal/nodeauth"
 	"github.com/gregor-broker/gregor/protocol"
 )
 

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/node/follow"
@@ -19,6 +20,11 @@ func (n *Node) newFollow(o Options) {
 	n.cutover = cutover.New(cutover.Options{
 		Calls: n.calls, Controller: n.controller, Partitions: n.partitions, Groups: n.groups, Transactions: n.txns, Reconciler: n.reconciler,
 		ShareStates: n.shares.States.(*runtime.Runtime[*share.Shard]), SharePersister: n.shares.Persister,
+		NewShareDriver: func(groupID string, onShard func(runtime.Handler[*group.Shard]) (any, error)) cutover.ShareDriver {
+			driver := n.shares.StatesOf(groupID, n.image, onShard)
+			driver.Invalidate = nil // while the link holds the group, no leader has a copy of its states
+			return driver
+		},
 		EnsureTopic: func(ctx context.Context, name string) error { return n.handler.EnsureCoordinatorTopic(ctx, name) }, // the handler is made later
 	})
 	n.follow = follow.New(follow.Options{

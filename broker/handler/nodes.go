@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/broker/access"
-	"github.com/gregor-broker/gregor/internal/nodeauth"
+	"github.com/gregor-broker/gregor/broker/internal/nodeauth"
 )
 
 // ForNodes reports whether a listener is the one between the nodes. It is the value of

@@ -7,12 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/broker/internal/sharestate"
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/coordinator/share/persister"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/leader"
-	"github.com/gregor-broker/gregor/internal/sharestate"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -80,10 +80,15 @@ func shareError(err error) (int16, *string) {
 
 // shareStates returns the driver for the states of a group that this broker coordinates.
 func (b *Broker) shareStates(r *Request, groupID string) *sharestate.Driver {
-	return &sharestate.Driver{
-		Group: groupID, Persister: b.Shares.Persister, Image: b.Cluster.Image, Invalidate: b.Shares.Invalidate,
-		CallGroup: func(h runtime.Handler[*group.Shard]) (any, error) { return callGroup[any](r.Ctx, b, groupID, h) },
-	}
+	return b.Shares.StatesOf(groupID, b.Cluster.Image, func(h runtime.Handler[*group.Shard]) (any, error) {
+		return callGroup[any](r.Ctx, b, groupID, h)
+	})
+}
+
+// StatesOf returns the driver that creates, resets and deletes the states of a share group. onShard runs a handler
+// on the group's shard. The driver is for gregor's own use, and can change in any version.
+func (s *Shares) StatesOf(groupID string, image func() *metadata.Image, onShard func(runtime.Handler[*group.Shard]) (any, error)) *sharestate.Driver {
+	return &sharestate.Driver{Group: groupID, Persister: s.Persister, Image: image, Invalidate: s.Invalidate, CallGroup: onShard}
 }
 
 // shareAdminTimeout bounds the reset or deletion of a group's states.

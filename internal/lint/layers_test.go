@@ -19,6 +19,9 @@ const module = "github.com/gregor-broker/gregor"
 // Arrows point down only: a package may import of ours what its row names and
 // of others' what its row names. Whoever needs an interface declares it, and
 // upward news is a callback that never blocks.
+//
+// The top-level directory internal is the lowest layer: its packages import nothing of ours from outside of it, and
+// every package that is not pure may import them without an entry in its row.
 var layers = map[string]layer{
 	"auth":     {},
 	"protocol": {ours: []string{"protocol/internal/gunzip"}, third: []string{kmsg, kerr, klauspost, lz4}},
@@ -43,9 +46,9 @@ var layers = map[string]layer{
 	"storage":                    {ours: []string{"protocol", "storage/vfs"}, third: []string{kerr, zerolog, xsys}},
 	"storage/...":                {ours: []string{"protocol", "storage", "storage/vfs"}, third: []string{kerr, zerolog, datadriven}},
 	"broker/peer":                {ours: []string{"protocol", "replication"}, third: []string{kmsg, kerr}},
-	"broker/source":              {ours: []string{"broker/peer", "broker/secure", "internal/apiname", "metadata", "protocol", "replication"}, third: []string{kmsg, kerr, zerolog}},
+	"broker/source":              {ours: []string{"broker/peer", "broker/secure", "metadata", "protocol", "replication"}, third: []string{kmsg, kerr, zerolog}},
 	"metadata/controller":        {ours: []string{"protocol", "metadata"}, third: []string{kerr, zerolog}},
-	"replication":                {ours: []string{"protocol", "storage", "metadata", "config", "internal/overlap"}, third: []string{kerr, zerolog}},
+	"replication":                {ours: []string{"protocol", "storage", "metadata", "config"}, third: []string{kerr, zerolog}},
 	"coordinator/runtime":        {ours: []string{"protocol"}, third: []string{kerr, zerolog}},
 	"coordinator/group":          {ours: []string{"coordinator/records", "coordinator/runtime", "coordinator/group/assignor", "coordinator/group/streams", "metadata", "protocol"}, third: []string{kmsg, kerr, kbin}},
 	"coordinator/group/assignor": {},
@@ -57,7 +60,7 @@ var layers = map[string]layer{
 		ours:  []string{"coordinator/runtime", "coordinator/group", "coordinator/txn", "metadata", "protocol", "replication", "storage"},
 		third: []string{kmsg, kerr, zerolog},
 	},
-	"broker/faults":                    {ours: []string{"internal/apiname"}, third: []string{kmsg, kerr}},
+	"broker/faults":                    {third: []string{kmsg, kerr}},
 	"coordinator/share":                {ours: []string{"coordinator/records", "coordinator/runtime", "metadata"}, third: []string{kerr, kbin}},
 	"coordinator/share/persister":      {ours: []string{"coordinator/runtime", "coordinator/share", "metadata"}, third: []string{kmsg, kerr}},
 	"coordinator/share/sharepartition": {third: []string{kerr}},
@@ -86,26 +89,26 @@ var layers = map[string]layer{
 		ours:  []string{"config", "metadata", "protocol"},
 		third: []string{kerr, zerolog, prometheus, promModel, protobuf, xnet},
 	},
-	"broker/internal/wire":    {ours: []string{"storage"}},
-	"broker/internal/leaders": {ours: []string{"metadata", "replication"}, third: []string{kerr}},
-	"broker/internal/refusal": {ours: []string{"broker/faults"}, third: []string{kmsg, kerr}},
-	"broker/failures":         {ours: []string{"metadata"}, third: []string{kmsg, kerr}},
+	"broker/internal/nodeauth": {ours: []string{"broker/access", "metadata"}},
+	"broker/internal/wire":     {ours: []string{"storage"}},
+	"broker/internal/leaders":  {ours: []string{"metadata", "replication"}, third: []string{kerr}},
+	"broker/internal/refusal":  {ours: []string{"broker/faults"}, third: []string{kmsg, kerr}},
+	"broker/failures":          {ours: []string{"metadata"}, third: []string{kmsg, kerr}},
 	"broker/fetching": {
 		ours:  []string{"broker/access", "broker/internal/...", "metadata", "protocol", "replication", "storage"},
 		third: []string{kmsg, kerr, zerolog},
 	},
 	"broker/handler": {
 		ours: []string{
-			"broker/failures", "broker/fetching", "broker/internal/...", "internal/apiname", "internal/nodeauth",
+			"broker/failures", "broker/fetching", "broker/internal/...",
 			"broker/access", "broker/faults", "protocol", "metadata", "replication", "storage", "config", "auth",
 			"coordinator/runtime", "coordinator/group", "coordinator/group/streams", "coordinator/txn", "coordinator/txn/driver",
 			"coordinator/share", "coordinator/share/persister", "coordinator/share/sharepartition", "coordinator/share/sharepartition/leader", "broker/telemetry",
-			"internal/sharestate", "internal/overlap",
 		},
 		third: []string{kmsg, kerr, zerolog},
 	},
 	"broker/secure": {
-		ours:  []string{"auth", "config", "internal/apiname", "protocol"},
+		ours:  []string{"auth", "config", "protocol"},
 		third: []string{kmsg, kerr, zerolog, prometheus, pkcs8, pkcs12, jose},
 	},
 	"cmd/cli": {
@@ -117,7 +120,7 @@ var layers = map[string]layer{
 		third: []string{kgo, kadm, kmsg, kerr, cobra},
 	},
 	"cmd/cli/...": {
-		ours:  []string{"cmd/cli", "coordinator/records", "internal/apiname", "metadata", "protocol"},
+		ours:  []string{"cmd/cli", "coordinator/records", "metadata", "protocol"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra},
 	},
 	"broker": {
@@ -130,15 +133,11 @@ var layers = map[string]layer{
 	"node/kafkanames":  {ours: []string{"broker/lag", "coordinator/group", "metadata", "node/internal/backup", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
 	"kraft":            {ours: []string{"metadata", "protocol"}},
 	"cmd/migrate":      {ours: []string{"config", "kraft", "metadata", "node", "storage", "storage/vfs"}, third: []string{xsys}},
-	"brokertest":       {ours: []string{"node", "config", "metadata", "metadata/memstore", "broker/faults", "auth", "internal/certify", "storage/vfs"}, third: []string{zerolog, kmsg}},
+	"brokertest":       {ours: []string{"node", "config", "metadata", "metadata/memstore", "broker/faults", "auth", "storage/vfs"}, third: []string{zerolog, kmsg}},
 	"cmd/gregor":       {all: true},
 	"internal/apiname": {third: []string{kmsg}},
-	"internal/aged": {
-		ours:  []string{"config", "coordinator/...", "metadata", "protocol", "replication", "storage", "storage/vfs"},
-		third: []string{zerolog},
-	},
 	"internal/certify": {},
-	"internal/sharestate": {
+	"broker/internal/sharestate": {
 		ours: []string{"coordinator/group", "coordinator/runtime", "coordinator/share", "coordinator/share/persister", "metadata"}, third: []string{kerr},
 	},
 	"internal/lint": {},
@@ -147,17 +146,17 @@ var layers = map[string]layer{
 	// The bucket. Only cmd/gregor links the S3 driver.
 	"storage/remote":           {ours: []string{"storage/vfs"}},
 	"storage/remote/storetest": {ours: []string{"storage/remote"}},
-	"storage/remote/s3":        {ours: []string{"internal/background", "storage/remote"}, third: []string{minio}},
+	"storage/remote/s3":        {ours: []string{"storage/remote"}, third: []string{minio}},
 	"replication/tier": {
-		ours:  []string{"config", "internal/background", "metadata", "protocol", "replication", "replication/tier/object", "storage", "storage/remote"},
+		ours:  []string{"config", "metadata", "protocol", "replication", "replication/tier/object", "storage", "storage/remote"},
 		third: []string{kerr, zerolog},
 	},
 	"replication/tier/object": {ours: []string{"metadata", "protocol", "storage"}, third: []string{kerr}},
 
-	"internal/loglimit":   {third: []string{zerolog}},
-	"internal/overlap":    {},
-	"internal/background": {},
-	"internal/nodeauth":   {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}, third: []string{zerolog}},
+	"internal/loglimit":      {third: []string{zerolog}},
+	"internal/overlap":       {},
+	"internal/background":    {},
+	"node/internal/nodeauth": {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}, third: []string{zerolog}},
 
 	// The parts of node.
 	"node/internal/retry":          {ours: []string{"metadata"}},
@@ -182,13 +181,13 @@ var layers = map[string]layer{
 	"node/internal/cutover": {
 		ours: []string{
 			"coordinator/group", "coordinator/runtime", "coordinator/share", "coordinator/share/persister", "coordinator/txn",
-			"internal/sharestate", "metadata", "metadata/controller", "node/follow", "node/internal/reconcile", "node/internal/rpc", "replication",
+			"metadata", "metadata/controller", "node/follow", "node/internal/reconcile", "node/internal/rpc", "replication",
 		},
 		third: []string{kmsg, kerr},
 	},
 	"node/internal/backup": {
 		ours: []string{
-			"config", "internal/background", "metadata", "metadata/backup", "node/internal/retry", "node/internal/rpc", "protocol",
+			"config", "metadata", "metadata/backup", "node/internal/retry", "node/internal/rpc", "protocol",
 			"replication", "replication/tier/object", "storage", "storage/remote",
 		},
 		third: []string{kerr, klauspost, zerolog},
@@ -214,7 +213,7 @@ var layers = map[string]layer{
 
 // unboundPrefixes are trees of programs for measuring and trying, which stand
 // beside the broker: they may import everything and nothing imports them.
-var unboundPrefixes = []string{"bench", "compat-tests", "internal/sim", "internal/testutil"}
+var unboundPrefixes = []string{"bench", "compat-tests", "sim", "internal/testutil"}
 
 // pure packages hold decisions only. What happens at what time, in what order
 // and on which goroutine is their caller's, so a test can play every schedule.
@@ -366,7 +365,13 @@ func checkImports(p goPackage) []string {
 		case row.all:
 		case under(imp, module):
 			ours := strings.TrimPrefix(imp, module+"/")
-			if !slices.ContainsFunc(row.ours, func(name string) bool { return matches(name, ours) }) {
+			allowed := slices.ContainsFunc(row.ours, func(name string) bool { return matches(name, ours) })
+			if under(ours, "internal") {
+				allowed = !slices.Contains(pure, rel)
+			} else if under(rel, "internal") {
+				allowed = false
+			}
+			if !allowed {
 				problems = append(problems, rel+" imports "+ours+" against the layering")
 			}
 		case strings.Contains(strings.SplitN(imp, "/", 2)[0], "."):
@@ -429,6 +434,10 @@ func TestCheckImportsFindsFaults(t *testing.T) {
 		"pure with sync":         {"metadata", "sync", true},
 		"pure with strings":      {"metadata", "strings", false},
 		"excepted":               {"protocol", "sync", false},
+		"lowest layer":           {"storage", module + "/internal/overlap", false},
+		"lowest layer if pure":   {"metadata", module + "/internal/overlap", true},
+		"up from lowest layer":   {"internal/overlap", module + "/protocol", true},
+		"test support":           {"storage", module + "/internal/testutil", true},
 		"unknown package":        {"surprise", "strings", true},
 		"bench into the broker":  {"cmd/gregor", module + "/bench/x", true},
 	} {

@@ -52,8 +52,16 @@ type Options struct {
 	Reconciler     *reconcile.Reconciler
 	ShareStates    *runtime.Runtime[*share.Shard]
 	SharePersister *persister.Persister
+	// NewShareDriver returns the driver of a share group. onShard runs a handler on the group's shard.
+	NewShareDriver func(groupID string, onShard func(runtime.Handler[*group.Shard]) (any, error)) ShareDriver
 	// EnsureTopic creates a coordinator's topic unless it exists.
 	EnsureTopic func(ctx context.Context, name string) error
+}
+
+// ShareDriver resets and deletes the states of one share group.
+type ShareDriver interface {
+	Reset(ctx context.Context, states []group.ShareState) ([]error, error)
+	Delete(ctx context.Context, topics []metadata.ID) (map[metadata.ID]error, error)
 }
 
 // Coordinators implements follow.Coordinators.

@@ -11,7 +11,6 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/share"
-	"github.com/gregor-broker/gregor/internal/sharestate"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/follow"
 	"github.com/gregor-broker/gregor/node/internal/rpc"
@@ -111,13 +110,10 @@ func (c *Coordinators) copyShareOffsets(ctx context.Context, at linkAt, shard in
 }
 
 // shareDriver changes the states of a share group only while the link holds the group.
-func (c *Coordinators) shareDriver(ctx context.Context, at linkAt, shard int32, id string) *sharestate.Driver {
-	return &sharestate.Driver{
-		Group: id, Persister: c.SharePersister, Image: c.Controller.Image,
-		CallGroup: func(h runtime.Handler[*group.Shard]) (any, error) {
-			return c.Groups.Call(ctx, shard, whileHeld(c, at, h))
-		},
-	}
+func (c *Coordinators) shareDriver(ctx context.Context, at linkAt, shard int32, id string) ShareDriver {
+	return c.NewShareDriver(id, func(h runtime.Handler[*group.Shard]) (any, error) {
+		return c.Groups.Call(ctx, shard, whileHeld(c, at, h))
+	})
 }
 
 // movedShares lists the partitions of a share group whose state here is not the source's.

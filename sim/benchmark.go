@@ -1,0 +1,69 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/gregor-broker/gregor/sim/internal/overlay"
+)
+
+// chooseFaults reads the argument of -plant.
+func chooseFaults(names string) (chosen []overlay.Fault, err error) {
+	switch names {
+	case "all":
+		return overlay.Faults, nil
+	case "reported":
+		return overlay.Reported, nil
+	case "seams":
+		return slices.Concat(overlay.Seams, overlay.Coordinators), nil
+	case "bucket":
+		return overlay.Bucket, nil
+	case "traps":
+		return overlay.Traps, nil
+	}
+	for name := range strings.FieldsFuncSeq(names, func(r rune) bool { return r == ',' }) {
+		i := slices.IndexFunc(overlay.All(), func(f overlay.Fault) bool { return f.Name == name })
+		if i < 0 {
+			return nil, fmt.Errorf("no planted fault is called %q; the files in sim/internal/overlay have their names", name)
+		}
+		chosen = append(chosen, overlay.All()[i])
+	}
+	return chosen, nil
+}
+
+// benchmark searches for each planted fault and prints a table. A finding counts only if its seed passes without the fault.
+// The fault changes the course of the run, which may lead to another bug. So the finding must also be one of its symptoms.
+func (p player) benchmark(ctx context.Context, faults []overlay.Fault) error {
+	fmt.Fprintln(os.Stdout, "| fault | mended in | seeds | CPU seconds | finding |\n|---|---|--:|--:|---|")
+	mended, found := p, 0
+	mended.plant = ""
+	for _, f := range faults {
+		p.plant = f.Name
+		verdict := "not found"
+		sum := p.search(ctx, func(r result) bool {
+			if control := mended.play(ctx, r.seed); control.finding != "" {
+				fmt.Fprintf(os.Stderr, "seed %d fails without a planted fault: %s\n", r.seed, control.finding)
+				return false
+			}
+			if !f.Explains(r.finding) {
+				fmt.Fprintf(os.Stderr, "seed %d fails with %s, but not by its symptom: %s\n", r.seed, f.Name, r.finding)
+				return false
+			}
+			if err := p.save(r); err != nil {
+				fmt.Fprintln(os.Stderr, err)
+			}
+			found++
+			verdict = fmt.Sprintf("seed %d: %s", r.seed, strings.ReplaceAll(r.finding, "\n", "; "))
+			return true
+		})
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		fmt.Fprintf(os.Stdout, "| %s | %s | %d | %.1f | %s |\n", f.Name, f.Mend, sum.seeds, sum.cpu.Seconds(), verdict)
+	}
+	fmt.Fprintf(os.Stdout, "\n%d of %d found\n", found, len(faults))
+	return nil
+}

@@ -1,0 +1,24 @@
+package overlay
+
+import "fmt"
+
+// shortcuts let a seed reach what takes tens of thousands of requests, or hours, and is no setting.
+var shortcuts = []edit{
+	// Every fourth producer id of a transactional id begins shortly before its epochs run out.
+	{"coordinator/txn/init.go", "id: *req.TransactionalID, producerID: newID,", "id: *req.TransactionalID, producerID: newID, epoch: int16(newID % 4 / 3 * 32760),"},
+	// A broker that keeps failing is trusted again within the time that a recovery may take.
+	{"replication/dir_health.go", "longestProbation = 30 * time.Minute", "longestProbation = time.Minute"},
+	{"node/internal/liveness/decide.go", "longestHold   = 30 * time.Minute", "longestHold = time.Minute"},
+	// The judges keep a slot for each offset.
+	{"node/internal/backup/skip.go", "skipMargin = 1_000_000", "skipMargin = 20_000"},
+}
+
+// Shorten applies the shortcuts to the module at root.
+func (o Overlay) Shorten(root string) error {
+	for _, e := range shortcuts {
+		if _, err := o.apply(root, e); err != nil {
+			return fmt.Errorf("a shortcut no longer fits; adapt it in sim/internal/overlay: %w", err)
+		}
+	}
+	return nil
+}

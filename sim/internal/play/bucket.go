@@ -1,0 +1,196 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/replication/tier/object"
+	"github.com/gregor-broker/gregor/sim/internal/judge"
+	"github.com/gregor-broker/gregor/sim/internal/world"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+// bucketPlan is the part of a scenario that concerns the bucket.
+type bucketPlan struct {
+	// Backup is remote.backup.enable, and Keep is remote.storage.keep.ms.
+	Backup bool
+	Keep   time.Duration
+	// SlowHolds lets the brokers begin their holds far apart.
+	SlowHolds bool
+}
+
+const pointInterval = 10 * time.Second
+
+// bucket is an object store that all clusters of a seed share.
+type bucket struct {
+	// objects is the bucket as the judges see it, without delays or faults.
+	objects *remote.Memory
+	// troubles has an entry for each fault that lasts.
+	troubles []*bucketTrouble
+	// written has every name that was ever put.
+	written map[string]bool
+	// accesses counts the processes that have opened the bucket.
+	accesses int
+	// hadFaults says that a call may have failed at some time.
+	hadFaults bool
+}
+
+type bucketTrouble struct {
+	fault remote.Fault
+	oneIn int
+}
+
+// disturbBucket fails some or all calls in one way. Writes must go on meanwhile (T5).
+func disturbBucket(m *machine) func() {
+	b := m.s.bucket
+	if b == nil {
+		return func() {}
+	}
+	trouble := &bucketTrouble{pick(
+		remote.Unavailable, remote.NoAnswer, remote.Full, remote.NotStored, remote.ResponseLost, remote.ShortRange, remote.Damaged,
+	), pick(1, 3)}
+	m.s.tracef("the bucket has the trouble %+v", *trouble)
+	b.troubles, b.hadFaults = append(b.troubles, trouble), true
+	return func() {
+		b.troubles = slices.DeleteFunc(b.troubles, func(t *bucketTrouble) bool { return t == trouble })
+	}
+}
+
+// bucketSettings give a process its own access to the bucket, which ends when the process does.
+func (m *machine) bucketSettings(p *world.Process) []string {
+	s, b := m.s, m.s.bucket
+	if b == nil {
+		return nil
+	}
+	access := remote.NewFaulty(b.objects)
+	access.SetRule(func(call remote.Call) remote.Fault {
+		m.cluster.observe(step{stepKind: stepKind{onDisk, "bucket " + call.Op.String(), kindOfObject(call.Name)}, at: m})
+		world.Sleep(world.UpTo(2 * s.Latency))
+		p.Now() // a process that is paused or dead stops here
+		m.judgeCall(call)
+		m.mayStretchHold(call)
+		for _, t := range b.troubles {
+			if oneIn(t.oneIn) {
+				return t.fault
+			}
+		}
+		return remote.NoFault
+	})
+	b.accesses++
+	url, _ := remote.Publish(fmt.Sprint("access-", b.accesses), access)
+	return []string{
+		setting("remote.storage.url", url), setting("remote.storage.keep.ms", s.Bucket.Keep.Milliseconds()),
+		setting("remote.backup.enable", s.Bucket.Backup), setting("remote.backup.interval.ms", millis(pointInterval)),
+		setting("remote.log.manager.task.interval.ms", 1000, 5000), setting("remote.storage.cache.bytes", 4<<20, 256<<20),
+		setting("remote.backup.hold.ms", 25, 1000),
+	}
+}
+
+// mayStretchHold delays one broker's messages when a restore point begins. Otherwise the brokers begin their holds so close together
+// that hardly any commit falls between them.
+func (m *machine) mayStretchHold(call remote.Call) {
+	if m.s.Bucket.SlowHolds && call.Op == remote.OpList && kindOfObject(call.Name) == "points" && !m.s.calm {
+		time.AfterFunc(2*time.Second, slowDown(&pick(m.cluster.brokers()...).host.Latency, 400*time.Millisecond))
+	}
+}
+
+// kindOfObject is "topics", "bundles", "points" or "id".
+func kindOfObject(name string) string {
+	_, rest, _ := strings.Cut(name, "/")
+	kind, _, _ := strings.Cut(rest, "/")
+	return kind
+}
+
+// judgeCall wants no object to be written over (T1), and no write from a cluster that has lost the bucket or never had it.
+func (m *machine) judgeCall(call remote.Call) {
+	if call.Op != remote.OpPut && call.Op != remote.OpDelete {
+		return
+	}
+	m.s.tracef("    %v: bucket %v %s", m, call.Op, call.Name)
+	if since := m.cluster.readOnlySince; !since.IsZero() && !time.Now().Before(since) {
+		m.s.failf("T4: %v may not write to the bucket, and has sent %v %s", m, call.Op, call.Name)
+	}
+	if call.Op == remote.OpDelete {
+		return
+	}
+	if m.s.bucket.written[call.Name] && kindOfObject(call.Name) != "id" {
+		m.s.failf("T1: %v has used the name %s twice", m, call.Name)
+	}
+	m.s.bucket.written[call.Name] = true
+}
+
+// drawTiering makes most topics tiered that can be, with so short a local retention that readers need the bucket.
+func (s *simulation) drawTiering(t *topic) {
+	if s.Bucket == nil || t.kind == compacted || oneIn(4) {
+		return
+	}
+	local := setting("local.retention.ms", 1, 500, 1000)
+	if t.retention == 0 {
+		local = pick(setting("local.retention.ms", 1000, 10_000), setting("local.retention.bytes", 1, 10_000))
+	}
+	t.tiered, t.settings = true, append(t.settings, "remote.storage.enable=true", local)
+	t.settings[0] = setting("internal.segment.bytes", 8192, 8192, 30_000)
+}
+
+// judgeTierKey wants the object that a key names to be in the bucket, and to have only committed records (T1).
+func (c *cluster) judgeTierKey(id metadata.PartitionID, old *metadata.Tier) {
+	s, key := c.sim, c.image().Tier(id.Topic, id.Partition)
+	h, _ := c.historyOf(id)
+	if h == nil || key == nil {
+		return
+	}
+	s.tracef("    %v: tier key %+v", h, *key)
+	if old.IsTiered() && key.Tiered && (key.End < old.End || key.Start < old.Start) {
+		s.failf("T3: the tier key of %v went back from %+v to %+v", h, *old, *key)
+	}
+	if key.Tiered {
+		h.inBucket = key.End
+	}
+	if key.Start == key.End || c.restoring || old != nil && old.Object == key.Object {
+		return
+	}
+	name := object.Folder(c.image().ClusterID, key.Folder, id.Partition) + key.Object.Name
+	batches, err := s.bucket.objects.Get(context.Background(), name, 0, key.Object.Bytes)
+	s.check("T1: the tier key of "+h.String(), err)
+	stored := judge.Stored{End: key.End}
+	for b, rest, err := protocol.NextBatch(batches); err == nil; b, rest, err = protocol.NextBatch(rest) {
+		stored.Batches = append(stored.Batches, spanOf(b))
+	}
+	if agreed := h.Agreed(stored, key.End); agreed < key.End && (key.Tiered || h.losses == 0) && c.watchesAll() {
+		s.failf("T1: the bucket has %v up to offset %d, and that is committed only up to %d", h, key.End, agreed)
+	}
+	s.count("objects in the bucket")
+}
+
+// watchesAll is false while a node may commit records that the judges have not seen.
+func (c *cluster) watchesAll() bool {
+	return !slices.ContainsFunc(c.machines, func(m *machine) bool { return m.life != nil && !m.life.watched })
+}
+
+// judgeLocalStart wants a replica of a tiered topic to have deleted only what the bucket has (T2).
+func (m *machine) judgeLocalStart(h *history, t *metadata.Topic, start int64) {
+	if t.Configs["remote.storage.enable"] == "true" && start > h.inBucket {
+		m.s.failf("T2: %v begins at offset %d at %v, and the bucket has it up to %d", h, start, m, h.inBucket)
+	}
+}
+
+// backupCatchesUp wants a healthy cluster to write a restore point that has all partitions as of one moment.
+func (s *simulation) backupCatchesUp() error {
+	if s.bucket == nil || !s.readOnlySince.IsZero() {
+		return nil
+	}
+	if s.wholePointAt.Before(s.calmChanged) {
+		return fmt.Errorf("T6: no complete restore point has been written: %+v", s.image().Backup())
+	}
+	return nil
+}
+
+func drawBucket() *bucketPlan {
+	return &bucketPlan{Backup: rand.N(4) > 0, Keep: pick(30*time.Second, 72*time.Hour), SlowHolds: oneIn(2)}
+}

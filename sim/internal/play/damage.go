@@ -1,0 +1,239 @@
+package main
+
+import (
+	"math"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/sim/internal/judge"
+	"github.com/gregor-broker/gregor/sim/internal/world"
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// diskHistory is what has happened to the disks of a machine, and how much of that the controller can know.
+type diskHistory struct {
+	// damages are the events that may have taken committed records from the disks.
+	damages []string
+	// damagesAtStart counts those before the start of each process, and accounted those before the last one that got a broker epoch.
+	damagesAtStart map[*world.Process]int
+	accounted      int
+	// registered is the process that registered last, and granted the last one that got a broker epoch.
+	registered, granted *world.Process
+	// shutDown are the processes that may have left the proof of a clean shutdown.
+	shutDown []*world.Process
+	// grantedEpoch is the broker's last epoch, servedEpoch the last one in which it was not fenced.
+	grantedEpoch, servedEpoch int64
+	// torn has the first offset that a power cut took from each log, until a node has recovered the logs.
+	torn     map[*history]int64
+	snapshot *snapshot
+	// hadOtherDisk says that a disk was replaced, restored or not mounted at some time, or has lost whole logs.
+	hadOtherDisk bool
+	// unmounted is a log directory whose disk is not mounted, or "".
+	unmounted string
+}
+
+type snapshot struct {
+	files   *vfs.Mem
+	epoch   int64
+	foreign []string
+}
+
+// accountedFor tells whether the ranks of the machine's replicas take all damage into account.
+func (d *diskHistory) accountedFor() bool { return d.accounted == len(d.damages) }
+
+// lastDamage explains a finding.
+func (d *diskHistory) lastDamage() string {
+	if len(d.damages) == 0 {
+		return ""
+	}
+	return " (after " + d.damages[len(d.damages)-1] + ")"
+}
+
+const powerCut = "a power cut"
+
+func (m *machine) damage(what string) {
+	m.s.tracef("%v suffers %s", m, what)
+	m.damages, m.hadOtherDisk = append(m.damages, what), m.hadOtherDisk || what != powerCut
+}
+
+// mishaps lose some or all records of a broker that is down.
+var mishaps = []func(*machine){(*machine).replaceDisks, (*machine).loseLogs, (*machine).restoreSnapshot}
+
+func (m *machine) suffer(mishap func(*machine)) {
+	if m.unmounted == "" {
+		m.tamper(mishap)
+	}
+}
+
+func (m *machine) replaceDisks() {
+	if !m.cluster.disaster.mayEmpty(m) {
+		return
+	}
+	if int(m.id) <= m.s.Brokers && m.cluster.image().Broker(m.id) == nil {
+		m.damage("a replacement of the unregistered machine")
+	} else {
+		m.damage("a replacement of its disks")
+	}
+	m.disk.Files, m.foreign, m.torn, m.snapshot = vfs.NewMem(), nil, nil, nil
+}
+
+// loseLogs removes the segments of some partitions, or their whole directories.
+func (m *machine) loseLogs() {
+	m.damage("a removal of logs")
+	whole := oneIn(2)
+	for h := range m.cluster.eachPartition {
+		if oneIn(2) {
+			continue
+		}
+		m.remove("the segments of "+h.String(), func(name string) bool { return strings.Contains(name, "/"+h.String()+"/0") })
+		for _, dir := range m.s.LogDirs {
+			if whole {
+				m.s.check(m, m.disk.Files.RemoveAll(path.Join(dir, h.String())))
+			}
+		}
+	}
+}
+
+// mayTakeSnapshot sometimes copies the disks, whether or not the node runs.
+func (m *machine) mayTakeSnapshot() {
+	if m.unmounted == "" && m.torn == nil && (m.s.Lossy || m.s.Disasters) && (m.snapshot == nil || oneIn(3)) {
+		m.snapshot = &snapshot{m.disk.Files.KillClone(), m.grantedEpoch, slices.Clone(m.foreign)}
+	}
+}
+
+// restoreSnapshot removes the stamps, as docs/recovery.md says, unless gregor promises to notice the snapshot by itself.
+func (m *machine) restoreSnapshot() {
+	if m.snapshot == nil || !m.cluster.disaster.mayEmpty(m) {
+		m.loseLogs()
+		return
+	}
+	m.damage("a restore of a snapshot")
+	m.disk.Files, m.foreign, m.torn = m.snapshot.files.KillClone(), slices.Clone(m.snapshot.foreign), nil
+	if m.servedEpoch <= m.snapshot.epoch || oneIn(4) {
+		m.remove("its stamps", func(name string) bool { return path.Base(name) == "gregor.stamp" })
+	}
+}
+
+// unmountedPrefix is where the files of a disk are while it is not mounted.
+const unmountedPrefix = "/unmounted"
+
+// unmountDisk restarts a node without one of its disks. What the node writes to the bare mount point is hidden by the next mount.
+func unmountDisk(m *machine) func() {
+	restart, _ := m.stop()
+	defer restart()
+	dir := pick(m.s.LogDirs...)
+	if _, err := m.disk.Files.Stat(dir); err != nil || m.unmounted != "" || !m.cluster.disaster.mayEmpty(m) {
+		return func() {}
+	}
+	m.damage("a start without its disk " + dir)
+	m.unmounted, m.foreign = dir, nil
+	m.tamper(func(m *machine) {
+		m.s.check(m, m.disk.Files.MkdirAll(unmountedPrefix))
+		m.s.check(m, m.disk.Files.Rename(dir, unmountedPrefix+dir))
+	})
+	return func() {
+		restart, _ := m.stop()
+		defer restart()
+		m.damage("the return of its disk " + dir)
+		m.unmounted, m.foreign = "", nil
+		m.tamper(func(m *machine) {
+			m.s.check(m, m.disk.Files.RemoveAll(dir))
+			m.s.check(m, m.disk.Files.Rename(unmountedPrefix+dir, dir))
+		})
+	}
+}
+
+// recoveryPoints are the offsets below which the running node takes its logs for durable.
+func (m *machine) recoveryPoints() map[*history]int64 {
+	points := map[*history]int64{}
+	if m.life == nil {
+		return points
+	}
+	for _, r := range m.life.replicas {
+		if h, _ := m.cluster.historyOf(r.id); h != nil && r.log.Load() != nil && r.log.Load().Err() == nil && r.isPresent() {
+			points[h] = r.log.Load().RecoveryPoint()
+		}
+	}
+	return points
+}
+
+// losePower tears what was not synced, and notes how much of each log is left. That must be all below its recovery point.
+func (m *machine) losePower(recoveryPoints map[*history]int64) {
+	before := map[*history][]protocol.Batch{}
+	for h := range m.cluster.eachPartition {
+		before[h] = h.filesAt(m).wholeBatches()
+	}
+	if m.disk.LosePower(); !m.s.Flush {
+		m.damage(powerCut)
+	}
+	if m.torn == nil {
+		m.torn = map[*history]int64{}
+	}
+	for h := range m.cluster.eachPartition {
+		left := map[judge.Span]bool{} // a torn sector may have changed a base offset, which no CRC covers
+		for _, b := range h.filesAt(m).wholeBatches() {
+			left[spanOf(b)] = true
+		}
+		i := slices.IndexFunc(before[h], func(b protocol.Batch) bool { return !left[spanOf(b)] })
+		if i < 0 {
+			continue
+		}
+		first := before[h][i].BaseOffset()
+		if first < recoveryPoints[h] {
+			m.s.failf("P20 lost on disk: a power cut took offset %d of %v from %v, below the recovery point %d", first, h, m, recoveryPoints[h])
+		}
+		if first = 0; i > 0 { // compaction may have left a gap before that batch
+			first = before[h][i-1].LastOffset() + 1
+		}
+		if earlier, torn := m.torn[h]; !torn || first < earlier {
+			m.torn[h] = first
+		}
+	}
+}
+
+// noteStoredLogs is called before a node starts. It returns the judge of the start, which must keep all committed records that
+// the disks had. It leaves out a log that was set aside meanwhile, and one that a follower empties because its leader starts later.
+func (m *machine) noteStoredLogs() (judgeRecovery func()) {
+	type storedLog struct {
+		h               *history
+		agreed          int64
+		losses, dropped int
+	}
+	var had []storedLog
+	for h, state := range m.cluster.eachPartition {
+		if slices.Contains(state.Replicas, m.id) {
+			had = append(had, storedLog{h, h.filesAt(m).agreed(math.MaxInt64), h.losses, h.dropped})
+		}
+	}
+	strays := m.strays()
+	return func() {
+		newStrays := slices.DeleteFunc(m.strays(), func(name string) bool { return slices.Contains(strays, name) })
+		for _, was := range had {
+			h := was.h
+			setAside := slices.ContainsFunc(newStrays, func(name string) bool { return strings.HasPrefix(name, h.String()+".") })
+			if setAside || was.agreed <= h.Start || m.cluster.stateOf(h) == nil || h.losses != was.losses || h.dropped != was.dropped {
+				continue
+			}
+			if h.compacted && h.losses > 0 {
+				continue // the truncation after a loss goes further where compaction has left a gap
+			}
+			if has := h.filesAt(m).agreed(was.agreed); has < was.agreed {
+				m.s.failf("P20 lost on disk: %v had %v up to offset %d before its start, and has it up to %d%s", m, h, was.agreed, has, m.lastDamage())
+			}
+		}
+	}
+}
+
+func (m *machine) strays() (names []string) {
+	for _, dir := range m.s.LogDirs {
+		entries, _ := m.disk.Files.List(dir) // a new disk has no directories
+		for _, e := range entries {
+			if strings.HasSuffix(e.Name, "-stray") {
+				names = append(names, e.Name)
+			}
+		}
+	}
+	return names
+}

@@ -1,0 +1,389 @@
+package main
+
+import (
+	"crypto/rand"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/sim/internal/judge"
+	"github.com/gregor-broker/gregor/sim/internal/world"
+)
+
+const shareWait = 3 * time.Second
+
+// notHeld are the errors for records that a member no longer holds. As in Kafka, the second is for offsets that the leader has
+// not delivered since it loaded the group's state.
+var notHeld = []*kerr.Error{kerr.InvalidRecordState, kerr.InvalidRequest}
+
+// shareMember accepts, releases and rejects single records, renews locks, and lets some run out.
+type shareMember struct {
+	*client
+	deployment
+	group    *shareGroup
+	id       string
+	epoch    int32
+	assigned []*partition
+	// lives counts how often it has lost its place in the group.
+	lives int
+
+	version              int16
+	minBytes, maxRecords int32
+	// exact asks for no more than maxRecords. piggybacks sends acknowledgements with the next fetch.
+	exact, piggybacks bool
+}
+
+// shareSession is a member's session with one broker. It has a connection of its own, with which it ends.
+type shareSession struct {
+	*client
+	member        *shareMember
+	broker, epoch int32
+	led           map[*partition]leadership
+	over          bool
+	// held has what the last response delivered. prompt says that the member has not paused since.
+	held   map[*partition][]*judge.Delivery
+	prompt bool
+	// passedOver counts the answers in a row that served other partitions, while a partition had a backlog.
+	passedOver map[*partition]int
+}
+
+func (g *shareGroup) startMember(name string) {
+	m := &shareMember{
+		client: g.s.newClient(name), group: g, id: rand.Text(), version: pick[int16](1, 2, 2),
+		minBytes: pick[int32](1, 2000), maxRecords: pick[int32](3, 500, 500), exact: oneIn(3), piggybacks: oneIn(2),
+	}
+	g.s.mayMeter(m.client)
+	g.members = append(g.members, m)
+	go func() {
+		var b backoff
+		for {
+			m.followDeployment(m.leave)
+			if !b.after(m.heartbeat()) {
+				m.rest(memberBeat)
+			}
+		}
+	}()
+	for _, broker := range g.s.brokers() {
+		as := g.s.newClient(name)
+		as.leaders = m.leaders
+		go m.follow(as, broker.id)
+	}
+}
+
+func (m *shareMember) heartbeat() error {
+	resp, err := m.shareHeartbeat(m.group.name, m.id, m.epoch, m.group.topic.name)
+	if isAny(err, expelled...) {
+		m.epoch, m.assigned, m.lives = 0, nil, m.lives+1
+	}
+	if err != nil {
+		return err
+	}
+	if m.epoch = resp.MemberEpoch; resp.Assignment != nil {
+		m.assigned = nil
+		for _, t := range resp.Assignment.TopicPartitions {
+			for _, index := range t.Partitions {
+				if t.TopicID == m.group.topic.id {
+					m.assigned = append(m.assigned, m.s.partitionOf(m.group.topic, index))
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (c *client) shareHeartbeat(group, id string, epoch int32, topic string) (*kmsg.ShareGroupHeartbeatResponse, error) {
+	resp, err := askCoordinator[*kmsg.ShareGroupHeartbeatResponse](c, coordinatorKey{ofGroup, group}, &kmsg.ShareGroupHeartbeatRequest{
+		Version: 1, GroupID: group, MemberID: id, MemberEpoch: epoch, SubscribedTopicNames: []string{topic},
+	})
+	if err != nil {
+		return nil, err
+	}
+	handled := expelled
+	if c.s.Tiny.Has("group.share.max.size") {
+		handled = append(slices.Clone(handled), kerr.GroupMaxSizeReached)
+	}
+	return resp, c.expect(resp, resp.ErrorCode, handled...)
+}
+
+// leave unsubscribes. The member's sessions and connections stay.
+func (m *shareMember) leave() {
+	m.epoch, m.assigned, m.lives = 0, nil, m.lives+1
+	_, _ = m.shareHeartbeat(m.group.name, m.id, -1, m.group.topic.name) // else its session runs out
+}
+
+func (m *shareMember) follow(as *client, broker int32) {
+	session := &shareSession{over: true}
+	var b backoff
+	for {
+		if !m.s.settling && oneIn(25) {
+			m.s.nap(world.UpTo(time.Minute))
+			session.prompt = false
+		}
+		led := as.ledBy(broker, m.assigned)
+		if !session.over && len(session.held) > 0 && (!m.piggybacks || !maps.Equal(led, session.led) || oneIn(5)) {
+			session.over = b.after(session.acknowledge())
+			continue
+		}
+		if len(led) == 0 {
+			world.Sleep(memberBeat / 2)
+			continue
+		}
+		if session.over || !maps.Equal(led, session.led) {
+			session.close()
+			session = &shareSession{client: as, member: m, broker: broker, led: led, passedOver: map[*partition]int{}}
+		}
+		err := session.fetch()
+		session.over = err != nil
+		b.after(err)
+	}
+}
+
+// close ends a session that works. Otherwise the next session of the member replaces it.
+func (s *shareSession) close() {
+	if !s.over && oneIn(2) {
+		s.over = true
+		_, _ = ask[*kmsg.ShareAcknowledgeResponse](s.client, s.broker, &kmsg.ShareAcknowledgeRequest{ // the next session does the same
+			Version: s.member.version, GroupID: &s.member.group.name, MemberID: &s.member.id, ShareSessionEpoch: -1,
+		})
+	}
+	s.over = true
+}
+
+func (s *shareSession) fetch() error {
+	m, g := s.member, s.member.group
+	req := &kmsg.ShareFetchRequest{
+		Version: m.version, GroupID: &g.name, MemberID: &m.id, ShareSessionEpoch: s.epoch, MaxWaitMillis: millis(shareWait),
+		MinBytes: m.minBytes, MaxBytes: 1 << 20, MaxRecords: m.maxRecords, BatchSize: m.maxRecords, Topics: []kmsg.ShareFetchRequestTopic{{TopicID: g.topic.id}},
+	}
+	if m.exact {
+		req.ShareAcquireMode = 1
+	}
+	sent, prompt := s.held, s.prompt
+	for p := range s.led {
+		part := kmsg.ShareFetchRequestTopicPartition{Partition: p.index}
+		for _, a := range s.decide(sent[p], false) {
+			part.AcknowledgementBatches = append(part.AcknowledgementBatches, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch(a))
+		}
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, part)
+	}
+	s.held, s.prompt, s.epoch = map[*partition][]*judge.Delivery{}, true, s.epoch+1
+	asked, paused := time.Now(), time.Until(s.throttled[s.broker])
+	resp, err := ask[*kmsg.ShareFetchResponse](s.client, s.broker, req)
+	if err != nil && !errors.Is(err, errNotSent) {
+		for p := range s.led {
+			g.queue(p).Unanswered()
+		}
+	}
+	if err == nil {
+		err = s.expect(resp, resp.ErrorCode)
+	}
+	if err != nil {
+		return err
+	}
+	for _, rt := range resp.Topics {
+		for _, rp := range rt.Partitions {
+			p := m.s.partitionOf(g.topic, rp.Partition)
+			s.confirm(p, sent[p], prompt, s.expect(resp, rp.AcknowledgeErrorCode, notHeld...))
+			err = errors.Join(err, s.expect(resp, rp.ErrorCode))
+			s.take(p, &rp, asked)
+		}
+	}
+	if muted := time.Duration(resp.ThrottleMillis) * time.Millisecond; len(s.held) > 0 && muted >= g.Lock && m.s.upgraded() {
+		m.s.failf("P29 acknowledged record: %s is throttled for %v, so its locks end before it can acknowledge", m, muted)
+	}
+	if err == nil {
+		s.judgeService(asked, time.Since(asked) >= shareWait+max(0, paused))
+	}
+	return err
+}
+
+func (s *shareSession) take(p *partition, rp *kmsg.ShareFetchResponseTopicPartition, asked time.Time) {
+	if len(rp.AcquiredRecords) == 0 {
+		return
+	}
+	m, lives := s.member, s.member.lives
+	m.s.tracef("    %s: acquired %v of %v", m, rp.AcquiredRecords, p)
+	reading := judge.Reading{Sparse: true, Now: time.Now()}
+	m.s.check(p, p.Read(&reading, rp.Records))
+	locked := func() bool {
+		return !s.over && m.lives == lives && s.calmSince(asked) && s.cluster().stillLeads(p, s.led[p])
+	}
+	trustedUntil := m.s.trustedUntil(asked)
+	if m.s.Link == nil && s.cluster().stillLeads(p, s.led[p]) {
+		trustedUntil = asked
+	}
+	for _, a := range rp.AcquiredRecords {
+		for offset := a.FirstOffset; offset <= a.LastOffset; offset++ {
+			r := p.At(offset)
+			if r == nil { // a marker, which is acknowledged as a gap
+				s.held[p] = append(s.held[p], &judge.Delivery{Offset: offset})
+				continue
+			}
+			if !slices.Contains(reading.Got, r) {
+				m.s.failf("P29 left out: %s acquired %v of %v, which the answer lacks", m, r, p)
+			}
+			d := &judge.Delivery{Offset: offset, Count: a.DeliveryCount, Asked: asked, Got: time.Now(), Locked: locked, LockedSince: asked}
+			m.s.check(m.name+" of "+p.String(), m.group.queue(p).Deliver(d, trustedUntil))
+			s.held[p] = append(s.held[p], d)
+		}
+	}
+}
+
+type acknowledgement = kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
+
+// decide gives each record a verdict, or none, so that its lock runs out. With renew it asks for more time for all.
+func (s *shareSession) decide(held []*judge.Delivery, renew bool) (batches []acknowledgement) {
+	mixed := !s.s.settling && oneIn(3)
+	for _, d := range held {
+		verdict := judge.Accept
+		switch {
+		case renew:
+			verdict = judge.Renew
+		case d.Count == 0:
+			verdict = judge.Gap
+		case mixed && oneIn(8):
+			continue
+		case mixed:
+			verdict = pick(judge.Accept, judge.Accept, judge.Release, judge.Release, judge.Reject)
+		}
+		if !renew {
+			d.Verdict = verdict
+		}
+		if n := len(batches); n == 0 || batches[n-1].LastOffset != d.Offset-1 {
+			batches = append(batches, acknowledgement{FirstOffset: d.Offset})
+		}
+		last := &batches[len(batches)-1]
+		last.LastOffset, last.AcknowledgeTypes = d.Offset, append(last.AcknowledgeTypes, int8(verdict))
+	}
+	for i, b := range batches {
+		if slices.Min(b.AcknowledgeTypes) == slices.Max(b.AcknowledgeTypes) {
+			batches[i].AcknowledgeTypes = b.AcknowledgeTypes[:1]
+		}
+	}
+	return batches
+}
+
+// confirm takes the result of the acknowledgements of a partition.
+func (s *shareSession) confirm(p *partition, sent []*judge.Delivery, prompt bool, err error) {
+	g := s.member.group
+	for _, d := range sent {
+		switch {
+		case d.Count == 0 || d.Verdict == judge.Gap:
+		case isAny(err, notHeld...):
+			if prompt && d.Locked() && g.queue(p).Certain(d.Asked) {
+				s.s.failf("P29 acknowledged record: %s acknowledged offset %d of %v as soon as it could, and its lock had ended", s, d.Offset, p)
+			}
+			d.Verdict, d.LockedSince = judge.Gap, time.Time{}
+		case err == nil:
+			if d.Verdict != judge.Release {
+				s.cluster().judgeByLedger(p, s.cluster().ledger.Finished(g.name, metadata.PartitionID{Topic: p.topic.id, Partition: p.index}, d.Offset))
+			}
+			if d.Confirmed = time.Now(); d.Verdict == judge.Reject {
+				g.noteRejection(p, p.At(d.Offset), d.Asked)
+			}
+		}
+	}
+}
+
+// acknowledge sends verdicts without a fetch. Sometimes it renews the locks instead, and works for most of another period.
+func (s *shareSession) acknowledge() error {
+	m, g := s.member, s.member.group
+	renew := m.version > 1 && !m.s.settling && oneIn(10)
+	if renew {
+		world.Sleep(g.Lock / 4)
+	}
+	req := &kmsg.ShareAcknowledgeRequest{
+		Version: m.version, GroupID: &g.name, MemberID: &m.id, ShareSessionEpoch: s.epoch, IsRenewAck: renew,
+		Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: g.topic.id}},
+	}
+	sent := s.held
+	for p, held := range sent {
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ShareAcknowledgeRequestTopicPartition{Partition: p.index, AcknowledgementBatches: s.decide(held, renew)})
+	}
+	s.held, s.epoch = map[*partition][]*judge.Delivery{}, s.epoch+1
+	asked := time.Now()
+	resp, err := ask[*kmsg.ShareAcknowledgeResponse](s.client, s.broker, req)
+	if err == nil {
+		err = s.expect(resp, resp.ErrorCode)
+	}
+	if err != nil {
+		return err
+	}
+	for _, rt := range resp.Topics {
+		for _, rp := range rt.Partitions {
+			p, failure := g.topic.partitions[rp.Partition], s.expect(resp, rp.ErrorCode, notHeld...)
+			if !renew {
+				s.confirm(p, sent[p], s.prompt, failure)
+			} else if failure == nil {
+				s.held[p] = sent[p]
+				for _, d := range sent[p] {
+					d.LockedSince = asked
+				}
+			}
+		}
+	}
+	if renew {
+		world.Sleep(time.Until(asked.Add(g.Lock - time.Second)))
+		s.prompt = false
+	}
+	return nil
+}
+
+// backlog counts the bytes that were free when a request was sent. Records from before the calm may be locked for an
+// answer that was lost.
+func (s *shareSession) backlog(p *partition, asked time.Time) (bytes int) {
+	for offset := p.End() - 1; offset >= 0; offset-- {
+		r := p.At(offset)
+		if r == nil || !r.Known.Before(asked) {
+			continue
+		}
+		waits, fresh := s.member.group.queue(p).Waits(offset)
+		if !fresh && !slices.ContainsFunc(s.held[p], func(d *judge.Delivery) bool { return d.Offset == offset && d.Count == 1 }) {
+			break
+		}
+		if waits && (s.calmSince(r.Known) || s.calmSince(asked.Add(-s.member.group.Lock))) {
+			bytes += r.Size
+		}
+	}
+	return bytes
+}
+
+// judgeService wants no more records than a member permits. The only member of a group must be answered when there is
+// enough, and from all its partitions in turn.
+func (s *shareSession) judgeService(asked time.Time, waited bool) {
+	m, g, got := s.member, s.member.group, 0
+	for p := range s.led {
+		if got += len(s.held[p]); len(s.held[p]) > 0 || waited {
+			g.queue(p).Served = asked
+		}
+		if g.usedSince.IsZero() && len(s.held[p]) > 0 && g.queue(p).Certain(asked) && s.calmSince(asked) {
+			g.usedSince = time.Now()
+		}
+	}
+	if m.exact && m.version > 1 && got > int(m.maxRecords) {
+		m.s.failf("fetch limit: %s acquired %d records, and permits %d", m, got, m.maxRecords)
+	}
+	if len(g.members) > 1 || m.metered || g.Committed || m.s.Tiny.Has("group.share.partition.max.record.locks") || !s.calmSince(asked) {
+		return
+	}
+	for p := range s.led {
+		backlog := 0
+		if g.queue(p).Certain(asked.Add(-newsTime)) {
+			backlog = s.backlog(p, asked)
+		}
+		if backlog >= int(m.minBytes) && waited {
+			m.s.failf("held back: %s waited %v, though %v had %d bytes", m, shareWait, p, backlog)
+		}
+		if s.passedOver[p]++; backlog == 0 || len(s.held[p]) > 0 {
+			s.passedOver[p] = 0
+		}
+		if s.passedOver[p] > 2*len(s.led)+2 {
+			m.s.failf("held back: %s got %d answers in a row without the backlog of %v", m, s.passedOver[p], p)
+		}
+	}
+}

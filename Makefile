@@ -187,7 +187,7 @@ compat: build
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT1) || failed=1; \
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT2) || failed=1; \
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT3) || failed=1; \
-	$(GO) run ./chaos -for 1m -faults kill,storm -period 2s || failed=1; \
+	$(GO) run ./chaos -for 1m -faults kill,storm,term -period 2s || failed=1; \
 	exit $$failed
 
 ## containers: both images with files, users and volumes, with the unchanged Kafka modules of Testcontainers, and with compose files

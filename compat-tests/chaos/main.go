@@ -4,6 +4,7 @@
 //	chaos -for 10m                    gregor, built from this tree
 //	chaos -for 10m -broker kafka      the same against Apache Kafka
 //	chaos -seed N                     the same schedule again
+//	chaos -faults kill,storm,term     a kill loop, with groups of every type whose commits are audited
 //	chaos -clients all                Java's clients and librdkafka's beside franz-go's
 //	chaos -upgrade-from 5c97413       nodes of an earlier version become today's one by one
 //	chaos -broker kafka -import       gregor takes over the data of Apache Kafka in the middle
@@ -130,6 +131,14 @@ func (o options) acts(what string) bool {
 	return slices.Contains(strings.Split(o.admin, ","), what) && (what != reassign || o.brokers > 1)
 }
 
+// killLoop tells whether the only faults are kills and restarts of a single broker.
+func (o options) killLoop() bool {
+	isOther := func(fault string) bool {
+		return fault != nemesis.Kill && fault != nemesis.Storm && fault != nemesis.Term
+	}
+	return o.brokers == 1 && o.controllers == 0 && !slices.ContainsFunc(strings.Split(o.chosen, ","), isOther)
+}
+
 // firstRelease is the commit of the only release without share groups.
 const firstRelease = "5c97413"
 
@@ -239,6 +248,7 @@ var settings = []string{
 	fmt.Sprintf("transaction.max.timeout.ms=%d", txnTimeout.Milliseconds()),
 	"transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",
 	"offsets.topic.num.partitions=5",
+	"offsets.topic.segment.bytes=1048576",
 	"transaction.state.log.num.partitions=5",
 	"group.initial.rebalance.delay.ms=0",
 	"group.consumer.min.session.timeout.ms=5000",
@@ -480,7 +490,7 @@ func (c *chaos) load(ctx context.Context, nodes []*harness.Broker, net *proxy.Se
 	}
 	w := work.New(work.Config{
 		Drivers:  drivers,
-		Recorder: c.rec, Addrs: net.Addrs(), Seed: c.seed, Rate: c.rate, Churn: c.acts(recreate), Shares: c.shares(),
+		Recorder: c.rec, Addrs: net.Addrs(), Seed: c.seed, Rate: c.rate, Churn: c.acts(recreate), Shares: c.shares(), KillLoop: c.killLoop(),
 		Replicas: int16(min(c.brokers, 3)), MinInSync: int16(min(c.brokers, 2)), TxnTimeout: txnTimeout, Logf: logf,
 	})
 	if err := w.Setup(ctx); err != nil {

@@ -155,7 +155,7 @@ func (a *analysis) owners() {
 		for _, k := range op.Keys {
 			s := seat{op.Group, k, op.Generation}
 			before := owner[s]
-			if before != nil && before.Process != op.Process {
+			if before != nil && before.Process != op.Process && (op.Instance == "" || op.Instance != before.Instance) {
 				a.find(Finding{"P25", "group exclusivity", k, fmt.Sprintf("group %s generation %d: owned by %s and by %s", op.Group, op.Generation, before.Member, op.Member), indexes(before, op)})
 			}
 			owner[s] = op

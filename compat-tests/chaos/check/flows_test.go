@@ -169,6 +169,10 @@ func TestGroups(t *testing.T) {
 	commit := func(p int, generation int32, offset int64) history.Op {
 		return history.Op{Process: p, F: history.Commit, Group: "g", Generation: generation, Classic: true, Offsets: map[history.Key]int64{k: offset}}
 	}
+	static := func(instance string, op history.Op) history.Op {
+		op.Instance = instance
+		return op
+	}
 	modern := func(op history.Op) history.Op {
 		op.Classic = false
 		return op
@@ -177,6 +181,8 @@ func TestGroups(t *testing.T) {
 		want string
 		ops  []history.Op
 	}{
+		"a static member comes back": {"", []history.Op{static("a", owned(1, 1)), static("a", owned(2, 1))}},
+		"two static owners":          {"P25", []history.Op{static("a", owned(1, 1)), static("b", owned(2, 1))}},
 		"handed over": {"", []history.Op{
 			send, subscribe(1), owned(1, 1), poll(1, 0, 1), commit(1, 1, 1),
 			subscribe(2), owned(2, 2), poll(2, 1, 2, 3), commit(2, 2, 3),

@@ -129,14 +129,16 @@ type Op struct {
 	Group      string `json:",omitempty"`
 	Member     string `json:",omitempty"`
 	Generation int32  `json:",omitempty"`
+	// Instance is the group.instance.id of a static member, whose successor takes over its partitions in the same generation.
+	Instance string `json:",omitempty"`
 	// Offsets are what a commit committed, also as part of a txn, or what a
 	// fetchOffset read: -1 where nothing is committed.
 	Offsets map[Key]int64 `json:",omitempty"`
 	// Broker is the node id of who answered a fetchOffset, a commit that nobody
 	// repeated, metadata, or a send of one request, 0 where not known.
 	Broker int32 `json:",omitempty"`
-	// Once marks commits whose request nobody repeated, so that its effect lies
-	// between call and answer, or later where there was no answer.
+	// Once marks commits whose effect lies between call and response, or later where there
+	// was no response: nobody repeated the request, or no copy of it could be delayed.
 	Once bool `json:",omitempty"`
 
 	Spans []Span `json:",omitempty"`
@@ -171,6 +173,7 @@ type Sent struct {
 	Offset int64
 	Delta  int64 `json:",omitempty"`
 	From   int64 `json:",omitempty"` // the value that a pipe read and this record hands on
+	Padded bool  `json:",omitempty"` // the record is large, and its bytes follow from Value
 	PID    int64 `json:",omitempty"` // 0: not known
 	Epoch  int16 `json:",omitempty"`
 }

@@ -34,6 +34,9 @@ func (l *life) every(ctx context.Context, gap time.Duration, f func() (bool, err
 	}
 }
 
+// drainGap is the pause between two looks at the groups.
+const drainGap = 300 * time.Millisecond
+
 // Drain waits until the consumers have all that was written, and ends them. An
 // error says what they do not get to.
 func (r *Run) Drain(ctx context.Context) error {
@@ -45,18 +48,23 @@ func (r *Run) Drain(ctx context.Context) error {
 	}
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
+	topicOf := map[string]string{}
+	for _, f := range r.flows() {
+		topicOf["movers-"+f], topicOf["members-"+f] = pipeIn(f), groupTopic(f)
+	}
+	for _, g := range r.groupTypes() {
+		topicOf[g.name] = groupTopic(g.protocol)
+	}
 	left := ""
-	err = l.every(ctx, 300*time.Millisecond, func() (bool, error) {
+	err = l.every(ctx, drainGap, func() (bool, error) {
 		left = ""
-		for _, f := range r.flows() {
-			for group, topic := range map[string]string{"movers-" + f: pipeIn(f), "members-" + f: groupTopic(f)} {
-				behind, err := r.behind(ctx, adm, r.named(group), r.named(topic))
-				if err != nil {
-					return false, err
-				}
-				if behind != "" {
-					left = group + ": " + behind
-				}
+		for group, topic := range topicOf {
+			behind, err := r.behind(ctx, adm, r.named(group), r.named(topic))
+			if err != nil {
+				return false, err
+			}
+			if behind != "" {
+				left = group + ": " + behind
 			}
 		}
 		if left == "" && r.Shares {
@@ -72,6 +80,9 @@ func (r *Run) Drain(ctx context.Context) error {
 	})
 	if err != nil {
 		return fmt.Errorf("the groups do not get to the end (%s): %w", left, err)
+	}
+	if r.KillLoop {
+		return l.awaitStable(ctx, adm)
 	}
 	return nil
 }

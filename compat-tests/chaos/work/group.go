@@ -58,6 +58,9 @@ type membership struct {
 	*life
 	group   string
 	classic bool
+	// ranges and instance are set for some members that only read; see groupType.
+	ranges   bool
+	instance string
 
 	mu         sync.Mutex
 	owned      map[history.Key]bool
@@ -79,10 +82,16 @@ func (m *membership) options(topic, protocol string) []kgo.Opt {
 		kgo.SessionTimeout(sessionTimeout), kgo.HeartbeatInterval(time.Second), kgo.RebalanceTimeout(8 * time.Second),
 		kgo.OnPartitionsAssigned(m.assigned), kgo.OnPartitionsRevoked(m.revoked), kgo.OnPartitionsLost(m.revoked),
 	}
-	if m.spoken(protocol) == "consumer" {
-		return append(opts, kgo.ServerSideBalancer())
+	if m.instance != "" {
+		opts = append(opts, kgo.InstanceID(m.instance))
 	}
-	// All members of a group must have a way in common.
+	if m.spoken(protocol) == "consumer" {
+		opts = append(opts, kgo.ServerSideBalancer())
+	}
+	// All members of a group must have an assignor in common.
+	if m.ranges {
+		return append(opts, kgo.Balancers(kgo.RangeBalancer()))
+	}
 	return append(opts, kgo.Balancers(kgo.CooperativeStickyBalancer()))
 }
 
@@ -112,7 +121,7 @@ func (m *membership) came(member string, generation int32, keys []history.Key) {
 	// Only what came is sure to be this generation's: what was owned before and
 	// is not any more the client gives up after this call.
 	op.Group, op.Classic, op.Keys = m.group, m.classic, keys
-	op.Member, op.Generation = member, generation
+	op.Member, op.Generation, op.Instance = member, generation, m.instance
 	for _, k := range op.Keys {
 		m.owned[k], m.rebalanced[k] = true, true
 		delete(m.at, k)
@@ -174,14 +183,18 @@ func (l *life) subscribe(group, topic string) {
 
 // member consumes as a member of a group and commits what it consumed; now and
 // then it leaves, or dies without leaving.
-func (r *Run) member(protocol string) func(context.Context, *life) error {
-	topic, group := r.named(groupTopic(protocol)), r.named("members-"+protocol)
+func (r *Run) member(g groupType) func(context.Context, *life) error {
+	topic, group := r.named(groupTopic(g.protocol)), r.named(g.name)
 	return func(ctx context.Context, l *life) error {
 		l.uses(franzGo)
-		m := l.joining(group, protocol)
+		m := l.joining(group, g.protocol)
+		m.ranges = g.ranges
+		if g.static {
+			m.instance = fmt.Sprintf("instance-%d", l.slot)
+		}
 		net := &mortal{}
 		l.subscribe(group, topic)
-		cl, err := r.client(fmt.Sprintf("member-%d", l.slot), append(m.options(topic, protocol), kgo.Dialer(net.dial))...)
+		cl, err := r.client(fmt.Sprintf("member-%d", l.slot), append(m.options(topic, g.protocol), kgo.Dialer(net.dial))...)
 		if err != nil {
 			return err
 		}
@@ -213,7 +226,7 @@ func (m *membership) consume(ctx context.Context, cl *kgo.Client, commit bool) e
 		return nil
 	}
 	op := m.op(history.Commit)
-	op.Group, op.Classic, op.Offsets = m.group, m.classic, at
+	op.Group, op.Classic, op.Offsets, op.Once = m.group, m.classic, at, m.KillLoop
 	op.Member, op.Generation = cl.GroupMetadata()
 	o = m.rec.Begin(op)
 	ctx, cancel = limited(ctx)

@@ -98,6 +98,7 @@ func (r *Run) sender(d *harness.Standing, topic string) func(context.Context, *l
 			sends := make([]*history.Sent, 1+l.rng.IntN(4))
 			for i := range sends {
 				sends[i] = r.sent(history.Key{Topic: topic, Partition: l.rng.Int32N(r.recordTopics()[topic])})
+				sends[i].Padded = r.KillLoop && d == nil && topic == r.named(MixTopic)
 			}
 			if err := l.send(p, sends); err != nil {
 				return err

@@ -37,7 +37,7 @@ func (r *Run) registrar(ctx context.Context, l *life) error {
 		case 2:
 			err = x.transact(group, k, l.rng.IntN(2) == 0, l.rng.IntN(4) > 0)
 		default:
-			err = x.fetch(group, k)
+			err = x.fetch(group, k.Topic, k.Partition)
 		}
 		if err != nil {
 			return err
@@ -162,7 +162,7 @@ func (x *registrar) commit(group string, k history.Key) error {
 	return x.ended(o, history.CommitOnce, err)
 }
 
-func (x *registrar) fetch(group string, k history.Key) error {
+func (x *registrar) fetch(group, topic string, partitions ...int32) error {
 	c, err := x.groupCoordinator(group)
 	if err != nil {
 		return err
@@ -172,7 +172,7 @@ func (x *registrar) fetch(group string, k history.Key) error {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Version, req.RequireStable = 8, true
 	t := kmsg.NewOffsetFetchRequestGroupTopic()
-	t.Topic, t.Partitions = k.Topic, []int32{k.Partition}
+	t.Topic, t.Partitions = topic, partitions
 	g := kmsg.NewOffsetFetchRequestGroup()
 	g.Group, g.Topics = group, []kmsg.OffsetFetchRequestGroupTopic{t}
 	req.Groups = append(req.Groups, g)
@@ -181,13 +181,21 @@ func (x *registrar) fetch(group string, k history.Key) error {
 	if err == nil {
 		got := resp.(*kmsg.OffsetFetchResponse).Groups[0]
 		if err = kerr.ErrorForCode(got.ErrorCode); err == nil {
-			p := got.Topics[0].Partitions[0]
-			if err = kerr.ErrorForCode(p.ErrorCode); err == nil {
-				o.Offsets = map[history.Key]int64{k: p.Offset}
-			}
+			o.Offsets, err = fetchedOffsets(got.Topics[0])
 		}
 	}
 	return x.ended(o, history.Question, err)
+}
+
+func fetchedOffsets(t kmsg.OffsetFetchResponseGroupTopic) (map[history.Key]int64, error) {
+	offsets := map[history.Key]int64{}
+	for _, p := range t.Partitions {
+		if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+			return nil, err
+		}
+		offsets[history.Key{Topic: t.Topic, Partition: p.Partition}] = p.Offset
+	}
+	return offsets, nil
 }
 
 // transact commits an offset in a transaction, which lasts from the request

@@ -9,6 +9,7 @@
 package work
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,6 +58,9 @@ type Config struct {
 	Churn bool
 	// Shares adds a share group.
 	Shares bool
+	// KillLoop says that the only broker is killed or restarted, and that nothing else goes wrong. Then no request takes
+	// effect after its response, so the members' commits can be audited. It also adds groups of every type, and large records.
+	KillLoop bool
 	// Drivers add clients that are not franz-go's.
 	Drivers []*harness.Standing
 	// Logf is told what a person would want to know.
@@ -230,8 +233,13 @@ func (r *Run) Start(ctx context.Context) {
 		for range 2 {
 			read(r.mover(p))
 		}
+	}
+	for _, g := range r.groupTypes() {
 		for range 3 {
-			read(r.member(p))
+			read(r.member(g))
+		}
+		if r.KillLoop {
+			read(r.auditor(g))
 		}
 	}
 	for _, d := range r.Drivers {
@@ -407,17 +415,21 @@ func (r *Run) sent(k history.Key) *history.Sent {
 	return &history.Sent{Key: k, Value: r.value.Add(1), Offset: -1}
 }
 
-// A record's value is its number, what it adds to an account, and the number
-// of the record that it hands on.
+// A record's value is its number, what it adds to an account, the number
+// of the record that it hands on, and perhaps padding.
 func encode(s *history.Sent) []byte {
-	return []byte(fmt.Sprintf("%d:%d:%d", s.Value, s.Delta, s.From))
+	value := fmt.Appendf(nil, "%d:%d:%d", s.Value, s.Delta, s.From)
+	if s.Padded {
+		value = append(append(value, ':'), padding(s.Value)...)
+	}
+	return value
 }
 
 // Decode reads the number of a record; -1 is none of ours.
 func Decode(value []byte) int64 {
-	number, _, _ := strings.Cut(string(value), ":")
-	n, err := strconv.ParseInt(number, 10, 64)
-	if err != nil {
+	fields := bytes.SplitN(value, []byte(":"), 4)
+	n, err := strconv.ParseInt(string(fields[0]), 10, 64)
+	if err != nil || len(fields) == 4 && !bytes.Equal(fields[3], padding(n)) {
 		return -1
 	}
 	return n

@@ -337,7 +337,7 @@ func (s *Store) Close() error {
 	for _, l := range s.leases {
 		for k := range l.keepers {
 			k.stop()
-			close(k.lost)
+			s.endKeeper(l, k)
 		}
 	}
 	s.leases = nil

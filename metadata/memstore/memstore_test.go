@@ -78,3 +78,21 @@ func mustPut(t *testing.T, s *Store) {
 		t.Fatalf("%+v, %v", r, err)
 	}
 }
+
+// The end of a KeepAlive runs on a goroutine of its own, which may come after Close.
+func TestCloseRightAfterAKeepAliveEnds(t *testing.T) {
+	for range 100 {
+		s := New()
+		ctx, cancel := context.WithCancel(t.Context())
+		lease, _ := s.Grant(ctx, time.Minute)
+		lost, err := s.KeepAlive(ctx, lease)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cancel()
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+		<-lost
+	}
+}

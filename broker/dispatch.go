@@ -45,7 +45,7 @@ func (c *conn) handle(frame []byte) error {
 	}
 	h.ClientID = c.clientID
 
-	r := handler.NewRequest()
+	r := b.NewRequest()
 	c.request = r
 	r.Header, r.Conn, r.Principal, r.Ctx, r.Draining = h, &c.info, c.principal, c.s.ctx, c.s.draining
 	if key == keyProduce || key == keyFetch { // other requests may start work that outlives the connection

@@ -84,7 +84,7 @@ func (c *conn) strangerVersions(h protocol.Header, body []byte) (kmsg.Response, 
 	if !api.Serves(h.Version) {
 		return handler.UnsupportedApiVersions(b), nil
 	}
-	r := handler.NewRequest()
+	r := b.NewRequest()
 	defer r.Release()
 	r.Header, r.Conn, r.Principal, r.Ctx, r.Draining = h, &c.info, c.principal, c.s.ctx, c.s.draining
 	if err := api.Decode(r, body); err != nil {

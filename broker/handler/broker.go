@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -113,6 +114,7 @@ type Broker struct {
 	interBroker string
 
 	producerIDs *driver.ProducerIDs
+	requests    *sync.Pool // of *Request
 }
 
 // Cluster is the view of the cluster and the operations that change it. *controller.Controller
@@ -237,6 +239,7 @@ func complete(b Broker) (*Broker, error) {
 		b.HandedOn = &HandedOn{}
 	}
 	b.producerIDs = &driver.ProducerIDs{}
+	b.requests = &sync.Pool{}
 	b.fetchMaxBytes = b.Config.Int32("fetch.max.bytes")
 	b.mostAnswered = mostAnswered
 	b.interBroker = b.Config.InterBrokerListener()

@@ -22,7 +22,7 @@ func FuzzAdministration(f *testing.F) {
 		if !keys[key] || !a.Serves(version) {
 			return
 		}
-		r := NewRequest()
+		r := b.NewRequest()
 		r.Header.Key, r.Header.Version = key, version
 		r.Conn = &ConnInfo{Listener: "PLAINTEXT", FromNodes: true}
 		r.Ctx, r.Draining = context.Background(), context.Background()

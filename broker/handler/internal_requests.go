@@ -81,7 +81,7 @@ func (b *Broker) askBroker(ctx context.Context, id int32, req kmsg.Request) (kms
 
 // ask has a request of the broker's own served, past faults and access control.
 func (b *Broker) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	r := NewRequest()
+	r := b.NewRequest()
 	defer r.Release()
 	r.Header.Key, r.Header.Version, r.Header.ClientID = req.Key(), req.GetVersion(), "gregor"
 	r.Body, r.Conn, r.Ctx, r.Draining = req, &ConnInfo{FromNodes: true}, ctx, ctx

@@ -157,7 +157,7 @@ func (l *lab) answer(ctx context.Context, req kmsg.Request) (kmsg.Response, erro
 	if api == nil || !api.Serves(req.GetVersion()) {
 		return nil, fmt.Errorf("%s v%d is not served", kmsg.NameForKey(req.Key()), req.GetVersion())
 	}
-	r := handler.NewRequest()
+	r := l.NewRequest()
 	r.Header = protocol.Header{Key: req.Key(), Version: req.GetVersion(), ClientID: l.clientID}
 	r.Conn, r.Ctx = &handler.ConnInfo{Listener: "PLAINTEXT", FromNodes: true}, ctx
 	if err := api.Decode(r, req.AppendTo(nil)); err != nil {

@@ -58,7 +58,7 @@ func (b *testBroker) cost(t *testing.T, f filler, a *API, way []int, n int) time
 	req.SetVersion(a.Max)
 	f.fill(reflect.ValueOf(req).Elem(), way, n)
 	body := req.AppendTo(nil)
-	r := NewRequest()
+	r := b.NewRequest()
 	r.Header.Key, r.Header.Version = a.Key, a.Max
 	r.Conn = &ConnInfo{Listener: b.listener, FromNodes: b.ForNodes(b.listener), Principal: "User:ANONYMOUS", RemoteHost: "127.0.0.1"}
 	// Who waits for others has done its work.

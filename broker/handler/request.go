@@ -46,6 +46,8 @@ type Request struct {
 	access  access.Inquiry
 	// shared is a response with records of share groups, to be released.
 	shared *shareFetchResponse
+	// pool takes the request back; nil if the request is used once.
+	pool *sync.Pool
 }
 
 // Memory is the budget of what requests in work may take together.
@@ -125,10 +127,17 @@ func (r *Request) unmutate(partitions int) {
 
 const throttledText = "The throttling quota has been exceeded."
 
-var requests = sync.Pool{New: func() any { return new(Request) }}
+// NewRequest returns a Request that belongs to no pool. Broker.NewRequest allocates less.
+func NewRequest() *Request { return new(Request) }
 
-// NewRequest returns a Request from a pool.
-func NewRequest() *Request { return requests.Get().(*Request) }
+// NewRequest returns a Request from the broker's pool. Brokers share no pool, because a Request keeps its timers and
+// channels, which must not pass from one testing/synctest bubble to another.
+func (b *Broker) NewRequest() *Request {
+	if r, ok := b.requests.Get().(*Request); ok {
+		return r
+	}
+	return &Request{pool: b.requests}
+}
 
 // Release gives the request and its response back once that has been sent.
 func (r *Request) Release() {
@@ -140,7 +149,9 @@ func (r *Request) Release() {
 	}
 	r.Header, r.Body, r.Conn, r.Ctx, r.Draining = protocol.Header{}, nil, nil, nil, nil
 	r.Mutations, r.Reads, r.Memory, r.Polls, r.Clock, r.Principal = nil, nil, nil, nil, nil, auth.Principal{}
-	requests.Put(r)
+	if r.pool != nil {
+		r.pool.Put(r)
+	}
 }
 
 // Decode decodes the body of a request of this row's key into r.Body.

@@ -132,7 +132,7 @@ func (b *testBroker) playOn(t testing.TB, conn *ConnInfo, req kmsg.Request) kmsg
 	if a == nil || !a.Serves(req.GetVersion()) {
 		t.Fatalf("%s v%d is not served", kmsg.NameForKey(req.Key()), req.GetVersion())
 	}
-	r := NewRequest()
+	r := b.NewRequest()
 	r.Header.Key, r.Header.Version = req.Key(), req.GetVersion()
 	r.Header.ClientID = "gregor-script"
 	r.Conn = conn

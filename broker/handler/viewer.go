@@ -29,7 +29,7 @@ func (b *Broker) AskFor(ctx context.Context, who Viewer, node int32, req kmsg.Re
 	if api == nil || !api.Serves(req.GetVersion()) {
 		return nil, fmt.Errorf("%s: %w", apiname.Of(req.Key()), kerr.UnsupportedVersion)
 	}
-	r := NewRequest()
+	r := b.NewRequest()
 	defer r.Release()
 	r.Header.Key, r.Header.Version, r.Header.ClientID = req.Key(), req.GetVersion(), viewerClientID
 	r.Conn = &ConnInfo{Listener: b.interBroker, Address: who.Address, RemoteHost: who.Address.String(), Principal: who.Principal.String()}

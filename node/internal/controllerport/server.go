@@ -164,7 +164,7 @@ func (s *Server) answer(c *controllerClient, frame []byte) ([]byte, error) {
 		}
 		return protocol.AppendResponse(nil, h.CorrelationID, handler.UnsupportedApiVersions(s.handlers)), nil
 	}
-	r := handler.NewRequest()
+	r := s.handlers.NewRequest()
 	defer r.Release()
 	r.Header, r.Conn, r.Principal, r.Ctx, r.Draining = h, &c.info, c.who, s.ctx, s.ctx
 	if err := api.Decode(r, body); err != nil {

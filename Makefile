@@ -22,6 +22,7 @@ export RAPID_SEED ?= 1
 FORMAT1  := 5c97413
 FORMAT2  := 1623d9d
 FORMAT3  := 56b44b0
+FORMAT4  := 6dffaef0
 # The version of a tagged commit. Other builds call themselves by nextVersion in cmd/gregor/version.go.
 VERSION  ?= $(patsubst v%,%,$(shell git describe --tags --exact-match --match 'v[0-9]*' --dirty 2>/dev/null))
 # These packages share memory between goroutines, and their tests need no etcd, which takes minutes to compile.
@@ -39,7 +40,7 @@ export GOFLAGS  := $(strip $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -t
 # The linter and its hundreds of modules live in a module of their own.
 LINT     := $(GO) tool -modfile=internal/tools/go.mod golangci-lint
 
-.PHONY: run build sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom release publish ci vulncheck race-short portable test test-full test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint fmt fuzz bench compat containers chart k8s chaos failover up down clean
+.PHONY: run build sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom release promise publish ci vulncheck race-short portable test test-full test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint fmt fuzz bench compat containers chart k8s chaos failover up down clean
 
 ## run: build gregor and start it on port 9092 with its data in ./data
 run: build
@@ -78,6 +79,10 @@ dist-sbom:
 ## release: all files of a release, in ./dist
 release:
 	$(MAKE) -j 1 JVM=true dist dist-sbom dist-chart
+
+## promise: after a release, add what it offers to the lists in release/promise, which make test compares with
+promise:
+	GREGOR_RENEW_PROMISE=1 $(GO) test -vet=off -count=1 -run '^TestPromised' ./internal/lint ./cmd/gregor ./cmd/cli/kafka
 
 ## publish: push the images, and upload ./dist as a draft release; see release/publish.sh
 publish:
@@ -187,6 +192,7 @@ compat: build
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT1) || failed=1; \
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT2) || failed=1; \
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT3) || failed=1; \
+	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT4) || failed=1; \
 	$(GO) run ./chaos -for 1m -faults kill,storm,term -period 2s || failed=1; \
 	exit $$failed
 

@@ -33,8 +33,6 @@ const (
 	ClientIP = "192.0.2.200"
 	// patience is the simulated time after which a wait fails the test.
 	patience = 5 * time.Minute
-	// latency lets the clock advance while a client sends requests in a loop.
-	latency = 250 * time.Microsecond
 )
 
 // IP is the address of a node's machine.
@@ -85,7 +83,6 @@ func New(t testing.TB, o Options) *Cluster {
 		Network: memnet.New(), Store: netstore.New(), Settings: slices.Clone(o.Settings),
 		t: t, machines: map[int32]*machine{}, running: map[int32]*process{},
 	}
-	c.Network.SetLatency(latency)
 	if o.Bucket != nil {
 		url, withdraw := remote.Publish(fmt.Sprint("clustertest-", buckets.Add(1)), o.Bucket)
 		t.Cleanup(withdraw)

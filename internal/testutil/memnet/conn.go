@@ -14,6 +14,14 @@ import (
 // BufferBytes is how much a connection holds in each direction before a write waits for the reader.
 const BufferBytes = 1 << 20
 
+// A write arrives at once, because franz-go holds mutexes during some requests, and the simulated clock stands still while another
+// goroutine waits for such a mutex. But requests in a loop would then stop the clock too. So after a burst of writes, a
+// connection delivers one write per interval.
+const (
+	burstWrites   = 100
+	writeInterval = time.Millisecond
+)
+
 // conn is one end of a connection.
 type conn struct {
 	host *Host
@@ -22,6 +30,8 @@ type conn struct {
 	// inbox is what the peer has written and this end has not read, whether or not it has arrived. buffered counts its bytes.
 	inbox    []segment
 	buffered int
+	// pacedUntil is when all writes so far would have arrived without a burst.
+	pacedUntil time.Time
 	// sentEnd is true after Close or CloseWrite.
 	closed, sentEnd bool
 	// reset is true after a write has reached a closed peer.
@@ -145,7 +155,11 @@ func (c *conn) Write(p []byte) (n int, _ error) {
 }
 
 func (c *conn) send(data []byte) {
-	c.peer.inbox = append(c.peer.inbox, segment{data, time.Now().Add(c.host.network.latency)})
+	if passed(c.pacedUntil) || c.pacedUntil.IsZero() {
+		c.pacedUntil = time.Now()
+	}
+	c.pacedUntil = c.pacedUntil.Add(writeInterval)
+	c.peer.inbox = append(c.peer.inbox, segment{data, c.pacedUntil.Add(-burstWrites * writeInterval)})
 	c.peer.buffered += len(data)
 	c.peer.reader.Broadcast()
 }

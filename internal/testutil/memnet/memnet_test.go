@@ -91,13 +91,19 @@ func TestAFullBufferHoldsTheWriter(t *testing.T) {
 	})
 }
 
-func TestDeadlinesAndLatency(t *testing.T) {
+func TestANewDeadlineEndsARead(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
 		time.AfterFunc(time.Hour, func() { p.far.SetDeadline(time.Now().Add(time.Second)) })
 		wantRead(t, p.far, "", os.ErrDeadlineExceeded, time.Hour+time.Second)
-		p.SetLatency(time.Millisecond)
-		want(t, errors.Join(p.far.SetDeadline(time.Time{}), write(p.near, "a")), nil)
-		wantRead(t, p.far, "a", nil, time.Millisecond)
+	})
+}
+
+func TestWritesInALoopAdvanceTheClock(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		for i := range 2 * burstWrites {
+			want(t, write(p.near, "a"), nil)
+			wantRead(t, p.far, "a", nil, time.Duration(i/burstWrites)*writeInterval)
+		}
 	})
 }
 

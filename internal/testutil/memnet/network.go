@@ -8,7 +8,6 @@ import (
 	"context"
 	"net/netip"
 	"sync"
-	"time"
 )
 
 // Network connects hosts. Data that meets a cut is delivered when the cut heals, as TCP retransmits it.
@@ -18,7 +17,6 @@ type Network struct {
 	healed    chan struct{}
 	cuts      map[link]int
 	unplugged map[netip.Addr]int
-	latency   time.Duration
 	listeners map[*listener]struct{}
 	conns     map[*conn]struct{}
 	lastPort  uint16
@@ -26,19 +24,12 @@ type Network struct {
 
 type link struct{ from, to netip.Addr }
 
-// New returns a network without latency.
+// New returns an empty network.
 func New() *Network {
 	return &Network{
 		healed: make(chan struct{}), cuts: map[link]int{}, unplugged: map[netip.Addr]int{},
 		listeners: map[*listener]struct{}{}, conns: map[*conn]struct{}{},
 	}
-}
-
-// SetLatency delays each later write. Without latency, the simulated clock stands still while a client sends requests in a loop.
-func (n *Network) SetLatency(d time.Duration) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.latency = d
 }
 
 // Cut holds back what the machine at one IP address sends to another. The other direction stays open.

@@ -38,15 +38,19 @@ type backlog struct {
 	validUntilMs int64
 }
 
-// followReassignment applies the rule to a new assignment, before that replaces the state. The caller holds role exclusively.
-func (p *Partition) followReassignment(a assignment) {
+// followReassignment applies the rule to a new assignment. The caller holds role exclusively.
+func (f *following) followReassignment(a assignment) {
 	switch {
-	case !a.reassigning || a.leader == p.env.nodeID:
-		p.backlog.Store(nil)
-	case p.backlog.Load() == nil || a.leaderEpoch != p.state.leaderEpoch:
-		p.backlog.Store(&backlog{leadersMark: Unknown, grown: !slices.Contains(a.isr, p.env.nodeID)})
+	case !a.reassigning:
+		f.backlog.Store(nil)
+	case f.backlog.Load() == nil:
+		f.backlog.Store(&backlog{leadersMark: Unknown, grown: !slices.Contains(a.isr, f.env.nodeID)})
 	}
-	// The replicas that stay also write out what the rule has left unsynced, without anybody waiting for that.
+}
+
+// flushIfReplicasLeave has the replicas that stay write out what the rule has left unsynced, without anybody waiting for that. It
+// is called before a new assignment replaces the state. The caller holds role exclusively.
+func (p *Partition) flushIfReplicasLeave(a assignment) {
 	drops := slices.ContainsFunc(p.state.replicas, func(id int32) bool { return !slices.Contains(a.replicas, id) })
 	if log, err := p.usable(); drops && err == nil {
 		log.FlushSoon()
@@ -54,17 +58,21 @@ func (p *Partition) followReassignment(a assignment) {
 }
 
 // noteBacklog is called with each response to a fetch from asked, before its records are appended.
-func (p *Partition) noteBacklog(asked int64, f *Fetched) {
-	if b := p.backlog.Load(); b != nil {
+func (f *following) noteBacklog(asked int64, got *Fetched) {
+	if b := f.backlog.Load(); b != nil {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.leadersMark, b.grown = f.HighWatermark, b.grown || asked < f.HighWatermark
+		b.leadersMark, b.grown = got.HighWatermark, b.grown || asked < got.HighWatermark
 	}
 }
 
 // syncsBacklog reports whether the follower must not tell the leader yet that its log ends at end, and has the log synced then.
 func (p *Partition) syncsBacklog(end int64) bool {
-	b := p.backlog.Load()
+	f := p.following.Load()
+	if f == nil {
+		return false
+	}
+	b := f.backlog.Load()
 	if b == nil {
 		return false
 	}

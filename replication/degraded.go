@@ -28,47 +28,47 @@ func (p *Partition) degradation(id int32) metadata.Degradation {
 }
 
 // dispensable says that a follower is degraded, and that an ISR is large enough without it.
-func (p *Partition) dispensable(id int32, isr []int32) bool {
-	return p.env.degradedImage() != nil && metadata.Health(p.degradation).Dispensable(id, isr, int(p.state.requiredISR()))
+func (l *leadership) dispensable(id int32, isr []int32) bool {
+	return l.env.degradedImage() != nil && metadata.Health(l.degradation).Dispensable(id, isr, int(l.state.requiredISR()))
 }
 
 // holdsUpWrites says that the high watermark waits for a dispensable member of an ISR. The caller holds mu.
-func (p *Partition) holdsUpWrites(r *Replica, isr []int32) bool {
-	return max(r.LogEnd, p.watermark.Load()) < p.logEnd && slices.Contains(isr, r.ID) && p.dispensable(r.ID, isr)
+func (l *leadership) holdsUpWrites(r *Replica, isr []int32) bool {
+	return max(r.LogEnd, l.watermark.Load()) < l.logEnd && slices.Contains(isr, r.ID) && l.dispensable(r.ID, isr)
 }
 
-// dismissDegraded has the ISR looked at if a follower holds up writes. The caller holds mu, and leads.
-func (p *Partition) dismissDegraded() {
-	if p.env.degradedImage() == nil || p.env.mayGrow == nil || p.pending != nil {
+// dismissDegraded has the ISR looked at if a follower holds up writes. The caller holds mu.
+func (l *leadership) dismissDegraded() {
+	if l.env.degradedImage() == nil || l.env.mayGrow == nil || l.pending != nil {
 		return
 	}
-	for i := range p.followers {
-		if p.holdsUpWrites(&p.followers[i], p.state.isr.Committed) {
-			p.env.mayGrow(p)
+	for i := range l.followers {
+		if l.holdsUpWrites(&l.followers[i], l.state.isr) {
+			l.env.mayGrow(l.Partition)
 			return
 		}
 	}
 }
 
 // hasSuccessor says that this leader should hand the partition over to another member of the ISR.
-func (p *Partition) hasSuccessor() bool {
-	s := &p.state
-	if !s.givingBack && p.degradation(p.env.nodeID) == metadata.Healthy {
+func (l *leadership) hasSuccessor() bool {
+	s := &l.state
+	if !s.givingBack && l.degradation(l.env.nodeID) == metadata.Healthy {
 		return false
 	}
-	part := metadata.Partition{Leader: s.leader, Replicas: s.replicas, ISR: s.isr.Committed, Removing: s.removing(), GivingBack: s.givingBack}
-	return part.Successor(p.degradation) != metadata.NoLeader
+	part := metadata.Partition{Leader: s.leader, Replicas: s.replicas, ISR: s.isr, Removing: s.removing(), GivingBack: s.givingBack}
+	return part.Successor(l.degradation) != metadata.NoLeader
 }
 
 // refusedForFullFollower is a *storage.FullError if the ISR would be too small without a follower whose disk is full.
 // That follower must keep the rest of its space for markers. Internal topics may use the reserve.
-func (p *Partition) refusedForFullFollower(origin storage.Origin) error {
-	if p.env.degradedImage() == nil || origin != storage.Client || p.internal {
+func (l *leadership) refusedForFullFollower(origin storage.Origin) error {
+	if l.env.degradedImage() == nil || origin != storage.Client || l.internal {
 		return nil
 	}
-	isr := p.state.isr.Committed
+	isr := l.state.isr
 	for _, id := range isr {
-		if id != p.env.nodeID && p.degradation(id) == metadata.DiskFull && !p.dispensable(id, isr) {
+		if id != l.env.nodeID && l.degradation(id) == metadata.DiskFull && !l.dispensable(id, isr) {
 			return &storage.FullError{Broker: id}
 		}
 	}

@@ -89,13 +89,14 @@ func (m *Manager) replicasIn(h *dirHealth) []*Partition {
 func (p *Partition) resumeAfterStall() {
 	p.role.RLock()
 	defer p.role.RUnlock()
-	if _, err := p.leads(); err != nil || p.env.mayGrow == nil {
+	l, err := p.leads()
+	if err != nil || p.env.mayGrow == nil {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for i := range p.followers {
-		if r := &p.followers[i]; slices.Contains(p.state.isr.Committed, r.ID) {
+	for i := range l.followers {
+		if r := &l.followers[i]; slices.Contains(p.state.isr, r.ID) {
 			r.CaughtUpMs = p.env.clockMs()
 		}
 	}

@@ -24,12 +24,13 @@ func (p *Partition) DeleteRecords(before int64) (*LowWatermarkWait, error) {
 	}
 	p.role.RLock()
 	defer p.role.RUnlock()
-	log, err := p.leads()
+	l, err := p.leads()
 	if err != nil {
 		return nil, err
 	}
-	if l := p.state.link; l != nil {
-		return nil, fmt.Errorf("%w: %s follows the link %s", kerr.PolicyViolation, p.topic, l.Name)
+	log := p.log.Load()
+	if link := p.state.link; link != nil {
+		return nil, fmt.Errorf("%w: %s follows the link %s", kerr.PolicyViolation, p.topic, link.Name)
 	}
 	if cfg := log.Config(); cfg.Compact && !cfg.Delete {
 		return nil, fmt.Errorf("%w: the cleanup policy of %s does not delete", kerr.PolicyViolation, p.TopicPartition())
@@ -40,7 +41,7 @@ func (p *Partition) DeleteRecords(before int64) (*LowWatermarkWait, error) {
 	if before < 0 {
 		return nil, fmt.Errorf("%w: %d is no offset", kerr.OffsetOutOfRange, before)
 	}
-	if err := p.raiseStart(log, before); err != nil {
+	if err := l.raiseStart(log, before); err != nil {
 		return nil, err
 	}
 	p.mu.Lock()
@@ -48,18 +49,19 @@ func (p *Partition) DeleteRecords(before int64) (*LowWatermarkWait, error) {
 	for n := p.watches; n != nil; n = n.next {
 		n.w.push(n, 0, false) // the next response carries the new log start
 	}
-	w := &LowWatermarkWait{p: p, target: before, done: make(chan struct{})}
-	p.lows = append(p.lows, w)
-	p.lowMoved()
+	w := &LowWatermarkWait{leadership: l, target: before, done: make(chan struct{})}
+	l.lows = append(l.lows, w)
+	l.lowMoved()
 	return w, nil
 }
 
 // LowWatermarkWait waits until no replica that is up has records below an
 // offset any more.
 type LowWatermarkWait struct {
-	p      *Partition
-	target int64
-	// done is closed, under p.mu, after low and err were set.
+	// leadership may have ended. Its tenure has the wait, unless the wait is done.
+	leadership *leadership
+	target     int64
+	// done is closed, under Partition.mu, after low and err were set.
 	done chan struct{}
 	low  int64
 	err  error
@@ -77,7 +79,7 @@ func (w *LowWatermarkWait) Wait(ctx context.Context) (int64, error) {
 	select {
 	case <-w.done:
 	case <-ctx.Done():
-		w.p.dropLow(w)
+		w.leadership.dropLow(w)
 		return Unknown, kerr.RequestTimedOut
 	}
 	return w.low, w.err
@@ -90,21 +92,21 @@ func (w *LowWatermarkWait) finish(low int64, err error) {
 
 // lowMoved ends the waits that the low watermark has reached. The caller holds
 // role and mu.
-func (p *Partition) lowMoved() {
-	if len(p.lows) == 0 {
+func (l *leadership) lowMoved() {
+	if len(l.lows) == 0 {
 		return
 	}
-	log := p.log.Load()
-	if p.startsInKey(log) && !p.Tier().IsTiered() {
+	log := l.log.Load()
+	if l.startsInKey(log) && !l.Tier().IsTiered() {
 		return // the first tier key is on its way, and must have the new start
 	}
-	low := min(log.LogStartOffset(), p.tierStart(log))
-	for _, r := range p.followers {
-		if p.eligible(r.ID) {
+	low := min(log.LogStartOffset(), l.tierStart(log))
+	for _, r := range l.followers {
+		if l.eligible(r.ID) {
 			low = min(low, r.LogStart)
 		}
 	}
-	p.lows = slices.DeleteFunc(p.lows, func(w *LowWatermarkWait) bool {
+	l.lows = slices.DeleteFunc(l.lows, func(w *LowWatermarkWait) bool {
 		if low < w.target {
 			return false
 		}
@@ -113,16 +115,8 @@ func (p *Partition) lowMoved() {
 	})
 }
 
-// failLows ends all waits. The caller holds mu.
-func (p *Partition) failLows(err error) {
-	for _, w := range p.lows {
-		w.finish(Unknown, err)
-	}
-	p.lows = nil
-}
-
-func (p *Partition) dropLow(w *LowWatermarkWait) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.lows = slices.DeleteFunc(p.lows, func(x *LowWatermarkWait) bool { return x == w })
+func (l *leadership) dropLow(w *LowWatermarkWait) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lows = slices.DeleteFunc(l.lows, func(x *LowWatermarkWait) bool { return x == w })
 }

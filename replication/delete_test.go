@@ -58,7 +58,7 @@ func TestDeleteRecordsWaitsForReplicas(t *testing.T) {
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if len(p.lows) != 0 {
+		if len(p.leadership.Load().lows) != 0 {
 			t.Error("waits stay linked")
 		}
 	})

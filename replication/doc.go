@@ -8,6 +8,8 @@
 //	             placement.go assigns partitions to lanes, reopen.go tries again to open
 //	             logs that could not be opened
 //	Partition    one log with its role (leader, follower), epoch and high watermark
+//	role.go      applies metadata to a partition; leadership.go and following.go have
+//	             the state of the two roles
 //	waiters.go   parked produces (ProduceWait), parked fetches (Watcher, Watch)
 //	fetcher.go   copies partitions from one leader; follower.go applies the responses
 //	             to their logs, joining.go adds partitions during a long poll,
@@ -28,6 +30,23 @@
 //	             compaction removes
 //	isr.go watermark.go epoch.go
 //	             the rules of replication as pure functions: no clock, no lock
+//
+// # State and roles
+//
+// Partition.assign creates and drops the state of a role as a whole, so a new field needs no code that
+// resets it. Put the field into the value with the right lifetime:
+//
+//	leadership   this broker leads, for one leader epoch: followers, the ISR change in
+//	             flight, the handover
+//	tenure       this broker leads without interruption, over any number of epochs:
+//	             waiting Produce and DeleteRecords requests, what a shadow knows of its source
+//	following    this broker does not lead, for one leader epoch: the backlog
+//	resignation  from the end of a tenure to the next election of this broker
+//	Partition    the replica in any role, also after a move to another log directory:
+//	             the log, the high watermark, watches
+//
+// Partition.leads returns the leadership, which stays current while the caller holds Partition.role.
+// A timer or a waiter that keeps a leadership for longer may change only that leadership's own fields.
 //
 // # Goroutines and locks
 //

@@ -156,7 +156,7 @@ func (f *fetcher) follow(p *Partition, epoch int32) {
 		f.forget(old)
 	}
 	if f.source != nil {
-		p.unbroken.Store(nil) // another broker of the source may have compacted further
+		p.catchUp.unbroken.Store(nil) // another broker of the source may have compacted further
 	}
 	n := &followed{p: p, id: id, epoch: epoch, leadersMark: math.MaxInt64}
 	f.parts[id] = n

@@ -48,7 +48,7 @@ func (p *Partition) position(epoch int32) (FetchPosition, error) {
 	if p.refusesCopies(log) != nil {
 		at.MaxBytes = 1 // the records would be dropped
 	}
-	if p.syncingCopies.Load() > 0 { // after the offset was read, so that no sync of that offset is missed
+	if f := p.following.Load(); f != nil && f.syncingCopies.Load() > 0 { // after the offset was read, so that no sync of that offset is missed
 		return FetchPosition{}, errSyncing
 	}
 	return at, nil
@@ -58,13 +58,13 @@ func (p *Partition) position(epoch int32) (FetchPosition, error) {
 var errSyncing = errors.New("the end of the log is being synced")
 
 // appendCopy appends fetched records. A position confirms the records below it, so there is none until they are synced.
-func (p *Partition) appendCopy(log *storage.Log, records []byte, epoch int32) (storage.AppendResult, error) {
+func (f *following) appendCopy(log *storage.Log, records []byte) (storage.AppendResult, error) {
 	if log.AppendSyncs(records) {
-		p.syncingCopies.Add(1)
-		defer p.syncingCopies.Add(-1)
+		f.syncingCopies.Add(1)
+		defer f.syncingCopies.Add(-1)
 	}
-	defer p.dirHealth.Load().begin().end()
-	return log.AppendAsFollower(records, epoch)
+	defer f.dirHealth.Load().begin().end()
+	return log.AppendAsFollower(records, f.state.leaderEpoch)
 }
 
 // take appends what the leader answered to a fetch from asked on, and takes
@@ -88,7 +88,7 @@ func (p *Partition) take(epoch int32, asked int64, f *Fetched) error {
 	if err != nil || log.LogEndOffset() != asked {
 		return err
 	}
-	if p.missesRemoval(log, f) || p.isLeader() && p.laggedPastRemoval(log, f) {
+	if l := p.leadership.Load(); p.missesRemoval(log, f) || l != nil && l.laggedPastRemoval(log, f) {
 		return errMissesRemoval
 	}
 	if full := p.refusesCopies(log); full != nil && len(f.Records) > 0 {
@@ -97,36 +97,42 @@ func (p *Partition) take(epoch int32, asked int64, f *Fetched) error {
 	return p.takeRecords(log, f, asked, realigns)
 }
 
-// takeRecords is take for a response that continues the log at asked. The caller holds role.
+// takeRecords is take for a response that continues the log at asked. The caller holds role, and follows has
+// succeeded, so the replica has a role.
 func (p *Partition) takeRecords(log *storage.Log, f *Fetched, asked int64, realigned bool) error {
-	if p.isLeader() {
-		return p.takeFromSource(log, f, realigned)
+	if l := p.leadership.Load(); l != nil {
+		return l.takeFromSource(log, f, realigned)
 	}
-	p.noteBacklog(asked, f)
+	return p.following.Load().takeFromLeader(log, f, asked)
+}
+
+// takeFromLeader is takeRecords for a follower. The caller holds role.
+func (f *following) takeFromLeader(log *storage.Log, got *Fetched, asked int64) error {
+	f.noteBacklog(asked, got)
 	end, bytes := asked, int64(0)
-	if len(f.Records) > 0 {
-		res, err := p.appendCopy(log, f.Records, p.state.leaderEpoch)
+	if len(got.Records) > 0 {
+		res, err := f.appendCopy(log, got.Records)
 		if err != nil {
 			return err
 		}
-		end, bytes = res.LastOffset+1, int64(len(f.Records))
-		p.volume.ReplicatedIn.Add(bytes)
-		if p.throttledAsFollower.Load() {
-			p.env.followerThrottle.record(len(f.Records))
+		end, bytes = res.LastOffset+1, int64(len(got.Records))
+		f.volume.ReplicatedIn.Add(bytes)
+		if f.throttledAsFollower.Load() {
+			f.env.followerThrottle.record(len(got.Records))
 		}
 	}
-	p.fetchedForMove(f.HighWatermark, end-asked, bytes)
-	p.mu.Lock()
-	p.logEnd = end
+	f.fetchedForMove(got.HighWatermark, end-asked, bytes)
+	f.mu.Lock()
+	f.logEnd = end
 	if bytes > 0 {
-		p.progress.append(end, bytes)
+		f.progress.append(end, bytes)
 	}
-	p.moved(max(p.watermark.Load(), min(f.HighWatermark, end)))
-	p.mu.Unlock()
-	if f.LogStart <= log.LogStartOffset() {
+	f.moved(max(f.watermark.Load(), min(got.HighWatermark, end)))
+	f.mu.Unlock()
+	if got.LogStart <= log.LogStartOffset() {
 		return nil
 	}
-	if err := log.SetLogStartOffset(min(f.LogStart, end)); err != nil && !errors.Is(err, kerr.OffsetOutOfRange) {
+	if err := log.SetLogStartOffset(min(got.LogStart, end)); err != nil && !errors.Is(err, kerr.OffsetOutOfRange) {
 		return err
 	}
 	return nil
@@ -146,7 +152,7 @@ func (p *Partition) realign(epoch int32, asked, leadersStart int64, first protoc
 	if max(log.LogStartOffset(), leadersStart) != asked || first.LastOffset() < asked {
 		return fmt.Errorf("%w: asked for %d, the leader sent a batch at %d", kerr.OffsetOutOfRange, asked, first.BaseOffset())
 	}
-	if p.isLeader() && log.LatestEpoch() == NoEpoch && !p.followersAreEmpty() {
+	if l := p.leadership.Load(); l != nil && log.LatestEpoch() == NoEpoch && !l.followersAreEmpty() {
 		return errAwaitsFollowers // before the cut, because the source serves no fetch from the batch's first offset
 	}
 	return p.cut(log, func() error { return log.TruncateFullyAndStartAt(first.BaseOffset()) })
@@ -211,11 +217,10 @@ func (p *Partition) cut(log *storage.Log, cutting func() error) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.logEnd = log.LogEndOffset()
-	p.progress.restart(p.logEnd)
+	p.adoptLogEnd()
 	p.watermark.Store(log.HighWatermark())
-	if p.isLeader() {
-		p.cutAsLeader(start, end)
+	if l := p.leadership.Load(); l != nil {
+		l.cutAsLeader(start, end)
 	}
 	p.wakeAll()
 	return nil

@@ -14,7 +14,7 @@ func (p *Partition) refusesCopies(log *storage.Log) error {
 	switch {
 	case full == nil, p.internal:
 		return nil
-	case p.isLeader(), log.ReserveExhausted(), !slices.Contains(p.state.isr.Committed, p.env.nodeID):
+	case p.isLeader(), log.ReserveExhausted(), !slices.Contains(p.state.isr, p.env.nodeID):
 		return full
 	}
 	return nil

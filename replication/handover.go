@@ -21,7 +21,7 @@ import (
 //
 // The fields change under role, held exclusively.
 type handover struct {
-	// active is step 1. It stays set when the leadership ends, because a producer may ask after that.
+	// active is step 1. It stays set when the leadership ends; see Partition.lastHandover.
 	active atomic.Bool
 	// end is the log end at step 1.
 	end int64
@@ -37,69 +37,70 @@ const (
 	handoverPauses = 4
 )
 
-func (h *handover) reset() {
-	h.active.Store(false)
-	h.end, h.untilMs, h.failures = 0, 0, 0
+// newHandover gives the leadership a handover that has not begun. The caller holds role exclusively.
+func (l *leadership) newHandover() {
+	l.handover = new(handover)
+	l.lastHandover.Store(l.handover)
 }
 
-// awaitsHandover says whether this leader is to be replaced. The caller holds role and leads.
-func (p *Partition) awaitsHandover() bool {
-	return p.state.moving != nil && p.state.moving.AwaitsHandover(int(p.state.minISR)) || p.hasSuccessor()
+// awaitsHandover says whether this leader is to be replaced. The caller holds role.
+func (l *leadership) awaitsHandover() bool {
+	return l.state.moving != nil && l.state.moving.AwaitsHandover(int(l.state.minISR)) || l.hasSuccessor()
 }
 
-// handoverIsDue says whether advanceHandover has a step to take. The caller holds role and mu, and leads.
-func (p *Partition) handoverIsDue() bool {
-	h := &p.handover
-	if !p.awaitsHandover() {
+// handoverIsDue says whether advanceHandover has a step to take. The caller holds role and mu.
+func (l *leadership) handoverIsDue() bool {
+	h := l.handover
+	if !l.awaitsHandover() {
 		return h.active.Load()
 	}
-	return p.env.clockMs() >= h.untilMs || h.active.Load() && p.isDrained()
+	return l.env.clockMs() >= h.untilMs || h.active.Load() && l.isDrained()
 }
 
 // advanceHandover takes the steps that are possible now, and reports whether the leader may ask to be
-// removed. The caller holds role exclusively and mu, leads, and has no ISR change in flight.
-func (p *Partition) advanceHandover(log *storage.Log) (drained bool) {
-	h, now := &p.handover, p.env.clockMs()
-	if !p.awaitsHandover() {
-		h.reset()
+// removed. The caller holds role exclusively and mu, and has no ISR change in flight.
+func (l *leadership) advanceHandover(log *storage.Log) (drained bool) {
+	h, now := l.handover, l.env.clockMs()
+	if !l.awaitsHandover() {
+		l.newHandover()
 		return false
 	}
 	switch {
-	case h.active.Load() && p.isDrained(), now < h.untilMs:
+	case h.active.Load() && l.isDrained(), now < h.untilMs:
 	case h.active.Load():
-		p.abandonHandover()
+		l.abandonHandover()
 	default:
 		h.active.Store(true)
 		h.end = log.LogEndOffset()
-		p.continueHandoverIn(p.handoverTime())
+		l.continueHandoverIn(l.handoverTime())
 	}
-	return h.active.Load() && p.isDrained()
+	return h.active.Load() && l.isDrained()
 }
 
 // handoverTime is how long the present attempt may take.
-func (p *Partition) handoverTime() time.Duration {
-	longest := max(firstHandoverTime, time.Duration(p.env.maxLagMs)*time.Millisecond)
-	return min(firstHandoverTime<<min(p.handover.failures, 16), longest)
+func (l *leadership) handoverTime() time.Duration {
+	longest := max(firstHandoverTime, time.Duration(l.env.maxLagMs)*time.Millisecond)
+	return min(firstHandoverTime<<min(l.handover.failures, 16), longest)
 }
 
 // abandonHandover lets acks=1 writers continue. The caller holds role exclusively.
-func (p *Partition) abandonHandover() {
-	p.handover.active.Store(false)
-	p.continueHandoverIn(handoverPauses * p.handoverTime())
-	p.handover.failures++
+func (l *leadership) abandonHandover() {
+	l.handover.active.Store(false)
+	l.continueHandoverIn(handoverPauses * l.handoverTime())
+	l.handover.failures++
 }
 
-func (p *Partition) continueHandoverIn(d time.Duration) {
-	p.handover.untilMs = p.env.clockMs() + d.Milliseconds()
-	if p.env.mayGrow != nil {
-		time.AfterFunc(d+time.Millisecond, func() { p.env.mayGrow(p) })
+func (l *leadership) continueHandoverIn(d time.Duration) {
+	l.handover.untilMs = l.env.clockMs() + d.Milliseconds()
+	if l.env.mayGrow != nil {
+		time.AfterFunc(d+time.Millisecond, func() { l.env.mayGrow(l.Partition) })
 	}
 }
 
 // isDrained says whether the ISR members that stay have all records from before the handover.
-func (p *Partition) isDrained() bool {
-	s := &p.state
-	return !slices.ContainsFunc(p.followers, func(r Replica) bool {
-		return r.LogEnd < p.handover.end && slices.Contains(s.isr.Committed, r.ID) && !slices.Contains(s.removing(), r.ID)
+func (l *leadership) isDrained() bool {
+	s := &l.state
+	return !slices.ContainsFunc(l.followers, func(r Replica) bool {
+		return r.LogEnd < l.handover.end && slices.Contains(s.isr, r.ID) && !slices.Contains(s.removing(), r.ID)
 	})
 }

@@ -102,22 +102,22 @@ func (h *Hold) release() (held bool) {
 // resume advances the high watermark after a hold. The caller has taken role shared, and resume unlocks it.
 func (p *Partition) resume() {
 	defer p.role.RUnlock()
-	if _, err := p.leads(); err == nil {
+	if l, err := p.leads(); err == nil {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.advance()
+		l.advance()
 	}
 }
 
 // unlessHeld returns the high watermark that the leader may have now, if it could otherwise have mark. The caller holds mu.
-func (p *Partition) unlessHeld(mark int64) int64 {
-	h := p.env.holds.load()
+func (l *leadership) unlessHeld(mark int64) int64 {
+	h := l.env.holds.load()
 	if h == nil {
 		return mark
 	}
-	current := p.watermark.Load()
-	if p.saved.hold != h.number {
-		p.saved = savedWatermark{hold: h.number, offset: current}
+	current := l.watermark.Load()
+	if l.saved.hold != h.number {
+		l.saved = savedWatermark{hold: h.number, offset: current}
 	}
 	if mark == current || h.released.Load() {
 		return mark
@@ -127,18 +127,19 @@ func (p *Partition) unlessHeld(mark int64) int64 {
 	if h.released.Load() {
 		return mark
 	}
-	if !p.saved.waits {
-		p.saved.waits, h.waiting = true, append(h.waiting, p)
+	if !l.saved.waits {
+		l.saved.waits, h.waiting = true, append(h.waiting, l.Partition)
 	}
 	return current
 }
 
-// missHold notes that a new leader has no cut in the current hold. Its high watermark came from the previous leader, which may
-// have been released already. The caller holds mu.
-func (p *Partition) missHold() {
-	if h := p.env.holds.load(); h != nil {
-		p.saved = savedWatermark{hold: h.number, offset: Unknown}
+// missedHold says that a new leader has no cut in the current hold, which may be nil. Its high watermark came from the previous
+// leader, which may have been released already.
+func missedHold(h *Hold) savedWatermark {
+	if h == nil {
+		return savedWatermark{}
 	}
+	return savedWatermark{hold: h.number, offset: Unknown}
 }
 
 // Cut is the high watermark that a partition had during a hold.
@@ -166,20 +167,21 @@ func (p *Partition) cutAt(h *Hold) (c Cut, led bool) {
 		return c, false
 	}
 	defer p.role.RUnlock()
-	if _, err := p.leads(); err != nil {
+	l, err := p.leads()
+	if err != nil {
 		return c, false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c = Cut{Partition: p, LeaderEpoch: p.state.leaderEpoch, Offset: p.watermark.Load()}
-	if p.saved.hold == h.number {
-		c.Offset = p.saved.offset
+	if l.saved.hold == h.number {
+		c.Offset = l.saved.offset
 	}
 	if c.Offset == Unknown {
 		return c, false
 	}
 	// The leader of a mirror partition has no epoch of its own, and its log may end below epochStart after a truncation.
-	if c.Offset < min(p.state.epochStart, p.logEnd) {
+	if c.Offset < min(l.epochStart, p.logEnd) {
 		c.Offset = Unknown
 	}
 	return c, true
@@ -194,5 +196,5 @@ func (c Cut) Log() (*storage.Log, error) {
 	if p.state.leaderEpoch != c.LeaderEpoch {
 		return nil, kerr.NotLeaderForPartition
 	}
-	return p.leads()
+	return p.ledLog()
 }

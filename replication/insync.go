@@ -173,6 +173,8 @@ func isrIDs(set []metadata.ISRMember) []int32 {
 // pendingChange is a change of the in-sync set that was proposed.
 type pendingChange struct {
 	change metadata.ISRChange
+	// isr has the broker ids of change.NewISR.
+	isr []int32
 	// settled tells that asking again is of no use: metadata decides.
 	settled bool
 }
@@ -191,32 +193,31 @@ func (p *Partition) proposal() (ch metadata.ISRChange, ok bool) {
 	}
 	p.role.Lock()
 	defer p.role.Unlock()
-	log, err := p.leads()
+	l, err := p.leads()
 	if err != nil {
 		return ch, false
 	}
-	s := &p.state
-	if p.pending != nil {
-		return p.pending.change, !p.pending.settled
+	s, log := &p.state, p.log.Load()
+	if l.pending != nil {
+		return l.pending.change, !l.pending.settled
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	next := p.nextInSync(log)
-	drained := p.advanceHandover(log) && slices.Equal(next, s.isr.Committed)
-	if slices.Equal(next, s.isr.Committed) && !s.recovering && !drained {
+	next := l.nextInSync(log)
+	drained := l.advanceHandover(log) && slices.Equal(next, s.isr)
+	if slices.Equal(next, s.isr) && !s.recovering && !drained {
 		return ch, false
 	}
 	ch = metadata.ISRChange{Topic: metadata.ID(p.id), Partition: p.index, LeaderEpoch: s.leaderEpoch, PartitionEpoch: s.partitionEpoch, Drained: drained}
 	for _, id := range next {
-		m := metadata.ISRMember{BrokerID: id, BrokerEpoch: p.fetchedWith(id)}
-		if p.env.registration != nil && !slices.Contains(s.isr.Committed, id) {
+		m := metadata.ISRMember{BrokerID: id, BrokerEpoch: l.fetchedWith(id)}
+		if p.env.registration != nil && !slices.Contains(s.isr, id) {
 			m.Registration = p.env.registration(id)
 		}
 		ch.NewISR = append(ch.NewISR, m)
 	}
-	p.pending = &pendingChange{change: ch}
-	s.isr.Proposed = next
-	p.advance()
+	l.pending = &pendingChange{change: ch, isr: next}
+	l.advance()
 	return ch, true
 }
 
@@ -227,25 +228,25 @@ func (p *Partition) mayPropose() bool {
 	}
 	p.role.RLock()
 	defer p.role.RUnlock()
-	log, err := p.leads()
-	if err != nil || p.pending != nil || p.state.recovering || p.awaitsHandover() || p.handover.active.Load() {
+	l, err := p.leads()
+	if err != nil || l.pending != nil || p.state.recovering || l.awaitsHandover() || l.handover.active.Load() {
 		return err == nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return !slices.Equal(p.nextInSync(log), p.state.isr.Committed)
+	return !slices.Equal(l.nextInSync(p.log.Load()), p.state.isr)
 }
 
 // nextInSync is the in-sync set that the followers' state asks for. The caller holds
-// role and mu, and leads.
-func (p *Partition) nextInSync(log *storage.Log) []int32 {
-	committed := p.state.isr.Committed
-	out := p.state.isr.OutOfSync(p.env.nodeID, p.followers, max(p.logEnd, log.LogEndOffset()), p.env.clockMs(), p.env.maxLagMs)
+// role and mu.
+func (l *leadership) nextInSync(log *storage.Log) []int32 {
+	committed := l.state.isr
+	out := l.countedISR().OutOfSync(l.env.nodeID, l.followers, max(l.logEnd, log.LogEndOffset()), l.env.clockMs(), l.env.maxLagMs)
 	next := slices.DeleteFunc(slices.Clone(committed), func(id int32) bool { return slices.Contains(out, id) })
-	for i := range p.followers {
-		if r := &p.followers[i]; p.mayJoin(r) {
+	for i := range l.followers {
+		if r := &l.followers[i]; l.mayJoin(r) {
 			next = append(next, r.ID)
-		} else if p.holdsUpWrites(r, next) {
+		} else if l.holdsUpWrites(r, next) {
 			next = slices.DeleteFunc(next, func(id int32) bool { return id == r.ID })
 		}
 	}
@@ -254,22 +255,21 @@ func (p *Partition) nextInSync(log *storage.Log) []int32 {
 
 // inviteFollowers has the in-sync set looked at if a follower may join it. It
 // is called whenever something of what decides that has changed: a follower
-// that has everything does not speak again by itself. The caller holds role and
-// mu, and leads.
-func (p *Partition) inviteFollowers() {
-	if p.env.mayGrow == nil || p.pending != nil {
+// that has everything does not speak again by itself. The caller holds role and mu.
+func (l *leadership) inviteFollowers() {
+	if l.env.mayGrow == nil || l.pending != nil {
 		return
 	}
-	if p.handoverIsDue() {
-		p.env.mayGrow(p)
+	if l.handoverIsDue() {
+		l.env.mayGrow(l.Partition)
 	}
-	p.dismissDegraded()
-	if len(p.state.isr.Committed) > len(p.followers) {
+	l.dismissDegraded()
+	if len(l.state.isr) > len(l.followers) {
 		return
 	}
-	for i := range p.followers {
-		if p.mayJoin(&p.followers[i]) {
-			p.env.mayGrow(p)
+	for i := range l.followers {
+		if l.mayJoin(&l.followers[i]) {
+			l.env.mayGrow(l.Partition)
 			return
 		}
 	}
@@ -277,31 +277,31 @@ func (p *Partition) inviteFollowers() {
 
 // mayJoin reports whether a follower that is not in the committed set has
 // proved that it belongs there. The caller holds role and mu.
-func (p *Partition) mayJoin(r *Replica) bool {
-	s := &p.state
-	if slices.Contains(s.isr.Committed, r.ID) {
+func (l *leadership) mayJoin(r *Replica) bool {
+	s := &l.state
+	if slices.Contains(s.isr, r.ID) {
 		return false
 	}
-	epoch, _ := p.env.brokerState(r.ID)
+	epoch, _ := l.env.brokerState(r.ID)
 	return r.MayJoin(Leadership{
-		Epoch: s.leaderEpoch, EpochStart: s.epochStart, HighWatermark: p.watermark.Load(),
-		LogEnd: p.logEnd, NowMs: p.env.clockMs(), MaxLagMs: p.env.maxLagMs,
-	}, epoch, p.eligible(r.ID))
+		Epoch: s.leaderEpoch, EpochStart: l.epochStart, HighWatermark: l.watermark.Load(),
+		LogEnd: l.logEnd, NowMs: l.env.clockMs(), MaxLagMs: l.env.maxLagMs,
+	}, epoch, l.eligible(r.ID))
 }
 
 // fetchedWith is the broker epoch with which a member fetched last; its
 // registered one for ourselves, Unknown if it did not fetch in this epoch. The
 // caller holds role and mu.
-func (p *Partition) fetchedWith(id int32) int64 {
-	if id == p.env.nodeID {
-		epoch, _ := p.env.brokerState(id)
+func (l *leadership) fetchedWith(id int32) int64 {
+	if id == l.env.nodeID {
+		epoch, _ := l.env.brokerState(id)
 		return epoch
 	}
-	i := slices.IndexFunc(p.followers, func(r Replica) bool { return r.ID == id })
+	i := slices.IndexFunc(l.followers, func(r Replica) bool { return r.ID == id })
 	if i < 0 {
 		return Unknown
 	}
-	return p.followers[i].BrokerEpoch
+	return l.followers[i].BrokerEpoch
 }
 
 // committed takes over the answer to a change that was made. Metadata may have
@@ -309,54 +309,56 @@ func (p *Partition) fetchedWith(id int32) int64 {
 func (p *Partition) committed(ch metadata.ISRChange, r metadata.ISRResult) {
 	p.role.Lock()
 	defer p.role.Unlock()
-	s := &p.state
-	if !p.isPending(ch) || r.LeaderEpoch != s.leaderEpoch || r.PartitionEpoch < s.partitionEpoch {
+	s, l := &p.state, p.proposerOf(ch)
+	if l == nil || r.LeaderEpoch != s.leaderEpoch || r.PartitionEpoch < s.partitionEpoch {
 		return
 	}
-	p.env.isrChanges.count(len(s.isr.Committed), len(r.ISR))
-	s.partitionEpoch, s.isr, s.recovering = r.PartitionEpoch, ISR{Committed: r.ISR}, r.Recovering
+	p.env.isrChanges.count(len(s.isr), len(r.ISR))
+	s.partitionEpoch, s.isr, s.recovering = r.PartitionEpoch, r.ISR, r.Recovering
 	if ch.Drained {
-		p.abandonHandover() // the controller has kept this leader
+		l.abandonHandover() // the controller has kept this leader
 	}
-	p.settle(true)
+	l.settle(true)
 }
 
 // rolledBack takes a change back that was not made.
 func (p *Partition) rolledBack(ch metadata.ISRChange) {
 	p.role.Lock()
 	defer p.role.Unlock()
-	if !p.isPending(ch) {
-		return
+	if l := p.proposerOf(ch); l != nil {
+		l.settle(false)
 	}
-	p.state.isr.Proposed = nil
-	p.settle(false)
 }
 
 // awaitsMetadata keeps a change pending, but not to be asked for again.
 func (p *Partition) awaitsMetadata(ch metadata.ISRChange) {
 	p.role.Lock()
 	defer p.role.Unlock()
-	if p.isPending(ch) {
-		p.pending.settled = true
+	if l := p.proposerOf(ch); l != nil {
+		l.pending.settled = true
 	}
 }
 
-// isPending reports whether ch is the change in flight. The caller holds role.
-func (p *Partition) isPending(ch metadata.ISRChange) bool {
-	return p.pending != nil && p.pending.change.LeaderEpoch == ch.LeaderEpoch && p.pending.change.PartitionEpoch == ch.PartitionEpoch
+// proposerOf returns the leadership if ch is its change in flight, and otherwise nil. The caller holds role.
+func (p *Partition) proposerOf(ch metadata.ISRChange) *leadership {
+	l := p.leadership.Load()
+	if l == nil || l.pending == nil || l.pending.change.LeaderEpoch != ch.LeaderEpoch || l.pending.change.PartitionEpoch != ch.PartitionEpoch {
+		return nil
+	}
+	return l
 }
 
 // settle ends the change in flight: the sets that count are others now. With
 // invite who may join is proposed at once. The caller holds role exclusively.
-func (p *Partition) settle(invite bool) {
-	p.pending = nil
-	if _, err := p.leads(); err != nil {
+func (l *leadership) settle(invite bool) {
+	l.pending = nil
+	if _, err := l.leads(); err != nil {
 		return
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.advance()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.advance()
 	if invite {
-		p.inviteFollowers()
+		l.inviteFollowers()
 	}
 }

@@ -5,7 +5,7 @@ package replication
 func (p *Partition) announceStart() {
 	p.role.RLock()
 	defer p.role.RUnlock()
-	log, err := p.leads()
+	log, err := p.ledLog()
 	if err != nil {
 		return
 	}

@@ -26,7 +26,7 @@ func TestReadersOfAnIdlePartitionHearOfRetention(t *testing.T) {
 		if told() != 0 {
 			t.Error("a reader was told though nothing had changed")
 		}
-		log, err := p.leads()
+		log, err := p.ledLog()
 		if err == nil {
 			err = log.SetLogStartOffset(5) // as retention does, without a word to the partition
 		}

@@ -38,7 +38,12 @@ type Partition struct {
 	// next is the new leader after this replica has moved away. role guards it.
 	next struct{ leader, epoch int32 }
 
-	// mu guards the fields that change with appends and fetches. It is taken after role and held
+	// leadership is not nil while this broker leads, and following while it does not. A replica that is offline or was never
+	// assigned has neither. They are stored under role and mu, so either lock keeps them current.
+	leadership atomic.Pointer[leadership]
+	following  atomic.Pointer[following]
+
+	// mu guards the fields that change with appends and fetches, here and in leadership. It is taken after role and held
 	// briefly: no I/O happens under it.
 	mu sync.Mutex
 	// logEnd is the highest log end reported by an append. An append reports after its fsync, if it
@@ -47,46 +52,28 @@ type Partition struct {
 	// watermark is the high watermark. It never moves back while this broker leads. It is stored
 	// under mu and read without, so that readers do not wait for the writer.
 	watermark atomic.Int64
-	followers []Replica
-	// lagging are the followers for which the cleaner keeps tombstones and markers; see removals.go.
-	lagging []laggingFetch
-	// saved is the high watermark at the last hold that the partition noticed; see hold.go.
-	saved savedWatermark
-	// advanceDue says that a timer will call advanceAgain.
-	advanceDue bool
-	progress   progress
-	acks       acks
-	watches    *Watch
-	nStable    int // watches with BoundLastStable
-	listeners  []*listener
-	arrivals   []*func() // of OnArrival
-	lows       []*LowWatermarkWait
-	// announcedStart is the log start when announceStart last looked.
+	// progress and watches serve the readers of both roles, because consumers may fetch from a follower.
+	progress  progress
+	watches   *Watch
+	nStable   int // watches with BoundLastStable
+	listeners []*listener
+	arrivals  []*func() // of OnArrival
+	// announcedStart is the log start of which announceStart last told the watches.
 	announcedStart int64
-	// copying is not nil while this broker leads a shadow. It is replaced under role, too.
-	copying *copying
 	// newRole is closed at the next change of leader or leader epoch; nil while nobody waits for
 	// one.
 	newRole chan struct{}
-	// resigned is when this broker ceased to lead, zero if it never did.
-	resigned time.Time
-	// sentAway is set once a client was sent to the new leader; see SendAway.
-	sentAway atomic.Bool
 
-	// pending is the change of the in-sync set in flight, under role.
-	pending  *pendingChange
-	handover handover
+	// The next three fields are written in one role, and must outlive that role.
+
+	// lastHandover is the handover of the latest leadership. A producer whose append raced with the resignation asks
+	// NeedsConfirmation afterwards.
+	lastHandover atomic.Pointer[handover]
+	// lagging are the followers for which the cleaner keeps tombstones and markers; see noteLag. It is under mu.
+	lagging []laggingFetch
+	catchUp catchUp
 
 	tier tierState
-
-	// syncingCopies counts the appends of a follower that wait for an fsync.
-	syncingCopies atomic.Int32
-	// backlog is not nil while this replica follows a partition that is being reassigned.
-	backlog atomic.Pointer[backlog]
-	// unbroken is not nil while this replica catches up and can have missed no tombstone or marker.
-	unbroken atomic.Pointer[unbrokenCopy]
-	// wasOld says that the log was older than delete.retention.ms at some time during the present catching up.
-	wasOld atomic.Bool
 
 	// missing means that the log was not found because its directory is not there, or because it
 	// was set aside. It is set once, before others see the replica.
@@ -157,11 +144,10 @@ type state struct {
 	leader         int32 // -1: none
 	leaderEpoch    int32
 	partitionEpoch int32
-	// epochStart is the log end when leaderEpoch began. Only a leader has it.
-	epochStart int64
-	replicas   []int32
-	isr        ISR
-	minISR     int32
+	replicas       []int32
+	// isr is the committed ISR. A leader also counts what it has proposed; see countedISR.
+	isr    []int32
+	minISR int32
 	// moving is the partition's metadata during a reassignment, nil otherwise and in a cluster with
 	// legacy elections.
 	moving *metadata.Partition
@@ -189,12 +175,16 @@ func (s *state) removing() []int32 {
 	return s.moving.Removing
 }
 
+func (s *state) underMinISR() bool {
+	return ISR{Committed: s.isr}.UnderMin(s.requiredISR(), len(s.replicas))
+}
+
 // enoughInSync is NOT_ENOUGH_REPLICAS where acks=all is refused. The caller holds role.
 func (s *state) enoughInSync() error {
-	if !s.isr.UnderMin(s.requiredISR(), len(s.replicas)) {
+	if !s.underMinISR() {
 		return nil
 	}
-	return fmt.Errorf("%w: %d in sync, %d required", kerr.NotEnoughReplicas, len(s.isr.Committed), s.requiredISR())
+	return fmt.Errorf("%w: %d in sync, %d required", kerr.NotEnoughReplicas, len(s.isr), s.requiredISR())
 }
 
 // Writable returns the error with which Append would now reject acks=all because the ISR is too
@@ -261,18 +251,26 @@ func (p *Partition) usable() (*storage.Log, error) {
 	return log, nil
 }
 
-// leads returns the log if this broker leads the partition. The caller holds role.
-func (p *Partition) leads() (*storage.Log, error) {
-	log, err := p.usable()
-	if err == nil && !p.isLeader() {
-		err = kerr.NotLeaderForPartition
-	}
-	if err != nil {
+// leads returns the leadership if this broker leads the partition and can use its log. The caller holds role.
+func (p *Partition) leads() (*leadership, error) {
+	if _, err := p.usable(); err != nil {
 		return nil, err
 	}
-	return log, nil
+	if l := p.leadership.Load(); l != nil {
+		return l, nil
+	}
+	return nil, kerr.NotLeaderForPartition
 }
 
+// ledLog is leads for a caller that needs only the log.
+func (p *Partition) ledLog() (*storage.Log, error) {
+	if _, err := p.leads(); err != nil {
+		return nil, err
+	}
+	return p.log.Load(), nil
+}
+
+// isLeader is what metadata says, even of a replica that is offline.
 func (p *Partition) isLeader() bool { return p.state.leader == p.env.nodeID }
 
 // isIsolated reports that another broker may lead by now without this one knowing. Then only
@@ -283,14 +281,17 @@ func (p *Partition) isIsolated() bool {
 	if p.env.isolated == nil || !p.env.isolated() {
 		return false
 	}
-	s := &p.state
-	return len(s.isr.Maximal()) > 1 || s.enoughInSync() != nil
+	isr := p.state.isr
+	if l := p.leadership.Load(); l != nil {
+		isr = l.countedISR().Maximal()
+	}
+	return len(isr) > 1 || p.state.underMinISR()
 }
 
 // NeedsConfirmation reports that what a client wrote just now is safe only once it is committed,
 // whatever acks it asked for: another broker may lead by now, or is about to.
 func (p *Partition) NeedsConfirmation() bool {
-	if p.handover.active.Load() {
+	if h := p.lastHandover.Load(); h != nil && h.active.Load() {
 		return true
 	}
 	if p.env.isolated == nil || !p.env.isolated() {
@@ -305,18 +306,6 @@ func (p *Partition) NeedsConfirmation() bool {
 // then finds the new leader, if there is one.
 const ConfirmWithin = time.Second
 
-// unconfirmed reports that the followers did not confirm the existing records in time, so they will
-// not confirm more. A client that is refused now can retry without writing twice. The caller holds
-// role and leads.
-func (p *Partition) unconfirmed() bool {
-	if p.state.enoughInSync() != nil {
-		return true
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return len(p.state.isr.OutOfSync(p.env.nodeID, p.followers, p.logEnd, p.env.clockMs(), ConfirmWithin.Milliseconds()-1)) > 0
-}
-
 var errUnconfirmed = fmt.Errorf("%w: neither this broker nor its followers can confirm that it still leads", kerr.NotLeaderForPartition)
 
 func (e *environment) isAlone() bool { return e.alone != nil && e.alone() }
@@ -329,7 +318,8 @@ func (p *Partition) abandoned() bool {
 	}
 	p.role.RLock()
 	defer p.role.RUnlock()
-	return p.isLeader() && p.isIsolated() && p.unconfirmed()
+	l := p.leadership.Load()
+	return l != nil && p.isIsolated() && l.unconfirmed()
 }
 
 // AppendOptions goes with Append.
@@ -386,7 +376,7 @@ func (p *Partition) Check(records []byte, o AppendOptions) (Checked, error) {
 		return Checked{}, errStalled
 	}
 	p.role.RLock()
-	log, err := p.takes(&o)
+	_, log, err := p.takes(&o)
 	p.role.RUnlock()
 	if err != nil {
 		return Checked{}, err
@@ -411,7 +401,7 @@ func (p *Partition) appendChecked(c *Checked, beforeSync func()) (storage.Append
 	}
 	p.role.RLock()
 	defer p.role.RUnlock()
-	log, err := p.takes(&c.opts)
+	l, log, err := p.takes(&c.opts)
 	if err != nil {
 		return storage.AppendResult{}, err
 	}
@@ -429,7 +419,7 @@ func (p *Partition) appendChecked(c *Checked, beforeSync func()) (storage.Append
 		return res, nil
 	}
 	p.mu.Lock()
-	p.appended(res.LastOffset+1, int64(c.bytes))
+	l.appended(res.LastOffset+1, int64(c.bytes))
 	p.mu.Unlock()
 	return res, nil
 }
@@ -441,98 +431,38 @@ func (p *Partition) AppendSyncs(records []byte) bool {
 	return log != nil && log.AppendSyncs(records)
 }
 
-// takes returns the log if records may be appended to it now. The caller holds role.
-func (p *Partition) takes(o *AppendOptions) (*storage.Log, error) {
-	log, err := p.leads()
+// takes returns the leadership and the log if records may be appended to it now. The caller holds role.
+func (p *Partition) takes(o *AppendOptions) (*leadership, *storage.Log, error) {
+	l, err := p.leads()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	s := &p.state
+	s, log := &p.state, p.log.Load()
 	if s.link != nil {
-		if err := p.refusedByShadow(o.Origin); err != nil {
-			return nil, err
+		if err := l.refusedByShadow(o.Origin); err != nil {
+			return nil, nil, err
 		}
 	}
-	if err := p.refusedForFullFollower(o.Origin); err != nil {
-		return nil, p.withBucketTrouble(err)
+	if err := l.refusedForFullFollower(o.Origin); err != nil {
+		return nil, nil, p.withBucketTrouble(err)
 	}
 	switch {
 	case p.internal && o.Origin == storage.Client && !o.AllowInternal:
-		return nil, fmt.Errorf("%w: cannot append to internal topic %s", kerr.InvalidTopicException, p.topic)
+		return nil, nil, fmt.Errorf("%w: cannot append to internal topic %s", kerr.InvalidTopicException, p.topic)
 	case o.CheckLeaderEpoch && o.LeaderEpoch != s.leaderEpoch:
-		return nil, fmt.Errorf("%w: appended in epoch %d, now %d", kerr.NotLeaderForPartition, o.LeaderEpoch, s.leaderEpoch)
-	case (o.Acks != -1 || p.env.isAlone()) && o.Origin == storage.Client && p.isIsolated() && p.unconfirmed():
-		return nil, errUnconfirmed
+		return nil, nil, fmt.Errorf("%w: appended in epoch %d, now %d", kerr.NotLeaderForPartition, o.LeaderEpoch, s.leaderEpoch)
+	case (o.Acks != -1 || p.env.isAlone()) && o.Origin == storage.Client && p.isIsolated() && l.unconfirmed():
+		return nil, nil, errUnconfirmed
 	case o.Acks == -1:
-		return log, s.enoughInSync()
+		return l, log, s.enoughInSync()
 	}
-	return log, nil
+	return l, log, nil
 }
 
-// appended notes that the log was written up to end. Appends that ran side by side may report out
-// of order. The caller holds role, leads, and holds mu.
-func (p *Partition) appended(end, bytes int64) {
-	// Followers that were caught up get a full lag period from now on: on a partition that was idle
-	// their last fetch may be long ago.
-	for i := range p.followers {
-		if r := &p.followers[i]; r.LogEnd >= p.logEnd && r.LeaderEpoch == p.state.leaderEpoch {
-			r.CaughtUpMs = max(r.CaughtUpMs, p.env.clockMs())
-		}
-	}
-	p.logEnd = max(p.logEnd, end)
-	p.progress.append(p.logEnd, bytes)
-	p.advance()
-	p.dismissDegraded()
-}
-
-// advance recomputes the leader's high watermark and notifies the waiters whose bound moved since
-// the last call. The caller holds role, leads, and holds mu.
-func (p *Partition) advance() {
-	s := &p.state
-	progress := Progress{
-		Leader: p.env.nodeID, LogEnd: p.logEnd, Current: p.watermark.Load(),
-		ISR: s.isr, Followers: p.followers, MinISR: s.requiredISR(),
-		NowMs: p.nowForLag(), MaxLagMs: p.env.maxLagMs, Eligible: p.eligible,
-	}
-	p.moved(p.unlessHeld(Watermark(progress)))
-	if len(s.isr.Committed) > len(p.followers) || p.advanceDue {
-		return
-	}
-	for _, r := range p.followers {
-		if r.LogEnd < p.logEnd && !s.isr.InMaximal(r.ID) && progress.awaits(r) {
-			p.advanceDue = true
-			left := min(r.AwaitedUntil(progress.MaxLagMs)-progress.NowMs, joinWaitMs)
-			time.AfterFunc(time.Duration(left+1)*time.Millisecond, p.advanceAgain)
-			return
-		}
-	}
-}
-
-// advanceAgain ends the wait for a follower outside the ISR. Nothing else may happen by then: the
-// writers wait, and the other followers have everything.
-func (p *Partition) advanceAgain() {
-	p.role.RLock()
-	defer p.role.RUnlock()
-	_, err := p.leads()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.advanceDue = false; err == nil {
-		p.advance()
-	}
-}
-
-// nowForLag avoids reading the clock if no follower's lag is needed.
-func (p *Partition) nowForLag() int64 {
-	if len(p.followers) == 0 {
-		return 0
-	}
-	return p.env.clockMs()
-}
-
-// eligible says whether a replica could be in the ISR. The caller holds role.
-func (p *Partition) eligible(id int32) bool {
-	_, ok := p.env.brokerState(id)
-	return ok && (p.env.offline == nil || !p.env.offline(id, p.id, p.index)) && !p.dispensable(id, p.state.isr.Committed)
+// adoptLogEnd is called when the log may have changed by other means than an append. The caller holds role exclusively, and mu.
+func (p *Partition) adoptLogEnd() {
+	p.logEnd = p.log.Load().LogEndOffset()
+	p.progress.restart(p.logEnd)
 }
 
 // moved sets the high watermark and notifies the waiters for which something changed since the last
@@ -542,22 +472,14 @@ func (p *Partition) moved(mark int64) {
 	if mark != from {
 		p.watermark.Store(mark)
 		p.log.Load().SetHighWatermark(mark)
-		p.acks.reached(mark, p.ackError())
+		if l := p.leadership.Load(); l != nil {
+			l.acks.reached(mark, l.ackError())
+		}
 		for _, l := range p.listeners {
 			l.fn(mark)
 		}
 	}
 	p.push(from)
-}
-
-// ackError is the result of a produce with acks=all whose records are committed. If the ISR is too
-// small by then, they are less safe than the client asked for.
-func (p *Partition) ackError() error {
-	s := &p.state
-	if s.isr.UnderMin(s.requiredISR(), len(s.replicas)) {
-		return kerr.NotEnoughReplicasAfterAppend
-	}
-	return nil
 }
 
 // push makes ready all watches whose bound moved. from is the watermark of the last call. A watch
@@ -674,18 +596,14 @@ func (p *Partition) outcome(offset int64) (decided bool, err error) {
 	defer p.role.RUnlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.outcomeLocked(offset)
-}
-
-// outcomeLocked is outcome for a caller that holds role and mu.
-func (p *Partition) outcomeLocked(offset int64) (decided bool, err error) {
-	if _, err := p.leads(); err != nil {
+	l, err := p.leads()
+	if err != nil {
 		return true, err
 	}
 	if p.watermark.Load() < offset {
 		return false, nil
 	}
-	return true, p.ackError()
+	return true, l.ackError()
 }
 
 // await links a, or fires it at once if it has an outcome already.
@@ -694,10 +612,13 @@ func (p *Partition) await(a *ack) {
 	defer p.role.RUnlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if decided, err := p.outcomeLocked(a.offset); decided {
+	switch l, err := p.leads(); {
+	case err != nil:
 		a.fire(err)
-	} else {
-		p.acks.add(a)
+	case p.watermark.Load() < a.offset:
+		l.acks.add(a)
+	default:
+		a.fire(l.ackError())
 	}
 }
 
@@ -705,8 +626,8 @@ func (p *Partition) await(a *ack) {
 func (p *Partition) giveUp(a *ack, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if a.linked {
-		p.acks.remove(a)
+	if a.list != nil {
+		a.list.remove(a)
 		a.fire(err)
 	}
 }
@@ -754,7 +675,7 @@ func (p *Partition) Snapshot() Snapshot {
 	s := &p.state
 	snap := Snapshot{
 		Leader: s.leader, LeaderEpoch: s.leaderEpoch, PartitionEpoch: s.partitionEpoch, IsLeader: p.isLeader(),
-		Replicas: s.replicas, ISR: s.isr.Committed, MinISR: s.minISR, RequiredISR: s.requiredISR(),
+		Replicas: s.replicas, ISR: s.isr, MinISR: s.minISR, RequiredISR: s.requiredISR(),
 		LogStart: Unknown, LocalStart: Unknown, HighWatermark: Unknown, LastStable: Unknown, LogEnd: Unknown,
 	}
 	log, err := p.usable()

@@ -193,7 +193,7 @@ func TestDivergingFetchIsNoProgress(t *testing.T) {
 	if err != nil || res.Diverging == nil || *res.Diverging != (EpochEnd{1, 3}) {
 		t.Fatalf("%+v %v", res, err)
 	}
-	if p.followers[0].LogEnd != Unknown || p.highWatermark() != 0 {
+	if p.leadership.Load().followers[0].LogEnd != Unknown || p.highWatermark() != 0 {
 		t.Fatal("counted as progress")
 	}
 }
@@ -350,13 +350,13 @@ func TestFollowersAreForgottenWithTheEpoch(t *testing.T) {
 	if _, err := p.assign(assignment{leader: 1, leaderEpoch: 1, partitionEpoch: 2, replicas: []int32{1, 2, 3}, isr: []int32{1, 2}}); err != nil {
 		t.Fatal(err)
 	}
-	if p.followers[0].LogEnd != 1 || p.followers[1].LogEnd != Unknown {
-		t.Fatalf("%+v", p.followers)
+	if p.leadership.Load().followers[0].LogEnd != 1 || p.leadership.Load().followers[1].LogEnd != Unknown {
+		t.Fatalf("%+v", p.leadership.Load().followers)
 	}
 	// A new epoch: it may have truncated since.
 	mustAssign(t, p, 1, 2, 1, 2, 3)
-	if p.followers[0].LogEnd != Unknown {
-		t.Fatalf("%+v", p.followers)
+	if p.leadership.Load().followers[0].LogEnd != Unknown {
+		t.Fatalf("%+v", p.leadership.Load().followers)
 	}
 }
 

@@ -79,14 +79,15 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	if err != nil {
 		return nothingRead(), err
 	}
+	l := p.leadership.Load() // nil only for a consumer that reads from a follower
 	res := p.offsets(log, o.ReplicaID)
 	if o.LastFetchedEpoch != NoEpoch {
 		if res.Diverging, err = p.diverging(log, o); err != nil || res.Diverging != nil {
 			return res, err
 		}
 	}
-	if o.ReplicaID < 0 && o.Rack != "" && p.isLeader() {
-		if res.PreferredReplica = p.preferred(o); res.PreferredReplica >= 0 {
+	if o.ReplicaID < 0 && o.Rack != "" && l != nil {
+		if res.PreferredReplica = l.preferred(o); res.PreferredReplica >= 0 {
 			return res, nil
 		}
 	}
@@ -102,7 +103,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 		res.Slice, err = log.Read(o.Offset, o.MaxBytes, upTo, o.MinOneBatch)
 	}
 	if reading.end(); err != nil {
-		if o.ReplicaID < 0 && o.Offset > res.LogEndOffset && p.isLeader() && p.isIsolated() {
+		if o.ReplicaID < 0 && o.Offset > res.LogEndOffset && l != nil && p.isIsolated() {
 			// A new leader may have what this one lacks. A consumer that is told that its position
 			// does not exist would start over, one that is sent away finds the new leader.
 			err = kerr.NotLeaderForPartition
@@ -110,7 +111,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 		return res, err
 	}
 	if o.ReplicaID >= 0 {
-		if res.Late, err = p.progressed(o, res.LogEndOffset); err == nil && res.Slice.Len > 0 && (p.mustWait(o.ReplicaID) || p.moveMustWait(o.ReplicaID, &res)) {
+		if res.Late, err = l.progressed(o, res.LogEndOffset); err == nil && res.Slice.Len > 0 && (l.mustWait(o.ReplicaID) || l.moveMustWait(o.ReplicaID, &res)) {
 			res.Throttled = true
 			res.Slice.Release()
 			res.Slice = storage.Slice{}
@@ -129,14 +130,14 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 
 // mustWait reports whether a follower gets nothing now, because its partition is throttled and it
 // is not in sync. A follower that is proposed for the in-sync set counts as in sync, since the high
-// watermark already waits for it. The caller holds role and leads.
-func (p *Partition) mustWait(follower int32) bool {
-	if !p.throttledAsLeader.Load() || !p.env.leaderThrottle.exceeded() {
+// watermark already waits for it. The caller holds role.
+func (l *leadership) mustWait(follower int32) bool {
+	if !l.throttledAsLeader.Load() || !l.env.leaderThrottle.exceeded() {
 		return false
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return !p.state.isr.InMaximal(follower)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.countedISR().InMaximal(follower)
 }
 
 // readable returns the log if the reader's epoch fits and this replica may serve it. The caller
@@ -149,7 +150,7 @@ func (p *Partition) readable(epoch int32, allowFollower bool) (*storage.Log, err
 	if err := CheckEpoch(epoch, p.state.leaderEpoch); err != nil {
 		return nil, err
 	}
-	if !p.isLeader() && !allowFollower {
+	if p.leadership.Load() == nil && !allowFollower {
 		return nil, kerr.NotLeaderForPartition
 	}
 	return log, nil
@@ -213,23 +214,23 @@ func (p *Partition) diverging(log *storage.Log, o ReadOptions) (*EpochEnd, error
 // preferred returns the replica that a consumer should read from, or -1 for this one (KIP-392).
 // With RackAwareReplicaSelector that is a replica in the consumer's rack, unless the leader is
 // there. Among several, the longest log wins. Only in-sync replicas are chosen, because the
-// consumer would be sent to a lagging one again and again. The caller holds role and leads.
-func (p *Partition) preferred(o ReadOptions) int32 {
-	rackOf := p.env.rackOf
+// consumer would be sent to a lagging one again and again. The caller holds role.
+func (l *leadership) preferred(o ReadOptions) int32 {
+	rackOf := l.env.rackOf
 	if rackOf == nil {
 		return -1
 	}
-	if rack, _ := rackOf(p.env.nodeID); rack == o.Rack {
+	if rack, _ := rackOf(l.env.nodeID); rack == o.Rack {
 		return -1
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	var best *Replica
-	for i := range p.followers {
-		r := &p.followers[i]
+	for i := range l.followers {
+		r := &l.followers[i]
 		rack, up := rackOf(r.ID)
-		if !up || rack != o.Rack || !slices.Contains(p.state.isr.Committed, r.ID) || r.LogEnd < o.Offset || r.LogStart > o.Offset ||
-			p.degradation(r.ID) != metadata.Healthy {
+		if !up || rack != o.Rack || !slices.Contains(l.state.isr, r.ID) || r.LogEnd < o.Offset || r.LogStart > o.Offset ||
+			l.degradation(r.ID) != metadata.Healthy {
 			continue
 		}
 		if best == nil || r.LogEnd > best.LogEnd || r.LogEnd == best.LogEnd && r.CaughtUpMs > best.CaughtUpMs {
@@ -242,16 +243,16 @@ func (p *Partition) preferred(o ReadOptions) int32 {
 	return best.ID
 }
 
-// progressed notes a follower's fetch, unless it is late. The caller holds role and leads.
+// progressed notes a follower's fetch, unless it is late. The caller holds role.
 //
 // A follower that gives up a request begins a new session with the next. Until its wait is over the
 // old request is read again whenever something is appended, with the position that the follower had
 // when it asked. If that counted, the follower would stay at that position for good, because its
 // new session does not repeat a position that it has sent.
-func (p *Partition) progressed(o ReadOptions, logEnd int64) (late bool, err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	i := slices.IndexFunc(p.followers, func(r Replica) bool { return r.ID == o.ReplicaID })
+func (l *leadership) progressed(o ReadOptions, logEnd int64) (late bool, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	i := slices.IndexFunc(l.followers, func(r Replica) bool { return r.ID == o.ReplicaID })
 	if i < 0 {
 		// The follower's metadata or ours is older than the assignment. If its leader epoch is
 		// right, ours is older, and the follower should retry.
@@ -260,7 +261,7 @@ func (p *Partition) progressed(o ReadOptions, logEnd int64) (late bool, err erro
 		}
 		return false, kerr.NotLeaderForPartition
 	}
-	r := &p.followers[i]
+	r := &l.followers[i]
 	if o.BrokerEpoch != Unknown && o.BrokerEpoch < r.BrokerEpoch {
 		// This is a delayed request from a process that has been replaced.
 		return false, kerr.NotLeaderForPartition
@@ -270,19 +271,19 @@ func (p *Partition) progressed(o ReadOptions, logEnd int64) (late bool, err erro
 	}
 	back := o.Offset < r.LogEnd
 	before := *r
-	*r = r.Fetched(o.Offset, o.LogStart, logEnd, p.state.leaderEpoch, o.BrokerEpoch, p.env.clockMs())
+	*r = r.Fetched(o.Offset, o.LogStart, logEnd, l.state.leaderEpoch, o.BrokerEpoch, l.env.clockMs())
 	r.Turn, r.KeptUpMs = o.Turn, 0
-	p.noteLag(r.ID, o.Offset, r.LastFetchMs)
-	if !slices.Contains(p.state.isr.Committed, r.ID) {
-		r.KeptUpMs = r.keptUpSince(before, p.env.maxLagMs)
+	l.noteLag(r.ID, o.Offset, r.LastFetchMs)
+	if !slices.Contains(l.state.isr, r.ID) {
+		r.KeptUpMs = r.keptUpSince(before, l.env.maxLagMs)
 	}
-	p.advance()
-	p.lowMoved()
-	p.inviteFollowers()
+	l.advance()
+	l.lowMoved()
+	l.inviteFollowers()
 	if back {
 		// The follower truncated its log, or gave up the request before it arrived. Its session
 		// knows which.
-		p.wakeAll()
+		l.wakeAll()
 	}
 	return false, nil
 }
@@ -347,7 +348,7 @@ func (p *Partition) ListOffset(ts int64, o ListOptions) (ListedOffset, error) {
 	}
 	at := p.offsets(log, o.ReplicaID)
 	var lagging error
-	if o.ReplicaID < 0 && p.isLeader() && (at.HighWatermark < p.state.epochStart || p.isIsolated()) {
+	if l := p.leadership.Load(); o.ReplicaID < 0 && l != nil && (at.HighWatermark < l.epochStart || p.isIsolated()) {
 		lagging = kerr.OffsetNotAvailable
 	}
 	upTo := at.end(BoundOf(o.ReplicaID, o.Isolation))
@@ -399,7 +400,7 @@ func (p *Partition) EpochEnd(currentLeaderEpoch, epoch int32) (EpochEnd, error) 
 func (p *Partition) ActiveProducers() ([]storage.ProducerState, error) {
 	p.role.RLock()
 	defer p.role.RUnlock()
-	log, err := p.leads()
+	log, err := p.ledLog()
 	if err != nil {
 		return nil, err
 	}

@@ -52,10 +52,10 @@ func (p *Partition) cleanableBelow(highWatermark, logStart int64) int64 {
 
 // noteLag is called with each fetch of a follower. What it notes outlasts the leadership: the follower also goes on as before
 // if the same process leads in a new epoch. The caller holds mu.
-func (p *Partition) noteLag(replica int32, offset, nowMs int64) {
-	p.lagging = slices.DeleteFunc(p.lagging, func(f laggingFetch) bool { return f.replica == replica })
-	if offset < p.cleanableBelow(p.watermark.Load(), p.log.Load().LogStartOffset()) {
-		p.lagging = append(p.lagging, laggingFetch{replica, offset, nowMs})
+func (l *leadership) noteLag(replica int32, offset, nowMs int64) {
+	l.lagging = slices.DeleteFunc(l.lagging, func(f laggingFetch) bool { return f.replica == replica })
+	if offset < l.cleanableBelow(l.watermark.Load(), l.log.Load().LogStartOffset()) {
+		l.lagging = append(l.lagging, laggingFetch{replica, offset, nowMs})
 	}
 }
 
@@ -73,6 +73,15 @@ func (p *Partition) firstNeededRemoval() int64 {
 	return first
 }
 
+// catchUp is what a replica knows of the tombstones and markers that its log may have missed. That is a fact about the log, which
+// no change of role undoes, and the leader of a shadow needs it too.
+type catchUp struct {
+	// unbroken is not nil while this replica catches up and can have missed no tombstone or marker.
+	unbroken atomic.Pointer[unbrokenCopy]
+	// wasOld says that the log was older than delete.retention.ms at some time during the present catching up.
+	wasOld atomic.Bool
+}
+
 // unbrokenCopy is a follower's catching up from one process of one leader. It began with a log that had missed nothing, and
 // that leader has kept all tombstones and markers for it since.
 type unbrokenCopy struct {
@@ -84,13 +93,13 @@ type unbrokenCopy struct {
 
 // copyGoesOn notes that the leader has answered, and reports whether the replica is in an unbroken copy.
 func (p *Partition) copyGoesOn() bool {
-	c := p.unbroken.Load()
+	c := p.catchUp.unbroken.Load()
 	if c == nil {
 		return false
 	}
 	now := p.env.clockMs()
 	if now-c.heardMs.Swap(now) > p.env.maxCopyPause().Milliseconds() {
-		p.unbroken.Store(nil)
+		p.catchUp.unbroken.Store(nil)
 		return false
 	}
 	return true
@@ -104,25 +113,25 @@ var errMissesRemoval = errors.New("the log may have missed a tombstone or a tran
 func (p *Partition) missesRemoval(log *storage.Log, f *Fetched) bool {
 	end, cleanable := log.LogEndOffset(), p.cleanableBelow(f.HighWatermark, f.LogStart)
 	if end >= cleanable {
-		p.unbroken.Store(nil) // the leader keeps nothing for a follower that has caught up
-		p.wasOld.Store(false)
+		p.catchUp.unbroken.Store(nil) // the leader keeps nothing for a follower that has caught up
+		p.catchUp.wasOld.Store(false)
 		return false
 	}
 	leader := p.state.leader
 	brokerEpoch, _ := p.env.brokerState(leader)
-	if c := p.unbroken.Load(); c != nil && c.leader == leader && c.brokerEpoch == brokerEpoch &&
+	if c := p.catchUp.unbroken.Load(); c != nil && c.leader == leader && c.brokerEpoch == brokerEpoch &&
 		(p.state.link == nil || p.isLeader() || c.leaderEpoch == p.state.leaderEpoch) && p.copyGoesOn() { // a shadow's leader starts over in a new epoch
 		return false
 	}
 	// The records that an old log has copied since do not make it young: their timestamps may lie in the future.
-	old := p.wasOld.Load() && log.LogStartOffset() < end || log.OlderThanDeleteRetention(p.env.now())
-	if p.wasOld.Store(old); !old {
+	old := p.catchUp.wasOld.Load() && log.LogStartOffset() < end || log.OlderThanDeleteRetention(p.env.now())
+	if p.catchUp.wasOld.Store(old); !old {
 		c := &unbrokenCopy{leader: leader, brokerEpoch: brokerEpoch, leaderEpoch: p.state.leaderEpoch}
 		c.heardMs.Store(p.env.clockMs())
-		p.unbroken.Store(c)
+		p.catchUp.unbroken.Store(c)
 		return false
 	}
-	p.unbroken.Store(nil)
+	p.catchUp.unbroken.Store(nil)
 	gap, found := storage.FirstGap(f.Records, end)
 	return found && gap < cleanable
 }
@@ -135,8 +144,8 @@ func (p *Partition) startOver(epoch int32, asked int64) error {
 	if err != nil || log.LogEndOffset() != asked {
 		return err
 	}
-	if p.isLeader() {
-		return p.copyAgain(log)
+	if l := p.leadership.Load(); l != nil {
+		return l.copyAgain(log)
 	}
 	return p.cut(log, func() error { return log.SetAsideAndStartAt(0) })
 }

@@ -2,7 +2,6 @@ package replication
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -53,17 +52,16 @@ func (p *Partition) assign(a assignment) (changed bool, err error) {
 	if s.gone != nil || a.partitionEpoch < s.partitionEpoch {
 		return false, nil
 	}
-	p.followReassignment(a)
+	p.flushIfReplicasLeave(a)
 	wasLeader, oldEpoch := p.isLeader(), s.leaderEpoch
-	if a.partitionEpoch > s.partitionEpoch {
-		// Whatever was proposed was made or cannot be made any more.
-		p.pending, s.isr.Proposed = nil, nil
+	if l := p.leadership.Load(); l != nil && a.partitionEpoch > s.partitionEpoch {
+		l.pending = nil // whatever was proposed was made or cannot be made any more
 	}
 	if wasLeader && a.leader == s.leader {
-		p.env.isrChanges.count(len(s.isr.Committed), len(a.isr))
+		p.env.isrChanges.count(len(s.isr), len(a.isr))
 	}
 	s.leader, s.leaderEpoch, s.partitionEpoch = a.leader, a.leaderEpoch, a.partitionEpoch
-	s.replicas, s.isr.Committed, s.recovering, s.moving = a.replicas, a.isr, a.recovering, a.moving
+	s.replicas, s.isr, s.recovering, s.moving = a.replicas, a.isr, a.recovering, a.moving
 	s.givingBack = a.givingBack
 	wasOfSource, newLink := s.ofSource(), s.link != a.link
 	s.link = a.link
@@ -73,41 +71,21 @@ func (p *Partition) assign(a assignment) (changed bool, err error) {
 	if s.offline != nil {
 		return changed, nil
 	}
-	begins := p.isLeader() && (changed || switched)
-	if begins && (!wasLeader || !s.ofSource()) { // the copier handles what the source of a mirror topic has cut
-		if err := p.continueTier(); err != nil {
-			s.offline = err
-			p.fail(kerr.KafkaStorageError)
-			return changed, err
-		}
-	}
-	if begins {
-		s.epochStart = p.log.Load().LogEndOffset()
-	}
-	if begins && !s.ofSource() {
-		if err := p.log.Load().AssignEpoch(s.leaderEpoch, s.epochStart); err != nil {
-			s.offline = err
-			p.fail(kerr.KafkaStorageError)
+	if p.isLeader() && (changed || switched) {
+		if err := p.beginEpoch(wasLeader); err != nil {
+			p.goOffline(err)
 			return changed, err
 		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.leadShadow(switched)
+	if switched {
+		p.announceSwitch()
+	}
 	if p.isLeader() {
-		p.lead(changed)
+		p.lead(newEpoch, switched)
 	} else {
-		if wasLeader {
-			p.resigned = p.env.now()
-			p.sentAway.Store(false)
-		}
-		if s.leader < 0 {
-			p.SendAway() // as who comes now is
-		}
-		p.followers, p.tier.wantedStart = nil, 0
-		p.tier.cutTo.Store(nil)
-		p.acks.failAll(kerr.NotLeaderForPartition)
-		p.failLows(kerr.NotLeaderForPartition)
+		p.follow(a, newEpoch)
 	}
 	if newEpoch || changed {
 		p.wakeAll() // readers that name the old epoch must hear of the new one
@@ -116,6 +94,30 @@ func (p *Partition) assign(a assignment) (changed bool, err error) {
 		p.tellRole()
 	}
 	return changed, nil
+}
+
+// beginEpoch prepares the log of a new leader, or of a shadow's leader at the switch. The caller holds role exclusively.
+func (p *Partition) beginEpoch(wasLeader bool) error {
+	s, log := &p.state, p.log.Load()
+	if !wasLeader || !s.ofSource() { // the copier handles what the source of a mirror topic has cut
+		if err := p.continueTier(); err != nil {
+			return err
+		}
+	}
+	if s.ofSource() {
+		return nil
+	}
+	return log.AssignEpoch(s.leaderEpoch, log.LogEndOffset())
+}
+
+// goOffline ends the role of a replica whose log could not be prepared. The caller holds role exclusively.
+func (p *Partition) goOffline(why error) {
+	p.state.offline = why
+	p.fail(kerr.KafkaStorageError)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.leadership.Store(nil)
+	p.following.Store(nil)
 }
 
 // Leader is who leads and in which epoch, as far as this replica knows: it hears of
@@ -145,26 +147,6 @@ func (p *Partition) movesTo(leader, epoch int32) {
 // they have not heard of it.
 const staleFor = time.Second
 
-// Successor is the broker that has led since this broker resigned, if the resignation was less
-// than within ago and no producer has been redirected since (SendAway).
-func (p *Partition) Successor(within time.Duration) (leader int32, ok bool) {
-	if p.Stalled() {
-		return -1, false
-	}
-	p.role.RLock()
-	defer p.role.RUnlock()
-	s := &p.state
-	if s.gone != nil || s.leader < 0 || p.isLeader() || p.resigned.IsZero() || p.sentAway.Load() || p.env.now().Sub(p.resigned) >= within {
-		return -1, false
-	}
-	return s.leader, true
-}
-
-// SendAway ends what Successor says until this broker resigns again. It is for who
-// sends a producer away: what that one sent after this must not come to the new leader
-// before what it has to send again.
-func (p *Partition) SendAway() { p.sentAway.Store(true) }
-
 // AwaitLeadership waits until this broker leads, at most until ctx ends, and reports
 // whether it does. It is for what only a leader takes: a client that was told of
 // a new leader by another broker may come here before this one heard of it itself,
@@ -176,7 +158,8 @@ func (p *Partition) AwaitLeadership(ctx context.Context) bool {
 		return false
 	}
 	p.awaitRole(ctx, func() bool {
-		return p.isLeader() || !p.resigned.IsZero() && p.env.now().Sub(p.resigned) < staleFor
+		r := p.lastResignation()
+		return p.isLeader() || r != nil && p.env.now().Sub(r.at) < staleFor
 	})
 	p.role.RLock()
 	defer p.role.RUnlock()
@@ -237,44 +220,18 @@ func (p *Partition) tellRole() {
 	}
 }
 
-// lead sets up what a leader knows of its followers and moves the watermark as
-// far as the new assignment allows. The caller holds role exclusively, and mu.
-func (p *Partition) lead(newLeadership bool) {
-	s := &p.state
-	if newLeadership {
-		p.logEnd = p.log.Load().LogEndOffset()
-		p.progress.restart(p.logEnd)
-		p.handover.reset()
-		p.missHold()
-	}
-	known := p.followers
-	p.followers = nil
-	for _, id := range s.replicas {
-		if id == p.env.nodeID {
-			continue
-		}
-		i := slices.IndexFunc(known, func(r Replica) bool { return r.ID == id })
-		if i >= 0 && !newLeadership {
-			p.followers = append(p.followers, known[i])
-			continue
-		}
-		p.followers = append(p.followers, NewReplica(id, slices.Contains(s.isr.Committed, id), p.env.clockMs()))
-	}
-	p.advance()
-	p.inviteFollowers()
-}
-
 // setMinISR takes over min.insync.replicas, which may free the watermark.
 func (p *Partition) setMinISR(minISR int32) {
 	p.role.Lock()
 	defer p.role.Unlock()
 	p.state.minISR = minISR
-	if _, err := p.leads(); err != nil {
+	l, err := p.leads()
+	if err != nil {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.advance()
+	l.advance()
 }
 
 // raiseMinISR takes over a larger min.insync.replicas, which frees nothing.
@@ -309,14 +266,15 @@ func (p *Partition) retire(why error) (led bool) {
 func (p *Partition) reconsider() {
 	p.role.RLock()
 	defer p.role.RUnlock()
-	if _, err := p.leads(); err != nil || len(p.state.replicas) == 1 {
+	l, err := p.leads()
+	if err != nil || len(p.state.replicas) == 1 {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.advance()
-	p.lowMoved()
-	p.inviteFollowers()
+	l.advance()
+	l.lowMoved()
+	l.inviteFollowers()
 }
 
 // followsWhom is the leader that the replica copies from; not ok if it has none
@@ -350,8 +308,9 @@ func (p *Partition) lost() bool {
 func (p *Partition) fail(why error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.acks.failAll(why)
-	p.failLows(why)
+	if l := p.leadership.Load(); l != nil {
+		l.failWaiters(why)
+	}
 	p.wakeAll()
 	p.tellRole()
 }

@@ -25,7 +25,7 @@ var ErrShadow = errors.New("it takes records after the switch")
 var errAwaitsEpoch = errors.New("the partition waits for a new leader epoch")
 
 // copying is what the leader of a shadow knows of the source. It is under Partition.mu, and begins
-// anew with each leadership.
+// anew with each tenure.
 type copying struct {
 	// sourceStart and sourceEnd are the source's log start and high watermark as it told them last.
 	sourceStart, sourceEnd int64
@@ -67,22 +67,27 @@ func linkOf(img *metadata.Image, id storage.TopicID, index int32) *metadata.Link
 // ofSource says whether the log has nothing but the source's records, and may get nothing else.
 func (s *state) ofSource() bool { return s.link != nil && s.link.State != metadata.LinkSettling }
 
-// leadShadow is the part of assign for shadows. The caller holds role exclusively, and mu.
-func (p *Partition) leadShadow(switched bool) {
-	switch {
-	case !p.isLeader() || p.state.link == nil:
-		p.copying = nil
-	case p.copying == nil:
-		p.copying = &copying{sourceEnd: Unknown, firstEnd: Unknown, written: Unknown, cutAt: Unknown, caughtUp: p.env.elapsed()}
+// followLink is the part of lead for shadows. The caller holds role exclusively, and mu.
+func (l *leadership) followLink() {
+	link := l.state.link
+	if link == nil {
+		l.copying = nil
+		return
 	}
-	if c := p.copying; c != nil && c.acknowledgements != p.state.link.Acknowledgements {
-		c.acknowledgements, c.cutBack, c.missed, c.recopies = p.state.link.Acknowledgements, 0, 0, 0
+	if l.copying == nil {
+		l.copying = &copying{sourceEnd: Unknown, firstEnd: Unknown, written: Unknown, cutAt: Unknown, caughtUp: l.env.elapsed()}
 	}
-	if switched {
-		p.wakeAll() // a consumer that waits beyond the end has to hear that nothing more comes from the source
-		for _, l := range p.listeners {
-			l.fn(p.watermark.Load())
-		}
+	if c := l.copying; c.acknowledgements != link.Acknowledgements {
+		c.acknowledgements, c.cutBack, c.missed, c.recopies = link.Acknowledgements, 0, 0, 0
+	}
+}
+
+// announceSwitch tells readers and listeners that nothing more comes from the source. A consumer may be waiting beyond the log
+// end. The caller holds mu.
+func (p *Partition) announceSwitch() {
+	p.wakeAll()
+	for _, l := range p.listeners {
+		l.fn(p.watermark.Load())
 	}
 }
 
@@ -104,9 +109,9 @@ func (p *Partition) AwaitSwitch(ctx context.Context) bool {
 }
 
 // refusedByShadow is the error for an append. Coordinators write markers before clients may write. The caller holds role.
-func (p *Partition) refusedByShadow(origin storage.Origin) error {
-	if s := &p.state; s.ofSource() || origin == storage.Client {
-		return fmt.Errorf("%w: %s follows the link %s: %w", kerr.NotEnoughReplicas, p.topic, s.link.Name, ErrShadow)
+func (l *leadership) refusedByShadow(origin storage.Origin) error {
+	if s := &l.state; s.ofSource() || origin == storage.Client {
+		return fmt.Errorf("%w: %s follows the link %s: %w", kerr.NotEnoughReplicas, l.topic, s.link.Name, ErrShadow)
 	}
 	return nil
 }
@@ -120,38 +125,38 @@ func (p *Partition) copiesIn() (epoch int32, ok bool) {
 }
 
 // takeFromSource is take for the leader of a shadow. The caller holds role.
-func (p *Partition) takeFromSource(log *storage.Log, f *Fetched, realigned bool) error {
+func (l *leadership) takeFromSource(log *storage.Log, f *Fetched, realigned bool) error {
 	highest, lastData := glanceAt(f.Records)
-	if err := p.staysAbove(highest); err != nil {
+	if err := l.staysAbove(highest); err != nil {
 		return err
 	}
 	if _, _, err := protocol.NextBatch(f.Records); !protocol.IsBatchShort(err) && len(f.Records) > 0 {
-		if !realigned && log.LatestEpoch() == NoEpoch && !p.followersAreEmpty() { // realign has waited already
+		if !realigned && log.LatestEpoch() == NoEpoch && !l.followersAreEmpty() { // realign has waited already
 			return errAwaitsFollowers
 		}
-		res, err := log.AppendAsFollower(f.Records, p.state.leaderEpoch)
+		res, err := log.AppendAsFollower(f.Records, l.state.leaderEpoch)
 		if err != nil {
 			return err
 		}
-		p.env.source.throttle.record(len(f.Records))
-		p.mu.Lock()
-		p.appended(res.LastOffset+1, int64(len(f.Records)))
-		p.mu.Unlock()
+		l.env.source.throttle.record(len(f.Records))
+		l.mu.Lock()
+		l.appended(res.LastOffset+1, int64(len(f.Records)))
+		l.mu.Unlock()
 	}
-	p.mu.Lock()
-	c := p.copying
+	l.mu.Lock()
+	c := l.copying
 	c.sourceStart, c.sourceEnd = f.LogStart, f.HighWatermark
 	if c.firstEnd == Unknown {
-		c.firstEnd, c.watchedFrom = c.sourceEnd, p.env.elapsed()
+		c.firstEnd, c.watchedFrom = c.sourceEnd, l.env.elapsed()
 	}
 	if lastData != nil && lastData.LastOffset() >= c.firstEnd {
-		c.written, c.writer = p.env.elapsed(), lastData.ProducerID()
+		c.written, c.writer = l.env.elapsed(), lastData.ProducerID()
 	}
-	if p.logEnd >= c.sourceEnd {
-		c.caughtUp, c.wasWhole = p.env.elapsed(), true
+	if l.logEnd >= c.sourceEnd {
+		c.caughtUp, c.wasWhole = l.env.elapsed(), true
 	}
-	p.mu.Unlock()
-	return p.followSourceStart(log)
+	l.mu.Unlock()
+	return l.followSourceStart(log)
 }
 
 // glanceAt returns the highest leader epoch of some batches, and the last one that is no marker.
@@ -166,33 +171,33 @@ func glanceAt(records []byte) (highest int32, lastData protocol.Batch) {
 }
 
 // staysAbove fails while our leader epoch has to be raised before a batch of that epoch is appended. The caller holds role.
-func (p *Partition) staysAbove(highest int32) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	s, c := &p.state, p.copying
+func (l *leadership) staysAbove(highest int32) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s, c := &l.state, l.copying
 	if metadata.EpochIsClose(s.leaderEpoch, highest) {
 		c.wantsEpoch = max(c.wantsEpoch, s.link.EpochAbove(highest))
 	} else if c.wantsEpoch <= s.leaderEpoch {
 		return nil
 	}
-	p.env.source.tell()
+	l.env.source.tell()
 	return errAwaitsEpoch
 }
 
-// followSourceStart deletes what the source has deleted, as far as it is committed here. The caller holds role and leads.
-func (p *Partition) followSourceStart(log *storage.Log) error {
-	p.mu.Lock()
-	start := min(p.copying.sourceStart, p.watermark.Load())
-	p.mu.Unlock()
-	if start <= p.tierStart(log) {
+// followSourceStart deletes what the source has deleted, as far as it is committed here. The caller holds role.
+func (l *leadership) followSourceStart(log *storage.Log) error {
+	l.mu.Lock()
+	start := min(l.copying.sourceStart, l.watermark.Load())
+	l.mu.Unlock()
+	if start <= l.tierStart(log) {
 		return nil
 	}
-	if err := p.raiseStart(log, start); err != nil || p.startsInKey(log) {
+	if err := l.raiseStart(log, start); err != nil || l.startsInKey(log) {
 		return err
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for n := p.watches; n != nil; n = n.next {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for n := l.watches; n != nil; n = n.next {
 		n.w.push(n, 0, false) // the next response carries the new log start
 	}
 	return nil
@@ -201,23 +206,23 @@ func (p *Partition) followSourceStart(log *storage.Log) error {
 // cutAsLeader is the rest of cut for the leader of a shadow, whose log began at start and ended at end.
 // Its followers have to say again where their logs end. Consumers look for a truncation only in a new
 // leader epoch, so no records come before that. The caller holds role exclusively, and mu.
-func (p *Partition) cutAsLeader(start, end int64) {
-	s, c := &p.state, p.copying
-	s.epochStart = min(s.epochStart, p.logEnd)
-	p.noteCut(p.logEnd)
-	for i, r := range p.followers {
-		p.followers[i] = NewReplica(r.ID, s.isr.InMaximal(r.ID), p.env.clockMs())
+func (l *leadership) cutAsLeader(start, end int64) {
+	s, c := &l.state, l.copying
+	l.epochStart = min(l.epochStart, l.logEnd)
+	l.noteCut(l.logEnd)
+	for i, r := range l.followers {
+		l.followers[i] = NewReplica(r.ID, l.countedISR().InMaximal(r.ID), l.env.clockMs())
 	}
-	switch lost := end - max(p.logEnd, start); {
+	switch lost := end - max(l.logEnd, start); {
 	case c.startsOver:
 	case lost > 0:
-		c.cutAt, c.wantsEpoch = p.logEnd, max(c.wantsEpoch, s.leaderEpoch+1)
+		c.cutAt, c.wantsEpoch = l.logEnd, max(c.wantsEpoch, s.leaderEpoch+1)
 		c.cutBack += lost
-		p.env.source.cutBack.Add(lost)
-		p.env.source.tell()
-	case end > 0 && p.logEnd > end:
-		c.missed += p.logEnd - end
-		p.env.source.missed.Add(p.logEnd - end)
+		l.env.source.cutBack.Add(lost)
+		l.env.source.tell()
+	case end > 0 && l.logEnd > end:
+		c.missed += l.logEnd - end
+		l.env.source.missed.Add(l.logEnd - end)
 	}
 }
 
@@ -234,7 +239,7 @@ func (p *Partition) epochEnd(log *storage.Log, epoch int32) (end EpochEnd) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.copying != nil && p.copying.cutAt == logEnd && latest != NoEpoch {
+	if l := p.leadership.Load(); l != nil && l.copying != nil && l.copying.cutAt == logEnd && latest != NoEpoch {
 		return EpochEnd{latest, logEnd}
 	}
 	return EpochEnd{epoch, notEnded}

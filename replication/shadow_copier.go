@@ -165,23 +165,23 @@ func (c *Copier) Shadows() []Shadow {
 func (p *Partition) shadow(heard time.Time, trouble error) (_ Shadow, ok bool) {
 	p.role.RLock()
 	defer p.role.RUnlock()
-	log, err := p.leads()
-	s := &p.state
-	if err != nil || s.link == nil || p.followSourceStart(log) != nil {
+	l, err := p.leads()
+	s, log := &p.state, p.log.Load()
+	if err != nil || s.link == nil || l.followSourceStart(log) != nil {
 		return Shadow{}, false
 	}
 	start, stable := log.LogStartOffset(), log.LastStableOffset()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	c := p.copying
-	lacks := func(r Replica) bool { return s.isr.InMaximal(r.ID) && r.LogEnd != p.logEnd }
+	c := l.copying
+	lacks := func(r Replica) bool { return l.countedISR().InMaximal(r.ID) && r.LogEnd != p.logEnd }
 	now := p.env.elapsed()
 	if !heard.IsZero() && c.sourceEnd != Unknown && p.logEnd >= c.sourceEnd {
 		c.caughtUp = max(c.caughtUp, now-time.Since(heard)) // a session is silent about a partition without news
 	}
 	shadow := Shadow{
 		PartitionID: PartitionID{Topic: p.id, Partition: p.index}, LeaderEpoch: s.leaderEpoch, Start: start, End: p.logEnd, Stable: stable,
-		Replicated: s.enoughInSync() == nil && p.watermark.Load() == p.logEnd && !slices.ContainsFunc(p.followers, lacks),
+		Replicated: s.enoughInSync() == nil && p.watermark.Load() == p.logEnd && !slices.ContainsFunc(l.followers, lacks),
 		SourceEnd:  c.sourceEnd, SinceCaughtUp: now - c.caughtUp, SinceWritten: Unknown, Writer: c.writer,
 		WantsEpoch: c.wantsEpoch, CutBack: c.cutBack, Missed: c.missed, Recopies: c.recopies,
 	}
@@ -204,17 +204,18 @@ func (p *Partition) shadow(heard time.Time, trouble error) (_ Shadow, ok bool) {
 func (p *Partition) SkipGap(from, to int64, epoch int32) error {
 	p.role.Lock() // so that no fetcher appends meanwhile
 	defer p.role.Unlock()
-	log, err := p.leads()
+	l, err := p.leads()
+	log := p.log.Load()
 	if err != nil || !p.state.link.Copies() || log.LogEndOffset() != from || !log.Config().Compact {
 		return err
 	}
 	empty := protocol.Batch(protocol.AppendBatch(nil, protocol.BatchParams{LeaderEpoch: epoch, BaseTimestamp: -1}, nil))
 	empty.SetBaseOffset(to - 1)
-	f := &Fetched{Records: empty, HighWatermark: to, LogStart: p.copying.sourceStart}
-	if p.missesRemoval(log, f) || p.laggedPastRemoval(log, f) {
-		return p.copyAgain(log)
+	f := &Fetched{Records: empty, HighWatermark: to, LogStart: l.copying.sourceStart}
+	if p.missesRemoval(log, f) || l.laggedPastRemoval(log, f) {
+		return l.copyAgain(log)
 	}
-	return p.takeFromSource(log, f, false)
+	return l.takeFromSource(log, f, false)
 }
 
 // lastHeard says when the source last answered a session with the partition in it, and why the partition

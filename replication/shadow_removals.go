@@ -14,11 +14,11 @@ import (
 var errAwaitsFollowers = errors.New("the partition waits for its followers to report an empty log")
 
 // laggedPastRemoval reports whether a shadow that was complete has lagged for delete.retention.ms, and now meets a gap.
-// A first copy does not count, because a second one would take as long. The caller holds role and leads.
-func (p *Partition) laggedPastRemoval(log *storage.Log, f *Fetched) bool {
-	p.mu.Lock()
-	wasWhole, lag := p.copying.wasWhole, p.env.elapsed()-p.copying.caughtUp
-	p.mu.Unlock()
+// A first copy does not count, because a second one would take as long. The caller holds role.
+func (l *leadership) laggedPastRemoval(log *storage.Log, f *Fetched) bool {
+	l.mu.Lock()
+	wasWhole, lag := l.copying.wasWhole, l.env.elapsed()-l.copying.caughtUp
+	l.mu.Unlock()
 	if !wasWhole || log.LatestEpoch() == NoEpoch || lag.Milliseconds() < log.Config().DeleteRetentionMs {
 		return false
 	}
@@ -28,25 +28,25 @@ func (p *Partition) laggedPastRemoval(log *storage.Log, f *Fetched) bool {
 
 // copyAgain sets the log of a shadow's leader aside. The source has lost nothing, so no record counts as truncated. The new leader
 // epoch makes coordinators replay the log again. The caller holds role exclusively.
-func (p *Partition) copyAgain(log *storage.Log) error {
-	p.mu.Lock()
-	c := p.copying
+func (l *leadership) copyAgain(log *storage.Log) error {
+	l.mu.Lock()
+	c := l.copying
 	c.startsOver = true
-	p.mu.Unlock()
-	err := p.cut(log, func() error { return log.SetAsideAndStartAt(0) })
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	l.mu.Unlock()
+	err := l.cut(log, func() error { return log.SetAsideAndStartAt(0) })
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if c.startsOver = false; err == nil {
-		c.wasWhole, c.recopies, c.wantsEpoch = false, c.recopies+1, max(c.wantsEpoch, p.state.leaderEpoch+1)
-		p.env.source.tell()
+		c.wasWhole, c.recopies, c.wantsEpoch = false, c.recopies+1, max(c.wantsEpoch, l.state.leaderEpoch+1)
+		l.env.source.tell()
 	}
 	return err
 }
 
 // followersAreEmpty reports whether all in-sync followers have fetched from the end of the leader's empty log. Any leader
-// of an empty shadow waits for that, since its predecessor may have started over. The caller holds role and leads.
-func (p *Partition) followersAreEmpty() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return !slices.ContainsFunc(p.followers, func(r Replica) bool { return p.state.isr.InMaximal(r.ID) && r.LogEnd != p.logEnd })
+// of an empty shadow waits for that, since its predecessor may have started over. The caller holds role.
+func (l *leadership) followersAreEmpty() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !slices.ContainsFunc(l.followers, func(r Replica) bool { return l.countedISR().InMaximal(r.ID) && r.LogEnd != l.logEnd })
 }

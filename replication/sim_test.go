@@ -844,8 +844,8 @@ func (s *sim) check() {
 		snap := p.Snapshot()
 		if snap.IsLeader && snap.LeaderEpoch == part.LeaderEpoch && len(part.ISR) >= s.env.MinInsyncReplicas {
 			for _, id := range part.ISR {
-				if !p.state.isr.InMaximal(id) {
-					s.fail("broker %d leads with %+v in sync, the controller has %v", b.id, p.state.isr, part.ISR)
+				if counted := p.leadership.Load().countedISR(); !counted.InMaximal(id) {
+					s.fail("broker %d leads with %+v in sync, the controller has %v", b.id, counted, part.ISR)
 				}
 			}
 		}

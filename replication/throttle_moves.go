@@ -143,14 +143,14 @@ func (p *Partition) copyTo(replica int32) *movingCopy {
 	return nil
 }
 
-// moveMustWait is mustWait for the balancer's moves. The caller holds role and leads.
-func (p *Partition) moveMustWait(follower int32, res *ReadResult) bool {
-	if res.move = p.copyTo(follower); res.move == nil {
+// moveMustWait is mustWait for the balancer's moves. The caller holds role.
+func (l *leadership) moveMustWait(follower int32, res *ReadResult) bool {
+	if res.move = l.copyTo(follower); res.move == nil {
 		return false
 	}
-	p.mu.Lock()
-	written, inSync := p.progress.appended, p.state.isr.InMaximal(follower)
-	p.mu.Unlock()
+	l.mu.Lock()
+	written, inSync := l.progress.appended, l.countedISR().InMaximal(follower)
+	l.mu.Unlock()
 	res.move.noteWritten(written)
 	return !inSync && res.move.pause(int64(res.Slice.Len)) > 0
 }
@@ -163,8 +163,8 @@ func (r *ReadResult) CountMoved() {
 }
 
 // fetchedForMove is called with each response that a follower takes.
-func (p *Partition) fetchedForMove(highWatermark, offsets, bytes int64) {
-	if c := p.copyTo(p.env.nodeID); c != nil {
+func (f *following) fetchedForMove(highWatermark, offsets, bytes int64) {
+	if c := f.copyTo(f.env.nodeID); c != nil {
 		c.noteWritten(highWatermark)
 		c.copied(offsets, bytes)
 	}

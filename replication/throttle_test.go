@@ -108,7 +108,7 @@ func TestLeaderThrottles(t *testing.T) {
 	p.SentToFollower(1000)
 	read(3, false)
 	read(2, true)
-	if r := p.followers[1]; r.LogEnd != 0 {
+	if r := p.leadership.Load().followers[1]; r.LogEnd != 0 {
 		t.Errorf("the throttled fetch is no progress: %+v", r)
 	}
 	p.throttledAsLeader.Store(false)

@@ -36,10 +36,6 @@ type ProducersRequest struct {
 // tierState is the part of a Partition that concerns the bucket. Its zero value is right for a cluster without a bucket.
 type tierState struct {
 	key atomic.Pointer[metadata.Tier]
-	// wantedStart is the log start that DeleteRecords or the source of a mirror topic asks for. It is under Partition.mu.
-	wantedStart int64
-	// cutTo points to the lowest offset to which the leader of a mirror topic has cut its log since the copier last looked.
-	cutTo atomic.Pointer[int64]
 	// removalsFrom points to the offset from which a new series still needs tombstones and markers.
 	removalsFrom atomic.Pointer[int64]
 }
@@ -85,7 +81,9 @@ func (p *Partition) setTier(key *metadata.Tier) error {
 	for n := p.watches; n != nil; n = n.next {
 		n.w.push(n, 0, false) // the next response carries the new log start
 	}
-	p.lowMoved()
+	if l := p.leadership.Load(); l != nil {
+		l.lowMoved()
+	}
 	return err
 }
 
@@ -162,22 +160,22 @@ func (p *Partition) startsInKey(log *storage.Log) bool {
 
 // raiseStart deletes the records below a committed offset as the leader. For a tiered partition that happens later, when the
 // tier key has the new start. The caller holds role.
-func (p *Partition) raiseStart(log *storage.Log, start int64) error {
-	if !p.startsInKey(log) {
+func (l *leadership) raiseStart(log *storage.Log, start int64) error {
+	if !l.startsInKey(log) {
 		return log.SetLogStartOffset(start)
 	}
-	if p.env.tiering == nil {
-		return fmt.Errorf("%w: %s is tiered, and this broker has no remote.storage.url", kerr.KafkaStorageError, p.TopicPartition())
+	if l.env.tiering == nil {
+		return fmt.Errorf("%w: %s is tiered, and this broker has no remote.storage.url", kerr.KafkaStorageError, l.TopicPartition())
 	}
-	if hw := p.highWatermark(); start > hw {
+	if hw := l.highWatermark(); start > hw {
 		return fmt.Errorf("%w: log start %d above the high watermark %d", kerr.OffsetOutOfRange, start, hw)
 	}
-	p.mu.Lock()
-	higher := start > p.tier.wantedStart
-	p.tier.wantedStart = max(p.tier.wantedStart, start)
-	p.mu.Unlock()
+	l.mu.Lock()
+	higher := start > l.wantedStart
+	l.wantedStart = max(l.wantedStart, start)
+	l.mu.Unlock()
 	if higher {
-		p.env.tiering.Wake(p)
+		l.env.tiering.Wake(l.Partition)
 	}
 	return nil
 }

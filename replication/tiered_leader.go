@@ -26,17 +26,18 @@ type Led struct {
 func (p *Partition) Led() (Led, bool) {
 	p.role.RLock()
 	defer p.role.RUnlock()
-	log, err := p.leads()
+	l, err := p.leads()
 	if err != nil {
 		return Led{}, false
 	}
+	log := p.log.Load()
 	led := Led{
 		Log: log, Epoch: p.state.leaderEpoch, Key: p.Tier(), Start: log.LogStartOffset(), Stable: log.LastStableOffset(),
-		Mirror: p.state.ofSource(), CutTo: offsetAt(&p.tier.cutTo),
+		Mirror: p.state.ofSource(), CutTo: offsetAt(&l.cutTo),
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	led.WantedStart = p.tier.wantedStart
+	led.WantedStart = l.wantedStart
 	return led, true
 }
 
@@ -64,16 +65,20 @@ func (p *Partition) ContinuesTier() bool {
 
 // ForgetCut says that the tier key accounts for a cut to Led.CutTo. A lower cut that has happened since is kept.
 func (p *Partition) ForgetCut(cutTo int64) {
-	if noted := p.tier.cutTo.Load(); noted != nil && *noted == cutTo {
-		p.tier.cutTo.CompareAndSwap(noted, nil)
+	l := p.leadership.Load()
+	if l == nil {
+		return
+	}
+	if noted := l.cutTo.Load(); noted != nil && *noted == cutTo {
+		l.cutTo.CompareAndSwap(noted, nil)
 	}
 }
 
 // noteCut is called when the leader of a mirror topic has cut its log. The caller holds role exclusively, and mu.
-func (p *Partition) noteCut(to int64) {
-	if p.env.tiering != nil {
-		p.tier.wantedStart = 0
-		p.tier.cutTo.Store(new(min(to, offsetAt(&p.tier.cutTo))))
+func (l *leadership) noteCut(to int64) {
+	if l.env.tiering != nil {
+		l.wantedStart = 0
+		l.cutTo.Store(new(min(to, offsetAt(&l.cutTo))))
 	}
 }
 
@@ -85,10 +90,11 @@ func (p *Partition) CopyFromSourceAgain(epoch int32) error {
 	if err != nil {
 		return err
 	}
-	if !p.isLeader() {
+	l := p.leadership.Load()
+	if l == nil {
 		return errNotFollowing
 	}
-	return p.copyAgain(log)
+	return l.copyAgain(log)
 }
 
 // KeepRemovalsForCopy has the cleaner keep the tombstones and markers from an offset on, until the returned function is called or

@@ -16,7 +16,7 @@ import (
 func (p *Partition) StartVerification(producerID int64, epoch int16, baseSequence int32, bumps bool) (guard uint64, err error) {
 	p.role.RLock()
 	defer p.role.RUnlock()
-	log, err := p.leads()
+	log, err := p.ledLog()
 	if err != nil {
 		return 0, err
 	}
@@ -28,7 +28,7 @@ func (p *Partition) StartVerification(producerID int64, epoch int16, baseSequenc
 func (p *Partition) CheckTransactional(producerID int64, epoch int16, guard uint64, verify bool) error {
 	p.role.RLock()
 	defer p.role.RUnlock()
-	log, err := p.leads()
+	log, err := p.ledLog()
 	if err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (p *Partition) CheckTransactional(producerID int64, epoch int16, guard uint
 func (p *Partition) CheckMarker(producerID int64, epoch int16, coordinatorEpoch int32, version int16) error {
 	p.role.RLock()
 	defer p.role.RUnlock()
-	log, err := p.leads()
+	log, err := p.ledLog()
 	if err != nil {
 		return err
 	}
@@ -56,22 +56,22 @@ type Term struct {
 func (p *Partition) Producer(id int64) (storage.ProducerState, Term, error) {
 	p.role.RLock()
 	defer p.role.RUnlock()
-	log, err := p.leads()
+	l, err := p.leads()
 	if err != nil {
 		return storage.ProducerState{}, Term{}, err
 	}
-	return log.Producer(id), Term{p.state.leaderEpoch, p.state.epochStart}, nil
+	return p.log.Load().Producer(id), Term{p.state.leaderEpoch, l.epochStart}, nil
 }
 
 // OpenTransactions lists the transactions that have no marker yet, and returns the present term.
 func (p *Partition) OpenTransactions() ([]storage.OpenTransaction, Term, error) {
 	p.role.RLock()
 	defer p.role.RUnlock()
-	log, err := p.leads()
+	l, err := p.leads()
 	if err != nil {
 		return nil, Term{}, err
 	}
-	return log.OpenTransactions(), Term{p.state.leaderEpoch, p.state.epochStart}, nil
+	return p.log.Load().OpenTransactions(), Term{p.state.leaderEpoch, l.epochStart}, nil
 }
 
 // WithOpenTransactions lists the partitions that this broker leads and that have an open transaction.

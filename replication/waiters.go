@@ -10,17 +10,17 @@ import (
 )
 
 // This file has the waiters of a partition. Writers wait until their records are committed (ack,
-// ProduceWait). Readers wait for more records (Watch, Watcher). Both are in intrusive lists of the
-// partition, under its mu. Nothing polls, and no goroutine is started. The goroutine that moves a
+// ProduceWait). Readers wait for more records (Watch, Watcher). Both are in intrusive lists
+// under the partition's mu. Nothing polls, and no goroutine is started. The goroutine that moves a
 // watermark wakes the waiters.
 
 // ack waits until the high watermark of a partition reaches an offset.
 type ack struct {
 	p      *Partition
 	offset int64
-	// prev, next and linked belong to the partition's list, under p.mu.
+	// list is the list that has the ack, or nil. list, prev and next are under p.mu.
+	list       *acks
 	prev, next *ack
-	linked     bool
 	// Exactly one of wait and notify is set. err is the wait's, under its mu.
 	wait   *ProduceWait
 	notify func(error)
@@ -36,7 +36,7 @@ func (a *ack) fire(err error) {
 	a.wait.completed(a, err)
 }
 
-// acks is the list of a partition's acks in the order of their offsets, so that a moving watermark
+// acks is the list of a leader's acks in the order of their offsets, so that a moving watermark
 // looks only at those it passed.
 type acks struct{ head, tail *ack }
 
@@ -47,7 +47,7 @@ func (l *acks) add(a *ack) {
 	for after != nil && after.offset > a.offset {
 		after = after.prev
 	}
-	a.prev, a.linked = after, true
+	a.prev, a.list = after, l
 	if after == nil {
 		a.next, l.head = l.head, a
 	} else {
@@ -61,7 +61,7 @@ func (l *acks) add(a *ack) {
 }
 
 func (l *acks) remove(a *ack) {
-	if !a.linked {
+	if a.list == nil {
 		return
 	}
 	if a.prev == nil {
@@ -74,7 +74,7 @@ func (l *acks) remove(a *ack) {
 	} else {
 		a.next.prev = a.prev
 	}
-	a.prev, a.next, a.linked = nil, nil, false
+	a.prev, a.next, a.list = nil, nil, nil
 }
 
 // reached fires all acks up to and including the offset.

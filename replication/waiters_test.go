@@ -21,7 +21,7 @@ func grow(p *Partition, records, bytes int64) {
 	defer p.role.RUnlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.appended(p.logEnd+records, bytes)
+	p.leadership.Load().appended(p.logEnd+records, bytes)
 }
 
 // follow is the fetch of a follower that has everything below offset.
@@ -31,7 +31,7 @@ func follow(p *Partition, id int32, offset int64) error {
 	p.mu.Lock()
 	end := p.logEnd
 	p.mu.Unlock()
-	_, err := p.progressed(ReadOptions{ReplicaID: id, Offset: offset, CurrentLeaderEpoch: NoEpoch, BrokerEpoch: -1}, end)
+	_, err := p.leadership.Load().progressed(ReadOptions{ReplicaID: id, Offset: offset, CurrentLeaderEpoch: NoEpoch, BrokerEpoch: -1}, end)
 	return err
 }
 
@@ -132,7 +132,7 @@ func TestProduceWaitTimesOut(t *testing.T) {
 		if !errors.Is(w.Err(0), kerr.RequestTimedOut) || w.Err(1) != nil {
 			t.Error(w.Err(0), w.Err(1))
 		}
-		if a.acks.head != nil {
+		if a.leadership.Load().acks.head != nil {
 			t.Error("a timed out wait stays linked")
 		}
 		// Its outcome stands whatever happens later.
@@ -349,7 +349,7 @@ func TestAppendsThatReportOutOfOrder(t *testing.T) {
 	for _, end := range []int64{20, 10} {
 		p.role.RLock()
 		p.mu.Lock()
-		p.appended(end, 100)
+		p.leadership.Load().appended(end, 100)
 		p.mu.Unlock()
 		p.role.RUnlock()
 	}
@@ -521,7 +521,7 @@ func wakeUpRound(t *testing.T, rng *rand.Rand, realTime bool) {
 				pause(appender)
 			}
 		})
-		if len(p.followers) > 0 {
+		if len(p.leadership.Load().followers) > 0 {
 			follower := rand.New(rand.NewPCG(rng.Uint64(), 0))
 			wg.Go(func() { followToEnd(t, p, appends, follower, pause) })
 		}

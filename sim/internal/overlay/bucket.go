@@ -3,7 +3,7 @@ package overlay
 // Bucket each take away a rule of backups or of tiered storage. Only seeds with a bucket can find them.
 var Bucket = []Fault{
 	{"no-hold", "rule T6", "^T6", []edit{
-		after("replication", "func (p *Partition) unlessHeld(mark int64) int64 {", "return mark"),
+		after("replication", "func (l *leadership) unlessHeld(mark int64) int64 {", "return mark"),
 	}},
 	{"local-retention-passes-the-bucket", "rule T2", "^T2", []edit{
 		after("storage", "func (l *Log) deletableBelow(logEnd int64) int64 {", "return logEnd"),

@@ -24,7 +24,7 @@ var Faults = []Fault{
 	}},
 
 	{"lag-by-time-of-day", "c3b86f5", noWrites, []edit{after("replication", "func (e *environment) clockMs() int64 {", "return e.now().UnixMilli()")}},
-	{"no-acks-1-without-controller", "a580553", noWrites, []edit{after("replication", "func (p *Partition) unconfirmed() bool {", "return true")}},
+	{"no-acks-1-without-controller", "a580553", noWrites, []edit{after("replication", "func (l *leadership) unconfirmed() bool {", "return true")}},
 	{"writers-wait-for-returning-replica", "699c288", "returned", []edit{
 		after("replication", "func (r Replica) AwaitedUntil(maxLagMs int64) int64 {", "return r.CaughtUpMs + maxLagMs"),
 	}},

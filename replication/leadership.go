@@ -50,7 +50,7 @@ func (p *Partition) lead(newEpoch, switched bool) {
 	case newEpoch:
 		l = p.takeOffice(l.tenure)
 	case switched:
-		l.epochStart = p.log.Load().LogEndOffset() // the log of a shadow had only the source's epochs so far
+		l.beginOwnEpoch()
 	}
 	l.followLink()
 	l.listFollowers()
@@ -97,6 +97,13 @@ func (l *leadership) listFollowers() {
 		}
 	}
 	l.followers = followers
+}
+
+// forgetFollowers is called when the leader's log was cut. The followers have to say again where their logs end.
+func (l *leadership) forgetFollowers() {
+	for i, r := range l.followers {
+		l.followers[i] = NewReplica(r.ID, l.countedISR().InMaximal(r.ID), l.env.clockMs())
+	}
 }
 
 // countedISR is the committed ISR together with the change in flight. The caller holds role.

@@ -82,6 +82,16 @@ func (l *leadership) followLink() {
 	}
 }
 
+// beginOwnEpoch is the part of lead for the switch, which keeps the leader epoch and so the leadership. The caller holds role
+// exclusively, and mu.
+func (l *leadership) beginOwnEpoch() {
+	l.epochStart = l.log.Load().LogEndOffset()
+	if l.logEnd != l.epochStart { // continueTier has set the log aside
+		l.adoptLogEnd()
+		l.forgetFollowers()
+	}
+}
+
 // announceSwitch tells readers and listeners that nothing more comes from the source. A consumer may be waiting beyond the log
 // end. The caller holds mu.
 func (p *Partition) announceSwitch() {
@@ -204,15 +214,13 @@ func (l *leadership) followSourceStart(log *storage.Log) error {
 }
 
 // cutAsLeader is the rest of cut for the leader of a shadow, whose log began at start and ended at end.
-// Its followers have to say again where their logs end. Consumers look for a truncation only in a new
-// leader epoch, so no records come before that. The caller holds role exclusively, and mu.
+// Consumers look for a truncation only in a new leader epoch, so no records come before that. The caller
+// holds role exclusively, and mu.
 func (l *leadership) cutAsLeader(start, end int64) {
 	s, c := &l.state, l.copying
 	l.epochStart = min(l.epochStart, l.logEnd)
 	l.noteCut(l.logEnd)
-	for i, r := range l.followers {
-		l.followers[i] = NewReplica(r.ID, l.countedISR().InMaximal(r.ID), l.env.clockMs())
-	}
+	l.forgetFollowers()
 	switch lost := end - max(l.logEnd, start); {
 	case c.startsOver:
 	case lost > 0:

@@ -211,3 +211,26 @@ func TestEmptyShadowBeginsWithinABatch(t *testing.T) {
 		t.Fatalf("after the follower's fetch: %v, and the log ends at %d", err, s.Snapshot().LogEnd)
 	}
 }
+
+// The source has taken back records that the bucket has, and the switch comes before the copier has begun a new series. So rule T3
+// sets the log aside, although the leader epoch stays.
+func TestSwitchThatSetsTheLogAsideCommitsNothingBeyondIt(t *testing.T) {
+	s := newShadow(t, 1, 2)
+	s.mustGet(6, 20)
+	s.fetchedBy(2, 6, 20)
+	if err := s.setTier(&metadata.Tier{Tiered: true, End: 10, Epoch: 5}); err != nil {
+		t.Fatal(err)
+	}
+	s.become(metadata.LinkOwn, 1000)
+	if end, mark := s.log.Load().LogEndOffset(), s.highWatermark(); end != 10 || mark != 10 {
+		t.Errorf("the log ends at %d, and the high watermark is %d", end, mark)
+	}
+	end := produce(t, s.Partition, 1).LastOffset + 1
+	if committed, _ := s.outcome(end); committed {
+		t.Error("a record that the follower lacks is committed")
+	}
+	s.fetchedBy(2, 1000, end)
+	if committed, err := s.outcome(end); !committed || err != nil {
+		t.Errorf("after the follower's fetch: committed %v, %v", committed, err)
+	}
+}

@@ -3,34 +3,43 @@ package node
 import (
 	"context"
 
-	"github.com/gregor-broker/gregor/node/internal/rpc"
+	"github.com/gregor-broker/gregor/broker/failures"
+	"github.com/gregor-broker/gregor/broker/lag"
+	"github.com/gregor-broker/gregor/internal/rpc"
+	"github.com/gregor-broker/gregor/node/follow"
+	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/web/console/curves"
 	"github.com/gregor-broker/gregor/web/registry/rest"
 )
 
-// The names of calls between brokers, as they go on the wire.
-const (
-	failuresCall   = "failures"
-	unreadCall     = "unread"
-	curvesCall     = "curves"
-	invalidateCall = "invalidateShareStates"
+// The calls between brokers of the packages that take a function for asking another broker.
+var (
+	followCall     = rpc.DefineAs[follow.Question, follow.Answer](rpc.Question, "follow")
+	producersCall  = rpc.DefineAs[replication.ProducersRequest, []byte](rpc.WrappedResult, "producersAtStart")
+	failuresCall   = rpc.DefineAs[failuresRequest, []failures.Failure](rpc.Flat, "failures")
+	curvesCall     = rpc.DefineAs[curves.Question, *curves.Answer](rpc.Question, "curves")
+	invalidateCall = rpc.DefineAs[shareInvalidation, bool](rpc.Question, "invalidateShareStates")
+	unreadCall     = rpc.DefineAs[[]lag.Position, []*lag.Unread](rpc.Question, "unread")
 )
 
-// registerCalls registers the calls that a broker answers. All other calls are the controller's.
+// registerCalls registers a broker's handlers for these calls.
 func (n *Node) registerCalls() {
-	n.calls.Handle(rest.CallName, n.registry.Answer)
-	n.calls.Handle(followCall, rpc.Typed(n.follow.Answer))
-	n.calls.Handle(producersCall, rpc.Fallible(n.producersAtStart))
-	n.calls.Handle(failuresCall, n.answerFailures)
-	n.calls.Handle(curvesCall, rpc.Typed(func(_ context.Context, q curves.Question) *curves.Answer { return n.curves.Answer(q) }))
-	n.calls.Handle(invalidateCall, rpc.Typed(n.invalidateShareStatesHere))
-	n.calls.Handle(unreadCall, rpc.Typed(n.lagMeter().Answer))
+	followCall.Handle(n.calls, rpc.Infallible(n.follow.Answer))
+	producersCall.Handle(n.calls, n.producersAtStart)
+	failuresCall.Handle(n.calls, rpc.Infallible(n.failuresHere))
+	curvesCall.Handle(n.calls, rpc.Infallible(func(_ context.Context, q curves.Question) *curves.Answer { return n.curves.Answer(q) }))
+	invalidateCall.Handle(n.calls, rpc.Infallible(n.invalidateShareStatesHere))
+	unreadCall.Handle(n.calls, rpc.Infallible(n.lagMeter().Answer))
 }
 
-// answerCall answers another node. The controller also rejects the calls that are unknown.
+// answerCall responds to another node. The registry and the controller have routers of their own, because programs
+// can use these packages without a node. The controller also rejects the calls that are unknown.
 func (n *Node) answerCall(ctx context.Context, message []byte) []byte {
-	if out := n.calls.Answer(ctx, message); out != nil {
-		return out
+	switch name := rpc.NameOf(message); {
+	case n.calls.Handles(name):
+		return n.calls.Answer(ctx, message)
+	case name == rest.CallName && n.quorum.broker:
+		return n.registry.Answer(ctx, message)
 	}
 	return n.controller.Answer(ctx, message)
 }

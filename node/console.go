@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"net"
 	"net/netip"
 	"strconv"
@@ -14,6 +12,7 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/access"
+	"github.com/gregor-broker/gregor/broker/failures"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/web/console"
@@ -94,20 +93,9 @@ func (c consoleCluster) Failures(ctx context.Context, who console.Viewer, broker
 	if !c.n.handler.MayWatch(who) {
 		return nil, nil
 	}
-	found := c.n.failures.Since(after, time.Now())
-	if broker != c.n.id {
-		found = nil
-		question, err := json.Marshal(failuresQuestion{failuresCall, after})
-		if err != nil {
-			return nil, err
-		}
-		answer, err := c.n.call(ctx, broker, question)
-		if err != nil {
-			return nil, err
-		}
-		if err := json.Unmarshal(answer, &found); err != nil {
-			return nil, fmt.Errorf("broker %d does not tell: %w", broker, err) // one of an older release
-		}
+	found, err := failuresCall.Ask(ctx, c.n.calls, broker, failuresRequest{after})
+	if err != nil {
+		return nil, err
 	}
 	out := make([]console.Failure, len(found))
 	for i, f := range found {
@@ -116,20 +104,13 @@ func (c consoleCluster) Failures(ctx context.Context, who console.Viewer, broker
 	return out, nil
 }
 
-// failuresQuestion asks a broker which errors it answered its clients. Older releases know this
-// form, and answer with a bare list.
-type failuresQuestion struct {
-	Name  string `json:"name"`
-	After int64  `json:"after"`
+// failuresRequest asks a broker which errors it has returned to its clients.
+type failuresRequest struct {
+	After int64 `json:"after"`
 }
 
-func (n *Node) answerFailures(_ context.Context, message []byte) []byte {
-	var q failuresQuestion
-	if json.Unmarshal(message, &q) != nil {
-		return nil
-	}
-	answer, _ := json.Marshal(n.failures.Since(q.After, time.Now())) // texts and numbers
-	return answer
+func (n *Node) failuresHere(_ context.Context, req failuresRequest) []failures.Failure {
+	return n.failures.Since(req.After, time.Now())
 }
 
 func (c consoleCluster) InTransaction(ctx context.Context, producer int64, topic string, partition int32) (bool, error) {

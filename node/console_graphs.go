@@ -8,7 +8,6 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/node/internal/retry"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 	"github.com/gregor-broker/gregor/web/console/curves"
 )
 
@@ -16,7 +15,7 @@ func (n *Node) lagMeter() lag.Meter {
 	return lag.Meter{
 		NodeID: n.id, Image: n.controller.Image, Partitions: n.partitions,
 		Ask: func(ctx context.Context, leader int32, positions []lag.Position) ([]*lag.Unread, error) {
-			return rpc.Ask[[]*lag.Unread](ctx, n.calls, leader, unreadCall, positions)
+			return unreadCall.Ask(ctx, n.calls, leader, positions)
 		},
 	}
 }
@@ -26,10 +25,7 @@ func (c consoleCluster) Unread(ctx context.Context, positions []lag.Position) ma
 }
 
 func (c consoleCluster) Curves(ctx context.Context, broker int32, q curves.Question) *curves.Answer {
-	if broker == c.n.id {
-		return c.n.curves.Answer(q)
-	}
-	answer, err := rpc.Ask[*curves.Answer](ctx, c.n.calls, broker, curvesCall, q)
+	answer, err := curvesCall.Ask(ctx, c.n.calls, broker, q)
 	if err != nil {
 		c.n.log.Debug().Err(err).Int32("broker", broker).Msg("the console has no curves of a broker")
 	}

@@ -9,11 +9,8 @@ import (
 	"github.com/gregor-broker/gregor/node/follow"
 	"github.com/gregor-broker/gregor/node/internal/adminhttp"
 	"github.com/gregor-broker/gregor/node/internal/cutover"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 	"github.com/gregor-broker/gregor/web/registry/rest"
 )
-
-const followCall = "follow"
 
 // newFollow makes this broker's part in following another cluster. It comes before other brokers can call.
 func (n *Node) newFollow(o Options) {
@@ -30,7 +27,7 @@ func (n *Node) newFollow(o Options) {
 	n.follow = follow.New(follow.Options{
 		NodeID: n.id, Config: o.Config, Cluster: n.controller, Partitions: n.partitions, Coordinators: n.cutover,
 		Ask: func(ctx context.Context, broker int32, q follow.Question) (follow.Answer, error) {
-			return rpc.Ask[follow.Answer](ctx, n.calls, broker, followCall, q)
+			return followCall.Ask(ctx, n.calls, broker, q)
 		},
 		Dial: n.network.DialContext, Authorizes: n.access != nil, SchemasTopic: rest.Topic, Now: o.Now, Log: n.log,
 	})

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/liveness"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 )
 
 // watchedAddress is where the failure detector reaches a node. A broker is no use without its own listener, so that comes first.

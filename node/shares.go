@@ -17,8 +17,8 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/deadletter"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/leader"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 )
 
 // shareGroupConfig takes the settings of share groups from the broker's.
@@ -148,12 +148,8 @@ type shareInvalidation struct {
 
 func (n *Node) invalidateShareStates(ctx context.Context, broker int32, group string, partitions []metadata.PartitionID) error {
 	q := shareInvalidation{[]byte(group), partitions}
-	if broker == n.id {
-		n.invalidateShareStatesHere(ctx, q)
-		return nil
-	}
 	// An earlier release learns of the change when the share coordinator rejects its next write.
-	if _, err := rpc.Ask[bool](ctx, n.calls, broker, invalidateCall, q); !errors.Is(err, rpc.ErrUnknownCall) {
+	if _, err := invalidateCall.Ask(ctx, n.calls, broker, q); !errors.Is(err, rpc.ErrUnknownCall) {
 		return err
 	}
 	return nil

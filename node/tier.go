@@ -5,15 +5,13 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier"
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/web/console"
 )
-
-const producersCall = "producersAtStart"
 
 // tierParts are a broker's parts that use the bucket. All are nil without remote.storage.url.
 type tierParts struct {
@@ -51,8 +49,8 @@ func (n *Node) openTier(o Options, replicas *replication.Options) error {
 			return n.controller.AlterTier(ctx, changes)
 		},
 		AskProducers: func(ctx context.Context, leader int32, req replication.ProducersRequest) ([]byte, error) {
-			answers, err := rpc.AskEach(ctx, n.calls, producersCall, n.producersAtStart, map[int32]replication.ProducersRequest{leader: req})
-			return answers[0], err
+			state, err := producersCall.Ask(ctx, n.calls, leader, req)
+			return state, rpc.FromBroker(leader, err)
 		},
 	})
 	n.tier.reader = tier.NewReader(tier.ReaderOptions{

@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"context"
 	"math"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/cmd/cli/internal/reason"
 )
 
 // ShareReader is a member of a share group.
@@ -55,7 +56,7 @@ func (r *ShareReader) CheckGroup(ctx context.Context, id string) error {
 	resp, err := (&kmsg.ShareGroupDescribeRequest{GroupIDs: []string{id}}).RequestWith(ctx, r.client)
 	if err == nil && len(resp.Groups) == 1 {
 		// Only the text tells this from a group that does not exist yet.
-		if g := resp.Groups[0]; g.ErrorMessage != nil && strings.HasSuffix(*g.ErrorMessage, " is not a share group.") {
+		if g := resp.Groups[0]; g.ErrorMessage != nil && reason.NotShareGroup.In(*g.ErrorMessage) {
 			return Refusal(g.ErrorCode, g.ErrorMessage)
 		}
 	}

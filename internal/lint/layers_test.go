@@ -112,11 +112,11 @@ var layers = map[string]layer{
 		third: []string{kmsg, kerr, zerolog, prometheus, pkcs8, pkcs12, jose},
 	},
 	"cmd/cli": {
-		ours:  []string{"protocol", "auth", "broker/secure", "config"},
+		ours:  []string{"protocol", "auth", "broker/secure", "config", "cmd/cli/internal/reason"},
 		third: []string{kgo, kadm, kmsg, kerr, "golang.org/x/text"},
 	},
 	"cmd/cli/short": {
-		ours:  []string{"cmd/cli", "broker/source", "coordinator/records", "metadata", "metadata/balance", "node/follow", "protocol"},
+		ours:  []string{"cmd/cli", "cmd/cli/internal/reason", "broker/source", "coordinator/records", "metadata", "metadata/balance", "node/follow", "protocol"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra},
 	},
 	"cmd/cli/...": {
@@ -154,6 +154,7 @@ var layers = map[string]layer{
 	"replication/tier/object": {ours: []string{"metadata", "protocol", "storage"}, third: []string{kerr}},
 
 	"internal/loglimit":      {third: []string{zerolog}},
+	"internal/rpc":           {third: []string{kerr}},
 	"internal/overlap":       {},
 	"internal/background":    {},
 	"node/internal/nodeauth": {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}, third: []string{zerolog}},
@@ -170,31 +171,30 @@ var layers = map[string]layer{
 		},
 		third: []string{prometheus},
 	},
-	"node/internal/liveness":  {ours: []string{"metadata", "metadata/controller", "node/internal/neterr", "node/internal/retry", "node/internal/rpc"}, third: []string{kerr, kmsg, zerolog}},
+	"node/internal/liveness":  {ours: []string{"metadata", "metadata/controller", "node/internal/neterr", "node/internal/retry"}, third: []string{kerr, kmsg, zerolog}},
 	"node/internal/refresh":   {ours: []string{"metadata", "node/internal/neterr", "node/internal/retry"}, third: []string{zerolog}},
 	"node/internal/users":     {ours: []string{"auth", "metadata", "metadata/controller", "node/internal/retry", "storage/vfs"}, third: []string{zerolog}},
 	"node/internal/firstacls": {ours: []string{"auth", "metadata"}},
-	"node/internal/rpc":       {ours: []string{"metadata"}, third: []string{kerr}},
 	"node/internal/balancer": {
-		ours: []string{"config", "metadata", "metadata/balance", "node/internal/retry", "node/internal/rpc", "storage"}, third: []string{kerr, zerolog},
+		ours: []string{"config", "metadata", "metadata/balance", "node/internal/retry", "storage"}, third: []string{kerr, zerolog},
 	},
 	"node/internal/cutover": {
 		ours: []string{
 			"coordinator/group", "coordinator/runtime", "coordinator/share", "coordinator/share/persister", "coordinator/txn",
-			"metadata", "metadata/controller", "node/follow", "node/internal/reconcile", "node/internal/rpc", "replication",
+			"metadata", "metadata/controller", "node/follow", "node/internal/reconcile", "replication",
 		},
 		third: []string{kmsg, kerr},
 	},
 	"node/internal/backup": {
 		ours: []string{
-			"config", "metadata", "metadata/backup", "node/internal/retry", "node/internal/rpc", "protocol",
+			"config", "metadata", "metadata/backup", "node/internal/retry", "protocol",
 			"replication", "replication/tier/object", "storage", "storage/remote",
 		},
 		third: []string{kerr, klauspost, zerolog},
 	},
 	"node/internal/reconcile": {
 		ours: []string{
-			"coordinator/runtime", "coordinator/txn", "coordinator/txn/driver", "metadata", "node/internal/retry", "node/internal/rpc", "protocol",
+			"coordinator/runtime", "coordinator/txn", "coordinator/txn/driver", "metadata", "node/internal/retry", "protocol",
 			"replication", "storage",
 		},
 		third: []string{kerr, zerolog},

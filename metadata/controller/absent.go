@@ -58,7 +58,7 @@ func (c *Controller) awaitReturn(id int32) {
 	defer cancel()
 	// Every node has applied revision 0. One that refuses to say so is there, too.
 	var refused *kerr.Error
-	if _, err := reach[bool](ctx, c, id, callApplied, appliedArgs{}); err != nil && !errors.As(err, &refused) {
+	if _, err := appliedCall.Ask(ctx, c.calls, id, appliedArgs{}); err != nil && !errors.As(err, &refused) {
 		return
 	}
 	c.log.Info().Int32("broker", id).Msg("a broker lost its session but still responds; waiting for it to start a new session")

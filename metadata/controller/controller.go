@@ -13,6 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -128,9 +129,10 @@ type Subscriber func(delta *metadata.Delta, img *metadata.Image)
 // Controller is one node's part in deciding on the metadata, and its view of
 // it. See the package comment for its goroutines.
 type Controller struct {
-	opts Options
-	env  metadata.Env
-	log  zerolog.Logger
+	opts  Options
+	calls *rpc.Router
+	env   metadata.Env
+	log   zerolog.Logger
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -218,6 +220,7 @@ func New(opts Options) (*Controller, error) {
 		absent:   map[int32]*absence{},
 		dead:     map[int32]metadata.ID{},
 		opts:     opts,
+		calls:    rpc.New(opts.NodeID, opts.Call),
 		env: metadata.Env{
 			UncleanLeaderElection: opts.UncleanLeaderElection,
 			FoldedNames:           opts.FoldedNames,
@@ -234,6 +237,7 @@ func New(opts Options) (*Controller, error) {
 		retryDelay: defaultRetryDelay,
 	}
 	c.env = *c.envOf(Settings{})
+	c.handleCalls()
 	// Requests leave every election that depends on time to the next sweep; see envFor.
 	waits := func(int32, []int32) bool { return true }
 	c.env.LogEnds, c.env.Patience, c.env.RecoveryWait = metadata.LogEnds{}, waits, waits

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -212,7 +213,7 @@ func (c *Controller) logEndsOf(ctx context.Context, broker int32, partitions []m
 		case err != nil:
 			return ends, err
 		case len(said) != len(part):
-			return ends, errUnanswered
+			return ends, rpc.ErrNoResponse
 		}
 		for _, end := range said {
 			if end.Lost {
@@ -235,7 +236,7 @@ func (c *Controller) askLogEnds(ctx context.Context, broker int32, args logEndsA
 	}
 	ctx, cancel := context.WithTimeout(ctx, logEndsTimeout)
 	defer cancel()
-	return reach[[]ReplicaEnd](ctx, c, broker, callLogEnds, args)
+	return logEndsCall.Ask(ctx, c.calls, broker, args)
 }
 
 // gatherLogEnds asks all brokers once, for unclean elections that somebody asked for.

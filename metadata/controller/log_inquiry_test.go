@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/memstore"
 )
@@ -251,7 +252,7 @@ func lastLeaderLostRecords(t *testing.T, trouble string) {
 			o.Store, o.BrokerOnly = store, !o.ControllerOnly
 			o.Call = func(ctx context.Context, node int32, message []byte) ([]byte, error) {
 				if node == 2 && troubled.Load() && trouble == "unreachable" {
-					return nil, errUnanswered
+					return nil, rpc.ErrNoResponse
 				}
 				return w.call(ctx, node, message)
 			}

@@ -2,21 +2,20 @@ package controller
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/protocol"
 )
 
-// The names of what any node is asked.
-const (
-	callApplied = "Applied"
-	callLogEnds = "LogEnds"
+// The calls that any node handles.
+var (
+	appliedCall = rpc.Define[appliedArgs, bool]("Applied")
+	logEndsCall = rpc.Define[logEndsArgs, []ReplicaEnd]("LogEnds")
 )
 
 const (
@@ -28,35 +27,6 @@ const (
 	// reach, must not hold up a shutdown until it is killed.
 	appliedLimit = 3 * time.Second
 )
-
-// reach asks a broker and decodes its answer.
-func reach[R any](ctx context.Context, c *Controller, broker int32, name string, args any) (result R, err error) {
-	message, err := encodeCall(ctx, name, args, false)
-	if err != nil {
-		return result, err
-	}
-	answer, err := decodeAnswer(c.opts.Call(ctx, broker, message))
-	if err != nil {
-		return result, err
-	}
-	return result, json.Unmarshal(answer.Results, &result)
-}
-
-func answerCall[A, R any](ctx context.Context, m callMessage, do func(context.Context, A) (R, error)) callAnswer {
-	var args A
-	if err := json.Unmarshal(m.Args, &args); err != nil {
-		return callAnswer{Code: kerr.InvalidRequest.Code}
-	}
-	result, err := do(ctx, args)
-	if err != nil {
-		return callAnswer{Code: protocol.Code(err)}
-	}
-	encoded, err := json.Marshal(result)
-	if err != nil {
-		return callAnswer{Code: kerr.UnknownServerError.Code}
-	}
-	return callAnswer{Results: encoded}
-}
 
 type appliedArgs struct{ Revision int64 }
 
@@ -102,7 +72,7 @@ func (c *Controller) awaitAppliedBy(ctx context.Context, b *metadata.Broker, rev
 	}()
 	for ctx.Err() == nil {
 		short, done := context.WithTimeout(ctx, appliedTimeout)
-		_, err := reach[bool](short, c, b.ID, callApplied, appliedArgs{revision})
+		_, err := appliedCall.Ask(short, c.calls, b.ID, appliedArgs{revision})
 		done()
 		if err == nil || errors.Is(err, kerr.UnsupportedVersion) || errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			break // an older version does not know the question

@@ -9,13 +9,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
 // Call sends a request to a node, at the address that the metadata has for the node as
-// controller or as broker, and returns the response. Messages use this package's own format:
-// JSON in which readers ignore unknown fields.
+// controller or as broker, and returns the response. The other node passes the message to
+// its [Controller.Answer].
 type Call func(ctx context.Context, node int32, message []byte) ([]byte, error)
 
 // operation is a request that only the controller decides on, in the form in
@@ -34,21 +35,20 @@ type operation[R any] struct {
 	fault func(*R) *error
 }
 
-// callMessage and callAnswer are what nodes say to each other.
-type callMessage struct {
-	Name    string          `json:"name"`
+// opRequest and opResponse are the call of an operation.
+type opRequest struct {
 	Args    json.RawMessage `json:"args"`
 	Retried bool            `json:"retried,omitempty"`
-	// TimeoutMs is how long the caller waits; 0 says nothing about it.
-	TimeoutMs int64 `json:"timeoutMs,omitempty"`
 }
 
-type callAnswer struct {
-	// Code is Kafka's, of an error that concerns the whole request.
-	Code    int16           `json:"code,omitempty"`
-	Results json.RawMessage `json:"results,omitempty"`
+type opResponse[R any] struct {
+	Results []callResult[R] `json:"results"`
 	// Revision is that of an image which shows what was done.
 	Revision int64 `json:"revision,omitempty"`
+}
+
+func opCall[R any](name string) rpc.Call[opRequest, opResponse[R]] {
+	return rpc.DefineAs[opRequest, opResponse[R]](rpc.Flat, name)
 }
 
 // callResult is one result without its error, and that.
@@ -86,7 +86,7 @@ func do[R any](ctx context.Context, c *Controller, op operation[R]) ([]R, error)
 				c.awaitStamp(ctx, revision)
 			}
 			return results, nil
-		case errors.Is(err, errUnanswered):
+		case errors.Is(err, rpc.ErrNoResponse):
 			c.log.Debug().Err(err).Int32("controller", img.ControllerID()).Str("request", op.name).Msg("asking again")
 			retried = true
 		case !errors.Is(err, kerr.NotController):
@@ -119,12 +119,9 @@ func (c *Controller) gaveUp() error {
 	return kerr.RequestTimedOut
 }
 
-// errUnanswered says that nobody knows whether the controller heard a request.
-var errUnanswered = errors.New("controller: no answer")
-
-// callWhile asks the controller of img, for as long as it is that: a process that
+// whileController returns a context that ends when the controller of img is replaced: a process that
 // hangs does not even close its connections, and its successor has to be asked.
-func (c *Controller) callWhile(ctx context.Context, img *metadata.Image, message []byte) ([]byte, error) {
+func (c *Controller) whileController(ctx context.Context, img *metadata.Image) (_ context.Context, stop func()) {
 	asking, cancel := context.WithCancel(ctx)
 	replaced := make(chan struct{})
 	go func() {
@@ -134,65 +131,32 @@ func (c *Controller) callWhile(ctx context.Context, img *metadata.Image, message
 		})
 		cancel()
 	}()
-	reply, err := c.opts.Call(asking, img.ControllerID(), message)
-	cancel()
-	<-replaced
-	return reply, err
+	return asking, func() {
+		cancel()
+		<-replaced
+	}
 }
 
 // ask sends an operation to the controller of img.
 func ask[R any](ctx context.Context, c *Controller, op operation[R], img *metadata.Image, retried bool) ([]R, int64, error) {
-	message, err := encodeCall(ctx, op.name, op.args, retried)
+	args, err := json.Marshal(op.args)
+	if err != nil {
+		return nil, 0, fmt.Errorf("controller: encode %s: %w", op.name, err)
+	}
+	ctx, stop := c.whileController(ctx, img)
+	defer stop()
+	resp, err := opCall[R](op.name).Ask(ctx, c.calls, img.ControllerID(), opRequest{args, retried})
 	if err != nil {
 		return nil, 0, err
 	}
-	answer, err := decodeAnswer(c.callWhile(ctx, img, message))
-	if err != nil {
-		return nil, 0, err
-	}
-	var coded []callResult[R]
-	if err := json.Unmarshal(answer.Results, &coded); err != nil {
-		return nil, 0, fmt.Errorf("%w: %w", errUnanswered, err)
-	}
-	results := make([]R, len(coded))
-	for i := range coded {
-		results[i] = coded[i].Result
-		if coded[i].Code != 0 {
-			*op.fault(&results[i]) = remoteError(coded[i].Code, coded[i].Text)
+	results := make([]R, len(resp.Results))
+	for i, coded := range resp.Results {
+		results[i] = coded.Result
+		if coded.Code != 0 {
+			*op.fault(&results[i]) = remoteError(coded.Code, coded.Text)
 		}
 	}
-	return results, answer.Revision, nil
-}
-
-func encodeCall(ctx context.Context, name string, args any, retried bool) ([]byte, error) {
-	encoded, err := json.Marshal(args)
-	if err != nil {
-		return nil, fmt.Errorf("controller: encode %s: %w", name, err)
-	}
-	m := callMessage{Name: name, Args: encoded, Retried: retried}
-	if deadline, ok := ctx.Deadline(); ok {
-		m.TimeoutMs = max(1, time.Until(deadline).Milliseconds())
-	}
-	message, err := json.Marshal(m)
-	if err != nil {
-		return nil, fmt.Errorf("controller: encode %s: %w", name, err)
-	}
-	return message, nil
-}
-
-// decodeAnswer takes what a Call returned.
-func decodeAnswer(reply []byte, err error) (callAnswer, error) {
-	if err != nil {
-		return callAnswer{}, fmt.Errorf("%w: %w", errUnanswered, err)
-	}
-	var answer callAnswer
-	if err := json.Unmarshal(reply, &answer); err != nil {
-		return callAnswer{}, fmt.Errorf("%w: %w", errUnanswered, err)
-	}
-	if answer.Code != 0 {
-		return callAnswer{}, kerr.ErrorForCode(answer.Code)
-	}
-	return answer, nil
+	return results, resp.Revision, nil
 }
 
 func remoteError(code int16, text string) error {
@@ -203,122 +167,73 @@ func remoteError(code int16, text string) error {
 	return fmt.Errorf("%w: %s", err, text)
 }
 
-// maxAnswerTime bounds the work on an answer, for callers who do not say how long
-// they wait: longer than any of them does.
+// maxAnswerTime bounds the work on a request whose caller has no deadline. It is
+// longer than any caller waits.
 const maxAnswerTime = time.Minute
 
 // Answer handles a request that another node sent through its Call. The caller has verified
 // that the sender is a node of this cluster. There is always a response, no later than
 // the sender's timeout; the response reports any error.
 func (c *Controller) Answer(ctx context.Context, message []byte) []byte {
-	var m callMessage
-	answer := callAnswer{Code: kerr.InvalidRequest.Code}
-	if err := json.Unmarshal(message, &m); err == nil {
-		wait := maxAnswerTime
-		if m.TimeoutMs > 0 && m.TimeoutMs < wait.Milliseconds() {
-			wait = time.Duration(m.TimeoutMs) * time.Millisecond
-		}
-		bounded, cancel := context.WithTimeout(ctx, wait)
-		answer = c.answer(bounded, m)
-		cancel()
-	}
-	b, err := json.Marshal(answer)
-	if err != nil {
-		// Results are made of what JSON can say.
-		c.log.Error().Err(err).Str("request", m.Name).Msg("cannot encode the response")
-		return []byte(fmt.Sprintf(`{"code":%d}`, kerr.UnknownServerError.Code))
-	}
-	return b
+	ctx, cancel := context.WithTimeout(ctx, maxAnswerTime)
+	defer cancel()
+	return c.calls.Answer(ctx, message)
 }
 
-func (c *Controller) answer(ctx context.Context, m callMessage) callAnswer {
-	switch m.Name {
-	case opCreateTopics:
-		return answerOp(ctx, c, m, c.createTopics)
-	case opDeleteTopics:
-		return answerOp(ctx, c, m, c.deleteTopics)
-	case opCreatePartitions:
-		return answerOp(ctx, c, m, c.createPartitions)
-	case opAlterConfigs:
-		return answerOp(ctx, c, m, c.alterConfigs)
-	case opElectLeaders:
-		return answerOp(ctx, c, m, c.electLeaders)
-	case opReassign:
-		return answerOp(ctx, c, m, c.reassign)
-	case opAlterQuotas:
-		return answerOp(ctx, c, m, c.alterQuotas)
-	case opAlterScram:
-		return answerOp(ctx, c, m, c.alterScram)
-	case opChangeTokens:
-		return answerOp(ctx, c, m, c.changeTokens)
-	case opCreateACLs:
-		return answerOp(ctx, c, m, c.createACLs)
-	case opDeleteACLs:
-		return answerOp(ctx, c, m, c.deleteACLs)
-	case opUpdateFeatures:
-		return answerOp(ctx, c, m, c.updateFeatures)
-	case opUnregisterBroker:
-		return answerOp(ctx, c, m, c.unregisterBroker)
-	case opRegisterController:
-		return answerOp(ctx, c, m, c.registerController)
-	case opUnregisterController:
-		return answerOp(ctx, c, m, c.unregisterController)
-	case opMarkDegraded:
-		return answerOp(ctx, c, m, c.markDegraded)
-	case opAlterPartition:
-		return answerOp(ctx, c, m, c.alterPartition)
-	case opAlterTier:
-		return answerOp(ctx, c, m, c.alterTier)
-	case opUndelete:
-		return answerOp(ctx, c, m, c.undelete)
-	case opDropTiers:
-		return answerOp(ctx, c, m, c.dropTiers)
-	case opAddLink:
-		return answerOp(ctx, c, m, c.addLink)
-	case opChangeLink:
-		return answerOp(ctx, c, m, c.changeLink)
-	case opRemoveLink:
-		return answerOp(ctx, c, m, c.removeLink)
-	case opSyncShadows:
-		return answerOp(ctx, c, m, c.syncShadows)
-	case opRaiseEpochs:
-		return answerOp(ctx, c, m, c.raiseEpochs)
-	case opSyncAccess:
-		return answerOp(ctx, c, m, c.syncAccess)
-	case callApplied:
-		return answerCall(ctx, m, c.answerApplied)
-	case callDeciding:
-		return answerCall(ctx, m, c.answerDeciding)
-	case callLogEnds:
-		return answerCall(ctx, m, c.answerLogEnds)
-	}
-	return callAnswer{Code: kerr.UnsupportedVersion.Code}
+// handleCalls registers the operations, and the calls that any node handles.
+func (c *Controller) handleCalls() {
+	handleOp(c, opCreateTopics, c.createTopics)
+	handleOp(c, opDeleteTopics, c.deleteTopics)
+	handleOp(c, opCreatePartitions, c.createPartitions)
+	handleOp(c, opAlterConfigs, c.alterConfigs)
+	handleOp(c, opElectLeaders, c.electLeaders)
+	handleOp(c, opReassign, c.reassign)
+	handleOp(c, opAlterQuotas, c.alterQuotas)
+	handleOp(c, opAlterScram, c.alterScram)
+	handleOp(c, opChangeTokens, c.changeTokens)
+	handleOp(c, opCreateACLs, c.createACLs)
+	handleOp(c, opDeleteACLs, c.deleteACLs)
+	handleOp(c, opUpdateFeatures, c.updateFeatures)
+	handleOp(c, opUnregisterBroker, c.unregisterBroker)
+	handleOp(c, opRegisterController, c.registerController)
+	handleOp(c, opUnregisterController, c.unregisterController)
+	handleOp(c, opMarkDegraded, c.markDegraded)
+	handleOp(c, opAlterPartition, c.alterPartition)
+	handleOp(c, opAlterTier, c.alterTier)
+	handleOp(c, opUndelete, c.undelete)
+	handleOp(c, opDropTiers, c.dropTiers)
+	handleOp(c, opAddLink, c.addLink)
+	handleOp(c, opChangeLink, c.changeLink)
+	handleOp(c, opRemoveLink, c.removeLink)
+	handleOp(c, opSyncShadows, c.syncShadows)
+	handleOp(c, opRaiseEpochs, c.raiseEpochs)
+	handleOp(c, opSyncAccess, c.syncAccess)
+	appliedCall.Handle(c.calls, c.answerApplied)
+	decidingCall.Handle(c.calls, c.answerDeciding)
+	logEndsCall.Handle(c.calls, c.answerLogEnds)
 }
 
-func answerOp[A, R any](ctx context.Context, c *Controller, m callMessage, make_ func(A) operation[R]) callAnswer {
-	var args A
-	if err := json.Unmarshal(m.Args, &args); err != nil {
-		return callAnswer{Code: kerr.InvalidRequest.Code}
-	}
-	op := make_(args)
-	results, revision, err := decideHere(ctx, c, op, m.Retried)
-	if err != nil {
-		return callAnswer{Code: protocol.Code(err)}
-	}
-	coded := make([]callResult[R], len(results))
-	for i := range results {
-		r := results[i]
-		if fault := op.fault(&r); *fault != nil {
-			coded[i].Code, coded[i].Text = protocol.Code(*fault), (*fault).Error()
-			*fault = nil
+func handleOp[A, R any](c *Controller, name string, newOp func(A) operation[R]) {
+	opCall[R](name).Handle(c.calls, func(ctx context.Context, req opRequest) (none opResponse[R], _ error) {
+		var args A
+		if err := json.Unmarshal(req.Args, &args); err != nil {
+			return none, kerr.InvalidRequest
 		}
-		coded[i].Result = r
-	}
-	encoded, err := json.Marshal(coded)
-	if err != nil {
-		return callAnswer{Code: kerr.UnknownServerError.Code}
-	}
-	return callAnswer{Results: encoded, Revision: revision}
+		op := newOp(args)
+		results, revision, err := decideHere(ctx, c, op, req.Retried)
+		if err != nil {
+			return none, err
+		}
+		coded := make([]callResult[R], len(results))
+		for i, r := range results {
+			if fault := op.fault(&r); *fault != nil {
+				coded[i].Code, coded[i].Text = protocol.Code(*fault), (*fault).Error()
+				*fault = nil
+			}
+			coded[i].Result = r
+		}
+		return opResponse[R]{coded, revision}, nil
+	})
 }
 
 // decideHere has an operation decided on this node, and returns the revision of an

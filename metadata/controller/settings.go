@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -33,8 +34,7 @@ type Deciding struct {
 	UncleanLeaderElection bool
 }
 
-// callDeciding is the name of the question for them.
-const callDeciding = "Deciding"
+var decidingCall = rpc.Define[Settings, Deciding]("Deciding")
 
 // Deciding asks the node that is the controller for what it decides by.
 func (c *Controller) Deciding(ctx context.Context) (Deciding, error) {
@@ -42,7 +42,7 @@ func (c *Controller) Deciding(ctx context.Context) (Deciding, error) {
 		return Deciding{}, err
 	}
 	if id := c.Image().ControllerID(); id != c.opts.NodeID && c.opts.Call != nil {
-		return reach[Deciding](ctx, c, id, callDeciding, c.opts.Settings)
+		return decidingCall.Ask(ctx, c.calls, id, c.opts.Settings)
 	}
 	return c.answerDeciding(ctx, c.opts.Settings)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/reason"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
 )
@@ -260,7 +261,7 @@ func (t *brokerTask) unregister(w *webClient, id int32) error {
 			}
 			_, err := fmt.Fprintf(t.out, "broker %d is removed\n", id)
 			return err
-		case refused && strings.Contains(refusal.Message, " is up."): // INVALID_REQUEST alone also stands for refusals that last
+		case refused && reason.BrokerIsUp.In(refusal.Message):
 			if heard = time.Now(); !asked {
 				fmt.Fprintf(t.out, "stop broker %d now; waiting until it is down\n", id)
 			}

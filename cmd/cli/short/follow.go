@@ -17,6 +17,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/reason"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/follow"
 )
@@ -124,7 +125,7 @@ func (f *following) newAdd() *cobra.Command {
 			}
 			var survey follow.Survey
 			err = f.ask(cmd.Context(), http.MethodPost, "", req, &survey)
-			if err != nil && from.config == "" && strings.Contains(err.Error(), "cannot reach the source") {
+			if err != nil && from.config == "" && reason.SourceUnreachable.In(err.Error()) {
 				return fmt.Errorf("%w\nIf the source requires TLS or SASL, name a client's properties with --source-config", err)
 			} else if err != nil {
 				return err

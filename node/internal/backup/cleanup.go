@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/retry"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -193,14 +193,14 @@ func (t *term) waitsForUndelete(ctx context.Context, below int64) (bool, error) 
 		if b.Fenced {
 			return nil
 		}
-		done, err := rpc.AskEach(ctx, t.o.Calls, undeleteCall, t.answerBuild, map[int32]buildQuestion{b.ID: {DoneBelow: below}})
+		done, err := undeleteCall.Ask(ctx, t.o.Calls, b.ID, buildQuestion{DoneBelow: below})
 		if errors.Is(err, rpc.ErrUnknownCall) {
 			return nil // a broker without a bucket builds nothing
 		}
-		if err == nil && !done[0] {
+		if err == nil && !done {
 			waits.Store(true)
 		}
-		return err
+		return rpc.FromBroker(b.ID, err)
 	})
 	if waits.Load() {
 		t.o.Log.Info().Msg("the cleanup of the bucket is put off, because a topic is being undeleted from a restore point that has expired")

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/retry"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -327,8 +327,8 @@ func (t *term) askAll(ctx context.Context, brokers []int32, q question, timeout 
 	for i, id := range brokers {
 		calls.Go(func() {
 			for results[i].Pending = true; results[i].Pending && errs[i] == nil; {
-				got, err := rpc.AskEach(ctx, t.o.Calls, callName, t.answer, map[int32]question{id: q})
-				results[i], errs[i] = got[0], err
+				got, err := stepCall.Ask(ctx, t.o.Calls, id, q)
+				results[i], errs[i] = got, rpc.FromBroker(id, err)
 			}
 		})
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -70,8 +70,8 @@ type Service struct {
 // New registers the calls with which the brokers work together.
 func New(o Options) *Service {
 	s := &Service{o: o, jobs: make(chan *bundleJob, 1), builds: make(chan *buildJob), building: map[metadata.ID]*buildJob{}}
-	o.Calls.Handle(callName, rpc.Fallible(s.answer))
-	o.Calls.Handle(undeleteCall, rpc.Fallible(s.answerBuild))
+	stepCall.Handle(o.Calls, s.answer)
+	undeleteCall.Handle(o.Calls, s.answerBuild)
 	return s
 }
 
@@ -104,7 +104,7 @@ func (s *Service) writeBundles(ctx context.Context) {
 	}
 }
 
-const callName = "backup"
+var stepCall = rpc.DefineAs[question, answer](rpc.WrappedResult, "backup")
 
 // The steps of a restore point in which the coordinator calls the brokers.
 const (

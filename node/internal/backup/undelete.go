@@ -11,7 +11,6 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -217,7 +216,7 @@ func (s *Service) awaitBuilds(ctx context.Context, order buildOrder) (map[int32]
 				}
 			}
 		}
-		done, err := rpc.AskEach(ctx, s.o.Calls, undeleteCall, s.answerBuild, orders)
+		done, err := undeleteCall.AskEach(ctx, s.o.Calls, orders)
 		if err != nil || !slices.Contains(done, false) {
 			return epochs, err
 		}

@@ -7,13 +7,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
 )
 
+var undeleteCall = rpc.DefineAs[buildQuestion, bool](rpc.WrappedResult, "undelete")
+
 const (
-	undeleteCall = "undelete"
 	// buildLease is how long a broker builds and keeps the logs of an undelete without being asked about them.
 	buildLease = 2 * time.Minute
 )

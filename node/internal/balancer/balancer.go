@@ -15,10 +15,10 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
 	"github.com/gregor-broker/gregor/node/internal/retry"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 )
 
 // Cluster is what the balancer needs of a controller.Controller.
@@ -82,9 +82,9 @@ const (
 // New returns a balancer, and registers its calls. It starts nothing.
 func New(o Options) *Balancer {
 	b := &Balancer{Options: o, turn: make(chan struct{}, 1), history: newHistory(), survey: newSurvey()}
-	b.Calls.Handle(commandCall, rpc.Typed(b.execute))
+	commandCall.Handle(b.Calls, b.execute)
 	if o.Report != nil {
-		b.Calls.Handle(reportCall, rpc.Typed(func(_ context.Context, r ReportRequest) Report { return o.Report(r) }))
+		reportCall.Handle(b.Calls, rpc.Infallible(func(_ context.Context, r ReportRequest) Report { return o.Report(r) }))
 	}
 	return b
 }

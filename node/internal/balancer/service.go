@@ -10,13 +10,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 )
 
 // commandCall carries the requests for /balance to the controller.
-const commandCall = "balanceCommand"
+var commandCall = rpc.DefineAs[command, response](rpc.ErrorInResult, "balanceCommand")
 
 // What a command asks for.
 const (
@@ -38,9 +38,6 @@ type response struct {
 	Status   *balance.Status     `json:"status,omitempty"`
 	Proposal *balance.Proposal   `json:"proposal,omitempty"`
 	Drain    *balance.DrainCheck `json:"drain,omitempty"`
-	// NotFound names what does not exist, and Error is any other failure.
-	NotFound string `json:"notFound,omitempty"`
-	Error    string `json:"error,omitempty"`
 }
 
 // Status returns what the balancer is doing. Like the other requests, it is answered by the controller.
@@ -76,42 +73,33 @@ func (b *Balancer) Unpin(ctx context.Context, topic string) error {
 func (b *Balancer) send(ctx context.Context, c command) (r response, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	switch id := b.Cluster.Image().ControllerID(); {
-	case id < 0:
+	id := b.Cluster.Image().ControllerID()
+	if id < 0 {
 		return r, errors.New("the cluster has no controller just now")
-	case id == b.NodeID:
-		r = b.execute(ctx, c)
-	default:
-		if r, err = rpc.Ask[response](ctx, b.Calls, id, commandCall, c); err != nil {
-			return r, fmt.Errorf("ask the controller, node %d: %w", id, err)
-		}
 	}
-	switch {
-	case r.NotFound != "":
-		return r, fmt.Errorf("%s: %w", r.NotFound, kerr.ResourceNotFound)
-	case r.Error != "":
-		return r, errors.New(r.Error)
+	if r, err = commandCall.Ask(ctx, b.Calls, id, c); rpc.AllAre(err, rpc.ErrNoResponse, rpc.ErrUnknownCall) {
+		err = fmt.Errorf("ask the controller, node %d: %w", id, err)
 	}
-	return r, nil
+	return r, err
 }
 
 // execute answers a command on the controller.
-func (b *Balancer) execute(ctx context.Context, c command) response {
+func (b *Balancer) execute(ctx context.Context, c command) (none response, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if err := b.lock(ctx); err != nil {
-		return response{Error: "the balancer is busy: " + err.Error()}
+		return none, fmt.Errorf("the balancer is busy: %w", err)
 	}
 	defer b.unlock()
-	replaced := response{Error: fmt.Sprintf("node %d is no longer the controller", b.NodeID)}
+	replaced := rpc.Errorf(kerr.NotController, "node %d is no longer the controller", b.NodeID)
 	if !b.observe() {
-		return replaced
+		return none, replaced
 	}
 	switch {
 	case c.Ask == askPause:
-		return b.pause(ctx, c.Paused)
+		return none, b.pause(ctx, c.Paused)
 	case c.Ask == askUnpin:
-		return b.unpin(ctx, c.Topic)
+		return none, b.unpin(ctx, c.Topic)
 	case c.Ask != askStatus && time.Since(b.survey.sizesAt) >= busyInterval:
 		b.refresh(ctx, true)
 	case time.Since(b.survey.at) >= busyInterval:
@@ -119,42 +107,42 @@ func (b *Balancer) execute(ctx context.Context, c command) response {
 	}
 	switch {
 	case !b.isController(b.history.img):
-		return replaced
+		return none, replaced
 	case c.Ask == askStatus:
-		return response{Status: b.status(time.Now())}
+		return response{Status: b.status(time.Now())}, nil
 	case c.Ask == askPlan:
-		return response{Proposal: b.propose(time.Now())}
+		return response{Proposal: b.propose(time.Now())}, nil
 	case c.Ask == askDrain:
 		return b.checkDrain(c.Brokers, time.Now())
 	}
-	return response{Error: fmt.Sprintf("the controller does not know the request %q", c.Ask)}
+	return none, rpc.Errorf(kerr.UnsupportedVersion, "the controller does not know the request %q", c.Ask)
 }
 
-func (b *Balancer) pause(ctx context.Context, paused bool) response {
+func (b *Balancer) pause(ctx context.Context, paused bool) error {
 	results := b.Cluster.AlterConfigs(ctx, []metadata.ConfigAlteration{{
 		Resource: metadata.ConfigResource{Type: metadata.ConfigBroker},
 		Ops:      []metadata.ConfigOp{{Key: pausedKey, Kind: metadata.ConfigSet, Value: new(strconv.FormatBool(paused))}},
 	}}, false)
 	if r := results[0]; r.Err != nil {
-		return response{Error: fmt.Sprintf("set %s: %v %s", pausedKey, r.Err, r.Message)}
+		return fmt.Errorf("set %s: %s %s", pausedKey, r.Err.Error(), r.Message) // not wrapped: the command itself was valid
 	}
 	if b.observe() && paused {
 		b.plan = plan{}
 		b.cancelMoves(ctx)
 	}
-	return response{}
+	return nil
 }
 
-func (b *Balancer) unpin(ctx context.Context, topic string) response {
+func (b *Balancer) unpin(ctx context.Context, topic string) error {
 	outcome, err := b.Cluster.Unpin(ctx, topic)
 	switch {
 	case err != nil:
-		return response{Error: err.Error()}
+		return err
 	case outcome.Err != nil:
-		return response{NotFound: fmt.Sprintf("there is no topic %.300q", topic)}
+		return rpc.Errorf(kerr.ResourceNotFound, "there is no topic %.300q", topic)
 	}
 	b.history.outside = time.Time{}
-	return response{}
+	return nil
 }
 
 func (b *Balancer) propose(now time.Time) *balance.Proposal {
@@ -169,12 +157,12 @@ func (b *Balancer) propose(now time.Time) *balance.Proposal {
 	}
 }
 
-func (b *Balancer) checkDrain(brokers []int32, now time.Time) response {
+func (b *Balancer) checkDrain(brokers []int32, now time.Time) (response, error) {
 	img, check := b.history.img, &balance.DrainCheck{}
 	brokers = slices.Compact(slices.Sorted(slices.Values(brokers)))
 	for _, id := range brokers {
 		if img.Broker(id) == nil {
-			return response{NotFound: fmt.Sprintf("broker %d is not registered", id)}
+			return response{}, rpc.Errorf(kerr.ResourceNotFound, "broker %d is not registered", id)
 		}
 		check.Replicas += img.ReplicaCount(id)
 	}
@@ -205,5 +193,5 @@ func (b *Balancer) checkDrain(brokers []int32, now time.Time) response {
 	})
 	check.Possible, check.Blocked, check.Obstacles = len(lasting) == 0, len(lasting)+len(passing), firstOf(append(lasting, passing...))
 	check.Bytes, check.SecondsLeft = bytesOf(moves), secondsForAll(img, b.permits.settings.throttle, moves)
-	return response{Drain: check}
+	return response{Drain: check}, nil
 }

@@ -10,14 +10,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 )
+
+var reportCall = rpc.DefineAs[ReportRequest, Report](rpc.Question, "balanceReport")
 
 const (
 	// reportCall is also the gate for rolling upgrades: a broker that does not know the call does not know the mark of a move.
-	reportCall    = "balanceReport"
 	reportTimeout = 5 * time.Second
 )
 
@@ -128,11 +129,7 @@ func (b *Balancer) askBrokers(ctx context.Context, img *metadata.Image, request 
 	for _, broker := range up {
 		go func() { // not waited for: this broker's own disk may hang
 			a := answer{broker: broker.ID}
-			if broker.ID == b.NodeID && b.Report != nil {
-				a.report = b.Report(request)
-			} else {
-				a.report, a.err = rpc.Ask[Report](ctx, b.Calls, broker.ID, reportCall, request)
-			}
+			a.report, a.err = reportCall.Ask(ctx, b.Calls, broker.ID, request)
 			arrivals <- a
 		}()
 	}

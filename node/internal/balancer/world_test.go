@@ -16,9 +16,9 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 )
 
 const (
@@ -189,7 +189,9 @@ func (w *world) call(ctx context.Context, id int32, message []byte) ([]byte, err
 	if slices.Contains(w.old, id) {
 		return []byte(`{"code":35}`), nil
 	}
-	return rpc.Typed(func(_ context.Context, request ReportRequest) Report { return w.report(id, request) })(ctx, message), nil
+	calls := rpc.New(id, nil)
+	reportCall.Handle(calls, rpc.Infallible(func(_ context.Context, request ReportRequest) Report { return w.report(id, request) }))
+	return calls.Answer(ctx, message), nil
 }
 
 // each visits all partitions.

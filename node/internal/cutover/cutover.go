@@ -23,20 +23,20 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/coordinator/share/persister"
 	"github.com/gregor-broker/gregor/coordinator/txn"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/node/follow"
 	"github.com/gregor-broker/gregor/node/internal/reconcile"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 	"github.com/gregor-broker/gregor/replication"
 )
 
-// The names of the calls between brokers, as they go on the wire.
-const (
-	ownGroupsCall       = "ownGroups"
-	ownTransactionsCall = "ownTransactions"
-	copyOffsetsCall     = "copyOffsets"
-	lowerOffsetsCall    = "lowerOffsets"
+// The calls between brokers.
+var (
+	ownGroupsCall       = rpc.DefineAs[[]int32, []string](rpc.WrappedResult, "ownGroups")
+	ownTransactionsCall = rpc.DefineAs[[]int32, follow.Own](rpc.WrappedResult, "ownTransactions")
+	copyOffsetsCall     = rpc.DefineAs[copyQuestion, bool](rpc.WrappedResult, "copyOffsets")
+	lowerOffsetsCall    = rpc.DefineAs[lowerQuestion, int](rpc.WrappedResult, "lowerOffsets")
 )
 
 // shardTimeout bounds how long one shard holds up the others.
@@ -70,21 +70,21 @@ type Coordinators struct{ Options }
 // New registers the calls with which the brokers work together.
 func New(o Options) *Coordinators {
 	c := &Coordinators{o}
-	c.Calls.Handle(ownGroupsCall, rpc.Fallible(c.ownGroups))
-	c.Calls.Handle(ownTransactionsCall, rpc.Fallible(c.ownTransactions))
-	c.Calls.Handle(copyOffsetsCall, rpc.Fallible(c.copyOffsets))
-	c.Calls.Handle(lowerOffsetsCall, rpc.Fallible(c.lowerOffsetsHere))
+	ownGroupsCall.Handle(c.Calls, c.ownGroups)
+	ownTransactionsCall.Handle(c.Calls, c.ownTransactions)
+	copyOffsetsCall.Handle(c.Calls, c.copyOffsets)
+	lowerOffsetsCall.Handle(c.Calls, c.lowerOffsetsHere)
 	return c
 }
 
 // Own implements follow.Coordinators.
 func (c *Coordinators) Own(ctx context.Context) (follow.Own, error) {
 	img := c.Controller.Image()
-	groups, err := rpc.AskEach(ctx, c.Calls, ownGroupsCall, c.ownGroups, rpc.ShardsByLeader(img.Topic(metadata.OffsetsTopic)))
+	groups, err := ownGroupsCall.AskEach(ctx, c.Calls, reconcile.ShardsByLeader(img.Topic(metadata.OffsetsTopic)))
 	if err != nil {
 		return follow.Own{}, fmt.Errorf("listing groups: %w", err)
 	}
-	txns, err := rpc.AskEach(ctx, c.Calls, ownTransactionsCall, c.ownTransactions, rpc.ShardsByLeader(img.Topic(metadata.TransactionsTopic)))
+	txns, err := ownTransactionsCall.AskEach(ctx, c.Calls, reconcile.ShardsByLeader(img.Topic(metadata.TransactionsTopic)))
 	if err != nil {
 		return follow.Own{}, fmt.Errorf("listing transactions: %w", err)
 	}

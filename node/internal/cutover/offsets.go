@@ -13,7 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/follow"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
+	"github.com/gregor-broker/gregor/node/internal/reconcile"
 )
 
 // offsetsAtOnce is about how many offsets one round of calls carries.
@@ -50,7 +50,7 @@ func (c *Coordinators) CopyOffsets(ctx context.Context, groups []follow.GroupOff
 			questions[leader] = copyQuestion{linkAt{Link: link.ID, Revision: img.ChangedAt()}, append(questions[leader].Groups, groups[0])}
 			size += 1 + len(groups[0].Offsets)
 		}
-		_, err := rpc.AskEach(ctx, c.Calls, copyOffsetsCall, c.copyOffsets, questions)
+		_, err := copyOffsetsCall.AskEach(ctx, c.Calls, questions)
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
@@ -152,12 +152,12 @@ type lowerQuestion struct {
 
 // lowerOffsets has all coordinators lower what lies beyond the ends, and counts that.
 func (c *Coordinators) lowerOffsets(ctx context.Context, img *metadata.Image, ends shadowEnds) (lowered int, _ error) {
-	groups, shares := rpc.ShardsByLeader(img.Topic(metadata.OffsetsTopic)), rpc.ShardsByLeader(img.Topic(metadata.ShareStateTopic))
+	groups, shares := reconcile.ShardsByLeader(img.Topic(metadata.OffsetsTopic)), reconcile.ShardsByLeader(img.Topic(metadata.ShareStateTopic))
 	questions := map[int32]lowerQuestion{}
 	for _, id := range slices.AppendSeq(slices.Collect(maps.Keys(groups)), maps.Keys(shares)) {
 		questions[id] = lowerQuestion{linkIn(img), groups[id], shares[id], ends}
 	}
-	counts, err := rpc.AskEach(ctx, c.Calls, lowerOffsetsCall, c.lowerOffsetsHere, questions)
+	counts, err := lowerOffsetsCall.AskEach(ctx, c.Calls, questions)
 	for _, count := range counts {
 		lowered += count
 	}

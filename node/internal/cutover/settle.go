@@ -8,7 +8,6 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/reconcile"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 )
 
 // Settling goes in rounds, each at all brokers: collect the evidence, write the markers, tell the
@@ -47,7 +46,7 @@ func (c *Coordinators) Settle(ctx context.Context, cuts []metadata.Cut) (aborted
 		return 0, 0, fmt.Errorf("ending transactions: %w", err)
 	}
 	if img.Link().HoldsLogs() {
-		if err := c.Reconciler.SendVerdict(ctx, img, rpc.ShardsByLeader(img.Topic(metadata.TransactionsTopic)), verdict); err != nil {
+		if err := c.Reconciler.SendVerdict(ctx, img, reconcile.ShardsByLeader(img.Topic(metadata.TransactionsTopic)), verdict); err != nil {
 			return aborted, 0, fmt.Errorf("completing transactions: %w", err)
 		}
 	}

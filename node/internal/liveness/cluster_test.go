@@ -11,11 +11,11 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/metadata/memstore"
 	"github.com/gregor-broker/gregor/node/internal/retry"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 )
 
 const (

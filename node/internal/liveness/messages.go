@@ -7,15 +7,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/retry"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 )
 
-// The names of the calls, as they go on the wire.
-const (
-	heartbeatCall = "heartbeat"
-	observeCall   = "observe"
+var (
+	heartbeatCall = rpc.DefineAs[heartbeat, heartbeatResponse](rpc.Question, "heartbeat")
+	observeCall   = rpc.DefineAs[observeRequest, report](rpc.Question, "observe")
 )
 
 // identity names one process of a node.
@@ -73,8 +72,8 @@ type report struct {
 
 // Register adds the handlers of the detector's calls. They use no disk and no lock of a partition.
 func (m *Monitor) Register(calls *rpc.Router) {
-	calls.Handle(heartbeatCall, rpc.Typed(m.answerHeartbeat))
-	calls.Handle(observeCall, rpc.Typed(m.observe))
+	heartbeatCall.Handle(calls, rpc.Infallible(m.answerHeartbeat))
+	observeCall.Handle(calls, rpc.Infallible(m.observe))
 }
 
 func (m *Monitor) answerHeartbeat(_ context.Context, h heartbeat) heartbeatResponse {
@@ -109,9 +108,9 @@ func (m *Monitor) newsFor(img *metadata.Image, other identity) news {
 
 // exchange sends a heartbeat. A node of an earlier version, or one that refuses the call, has responded too.
 func (m *Monitor) exchange(ctx context.Context, h heartbeat) (r heartbeatResponse, responded bool) {
-	r, err := rpc.Ask[heartbeatResponse](ctx, m.o.Calls, h.To.ID, heartbeatCall, h)
+	r, err := heartbeatCall.Ask(ctx, m.o.Calls, h.To.ID, h)
 	var refusal *kerr.Error
-	return r, err == nil && !r.Stranger || errors.Is(err, rpc.ErrUnknownCall) || errors.As(err, &refusal)
+	return r, err == nil && !r.Stranger || errors.As(err, &refusal)
 }
 
 // observeSteps divides a second observer's wait, so that its own pause counts as one step at most.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 )
 
 // Options are what a Monitor works with. All functions must be set, and only Gone may block.
@@ -267,7 +267,7 @@ func (m *Monitor) askObservers(ctx context.Context, img *metadata.Image, t timin
 		m.calls.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, 2*half)
 			defer cancel()
-			r, _ := rpc.Ask[report](ctx, m.o.Calls, observer.ID, observeCall, q) // an error reports nothing
+			r, _ := observeCall.Ask(ctx, m.o.Calls, observer.ID, q) // an error reports nothing
 			m.mu.Lock()
 			defer m.mu.Unlock()
 			reports[observer.ID] = r

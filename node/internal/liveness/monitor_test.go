@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 )
 
 // TestLostBroker: a silent broker is replaced after a second, has stopped trusting its leadership by then, and

@@ -7,7 +7,6 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 )
 
 // How one broker collects the evidence of all.
@@ -46,7 +45,7 @@ func changed(questions map[int32]partitionsQuestion, change func(*partitionsQues
 
 // askOpen fills in Open and Epochs. With an error the result has what the other brokers said.
 func (r *Reconciler) askOpen(ctx context.Context, questions map[int32]partitionsQuestion) (all observed, _ error) {
-	found, err := rpc.AskEach(ctx, r.o.Calls, openCall, r.openHere, questions)
+	found, err := openCall.AskEach(ctx, r.o.Calls, questions)
 	all.Evidence = txn.Evidence{History: txn.History{}, Epochs: map[int64]int16{}}
 	for _, f := range found {
 		all.Open, all.Incomplete = append(all.Open, f.Open...), all.Incomplete || f.Incomplete
@@ -60,10 +59,10 @@ func (r *Reconciler) askOpen(ctx context.Context, questions map[int32]partitions
 // askHistory fills in History.
 func (r *Reconciler) askHistory(ctx context.Context, scope Scope, img *metadata.Image, e *txn.Evidence, producers []int64) error {
 	questions := map[int32]historyQuestion{}
-	for id, shards := range rpc.ShardsByLeader(img.Topic(metadata.TransactionsTopic)) {
+	for id, shards := range ShardsByLeader(img.Topic(metadata.TransactionsTopic)) {
 		questions[id] = historyQuestion{scope, shards, producers}
 	}
-	histories, err := rpc.AskEach(ctx, r.o.Calls, historyCall, r.historyHere, questions)
+	histories, err := historyCall.AskEach(ctx, r.o.Calls, questions)
 	for _, h := range histories {
 		maps.Copy(e.History, h)
 	}
@@ -72,7 +71,7 @@ func (r *Reconciler) askHistory(ctx context.Context, scope Scope, img *metadata.
 
 // askTrails fills in Trails.
 func (r *Reconciler) askTrails(ctx context.Context, questions map[int32]partitionsQuestion, e *txn.Evidence, wanted map[int64]horizon) error {
-	trails, err := rpc.AskEach(ctx, r.o.Calls, trailsCall, r.trailsHere, changed(questions, func(q *partitionsQuestion) { q.Producers = wanted }))
+	trails, err := trailsCall.AskEach(ctx, r.o.Calls, changed(questions, func(q *partitionsQuestion) { q.Producers = wanted }))
 	e.Trails = slices.Concat(trails...)
 	return err
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/retry"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 	"github.com/gregor-broker/gregor/replication"
 )
 
@@ -184,7 +183,7 @@ func (r *Reconciler) resolve(ctx context.Context, img *metadata.Image, q *inquir
 func (r *Reconciler) askCoordinators(ctx context.Context, img *metadata.Image, q *inquiry) (all examined, canTell bool) {
 	ctx, cancel := context.WithTimeout(ctx, 4*examineTimeout)
 	defer cancel()
-	byLeader := rpc.ShardsByLeader(img.Topic(metadata.TransactionsTopic))
+	byLeader := ShardsByLeader(img.Topic(metadata.TransactionsTopic))
 	all.Complete, canTell = true, len(byLeader) > 0
 	var mu sync.Mutex
 	var calls sync.WaitGroup
@@ -192,12 +191,12 @@ func (r *Reconciler) askCoordinators(ctx context.Context, img *metadata.Image, q
 		question := q.examineQuestion
 		question.Shards = byLeader[leader]
 		calls.Go(func() {
-			answers, err := rpc.AskEach(ctx, r.o.Calls, examineCall, r.examineHere, map[int32]examineQuestion{leader: question})
-			q.confirm(r.o.Gate, answers[0].Current)
+			answer, err := examineCall.Ask(ctx, r.o.Calls, leader, question)
+			q.confirm(r.o.Gate, answer.Current)
 			mu.Lock()
 			defer mu.Unlock()
-			all.Add(answers[0].Finding)
-			all.Complete = all.Complete && err == nil && answers[0].Complete
+			all.Add(answer.Finding)
+			all.Complete = all.Complete && err == nil && answer.Complete
 			canTell = canTell && (err == nil || !fromOlderRelease(err))
 		})
 	}

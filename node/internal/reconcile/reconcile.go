@@ -26,21 +26,21 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/coordinator/txn/driver"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 	"github.com/gregor-broker/gregor/replication"
 )
 
-// The names of the calls between brokers, as they go on the wire.
-const (
-	openCall        = "openTransactions"
-	historyCall     = "transactionHistory"
-	trailsCall      = "lastMarkers"
-	endCall         = "endTransactions"
-	verdictCall     = "transactionVerdict"
-	examineCall     = "examineTransactions"
-	repairCall      = "repairTransactions"
-	transactionCall = "transaction"
+// The calls between brokers.
+var (
+	openCall        = rpc.DefineAs[partitionsQuestion, observed](rpc.WrappedResult, "openTransactions")
+	historyCall     = rpc.DefineAs[historyQuestion, txn.History](rpc.WrappedResult, "transactionHistory")
+	trailsCall      = rpc.DefineAs[partitionsQuestion, []txn.Trail](rpc.WrappedResult, "lastMarkers")
+	endCall         = rpc.DefineAs[endQuestion, bool](rpc.WrappedResult, "endTransactions")
+	verdictCall     = rpc.DefineAs[verdictQuestion, bool](rpc.WrappedResult, "transactionVerdict")
+	examineCall     = rpc.DefineAs[examineQuestion, examined](rpc.WrappedResult, "examineTransactions")
+	repairCall      = rpc.DefineAs[verdictQuestion, settled](rpc.WrappedResult, "repairTransactions")
+	transactionCall = rpc.DefineAs[transactionQuestion, transactionAnswer](rpc.ErrorInResult, "transaction")
 )
 
 // Options are the parts of the broker that a Reconciler works on.
@@ -82,14 +82,14 @@ type Reconciler struct {
 // New registers the calls with which the brokers work together.
 func New(o Options) *Reconciler {
 	r := &Reconciler{o: o, ending: newTurn(), surveyWanted: make(chan struct{}, 1), recovering: map[int32]bool{}, surveys: map[int32]surveyRequest{}}
-	o.Calls.Handle(openCall, rpc.Fallible(r.openHere))
-	o.Calls.Handle(historyCall, rpc.Fallible(r.historyHere))
-	o.Calls.Handle(trailsCall, rpc.Fallible(r.trailsHere))
-	o.Calls.Handle(endCall, rpc.Fallible(r.endHere))
-	o.Calls.Handle(verdictCall, rpc.Fallible(r.takeVerdict))
-	o.Calls.Handle(examineCall, rpc.Fallible(r.examineHere))
-	o.Calls.Handle(repairCall, rpc.Fallible(r.takeRepair))
-	o.Calls.Handle(transactionCall, rpc.Typed(r.findTransaction))
+	openCall.Handle(o.Calls, r.openHere)
+	historyCall.Handle(o.Calls, r.historyHere)
+	trailsCall.Handle(o.Calls, r.trailsHere)
+	endCall.Handle(o.Calls, r.endHere)
+	verdictCall.Handle(o.Calls, r.takeVerdict)
+	examineCall.Handle(o.Calls, r.examineHere)
+	repairCall.Handle(o.Calls, r.takeRepair)
+	transactionCall.Handle(o.Calls, r.findTransaction)
 	return r
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 )
 
 // The steps of coordinator/txn/repair.go, for producers on which a coordinator and a partition disagree.
@@ -143,8 +142,8 @@ func (r *Reconciler) sendRepair(ctx context.Context, img *metadata.Image, v *txn
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	questions := verdictQuestions(ofCluster(img), rpc.ShardsByLeader(img.Topic(metadata.TransactionsTopic)), *v)
-	answers, err := rpc.AskEach(ctx, r.o.Calls, repairCall, r.takeRepair, questions)
+	questions := verdictQuestions(ofCluster(img), ShardsByLeader(img.Topic(metadata.TransactionsTopic)), *v)
+	answers, err := repairCall.AskEach(ctx, r.o.Calls, questions)
 	all.Complete = err == nil
 	for _, a := range answers {
 		all.Producers, all.Complete = append(all.Producers, a.Producers...), all.Complete && a.Complete

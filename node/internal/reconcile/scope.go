@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -46,7 +46,7 @@ func (s Scope) holds(img *metadata.Image) bool {
 }
 
 // ErrNotHeld says that a link's scope has ended.
-var ErrNotHeld = errors.New("the link has switched, or is gone")
+var ErrNotHeld = rpc.Errorf(rpc.ErrObsolete, "the link has switched, or is gone")
 
 var errFollowing = errors.New("the coordinators' logs are copies of another cluster's")
 
@@ -60,15 +60,19 @@ func (s Scope) check(img *metadata.Image) error {
 	return ErrNotHeld
 }
 
-// fromOlderRelease tells whether all errors of rpc.AskEach are from brokers that cannot reconcile a running
-// cluster. Such a broker lacks the call, or takes the question for one of a link.
-func fromOlderRelease(err error) bool {
-	for line := range strings.Lines(err.Error()) {
-		if !strings.Contains(line, ErrNotHeld.Error()) && !strings.Contains(line, "does not know the call") {
-			return false
+// fromOlderRelease reports whether all brokers that failed a call about a running cluster are too old to reconcile one.
+// Such a broker lacks the call, or takes the request for that of a link which has ended.
+func fromOlderRelease(err error) bool { return rpc.AllAre(err, rpc.ErrUnknownCall, rpc.ErrObsolete) }
+
+// ShardsByLeader lists the partitions of a topic, which may be nil, by the broker that leads them.
+func ShardsByLeader(t *metadata.Topic) map[int32][]int32 {
+	out := map[int32][]int32{}
+	if t != nil {
+		for shard, p := range t.Partitions {
+			out[p.Leader] = append(out[p.Leader], int32(shard))
 		}
 	}
-	return true
+	return out
 }
 
 // Await returns the metadata once it is as new as the asking broker's.

@@ -11,7 +11,6 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/rpc"
 )
 
 // How a decision reaches the partitions and the coordinators.
@@ -31,7 +30,7 @@ func (r *Reconciler) EndAll(ctx context.Context, scope Scope, img *metadata.Imag
 		leader, _ := img.Topic(e.Partition.Topic).LeaderOf(e.Partition.Partition)
 		questions[leader] = endQuestion{scope, append(questions[leader].Endings, e)}
 	}
-	_, err := rpc.AskEach(ctx, r.o.Calls, endCall, r.endHere, questions)
+	_, err := endCall.AskEach(ctx, r.o.Calls, questions)
 	return err
 }
 
@@ -142,7 +141,7 @@ func (q *verdictQuestion) settle(s *txn.Shard, now time.Time, t runtime.Ticket) 
 
 // SendVerdict tells shards of the transaction coordinator, listed by their leaders, how a link's transactions ended.
 func (r *Reconciler) SendVerdict(ctx context.Context, img *metadata.Image, byLeader map[int32][]int32, verdict txn.Verdict) error {
-	_, err := rpc.AskEach(ctx, r.o.Calls, verdictCall, r.takeVerdict, verdictQuestions(OfLink(img), byLeader, verdict))
+	_, err := verdictCall.AskEach(ctx, r.o.Calls, verdictQuestions(OfLink(img), byLeader, verdict))
 	return err
 }
 

@@ -2,7 +2,6 @@ package rest
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,8 +19,8 @@ import (
 	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/broker/webaccess"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/web/registry"
 )
 
@@ -77,12 +76,19 @@ type reply struct {
 // calls has requests answered by the leader.
 type calls struct {
 	Cluster
-	api *api
-	log zerolog.Logger
+	api    *api
+	log    zerolog.Logger
+	router *rpc.Router
 
 	mu sync.Mutex
 	// settled is the last term of which the other brokers know, as far as this one led.
 	settled term
+}
+
+func newCalls(cluster Cluster, api *api, log zerolog.Logger) *calls {
+	s := &calls{Cluster: cluster, api: api, log: log, router: rpc.New(cluster.NodeID, cluster.Forward)}
+	forwardCall.Handle(s.router, s.answerForwarded)
+	return s
 }
 
 // term is one leader's time.
@@ -296,84 +302,4 @@ func failed(err error) reply {
 		panic(err) // a number and a text
 	}
 	return reply{Status: own.Code.Status(), Body: body}
-}
-
-// envelope is a call on its way to another broker, in the form of those that concern the
-// controller: a broker that does not know it answers UNSUPPORTED_VERSION.
-type envelope struct {
-	Name string `json:"name"`
-	Args *call  `json:"args"`
-	// CheckedArgs replaces Args for a call that only ACLs of subjects allow. A broker of version 0.3.0 would
-	// ignore call.Client and serve all subjects. It rejects an envelope without Args.
-	CheckedArgs *call `json:"checkedArgs,omitempty"`
-	TimeoutMs   int64 `json:"timeoutMs,omitempty"`
-}
-
-type enveloped struct {
-	Code    int16  `json:"code,omitempty"`
-	Results *reply `json:"results,omitempty"`
-}
-
-// CallName is the name of the inter-broker calls that Server.Answer handles.
-const CallName = "SchemaRegistry"
-
-func (s *calls) there(ctx context.Context, leader int32, c *call) (reply, error) {
-	m := envelope{Name: CallName, Args: c}
-	if c.bySubjectOnly {
-		m.Args, m.CheckedArgs = nil, c
-	}
-	if deadline, ok := ctx.Deadline(); ok {
-		m.TimeoutMs = max(1, time.Until(deadline).Milliseconds())
-	}
-	message, err := json.Marshal(m)
-	if err != nil {
-		return reply{}, err
-	}
-	answer, err := s.Forward(ctx, leader, message)
-	if err != nil {
-		return reply{}, fmt.Errorf("broker %d: %w", leader, err)
-	}
-	var out enveloped
-	if err := json.Unmarshal(answer, &out); err != nil {
-		return reply{}, fmt.Errorf("broker %d: %w", leader, err)
-	}
-	switch {
-	case out.Code == kerr.UnsupportedVersion.Code:
-		return failed(&registry.Error{Code: 50003, Message: fmt.Sprintf("broker %d leads the schema registry and is of a release without one", leader)}), nil
-	case out.Code == kerr.InvalidRequest.Code && c.bySubjectOnly:
-		return failed(&registry.Error{Code: 50003, Message: fmt.Sprintf("broker %d leads the schema registry and does not know ACLs of subjects: upgrade that broker", leader)}), nil
-	case out.Code != 0:
-		return reply{}, fmt.Errorf("broker %d: %w", leader, kerr.ErrorForCode(out.Code))
-	case out.Results == nil:
-		return reply{}, fmt.Errorf("broker %d: an empty answer", leader)
-	}
-	return *out.Results, nil
-}
-
-// answer answers another broker, as the leader or not at all.
-func (s *calls) answer(ctx context.Context, message []byte) []byte {
-	var m envelope
-	out := enveloped{Code: kerr.InvalidRequest.Code}
-	if err := json.Unmarshal(message, &m); err == nil && cmp.Or(m.Args, m.CheckedArgs) != nil {
-		ctx, cancel := context.WithTimeoutCause(ctx, min(patience, time.Duration(max(1, m.TimeoutMs))*time.Millisecond), kerr.RequestTimedOut)
-		defer cancel()
-		out = enveloped{Code: kerr.NotLeaderForPartition.Code}
-		if topic := s.Image().Topic(Topic); topic != nil && leads(topic, s.NodeID) {
-			if r, err := s.here(ctx, cmp.Or(m.Args, m.CheckedArgs)); err == nil {
-				out = enveloped{Results: &r}
-			} else {
-				out.Code = protocol.Code(err)
-			}
-		}
-	}
-	b, err := json.Marshal(out)
-	if err != nil {
-		panic(err) // numbers and bytes
-	}
-	return b
-}
-
-func leads(topic *metadata.Topic, id int32) bool {
-	leader, _ := topic.LeaderOf(0)
-	return leader == id
 }

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/rs/zerolog"
+
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -52,7 +54,7 @@ func TestLostAnswerDeletesNoSecondVersion(t *testing.T) {
 		}
 		return json.Marshal(enveloped{Results: &r})
 	}
-	broker := &calls{Cluster: Cluster{NodeID: 1, Image: func() *metadata.Image { return img }, Forward: forward}}
+	broker := newCalls(Cluster{NodeID: 1, Image: func() *metadata.Image { return img }, Forward: forward}, nil, zerolog.Nop())
 	deleteLatest := func(subject string) reply {
 		return broker.do(t.Context(), &call{Method: http.MethodDelete, Path: []string{"contexts", "c", "subjects", subject, "versions", "latest"}})
 	}

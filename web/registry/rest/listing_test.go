@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rs/zerolog"
+
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/web/registry"
 )
@@ -44,7 +46,7 @@ func TestLargeListIsSentInParts(t *testing.T) {
 		}
 		return json.Marshal(enveloped{Results: &r})
 	}
-	broker := &calls{Cluster: Cluster{NodeID: 1, Image: func() *metadata.Image { return img }, Forward: forward}}
+	broker := newCalls(Cluster{NodeID: 1, Image: func() *metadata.Image { return img }, Forward: forward}, nil, zerolog.Nop())
 	list := func(query url.Values) ([]byte, error) {
 		var got bytes.Buffer
 		c := &call{Method: http.MethodGet, Path: []string{"schemas"}, Query: query, InParts: true}

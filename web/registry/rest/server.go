@@ -52,16 +52,16 @@ type Server struct {
 func New(o Options) *Server {
 	return &Server{
 		gate: o.Gate, anonymousChanges: o.AnonymousChanges, origin: http.NewCrossOriginProtection(),
-		calls: &calls{Cluster: o.Cluster, log: o.Log, api: &api{
+		calls: newCalls(o.Cluster, &api{
 			gate: o.Gate, parser: newParser(o.Formats), release: o.Version, level: o.DefaultLevel, clusterID: o.ClusterID, working: make(chan struct{}, goruntime.GOMAXPROCS(0)),
-		}},
+		}, o.Log),
 	}
 }
 
 // Answer handles a request that another broker has forwarded; the caller has verified that the
 // sender is a broker.
 func (s *Server) Answer(ctx context.Context, message []byte) []byte {
-	return s.calls.answer(ctx, message)
+	return s.calls.router.Answer(ctx, message)
 }
 
 // mostRequestBytes has room for the largest schema that a topic takes by default, with each

@@ -5,22 +5,23 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/internal/testutil/clustertest"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 // tieredCluster is three brokers with the tiered topic t, which has one partition with one replica.
 type tieredCluster struct {
-	t       *testing.T
-	ctx     context.Context
-	brokers []*brokertest.Broker
-	admin   *kadm.Client
+	*clustertest.Cluster
+	t     *testing.T
+	ctx   context.Context
+	admin *kadm.Client
 }
 
 func (c *tieredCluster) must(err error) {
@@ -31,28 +32,30 @@ func (c *tieredCluster) must(err error) {
 }
 
 func (c *tieredCluster) client(opts ...kgo.Opt) *kgo.Client {
-	var seeds []string
-	for _, b := range c.brokers {
-		seeds = append(seeds, b.Addr())
-	}
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(10*time.Millisecond), kgo.ProducerLinger(0),
-		kgo.ProducerBatchCompression(kgo.NoCompression()))...)
-	c.must(err)
-	c.t.Cleanup(client.Close)
-	return client
+	return c.Client(append(opts, kgo.MetadataMinAge(10*time.Millisecond), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
 }
 
 // await repeats a request to the cluster until it has the wanted result.
 func (c *tieredCluster) await(what string, reached func() bool) {
 	c.t.Helper()
-	for !reached() {
-		select {
-		case <-c.ctx.Done():
-			c.t.Fatal("waited in vain for", what)
-		case <-time.After(20 * time.Millisecond):
+	c.Eventually(what, func() error {
+		if !reached() {
+			return errors.New("waited in vain")
 		}
+		return nil
+	})
+}
+
+// createTopic creates a topic with one partition and one replica.
+func createTopic(t *testing.T, admin *kadm.Client, topic string, configs map[string]*string) {
+	t.Helper()
+	if _, err := admin.CreateTopic(t.Context(), 1, 1, configs, topic); err != nil {
+		t.Fatal(err)
 	}
 }
+
+// quickRetention lets a broker copy and delete segments soon after they are full.
+var quickRetention = []string{"remote.log.manager.task.interval.ms=50", "log.retention.check.interval.ms=50", "log.initial.task.delay.ms=0"}
 
 // offset returns the partition's offset from a listing, or -1.
 func (c *tieredCluster) offset(list func(context.Context, ...string) (kadm.ListedOffsets, error)) int64 {
@@ -108,55 +111,54 @@ func (c *tieredCluster) reassign(from int32) int32 {
 
 func TestATieredTopicInACluster(t *testing.T) {
 	t.Parallel()
-	url, withdraw := remote.Publish("tiered-cluster", remote.NewMemory())
-	defer withdraw()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	c := &tieredCluster{t: t, ctx: ctx}
-	c.brokers = brokertest.StartCluster(t, 3, brokertest.With("remote.storage.url", url), brokertest.With("default.replication.factor", "1"),
-		brokertest.With("min.insync.replicas", "1"), brokertest.With("remote.log.manager.task.interval.ms", "50"),
-		brokertest.With("log.retention.check.interval.ms", "50"), brokertest.With("log.initial.task.delay.ms", "0"))
-	c.admin = kadm.NewClient(c.client())
-	c.brokers[0].CreateTopic("t", 1, "remote.storage.enable=true", "local.retention.bytes=1", "internal.segment.bytes=11000")
-	c.produce(1)
-	c.produce(24)
-	c.await("local retention", func() bool { return c.offset(c.admin.ListLocalLogStartOffsets) == 20 })
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		c := &tieredCluster{t: t, ctx: ctx, Cluster: clustertest.New(t, clustertest.Options{
+			Nodes: 3, Bucket: remote.NewMemory(), Settings: append([]string{"default.replication.factor=1", "min.insync.replicas=1"}, quickRetention...),
+		})}
+		c.admin = kadm.NewClient(c.client())
+		createTopic(t, c.admin, "t", map[string]*string{"remote.storage.enable": new("true"), "local.retention.bytes": new("1"), "internal.segment.bytes": new("11000")})
+		c.produce(1)
+		c.produce(24)
+		c.await("local retention", func() bool { return c.offset(c.admin.ListLocalLogStartOffsets) == 20 })
 
-	// The new replica copies only what is on disk, but knows the producer of offset 0.
-	second := c.reassign(c.partition().Leader)
-	c.await("the reassignment", func() bool {
-		p := c.partition()
-		return p.Leader == second && slices.Equal(p.Replicas, []int32{second})
-	})
-	var set kadm.TopicsSet
-	set.Add("t", 0)
-	c.await("both producers at the new leader", func() bool {
-		described, _ := c.admin.DescribeProducers(ctx, set)
-		return len(described.SortedProducers()) == 2 && c.offset(c.admin.ListLocalLogStartOffsets) == 20
-	})
-	c.consume(0, 25)
+		// The new replica copies only what is on disk, but knows the producer of offset 0.
+		second := c.reassign(c.partition().Leader)
+		c.await("the reassignment", func() bool {
+			p := c.partition()
+			return p.Leader == second && slices.Equal(p.Replicas, []int32{second})
+		})
+		var set kadm.TopicsSet
+		set.Add("t", 0)
+		c.await("both producers at the new leader", func() bool {
+			described, _ := c.admin.DescribeProducers(ctx, set)
+			return len(described.SortedProducers()) == 2 && c.offset(c.admin.ListLocalLogStartOffsets) == 20
+		})
+		c.consume(0, 25)
 
-	var before kadm.Offsets
-	before.AddOffset("t", 0, 3, -1)
-	deleted, err := c.admin.DeleteRecords(ctx, before)
-	if c.must(errors.Join(err, deleted.Error())); deleted["t"][0].LowWatermark != 3 {
-		t.Errorf("DeleteRecords: %+v", deleted)
-	}
-	altered, err := c.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "remote.storage.enable", Value: new("false")}}, "t")
-	if c.must(err); !errors.Is(altered[0].Err, kerr.InvalidConfig) {
-		t.Errorf("switching tiering off without remote.log.delete.on.disable: %v", altered[0].Err)
-	}
+		var before kadm.Offsets
+		before.AddOffset("t", 0, 3, -1)
+		deleted, err := c.admin.DeleteRecords(ctx, before)
+		if c.must(errors.Join(err, deleted.Error())); deleted["t"][0].LowWatermark != 3 {
+			t.Errorf("DeleteRecords: %+v", deleted)
+		}
+		altered, err := c.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "remote.storage.enable", Value: new("false")}}, "t")
+		if c.must(err); !errors.Is(altered[0].Err, kerr.InvalidConfig) {
+			t.Errorf("switching tiering off without remote.log.delete.on.disable: %v", altered[0].Err)
+		}
 
-	// The only replica is lost. Another broker continues after the bucket's last record.
-	end := c.offset(c.admin.ListLatestRemoteOffsets) + 1
-	c.brokers[second-1].Stop()
-	third := c.reassign(second)
-	c.await("the unclean election", func() bool {
-		_, _ = c.admin.ElectLeaders(ctx, kadm.ElectLiveReplica, set)
-		return c.partition().Leader == third
+		// The only replica is lost. Another broker continues after the bucket's last record.
+		end := c.offset(c.admin.ListLatestRemoteOffsets) + 1
+		c.Stop(second)
+		third := c.reassign(second)
+		c.await("the unclean election", func() bool {
+			_, _ = c.admin.ElectLeaders(ctx, kadm.ElectLiveReplica, set)
+			return c.partition().Leader == third
+		})
+		if offset := c.produce(1); offset != end || end < 20 {
+			t.Errorf("the log continues at %d, and the bucket ended at %d", offset, end)
+		}
+		c.consume(3, end+1)
 	})
-	if offset := c.produce(1); offset != end || end < 20 {
-		t.Errorf("the log continues at %d, and the bucket ended at %d", offset, end)
-	}
-	c.consume(3, end+1)
 }

@@ -4,12 +4,14 @@ package clustertest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -134,17 +136,37 @@ func (c *Cluster) Disk(id int32) *vfs.Faulty {
 // Start starts a node, with more settings for this start only. A node that ran before keeps its disk and its addresses.
 func (c *Cluster) Start(id int32, settings ...string) *node.Node {
 	c.t.Helper()
+	c.StartTogether([]int32{id}, settings...)
+	return c.Node(id)
+}
+
+// StartTogether starts nodes at the same time. After a restore, the start of each broker waits for the other brokers.
+func (c *Cluster) StartTogether(ids []int32, settings ...string) {
+	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()
-	host := c.Network.Host(IP(id))
-	n, err := node.Start(ctx, node.Options{
-		Config: c.Config(id, settings...), Store: c.Store.Connect(host), Shared: true, FS: c.Disk(id), Network: host, ListenHTTP: host.Listen,
-		Log: zerolog.New(c.t.Output()).Level(zerolog.InfoLevel).With().Timestamp().Int32("node", id).Logger(),
-	})
-	c.check(err)
-	c.running[id] = &process{n, host}
-	return n
+	started, errs := make([]process, len(ids)), make([]error, len(ids))
+	var starting sync.WaitGroup
+	for i, id := range ids {
+		host := c.Network.Host(IP(id))
+		o := node.Options{
+			Config: c.Config(id, settings...), Store: c.Store.Connect(host), Shared: true, FS: c.Disk(id), Network: host, ListenHTTP: host.Listen,
+			Log: zerolog.New(c.t.Output()).Level(zerolog.InfoLevel).With().Timestamp().Int32("node", id).Logger(),
+		}
+		started[i].host = host
+		starting.Go(func() { started[i].node, errs[i] = node.Start(ctx, o) })
+	}
+	starting.Wait()
+	for i, id := range ids {
+		if errs[i] == nil {
+			c.running[id] = &started[i]
+		}
+	}
+	c.check(errors.Join(errs...))
 }
+
+// TakeDisk gives a node the disk that the node with the same id has in another cluster. Neither node may run.
+func (c *Cluster) TakeDisk(id int32, from *Cluster) { c.machines[id] = from.machines[id] }
 
 // Stop shuts a node down in order, as SIGTERM does.
 func (c *Cluster) Stop(id int32) {
@@ -218,14 +240,23 @@ func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client {
 // HTTP returns a client for the nodes' HTTPAddr and SchemaRegistryURL.
 func (c *Cluster) HTTP() *http.Client { return c.Network.Host(ClientIP).HTTPClient() }
 
+// LocalHTTP returns a client on a node's own machine. With an http.address on 127.0.0.1, it may use the admin routes without a login.
+func (c *Cluster) LocalHTTP(id int32) *http.Client { return c.Network.Host(IP(id)).HTTPClient() }
+
 // Eventually calls check until it returns nil, and fails the test after five simulated minutes.
 func (c *Cluster) Eventually(what string, check func() error) {
 	c.t.Helper()
+	Eventually(c.t, what, check)
+}
+
+// Eventually is Cluster.Eventually for any test, also one on the real clock.
+func Eventually(t testing.TB, what string, check func() error) {
+	t.Helper()
 	deadline := time.After(patience)
 	for err := check(); err != nil; err = check() {
 		select {
 		case <-deadline:
-			c.t.Fatalf("%s: %v", what, err)
+			t.Fatalf("%s: %v", what, err)
 		case <-time.After(50 * time.Millisecond):
 		}
 	}

@@ -4,11 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -16,22 +15,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/testutil/clustertest"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/node/internal/backup"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
-func (c *cluster) createTopic(topic string, configs map[string]*string) {
+func (c *user) createTopic(topic string, configs map[string]*string) {
 	c.t.Helper()
 	c.createPartitioned(topic, 1, configs)
 }
 
-// createPartitioned waits until three brokers can take the replicas.
-func (c *cluster) createPartitioned(topic string, partitions int32, configs map[string]*string) {
+// createPartitioned waits until enough brokers can take the replicas.
+func (c *user) createPartitioned(topic string, partitions int32, configs map[string]*string) {
 	c.t.Helper()
 	admin := kadm.NewClient(c.client())
-	c.eventually("create "+topic, func() error {
-		_, err := admin.CreateTopic(c.deadline(), partitions, 3, configs, topic)
+	clustertest.Eventually(c.t, "create "+topic, func() error {
+		_, err := admin.CreateTopic(c.deadline(), partitions, c.replicas, configs, topic)
 		if errors.Is(err, kerr.TopicAlreadyExists) { // by an attempt that has timed out
 			return nil
 		}
@@ -40,7 +40,7 @@ func (c *cluster) createPartitioned(topic string, partitions int32, configs map[
 }
 
 // writeSegments writes three records, whose timestamps make each begin a segment if segment.ms is short.
-func (c *cluster) writeSegments(topic string) {
+func (c *user) writeSegments(topic string) {
 	c.t.Helper()
 	cl := c.client()
 	for _, age := range []time.Duration{3 * time.Hour, 2 * time.Hour, 0} {
@@ -48,7 +48,7 @@ func (c *cluster) writeSegments(topic string) {
 	}
 }
 
-func (c *cluster) wantFirstOffsets(topic string, count int64) {
+func (c *user) wantFirstOffsets(topic string, count int64) {
 	c.t.Helper()
 	reader, ctx := c.client(kgo.ConsumeTopics(topic)), c.deadline()
 	defer reader.Close()
@@ -60,95 +60,52 @@ func (c *cluster) wantFirstOffsets(topic string, count int64) {
 	}
 }
 
-func TestARestoreFromAnOldFileKeepsTheRecordsThatWereTieredSince(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, remote.NewMemory())
-	c.start()
-	ctx, admin := c.deadline(), kadm.NewClient(c.client())
-	c.createTopic("altered", map[string]*string{"segment.ms": new("100")})
-	c.awaitPoint("the topic", func(contents map[string]backup.Content) bool { return contents["altered-0"].Topic != "" })
-	s, _, err := node.ReadMetadata(ctx, c.config(1))
-	must(t, err)
-	var text strings.Builder
-	file := filepath.Join(t.TempDir(), "metadata.backup")
-	must(t, s.Write(&text))
-	must(t, os.WriteFile(file, []byte(text.String()), 0o600))
-
-	altered, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "remote.storage.enable", Value: new("true")}, {Name: "local.retention.ms", Value: new("100")}}, "altered")
-	must(t, err)
-	must(t, altered[0].Err)
-	c.createTopic("created", map[string]*string{"remote.storage.enable": new("true"), "segment.ms": new("100"), "local.retention.ms": new("100")})
-	topics := []string{"altered", "created"}
-	for _, topic := range topics {
-		c.writeSegments(topic)
-	}
-	c.awaitPoint("tiered topics", func(contents map[string]backup.Content) bool {
-		return contents["altered-0"].Tiered && contents["created-0"].Tiered
-	})
-	c.eventually("local retention", func() error {
-		if first, err := filepath.Glob(filepath.Join(c.dir, "*", "*ed-0", "00000000000000000000.log")); len(first) > 0 || err != nil {
-			return fmt.Errorf("%v are left: %w", first, err)
-		}
-		return nil
-	})
-	c.stop()
-
-	elsewhere := newCluster(t, remote.NewMemory())
-	if _, err := node.RestoreMetadata(ctx, elsewhere.config(1), file, nil); err == nil || !strings.Contains(err.Error(), "--override remote.storage.url=") {
-		t.Errorf("a restore with the wrong bucket: %v", err)
-	}
-	done, err := node.RestoreMetadata(ctx, c.config(1), file, nil)
-	if must(t, err); !slices.Equal(done.Tiered, topics) {
-		t.Errorf("the restore names the topics %q", done.Tiered)
-	}
-	c.start()
-	for _, topic := range topics {
-		c.wantFirstOffsets(topic, 3)
-	}
-}
-
 func TestOneCommandStartsTheBackupInAnEmptyBucket(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, remote.NewMemory())
-	c.start()
-	c.createTopic("t", map[string]*string{"segment.ms": new("100")})
-	c.writeSegments("t")
-	copied := func(contents map[string]backup.Content) bool {
-		return contents["t-0"].Copied >= 2 && contents["t-0"].End == 3
-	}
-	c.awaitPoint("the objects", copied)
-	c.stop()
-	for _, name := range c.objects() {
-		must(t, c.bucket.Delete(t.Context(), name))
-	}
-	c.start()
-	_, err := c.web(http.MethodPost, "http://"+c.nodes[1].HTTPAddr()+"/tier/take-over?new-bucket=true", "")
-	must(t, err)
-	c.awaitPoint("the new objects", copied)
-	c.stop()
-	restoredFrom(t, c.bucket, node.DrillFromBucket).wantFirstOffsets("t", 3)
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		c.createTopic("t", map[string]*string{"segment.ms": new("100")})
+		c.writeSegments("t")
+		copied := func(contents map[string]backup.Content) bool {
+			return contents["t-0"].Copied >= 2 && contents["t-0"].End == 3
+		}
+		c.awaitPoint("the objects", copied)
+		c.stop()
+		for _, name := range c.objects() {
+			must(t, c.bucket.Delete(t.Context(), name))
+		}
+		c.start()
+		_, err := c.admin(2, http.MethodPost, "/tier/take-over?new-bucket=true", "")
+		must(t, err)
+		c.awaitPoint("the new objects", copied)
+		c.stop()
+		restoredFrom(t, c.bucket, node.DrillFromBucket).wantFirstOffsets("t", 3)
+	})
 }
 
 func TestReadinessNamesPartitionsThatCannotBeRestored(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, remote.NewMemory())
-	c.start()
-	c.createTopic("t", nil)
-	must(t, c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: "t"}).FirstErr())
-	c.awaitPoint("the record", func(contents map[string]backup.Content) bool { return contents["t-0"].End == 1 })
-	c.stop()
-	for _, name := range c.objects() {
-		if strings.Contains(name, "/bundles/") {
-			must(t, c.bucket.Delete(t.Context(), name))
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		c.createTopic("t", nil)
+		must(t, c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: "t"}).FirstErr())
+		c.awaitPoint("the record", func(contents map[string]backup.Content) bool { return contents["t-0"].End == 1 })
+		c.stop()
+		for _, name := range c.objects() {
+			if strings.Contains(name, "/bundles/") {
+				must(t, c.bucket.Delete(t.Context(), name))
+			}
 		}
-	}
-	c = restoredFrom(t, c.bucket, node.DrillFromBucket)
-	c.eventually("a ready node with a warning", func() error {
-		text, err := c.web(http.MethodGet, "http://"+c.nodes[1].HTTPAddr()+"/readyz?verbose", "")
-		if err == nil && !strings.Contains(text, "[!]partitions ok, but partitions that could not be restored") {
-			err = fmt.Errorf("got %q", text)
-		}
-		return err
+		c = restoredFrom(t, c.bucket, node.DrillFromBucket)
+		clustertest.Eventually(c.t, "a ready node with a warning", func() error {
+			text, err := c.admin(2, http.MethodGet, "/readyz?verbose", "")
+			if err == nil && !strings.Contains(text, "[!]partitions ok, but partitions that could not be restored") {
+				err = fmt.Errorf("got %q", text)
+			}
+			return err
+		})
 	})
 }
 
@@ -174,7 +131,7 @@ func (c *cluster) awaitNoShareLag() {
 	c.t.Helper()
 	cl, req := c.client(), kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "workers"}}
-	c.eventually("the lag of the share group", func() error {
+	clustertest.Eventually(c.t, "the lag of the share group", func() error {
 		resp, err := req.RequestWith(c.t.Context(), cl)
 		if err == nil && (len(resp.Groups[0].Topics) != 1 || resp.Groups[0].Topics[0].Partitions[0].Lag != 0) {
 			err = fmt.Errorf("got %+v", resp.Groups)
@@ -185,34 +142,36 @@ func (c *cluster) awaitNoShareLag() {
 
 func TestAShareGroupContinuesAcrossTheGapOfARestore(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, remote.NewMemory())
-	c.start()
-	c.createTopic("jobs", nil)
-	write := func(value string) int64 {
-		r, err := c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: "jobs", Value: []byte(value)}).First()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		c.createTopic("jobs", nil)
+		write := func(value string) int64 {
+			r, err := c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: "jobs", Value: []byte(value)}).First()
+			must(t, err)
+			return r.Offset
+		}
+		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
+		}}
+		resp, err := req.RequestWith(c.deadline(), c.client())
 		must(t, err)
-		return r.Offset
-	}
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
-	}}
-	resp, err := req.RequestWith(c.deadline(), c.client())
-	must(t, err)
-	must(t, kerr.ErrorForCode(resp.Resources[0].ErrorCode))
-	write("done")
-	c.acceptShared("done")
-	c.awaitNoShareLag()
-	write("waiting")
-	c.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents["jobs-0"].End == 2 })
-	bucket := c.bucket.Clone()
-	c.stop()
+		must(t, kerr.ErrorForCode(resp.Resources[0].ErrorCode))
+		write("done")
+		c.acceptShared("done")
+		c.awaitNoShareLag()
+		write("waiting")
+		c.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents["jobs-0"].End == 2 })
+		bucket := c.bucket.Clone()
+		c.stop()
 
-	c = restoredFrom(t, bucket, node.TakeBucketOver)
-	offset := write("new")
-	if got := c.acceptShared("new"); !slices.Equal(got, []string{"waiting", "new"}) || offset < 1_000_000 {
-		t.Errorf("the group got %q, and the new record has the offset %d", got, offset)
-	}
-	c.awaitNoShareLag()
+		c = restoredFrom(t, bucket, node.TakeBucketOver)
+		offset := write("new")
+		if got := c.acceptShared("new"); !slices.Equal(got, []string{"waiting", "new"}) || offset < 1_000_000 {
+			t.Errorf("the group got %q, and the new record has the offset %d", got, offset)
+		}
+		c.awaitNoShareLag()
+	})
 }

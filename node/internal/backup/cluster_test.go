@@ -6,24 +6,20 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/testutil"
-	_ "github.com/gregor-broker/gregor/metadata/etcdembed" // the controllers' store
+	"github.com/gregor-broker/gregor/internal/testutil/clustertest"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/node/internal/backup"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -36,107 +32,70 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// cluster is three brokers in this process on empty directories. Broker 1 is the controller.
+// settings let restore points, copies and retention follow each other quickly.
+var settings = []string{
+	"remote.backup.enable=true", "remote.backup.interval.ms=200", "remote.backup.hold.ms=30000",
+	"remote.log.manager.task.interval.ms=100", "log.cleaner.backoff.ms=100", "log.retention.check.interval.ms=100",
+	"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "group.initial.rebalance.delay.ms=0",
+	"share.coordinator.state.topic.num.partitions=1", "http.address=127.0.0.1:9644",
+	"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
+}
+
+// user is what an application and an operator do with a cluster and its bucket.
+type user struct {
+	t        *testing.T
+	bucket   *remote.Memory
+	replicas int16
+	// connect returns the options with which a client reaches the cluster.
+	connect func(more ...kgo.Opt) []kgo.Opt
+}
+
+// cluster is three brokers that back up to a bucket.
 type cluster struct {
-	t      *testing.T
-	bucket *remote.Memory
-	lines  []string
-	dir    string
-	port   int
-	nodes  [3]*node.Node
+	*clustertest.Cluster
+	user
 }
 
+// newCluster returns a cluster with empty disks, whose nodes do not run yet.
 func newCluster(t *testing.T, bucket *remote.Memory) *cluster {
-	l, err := testutil.ListenKept()
-	must(t, err)
-	c := &cluster{t: t, bucket: bucket, dir: t.TempDir(), port: l.Addr().(*net.TCPAddr).Port}
-	must(t, l.Close())
-	url, withdraw := remote.Publish(fmt.Sprint("backup-", c.port), bucket)
-	t.Cleanup(withdraw)
-	t.Cleanup(c.stop)
-	c.lines = []string{
-		"remote.storage.url=" + url, "remote.backup.enable=true", "remote.backup.interval.ms=200", "remote.backup.hold.ms=30000",
-		"remote.log.manager.task.interval.ms=100", "log.cleaner.backoff.ms=100", "log.retention.check.interval.ms=100",
-		"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "group.initial.rebalance.delay.ms=0",
-		"share.coordinator.state.topic.num.partitions=1",
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
-		"http.address=127.0.0.1:0", "schema.registry.address=127.0.0.1:0", "log.dir.min.free.bytes=0", "log.dir.high.percent=100",
-		"failure.detector.timeout.ms=0", "log.dir.stall.timeout.ms=0", // A busy test machine must not shrink ISRs.
-	}
-	return c
-}
-
-func (c *cluster) config(id int) *config.Values {
-	roles, listeners := "broker", "PLAINTEXT://127.0.0.1:0"
-	if id == 1 {
-		roles, listeners = "broker,controller", fmt.Sprintf("%s,CONTROLLER://127.0.0.1:%d", listeners, c.port)
-	}
-	return backup.Values(c.t, append([]string{
-		"process.roles=" + roles, "listeners=" + listeners, fmt.Sprint("node.id=", id), fmt.Sprint("controller.quorum.voters=1@127.0.0.1:", c.port),
-		"log.dirs=" + filepath.Join(c.dir, fmt.Sprint(id)),
-	}, c.lines...)...)
+	c := clustertest.New(t, clustertest.Options{Settings: settings, Bucket: bucket})
+	return &cluster{c, user{t: t, bucket: bucket, replicas: 3, connect: c.ClientOptions}}
 }
 
 func (c *cluster) start() {
 	c.t.Helper()
-	var starting sync.WaitGroup
-	var errs [3]error
-	for i := range c.nodes {
-		v := c.config(i + 1)
-		log := zerolog.New(zerolog.ConsoleWriter{Out: c.t.Output(), NoColor: true}).With().Int("node", i+1).Logger().Level(zerolog.InfoLevel)
-		starting.Go(func() { c.nodes[i], errs[i] = node.Start(c.deadline(), node.Options{Config: v, Log: log}) })
-	}
-	starting.Wait()
-	must(c.t, errors.Join(errs[:]...))
+	c.StartTogether([]int32{1, 2, 3})
 }
 
 func (c *cluster) stop() {
-	for i, n := range slices.Backward(c.nodes[:]) {
-		if n != nil {
-			if err := n.Close(context.Background()); err != nil {
-				c.t.Error(err)
-			}
-		}
-		c.nodes[i] = nil
+	for _, id := range slices.Backward(c.Running()) {
+		c.Stop(id)
 	}
 }
 
-func (c *cluster) deadline() context.Context {
+func (c *user) deadline() context.Context {
 	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Minute)
 	c.t.Cleanup(cancel)
 	return ctx
 }
 
-func (c *cluster) options(more ...kgo.Opt) []kgo.Opt {
-	return append(more, kgo.SeedBrokers(c.nodes[0].Addr("")), kgo.MetadataMinAge(10*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond),
+func (c *user) options(more ...kgo.Opt) []kgo.Opt {
+	return c.connect(append(more, kgo.MetadataMinAge(10*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.RequestRetries(1000),
-		kgo.UnknownTopicRetries(-1)) // Brokers learn of a new topic one after the other.
+		kgo.UnknownTopicRetries(-1))...) // Brokers learn of a new topic one after the other.
 }
 
-func (c *cluster) client(more ...kgo.Opt) *kgo.Client {
+func (c *user) client(more ...kgo.Opt) *kgo.Client {
 	cl, err := kgo.NewClient(c.options(more...)...)
 	must(c.t, err)
 	c.t.Cleanup(cl.Close)
 	return cl
 }
 
-// eventually polls, because no event tells of a change in the bucket or of another broker's metadata.
-func (c *cluster) eventually(what string, check func() error) {
-	c.t.Helper()
-	ctx := c.deadline()
-	for err := check(); err != nil; err = check() {
-		select {
-		case <-ctx.Done():
-			c.t.Fatalf("%s: %v", what, err)
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
-}
-
 // awaitPoint waits until a restore would take a restore point that has no partition behind and meets a condition.
-func (c *cluster) awaitPoint(what string, met func(contents map[string]backup.Content) bool) {
+func (c *user) awaitPoint(what string, met func(contents map[string]backup.Content) bool) {
 	c.t.Helper()
-	c.eventually(what, func() error {
+	clustertest.Eventually(c.t, what, func() error {
 		p, err := node.ChooseRestorePoint(c.t.Context(), c.bucket, "", time.Time{})
 		if err != nil {
 			return err
@@ -162,17 +121,28 @@ func restoredFrom(t *testing.T, bucket *remote.Memory, claim node.BucketClaim) *
 func (c *cluster) restore(claim node.BucketClaim) {
 	p, err := node.ChooseRestorePoint(c.t.Context(), c.bucket, "", time.Time{})
 	must(c.t, err)
-	_, err = node.RestoreFromPoint(c.t.Context(), c.config(1), p, claim, nil)
+	// node.RestoreFromPoint writes the same keys to etcd, which needs the real clock.
+	s, source, err := p.Restoration(claim, time.Now())
 	must(c.t, err)
+	_, ops, err := metadata.RestorationFrom(source, s.KVs, s.Revision, 1, nil, time.Now())
+	must(c.t, err)
+	for _, txn := range metadata.Batches(ops, c.Store.Limits(), metadata.Unformed()) {
+		_, err := c.Store.Txn(c.t.Context(), txn)
+		must(c.t, err)
+	}
 	c.start()
 }
 
-func (c *cluster) web(method, url, body string) (text string, _ error) {
+// admin calls an admin route of a node from the node's own machine.
+func (c *cluster) admin(id int32, method, path, body string) (string, error) {
+	return c.web(id, method, "http://"+c.Node(id).HTTPAddr()+path, body)
+}
+
+func (c *cluster) web(from int32, method, url, body string) (text string, _ error) {
 	req, err := http.NewRequestWithContext(c.t.Context(), method, url, strings.NewReader(body))
 	must(c.t, err)
 	req.Header.Set("Content-Type", "application/json")
-	req.Close = true
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := c.LocalHTTP(from).Do(req)
 	if err != nil {
 		return "", err
 	}
@@ -258,9 +228,9 @@ func (c *cluster) fill(count int) {
 	must(t, acls[0].Err)
 	offsets := kadm.Offsets{}
 	offsets.AddOffset("in", 0, 7, -1)
-	c.eventually("commit an offset", func() error { return admin.CommitAllOffsets(ctx, "idle", offsets) })
-	c.eventually("register a schema", func() error {
-		_, err := c.web(http.MethodPost, c.nodes[0].SchemaRegistryURL()+"/subjects/out-value/versions", schema)
+	clustertest.Eventually(c.t, "commit an offset", func() error { return admin.CommitAllOffsets(ctx, "idle", offsets) })
+	clustertest.Eventually(c.t, "register a schema", func() error {
+		_, err := c.web(1, http.MethodPost, c.Node(1).SchemaRegistryURL()+"/subjects/out-value/versions", schema)
 		return err
 	})
 }
@@ -273,7 +243,7 @@ func (c *cluster) wantFilled() {
 		t.Errorf("the ACLs are %+v, %v", acls, err)
 	}
 	var offsets kadm.OffsetResponses
-	c.eventually("find the group's coordinator", func() (err error) {
+	clustertest.Eventually(c.t, "find the group's coordinator", func() (err error) {
 		offsets, err = admin.FetchOffsets(ctx, "idle")
 		return err
 	})
@@ -281,8 +251,8 @@ func (c *cluster) wantFilled() {
 		t.Errorf("the offsets of the idle group are %+v", offsets)
 	}
 	var text string
-	c.eventually("read the schema", func() (err error) {
-		text, err = c.web(http.MethodGet, c.nodes[1].SchemaRegistryURL()+"/schemas/ids/1", "")
+	clustertest.Eventually(c.t, "read the schema", func() (err error) {
+		text, err = c.web(2, http.MethodGet, c.Node(2).SchemaRegistryURL()+"/schemas/ids/1", "")
 		return err
 	})
 	if !strings.Contains(text, `\"string\"`) {
@@ -292,146 +262,154 @@ func (c *cluster) wantFilled() {
 
 func TestADestroyedClusterIsRestoredWithExactCounts(t *testing.T) {
 	t.Parallel()
-	count := testutil.Size(400, 20_000)
-	c := newCluster(t, remote.NewMemory())
-	c.start()
-	c.fill(count)
-	// An old first record makes the next write seal a segment, which is then copied, however fast the pipe is.
-	old := &kgo.Record{Topic: "table", Key: []byte("0"), Value: []byte("old"), Timestamp: time.Now().Add(-time.Minute)}
-	must(t, c.client().ProduceSync(c.deadline(), old).FirstErr())
+	synctest.Test(t, func(t *testing.T) {
+		count := testutil.Size(400, 20_000)
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		c.fill(count)
+		// An old first record makes the next write seal a segment, which is then copied, however fast the pipe is.
+		old := &kgo.Record{Topic: "table", Key: []byte("0"), Value: []byte("old"), Timestamp: time.Now().Add(-time.Minute)}
+		must(t, c.client().ProduceSync(c.deadline(), old).FirstErr())
 
-	// The copy of the bucket is all that is left of the cluster. The pipe is in a transaction while most restore points are taken.
-	copied := 0
-	for _, part := range []int{count / 4, count / 2} {
-		c.pipe(func(records []*kgo.Record) bool { copied += len(records); return copied >= part })
-		if part == count/4 {
-			c.awaitPoint("objects and bundles", func(contents map[string]backup.Content) bool {
-				return contents["table-0"].Copied > 0 && contents["out-0"].End > 0 && contents["_schemas-0"].End > 0
-			})
+		// The copy of the bucket is all that is left of the cluster. The pipe is in a transaction while most restore points are taken.
+		copied := 0
+		for _, part := range []int{count / 4, count / 2} {
+			c.pipe(func(records []*kgo.Record) bool { copied += len(records); return copied >= part })
+			if part == count/4 {
+				c.awaitPoint("objects and bundles", func(contents map[string]backup.Content) bool {
+					return contents["table-0"].Copied > 0 && contents["out-0"].End > 0 && contents["_schemas-0"].End > 0
+				})
+			}
 		}
-	}
-	bucket := c.bucket.Clone()
-	c.stop()
+		bucket := c.bucket.Clone()
+		c.stop()
 
-	c = restoredFrom(t, bucket, node.TakeBucketOver)
-	c.wantFilled()
-	c.pipe(func(records []*kgo.Record) bool {
-		return slices.ContainsFunc(records, func(r *kgo.Record) bool { return string(r.Value) == strconv.Itoa(count-1) })
+		c = restoredFrom(t, bucket, node.TakeBucketOver)
+		c.wantFilled()
+		c.pipe(func(records []*kgo.Record) bool {
+			return slices.ContainsFunc(records, func(r *kgo.Record) bool { return string(r.Value) == strconv.Itoa(count-1) })
+		})
+		c.awaitPoint("the restored cluster's records", func(contents map[string]backup.Content) bool { return contents["out-0"].End > 1_000_000 })
+		seen := map[string]int{}
+		out := c.readAll("out", 3)
+		for _, r := range out {
+			seen[string(r.Value)]++
+		}
+		if len(out) != count || len(seen) != count {
+			t.Errorf("out has %d records with %d values, want %d", len(out), len(seen), count)
+		}
+		table, want := map[string]string{}, map[string]string{}
+		for _, r := range c.readAll("table", 1) {
+			table[string(r.Key)] = string(r.Value)
+		}
+		for n := count - 10; n < count; n++ {
+			want[strconv.Itoa(n%10)] = strconv.Itoa(n)
+		}
+		if !maps.Equal(table, want) {
+			t.Errorf("the table is %v, want %v", table, want)
+		}
 	})
-	c.awaitPoint("the restored cluster's records", func(contents map[string]backup.Content) bool { return contents["out-0"].End > 1_000_000 })
-	seen := map[string]int{}
-	out := c.readAll("out", 3)
-	for _, r := range out {
-		seen[string(r.Value)]++
-	}
-	if len(out) != count || len(seen) != count {
-		t.Errorf("out has %d records with %d values, want %d", len(out), len(seen), count)
-	}
-	table, want := map[string]string{}, map[string]string{}
-	for _, r := range c.readAll("table", 1) {
-		table[string(r.Key)] = string(r.Value)
-	}
-	for n := count - 10; n < count; n++ {
-		want[strconv.Itoa(n%10)] = strconv.Itoa(n)
-	}
-	if !maps.Equal(table, want) {
-		t.Errorf("the table is %v, want %v", table, want)
-	}
 }
 
 func TestATieredTopicIsRestoredWithoutItsDownload(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, remote.NewMemory())
-	c.start()
-	ctx := c.deadline()
-	c.createTopic("cold", map[string]*string{"remote.storage.enable": new("true"), "segment.ms": new("100"), "local.retention.ms": new("100")})
-	c.writeSegments("cold")
-	c.awaitPoint("the objects", func(contents map[string]backup.Content) bool {
-		return contents["cold-0"].Tiered && contents["cold-0"].Copied >= 2 && contents["cold-0"].End == 3
-	})
-	bucket := c.bucket.Clone()
-	c.stop()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		ctx := c.deadline()
+		c.createTopic("cold", map[string]*string{"remote.storage.enable": new("true"), "segment.ms": new("100"), "local.retention.ms": new("100")})
+		c.writeSegments("cold")
+		c.awaitPoint("the objects", func(contents map[string]backup.Content) bool {
+			return contents["cold-0"].Tiered && contents["cold-0"].Copied >= 2 && contents["cold-0"].End == 3
+		})
+		bucket := c.bucket.Clone()
+		c.stop()
 
-	c = restoredFrom(t, bucket, node.TakeBucketOver)
-	if _, err := os.Stat(filepath.Join(c.dir, "1", "cold-0", "00000000000000000000.log")); err == nil {
-		t.Error("the restore has downloaded tiered records")
-	}
-	if got := c.readAll("cold", 1); len(got) != 3 {
-		t.Errorf("the restored topic has %d records", len(got))
-	}
-	_, err := kadm.NewClient(c.client()).DeleteTopic(ctx, "cold")
-	must(t, err)
-	c.awaitPoint("the deletion", func(contents map[string]backup.Content) bool { return contents["cold-0"].Topic == "" })
-	_, err = c.web(http.MethodPost, "http://"+c.nodes[0].HTTPAddr()+"/tier/undelete", `{"topic":"cold"}`)
-	must(t, err)
-	// The undeleted topic may have the last record of the first reading, so this one stops by count.
-	c.wantFirstOffsets("cold", 3)
+		c = restoredFrom(t, bucket, node.TakeBucketOver)
+		if _, err := c.Disk(1).Stat(clustertest.LogDir + "/cold-0/00000000000000000000.log"); err == nil {
+			t.Error("the restore has downloaded tiered records")
+		}
+		if got := c.readAll("cold", 1); len(got) != 3 {
+			t.Errorf("the restored topic has %d records", len(got))
+		}
+		_, err := kadm.NewClient(c.client()).DeleteTopic(ctx, "cold")
+		must(t, err)
+		c.awaitPoint("the deletion", func(contents map[string]backup.Content) bool { return contents["cold-0"].Topic == "" })
+		_, err = c.admin(1, http.MethodPost, "/tier/undelete", `{"topic":"cold"}`)
+		must(t, err)
+		// The undeleted topic may have the last record of the first reading, so this one stops by count.
+		c.wantFirstOffsets("cold", 3)
+	})
 }
 
 func TestADeletedTopicComesBackWithoutItsOpenTransaction(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, remote.NewMemory())
-	c.start()
-	c.fill(10)
-	ctx := c.deadline()
-	open := c.client(kgo.TransactionalID("open"))
-	must(t, open.BeginTransaction())
-	must(t, open.ProduceSync(ctx, &kgo.Record{Topic: "in", Value: []byte("uncommitted")}).FirstErr())
-	c.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents["in-0"].End == 11 })
-	undelete := func(body string) error {
-		_, err := c.web(http.MethodPost, "http://"+c.nodes[0].HTTPAddr()+"/tier/undelete", body)
-		return err
-	}
-	for body, want := range map[string]string{
-		`{"topic":"in"}`: "exists", `{"topic":"in","as":"copy"}`: "no restore point", `{"topic":"in","as":"../x"}`: "409",
-		`{"topic":"in","as":"__share_group_state"}`: "belongs to the brokers", `{"topic":`: "400",
-	} {
-		if err := undelete(body); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v, want %q", body, err, want)
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		c.fill(10)
+		ctx := c.deadline()
+		open := c.client(kgo.TransactionalID("open"))
+		must(t, open.BeginTransaction())
+		must(t, open.ProduceSync(ctx, &kgo.Record{Topic: "in", Value: []byte("uncommitted")}).FirstErr())
+		c.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents["in-0"].End == 11 })
+		undelete := func(body string) error {
+			_, err := c.admin(1, http.MethodPost, "/tier/undelete", body)
+			return err
 		}
-	}
-	must(t, undelete(`{"topic":"in","as":"copy","at":"2999-01-01T00:00:00Z"}`))
+		for body, want := range map[string]string{
+			`{"topic":"in"}`: "exists", `{"topic":"in","as":"copy"}`: "no restore point", `{"topic":"in","as":"../x"}`: "409",
+			`{"topic":"in","as":"__share_group_state"}`: "belongs to the brokers", `{"topic":`: "400",
+		} {
+			if err := undelete(body); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: %v, want %q", body, err, want)
+			}
+		}
+		must(t, undelete(`{"topic":"in","as":"copy","at":"2999-01-01T00:00:00Z"}`))
 
-	_, err := kadm.NewClient(c.client()).DeleteTopic(ctx, "in")
-	must(t, err)
-	c.awaitPoint("the deletion", func(contents map[string]backup.Content) bool { return contents["in-0"].Topic == "" })
-	c.eventually("undelete, once this broker knows of the deletion", func() error { return undelete(`{"topic":"in"}`) })
-	for _, topic := range []string{"in", "copy"} {
-		if got := c.readAll(topic, 1); len(got) != 10 || got[9].Offset != 9 {
-			t.Errorf("%s has %d records", topic, len(got))
+		_, err := kadm.NewClient(c.client()).DeleteTopic(ctx, "in")
+		must(t, err)
+		c.awaitPoint("the deletion", func(contents map[string]backup.Content) bool { return contents["in-0"].Topic == "" })
+		clustertest.Eventually(c.t, "undelete, once this broker knows of the deletion", func() error { return undelete(`{"topic":"in"}`) })
+		for _, topic := range []string{"in", "copy"} {
+			if got := c.readAll(topic, 1); len(got) != 10 || got[9].Offset != 9 {
+				t.Errorf("%s has %d records", topic, len(got))
+			}
 		}
-	}
-	c.awaitPoint("the new topic", func(contents map[string]backup.Content) bool {
-		return contents["in-0"].Start == 0 && contents["in-0"].End > 1_000_000
+		c.awaitPoint("the new topic", func(contents map[string]backup.Content) bool {
+			return contents["in-0"].Start == 0 && contents["in-0"].End > 1_000_000
+		})
 	})
 }
 
 // Broker 3 has survived with a record that is newer than the restore point. The other brokers build their logs.
 func TestALogThatSurvivedLeadsAndLeavesNoGap(t *testing.T) {
 	t.Parallel()
-	old := newCluster(t, remote.NewMemory())
-	old.start()
-	old.fill(10)
-	old.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents["in-0"].End == 10 })
-	bucket := old.bucket.Clone()
-	ctx := old.deadline()
-	old.eventually("three replicas in sync", func() error {
-		topics, err := kadm.NewClient(old.client()).ListTopics(ctx, "in")
-		if err == nil && len(topics["in"].Partitions[0].ISR) < 3 {
-			err = errors.New("one is behind")
-		}
-		return err
-	})
-	must(t, old.client().ProduceSync(ctx, &kgo.Record{Topic: "in", Value: []byte("newer")}).FirstErr())
-	old.stop()
+	synctest.Test(t, func(t *testing.T) {
+		old := newCluster(t, remote.NewMemory())
+		old.start()
+		old.fill(10)
+		old.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents["in-0"].End == 10 })
+		bucket := old.bucket.Clone()
+		ctx := old.deadline()
+		clustertest.Eventually(old.t, "three replicas in sync", func() error {
+			topics, err := kadm.NewClient(old.client()).ListTopics(ctx, "in")
+			if err == nil && len(topics["in"].Partitions[0].ISR) < 3 {
+				err = errors.New("one is behind")
+			}
+			return err
+		})
+		must(t, old.client().ProduceSync(ctx, &kgo.Record{Topic: "in", Value: []byte("newer")}).FirstErr())
+		old.stop()
 
-	c := newCluster(t, bucket)
-	must(t, os.Rename(filepath.Join(old.dir, "3"), filepath.Join(c.dir, "3")))
-	c.restore(node.TakeBucketOver)
-	r, err := c.client().ProduceSync(ctx, &kgo.Record{Topic: "in", Value: []byte("next")}).First()
-	if err != nil || r.Offset != 11 {
-		t.Errorf("the next record has the offset %d, %v", r.Offset, err)
-	}
+		c := newCluster(t, bucket)
+		c.TakeDisk(3, old.Cluster)
+		c.restore(node.TakeBucketOver)
+		r, err := c.client().ProduceSync(ctx, &kgo.Record{Topic: "in", Value: []byte("next")}).First()
+		if err != nil || r.Offset != 11 {
+			t.Errorf("the next record has the offset %d, %v", r.Offset, err)
+		}
+	})
 }
 
 func (c *cluster) objects() (names []string) {
@@ -444,31 +422,33 @@ func (c *cluster) objects() (names []string) {
 
 func TestADrillWritesNothingUntilItTakesOver(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, remote.NewMemory())
-	c.start()
-	c.fill(10)
-	c.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents["in-0"].End == 10 })
-	c.stop()
-	before := c.objects()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		c.fill(10)
+		c.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents["in-0"].End == 10 })
+		c.stop()
+		before := c.objects()
 
-	drill := restoredFrom(t, c.bucket, node.DrillFromBucket)
-	drill.pipe(func(records []*kgo.Record) bool { return len(records) > 0 })
-	if got := len(drill.readAll("in", 1)); got != 10 {
-		t.Errorf("the drill has %d records", got)
-	}
-	drill.stop()
-	drill.start()
-	if after := drill.objects(); !slices.Equal(after, before) {
-		t.Errorf("the drill changed the bucket from %q to %q", before, after)
-	}
-	_, err := drill.web(http.MethodPost, "http://"+drill.nodes[2].HTTPAddr()+"/tier/take-over", "")
-	must(t, err)
-	drill.awaitPoint("the drill's records", func(contents map[string]backup.Content) bool { return contents["in-0"].End > 1_000_000 })
-	drill.eventually("the age of the backup", func() error {
-		text, err := drill.web(http.MethodGet, "http://"+drill.nodes[1].HTTPAddr()+"/metrics", "")
-		if err == nil && (!strings.Contains(text, "\ngregor_backup_age_seconds ") || !strings.Contains(text, "\ngregor_backup_partitions_damaged 0")) {
-			err = errors.New("it is not reported")
+		drill := restoredFrom(t, c.bucket, node.DrillFromBucket)
+		drill.pipe(func(records []*kgo.Record) bool { return len(records) > 0 })
+		if got := len(drill.readAll("in", 1)); got != 10 {
+			t.Errorf("the drill has %d records", got)
 		}
-		return err
+		drill.stop()
+		drill.start()
+		if after := drill.objects(); !slices.Equal(after, before) {
+			t.Errorf("the drill changed the bucket from %q to %q", before, after)
+		}
+		_, err := drill.admin(3, http.MethodPost, "/tier/take-over", "")
+		must(t, err)
+		drill.awaitPoint("the drill's records", func(contents map[string]backup.Content) bool { return contents["in-0"].End > 1_000_000 })
+		clustertest.Eventually(drill.t, "the age of the backup", func() error {
+			text, err := drill.admin(2, http.MethodGet, "/metrics", "")
+			if err == nil && (!strings.Contains(text, "\ngregor_backup_age_seconds ") || !strings.Contains(text, "\ngregor_backup_partitions_damaged 0")) {
+				err = errors.New("it is not reported")
+			}
+			return err
+		})
 	})
 }

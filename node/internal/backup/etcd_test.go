@@ -1,0 +1,110 @@
+package backup_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/internal/testutil/clustertest"
+	_ "github.com/gregor-broker/gregor/metadata/etcdembed" // the controller's store
+	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/node/internal/backup"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+// etcdNode is one node on the real clock, for the commands that read and write the files of the embedded etcd.
+type etcdNode struct {
+	user
+	dir     string
+	config  *config.Values
+	running *node.Node
+}
+
+func newEtcdNode(t *testing.T) *etcdNode {
+	l, err := testutil.ListenKept()
+	must(t, err)
+	port := l.Addr().(*net.TCPAddr).Port
+	must(t, l.Close())
+	n := &etcdNode{user: user{t: t, bucket: remote.NewMemory(), replicas: 1}, dir: t.TempDir()}
+	n.connect = func(more ...kgo.Opt) []kgo.Opt { return append(more, kgo.SeedBrokers(n.running.Addr(""))) }
+	url, withdraw := remote.Publish(fmt.Sprint("backup-", port), n.bucket)
+	t.Cleanup(withdraw)
+	t.Cleanup(n.stop)
+	n.config = backup.Values(t, append(slices.Clone(settings),
+		"node.id=1", "process.roles=broker,controller", fmt.Sprint("listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:", port),
+		fmt.Sprint("controller.quorum.voters=1@127.0.0.1:", port), "log.dirs=" + n.dir, "remote.storage.url=" + url,
+		"http.address=", "schema.registry.address=", "log.dir.min.free.bytes=0", "log.dir.high.percent=100", "log.initial.task.delay.ms=0",
+	)...)
+	return n
+}
+
+func (n *etcdNode) start() {
+	var err error
+	n.running, err = node.Start(n.deadline(), node.Options{Config: n.config, Log: zerolog.New(n.t.Output()).Level(zerolog.InfoLevel)})
+	must(n.t, err)
+}
+
+func (n *etcdNode) stop() {
+	if running := n.running; running != nil {
+		n.running = nil
+		must(n.t, running.Close(context.Background()))
+	}
+}
+
+func TestARestoreFromAnOldFileKeepsTheRecordsThatWereTieredSince(t *testing.T) {
+	t.Parallel()
+	c := newEtcdNode(t)
+	c.start()
+	ctx, admin := c.deadline(), kadm.NewClient(c.client())
+	c.createTopic("altered", map[string]*string{"segment.ms": new("100")})
+	c.awaitPoint("the topic", func(contents map[string]backup.Content) bool { return contents["altered-0"].Topic != "" })
+	s, _, err := node.ReadMetadata(ctx, c.config)
+	must(t, err)
+	var text strings.Builder
+	file := filepath.Join(t.TempDir(), "metadata.backup")
+	must(t, s.Write(&text))
+	must(t, os.WriteFile(file, []byte(text.String()), 0o600))
+
+	altered, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "remote.storage.enable", Value: new("true")}, {Name: "local.retention.ms", Value: new("100")}}, "altered")
+	must(t, err)
+	must(t, altered[0].Err)
+	c.createTopic("created", map[string]*string{"remote.storage.enable": new("true"), "segment.ms": new("100"), "local.retention.ms": new("100")})
+	topics := []string{"altered", "created"}
+	for _, topic := range topics {
+		c.writeSegments(topic)
+	}
+	c.awaitPoint("tiered topics", func(contents map[string]backup.Content) bool {
+		return contents["altered-0"].Tiered && contents["created-0"].Tiered
+	})
+	clustertest.Eventually(t, "local retention", func() error {
+		if first, err := filepath.Glob(filepath.Join(c.dir, "*ed-0", "00000000000000000000.log")); len(first) > 0 || err != nil {
+			return fmt.Errorf("%v are left: %w", first, err)
+		}
+		return nil
+	})
+	c.stop()
+
+	elsewhere := newEtcdNode(t)
+	if _, err := node.RestoreMetadata(ctx, elsewhere.config, file, nil); err == nil || !strings.Contains(err.Error(), "--override remote.storage.url=") {
+		t.Errorf("a restore with the wrong bucket: %v", err)
+	}
+	done, err := node.RestoreMetadata(ctx, c.config, file, nil)
+	if must(t, err); !slices.Equal(done.Tiered, topics) {
+		t.Errorf("the restore names the topics %q", done.Tiered)
+	}
+	c.start()
+	for _, topic := range topics {
+		c.wantFirstOffsets(topic, 3)
+	}
+}

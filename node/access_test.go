@@ -170,8 +170,9 @@ type accessRow struct {
 
 // TestEveryAPIAsksForRights plays each API without any right, then with one more of those
 // that it needs at a time.
-func TestEveryAPIAsksForRights(t *testing.T) {
-	t.Parallel()
+func TestEveryAPIAsksForRights(t *testing.T) { simulated(t, testEveryAPIAsksForRights) }
+
+func testEveryAPIAsksForRights(t *testing.T) {
 	g := startGuarded(t)
 	for _, row := range slices.Concat(accessRows(g), shareAccessRows(g), streamsAccessRows()) {
 		for _, version := range row.versions {
@@ -191,8 +192,9 @@ func TestEveryAPIAsksForRights(t *testing.T) {
 }
 
 // TestAccessRowsCoverTheTable finds an API that is served and was not tried.
-func TestAccessRowsCoverTheTable(t *testing.T) {
-	t.Parallel()
+func TestAccessRowsCoverTheTable(t *testing.T) { simulated(t, testAccessRowsCoverTheTable) }
+
+func testAccessRowsCoverTheTable(t *testing.T) {
 	g := startGuarded(t)
 	tried := map[int16]bool{
 		int16(kmsg.ApiVersions): true, int16(kmsg.DescribeCluster): true, // for everybody
@@ -565,8 +567,9 @@ func incrementalAlterConfigs(kind kmsg.ConfigResourceType, name string) func(int
 }
 
 // TestHiddenIsLeftOut looks at what lists: what the client may not see is not there.
-func TestHiddenIsLeftOut(t *testing.T) {
-	t.Parallel()
+func TestHiddenIsLeftOut(t *testing.T) { simulated(t, testHiddenIsLeftOut) }
+
+func testHiddenIsLeftOut(t *testing.T) {
 	g := startGuarded(t)
 	topics := func(version int16) string {
 		req := kmsg.NewPtrMetadataRequest()
@@ -607,8 +610,9 @@ func TestHiddenIsLeftOut(t *testing.T) {
 
 // TestPatternMatchesWhatIsSeen subscribes to all topics: only those are assigned that the
 // member may see, and another one as soon as it may see that.
-func TestPatternMatchesWhatIsSeen(t *testing.T) {
-	t.Parallel()
+func TestPatternMatchesWhatIsSeen(t *testing.T) { simulated(t, testPatternMatchesWhatIsSeen) }
+
+func testPatternMatchesWhatIsSeen(t *testing.T) {
 	g := startGuarded(t, "group.consumer.assignment.interval.ms=0")
 	g.grant(right{metadata.ACLRead, metadata.ACLGroup, "g"}, right{metadata.ACLDescribe, metadata.ACLTopic, "t"})
 	g.ask(findCoordinator(0, "g")(6), 6) // makes the topic of groups
@@ -644,8 +648,9 @@ func TestPatternMatchesWhatIsSeen(t *testing.T) {
 	}
 }
 
-func TestAccessMetrics(t *testing.T) {
-	t.Parallel()
+func TestAccessMetrics(t *testing.T) { simulated(t, testAccessMetrics) }
+
+func testAccessMetrics(t *testing.T) {
 	g := startGuarded(t, "http.address=127.0.0.1:0")
 	g.grant(right{metadata.ACLRead, metadata.ACLTopic, "t"})
 	g.ask(leaderEpoch(4), 4)
@@ -656,8 +661,9 @@ func TestAccessMetrics(t *testing.T) {
 
 // TestGuardedCluster replicates and fails over with an authorizer, where the nodes are
 // super users as in Kafka.
-func TestGuardedCluster(t *testing.T) {
-	t.Parallel()
+func TestGuardedCluster(t *testing.T) { simulated(t, testGuardedCluster) }
+
+func testGuardedCluster(t *testing.T) {
 	c := newCluster(t, 3, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
 	failOver(t, c)
 }

@@ -76,10 +76,10 @@ func TestCertificateReplacesNoPassword(t *testing.T) {
 
 // Before they have a quorum, controllers know each other's users from the format, and later from their own databases.
 func TestControllersWithOwnSCRAMUsersMeet(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	c := newCluster(t, 2, append(between(t, testutil.NewAuthority(t), "SASL_SSL"), "super.users=User:node1;User:node2",
 		"listener.name.controller.sasl.enabled.mechanisms=SCRAM-SHA-256", "sasl.mechanism.controller.protocol=SCRAM-SHA-256")...)
-	c.own = map[int32][]string{}
 	var first []auth.ScramUser
 	for id := range c.ports {
 		c.own[id] = []string{fmt.Sprintf(`listener.name.controller.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="node%d" password="pw%[1]d";`, id)}
@@ -161,10 +161,7 @@ func TestDynamicTLSSettingsHoldFromTheStart(t *testing.T) {
 	}
 	c.stop(1)
 	c.start("broker,controller", 1)
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.nodes[1].Addr("")), kgo.DialTLSConfig(a.Client("")))
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := newClient(t, kgo.SeedBrokers(c.nodes[1].Addr("")), kgo.DialTLSConfig(a.Client("")))
 	defer client.Close()
 	if client.Ping(t.Context()) == nil {
 		t.Error("a client without a certificate gets in after the restart")
@@ -192,10 +189,7 @@ func TestUnusableDynamicKeyStoreOpensNoListener(t *testing.T) {
 	if _, err := admin(t, c.nodes[1].Addr(""), asNode(a, "SSL")...).BrokerMetadata(t.Context()); err != nil {
 		t.Error(err)
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.nodes[1].Addr("")), kgo.DialTLSConfig(a.Client("")))
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := newClient(t, kgo.SeedBrokers(c.nodes[1].Addr("")), kgo.DialTLSConfig(a.Client("")))
 	defer client.Close()
 	if client.Ping(t.Context()) == nil {
 		t.Error("a client without a certificate gets in after the restart")
@@ -203,8 +197,9 @@ func TestUnusableDynamicKeyStoreOpensNoListener(t *testing.T) {
 }
 
 // An operator who removes a user must not be told that it is done while the password still works.
-func TestChangeOfSASLSettingsIsRefused(t *testing.T) {
-	t.Parallel()
+func TestChangeOfSASLSettingsIsRefused(t *testing.T) { simulated(t, testChangeOfSASLSettingsIsRefused) }
+
+func testChangeOfSASLSettingsIsRefused(t *testing.T) {
 	c := admin(t, securedNode(t, testutil.NewAuthority(t)).Addr("INT"))
 	const users = "listener.name.sasl.plain.sasl.jaas.config"
 	for _, change := range []struct {

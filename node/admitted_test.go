@@ -114,7 +114,7 @@ func TestLogTellsWhileTheControllersNameAdmits(t *testing.T) {
 		}
 	}))
 	start := func() {
-		n, err := Start(t.Context(), Options{Config: values(t, c.config(1, "broker,controller")...), Log: log})
+		n, err := tryStartNode(t, Options{Config: values(t, c.config(1, "broker,controller")...), Log: log})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,9 +16,9 @@ func inSync(topic string, replicas int) func(*metadata.Image) bool {
 func TestLastLeaderReturnsWithAnotherDisk(t *testing.T) {
 	t.Parallel()
 	for _, disk := range []string{"empty", "snapshot", "partition removed"} {
-		t.Run(disk, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, disk, func(t *testing.T) {
 			c := newCluster(t, 1)
+			c.files[3] = realFiles
 			c.start(bothRoles, 1)
 			c.start("broker", 2, 3)
 			dir, snapshot := filepath.Join(c.dir, "3"), filepath.Join(c.dir, "snapshot")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,13 +22,18 @@ import (
 	"github.com/gregor-broker/gregor/broker/handler"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/internal/testutil/memnet"
+	"github.com/gregor-broker/gregor/internal/testutil/netstore"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/etcdembed"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
-// testCluster is several nodes in this process that embed the metadata
-// together, on ports of the loopback.
+// waitsForEtcd is why most tests with several etcd members run only in make test-full.
+const waitsForEtcd = "waits for the elections and timeouts of several etcd members"
+
+// testCluster is several nodes in this process, on ports of the loopback. In a simulation, the nodes share a store in memory.
+// Otherwise the controllers embed etcd.
 type testCluster struct {
 	t      testing.TB
 	dir    string
@@ -37,34 +43,49 @@ type testCluster struct {
 	lines  []string
 	// own are the lines of single nodes.
 	own map[int32][]string
-	// files are the file systems of single nodes; the others have the real one.
+	// files are the file systems of single nodes; the others have the one of the test's machine.
 	files map[int32]vfs.FS
+	// store is nil outside a simulation.
+	store *netstore.Store
 	// log also gets what the nodes in this process log, as JSON; it may be nil.
 	log io.Writer
 }
 
 // newCluster plans a cluster whose controllers are nodes 1 to n.
 func newCluster(t testing.TB, n int, lines ...string) *testCluster {
-	c := &testCluster{t: t, dir: t.TempDir(), ports: map[int32]int{}, nodes: map[int32]*Node{}, lines: lines}
-	var voters []string
-	var held []net.Listener
-	for id := int32(1); id <= int32(n); id++ {
-		l, err := testutil.ListenKept()
-		if err != nil {
-			t.Fatal(err)
-		}
-		held = append(held, l)
-		c.ports[id] = l.Addr().(*net.TCPAddr).Port
-		voters = append(voters, fmt.Sprintf("%d@127.0.0.1:%d", id, c.ports[id]))
+	c := &testCluster{
+		t: t, dir: t.TempDir(), ports: map[int32]int{}, nodes: map[int32]*Node{}, lines: lines, own: map[int32][]string{}, files: map[int32]vfs.FS{},
 	}
-	for _, l := range held {
-		if err := l.Close(); err != nil {
-			t.Fatal(err)
-		}
+	if simulationOf(t) != nil {
+		c.store = netstore.New()
+	}
+	var voters []string
+	for id := int32(1); id <= int32(n); id++ {
+		c.ports[id] = freePort(t)
+		voters = append(voters, fmt.Sprintf("%d@127.0.0.1:%d", id, c.ports[id]))
 	}
 	c.voters = strings.Join(voters, ",")
 	t.Cleanup(c.stopAll)
 	return c
+}
+
+// freePort returns a port of the test's machine that nothing else binds.
+func freePort(t testing.TB) int {
+	t.Helper()
+	if simulationOf(t) == nil {
+		return int(netip.MustParseAddrPort(testutil.ClosedPort(t)).Port())
+	}
+	l := listenTCP(t)
+	defer l.Close()
+	return l.Addr().(*net.TCPAddr).Port
+}
+
+// beside plans more nodes of the same cluster, which can start while c waits for its own.
+func (c *testCluster) beside() *testCluster {
+	more := *c
+	more.nodes = map[int32]*Node{}
+	c.t.Cleanup(more.stopAll)
+	return &more
 }
 
 // config is what node id runs with.
@@ -76,12 +97,30 @@ func (c *testCluster) config(id int32, roles string) []string {
 	if strings.Contains(roles, "controller") {
 		listeners = append(listeners, fmt.Sprintf("CONTROLLER://127.0.0.1:%d", c.ports[id]))
 	}
-	return append([]string{
+	lines := []string{
 		"process.roles=" + roles, fmt.Sprintf("node.id=%d", id), "controller.quorum.voters=" + c.voters,
 		"listeners=" + strings.Join(listeners, ","), "log.dirs=" + filepath.Join(c.dir, fmt.Sprint(id)), "http.address=", "schema.registry.address=",
+	}
+	if s := simulationOf(c.t); s == nil || s.realClock {
 		// On a busy machine the whole test process pauses for seconds, and its brokers would then doubt their leadership.
-		"failure.detector.timeout.ms=5000",
-	}, slices.Concat(c.lines, c.own[id])...)
+		lines = append(lines, "failure.detector.timeout.ms=5000")
+	}
+	return slices.Concat(lines, c.lines, c.own[id])
+}
+
+// options are what node id starts with. In a simulation, their Network is a new *memnet.Host.
+func (c *testCluster) options(id int32, roles string) Options {
+	var out io.Writer = zerolog.ConsoleWriter{Out: c.t.Output(), NoColor: true}
+	if c.log != nil {
+		out = io.MultiWriter(c.log, out)
+	}
+	log := zerolog.New(out).With().Int32("node", id).Logger().Level(zerolog.InfoLevel)
+	o := Options{Config: values(c.t, c.config(id, roles)...), Log: log, FS: c.files[id]}
+	if c.store != nil {
+		process := simulationOf(c.t).newProcess()
+		o.Network, o.Store, o.Shared = process, c.store.Connect(process), true
+	}
+	return o
 }
 
 // tryStart starts nodes side by side and returns when all serve or one failed.
@@ -91,16 +130,9 @@ func (c *testCluster) tryStart(roles string, ids ...int32) error {
 	var mu sync.Mutex
 	var failed error
 	for _, id := range ids {
-		lines := c.config(id, roles)
+		o := c.options(id, roles)
 		wg.Go(func() {
-			var out io.Writer = zerolog.ConsoleWriter{Out: c.t.Output(), NoColor: true}
-			if c.log != nil {
-				out = io.MultiWriter(c.log, out)
-			}
-			log := zerolog.New(out).With().Int32("node", id).Logger().Level(zerolog.InfoLevel)
-			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-			defer cancel()
-			n, err := Start(ctx, Options{Config: values(c.t, lines...), Log: log, FS: c.files[id]})
+			n, err := tryStartNode(c.t, o)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -197,8 +229,9 @@ func TestClusterForms(t *testing.T) {
 
 // TestNoHandOverUnlessAsked: with controlled.shutdown.enable=false a broker goes
 // without handing over what it leads; with true it hands over first.
-func TestNoHandOverUnlessAsked(t *testing.T) {
-	t.Parallel()
+func TestNoHandOverUnlessAsked(t *testing.T) { simulated(t, testNoHandOverUnlessAsked) }
+
+func testNoHandOverUnlessAsked(t *testing.T) {
 	for _, enabled := range []bool{false, true} {
 		c := newCluster(t, 2, fmt.Sprintf("controlled.shutdown.enable=%v", enabled))
 		c.start("broker,controller", 1, 2)
@@ -222,8 +255,7 @@ func TestClusterOfRoles(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	done := make(chan error, 1)
-	brokers := &testCluster{t: t, dir: c.dir, ports: c.ports, voters: c.voters, nodes: map[int32]*Node{}}
-	t.Cleanup(brokers.stopAll)
+	brokers := c.beside()
 	go func() { done <- brokers.tryStart("broker", 11, 12) }()
 	c.start("controller", 1, 2, 3)
 	if err := <-done; err != nil {
@@ -248,8 +280,9 @@ func TestClusterOfRoles(t *testing.T) {
 
 // TestAnyNodeTakesRequests: what only the controller decides is asked of any
 // broker, and known there when it is answered.
-func TestAnyNodeTakesRequests(t *testing.T) {
-	t.Parallel()
+func TestAnyNodeTakesRequests(t *testing.T) { simulated(t, testAnyNodeTakesRequests) }
+
+func testAnyNodeTakesRequests(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start("broker,controller", 1, 2, 3)
 	for id, n := range c.nodes {
@@ -287,8 +320,9 @@ func TestAnyNodeTakesRequests(t *testing.T) {
 
 // TestControlledShutdown: a broker that stops in order hands its leadership over
 // first, and its clean shutdown keeps it eligible.
-func TestControlledShutdown(t *testing.T) {
-	t.Parallel()
+func TestControlledShutdown(t *testing.T) { simulated(t, testControlledShutdown) }
+
+func testControlledShutdown(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start("broker,controller", 1, 2, 3)
 	c.await(1, "three brokers", serving(3))
@@ -314,6 +348,7 @@ func TestControlledShutdown(t *testing.T) {
 // controller's too, long before its session runs out; and a process that comes
 // back need not wait for that either.
 func TestKilledNode(t *testing.T) {
+	testutil.OnlyInFull(t, "kills four processes on the real clock")
 	c := newCluster(t, 3, "broker.session.timeout.ms=60000")
 	c.start("broker,controller", 1, 2)
 	for range 2 {
@@ -341,6 +376,9 @@ func TestKilledNode(t *testing.T) {
 // startProcess runs a node in a process of its own and returns what kills it.
 func (c *testCluster) startProcess(id int32) (kill func()) {
 	c.t.Helper()
+	if c.store != nil {
+		return c.startSimulatedProcess(id)
+	}
 	self, err := os.Executable()
 	if err != nil {
 		c.t.Fatal(err)
@@ -360,6 +398,29 @@ func (c *testCluster) startProcess(id int32) (kill func()) {
 			_ = cmd.Wait() // says that it was killed
 		})
 	}
+	c.t.Cleanup(kill)
+	return kill
+}
+
+// startSimulatedProcess is startProcess in simulated time. After the kill, the node reaches neither the network, nor the store,
+// nor the files that its next start finds.
+func (c *testCluster) startSimulatedProcess(id int32) (kill func()) {
+	c.t.Helper()
+	if c.files[id] == nil {
+		c.files[id] = vfs.NewMem()
+	}
+	o := c.options(id, bothRoles)
+	n, err := tryStartNode(c.t, o)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	kill = sync.OnceFunc(func() {
+		o.Network.(*memnet.Host).Close()
+		c.files[id] = o.FS.(*vfs.Mem).KillClone()
+		ended, cancel := context.WithCancel(context.Background())
+		cancel()
+		_ = n.Close(ended) // only ends the goroutines
+	})
 	c.t.Cleanup(kill)
 	return kill
 }
@@ -422,6 +483,7 @@ func TestClusterWithABucketFormsWithAllVoters(t *testing.T) {
 // back under its old name, but as a new member once the old one was removed; and
 // another one joins that nobody named before.
 func TestControllerLostItsDisk(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	c := newCluster(t, 4)
 	voters := strings.Split(c.voters, ",")
@@ -488,20 +550,14 @@ func TestControllerLostItsDisk(t *testing.T) {
 
 // TestControllerMoves: a controller comes back at another address.
 func TestControllerMoves(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.start("broker,controller", 1, 2, 3)
 	c.await(1, "three brokers", serving(3))
 	c.stop(2)
 	old := fmt.Sprintf("2@127.0.0.1:%d", c.ports[2])
-	l, err := testutil.ListenKept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.ports[2] = l.Addr().(*net.TCPAddr).Port
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	c.ports[2] = freePort(t)
 	c.voters = strings.Replace(c.voters, old, fmt.Sprintf("2@127.0.0.1:%d", c.ports[2]), 1)
 	c.start("broker,controller", 2)
 	c.await(1, "three brokers again", serving(3))

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata/memstore"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -29,11 +30,7 @@ type operator struct {
 
 func newOperator(t *testing.T, n *Node, opts ...kgo.Opt) *operator {
 	t.Helper()
-	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(n.Addr("")), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cl.Close)
+	cl := newClient(t, append(opts, kgo.SeedBrokers(n.Addr("")), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))...)
 	return &operator{t: t, n: n, cl: cl}
 }
 
@@ -103,10 +100,7 @@ func (o *operator) read(topic string) []string {
 		o.t.Fatal(err)
 	}
 	end := resp.Topics[0].Partitions[0].Offset
-	cl, err := kgo.NewClient(kgo.SeedBrokers(o.n.Addr("")), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}))
-	if err != nil {
-		o.t.Fatal(err)
-	}
+	cl := newClient(o.t, kgo.SeedBrokers(o.n.Addr("")), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}))
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(o.t.Context(), time.Minute)
 	defer cancel()
@@ -167,7 +161,10 @@ func occurrences(held []string, what string) int {
 // The topic settings of compaction, altered while the broker runs, have their
 // effect, and the metrics tell of it.
 func TestCompactionIsSteeredByTopicConfigs(t *testing.T) {
-	t.Parallel()
+	simulated(t, testCompactionIsSteeredByTopicConfigs)
+}
+
+func testCompactionIsSteeredByTopicConfigs(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New(), FS: vfs.NewMem()}, "http.address=127.0.0.1:0", "log.cleaner.backoff.ms=20")
 	o := newOperator(t, n)
 	const compacted = "cleanup.policy=compact"
@@ -228,14 +225,14 @@ func TestCompactionIsSteeredByTopicConfigs(t *testing.T) {
 
 // A million commits to a handful of keys leave a small log, and a coordinator
 // that is loaded fast.
-func TestMillionCommitsLeaveASmallLog(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a million commits")
-	}
-	const partitions, requests, clients = 50, 20_000, 4
+func TestMillionCommitsLeaveASmallLog(t *testing.T) { simulated(t, testMillionCommitsLeaveASmallLog) }
+
+func testMillionCommitsLeaveASmallLog(t *testing.T) {
+	const partitions, clients = 50, 4
+	requests, segmentBytes := testutil.Size[int64](1600, 20_000), testutil.Size[int64](1<<20, 4<<20)
 	store, fs := memstore.New(), vfs.NewMem()
 	settings := []string{
-		"log.cleaner.backoff.ms=20", "offsets.topic.num.partitions=1", "offsets.topic.segment.bytes=4194304", "http.address=127.0.0.1:0",
+		"log.cleaner.backoff.ms=20", "offsets.topic.num.partitions=1", fmt.Sprint("offsets.topic.segment.bytes=", segmentBytes), "http.address=127.0.0.1:0",
 	}
 	n := startNode(t, Options{Store: store, FS: fs}, settings...)
 	o := newOperator(t, n)
@@ -267,7 +264,7 @@ func TestMillionCommitsLeaveASmallLog(t *testing.T) {
 	for i := range clients {
 		cl := newOperator(t, n).cl
 		work.Go(func() {
-			for offset := range int64(requests / clients) {
+			for offset := range requests / clients {
 				if err := commit(t.Context(), cl, fmt.Sprint("g", i), offset); err != nil {
 					failed <- err
 					return
@@ -293,7 +290,7 @@ func TestMillionCommitsLeaveASmallLog(t *testing.T) {
 		return resp.Dirs[0].Topics[0].Partitions[0].Size
 	}
 	// What is left: the active segment and, of the others, one record for a key.
-	const small = 2 * 4194304
+	small := 2 * segmentBytes
 	for began := time.Now(); size() > small; time.Sleep(20 * time.Millisecond) {
 		if time.Since(began) > 90*time.Second {
 			t.Fatalf("the log keeps %d bytes", size())
@@ -312,7 +309,7 @@ func TestMillionCommitsLeaveASmallLog(t *testing.T) {
 		}
 	}))
 	conf := Options{Store: store, FS: fs, Log: log, Config: values(t, append([]string{"listeners=PLAINTEXT://127.0.0.1:0"}, settings...)...)}
-	n, err := Start(t.Context(), conf)
+	n, err := tryStartNode(t, conf)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -75,8 +75,9 @@ func clusterRight(o metadata.ACLOperation) right {
 
 const billSchema = `{"type":"record","name":"Bill","fields":[{"name":"sum","type":{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}}]}`
 
-func TestConsoleWritesBySchema(t *testing.T) {
-	t.Parallel()
+func TestConsoleWritesBySchema(t *testing.T) { simulated(t, testConsoleWritesBySchema) }
+
+func testConsoleWritesBySchema(t *testing.T) {
 	u := startConsoleUser(t)
 	const write = "/ui/topics/t/write"
 	u.grant(topicRight(metadata.ACLRead, "t"))
@@ -123,8 +124,9 @@ func TestConsoleWritesBySchema(t *testing.T) {
 	u.sees("/ui/topics/hidden/download", "Not found")
 }
 
-func TestConsoleChangesSchemas(t *testing.T) {
-	t.Parallel()
+func TestConsoleChangesSchemas(t *testing.T) { simulated(t, testConsoleChangesSchemas) }
+
+func testConsoleChangesSchemas(t *testing.T) {
 	u := startConsoleUser(t)
 	const subject = "subject=a%2Fb%3Fc%23d"
 	write, configure := topicRight(metadata.ACLWrite, "_schemas"), topicRight(metadata.ACLAlterConfigs, "_schemas")
@@ -146,8 +148,9 @@ func TestConsoleChangesSchemas(t *testing.T) {
 	u.sees("/ui/schema?subject=bills", "Not found")
 }
 
-func TestConsoleChangesAccess(t *testing.T) {
-	t.Parallel()
+func TestConsoleChangesAccess(t *testing.T) { simulated(t, testConsoleChangesAccess) }
+
+func testConsoleChangesAccess(t *testing.T) {
 	u := startConsoleUser(t)
 	alter, configure := clusterRight(metadata.ACLAlter), clusterRight(metadata.ACLAlterConfigs)
 	const entry = "permission=allow&type=transactional+id&pattern=prefixed&name=a%26b&operation="
@@ -183,7 +186,10 @@ func TestConsoleChangesAccess(t *testing.T) {
 
 // Spaces around a typed name are dropped, but other tools can make a user who has them.
 func TestConsoleSetsThePasswordOfTheUserThatIsMeant(t *testing.T) {
-	t.Parallel()
+	simulated(t, testConsoleSetsThePasswordOfTheUserThatIsMeant)
+}
+
+func testConsoleSetsThePasswordOfTheUserThatIsMeant(t *testing.T) {
 	u := startConsoleUser(t)
 	u.grant(clusterRight(metadata.ACLAlter))
 	u.sends("/ui/access/user", "user=+alice&mechanism=SCRAM-SHA-512&password=hers&again=hers")
@@ -205,11 +211,7 @@ func TestConsoleSetsThePasswordOfTheUserThatIsMeant(t *testing.T) {
 func (u consoleUser) openTransaction() *kgo.Client {
 	t := u.t
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(u.node.Addr("")), kgo.TransactionalID("pay"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cl.Close)
+	cl := newClient(t, kgo.SeedBrokers(u.node.Addr("")), kgo.TransactionalID("pay"))
 	if err := cl.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
@@ -219,10 +221,10 @@ func (u consoleUser) openTransaction() *kgo.Client {
 	return cl
 }
 
-func TestConsoleEndsTransactions(t *testing.T) {
-	t.Parallel()
-	u := startConsoleUser(t, "transaction.partition.verification.enable=false",
-		"transaction.abort.timed.out.transaction.cleanup.interval.ms=3600000") // or the broker may end the hanging one first
+func TestConsoleEndsTransactions(t *testing.T) { simulated(t, testConsoleEndsTransactions) }
+
+func testConsoleEndsTransactions(t *testing.T) {
+	u := startConsoleUser(t, "transaction.partition.verification.enable=false")
 	own := right{metadata.ACLWrite, metadata.ACLTransactionalID, "pay"}
 	u.grant(topicRight(metadata.ACLAll, "t"), own, clusterRight(metadata.ACLAlter))
 	cl := u.openTransaction()
@@ -245,7 +247,10 @@ func TestConsoleEndsTransactions(t *testing.T) {
 }
 
 func TestConsoleExplainsSettingsWithoutTags(t *testing.T) {
-	t.Parallel()
+	simulated(t, testConsoleExplainsSettingsWithoutTags)
+}
+
+func testConsoleExplainsSettingsWithoutTags(t *testing.T) {
 	u := startConsoleUser(t)
 	u.grant(topicRight(metadata.ACLAll, "t"), clusterRight(metadata.ACLAll))
 	page := u.sees("/ui/topics/t/settings?edit=cleanup.policy", "log compaction")
@@ -254,8 +259,9 @@ func TestConsoleExplainsSettingsWithoutTags(t *testing.T) {
 	}
 }
 
-func TestReadOnlyConsoleOffersNoChange(t *testing.T) {
-	t.Parallel()
+func TestReadOnlyConsoleOffersNoChange(t *testing.T) { simulated(t, testReadOnlyConsoleOffersNoChange) }
+
+func testReadOnlyConsoleOffersNoChange(t *testing.T) {
 	u := startConsoleUser(t, "console.read.only=true")
 	u.grant(topicRight(metadata.ACLAll, "*"), clusterRight(metadata.ACLAll), right{metadata.ACLAll, metadata.ACLTransactionalID, "*"})
 	u.openTransaction()

@@ -18,8 +18,9 @@ import (
 )
 
 // TestLagInSeconds has each group read three partitions, of which its coordinator leads one.
-func TestLagInSeconds(t *testing.T) {
-	t.Parallel()
+func TestLagInSeconds(t *testing.T) { simulated(t, testLagInSeconds) }
+
+func testLagInSeconds(t *testing.T) {
 	c := newCluster(t, 3, "http.address=127.0.0.1:0", "offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1")
 	c.start("broker,controller", 1, 2, 3)
 	for id := range c.nodes {
@@ -72,14 +73,12 @@ func TestLagInSeconds(t *testing.T) {
 }
 
 // TestMarkerIsNoLag: a consumer of transactions commits the offset of the last marker, and stays there.
-func TestMarkerIsNoLag(t *testing.T) {
-	t.Parallel()
+func TestMarkerIsNoLag(t *testing.T) { simulated(t, testMarkerIsNoLag) }
+
+func testMarkerIsNoLag(t *testing.T) {
 	d := startTested(t)
 	d.create("t")
-	cl, err := kgo.NewClient(kgo.SeedBrokers(d.node.Addr("")), kgo.TransactionalID("pay"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	cl := newClient(t, kgo.SeedBrokers(d.node.Addr("")), kgo.TransactionalID("pay"))
 	defer cl.Close()
 	marker := lag.Position{Topic: "t", Offset: 1}
 	for round, want := range []time.Duration{0, time.Hour} {

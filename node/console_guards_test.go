@@ -37,7 +37,7 @@ func sendAs(t *testing.T, user, method, address, body string) int {
 	if user != "" {
 		req.SetBasicAuth(user, "pw")
 	}
-	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+	resp, err := httpTransport(t).RoundTrip(req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,8 +52,7 @@ func TestChangesOfAccessNeedALogin(t *testing.T) {
 		"one of the listeners":  "listeners=CLIENTS://127.0.0.1:0,MORE://127.0.0.1:0,LOCAL://127.0.0.1:0",
 		"the brokers' listener": "listeners=CLIENTS://127.0.0.1:0,LOCAL://127.0.0.1:0",
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, name, func(t *testing.T) {
 			n := startWithLogin(t, line)
 			access := n.ConsoleURL() + "access/"
 			const form = "user=bob&mechanism=SCRAM-SHA-256&password=pw&again=pw&key=producer_byte_rate&value=1"
@@ -78,8 +77,9 @@ func TestChangesOfAccessNeedALogin(t *testing.T) {
 	}
 }
 
-func TestDeletingKeysNeedsALogin(t *testing.T) {
-	t.Parallel()
+func TestDeletingKeysNeedsALogin(t *testing.T) { simulated(t, testDeletingKeysNeedsALogin) }
+
+func testDeletingKeysNeedsALogin(t *testing.T) {
 	keks := startWithLogin(t, withRegistry, anonymousChanges+"=true").SchemaRegistryURL() + "/dek-registry/v1/keks"
 	for _, c := range []struct {
 		user, method, path, body string
@@ -109,8 +109,7 @@ func TestLiveTransactionDoesNotHang(t *testing.T) {
 			u.node.txns.Resigned(0, epoch+1)
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, name, func(t *testing.T) {
 			u := startConsoleUser(t)
 			u.grant(topicRight(metadata.ACLAll, "t"), right{metadata.ACLAll, metadata.ACLTransactionalID, "*"}, clusterRight(metadata.ACLAlter))
 			u.openTransaction()
@@ -122,8 +121,9 @@ func TestLiveTransactionDoesNotHang(t *testing.T) {
 	}
 }
 
-func TestEveryBrokerFindsATransaction(t *testing.T) {
-	t.Parallel()
+func TestEveryBrokerFindsATransaction(t *testing.T) { simulated(t, testEveryBrokerFindsATransaction) }
+
+func testEveryBrokerFindsATransaction(t *testing.T) {
 	c := newCluster(t, 3, "transaction.state.log.num.partitions=3")
 	c.start("broker,controller", 1, 2, 3)
 	c.createTopic(c.client(), "t", 1)
@@ -143,7 +143,10 @@ func TestEveryBrokerFindsATransaction(t *testing.T) {
 
 // Another registry may own the topic, and would give the same ids to other schemas.
 func TestConsoleLeavesSchemasAloneWhereTheRegistryIsOff(t *testing.T) {
-	t.Parallel()
+	simulated(t, testConsoleLeavesSchemasAloneWhereTheRegistryIsOff)
+}
+
+func testConsoleLeavesSchemasAloneWhereTheRegistryIsOff(t *testing.T) {
 	u := startConsoleUser(t, "schema.registry.address=")
 	u.grant(topicRight(metadata.ACLAll, "_schemas"))
 	for _, path := range []string{"/ui/new-schema", "/ui/schemas/level", "/ui/schema/level", "/ui/schema/delete"} {
@@ -154,8 +157,9 @@ func TestConsoleLeavesSchemasAloneWhereTheRegistryIsOff(t *testing.T) {
 	}
 }
 
-func TestSchemasOfRecordsEndWithAReset(t *testing.T) {
-	t.Parallel()
+func TestSchemasOfRecordsEndWithAReset(t *testing.T) { simulated(t, testSchemasOfRecordsEndWithAReset) }
+
+func testSchemasOfRecordsEndWithAReset(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New()}, "log.dirs="+t.TempDir(), "testing.enable=true", withRegistry)
 	for _, text := range []string{`"int"`, `"string"`} {
 		wantRegistry(t, n, "POST", "/subjects/s/versions", schemaBody{Schema: text}, http.StatusOK)

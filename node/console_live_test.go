@@ -39,7 +39,7 @@ func startWatcher(t *testing.T, rights ...right) *watcher {
 		t.Fatal(err)
 	}
 	req.SetBasicAuth("alice", "pw")
-	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+	resp, err := httpTransport(t).RoundTrip(req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,8 +91,9 @@ func (w *watcher) until(times int, text string) (events string) {
 	return events
 }
 
-func TestLiveListFollowsRights(t *testing.T) {
-	t.Parallel()
+func TestLiveListFollowsRights(t *testing.T) { simulated(t, testLiveListFollowsRights) }
+
+func testLiveListFollowsRights(t *testing.T) {
 	w := startWatcher(t, topicRight(metadata.ACLRead, "kept"), topicRight(metadata.ACLRead, "taken"))
 	w.write("taken", "early")
 	w.until(3, "early-")
@@ -105,14 +106,18 @@ func TestLiveListFollowsRights(t *testing.T) {
 }
 
 func TestLiveListLeavesOutWhatIsOnlyDescribed(t *testing.T) {
-	t.Parallel()
+	simulated(t, testLiveListLeavesOutWhatIsOnlyDescribed)
+}
+
+func testLiveListLeavesOutWhatIsOnlyDescribed(t *testing.T) {
 	w := startWatcher(t, topicRight(metadata.ACLRead, "read"), topicRight(metadata.ACLWrite, "written"))
 	w.write("read", "value")
 	w.until(3, "value-")
 }
 
-func TestLiveListEndsWithThePassword(t *testing.T) {
-	t.Parallel()
+func TestLiveListEndsWithThePassword(t *testing.T) { simulated(t, testLiveListEndsWithThePassword) }
+
+func testLiveListEndsWithThePassword(t *testing.T) {
 	w := startWatcher(t, topicRight(metadata.ACLRead, "t"))
 	w.setPassword("another")
 	w.write("t", "secret")

@@ -15,8 +15,9 @@ import (
 
 // TestConsoleReadsRecordsBySchema has every broker show what serializers wrote, whichever leads
 // the registry.
-func TestConsoleReadsRecordsBySchema(t *testing.T) {
-	defer http.DefaultClient.CloseIdleConnections()
+func TestConsoleReadsRecordsBySchema(t *testing.T) { simulated(t, testConsoleReadsRecordsBySchema) }
+
+func testConsoleReadsRecordsBySchema(t *testing.T) {
 	c := newCluster(t, 3, "http.address=127.0.0.1:0", withRegistry)
 	c.start("broker,controller", 1, 2, 3)
 	cl := c.client()
@@ -73,8 +74,9 @@ func startSchemaUser(t *testing.T) consoleUser {
 }
 
 // Each context counts its ids from 1. Deserializers tell them apart by the topic's subject.
-func TestConsoleFindsSchemasInContexts(t *testing.T) {
-	t.Parallel()
+func TestConsoleFindsSchemasInContexts(t *testing.T) { simulated(t, testConsoleFindsSchemasInContexts) }
+
+func testConsoleFindsSchemasInContexts(t *testing.T) {
 	u := startSchemaUser(t)
 	const write = "/ui/topics/t/write"
 	u.sends("/ui/new-schema", `subject=other&schema="bytes"`, "is registered")
@@ -86,7 +88,10 @@ func TestConsoleFindsSchemasInContexts(t *testing.T) {
 
 // A guid covers the names of references, and not what they stand for in a context.
 func TestConsoleWritesByTheReferencesOfTheContext(t *testing.T) {
-	t.Parallel()
+	simulated(t, testConsoleWritesByTheReferencesOfTheContext)
+}
+
+func testConsoleWritesByTheReferencesOfTheContext(t *testing.T) {
 	u := startSchemaUser(t)
 	for context, symbols := range map[string]string{"": `"ON","OFF"`, ":.team:": `"OFF","ON"`} {
 		u.sends("/ui/new-schema", "subject="+context+`state&schema={"type":"enum","name":"State","symbols":[`+symbols+"]}", "is registered")
@@ -96,8 +101,9 @@ func TestConsoleWritesByTheReferencesOfTheContext(t *testing.T) {
 	u.sends("/ui/topics/t/write", `value="ON"`, "The record was written", `"ON"`)
 }
 
-func TestConsoleNamesTheTypeOfARecord(t *testing.T) {
-	t.Parallel()
+func TestConsoleNamesTheTypeOfARecord(t *testing.T) { simulated(t, testConsoleNamesTheTypeOfARecord) }
+
+func testConsoleNamesTheTypeOfARecord(t *testing.T) {
 	u := startSchemaUser(t)
 	const (
 		write  = "/ui/topics/t/write"

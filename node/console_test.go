@@ -50,8 +50,9 @@ func writeAndRead(topic string, partition int32, value string) (*kmsg.ProduceReq
 }
 
 // TestConsoleSeesTheCluster has the pages of one broker show what others lead.
-func TestConsoleSeesTheCluster(t *testing.T) {
-	t.Parallel()
+func TestConsoleSeesTheCluster(t *testing.T) { simulated(t, testConsoleSeesTheCluster) }
+
+func testConsoleSeesTheCluster(t *testing.T) {
 	c := newCluster(t, 3, "http.address=127.0.0.1:0")
 	c.start("broker,controller", 1, 2, 3)
 	c.createTopic(c.client(), "t", 4)
@@ -87,8 +88,9 @@ func TestConsoleSeesTheCluster(t *testing.T) {
 }
 
 // TestConsoleHasTheViewersRights goes through what stands before the handlers.
-func TestConsoleHasTheViewersRights(t *testing.T) {
-	t.Parallel()
+func TestConsoleHasTheViewersRights(t *testing.T) { simulated(t, testConsoleHasTheViewersRights) }
+
+func testConsoleHasTheViewersRights(t *testing.T) {
 	g := startGuarded(t, "http.address=127.0.0.1:0")
 	cluster := consoleCluster{g.node}
 	write, read := writeAndRead("t", 0, "hello")
@@ -116,13 +118,14 @@ func TestConsoleHasTheViewersRights(t *testing.T) {
 
 // TestLivePage has the page beside a test show what is written and what clients were refused,
 // at any broker.
-func TestLivePage(t *testing.T) {
-	t.Parallel()
+func TestLivePage(t *testing.T) { simulated(t, testLivePage) }
+
+func testLivePage(t *testing.T) {
 	c := newCluster(t, 3, "http.address=127.0.0.1:0", "testing.enable=true", "auto.create.topics.enable=false")
 	c.start("broker,controller", 1, 2, 3)
 	cl := c.client()
 	c.createTopic(cl, "t", 3)
-	events, err := http.Get("http://" + c.nodes[1].HTTPAddr() + "/ui/live/events") //nolint:noctx // the test's end closes the broker
+	events, err := httpClient(t).Get("http://" + c.nodes[1].HTTPAddr() + "/ui/live/events") //nolint:noctx // the test's end closes the broker
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,8 +165,9 @@ func TestLivePage(t *testing.T) {
 }
 
 // TestConsoleReadsSchemas has records that were written with a schema shown and searched as JSON.
-func TestConsoleReadsSchemas(t *testing.T) {
-	defer http.DefaultClient.CloseIdleConnections()
+func TestConsoleReadsSchemas(t *testing.T) { simulated(t, testConsoleReadsSchemas) }
+
+func testConsoleReadsSchemas(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New()}, "log.dirs="+t.TempDir(), "http.address=127.0.0.1:0", withRegistry)
 	d := &tested{&scribe{t: t}, n}
 	if status, page := d.do(http.MethodGet, "/ui/schemas", ""); status != http.StatusOK || !strings.Contains(page, "No schema is registered yet") {
@@ -190,14 +194,12 @@ func TestConsoleReadsSchemas(t *testing.T) {
 }
 
 // TestConsoleShowsGroups has members of every kind of group join, and looks at them.
-func TestConsoleShowsGroups(t *testing.T) {
-	t.Parallel()
+func TestConsoleShowsGroups(t *testing.T) { simulated(t, testConsoleShowsGroups) }
+
+func testConsoleShowsGroups(t *testing.T) {
 	d := startTested(t)
 	d.create("t")
-	classic, err := kgo.NewClient(kgo.SeedBrokers(d.node.Addr("")), kgo.ConsumerGroup("kind-classic"), kgo.ConsumeTopics("t"), kgo.ClientID("reader"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	classic := newClient(t, kgo.SeedBrokers(d.node.Addr("")), kgo.ConsumerGroup("kind-classic"), kgo.ConsumeTopics("t"), kgo.ClientID("reader"))
 	defer classic.Close()
 	if err := produce(t, d.node.Addr(""), "t", "hello"); err != nil {
 		t.Fatal(err)
@@ -243,8 +245,9 @@ func TestConsoleShowsGroups(t *testing.T) {
 }
 
 // TestConsoleLogin has users of a guarded broker see what they may, and nobody else anything.
-func TestConsoleLogin(t *testing.T) {
-	t.Parallel()
+func TestConsoleLogin(t *testing.T) { simulated(t, testConsoleLogin) }
+
+func testConsoleLogin(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New()}, "log.dirs="+t.TempDir(), "http.address=127.0.0.1:0",
 		"listeners=CLIENTS://127.0.0.1:0", "listener.security.protocol.map=CLIENTS:SASL_PLAINTEXT", "inter.broker.listener.name=CLIENTS",
 		"sasl.mechanism.inter.broker.protocol=PLAIN", "sasl.enabled.mechanisms=PLAIN",
@@ -264,7 +267,7 @@ func TestConsoleLogin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	browser := http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true}}
+	browser := http.Client{Jar: jar, Transport: httpTransport(t)}
 	ask := func(path string, form url.Values) (string, string) {
 		t.Helper()
 		at := "http://" + n.HTTPAddr() + path

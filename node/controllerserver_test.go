@@ -22,11 +22,7 @@ type controllersClient struct {
 
 func askControllers(t *testing.T, c *testCluster, id int32, opts ...kgo.Opt) controllersClient {
 	t.Helper()
-	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(fmt.Sprintf("127.0.0.1:%d", c.ports[id])), kgo.RequestRetries(0))...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cl.Close)
+	cl := newClient(t, append(opts, kgo.SeedBrokers(fmt.Sprintf("127.0.0.1:%d", c.ports[id])), kgo.RequestRetries(0))...)
 	return controllersClient{t, cl}
 }
 
@@ -52,7 +48,10 @@ func registered(id int32) func(*metadata.Image) bool {
 // TestControllersAdministerTheCluster: a controller that is no broker tells of the
 // controllers and takes what changes the cluster.
 func TestControllersAdministerTheCluster(t *testing.T) {
-	t.Parallel()
+	simulated(t, testControllersAdministerTheCluster)
+}
+
+func testControllersAdministerTheCluster(t *testing.T) {
 	c := newCluster(t, 1)
 	c.start("controller", 1)
 	c.start("broker", 2)

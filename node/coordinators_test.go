@@ -21,8 +21,7 @@ func scrape(t *testing.T, n *Node) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	resp, err := client.Do(req)
+	resp, err := httpClient(t).Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,8 +66,9 @@ func wantMetrics(t *testing.T, n *Node, want map[string]string) {
 
 // A transaction that its coordinator does not know of hangs. That is told once
 // it lasts for longer than any transaction may, and five minutes (KIP-664).
-func TestLateTransactionsAreTold(t *testing.T) {
-	t.Parallel()
+func TestLateTransactionsAreTold(t *testing.T) { simulated(t, testLateTransactionsAreTold) }
+
+func testLateTransactionsAreTold(t *testing.T) {
 	var ahead atomic.Int64
 	n := startNode(t, Options{Store: memstore.New(), FS: vfs.NewMem(), Now: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }},
 		"http.address=127.0.0.1:0", "transaction.state.log.num.partitions=1", "offsets.topic.num.partitions=1",
@@ -94,8 +94,9 @@ func TestLateTransactionsAreTold(t *testing.T) {
 	late("0")
 }
 
-func TestCoordinatorMetrics(t *testing.T) {
-	t.Parallel()
+func TestCoordinatorMetrics(t *testing.T) { simulated(t, testCoordinatorMetrics) }
+
+func testCoordinatorMetrics(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New(), FS: vfs.NewMem()},
 		"http.address=127.0.0.1:0", "transaction.state.log.num.partitions=3", "offsets.topic.num.partitions=2")
 	s := newScribe(t, n.Addr(""), "")

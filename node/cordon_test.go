@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/memstore"
 )
 
 func setCordoned(t *testing.T, n *Node, dirs string) {
@@ -24,9 +25,12 @@ func setCordoned(t *testing.T, n *Node, dirs string) {
 }
 
 func TestCordonedDirectoryGetsNoNewPartitions(t *testing.T) {
-	t.Parallel()
+	simulated(t, testCordonedDirectoryGetsNoNewPartitions)
+}
+
+func testCordonedDirectoryGetsNoNewPartitions(t *testing.T) {
 	a, b := filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")
-	n := startNode(t, Options{}, "log.dirs="+a+","+b, "cordoned.log.dirs="+a+"/")
+	n := startNode(t, Options{Store: memstore.New(), FS: realFiles}, "log.dirs="+a+","+b, "cordoned.log.dirs="+a+"/")
 	create := func(topic, wantDir string) {
 		t.Helper()
 		if r := n.controller.CreateTopics(t.Context(), []metadata.NewTopic{{Name: topic, Partitions: 4, ReplicationFactor: 1}}, false); r[0].Err != nil {
@@ -46,7 +50,10 @@ func TestCordonedDirectoryGetsNoNewPartitions(t *testing.T) {
 }
 
 func TestCordonedBrokerGetsNoNewReplicas(t *testing.T) {
-	t.Parallel()
+	simulated(t, testCordonedBrokerGetsNoNewReplicas)
+}
+
+func testCordonedBrokerGetsNoNewReplicas(t *testing.T) {
 	c := newCluster(t, 1)
 	c.start(bothRoles, 1)
 	c.start("broker", 2, 3)

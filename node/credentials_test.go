@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
-	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -21,6 +20,7 @@ import (
 
 // The third controller starts late, so it joins a cluster that is there.
 func TestControllersLogInByPassword(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	a, err := certify.New()
 	if err != nil {
@@ -60,7 +60,7 @@ func TestControllersLogInByPassword(t *testing.T) {
 				c.start("broker,controller", n)
 				c.await(n, "three brokers", serving(3))
 			}
-			if resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/members", c.ports[2])); err == nil {
+			if resp, err := httpClient(t).Get(fmt.Sprintf("http://127.0.0.1:%d/members", c.ports[2])); err == nil {
 				resp.Body.Close()
 				t.Errorf("without a login: %s", resp.Status)
 			}
@@ -69,6 +69,7 @@ func TestControllersLogInByPassword(t *testing.T) {
 }
 
 func TestControllersTakeUpANewAuthority(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	old, next, dir := testutil.NewAuthority(t), testutil.NewAuthority(t), t.TempDir()
 	name := pkix.Name{CommonName: "node"}
@@ -129,7 +130,10 @@ func TestCertificateForExternalEtcdIsRenewed(t *testing.T) {
 }
 
 func TestStoresAreLoadedBeforeTheAnswer(t *testing.T) {
-	t.Parallel()
+	simulated(t, testStoresAreLoadedBeforeTheAnswer)
+}
+
+func testStoresAreLoadedBeforeTheAnswer(t *testing.T) {
 	a, dir := testutil.NewAuthority(t), t.TempDir()
 	c := admin(t, securedNode(t, a).Addr("INT"))
 	for _, change := range []struct{ key, value, fault string }{
@@ -148,8 +152,9 @@ func TestStoresAreLoadedBeforeTheAnswer(t *testing.T) {
 	}
 }
 
-func TestWarnsThatNobodyCanLogIn(t *testing.T) {
-	t.Parallel()
+func TestWarnsThatNobodyCanLogIn(t *testing.T) { simulated(t, testWarnsThatNobodyCanLogIn) }
+
+func testWarnsThatNobodyCanLogIn(t *testing.T) {
 	var log safeBuffer
 	securedLogged(t, t.TempDir(), &log, testutil.NewAuthority(t), "listener.name.both.sasl.enabled.mechanisms=SCRAM-SHA-512")
 	log.mu.Lock()

@@ -20,8 +20,7 @@ import (
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
-// stallingCluster has three brokers whose disks can hang, and the topic t. No timeout but the stall timeout can free a
-// writer in these tests, and that is off unless a test sets it: on a busy machine a short one would hit healthy disks.
+// stallingCluster has three brokers whose disks can hang, and the topic t.
 type stallingCluster struct {
 	*testCluster
 	disks map[int32]*vfs.Faulty
@@ -42,13 +41,16 @@ func (f fillable) Usage(string) (total, usable int64, err error) {
 	return 1 << 40, 1 << 40, nil
 }
 
-func startStallingCluster(t *testing.T, minISR string, own map[int32][]string, replicas [][]int32, lines ...string) *stallingCluster {
+func startStallingCluster(t *testing.T, minISR string, replicas [][]int32, lines ...string) *stallingCluster {
 	t.Helper()
-	lines = append(lines, "log.dir.stall.timeout.ms=0", "replica.lag.time.max.ms=600000", "failure.detector.timeout.ms=0")
+	if simulationOf(t).realClock {
+		// On a busy machine, a short stall timeout would hit healthy disks, so each test sets it where it is needed. No other
+		// timeout may free a writer.
+		lines = append(lines, "log.dir.stall.timeout.ms=0", "replica.lag.time.max.ms=600000", "failure.detector.timeout.ms=0")
+	}
 	c := &stallingCluster{testCluster: newCluster(t, 3, lines...), disks: map[int32]*vfs.Faulty{}}
-	c.own, c.files = own, map[int32]vfs.FS{}
 	for id := int32(1); id <= 3; id++ {
-		c.disks[id] = vfs.NewFaulty(vfs.Volatile{FS: vfs.OS{}}, nil)
+		c.disks[id] = vfs.NewFaulty(vfs.NewMem(), nil)
 		c.files[id] = fillable{c.disks[id], func() bool { return c.full.Load() == id }}
 	}
 	c.start("broker,controller", 1, 2, 3)
@@ -120,36 +122,49 @@ func (c *stallingCluster) alter(cl *kgo.Client, broker, key, value string) error
 
 func TestHungDiskFreesWriters(t *testing.T) {
 	t.Parallel()
-	for role, replicas := range map[string][]int32{"leader": {1, 2, 3}, "follower": {2, 1, 3}} {
-		t.Run(role, func(t *testing.T) {
-			t.Parallel()
-			c := startStallingCluster(t, "2", map[int32][]string{1: {"log.dir.stall.timeout.ms=500"}}, [][]int32{replicas})
-			cl := c.producer()
-			c.write(cl, 0, "before")()
-			release := c.hang(1)
-			c.write(cl, 0, "during")()
-			c.await(2, "broker 2 leads without broker 1", func(img *metadata.Image) bool {
-				p := img.Topic("t").Partitions[0]
-				return p.Leader == 2 && !slices.Contains(p.ISR, 1)
-			})
-			if w := adminhttp.Warning(""); !errors.As(c.nodes[1].logDirsReady(), &w) || !strings.Contains(w.Error(), "stalled") {
-				t.Errorf("readiness warns of %q", w)
-			}
-			if counts := c.nodes[1].partitions.DegradedReplicas(); counts[metadata.Stalled] != 1 {
-				t.Errorf("degraded replicas: %v", counts)
-			}
-			release()
-			c.write(cl, 0, "after")()
-			if lost := c.missing("t", []string{"before", "during", "after"}); len(lost) > 0 {
-				t.Errorf("lost: %q", lost)
-			}
-		})
-	}
+	t.Run("leader", func(t *testing.T) {
+		t.Parallel()
+		inMemoryOnRealClock(t)
+		c := startStallingCluster(t, "2", [][]int32{{1, 2, 3}})
+		c.alterConfigs(metadata.ConfigResource{Type: metadata.ConfigBroker, Name: "1"}, map[string]string{"log.dir.stall.timeout.ms": "500"})
+		c.writeWhileFirstDiskHangs()
+	})
+	runSimulated(t, "follower", func(t *testing.T) {
+		if took := startStallingCluster(t, "2", [][]int32{{2, 1, 3}}).writeWhileFirstDiskHangs(); took > 6*time.Second {
+			t.Errorf("acknowledged after %v, which the stall timeout of 5 s does not explain", took)
+		}
+	})
 }
 
-func TestFullDiskStopsNoProducer(t *testing.T) {
-	t.Parallel()
-	c := startStallingCluster(t, "2", nil, [][]int32{{1, 2, 3}}, "log.dir.min.free.bytes=1048576")
+// writeWhileFirstDiskHangs returns how long the write took.
+func (c *stallingCluster) writeWhileFirstDiskHangs() (took time.Duration) {
+	t, cl := c.t, c.producer()
+	c.write(cl, 0, "before")()
+	release, began := c.hang(1), time.Now()
+	c.write(cl, 0, "during")()
+	took = time.Since(began)
+	c.await(2, "broker 2 leads without broker 1", func(img *metadata.Image) bool {
+		p := img.Topic("t").Partitions[0]
+		return p.Leader == 2 && !slices.Contains(p.ISR, 1)
+	})
+	if w := adminhttp.Warning(""); !errors.As(c.nodes[1].logDirsReady(), &w) || !strings.Contains(w.Error(), "stalled") {
+		t.Errorf("readiness warns of %q", w)
+	}
+	if counts := c.nodes[1].partitions.DegradedReplicas(); counts[metadata.Stalled] != 1 {
+		t.Errorf("degraded replicas: %v", counts)
+	}
+	release()
+	c.write(cl, 0, "after")()
+	if lost := c.missing("t", []string{"before", "during", "after"}); len(lost) > 0 {
+		t.Errorf("lost: %q", lost)
+	}
+	return took
+}
+
+func TestFullDiskStopsNoProducer(t *testing.T) { simulated(t, testFullDiskStopsNoProducer) }
+
+func testFullDiskStopsNoProducer(t *testing.T) {
+	c := startStallingCluster(t, "2", [][]int32{{1, 2, 3}}, "log.dir.min.free.bytes=1048576")
 	cl := c.producer()
 	c.write(cl, 0, "before")()
 	c.full.Store(1)
@@ -165,7 +180,8 @@ func TestFullDiskStopsNoProducer(t *testing.T) {
 
 func TestAllDisksStall(t *testing.T) {
 	t.Parallel()
-	c := startStallingCluster(t, "1", nil, [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}})
+	inMemoryOnRealClock(t)
+	c := startStallingCluster(t, "1", [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}})
 	release := c.hang(1, 2, 3)
 	var writes []func()
 	for n := range int32(3) {
@@ -193,8 +209,9 @@ func TestAllDisksStall(t *testing.T) {
 // The followers' disks hang while the mode changes, so that each handover begins with acknowledged records that only the leader has.
 func TestMaintenanceAndResumeLoseNoRecord(t *testing.T) {
 	t.Parallel()
-	c := startStallingCluster(t, "2", nil, [][]int32{{1, 2, 3}}, "leader.imbalance.check.interval.seconds=1")
-	cl := c.producer(kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()))
+	inMemoryOnRealClock(t)
+	c := startStallingCluster(t, "2", [][]int32{{1, 2, 3}}, "leader.imbalance.check.interval.seconds=1")
+	cl := c.client()
 	if err := c.alter(cl, "1", "log.retention.ms", "1"); !errors.Is(err, kerr.InvalidRequest) {
 		t.Errorf("another key of another broker: %v", err)
 	}
@@ -206,10 +223,12 @@ func TestMaintenanceAndResumeLoseNoRecord(t *testing.T) {
 		mode     metadata.BrokerMode
 		from, to int32
 	}{{metadata.ModeMaintenance, 1, 2}, {metadata.ModeNormal, 2, 1}} {
+		// A producer that knew the former leader would send its records to the broker whose disk hangs.
+		producer := c.producer(kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()))
 		release := c.hang(step.to)
 		for i := range 10 {
 			written = append(written, fmt.Sprint(step.mode, i))
-			c.write(cl, 0, written[len(written)-1])()
+			c.write(producer, 0, written[len(written)-1])()
 		}
 		if err := c.alter(cl, "1", metadata.BrokerModeKey, string(step.mode)); err != nil {
 			t.Fatal(err)

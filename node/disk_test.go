@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/adminhttp"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -34,38 +34,17 @@ func failsUnder(dirs ...string) vfs.Rule {
 }
 
 // startTwoDirs starts a cluster of two nodes, of which the first has two log directories
-// on files. startFirst starts that one again.
-func startTwoDirs(t *testing.T, files vfs.FS, lines ...string) (c *testCluster, good, bad string, startFirst func()) {
+// on files.
+func startTwoDirs(t *testing.T, files vfs.FS, lines ...string) (c *testCluster, good, bad string) {
 	t.Helper()
 	c = newCluster(t, 2, append([]string{"min.insync.replicas=1"}, lines...)...)
 	good, bad = filepath.Join(c.dir, "1"), filepath.Join(c.dir, "1-bad")
-	startFirst = func() {
-		t.Helper()
-		lines := append(c.config(1, "broker,controller"), "log.dirs="+good+","+bad)
-		log := zerolog.New(zerolog.ConsoleWriter{Out: t.Output(), NoColor: true}).With().Int32("node", 1).Logger().Level(zerolog.InfoLevel)
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-		defer cancel()
-		n, err := Start(ctx, Options{Config: values(t, lines...), Log: log, FS: files})
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		c.nodes[1] = n
-	}
-	other := &testCluster{t: t, dir: c.dir, voters: c.voters, ports: c.ports, nodes: map[int32]*Node{}, lines: c.lines}
-	t.Cleanup(other.stopAll)
-	started := make(chan error, 1)
-	go func() { started <- other.tryStart("broker,controller", 2) }()
-	startFirst()
-	if err := <-started; err != nil || t.Failed() {
-		t.Fatal(err)
-	}
-	c.nodes[2] = other.nodes[2]
-	delete(other.nodes, 2)
+	c.own[1], c.files[1] = []string{"log.dirs=" + good + "," + bad}, files
+	c.start(bothRoles, 1, 2)
 	for id := range c.nodes {
 		c.await(id, "two brokers", serving(2))
 	}
-	return c, good, bad, startFirst
+	return c, good, bad
 }
 
 // TestLogDirFails: one of two log directories of a broker fails while clients
@@ -73,10 +52,11 @@ func startTwoDirs(t *testing.T, files vfs.FS, lines ...string) (c *testCluster, 
 // that its replicas are offline, what is in its other directory goes on, and
 // nothing acknowledged is lost; a restart with the disk mended brings it back.
 // With its last directory the broker stops.
-func TestLogDirFails(t *testing.T) {
-	t.Parallel()
-	faulty := vfs.NewFaulty(vfs.OS{}, nil)
-	c, good, bad, startFirst := startTwoDirs(t, faulty)
+func TestLogDirFails(t *testing.T) { simulated(t, testLogDirFails) }
+
+func testLogDirFails(t *testing.T) {
+	faulty := vfs.NewFaulty(vfs.NewMem(), nil)
+	c, good, bad := startTwoDirs(t, faulty)
 	const partitions = 4
 	topic := metadata.NewTopic{Name: "t", Partitions: -1, ReplicationFactor: -1}
 	for n := range int32(partitions) {
@@ -156,7 +136,7 @@ func TestLogDirFails(t *testing.T) {
 		t.Errorf("closed with a broken directory: %v", err)
 	}
 	write()
-	startFirst()
+	c.start(bothRoles, 1)
 	for id := range c.nodes {
 		c.await(id, "all in sync", func(img *metadata.Image) bool {
 			return !slices.ContainsFunc(img.Topic("t").Partitions, func(p *metadata.Partition) bool {
@@ -201,11 +181,7 @@ func TestLogDirFails(t *testing.T) {
 // brokerClient is a client that knows one node.
 func (c *testCluster) brokerClient(id int32) kmsg.Requestor {
 	c.t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.nodes[id].Addr("")))
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.t.Cleanup(cl.Close)
+	cl := newClient(c.t, kgo.SeedBrokers(c.nodes[id].Addr("")))
 	return cl.SeedBrokers()[0]
 }
 
@@ -214,9 +190,11 @@ func (c *testCluster) brokerClient(id int32) kmsg.Requestor {
 // and deleted, leaders change, followers copy. What is asked of the one that hangs is
 // not acknowledged before it is done, and done when it answers again.
 func TestLogDirHangs(t *testing.T) {
+	testutil.OnlyInFull(t, "a stalled directory is probed for 30 s on the real clock")
 	t.Parallel()
-	faulty := vfs.NewFaulty(vfs.OS{}, nil)
-	c, good, bad, _ := startTwoDirs(t, faulty, "replica.lag.time.max.ms=1500")
+	inMemoryOnRealClock(t)
+	faulty := vfs.NewFaulty(vfs.NewMem(), nil)
+	c, good, bad := startTwoDirs(t, faulty, "replica.lag.time.max.ms=1500")
 	const partitions = 4
 	create := func(name string, timeout time.Duration, n int, replicas ...int32) error {
 		topic := kmsg.NewCreateTopicsRequestTopic()

@@ -2,7 +2,6 @@ package node
 
 import (
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/gregor-broker/gregor/internal/loglimit"
@@ -10,23 +9,9 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// logLines collects the lines that several nodes log as JSON.
-type logLines struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *logLines) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
 // matching returns the lines that have one of the texts.
-func (l *logLines) matching(texts ...string) (lines []string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for line := range strings.Lines(l.text.String()) {
+func (s *safeBuffer) matching(texts ...string) (lines []string) {
+	for line := range strings.Lines(s.text()) {
 		for _, text := range texts {
 			if strings.Contains(line, text) {
 				lines = append(lines, line)
@@ -38,6 +23,7 @@ func (l *logLines) matching(texts ...string) (lines []string) {
 }
 
 func TestOrdinaryDaysLogNoWarningOfEtcd(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	for _, protocol := range []string{"PLAINTEXT", "SSL"} {
 		t.Run(protocol, func(t *testing.T) {
@@ -46,7 +32,7 @@ func TestOrdinaryDaysLogNoWarningOfEtcd(t *testing.T) {
 			if protocol == "SSL" {
 				c.lines = between(t, testutil.NewAuthority(t), protocol)
 			}
-			log := &logLines{}
+			log := &safeBuffer{}
 			c.log = log
 			c.start(bothRoles, 1, 2)
 			kill := c.startProcess(3)
@@ -71,9 +57,10 @@ func TestOrdinaryDaysLogNoWarningOfEtcd(t *testing.T) {
 	}
 }
 
-func TestNodeLimitsRepeatedWarnings(t *testing.T) {
-	t.Parallel()
-	c, log := newCluster(t, 1), &logLines{}
+func TestNodeLimitsRepeatedWarnings(t *testing.T) { simulated(t, testNodeLimitsRepeatedWarnings) }
+
+func testNodeLimitsRepeatedWarnings(t *testing.T) {
+	c, log := newCluster(t, 1), &safeBuffer{}
 	c.log = log
 	c.start(bothRoles, 1)
 	for range 10 * loglimit.Burst {

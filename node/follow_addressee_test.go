@@ -3,7 +3,6 @@ package node
 import (
 	"encoding/binary"
 	"io"
-	"net"
 	"testing"
 	"time"
 
@@ -14,20 +13,20 @@ import (
 )
 
 // A consumer of Java 4.4 may throw when it is sent away, and would wait for ever on a connection that stays open then.
-func TestClientsThatMeanTheSource(t *testing.T) {
-	t.Parallel()
+func TestClientsThatMeanTheSource(t *testing.T) { simulated(t, testClientsThatMeanTheSource) }
+
+func testClientsThatMeanTheSource(t *testing.T) {
 	f := newFollowing(t)
 	f.add(follow.AddRequest{})
 	source := f.here.controller.Image().Link().Cluster
 	greet := func(cluster string, broker int32, want int16) {
 		t.Helper()
-		conn, err := net.Dial("tcp", f.here.Addr(""))
-		f.must(err)
+		conn := dialTCP(t, f.here.Addr(""))
 		defer conn.Close()
 		f.must(conn.SetDeadline(time.Now().Add(30 * time.Second)))
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion, req.ClusterID, req.NodeID = 5, "test", "1", &cluster, broker
-		_, err = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1))
+		_, err := conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1))
 		f.must(err)
 		var head [10]byte // size, correlation id and error code
 		_, err = io.ReadFull(conn, head[:])

@@ -44,8 +44,9 @@ func (f *following) stored(n *Node, topic string) (keys []string, markers int) {
 }
 
 // While the link is paused, the source aborts a transaction, deletes a key, and compacts the marker and the tombstone away.
-func TestPauseBeyondDeleteRetention(t *testing.T) {
-	t.Parallel()
+func TestPauseBeyondDeleteRetention(t *testing.T) { simulated(t, testPauseBeyondDeleteRetention) }
+
+func testPauseBeyondDeleteRetention(t *testing.T) {
 	f := newFollowing(t, "log.cleaner.backoff.ms=20")
 	c := newCluster(t, 1, append([]string{"default.replication.factor=2"}, fewShards...)...)
 	c.start(bothRoles, 1)

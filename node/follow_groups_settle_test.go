@@ -60,8 +60,7 @@ func (f *following) settlingByHand() (cuts []metadata.Cut) {
 func TestSettlingIsInterruptedAfterEachWrite(t *testing.T) {
 	t.Parallel()
 	for name, order := range map[string]int{"forwards": 1, "backwards": -1} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, name, func(t *testing.T) {
 			f := newFollowing(t)
 			cutUnevenly(f)
 			f.add(follow.AddRequest{})

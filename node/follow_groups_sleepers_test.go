@@ -66,8 +66,7 @@ func TestNoSwitchWithRecordsThatCannotBeRead(t *testing.T) {
 		"an offset's version":  {metadata.OffsetsTopic, []byte{0, 1, 0, 1, 'g', 0, 1, 'a', 0, 0, 0, 0}, (&kmsg.OffsetCommitValue{Version: 9}).AppendTo(nil), "version 9"},
 		"a classic group's":    {metadata.OffsetsTopic, []byte{0, 2, 0, 1, 'g'}, (&kmsg.GroupMetadataValue{Version: 9}).AppendTo(nil), "version 9"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, name, func(t *testing.T) {
 			f := newFollowing(t)
 			f.busySource()
 			f.plant(c.topic, 1, c.key, c.value)
@@ -90,8 +89,7 @@ func TestGroupsAreFoundByEitherRule(t *testing.T) {
 	t.Parallel()
 	name, asKafka, unsigned := splitName("warehouse-east-")
 	for rule, shard := range map[string]int32{"Kafka's": asKafka, "gregor's": unsigned} {
-		t.Run(rule, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, rule, func(t *testing.T) {
 			f := newFollowing(t)
 			f.busySource()
 			f.write(f.source, "a", "1", "2")
@@ -118,8 +116,7 @@ func TestNoSwitchWithGroupsThatWouldNotBeFound(t *testing.T) {
 		"by both rules":   {one: asKafka, other: otherUnsigned},
 		"a trial's name":  {"here-g": metadata.HashShard("here-g", 3, false)},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, name, func(t *testing.T) {
 			f := newFollowing(t)
 			f.busySource()
 			for group, shard := range shards {

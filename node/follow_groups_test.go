@@ -58,7 +58,10 @@ func (f *following) busySource(lines ...string) *scribe {
 }
 
 func TestEarlyClientsWaitAndTransactionsGoOn(t *testing.T) {
-	t.Parallel()
+	simulated(t, testEarlyClientsWaitAndTransactionsGoOn)
+}
+
+func testEarlyClientsWaitAndTransactionsGoOn(t *testing.T) {
 	f := newFollowing(t)
 	source, here := f.busySource(), f.scribe(f.here)
 	id := "x"
@@ -118,7 +121,10 @@ func TestEarlyClientsWaitAndTransactionsGoOn(t *testing.T) {
 }
 
 func TestRequestsWaitForASwitchThatIsUnderWay(t *testing.T) {
-	t.Parallel()
+	simulated(t, testRequestsWaitForASwitchThatIsUnderWay)
+}
+
+func testRequestsWaitForASwitchThatIsUnderWay(t *testing.T) {
 	f := newFollowing(t)
 	f.busySource().commit("g", 0)
 	f.add(follow.AddRequest{})
@@ -131,25 +137,18 @@ func TestRequestsWaitForASwitchThatIsUnderWay(t *testing.T) {
 	f.must(f.here.controller.Await(f.ctx, func(img *metadata.Image) bool { return img.Link().State != metadata.LinkShadow }))
 	producer, member := f.scribe(f.here), f.scribe(f.here)
 	committed := make(chan string)
-	began := f.here.controller.Image().Link().Switch.AskedMs
 	go func() { committed <- member.commit("g", 0) }()
 	producer.produce(11, nil, producerID{5, 0}, 0, false, "a:0")
 	got := <-committed + producer.text()
 	f.must(<-switched)
-	answered := strings.Count(got, "NONE")
-	if f.here.controller.Image().Link().Switch.OwnMs-began > 2500 {
-		// On a busy machine the switch may outlast their wait. They must be told to try again then.
-		answered += strings.Count(got, "COORDINATOR_LOAD_IN_PROGRESS") + strings.Count(got, "NOT_ENOUGH_REPLICAS")
-	}
-	if answered != 2 {
+	if strings.Count(got, "NONE") != 2 {
 		t.Errorf("answers: %s", got)
 	}
 }
 
 // cutUnevenly leaves at a source what logs have that were cut at unrelated moments.
 func cutUnevenly(f *following) {
-	s := f.busySource("transaction.partition.verification.enable=false",
-		"transaction.abort.timed.out.transaction.cleanup.interval.ms=3600000") // or the source aborts P5 before the cut
+	s := f.busySource("transaction.partition.verification.enable=false")
 	begin := func(id string, version int16) producerID {
 		p := s.init(5, id, 600_000, nobody)
 		if version < 12 {
@@ -162,10 +161,8 @@ func cutUnevenly(f *following) {
 	p := begin("marked", 12)                                                 // P1
 	s.commitOffset(5, "marked", p, "committed", -1, "a:0")
 	s.markers(1, p.plus(1), true, 0, 0, "a:1")
-	p = begin("marked-v1", 11) // P2
-	for start := time.Now().UnixMilli(); time.Now().UnixMilli() == start; {
-		s.describe("marked-v1") // a marker of the same millisecond proves nothing
-	}
+	p = begin("marked-v1", 11)   // P2
+	time.Sleep(time.Millisecond) // a marker of the same millisecond proves nothing
 	s.markers(1, p, true, 0, 0, "a:1")
 	// The coordinator has decided one transaction, and the partition has begun the next.
 	p = begin("behind", 11)                                           // P3
@@ -187,7 +184,10 @@ func (f *following) switchNow(aborted, lowered int) {
 }
 
 func TestSwitchNowSettlesAsTheSourceDecided(t *testing.T) {
-	t.Parallel()
+	simulated(t, testSwitchNowSettlesAsTheSourceDecided)
+}
+
+func testSwitchNowSettlesAsTheSourceDecided(t *testing.T) {
 	f := newFollowing(t)
 	cutUnevenly(f)
 	f.add(follow.AddRequest{})
@@ -226,8 +226,7 @@ func (f *following) settledAsDecided() {
 func TestSettlingReachesAllBrokers(t *testing.T) {
 	t.Parallel()
 	for groups, want := range map[metadata.LinkGroups][2]int{metadata.GroupsByLog: {3, 2}, metadata.GroupsByOffsets: {6, 1}, metadata.GroupsNone: {6, 0}} {
-		t.Run(string(groups), func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, string(groups), func(t *testing.T) {
 			c := newCluster(t, 3, fewShards...)
 			c.start("broker,controller", 1, 2, 3)
 			c.await(1, "all serve", serving(3))
@@ -257,8 +256,9 @@ func TestSettlingReachesAllBrokers(t *testing.T) {
 	}
 }
 
-func TestCopiedOffsets(t *testing.T) {
-	t.Parallel()
+func TestCopiedOffsets(t *testing.T) { simulated(t, testCopiedOffsets) }
+
+func testCopiedOffsets(t *testing.T) {
 	f := newFollowing(t)
 	f.busySource()
 	f.write(f.source, "a", "1", "2", "3")
@@ -313,7 +313,10 @@ func TestCopiedOffsets(t *testing.T) {
 }
 
 func TestOwnTransactionEndsThoughItAddedAShadow(t *testing.T) {
-	t.Parallel()
+	simulated(t, testOwnTransactionEndsThoughItAddedAShadow)
+}
+
+func testOwnTransactionEndsThoughItAddedAShadow(t *testing.T) {
 	f := newFollowing(t)
 	f.busySource()
 	s := f.scribe(f.here)
@@ -331,8 +334,9 @@ func TestOwnTransactionEndsThoughItAddedAShadow(t *testing.T) {
 	s.last(`describe "x": NONE CompleteAbort P1/0 timeout 60000 started []`)
 }
 
-func TestCoordinatorsTopicsComeAndGo(t *testing.T) {
-	t.Parallel()
+func TestCoordinatorsTopicsComeAndGo(t *testing.T) { simulated(t, testCoordinatorsTopicsComeAndGo) }
+
+func testCoordinatorsTopicsComeAndGo(t *testing.T) {
 	f := newFollowing(t)
 	f.busySource().commit("g", 1)
 	s := f.scribe(f.here)
@@ -367,8 +371,9 @@ func TestCoordinatorsTopicsComeAndGo(t *testing.T) {
 	}
 }
 
-func TestRegistryFollows(t *testing.T) {
-	t.Parallel()
+func TestRegistryFollows(t *testing.T) { simulated(t, testRegistryFollows) }
+
+func testRegistryFollows(t *testing.T) {
 	f := &following{t: t, ctx: t.Context(), source: inMemory(t, withRegistry), here: inMemory(t, withRegistry)}
 	register := func(n *Node, subject string, status int, part string) {
 		t.Helper()

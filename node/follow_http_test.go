@@ -80,8 +80,9 @@ func askFollow(routes http.Handler, line, body string, shape ...func(*http.Reque
 
 func asAlice(r *http.Request) { r.SetBasicAuth("alice", "pw") }
 
-func TestWhoMayFollow(t *testing.T) {
-	t.Parallel()
+func TestWhoMayFollow(t *testing.T) { simulated(t, testWhoMayFollow) }
+
+func testWhoMayFollow(t *testing.T) {
 	const authorizer = "authorizer.class.name=" + access.StandardAuthorizer
 	open := func(lines ...string) *Node {
 		return startNode(t, Options{Store: memstore.New()}, append(lines, "log.dirs="+t.TempDir())...)
@@ -127,7 +128,10 @@ func TestWhoMayFollow(t *testing.T) {
 }
 
 func TestFollowShowsOnlyWhatTheAskerMaySee(t *testing.T) {
-	t.Parallel()
+	simulated(t, testFollowShowsOnlyWhatTheAskerMaySee)
+}
+
+func testFollowShowsOnlyWhatTheAskerMaySee(t *testing.T) {
 	n := startWithLogin(t, "authorizer.class.name="+access.StandardAuthorizer, "super.users=User:admin")
 	allow := func(op metadata.ACLOperation, on metadata.ACLResourceType, name string) {
 		acl := metadata.ACL{
@@ -173,8 +177,9 @@ func TestFollowShowsOnlyWhatTheAskerMaySee(t *testing.T) {
 	strays("POST", 1, 1)
 }
 
-func TestRefusalsOfFollow(t *testing.T) {
-	t.Parallel()
+func TestRefusalsOfFollow(t *testing.T) { simulated(t, testRefusalsOfFollow) }
+
+func testRefusalsOfFollow(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New()}, "log.dirs="+t.TempDir())
 	for body, want := range map[string]string{
 		`{"link":"old"}`:                 `unknown field \"link\"`,
@@ -202,8 +207,9 @@ func TestRefusalsOfFollow(t *testing.T) {
 }
 
 // TestFollowOverHTTP asks the node's own server, so that routes, pages and metrics are known to be wired.
-func TestFollowOverHTTP(t *testing.T) {
-	t.Parallel()
+func TestFollowOverHTTP(t *testing.T) { simulated(t, testFollowOverHTTP) }
+
+func testFollowOverHTTP(t *testing.T) {
 	start := func() *tested {
 		return &tested{&scribe{t: t}, startNode(t, Options{Store: memstore.New(), FS: vfs.NewMem()}, "http.address=127.0.0.1:0")}
 	}

@@ -2,7 +2,6 @@ package node
 
 import (
 	"errors"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -24,8 +23,9 @@ import (
 // These tests are about what else happens while a cluster follows.
 
 // A link is paused to keep a mistake at the source away.
-func TestSwitchNowDoesNotResume(t *testing.T) {
-	t.Parallel()
+func TestSwitchNowDoesNotResume(t *testing.T) { simulated(t, testSwitchNowDoesNotResume) }
+
+func testSwitchNowDoesNotResume(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.source, "orders", nil)
 	f.write(f.source, "orders", "a", "b")
@@ -169,8 +169,9 @@ func (f *following) begins(n *Node, id, topic, value string) *kgo.Client {
 }
 
 // No marker comes for a transaction in a deleted topic.
-func TestTransactionInAGoneTopicEnds(t *testing.T) {
-	t.Parallel()
+func TestTransactionInAGoneTopicEnds(t *testing.T) { simulated(t, testTransactionInAGoneTopicEnds) }
+
+func testTransactionInAGoneTopicEnds(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.source, "orders", nil)
 	p := f.begins(f.source, "till", "orders", "a")
@@ -189,17 +190,20 @@ func TestTransactionInAGoneTopicEnds(t *testing.T) {
 
 // The coordinators' topics go when a link comes, and when it is removed before the switch.
 func TestOpenTrialTransactionIsNotOrphaned(t *testing.T) {
-	t.Parallel()
+	simulated(t, testOpenTrialTransactionIsNotOrphaned)
+}
+
+func testOpenTrialTransactionIsNotOrphaned(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.here, "mine", nil)
 	f.create(f.source, "orders", nil)
 	ended := func(p *kgo.Client) {
 		f.must(p.EndTransaction(f.ctx, kgo.TryCommit))
-		for own := (follow.Own{Open: 1}); own.Open > 0; {
-			var err error
-			own, err = f.here.cutover.Own(f.ctx)
+		awaitTrue(t, "the transaction's end", func() bool {
+			own, err := f.here.cutover.Own(f.ctx)
 			f.must(err)
-		}
+			return own.Open == 0
+		})
 	}
 	p := f.begins(f.here, "here-till", "mine", "a")
 	add := follow.AddRequest{Name: "old", Servers: []string{f.source.Addr("")}, Groups: metadata.GroupsByOffsets}
@@ -217,15 +221,14 @@ func TestOpenTrialTransactionIsNotOrphaned(t *testing.T) {
 }
 
 // Who may alter the cluster may not read the link's password, and so must not have it sent elsewhere.
-func TestLoginGoesToNoOtherAddress(t *testing.T) {
-	t.Parallel()
+func TestLoginGoesToNoOtherAddress(t *testing.T) { simulated(t, testLoginGoesToNoOtherAddress) }
+
+func testLoginGoesToNoOtherAddress(t *testing.T) {
 	f := newFollowing(t)
 	const login = `org.apache.kafka.common.security.plain.PlainLoginModule required username="link" password="hush"`
 	elsewhere := inMemory(t, "listeners=SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol=SASL_PLAINTEXT",
 		"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN", "listener.name.sasl_plaintext.plain.sasl.jaas.config="+login+` user_link="hush";`)
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	f.must(err)
-	t.Cleanup(func() { _ = silent.Close() })
+	silent := listenTCP(t)
 	properties := map[string]string{"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.jaas.config": login + ";"}
 	o, err := f.here.controller.AddLink(f.ctx, metadata.Link{
 		Name: "old", Servers: []string{silent.Addr().String()}, Properties: properties, Cluster: elsewhere.ClusterID(), Groups: metadata.GroupsNone,
@@ -240,8 +243,9 @@ func TestLoginGoesToNoOtherAddress(t *testing.T) {
 }
 
 // With allow.everyone.if.no.acl.found a topic is open until its entries are here.
-func TestEntriesComeBeforeTheirTopics(t *testing.T) {
-	t.Parallel()
+func TestEntriesComeBeforeTheirTopics(t *testing.T) { simulated(t, testEntriesComeBeforeTheirTopics) }
+
+func testEntriesComeBeforeTheirTopics(t *testing.T) {
 	f := newFollowing(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
 	f.create(f.source, "salaries", nil)
 	_, err := f.admin(f.source).CreateACLs(f.ctx, kadm.NewACLs().Topics("salaries").ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:boss").AllowHosts().Operations(kadm.OpRead))
@@ -257,7 +261,10 @@ func TestEntriesComeBeforeTheirTopics(t *testing.T) {
 
 // The first record of the transaction is before the cut and the second is a stray.
 func TestStrayOfATransactionThatWasOpen(t *testing.T) {
-	t.Parallel()
+	simulated(t, testStrayOfATransactionThatWasOpen)
+}
+
+func testStrayOfATransactionThatWasOpen(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.source, "orders", nil)
 	p := f.begins(f.source, "till", "orders", "first")
@@ -281,7 +288,10 @@ func TestStrayOfATransactionThatWasOpen(t *testing.T) {
 }
 
 func TestStraysAreWrittenOnceByTwoAskers(t *testing.T) {
-	t.Parallel()
+	simulated(t, testStraysAreWrittenOnceByTwoAskers)
+}
+
+func testStraysAreWrittenOnceByTwoAskers(t *testing.T) {
 	f := newFollowing(t)
 	c := newCluster(t, 1, fewShards...)
 	c.start(bothRoles, 1)
@@ -331,7 +341,10 @@ func (f *following) slipIn(key ...byte) {
 
 // Nothing can be mended at a source that is dead.
 func TestSwitchNowLeavesBehindWhatCannotGoOn(t *testing.T) {
-	t.Parallel()
+	simulated(t, testSwitchNowLeavesBehindWhatCannotGoOn)
+}
+
+func testSwitchNowLeavesBehindWhatCannotGoOn(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.source, "orders", nil)
 	f.write(f.source, "orders", "a")
@@ -372,8 +385,7 @@ func TestNoSwitchAfterARightIsLost(t *testing.T) {
 		"ACLs":     {kadm.NewACLs().Clusters(), kadm.OpDescribe, "ACLs"},
 		"settings": {kadm.NewACLs().Topics("orders"), kadm.OpDescribeConfigs, "DESCRIBE_CONFIGS"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, name, func(t *testing.T) {
 			f := newFollowing(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
 			admin := f.admin(f.source)
 			f.create(f.source, "orders", nil)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -24,12 +23,10 @@ import (
 // relay listens at an address of its own. It connects each client to the address that to returns, and calls
 // before ahead of each piece of a request.
 func (f *following) relay(to func() string, before func()) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	f.must(err)
-	f.t.Cleanup(func() { _ = l.Close() })
+	l, network := listenTCP(f.t), networkOf(f.t)
 	go func() {
 		for client, err := l.Accept(); err == nil; client, err = l.Accept() {
-			server, err := net.Dial("tcp", to())
+			server, err := network.DialContext(f.ctx, "tcp", to())
 			if err != nil {
 				_ = client.Close()
 				continue
@@ -81,8 +78,9 @@ func (f *following) stuckSwitch() <-chan *follow.SwitchResult {
 	return result
 }
 
-func TestCancelSwitch(t *testing.T) {
-	t.Parallel()
+func TestCancelSwitch(t *testing.T) { simulated(t, testCancelSwitch) }
+
+func testCancelSwitch(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.source, "orders", nil)
 	open := f.begins(f.source, "till", "orders", "a")
@@ -113,7 +111,10 @@ func TestCancelSwitch(t *testing.T) {
 }
 
 func TestSwitchNowReplacesAWaitingSwitch(t *testing.T) {
-	t.Parallel()
+	simulated(t, testSwitchNowReplacesAWaitingSwitch)
+}
+
+func testSwitchNowReplacesAWaitingSwitch(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.source, "orders", nil)
 	f.begins(f.source, "till", "orders", "a")
@@ -131,8 +132,7 @@ func TestSwitchNowReplacesAWaitingSwitch(t *testing.T) {
 func TestClientsReturnToTheSourceAfterAFailedSwitch(t *testing.T) {
 	t.Parallel()
 	for name, hasGroups := range map[string]bool{"the source has groups": true, "the source has no group yet": false} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, name, func(t *testing.T) {
 			clientsReturnToTheSource(t, hasGroups)
 		})
 	}
@@ -159,10 +159,7 @@ func clientsReturnToTheSource(t *testing.T, hasGroups bool) {
 	target.Store(f.here)
 	bootstrap := f.relay(func() string { return target.Load().Addr("") }, func() {})
 	application := func(id string, opts ...kgo.Opt) *kgo.Client {
-		cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(bootstrap), kgo.ClientID(id), kgo.MetadataMinAge(10*time.Millisecond))...)
-		f.must(err)
-		t.Cleanup(cl.Close)
-		return cl
+		return newClient(t, append(opts, kgo.SeedBrokers(bootstrap), kgo.ClientID(id), kgo.MetadataMinAge(10*time.Millisecond))...)
 	}
 	acknowledged := make(chan error, 1)
 	application("producer").Produce(f.ctx, &kgo.Record{Topic: "results", Value: []byte("moved")}, func(_ *kgo.Record, err error) { acknowledged <- err })
@@ -209,8 +206,7 @@ func clientsReturnToTheSource(t *testing.T, hasGroups bool) {
 func TestEveryCommandCanBeRepeated(t *testing.T) {
 	t.Parallel()
 	for _, groups := range []metadata.LinkGroups{metadata.GroupsByLog, metadata.GroupsByOffsets} {
-		t.Run(string(groups), func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, string(groups), func(t *testing.T) {
 			f := newFollowing(t)
 			f.create(f.source, "orders", nil)
 			f.write(f.source, "orders", "a")
@@ -261,8 +257,9 @@ func TestEveryCommandCanBeRepeated(t *testing.T) {
 }
 
 // The second stage brings records, but no offsets.
-func TestMigrationInStages(t *testing.T) {
-	t.Parallel()
+func TestMigrationInStages(t *testing.T) { simulated(t, testMigrationInStages) }
+
+func testMigrationInStages(t *testing.T) {
 	f := newFollowing(t)
 	for _, topic := range []string{"a", "b"} {
 		f.create(f.source, topic, nil)
@@ -284,7 +281,10 @@ func TestMigrationInStages(t *testing.T) {
 }
 
 func TestRemoveDeletesTrialGroupsUnlessGroupsAreLeftAlone(t *testing.T) {
-	t.Parallel()
+	simulated(t, testRemoveDeletesTrialGroupsUnlessGroupsAreLeftAlone)
+}
+
+func testRemoveDeletesTrialGroupsUnlessGroupsAreLeftAlone(t *testing.T) {
 	for groups, want := range map[metadata.LinkGroups]int64{metadata.GroupsByOffsets: -1, metadata.GroupsNone: 0} {
 		f := newFollowing(t)
 		f.create(f.here, "mine", nil)
@@ -299,7 +299,10 @@ func TestRemoveDeletesTrialGroupsUnlessGroupsAreLeftAlone(t *testing.T) {
 
 // The source is so slow that the last comparison ends after the patience.
 func TestAbortingSwitchOutlastsItsPatience(t *testing.T) {
-	t.Parallel()
+	simulated(t, testAbortingSwitchOutlastsItsPatience)
+}
+
+func testAbortingSwitchOutlastsItsPatience(t *testing.T) {
 	const patience = 10 * time.Second
 	f := newFollowing(t)
 	var far atomic.Pointer[Node]

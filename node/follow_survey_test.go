@@ -1,7 +1,6 @@
 package node
 
 import (
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -21,7 +20,10 @@ func (f *following) warns(r follow.AddRequest, words string) {
 }
 
 func TestSurveyWarnsOfTopicsThatStayBehind(t *testing.T) {
-	t.Parallel()
+	simulated(t, testSurveyWarnsOfTopicsThatStayBehind)
+}
+
+func testSurveyWarnsOfTopicsThatStayBehind(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.source, "pay.refunds", nil)
 	if got := f.add(follow.AddRequest{Topics: "pay.*", DryRun: true}).Warnings; len(got) > 0 {
@@ -35,12 +37,11 @@ func TestSurveyWarnsOfTopicsThatStayBehind(t *testing.T) {
 }
 
 func TestSurveyWarnsOfAnAddressThatLeadsNowhere(t *testing.T) {
-	t.Parallel()
-	nowhere, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer nowhere.Close()
+	simulated(t, testSurveyWarnsOfAnAddressThatLeadsNowhere)
+}
+
+func testSurveyWarnsOfAnAddressThatLeadsNowhere(t *testing.T) {
+	nowhere := listenTCP(t)
 	go func() {
 		for c, err := nowhere.Accept(); err == nil; c, err = nowhere.Accept() {
 			_ = c.Close()
@@ -50,8 +51,9 @@ func TestSurveyWarnsOfAnAddressThatLeadsNowhere(t *testing.T) {
 	f.warns(follow.AddRequest{}, nowhere.Addr().String())
 }
 
-func TestSurveyNamesWhoLosesAccess(t *testing.T) {
-	t.Parallel()
+func TestSurveyNamesWhoLosesAccess(t *testing.T) { simulated(t, testSurveyNamesWhoLosesAccess) }
+
+func testSurveyNamesWhoLosesAccess(t *testing.T) {
 	open := []string{"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"}
 	f := newFollowing(t, open...)
 	f.here = inMemory(t, open...)
@@ -96,7 +98,10 @@ func (f *following) passwordsNote() string {
 }
 
 func TestSurveyNamesEachMissingPasswordWithItsMechanism(t *testing.T) {
-	t.Parallel()
+	simulated(t, testSurveyNamesEachMissingPasswordWithItsMechanism)
+}
+
+func testSurveyNamesEachMissingPasswordWithItsMechanism(t *testing.T) {
 	f := newFollowing(t)
 	f.setPasswords(f.source, kadm.ScramSha512, "ann", "bob", "carol", "dan", "eve", "fay")
 	f.setPasswords(f.source, kadm.ScramSha256, "bob")
@@ -113,7 +118,10 @@ func TestSurveyNamesEachMissingPasswordWithItsMechanism(t *testing.T) {
 }
 
 func TestSurveySaysThatItCannotListUsers(t *testing.T) {
-	t.Parallel()
+	simulated(t, testSurveySaysThatItCannotListUsers)
+}
+
+func testSurveySaysThatItCannotListUsers(t *testing.T) {
 	f := newFollowing(t, openByDefault...)
 	f.setPasswords(f.source, kadm.ScramSha512, "shop")
 	f.addACLs(f.source, allowing("User:admin", kadm.OpAll).Clusters())

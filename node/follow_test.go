@@ -31,7 +31,7 @@ type following struct {
 	source, here *Node
 }
 
-var fewShards = []string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "group.initial.rebalance.delay.ms=0"}
+var fewShards = []string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3"}
 
 func inMemory(t *testing.T, lines ...string) *Node {
 	t.Helper()
@@ -53,10 +53,7 @@ func (f *following) must(err error) {
 
 func (f *following) client(n *Node, opts ...kgo.Opt) *kgo.Client {
 	f.t.Helper()
-	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(n.Addr("")), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(10*time.Millisecond))...)
-	f.must(err)
-	f.t.Cleanup(c.Close)
-	return c
+	return newClient(f.t, append(opts, kgo.SeedBrokers(n.Addr("")), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(10*time.Millisecond))...)
 }
 
 func (f *following) admin(n *Node) *kadm.Client { return kadm.NewClient(f.client(n)) }
@@ -127,18 +124,11 @@ func (f *following) switchOver(r follow.SwitchRequest) *follow.SwitchResult {
 }
 
 // switchExpires wants a switch to give up, and to name the words as the reason. The reason is what the switch has waited for last.
-// On a busy machine it may not get to the words within its patience, so the patience grows.
 func (f *following) switchExpires(words string) {
 	f.t.Helper()
-	for patience := 2 * time.Second; ; patience *= 2 {
-		r := f.switchOver(follow.SwitchRequest{Wait: true, PatienceMs: patience.Milliseconds()})
-		if r.Switched || !r.GaveUp || f.here.controller.Image().Link().State != metadata.LinkShadow {
-			f.t.Fatalf("%+v", r)
-		}
-		if strings.Contains(r.Refusal, words) {
-			return
-		}
-		f.t.Logf("want %q, got after %v: %s", words, patience, r.Refusal)
+	r := f.switchOver(follow.SwitchRequest{Wait: true, PatienceMs: 2000})
+	if r.Switched || !r.GaveUp || f.here.controller.Image().Link().State != metadata.LinkShadow || !strings.Contains(r.Refusal, words) {
+		f.t.Fatalf("want %q: %+v", words, r)
 	}
 }
 
@@ -156,8 +146,9 @@ func (f *following) reads(topic string, want ...string) {
 	}
 }
 
-func TestFollowAndSwitch(t *testing.T) {
-	t.Parallel()
+func TestFollowAndSwitch(t *testing.T) { simulated(t, testFollowAndSwitch) }
+
+func testFollowAndSwitch(t *testing.T) {
 	f := newFollowing(t, "log.retention.hours=-1")
 	f.create(f.source, "orders", map[string]*string{"max.message.bytes": new("2000000")})
 	f.write(f.source, "orders", "a", "b", "c")
@@ -218,7 +209,10 @@ func TestFollowAndSwitch(t *testing.T) {
 }
 
 func TestShadowIsChangedOnlyAtTheSource(t *testing.T) {
-	t.Parallel()
+	simulated(t, testShadowIsChangedOnlyAtTheSource)
+}
+
+func testShadowIsChangedOnlyAtTheSource(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.source, "orders", nil)
 	f.write(f.source, "orders", "a", "b", "c")
@@ -249,7 +243,10 @@ func TestShadowIsChangedOnlyAtTheSource(t *testing.T) {
 }
 
 func TestDeletedTopicStaysUntilItIsGivenUp(t *testing.T) {
-	t.Parallel()
+	simulated(t, testDeletedTopicStaysUntilItIsGivenUp)
+}
+
+func testDeletedTopicStaysUntilItIsGivenUp(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.source, "orders", nil)
 	f.write(f.source, "orders", "old")
@@ -274,7 +271,10 @@ func TestDeletedTopicStaysUntilItIsGivenUp(t *testing.T) {
 }
 
 func TestNoSwitchWhileTheSourceIsWritten(t *testing.T) {
-	t.Parallel()
+	simulated(t, testNoSwitchWhileTheSourceIsWritten)
+}
+
+func testNoSwitchWhileTheSourceIsWritten(t *testing.T) {
 	f := newFollowing(t)
 	// The link's own requests cause the writes, so that the source never seems quiet because a producer is slow. A switch pauses
 	// for longer than writeEvery between two questions.
@@ -321,8 +321,9 @@ func TestNoSwitchWhileTheSourceIsWritten(t *testing.T) {
 }
 
 // A consumer that has read further at the source must neither start over nor be told of a truncation.
-func TestConsumerAheadOfAShadowWaits(t *testing.T) {
-	t.Parallel()
+func TestConsumerAheadOfAShadowWaits(t *testing.T) { simulated(t, testConsumerAheadOfAShadowWaits) }
+
+func testConsumerAheadOfAShadowWaits(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.source, "orders", nil)
 	f.write(f.source, "orders", "a")
@@ -349,7 +350,10 @@ func TestConsumerAheadOfAShadowWaits(t *testing.T) {
 }
 
 func TestOwnGroupsAreNotReplacedUnasked(t *testing.T) {
-	t.Parallel()
+	simulated(t, testOwnGroupsAreNotReplacedUnasked)
+}
+
+func testOwnGroupsAreNotReplacedUnasked(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.here, "mine", nil)
 	f.must(f.admin(f.here).CommitAllOffsets(f.ctx, "tour", kadm.Offsets{"mine": {0: {Topic: "mine", LeaderEpoch: -1}}}))
@@ -374,7 +378,10 @@ func TestOwnGroupsAreNotReplacedUnasked(t *testing.T) {
 }
 
 func TestSwitchNowNamesWhatMayBeMissing(t *testing.T) {
-	t.Parallel()
+	simulated(t, testSwitchNowNamesWhatMayBeMissing)
+}
+
+func testSwitchNowNamesWhatMayBeMissing(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.source, "orders", nil)
 	f.write(f.source, "orders", "a")
@@ -391,8 +398,9 @@ func TestSwitchNowNamesWhatMayBeMissing(t *testing.T) {
 }
 
 // The broker with the duty stops during a switch, and the next one ends it.
-func TestSwitchOutlivesTheDuty(t *testing.T) {
-	t.Parallel()
+func TestSwitchOutlivesTheDuty(t *testing.T) { simulated(t, testSwitchOutlivesTheDuty) }
+
+func testSwitchOutlivesTheDuty(t *testing.T) {
 	f := newFollowing(t)
 	c := newCluster(t, 3, append([]string{"default.replication.factor=3", "min.insync.replicas=2"}, fewShards...)...)
 	c.start("broker,controller", 1, 2, 3)

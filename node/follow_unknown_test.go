@@ -14,7 +14,10 @@ import (
 // A producer that only writes never looks for a coordinator. It must hear that its transaction did not come along,
 // also in a cluster that has no log of transactions yet.
 func TestProducerHearsThatItsTransactionStayedBehind(t *testing.T) {
-	t.Parallel()
+	simulated(t, testProducerHearsThatItsTransactionStayedBehind)
+}
+
+func testProducerHearsThatItsTransactionStayedBehind(t *testing.T) {
 	f := newFollowing(t)
 	id := "x"
 	p := f.busySource().init(5, id, 600_000, nobody)

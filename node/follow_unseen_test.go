@@ -57,7 +57,10 @@ func (f *following) blocked(words string) {
 }
 
 func TestNoSwitchBeforeTheSourceWasWatchedForAMinute(t *testing.T) {
-	t.Parallel()
+	simulated(t, testNoSwitchBeforeTheSourceWasWatchedForAMinute)
+}
+
+func testNoSwitchBeforeTheSourceWasWatchedForAMinute(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.source, "orders", nil)
 	f.write(f.source, "orders", "just now")
@@ -71,8 +74,9 @@ func TestNoSwitchBeforeTheSourceWasWatchedForAMinute(t *testing.T) {
 	})
 }
 
-func TestStraysBehindAnOpenTransaction(t *testing.T) {
-	t.Parallel()
+func TestStraysBehindAnOpenTransaction(t *testing.T) { simulated(t, testStraysBehindAnOpenTransaction) }
+
+func testStraysBehindAnOpenTransaction(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.source, "orders", nil)
 	open := f.begins(f.source, "till", "orders", "before the cutover")
@@ -103,8 +107,9 @@ func TestStraysBehindAnOpenTransaction(t *testing.T) {
 	f.until("the count is unknown", func(st *follow.Status) bool { return strings.Contains(st.StraysUnknown, "does not respond") })
 }
 
-func TestStraysDoNotOverwriteState(t *testing.T) {
-	t.Parallel()
+func TestStraysDoNotOverwriteState(t *testing.T) { simulated(t, testStraysDoNotOverwriteState) }
+
+func testStraysDoNotOverwriteState(t *testing.T) {
 	f := newFollowing(t)
 	compacted := map[string]*string{"cleanup.policy": new("compact")}
 	f.create(f.source, rest.Topic, compacted)
@@ -138,7 +143,10 @@ func TestStraysDoNotOverwriteState(t *testing.T) {
 }
 
 func TestHiddenTopicsAndGroupsStopTheSwitch(t *testing.T) {
-	t.Parallel()
+	simulated(t, testHiddenTopicsAndGroupsStopTheSwitch)
+}
+
+func testHiddenTopicsAndGroupsStopTheSwitch(t *testing.T) {
 	const link = "User:ANONYMOUS"
 	f := newFollowing(t, openByDefault...)
 	for _, topic := range []string{"orders", "salaries", "audit.2026"} {
@@ -171,7 +179,10 @@ func TestHiddenTopicsAndGroupsStopTheSwitch(t *testing.T) {
 
 // The link may not list the ACLs, so only the copied offsets name the topic.
 func TestHiddenTopicIsFoundByItsOffsets(t *testing.T) {
-	t.Parallel()
+	simulated(t, testHiddenTopicIsFoundByItsOffsets)
+}
+
+func testHiddenTopicIsFoundByItsOffsets(t *testing.T) {
 	f := newFollowing(t, openByDefault...)
 	f.create(f.source, "salaries", nil)
 	f.commit(f.source, "payroll", "salaries", 0)
@@ -186,7 +197,10 @@ func TestHiddenTopicIsFoundByItsOffsets(t *testing.T) {
 }
 
 func TestNoSwitchWhileEveryUserIsAnAdministrator(t *testing.T) {
-	t.Parallel()
+	simulated(t, testNoSwitchWhileEveryUserIsAnAdministrator)
+}
+
+func testNoSwitchWhileEveryUserIsAnAdministrator(t *testing.T) {
 	f := newFollowing(t, append([]string{"super.users=User:ANONYMOUS"}, openByDefault...)...)
 	f.here = inMemory(t, openByDefault...)
 	f.create(f.source, "orders", nil)
@@ -210,7 +224,10 @@ func TestNoSwitchWhileEveryUserIsAnAdministrator(t *testing.T) {
 }
 
 func TestCopiedGroupsFollowDeletionsAtTheSource(t *testing.T) {
-	t.Parallel()
+	simulated(t, testCopiedGroupsFollowDeletionsAtTheSource)
+}
+
+func testCopiedGroupsFollowDeletionsAtTheSource(t *testing.T) {
 	f := newFollowing(t)
 	admin := f.admin(f.source)
 	f.create(f.source, "orders", nil)
@@ -272,7 +289,10 @@ func (f *following) shareStart(group, topic string) int64 {
 }
 
 func TestMissedRecordsCanBeAcknowledged(t *testing.T) {
-	t.Parallel()
+	simulated(t, testMissedRecordsCanBeAcknowledged)
+}
+
+func testMissedRecordsCanBeAcknowledged(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.source, "orders", nil)
 	f.write(f.source, "orders", "a")

@@ -17,8 +17,9 @@ import (
 
 // A topic that is deleted takes the offsets with it that groups committed for it: one
 // that is made anew under the same name begins from the start, at once.
-func TestOffsetsGoWithTheirTopic(t *testing.T) {
-	t.Parallel()
+func TestOffsetsGoWithTheirTopic(t *testing.T) { simulated(t, testOffsetsGoWithTheirTopic) }
+
+func testOffsetsGoWithTheirTopic(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New(), FS: vfs.NewMem()}, "offsets.topic.num.partitions=1")
 	o := newOperator(t, n, kgo.MaxVersions(kversion.V3_9_0())) // topics have names there, no ids
 	o.create("t", 1)
@@ -51,8 +52,9 @@ func TestOffsetsGoWithTheirTopic(t *testing.T) {
 
 // What one request writes has to fit into one batch of __consumer_offsets, as in
 // Kafka: no less, and what does not is refused alone.
-func TestLargestCommit(t *testing.T) {
-	t.Parallel()
+func TestLargestCommit(t *testing.T) { simulated(t, testLargestCommit) }
+
+func testLargestCommit(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New(), FS: vfs.NewMem()}, "offsets.topic.num.partitions=1", "message.max.bytes=20000")
 	o := newOperator(t, n)
 	id := o.create("t", 1000)
@@ -96,8 +98,9 @@ func TestLargestCommit(t *testing.T) {
 
 // The limit can be changed while the broker runs, for all topics or this one: what
 // waits together for a busy coordinator is still written, in batches that fit.
-func TestLargestCommitChanges(t *testing.T) {
-	t.Parallel()
+func TestLargestCommitChanges(t *testing.T) { simulated(t, testLargestCommitChanges) }
+
+func testLargestCommitChanges(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New(), FS: vfs.NewMem()}, "offsets.topic.num.partitions=1")
 	o := newOperator(t, n, kgo.MaxVersions(kversion.V3_9_0()))
 	id := o.create("t", 100)

@@ -11,8 +11,9 @@ import (
 	"github.com/gregor-broker/gregor/metadata/memstore"
 )
 
-func TestHTTPFollowsDynamicClientAuth(t *testing.T) {
-	t.Parallel()
+func TestHTTPFollowsDynamicClientAuth(t *testing.T) { simulated(t, testHTTPFollowsDynamicClientAuth) }
+
+func testHTTPFollowsDynamicClientAuth(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New()}, append(between(t, testutil.NewAuthority(t), "SSL"), "ssl.client.auth=requested", "super.users=User:ANONYMOUS",
 		"listeners=PLAINTEXT://127.0.0.1:0", "log.dirs="+t.TempDir(), "http.address=127.0.0.1:0", "testing.enable=true", withRegistry)...)
 	for _, step := range []struct {
@@ -52,8 +53,7 @@ func TestLinkFromTheLogServesOnlyThisMachineOfASecuredBroker(t *testing.T) {
 		"on":             {[]string{"console.login.link=on"}, given, given},
 		"off":            {[]string{noLogins, "console.login.link=off"}, refused, refused},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, name, func(t *testing.T) {
 			site := startWithLogin(t, c.lines...).admin
 			for from, want := range map[string]int{"127.0.0.1:1": c.here, "192.0.2.7:1": c.elsewhere} {
 				r, answer := httptest.NewRequest(http.MethodPost, "http://localhost/ui/login/link", nil), httptest.NewRecorder()
@@ -77,8 +77,7 @@ func TestChangesOfSchemasNeedALogin(t *testing.T) {
 		"kept open":          {anonymousChanges + "=true", http.StatusOK},
 		"a listener without": {"listeners=CLIENTS://127.0.0.1:0,LOCAL://127.0.0.1:0", http.StatusOK},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, name, func(t *testing.T) {
 			registry := startWithLogin(t, withRegistry, c.line).SchemaRegistryURL()
 			if status := sendAs(t, "", http.MethodPost, registry+"/subjects/s/versions", schema); status != c.anonymous {
 				t.Errorf("registering: %d", status)
@@ -118,8 +117,7 @@ func TestRoutesForTestsAreGuardedAsTheCluster(t *testing.T) {
 		"a super user":             {[]string{authorizer, "super.users=User:alice"}, 401, 204},
 		"anonymous without rights": {[]string{authorizer, "super.users=User:alice", "listeners=CLIENTS://127.0.0.1:0,MORE://127.0.0.1:0,LOCAL://127.0.0.1:0"}, 401, 204},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, name, func(t *testing.T) {
 			n := startWithLogin(t, append(c.lines, "testing.enable=true")...)
 			for user, want := range map[string]int{"": c.anonymous, "alice": c.alice} {
 				for path, method := range map[string]string{"reset": http.MethodPost, "faults": http.MethodDelete} {
@@ -139,8 +137,9 @@ func TestRoutesForTestsAreGuardedAsTheCluster(t *testing.T) {
 }
 
 // A page of another site can have its host name lead to this machine. It is no client of a listener on loopback.
-func TestForeignHostNeedsALogin(t *testing.T) {
-	t.Parallel()
+func TestForeignHostNeedsALogin(t *testing.T) { simulated(t, testForeignHostNeedsALogin) }
+
+func testForeignHostNeedsALogin(t *testing.T) {
 	n := startWithLogin(t, withRegistry, "testing.enable=true", "listeners=CLIENTS://127.0.0.1:0,MORE://127.0.0.1:0,LOCAL://127.0.0.1:0",
 		"authorizer.class.name="+access.StandardAuthorizer, "super.users=User:ANONYMOUS")
 	for host, served := range map[string]bool{"localhost:1": true, "broker": true, "127.0.0.1:1": true, "other.example:1": false} {
@@ -150,7 +149,7 @@ func TestForeignHostNeedsALogin(t *testing.T) {
 				t.Fatal(err)
 			}
 			req.Host = host
-			resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+			resp, err := httpTransport(t).RoundTrip(req)
 			if err != nil {
 				t.Fatal(err)
 			}

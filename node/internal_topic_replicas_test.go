@@ -17,15 +17,16 @@ func newRoles(t testing.TB, controller []string, lines ...string) (brokers *test
 	t.Helper()
 	c := newCluster(t, 1, controller...)
 	c.start("controller", 1)
-	brokers = &testCluster{t: t, dir: c.dir, ports: c.ports, voters: c.voters, lines: lines, nodes: map[int32]*Node{}}
-	t.Cleanup(brokers.stopAll)
+	brokers = c.beside()
+	brokers.lines = lines
 	return brokers
 }
 
 // TestCoordinatorTopicsGrow: a group that asked for its coordinator when there was one
 // broker outlives that broker, once there are others.
-func TestCoordinatorTopicsGrow(t *testing.T) {
-	t.Parallel()
+func TestCoordinatorTopicsGrow(t *testing.T) { simulated(t, testCoordinatorTopicsGrow) }
+
+func testCoordinatorTopicsGrow(t *testing.T) {
 	c := newRoles(t, nil, "offsets.topic.num.partitions=6")
 	c.start("broker", 11)
 	o := newOperator(t, c.nodes[11], kgo.MaxVersions(kversion.V3_9_0())) // topics have names there, no ids

@@ -69,8 +69,9 @@ var askedByDashboards = strings.Fields(`
 	kafka_consumergroup_current_offset kafka_consumergroup_lag kafka_consumergroup_members
 `)
 
-func TestKafkaMetrics(t *testing.T) {
-	t.Parallel()
+func TestKafkaMetrics(t *testing.T) { simulated(t, testKafkaMetrics) }
+
+func testKafkaMetrics(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New(), FS: vfs.NewMem()}, "http.address=127.0.0.1:0", "offsets.topic.num.partitions=1")
 	o := newOperator(t, n, kgo.MaxVersions(kversion.V3_9_0()))
 	o.create("t", 1)
@@ -133,8 +134,9 @@ func TestKafkaMetrics(t *testing.T) {
 
 // TestKafkaMetricsAddUp: whatever broker leads a partition or coordinates a group, the sum over
 // the brokers has everything once.
-func TestKafkaMetricsAddUp(t *testing.T) {
-	t.Parallel()
+func TestKafkaMetricsAddUp(t *testing.T) { simulated(t, testKafkaMetricsAddUp) }
+
+func testKafkaMetricsAddUp(t *testing.T) {
 	c := newCluster(t, 3, "http.address=127.0.0.1:0", "offsets.topic.num.partitions=3", "offsets.topic.replication.factor=1")
 	c.start("broker,controller", 1, 2, 3)
 	c.await(1, "three brokers", serving(3))

@@ -17,8 +17,9 @@ import (
 
 // TestLimitsAreDynamic changes limits while the broker runs, as
 // kafka-configs.sh --entity-type brokers --entity-default does.
-func TestLimitsAreDynamic(t *testing.T) {
-	t.Parallel()
+func TestLimitsAreDynamic(t *testing.T) { simulated(t, testLimitsAreDynamic) }
+
+func testLimitsAreDynamic(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New(), FS: vfs.NewMem()}, "http.address=127.0.0.1:0", "producer.id.expiration.check.interval.ms=20")
 	addr := n.Addr("")
 	set := func(key, value string) {
@@ -41,7 +42,7 @@ func TestLimitsAreDynamic(t *testing.T) {
 	set("producer.id.expiration.ms", "1")
 	awaitTrue(t, "producers to be forgotten", func() bool { return scrape(t, n)["producer_ids"] == "0" })
 
-	first := dialKafka(t, addr)
+	first := dialTCP(t, addr)
 	if err := askVersions(first); err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +63,7 @@ func TestLimitsAreDynamic(t *testing.T) {
 		set(key, "1")
 		var next net.Conn
 		awaitTrue(t, key+" to hold", func() bool {
-			next = dialKafka(t, addr)
+			next = dialTCP(t, addr)
 			if err := next.SetDeadline(time.Now().Add(50 * time.Millisecond)); err != nil {
 				t.Fatal(err)
 			}
@@ -87,20 +88,10 @@ func TestLimitsAreDynamic(t *testing.T) {
 	}
 }
 
-func dialKafka(t *testing.T, addr string) net.Conn {
-	t.Helper()
-	c, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	return c
-}
-
 // letsIn tells whether a new connection is served.
 func letsIn(t *testing.T, addr string) bool {
 	t.Helper()
-	c := dialKafka(t, addr)
+	c := dialTCP(t, addr)
 	defer c.Close()
 	return askVersions(c) == nil
 }

@@ -11,7 +11,10 @@ import (
 
 // An operator who closes a listener must not be told that it is done while it stays open.
 func TestDynamicKeyWithAListenerInCapitalsIsRefused(t *testing.T) {
-	t.Parallel()
+	simulated(t, testDynamicKeyWithAListenerInCapitalsIsRefused)
+}
+
+func testDynamicKeyWithAListenerInCapitalsIsRefused(t *testing.T) {
 	c := admin(t, securedNode(t, testutil.NewAuthority(t)).Addr("INT"))
 	for _, change := range []struct {
 		config kadm.AlterConfig

@@ -7,8 +7,9 @@ import (
 )
 
 // TestFalseAlarmEnds: a healthy broker that is declared failed is fenced, and its responses to heartbeats bring it back.
-func TestFalseAlarmEnds(t *testing.T) {
-	t.Parallel()
+func TestFalseAlarmEnds(t *testing.T) { simulated(t, testFalseAlarmEnds) }
+
+func testFalseAlarmEnds(t *testing.T) {
 	c := newCluster(t, 3, "http.address=127.0.0.1:0")
 	c.start("broker,controller", 1, 2, 3)
 	c.await(1, "three brokers", serving(3))

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +18,10 @@ import (
 // The log tells an operator whose login failed, and why. The client learns neither. A name that
 // is nobody's stays out of the log, as people type passwords there.
 func TestLogNamesTheCauseOfAFailedLogin(t *testing.T) {
-	t.Parallel()
+	simulated(t, testLogNamesTheCauseOfAFailedLogin)
+}
+
+func testLogNamesTheCauseOfAFailedLogin(t *testing.T) {
 	log := &safeBuffer{}
 	n := securedLogged(t, t.TempDir(), log, testutil.NewAuthority(t))
 	user := kadm.UpsertSCRAM{User: "carol", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "right"}
@@ -47,10 +49,7 @@ func TestLogNamesTheCauseOfAFailedLogin(t *testing.T) {
 		logged(want)
 	}
 
-	conn, err := net.Dial("tcp", n.Addr("SASL"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := dialTCP(t, n.Addr("SASL"))
 	defer conn.Close()
 	if _, err := conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrMetadataRequest(), 1)); err != nil {
 		t.Fatal(err)

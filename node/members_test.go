@@ -8,10 +8,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/testutil"
 )
 
 // A controller starts as an observer, is added while it runs, and keeps its vote over a restart.
 func TestAddController(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	c := newCluster(t, 2, "metadata.etcd.heartbeat.interval.ms=50", "metadata.etcd.election.timeout.ms=500")
 	c.voters, _, _ = strings.Cut(c.voters, ",")

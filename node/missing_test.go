@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
 )
@@ -45,11 +46,8 @@ func TestSingleNodeWithoutADisk(t *testing.T) {
 	lines := []string{"log.dirs=" + one + "," + two, "metadata.log.dir=" + meta, "listeners=PLAINTEXT://127.0.0.1:0", "http.address="}
 	write := func(n *Node) (failed int) {
 		t.Helper()
-		cl, err := kgo.NewClient(kgo.SeedBrokers(n.Addr("")), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordRetries(0),
+		cl := newClient(t, kgo.SeedBrokers(n.Addr("")), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordRetries(0),
 			kgo.RecordDeliveryTimeout(time.Second), kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0))
-		if err != nil {
-			t.Fatal(err)
-		}
 		defer cl.Close()
 		for p := range int32(partitions) {
 			if cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Partition: p, Value: []byte("v")}).FirstErr() != nil {
@@ -69,7 +67,7 @@ func TestSingleNodeWithoutADisk(t *testing.T) {
 
 	back := moveDir(t, meta)
 	before := tree(t, dir)
-	_, err := Start(t.Context(), Options{Config: values(t, lines...), Log: zerolog.Nop()})
+	_, err := tryStartNode(t, Options{Config: values(t, lines...), Log: zerolog.Nop()})
 	var refused *datadir.Error
 	if !errors.As(err, &refused) || !strings.HasPrefix(refused.Dir, meta) || tree(t, dir) != before {
 		t.Errorf("without metadata: %v", err)
@@ -100,23 +98,14 @@ func TestSingleNodeWithoutADisk(t *testing.T) {
 // fetches what it had from the others, and is in sync again. Without its metadata it
 // does not start.
 func TestClusterMemberWithoutADisk(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	c := newCluster(t, 3, "min.insync.replicas=2")
-	lines := c.lines
-	with := func() {
-		c.lines = append(lines[:len(lines):len(lines)], "log.dirs="+filepath.Join(c.dir, "3")+","+filepath.Join(c.dir, "3-two"), "metadata.log.dir="+filepath.Join(c.dir, "3-metadata"))
-	}
-	startThird := func() {
-		t.Helper()
-		with()
-		c.start("broker,controller", 3)
-		c.lines = lines
-	}
+	c.own[3] = []string{"log.dirs=" + filepath.Join(c.dir, "3") + "," + filepath.Join(c.dir, "3-two"), "metadata.log.dir=" + filepath.Join(c.dir, "3-metadata")}
 	done := make(chan error, 1)
-	others := &testCluster{t: t, dir: c.dir, voters: c.voters, ports: c.ports, nodes: map[int32]*Node{}, lines: lines}
-	t.Cleanup(others.stopAll)
+	others := c.beside()
 	go func() { done <- others.tryStart("broker,controller", 1, 2) }()
-	startThird()
+	c.start(bothRoles, 3)
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -132,10 +121,7 @@ func TestClusterMemberWithoutADisk(t *testing.T) {
 		}
 		return true
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(others.nodes[1].Addr("")), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.DefaultProduceTopic("t"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	cl := newClient(t, kgo.SeedBrokers(others.nodes[1].Addr("")), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.DefaultProduceTopic("t"))
 	defer cl.Close()
 	written := 0
 	write := func() {
@@ -158,7 +144,7 @@ func TestClusterMemberWithoutADisk(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		startThird()
+		c.start(bothRoles, 3)
 		others.await(1, fmt.Sprintf("all in sync again without %s", lost), allInSync)
 		write()
 		if c.nodes[3].logs.DirsMissing() {
@@ -176,8 +162,7 @@ func TestClusterMemberWithoutADisk(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(c.dir, "3-metadata")); err != nil {
 		t.Fatal(err)
 	}
-	with()
-	err = c.tryStart("broker,controller", 3)
+	err := c.tryStart("broker,controller", 3)
 	var refused *datadir.Error
 	if !errors.As(err, &refused) || !strings.Contains(refused.Dir, "3-metadata") {
 		t.Errorf("without metadata: %v", err)

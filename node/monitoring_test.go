@@ -16,8 +16,9 @@ import (
 
 // TestMonitoringAsksForWhatIsThere: each metric in the dashboard and in the alerts is one that
 // the broker has.
-func TestMonitoringAsksForWhatIsThere(t *testing.T) {
-	t.Parallel()
+func TestMonitoringAsksForWhatIsThere(t *testing.T) { simulated(t, testMonitoringAsksForWhatIsThere) }
+
+func testMonitoringAsksForWhatIsThere(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New(), FS: vfs.NewMem()}, "http.address=127.0.0.1:0", "offsets.topic.num.partitions=1")
 	o := newOperator(t, n, kgo.MaxVersions(kversion.V3_9_0()))
 	o.create("t", 1)

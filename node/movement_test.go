@@ -14,9 +14,11 @@ import (
 // TestCoordinatorsMove: the process that coordinates a group and a
 // transactional id is killed, and another goes on with what they had: offsets
 // that were committed, and a transaction that was open.
-func TestCoordinatorsMove(t *testing.T) {
+func TestCoordinatorsMove(t *testing.T) { simulated(t, testCoordinatorsMove) }
+
+func testCoordinatorsMove(t *testing.T) {
 	c := newCluster(t, 3, "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
-		"group.initial.rebalance.delay.ms=0", "offsets.topic.replication.factor=3", "transaction.state.log.replication.factor=3")
+		"offsets.topic.replication.factor=3", "transaction.state.log.replication.factor=3")
 	c.start("broker,controller", 1, 2)
 	kill := c.startProcess(3)
 	for id := range c.nodes {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -53,21 +52,22 @@ func (c *testCluster) move(topic string, partition int32, dir string) error {
 func awaitTrue(t *testing.T, what string, is func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(30 * time.Second)
-	for !is() {
+	for pause := time.Millisecond; !is(); pause = min(2*pause, 200*time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("waited in vain for: " + what)
 		}
-		time.Sleep(5 * time.Millisecond)
+		time.Sleep(pause)
 	}
 }
 
 // TestReplicasMove: replicas go from one log directory of a broker to the other while
 // they lead, follow and are written; slow as they are told to be, also over a restart;
 // a move ends with the topic, and a destination that fails takes nothing along.
-func TestReplicasMove(t *testing.T) {
-	t.Parallel()
-	faulty := vfs.NewFaulty(vfs.OS{}, nil)
-	c, one, two, startFirst := startTwoDirs(t, faulty)
+func TestReplicasMove(t *testing.T) { simulated(t, testReplicasMove) }
+
+func testReplicasMove(t *testing.T) {
+	faulty := vfs.NewFaulty(vfs.NewMem(), nil)
+	c, one, two := startTwoDirs(t, faulty)
 	const partitions = 4
 	other := func(dir string) string {
 		if dir == one {
@@ -158,7 +158,7 @@ func TestReplicasMove(t *testing.T) {
 	if err := first.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	startFirst()
+	c.start(bothRoles, 1)
 	awaitTrue(t, "the move to go on", func() bool { m := moving(); return len(m) == 1 && m[0].Dir == other(from) })
 	if c.dirsOf("t")[0] != from {
 		t.Error("it moved at a byte per second")
@@ -186,13 +186,13 @@ func TestReplicasMove(t *testing.T) {
 	}
 	futures := func() (found []string) {
 		for _, dir := range []string{one, two} {
-			entries, err := os.ReadDir(dir)
+			entries, err := faulty.List(dir)
 			if err != nil {
 				t.Fatal(err)
 			}
 			for _, e := range entries {
-				if strings.HasSuffix(e.Name(), "-future") {
-					found = append(found, filepath.Join(dir, e.Name()))
+				if strings.HasSuffix(e.Name, "-future") {
+					found = append(found, filepath.Join(dir, e.Name))
 				}
 			}
 		}
@@ -221,7 +221,7 @@ func TestReplicasMove(t *testing.T) {
 	first = c.nodes[1]
 	delete(c.nodes, 1)
 	_ = first.Close(t.Context()) // says that a directory has failed
-	startFirst()
+	c.start(bothRoles, 1)
 	awaitTrue(t, "the move to be made at last", func() bool { return len(moving()) == 0 && c.dirsOf("t")[0] == other(from) })
 	c.await(2, "in sync", func(img *metadata.Image) bool { return len(img.Topic("t").Partitions[0].ISR) == 2 })
 	c.sameLogs("t", partitions)

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/goleak"
 
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata/etcdembed"
 	"github.com/gregor-broker/gregor/metadata/memstore"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -28,6 +29,8 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
+	// The resolver makes its channels at the first lookup. Made in a bubble, they would crash the next test that uses them.
+	_, _ = net.LookupHost("localhost")
 	goleak.VerifyTestMain(m)
 }
 
@@ -35,7 +38,7 @@ func startNode(t *testing.T, o Options, lines ...string) *Node {
 	t.Helper()
 	o.Config = values(t, append([]string{"listeners=PLAINTEXT://127.0.0.1:0", "http.address=", "schema.registry.address="}, lines...)...)
 	o.Log = zerolog.New(zerolog.ConsoleWriter{Out: t.Output(), NoColor: true})
-	n, err := Start(t.Context(), o)
+	n, err := tryStartNode(t, o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,10 +57,7 @@ func stopNode(t *testing.T, n *Node) {
 
 func produce(t *testing.T, addr, topic, value string) error {
 	t.Helper()
-	c, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.AllowAutoTopicCreation(), kgo.ProducerLinger(0), kgo.RecordRetries(10), kgo.RequestRetries(1), kgo.MetadataMinAge(10*time.Millisecond))
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := newClient(t, kgo.SeedBrokers(addr), kgo.AllowAutoTopicCreation(), kgo.ProducerLinger(0), kgo.RecordRetries(10), kgo.RequestRetries(1), kgo.MetadataMinAge(10*time.Millisecond))
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -66,10 +66,7 @@ func produce(t *testing.T, addr, topic, value string) error {
 
 func consume(t *testing.T, addr, topic string, n int) []string {
 	t.Helper()
-	c, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := newClient(t, kgo.SeedBrokers(addr), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -151,7 +148,7 @@ func TestExternalEtcd(t *testing.T) {
 	}
 	stopNode(t, n)
 
-	_, err := Start(t.Context(), Options{
+	_, err := tryStartNode(t, Options{
 		Config:    values(t, append(keys, "listeners=PLAINTEXT://127.0.0.1:0", "http.address=", "log.dirs="+t.TempDir())...),
 		ClusterID: clusterA, Log: zerolog.Nop(),
 	})
@@ -162,7 +159,7 @@ func TestExternalEtcd(t *testing.T) {
 
 func TestUnreachableEtcd(t *testing.T) {
 	t.Parallel()
-	_, err := Start(t.Context(), Options{Log: zerolog.Nop(), Config: values(t, "metadata.etcd.endpoints=127.0.0.1:1", "metadata.etcd.dial.timeout.ms=200",
+	_, err := tryStartNode(t, Options{Log: zerolog.Nop(), Config: values(t, "metadata.etcd.endpoints="+testutil.ClosedPort(t), "metadata.etcd.dial.timeout.ms=200",
 		"listeners=PLAINTEXT://127.0.0.1:0", "http.address=", "log.dirs="+t.TempDir())})
 	if err == nil || !strings.Contains(err.Error(), "metadata: etcd") {
 		t.Fatalf("got %v", err)
@@ -170,10 +167,11 @@ func TestUnreachableEtcd(t *testing.T) {
 }
 
 // TestLastDirectoryFails ends the node, as nothing is left to serve.
-func TestLastDirectoryFails(t *testing.T) {
-	t.Parallel()
-	files := vfs.NewFaulty(vfs.OS{}, nil)
-	n, err := Start(t.Context(), Options{
+func TestLastDirectoryFails(t *testing.T) { simulated(t, testLastDirectoryFails) }
+
+func testLastDirectoryFails(t *testing.T) {
+	files := vfs.NewFaulty(vfs.NewMem(), nil)
+	n, err := tryStartNode(t, Options{
 		FS: files, Store: memstore.New(), Log: zerolog.Nop(),
 		Config: values(t, "listeners=PLAINTEXT://127.0.0.1:0", "http.address=", "log.dirs="+t.TempDir()),
 	})
@@ -207,12 +205,13 @@ func TestLastDirectoryFails(t *testing.T) {
 	}
 }
 
-func TestDirectoryInUse(t *testing.T) {
-	t.Parallel()
+func TestDirectoryInUse(t *testing.T) { simulated(t, testDirectoryInUse) }
+
+func testDirectoryInUse(t *testing.T) {
 	dir := t.TempDir()
-	startNode(t, Options{Store: memstore.New()}, "log.dirs="+dir)
-	_, err := Start(t.Context(), Options{
-		Store: memstore.New(), Log: zerolog.Nop(),
+	startNode(t, Options{Store: memstore.New(), FS: realFiles}, "log.dirs="+dir)
+	_, err := tryStartNode(t, Options{
+		Store: memstore.New(), FS: realFiles, Log: zerolog.Nop(),
 		Config: values(t, "listeners=PLAINTEXT://127.0.0.1:0", "http.address=", "log.dirs="+dir),
 	})
 	if !errors.Is(err, vfs.ErrLocked) {
@@ -231,11 +230,11 @@ func TestStartFailsCleanly(t *testing.T) {
 	config := func(address string) Options {
 		return Options{Log: zerolog.Nop(), Config: values(t, "listeners=PLAINTEXT://127.0.0.1:0", "http.address="+address, "log.dirs="+dir)}
 	}
-	if _, err := Start(t.Context(), config(l.Addr().String())); err == nil || !strings.Contains(err.Error(), "http.address") {
+	if _, err := tryStartNode(t, config(l.Addr().String())); err == nil || !strings.Contains(err.Error(), "http.address") {
 		t.Fatalf("got %v", err)
 	}
 	// Everything that the failed start held is free again.
-	n, err := Start(t.Context(), config(""))
+	n, err := tryStartNode(t, config(""))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -250,14 +249,12 @@ func TestStartFailsCleanly(t *testing.T) {
 
 // TestCloseCutsOffWhatDoesNotEnd closes a node whose client never finishes its
 // request: the logs must still be marked clean.
-func TestCloseCutsOffWhatDoesNotEnd(t *testing.T) {
-	t.Parallel()
+func TestCloseCutsOffWhatDoesNotEnd(t *testing.T) { simulated(t, testCloseCutsOffWhatDoesNotEnd) }
+
+func testCloseCutsOffWhatDoesNotEnd(t *testing.T) {
 	dir := t.TempDir()
-	n := startNode(t, Options{Store: memstore.New()}, "log.dirs="+dir)
-	conn, err := net.Dial("tcp", n.Addr(""))
-	if err != nil {
-		t.Fatal(err)
-	}
+	n := startNode(t, Options{Store: memstore.New(), FS: realFiles}, "log.dirs="+dir)
+	conn := dialTCP(t, n.Addr(""))
 	defer conn.Close()
 	if _, err := conn.Write([]byte{0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0, 100, 0, 18}); err != nil {
 		t.Fatal(err)

@@ -14,7 +14,8 @@ import (
 
 func TestConnectionOverrides(t *testing.T) {
 	t.Parallel()
-	got, unknown, err := connectionOverrides(t.Context(), values(t, "max.connections.per.ip.overrides=127.0.0.1:200, [::1]:3, nobody.invalid:5"), zerolog.Nop())
+	// The resolver rejects the last name without asking a server.
+	got, unknown, err := connectionOverrides(t.Context(), values(t, "max.connections.per.ip.overrides=127.0.0.1:200, [::1]:3, nobody..invalid:5"), zerolog.Nop())
 	if !unknown {
 		t.Error("the unknown host will not be looked up again")
 	}
@@ -29,13 +30,14 @@ func TestConnectionOverrides(t *testing.T) {
 
 // TestStartBesideBadDynamicSettings starts with settings in the metadata that today's
 // rules refuse and that yesterday's took: they cost a warning, not the broker.
-func TestStartBesideBadDynamicSettings(t *testing.T) {
-	t.Parallel()
+func TestStartBesideBadDynamicSettings(t *testing.T) { simulated(t, testStartBesideBadDynamicSettings) }
+
+func testStartBesideBadDynamicSettings(t *testing.T) {
 	store := memstore.New()
 	defer store.Close()
 	v := values(t, "listeners=PLAINTEXT://127.0.0.1:0", "http.address=", "log.dirs="+t.TempDir(), "max.connections=40")
 	start := func() *Node {
-		n, err := Start(t.Context(), Options{Config: v, Store: store, Log: zerolog.New(zerolog.ConsoleWriter{Out: t.Output(), NoColor: true})})
+		n, err := tryStartNode(t, Options{Config: v, Store: store, Log: zerolog.New(zerolog.ConsoleWriter{Out: t.Output(), NoColor: true})})
 		if err != nil {
 			t.Fatal(err)
 		}

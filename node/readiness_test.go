@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/memstore"
 )
@@ -32,8 +33,9 @@ func TestWhichReplicasHoldARoll(t *testing.T) {
 	}
 }
 
-func TestReadyOnceInSync(t *testing.T) {
-	t.Parallel()
+func TestReadyOnceInSync(t *testing.T) { simulated(t, testReadyOnceInSync) }
+
+func testReadyOnceInSync(t *testing.T) {
 	o, dir := Options{Store: memstore.New(), Shared: true}, t.TempDir()
 	follower := func(lines ...string) *Node {
 		return startNode(t, o, append(lines, "node.id=2", "log.dirs="+dir, "http.address=127.0.0.1:0")...)
@@ -66,6 +68,7 @@ func TestReadyOnceInSync(t *testing.T) {
 }
 
 func TestPreStopWaitsForAVoter(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	c := newCluster(t, 3, "http.address=127.0.0.1:0")
 	c.start("controller", 1, 2, 3)

@@ -15,8 +15,9 @@ import (
 
 // TestReassignment: a partition moves to other brokers while it is written to.
 // Nothing acknowledged is lost, and the logs of who left are gone.
-func TestReassignment(t *testing.T) {
-	t.Parallel()
+func TestReassignment(t *testing.T) { simulated(t, testReassignment) }
+
+func testReassignment(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start("broker,controller", 1, 2, 3)
 	for id := range c.nodes {
@@ -57,27 +58,14 @@ func TestReassignment(t *testing.T) {
 
 // TestNearestReplicaServes: a consumer in the rack of a follower is sent there
 // and reads what is written from then on (KIP-392).
-func TestNearestReplicaServes(t *testing.T) {
-	t.Parallel()
+func TestNearestReplicaServes(t *testing.T) { simulated(t, testNearestReplicaServes) }
+
+func testNearestReplicaServes(t *testing.T) {
 	c := newCluster(t, 3)
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	for id := int32(1); id <= 3; id++ {
-		one := *c
-		one.nodes = map[int32]*Node{}
-		one.lines = []string{fmt.Sprintf("broker.rack=rack-%d", id), "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector"}
-		wg.Go(func() {
-			err := one.tryStart("broker,controller", id)
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			c.nodes[id] = one.nodes[id]
-		})
+	for id := range c.ports {
+		c.own[id] = []string{fmt.Sprintf("broker.rack=rack-%d", id), "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector"}
 	}
-	wg.Wait()
+	c.start(bothRoles, 1, 2, 3)
 	for id := range c.nodes {
 		c.await(id, "three brokers", serving(3))
 	}

@@ -18,15 +18,15 @@ import (
 
 // A record in the registry's topic can delete an encryption key or switch compatibility checks off.
 func TestProducingToTheRegistrysTopicNeedsAlterConfigs(t *testing.T) {
-	t.Parallel()
+	simulated(t, testProducingToTheRegistrysTopicNeedsAlterConfigs)
+}
+
+func testProducingToTheRegistrysTopicNeedsAlterConfigs(t *testing.T) {
 	u := startConsoleUser(t)
 	u.grant(topicRight(metadata.ACLRead, "*"), topicRight(metadata.ACLWrite, "*"))
 	wantRegistry(t, u.node, "POST", "/subjects/s/versions", schemaBody{Schema: `"int"`}, http.StatusOK)
 	produce := func() error {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(u.node.Addr("")))
-		if err != nil {
-			t.Fatal(err)
-		}
+		cl := newClient(t, kgo.SeedBrokers(u.node.Addr("")))
 		defer cl.Close()
 		return cl.ProduceSync(t.Context(), &kgo.Record{
 			Topic: "_schemas", Key: []byte(`{"keytype":"CONFIG","subject":null,"magic":0}`), Value: []byte(`{"compatibilityLevel":"NONE"}`),
@@ -42,7 +42,10 @@ func TestProducingToTheRegistrysTopicNeedsAlterConfigs(t *testing.T) {
 }
 
 func TestConsoleDecodesOnlyByReadableSubjects(t *testing.T) {
-	t.Parallel()
+	simulated(t, testConsoleDecodesOnlyByReadableSubjects)
+}
+
+func testConsoleDecodesOnlyByReadableSubjects(t *testing.T) {
 	u := startConsoleUser(t)
 	u.grant(topicRight(metadata.ACLWrite, "_schemas"))
 	for _, subject := range []string{"t-value", "payroll-value"} { // ids 1 and 2
@@ -51,10 +54,7 @@ func TestConsoleDecodesOnlyByReadableSubjects(t *testing.T) {
 	}
 	u.clear()
 	u.grant(topicRight(metadata.ACLAll, "t"))
-	cl, err := kgo.NewClient(kgo.SeedBrokers(u.node.Addr("")), kgo.DefaultProduceTopic("t"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	cl := newClient(t, kgo.SeedBrokers(u.node.Addr("")), kgo.DefaultProduceTopic("t"))
 	defer cl.Close()
 	if err := cl.ProduceSync(t.Context(), kgo.StringRecord("\x00\x00\x00\x00\x01\x02"), kgo.StringRecord("\x00\x00\x00\x00\x02\x02")).FirstErr(); err != nil {
 		t.Fatal(err)
@@ -70,8 +70,9 @@ func TestConsoleDecodesOnlyByReadableSubjects(t *testing.T) {
 }
 
 // Each request goes to both brokers, so that one of them forwards it to the registry's leader.
-func TestACLsOfSubjects(t *testing.T) {
-	t.Parallel()
+func TestACLsOfSubjects(t *testing.T) { simulated(t, testACLsOfSubjects) }
+
+func testACLsOfSubjects(t *testing.T) {
 	c := newCluster(t, 1, "authorizer.class.name="+access.StandardAuthorizer, "super.users=User:ANONYMOUS", "create.acls="+strings.Join([]string{
 		"Allow User:shop All Topic:PREFIXED:_schemas/shop-", "Allow User:shop Read Topic:LITERAL:_schemas/common",
 		"Allow User:auditor Read Topic:LITERAL:_schemas", "Deny User:auditor Read Topic:LITERAL:_schemas/pay-secret",

@@ -7,8 +7,9 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-func TestForceNeedsTheRightToSetLevels(t *testing.T) {
-	t.Parallel()
+func TestForceNeedsTheRightToSetLevels(t *testing.T) { simulated(t, testForceNeedsTheRightToSetLevels) }
+
+func testForceNeedsTheRightToSetLevels(t *testing.T) {
 	const versions = "/subjects/s/versions"
 	g := startGuarded(t, withRegistry)
 	g.grant(topicRight(metadata.ACLWrite, "_schemas"))

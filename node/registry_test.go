@@ -22,7 +22,7 @@ import (
 const withRegistry = "schema.registry.address=127.0.0.1:0"
 
 // askRegistry sends a request with a body that JSON can say, if any.
-func askRegistry(ctx context.Context, n *Node, method, path string, body any) (status int, answer string, err error) {
+func askRegistry(t *testing.T, n *Node, method, path string, body any) (status int, answer string, err error) {
 	var in io.Reader
 	if body != nil {
 		text, err := json.Marshal(body)
@@ -31,11 +31,11 @@ func askRegistry(ctx context.Context, n *Node, method, path string, body any) (s
 		}
 		in = strings.NewReader(string(text))
 	}
-	r, err := http.NewRequestWithContext(ctx, method, n.SchemaRegistryURL()+path, in)
+	r, err := http.NewRequestWithContext(t.Context(), method, n.SchemaRegistryURL()+path, in)
 	if err != nil {
 		return 0, "", err
 	}
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := httpClient(t).Do(r)
 	if err != nil {
 		return 0, "", err
 	}
@@ -46,7 +46,7 @@ func askRegistry(ctx context.Context, n *Node, method, path string, body any) (s
 
 func wantRegistry(t *testing.T, n *Node, method, path string, body any, status int, parts ...string) string {
 	t.Helper()
-	got, answer, err := askRegistry(t.Context(), n, method, path, body)
+	got, answer, err := askRegistry(t, n, method, path, body)
 	ok := err == nil && got == status
 	for _, part := range parts {
 		ok = ok && strings.Contains(answer, part)
@@ -66,8 +66,9 @@ type schemaBody struct {
 }
 
 // TestRegistry walks through the paths that clients and consoles use.
-func TestRegistry(t *testing.T) {
-	defer http.DefaultClient.CloseIdleConnections()
+func TestRegistry(t *testing.T) { simulated(t, testRegistry) }
+
+func testRegistry(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New()}, "log.dirs="+t.TempDir(), withRegistry)
 	want := func(method, path string, body any, status int, parts ...string) string {
 		t.Helper()
@@ -140,8 +141,9 @@ func TestRegistry(t *testing.T) {
 	want("GET", "/subjects/large/versions", nil, 404)
 }
 
-func TestRegistryRefusesOtherSites(t *testing.T) {
-	defer http.DefaultClient.CloseIdleConnections()
+func TestRegistryRefusesOtherSites(t *testing.T) { simulated(t, testRegistryRefusesOtherSites) }
+
+func testRegistryRefusesOtherSites(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New()}, "log.dirs="+t.TempDir(), withRegistry)
 	r, err := http.NewRequestWithContext(t.Context(), "POST", n.SchemaRegistryURL()+"/subjects/a/versions", strings.NewReader(`{"schema":"\"int\""}`))
 	if err != nil {
@@ -149,7 +151,7 @@ func TestRegistryRefusesOtherSites(t *testing.T) {
 	}
 	r.Header.Set("Origin", "https://other.example")
 	r.Header.Set("Content-Type", "text/plain")
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := httpClient(t).Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,8 +162,9 @@ func TestRegistryRefusesOtherSites(t *testing.T) {
 }
 
 // A restart finds all schemas again, and an address in use by default is no reason not to start.
-func TestRegistryStays(t *testing.T) {
-	defer http.DefaultClient.CloseIdleConnections()
+func TestRegistryStays(t *testing.T) { simulated(t, testRegistryStays) }
+
+func testRegistryStays(t *testing.T) {
 	store, lines := memstore.New(), []string{"log.dirs=" + t.TempDir(), withRegistry}
 	first := startNode(t, Options{Store: store}, lines...)
 	wantRegistry(t, first, "POST", "/subjects/a/versions", schemaBody{Schema: `"int"`}, 200)
@@ -172,8 +175,9 @@ func TestRegistryStays(t *testing.T) {
 }
 
 // A topic that somebody made before does not lose its schemas after a time.
-func TestSchemasAreCompacted(t *testing.T) {
-	defer http.DefaultClient.CloseIdleConnections()
+func TestSchemasAreCompacted(t *testing.T) { simulated(t, testSchemasAreCompacted) }
+
+func testSchemasAreCompacted(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New()}, "log.dirs="+t.TempDir(), withRegistry)
 	if made := n.controller.CreateTopics(t.Context(), []metadata.NewTopic{{Name: rest.Topic, Partitions: 1, ReplicationFactor: 1}}, false); made[0].Err != nil {
 		t.Fatal(made[0].Err)
@@ -185,8 +189,9 @@ func TestSchemasAreCompacted(t *testing.T) {
 }
 
 // What shows records finds their schemas, with all that these refer to.
-func TestFindSchema(t *testing.T) {
-	defer http.DefaultClient.CloseIdleConnections()
+func TestFindSchema(t *testing.T) { simulated(t, testFindSchema) }
+
+func testFindSchema(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New()}, "log.dirs="+t.TempDir(), withRegistry)
 	if s := n.registry.Schema(t.Context(), decode.ID{Number: 7}); s != nil {
 		t.Errorf("found %v", s)
@@ -208,8 +213,9 @@ func TestFindSchema(t *testing.T) {
 
 // TestRegistryInACluster registers schemas through two brokers while the leader, a third, is
 // killed: what was acknowledged is there at once, under its id alone, wherever somebody asks.
-func TestRegistryInACluster(t *testing.T) {
-	defer http.DefaultClient.CloseIdleConnections()
+func TestRegistryInACluster(t *testing.T) { simulated(t, testRegistryInACluster) }
+
+func testRegistryInACluster(t *testing.T) {
 	c := newCluster(t, 3, withRegistry)
 	kill := c.startProcess(3)
 	c.start("broker,controller", 1, 2)
@@ -257,12 +263,11 @@ type registryWriters struct {
 // start registers one schema after the other through a node, each of which another node has
 // to know from then on.
 func (w *registryWriters) start(ctx context.Context, n, other *Node) {
-	asking := context.WithoutCancel(ctx)
 	w.writers.Go(func() {
 		for i := 0; ctx.Err() == nil && !w.t.Failed(); i++ {
 			subject := fmt.Sprintf("s-%d-%d", n.id, i)
 			schema := schemaBody{Schema: fmt.Sprintf(`{"type":"fixed","name":"F%d_%d","size":1}`, n.id, i)}
-			status, answer, err := askRegistry(asking, n, "POST", "/subjects/"+subject+"/versions", schema)
+			status, answer, err := askRegistry(w.t, n, "POST", "/subjects/"+subject+"/versions", schema)
 			var got toldSchema
 			if err != nil || status != 200 || json.Unmarshal([]byte(answer), &got) != nil {
 				w.t.Errorf("node %d, %s: status %d, %s, %v", n.id, subject, status, answer, err)
@@ -271,7 +276,7 @@ func (w *registryWriters) start(ctx context.Context, n, other *Node) {
 			w.mu.Lock()
 			w.known[subject] = got
 			w.mu.Unlock()
-			if status, answer, err := askRegistry(asking, other, "GET", "/subjects/"+subject+"/versions/1", nil); status != 200 || err != nil {
+			if status, answer, err := askRegistry(w.t, other, "GET", "/subjects/"+subject+"/versions/1", nil); status != 200 || err != nil {
 				w.t.Errorf("node %d does not know %s: %d, %s, %v", other.id, subject, status, answer, err)
 			}
 		}
@@ -297,7 +302,7 @@ func (w *registryWriters) check(n *Node) {
 	w.t.Helper()
 	ids := map[int32]string{}
 	for subject, want := range w.known {
-		status, answer, err := askRegistry(w.t.Context(), n, "GET", "/subjects/"+subject+"/versions/latest", nil)
+		status, answer, err := askRegistry(w.t, n, "GET", "/subjects/"+subject+"/versions/latest", nil)
 		var got toldSchema
 		if err != nil || status != 200 || json.Unmarshal([]byte(answer), &got) != nil || got != want {
 			w.t.Errorf("node %d has %s as %s, %v; acknowledged was %+v", n.id, subject, answer, err, want)

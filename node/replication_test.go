@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -23,12 +24,7 @@ func (c *testCluster) client(opts ...kgo.Opt) *kgo.Client {
 	for _, n := range c.nodes {
 		seeds = append(seeds, n.Addr(""))
 	}
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.UnknownTopicRetries(-1)}, opts...)...)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.t.Cleanup(cl.Close)
-	return cl
+	return newClient(c.t, append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.UnknownTopicRetries(-1)}, opts...)...)
 }
 
 // createTopic makes a topic of three replicas through the controller.
@@ -108,8 +104,9 @@ func (c *testCluster) sameLogs(topic string, partitions int32) {
 
 // TestReplication: what is written with acks=all is on three brokers, byte for
 // byte.
-func TestReplication(t *testing.T) {
-	t.Parallel()
+func TestReplication(t *testing.T) { simulated(t, testReplication) }
+
+func testReplication(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start("broker,controller", 1, 2, 3)
 	for id := range c.nodes {
@@ -149,6 +146,7 @@ func TestFailover(t *testing.T) {
 
 // TestFailoverOnExternalEtcd: the same where the metadata is in an etcd of its own.
 func TestFailoverOnExternalEtcd(t *testing.T) {
+	testutil.OnlyInFull(t, "repeats TestFailover on the real clock")
 	t.Parallel()
 	failOver(t, newCluster(t, 3, "metadata.etcd.endpoints="+externalEtcd(t)))
 }

@@ -57,10 +57,7 @@ func createOn(t *testing.T, n *Node, name string, replicas ...int32) {
 
 func appendTo(t *testing.T, n *Node, topic, value string, opts ...kgo.Opt) {
 	t.Helper()
-	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(n.Addr("")), kgo.MetadataMinAge(10*time.Millisecond), kgo.RecordDeliveryTimeout(time.Minute))...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	cl := newClient(t, append(opts, kgo.SeedBrokers(n.Addr("")), kgo.MetadataMinAge(10*time.Millisecond), kgo.RecordDeliveryTimeout(time.Minute))...)
 	defer cl.Close()
 	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr(); err != nil {
 		t.Fatal(err)
@@ -77,8 +74,7 @@ func wantValues(t *testing.T, n *Node, topic string, want ...string) {
 // startRestored starts controller 1 and the brokers that it waits for.
 func (c *testCluster) startRestored(ids ...int32) (brokers *testCluster) {
 	c.t.Helper()
-	brokers = &testCluster{t: c.t, dir: c.dir, voters: c.voters, lines: c.lines, own: c.own, nodes: map[int32]*Node{}}
-	c.t.Cleanup(brokers.stopAll)
+	brokers = c.beside()
 	started := make(chan error)
 	go func() { started <- brokers.tryStart("broker", ids...) }()
 	if err := errors.Join(c.tryStart(bothRoles, 1), <-started); err != nil {
@@ -223,6 +219,7 @@ func TestRestorePausesDeletion(t *testing.T) {
 
 // Of three secured nodes one is gone, and one has lost its metadata but has the longest log.
 func TestStartOverAfterALostMajority(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	a := testutil.NewAuthority(t)
 	c := newCluster(t, 3, append(between(t, a, "SASL_SSL"), "controller.quorum.auto.join.enable=true")...)

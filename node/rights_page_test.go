@@ -15,8 +15,9 @@ var rewriteRights = flag.Bool("rewrite-rights", false, "write the table of docs/
 
 // TestRightsPage keeps the table of docs/rights.md equal to the rows that
 // TestEveryAPIAsksForRights tries. A change of rights then shows in a review.
-func TestRightsPage(t *testing.T) {
-	t.Parallel()
+func TestRightsPage(t *testing.T) { simulated(t, testRightsPage) }
+
+func testRightsPage(t *testing.T) {
 	const path, head = "../docs/rights.md", "| API | use | Topic | Group | TransactionalId | Cluster |\n|---|---|---|---|---|---|\n"
 	g := startGuarded(t)
 	var lines []string

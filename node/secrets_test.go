@@ -37,8 +37,9 @@ func (s *safeBuffer) text() string {
 }
 
 // No password, key or token stands in a log, at any level, whether it was right or wrong.
-func TestNoSecretInLogs(t *testing.T) {
-	t.Parallel()
+func TestNoSecretInLogs(t *testing.T) { simulated(t, testNoSecretInLogs) }
+
+func testNoSecretInLogs(t *testing.T) {
 	a := testutil.NewAuthority(t)
 	log := &safeBuffer{}
 	n := securedLogged(t, t.TempDir(), log, a, "delegation.token.secret.key=geheim-token-key",

@@ -63,6 +63,7 @@ func asNode(a *testutil.Authority, protocol string) []kgo.Opt {
 // Three controllers and a broker of its own, everything between them secured, and no
 // way into the metadata for others.
 func TestSecuredCluster(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	for _, protocol := range []string{"SSL", "SASL_SSL"} {
 		t.Run(protocol, func(t *testing.T) {
@@ -95,6 +96,7 @@ func TestSecuredCluster(t *testing.T) {
 }
 
 func TestStoppedClusterChangesItsProtocol(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	c := newCluster(t, 2)
 	for _, c.lines = range [][]string{nil, between(t, testutil.NewAuthority(t), "SASL_SSL"), nil} {
@@ -106,10 +108,7 @@ func TestStoppedClusterChangesItsProtocol(t *testing.T) {
 // quorumTells asks how far each controller's metadata has come.
 func quorumTells(t *testing.T, n *Node, opts ...kgo.Opt) {
 	t.Helper()
-	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(n.Addr("")))...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	cl := newClient(t, append(opts, kgo.SeedBrokers(n.Addr("")))...)
 	defer cl.Close()
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	topic := kmsg.NewDescribeQuorumRequestTopic()
@@ -175,6 +174,7 @@ func strangersStayOut(t *testing.T, a *testutil.Authority, address string) {
 
 // A cluster that runs in clear is secured node by node and never stops.
 func TestClusterIsSecuredWhileItRuns(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	a := testutil.NewAuthority(t)
 	c := newCluster(t, 3)
@@ -214,6 +214,7 @@ func TestClusterIsSecuredWhileItRuns(t *testing.T) {
 
 // Nodes that know each other by SCRAM alone, with users from the format.
 func TestClusterBeginsWithUsers(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	a := testutil.NewAuthority(t)
 	entry := `org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="admin-secret";`

@@ -19,7 +19,10 @@ import (
 
 // The active controller may store the users of users.dir a moment after another node has looked for them.
 func TestUsersDirSilencesTheAdviceToFormat(t *testing.T) {
-	t.Parallel()
+	simulated(t, testUsersDirSilencesTheAdviceToFormat)
+}
+
+func testUsersDirSilencesTheAdviceToFormat(t *testing.T) {
 	dir := t.TempDir()
 	v := values(t, "users.dir="+dir, "sasl.enabled.mechanisms=SCRAM-SHA-256", "listener.name.users"+scramModule)
 	l, err := secure.NewListener(v, "USERS", "SASL_PLAINTEXT", secure.Options{})
@@ -80,10 +83,13 @@ func TestHTTPPortRequiresTLSAndLogins(t *testing.T) {
 }
 
 func TestUnusableSecuritySettingsFailTheStart(t *testing.T) {
-	t.Parallel()
+	simulated(t, testUnusableSecuritySettingsFailTheStart)
+}
+
+func testUnusableSecuritySettingsFailTheStart(t *testing.T) {
 	for key, value := range map[string]string{httpTLSRequired: "true", "create.acls": "alice may read"} {
 		v := values(t, "log.dirs="+t.TempDir(), "listeners=PLAINTEXT://127.0.0.1:0", "http.address=127.0.0.1:0", key+"="+value)
-		if _, err := Start(t.Context(), Options{Config: v, Store: memstore.New()}); err == nil || !strings.Contains(err.Error(), key) {
+		if _, err := tryStartNode(t, Options{Config: v, Store: memstore.New()}); err == nil || !strings.Contains(err.Error(), key) {
 			t.Errorf("%s: %v", key, err)
 		}
 	}

@@ -52,7 +52,7 @@ func securedIn(t *testing.T, dir string, a *testutil.Authority, lines ...string)
 func securedLogged(t *testing.T, dir string, log io.Writer, a *testutil.Authority, lines ...string) *Node {
 	t.Helper()
 	o := Options{Log: zerolog.New(log).Level(zerolog.TraceLevel), Config: values(t, append([]string{"http.address="}, securedLines(t, dir, a, lines...)...)...)}
-	n, err := Start(t.Context(), o)
+	n, err := tryStartNode(t, o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +75,7 @@ func securedLines(t *testing.T, dir string, a *testutil.Authority, lines ...stri
 		"listener.name.sasl.plain.sasl.jaas.config=" + plainEntry, "listener.name.both.plain.sasl.jaas.config=" + plainEntry,
 		"listener.name.sasl.scram-sha-256.sasl.jaas.config=" + scramEntry, "listener.name.both.scram-sha-256.sasl.jaas.config=" + scramEntry,
 		"listener.name.sasl.scram-sha-512.sasl.jaas.config=" + scramEntry, "listener.name.both.scram-sha-512.sasl.jaas.config=" + scramEntry,
-		"listener.name.sasl.plain.connections.max.reauth.ms=5000", "connection.failed.authentication.delay.ms=50",
+		"listener.name.sasl.plain.connections.max.reauth.ms=5000",
 	}, lines...)
 }
 
@@ -83,13 +83,10 @@ func securedLines(t *testing.T, dir string, a *testutil.Authority, lines ...stri
 func roundTrip(t *testing.T, n *Node, listener string, opts ...kgo.Opt) error {
 	t.Helper()
 	topic := strings.ToLower(strings.ReplaceAll(t.Name(), "/", "."))
-	c, err := kgo.NewClient(append([]kgo.Opt{
+	c := newClient(t, append([]kgo.Opt{
 		kgo.SeedBrokers(n.Addr(listener)), kgo.AllowAutoTopicCreation(), kgo.ProducerLinger(0), kgo.RequestRetries(0), kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.RetryTimeout(10 * time.Second),
 	}, opts...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -175,11 +172,7 @@ func TestSecuredListeners(t *testing.T) {
 
 func admin(t *testing.T, addr string, opts ...kgo.Opt) *kadm.Client {
 	t.Helper()
-	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(addr))...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
+	c := newClient(t, append(opts, kgo.SeedBrokers(addr))...)
 	return kadm.NewClient(c)
 }
 
@@ -191,12 +184,7 @@ type wire struct {
 
 func dialWire(t *testing.T, address string) *wire {
 	t.Helper()
-	c, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	return &wire{t, c}
+	return &wire{t, dialTCP(t, address)}
 }
 
 // read returns the next frame, nil when the connection is closed.
@@ -322,8 +310,9 @@ func (w *wire) outcome(req kmsg.Request) string {
 
 // What Apache Kafka answers to the same bytes. It waits a moment longer than told
 // with some refusals.
-func TestBytesBeforeAuthentication(t *testing.T) {
-	t.Parallel()
+func TestBytesBeforeAuthentication(t *testing.T) { simulated(t, testBytesBeforeAuthentication) }
+
+func testBytesBeforeAuthentication(t *testing.T) {
 	n := securedNode(t, testutil.NewAuthority(t))
 	admin := admin(t, n.Addr("INT"))
 	if _, err := admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: "carol", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "carol-secret"}}); err != nil {
@@ -374,15 +363,13 @@ func TestBytesBeforeAuthentication(t *testing.T) {
 		{"hs SCRAM-SHA-256", "0", "sa garbage", scram},
 		{"raw GET / HTTP/1.1\r\n\r\n", "closed"},
 	} {
-		t.Run(strings.Join(steps, ","), func(t *testing.T) {
-			t.Parallel()
-			w := dialWire(t, n.Addr("SASL"))
-			for i := 0; i < len(steps); i += 2 {
-				if got := w.say(steps[i]); got != steps[i+1] {
-					t.Fatalf("%s: got %q, want %q", steps[i], got, steps[i+1])
-				}
+		w := dialWire(t, n.Addr("SASL"))
+		for i := 0; i < len(steps); i += 2 {
+			if got := w.say(steps[i]); got != steps[i+1] {
+				t.Errorf("%q: %s: got %q, want %q", steps, steps[i], got, steps[i+1])
+				break
 			}
-		})
+		}
 	}
 	// Without SASL there is nothing to prove.
 	w := dialWire(t, n.Addr("INT"))

@@ -12,8 +12,9 @@ import (
 
 // TestSettingsOfBrokersCount where the controller, which stores no records, has none; and
 // each node says which of its own do not.
-func TestSettingsOfBrokersCount(t *testing.T) {
-	t.Parallel()
+func TestSettingsOfBrokersCount(t *testing.T) { simulated(t, testSettingsOfBrokersCount) }
+
+func testSettingsOfBrokersCount(t *testing.T) {
 	c := newRoles(t, nil, "min.insync.replicas=2", "default.replication.factor=2", "num.partitions=3")
 	c.start("broker", 11)
 	c.lines = []string{"min.insync.replicas=1", "num.partitions=3", "unclean.leader.election.enable=true"}

@@ -239,6 +239,7 @@ func copiesOf(t *testing.T, dir, text string) (copies int) {
 // Three brokers share three members with another tenant. They outlast the loss of a member and an
 // outage, stop when the owner restores etcd, and lose nothing by gregor's own restore.
 func TestSharedEtcdThroughAnOutageAndARestore(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	e := newSharedEtcd(t, 3)
 	history := e.tenantWrites(10)

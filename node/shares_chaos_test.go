@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -13,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/node"
 )
 
 var shareSeed = flag.Uint64("share-seed", 1, "seed of what members of share groups do")
@@ -89,12 +90,8 @@ func lag(ctx context.Context, c *kgo.Client) int64 {
 // end was answered. The second time brokers restart meanwhile.
 func TestShareGroupUnderFire(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes half a minute")
-	}
 	for _, restarts := range []bool{false, true} {
-		t.Run(fmt.Sprintf("restarts=%t", restarts), func(t *testing.T) {
-			t.Parallel()
+		node.RunSimulated(t, fmt.Sprintf("restarts=%t", restarts), func(t *testing.T) {
 			underFire(t, restarts)
 		})
 	}
@@ -102,8 +99,8 @@ func TestShareGroupUnderFire(t *testing.T) {
 
 func underFire(t *testing.T, restarts bool) {
 	const records, members = 600, 4
-	bs := brokertest.StartCluster(t, 3, brokertest.With("share.coordinator.state.topic.num.partitions", "4"), brokertest.With("offsets.topic.num.partitions", "2"))
-	c := shareClient(t, bs[0].Addr())
+	cluster := startBrokers(t, 3, "share.coordinator.state.topic.num.partitions=4", "offsets.topic.num.partitions=2")
+	c := cluster.Client()
 	if _, err := kadm.NewClient(c).CreateTopic(context.Background(), 3, 3, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
@@ -117,18 +114,20 @@ func underFire(t *testing.T, restarts bool) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
+	connect := slices.Clip(cluster.ClientOptions())
 	var all sync.WaitGroup
 	for m := range members {
 		all.Go(func() {
 			r := rand.New(rand.NewPCG(*shareSeed, uint64(m)))
 			for ctx.Err() == nil && lag(ctx, c) != 0 {
-				l.member(ctx, m, r, bs)
+				l.member(ctx, m, r, connect)
 			}
 		})
 	}
 	if restarts {
-		for _, b := range bs {
-			b.Restart()
+		for _, id := range cluster.Running() {
+			cluster.Stop(id)
+			cluster.Start(id)
 		}
 	}
 	all.Wait()
@@ -145,11 +144,11 @@ func underFire(t *testing.T, restarts bool) {
 }
 
 // member is one life of a member: some polls, then it leaves.
-func (l *ledger) member(ctx context.Context, id int, r *rand.Rand, bs []*brokertest.Broker) {
+func (l *ledger) member(ctx context.Context, id int, r *rand.Rand, connect []kgo.Opt) {
 	var mu sync.Mutex
 	failed := map[int32]bool{}
-	m, err := kgo.NewClient(
-		kgo.SeedBrokers(bs[0].Addr(), bs[1].Addr(), bs[2].Addr()), kgo.ShareGroup("g"), kgo.ConsumeTopics("t"), kgo.ShareMaxRecords(int32(1+r.IntN(40))),
+	m, err := kgo.NewClient(append(connect,
+		kgo.ShareGroup("g"), kgo.ConsumeTopics("t"), kgo.ShareMaxRecords(int32(1+r.IntN(40))),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -157,7 +156,7 @@ func (l *ledger) member(ctx context.Context, id int, r *rand.Rand, bs []*brokert
 				failed[res.Partition] = failed[res.Partition] || res.Err != nil
 			}
 		}),
-	)
+	)...)
 	if err != nil {
 		l.t.Error(err)
 		return

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/node"
 )
 
 // TestShareLagOmitsDeletedRecords: no member acknowledges records that were deleted before their delivery.
@@ -15,11 +15,10 @@ import (
 func TestShareLagOmitsDeletedRecords(t *testing.T) {
 	t.Parallel()
 	for name, restart := range map[string]bool{"in a fetch": false, "after a restart": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			b := brokertest.Start(t, brokertest.With("log.dirs", t.TempDir()), brokertest.With("share.coordinator.state.topic.num.partitions", "1"))
-			b.CreateTopic("t", 1)
-			m := newRawSharer(t, b.Addr())
+		node.RunSimulated(t, name, func(t *testing.T) {
+			cluster := startBrokers(t, 1, "share.coordinator.state.topic.num.partitions=1")
+			createTopic(t, cluster.Client(), "t", 1)
+			m := newRawSharer(t, cluster)
 			groupConfig(t, m.c, "g", "share.auto.offset.reset", "earliest")
 			produce(t, m.c, "t", 0, 10)
 			m.consume(0, 10)
@@ -30,9 +29,9 @@ func TestShareLagOmitsDeletedRecords(t *testing.T) {
 				t.Fatal(err, result.Error())
 			}
 			if restart {
-				b.Stop()
-				b.Restart()
-				m = newRawSharer(t, b.Addr())
+				cluster.Stop(1)
+				cluster.Start(1)
+				m = newRawSharer(t, cluster)
 			}
 			for records := lag(m.ctx, m.c); records != 0; records = lag(m.ctx, m.c) {
 				t.Log("lag:", records)

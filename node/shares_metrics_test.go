@@ -40,8 +40,9 @@ func rejectOneOfThree(t *testing.T, n *Node) {
 }
 
 // TestShareMetrics: a member accepts records and rejects one, which goes to the dead-letter topic.
-func TestShareMetrics(t *testing.T) {
-	t.Parallel()
+func TestShareMetrics(t *testing.T) { simulated(t, testShareMetrics) }
+
+func testShareMetrics(t *testing.T) {
 	n := startShareMetricsNode(t, "errors.deadletterqueue.auto.create.topics.enable=true")
 	rejectOneOfThree(t, n)
 	awaitMetrics(t, n, "/metrics", "gregor_share_dead_letter_writes_total 1\n")
@@ -59,8 +60,9 @@ func TestShareMetrics(t *testing.T) {
 }
 
 // TestDroppedDeadLettersAreCounted: the dead-letter topic does not exist, so the broker attempts no write.
-func TestDroppedDeadLettersAreCounted(t *testing.T) {
-	t.Parallel()
+func TestDroppedDeadLettersAreCounted(t *testing.T) { simulated(t, testDroppedDeadLettersAreCounted) }
+
+func testDroppedDeadLettersAreCounted(t *testing.T) {
 	n := startShareMetricsNode(t)
 	rejectOneOfThree(t, n)
 	awaitMetrics(t, n, "/metrics", "gregor_share_dead_letters_dropped_total 1\n")

@@ -2,7 +2,9 @@ package node_test
 
 import (
 	"context"
-	"os"
+	"errors"
+	"io"
+	"math"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -13,8 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/internal/testutil/clustertest"
+	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // rawSharer is a member of the share group "g" on the topic "t" that keeps its sessions when it leaves.
@@ -26,11 +30,11 @@ type rawSharer struct {
 	sessions map[int32]int32 // the next epoch, by broker
 }
 
-func newRawSharer(t *testing.T, addr string) *rawSharer {
+func newRawSharer(t *testing.T, cluster *clustertest.Cluster) *rawSharer {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
-	m := &rawSharer{t: t, ctx: ctx, c: shareClient(t, addr), sessions: map[int32]int32{}}
+	m := &rawSharer{t: t, ctx: ctx, c: cluster.Client(), sessions: map[int32]int32{}}
 	topics, err := kadm.NewClient(m.c).ListTopics(ctx, "t")
 	if err != nil {
 		t.Fatal(err)
@@ -95,13 +99,16 @@ func (m *rawSharer) consume(partition int32, n int64) int64 {
 // TestShareResetReachesTheLeaders: the member's sessions stay open, so each leader has a copy of the
 // state. Two of the three leaders are not the group's coordinator.
 func TestShareResetReachesTheLeaders(t *testing.T) {
-	t.Parallel()
-	bs := brokertest.StartCluster(t, 3, brokertest.With("share.coordinator.state.topic.num.partitions", "3"), brokertest.With("offsets.topic.num.partitions", "1"))
-	c := shareClient(t, bs[0].Addr(), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	node.Simulated(t, testShareResetReachesTheLeaders)
+}
+
+func testShareResetReachesTheLeaders(t *testing.T) {
+	cluster := startBrokers(t, 3, "share.coordinator.state.topic.num.partitions=3", "offsets.topic.num.partitions=1")
+	c := cluster.Client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	createTopic(t, c, "t", 3)
 	groupConfig(t, c, "g", "share.auto.offset.reset", "earliest")
 	produce(t, c, "t", 0, 30)
-	m := newRawSharer(t, bs[0].Addr())
+	m := newRawSharer(t, cluster)
 	beginsAt := func(what string, want int64) {
 		t.Helper()
 		for p := range int32(3) {
@@ -135,10 +142,13 @@ func TestShareResetReachesTheLeaders(t *testing.T) {
 }
 
 // keepBatches cuts the log of a stopped broker after its first batches.
-func keepBatches(t *testing.T, dir, partition string, n int) {
+func keepBatches(t *testing.T, disk vfs.FS, partition string, n int) {
 	t.Helper()
-	segment := filepath.Join(dir, partition, "00000000000000000000.log")
-	data, err := os.ReadFile(segment)
+	segment, err := disk.Open(filepath.Join(clustertest.LogDir, partition, "00000000000000000000.log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	data, err := io.ReadAll(io.NewSectionReader(segment, 0, math.MaxInt64))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +156,7 @@ func keepBatches(t *testing.T, dir, partition string, n int) {
 	for range n {
 		size += protocol.Batch(data[size:]).Size()
 	}
-	if err := os.Truncate(segment, int64(size)); err != nil {
+	if err := errors.Join(segment.Truncate(int64(size)), segment.Close()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -163,12 +173,10 @@ func TestShareGroupAfterALogLostItsEnd(t *testing.T) {
 		{"t-0", 1, 10, 60},
 		{"__share_group_state-0", 0, 0, 100},
 	} {
-		t.Run(c.partition, func(t *testing.T) {
-			t.Parallel()
-			dir := t.TempDir()
-			b := brokertest.Start(t, brokertest.With("log.dirs", dir), brokertest.With("share.coordinator.state.topic.num.partitions", "1"))
+		node.RunSimulated(t, c.partition, func(t *testing.T) {
+			cluster := startBrokers(t, 1, "share.coordinator.state.topic.num.partitions=1")
 			write := func(n int) {
-				producer := shareClient(t, b.Addr(), kgo.ManualFlushing(), kgo.DisableIdempotentWrite())
+				producer := cluster.Client(kgo.ManualFlushing(), kgo.DisableIdempotentWrite())
 				done := kgo.AbortingFirstErrPromise(producer)
 				for range n { // in one batch
 					producer.Produce(t.Context(), &kgo.Record{Topic: "t"}, done.Promise())
@@ -177,16 +185,16 @@ func TestShareGroupAfterALogLostItsEnd(t *testing.T) {
 					t.Fatal(err, done.Err())
 				}
 			}
-			b.CreateTopic("t", 1)
-			groupConfig(t, shareClient(t, b.Addr()), "g", "share.auto.offset.reset", "earliest")
+			createTopic(t, cluster.Client(), "t", 1)
+			groupConfig(t, cluster.Client(), "g", "share.auto.offset.reset", "earliest")
 			write(10)
 			write(40)
-			newRawSharer(t, b.Addr()).consume(0, 50)
-			b.Stop()
-			keepBatches(t, dir, c.partition, c.keep)
-			b.Restart()
+			newRawSharer(t, cluster).consume(0, 50)
+			cluster.Stop(1)
+			keepBatches(t, cluster.Disk(1), c.partition, c.keep)
+			cluster.Start(1)
 			write(50)
-			if got := newRawSharer(t, b.Addr()).consume(0, c.size-c.start); got != c.start {
+			if got := newRawSharer(t, cluster).consume(0, c.size-c.start); got != c.start {
 				t.Errorf("the group continues at %d, not %d", got, c.start)
 			}
 		})

@@ -13,17 +13,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/internal/testutil/clustertest"
+	"github.com/gregor-broker/gregor/node"
 )
 
-func shareClient(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
+func startBrokers(t *testing.T, count int32, settings ...string) *clustertest.Cluster {
 	t.Helper()
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr)}, opts...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	return c
+	return clustertest.New(t, clustertest.Options{Nodes: count, Settings: settings})
 }
 
 func produce(t *testing.T, c *kgo.Client, topic string, from, to int) {
@@ -60,16 +56,18 @@ func groupConfig(t *testing.T, c *kgo.Client, group, key, value string) {
 }
 
 // TestShareGroup: a new group gets its first record at once, not with the second heartbeat.
-func TestShareGroup(t *testing.T) {
+func TestShareGroup(t *testing.T) { node.Simulated(t, testShareGroup) }
+
+func testShareGroup(t *testing.T) {
 	const heartbeatMs, sessionMs = "600000", "1200000" // longer than the test waits
-	b := brokertest.Start(t,
-		brokertest.With("group.share.heartbeat.interval.ms", heartbeatMs), brokertest.With("group.share.max.heartbeat.interval.ms", heartbeatMs),
-		brokertest.With("group.share.session.timeout.ms", sessionMs), brokertest.With("group.share.max.session.timeout.ms", sessionMs))
-	c := shareClient(t, b.Addr())
+	cluster := startBrokers(t, 1,
+		"group.share.heartbeat.interval.ms="+heartbeatMs, "group.share.max.heartbeat.interval.ms="+heartbeatMs,
+		"group.share.session.timeout.ms="+sessionMs, "group.share.max.session.timeout.ms="+sessionMs)
+	c := cluster.Client()
 	createTopic(t, c, "t", 3)
 	groupConfig(t, c, "g", "share.auto.offset.reset", "earliest")
 	produce(t, c, "t", 0, 100)
-	m := shareClient(t, b.Addr(), kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
+	m := cluster.Client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	seen := map[string]int{}
@@ -100,18 +98,19 @@ func poll(t *testing.T, c *kgo.Client, n int) map[string]*kgo.Record {
 
 // TestShareGroupOutlivesBrokers: what was acknowledged stays so when the leaders of the partition
 // and of the share coordinator stop, and the rest is delivered.
-func TestShareGroupOutlivesBrokers(t *testing.T) {
-	t.Parallel()
-	bs := brokertest.StartCluster(t, 3,
-		brokertest.With("share.coordinator.state.topic.num.partitions", "3"), brokertest.With("share.coordinator.state.topic.min.isr", "1"),
-		brokertest.With("offsets.topic.num.partitions", "3"))
-	c := shareClient(t, bs[2].Addr())
+func TestShareGroupOutlivesBrokers(t *testing.T) { node.Simulated(t, testShareGroupOutlivesBrokers) }
+
+func testShareGroupOutlivesBrokers(t *testing.T) {
+	cluster := startBrokers(t, 3,
+		"share.coordinator.state.topic.num.partitions=3", "share.coordinator.state.topic.min.isr=1",
+		"offsets.topic.num.partitions=3")
+	c := cluster.Client()
 	if _, err := kadm.NewClient(c).CreateTopic(context.Background(), 1, 3, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
 	groupConfig(t, c, "g", "share.auto.offset.reset", "earliest")
 	produce(t, c, "t", 0, 60)
-	m := shareClient(t, bs[2].Addr(), kgo.ShareGroup("g"), kgo.ConsumeTopics("t"), kgo.ShareMaxRecords(20), kgo.ShareMaxRecordsStrict())
+	m := cluster.Client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"), kgo.ShareMaxRecords(20), kgo.ShareMaxRecordsStrict())
 	done := poll(t, m, 20)
 	for _, r := range done {
 		r.Ack(kgo.AckAccept)
@@ -119,10 +118,10 @@ func TestShareGroupOutlivesBrokers(t *testing.T) {
 	if err := m.FlushAcks(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	bs[0].Stop()
-	bs[1].Stop()
+	cluster.Stop(1)
+	cluster.Stop(2)
 	m.CloseAllowingRebalance()
-	m = shareClient(t, bs[2].Addr(), kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
+	m = cluster.Client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
 	for value := range poll(t, m, 40) {
 		if done[value] != nil {
 			t.Errorf("record %s comes again", value)
@@ -131,16 +130,17 @@ func TestShareGroupOutlivesBrokers(t *testing.T) {
 }
 
 // TestDeadLetters: what a member rejects goes to the group's dead-letter topic.
-func TestDeadLetters(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t, brokertest.With("errors.deadletterqueue.auto.create.topics.enable", "true"))
-	c := shareClient(t, b.Addr())
+func TestDeadLetters(t *testing.T) { node.Simulated(t, testDeadLetters) }
+
+func testDeadLetters(t *testing.T) {
+	cluster := startBrokers(t, 1, "errors.deadletterqueue.auto.create.topics.enable=true")
+	c := cluster.Client()
 	createTopic(t, c, "t", 1)
 	groupConfig(t, c, "g", "share.auto.offset.reset", "earliest")
 	groupConfig(t, c, "g", "errors.deadletterqueue.topic.name", "dlq.t")
 	groupConfig(t, c, "g", "errors.deadletterqueue.copy.record.enable", "true")
 	produce(t, c, "t", 0, 5)
-	m := shareClient(t, b.Addr(), kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
+	m := cluster.Client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
 	for value, r := range poll(t, m, 5) {
 		if value == "3" {
 			r.Ack(kgo.AckReject)
@@ -151,7 +151,7 @@ func TestDeadLetters(t *testing.T) {
 	if err := m.FlushAcks(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	dead := shareClient(t, b.Addr(), kgo.ConsumeTopics("dlq.t"), kgo.MetadataMinAge(50*time.Millisecond), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	dead := cluster.Client(kgo.ConsumeTopics("dlq.t"), kgo.MetadataMinAge(50*time.Millisecond), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	r := poll(t, dead, 1)["3"]
 	if r == nil {
 		t.Fatal("another record is dead")
@@ -171,10 +171,11 @@ func TestDeadLetters(t *testing.T) {
 
 // TestDeadLettersOfLargeRecords: a letter is compressed as its record was. One that is too large
 // for its topic even so says at least which record it stands for.
-func TestDeadLettersOfLargeRecords(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t, brokertest.With("errors.deadletterqueue.auto.create.topics.enable", "true"))
-	c := shareClient(t, b.Addr(), kgo.ProducerBatchMaxBytes(4<<20))
+func TestDeadLettersOfLargeRecords(t *testing.T) { node.Simulated(t, testDeadLettersOfLargeRecords) }
+
+func testDeadLettersOfLargeRecords(t *testing.T) {
+	cluster := startBrokers(t, 1, "errors.deadletterqueue.auto.create.topics.enable=true")
+	c := cluster.Client(kgo.ProducerBatchMaxBytes(4 << 20))
 	large := "4194304"
 	if _, err := kadm.NewClient(c).CreateTopic(context.Background(), 1, 1, map[string]*string{"max.message.bytes": &large}, "t"); err != nil {
 		t.Fatal(err)
@@ -190,7 +191,7 @@ func TestDeadLettersOfLargeRecords(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	m := shareClient(t, b.Addr(), kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
+	m := cluster.Client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
 	for _, r := range poll(t, m, len(values)) {
 		r.Ack(kgo.AckReject)
 	}
@@ -198,7 +199,7 @@ func TestDeadLettersOfLargeRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	values[2] = nil // too large
-	dead := shareClient(t, b.Addr(), kgo.ConsumeTopics("dlq.t"), kgo.MetadataMinAge(50*time.Millisecond), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	dead := cluster.Client(kgo.ConsumeTopics("dlq.t"), kgo.MetadataMinAge(50*time.Millisecond), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	for value, r := range poll(t, dead, len(values)) {
 		i := slices.IndexFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == "__dlq.errors.offset" })
 		offset, err := strconv.Atoi(string(r.Headers[i].Value))

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/etcdstore"
 	"github.com/gregor-broker/gregor/node/internal/retry"
@@ -21,7 +22,7 @@ import (
 // httpGet is what a node's HTTP listener answers.
 func httpGet(t *testing.T, n *Node, path string) (status int, body string) {
 	t.Helper()
-	resp, err := http.Get("http://" + n.HTTPAddr() + path)
+	resp, err := httpClient(t).Get("http://" + n.HTTPAddr() + path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,6 +49,7 @@ func awaitSpace(t *testing.T, n *Node, reached func(metadata.Space) bool) {
 // before no change is possible any more, records are written and read all the same, the
 // nodes stop quickly, and after a restart with a larger quota everything is possible again.
 func TestFullMetadata(t *testing.T) {
+	testutil.OnlyInFull(t, "fills the databases of three etcd members")
 	const quota, valueBytes, shortStop = 24 << 20, 48 << 10, 15 * time.Second
 	c := newCluster(t, 3)
 	lines := []string{"http.address=127.0.0.1:0", "min.insync.replicas=2"}
@@ -102,10 +104,7 @@ func TestFullMetadata(t *testing.T) {
 			t.Errorf("node %d: %s", id, said)
 		}
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.nodes[1].Addr("")), kgo.DisableIdempotentWrite())
-	if err != nil {
-		t.Fatal(err)
-	}
+	cl := newClient(t, kgo.SeedBrokers(c.nodes[1].Addr("")), kgo.DisableIdempotentWrite())
 	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("while full")}).FirstErr(); err != nil {
 		t.Error(err)
 	}
@@ -135,6 +134,7 @@ func TestFullMetadata(t *testing.T) {
 
 // A StatefulSet replaces one pod and waits until it is ready, while the other controllers still have the old quota.
 func TestRollingRestartRaisesTheQuotaOfAFullDatabase(t *testing.T) {
+	testutil.OnlyInFull(t, "fills the databases of three etcd members")
 	const quota = 16 << 20
 	c := newCluster(t, 3, fmt.Sprint("metadata.etcd.quota.bytes=", quota))
 	c.start("broker,controller", 1, 2, 3)

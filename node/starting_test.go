@@ -46,7 +46,7 @@ func startInBackground(t *testing.T, lines ...string) {
 // probeUntil asks for a page until it has a status, as an orchestrator does, and returns its text.
 func probeUntil(t *testing.T, url string, status int) string {
 	t.Helper()
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Minute}
+	client := &http.Client{Transport: httpTransport(t), Timeout: time.Minute}
 	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(time.Millisecond) {
 		if resp, err := client.Get("http://" + url); err == nil {
 			text, _ := io.ReadAll(resp.Body)
@@ -63,10 +63,7 @@ func probeUntil(t *testing.T, url string, status int) string {
 // askWithAutoCreation asks for a topic as a producer does.
 func askWithAutoCreation(t *testing.T, address, topic string) kmsg.MetadataResponseTopic {
 	t.Helper()
-	c, err := kgo.NewClient(kgo.SeedBrokers(address))
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := newClient(t, kgo.SeedBrokers(address))
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -105,8 +102,9 @@ func TestFirstTopicsComeBeforeTheFirstClient(t *testing.T) {
 	}
 }
 
-func TestFirstTopicsWaitForMoreBrokers(t *testing.T) {
-	t.Parallel()
+func TestFirstTopicsWaitForMoreBrokers(t *testing.T) { simulated(t, testFirstTopicsWaitForMoreBrokers) }
+
+func testFirstTopicsWaitForMoreBrokers(t *testing.T) {
 	o := Options{Store: memstore.New(), Shared: true}
 	first := startNode(t, o, "log.dirs="+t.TempDir(), "http.address=127.0.0.1:0", "create.topics=wide:3:2")
 	if got := askWithAutoCreation(t, first.Addr(""), "wide"); got.ErrorCode != kerr.UnknownTopicOrPartition.Code {

@@ -62,12 +62,7 @@ func awaitMetrics(t *testing.T, n *Node, path string, parts ...string) string {
 
 func connectTo(t *testing.T, n *Node, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(n.Addr("")), kgo.AllowAutoTopicCreation()}, opts...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	return c
+	return newClient(t, append([]kgo.Opt{kgo.SeedBrokers(n.Addr("")), kgo.AllowAutoTopicCreation()}, opts...)...)
 }
 
 func TestClientMetrics(t *testing.T) {
@@ -84,8 +79,9 @@ func TestClientMetrics(t *testing.T) {
 }
 
 // TestClientMetricsAreOffered: clients hear that they can push where somebody wants that.
-func TestClientMetricsAreOffered(t *testing.T) {
-	t.Parallel()
+func TestClientMetricsAreOffered(t *testing.T) { simulated(t, testClientMetricsAreOffered) }
+
+func testClientMetricsAreOffered(t *testing.T) {
 	offered := func(c *kgo.Client, software string) bool {
 		t.Helper()
 		req := kmsg.NewPtrApiVersionsRequest()

@@ -29,7 +29,7 @@ type tested struct {
 func startTested(t *testing.T) *tested {
 	t.Helper()
 	n := startNode(t, Options{Store: memstore.New()}, "log.dirs="+t.TempDir(), "http.address=127.0.0.1:0", "testing.enable=true",
-		"offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")
+		"offsets.topic.num.partitions=1")
 	return &tested{newScribe(t, n.Addr(""), ""), n}
 }
 
@@ -43,8 +43,7 @@ func (d *tested) do(method, path, body string, header ...string) (int, string) {
 	if len(header) > 0 {
 		req.Header.Set(header[0], header[1])
 	}
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	resp, err := client.Do(req)
+	resp, err := httpClient(d.t).Do(req)
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -99,8 +98,9 @@ func (d *tested) logEnd(topic string) int64 {
 	return d.ask(req, 7).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset
 }
 
-func TestFaultsOfProduce(t *testing.T) {
-	t.Parallel()
+func TestFaultsOfProduce(t *testing.T) { simulated(t, testFaultsOfProduce) }
+
+func testFaultsOfProduce(t *testing.T) {
 	d := startTested(t)
 	d.create("good", "bad")
 	d.fault(`{"api":"Produce","topic":"bad","error":"NOT_ENOUGH_REPLICAS","times":1}`)
@@ -122,8 +122,9 @@ func TestFaultsOfProduce(t *testing.T) {
 	}
 }
 
-func TestFaultsOfFetch(t *testing.T) {
-	t.Parallel()
+func TestFaultsOfFetch(t *testing.T) { simulated(t, testFaultsOfFetch) }
+
+func testFaultsOfFetch(t *testing.T) {
 	d := startTested(t)
 	d.create("t", "u")
 	d.produce("t", "u")
@@ -153,8 +154,9 @@ func TestFaultsOfFetch(t *testing.T) {
 	}
 }
 
-func TestFaultsOfConnections(t *testing.T) {
-	t.Parallel()
+func TestFaultsOfConnections(t *testing.T) { simulated(t, testFaultsOfConnections) }
+
+func testFaultsOfConnections(t *testing.T) {
 	d := startTested(t)
 	d.fault(`{"api":"Metadata","client_id":"scribe","delay":"150ms","times":1}`)
 	began := time.Now()
@@ -187,16 +189,14 @@ func TestFaultsOfConnections(t *testing.T) {
 
 // TestCommitFailsAfterProcessing is what people want to see: a consumer that processed its
 // records and cannot commit.
-func TestCommitFailsAfterProcessing(t *testing.T) {
-	t.Parallel()
+func TestCommitFailsAfterProcessing(t *testing.T) { simulated(t, testCommitFailsAfterProcessing) }
+
+func testCommitFailsAfterProcessing(t *testing.T) {
 	d := startTested(t)
 	d.create("t")
 	d.produce("t")
-	cl, err := kgo.NewClient(kgo.SeedBrokers(d.node.Addr("")), kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g"), kgo.DisableAutoCommit(),
+	cl := newClient(t, kgo.SeedBrokers(d.node.Addr("")), kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g"), kgo.DisableAutoCommit(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -221,8 +221,9 @@ func TestCommitFailsAfterProcessing(t *testing.T) {
 	}
 }
 
-func TestReset(t *testing.T) {
-	t.Parallel()
+func TestReset(t *testing.T) { simulated(t, testReset) }
+
+func testReset(t *testing.T) {
 	d := startTested(t)
 	for range 3 {
 		d.create("t", "u")
@@ -247,8 +248,9 @@ func TestReset(t *testing.T) {
 	}
 }
 
-func TestMoveLeaderOverHTTP(t *testing.T) {
-	t.Parallel()
+func TestMoveLeaderOverHTTP(t *testing.T) { simulated(t, testMoveLeaderOverHTTP) }
+
+func testMoveLeaderOverHTTP(t *testing.T) {
 	c := newCluster(t, 3, "testing.enable=true", "http.address=127.0.0.1:0")
 	c.start("broker,controller", 1, 2, 3)
 	cl := c.client()
@@ -268,8 +270,9 @@ func TestMoveLeaderOverHTTP(t *testing.T) {
 	}
 }
 
-func TestTestAPIIsOffAndGuarded(t *testing.T) {
-	t.Parallel()
+func TestTestAPIIsOffAndGuarded(t *testing.T) { simulated(t, testTestAPIIsOffAndGuarded) }
+
+func testTestAPIIsOffAndGuarded(t *testing.T) {
 	d := startTested(t)
 	if status, _ := d.do(http.MethodPost, "/test/reset", "", "Sec-Fetch-Site", "cross-site"); status != http.StatusForbidden {
 		t.Errorf("another site's page may reset: %d", status)

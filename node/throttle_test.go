@@ -37,10 +37,11 @@ func (c *testCluster) alterConfigs(r metadata.ConfigResource, configs map[string
 // time that the throttle gives it, on the leader's side or the follower's, stands
 // still while nothing is allowed, and finishes when the throttle is lifted
 // (KIP-73).
-func TestThrottledReassignment(t *testing.T) {
-	t.Parallel()
+func TestThrottledReassignment(t *testing.T) { simulated(t, testThrottledReassignment) }
+
+func testThrottledReassignment(t *testing.T) {
 	c := newCluster(t, 2)
-	c.lines = []string{"replica.fetch.max.bytes=65536", "replica.fetch.backoff.ms=200", "replica.fetch.wait.max.ms=200"}
+	c.lines = []string{"replica.fetch.max.bytes=65536"}
 	c.start("broker,controller", 1, 2)
 	for id := range c.nodes {
 		c.await(id, "two brokers", serving(2))

@@ -18,12 +18,7 @@ import (
 
 func as(t *testing.T, n *Node, login kgo.Opt) *kgo.Client {
 	t.Helper()
-	c, err := kgo.NewClient(kgo.SeedBrokers(n.Addr("SASL")), login)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	return c
+	return newClient(t, kgo.SeedBrokers(n.Addr("SASL")), login)
 }
 
 func answered[R any](t *testing.T, c *kgo.Client, req kmsg.Request) R {
@@ -36,8 +31,9 @@ func answered[R any](t *testing.T, c *kgo.Client, req kmsg.Request) R {
 }
 
 // The way of a delegation token, and who may do what with it.
-func TestDelegationTokens(t *testing.T) {
-	t.Parallel()
+func TestDelegationTokens(t *testing.T) { simulated(t, testDelegationTokens) }
+
+func testDelegationTokens(t *testing.T) {
 	n := securedNode(t, testutil.NewAuthority(t), "delegation.token.secret.key=tokensecret", "delegation.token.expiry.check.interval.ms=20")
 	user := func(name string) kgo.Opt {
 		return kgo.SASL(saslplain.Auth{User: name, Pass: name + "-secret"}.AsMechanism())
@@ -80,10 +76,7 @@ func TestDelegationTokens(t *testing.T) {
 	if got := answered[*kmsg.DescribeDelegationTokenResponse](t, bob, describe); got.ErrorCode != 0 || len(got.TokenDetails) != 0 {
 		t.Errorf("bob sees %+v", got)
 	}
-	anonymous, err := kgo.NewClient(kgo.SeedBrokers(n.Addr("INT")))
-	if err != nil {
-		t.Fatal(err)
-	}
+	anonymous := newClient(t, kgo.SeedBrokers(n.Addr("INT")))
 	defer anonymous.Close()
 	if got := answered[*kmsg.DescribeDelegationTokenResponse](t, anonymous, describe); got.ErrorCode != kerr.DelegationTokenRequestNotAllowed.Code {
 		t.Errorf("anonymous: %+v", got)
@@ -117,8 +110,9 @@ func TestDelegationTokens(t *testing.T) {
 
 // Tokens of others take rights: CREATE_TOKENS to make them, DESCRIBE_TOKENS on the owner or
 // DESCRIBE on the token to see them.
-func TestTokensForOthers(t *testing.T) {
-	t.Parallel()
+func TestTokensForOthers(t *testing.T) { simulated(t, testTokensForOthers) }
+
+func testTokensForOthers(t *testing.T) {
 	n := securedNode(t, testutil.NewAuthority(t), "delegation.token.secret.key=tokensecret",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
 	bob := as(t, n, kgo.SASL(saslplain.Auth{User: "bob", Pass: "bob-secret"}.AsMechanism()))

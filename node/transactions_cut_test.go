@@ -315,8 +315,7 @@ func TestTransactionsAgreeAfterAPowerCut(t *testing.T) {
 		},
 	} {
 		for _, bumps := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s, version 2 %v", name, bumps), func(t *testing.T) {
-				t.Parallel()
+			runSimulated(t, fmt.Sprintf("%s, version 2 %v", name, bumps), func(t *testing.T) {
 				play(newCutCluster(t, bumps))
 			})
 		}
@@ -325,8 +324,11 @@ func TestTransactionsAgreeAfterAPowerCut(t *testing.T) {
 
 // No election is needed: a transaction that no coordinator knows is found when it stays open.
 func TestSweepAbortsAHangingTransaction(t *testing.T) {
-	t.Parallel()
-	n := inMemory(t, "transaction.partition.verification.enable=false", "transaction.abort.timed.out.transaction.cleanup.interval.ms=100")
+	simulated(t, testSweepAbortsAHangingTransaction)
+}
+
+func testSweepAbortsAHangingTransaction(t *testing.T) {
+	n := inMemory(t, "transaction.partition.verification.enable=false")
 	c := &cutCluster{t: t, nodes: map[int32]*Node{partitionBroker: n}, scribe: map[int32]*scribe{partitionBroker: newScribe(t, n.Addr(""), "")}}
 	s := c.scribe[partitionBroker]
 	s.topics("a")

@@ -28,7 +28,6 @@ import (
 // ones, and compares every answer with what Apache Kafka 4.3.1 gave. To record
 // that again: GREGOR_RECORD_FROM=host:port of a Kafka.
 func TestTransactionsLikeKafka(t *testing.T) {
-	t.Parallel()
 	golden := filepath.Join("testdata", "transactions.txt")
 	if kafka := os.Getenv("GREGOR_RECORD_FROM"); kafka != "" {
 		s := newScribe(t, kafka, fmt.Sprintf("txn%d-", time.Now().UnixNano()))
@@ -41,6 +40,10 @@ func TestTransactionsLikeKafka(t *testing.T) {
 		}
 		return
 	}
+	simulated(t, func(t *testing.T) { compareTransactions(t, golden) })
+}
+
+func compareTransactions(t *testing.T, golden string) {
 	n := startNode(t, Options{Store: memstore.New(), FS: vfs.NewMem()},
 		"transaction.state.log.num.partitions=3", "offsets.topic.num.partitions=50")
 	s := newScribe(t, n.Addr(""), "txn-")
@@ -97,12 +100,7 @@ type scribe struct {
 
 func newScribe(t *testing.T, addr, prefix string) *scribe {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", addr, 5*time.Second)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = conn.Close() })
-	return &scribe{t: t, conn: conn, prefix: prefix}
+	return &scribe{t: t, conn: dialTCP(t, addr), prefix: prefix}
 }
 
 func (s *scribe) text() string { return strings.Join(s.lines, "\n") + "\n" }
@@ -806,8 +804,9 @@ func (s *scribe) last(want string) {
 
 // A transaction goes on over a restart of its broker, on which everything it
 // knows is soft but the logs.
-func TestTransactionOverRestart(t *testing.T) {
-	t.Parallel()
+func TestTransactionOverRestart(t *testing.T) { simulated(t, testTransactionOverRestart) }
+
+func testTransactionOverRestart(t *testing.T) {
 	x := newTxnNodes(t)
 	n, s := x.start()
 	s.topics("a")
@@ -842,8 +841,9 @@ func TestTransactionOverRestart(t *testing.T) {
 
 // A broker that ends between the decision and its markers writes them when it is
 // back.
-func TestMarkersAfterRestart(t *testing.T) {
-	t.Parallel()
+func TestMarkersAfterRestart(t *testing.T) { simulated(t, testMarkersAfterRestart) }
+
+func testMarkersAfterRestart(t *testing.T) {
 	for _, commit := range []bool{true, false} {
 		x := newTxnNodes(t)
 		n, s := x.start()
@@ -879,8 +879,9 @@ func TestMarkersAfterRestart(t *testing.T) {
 }
 
 // Partitions that were deleted meanwhile do not keep a transaction from ending.
-func TestTransactionOnDeletedTopic(t *testing.T) {
-	t.Parallel()
+func TestTransactionOnDeletedTopic(t *testing.T) { simulated(t, testTransactionOnDeletedTopic) }
+
+func testTransactionOnDeletedTopic(t *testing.T) {
 	n, s := newTxnNodes(t).start()
 	s.topics("a", "b")
 	id := "x"
@@ -899,7 +900,10 @@ func TestTransactionOnDeletedTopic(t *testing.T) {
 // markers that it sends itself. The coordinator stays, and comes back. The answers are
 // those of Apache Kafka 4.3.1.
 func TestMarkersForTheCoordinatorsOwnTopic(t *testing.T) {
-	t.Parallel()
+	simulated(t, testMarkersForTheCoordinatorsOwnTopic)
+}
+
+func testMarkersForTheCoordinatorsOwnTopic(t *testing.T) {
 	x := newTxnNodes(t)
 	n, s := x.start()
 	s.topics("a")
@@ -922,10 +926,10 @@ func TestMarkersForTheCoordinatorsOwnTopic(t *testing.T) {
 }
 
 // The time of a transaction is over: it is aborted, and its producer fenced.
-func TestTransactionTimeout(t *testing.T) {
-	t.Parallel()
-	n := startNode(t, Options{Store: memstore.New(), FS: vfs.NewMem()}, "transaction.state.log.num.partitions=1", "offsets.topic.num.partitions=1",
-		"transaction.abort.timed.out.transaction.cleanup.interval.ms=20")
+func TestTransactionTimeout(t *testing.T) { simulated(t, testTransactionTimeout) }
+
+func testTransactionTimeout(t *testing.T) {
+	n := startNode(t, Options{Store: memstore.New(), FS: vfs.NewMem()}, "transaction.state.log.num.partitions=1", "offsets.topic.num.partitions=1")
 	s := newScribe(t, n.Addr(""), "")
 	s.topics("a")
 	id := "x"
@@ -933,7 +937,7 @@ func TestTransactionTimeout(t *testing.T) {
 	s.produce(12, &id, p, 0, true, "a:0")
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = []string{id}
-	for began := time.Now(); ; time.Sleep(5 * time.Millisecond) {
+	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		state := s.ask(req, 0).(*kmsg.DescribeTransactionsResponse).TransactionStates[0].State
 		if state == "CompleteAbort" {
 			break
@@ -950,14 +954,12 @@ func TestTransactionTimeout(t *testing.T) {
 
 // Transactions of one record, one right after the other: each begins while the
 // markers of the last are under way.
-func TestTransactionsBackToBack(t *testing.T) {
-	t.Parallel()
+func TestTransactionsBackToBack(t *testing.T) { simulated(t, testTransactionsBackToBack) }
+
+func testTransactionsBackToBack(t *testing.T) {
 	n := startNode(t, Options{Store: memstore.New(), FS: vfs.NewMem()}, "transaction.state.log.num.partitions=1")
-	c, err := kgo.NewClient(kgo.SeedBrokers(n.Addr("")), kgo.TransactionalID("x"), kgo.AllowAutoTopicCreation(),
+	c := newClient(t, kgo.SeedBrokers(n.Addr("")), kgo.TransactionalID("x"), kgo.AllowAutoTopicCreation(),
 		kgo.DefaultProduceTopic("t"), kgo.ProducerLinger(0))
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer c.Close()
 	for i := range 300 {
 		if err := c.BeginTransaction(); err != nil {

@@ -34,10 +34,7 @@ func expectScramLogin(t *testing.T, n *Node, user, password string, want bool) {
 	t.Helper()
 	login := scram.Auth{User: user, Pass: password}
 	for _, mechanism := range []sasl.Mechanism{login.AsSha256Mechanism(), login.AsSha512Mechanism()} {
-		c, err := kgo.NewClient(kgo.SeedBrokers(n.Addr("SASL")), kgo.SASL(mechanism), kgo.RequestRetries(0))
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := newClient(t, kgo.SeedBrokers(n.Addr("SASL")), kgo.SASL(mechanism), kgo.RequestRetries(0))
 		if err := c.Ping(t.Context()); (err == nil) != want {
 			t.Errorf("%s with %q by %s: %v", user, password, mechanism.Name(), err)
 		}
@@ -54,14 +51,14 @@ func awaitCredentials(t *testing.T, n *Node, done func(*metadata.ScramSet) bool)
 	}
 }
 
-func TestUsersDir(t *testing.T) {
-	t.Parallel()
+func TestUsersDir(t *testing.T) { simulated(t, testUsersDir) }
+
+func testUsersDir(t *testing.T) {
 	dir := writePasswords(t, t.TempDir(), map[string]string{"alice": "one\n", "bob": "two", "carol": "three"})
 	o, lines := Options{Store: memstore.New()}, []string{
 		"log.dirs=" + t.TempDir(), "users.dir=" + dir, "listeners=PLAINTEXT://127.0.0.1:0,SASL://127.0.0.1:0",
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL:SASL_PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512",
 		"listener.name.sasl.scram-sha-256.sasl.jaas.config=" + scramEntry, "listener.name.sasl.scram-sha-512.sasl.jaas.config=" + scramEntry,
-		"connection.failed.authentication.delay.ms=0",
 	}
 	id := func(user string) metadata.ScramID {
 		return metadata.ScramID{User: user, Mechanism: metadata.ScramSHA256}
@@ -110,7 +107,7 @@ func TestMissingUsersDirEndsTheStart(t *testing.T) {
 	t.Parallel()
 	v := values(t, "listeners=PLAINTEXT://127.0.0.1:0", "http.address=", "schema.registry.address=", "metadata.store=memory",
 		"log.dirs="+t.TempDir(), "users.dir="+filepath.Join(t.TempDir(), "missing"))
-	if _, err := Start(t.Context(), Options{Config: v}); err == nil || !strings.Contains(err.Error(), "users.dir") {
+	if _, err := tryStartNode(t, Options{Config: v}); err == nil || !strings.Contains(err.Error(), "users.dir") {
 		t.Error(err)
 	}
 }

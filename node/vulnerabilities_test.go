@@ -50,6 +50,10 @@ func TestVulnerabilitiesHaveTheirTests(t *testing.T) {
 // write text, and nobody but who starts a broker says where keys for tokens come from.
 func TestValuesOfClientsAreText(t *testing.T) {
 	t.Setenv("GREGOR_TEST_SECRET", "geheim")
+	simulatedAlone(t, testValuesOfClientsAreText)
+}
+
+func testValuesOfClientsAreText(t *testing.T) {
 	n := startNode(t, Options{}, "metadata.store=memory", "log.dirs="+t.TempDir())
 	c := admin(t, n.Addr(""))
 	reference := "${env:GREGOR_TEST_SECRET}"
@@ -82,8 +86,9 @@ func TestValuesOfClientsAreText(t *testing.T) {
 }
 
 // Who may not change settings learns nothing from errors about values.
-func TestRightsComeBeforeValues(t *testing.T) {
-	t.Parallel()
+func TestRightsComeBeforeValues(t *testing.T) { simulated(t, testRightsComeBeforeValues) }
+
+func testRightsComeBeforeValues(t *testing.T) {
 	g := startGuarded(t)
 	bad := "no number"
 	c := admin(t, g.node.Addr(""))

@@ -36,7 +36,7 @@ func TestGateAsksAsListenersDo(t *testing.T) {
 		"no login":                {lines: sasl, want: "User:ANONYMOUS"},
 		"no login though guarded": {lines: append(sasl[:len(sasl):len(sasl)], guarded, "super.users=User:node")},
 	} {
-		t.Run(name, func(t *testing.T) {
+		runSimulated(t, name, func(t *testing.T) {
 			n := startNode(t, Options{}, append([]string{"metadata.store=memory", "log.dirs=" + t.TempDir()}, tc.lines...)...)
 			r := httptest.NewRequest(http.MethodGet, "http://localhost/", nil)
 			r.RemoteAddr = "127.0.0.1:1"

@@ -3,7 +3,6 @@ package node
 import (
 	"crypto/x509/pkix"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -22,10 +21,7 @@ import (
 // passesAsNode reports whether a listener takes an Envelope from an anonymous client.
 func passesAsNode(t *testing.T, address, clientID string) bool {
 	t.Helper()
-	conn, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := dialTCP(t, address)
 	defer conn.Close()
 	req, resp := kmsg.NewPtrEnvelopeRequest(), kmsg.NewPtrEnvelopeResponse()
 	if _, err := conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, 1)); err != nil {
@@ -49,8 +45,7 @@ func TestClientIDMakesNoNode(t *testing.T) {
 		"no authorizer":  nil,
 		"allow everyone": {"authorizer.class.name=" + access.StandardAuthorizer, "allow.everyone.if.no.acl.found=true"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, name, func(t *testing.T) {
 			c := newCluster(t, 1)
 			start := func(roles string, id int32, listener string) {
 				c.lines = append(slices.Clone(guard), "inter.broker.listener.name="+listener,
@@ -161,6 +156,7 @@ func TestOwnNameCountsOnlyWhereBrokersGoByIt(t *testing.T) {
 // No configuration lists the controllers that joined later. After a stop of all, with the first one lost,
 // there is no metadata before they accept each other.
 func TestJoinedControllerIsKnownByItsKeyAfterAStop(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	a := testutil.NewAuthority(t)
 	c := newCluster(t, 3)

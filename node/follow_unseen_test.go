@@ -1,9 +1,13 @@
 package node
 
 import (
+	"cmp"
+	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -71,6 +75,39 @@ func testNoSwitchBeforeTheSourceWasWatchedForAMinute(t *testing.T) {
 			t.Fatalf("%+v", r)
 		}
 		return strings.Contains(r.Refusal, "unknown whether the source was written to")
+	})
+}
+
+// lateCluster returns an older image once, as if the metadata changed right after that call.
+type lateCluster struct {
+	follow.Cluster
+	older atomic.Pointer[metadata.Image]
+}
+
+func (c *lateCluster) Image() *metadata.Image {
+	return cmp.Or(c.older.Swap(nil), c.Cluster.Image())
+}
+
+// The link creates its shadows after a switch has read the metadata, and before the brokers report to that switch.
+func TestSwitchChecksShadowsThatAppearMeanwhile(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f := newFollowing(t)
+		f.add(follow.AddRequest{})
+		f.until("the link has looked", func(st *follow.Status) bool { return len(st.Parts) > 0 })
+		cluster := &lateCluster{Cluster: f.here.controller}
+		cluster.older.Store(f.here.controller.Image())
+		f.create(f.source, "orders", nil)
+		f.write(f.source, "orders", "just now")
+		f.reaches("orders", 1)
+		asked := follow.New(follow.Options{
+			NodeID: f.here.id + 1, Cluster: cluster, Now: time.Now,
+			Ask: func(ctx context.Context, _ int32, q follow.Question) (follow.Answer, error) {
+				return f.here.Follow().Answer(ctx, q), nil
+			},
+		})
+		if r, err := asked.Switch(f.ctx, "old", follow.SwitchRequest{}); err != nil || r.Switched {
+			t.Fatalf("%+v, %v", r, err)
+		}
 	})
 }
 

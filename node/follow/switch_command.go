@@ -46,6 +46,12 @@ func (s *Service) Switch(ctx context.Context, name string, r SwitchRequest) (*Sw
 	asked := link.Switch.AskedMs
 	if begins(link, r) {
 		before = s.glance(ctx, img, r)
+		if !r.Wait && !r.Now {
+			// The reports may come from a look at the source that has created shadows meanwhile. These need the checks too.
+			if img, _, err = s.named(ctx, name); err != nil {
+				return nil, err
+			}
+		}
 		if refused := reasonAgainst(img, before, r); refused != nil {
 			refused.GaveUp = link.GaveUp()
 			return refused, nil

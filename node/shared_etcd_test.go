@@ -43,7 +43,15 @@ func newSharedEtcd(t *testing.T, members int) *sharedEtcd {
 	for range members {
 		e.clients, e.peers = append(e.clients, e.freeURL()), append(e.peers, e.freeURL())
 	}
-	t.Cleanup(e.stop)
+	t.Cleanup(func() {
+		e.stop()
+		if members > 1 {
+			// etcd leaves the connections between stopped members to its read timeout, and no event tells of their end. TestMain
+			// would report their goroutines as a leak.
+			const readTimeout = 5 * time.Second
+			time.Sleep(readTimeout + time.Second)
+		}
+	})
 	e.start()
 	e.addUsers()
 	return e

@@ -96,3 +96,17 @@ func TestSecuredSchemaRegistry(t *testing.T) {
 	as(0, "alice", "secret").want("PUT", "/config", `{"compatibility":"NONE"}`, 200, "NONE")
 	as(1, "admin", "other").want("DELETE", "/subjects/orders-value", "", 200, `[1]`)
 }
+
+func TestLargeAvroSchemas(t *testing.T) {
+	t.Parallel()
+	body := func(indent, doc int) string {
+		return `{"schema": "{` + strings.Repeat(" ", indent) + `\"type\":\"string\",\"doc\":\"` + strings.Repeat("x", doc) + `\"}"}`
+	}
+	usual := schemas{t: t, broker: brokertest.Start(t)}
+	usual.want("POST", "/subjects/indented/versions", body(1<<20, 700<<10), 200, `"id":1`)
+	usual.want("POST", "/subjects/indented", body(1<<20, 700<<10), 200, `"version":1`)
+	usual.want("POST", "/subjects/long/versions", body(0, 1200<<10), 422, "without whitespace")
+
+	roomy := schemas{t: t, broker: brokertest.Start(t, brokertest.With("message.max.bytes", "2000000"))}
+	roomy.want("POST", "/subjects/long/versions", body(0, 1200<<10), 200, `"id":1`)
+}

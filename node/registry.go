@@ -65,11 +65,21 @@ func (n *Node) newRegistry(o Options) error {
 				n.controller.AwaitApplied(ctx, image().ChangedAt())
 			},
 		},
+		MaxRecordBytes: func() int { return schemaRecordBytes(v, image()) }, MemoryLimit: o.MemoryLimit,
 		AnonymousChanges: v.Bool(anonymousChanges),
 		DefaultLevel:     registry.Level(strings.ToUpper(v.String("schema.compatibility.level"))),
 		Formats:          formats, Gate: n.gate, Version: o.Version, ClusterID: func() string { return n.clusterID }, Log: n.log,
 	})
 	return nil
+}
+
+// schemaRecordBytes is max.message.bytes of the registry's topic, or the default with which the topic will be created.
+func schemaRecordBytes(v *config.Values, img *metadata.Image) int {
+	var own map[string]string
+	if t := img.Topic(rest.Topic); t != nil {
+		own = t.Configs
+	}
+	return int(v.Topic(own).MaxMessageBytes)
 }
 
 // hasSchemaTopic asks the controller, which knows of topics before anybody else.

@@ -98,3 +98,24 @@ func TestLargeTextIsNotParsed(t *testing.T) {
 		t.Errorf("%d parses, error %v", parses, err)
 	}
 }
+
+func TestLayoutOfAvroDoesNotCount(t *testing.T) {
+	const padding = 1 << 20
+	for name, text := range map[string]string{
+		"whitespace": `{"type":` + strings.Repeat(" \t\r\n", padding/4) + `"string"}`,
+		"comments":   `{"type":/* " ` + strings.Repeat("x", padding) + `*/"string"} // "` + strings.Repeat("x", padding),
+		"escapes":    `{"type":"string","doc":"` + strings.Repeat(`\u00e9`, padding/5) + `"}`,
+	} {
+		if _, err := newTopic().register(draft("orders", text)); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	for name, text := range map[string]string{
+		"spaces in a string":    `{"type":"string","doc":"\"` + strings.Repeat(" ", padding) + `"}`,
+		"a comment in a string": `{"type":"string","doc":"/*","x":[` + strings.Repeat("0,", padding/2) + `0],"y":"*/"}`,
+	} {
+		if parses, err := newTopic().parsesOf(draft("orders", text), nil); parses != 0 || err == nil {
+			t.Errorf("%s: %d parses, error %v", name, parses, err)
+		}
+	}
+}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"math"
 	"reflect"
 	"slices"
@@ -37,6 +36,8 @@ type Draft struct {
 	Again bool
 	// Time is when it came, in milliseconds since 1970.
 	Time int64
+	// MaxAvroBytes raises the limit of 1 MiB for an Avro text without its whitespace and comments. A lower value has no effect.
+	MaxAvroBytes int
 }
 
 func (d *Draft) changesTags() bool { return len(d.Tags) > 0 || d.PropagateTags }
@@ -145,17 +146,10 @@ func (v *Verdict) keepsText() bool {
 	return !d.changesTags() && (d.Amends || imported)
 }
 
-// mostTextBytes bounds the text of a new schema in any format. A larger one that is stored already stays usable.
-const mostTextBytes = 1 << 20
-
 // parseDraft parses the draft with the tags that it is to have.
 func (v *Verdict) parseDraft() (Schema, error) {
 	d := &v.of.draft
-	if len(d.Text) > mostTextBytes && !d.Amends {
-		err := fmt.Errorf("the schema has %d bytes; %d are allowed", len(d.Text), mostTextBytes)
-		if d.Type == Avro { // clients know this code for Avro, and InvalidSchema for the other formats
-			return nil, refuse(SchemaTooLarge, "The schema is too large: %v", err)
-		}
+	if err := d.checkSize(); err != nil {
 		return nil, err
 	}
 	parsed, err := v.parser.Parse(d.Type, d.Text, v.of.refs)

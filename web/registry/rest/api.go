@@ -22,6 +22,9 @@ type api struct {
 	// working has a token for each request that parses schemas.
 	working chan struct{}
 	gate    *webaccess.Gate
+	// maxRecordBytes and memoryLimit are as in Options.
+	maxRecordBytes func() int
+	memoryLimit    int64
 }
 
 // request is a request at the leader.

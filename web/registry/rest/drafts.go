@@ -50,8 +50,21 @@ func (r *request) draft() (registry.Draft, error) {
 	return d, nil
 }
 
+// maxAvroBytes is the largest Avro schema that the topic can store, and that can be parsed in a quarter of the memory.
+func (a *api) maxAvroBytes() int {
+	const memoryForEachByte = 128 // measured with an array of zeros, and with many small fields
+	if a.maxRecordBytes == nil {
+		return 0
+	}
+	if a.memoryLimit <= 0 {
+		return a.maxRecordBytes()
+	}
+	return int(min(int64(a.maxRecordBytes()), a.memoryLimit/4/memoryForEachByte))
+}
+
 // judge parses a draft, with what the State knows of it.
 func (a *api) judge(ctx context.Context, r *request, d registry.Draft, then func(*registry.Verdict) error) error {
+	d.MaxAvroBytes = a.maxAvroBytes()
 	c, err := lookUp(ctx, r, func(s *registry.State) (*registry.Case, error) {
 		d.Subject = r.aliased(s)
 		if err := r.permissions.requireReferences(s, d.Subject, d.References); err != nil {

@@ -341,3 +341,12 @@ func TestPathAfterTwoSlashes(t *testing.T) {
 	s.want("POST //subjects/s/versions", recordBody(intField), 200)
 	s.want("DELETE /subjects//s", "", 404)
 }
+
+func TestLimitOfAvroFitsTopicAndMemory(t *testing.T) {
+	for memory, want := range map[int64]int{0: 3 << 20, 1 << 30: 2 << 20, 8 << 30: 3 << 20} {
+		a := &api{maxRecordBytes: func() int { return 3 << 20 }, memoryLimit: memory}
+		if got := a.maxAvroBytes(); got != want {
+			t.Errorf("with %d MiB of memory: %d, want %d", memory>>20, got, want)
+		}
+	}
+}

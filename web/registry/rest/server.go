@@ -32,7 +32,11 @@ type Options struct {
 	// Version is what clients are told of this build.
 	Version   string
 	ClusterID func() string
-	Log       zerolog.Logger
+	// MaxRecordBytes returns max.message.bytes of the registry's topic. It may be nil.
+	MaxRecordBytes func() int
+	// MemoryLimit is the memory of the process, or 0 if it is not known.
+	MemoryLimit int64
+	Log         zerolog.Logger
 }
 
 // Server takes the requests of clients. It is an http.Handler.
@@ -54,6 +58,7 @@ func New(o Options) *Server {
 		gate: o.Gate, anonymousChanges: o.AnonymousChanges, origin: http.NewCrossOriginProtection(),
 		calls: newCalls(o.Cluster, &api{
 			gate: o.Gate, parser: newParser(o.Formats), release: o.Version, level: o.DefaultLevel, clusterID: o.ClusterID, working: make(chan struct{}, goruntime.GOMAXPROCS(0)),
+			maxRecordBytes: o.MaxRecordBytes, memoryLimit: o.MemoryLimit,
 		}, o.Log),
 	}
 }

@@ -123,7 +123,7 @@ func (n *Node) newShares(o Options) error {
 	})
 	n.deadLetters = deadletter.New(deadletter.Options{
 		NodeID: n.id, Image: image, Settings: func(group string) deadletter.Settings { return deadLetterSettings(v, image(), group) },
-		Partitions: n.partitions, Peers: n.peers, CreateTopic: n.createTopic, Now: o.Now, Log: n.log,
+		Partitions: n.partitions, Peers: n.peers, CreateTopic: n.createTopic, Now: o.Now, Log: n.log, MemoryLimit: o.MemoryLimit,
 	})
 	n.shares.Leader = leader.New(leader.Options{
 		Partitions: n.partitions, Persister: n.shares.Persister, Load: n.shares.Persister.Load,

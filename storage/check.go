@@ -171,8 +171,12 @@ func checkRecords(b protocol.Batch, tp *TopicPartition, cfg *LogConfig, opts *Ap
 	if target != codec {
 		return w.rebuilt(b, target, in)
 	}
-	if err := in.walk(b, in.produced, func(r *protocol.RecordStream) error { return w.run(b, r) }); err != nil {
-		return nil, in.errPayload(err)
+	streamLimit := decompressLimit
+	if cfg.Compact { // compaction will hold the batch in memory as a whole
+		streamLimit = in.produced
+	}
+	if limit, err := in.walk(b, streamLimit, in.produced, func(r *protocol.RecordStream) error { return w.run(b, r) }); err != nil {
+		return nil, errPayload(err, limit)
 	}
 	if w.gaps {
 		return w.rebuilt(b, codec, in)
@@ -330,7 +334,7 @@ func level(cfg *LogConfig, codec protocol.Codec) int {
 func (w *recordWalk) rebuilt(b protocol.Batch, target protocol.Codec, in *inflater) ([]byte, error) {
 	payload, err := in.payload(b, in.produced)
 	if err != nil {
-		return nil, in.errPayload(err)
+		return nil, errPayload(err, in.produced)
 	}
 	defer in.done(&payload)
 	if target != b.Codec() { // else it was looked at before

@@ -20,9 +20,9 @@ const (
 	freelyDecompressed = 8 << 20
 )
 
-// producedLimit bounds what a producer's batch may decompress to, in a process with that much memory (0: unknown). A batch
-// that is recompressed is in memory up to three times: decompressed, renumbered, and compressed again.
-func producedLimit(memory int64) int {
+// WholeBatchLimit bounds what a batch may decompress to if it has to be in memory as a whole, in a process with that much
+// memory (0: unknown). A batch that is recompressed is in memory up to three times: decompressed, renumbered, and compressed again.
+func WholeBatchLimit(memory int64) int {
 	if memory <= 0 {
 		return decompressLimit
 	}
@@ -41,7 +41,7 @@ type inflater struct {
 	// small and large hold a token for each batch that is being decompressed. A batch is large once it has turned out to
 	// exceed freelyDecompressed. It then starts over, so that it holds neither memory nor a token while it waits.
 	small, large chan struct{}
-	// produced bounds what a producer's batch may decompress to.
+	// produced bounds what a producer's batch may decompress to, if the batch has to be in memory as a whole.
 	produced int
 }
 
@@ -51,33 +51,34 @@ func newInflater(memory int64) *inflater {
 		together = memory / 8
 	}
 	return &inflater{
-		buffers: sync.Pool{New: func() any { return new([]byte) }}, produced: producedLimit(memory),
+		buffers: sync.Pool{New: func() any { return new([]byte) }}, produced: WholeBatchLimit(memory),
 		small: make(chan struct{}, max(together/freelyDecompressed, 2)), large: make(chan struct{}, 1),
 	}
 }
 
 // walk has visit read the records of a batch, which are unpacked piece by piece where the codec can. visit returns the
-// stream's error, and is then called again from the first record if the batch is large.
-func (in *inflater) walk(b protocol.Batch, limit int, visit func(*protocol.RecordStream) error) error {
+// stream's error, and is then called again from the first record if the batch is large. streamLimit bounds a batch that is
+// unpacked piece by piece, and wholeLimit bounds any other. walk also returns the limit that applied.
+func (in *inflater) walk(b protocol.Batch, streamLimit, wholeLimit int, visit func(*protocol.RecordStream) error) (limit int, _ error) {
 	plain := b.Payload()
 	if b.Codec() != protocol.None {
 		err := streamInTurn(in.small, b, freelyDecompressed, visit)
 		if errors.Is(err, protocol.ErrTooLarge) {
-			err = streamInTurn(in.large, b, limit, visit)
+			err = streamInTurn(in.large, b, streamLimit, visit)
 		}
 		if !errors.Is(err, protocol.ErrNeedsMemory) {
-			return err
+			return streamLimit, err
 		}
-		whole, err := in.payload(b, limit)
+		whole, err := in.payload(b, wholeLimit)
 		if err != nil {
-			return err
+			return wholeLimit, err
 		}
 		defer in.done(&whole)
 		plain = whole.plain
 	}
 	s := protocol.OpenUnpacked(plain, b.Count())
 	defer s.Close()
-	return visit(s)
+	return wholeLimit, visit(s)
 }
 
 func streamInTurn(turns chan struct{}, b protocol.Batch, limit int, visit func(*protocol.RecordStream) error) error {
@@ -212,12 +213,12 @@ func (in *inflater) done(p *payload) {
 
 // errPayload answers a payload that cannot be unpacked, and tells the producer why. Not CORRUPT_MESSAGE: the CRC was right,
 // so the producer sent just that, and would send it again for ever.
-func (in *inflater) errPayload(err error) error {
+func errPayload(err error, limit int) error {
 	switch {
 	case errors.Is(err, protocol.ErrTooLarge):
 		return &InvalidRecordError{
 			Err:     kerr.MessageTooLarge,
-			Message: fmt.Sprintf("The records of the batch take more than %d MB when they are decompressed", in.produced>>20),
+			Message: fmt.Sprintf("The records of the batch take more than %d MB when they are decompressed", limit>>20),
 		}
 	case errors.Is(err, kerr.CorruptMessage):
 		return &InvalidRecordError{Err: kerr.InvalidRecord, Message: fmt.Sprintf("The records of the batch cannot be decompressed: %v", err)}

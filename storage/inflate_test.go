@@ -137,6 +137,9 @@ func TestDecompressionFitsTheMemory(t *testing.T) {
 	const memory, limit = 128 << 20, 16 << 20
 	for _, compression := range []string{"producer", "lz4"} {
 		for _, windowLog := range []int{21, 27} {
+			if compression == "producer" && windowLog == 21 {
+				continue // such a batch is never in memory as a whole: see TestStreamedBatchNeedsNoMemory
+			}
 			cfg := DefaultLogConfig()
 			cfg.Validation, cfg.Compression = Strict, compression
 			l := configuredLog(t, cfg)
@@ -248,5 +251,29 @@ func TestSmallBatchesTakeTurns(t *testing.T) {
 	}
 	if len(in.small) != 0 {
 		t.Error("a turn was not given back")
+	}
+}
+
+// A batch that is checked piece by piece may be larger than the memory allows, unless compaction would have to hold it.
+func TestStreamedBatchNeedsNoMemory(t *testing.T) {
+	const memory = 128 << 20
+	for _, tc := range []struct {
+		compact  bool
+		size     int
+		rejected string
+	}{{false, 100 << 20, ""}, {false, 300 << 20, "256 MB"}, {true, 30 << 20, "16 MB"}} {
+		cfg := DefaultLogConfig()
+		cfg.Validation, cfg.Compact = Strict, tc.compact
+		l := configuredLog(t, cfg)
+		l.inflater = newInflater(memory)
+		var err error
+		took := allocated(func() { _, err = l.AppendAsLeader(zstdRun(tc.size, 21), AppendOptions{Version: 9}) })
+		invalid, _ := errors.AsType[*InvalidRecordError](err)
+		if tc.rejected == "" && err != nil || tc.rejected != "" && (invalid == nil || !errors.Is(err, kerr.MessageTooLarge) || !strings.Contains(invalid.Message, tc.rejected)) {
+			t.Errorf("%+v: %v", tc, err)
+		}
+		if took > memory/4 || len(l.inflater.large) != 0 {
+			t.Errorf("%+v: %d MB were allocated, and %d turns were not given back", tc, took>>20, len(l.inflater.large))
+		}
 	}
 }

@@ -141,7 +141,7 @@ func (l *Log) FirstRecord(b protocol.Batch, match func(offset, ts int64) bool) (
 
 // firstRecord returns the first record of a batch for which match says yes. It unpacks the batch no further than that.
 func (in *inflater) firstRecord(b protocol.Batch, match func(offset, ts int64) bool) (first TimestampOffset, found bool, err error) {
-	err = in.walk(b, decompressLimit, func(r *protocol.RecordStream) error {
+	_, err = in.walk(b, decompressLimit, decompressLimit, func(r *protocol.RecordStream) error {
 		for rec, ok := r.Next(); ok; rec, ok = r.Next() {
 			offset, ts := b.BaseOffset()+int64(rec.OffsetDelta), b.BaseTimestamp()+rec.TimestampDelta
 			if b.LogAppendTime() {

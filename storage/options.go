@@ -40,7 +40,7 @@ type Options struct {
 	ProducerIDExpirationMs     int64         // producer.id.expiration.ms; default one day
 	ProducerIDExpirationCheck  time.Duration // producer.id.expiration.check.interval.ms; default 10m
 
-	// MemoryLimit is the memory of the process, 0 if it is not known. It bounds what a producer's batch may decompress to.
+	// MemoryLimit is the memory of the process, 0 if it is not known. It bounds the batches that are decompressed as a whole.
 	MemoryLimit int64
 
 	Cleaner CleanerConfig // log.cleaner.*

@@ -16,7 +16,7 @@ func loadFromBucket(ctx context.Context, log *replication.Partition, offset int6
 	if offset >= log.Snapshot().LocalStart {
 		return nil
 	}
-	probe := copiesOf(ctx, log, offset)
+	probe := copiesOf(ctx, log, offset, 0) // it decompresses nothing
 	probe.read()
 	return probe.unavailable
 }

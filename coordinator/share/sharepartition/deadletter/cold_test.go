@@ -57,7 +57,7 @@ func (q *coldQueue) expect(first, complete, last int64, reason string) {
 	if err != nil || queue.Snapshot().LogEnd != last-first+1 {
 		q.t.Fatalf("%d letters, %v", queue.Snapshot().LogEnd, err)
 	}
-	letters := copiesOf(q.t.Context(), queue, 0)
+	letters := copiesOf(q.t.Context(), queue, 0, 0)
 	for offset := first; offset <= last; offset++ {
 		if got := letters.at(offset - first).value; bytes.Equal(got, tiertest.Value(offset, 10)) != (offset >= complete) {
 			q.t.Errorf("the letter of offset %d has the value %q", offset, got)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/storage"
 )
 
 // content is what a letter copies of its record, and how the producer had compressed it.
@@ -33,6 +34,8 @@ type copies struct {
 	// ctx bounds the waits for records that are in the bucket.
 	ctx context.Context
 	log *replication.Partition
+	// maxDecompressed bounds a batch in memory. The log may have larger batches, which were checked piece by piece.
+	maxDecompressed int
 	// next is the offset from which the log is read on, batches what was read before that.
 	next    int64
 	batches []byte
@@ -50,15 +53,12 @@ type copies struct {
 	skipped int64
 }
 
-// Bounds of what is read to copy records.
-const (
-	readBytes       = 1 << 20
-	maxDecompressed = 256 << 20
-)
+// readBytes is how much is read at a time to copy records.
+const readBytes = 1 << 20
 
 // copiesOf returns the records of a log from an offset on.
-func copiesOf(ctx context.Context, log *replication.Partition, first int64) *copies {
-	return &copies{ctx: ctx, log: log, next: first, offset: first - 1}
+func copiesOf(ctx context.Context, log *replication.Partition, first, memoryLimit int64) *copies {
+	return &copies{ctx: ctx, log: log, maxDecompressed: storage.WholeBatchLimit(memoryLimit), next: first, offset: first - 1}
 }
 
 // skipBucket continues with the first record on disk.
@@ -108,7 +108,7 @@ func (c *copies) unpack() error {
 	}
 	payload := b.Payload()
 	if b.Codec() != protocol.None {
-		if payload, err = protocol.Decompress(nil, b.Codec(), payload, maxDecompressed); err != nil {
+		if payload, err = protocol.Decompress(nil, b.Codec(), payload, c.maxDecompressed); err != nil {
 			return fmt.Errorf("batch at %d: %w", b.BaseOffset(), err)
 		}
 	}

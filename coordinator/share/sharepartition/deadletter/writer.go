@@ -58,6 +58,8 @@ type Options struct {
 	CreateTopic func(ctx context.Context, name string, configs map[string]string) error
 	Now         func() time.Time
 	Log         zerolog.Logger
+	// MemoryLimit is the memory of the process, or 0 if it is not known. It bounds the batches from which records are copied.
+	MemoryLimit int64
 }
 
 // Writer writes records to dead-letter queues. Its methods may be called from any goroutine.
@@ -199,7 +201,7 @@ func (w *Writer) write(ctx context.Context, k share.Key, log *replication.Partit
 	var from *copies
 	contentAt := func(int64) content { return content{} }
 	copyFrom := func(offset int64) {
-		if from = copiesOf(ctx, log, offset); skipBucket {
+		if from = copiesOf(ctx, log, offset, w.o.MemoryLimit); skipBucket {
 			from.skipBucket()
 		}
 		contentAt = from.at

@@ -19,7 +19,7 @@ type Injected struct {
 }
 
 // Inject applies a fault to the matching requests of all brokers in the cluster, until the fault is removed.
-// An invalid fault, such as one with an unknown error name or one that can never match, fails the test.
+// An invalid fault, such as one with an unknown error name, fails the test. A fault that can never match gets a warning in the test's log.
 // An error that reports a state, such as UNKNOWN_MEMBER_ID, also puts the broker in that state.
 func (b *Broker) Inject(f Fault) *Injected {
 	if b.tb != nil {
@@ -28,6 +28,9 @@ func (b *Broker) Inject(f Fault) *Injected {
 	added, err := b.cluster.faults.Add(f)
 	if err != nil {
 		b.fail(err)
+	}
+	if added.Warning != "" && b.tb != nil {
+		b.tb.Logf("brokertest: warning: %s", added.Warning)
 	}
 	return &Injected{set: &b.cluster.faults, id: added.ID}
 }

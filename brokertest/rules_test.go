@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -102,5 +103,35 @@ func TestDelayCountsAfterAnErrorRule(t *testing.T) {
 		if got := outcome(t, b, api); got != "2" || slow.Hits() != i+1 {
 			t.Errorf("%s: saw %s, %d hits of the delay", api, got, slow.Hits())
 		}
+	}
+}
+
+// logged records what a broker writes to the log of its test.
+type logged struct {
+	testing.TB
+	lines []string
+}
+
+func (l *logged) Logf(format string, args ...any) {
+	if strings.HasPrefix(format, "brokertest: warning") {
+		l.lines = append(l.lines, fmt.Sprintf(format, args...))
+	}
+}
+
+func TestDoubtfulRulesGetAWarning(t *testing.T) {
+	t.Parallel()
+	log := &logged{TB: t}
+	b := brokertest.Start(log)
+	b.CreateTopic("orders", 1)
+	never := b.Inject(brokertest.Fault{API: "Fetch", Group: "billing", Close: true})
+	if got := outcome(t, b, "Fetch"); got != "0" || never.Hits() != 0 {
+		t.Errorf("a rule that cannot match gave %s, and hit %d times", got, never.Hits())
+	}
+	b.Inject(brokertest.Fault{API: "Fetch", Topic: "orders", Error: "FETCH_SESSION_ID_NOT_FOUND"})
+	if got := outcome(t, b, "Fetch"); got != "70" {
+		t.Errorf("the partition got %s, and not the error of the rule", got)
+	}
+	if len(log.lines) != 2 || !strings.Contains(log.lines[0], "names no group") || !strings.Contains(log.lines[1], "whole request") {
+		t.Errorf("the test's log has %q", log.lines)
 	}
 }

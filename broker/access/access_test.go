@@ -99,6 +99,13 @@ func TestAudit(t *testing.T) {
 		}
 	}
 
+	// Filters that were written for 0.3.0 know the spelling of the metrics.
+	out.Reset()
+	a.Audit(alice, "CreateAcls", q, Decision{rule: "DefaultDeny"}, 1, true)
+	if got := out.String(); !strings.Contains(got, `"api":"CreateACLs"`) || !strings.Contains(got, " for request = CreateAcls with ") {
+		t.Errorf("the line lacks one of the two spellings: %s", got)
+	}
+
 	// What the log does not let through costs nothing.
 	out.Reset()
 	a.Level = func() zerolog.Level { return zerolog.InfoLevel }

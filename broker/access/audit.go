@@ -8,6 +8,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/internal/apiname"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -57,7 +58,11 @@ func (a *Authorizer) Audit(c Client, request string, q Question, d Decision, cou
 		return
 	}
 	// The level is a plain field, so that the level of the log does not hold the line back.
-	a.log.Log().Stringer(zerolog.LevelFieldName, level).Str("logger", AuditLogger).Msg(OneLine(fmt.Sprintf(
+	line := a.log.Log().Stringer(zerolog.LevelFieldName, level).Str("logger", AuditLogger)
+	if other := apiname.InMetrics(request); other != "" { // filters that were written for 0.3.0 look for this spelling
+		line.Str("api", other)
+	}
+	line.Msg(OneLine(fmt.Sprintf(
 		"Principal = %s is %s operation = %s from host = %s on resource = %s:LITERAL:%s for request = %s with resourceRefCount = %d based on rule %s",
 		c.Principal, verdict, q.Operation, c.Host, auditNames[q.Type], q.Name, request, count, d)))
 }

@@ -59,6 +59,9 @@ type Rule struct {
 	Chance float64 `json:"chance,omitempty"`
 	Seed   uint64  `json:"seed,omitempty"`
 
+	// Warning is assigned by Set.Add. It says why the rule probably does not do what was meant, for example because it can never match.
+	Warning string `json:"warning,omitempty"`
+
 	// Matched counts the requests that matched the rule, and Hit counts the requests that the fault affected.
 	Matched int `json:"matched"`
 	Hit     int `json:"hit"`
@@ -201,7 +204,8 @@ func (r *Rule) prepare() error {
 		r.Late = true // these errors say that the leader has the records
 	}
 	r.rng, r.over = rand.New(rand.NewPCG(r.Seed, 0)), make(chan struct{})
-	return r.checkMatchable()
+	r.Warning = r.warning()
+	return nil
 }
 
 // otherNames are names that Kafka has, or once had, for errors that franz-go calls otherwise.

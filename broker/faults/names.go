@@ -1,7 +1,6 @@
 package faults
 
 import (
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -122,14 +121,14 @@ func fill(v reflect.Value) {
 	}
 }
 
-// checkMatchable says why no request can ever match a rule, if that is so.
-func (r *Rule) checkMatchable() error {
+// warning says why a rule is probably a mistake, or is empty.
+func (r *Rule) warning() string {
 	if r.Partition != nil && *r.Partition < 0 {
-		return errors.New("the rule can never match: partitions are numbered from 0")
+		return "the rule can never match a partition: partitions are numbered from 0"
 	}
 	number, ok := apiname.Key(r.API)
 	if !ok {
-		return nil // TxnOffsetCommit names everything
+		return "" // TxnOffsetCommit names everything
 	}
 	key := kmsg.Key(number)
 	can, why := selectorsOf()[key], unreached[key]
@@ -144,11 +143,11 @@ func (r *Rule) checkMatchable() error {
 	case r.Topic != "" && !can.topic:
 		why = r.API + " has no list of topics; leave out the topic"
 	case r.Topic != "" && FailsSession(key, r.code):
-		why = r.Error + " is an error of the whole request; leave out the topic"
+		return "the rule puts " + r.Error + " into partitions, but a real broker returns it for the whole request; leave out the topic"
 	default:
-		return nil
+		return ""
 	}
-	return fmt.Errorf("the rule can never match %s requests: %s", r.API, why)
+	return fmt.Sprintf("the rule can never match %s requests: %s", r.API, why)
 }
 
 var (

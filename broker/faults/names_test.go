@@ -30,11 +30,11 @@ func TestRulesThatCannotMatch(t *testing.T) {
 		`"api":"Metadata","topic":"t"`:                                           "",
 	} {
 		var r Rule
-		if err := json.Unmarshal([]byte(`{"delay":1,`+selector+`}`), &r); err != nil {
+		if err := json.Unmarshal([]byte(`{"delay":1,"warning":"of a copied rule",`+selector+`}`), &r); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := new(Set).Add(r); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v, want %q", selector, err, want)
+		if added, err := new(Set).Add(r); err != nil || (added.Warning == "") != (want == "") || !strings.Contains(added.Warning, want) {
+			t.Errorf("%s: error %v and warning %q, want the warning %q", selector, err, added.Warning, want)
 		}
 	}
 }

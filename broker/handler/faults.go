@@ -83,7 +83,12 @@ type laterFault struct {
 // bySession reports whether a rule is about partitions of a session, which the request need not name.
 func (f *faulted) bySession(rule *faults.Rule) bool {
 	fetches := f.key == kmsg.Fetch || f.key == kmsg.ShareFetch
-	return fetches && (rule.Topic != "" || rule.Code() != 0) && !faults.FailsSession(f.key, rule.Code())
+	return fetches && (rule.Topic != "" || rule.Code() != 0) && !f.failsSession(rule)
+}
+
+// failsSession reports whether a rule's error is for a whole request of a session. A rule with a topic fails only partitions.
+func (f *faulted) failsSession(rule *faults.Rule) bool {
+	return rule.Topic == "" && faults.FailsSession(f.key, rule.Code())
 }
 
 // code is a rule's error as the client's version has it.
@@ -137,7 +142,7 @@ func (f *faulted) before(rule *faults.Rule) error {
 		f.b.enact(f.r, rule.Code())
 		hit, left := f.r.Body, false
 		// A request whose partitions fail still takes its turn in the share session.
-		takesTurn := f.key == kmsg.ShareAcknowledge && !faults.FailsSession(f.key, rule.Code()) && topics.Named(f.r.Body)
+		takesTurn := f.key == kmsg.ShareAcknowledge && !f.failsSession(rule) && topics.Named(f.r.Body)
 		if parts || takesTurn {
 			hit, left = topics.Carve(f.r.Body)
 		}
@@ -185,7 +190,7 @@ func (f *faulted) after(resp kmsg.Response) (kmsg.Response, error) {
 // spoil puts a rule's error into the response to a request that was served.
 func (f *faulted) spoil(resp kmsg.Response, rule *faults.Rule) kmsg.Response {
 	topics := f.topics(rule)
-	if shared, ok := resp.(*shareFetchResponse); ok && !faults.FailsSession(f.key, rule.Code()) {
+	if shared, ok := resp.(*shareFetchResponse); ok && !f.failsSession(rule) {
 		for i := range shared.rows {
 			if row := &shared.rows[i]; topics.Meets(topics.Name(row.id.Topic), row.id.Partition) {
 				row.records.Release()

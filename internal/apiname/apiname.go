@@ -3,6 +3,7 @@
 package apiname
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,4 +40,12 @@ func Key(name string) (key int16, ok bool) {
 		}
 	}
 	return -1, false
+}
+
+// InMetrics returns the spelling that metric labels have for Kafka's name of an API, or "" if the two are the same.
+func InMetrics(name string) string {
+	if key := slices.Index(kafkaSpelling[:], name); key >= 0 && name != "" {
+		return kmsg.NameForKey(int16(key))
+	}
+	return ""
 }

@@ -77,7 +77,7 @@ var layers = map[string]layer{
 	},
 	"web/registry":            {},
 	"web/registry/avro":       {ours: []string{"web/registry", "web/registry/decimal"}, third: []string{twmbAvro}},
-	"broker/access":           {ours: []string{"auth", "config", "metadata"}, third: []string{zerolog}},
+	"broker/access":           {ours: []string{"auth", "config", "internal/apiname", "metadata"}, third: []string{zerolog}},
 	"broker/webaccess":        {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}},
 	"web/console/curves":      {},
 	"broker/lag":              {ours: []string{"metadata", "protocol", "replication", "storage"}},
@@ -206,7 +206,7 @@ var layers = map[string]layer{
 		},
 		third: []string{kerr, zerolog},
 	},
-	"node/internal/testapi":  {ours: []string{"auth", "broker/faults", "broker/webaccess", "metadata", "metadata/controller", "node/internal/adminhttp"}, third: []string{kmsg, kerr}},
+	"node/internal/testapi":  {ours: []string{"auth", "broker/faults", "broker/webaccess", "metadata", "metadata/controller", "node/internal/adminhttp"}, third: []string{kmsg, kerr, zerolog}},
 	"node/internal/datadir":  {ours: []string{"config", "metadata", "metadata/etcd", "node/internal/retry", "storage", "storage/vfs"}, third: []string{zerolog}},
 	"node/internal/shardlog": {ours: []string{"coordinator/runtime", "protocol", "replication", "storage"}},
 }

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/auth"
@@ -33,6 +34,7 @@ type API struct {
 	IsFirstUser func(context.Context, metadata.ScramID) (bool, error)
 	// Provision creates the topics, ACLs and users that the configuration names.
 	Provision func(context.Context) error
+	Log       zerolog.Logger
 }
 
 // Handler serves /test and the routes below it.
@@ -48,6 +50,9 @@ func (api API) Handler() http.Handler {
 		if err != nil {
 			adminhttp.Refuse(w, http.StatusBadRequest, err)
 			return
+		}
+		if added.Warning != "" {
+			api.Log.Warn().Int("rule", added.ID).Msg(added.Warning)
 		}
 		adminhttp.Reply(w, http.StatusCreated, added)
 	})

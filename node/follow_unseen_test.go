@@ -74,7 +74,7 @@ func testNoSwitchBeforeTheSourceWasWatchedForAMinute(t *testing.T) {
 		if r.Switched || r.GaveUp {
 			t.Fatalf("%+v", r)
 		}
-		return strings.Contains(r.Refusal, "unknown whether the source was written to")
+		return strings.Contains(r.Refusal, "unknown whether the source was written to") && r.RetryAfterMs > 0 && r.RetryAfterMs <= 60_001
 	})
 }
 

@@ -134,6 +134,8 @@ type SwitchResult struct {
 	// Switched is false if nothing was changed. Refusal then gives the reason.
 	Switched bool   `json:"switched"`
 	Refusal  string `json:"refusal,omitempty"`
+	// RetryAfterMs is set if the only reason is that the link has not watched the source for long enough. It is the time that is missing.
+	RetryAfterMs int64 `json:"retryAfterMs,omitempty"`
 	// GaveUp says that the source's clients are sent back to their bootstrap address until the next switch.
 	GaveUp bool `json:"gaveUp,omitempty"`
 	// Writers are the partitions that were written to lately, if that is the reason.

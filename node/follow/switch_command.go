@@ -192,6 +192,7 @@ func reasonAgainst(img *metadata.Image, r *reports, request SwitchRequest) *Swit
 		case activityOf(s) == activityUnknown:
 			unwatched = cmp.Or(unwatched, &SwitchResult{Refusal: fmt.Sprintf("It is unknown whether the source was written to in the last minute: %s-%d has been "+
 				"watched for only %.0f s. Try again in a minute, or disconnect the clients from the source and add --wait.", t.Name, id.Partition, s.Watched.Seconds())})
+			unwatched.RetryAfterMs = max(unwatched.RetryAfterMs, (lately-s.Watched).Milliseconds()+1)
 		case activityOf(s) == activityWritten:
 			writers = append(writers, Writer{Topic: t.Name, Partition: id.Partition, ProducerID: s.Writer, SecondsAgo: s.SinceWritten.Round(time.Millisecond).Seconds()})
 		}

@@ -326,7 +326,13 @@ func alterTopic(ctx context.Context, c *call, admin *cli.Admin) error {
 	}
 	req := kmsg.NewPtrCreatePartitionsRequest()
 	req.TimeoutMillis = 30_000
+	// A pattern such as .* is meant for the applications' topics. More partitions for a coordinator's topic would lose its state.
+	forApplications := slices.ContainsFunc(topics, func(t kadm.TopicDetail) bool { return !internal(t.Topic) })
 	for _, t := range topics {
+		if forApplications && internal(t.Topic) {
+			fmt.Fprintf(c.Err, "WARNING: %s keeps its partitions, because their number decides where its coordinator finds each key.\n", t.Topic)
+			continue
+		}
 		grown := kmsg.NewCreatePartitionsRequestTopic()
 		grown.Topic, grown.Count = t.Topic, int32(count)
 		for _, brokers := range assigned[min(len(t.Partitions), len(assigned)):] {

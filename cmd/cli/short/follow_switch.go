@@ -33,10 +33,7 @@ func (f *following) newSwitch() *cobra.Command {
 			if req.Cancel {
 				return f.cancelSwitch(cmd, args[0], req)
 			}
-			var result follow.SwitchResult
-			stop := f.tellAwaited(cmd.Context())
-			err := f.askWithin(cmd.Context(), patience+f.timeout, http.MethodPost, linkPath(args[0])+"/switch", req, &result)
-			stop()
+			result, err := f.switchWhenWatched(cmd.Context(), args[0], req, patience)
 			switch {
 			case errors.Is(err, errUnanswered):
 				return fmt.Errorf("%w\nA cutover that has started continues without this command, until it completes or times out.\n"+
@@ -56,6 +53,31 @@ func (f *following) newSwitch() *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("cancel", "wait")
 	cmd.MarkFlagsMutuallyExclusive("cancel", "now")
 	return cmd
+}
+
+// switchWhenWatched requests the cutover. If the link cannot know yet whether the source is idle, the request is repeated
+// when it can know, provided that this is within --timeout.
+func (f *following) switchWhenWatched(ctx context.Context, name string, req follow.SwitchRequest, patience time.Duration) (follow.SwitchResult, error) {
+	deadline := time.Now().Add(f.timeout)
+	var previous *follow.SwitchResult
+	for {
+		var result follow.SwitchResult
+		stop := f.tellAwaited(ctx)
+		err := f.askWithin(ctx, patience+f.timeout, http.MethodPost, linkPath(name)+"/switch", req, &result)
+		stop()
+		wait := time.Duration(result.RetryAfterMs) * time.Millisecond
+		cancelled := previous != nil && result.GaveUp && !previous.GaveUp
+		if err != nil || wait <= 0 || wait > time.Until(deadline) || cancelled {
+			return result, err
+		}
+		fmt.Fprintf(f.session.Err, "waiting: the link needs %v more to know whether the source is idle. Nothing has changed yet; Ctrl-C stops the cutover.\n", wait.Round(time.Second))
+		select {
+		case <-ctx.Done():
+			return result, nil
+		case <-time.After(wait):
+		}
+		previous = &result
+	}
 }
 
 const howClientsReturn = "Clients of the source that have moved here are sent back to their bootstrap address until the next cutover.\n" +

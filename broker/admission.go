@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"strings"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 // ConnectionLimits limit the number of connections and the rate of new connections. For every
@@ -126,12 +128,7 @@ func (s *Server) awaitPace(listener string) {
 		return
 	}
 	s.o.Metrics.paused.Add(1)
-	t := time.NewTimer(pause)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-s.draining.Done():
-	}
+	_ = backoff.Sleep(s.draining, pause)
 }
 
 // makeRoomLocked ends the connection that was used longest ago, for one of another broker

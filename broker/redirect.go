@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/handler"
 	"github.com/gregor-broker/gregor/broker/secure"
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 // The parts of Server.notices.
@@ -75,9 +76,7 @@ func (s *Server) CloseHanging() {
 		}
 	}
 	s.running.Go(func() {
-		select {
-		case <-time.After(hangingAfter):
-		case <-s.draining.Done():
+		if backoff.Sleep(s.draining, hangingAfter) != nil {
 			return
 		}
 		for c, used := range busy {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/handler"
 	"github.com/gregor-broker/gregor/broker/secure"
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 // ErrClosed is what Serve returns after Shutdown or Close.
@@ -205,7 +206,7 @@ func (s *Server) Serve(l net.Listener, name string) error {
 		s.mu.Unlock()
 	}()
 
-	var backoff time.Duration
+	pause := backoff.Backoff{First: 5 * time.Millisecond, Longest: time.Second}
 	for {
 		nc, err := l.Accept()
 		if err != nil {
@@ -217,15 +218,11 @@ func (s *Server) Serve(l net.Listener, name string) error {
 			if !errors.As(err, &ne) || errors.Is(err, net.ErrClosed) {
 				return fmt.Errorf("broker: accept on %s: %w", name, err)
 			}
-			backoff = min(max(2*backoff, 5*time.Millisecond), time.Second)
 			s.o.Log.Warn().Err(err).Str("listener", name).Msg("cannot accept a connection")
-			select {
-			case <-time.After(backoff):
-			case <-s.draining.Done():
-			}
+			_ = pause.Wait(s.draining)
 			continue
 		}
-		backoff = 0
+		pause.Reset()
 		s.awaitPace(listener)
 		s.start(nc, name)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -161,12 +162,7 @@ func (l *limits) charge(key int16, received int, resp kmsg.Response, cpu time.Du
 // its answer before.
 func (c *conn) mute(d time.Duration) {
 	c.reader.detach()
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-c.s.draining.Done():
-	}
+	_ = backoff.Sleep(c.s.draining, d)
 	c.reader.lastRequest = time.Now()
 }
 

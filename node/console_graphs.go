@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/broker/lag"
-	"github.com/gregor-broker/gregor/node/internal/retry"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/web/console/curves"
 )
 
@@ -37,7 +37,7 @@ func (c consoleCluster) Curves(ctx context.Context, broker int32, q curves.Quest
 func (n *Node) recordCurves(now func() time.Time) {
 	const margin = 100 * time.Millisecond
 	n.curves.Record(now(), n.trafficSample())
-	for pause := 0; retry.Sleep(n.ctx, now().Truncate(curves.Step).Add(curves.Step+margin).Sub(now())) == nil; {
+	for pause := 0; backoff.Sleep(n.ctx, now().Truncate(curves.Step).Add(curves.Step+margin).Sub(now())) == nil; {
 		if pause--; pause >= 0 {
 			n.curves.RecordTraffic(now(), n.trafficSample())
 		} else {

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/node/internal/retry"
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 // firstTopics are the topics of create.topics, in the form that images of Kafka made
@@ -108,7 +108,7 @@ func (n *Node) createFirstTopics(ctx context.Context, othersFollow bool) error {
 		n.log.Warn().Err(n.firstTopics.check()).Msg("topics of create.topics wait for more brokers; /readyz fails until they are there")
 	}
 	n.background.Go(func() {
-		for retry.Sleep(n.ctx, firstTopicsPause) == nil {
+		for backoff.Sleep(n.ctx, firstTopicsPause) == nil {
 			if len(n.createPendingTopics(n.ctx)) == 0 {
 				n.log.Info().Msg("the topics of create.topics are there")
 				return

@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/shardlog"
 	"github.com/gregor-broker/gregor/protocol"
@@ -206,7 +207,8 @@ const (
 func tellShards[S runtime.Shard](ctx context.Context, r runtime.Caller[S], news runtime.Handler[S], failed func(partition int32, err error)) {
 	told := make(map[int32]bool)
 	began := time.Now()
-	for pause := time.Second; ; pause = min(2*pause, time.Minute) {
+	pause := backoff.Backoff{First: time.Second, Longest: time.Minute}
+	for {
 		again := time.Since(began) < tellFor
 		for p := range r.Partitions() {
 			if told[p] {
@@ -226,9 +228,7 @@ func tellShards[S runtime.Shard](ctx context.Context, r runtime.Caller[S], news 
 		if !again {
 			return
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if pause.Wait(ctx) != nil {
 			return
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 )
 
 const (
@@ -48,7 +48,7 @@ func (n *Node) handOver(ctx context.Context) {
 			Msg("stopping without having transferred all partition leadership")
 		return
 	}
-	_ = retry.Sleep(ctx, farewell)
+	_ = backoff.Sleep(ctx, farewell)
 }
 
 // ledBy counts the partitions that a broker leads.
@@ -74,7 +74,7 @@ func whileFewer(ctx context.Context, number func() int) (_ context.Context, stop
 	go func() {
 		defer close(done)
 		least, since := number(), time.Now()
-		for retry.Sleep(ctx, handOverLook) == nil {
+		for backoff.Sleep(ctx, handOverLook) == nil {
 			if now := number(); now < least {
 				least, since = now, time.Now()
 			} else if time.Since(since) >= handOverRest {

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 )
 
 // registrationPause is the time before another attempt to register as a controller.
@@ -41,7 +41,7 @@ func (n *Node) stayRegistered() {
 		}
 		if err != nil {
 			n.log.Debug().Err(err).Msg("not registered as a controller yet")
-			if retry.Sleep(n.ctx, registrationPause) != nil {
+			if backoff.Sleep(n.ctx, registrationPause) != nil {
 				return
 			}
 		}

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/memstore"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 	"github.com/gregor-broker/gregor/web/registry/decode"
 	"github.com/gregor-broker/gregor/web/registry/rest"
 )
@@ -292,7 +292,7 @@ func (w *registryWriters) count() int {
 func (w *registryWriters) await(n int) {
 	w.t.Helper()
 	for w.count() < n && !w.t.Failed() {
-		if err := retry.Sleep(w.t.Context(), 10*time.Millisecond); err != nil {
+		if err := backoff.Sleep(w.t.Context(), 10*time.Millisecond); err != nil {
 			w.t.Fatal(err)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/node/internal/backup"
@@ -124,7 +125,7 @@ func (n *Node) awaitReconciled(ctx context.Context) (metadata.Restore, error) {
 			told = len(awaited)
 			n.log.Info().Ints32("brokers", awaited).Int32("controller", r.Node).Msg("the restore of the metadata waits for these nodes")
 		}
-		if err := retry.Sleep(ctx, formPause); err != nil {
+		if err := backoff.Sleep(ctx, formPause); err != nil {
 			return r, err
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/secure"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 	"github.com/gregor-broker/gregor/node/internal/users"
 )
 
@@ -221,7 +221,7 @@ func (s *security) token(mechanism, id string, img *metadata.Image) *auth.ScramC
 
 // sweepTokens deletes tokens that have expired, while this node is the controller.
 func (n *Node) sweepTokens(every time.Duration) {
-	for retry.Sleep(n.ctx, every) == nil {
+	for backoff.Sleep(n.ctx, every) == nil {
 		img := n.controller.Image()
 		if img.ControllerID() != n.id {
 			continue

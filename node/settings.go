@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 )
 
 const (
@@ -69,7 +69,7 @@ func (n *Node) warnOfUnheeded(own map[string]string) {
 			}
 			return
 		}
-		if errors.Is(err, kerr.UnsupportedVersion) || retry.Sleep(n.ctx, settingsPause) != nil {
+		if errors.Is(err, kerr.UnsupportedVersion) || backoff.Sleep(n.ctx, settingsPause) != nil {
 			return // the controller is of an earlier version
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/metadata/etcd"
@@ -24,7 +25,6 @@ import (
 	"github.com/gregor-broker/gregor/node/internal/balancer"
 	"github.com/gregor-broker/gregor/node/internal/controllerport"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 )
 
 // external tells whether the metadata is in an etcd outside this process.
@@ -112,7 +112,7 @@ func dialControllers(ctx context.Context, v *config.Values, controllers []string
 			event.Str("hint", "a controller took the connection. It waits for the others, or rejects this node: then its log says why, as failed authentication")
 		}
 		event.Msg("no controller responds yet")
-		if err := retry.Sleep(ctx, dialPause); err != nil {
+		if err := backoff.Sleep(ctx, dialPause); err != nil {
 			return nil, err
 		}
 	}
@@ -234,7 +234,7 @@ func agreeOnCluster(ctx context.Context, store metadata.Store, o *Options, q *qu
 				}
 			}
 		}
-		if err := retry.Sleep(ctx, formPause); err != nil {
+		if err := backoff.Sleep(ctx, formPause); err != nil {
 			return "", err
 		}
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/node/internal/firstacls"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 	"github.com/gregor-broker/gregor/node/internal/users"
 )
 
@@ -43,7 +43,7 @@ func (n *Node) createFirstACLs(ctx context.Context) {
 	if err := create(ctx); err != nil {
 		n.log.Warn().Err(err).Msg("the ACLs of create.acls could not be created; retrying")
 		n.background.Go(func() {
-			for retry.Sleep(n.ctx, pause) == nil {
+			for backoff.Sleep(n.ctx, pause) == nil {
 				if create(n.ctx) == nil {
 					n.log.Info().Msg("the ACLs of create.acls are created")
 					return

@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/overlap"
 )
 
@@ -129,8 +130,9 @@ const (
 // operator: metadata that is on its way explains most of them.
 const loudAfter = 6
 
+// pause has no jitter, so that partitions that failed together return in one request.
 func (c *fetchConfig) pause(failures int) time.Duration {
-	return min(firstBackoff<<min(failures, 16), c.backoff)
+	return backoff.Doubled(firstBackoff, c.backoff, failures)
 }
 
 // betweenHurries is the least time between two long polls that are cut short for

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/storage"
 )
 
@@ -80,7 +81,7 @@ func (l *leadership) advanceHandover(log *storage.Log) (drained bool) {
 // handoverTime is how long the present attempt may take.
 func (l *leadership) handoverTime() time.Duration {
 	longest := max(firstHandoverTime, time.Duration(l.env.maxLagMs)*time.Millisecond)
-	return min(firstHandoverTime<<min(l.handover.failures, 16), longest)
+	return backoff.Doubled(firstHandoverTime, longest, l.handover.failures)
 }
 
 // abandonHandover lets acks=1 writers continue. The caller holds role exclusively.

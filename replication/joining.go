@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 // joining brings partitions into a fetcher's session during a long poll. The request
@@ -73,17 +75,15 @@ func (f *fetcher) join() bool {
 func (f *fetcher) runJoining(ctx context.Context, done chan struct{}) {
 	defer close(done)
 	j := &f.joining
-	for pause := time.Millisecond; ; pause *= 2 {
+	for failures := 0; ; failures++ {
 		if j.err = j.link.Fetch(ctx, &j.req, &j.resp); j.err == nil {
 			j.err = j.resp.Err
 		}
-		if !errors.Is(j.err, kerr.InvalidFetchSessionEpoch) || pause > joinAgainFor {
+		pause := backoff.Doubled(time.Millisecond, joinAgainFor, failures)
+		if !errors.Is(j.err, kerr.InvalidFetchSessionEpoch) || pause == joinAgainFor {
 			break
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		_ = backoff.Sleep(ctx, pause)
 	}
 	if j.err != nil {
 		f.mu.Lock()

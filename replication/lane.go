@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
 )
@@ -97,6 +98,7 @@ const (
 func newLane(m *Manager, dir string, number int) *lane {
 	l := &lane{m: m, dir: dir, env: m.env, finished: make(chan struct{}), parts: map[PartitionID]*Partition{}}
 	l.unopened.isNew = map[*Partition]bool{}
+	l.unopened.pause = backoff.Backoff{First: firstReopen, Longest: lastReopen}
 	l.hungAt.Store(-1)
 	l.env.stalled, l.health = l.hangs, m.watchDir(l)
 	client := fmt.Sprintf("broker-%d", m.opts.NodeID)

@@ -191,7 +191,7 @@ func New(o Options) *Manager {
 	}
 	windows, size := o.Config.Int("replication.quota.window.num"), time.Duration(o.Config.Int("replication.quota.window.size.seconds"))*time.Second
 	m.env.leaderThrottle, m.env.followerThrottle = newThrottle(windows, size, o.Now), newThrottle(windows, size, o.Now)
-	m.env.movesOut, m.env.movesIn = &moveThrottle{elapsed: m.env.elapsed}, &moveThrottle{elapsed: m.env.elapsed}
+	m.env.movesOut, m.env.movesIn = newMoveThrottle(m.env.elapsed), newMoveThrottle(m.env.elapsed)
 	m.env.source = &fromSource{throttle: newThrottle(windows, size, o.Now), news: make(chan struct{}, 1)}
 	if o.Config.String("replica.selector.class") == rackAwareSelector {
 		m.env.rackOf = m.rackOf
@@ -391,8 +391,8 @@ func (m *Manager) Apply(delta *metadata.Delta, img *metadata.Image) {
 	m.env.leaderThrottle.limit.Store(m.opts.Config.Throttle("leader.replication.throttled.rate"))
 	m.env.followerThrottle.limit.Store(m.opts.Config.Throttle("follower.replication.throttled.rate"))
 	moveRate := m.opts.Config.Int64("balancer.throttle.bytes.per.second")
-	m.env.movesOut.limit.Store(moveRate)
-	m.env.movesIn.limit.Store(moveRate)
+	m.env.movesOut.setLimit(moveRate)
+	m.env.movesIn.setLimit(moveRate)
 	m.env.source.limitTo(img.Link())
 	m.opts.Logs.SetMoveRate(m.opts.Config.Throttle("replica.alter.log.dirs.io.max.bytes.per.second"))
 	for _, d := range delta.Topics {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -16,8 +17,8 @@ type unopened struct {
 	// isNew holds the replicas, and whether metadata had just brought them: then no
 	// directory can have a log of theirs.
 	isNew map[*Partition]bool
-	// pause is the last one; waits tells that one is under way.
-	pause time.Duration
+	pause backoff.Backoff
+	// waits says that a pause is under way.
 	waits bool
 }
 
@@ -31,10 +32,10 @@ func (l *lane) reopenLater() {
 	u := &l.unopened
 	switch {
 	case len(u.isNew) == 0:
-		u.pause = 0
+		u.pause.Reset()
 	case !u.waits:
-		u.waits, u.pause = true, min(max(2*u.pause, firstReopen), lastReopen)
-		time.AfterFunc(u.pause, l.tryAgain)
+		u.waits = true
+		time.AfterFunc(u.pause.Next(), l.tryAgain)
 	}
 }
 

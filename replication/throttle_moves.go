@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/pace"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -16,14 +17,9 @@ import (
 // moveThrottle limits what a broker sends, or fetches, for the balancer's moves. It is checked before a response and
 // charged afterwards, and the next response waits until that debt is paid off.
 type moveThrottle struct {
-	elapsed func() time.Duration
+	pacer *pace.Pacer
 	// limit is in bytes per second, and total counts the bytes that were charged.
 	limit, total atomic.Int64
-
-	mu sync.Mutex
-	// debt is in bytes as of at. It is negative for an allowance that was not used.
-	debt float64
-	at   time.Duration
 }
 
 const (
@@ -34,16 +30,19 @@ const (
 	maxMoveDebt = time.Minute
 )
 
+func newMoveThrottle(elapsed func() time.Duration) *moveThrottle {
+	return &moveThrottle{pacer: pace.New(pace.Options{Allowance: maxMoveAllowance, MaxPause: maxMoveDebt, Elapsed: elapsed})}
+}
+
+func (t *moveThrottle) setLimit(bytesPerSecond int64) {
+	t.limit.Store(bytesPerSecond)
+	t.pacer.SetRate(float64(max(bytesPerSecond, 1)))
+}
+
 // charge counts bytes, and returns how long nothing more may be copied.
 func (t *moveThrottle) charge(bytes int64) (pause time.Duration) {
 	t.total.Add(bytes)
-	limit := float64(max(t.limit.Load(), 1))
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	now := t.elapsed()
-	t.debt = max(t.debt-limit*(now-t.at).Seconds(), -limit*maxMoveAllowance.Seconds())
-	t.debt, t.at = min(t.debt+float64(bytes), limit*maxMoveDebt.Seconds()), now
-	return time.Duration(max(t.debt, 0) / limit * float64(time.Second))
+	return t.pacer.Charge(bytes)
 }
 
 func (t *moveThrottle) pause() time.Duration { return t.charge(0) }

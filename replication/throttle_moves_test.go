@@ -9,8 +9,8 @@ import (
 func TestMovesShareTheLimitAndProducersComeOnTop(t *testing.T) {
 	const limit, backlog, response, tick = 1_000_000, 100_000_000, 500_000, 10 * time.Millisecond
 	var now time.Duration
-	throttle := &moveThrottle{elapsed: func() time.Duration { return now }}
-	throttle.limit.Store(limit)
+	throttle := newMoveThrottle(func() time.Duration { return now })
+	throttle.setLimit(limit)
 	copies := [2]*movingCopy{{throttle: throttle, written: Unknown}, {throttle: throttle, written: Unknown}}
 	var written, sent [2]int64
 	lag := func(i int) int64 { return backlog + written[i] - sent[i] }
@@ -36,8 +36,8 @@ func TestMovesShareTheLimitAndProducersComeOnTop(t *testing.T) {
 }
 
 func TestATinyLimitDoesNotInterruptACopy(t *testing.T) {
-	throttle := &moveThrottle{elapsed: func() time.Duration { return 0 }}
-	throttle.limit.Store(1)
+	throttle := newMoveThrottle(func() time.Duration { return 0 })
+	throttle.setLimit(1)
 	if pause := throttle.charge(10 << 20); pause == 0 || pause >= new(environment).maxCopyPause() {
 		t.Errorf("a pause of %v", pause)
 	}

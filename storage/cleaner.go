@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/pace"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -73,8 +75,8 @@ type UncleanableLogs struct {
 // which cleans the logs that are due, the dirtiest first, and waits for log.cleaner.backoff.ms when there is none.
 // Manager.Clean does the same on the caller's goroutine.
 type cleaner struct {
-	m        *Manager
-	throttle throttle
+	m     *Manager
+	pacer *pace.Pacer
 
 	mu          sync.Mutex
 	cfg         CleanerConfig
@@ -99,7 +101,8 @@ const retryNoSpace = 10 * time.Minute
 
 func newCleaner(m *Manager, cfg CleanerConfig) *cleaner {
 	c := &cleaner{m: m, cfg: cfg.withDefaults(), busy: map[TopicPartition]bool{}, uncleanable: map[*Log]uncleanable{}}
-	c.throttle.rate = c.cfg.MaxBytesPerSecond
+	c.pacer = newDiskPacer()
+	c.pacer.SetRate(c.cfg.MaxBytesPerSecond)
 	return c
 }
 
@@ -117,7 +120,7 @@ func (m *Manager) SetCleaner(cfg CleanerConfig) {
 	if same {
 		return
 	}
-	c.throttle.setRate(cfg.withDefaults().MaxBytesPerSecond)
+	c.pacer.SetRate(cfg.withDefaults().MaxBytesPerSecond)
 	if running {
 		c.cancelThreads()
 		c.launch()
@@ -261,7 +264,7 @@ func (c *cleaner) clean(ctx context.Context, job cleanJob, now time.Time) bool {
 	threads := int64(max(c.cfg.Threads, 1))
 	env := compactEnv{
 		ctx: ctx, dedupeSize: c.cfg.DedupeBufferBytes / threads, loadFactor: c.cfg.LoadFactor,
-		ioBuffer: max(c.cfg.IOBufferBytes/threads/2, 1024), throttle: c.throttle.wait,
+		ioBuffer: max(c.cfg.IOBufferBytes/threads/2, 1024), throttle: c.throttle,
 	}
 	c.mu.Unlock()
 	work := compaction{l: l, job: job, now: now, cfg: &cfg, env: env}
@@ -387,51 +390,12 @@ func (c *cleaner) fail(l *Log, bytes int64, err error, now time.Time) {
 	c.m.opts.Log.Error().Err(err).Str("log", l.tp.String()).Msg("cannot clean a log; it stays as it is")
 }
 
-// throttle bounds how many bytes a second the cleaner reads and writes on average.
-type throttle struct {
-	mu   sync.Mutex
-	rate float64
-	// Bytes since begin.
-	begin time.Time
-	bytes float64
+// throttle counts n bytes and returns when they may be read or written, or when ctx ends.
+func (c *cleaner) throttle(ctx context.Context, n int) error {
+	return backoff.Sleep(ctx, c.pacer.Charge(int64(n)))
 }
 
-func (t *throttle) setRate(rate float64) {
-	t.mu.Lock()
-	t.rate, t.begin, t.bytes = rate, time.Time{}, 0
-	t.mu.Unlock()
-}
-
-// throttleWindow is over how long the average is taken.
-const throttleWindow = time.Second
-
-// wait counts n bytes and returns when they may be read or written, or when ctx ends.
-func (t *throttle) wait(ctx context.Context, n int) error {
-	d := t.count(time.Now(), n)
-	if d <= 0 {
-		return nil
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// count counts n bytes at now and returns how long to wait.
-func (t *throttle) count(now time.Time, n int) time.Duration {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.rate >= math.MaxInt64 {
-		return 0
-	}
-	if passed := now.Sub(t.begin); passed > throttleWindow && t.bytes <= t.rate*passed.Seconds() {
-		t.begin, t.bytes = now, 0 // what was not used is not saved up
-	}
-	t.bytes += float64(n)
-	due := time.Duration(t.bytes / t.rate * float64(time.Second))
-	return due - now.Sub(t.begin)
+// newDiskPacer bounds the average over a second of the bytes that background work reads or writes.
+func newDiskPacer() *pace.Pacer {
+	return pace.New(pace.Options{Allowance: time.Second, ForgetIdle: true})
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -275,22 +276,32 @@ func TestOffsetMap(t *testing.T) {
 }
 
 func TestThrottle(t *testing.T) {
-	now := time.Unix(1000, 0)
-	th := throttle{rate: 1000}
-	if d := th.count(now, 500); d != 500*time.Millisecond {
-		t.Error(d)
-	}
-	if d := th.count(now.Add(500*time.Millisecond), 1000); d != time.Second {
-		t.Error(d)
-	}
-	if d := th.count(now.Add(time.Hour), 100); d != 100*time.Millisecond {
-		t.Errorf("what was not used was saved up: %v", d)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if err := th.wait(ctx, 1<<20); err == nil {
-		t.Error("waited")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := cleaner{pacer: newDiskPacer()}
+		c.pacer.SetRate(1000)
+		waitFor := func(n int) time.Duration {
+			began := time.Now()
+			if err := c.throttle(t.Context(), n); err != nil {
+				t.Error(err)
+			}
+			return time.Since(began)
+		}
+		if d := waitFor(500); d != 500*time.Millisecond {
+			t.Error(d)
+		}
+		if d := waitFor(1000); d != time.Second {
+			t.Error(d)
+		}
+		time.Sleep(time.Hour)
+		if d := waitFor(100); d != 100*time.Millisecond {
+			t.Errorf("what was not used was saved up: %v", d)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := c.throttle(ctx, 1<<20); err == nil {
+			t.Error("waited")
+		}
+	})
 }
 
 // TestDumpCompacted has Kafka's tool read a cleaned __consumer_offsets partition; see TestDumpLogSegments.

@@ -153,7 +153,7 @@
 //	duty.mu > logDir.changeMu > Log.hk > Log.spareMu > Log.mu > segment.mu
 //	segment.mu > index.mu, txnIndex.mu, metaTimestamp.mu
 //	Log.hk > logDir.ckptMu > Manager.mu
-//	innermost, holding nothing else: Manager.mu, throttle.mu, movePace.mu, Log.tailMu,
+//	innermost, holding nothing else: Manager.mu, the pacers' locks, Log.tailMu,
 //	  Log.epochMu, background.mu, segmentCache.mu
 //
 // Readers work on immutable lists: Log.segs is replaced as a whole, and the end of the log (tail)

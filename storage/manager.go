@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/pace"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -35,7 +36,8 @@ type Manager struct {
 	started              atomic.Bool
 	background           background
 	cleaner              *cleaner
-	movePace             movePace
+	movePace             *pace.Pacer
+	movedBytes           atomic.Int64
 	// shortened: a log that Open loaded ends below the high watermark that was checkpointed.
 	shortened atomic.Bool
 	// missing counts the log directories that the node had and that are not there.
@@ -78,7 +80,7 @@ func Open(opts Options) (*Manager, error) {
 	m.files = vfs.Bounded(watched, opts.Dirs)
 	m.patient = vfs.NewPatient(m.files)
 	m.opts.FS = m.patient
-	m.movePace.init()
+	m.movePace = newDiskPacer()
 	m.cache = &segmentCache{maxOpen: openSegments(vfs.MaxOpen()), maxBytes: defaultIndexBytes}
 	m.brokerEpoch.Store(opts.BrokerEpoch)
 	m.producerExpirationMs.Store(opts.ProducerIDExpirationMs)

@@ -101,7 +101,7 @@ func (m *Manager) BeginMove(l *Log, dir string) (*Move, error) {
 	if err := d.vacate(path.Join(d.path, l.tp.String())); err != nil {
 		return nil, err
 	}
-	mv := &Move{m: m, log: l, to: d, snapshots: map[int64]bool{}, leaves: copyLeaves, limit: switchCopies, pace: m.movePace.wait}
+	mv := &Move{m: m, log: l, to: d, snapshots: map[int64]bool{}, leaves: copyLeaves, limit: switchCopies, pace: m.movePace.Wait}
 	mv.made = m.newLog(d, l.tp, l.Config())
 	unique, err := m.enterMove(mv)
 	if err != nil {
@@ -257,3 +257,9 @@ func (mv *Move) close() {
 	}
 	mv.copied = nil
 }
+
+// SetMoveRate limits the bytes per second that all moves together copy, including moves under way. A rate of 0 stalls them.
+func (m *Manager) SetMoveRate(bytesPerSecond int64) { m.movePace.SetRate(float64(bytesPerSecond)) }
+
+// MovedBytes is how much all moves copied so far.
+func (m *Manager) MovedBytes() int64 { return m.movedBytes.Load() }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -828,43 +829,41 @@ func TestPreferredDirectory(t *testing.T) {
 }
 
 // TestMovePace: a rate bounds what is copied, takes effect at once, and 0 lets nothing through.
-func TestMovePace(t *testing.T) {
-	var p movePace
-	p.init()
-	now := time.UnixMilli(1_700_000_000_000)
-	if d, _ := p.take(now, 1<<40); d != 0 {
+func TestMovePace(t *testing.T) { synctest.Test(t, testMovePace) }
+
+func testMovePace(t *testing.T) {
+	p := newDiskPacer()
+	waitFor := func(times, n int) time.Duration {
+		began := time.Now()
+		for range times {
+			if err := p.Wait(t.Context(), n); err != nil {
+				t.Error(err)
+			}
+		}
+		return time.Since(began)
+	}
+	if d := waitFor(2, 1<<30); d != 0 {
 		t.Errorf("without a limit: %v", d)
 	}
-	p.setRate(1000)
-	var waited time.Duration
-	for range 30 {
-		for {
-			d, _ := p.take(now, 100)
-			if d <= 0 {
-				break
-			}
-			now = now.Add(d)
-			waited += d
-		}
-	}
-	if waited < 2900*time.Millisecond || waited > 3*time.Second {
+	p.SetRate(1000)
+	if waited := waitFor(30, 100); waited < 2900*time.Millisecond || waited > 3*time.Second {
 		t.Errorf("3000 bytes took %v", waited)
 	}
-	p.setRate(0)
+	p.SetRate(0)
 	done := make(chan error)
-	go func() { done <- p.wait(t.Context(), 1) }()
+	go func() { done <- p.Wait(t.Context(), 1) }()
 	select {
 	case <-done:
 		t.Error("copied at rate 0")
 	case <-time.After(20 * time.Millisecond):
 	}
-	p.setRate(1 << 40)
+	p.SetRate(1 << 40)
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	p.setRate(0)
-	go func() { done <- p.wait(ctx, 1) }()
+	p.SetRate(0)
+	go func() { done <- p.Wait(ctx, 1) }()
 	cancel()
 	if err := <-done; !errors.Is(err, context.Canceled) {
 		t.Error(err)

@@ -278,7 +278,7 @@ func (mv *Move) copySegment(c *copiedSegment, size int64, pace func(n int) error
 		c.bytes += int64(n)
 		c.dirty = true
 		mv.size.Add(int64(n))
-		mv.m.movePace.total.Add(int64(n))
+		mv.m.movedBytes.Add(int64(n))
 		if rel, _, ok := c.from.offsets.searchPosition(c.bytes); ok {
 			mv.end.Store(max(mv.end.Load(), c.from.base+int64(rel)))
 		}

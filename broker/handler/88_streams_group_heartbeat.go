@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/group/streams"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -64,10 +65,7 @@ const rejoinDelay = 500 * time.Millisecond
 func delayRejoin(r *Request) {
 	r.Pause()
 	defer r.Resume()
-	select {
-	case <-time.After(rejoinDelay):
-	case <-r.Draining.Done():
-	}
+	_ = backoff.Sleep(r.Draining, rejoinDelay)
 }
 
 // nextStreamsHeartbeat is what the client would send next, had it got the answer.

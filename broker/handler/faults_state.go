@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/leader"
 	"github.com/gregor-broker/gregor/coordinator/txn"
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 // A client believes an error: after UNKNOWN_MEMBER_ID it forgets its member id. If the broker still had the member, the group
@@ -89,10 +90,8 @@ func fenceSender(ctx context.Context, b *Broker, req kmsg.Request) error {
 		if err != nil || code != kerr.ConcurrentTransactions.Code {
 			return err
 		}
-		select {
-		case <-time.After(fencePause):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := backoff.Sleep(ctx, fencePause); err != nil {
+			return err
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -212,11 +213,7 @@ func (p *Peers) dial(ctx context.Context, id int32) (net.Conn, string, error) {
 		if pause <= 0 {
 			return p.attempt(ctx, id, address)
 		}
-		timer := time.NewTimer(pause)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if backoff.Sleep(ctx, pause) != nil {
 			return nil, "", fmt.Errorf("%w: broker %d cannot be connected: %w", ErrNotSent, id, ctx.Err())
 		}
 	}
@@ -249,7 +246,7 @@ func (p *Peers) attempt(ctx context.Context, id int32, address string) (net.Conn
 		return conn, address, nil
 	}
 	if ctx.Err() == nil && n.address == address {
-		pause := min(p.opts.Backoff<<min(n.failures, 16), p.opts.MaxBackoff)
+		pause := backoff.Jitter(backoff.Doubled(p.opts.Backoff, p.opts.MaxBackoff, n.failures))
 		n.failures++
 		n.retryAt = time.Now().Add(pause)
 	}

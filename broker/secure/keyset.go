@@ -22,6 +22,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 // signatures are the algorithms of signed tokens. "none" is not among them, nor are
@@ -132,14 +133,13 @@ func keysClient(entry *auth.LoginEntry) (*http.Client, error) {
 
 // fetchUntil tries until there are keys or ctx ends.
 func (s *keySet) fetchUntil(ctx context.Context) error {
-	for pause := s.pause; ; pause = min(2*pause, s.longer) {
+	pause := backoff.Backoff{First: s.pause, Longest: s.longer}
+	for {
 		err := s.fetch(ctx)
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if pause.Wait(ctx) != nil {
 			return err
 		}
 	}

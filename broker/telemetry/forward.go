@@ -16,6 +16,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 	"golang.org/x/net/http/httpguts"
+
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 const (
@@ -140,7 +142,7 @@ func (f *Forwarder) gather(first []byte) [][]byte {
 // collector refuses, each push is sent by itself: one client's cannot take others with it.
 func (f *Forwarder) deliver(ctx context.Context, batch [][]byte) {
 	began := time.Now()
-	pause := firstPause
+	pause := backoff.Backoff{First: firstPause, Longest: lastPause}
 	for {
 		wait, err := f.post(ctx, bytes.Join(batch, nil))
 		switch {
@@ -161,14 +163,9 @@ func (f *Forwarder) deliver(ctx context.Context, batch [][]byte) {
 			return
 		}
 		f.note(err)
-		timer := time.NewTimer(max(pause, min(wait, patience)))
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if backoff.Sleep(ctx, max(pause.Next(), min(wait, patience))) != nil {
 			return
-		case <-timer.C:
 		}
-		pause = min(2*pause, lastPause)
 	}
 }
 

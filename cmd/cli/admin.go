@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 // Admin is kadm's client, extended to send raw requests too, because some responses
@@ -38,13 +40,7 @@ func (a *Admin) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 var ErrUnanswered = errors.New("The broker's response lacks the requested item.")
 
 // Pause waits for a while, and reports whether the command continues.
-func Pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
+func Pause(ctx context.Context, d time.Duration) bool { return backoff.Sleep(ctx, d) == nil }
 
 // Wire is the client below. Its requests have no timeout: see Limited.
 func (a *Admin) Wire() *kgo.Client { return a.wire }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/broker/secure"
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 // Connect creates a client from Kafka client properties, and waits until a broker
@@ -63,7 +64,8 @@ func (s *Session) Connect(ctx context.Context, props Properties, more ...kgo.Opt
 var ErrNoAnswer = errors.New("Timed out waiting for a node assignment")
 
 func await(ctx context.Context, client *kgo.Client) error {
-	for pause := 100 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+	pause := backoff.Backoff{First: 100 * time.Millisecond, Longest: time.Second}
+	for {
 		err := client.Ping(ctx)
 		if err == nil || final(err) {
 			return err
@@ -71,12 +73,8 @@ func await(ctx context.Context, client *kgo.Client) error {
 		if controllerAnswers(ctx, client) {
 			return nil
 		}
-		timer := time.NewTimer(pause)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if pause.Wait(ctx) != nil {
 			return fmt.Errorf("%w: %w", ErrNoAnswer, err)
-		case <-timer.C:
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
 )
@@ -74,10 +75,8 @@ func awaitEmptyCluster(ctx context.Context, out io.Writer, look func() (node.Clu
 			told = data.Silent
 			fmt.Fprintln(out, "Waiting for these controllers to say whether they have metadata:", strings.Join(told, ", "))
 		}
-		select {
-		case <-time.After(chartAskPause):
-		case <-ctx.Done():
-			return false, ctx.Err()
+		if err := backoff.Sleep(ctx, chartAskPause); err != nil {
+			return false, err
 		}
 	}
 }

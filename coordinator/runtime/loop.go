@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 // loop is one shard with the goroutine that owns it.
@@ -183,18 +185,18 @@ func (l *loop[S]) run() {
 	})
 	defer cancel()
 	defer func() { l.failCallers(l.errNotCoordinator()) }()
-	pause := loadPause
+	retry := backoff.Backoff{First: loadPause, Longest: loadPauseMost}
 	for !l.isStopped() {
 		if err := l.load(); err != nil {
 			l.noteLoad(err)
 			l.failed.Store(true)
+			pause := retry.Next()
 			l.o.Log.Error().Err(err).Str("coordinator", l.o.Name).Int32("partition", l.partition).Dur("next", pause).
 				Msg("cannot load the coordinator's state; its partition has no coordinator until that succeeds")
 			l.rest(pause)
-			pause = min(2*pause, loadPauseMost)
 			continue
 		}
-		pause = loadPause
+		retry.Reset()
 		if err := l.sleep(); err != nil {
 			l.o.Log.Info().Err(err).Str("coordinator", l.o.Name).Int32("partition", l.partition).
 				Msg("cannot continue in the source's log: loading the coordinator's state again")

@@ -157,6 +157,8 @@ var layers = map[string]layer{
 	"internal/rpc":           {third: []string{kerr}},
 	"internal/overlap":       {},
 	"internal/background":    {},
+	"internal/backoff":       {},
+	"internal/pace":          {},
 	"node/internal/nodeauth": {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}, third: []string{zerolog}},
 
 	// The parts of node.
@@ -171,12 +173,12 @@ var layers = map[string]layer{
 		},
 		third: []string{prometheus},
 	},
-	"node/internal/liveness":  {ours: []string{"metadata", "metadata/controller", "node/internal/neterr", "node/internal/retry"}, third: []string{kerr, kmsg, zerolog}},
-	"node/internal/refresh":   {ours: []string{"metadata", "node/internal/neterr", "node/internal/retry"}, third: []string{zerolog}},
+	"node/internal/liveness":  {ours: []string{"metadata", "metadata/controller", "node/internal/neterr"}, third: []string{kerr, kmsg, zerolog}},
+	"node/internal/refresh":   {ours: []string{"metadata", "node/internal/neterr"}, third: []string{zerolog}},
 	"node/internal/users":     {ours: []string{"auth", "metadata", "metadata/controller", "node/internal/retry", "storage/vfs"}, third: []string{zerolog}},
 	"node/internal/firstacls": {ours: []string{"auth", "metadata"}},
 	"node/internal/balancer": {
-		ours: []string{"config", "metadata", "metadata/balance", "node/internal/retry", "storage"}, third: []string{kerr, zerolog},
+		ours: []string{"config", "metadata", "metadata/balance", "storage"}, third: []string{kerr, zerolog},
 	},
 	"node/internal/cutover": {
 		ours: []string{
@@ -194,7 +196,7 @@ var layers = map[string]layer{
 	},
 	"node/internal/reconcile": {
 		ours: []string{
-			"coordinator/runtime", "coordinator/txn", "coordinator/txn/driver", "metadata", "node/internal/retry", "protocol",
+			"coordinator/runtime", "coordinator/txn", "coordinator/txn/driver", "metadata", "protocol",
 			"replication", "storage",
 		},
 		third: []string{kerr, zerolog},
@@ -202,7 +204,7 @@ var layers = map[string]layer{
 	"node/internal/adminhttp": {
 		ours: []string{
 			"auth", "broker/webaccess",
-			"metadata", "metadata/balance", "node/follow", "node/internal/backup", "node/internal/neterr", "node/internal/retry", "web/console",
+			"metadata", "metadata/balance", "node/follow", "node/internal/backup", "node/internal/neterr", "web/console",
 		},
 		third: []string{kerr, zerolog},
 	},

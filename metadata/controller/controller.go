@@ -13,6 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -352,7 +353,7 @@ func load(ctx context.Context, store metadata.Store, prefix string) ([]metadata.
 		if !errors.Is(err, metadata.ErrUnavailable) && !errors.Is(err, metadata.ErrCompacted) {
 			return nil, 0, fmt.Errorf("controller: load metadata: %w", err)
 		}
-		if sleep(ctx, askAgainAfter); ctx.Err() != nil {
+		if backoff.Sleep(ctx, askAgainAfter) != nil {
 			return nil, 0, fmt.Errorf("controller: load metadata: %w", errors.Join(err, ctx.Err()))
 		}
 	}
@@ -439,7 +440,7 @@ func (c *Controller) whileAnswered(ctx context.Context) (answered context.Contex
 			} else if time.Since(last) >= storeSilence {
 				cancel(errNoStore)
 			}
-			sleep(answered, storeLook)
+			_ = backoff.Sleep(answered, storeLook)
 		}
 	})
 	return answered, func() { cancel(nil); wg.Wait() }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -44,7 +45,7 @@ const firstAsideTimeout = 100 * time.Millisecond
 // revision that shows the change, or 0 if no attempt can have made it.
 func (c *Controller) writeAside(ctx context.Context, plan func(*metadata.Image) metadata.Plan) (int64, error) {
 	unanswered := false
-	for timeout := firstAsideTimeout; ; timeout = min(2*timeout, minTxnTimeout) {
+	for attempt := 0; ; attempt++ {
 		img := c.newest.load()
 		p := plan(img)
 		if p.Empty() {
@@ -55,7 +56,7 @@ func (c *Controller) writeAside(ctx context.Context, plan func(*metadata.Image) 
 		}
 		// The failed process may have led the store's members: what they were
 		// asked in that moment is lost, and nobody says so.
-		short, cancel := context.WithTimeout(ctx, timeout)
+		short, cancel := context.WithTimeout(ctx, backoff.Doubled(firstAsideTimeout, minTxnTimeout, attempt))
 		result, err := c.opts.Store.Txn(short, metadata.TxnOf(p.Guard, p.Commit))
 		timedOut := short.Err() != nil // the embedded etcd reports that as ErrUnavailable
 		cancel()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -52,7 +53,7 @@ func Inherit(ctx context.Context, store metadata.Store, l *Legacy, log zerolog.L
 			var waits bool
 			if waits, err = settle(ctx, store, l.Claim, claims); waits {
 				tell("imported metadata: waiting for what a majority of the controllers has")
-				sleep(ctx, askAgainAfter)
+				_ = backoff.Sleep(ctx, askAgainAfter)
 			}
 		case chosen.Same(l.Claim):
 			tell("imported metadata: writing it")
@@ -60,14 +61,14 @@ func Inherit(ctx context.Context, store metadata.Store, l *Legacy, log zerolog.L
 			err = write(ctx, store, append([]metadata.Op{metadata.ContinueWriteNumbers(0, time.Now())}, l.Ops...))
 		default:
 			tell(fmt.Sprintf("imported metadata: that of node %d counts, waiting until it is written", chosen.Node))
-			sleep(ctx, askAgainAfter)
+			_ = backoff.Sleep(ctx, askAgainAfter)
 		}
 		// Whether it happened, the next look tells.
 		if err != nil && !errors.Is(err, metadata.ErrUnavailable) {
 			return fmt.Errorf("controller: take over the metadata: %w", err)
 		}
 		if err != nil {
-			sleep(ctx, askAgainAfter)
+			_ = backoff.Sleep(ctx, askAgainAfter)
 		}
 	}
 }

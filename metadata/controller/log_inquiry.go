@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -198,7 +199,7 @@ func (c *Controller) hearOnce(b *metadata.Broker, t *testimony, partitions []met
 		if partitions = partitions[len(ends):]; len(partitions) == 0 {
 			return
 		}
-		sleep(ctx, logEndsPause)
+		_ = backoff.Sleep(ctx, logEndsPause)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -78,7 +79,7 @@ func (c *Controller) awaitAppliedBy(ctx context.Context, b *metadata.Broker, rev
 			break // an older version does not know the question
 		}
 		c.log.Debug().Err(err).Int32("broker", b.ID).Msg("not known to have applied what was handed over")
-		sleep(ctx, appliedPause)
+		_ = backoff.Sleep(ctx, appliedPause)
 	}
 	cancel()
 	<-gone

@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/memstore"
 )
@@ -149,7 +150,7 @@ func (s *slowStamp) RaiseMetadataWrite(number int64) {
 
 func (s *slowStamp) AwaitMetadataWrite(ctx context.Context, number int64) error {
 	for s.number.Load() < number && ctx.Err() == nil {
-		sleep(ctx, time.Millisecond)
+		_ = backoff.Sleep(ctx, time.Millisecond)
 	}
 	return ctx.Err()
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -37,17 +38,7 @@ func (c *Controller) watchLoop() {
 	}
 }
 
-func (c *Controller) pause(d time.Duration) { sleep(c.ctx, d) }
-
-// sleep passes time, until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-}
+func (c *Controller) pause(d time.Duration) { _ = backoff.Sleep(c.ctx, d) }
 
 // follow applies events from a revision on, until the watch ends.
 func (c *Controller) follow(from int64) error {

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 // ErrLostData says that the cluster knows this member as one that has worked,
@@ -171,10 +173,8 @@ func prepare(ctx context.Context, o *Options) error {
 			told = why
 			o.Log.Info().Str("dir", o.Dir).Msg(why)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := backoff.Sleep(ctx, pause); err != nil {
+			return err
 		}
 	}
 }
@@ -267,10 +267,8 @@ func awaitListed(ctx context.Context, o *Options, members []remoteMember, self s
 			continue
 		}
 		for !listed(ctx, o, m, self) {
-			select {
-			case <-time.After(listedPause):
-			case <-ctx.Done():
-				return ctx.Err()
+			if err := backoff.Sleep(ctx, listedPause); err != nil {
+				return err
 			}
 		}
 	}

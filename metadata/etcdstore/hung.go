@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	grpcmetadata "google.golang.org/grpc/metadata"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -133,9 +134,7 @@ func keep(ctx context.Context, renew func(context.Context) (time.Duration, error
 		}
 		done()
 		left = lasts - lasts/3
-		select {
-		case <-time.After(lasts / 3):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, lasts/3) != nil {
 			return
 		}
 	}

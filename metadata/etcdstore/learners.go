@@ -11,6 +11,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 // learnerPatience is how long a learner may be silent while another server waits for its place.
@@ -82,9 +84,7 @@ func (s *Store) AddMember(ctx context.Context, address string) error {
 		if _, err := s.findMember(ctx, func(m *etcdserverpb.Member) bool { return !m.IsLearner && peerAddress(m) == address }); err == nil {
 			return nil
 		}
-		select {
-		case <-time.After(soundPause):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, soundPause) != nil {
 			return fmt.Errorf("the controller at %s gets its vote when it has caught up: %w", address, ctx.Err())
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata/etcd"
 )
 
@@ -131,11 +132,7 @@ func OnceSound(ctx context.Context, pause time.Duration, refused func(error), ch
 		if refused != nil {
 			refused(err)
 		}
-		again := time.NewTimer(pause)
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			again.Stop()
+		if backoff.Sleep(ctx, pause) != nil {
 			return errors.Join(err, ctx.Err())
 		}
 	}

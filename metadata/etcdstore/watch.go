@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -122,10 +123,7 @@ func (w *watcher) pump(next int64) {
 		if w.hurried = errors.Is(err, errLags); w.hurried {
 			continue
 		}
-		select {
-		case <-time.After(reopenDelay):
-		case <-w.ctx.Done():
-		}
+		_ = backoff.Sleep(w.ctx, reopenDelay)
 	}
 }
 

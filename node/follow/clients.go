@@ -6,6 +6,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 const (
@@ -116,6 +118,6 @@ func (n *session) announceClients(ctx context.Context) {
 			}
 		}
 		asking.Wait()
-		rest(ctx, announcePause)
+		_ = backoff.Sleep(ctx, announcePause)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 )
@@ -42,7 +43,7 @@ func (n *session) watchImage(ctx context.Context) {
 func (n *session) watchSource(ctx context.Context) {
 	due := time.NewTicker(refreshEvery)
 	defer due.Stop()
-	pause := leastRefreshPause
+	pause := backoff.Backoff{First: leastRefreshPause, Longest: mostRefreshPause}
 	for {
 		rested := time.Now()
 		select {
@@ -56,14 +57,13 @@ func (n *session) watchSource(ctx context.Context) {
 			continue
 		}
 		if time.Since(rested) > 2*mostRefreshPause {
-			pause = leastRefreshPause
+			pause.Reset()
 		}
 		if _, err := n.source.Refresh(ctx); err != nil && ctx.Err() == nil {
 			n.log.Debug().Err(err).Msg("no metadata of the source")
 		}
 		token(n.reroute)
-		rest(ctx, pause)
-		pause = min(2*pause, mostRefreshPause)
+		_ = pause.Wait(ctx)
 	}
 }
 
@@ -75,7 +75,7 @@ func (n *session) copy(ctx context.Context) {
 		n.survey(ctx)
 	}()
 	defer func() { <-surveyed }()
-	for rest(ctx, routePause) {
+	for backoff.Sleep(ctx, routePause) == nil {
 		select {
 		case <-n.reroute:
 		case <-ctx.Done():

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/broker/source"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -100,7 +101,7 @@ func (d *duty) turn(ctx context.Context) {
 	if found := d.look(valid, link); valid.Err() == nil {
 		d.publish(found)
 	}
-	rest(unchanged, max(time.Until(next), lookEvery/5))
+	_ = backoff.Sleep(unchanged, max(time.Until(next), lookEvery/5))
 }
 
 // publish replaces the findings, and logs the troubles that are new.

@@ -205,17 +205,6 @@ func decided(o metadata.Outcome, err error) error {
 	return nil
 }
 
-// rest lets time pass, and reports whether ctx has lasted.
-func rest(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
 func token(ch chan struct{}) {
 	select {
 	case ch <- struct{}{}:

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/broker/source"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -259,7 +260,7 @@ func (d *duty) watchStrays(ctx context.Context, link *metadata.Link) {
 		}
 	}
 	d.publish(f)
-	rest(ctx, straysEvery)
+	_ = backoff.Sleep(ctx, straysEvery)
 }
 
 // Strays shows the records that the source got after the switch, or writes them here. If that is

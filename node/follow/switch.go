@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/broker/source"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -52,7 +53,7 @@ func (d *duty) switchOver(ctx context.Context, link *metadata.Link) {
 	}
 	if err != nil && ctx.Err() == nil {
 		d.await(err)
-		rest(ctx, pollEvery)
+		_ = backoff.Sleep(ctx, pollEvery)
 	}
 }
 
@@ -164,7 +165,7 @@ func (d *duty) awaitQuiet(ctx context.Context, link *metadata.Link) (standstill,
 	var last map[metadata.PartitionID]int64
 	var since time.Time
 	looked := false
-	for ; ; rest(ctx, pollEvery) {
+	for ; ; _ = backoff.Sleep(ctx, pollEvery) {
 		began := time.Now()
 		view, ends, err := d.sourceEnds(ctx)
 		switch {
@@ -196,7 +197,7 @@ func (d *duty) awaitQuiet(ctx context.Context, link *metadata.Link) (standstill,
 			return standstill{}, errors.New("The link was changed meanwhile.")
 		}
 		if left := quietFor - time.Since(since); left > 0 {
-			rest(ctx, left-pollEvery) // logs only grow, so two looks tell
+			_ = backoff.Sleep(ctx, left-pollEvery) // logs only grow, so two looks tell
 			continue
 		}
 		r := d.gather(ctx, img, true)

@@ -210,7 +210,7 @@ func (r *Reader) admit() {
 
 func (r *Reader) loadChunk(c *chunk) {
 	var data []byte
-	err := r.pacer.wait(r.ctx, int(c.Bytes))
+	err := r.pacer.Wait(r.ctx, int(c.Bytes))
 	if err == nil {
 		data, err = object.ReadChunk(r.ctx, r.o.Store, c.partition.folder, c.of.name, c.Chunk)
 	}

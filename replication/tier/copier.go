@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/pace"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier/object"
@@ -40,7 +42,7 @@ type Copier struct {
 	dirs map[string]*directory
 	// interval is remote.log.manager.task.interval.ms: how often retention is checked.
 	interval time.Duration
-	pacer    pacer
+	pacer    *pace.Pacer
 
 	// mu guards the map, the queues of the directories, and the fields of each partition that say so. No I/O happens under it.
 	mu         sync.Mutex
@@ -62,7 +64,7 @@ func NewCopier(o CopierOptions) *Copier {
 		o: o, dirs: map[string]*directory{}, partitions: map[*replication.Partition]*partition{},
 		interval: o.Config.Duration("remote.log.manager.task.interval.ms"),
 	}
-	c.pacer.rate = func() int64 { return o.Config.Int64("remote.log.manager.copy.max.bytes.per.second") }
+	c.pacer = newPacer(func() int64 { return o.Config.Int64("remote.log.manager.copy.max.bytes.per.second") })
 	for _, path := range o.Dirs {
 		c.dirs[path] = &directory{path: path, wake: make(chan struct{}, 1), uploads: newQueue(), expiries: newQueue()}
 	}
@@ -141,7 +143,7 @@ type task struct {
 	busy bool
 	// err is the result of the last attempt. The next attempt waits until notBefore.
 	err       error
-	pause     time.Duration
+	failures  int
 	notBefore time.Time
 }
 
@@ -189,7 +191,7 @@ func (c *Copier) take(ctx context.Context, q *queue) (queued, bool) {
 // work does the tasks of a queue. A task that reports more work goes to the end of the queue, so that partitions take turns. While
 // the bucket fails, the worker itself pauses too: otherwise each of many partitions would try it.
 func (c *Copier) work(ctx context.Context, q *queue, do func(context.Context, *partition) (more bool, err error)) {
-	var pause time.Duration
+	pause := backoff.Backoff{First: firstPause, Longest: lastPause}
 	for {
 		next, ok := c.take(ctx, q)
 		if !ok {
@@ -204,12 +206,11 @@ func (c *Copier) work(ctx context.Context, q *queue, do func(context.Context, *p
 		}
 		c.finish(q, next, more, err)
 		if !ofWholeBucket(err) {
-			pause = 0
+			pause.Reset()
 			continue
 		}
 		c.o.Bucket.found.Store(false)
-		pause = longer(pause)
-		sleep(ctx, pause)
+		_ = pause.Wait(ctx)
 	}
 }
 
@@ -218,12 +219,13 @@ func (c *Copier) finish(q *queue, done queued, more bool, err error) {
 	c.mu.Lock()
 	failedBefore := t.err != nil
 	if t.busy, t.err = false, err; err != nil {
-		t.pause = longer(t.pause)
+		t.notBefore = now.Add(backoff.Jitter(backoff.Doubled(firstPause, lastPause, t.failures)))
+		t.failures++
 		c.counters.add(done.part.p.Topic(), TopicCopies{Errors: 1})
 	} else {
-		t.pause = 0
+		t.failures, t.notBefore = 0, now
 	}
-	if t.notBefore = now.Add(t.pause); more {
+	if more {
 		q.offer(done.part, t, now)
 	}
 	c.mu.Unlock()
@@ -263,17 +265,6 @@ func lostObject(err error) bool {
 // ofWholeBucket says that other partitions would fail in the same way. The errors of logs and of the controller have Kafka's codes.
 func ofWholeBucket(err error) bool {
 	return err != nil && !lostObject(err) && !errors.As(err, new(*kerr.Error))
-}
-
-func longer(pause time.Duration) time.Duration { return min(max(2*pause, firstPause), lastPause) }
-
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }
 
 func (c *Copier) folder(p *replication.Partition, key *metadata.Tier) string {

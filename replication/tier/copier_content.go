@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/internal/background"
+	"github.com/gregor-broker/gregor/internal/pace"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage"
@@ -29,7 +29,7 @@ const (
 // send them, so an upload needs memory for one chunk only. A range keeps its bytes whatever happens to the log.
 type content struct {
 	ctx   context.Context
-	pacer *pacer
+	pacer *pace.Pacer
 
 	// mu keeps close from releasing a range under a Read that an abandoned Put has left running.
 	mu     sync.Mutex
@@ -126,7 +126,7 @@ func eachBatch(slice *storage.Slice, f func(protocol.Batch) error) (done int, er
 // Read implements io.Reader.
 func (c *content) Read(p []byte) (n int, err error) {
 	if n, err = c.read(p[:min(len(p), object.ChunkBytes)]); err == nil {
-		err = c.pacer.wait(c.ctx, n)
+		err = c.pacer.Wait(c.ctx, n)
 	}
 	return n, err
 }
@@ -161,37 +161,7 @@ func (c *content) close() {
 	c.ranges, c.footer = nil, nil
 }
 
-// pacer keeps all uploads of a broker together, or all its reads of chunks, below a number of bytes per second.
-type pacer struct {
-	rate func() int64
-
-	mu sync.Mutex
-	// next is when more bytes may be sent, if the rate is still lastRate.
-	next     time.Time
-	lastRate int64
-}
-
-// wait returns when bytes may be sent. It notices a new rate within a second.
-func (p *pacer) wait(ctx context.Context, bytes int) error {
-	// The credit makes up for timers that fire late.
-	const credit = 50 * time.Millisecond
-	for rate := p.rate(); rate != math.MaxInt64; rate = p.rate() {
-		p.mu.Lock()
-		now := time.Now()
-		if rate != p.lastRate || now.Sub(p.next) > credit {
-			p.next, p.lastRate = now.Add(-credit), rate
-		}
-		left := p.next.Sub(now)
-		if left <= 0 {
-			p.next = p.next.Add(time.Duration(int64(bytes) * int64(time.Second) / rate))
-		}
-		p.mu.Unlock()
-		if left <= 0 {
-			break
-		}
-		if sleep(ctx, min(left, time.Second)); ctx.Err() != nil {
-			return ctx.Err()
-		}
-	}
-	return nil
+// newPacer keeps all uploads of a broker together, or all its reads of chunks, below a number of bytes per second.
+func newPacer(rate func() int64) *pace.Pacer {
+	return pace.New(pace.Options{Allowance: 50 * time.Millisecond, Rate: rate})
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -30,7 +31,7 @@ func (s *sourceLog) write(from, to int64, epoch int32) {
 }
 
 func (s *sourceLog) Fetch(ctx context.Context, req *replication.FetchRequest, resp *replication.FetchResponse) error {
-	sleep(ctx, 200*time.Millisecond)
+	_ = backoff.Sleep(ctx, 200*time.Millisecond)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	*resp = replication.FetchResponse{}

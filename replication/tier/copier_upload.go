@@ -119,7 +119,7 @@ func (c *Copier) upload(ctx context.Context, p *replication.Partition, led repli
 			return e, err
 		}
 	}
-	content := &content{ctx: ctx, pacer: &c.pacer}
+	content := &content{ctx: ctx, pacer: c.pacer}
 	defer content.close()
 	footer, err := content.gather(led.Log, object.NewBuilder(key.End, key.Epoch), upTo, rejectGaps, place)
 	if err != nil {

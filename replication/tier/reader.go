@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/pace"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -40,7 +41,7 @@ type Reader struct {
 	ctx   context.Context
 	stop  context.CancelFunc
 	loads sync.WaitGroup
-	pacer pacer
+	pacer *pace.Pacer
 
 	mu         sync.Mutex
 	partitions map[seriesID]*coldPartition
@@ -110,7 +111,7 @@ func (l *load) dueAgain() bool { return !l.reported.IsZero() && time.Since(l.rep
 func NewReader(o ReaderOptions) *Reader {
 	r := &Reader{o: o, partitions: map[seriesID]*coldPartition{}, topics: map[string]*TopicReads{}}
 	r.ctx, r.stop = context.WithCancel(context.Background())
-	r.pacer.rate = o.BytesPerSecond
+	r.pacer = newPacer(o.BytesPerSecond)
 	r.footers = newFooterCache(o.CacheBytes / 4)
 	r.chunks.capacity = o.CacheBytes - r.footers.capacity
 	return r

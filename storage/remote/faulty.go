@@ -6,6 +6,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 // Op is one of the four calls of a Store.
@@ -101,12 +103,8 @@ func (f *Faulty) run(ctx context.Context, call Call, do func(Fault) error) error
 		fault = rule(call)
 	}
 	if latency > 0 {
-		timer := time.NewTimer(latency)
-		defer timer.Stop()
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := backoff.Sleep(ctx, latency); err != nil {
+			return err
 		}
 	}
 	switch fault {

@@ -4,6 +4,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 const (
@@ -71,10 +73,10 @@ func (p *Patient) recover() {
 func (p *Patient) Insist(op func() error) error {
 	err := op()
 	begun := time.Now()
-	for pause := time.Millisecond; TooManyOpen(err) && time.Since(begun) < patience; err = op() {
+	pause := backoff.Backoff{First: time.Millisecond, Longest: patience / 600}
+	for ; TooManyOpen(err) && time.Since(begun) < patience; err = op() {
 		if !p.lend() {
-			time.Sleep(pause) //nolint:forbidigo // no event tells of a free descriptor
-			pause = min(2*pause, patience/600)
+			time.Sleep(pause.Next()) //nolint:forbidigo // no event tells of a free descriptor
 		}
 	}
 	p.recover()

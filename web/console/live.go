@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/broker/failures"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -213,14 +214,7 @@ func (t *tail) follow(broker int32) {
 	}
 }
 
-func (t *tail) pause() {
-	timer := time.NewTimer(pollTime)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-t.v.Context().Done():
-	}
-}
+func (t *tail) pause() { _ = backoff.Sleep(t.v.Context(), pollTime) }
 
 // led are the partitions of the list that a broker leads.
 func (t *tail) led(img *metadata.Image, broker int32) map[partition]bool {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/share/persister"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -31,9 +32,7 @@ func (d *Driver) invalidate(ctx context.Context, states []group.ShareState, errs
 		if left, cause = d.invalidateOnce(ctx, states, left); len(left) == 0 {
 			return
 		}
-		select {
-		case <-time.After(invalidateBackoff):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, invalidateBackoff) != nil {
 			for _, i := range left {
 				if errs[i] == nil {
 					errs[i] = fmt.Errorf("%w: cannot reach the partition's leader: %w", kerr.CoordinatorNotAvailable, cause)

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata/balance"
 )
 
@@ -296,10 +297,10 @@ func idList(ids []int32) string {
 }
 
 // poller paces a command that waits: quickly at first, because small drains end at once.
-type poller struct{ pause time.Duration }
+type poller struct{ polls int }
 
 // wait is false if the command was interrupted.
 func (p *poller) wait(cmd *cobra.Command) bool {
-	p.pause = min(max(2*p.pause, 50*time.Millisecond), 2*time.Second)
-	return cli.Pause(cmd.Context(), p.pause)
+	p.polls++
+	return cli.Pause(cmd.Context(), backoff.Doubled(50*time.Millisecond, 2*time.Second, p.polls-1))
 }

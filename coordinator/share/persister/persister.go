@@ -16,6 +16,7 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/share"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -81,9 +82,7 @@ func (p *Persister) withSummary(ctx context.Context, k share.Key, request func(*
 		if !errors.Is(err, kerr.FencedStateEpoch) {
 			return err
 		}
-		select {
-		case <-time.After(firstPause):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, firstPause) != nil {
 			return err
 		}
 	}
@@ -188,18 +187,15 @@ const (
 
 // do asks the coordinator, wherever it is now, until it answers.
 func (p *Persister) do(ctx context.Context, k share.Key, here local, there func() (any, error)) (any, error) {
-	pause := firstPause
+	pause := backoff.Backoff{First: firstPause, Longest: mostPause}
 	for {
 		v, err := p.once(ctx, k, here, there)
 		if err == nil || !passes(err) && !(errors.Is(err, kerr.UnknownTopicOrPartition) && exists(p.o.Image(), k)) {
 			return v, err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if pause.Wait(ctx) != nil {
 			return nil, fmt.Errorf("%w: share coordinator of group %q: %w", kerr.CoordinatorNotAvailable, k.Group, err)
 		}
-		pause = min(2*pause, mostPause)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/txn"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 )
@@ -161,7 +162,7 @@ const (
 // run writes until nothing is left, then completes.
 func (m *Markers) run(ctx context.Context, j *markerJob) {
 	left := j.Partitions
-	backoff := markerBackoff
+	pause := backoff.Backoff{First: markerBackoff, Longest: markerMaxBackoff}
 	for {
 		var fenced bool
 		if left, fenced = m.writeAll(ctx, j, left); fenced {
@@ -174,22 +175,10 @@ func (m *Markers) run(ctx context.Context, j *markerJob) {
 		if len(left) == 0 && !m.complete(ctx, j) {
 			return
 		}
-		if !waited(ctx, &backoff) {
+		if pause.Wait(ctx) != nil {
 			return
 		}
 	}
-}
-
-// waited waits before something is tried again, each time longer, and says whether
-// it is to be.
-func waited(ctx context.Context, backoff *time.Duration) bool {
-	select {
-	case <-time.After(*backoff):
-	case <-ctx.Done():
-		return false
-	}
-	*backoff = min(2**backoff, markerMaxBackoff)
-	return true
 }
 
 func (m *Markers) log(j *markerJob) *zerolog.Logger {
@@ -202,7 +191,7 @@ func (m *Markers) log(j *markerJob) *zerolog.Logger {
 // it since: markers that are written once more then would end the next transaction
 // of a producer that keeps its epoch.
 func (m *Markers) pending(ctx context.Context, j *markerJob) bool {
-	backoff := markerBackoff
+	pause := backoff.Backoff{First: markerBackoff, Longest: markerMaxBackoff}
 	for {
 		answer, err := m.o.Transactions.Call(ctx, j.partition, func(s *txn.Shard, now time.Time, t runtime.Ticket) runtime.Result {
 			return s.Pending(now, t, j.completion())
@@ -211,7 +200,7 @@ func (m *Markers) pending(ctx context.Context, j *markerJob) bool {
 			is, _ := answer.(bool)
 			return is
 		}
-		if !waited(ctx, &backoff) {
+		if pause.Wait(ctx) != nil {
 			return false
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregor-broker/gregor/node/internal/retry"
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 const (
@@ -44,7 +44,7 @@ func (p *PreStop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
 	for reason := p.look(); reason != nil; reason = p.look() {
-		if retry.Sleep(ctx, preStopInterval) != nil {
+		if backoff.Sleep(ctx, preStopInterval) != nil {
 			http.Error(w, reason.Error(), http.StatusServiceUnavailable)
 			return
 		}

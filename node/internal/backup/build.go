@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -121,7 +121,7 @@ func (p *Point) buildAll(ctx context.Context, bucket *patientStore, builds map[*
 	during, stop := context.WithCancel(ctx)
 	var telling sync.WaitGroup
 	telling.Go(func() {
-		for ok := true; ok; ok = retry.Sleep(during, progressInterval) == nil {
+		for ok := true; ok; ok = backoff.Sleep(during, progressInterval) == nil {
 			bucket.log.Info().Func(progress).Int64("bytes_at_least", max(size, bucket.loaded.Load())).Msg("building logs from the bucket")
 		}
 	})

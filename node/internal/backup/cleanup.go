@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/retry"
@@ -110,7 +111,7 @@ func (g *garbage) has(name string) bool {
 // cleanUp runs a cleanup and verifies the tier keys from time to time. Each follows a restore point, which has just checked for another cluster.
 func (t *term) cleanUp(ctx context.Context) {
 	keep := t.o.Config.Duration("remote.storage.keep.ms")
-	for pause := time.Duration(0); retry.Sleep(ctx, pause) == nil; pause = min(cleanupInterval, keep/4) {
+	for pause := time.Duration(0); backoff.Sleep(ctx, pause) == nil; pause = min(cleanupInterval, keep/4) {
 		for range len(t.written) + 1 { // a value that waits is from before the pause
 			select {
 			case <-t.written:

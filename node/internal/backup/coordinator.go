@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/retry"
@@ -84,11 +85,12 @@ var (
 )
 
 func (t *term) writePoints(ctx context.Context) {
-	wait, pause := t.untilDue(t.o.Cluster.Image().Backup().TakenMs), firstPause
+	wait, pause := t.untilDue(t.o.Cluster.Image().Backup().TakenMs), backoff.Backoff{First: firstPause, Longest: t.interval}
 	for t.sleep(ctx, wait) {
 		switch err := t.writePoint(ctx); {
 		case err == nil:
-			wait, pause, t.unsettled = t.untilDue(t.previous.TakenMs), firstPause, 0
+			wait, t.unsettled = t.untilDue(t.previous.TakenMs), 0
+			pause.Reset()
 			select {
 			case t.written <- struct{}{}:
 			default:
@@ -100,11 +102,11 @@ func (t *term) writePoints(ctx context.Context) {
 			t.unsettled++
 		case errors.Is(err, errHoldMissed) && t.raisedHold < longestHold:
 			t.o.Log.Info().Err(err).Msg("trying the restore point again with a longer hold")
-			pause = firstPause
+			pause.Reset()
 		case ctx.Err() == nil:
 			t.o.Log.Warn().Err(err).Msg("cannot write a restore point; trying again")
 		}
-		wait, pause = min(pause, t.interval), min(2*pause, t.interval)
+		wait = pause.Next()
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/gregor-broker/gregor/node/internal/retry"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -42,13 +42,14 @@ func (s *patientStore) List(ctx context.Context, prefix, after string, limit int
 }
 
 func (s *patientStore) insist(ctx context.Context, call func() error) error {
-	for pause := firstReadPause; ; pause = min(2*pause, longestReadPause) {
+	pause := backoff.Backoff{First: firstReadPause, Longest: longestReadPause}
+	for {
 		err := call()
 		if !errors.Is(err, remote.ErrUnavailable) {
 			return err
 		}
 		s.log.Warn().Err(err).Msg("waiting for the bucket")
-		if err := retry.Sleep(ctx, pause); err != nil {
+		if err := pause.Wait(ctx); err != nil {
 			return err
 		}
 	}

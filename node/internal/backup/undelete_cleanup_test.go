@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -47,7 +47,7 @@ func (u *undeleteLab) Delete(ctx context.Context, name string) error {
 
 func (u *undeleteLab) Await(ctx context.Context, met func(*metadata.Image) bool) (err error) {
 	for err == nil && !met(u.Image()) {
-		err = retry.Sleep(ctx, 10*time.Second)
+		err = backoff.Sleep(ctx, 10*time.Second)
 	}
 	return err
 }

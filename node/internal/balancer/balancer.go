@@ -15,10 +15,10 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 )
 
 // Cluster is what the balancer needs of a controller.Controller.
@@ -106,7 +106,7 @@ func (b *Balancer) Run(ctx context.Context) {
 		due := b.step(ctx)
 		seen := b.history.img
 		b.unlock()
-		if retry.Sleep(ctx, betweenSteps) != nil || !b.await(ctx, seen, due) {
+		if backoff.Sleep(ctx, betweenSteps) != nil || !b.await(ctx, seen, due) {
 			return
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 )
 
 const (
@@ -71,7 +71,7 @@ func (c *Completer) Run(ctx context.Context) {
 		}
 		c.Log.WithLevel(level).Err(err).Int("partitions", len(moves)).Int("replicas", len(moves[0].Replicas)).Str("topic", moves[0].Topic).
 			Msg("adding replicas to an internal topic that was created when there were fewer brokers")
-		if err != nil && retry.Sleep(ctx, completionPause) != nil {
+		if err != nil && backoff.Sleep(ctx, completionPause) != nil {
 			return
 		}
 	}

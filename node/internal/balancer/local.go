@@ -9,9 +9,9 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 	"github.com/gregor-broker/gregor/storage"
 )
 
@@ -82,7 +82,7 @@ func (l *Local) dirs(measure bool) (dirs []logDir) {
 
 // Run tends the log directories until ctx ends.
 func (l *Local) Run(ctx context.Context) {
-	for retry.Sleep(ctx, idleInterval) == nil {
+	for backoff.Sleep(ctx, idleInterval) == nil {
 		l.tend(ctx)
 	}
 }

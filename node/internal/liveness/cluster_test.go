@@ -11,11 +11,11 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/metadata/memstore"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 )
 
 const (
@@ -120,7 +120,7 @@ func (c *cluster) while(ctx context.Context, holds func() bool) error {
 		if c.set(func() { blocked = holds() }); !blocked {
 			return nil
 		}
-		if err := retry.Sleep(ctx, 20*ms); err != nil {
+		if err := backoff.Sleep(ctx, 20*ms); err != nil {
 			return err
 		}
 	}

@@ -3,6 +3,8 @@ package liveness
 import (
 	"slices"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 const (
@@ -211,7 +213,7 @@ func (v *view) missedHereFor(id int32) time.Duration {
 	return 0
 }
 
-func hold(relapses int) time.Duration { return min(firstHold<<min(relapses, 16), longestHold) }
+func hold(relapses int) time.Duration { return backoff.Doubled(firstHold, longestHold, relapses) }
 
 // nextDegraded chooses the broker with the most broken links. Of equals it spares the controller, and then
 // takes the higher id. The links of a broker that is already degraded are explained, and do not count.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 )
 
 var (
@@ -129,7 +129,7 @@ func (m *Monitor) observe(ctx context.Context, q observeRequest) report {
 	go func() {
 		h := heartbeat{From: m.self, To: q.Process, news: m.newsFor(img, q.Process)}
 		for {
-			if _, ok := m.exchange(trying, h); ok || retry.Sleep(trying, step) != nil {
+			if _, ok := m.exchange(trying, h); ok || backoff.Sleep(trying, step) != nil {
 				heard <- ok
 				stop()
 				return
@@ -137,7 +137,7 @@ func (m *Monitor) observe(ctx context.Context, q observeRequest) report {
 		}
 	}()
 	for range observeSteps {
-		_ = retry.Sleep(trying, step)
+		_ = backoff.Sleep(trying, step)
 	}
 	stop()
 	ok := <-heard

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
@@ -119,10 +120,8 @@ func (m *Monitor) Run(ctx context.Context) {
 			beat = time.Second // only to repeat the removal of a mark
 		}
 		if busy := m.beat(ctx, img, t, beat); busy {
-			select {
-			case <-time.After(beat):
+			if backoff.Sleep(ctx, beat) == nil {
 				m.noteLateness(t, beat, time.Since(began)-beat)
-			case <-ctx.Done():
 			}
 		} else if m.o.Controller.Await(ctx, func(now *metadata.Image) bool { return now != img }) != nil {
 			return

@@ -10,10 +10,10 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/node/internal/neterr"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 )
 
 // PortWatch detects dead processes by their closed connections, long before
@@ -70,7 +70,7 @@ const (
 
 // Run watches until ctx ends. spawn starts a goroutine that the caller waits for.
 func (d *PortWatch) Run(ctx context.Context, spawn func(func())) {
-	d.sleep = retry.Sleep
+	d.sleep = backoff.Sleep
 	d.watched, d.declared = map[process]context.CancelFunc{}, map[metadata.ID]bool{}
 	for {
 		img := d.Controller.Image()

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/coordinator/txn"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 	"github.com/gregor-broker/gregor/replication"
 )
 
@@ -25,7 +25,7 @@ func (r *Reconciler) runInquiries(ctx context.Context) {
 	defer sweeps.Stop()
 	var openBefore map[openKey]bool
 	var again <-chan time.Time
-	pending, pause := doubts{}, firstPause
+	pending, pause := doubts{}, backoff.Backoff{First: firstPause, Longest: longestPause}
 	for {
 		select {
 		case <-r.o.Gate.wake:
@@ -39,12 +39,13 @@ func (r *Reconciler) runInquiries(ctx context.Context) {
 		var asked bool
 		if pending, asked = r.inquire(ctx, pending); len(pending) == 0 {
 			r.o.Gate.resetDeadlines()
-			again, pause = nil, firstPause
+			again = nil
+			pause.Reset()
 		} else {
-			again, pause = time.After(pause), min(2*pause, longestPause)
+			again = time.After(pause.Next())
 		}
 		// Fenced producers that keep writing must not keep the coordinators busy.
-		if asked && retry.Sleep(ctx, firstPause) != nil {
+		if asked && backoff.Sleep(ctx, firstPause) != nil {
 			return
 		}
 	}

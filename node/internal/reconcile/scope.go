@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -136,14 +137,13 @@ func tryShards(ctx context.Context, shards []int32, timeout time.Duration, ask f
 
 // whenLoaded asks a shard again while it loads, but not for long.
 func whenLoaded(ctx context.Context, ask func() error) error {
-	for pause := time.Millisecond; ; pause *= 2 {
+	for failures := 0; ; failures++ {
 		err := ask()
-		if !errors.Is(err, kerr.CoordinatorLoadInProgress) || pause > time.Second {
+		pause := backoff.Doubled(time.Millisecond, time.Second, failures)
+		if !errors.Is(err, kerr.CoordinatorLoadInProgress) || pause == time.Second {
 			return err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, pause) != nil {
 			return err
 		}
 	}

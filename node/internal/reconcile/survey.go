@@ -9,8 +9,8 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/txn"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 )
 
 // surveyTimeout bounds how long a survey that keeps failing holds up a coordinator. The leaders of the
@@ -51,7 +51,7 @@ func (r *Reconciler) runSurveys(ctx context.Context) {
 			return
 		}
 		// The shards of a broker load at about the same time, and share a survey.
-		if retry.Sleep(ctx, firstPause) != nil {
+		if backoff.Sleep(ctx, firstPause) != nil {
 			return
 		}
 		r.mu.Lock()
@@ -67,7 +67,8 @@ func (r *Reconciler) runSurveys(ctx context.Context) {
 // surveyPatiently tells whether all partitions were compared.
 func (r *Reconciler) surveyPatiently(ctx context.Context, shards map[int32]surveyRequest) (complete bool) {
 	began := time.Now()
-	for pause := firstPause; ; pause = min(2*pause, longestPause/4) {
+	pause := backoff.Backoff{First: firstPause, Longest: longestPause / 4}
+	for {
 		complete, err := r.survey(ctx, shards)
 		switch {
 		case err == nil:
@@ -75,7 +76,7 @@ func (r *Reconciler) surveyPatiently(ctx context.Context, shards map[int32]surve
 		case time.Since(began) > surveyTimeout:
 			r.o.Log.Warn().Err(err).Int("shards", len(shards)).Msg("the transaction coordinator starts before it was compared with all partitions")
 			return false
-		case retry.Sleep(ctx, pause) != nil:
+		case pause.Wait(ctx) != nil:
 			return false
 		}
 	}

@@ -16,9 +16,9 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/neterr"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 )
 
 const (
@@ -118,7 +118,7 @@ func (p *Prompter) follow(ctx context.Context, l *loss) {
 	if !p.Enabled() || p.portIsClosed(ctx, l.id) {
 		return
 	}
-	for wait := spreadTime - time.Since(elected); retry.Sleep(ctx, wait) == nil && l.lasts(p.Metadata.Image()); {
+	for wait := spreadTime - time.Since(elected); backoff.Sleep(ctx, wait) == nil && l.lasts(p.Metadata.Image()); {
 		if wait = p.refresh(l, elected.Add(spreadTime)); wait <= 0 {
 			p.repeat(ctx, l)
 			return
@@ -133,7 +133,7 @@ func (p *Prompter) repeat(ctx context.Context, l *loss) {
 	}
 	defer p.repeating.Store(false)
 	for range repeats {
-		if retry.Sleep(ctx, repeatPause+rand.N(repeatPause)) != nil || !l.lasts(p.Metadata.Image()) {
+		if backoff.Sleep(ctx, repeatPause+rand.N(repeatPause)) != nil || !l.lasts(p.Metadata.Image()) {
 			return
 		}
 		p.Repeat()

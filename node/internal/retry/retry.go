@@ -1,5 +1,4 @@
-// Package retry repeats reads and writes of the metadata store while the store is unavailable, and
-// sleeps between the attempts of other loops.
+// Package retry repeats reads and writes of the metadata store while the store is unavailable.
 package retry
 
 import (
@@ -7,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -20,7 +20,7 @@ func untilAnswered(ctx context.Context, call func() error) error {
 		if !errors.Is(err, metadata.ErrUnavailable) && !errors.Is(err, metadata.ErrCompacted) {
 			return err
 		}
-		if ended := Sleep(ctx, electionPause); ended != nil {
+		if ended := backoff.Sleep(ctx, electionPause); ended != nil {
 			return errors.Join(err, ended)
 		}
 	}
@@ -57,16 +57,4 @@ func Commit(ctx context.Context, store metadata.Store, txns ...metadata.Txn) (al
 		}
 	}
 	return true, nil
-}
-
-// Sleep waits for d. It returns the error of ctx if ctx ends first.
-func Sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 )
 
 const (
@@ -55,7 +55,7 @@ func (u *Dir) Sync(ctx context.Context) { u.report(u.Apply(ctx)) }
 
 // Watch calls Sync every second until ctx ends.
 func (u *Dir) Watch(ctx context.Context) {
-	for retry.Sleep(ctx, usersDirInterval) == nil {
+	for backoff.Sleep(ctx, usersDirInterval) == nil {
 		u.Sync(ctx)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/broker/webaccess"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/web/registry"
@@ -116,18 +117,15 @@ func (s *calls) do(ctx context.Context, c *call) reply {
 	if failure := s.numberLatest(ctx, c); failure != nil {
 		return *failure
 	}
-	for pause := firstPause; ; pause = min(2*pause, mostPause) {
+	pause := backoff.Backoff{First: firstPause, Longest: mostPause}
+	for {
 		r, err := s.once(ctx, c)
 		if err == nil {
 			return r
 		}
 		c.Again = c.Again || mayBeDone(err)
 		s.log.Debug().Err(err).Str("method", c.Method).Strs("path", c.Path).Msg("asking the schema registry's leader again")
-		timer := time.NewTimer(pause)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if pause.Wait(ctx) != nil {
 			return failed(unanswered(err))
 		}
 	}

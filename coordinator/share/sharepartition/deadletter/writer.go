@@ -21,6 +21,7 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -107,7 +108,6 @@ type letterID struct {
 // For records that it cannot read from the bucket, Bury waits without a limit, unless that holds
 // back records that are on disk. It then writes the letters without their records.
 func (w *Writer) Bury(ctx context.Context, k share.Key, log *replication.Partition, l sharepartition.Letter) {
-	pause := firstPause
 	next, epoch := l.First, log.Snapshot().LeaderEpoch
 	warn := func(err error, text string) {
 		w.o.Log.Warn().Err(err).Str("group", k.Group).Str("topic", log.Topic()).Int32("partition", k.Partition).
@@ -143,12 +143,9 @@ func (w *Writer) Bury(ctx context.Context, k share.Key, log *replication.Partiti
 			warn(err, "records are archived without being written to the dead-letter queue")
 			return
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, backoff.Doubled(firstPause, mostPause, failures+bucketFailures-1)) != nil {
 			return
 		}
-		pause = min(2*pause, mostPause)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/replication"
 )
 
@@ -125,10 +126,7 @@ func (p *partition) load() {
 		p.mu.Unlock()
 		p.wake()
 	}
-	select {
-	case <-time.After(loadBackoff):
-	case <-p.m.ctx.Done():
-	}
+	_ = backoff.Sleep(p.m.ctx, loadBackoff)
 	p.m.drop(p, errUnused)
 }
 
@@ -221,9 +219,7 @@ func (p *partition) firstOffset(ctx context.Context) (int64, error) {
 		if !errors.Is(err, kerr.OffsetNotAvailable) {
 			return offset, err
 		}
-		select { // a new leader learns within moments what is committed
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, 10*time.Millisecond) != nil { // a new leader learns within moments what is committed
 			return 0, err
 		}
 	}
@@ -312,12 +308,7 @@ func (p *partition) written(u *share.Update, change uint64, err error) bool {
 		return false
 	}
 	p.wake()
-	select {
-	case <-time.After(againAfter):
-		return true
-	case <-p.m.ctx.Done():
-		return false
-	}
+	return backoff.Sleep(p.m.ctx, againAfter) == nil
 }
 
 // replaced tells which errors mean that another leader or another state took over.

@@ -16,6 +16,11 @@ PKGS     ?= ./...
 # Many tests wait for elections and timeouts, so more of them run at a time than a small machine has
 # processors. Vet is part of `make lint`.
 TESTFLAGS ?= -vet=off -timeout 20m -p 4 -parallel 6
+# These packages take longest, mostly by waiting. They start first, so that the other packages compile meanwhile.
+SLOWPKGS := ./metadata/etcdembed ./node ./metadata/etcdstore ./cmd/cli/short ./brokertest ./cmd/gregor ./storage ./broker
+# The simulator and the measurement of old logs take longer to compile than `make test` can afford.
+QUICKPKGS = $(shell $(GO) list ./... | grep -v /sim/internal/)
+TESTPKGS = $(if $(filter ./...,$(PKGS)),$(SLOWPKGS) $(if $(GREGOR_TEST_FULL),./...,$(QUICKPKGS)),$(PKGS))
 # Randomized tests play the same cases in each run, so that a change fails only for its own faults. 0 draws a new seed.
 export RAPID_SEED ?= 1
 # The commits whose stored data and nodes every later version works with.
@@ -36,7 +41,9 @@ LDFLAGS  := -s -w -X main.version=$(VERSION)
 # All that is compiled here is compiled with the same settings, so that tests
 # and lint find the packages that the build left, and the other way round.
 export CGO_ENABLED := 0
-export GOFLAGS  := $(strip $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath)
+# No binary keeps its debug information. Without it, and with fewer garbage collections, compiling takes a third less CPU time.
+COMPILEFLAGS := -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
+export GOFLAGS  := $(strip $(filter-out $(COMPILEFLAGS),$(shell $(GO) env GOFLAGS)) $(COMPILEFLAGS))
 # The linter and its hundreds of modules live in a module of their own.
 LINT     := $(GO) tool -modfile=internal/tools/go.mod golangci-lint
 
@@ -101,16 +108,17 @@ portable:
 	GOOS=windows $(GO) vet ./brokertest
 	GOOS=darwin $(GO) vet ./brokertest
 
-## test: the tests of all three modules; needs nothing but Go
+## test: the tests of the broker, and real clients against its binary; needs nothing but Go
 test: build
-	@$(MAKE) --no-print-directory -k -j 2 test-broker test-clients test-bench
+	@$(MAKE) --no-print-directory -k -j 2 test-broker test-clients $(if $(GREGOR_TEST_FULL),test-bench)
 
-## test-full: the same with volume tests at full size, the Debian package, types for other systems, and the simulator
+## test-full: all tests of all three modules, at full size, and the simulator
 test-full:
 	GREGOR_TEST_FULL=1 $(MAKE) -k test test-sim
 
+# With the default GOGC, tests that allocate much spend a third of their time on garbage collection.
 test-broker:
-	$(GO) test $(TESTFLAGS) $(PKGS)
+	@GOGC=400 $(GO) test $(TESTFLAGS) $(TESTPKGS)
 
 test-clients: build
 	$(MAKE) -C compat-tests test GO='$(GO)' GREGOR='$(CURDIR)/bin/gregor'

@@ -166,14 +166,10 @@ func TestFetchErrors(t *testing.T) {
 		if test.change != nil {
 			test.change(p)
 		}
-		r.MaxWaitMillis = 5000 // nothing of this is waited for
-		start := time.Now()
+		r.MaxWaitMillis = 3_600_000 // a broker that waited would never respond
 		got := c.only(c.fetch(r))
 		if got.ErrorCode != test.want.Code || got.HighWatermark != -1 || got.LogStartOffset != -1 || got.RecordBatches == nil || len(got.RecordBatches) > 0 {
 			t.Errorf("%s: %+v, want %v", test.name, got, test.want)
-		}
-		if time.Since(start) > 4*time.Second {
-			t.Errorf("%s: waited", test.name)
 		}
 	}
 

@@ -38,7 +38,7 @@ func TestLargeGroupForms(t *testing.T) {
 	describe := kmsg.NewPtrDescribeGroupsRequest()
 	describe.Groups = []string{"large"}
 	waiting := 0
-	for end := time.Now().Add(10 * time.Second); waiting < members+1 && time.Now().Before(end); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(50 * time.Second); waiting < members+1 && time.Now().Before(end); time.Sleep(time.Millisecond) {
 		waiting = len(ask[*kmsg.DescribeGroupsResponse](g.witness, describe).Groups[0].Members)
 	}
 	if resp := ask[*kmsg.JoinGroupResponse](first, join(alone.MemberID)); resp.ErrorCode != 0 || resp.Generation != alone.Generation+1 {

@@ -4,12 +4,14 @@ GO     ?= go
 GREGOR ?=
 BROKER ?= both
 export GREGOR_BIN := $(GREGOR)
+# Clusters of processes, the tests of the test programs, and sarama are left to `make test-full`.
+TESTS := $(if $(GREGOR_TEST_FULL),./...,-tags nosarama .)
 
 .PHONY: test compat suites
 
 ## test: franz-go against gregor; needs nothing but Go
 test:
-	$(GO) test -vet=off -parallel 3 -count=1 -timeout 20m ./...
+	$(GO) test -vet=off -parallel 3 -count=1 -timeout 20m $(TESTS)
 
 ## compat: every client and tool against both brokers
 compat:

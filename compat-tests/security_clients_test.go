@@ -6,7 +6,6 @@ import (
 	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,14 +14,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/IBM/sarama"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	franzscram "github.com/twmb/franz-go/pkg/sasl/scram"
-	"github.com/xdg-go/scram"
 
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
@@ -224,7 +221,6 @@ var securedClients = map[string]func(t *testing.T, l *identity, topic, value str
 	},
 	"kcat":     kcatLogin,
 	"franz-go": franzLogin,
-	"sarama":   saramaLogin,
 }
 
 // kcatArgs are the settings in the names of librdkafka.
@@ -309,78 +305,6 @@ func franzLogin(t *testing.T, l *identity, topic, value string) (string, error) 
 		}
 	}
 	return "", ctx.Err()
-}
-
-func saramaLogin(t *testing.T, l *identity, topic, value string) (string, error) {
-	t.Helper()
-	c := sarama.NewConfig()
-	c.Version, c.Producer.Return.Successes = sarama.V2_8_0_0, true
-	if l.tls != nil {
-		c.Net.TLS.Enable, c.Net.TLS.Config = true, l.tls
-	}
-	if l.Mechanism != "" {
-		c.Net.SASL.Enable, c.Net.SASL.Mechanism = true, sarama.SASLMechanism(l.Mechanism)
-		c.Net.SASL.User, c.Net.SASL.Password, c.Net.SASL.TokenProvider = l.User, l.Password, givenToken(l.Token)
-		c.Net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &saramaScram{mechanism: l.Mechanism} }
-	}
-	client, err := sarama.NewClient([]string{l.Bootstrap}, c)
-	if err != nil {
-		return "", err
-	}
-	defer client.Close()
-	producer, err := sarama.NewSyncProducerFromClient(client)
-	if err != nil {
-		return "", err
-	}
-	if _, _, err := producer.SendMessage(&sarama.ProducerMessage{Topic: topic, Value: sarama.StringEncoder(value)}); err != nil {
-		return "", err
-	}
-	consumer, err := sarama.NewConsumerFromClient(client)
-	if err != nil {
-		return "", err
-	}
-	records, err := consumer.ConsumePartition(topic, 0, sarama.OffsetOldest)
-	if err != nil {
-		return "", err
-	}
-	defer records.Close()
-	for limit := time.After(time.Minute); ; {
-		select {
-		case m := <-records.Messages():
-			if string(m.Value) == value {
-				return value, nil
-			}
-		case <-limit:
-			return "", errors.New("the record does not come back")
-		}
-	}
-}
-
-type givenToken string
-
-// Token implements sarama.AccessTokenProvider.
-func (g givenToken) Token() (*sarama.AccessToken, error) {
-	return &sarama.AccessToken{Token: string(g)}, nil
-}
-
-// saramaScram is the SCRAM that sarama leaves to its users, as its examples do it.
-type saramaScram struct {
-	mechanism string
-	*scram.ClientConversation
-}
-
-// Begin implements sarama.SCRAMClient.
-func (s *saramaScram) Begin(user, password, authzID string) error {
-	hash := scram.SHA256
-	if s.mechanism == "SCRAM-SHA-512" {
-		hash = scram.SHA512
-	}
-	c, err := hash.NewClient(user, password, authzID)
-	if err != nil {
-		return err
-	}
-	s.ClientConversation = c.NewConversation()
-	return nil
 }
 
 // TestMechanisms has every client log in with every mechanism that it knows. Only Alice

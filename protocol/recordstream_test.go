@@ -108,7 +108,7 @@ func withPayload(codec Codec, payload []byte, count int32) Batch {
 func TestRecordStreamIsTheReader(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
-	for range 20 {
+	for range testutil.Size(6, 20) {
 		records := someRecords(rng, rng.IntN(40))
 		for codec := None; codec <= Zstd; codec++ {
 			b := Batch(AppendBatch(nil, BatchParams{BaseTimestamp: 1, Codec: codec}, records))

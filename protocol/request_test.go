@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/testutil"
 )
 
 // mostMemory is what decoding a body of n bytes may allocate: the scanner's
@@ -66,13 +68,13 @@ func TestDecodeHostileCounts(t *testing.T) {
 }
 
 // TestDecodeAmplification fills every array of every request with as many of
-// the smallest elements as a quarter of a megabyte holds, and every tag section
+// the smallest elements as a large request holds, and every tag section
 // with as many empty unknown tags.
 func TestDecodeAmplification(t *testing.T) {
 	if testing.Short() || raceEnabled {
 		t.Skip("walks some thousand large requests")
 	}
-	const size = 256 << 10
+	size := testutil.Size(32<<10, 256<<10)
 	everyRequest(func(key, version int16, s *schema) {
 		if version != int16(s.hi) && version != int16(s.lo) {
 			return

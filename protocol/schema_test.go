@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/testutil"
 )
 
 // everyRequest calls f for each key and version that can be decoded.
@@ -88,7 +90,7 @@ func TestSchemaFromKafka(t *testing.T) {
 // versions, and has the table read what kmsg writes.
 func TestSchemaFromKmsg(t *testing.T) {
 	everyRequest(func(key, version int16, _ *schema) {
-		for seed := range uint64(20) {
+		for seed := range testutil.Size[uint64](5, 20) {
 			rng := rand.New(rand.NewPCG(seed, uint64(key)<<16|uint64(version)))
 			r := kmsg.RequestForKey(key)
 			f := filler{rng: rng, key: key, version: version}

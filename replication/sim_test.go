@@ -69,7 +69,7 @@ import (
 // one replica at a time may lose what it did not sync; with flush.messages=1
 // any number may.
 func TestSimulation(t *testing.T) {
-	schedules := testutil.Size(300, 2000)
+	schedules := testutil.Size(80, 2000)
 	if testing.Short() || raceEnabled {
 		schedules = 200
 	}

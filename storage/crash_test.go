@@ -424,5 +424,5 @@ func spoilFile(fs *vfs.Mem, name, how string, rng *rand.Rand) {
 	}
 }
 
-// seedCount is how many seeds a simulation tries: all in `make test-full`, otherwise a quarter.
-func seedCount(all uint64) uint64 { return max(1, all/max(fewer, testutil.Size[uint64](4, 1))) }
+// seedCount is how many seeds a simulation tries: all in `make test-full`, otherwise an eighth.
+func seedCount(all uint64) uint64 { return max(1, all/max(fewer, testutil.Size[uint64](8, 1))) }

@@ -179,7 +179,7 @@ func tryHabit(t *testing.T, c habit, compacted, killed bool) {
 	cfg := compactConfig(3000)
 	cfg.Compact, cfg.FileDeleteDelayMs = compacted, 0
 	open := func() *Manager {
-		m, err := Open(Options{Dirs: h.dirs, NodeID: 1, Defaults: cfg, BrokerEpoch: 7})
+		m, err := Open(Options{FS: vfs.Volatile{FS: vfs.OS{}}, Dirs: h.dirs, NodeID: 1, Defaults: cfg, BrokerEpoch: 7})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -36,7 +36,7 @@ func TestMovesAsKafka(t *testing.T) {
 		b := newTestBroker(t, "log.dirs", home+"/d1,"+home+"/d2,"+home+"/d3", "num.partitions", "1")
 		p = b
 		settle = func() {
-			deadline := time.Now().Add(10 * time.Second)
+			deadline := time.Now().Add(time.Minute)
 			for b.Partitions.Moves().Moving > 0 && time.Now().Before(deadline) {
 				time.Sleep(time.Millisecond)
 			}

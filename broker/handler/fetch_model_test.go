@@ -289,7 +289,7 @@ func (r *modelReader) drain() {
 func TestWhoKeepsFetchingReachesTheEnd(t *testing.T) {
 	seed := testutil.Seed(t)
 	l := newPair(t).first
-	for round := range 12 {
+	for round := range testutil.Size(2, 12) {
 		topic := fmt.Sprintf("t%d", round)
 		m := newFetchModel(t, l, topic, rand.New(rand.NewPCG(seed, uint64(round))))
 		if round%2 == 0 {

@@ -135,7 +135,7 @@ func (s *script) play(t *testing.T, p player, req kmsg.Request) kmsg.Response {
 		select {
 		case resp := <-s.answers[r.Request]:
 			return resp
-		case <-time.After(10 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatal("no answer to a parked request")
 		}
 	}

@@ -20,6 +20,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/gregor-broker/gregor/internal/testutil"
 )
 
 // launched is a gregor dev that was started as docs/testing.md tells launchers to.
@@ -155,7 +157,7 @@ func TestDevFiftyAtOnce(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	var all []*launched
-	for range 50 {
+	for range testutil.Size(10, 50) {
 		all = append(all, spawn(t, dir, nil, launcherFlags...))
 	}
 	seen := map[string]bool{}

@@ -29,6 +29,7 @@ func TestDebianVersion(t *testing.T) {
 }
 
 func TestDocsHavePicturesAndLicenses(t *testing.T) {
+	testutil.OnlyInFull(t, "it lists the dependencies for every system")
 	t.Chdir(filepath.Join("..", ".."))
 	dir := t.TempDir()
 	if err := writeDocs(dir); err != nil {

@@ -300,6 +300,9 @@ func (p goPackage) rel() string {
 
 func listPackages(t *testing.T) []goPackage {
 	t.Helper()
+	if knownPackages != nil {
+		return slices.Clone(knownPackages)
+	}
 	cmd := exec.Command("go", "list", "-json=ImportPath,Dir,Doc,GoFiles,TestGoFiles,XTestGoFiles,Imports,Standard", "./...")
 	cmd.Dir = root(t)
 	out, err := cmd.Output()
@@ -324,8 +327,12 @@ func listPackages(t *testing.T) []goPackage {
 	if len(pkgs) < 4 {
 		t.Fatalf("go list found only %d packages", len(pkgs))
 	}
+	knownPackages = slices.Clone(pkgs)
 	return pkgs
 }
+
+// knownPackages keeps the result of listPackages, whose callers do not run in parallel.
+var knownPackages []goPackage
 
 // root is the top of the module.
 func root(t *testing.T) string {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -34,6 +35,7 @@ func put(t *testing.T, s *Store, key string, size int) error {
 // TestHistoryTakesNoQuota: what was overwritten is forgotten before it fills the
 // database. Without that the first 40 of these writes would.
 func TestHistoryTakesNoQuota(t *testing.T) {
+	testutil.OnlyInFull(t, "it writes 150 MB to etcd")
 	s := openWithQuota(t, t.TempDir()+"/"+DirName, 40<<20)
 	for i := range 300 {
 		if err := put(t, s, "a", 500<<10); err != nil {

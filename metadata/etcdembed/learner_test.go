@@ -19,6 +19,7 @@ import (
 	"github.com/rs/zerolog"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -137,6 +138,7 @@ func TestInterruptedJoinGoesOn(t *testing.T) {
 }
 
 func TestAbandonedJoinMakesWay(t *testing.T) {
+	testutil.OnlyInFull(t, "it waits for a timeout of etcd on the real clock")
 	t.Parallel()
 	q := &testQuorum{t: t}
 	first, second := q.open(q.member("1"))[0], q.member("2")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -63,6 +64,7 @@ func openMembers(t *testing.T, n int, tick, election time.Duration) []*Store {
 // long before they could have missed its heartbeats, and a transaction that was
 // sent to the dead one is given up.
 func TestMemberGone(t *testing.T) {
+	testutil.OnlyInFull(t, "it needs an election to beat a timeout of etcd on the real clock")
 	const election = 10 * time.Second
 	stores := openMembers(t, 3, election/10, election)
 	put := func(s *Store, key string) error {
@@ -118,6 +120,7 @@ func TestMemberGone(t *testing.T) {
 // TestCloseDoesNotWaitForWhoIsGone: a leader that closes hands over to a member,
 // and does not wait for one that ends too, as when all of a cluster stop.
 func TestCloseDoesNotWaitForWhoIsGone(t *testing.T) {
+	testutil.OnlyInFull(t, "it needs the close to beat a timeout of etcd on the real clock")
 	stores := openMembers(t, 3, 50*time.Millisecond, 500*time.Millisecond)
 	var leader *Store
 	for _, s := range stores {

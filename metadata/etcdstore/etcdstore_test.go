@@ -169,6 +169,7 @@ func TestContract(t *testing.T) {
 // TestWatchLeavesAServerThatHangs: a server that hangs and keeps its connections holds up no
 // news for long while another one is well.
 func TestWatchLeavesAServerThatHangs(t *testing.T) {
+	testutil.OnlyInFull(t, "it needs the watch to beat a timeout of gRPC on the real clock")
 	t.Parallel()
 	server := startServer(t)
 	hung, well := startProxy(t, server), startProxy(t, server)

@@ -32,6 +32,7 @@ var sizes = map[string]int{
 // TestCostIsLinear: on a log that is ten times as old, no operation may cost much more than ten times as much. With -v it
 // prints the table of costs.
 func TestCostIsLinear(t *testing.T) {
+	testutil.OnlyInFull(t, "it compiles the broker again")
 	program := filepath.Join(t.TempDir(), "aged")
 	output(t, "go", "build", "-o", program, "-cover", "-covermode=atomic",
 		"-coverpkg=.,"+module+"storage,"+module+"replication,"+module+"coordinator/...", ".")

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -206,6 +207,7 @@ func testOpenTrialTransactionIsNotOrphaned(t *testing.T) {
 		})
 	}
 	p := f.begins(f.here, "here-till", "mine", "a")
+	synctest.Wait() // until all partitions of the coordinators have loaded
 	add := follow.AddRequest{Name: "old", Servers: []string{f.source.Addr("")}, Groups: metadata.GroupsByOffsets}
 	if _, err := f.here.Follow().Add(f.ctx, add); !errors.Is(err, kerr.PolicyViolation) {
 		t.Fatalf("adding beside an open transaction: %v, and its topic is at %+v", err, f.offsets("mine"))
@@ -213,6 +215,7 @@ func testOpenTrialTransactionIsNotOrphaned(t *testing.T) {
 	ended(p)
 	f.add(add)
 	p = f.begins(f.here, "here-shop", "mine", "b")
+	synctest.Wait() // until all partitions of the coordinators have loaded
 	if err := f.here.Follow().Remove(f.ctx, "old", false); !errors.Is(err, kerr.PolicyViolation) {
 		t.Fatalf("removing beside an open transaction: %v", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -357,6 +358,7 @@ func testOwnGroupsAreNotReplacedUnasked(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.here, "mine", nil)
 	f.must(f.admin(f.here).CommitAllOffsets(f.ctx, "tour", kadm.Offsets{"mine": {0: {Topic: "mine", LeaderEpoch: -1}}}))
+	synctest.Wait() // until all partitions of the coordinators have loaded
 	_, err := f.here.Follow().Add(f.ctx, follow.AddRequest{Name: "old", Servers: []string{f.source.Addr("")}})
 	if !errors.Is(err, kerr.PolicyViolation) || !strings.Contains(err.Error(), "tour") {
 		t.Fatal(err)

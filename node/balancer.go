@@ -4,9 +4,7 @@ import (
 	"context"
 
 	"github.com/gregor-broker/gregor/metadata/balance"
-	"github.com/gregor-broker/gregor/node/internal/adminhttp"
 	"github.com/gregor-broker/gregor/node/internal/balancer"
-	"github.com/gregor-broker/gregor/node/internal/metrics"
 	"github.com/gregor-broker/gregor/web/registry/rest"
 )
 
@@ -15,7 +13,7 @@ func (n *Node) newBalancer(o Options) {
 	options := balancer.Options{NodeID: n.id, Config: o.Config, Cluster: n.controller, Calls: n.calls, Log: n.log}
 	if n.quorum.broker {
 		n.ownDirs = &balancer.Local{NodeID: n.id, Config: o.Config, Image: n.image, Logs: n.logs, MoveReplica: n.partitions.MoveReplica, Now: o.Now, Log: n.log}
-		options.Report = n.ownDirs.Report
+		options.Report, options.Throttles = n.ownDirs.Report, n.partitions.MoveThrottles
 	}
 	n.balancer = balancer.New(options)
 }
@@ -41,14 +39,6 @@ func (n *Node) BalanceStatus(ctx context.Context) (*balance.Status, error) {
 }
 
 // balanceAPI serves the balancer over HTTP and to the console.
-func (n *Node) balanceAPI() adminhttp.Balance {
-	return adminhttp.Balance{Service: n.balancer, Gate: n.gate, MayWatch: n.handler.MayWatch, Seen: n.handler.Seen, Log: n.log}
-}
-
-func (n *Node) balancerMetrics() metrics.Balancer {
-	m := metrics.Balancer{Figures: n.balancer.Figures}
-	if n.quorum.broker {
-		m.Throttles = n.partitions.MoveThrottles
-	}
-	return m
+func (n *Node) balanceAPI() balancer.API {
+	return balancer.API{Service: n.balancer, MayWatch: n.handler.MayWatch, Seen: n.handler.Seen}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/adminhttp"
+	"github.com/gregor-broker/gregor/node/internal/service"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -147,7 +147,7 @@ func (c *stallingCluster) writeWhileFirstDiskHangs() (took time.Duration) {
 		p := img.Topic("t").Partitions[0]
 		return p.Leader == 2 && !slices.Contains(p.ISR, 1)
 	})
-	if w := adminhttp.Warning(""); !errors.As(c.nodes[1].logDirsReady(), &w) || !strings.Contains(w.Error(), "stalled") {
+	if w := service.Warning(""); !errors.As(c.nodes[1].logDirsReady(), &w) || !strings.Contains(w.Error(), "stalled") {
 		t.Errorf("readiness warns of %q", w)
 	}
 	if counts := c.nodes[1].partitions.DegradedReplicas(); counts[metadata.Stalled] != 1 {

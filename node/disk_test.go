@@ -17,7 +17,7 @@ import (
 
 	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/adminhttp"
+	"github.com/gregor-broker/gregor/node/internal/service"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -90,7 +90,7 @@ func testLogDirFails(t *testing.T) {
 	began := time.Now()
 	write()
 	t.Logf("written on after %v", time.Since(began))
-	if w := adminhttp.Warning(""); !errors.As(c.nodes[1].logDirsReady(), &w) || !strings.Contains(w.Error(), bad) {
+	if w := service.Warning(""); !errors.As(c.nodes[1].logDirsReady(), &w) || !strings.Contains(w.Error(), bad) {
 		t.Errorf("readiness warns of %q", w)
 	}
 	asFailed := func(img *metadata.Image) bool {

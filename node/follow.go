@@ -7,8 +7,8 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/node/follow"
-	"github.com/gregor-broker/gregor/node/internal/adminhttp"
 	"github.com/gregor-broker/gregor/node/internal/cutover"
+	"github.com/gregor-broker/gregor/node/internal/followhttp"
 	"github.com/gregor-broker/gregor/web/registry/rest"
 )
 
@@ -37,6 +37,6 @@ func (n *Node) newFollow(o Options) {
 func (n *Node) Follow() *follow.Service { return n.follow }
 
 // followAPI serves a link over HTTP and to the console.
-func (n *Node) followAPI(service adminhttp.Follower) adminhttp.Follow {
-	return adminhttp.Follow{Service: service, Gate: n.gate, MayWatch: n.handler.MayWatch, Seen: n.handler.Seen, Log: n.log}
+func (n *Node) followAPI(link followhttp.Follower) followhttp.Follow {
+	return followhttp.Follow{Service: link, Gate: n.gate, MayWatch: n.handler.MayWatch, Seen: n.handler.Seen}
 }

@@ -18,6 +18,8 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/memstore"
 	"github.com/gregor-broker/gregor/node/follow"
+	"github.com/gregor-broker/gregor/node/internal/adminhttp"
+	"github.com/gregor-broker/gregor/node/internal/followhttp"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -116,7 +118,7 @@ func testWhoMayFollow(t *testing.T) {
 			"DELETE /follow/old": c.change, "POST /follow/old/switch": c.change, "POST /follow/old/strays": c.change,
 		} {
 			link := &playedLink{}
-			status, text := askFollow(c.n.followAPI(link).Handler(), line, "", c.shape)
+			status, text := askFollow(followRoutes(c.n, link), line, "", c.shape)
 			if status == http.StatusNoContent {
 				status = http.StatusOK
 			}
@@ -142,7 +144,7 @@ func testFollowShowsOnlyWhatTheAskerMaySee(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	routes := n.followAPI(&playedLink{}).Handler()
+	routes := followRoutes(n, &playedLink{})
 	strays := func(method string, records, written int) {
 		t.Helper()
 		var s follow.Strays
@@ -191,7 +193,7 @@ func testRefusalsOfFollow(t *testing.T) {
 		`"` + strings.Repeat("a", 1<<20): "larger than 1 MiB",
 	} {
 		link := &playedLink{}
-		status, text := askFollow(n.followAPI(link).Handler(), "POST /follow", body)
+		status, text := askFollow(followRoutes(n, link), "POST /follow", body)
 		if status != http.StatusBadRequest || !strings.Contains(text, want) || strings.Contains(text, "4711") || link.calls > 0 {
 			t.Errorf("%.40s: %d %s", body, status, text)
 		}
@@ -200,7 +202,7 @@ func testRefusalsOfFollow(t *testing.T) {
 		fmt.Errorf("why: %w", kerr.InvalidRequest): 400, fmt.Errorf("%w: why", kerr.ResourceNotFound): 404,
 		fmt.Errorf("why: %w", kerr.PolicyViolation): 409, errors.New("why"): 503,
 	} {
-		if status, text := askFollow(n.followAPI(&playedLink{err: err}).Handler(), "DELETE /follow/old", ""); status != want || text != `{"error":"why"}`+"\n" {
+		if status, text := askFollow(followRoutes(n, &playedLink{err: err}), "DELETE /follow/old", ""); status != want || text != `{"error":"why"}`+"\n" {
 			t.Errorf("%v: %d %s", err, status, text)
 		}
 	}
@@ -235,4 +237,8 @@ func testFollowOverHTTP(t *testing.T) {
 			t.Errorf("%s: %d %s", path, status, text)
 		}
 	}
+}
+
+func followRoutes(n *Node, link followhttp.Follower) http.Handler {
+	return adminhttp.Guards{Gate: n.gate, Log: n.log}.Guarded(n.followAPI(link).Routes())
 }

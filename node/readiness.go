@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/adminhttp"
+	"github.com/gregor-broker/gregor/node/internal/service"
 )
 
 // registered is the readiness of the metadata: this broker is in the image and
@@ -21,15 +21,19 @@ func (n *Node) registered() error {
 	case n.quorum.broker && (b == nil || !b.Active()):
 		return errors.New("this broker is not registered in the cluster")
 	case n.controller.Isolated(): // only a warning: records are still written and read
-		return adminhttp.Warning("this node has lost its session with the metadata store, so its metadata may be outdated")
-	case n.monitor != nil && n.monitor.CutOff():
-		return adminhttp.Warning("this broker gets no heartbeats from the cluster, and may have been declared failed")
-	case n.backup != nil && img.Backup().Other != "":
-		return adminhttp.Warning("another cluster writes to the bucket, so this cluster has stopped copying to it")
-	case n.quorum.broker && img.DeletionPaused():
-		return adminhttp.Warning("log.deletion.paused is set, and the logs grow without limit")
-	case n.quorum.broker && (b.Marked != metadata.Healthy || b.Mode == metadata.ModeMaintenance):
-		return adminhttp.Warning("the replicas of this broker are degraded: " + string(b.Degradation()))
+		return service.Warning("this node has lost its session with the metadata store, so its metadata may be outdated")
+	}
+	return nil
+}
+
+// brokerWarnings has the warnings about the metadata that matter less than those of the services.
+func (n *Node) brokerWarnings() error {
+	img := n.controller.Image()
+	switch b := img.Broker(n.id); {
+	case img.DeletionPaused():
+		return service.Warning("log.deletion.paused is set, and the logs grow without limit")
+	case b != nil && (b.Marked != metadata.Healthy || b.Mode == metadata.ModeMaintenance):
+		return service.Warning("the replicas of this broker are degraded: " + string(b.Degradation()))
 	}
 	return nil
 }
@@ -43,11 +47,11 @@ func (n *Node) metadataSpace() error {
 	}
 	switch {
 	case n.quorum.external && n.controller.StoreFull():
-		return adminhttp.Warning("the external etcd is full; compact and defragment it or raise its --quota-backend-bytes, then run etcdctl alarm disarm")
+		return service.Warning("the external etcd is full; compact and defragment it or raise its --quota-backend-bytes, then run etcdctl alarm disarm")
 	case s.Full || n.controller.StoreFull():
-		return adminhttp.Warning("the metadata's database is full; raise metadata.etcd.quota.bytes of all controllers and restart them")
+		return service.Warning("the metadata's database is full; raise metadata.etcd.quota.bytes of all controllers and restart them")
 	case s.Crowded():
-		return adminhttp.Warning(fmt.Sprintf("the metadata's database has %d of %d bytes; raise metadata.etcd.quota.bytes of all controllers", s.Used, s.Quota))
+		return service.Warning(fmt.Sprintf("the metadata's database has %d of %d bytes; raise metadata.etcd.quota.bytes of all controllers", s.Used, s.Quota))
 	}
 	return nil
 }
@@ -59,14 +63,14 @@ func (n *Node) logDirsReady() error {
 	}
 	for _, dir := range n.logs.DirPaths() {
 		if n.logs.DirErr(dir) != nil {
-			return adminhttp.Warning("the log directory " + dir + " is offline")
+			return service.Warning("the log directory " + dir + " is offline")
 		}
 		if n.partitions != nil && n.partitions.DirDegradation(dir) == metadata.Stalled {
-			return adminhttp.Warning("the log directory " + dir + " is stalled, or was a short time ago")
+			return service.Warning("the log directory " + dir + " is stalled, or was a short time ago")
 		}
 	}
 	if warning := n.logs.SpaceWarning(); warning != "" {
-		return adminhttp.Warning(warning)
+		return service.Warning(warning)
 	}
 	return nil
 }
@@ -124,7 +128,7 @@ func catchingUp(p *metadata.Partition, id int32, electing bool) bool {
 // allRestored warns of the partitions that a restore has left offline. They wait for an operator, so the node stays ready.
 func allRestored(img *metadata.Image) error {
 	if count := countPartitions(img, func(p *metadata.Partition) bool { return p.LogsLost }); count > 0 {
-		return adminhttp.Warning(fmt.Sprintf("partitions that could not be restored, because no disk has their records and the backup "+
+		return service.Warning(fmt.Sprintf("partitions that could not be restored, because no disk has their records and the backup "+
 			"lacks them or is damaged: %d; restore again, or accept the loss with an unclean leader election", count))
 	}
 	return nil

@@ -206,7 +206,7 @@ func TestRestorePausesDeletion(t *testing.T) {
 			if cfg := log.Config(); cfg.RetentionMs != -1 || cfg.MinCompactionLagMs == 0 {
 				t.Errorf("paused: %+v", cfg)
 			}
-			wantRefusal(t, n.registered(), "log.deletion.paused")
+			wantRefusal(t, n.brokerWarnings(), "log.deletion.paused")
 			r := n.controller.AlterConfigs(t.Context(), []metadata.ConfigAlteration{{
 				Resource: metadata.ConfigResource{Type: metadata.ConfigBroker}, Ops: []metadata.ConfigOp{{Key: "log.deletion.paused", Kind: metadata.ConfigDelete}},
 			}}, false)

@@ -4,12 +4,14 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/broker/telemetry"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata/controller"
+	"github.com/gregor-broker/gregor/node/internal/service"
 )
 
 // followClientMetrics begins to take what clients push, where somebody can see it.
@@ -51,7 +53,14 @@ func newCollector(v *config.Values, log zerolog.Logger) (*telemetry.Forwarder, e
 // for all of them.
 const scrapesAtOnce = 2
 
-// clientMetricsPage shows what clients pushed, in a form that Prometheus asks for.
-func clientMetricsPage(s *telemetry.Series) http.Handler {
-	return promhttp.HandlerFor(s, promhttp.HandlerOpts{MaxRequestsInFlight: scrapesAtOnce})
+// telemetryOffer shows what clients pushed, in the form that Prometheus asks for.
+func (n *Node) telemetryOffer() (offer service.Offer) {
+	if n.telemetry != nil {
+		offer.Metrics = []prometheus.Collector{n.telemetry}
+	}
+	if n.clientMetrics != nil {
+		page := promhttp.HandlerFor(n.clientMetrics, promhttp.HandlerOpts{MaxRequestsInFlight: scrapesAtOnce})
+		offer.Routes = map[string]http.Handler{"GET /metrics/clients": page}
+	}
+	return offer
 }

@@ -15,7 +15,7 @@ import (
 // testAPI is what tests may ask of this node.
 func (n *Node) testAPI() testapi.API {
 	return testapi.API{
-		Controller: n.controller, Faults: n.faults, Gate: n.gate, ExpireMember: n.ExpireMember, Create: n.handler.CreateTopics,
+		Controller: n.controller, Faults: n.faults, ExpireMember: n.ExpireMember, Create: n.handler.CreateTopics,
 		IsFirstUser: func(ctx context.Context, id metadata.ScramID) (bool, error) { return users.IsFirst(ctx, n.store, id) },
 		Provision:   n.provision, Log: n.log,
 	}

@@ -129,7 +129,7 @@ var layers = map[string]layer{
 	},
 	"web/console":      {ours: []string{"broker/failures", "broker/lag", "web/console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "web/registry", "web/registry/decimal", "web/registry/decode"}, third: []string{kmsg, kerr, kbin}},
 	"node":             {all: true},
-	"node/follow":      {ours: []string{"broker/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
+	"node/follow":      {ours: []string{"node/internal/service", "broker/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
 	"node/kafkanames":  {ours: []string{"broker/lag", "coordinator/group", "metadata", "node/internal/backup", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
 	"kraft":            {ours: []string{"metadata", "protocol"}},
 	"cmd/migrate":      {ours: []string{"config", "kraft", "metadata", "node", "storage", "storage/vfs"}, third: []string{xsys}},
@@ -167,18 +167,18 @@ var layers = map[string]layer{
 	"node/internal/controllerport": {ours: []string{"auth", "broker/handler", "broker/secure", "protocol"}, third: []string{kmsg}},
 	"node/internal/metrics": {
 		ours: []string{
-			"broker/access", "broker/handler", "node/internal/liveness",
+			"broker/access", "broker/handler", "node/internal/service",
 			"coordinator/group", "coordinator/runtime", "coordinator/share", "coordinator/share/sharepartition/deadletter", "coordinator/txn",
-			"metadata", "metadata/balance", "node/follow", "node/internal/balancer", "replication", "replication/tier", "storage", "web/registry/rest",
+			"metadata", "replication", "replication/tier", "storage", "web/registry/rest",
 		},
 		third: []string{prometheus},
 	},
-	"node/internal/liveness":  {ours: []string{"metadata", "metadata/controller", "node/internal/neterr"}, third: []string{kerr, kmsg, zerolog}},
+	"node/internal/liveness":  {ours: []string{"node/internal/service", "metadata", "metadata/controller", "node/internal/neterr"}, third: []string{prometheus, kerr, kmsg, zerolog}},
 	"node/internal/refresh":   {ours: []string{"metadata", "node/internal/neterr"}, third: []string{zerolog}},
 	"node/internal/users":     {ours: []string{"auth", "metadata", "metadata/controller", "node/internal/retry", "storage/vfs"}, third: []string{zerolog}},
 	"node/internal/firstacls": {ours: []string{"auth", "metadata"}},
 	"node/internal/balancer": {
-		ours: []string{"config", "metadata", "metadata/balance", "storage"}, third: []string{kerr, zerolog},
+		ours: []string{"auth", "node/internal/adminhttp", "node/internal/service", "replication", "config", "metadata", "metadata/balance", "storage"}, third: []string{prometheus, kerr, zerolog},
 	},
 	"node/internal/cutover": {
 		ours: []string{
@@ -189,26 +189,37 @@ var layers = map[string]layer{
 	},
 	"node/internal/backup": {
 		ours: []string{
-			"config", "metadata", "metadata/backup", "node/internal/retry", "protocol",
+			"auth", "node/internal/adminhttp", "node/internal/service", "config", "metadata", "metadata/backup", "node/internal/retry", "protocol",
 			"replication", "replication/tier/object", "storage", "storage/remote",
 		},
-		third: []string{kerr, klauspost, zerolog},
+		third: []string{prometheus, kerr, klauspost, zerolog},
 	},
 	"node/internal/reconcile": {
 		ours: []string{
-			"coordinator/runtime", "coordinator/txn", "coordinator/txn/driver", "metadata", "protocol",
+			"node/internal/service", "coordinator/runtime", "coordinator/txn", "coordinator/txn/driver", "metadata", "protocol",
 			"replication", "storage",
 		},
-		third: []string{kerr, zerolog},
+		third: []string{prometheus, kerr, zerolog},
 	},
 	"node/internal/adminhttp": {
 		ours: []string{
 			"auth", "broker/webaccess",
-			"metadata", "metadata/balance", "node/follow", "node/internal/backup", "node/internal/neterr", "web/console",
+			"metadata", "node/internal/service", "node/internal/neterr",
 		},
 		third: []string{kerr, zerolog},
 	},
-	"node/internal/testapi":  {ours: []string{"auth", "broker/faults", "broker/webaccess", "metadata", "metadata/controller", "node/internal/adminhttp"}, third: []string{kmsg, kerr, zerolog}},
+	"node/internal/testapi": {
+		ours:  []string{"broker/faults", "metadata", "metadata/controller", "node/internal/adminhttp", "node/internal/service"},
+		third: []string{kmsg, kerr, zerolog},
+	},
+	"node/internal/service": {
+		ours:  []string{"metadata"},
+		third: []string{prometheus},
+	},
+	"node/internal/followhttp": {
+		ours:  []string{"auth", "broker/webaccess", "metadata", "node/follow", "node/internal/adminhttp", "node/internal/service", "replication", "web/console"},
+		third: []string{kerr, prometheus},
+	},
 	"node/internal/datadir":  {ours: []string{"config", "metadata", "metadata/etcd", "node/internal/retry", "storage", "storage/vfs"}, third: []string{zerolog}},
 	"node/internal/shardlog": {ours: []string{"coordinator/runtime", "protocol", "replication", "storage"}},
 }

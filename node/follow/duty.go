@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/service"
 )
 
 // lookEvery is how often the source's topics, settings, ACLs and offsets are copied.
@@ -37,15 +38,8 @@ func (f *Findings) trouble(topic string, format string, args ...any) {
 	f.Troubles = append(f.Troubles, Trouble{Topic: topic, Partition: -1, What: fmt.Sprintf(format, args...)})
 }
 
-// dutyHolder is the broker that does what concerns the whole link, -1 if none is up.
-func dutyHolder(img *metadata.Image) int32 {
-	for _, b := range img.Brokers() {
-		if b.Active() {
-			return b.ID
-		}
-	}
-	return -1
-}
+// dutyHolder is the link coordinator, or -1 if no broker is active.
+func dutyHolder(img *metadata.Image) int32 { return service.Choose(img, service.Any) }
 
 // duty is the state of the goroutine that has the duty.
 type duty struct {
@@ -63,16 +57,14 @@ type duty struct {
 
 func (n *session) awaitDuty(ctx context.Context) {
 	mine := func(img *metadata.Image) bool { return dutyHolder(img) == n.o.NodeID }
-	for n.o.Cluster.Await(ctx, mine) == nil && ctx.Err() == nil {
-		held, cancel := n.while(ctx, mine)
+	service.RunWhile(ctx, n.o.Cluster, mine, func(held context.Context) {
 		d := &duty{session: n, clean: map[metadata.PartitionID]int64{}}
 		d.publish(Findings{})
 		for held.Err() == nil {
 			d.turn(held)
 		}
-		cancel()
 		n.findings.Store(nil)
-	}
+	})
 }
 
 // turn does what the link's state asks for. It returns when there may be more to do.
@@ -86,14 +78,14 @@ func (d *duty) turn(ctx context.Context) {
 		d.switchOver(ctx, link)
 		return
 	}
-	unchanged, cancel := d.while(ctx, func(img *metadata.Image) bool { return img.Link() != nil && img.Link().Revision == link.Revision })
+	unchanged, cancel := service.While(ctx, d.o.Cluster, func(img *metadata.Image) bool { return img.Link() != nil && img.Link().Revision == link.Revision })
 	defer cancel()
 	if link.State == metadata.LinkOwn {
 		d.watchStrays(unchanged, link)
 		return
 	}
 	// Other changes only bring the next look forward. If they ended this one, frequent changes would starve the link.
-	valid, stop := d.while(ctx, func(img *metadata.Image) bool {
+	valid, stop := service.While(ctx, d.o.Cluster, func(img *metadata.Image) bool {
 		return img.Link() != nil && img.Link().State == link.State && img.Link().Paused == link.Paused
 	})
 	defer stop()

@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/service"
 	"github.com/gregor-broker/gregor/replication"
 )
 
@@ -72,7 +73,7 @@ func New(o Options) *Service {
 func (s *Service) Run(ctx context.Context) {
 	for s.o.Cluster.Await(ctx, func(img *metadata.Image) bool { return img.Link() != nil }) == nil && ctx.Err() == nil {
 		if link := s.o.Cluster.Image().Link(); link != nil {
-			same, cancel := s.while(ctx, func(img *metadata.Image) bool { return sameSource(img.Link(), link) })
+			same, cancel := service.While(ctx, s.o.Cluster, func(img *metadata.Image) bool { return sameSource(img.Link(), link) })
 			s.follow(same, link)
 			cancel()
 		}
@@ -81,20 +82,6 @@ func (s *Service) Run(ctx context.Context) {
 
 func sameSource(a, b *metadata.Link) bool {
 	return a != nil && a.ID == b.ID && slices.Equal(a.Servers, b.Servers) && maps.Equal(a.Properties, b.Properties)
-}
-
-// while returns a context that ends when the metadata no longer meets a condition.
-func (s *Service) while(ctx context.Context, holds func(*metadata.Image) bool) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(ctx)
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		_ = s.o.Cluster.Await(ctx, func(img *metadata.Image) bool { return !holds(img) })
-		cancel()
-	})
-	return ctx, func() {
-		cancel()
-		watching.Wait()
-	}
 }
 
 // session is what a broker has for one link, while its addresses and properties stay.

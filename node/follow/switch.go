@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/service"
 )
 
 // The switch is right because of the order of its steps. The shadows are frozen first, and then the
@@ -45,7 +46,7 @@ func (d *duty) switchOver(ctx context.Context, link *metadata.Link) {
 		err = d.settle(ctx, link)
 	} else {
 		// A switch that was cancelled or replaced must stop waiting at once.
-		same, cancel := d.while(ctx, func(img *metadata.Image) bool {
+		same, cancel := service.While(ctx, d.o.Cluster, func(img *metadata.Image) bool {
 			return img.Link().Switching() && img.Link().Switch.AskedMs == link.Switch.AskedMs
 		})
 		err = d.tryInTime(ctx, same, link)

@@ -1,50 +1,89 @@
 package adminhttp
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"net/netip"
+
+	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/webaccess"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// ClusterGuard protects routes that need a permission on the cluster.
-type ClusterGuard struct {
-	Gate   *webaccess.Gate
-	Action auth.HTTPAction
-	// Request is the name of the requests in the audit log.
-	Request   string
-	Operation metadata.ACLOperation
+// Guards enforce the rows of routes.go.
+type Guards struct {
+	Gate *webaccess.Gate
+	// TLSRequired and MetricsLoginRequired are http.tls.required and http.metrics.login.required.
+	TLSRequired, MetricsLoginRequired bool
+	Log                               zerolog.Logger
 }
 
-// Admit authenticates and authorizes a request. If the request is rejected, Admit has sent the response.
-func (g ClusterGuard) Admit(w http.ResponseWriter, r *http.Request) (who auth.Requester, ok bool) {
-	who, err := g.Gate.Authenticate(r, g.Action)
-	switch {
-	case err != nil:
-		Refuse(w, webaccess.Refuse(w.Header(), err), err)
-	case g.Gate.Allows(who, g.Request, g.Operation, metadata.ACLCluster, metadata.ACLClusterName):
-		return who, true
-	case who.Principal.Is(auth.Anonymous):
-		Refuse(w, webaccess.Refuse(w.Header(), webaccess.ErrLogin), webaccess.ErrLogin)
-	default:
-		Refuse(w, http.StatusForbidden, fmt.Errorf("%s lacks %s on the cluster", who.Principal, g.Operation))
+func (g Guards) guard(row *route, next http.Handler) http.Handler {
+	//exhaustive:enforce
+	switch row.guard {
+	case open:
+		return next
+	case thisMachine:
+		return loopbackOnly(next)
+	case ownLogin:
+	case loginIfConfigured:
+		if !g.MetricsLoginRequired {
+			return next
+		}
+		next = g.authorized(row, next)
+	case loginIfSecured, command:
+		next = sameOriginOnly(g.authorized(row, next))
 	}
-	return who, false
+	if g.TLSRequired {
+		return requireTLS(next)
+	}
+	return next
 }
 
-// Protect serves next to the clients that Admit accepts.
-func (g ClusterGuard) Protect(next http.Handler) http.Handler {
+type requesterKey struct{}
+
+// authorized serves the clients that have the permission of a row, and puts the client into the request's context.
+func (g Guards) authorized(row *route, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, ok := g.Admit(w, r); ok {
-			next.ServeHTTP(w, r)
+		w.Header().Set("Cache-Control", "no-store")
+		w.Header().Set("X-Content-Type-Options", "nosniff")
+		if p := g.Gate.Policy(); row.guard == loginIfSecured && !p.Authorizes && !p.Authenticates {
+			next.ServeHTTP(w, r) // a password would change nothing, so it is not checked
+			return
+		}
+		who, err := g.Gate.Authenticate(r, row.action)
+		switch {
+		case err != nil:
+			Refuse(w, webaccess.Refuse(w.Header(), err), err)
+		case g.Gate.Allows(who, row.audit, row.needs, metadata.ACLCluster, metadata.ACLClusterName):
+			if row.logs != "" {
+				g.Log.Info().Stringer("principal", who.Principal).Stringer("from", who.Address).Str("request", r.Pattern).Msg(row.logs)
+			}
+			next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), requesterKey{}, who)))
+		case who.Principal.Is(auth.Anonymous):
+			Refuse(w, webaccess.Refuse(w.Header(), webaccess.ErrLogin), webaccess.ErrLogin)
+		default:
+			Refuse(w, http.StatusForbidden, fmt.Errorf("%s lacks %s on the cluster", who.Principal, row.needs))
 		}
 	})
 }
 
-// RequireTLS serves next over HTTPS, and over HTTP only to clients on this machine.
-func RequireTLS(next http.Handler) http.Handler {
+// sameOriginOnly keeps a page of another site from changing anything through somebody's browser.
+func sameOriginOnly(next http.Handler) http.Handler {
+	protection := http.NewCrossOriginProtection()
+	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		Refuse(w, http.StatusForbidden, errors.New("a page of another site may not ask this"))
+	}))
+	return protection.Handler(next)
+}
+
+// requireTLS serves next over HTTPS, and over HTTP only to clients on this machine.
+func requireTLS(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.TLS == nil && !Loopback(r.RemoteAddr) {
 			http.Error(w, "This page needs HTTPS (http.tls.required): use https:// with the same port", http.StatusForbidden)
@@ -52,4 +91,27 @@ func RequireTLS(next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+// loopbackOnly serves peers on this machine. The address is bound to loopback
+// already; this also keeps out a browser that another site sent here, whose
+// request names a foreign host, and those whom a proxy passes on.
+func loopbackOnly(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		host, _, err := net.SplitHostPort(r.Host)
+		if err != nil {
+			host = r.Host
+		}
+		if !Loopback(r.RemoteAddr) || auth.Forwarded(r.Header) || (host != "localhost" && !Loopback(net.JoinHostPort(host, "0"))) {
+			http.Error(w, "profiles are for this machine only", http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// Loopback reports whether a host:port address is on the loopback interface.
+func Loopback(address string) bool {
+	a, err := netip.ParseAddrPort(address)
+	return err == nil && a.Addr().Unmap().IsLoopback()
 }

@@ -1,22 +1,21 @@
-// Package adminhttp has a node's HTTP servers. The one at http.address serves metrics, health checks,
-// /prestop, /duties and /follow, and the pages that other packages add. The schema registry has its own.
+// Package adminhttp has a node's HTTP servers. The one at http.address serves the health checks and the routes
+// of the services, each behind the guard that routes.go names. The schema registry has its own server.
 package adminhttp
 
 import (
 	"context"
 	"errors"
-	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/pprof"
-	"net/netip"
 	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
 
-	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/node/internal/neterr"
+	"github.com/gregor-broker/gregor/node/internal/service"
 )
 
 // Server is the HTTP side of a node: metrics, health, and on loopback
@@ -26,17 +25,6 @@ type Server struct {
 	server   *http.Server
 	routes   atomic.Pointer[http.Handler]
 	done     chan struct{}
-}
-
-// Warning is the word of a check that holds, but perhaps not for long.
-type Warning string
-
-func (w Warning) Error() string { return string(w) }
-
-// Check is one condition of readiness: nil when it holds.
-type Check struct {
-	Name string
-	OK   func() error
 }
 
 // Listen binds an address, as net.ListenConfig.Listen does.
@@ -58,25 +46,32 @@ func Bind(ctx context.Context, listen Listen, address string, asked bool, log ze
 	return l, nil
 }
 
-// Route replaces what is served.
-func (a *Server) Route(metrics http.Handler, more map[string]http.Handler, checks []Check) {
-	a.routes.Store(new(adminHandler(a.listener.Addr(), metrics, more, checks)))
+// Route ends the start: from now on the server serves the routes and the checks of an offer. The offer's metrics are
+// served by whatever handler it has for /metrics.
+func (a *Server) Route(g Guards, offer service.Offer) {
+	a.routes.Store(new(adminHandler(a.listener.Addr(), g, offer)))
 }
 
 func (a *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	(*a.routes.Load()).ServeHTTP(w, r)
 }
 
-// Serve serves metrics and checks, and more by its path.
-func Serve(l net.Listener, metrics http.Handler, more map[string]http.Handler, checks []Check) *Server {
-	return ServeWith(l, (*http.Server).Serve, metrics, more, checks)
-}
+var errStarting = errors.New("the node is starting; its log says what it waits for")
 
-// ServeWith is Serve with another function that accepts the connections, such as one that adds TLS.
-func ServeWith(l net.Listener, serve func(*http.Server, net.Listener) error, metrics http.Handler, more map[string]http.Handler, checks []Check) *Server {
+// Serve starts a server that says, until Route is called, that the node is alive and not ready. serve accepts the
+// connections, as http.Server.Serve does.
+func Serve(l net.Listener, serve func(*http.Server, net.Listener) error) *Server {
 	a := &Server{listener: l, done: make(chan struct{})}
 	a.server = &http.Server{Handler: a, ReadHeaderTimeout: 5 * time.Second, MaxHeaderBytes: 16 << 10}
-	a.Route(metrics, more, checks)
+	probes := adminHandler(l.Addr(), Guards{}, service.Offer{Checks: []service.Check{{Name: "start", OK: func() error { return errStarting }}}})
+	starting := http.NewServeMux()
+	for _, pattern := range []string{"GET /livez", "GET /readyz", "/debug/pprof/"} {
+		starting.Handle(pattern, probes)
+	}
+	starting.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, errStarting.Error(), http.StatusServiceUnavailable)
+	})
+	a.routes.Store(new(http.Handler(starting)))
 	go func() {
 		defer close(a.done)
 		// Serve returns an error in every case; other than that of
@@ -105,69 +100,18 @@ func (a *Server) Close(ctx context.Context) error {
 	return err
 }
 
-func adminHandler(bound net.Addr, metrics http.Handler, more map[string]http.Handler, checks []Check) http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", metrics)
-	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, "ok\n")
-	})
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { ready(w, r, checks) })
-	for path, handler := range more {
-		mux.Handle(path, handler)
-	}
+// adminHandler adds the health checks and the profiles to the routes of the services.
+func adminHandler(bound net.Addr, g Guards, offer service.Offer) http.Handler {
+	handlers := map[string]http.Handler{"GET /livez": http.HandlerFunc(alive), "GET /readyz": readiness(offer.Checks)}
+	maps.Copy(handlers, offer.Routes)
 	if Loopback(bound.String()) {
-		mux.Handle("/debug/pprof/", loopbackOnly(http.HandlerFunc(pprof.Index)))
-		mux.Handle("/debug/pprof/cmdline", loopbackOnly(http.HandlerFunc(pprof.Cmdline)))
-		mux.Handle("/debug/pprof/profile", loopbackOnly(http.HandlerFunc(pprof.Profile)))
-		mux.Handle("/debug/pprof/symbol", loopbackOnly(http.HandlerFunc(pprof.Symbol)))
-		mux.Handle("/debug/pprof/trace", loopbackOnly(http.HandlerFunc(pprof.Trace)))
+		profiles := http.NewServeMux()
+		profiles.HandleFunc("/debug/pprof/", pprof.Index)
+		profiles.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
+		profiles.HandleFunc("/debug/pprof/profile", pprof.Profile)
+		profiles.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
+		profiles.HandleFunc("/debug/pprof/trace", pprof.Trace)
+		handlers["/debug/pprof/"] = profiles
 	}
-	return mux
-}
-
-// ready answers 200 when every check holds and 503 otherwise; with ?verbose it
-// tells of each, as Kubernetes and etcd do.
-func ready(w http.ResponseWriter, r *http.Request, checks []Check) {
-	status, report := http.StatusOK, ""
-	for _, c := range checks {
-		err := c.OK()
-		if w := Warning(""); errors.As(err, &w) {
-			report += "[!]" + c.Name + " ok, but " + err.Error() + "\n"
-			continue
-		}
-		if err != nil {
-			status = http.StatusServiceUnavailable
-			report += "[-]" + c.Name + " failed: " + err.Error() + "\n"
-			continue
-		}
-		report += "[+]" + c.Name + " ok\n"
-	}
-	if _, verbose := r.URL.Query()["verbose"]; !verbose && status == http.StatusOK {
-		report = "ok\n"
-	}
-	w.WriteHeader(status)
-	_, _ = io.WriteString(w, report)
-}
-
-// loopbackOnly serves peers on this machine. The address is bound to loopback
-// already; this also keeps out a browser that another site sent here, whose
-// request names a foreign host, and those whom a proxy passes on.
-func loopbackOnly(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		host, _, err := net.SplitHostPort(r.Host)
-		if err != nil {
-			host = r.Host
-		}
-		if !Loopback(r.RemoteAddr) || auth.Forwarded(r.Header) || (host != "localhost" && !Loopback(net.JoinHostPort(host, "0"))) {
-			http.Error(w, "profiles are for this machine only", http.StatusForbidden)
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-// Loopback reports whether a host:port address is on the loopback interface.
-func Loopback(address string) bool {
-	a, err := netip.ParseAddrPort(address)
-	return err == nil && a.Addr().Unmap().IsLoopback()
+	return g.Guarded(handlers)
 }

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/rs/zerolog"
+
+	"github.com/gregor-broker/gregor/node/internal/service"
 )
 
 func TestAdminServer(t *testing.T) {
@@ -20,9 +22,11 @@ func TestAdminServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := Serve(l,
-		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "gregor_up 1\n") }), nil,
-		[]Check{{"metadata", func() error { return nil }}, {"logs", func() error { return broken }}})
+	a := Serve(l, (*http.Server).Serve)
+	a.Route(Guards{}, service.Offer{
+		Routes: map[string]http.Handler{"GET /metrics": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "gregor_up 1\n") })},
+		Checks: []service.Check{{Name: "metadata", OK: func() error { return nil }}, {Name: "logs", OK: func() error { return broken }}},
+	})
 	base := "http://" + a.listener.Addr().String()
 	client := &http.Client{}
 	get := func(path string) (int, string) {
@@ -54,7 +58,7 @@ func TestAdminServer(t *testing.T) {
 	expect("/metrics", 200, "gregor_up 1")
 	expect("/debug/pprof/cmdline", 200, "")
 	expect("/nothing", 404, "")
-	broken = Warning("disk warm")
+	broken = service.Warning("disk warm")
 	expect("/readyz", 200, "ok")
 	expect("/readyz?verbose", 200, "[!]logs ok, but disk warm")
 	broken = errors.New("disk on fire")
@@ -117,10 +121,25 @@ func TestProfilesStayOnLoopback(t *testing.T) {
 				req.Header.Set("X-Forwarded-For", "192.0.2.1")
 			}
 			rec := httptest.NewRecorder()
-			adminHandler(bound, http.NotFoundHandler(), nil, nil).ServeHTTP(rec, req)
+			adminHandler(bound, Guards{}, service.Offer{}).ServeHTTP(rec, req)
 			if rec.Code != tc.want {
 				t.Fatalf("got %d, want %d", rec.Code, tc.want)
 			}
 		})
+	}
+}
+
+func TestChecksWithOneNameShareALine(t *testing.T) {
+	var checks readiness
+	for _, c := range []struct {
+		name string
+		err  error
+	}{{"a", nil}, {"b", service.Warning("first")}, {"a", service.Warning("first")}, {"a", service.Warning("second")}, {"b", errors.New("broken")}} {
+		checks = append(checks, service.Check{Name: c.name, OK: func() error { return c.err }})
+	}
+	w := httptest.NewRecorder()
+	checks.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/readyz", nil))
+	if want := "[!]a ok, but first\n[-]b failed: broken\n"; w.Code != http.StatusServiceUnavailable || w.Body.String() != want {
+		t.Errorf("%d %s", w.Code, w.Body)
 	}
 }

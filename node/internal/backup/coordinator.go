@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/retry"
+	"github.com/gregor-broker/gregor/node/internal/service"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -32,35 +33,21 @@ const (
 	holdsToRelax = 10
 )
 
-// coordinatorOf returns the active broker with the lowest id, if possible one that is not degraded. It returns -1 if none is active.
-func coordinatorOf(img *metadata.Image) int32 {
-	degraded := int32(-1)
-	for _, b := range img.Brokers() {
-		if b.Active() && b.Degradation() == metadata.Healthy {
-			return b.ID
-		}
-		if b.Active() && degraded < 0 {
-			degraded = b.ID
-		}
-	}
-	return degraded
-}
+// coordinatorOf returns the backup coordinator, or -1 if no broker is active.
+func coordinatorOf(img *metadata.Image) int32 { return service.Choose(img, service.Healthy) }
 
 // coordinate runs a term whenever this broker is the coordinator of a cluster that may write to the bucket.
 func (s *Service) coordinate(ctx context.Context) {
 	due := func(img *metadata.Image) bool {
 		return coordinatorOf(img) == s.o.NodeID && (!img.BucketReadOnly() || img.Backup().TakeOver)
 	}
-	for s.o.Cluster.Await(ctx, due) == nil && ctx.Err() == nil {
-		during, end := context.WithCancel(ctx)
+	service.RunWhile(ctx, s.o.Cluster, due, func(during context.Context) {
 		t := &term{Service: s, interval: s.o.Config.Duration("remote.backup.interval.ms"), written: make(chan struct{}, 1)}
 		var parts sync.WaitGroup
 		parts.Go(func() { t.writePoints(during) })
 		parts.Go(func() { t.cleanUp(during) })
-		_ = s.o.Cluster.Await(ctx, func(img *metadata.Image) bool { return !due(img) }) // an error ends the outer loop too
-		end()
 		parts.Wait()
-	}
+	})
 }
 
 // term is one period in which this broker is the coordinator.

@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
+	"github.com/gregor-broker/gregor/replication"
 )
 
 // Cluster is what the balancer needs of a controller.Controller.
@@ -39,7 +40,9 @@ type Options struct {
 	Calls   *rpc.Router
 	// Report describes this broker. It is nil on a node that is only a controller.
 	Report func(ReportRequest) Report
-	Log    zerolog.Logger
+	// Throttles counts the bytes of moves. It is nil on a node that is only a controller.
+	Throttles func() (asLeader, asFollower replication.ThrottleStats)
+	Log       zerolog.Logger
 }
 
 // Balancer is one node's part in balancing.

@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/gregor-broker/gregor/broker/access"
+	"github.com/gregor-broker/gregor/node/internal/service"
 )
 
 // Authorizer reports the authorizer's decisions.
@@ -15,8 +16,8 @@ func (c Authorizer) Describe(chan<- *prometheus.Desc) {}
 // Collect implements prometheus.Collector.
 func (c Authorizer) Collect(ch chan<- prometheus.Metric) {
 	allowed, denied := c.Of.Counts()
-	answers := gaugeDesc("authorizations_total", "Authorization checks, by result: allowed or denied.", "answer")
+	answers := service.Desc("authorizations_total", "Authorization checks, by result: allowed or denied.", "answer")
 	ch <- prometheus.MustNewConstMetric(answers, prometheus.CounterValue, float64(allowed), "allowed")
 	ch <- prometheus.MustNewConstMetric(answers, prometheus.CounterValue, float64(denied), "denied")
-	ch <- prometheus.MustNewConstMetric(gaugeDesc("acls", "ACLs in the cluster."), prometheus.GaugeValue, float64(c.Of.Entries()))
+	ch <- prometheus.MustNewConstMetric(service.Desc("acls", "ACLs in the cluster."), prometheus.GaugeValue, float64(c.Of.Entries()))
 }

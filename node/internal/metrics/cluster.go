@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/service"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
 )
@@ -49,17 +50,6 @@ type Cluster struct {
 	StoreFull, Isolated func() bool
 }
 
-func gaugeDesc(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc("gregor_"+name, help, labels, nil)
-}
-
-func oneIf(condition bool) float64 {
-	if condition {
-		return 1
-	}
-	return 0
-}
-
 // Describe sends nothing: which series there are depends on the log
 // directories.
 func (c *Cluster) Describe(chan<- *prometheus.Desc) {}
@@ -67,7 +57,7 @@ func (c *Cluster) Describe(chan<- *prometheus.Desc) {}
 // Collect implements prometheus.Collector.
 func (c *Cluster) Collect(ch chan<- prometheus.Metric) {
 	gauge := func(name, help string, value float64) {
-		ch <- prometheus.MustNewConstMetric(gaugeDesc(name, help), prometheus.GaugeValue, value)
+		ch <- prometheus.MustNewConstMetric(service.Desc(name, help), prometheus.GaugeValue, value)
 	}
 	img := c.Image()
 	gauge("cluster_topics", "Topics in the cluster.", float64(img.TopicCount()))
@@ -80,11 +70,11 @@ func (c *Cluster) Collect(ch chan<- prometheus.Metric) {
 		gauge("metadata_bytes", "Size of the metadata database on this controller.", float64(space.Used))
 		gauge("metadata_quota_bytes", "Size at which the metadata database rejects new resources (metadata.etcd.quota.bytes).", float64(space.Quota))
 	}
-	gauge("metadata_full", "1 while a metadata database has reached its quota.", oneIf(full))
-	gauge("metadata_isolated", "1 while this node has lost its session with the metadata store and cannot start a new session.", oneIf(c.Isolated()))
-	ch <- prometheus.MustNewConstMetric(gaugeDesc("unclean_elections_total", "Elections of leaders that may lack acknowledged records, counted while this node was the active controller."),
+	gauge("metadata_full", "1 while a metadata database has reached its quota.", service.OneIf(full))
+	gauge("metadata_isolated", "1 while this node has lost its session with the metadata store and cannot start a new session.", service.OneIf(c.Isolated()))
+	ch <- prometheus.MustNewConstMetric(service.Desc("unclean_elections_total", "Elections of leaders that may lack acknowledged records, counted while this node was the active controller."),
 		prometheus.CounterValue, float64(c.UncleanElections()))
-	ch <- prometheus.MustNewConstMetric(gaugeDesc("incomplete_elections_total", "Elections by log comparison that were held while a replica was down, counted while this node was the active controller. Acknowledged records may be lost."),
+	ch <- prometheus.MustNewConstMetric(service.Desc("incomplete_elections_total", "Elections by log comparison that were held while a replica was down, counted while this node was the active controller. Acknowledged records may be lost."),
 		prometheus.CounterValue, float64(c.IncompleteElections()))
 
 	s := c.Partitions()
@@ -96,7 +86,7 @@ func (c *Cluster) Collect(ch chan<- prometheus.Metric) {
 	gauge("partitions_leaderless", "Partitions with a replica on this broker that have no leader.", float64(s.Leaderless))
 	gauge("partitions_offline", "Replicas in a log directory that failed.", float64(s.OfflineReplicas))
 	if c.Degraded != nil {
-		counts, desc := c.Degraded(), gaugeDesc("replicas_degraded", "Replicas on this broker that are degraded, by reason.", "reason")
+		counts, desc := c.Degraded(), service.Desc("replicas_degraded", "Replicas on this broker that are degraded, by reason.", "reason")
 		for _, reason := range metadata.Degradations() {
 			ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(counts[reason]), string(reason))
 		}
@@ -110,12 +100,12 @@ func (c *Cluster) Collect(ch chan<- prometheus.Metric) {
 	if c.Moves != nil {
 		moves := c.Moves()
 		gauge("replicas_moving", "Replicas that are moving between log directories of this broker.", float64(moves.Moving))
-		ch <- prometheus.MustNewConstMetric(gaugeDesc("replica_moved_bytes_total", "Bytes copied from one log directory of this broker to another."),
+		ch <- prometheus.MustNewConstMetric(service.Desc("replica_moved_bytes_total", "Bytes copied from one log directory of this broker to another."),
 			prometheus.CounterValue, float64(moves.Bytes))
 	}
 	for _, d := range c.Dirs() {
 		dir := func(name, help string, value float64) {
-			ch <- prometheus.MustNewConstMetric(gaugeDesc(name, help, "dir"), prometheus.GaugeValue, value, d.Path)
+			ch <- prometheus.MustNewConstMetric(service.Desc(name, help, "dir"), prometheus.GaugeValue, value, d.Path)
 		}
 		online := 1.0
 		if d.Err != nil {
@@ -131,7 +121,7 @@ func (c *Cluster) Collect(ch chan<- prometheus.Metric) {
 		dir("log_dir_usable_bytes", "Bytes that can still be written to the log directory.", float64(d.UsableBytes))
 		dir("log_dir_strays", "Directories ending in -stray: logs and truncated records that were set aside.", float64(d.Strays.Strays))
 		dir("log_dir_stray_bytes", "Bytes in -stray directories. gregor deletes only those that the balancer has made obsolete.", float64(d.Strays.Bytes))
-		ch <- prometheus.MustNewConstMetric(gaugeDesc("log_committed_truncations_total", "Truncations that removed committed records and set them aside.", "dir"),
+		ch <- prometheus.MustNewConstMetric(service.Desc("log_committed_truncations_total", "Truncations that removed committed records and set them aside.", "dir"),
 			prometheus.CounterValue, float64(d.Strays.Truncations), d.Path)
 	}
 	c.collectCleaner(ch)
@@ -140,10 +130,10 @@ func (c *Cluster) Collect(ch chan<- prometheus.Metric) {
 // collectThrottle tells of a throttle of replication what Kafka tells as
 // LeaderReplication and FollowerReplication.
 func collectThrottle(ch chan<- prometheus.Metric, side string, t replication.ThrottleStats) {
-	ch <- prometheus.MustNewConstMetric(gaugeDesc("replication_throttled_bytes_total", "Bytes replicated for throttled replicas. side is leader or follower.", "side"),
+	ch <- prometheus.MustNewConstMetric(service.Desc("replication_throttled_bytes_total", "Bytes replicated for throttled replicas. side is leader or follower.", "side"),
 		prometheus.CounterValue, float64(t.Bytes), side)
 	if t.Limit != math.MaxInt64 {
-		ch <- prometheus.MustNewConstMetric(gaugeDesc("replication_throttle_bytes_per_second", "Replication throttle for the throttled replicas, while one is set.", "side"),
+		ch <- prometheus.MustNewConstMetric(service.Desc("replication_throttle_bytes_per_second", "Replication throttle for the throttled replicas, while one is set.", "side"),
 			prometheus.GaugeValue, float64(t.Limit), side)
 	}
 }
@@ -152,7 +142,7 @@ func collectThrottle(ch chan<- prometheus.Metric, side string, t replication.Thr
 func (c *Cluster) collectCleaner(ch chan<- prometheus.Metric) {
 	s := c.Cleaner()
 	send := func(kind prometheus.ValueType, name, help string, value float64) {
-		ch <- prometheus.MustNewConstMetric(gaugeDesc("log_cleaner_"+name, help), kind, value)
+		ch <- prometheus.MustNewConstMetric(service.Desc("log_cleaner_"+name, help), kind, value)
 	}
 	gauge, counter := prometheus.GaugeValue, prometheus.CounterValue
 	send(gauge, "max_dirty_percent", "Dirty ratio of the log that needs compaction most.", float64(s.MaxDirtyPercent))
@@ -169,7 +159,7 @@ func (c *Cluster) collectCleaner(ch chan<- prometheus.Metric) {
 	send(counter, "unreadable_batches_total", "Batches that compaction left unchanged because their records cannot be read. Each compaction counts them again.", float64(s.UnreadableBatches))
 	for path, u := range s.Uncleanable {
 		dir := func(name, help string, value float64) {
-			ch <- prometheus.MustNewConstMetric(gaugeDesc("log_cleaner_"+name, help, "dir"), gauge, value, path)
+			ch <- prometheus.MustNewConstMetric(service.Desc("log_cleaner_"+name, help, "dir"), gauge, value, path)
 		}
 		dir("uncleanable_partitions", "Logs whose compaction failed.", float64(u.Logs))
 		dir("uncleanable_bytes", "Bytes that await compaction in logs whose compaction failed.", float64(u.Bytes))

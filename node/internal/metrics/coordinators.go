@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/deadletter"
 	"github.com/gregor-broker/gregor/coordinator/txn"
+	"github.com/gregor-broker/gregor/node/internal/service"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/web/registry/rest"
 )
@@ -33,7 +34,6 @@ type Coordinators struct {
 	Transactions  *runtime.Runtime[*txn.Shard]
 	TxnEvents     *[txn.Events]atomic.Int64
 	Markers       func() int
-	Repaired      func() (committed, aborted int64)
 	Verifications *handler.Verifications
 	HandedOn      *handler.HandedOn
 	Shares        *handler.Shares
@@ -57,7 +57,7 @@ func (s sink) send(kind prometheus.ValueType, name, help string, value float64, 
 	for i := 0; i+1 < len(labels); i += 2 {
 		keys, values = append(keys, labels[i]), append(values, labels[i+1])
 	}
-	s <- prometheus.MustNewConstMetric(gaugeDesc(name, help, keys...), kind, value, values...)
+	s <- prometheus.MustNewConstMetric(service.Desc(name, help, keys...), kind, value, values...)
 }
 
 func (s sink) gauge(name, help string, value int, labels ...string) {
@@ -119,10 +119,6 @@ func (c *Coordinators) collectTransactions(s sink) {
 		s.gauge("transactional_ids", "Transactional ids that this broker coordinates, by the state of their transaction.", n, "state", state.String())
 	}
 	s.gauge("transaction_markers_pending", "Decided transactions whose markers are not all written yet.", c.Markers())
-	const repairs = "Open transactions in a partition that were ended because the partition or its coordinator had lost its newest records."
-	committed, aborted := c.Repaired()
-	s.counter("transaction_repairs_total", repairs, committed, "result", "commit")
-	s.counter("transaction_repairs_total", repairs, aborted, "result", "abort")
 	n := c.TxnEvents
 	s.counter("transactions_decided_total", "Transactions that were decided, by result.", n[txn.Committed].Load(), "result", "commit")
 	s.counter("transactions_decided_total", "Transactions that were decided, by result.", n[txn.Aborted].Load(), "result", "abort")

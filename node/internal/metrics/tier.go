@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/service"
 	"github.com/gregor-broker/gregor/replication/tier"
 )
 
@@ -23,7 +24,7 @@ func (c Tier) Collect(ch chan<- prometheus.Metric) {
 		return
 	}
 	send := func(kind prometheus.ValueType, name, help string, value float64) {
-		ch <- prometheus.MustNewConstMetric(gaugeDesc("tier_"+name, help), kind, value)
+		ch <- prometheus.MustNewConstMetric(service.Desc("tier_"+name, help), kind, value)
 	}
 	s := c.Copier.Stats()
 	send(prometheus.GaugeValue, "uncopied_seconds", "Longest time for which the copy of a partition to the bucket has been due without catching up.", s.Uncopied.Seconds())

@@ -14,19 +14,17 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/faults"
-	"github.com/gregor-broker/gregor/broker/webaccess"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/node/internal/adminhttp"
+	"github.com/gregor-broker/gregor/node/internal/service"
 )
 
 // API has the parts of a node that tests work on.
 type API struct {
 	Controller   *controller.Controller
 	Faults       *faults.Set
-	Gate         *webaccess.Gate
 	ExpireMember func(ctx context.Context, group, member string) error
 	// Create serves a request to create topics.
 	Create func(context.Context, *kmsg.CreateTopicsRequest) error
@@ -37,8 +35,8 @@ type API struct {
 	Log       zerolog.Logger
 }
 
-// Handler serves /test and the routes below it.
-func (api API) Handler() http.Handler {
+// Offer returns the routes under /test.
+func (api API) Offer() service.Offer {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /test/faults", func(w http.ResponseWriter, _ *http.Request) { adminhttp.Reply(w, http.StatusOK, api.Faults.Rules()) })
 	mux.HandleFunc("POST /test/faults", func(w http.ResponseWriter, r *http.Request) {
@@ -88,8 +86,7 @@ func (api API) Handler() http.Handler {
 			done(w, api.ExpireMember(r.Context(), who.Group, who.Member))
 		}
 	})
-	// A page of another site must not change anything through somebody's browser.
-	return http.NewCrossOriginProtection().Handler(api.forAdministrators(toTheEnd(mux)))
+	return service.Offer{Routes: map[string]http.Handler{"/test/": toTheEnd(mux)}}
 }
 
 // toTheEnd completes an operation even if the caller hangs up. Half a reset would leave the next test without its topics and ACLs.
@@ -98,19 +95,6 @@ func toTheEnd(next http.Handler) http.Handler {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), timeout)
 		defer cancel()
 		next.ServeHTTP(w, r.WithContext(ctx))
-	})
-}
-
-// forAdministrators guards routes that can delete all topics and users. With an authorizer they need
-// the permission that creates ACLs.
-func (api API) forAdministrators(next http.Handler) http.Handler {
-	guarded := adminhttp.ClusterGuard{Gate: api.Gate, Action: auth.ControlTests, Request: "Testing", Operation: metadata.ACLAlter}.Protect(next)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if p := api.Gate.Policy(); !p.Authorizes && !p.Authenticates { // A password would change nothing, so it is not checked.
-			next.ServeHTTP(w, r)
-			return
-		}
-		guarded.ServeHTTP(w, r)
 	})
 }
 

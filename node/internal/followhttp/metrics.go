@@ -1,49 +1,41 @@
-package metrics
+package followhttp
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/follow"
+	"github.com/gregor-broker/gregor/node/internal/service"
 	"github.com/gregor-broker/gregor/replication"
 )
 
-// Follow tells of this broker's share of the link, while there is one.
-type Follow struct {
-	Image   func() *metadata.Image
-	Figures func() follow.Figures
-	Copied  func() replication.SourceStats
+// Offer returns the routes and the metrics of a broker's share of the link.
+func (f Follow) Offer(image func() *metadata.Image, figures func() follow.Figures, copied func() replication.SourceStats) service.Offer {
+	return service.Offer{Routes: f.Routes(), Metrics: []prometheus.Collector{service.Collector(func(ch chan<- prometheus.Metric) {
+		if link := image().Link(); link != nil {
+			collect(ch, link, figures(), copied())
+		}
+	})}}
 }
 
-// Describe sends nothing: without a link there are no series.
-func (Follow) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (c Follow) Collect(ch chan<- prometheus.Metric) {
-	link := c.Image().Link()
-	if link == nil {
-		return
-	}
+func collect(ch chan<- prometheus.Metric, link *metadata.Link, f follow.Figures, s replication.SourceStats) {
 	gauge := func(name, help string, value float64) {
-		ch <- prometheus.MustNewConstMetric(gaugeDesc("follow_"+name, help), prometheus.GaugeValue, value)
+		ch <- prometheus.MustNewConstMetric(service.Desc("follow_"+name, help), prometheus.GaugeValue, value)
 	}
 	counter := func(name, help string, value int64) {
-		ch <- prometheus.MustNewConstMetric(gaugeDesc("follow_"+name, help), prometheus.CounterValue, float64(value))
+		ch <- prometheus.MustNewConstMetric(service.Desc("follow_"+name, help), prometheus.CounterValue, float64(value))
 	}
-	oneIf := map[bool]float64{true: 1}
-	states := gaugeDesc("follow_state", "1 for the state that the link is in, 0 for the others.", "link", "state")
+	states := service.Desc("follow_state", "1 for the state that the link is in, 0 for the others.", "link", "state")
 	for _, state := range []metadata.LinkState{metadata.LinkShadow, metadata.LinkClosing, metadata.LinkFrozen, metadata.LinkSettling, metadata.LinkOwn} {
-		ch <- prometheus.MustNewConstMetric(states, prometheus.GaugeValue, oneIf[state == link.State], link.Name, string(state))
+		ch <- prometheus.MustNewConstMetric(states, prometheus.GaugeValue, service.OneIf(state == link.State), link.Name, string(state))
 	}
-	gauge("paused", "1 while the link is paused.", oneIf[link.Paused])
+	gauge("paused", "1 while the link is paused.", service.OneIf(link.Paused))
 
-	f := c.Figures()
 	gauge("lag_seconds", "Longest time since a mirror partition led by this broker was caught up with the source.", f.SecondsBehind)
 	gauge("lag_records", "Records that the source is known to have and that the mirror topics led by this broker lack.", float64(f.RecordsBehind))
 	gauge("troubles", "Errors and warnings of the link that this broker knows of. gregor follow status lists them.", float64(f.Troubles))
 	gauge("stray_records", "Late writes: records that the source received after the cutover. One broker counts them, and the others report 0.", float64(f.Strays))
 
-	s := c.Copied()
 	counter("bytes_total", "Bytes of records that this broker has copied from the source.", s.Bytes)
 	counter("errors_total", "Failures of this broker's fetches from the source.", s.Errors)
 	counter("cut_records_total", "Copied records that were removed because the source truncated them, for example after an unclean election.", s.CutBack)

@@ -1,4 +1,5 @@
-package adminhttp
+// Package followhttp shows the link of gregor follow on the HTTP server: its routes, its metrics, and its state for the console.
+package followhttp
 
 import (
 	"context"
@@ -9,16 +10,14 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
-	"time"
 
-	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/webaccess"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/follow"
+	"github.com/gregor-broker/gregor/node/internal/adminhttp"
 )
 
 // Follower is what the routes under /follow need of a follow.Service.
@@ -39,96 +38,23 @@ type Follow struct {
 	MayWatch func(who auth.Requester) bool
 	// Seen returns which topics a user may describe, nil if all.
 	Seen func(who auth.Requester) func(topic string) bool
-	Log  zerolog.Logger
 }
 
-// followRoute returns the body of its answer, nil if it has none.
-type followRoute func(r *http.Request, who auth.Requester) (any, error)
-
-// Handler serves /follow and the paths below it. The response to a cutover request is sent only when the
-// cutover has ended, so the server must have no write timeout.
-func (f Follow) Handler() http.Handler {
-	mux := http.NewServeMux()
-	for _, route := range []struct {
-		pattern string
-		right   metadata.ACLOperation
-		serve   followRoute
-	}{
-		{"GET /follow", metadata.ACLDescribe, f.status},
-		{"POST /follow", metadata.ACLAlter, f.add},
-		{"PATCH /follow/{name}", metadata.ACLAlter, f.change},
-		{"DELETE /follow/{name}", metadata.ACLAlter, f.remove},
-		{"POST /follow/{name}/switch", metadata.ACLAlter, f.switchOver},
-		{"GET /follow/{name}/strays", metadata.ACLDescribe, f.strays},
-		{"POST /follow/{name}/strays", metadata.ACLDescribe, f.strays},
-	} {
-		mux.Handle(route.pattern, guardedCommand(f.Gate, f.Log, followRequest, route.right, route.serve))
-	}
-	return sameOriginOnly(mux)
-}
-
-// sameOriginOnly keeps a page of another site from changing anything through somebody's browser.
-func sameOriginOnly(routes http.Handler) http.Handler {
-	protection := http.NewCrossOriginProtection()
-	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		Refuse(w, http.StatusForbidden, errors.New("a page of another site may not ask this"))
-	}))
-	return protection.Handler(routes)
-}
-
-// guardedCommand serves those who have a right on the cluster. name is what the audit log calls the requests.
-func guardedCommand(gate *webaccess.Gate, log zerolog.Logger, name string, right metadata.ACLOperation, serve followRoute) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Cache-Control", "no-store")
-		w.Header().Set("X-Content-Type-Options", "nosniff")
-		changes := r.Method != http.MethodGet && r.Method != http.MethodHead
-		guard := ClusterGuard{Gate: gate, Action: auth.ReadLink, Request: name, Operation: right}
-		if changes {
-			guard.Action = auth.ChangeLink
-		}
-		who, ok := guard.Admit(w, r)
-		if !ok {
-			return
-		}
-		if changes {
-			log.Info().Stringer("principal", who.Principal).Stringer("from", who.Address).Str("request", r.Pattern).
-				Msg("received a gregor " + strings.ToLower(name) + " command")
-		}
-		r.Body = http.MaxBytesReader(w, &timelyBody{r.Body, http.NewResponseController(w), time.Now().Add(followBodyTime)}, maxFollowRequest)
-		switch body, err := serve(r, who); {
-		case err != nil:
-			refuseFollow(w, err)
-		case body == nil:
-			w.WriteHeader(http.StatusNoContent)
-		default:
-			Reply(w, http.StatusOK, body)
-		}
+// Routes returns the routes under /follow. The response to a cutover request is sent only when the cutover has ended.
+func (f Follow) Routes() map[string]http.Handler {
+	return map[string]http.Handler{
+		"GET /follow":                adminhttp.Command(f.status),
+		"POST /follow":               adminhttp.Command(f.add),
+		"PATCH /follow/{name}":       adminhttp.Command(f.change),
+		"DELETE /follow/{name}":      adminhttp.Command(f.remove),
+		"POST /follow/{name}/switch": adminhttp.Command(f.switchOver),
+		"GET /follow/{name}/strays":  adminhttp.Command(f.strays),
+		"POST /follow/{name}/strays": adminhttp.Command(f.strays),
 	}
 }
 
-const (
-	// followRequest is what the audit log calls these requests.
-	followRequest = "Follow"
-	// maxFollowRequest has room for the largest link.
-	maxFollowRequest = 1 << 20
-	followBodyTime   = 30 * time.Second
-)
-
-// timelyBody has a deadline only while it is read: one that stayed would cancel the request.
-type timelyBody struct {
-	io.ReadCloser
-	conn     *http.ResponseController
-	deadline time.Time
-}
-
-func (b *timelyBody) Read(p []byte) (int, error) {
-	_ = b.conn.SetReadDeadline(b.deadline) // fails only where there is no connection
-	n, err := b.ReadCloser.Read(p)
-	if err == nil || errors.Is(err, io.EOF) {
-		_ = b.conn.SetReadDeadline(time.Time{})
-	}
-	return n, err
-}
+// followRequest is what the audit log calls these requests.
+const followRequest = "Follow"
 
 // readFollow decodes a body. An empty one sets nothing. The errors quote no value, which may be a secret.
 func readFollow(r *http.Request, into any) error {
@@ -148,24 +74,9 @@ func readFollow(r *http.Request, into any) error {
 	} else if kind, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		err = fmt.Errorf("the value at byte %d is of the wrong type", kind.Offset)
 	} else if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		err = fmt.Errorf("it is larger than %d MiB", maxFollowRequest>>20)
+		err = fmt.Errorf("it is larger than %d MiB", adminhttp.MaxCommandBytes>>20)
 	}
 	return fmt.Errorf("the request body is invalid: %.200s: %w", err.Error(), kerr.InvalidRequest)
-}
-
-// refuseFollow answers with the status of an error of the service. Kafka's words for the asker's
-// errors add nothing to ours, and are left out.
-func refuseFollow(w http.ResponseWriter, err error) {
-	for kind, status := range map[*kerr.Error]int{
-		kerr.InvalidRequest: http.StatusBadRequest, kerr.ResourceNotFound: http.StatusNotFound,
-		kerr.PolicyViolation: http.StatusConflict, kerr.InvalidUpdateVersion: http.StatusConflict,
-	} {
-		if errors.Is(err, kind) {
-			Refuse(w, status, errors.New(strings.TrimPrefix(strings.TrimSuffix(err.Error(), ": "+kind.Error()), kind.Error()+": ")))
-			return
-		}
-	}
-	Refuse(w, http.StatusServiceUnavailable, err)
 }
 
 func (f Follow) status(r *http.Request, who auth.Requester) (any, error) {

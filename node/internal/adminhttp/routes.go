@@ -1,0 +1,92 @@
+package adminhttp
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// routes says who may use each route of http.address. The services bring the handlers, and a handler without a row here is
+// never served. The table of docs/security.md is generated from these rows.
+var routes = []route{
+	{patterns: []string{"GET /metrics", "GET /livez", "GET /readyz", "GET /prestop", "GET /duties", "GET /{$}"}, guard: open},
+	{
+		patterns: []string{"GET /metrics/kafka", "GET /metrics/clients"},
+		guard:    loginIfConfigured, action: auth.ReadProtectedMetrics, needs: metadata.ACLDescribe, audit: "Metrics",
+	},
+	{patterns: []string{"/debug/pprof/"}, guard: thisMachine},
+	{patterns: []string{"/ui", "/ui/"}, guard: ownLogin},
+	{
+		patterns: []string{"GET /follow", "GET /follow/{name}/strays"},
+		guard:    command, action: auth.ReadLink, needs: metadata.ACLDescribe, audit: "Follow",
+	},
+	{
+		patterns: []string{"POST /follow", "PATCH /follow/{name}", "DELETE /follow/{name}", "POST /follow/{name}/switch"},
+		guard:    command, action: auth.ChangeLink, needs: metadata.ACLAlter, audit: "Follow", logs: "received a gregor follow command",
+	},
+	{
+		patterns: []string{"POST /follow/{name}/strays"}, // the handler checks the permission for each topic
+		guard:    command, action: auth.ChangeLink, needs: metadata.ACLDescribe, audit: "Follow", logs: "received a gregor follow command",
+	},
+	{
+		patterns: []string{"GET /balance", "GET /balance/plan", "GET /balance/drain"},
+		guard:    command, action: auth.ReadLink, needs: metadata.ACLDescribe, audit: "Balance",
+	},
+	{
+		patterns: []string{"POST /balance/pause", "POST /balance/resume", "POST /balance/unpin"},
+		guard:    command, action: auth.ChangeLink, needs: metadata.ACLAlter, audit: "Balance", logs: "received a gregor balance command",
+	},
+	{
+		patterns: []string{"POST /tier/take-over", "POST /tier/undelete"},
+		guard:    command, action: auth.ChangeBucket, needs: metadata.ACLAlter, audit: "Tier", logs: "received a command about the bucket",
+	},
+	{
+		patterns: []string{"/test/"}, // these can delete all topics and users, so they need the permission that creates ACLs
+		guard:    loginIfSecured, action: auth.ControlTests, needs: metadata.ACLAlter, audit: "Testing",
+	},
+}
+
+type route struct {
+	// patterns are those of http.ServeMux.
+	patterns []string
+	guard    guardKind
+	// action decides whether a request needs credentials, and needs is the operation on the cluster that an authorizer checks.
+	action auth.HTTPAction
+	needs  metadata.ACLOperation
+	// audit is the name of the requests in the audit log.
+	audit string
+	// logs is the message with which each admitted request is logged, if any.
+	logs string
+}
+
+// guardKind says what stands between a request and its handler. A route that takes a password also obeys http.tls.required.
+type guardKind int
+
+const (
+	// command checks the origin, the credentials and the permission. It is the zero value, so that a row cannot be open by mistake.
+	command guardKind = iota
+	// loginIfSecured is command, but ignores credentials on a node with neither authentication nor an authorizer.
+	loginIfSecured
+	// loginIfConfigured checks the credentials and the permission only with http.metrics.login.required.
+	loginIfConfigured
+	// ownLogin is for a handler that authenticates and authorizes its requests itself.
+	ownLogin
+	// thisMachine serves only local requests.
+	thisMachine
+	open
+)
+
+// Guarded returns a handler that serves some routes, each to the clients that its row admits.
+func (g Guards) Guarded(handlers map[string]http.Handler) http.Handler {
+	mux := http.NewServeMux()
+	for pattern, handler := range handlers {
+		i := slices.IndexFunc(routes, func(r route) bool { return slices.Contains(r.patterns, pattern) })
+		if i < 0 {
+			panic("adminhttp: the route " + pattern + " has no row in routes.go")
+		}
+		mux.Handle(pattern, g.guard(&routes[i], handler))
+	}
+	return mux
+}

@@ -1,0 +1,70 @@
+package backup
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/internal/rpc"
+	"github.com/gregor-broker/gregor/node/internal/adminhttp"
+	"github.com/gregor-broker/gregor/node/internal/service"
+)
+
+const maxUndeleteRequest = 4 << 10
+
+// Offer returns the routes of gregor tier take-over and gregor topic undelete, the metrics and the health check. s is nil on a broker
+// without a bucket, where the routes only say so.
+func (s *Service) Offer() service.Offer {
+	withBucket := func(serve func(*http.Request) (any, error)) adminhttp.Command {
+		return func(r *http.Request, _ auth.Requester) (any, error) {
+			if s == nil {
+				return nil, rpc.Errorf(kerr.PolicyViolation, "this broker has no remote.storage.url")
+			}
+			return serve(r)
+		}
+	}
+	offer := service.Offer{Routes: map[string]http.Handler{
+		"POST /tier/take-over": withBucket(s.serveTakeOver),
+		"POST /tier/undelete":  withBucket(s.serveUndelete),
+	}}
+	if s != nil {
+		offer.Metrics = []prometheus.Collector{collector{s, s.o.Now()}}
+		offer.Checks = []service.Check{{Name: "metadata", OK: s.ownsBucket}}
+	}
+	return offer
+}
+
+func (s *Service) ownsBucket() error {
+	if s.o.Cluster.Image().Backup().Other != "" {
+		return service.Warning("another cluster writes to the bucket, so this cluster has stopped copying to it")
+	}
+	return nil
+}
+
+func (s *Service) serveTakeOver(r *http.Request) (any, error) {
+	if err := s.TakeOver(r.Context(), r.URL.Query().Get("new-bucket") == "true"); err != nil {
+		return nil, rpc.Errorf(kerr.BrokerNotAvailable, "%v", err) // the status is 503, whatever the cause
+	}
+	return nil, nil
+}
+
+// serveUndelete responds when the topic exists.
+func (s *Service) serveUndelete(r *http.Request) (any, error) {
+	var req UndeleteRequest
+	body, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, maxUndeleteRequest))
+	if err == nil {
+		err = json.Unmarshal(body, &req)
+	}
+	if err != nil {
+		return nil, rpc.Errorf(kerr.InvalidRequest, "the body of the request: %v", err)
+	}
+	done, err := s.Undelete(r.Context(), req)
+	if err != nil {
+		return nil, rpc.Errorf(kerr.PolicyViolation, "%v", err) // the status is 409, whatever the cause
+	}
+	return done, nil
+}

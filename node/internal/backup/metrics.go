@@ -1,0 +1,51 @@
+package backup
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/gregor-broker/gregor/node/internal/service"
+)
+
+// collector reports the restore points of a cluster with a bucket. All brokers report the same, except for the hold and
+// the damaged partitions.
+type collector struct {
+	*Service
+	// started stands in for the newest restore point until there is one, so that a backup that has never worked grows old too.
+	started time.Time
+}
+
+var (
+	backupAge     = service.Desc("backup_age_seconds", "Age of the newest restore point, or the time since this broker started if there is none.")
+	backupBehind  = service.Desc("backup_partitions_behind", "Partitions that the newest restore point has in an older state than the others.")
+	backupDamaged = service.Desc("backup_partitions_damaged",
+		"Partitions of which the last verification of the bucket found an object missing or damaged. Brokers other than the backup coordinator report 0.")
+	backupHold  = service.Desc("backup_hold_seconds", "How long the last attempt to write a restore point delayed commits on this broker.")
+	backupOther = service.Desc("backup_other_cluster", "1 if another cluster writes to the bucket, so that this cluster has stopped writing there.")
+)
+
+// Describe implements prometheus.Collector.
+func (collector) Describe(ch chan<- *prometheus.Desc) {
+	ch <- backupAge
+	ch <- backupBehind
+	ch <- backupDamaged
+	ch <- backupHold
+	ch <- backupOther
+}
+
+// Collect implements prometheus.Collector. A drill writes no restore points, and must not raise alerts.
+func (c collector) Collect(ch chan<- prometheus.Metric) {
+	s, taken := c.o.Cluster.Image().Backup(), c.started
+	if s.Drill {
+		return
+	}
+	if s.Newest != "" {
+		taken = time.UnixMilli(s.TakenMs)
+	}
+	ch <- prometheus.MustNewConstMetric(backupAge, prometheus.GaugeValue, max(c.o.Now().Sub(taken).Seconds(), 0))
+	ch <- prometheus.MustNewConstMetric(backupBehind, prometheus.GaugeValue, float64(s.Behind))
+	ch <- prometheus.MustNewConstMetric(backupDamaged, prometheus.GaugeValue, float64(c.DamagedPartitions()))
+	ch <- prometheus.MustNewConstMetric(backupHold, prometheus.GaugeValue, c.o.Partitions.LastHold().Seconds())
+	ch <- prometheus.MustNewConstMetric(backupOther, prometheus.GaugeValue, service.OneIf(s.Other != ""))
+}

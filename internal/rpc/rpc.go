@@ -57,14 +57,19 @@ func (c Call[Request, Response]) Handle(r *Router, handle func(context.Context, 
 
 // Ask calls a node. If that is this node and it has the handler, Ask runs the handler without encoding anything.
 //
-// The error is the handler's, ErrUnknownCall or ErrNoResponse. A negative node, which is how the metadata says that a
-// partition has no leader, fails with LEADER_NOT_AVAILABLE.
+// The error is the handler's, ErrUnknownCall or ErrNoResponse. A call that fails after ctx has ended is ErrNoResponse on
+// this node too, because the handler was interrupted. A negative node, which is how the metadata says that a partition has
+// no leader, fails with LEADER_NOT_AVAILABLE.
 func (c Call[Request, Response]) Ask(ctx context.Context, r *Router, node int32, req Request) (none Response, _ error) {
 	if node < 0 {
 		return none, noResponse{fmt.Errorf("a partition has no leader: %w", kerr.LeaderNotAvailable)}
 	}
 	if handle, ok := r.handlers[c.name].local.(func(context.Context, Request) (Response, error)); ok && node == r.self {
-		return handle(ctx, req)
+		resp, err := handle(ctx, req)
+		if err != nil && ctx.Err() != nil {
+			err = noResponse{err}
+		}
+		return resp, err
 	}
 	message, err := c.layout.encodeRequest(ctx, c.name, req)
 	if err != nil {

@@ -66,6 +66,19 @@ func TestErrorsOfAThirdNodeAreNotTheHandlers(t *testing.T) {
 	}
 }
 
+// The controller's caller cancels a call when the controller is replaced, and must then ask the successor.
+func TestInterruptedCallOnThisNodeHasNoResponse(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	call, self := Define[int, int]("wait"), connected(1)[0]
+	call.Handle(self, func(context.Context, int) (int, error) {
+		cancel()
+		return 0, kerr.RequestTimedOut
+	})
+	if _, err := call.Ask(ctx, self, 0, 0); !errors.Is(err, ErrNoResponse) {
+		t.Error(err)
+	}
+}
+
 func TestHandlerGetsTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for name, layout := range layouts {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/node/follow"
 )
 
@@ -71,10 +72,8 @@ func (f *following) switchWhenWatched(ctx context.Context, name string, req foll
 			return result, err
 		}
 		fmt.Fprintf(f.session.Err, "waiting: the link needs %v more to know whether the source is idle. Nothing has changed yet; Ctrl-C stops the cutover.\n", wait.Round(time.Second))
-		select {
-		case <-ctx.Done():
-			return result, nil
-		case <-time.After(wait):
+		if backoff.Sleep(ctx, wait) != nil {
+			return result, nil //nolint:nilerr // the last result says why there was no cutover
 		}
 		previous = &result
 	}

@@ -15,10 +15,8 @@ import (
 
 var undeleteCall = rpc.DefineAs[buildQuestion, bool](rpc.WrappedResult, "undelete")
 
-const (
-	// buildLease is how long a broker builds and keeps the logs of an undelete without being asked about them.
-	buildLease = 2 * time.Minute
-)
+// buildLease is how long a broker builds and keeps the logs of an undelete without being asked about them.
+const buildLease = 2 * time.Minute
 
 // buildOrder has all that makes the logs of an undelete, so that the replicas are equal byte for byte.
 type buildOrder struct {

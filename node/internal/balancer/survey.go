@@ -15,12 +15,10 @@ import (
 	"github.com/gregor-broker/gregor/metadata/balance"
 )
 
+// reportCall is also the gate for rolling upgrades: a broker that does not know the call does not know the mark of a move.
 var reportCall = rpc.DefineAs[ReportRequest, Report](rpc.Question, "balanceReport")
 
-const (
-	// reportCall is also the gate for rolling upgrades: a broker that does not know the call does not know the mark of a move.
-	reportTimeout = 5 * time.Second
-)
+const reportTimeout = 5 * time.Second
 
 // ReportRequest asks a broker for its Report. Sizes never go to the metadata store.
 type ReportRequest struct {

@@ -9,12 +9,13 @@ import (
 	"github.com/gregor-broker/gregor/broker/faults"
 )
 
-func TestRulesAreAcceptedForTheAPIsThatAreServed(t *testing.T) {
+func TestRulesGetAWarningUnlessTheirAPIIsServed(t *testing.T) {
 	for key := range int16(kmsg.MaxKey + 1) {
 		served := slices.ContainsFunc(apis(), func(a API) bool { return a.Key == key && !a.Internal })
 		authenticates := kmsg.Key(key) == kmsg.SASLHandshake || kmsg.Key(key) == kmsg.SASLAuthenticate
-		if _, err := new(faults.Set).Add(faults.Rule{API: kmsg.NameForKey(key), Close: true}); (err == nil) != (served && !authenticates) {
-			t.Errorf("%s is served: %v; a rule for it: %v", kmsg.NameForKey(key), served, err)
+		rule, err := new(faults.Set).Add(faults.Rule{API: kmsg.NameForKey(key), Close: true})
+		if (err == nil && rule.Warning == "") != (served && !authenticates) {
+			t.Errorf("%s is served: %v; a rule for it: %q, %v", kmsg.NameForKey(key), served, rule.Warning, err)
 		}
 	}
 }

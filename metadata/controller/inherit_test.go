@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -74,7 +75,9 @@ func TestInheritChoosesOneState(t *testing.T) {
 }
 
 // A minority waits. What counts once a majority is there is what the later epoch has, and it waits for who has that.
-func TestInheritWaitsForAMajority(t *testing.T) {
+func TestInheritWaitsForAMajority(t *testing.T) { synctest.Test(t, testInheritWaitsForAMajority) }
+
+func testInheritWaitsForAMajority(t *testing.T) {
 	store := memstore.New()
 	defer store.Close()
 	behind, ahead := legacyOf(t, 1, 4, 30), legacyOf(t, 2, 5, 20)

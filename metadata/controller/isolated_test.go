@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -61,7 +62,9 @@ func TestIsolated(t *testing.T) {
 // TestWithoutTheStore: while nothing can be written nobody is fenced or elected and
 // no in-sync set changes, and the outcome of what is asked for is open; afterwards
 // what is due is done.
-func TestWithoutTheStore(t *testing.T) {
+func TestWithoutTheStore(t *testing.T) { synctest.Test(t, testWithoutTheStore) }
+
+func testWithoutTheStore(t *testing.T) {
 	store := memstore.New()
 	l, other := &link{Store: store}, &link{Store: store}
 	a := start(t, Options{Store: l, NodeID: 1})

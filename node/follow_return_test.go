@@ -163,7 +163,8 @@ func clientsReturnToTheSource(t *testing.T, hasGroups bool) {
 	}
 	acknowledged := make(chan error, 1)
 	application("producer").Produce(f.ctx, &kgo.Record{Topic: "results", Value: []byte("moved")}, func(_ *kgo.Record, err error) { acknowledged <- err })
-	consumer := application("consumer", kgo.ConsumerGroup("clerks"), kgo.ConsumeTopics("orders"))
+	// An automatic commit during a JoinGroup waits for a mutex of franz-go, and that stops the simulated clock.
+	consumer := application("consumer", kgo.ConsumerGroup("clerks"), kgo.ConsumeTopics("orders"), kgo.AutoCommitInterval(time.Hour))
 	f.switchOver(follow.SwitchRequest{Cancel: true})
 
 	metadataOf := func(n *Node, clientID, topic string) error {

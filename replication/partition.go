@@ -367,6 +367,20 @@ type Checked struct {
 	records storage.Checked
 	bytes   int
 	opts    AppendOptions
+	// appendedIn is the tenure in which the records were appended, or nil.
+	appendedIn *tenure
+}
+
+// Appended names records that a leader has appended, for ProduceWait.AddAppended.
+type Appended struct {
+	p      *Partition
+	tenure *tenure
+	end    int64
+}
+
+// Appended names the records after p.AppendChecked has returned res for them.
+func (c *Checked) Appended(p *Partition, res storage.AppendResult) Appended {
+	return Appended{p, c.appendedIn, res.LastOffset + 1}
 }
 
 // Check is the first half of Append. It validates the records, which is most of the work for the
@@ -386,7 +400,7 @@ func (p *Partition) Check(records []byte, o AppendOptions) (Checked, error) {
 		Origin: o.Origin, Version: o.Version, Now: o.Now,
 		Verify: o.Verify, Guard: o.Guard, TxnVersion: o.TxnVersion, StrictSequence: o.StrictSequence,
 	})
-	return Checked{checked, len(records), o}, err
+	return Checked{records: checked, bytes: len(records), opts: o}, err
 }
 
 // AppendChecked is the second half of Append. It writes the records, and syncs them if the topic
@@ -405,6 +419,7 @@ func (p *Partition) appendChecked(c *Checked, beforeSync func()) (storage.Append
 	if err != nil {
 		return storage.AppendResult{}, err
 	}
+	c.appendedIn = l.tenure
 	writing := p.dirHealth.Load().begin()
 	res, err := log.AppendNotifying(c.records, p.state.leaderEpoch, beforeSync)
 	writing.end()
@@ -591,12 +606,12 @@ func (p *Partition) wakeAll() {
 
 // outcome reports whether the records below offset are committed or have failed, and with which
 // error.
-func (p *Partition) outcome(offset int64) (decided bool, err error) {
+func (p *Partition) outcome(offset int64, in *tenure) (decided bool, err error) {
 	p.role.RLock()
 	defer p.role.RUnlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l, err := p.leads()
+	l, err := p.leadsIn(in)
 	if err != nil {
 		return true, err
 	}
@@ -606,13 +621,23 @@ func (p *Partition) outcome(offset int64) (decided bool, err error) {
 	return true, l.ackError()
 }
 
+// leadsIn is leads, and fails as well if this broker has resigned since the tenure in. Another leader may then have
+// replaced the records at an offset. nil stands for the present tenure.
+func (p *Partition) leadsIn(in *tenure) (*leadership, error) {
+	l, err := p.leads()
+	if err == nil && in != nil && in != l.tenure {
+		return nil, kerr.NotLeaderForPartition
+	}
+	return l, err
+}
+
 // await links a, or fires it at once if it has an outcome already.
 func (p *Partition) await(a *ack) {
 	p.role.RLock()
 	defer p.role.RUnlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch l, err := p.leads(); {
+	switch l, err := p.leadsIn(a.in); {
 	case err != nil:
 		a.fire(err)
 	case p.watermark.Load() < a.offset:

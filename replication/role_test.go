@@ -98,6 +98,28 @@ func TestNothingOfALeadershipSurvivesAResignation(t *testing.T) {
 	}
 }
 
+// A produce request appends to one partition, and then hangs on another disk before it begins to wait.
+func TestLateWaitAcknowledgesOnlyWithinItsTenure(t *testing.T) {
+	for between, want := range map[int32]error{1: nil, 2: kerr.NotLeaderForPartition} {
+		p := ledBy1(t, 1, 2)
+		records, err := p.Check(batchOf(1, "v"), AppendOptions{Acks: -1, Version: 13})
+		if err != nil {
+			t.Fatal(err)
+		}
+		res, err := p.AppendChecked(&records)
+		if err != nil {
+			t.Fatal(err)
+		}
+		mustAssign(t, p, between, 2, 1, 2) // broker 2 as the leader may replace the record
+		mustAssign(t, p, 1, 3, 1)
+		var wait ProduceWait
+		part := wait.AddAppended(records.Appended(p, res))
+		if wait.Wait(t.Context(), time.Minute); !errors.Is(wait.Err(part), want) {
+			t.Errorf("with broker %d as the leader in between: %v, want %v", between, wait.Err(part), want)
+		}
+	}
+}
+
 func TestOnlyTheTenureSurvivesAReelection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBusyLeader(t)

@@ -226,11 +226,11 @@ func TestSwitchThatSetsTheLogAsideCommitsNothingBeyondIt(t *testing.T) {
 		t.Errorf("the log ends at %d, and the high watermark is %d", end, mark)
 	}
 	end := produce(t, s.Partition, 1).LastOffset + 1
-	if committed, _ := s.outcome(end); committed {
+	if committed, _ := s.outcome(end, nil); committed {
 		t.Error("a record that the follower lacks is committed")
 	}
 	s.fetchedBy(2, 1000, end)
-	if committed, err := s.outcome(end); !committed || err != nil {
+	if committed, err := s.outcome(end, nil); !committed || err != nil {
 		t.Errorf("after the follower's fetch: committed %v, %v", committed, err)
 	}
 }

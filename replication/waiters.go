@@ -18,6 +18,8 @@ import (
 type ack struct {
 	p      *Partition
 	offset int64
+	// in is the tenure of the append, or nil if the ack follows the append at once.
+	in *tenure
 	// list is the list that has the ack, or nil. list, prev and next are under p.mu.
 	list       *acks
 	prev, next *ack
@@ -114,12 +116,21 @@ type producePart struct {
 
 // Add makes the wait cover the records of p below offset, which is the last appended offset plus
 // one, and returns the index of this part for Err. A part that is committed already costs nothing.
+//
+// Call Add right after the append. A caller that may wait for anything in between must use AddAppended.
 func (w *ProduceWait) Add(p *Partition, offset int64) int {
-	if done, err := p.outcome(offset); done {
+	return w.AddAppended(Appended{p: p, end: offset})
+}
+
+// AddAppended is Add for records that were appended some time ago. The part fails if the broker has resigned since, even
+// if it leads again.
+func (w *ProduceWait) AddAppended(records Appended) int {
+	p, offset := records.p, records.end
+	if done, err := p.outcome(offset, records.tenure); done {
 		w.parts = append(w.parts, producePart{err: err})
 		return len(w.parts) - 1
 	}
-	a := &ack{p: p, offset: offset, wait: w}
+	a := &ack{p: p, offset: offset, in: records.tenure, wait: w}
 	w.parts = append(w.parts, producePart{ack: a})
 	w.mu.Lock()
 	w.pending++

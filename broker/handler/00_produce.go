@@ -83,8 +83,8 @@ type partitionPlan struct {
 	guard  uint64
 	// strict is storage.AppendOptions.StrictSequence.
 	strict bool
-	// end is the offset after the appended records.
-	end int64
+	// appended is for the wait, which begins only when the request's other appends have ended. These may hang on another disk.
+	appended replication.Appended
 	// wait is the partition's place in produceCall.waiter.
 	wait int
 }
@@ -182,8 +182,8 @@ func (a checkedAppend) write(group *replication.AppendGroup) {
 		return
 	}
 	w.out.BaseOffset, w.out.LogAppendTime, w.out.LogStartOffset = res.FirstOffset, res.LogAppendTimeMs, res.LogStartOffset
-	w.end = res.LastOffset + 1
-	w.p.CountProduced(w.end-res.FirstOffset, len(w.rec.Records))
+	w.appended = a.records.Appended(w.p, res)
+	w.p.CountProduced(res.LastOffset+1-res.FirstOffset, len(w.rec.Records))
 }
 
 // afterAppend repeats an append that came just before this broker's leadership, and moves the
@@ -199,7 +199,7 @@ func (c *produceCall) afterAppend(b *Broker, r *Request, w *partitionPlan, opts 
 func (c *produceCall) route(b *Broker, r *Request, w *partitionPlan) {
 	switch {
 	case w.err == nil && (c.req.Acks == -1 || w.p.NeedsConfirmation()):
-		w.step, w.wait = stepAwait, c.waiter.Add(w.p, w.end)
+		w.step, w.wait = stepAwait, c.waiter.AddAppended(w.appended)
 	case w.err == nil:
 		w.step = stepAnswer
 	case c.toHandOn(b, r, w.p, w.err):

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -199,7 +200,8 @@ func TestConsoleShowsGroups(t *testing.T) { simulated(t, testConsoleShowsGroups)
 func testConsoleShowsGroups(t *testing.T) {
 	d := startTested(t)
 	d.create("t")
-	classic := newClient(t, kgo.SeedBrokers(d.node.Addr("")), kgo.ConsumerGroup("kind-classic"), kgo.ConsumeTopics("t"), kgo.ClientID("reader"))
+	classic := newClient(t, kgo.SeedBrokers(d.node.Addr("")), kgo.ConsumerGroup("kind-classic"), kgo.ConsumeTopics("t"), kgo.ClientID("reader"),
+		kgo.AutoCommitInterval(time.Hour)) // a commit during a JoinGroup would stop the simulated clock
 	defer classic.Close()
 	if err := produce(t, d.node.Addr(""), "t", "hello"); err != nil {
 		t.Fatal(err)

@@ -25,6 +25,9 @@ type bucketPlan struct {
 	SlowHolds bool
 }
 
+// String keeps the address of the plan out of the trace, where it would differ between runs of a seed.
+func (b *bucketPlan) String() string { return fmt.Sprintf("%+v", *b) }
+
 const pointInterval = 10 * time.Second
 
 // bucket is an object store that all clusters of a seed share.

@@ -86,7 +86,7 @@ func do[R any](ctx context.Context, c *Controller, op operation[R]) ([]R, error)
 				c.awaitStamp(ctx, revision)
 			}
 			return results, nil
-		case errors.Is(err, rpc.ErrNoResponse):
+		case errors.Is(err, rpc.ErrNoResponse), errors.Is(err, kerr.BrokerNotAvailable): // a controller that stops may have decided
 			c.log.Debug().Err(err).Int32("controller", img.ControllerID()).Str("request", op.name).Msg("asking again")
 			retried = true
 		case !errors.Is(err, kerr.NotController):

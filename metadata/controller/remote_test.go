@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/memstore"
 )
@@ -62,4 +64,22 @@ func TestForwarding(t *testing.T) {
 	if r := <-done; r[0].Err != nil || b.Image().Topic("v") == nil {
 		t.Errorf("%+v", r)
 	}
+}
+
+// A controller that stops still responds for a moment. Its BROKER_NOT_AVAILABLE is no decision about the request.
+func TestRequestOutlastsAControllerThatStops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memstore.New()
+		t.Cleanup(func() { _ = store.Close() })
+		a := start(t, Options{Store: store, NodeID: 1})
+		b := start(t, Options{Store: store, NodeID: 2, Call: func(ctx context.Context, _ int32, message []byte) ([]byte, error) {
+			if rpc.NameOf(message) == opCreateTopics {
+				_ = a.Close()
+			}
+			return a.Answer(ctx, message), nil
+		}})
+		if r := b.CreateTopics(testContext(t), []metadata.NewTopic{{Name: "t", Partitions: 1, ReplicationFactor: 1}}, false); r[0].Err != nil {
+			t.Errorf("%+v", r)
+		}
+	})
 }

@@ -43,7 +43,7 @@ func newEtcdNode(t *testing.T) *etcdNode {
 	t.Cleanup(n.stop)
 	n.config = backup.Values(t, append(slices.Clone(settings),
 		"node.id=1", "process.roles=broker,controller", fmt.Sprint("listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:", port),
-		fmt.Sprint("controller.quorum.voters=1@127.0.0.1:", port), "log.dirs=" + n.dir, "remote.storage.url=" + url,
+		fmt.Sprint("controller.quorum.voters=1@127.0.0.1:", port), "log.dirs="+n.dir, "remote.storage.url="+url,
 		"http.address=", "schema.registry.address=", "log.dir.min.free.bytes=0", "log.dir.high.percent=100", "log.initial.task.delay.ms=0",
 	)...)
 	return n

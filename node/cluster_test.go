@@ -21,9 +21,9 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/handler"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/tests/netstore"
 	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/internal/testutil/memnet"
-	"github.com/gregor-broker/gregor/internal/testutil/netstore"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/etcdembed"
 	"github.com/gregor-broker/gregor/storage/vfs"

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gregor-broker/gregor/internal/testutil/tiertest"
+	"github.com/gregor-broker/gregor/internal/tests/tiertest"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-broker/gregor/internal/testutil/clustertest"
+	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 

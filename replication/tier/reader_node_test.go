@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/brokertest"
-	"github.com/gregor-broker/gregor/internal/testutil/clustertest"
+	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/internal/testutil"
-	"github.com/gregor-broker/gregor/internal/testutil/clustertest"
 	_ "github.com/gregor-broker/gregor/metadata/etcdembed" // the controller's store
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/node/internal/backup"

@@ -3,7 +3,7 @@ package reconcile
 import (
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/testutil/tiertest"
+	"github.com/gregor-broker/gregor/internal/tests/tiertest"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/remote"
 )

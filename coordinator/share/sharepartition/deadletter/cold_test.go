@@ -11,7 +11,7 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
-	"github.com/gregor-broker/gregor/internal/testutil/tiertest"
+	"github.com/gregor-broker/gregor/internal/tests/tiertest"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 

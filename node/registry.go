@@ -3,14 +3,12 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregor-broker/gregor/broker/peer"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/metadata"
@@ -52,13 +50,7 @@ func (n *Node) newRegistry(o Options) error {
 	n.registry = rest.New(rest.Options{
 		Cluster: rest.Cluster{
 			NodeID: n.id, Image: image, Shards: shards,
-			Forward: func(ctx context.Context, node int32, message []byte) ([]byte, error) {
-				answer, err := n.call(ctx, node, message)
-				if errors.Is(err, peer.ErrNotSent) {
-					err = fmt.Errorf("%w: %w", rest.ErrNotSent, err)
-				}
-				return answer, err
-			},
+			Forward:  n.call,
 			HasTopic: func(ctx context.Context, create bool) (bool, error) { return n.hasSchemaTopic(ctx, v, create) },
 			Begin: func(ctx context.Context) {
 				n.compactSchemas(ctx, v)

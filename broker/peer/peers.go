@@ -2,7 +2,6 @@ package peer
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -12,12 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
 // ErrNotSent marks the errors of requests of which the other broker cannot have
 // heard: it was not connected to.
-var ErrNotSent = errors.New("not sent")
+var ErrNotSent = rpc.ErrNotSent
 
 // Options say how brokers are reached. Zero durations and sizes are replaced by
 // the defaults given here.

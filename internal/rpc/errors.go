@@ -12,6 +12,8 @@ var (
 	// ErrNoResponse says that no response arrived, or none that could be read. The node may have carried out the request.
 	// The error also wraps its cause.
 	ErrNoResponse = errors.New("no response")
+	// ErrNotSent is the cause of an ErrNoResponse if the node cannot have received the request, so that the outcome is known.
+	ErrNotSent = errors.New("not sent")
 	// ErrUnknownCall says that a node has no handler for a call: it runs an older release, or lacks the role or the setting
 	// that the call needs. The error is also an UNSUPPORTED_VERSION.
 	ErrUnknownCall = errors.New("does not know the call")
@@ -68,6 +70,14 @@ type noResponse struct{ cause error }
 
 func (e noResponse) Error() string   { return e.cause.Error() }
 func (e noResponse) Unwrap() []error { return []error{ErrNoResponse, e.cause} }
+
+// noLeader is the cause of the ErrNoResponse from a negative node.
+type noLeader struct{}
+
+func (noLeader) Error() string {
+	return "a partition has no leader: " + kerr.LeaderNotAvailable.Error()
+}
+func (noLeader) Unwrap() []error { return []error{ErrNotSent, kerr.LeaderNotAvailable} }
 
 type unknownCall struct {
 	node int32

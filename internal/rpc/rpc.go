@@ -59,10 +59,10 @@ func (c Call[Request, Response]) Handle(r *Router, handle func(context.Context, 
 //
 // The error is the handler's, ErrUnknownCall or ErrNoResponse. A call that fails after ctx has ended is ErrNoResponse on
 // this node too, because the handler was interrupted. A negative node, which is how the metadata says that a partition has
-// no leader, fails with LEADER_NOT_AVAILABLE.
+// no leader, fails with LEADER_NOT_AVAILABLE and ErrNotSent.
 func (c Call[Request, Response]) Ask(ctx context.Context, r *Router, node int32, req Request) (none Response, _ error) {
 	if node < 0 {
-		return none, noResponse{fmt.Errorf("a partition has no leader: %w", kerr.LeaderNotAvailable)}
+		return none, noResponse{noLeader{}}
 	}
 	if handle, ok := r.handlers[c.name].local.(func(context.Context, Request) (Response, error)); ok && node == r.self {
 		resp, err := handle(ctx, req)

@@ -103,7 +103,7 @@ func TestWhatIsNotAResultIsAnError(t *testing.T) {
 		if _, err := call.Ask(t.Context(), connected(2)[0], 1, count{}); !errors.Is(err, ErrUnknownCall) || !errors.Is(err, kerr.UnsupportedVersion) {
 			t.Errorf("%s without a handler: %v", name, err)
 		}
-		if _, err := call.Ask(t.Context(), connected(1)[0], -1, count{}); !errors.Is(err, kerr.LeaderNotAvailable) {
+		if _, err := call.Ask(t.Context(), connected(1)[0], -1, count{}); !errors.Is(err, kerr.LeaderNotAvailable) || !errors.Is(err, ErrNotSent) {
 			t.Errorf("%s without a leader: %v", name, err)
 		}
 		unreadable := []string{"", "junk", `{"N":"x","results":"x","result":"x"}`}

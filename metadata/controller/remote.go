@@ -88,7 +88,7 @@ func do[R any](ctx context.Context, c *Controller, op operation[R]) ([]R, error)
 			return results, nil
 		case errors.Is(err, rpc.ErrNoResponse), errors.Is(err, kerr.BrokerNotAvailable): // a controller that stops may have decided
 			c.log.Debug().Err(err).Int32("controller", img.ControllerID()).Str("request", op.name).Msg("asking again")
-			retried = true
+			retried = retried || !errors.Is(err, rpc.ErrNotSent)
 		case !errors.Is(err, kerr.NotController):
 			return nil, err
 		}

@@ -46,7 +46,7 @@ type Cluster struct {
 }
 
 // ErrNotSent marks the errors of messages of which the other broker cannot have heard.
-var ErrNotSent = errors.New("registry: not sent")
+var ErrNotSent = rpc.ErrNotSent
 
 // call is a request as brokers hand it to each other.
 type call struct {

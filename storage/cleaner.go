@@ -77,6 +77,8 @@ type UncleanableLogs struct {
 type cleaner struct {
 	m     *Manager
 	pacer *pace.Pacer
+	// segmentLimit is the highest position that an offset index can store. Tests lower it.
+	segmentLimit int64
 
 	mu          sync.Mutex
 	cfg         CleanerConfig
@@ -101,7 +103,7 @@ const retryNoSpace = 10 * time.Minute
 
 func newCleaner(m *Manager, cfg CleanerConfig) *cleaner {
 	c := &cleaner{m: m, cfg: cfg.withDefaults(), busy: map[TopicPartition]bool{}, uncleanable: map[*Log]uncleanable{}}
-	c.pacer = newDiskPacer()
+	c.pacer, c.segmentLimit = newDiskPacer(), math.MaxInt32
 	c.pacer.SetRate(c.cfg.MaxBytesPerSecond)
 	return c
 }
@@ -264,7 +266,7 @@ func (c *cleaner) clean(ctx context.Context, job cleanJob, now time.Time) bool {
 	threads := int64(max(c.cfg.Threads, 1))
 	env := compactEnv{
 		ctx: ctx, dedupeSize: c.cfg.DedupeBufferBytes / threads, loadFactor: c.cfg.LoadFactor,
-		ioBuffer: max(c.cfg.IOBufferBytes/threads/2, 1024), throttle: c.throttle,
+		ioBuffer: max(c.cfg.IOBufferBytes/threads/2, 1024), throttle: c.throttle, segmentLimit: c.segmentLimit,
 	}
 	c.mu.Unlock()
 	work := compaction{l: l, job: job, now: now, cfg: &cfg, env: env}
@@ -381,7 +383,7 @@ func (c *cleaner) fail(l *Log, bytes int64, err error, now time.Time) {
 		return // told when it went offline
 	case vfs.NoSpace(err), errors.Is(err, errNoRoom), vfs.TooManyOpen(err), errors.Is(err, errNoMemory):
 		u.retry = now.Add(retryNoSpace)
-	case errors.As(err, &corrupt), errors.Is(err, errMapTooSmall), errors.Is(err, errSegmentTooLarge):
+	case errors.As(err, &corrupt), errors.Is(err, errMapTooSmall):
 	default:
 		_ = l.dir.fail(fmt.Errorf("clean %s: %w", l.tp, err))
 		return

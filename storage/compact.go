@@ -39,6 +39,8 @@ type compactEnv struct {
 	loadFactor float64
 	ioBuffer   int64
 	throttle   func(ctx context.Context, n int) error
+	// segmentLimit is the size that no cleaned segment exceeds.
+	segmentLimit int64
 }
 
 // compactionResult is what was done.
@@ -308,7 +310,7 @@ func groupSegments(segs []*segment, end int64, cfg *LogConfig) ([][]*segment, er
 	return groups, nil
 }
 
-// cleanGroup writes what stays of some segments into a new one and puts it in their place.
+// cleanGroup writes what stays of some segments into new segments and puts those in their place.
 func (c *compaction) cleanGroup(f *batchFilter, group []*segment) error {
 	for _, s := range group {
 		h, err := s.acquire() // so that a truncation leaves the files alone
@@ -320,28 +322,30 @@ func (c *compaction) cleanGroup(f *batchFilter, group []*segment) error {
 		}
 		defer h.release()
 	}
-	w, err := c.newCleanSegment(group)
-	if err != nil {
-		return err
+	w := &replacement{c: c, old: group, end: group[0].base}
+	err := w.startSegment()
+	if err == nil {
+		err = c.fill(w, f, group)
 	}
-	err = c.fill(w, f, group)
 	if err == nil {
 		err = w.finish(f.txns.takeEntries())
 	}
 	if err == nil {
-		err = c.replaceSegments(group, w.seg)
+		err = c.replaceSegments(group, w.segs)
 	}
 	if err != nil {
 		w.discard()
 		return err
 	}
 	c.result.segmentsIn += len(group)
-	c.result.segmentsUp++
-	c.result.bytesKept += w.seg.size.Load()
+	c.result.segmentsUp += len(w.segs)
+	for _, s := range w.segs {
+		c.result.bytesKept += s.size.Load()
+	}
 	return nil
 }
 
-func (c *compaction) fill(w *cleanSegment, f *batchFilter, group []*segment) error {
+func (c *compaction) fill(w *replacement, f *batchFilter, group []*segment) error {
 	for _, s := range group {
 		h, _, err := c.openAt(s, s.base)
 		if err != nil {

@@ -46,6 +46,7 @@ func picture(mem *vfs.Mem, faulty *vfs.Faulty, n int, seed uint64) (taken func()
 func runCompactionCrashes(seed uint64) (cuts int, err error) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	r := newCompactRig(rng.IntN)
+	r.segmentLimit = int64(seed%3) * 300
 	mem := vfs.NewMem()
 	faulty := vfs.NewFaulty(mem, nil)
 	if err := r.openOn(faulty); err != nil {

@@ -24,6 +24,8 @@ type compactRig struct {
 	cfg  LogConfig
 	opts CleanerConfig
 	now  time.Time
+	// segmentLimit replaces the 2 GiB that a cleaned segment may have, if it is set.
+	segmentLimit int64
 
 	fs   vfs.FS
 	dirs []string // default: /data
@@ -85,6 +87,7 @@ func (r *compactRig) openOn(fs vfs.FS) error {
 		return err
 	}
 	r.fs, r.m = fs, m
+	m.cleaner.segmentLimit = cmpOr(r.segmentLimit, m.cleaner.segmentLimit)
 	r.l, err = m.CreateLog(compactPartition, TopicID{1}, r.cfg)
 	return err
 }
@@ -357,6 +360,7 @@ func (r *compactRig) checkProducers() error {
 func TestCompactionModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := newCompactRig(func(n int) int { return rapid.IntRange(0, n-1).Draw(t, "pick") })
+		r.segmentLimit = int64(r.pick(3)) * 300
 		mem := vfs.NewMem()
 		must := func(err error) {
 			t.Helper()

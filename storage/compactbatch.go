@@ -267,7 +267,4 @@ func (t *txnFilter) takeEntries() []abortedTxn {
 	return e
 }
 
-var (
-	errMapTooSmall     = errors.New("log.cleaner.dedupe.buffer.size is too small for the keys of one batch")
-	errSegmentTooLarge = errors.New("the cleaned segment would be larger than a segment may be")
-)
+var errMapTooSmall = errors.New("log.cleaner.dedupe.buffer.size is too small for the keys of one batch")

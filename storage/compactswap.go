@@ -2,7 +2,6 @@ package storage
 
 import (
 	"errors"
-	"math"
 	"slices"
 	"time"
 
@@ -10,56 +9,64 @@ import (
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
-// cleanSegment is the segment that will replace others, in a file <base>.log.cleaned.
-type cleanSegment struct {
-	c    *compaction
-	seg  *segment
-	name string
-	file vfs.File
-	buf  []byte // not written yet
+// replacement is what compaction keeps of a group of segments, in files named <base>.log.cleaned. It is one segment, unless the
+// batches have grown beyond the limit of a segment: a delete horizon makes timestamp deltas longer, and the topic's compression
+// level may be lower than the producer's.
+type replacement struct {
+	c     *compaction
+	old   []*segment
+	segs  []*segment
+	files []vfs.File // of segs, until finish hands them over
+	end   int64      // the offset after the last batch
+	buf   []byte     // not written yet
 }
 
-func (c *compaction) newCleanSegment(group []*segment) (*cleanSegment, error) {
-	s := newSegment(c.l, group[0].base)
+// startSegment adds a segment. Each segment begins where its predecessor ends, so that the segments together cover the same old
+// segments as a single one would (finishSwap).
+func (w *replacement) startSegment() error {
+	s := newSegment(w.c.l, w.end)
 	// The age of a segment without timestamps is that of its youngest part.
-	s.startEmpty(group[len(group)-1].created)
-	s.created = group[len(group)-1].created
-	s.age.ofGroup(group)
-	w := &cleanSegment{c: c, seg: s, name: s.name(logSuffix) + cleanedSuffix}
-	f, err := c.l.fs.Create(w.name)
+	s.startEmpty(w.old[len(w.old)-1].created)
+	s.created = w.old[len(w.old)-1].created
+	s.age.ofGroup(w.old)
+	f, err := w.c.l.fs.Create(s.name(logSuffix) + cleanedSuffix)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	w.file = f
-	if err := c.step(0); err != nil {
-		w.discard()
-		return nil, err
-	}
-	return w, nil
+	w.segs, w.files = append(w.segs, s), append(w.files, f)
+	return w.c.step(0)
 }
+
+func (w *replacement) last() *segment { return w.segs[len(w.segs)-1] }
 
 // add appends what stays of a batch.
-func (w *cleanSegment) add(f *batchFilter, b protocol.Batch) error {
+func (w *replacement) add(f *batchFilter, b protocol.Batch) error {
 	n := len(w.buf)
 	buf, err := f.appendKept(w.buf, b)
 	if err != nil || len(buf) == n {
 		return err
 	}
-	w.buf = buf
-	pos := w.seg.size.Load()
 	kept := protocol.Batch(buf[n:])
-	if pos+int64(len(kept)) > math.MaxInt32 {
-		return errSegmentTooLarge
+	if size := w.last().size.Load(); size > 0 && size+int64(len(kept)) > w.c.env.segmentLimit {
+		if err := w.writeOut(); err != nil {
+			return err
+		}
+		if err := w.startSegment(); err != nil {
+			return err
+		}
+		buf = kept
 	}
-	w.seg.noteAppended(kept, pos, w.c.cfg.IndexIntervalBytes)
-	w.seg.size.Store(pos + int64(len(kept)))
+	s := w.last()
+	s.noteAppended(kept, s.size.Load(), w.c.cfg.IndexIntervalBytes)
+	s.size.Add(int64(len(kept)))
+	w.buf, w.end = buf, kept.LastOffset()+1
 	if int64(len(buf)) >= w.c.env.ioBuffer {
 		return w.writeOut()
 	}
 	return nil
 }
 
-func (w *cleanSegment) writeOut() error {
+func (w *replacement) writeOut() error {
 	if len(w.buf) == 0 {
 		return nil
 	}
@@ -69,7 +76,7 @@ func (w *cleanSegment) writeOut() error {
 	if w.c.l.ReserveExhausted() {
 		return errNoRoom
 	}
-	if err := writeFull(w.file, w.buf, w.seg.size.Load()-int64(len(w.buf))); err != nil {
+	if err := writeFull(w.files[len(w.files)-1], w.buf, w.last().size.Load()-int64(len(w.buf))); err != nil {
 		return err
 	}
 	if int64(cap(w.buf)) > 2*w.c.env.ioBuffer {
@@ -79,48 +86,61 @@ func (w *cleanSegment) writeOut() error {
 	return nil
 }
 
-// finish makes the segment ready to take the place of others: its file is synced, its indexes are in memory.
-func (w *cleanSegment) finish(entries []abortedTxn) error {
-	w.seg.finishTimes()
+// finish makes the segments ready to take the place of the old ones: their files are synced, their indexes are in memory.
+func (w *replacement) finish(entries []abortedTxn) error {
 	for _, e := range entries {
-		if err := w.seg.txns.append(e); err != nil {
+		if err := w.segs[floorSegment(w.segs, e.lastOffset)].txns.append(e); err != nil {
 			return err
 		}
 	}
-	w.seg.sealed.Store(true)
-	if err := w.file.Sync(); err != nil {
-		return err
+	for _, f := range w.files {
+		if err := f.Sync(); err != nil {
+			return err
+		}
 	}
-	w.seg.mu.Lock()
-	w.seg.h = newHandle(w.file)
-	w.seg.mu.Unlock()
-	w.file = nil
+	for i, s := range w.segs {
+		s.finishTimes()
+		s.sealed.Store(true)
+		s.mu.Lock()
+		s.h = newHandle(w.files[i])
+		s.mu.Unlock()
+	}
+	w.files = nil
 	return nil
 }
 
-// discard gives up the segment. A file that cannot be removed is removed at the next start.
-func (w *cleanSegment) discard() {
-	if w.file != nil {
-		w.file.Close()
-		w.file = nil
+// discard gives up the replacement. A start takes a .cleaned file to mean that the .swap files after it are incomplete. So the
+// files stay if the directory has failed, perhaps between two renames, and the directory fails if a file cannot be removed.
+func (w *replacement) discard() {
+	for _, f := range w.files {
+		f.Close()
 	}
-	w.seg.retire()
-	_ = w.c.l.fs.Remove(w.name) // after the swap there is no such name
+	l := w.c.l
+	for _, s := range w.segs {
+		s.retire()
+		if l.dir.err() != nil {
+			continue
+		}
+		if err := l.fs.Remove(s.name(logSuffix) + cleanedSuffix); err != nil && !errors.Is(err, errNotExist) {
+			_ = l.dir.fail(err) // the caller reports why it gave up
+		}
+	}
 }
 
-// replaceSegments puts a sealed and synced segment, whose file is named .cleaned, in the place of neighbouring ones. What
-// the directory holds after a crash is the old segments, or the new one with any of the old ones that hold nothing which
-// is not in the new one or else cleaned away:
+// replaceSegments puts sealed and synced segments, whose files are named .cleaned, in the place of neighbouring ones. What
+// the directory holds after a crash is the old segments, or the new ones with any of the old ones that hold nothing which
+// is not in the new ones or else cleaned away:
 //
-//	rename .log.cleaned -> .log.swap     from here on the next start completes what follows
+//	rename .log.cleaned -> .log.swap     all but the first; as in Kafka, a start removes a .swap that follows a .cleaned
+//	rename the first one too             from here on the next start completes what follows
 //	remove the old .log files but the first, then all their indexes
-//	rename .log.swap -> .log             over the first old one
+//	rename .log.swap -> .log             the first one over the first old one
 //	write the new indexes
 //
 // with a SyncDir after each step. Logs go before their indexes: a log without its transaction index would show aborted
 // records. An index that is missing is rebuilt; a transaction index is of no consequence in a cleaned log, because it
 // lists transactions without records.
-func (c *compaction) replaceSegments(old []*segment, s *segment) error {
+func (c *compaction) replaceSegments(old, cleaned []*segment) error {
 	l := c.l
 	l.hk.Lock()
 	defer l.hk.Unlock()
@@ -141,23 +161,28 @@ func (c *compaction) replaceSegments(old []*segment, s *segment) error {
 			return err
 		}
 	}
-	if err := l.swap(old, s, at); err != nil {
+	if err := l.swap(old, cleaned, at); err != nil {
 		return l.dir.fail(err)
 	}
 	return nil
 }
 
-func (l *Log) swap(old []*segment, s *segment, at int) error {
-	swapped := s.name(logSuffix) + swapSuffix
-	if err := l.fs.Rename(s.name(logSuffix)+cleanedSuffix, swapped); err != nil {
-		return err
+func (l *Log) swap(old, cleaned []*segment, at int) error {
+	if len(cleaned) > 1 {
+		// The first .cleaned must be durable before any .swap is.
+		if err := l.fs.SyncDir(l.path); err != nil {
+			return err
+		}
+		if err := l.renameLogs(cleaned[1:], cleanedSuffix, swapSuffix); err != nil {
+			return err
+		}
 	}
-	if err := l.fs.SyncDir(l.path); err != nil {
+	if err := l.renameLogs(cleaned[:1], cleanedSuffix, swapSuffix); err != nil {
 		return err
 	}
 	l.mu.Lock()
 	segs := slices.Clone(*l.segs.Load())
-	l.publishSegments(slices.Replace(segs, at, at+len(old), s))
+	l.publishSegments(slices.Replace(segs, at, at+len(old), cleaned...))
 	l.mu.Unlock()
 	for _, o := range old {
 		o.retire()
@@ -165,21 +190,32 @@ func (l *Log) swap(old []*segment, s *segment, at int) error {
 	if err := l.removeReplaced(old); err != nil {
 		return err
 	}
-	if err := l.fs.Rename(swapped, s.name(logSuffix)); err != nil {
+	if err := l.renameLogs(cleaned, swapSuffix, ""); err != nil {
 		return err
+	}
+	for _, s := range cleaned {
+		if err := s.writeIndexes(true); err != nil {
+			return err
+		}
 	}
 	if err := l.fs.SyncDir(l.path); err != nil {
 		return err
 	}
-	if err := s.writeIndexes(true); err != nil {
-		return err
+	for _, s := range cleaned {
+		s.durable.Store(true)
+		s.touch()
 	}
-	if err := l.fs.SyncDir(l.path); err != nil {
-		return err
-	}
-	s.durable.Store(true)
-	s.touch()
 	return nil
+}
+
+// renameLogs durably changes the suffix that follows .log in the names of the segments' files.
+func (l *Log) renameLogs(segs []*segment, from, to string) error {
+	for _, s := range segs {
+		if err := l.fs.Rename(s.name(logSuffix)+from, s.name(logSuffix)+to); err != nil {
+			return err
+		}
+	}
+	return l.fs.SyncDir(l.path)
 }
 
 // removeReplaced takes the files of replaced segments away, save the first log, which the swap overwrites. The producer

@@ -116,9 +116,10 @@
 //     (its checkpoint is written once a minute); then records that were deleted are there again.
 //   - The log was emptied to start at another offset: snapshots are removed durably before the new
 //     segment is created, or the new log would have the old one's producers.
-//   - A replacement was cut short: .cleaned is removed; .swap is put in the place of the segments
-//     that it covers. It does not cover a segment if all records that were kept lie before that
-//     segment. Such a segment comes back unchanged, and is cleaned again.
+//   - A replacement was cut short: .cleaned is removed, with each .swap that follows it. Any other
+//     .swap is put in the place of the segments that it covers. It does not cover a segment if all
+//     records that were kept lie before that segment. Such a segment comes back unchanged, and is
+//     cleaned again.
 //   - A log was being moved to another directory: its copy is started again or removed. If the copy
 //     had taken its place, both may be there, and the files moved-to and moved-from say which one
 //     counts (move.go, startup_moves.go).

@@ -14,6 +14,10 @@ import (
 // replacements (.swap) in their place, and names segments that were rolled but not named. It returns the files as they
 // then are.
 func (l *Log) finishInterrupted(files []vfs.Info) ([]vfs.Info, error) {
+	files, err := l.removeIncompleteSwaps(files)
+	if err != nil {
+		return nil, err
+	}
 	changed := false
 	for _, f := range files {
 		if f.Dir || !isLogFile(f.Name) {
@@ -44,6 +48,25 @@ func (l *Log) finishInterrupted(files []vfs.Info) ([]vfs.Info, error) {
 		return nil, err
 	}
 	return l.fs.List(l.path)
+}
+
+// removeIncompleteSwaps removes the .swap files that follow a .cleaned file, and returns the other files. Such files are parts of a
+// replacement whose first segment was not renamed yet (replaceSegments). They must be gone before the .cleaned file is.
+func (l *Log) removeIncompleteSwaps(files []vfs.Info) (rest []vfs.Info, err error) {
+	incomplete := false
+	for _, f := range files { // sorted by name, and so by base offset
+		_, suffix, ok := parseFileName(f.Name)
+		incomplete = incomplete || ok && suffix == logSuffix+cleanedSuffix
+		if !incomplete || !ok || suffix != logSuffix+swapSuffix {
+			rest = append(rest, f)
+		} else if err := l.fs.Remove(path.Join(l.path, f.Name)); err != nil {
+			return nil, err
+		}
+	}
+	if len(rest) == len(files) {
+		return files, nil
+	}
+	return rest, l.fs.SyncDir(l.path)
 }
 
 // adoptNext names a segment that was begun under a provisional name, or removes it if it holds nothing.

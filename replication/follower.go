@@ -48,21 +48,19 @@ func (p *Partition) position(epoch int32) (FetchPosition, error) {
 	if p.refusesCopies(log) != nil {
 		at.MaxBytes = 1 // the records would be dropped
 	}
-	if f := p.following.Load(); f != nil && f.syncingCopies.Load() > 0 { // after the offset was read, so that no sync of that offset is missed
+	if log.AwaitsSync(at.Offset) {
+		log.FlushSoon()
 		return FetchPosition{}, errSyncing
 	}
 	return at, nil
 }
 
-// errSyncing is for a fetcher that has taken a partition over while another one still appends to it.
+// errSyncing says that there is no position yet. A position confirms the records below it, so they must first be synced as far as
+// flush.messages requires. Another fetcher may still be appending them, or their append may have failed after the write.
 var errSyncing = errors.New("the end of the log is being synced")
 
-// appendCopy appends fetched records. A position confirms the records below it, so there is none until they are synced.
+// appendCopy appends fetched records.
 func (f *following) appendCopy(log *storage.Log, records []byte) (storage.AppendResult, error) {
-	if log.AppendSyncs(records) {
-		f.syncingCopies.Add(1)
-		defer f.syncingCopies.Add(-1)
-	}
 	defer f.dirHealth.Load().begin().end()
 	return log.AppendAsFollower(records, f.state.leaderEpoch)
 }

@@ -12,8 +12,6 @@ type following struct {
 	// resignation is nil if this process has never led the partition. It passes from one following to the next.
 	resignation *resignation
 
-	// syncingCopies counts the appends that wait for an fsync.
-	syncingCopies atomic.Int32
 	// backlog is not nil while the partition is being reassigned. Fetchers load it without a lock.
 	backlog atomic.Pointer[backlog]
 }

@@ -46,8 +46,8 @@ type Partition struct {
 	// mu guards the fields that change with appends and fetches, here and in leadership. It is taken after role and held
 	// briefly: no I/O happens under it.
 	mu sync.Mutex
-	// logEnd is the highest log end reported by an append. An append reports after its fsync, if it
-	// needs one, and the high watermark never passes logEnd. A follower may be ahead of it.
+	// logEnd is the end of the records that are synced as far as flush.messages requires. The high
+	// watermark never passes logEnd. A follower may be ahead of it.
 	logEnd int64
 	// watermark is the high watermark. It never moves back while this broker leads. It is stored
 	// under mu and read without, so that readers do not wait for the writer.
@@ -423,6 +423,17 @@ func (p *Partition) appendChecked(c *Checked, beforeSync func()) (storage.Append
 	writing := p.dirHealth.Load().begin()
 	res, err := log.AppendNotifying(c.records, p.state.leaderEpoch, beforeSync)
 	writing.end()
+	// Whatever became of this append, what the log has synced counts. An earlier append may have failed between its write and
+	// its sync, and then a retry finds a duplicate.
+	end := log.RecoveryPoint()
+	if err == nil {
+		end = max(end, res.LastOffset+1)
+	}
+	p.mu.Lock()
+	if end > l.logEnd || err == nil && !res.Duplicate {
+		l.appended(end, int64(c.bytes))
+	}
+	p.mu.Unlock()
 	if errors.Is(err, kerr.OutOfOrderSequenceNumber) && p.isIsolated() {
 		// A new leader may have the batches that this one lacks, and the producer would give up on a gap that is none.
 		return res, fmt.Errorf("%w: a sequence is missing, and this broker cannot confirm that it still leads", kerr.NotLeaderForPartition)
@@ -430,12 +441,6 @@ func (p *Partition) appendChecked(c *Checked, beforeSync func()) (storage.Append
 	if err != nil {
 		return res, p.withBucketTrouble(err)
 	}
-	if res.Duplicate {
-		return res, nil
-	}
-	p.mu.Lock()
-	l.appended(res.LastOffset+1, int64(c.bytes))
-	p.mu.Unlock()
 	return res, nil
 }
 

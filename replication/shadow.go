@@ -154,6 +154,9 @@ func (l *leadership) takeFromSource(log *storage.Log, f *Fetched, realigned bool
 		l.mu.Unlock()
 	}
 	l.mu.Lock()
+	if synced := log.RecoveryPoint(); synced > l.logEnd { // an earlier append failed between its write and its sync
+		l.appended(synced, 0)
+	}
 	c := l.copying
 	c.sourceStart, c.sourceEnd = f.LogStart, f.HighWatermark
 	if c.firstEnd == Unknown {

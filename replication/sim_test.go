@@ -576,6 +576,16 @@ func (s *sim) produce(b *simBroker) {
 	}
 }
 
+// position is that of the follower's next fetch. The logs have no background loop here, so it runs the flush that a position waits for.
+func (b *simBroker) position(p *Partition) (FetchPosition, error) {
+	at, err := p.position(p.LeaderEpoch())
+	if errors.Is(err, errSyncing) {
+		b.logs.AwaitIdle()
+		return p.position(p.LeaderEpoch())
+	}
+	return at, err
+}
+
 // fetch is what a follower's fetcher does, without its session.
 func (s *sim) fetch(b *simBroker) {
 	p := b.partition()
@@ -583,7 +593,7 @@ func (s *sim) fetch(b *simBroker) {
 		return
 	}
 	snap := p.Snapshot()
-	at, err := p.position(snap.LeaderEpoch)
+	at, err := b.position(p)
 	if err != nil {
 		return
 	}
@@ -1023,7 +1033,7 @@ func (s *sim) healthyFetch(b *simBroker) {
 	if p == nil {
 		return
 	}
-	at, err := p.position(p.Snapshot().LeaderEpoch)
+	at, err := b.position(p)
 	if err != nil {
 		return
 	}

@@ -38,6 +38,12 @@ func (l *Log) AppendSyncs(records []byte) bool {
 	return unsynced >= limit
 }
 
+// AwaitsSync says whether flush.messages requires an fsync before the records below end may be confirmed. That fsync is running, or
+// it found no room, or the process ended before it.
+func (l *Log) AwaitsSync(end int64) bool {
+	return end-l.recoveryPoint.Load() >= max(l.cfg.Load().FlushMessages, 1)
+}
+
 // flushTo makes everything below end durable. Those who come while a flush is under way wait for it, and the first of them
 // then flushes for all.
 func (l *Log) flushTo(end int64) error {

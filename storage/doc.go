@@ -129,7 +129,8 @@
 //   - A write, fsync or rename fails, or writes less than it should: the write is undone if the
 //     disk lets us, the directory goes offline for the life of the process, every request to a log
 //     in it gets KAFKA_STORAGE_ERROR, and it gets no clean marker. Nothing is tried again: after a
-//     failed fsync the kernel drops the dirty pages, and a second one succeeds.
+//     failed fsync Linux marks the dirty pages as clean, and a second fsync succeeds. Reads still
+//     see such pages, so recovery drops each segment from the page cache before it reads it.
 //   - Anything but an fsync finds no space: the directory is full, not offline (space.go). Only an
 //     operation that cannot be repeated, such as a truncation, still takes the directory offline
 //     when the reserve is used up.

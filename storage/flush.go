@@ -127,7 +127,7 @@ func (l *Log) syncAll(dirty []*segment) error {
 		}
 	}
 	if l.idUnsynced {
-		if err := syncPath(l.fs, path.Join(l.path, partitionMetaFile)); err != nil {
+		if err := l.syncID(); err != nil {
 			return err
 		}
 		l.idUnsynced = false

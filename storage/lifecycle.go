@@ -179,6 +179,23 @@ func (l *Log) writeID(fsys vfs.FS, id TopicID) error {
 	return f.Close()
 }
 
+// syncID makes the topic id durable. It writes the id again, because an fsync that failed in an earlier process may have left the id
+// in the page cache only (vfs.DropCache). Dropping that page would cost the log its id.
+func (l *Log) syncID() error {
+	f, err := l.fs.Open(path.Join(l.path, partitionMetaFile))
+	if err != nil {
+		return err
+	}
+	text := formatPartitionMeta(l.ID())
+	if err = writeFull(f, text, 0); err == nil {
+		err = f.Truncate(int64(len(text)))
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}
+
 // adopt gives an existing log its configuration and, if that was not known, its topic id.
 func (l *Log) adopt(id TopicID, cfg LogConfig) error {
 	if err := l.dir.err(); err != nil {

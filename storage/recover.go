@@ -253,6 +253,10 @@ func (l *Log) recoverSegment(s *segment, durable bool) (end int64, whole, cut bo
 		return 0, false, false, err
 	}
 	defer h.release()
+	// Batches whose fsync has failed may be in the page cache only, and no later fsync would write them.
+	if err := vfs.DropCache(h.file); err != nil {
+		l.log.Warn().Err(err).Str("log", l.tp.String()).Msg("cannot drop a segment from the page cache; if an fsync has failed, restart the machine")
+	}
 	end = s.base
 	size := s.size.Load()
 	interval := l.cfg.Load().IndexIntervalBytes

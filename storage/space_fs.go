@@ -93,3 +93,5 @@ func (f *spaceFile) WriteAt(p []byte, off int64) (n int, err error) {
 	f.space.wrote(n)
 	return n, err
 }
+
+func (f *spaceFile) DropCache() error { return vfs.DropCache(f.File) }

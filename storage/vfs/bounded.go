@@ -187,6 +187,8 @@ func (f *boundedFile) Sync() error {
 	return f.File.Sync()
 }
 
+func (f *boundedFile) DropCache() error { return within(f.disk.changes, DropCache, f.File) }
+
 func (f *boundedFile) Close() error {
 	f.disk.changes.Enter()
 	defer f.disk.changes.Leave()

@@ -74,6 +74,9 @@ func (c *cloner) clone(n *memNode) *memNode {
 	if !n.isDir() {
 		out.synced = c.contents(n)
 		out.data = slices.Clone(out.synced)
+		if c.rng == nil && n.lostWrites { // the page cache outlives the process
+			out.data, out.lostWrites = slices.Clone(n.data), true
+		}
 		return out
 	}
 	names := maps.Clone(n.durable)
@@ -91,17 +94,13 @@ func (c *cloner) clone(n *memNode) *memNode {
 // contents returns what is left of a file.
 func (c *cloner) contents(n *memNode) []byte {
 	if c.rng == nil {
-		return slices.Clone(n.data)
+		return n.durableAfterSync()
 	}
 	data := slices.Clone(n.synced)
 	for _, op := range n.ops {
 		switch {
 		case c.rng.Float64() < c.keepWrite:
-			if op.data == nil {
-				data = resize(data, op.off)
-			} else {
-				data = writeAt(data, op.data, op.off)
-			}
+			data = op.apply(data)
 		case op.data != nil && c.rng.IntN(2) == 0:
 			data = c.tear(data, op)
 		}

@@ -41,6 +41,9 @@ type Fault struct {
 	Err   error
 	Short int
 	Until <-chan struct{}
+	// LosesWrites makes a failed Sync of a Mem's file behave as on Linux: reads still see what was written since the last Sync,
+	// but no later Sync makes that durable. See DropCache.
+	LosesWrites bool
 }
 
 // Rule returns the fault for an operation, or nil to let the operation proceed.
@@ -253,11 +256,17 @@ func (f *faultyFile) Preallocate(size int64) error {
 }
 
 func (f *faultyFile) Sync() error {
-	if err := f.fs.err(OpSync, f.Name()); err != nil {
-		return err
+	fault := f.fs.check(OpSync, f.Name())
+	if fault == nil {
+		return f.File.Sync()
 	}
-	return f.File.Sync()
+	if inMemory, ok := f.File.(*memFile); ok && fault.LosesWrites {
+		inMemory.loseWrites()
+	}
+	return memError(string(OpSync), f.Name(), fault.Err)
 }
+
+func (f *faultyFile) DropCache() error { return DropCache(f.File) }
 
 func (f *faultyFile) Size() (int64, error) {
 	if err := f.fs.err(OpSize, f.Name()); err != nil {

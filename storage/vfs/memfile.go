@@ -3,6 +3,7 @@ package vfs
 import (
 	"io"
 	"io/fs"
+	"slices"
 	"time"
 )
 
@@ -115,8 +116,48 @@ func (f *memFile) Sync() error {
 		return err
 	}
 	if len(f.n.ops) > 0 {
-		f.n.synced = append([]byte(nil), f.n.data...)
+		f.n.synced = f.n.durableAfterSync()
 		f.n.ops = nil
+	}
+	return nil
+}
+
+// durableAfterSync returns what the disk would hold after a successful Sync.
+func (n *memNode) durableAfterSync() []byte {
+	if !n.lostWrites {
+		return slices.Clone(n.data)
+	}
+	data := slices.Clone(n.synced)
+	for _, op := range n.ops {
+		data = op.apply(data)
+	}
+	return data
+}
+
+func (op fileOp) apply(data []byte) []byte {
+	if op.data == nil {
+		return resize(data, op.off)
+	}
+	return writeAt(data, op.data, op.off)
+}
+
+// loseWrites is Fault.LosesWrites. The file's size is not in its pages, so a later Sync still makes the size durable.
+func (f *memFile) loseWrites() {
+	f.m.mu.Lock()
+	defer f.m.mu.Unlock()
+	truncations := slices.DeleteFunc(f.n.ops, func(op fileOp) bool { return op.data != nil })
+	f.n.ops, f.n.lostWrites = append(truncations, fileOp{off: int64(len(f.n.data))}), true
+}
+
+// DropCache is for the function of that name.
+func (f *memFile) DropCache() error {
+	f.m.mu.Lock()
+	defer f.m.mu.Unlock()
+	if err := f.check("fadvise"); err != nil {
+		return err
+	}
+	if f.n.lostWrites {
+		f.n.data, f.n.lostWrites = f.n.durableAfterSync(), false
 	}
 	return nil
 }

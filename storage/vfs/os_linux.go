@@ -1,6 +1,10 @@
 package vfs
 
-import "golang.org/x/sys/unix"
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+)
 
 // syncFile uses fdatasync: it writes the size with the data and leaves only times behind.
 func syncFile(fd uintptr) error {
@@ -23,4 +27,9 @@ func preallocate(f *osFile, size int64) error {
 			return err
 		}
 	}
+}
+
+// DropCache evicts the file's clean pages. Dirty pages stay, and their writeback begins.
+func (f *osFile) DropCache() error {
+	return os.NewSyscallError("fadvise", unix.Fadvise(int(f.fd), 0, 0, unix.FADV_DONTNEED))
 }

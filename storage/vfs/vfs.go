@@ -82,6 +82,16 @@ type Info struct {
 	Links uint64
 }
 
+// DropCache makes later reads of a file return what the disk holds, or what is still going to be written to it. After a failed
+// fsync Linux marks the unwritten pages as clean: reads still see them, also in the next process, and the next fsync succeeds
+// without writing them. A File takes part if it has a method DropCache, which does nothing on other operating systems.
+func DropCache(f File) error {
+	if cached, ok := f.(interface{ DropCache() error }); ok {
+		return cached.DropCache()
+	}
+	return nil
+}
+
 // File is an open file, read and written only at explicit positions, so that one descriptor serves many readers.
 type File interface {
 	io.ReaderAt

@@ -14,8 +14,10 @@ type Registration struct {
 	// PreviousEpoch is the broker epoch in the marker of a clean shutdown,
 	// 0 if there was none.
 	PreviousEpoch int64
-	// Stamp is the broker epoch in the stamps of the log directories, 0 if they have none.
+	// Stamp is the lowest broker epoch in the stamps of the log directories, 0 if one has none.
 	Stamp int64
+	// LaterStamps has the replicas that were found in log directories with a later stamp, by the broker epoch in that stamp.
+	LaterStamps map[int64][]PartitionID
 	// LostRecords says that the broker found less in its logs than it is known to have had.
 	// Only a cluster with LegacyElections uses it.
 	LostRecords bool
@@ -77,6 +79,7 @@ func Register(img *Image, r Registration) []Change {
 	var expect int64
 	if s := img.brokerState(r.ID); s != nil {
 		expect, record.Cordoned = s.regRevision, s.reg.Cordoned
+		record.Stamped = s.stampedReplicas(r).record()
 		record.LostRecords = r.LostRecords || img.reportsLoss(r.ID) // the controller may not have seen it yet
 	}
 	return []Change{{Op: Op{Kind: OpPut, Key: regKey(r.ID), Value: encode(record)}, Expect: expect}}
@@ -336,7 +339,7 @@ func (s *brokerState) step(img *Image) (changes []Change, leaves bool) {
 	}
 	switch {
 	case reg.Pending && alive:
-		reg.Pending = false
+		reg.Pending, reg.Stamped = false, nil
 		return []Change{
 			s.putReg(reg),
 			{Op: Op{Kind: OpPut, Key: epochKey(s.id), Value: encode(epochRecord{V: 1, Incarnation: reg.Incarnation})}, Expect: s.epoch},

@@ -72,7 +72,7 @@ func (next *Partition) rank(old *Partition, r rules) {
 	for _, id := range next.Replicas {
 		complete := slices.Contains(old.ISR, id) || slices.Contains(elr, id)
 		switch {
-		case slices.Contains(next.ISR, id), !r.registered(id), r.foreign(id):
+		case slices.Contains(next.ISR, id), !r.registered(id), r.foreign(id, r.partition):
 		case complete && !r.lossy(id):
 			next.ELR = append(next.ELR, id)
 		case complete, slices.Contains(lastKnown, id):

@@ -41,9 +41,11 @@ type rules struct {
 	// lossy says whether a broker is registering without proof of a clean shutdown, so that its
 	// logs may have lost their tails.
 	lossy func(id int32) bool
-	// foreign says whether a broker is registering with other disks than it last served with:
-	// empty ones, or a snapshot. Its logs then prove nothing.
-	foreign func(id int32) bool
+	// foreign says whether a broker is registering with its replica of a partition on another disk than it last served with:
+	// an empty one, or a snapshot. That log then proves nothing.
+	foreign func(id int32, partition PartitionID) bool
+	// partition is the one that these rules are for.
+	partition PartitionID
 	// health orders the candidates within the ISR and within the ELR.
 	health Health
 	// anyDegraded spares a sweep of a healthy cluster the lookups.
@@ -94,7 +96,8 @@ func (i *Image) rulesOf(env *Env, t *Topic) rules {
 
 // at makes the rules of a topic those of one of its partitions.
 func (r *rules) at(img *Image, env *Env, topic ID, n int32) {
-	r.active, r.ends, r.epochs = img.activeAt(topic, n), env.LogEnds.of(topic, n), env.LogEpochs[PartitionID{topic, n}]
+	r.partition = PartitionID{topic, n}
+	r.active, r.ends, r.epochs = img.activeAt(topic, n), env.LogEnds.of(topic, n), env.LogEpochs[r.partition]
 	if r.tier = nil; len(r.ends) > 0 {
 		r.tier = img.Tier(topic, n)
 	}
@@ -160,13 +163,6 @@ func (i *Image) lossy(id int32) bool {
 		proof = s.inherited
 	}
 	return proof == 0 || s.reg.PreviousEpoch != proof
-}
-
-// foreign says whether a broker waits for its registration to be granted with disks that missed
-// the last epoch in which it served. The proof of a clean shutdown counts as a stamp.
-func (i *Image) foreign(id int32) bool {
-	s := i.brokerState(id)
-	return i.lossy(id) && s.reg.Stamp < s.served
 }
 
 func (i *Image) registered(id int32) bool { return i.Broker(id) != nil }

@@ -94,8 +94,11 @@ type regRecord struct {
 	Degraded Degradation `json:"degraded,omitempty"`
 	// Failed is the mark of DeclareFailed. A controller of an earlier version drops it.
 	Failed bool `json:"failed,omitempty"`
-	// Stamp is the broker epoch in the stamps of the log directories.
+	// Stamp is the lowest broker epoch in the stamps of the log directories.
 	Stamp int64 `json:"stamp,omitempty"`
+	// Stamped are the replicas whose own directory has a current stamp although Stamp is outdated. A controller of
+	// version 0.4.0 ignores or drops the list, and so takes the rank from these replicas too.
+	Stamped map[textID][]int32 `json:"stamped,omitempty"`
 	// Pending registrations wait for the controller to take the former
 	// incarnation out of its partitions and to grant a broker epoch.
 	Pending      bool `json:"pending,omitempty"`

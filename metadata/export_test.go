@@ -126,8 +126,9 @@ type Rules struct {
 func Reassess(p *Partition, r Rules) *Partition {
 	nobody := func(int32) bool { return false }
 	return p.reassess(rules{
-		legacy: r.Legacy, registered: func(int32) bool { return true }, active: r.Active, alive: r.Active, lossy: r.Lossy, foreign: nobody, reportsLoss: nobody,
-		minISR: r.MinISR, common: !r.PerBroker, unclean: r.Unclean, ends: r.Ends, patience: r.Patience,
+		legacy: r.Legacy, registered: func(int32) bool { return true }, active: r.Active, alive: r.Active, lossy: r.Lossy, reportsLoss: nobody,
+		foreign: func(int32, PartitionID) bool { return false },
+		minISR:  r.MinISR, common: !r.PerBroker, unclean: r.Unclean, ends: r.Ends, patience: r.Patience,
 	})
 }
 

@@ -15,6 +15,8 @@ type question struct {
 	minISR, bucket                                         uint8
 	isr, registered, active, alive, unclean, lost, foreign set
 	timedOut, drained                                      bool
+	// sparedDisk is for the judge: the replica that starts is on a disk with the latest stamp.
+	sparedDisk bool
 }
 
 type answer struct {

@@ -204,6 +204,13 @@ func (s *state) awaitsHandover() bool {
 	return p.AwaitsHandover(int(s.minISR)) || p.Successor(s.health) != metadata.NoLeader
 }
 
+// The controller's judgement of the two replicas of a broker that has one current and one outdated disk.
+var foreignOnCurrentDisk, foreignOnOldDisk = func() (bool, bool) {
+	current, old := metadata.PartitionID{Partition: 0}, metadata.PartitionID{Partition: 1}
+	r := metadata.Registration{Stamp: metadata.ServedEpoch - 1, LaterStamps: map[int64][]metadata.PartitionID{metadata.ServedEpoch: {current}}}
+	return metadata.IsForeign(r, current), metadata.IsForeign(r, old)
+}()
+
 // starts yields the starts of a broker, with all that may have become of its disk meanwhile.
 func (c *checker) starts(s *state, id uint8, to yield) {
 	me, own, hw := one(id), s.disks[id], s.hw[id]
@@ -218,6 +225,9 @@ func (c *checker) starts(s *state, id uint8, to yield) {
 			n.up &^= me // it does not lead on the word of its former registration
 		}
 		c.decide(&n, q)
+		if q.sparedDisk && (s.elr | s.lke).has(id) && s.isr|n.isr == 0 && !n.lke.has(id) {
+			c.finding = "demoted: a replica loses its rank for the stamp of another disk"
+		}
 		n.up, n.fenced, n.offline = n.up|me, n.fenced&^me, n.offline|offline
 		c.decide(&n, question{kind: 's'})
 		to(what, id, n)
@@ -246,6 +256,19 @@ func (c *checker) starts(s *state, id uint8, to yield) {
 	}
 	for log := uint8(0); c.may&mayRestore != 0 && log <= s.written; log++ { // any log that ever existed
 		start("%d starts with a snapshot from an earlier run", disk{log: log}, 0, question{unclean: me, foreign: me}, 0)
+	}
+	if c.may&mayOutdateDirectory != 0 {
+		foreign := func(is bool) set {
+			if is {
+				return me
+			}
+			return 0
+		}
+		spared := question{unclean: me, foreign: foreign(foreignOnCurrentDisk || c.without.laterStamps), sparedDisk: true}
+		start("%d starts with an old stamp on another disk", own, hw, spared, 0)
+		for log := uint8(0); log <= s.written; log++ { // the empty log also stands for one that is missing
+			start("%d starts with one of its disks restored", disk{log: log}, 0, question{unclean: me, foreign: foreign(foreignOnOldDisk)}, 0)
+		}
 	}
 	if s.cut[id] != 0 {
 		start("%d starts with a snapshot from its last run", disk{log: s.cut[id]}, 0, question{unclean: me}, 0)

@@ -22,10 +22,25 @@ func (f *Facts) rules() rules {
 		return func(id int32) bool { return slices.Contains(ids, id) }
 	}
 	return rules{
-		registered: among(f.Registered), active: among(f.Active), alive: among(f.Alive), lossy: among(f.Unclean), foreign: among(f.Foreign),
-		minISR: f.MinISR, common: true, ends: f.Ends, epochs: f.Epochs, tier: f.Tier, health: f.Health,
+		registered: among(f.Registered), active: among(f.Active), alive: among(f.Alive), lossy: among(f.Unclean),
+		foreign: func(id int32, _ PartitionID) bool { return slices.Contains(f.Foreign, id) },
+		minISR:  f.MinISR, common: true, ends: f.Ends, epochs: f.Epochs, tier: f.Tier, health: f.Health,
 		recoveryWait: func(int32, []int32) bool { return !f.TimedOut },
 	}
+}
+
+// ServedEpoch is the epoch in which the broker of IsForeign has last served.
+const ServedEpoch = 5
+
+// IsForeign says whether the controller finds a replica foreign after a registration without proof of a clean shutdown.
+func IsForeign(r Registration, partition PartitionID) bool {
+	img := &Image{regs: []*brokerState{{id: r.ID, epoch: ServedEpoch, served: ServedEpoch}}}
+	record, err := decode[regRecord](KV{Value: Register(img, r)[0].Op.Value})
+	if err != nil {
+		panic(err)
+	}
+	img.regs[0].reg = record
+	return img.foreign(r.ID, partition)
 }
 
 // AheadOf is the comparison of two logs.

@@ -25,7 +25,8 @@ const (
 	mayUnregister
 	mayStall
 	mayExpire
-	mayLoseDirectory // one of several log directories is replaced, so that the stamp stays valid
+	mayLoseDirectory    // one of several log directories is replaced, so that the stamp stays valid
+	mayOutdateDirectory // one of several log directories has an old stamp: the one of the log, or another one
 	mayRestoreMetadata
 	mayChangeMinISR
 	mayRestoreHot // a snapshot from the last run, with a tail that was truncated since
@@ -49,6 +50,8 @@ type scenario struct {
 // mutation switches single parts of the rules off, mostly by giving the controller wrong facts.
 type mutation struct {
 	stamp, asking, rankedFirst, rankedWait, timeout, forgetting, lastEpoch, caughtUp, drain, tierFirst, tierEpoch bool
+	// laterStamps gives all replicas the lowest stamp of their broker, as a controller of version 0.4.0 does.
+	laterStamps bool
 }
 
 func check(t *testing.T, scenarios ...scenario) {
@@ -81,6 +84,7 @@ func TestModel(t *testing.T) {
 		{name: "tiered", replicas: r2, records: 2, may: mayKill | mayCutPower | mayExpire | mayTier},
 		{name: "unregistered", replicas: r2, records: 2, may: mayKill | mayCutPower | mayUnregister},
 		{name: "directory", replicas: r2, records: 2, may: mayKill | mayCutPower | mayLoseDirectory},
+		{name: "outdated-directory", replicas: r2, records: 2, may: mayStop | mayKill | mayCutPower | mayOutdateDirectory},
 		{name: "restored-metadata", replicas: r2, records: 2, may: mayKill | mayCutPower | mayRestoreMetadata},
 		{name: "changed-minimum", replicas: r2, records: 2, may: mayStop | mayKill | mayStall | mayChangeMinISR},
 		{name: "degraded", replicas: r2, records: 2, crashes: 1, may: mayKill | mayDegrade},
@@ -91,6 +95,7 @@ func TestModel(t *testing.T) {
 		scenarios = append(scenarios, []scenario{
 			{name: "rf3", replicas: r3, records: 2, may: all &^ mayUnregister},
 			{name: "rf3-3crashes", replicas: r3, records: 2, crashes: 3, may: all | mayLoseDirectory | mayRestoreMetadata},
+			{name: "rf3-directories", replicas: r3, records: 2, crashes: 3, may: disks | mayStop | mayLoseDirectory | mayOutdateDirectory},
 			{name: "rf3-3records", replicas: r3, records: 3, crashes: 2, may: all},
 			{name: "rf3-changed-minimum", replicas: r3, records: 2, crashes: 3, may: disks | mayStop | mayStall | mayChangeMinISR},
 			{name: "rf2-3records", replicas: r2, records: 3, may: mayFail},
@@ -120,6 +125,8 @@ func TestModelWithout(t *testing.T) {
 	t.Parallel()
 	for _, sc := range []scenario{
 		{name: "stamp", without: mutation{stamp: true}, minISR: 1, may: mayKill | mayRestore, want: "lost"},
+		{name: "stamp-of-a-directory", without: mutation{stamp: true}, minISR: 1, may: mayKill | mayOutdateDirectory, want: "lost"},
+		{name: "later-stamps", without: mutation{laterStamps: true}, minISR: 1, may: mayStop | mayOutdateDirectory, want: "demoted"},
 		{name: "asking", without: mutation{asking: true}, minISR: 1, may: mayKill | mayCutPower, want: "lost"},
 		{name: "ranked-first", without: mutation{rankedFirst: true}, minISR: 1, may: mayKill, want: "lost"},
 		{name: "ranked-wait", without: mutation{rankedWait: true}, minISR: 2, may: mayKill | mayCutPower, want: "not awaited"},

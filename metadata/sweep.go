@@ -43,7 +43,7 @@ func AwaitsElection(img *Image, id int32) bool {
 	r.minISR, r.ends, r.recoveryWait = 1, nothingSaid, waitWithoutLimit
 	for t, n := range img.partitionsOn([]int32{id}) {
 		p := t.Partitions[n]
-		r.active = img.activeAt(t.ID, n)
+		r.partition, r.active = PartitionID{t.ID, n}, img.activeAt(t.ID, n)
 		if p.Leader == NoLeader && slices.Contains(p.Replicas, id) && p.reassess(r).Leader != NoLeader {
 			return true
 		}

@@ -140,6 +140,17 @@ func flushCheckInterval(v *config.Values) time.Duration {
 	return v.Duration("log.flush.scheduler.interval.ms")
 }
 
+// laterStamps is metadata.Registration.LaterStamps.
+func laterStamps(logs *storage.Manager) map[int64][]metadata.PartitionID {
+	replicas := map[int64][]metadata.PartitionID{}
+	for epoch, stamped := range logs.LogsByStamp() {
+		for _, l := range stamped {
+			replicas[epoch] = append(replicas[epoch], metadata.PartitionID{Topic: metadata.ID(l.ID()), Partition: l.TopicPartition().Partition})
+		}
+	}
+	return replicas
+}
+
 // controllerOptions describes this broker to the cluster.
 func controllerOptions(o Options, n *Node, endpoints []metadata.Endpoint) controller.Options {
 	v := o.Config
@@ -169,7 +180,8 @@ func controllerOptions(o Options, n *Node, endpoints []metadata.Endpoint) contro
 		Store:             n.store, NodeID: n.id, Rack: v.String("broker.rack"), Endpoints: endpoints,
 		BrokerOnly: !n.quorum.controller, ControllerOnly: !n.quorum.broker,
 		ClusterID: n.clusterID, PreviousBrokerEpoch: previous, LostRecords: n.logs.LostRecords(),
-		StampedEpoch: n.logs.Stamp().BrokerEpoch, StampEpoch: writeStamp, RecoveryTimeout: v.Duration("unclean.recovery.timeout.ms"),
+		StampedEpoch: n.logs.Stamp().BrokerEpoch, LaterStamps: laterStamps(n.logs), StampEpoch: writeStamp,
+		RecoveryTimeout: v.Duration("unclean.recovery.timeout.ms"),
 		// A store that another process can reach may know a former process of
 		// this node that still runs.
 		Exclusive:             n.quorum.alone() && !o.Shared,

@@ -139,14 +139,12 @@ func (m *Manager) openDirs(spaces []*dirSpace) error {
 	if err := m.settleMoves(entries); errors.As(err, &fatal) {
 		return err
 	}
+	m.prepareDirs(func(d *logDir) error { return m.loadDir(d, entries[d]) })
+	lowest := m.Stamp().BrokerEpoch
+	m.prepareDirs(func(d *logDir) error { return m.inheritLowestStamp(d, lowest) })
+	m.prepareDirs(m.correctCheckpoints)
 	var errs []error
 	for _, d := range m.dirs {
-		if d.err() == nil {
-			if err := m.loadDir(d, entries[d]); err != nil {
-				_ = d.fail(err) // told below
-				m.dropLogs(d)
-			}
-		}
 		if err := d.err(); err != nil {
 			errs = append(errs, err)
 		}
@@ -155,6 +153,19 @@ func (m *Manager) openDirs(spaces []*dirSpace) error {
 		return errors.Join(errs...)
 	}
 	return nil
+}
+
+// prepareDirs runs a step of the start on each usable directory, and takes a directory offline if the step fails there.
+func (m *Manager) prepareDirs(step func(*logDir) error) {
+	for _, d := range m.dirs {
+		if d.err() != nil {
+			continue
+		}
+		if err := step(d); err != nil {
+			_ = d.fail(err) // told by openDirs
+			m.dropLogs(d)
+		}
+	}
 }
 
 // dropLogs forgets the logs of a directory that failed while they were loaded: some have no id or no segments yet. It is
@@ -272,7 +283,7 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 		m.opts.Log.Info().Str("dir", d.path).Int("logs", len(load)).Bool("clean", d.clean).
 			Dur("took", m.opts.Now().Sub(started)).Msg("loaded logs")
 	}
-	return m.correctCheckpoints(d)
+	return nil
 }
 
 // correctCheckpoints writes the checkpoints again that are ahead of a log, which a crash or an operator has made shorter.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"path"
+	"slices"
 	"sync"
 )
 
@@ -120,28 +121,51 @@ func (d *logDir) overwriteStamp(slot stampSlot) error {
 }
 
 // Stamp combines the stamps of the usable log directories. MetadataWrite is the highest of all. BrokerEpoch is the lowest of the
-// directories that hold logs, because a single restored disk is enough to make the broker's logs doubtful. An empty directory that
-// was added to log.dirs therefore changes nothing.
+// directories that have been in use, so it also holds for a log that a restored disk lacks. An empty directory that was added to
+// log.dirs changes nothing. LogsByStamp has the later epochs that hold for some logs.
 func (m *Manager) Stamp() (all Stamp) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	anyLogs := false
+	var epochs []int64
 	for _, d := range m.dirs {
 		if d.err() != nil {
 			continue
 		}
 		s := d.stamp.get()
 		all.MetadataWrite = max(all.MetadataWrite, s.MetadataWrite)
-		switch {
-		case d.logs > 0 && !anyLogs:
-			all.BrokerEpoch, anyLogs = s.BrokerEpoch, true
-		case d.logs > 0:
-			all.BrokerEpoch = min(all.BrokerEpoch, s.BrokerEpoch)
-		case !anyLogs:
-			all.BrokerEpoch = max(all.BrokerEpoch, s.BrokerEpoch)
+		if d.wasInUse || d.logs > 0 || s.BrokerEpoch > 0 {
+			epochs = append(epochs, s.BrokerEpoch)
 		}
 	}
+	if len(epochs) > 0 {
+		all.BrokerEpoch = slices.Min(epochs)
+	}
 	return all
+}
+
+// LogsByStamp returns the logs whose directories have a later broker epoch than that of Stamp, by that epoch and sorted as Logs.
+func (m *Manager) LogsByStamp() map[int64][]*Log {
+	lowest, logs := m.Stamp().BrokerEpoch, map[int64][]*Log{}
+	for _, l := range m.Logs() {
+		if epoch := l.dir.stamp.get().BrokerEpoch; epoch > lowest && l.dir.err() == nil {
+			logs[epoch] = append(logs[epoch], l)
+		}
+	}
+	return logs
+}
+
+// inheritLowestStamp gives a directory the lowest broker epoch of all if it has received a log by hand, because that log may come
+// from any of the disks. Only the checkpoints tell such a log from the directory's own logs, so the change must be durable before a
+// checkpoint is written.
+func (m *Manager) inheritLowestStamp(d *logDir, lowest int64) error {
+	received := func(l *Log) bool {
+		_, listed := d.written[highWatermarkFile][l.tp]
+		return l.dir == d && (!listed || d.clean && l.shortened)
+	}
+	if d.stamp.get().BrokerEpoch <= lowest || !slices.ContainsFunc(m.all(), received) {
+		return nil
+	}
+	return d.writeStamp(func(s *Stamp) { s.BrokerEpoch = lowest })
 }
 
 // StampBrokerEpoch syncs the epoch into every usable log directory. The broker must not serve in that epoch before the call has

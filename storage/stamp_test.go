@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"path"
 	"testing"
 
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -56,6 +58,52 @@ func TestStampOfSeveralDirectories(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect("a removed stamp", Stamp{0, 70}, "/a", "/b")
+}
+
+func TestStampHoldsOnlyForTheLogsThatItsDirectoryHad(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(vfs.FS) error
+		// want are the lowest stamp, and the partitions with a later one.
+		want string
+	}{
+		"no change":                            {func(vfs.FS) error { return nil }, "5 map[]"},
+		"a log is moved between current disks": {func(files vfs.FS) error { return files.Rename("/b/t-1", "/a/t-1") }, "5 map[]"},
+		"a restored disk":                      {func(files vfs.FS) error { return files.Remove("/b/" + stampFile) }, "0 map[5:[0 2]]"},
+		"a restored disk without its log": {func(files vfs.FS) error {
+			return errors.Join(files.Remove("/b/"+stampFile), files.RemoveAll("/b/t-1"))
+		}, "0 map[5:[0 2]]"},
+		"a log is moved off a restored disk": {func(files vfs.FS) error {
+			return errors.Join(files.Remove("/b/"+stampFile), files.Rename("/b/t-1", "/a/t-1"))
+		}, "0 map[5:[2]]"},
+		"a log is replaced by a shorter copy": {func(files vfs.FS) error {
+			return errors.Join(files.Remove("/b/"+stampFile), files.Remove("/a/t-0/"+fileName(0, logSuffix)))
+		}, "0 map[5:[2]]"},
+	} {
+		files, dirs := vfs.NewMem(), []string{"/a", "/b", "/c"}
+		withStampedDirs(t, files, dirs, func(m *Manager) {
+			for n, dir := range dirs {
+				l, err := m.CreateLogIn(dir, TopicPartition{Topic: "t", Partition: int32(n)}, TopicID{1}, DefaultLogConfig())
+				must(t, err)
+				_, err = l.AppendAsFollower(protocol.AppendBatch(nil, protocol.BatchParams{}, []protocol.Record{{}}), 0)
+				must(t, err)
+			}
+			must(t, m.StampBrokerEpoch(5))
+		})
+		must(t, c.change(files))
+		for _, start := range []string{"first", "second"} { // the controller may not have seen the first start
+			withStampedDirs(t, files, dirs, func(m *Manager) {
+				later := map[int64][]int32{}
+				for epoch, logs := range m.LogsByStamp() {
+					for _, l := range logs {
+						later[epoch] = append(later[epoch], l.tp.Partition)
+					}
+				}
+				if got := fmt.Sprint(m.Stamp().BrokerEpoch, later); got != c.want {
+					t.Errorf("%s, %s start: %s, want %s", name, start, got, c.want)
+				}
+			})
+		}
+	}
 }
 
 func TestDirectoryThatCannotBeStampedGoesOffline(t *testing.T) {

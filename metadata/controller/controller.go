@@ -45,8 +45,9 @@ type Options struct {
 	// shutdown, 0 if there was none. It proves that the logs hold all that
 	// the former process acknowledged.
 	PreviousBrokerEpoch int64
-	// StampedEpoch and LostRecords are Stamp and LostRecords of metadata.Registration.
+	// StampedEpoch, LaterStamps and LostRecords are Stamp, LaterStamps and LostRecords of metadata.Registration.
 	StampedEpoch int64
+	LaterStamps  map[int64][]metadata.PartitionID
 	LostRecords  bool
 	// Cordoned says whether this broker takes no new partitions; nil stands for no. It is asked
 	// again whenever the subscribers have applied metadata.

@@ -128,7 +128,8 @@ func (c *Controller) presenceChanges(img *metadata.Image) []metadata.Change {
 	if img.Standing(id, c.opts.Incarnation) == metadata.Unregistered {
 		changes = metadata.Register(img, metadata.Registration{
 			ID: id, Incarnation: c.opts.Incarnation, Rack: c.opts.Rack, Certificate: c.opts.Certificate,
-			Endpoints: c.opts.Endpoints, PreviousEpoch: c.opts.PreviousBrokerEpoch, Stamp: c.opts.StampedEpoch, LostRecords: c.opts.LostRecords,
+			Endpoints: c.opts.Endpoints, PreviousEpoch: c.opts.PreviousBrokerEpoch, LostRecords: c.opts.LostRecords,
+			Stamp: c.opts.StampedEpoch, LaterStamps: c.opts.LaterStamps,
 		})
 		changes = append(changes, metadata.FirstMinISR(img, c.env.MinInsyncReplicas)...)
 	}

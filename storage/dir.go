@@ -40,7 +40,7 @@ type logDir struct {
 	digest digest // of their logs
 	// deleted names the logs that the start found deleted or set aside. After a crash the checkpoints may still have them.
 	deleted map[string]bool
-	// wasInUse says that the start found meta.properties.
+	// wasInUse says that a broker has started with the directory before. A directory that was only formatted is new.
 	wasInUse bool
 
 	stamp dirStamp
@@ -172,7 +172,7 @@ func (d *logDir) identify(o *Options) error {
 	case p.ClusterID != "" && o.ClusterID != "" && p.ClusterID != o.ClusterID:
 		return &fatalError{fmt.Errorf("%s: the directory belongs to cluster %s, this is %s", name, p.ClusterID, o.ClusterID)}
 	default:
-		d.props, d.id, d.wasInUse = p, p.id, true
+		d.props, d.id, d.wasInUse = p, p.id, p.marked
 	}
 	if d.id == (TopicID{}) {
 		d.id, err = newDirectoryID()

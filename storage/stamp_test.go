@@ -50,6 +50,8 @@ func TestStampOfSeveralDirectories(t *testing.T) {
 	})
 	expect("the same disks", Stamp{5, 50}, "/a", "/b")
 	expect("an added empty disk", Stamp{5, 50}, "/c", "/a", "/b")
+	must(t, Format(files, "/d", Identity{ClusterID: "stamps", NodeID: 1}))
+	expect("an added formatted disk", Stamp{5, 50}, "/a", "/b", "/d")
 	withStampedDirs(t, files, []string{"/a"}, func(m *Manager) { stamp(m, 7) })
 	expect("a disk that missed a run", Stamp{5, 70}, "/a", "/b")
 	withStampedDirs(t, files, []string{"/a", "/b"}, func(m *Manager) { stamp(m, 2) })

@@ -24,17 +24,23 @@ import (
 //   - no record is committed unless its producer asked to commit that very transaction;
 //   - in the end nothing is open, and a new producer commits in all partitions;
 //   - where only partitions lost records, or with version 2 only the coordinator, all remaining records of a
-//     transaction end alike;
+//     transaction end alike, except that a transaction may be aborted once compaction has removed its completion;
 //   - where nothing was lost, no repair changes anything, even if the producer bumps its own epoch and
 //     compaction leaves gaps in the coordinator's log.
 func TestLogsAreCutAtRandom(t *testing.T) {
 	for _, version := range []int16{0, V2} {
 		for name, f := range map[string]faults{
-			"nothing lost":         {offline: true},
+			"nothing lost":         {offline: true, compaction: true},
 			"partitions":           {partitions: true, offline: true},
 			"coordinator":          {coordinator: true},
 			"both":                 {partitions: true, coordinator: true},
 			"both, offline leader": {partitions: true, coordinator: true, offline: true},
+
+			"nothing lost, few epochs":     {offline: true, compaction: true, fewEpochs: true},
+			"partitions, compaction":       {partitions: true, offline: true, compaction: true},
+			"partitions, few epochs":       {partitions: true, offline: true, fewEpochs: true},
+			"coordinator, few epochs":      {coordinator: true, fewEpochs: true},
+			"both, compaction, few epochs": {partitions: true, coordinator: true, compaction: true, fewEpochs: true},
 		} {
 			t.Run(fmt.Sprintf("version %d, %s", version, name), func(t *testing.T) {
 				t.Parallel()
@@ -53,7 +59,13 @@ func TestLogsAreCutAtRandom(t *testing.T) {
 }
 
 // faults say whose logs lose their ends, and whether partitions are without a leader at times.
-type faults struct{ partitions, coordinator, offline bool }
+type faults struct {
+	partitions, coordinator, offline bool
+	// compaction removes records of the coordinator's log.
+	compaction bool
+	// fewEpochs leaves a producer id only a few epochs.
+	fewEpochs bool
+}
 
 type cuts struct {
 	faults
@@ -89,6 +101,10 @@ type cuts struct {
 	bumping bool         // the producer has asked for a new epoch, and has no response yet
 	asked   map[int]bool // the transactions that it asked to commit
 	decided map[int]bool // and those whose end was acknowledged
+	// begun is the transaction that the coordinator has begun last.
+	begun int
+	// forgotten are the transactions whose completion compaction has removed.
+	forgotten map[int]bool
 }
 
 type logged struct {
@@ -96,6 +112,8 @@ type logged struct {
 	epoch int32
 	// afterGap says that compaction has removed the record before this one.
 	afterGap bool
+	// completes is the transaction that the record completes, or 0.
+	completes int
 }
 
 type cutPartition struct {
@@ -119,7 +137,7 @@ type entry struct {
 func newCuts(t *testing.T, seed uint64, version int16, f faults) *cuts {
 	c := &cuts{
 		faults: f, t: t, seed: seed, rand: rand.New(rand.NewPCG(seed, 1)), now: time.UnixMilli(1e12),
-		version: version, producer: newProducer, asked: map[int]bool{}, decided: map[int]bool{},
+		version: version, producer: newProducer, asked: map[int]bool{}, decided: map[int]bool{}, forgotten: map[int]bool{},
 		cfg: &Config{MaxTimeout: time.Hour, MaxRecordBytes: 1 << 20, Version: func() int16 { return V2 }},
 	}
 	for _, tp := range []TopicPartition{a0, a1, b0} {
@@ -153,6 +171,7 @@ func (c *cuts) play() {
 		default:
 			c.fault(p)
 		}
+		c.skipEpochs()
 	}
 	c.finish()
 }
@@ -196,7 +215,7 @@ func (c *cuts) fault(p *cutPartition) {
 
 // compact leaves the log of a follower that was away while its leader compacted.
 func (c *cuts) compact() {
-	if c.partitions || c.coordinator || len(c.log) < 2 {
+	if !c.compaction || len(c.log) < 2 {
 		return
 	}
 	to := 1 + c.rand.IntN(len(c.log)-1)
@@ -205,8 +224,27 @@ func (c *cuts) compact() {
 		return
 	}
 	c.note("records %d to %d are compacted away", from+1, to)
-	c.log[to].afterGap = true
-	c.log = slices.Delete(c.log, from, to)
+	lastKept := max(c.kept, to+1) // the cleaner compacts only what is durable
+	for i := to - 1; i >= from; i-- {
+		if c.log[i].Value != nil {
+			c.forgotten[c.log[i].completes], c.log[i+1].afterGap = true, true
+			c.log, lastKept = slices.Delete(c.log, i, i+1), lastKept-1
+		}
+	}
+	c.kept = lastKept
+}
+
+// skipEpochs stands for the tens of thousands of epochs that a producer id has before its last ones.
+func (c *cuts) skipEpochs() {
+	tx := c.shard.ids["x"]
+	if !c.fewEpochs || tx == nil || tx.unfinished() || c.shard.recovering || c.wrote || c.bumping || c.producer != (producer{tx.producerID, 0}) || tx.epoch != 0 {
+		return
+	}
+	next := *tx
+	next.earlier = noEarlierTransaction
+	next.state, next.prevProducerID, next.epoch = Empty, tx.producerID, maxEpoch-1-int16(c.rand.IntN(3))
+	c.apply(runtime.Result{Records: []runtime.Record{next.record(1)}})
+	c.producer.epoch = next.epoch
 }
 
 func (p *cutPartition) elect() {
@@ -271,9 +309,15 @@ func (c *cuts) apply(r runtime.Result) any {
 		return r.Refused
 	}
 	for _, record := range r.Records {
+		before := c.shard.ids["x"]
 		c.replay(record)
 		c.log = append(c.log, logged{Record: record, epoch: c.epoch})
 		if tx := c.shard.ids["x"]; tx != nil {
+			if tx != before && tx.state == Ongoing {
+				c.begun = c.serial
+			} else if before != nil && before.unfinished() && !tx.unfinished() {
+				c.log[len(c.log)-1].completes = c.begun
+			}
 			c.note("  record %d: %s %d/%d %v", len(c.log), tx.state, tx.producerID, tx.epoch, tx.partitions())
 			if c.keeping {
 				c.kept, c.keeping = len(c.log), tx.unfinished()
@@ -611,10 +655,10 @@ func (c *cuts) repair(disputed, unknown []int64, confirm func(Agreed), done func
 }
 
 func (c *cuts) readHistory(e *Evidence, producers, disputed []int64) (whole bool) {
-	for id := range c.shard.Latest(producers) {
-		if slices.Contains(producers, id) {
-			e.History[id] = nil
-		}
+	latest := c.shard.Latest(producers)
+	maps.DeleteFunc(latest, func(id int64, _ []Past) bool { return !slices.Contains(producers, id) })
+	for id := range latest {
+		e.History[id] = nil
 	}
 	for _, r := range c.log {
 		if r.afterGap {
@@ -622,6 +666,7 @@ func (c *cuts) readHistory(e *Evidence, producers, disputed []int64) (whole bool
 		}
 		e.History.AddWrittenIn(r.epoch, r.Value)
 	}
+	e.History.AddLatest(latest)
 	return !slices.ContainsFunc(disputed, func(id int64) bool { return len(e.History[id]) == 0 && e.Forget(id) })
 }
 
@@ -695,6 +740,9 @@ func (c *cuts) checkAtomic() {
 			}
 			rest := p.entries[i:]
 			commit := rest[slices.IndexFunc(rest, func(m entry) bool { return m.id == e.id && m.marker != nil })].marker.Commit
+			if !commit && c.forgotten[e.serial] {
+				continue
+			}
 			if before, ok := outcomes[e.serial]; ok && before != commit {
 				c.fail("transaction %d is torn: committed %v in %v", e.serial, commit, p.TopicPartition)
 			}

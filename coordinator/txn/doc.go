@@ -44,6 +44,6 @@
 // # Records
 //
 // The records are TxnMetadataKey v0 and TxnMetadataValue v0, or v1 where transaction.version is
-// finalized. They are Kafka's own, and Kafka's tools read them. A completion may have one tagged
-// field that Kafka skips; see [Receipt].
+// finalized. They are Kafka's own, and Kafka's tools read them. Before transaction version 2 a record may
+// have two tagged fields that Kafka skips; see [Receipt].
 package txn

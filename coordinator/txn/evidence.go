@@ -17,6 +17,8 @@ type Evidence struct {
 	Trails  []Trail
 	// Epochs are the highest that partitions have of each producer.
 	Epochs map[int64]int16
+	// Truncated are those of Open that a leader inherited without proof that its log is complete. They may have lost a marker.
+	Truncated []Open `json:",omitempty"`
 }
 
 // Open is a transaction that has records in a partition, and no marker.

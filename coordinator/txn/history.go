@@ -18,6 +18,10 @@ type Past struct {
 	// Completed says that no marker is outstanding, and Receipts where the markers are.
 	Completed bool      `json:",omitempty"`
 	Receipts  []Receipt `json:",omitempty"`
+	// Earlier has the last receipts of the epoch's earlier transactions, and AllEarlier says that none is missing. A
+	// completed transaction keeps them only for the partitions of its own receipts.
+	Earlier    []Receipt `json:",omitempty"`
+	AllEarlier bool      `json:",omitempty"`
 	// CoordinatorEpoch is the leader epoch of its first record.
 	CoordinatorEpoch int32 `json:",omitempty"`
 	// Settled says that a later coordinator completed it by a verdict, and sent no markers.
@@ -41,11 +45,29 @@ func (h History) Add(value []byte) { h.AddWrittenIn(0, value) }
 
 // AddWrittenIn is Add with the leader epoch of the record's batch.
 func (h History) AddWrittenIn(leaderEpoch int32, value []byte) {
-	if tx, err := parse("", value); err == nil { // else a tombstone
-		if _, wanted := h[tx.producerID]; wanted {
-			next := tx.past()
+	tx, err := parse("", value)
+	if err != nil { // a tombstone
+		return
+	}
+	if _, wanted := h[tx.producerID]; wanted {
+		next := tx.past()
+		next.CoordinatorEpoch = leaderEpoch
+		h.add(tx.producerID, next)
+	}
+	if _, wanted := h[tx.prevProducerID]; wanted && tx.prevProducerID != tx.producerID {
+		if next, ok := tx.pastOfPreviousID(); ok {
 			next.CoordinatorEpoch = leaderEpoch
-			h.add(tx.producerID, next)
+			h.add(tx.prevProducerID, next)
+		}
+	}
+}
+
+// AddLatest follows the last record. It adds what only [Shard.Latest] tells: the producers of which no record
+// was read, and that a producer id was replaced.
+func (h History) AddLatest(latest History) {
+	for id, past := range latest {
+		if last := past[len(past)-1]; len(h[id]) == 0 || last.State == Empty && last.Epoch == maxEpoch {
+			h.add(id, last)
 		}
 	}
 }
@@ -64,6 +86,13 @@ func (tx *transaction) past() Past {
 	p := Past{
 		Epoch: tx.epoch, Bumps: tx.version >= V2, State: tx.state, StartMs: tx.startMs, UpdatedMs: tx.updatedMs,
 		Partitions: tx.partitions(), Completed: !tx.unfinished(), Receipts: tx.receipts,
+	}
+	if p.Earlier, p.AllEarlier = tx.earlier.decode(); p.Completed && len(p.Earlier) > 0 {
+		own := make(map[LogID]bool, len(p.Receipts))
+		for _, r := range p.Receipts {
+			own[r.Log] = true
+		}
+		p.Earlier = slices.Clone(slices.DeleteFunc(p.Earlier, func(r Receipt) bool { return !own[r.Log] }))
 	}
 	switch tx.state {
 	case Empty:
@@ -93,6 +122,7 @@ func (h History) add(producer int64, next Past) {
 			all, next.CoordinatorEpoch = all[:n], last.CoordinatorEpoch
 		case last.same(&next):
 			last.Completed, last.Receipts = next.Completed, next.Receipts
+			last.Earlier, last.AllEarlier = next.Earlier, next.AllEarlier
 			return
 		}
 	}
@@ -100,12 +130,18 @@ func (h History) add(producer int64, next Past) {
 }
 
 // Latest is the History that the shard has in memory: the last transaction of the producers that are
-// named, and of those whose transaction is ongoing.
+// named, and of those whose transaction is ongoing. A producer id that a transactional id had before, or gets
+// next, has only an Empty one.
 func (s *Shard) Latest(producers []int64) History {
 	h, named := History{}, setOf(producers)
 	for _, tx := range s.ids {
 		if named[tx.producerID] || tx.state == Ongoing {
 			h.add(tx.producerID, tx.past())
+		}
+		for _, id := range tx.otherIDs() {
+			if named[id] {
+				h.add(id, tx.pastOfOtherID(id))
+			}
 		}
 	}
 	return h

@@ -101,6 +101,10 @@ func (s *Shard) initProducer(st *step, req *kmsg.InitProducerIDRequest, newID in
 		return nil, kerr.ProducerFenced
 	}
 	tx.lastEpoch = last
+	next.earlier, next.receipts = noEarlierTransaction, nil
+	if next.producerID == tx.producerID && next.epoch == tx.epoch {
+		next.earlier = tx.earlier.with(tx.receipts)
+	}
 	s.put(st, &next)
 	return &next, nil
 }
@@ -113,7 +117,7 @@ func (s *Shard) initNew(st *step, req *kmsg.InitProducerIDRequest, newID int64) 
 	}
 	next := &transaction{
 		id: *req.TransactionalID, producerID: newID, prevProducerID: noProducerID, nextProducerID: noProducerID,
-		timeoutMs: req.TransactionTimeoutMillis, startMs: -1, updatedMs: st.nowMs(), lastEpoch: noEpoch,
+		timeoutMs: req.TransactionTimeoutMillis, startMs: -1, updatedMs: st.nowMs(), lastEpoch: noEpoch, earlier: noEarlierTransaction,
 	}
 	s.put(st, next)
 	return next, nil

@@ -31,7 +31,8 @@ func (p Position) Before(q Position) bool {
 // End, and the producer's next transaction does not.
 //
 // Before transaction version 2 all transactions of a producer have the same epoch. Only receipts tell
-// which of them a partition has open, so the record that completes such a transaction stores them.
+// which of them a partition has open, so the record that completes such a transaction stores them, and
+// the producer's later records carry them along; see earlierReceipts.
 type Receipt struct {
 	Log LogID
 	End Position
@@ -108,7 +109,7 @@ func TaggedReceipts(tags *kmsg.Tags) (receipts []Receipt) {
 	return receipts
 }
 
-// keepReceipts moves the receipts of a record that was just read to the latest ones of the producer.
+// keepReceipts adds the receipts of a record that was just read to the latest ones of the producer.
 func (tx *transaction) keepReceipts(old *transaction) {
 	if old != nil && old.producerID == tx.producerID {
 		tx.marked = old.marked
@@ -119,5 +120,4 @@ func (tx *transaction) keepReceipts(old *transaction) {
 	for _, r := range tx.receipts {
 		tx.marked[r.Log] = r.End
 	}
-	tx.receipts = nil
 }

@@ -3,6 +3,8 @@ package txn
 import (
 	"slices"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func FuzzReceipts(f *testing.F) {
@@ -21,4 +23,66 @@ func FuzzReceipts(f *testing.F) {
 			t.Errorf("%v became %v", receipts, again)
 		}
 	})
+}
+
+func FuzzEarlierReceipts(f *testing.F) {
+	f.Add([]byte{1})
+	f.Add([]byte{1, 7})
+	f.Add(append([]byte{0}, EncodeReceipts([]Receipt{{LogID{[16]byte{1}, 2}, Position{3, 4}}})...))
+	f.Fuzz(func(t *testing.T, field []byte) {
+		var tags kmsg.Tags
+		tags.Set(earlierReceiptsTag, field)
+		tx := transaction{state: Ongoing}
+		tx.readEarlier(&tags)
+		added := Receipt{LogID{[16]byte{9}, 9}, Position{9, 9}}
+		before, wereAll := tx.earlier.decode()
+		if len(field) > 1 && before == nil && wereAll {
+			t.Error("malformed receipts count as all")
+		}
+		tx.earlier = tx.earlier.with([]Receipt{added})
+		again, err := parse("x", tx.record(1).Value)
+		if err != nil || again.earlier != tx.earlier {
+			t.Fatalf("%+v became %+v: %v", tx.earlier, again, err)
+		}
+		if after, all := again.earlier.decode(); all && (!wereAll || !slices.Contains(after, added)) {
+			t.Errorf("%v became %v, and count as all", before, after)
+		}
+	})
+}
+
+// What a record carries must never claim more than it has.
+func TestEarlierReceiptsAreAllOnlyIfNoneIsMissing(t *testing.T) {
+	receipts := func(n int32) (all []Receipt) {
+		for i := range n {
+			all = append(all, Receipt{LogID{[16]byte{'a'}, i}, Position{1, 1 << 40}})
+		}
+		return all
+	}
+	for name, c := range map[string]struct {
+		receipts       []Receipt
+		maxRecordBytes int
+		want           int
+		all            bool
+	}{
+		"all markers have receipts":     {receipts(2), 1 << 20, 2, true},
+		"a marker has no receipt":       {receipts(1), 1 << 20, 1, false},
+		"too many to carry":             {receipts(3000), 1 << 20, 0, false},
+		"the partitions need the space": {receipts(20), 200, 0, false},
+	} {
+		w := newWorld(t)
+		w.cfg.MaxRecordBytes = c.maxRecordBytes
+		p := w.mustInit("x")
+		want(t, w.add("x", p, 0, a0, a1), nil)
+		_, err := w.end("x", p, 0, true)
+		want(t, err, nil)
+		w.apply(w.s.Complete(w.now, 99, Completion{
+			TransactionalID: "x", ProducerID: p.id, Epoch: p.epoch, Commit: true, DecidedMs: w.now.UnixMilli(), Receipts: EncodeReceipts(c.receipts),
+		}))
+		want(t, w.add("x", p, 0, b0), nil)
+		w.log, w.high = w.log[len(w.log)-1:], 1
+		w.load()
+		if last := w.s.ids["x"].past(); len(last.Earlier) != c.want || last.AllEarlier != c.all {
+			t.Errorf("%s: %d receipts, all %v", name, len(last.Earlier), last.AllEarlier)
+		}
+	}
 }

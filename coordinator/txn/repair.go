@@ -53,6 +53,21 @@ type Finding struct {
 	Disputed []int64
 	// Deferred are the producers whose coordinator waits for its survey.
 	Deferred []int64
+
+	// unproven are among Current, but may be an earlier transaction whose receipt is missing.
+	unproven []Open
+}
+
+// Dispute takes [Evidence.Truncated] into account. It is for the finding of one shard.
+func (f *Finding) Dispute(truncated []Open) {
+	for _, o := range f.unproven {
+		if slices.Contains(truncated, o) {
+			f.Current = slices.DeleteFunc(f.Current, func(c Open) bool { return c == o })
+			if !slices.Contains(f.Disputed, o.ProducerID) {
+				f.Disputed = append(f.Disputed, o.ProducerID)
+			}
+		}
+	}
 }
 
 // Add merges the finding of another shard.
@@ -64,25 +79,38 @@ func (f *Finding) Add(other Finding) {
 // Examine compares open transactions, by producer, and the producers' highest epochs with the shard's memory.
 // A shard that waits for [Shard.Release] decides nothing, unless its survey asks.
 func (s *Shard) Examine(open map[int64][]Open, epochs map[int64]int16, survey bool) (f Finding) {
-	for _, tx := range s.ids {
-		id := tx.producerID
-		epoch, observed := epochs[id]
-		if !observed {
-			continue
+	// decides tells whether the shard has something to say about a producer id now.
+	decides := func(id int64) bool {
+		if _, observed := epochs[id]; !observed {
+			return false
 		}
-		f.Known = append(f.Known, id)
-		if s.recovering && !survey {
+		if f.Known = append(f.Known, id); s.recovering && !survey {
 			f.Deferred = append(f.Deferred, id)
+			return false
+		}
+		return true
+	}
+	for _, tx := range s.ids {
+		for _, id := range tx.otherIDs() {
+			// A former id has completed all its transactions, and the next id has begun none.
+			if decides(id) && (len(open[id]) > 0 || id == tx.nextProducerID) {
+				f.Disputed = append(f.Disputed, id)
+			}
+		}
+		id := tx.producerID
+		if !decides(id) {
 			continue
 		}
 		// Records of the same epoch may belong to a later transaction, which the shard has lost.
 		ambiguous := tx.suspect && tx.version < V2
-		disputed, last := ambiguous || epoch > tx.epoch, tx.past()
+		disputed, last := ambiguous || epochs[id] > tx.epoch, tx.past()
 		for _, o := range open[id] {
-			if !ambiguous && last.ends(&o) && !o.At().Before(tx.marked[o.Log()]) {
-				f.agree(o, &last)
-			} else {
+			if ambiguous || !last.ends(&o) || last.follows(&o) || o.At().Before(tx.marked[o.Log()]) {
 				disputed = true
+				continue
+			}
+			if f.agree(o, &last); last.State == Ongoing && !last.Bumps && !last.AllEarlier {
+				f.unproven = append(f.unproven, o)
 			}
 		}
 		if disputed {
@@ -90,6 +118,12 @@ func (s *Shard) Examine(open map[int64][]Open, epochs map[int64]int16, survey bo
 		}
 	}
 	return f
+}
+
+// follows tells whether a receipt proves that open records belong to a transaction before this one.
+func (p *Past) follows(o *Open) bool {
+	end, ok := receiptFor(p.Earlier, o.Log())
+	return ok && o.At().Before(end)
 }
 
 // ends tells whether the markers that a transaction has yet to get would fit open records.
@@ -114,8 +148,9 @@ func (e *Evidence) Repair() Repair {
 	for _, t := range e.Trails {
 		trails[t.ProducerID] = append(trails[t.ProducerID], t)
 	}
+	truncated := setOf(e.Truncated)
 	for _, id := range slices.Sorted(maps.Keys(e.Epochs)) {
-		r.add(id, e.Epochs[id], open[id], e.History[id], trails[id])
+		r.add(id, e.Epochs[id], open[id], e.History[id], trails[id], truncated)
 	}
 	return r
 }
@@ -147,12 +182,13 @@ func ByProducer(open []Open) map[int64][]Open {
 }
 
 // add decides for one producer. highest is its highest epoch in any partition.
-func (r *Repair) add(id int64, highest int16, open []Open, past []Past, trails []Trail) {
+func (r *Repair) add(id int64, highest int16, open []Open, past []Past, trails []Trail, truncated map[Open]bool) {
 	var current []Open
+	mixed := false // the unfinished transaction may include records of an earlier one
 	for _, o := range open {
-		p := o.place(past, trails)
+		p, proven := o.place(past, trails)
 		if p != nil && !p.Completed && p == &past[len(past)-1] {
-			current = append(current, o)
+			current, mixed = append(current, o), mixed || !proven && truncated[o]
 			continue
 		}
 		end := o.orphaned(past, trails)
@@ -172,7 +208,8 @@ func (r *Repair) add(id int64, highest int16, open []Open, past []Past, trails [
 	if last.State == Ongoing {
 		ended, committed = endedIn(trails, past)
 	}
-	if !ended && highest <= last.coordinatorsEpoch() {
+	// An ongoing transaction may always be aborted. A decided one ends as decided: probably nothing was lost.
+	if aborts := mixed && last.State == Ongoing; !ended && !aborts && highest <= last.coordinatorsEpoch() {
 		for _, o := range current {
 			r.agree(o, last)
 		}
@@ -208,38 +245,45 @@ func (o *Open) orphaned(past []Past, trails []Trail) Ending {
 	return Ending{Open: *o, Commit: commit, MarkerEpoch: nextEpoch(o.Epoch)}
 }
 
-// place finds the transaction in its producer's history, or returns nil. It takes the unfinished
-// transaction unless there is proof against that, and a completed one only with proof.
-func (o *Open) place(past []Past, trails []Trail) *Past {
+// place finds the transaction in its producer's history, or returns nil. It takes a completed transaction only with
+// proof, and the unfinished one unless there is proof against that. A receipt that is missing proves nothing.
+func (o *Open) place(past []Past, trails []Trail) (_ *Past, proven bool) {
 	earlierEnded := false // all earlier transactions are known to have their markers before o
 	for i := range past {
 		p := &past[i]
+		if p.Epoch == o.Epoch && p.follows(o) {
+			// The transaction is complete, but the history has lost its outcome. The producer may continue.
+			return &Past{Epoch: o.Epoch, State: PrepareAbort, Completed: true}, true
+		}
 		end, hasReceipt := p.receipt(o.Log())
 		switch {
 		case p.Epoch < o.Epoch || p.State == Empty:
 			earlierEnded = p.Epoch <= o.Epoch
 		case p.ends(o) && i == len(past)-1:
 			if slices.ContainsFunc(trails, func(t Trail) bool { return t.Partition == o.Partition && t.endsLastBefore(past, o.At()) }) {
-				return nil
+				return nil, false
 			}
-			return p
+			return p, p.Bumps || p.AllEarlier || earlierEnded
 		case p.Epoch > o.Epoch || !p.mayHave(o.Partition):
 		case p.Bumps:
-			return p
+			return p, true
 		case hasReceipt && o.At().Before(end):
-			if earlierEnded {
-				return p
+			if p.AllEarlier || earlierEnded {
+				return p, true
 			}
-			return nil
+			return nil, false
 		default:
 			earlierEnded = hasReceipt
 		}
+		earlierEnded = earlierEnded && !p.BeforeGap
 	}
-	return nil
+	return nil, false
 }
 
-func (p *Past) receipt(log LogID) (Position, bool) {
-	for _, r := range p.Receipts {
+func (p *Past) receipt(log LogID) (Position, bool) { return receiptFor(p.Receipts, log) }
+
+func receiptFor(receipts []Receipt, log LogID) (Position, bool) {
+	for _, r := range receipts {
 		if r.Log == log {
 			return r.End, true
 		}
@@ -294,7 +338,11 @@ type floor struct {
 }
 
 func (t *Trail) floorOf(past []Past) (f floor) {
-	epoch := past[len(past)-1].Epoch
+	last, log := &past[len(past)-1], LogID{t.TopicID, t.Partition.Partition}
+	if at, ok := receiptFor(last.Earlier, log); ok && last.AllEarlier {
+		return floor{at: at, known: true}
+	}
+	epoch := last.Epoch
 	for i := range past[:len(past)-1] {
 		switch p := &past[i]; {
 		case p.Epoch < epoch:
@@ -306,8 +354,11 @@ func (t *Trail) floorOf(past []Past) (f floor) {
 			f = floor{known: true} // all markers so far are of earlier coordinators
 		case p.mayHave(t.Partition):
 			f = floor{gap: p.BeforeGap}
-			f.at, f.known = p.receipt(LogID{t.TopicID, t.Partition.Partition})
+			f.at, f.known = p.receipt(log)
 		}
+	}
+	if last.AllEarlier { // the epoch has had no transaction in the partition
+		return floor{known: true, takenOver: f.takenOver || f.gap || !f.known}
 	}
 	return f
 }

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,14 +24,23 @@ var errKnown = errors.New("the coordinator knows a producer that was judged as u
 // the other producers has changed since, and they have to be evaluated again.
 func (s *Shard) Settle(now time.Time, t runtime.Ticket, v *Verdict) runtime.Result {
 	st := &step{now: now, Result: runtime.Result{Refusable: true, Divisible: true}}
-	if len(s.which(func(tx *transaction) bool { return v.Unknown[tx.producerID] })) > 0 {
+	unknown := func(id int64) bool { return v.Unknown[id] }
+	if len(s.which(func(tx *transaction) bool {
+		return unknown(tx.producerID) || slices.ContainsFunc(tx.otherIDs(), unknown)
+	})) > 0 {
 		return runtime.Result{Refused: errKnown}
 	}
+	judged := func(id int64) bool { _, seen := v.Seen[id]; return seen }
 	var settled []int64
-	for _, id := range s.which(func(tx *transaction) bool { _, seen := v.Seen[tx.producerID]; return seen || !v.Running }) {
+	for _, id := range s.which(func(tx *transaction) bool { return judged(tx.producerID) || judged(tx.nextProducerID) || !v.Running }) {
 		tx := s.ids[id]
 		seen, last := v.Seen[tx.producerID], tx.past()
-		if !v.Running || seen.same(&last) && seen.Completed == last.Completed {
+		if judged(tx.nextProducerID) {
+			// The log has lost the completion, and all that the producer did with its next id.
+			done := tx.completed(st.nowMs())
+			s.put(st, done.fenced(st.nowMs()))
+			settled = append(settled, tx.nextProducerID)
+		} else if !v.Running || seen.same(&last) && seen.Completed == last.Completed {
 			s.settle(st, tx, v, v.Committed[tx.producerID])
 			settled = append(settled, tx.producerID)
 		} else if v.Epochs[tx.producerID] > tx.epoch && !tx.ending() {
@@ -65,11 +75,17 @@ func (s *Shard) settle(st *step, tx *transaction, v *Verdict, committed bool) {
 	case tx.state == Ongoing:
 		fenced = true
 	}
-	if fenced = fenced || v.Epochs[next.producerID] > next.epoch; fenced {
-		next.state, next.epoch, next.version, next.updatedMs = CompleteAbort, maxEpoch, 0, st.nowMs()
-		next.nextProducerID, next.topics = noProducerID, []kmsg.TxnMetadataValueTopic{}
-	}
-	if fenced || next.state != tx.state {
+	if fenced || v.Epochs[next.producerID] > next.epoch {
+		s.put(st, next.fenced(st.nowMs()))
+	} else if next.state != tx.state {
 		s.put(st, &next)
 	}
+}
+
+// fenced is the state in which no epoch of the producer id is valid.
+func (tx *transaction) fenced(nowMs int64) *transaction {
+	next := *tx
+	next.state, next.epoch, next.version, next.updatedMs = CompleteAbort, maxEpoch, 0, nowMs
+	next.nextProducerID, next.topics = noProducerID, []kmsg.TxnMetadataValueTopic{}
+	return &next
 }

@@ -148,6 +148,7 @@ func (s *Shard) Replay(_ int64, _ *runtime.Producer, r runtime.Record) error {
 	}
 	old := s.ids[tx.id]
 	tx.keepReceipts(old)
+	tx.keepFormerIDs(old)
 	if old != nil {
 		tx.lastEpoch, tx.suspect = old.lastEpoch, old.suspect && tx.unfinished()
 		if old.state == Ongoing && old.startMs == tx.startMs {
@@ -341,11 +342,11 @@ func (s *Shard) complete(now time.Time, t runtime.Ticket, c Completion) runtime.
 	if !c.of(tx) {
 		return st.Result
 	}
-	done := tx.completed(st.nowMs())
-	done.prevProducerID = tx.producerID
 	if len(c.Receipts) > s.cfg.MaxRecordBytes {
 		c.Receipts = ""
 	}
+	done := tx.completed(st.nowMs(), decodeReceipts([]byte(c.Receipts))...)
+	done.prevProducerID = tx.producerID
 	st.Records = append(st.Records, done.recordWith(s.valueVersion(&done), c.Receipts))
 	// The first one that waits starts the next transaction; its record follows
 	// this one's.

@@ -78,10 +78,14 @@ type transaction struct {
 	// suspect says that the transaction was unfinished in a log that may have lost its end.
 	suspect bool
 
-	// receipts are those of a completion that was just read. marked has the latest one for each
-	// partition.
+	// receipts are those of a completed transaction, and earlier those of the transactions before.
 	receipts []Receipt
-	marked   map[LogID]Position
+	earlier  earlierReceipts
+	// marked has the latest receipt for each partition among all records that the shard has read. It serves
+	// where earlier is incomplete, as in the records of older releases.
+	marked map[LogID]Position
+	// formerIDs are the last producer ids before the present one, as far as the log has them.
+	formerIDs []int64
 }
 
 // timedOut tells whether an ongoing transaction took too long. startMs is of a clock that may
@@ -146,8 +150,14 @@ func (tx *transaction) becomes(producerID int64, epoch int16) bool {
 }
 
 // completed is how the transaction looks when all markers are written.
-func (tx *transaction) completed(nowMs int64) transaction {
+func (tx *transaction) completed(nowMs int64, receipts ...Receipt) transaction {
 	done := *tx
+	done.receipts = receipts
+	if tx.version >= V2 {
+		done.earlier = noEarlierTransaction
+	} else if len(receipts) < len(tx.partitions()) {
+		done.earlier.all = false
+	}
 	done.state = CompleteAbort
 	if tx.state == PrepareCommit {
 		done.state = CompleteCommit
@@ -171,6 +181,7 @@ func (tx *transaction) record(valueVersion int16) runtime.Record {
 func (tx *transaction) recordWith(valueVersion int16, receipts string) runtime.Record {
 	v := kmsg.NewTxnMetadataValue()
 	TagReceipts(&v.UnknownTags, receipts)
+	tx.tagEarlier(&v.UnknownTags)
 	v.Version = valueVersion
 	v.ProducerID, v.PreviousProducerID, v.NextProducerID = tx.producerID, tx.prevProducerID, tx.nextProducerID
 	v.ProducerEpoch = tx.epoch
@@ -203,10 +214,12 @@ func parse(id string, value []byte) (*transaction, error) {
 	if v.State < Empty || v.State > CompleteAbort {
 		return nil, fmt.Errorf("state %d is never written", v.State)
 	}
-	return &transaction{
+	tx := &transaction{
 		id: id, producerID: v.ProducerID, prevProducerID: v.PreviousProducerID, nextProducerID: v.NextProducerID,
 		epoch: v.ProducerEpoch, timeoutMs: v.TimeoutMillis, state: v.State, topics: v.Topics,
 		startMs: v.StartTimestamp, updatedMs: v.LastUpdateTimestamp, version: v.ClientTransactionVersion,
 		lastEpoch: noEpoch, receipts: TaggedReceipts(&v.UnknownTags),
-	}, nil
+	}
+	tx.readEarlier(&v.UnknownTags)
+	return tx, nil
 }

@@ -130,7 +130,13 @@ func (m *Manager) SetCleaner(cfg CleanerConfig) {
 }
 
 // CleanerStats returns what the cleaner did so far.
+// While the cleaner waits for a disk that hangs, the result may be that of an earlier call.
 func (m *Manager) CleanerStats() CleanerStats {
+	stats, _ := m.lastCleanerStats.get(m.readCleanerStats)
+	return stats
+}
+
+func (m *Manager) readCleanerStats() CleanerStats {
 	c := m.cleaner
 	c.mu.Lock()
 	defer c.mu.Unlock()

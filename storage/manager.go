@@ -36,6 +36,7 @@ type Manager struct {
 	started              atomic.Bool
 	background           background
 	cleaner              *cleaner
+	lastCleanerStats     slowValue[CleanerStats]
 	movePace             *pace.Pacer
 	movedBytes           atomic.Int64
 	// shortened: a log that Open loaded ends below the high watermark that was checkpointed.
@@ -398,14 +399,14 @@ func (m *Manager) Log(tp TopicPartition) *Log {
 	return m.logs[tp]
 }
 
-// Dirs describes the log directories. It asks the disks how full they are.
+// Dirs describes the log directories. It asks the disks how full they are. For a disk that hangs, it has the last response.
 func (m *Manager) Dirs() []DirInfo {
 	out := make([]DirInfo, 0, len(m.dirs))
 	for _, d := range m.dirs {
 		info := DirInfo{Path: d.path, ID: d.id, Err: d.err(), TotalBytes: -1, UsableBytes: -1, Strays: d.strayCount.usage(), Space: m.Space(d.path)}
 		if info.Err == nil {
-			if total, usable, err := d.fs.Usage(d.path); err == nil {
-				info.TotalBytes, info.UsableBytes = total, usable
+			if u, known := d.space.usage.get(d.askUsage); known && u.err == nil {
+				info.TotalBytes, info.UsableBytes = u.total, u.usable
 			}
 		}
 		out = append(out, info)

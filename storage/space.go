@@ -87,10 +87,22 @@ type dirSpace struct {
 	last atomic.Pointer[DirSpace]
 	// unmeasured is how many bytes may be written before the next measurement.
 	unmeasured atomic.Int64
+	// usage is for Manager.Dirs.
+	usage slowValue[volumeUsage]
 
 	mu        sync.Mutex // held while the volume is measured or the reserve file changes
 	file      reserveFile
 	fullUntil time.Time
+}
+
+type volumeUsage struct {
+	total, usable int64
+	err           error
+}
+
+func (d *logDir) askUsage() (u volumeUsage) {
+	u.total, u.usable, u.err = d.fs.Usage(d.path)
+	return u
 }
 
 func newDirSpace(m *Manager, files vfs.FS, dir string) *dirSpace {

@@ -1,0 +1,69 @@
+package storage
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// hungUsage is a file system on which the question for the space of /a hangs until release is closed.
+type hungUsage struct {
+	vfs.FS
+	hangs   atomic.Bool
+	waiting atomic.Int32
+	release chan struct{}
+}
+
+func (f *hungUsage) Usage(dir string) (total, usable int64, err error) {
+	if dir == "/a" && f.hangs.Load() {
+		f.waiting.Add(1)
+		<-f.release
+		return 1 << 40, 1 << 38, nil
+	}
+	return 1 << 40, 1 << 39, nil
+}
+
+func TestDirsDoesNotWaitForAHungDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := &hungUsage{FS: vfs.NewMem(), release: make(chan struct{})}
+		m, err := Open(Options{FS: fs, Dirs: []string{"/a", "/b"}})
+		must(t, err)
+		defer func() { must(t, m.Close(t.Context())) }()
+		m.Dirs()
+		fs.hangs.Store(true)
+		for range 3 {
+			if dirs := m.Dirs(); dirs[0].UsableBytes != 1<<39 || dirs[1].UsableBytes != 1<<39 || fs.waiting.Load() != 1 {
+				t.Errorf("%+v, with %d calls that hang", dirs, fs.waiting.Load())
+			}
+		}
+		close(fs.release)
+		synctest.Wait()
+		if got := m.Dirs()[0].UsableBytes; got != 1<<38 {
+			t.Errorf("%d usable bytes after the disk has responded", got)
+		}
+	})
+}
+
+// The cleaner holds its lock while it looks at logs, which takes a lock that is held while a checkpoint is written.
+func TestCleanerStatsDoNotWaitForTheCleaner(t *testing.T) {
+	t.Parallel()
+	m, err := Open(Options{FS: vfs.NewMem(), Dirs: []string{"/a", "/b"}})
+	must(t, err)
+	defer func() { must(t, m.Close(t.Context())) }()
+	m.CleanerStats()
+	m.cleaner.mu.Lock()
+	defer m.cleaner.mu.Unlock()
+	stats := make(chan CleanerStats, 1)
+	go func() { stats <- m.CleanerStats() }()
+	select {
+	case s := <-stats:
+		if len(s.Uncleanable) != 2 {
+			t.Errorf("%+v", s)
+		}
+	case <-time.After(time.Minute):
+		t.Error("the statistics wait for the cleaner")
+	}
+}

@@ -2,13 +2,19 @@ package node
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/coordinator/runtime"
+	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/memstore"
+	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -99,6 +105,33 @@ func (c *cutCluster) cutPower(ids ...int32) {
 		c.disks[id] = c.saved[id]
 		c.start(id)
 	}
+	c.awaitLeaders()
+}
+
+// setState writes a record for x that has no tagged field of gregor's, as Kafka does.
+func (c *cutCluster) setState(state txn.State, epoch int16) {
+	c.t.Helper()
+	value := kmsg.NewTxnMetadataValue()
+	value.Version, value.State, value.ProducerID, value.ProducerEpoch = 1, state, c.producer.id, epoch
+	value.TimeoutMillis, value.LastUpdateTimestamp = 600_000, time.Now().UnixMilli()
+	record := runtime.Record{Key: (&kmsg.TxnMetadataKey{TransactionalID: "x"}).AppendTo(nil), Value: value.AppendTo(nil)}
+	if _, err := c.nodes[coordinatorBroker].txns.Call(c.t.Context(), 0, func(_ *txn.Shard, _ time.Time, t runtime.Ticket) runtime.Result {
+		return runtime.Result{Records: []runtime.Record{record}, Replies: []runtime.Reply{{Ticket: t}}}
+	}); err != nil {
+		c.t.Fatal(err)
+	}
+	c.producer.epoch = epoch
+}
+
+// compactCoordinator leaves the last record of the coordinator's log, and restarts the coordinator cleanly.
+func (c *cutCluster) compactCoordinator() {
+	c.t.Helper()
+	log := c.nodes[coordinatorBroker].logs.Log(storage.TopicPartition{Topic: metadata.TransactionsTopic})
+	if err := log.SetLogStartOffset(log.LogEndOffset() - 1); err != nil {
+		c.t.Fatal(err)
+	}
+	stopNode(c.t, c.nodes[coordinatorBroker])
+	c.start(coordinatorBroker)
 	c.awaitLeaders()
 }
 
@@ -319,6 +352,89 @@ func TestTransactionsAgreeAfterAPowerCut(t *testing.T) {
 				play(newCutCluster(t, bumps))
 			})
 		}
+	}
+}
+
+// A partition loses an abort marker after compaction has removed the transaction from the coordinator's log.
+func TestAbortedRecordsStayAbortedAfterCompaction(t *testing.T) {
+	t.Parallel()
+	loseAbort := func(t *testing.T, beforeCompaction func(*cutCluster)) *cutCluster {
+		c := newCutCluster(t, false)
+		c.startProducer()
+		c.write("a:0")
+		c.sync(partitionBroker)
+		c.end(false)
+		c.write("a:1")
+		c.end(true)
+		beforeCompaction(c)
+		c.compactCoordinator()
+		c.eventually(coordinatorBroker, func(s *scribe) { s.add(3, "x", c.producer, "a:0") }, "NONE")
+		c.cutPower(partitionBroker)
+		c.holds("a:0", "a")
+		return c
+	}
+	runSimulated(t, "the last record has the receipt", func(t *testing.T) {
+		c := loseAbort(t, func(*cutCluster) {})
+		c.write("a:0")
+		c.end(true)
+		c.holds("a:0", "ac")
+	})
+	runSimulated(t, "the receipt is missing", func(t *testing.T) {
+		c := loseAbort(t, func(c *cutCluster) { c.setState(txn.CompleteCommit, c.producer.epoch) })
+		c.eventually(coordinatorBroker, func(s *scribe) { s.end(3, "x", c.producer, true) }, "PRODUCER_FENCED")
+	})
+}
+
+// Missing receipts alone cost no transaction.
+func TestTransactionWithoutReceiptsContinues(t *testing.T) {
+	t.Parallel()
+	begin := func(t *testing.T) *cutCluster {
+		c := newCutCluster(t, false)
+		c.startProducer()
+		c.setState(txn.CompleteCommit, c.producer.epoch)
+		c.compactCoordinator()
+		c.write("a:0")
+		c.sync(partitionBroker)
+		stopNode(t, c.nodes[partitionBroker])
+		return c
+	}
+	runSimulated(t, "after a clean election", func(t *testing.T) {
+		c := begin(t)
+		c.start(partitionBroker)
+		c.awaitLeaders()
+		c.write("a:0")
+		c.end(true)
+		c.holds("a:0", "cc")
+	})
+	runSimulated(t, "if it was decided", func(t *testing.T) {
+		c := begin(t)
+		c.eventually(coordinatorBroker, func(s *scribe) { s.end(3, "x", c.producer, true) }, "NONE")
+		c.cutPower(partitionBroker)
+		c.holds("a:0", "c")
+	})
+}
+
+func TestCommitOfAFormerProducerIDIsRepaired(t *testing.T) {
+	t.Parallel()
+	for _, left := range []int16{0, 1} {
+		runSimulated(t, fmt.Sprintf("%d more transactions with that id", left), func(t *testing.T) {
+			c := newCutCluster(t, true)
+			c.startProducer()
+			c.setState(txn.Empty, math.MaxInt16-1-left)
+			former := c.producer.id
+			c.write("a:0")
+			c.sync(partitionBroker)
+			c.end(true)
+			for range 2 {
+				c.write("a:1")
+				c.end(false)
+			}
+			if c.producer.id == former {
+				t.Fatal("the producer has kept its id")
+			}
+			c.cutPower(partitionBroker)
+			c.holds("a:0", "c")
+		})
 	}
 }
 

@@ -973,3 +973,19 @@ func testTransactionsBackToBack(t *testing.T) {
 		}
 	}
 }
+
+// find-hanging asks one broker about all its replicas.
+func TestFollowerDescribesProducers(t *testing.T) { simulated(t, testFollowerDescribesProducers) }
+
+func testFollowerDescribesProducers(t *testing.T) {
+	c := startStallingCluster(t, "2", [][]int32{{1, 2, 3}})
+	c.write(c.producer(), 0, "v")()
+	req := kmsg.NewPtrDescribeProducersRequest()
+	req.Topics = []kmsg.DescribeProducersRequestTopic{{Topic: "t", Partitions: []int32{0}}}
+	for broker, n := range c.nodes {
+		p := newScribe(t, n.Addr(""), "").ask(req, 0).(*kmsg.DescribeProducersResponse).Topics[0].Partitions[0]
+		if p.ErrorCode != 0 || len(p.ActiveProducers) != 1 {
+			t.Errorf("broker %d: %s, %d producers", broker, errName(p.ErrorCode), len(p.ActiveProducers))
+		}
+	}
+}

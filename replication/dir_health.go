@@ -26,6 +26,8 @@ type dirHealth struct {
 	watching atomic.Bool
 	// rejects says that requests for the replicas are rejected, because they would hang.
 	rejects atomic.Bool
+	// overdue counts the goroutines of Inspect that still run after their timeout.
+	overdue atomic.Int32
 
 	dirEvents
 	timer *time.Timer
@@ -34,6 +36,8 @@ type dirHealth struct {
 	closed bool
 	// stalled says that a call has exceeded the timeout and is still in flight.
 	stalled bool
+	// stallBegins is closed while stalled is set.
+	stallBegins chan struct{}
 	// probesLeft is above 0 from the beginning of a stall to the recovery.
 	probesLeft int
 	probing    bool
@@ -55,7 +59,7 @@ type dirEvents struct {
 }
 
 func newDirHealth(events dirEvents) *dirHealth {
-	h := &dirHealth{dirEvents: events}
+	h := &dirHealth{dirEvents: events, stallBegins: make(chan struct{})}
 	h.timer = time.AfterFunc(time.Hour, h.look)
 	h.timer.Stop()
 	return h
@@ -89,7 +93,11 @@ func (h *dirHealth) look() {
 		return // watching stays set
 	}
 	changed := stalled != h.stalled
-	h.stalled = stalled
+	if h.stalled = stalled; changed && stalled {
+		close(h.stallBegins)
+	} else if changed {
+		h.stallBegins = make(chan struct{})
+	}
 	if stalled {
 		h.beginProbation()
 	} else if h.probesLeft > 0 && !h.probing {
@@ -156,6 +164,16 @@ func (h *dirHealth) isStalled() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.stalled
+}
+
+// whenStalled returns a channel that is closed if the directory is stalled, or as soon as it is. A nil dirHealth never stalls.
+func (h *dirHealth) whenStalled() <-chan struct{} {
+	if h == nil {
+		return nil
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.stallBegins
 }
 
 // degradation says why the replicas in the directory are degraded.

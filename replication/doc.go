@@ -23,6 +23,7 @@
 //	backlog.go   has a follower sync what it has copied before a reassignment relies on it
 //	degraded.go  what a leader does about degraded replicas; dir_health.go and calls.go find
 //	             stalled log directories, degraded_dirs.go reports their replicas
+//	each_dir.go  how to serve the partitions of several log directories without waiting for one
 //	hold.go      stops all high watermarks for a moment, for a restore point
 //	log_report.go
 //	             describes a replica's log to the controller for an election by log comparison

@@ -154,9 +154,14 @@ type Cut struct {
 // partitions in stalled log directories. ok is false if another hold has begun.
 func (h *Hold) Cuts() (cuts []Cut, ok bool) {
 	h.Release()
-	for _, p := range h.m.all() {
+	for _, c := range Inspect(h.m.all(), func(p *Partition) (Cut, error) {
 		if c, led := p.cutAt(h); led {
-			cuts = append(cuts, c)
+			return c, nil
+		}
+		return Cut{}, kerr.NotLeaderForPartition
+	}) {
+		if c.Err == nil {
+			cuts = append(cuts, c.Value)
 		}
 	}
 	return cuts, h.m.env.holds.current.CompareAndSwap(h, nil)

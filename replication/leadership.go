@@ -38,6 +38,8 @@ type tenure struct {
 	wantedStart int64
 	// cutTo points to the lowest offset to which the leader of a mirror topic has cut its log since the copier last looked.
 	cutTo atomic.Pointer[int64]
+	// recoveredEnd is Term.RecoveredEnd. It is under role.
+	recoveredEnd int64
 }
 
 // lead is the part of assign for a leader. It moves the high watermark as far as the new assignment allows. The caller holds role
@@ -61,6 +63,9 @@ func (p *Partition) lead(newEpoch, switched bool) {
 // takeOffice replaces the replica's role with a new leadership. The caller holds role exclusively, and mu.
 func (p *Partition) takeOffice(t *tenure) *leadership {
 	p.adoptLogEnd()
+	if p.state.recovering {
+		t.recoveredEnd = p.logEnd
+	}
 	l := &leadership{Partition: p, tenure: t, epochStart: p.logEnd, saved: missedHold(p.env.holds.load())}
 	l.newHandover()
 	p.leadership.Store(l)

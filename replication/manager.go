@@ -603,12 +603,12 @@ type Stats struct {
 // Stats counts the partitions by their condition. It costs by their number.
 func (m *Manager) Stats() Stats {
 	var st Stats
-	for _, p := range m.all() {
-		if p.Stalled() {
+	for _, inspected := range Inspect(m.all(), snapshotOf) {
+		if inspected.Err != nil {
 			st.Partitions++
 			continue
 		}
-		s := p.Snapshot()
+		s := inspected.Value
 		if s.Err != nil && !errors.Is(s.Err, kerr.KafkaStorageError) {
 			continue // deleted since
 		}

@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"slices"
 	"time"
 
 	"github.com/gregor-broker/gregor/storage"
@@ -50,7 +49,13 @@ func (p *Partition) CheckMarker(producerID int64, epoch int16, coordinatorEpoch 
 type Term struct {
 	Epoch int32
 	Start int64
+	// RecoveredEnd is the log end offset when this broker was elected without proof that it has all committed records,
+	// if it has led ever since. Otherwise it is 0.
+	RecoveredEnd int64
 }
+
+// term is for a caller that holds role.
+func (l *leadership) term() Term { return Term{l.state.leaderEpoch, l.epochStart, l.recoveredEnd} }
 
 // Producer returns the state of a producer, and the present term.
 func (p *Partition) Producer(id int64) (storage.ProducerState, Term, error) {
@@ -60,7 +65,7 @@ func (p *Partition) Producer(id int64) (storage.ProducerState, Term, error) {
 	if err != nil {
 		return storage.ProducerState{}, Term{}, err
 	}
-	return p.log.Load().Producer(id), Term{p.state.leaderEpoch, l.epochStart}, nil
+	return p.log.Load().Producer(id), l.term(), nil
 }
 
 // OpenTransactions lists the transactions that have no marker yet, and returns the present term.
@@ -71,15 +76,22 @@ func (p *Partition) OpenTransactions() ([]storage.OpenTransaction, Term, error) 
 	if err != nil {
 		return nil, Term{}, err
 	}
-	return p.log.Load().OpenTransactions(), Term{p.state.leaderEpoch, l.epochStart}, nil
+	return p.log.Load().OpenTransactions(), l.term(), nil
 }
 
-// WithOpenTransactions lists the partitions that this broker leads and that have an open transaction.
-func (m *Manager) WithOpenTransactions() []*Partition {
-	return slices.DeleteFunc(m.all(), func(p *Partition) bool {
-		open, _, _ := p.OpenTransactions() // none unless this broker leads
-		return len(open) == 0
-	})
+// WithOpenTransactions lists the partitions that this broker leads and that have an open transaction, except
+// those in a log directory that hangs.
+func (m *Manager) WithOpenTransactions() (with []*Partition) {
+	all := m.all()
+	for i, has := range Inspect(all, func(p *Partition) (bool, error) {
+		open, _, err := p.OpenTransactions()
+		return len(open) > 0, err
+	}) {
+		if has.Value {
+			with = append(with, all[i])
+		}
+	}
+	return with
 }
 
 // ProducerStats sum up what the logs of this broker know of producers.
@@ -95,26 +107,34 @@ type ProducerStats struct {
 // last written to more than limit before now.
 func (m *Manager) ProducerStats(now time.Time, limit time.Duration) ProducerStats {
 	var st ProducerStats
-	for _, p := range m.all() {
-		known, oldestMs, leads := p.producers()
-		st.Producers += known
-		if leads && oldestMs > 0 && now.UnixMilli()-oldestMs > limit.Milliseconds() {
-			st.Late++
-		}
+	for _, one := range Inspect(m.all(), func(p *Partition) (ProducerStats, error) { return p.producerStats(now, limit) }) {
+		st.Producers, st.Late = st.Producers+one.Value.Producers, st.Late+one.Value.Late
 	}
 	return st
 }
 
-func (p *Partition) producers() (known int, oldestTxnMs int64, leads bool) {
-	if p.Stalled() {
-		return 0, -1, false
-	}
+func (p *Partition) producerStats(now time.Time, limit time.Duration) (ProducerStats, error) {
 	p.role.RLock()
 	defer p.role.RUnlock()
 	log, err := p.usable()
 	if err != nil {
-		return 0, -1, false // offline or deleted
+		return ProducerStats{}, err
 	}
-	known, oldestTxnMs = log.Producers()
-	return known, oldestTxnMs, p.isLeader()
+	known, oldestMs := log.Producers()
+	st := ProducerStats{Producers: known}
+	if p.isLeader() && oldestMs > 0 && now.UnixMilli()-oldestMs > limit.Milliseconds() {
+		st.Late = 1
+	}
+	return st, nil
+}
+
+// KnownProducers is ActiveProducers on a leader or a follower.
+func (p *Partition) KnownProducers() ([]storage.ProducerState, error) {
+	p.role.RLock()
+	defer p.role.RUnlock()
+	log, err := p.usable()
+	if err != nil {
+		return nil, err
+	}
+	return log.ActiveProducers(), nil
 }

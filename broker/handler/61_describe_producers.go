@@ -10,7 +10,8 @@ import (
 )
 
 // describeProducers answers DescribeProducers (KIP-664), version 0: the
-// idempotent and transactional producers that a partition's leader remembers.
+// idempotent and transactional producers that a replica remembers. Followers
+// respond too: find-hanging asks one broker about all its replicas.
 // An impossible topic name is INVALID_TOPIC_EXCEPTION and an unknown topic
 // UNKNOWN_TOPIC_OR_PARTITION, both with a message; a partition that its topic
 // does not have, the latter without one.
@@ -59,7 +60,7 @@ func (b *Broker) activeProducers(topic string, partition int32) ([]storage.Produ
 	if err != nil {
 		return nil, err
 	}
-	return p.ActiveProducers()
+	return p.KnownProducers()
 }
 
 func describedProducers(active []storage.ProducerState) []kmsg.DescribeProducersResponseTopicPartitionActiveProducer {

@@ -2,6 +2,7 @@ package lag
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
@@ -10,8 +11,8 @@ import (
 )
 
 const (
-	// recordBytes is how many bytes of records one question may read and unpack. After that, a position
-	// inside a batch gets the time in the batch's header.
+	// recordBytes is how many bytes of records one question may read and unpack in each log directory. After that,
+	// a position inside a batch gets the time in the batch's header.
 	recordBytes = 16 << 20
 	// mostMarkers is how many batches without records are passed. The next one counts as a record.
 	mostMarkers = 64
@@ -20,31 +21,41 @@ const (
 )
 
 // Answer looks up positions in the partitions that this broker leads. The results for other
-// partitions are nil.
+// partitions are nil, and so are those for a log directory that hangs.
 func (m Meter) Answer(ctx context.Context, positions []Position) []*Unread {
-	found, r := make([]*Unread, len(positions)), &timeReader{budget: recordBytes}
-	var pending []func() error
+	var partitions []*replication.Partition
+	var places []int // in positions
 	for i, at := range positions {
-		p, err := m.Partitions.Partition(at.Topic, at.Partition)
-		if err != nil || ctx.Err() != nil {
-			continue
-		}
-		look := func() (err error) {
-			found[i], err = r.unreadWithCold(p, at.Offset)
-			return err
-		}
-		if replication.IsPending(look()) {
-			pending = append(pending, look)
+		if p, err := m.Partitions.Partition(at.Topic, at.Partition); err == nil {
+			partitions, places = append(partitions, p), append(places, i)
 		}
 	}
-	if len(pending) > 0 {
-		ctx, cancel := context.WithTimeout(ctx, bucketWait)
-		defer cancel()
-		for _, look := range pending {
-			_ = replication.Await(ctx, look) // the result says that the time is unknown
+	found := make([]*Unread, len(positions))
+	for i, o := range replication.InEachDir(ctx, partitions, func(ctx context.Context, indexes []int) []replication.Outcome[*Unread] {
+		outcomes, r := make([]replication.Outcome[*Unread], len(indexes)), &timeReader{budget: recordBytes}
+		looks := make([]func() error, len(indexes))
+		for n, i := range indexes {
+			looks[n] = func() (err error) {
+				outcomes[n].Value, err = r.unreadWithCold(partitions[i], positions[places[i]].Offset)
+				return err
+			}
 		}
+		lookUp(ctx, looks)
+		return outcomes
+	}) {
+		found[places[i]] = o.Value
 	}
 	return found
+}
+
+// lookUp runs the lookups, and repeats those that wait for the bucket.
+func lookUp(ctx context.Context, looks []func() error) {
+	pending := slices.DeleteFunc(looks, func(look func() error) bool { return ctx.Err() != nil || !replication.IsPending(look()) })
+	ctx, cancel := context.WithTimeout(ctx, bucketWait)
+	defer cancel()
+	for _, look := range pending {
+		_ = replication.Await(ctx, look) // the result says that the time is unknown
+	}
 }
 
 type timeReader struct {

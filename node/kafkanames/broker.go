@@ -126,11 +126,7 @@ func (c *Collector) traffic(out *series) {
 func (c *Collector) partitions(out *series, img *metadata.Image) map[string]map[int32]int64 {
 	ends := map[string]map[int32]int64{}
 	labels := []string{"topic", "partition"}
-	for p := range c.s.Partitions.Partitions {
-		if p.Stalled() {
-			continue
-		}
-		s := p.Snapshot()
+	for p, s := range c.s.Partitions.Snapshots {
 		if s.Err != nil {
 			continue
 		}

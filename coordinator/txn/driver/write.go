@@ -3,6 +3,7 @@ package driver
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -110,24 +111,57 @@ func (m *Markers) Write(ctx context.Context, marker runtime.Marker, tps []txn.To
 }
 
 // Deliver is Write for a coordinator's marker, which has to pass the Gate. Before transaction version 2 it
-// calls receipt with the index of each partition that has the marker.
+// calls receipt with the index of each partition that has the marker. It does not wait for a stalled log
+// directory, whose partitions may get other leaders.
 func (m *Markers) Deliver(ctx context.Context, marker runtime.Marker, tps []txn.TopicPartition, receipt func(int, txn.Receipt)) []error {
-	errs := m.write(ctx, marker, tps, m.o.Gate)
+	errs := make([]error, len(tps))
+	var partitions []*replication.Partition
+	var places []int // in tps
 	for i, tp := range tps {
-		if errs[i] != nil || marker.Version >= txn.V2 {
-			continue
+		var p *replication.Partition
+		if p, errs[i] = m.o.Partitions.Partition(tp.Topic, tp.Partition); errs[i] == nil {
+			partitions, places = append(partitions, p), append(places, i)
 		}
-		// The marker is below the high watermark, and the next transaction cannot begin before the response.
-		if p, err := m.o.Partitions.Partition(tp.Topic, tp.Partition); err == nil {
-			if s := p.Snapshot(); s.Err == nil && s.IsLeader {
-				receipt(i, txn.Receipt{
-					Log: txn.LogID{Topic: p.TopicID(), Partition: tp.Partition},
-					End: txn.Position{LeaderEpoch: s.LeaderEpoch, Offset: s.HighWatermark},
-				})
-			}
+	}
+	// The end of ctx does not end the wait for an append: the caller relies on no marker being written after the return.
+	outcomes := replication.InEachDir(context.WithoutCancel(ctx), partitions, func(awaited context.Context, indexes []int) []delivery {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(awaited, cancel)()
+		some := make([]txn.TopicPartition, len(indexes))
+		for n, i := range indexes {
+			some[n] = tps[places[i]]
+		}
+		return m.deliverInDir(ctx, marker, some)
+	})
+	for n, o := range outcomes {
+		if errs[places[n]] = o.Err; o.Value != nil {
+			receipt(places[n], *o.Value)
 		}
 	}
 	return errs
+}
+
+// delivery is a marker's outcome in one partition. The receipt may be nil without an error.
+type delivery = replication.Outcome[*txn.Receipt]
+
+func (m *Markers) deliverInDir(ctx context.Context, marker runtime.Marker, tps []txn.TopicPartition) []delivery {
+	deliveries := make([]delivery, len(tps))
+	for i, err := range m.write(ctx, marker, tps, m.o.Gate) {
+		if deliveries[i].Err = err; err != nil || marker.Version >= txn.V2 {
+			continue
+		}
+		// The marker is below the high watermark, and the next transaction cannot begin before the response.
+		if p, err := m.o.Partitions.Partition(tps[i].Topic, tps[i].Partition); err == nil {
+			if s := p.Snapshot(); s.Err == nil && s.IsLeader {
+				deliveries[i].Value = &txn.Receipt{
+					Log: txn.LogID{Topic: p.TopicID(), Partition: p.Index()},
+					End: txn.Position{LeaderEpoch: s.LeaderEpoch, Offset: s.HighWatermark},
+				}
+			}
+		}
+	}
+	return deliveries
 }
 
 func (m *Markers) write(ctx context.Context, marker runtime.Marker, tps []txn.TopicPartition, gate Gate) []error {
@@ -140,6 +174,10 @@ func (m *Markers) write(ctx context.Context, marker runtime.Marker, tps []txn.To
 		p, err := m.o.Partitions.Partition(tp.Topic, tp.Partition)
 		if err == nil && gate != nil {
 			err = gate.Admit(ctx, p, marker.Producer, txn.OldestEnded(marker))
+		}
+		if err == nil && ctx.Err() != nil {
+			// A disk may have held this call up for long. A late marker could end the producer's next transaction.
+			err = fmt.Errorf("%w: %w", kerr.RequestTimedOut, ctx.Err())
 		}
 		if err != nil {
 			errs[i] = err

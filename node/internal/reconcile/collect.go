@@ -48,10 +48,7 @@ func (r *Reconciler) askOpen(ctx context.Context, questions map[int32]partitions
 	found, err := openCall.AskEach(ctx, r.o.Calls, questions)
 	all.Evidence = txn.Evidence{History: txn.History{}, Epochs: map[int64]int16{}}
 	for _, f := range found {
-		all.Open, all.Incomplete = append(all.Open, f.Open...), all.Incomplete || f.Incomplete
-		for id, epoch := range f.Epochs {
-			all.Epochs[id] = max(all.Epochs[id], epoch)
-		}
+		all.add(f)
 	}
 	return all, err
 }

@@ -6,8 +6,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
-	"sync/atomic"
 
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/metadata"
@@ -87,43 +85,64 @@ func openIn(p *replication.Partition) (all []txn.Open, _ replication.Term, _ err
 	return all, term, err
 }
 
-// eachPartition visits the partitions of a question side by side, with their transactional producers. In a
-// running cluster a partition that fails only makes the result incomplete.
-func (r *Reconciler) eachPartition(ctx context.Context, q partitionsQuestion, visit func(p *replication.Partition, cut int64, producers []storage.ProducerState) error) (incomplete bool, _ error) {
+// sideBySideInEachDir calls do for each partition, some at a time in each log directory. It does not wait for a
+// directory that hangs, so do must change nothing that the caller uses afterwards; see replication.InEachDir.
+func sideBySideInEachDir[T any](ctx context.Context, partitions []*replication.Partition, do func(ctx context.Context, i int) (T, error)) []replication.Outcome[T] {
+	return replication.InEachDir(ctx, partitions, func(ctx context.Context, indexes []int) []replication.Outcome[T] {
+		outcomes := make([]replication.Outcome[T], len(indexes))
+		_ = SideBySide(len(indexes), func(n int) error { // a partition that fails must not hold up the others
+			if outcomes[n].Err = ctx.Err(); outcomes[n].Err == nil {
+				outcomes[n].Value, outcomes[n].Err = do(ctx, indexes[n])
+			}
+			return nil
+		})
+		return outcomes
+	})
+}
+
+// visitor reads a partition up to a cut. producers are the partition's transactional producers.
+type visitor[T any] func(ctx context.Context, p *replication.Partition, cut int64, producers []storage.ProducerState) (T, error)
+
+// eachPartition visits the partitions of a question that have transactional producers. In a running cluster a
+// partition that fails only makes the result incomplete.
+func eachPartition[T any](ctx context.Context, r *Reconciler, q partitionsQuestion, visit visitor[T]) (results []T, incomplete bool, failure error) {
 	if _, err := r.Await(ctx, q.Scope); err != nil {
-		return false, err
+		return nil, false, err
 	}
-	var all []txn.TopicPartition
+	fail := func(topic string, partition int32, err error) {
+		if q.running() {
+			incomplete = true
+		} else if failure == nil {
+			failure = fmt.Errorf("%s-%d: %w", topic, partition, err)
+		}
+	}
+	var partitions []*replication.Partition
 	for topic, cuts := range q.Cuts {
 		for i := range cuts {
-			all = append(all, txn.TopicPartition{Topic: topic, Partition: i})
+			if p, err := r.o.Partitions.Partition(topic, i); err != nil {
+				fail(topic, i, err)
+			} else {
+				partitions = append(partitions, p)
+			}
 		}
 	}
-	one := func(tp txn.TopicPartition) error {
-		p, err := r.o.Partitions.Partition(tp.Topic, tp.Partition)
-		if err != nil {
-			return err
-		}
+	for i, o := range sideBySideInEachDir(ctx, partitions, func(ctx context.Context, i int) (none T, _ error) {
+		p := partitions[i]
 		producers, err := producersOf(p, q.Only)
 		if err != nil || len(producers) == 0 {
-			return err
+			return none, err
 		}
-		cut := q.Cuts[tp.Topic][tp.Partition]
+		cut := q.Cuts[p.Topic()][p.Index()]
 		if cut == noCut {
 			cut = p.Snapshot().LogEnd
 		}
-		return visit(p, cut, producers)
-	}
-	var failed atomic.Bool
-	err := SideBySide(len(all), func(i int) error {
-		err := one(all[i])
-		if err != nil && !q.running() {
-			return fmt.Errorf("%s-%d: %w", all[i].Topic, all[i].Partition, err)
+		return visit(ctx, p, cut, producers)
+	}) {
+		if results = append(results, o.Value); o.Err != nil {
+			fail(partitions[i].Topic(), partitions[i].Index(), o.Err)
 		}
-		failed.CompareAndSwap(false, err != nil)
-		return nil
-	})
-	return failed.Load(), err
+	}
+	return results, incomplete, failure
 }
 
 // observed is evidence with Open and Epochs.
@@ -133,47 +152,57 @@ type observed struct {
 	Incomplete bool `json:",omitempty"`
 }
 
-func (r *Reconciler) openHere(ctx context.Context, q partitionsQuestion) (found observed, err error) {
-	var mu sync.Mutex
-	found.Epochs = map[int64]int16{}
-	found.Incomplete, err = r.eachPartition(ctx, q, func(p *replication.Partition, cut int64, producers []storage.ProducerState) error {
-		open, err := r.openAmong(ctx, &q, p, cut, producers)
-		mu.Lock()
-		defer mu.Unlock()
+// add merges what was observed elsewhere.
+func (all *observed) add(other observed) {
+	all.Open, all.Truncated = append(all.Open, other.Open...), append(all.Truncated, other.Truncated...)
+	all.Incomplete = all.Incomplete || other.Incomplete
+	for id, epoch := range other.Epochs {
+		all.Epochs[id] = max(all.Epochs[id], epoch)
+	}
+}
+
+func (r *Reconciler) openHere(ctx context.Context, q partitionsQuestion) (observed, error) {
+	results, incomplete, err := eachPartition(ctx, r, q, func(ctx context.Context, p *replication.Partition, cut int64, producers []storage.ProducerState) (observed, error) {
+		open, term, err := r.openAmong(ctx, &q, p, cut, producers)
+		found := txn.Evidence{Open: open, Truncated: r.o.Gate.truncated(p, open, term), Epochs: map[int64]int16{}}
 		for _, s := range producers {
-			found.Epochs[s.ProducerID] = max(found.Epochs[s.ProducerID], s.ProducerEpoch)
+			found.Epochs[s.ProducerID] = s.ProducerEpoch
 		}
 		for _, o := range open {
-			found.Open, found.Epochs[o.ProducerID] = append(found.Open, o), max(found.Epochs[o.ProducerID], o.Epoch)
+			found.Epochs[o.ProducerID] = max(found.Epochs[o.ProducerID], o.Epoch)
 			if q.Doubt {
 				r.o.Gate.doubt(p, o.ProducerID)
 			}
 		}
-		return err
+		return observed{Evidence: found}, err
 	})
-	return found, err
+	all := observed{txn.Evidence{Epochs: map[int64]int16{}}, incomplete}
+	for _, found := range results {
+		all.add(found)
+	}
+	return all, err
 }
 
 // openAmong lists the open transactions of some producers.
-func (r *Reconciler) openAmong(ctx context.Context, q *partitionsQuestion, p *replication.Partition, cut int64, producers []storage.ProducerState) ([]txn.Open, error) {
+func (r *Reconciler) openAmong(ctx context.Context, q *partitionsQuestion, p *replication.Partition, cut int64, producers []storage.ProducerState) ([]txn.Open, replication.Term, error) {
 	// The marker of a link's earlier attempt counts only once no other leader can lack it.
 	if end := p.Snapshot().LogEnd; end > cut && !q.running() {
 		var wait replication.ProduceWait
 		part := wait.Add(p, end)
 		if wait.Wait(ctx, ShardTimeout); wait.Err(part) != nil {
-			return nil, wait.Err(part)
+			return nil, replication.Term{}, wait.Err(part)
 		}
 	}
 	states := make(map[int64]storage.ProducerState, len(producers))
 	for _, s := range producers {
 		states[s.ProducerID] = s
 	}
-	open, _, err := openIn(p)
+	open, term, err := openIn(p)
 	open = slices.DeleteFunc(open, func(o txn.Open) bool { _, wanted := states[o.ProducerID]; return !wanted })
 	for i := 0; i < len(open) && err == nil && !q.running() && r.o.Image().Link().HoldsLogs(); i++ {
 		err = addTimes(p, states[open[i].ProducerID], &open[i])
 	}
-	return open, err
+	return open, term, err
 }
 
 // addTimes fills in the times by which a link's transaction is found in its producer's history.
@@ -226,9 +255,8 @@ func readBack(p *replication.Partition, end int64, visit func(protocol.Batch), e
 	return end <= start, nil
 }
 
-func (r *Reconciler) trailsHere(ctx context.Context, q partitionsQuestion) (all []txn.Trail, _ error) {
-	var mu sync.Mutex
-	_, err := r.eachPartition(ctx, q, func(p *replication.Partition, cut int64, producers []storage.ProducerState) error {
+func (r *Reconciler) trailsHere(ctx context.Context, q partitionsQuestion) ([]txn.Trail, error) {
+	trails, _, err := eachPartition(ctx, r, q, func(_ context.Context, p *replication.Partition, cut int64, producers []storage.ProducerState) ([]txn.Trail, error) {
 		wanted := map[int64]horizon{}
 		for _, s := range producers {
 			if h, ok := q.Producers[s.ProducerID]; ok && s.CoordinatorEpoch >= 0 && (s.TxnStartOffset >= 0 || s.LastTimestamp >= h.QuietMs || h.QuietMs == 0) {
@@ -236,15 +264,11 @@ func (r *Reconciler) trailsHere(ctx context.Context, q partitionsQuestion) (all 
 			}
 		}
 		if len(wanted) == 0 {
-			return nil
+			return nil, nil
 		}
-		trails, err := trailsOf(p, cut, wanted)
-		mu.Lock()
-		defer mu.Unlock()
-		all = append(all, trails...)
-		return err
+		return trailsOf(p, cut, wanted)
 	})
-	return all, err
+	return slices.Concat(trails...), err
 }
 
 // written is a transactional batch: a marker, or records of an epoch.
@@ -322,7 +346,7 @@ func (r *Reconciler) historyHere(ctx context.Context, q historyQuestion) (txn.Hi
 			return err
 		}
 		defer reading.end()
-		logged, err := r.loggedHistory(shard, latest)
+		logged, err := r.historyOf(ctx, shard, latest)
 		if err == nil && q.running() && len(logged) > 0 {
 			// A decision counts only once it is committed, which a shard's response waits for.
 			ctx, cancel := context.WithTimeout(ctx, repairTimeout)
@@ -332,11 +356,7 @@ func (r *Reconciler) historyHere(ctx context.Context, q historyQuestion) (txn.Hi
 		if err != nil {
 			return fmt.Errorf("%s-%d: %w", metadata.TransactionsTopic, shard, err)
 		}
-		for id, past := range latest {
-			if all[id] = logged[id]; len(all[id]) == 0 {
-				all[id] = past
-			}
-		}
+		maps.Copy(all, logged)
 		return nil
 	}
 	if q.running() {
@@ -351,8 +371,8 @@ func (r *Reconciler) historyHere(ctx context.Context, q historyQuestion) (txn.Hi
 	return all, nil
 }
 
-// loggedHistory reads what the end of a shard's log has about the producers of latest.
-func (r *Reconciler) loggedHistory(shard int32, latest txn.History) (txn.History, error) {
+// historyOf extends a shard's latest transactions by what its log has.
+func (r *Reconciler) historyOf(ctx context.Context, shard int32, latest txn.History) (txn.History, error) {
 	if len(latest) == 0 {
 		return latest, nil
 	}
@@ -360,13 +380,19 @@ func (r *Reconciler) loggedHistory(shard int32, latest txn.History) (txn.History
 	if err != nil {
 		return nil, err
 	}
+	read := sideBySideInEachDir(ctx, []*replication.Partition{p}, func(context.Context, int) (txn.History, error) { return loggedHistory(p, latest) })
+	return read[0].Value, read[0].Err
+}
+
+// loggedHistory reads what the end of a shard's log has about the producers of latest.
+func loggedHistory(p *replication.Partition, latest txn.History) (txn.History, error) {
 	type value struct {
 		offset      int64
 		leaderEpoch int32
 		bytes       []byte
 	}
 	var values, piece []value
-	_, err = readBack(p, p.Snapshot().LogEnd, func(b protocol.Batch) {
+	_, err := readBack(p, p.Snapshot().LogEnd, func(b protocol.Batch) {
 		if b.IsControl() {
 			return
 		}
@@ -396,5 +422,6 @@ func (r *Reconciler) loggedHistory(shard int32, latest txn.History) (txn.History
 		}
 		h.AddWrittenIn(v.leaderEpoch, v.bytes)
 	}
+	h.AddLatest(latest)
 	return h, err
 }

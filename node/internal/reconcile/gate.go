@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
+	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 )
@@ -136,6 +137,17 @@ func (g *Gate) confirm(k openKey) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.confirmed[k] = true
+}
+
+// truncated returns those of a partition's open transactions that belong in txn.Evidence.Truncated. With
+// transaction.version 0 there are none: its records have no room for receipts, so every crash would fence producers.
+func (g *Gate) truncated(p *replication.Partition, open []txn.Open, term replication.Term) (all []txn.Open) {
+	for _, o := range open {
+		if o.FirstOffset < term.RecoveredEnd && !g.isConfirmed(openKey{p, term.Epoch, o.ProducerID, o.FirstOffset}) && g.image().Features()["transaction.version"] > 0 {
+			all = append(all, o)
+		}
+	}
+	return all
 }
 
 // forgetEnded keeps the confirmations of the transactions that are still open.

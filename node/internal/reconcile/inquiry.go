@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/storage"
 )
 
 // How a partition's leader asks the coordinators about what it doubts. A log does not know a producer's
@@ -54,10 +55,11 @@ func (r *Reconciler) runInquiries(ctx context.Context) {
 // sweep doubts the transactions that were open at the last sweep, too. It returns all that are open.
 func (r *Reconciler) sweep(pending doubts, before map[openKey]bool) map[openKey]bool {
 	now := map[openKey]bool{}
-	for _, p := range r.o.Partitions.WithOpenTransactions() {
-		open, term, _ := openIn(p) // none if the leadership has just ended
-		for _, o := range open {
-			key := openKey{p, term.Epoch, o.ProducerID, o.FirstOffset}
+	partitions := r.o.Partitions.WithOpenTransactions()
+	for i, seen := range replication.Inspect(partitions, func(p *replication.Partition) (view, error) { return viewOf(p, nil) }) {
+		p := partitions[i]
+		for _, o := range seen.Value.open { // none if the leadership has just ended
+			key := openKey{p, seen.Value.term.Epoch, o.ProducerID, o.FirstOffset}
 			if now[key] = true; before[key] {
 				pending.add(p, o.ProducerID)
 			}
@@ -65,6 +67,21 @@ func (r *Reconciler) sweep(pending doubts, before map[openKey]bool) map[openKey]
 	}
 	r.o.Gate.forgetEnded(now)
 	return now
+}
+
+// view is what a leader's log says about transactions.
+type view struct {
+	open []txn.Open
+	term replication.Term
+	// producers are the transactional ones among those that were asked for.
+	producers []storage.ProducerState
+}
+
+func viewOf(p *replication.Partition, producers map[int64]bool) (v view, err error) {
+	if v.open, v.term, err = openIn(p); err == nil && len(producers) > 0 {
+		v.producers, err = producersOf(p, sortedKeys(producers))
+	}
+	return v, err
 }
 
 // inquiry is what one round asks about.
@@ -79,9 +96,9 @@ type inquiry struct {
 
 // add takes what is doubtful in a partition. It fails if the metadata lacks this broker's election, which
 // the coordinators must know of before they answer.
-func (q *inquiry) add(g *Gate, img *metadata.Image, p *replication.Partition, producers map[int64]bool) (ok bool) {
-	open, term, err := openIn(p)
-	if err != nil || len(open)+len(producers) == 0 || !isOwn(img, p) {
+func (q *inquiry) add(g *Gate, img *metadata.Image, p *replication.Partition, producers map[int64]bool, v view) (ok bool) {
+	open, term := v.open, v.term
+	if len(open)+len(producers) == 0 || !isOwn(img, p) {
 		return true
 	}
 	if img.TopicByID(p.TopicID()) == nil || !knows(img, p.Topic(), p.Index(), term.Epoch) {
@@ -97,10 +114,9 @@ func (q *inquiry) add(g *Gate, img *metadata.Image, p *replication.Partition, pr
 			note(o.ProducerID, o.Epoch)
 		}
 	}
-	for id := range producers {
-		if s, _, err := p.Producer(id); err == nil && isTransactional(s) {
-			note(id, s.ProducerEpoch)
-		}
+	q.Truncated = append(q.Truncated, g.truncated(p, open, term)...)
+	for _, s := range v.producers {
+		note(s.ProducerID, s.ProducerEpoch)
 	}
 	return true
 }
@@ -135,9 +151,11 @@ func (r *Reconciler) inquire(ctx context.Context, pending doubts) (left doubts, 
 	img, left := r.o.Image(), doubts{}
 	q := &inquiry{keys: map[txn.Open]openKey{}, closed: map[txn.Open]bool{}, partitions: map[int64][]*replication.Partition{}}
 	q.Scope, q.Epochs = ofCluster(img), map[int64]int16{}
-	for p, producers := range pending {
-		if !q.add(r.o.Gate, img, p, producers) {
-			left[p] = producers
+	partitions := slices.Collect(maps.Keys(pending))
+	for i, seen := range replication.Inspect(partitions, func(p *replication.Partition) (view, error) { return viewOf(p, pending[p]) }) {
+		// The doubts about a partition whose disk hangs are dropped. The next write or sweep raises them again.
+		if p := partitions[i]; seen.Err == nil && !q.add(r.o.Gate, img, p, pending[p], seen.Value) {
+			left[p] = maps.Clone(pending[p]) // a call that hangs may still read pending
 		}
 	}
 	if len(q.Epochs) == 0 {
@@ -212,6 +230,8 @@ type examineQuestion struct {
 	// Terms has the leader epoch in which each of Open was observed.
 	Terms  []int32
 	Epochs map[int64]int16
+	// Truncated is as in txn.Evidence.
+	Truncated []txn.Open `json:",omitempty"`
 }
 
 type examined struct {
@@ -233,7 +253,7 @@ func (r *Reconciler) examineHere(ctx context.Context, q examineQuestion) (examin
 			return examined{}, errDeposed
 		}
 	}
-	return r.examine(ctx, q.Shards, &txn.Evidence{Open: q.Open, Epochs: q.Epochs}, false, examineTimeout), nil
+	return r.examine(ctx, q.Shards, &txn.Evidence{Open: q.Open, Epochs: q.Epochs, Truncated: q.Truncated}, false, examineTimeout), nil
 }
 
 func (r *Reconciler) examine(ctx context.Context, shards []int32, e *txn.Evidence, survey bool, timeout time.Duration) (all examined) {
@@ -241,6 +261,7 @@ func (r *Reconciler) examine(ctx context.Context, shards []int32, e *txn.Evidenc
 	var mu sync.Mutex
 	all.Complete = tryShards(ctx, shards, timeout, func(ctx context.Context, shard int32) error {
 		f, err := Look(ctx, r.o.Transactions, shard, func(s *txn.Shard) txn.Finding { return s.Examine(open, e.Epochs, survey) })
+		f.Dispute(e.Truncated)
 		mu.Lock()
 		defer mu.Unlock()
 		all.Add(f)

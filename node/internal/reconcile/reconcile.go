@@ -13,6 +13,7 @@
 //
 // Nothing is stored, so a broker may stop at any step: the partition's next leader doubts the transaction again.
 // One goroutine runs the inquiries, and one runs the surveys. Their locks are leaves in the lock order.
+// They serve all log directories, so they call partitions only through replication.InEachDir.
 package reconcile
 
 import (
@@ -66,7 +67,7 @@ type Reconciler struct {
 
 	// ending is held from the check that a transaction is open until its marker is written. Otherwise
 	// the marker of a second repair could end the producer's next transaction.
-	ending             turn
+	ending             turns
 	committed, aborted atomic.Int64
 	surveyWanted       chan struct{}
 	releases           sync.WaitGroup
@@ -81,7 +82,7 @@ type Reconciler struct {
 
 // New registers the calls with which the brokers work together.
 func New(o Options) *Reconciler {
-	r := &Reconciler{o: o, ending: newTurn(), surveyWanted: make(chan struct{}, 1), recovering: map[int32]bool{}, surveys: map[int32]surveyRequest{}}
+	r := &Reconciler{o: o, surveyWanted: make(chan struct{}, 1), recovering: map[int32]bool{}, surveys: map[int32]surveyRequest{}}
 	openCall.Handle(o.Calls, r.openHere)
 	historyCall.Handle(o.Calls, r.historyHere)
 	trailsCall.Handle(o.Calls, r.trailsHere)

@@ -1,7 +1,6 @@
 package reconcile
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/replication"
 )
 
 // How a decision reaches the partitions and the coordinators.
@@ -49,60 +49,96 @@ func (r *Reconciler) endEach(ctx context.Context, scope Scope, endings []txn.End
 		ctx, cancel = context.WithTimeout(ctx, repairTimeout)
 		defer cancel()
 	}
-	written := &tally{}
-	if err := r.ending.take(ctx); err != nil {
-		return written, err
-	}
-	defer r.ending.end()
 	defer r.o.Gate.changed()
-	// A partition that takes no marker must not hold up the others.
-	errs := make([]error, len(endings))
-	_ = SideBySide(len(endings), func(i int) error {
-		e := &endings[i]
-		if err := whenLoaded(ctx, func() error { return r.end(ctx, scope, e, written) }); err != nil {
-			errs[i] = fmt.Errorf("%s-%d: %w", e.Partition.Topic, e.Partition.Partition, err)
+	written := &tally{}
+	var failure error
+	note := func(e *txn.Ending, err error) {
+		if err != nil && failure == nil {
+			failure = fmt.Errorf("%s-%d: %w", e.Partition.Topic, e.Partition.Partition, err)
 		}
-		return nil
-	})
-	return written, cmp.Or(errs...)
+	}
+	var partitions []*replication.Partition
+	var found []*txn.Ending
+	for i := range endings {
+		p, err := r.o.Partitions.Partition(endings[i].Partition.Topic, endings[i].Partition.Partition)
+		if note(&endings[i], err); err == nil {
+			partitions, found = append(partitions, p), append(found, &endings[i])
+		}
+	}
+	for i, o := range sideBySideInEachDir(ctx, partitions, func(ctx context.Context, i int) (wrote bool, err error) {
+		err = whenLoaded(ctx, func() (err error) {
+			wrote, err = r.end(ctx, scope, partitions[i], found[i])
+			return err
+		})
+		return wrote, err
+	}) {
+		if note(found[i], o.Err); o.Value {
+			written.add(found[i])
+		}
+	}
+	return written, failure
 }
 
 // end writes a marker, if that very transaction is still open.
-func (r *Reconciler) end(ctx context.Context, scope Scope, e *txn.Ending, written *tally) error {
-	p, err := r.o.Partitions.Partition(e.Partition.Topic, e.Partition.Partition)
+func (r *Reconciler) end(ctx context.Context, scope Scope, p *replication.Partition, e *txn.Ending) (wrote bool, _ error) {
+	release, err := r.ending.take(ctx, producerIn{e.Partition, e.ProducerID})
 	if err != nil {
-		return err
+		return false, err
 	}
+	defer release()
 	open, _, err := openIn(p)
 	if err != nil {
-		return err
+		return false, err
 	}
 	s, _, err := p.Producer(e.ProducerID)
 	if err != nil || s.TxnStartOffset != e.FirstOffset || scope.running() && !slices.Contains(open, e.Open) {
-		return err
+		return false, err
 	}
 	if err := scope.check(r.o.Image()); err != nil {
-		return err
+		return false, err
 	}
 	// The coordinator epoch that the partition knows, so that all later ones stay welcome.
 	marker := runtime.Marker{Producer: runtime.Producer{ID: e.ProducerID, Epoch: e.MarkerEpoch}, Commit: e.Commit, CoordinatorEpoch: max(s.CoordinatorEpoch, 0)}
-	if err := r.o.Markers.Write(ctx, marker, []txn.TopicPartition{e.Partition})[0]; err != nil {
-		return err
+	err = r.o.Markers.Write(ctx, marker, []txn.TopicPartition{e.Partition})[0]
+	return err == nil, err
+}
+
+type producerIn struct {
+	partition txn.TopicPartition
+	producer  int64
+}
+
+// turns has a turn for each producer in each partition, so that a marker that waits for its disk holds up no other.
+type turns struct {
+	// taken maps a producerIn to a channel that is closed at the end of the turn.
+	taken sync.Map
+}
+
+func (t *turns) take(ctx context.Context, key producerIn) (release func(), _ error) {
+	own := make(chan struct{})
+	for {
+		other, busy := t.taken.LoadOrStore(key, own)
+		if !busy {
+			return func() {
+				t.taken.Delete(key)
+				close(own)
+			}, nil
+		}
+		select {
+		case <-other.(chan struct{}):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 	}
-	written.add(e)
-	return nil
 }
 
 // tally counts the markers of one call.
 type tally struct {
-	mu                 sync.Mutex
 	committed, aborted int64
 	example            *txn.Ending
 }
 
 func (t *tally) add(e *txn.Ending) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	if t.example = e; e.Commit {
 		t.committed++
 	} else {

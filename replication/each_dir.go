@@ -1,0 +1,112 @@
+package replication
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// Nothing that serves several log directories waits for one of them. A check of Partition.Stalled is not enough for
+// that: a call that begins before the stall is noticed waits for a lock that the hanging write holds, without limit.
+// So whatever walks the partitions of a broker does so through InEachDir.
+
+// Outcome is the result of InEachDir for one partition.
+type Outcome[T any] struct {
+	Value T
+	Err   error
+}
+
+// InEachDir calls serve once for each log directory, in parallel, with the indexes of the partitions in that directory.
+// serve returns an outcome for each index. InEachDir returns the outcomes in the order of partitions.
+//
+// The partitions of a directory fail with NOT_LEADER_OR_FOLLOWER as soon as the directory is stalled, and with the
+// error of ctx if ctx ends first. serve may then still be running, with a context that has ended. So serve must
+// change nothing that the caller uses afterwards.
+func InEachDir[T any](ctx context.Context, partitions []*Partition, serve func(ctx context.Context, indexes []int) []Outcome[T]) []Outcome[T] {
+	type dir struct {
+		indexes []int
+		served  chan []Outcome[T]
+		stalled <-chan struct{}
+		cancel  context.CancelFunc
+	}
+	var dirs []*dir
+	byHealth := map[*dirHealth]*dir{}
+	for i, p := range partitions {
+		h := p.dirHealth.Load()
+		if byHealth[h] == nil {
+			byHealth[h] = &dir{served: make(chan []Outcome[T], 1), stalled: h.whenStalled()}
+			dirs = append(dirs, byHealth[h])
+		}
+		byHealth[h].indexes = append(byHealth[h].indexes, i)
+	}
+	for _, d := range dirs {
+		var own context.Context
+		own, d.cancel = context.WithCancel(ctx)
+		select {
+		case <-d.stalled: // no further goroutine is to hang
+		default:
+			go func() { d.served <- serve(own, d.indexes) }()
+		}
+	}
+	all := make([]Outcome[T], len(partitions))
+	for _, d := range dirs {
+		var err error
+		var served []Outcome[T]
+		select {
+		case served = <-d.served:
+		case <-d.stalled:
+			err = errStalled
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+		if d.cancel(); err != nil && len(d.served) > 0 { // it was served while the wait was for another directory
+			served, err = <-d.served, nil
+		}
+		for n, i := range d.indexes {
+			if all[i].Err = err; err == nil {
+				all[i] = served[n]
+			}
+		}
+	}
+	return all
+}
+
+// inspectTimeout bounds the wait for a log directory whose stall is not noticed, because no client waits for it or the check is off.
+const inspectTimeout = 2 * time.Second
+
+// Inspect is InEachDir for a function that only reads a partition's state in memory. A directory that exceeds
+// inspectTimeout fails, and so it does at once in later calls until look has returned.
+func Inspect[T any](partitions []*Partition, look func(*Partition) (T, error)) []Outcome[T] {
+	ctx, cancel := context.WithTimeout(context.Background(), inspectTimeout)
+	defer cancel()
+	return InEachDir(ctx, partitions, func(ctx context.Context, indexes []int) []Outcome[T] {
+		if h := partitions[indexes[0]].dirHealth.Load(); h != nil {
+			if h.overdue.Load() > 0 {
+				return slices.Repeat([]Outcome[T]{{Err: errStalled}}, len(indexes))
+			}
+			inTime := context.AfterFunc(ctx, func() { h.overdue.Add(1) })
+			defer func() {
+				if !inTime() {
+					h.overdue.Add(-1)
+				}
+			}()
+		}
+		outcomes := make([]Outcome[T], len(indexes))
+		for n, i := range indexes {
+			outcomes[n].Value, outcomes[n].Err = look(partitions[i])
+		}
+		return outcomes
+	})
+}
+
+// Snapshots yields the replicas of this broker with their snapshots, except those in a log directory that hangs.
+func (m *Manager) Snapshots(yield func(*Partition, Snapshot) bool) {
+	all := m.all()
+	for i, s := range Inspect(all, snapshotOf) {
+		if s.Err == nil && !yield(all[i], s.Value) {
+			return
+		}
+	}
+}
+
+func snapshotOf(p *Partition) (Snapshot, error) { return p.Snapshot(), nil }

@@ -31,11 +31,12 @@ func (s *Shard) Settle(now time.Time, t runtime.Ticket, v *Verdict) runtime.Resu
 		return runtime.Result{Refused: errKnown}
 	}
 	judged := func(id int64) bool { _, seen := v.Seen[id]; return seen }
+	judgedNext := func(tx *transaction) bool { return tx.ending() && judged(tx.nextProducerID) }
 	var settled []int64
-	for _, id := range s.which(func(tx *transaction) bool { return judged(tx.producerID) || judged(tx.nextProducerID) || !v.Running }) {
+	for _, id := range s.which(func(tx *transaction) bool { return judged(tx.producerID) || judgedNext(tx) || !v.Running }) {
 		tx := s.ids[id]
 		seen, last := v.Seen[tx.producerID], tx.past()
-		if judged(tx.nextProducerID) {
+		if judgedNext(tx) {
 			// The log has lost the completion, and all that the producer did with its next id.
 			done := tx.completed(st.nowMs())
 			s.put(st, done.fenced(st.nowMs()))

@@ -84,7 +84,8 @@ type Info struct {
 
 // DropCache makes later reads of a file return what the disk holds, or what is still going to be written to it. After a failed
 // fsync Linux marks the unwritten pages as clean: reads still see them, also in the next process, and the next fsync succeeds
-// without writing them. A File takes part if it has a method DropCache, which does nothing on other operating systems.
+// without writing them. DropCache does nothing on other operating systems. A File that wraps another File must pass the call on, in
+// a method named DropCache.
 func DropCache(f File) error {
 	if cached, ok := f.(interface{ DropCache() error }); ok {
 		return cached.DropCache()

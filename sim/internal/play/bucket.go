@@ -96,9 +96,9 @@ func (m *machine) bucketSettings(p *world.Process) []string {
 }
 
 // mayStretchHold delays one broker's messages when a restore point begins. Otherwise the brokers begin their holds so close together
-// that hardly any commit falls between them.
+// that hardly any commit falls between them. The delay is a fault of the network, so it is left out where no such fault may be.
 func (m *machine) mayStretchHold(call remote.Call) {
-	if m.s.Bucket.SlowHolds && call.Op == remote.OpList && kindOfObject(call.Name) == "points" && !m.s.calm {
+	if m.s.Bucket.SlowHolds && call.Op == remote.OpList && kindOfObject(call.Name) == "points" && !m.s.calm && !m.s.timesWrites {
 		time.AfterFunc(2*time.Second, slowDown(&pick(m.cluster.brokers()...).host.Latency, 400*time.Millisecond))
 	}
 }

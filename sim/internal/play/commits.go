@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
@@ -62,10 +61,7 @@ func (c *cluster) historyOf(id metadata.PartitionID) (*history, *metadata.Topic)
 		c.histories[id] = &history{id: id, name: fmt.Sprint(t.Name, "-", id.Partition), files: map[int32]*replicaFiles{}, replacedAt: map[int32]time.Time{}}
 	}
 	h := c.histories[id]
-	if judged := c.sim.topicByID(t.ID); judged != nil && judged.kind == compacted { // also if a restored cluster never sees that policy
-		h.compacted = true
-	}
-	h.compacted = h.compacted || t.Internal || strings.Contains(t.Configs["cleanup.policy"], "compact")
+	h.compacted = t.Internal || c.sim.everCompacted[t.ID]
 	return h, t
 }
 

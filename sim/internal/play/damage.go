@@ -161,9 +161,9 @@ func (m *machine) recoveryPoints() map[*history]int64 {
 
 // losePower tears what was not synced, and notes how much of each log is left. That must be all below its recovery point.
 func (m *machine) losePower(recoveryPoints map[*history]int64) {
-	before := map[*history][]protocol.Batch{}
+	before, starts := map[*history][]protocol.Batch{}, map[*history]int64{}
 	for h := range m.cluster.eachPartition {
-		before[h] = h.filesAt(m).wholeBatches()
+		before[h], starts[h] = h.filesAt(m).wholeBatches(), h.filesAt(m).start()
 	}
 	if m.disk.LosePower(); !m.s.Flush {
 		m.damage(powerCut)
@@ -184,7 +184,7 @@ func (m *machine) losePower(recoveryPoints map[*history]int64) {
 		if first < recoveryPoints[h] {
 			m.s.failf("P20 lost on disk: a power cut took offset %d of %v from %v, below the recovery point %d", first, h, m, recoveryPoints[h])
 		}
-		if first = 0; i > 0 { // compaction may have left a gap before that batch
+		if first = starts[h]; i > 0 { // compaction may have left a gap before that batch
 			first = before[h][i-1].LastOffset() + 1
 		}
 		if earlier, torn := m.torn[h]; !torn || first < earlier {

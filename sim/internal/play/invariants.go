@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
@@ -48,6 +49,11 @@ func (c *cluster) judgeChange(old *metadata.Image, delta *metadata.Delta, by *wo
 	s, img := c.sim, c.image()
 	if img.ControllerFence() != old.ControllerFence() {
 		c.controller = by
+	}
+	for _, d := range delta.Topics {
+		if d.New != nil && strings.Contains(d.New.Configs["cleanup.policy"], "compact") {
+			s.everCompacted[d.New.ID] = true
+		}
 	}
 	for _, id := range delta.Tiers {
 		c.judgeTierKey(id, old.Tier(id.Topic, id.Partition))
@@ -141,6 +147,12 @@ func except(ids, others []int32) []int32 {
 func brokenRule(before *metadata.Image, old, next *metadata.Partition) string {
 	ranked := slices.Concat(next.ISR, next.ELR)
 	dropped := except(old.Replicas, next.Replicas)
+	complete := slices.Concat(old.ISR, old.ELR)
+	// A follower counts for the high watermark from the moment that its leader proposes it (rule 5). So the change that adds a
+	// follower to the ISR may also elect that follower, if the leader is degraded or is being removed.
+	if slices.Contains(next.ISR, old.Leader) || slices.Contains(dropped, old.Leader) {
+		complete = append(complete, next.ISR...)
+	}
 	switch {
 	case next.PartitionEpoch <= old.PartitionEpoch || next.LeaderEpoch < old.LeaderEpoch:
 		return "rule 2: an epoch did not rise"
@@ -150,7 +162,7 @@ func brokenRule(before *metadata.Image, old, next *metadata.Partition) string {
 		return "rule 9: the ISR and the ELR are not separate sets of replicas"
 	case next.Leader != metadata.NoLeader && !slices.Contains(next.ISR, next.Leader):
 		return "rule 9: the leader is not in the ISR"
-	case next.Leader != metadata.NoLeader && !slices.Contains(slices.Concat(old.ISR, old.ELR), next.Leader) && !next.Recovering && len(dropped) == 0:
+	case next.Leader != metadata.NoLeader && !slices.Contains(complete, next.Leader) && !next.Recovering:
 		return "rule 9: a leader from outside the ISR and the ELR is not marked as recovering"
 	case len(dropped) > 0 && next.Leader == metadata.NoLeader && old.Leader != metadata.NoLeader && len(except(dropped, old.Adding)) > 0:
 		return "rule 20: a reassignment has removed the last replicas in sync"
@@ -170,7 +182,7 @@ func brokenRule(before *metadata.Image, old, next *metadata.Partition) string {
 func (c *cluster) judgePartition(h *history, t *metadata.Topic, old, next *metadata.Partition) {
 	c.sim.tracef("    %v: leader %d in epoch %d, replicas %v, ISR %v, ELR %v, last known %v; committed to %d",
 		h, next.Leader, next.LeaderEpoch, next.Replicas, next.ISR, next.ELR, next.LastKnownELR, h.End)
-	if next.Leader == old.Leader {
+	if slices.Contains(next.ISR, old.Leader) {
 		for _, id := range except(next.ISR, old.ISR) {
 			c.judgeJoin(h, c.machine(id))
 		}

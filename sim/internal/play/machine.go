@@ -99,6 +99,9 @@ func (m *machine) run(ctx context.Context, l *life) {
 	if m.life != l || l.interrupted {
 		return
 	}
+	if stopping := slices.Contains(m.shutDown, l.process); stopping && m.shrinkings > 0 {
+		l.broken = true // a running node can do without space, but a stop has to write indexes and checkpoints
+	}
 	if !l.broken {
 		m.s.failf("P16 service: %v ended by itself: %v", m, err)
 	}

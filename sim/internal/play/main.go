@@ -12,6 +12,7 @@ import (
 	"runtime/pprof"
 	"time"
 
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/sim/internal/world"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -26,6 +27,7 @@ func main() {
 	world.Run(*seed, func() {
 		s := &simulation{scenario: drawScenario(drawFocus(*focus, *follows), *follows, *withBucket), began: time.Now()}
 		s.tracef("%+v", s.scenario)
+		s.everCompacted = map[metadata.ID]bool{}
 		time.AfterFunc(*length+time.Hour, func() { s.failf("P16 recovery: the seed has not ended an hour after its last episode began") })
 		if s.Stalls {
 			s.network.Stalls = []*world.Stall{{OneIn: 15, Most: 60 * time.Millisecond}}
@@ -75,6 +77,8 @@ type simulation struct {
 	migration *migration
 	// stopsAlone is the machine whose orderly stop is the only fault, if there is one.
 	stopsAlone *machine
+	// timesWrites says that a slow return is the only fault, and that a judge measures how long writes take.
+	timesWrites bool
 	// era counts the times that all clients were replaced.
 	era int
 	// leastSkew and mostSkew are the extremes that any clock has had.
@@ -86,6 +90,9 @@ type simulation struct {
 	settledLevels map[string]int16
 	// dueShareGroups counts the share groups that are yet to start.
 	dueShareGroups int
+
+	// everCompacted has the topics that have had cleanup.policy=compact in any cluster. Their gaps outlast the policy and a restore.
+	everCompacted map[metadata.ID]bool
 
 	topics []*topic
 	groups []*group

@@ -10,7 +10,8 @@ import (
 	"github.com/gregor-broker/gregor/sim/internal/world"
 )
 
-// returnBound is how long a write may take while a replica outside the in-sync set copies.
+// returnBound is how long a write may take while a replica outside the ISR copies. The leader may wait half a second for that
+// replica, and the rest is for the write itself.
 const returnBound = time.Second
 
 // returnSlowly restarts a follower within replica.lag.time.max.ms, and throttles its copying.
@@ -25,6 +26,8 @@ func (s *simulation) returnSlowly() {
 	}
 	m := s.machines[pick(followers...)-1]
 	s.tracef("FAULT %v returns slowly to %v", m, p)
+	s.timesWrites = true
+	defer func() { s.timesWrites = false }()
 	s.throttle(p.topic, "=*", "=10")
 	defer s.throttle(p.topic, "", "")
 

@@ -101,11 +101,26 @@ func (r *replicaFiles) endsBefore(first, second []string) bool {
 
 func (r *replicaFiles) exists() bool { return len(r.segments()) > 0 }
 
+// start is the base offset of the first segment, or 0 if there is none.
+func (r *replicaFiles) start() int64 {
+	for _, name := range slices.Sorted(slices.Values(r.segments())) {
+		if base, err := baseOffsetOf(name); err == nil {
+			return base
+		}
+	}
+	return 0
+}
+
+// baseOffsetOf fails for the files of a roll or a swap.
+func baseOffsetOf(segment string) (int64, error) {
+	return strconv.ParseInt(strings.TrimSuffix(path.Base(segment), ".log"), 10, 64)
+}
+
 func (r *replicaFiles) read() judge.Stored { return r.readSegments(r.segments()) }
 
 func (r *replicaFiles) readSegments(names []string) (log judge.Stored) {
 	for _, name := range names {
-		if base, err := strconv.ParseInt(strings.TrimSuffix(path.Base(name), ".log"), 10, 64); err == nil {
+		if base, err := baseOffsetOf(name); err == nil {
 			log.End = max(log.End, base)
 		}
 		batches := r.batchesOf(name)

@@ -112,15 +112,15 @@ func (l *Log) overdue(dirty []*segment, now time.Time) (bool, error) {
 
 // firstTimestamp is the greatest timestamp of a sealed segment's first batch, -1 if it has none.
 func (s *segment) firstTimestamp() (int64, error) {
-	size := s.size.Load()
-	if size == 0 {
-		return -1, nil
-	}
 	h, err := s.acquire()
 	if err != nil {
 		return 0, err
 	}
 	defer h.release()
+	size := s.size.Load() // a truncation may shorten the file until the handle is held
+	if size == 0 {
+		return -1, nil
+	}
 	r := newHeaderReader(h.file, size)
 	defer r.free()
 	var b protocol.Batch

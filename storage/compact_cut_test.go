@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"io"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -94,4 +95,35 @@ func TestErrorOfACleanAfterATruncationFailsNoDirectory(t *testing.T) {
 	if !failed.Load() || l.Err() != nil {
 		t.Errorf("a read has failed: %t; the log's error is %v", failed.Load(), l.Err())
 	}
+}
+
+// The cleaner looks for overdue logs without their locks, and may have to wait for a file that a truncation is shortening.
+func TestSearchForOverdueLogsBesideATruncation(t *testing.T) {
+	disk := vfs.NewFaulty(vfs.NewMem(), nil)
+	cfg := compactConfig(3000)
+	cfg.MaxCompactionLagMs = 1
+	m, l := openCompact(t, disk, "/d", cfg, CleanerConfig{})
+	for i := range 12 {
+		appendKeyed(t, l, fmt.Append(nil, "key", i%6), make([]byte, 900))
+	}
+	m.AwaitIdle()
+	reached, release := holdOps(disk, func(op vfs.Op) bool {
+		return op.Kind == vfs.OpTruncate && strings.HasSuffix(op.Name, logSuffix)
+	})
+	l.hw.Store(1) // no stray is needed, so the file is shortened in place
+	truncated, read := make(chan error), make(chan error)
+	first := (*l.segs.Load())[0]
+	go func() { truncated <- l.TruncateTo(1) }()
+	<-reached
+	go func() {
+		_, err := l.overdue([]*segment{first}, time.Now())
+		read <- err
+	}()
+	stacks := make([]byte, 1<<20)
+	for !strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "(*segment).acquire") { // a wait for a mutex is no event
+		runtime.Gosched()
+	}
+	release()
+	must(t, <-truncated)
+	must(t, <-read)
 }

@@ -187,12 +187,12 @@ func sizeOfSegments(segs []*segment) (bytes int64) {
 func (l *Log) BytesFrom(offset int64) (int64, error) {
 	segs := *l.segs.Load()
 	segs = segs[max(floorSegment(segs, offset), 0):]
-	size := l.segmentLimit(segs[0])
 	h, err := segs[0].acquire()
 	if err != nil {
 		return 0, l.lookupError(err)
 	}
 	defer h.release()
+	size := l.segmentLimit(segs[0]) // a truncation may shorten the file until the handle is held
 	position, _, err := segs[0].find(h, offset, size)
 	if errors.Is(err, io.EOF) {
 		position, err = size, nil

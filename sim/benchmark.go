@@ -21,6 +21,8 @@ func chooseFaults(names string) (chosen []overlay.Fault, err error) {
 		return slices.Concat(overlay.Seams, overlay.Coordinators), nil
 	case "bucket":
 		return overlay.Bucket, nil
+	case "rules":
+		return overlay.Rules, nil
 	case "traps":
 		return overlay.Traps, nil
 	}

@@ -87,6 +87,28 @@ func TestVerdictsOnLogs(t *testing.T) {
 	}
 }
 
+func TestOutcomesAfterLosses(t *testing.T) {
+	partitionLost, coordinatorLost := (*Log).ForgetOutcomes, (*Log).CoordinatorLost
+	for name, tc := range map[string]struct {
+		txn           Txn
+		loss          func(*Log, time.Time)
+		readCommitted bool
+		property      string
+	}{
+		"a commit may be forgotten":         {Txn{CommitAsked: true, outcome: committed}, partitionLost, false, ""},
+		"a commit after the loss stays":     {Txn{CommitAsked: true, outcome: committed, Began: second(2)}, coordinatorLost, false, "P3"},
+		"an abort stays":                    {Txn{outcome: aborted}, coordinatorLost, true, "P5"},
+		"also in an epoch that is kept":     {Txn{outcome: aborted, SharesEpoch: true}, partitionLost, true, "P5"},
+		"unless the coordinator has a loss": {Txn{outcome: aborted, SharesEpoch: true}, coordinatorLost, true, ""},
+		"which came after the transaction":  {Txn{outcome: aborted, SharesEpoch: true, Began: second(2)}, coordinatorLost, true, "P5"},
+	} {
+		h := newHistory(t)
+		h.sent[0].Txn = &tc.txn
+		tc.loss(&h.Log, second(1))
+		wantVerdict(t, name, h.sent[0].Txn.Ended(tc.readCommitted), tc.property)
+	}
+}
+
 func TestUnwrittenRecordExcusesNoCleaning(t *testing.T) {
 	h := newHistory(t)
 	h.Compacted = true

@@ -223,13 +223,25 @@ func (l *Log) Whole() error {
 	return nil
 }
 
-// ForgetOutcomes notes that a transaction coordinator has lost records. A transaction may then be committed in part, but never
-// without its producer's request.
-func (l *Log) ForgetOutcomes() {
+// ForgetOutcomes notes that the coordinator may no longer know how the transactions ended that began up to some time. Such a
+// transaction may be committed in part, but never without its producer's request. The producers must have finished them.
+func (l *Log) ForgetOutcomes(until time.Time) {
 	for _, r := range l.sent {
-		if r.Txn != nil {
-			r.doubted = r.doubted || r.Txn.mayCommit()
-			r.Txn = &Txn{CommitAsked: r.Txn.CommitAsked}
+		if r.Txn != nil && !r.Txn.Began.After(until) {
+			part := *r.Txn
+			r.doubted, part.outcome = r.doubted || part.mayCommit(), undecided
+			r.Txn = &part
+		}
+	}
+}
+
+// CoordinatorLost is ForgetOutcomes for a loss in __transaction_state, after which the coordinator cannot tell the transactions of
+// one epoch apart.
+func (l *Log) CoordinatorLost(at time.Time) {
+	l.ForgetOutcomes(at)
+	for _, r := range l.sent {
+		if r.Txn != nil && r.Txn.SharesEpoch && !r.Txn.Began.After(at) {
+			r.Txn.Unbound = true
 		}
 	}
 }

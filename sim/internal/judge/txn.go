@@ -1,6 +1,9 @@
 package judge
 
-import "errors"
+import (
+	"errors"
+	"time"
+)
 
 type outcome int
 
@@ -14,14 +17,22 @@ const (
 type Txn struct {
 	// CommitAsked is set before the producer sends EndTxn to commit.
 	CommitAsked bool
-	outcome     outcome
+	// Began is before the transaction's first request. A loss before that time excuses nothing.
+	Began time.Time
+	// SharesEpoch says that the producer has transaction version 1, and may keep its epoch after the coordinator has lost records.
+	// The transaction may then end together with a later one.
+	SharesEpoch bool
+	// Unbound says that the EndTxn request or the marker of another transaction may end any of its records, so nothing is promised.
+	Unbound bool
+	outcome outcome
 }
 
-func (t *Txn) mayCommit() bool { return t.CommitAsked && t.outcome != aborted }
+func (t *Txn) mayCommit() bool { return t.Unbound || t.CommitAsked && t.outcome != aborted }
 
 // Ended notes what a client learned of the outcome.
 func (t *Txn) Ended(commit bool) error {
 	switch {
+	case t.Unbound:
 	case commit && !t.mayCommit():
 		return errors.New("P5 aborted read: a transaction that is open or aborted counts as committed")
 	case commit:

@@ -12,8 +12,19 @@ var Bucket = []Fault{
 		after("replication", "func continues(log *storage.Log, key *metadata.Tier) bool {",
 			"return log.LatestEpoch() > key.Epoch || log.LatestEpoch() == key.Epoch && log.LogEndOffset() >= key.End"),
 	}},
+	{"cleanup-spares-only-the-newest-point", "rule T4", "^T4: .*/topics/", []edit{
+		after(backup, "for _, img := range []*metadata.Image{base.image, newest.image, now} {", "if img == base.image { continue }"),
+	}},
+	{"cleanup-takes-bundles-of-kept-points", "rule T4", "^T4: .*/bundles/", []edit{
+		after(backup, "g.needed[bundlesFolder(g.cluster)+b.name()] = true\n\t}", "g.bundlesBelow = newest.floor()"),
+	}},
+	{"points-expire-early", "rule T4", "^T4: .*/points/", []edit{
+		after(backup, "keep time.Duration) (name string, found bool) {", "keep /= 3"),
+	}},
 	{"pending-taken-for-the-end", "cold reads", lost, []edit{
 		after("replication", "slice, aborted, err = p.cold().Read(cold, offset, maxBytes, upTo, minOneBatch)",
 			"if IsPending(err) { offset = log.LogStartOffset(); continue }"),
 	}},
 }
+
+const backup = "node/internal/backup"

@@ -24,7 +24,7 @@ type Fault struct {
 }
 
 // All lists the faults that can be planted.
-func All() []Fault { return slices.Concat(Faults, Reported, Traps, Seams, Coordinators, Bucket) }
+func All() []Fault { return slices.Concat(Faults, Reported, Traps, Seams, Coordinators, Bucket, Rules) }
 
 // Explains tells whether the fault can cause a finding.
 func (f Fault) Explains(finding string) bool {

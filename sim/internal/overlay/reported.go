@@ -14,7 +14,7 @@ var Reported = []Fault{
 	}},
 	// This flaw is in the protocol. The model stops avoiding it, and the broker stays as it is.
 	{"version-1-keeps-its-epoch", "KAFKA-17754", "^P[35] |was fenced after", []edit{
-		{"sim/internal/play/transactor.go", "t.id < 0 || !t.v2", "t.id < 0 || !t.v2 && !PLANTED"},
+		{"sim/internal/play/transactor.go", "risky := !t.v2", "risky := !PLANTED && !t.v2"},
 	}},
 	{"follower-ignores-older-epoch", "KAFKA-6361", lost, []edit{unless("replication", "ends.Epoch < lastFetched")}},
 	{"watermark-before-truncation", "KAFKA-14704", lost + "|^P17 ", []edit{after("replication", "case got.Diverging != nil:",

@@ -38,6 +38,8 @@ type bucket struct {
 	troubles []*bucketTrouble
 	// written has every name that was ever put.
 	written map[string]bool
+	// kept are the restore points whose objects must stay.
+	kept []keptPoint
 	// accesses counts the processes that have opened the bucket.
 	accesses int
 	// hadFaults says that a call may have failed at some time.
@@ -120,6 +122,7 @@ func (m *machine) judgeCall(call remote.Call) {
 		m.s.failf("T4: %v may not write to the bucket, and has sent %v %s", m, call.Op, call.Name)
 	}
 	if call.Op == remote.OpDelete {
+		m.judgeDeletion(call.Name)
 		return
 	}
 	if m.s.bucket.written[call.Name] && kindOfObject(call.Name) != "id" {

@@ -29,6 +29,8 @@ type client struct {
 	// pinned is nil for a client that goes where clients are sent.
 	pinned *cluster
 	era    int
+	// survives says that a permitted loss does not stop the client.
+	survives bool
 
 	// bootstrap is the only broker that the client asks where any would do, or 0.
 	bootstrap int32
@@ -84,9 +86,11 @@ func (c *cluster) newClient(name string) *client {
 
 func (c *client) cluster() *cluster { return cmp.Or(c.pinned, c.s.cluster) }
 
-// stopIfReplaced does not return to a client of an earlier era.
+func (c *client) isReplaced() bool { return c.era != c.s.era && !c.survives }
+
+// stopIfReplaced does not return to a client of an earlier era, unless that client survives.
 func (c *client) stopIfReplaced() {
-	if c.era != c.s.era {
+	if c.isReplaced() {
 		select {}
 	}
 }

@@ -41,6 +41,7 @@ type history struct {
 	// ends are the log ends of the present leader, each with a time at which the leader had reached it.
 	ends []leaderEnd
 	handover
+	leaderWatch
 }
 
 type leaderEnd struct {
@@ -92,6 +93,18 @@ type watchedReplica struct {
 	start, stable, highWatermark int64
 }
 
+// replicaOf is nil unless the machine's process has a replica of the partition.
+func (m *machine) replicaOf(h *history) *watchedReplica {
+	if m.life == nil {
+		return nil
+	}
+	i := slices.IndexFunc(m.life.replicas, func(r *watchedReplica) bool { return r.id == h.id && r.isPresent() && r.log.Load() != nil })
+	if i < 0 {
+		return nil
+	}
+	return m.life.replicas[i]
+}
+
 // watchReplicas judges each move of a high watermark in one life of a machine, and looks at its leaders twice a second.
 func (m *machine) watchReplicas(l *life) {
 	manager := replicaManager(l.node)
@@ -122,6 +135,7 @@ func (m *machine) watchReplicas(l *life) {
 		l.replicas = slices.DeleteFunc(l.replicas, func(r *watchedReplica) bool { return !slices.Contains(present, r.Partition) })
 		for _, r := range l.replicas {
 			m.judgeLeader(r)
+			m.lookAtLeader(r)
 		}
 		for _, p := range present {
 			watch(p)
@@ -208,14 +222,20 @@ func (c *cluster) judgeRanks(h *history, t *metadata.Topic) {
 }
 
 // minISR is min.insync.replicas as the metadata has it, or 1 if each broker has its own.
-func (c *cluster) minISR(t *metadata.Topic) int {
-	n, _ := strconv.Atoi(c.topicSetting(t, "min.insync.replicas")) // 0 if it is not set
+func (c *cluster) minISR(t *metadata.Topic) int { return minISRIn(c.image(), t) }
+
+func minISRIn(img *metadata.Image, t *metadata.Topic) int {
+	n, _ := strconv.Atoi(topicSettingIn(img, t, "min.insync.replicas")) // 0 if it is not set
 	return max(n, 1)
 }
 
 func (c *cluster) topicSetting(t *metadata.Topic, key string) string {
+	return topicSettingIn(c.image(), t, key)
+}
+
+func topicSettingIn(img *metadata.Image, t *metadata.Topic, key string) string {
 	if value, own := t.Configs[key]; own {
 		return value
 	}
-	return c.image().Config(metadata.ConfigResource{Type: metadata.ConfigBroker})[key]
+	return img.Config(metadata.ConfigResource{Type: metadata.ConfigBroker})[key]
 }

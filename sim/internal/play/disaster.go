@@ -70,9 +70,7 @@ func (s *simulation) playDisaster() {
 	world.Sleep(newsTime)
 	s.eventually(s.giveUpLostPartitions)
 	if s.disaster.lost {
-		s.eventually(s.healthy)
-		world.Sleep(newsTime)
-		s.resumeClients()
+		s.recoverFromLosses()
 	}
 	s.disaster = nil
 }
@@ -332,6 +330,7 @@ func (s *simulation) giveUpLostPartitions() error {
 			s.electUncleanly(nil)
 		case !t.Internal:
 			s.dismissClients()
+			s.dismissSurvivors(everySurvivor)
 			if known := s.topicByID(t.ID); known != nil {
 				known.deleted = true
 			}

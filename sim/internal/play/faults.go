@@ -71,6 +71,7 @@ var faults = []fault{
 	{"slow-disk", stops, losesNothing, func(m *machine) func() { return slowDown(&m.disk.Latency, 500*time.Millisecond) }},
 	{"hung-disk", everywhereIfDegraded, losesNothing, hangDisk},
 	{"full-disk", everywhereIfDegraded, losesNothing, fillDisk},
+	{"shared-storage", stops, losesNothing, degradeSeveralDisks},
 	{"false-alarms", everywhere, losesNothing, raiseFalseAlarms},
 	{"disk-errors", elsewhere, losesNothing, breakDisk},
 	{"no-descriptors", stops, losesNothing, exhaustDescriptors},
@@ -226,6 +227,18 @@ func hangDisk(m *machine) func() {
 		return &vfs.Fault{Until: over}
 	})
 	return inTurn(lift, func() { close(over) })
+}
+
+// degradeSeveralDisks hangs or fills the disks of several brokers, one after the other, so that degraded replicas meet in an ISR.
+func degradeSeveralDisks(m *machine) func() {
+	var ends []func()
+	all := shuffled(m.cluster.brokers())
+	kinds := some([]fault{{"hung-disk", stops, losesNothing, hangDisk}, {"full-disk", stops, losesNothing, fillDisk}})
+	for _, b := range all[:pick(2, len(all))] {
+		ends = append(ends, m.s.begin(pick(kinds...), b))
+		world.Sleep(world.UpTo(5 * time.Second))
+	}
+	return inTurn(ends...)
 }
 
 // breakDisk fails some or all operations in a log directory. That stays offline until the operator restarts the node.

@@ -110,11 +110,17 @@ func (s *simulation) startClients() {
 		t := s.drawTopic(fmt.Sprint("t", len(s.Focus.topics)*s.era+i), pick(kinds...))
 		s.eventually(func() error { return s.inspector.create(t) })
 		for j := range pick(1, 1, 2) {
-			go s.newProducer(fmt.Sprint("producer-", t.name, "-", j)).run(t.name)
+			p := s.newProducer(fmt.Sprint("producer-", t.name, "-", j))
+			s.maySurvive(p, t)
+			go p.run(t.name)
 		}
 	}
 	for i := range pick(s.Focus.transactors...) {
-		go s.newTransactor(fmt.Sprint("transactor-", i)).run()
+		if name := fmt.Sprint("transactor-", i); !s.hasSurvivor(name) {
+			t := s.newTransactor(name)
+			s.maySurvive(t.producer, nil)
+			go t.run()
+		}
 	}
 	for i := range pick(s.Focus.consumers...) {
 		s.startConsumer(s.newClient(fmt.Sprint("consumer-", i)))

@@ -13,7 +13,9 @@ import (
 
 // metadataWatch follows the store without a delay, and judges each change by the rules of docs/guarantees.md.
 type metadataWatch struct {
-	current   *metadata.Image
+	current *metadata.Image
+	// images has every state that the store has had, the present one last.
+	images    []*metadata.Image
 	histories map[metadata.PartitionID]*history
 	// controller is the process that was elected last.
 	controller *world.Process
@@ -35,6 +37,7 @@ func (c *cluster) watchMetadata() {
 		old := c.current
 		c.current, err = old.Apply(events)
 		c.sim.check("metadata", err)
+		c.images = append(c.images, c.current)
 		delta := metadata.Diff(old, c.current)
 		c.judgeChange(old, delta, by)
 		var at *machine
@@ -57,6 +60,9 @@ func (c *cluster) judgeChange(old *metadata.Image, delta *metadata.Delta, by *wo
 	}
 	for _, id := range delta.Tiers {
 		c.judgeTierKey(id, old.Tier(id.Topic, id.Partition))
+	}
+	if s.bucket != nil && img.ClusterID != "" && img.Backup().Newest != old.Backup().Newest {
+		c.keepPoint(img.Backup().Newest)
 	}
 	if state := img.Backup(); state.Newest != old.Backup().Newest && old.ClusterID != "" && !c.restoring {
 		c.judgePoint(state)
@@ -191,11 +197,12 @@ func (c *cluster) judgePartition(h *history, t *metadata.Topic, old, next *metad
 	}
 	c.judgeRemoval(h, t, old, next)
 	c.judgeRankKept(h, t, old, next)
+	c.judgeDegraded(h, old, next)
 	if delete(h.replacedAt, next.Leader); next.Leader != old.Leader {
 		h.replacedAt[old.Leader] = time.Now()
 	}
 	if next.LeaderEpoch != old.LeaderEpoch {
-		h.ends = nil
+		h.ends, h.leaderWatch = nil, leaderWatch{epochRevision: next.Revision}
 	}
 	h.changedAt, h.dropped = time.Now(), h.dropped+len(except(old.Replicas, next.Replicas))
 	c.judgeRanks(h, t)

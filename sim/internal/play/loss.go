@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/sim/internal/world"
 )
 
 // judgeComparison judges an election by log comparison. A leader that lacks committed records is permitted only in a disaster,
@@ -116,23 +117,48 @@ func (c *cluster) judgeLateCommit(h *history, t *metadata.Topic, m *machine, mar
 }
 
 // permitLoss ends the era of the clients at once. What they know, and the responses on their way to them, may be wrong now.
+// Only the survivors go on.
 func (c *cluster) permitLoss(h *history, t *metadata.Topic, from int64) {
 	s := c.sim
 	s.tracef("LOSS of %v from offset %d on, which is permitted", h, from)
 	c.ledger.broken = true
 	h.losses, h.lostBelow = h.losses+1, max(h.lostBelow, from)
 	if known := s.topicByID(t.ID); known != nil && int(h.id.Partition) < len(known.partitions) {
-		known.partitions[h.id.Partition].Lose(from)
-		if c.mayHaveCompacted(metadata.TransactionsTopic) { // the coordinator's record of a lost marker may be gone
-			known.partitions[h.id.Partition].ForgetOutcomes()
+		p := known.partitions[h.id.Partition]
+		p.Lose(from)
+		if p.lostAt = time.Now(); c.mayHaveCompacted(metadata.TransactionsTopic) {
+			p.forgottenAt = p.lostAt
+		}
+		for _, v := range s.survivors {
+			delete(v.recent, p)
 		}
 	}
-	if t.Name == metadata.TransactionsTopic {
-		for _, p := range s.partitions() {
-			p.ForgetOutcomes()
-		}
+	if s.lostAt = time.Now(); t.Name == metadata.TransactionsTopic {
+		s.coordinatorLostAt = s.lostAt
 	}
 	s.dismissClients()
+}
+
+// recoverFromLosses ends a disaster that has lost records. No survivor may be locked out, so each has to finish its work. Nobody has
+// read since the first loss, so it is early enough to tell the judges which transactions may have ended in part.
+func (s *simulation) recoverFromLosses() {
+	s.eventually(s.healthy)
+	world.Sleep(newsTime)
+	defer s.releaseWork()
+	s.holdWork()
+	for _, p := range s.partitions() {
+		if !p.lostAt.Before(s.disaster.began) && s.mayHaveCompacted(metadata.TransactionsTopic) { // perhaps before the repair
+			p.forgottenAt = p.lostAt
+		}
+		if !p.forgottenAt.Before(s.disaster.began) {
+			p.ForgetOutcomes(p.forgottenAt)
+		}
+		if !s.coordinatorLostAt.Before(s.disaster.began) {
+			p.CoordinatorLost(s.coordinatorLostAt)
+		}
+	}
+	s.dismissSurvivors(func(v *survivor) bool { return v.topic != nil && !v.topic.outlastsLoss() })
+	s.resumeClients()
 }
 
 // mayHaveCompacted tells whether a replica of a topic has more than its active segment.
@@ -152,16 +178,14 @@ func (s *simulation) dismissClients() {
 	}
 	s.count("disasters with a permitted loss")
 	s.disaster.lost, s.ledger.broken = true, true
-	s.era, s.working, s.goals, s.alarms = s.era+1, nil, nil, nil
-	s.inspector.era = s.era
+	s.era, s.goals, s.alarms = s.era+1, nil, nil
+	s.inspector.era, s.working = s.era, slices.DeleteFunc(s.working, (*client).isReplaced)
 }
 
 // resumeClients starts the clients again after a loss, under their old group names and transactional ids. Groups get new topics.
 // The old plain and compacted topics go on with producers, transactions, consumers and share groups.
 func (s *simulation) resumeClients() {
-	old := slices.DeleteFunc(s.topics, func(t *topic) bool {
-		return t.deleted || t.kind != plain && t.kind != compacted || t.survivedLoss
-	})
+	old := slices.DeleteFunc(s.topics, func(t *topic) bool { return !t.outlastsLoss() })
 	shares := s.shares
 	s.topics, s.groups, s.shares = nil, nil, nil
 	for _, g := range shares {

@@ -79,7 +79,7 @@ type simulation struct {
 	stopsAlone *machine
 	// timesWrites says that a slow return is the only fault, and that a judge measures how long writes take.
 	timesWrites bool
-	// era counts the times that all clients were replaced.
+	// era counts the times that the clients were replaced.
 	era int
 	// leastSkew and mostSkew are the extremes that any clock has had.
 	leastSkew, mostSkew time.Duration
@@ -110,6 +110,7 @@ type simulation struct {
 	// choresRest keeps the operators of a source from beginning any.
 	choresRest bool
 	progress
+	lossHistory
 }
 
 func (s *simulation) tracef(format string, args ...any) {

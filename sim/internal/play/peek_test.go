@@ -9,7 +9,8 @@ import (
 
 // TestPeekedFieldsExist fails when a field that the judges read has been renamed.
 func TestPeekedFieldsExist(t *testing.T) {
-	if replicaManager(new(node.Node)) != nil || !viewOf(new(replication.Partition)).isPresent() {
+	view := viewOf(new(replication.Partition))
+	if replicaManager(new(node.Node)) != nil || !view.isPresent() || view.followers() != nil || view.hasBegunHandover() {
 		t.Error("a field of an empty value is set")
 	}
 }

@@ -43,6 +43,8 @@ type producer struct {
 	recent map[*partition][]batch
 	// inDoubt says that an attempt in this epoch has failed, and may yet arrive.
 	inDoubt bool
+	// soundSince is when it last began an epoch outside of a disaster with losses.
+	soundSince time.Time
 }
 
 func (s *simulation) newProducer(name string) *producer {
@@ -70,7 +72,7 @@ func (p *producer) run(topic string) {
 			for range pick(1, 1, 1, 1, 2, 12) {
 				p.writeIdempotently(targets)
 			}
-			if oneIn(3) {
+			if oneIn(3) && (!p.survives || p.s.disaster == nil) { // after a loss, a partition may accept a probe
 				p.probeMemory(pick(targets...))
 			}
 		})
@@ -91,7 +93,9 @@ func (p *producer) writeIdempotently(targets []*partition) {
 		}
 	}
 	var final []*kerr.Error
-	if kind := targets[0].topic.kind; kind == expiring || kind == transient || p.s.forgetsProducers() {
+	kind := targets[0].topic.kind
+	trimmed := kind == expiring || kind == transient
+	if trimmed || p.s.forgetsProducers() || p.survives {
 		final = []*kerr.Error{kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID}
 	}
 	var err error
@@ -100,19 +104,28 @@ func (p *producer) writeIdempotently(targets []*partition) {
 	} else {
 		err = p.write(pick(targets...), final...)
 	}
-	if err == nil {
-		return
-	}
-	if kind := targets[0].topic.kind; !p.inDoubt && kind != expiring && kind != transient {
+	switch {
+	case err == nil:
+	case p.outlivedLossIn(targets):
+		p.s.count("idempotent producers that met a loss")
+		p.beginEpoch(pick(p.id, -1), p.epoch+1) // Java's producer bumps its epoch, and others ask for another producer id
+	case trimmed || p.inDoubt && p.s.forgetsProducers():
+		p.id = -1
+	default:
 		p.s.failf("P21 producer order: %s got %v, though all its batches arrived in order", p, err)
 	}
-	p.id = -1
 }
 
 // forgetsProducers tells whether producer ids expire during the run. A late attempt is then written again.
 func (sc *scenario) forgetsProducers() bool { return sc.Tiny.Has("producer.id.expiration.ms") }
 
 func (p *producer) beginEpoch(id int64, epoch int16) {
+	if id != p.id && p.outlived(p.s.lostAt) {
+		clear(p.last) // nothing fences a late attempt of the former id, which writes a lost record again
+	}
+	if !p.s.amidLosses() {
+		p.soundSince = time.Now()
+	}
 	p.id, p.epoch, p.firstSequence, p.inDoubt = id, epoch, 0, false
 	clear(p.sequences)
 	clear(p.recent)
@@ -322,6 +335,9 @@ func (p *producer) take(b batch, resp *kmsg.ProduceResponse, acks int16, handled
 		return err
 	}
 	p.s.tracef("    %s: wrote %v at %d+%d as %d/%d", p, b.to, result.BaseOffset, len(b.records), p.id, p.epoch)
+	if !b.made.After(b.to.lostAt) {
+		return nil // the acknowledgement may be of the records that were lost
+	}
 	for i, r := range b.records {
 		p.s.check(b.to, b.to.Place(r, result.BaseOffset+int64(i), time.Now()))
 	}

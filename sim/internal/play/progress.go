@@ -94,10 +94,7 @@ func (s *simulation) within(bound time.Duration, property string, goal func() er
 // models must come to their ends. The judges that are passed run last, while still nobody writes.
 func (s *simulation) settle(judges ...func()) {
 	s.tracef("settling")
-	s.settling = true
-	s.settled.Notify()
-	s.eventually(s.quotasLifted) // a throttle may outlast the bound
-	s.eventually(s.idle)
+	s.holdWork()
 	world.Sleep(newsTime)
 	s.eventually(s.healthy)
 	s.eventually(s.quotasLifted)
@@ -118,8 +115,20 @@ func (s *simulation) settle(judges ...func()) {
 		judge()
 	}
 	s.tracef("settled")
-	s.settling = false
+	s.releaseWork()
+}
+
+// holdWork lets no client begin another piece of work, and waits for those that have begun one.
+func (s *simulation) holdWork() {
+	s.settling = true
 	s.settled.Notify()
+	s.eventually(s.quotasLifted) // a throttle may outlast the bound
+	s.eventually(s.idle)
+}
+
+func (p *progress) releaseWork() {
+	p.settling = false
+	p.settled.Notify()
 }
 
 // judgeService wants replicated partitions to take writes while one fault lasts. It leaves out those that excused leads.

@@ -66,11 +66,9 @@ func (c *cluster) compareReplicas(h *history) error {
 }
 
 func (m *machine) replicaState(h *history) (r replicaState, err error) {
-	i := slices.IndexFunc(m.life.replicas, func(r *watchedReplica) bool { return r.id == h.id && r.isPresent() && r.log.Load() != nil })
-	if i < 0 {
+	if r.m, r.live = m, m.replicaOf(h); r.live == nil {
 		return r, errors.New("the broker has no log")
 	}
-	r.m, r.live = m, m.life.replicas[i]
 	log := r.live.log.Load()
 	r.start, r.end = log.LogStartOffset(), log.LogEndOffset()
 	if r.Replica, err = judge.Replay(h.filesAt(m).wholeBatches(), r.start, h.compacted); err != nil {

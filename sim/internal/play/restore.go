@@ -89,6 +89,7 @@ func (s *simulation) destroyAndRestore() {
 	s.setCalm(false)
 	old.disaster = &disaster{began: time.Now()}
 	s.dismissClients()
+	s.dismissSurvivors(everySurvivor)
 	for _, m := range old.machines {
 		if !survives {
 			m.faults++

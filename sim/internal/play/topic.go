@@ -62,6 +62,14 @@ type partition struct {
 	marks map[leadership]watermarks
 	// epochs has the offsets that consumers have found in each leader epoch.
 	epochs map[int32]span
+	// lostAt is the time of the last permitted loss. forgottenAt is that of the last one after which the coordinator may not have
+	// known the lost markers any more.
+	lostAt, forgottenAt time.Time
+}
+
+// outlastsLoss tells whether the topic is still written and judged after the next disaster with a loss.
+func (t *topic) outlastsLoss() bool {
+	return !t.deleted && (t.kind == plain || t.kind == compacted) && !t.survivedLoss
 }
 
 func (t *topic) addPartition() *partition {

@@ -53,10 +53,11 @@ type transactor struct {
 	zombie bool
 	// stale says that its last transaction has failed, so that it needs another epoch.
 	stale bool
-	// marked is the last transaction that had its number committed as an offset, at markedAt by the broker markedBy.
+	// marked is the last transaction that had its number committed as an offset, at markedAt by the broker markedBy in the era markedIn.
 	marked   *judge.Txn
 	markedAt time.Time
 	markedBy int32
+	markedIn int
 	number   int64
 	// restarts counts the epochs that it has asked for and got.
 	restarts int
@@ -73,10 +74,22 @@ func (s *simulation) newTransactor(name string) *transactor {
 // fenced are the errors after which a transactor starts again. Kafka Streams does not survive INVALID_TXN_STATE.
 func (t *transactor) fenced() []*kerr.Error {
 	all := []*kerr.Error{kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.TransactionAbortable, kerr.InvalidProducerIDMapping}
-	if formerRelease != nil {
+	if formerRelease != nil || t.survives {
 		all = append(all, kerr.InvalidTxnState)
 	}
+	if t.survives {
+		all = append(all, kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID)
+	}
 	return all
+}
+
+// judgeSurvival wants a reason for the errors that only a survivor handles.
+func (t *transactor) judgeSurvival(err error) {
+	lostRecords := t.outlived(t.s.lostAt) && isAny(err, kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID)
+	lostState := (t.outlived(t.s.coordinatorLostAt) || t.txn.Unbound) && isAny(err, kerr.InvalidTxnState)
+	if t.survives && !lostRecords && !lostState && isAny(err, kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.InvalidTxnState) {
+		t.s.failf("fatal answer: %s got %v, which no loss explains", t, err)
+	}
 }
 
 // judgeMapping wants a reason why a coordinator does not know the producer.
@@ -86,6 +99,9 @@ func (t *transactor) judgeMapping(err error) {
 	}
 	if t.zombie {
 		return // its successor may have run out of epochs, and have another producer id
+	}
+	if t.outlived(t.s.coordinatorLostAt) {
+		return
 	}
 	if link := t.s.Link; link != nil && link.Groups == metadata.GroupsByOffsets && t.identifiedAt.image().Link() == nil {
 		return // a follower has not heard of its transactional id
@@ -122,11 +138,16 @@ func (t *transactor) run() {
 
 // begin opens a transaction.
 func (t *transactor) begin() {
-	if t.stale || t.id < 0 || !t.v2 && !t.mayKeepEpoch() {
+	risky := !t.v2 && !t.mayKeepEpoch()
+	// In a disaster a survivor keeps its epoch as real producers do, whatever may be under way.
+	sharesEpoch := t.survives && t.keepsEpoch
+	if t.stale || t.id < 0 || risky && !(sharesEpoch && t.s.disaster != nil) {
 		t.chooseVersion()
 		t.restart()
+		risky = false
 	}
-	t.txn, t.began, t.lastError = &judge.Txn{}, time.Now(), nil
+	t.began, t.lastError = time.Now(), nil
+	t.txn = &judge.Txn{Began: t.began, SharesEpoch: sharesEpoch && !t.v2, Unbound: risky}
 }
 
 // mayKeepEpoch is for version 1, with which a late EndTxn request or marker would end the next transaction of the same epoch.
@@ -140,7 +161,8 @@ func (t *transactor) transact() error {
 	t.number++
 	began := time.Now()
 	err := t.fill()
-	if err == nil && oneIn(6) {
+	steady := t.survives && t.s.disaster != nil // so that its epoch lasts until the loss
+	if err == nil && !steady && oneIn(6) {
 		t.s.tracef("    %s: abandons its transaction", t)
 		if !oneIn(4) {
 			t.leaveZombie()
@@ -148,7 +170,7 @@ func (t *transactor) transact() error {
 		t.id = -1
 		return nil
 	}
-	if err == nil && t.s.keepsLedger() && oneIn(8) {
+	if err == nil && !steady && t.s.keepsLedger() && oneIn(8) {
 		t.stale, t.marked = true, nil
 		return t.judgeFencing(began, t.abortAmidWrites())
 	}
@@ -187,6 +209,10 @@ func (t *transactor) dawdle() (overdue bool, err error) {
 // judgeFencing wants a reason for a transaction that failed. A wrong clock is one: a new coordinator has only the time of day.
 // See judgeMapping for a transactional id that the coordinator does not know.
 func (t *transactor) judgeFencing(began time.Time, err error) error {
+	if t.judgeSurvival(err); t.outlived(t.s.lostAt) {
+		t.s.count("transactions in an epoch that met a loss: version 2 %t, failed %t", t.v2, err != nil)
+		return err
+	}
 	if err != nil && !isAny(err, kerr.InvalidProducerIDMapping) && t.s.calmSince(began) && t.s.mostSkew == t.s.leastSkew && time.Since(began) < min(t.timeout, t.patience) {
 		t.s.failf("P16 service: %s was fenced after %v, though nothing failed: %v", t, time.Since(began), err)
 	}
@@ -216,7 +242,7 @@ func (t *transactor) restart() {
 			req.ProducerID, req.ProducerEpoch = -1, -1
 			return kerr.ProducerFenced
 		}
-		if err == nil && resp.ErrorCode == 0 && resp.ProducerID == t.id && resp.ProducerEpoch <= t.epoch {
+		if err == nil && resp.ErrorCode == 0 && resp.ProducerID == t.id && resp.ProducerEpoch <= t.epoch && !t.outlived(t.s.coordinatorLostAt) {
 			t.s.failf("P21 producer fence: %s had epoch %d, and its new one is %d", t, t.epoch, resp.ProducerEpoch)
 		}
 		return t.identify(resp, err)
@@ -228,6 +254,10 @@ func (t *transactor) restart() {
 }
 
 func (t *transactor) judgeMark() error {
+	if t.markedIn != t.s.era {
+		t.marked = nil // the offset may be lost, and the first topic is another one by now
+		return nil
+	}
 	trustedUntil := t.trustedUntil(coordinatorKey{ofGroup, t.name})
 	got, err := t.fetchOffset(t.name, t.s.topics[0].partitions[0])
 	if err != nil {
@@ -235,7 +265,7 @@ func (t *transactor) judgeMark() error {
 	}
 	committed := got.Offset == t.number
 	knows := t.markedAt.Before(trustedUntil()) || t.s.calmSince(t.markedAt) && t.markedBy == t.groupCoordinator()
-	if committed || knows && !t.s.offsetsMayExpire(t.markedAt) {
+	if t.markedIn == t.s.era && (committed || knows && !t.s.offsetsMayExpire(t.markedAt)) {
 		t.s.check(fmt.Sprint("the offset of ", t), t.marked.Ended(committed))
 	}
 	t.marked = nil
@@ -261,8 +291,8 @@ func (t *transactor) fill() error {
 	}
 	began := time.Now()
 	err := retry(func() error { return t.commitNumber(t.name) }, t.fenced()...)
-	if err == nil {
-		t.marked, t.markedAt, t.markedBy = t.txn, began, t.groupCoordinator()
+	if err == nil && !t.s.amidLosses() {
+		t.marked, t.markedAt, t.markedBy, t.markedIn = t.txn, began, t.groupCoordinator(), t.s.era
 	}
 	if t.occasional {
 		world.Sleep(rand.N(t.patience / 2))
@@ -350,7 +380,9 @@ func (t *transactor) end(commit bool) error {
 			return err
 		}
 		t.s.tracef("    %s: ended as %d/%d, commit=%t", t, t.id, t.epoch, commit)
-		t.s.check(t, t.txn.Ended(commit))
+		if t.txn.Began.After(t.s.coordinatorLostAt) { // otherwise readers may have seen another outcome
+			t.s.check(t, t.txn.Ended(commit))
+		}
 		t.mayRepeatLate(req)
 		if t.v2 {
 			t.beginEpoch(resp.ProducerID, resp.ProducerEpoch)

@@ -40,6 +40,7 @@ func (t *transactor) abortAmidWrites() error {
 	}
 	for _, to := range targets {
 		req, sender := t.request(acksAll, t.drawBatch(to)), t.s.newClient(t.name+"-hasty")
+		sender.survives = t.survives // the transactor waits for it
 		writes.Go(func() {
 			defer sender.process.Kill()
 			_, _ = askLeader[*kmsg.ProduceResponse](sender, to, req) // the ledger and the readers judge what becomes of it

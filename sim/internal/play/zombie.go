@@ -39,7 +39,9 @@ func (t *transactor) leaveZombie() {
 	z, p := *t, *t.producer
 	z.producer, z.zombie = &p, true
 	p.client = t.s.newClient(fmt.Sprint(t, "-zombie-", t.number))
-	p.era, p.newestEpochs = t.era, maps.Clone(t.newestEpochs)
+	if p.newestEpochs = maps.Clone(t.newestEpochs); !t.survives {
+		p.era = t.era
+	}
 	p.sequences, p.last, p.recent = maps.Clone(p.sequences), maps.Clone(p.last), maps.Clone(p.recent)
 	go func() {
 		world.Sleep(world.UpTo(pick(time.Second, 10*time.Second, 2*transactionTimeout)))

@@ -1,0 +1,27 @@
+package overlay
+
+// Rules each take away a rule of docs/guarantees.md for which the simulator has a judge of its own.
+var Rules = []Fault{
+	{"degraded-follower-is-always-dropped", "rule 21", "^rule 21: a follower", []edit{
+		after("metadata", "for _, member := range isr {\n\t\tif h.of(member).severity() < own {\n\t\t\trequired--\n\t\t}\n\t}", "return true"),
+	}},
+	{"leader-gives-way-to-an-equal", "rule 21", "^rule 21: the leader has given way", []edit{
+		{"metadata/degraded.go", "if h.of(best).severity() < own.severity() ||", "if PLANTED && own != Healthy && h.of(best) == own || h.of(best).severity() < own.severity() ||"},
+	}},
+	{"leader-is-replaced-unasked", "rule 21", "^rule 21: .*has not asked", []edit{
+		unless("metadata", "!r.drained && r.health.of(next.Leader).canHandOver()"),
+	}},
+	{"election-ignores-degradation", "rule 21", "^rule 21: .*passed over", []edit{
+		after("metadata", "next.Leader = r.health.best(inSync)", "next.Leader = inSync[0]"),
+	}},
+
+	// Only a producer that keeps its epoch across a loss meets these.
+	{"inherited-transaction-goes-on", "transactions", "^P[35] .*transaction", []edit{
+		after(reconcile, "open, inherited := s.TxnStartOffset >= 0, s.TxnStartOffset < term.Start", "inherited = false"),
+	}},
+	{"missing-receipt-means-current", "f0b3a22a", "^P[35] .*transaction", []edit{
+		after("coordinator/txn", "func (p *Past) follows(o *Open) bool {", "return false"),
+		after("coordinator/txn", "func (f *Finding) Dispute(truncated []Open) {", "return"),
+		unless("coordinator/txn", "!proven && truncated[o]"),
+	}},
+}

@@ -28,7 +28,11 @@ type bucketPlan struct {
 // String keeps the address of the plan out of the trace, where it would differ between runs of a seed.
 func (b *bucketPlan) String() string { return fmt.Sprintf("%+v", *b) }
 
-const pointInterval = 10 * time.Second
+const (
+	pointInterval = 10 * time.Second
+	// bucketTimeout is how long a broker waits for the response to a call of less than a MiB.
+	bucketTimeout = 31 * time.Second
+)
 
 // bucket is an object store that all clusters of a seed share.
 type bucket struct {
@@ -44,6 +48,8 @@ type bucket struct {
 	accesses int
 	// hadFaults says that a call may have failed at some time.
 	hadFaults bool
+	// hangsUntil is when the last call that got no response times out.
+	hangsUntil time.Time
 }
 
 type bucketTrouble struct {
@@ -82,6 +88,9 @@ func (m *machine) bucketSettings(p *world.Process) []string {
 		m.mayStretchHold(call)
 		for _, t := range b.troubles {
 			if oneIn(t.oneIn) {
+				if t.fault == remote.NoAnswer {
+					b.hangsUntil = time.Now().Add(bucketTimeout)
+				}
 				return t.fault
 			}
 		}

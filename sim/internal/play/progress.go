@@ -95,6 +95,9 @@ func (s *simulation) within(bound time.Duration, property string, goal func() er
 func (s *simulation) settle(judges ...func()) {
 	s.tracef("settling")
 	s.holdWork()
+	if s.bucket != nil { // a call that hangs outlasts its fault, and holds up the readers of that object
+		world.Sleep(max(0, time.Until(s.bucket.hangsUntil)))
+	}
 	world.Sleep(newsTime)
 	s.eventually(s.healthy)
 	s.eventually(s.quotasLifted)

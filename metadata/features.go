@@ -19,7 +19,13 @@ const (
 	// ElectionFeature is gregor's own feature. At level 1 the controller decides by the rules of
 	// election.go, and at level 0 by those of election_legacy.go.
 	ElectionFeature = "gregor.election.version"
+	// CompactionFeature is gregor's own feature. At level 1 the replicas of compacted topics agree by the rules of
+	// internal/compaction, and at level 0 by the clock.
+	CompactionFeature = "gregor.compaction.version"
 )
+
+// LegacyCompaction says that the cluster has not raised CompactionFeature.
+func (i *Image) LegacyCompaction() bool { return i.Features()[CompactionFeature] == 0 }
 
 // FeatureRange is the levels of a feature (KIP-584) that a node serves.
 type FeatureRange struct {

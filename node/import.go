@@ -79,10 +79,10 @@ func newLegacy(v *config.Values, clusterID string, state *kraft.State) (*legacyR
 		return nil, err
 	}
 	h.ClusterID = clusterID
-	// Kafka's levels stay, as after an upgrade of Kafka. The levels of the metadata's format and of the election rules are gregor's.
+	// Kafka's levels stay, as after an upgrade of Kafka. The levels of the metadata's format and of gregor's own features are gregor's.
 	h.Features = features()
 	for name := range h.Features {
-		if name != "metadata.version" && name != metadata.ElectionFeature {
+		if name != "metadata.version" && name != metadata.ElectionFeature && name != metadata.CompactionFeature {
 			h.Features[name] = state.Features[name]
 		}
 		if h.Features[name] == 0 {

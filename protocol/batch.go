@@ -212,6 +212,12 @@ func (b Batch) SetMaxTimestamp(ms int64) {
 	b.ResetCRC()
 }
 
+// ClearTransactional makes the batch one that is not part of a transaction, and rewrites the CRC.
+func (b Batch) ClearTransactional() {
+	b[attributesAt+1] &^= attrTransactional
+	b.ResetCRC()
+}
+
 // castagnoli is a read-only table; crc32 compares its pointer to find the CPU's
 // own instruction.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -26,6 +26,9 @@ func (w *WireReader) Done() bool { return !w.bad && len(w.b) == 0 }
 // Skip passes over n bytes.
 func (w *WireReader) Skip(n int) { w.take(n) }
 
+// Rest returns the bytes that have not been read, and consumes them.
+func (w *WireReader) Rest() []byte { return w.take(len(w.b)) }
+
 func (w *WireReader) take(n int) []byte {
 	if n < 0 || n > len(w.b) {
 		w.bad = true

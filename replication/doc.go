@@ -27,8 +27,9 @@
 //	hold.go      stops all high watermarks for a moment, for a restore point
 //	log_report.go
 //	             describes a replica's log to the controller for an election by log comparison
-//	removals.go  keeps followers from missing tombstones and transaction markers that
-//	             compaction removes
+//	compaction.go
+//	             keeps the replicas of a compacted partition equal; compaction_holds.go reports
+//	             followers that hold tombstones back, compaction_legacy.go has the older rules
 //	isr.go watermark.go epoch.go
 //	             the rules of replication as pure functions: no clock, no lock
 //

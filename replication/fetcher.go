@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/internal/overlap"
 )
 
@@ -162,6 +163,9 @@ func (f *fetcher) follow(p *Partition, epoch int32) {
 	}
 	n := &followed{p: p, id: id, epoch: epoch, leadersMark: math.MaxInt64}
 	f.parts[id] = n
+	if following := p.following.Load(); following != nil {
+		following.resendPosition.Store(new(func() { f.resend(n) }))
+	}
 	f.enqueue(n)
 	f.signal()
 }
@@ -608,7 +612,7 @@ func (f *fetcher) apply(ctx context.Context, n *followed, got *Fetched) {
 		f.delay(n)
 	default:
 		n.failures, n.early = 0, 0
-		if got.Err == nil && got.Diverging == nil {
+		if got.Err == nil && got.Diverging == nil && got.StartOver == compaction.None {
 			n.leadersMark = got.HighWatermark
 		}
 		f.enqueue(n)
@@ -633,17 +637,20 @@ func nextSession(id, epoch int32) int32 {
 func (f *fetcher) handle(ctx context.Context, n *followed, got *Fetched) error {
 	var err error
 	switch {
-	case (got.Diverging != nil || errors.Is(got.Err, kerr.OffsetOutOfRange)) && n.movedOn():
+	case (got.Diverging != nil || got.StartOver != compaction.None || errors.Is(got.Err, kerr.OffsetOutOfRange)) && n.movedOn():
 		return nil
 	case errors.Is(got.Err, kerr.OffsetOutOfRange):
 		err = f.rebase(ctx, n)
 	case got.Err != nil:
 		err = got.Err
+	case got.StartOver != compaction.None:
+		err = n.p.startOver(n.epoch, n.at.Offset, got.StartOver)
 	case got.Diverging != nil:
 		err = f.truncate(n, *got.Diverging)
 	default:
-		if err = n.p.take(n.epoch, n.at.Offset, got); errors.Is(err, errMissesRemoval) {
-			err = f.startOver(n)
+		err = n.p.take(n.epoch, n.at.Offset, got)
+		if must, ok := errors.AsType[mustStartOver](err); ok {
+			err = n.p.startOver(n.epoch, n.at.Offset, must.Reason)
 		}
 	}
 	if f.source != nil && (errors.Is(err, errNotFollowing) || errors.Is(err, errAwaitsEpoch) || errors.Is(err, errAwaitsFollowers)) {

@@ -45,6 +45,9 @@ func (p *Partition) position(epoch int32) (FetchPosition, error) {
 		PartitionID: PartitionID{Topic: p.id, Partition: p.index}, LeaderEpoch: epoch,
 		LastEpoch: log.LatestEpoch(), Offset: log.LogEndOffset(), LogStart: log.LogStartOffset(),
 	}
+	if s := log.Compaction(); s != nil && !p.isLeader() {
+		at.Compaction = s.Report()
+	}
 	if p.refusesCopies(log) != nil {
 		at.MaxBytes = 1 // the records would be dropped
 	}
@@ -86,11 +89,11 @@ func (p *Partition) take(epoch int32, asked int64, f *Fetched) error {
 	if err != nil || log.LogEndOffset() != asked {
 		return err
 	}
-	if l := p.leadership.Load(); p.missesRemoval(log, f) || l != nil && l.laggedPastRemoval(log, f) {
-		return errMissesRemoval
-	}
 	if full := p.refusesCopies(log); full != nil && len(f.Records) > 0 {
 		return p.takeStartOnly(log, f, asked, full)
+	}
+	if err := p.admit(log, f); err != nil {
+		return err
 	}
 	return p.takeRecords(log, f, asked, realigns)
 }
@@ -173,7 +176,7 @@ func (p *Partition) truncate(epoch int32, leader EpochEnd) (cut int64, err error
 		own = EpochEnd{Epoch: leader.Epoch, EndOffset: leader.EndOffset}
 	}
 	to, _ := TruncationPoint(own, leader)
-	return to, p.cut(log, func() error { return log.TruncateTo(to) })
+	return to, p.cutTail(log, to)
 }
 
 // rebase makes the log continue where the leader's can: after an answer that
@@ -194,7 +197,7 @@ func (p *Partition) rebase(epoch int32, start, end int64, previous int32) (chang
 	}
 	switch own := log.LogEndOffset(); {
 	case end < own:
-		return true, p.cut(log, func() error { return log.TruncateTo(end) })
+		return true, p.cutTail(log, end)
 	case start > own:
 		return true, p.cut(log, func() error {
 			if err := log.TruncateFullyAndStartAt(start); err != nil {
@@ -204,6 +207,18 @@ func (p *Partition) rebase(epoch int32, start, end int64, previous int32) (chang
 		})
 	}
 	return false, nil
+}
+
+// cutTail removes the records from an offset on. The caller holds role exclusively.
+func (p *Partition) cutTail(log *storage.Log, to int64) error {
+	end := log.LogEndOffset()
+	if err := p.cut(log, func() error { return log.TruncateTo(to) }); err != nil {
+		return err
+	}
+	if l := p.leadership.Load(); l != nil && log.LogEndOffset() < end {
+		return l.copyAgainIfCompacted(log)
+	}
+	return nil
 }
 
 // cut shortens the log by cutting and brings the partition in line. The caller

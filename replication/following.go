@@ -14,6 +14,10 @@ type following struct {
 
 	// backlog is not nil while the partition is being reassigned. Fetchers load it without a lock.
 	backlog atomic.Pointer[backlog]
+	// beganEmpty says that the log was empty in this leader epoch, so that all of its records come from one leader.
+	beganEmpty atomic.Bool
+	// resendPosition is set by the fetcher; see announceCompaction.
+	resendPosition atomic.Pointer[func()]
 }
 
 // resignation is the end of this broker's last tenure as the leader. Producers keep coming for some time afterwards.

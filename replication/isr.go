@@ -76,6 +76,8 @@ type Replica struct {
 	CaughtUpMs int64
 	// KeptUpMs is how long the follower has kept up without getting into the ISR.
 	KeptUpMs int64
+	// clean is the follower's clean offset, 0 before its first fetch; see noteClean.
+	clean int64
 }
 
 // NewReplica is a follower at the begin of a leader's epoch: nothing is known

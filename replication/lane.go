@@ -272,6 +272,12 @@ func (l *lane) apply(t *turn) {
 		return // what follows is for replicas that were there before
 	}
 	l.applyTiers(delta, t.img)
+	if t.img.LegacyCompaction() != before.img.LegacyCompaction() {
+		for _, p := range l.parts {
+			l.applyCompactionRules(p, t.img)
+			l.step()
+		}
+	}
 	if delta.Link {
 		l.applyLink(before, t)
 	}
@@ -513,6 +519,7 @@ func (l *lane) assign(p *Partition, part *metadata.Partition, t *turn) {
 		leader = metadata.NoLeader
 	}
 	l.applyTier(p, t.img)
+	l.applyCompactionRules(p, t.img)
 	p.followMove(part)
 	changed, err := p.assign(assignment{
 		leader: leader, leaderEpoch: part.LeaderEpoch, partitionEpoch: part.PartitionEpoch,

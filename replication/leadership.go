@@ -25,6 +25,7 @@ type leadership struct {
 	saved savedWatermark
 	// advanceDue says that a timer will call advanceAgain.
 	advanceDue bool
+	cleans     recentCleans
 }
 
 // tenure is the state that one leadership passes to the next if the broker stays the leader. No other leader has truncated the log
@@ -68,6 +69,7 @@ func (p *Partition) takeOffice(t *tenure) *leadership {
 	}
 	l := &leadership{Partition: p, tenure: t, epochStart: p.logEnd, saved: missedHold(p.env.holds.load())}
 	l.newHandover()
+	p.catchUp.isFirst.Store(false)
 	p.leadership.Store(l)
 	p.following.Store(nil)
 	return l
@@ -101,7 +103,10 @@ func (l *leadership) listFollowers() {
 			followers = append(followers, NewReplica(id, slices.Contains(l.state.isr, id), l.env.clockMs()))
 		}
 	}
-	l.followers = followers
+	lowest := l.lowestClean()
+	if l.followers = followers; l.lowestClean() > lowest {
+		l.wakeAll() // the hold of a replica has ended
+	}
 }
 
 // forgetFollowers is called when the leader's log was cut. The followers have to say again where their logs end.

@@ -181,7 +181,7 @@ func New(o Options) *Manager {
 		elapsed:     o.elapsed,
 		maxLagMs:    o.Config.Int64("replica.lag.time.max.ms"),
 		brokerState: m.brokerState, registration: m.registration,
-		offline: m.replicaOffline, isrChanges: new(ISRChanges), degraded: new(atomic.Pointer[metadata.Image]),
+		offline: m.replicaOffline, isrChanges: new(ISRChanges), startOvers: new(startOverCounts), degraded: new(atomic.Pointer[metadata.Image]),
 		tiering: o.Tiering,
 	}
 	m.env.cold = o.Cold

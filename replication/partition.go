@@ -124,6 +124,7 @@ type environment struct {
 	leaderThrottle, followerThrottle *throttle
 	movesOut, movesIn                *moveThrottle
 	isrChanges                       *ISRChanges
+	startOvers                       *startOverCounts
 	tiering                          Tiering // nil without a bucket
 	cold                             Cold    // likewise
 	source                           *fromSource

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
@@ -33,6 +34,8 @@ type ReadOptions struct {
 	// Turn numbers this broker's fetches in their order of arrival. If a follower has concurrent
 	// fetches, the one with the highest Turn says where its log ends.
 	Turn int64
+	// Compaction is what a follower has reported of its compaction state.
+	Compaction compaction.State
 	// AllowFollower lets a consumer read from a replica that does not lead (KIP-392).
 	AllowFollower bool
 	// Rack is where the consumer says it is; empty for anywhere.
@@ -57,6 +60,10 @@ type ReadResult struct {
 	// Late means that a fetch with a later Turn came first, so this one does not count as progress.
 	// The follower may not send this position again by itself, so its session must read again.
 	Late bool
+	// Compaction is the leader's compaction state, for a follower. StartOver says why the follower has to copy the log again; nothing is
+	// read then.
+	Compaction compaction.State
+	StartOver  compaction.Reason
 	// move is not nil if the follower is a new replica of the balancer's; see CountMoved.
 	move *movingCopy
 }
@@ -80,52 +87,81 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 		return nothingRead(), err
 	}
 	l := p.leadership.Load() // nil only for a consumer that reads from a follower
-	res := p.offsets(log, o.ReplicaID)
-	if o.LastFetchedEpoch != NoEpoch {
-		if res.Diverging, err = p.diverging(log, o); err != nil || res.Diverging != nil {
-			return res, err
-		}
+	if o.ReplicaID >= 0 {
+		return l.readForFollower(log, &o)
 	}
-	if o.ReplicaID < 0 && o.Rack != "" && l != nil {
+	res := p.offsets(log, o.ReplicaID)
+	if res.Diverging, err = p.diverging(log, &o); err != nil || res.Diverging != nil {
+		return res, err
+	}
+	if o.Rack != "" && l != nil {
 		if res.PreferredReplica = l.preferred(o); res.PreferredReplica >= 0 {
 			return res, nil
 		}
 	}
-	if o.ReplicaID < 0 && o.Offset > res.LogEndOffset && p.state.ofSource() {
+	if o.Offset > res.LogEndOffset && p.state.ofSource() {
 		return res, nil // it has read further at the source, and waits for the shadow
 	}
-	upTo := res.end(BoundOf(o.ReplicaID, o.Isolation))
 	reading := p.dirHealth.Load().begin()
-	fromBucket := false
-	if o.ReplicaID < 0 {
-		res.Slice, res.Aborted, fromBucket, err = p.readWithCold(log, o.Offset, o.MaxBytes, upTo, o.MinOneBatch)
-	} else {
-		res.Slice, err = log.Read(o.Offset, o.MaxBytes, upTo, o.MinOneBatch)
-	}
+	var fromBucket bool
+	res.Slice, res.Aborted, fromBucket, err = p.readWithCold(log, o.Offset, o.MaxBytes, res.end(BoundOf(o.ReplicaID, o.Isolation)), o.MinOneBatch)
 	if reading.end(); err != nil {
-		if o.ReplicaID < 0 && o.Offset > res.LogEndOffset && l != nil && p.isIsolated() {
+		if o.Offset > res.LogEndOffset && l != nil && p.isIsolated() {
 			// A new leader may have what this one lacks. A consumer that is told that its position
 			// does not exist would start over, one that is sent away finds the new leader.
 			err = kerr.NotLeaderForPartition
 		}
 		return res, err
 	}
-	if o.ReplicaID >= 0 {
-		if res.Late, err = l.progressed(o, res.LogEndOffset); err == nil && res.Slice.Len > 0 && (l.mustWait(o.ReplicaID) || l.moveMustWait(o.ReplicaID, &res)) {
-			res.Throttled = true
-			res.Slice.Release()
-			res.Slice = storage.Slice{}
-		}
-	} else if o.Isolation != 1 {
+	if o.Isolation != 1 {
 		res.Aborted = nil
 	} else if res.Slice.Len > 0 && !fromBucket {
 		res.Aborted, err = res.Slice.Aborted()
 	}
 	if err != nil {
-		res.Slice.Release()
-		res.Slice = storage.Slice{}
+		res.dropRecords()
 	}
 	return res, err
+}
+
+// readForFollower is Read for a follower. The caller holds role.
+//
+// The response carries the compaction state that the log had during the whole read. An earlier state would hide gaps that the records
+// have, and a later state would call records clean that are not.
+func (l *leadership) readForFollower(log *storage.Log, o *ReadOptions) (res ReadResult, err error) {
+	var own *compaction.State
+	for {
+		own, res = log.Compaction(), l.offsets(log, o.ReplicaID)
+		if res.StartOver, err = l.judge(log, o, own); err != nil || res.StartOver != compaction.None {
+			return res, err
+		}
+		if res.Diverging, err = l.diverging(log, o); err != nil || res.Diverging != nil {
+			return res, err
+		}
+		reading := l.dirHealth.Load().begin()
+		res.Slice, err = log.Read(o.Offset, o.MaxBytes, res.LogEndOffset, o.MinOneBatch)
+		if reading.end(); err != nil {
+			return res, err
+		}
+		if log.Compaction() == own {
+			break
+		}
+		res.dropRecords()
+	}
+	if err := l.progressed(o, own, &res); err != nil {
+		res.dropRecords()
+		return res, err
+	}
+	if res.Slice.Len > 0 && (l.mustWait(o.ReplicaID) || l.moveMustWait(o.ReplicaID, &res)) {
+		res.Throttled = true
+		res.dropRecords()
+	}
+	return res, nil
+}
+
+func (r *ReadResult) dropRecords() {
+	r.Slice.Release()
+	r.Slice = storage.Slice{}
 }
 
 // mustWait reports whether a follower gets nothing now, because its partition is throttled and it
@@ -188,7 +224,10 @@ func (r *ReadResult) end(b Bound) int64 {
 }
 
 // diverging compares the reader's last epoch with the log, see Diverges.
-func (p *Partition) diverging(log *storage.Log, o ReadOptions) (*EpochEnd, error) {
+func (p *Partition) diverging(log *storage.Log, o *ReadOptions) (*EpochEnd, error) {
+	if o.LastFetchedEpoch == NoEpoch {
+		return nil, nil
+	}
 	var (
 		ends EpochEnd
 		err  error
@@ -243,13 +282,13 @@ func (l *leadership) preferred(o ReadOptions) int32 {
 	return best.ID
 }
 
-// progressed notes a follower's fetch, unless it is late. The caller holds role.
+// progressed notes a follower's fetch, unless it is late, and completes the response. The caller holds role.
 //
 // A follower that gives up a request begins a new session with the next. Until its wait is over the
 // old request is read again whenever something is appended, with the position that the follower had
 // when it asked. If that counted, the follower would stay at that position for good, because its
 // new session does not repeat a position that it has sent.
-func (l *leadership) progressed(o ReadOptions, logEnd int64) (late bool, err error) {
+func (l *leadership) progressed(o *ReadOptions, own *compaction.State, res *ReadResult) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	i := slices.IndexFunc(l.followers, func(r Replica) bool { return r.ID == o.ReplicaID })
@@ -257,23 +296,28 @@ func (l *leadership) progressed(o ReadOptions, logEnd int64) (late bool, err err
 		// The follower's metadata or ours is older than the assignment. If its leader epoch is
 		// right, ours is older, and the follower should retry.
 		if o.CurrentLeaderEpoch != NoEpoch {
-			return false, kerr.UnknownLeaderEpoch
+			return kerr.UnknownLeaderEpoch
 		}
-		return false, kerr.NotLeaderForPartition
+		return kerr.NotLeaderForPartition
 	}
 	r := &l.followers[i]
 	if o.BrokerEpoch != Unknown && o.BrokerEpoch < r.BrokerEpoch {
 		// This is a delayed request from a process that has been replaced.
-		return false, kerr.NotLeaderForPartition
+		return kerr.NotLeaderForPartition
 	}
-	if o.Turn < r.Turn {
-		return true, nil
+	res.Compaction = l.stateFor(o, own, res)
+	if res.Late = o.Turn < r.Turn; res.Late {
+		return nil
 	}
 	back := o.Offset < r.LogEnd
 	before := *r
-	*r = r.Fetched(o.Offset, o.LogStart, logEnd, l.state.leaderEpoch, o.BrokerEpoch, l.env.clockMs())
+	*r = r.Fetched(o.Offset, o.LogStart, res.LogEndOffset, l.state.leaderEpoch, o.BrokerEpoch, l.env.clockMs())
 	r.Turn, r.KeptUpMs = o.Turn, 0
-	l.noteLag(r.ID, o.Offset, r.LastFetchMs)
+	if own == nil {
+		l.noteLag(r.ID, o.Offset, r.LastFetchMs)
+	} else {
+		l.noteClean(r, o, own)
+	}
 	if !slices.Contains(l.state.isr, r.ID) {
 		r.KeptUpMs = r.keptUpSince(before, l.env.maxLagMs)
 	}
@@ -285,7 +329,7 @@ func (l *leadership) progressed(o ReadOptions, logEnd int64) (late bool, err err
 		// knows which.
 		l.wakeAll()
 	}
-	return false, nil
+	return nil
 }
 
 // ReadBytes copies whole batches from offset on up to the log end, about maxBytes of them but at

@@ -34,6 +34,7 @@ func newPartition(env *environment, topic string, id storage.TopicID, index int3
 		p.logEnd = log.LogEndOffset()
 		p.watermark.Store(log.HighWatermark())
 		log.KeepRemovalsFrom(p.firstNeededRemoval)
+		log.SetReplicas(cleanerView{p})
 	}
 	return p
 }
@@ -104,8 +105,8 @@ func (p *Partition) beginEpoch(wasLeader bool) error {
 			return err
 		}
 	}
-	if s.ofSource() {
-		return nil
+	if err := p.beginOrigin(log); err != nil || s.ofSource() {
+		return err
 	}
 	return log.AssignEpoch(s.leaderEpoch, log.LogEndOffset())
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
@@ -212,8 +213,8 @@ func (p *Partition) SkipGap(from, to int64, epoch int32) error {
 	empty := protocol.Batch(protocol.AppendBatch(nil, protocol.BatchParams{LeaderEpoch: epoch, BaseTimestamp: -1}, nil))
 	empty.SetBaseOffset(to - 1)
 	f := &Fetched{Records: empty, HighWatermark: to, LogStart: l.copying.sourceStart}
-	if p.missesRemoval(log, f) || l.laggedPastRemoval(log, f) {
-		return l.copyAgain(log)
+	if p.admitByClock(log, f) != nil {
+		return l.copyAgain(log, compaction.Lag)
 	}
 	return l.takeFromSource(log, f, false)
 }

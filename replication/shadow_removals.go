@@ -4,12 +4,14 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/storage"
 )
 
-// The leader of a shadow can miss tombstones and markers as a follower can (removals.go), and starts empty in the same way.
+// The leader of a shadow can miss tombstones and markers as a follower can, and decides by the clock (compaction_legacy.go).
 // Two things differ. The source keeps nothing for a link that lags. And the shadow's own followers have the same stale
-// records, in the source's leader epochs, so they notice no divergence once the leader has copied beyond their log ends.
+// records, in the source's leader epochs, so they notice no divergence once the leader has copied beyond their log ends. So the
+// leader waits for the members of the ISR to be empty, and its new origin makes the other followers start over (rule C4).
 
 var errAwaitsFollowers = errors.New("the partition waits for its followers to report an empty log")
 
@@ -28,12 +30,15 @@ func (l *leadership) laggedPastRemoval(log *storage.Log, f *Fetched) bool {
 
 // copyAgain sets the log of a shadow's leader aside. The source has lost nothing, so no record counts as truncated. The new leader
 // epoch makes coordinators replay the log again. The caller holds role exclusively.
-func (l *leadership) copyAgain(log *storage.Log) error {
+func (l *leadership) copyAgain(log *storage.Log, reason compaction.Reason) error {
+	if err := log.ChangeCompaction(func(s compaction.State) compaction.State { return s.NewOrigin(l.state.leaderEpoch) }); err != nil {
+		return err
+	}
 	l.mu.Lock()
 	c := l.copying
 	c.startsOver = true
 	l.mu.Unlock()
-	err := l.cut(log, func() error { return log.SetAsideAndStartAt(0) })
+	err := l.emptyLog(log, reason, true)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if c.startsOver = false; err == nil {
@@ -41,6 +46,21 @@ func (l *leadership) copyAgain(log *storage.Log) error {
 		l.env.source.tell()
 	}
 	return err
+}
+
+// copyAgainIfCompacted is called when the source has taken records back. This cluster's cleaner or the source's may have removed older
+// records in their favor, and the source's new leader may still have those older records. The caller holds role exclusively.
+func (l *leadership) copyAgainIfCompacted(log *storage.Log) error {
+	s := log.Compaction()
+	if s == nil || !log.Config().Compact || log.LogEndOffset() <= log.LogStartOffset() {
+		return nil
+	}
+	if s.Basis.Offset <= log.LogEndOffset() {
+		if hasGap, err := log.HasGap(); err != nil || !hasGap {
+			return err
+		}
+	}
+	return l.copyAgain(log, compaction.LostBasis)
 }
 
 // followersAreEmpty reports whether all in-sync followers have fetched from the end of the leader's empty log. Any leader

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
@@ -32,10 +33,10 @@ func TestShadowThatLagsPastARemovalStartsOver(t *testing.T) {
 		t.Fatalf("no gap: %v", err)
 	}
 	s.fetchedBy(2, 5, 12)
-	if err := getsAt(20); !errors.Is(err, errMissesRemoval) {
+	if err := getsAt(20); !errors.Is(err, mustStartOver{compaction.Lag}) {
 		t.Fatalf("a gap after delete.retention.ms: %v", err)
 	}
-	if err := s.startOver(1000, 12); err != nil || s.status().End != 0 || s.status().Recopies != 1 || s.status().CutBack != 0 {
+	if err := s.startOver(1000, 12, compaction.Lag); err != nil || s.status().End != 0 || s.status().Recopies != 1 || s.status().CutBack != 0 {
 		t.Fatalf("%v, %+v", err, s.status())
 	}
 	s.become(metadata.LinkShadow, s.status().WantsEpoch)

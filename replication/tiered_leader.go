@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
 )
@@ -94,7 +95,7 @@ func (p *Partition) CopyFromSourceAgain(epoch int32) error {
 	if l == nil {
 		return errNotFollowing
 	}
-	return l.copyAgain(log)
+	return l.copyAgain(log, compaction.LostBasis)
 }
 
 // KeepRemovalsForCopy has the cleaner keep the tombstones and markers from an offset on, until the returned function is called or

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -63,6 +64,8 @@ type FetchPosition struct {
 	// Offset is its log end, LogStart its log start.
 	Offset, LogStart int64
 	MaxBytes         int32
+	// Compaction is the follower's part of the compaction state.
+	Compaction compaction.State
 }
 
 // FetchResponse is the response to a FetchRequest.
@@ -86,6 +89,10 @@ type Fetched struct {
 	Diverging *EpochEnd
 	// Records are whole batches, except that the last may be cut off.
 	Records []byte
+	// Compaction is the state of the leader's log that goes with Records.
+	Compaction compaction.State
+	// StartOver is set when the follower's log cannot be continued. Nothing else in the response counts then.
+	StartOver compaction.Reason
 }
 
 // BoundsRequest asks for the ends of the log of a partition.

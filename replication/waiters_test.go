@@ -31,7 +31,7 @@ func follow(p *Partition, id int32, offset int64) error {
 	p.mu.Lock()
 	end := p.logEnd
 	p.mu.Unlock()
-	_, err := p.leadership.Load().progressed(ReadOptions{ReplicaID: id, Offset: offset, CurrentLeaderEpoch: NoEpoch, BrokerEpoch: -1}, end)
+	err := p.leadership.Load().progressed(&ReadOptions{ReplicaID: id, Offset: offset, CurrentLeaderEpoch: NoEpoch, BrokerEpoch: -1}, nil, &ReadResult{LogEndOffset: end})
 	return err
 }
 

@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	agreed "github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -14,7 +15,9 @@ type cleanJob struct {
 	cleanBytes int64 // below from
 	dirtyBytes int64 // in [from, upTo)
 	overdue    bool  // there are dirty records older than max.compaction.lag.ms
-	cuts       int64 // Log.cuts when the job was made
+	// These describe the log when the job was made. state is nil if the log does not follow the rules of internal/compaction.
+	cuts, end int64
+	state     *agreed.State
 }
 
 // ratio is the dirty share of what can be cleaned.
@@ -36,7 +39,9 @@ func (j *cleanJob) done(end int64) {
 	l.dir.ckptMu.Lock()
 	defer l.dir.ckptMu.Unlock()
 	if l.cuts == j.cuts { // else it was truncated since, perhaps to below end
-		l.cleaned.Store(end)
+		if cleaned := l.cleaned.Load(); cleaned < end || cleaned > j.end { // a job can begin below the checkpoint
+			l.cleaned.Store(end)
+		}
 	}
 }
 
@@ -44,10 +49,12 @@ func (j *cleanJob) done(end int64) {
 func (l *Log) cleanable(now time.Time) (cleanJob, error) {
 	j := cleanJob{log: l}
 	l.dir.ckptMu.Lock()
-	j.from, j.cuts = l.cleaned.Load(), l.cuts
+	j.from, j.cuts, j.end, j.state = l.cleaned.Load(), l.cuts, l.LogEndOffset(), l.Compaction()
 	l.dir.ckptMu.Unlock()
-	start, end := l.start.Load(), l.LogEndOffset()
-	if j.from < start || j.from > end {
+	if j.state != nil && j.from <= j.end {
+		j.from = min(j.from, j.state.Clean) // the checkpoint may be that of a clean without the rules
+	}
+	if start := l.start.Load(); j.from < start || j.from > j.end {
 		j.from = start // never cleaned, or the log is another by now: all of it is dirty
 	}
 	segs := *l.segs.Load()

@@ -80,10 +80,14 @@ func (c *compaction) run() error {
 		return errMapTooSmall
 	}
 	c.result.mapUtilization = keys.utilization()
+	keepFrom, err := c.beginRules()
+	if err != nil {
+		return err
+	}
 	n = floorSegment(segs[:n], keys.last) + 1
 	f := &batchFilter{
 		keys: keys, txns: newTxnFilter(aborted), producers: c.l.lastOfProducers(), upTo: c.job.upTo,
-		keepFrom: c.l.firstKeptRemoval(), nowMs: c.now.UnixMilli(), cfg: c.cfg, inflater: c.l.inflater,
+		keepFrom: keepFrom, clearsFlag: c.job.state != nil, nowMs: c.now.UnixMilli(), cfg: c.cfg, inflater: c.l.inflater,
 	}
 	groups, err := groupSegments(segs[:n], segs[n].base, c.cfg)
 	if err != nil {
@@ -96,7 +100,7 @@ func (c *compaction) run() error {
 	}
 	c.result.end = keys.last + 1
 	c.result.recordsRead, c.result.kept, c.result.keyless, c.result.unreadable = f.read, f.kept, f.keyless, f.unreadable
-	return nil
+	return c.endRules()
 }
 
 // makeDurable flushes what is going to be cleaned and makes sure that the durable recovery point is not below its end: above

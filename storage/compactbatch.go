@@ -15,12 +15,20 @@ import (
 //   - A record stays if its key has no later one, as far as the map reaches. A record without key goes.
 //   - A record without value (a tombstone) stays until the delete horizon of its batch. The horizon is set when the batch
 //     is cleaned for the first time: by then all that the tombstone deletes is gone from below it, so that from then on a
-//     reader has delete.retention.ms to come by. It takes the place of the base timestamp.
+//     reader has delete.retention.ms to come by. It takes the place of the base timestamp. With the largest
+//     delete.retention.ms there is no horizon, and tombstones stay.
 //   - Records of aborted transactions go. A marker stays until no batch of its transaction is left, then until a horizon of
 //     its own.
-//   - Unlike in Kafka, tombstones and markers also stay while a follower is on its way to them (removals.go).
 //   - What is left of a batch keeps its offsets, sequences, producer and epoch. A batch without records stays if its
 //     producer's last sequence is in it, or if it is the last one before what is not cleaned.
+//
+// Three rules differ from Kafka's, so that replicas agree (internal/compaction):
+//
+//   - Tombstones and markers also stay while another replica needs them.
+//   - Data batches lose their transactional flag. A replica may copy such a batch from one leader, and then follow another
+//     leader that has removed the batch and its commit marker.
+//   - The first batch of each leader epoch stays, if need be as an empty batch without a producer. A follower learns from the
+//     batches where an epoch begins, and as leader tells the other replicas where to truncate.
 //
 // A batch whose records cannot be read stays as it is, and none of its keys counts: a relaxed topic takes it, and what a
 // broken producer wrote must not end the cleaning of all others' records.
@@ -33,7 +41,11 @@ type batchFilter struct {
 	nowMs     int64
 	cfg       *LogConfig
 	inflater  *inflater
+	// clearsFlag says that data batches lose their transactional flag.
+	clearsFlag bool
 
+	// epoch is the highest leader epoch so far. No epoch ends where epoch 0 begins, so the first batch of that epoch may go.
+	epoch int32
 	// staying says for each record of the current batch whether it stays. A batch of a few KB can have millions.
 	staying []bool
 
@@ -55,8 +67,27 @@ type batchFate struct {
 	tombstonesGo bool
 }
 
-// appendKept appends to dst what stays of b, which may be nothing. The result may alias b if all of it stays.
+// appendKept appends to dst what stays of b, which may be nothing.
 func (f *batchFilter) appendKept(dst []byte, b protocol.Batch) ([]byte, error) {
+	n := len(dst)
+	dst, err := f.appendFiltered(dst, b)
+	if err != nil {
+		return dst, err
+	}
+	switch kept := protocol.Batch(dst[n:]); {
+	case len(kept) == 0 && b.LeaderEpoch() > f.epoch:
+		p := f.paramsOf(b)
+		p.Producer, p.Transactional, p.Control = nil, false, false
+		dst = appendEmpty(dst, b, p)
+	case len(kept) > 0 && f.clearsFlag && kept.IsTransactional() && !kept.IsControl():
+		kept.ClearTransactional()
+	}
+	f.epoch = max(f.epoch, b.LeaderEpoch())
+	return dst, nil
+}
+
+// appendFiltered is appendKept by Kafka's rules.
+func (f *batchFilter) appendFiltered(dst []byte, b protocol.Batch) ([]byte, error) {
 	if !b.ValidCRC() {
 		return dst, &CorruptError{Reason: fmt.Sprintf("CRC of the batch at offset %d does not match", b.BaseOffset())}
 	}
@@ -79,10 +110,10 @@ func (f *batchFilter) appendKept(dst []byte, b protocol.Batch) ([]byte, error) {
 		staying, tombstones = f.filterRecords(b, records.plain, fate)
 	}
 	f.kept += int64(staying)
-	needsHorizon := (tombstones || fate.emptyTxn) && !b.HasDeleteHorizon()
+	needsHorizon := (tombstones || fate.emptyTxn) && !hasHorizon(b) && f.cfg.DeleteRetentionMs <= math.MaxInt64-f.nowMs
 	switch {
 	case staying == 0 && fate.evenEmpty:
-		return f.appendEmpty(dst, b), nil
+		return appendEmpty(dst, b, f.paramsOf(b)), nil
 	case staying == 0:
 		return dst, nil
 	case staying == int(b.Count()) && !needsHorizon:
@@ -93,8 +124,11 @@ func (f *batchFilter) appendKept(dst []byte, b protocol.Batch) ([]byte, error) {
 	return f.appendRebuilt(dst, b, &records, b.BaseTimestamp(), b.HasDeleteHorizon())
 }
 
+// hasHorizon ignores a negative delete horizon, which older releases stored when the sum with delete.retention.ms overflowed.
+func hasHorizon(b protocol.Batch) bool { return b.HasDeleteHorizon() && b.BaseTimestamp() >= 0 }
+
 func (f *batchFilter) judge(b protocol.Batch) batchFate {
-	past := b.HasDeleteHorizon() && b.BaseTimestamp() <= f.nowMs && b.LastOffset() < f.keepFrom
+	past := hasHorizon(b) && b.BaseTimestamp() <= f.nowMs && b.LastOffset() < f.keepFrom
 	fate := batchFate{tombstonesGo: past}
 	if b.IsControl() {
 		fate.emptyTxn = f.txns.marker(b)
@@ -173,9 +207,8 @@ func (f *batchFilter) appendRebuilt(dst []byte, b protocol.Batch, records *paylo
 	return protocol.AppendEncoded(dst, p, plain, count, highest), nil
 }
 
-// appendEmpty appends b without records: what it says of its producer and its offsets.
-func (f *batchFilter) appendEmpty(dst []byte, b protocol.Batch) []byte {
-	p := f.paramsOf(b)
+// appendEmpty appends a batch without records in the place of b.
+func appendEmpty(dst []byte, b protocol.Batch, p protocol.BatchParams) []byte {
 	p.BaseTimestamp = -1
 	n := len(dst)
 	dst = protocol.AppendBatch(dst, p, nil)

@@ -23,6 +23,7 @@
 //	  orders-0/                                 <topic>-<partition>
 //	    partition.metadata                      version: 0, topic_id
 //	    leader-epoch-checkpoint                 where each leader epoch began
+//	    gregor.compaction                       what compaction has done to the log (compactstate.go)
 //	    00000000000000000000.log                batches, in order, with offsets from 0 on
 //	    00000000000000000000.index              offset -> position in the .log
 //	    00000000000000000000.timeindex          timestamp -> offset
@@ -55,8 +56,9 @@
 // has entries of 34 bytes (txnindex.go), the .snapshot has a checksum and entries of 50 bytes
 // (snapshot.go). The checkpoints are text: a version (0), the number of entries, an entry per line.
 //
-// All other files can be rebuilt from the .log files, with one exception: only the oldest segment's
-// .snapshot knows the producers of deleted segments.
+// All other files can be rebuilt from the .log files, with two exceptions. Only the oldest segment's
+// .snapshot knows the producers of deleted segments. Without gregor.compaction, followers that meet
+// one of the log's gaps may have to copy the log again.
 //
 // # A segment's life
 //

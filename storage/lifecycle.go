@@ -22,6 +22,7 @@ func (m *Manager) newLog(d *logDir, tp TopicPartition, cfg LogConfig) *Log {
 			lowerCheckpoints:   d.lower,
 			checkpointRecovery: func() error { return m.checkpoint(d, recoveryPointFile) },
 			strayName:          func() string { return m.strayName(d, tp) },
+			strayMade:          func(stray string) { m.noteStray(d, path.Base(stray)) },
 		},
 		tp: tp, dir: d, path: path.Join(d.path, tp.String()), producers: newProducers(), lowestCut: math.MaxInt64,
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	agreed "github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -33,6 +34,8 @@ type env struct {
 	checkpointRecovery func() error
 	// strayName returns the path for a new stray of the log.
 	strayName func() string
+	// strayMade tells the Manager of a new stray that is a whole log.
+	strayMade func(path string)
 }
 
 // Log is one partition on disk. All methods may be called from any goroutine.
@@ -55,6 +58,8 @@ type Log struct {
 	lastFlush      time.Time         // hk
 	// mayBeCommitted is the end of a log that was loaded without a high watermark: a truncation below it keeps a copy. hk
 	mayBeCommitted int64
+	// hasCompactionFile says that compactionFile may exist. hk
+	hasCompactionFile bool
 
 	lostID      bool         // set while the log is loaded
 	recoveredTo atomic.Int64 // how far recovery has read, for loadProgress
@@ -89,12 +94,14 @@ type Log struct {
 	tail   tail
 
 	cleaned atomic.Int64 // where the next clean begins; -1: never cleaned. Written under logDir.ckptMu
-	cuts    int64        // how often the log was truncated. logDir.ckptMu
+	cuts    int64        // how often the log was truncated or changed its compaction rules. logDir.ckptMu
 	// lowestCut is how far down it was truncated since a Move looked, math.MaxInt64 if it was not. logDir.ckptMu
 	lowestCut int64
 
 	indexRemade atomic.Bool // a segment may have remade set
 
+	compaction       atomic.Pointer[agreed.State] // see Compaction; written under hk
+	replicas         atomic.Pointer[Replicas]
 	keepRemovalsFrom atomic.Pointer[func() int64] // see KeepRemovalsFrom
 	copied           atomic.Pointer[copiedState]  // nil unless there is a bucket
 

@@ -71,6 +71,9 @@ func (mv *Move) catchUp() error {
 		}
 		mv.snapshots[p.offset] = true
 	}
+	if err := mv.copyCompaction(); err != nil {
+		return err
+	}
 	if err := mv.syncCopy(); err != nil {
 		return err
 	}

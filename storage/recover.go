@@ -47,6 +47,9 @@ func (l *Log) load(st loadState) error {
 	if files, err = l.finishInterrupted(files); err != nil {
 		return err
 	}
+	if err := l.readCompaction(); err != nil {
+		return err
+	}
 	haveEpochs := l.readEpochs()
 	segs, err := l.listSegments(files)
 	if err != nil {
@@ -113,7 +116,7 @@ func (l *Log) finishLoad(st loadState) error {
 	l.publishTxns()
 	l.jitterMs = rollJitter(l.cfg.Load())
 	l.lastFlush = l.now()
-	return nil
+	return l.distrustOutdatedCompaction()
 }
 
 // noteLoss tells of a log that ends before it should.

@@ -1,29 +1,14 @@
 package storage
 
 import (
-	"math"
 	"slices"
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
 )
 
-// The cleaner removes a tombstone or a transaction marker delete.retention.ms after it has removed the records that these
-// cancel. A copy of the log that has such a record, and then misses the tombstone or the marker, is wrong for good: a deleted
-// key is back, or an aborted record is visible. This file has what storage contributes to prevent that;
-// replication/removals.go has the rule.
-
-// KeepRemovalsFrom gives the cleaner a function that it calls before each clean: tombstones and markers at or above the
-// returned offset stay, however old they are.
-func (l *Log) KeepRemovalsFrom(offset func() int64) { l.keepRemovalsFrom.Store(&offset) }
-
-// firstKeptRemoval is the offset from which the cleaner keeps tombstones and markers now.
-func (l *Log) firstKeptRemoval() int64 {
-	if offset := l.keepRemovalsFrom.Load(); offset != nil {
-		return (*offset)()
-	}
-	return math.MaxInt64
-}
+// This file serves the replicas that decide by the clock whether they have missed a tombstone or a transaction marker; see
+// replication/compaction_legacy.go.
 
 // OlderThanDeleteRetention says that the log has records, and that the leader may have got the newest at least delete.retention.ms
 // ago. Only then can another replica's cleaner have removed a tombstone or a marker that follows this log's end and cancels one of

@@ -73,11 +73,11 @@ func (l *Log) replay(ps *producers, end int64, onAbort func(*segment, abortedTxn
 	return l.replayRange(ps, from, end, onAbort)
 }
 
-// closeCompactedTxns corrects a snapshot that was taken at an offset. The cleaner may since have removed all records of a transaction
-// that was open there, and then its marker, so that nothing in the log would end the transaction.
+// closeCompactedTxns corrects a snapshot that was taken at an offset. The cleaner may since have removed the records of a transaction
+// that was open there, or cleared their transactional flag, and then removed its marker, so that nothing in the log would end the transaction.
 func (l *Log) closeCompactedTxns(ps *producers, at int64) error {
-	// A start knows only the cleaner's checkpoint, and not yet the topic's policy.
-	if len(ps.open) == 0 || !l.cfg.Load().Compact && l.cleaned.Load() <= ps.open[0].firstOffset {
+	// A start knows only the cleaner's checkpoint and the compaction state, and not yet the topic's policy.
+	if len(ps.open) == 0 || !l.cfg.Load().Compact && l.cleaned.Load() <= ps.open[0].firstOffset && !l.hasBasisAbove(ps.open[0].firstOffset) {
 		return nil
 	}
 	left := newProducers()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	agreed "github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -39,6 +40,9 @@ func (l *Log) TruncateTo(off int64) error {
 	if err := l.roomToShorten(tail); err != nil {
 		return l.dir.failOpen(err)
 	}
+	if err := l.changeCompaction(func(s agreed.State) agreed.State { return s.Truncated(tail.from) }); err != nil {
+		return err
+	}
 	truncate := func() error {
 		if err := l.lowerTo(tail.from); err != nil {
 			return err
@@ -46,7 +50,13 @@ func (l *Log) TruncateTo(off int64) error {
 		if tail.cut == nil {
 			return l.truncateAllFrom(tail.from)
 		}
-		return l.truncateWithin(floorSegment(*l.segs.Load(), tail.cut.base), tail.pos, tail.from)
+		if err := l.truncateWithin(floorSegment(*l.segs.Load(), tail.cut.base), tail.pos, tail.from); err != nil {
+			return err
+		}
+		return l.relaxCompaction(func(s agreed.State) agreed.State {
+			s.Foreign = min(s.Foreign, tail.from)
+			return s
+		})
 	}
 	if l.losesCommitted(off) {
 		return l.truncateKeeping(tail, truncate)
@@ -119,6 +129,11 @@ func (l *Log) TruncateFullyAndStartAt(off int64) error {
 	if err := l.finishRolls(); err != nil {
 		return err
 	}
+	return l.emptyAt(off)
+}
+
+// emptyAt is TruncateFullyAndStartAt under hk.
+func (l *Log) emptyAt(off int64) error {
 	if err := l.lowerTo(off); err != nil {
 		return err
 	}
@@ -134,8 +149,16 @@ func (l *Log) lowerTo(off int64) error {
 	return nil
 }
 
-// truncateFully replaces all segments by an empty one. Under hk.
+// truncateFully removes all records. The compaction state describes those records, so it changes after they are gone. Under hk.
 func (l *Log) truncateFully(off int64) error {
+	if err := l.replaceByEmpty(off); err != nil {
+		return err
+	}
+	return l.relaxCompaction(agreed.State.Emptied)
+}
+
+// replaceByEmpty replaces all segments by an empty one. Under hk.
+func (l *Log) replaceByEmpty(off int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.usable(); err != nil {

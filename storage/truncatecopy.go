@@ -35,12 +35,7 @@ func (l *Log) SetAsideAndStartAt(off int64) error {
 	if err := l.finishRolls(); err != nil {
 		return err
 	}
-	return l.truncateKeeping(removedTail{whole: *l.segs.Load(), from: l.start.Load()}, func() error {
-		if err := l.lowerTo(off); err != nil {
-			return err
-		}
-		return l.truncateFully(off)
-	})
+	return l.truncateKeeping(removedTail{whole: *l.segs.Load(), from: l.start.Load()}, func() error { return l.emptyAt(off) })
 }
 
 // removedTail is what a truncation removes.
@@ -49,6 +44,7 @@ type removedTail struct {
 	pos   int64
 	whole []*segment
 	from  int64 // where the removed records begin
+	isLog bool  // the stray is to be a whole log; see StartOver
 }
 
 // losesCommitted says whether a truncation at off removes records that were committed. Under hk.
@@ -56,12 +52,25 @@ func (l *Log) losesCommitted(off int64) bool {
 	return max(off, l.start.Load()) < max(l.hw.Load(), l.mayBeCommitted)
 }
 
-// truncateKeeping calls truncate, and sees to it that the removed tail ends up in a new stray. Under hk.
+// truncateKeeping calls truncate, and reports the stray that has the removed tail. Under hk.
 func (l *Log) truncateKeeping(tail removedTail, truncate func() error) error {
-	if err := l.flush(true); err != nil { // the stray may be the only copy from now on
+	end, hw := l.LogEndOffset(), l.hw.Load()
+	stray, err := l.setTailAside(tail, truncate)
+	if err != nil {
 		return err
 	}
-	stray, end, hw := l.strayName(), l.LogEndOffset(), l.hw.Load()
+	l.dir.strayCount.truncations.Add(1)
+	l.log.Warn().Stringer("log", l.tp).Str("dir", stray).Int64("from", tail.from).Int64("to", end).Int64("high_watermark", hw).
+		Msg("a truncation removed committed records: they are set aside as -stray (docs/recovery.md)")
+	return nil
+}
+
+// setTailAside calls truncate, and sees to it that the removed tail ends up in a new stray. Under hk.
+func (l *Log) setTailAside(tail removedTail, truncate func() error) (stray string, _ error) {
+	if err := l.flush(true); err != nil { // the stray may be the only copy from now on
+		return "", err
+	}
+	stray = l.strayName()
 	defer func() {
 		for _, s := range tail.whole {
 			s.keepIn = ""
@@ -71,17 +80,11 @@ func (l *Log) truncateKeeping(tail removedTail, truncate func() error) error {
 	if err := l.prepareStray(stray, tail); err != nil {
 		_ = l.fs.RemoveAll(stray) // it holds only copies, and an incomplete copy that stays does no harm
 		if errors.Is(err, errNoRoom) || vfs.NoSpace(err) || vfs.TooManyOpen(err) {
-			return fmt.Errorf("%w: %w: %w", kerr.KafkaStorageError, ErrNoCopy, err)
+			return "", fmt.Errorf("%w: %w: %w", kerr.KafkaStorageError, ErrNoCopy, err)
 		}
-		return l.dir.fail(err)
+		return "", l.dir.fail(err)
 	}
-	if err := truncate(); err != nil {
-		return err
-	}
-	l.dir.strayCount.truncations.Add(1)
-	l.log.Warn().Stringer("log", l.tp).Str("dir", stray).Int64("from", tail.from).Int64("to", end).Int64("high_watermark", hw).
-		Msg("a truncation removed committed records: they are set aside as -stray (docs/recovery.md)")
-	return nil
+	return stray, truncate()
 }
 
 // prepareStray makes the directory of a stray, copies there what cannot be renamed, and marks the other segments to be renamed
@@ -92,6 +95,11 @@ func (l *Log) prepareStray(stray string, tail removedTail) error {
 	}
 	if tail.cut != nil {
 		if err := l.copySegment(tail.cut, tail.pos, path.Join(stray, fileName(tail.from, logSuffix))); err != nil {
+			return err
+		}
+	}
+	if tail.isLog {
+		if err := l.copyStateTo(stray); err != nil {
 			return err
 		}
 	}

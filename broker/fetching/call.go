@@ -35,6 +35,7 @@ type Call struct {
 	timer   *time.Timer
 	// partitions is how many the request names.
 	partitions int
+	reports    reports
 	news       leaders.Wait
 
 	// What this pass over the partitions found:

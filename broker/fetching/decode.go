@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/broker/internal/wire"
+	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -33,7 +34,7 @@ func (f *Call) Decode(v int16, body []byte, take func(bytes int) error) (kmsg.Re
 	if err := take(n * wire.PartitionMemory); err != nil {
 		return nil, err
 	}
-	req.Topics = wire.Resize(req.Topics, n)
+	req.Topics, f.reports = wire.Resize(req.Topics, n), f.reports[:0]
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		if v >= 13 {
@@ -46,10 +47,12 @@ func (f *Call) Decode(v int16, body []byte, take func(bytes int) error) (kmsg.Re
 			return nil, err
 		}
 		t.Partitions = wire.Resize(t.Partitions, n)
-		f.partitions += len(t.Partitions)
 		for j := range t.Partitions {
-			decodeFetchPartition(&w, v, &t.Partitions[j])
+			if state := decodeFetchPartition(&w, v, &t.Partitions[j]); state != (compaction.State{}) {
+				f.reports = append(f.reports, report{&t.Partitions[j], state})
+			}
 		}
+		f.partitions += len(t.Partitions)
 		w.SkipTags()
 	}
 	req.ForgottenTopics = req.ForgottenTopics[:0]
@@ -70,7 +73,7 @@ func (f *Call) Decode(v int16, body []byte, take func(bytes int) error) (kmsg.Re
 	return req, nil
 }
 
-func decodeFetchPartition(w *protocol.WireReader, v int16, p *kmsg.FetchRequestTopicPartition) {
+func decodeFetchPartition(w *protocol.WireReader, v int16, p *kmsg.FetchRequestTopicPartition) (state compaction.State) {
 	p.CurrentLeaderEpoch, p.LastFetchedEpoch, p.LogStartOffset = -1, -1, -1
 	p.HighWatermark = math.MaxInt64 // not told (KIP-1166)
 	p.Partition = w.Int32()
@@ -93,8 +96,28 @@ func decodeFetchPartition(w *protocol.WireReader, v int16, p *kmsg.FetchRequestT
 		case 1: // the replica's high watermark
 			body.Skip(8)
 			w.Require(v >= 18 && body.Done())
+		case compaction.FetchTag:
+			state, _, _ = compaction.ParseTag(body.Rest()) // an invalid state claims nothing, like an absent one
 		}
 	}
+	return state
+}
+
+// report is the compaction state that a follower has sent for a partition. kmsg's request has no field for it.
+type report struct {
+	partition *kmsg.FetchRequestTopicPartition
+	state     compaction.State
+}
+
+// reports are in the order of the request's partitions.
+type reports []report
+
+// next returns the state of a partition. It must be called for each partition of the request, in order.
+func (r *reports) next(p *kmsg.FetchRequestTopicPartition) (state compaction.State) {
+	if len(*r) > 0 && (*r)[0].partition == p {
+		state, *r = (*r)[0].state, (*r)[1:]
+	}
+	return state
 }
 
 // decodeFetchTags reads what stands in tags: who the replica is. As protocol.Decode

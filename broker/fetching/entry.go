@@ -3,6 +3,7 @@ package fetching
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/replication"
 )
 
@@ -16,6 +17,7 @@ type entry struct {
 	offset, logStart       int64
 	leaderEpoch, lastEpoch int32
 	maxBytes               int32
+	compaction             compaction.State
 	// told is set until the partition is looked at with these.
 	told bool
 	// stoodBack is set while there is something for the reader that the last look
@@ -32,22 +34,24 @@ type entry struct {
 	// What the last answer of the session told, -1 after an error: only what
 	// differs is told again.
 	toldHighWatermark, toldLogStart int64
+	// toldRemoval is the removal offset in that answer. A follower needs the rest of the leader's compaction state only with records.
+	toldRemoval int64
 }
 
 // newEntry is an entry of which the client was told nothing yet.
-func newEntry(t *kmsg.FetchRequestTopic, p *kmsg.FetchRequestTopicPartition) entry {
+func newEntry(t *kmsg.FetchRequestTopic, p *kmsg.FetchRequestTopicPartition, state compaction.State) entry {
 	e := entry{topic: t.Topic, id: t.TopicID, partition: p.Partition}
 	e.forgetTold()
-	e.set(p)
+	e.set(p, state)
 	return e
 }
 
 // set takes over what a request says about the partition. Only the position
 // changes: responses that are being sent still read the rest.
-func (e *entry) set(p *kmsg.FetchRequestTopicPartition) {
+func (e *entry) set(p *kmsg.FetchRequestTopicPartition, state compaction.State) {
 	e.offset, e.logStart = p.FetchOffset, p.LogStartOffset
 	e.leaderEpoch, e.lastEpoch = p.CurrentLeaderEpoch, p.LastFetchedEpoch
-	e.maxBytes = p.PartitionMaxBytes
+	e.maxBytes, e.compaction = p.PartitionMaxBytes, state
 	e.told = true
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/broker/internal/leaders"
+	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
@@ -76,14 +77,14 @@ func (f *Call) readPartition(e *entry, res *result) error {
 	res.ReadResult, err = e.part.Read(replication.ReadOptions{
 		Offset: e.offset, MaxBytes: max(0, min(int(e.maxBytes), f.maxBytes-f.bytes)), MinOneBatch: !f.served,
 		Isolation: f.req.IsolationLevel, CurrentLeaderEpoch: e.leaderEpoch, LastFetchedEpoch: e.lastEpoch,
-		ReplicaID: f.replicaID, BrokerEpoch: f.brokerEpoch, LogStart: e.logStart, Turn: f.turn,
+		ReplicaID: f.replicaID, BrokerEpoch: f.brokerEpoch, LogStart: e.logStart, Turn: f.turn, Compaction: e.compaction,
 		AllowFollower: f.req.Version >= 11, Rack: f.req.Rack,
 	})
 	if err != nil && replication.IsPending(err) {
 		// The partition has no records yet, and the other partitions do not wait for it. Their arrival makes its watch ready.
 		err = nil
 	}
-	f.hurry = f.hurry || err != nil || res.Diverging != nil || res.PreferredReplica >= 0
+	f.hurry = f.hurry || err != nil || res.Diverging != nil || res.StartOver != compaction.None || res.PreferredReplica >= 0
 	return err
 }
 

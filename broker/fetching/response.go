@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/internal/leaders"
 	"github.com/gregor-broker/gregor/broker/internal/wire"
+	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -43,8 +44,13 @@ type result struct {
 
 // news reports whether a session has to tell this.
 func (r *result) news() bool {
-	return r.code != 0 || r.Slice.Len > 0 || r.Diverging != nil || r.PreferredReplica >= 0 ||
-		r.HighWatermark != r.e.toldHighWatermark || r.LogStartOffset != r.e.toldLogStart
+	return r.code != 0 || r.Slice.Len > 0 || r.Diverging != nil || r.PreferredReplica >= 0 || r.StartOver != compaction.None ||
+		r.HighWatermark != r.e.toldHighWatermark || r.LogStartOffset != r.e.toldLogStart || r.Compaction.Removal != r.e.toldRemoval
+}
+
+// tellsCompaction reports whether the result needs the tagged field that only followers get.
+func (r *result) tellsCompaction() bool {
+	return r.Compaction != compaction.State{} || r.StartOver != compaction.None
 }
 
 // noRoom reports whether there are records that did not fit.
@@ -58,7 +64,7 @@ func (r *result) stoodBack() bool { return r.noRoom() || r.Throttled || r.Late }
 
 // told notes what the client knows once it has the answer.
 func (r *result) told() {
-	r.e.toldHighWatermark, r.e.toldLogStart = r.HighWatermark, r.LogStartOffset
+	r.e.toldHighWatermark, r.e.toldLogStart, r.e.toldRemoval = r.HighWatermark, r.LogStartOffset, r.Compaction.Removal
 }
 
 func (r *Response) reset(version int16) {
@@ -124,6 +130,9 @@ func (r *Response) SizeHint() int {
 	n := 64
 	for i := range r.results {
 		n += 96 + len(r.results[i].e.topic) + 17*len(r.results[i].Aborted)
+		if r.results[i].tellsCompaction() {
+			n += compaction.TagSize
+		}
 	}
 	return n
 }
@@ -271,6 +280,9 @@ func appendFetchTags(dst []byte, p *result) []byte {
 	if tellsLeader {
 		n++
 	}
+	if p.tellsCompaction() {
+		n++
+	}
 	dst = append(dst, n)
 	if p.Diverging != nil {
 		dst = append(dst, 0, 4+8+1)
@@ -280,6 +292,9 @@ func appendFetchTags(dst []byte, p *result) []byte {
 	}
 	if tellsLeader {
 		dst = wire.AppendLeaderTag(dst, 1, p.leader, p.leaderEpoch)
+	}
+	if p.tellsCompaction() {
+		dst = compaction.AppendTag(dst, p.Compaction, p.StartOver)
 	}
 	return dst
 }

@@ -94,16 +94,17 @@ func newSession(f *Call) *session {
 		all:     make([]*entry, 0, f.partitions), capacity: f.partitions,
 	}
 	s.free.L = &s.mu
+	reports := f.reports
 	for i := range f.req.Topics {
 		t := &f.req.Topics[i]
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			key := Partition{t.Topic, t.TopicID, p.Partition}
 			if e := s.entries[key]; e != nil {
-				e.set(p) // named twice: the last one counts
+				e.set(p, reports.next(p)) // named twice: the last one counts
 				continue
 			}
-			e := newEntry(t, p)
+			e := newEntry(t, p, reports.next(p))
 			s.entries[key] = &e
 			s.all = append(s.all, &e)
 		}
@@ -133,19 +134,20 @@ func singleFetch(f *Call) *session {
 		f.named = make(map[Partition]*entry, f.partitions)
 	}
 	clear(f.named)
+	reports := f.reports
 	for i := range f.req.Topics {
 		t := &f.req.Topics[i]
 		for j := range t.Partitions {
-			e := &f.entries[len(all)]
+			e, p := &f.entries[len(all)], &t.Partitions[j]
 			if f.partitions > 1 {
-				key := Partition{t.Topic, t.TopicID, t.Partitions[j].Partition}
+				key := Partition{t.Topic, t.TopicID, p.Partition}
 				if twice := f.named[key]; twice != nil {
-					twice.set(&t.Partitions[j]) // the last one counts
+					twice.set(p, reports.next(p)) // the last one counts
 					continue
 				}
 				f.named[key] = e
 			}
-			*e = newEntry(t, &t.Partitions[j])
+			*e = newEntry(t, p, reports.next(p))
 			all = append(all, e)
 		}
 	}
@@ -234,6 +236,7 @@ func (s *session) update(f *Call) {
 	if bound := f.bound(); bound != s.bound {
 		s.rebind(f, bound)
 	}
+	reports := f.reports
 	for i := range f.req.Topics {
 		t := &f.req.Topics[i]
 		for j := range t.Partitions {
@@ -241,13 +244,13 @@ func (s *session) update(f *Call) {
 			key := Partition{t.Topic, t.TopicID, p.Partition}
 			e := s.entries[key]
 			if e == nil {
-				n := newEntry(t, p)
+				n := newEntry(t, p, reports.next(p))
 				e = &n
 				s.entries[key] = e
 				s.link(f, e)
 				continue
 			}
-			e.set(p)
+			e.set(p, reports.next(p))
 			if s.privileged {
 				// A follower drops a response that does not fit its log, and then sends its position. On an idle
 				// partition nothing else would bring the high watermark again.

@@ -487,7 +487,7 @@ func (s *script) line(v any) string {
 
 // listedByOneBroker tells the features that only Kafka, or only gregor, tells clients of.
 func listedByOneBroker(name string) bool {
-	return name == metadata.ElectionFeature || slices.ContainsFunc(DefaultFeatures(), func(f Feature) bool { return f.Name == name && f.Dormant })
+	return name == metadata.ElectionFeature || name == metadata.CompactionFeature || slices.ContainsFunc(DefaultFeatures(), func(f Feature) bool { return f.Name == name && f.Dormant })
 }
 
 // inNoOrder tells the lists that Kafka shuffles, or fills from a hash table.

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 )
@@ -18,6 +20,8 @@ import (
 type Leader struct {
 	conn *Conn
 	req  kmsg.FetchRequest
+	// tagged wraps req when a partition has a compaction state.
+	tagged taggedFetch
 	// buf holds the last answer; small counts the answers in a row that would
 	// have fitted into much less.
 	buf   []byte
@@ -55,9 +59,8 @@ func (l *Leader) Close() {
 // Fetch implements replication.Leader. It copies no records and allocates
 // nothing per partition once its memory has grown to fit the responses.
 func (l *Leader) Fetch(ctx context.Context, req *replication.FetchRequest, resp *replication.FetchResponse) error {
-	l.encode(req)
 	l.conn.expect(req.MaxWait)
-	frame, err := l.conn.Do(ctx, &l.req, l.buf[:0])
+	frame, err := l.conn.Do(ctx, l.encode(req), l.buf[:0])
 	l.conn.settle(ctx, err)
 	if err != nil {
 		return err
@@ -94,7 +97,7 @@ func (l *Leader) keep(frame []byte) {
 }
 
 // encode fills in kmsg's request, in memory that is used again.
-func (l *Leader) encode(req *replication.FetchRequest) {
+func (l *Leader) encode(req *replication.FetchRequest) kmsg.Request {
 	r := &l.req
 	topics, forgotten := r.Topics[:0], r.ForgottenTopics[:0]
 	*r = kmsg.NewFetchRequest()
@@ -129,7 +132,11 @@ func (l *Leader) encode(req *replication.FetchRequest) {
 	r.Topics, r.ForgottenTopics = topics, forgotten
 	if l.consumer != nil {
 		l.consumer.adapt(r)
+	} else if slices.ContainsFunc(req.Partitions, hasCompactionState) {
+		l.tagged = taggedFetch{r, req.Partitions}
+		return &l.tagged
 	}
+	return r
 }
 
 // grow appends an element that keeps what it held before.
@@ -206,6 +213,11 @@ func (l *Leader) decodePartition(w *protocol.WireReader, f *replication.Fetched)
 			if m := (Move{f.PartitionID, body.Int32(), body.Int32()}); !body.Failed() && m.Leader >= 0 && m.LeaderEpoch >= 0 {
 				l.consumer.Moves = append(l.consumer.Moves, m)
 			}
+		}
+		if tag == compaction.FetchTag && l.consumer == nil {
+			var ok bool
+			f.Compaction, f.StartOver, ok = compaction.ParseTag(body.Rest())
+			w.Require(ok)
 		}
 		if tag != divergingEpochTag {
 			continue

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 )
@@ -108,5 +109,47 @@ func TestFetchIsEncodedAsAsked(t *testing.T) {
 		if p.FetchOffset != 100 || p.CurrentLeaderEpoch != 5 || p.LastFetchedEpoch != 4 || p.LogStartOffset != 10 || p.PartitionMaxBytes != 99 {
 			t.Errorf("%+v", p)
 		}
+	}
+}
+
+func TestCompactionStateIsEncodedAsKmsgWouldEncodeIt(t *testing.T) {
+	state := compaction.State{Clean: 9, Basis: compaction.Position{Offset: 12, Epoch: 3}, Origin: 1 << 33}
+	l := (&Peers{}).Leader(1, "")
+	req := &replication.FetchRequest{
+		ReplicaID: 2, BrokerEpoch: 50, MaxWait: time.Second, MinBytes: 1, MaxBytes: 1000, SessionID: 7, SessionEpoch: 3,
+		Partitions: []replication.FetchPosition{
+			{PartitionID: replication.PartitionID{Topic: [16]byte{1}, Partition: 4}, LeaderEpoch: 5, LastEpoch: 4, Offset: 100, LogStart: 10, MaxBytes: 99},
+			{PartitionID: replication.PartitionID{Topic: [16]byte{2}, Partition: 1}},
+			{PartitionID: replication.PartitionID{Topic: [16]byte{2}, Partition: 3}, LastEpoch: -1, Compaction: state},
+		},
+		Forgotten: []replication.PartitionID{{Topic: [16]byte{3}, Partition: 2}, {Topic: [16]byte{3}, Partition: 4}},
+	}
+	got := l.encode(req).AppendTo(nil)
+	if n := testing.AllocsPerRun(100, func() { got = l.encode(req).AppendTo(got[:0]) }); n > 0 {
+		t.Errorf("encoding a request allocates %v times", n)
+	}
+	l.req.Topics[1].Partitions[1].UnknownTags.Set(compaction.FetchTag, tagBody(state, compaction.None))
+	if want := l.req.AppendTo(nil); !bytes.Equal(got, want) {
+		t.Errorf("got  %x\nwant %x", got, want)
+	}
+}
+
+func tagBody(s compaction.State, r compaction.Reason) []byte {
+	w := protocol.NewWireReader(compaction.AppendTag(nil, s, r), true)
+	_, body := w.Tag()
+	return body.Rest()
+}
+
+func TestCompactionStateIsDecoded(t *testing.T) {
+	state := compaction.State{Clean: 9, Removal: 4, Basis: compaction.Position{Offset: 12, Epoch: 3}, Origin: 5, Foreign: 2}
+	resp, l := answered(), (&Peers{}).Leader(1, "")
+	tags := &resp.Topics[0].Partitions[0].UnknownTags
+	tags.Set(compaction.FetchTag, tagBody(state, compaction.LostBasis))
+	var got replication.FetchResponse
+	if err := l.decode(resp.AppendTo(nil), &got); err != nil || got.Partitions[0].Compaction != state || got.Partitions[0].StartOver != compaction.LostBasis {
+		t.Errorf("%v, %+v", err, got.Partitions[0])
+	}
+	if tags.Set(compaction.FetchTag, []byte{1}); l.decode(resp.AppendTo(nil), &got) == nil {
+		t.Error("a response with a damaged state is accepted")
 	}
 }

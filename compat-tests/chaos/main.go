@@ -565,7 +565,8 @@ func (c *chaos) nemesis(nodes []*harness.Broker, net *proxy.Set, between *netns.
 	if c.upgradeFrom != "" {
 		n.Upgrade = func(i int) { nodes[i].Use(c.bin) }
 		n.RaiseFeatures = func() error {
-			return harness.Run(c.dir, c.bin, "kafka-features", "--bootstrap-server", strings.Join(addresses(brokers), ","), "upgrade", "--feature", "gregor.election.version=1")
+			return harness.Run(c.dir, c.bin, "kafka-features", "--bootstrap-server", strings.Join(addresses(brokers), ","), "upgrade",
+				"--feature", "gregor.election.version=1", "--feature", "gregor.compaction.version=1")
 		}
 	}
 	if c.takesOver {

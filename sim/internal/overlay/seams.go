@@ -19,7 +19,7 @@ var Seams = []Fault{
 	}},
 	{"stray-returns-with-a-reassignment", "c3fb929d", replicasDiffer, []edit{
 		recallStray("isNew"),
-		{"replication/removals.go", "// errMissesRemoval is what", "var recalled = map[*storage.Log]bool{}\n\n// errMissesRemoval is what"},
+		{"replication/compaction_legacy.go", "// admitByClock is", "var recalled = map[*storage.Log]bool{}\n\n// admitByClock is"},
 		after("replication", missesRemoval, "if recalled[log] { return false }"),
 	}},
 	{"stray-replaces-unmounted-log", "c3fb929d", "not mounted has more", []edit{recallStray("!isNew")}},

@@ -1,15 +1,18 @@
 package replication
 
 import (
-	"errors"
 	"math"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/storage"
 )
 
+// This file has the rules of version 0.4.0, which apply until the cluster raises metadata.CompactionFeature. The leader of a mirror
+// topic always follows the second rule, because its source sends no compaction state (shadow_removals.go).
+//
 // Compaction removes tombstones and transaction markers after delete.retention.ms. A replica that has a record and never gets
 // the tombstone or the marker that cancels it would show a deleted key or an aborted record, or keep a transaction open for
 // good. Two rules prevent that:
@@ -65,6 +68,9 @@ func (p *Partition) firstNeededRemoval() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	first := offsetAt(&p.tier.removalsFrom)
+	if p.log.Load().Compaction() != nil {
+		return first
+	}
 	for _, f := range p.lagging {
 		if p.env.clockMs()-f.atMs <= 2*p.env.maxCopyPause().Milliseconds() {
 			first = min(first, f.offset)
@@ -80,6 +86,8 @@ type catchUp struct {
 	unbroken atomic.Pointer[unbrokenCopy]
 	// wasOld says that the log was older than delete.retention.ms at some time during the present catching up.
 	wasOld atomic.Bool
+	// isFirst says that the log was empty when the present catching up began. Such a log is not worth a stray.
+	isFirst atomic.Bool
 }
 
 // unbrokenCopy is a follower's catching up from one process of one leader. It began with a log that had missed nothing, and
@@ -105,8 +113,13 @@ func (p *Partition) copyGoesOn() bool {
 	return true
 }
 
-// errMissesRemoval is what take returns in place of appending a response for which missesRemoval holds.
-var errMissesRemoval = errors.New("the log may have missed a tombstone or a transaction marker")
+// admitByClock is admit under these rules. The caller holds role.
+func (p *Partition) admitByClock(log *storage.Log, f *Fetched) error {
+	if l := p.leadership.Load(); p.missesRemoval(log, f) || l != nil && l.laggedPastRemoval(log, f) {
+		return mustStartOver{compaction.Lag}
+	}
+	return nil
+}
 
 // missesRemoval reports whether the log may miss a tombstone or a marker if a response is appended. It must be called with each
 // response, before the append. The caller holds role.
@@ -115,7 +128,11 @@ func (p *Partition) missesRemoval(log *storage.Log, f *Fetched) bool {
 	if end >= cleanable {
 		p.catchUp.unbroken.Store(nil) // the leader keeps nothing for a follower that has caught up
 		p.catchUp.wasOld.Store(false)
+		p.catchUp.isFirst.Store(false)
 		return false
+	}
+	if log.LogStartOffset() >= end {
+		p.catchUp.isFirst.Store(true)
 	}
 	leader := p.state.leader
 	brokerEpoch, _ := p.env.brokerState(leader)
@@ -136,35 +153,12 @@ func (p *Partition) missesRemoval(log *storage.Log, f *Fetched) bool {
 	return found && gap < cleanable
 }
 
-// startOver sets the log aside, if it still ends at asked. The replica then copies the leader's log like a new one.
-func (p *Partition) startOver(epoch int32, asked int64) error {
-	p.role.Lock()
-	defer p.role.Unlock()
-	log, err := p.follows(epoch)
-	if err != nil || log.LogEndOffset() != asked {
-		return err
-	}
-	if l := p.leadership.Load(); l != nil {
-		return l.copyAgain(log)
-	}
-	return p.cut(log, func() error { return log.SetAsideAndStartAt(0) })
-}
-
-// startOver answers errMissesRemoval.
-func (f *fetcher) startOver(n *followed) error {
-	err := n.p.startOver(n.epoch, n.at.Offset)
-	if err == nil {
-		f.log.Warn().Stringer("partition", n.p.TopicPartition()).Int64("offset", n.at.Offset).
-			Msg("the replica is more than delete.retention.ms behind and may have missed tombstones or transaction markers: it copies the partition again")
-	}
-	return err
-}
-
 // confirmEvery is how often a fetcher tells its partitions that the leader answers. It is well below maxCopyPause.
 const confirmEvery = 15 * time.Second
 
-// confirmCopies is called with each response. A throttled partition can be absent from the responses for a long time although
-// the leader sees it asked for, and its copy must not count as interrupted.
+// confirmCopies is called with each response. A partition that the leader throttles can be absent from the responses for a long
+// time although the leader sees it in the session, and its copy must not count as interrupted. A partition that the follower's own
+// throttle holds back is not in the session, and the leader forgets it.
 func (f *fetcher) confirmCopies() {
 	if time.Since(f.confirmed) < confirmEvery {
 		return
@@ -173,7 +167,7 @@ func (f *fetcher) confirmCopies() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, n := range f.parts {
-		if n.failures == 0 {
+		if n.failures == 0 && n.inSession {
 			n.p.copyGoesOn()
 		}
 	}

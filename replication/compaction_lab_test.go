@@ -2,7 +2,6 @@ package replication
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
 )
@@ -25,6 +25,8 @@ type compactedReplica struct {
 	processes map[int32]int64
 	// lostCheckpoint has it report its log start as its high watermark.
 	lostCheckpoint bool
+	// startOvers outlives the process.
+	startOvers startOverCounts
 }
 
 func newCompactedReplica(t *testing.T, id int32, processes map[int32]int64) *compactedReplica {
@@ -45,7 +47,7 @@ func (r *compactedReplica) start(id int32) {
 	r.processes[id]++
 	began := time.Now()
 	env := &environment{
-		nodeID: id, now: time.Now, elapsed: func() time.Duration { return time.Since(began) }, maxLagMs: 30_000, isrChanges: new(ISRChanges),
+		nodeID: id, now: time.Now, elapsed: func() time.Duration { return time.Since(began) }, maxLagMs: 30_000, isrChanges: new(ISRChanges), startOvers: &r.startOvers,
 		brokerState: func(id int32) (int64, bool) { return r.processes[id], true },
 	}
 	r.Partition = newPartition(env, "t", storage.TopicID{1}, 0, false, r.logs.Logs()[0], nil)
@@ -129,7 +131,7 @@ func (r *compactedReplica) keys() (keys []string) {
 	return keys
 }
 
-// fetch copies one batch from a leader, and reports whether there was one.
+// fetch copies one batch from a leader, or truncates, or starts over. It reports whether it did any of that.
 func (r *compactedReplica) fetch(leader *compactedReplica) bool {
 	r.t.Helper()
 	n := &followed{p: r.Partition, epoch: r.LeaderEpoch()}
@@ -139,20 +141,24 @@ func (r *compactedReplica) fetch(leader *compactedReplica) bool {
 	}
 	res, err := leader.Read(ReadOptions{
 		Offset: n.at.Offset, MaxBytes: 1, MinOneBatch: true, CurrentLeaderEpoch: n.epoch, LastFetchedEpoch: n.at.LastEpoch,
-		ReplicaID: r.env.nodeID, BrokerEpoch: r.processes[r.env.nodeID],
+		ReplicaID: r.env.nodeID, BrokerEpoch: r.processes[r.env.nodeID], LogStart: n.at.LogStart, Compaction: n.at.Compaction,
 	})
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	defer res.Slice.Release()
-	got := Fetched{HighWatermark: res.HighWatermark, LogStart: res.LogStartOffset, Diverging: res.Diverging}
+	got := Fetched{HighWatermark: res.HighWatermark, LogStart: res.LogStartOffset, Diverging: res.Diverging, Compaction: res.Compaction, StartOver: res.StartOver}
 	if leader.lostCheckpoint {
 		got.HighWatermark = got.LogStart
 	}
 	f := newFetcher(nil, fetchConfig{}, nil, zerolog.Nop())
-	if got.Diverging == nil { // a response that has no room for the partition's records may come before each other one
-		err = f.handle(context.Background(), n, &got)
+	if got.Diverging != nil || got.StartOver != compaction.None {
+		if err := f.handle(context.Background(), n, &got); err != nil {
+			r.t.Fatal(err)
+		}
+		return true
 	}
+	err = f.handle(context.Background(), n, &got) // a response that has no room for the records may come before each other one
 	if err == nil {
 		got.Records, err = res.Slice.AppendTo(nil)
 	}
@@ -176,7 +182,11 @@ func (r *compactedReplica) catchUp(leader *compactedReplica) {
 
 func (r *compactedReplica) want(startedOver int64, keys ...string) {
 	r.t.Helper()
-	if got, n := r.keys(), r.logs.Dirs()[0].Strays.Truncations; !slices.Equal(got, keys) || n != startedOver {
+	var n int64
+	for i := range r.startOvers {
+		n += r.startOvers[i].Load()
+	}
+	if got := r.keys(); !slices.Equal(got, keys) || n != startedOver {
 		r.t.Errorf("broker %d has %q and started over %d times, want %q and %d", r.env.nodeID, got, n, keys, startedOver)
 	}
 }
@@ -189,177 +199,5 @@ func withReplicas(t *testing.T, test func(a, b, c *compactedReplica)) {
 		a, b, c := newCompactedReplica(t, 1, processes), newCompactedReplica(t, 2, processes), newCompactedReplica(t, 3, processes)
 		elect(1, a, b, c)
 		test(a, b, c)
-	})
-}
-
-func TestReplicaBehindARemovedTombstoneOrMarkerStartsOver(t *testing.T) {
-	for _, restarts := range []bool{false, true} {
-		t.Run(fmt.Sprint("restarts=", restarts), func(t *testing.T) {
-			withReplicas(t, func(a, b, _ *compactedReplica) {
-				a.put("deleted", "v")
-				a.put("kept", "v")
-				a.putInTransaction("aborted")
-				b.catchUp(a)
-				a.put("deleted", "")
-				a.endTransaction(protocol.ControlAbort)
-				a.putInTransaction("committed")
-				a.endTransaction(protocol.ControlCommit)
-				a.daysPass()
-				a.want(0, "kept", "committed", "|") // the absent replica holds nothing up
-				if restarts {
-					a.start(1)
-					b.start(2)
-					elect(2, a, b)
-				}
-				b.catchUp(a)
-				b.want(1, "kept", "committed", "|")
-				if s := b.Snapshot(); s.LastStable != s.LogEnd {
-					t.Errorf("a transaction is open: %+v", s)
-				}
-			})
-		})
-	}
-}
-
-// A leader whose checkpoint files were removed does not know its high watermark until enough followers are in the ISR.
-func TestReplicaStartsOverOnceBehindALeaderWithoutCheckpoint(t *testing.T) {
-	withReplicas(t, func(a, b, _ *compactedReplica) {
-		a.put("kept", "v")
-		a.put("deleted", "v")
-		b.catchUp(a)
-		a.put("deleted", "")
-		a.daysPass()
-		a.lostCheckpoint = true
-		b.catchUp(a)
-		b.want(1, "kept")
-	})
-}
-
-func TestReplicaThatCanHaveMissedNothingKeepsItsLog(t *testing.T) {
-	t.Run("a short absence", func(t *testing.T) {
-		withReplicas(t, func(a, b, _ *compactedReplica) {
-			a.put("deleted", "v")
-			b.catchUp(a)
-			a.put("deleted", "v")
-			a.put("deleted", "")
-			a.clean()
-			time.Sleep(deleteRetention / 2)
-			a.clean()
-			b.catchUp(a)
-			b.want(0, "deleted", "-deleted")
-		})
-	})
-	t.Run("nothing was compacted", func(t *testing.T) {
-		withReplicas(t, func(a, b, _ *compactedReplica) {
-			a.put("old", "v")
-			b.catchUp(a)
-			time.Sleep(100 * deleteRetention)
-			a.put("new", "v")
-			b.catchUp(a)
-			b.want(0, "old", "new")
-		})
-	})
-}
-
-// slowCopy has b copy the first records of a's log. Then the first key is deleted, and the copy goes on at a batch a minute
-// for twice delete.retention.ms, without reaching the tombstone. between is called each minute.
-func slowCopy(a, b *compactedReplica, between func()) {
-	a.put("deleted", "v")
-	for range 130 {
-		a.put("filler", "v") // compaction leaves a gap
-		a.put(fmt.Sprint("key", a.Snapshot().LogEnd), "v")
-	}
-	a.daysPass()
-	b.fetch(a)
-	a.put("deleted", "")
-	for minute := range 125 {
-		time.Sleep(time.Minute)
-		b.fetch(a)
-		if minute%31 == 0 {
-			a.clean()
-		}
-		between()
-	}
-}
-
-func TestSlowCopyGetsAllTombstones(t *testing.T) {
-	withReplicas(t, func(a, b, _ *compactedReplica) {
-		epoch := int32(1)
-		slowCopy(a, b, func() {
-			epoch++ // as at each step of a reassignment
-			elect(epoch, a, b)
-		})
-		b.catchUp(a)
-		b.want(0, append([]string{"deleted"}, a.keys()...)...)
-		if !slices.Contains(a.keys(), "-deleted") {
-			t.Error("the leader has not kept the tombstone")
-		}
-		a.daysPass()
-		if slices.Contains(a.keys(), "-deleted") {
-			t.Error("the leader keeps the tombstone after the copy")
-		}
-	})
-}
-
-func TestInterruptedCopyStartsOverOnce(t *testing.T) {
-	for name, interrupt := range map[string]func(a, b, c *compactedReplica) (leader *compactedReplica){
-		"the follower stalls": func(a, _, _ *compactedReplica) *compactedReplica {
-			time.Sleep(10 * time.Minute)
-			a.clean()
-			return a
-		},
-		"the leader restarts": func(a, b, _ *compactedReplica) *compactedReplica {
-			a.start(1)
-			elect(2, a, b)
-			a.clean()
-			return a
-		},
-		"another replica leads": func(a, b, c *compactedReplica) *compactedReplica {
-			c.catchUp(a)
-			elect(2, c, a, b)
-			c.clean()
-			return c
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			withReplicas(t, func(a, b, c *compactedReplica) {
-				slowCopy(a, b, func() {})
-				leader := interrupt(a, b, c)
-				if slices.Contains(leader.keys(), "-deleted") {
-					t.Fatal("the tombstone was not removed")
-				}
-				b.catchUp(leader)
-				b.want(1, leader.keys()...)
-			})
-		})
-	}
-}
-
-// A leader's throttle can leave a partition out of all responses for a long time.
-func TestThrottledCopyIsNotInterrupted(t *testing.T) {
-	withReplicas(t, func(a, b, _ *compactedReplica) {
-		slowCopy(a, b, func() {})
-		f := newFetcher(nil, fetchConfig{}, nil, zerolog.Nop())
-		f.follow(b.Partition, 1)
-		for range 60 {
-			time.Sleep(10 * time.Second)
-			f.answered(t.Context(), &FetchResponse{SessionID: 9}, 1)
-		}
-		b.catchUp(a)
-		b.want(0, append([]string{"deleted"}, a.keys()...)...)
-	})
-}
-
-// A record with a timestamp in the future makes the log look young as soon as the follower has appended anything.
-func TestOldReplicaStaysSuspectUntilItHasCaughtUp(t *testing.T) {
-	withReplicas(t, func(a, b, _ *compactedReplica) {
-		a.put("deleted", "v")
-		b.catchUp(a)
-		future := protocol.BatchParams{BaseTimestamp: time.Now().Add(30 * 24 * time.Hour).UnixMilli()}
-		a.append(protocol.AppendBatch(nil, future, []protocol.Record{{Key: []byte("early"), Value: []byte("v")}}))
-		a.put("deleted", "")
-		a.daysPass()
-		b.catchUp(a)
-		b.want(1, "early")
 	})
 }

@@ -1,0 +1,221 @@
+package replication
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/internal/compaction"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/storage"
+)
+
+// This file is the part of leaders and followers in the rules of internal/compaction.
+
+// applyCompactionRules takes over whether the cluster has raised metadata.CompactionFeature.
+func (l *lane) applyCompactionRules(p *Partition, img *metadata.Image) {
+	if err := p.setCompactionRules(!img.LegacyCompaction()); err != nil {
+		l.m.opts.Log.Error().Err(err).Stringer("partition", p.TopicPartition()).Msg("cannot change the compaction rules of the log")
+	}
+}
+
+func (p *Partition) setCompactionRules(enabled bool) error {
+	if log := p.log.Load(); log == nil || enabled == (log.Compaction() != nil) {
+		return nil
+	}
+	p.role.Lock()
+	defer p.role.Unlock()
+	log, err := p.usable()
+	if err != nil {
+		return nil // a replica that is offline neither compacts nor copies
+	}
+	if err := log.SetCompactionRules(enabled); err != nil {
+		return err
+	}
+	p.announceCompaction()
+	return nil
+}
+
+// cleanerView is the partition as the log's cleaner sees it.
+type cleanerView struct{ *Partition }
+
+// LowestClean implements storage.Replicas.
+func (p cleanerView) LowestClean() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l := p.leadership.Load(); l != nil {
+		return l.lowestClean()
+	}
+	return 0
+}
+
+// Cleaned implements storage.Replicas.
+func (p cleanerView) Cleaned() { p.announceCompaction() }
+
+// announceCompaction lets the other side of the replication hear of the log's new state, even if the partition is idle.
+func (p *Partition) announceCompaction() {
+	p.mu.Lock()
+	l, f := p.leadership.Load(), p.following.Load()
+	if l != nil {
+		l.noteOwnClean()
+		l.wakeAll()
+	}
+	p.mu.Unlock()
+	if f == nil {
+		return
+	}
+	if resend := f.resendPosition.Load(); resend != nil {
+		(*resend)()
+	}
+}
+
+// lowestClean is the lowest clean offset of the followers. The caller holds mu.
+func (l *leadership) lowestClean() int64 {
+	lowest := int64(math.MaxInt64)
+	for i := range l.followers {
+		lowest = min(lowest, l.followers[i].clean)
+	}
+	return lowest
+}
+
+// noteClean stores the clean offset that a follower has once it has applied the response. The offset that the follower reported may be
+// higher, and must not let the removal offset pass the follower. The caller holds mu.
+func (l *leadership) noteClean(r *Replica, o *ReadOptions, own *compaction.State) {
+	clean := o.Compaction.Copying(o.extent(), *own).Clean
+	if clean == r.clean {
+		return
+	}
+	lowest := l.lowestClean()
+	if r.clean = clean; l.lowestClean() > lowest {
+		l.wakeAll() // the other followers may raise their removal offsets
+	}
+}
+
+func (o *ReadOptions) extent() compaction.Extent {
+	return compaction.Extent{Start: o.LogStart, End: o.Offset}
+}
+
+// stateFor is the compaction state in a response to a follower. own is nil if this broker has not seen the feature raised yet, and the
+// follower may have. The caller holds role and mu.
+func (l *leadership) stateFor(o *ReadOptions, own *compaction.State, res *ReadResult) (s compaction.State) {
+	if own == nil {
+		s.Foreign = min(l.cleanableBelow(res.HighWatermark, res.LogStartOffset), res.LogEndOffset)
+	} else {
+		s = own.Held(l.lowestClean())
+	}
+	if l.state.link != nil { // the source's gaps can lie above the high watermark, where even a member of the ISR meets them
+		s.Foreign = min(s.Foreign, res.HighWatermark)
+	}
+	if s.Foreign <= o.Offset {
+		s.Foreign = 0 // so that a log without a state needs no tagged field
+	}
+	return s
+}
+
+// errLeavesISRFirst is the response to a member of the ISR that has to start over. That happens only if a replica has lost its state.
+var errLeavesISRFirst = fmt.Errorf("%w: the replica must leave the ISR before it copies the partition again", kerr.ReplicaNotAvailable)
+
+// judge is rule C4. A replica that can be elected must not empty its log, so a member of the ISR is not served until it has lagged out
+// of the ISR. A mirror topic is the exception: its leader empties its log too. The caller holds role.
+func (l *leadership) judge(log *storage.Log, o *ReadOptions, own *compaction.State) (compaction.Reason, error) {
+	if own == nil || !slices.Contains(l.state.replicas, o.ReplicaID) {
+		return compaction.None, nil
+	}
+	has := func(at compaction.Position) bool {
+		if at.Epoch < 0 {
+			return at.Offset <= log.LogEndOffset()
+		}
+		var end EpochEnd
+		end.Epoch, end.EndOffset = log.EpochEndForReplica(at.Epoch)
+		return !Diverges(end, at.Epoch, at.Offset)
+	}
+	reason := compaction.Judge(*own, log.LogStartOffset(), has, o.Compaction, o.extent())
+	if reason != compaction.None && l.countedISR().InMaximal(o.ReplicaID) && !l.state.ofSource() {
+		return compaction.None, errLeavesISRFirst
+	}
+	return reason, nil
+}
+
+// beginOrigin is rule C5, for a new leader. The caller holds role exclusively.
+func (p *Partition) beginOrigin(log *storage.Log) error {
+	end := log.LogEndOffset()
+	at := compaction.Position{Offset: end, Epoch: log.EpochAt(end - 1)}
+	return log.ChangeCompaction(func(s compaction.State) compaction.State { return s.Elected(at, p.state.leaderEpoch) })
+}
+
+// mustStartOver is what take returns in place of appending a response.
+type mustStartOver struct{ compaction.Reason }
+
+func (e mustStartOver) Error() string { return e.String() }
+
+// admit must be called with each response before its records are appended. The caller holds role.
+func (p *Partition) admit(log *storage.Log, got *Fetched) error {
+	own := compaction.Extent{Start: log.LogStartOffset(), End: log.LogEndOffset()}
+	f := p.following.Load()
+	if f != nil && own.IsEmpty() {
+		f.beganEmpty.Store(true)
+	}
+	state := log.Compaction()
+	if f == nil || state == nil {
+		return p.admitByClock(log, got)
+	}
+	hasGap := func(from, to int64) bool { return storage.LacksOffset(got.Records, own.End, from, to) }
+	copying := func(s compaction.State) (compaction.State, compaction.Reason) {
+		return s.Copying(own, got.Compaction).CopyingGaps(own, got.Compaction, f.beganEmpty.Load(), hasGap)
+	}
+	switch next, reason := copying(*state); {
+	case reason != compaction.None:
+		return mustStartOver{reason}
+	case next == *state:
+		return nil
+	}
+	err := log.ChangeCompaction(func(s compaction.State) compaction.State { // the cleaner may have changed the state meanwhile
+		s, _ = copying(s)
+		return s
+	})
+	if len(got.Records) == 0 && errors.As(err, new(*storage.FullError)) {
+		return nil // the follower of a full disk still needs the leader's log start
+	}
+	return err
+}
+
+// errAwaitsFeature ends within moments: the leader and the follower apply a change of the feature at different times.
+var errAwaitsFeature = errors.New("the leader follows other compaction rules than this broker")
+
+// startOver sets the log aside, if it still ends at asked. The replica then copies the leader's log like a new replica.
+func (p *Partition) startOver(epoch int32, asked int64, reason compaction.Reason) error {
+	p.role.Lock()
+	defer p.role.Unlock()
+	log, err := p.follows(epoch)
+	if err != nil || log.LogEndOffset() != asked {
+		return err
+	}
+	switch l := p.leadership.Load(); {
+	case l != nil:
+		return l.copyAgain(log, reason)
+	case reason != compaction.Lag && log.Compaction() == nil:
+		return errAwaitsFeature
+	}
+	return p.emptyLog(log, reason, reason != compaction.Lag || !p.catchUp.isFirst.Load())
+}
+
+// emptyLog is the start of a new copy. The caller holds role exclusively.
+func (p *Partition) emptyLog(log *storage.Log, reason compaction.Reason, keepStray bool) error {
+	err := p.cut(log, func() error { return log.StartOver(reason.String(), keepStray) })
+	if err == nil {
+		p.env.startOvers[reason].Add(1)
+	}
+	return err
+}
+
+// resend has the fetcher look at a partition's position before its next request.
+func (f *fetcher) resend(n *followed) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.parts[n.id] == n && n.inSession {
+		f.enqueue(n)
+	}
+}

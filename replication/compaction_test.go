@@ -1,0 +1,217 @@
+package replication
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/gregor-broker/gregor/internal/compaction"
+	"github.com/gregor-broker/gregor/protocol"
+)
+
+// raiseFeature makes the replicas follow the rules of internal/compaction.
+func raiseFeature(replicas ...*compactedReplica) {
+	for _, r := range replicas {
+		if err := r.setCompactionRules(true); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+}
+
+func withRules(t *testing.T, test func(a, b, c *compactedReplica)) {
+	t.Helper()
+	withReplicas(t, func(a, b, c *compactedReplica) {
+		raiseFeature(a, b, c)
+		test(a, b, c)
+	})
+}
+
+// daysPassWith is daysPass for a leader and the followers that are running.
+func (r *compactedReplica) daysPassWith(followers ...*compactedReplica) {
+	for range 5 {
+		time.Sleep(24 * time.Hour)
+		r.clean()
+		for _, f := range followers {
+			f.catchUp(r)
+			f.logs.AwaitIdle()
+			f.logs.Clean(time.Now())
+			f.catchUp(r)
+		}
+	}
+}
+
+func (r *compactedReplica) wantReason(reason compaction.Reason) {
+	r.t.Helper()
+	if r.startOvers[reason].Load() != 1 || r.logs.SetAside(r.TopicPartition(), r.id) == "" {
+		r.t.Errorf("broker %d has not set its whole log aside because %s", r.env.nodeID, reason)
+	}
+}
+
+func TestAbsentReplicaHoldsTombstonesAndCatchesUp(t *testing.T) {
+	withRules(t, func(a, b, c *compactedReplica) {
+		a.put("deleted", "v")
+		a.put("kept", "v")
+		a.putInTransaction("aborted")
+		b.catchUp(a)
+		a.put("deleted", "")
+		a.endTransaction(protocol.ControlAbort)
+		a.putInTransaction("committed")
+		a.endTransaction(protocol.ControlCommit)
+		a.daysPassWith(c)
+		for _, r := range []*compactedReplica{a, c} {
+			r.want(0, "kept", "-deleted", "|", "committed", "|")
+		}
+		if holds := a.CompactionHolds(); !slices.ContainsFunc(holds, func(h CompactionHold) bool { return h.Replica == 2 && h.Offsets > 0 }) {
+			t.Errorf("the holds do not name broker 2: %+v", holds)
+		}
+		a.daysPassWith(b, c)
+		for _, r := range []*compactedReplica{a, b, c} {
+			r.want(0, "kept", "committed")
+			if s := r.Snapshot(); s.LastStable != s.LogEnd {
+				t.Errorf("a transaction is open: %+v", s)
+			}
+		}
+	})
+}
+
+func TestFirstCopySurvivesLeaderChangesAndRestarts(t *testing.T) {
+	withRules(t, func(a, b, c *compactedReplica) {
+		for i := range 10 {
+			a.put("gone", "v")
+			a.put(fmt.Sprint("key", i), "v")
+		}
+		a.put("gone", "")
+		a.daysPassWith(b, c)
+		if err := b.log.Load().TruncateFullyAndStartAt(0); err != nil { // a new disk
+			t.Fatal(err)
+		}
+		for epoch := int32(2); epoch < 8; epoch++ {
+			a, c = c, a
+			b.start(2)
+			elect(epoch, a, b, c)
+			b.fetch(a)
+			a.daysPassWith(c)
+		}
+		b.catchUp(a)
+		b.want(0, a.keys()...)
+	})
+}
+
+func TestReplicaWhoseHoldHasEndedStartsOver(t *testing.T) {
+	withRules(t, func(a, b, c *compactedReplica) {
+		a.put("deleted", "v")
+		a.put("kept", "v")
+		b.catchUp(a)
+		if _, err := a.assign(assignment{leader: 1, leaderEpoch: 1, partitionEpoch: 1, replicas: []int32{1, 3}, isr: []int32{1}}); err != nil {
+			t.Fatal(err)
+		}
+		a.put("deleted", "")
+		a.daysPassWith(c)
+		elect(2, a, b, c)
+		b.catchUp(a)
+		b.want(1, "kept")
+		b.wantReason(compaction.MissedRemoval)
+	})
+}
+
+func TestReplicaThatCompactedInFavorOfLostRecordsStartsOver(t *testing.T) {
+	withRules(t, func(a, b, _ *compactedReplica) {
+		a.put("first", "v")
+		a.put("key", "old")
+		a.put("last", "v")
+		b.catchUp(a)
+		a.put("key", "new")
+		a.clean()
+		elect(2, b, a)
+		a.catchUp(b)
+		a.want(1, "first", "key", "last")
+		a.wantReason(compaction.LostBasis)
+	})
+}
+
+func TestLeaderWithAnUnfinishedCopyBeginsAnOrigin(t *testing.T) {
+	withRules(t, func(a, b, c *compactedReplica) {
+		a.put("key", "old")
+		a.put("other", "v")
+		c.catchUp(a)
+		a.put("key", "new")
+		a.clean()
+		for b.Snapshot().LogEnd < 2 {
+			b.fetch(a)
+		}
+		elect(2, b, c)
+		c.catchUp(b)
+		c.want(1, "other")
+		c.wantReason(compaction.OtherOrigin)
+	})
+}
+
+func TestMemberOfTheISRDoesNotStartOver(t *testing.T) {
+	withRules(t, func(a, b, _ *compactedReplica) {
+		a.put("key", "v")
+		if _, err := a.assign(assignment{leader: 1, leaderEpoch: 1, partitionEpoch: 2, replicas: []int32{1, 2}, isr: []int32{1, 2}}); err != nil {
+			t.Fatal(err)
+		}
+		res, err := a.Read(ReadOptions{Offset: 1, CurrentLeaderEpoch: 1, LastFetchedEpoch: 1, ReplicaID: 2, BrokerEpoch: b.processes[2], Compaction: compaction.State{Origin: 5}})
+		if !errors.Is(err, errLeavesISRFirst) || res.StartOver != compaction.None {
+			t.Errorf("%v, %+v", err, res)
+		}
+	})
+}
+
+// The leader epoch begins at a batch that compaction removes. The old leader has an uncommitted record at that offset.
+func TestCopyOfACompactedLogKnowsWhereEpochsBegin(t *testing.T) {
+	for name, with := range map[string]func(*testing.T, func(a, b, c *compactedReplica)){"rules": withRules, "legacy": withReplicas} {
+		t.Run(name, func(t *testing.T) {
+			with(t, func(a, b, c *compactedReplica) {
+				a.put("committed", "v")
+				b.catchUp(a)
+				a.put("uncommitted", "v")
+				elect(2, b, c)
+				b.put("key", "old")
+				b.put("key", "new")
+				b.clean()
+				c.catchUp(b)
+				elect(3, c, a)
+				a.catchUp(c)
+				a.want(0, "committed", "key")
+			})
+		})
+	}
+}
+
+func TestGapsOfTheOldRulesAreForeign(t *testing.T) {
+	withReplicas(t, func(a, b, c *compactedReplica) {
+		a.put("deleted", "v")
+		a.put("kept", "v")
+		b.catchUp(a)
+		a.put("deleted", "")
+		a.daysPass()
+		raiseFeature(a, b, c)
+		c.catchUp(a) // a first copy from one leader misses nothing
+		c.want(0, "kept")
+		elect(2, c, a, b)
+		c.daysPassWith(a)
+		b.catchUp(c)
+		b.want(1, "kept")
+		b.wantReason(compaction.ForeignGap)
+	})
+}
+
+// A log without a state may have foreign gaps, until its cleaner has looked.
+func TestFirstCleanFindsNoForeignGaps(t *testing.T) {
+	withReplicas(t, func(a, b, c *compactedReplica) {
+		a.put("deleted", "v")
+		b.catchUp(a)
+		a.put("key", "old")
+		a.put("deleted", "")
+		a.put("key", "new")
+		raiseFeature(a, b, c)
+		elect(2, a, b, c)
+		a.daysPassWith(c)
+		b.catchUp(a)
+		b.want(0, "deleted", "-deleted", "key")
+	})
+}

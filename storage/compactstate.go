@@ -1,0 +1,187 @@
+package storage
+
+import (
+	"encoding/json"
+	"errors"
+	"path"
+
+	agreed "github.com/gregor-broker/gregor/internal/compaction"
+)
+
+// This file stores a log's state under the rules of internal/compaction. A log that no replica has compacted has no file.
+// Nothing is known about the gaps of a log that is loaded without the file.
+
+const compactionFile = "gregor.compaction"
+
+// compactionRecord is the contents of compactionFile.
+type compactionRecord struct {
+	Version    int   `json:"version"`
+	Clean      int64 `json:"cleanOffset"`
+	Removal    int64 `json:"removalOffset"`
+	Basis      int64 `json:"basisOffset"`
+	BasisEpoch int32 `json:"basisEpoch"`
+	Origin     int64 `json:"origin"`
+	Foreign    int64 `json:"foreignOffset"`
+}
+
+const compactionVersion = 1
+
+func formatCompaction(s agreed.State) []byte {
+	data, _ := json.Marshal(compactionRecord{ //nolint:errchkjson // numbers always encode
+		compactionVersion, s.Clean, s.Removal, s.Basis.Offset, s.Basis.Epoch, s.Origin, s.Foreign,
+	})
+	return append(data, '\n')
+}
+
+func parseCompaction(name string, data []byte) (agreed.State, error) {
+	var r compactionRecord
+	if err := json.Unmarshal(data, &r); err != nil {
+		return agreed.State{}, &CorruptError{File: name, Reason: err.Error()}
+	}
+	s := agreed.State{Clean: r.Clean, Removal: r.Removal, Basis: agreed.Position{Offset: r.Basis, Epoch: r.BasisEpoch}, Origin: r.Origin, Foreign: r.Foreign}
+	if r.Version != compactionVersion || !s.Valid() {
+		return agreed.State{}, &CorruptError{File: name, Reason: "unknown version, or offsets that contradict each other"}
+	}
+	return s, nil
+}
+
+// Replicas connects a log's cleaner with the other replicas of the partition. Its methods must not block.
+type Replicas interface {
+	// LowestClean is the lowest clean offset of the followers if this replica leads, and 0 otherwise.
+	LowestClean() int64
+	// Cleaned is called when the cleaner has raised the log's clean offset.
+	Cleaned()
+}
+
+// SetReplicas must be called before SetCompactionRules.
+func (l *Log) SetReplicas(r Replicas) { l.replicas.Store(&r) }
+
+// Compaction returns the log's state, or nil if the log does not follow the rules. The caller must not change the state. Each
+// change yields a new pointer.
+func (l *Log) Compaction() *agreed.State { return l.compaction.Load() }
+
+// SetCompactionRules enables or disables the rules. Without them the cleaner works as Kafka's does, and so the stored state is
+// removed. No append may run at the same time.
+func (l *Log) SetCompactionRules(enabled bool) error {
+	if enabled == (l.Compaction() != nil) {
+		return nil
+	}
+	l.hk.Lock()
+	defer l.hk.Unlock()
+	if err := l.inService(); err != nil {
+		return err
+	}
+	if !enabled && l.hasCompactionFile {
+		if err := removeDurably(l.fs, path.Join(l.path, compactionFile)); err != nil {
+			return l.dir.fail(err)
+		}
+		l.hasCompactionFile = false
+	}
+	l.dir.ckptMu.Lock()
+	defer l.dir.ckptMu.Unlock()
+	l.cuts++ // a clean that began under the other rules must not continue
+	if enabled {
+		l.compaction.Store(&agreed.State{Foreign: l.LogEndOffset()})
+	} else {
+		l.compaction.Store(nil)
+	}
+	return nil
+}
+
+// ChangeCompaction durably applies a rule to the state. It neither waits nor writes if the rule changes nothing, and does nothing
+// if the log does not follow the rules. The rule may be called twice.
+func (l *Log) ChangeCompaction(rule func(agreed.State) agreed.State) error {
+	if s := l.Compaction(); s == nil || rule(*s) == *s {
+		return nil
+	}
+	l.hk.Lock()
+	defer l.hk.Unlock()
+	if err := l.inService(); err != nil {
+		return err
+	}
+	return l.changeCompaction(rule)
+}
+
+// changeCompaction is ChangeCompaction under hk.
+func (l *Log) changeCompaction(rule func(agreed.State) agreed.State) error {
+	old := l.Compaction()
+	if old == nil {
+		return nil
+	}
+	next := rule(*old)
+	if next == *old {
+		return nil
+	}
+	if l.hasCompactionFile || next != (agreed.State{Foreign: next.Foreign}) { // without a file, all gaps count as foreign anyway
+		l.hasCompactionFile = true // also after an error, which may follow the rename
+		if err := writeFileAtomic(l.files, path.Join(l.path, compactionFile), formatCompaction(next)); err != nil {
+			return l.dir.failOpen(err)
+		}
+	}
+	l.compaction.Store(&next)
+	return nil
+}
+
+// relaxCompaction applies a rule after records were removed. Without room for the file the old state stays, which is only stricter.
+// Under hk.
+func (l *Log) relaxCompaction(rule func(agreed.State) agreed.State) error {
+	if err := l.changeCompaction(rule); err != nil && l.Err() != nil {
+		return err
+	}
+	return nil
+}
+
+// readCompaction reads the file while the log is loaded. A damaged file counts as a missing one.
+func (l *Log) readCompaction() error {
+	name := path.Join(l.path, compactionFile)
+	data, err := readFile(l.fs, name, smallFileLimit)
+	var s agreed.State
+	if err == nil {
+		s, err = parseCompaction(name, data)
+	}
+	switch {
+	case errors.Is(err, errNotExist):
+		return nil
+	case errors.As(err, new(*CorruptError)):
+		l.log.Warn().Err(err).Stringer("log", l.tp).Msg("removing a damaged compaction state; the cleaner rebuilds the state")
+		return removeDurably(l.fs, name)
+	case err == nil:
+		l.hasCompactionFile = true
+		l.compaction.Store(&s)
+	}
+	return err
+}
+
+// distrustOutdatedCompaction is called when the log is loaded. The cleaner's checkpoint is above the basis only if a cleaner has
+// worked without the rules since the file was written: that of an older release, or of Apache Kafka.
+func (l *Log) distrustOutdatedCompaction() error {
+	return l.changeCompaction(func(s agreed.State) agreed.State {
+		if end := l.LogEndOffset(); min(l.cleaned.Load(), end) > max(s.Basis.Offset, s.Foreign) {
+			s.Foreign = end
+		}
+		return s
+	})
+}
+
+// copyCompaction gives the copy of a log that moves to another directory the state of the log. Under hk.
+func (mv *Move) copyCompaction() error {
+	l, n := mv.log, mv.made
+	name := path.Join(n.path, compactionFile)
+	var err error
+	switch s := l.Compaction(); {
+	case l.hasCompactionFile:
+		n.hasCompactionFile = true
+		err = writeFileAtomic(n.fs, name, formatCompaction(*s))
+	case n.hasCompactionFile:
+		err = removeDurably(n.fs, name)
+	}
+	n.compaction.Store(l.Compaction())
+	n.replicas.Store(l.replicas.Load())
+	return target(err)
+}
+
+// hasBasisAbove reports whether a cleaner may have changed the batches from an offset on.
+func (l *Log) hasBasisAbove(offset int64) bool {
+	s := l.Compaction()
+	return s != nil && s.Basis.Offset > offset
+}

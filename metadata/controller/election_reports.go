@@ -85,9 +85,16 @@ func (c *Controller) reportElections(delta *metadata.Delta, old, img *metadata.I
 		"acknowledged records are lost only if no replica had them on disk")
 	incomplete.warn(&c.log, "elected leaders that may lack acknowledged records, because these brokers are down and their logs could not be compared")
 	waiting.warn(&c.log, "partitions have no replica in the ISR or ELR; start these brokers so that the controller can compare the logs and elect leaders")
-	if img.LegacyElections() && (old.ControllerID() != c.opts.NodeID || !old.LegacyElections()) && c.servesElections() {
-		c.log.Warn().Msg("the cluster uses the leader election rules of version 0.3.0, which can lose records when a disk is replaced or restored; " +
-			"once all nodes are upgraded, run: gregor kafka-features --bootstrap-server HOST:PORT upgrade --feature " + metadata.ElectionFeature + "=1")
+	c.remindOfFeature(old, img, metadata.ElectionFeature,
+		"the cluster uses the leader election rules of version 0.3.0, which can lose records when a disk is replaced or restored")
+	c.remindOfFeature(old, img, metadata.CompactionFeature,
+		"the cluster uses the compaction rules of version 0.4.0, by which a replica that was away copies compacted topics again")
+}
+
+// remindOfFeature warns once, when this node becomes the controller or the feature is lowered.
+func (c *Controller) remindOfFeature(old, img *metadata.Image, feature, consequence string) {
+	if img.Features()[feature] == 0 && (old.ControllerID() != c.opts.NodeID || old.Features()[feature] > 0) && c.serves(feature) {
+		c.log.Warn().Msg(consequence + "; once all nodes are upgraded, run: gregor kafka-features --bootstrap-server HOST:PORT upgrade --feature " + feature + "=1")
 	}
 }
 
@@ -97,6 +104,6 @@ func isStarting(img *metadata.Image, b *metadata.Broker) bool {
 	return alive
 }
 
-func (c *Controller) servesElections() bool {
-	return slices.ContainsFunc(c.opts.Served, func(f metadata.FeatureRange) bool { return f.Name == metadata.ElectionFeature })
+func (c *Controller) serves(feature string) bool {
+	return slices.ContainsFunc(c.opts.Served, func(f metadata.FeatureRange) bool { return f.Name == feature })
 }

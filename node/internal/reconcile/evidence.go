@@ -281,7 +281,7 @@ func trailsOf(p *replication.Partition, cut int64, wanted map[int64]horizon) ([]
 	all, piece, reached := map[int64][]written{}, map[int64][]written{}, map[int64]bool{}
 	whole, err := readBack(p, cut, func(b protocol.Batch) {
 		h, ok := wanted[b.ProducerID()]
-		if !ok || !b.IsTransactional() {
+		if !ok { // the producer's batches count without their transactional flag too, which compaction clears
 			return
 		}
 		w := written{End: txn.End{Ms: b.MaxTimestamp(), Epoch: b.ProducerEpoch()}, marker: b.IsControl()}

@@ -17,7 +17,9 @@ const (
 )
 
 // highestLevels are the levels that an upgrade ends with.
-var highestLevels = map[string]int16{featureELR: 1, metadata.ElectionFeature: 1, featureGroups: 1, featureShares: 2, featureTransactions: 2}
+var highestLevels = map[string]int16{
+	featureELR: 1, metadata.ElectionFeature: 1, metadata.CompactionFeature: 1, featureGroups: 1, featureShares: 2, featureTransactions: 2,
+}
 
 func (c *client) setFeature(name string, level int16, change metadata.FeatureChange) error {
 	resp, err := ask[*kmsg.UpdateFeaturesResponse](c, c.anyBroker(), &kmsg.UpdateFeaturesRequest{

@@ -19,11 +19,19 @@ func newNodes(v *config.Values, id int32, image func() *metadata.Image, address 
 	return peer.New(peer.Options{
 		ClientID: fmt.Sprintf("node-%d", id),
 		Address:  func(id int32) (string, bool) { return address(image(), id, listener) },
+		Alive:    aliveIn(image),
 		Dial:     connect,
 
 		ConnectTimeout: v.Duration("socket.connection.setup.timeout.ms"),
 		RequestTimeout: v.Duration("controller.socket.timeout.ms"),
 	})
+}
+
+func aliveIn(image func() *metadata.Image) func(id int32) bool {
+	return func(id int32) bool {
+		_, alive := image().Alive(id)
+		return alive
+	}
 }
 
 // addressOf finds where a node is reached, given the name of the inter-broker listener.

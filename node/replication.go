@@ -22,6 +22,7 @@ func newPeers(v *config.Values, id int32, image func() *metadata.Image, connect 
 	return peer.New(peer.Options{
 		ClientID:       fmt.Sprintf("broker-%d", id),
 		Address:        func(id int32) (string, bool) { return brokerAddress(image(), id, listener) },
+		Alive:          aliveIn(image),
 		Dial:           connect,
 		ConnectTimeout: v.Duration("socket.connection.setup.timeout.ms"),
 		RequestTimeout: v.Duration("replica.socket.timeout.ms"),

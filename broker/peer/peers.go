@@ -27,6 +27,9 @@ type Options struct {
 	// Address is the host and port of a broker's inter-broker listener; ok is
 	// false while the cluster knows no such broker.
 	Address func(id int32) (address string, ok bool)
+	// Alive reports whether the metadata shows a broker as running. Request fails soon after that has
+	// become false, because a broker that hangs does not close its connections. It may be nil.
+	Alive func(id int32) bool
 	// Dial connects; a net.Dialer's DialContext unless set.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// ConnectTimeout bounds one attempt to connect. Default 10s.
@@ -120,6 +123,19 @@ func (p *Peers) Close() {
 // the response. It connects as needed, waiting as long as the backoff demands.
 // Byte slices in the response belong to the caller.
 func (p *Peers) Request(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error) {
+	if p.opts.Alive == nil || !p.opts.Alive(id) { // a broker that is joining, or is suspected, can be asked too
+		return p.request(ctx, id, req)
+	}
+	alive, stop := rpc.WhilePolled(ctx, func() bool { return p.opts.Alive(id) })
+	defer stop()
+	resp, err := p.request(alive, id, req)
+	if err != nil && alive.Err() != nil && ctx.Err() == nil {
+		return nil, fmt.Errorf("broker %d has left the cluster", id) // context.Canceled would say that the caller has given up
+	}
+	return resp, err
+}
+
+func (p *Peers) request(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error) {
 	c := p.take(id)
 	frame, err := c.Do(ctx, req, nil)
 	if err != nil {
@@ -149,7 +165,8 @@ func (p *Peers) take(id int32) *Conn {
 		c := n.idle[len(n.idle)-1]
 		n.idle = n.idle[:len(n.idle)-1]
 		p.mu.Unlock()
-		if c.address == address && alive(c.net) {
+		// A request on a connection to a broker that has restarted since would fail with an unknown outcome.
+		if c.address == address && rpc.Quiet(c.net) {
 			return c
 		}
 		c.Close()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -196,7 +197,7 @@ func TestRestartIsNotSeen(t *testing.T) {
 	p.mu.Lock()
 	idle := p.nodes[2].idle[0].net
 	p.mu.Unlock()
-	for alive(idle) {
+	for rpc.Quiet(idle) {
 		if t.Context().Err() != nil {
 			t.Fatal("the end was never seen")
 		}
@@ -318,6 +319,23 @@ func TestContextEndsARequest(t *testing.T) {
 	if _, err := p.Request(ctx, 2, heartbeat()); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
+}
+
+func TestRequestEndsWhenTheBrokerLeavesTheCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		p := peersTo(t, func() string { return "hung" }, Options{
+			Alive: func(int32) bool { return time.Since(began) < time.Second },
+			Dial: func(context.Context, string, string) (net.Conn, error) {
+				conn, _ := net.Pipe() // nobody reads
+				return conn, nil
+			},
+		})
+		_, err := p.Request(t.Context(), 2, heartbeat())
+		if took := time.Since(began); err == nil || errors.Is(err, context.Canceled) || errors.Is(err, ErrNotSent) || took < time.Second || took > 2*time.Second {
+			t.Errorf("%v after %v", err, took)
+		}
+	})
 }
 
 // TestRequestTimesOut: a broker that hangs keeps its connections open.

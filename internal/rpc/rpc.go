@@ -56,6 +56,7 @@ func (c Call[Request, Response]) Handle(r *Router, handle func(context.Context, 
 }
 
 // Ask calls a node. If that is this node and it has the handler, Ask runs the handler without encoding anything.
+// A call to another node always has a deadline; see WithDeadline. To call the holder of a role, see While.
 //
 // The error is the handler's, ErrUnknownCall or ErrNoResponse. A call that fails after ctx has ended is ErrNoResponse on
 // this node too, because the handler was interrupted. A negative node, which is how the metadata says that a partition has
@@ -71,6 +72,8 @@ func (c Call[Request, Response]) Ask(ctx context.Context, r *Router, node int32,
 		}
 		return resp, err
 	}
+	ctx, cancel := WithDeadline(ctx)
+	defer cancel()
 	message, err := c.layout.encodeRequest(ctx, c.name, req)
 	if err != nil {
 		return none, fmt.Errorf("encode the call %q: %w", c.name, err)

@@ -97,6 +97,18 @@ func TestHandlerGetsTheDeadline(t *testing.T) {
 	})
 }
 
+func TestCallWithoutADeadlineGetsOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hung := New(0, func(ctx context.Context, _ int32, _ []byte) ([]byte, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		})
+		if _, err := Define[int, int]("wait").Ask(t.Context(), hung, 1, 0); !errors.Is(err, context.DeadlineExceeded) {
+			t.Error(err)
+		}
+	})
+}
+
 func TestWhatIsNotAResultIsAnError(t *testing.T) {
 	for name, layout := range layouts {
 		call := DefineAs[count, count](layout, "any")

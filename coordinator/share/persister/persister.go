@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -94,8 +95,8 @@ func (p *Persister) Initialize(ctx context.Context, k share.Key, stateEpoch int3
 }
 
 func (p *Persister) initialize(ctx context.Context, k share.Key, stateEpoch int32, start int64, tags kmsg.Tags) error {
-	_, err := p.do(ctx, k, p.changes(InitializeHandler(k, stateEpoch, start, tags)), func() (any, error) {
-		return p.initializeThere(ctx, k, stateEpoch, start, tags)
+	_, err := p.do(ctx, k, p.changes(InitializeHandler(k, stateEpoch, start, tags)), func(ctx context.Context, leader int32) (any, error) {
+		return p.initializeThere(ctx, leader, k, stateEpoch, start, tags)
 	})
 	return err
 }
@@ -119,8 +120,8 @@ func (p *Persister) Read(ctx context.Context, k share.Key, leaderEpoch int32) (*
 }
 
 func (p *Persister) read(ctx context.Context, k share.Key, leaderEpoch int32, tags kmsg.Tags) (*share.State, error) {
-	v, err := p.do(ctx, k, p.changes(ReadHandler(k, leaderEpoch, tags)), func() (any, error) {
-		return p.readThere(ctx, k, leaderEpoch, tags)
+	v, err := p.do(ctx, k, p.changes(ReadHandler(k, leaderEpoch, tags)), func(ctx context.Context, leader int32) (any, error) {
+		return p.readThere(ctx, leader, k, leaderEpoch, tags)
 	})
 	if err != nil {
 		return nil, err
@@ -132,8 +133,8 @@ func (p *Persister) read(ctx context.Context, k share.Key, leaderEpoch int32, ta
 func (p *Persister) Write(ctx context.Context, k share.Key, u *share.Update) error {
 	_, err := p.do(ctx, k, p.changes(func(s *share.Shard, now time.Time, t runtime.Ticket) runtime.Result {
 		return s.Write(now, t, k, u)
-	}), func() (any, error) {
-		return p.writeThere(ctx, k, u)
+	}), func(ctx context.Context, leader int32) (any, error) {
+		return p.writeThere(ctx, leader, k, u)
 	})
 	return err
 }
@@ -149,7 +150,7 @@ func (p *Persister) DeleteVersion(ctx context.Context, k share.Key, v share.Vers
 }
 
 func (p *Persister) delete(ctx context.Context, k share.Key, tags kmsg.Tags) error {
-	_, err := p.do(ctx, k, p.changes(DeleteHandler(k, tags)), func() (any, error) { return p.deleteThere(ctx, k, tags) })
+	_, err := p.do(ctx, k, p.changes(DeleteHandler(k, tags)), func(ctx context.Context, leader int32) (any, error) { return p.deleteThere(ctx, leader, k, tags) })
 	return err
 }
 
@@ -157,8 +158,8 @@ func (p *Persister) delete(ctx context.Context, k share.Key, tags kmsg.Tags) err
 func (p *Persister) Summary(ctx context.Context, k share.Key) (*share.Summary, error) {
 	v, err := p.do(ctx, k, p.reads(func(s *share.Shard, now time.Time, t runtime.Ticket) runtime.Result {
 		return s.ReadSummary(now, t, k)
-	}), func() (any, error) {
-		return p.summaryThere(ctx, k)
+	}), func(ctx context.Context, leader int32) (any, error) {
+		return p.summaryThere(ctx, leader, k)
 	})
 	if err != nil {
 		return nil, err
@@ -168,6 +169,9 @@ func (p *Persister) Summary(ctx context.Context, k share.Key) (*share.Summary, e
 
 // local asks a shard of this broker.
 type local func(ctx context.Context, partition int32) (any, error)
+
+// remote asks the broker that leads the shard.
+type remote func(ctx context.Context, leader int32) (any, error)
 
 func (p *Persister) changes(h runtime.Handler[*share.Shard]) local {
 	return func(ctx context.Context, partition int32) (any, error) { return p.o.Local.Call(ctx, partition, h) }
@@ -186,7 +190,7 @@ const (
 )
 
 // do asks the coordinator, wherever it is now, until it answers.
-func (p *Persister) do(ctx context.Context, k share.Key, here local, there func() (any, error)) (any, error) {
+func (p *Persister) do(ctx context.Context, k share.Key, here local, there remote) (any, error) {
 	pause := backoff.Backoff{First: firstPause, Longest: mostPause}
 	for {
 		v, err := p.once(ctx, k, here, there)
@@ -199,13 +203,18 @@ func (p *Persister) do(ctx context.Context, k share.Key, here local, there func(
 	}
 }
 
-func (p *Persister) once(ctx context.Context, k share.Key, here local, there func() (any, error)) (any, error) {
+func (p *Persister) once(ctx context.Context, k share.Key, here local, there remote) (any, error) {
 	img := p.o.Image()
 	partition := Partition(img, k)
 	if partition < 0 {
 		return nil, kerr.CoordinatorNotAvailable
 	}
 	leader, _ := img.Topic(metadata.ShareStateTopic).LeaderOf(partition)
+	ctx, stop := rpc.WhilePolled(ctx, func() bool {
+		now, _ := p.o.Image().Topic(metadata.ShareStateTopic).LeaderOf(partition)
+		return now == leader
+	})
+	defer stop()
 	switch {
 	case leader == p.o.NodeID:
 		ctx, cancel := context.WithTimeoutCause(ctx, p.o.Patience, kerr.RequestTimedOut)
@@ -215,7 +224,7 @@ func (p *Persister) once(ctx context.Context, k share.Key, here local, there fun
 	case leader < 0 || p.o.Peers == nil:
 		return nil, kerr.CoordinatorNotAvailable
 	}
-	return there()
+	return there(ctx, leader)
 }
 
 // exists tells whether the cluster has the partition. The coordinator may not have heard of it.

@@ -8,17 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/coordinator/share"
-	"github.com/gregor-broker/gregor/metadata"
 )
 
 // ask sends a request to the broker that coordinates a share partition.
-func ask[R kmsg.Response](ctx context.Context, p *Persister, k share.Key, req kmsg.Request) (R, error) {
+func ask[R kmsg.Response](ctx context.Context, p *Persister, leader int32, req kmsg.Request) (R, error) {
 	var none R
-	img := p.o.Image()
-	leader, _ := img.Topic(metadata.ShareStateTopic).LeaderOf(Partition(img, k))
-	if leader < 0 {
-		return none, kerr.CoordinatorNotAvailable
-	}
 	answer, err := p.o.Peers.Request(ctx, leader, req)
 	if err != nil {
 		return none, fmt.Errorf("%w: broker %d: %w", kerr.NetworkException, leader, err)
@@ -45,7 +39,7 @@ func said(code int16, message *string) error {
 	return &share.Refusal{Code: e, Message: *message}
 }
 
-func (p *Persister) initializeThere(ctx context.Context, k share.Key, stateEpoch int32, start int64, tags kmsg.Tags) (any, error) {
+func (p *Persister) initializeThere(ctx context.Context, leader int32, k share.Key, stateEpoch int32, start int64, tags kmsg.Tags) (any, error) {
 	req := kmsg.NewPtrInitializeShareGroupStateRequest()
 	req.GroupID = k.Group
 	t := kmsg.NewInitializeShareGroupStateRequestTopic()
@@ -54,7 +48,7 @@ func (p *Persister) initializeThere(ctx context.Context, k share.Key, stateEpoch
 	tp.Partition, tp.StateEpoch, tp.StartOffset, tp.UnknownTags = k.Partition, stateEpoch, start, tags
 	t.Partitions = append(t.Partitions, tp)
 	req.Topics = append(req.Topics, t)
-	resp, err := ask[*kmsg.InitializeShareGroupStateResponse](ctx, p, k, req)
+	resp, err := ask[*kmsg.InitializeShareGroupStateResponse](ctx, p, leader, req)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +58,7 @@ func (p *Persister) initializeThere(ctx context.Context, k share.Key, stateEpoch
 	return nil, said(resp.Topics[0].Partitions[0].ErrorCode, resp.Topics[0].Partitions[0].ErrorMessage)
 }
 
-func (p *Persister) readThere(ctx context.Context, k share.Key, leaderEpoch int32, tags kmsg.Tags) (any, error) {
+func (p *Persister) readThere(ctx context.Context, leader int32, k share.Key, leaderEpoch int32, tags kmsg.Tags) (any, error) {
 	req := kmsg.NewPtrReadShareGroupStateRequest()
 	req.GroupID = k.Group
 	t := kmsg.NewReadShareGroupStateRequestTopic()
@@ -73,7 +67,7 @@ func (p *Persister) readThere(ctx context.Context, k share.Key, leaderEpoch int3
 	tp.Partition, tp.LeaderEpoch, tp.UnknownTags = k.Partition, leaderEpoch, tags
 	t.Partitions = append(t.Partitions, tp)
 	req.Topics = append(req.Topics, t)
-	resp, err := ask[*kmsg.ReadShareGroupStateResponse](ctx, p, k, req)
+	resp, err := ask[*kmsg.ReadShareGroupStateResponse](ctx, p, leader, req)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +85,7 @@ func (p *Persister) readThere(ctx context.Context, k share.Key, leaderEpoch int3
 	return out, nil
 }
 
-func (p *Persister) writeThere(ctx context.Context, k share.Key, u *share.Update) (any, error) {
+func (p *Persister) writeThere(ctx context.Context, leader int32, k share.Key, u *share.Update) (any, error) {
 	req := kmsg.NewPtrWriteShareGroupStateRequest()
 	req.Version = 1
 	req.GroupID = k.Group
@@ -107,7 +101,7 @@ func (p *Persister) writeThere(ctx context.Context, k share.Key, u *share.Update
 	}
 	t.Partitions = append(t.Partitions, tp)
 	req.Topics = append(req.Topics, t)
-	resp, err := ask[*kmsg.WriteShareGroupStateResponse](ctx, p, k, req)
+	resp, err := ask[*kmsg.WriteShareGroupStateResponse](ctx, p, leader, req)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +111,7 @@ func (p *Persister) writeThere(ctx context.Context, k share.Key, u *share.Update
 	return nil, said(resp.Topics[0].Partitions[0].ErrorCode, resp.Topics[0].Partitions[0].ErrorMessage)
 }
 
-func (p *Persister) deleteThere(ctx context.Context, k share.Key, tags kmsg.Tags) (any, error) {
+func (p *Persister) deleteThere(ctx context.Context, leader int32, k share.Key, tags kmsg.Tags) (any, error) {
 	req := kmsg.NewPtrDeleteShareGroupStateRequest()
 	req.GroupID = k.Group
 	t := kmsg.NewDeleteShareGroupStateRequestTopic()
@@ -126,7 +120,7 @@ func (p *Persister) deleteThere(ctx context.Context, k share.Key, tags kmsg.Tags
 	tp.Partition, tp.UnknownTags = k.Partition, tags
 	t.Partitions = append(t.Partitions, tp)
 	req.Topics = append(req.Topics, t)
-	resp, err := ask[*kmsg.DeleteShareGroupStateResponse](ctx, p, k, req)
+	resp, err := ask[*kmsg.DeleteShareGroupStateResponse](ctx, p, leader, req)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +130,7 @@ func (p *Persister) deleteThere(ctx context.Context, k share.Key, tags kmsg.Tags
 	return nil, said(resp.Topics[0].Partitions[0].ErrorCode, resp.Topics[0].Partitions[0].ErrorMessage)
 }
 
-func (p *Persister) summaryThere(ctx context.Context, k share.Key) (any, error) {
+func (p *Persister) summaryThere(ctx context.Context, leader int32, k share.Key) (any, error) {
 	req := kmsg.NewPtrReadShareGroupStateSummaryRequest()
 	req.Version = 1
 	req.GroupID = k.Group
@@ -147,7 +141,7 @@ func (p *Persister) summaryThere(ctx context.Context, k share.Key) (any, error) 
 	tp.UnknownTags = condition(nil)
 	t.Partitions = append(t.Partitions, tp)
 	req.Topics = append(req.Topics, t)
-	resp, err := ask[*kmsg.ReadShareGroupStateSummaryResponse](ctx, p, k, req)
+	resp, err := ask[*kmsg.ReadShareGroupStateSummaryResponse](ctx, p, leader, req)
 	if err != nil {
 		return nil, err
 	}

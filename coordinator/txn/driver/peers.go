@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/txn"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -37,7 +37,7 @@ func AddPartitions(ctx context.Context, peers Peers, coordinator int32, img *met
 		t.Topics = append(t.Topics, rt)
 	}
 	req.Transactions = append(req.Transactions, t)
-	ctx, cancel := while(ctx, still)
+	ctx, cancel := rpc.WhilePolled(ctx, still)
 	defer cancel()
 	answer, err := peers.Request(ctx, coordinator, req)
 	if err != nil {
@@ -66,7 +66,7 @@ const markersAtOnce = 5000
 // writeRemotely has another broker write a marker to partitions, and returns an error for
 // each. The request is given up soon after it leads none of them any more.
 func (m *Markers) writeRemotely(ctx context.Context, leader int32, marker runtime.Marker, tps []txn.TopicPartition, since int64) (_ []error, receipts []txn.Receipt) {
-	ctx, cancel := while(ctx, func() bool {
+	ctx, cancel := rpc.WhilePolled(ctx, func() bool {
 		img := m.o.Image()
 		return slices.ContainsFunc(tps, func(tp txn.TopicPartition) bool {
 			now, _ := img.Topic(tp.Topic).LeaderOf(tp.Partition)
@@ -148,30 +148,4 @@ func errorsOf(said map[txn.TopicPartition]int16, tps []txn.TopicPartition) []err
 
 func unreachable(broker int32, err error) error {
 	return fmt.Errorf("%w: broker %d: %w", kerr.NetworkException, broker, err)
-}
-
-// stillEvery is how often it is looked whether who was asked is still the one to ask.
-const stillEvery = 500 * time.Millisecond
-
-// while returns a context that ends soon after still has become false: a broker that
-// hangs does not close its connections, and is replaced long before a request to it
-// times out.
-func while(ctx context.Context, still func() bool) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(ctx)
-	var look func()
-	look = func() {
-		if ctx.Err() != nil {
-			return
-		}
-		if !still() {
-			cancel()
-			return
-		}
-		time.AfterFunc(stillEvery, look)
-	}
-	first := time.AfterFunc(stillEvery, look)
-	return ctx, func() {
-		first.Stop()
-		cancel()
-	}
 }

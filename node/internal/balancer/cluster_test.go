@@ -318,3 +318,15 @@ func TestALostBrokerFindsItsLogsObsolete(t *testing.T) {
 		}
 	})
 }
+
+func TestCommandGoesToTheSuccessorOfAControllerThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		time.Sleep(2 * time.Second) // The failure detector suspects only a node that it has heard.
+		defer c.Unplug(c.Image().ControllerID())()
+		began := time.Now()
+		if status := c.request("POST", "/balance/pause", nil); status != http.StatusNoContent || time.Since(began) > 5*time.Second {
+			t.Errorf("status %d after %v", status, time.Since(began))
+		}
+	})
+}

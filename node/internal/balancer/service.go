@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
@@ -70,13 +71,28 @@ func (b *Balancer) Unpin(ctx context.Context, topic string) error {
 	return err
 }
 
-func (b *Balancer) send(ctx context.Context, c command) (r response, err error) {
+// send asks the controller, and its successor if need be. Every command may be repeated.
+func (b *Balancer) send(ctx context.Context, c command) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+	pause := backoff.Backoff{First: 20 * time.Millisecond, Longest: 500 * time.Millisecond}
+	for {
+		r, err := b.sendOnce(ctx, c)
+		if !rpc.AllAre(err, errNoController, rpc.ErrNoResponse, kerr.NotController) || pause.Wait(ctx) != nil {
+			return r, err
+		}
+	}
+}
+
+var errNoController = errors.New("the cluster has no controller just now")
+
+func (b *Balancer) sendOnce(ctx context.Context, c command) (r response, err error) {
 	id := b.Cluster.Image().ControllerID()
 	if id < 0 {
-		return r, errors.New("the cluster has no controller just now")
+		return r, errNoController
 	}
+	ctx, stop := rpc.While(ctx, b.Cluster.Await, func(img *metadata.Image) bool { return img.ControllerID() == id })
+	defer stop()
 	if r, err = commandCall.Ask(ctx, b.Calls, id, c); rpc.AllAre(err, rpc.ErrNoResponse, rpc.ErrUnknownCall) {
 		err = fmt.Errorf("ask the controller, node %d: %w", id, err)
 	}

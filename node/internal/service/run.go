@@ -2,8 +2,8 @@ package service
 
 import (
 	"context"
-	"sync"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -29,16 +29,7 @@ func RunWhile(ctx context.Context, m Metadata, holds func(*metadata.Image) bool,
 
 // While returns a context that ends when the metadata no longer meets a condition. The caller must call stop.
 func While(ctx context.Context, m Metadata, holds func(*metadata.Image) bool) (_ context.Context, stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		_ = m.Await(ctx, func(img *metadata.Image) bool { return !holds(img) }) // an error ends the context too
-		cancel()
-	})
-	return ctx, func() {
-		cancel()
-		watching.Wait()
-	}
+	return rpc.While(ctx, m.Await, holds)
 }
 
 // Choose returns the broker that runs a service for the whole cluster: the active broker with the lowest id, and if possible one

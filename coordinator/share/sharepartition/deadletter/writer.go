@@ -22,6 +22,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -334,6 +335,11 @@ func (w *Writer) produce(ctx context.Context, topic string, partition int32, bat
 	rp.Partition, rp.Records = partition, batch
 	rt.Partitions = append(rt.Partitions, rp)
 	req.Topics = append(req.Topics, rt)
+	ctx, stop := rpc.WhilePolled(ctx, func() bool {
+		now, _ := w.o.Image().Topic(topic).LeaderOf(partition)
+		return now == leader
+	})
+	defer stop()
 	answer, err := w.o.Peers.Request(ctx, leader, req)
 	if err != nil {
 		return err

@@ -1,6 +1,6 @@
 //go:build unix
 
-package peer
+package rpc
 
 import (
 	"errors"
@@ -8,17 +8,16 @@ import (
 	"syscall"
 )
 
-// alive tells whether an unused connection can still carry a request: the other
-// side neither closed it nor sent anything. Without this a request could go to
-// a broker that has been restarted since, and nobody could tell whether it came
-// to something.
-func alive(c net.Conn) bool {
+// Quiet reports whether the other node has neither closed a connection nor sent anything. Nodes send one request at a time,
+// so a connection that is not quiet has ended: the node that was called has stopped, or the caller has given up. Close
+// such a connection, because Quiet may have consumed a byte.
+func Quiet(c net.Conn) bool {
 	for {
 		above, ok := c.(interface{ NetConn() net.Conn })
 		if !ok {
 			break
 		}
-		c = above.NetConn() // what TLS has to say when nobody asked is farewell
+		c = above.NetConn() // all that TLS sends unasked is its close_notify
 	}
 	sc, ok := c.(syscall.Conn)
 	if !ok {

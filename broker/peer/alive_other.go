@@ -1,7 +1,0 @@
-//go:build !unix
-
-package peer
-
-import "net"
-
-func alive(net.Conn) bool { return true }

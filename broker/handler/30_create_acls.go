@@ -28,7 +28,9 @@ func createACLs(b *Broker, r *Request) (kmsg.Response, error) {
 	err := error(kerr.SecurityDisabled)
 	text := noAuthorizer + "."
 	if b.Access != nil {
-		outcomes, err = b.Cluster.CreateACLs(r.Ctx, acls)
+		ctx, cancel := r.withTimeout(0)
+		defer cancel()
+		outcomes, err = b.Cluster.CreateACLs(ctx, acls)
 		text = ""
 	}
 	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)

@@ -23,7 +23,9 @@ func deleteACLs(b *Broker, r *Request) (kmsg.Response, error) {
 	err := error(kerr.SecurityDisabled)
 	text := noAuthorizer + "."
 	if b.Access != nil {
-		deletions, err = b.Cluster.DeleteACLs(r.Ctx, filters)
+		ctx, cancel := r.withTimeout(0)
+		defer cancel()
+		deletions, err = b.Cluster.DeleteACLs(ctx, filters)
 		text = ""
 	}
 	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)

@@ -7,7 +7,9 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 func unregisterBroker(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.UnregisterBrokerRequest)
 	resp := req.ResponseKind().(*kmsg.UnregisterBrokerResponse)
-	result, err := b.Cluster.UnregisterBroker(r.Ctx, req.BrokerID)
+	ctx, cancel := r.withTimeout(0)
+	defer cancel()
+	result, err := b.Cluster.UnregisterBroker(ctx, req.BrokerID)
 	if err != nil {
 		result.Err = err
 	}

@@ -8,7 +8,9 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 func unregisterController(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.UnregisterControllerRequest)
 	resp := req.ResponseKind().(*kmsg.UnregisterControllerResponse)
-	result, err := b.Cluster.UnregisterController(r.Ctx, req.ControllerID)
+	ctx, cancel := r.withTimeout(0)
+	defer cancel()
+	result, err := b.Cluster.UnregisterController(ctx, req.ControllerID)
 	if err != nil {
 		result.Err = err
 	}

@@ -127,7 +127,7 @@ func (v view) onlyReachable(ids []int32) []int32 {
 }
 
 // withTimeout bounds a change of the cluster by the time that the client gives
-// it. Clients that give none mean as long as it takes.
+// it. A request without a timeout gets Kafka's default of request.timeout.ms.
 func (r *Request) withTimeout(ms int32) (context.Context, context.CancelFunc) {
 	if ms <= 0 {
 		ms = 30_000

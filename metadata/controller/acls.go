@@ -27,20 +27,19 @@ func (c *Controller) DeleteACLs(ctx context.Context, filters []metadata.ACLFilte
 }
 
 func (c *Controller) deleteACLs(filters []metadata.ACLFilter) operation[metadata.ACLDeletion] {
-	// A try whose outcome is unknown may have deleted what the next one does not
-	// find any more: the answer names it all the same.
-	var tried []metadata.ACLDeletion
 	return operation[metadata.ACLDeletion]{
 		name: opDeleteACLs, args: filters, fault: func(d *metadata.ACLDeletion) *error { return &d.Err },
-		decide: func(img *metadata.Image, retried bool) ([]metadata.ACLDeletion, []metadata.Plan) {
-			results, plans := metadata.DeleteACLs(img, filters)
-			if retried && len(tried) == len(results) {
-				for i := range results {
-					results[i].Include(tried[i].Deleted)
+		decide: func(img *metadata.Image, _ bool) ([]metadata.ACLDeletion, []metadata.Plan) {
+			return metadata.DeleteACLs(img, filters)
+		},
+		// The results also name the ACLs that an earlier attempt may have deleted.
+		recognize: func(first, _ *metadata.Image, results []metadata.ACLDeletion) {
+			matched, _ := metadata.DeleteACLs(first, filters)
+			for i := range min(len(results), len(matched)) {
+				if results[i].Err == nil {
+					results[i].Include(matched[i].Deleted)
 				}
 			}
-			tried = results
-			return results, plans
 		},
 	}
 }

@@ -48,11 +48,7 @@ type createTopicsArgs struct {
 // is no way to reach it, REQUEST_TIMED_OUT when ctx ended first, in which case the outcome
 // is unknown.
 func (c *Controller) CreateTopics(ctx context.Context, topics []metadata.NewTopic, validateOnly bool) []metadata.TopicResult {
-	topics = append([]metadata.NewTopic(nil), topics...)
-	for i := range topics {
-		topics[i].ID = newID()
-	}
-	results, err := do(ctx, c, c.createTopics(createTopicsArgs{topics, validateOnly, c.opts.Settings}))
+	results, err := do(ctx, c, c.createWithNewIDs(createTopicsArgs{topics, validateOnly, c.opts.Settings}, map[metadata.ID]bool{}))
 	if err != nil {
 		results = nil
 		for _, t := range topics {
@@ -97,9 +93,11 @@ func (c *Controller) DeleteTopics(ctx context.Context, refs []metadata.TopicRef)
 }
 
 func (c *Controller) deleteTopics(refs []metadata.TopicRef) operation[metadata.TopicResult] {
-	return topicOperation(opDeleteTopics, refs, false, func(img *metadata.Image, retried bool) []metadata.TopicDecision {
-		return metadata.DeleteTopics(img, refs, retried)
-	})
+	op := topicOperation(opDeleteTopics, refs, false, func(img *metadata.Image, _ bool) []metadata.TopicDecision {
+		return metadata.DeleteTopics(img, refs, false)
+	}).removing(kerr.UnknownTopicOrPartition, kerr.UnknownTopicID)
+	op.again = func(first *metadata.Image) operation[metadata.TopicResult] { return c.deleteByIDs(op, refs, first) }
+	return op
 }
 
 type createPartitionsArgs struct {
@@ -121,9 +119,11 @@ func (c *Controller) CreatePartitions(ctx context.Context, topics []metadata.New
 }
 
 func (c *Controller) createPartitions(a createPartitionsArgs) operation[metadata.TopicResult] {
-	return topicOperation(opCreatePartitions, a, a.ValidateOnly, func(img *metadata.Image, retried bool) []metadata.TopicDecision {
-		return metadata.CreatePartitions(img, &c.env, a.Topics, retried)
+	op := topicOperation(opCreatePartitions, a, a.ValidateOnly, func(img *metadata.Image, _ bool) []metadata.TopicDecision {
+		return metadata.CreatePartitions(img, &c.env, a.Topics, false)
 	})
+	op.recognize = a.recognize
+	return op
 }
 
 // AllocateProducerIDs allocates a block of producer ids, which no other caller will
@@ -205,13 +205,10 @@ func (c *Controller) Reassign(ctx context.Context, asked []metadata.Reassignment
 }
 
 func (c *Controller) reassign(a reassignArgs) operation[metadata.PartitionResult] {
-	op := partitionOperation(opReassign, a, func(img *metadata.Image, retried bool) ([]metadata.PartitionResult, []metadata.Plan) {
-		results, plans := metadata.Reassign(img, &c.env, a.Asked, a.AllowRFChange)
-		if retried {
-			acceptCanceledReassignments(results)
-		}
-		return results, plans
+	op := partitionOperation(opReassign, a, func(img *metadata.Image, _ bool) ([]metadata.PartitionResult, []metadata.Plan) {
+		return metadata.Reassign(img, &c.env, a.Asked, a.AllowRFChange)
 	})
+	op.recognize = recognizeCancellations
 	op.elects = true // a partition without a leader gets other candidates, and a cancellation may remove the leader
 	return op
 }
@@ -308,14 +305,10 @@ func (c *Controller) AlterScram(ctx context.Context, deletions []metadata.ScramI
 func (c *Controller) alterScram(a alterScramArgs) operation[metadata.ScramResult] {
 	return operation[metadata.ScramResult]{
 		name: opAlterScram, args: a, fault: func(r *metadata.ScramResult) *error { return &r.Err },
-		decide: func(img *metadata.Image, retried bool) ([]metadata.ScramResult, []metadata.Plan) {
-			results, plans := metadata.AlterScram(img, a.Deletions, a.Upsertions)
-			if retried {
-				acceptDeletedUsers(results, a)
-			}
-			return results, plans
+		decide: func(img *metadata.Image, _ bool) ([]metadata.ScramResult, []metadata.Plan) {
+			return metadata.AlterScram(img, a.Deletions, a.Upsertions)
 		},
-	}
+	}.removing(kerr.ResourceNotFound)
 }
 
 type updateFeaturesArgs struct {
@@ -353,11 +346,11 @@ func (c *Controller) UnregisterBroker(ctx context.Context, id int32) (metadata.O
 func (c *Controller) unregisterBroker(a unregisterArgs) operation[metadata.Outcome] {
 	return operation[metadata.Outcome]{
 		name: opUnregisterBroker, args: a, fault: func(r *metadata.Outcome) *error { return &r.Err },
-		decide: func(img *metadata.Image, retried bool) ([]metadata.Outcome, []metadata.Plan) {
-			result, plan := metadata.Unregister(img, a.ID, retried)
+		decide: func(img *metadata.Image, _ bool) ([]metadata.Outcome, []metadata.Plan) {
+			result, plan := metadata.Unregister(img, a.ID, false)
 			return []metadata.Outcome{result}, []metadata.Plan{plan}
 		},
-	}
+	}.removing(kerr.BrokerIDNotRegistered)
 }
 
 // RegisterController notes where a controller is reached. See
@@ -384,11 +377,11 @@ func (c *Controller) UnregisterController(ctx context.Context, id int32) (metada
 func (c *Controller) unregisterController(a unregisterArgs) operation[metadata.Outcome] {
 	return operation[metadata.Outcome]{
 		name: opUnregisterController, args: a, fault: func(r *metadata.Outcome) *error { return &r.Err },
-		decide: func(img *metadata.Image, retried bool) ([]metadata.Outcome, []metadata.Plan) {
-			result, plan := metadata.UnregisterController(img, a.ID, retried)
+		decide: func(img *metadata.Image, _ bool) ([]metadata.Outcome, []metadata.Plan) {
+			result, plan := metadata.UnregisterController(img, a.ID, false)
 			return []metadata.Outcome{result}, []metadata.Plan{plan}
 		},
-	}
+	}.removing(kerr.ControllerIDNotRegistered)
 }
 
 // one is the outcome of an operation that has a single one.

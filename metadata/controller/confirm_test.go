@@ -10,26 +10,30 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// TestNothingIsDoneByAnOldImage: a node that has not heard of a topic must not say that it is deleted.
+// TestNothingIsDoneByAnOldImage: a node that has not heard of an ACL must not say that it is deleted.
 func TestNothingIsDoneByAnOldImage(t *testing.T) {
 	for name, wasController := range map[string]bool{"a broker": false, "a replaced controller": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				behind, current, store := behindAndCurrent(t, wasController)
-				create(t, current, "t", 1)
+				if _, err := current.CreateACLs(t.Context(), []metadata.ACL{bobReads}); err != nil {
+					t.Fatal(err)
+				}
 				deleted := func() bool {
 					ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 					defer cancel()
-					results, _, err := decideHere(ctx, behind, behind.deleteTopics([]metadata.TopicRef{{Name: "t"}}), true)
+					results, _, err := decideHere(ctx, behind, behind.deleteACLs(allACLs), true)
 					return err == nil && results[0].Err == nil
 				}
 				if deleted() {
-					t.Error("the topic counts as deleted, and is there")
+					t.Error("the ACL counts as deleted, and is there")
 				}
-				current.DeleteTopics(t.Context(), []metadata.TopicRef{{Name: "t"}})
+				if _, err := current.DeleteACLs(t.Context(), allACLs); err != nil {
+					t.Fatal(err)
+				}
 				store.lag(false)
 				if !deleted() {
-					t.Error("the topic is gone, and does not count as deleted")
+					t.Error("the ACL is gone, and does not count as deleted")
 				}
 			})
 		})

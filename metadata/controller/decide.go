@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"slices"
 	"time"
@@ -22,6 +23,9 @@ const fullDelay = time.Second
 // was made on an image that is no longer true.
 var errConflict = errors.New("controller: metadata changed meanwhile")
 
+// errReplaced is the NOT_CONTROLLER for a request of which this node may have written a part while it was the controller.
+var errReplaced = fmt.Errorf("%w: replaced while writing", kerr.NotController)
+
 // request is one call that waits for the decision loop.
 type request struct {
 	ctx context.Context
@@ -34,6 +38,8 @@ type request struct {
 	// done receives the decision once the plans are in the store.
 	done    chan decided
 	retried bool
+	// attempted says that this node has tried to write the plans.
+	attempted bool
 	// elects says that the plans change what elections depend on.
 	elects bool
 	// refused requests have been answered with an error.
@@ -300,9 +306,12 @@ func (c *Controller) refuseQueue(img *metadata.Image) error {
 	}
 	var done []*request
 	for _, r := range c.takeQueue() {
-		if r.retried && c.wasDone(img, r) {
+		switch {
+		case r.retried && c.wasDone(img, r):
 			done = append(done, r)
-		} else {
+		case r.attempted:
+			r.done <- decided{err: errReplaced}
+		default:
 			r.done <- decided{err: kerr.NotController}
 		}
 	}
@@ -355,7 +364,7 @@ func (c *Controller) serveQueue(img *metadata.Image) error {
 			for _, r := range round {
 				// Also after a conflict: it may be with our own
 				// transaction of which we did not learn.
-				r.retried = true
+				r.retried, r.attempted = true, true
 			}
 			c.putBack(queue)
 			return err

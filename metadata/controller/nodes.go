@@ -60,17 +60,11 @@ func (c *Controller) AwaitApplied(ctx context.Context, revision int64) bool {
 func (c *Controller) awaitAppliedBy(ctx context.Context, b *metadata.Broker, revision int64) {
 	// Who is fenced, or another process by now, is told of the leaders when it
 	// comes back.
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	gone := make(chan struct{})
-	go func() {
-		defer close(gone)
-		_ = c.newest.await(ctx, func(img *metadata.Image) bool {
-			now := img.Broker(b.ID)
-			return now == nil || !now.Active() || now.Incarnation != b.Incarnation
-		})
-		cancel()
-	}()
+	ctx, stop := rpc.While(ctx, c.newest.await, func(img *metadata.Image) bool {
+		now := img.Broker(b.ID)
+		return now != nil && now.Active() && now.Incarnation == b.Incarnation
+	})
+	defer stop()
 	for ctx.Err() == nil {
 		short, done := context.WithTimeout(ctx, appliedTimeout)
 		_, err := appliedCall.Ask(short, c.calls, b.ID, appliedArgs{revision})
@@ -81,8 +75,6 @@ func (c *Controller) awaitAppliedBy(ctx context.Context, b *metadata.Broker, rev
 		c.log.Debug().Err(err).Int32("broker", b.ID).Msg("not known to have applied what was handed over")
 		_ = backoff.Sleep(ctx, appliedPause)
 	}
-	cancel()
-	<-gone
 }
 
 // ReplicaEnd is how far this broker's log of a partition goes. Known is false where

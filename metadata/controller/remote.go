@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,6 +34,10 @@ type operation[R any] struct {
 	decide func(img *metadata.Image, retried bool) ([]R, []metadata.Plan)
 	// fault is where a result keeps its error.
 	fault func(*R) *error
+	// again makes the operation that follows an attempt with an unknown outcome; nil for the same operation.
+	// recognize corrects the results of a later attempt, and may be nil. See retried.go for both.
+	again     func(first *metadata.Image) operation[R]
+	recognize func(first, now *metadata.Image, results []R)
 }
 
 // opRequest and opResponse are the call of an operation.
@@ -64,12 +69,21 @@ const remotePause = 50 * time.Millisecond
 
 // do has an operation decided, here or by the node that is controller.
 //
-// An attempt of which the outcome is unknown is told to the next: a node may
-// have carried it out and died.
+// An attempt whose outcome is unknown is followed by another; see retried.go.
 func do[R any](ctx context.Context, c *Controller, op operation[R]) ([]R, error) {
-	retried := false
+	ctx, cancel := rpc.WithDeadline(ctx)
+	defer cancel()
+	first, retried := c.newest.load(), false
+	unknownOutcome := func() {
+		if retried = true; op.again != nil {
+			op = op.again(first)
+		}
+	}
 	for {
 		results, revision, err := decideHere(ctx, c, op, retried)
+		if errors.Is(err, errReplaced) {
+			unknownOutcome()
+		}
 		img := c.newest.load()
 		if c.opts.Call != nil && errors.Is(err, kerr.NotController) {
 			results, revision, err = ask(ctx, c, op, img, retried)
@@ -85,11 +99,16 @@ func do[R any](ctx context.Context, c *Controller, op operation[R]) ([]R, error)
 			if op.name == opCreateTopics || op.name == opCreatePartitions {
 				c.awaitStamp(ctx, revision)
 			}
+			if retried && op.recognize != nil {
+				op.recognize(first, c.Image(), results)
+			}
 			return results, nil
-		case errors.Is(err, rpc.ErrNoResponse), errors.Is(err, kerr.BrokerNotAvailable): // a controller that stops may have decided
+		case rpc.AllAre(err, rpc.ErrNoResponse, kerr.BrokerNotAvailable, kerr.NotController): // a controller that stops or is replaced may have decided
 			c.log.Debug().Err(err).Int32("controller", img.ControllerID()).Str("request", op.name).Msg("asking again")
-			retried = retried || !errors.Is(err, rpc.ErrNotSent)
-		case !errors.Is(err, kerr.NotController):
+			if !errors.Is(err, rpc.ErrNotSent) {
+				unknownOutcome()
+			}
+		default:
 			return nil, err
 		}
 		if err := c.awaitOther(ctx, img); err != nil {
@@ -119,31 +138,15 @@ func (c *Controller) gaveUp() error {
 	return kerr.RequestTimedOut
 }
 
-// whileController returns a context that ends when the controller of img is replaced: a process that
-// hangs does not even close its connections, and its successor has to be asked.
-func (c *Controller) whileController(ctx context.Context, img *metadata.Image) (_ context.Context, stop func()) {
-	asking, cancel := context.WithCancel(ctx)
-	replaced := make(chan struct{})
-	go func() {
-		defer close(replaced)
-		_ = c.newest.await(asking, func(now *metadata.Image) bool {
-			return now.Revision >= img.Revision && now.ControllerFence() != img.ControllerFence()
-		})
-		cancel()
-	}()
-	return asking, func() {
-		cancel()
-		<-replaced
-	}
-}
-
 // ask sends an operation to the controller of img.
 func ask[R any](ctx context.Context, c *Controller, op operation[R], img *metadata.Image, retried bool) ([]R, int64, error) {
 	args, err := json.Marshal(op.args)
 	if err != nil {
 		return nil, 0, fmt.Errorf("controller: encode %s: %w", op.name, err)
 	}
-	ctx, stop := c.whileController(ctx, img)
+	ctx, stop := rpc.While(ctx, c.newest.await, func(now *metadata.Image) bool {
+		return now.Revision < img.Revision || now.ControllerFence() == img.ControllerFence()
+	})
 	defer stop()
 	resp, err := opCall[R](op.name).Ask(ctx, c.calls, img.ControllerID(), opRequest{args, retried})
 	if err != nil {
@@ -240,11 +243,20 @@ func handleOp[A, R any](c *Controller, name string, newOp func(A) operation[R]) 
 // image that shows what was done; NOT_CONTROLLER if it is not the controller.
 func decideHere[R any](ctx context.Context, c *Controller, op operation[R], retried bool) ([]R, int64, error) {
 	var results []R
+	var written []*metadata.Image // the images of the decisions that may be in the store
 	if op.prepare != nil && c.newest.load().ControllerID() == c.opts.NodeID {
 		op.prepare(ctx)
 	}
 	revision, err := c.submit(&request{ctx: ctx, elects: op.elects, retried: retried, decide: func(img *metadata.Image, retried bool) (plans []metadata.Plan, ok bool) {
 		results, plans = op.decide(img, retried)
+		if retried && op.recognize != nil {
+			for _, first := range written {
+				op.recognize(first, img, results)
+			}
+		}
+		if !changesNothing(plans) && !slices.Contains(written, img) {
+			written = append(written, img)
+		}
 		ok = true
 		for i := range results {
 			ok = ok && *op.fault(&results[i]) == nil

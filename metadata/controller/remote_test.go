@@ -3,7 +3,6 @@ package controller
 import (
 	"context"
 	"errors"
-	"io"
 	"testing"
 	"testing/synctest"
 
@@ -85,23 +84,15 @@ func TestRequestOutlastsAControllerThatStops(t *testing.T) {
 	})
 }
 
-// A deletion that finds no topic counts as done only if an earlier attempt may have deleted the topic.
-func TestRequestThatWasNotSentIsNoAttempt(t *testing.T) {
-	for failure, want := range map[error]error{rpc.ErrNotSent: kerr.UnknownTopicOrPartition, io.EOF: nil} {
-		synctest.Test(t, func(t *testing.T) {
-			store := memstore.New()
-			t.Cleanup(func() { _ = store.Close() })
-			a, failed := start(t, Options{Store: store, NodeID: 1}), false
-			b := start(t, Options{Store: store, NodeID: 2, Call: func(ctx context.Context, _ int32, message []byte) ([]byte, error) {
-				if !failed && rpc.NameOf(message) == opDeleteTopics {
-					failed = true
-					return nil, failure
-				}
-				return a.Answer(ctx, message), nil
-			}})
-			if r := b.DeleteTopics(testContext(t), []metadata.TopicRef{{Name: "never"}}); !errors.Is(r[0].Err, want) || !failed {
-				t.Errorf("after %q: %+v", failure, r)
-			}
-		})
-	}
+// A request that waited for ever would be carried out when the controller is reachable again, and could bring back a revoked ACL.
+func TestRequestWithoutADeadlineExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, _ := threeBrokers(t, nil, nil)
+		w.mu.Lock()
+		w.hung[1] = true
+		w.mu.Unlock()
+		if _, err := w.nodes[2].CreateACLs(t.Context(), []metadata.ACL{bobReads}); !errors.Is(err, kerr.RequestTimedOut) {
+			t.Error(err)
+		}
+	})
 }

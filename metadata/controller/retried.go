@@ -2,43 +2,124 @@ package controller
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// An attempt whose answer was lost may have removed what the next attempt does not find.
-// The client has what it asked for, so that is no error.
+// An attempt whose outcome is unknown may have been carried out, and other requests may have followed it. Two rules keep
+// the next attempt from doing harm or inventing a result. Both use first, the image from before the first attempt.
+//
+//   - The next attempt neither deletes another topic nor brings back a topic id (operation.again).
+//   - The controller decides the next attempt like a first one. An error such as "not found" then becomes a success only if
+//     the request had something to do on first, and that has been done (operation.recognize).
+//
+// The node that repeats the request applies the rules, so they hold with a controller of any release.
 
-func acceptDeletedUsers(results []metadata.ScramResult, a alterScramArgs) {
-	named := map[string]int{} // no attempt changes a user that is named twice
-	for _, d := range a.Deletions {
-		named[d.User]++
+// removing returns op for a request that removes things, and fails with one of notFound for a thing that does not exist.
+// op.decide must be safe to call on any goroutine.
+func (op operation[R]) removing(notFound ...error) operation[R] {
+	op.recognize = func(first, _ *metadata.Image, results []R) {
+		expected, _ := op.decide(first, false)
+		if len(expected) != len(results) {
+			return
+		}
+		for i := range results {
+			if rpc.AllAre(*op.fault(&results[i]), notFound...) && *op.fault(&expected[i]) == nil {
+				results[i] = expected[i]
+			}
+		}
 	}
-	for _, u := range a.Upsertions {
-		named[u.User]++
+	return op
+}
+
+// createWithNewIDs creates topics with ids that no other attempt uses, because a topic of an earlier attempt may have been
+// deleted since. used collects the ids of all attempts.
+func (c *Controller) createWithNewIDs(a createTopicsArgs, used map[metadata.ID]bool) operation[metadata.TopicResult] {
+	a.Topics = slices.Clone(a.Topics)
+	for i := range a.Topics {
+		a.Topics[i].ID = newID()
+		used[a.Topics[i].ID] = true
+	}
+	op := c.createTopics(a)
+	op.again = func(*metadata.Image) operation[metadata.TopicResult] { return c.createWithNewIDs(a, used) }
+	op.recognize = func(_, now *metadata.Image, results []metadata.TopicResult) {
+		for i, r := range results {
+			if t := now.Topic(r.Name); errors.Is(r.Err, kerr.TopicAlreadyExists) && t != nil && used[t.ID] {
+				results[i] = metadata.TopicResult{
+					Name: t.Name, ID: t.ID, Configs: t.Configs,
+					Partitions: int32(len(t.Partitions)), ReplicationFactor: int16(len(t.Partitions[0].Replicas)),
+				}
+			}
+		}
+	}
+	return op
+}
+
+// deleteByIDs repeats the deletion byName for the topics that had these names on first.
+func (c *Controller) deleteByIDs(byName operation[metadata.TopicResult], refs []metadata.TopicRef, first *metadata.Image) operation[metadata.TopicResult] {
+	refs = slices.Clone(refs)
+	ids, names := map[string]metadata.ID{}, map[metadata.ID]string{}
+	for i, ref := range refs {
+		if ref.Name == "" || ref.ID != (metadata.ID{}) {
+			continue
+		}
+		if t := first.Topic(ref.Name); t != nil {
+			ids[ref.Name] = t.ID
+		} else if _, ok := ids[ref.Name]; !ok {
+			ids[ref.Name] = newID() // matches no topic, and keeps the place of the result
+		}
+		refs[i], names[ids[ref.Name]] = metadata.TopicRef{ID: ids[ref.Name]}, ref.Name
+	}
+	op := c.deleteTopics(refs)
+	op.again = nil
+	op.recognize = func(earlier, now *metadata.Image, results []metadata.TopicResult) {
+		for i, r := range results {
+			name, named := names[r.ID]
+			switch {
+			case !named || !errors.Is(r.Err, kerr.UnknownTopicID):
+			case now.Topic(name) != nil: // this topic was created after the request, or first was out of date
+				results[i] = metadata.TopicResult{Name: name, Err: kerr.RequestTimedOut, Message: "The controller's response was lost, and a topic of this name has been created meanwhile."}
+			default:
+				results[i] = metadata.TopicResult{Name: name, Err: kerr.UnknownTopicOrPartition}
+			}
+		}
+		byName.recognize(earlier, now, results)
+	}
+	return op
+}
+
+// recognize accepts the topics that have grown to the requested number of partitions.
+func (a createPartitionsArgs) recognize(first, now *metadata.Image, results []metadata.TopicResult) {
+	counts := make(map[string]int32, len(a.Topics))
+	for _, t := range a.Topics {
+		counts[t.Topic] = t.Count
 	}
 	for i, r := range results {
-		if errors.Is(r.Err, kerr.ResourceNotFound) && named[r.User] == 1 {
-			results[i] = metadata.ScramResult{User: r.User}
+		was, is, count := first.Topic(r.Name), now.Topic(r.Name), counts[r.Name]
+		if errors.Is(r.Err, kerr.InvalidPartitions) && was != nil && is != nil && was.ID == is.ID &&
+			len(was.Partitions) < int(count) && len(is.Partitions) == int(count) {
+			results[i] = metadata.TopicResult{Name: r.Name, ID: is.ID, Partitions: count}
 		}
 	}
 }
 
-func acceptEndedTokens(results []metadata.TokenResult, changes []metadata.TokenChange) {
-	for i, c := range changes {
-		err := results[i].Err
-		if c.Period <= 0 && (errors.Is(err, kerr.DelegationTokenNotFound) || errors.Is(err, kerr.DelegationTokenExpired)) {
-			results[i] = metadata.TokenResult{Token: metadata.Token{ID: c.ID, Expires: c.Now}}
-		}
-	}
-}
-
-func acceptCanceledReassignments(results []metadata.PartitionResult) {
+// recognizeCancellations accepts the partitions that are back on the replicas from before their reassignment. A reassignment
+// that has completed instead was not cancelled.
+func recognizeCancellations(first, now *metadata.Image, results []metadata.PartitionResult) {
 	for i, r := range results {
-		if errors.Is(r.Err, kerr.NoReassignmentInProgress) {
-			results[i].Err = nil
+		was, is := first.Topic(r.Topic), now.Topic(r.Topic)
+		if !errors.Is(r.Err, kerr.NoReassignmentInProgress) || was == nil || is == nil || was.ID != is.ID || int(r.Partition) >= len(was.Partitions) {
+			continue
+		}
+		p := was.Partitions[r.Partition]
+		original := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(p.Adding, id) })
+		slices.Sort(original)
+		if p.Reassigning() && slices.Equal(original, slices.Sorted(slices.Values(is.Partitions[r.Partition].Replicas))) {
+			results[i] = metadata.PartitionResult{Topic: r.Topic, Partition: r.Partition}
 		}
 	}
 }

@@ -5,7 +5,11 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -45,4 +49,102 @@ func TestRemovalWhoseAnswerIsLost(t *testing.T) {
 			t.Errorf("reassignment, answer lost %v: %+v, %v", lost, r, err)
 		}
 	}
+}
+
+var (
+	bobReads = metadata.ACL{
+		ACLResource: metadata.ACLResource{Type: metadata.ACLTopic, Pattern: metadata.ACLPatternLiteral, Name: "t"},
+		ACLEntry:    metadata.ACLEntry{Principal: "User:bob", Host: "*", Operation: metadata.ACLRead, Permission: metadata.ACLAllow},
+	}
+	allACLs = []metadata.ACLFilter{{
+		Type: metadata.ACLResourceAny, Pattern: metadata.ACLPatternAny, Operation: metadata.ACLOperationAny, Permission: metadata.ACLPermissionAny,
+	}}
+)
+
+// lossy returns the controller, with the topic t, and a broker. After lose, the response to the broker's next call of an
+// operation is lost, and meanwhile runs before the broker notices.
+func lossy(t *testing.T) (controller, broker *Controller, lose func(op string, meanwhile func())) {
+	type loss struct {
+		op        string
+		meanwhile func()
+	}
+	var next atomic.Pointer[loss]
+	w, _ := threeBrokers(t, nil, func(o *Options) {
+		call := o.Call
+		o.Call = func(ctx context.Context, node int32, message []byte) ([]byte, error) {
+			answer, err := call(ctx, node, message)
+			if l := next.Load(); l != nil && l.op == rpc.NameOf(message) {
+				next.Store(nil)
+				l.meanwhile()
+				return nil, errCut
+			}
+			return answer, err
+		}
+	})
+	replicated(t, w.nodes[2], 1)
+	return w.nodes[1], w.nodes[2], func(op string, meanwhile func()) { next.Store(&loss{op, meanwhile}) }
+}
+
+func TestLostResponseChangesNoResult(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, c, lose := lossy(t)
+		ctx, nothing := t.Context(), func() {}
+		lose(opAlterScram, nothing)
+		if r, err := c.AlterScram(ctx, []metadata.ScramID{{User: "never", Mechanism: metadata.ScramSHA256}}, nil); err != nil || !errors.Is(r[0].Err, kerr.ResourceNotFound) {
+			t.Errorf("a user that never existed: %+v, %v", r, err)
+		}
+		lose(opUnregisterBroker, nothing)
+		if r, err := c.UnregisterBroker(ctx, 77); err != nil || !errors.Is(r.Err, kerr.BrokerIDNotRegistered) {
+			t.Errorf("a broker that never existed: %+v, %v", r, err)
+		}
+		for _, want := range []error{nil, kerr.InvalidPartitions} {
+			lose(opCreatePartitions, nothing)
+			if r := c.CreatePartitions(ctx, []metadata.NewPartitions{{Topic: "t", Count: 2}}, false); !errors.Is(r[0].Err, want) {
+				t.Errorf("two partitions: %+v, want %v", r, want)
+			}
+		}
+		for _, want := range []error{nil, kerr.TopicAlreadyExists} {
+			lose(opCreateTopics, nothing)
+			r := c.CreateTopics(ctx, []metadata.NewTopic{{Name: "u", Partitions: 3, ReplicationFactor: 1}}, false)
+			if !errors.Is(r[0].Err, want) || want == nil && (r[0].ID != c.Image().Topic("u").ID || r[0].Partitions != 3) {
+				t.Errorf("a new topic: %+v, want %v", r, want)
+			}
+		}
+		if _, err := c.CreateACLs(ctx, []metadata.ACL{bobReads}); err != nil {
+			t.Fatal(err)
+		}
+		lose(opDeleteACLs, nothing)
+		if r, err := c.DeleteACLs(ctx, allACLs); err != nil || r[0].Err != nil || len(r[0].Deleted) != 1 {
+			t.Errorf("an ACL: %+v, %v", r, err)
+		}
+		byName, byID := c.Image().Topic("t"), c.Image().Topic("u")
+		lose(opDeleteTopics, nothing)
+		r := c.DeleteTopics(ctx, []metadata.TopicRef{{Name: "never"}, {Name: "t"}, {ID: byID.ID}, {ID: metadata.ID{7}}})
+		if !errors.Is(r[0].Err, kerr.UnknownTopicOrPartition) || r[1].Err != nil || r[1].ID != byName.ID || r[2].Err != nil || r[2].Name != "u" ||
+			!errors.Is(r[3].Err, kerr.UnknownTopicID) {
+			t.Errorf("topics: %+v", r)
+		}
+	})
+}
+
+func TestRepeatedDeletionSparesTheNextTopicOfThatName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		controller, broker, lose := lossy(t)
+		lose(opDeleteTopics, func() { create(t, controller, "t", 1) })
+		r := broker.DeleteTopics(t.Context(), []metadata.TopicRef{{Name: "t"}})
+		if !errors.Is(r[0].Err, kerr.RequestTimedOut) || controller.Image().Topic("t") == nil {
+			t.Errorf("%+v; the new topic is %v", r, controller.Image().Topic("t"))
+		}
+	})
+}
+
+func TestRepeatedCreationBringsNoTopicIDBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		controller, broker, lose := lossy(t)
+		var deleted metadata.TopicResult
+		lose(opCreateTopics, func() { deleted = controller.DeleteTopics(t.Context(), []metadata.TopicRef{{Name: "u"}})[0] })
+		if created := create(t, broker, "u", 1); deleted.Err != nil || created.ID == deleted.ID {
+			t.Errorf("deleted %+v, and then created %+v", deleted, created)
+		}
+	})
 }

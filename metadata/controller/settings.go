@@ -42,6 +42,8 @@ func (c *Controller) Deciding(ctx context.Context) (Deciding, error) {
 		return Deciding{}, err
 	}
 	if id := c.Image().ControllerID(); id != c.opts.NodeID && c.opts.Call != nil {
+		ctx, stop := rpc.While(ctx, c.Await, func(img *metadata.Image) bool { return img.ControllerID() == id })
+		defer stop()
 		return decidingCall.Ask(ctx, c.calls, id, c.opts.Settings)
 	}
 	return c.answerDeciding(ctx, c.opts.Settings)

@@ -268,6 +268,13 @@ func (l *loop[S]) failCallers(err error) {
 // day, so the answers that wait for that stay, unless another broker leads by now.
 func (l *loop[S]) appendFailed(err error) {
 	if errors.Is(err, kerr.NotLeaderForPartition) {
+		// err says that nothing was written. That is not true of the records in the log, which the next leader may commit.
+		for i, p := range l.parked {
+			if p.to != nil && p.offset <= l.end {
+				p.to <- outcome{err: l.errNotCoordinator()}
+				l.parked[i].to = nil
+			}
+		}
 		l.failCallers(err)
 		return
 	}

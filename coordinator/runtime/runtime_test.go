@@ -568,7 +568,7 @@ func TestFailedAppendSparesOthers(t *testing.T) {
 		wantParked(t, logged)
 		log.fence(2)
 		wantError(t, goCall(r, 0, put("b", "lost")), kerr.NotLeaderForPartition)
-		wantError(t, logged, kerr.NotLeaderForPartition)
+		wantError(t, logged, kerr.NotCoordinator)
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -117,13 +118,17 @@ func (s *calls) do(ctx context.Context, c *call) reply {
 	if failure := s.numberLatest(ctx, c); failure != nil {
 		return *failure
 	}
+	missing, failure := s.deletesNothing(ctx, c)
+	if failure != nil {
+		return *failure
+	}
 	pause := backoff.Backoff{First: firstPause, Longest: mostPause}
 	for {
 		r, err := s.once(ctx, c)
 		if err == nil {
 			return r
 		}
-		c.Again = c.Again || mayBeDone(err)
+		c.Again = c.Again || !missing && mayBeDone(err)
 		s.log.Debug().Err(err).Str("method", c.Method).Strs("path", c.Path).Msg("asking the schema registry's leader again")
 		if pause.Wait(ctx) != nil {
 			return failed(unanswered(err))
@@ -154,6 +159,24 @@ func (s *calls) numberLatest(ctx context.Context, c *call) *reply {
 	return nil
 }
 
+// deletesNothing reports whether a call deletes something that does not exist. The leader reports success for a call with
+// Again that finds nothing to delete, which is true only if there was something before the first attempt.
+func (s *calls) deletesNothing(ctx context.Context, c *call) (missing bool, failure *reply) {
+	if c.Method != http.MethodDelete {
+		return false, nil
+	}
+	look := &call{Method: http.MethodGet, Path: c.Path, Query: url.Values{"deleted": c.Query["permanent"], "algorithm": c.Query["algorithm"]}}
+	maps.DeleteFunc(look.Query, func(_ string, values []string) bool { return values == nil })
+	if _, path, _ := splitContext(c.Path); len(path) == 2 && path[0] == "subjects" {
+		look.Path = append(slices.Clip(c.Path), "versions")
+	}
+	found := s.do(ctx, look)
+	if found.Status >= http.StatusInternalServerError && ctx.Err() != nil {
+		return false, &found
+	}
+	return found.Status == http.StatusNotFound, nil
+}
+
 // mayBeDone says of an error that is no answer whether the request may have been done.
 func mayBeDone(err error) bool {
 	for _, not := range []error{ErrNotSent, errNoLeader, kerr.NotLeaderForPartition, kerr.CoordinatorLoadInProgress, kerr.NotEnoughReplicas} {
@@ -181,6 +204,11 @@ func (s *calls) once(ctx context.Context, c *call) (reply, error) {
 		return s.withoutTopic(ctx, c)
 	}
 	leader, _ := topic.LeaderOf(0)
+	ctx, stop := rpc.WhilePolled(ctx, func() bool {
+		now, _ := s.Image().Topic(Topic).LeaderOf(0)
+		return now == leader
+	})
+	defer stop()
 	switch {
 	case leader < 0:
 		return reply{}, errNoLeader

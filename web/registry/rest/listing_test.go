@@ -20,7 +20,7 @@ import (
 // between the brokers is much larger than a part.
 func TestLargeListIsSentInParts(t *testing.T) {
 	const schemaBytes, subjects = 500 << 10, 12
-	s, img := newSession(t), ledByAnother(t)
+	s, img := newSession(t), ledBy(t, 2)
 	schema := schemaBody(registry.Avro, `{"type":"record","name":"R","doc":"`+strings.Repeat("x", schemaBytes)+`","fields":[]}`)
 	for i := range subjects {
 		s.want(fmt.Sprintf("POST /subjects/s%02d/versions", i), schema, 200)

@@ -24,8 +24,8 @@ const (
 	closeGroups
 	closeColdReads
 	closePartitions
+	closeControllerServer // clients retry after a closed connection, but not after a closed controller's BROKER_NOT_AVAILABLE
 	closeController
-	closeControllerServer
 	closePeers
 	closeNodes
 	closeHeartbeats

@@ -4,12 +4,14 @@ import (
 	"crypto/tls"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	saslplain "github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/gregor-broker/gregor/internal/tests/netstore"
 	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -90,6 +92,28 @@ func testControllersAdministerTheCluster(t *testing.T) {
 			t.Errorf("%+v, want %d", r, want)
 		}
 	}
+}
+
+// Clients repeat a request after a closed connection, but report an error code such as BROKER_NOT_AVAILABLE to the user.
+func TestStoppingControllerLeavesRequestsWithoutAResponse(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.start("controller", 1)
+		c.await(1, "registration", registered(1))
+		a := askControllers(t, c, 1)
+		a.describe()
+		defer simulationOf(t).network.Unplug(netstore.IP)() // so that the request is under way
+		failed := make(chan error)
+		go func() {
+			_, err := a.cl.SeedBrokers()[0].Request(t.Context(), &kmsg.UnregisterBrokerRequest{BrokerID: 7})
+			failed <- err
+		}()
+		synctest.Wait()
+		c.stop(1)
+		if <-failed == nil {
+			t.Error("the request has a response")
+		}
+	})
 }
 
 // TestControllersAskForRights: as brokers do, of users who show who they are.

@@ -66,6 +66,9 @@ func (a *Admitted) Write(p []byte) (int, error) {
 	return a.Conn.Write(p)
 }
 
+// NetConn returns the connection below, as the method of tls.Conn does.
+func (a *Admitted) NetConn() net.Conn { return a.Conn }
+
 // Expired says that the other end had to prove again who it is.
 func (a *Admitted) Expired() bool {
 	return a.session != nil && !a.session.until.IsZero() && time.Now().After(a.session.until)

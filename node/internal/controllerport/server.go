@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/handler"
 	"github.com/gregor-broker/gregor/broker/secure"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -66,8 +67,8 @@ func Serve(l net.Listener, name string, secured bool, handlers *handler.Broker) 
 // Close closes the listener and all connections, and waits for their goroutines.
 func (s *Server) Close() {
 	_ = s.listener.Close()
+	s.conns.close() // first, or the requests under way would get a timeout, which clients do not retry
 	s.cancel()
-	s.conns.close()
 	s.wg.Wait()
 }
 
@@ -120,6 +121,9 @@ func (s *Server) serve(c net.Conn) {
 		} else if taken {
 			continue
 		}
+		if isAbandoned(c, frame) {
+			return
+		}
 		answer, err := s.answer(client, frame)
 		if err != nil {
 			return // what cannot be understood cannot be answered
@@ -131,6 +135,13 @@ func (s *Server) serve(c net.Conn) {
 			return
 		}
 	}
+}
+
+// isAbandoned reports whether a frame is the call of a node that has given up. A call's timeout counts from when the call is
+// read, so a controller that has hung would otherwise carry out expired calls, even after the calls that replaced them.
+func isAbandoned(c net.Conn, frame []byte) bool {
+	h, _, err := protocol.ReadHeader(frame)
+	return err == nil && h.Key == int16(kmsg.Envelope) && !rpc.Quiet(c)
 }
 
 // ReadRequest reads one frame. Memory is taken as it arrives.

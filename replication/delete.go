@@ -17,7 +17,8 @@ const DeleteToHighWatermark = -1
 //
 // Errors: OFFSET_OUT_OF_RANGE (negative or above the high watermark),
 // POLICY_VIOLATION (a topic that is only compacted, or a shadow), INVALID_TOPIC_EXCEPTION
-// (internal), NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.
+// (internal), NOT_LEADER_OR_FOLLOWER, LEADER_NOT_AVAILABLE (a new leader that cannot
+// tell yet whether the offset is committed), KAFKA_STORAGE_ERROR.
 func (p *Partition) DeleteRecords(before int64) (*LowWatermarkWait, error) {
 	if p.internal {
 		return nil, fmt.Errorf("%w: cannot delete records of internal topic %s", kerr.InvalidTopicException, p.topic)
@@ -35,8 +36,13 @@ func (p *Partition) DeleteRecords(before int64) (*LowWatermarkWait, error) {
 	if cfg := log.Config(); cfg.Compact && !cfg.Delete {
 		return nil, fmt.Errorf("%w: the cleanup policy of %s does not delete", kerr.PolicyViolation, p.TopicPartition())
 	}
+	hw := p.highWatermark()
+	if hw < l.epochStart && (before == DeleteToHighWatermark || before > hw) {
+		// As in ListOffset, the previous leader may have committed more than this one knows yet.
+		return nil, fmt.Errorf("%w: the new leader of %s does not know its high watermark yet", kerr.LeaderNotAvailable, p.TopicPartition())
+	}
 	if before == DeleteToHighWatermark {
-		before = p.highWatermark()
+		before = hw
 	}
 	if before < 0 {
 		return nil, fmt.Errorf("%w: %d is no offset", kerr.OffsetOutOfRange, before)

@@ -165,3 +165,22 @@ func TestDeletedPastDiverges(t *testing.T) {
 		t.Errorf("the follower has %q, %v", have, err)
 	}
 }
+
+// A new leader's high watermark is the one that it had as a follower, and its predecessor may have committed more.
+func TestDeleteRecordsAtANewLeader(t *testing.T) {
+	p := ledBy1(t, 1, 2)
+	produce(t, p, 2)
+	replicaAt(t, p, 0)
+	produce(t, p, 3)
+	mustAssign(t, p, 2, 2, 1, 2)
+	mustAssign(t, p, 1, 3, 1, 2)
+	for before, want := range map[int64]error{DeleteToHighWatermark: kerr.LeaderNotAvailable, 5: kerr.LeaderNotAvailable, 2: nil} {
+		if _, err := p.DeleteRecords(before); !errors.Is(err, want) {
+			t.Errorf("before %d: %v, want %v", before, err, want)
+		}
+	}
+	replicaAt(t, p, 0)
+	if wait, err := p.DeleteRecords(DeleteToHighWatermark); err != nil || wait.target != 5 {
+		t.Errorf("%+v, %v", wait, err)
+	}
+}

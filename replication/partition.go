@@ -384,6 +384,16 @@ func (c *Checked) Appended(p *Partition, res storage.AppendResult) Appended {
 	return Appended{p, c.appendedIn, res.LastOffset + 1}
 }
 
+// NeedsConfirmation is Partition.NeedsConfirmation for records that were appended some time ago. If the broker has resigned
+// since, a handover may have left them behind, and the wait for them fails.
+func (a Appended) NeedsConfirmation() bool {
+	if a.p.NeedsConfirmation() {
+		return true
+	}
+	l := a.p.leadership.Load() // second, because a new tenure forgets the handover
+	return l == nil || l.tenure != a.tenure
+}
+
 // Check is the first half of Append. It validates the records, which is most of the work for the
 // CPU, and writes nothing.
 func (p *Partition) Check(records []byte, o AppendOptions) (Checked, error) {

@@ -112,6 +112,9 @@ func TestLateWaitAcknowledgesOnlyWithinItsTenure(t *testing.T) {
 		}
 		mustAssign(t, p, between, 2, 1, 2) // broker 2 as the leader may replace the record
 		mustAssign(t, p, 1, 3, 1)
+		if waits := records.Appended(p, res).NeedsConfirmation(); waits != (want != nil) {
+			t.Errorf("with broker %d as the leader in between, acks=1 waits: %v", between, waits)
+		}
 		var wait ProduceWait
 		part := wait.AddAppended(records.Appended(p, res))
 		if wait.Wait(t.Context(), time.Minute); !errors.Is(wait.Err(part), want) {

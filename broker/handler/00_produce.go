@@ -198,7 +198,7 @@ func (c *produceCall) afterAppend(b *Broker, r *Request, w *partitionPlan, opts 
 // route chooses the step that follows the outcome of an append.
 func (c *produceCall) route(b *Broker, r *Request, w *partitionPlan) {
 	switch {
-	case w.err == nil && (c.req.Acks == -1 || w.p.NeedsConfirmation()):
+	case w.err == nil && (c.req.Acks == -1 || w.appended.NeedsConfirmation()):
 		w.step, w.wait = stepAwait, c.waiter.AddAppended(w.appended)
 	case w.err == nil:
 		w.step = stepAnswer

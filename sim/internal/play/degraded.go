@@ -9,13 +9,18 @@ import (
 
 // leaderWatch is what the judge of degraded replicas (rule 21) knows of a partition's present leader epoch.
 type leaderWatch struct {
-	// epochRevision is where the leader epoch began in the metadata.
+	// epochRevision is where the leader epoch began in the metadata, and epochBegan is when.
 	epochRevision int64
+	epochBegan    time.Time
 	followers     map[int32]followerWatch
 	// lookedAt is when the judge last looked at the leader.
 	lookedAt time.Time
 	// beganHandover says that the leader has begun to hand the partition over, and so may have asked to be replaced.
 	beganHandover bool
+}
+
+func watchLeaderOf(p *metadata.Partition) leaderWatch {
+	return leaderWatch{epochRevision: p.Revision, epochBegan: time.Now(), lookedAt: time.Now()}
 }
 
 type followerWatch struct {
@@ -37,7 +42,10 @@ func (m *machine) lookAtLeader(r *watchedReplica) {
 	}
 	watched := map[int32]followerWatch{}
 	for _, follower := range r.followers() {
-		f := h.followers[follower.ID]
+		f, known := h.followers[follower.ID]
+		if !known {
+			f.caughtUpAfter = h.epochBegan // a new leader gives the members of the ISR a full lag period
+		}
 		if f.mayLag() {
 			f.laggedUntil = time.Now()
 		}

@@ -127,7 +127,12 @@ func (c *cluster) judgeBroker(m *machine, old *metadata.Broker, by *world.Proces
 func (c *cluster) judgeTopic(d metadata.TopicDelta, before *metadata.Image, by *world.Process) {
 	for _, n := range d.Partitions {
 		next := d.New.Partitions[n]
-		if d.Old == nil || int(n) >= len(d.Old.Partitions) || d.Old.Partitions[n].Revision == next.Revision {
+		h, _ := c.historyOf(metadata.PartitionID{Topic: d.New.ID, Partition: n})
+		isNew := d.Old == nil || int(n) >= len(d.Old.Partitions)
+		if isNew && h != nil {
+			h.leaderWatch = watchLeaderOf(next)
+		}
+		if isNew || d.Old.Partitions[n].Revision == next.Revision {
 			continue
 		}
 		old := d.Old.Partitions[n]
@@ -139,7 +144,7 @@ func (c *cluster) judgeTopic(d metadata.TopicDelta, before *metadata.Image, by *
 			c.sim.failf("%s: %s-%d went from %+v to %+v", broken, d.New.Name, n, *old, *next)
 		}
 		c.judgeMove(fmt.Sprint(d.New.Name, "-", n), before, old, next)
-		if h, _ := c.historyOf(metadata.PartitionID{Topic: d.New.ID, Partition: n}); h != nil {
+		if h != nil {
 			c.judgePartition(h, d.New, old, next)
 		}
 	}
@@ -202,7 +207,7 @@ func (c *cluster) judgePartition(h *history, t *metadata.Topic, old, next *metad
 		h.replacedAt[old.Leader] = time.Now()
 	}
 	if next.LeaderEpoch != old.LeaderEpoch {
-		h.ends, h.leaderWatch = nil, leaderWatch{epochRevision: next.Revision}
+		h.ends, h.leaderWatch = nil, watchLeaderOf(next)
 	}
 	h.changedAt, h.dropped = time.Now(), h.dropped+len(except(old.Replicas, next.Replicas))
 	c.judgeRanks(h, t)

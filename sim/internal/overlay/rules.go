@@ -15,6 +15,17 @@ var Rules = []Fault{
 		after("metadata", "next.Leader = r.health.best(inSync)", "next.Leader = inSync[0]"),
 	}},
 
+	{"tombstones-are-not-held", "rule C1", "^C1", []edit{
+		after("internal/compaction", "func (s State) Held(lowestClean int64) State {", "lowestClean = s.Clean"),
+		after("replication", "func (l *leadership) lowestClean() int64 {", "return math.MaxInt64"),
+	}},
+	{"epoch-loses-its-first-batch", "rule C2", "^P(1|5|19|20) ", []edit{
+		unless("storage", "len(kept) == 0 && b.LeaderEpoch() > f.epoch"),
+	}},
+	{"truncated-replica-keeps-its-gaps", "rule C4", "^P19 .*the key ", []edit{
+		unless("internal/compaction", "follower.Basis.Offset > leaderStart && !leaderHas(follower.Basis)"),
+	}},
+
 	// Only a producer that keeps its epoch across a loss meets these.
 	{"inherited-transaction-goes-on", "transactions", "^P[35] .*transaction", []edit{
 		after(reconcile, "open, inherited := s.TxnStartOffset >= 0, s.TxnStartOffset < term.Start", "inherited = false"),

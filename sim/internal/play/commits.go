@@ -23,7 +23,7 @@ type history struct {
 	// comparedIn is the leader epoch of the last election by log comparison. comparedAt was committed then.
 	comparedIn int32
 	comparedAt int64
-	// losses counts the permitted losses. Replicas may have compacted records below lostBelow for records that were lost.
+	// losses counts the permitted losses. Without rules C1 to C6, replicas may have compacted records below lostBelow for lost records.
 	losses    int
 	lostBelow int64
 	// dropped counts the replicas that reassignments have removed.

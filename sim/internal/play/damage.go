@@ -30,6 +30,8 @@ type diskHistory struct {
 	snapshot *snapshot
 	// hadOtherDisk says that a disk was replaced, restored or not mounted at some time, or has lost whole logs.
 	hadOtherDisk bool
+	// wasUnregistered says that an operator has asked to unregister the broker at some time.
+	wasUnregistered bool
 	// unmounted is a log directory whose disk is not mounted, or "".
 	unmounted string
 }
@@ -216,7 +218,7 @@ func (m *machine) noteStoredLogs() (judgeRecovery func()) {
 			if setAside || was.agreed <= h.Start || m.cluster.stateOf(h) == nil || h.losses != was.losses || h.dropped != was.dropped {
 				continue
 			}
-			if h.compacted && h.losses > 0 {
+			if h.compacted && h.losses > 0 && !m.cluster.compactsByRules() {
 				continue // the truncation after a loss goes further where compaction has left a gap
 			}
 			if has := h.filesAt(m).agreed(was.agreed); has < was.agreed {

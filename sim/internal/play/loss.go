@@ -122,7 +122,9 @@ func (c *cluster) permitLoss(h *history, t *metadata.Topic, from int64) {
 	s := c.sim
 	s.tracef("LOSS of %v from offset %d on, which is permitted", h, from)
 	c.ledger.broken = true
-	h.losses, h.lostBelow = h.losses+1, max(h.lostBelow, from)
+	if h.losses++; !c.compactsByRules() {
+		h.lostBelow = max(h.lostBelow, from)
+	}
 	if known := s.topicByID(t.ID); known != nil && int(h.id.Partition) < len(known.partitions) {
 		p := known.partitions[h.id.Partition]
 		p.Lose(from)

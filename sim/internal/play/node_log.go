@@ -14,6 +14,9 @@ func (m *machine) Write(line []byte) (int, error) {
 	says := func(texts ...string) bool {
 		return slices.ContainsFunc(texts, func(text string) bool { return bytes.Contains(line, []byte(text)) })
 	}
+	if says("the replica copies the partition again") {
+		m.judgeStartOver(line)
+	}
 	sound := !m.hadDiskErrors && len(m.damages) == 0
 	if s.bucket != nil && s.bucket.hadFaults && says("bucket", "restore point") {
 		return size, nil

@@ -26,6 +26,8 @@ type backupWatch struct {
 	wholePointAt time.Time
 	// restoring says that the cluster's metadata is being restored, which follows rules of its own.
 	restoring bool
+	// restored says that the cluster was built from a restore point.
+	restored bool
 	// readOnlySince is zero unless the cluster is a drill, or another cluster has taken the bucket over.
 	readOnlySince time.Time
 }
@@ -158,7 +160,7 @@ func (s *simulation) rewindTopics(point *node.RestorePoint) {
 // restoreCluster does what gregor metadata restore does, and starts new machines. Some are killed while they build their logs.
 func (s *simulation) restoreCluster(point *node.RestorePoint, claim node.BucketClaim) *cluster {
 	c := s.newCluster("restored-node")
-	c.restoring, c.ledger.broken, c.operatorMoved = true, true, true
+	c.restoring, c.restored, c.ledger.broken, c.operatorMoved = true, true, true, true
 	if claim == node.DrillFromBucket {
 		c.readOnlySince = time.Now()
 	}

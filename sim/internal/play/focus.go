@@ -118,7 +118,9 @@ func (s *simulation) startClients() {
 	for i := range pick(s.Focus.transactors...) {
 		if name := fmt.Sprint("transactor-", i); !s.hasSurvivor(name) {
 			t := s.newTransactor(name)
-			s.maySurvive(t.producer, nil)
+			if s.maySurvive(t.producer, nil); t.survives && !oneIn(3) {
+				t.patience = patientTimeout
+			}
 			go t.run()
 		}
 	}

@@ -30,6 +30,32 @@ func (s *simulation) maySurvive(p *producer, writesTo *topic) {
 	}
 }
 
+// patientTimeout is the transaction.timeout.ms of a survivor whose transactions can outlast a disaster. Such a survivor abandons no
+// transaction, because readers would have to wait that long.
+const patientTimeout = 2 * time.Minute
+
+func (t *transactor) isPatient() bool { return t.patience == patientTimeout }
+
+// spanLoss keeps a transaction open until records are lost. With version 1 it has added all partitions and written nothing, so its
+// markers end whatever a partition has left open of an earlier transaction, unless the brokers notice that.
+func (t *transactor) spanLoss() error {
+	for _, to := range t.targets() {
+		if err := retry(func() error { return t.addPartition(to) }, t.fenced()...); err != nil {
+			return err
+		}
+	}
+	if t.v2 {
+		if err := t.writeAtOnce(); err != nil {
+			return err
+		}
+	}
+	awaitUpTo(patientTimeout, func() bool { return t.s.disaster == nil || t.s.disaster.lost })
+	if oneIn(2) {
+		return t.writeSomewhere()
+	}
+	return nil
+}
+
 func (s *simulation) hasSurvivor(name string) bool {
 	return slices.ContainsFunc(s.survivors, func(v *survivor) bool { return v.name == name })
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/sim/internal/world"
 )
 
-// transactionTimeout is the longest timeout that a transactor asks for.
+// transactionTimeout is the longest timeout that a transactor asks for, unless it is a patient survivor.
 const transactionTimeout = 20 * time.Second
 
 // abortDelay is how long after its timeout a healthy cluster may take to abort a transaction.
@@ -162,7 +162,7 @@ func (t *transactor) transact() error {
 	began := time.Now()
 	err := t.fill()
 	steady := t.survives && t.s.disaster != nil // so that its epoch lasts until the loss
-	if err == nil && !steady && oneIn(6) {
+	if err == nil && !steady && !t.isPatient() && oneIn(6) {
 		t.s.tracef("    %s: abandons its transaction", t)
 		if !oneIn(4) {
 			t.leaveZombie()
@@ -175,7 +175,7 @@ func (t *transactor) transact() error {
 		return t.judgeFencing(began, t.abortAmidWrites())
 	}
 	overdue := false
-	if err == nil && oneIn(12) {
+	if err == nil && !t.isPatient() && oneIn(12) {
 		overdue, err = t.dawdle()
 	}
 	if err == nil {
@@ -277,6 +277,9 @@ func (t *transactor) groupCoordinator() int32 { return t.coordinators[coordinato
 
 func (t *transactor) fill() error {
 	t.marked = nil
+	if t.isPatient() && t.s.disaster != nil && !t.s.disaster.lost && oneIn(2) {
+		return t.spanLoss()
+	}
 	for range pick(1, 2, 4) {
 		if err := pick(t.writeSomewhere, t.writeSomewhere, t.writeAtOnce)(); err != nil {
 			return err
@@ -295,7 +298,7 @@ func (t *transactor) fill() error {
 		t.marked, t.markedAt, t.markedBy, t.markedIn = t.txn, began, t.groupCoordinator(), t.s.era
 	}
 	if t.occasional {
-		world.Sleep(rand.N(t.patience / 2))
+		world.Sleep(rand.N(min(t.patience, transactionTimeout) / 2))
 	}
 	return err
 }

@@ -35,6 +35,9 @@ func (p *Partition) setCompactionRules(enabled bool) error {
 	if err := log.SetCompactionRules(enabled); err != nil {
 		return err
 	}
+	if f := p.following.Load(); f != nil {
+		f.beganEmpty.Store(false) // without the rules, the leader may have removed the tombstone of a record that was copied
+	}
 	p.announceCompaction()
 	return nil
 }

@@ -194,10 +194,15 @@ func (r *compactedReplica) want(startedOver int64, keys ...string) {
 // withReplicas runs a test in simulated time with the replicas of brokers 1 to 3, of which 1 leads.
 func withReplicas(t *testing.T, test func(a, b, c *compactedReplica)) {
 	t.Helper()
+	withReplicasInEpoch(t, 1, test)
+}
+
+func withReplicasInEpoch(t *testing.T, epoch int32, test func(a, b, c *compactedReplica)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		processes := map[int32]int64{}
 		a, b, c := newCompactedReplica(t, 1, processes), newCompactedReplica(t, 2, processes), newCompactedReplica(t, 3, processes)
-		elect(1, a, b, c)
+		elect(epoch, a, b, c)
 		test(a, b, c)
 	})
 }

@@ -182,6 +182,37 @@ func TestCopyOfACompactedLogKnowsWhereEpochsBegin(t *testing.T) {
 	}
 }
 
+// Compaction leaves no record of epoch 0. The returning replica has an uncommitted record of epoch 1 at an offset of epoch 0.
+func TestCopyOfACompactedLogKnowsEpochZero(t *testing.T) {
+	withReplicasInEpoch(t, 0, func(a, b, c *compactedReplica) {
+		raiseFeature(a, b, c)
+		a.put("key", "old")
+		elect(1, b, a, c)
+		b.put("uncommitted", "v")
+		elect(2, a, b, c)
+		a.put("key", "new")
+		a.clean()
+		c.catchUp(a)
+		elect(3, c, a, b)
+		b.catchUp(c)
+		b.want(0, "key")
+	})
+}
+
+func TestCopyThatBeganUnderTheOldRulesMeetsForeignGaps(t *testing.T) {
+	withReplicas(t, func(a, b, c *compactedReplica) {
+		a.put("deleted", "v")
+		a.put("kept", "v")
+		b.catchUp(a)
+		a.put("deleted", "")
+		a.daysPass()
+		raiseFeature(a, b, c) // in the same leader epoch
+		b.catchUp(a)
+		b.want(1, "kept")
+		b.wantReason(compaction.ForeignGap)
+	})
+}
+
 func TestGapsOfTheOldRulesAreForeign(t *testing.T) {
 	withReplicas(t, func(a, b, c *compactedReplica) {
 		a.put("deleted", "v")

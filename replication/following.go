@@ -14,7 +14,8 @@ type following struct {
 
 	// backlog is not nil while the partition is being reassigned. Fetchers load it without a lock.
 	backlog atomic.Pointer[backlog]
-	// beganEmpty says that the log was empty in this leader epoch, so that all of its records come from one leader.
+	// beganEmpty says that the log was empty in this leader epoch and under the present compaction rules, so that all of its records
+	// come from one leader.
 	beganEmpty atomic.Bool
 	// resendPosition is set by the fetcher; see announceCompaction.
 	resendPosition atomic.Pointer[func()]

@@ -88,6 +88,7 @@ func (c *compaction) run() error {
 	f := &batchFilter{
 		keys: keys, txns: newTxnFilter(aborted), producers: c.l.lastOfProducers(), upTo: c.job.upTo,
 		keepFrom: keepFrom, clearsFlag: c.job.state != nil, nowMs: c.now.UnixMilli(), cfg: c.cfg, inflater: c.l.inflater,
+		epoch: epochBeforeFirstBatch(c.l.LatestEpoch()),
 	}
 	groups, err := groupSegments(segs[:n], segs[n].base, c.cfg)
 	if err != nil {

@@ -44,13 +44,23 @@ type batchFilter struct {
 	// clearsFlag says that data batches lose their transactional flag.
 	clearsFlag bool
 
-	// epoch is the highest leader epoch so far. No epoch ends where epoch 0 begins, so the first batch of that epoch may go.
+	// epoch is the highest leader epoch so far; see epochBeforeFirstBatch.
 	epoch int32
 	// staying says for each record of the current batch whether it stays. A batch of a few KB can have millions.
 	staying []bool
 
 	kept, read, keyless int64 // records
 	unreadable          int64 // batches
+}
+
+// epochBeforeFirstBatch is the first value of batchFilter.epoch. No epoch ends where epoch 0 begins, so a copy only needs any one batch
+// of epoch 0: without it, the copy would take the gap for records of whichever epoch another replica asks about. While the log has no
+// other epoch, that batch is the last one of the clean, which always stays.
+func epochBeforeFirstBatch(latestEpoch int32) int32 {
+	if latestEpoch > 0 {
+		return -1
+	}
+	return 0
 }
 
 // lastOfProducer is what a log must not forget of a producer.

@@ -68,8 +68,8 @@ func (s State) Copying(log Extent, leader State) State {
 }
 
 // CopyingGaps is rule C6, which a follower applies after Copying. hasGap reports whether the response lacks an offset in
-// [from, to). oneSource says that all of the follower's records came from this leader in this leader epoch: the leader's log
-// has no record whose tombstone is missing, so neither has the follower's.
+// [from, to). oneSource says that all of the follower's records came from this leader in this leader epoch, and under these rules:
+// the leader's log has no record whose tombstone is missing, so neither has the follower's.
 func (s State) CopyingGaps(log Extent, leader State, oneSource bool, hasGap func(from, to int64) bool) (State, Reason) {
 	if leader.Foreign <= log.End || !hasGap(log.End, leader.Foreign) {
 		return s, None

@@ -27,10 +27,14 @@ func newNodes(v *config.Values, id int32, image func() *metadata.Image, address 
 	})
 }
 
+// aliveIn counts a broker as running until it has lost its session and is fenced. Before that, it keeps its roles, and a
+// caller would only ask it again.
 func aliveIn(image func() *metadata.Image) func(id int32) bool {
 	return func(id int32) bool {
-		_, alive := image().Alive(id)
-		return alive
+		img := image()
+		_, alive := img.Alive(id)
+		b := img.Broker(id)
+		return alive || b != nil && !b.Fenced
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -217,8 +218,20 @@ func (s *Service) awaitBuilds(ctx context.Context, order buildOrder) (map[int32]
 			}
 		}
 		done, err := undeleteCall.AskEach(ctx, s.o.Calls, orders)
+		if rpc.AllAre(err, rpc.ErrNoResponse) && ctx.Err() == nil && anyInactive(s.o.Cluster.Image(), epochs) {
+			continue // without that broker, as if it had been away from the start
+		}
 		if err != nil || !slices.Contains(done, false) {
 			return epochs, err
 		}
 	}
+}
+
+func anyInactive(img *metadata.Image, epochs map[int32]int64) bool {
+	for id := range epochs {
+		if b := img.Broker(id); b == nil || !b.Active() {
+			return true
+		}
+	}
+	return false
 }

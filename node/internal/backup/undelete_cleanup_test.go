@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -256,6 +257,22 @@ func TestTheRestorePointsOfAnUndeletedTopicKeepTheirObjects(t *testing.T) {
 		u.age()
 		if u.cleanUp(); len(u.names(folder)) > 0 {
 			t.Errorf("%q is left", u.names(folder))
+		}
+	})
+}
+
+func TestAnUndeleteGoesOnWithoutABrokerThatIsLost(t *testing.T) {
+	withDeletedTopic(t, func(t *testing.T, u *undeleteLab) {
+		u.deliver = func([]byte, func() []byte) ([]byte, error) { return nil, errDown }
+		if err := u.undelete(); !errors.Is(err, errDown) {
+			t.Errorf("while broker 1 is active, the undelete ended with %v", err)
+		}
+		u.deliver = func([]byte, func() []byte) ([]byte, error) {
+			u.put("brokers/reg/1", map[string]any{"incarnation": metadata.FormatID(metadata.ID{1}), "fenced": true})
+			return nil, errDown
+		}
+		if err := u.undelete(); err != nil || u.Image().Topic("t") == nil {
+			t.Errorf("the undelete ended with %v", err)
 		}
 	})
 }

@@ -131,9 +131,9 @@ test-sim:
 	$(GO) run ./sim -seed 1 -count 8
 	$(GO) run ./sim -seed 1 -count 2 -follow
 
-## model: search the large state spaces of the election model; takes some minutes and 2 GB
+## model: search the large state spaces of the election model and the compaction model; takes some minutes and 2 GB
 model:
-	$(GO) test -vet=off -timeout 60m ./metadata -run 'TestModel$$' -large-model -v
+	$(GO) test -vet=off -timeout 60m -p 1 ./metadata ./internal/compaction -run 'TestModel$$' -large-model -v
 
 ## simulate: whole clusters in simulated time, from random seeds, for SIMTIME of CPU; see sim/README.md
 simulate:

@@ -457,12 +457,11 @@ func (w *Watcher) Wait(ctx context.Context, need int64, deadline <-chan time.Tim
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.parked {
-		w.parked = false
-		return false
+	if !w.parked {
+		<-w.wake // a push came at the same time
 	}
-	<-w.wake // lost the race against the deadline: the signal is there
-	return true
+	w.parked = false
+	return false // also after such a push: the deadline has been received, and would not end another wait
 }
 
 // push makes n ready, credits bytes, and wakes a parked Wait that has enough now. The caller holds

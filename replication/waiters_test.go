@@ -800,3 +800,20 @@ func (p *Partition) NotifyAt(offset int64, fn func(err error)) (cancel func(err 
 	p.await(a)
 	return func(err error) { p.giveUp(a, err) }
 }
+
+// A timer fires once. A reader that took such a wait for a wake-up, and found too little, would wait again without a deadline.
+func TestDeadlineCountsIfAPushComesAtTheSameTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, deadline, woken := NewWatcher(), make(chan time.Time), make(chan bool)
+		go func() { woken <- w.Wait(t.Context(), 1, deadline) }()
+		synctest.Wait()
+		w.mu.Lock()
+		deadline <- time.Now()
+		w.parked = false // as push does
+		w.mu.Unlock()
+		w.wake <- struct{}{}
+		if <-woken || len(w.wake) > 0 {
+			t.Error("the deadline is lost, or the signal stays for the next wait")
+		}
+	})
+}

@@ -130,13 +130,7 @@ func (m *Manager) SetCleaner(cfg CleanerConfig) {
 }
 
 // CleanerStats returns what the cleaner did so far.
-// While the cleaner waits for a disk that hangs, the result may be that of an earlier call.
 func (m *Manager) CleanerStats() CleanerStats {
-	stats, _ := m.lastCleanerStats.get(m.readCleanerStats)
-	return stats
-}
-
-func (m *Manager) readCleanerStats() CleanerStats {
 	c := m.cleaner
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -246,33 +240,46 @@ func (c *cleaner) pass(ctx context.Context, clock func() time.Time, due []cleanJ
 	now := clock()
 	end := now.Add(passTime)
 	for ; len(due) > 0 && now.Before(end) && ctx.Err() == nil; due, now = due[1:], clock() {
-		job, ok := c.take(due[0].log, now)
+		l, at := due[0].log, now
+		var taken, succeeded bool
+		ended := c.onDisk(l.dir, func(progress *cleanerProgress) {
+			var job cleanJob
+			if job, taken = c.take(l, at); taken {
+				succeeded = c.clean(ctx, job, at, progress)
+			}
+		})
 		switch {
-		case !ok:
-		case c.clean(ctx, job, now):
+		case ended && !taken:
+		case ended && succeeded:
 			cleaned++
-			changed[job.log.dir] = true
+			changed[l.dir] = true
 		default:
-			failed[job.log] = true
+			failed[l] = true
 		}
 	}
 	for _, d := range c.m.dirs {
 		if changed[d] {
-			_ = c.m.checkpoint(d, cleanerFile) // an error has taken the directory offline, or the next pass tries again
+			// An error has taken the directory offline, or the next pass tries again.
+			c.onDisk(d, func(*cleanerProgress) { _ = c.m.checkpoint(d, cleanerFile) })
 		}
 	}
 	return cleaned
 }
 
 // clean does a job that take gave.
-func (c *cleaner) clean(ctx context.Context, job cleanJob, now time.Time) bool {
+func (c *cleaner) clean(ctx context.Context, job cleanJob, now time.Time, progress *cleanerProgress) bool {
 	l := job.log
 	cfg := l.Config()
+	throttle := func(ctx context.Context, n int) error {
+		progress.Add(1)
+		defer progress.Add(1)
+		return c.throttle(ctx, n)
+	}
 	c.mu.Lock()
 	threads := int64(max(c.cfg.Threads, 1))
 	env := compactEnv{
 		ctx: ctx, dedupeSize: c.cfg.DedupeBufferBytes / threads, loadFactor: c.cfg.LoadFactor,
-		ioBuffer: max(c.cfg.IOBufferBytes/threads/2, 1024), throttle: c.throttle, segmentLimit: c.segmentLimit,
+		ioBuffer: max(c.cfg.IOBufferBytes/threads/2, 1024), throttle: throttle, segmentLimit: c.segmentLimit,
 	}
 	c.mu.Unlock()
 	work := compaction{l: l, job: job, now: now, cfg: &cfg, env: env}
@@ -303,49 +310,85 @@ func (c *cleaner) savePrevious(l *Log) error {
 
 // dueLogs lists the logs that are due and not in skip, the dirtiest first.
 func (c *cleaner) dueLogs(now time.Time, skip map[*Log]bool) (due []cleanJob) {
-	logs := c.m.all()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	dirtiest := 0.0
-	for _, l := range logs {
-		if skip[l] {
-			continue
-		}
-		job, ok := c.examine(l, now)
-		dirtiest = max(dirtiest, job.ratio())
-		if ok {
-			due = append(due, job)
+	byDir := map[*logDir][]*Log{}
+	for _, l := range c.m.all() {
+		if !skip[l] && l.cfg.Load().Compact {
+			byDir[l.dir] = append(byDir[l.dir], l)
 		}
 	}
-	c.stats.LastRun, c.stats.MaxDirtyPercent = now, int(100*dirtiest)
+	dirtiest := 0.0
+	for _, d := range c.m.dirs {
+		var jobs []cleanJob
+		if len(byDir[d]) == 0 || !c.onDisk(d, func(progress *cleanerProgress) { jobs = c.examineAll(byDir[d], now, progress) }) {
+			continue
+		}
+		for _, job := range jobs {
+			if dirtiest = max(dirtiest, job.ratio()); job.due() {
+				due = append(due, job)
+			}
+		}
+	}
 	slices.SortStableFunc(due, func(a, b cleanJob) int { return cmp.Compare(b.ratio(), a.ratio()) })
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stats.LastRun, c.stats.MaxDirtyPercent = now, int(100*dirtiest)
 	return due
+}
+
+func (c *cleaner) examineAll(logs []*Log, now time.Time, progress *cleanerProgress) (jobs []cleanJob) {
+	for _, l := range logs {
+		if job, ok := c.examine(l, now); ok {
+			c.unreserve(l)
+			jobs = append(jobs, job)
+		}
+		progress.Add(2)
+	}
+	return jobs
 }
 
 // take reserves a log if it is still due. The log may have changed since it was listed, or another thread may have taken it.
 func (c *cleaner) take(l *Log, now time.Time) (job cleanJob, ok bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if job, ok = c.examine(l, now); ok {
-		c.busy[l.tp] = true
+	if job, ok = c.examine(l, now); ok && !job.due() {
+		c.unreserve(l)
+		return job, false
 	}
 	return job, ok
 }
 
-// examine works out what there is to clean in a log. The job is empty if the log may not be cleaned now. Under mu.
-func (c *cleaner) examine(l *Log, now time.Time) (job cleanJob, due bool) {
-	if !l.cfg.Load().Compact || c.busy[l.tp] || l.dir.err() != nil || l.removed.Load() || l.moving.Load() {
-		return cleanJob{}, false
-	}
-	if u, bad := c.uncleanable[l]; bad && (u.retry.IsZero() || now.Before(u.retry)) {
+// examine reserves a log and works out what there is to clean in it, unless the log may not be cleaned now. It may read the disk, and
+// so does not hold mu.
+func (c *cleaner) examine(l *Log, now time.Time) (job cleanJob, reserved bool) {
+	if !c.reserve(l, now) {
 		return cleanJob{}, false
 	}
 	job, err := l.cleanable(now)
-	if err != nil {
-		c.fail(l, 0, err, now)
-		return cleanJob{}, false
+	if err == nil {
+		return job, true
 	}
-	return job, job.due()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.busy, l.tp)
+	c.fail(l, 0, err, now)
+	return cleanJob{}, false
+}
+
+func (c *cleaner) reserve(l *Log, now time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !l.cfg.Load().Compact || c.busy[l.tp] || l.dir.err() != nil || l.removed.Load() || l.moving.Load() {
+		return false
+	}
+	if u, bad := c.uncleanable[l]; bad && (u.retry.IsZero() || now.Before(u.retry)) {
+		return false
+	}
+	c.busy[l.tp] = true
+	return true
+}
+
+func (c *cleaner) unreserve(l *Log) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.busy, l.tp)
 }
 
 // release takes in the result of a clean.

@@ -7,6 +7,7 @@ import (
 	"path"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -197,6 +198,46 @@ func TestBeforeTheCleanerCheckpoint(t *testing.T) {
 			if got := cleanerCheckpoint(t, mem)[first.tp]; got != first.active.base {
 				t.Errorf("the checkpoint has %d, want %d", got, first.active.base)
 			}
+		})
+	}
+}
+
+func TestHungDiskStopsCompactionOnlyThere(t *testing.T) {
+	for name, hangs := range map[string]func(vfs.Op) bool{
+		"a clean":      beginsCleanSegment,
+		"a checkpoint": func(op vfs.Op) bool { return writesCheckpoint(op, cleanerFile) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				fs := vfs.NewFaulty(vfs.NewMem(), nil)
+				m, err := Open(Options{FS: fs, Dirs: []string{"/a", "/b"}})
+				must(t, err)
+				defer func() { must(t, m.Close(t.Context())) }()
+				hung, err := m.CreateLogIn("/a", TopicPartition{Topic: "hung"}, TopicID{1}, compactConfig(600))
+				must(t, err)
+				sound, err := m.CreateLogIn("/b", TopicPartition{Topic: "sound"}, TopicID{2}, compactConfig(600))
+				must(t, err)
+				makeDirty(t, m, hung)
+				release := make(chan struct{})
+				fs.SetRule(func(op vfs.Op) *vfs.Fault {
+					if strings.HasPrefix(op.Name, "/a/") && hangs(op) {
+						return &vfs.Fault{Until: release}
+					}
+					return nil
+				})
+				for range 2 {
+					makeDirty(t, m, sound)
+					if m.Clean(time.Now()); sound.CleanedBelow() != sound.active.base || len(m.CleanerStats().Uncleanable) != 2 {
+						t.Errorf("the log on the sound disk is clean below %d of %d", sound.CleanedBelow(), sound.active.base)
+					}
+				}
+				close(release)
+				synctest.Wait()
+				makeDirty(t, m, hung)
+				if m.Clean(time.Now()); hung.CleanedBelow() != hung.active.base {
+					t.Errorf("after the disk has responded, its log is clean below %d of %d", hung.CleanedBelow(), hung.active.base)
+				}
+			})
 		})
 	}
 }

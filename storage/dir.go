@@ -22,6 +22,9 @@ import (
 // process: after such an error nobody knows what the disk holds, and trying again can succeed with data lost (the kernel
 // drops dirty pages after a failed fsync). A lack of space is no such failure; see space.go.
 type logDir struct {
+	// cleanersStuck counts the cleaner's work that hangs in this directory; see onDisk.
+	cleanersStuck atomic.Int32
+
 	fs     vfs.FS
 	path   string
 	id     TopicID

@@ -36,7 +36,6 @@ type Manager struct {
 	started              atomic.Bool
 	background           background
 	cleaner              *cleaner
-	lastCleanerStats     slowValue[CleanerStats]
 	movePace             *pace.Pacer
 	movedBytes           atomic.Int64
 	// shortened: a log that Open loaded ends below the high watermark that was checkpointed.

@@ -4,7 +4,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -45,25 +44,4 @@ func TestDirsDoesNotWaitForAHungDisk(t *testing.T) {
 			t.Errorf("%d usable bytes after the disk has responded", got)
 		}
 	})
-}
-
-// The cleaner holds its lock while it looks at logs, which takes a lock that is held while a checkpoint is written.
-func TestCleanerStatsDoNotWaitForTheCleaner(t *testing.T) {
-	t.Parallel()
-	m, err := Open(Options{FS: vfs.NewMem(), Dirs: []string{"/a", "/b"}})
-	must(t, err)
-	defer func() { must(t, m.Close(t.Context())) }()
-	m.CleanerStats()
-	m.cleaner.mu.Lock()
-	defer m.cleaner.mu.Unlock()
-	stats := make(chan CleanerStats, 1)
-	go func() { stats <- m.CleanerStats() }()
-	select {
-	case s := <-stats:
-		if len(s.Uncleanable) != 2 {
-			t.Errorf("%+v", s)
-		}
-	case <-time.After(time.Minute):
-		t.Error("the statistics wait for the cleaner")
-	}
 }

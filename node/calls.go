@@ -7,6 +7,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/node/follow"
+	"github.com/gregor-broker/gregor/node/internal/holds"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/web/console/curves"
 	"github.com/gregor-broker/gregor/web/registry/rest"
@@ -30,6 +31,11 @@ func (n *Node) registerCalls() {
 	curvesCall.Handle(n.calls, rpc.Infallible(func(_ context.Context, q curves.Question) *curves.Answer { return n.curves.Answer(q) }))
 	invalidateCall.Handle(n.calls, rpc.Infallible(n.invalidateShareStatesHere))
 	unreadCall.Handle(n.calls, rpc.Infallible(n.lagMeter().Answer))
+	n.holds().Handle()
+}
+
+func (n *Node) holds() holds.Service {
+	return holds.Service{Partitions: n.partitions, Image: n.image, Calls: n.calls}
 }
 
 // answerCall responds to another node. The registry and the controller have routers of their own, because programs

@@ -35,6 +35,12 @@ func (n *Node) console(o *Options) *console.Site {
 		Memory: o.MemoryLimit, Cluster: consoleCluster{n}, Schemas: n.registry, BrokerID: n.id, Version: o.Version, Now: o.Now, ReadOnly: o.Config.Bool("console.read.only"),
 		RegistryOff: o.Config.String(registryAddress) == "", Links: n.followAPI(n.follow), Balancer: n.balanceAPI(), Reads: n.mayRead,
 		Policy: policy, Decodes: n.registry.MayDecode, Bucket: n.consoleBucket(o.Config),
+		CompactionHolds: func(ctx context.Context, who console.Viewer) []console.CompactionHold {
+			if !n.describesCluster(who) {
+				return nil
+			}
+			return n.holds().InCluster(ctx)
+		},
 		Logins: console.Logins{
 			Check: n.gate.Login, Mechanisms: n.gate.Mechanisms(), Stamp: n.gate.Stamp, Operator: n.operator(o.Config),
 			Tell: func(path string) {
@@ -45,6 +51,11 @@ func (n *Node) console(o *Options) *console.Site {
 			return console.TopicDefaults{MinInSync: o.Config.Int("min.insync.replicas"), Cleanup: strings.Join(o.Config.List("log.cleanup.policy"), ",")}
 		},
 	})
+}
+
+func (n *Node) describesCluster(who console.Viewer) bool {
+	describe := access.Question{Operation: metadata.ACLDescribe, Type: metadata.ACLCluster, Name: metadata.ACLClusterName}
+	return n.access == nil || n.access.Foresee(access.ClientOf(who), describe).Allowed
 }
 
 func (n *Node) mayRead(who console.Viewer, topic string) bool {

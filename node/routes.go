@@ -46,7 +46,7 @@ func (n *Node) offers(o *Options, server *broker.Metrics) []service.Offer {
 	if n.quorum.broker {
 		offers = append(offers,
 			n.backup.Offer(), n.reconciler.Offer(), n.balanceAPI().Offer(), n.followAPI(n.follow).Offer(n.image, n.follow.Figures, n.partitions.SourceStats),
-			n.telemetryOffer(), n.brokerOffer(o, server))
+			n.holds().Offer(), n.telemetryOffer(), n.brokerOffer(o, server))
 	}
 	return offers
 }

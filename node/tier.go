@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 
-	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
@@ -82,11 +81,5 @@ func (n *Node) consoleBucket(v *config.Values) *console.Bucket {
 	if !v.HasBucket() {
 		return nil
 	}
-	describe := access.Question{Operation: metadata.ACLDescribe, Type: metadata.ACLCluster, Name: metadata.ACLClusterName}
-	return &console.Bucket{
-		Interval: v.Duration("remote.backup.interval.ms"),
-		DescribesCluster: func(who console.Viewer) bool {
-			return n.access == nil || n.access.Foresee(access.ClientOf(who), describe).Allowed
-		},
-	}
+	return &console.Bucket{Interval: v.Duration("remote.backup.interval.ms"), DescribesCluster: n.describesCluster}
 }

@@ -30,20 +30,30 @@ func (l *leadership) noteOwnClean() {
 	}
 }
 
-// CompactionHolds lists the followers that keep this leader from removing tombstones and markers. It does not wait for a disk.
-func (p *Partition) CompactionHolds() (holds []CompactionHold) {
-	log := p.log.Load()
-	if log == nil {
-		return nil
+// CompactionHolds lists the followers that keep this broker's leaders from removing tombstones and markers. It leaves out the partitions
+// of a log directory that hangs.
+func (m *Manager) CompactionHolds() (holds []CompactionHold) {
+	compacted := slices.DeleteFunc(m.all(), func(p *Partition) bool {
+		log := p.log.Load()
+		return log == nil || p.leadership.Load() == nil || !log.Config().Compact
+	})
+	for _, inspected := range Inspect(compacted, (*Partition).compactionHolds) {
+		holds = append(holds, inspected.Value...)
 	}
-	own := log.Compaction()
-	if own == nil || own.Clean == own.Removal || !log.Config().Compact || !p.role.TryRLock() {
-		return nil
-	}
+	return holds
+}
+
+func (p *Partition) compactionHolds() (holds []CompactionHold, _ error) {
+	p.role.RLock()
 	defer p.role.RUnlock()
 	l, err := p.leads()
 	if err != nil {
-		return nil
+		return nil, err
+	}
+	log := p.log.Load()
+	own := log.Compaction()
+	if own == nil {
+		return nil, nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -53,7 +63,7 @@ func (p *Partition) CompactionHolds() (holds []CompactionHold) {
 			holds = append(holds, CompactionHold{p.TopicPartition(), r.ID, held, inISR})
 		}
 	}
-	return holds
+	return holds, nil
 }
 
 // startOverCounts counts the replicas that have started over, by compaction.Reason.

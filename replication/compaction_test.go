@@ -63,7 +63,7 @@ func TestAbsentReplicaHoldsTombstonesAndCatchesUp(t *testing.T) {
 		for _, r := range []*compactedReplica{a, c} {
 			r.want(0, "kept", "-deleted", "|", "committed", "|")
 		}
-		if holds := a.CompactionHolds(); !slices.ContainsFunc(holds, func(h CompactionHold) bool { return h.Replica == 2 && h.Offsets > 0 }) {
+		if holds, _ := a.compactionHolds(); !slices.ContainsFunc(holds, func(h CompactionHold) bool { return h.Replica == 2 && h.Offsets > 0 }) {
 			t.Errorf("the holds do not name broker 2: %+v", holds)
 		}
 		a.daysPassWith(b, c)

@@ -217,6 +217,9 @@ var layers = map[string]layer{
 		ours:  []string{"metadata"},
 		third: []string{prometheus},
 	},
+	"node/internal/holds": {
+		ours: []string{"metadata", "node/internal/service", "replication", "web/console"}, third: []string{prometheus},
+	},
 	"node/internal/followhttp": {
 		ours:  []string{"auth", "broker/webaccess", "metadata", "node/follow", "node/internal/adminhttp", "node/internal/service", "replication", "web/console"},
 		third: []string{kerr, prometheus},

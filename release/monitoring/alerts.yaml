@@ -119,6 +119,19 @@ groups:
         annotations:
           summary: "{{ $value }} logs of {{ $labels.instance }} cannot be compacted"
           description: "These logs keep growing. The broker's log says why."
+      - alert: KafkaReplicaHoldsTombstones
+        expr: sum by (job, replica) (gregor_compaction_held_offsets) > 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.replica }} keeps compacted topics from removing tombstones and transaction markers"
+          description: "Start the broker, or check that its log cleaner is enabled and has not failed. If the broker will not return, reassign its replicas."
+      - alert: KafkaReplicaStartedOver
+        expr: increase(gregor_compaction_start_overs_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A replica on {{ $labels.instance }} copies a compacted partition again ({{ $labels.reason }})"
+          description: "The broker's log names the partition, and the -stray directory that has the old log."
       - alert: KafkaObjectInBucketDamaged
         expr: increase(gregor_tier_damaged_reads_total[10m]) > 0
         labels: {severity: critical}

@@ -114,6 +114,30 @@ tests:
               summary: Stray logs take more than 5% of the disk of /d on a:9644
               description: gregor never deletes directories that end with -stray. Remove those that you do not need.
   - interval: 1m
+    name: replicas of compacted topics
+    input_series:
+      - series: gregor_compaction_held_offsets{job="gregor",instance="a:9644",replica="3"}
+        values: 0x10 5+1x400
+      - series: gregor_compaction_start_overs_total{instance="b:9644",reason="lost_records"}
+        values: 0x20 1x40
+    alert_rule_test:
+      - eval_time: 5h
+        alertname: KafkaReplicaHoldsTombstones
+      - eval_time: 6h30m
+        alertname: KafkaReplicaHoldsTombstones
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gregor, replica: "3"}
+            exp_annotations:
+              summary: Broker 3 keeps compacted topics from removing tombstones and transaction markers
+              description: Start the broker, or check that its log cleaner is enabled and has not failed. If the broker will not return, reassign its replicas.
+      - eval_time: 25m
+        alertname: KafkaReplicaStartedOver
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "b:9644", reason: lost_records}
+            exp_annotations:
+              summary: A replica on b:9644 copies a compacted partition again (lost_records)
+              description: The broker's log names the partition, and the -stray directory that has the old log.
+  - interval: 1m
     name: a damaged object in the bucket
     input_series:
       - series: gregor_tier_damaged_reads_total{instance="a:9644"}

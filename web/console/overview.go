@@ -19,6 +19,14 @@ type overviewBody struct {
 	Rows    []brokerRow
 	Active  []groupRow
 	Backup  *backupBody
+	Holds   []CompactionHold
+}
+
+// CompactionHold is a broker for whose replicas the leaders keep tombstones and transaction markers.
+type CompactionHold struct {
+	Broker int32
+	// Partitions counts those replicas, and InISR the ones among them that are in the ISR.
+	Partitions, InISR int
 }
 
 func overview(v *visit) (*view, error) {
@@ -26,6 +34,9 @@ func overview(v *visit) (*view, error) {
 	b := &overviewBody{Topics: len(topics), Trouble: v.trouble(topics), Backup: v.backup(topics)}
 	for _, t := range topics {
 		b.Partitions += len(t.Partitions)
+	}
+	if holds := v.site.o.CompactionHolds; holds != nil {
+		b.Holds = holds(v.Context(), v.who)
 	}
 	const shown = 5
 	b.TroubleTotal, b.Trouble = len(b.Trouble), b.Trouble[:min(len(b.Trouble), shown)]

@@ -49,6 +49,8 @@ type Options struct {
 	Links Links
 	// Balancer may be nil.
 	Balancer Balancer
+	// CompactionHolds asks the brokers. It returns nothing for a viewer who may not describe the cluster, and may be nil.
+	CompactionHolds func(ctx context.Context, who Viewer) []CompactionHold
 	// Bucket is nil without remote.storage.url.
 	Bucket *Bucket
 	// Reads says whether a viewer may read a topic now, and writes no audit log. Nil stands for yes.

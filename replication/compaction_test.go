@@ -32,13 +32,17 @@ func withRules(t *testing.T, test func(a, b, c *compactedReplica)) {
 func (r *compactedReplica) daysPassWith(followers ...*compactedReplica) {
 	for range 5 {
 		time.Sleep(24 * time.Hour)
-		r.clean()
-		for _, f := range followers {
-			f.catchUp(r)
-			f.logs.AwaitIdle()
-			f.logs.Clean(time.Now())
-			f.catchUp(r)
-		}
+		r.cleanWith(followers...)
+	}
+}
+
+func (r *compactedReplica) cleanWith(followers ...*compactedReplica) {
+	r.clean()
+	for _, f := range followers {
+		f.catchUp(r)
+		f.logs.AwaitIdle()
+		f.logs.Clean(time.Now())
+		f.catchUp(r)
 	}
 }
 
@@ -244,5 +248,26 @@ func TestFirstCleanFindsNoForeignGaps(t *testing.T) {
 		a.daysPassWith(c)
 		b.catchUp(a)
 		b.want(0, "deleted", "-deleted", "key")
+	})
+}
+
+// A consumer of a replica that was away reads the old value first. It needs delete.retention.ms to reach the tombstone.
+func TestTombstoneOutlivesTheLastReplicasValueByTheRetention(t *testing.T) {
+	withRules(t, func(a, b, c *compactedReplica) {
+		a.put("deleted", "v")
+		b.catchUp(a)
+		a.put("deleted", "")
+		a.daysPassWith(c)
+		for range 4 {
+			a.cleanWith(b, c)
+		}
+		for _, r := range []*compactedReplica{a, b, c} {
+			r.want(0, "-deleted")
+		}
+		time.Sleep(deleteRetention)
+		a.cleanWith(b, c)
+		for _, r := range []*compactedReplica{a, b, c} {
+			r.want(0)
+		}
 	})
 }

@@ -80,14 +80,14 @@ func (c *compaction) run() error {
 		return errMapTooSmall
 	}
 	c.result.mapUtilization = keys.utilization()
-	keepFrom, err := c.beginRules()
+	limits, err := c.beginRules()
 	if err != nil {
 		return err
 	}
 	n = floorSegment(segs[:n], keys.last) + 1
 	f := &batchFilter{
 		keys: keys, txns: newTxnFilter(aborted), producers: c.l.lastOfProducers(), upTo: c.job.upTo,
-		keepFrom: keepFrom, clearsFlag: c.job.state != nil, nowMs: c.now.UnixMilli(), cfg: c.cfg, inflater: c.l.inflater,
+		limits: limits, clearsFlag: c.job.state != nil, nowMs: c.now.UnixMilli(), cfg: c.cfg, inflater: c.l.inflater,
 		epoch: epochBeforeFirstBatch(c.l.LatestEpoch()),
 	}
 	groups, err := groupSegments(segs[:n], segs[n].base, c.cfg)

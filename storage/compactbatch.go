@@ -24,7 +24,7 @@ import (
 //
 // Three rules differ from Kafka's, so that replicas agree (internal/compaction):
 //
-//   - Tombstones and markers also stay while another replica needs them.
+//   - Tombstones and markers get no horizon, and stay, until the other replicas have compacted past them.
 //   - Data batches lose their transactional flag. A replica may copy such a batch from one leader, and then follow another
 //     leader that has removed the batch and its commit marker.
 //   - The first batch of each leader epoch stays, if need be as an empty batch without a producer. A follower learns from the
@@ -37,7 +37,7 @@ type batchFilter struct {
 	txns      *txnFilter
 	producers map[int64]lastOfProducer
 	upTo      int64 // exclusive bound of what is cleaned
-	keepFrom  int64 // tombstones and markers from here on stay, whatever their horizon
+	limits    removalLimits
 	nowMs     int64
 	cfg       *LogConfig
 	inflater  *inflater
@@ -120,7 +120,7 @@ func (f *batchFilter) appendFiltered(dst []byte, b protocol.Batch) ([]byte, erro
 		staying, tombstones = f.filterRecords(b, records.plain, fate)
 	}
 	f.kept += int64(staying)
-	needsHorizon := (tombstones || fate.emptyTxn) && !hasHorizon(b) && f.cfg.DeleteRetentionMs <= math.MaxInt64-f.nowMs
+	needsHorizon := (tombstones || fate.emptyTxn) && !hasHorizon(b) && f.mayGetHorizon(b)
 	switch {
 	case staying == 0 && fate.evenEmpty:
 		return appendEmpty(dst, b, f.paramsOf(b)), nil
@@ -137,8 +137,12 @@ func (f *batchFilter) appendFiltered(dst []byte, b protocol.Batch) ([]byte, erro
 // hasHorizon ignores a negative delete horizon, which older releases stored when the sum with delete.retention.ms overflowed.
 func hasHorizon(b protocol.Batch) bool { return b.HasDeleteHorizon() && b.BaseTimestamp() >= 0 }
 
+func (f *batchFilter) mayGetHorizon(b protocol.Batch) bool {
+	return b.LastOffset() < f.limits.horizonBelow && f.cfg.DeleteRetentionMs <= math.MaxInt64-f.nowMs
+}
+
 func (f *batchFilter) judge(b protocol.Batch) batchFate {
-	past := hasHorizon(b) && b.BaseTimestamp() <= f.nowMs && b.LastOffset() < f.keepFrom
+	past := hasHorizon(b) && b.BaseTimestamp() <= f.nowMs && b.LastOffset() < f.limits.removeBelow
 	fate := batchFate{tombstonesGo: past}
 	if b.IsControl() {
 		fate.emptyTxn = f.txns.marker(b)

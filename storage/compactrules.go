@@ -15,21 +15,29 @@ import (
 // returned offset stay, however old they are.
 func (l *Log) KeepRemovalsFrom(offset func() int64) { l.keepRemovalsFrom.Store(&offset) }
 
-// beginRules stores the state that covers this clean, before any segment is replaced. It returns the offset from which
-// tombstones and markers stay.
-func (c *compaction) beginRules() (keepFrom int64, err error) {
+// removalLimits say what a clean may do to tombstones and markers.
+type removalLimits struct {
+	// removeBelow is the offset below which they go when their delete horizon has passed.
+	removeBelow int64
+	// horizonBelow is the offset below which they get a delete horizon. A consumer of any replica must have delete.retention.ms between
+	// a value and its tombstone, so the time starts only when no replica has the value any more.
+	horizonBelow int64
+}
+
+// beginRules stores the state that covers this clean, before any segment is replaced.
+func (c *compaction) beginRules() (limits removalLimits, err error) {
 	l := c.l
-	keepFrom = math.MaxInt64
+	limits = removalLimits{math.MaxInt64, math.MaxInt64}
 	if offset := l.keepRemovalsFrom.Load(); offset != nil {
-		keepFrom = (*offset)()
+		limits.removeBelow = (*offset)()
 	}
 	before := c.job.state
 	if before == nil {
-		return keepFrom, nil
+		return limits, nil
 	}
 	foreign, err := c.endOfForeignGaps(*before)
 	if err != nil {
-		return 0, err
+		return limits, err
 	}
 	var lowestClean int64
 	if r := l.replicas.Load(); r != nil {
@@ -37,16 +45,17 @@ func (c *compaction) beginRules() (keepFrom int64, err error) {
 	}
 	hw := l.HighWatermark()
 	if err := l.flushTo(hw); err != nil {
-		return 0, err
+		return limits, err
 	}
-	return keepFrom, c.changeState(func(s agreed.State) agreed.State {
+	err = c.changeState(func(s agreed.State) agreed.State {
 		if s.Foreign == before.Foreign { // otherwise the follower has copied more foreign gaps since the search
 			s.Foreign = foreign
 		}
 		s = s.Held(lowestClean).BeforeClean(agreed.Position{Offset: hw, Epoch: l.EpochAt(hw - 1)})
-		keepFrom = min(keepFrom, s.Removal)
+		limits = removalLimits{min(limits.removeBelow, s.Removal), max(s.Removal, lowestClean)}
 		return s
 	})
+	return limits, err
 }
 
 // endRules raises the clean offset when all segments are replaced.

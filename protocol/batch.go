@@ -212,9 +212,11 @@ func (b Batch) SetMaxTimestamp(ms int64) {
 	b.ResetCRC()
 }
 
-// ClearTransactional makes the batch one that is not part of a transaction, and rewrites the CRC.
-func (b Batch) ClearTransactional() {
-	b[attributesAt+1] &^= attrTransactional
+// SetTransactional sets or clears the transactional flag, and rewrites the CRC.
+func (b Batch) SetTransactional(transactional bool) {
+	if b[attributesAt+1] &^= attrTransactional; transactional {
+		b[attributesAt+1] |= attrTransactional
+	}
 	b.ResetCRC()
 }
 

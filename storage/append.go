@@ -44,9 +44,10 @@ func (l *Log) AppendNotifying(c Checked, leaderEpoch int32, beforeSync func()) (
 	return l.append(c.records, c.cfg, c.opts, beforeSync)
 }
 
-// AppendAsFollower writes batches fetched from the leader of leaderEpoch as they are. The first
-// must begin at LogEndOffset or later. It returns CORRUPT_MESSAGE if a checksum is wrong, or a
-// batch claims an epoch that the leader cannot have known.
+// AppendAsFollower writes batches fetched from the leader of leaderEpoch as they are, apart from
+// restoreFlags, which changes them in place. The first must begin at LogEndOffset or later. It
+// returns CORRUPT_MESSAGE if a checksum is wrong, or a batch claims an epoch that the leader
+// cannot have known.
 func (l *Log) AppendAsFollower(records []byte, leaderEpoch int32) (AppendResult, error) {
 	records, err := checkReplicated(records, leaderEpoch)
 	if err != nil {
@@ -134,6 +135,7 @@ func (l *Log) appendLocked(records []byte, cfg *LogConfig, opts AppendOptions) (
 	end := l.tail.end // mu guards against other writers
 	if opts.Origin == Replication {
 		err = checkOffsets(records, end)
+		l.restoreFlags(records)
 	} else {
 		stamp(records, end, opts.LeaderEpoch)
 	}

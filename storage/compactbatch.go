@@ -90,7 +90,7 @@ func (f *batchFilter) appendKept(dst []byte, b protocol.Batch) ([]byte, error) {
 		p.Producer, p.Transactional, p.Control = nil, false, false
 		dst = appendEmpty(dst, b, p)
 	case len(kept) > 0 && f.clearsFlag && kept.IsTransactional() && !kept.IsControl():
-		kept.ClearTransactional()
+		kept.SetTransactional(false)
 	}
 	f.epoch = max(f.epoch, b.LeaderEpoch())
 	return dst, nil

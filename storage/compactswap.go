@@ -161,6 +161,11 @@ func (c *compaction) replaceSegments(old, cleaned []*segment) error {
 			return err
 		}
 	}
+	if c.job.state != nil {
+		if err := l.closeSnapshotTxns(old[0].base); err != nil {
+			return err
+		}
+	}
 	if err := l.swap(old, cleaned, at); err != nil {
 		return l.dir.fail(err)
 	}

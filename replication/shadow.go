@@ -144,6 +144,11 @@ func (l *leadership) takeFromSource(log *storage.Log, f *Fetched, realigned bool
 		if !realigned && log.LatestEpoch() == NoEpoch && !l.followersAreEmpty() { // realign has waited already
 			return errAwaitsFollowers
 		}
+		if log.LatestEpoch() == NoEpoch && log.Config().Compact {
+			if err := l.newOrigin(log); err != nil {
+				return err
+			}
+		}
 		res, err := log.AppendAsFollower(f.Records, l.state.leaderEpoch)
 		if err != nil {
 			return err

@@ -31,7 +31,7 @@ func (l *leadership) laggedPastRemoval(log *storage.Log, f *Fetched) bool {
 // copyAgain sets the log of a shadow's leader aside. The source has lost nothing, so no record counts as truncated. The new leader
 // epoch makes coordinators replay the log again. The caller holds role exclusively.
 func (l *leadership) copyAgain(log *storage.Log, reason compaction.Reason) error {
-	if err := log.ChangeCompaction(func(s compaction.State) compaction.State { return s.NewOrigin(l.state.leaderEpoch) }); err != nil {
+	if err := l.newOrigin(log); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -46,6 +46,12 @@ func (l *leadership) copyAgain(log *storage.Log, reason compaction.Reason) error
 		l.env.source.tell()
 	}
 	return err
+}
+
+// newOrigin is called whenever the leader begins a copy from the source: when it empties its log, and before the first append to an
+// empty log. The clock only vouches for records that this log has had. The caller holds role.
+func (l *leadership) newOrigin(log *storage.Log) error {
+	return log.ChangeCompaction(func(s compaction.State) compaction.State { return s.NewOrigin(l.state.leaderEpoch) })
 }
 
 // copyAgainIfCompacted is called when the source has taken records back. This cluster's cleaner or the source's may have removed older

@@ -51,3 +51,19 @@ func TestShadowThatLagsPastARemovalStartsOver(t *testing.T) {
 		}
 	}
 }
+
+// A follower that was away may have records of an earlier copy, whose tombstones the source has removed since.
+func TestShadowThatCopiesIntoAnEmptyLogBeginsAnOrigin(t *testing.T) {
+	s := newShadow(t, 1)
+	cfg := storage.DefaultLogConfig()
+	cfg.Compact = true
+	s.setConfig(cfg)
+	if err := s.setCompactionRules(true); err != nil {
+		t.Fatal(err)
+	}
+	s.mustGet(5, 3)
+	origin := s.log.Load().Compaction().Origin
+	if s.mustGet(5, 3); origin == 0 || s.log.Load().Compaction().Origin != origin {
+		t.Errorf("the origin is %d after the first batch, and then %+v", origin, s.log.Load().Compaction())
+	}
+}

@@ -52,6 +52,9 @@ func (p cleanerView) LowestClean() int64 {
 	if l := p.leadership.Load(); l != nil {
 		return l.lowestClean()
 	}
+	if f := p.following.Load(); f != nil {
+		return f.leadersRemoval.Load()
+	}
 	return 0
 }
 
@@ -156,33 +159,55 @@ func (e mustStartOver) Error() string { return e.String() }
 
 // admit must be called with each response before its records are appended. The caller holds role.
 func (p *Partition) admit(log *storage.Log, got *Fetched) error {
-	own := compaction.Extent{Start: log.LogStartOffset(), End: log.LogEndOffset()}
 	f := p.following.Load()
-	if f != nil && own.IsEmpty() {
+	if f != nil && log.LogStartOffset() >= log.LogEndOffset() {
 		f.beganEmpty.Store(true)
 	}
 	state := log.Compaction()
 	if f == nil || state == nil {
 		return p.admitByClock(log, got)
 	}
-	hasGap := func(from, to int64) bool { return storage.LacksOffset(got.Records, own.End, from, to) }
-	copying := func(s compaction.State) (compaction.State, compaction.Reason) {
-		return s.Copying(own, got.Compaction).CopyingGaps(own, got.Compaction, f.beganEmpty.Load(), hasGap)
-	}
-	switch next, reason := copying(*state); {
+	f.leadersRemoval.Store(got.Compaction.Removal)
+	switch next, reason := f.copying(*state, log, got); {
 	case reason != compaction.None:
 		return mustStartOver{reason}
 	case next == *state:
 		return nil
 	}
 	err := log.ChangeCompaction(func(s compaction.State) compaction.State { // the cleaner may have changed the state meanwhile
-		s, _ = copying(s)
+		s, _ = f.copying(s, log, got)
 		return s
 	})
 	if len(got.Records) == 0 && errors.As(err, new(*storage.FullError)) {
 		return nil // the follower of a full disk still needs the leader's log start
 	}
 	return err
+}
+
+// copying applies rules C3 and C6. A removal offset that the log has passed says nothing about the fetched records, so the cleaner stores
+// that offset when it needs it. A follower that keeps up therefore never waits for the disk here.
+func (f *following) copying(s compaction.State, log *storage.Log, got *Fetched) (compaction.State, compaction.Reason) {
+	own, leader := compaction.Extent{Start: log.LogStartOffset(), End: log.LogEndOffset()}, got.Compaction
+	if leader.Removal <= own.End {
+		leader.Removal = 0
+	}
+	hasGap := func(from, to int64) bool { return storage.LacksOffset(got.Records, own.End, from, to) }
+	return s.Copying(own, leader).CopyingGaps(own, leader, f.beganEmpty.Load(), hasGap)
+}
+
+// storesCompaction predicts whether a response changes the stored state, which takes fsyncs. The fetcher applies such responses to
+// several partitions at the same time.
+func (p *Partition) storesCompaction(got *Fetched) bool {
+	log, f := p.log.Load(), p.following.Load()
+	if log == nil || f == nil {
+		return false
+	}
+	state := log.Compaction()
+	if state == nil {
+		return false
+	}
+	next, _ := f.copying(*state, log, got)
+	return next != *state
 }
 
 // errAwaitsFeature ends within moments: the leader and the follower apply a change of the feature at different times.

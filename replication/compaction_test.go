@@ -271,3 +271,19 @@ func TestTombstoneOutlivesTheLastReplicasValueByTheRetention(t *testing.T) {
 		}
 	})
 }
+
+// The fetcher's goroutine serves all partitions of a leader. A hold ends for all of them at once.
+func TestFollowerThatKeepsUpStoresNothingWhileItFetches(t *testing.T) {
+	withRules(t, func(a, b, c *compactedReplica) {
+		a.put("deleted", "")
+		a.daysPassWith(b)
+		c.catchUp(a)
+		c.catchUp(a)
+		before := b.log.Load().Compaction()
+		if b.catchUp(a); b.log.Load().Compaction() != before {
+			t.Errorf("the state has changed from %+v to %+v", before, b.log.Load().Compaction())
+		}
+		a.daysPassWith(b, c)
+		b.want(0)
+	})
+}

@@ -573,7 +573,7 @@ func (f *fetcher) answered(ctx context.Context, resp *FetchResponse, request uin
 		switch {
 		case !known: // removed, or in another epoch by now
 		case n.syncing: // named twice; the next request asks for what follows the first
-		case got.Err == nil && got.Diverging == nil && n.p.AppendSyncs(got.Records):
+		case got.Err == nil && got.Diverging == nil && (n.p.AppendSyncs(got.Records) || n.p.storesCompaction(got)):
 			n.syncing = true
 			syncing = append(syncing, fetchedFor{n, got})
 		default:

@@ -17,6 +17,8 @@ type following struct {
 	// beganEmpty says that the log was empty in this leader epoch and under the present compaction rules, so that all of its records
 	// come from one leader.
 	beganEmpty atomic.Bool
+	// leadersRemoval is the removal offset in the leader's last response.
+	leadersRemoval atomic.Int64
 	// resendPosition is set by the fetcher; see announceCompaction.
 	resendPosition atomic.Pointer[func()]
 }

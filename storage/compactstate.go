@@ -47,7 +47,7 @@ func parseCompaction(name string, data []byte) (agreed.State, error) {
 
 // Replicas connects a log's cleaner with the other replicas of the partition. Its methods must not block.
 type Replicas interface {
-	// LowestClean is the lowest clean offset of the followers if this replica leads, and 0 otherwise.
+	// LowestClean is an offset below which all other replicas are known to be clean.
 	LowestClean() int64
 	// Cleaned is called when the cleaner has raised the log's clean offset.
 	Cleaned()

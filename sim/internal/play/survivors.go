@@ -3,6 +3,8 @@ package main
 import (
 	"slices"
 	"time"
+
+	"github.com/gregor-broker/gregor/sim/internal/world"
 )
 
 // A permitted loss stops most clients, because what they know may be wrong. A survivor is a producer that goes on with its producer
@@ -35,6 +37,13 @@ func (s *simulation) maySurvive(p *producer, writesTo *topic) {
 const patientTimeout = 2 * time.Minute
 
 func (t *transactor) isPatient() bool { return t.patience == patientTimeout }
+
+// awaitDisaster keeps a transaction open until a disaster begins, so that a replica which goes down then lacks only the marker.
+func (t *transactor) awaitDisaster() {
+	if awaitUpTo(t.s.Focus.calm, func() bool { return !t.s.calm || t.s.settling }); t.s.disaster != nil {
+		world.Sleep(time.Second)
+	}
+}
 
 // spanLoss keeps a transaction open until records are lost. With version 1 it has added all partitions and written nothing, so its
 // markers end whatever a partition has left open of an earlier transaction, unless the brokers notice that.

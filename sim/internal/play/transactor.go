@@ -178,8 +178,13 @@ func (t *transactor) transact() error {
 	if err == nil && !t.isPatient() && oneIn(12) {
 		overdue, err = t.dawdle()
 	}
+	abortOneIn := 4
+	if err == nil && t.isPatient() && t.s.calm && oneIn(3) {
+		t.awaitDisaster()
+		abortOneIn = 2
+	}
 	if err == nil {
-		t.txn.CommitAsked = !oneIn(4)
+		t.txn.CommitAsked = !oneIn(abortOneIn)
 		err = t.end(t.txn.CommitAsked)
 	}
 	if err == nil && overdue && t.txn.CommitAsked {

@@ -18,7 +18,7 @@ var Seams = []Fault{
 		after("replication", "func moving(img *metadata.Image, part *metadata.Partition) *metadata.Partition {", "return nil"),
 	}},
 	{"stray-returns-with-a-reassignment", "c3fb929d", replicasDiffer, []edit{
-		recallStray("isNew"),
+		legacyCompaction, recallStray("isNew"),
 		{"replication/compaction_legacy.go", "// admitByClock is", "var recalled = map[*storage.Log]bool{}\n\n// admitByClock is"},
 		after("replication", missesRemoval, "if recalled[log] { return false }"),
 	}},
@@ -34,7 +34,7 @@ var Seams = []Fault{
 	}},
 
 	{"absent-replica-misses-marker", "72eb6ea1", replicasDiffer + "|^P5 |UNSTABLE_OFFSET_COMMIT", []edit{
-		after("replication", missesRemoval, "return false"),
+		legacyCompaction, after("replication", missesRemoval, "return false"),
 		after("replication", "func (p *Partition) firstNeededRemoval() int64 {", "return math.MaxInt64"),
 	}},
 	{"transactions-are-not-repaired", "20a2aa21", "P4 unseen|a transaction does not end|^P5 |INVALID_PRODUCER_EPOCH|was fenced after|UNSTABLE_OFFSET_COMMIT", []edit{
@@ -52,6 +52,7 @@ const (
 
 var (
 	legacyElections       = after("metadata", "func (i *Image) LegacyElections() bool {", "return true")
+	legacyCompaction      = after("metadata", "func (i *Image) LegacyCompaction() bool {", "return true")
 	joinsWithoutKeepingUp = edit{"replication/isr.go", "r.CaughtUp(l.LogEnd, l.NowMs, l.MaxLagMs)", "(PLANTED || r.CaughtUp(l.LogEnd, l.NowMs, l.MaxLagMs))"}
 )
 

@@ -8,7 +8,7 @@ import (
 
 // compactsByRules says that all gaps in the cluster's logs were made under rules C1 to C6 of docs/guarantees.md.
 func (c *cluster) compactsByRules() bool {
-	return c.sim.keepsLedger() && !c.restored && !c.image().LegacyCompaction()
+	return c.sim.keepsLedger() && !c.sim.OldFeatures && !c.restored && !c.image().LegacyCompaction()
 }
 
 // judgeStartOver takes the log line of a replica that copies its partition again. Absences, throttles, new replicas and clean

@@ -42,7 +42,7 @@ type scenario struct {
 	// Unclean permits unclean elections. Faults then come one at a time, which must lose nothing.
 	Unclean    bool
 	WithoutELR bool
-	// OldFeatures begins without the newer protocols of groups and transactions. An operator switches them on.
+	// OldFeatures begins without the newer protocols of groups, transactions and compaction. An operator switches them on.
 	OldFeatures      bool
 	OffsetsRetention time.Duration
 	// Balancer is balancer.mode, HealAfter is balancer.heal.after.ms, and Reserve is log.dir.min.free.bytes.

@@ -26,6 +26,7 @@ func (p *Partition) setCompactionRules(enabled bool) error {
 	if log := p.log.Load(); log == nil || enabled == (log.Compaction() != nil) {
 		return nil
 	}
+	defer p.announceCompaction() // after role is released
 	p.role.Lock()
 	defer p.role.Unlock()
 	log, err := p.usable()
@@ -38,7 +39,6 @@ func (p *Partition) setCompactionRules(enabled bool) error {
 	if f := p.following.Load(); f != nil {
 		f.beganEmpty.Store(false) // without the rules, the leader may have removed the tombstone of a record that was copied
 	}
-	p.announceCompaction()
 	return nil
 }
 
@@ -62,6 +62,7 @@ func (p cleanerView) LowestClean() int64 {
 func (p cleanerView) Cleaned() { p.announceCompaction() }
 
 // announceCompaction lets the other side of the replication hear of the log's new state, even if the partition is idle.
+// The caller must not hold role: the fetcher takes role under its own lock.
 func (p *Partition) announceCompaction() {
 	p.mu.Lock()
 	l, f := p.leadership.Load(), p.following.Load()

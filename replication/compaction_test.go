@@ -287,3 +287,19 @@ func TestFollowerThatKeepsUpStoresNothingWhileItFetches(t *testing.T) {
 		b.want(0)
 	})
 }
+
+// A fetcher holds its own lock while it asks for the position, so the partition must not call the fetcher under the role lock.
+func TestFetcherHearsOfTheRulesWithoutTheRoleLock(t *testing.T) {
+	withReplicas(t, func(_, b, _ *compactedReplica) {
+		unlocked := false
+		resend := func() {
+			if unlocked = b.role.TryRLock(); unlocked {
+				b.role.RUnlock()
+			}
+		}
+		b.following.Load().resendPosition.Store(&resend)
+		if raiseFeature(b); !unlocked {
+			t.Error("the fetcher was not called, or was called under the role lock")
+		}
+	})
+}

@@ -199,7 +199,11 @@ func (l *Log) swap(old, cleaned []*segment, at int) error {
 		return err
 	}
 	for _, s := range cleaned {
-		if err := s.writeIndexes(true); err != nil {
+		if err := s.writeIndexes(true); lacksSpace(err) {
+			// Like indexes that were rebuilt, these stay in memory until a flush has written them.
+			s.remade.Store(true)
+			l.indexRemade.Store(true)
+		} else if err != nil {
 			return err
 		}
 	}
@@ -207,7 +211,7 @@ func (l *Log) swap(old, cleaned []*segment, at int) error {
 		return err
 	}
 	for _, s := range cleaned {
-		s.durable.Store(true)
+		s.durable.Store(!s.remade.Load())
 		s.touch()
 	}
 	return nil

@@ -287,3 +287,31 @@ func TestDefaultReserve(t *testing.T) {
 		}
 	}
 }
+
+func TestCleanedSegmentWithoutSpaceForItsIndexesFailsNoDirectory(t *testing.T) {
+	mem := vfs.NewMem()
+	disk := vfs.NewFaulty(mem, nil)
+	m, l := openCompact(t, disk, "/d", compactConfig(3000), CleanerConfig{})
+	for i := range 12 {
+		appendKeyed(t, l, []byte{byte(i % 6)}, make([]byte, 900))
+	}
+	must(t, l.Flush())
+	m.AwaitIdle()
+	disk.SetRule(func(op vfs.Op) *vfs.Fault {
+		if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, timesSuffix) {
+			return &vfs.Fault{Err: syscall.ENOSPC}
+		}
+		return nil
+	})
+	m.Clean(time.Now())
+	must(t, l.Err())
+	disk.SetRule(nil)
+	appendKeyed(t, l, []byte{0}, nil)
+	must(t, l.Flush())
+	segs := *l.segs.Load()
+	for _, s := range segs[:len(segs)-1] {
+		if file, err := mem.Stat(s.name(timesSuffix)); err != nil || file.Size == 0 && s.size.Load() > 0 {
+			t.Errorf("the next flush has not written the time index of segment %d: %v", s.base, err)
+		}
+	}
+}

@@ -60,7 +60,7 @@ func (l *Log) cleanable(now time.Time) (cleanJob, error) {
 	segs := *l.segs.Load()
 	sealed := segs[:len(segs)-1]
 	n := len(sealed) // as many segments may be cleaned
-	if below := l.cleanableForCopy(now, min(l.LastStableOffset(), segs[n].base)); below < segs[n].base {
+	if below := l.cleanableForCopy(now, min(l.decidedBelow(), segs[n].base)); below < segs[n].base {
 		n = max(floorSegment(sealed, below), 0)
 	}
 	first := max(floorSegment(sealed, j.from), 0)
@@ -82,6 +82,15 @@ func (l *Log) cleanable(now time.Time) (cleanJob, error) {
 	}
 	j.overdue, err = l.overdue(sealed[first:n], now)
 	return j, err
+}
+
+// decidedBelow is the offset below which committed markers decide all transactions. That is the last stable offset, unless the producers
+// come from a snapshot above the high watermark: then any transaction may have ended with a marker that an election can still replace.
+func (l *Log) decidedBelow() int64 {
+	if l.hw.Load() < l.txnsKnownFrom.Load() {
+		return l.start.Load()
+	}
+	return l.LastStableOffset()
 }
 
 // oldEnough cuts segs at the first dirty one with a record younger than min.compaction.lag.ms.

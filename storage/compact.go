@@ -110,7 +110,7 @@ func (c *compaction) makeDurable() error {
 	l := c.l
 	l.hk.Lock()
 	err := c.current()
-	if err == nil && l.LastStableOffset() < c.job.upTo {
+	if err == nil && l.decidedBelow() < c.job.upTo {
 		err = errSuperseded
 	}
 	if err == nil {

@@ -390,6 +390,34 @@ func TestProducersSurviveClearedFlagsAndRemovedMarkers(t *testing.T) {
 	}
 }
 
+// The producer snapshot of a shutdown does not say that a transaction's marker is above the high watermark. An election can still
+// replace that marker by the opposite one.
+func TestCleanerIgnoresUncommittedMarkersAfterARestart(t *testing.T) {
+	for _, commits := range []bool{false, true} {
+		t.Run(fmt.Sprint("commits=", commits), func(t *testing.T) {
+			r := newRulesRig(t, 8)
+			must(t, r.appendData(10, true))
+			for len(*r.l.segs.Load()) < 2 {
+				must(t, r.appendData(11, true))
+			}
+			must(t, r.appendMarker(11, true))
+			highWatermark := r.end
+			r.l.SetHighWatermark(highWatermark)
+			must(t, r.appendMarker(10, !commits), r.m.Close(t.Context()), r.openOn(r.mem))
+			r.l.SetHighWatermark(highWatermark)
+			r.l.SetReplicas(onlyReplica{})
+			must(t, r.l.SetCompactionRules(true))
+			r.m.Clean(r.now)
+			must(t, r.l.TruncateTo(highWatermark), r.appendMarker(10, commits))
+			if first := batchesOf(t, r.l)[0]; first.BaseOffset() != 0 || !first.IsTransactional() || first.Count() == 0 {
+				t.Fatal("the cleaner has decided the transaction by a marker that was not committed")
+			}
+			r.compactUntilRemoval()
+			must(t, r.check(), r.checkState())
+		})
+	}
+}
+
 func TestDeleteHorizonDoesNotOverflow(t *testing.T) {
 	for name, test := range map[string]struct {
 		retentionMs     int64

@@ -88,6 +88,7 @@ type Log struct {
 	start         atomic.Int64               // log start offset; written under mu
 	hw            atomic.Int64
 	firstUnstable atomic.Int64 // -1: none; written under mu
+	txnsKnownFrom atomic.Int64 // producers.snapshotOffset; written under mu
 	txnsEnded     atomic.Bool  // producers.ended is not empty; written under mu
 
 	tailMu sync.RWMutex // innermost; guards tail, held for a few instructions
@@ -203,6 +204,7 @@ func (l *Log) publishTxns() {
 	if off >= 0 {
 		off = max(off, l.start.Load()) // where the transaction began may be deleted
 	}
+	l.txnsKnownFrom.Store(l.producers.snapshotOffset)
 	l.firstUnstable.Store(off)
 	l.txnsEnded.Store(len(l.producers.ended) > 0)
 }

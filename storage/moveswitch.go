@@ -109,6 +109,7 @@ func (mv *Move) handOver() error {
 	n.copied.Store(l.copied.Load())
 	n.recoveryPoint.Store(l.tail.end)
 	n.firstUnstable.Store(l.firstUnstable.Load())
+	n.txnsKnownFrom.Store(l.txnsKnownFrom.Load())
 	n.txnsEnded.Store(l.txnsEnded.Load())
 	n.epochMu.Lock()
 	n.epochs = epochCache{entries: slices.Clone(mv.epochs), inFile: len(mv.epochs), same: len(mv.epochs)}

@@ -111,6 +111,8 @@ type producers struct {
 	byID  map[int64]*producer
 	open  []openTxn  // ascending first offset
 	ended []endedTxn // until the high watermark passes; ascending in first offset and in marker offset, see noteEnded
+	// snapshotOffset is where the last replay began. A snapshot has no ended transactions, so ended lacks those with markers below it.
+	snapshotOffset int64
 
 	// clock is how many ms after begun the last batch came, and 1 more: what was heard of a producer counts by the time that
 	// went by, whatever timestamps it writes and however the machine's clock is set.
@@ -138,7 +140,7 @@ func (ps *producers) tick(now time.Time) {
 func (ps *producers) reset() {
 	clear(ps.byID)
 	clear(ps.unverified) // their guards are worth nothing any more
-	ps.open, ps.ended = nil, nil
+	ps.open, ps.ended, ps.snapshotOffset = nil, nil, 0
 }
 
 // findDuplicate returns the remembered batch that b repeats, or nil.

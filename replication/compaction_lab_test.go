@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 const deleteRetention = time.Hour
@@ -21,6 +22,11 @@ type compactedReplica struct {
 	*Partition
 	t    *testing.T
 	logs *storage.Manager
+	// mem is the disk, which the logs use through faulty.
+	mem    *vfs.Mem
+	faulty *vfs.Faulty
+	// maxBytes is the size of a fetch. Each response has at least one batch.
+	maxBytes int
 	// processes are the broker epochs of all brokers.
 	processes map[int32]int64
 	// lostCheckpoint has it report its log start as its high watermark.
@@ -34,12 +40,19 @@ func newCompactedReplica(t *testing.T, id int32, processes map[int32]int64) *com
 	cfg := storage.DefaultLogConfig()
 	cfg.Compact, cfg.Delete, cfg.MinCleanableRatio = true, false, 0
 	cfg.SegmentBytes, cfg.DeleteRetentionMs, cfg.TimestampAfterMaxMs = 100, deleteRetention.Milliseconds(), 0
-	r := &compactedReplica{t: t, logs: openLogs(t), processes: processes}
+	r := &compactedReplica{t: t, processes: processes, maxBytes: 1}
+	r.open(vfs.NewMem())
+	t.Cleanup(func() { closeLogs(t, r.logs) })
 	if _, err := r.logs.CreateLogIn("/d", storage.TopicPartition{Topic: "t"}, storage.TopicID{1}, cfg); err != nil {
 		t.Fatal(err)
 	}
 	r.start(id)
 	return r
+}
+
+func (r *compactedReplica) open(mem *vfs.Mem) {
+	r.mem, r.faulty = mem, vfs.NewFaulty(mem, nil)
+	r.logs = disk{fs: r.faulty, dirs: []string{"/d"}}.open(r.t)
 }
 
 // start replaces the replica by that of a new process.
@@ -140,7 +153,7 @@ func (r *compactedReplica) fetch(leader *compactedReplica) bool {
 		r.t.Fatal(err)
 	}
 	res, err := leader.Read(ReadOptions{
-		Offset: n.at.Offset, MaxBytes: 1, MinOneBatch: true, CurrentLeaderEpoch: n.epoch, LastFetchedEpoch: n.at.LastEpoch,
+		Offset: n.at.Offset, MaxBytes: r.maxBytes, MinOneBatch: true, CurrentLeaderEpoch: n.epoch, LastFetchedEpoch: n.at.LastEpoch,
 		ReplicaID: r.env.nodeID, BrokerEpoch: r.processes[r.env.nodeID], LogStart: n.at.LogStart, Compaction: n.at.Compaction,
 	})
 	if err != nil {

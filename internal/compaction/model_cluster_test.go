@@ -46,7 +46,9 @@ type replica struct {
 	beganEmpty bool
 	// noted and notedByStale are the clean offsets that the leader and the stale leader have noted for this replica.
 	noted, notedByStale uint8
-	inFlight            fetch
+	// leadersRemoval is the removal offset in the last response, which the follower's cleaner passes to Held.
+	leadersRemoval uint8
+	inFlight       fetch
 	// accepted is for the checks: a leader has accepted a fetch since the last unclean election, and since the replica's last loss.
 	accepted bool
 }

@@ -186,7 +186,7 @@ func (m *model) elect(c *cluster, leader *replica, othersStayStale bool) {
 
 // beginEpoch forgets what belongs to the last leader epoch. A response of that epoch is not applied any more.
 func (r *replica) beginEpoch() {
-	r.leads, r.stale, r.beganEmpty, r.inFlight = false, false, false, fetch{}
+	r.leads, r.stale, r.beganEmpty, r.leadersRemoval, r.inFlight = false, false, false, 0, fetch{}
 }
 
 func (c *cluster) hearOfElection(r *replica) {
@@ -208,7 +208,7 @@ func (m *model) losses(i int, follower *replica) {
 		m.do(event{"%c loses its log from %d on", i, to}, func(c *cluster, r *replica) {
 			c.losses++
 			r.truncate(to)
-			r.accepted, r.beganEmpty, r.inFlight = false, false, fetch{}
+			r.accepted, r.beganEmpty, r.leadersRemoval, r.inFlight = false, false, 0, fetch{}
 		})
 	}
 	if follower.end > 0 {

@@ -83,10 +83,12 @@ func (m *model) noteClean(follower *replica, clean uint8) {
 // lowestCleans is the range of arguments that a replica may pass to Held.
 func (m *model) lowestCleans(c *cluster, r *replica) (from, to uint8) {
 	switch {
-	case !r.leads || r.legacy:
+	case r.legacy:
 		return 0, 0
 	case m.allows(mayEndHold):
 		return r.state.removal, r.state.clean
+	case !r.leads:
+		return r.leadersRemoval, r.leadersRemoval
 	}
 	lowest := r.state.clean
 	for i := range c.replicas[:m.replicas] {
@@ -124,7 +126,10 @@ func (m *model) apply(c *cluster, follower *replica) (startedOver bool, _ findin
 		follower.accepted = false
 		return true, none
 	}
-	if got.batch != gap {
+	if written := c.history.batches[got.offset]; got.batch != gap {
+		if written.withoutFlag() == got.batch && got.offset < c.committed && follower.lastStableOffset(follower.end) < follower.end {
+			got.batch = written // the batch continues a transaction that is open here, and gets its flag back
+		}
 		follower.append(got.offset, got.batch, got.epoch)
 	}
 	if follower.stale {
@@ -153,6 +158,12 @@ func (m *model) admit(c *cluster, follower *replica, got fetch) bool {
 		return m.gapFrom >= m.gapTo || !missesRemoval(c, follower, got)
 	}
 	leader := got.state.unpack()
+	if !m.allows(mayEndHold) {
+		follower.leadersRemoval = got.state.removal
+	}
+	if leader.Removal <= int64(follower.end) {
+		leader.Removal = 0 // the cleaner stores this offset when it needs it
+	}
 	s := m.copying(follower.state.unpack(), follower.extent(), leader)
 	s, reason := m.copyingGaps(s, follower.extent(), leader, follower.beganEmpty, m.hasGap)
 	if reason == None {

@@ -52,8 +52,8 @@ const (
 	mayLeadStale
 	// mayRestart lets a replica restart before it has a state file.
 	mayRestart
-	// mayEndHold lets the leader ignore any follower's clean offset. That stands for a replica that is removed and assigned again,
-	// and for a disk that is restored from a snapshot.
+	// mayEndHold lets any replica raise its removal offset up to its own clean offset. That stands for a replica that is removed
+	// and assigned again, and for a disk that is restored from a snapshot.
 	mayEndHold
 	// mayLose allows one emptied disk, lost tail or crash during a clean, and any number of lost cleaner checkpoints.
 	mayLose

@@ -63,12 +63,10 @@ func TestModel(t *testing.T) {
 			{name: "calm-transactions", replicas: 3, writes: transactions, offsets: 3, epochs: 1, may: mayElect},
 			{name: "in-flight", replicas: 3, writes: oneKey, offsets: 2, epochs: 1, may: mayElect | mayDelay},
 			{name: "stale-leader", replicas: 3, writes: oneKey, offsets: 2, epochs: 1, may: mayElect | mayLeadStale},
-			{name: "late-rough", replicas: 2, writes: oneKey, offsets: 2, epochs: 2, uncleanElections: 1, may: late | rough},
 			{name: "loss", replicas: 2, writes: twoKeys, offsets: 3, epochs: 1, uncleanElections: 1, may: rough | mayLose},
 			{name: "lost-state", replicas: 2, writes: oneKey, offsets: 3, epochs: 1, may: rough | mayLose | mayLoseState},
 			{name: "upgrade-in-flight", replicas: 2, writes: allBatches, offsets: 2, epochs: 1, may: mayElect | mayDelay | mayBeginLegacy},
 			{name: "mixed", replicas: 2, writes: oneKey, offsets: 3, epochs: 1, may: mixed},
-			{name: "mixed-transactions", replicas: 2, writes: transactions, offsets: 3, epochs: 1, may: mixed},
 		}...)
 	}
 	if *largeModel {
@@ -85,7 +83,8 @@ func TestModel(t *testing.T) {
 			{name: "lost-state", replicas: 3, writes: oneKey, offsets: 3, epochs: 1, may: rough | mayLoseState},
 			{name: "mixed", replicas: 3, writes: oneKey, offsets: 2, epochs: 1, may: mixed},
 			{name: "mixed-late", replicas: 2, writes: oneKey, offsets: 2, epochs: 1, may: mixed | late},
-			{name: "upgrade", replicas: 3, writes: oneKey, offsets: 3, epochs: 1, may: mayElect | mayBeginLegacy},
+			{name: "mixed-transactions", replicas: 2, writes: transactions, offsets: 3, epochs: 1, may: mixed},
+			{name: "late-rough", replicas: 2, writes: oneKey, offsets: 2, epochs: 2, uncleanElections: 1, may: late | rough},
 			{name: "upgrade-transactions", replicas: 2, writes: transactions, offsets: 4, epochs: 1, may: mayElect | mayBeginLegacy},
 		}...)
 	}

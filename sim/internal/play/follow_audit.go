@@ -131,7 +131,7 @@ func (l storedLog) matches(there storedLog, compacted bool) error {
 		a, b := l.batches[offset], there.batches[offset]
 		switch {
 		case offset < l.first || bytes.Equal(a, b):
-		case compacted && (a == nil || a.LeaderEpoch() == b.LeaderEpoch() && a.ProducerID() == b.ProducerID() && a.LastOffset() == b.LastOffset()):
+		case compacted && (a == nil || sameBeforeCompaction(a, b)):
 		default:
 			return fmt.Errorf("it lacks the source's batch at offset %d", offset)
 		}
@@ -142,6 +142,13 @@ func (l storedLog) matches(there storedLog, compacted bool) error {
 		}
 	}
 	return nil
+}
+
+// sameBeforeCompaction tells whether two cleaners can have made the batches of the same batch. The first batch of a leader epoch may
+// stay without its records and its producer (rule C2).
+func sameBeforeCompaction(a, b protocol.Batch) bool {
+	marksEpoch := func(b protocol.Batch) bool { return b.Count() == 0 && b.ProducerID() < 0 }
+	return a.LeaderEpoch() == b.LeaderEpoch() && a.LastOffset() == b.LastOffset() && (a.ProducerID() == b.ProducerID() || marksEpoch(a) || marksEpoch(b))
 }
 
 // startsMatch wants a shadow to delete what the source has deleted.

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"fmt"
 	"slices"
 	"sort"
 )
@@ -61,6 +62,18 @@ func (c *Committed) Agreed(replica Stored, limit int64) int64 {
 		agreed = b.First
 	}
 	return agreed
+}
+
+// EpochsBegin wants a replica to show where each leader epoch began, also after compaction. As leader the replica tells others to
+// truncate there. Epoch 0 ends no other epoch.
+func (c *Committed) EpochsBegin(replica Stored, logStart int64) error {
+	for _, s := range c.spans {
+		begins := func(b Span) bool { return b.Epoch == s.Epoch && b.First <= s.First }
+		if s.Epoch > 0 && s.First >= logStart && !slices.ContainsFunc(replica.Batches, begins) {
+			return fmt.Errorf("C2: the first batch of leader epoch %d, at offset %d, is gone", s.Epoch, s.First)
+		}
+	}
+	return nil
 }
 
 // Lose notes a permitted loss of all records from an offset on.

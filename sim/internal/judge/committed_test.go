@@ -52,3 +52,11 @@ func TestOnlyLostOffsetsMayGetOtherRecords(t *testing.T) {
 	wantVerdict(t, "a lost record again", l.Place(records[1], 2, second(1)), "")
 	wantVerdict(t, "a kept record again", l.Place(records[0], 3, second(1)), "P2")
 }
+
+func TestFirstBatchOfAnEpochStays(t *testing.T) {
+	var c Committed
+	c.Extend(Stored{Batches: []Span{{0, 2, 0}, {2, 3, 1}, {3, 4, 1}}}, 4)
+	wantVerdict(t, "the first batch", c.EpochsBegin(Stored{Batches: []Span{{2, 3, 1}}}, 0), "")
+	wantVerdict(t, "a later batch", c.EpochsBegin(Stored{Batches: []Span{{3, 4, 1}}}, 0), "C2:")
+	wantVerdict(t, "below the log start", c.EpochsBegin(Stored{Batches: []Span{{3, 4, 1}}}, 3), "")
+}

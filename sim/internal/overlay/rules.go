@@ -19,7 +19,7 @@ var Rules = []Fault{
 		after("internal/compaction", "func (s State) Held(lowestClean int64) State {", "lowestClean = s.Clean"),
 		after("replication", "func (l *leadership) lowestClean() int64 {", "return math.MaxInt64"),
 	}},
-	{"epoch-loses-its-first-batch", "rule C2", "^P(1|5|19|20) ", []edit{
+	{"epoch-loses-its-first-batch", "rule C2", "C2: |^P(1|5|19|20) ", []edit{
 		unless("storage", "len(kept) == 0 && b.LeaderEpoch() > f.epoch"),
 	}},
 	{"truncated-replica-keeps-its-gaps", "rule C4", "^P19 .*the key ", []edit{

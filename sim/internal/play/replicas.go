@@ -74,8 +74,12 @@ func (m *machine) replicaState(h *history) (r replicaState, err error) {
 	if r.Replica, err = judge.Replay(h.filesAt(m).wholeBatches(), r.start, h.compacted); err != nil {
 		return r, err
 	}
-	if stored := h.filesAt(m).read().End; stored != r.end || log.HighWatermark() != r.end {
-		return r, fmt.Errorf("the log ends at %d, its files at %d, and the high watermark is %d", r.end, stored, log.HighWatermark())
+	stored := h.filesAt(m).read()
+	if stored.End != r.end || log.HighWatermark() != r.end {
+		return r, fmt.Errorf("the log ends at %d, its files at %d, and the high watermark is %d", r.end, stored.End, log.HighWatermark())
+	}
+	if err := h.EpochsBegin(stored, r.start); err != nil && m.cluster.compactsByRules() {
+		return r, err
 	}
 	if log.LastStableOffset() != r.end || len(r.Open) > 0 {
 		return r, fmt.Errorf("a transaction does not end: the last stable offset is %d of %d, and the files have no marker for %v", log.LastStableOffset(), r.end, r.Open)

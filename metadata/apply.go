@@ -647,6 +647,8 @@ type Delta struct {
 	Controller bool
 	// Link says that the link came, went or changed.
 	Link bool
+	// Features says that the level of a feature changed.
+	Features bool
 	// Tiers holds the partitions whose tier keys came, went or changed.
 	Tiers []PartitionID
 	// Relisted says that the store was listed again between the two images, so that events were missed. What the new image
@@ -687,6 +689,7 @@ func Diff(old, new *Image) *Delta {
 	d.Tiers = diffTiers(old, new)
 	d.Brokers = diffBrokers(old.brokers, new.brokers)
 	d.Controller = old.controller.fence != new.controller.fence
+	d.Features = !maps.Equal(old.Features(), new.Features())
 	was, is := old.Link(), new.Link()
 	d.Link = (was == nil) != (is == nil) || was != nil && was.Revision != is.Revision
 	return d
@@ -729,5 +732,5 @@ func diffBrokers(a, b []*Broker) []int32 {
 
 // Empty says that nothing differs that anyone outside the controller sees.
 func (d *Delta) Empty() bool {
-	return len(d.Topics) == 0 && len(d.Configs) == 0 && len(d.Brokers) == 0 && len(d.Tiers) == 0 && !d.Controller && !d.Link
+	return len(d.Topics) == 0 && len(d.Configs) == 0 && len(d.Brokers) == 0 && len(d.Tiers) == 0 && !d.Controller && !d.Link && !d.Features
 }

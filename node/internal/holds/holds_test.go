@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path"
 	"regexp"
 	"testing"
 	"testing/synctest"
@@ -11,8 +12,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/metadata"
 )
 
 // cluster has a compacted topic with three replicas.
@@ -108,4 +111,29 @@ func TestHoldIsReportedUntilTheReplicaHasCompacted(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFeatureTakesEffectOnAQuietCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.compact()
+		for _, update := range []struct {
+			level  int16
+			change metadata.FeatureChange
+		}{{0, metadata.FeatureSafeDowngrade}, {1, metadata.FeatureUpgrade}} {
+			req := kmsg.NewPtrUpdateFeaturesRequest()
+			req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
+				{Feature: metadata.CompactionFeature, MaxVersionLevel: update.level, UpgradeType: int8(update.change)},
+			}
+			if resp, err := req.RequestWith(t.Context(), c.client); err != nil || resp.ErrorCode != 0 {
+				t.Fatalf("%+v, %v", resp, err)
+			}
+			time.Sleep(3 * time.Second)
+			for _, id := range c.Running() {
+				if _, err := c.Disk(id).Stat(path.Join(clustertest.LogDir, "t-0", "gregor.compaction")); (err == nil) != (update.level == 1) {
+					t.Errorf("level %d, the state of broker %d: %v", update.level, id, err)
+				}
+			}
+		}
+	})
 }

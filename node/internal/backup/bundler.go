@@ -185,7 +185,7 @@ func (b *bundler) extend(ctx context.Context, w *bundleWriter, job *bundleJob, p
 			r.Behind = behindNewLeader
 		case err != nil:
 			r.Behind = behindUnreadable
-		case gaps && b.mayBeCompacted(p):
+		case b.mayBeCompacted(p, c.end, gaps):
 			r.Behind = behindCompacted
 		}
 		if c.last = numberOf(job.Point); c.first == 0 {
@@ -227,11 +227,18 @@ func (p *partitionCut) resume(old chain, start, floor int64) chain {
 	return old
 }
 
-// mayBeCompacted says whether the cleaner may have removed a record below the cut because of a record above it. The cleaner waits
-// for the copier, and notes its progress only when it has finished.
-func (b *bundler) mayBeCompacted(p partitionCut) bool {
-	key := b.o.Cluster.Image().Tier(p.id.Topic, p.id.Partition)
-	return p.log.Config().Compact && (p.log.CleanedBelow() > p.Offset || key != nil && key.End > p.Offset)
+// mayBeCompacted says whether the cleaner may have changed a bundled batch, from an offset on, because of a record above the cut. The
+// cleaner may have removed a record, or cleared the flag of a transaction that was open at the cut. It waits for the copier, and notes its
+// progress only when it has finished. Its basis, if it has one, is stored before it changes anything.
+func (b *bundler) mayBeCompacted(p partitionCut, from int64, gaps bool) bool {
+	reach := p.log.CleanedBelow()
+	if key := b.o.Cluster.Image().Tier(p.id.Topic, p.id.Partition); key != nil {
+		reach = max(reach, key.End)
+	}
+	if state := p.log.Compaction(); state != nil {
+		return state.Basis.Offset > p.Offset && reach > from
+	}
+	return gaps && p.log.Config().Compact && reach > p.Offset
 }
 
 // measure returns why the records from an offset to the cut are not bundled, or "". It reads no records.

@@ -1,0 +1,173 @@
+package compat
+
+import (
+	"fmt"
+	"maps"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/compat-tests/harness"
+	"github.com/gregor-broker/gregor/compat-tests/login"
+)
+
+// releaseWithClockRules is the last release whose replicas of compacted topics agree by the clock.
+const releaseWithClockRules = "6dffaef0"
+
+// TestStreamsDuringAnUpgrade: three brokers that compact all the time are upgraded one by one under a Kafka Streams application, and then
+// get gregor.compaction.version. The application's results are right, and all replicas of all compacted topics have equal contents.
+func TestStreamsDuringAnUpgrade(t *testing.T) {
+	needAll(t)
+	if *brokerFlag == "kafka" {
+		t.Skip("the test upgrades gregor")
+	}
+	dir := t.TempDir()
+	old, err := harness.BuildGregorOf(releaseWithClockRules, dir)
+	if err != nil {
+		missing(t, err)
+	}
+	current, err := harness.BuildGregor(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodes, err := harness.NewCluster(old, dir, 3, append([]string{
+		"log.roll.ms=3000", "log.cleaner.backoff.ms=500", "log.cleaner.min.cleanable.ratio=0.01", "log.cleaner.delete.retention.ms=20000",
+		"offsets.topic.num.partitions=4", "transaction.state.log.num.partitions=4",
+	}, streamsBroker...)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var addrs []string
+	for _, n := range nodes {
+		t.Cleanup(n.Kill)
+		addrs = append(addrs, n.Addr)
+	}
+	if err := harness.StartAll(nodes); err != nil {
+		t.Fatal(err)
+	}
+	runShopOn(t, addrs, shopKind{harness.KafkaVersion, "streams", "exactly_once_v2"}, func(s *shop) { s.upgrade(nodes, current, dir) })
+	if files, _ := filepath.Glob(filepath.Join(dir, "*", "*", "*-changelog-*", "gregor.compaction")); len(files) == 0 {
+		t.Error("no changelog was compacted under the new rules")
+	}
+	awaitEqualReplicas(t, addrs)
+}
+
+func (s *shop) upgrade(nodes []*harness.Broker, bin, dir string) {
+	a, b := s.start("a"), s.start("b")
+	s.await("both run", func() bool { return s.state[a.m] == "RUNNING" && s.state[b.m] == "RUNNING" && len(s.seen) > 500 })
+	restart := func(n *harness.Broker) {
+		s.awaitInSync()
+		if err := n.Stop(); err != nil {
+			s.t.Fatal(err)
+		}
+		s.await("both go on without a broker", s.upToDate(300))
+		n.Use(bin)
+		if err := n.Start(); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	for _, n := range nodes {
+		restart(n)
+	}
+	if err := harness.Run(dir, bin, "kafka-features", "--bootstrap-server", strings.Join(s.addrs, ","), "upgrade", "--feature", "gregor.compaction.version=1"); err != nil {
+		s.t.Fatal(err)
+	}
+	s.await("both go on with the feature", s.upToDate(300))
+	restart(nodes[0])
+	s.awaitInSync()
+	s.end(a, syscall.SIGTERM)
+	s.end(b, syscall.SIGTERM)
+}
+
+// awaitEqualReplicas compares the replicas until they are equal, because the coordinators' topics change for some time after the clients
+// have stopped.
+func awaitEqualReplicas(t *testing.T, addrs []string) {
+	t.Helper()
+	cl, err := login.NewClient(kgo.SeedBrokers(addrs...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	partitions, keys := 0, 0
+	topics.EachPartition(func(p kadm.PartitionDetail) {
+		if !topics[p.Topic].IsInternal && !strings.HasSuffix(p.Topic, "-changelog") {
+			return
+		}
+		for deadline := time.Now().Add(time.Minute); ; <-time.After(200 * time.Millisecond) {
+			n, err := compareReplicas(t, cl, topics[p.Topic].ID, p)
+			if err == nil {
+				partitions, keys = partitions+1, keys+n
+				return
+			}
+			if time.Now().After(deadline) {
+				t.Fatalf("%s-%d: %v", p.Topic, p.Partition, err)
+			}
+		}
+	})
+	if t.Logf("the replicas of %d partitions agree on %d keys", partitions, keys); keys == 0 {
+		t.Error("nothing was compared")
+	}
+}
+
+func compareReplicas(t *testing.T, cl *kgo.Client, id kadm.TopicID, p kadm.PartitionDetail) (keys int, _ error) {
+	t.Helper()
+	if len(p.Replicas) < 2 {
+		return 0, fmt.Errorf("the partition has the replicas %v", p.Replicas)
+	}
+	var first map[string]string
+	for i, broker := range p.Replicas {
+		contents, err := committedAt(t, cl.Broker(int(broker)), id, p)
+		switch {
+		case err != nil:
+			return 0, fmt.Errorf("broker %d: %w", broker, err)
+		case i == 0:
+			first = contents
+		case !maps.Equal(contents, first):
+			return 0, fmt.Errorf("broker %d has %d keys, and differs from broker %d with %d", broker, len(contents), p.Replicas[0], len(first))
+		}
+	}
+	return len(first), nil
+}
+
+// committedAt returns the last value of each key that a read_committed consumer gets from one replica.
+func committedAt(t *testing.T, broker *kgo.Broker, id kadm.TopicID, p kadm.PartitionDetail) (map[string]string, error) {
+	t.Helper()
+	contents := map[string]string{}
+	asked := kmsg.NewFetchRequestTopicPartition()
+	asked.Partition, asked.PartitionMaxBytes = p.Partition, 1<<20
+	for {
+		req := kmsg.NewPtrFetchRequest()
+		req.IsolationLevel, req.Topics = 1, []kmsg.FetchRequestTopic{{Topic: p.Topic, TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
+		resp, err := req.RequestWith(t.Context(), broker)
+		if err != nil {
+			return nil, err
+		}
+		got := &resp.Topics[0].Partitions[0]
+		fetched, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: asked.FetchOffset, IsolationLevel: kgo.ReadCommitted()}, got, kgo.DefaultDecompressor(), nil)
+		if fetched.Err != nil {
+			return nil, fetched.Err
+		}
+		for _, r := range fetched.Records {
+			if contents[string(r.Key)] = string(r.Value); r.Value == nil {
+				delete(contents, string(r.Key))
+			}
+		}
+		switch {
+		case next >= got.HighWatermark:
+			return contents, nil
+		case next == asked.FetchOffset:
+			return nil, fmt.Errorf("a transaction is open at %d of %d", next, got.HighWatermark)
+		}
+		asked.FetchOffset = next
+	}
+}

@@ -161,6 +161,11 @@ func (e mustStartOver) Error() string { return e.String() }
 // admit must be called with each response before its records are appended. The caller holds role.
 func (p *Partition) admit(log *storage.Log, got *Fetched) error {
 	f := p.following.Load()
+	if end := log.LogEndOffset(); end >= p.cleanableBelow(got.HighWatermark, got.LogStart) {
+		p.isFirstCopy.Store(false)
+	} else if log.LogStartOffset() >= end {
+		p.isFirstCopy.Store(true)
+	}
 	if f != nil && log.LogStartOffset() >= log.LogEndOffset() {
 		f.beganEmpty.Store(true)
 	}
@@ -193,7 +198,8 @@ func (f *following) copying(s compaction.State, log *storage.Log, got *Fetched) 
 		leader.Removal = 0
 	}
 	hasGap := func(from, to int64) bool { return storage.LacksOffset(got.Records, own.End, from, to) }
-	return s.Copying(own, leader).CopyingGaps(own, leader, f.beganEmpty.Load(), hasGap)
+	harmless := f.beganEmpty.Load() || leader.Foreign > own.End && !log.Config().Compact // a restore leaves a gap in every log
+	return s.Copying(own, leader).CopyingGaps(own, leader, harmless, hasGap)
 }
 
 // storesCompaction predicts whether a response changes the stored state, which takes fsyncs. The fetcher applies such responses to
@@ -228,7 +234,8 @@ func (p *Partition) startOver(epoch int32, asked int64, reason compaction.Reason
 	case reason != compaction.Lag && log.Compaction() == nil:
 		return errAwaitsFeature
 	}
-	return p.emptyLog(log, reason, reason != compaction.Lag || !p.catchUp.isFirst.Load())
+	leaderHasAll := reason == compaction.Lag || reason == compaction.ForeignGap // no election has lost anything
+	return p.emptyLog(log, reason, !leaderHasAll || !p.isFirstCopy.Load())
 }
 
 // emptyLog is the start of a new copy. The caller holds role exclusively.

@@ -86,8 +86,6 @@ type catchUp struct {
 	unbroken atomic.Pointer[unbrokenCopy]
 	// wasOld says that the log was older than delete.retention.ms at some time during the present catching up.
 	wasOld atomic.Bool
-	// isFirst says that the log was empty when the present catching up began. Such a log is not worth a stray.
-	isFirst atomic.Bool
 }
 
 // unbrokenCopy is a follower's catching up from one process of one leader. It began with a log that had missed nothing, and
@@ -128,11 +126,7 @@ func (p *Partition) missesRemoval(log *storage.Log, f *Fetched) bool {
 	if end >= cleanable {
 		p.catchUp.unbroken.Store(nil) // the leader keeps nothing for a follower that has caught up
 		p.catchUp.wasOld.Store(false)
-		p.catchUp.isFirst.Store(false)
 		return false
-	}
-	if log.LogStartOffset() >= end {
-		p.catchUp.isFirst.Store(true)
 	}
 	leader := p.state.leader
 	brokerEpoch, _ := p.env.brokerState(leader)

@@ -303,3 +303,33 @@ func TestFetcherHearsOfTheRulesWithoutTheRoleLock(t *testing.T) {
 		}
 	})
 }
+
+// copyWithGap gives a replica a log as a restore or an earlier copy leaves it: with a gap in the active segment.
+func (r *compactedReplica) copyWithGap(compact bool) {
+	log := r.log.Load()
+	cfg := log.Config()
+	cfg.SegmentBytes, cfg.MinCleanableRatio, cfg.Compact = 1<<20, 0.5, compact
+	log.SetConfig(cfg)
+	for i, offset := range []int64{0, 1, 1000} {
+		params := protocol.BatchParams{BaseOffset: offset, LeaderEpoch: 1, BaseTimestamp: time.Now().UnixMilli()}
+		if _, err := log.AppendAsFollower(protocol.AppendBatch(nil, params, []protocol.Record{{Key: fmt.Append(nil, "key", i), Value: []byte("v")}}), 1); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+}
+
+func TestFirstCopyPassesAForeignGapInTheActiveSegment(t *testing.T) {
+	for _, compact := range []bool{true, false} {
+		withReplicas(t, func(a, b, _ *compactedReplica) {
+			a.copyWithGap(compact)
+			b.setConfig(a.log.Load().Config())
+			raiseFeature(a, b)
+			elect(2, a, b)
+			a.logs.Clean(time.Now())
+			b.fetch(a)
+			elect(3, a, b)
+			b.catchUp(a)
+			b.want(0, "key0", "key1", "key2")
+		})
+	}
+}

@@ -69,7 +69,7 @@ func (p *Partition) takeOffice(t *tenure) *leadership {
 	}
 	l := &leadership{Partition: p, tenure: t, epochStart: p.logEnd, saved: missedHold(p.env.holds.load())}
 	l.newHandover()
-	p.catchUp.isFirst.Store(false)
+	p.isFirstCopy.Store(false)
 	p.leadership.Store(l)
 	p.following.Store(nil)
 	return l

@@ -14,7 +14,8 @@ type cleanJob struct {
 	from, upTo int64 // the dirty part that may be cleaned; both ends are where segments begin, save from
 	cleanBytes int64 // below from
 	dirtyBytes int64 // in [from, upTo)
-	overdue    bool  // there are dirty records older than max.compaction.lag.ms
+	overdue    bool  // there are dirty records older than max.compaction.lag.ms, or foreign gaps
+	prepares   bool  // see compaction.prepare
 	// These describe the log when the job was made. state is nil if the log does not follow the rules of internal/compaction.
 	cuts, end int64
 	state     *agreed.State
@@ -30,7 +31,7 @@ func (j *cleanJob) ratio() float64 {
 
 // due says whether the log is to be cleaned now.
 func (j *cleanJob) due() bool {
-	return j.dirtyBytes > 0 && (j.overdue || j.ratio() > j.log.cfg.Load().MinCleanableRatio)
+	return j.prepares || j.dirtyBytes > 0 && (j.overdue || j.ratio() > j.log.cfg.Load().MinCleanableRatio)
 }
 
 // done notes that everything below end is clean.
@@ -59,6 +60,7 @@ func (l *Log) cleanable(now time.Time) (cleanJob, error) {
 	}
 	segs := *l.segs.Load()
 	sealed := segs[:len(segs)-1]
+	j.planForeignGaps(segs[len(sealed)].base)
 	n := len(sealed) // as many segments may be cleaned
 	if below := l.cleanableForCopy(now, min(l.decidedBelow(), segs[n].base)); below < segs[n].base {
 		n = max(floorSegment(sealed, below), 0)
@@ -80,7 +82,9 @@ func (l *Log) cleanable(now time.Time) (cleanJob, error) {
 		j.upTo, j.dirtyBytes = j.from, 0
 		return j, nil
 	}
-	j.overdue, err = l.overdue(sealed[first:n], now)
+	if !j.overdue {
+		j.overdue, err = l.overdue(sealed[first:n], now)
+	}
 	return j, err
 }
 

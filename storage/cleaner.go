@@ -241,15 +241,15 @@ func (c *cleaner) pass(ctx context.Context, clock func() time.Time, due []cleanJ
 	end := now.Add(passTime)
 	for ; len(due) > 0 && now.Before(end) && ctx.Err() == nil; due, now = due[1:], clock() {
 		l, at := due[0].log, now
+		var job cleanJob
 		var taken, succeeded bool
 		ended := c.onDisk(l.dir, func(progress *cleanerProgress) {
-			var job cleanJob
 			if job, taken = c.take(l, at); taken {
 				succeeded = c.clean(ctx, job, at, progress)
 			}
 		})
 		switch {
-		case ended && !taken:
+		case ended && (!taken || succeeded && job.prepares):
 		case ended && succeeded:
 			cleaned++
 			changed[l.dir] = true
@@ -284,14 +284,16 @@ func (c *cleaner) clean(ctx context.Context, job cleanJob, now time.Time, progre
 	c.mu.Unlock()
 	work := compaction{l: l, job: job, now: now, cfg: &cfg, env: env}
 	began := time.Now()
-	err := c.savePrevious(l)
-	if err == nil {
+	var err error
+	if job.prepares {
+		err = work.prepare()
+	} else if err = c.savePrevious(l); err == nil {
 		err = work.run()
 	}
 	if err != nil && errors.Is(work.current(), errSuperseded) {
 		err = errSuperseded // a truncation may have caused the error, and otherwise the next clean meets it too
 	}
-	if err == nil {
+	if err == nil && !job.prepares {
 		job.done(work.result.end)
 	}
 	c.release(l, &work, err, now, time.Since(began))
@@ -403,7 +405,9 @@ func (c *cleaner) release(l *Log, work *compaction, err error, now time.Time, to
 		c.fail(l, work.job.dirtyBytes, err, now)
 		return
 	}
-	delete(c.uncleanable, l)
+	if delete(c.uncleanable, l); work.job.prepares {
+		return
+	}
 	s.Cleanings++
 	s.RecordsRead += r.recordsRead
 	s.RecordsRetained += r.kept

@@ -80,7 +80,7 @@ func (l *Log) SetCompactionRules(enabled bool) error {
 	l.dir.ckptMu.Lock()
 	defer l.dir.ckptMu.Unlock()
 	l.cuts++ // a clean that began under the other rules must not continue
-	if enabled {
+	if l.gapsSearched.Store(false); enabled {
 		l.compaction.Store(&agreed.State{Foreign: l.LogEndOffset()})
 	} else {
 		l.compaction.Store(nil)

@@ -99,7 +99,8 @@ type Log struct {
 	// lowestCut is how far down it was truncated since a Move looked, math.MaxInt64 if it was not. logDir.ckptMu
 	lowestCut int64
 
-	indexRemade atomic.Bool // a segment may have remade set
+	gapsSearched atomic.Bool // see searchForeignGaps
+	indexRemade  atomic.Bool // a segment may have remade set
 
 	compaction       atomic.Pointer[agreed.State] // see Compaction; written under hk
 	replicas         atomic.Pointer[Replicas]

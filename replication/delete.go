@@ -37,8 +37,9 @@ func (p *Partition) DeleteRecords(before int64) (*LowWatermarkWait, error) {
 		return nil, fmt.Errorf("%w: the cleanup policy of %s does not delete", kerr.PolicyViolation, p.TopicPartition())
 	}
 	hw := p.highWatermark()
-	if hw < l.epochStart && (before == DeleteToHighWatermark || before > hw) {
-		// As in ListOffset, the previous leader may have committed more than this one knows yet.
+	if hw < l.epochStart && !l.state.underMinISR() && (before == DeleteToHighWatermark || hw < before && before <= log.LogEndOffset()) {
+		// As in ListOffset, the previous leader may have committed more than this one knows yet. Below min.insync.replicas the high
+		// watermark stands still until a broker returns, and a full disk must not wait for that.
 		return nil, fmt.Errorf("%w: the new leader of %s does not know its high watermark yet", kerr.LeaderNotAvailable, p.TopicPartition())
 	}
 	if before == DeleteToHighWatermark {

@@ -174,13 +174,27 @@ func TestDeleteRecordsAtANewLeader(t *testing.T) {
 	produce(t, p, 3)
 	mustAssign(t, p, 2, 2, 1, 2)
 	mustAssign(t, p, 1, 3, 1, 2)
-	for before, want := range map[int64]error{DeleteToHighWatermark: kerr.LeaderNotAvailable, 5: kerr.LeaderNotAvailable, 2: nil} {
+	for before, want := range map[int64]error{DeleteToHighWatermark: kerr.LeaderNotAvailable, 5: kerr.LeaderNotAvailable, 2: nil, 6: kerr.OffsetOutOfRange} {
 		if _, err := p.DeleteRecords(before); !errors.Is(err, want) {
 			t.Errorf("before %d: %v, want %v", before, err, want)
 		}
 	}
 	replicaAt(t, p, 0)
 	if wait, err := p.DeleteRecords(DeleteToHighWatermark); err != nil || wait.target != 5 {
+		t.Errorf("%+v, %v", wait, err)
+	}
+}
+
+func TestDeleteRecordsBelowMinISRDoesNotWaitForTheHighWatermark(t *testing.T) {
+	p := ledBy1(t, 1, 2)
+	p.setMinISR(2)
+	produce(t, p, 2)
+	replicaAt(t, p, 0)
+	produce(t, p, 3)
+	if _, err := p.assign(assignment{leader: 1, leaderEpoch: 3, partitionEpoch: 30, replicas: []int32{1, 2}, isr: []int32{1}}); err != nil {
+		t.Fatal(err)
+	}
+	if wait, err := p.DeleteRecords(DeleteToHighWatermark); err != nil || wait.target != 2 {
 		t.Errorf("%+v, %v", wait, err)
 	}
 }

@@ -218,7 +218,7 @@ func (s *Service) awaitBuilds(ctx context.Context, order buildOrder) (map[int32]
 			}
 		}
 		done, err := undeleteCall.AskEach(ctx, s.o.Calls, orders)
-		if rpc.AllAre(err, rpc.ErrNoResponse) && ctx.Err() == nil && anyInactive(s.o.Cluster.Image(), epochs) {
+		if rpc.AllAre(err, rpc.ErrNoResponse) && s.awaitInactive(ctx, epochs) {
 			continue // without that broker, as if it had been away from the start
 		}
 		if err != nil || !slices.Contains(done, false) {
@@ -227,9 +227,17 @@ func (s *Service) awaitBuilds(ctx context.Context, order buildOrder) (map[int32]
 	}
 }
 
+// awaitInactive reports whether one of the brokers is fenced or shuts down within a session timeout. A broker's connections end before
+// the metadata says so.
+func (s *Service) awaitInactive(ctx context.Context, epochs map[int32]int64) bool {
+	waiting, cancel := context.WithTimeout(ctx, s.o.Config.Duration("broker.session.timeout.ms"))
+	defer cancel()
+	return s.o.Cluster.Await(waiting, func(img *metadata.Image) bool { return anyInactive(img, epochs) }) == nil && ctx.Err() == nil
+}
+
 func anyInactive(img *metadata.Image, epochs map[int32]int64) bool {
-	for id := range epochs {
-		if b := img.Broker(id); b == nil || !b.Active() {
+	for id, epoch := range epochs {
+		if b := img.Broker(id); b == nil || !b.Active() || b.Epoch != epoch {
 			return true
 		}
 	}

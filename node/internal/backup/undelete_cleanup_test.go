@@ -48,7 +48,7 @@ func (u *undeleteLab) Delete(ctx context.Context, name string) error {
 
 func (u *undeleteLab) Await(ctx context.Context, met func(*metadata.Image) bool) (err error) {
 	for err == nil && !met(u.Image()) {
-		err = backoff.Sleep(ctx, 10*time.Second)
+		err = backoff.Sleep(ctx, 5*time.Second)
 	}
 	return err
 }
@@ -268,7 +268,9 @@ func TestAnUndeleteGoesOnWithoutABrokerThatIsLost(t *testing.T) {
 			t.Errorf("while broker 1 is active, the undelete ended with %v", err)
 		}
 		u.deliver = func([]byte, func() []byte) ([]byte, error) {
-			u.put("brokers/reg/1", map[string]any{"incarnation": metadata.FormatID(metadata.ID{1}), "fenced": true})
+			time.AfterFunc(time.Second, func() { // the connection ends first
+				u.put("brokers/reg/1", map[string]any{"incarnation": metadata.FormatID(metadata.ID{1}), "fenced": true})
+			})
 			return nil, errDown
 		}
 		if err := u.undelete(); err != nil || u.Image().Topic("t") == nil {

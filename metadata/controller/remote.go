@@ -148,7 +148,8 @@ func ask[R any](ctx context.Context, c *Controller, op operation[R], img *metada
 		return now.Revision < img.Revision || now.ControllerFence() == img.ControllerFence()
 	})
 	defer stop()
-	resp, err := opCall[R](op.name).Ask(ctx, c.calls, img.ControllerID(), opRequest{args, retried})
+	// With the flag, a controller of 0.4.0 reports success for whatever it does not find, before recognize can judge that.
+	resp, err := opCall[R](op.name).Ask(ctx, c.calls, img.ControllerID(), opRequest{args, retried && op.recognize == nil})
 	if err != nil {
 		return nil, 0, err
 	}

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -18,6 +19,9 @@ func TestRemovalWhoseAnswerIsLost(t *testing.T) {
 	w, _ := threeBrokers(t, nil, func(o *Options) {
 		call := o.Call
 		o.Call = func(ctx context.Context, node int32, message []byte) ([]byte, error) {
+			if bytes.Contains(message, []byte(`"retried"`)) {
+				t.Errorf("a controller of 0.4.0 would report success for anything: %s", message)
+			}
 			answer, err := call(ctx, node, message)
 			if lose.Swap(false) {
 				return nil, errCut

@@ -122,7 +122,7 @@ func (p *Partition) readWithCold(log *storage.Log, offset int64, maxBytes int, u
 	belowDisk := func() bool { return offset < log.LogStartOffset() && offset >= p.tierStart(log) }
 	for {
 		if !belowDisk() {
-			slice, err = log.Read(offset, maxBytes, upTo, minOneBatch)
+			slice, err = log.ReadForClients(offset, maxBytes, upTo, minOneBatch)
 			if err == nil || !errors.Is(err, kerr.OffsetOutOfRange) || !belowDisk() { // retention may just have passed the offset
 				return slice, nil, false, err
 			}

@@ -333,3 +333,38 @@ func TestFirstCopyPassesAForeignGapInTheActiveSegment(t *testing.T) {
 		})
 	}
 }
+
+// segmentio/kafka-go panics at two empty batches in a row.
+func TestConsumersDoNotGetTheEmptyBatchesOfLeaderEpochs(t *testing.T) {
+	withReplicas(t, func(a, _, _ *compactedReplica) {
+		cfg := a.log.Load().Config()
+		cfg.SegmentBytes = 1000
+		a.setConfig(cfg)
+		for epoch := int32(1); epoch < 6; epoch++ {
+			elect(epoch, a)
+			if a.put("hot", "v"); epoch == 2 {
+				a.put("cold", "v")
+			}
+		}
+		for range 20 {
+			a.put("hot", "v")
+		}
+		a.clean()
+		var keys int32
+		for offset := int64(0); offset < a.Snapshot().HighWatermark; {
+			data, next, err := a.ReadBytes(nil, offset, 1<<20)
+			if err != nil || next <= offset {
+				t.Fatalf("from %d to %d: %v", offset, next, err)
+			}
+			for b, rest, err := protocol.NextBatch(data); err == nil; b, rest, err = protocol.NextBatch(rest) {
+				if keys += b.Count(); b.Count() == 0 {
+					t.Errorf("an empty batch at %d", b.BaseOffset())
+				}
+			}
+			offset = next
+		}
+		if got := a.keys(); keys < 2 || keys > 20 || !slices.Contains(got, "cold") {
+			t.Errorf("%d records, with the keys %q", keys, got)
+		}
+	})
+}

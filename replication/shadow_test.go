@@ -188,7 +188,7 @@ func TestGapAtTheEndIsSkippedOnlyIfCompacted(t *testing.T) {
 	if end, _ := s.EpochEnd(NoEpoch, 6); end != (EpochEnd{6, 9}) {
 		t.Errorf("a consumer that has read the lost batch is told %v", end)
 	}
-	if offsets, _ := consume(t, s.Partition, from(3)); !slices.Equal(offsets, []int64{8, 9}) { // the empty batch, and the next
+	if offsets, _ := consume(t, s.Partition, from(3)); !slices.Equal(offsets, []int64{9}) { // consumers pass the empty batch
 		t.Errorf("read %v", offsets)
 	}
 }

@@ -127,10 +127,11 @@ func (v view) onlyReachable(ids []int32) []int32 {
 }
 
 // withTimeout bounds a change of the cluster by the time that the client gives
-// it. A request without a timeout gets Kafka's default of request.timeout.ms.
+// it. A request without a timeout gets a little more than Kafka's default of request.timeout.ms:
+// Java's admin client retries after its own timeout, but not after REQUEST_TIMED_OUT.
 func (r *Request) withTimeout(ms int32) (context.Context, context.CancelFunc) {
 	if ms <= 0 {
-		ms = 30_000
+		ms = 35_000
 	}
 	return context.WithTimeout(r.Ctx, time.Duration(ms)*time.Millisecond)
 }

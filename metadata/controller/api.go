@@ -97,6 +97,7 @@ func (c *Controller) deleteTopics(refs []metadata.TopicRef) operation[metadata.T
 		return metadata.DeleteTopics(img, refs, false)
 	}).removing(kerr.UnknownTopicOrPartition, kerr.UnknownTopicID)
 	op.again = func(first *metadata.Image) operation[metadata.TopicResult] { return c.deleteByIDs(op, refs, first) }
+	op.byNameFor = deleteByNameFor
 	return op
 }
 

@@ -38,6 +38,8 @@ type operation[R any] struct {
 	// recognize corrects the results of a later attempt, and may be nil. See retried.go for both.
 	again     func(first *metadata.Image) operation[R]
 	recognize func(first, now *metadata.Image, results []R)
+	// byNameFor is how long the operation may wait for the controller before again replaces it; 0 for no limit.
+	byNameFor time.Duration
 }
 
 // opRequest and opResponse are the call of an operation.
@@ -73,7 +75,21 @@ const remotePause = 50 * time.Millisecond
 func do[R any](ctx context.Context, c *Controller, op operation[R]) ([]R, error) {
 	ctx, cancel := rpc.WithDeadline(ctx)
 	defer cancel()
-	first, retried := c.newest.load(), false
+	first := c.newest.load()
+	if op.byNameFor == 0 {
+		return attempt(ctx, c, op, first, false)
+	}
+	short, stop := context.WithTimeout(ctx, op.byNameFor)
+	defer stop()
+	results, err := attempt(short, c, op, first, false)
+	if errors.Is(err, kerr.RequestTimedOut) && short.Err() != nil && ctx.Err() == nil {
+		return attempt(ctx, c, op.again(first), first, true)
+	}
+	return results, err
+}
+
+// attempt repeats an operation until a controller has decided it or ctx ends. first is the image from before the first attempt.
+func attempt[R any](ctx context.Context, c *Controller, op operation[R], first *metadata.Image, retried bool) ([]R, error) {
 	unknownOutcome := func() {
 		if retried = true; op.again != nil {
 			op = op.again(first)

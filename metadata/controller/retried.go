@@ -3,6 +3,7 @@ package controller
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -59,6 +60,10 @@ func (c *Controller) createWithNewIDs(a createTopicsArgs, used map[metadata.ID]b
 	return op
 }
 
+// deleteByNameFor is shorter than an operator needs to give up on a request, and to delete and create the topic through another broker.
+// The first attempt goes by name because this node may not have heard of the topic yet.
+const deleteByNameFor = 2 * time.Second
+
 // deleteByIDs repeats the deletion byName for the topics that had these names on first.
 func (c *Controller) deleteByIDs(byName operation[metadata.TopicResult], refs []metadata.TopicRef, first *metadata.Image) operation[metadata.TopicResult] {
 	refs = slices.Clone(refs)
@@ -75,7 +80,7 @@ func (c *Controller) deleteByIDs(byName operation[metadata.TopicResult], refs []
 		refs[i], names[ids[ref.Name]] = metadata.TopicRef{ID: ids[ref.Name]}, ref.Name
 	}
 	op := c.deleteTopics(refs)
-	op.again = nil
+	op.again, op.byNameFor = nil, 0
 	op.recognize = func(earlier, now *metadata.Image, results []metadata.TopicResult) {
 		for i, r := range results {
 			name, named := names[r.ID]

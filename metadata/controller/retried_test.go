@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -149,6 +150,36 @@ func TestRepeatedCreationBringsNoTopicIDBack(t *testing.T) {
 		lose(opCreateTopics, func() { deleted = controller.DeleteTopics(t.Context(), []metadata.TopicRef{{Name: "u"}})[0] })
 		if created := create(t, broker, "u", 1); deleted.Err != nil || created.ID == deleted.ID {
 			t.Errorf("deleted %+v, and then created %+v", deleted, created)
+		}
+	})
+}
+
+// The operator gives up on a broker that is cut off, deletes the topic through another broker, and creates it again.
+func TestDeletionThatHasWaitedSparesTheNextTopicOfItsName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var cutOff atomic.Bool
+		w, _ := threeBrokers(t, nil, func(o *Options) {
+			call := o.Call
+			o.Call = func(ctx context.Context, node int32, message []byte) ([]byte, error) {
+				if cutOff.Load() && rpc.NameOf(message) == opDeleteTopics {
+					return nil, rpc.ErrNotSent
+				}
+				return call(ctx, node, message)
+			}
+		})
+		controller, ctx, refs := w.nodes[1], t.Context(), []metadata.TopicRef{{Name: "t"}}
+		replicated(t, w.nodes[2], 1)
+		cutOff.Store(true)
+		late := make(chan []metadata.TopicResult)
+		go func() { late <- w.nodes[2].DeleteTopics(ctx, refs) }()
+		time.Sleep(10 * time.Second)
+		if r := controller.DeleteTopics(ctx, refs); r[0].Err != nil {
+			t.Fatal(r)
+		}
+		replicated(t, controller, 1)
+		cutOff.Store(false)
+		if r := <-late; !errors.Is(r[0].Err, kerr.RequestTimedOut) || controller.Image().Topic("t") == nil {
+			t.Errorf("%+v, and the new topic is %v", r, controller.Image().Topic("t"))
 		}
 	})
 }

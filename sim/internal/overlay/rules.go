@@ -27,12 +27,15 @@ var Rules = []Fault{
 	}},
 
 	// Only a producer that keeps its epoch across a loss meets these.
-	{"inherited-transaction-goes-on", "transactions", "^P[35] .*transaction", []edit{
-		after(reconcile, "open, inherited := s.TxnStartOffset >= 0, s.TxnStartOffset < term.Start", "inherited = false"),
-	}},
-	{"missing-receipt-means-current", "f0b3a22a", "^P[35] .*transaction", []edit{
-		after("coordinator/txn", "func (p *Past) follows(o *Open) bool {", "return false"),
-		after("coordinator/txn", "func (f *Finding) Dispute(truncated []Open) {", "return"),
-		unless("coordinator/txn", "!proven && truncated[o]"),
-	}},
+	{"missing-receipt-means-current", "f0b3a22a", "^P[35] .*transaction", trustsMissingReceipts},
+	{"receipts-are-ignored", "20a2aa21", "^P[35] .*transaction", append([]edit{
+		unless("coordinator/txn", "o.At().Before(tx.marked[o.Log()])"),
+		after("coordinator/txn", "func receiptFor(receipts []Receipt, log LogID) (Position, bool) {", "return Position{}, false"),
+	}, trustsMissingReceipts...)},
+}
+
+var trustsMissingReceipts = []edit{
+	after("coordinator/txn", "func (p *Past) follows(o *Open) bool {", "return false"),
+	after("coordinator/txn", "func (f *Finding) Dispute(truncated []Open) {", "return"),
+	{"coordinator/txn/repair.go", "&& truncated[o]", "&& !PLANTED && truncated[o]"},
 }

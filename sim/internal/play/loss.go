@@ -155,6 +155,9 @@ func (s *simulation) recoverFromLosses() {
 		if !p.forgottenAt.Before(s.disaster.began) {
 			p.ForgetOutcomes(p.forgottenAt)
 		}
+		if !p.lostAt.Before(s.disaster.began) && !s.offers(featureTransactions) { // at level 0 the coordinator stores no receipts
+			p.CoordinatorLost(p.lostAt)
+		}
 		if !s.coordinatorLostAt.Before(s.disaster.began) {
 			p.CoordinatorLost(s.coordinatorLostAt)
 		}

@@ -4,7 +4,13 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+
+	"github.com/gregor-broker/gregor/protocol"
 )
+
+// marksEpoch tells whether a batch has neither records nor a producer, like what the cleaner leaves of the first batch of a leader
+// epoch (rule C2).
+func marksEpoch(b protocol.Batch) bool { return b.Count() == 0 && b.ProducerID() < 0 }
 
 // compactsByRules says that all gaps in the cluster's logs were made under rules C1 to C6 of docs/guarantees.md.
 func (c *cluster) compactsByRules() bool {

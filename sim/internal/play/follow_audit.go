@@ -144,10 +144,8 @@ func (l storedLog) matches(there storedLog, compacted bool) error {
 	return nil
 }
 
-// sameBeforeCompaction tells whether two cleaners can have made the batches of the same batch. The first batch of a leader epoch may
-// stay without its records and its producer (rule C2).
+// sameBeforeCompaction tells whether two cleaners can have made the batches of the same batch.
 func sameBeforeCompaction(a, b protocol.Batch) bool {
-	marksEpoch := func(b protocol.Batch) bool { return b.Count() == 0 && b.ProducerID() < 0 }
 	return a.LeaderEpoch() == b.LeaderEpoch() && a.LastOffset() == b.LastOffset() && (a.ProducerID() == b.ProducerID() || marksEpoch(a) || marksEpoch(b))
 }
 

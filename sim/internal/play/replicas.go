@@ -153,6 +153,9 @@ func (r replicaState) judgeIndexes() error {
 	sample := rand.New(rand.NewPCG(uint64(r.end), uint64(r.m.id))).Perm(len(r.Batches))
 	for _, i := range sample[:min(6, len(sample))] {
 		b := r.Batches[i]
+		if marksEpoch(b) {
+			continue // consumers do not get such a batch
+		}
 		data, _, err := r.live.ReadBytes(nil, b.LastOffset(), 1)
 		if err != nil {
 			return err

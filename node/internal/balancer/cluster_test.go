@@ -330,3 +330,16 @@ func TestCommandGoesToTheSuccessorOfAControllerThatHangs(t *testing.T) {
 		}
 	})
 }
+
+// The console and the commands wait five and ten seconds, and must get the real error before that.
+func TestCommandFailsSoonWithoutAController(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.Start(2, "process.roles=broker")
+		c.Kill(1)
+		began := time.Now()
+		if status := c.request("POST", "/balance/pause", nil); status < http.StatusBadRequest || time.Since(began) > 4*time.Second {
+			t.Errorf("status %d after %v", status, time.Since(began))
+		}
+	})
+}

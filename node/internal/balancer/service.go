@@ -76,13 +76,20 @@ func (b *Balancer) send(ctx context.Context, c command) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	pause := backoff.Backoff{First: 20 * time.Millisecond, Longest: 500 * time.Millisecond}
+	var firstFailure time.Time
 	for {
 		r, err := b.sendOnce(ctx, c)
-		if !rpc.AllAre(err, errNoController, rpc.ErrNoResponse, kerr.NotController) || pause.Wait(ctx) != nil {
+		if firstFailure.IsZero() {
+			firstFailure = time.Now()
+		}
+		if !rpc.AllAre(err, errNoController, rpc.ErrNoResponse, kerr.NotController) || time.Since(firstFailure) > successorWait || pause.Wait(ctx) != nil {
 			return r, err
 		}
 	}
 }
+
+// successorWait is enough for a failover. It is shorter than the console and the commands wait, so that they can show the real error.
+const successorWait = 2 * time.Second
 
 var errNoController = errors.New("the cluster has no controller just now")
 

@@ -20,6 +20,9 @@ func newConn(below net.Conn, config *tls.Config) *Conn {
 	return &Conn{tls.Server(c, config), c}
 }
 
+// NetConn lets rpc.Quiet reach the socket.
+func (c *collector) NetConn() net.Conn { return c.Conn }
+
 // Below is the connection that carries this one.
 func (c *Conn) Below() net.Conn { return c.below.Conn }
 

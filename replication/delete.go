@@ -37,9 +37,7 @@ func (p *Partition) DeleteRecords(before int64) (*LowWatermarkWait, error) {
 		return nil, fmt.Errorf("%w: the cleanup policy of %s does not delete", kerr.PolicyViolation, p.TopicPartition())
 	}
 	hw := p.highWatermark()
-	if hw < l.epochStart && !l.state.underMinISR() && (before == DeleteToHighWatermark || hw < before && before <= log.LogEndOffset()) {
-		// As in ListOffset, the previous leader may have committed more than this one knows yet. Below min.insync.replicas the high
-		// watermark stands still until a broker returns, and a full disk must not wait for that.
+	if hw < l.epochStart && l.awaitsFirstFetches() && (before == DeleteToHighWatermark || hw < before && before <= log.LogEndOffset()) {
 		return nil, fmt.Errorf("%w: the new leader of %s does not know its high watermark yet", kerr.LeaderNotAvailable, p.TopicPartition())
 	}
 	if before == DeleteToHighWatermark {
@@ -60,6 +58,16 @@ func (p *Partition) DeleteRecords(before int64) (*LowWatermarkWait, error) {
 	l.lows = append(l.lows, w)
 	l.lowMoved()
 	return w, nil
+}
+
+// awaitsFirstFetches reports whether the high watermark is about to rise to what the previous leader had committed. Otherwise it may stand
+// still until a broker returns or a full disk is freed, and DeleteRecords must not wait for that. The caller holds role.
+func (l *leadership) awaitsFirstFetches() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.state.underMinISR() && slices.ContainsFunc(l.followers, func(r Replica) bool {
+		return r.LogEnd == Unknown && l.countedISR().InMaximal(r.ID)
+	})
 }
 
 // LowWatermarkWait waits until no replica that is up has records below an

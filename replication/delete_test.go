@@ -198,3 +198,15 @@ func TestDeleteRecordsBelowMinISRDoesNotWaitForTheHighWatermark(t *testing.T) {
 		t.Errorf("%+v, %v", wait, err)
 	}
 }
+
+// A follower with a full disk stays in the ISR, and cannot fetch the last records until DeleteRecords has freed space.
+func TestDeleteRecordsDoesNotWaitForAFollowerThatCannotCatchUp(t *testing.T) {
+	p := ledBy1(t, 1, 2)
+	produce(t, p, 2)
+	produce(t, p, 3)
+	mustAssign(t, p, 1, 3, 1, 2)
+	mustFollow(t, p, 2, 2)
+	if wait, err := p.DeleteRecords(DeleteToHighWatermark); err != nil || wait.target != 2 {
+		t.Errorf("%+v, %v", wait, err)
+	}
+}

@@ -38,6 +38,8 @@ type operation[R any] struct {
 	// recognize corrects the results of a later attempt, and may be nil. See retried.go for both.
 	again     func(first *metadata.Image) operation[R]
 	recognize func(first, now *metadata.Image, results []R)
+	// notFound are the errors of a removal whose object does not exist.
+	notFound []error
 	// byNameFor is how long the operation may wait for the controller before again replaces it; 0 for no limit.
 	byNameFor time.Duration
 }
@@ -246,7 +248,9 @@ func handleOp[A, R any](c *Controller, name string, newOp func(A) operation[R]) 
 		}
 		coded := make([]callResult[R], len(results))
 		for i, r := range results {
-			if fault := op.fault(&r); *fault != nil {
+			if fault := op.fault(&r); req.Retried && rpc.AllAre(*fault, op.notFound...) {
+				*fault = nil
+			} else if *fault != nil {
 				coded[i].Code, coded[i].Text = protocol.Code(*fault), (*fault).Error()
 				*fault = nil
 			}

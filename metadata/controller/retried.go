@@ -18,11 +18,13 @@ import (
 //   - The controller decides the next attempt like a first one. An error such as "not found" then becomes a success only if
 //     the request had something to do on first, and that has been done (operation.recognize).
 //
-// The node that repeats the request applies the rules, so they hold with a controller of any release.
+// The node that repeats the request applies the rules, so they hold with a controller of any release. A node of 0.4.0 cannot
+// apply them. It flags its request as retried instead, and the controller then takes "not found" for a success.
 
 // removing returns op for a request that removes things, and fails with one of notFound for a thing that does not exist.
 // op.decide must be safe to call on any goroutine.
 func (op operation[R]) removing(notFound ...error) operation[R] {
+	op.notFound = notFound
 	op.recognize = func(first, _ *metadata.Image, results []R) {
 		expected, _ := op.decide(first, false)
 		if len(expected) != len(results) {

@@ -23,11 +23,12 @@ const (
 	// earlierReceiptsTag is the tagged field of TxnMetadataValue that holds earlierReceipts: a byte that is 1 for all, and
 	// the encoded receipts. Kafka and older releases skip the field, and leave it out of the records that they write.
 	earlierReceiptsTag = 29_552
-	// mostEarlierBytes bounds what the field adds to a record. It is enough for about 2,000 partitions.
-	mostEarlierBytes = 16 << 10
+	// mostEarlierBytes bounds what the field adds to a record, and is enough for about 80 partitions. It is small because
+	// every transaction pays for it, and a repair reads only the end of the log, which all producers share.
+	mostEarlierBytes = 512
 )
 
-// with adds the receipts of a completed transaction.
+// with adds the receipts of a completed transaction. If there is no room for all, the older receipts go first.
 func (e earlierReceipts) with(receipts []Receipt) earlierReceipts {
 	if len(receipts) == 0 {
 		return e
@@ -38,10 +39,13 @@ func (e earlierReceipts) with(receipts []Receipt) earlierReceipts {
 	}
 	kept, all := e.decode()
 	kept = slices.DeleteFunc(kept, func(r Receipt) bool { return replaced[r.Log] })
-	if e = (earlierReceipts{EncodeReceipts(append(kept, receipts...)), all}); len(e.encoded) > mostEarlierBytes {
-		return earlierReceipts{}
+	if both := EncodeReceipts(append(kept, receipts...)); len(both) <= mostEarlierBytes {
+		return earlierReceipts{both, all}
 	}
-	return e
+	if newest := EncodeReceipts(slices.Clone(receipts)); len(newest) <= mostEarlierBytes {
+		return earlierReceipts{encoded: newest}
+	}
+	return earlierReceipts{}
 }
 
 // impliedEarlier is what a record without the field says: nothing, unless the record begins a producer epoch.

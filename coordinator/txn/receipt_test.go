@@ -3,8 +3,11 @@ package txn
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/coordinator/runtime"
 )
 
 func FuzzReceipts(f *testing.F) {
@@ -83,6 +86,45 @@ func TestEarlierReceiptsAreAllOnlyIfNoneIsMissing(t *testing.T) {
 		w.load()
 		if last := w.s.ids["x"].past(); len(last.Earlier) != c.want || last.AllEarlier != c.all {
 			t.Errorf("%s: %d receipts, all %v", name, len(last.Earlier), last.AllEarlier)
+		}
+	}
+}
+
+// commitIn runs a transaction whose markers end at an offset of some partitions of topic a.
+func (w *world) commitIn(t *testing.T, p producer, end int64, partitions ...int32) {
+	var tps []TopicPartition
+	var receipts []Receipt
+	for _, i := range partitions {
+		tps, receipts = append(tps, TopicPartition{Topic: "a", Partition: i}), append(receipts, Receipt{LogID{[16]byte{'a'}, i}, Position{1, end}})
+	}
+	want(t, w.add("x", p, 0, tps...), nil)
+	_, err := w.end("x", p, 0, true)
+	want(t, err, nil)
+	w.call(func(ticket runtime.Ticket) runtime.Result {
+		return w.s.Complete(w.now, ticket, Completion{
+			TransactionalID: "x", ProducerID: p.id, Epoch: p.epoch, Commit: true, DecidedMs: w.now.UnixMilli(), Receipts: EncodeReceipts(receipts),
+		})
+	})
+	w.now = w.now.Add(time.Millisecond)
+}
+
+func TestRecordsDoNotGrowWithEarlierTransactions(t *testing.T) {
+	w := newWorld(t)
+	p := w.mustInit("x")
+	for i := range int32(200) {
+		w.commitIn(t, p, 1<<24, i)
+		last := w.s.ids["x"]
+		receipts, all := last.earlier.decode()
+		if all != (len(receipts) == int(i)) || i <= 80 && !all {
+			t.Fatalf("%d of %d receipts, all %v", len(receipts), i, all)
+		}
+		if _, ok := receiptFor(receipts, LogID{[16]byte{'a'}, i - 1}); i > 0 && !ok {
+			t.Fatalf("transaction %d lacks the receipt of the transaction before", i)
+		}
+	}
+	for i, r := range w.log {
+		if len(r.Value) > 640 {
+			t.Fatalf("record %d has %d bytes for one partition", i, len(r.Value))
 		}
 	}
 }

@@ -438,6 +438,23 @@ func TestCommitOfAFormerProducerIDIsRepaired(t *testing.T) {
 	}
 }
 
+// A history that is sent to another broker has only a producer's last 1,024 transactions.
+func TestCommitIsRepairedAfterManyLaterTransactions(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		c := newCutCluster(t, false)
+		c.startProducer()
+		c.write("a:0")
+		c.sync(partitionBroker)
+		c.end(true)
+		for range 1024 {
+			c.eventually(coordinatorBroker, func(s *scribe) { s.add(3, "x", c.producer, "a:1") }, "NONE")
+			c.end(false)
+		}
+		c.cutPower(partitionBroker)
+		c.holds("a:0", "c")
+	})
+}
+
 // No election is needed: a transaction that no coordinator knows is found when it stays open.
 func TestSweepAbortsAHangingTransaction(t *testing.T) {
 	simulated(t, testSweepAbortsAHangingTransaction)

@@ -41,6 +41,10 @@ func TestLogsAreCutAtRandom(t *testing.T) {
 			"partitions, few epochs":       {partitions: true, offline: true, fewEpochs: true},
 			"coordinator, few epochs":      {coordinator: true, fewEpochs: true},
 			"both, compaction, few epochs": {partitions: true, coordinator: true, compaction: true, fewEpochs: true},
+
+			"nothing lost, short history":           {offline: true, compaction: true, shortHistory: true},
+			"partitions, short history":             {partitions: true, offline: true, shortHistory: true},
+			"partitions, compaction, short history": {partitions: true, offline: true, compaction: true, shortHistory: true},
 		} {
 			t.Run(fmt.Sprintf("version %d, %s", version, name), func(t *testing.T) {
 				t.Parallel()
@@ -65,6 +69,8 @@ type faults struct {
 	compaction bool
 	// fewEpochs leaves a producer id only a few epochs.
 	fewEpochs bool
+	// shortHistory leaves a repair only the last two transactions of a producer.
+	shortHistory bool
 }
 
 type cuts struct {
@@ -667,6 +673,9 @@ func (c *cuts) readHistory(e *Evidence, producers, disputed []int64) (whole bool
 		e.History.AddWrittenIn(r.epoch, r.Value)
 	}
 	e.History.AddLatest(latest)
+	if c.shortHistory {
+		e.History.shortenTo(2, e.Open)
+	}
 	return !slices.ContainsFunc(disputed, func(id int64) bool { return len(e.History[id]) == 0 && e.Forget(id) })
 }
 

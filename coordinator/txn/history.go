@@ -28,6 +28,10 @@ type Past struct {
 	Settled bool `json:",omitempty"`
 	// BeforeGap says that transactions after this one may be missing from its history.
 	BeforeGap bool `json:",omitempty"`
+	// Ended and Current are set on the first transaction that [History.Shorten] has kept. They are what the whole history
+	// proves about open records: how their transaction ended, or that they belong to the unfinished transaction.
+	Ended   []Ending `json:",omitempty"`
+	Current []Open   `json:",omitempty"`
 }
 
 func (p *Past) mayHave(tp TopicPartition) bool {
@@ -37,8 +41,47 @@ func (p *Past) mayHave(tp TopicPartition) bool {
 // History has the last transactions of some producers, the oldest first. See [History.Gap].
 type History map[int64][]Past
 
-// longestHistory bounds the transactions of one producer.
+// longestHistory bounds the transactions of one producer that are sent to another broker.
 const longestHistory = 1024
+
+// Shorten follows [History.AddLatest]. It keeps only the last transactions of each producer, and what all
+// of them prove about some open transactions.
+func (h History) Shorten(open []Open) { h.shortenTo(longestHistory, open) }
+
+func (h History) shortenTo(length int, open []Open) {
+	byProducer := ByProducer(open)
+	for id, past := range h {
+		if len(past) <= length {
+			continue
+		}
+		kept := slices.Clone(past[len(past)-length:])
+		for _, o := range byProducer[id] {
+			switch p, proven := o.place(past, nil); {
+			case !proven:
+			case isUnfinished(p, past):
+				kept[0].Current = append(kept[0].Current, o)
+			default:
+				kept[0].Ended = append(kept[0].Ended, o.endedAs(p, p.State == PrepareCommit))
+			}
+		}
+		h[id] = kept
+	}
+}
+
+// isUnfinished tells whether p is the last transaction of a history, and still lacks markers.
+func isUnfinished(p *Past, past []Past) bool {
+	return p != nil && !p.Completed && p == &past[len(past)-1]
+}
+
+// endedBefore returns the ending that [History.Shorten] has found for open records.
+func (o *Open) endedBefore(past []Past) (_ Ending, ok bool) {
+	if len(past) > 0 {
+		if i := slices.IndexFunc(past[0].Ended, func(e Ending) bool { return e.Open == *o }); i >= 0 {
+			return past[0].Ended[i], true
+		}
+	}
+	return Ending{}, false
+}
 
 // Add takes the value of the next record of __transaction_state, if it is of a producer that the history has.
 func (h History) Add(value []byte) { h.AddWrittenIn(0, value) }
@@ -126,7 +169,7 @@ func (h History) add(producer int64, next Past) {
 			return
 		}
 	}
-	h[producer] = append(all[max(0, len(all)+1-longestHistory):], next)
+	h[producer] = append(all, next)
 }
 
 // Latest is the History that the shard has in memory: the last transaction of the producers that are

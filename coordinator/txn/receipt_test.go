@@ -128,3 +128,26 @@ func TestRecordsDoNotGrowWithEarlierTransactions(t *testing.T) {
 		}
 	}
 }
+
+// A producer with too many partitions for its records to carry has its proof further back in the log.
+func TestShortenedHistoryKeepsItsProof(t *testing.T) {
+	w := newWorld(t)
+	p := w.mustInit("x")
+	for i := range int32(200) {
+		w.commitIn(t, p, 10, i)
+	}
+	want(t, w.add("x", p, 0, a0, a1), nil)
+	lost := Open{Partition: a0, TopicID: [16]byte{'a'}, ProducerID: p.id, Epoch: p.epoch, LeaderEpoch: 1, FirstOffset: 8}
+	current := lost
+	current.Partition, current.FirstOffset = a1, 10
+	open := []Open{lost, current}
+	e := Evidence{Open: open, Truncated: open, History: History{p.id: nil}, Epochs: map[int64]int16{p.id: p.epoch}}
+	for _, r := range w.log {
+		e.History.Add(r.Value)
+	}
+	e.History.shortenTo(2, open)
+	r := e.Repair()
+	if !slices.Equal(r.Endings, []Ending{{lost, true, p.epoch}}) || !slices.Equal(r.Current, []Open{current}) || len(e.History[p.id]) != 2 {
+		t.Errorf("%+v from %d transactions", r, len(e.History[p.id]))
+	}
+}

@@ -186,8 +186,13 @@ func (r *Repair) add(id int64, highest int16, open []Open, past []Past, trails [
 	var current []Open
 	mixed := false // the unfinished transaction may include records of an earlier one
 	for _, o := range open {
+		if end, ok := o.endedBefore(past); ok {
+			r.Endings, highest = append(r.Endings, end), max(highest, end.MarkerEpoch)
+			continue
+		}
 		p, proven := o.place(past, trails)
-		if p != nil && !p.Completed && p == &past[len(past)-1] {
+		if isUnfinished(p, past) {
+			proven = proven || slices.Contains(past[0].Current, o)
 			current, mixed = append(current, o), mixed || !proven && truncated[o]
 			continue
 		}

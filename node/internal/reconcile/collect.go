@@ -55,9 +55,13 @@ func (r *Reconciler) askOpen(ctx context.Context, questions map[int32]partitions
 
 // askHistory fills in History.
 func (r *Reconciler) askHistory(ctx context.Context, scope Scope, img *metadata.Image, e *txn.Evidence, producers []int64) error {
+	var open []txn.Open
+	if scope.running() {
+		open = e.Open
+	}
 	questions := map[int32]historyQuestion{}
 	for id, shards := range ShardsByLeader(img.Topic(metadata.TransactionsTopic)) {
-		questions[id] = historyQuestion{scope, shards, producers}
+		questions[id] = historyQuestion{scope, shards, producers, open}
 	}
 	histories, err := historyCall.AskEach(ctx, r.o.Calls, questions)
 	for _, h := range histories {

@@ -326,6 +326,8 @@ type historyQuestion struct {
 	Scope
 	Shards    []int32
 	Producers []int64
+	// Open are the transactions that a running cluster is repairing; see txn.History.Shorten.
+	Open []txn.Open `json:",omitempty"`
 }
 
 // historyHere has at least one transaction of each producer that it names. In a running cluster it leaves out
@@ -356,6 +358,7 @@ func (r *Reconciler) historyHere(ctx context.Context, q historyQuestion) (txn.Hi
 		if err != nil {
 			return fmt.Errorf("%s-%d: %w", metadata.TransactionsTopic, shard, err)
 		}
+		logged.Shorten(q.Open)
 		maps.Copy(all, logged)
 		return nil
 	}

@@ -51,7 +51,7 @@ func (c *conn) handle(frame []byte) error {
 	if key == keyProduce || key == keyFetch { // other requests may start work that outlives the connection
 		r.Ctx, r.Draining = c.ownCtx, c.ownDraining
 	}
-	r.Memory, r.Polls = c, c
+	r.Memory, r.Polls, r.Client = c, c, c
 	if notices := c.s.notices.Load(); notices != c.noticed {
 		if err := c.heed(notices, api, body); err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -133,8 +134,21 @@ func (r *Request) withTimeout(ms int32) (context.Context, context.CancelFunc) {
 	if ms <= 0 {
 		ms = 35_000
 	}
-	return context.WithTimeout(r.Ctx, time.Duration(ms)*time.Millisecond)
+	ctx, cancel := context.WithTimeout(r.Ctx, time.Duration(ms)*time.Millisecond)
+	client, began := r.Client, time.Now()
+	if client == nil {
+		return ctx, cancel
+	}
+	ctx, stop := rpc.WhilePolled(ctx, func() bool { return time.Since(began) < hangUpGrace || !client.HungUp() })
+	return ctx, func() {
+		stop()
+		cancel()
+	}
 }
+
+// hangUpGrace is how long a change of the cluster goes on without its client, which may send a request and not wait for the response. A
+// request that waits longer, as at a broker that is cut off, must not undo what the client has done through another broker since.
+const hangUpGrace = 2 * time.Second
 
 // awaitReplicas is REQUEST_TIMED_OUT, with the outcome open, if this broker's replicas
 // of a topic are not what was decided when ctx ends. That is so in a log directory that

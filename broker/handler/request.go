@@ -39,6 +39,8 @@ type Request struct {
 	Polls fetching.Polls
 	// Clock measures the processor time that the request uses; nil if that is not measured.
 	Clock Clock
+	// Client is nil if the request did not come over a connection.
+	Client Client
 
 	// Memory of the hot requests, kept from request to request.
 	produce produceCall
@@ -48,6 +50,12 @@ type Request struct {
 	shared *shareFetchResponse
 	// pool takes the request back; nil if the request is used once.
 	pool *sync.Pool
+}
+
+// Client is the other end of a request's connection.
+type Client interface {
+	// HungUp reports whether the client has closed the connection. It may be called from any goroutine.
+	HungUp() bool
 }
 
 // Memory is the budget of what requests in work may take together.
@@ -148,7 +156,7 @@ func (r *Request) Release() {
 		r.shared = nil
 	}
 	r.Header, r.Body, r.Conn, r.Ctx, r.Draining = protocol.Header{}, nil, nil, nil, nil
-	r.Mutations, r.Reads, r.Memory, r.Polls, r.Clock, r.Principal = nil, nil, nil, nil, nil, auth.Principal{}
+	r.Mutations, r.Reads, r.Memory, r.Polls, r.Clock, r.Client, r.Principal = nil, nil, nil, nil, nil, nil, auth.Principal{}
 	if r.pool != nil {
 		r.pool.Put(r)
 	}

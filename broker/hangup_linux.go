@@ -1,0 +1,32 @@
+package broker
+
+import (
+	"net"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// HungUp implements handler.Client. It consumes nothing, and also works while unread requests or a TLS alert are in the socket.
+func (c *conn) HungUp() (closed bool) {
+	below := c.nc
+	for {
+		above, ok := below.(interface{ NetConn() net.Conn })
+		if !ok {
+			break
+		}
+		below = above.NetConn()
+	}
+	socket, ok := below.(syscall.Conn)
+	if !ok {
+		return false
+	}
+	raw, err := socket.SyscallConn()
+	if err == nil {
+		err = raw.Control(func(fd uintptr) {
+			n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0)
+			closed = err == nil && n > 0
+		})
+	}
+	return closed || err != nil
+}

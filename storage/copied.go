@@ -261,6 +261,11 @@ func (l *Log) SetProducers(snapshot []byte) error {
 	if err := l.inService(); err != nil {
 		return err
 	}
+	return l.setProducers(snapshot)
+}
+
+// setProducers is SetProducers under hk.
+func (l *Log) setProducers(snapshot []byte) error {
 	end := l.LogEndOffset()
 	name := path.Join(l.path, fileName(end, snapshotSuffix))
 	if err := newProducers().restore(name, snapshot); err != nil || end != l.start.Load() {

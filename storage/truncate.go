@@ -112,11 +112,19 @@ func (l *Log) tailFrom(off int64) (removedTail, error) {
 
 // truncateAllFrom is truncateFully for a log whose history below off stays valid. Under hk.
 func (l *Log) truncateAllFrom(off int64) error {
-	previous := l.EpochAt(off - 1)
+	previous, ps := l.EpochAt(off-1), newProducers()
+	if c := l.copied.Load(); c != nil && c.Tiered && off >= (*l.segs.Load())[0].base { // the log goes on in the bucket
+		if err := l.fs.Insist(func() error { return l.replay(ps, off, nil) }); err != nil {
+			return l.lookupError(err)
+		}
+	}
 	if err := l.truncateFully(off); err != nil {
 		return err
 	}
-	return l.setPreviousEpoch(previous)
+	if err := l.setPreviousEpoch(previous); err != nil || len(ps.byID) == 0 {
+		return err
+	}
+	return l.setProducers(ps.snapshot())
 }
 
 // TruncateFullyAndStartAt removes all records; the next one gets off.

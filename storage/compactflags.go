@@ -24,7 +24,7 @@ func (l *Log) closeSnapshotTxns(base int64) error {
 		return err
 	}
 	if damaged := ps.restore(name, data) != nil; damaged || len(ps.open) == 0 {
-		return nil // a replay removes a damaged snapshot
+		return nil //nolint:nilerr // a replay removes a damaged snapshot
 	}
 	for _, t := range ps.open {
 		ps.byID[t.producerID].txnFirst = -1

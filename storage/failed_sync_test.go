@@ -74,7 +74,7 @@ func restartAfterFailedSync(n int) (failed string, err error) {
 			return failed, fmt.Errorf("after the power cut: %w", err)
 		}
 		if got, err := flushedState(m.Log(compactPartition)); err != nil || !slices.Equal(got, want) {
-			return failed, fmt.Errorf("after the power cut: %v\n%v, want\n%v", err, got, want) //nolint:errorlint // it may be nil
+			return failed, fmt.Errorf("after the power cut: %v\n%v, want\n%v", err, got, want)
 		}
 	}
 	return failed, nil

@@ -59,11 +59,13 @@ func TestModelNeedsEachRule(t *testing.T) {
 		{
 			"C1 the clean offset after the response",
 			func(r *rules) { r.notedClean = func(report State, _ Extent, _ State) int64 { return report.Clean } },
-			scenario{replicas: 3, writes: onlyPuts, offsets: 3, epochs: 1, may: mayElect}, needlessStartOver,
+			scenario{replicas: 3, writes: onlyPuts, offsets: 3, epochs: 1, may: mayElect},
+			needlessStartOver,
 		},
 		{
 			"C2 clearing the transactional flag", func(r *rules) { r.clearsFlag = false },
-			scenario{replicas: 2, writes: []batch{putA, txnPutA, commitMarker}, offsets: 3, epochs: 1}, openTransaction,
+			scenario{replicas: 2, writes: []batch{putA, txnPutA, commitMarker}, offsets: 3, epochs: 1},
+			openTransaction,
 		},
 		{"C2 the first batch of each epoch", func(r *rules) { r.keepsFirstBatches = false }, threeEpochs, undetectedDivergence},
 		{"C2 a batch of epoch 0", func(r *rules) { r.epochBeforeFirstBatch = func(*log) epoch { return epochZero } }, threeEpochs.with(mayUseEpochZero), undetectedDivergence},
@@ -72,7 +74,8 @@ func TestModelNeedsEachRule(t *testing.T) {
 			func(r *rules) {
 				r.beforeClean = func(s State, _, cleanerEnd Position) State { return s.BeforeClean(cleanerEnd) }
 			},
-			scenario{replicas: 2, writes: transactions, offsets: 2, epochs: 1, uncleanElections: 1, may: mayElect}, openTransaction,
+			scenario{replicas: 2, writes: transactions, offsets: 2, epochs: 1, uncleanElections: 1, may: mayElect},
+			openTransaction,
 		},
 		{"C3 the clean offset of an empty log", afterCopying(func(_ State, after *State, log Extent, _ State) {
 			if log.IsEmpty() {
@@ -101,7 +104,8 @@ func TestModelNeedsEachRule(t *testing.T) {
 		}, upgrade3, extraKey},
 		{
 			"C6 the search for foreign gaps", func(r *rules) { r.endOfForeignGaps = func(_ *log, s State) int64 { return s.Foreign } },
-			scenario{replicas: 2, writes: onlyPuts, offsets: 3, epochs: 1, may: mayRestart}, needlessStartOver,
+			scenario{replicas: 2, writes: onlyPuts, offsets: 3, epochs: 1, may: mayRestart},
+			needlessStartOver,
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {

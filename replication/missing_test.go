@@ -29,7 +29,7 @@ func TestMissingDirectory(t *testing.T) {
 		},
 	} {
 		for _, clean := range []bool{true, false} {
-			t.Run(name, func(t *testing.T) {
+			test := func(t *testing.T) {
 				d := newDisk(t)
 				d.dirs = []string{"/a", "/b"}
 				logs := d.open(t)
@@ -87,10 +87,12 @@ func TestMissingDirectory(t *testing.T) {
 						t.Errorf("partition %d has %d records", n, len(got))
 					}
 				}
+				synctest.Wait() // a lane forgets the directory after it has applied the metadata
 				if logs.DirsMissing() {
 					t.Error("a directory is missed")
 				}
-			})
+			}
+			t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
 		}
 	}
 }

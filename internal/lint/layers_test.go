@@ -151,7 +151,7 @@ var layers = map[string]layer{
 		ours:  []string{"config", "metadata", "protocol", "replication", "replication/tier/object", "storage", "storage/remote"},
 		third: []string{kerr, zerolog},
 	},
-	"replication/tier/object": {ours: []string{"metadata", "protocol", "storage"}, third: []string{kerr}},
+	"replication/tier/object": {ours: []string{"metadata", "protocol", "storage", "storage/remote"}, third: []string{kerr}},
 
 	"internal/loglimit":      {third: []string{zerolog}},
 	"internal/rpc":           {third: []string{kerr}},

@@ -1,0 +1,158 @@
+package object
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+// IsLost says that the store has responded, and that an object is missing or is not what was written. A file system that is not
+// mounted gives the same errors, so call CheckID before you report a loss.
+func IsLost(err error) bool {
+	if errors.Is(err, remote.ErrUnavailable) {
+		return false // also a response that was cut off
+	}
+	return errors.Is(err, remote.ErrNotFound) || errors.Is(err, remote.ErrShort) || errors.Is(err, ErrDamaged)
+}
+
+// Chain is the objects of one tier key. It keeps no state, so a caller makes one for each use.
+//
+// A caller with a cache of footers sets Footers and Rebuilt. Footers serves the footers that are intact, as it does for Walk. Rebuilt
+// keeps the result of rebuild under the name of the lost object, and runs one rebuild for all who wait. That result also serves later
+// keys of the partition. Keep it for a minute or so and no longer, because an operator may put objects back. Cache no errors.
+type Chain struct {
+	Store  remote.Store
+	Folder string
+	Key    *metadata.Tier
+	// Footers is optional. Without it, each footer is read from Store.
+	Footers Footers
+	// Rebuilt is optional. Without it, each walk that meets a lost footer lists the folder.
+	Rebuilt func(ctx context.Context, lost Ref, rebuild func() (*Remains, error)) (*Remains, error)
+}
+
+// Item is an object of a chain, or a range of offsets whose records are lost.
+type Item struct {
+	Entry
+	// Lost says why the offsets from Start to Name.End, exclusive, cannot be read, and is nil for an object. IsLost holds for it. The
+	// times and the epoch of a lost range are upper bounds, and its Ref is the last object that the range had.
+	Lost error
+}
+
+// Walk yields the objects of the key that want accepts, the oldest first. An error is the last item. want is also asked about groups
+// and lost ranges, and must accept a group if it accepts one of its objects. What ends at or below the key's Start is left out.
+//
+// If the footer of the newest object or of a group is lost, Walk finds the objects before it in a listing of the folder, yields the
+// lost range, and goes on. That takes about six requests, and one more for each doubling of the folder beyond 1,000 objects. A walk
+// that meets no loss reads only the footers of the newest object and of the groups that want accepts.
+//
+// Walk does not touch the other objects. If IsLost holds for the error of reading one, its own offsets are lost, and the caller
+// can go on with the next item. A store without the id object gives the error remote.ErrNoBucket, and never a lost range.
+func (c Chain) Walk(ctx context.Context, want func(Entry) bool) iter.Seq2[Item, error] {
+	return func(yield func(Item, error) bool) {
+		if c.Key == nil || c.Key.Start >= c.Key.End {
+			return
+		}
+		whole, err := c.whole()
+		if err == nil {
+			err = walker{c, want, func(item Item) bool { return yield(item, nil) }}.group(ctx, whole)
+		}
+		if err != nil && !errors.Is(err, errStopped) {
+			yield(Item{}, err)
+		}
+	}
+}
+
+// whole describes all objects of the key as one group. Its Start is an offset of the first object that the key's Bytes count.
+func (c Chain) whole() (Entry, error) {
+	head, ok := Head(c.Key)
+	if !ok {
+		return Entry{}, damaged("the tier key names the object %q", c.Key.Object.Name)
+	}
+	k := c.Key
+	return Entry{Ref: head, Start: min(k.Start, max(k.OldestEnd-1, 0)), AllBytes: k.Bytes, MaxTimestamp: k.Newest, Age: k.Newest, LastEpoch: k.Epoch}, nil
+}
+
+// BytesAbove counts the objects that end above an offset, including the lost ones. It reads at most two footers if they are intact.
+func (c Chain) BytesAbove(ctx context.Context, offset int64) (int64, error) {
+	whole, err := c.whole()
+	if err != nil {
+		return 0, err
+	}
+	return c.count(offset, func(w walker) error { return w.group(ctx, whole) })
+}
+
+func (c Chain) count(offset int64, walk func(walker) error) (bytes int64, err error) {
+	// A group that lies wholly above the offset is counted without being opened.
+	straddles := func(e Entry) bool {
+		if e.Start >= offset {
+			bytes += e.AllBytes
+		}
+		return e.Start < offset && e.Name.End > offset
+	}
+	err = walk(walker{c, straddles, func(item Item) bool {
+		bytes += item.AllBytes
+		return true
+	}})
+	return bytes, err
+}
+
+func (c Chain) footer(ctx context.Context, ref Ref) (*Footer, error) {
+	if c.Footers != nil {
+		return c.Footers(ctx, ref)
+	}
+	return ReadFooter(ctx, c.Store, c.Folder, ref)
+}
+
+var errStopped = errors.New("the caller has ended the walk")
+
+type walker struct {
+	Chain
+	want  func(Entry) bool
+	yield func(Item) bool
+}
+
+// group walks the objects of a group. The footer of its last object also lists the groups before it, which are skipped.
+func (w walker) group(ctx context.Context, group Entry) error {
+	start := max(group.Start, w.Key.Start)
+	f, why := w.footer(ctx, group.Ref)
+	if why == nil {
+		return w.list(ctx, f.Groups, f.Objects, start)
+	}
+	if !IsLost(why) {
+		return why
+	}
+	r, err := w.remains(ctx, group)
+	if err == nil {
+		err = w.list(ctx, r.groups, r.objects, start)
+	}
+	if err != nil {
+		return err
+	}
+	lost := group
+	lost.Start, lost.AllBytes = max(r.end, start), r.lostBytes
+	if w.want(lost) && !w.yield(Item{lost, fmt.Errorf("the offsets %d to %d are lost: %w", lost.Start, lost.Name.End-1, why)}) {
+		return errStopped
+	}
+	return nil
+}
+
+// list walks the entries that end above an offset.
+func (w walker) list(ctx context.Context, groups, objects []Entry, above int64) error {
+	for _, group := range groups {
+		if group.Name.End > above && w.want(group) {
+			if err := w.group(ctx, group); err != nil {
+				return err
+			}
+		}
+	}
+	for _, e := range objects {
+		if e.Name.End > above && w.want(e) && !w.yield(Item{Entry: e}) {
+			return errStopped
+		}
+	}
+	return nil
+}

@@ -1,0 +1,168 @@
+package object
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sort"
+	"strings"
+	"testing"
+
+	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+// history is a folder as leaders leave it: a chain, and objects that never entered the key.
+type history struct {
+	t     *testing.T
+	store *remote.Memory
+	key   metadata.Tier
+	chain []Entry
+	// strays has the objects outside the chain, and says whether the log has their records.
+	strays map[Name]bool
+}
+
+func storeWithID(t *testing.T) *remote.Memory {
+	store := remote.NewMemory()
+	if err := store.Put(t.Context(), IDName("cluster"), strings.NewReader("cluster\n"), 8); err != nil {
+		t.Fatal(err)
+	}
+	return store
+}
+
+func newHistory(t *testing.T, r *rand.Rand, objects int) *history {
+	h := &history{t: t, store: storeWithID(t), key: metadata.Tier{Series: 7, Epoch: -1}, strays: map[Name]bool{}}
+	var last *Footer
+	var epoch int32
+	upload := func(batches int64) *Footer {
+		b := NewBuilder(h.key.End, h.key.Epoch)
+		place := Place{Name: Name{Series: 7, Epoch: epoch, Random: r.Uint64()}, Previous: last, LogStart: h.key.Start}
+		if last != nil && len(last.Objects) >= 4 { // small groups, so that few objects give many cases
+			place.Previous = &Footer{Groups: append(slices.Clone(last.Groups), groupOf(last.Objects))}
+		}
+		return put(t, h.store, b, place, batchAt(h.key.End+2*(batches-1), epoch, r.IntN(5000)))
+	}
+	for len(h.chain) < objects {
+		batches := 1 + r.Int64N(3)
+		switch r.IntN(5) {
+		case 0: // a leader is deposed, and the next one has other records
+			h.strays[upload(1+r.Int64N(6)).Self().Name] = false
+			epoch++
+			continue
+		case 1: // an upload is repeated
+			h.strays[upload(1+r.Int64N(batches)).Self().Name] = true
+		}
+		last = upload(batches)
+		e := last.Self()
+		h.chain = append(h.chain, e)
+		h.key.Object, h.key.End, h.key.Epoch, h.key.Bytes = e.InKey(), e.Name.End, e.LastEpoch, h.key.Bytes+e.Bytes
+		h.key.OldestEnd = h.chain[0].Name.End
+	}
+	for h.key.Start = r.Int64N(h.key.End/2 + 1); h.chain[0].Name.End <= h.key.Start; h.key.OldestEnd = h.chain[0].Name.End {
+		h.key.Bytes, h.chain = h.key.Bytes-h.chain[0].Bytes, h.chain[1:]
+	}
+	return h
+}
+
+// lose deletes an object, or cuts it off.
+func (h *history) lose(r *rand.Rand, e Entry) {
+	err := h.store.Delete(h.t.Context(), folder+e.Name.String())
+	if err == nil && r.IntN(2) == 0 {
+		err = h.store.Put(h.t.Context(), folder+e.Name.String(), bytes.NewReader(make([]byte, e.Size())), r.Int64N(e.Size()+1))
+	}
+	if err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+func TestAWalkSurvivesLostObjects(t *testing.T) {
+	for seed := range uint64(testutil.Size(400, 20_000)) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		h := newHistory(t, r, 1+r.IntN(16))
+		lost := map[Name]bool{}
+		for range r.IntN(5) {
+			e := h.chain[max(r.IntN(len(h.chain)), r.IntN(len(h.chain)))]
+			h.lose(r, e)
+			lost[e.Name] = true
+		}
+		store := remote.NewFaulty(h.store)
+		next, yielded := h.key.Start, map[Name]bool{}
+		for item, err := range (Chain{Store: store, Folder: folder, Key: &h.key}).Walk(t.Context(), Above(0)) {
+			if err != nil || max(item.Start, h.key.Start) != next || item.Name.End <= next || item.Lost != nil && !IsLost(item.Lost) {
+				t.Fatalf("seed %d: after offset %d: %+v, %v", seed, next, item, err)
+			}
+			if inLog, stray := h.strays[item.Name]; stray && !inLog {
+				t.Fatalf("seed %d: %s has the records of a deposed leader", seed, item.Name)
+			}
+			next, yielded[item.Name] = item.Name.End, item.Lost == nil
+		}
+		if next != h.key.End || len(lost) == 0 && store.Count(remote.OpList) > 0 {
+			t.Fatalf("seed %d: the walk ended at %d of %d, after %d listings", seed, next, h.key.End, store.Count(remote.OpList))
+		}
+		for i, e := range h.chain {
+			// After several losses and a change of the leader, nothing may vouch for the object before a lost one.
+			unproven := len(lost) > 1 && i+1 < len(h.chain) && lost[h.chain[i+1].Name]
+			if !lost[e.Name] && !yielded[e.Name] && !unproven {
+				t.Fatalf("seed %d: the intact object %s was not found", seed, e.Name)
+			}
+		}
+	}
+}
+
+// crowded lists many objects that it does not have.
+type crowded struct {
+	remote.Store
+	objects int
+}
+
+func (c crowded) List(ctx context.Context, prefix, after string, limit int) (page []remote.Object, _ error) {
+	name := func(n int) string { return folder + Name{End: int64(2 * n)}.String() }
+	for n := sort.Search(c.objects, func(n int) bool { return name(n) > after }); n < c.objects && len(page) < limit; n++ {
+		page = append(page, remote.Object{Name: name(n)})
+	}
+	if len(page) == limit {
+		return page, nil
+	}
+	rest, err := c.Store.List(ctx, prefix, after, limit-len(page))
+	return append(page, rest...), err
+}
+
+func TestALossInALargeFolderCostsFewRequests(t *testing.T) {
+	const objects = 100_000
+	memory := storeWithID(t)
+	older := &Footer{Groups: []Entry{{Ref: Ref{Name: Name{End: 2 * objects}}}}}
+	intact := put(t, memory, NewBuilder(2*objects, 0), Place{Previous: older}, batchAt(2*objects, 0, 1))
+	head := Ref{Name: Name{End: 2*objects + 4}, FooterBytes: 100}
+	store := remote.NewFaulty(crowded{memory, objects})
+	chain := Chain{Store: store, Folder: folder, Key: &metadata.Tier{Object: head.InKey(), End: head.Name.End, OldestEnd: 2}}
+	var items []Item
+	for item, err := range chain.Walk(t.Context(), Above(2*objects)) {
+		if items = append(items, item); err != nil {
+			t.Fatal(err)
+		}
+	}
+	requests := store.Count(remote.OpList) + store.Count(remote.OpGet)
+	if len(items) != 2 || items[0].Entry != intact.Self() || items[1].Lost == nil || items[1].Start != intact.End || requests > 14 {
+		t.Errorf("%+v after %d requests", items, requests)
+	}
+}
+
+func TestAStoreThatLacksOrGarblesEverythingHasLostNothing(t *testing.T) {
+	h := newHistory(t, rand.New(rand.NewPCG(1, 0)), 5)
+	garbled := remote.NewFaulty(h.store)
+	garbled.Fail(remote.Damaged)
+	for _, store := range []remote.Store{remote.NewMemory(), garbled} {
+		var last error
+		for item, err := range (Chain{Store: store, Folder: folder, Key: &h.key}).Walk(t.Context(), Above(0)) {
+			if last = err; err == nil {
+				t.Errorf("the walk yields %+v", item)
+			}
+		}
+		if !errors.Is(last, remote.ErrNoBucket) || IsLost(last) {
+			t.Errorf("the walk ends with %v", last)
+		}
+	}
+}

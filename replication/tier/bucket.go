@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 
 	"github.com/gregor-broker/gregor/metadata"
@@ -42,7 +41,7 @@ func (b *Bucket) Check(ctx context.Context) error {
 func (b *Bucket) Mark(ctx context.Context) error {
 	cluster := b.image().ClusterID
 	content := cluster + "\n"
-	if err := b.store.Put(ctx, object.IDName(cluster), strings.NewReader(content), int64(len(content))); err != nil {
+	if err := b.store.Put(ctx, object.IDName(cluster), remote.Bytes([]byte(content)), int64(len(content))); err != nil {
 		return err
 	}
 	return b.findID(ctx)

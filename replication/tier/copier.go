@@ -264,7 +264,7 @@ func lostObject(err error) bool {
 
 // ofWholeBucket says that other partitions would fail in the same way. The errors of logs and of the controller have Kafka's codes.
 func ofWholeBucket(err error) bool {
-	return err != nil && !lostObject(err) && !errors.As(err, new(*kerr.Error))
+	return err != nil && !lostObject(err) && !remote.OfOneObject(err) && !errors.As(err, new(*kerr.Error))
 }
 
 func (c *Copier) folder(p *replication.Partition, key *metadata.Tier) string {

@@ -2,6 +2,7 @@ package tier
 
 import (
 	"context"
+	"crypto/md5"
 	"fmt"
 	"io"
 	"maps"
@@ -16,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 const (
@@ -25,11 +27,13 @@ const (
 	checkBytes = 256 << 10
 )
 
-// content is the bytes of one object: ranges of segment files, and the footer. The ranges are read twice, to build the footer and to
-// send them, so an upload needs memory for one chunk only. A range keeps its bytes whatever happens to the log.
+// content is the bytes of one object: ranges of segment files, and the footer. The ranges are read once to build the footer and the
+// checksum, and again for each attempt to send them, so an upload needs memory for one chunk only. A range keeps its bytes whatever
+// happens to the log.
 type content struct {
 	ctx   context.Context
 	pacer *pace.Pacer
+	sum   remote.Checksum
 
 	// mu keeps close from releasing a range under a Read that an abandoned Put has left running.
 	mu     sync.Mutex
@@ -39,17 +43,19 @@ type content struct {
 
 type segmentRange struct {
 	slice storage.Slice
-	// The bytes from `from` to `to` are yet to be sent. The slice may end with a part of a batch, which lies beyond `to`.
-	from, to int
+	// The bytes below `to` are sent. The slice may end with a part of a batch, which lies beyond `to`.
+	to int
 }
 
 // gather collects and checks the batches from the builder's offset up to another, and returns their footer.
 func (c *content) gather(log *storage.Log, b *object.Builder, upTo int64, rejectGaps bool, place object.Place) (*object.Footer, error) {
 	aborted := map[int64]object.Aborted{} // by the offset of the marker, because a transaction can overlap several ranges
+	digest := md5.New()
 	add := func(batch protocol.Batch) error {
 		if rejectGaps && (batch.BaseOffset() > b.End() || batch.Count() <= batch.LastOffsetDelta()) {
 			return errCompacted
 		}
+		digest.Write(batch)
 		return b.Add(batch)
 	}
 	for b.End() < upTo && b.Bytes() < object.MaxBytes && len(c.ranges) < mostSegments {
@@ -90,6 +96,8 @@ func (c *content) gather(log *storage.Log, b *object.Builder, upTo int64, reject
 		return nil, err
 	}
 	c.footer = footer.Encode()
+	digest.Write(c.footer)
+	c.sum = remote.Checksum(digest.Sum(nil))
 	return footer, nil
 }
 
@@ -123,33 +131,45 @@ func eachBatch(slice *storage.Slice, f func(protocol.Batch) error) (done int, er
 	return done, nil
 }
 
+// forPut returns what gather has collected.
+func (c *content) forPut() *remote.Content {
+	return remote.NewContent(c.sum, func() io.Reader { return background.Reader(&contentReader{content: c}) })
+}
+
+// contentReader is one attempt to send the content.
+type contentReader struct {
+	*content
+	sent int
+}
+
 // Read implements io.Reader.
-func (c *content) Read(p []byte) (n int, err error) {
-	if n, err = c.read(p[:min(len(p), object.ChunkBytes)]); err == nil {
-		err = c.pacer.Wait(c.ctx, n)
+func (r *contentReader) Read(p []byte) (n int, err error) {
+	if n, err = r.readAt(p[:min(len(p), object.ChunkBytes)], r.sent); err == nil {
+		r.sent += n
+		err = r.pacer.Wait(r.ctx, n)
 	}
 	return n, err
 }
 
-func (c *content) read(p []byte) (int, error) {
+// readAt reads from a position in the object, at most to the end of a range.
+func (c *content) readAt(p []byte, position int) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range c.ranges {
-		if r := &c.ranges[i]; r.from < r.to {
-			p = p[:min(len(p), r.to-r.from)]
-			if err := r.slice.Fill(p, r.from); err != nil {
+		r := &c.ranges[i]
+		if position < r.to {
+			p = p[:min(len(p), r.to-position)]
+			if err := r.slice.Fill(p, position); err != nil {
 				return 0, err
 			}
-			r.from += len(p)
 			return len(p), nil
 		}
+		position -= r.to
 	}
-	if len(c.footer) == 0 {
+	if position >= len(c.footer) {
 		return 0, io.EOF
 	}
-	n := copy(p, c.footer)
-	c.footer = c.footer[n:]
-	return n, nil
+	return copy(p, c.footer[position:]), nil
 }
 
 func (c *content) close() {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier/object"
@@ -129,7 +128,7 @@ func (c *Copier) upload(ctx context.Context, p *replication.Partition, led repli
 	if c.o.Image().BucketReadOnly() {
 		return e, errSuperseded
 	}
-	if err := c.o.Store.Put(ctx, folder+e.Name.String(), background.Reader(content), e.Size()); err != nil {
+	if err := c.o.Store.Put(ctx, folder+e.Name.String(), content.forPut(), e.Size()); err != nil {
 		return e, err
 	}
 	if err := c.readBack(ctx, folder, footer); err != nil {

@@ -9,18 +9,23 @@ import (
 )
 
 const (
-	// A call may take callTime, and timePerMiB for each MiB that it moves.
+	// A call may make no progress for callTime. A store need not report its progress, so the call gets timePerMiB more for each MiB
+	// that it moves.
 	callTime   = 30 * time.Second
 	timePerMiB = time.Second
+	// An upload shows its progress by reading its content. On a slow link it reads nothing while the buffers of sockets and proxies
+	// drain, above all after its last byte. Up to bufferedMiB may be in those buffers, and get timePerBufferedMiB each.
+	bufferedMiB        = 8
+	timePerBufferedMiB = 8 * time.Second
 	// Slots is how many reads (Get), and how many other calls, a store from WithDeadlines runs at once.
 	Slots = 64
 )
 
 var errDeadline = errors.New("deadline")
 
-// WithDeadlines returns a store whose calls return in time, whatever the store below does. A call that takes too long fails with
-// ErrUnavailable. A call that cannot be cancelled, as on a network file system that hangs, keeps its slot until it ends, so a hanging
-// store cannot use up threads or memory. Reads have slots of their own, so that uploads that hang do not stop consumers.
+// WithDeadlines returns a store whose calls fail with ErrUnavailable when they make no progress, whatever the store below does. A
+// call that cannot be cancelled, as on a network file system that hangs, keeps its slot until it ends, so a hanging store cannot use
+// up threads or memory. Reads have slots of their own, so that uploads that hang do not stop consumers.
 func WithDeadlines(store Store) Store {
 	return &deadlines{store: store, reads: make(chan struct{}, Slots), others: make(chan struct{}, Slots)}
 }
@@ -30,19 +35,56 @@ type deadlines struct {
 	reads, others chan struct{}
 }
 
-// allowance is the time that a call has left.
-type allowance struct {
-	timer *time.Timer
-	end   time.Time
+// patience is how long a call that moves size bytes may make no progress.
+func patience(size int64) time.Duration {
+	return callTime + time.Duration(min(max(size, 0)>>20, 1<<20))*timePerMiB
 }
 
-// within runs call on a goroutine of its own, and waits for it no longer than the size allows.
-func within[T any](ctx context.Context, slots chan struct{}, what, name string, size int64, call func(context.Context, *allowance) (T, error)) (T, error) {
-	limit := callTime + time.Duration(min(max(size, 0)>>20, 1<<20))*timePerMiB
+// watchdog ends a call that makes no progress. The call's context has it under the key watchdogKey{}.
+type watchdog struct {
+	timer *time.Timer
+	limit time.Duration
+}
+
+type watchdogKey struct{}
+
+// Download returns a reader of body that tells WithDeadlines about the progress of the Get with the context ctx. It is for the
+// implementations of Store.
+func Download(ctx context.Context, body io.Reader) io.Reader {
+	w, watched := ctx.Value(watchdogKey{}).(*watchdog)
+	if !watched {
+		return body
+	}
+	return readerFunc(func(p []byte) (int, error) {
+		n, err := body.Read(p[:min(len(p), pooledBytes)]) // a file would fill p in one Read, however long that takes
+		if n > 0 && ctx.Err() == nil {
+			w.timer.Reset(w.limit)
+		}
+		return n, err
+	})
+}
+
+// upload returns a reader of content that stops the clock of the call during each Read, and reads no more once the call has returned.
+func (w *watchdog) upload(ctx context.Context, content io.Reader) io.Reader {
+	return readerFunc(func(p []byte) (int, error) {
+		if err := ctx.Err(); err != nil {
+			return 0, err
+		}
+		w.timer.Stop()
+		n, err := content.Read(p)
+		if ctx.Err() == nil {
+			w.timer.Reset(w.limit)
+		}
+		return n, err
+	})
+}
+
+// within runs call on a goroutine of its own, and waits for it until it has made no progress for limit.
+func within[T any](ctx context.Context, slots chan struct{}, what, name string, limit time.Duration, call func(context.Context, *watchdog) (T, error)) (T, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	left := &allowance{timer: time.AfterFunc(limit, func() { cancel(errDeadline) }), end: time.Now().Add(limit)}
-	defer left.timer.Stop()
+	w := &watchdog{timer: time.AfterFunc(limit, func() { cancel(errDeadline) }), limit: limit}
+	defer w.timer.Stop()
 
 	var none T
 	late := func(why string) (T, error) {
@@ -62,7 +104,7 @@ func within[T any](ctx context.Context, slots chan struct{}, what, name string, 
 	}
 	done := make(chan outcome, 1)
 	go func() {
-		value, err := call(ctx, left)
+		value, err := call(ctx, w)
 		<-slots
 		done <- outcome{value, err}
 	}()
@@ -79,36 +121,16 @@ func within[T any](ctx context.Context, slots chan struct{}, what, name string, 
 // Put does not count the time that content takes, because the caller may throttle an upload there. If Put gives up, one Read of
 // content may still be running.
 func (d *deadlines) Put(ctx context.Context, name string, content io.Reader, size int64) error {
-	_, err := within(ctx, d.others, "put", name, size, func(ctx context.Context, left *allowance) (struct{}, error) {
-		return struct{}{}, d.store.Put(ctx, name, &untimedReader{ctx: ctx, content: content, left: left}, size)
+	limit := max(patience(size), callTime+time.Duration(min(size>>20, bufferedMiB))*timePerBufferedMiB)
+	_, err := within(ctx, d.others, "put", name, limit, func(ctx context.Context, w *watchdog) (struct{}, error) {
+		return struct{}{}, d.store.Put(ctx, name, readThrough(content, func(from io.Reader) io.Reader { return w.upload(ctx, from) }), size)
 	})
 	return err
 }
 
-// untimedReader stops the clock of a call during each Read, and reads no more once the call has returned.
-type untimedReader struct {
-	ctx     context.Context
-	content io.Reader
-	left    *allowance
-}
-
-func (r *untimedReader) Read(p []byte) (int, error) {
-	if err := r.ctx.Err(); err != nil {
-		return 0, err
-	}
-	remaining := time.Until(r.left.end)
-	running := r.left.timer.Stop()
-	n, err := r.content.Read(p)
-	if running && r.ctx.Err() == nil {
-		r.left.end = time.Now().Add(remaining)
-		r.left.timer.Reset(remaining)
-	}
-	return n, err
-}
-
 func (d *deadlines) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {
-	return within(ctx, d.reads, "get", name, length, func(ctx context.Context, _ *allowance) ([]byte, error) {
-		content, err := d.store.Get(ctx, name, offset, length)
+	return within(ctx, d.reads, "get", name, patience(length), func(ctx context.Context, w *watchdog) ([]byte, error) {
+		content, err := d.store.Get(context.WithValue(ctx, watchdogKey{}, w), name, offset, length)
 		if err == nil && int64(len(content)) != length {
 			return nil, fmt.Errorf("get %s: %w: received %d of %d bytes", name, ErrShort, len(content), length)
 		}
@@ -117,13 +139,13 @@ func (d *deadlines) Get(ctx context.Context, name string, offset, length int64) 
 }
 
 func (d *deadlines) List(ctx context.Context, prefix, after string, limit int) ([]Object, error) {
-	return within(ctx, d.others, "list", prefix, 0, func(ctx context.Context, _ *allowance) ([]Object, error) {
+	return within(ctx, d.others, "list", prefix, callTime, func(ctx context.Context, _ *watchdog) ([]Object, error) {
 		return d.store.List(ctx, prefix, after, limit)
 	})
 }
 
 func (d *deadlines) Delete(ctx context.Context, name string) error {
-	_, err := within(ctx, d.others, "delete", name, 0, func(ctx context.Context, _ *allowance) (struct{}, error) {
+	_, err := within(ctx, d.others, "delete", name, callTime, func(ctx context.Context, _ *watchdog) (struct{}, error) {
 		return struct{}{}, d.store.Delete(ctx, name)
 	})
 	return err

@@ -30,6 +30,8 @@ type Call struct {
 	Name string
 	// Offset and Length are the range of a Get. Length is also the size of a Put.
 	Offset, Length int64
+	// Checksum is that of the content of a Put, or zero if the content has none.
+	Checksum Checksum
 }
 
 // Fault is what goes wrong with a call. A fault that does not apply to a call, such as Full to a Get, has no effect.
@@ -124,7 +126,8 @@ func (f *Faulty) run(ctx context.Context, call Call, do func(Fault) error) error
 
 // Put implements Store.
 func (f *Faulty) Put(ctx context.Context, name string, content io.Reader, size int64) error {
-	return f.run(ctx, Call{Op: OpPut, Name: name, Length: size}, func(fault Fault) error {
+	sum, _ := ChecksumOf(content)
+	return f.run(ctx, Call{Op: OpPut, Name: name, Length: size, Checksum: sum}, func(fault Fault) error {
 		switch fault {
 		case Full:
 			return fmt.Errorf("put %s: %w", name, ErrFull)

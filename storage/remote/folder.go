@@ -70,10 +70,29 @@ func (f *Folder) write(name string, content io.Reader, size int64) error {
 	if err != nil {
 		return err
 	}
-	if err = copyContent(io.NewOffsetWriter(file, 0), content, size); err == nil {
+	if err = copyContent(&syncingWriter{file: file}, content, size); err == nil {
 		err = file.Sync()
 	}
 	return errors.Join(err, file.Close())
+}
+
+// syncingWriter keeps at most bufferedMiB in the page cache. Otherwise a slow network file system would do all the work of a Put in
+// the last Sync, which shows no progress.
+type syncingWriter struct {
+	file            vfs.File
+	written, synced int64
+}
+
+func (w *syncingWriter) Write(p []byte) (int, error) {
+	if w.written-w.synced >= bufferedMiB<<20 {
+		if err := w.file.Sync(); err != nil {
+			return 0, err
+		}
+		w.synced = w.written
+	}
+	n, err := w.file.WriteAt(p, w.written)
+	w.written += int64(n)
+	return n, err
 }
 
 // publish gives a complete file its name, and makes the name durable.
@@ -132,8 +151,8 @@ func (f *Folder) Get(ctx context.Context, name string, offset, length int64) ([]
 	}
 	defer file.Close()
 	content := NewBuffer(length)
-	if n, err := file.ReadAt(content, offset); n < len(content) {
-		if errors.Is(err, io.EOF) {
+	if _, err := io.ReadFull(Download(ctx, io.NewSectionReader(file, offset, length)), content); err != nil {
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			err = ErrShort
 		}
 		return nil, f.explain("get", name, err)

@@ -29,9 +29,9 @@ func Publish(name string, store Store) (url string, withdraw func()) {
 	return "memory://" + name, func() { published.Delete(name) }
 }
 
-// Open returns the store that a value of remote.storage.url names, with deadlines for its calls. A file:// URL refers to fsys, or to
-// the operating system's files if fsys is nil. Open does no I/O on the store, so a bucket that is down does not keep a broker from
-// starting. The store needs no closing.
+// Open returns the store that a value of remote.storage.url names, with deadlines and retries for its calls. A file:// URL refers to
+// fsys, or to the operating system's files if fsys is nil. Open does no I/O on the store, so a bucket that is down does not keep a
+// broker from starting. The store needs no closing.
 func Open(text string, fsys vfs.FS) (Store, error) {
 	u, err := ParseURL(text)
 	if err != nil {
@@ -41,7 +41,7 @@ func Open(text string, fsys vfs.FS) (Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%v: %w", u, err)
 	}
-	return WithDeadlines(store), nil
+	return WithRetries(WithDeadlines(store)), nil
 }
 
 func open(u URL, fsys vfs.FS) (Store, error) {

@@ -2,10 +2,11 @@
 //
 // Store has four calls, and knows nothing of logs. Memory and Folder (file://) implement it here. The S3 driver is in the package
 // s3, which only cmd/gregor links and registers. Faulty makes calls fail for tests, and storetest has the contract that every Store
-// must pass. Open turns remote.storage.url into a Store whose calls have deadlines.
+// must pass. Open turns remote.storage.url into a Store that gives up a call that makes no progress (WithDeadlines), and repeats a
+// call after a transient error (WithRetries).
 //
-// All stores are safe for concurrent use. No store repeats a call that failed: the caller decides when to try again. A store has no
-// goroutine and no timer between calls.
+// All stores are safe for concurrent use. Only WithRetries repeats a call, and only for seconds: after that, the caller decides when
+// to try again. A store has no goroutine and no timer between calls.
 package remote
 
 import (
@@ -22,6 +23,7 @@ import (
 type Store interface {
 	// Put stores the first size bytes of content, and replaces an object of the same name. Readers see the whole object or none of
 	// it. After an error the object may exist, or may appear later. Put starts no Read of content after it has returned.
+	// Pass a Content, so that the upload has a checksum and can be repeated.
 	Put(ctx context.Context, name string, content io.Reader, size int64) error
 	// Get returns exactly length bytes from offset on, or an error. The length must be positive. The caller owns the bytes, and
 	// may pass them to Recycle.
@@ -61,7 +63,17 @@ var (
 	ErrFull = errors.New("the bucket is full")
 	// ErrUnavailable means that the store could not be reached, did not respond in time, or asked to try again later.
 	ErrUnavailable = errors.New("the bucket is unavailable")
+	// ErrChecksum means that the bytes of a Put changed on their way, so that the store has rejected them.
+	ErrChecksum = errors.New("the upload does not match its checksum")
+	// ErrArchived means that the object exists, but is in a storage class from which it cannot be read.
+	ErrArchived = errors.New("the object is in an archive storage class")
 )
+
+// OfOneObject reports whether an error concerns only the object of the call, so that calls for other objects can succeed.
+func OfOneObject(err error) bool {
+	objectIsShort := errors.Is(err, ErrShort) && !errors.Is(err, ErrUnavailable) // or only the response was
+	return objectIsShort || errors.Is(err, ErrNotFound) || errors.Is(err, ErrChecksum) || errors.Is(err, ErrArchived)
+}
 
 // maxName is the longest name. S3 allows 1,024 bytes, which must include the prefix of the URL.
 const maxName = 512
@@ -160,13 +172,4 @@ func ReadAll(ctx context.Context, store Store, name string, limit int64) ([]byte
 		return []byte{}, nil
 	}
 	return store.Get(ctx, name, 0, object.Size)
-}
-
-// copyContent copies exactly size bytes of the content of a Put.
-func copyContent(to io.Writer, content io.Reader, size int64) error {
-	n, err := io.CopyBuffer(to, io.LimitReader(content, size), make([]byte, min(size+1, 256<<10)))
-	if err == nil && n < size {
-		return fmt.Errorf("the content has %d of %d bytes: %w", n, size, io.ErrUnexpectedEOF)
-	}
-	return err
 }

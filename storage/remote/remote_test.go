@@ -48,7 +48,7 @@ func TestContract(t *testing.T) {
 	})
 	t.Run("folder", func(t *testing.T) {
 		storetest.Run(t, 5, func(t *testing.T) storetest.Subject {
-			store, err := remote.Open("file://"+filepath.ToSlash(t.TempDir()), nil)
+			store, err := remote.OpenDriver("file://" + filepath.ToSlash(t.TempDir()))
 			if err != nil {
 				t.Fatal(err)
 			}

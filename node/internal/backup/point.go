@@ -12,7 +12,6 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/metadata"
 	snapshot "github.com/gregor-broker/gregor/metadata/backup"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -223,11 +222,10 @@ func (l Listed) read(ctx context.Context, store remote.Store, cluster string) (*
 // putChecked stores an object and looks it up again, because a broken store may confirm what it has not stored.
 func putChecked(ctx context.Context, store remote.Store, name string, parts ...[]byte) error {
 	var size int64
-	var readers []io.Reader
 	for _, part := range parts {
-		size, readers = size+int64(len(part)), append(readers, bytes.NewReader(part))
+		size += int64(len(part))
 	}
-	if err := store.Put(ctx, name, background.Reader(io.MultiReader(readers...)), size); err != nil {
+	if err := store.Put(ctx, name, remote.Bytes(parts...), size); err != nil {
 		return err
 	}
 	stored, err := remote.Stat(ctx, store, name)

@@ -40,8 +40,8 @@ type bucket struct {
 	objects *remote.Memory
 	// troubles has an entry for each fault that lasts.
 	troubles []*bucketTrouble
-	// written has every name that was ever put.
-	written map[string]bool
+	// written has every name that was ever put, with the checksum of its content.
+	written map[string]remote.Checksum
 	// kept are the restore points whose objects must stay.
 	kept []keptPoint
 	// accesses counts the processes that have opened the bucket.
@@ -121,7 +121,8 @@ func kindOfObject(name string) string {
 	return kind
 }
 
-// judgeCall wants no object to be written over (T1), and no write from a cluster that has lost the bucket or never had it.
+// judgeCall wants no object to be written over with other bytes (T1), and no write from a cluster that has lost the bucket or
+// never had it.
 func (m *machine) judgeCall(call remote.Call) {
 	if call.Op != remote.OpPut && call.Op != remote.OpDelete {
 		return
@@ -134,10 +135,13 @@ func (m *machine) judgeCall(call remote.Call) {
 		m.judgeDeletion(call.Name)
 		return
 	}
-	if m.s.bucket.written[call.Name] && kindOfObject(call.Name) != "id" {
+	if call.Checksum == (remote.Checksum{}) {
+		m.s.failf("T1: %v has uploaded %s without a checksum", m, call.Name)
+	}
+	if before, used := m.s.bucket.written[call.Name]; used && before != call.Checksum {
 		m.s.failf("T1: %v has used the name %s twice", m, call.Name)
 	}
-	m.s.bucket.written[call.Name] = true
+	m.s.bucket.written[call.Name] = call.Checksum
 }
 
 // drawTiering makes most topics tiered that can be, with so short a local retention that readers need the bucket.

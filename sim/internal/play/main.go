@@ -35,7 +35,7 @@ func main() {
 		s.clientHost, s.lookout = s.network.AddHost(s.Latency), s.network.AddHost(s.Latency)
 		s.machineAt, s.network.Tap = map[*world.Host]*machine{}, s.tapConnection
 		if s.Bucket != nil {
-			s.bucket = &bucket{objects: remote.NewMemory(), written: map[string]bool{}}
+			s.bucket = &bucket{objects: remote.NewMemory(), written: map[string]remote.Checksum{}}
 		}
 		s.cluster = s.formCluster("node")
 		s.adoptFeatures()

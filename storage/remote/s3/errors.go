@@ -48,6 +48,10 @@ func (s *store) explainResponse(r minio.ErrorResponse) error {
 		return fmt.Errorf("%w: create the bucket %q, or correct remote.storage.url (%s)", remote.ErrNoBucket, s.bucket, said)
 	case r.StatusCode == http.StatusRequestedRangeNotSatisfiable:
 		return remote.ErrShort
+	case r.Code == "BadDigest":
+		return fmt.Errorf("%w (%s)", remote.ErrChecksum, said)
+	case r.Code == "InvalidObjectState":
+		return fmt.Errorf("%w: restore the object, and remove the lifecycle rule that archives objects (%s)", remote.ErrArchived, said)
 	case otherRegion && (r.StatusCode == http.StatusBadRequest || r.StatusCode/100 == 3):
 		return fmt.Errorf("%w: set the region in remote.storage.url to %.64q instead of %q (%s)", remote.ErrWrongRegion, r.Region, s.region, said)
 	case r.StatusCode == http.StatusMovedPermanently || r.Code == minio.InvalidRegion || r.Code == "IllegalLocationConstraintException":
@@ -59,7 +63,8 @@ func (s *store) explainResponse(r minio.ErrorResponse) error {
 	case r.StatusCode == http.StatusForbidden || r.StatusCode == http.StatusUnauthorized || r.Code == "ExpiredToken" || r.Code == "InvalidToken" ||
 		r.Code == minio.AuthorizationHeaderMalformed:
 		return fmt.Errorf("%w: check the credentials from %s, and their permissions for the bucket %q (%s)", remote.ErrDenied, s.identity.source, s.bucket, said)
-	case r.StatusCode >= 500 || r.StatusCode == http.StatusTooManyRequests || r.StatusCode == http.StatusRequestTimeout || r.Code == "RequestTimeout":
+	case r.StatusCode >= 500 || r.StatusCode == http.StatusTooManyRequests || r.StatusCode == http.StatusRequestTimeout || r.Code == "RequestTimeout" ||
+		r.Code == "IncompleteBody" || r.Code == "OperationAborted":
 		return fmt.Errorf("%w (%s)", remote.ErrUnavailable, said)
 	}
 	return fmt.Errorf("the server rejected the request (%s)", said)

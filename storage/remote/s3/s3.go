@@ -8,6 +8,7 @@ package s3
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -58,7 +59,7 @@ func Open(u remote.URL) (remote.Store, error) {
 	if s.identity, err = findIdentity(u, s.region); err != nil {
 		return nil, err
 	}
-	// By default minio-go tries each request ten times, and hides a store that is down for that long.
+	// remote.WithRetries repeats requests. minio-go would try each ten times, and hide a store that is down for that long.
 	options := &minio.Options{Secure: scheme == "https", Region: s.region, MaxRetries: 1}
 	options.Creds, options.Transport = s.identity.attach(transport)
 	client, err := minio.New(host, options)
@@ -85,8 +86,12 @@ func (s *store) Put(ctx context.Context, name string, content io.Reader, size in
 	}
 	body := &upload{content: content, left: size}
 	defer body.ended.Store(true)
-	// Signing the content would cost more CPU time than sending it. TLS protects it in transit, and objects have checksums.
-	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, body, size, "", "", minio.PutObjectOptions{
+	var checksum string
+	if sum, known := remote.ChecksumOf(content); known {
+		checksum = base64.StdEncoding.EncodeToString(sum[:])
+	}
+	// The signature covers Content-MD5, so hashing the content a second time for the signature would only cost CPU time.
+	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, body, size, checksum, "", minio.PutObjectOptions{
 		DisableContentSha256: true, ServerSideEncryption: s.encryption,
 	})
 	if failure := body.failure.Load(); failure != nil {
@@ -146,7 +151,7 @@ func (s *store) Get(ctx context.Context, name string, offset, length int64) ([]b
 		return nil, fmt.Errorf("get %s: %w: asked for bytes %s, and received %.60q", name, remote.ErrShort, wanted, sent)
 	}
 	content := remote.NewBuffer(length)
-	if n, err := io.ReadFull(background.Reader(body), content); err != nil {
+	if n, err := io.ReadFull(background.Reader(remote.Download(ctx, body)), content); err != nil {
 		if ctx.Err() != nil {
 			return nil, s.explain(ctx, "get", name, err)
 		}

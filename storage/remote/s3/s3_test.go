@@ -66,6 +66,20 @@ func mustOpen(t *testing.T, url string) remote.Store {
 	return store
 }
 
+// openDriver returns a store without retries, whose pauses would pass on the real clock.
+func openDriver(t *testing.T, url string) remote.Store {
+	t.Helper()
+	u, err := remote.ParseURL(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	store, err := Open(u)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return store
+}
+
 // fakeS3 has the empty bucket "backups", and checks no signature.
 func fakeS3(t *testing.T) http.Handler {
 	backend := s3mem.New()
@@ -120,14 +134,7 @@ func runContract(t *testing.T, listed int, s3 http.Handler) {
 	storetest.Run(t, listed, func(t *testing.T) storetest.Subject {
 		parts++
 		server := &faultyServer{next: s3}
-		u, err := remote.ParseURL(fmt.Sprintf("s3://backups/part/%d?endpoint=%s", parts, serve(t, server)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		store, err := Open(u)
-		if err != nil {
-			t.Fatal(err)
-		}
+		store := openDriver(t, fmt.Sprintf("s3://backups/part/%d?endpoint=%s", parts, serve(t, server)))
 		return storetest.Subject{Store: store, Fail: func(fault remote.Fault) { server.fault.Store(int32(fault)) }}
 	})
 }
@@ -157,6 +164,7 @@ func TestErrorsSayWhatToCheck(t *testing.T) {
 		}, remote.ErrWrongRegion, `to "eu-north-1"`},
 		"wrong clock": {respond(403, "RequestTimeTooSkewed", ""), remote.ErrDenied, "clock"},
 		"quota":       {respond(403, "QuotaExceeded", ""), remote.ErrFull, "QuotaExceeded"},
+		"archive":     {respond(403, "InvalidObjectState", ""), remote.ErrArchived, "lifecycle rule"},
 		"message with secrets": {
 			respond(400, "InvalidToken", "<Message>made-up-token or "+testSecret+"\nis wrong</Message>"), remote.ErrDenied, `[hidden] or [hidden]\nis wrong`,
 		},
@@ -176,15 +184,33 @@ func TestErrorsSayWhatToCheck(t *testing.T) {
 	}
 }
 
-func TestEachCallIsOneRequest(t *testing.T) {
+func TestEachAttemptIsOneRequest(t *testing.T) {
 	useStaticKeys(t)
 	var requests atomic.Int32
-	store := mustOpen(t, "s3://backups?endpoint="+serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	store := openDriver(t, "s3://backups?endpoint="+serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		requests.Add(1)
 		writeError(w, 503, "SlowDown", "")
 	})))
 	if _, err := store.Get(t.Context(), "id", 0, 1); !errors.Is(err, remote.ErrUnavailable) || requests.Load() != 1 {
 		t.Errorf("%d requests, %v", requests.Load(), err)
+	}
+}
+
+func TestUploadThatChangesOnItsWayIsSentAgain(t *testing.T) {
+	useStaticKeys(t)
+	var requests atomic.Int32
+	s3 := fakeS3(t)
+	store := mustOpen(t, "s3://backups?endpoint="+serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if requests.Add(1) == 1 {
+			r.Body = io.NopCloser(strings.NewReader("test"))
+		}
+		s3.ServeHTTP(w, r)
+	})))
+	if err := store.Put(t.Context(), "object", remote.Bytes([]byte("text")), 4); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := store.Get(t.Context(), "object", 0, 4); err != nil || string(got) != "text" {
+		t.Errorf("the object has %q, %v", got, err)
 	}
 }
 

@@ -33,6 +33,7 @@ func Run(t *testing.T, listed int, open func(*testing.T) Subject) {
 		{"ranges", ranges},
 		{"replace and delete", replaceAndDelete},
 		{"failing content", failingContent},
+		{"checksum", checksum},
 		{"listing", listing},
 		{"long listing", func(t *testing.T, s Subject) { longListing(t, s, listed) }},
 		{"invalid arguments", invalidArguments},
@@ -124,6 +125,19 @@ func failingContent(t *testing.T, s Subject) {
 		t.Error(err)
 	}
 	wantContent(t, s, "long", "abc")
+}
+
+func checksum(t *testing.T, s Subject) {
+	right := remote.Bytes([]byte("con"), []byte("tent"))
+	sum, _ := remote.ChecksumOf(right)
+	if err := s.Put(t.Context(), "object", right, 7); err != nil {
+		t.Fatal(err)
+	}
+	changed := remote.NewContent(sum, func() io.Reader { return strings.NewReader("context") })
+	if err := s.Put(t.Context(), "object", changed, 7); !errors.Is(err, remote.ErrChecksum) || !remote.OfOneObject(err) {
+		t.Errorf("content that has changed: %v", err)
+	}
+	wantContent(t, s, "object", "content")
 }
 
 func listing(t *testing.T, s Subject) {

@@ -60,7 +60,8 @@ type Place struct {
 	// Arrived is when the last batch reached the log, in ms.
 	Arrived int64
 	Aborted []Aborted
-	// Previous is the footer of the object that ends where this object starts, or nil for the first object of a series.
+	// Previous is the footer of the object that ends where this object starts, or nil for the first object of a series. Only its
+	// list is used.
 	Previous *Footer
 	// LogStart is the key's Start. The objects that end at or below it are not listed.
 	LogStart int64
@@ -97,7 +98,7 @@ func groupOf(objects []Entry) Entry {
 	group := objects[len(objects)-1]
 	group.Start, group.AllBytes = objects[0].Start, 0
 	for _, e := range objects {
-		group.AllBytes += e.Bytes
+		group.AllBytes += e.AllBytes
 		group.MaxTimestamp, group.Age = max(group.MaxTimestamp, e.MaxTimestamp), max(group.Age, e.Age)
 	}
 	return group

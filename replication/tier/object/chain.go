@@ -46,8 +46,11 @@ type Item struct {
 // and lost ranges, and must accept a group if it accepts one of its objects. What ends at or below the key's Start is left out.
 //
 // If the footer of the newest object or of a group is lost, Walk finds the objects before it in a listing of the folder, yields the
-// lost range, and goes on. That takes about six requests, and one more for each doubling of the folder beyond 1,000 objects. A walk
+// lost range, and goes on. That takes about seven requests, and one more for each doubling of the folder beyond 1,000 objects. A walk
 // that meets no loss reads only the footers of the newest object and of the groups that want accepts.
+//
+// Each item begins where the previous one ends, with one exception. If an object was put back after a part of its records had been
+// copied again, the next item overlaps it, and has the same records there.
 //
 // Walk does not touch the other objects. If IsLost holds for the error of reading one, its own offsets are lost, and the caller
 // can go on with the next item. A store without the id object gives the error remote.ErrNoBucket, and never a lost range.
@@ -101,6 +104,9 @@ func (c Chain) count(offset int64, walk func(walker) error) (bytes int64, err er
 }
 
 func (c Chain) footer(ctx context.Context, ref Ref) (*Footer, error) {
+	if ref.FooterBytes == 0 { // see Entry.upTo
+		return nil, fmt.Errorf("%s: the object with offset %d: %w", c.Folder, ref.Name.End-1, remote.ErrNotFound)
+	}
 	if c.Footers != nil {
 		return c.Footers(ctx, ref)
 	}
@@ -115,42 +121,49 @@ type walker struct {
 	yield func(Item) bool
 }
 
-// group walks the objects of a group. The footer of its last object also lists the groups before it, which are skipped.
-func (w walker) group(ctx context.Context, group Entry) error {
-	start := max(group.Start, w.Key.Start)
-	f, why := w.footer(ctx, group.Ref)
+// open returns what the footer of a group's last object lists of that group, or else what remains of the group and the lost range
+// after that.
+func (c Chain) open(ctx context.Context, group Entry) (groups, objects []Entry, lost Item, _ error) {
+	start := max(group.Start, c.Key.Start)
+	f, why := c.footer(ctx, group.Ref)
 	if why == nil {
-		return w.list(ctx, f.Groups, f.Objects, start)
+		return endingAbove(f.Groups, start), endingAbove(f.Objects, start), lost, nil
 	}
 	if !IsLost(why) {
-		return why
+		return nil, nil, lost, why
 	}
-	r, err := w.remains(ctx, group)
-	if err == nil {
-		err = w.list(ctx, r.groups, r.objects, start)
-	}
+	r, err := c.remains(ctx, group)
 	if err != nil {
-		return err
+		return nil, nil, lost, err
 	}
-	lost := group
-	lost.Start, lost.AllBytes = max(r.end, start), r.lostBytes
-	if w.want(lost) && !w.yield(Item{lost, fmt.Errorf("the offsets %d to %d are lost: %w", lost.Start, lost.Name.End-1, why)}) {
-		return errStopped
+	if from := max(r.end, start); from < group.Name.End {
+		lost = Item{group, fmt.Errorf("the offsets %d to %d are lost: %w", from, group.Name.End-1, why)}
+		lost.Start, lost.AllBytes = from, max(r.lostBytes, 0)
 	}
-	return nil
+	return endingAbove(r.groups, start), endingAbove(r.objects, start), lost, nil
 }
 
-// list walks the entries that end above an offset.
-func (w walker) list(ctx context.Context, groups, objects []Entry, above int64) error {
+func (w walker) group(ctx context.Context, group Entry) error {
+	groups, objects, lost, err := w.open(ctx, group)
+	if err == nil {
+		err = w.list(ctx, groups, objects)
+	}
+	if err == nil && lost.Lost != nil && w.want(lost.Entry) && !w.yield(lost) {
+		return errStopped
+	}
+	return err
+}
+
+func (w walker) list(ctx context.Context, groups, objects []Entry) error {
 	for _, group := range groups {
-		if group.Name.End > above && w.want(group) {
+		if w.want(group) {
 			if err := w.group(ctx, group); err != nil {
 				return err
 			}
 		}
 	}
 	for _, e := range objects {
-		if e.Name.End > above && w.want(e) && !w.yield(Item{Entry: e}) {
+		if w.want(e) && !w.yield(Item{Entry: e}) {
 			return errStopped
 		}
 	}

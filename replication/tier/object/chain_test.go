@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sort"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
@@ -108,6 +110,79 @@ func TestAWalkSurvivesLostObjects(t *testing.T) {
 			if !lost[e.Name] && !yielded[e.Name] && !unproven {
 				t.Fatalf("seed %d: the intact object %s was not found", seed, e.Name)
 			}
+		}
+	}
+}
+
+// An object that begins anywhere in a damaged chain lists all that was readable before it. A lost object that is put back is found.
+func TestAnObjectFollowsALoss(t *testing.T) {
+	for seed := range uint64(testutil.Size(200, 10_000)) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		h := newHistory(t, r, 1+r.IntN(12))
+		lost := h.chain[max(r.IntN(len(h.chain)), r.IntN(len(h.chain)))]
+		content, err := h.store.Get(t.Context(), folder+lost.Name.String(), 0, lost.Size())
+		if err != nil {
+			t.Fatal(err)
+		}
+		h.lose(r, lost)
+		from := max(lost.Start+r.Int64N(lost.Name.End-lost.Start+1), h.key.Start)
+		chain := Chain{Store: h.store, Folder: folder, Key: &h.key}
+		previous, err := chain.Before(t.Context(), from)
+		if err != nil {
+			t.Fatal(err)
+		}
+		next := put(t, h.store, NewBuilder(from, 99), Place{Name: Name{Series: 7, Epoch: 99}, Previous: previous}, batchAt(from, 99, 1)).Self()
+		h.key.Object, h.key.End = next.InKey(), next.Name.End
+		check := func(lostFrom int64) {
+			t.Helper()
+			listing, _ := chain.List(t.Context())
+			at := h.key.Start
+			for item, err := range chain.Verify(t.Context(), listing) {
+				inLog, stray := h.strays[item.Name]
+				if err != nil || item.Start > at || stray && !inLog || item.Lost != nil && (at < lostFrom || item.Name.End > from) {
+					t.Fatalf("seed %d: after offset %d: %+v, %v", seed, at, item, err)
+				}
+				at = item.Name.End
+			}
+			if at != h.key.End {
+				t.Fatalf("seed %d: the walk ended at %d of %d", seed, at, h.key.End)
+			}
+		}
+		check(lost.Start)
+		if err := h.store.Put(t.Context(), folder+lost.Name.String(), bytes.NewReader(content), lost.Size()); err != nil {
+			t.Fatal(err)
+		}
+		check(h.key.End)
+	}
+}
+
+func TestLeftovers(t *testing.T) {
+	for seed := range uint64(testutil.Size(50, 2000)) {
+		r := rand.New(rand.NewPCG(seed, 2))
+		h := newHistory(t, r, 2+r.IntN(12))
+		chain, head := Chain{Store: h.store, Folder: folder, Key: &h.key}, h.chain[len(h.chain)-1].Name
+		listing, _ := chain.List(t.Context())
+		for name, o := range listing {
+			if o.Modified = (time.Time{}); name == head {
+				o.Modified = o.Modified.Add(time.Second)
+			}
+			listing[name] = o
+		}
+		// These were stored after the newest object, so they may be part of a repair that is under way.
+		listing[Name{7, head.End, head.Epoch, 1}], listing[Name{7, head.End, head.Epoch + 1, 1}] = listing[head], remote.Object{}
+		want := map[Name]bool{}
+		for name := range h.strays {
+			if name.End > h.key.Start {
+				want[name] = true
+			}
+		}
+		needed, leftover, err := chain.Leftovers(t.Context(), listing)
+		if err != nil || len(needed) != len(h.chain) || !maps.Equal(leftover, want) {
+			t.Fatalf("seed %d: %d of %d objects are needed, and the leftovers are %v, not %v: %v", seed, len(needed), len(h.chain), leftover, want, err)
+		}
+		delete(listing, h.chain[r.IntN(len(h.chain))].Name)
+		if _, leftover, err = chain.Leftovers(t.Context(), listing); err != nil || len(leftover) > 0 {
+			t.Fatalf("seed %d: a chain with a loss has the leftovers %v: %v", seed, leftover, err)
 		}
 	}
 }

@@ -79,7 +79,8 @@ func FootersIn(store Getter, folder string) Footers {
 	return func(ctx context.Context, ref Ref) (*Footer, error) { return ReadFooter(ctx, store, folder, ref) }
 }
 
-// Walk yields the objects up to head that want accepts, the oldest first. An error is the last item.
+// Walk yields the objects up to head that want accepts, the oldest first. An error is the last item, and a lost footer is an
+// error. Chain.Walk survives lost footers.
 //
 // want is also asked about each group, and a group that it rejects is not loaded. So want must accept a group if it accepts one of
 // its objects, as the tests "Name.End > offset", "MaxTimestamp >= time" and "LastEpoch > epoch" do. It must also reject what ends at
@@ -94,8 +95,9 @@ func Walk(ctx context.Context, footers Footers, head Ref, want func(Entry) bool)
 			}
 			return objects(f)
 		}
+		var start int64 // of the group that is walked
 		objects := func(f *Footer) bool {
-			for _, e := range f.Objects {
+			for _, e := range endingAbove(f.Objects, start) {
 				if want(e) && !yield(e, nil) {
 					return false
 				}
@@ -104,7 +106,7 @@ func Walk(ctx context.Context, footers Footers, head Ref, want func(Entry) bool)
 		}
 		each(head, func(f *Footer) bool {
 			for _, group := range f.Groups {
-				if want(group) && !each(group.Ref, objects) {
+				if start = group.Start; want(group) && !each(group.Ref, objects) {
 					return false
 				}
 			}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -36,11 +37,7 @@ func (c Chain) remains(ctx context.Context, group Entry) (*Remains, error) {
 		if err := CheckID(ctx, c.Store, c.Folder); err != nil {
 			return nil, err
 		}
-		found, err := c.newestIntact(ctx, group)
-		if err != nil {
-			return nil, err
-		}
-		r, err := c.choose(ctx, group, found)
+		r, err := c.rebuild(ctx, group)
 		if err != nil {
 			return nil, err
 		}
@@ -52,6 +49,70 @@ func (c Chain) remains(ctx context.Context, group Entry) (*Remains, error) {
 	return rebuild()
 }
 
+func (c Chain) rebuild(ctx context.Context, group Entry) (*Remains, error) {
+	if group.isPart() {
+		// The object of which a part is lost may have been put back.
+		page, err := c.listFrom(ctx, group.Name)
+		if err != nil {
+			return nil, err
+		}
+		found, err := c.intact(ctx, page, func(n Name) bool { return n.Epoch == group.Name.Epoch && n.Random == group.Name.Random })
+		if err != nil {
+			return nil, err
+		}
+		if len(found) > 0 {
+			return c.remainsOf(ctx, group, found[0].Groups, found[0].Objects)
+		}
+	}
+	found, err := c.newestIntact(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	return c.choose(ctx, group, found)
+}
+
+// listFrom returns one page of the objects of a series that end where an object does, or later.
+func (c Chain) listFrom(ctx context.Context, first Name) (Listing, error) {
+	page, err := c.Store.List(ctx, c.Folder, c.namesFrom(first.Series, first.End), remote.MaxList)
+	listing := Listing{}
+	for _, o := range page {
+		listing.Add(o)
+	}
+	maps.DeleteFunc(listing, func(n Name, _ remote.Object) bool { return n.Series != first.Series })
+	return listing, err
+}
+
+// NewestFirst returns the names by their ends, the highest first. Objects with the same end are in the reverse order of their uploads.
+func (l Listing) NewestFirst() []Name {
+	return slices.SortedFunc(maps.Keys(l), func(a, b Name) int {
+		return cmp.Or(cmp.Compare(b.End, a.End), cmp.Compare(b.Epoch, a.Epoch), l[b].Modified.Compare(l[a].Modified), cmp.Compare(b.Random, a.Random))
+	})
+}
+
+// intact returns the footers of the listed objects that want accepts and that are not damaged, in the order of NewestFirst.
+func (c Chain) intact(ctx context.Context, listing Listing, want func(Name) bool) (found []*Footer, _ error) {
+	for _, name := range listing.NewestFirst() {
+		if !want(name) {
+			continue
+		}
+		f, err := c.listedFooter(ctx, name, listing)
+		if err == nil {
+			found = append(found, f)
+		} else if !IsLost(err) {
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
+func (c Chain) listedFooter(ctx context.Context, name Name, listing Listing) (*Footer, error) {
+	ref, err := ReadRef(ctx, c.Store, c.Folder, name, listing[name].Size)
+	if err != nil {
+		return nil, err
+	}
+	return c.footer(ctx, ref)
+}
+
 // newestIntact returns the footer of the newest intact object before the last object of a group, and those of the objects that
 // overlap it. The latest leader epoch comes first, and then the highest end.
 func (c Chain) newestIntact(ctx context.Context, group Entry) (found []*Footer, _ error) {
@@ -61,15 +122,11 @@ func (c Chain) newestIntact(ctx context.Context, group Entry) (found []*Footer, 
 		if err != nil {
 			return nil, err
 		}
-		for _, o := range slices.Backward(listed) {
-			if o.name.End <= above || o.name.Epoch > group.Name.Epoch {
+		for _, name := range listed.NewestFirst() {
+			if name.End <= above || name.Epoch > group.Name.Epoch {
 				continue
 			}
-			var f *Footer
-			ref, err := ReadRef(ctx, c.Store, c.Folder, o.name, o.size)
-			if err == nil {
-				f, err = c.footer(ctx, ref)
-			}
+			f, err := c.listedFooter(ctx, name, listed)
 			if err == nil {
 				found, above = append(found, f), max(above, f.Start)
 			} else if !IsLost(err) {
@@ -117,52 +174,71 @@ func (c Chain) choose(ctx context.Context, group Entry, found []*Footer) (*Remai
 
 // remainsOf returns the Remains of a group that has these entries, and then only lost objects.
 func (c Chain) remainsOf(ctx context.Context, group Entry, groups, objects []Entry) (*Remains, error) {
-	r := &Remains{groups: groups, objects: objects}
-	for _, e := range slices.Concat(groups, objects) {
-		r.end = e.Name.End
+	r := &Remains{groups: slices.Clone(groups), objects: slices.Clone(objects)}
+	for _, entries := range [][]Entry{r.groups, r.objects} {
+		for i, e := range entries {
+			if r.end = e.Name.End; group.Start < e.Name.End && e.Start < c.Key.Start && c.Key.Start < e.Name.End {
+				if err := c.findReplacement(ctx, &entries[i]); err != nil {
+					return nil, err
+				}
+			}
+		}
 	}
 	c.Rebuilt = nil // a cache may run only so many rebuilds at a time, and this is one of them
-	intact, err := c.count(group.Start, func(w walker) error { return w.list(ctx, groups, objects, group.Start) })
-	r.lostBytes = max(group.AllBytes-intact, 0)
+	intact, err := c.count(group.Start, func(w walker) error {
+		return w.list(ctx, endingAbove(r.groups, group.Start), endingAbove(r.objects, group.Start))
+	})
+	r.lostBytes = group.AllBytes - intact
 	return r, err
 }
 
-type listedObject struct {
-	name Name
-	size int64
+// findReplacement updates the entry that has the key's Start, if its object was stored again without the records below that offset.
+// Only the lost footer may have listed the replacement.
+func (c Chain) findReplacement(ctx context.Context, e *Entry) error {
+	page, err := c.listFrom(ctx, e.Name)
+	if err != nil {
+		return err
+	}
+	found, err := c.intact(ctx, page, func(n Name) bool { return n.End == e.Name.End && n.Epoch >= e.Name.Epoch && n != e.Name })
+	isGroup := e.AllBytes > e.Bytes
+	for _, f := range found {
+		if all := f.asGroup(); e.Start < all.Start && all.Start <= c.Key.Start && (isGroup || all == f.Self()) {
+			*e = all
+		}
+	}
+	return err
 }
 
-// lastListed returns the last of the objects of a series that end between two offsets, both exclusive: all that end above from, in
-// their order. It returns none only if there are none. A store lists only upwards, so lastListed bisects the offsets.
-func (c Chain) lastListed(ctx context.Context, series, above, below int64) (listed []listedObject, from int64, _ error) {
-	firstName := func(end int64) string { return c.Folder + Name{Series: series, End: end}.String() }
+// lastListed returns the last of the objects of a series that end between two offsets, both exclusive: all that end above from. It
+// returns none only if there are none. A store lists only upwards, so lastListed bisects the offsets.
+func (c Chain) lastListed(ctx context.Context, series, above, below int64) (listed Listing, from int64, _ error) {
 	// The last object ends above low, and at or below high.
-	low, high := above, below-1
+	low, high, limit := above, below-1, c.namesFrom(series, below)
 	for from = low; ; from = low + (high-low)/2 {
-		listed = listed[:0]
-		complete, count := true, 0
-		for o, err := range remote.All(ctx, c.Store, c.Folder, strings.TrimSuffix(firstName(from+1), "0")) {
+		listed = Listing{}
+		complete := true
+		for o, err := range remote.All(ctx, c.Store, c.Folder, c.namesFrom(series, from+1)) {
 			if err != nil {
 				return nil, 0, err
 			}
-			if o.Name >= firstName(below) {
+			if o.Name > limit {
 				break
 			}
-			if name, err := ParseName(strings.TrimPrefix(o.Name, c.Folder)); err == nil {
-				listed = append(listed, listedObject{name, o.Size})
+			name, err := ParseName(strings.TrimPrefix(o.Name, c.Folder))
+			if err != nil {
+				continue
 			}
-			if count++; count == remote.MaxList && len(listed) > 0 && listed[len(listed)-1].name.End > from+1 {
-				complete = false
+			if listed[name] = o; len(listed) >= remote.MaxList && name.End > from+1 {
+				complete, low = false, name.End-1
 				break
 			}
 		}
-		switch {
-		case !complete:
-			low = listed[len(listed)-1].name.End - 1
-		case len(listed) > 0 || from == low:
+		if !complete {
+			continue
+		}
+		if len(listed) > 0 || from == low {
 			return listed, from, nil
-		default:
-			high = from
 		}
+		high = from
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/tests/flakystore"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -29,7 +30,7 @@ type copyLab struct {
 	t          *testing.T
 	disk       *vfs.Mem
 	memory     *remote.Memory
-	store      *remote.Faulty
+	store      *flakystore.Store
 	config     *config.Values
 	logs       *storage.Manager
 	partitions *replication.Manager
@@ -64,7 +65,7 @@ func pairs(settings string) map[string]string {
 func withCopier(t *testing.T, broker, topic string, test func(*testing.T, *copyLab)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &copyLab{t: t, disk: vfs.NewMem(), memory: remote.NewMemory(), img: metadata.Empty()}
-		l.store = remote.NewFaulty(l.memory)
+		l.store = flakystore.Retried(t, l.memory)
 		var source config.Source
 		for key, value := range pairs("remote.storage.url=memory://lab " + broker) {
 			source.Lines = append(source.Lines, config.Line{Key: key, Value: value})

@@ -54,7 +54,7 @@ func TestAQuietPartitionIsCopiedLate(t *testing.T) {
 		l.copier.mu.Lock()
 		l.copier.partitions[l.p].waitingSince = time.Now().Add(-longestWait) // saves the scans of six hours
 		l.copier.mu.Unlock()
-		l.wait(l.copier.interval)
+		l.wait(l.copier.interval + 2*time.Second) // for the requests
 		l.expect(0, 1, 0)
 	})
 }
@@ -204,6 +204,7 @@ func TestABackupIsMadeAgain(t *testing.T) {
 
 func TestAnIdlePartitionIsLookedAtAgainAsSoonAsItChanges(t *testing.T) {
 	withCopier(t, backupOn, "", func(t *testing.T, l *copyLab) {
+		l.store.SetLatency(0)
 		idle := func() {
 			t.Helper()
 			l.wait(3 * scanEvery)
@@ -228,6 +229,7 @@ func TestAnIdlePartitionIsLookedAtAgainAsSoonAsItChanges(t *testing.T) {
 // A move between log directories changes no metadata.
 func TestAPartitionIsCopiedAtOnceInItsNewLogDirectory(t *testing.T) {
 	withCopier(t, backupOn+" log.dirs=/d,/e remote.log.manager.task.interval.ms=3600000", "", func(t *testing.T, l *copyLab) {
+		l.store.SetLatency(0)
 		l.produce(1)
 		l.wait(3 * scanEvery)
 		l.must(l.partitions.MoveReplica(t.Context(), "t", 0, "/e"))

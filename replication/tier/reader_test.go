@@ -214,7 +214,7 @@ func TestMissingOrDamagedObjectIsNeverSkipped(t *testing.T) {
 					store(damage(bytes.Clone(intact)))
 				}
 				consumeRange(t, p, 0, 10, 1<<20)
-				synctest.Wait()
+				time.Sleep(2 * time.Second) // until the read-ahead has ended
 				before := b.Bucket.Count(remote.OpGet)
 				for range 100 {
 					res, err := awaitRead(t, p, consumerAt(10))
@@ -406,6 +406,7 @@ func TestChunkLargerThanTheCache(t *testing.T) {
 func TestAbandonedReadsDelayOthersOnlyForAWhile(t *testing.T) {
 	const partitions = 50
 	withColdLog(t, tiertest.Options{Partitions: partitions + 1, CacheBytes: 20_000}, func(t *testing.T, b *tiertest.Broker, p *tiertest.Partition) {
+		b.Bucket.SetLatency(0)
 		for i := range int32(partitions + 1) {
 			b.Partition(i).Fill(1, 5000)
 			b.Partition(i).Offload(1)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/internal/tests/flakystore"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -17,7 +18,9 @@ import (
 func TestCommandsWaitForTheBucket(t *testing.T) {
 	t.Parallel()
 	bucket := remote.NewFaulty(remote.NewMemory())
-	url, withdraw := remote.Publish("commands-wait", bucket)
+	flaky := flakystore.New(t, bucket)
+	flaky.SetLatency(0)
+	url, withdraw := remote.Publish("commands-wait", flaky)
 	defer withdraw()
 	b := brokertest.Start(t, brokertest.With("remote.storage.url", url), brokertest.With("remote.log.manager.task.interval.ms", "100"),
 		brokertest.With("log.retention.check.interval.ms", "50"), brokertest.With("log.initial.task.delay.ms", "0"))

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/tests/flakystore"
 	"github.com/gregor-broker/gregor/internal/tests/netstore"
 	"github.com/gregor-broker/gregor/internal/testutil/memnet"
 	"github.com/gregor-broker/gregor/metadata"
@@ -46,7 +47,7 @@ type Options struct {
 	Nodes int32
 	// Settings are lines such as "min.insync.replicas=2", for all nodes.
 	Settings []string
-	// Bucket becomes remote.storage.url, unless it is nil.
+	// Bucket becomes remote.storage.url, unless it is nil. The nodes reach it with the latency and the failures of flakystore.
 	Bucket remote.Store
 }
 
@@ -86,7 +87,7 @@ func New(t testing.TB, o Options) *Cluster {
 		t: t, machines: map[int32]*machine{}, running: map[int32]*process{},
 	}
 	if o.Bucket != nil {
-		url, withdraw := remote.Publish(fmt.Sprint("clustertest-", buckets.Add(1)), o.Bucket)
+		url, withdraw := remote.Publish(fmt.Sprint("clustertest-", buckets.Add(1)), flakystore.New(t, o.Bucket))
 		t.Cleanup(withdraw)
 		c.Settings = append(c.Settings, "remote.storage.url="+url)
 	}

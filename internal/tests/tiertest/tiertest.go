@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/tests/flakystore"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -42,7 +43,7 @@ type Broker struct {
 	Partitions *replication.Manager
 	Reader     *tier.Reader
 	// Bucket is what the reader sees, and Objects the same store without faults and counts.
-	Bucket  *remote.Faulty
+	Bucket  *flakystore.Store
 	Objects *remote.Memory
 
 	t     testing.TB
@@ -75,7 +76,7 @@ func New(t testing.TB, o Options) *Broker {
 		o.BytesPerSecond = func() int64 { return math.MaxInt64 }
 	}
 	b := &Broker{t: t, Objects: remote.NewMemory(), image: metadata.Empty()}
-	b.Bucket = remote.NewFaulty(b.Objects)
+	b.Bucket = flakystore.Retried(t, b.Objects)
 	b.Reader = tier.NewReader(tier.ReaderOptions{
 		Store: remote.WithDeadlines(b.Bucket), ClusterID: func() string { return "test" }, CacheBytes: o.CacheBytes, BytesPerSecond: o.BytesPerSecond,
 		Log: zerolog.Nop(),

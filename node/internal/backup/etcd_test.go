@@ -16,6 +16,7 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/internal/tests/flakystore"
 	"github.com/gregor-broker/gregor/internal/testutil"
 	_ "github.com/gregor-broker/gregor/metadata/etcdembed" // the controller's store
 	"github.com/gregor-broker/gregor/node"
@@ -38,7 +39,9 @@ func newEtcdNode(t *testing.T) *etcdNode {
 	must(t, l.Close())
 	n := &etcdNode{user: user{t: t, bucket: remote.NewMemory(), replicas: 1}, dir: t.TempDir()}
 	n.connect = func(more ...kgo.Opt) []kgo.Opt { return append(more, kgo.SeedBrokers(n.running.Addr(""))) }
-	url, withdraw := remote.Publish(fmt.Sprint("backup-", port), n.bucket)
+	flaky := flakystore.New(t, n.bucket)
+	flaky.SetLatency(0)
+	url, withdraw := remote.Publish(fmt.Sprint("backup-", port), flaky)
 	t.Cleanup(withdraw)
 	t.Cleanup(n.stop)
 	n.config = backup.Values(t, append(slices.Clone(settings),

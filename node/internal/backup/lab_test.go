@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/rpc"
+	"github.com/gregor-broker/gregor/internal/tests/flakystore"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/memstore"
 	"github.com/gregor-broker/gregor/node/internal/retry"
@@ -34,7 +35,7 @@ var labTopic = metadata.ID{1}
 type lab struct {
 	t       *testing.T
 	store   *memstore.Store
-	bucket  *remote.Faulty
+	bucket  *flakystore.Store
 	config  *config.Values
 	brokers map[int32]*labBroker
 	applied *metadata.Image
@@ -79,7 +80,7 @@ func openLogs(t *testing.T, disk vfs.FS, id int32) *storage.Manager {
 func accept(context.Context) error { return nil }
 
 func newLab(t *testing.T, bucket remote.Store) *lab {
-	l := &lab{t: t, store: memstore.New(), bucket: remote.NewFaulty(bucket), brokers: map[int32]*labBroker{}, applied: metadata.Empty()}
+	l := &lab{t: t, store: memstore.New(), bucket: flakystore.Retried(t, bucket), brokers: map[int32]*labBroker{}, applied: metadata.Empty()}
 	l.config = Values(t, "remote.storage.url=memory://lab", "remote.backup.enable=true")
 	t.Cleanup(func() { l.store.Close() })
 	for id := int32(1); id <= 2; id++ {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
@@ -95,7 +94,7 @@ func withDeletedTopic(t *testing.T, test func(t *testing.T, u *undeleteLab)) {
 		l.commit(metadata.Op{Kind: metadata.OpDelete, Key: "topics/t"})
 		l.apply()
 		l.point()
-		time.Sleep(labKeep - 2*time.Minute)
+		time.Sleep(labKeep - 2*time.Minute - 10*time.Second) // two restore points take two minutes and their requests
 		l.point()
 		test(t, u)
 	})
@@ -115,7 +114,7 @@ func (s *Service) runBuilds(ctx context.Context, running *sync.WaitGroup) {
 
 // expire lets the restore points of the deleted topic expire, in less time than the lease of a build.
 func (u *undeleteLab) expire() {
-	time.Sleep(time.Second)
+	time.Sleep(11 * time.Second)
 	u.point()
 }
 
@@ -182,14 +181,17 @@ func TestACleanupDoesNotWaitForAnAbandonedBuildThatHangs(t *testing.T) {
 
 // chooseEarly begins an undelete, which stops when it has chosen its restore point. finish lets it go on, and returns its result.
 func (u *undeleteLab) chooseEarly() (finish func() error) {
-	resume, result := make(chan struct{}), make(chan error)
-	stop := func() { <-resume }
+	chosen, resume, result := make(chan struct{}), make(chan struct{}), make(chan error)
+	stop := func() {
+		close(chosen)
+		<-resume
+	}
 	u.brokers[2].o.Now = func() time.Time { // Undelete reads the clock before it orders the builds
 		u.runOnce(&stop)
 		return time.Now()
 	}
 	go func() { result <- u.undelete() }()
-	synctest.Wait()
+	<-chosen
 	return func() error {
 		close(resume)
 		return <-result
@@ -230,7 +232,7 @@ func TestAnUndeleteThatACleanupHasMissedCreatesNothing(t *testing.T) {
 	withDeletedTopic(t, func(t *testing.T, u *undeleteLab) {
 		first := u.names(pointsFolder(labCluster))[0]
 		u.beforeDownload = func() {
-			synctest.Wait() // until both brokers have read the restore point
+			time.Sleep(5 * time.Second) // until both brokers have read the restore point
 			_ = u.bucket.Delete(t.Context(), first)
 		}
 		if err := u.undelete(); err == nil || !strings.Contains(err.Error(), "expired") || u.Image().Topic("t") != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/tests/flakystore"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication/tier/object"
@@ -82,7 +83,7 @@ func (m *machine) bucketSettings(p *world.Process) []string {
 	access := remote.NewFaulty(b.objects)
 	access.SetRule(func(call remote.Call) remote.Fault {
 		m.cluster.observe(step{stepKind: stepKind{onDisk, "bucket " + call.Op.String(), kindOfObject(call.Name)}, at: m})
-		world.Sleep(world.UpTo(2 * s.Latency))
+		world.Sleep(flakystore.Latency + world.UpTo(2*s.Latency))
 		p.Now() // a process that is paused or dead stops here
 		m.judgeCall(call)
 		m.mayStretchHold(call)
@@ -94,7 +95,7 @@ func (m *machine) bucketSettings(p *world.Process) []string {
 				return t.fault
 			}
 		}
-		return remote.NoFault
+		return flakystore.Draw(rand.IntN)
 	})
 	b.accesses++
 	url, _ := remote.Publish(fmt.Sprint("access-", b.accesses), access)

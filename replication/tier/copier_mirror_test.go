@@ -67,6 +67,7 @@ func (*sourceLog) Close() {}
 
 func TestATieredMirrorTopicFollowsItsSource(t *testing.T) {
 	withCopier(t, "", shortDisk, func(t *testing.T, l *copyLab) {
+		l.store.SetLatency(0) // where the last object ends depends on when it begins
 		l.put("follow/old", map[string]any{"name": "old", "id": "link", "state": metadata.LinkShadow, "epochMargin": 1000})
 		l.link, l.epoch = "old", 1000
 		l.configure("")

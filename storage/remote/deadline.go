@@ -17,8 +17,10 @@ const (
 	// drain, above all after its last byte. Up to bufferedMiB may be in those buffers, and get timePerBufferedMiB each.
 	bufferedMiB        = 8
 	timePerBufferedMiB = 8 * time.Second
-	// Slots is how many reads (Get), and how many other calls, a store from WithDeadlines runs at once.
-	Slots = 64
+	// Slots is how many calls other than reads (Get) a store from WithDeadlines runs at once. Callers also keep their reads within
+	// that number, but the store runs up to readSlots, so that a caller can go on beside the reads of objects that hang.
+	Slots     = 64
+	readSlots = 8 * Slots
 )
 
 var errDeadline = errors.New("deadline")
@@ -27,7 +29,7 @@ var errDeadline = errors.New("deadline")
 // call that cannot be cancelled, as on a network file system that hangs, keeps its slot until it ends, so a hanging store cannot use
 // up threads or memory. Reads have slots of their own, so that uploads that hang do not stop consumers.
 func WithDeadlines(store Store) Store {
-	return &deadlines{store: store, reads: make(chan struct{}, Slots), others: make(chan struct{}, Slots)}
+	return &deadlines{store: store, reads: make(chan struct{}, readSlots), others: make(chan struct{}, Slots)}
 }
 
 type deadlines struct {

@@ -8,8 +8,6 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"path"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -21,14 +19,17 @@ const (
 	incompleteDir = ".incomplete"
 	// incompleteAge is when such a file counts as left behind by a process that was killed.
 	incompleteAge = 24 * time.Hour
+	// tidyEvery is how often an upload looks for such files. They may have records that have been erased since.
+	tidyEvery = 10 * time.Second
 )
 
 // Folder is a Store in a directory, such as a mounted network file system. An object is a file, and its name is its path.
 // Several processes may share the directory.
 type Folder struct {
-	fs     vfs.FS
-	root   string
-	tidied atomic.Bool
+	fs   vfs.FS
+	root string
+	// tidied is when removeLeftovers last began, or nil.
+	tidied atomic.Pointer[time.Time]
 }
 
 // NewFolder returns the store in the directory root. The store never creates root: a directory that is missing may be a file
@@ -47,7 +48,7 @@ func (f *Folder) Put(ctx context.Context, name string, content io.Reader, size i
 	if err := f.fs.MkdirAll(aside); err != nil {
 		return f.explain("put", name, err)
 	}
-	if !f.tidied.Swap(true) {
+	if last := f.tidied.Load(); (last == nil || time.Since(*last) >= tidyEvery) && f.tidied.CompareAndSwap(last, new(time.Now())) {
 		f.removeLeftovers(aside)
 	}
 	temporary := path.Join(aside, fmt.Sprintf("%016x", rand.Uint64()))
@@ -158,57 +159,6 @@ func (f *Folder) Get(ctx context.Context, name string, offset, length int64) ([]
 		return nil, f.explain("get", name, err)
 	}
 	return content, nil
-}
-
-// List implements Store.
-func (f *Folder) List(ctx context.Context, prefix, after string, limit int) ([]Object, error) {
-	if err := CheckList(prefix, limit); err != nil {
-		return nil, err
-	}
-	if err := f.checkRoot(); err != nil {
-		return nil, err
-	}
-	dir, _ := path.Split(prefix)
-	found, err := f.walk(ctx, dir, prefix, after, limit, nil)
-	if err != nil {
-		return nil, f.explain("list", prefix, err)
-	}
-	return found, nil
-}
-
-// walk adds the matching objects below dir, which is empty or ends with a slash.
-func (f *Folder) walk(ctx context.Context, dir, prefix, after string, limit int, found []Object) ([]Object, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	entries, err := f.fs.List(path.Join(f.root, dir))
-	if errors.Is(err, fs.ErrNotExist) {
-		return found, nil
-	} else if err != nil {
-		return nil, err
-	}
-	entries = slices.DeleteFunc(entries, func(entry vfs.Info) bool { return CheckName(dir+entry.Name) != nil })
-	// The objects of the directory "a" sort as "a/", which is above the file "a-b".
-	for i := range entries {
-		if entries[i].Dir {
-			entries[i].Name += "/"
-		}
-	}
-	slices.SortFunc(entries, func(a, b vfs.Info) int { return strings.Compare(a.Name, b.Name) })
-	for _, entry := range entries {
-		switch name := dir + entry.Name; {
-		case len(found) == limit:
-			return found, nil
-		case !strings.HasPrefix(name, prefix):
-		case entry.Dir && (name > after || strings.HasPrefix(after, name)):
-			if found, err = f.walk(ctx, name, prefix, after, limit, found); err != nil {
-				return nil, err
-			}
-		case !entry.Dir && name > after:
-			found = append(found, Object{Name: name, Size: entry.Size, Modified: entry.ModTime})
-		}
-	}
-	return found, nil
 }
 
 // Delete implements Store. It also removes the directories that become empty.

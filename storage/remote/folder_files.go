@@ -47,6 +47,26 @@ func (p privateFiles) MkdirAll(name string) error {
 	return nil // another broker was faster
 }
 
+// listNames is List with only the Name and Dir of each entry. That saves a request for each file of a network file system.
+func (privateFiles) listNames(dir string) ([]vfs.Info, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	infos := make([]vfs.Info, len(entries))
+	for i, entry := range entries {
+		infos[i] = vfs.Info{Name: entry.Name(), Dir: entry.IsDir()}
+		if entry.Type()&fs.ModeSymlink != 0 {
+			target, err := os.Stat(filepath.Join(dir, entry.Name()))
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return nil, err
+			}
+			infos[i].Dir = err == nil && target.IsDir()
+		}
+	}
+	return infos, nil
+}
+
 // create calls with for a new file or directory. Of the group's bits, it uses those that the root has.
 func (p privateFiles) create(name string, owner, group fs.FileMode, with func(fs.FileMode) error) error {
 	root, err := os.Stat(p.root)

@@ -126,9 +126,11 @@ func CheckList(prefix string, limit int) error {
 	return nil
 }
 
-// All lists every object whose name begins with prefix and sorts above after. An error is the last item.
+// All lists every object whose name begins with prefix and sorts above after. An error is the last item. An object that is
+// stored during the listing may be left out.
 func All(ctx context.Context, store Store, prefix, after string) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
+		ctx := context.WithValue(ctx, openDirsKey{}, new(openDirs))
 		for last := after; ; {
 			page, err := store.List(ctx, prefix, last, MaxList)
 			if err != nil {

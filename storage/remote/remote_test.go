@@ -128,6 +128,23 @@ func TestFolderRemovesOldLeftoversOnly(t *testing.T) {
 	}
 }
 
+func TestFolderRemovesLeftoversThatGrowOldWhileItRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		root := t.TempDir()
+		folder, left := remote.NewFolder(vfs.OS{}, root), filepath.Join(root, ".incomplete", "left")
+		if err := errors.Join(putText(t, folder, "first"), os.WriteFile(left, nil, 0o644), os.Chtimes(left, time.Now(), time.Now())); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(25 * time.Hour)
+		if err := putText(t, folder, "second"); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := os.Stat(left); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("the file is still there: %v", err)
+		}
+	})
+}
+
 func TestDeadlineGrowsWithTheSize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		faulty := remote.NewFaulty(remote.NewMemory())

@@ -23,6 +23,8 @@ type URL struct {
 	// Endpoint is the http or https address of a service other than AWS or Google, without a path.
 	Endpoint string
 	Region   string
+	// Addressing is "virtual" if the bucket's name is part of the host, "path" if it is part of the path, or empty for the default.
+	Addressing string
 	// Encryption is the server-side encryption to ask for: "AES256" or "aws:kms". KMSKey is the id of the key for "aws:kms".
 	Encryption, KMSKey string
 	// MachineCredentials allows asking the cloud's metadata address for the credentials of the machine.
@@ -129,6 +131,11 @@ func (u *URL) setParameter(name, value string) error {
 			return errors.New("region must be a name such as eu-west-1")
 		}
 		u.Region = value
+	case "addressing":
+		if value != "virtual" && value != "path" {
+			return errors.New("addressing must be virtual or path")
+		}
+		u.Addressing = value
 	case "sse":
 		if value != "AES256" && value != "aws:kms" {
 			return errors.New("sse must be AES256 or aws:kms")
@@ -145,7 +152,7 @@ func (u *URL) setParameter(name, value string) error {
 		}
 		u.MachineCredentials = true
 	default:
-		return errors.New("unknown parameter: the parameters are endpoint, region, sse, sse-kms-key-id and credentials; keys belong in the environment")
+		return errors.New("unknown parameter: the parameters are endpoint, region, addressing, sse, sse-kms-key-id and credentials; keys belong in the environment")
 	}
 	return nil
 }
@@ -165,6 +172,7 @@ func (u URL) String() string {
 	}
 	add("endpoint", u.Endpoint)
 	add("region", u.Region)
+	add("addressing", u.Addressing)
 	add("sse", u.Encryption)
 	add("sse-kms-key-id", u.KMSKey)
 	if u.MachineCredentials {

@@ -6,12 +6,13 @@ import (
 )
 
 var validURLs = map[string]URL{
-	"file:///mnt/backup/":          {Scheme: "file", Path: "/mnt/backup"},
-	"file:///mnt/my%20backup%3F":   {Scheme: "file", Path: "/mnt/my backup?"},
-	"s3://backups":                 {Scheme: "s3", Bucket: "backups"},
-	"S3://backups/kafka/prod/":     {Scheme: "s3", Bucket: "backups", Path: "kafka/prod"},
-	"gs://a_b?credentials=machine": {Scheme: "gs", Bucket: "a_b", MachineCredentials: true},
-	"memory://test":                {Scheme: "memory", Bucket: "test"},
+	"file:///mnt/backup/":             {Scheme: "file", Path: "/mnt/backup"},
+	"file:///mnt/my%20backup%3F":      {Scheme: "file", Path: "/mnt/my backup?"},
+	"s3://backups":                    {Scheme: "s3", Bucket: "backups"},
+	"S3://backups/kafka/prod/":        {Scheme: "s3", Bucket: "backups", Path: "kafka/prod"},
+	"gs://a_b?credentials=machine":    {Scheme: "gs", Bucket: "a_b", MachineCredentials: true},
+	"s3://backups?addressing=virtual": {Scheme: "s3", Bucket: "backups", Addressing: "virtual"},
+	"memory://test":                   {Scheme: "memory", Bucket: "test"},
 	"s3://backups/k?region=eu-west-1&endpoint=http://[::1]:9000/&sse=aws:kms&sse-kms-key-id=alias/kafka": {
 		Scheme: "s3", Bucket: "backups", Path: "k", Region: "eu-west-1", Endpoint: "http://[::1]:9000", Encryption: "aws:kms", KMSKey: "alias/kafka",
 	},

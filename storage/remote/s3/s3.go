@@ -60,14 +60,15 @@ func Open(u remote.URL) (remote.Store, error) {
 		return nil, err
 	}
 	// remote.WithRetries repeats requests. minio-go would try each ten times, and hide a store that is down for that long.
-	options := &minio.Options{Secure: scheme == "https", Region: s.region, MaxRetries: 1}
-	options.Creds, options.Transport = s.identity.attach(transport)
+	options := &minio.Options{Secure: scheme == "https", Region: s.region, MaxRetries: 1, BucketLookup: bucketLookups[u.Addressing]}
+	options.Creds, options.Transport = s.identity.attach(checkedListings{transport})
 	client, err := minio.New(host, options)
 	if err != nil {
 		return nil, err
 	}
-	// AWS's own clients use the IPv4 addresses by default, and firewalls and VPC endpoints are set up for those.
-	client.SetS3EnableDualstack(false)
+	if err := chooseAmazonHost(client, s.bucket, s.region); err != nil {
+		return nil, err
+	}
 	s.client = minio.Core{Client: client}
 	switch u.Encryption {
 	case "AES256":

@@ -232,6 +232,21 @@ func TestServerThatIgnoresRangesOrOrder(t *testing.T) {
 	}
 }
 
+func TestAResponseThatIsNoListingIsNoEmptyBucket(t *testing.T) {
+	useStaticKeys(t)
+	for body, isListing := range map[string]bool{
+		`<?xml version="1.0"?><ListBucketResult></ListBucketResult>`:     true,
+		`<?xml version="1.0"?><Error><Code>InternalError</Code></Error>`: false,
+		"<html><body>Try again later</body></html>":                      false,
+		"": false,
+	} {
+		store := openDriver(t, "s3://backups?endpoint="+serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) })))
+		if got, err := store.List(t.Context(), "", "", 10); isListing && err != nil || !isListing && !errors.Is(err, remote.ErrUnavailable) {
+			t.Errorf("%q: List = %v, %v", body, got, err)
+		}
+	}
+}
+
 func TestPutHasTheRegionAndEncryptionOfTheURL(t *testing.T) {
 	useStaticKeys(t)
 	t.Setenv("AWS_REGION", "us-west-2")

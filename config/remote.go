@@ -101,6 +101,15 @@ func CheckTieredChange(old, next TopicConfig) error {
 	return nil
 }
 
+// SetClusterBacksUp says whether the cluster backs up records. While it does, this broker copies its partitions whatever its own
+// remote.backup.enable is, because a broker that stopped would give up their copies.
+func (v *Values) SetClusterBacksUp(records bool) { v.clusterBacksUp.Store(records) }
+
+// EndsBackup says that remote.backup.enable is explicitly false. A missing line ends no backup.
+func (v *Values) EndsBackup() bool {
+	return v.IsSet("remote.backup.enable") && !v.Bool("remote.backup.enable")
+}
+
 // checkRemoteDefaults rejects a backup without a bucket, and is checkLocalRetention for the broker's defaults.
 func (v *Values) checkRemoteDefaults(at report) {
 	if v.Bool("remote.backup.enable") && !v.HasBucket() {

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // TopicConfig has the resolved settings of a topic. The topic's own settings take precedence over the broker's
@@ -49,8 +50,8 @@ type TopicConfig struct {
 	LocalRetentionMs      int64 // -2: RetentionMs
 	RemoteCopyLagMs       int64 // -1: the local retention
 	RemoteCopyLagBytes    int64 // -1: the local retention
-	// Backup says that the broker has a bucket and remote.backup.enable=true. BackedUp says that this topic is neither tiered nor
-	// left out of that backup.
+	// Backup says that the broker has a bucket, and that it or the cluster backs up records. BackedUp says that this topic is neither
+	// tiered nor left out of that backup.
 	Backup, BackedUp bool
 
 	// Strict is true for batch.validation=strict, which validates batches as thoroughly as Kafka does.
@@ -105,7 +106,7 @@ func (v *Values) Topic(overrides map[string]string) TopicConfig {
 		LocalRetentionMs:          num("local.retention.ms"),
 		RemoteCopyLagMs:           num("remote.copy.lag.ms"),
 		RemoteCopyLagBytes:        num("remote.copy.lag.bytes"),
-		Backup:                    v.HasBucket() && v.Bool("remote.backup.enable"),
+		Backup:                    v.HasBucket() && (v.Bool("remote.backup.enable") || v.clusterBacksUp.Load()),
 		Strict:                    get("batch.validation").Raw == "strict",
 		DeletionPaused:            v.Bool("log.deletion.paused"),
 	}
@@ -136,6 +137,39 @@ func (v *Values) TopicDefault(name string) string {
 		return v.topicDefault(k).Raw
 	}
 	return ""
+}
+
+// AllTopicDefaults returns the defaults that the broker's settings give to topics, by topic key. Equal values have the same text,
+// however they were written. The map must not be written.
+func (v *Values) AllTopicDefaults() map[string]string {
+	current := v.cur.Load()
+	if known := current.topicDefaults.Load(); known != nil {
+		return *known
+	}
+	all, snapshot := map[string]string{}, new(Values)
+	snapshot.cur.Store(current)
+	for i := range topicKeys {
+		k := &topicKeys[i]
+		if len(k.Synonyms) == 0 || k.Tier != 1 {
+			continue
+		}
+		switch val := snapshot.topicDefault(k); {
+		case val.Null:
+			all[k.Name] = "null"
+		case k.Type == TypeInt || k.Type == TypeLong:
+			all[k.Name] = strconv.FormatInt(val.num, 10)
+		case k.Type == TypeDouble:
+			all[k.Name] = strconv.FormatFloat(val.flt, 'g', -1, 64)
+		case k.Type == TypeBoolean:
+			all[k.Name] = strconv.FormatBool(val.flag)
+		case k.Type == TypeList:
+			all[k.Name] = strings.Join(slices.Sorted(slices.Values(val.list)), ",")
+		default:
+			all[k.Name] = val.Raw
+		}
+	}
+	current.topicDefaults.Store(&all)
+	return all
 }
 
 // topicDefault is the value of a topic key for topics that do not set it.

@@ -15,6 +15,8 @@ import (
 type Values struct {
 	mu  sync.Mutex // serialises SetDynamic
 	cur atomic.Pointer[layers]
+	// clusterBacksUp is the argument of the last SetClusterBacksUp.
+	clusterBacksUp atomic.Bool
 }
 
 // layers is one immutable state of Values.
@@ -24,6 +26,8 @@ type layers struct {
 	broker  map[string]Value // dynamic, this broker
 	// effective holds the strongest value of every key, parallel to brokerKeys.
 	effective []Value
+	// topicDefaults is the result of AllTopicDefaults, which a broker asks for after each change of the metadata.
+	topicDefaults atomic.Pointer[map[string]string]
 }
 
 func newValues(static map[string]setting) *Values {

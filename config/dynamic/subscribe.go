@@ -21,6 +21,7 @@ func Follow(v *config.Values, nodeID int32, log zerolog.Logger) func(*metadata.D
 	own := metadata.ConfigResource{Type: metadata.ConfigBroker, Name: strconv.Itoa(int(nodeID))}
 	set := false
 	return func(d *metadata.Delta, img *metadata.Image) {
+		v.SetClusterBacksUp(img.Backup().Records)
 		if !slices.Contains(d.Configs, all) && !slices.Contains(d.Configs, own) {
 			return
 		}

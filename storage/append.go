@@ -110,16 +110,20 @@ func (l *Log) appendLocked(records []byte, cfg *LogConfig, opts AppendOptions) (
 		} else if dup != nil {
 			return l.duplicateResult(dup), false, nil
 		}
-		if err := l.Full(); err != nil && opts.Origin == Client {
+		if err := l.dir.space.refusesAppend(opts.Origin, len(records)); err != nil {
 			return AppendResult{}, false, err
 		}
 		if err := l.prepareActive(); err != nil {
 			return AppendResult{}, false, err
 		}
-		if !l.mustRoll(records, cfg, opts.Now) {
+		beforeMarker := l.rollsBeforeMarker(records, cfg)
+		if !beforeMarker && !l.mustRoll(records, cfg, opts.Now) {
 			break
 		}
 		if l.spare != nil {
+			if beforeMarker {
+				l.dir.space.rollBytes.Add(-l.active.sealBytes())
+			}
 			l.roll(l.tail.end, opts.Now)
 			work = true
 			break
@@ -164,7 +168,7 @@ func (l *Log) checkProducers(records []byte, opts *AppendOptions) (dup *producer
 					return dup, nil
 				}
 			}
-			if err := l.producers.check(b, opts); err != nil {
+			if err := l.producers.check(b, opts, l.mayHaveMissedBatches); err != nil {
 				return nil, err
 			}
 		}
@@ -296,6 +300,9 @@ func (l *Log) takeIn(records []byte, cfg *LogConfig, opts *AppendOptions) Append
 		}
 		checked = checked && (opts.Origin != Replication || b.Codec() == protocol.None)
 		s.noteAppended(b, pos, cfg.IndexIntervalBytes)
+		if b.BaseOffset() > l.tail.end {
+			l.producers.seenFrom = b.BaseOffset()
+		}
 		l.noteBatch(s, b)
 		pos += int64(len(b))
 		l.tailMu.Lock()

@@ -112,6 +112,7 @@ func (b *background) stop() {
 
 // Start starts the background loop, which does each duty when it is due, and the cleaner's threads. Close ends them.
 func (m *Manager) Start() {
+	m.RemoveLeftDrafts()
 	b := &m.background
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -254,6 +255,14 @@ func (m *Manager) checkpointing(file string) func(*logDir, time.Time) {
 	}
 }
 
+// CheckpointLogStarts makes the log start offsets of all logs durable.
+func (m *Manager) CheckpointLogStarts() (err error) {
+	for _, d := range m.dirs {
+		err = errors.Join(err, m.checkpoint(d, logStartFile))
+	}
+	return err
+}
+
 // checkpoint writes one checkpoint file of a directory.
 func (m *Manager) checkpoint(d *logDir, file string) error {
 	return d.writeCheckpoint(file, func() map[TopicPartition]int64 { return m.offsetsOf(d, file) })
@@ -263,6 +272,9 @@ func (m *Manager) checkpoint(d *logDir, file string) error {
 // would leave out one that came since.
 func (m *Manager) offsetsOf(d *logDir, file string) map[TopicPartition]int64 {
 	offsets := map[TopicPartition]int64{}
+	if d.installing != nil && file == logStartFile {
+		offsets[d.installing.log.tp] = d.installing.start
+	}
 	for _, l := range slices.AppendSeq(m.all(), maps.Values(d.incoming)) {
 		// A log removed since must not be written: a new one of its name may be there by now.
 		if l.dir != d || l.removed.Load() {

@@ -14,8 +14,11 @@ type cleanJob struct {
 	from, upTo int64 // the dirty part that may be cleaned; both ends are where segments begin, save from
 	cleanBytes int64 // below from
 	dirtyBytes int64 // in [from, upTo)
-	overdue    bool  // there are dirty records older than max.compaction.lag.ms, or foreign gaps
+	overdue    bool  // there are dirty records older than max.compaction.lag.ms, foreign gaps, or copied records
 	prepares   bool  // see compaction.prepare
+	searches   bool  // the job prepares by a search for foreign gaps, and not by a roll
+	removes    bool  // see planRemovals
+	removable  int64 // bytes of tombstones and markers that may go
 	// These describe the log when the job was made. state is nil if the log does not follow the rules of internal/compaction.
 	cuts, end int64
 	state     *agreed.State
@@ -31,7 +34,7 @@ func (j *cleanJob) ratio() float64 {
 
 // due says whether the log is to be cleaned now.
 func (j *cleanJob) due() bool {
-	return j.prepares || j.dirtyBytes > 0 && (j.overdue || j.ratio() > j.log.cfg.Load().MinCleanableRatio)
+	return j.prepares || j.removes || j.dirtyBytes > 0 && (j.overdue || j.ratio() > j.log.cfg.Load().MinCleanableRatio)
 }
 
 // done notes that everything below end is clean.
@@ -61,6 +64,10 @@ func (l *Log) cleanable(now time.Time) (cleanJob, error) {
 	segs := *l.segs.Load()
 	sealed := segs[:len(segs)-1]
 	j.planForeignGaps(segs[len(sealed)].base)
+	if l.cfg.Load().MinCompactionLagMs == math.MaxInt64 { // as with log.deletion.paused: nothing may be removed, not even in the clean part
+		j.upTo = j.from
+		return j, nil
+	}
 	n := len(sealed) // as many segments may be cleaned
 	if below := l.cleanableForCopy(now, min(l.decidedBelow(), segs[n].base)); below < segs[n].base {
 		n = max(floorSegment(sealed, below), 0)
@@ -71,6 +78,7 @@ func (l *Log) cleanable(now time.Time) (cleanJob, error) {
 		return j, err
 	}
 	j.upTo = segs[n].base
+	j.planCopiedRecords(segs[len(sealed)].base)
 	for _, s := range sealed[:n] {
 		if s.base < j.from && s != sealed[first] {
 			j.cleanBytes += s.size.Load()
@@ -80,10 +88,14 @@ func (l *Log) cleanable(now time.Time) (cleanJob, error) {
 	}
 	if j.upTo <= j.from {
 		j.upTo, j.dirtyBytes = j.from, 0
-		return j, nil
-	}
-	if !j.overdue {
+	} else if !j.overdue {
 		j.overdue, err = l.overdue(sealed[first:n], now)
+	}
+	if clean := min(floorSegment(segs, j.from), n); clean > 0 && j.state != nil {
+		j.planRemovals(segs[:clean], segs[clean].base, now.UnixMilli())
+	}
+	if !j.due() {
+		j.prepares = l.activeIsOverdue(now)
 	}
 	return j, err
 }
@@ -128,6 +140,18 @@ func (l *Log) overdue(dirty []*segment, now time.Time) (bool, error) {
 		}
 	}
 	return false, nil
+}
+
+// activeIsOverdue says that the active segment must be rolled for max.compaction.lag.ms. Otherwise only an append would roll it.
+func (l *Log) activeIsOverdue(now time.Time) bool {
+	lag := l.cfg.Load().MaxCompactionLagMs
+	if lag == math.MaxInt64 {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	// Records with old timestamps must not cause a roll in each round of the cleaner.
+	return l.tail.size > 0 && now.Sub(l.active.created).Milliseconds() > lag
 }
 
 // firstTimestamp is the greatest timestamp of a sealed segment's first batch, -1 if it has none.

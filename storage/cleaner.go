@@ -79,6 +79,8 @@ type cleaner struct {
 	pacer *pace.Pacer
 	// segmentLimit is the highest position that an offset index can store. Tests lower it.
 	segmentLimit int64
+	// wake ends the backoff of a thread.
+	wake chan struct{}
 
 	mu          sync.Mutex
 	cfg         CleanerConfig
@@ -96,14 +98,20 @@ type cleaner struct {
 type uncleanable struct {
 	retry time.Time // zero: not while the process lives
 	bytes int64
+	// removable is that of the job. The log is tried again before retry when more can go, because that may be what makes room.
+	removable int64
 }
 
-// retryNoSpace is when a log is tried again whose clean found no space on the volume.
-const retryNoSpace = 10 * time.Minute
+// retryNoSpace is when a log is tried again whose clean found no space on the volume. Offset commits may be waiting for the clean
+// of an internal topic.
+const (
+	retryNoSpace         = 10 * time.Minute
+	retryInternalNoSpace = 10 * time.Second
+)
 
 func newCleaner(m *Manager, cfg CleanerConfig) *cleaner {
 	c := &cleaner{m: m, cfg: cfg.withDefaults(), busy: map[TopicPartition]bool{}, uncleanable: map[*Log]uncleanable{}}
-	c.pacer, c.segmentLimit = newDiskPacer(), math.MaxInt32
+	c.pacer, c.segmentLimit, c.wake = newDiskPacer(), math.MaxInt32, make(chan struct{}, 1)
 	c.pacer.SetRate(c.cfg.MaxBytesPerSecond)
 	return c
 }
@@ -210,6 +218,7 @@ func (c *cleaner) loop(ctx context.Context, backoff time.Duration) {
 		case <-ctx.Done():
 			return
 		case <-timer.C:
+		case <-c.wake:
 		}
 		c.round(ctx, c.m.opts.Now)
 		timer.Reset(backoff)
@@ -302,8 +311,14 @@ func (c *cleaner) clean(ctx context.Context, job cleanJob, now time.Time, progre
 
 // savePrevious makes sure that the checkpoint has the log's previous clean, whose pass may still be running. This clean may
 // remove the markers of transactions whose records that clean removed, and a start needs the checkpoint to notice that
-// (closeCompactedTxns).
+// (closeCompactedTxns). The log start must be durable too: the records below it are not in the map of keys, so this clean may keep
+// a deleted value there and remove its tombstone.
 func (c *cleaner) savePrevious(l *Log) error {
+	if start := l.start.Load(); start > (*l.segs.Load())[0].base && !l.dir.hasCheckpointed(logStartFile, l.tp, start) {
+		if err := c.m.checkpoint(l.dir, logStartFile); err != nil {
+			return err
+		}
+	}
 	if l.dir.hasCheckpointed(cleanerFile, l.tp, l.cleaned.Load()) {
 		return nil
 	}
@@ -357,20 +372,26 @@ func (c *cleaner) take(l *Log, now time.Time) (job cleanJob, ok bool) {
 	return job, ok
 }
 
-// examine reserves a log and works out what there is to clean in it, unless the log may not be cleaned now. It may read the disk, and
+// examine reserves a log and works out what there is to clean in it, unless the log may not be cleaned now. It may use the disk, and
 // so does not hold mu.
 func (c *cleaner) examine(l *Log, now time.Time) (job cleanJob, reserved bool) {
 	if !c.reserve(l, now) {
 		return cleanJob{}, false
 	}
-	job, err := l.cleanable(now)
+	err := l.releaseRemovals(now)
 	if err == nil {
-		return job, true
+		job, err = l.cleanable(now)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	u := c.uncleanable[l]
+	switch waits := now.Before(u.retry); {
+	case err == nil && (!waits || job.removable > u.removable):
+		return job, true
+	case err != nil:
+		c.fail(&cleanJob{log: l}, err, now)
+	}
 	delete(c.busy, l.tp)
-	c.fail(l, 0, err, now)
 	return cleanJob{}, false
 }
 
@@ -380,7 +401,7 @@ func (c *cleaner) reserve(l *Log, now time.Time) bool {
 	if !l.cfg.Load().Compact || c.busy[l.tp] || l.dir.err() != nil || l.removed.Load() || l.moving.Load() {
 		return false
 	}
-	if u, bad := c.uncleanable[l]; bad && (u.retry.IsZero() || now.Before(u.retry)) {
+	if u, bad := c.uncleanable[l]; bad && u.retry.IsZero() {
 		return false
 	}
 	c.busy[l.tp] = true
@@ -402,7 +423,7 @@ func (c *cleaner) release(l *Log, work *compaction, err error, now time.Time, to
 	s.BytesRead += r.bytesRead
 	s.BytesWritten += r.bytesKept
 	if err != nil {
-		c.fail(l, work.job.dirtyBytes, err, now)
+		c.fail(&work.job, err, now)
 		return
 	}
 	if delete(c.uncleanable, l); work.job.prepares {
@@ -425,17 +446,19 @@ func (c *cleaner) release(l *Log, work *compaction, err error, now time.Time, to
 
 // fail judges an error of a clean. A failing disk takes the directory offline like everywhere; what is wrong with the log
 // itself makes it uncleanable, and the others are cleaned. Under mu.
-func (c *cleaner) fail(l *Log, bytes int64, err error, now time.Time) {
+func (c *cleaner) fail(job *cleanJob, err error, now time.Time) {
 	var corrupt *CorruptError
 	var storage *storageError
-	u := uncleanable{bytes: bytes}
+	l, u := job.log, uncleanable{bytes: job.dirtyBytes, removable: job.removable}
 	switch {
 	case l.removed.Load(), errors.Is(err, errSuperseded), errors.Is(err, errGone), errors.Is(err, context.Canceled):
 		return // no harm done
 	case errors.As(err, &storage):
 		return // told when it went offline
 	case vfs.NoSpace(err), errors.Is(err, errNoRoom), vfs.TooManyOpen(err), errors.Is(err, errNoMemory):
-		u.retry = now.Add(retryNoSpace)
+		if u.retry = now.Add(retryNoSpace); l.cfg.Load().Internal {
+			u.retry = now.Add(retryInternalNoSpace)
+		}
 	case errors.As(err, &corrupt), errors.Is(err, errMapTooSmall):
 	default:
 		_ = l.dir.fail(fmt.Errorf("clean %s: %w", l.tp, err))

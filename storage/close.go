@@ -59,6 +59,7 @@ func (m *Manager) refuseLogs() (first bool) {
 		d.changeMu.Lock()
 		d.changeMu.Unlock() //nolint:staticcheck // who has it since before m.closed was set is done
 	}
+	m.takingOut.Wait()
 	return first
 }
 

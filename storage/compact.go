@@ -76,18 +76,17 @@ func (c *compaction) run() error {
 	if err != nil {
 		return err
 	}
-	if keys.last < c.job.from {
+	if keys.last < c.job.from && !c.job.removes {
 		return errMapTooSmall
 	}
 	c.result.mapUtilization = keys.utilization()
-	limits, err := c.beginRules()
-	if err != nil {
+	if err := c.beginRules(); err != nil {
 		return err
 	}
 	n = floorSegment(segs[:n], keys.last) + 1
 	f := &batchFilter{
 		keys: keys, txns: newTxnFilter(aborted), producers: c.l.lastOfProducers(), upTo: c.job.upTo,
-		limits: limits, clearsFlag: c.job.state != nil, nowMs: c.now.UnixMilli(), cfg: c.cfg, inflater: c.l.inflater,
+		limits: c.l.removalLimits(c.cfg, c.job.state != nil, c.now.UnixMilli()), cfg: c.cfg, inflater: c.l.inflater,
 		epoch: epochBeforeFirstBatch(c.l.LatestEpoch()),
 	}
 	groups, err := groupSegments(segs[:n], segs[n].base, c.cfg)
@@ -101,7 +100,7 @@ func (c *compaction) run() error {
 	}
 	c.result.end = keys.last + 1
 	c.result.recordsRead, c.result.kept, c.result.keyless, c.result.unreadable = f.read, f.kept, f.keyless, f.unreadable
-	return c.endRules()
+	return c.endRules(f.waiting.runs)
 }
 
 // makeDurable flushes what is going to be cleaned and makes sure that the durable recovery point is not below its end: above
@@ -144,14 +143,16 @@ func (l *Log) alive() error {
 
 // current is errSuperseded if the clean rests on what is no longer so. What a truncation removed is in the map of keys, and what
 // came in its place is not: older records would go for newer ones that the log does not have. Under hk.
-func (c *compaction) current() error {
-	l := c.l
+func (c *compaction) current() error { return c.l.unchangedSince(c.job.cuts) }
+
+// unchangedSince is errSuperseded unless the log is still compacted, and Log.cuts has the given value. Under hk.
+func (l *Log) unchangedSince(cuts int64) error {
 	if err := l.alive(); err != nil {
 		return err
 	}
 	l.dir.ckptMu.Lock()
 	defer l.dir.ckptMu.Unlock()
-	if l.cuts != c.job.cuts || !l.cfg.Load().Compact {
+	if l.cuts != cuts || !l.cfg.Load().Compact {
 		return errSuperseded
 	}
 	return nil
@@ -174,7 +175,7 @@ func (l *Log) lastOfProducers() map[int64]lastOfProducer {
 	defer l.mu.Unlock()
 	out := make(map[int64]lastOfProducer, len(l.producers.byID))
 	for id, p := range l.producers.byID {
-		out[id] = lastOfProducer{dataOffset: p.lastOffset(), epoch: p.epoch}
+		out[id] = lastOfProducer{dataOffset: p.lastOffset(), epoch: p.epoch, timestamp: p.timestamp}
 	}
 	return out
 }

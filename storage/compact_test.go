@@ -27,6 +27,9 @@ type compactRig struct {
 	// segmentLimit replaces the 2 GiB that a cleaned segment may have, if it is set.
 	segmentLimit int64
 
+	// epoch is the leader epoch of the appends.
+	epoch int32
+
 	fs   vfs.FS
 	dirs []string // default: /data
 	m    *Manager
@@ -137,7 +140,7 @@ func (r *compactRig) appendData(id int64, transactional bool) error {
 		}
 		records[i] = rec
 	}
-	res, err := r.l.AppendAsLeader(protocol.AppendBatch(nil, p, records), AppendOptions{Version: 9, Now: r.now})
+	res, err := r.l.AppendAsLeader(protocol.AppendBatch(nil, p, records), AppendOptions{Version: 9, Now: r.now, LeaderEpoch: r.epoch})
 	if err != nil {
 		return err
 	}
@@ -164,7 +167,7 @@ func (r *compactRig) appendMarker(id int64, commit bool) error {
 		kind = protocol.ControlCommit
 	}
 	b := protocol.AppendControlBatch(nil, protocol.ControlParams{TimestampMs: r.now.UnixMilli(), ProducerID: id, Type: kind})
-	res, err := r.l.AppendAsLeader(b, AppendOptions{Origin: Coordinator, Now: r.now})
+	res, err := r.l.AppendAsLeader(b, AppendOptions{Origin: Coordinator, Now: r.now, LeaderEpoch: r.epoch})
 	if err != nil {
 		return err
 	}

@@ -22,13 +22,15 @@ import (
 //   - What is left of a batch keeps its offsets, sequences, producer and epoch. A batch without records stays if its
 //     producer's last sequence is in it, or if it is the last one before what is not cleaned.
 //
-// Three rules differ from Kafka's, so that replicas agree (internal/compaction):
+// In a log that follows the rules of internal/compaction, three rules differ from Kafka's, so that replicas agree:
 //
-//   - Tombstones and markers get no horizon, and stay, until the other replicas have compacted past them.
+//   - Tombstones and markers stay until delete.retention.ms after all replicas have compacted past them. The log's cleanerNotes have
+//     that time, so batches get no horizon, and a horizon that they have does not count.
 //   - Data batches lose their transactional flag. A replica may copy such a batch from one leader, and then follow another
-//     leader that has removed the batch and its commit marker.
-//   - The first batch of each leader epoch stays, if need be as an empty batch without a producer. A follower learns from the
-//     batches where an epoch begins, and as leader tells the other replicas where to truncate.
+//     leader that has removed the batch and its commit marker. Every marker then looks like that of an empty transaction, so a
+//     marker that Kafka would keep without its record stays whole: several clients fail at an empty control batch.
+//   - The first batch of each leader epoch stays, if need be as a placeholder: an empty batch without a producer. A follower learns
+//     from the batches where an epoch begins, and as leader tells the other replicas where to truncate.
 //
 // A batch whose records cannot be read stays as it is, and none of its keys counts: a relaxed topic takes it, and what a
 // broken producer wrote must not end the cleaning of all others' records.
@@ -38,16 +40,16 @@ type batchFilter struct {
 	producers map[int64]lastOfProducer
 	upTo      int64 // exclusive bound of what is cleaned
 	limits    removalLimits
-	nowMs     int64
 	cfg       *LogConfig
 	inflater  *inflater
-	// clearsFlag says that data batches lose their transactional flag.
-	clearsFlag bool
 
 	// epoch is the highest leader epoch so far; see epochBeforeFirstBatch.
 	epoch int32
 	// staying says for each record of the current batch whether it stays. A batch of a few KB can have millions.
 	staying []bool
+	// early is how many records of the current batch are tombstones or markers that may not go yet. waiting sums them up.
+	early   int
+	waiting waitingRuns
 
 	kept, read, keyless int64 // records
 	unreadable          int64 // batches
@@ -67,6 +69,7 @@ func epochBeforeFirstBatch(latestEpoch int32) int32 {
 type lastOfProducer struct {
 	dataOffset int64 // last offset of its last batch, -1 if only a marker is known
 	epoch      int16
+	timestamp  int64 // of its last batch or marker
 }
 
 // batchFate says what becomes of a batch.
@@ -84,12 +87,16 @@ func (f *batchFilter) appendKept(dst []byte, b protocol.Batch) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
-	switch kept := protocol.Batch(dst[n:]); {
-	case len(kept) == 0 && b.LeaderEpoch() > f.epoch:
+	kept := protocol.Batch(dst[n:])
+	if f.early > 0 && b.LastOffset() <= f.keys.last {
+		f.waiting.add(b.LastOffset()+1, int64(len(kept))*int64(f.early)/int64(kept.Count()))
+	}
+	switch {
+	case len(kept) == 0 && f.limits.followsRules && b.LeaderEpoch() > f.epoch:
 		p := f.paramsOf(b)
 		p.Producer, p.Transactional, p.Control = nil, false, false
 		dst = appendEmpty(dst, b, p)
-	case len(kept) > 0 && f.clearsFlag && kept.IsTransactional() && !kept.IsControl():
+	case len(kept) > 0 && f.limits.followsRules && kept.IsTransactional() && !kept.IsControl():
 		kept.SetTransactional(false)
 	}
 	f.epoch = max(f.epoch, b.LeaderEpoch())
@@ -102,9 +109,10 @@ func (f *batchFilter) appendFiltered(dst []byte, b protocol.Batch) ([]byte, erro
 		return dst, &CorruptError{Reason: fmt.Sprintf("CRC of the batch at offset %d does not match", b.BaseOffset())}
 	}
 	f.read += int64(b.Count())
+	f.early = 0
 	fate := f.judge(b)
 	var records payload
-	staying, tombstones := 0, false
+	staying, tombstones := 0, 0
 	if !fate.noRecords {
 		var err error
 		records, err = f.inflater.records(b)
@@ -120,7 +128,12 @@ func (f *batchFilter) appendFiltered(dst []byte, b protocol.Batch) ([]byte, erro
 		staying, tombstones = f.filterRecords(b, records.plain, fate)
 	}
 	f.kept += int64(staying)
-	needsHorizon := (tombstones || fate.emptyTxn) && !hasHorizon(b) && f.mayGetHorizon(b)
+	needsHorizon := (tombstones > 0 || fate.emptyTxn) && !hasHorizon(b) && f.setsHorizons()
+	if !fate.tombstonesGo { // what stays for another reason must not make the log due again and again
+		if f.early = tombstones; b.IsControl() {
+			f.early = staying
+		}
+	}
 	switch {
 	case staying == 0 && fate.evenEmpty:
 		return appendEmpty(dst, b, f.paramsOf(b)), nil
@@ -129,28 +142,28 @@ func (f *batchFilter) appendFiltered(dst []byte, b protocol.Batch) ([]byte, erro
 	case staying == int(b.Count()) && !needsHorizon:
 		return append(dst, b...), nil
 	case needsHorizon:
-		return f.appendRebuilt(dst, b, &records, f.nowMs+f.cfg.DeleteRetentionMs, true)
+		return f.appendRebuilt(dst, b, &records, f.limits.nowMs+f.cfg.DeleteRetentionMs, true)
 	}
 	return f.appendRebuilt(dst, b, &records, b.BaseTimestamp(), b.HasDeleteHorizon())
+}
+
+// setsHorizons is false under the rules, and if a horizon would overflow.
+func (f *batchFilter) setsHorizons() bool {
+	return !f.limits.followsRules && f.cfg.DeleteRetentionMs <= math.MaxInt64-f.limits.nowMs
 }
 
 // hasHorizon ignores a negative delete horizon, which older releases stored when the sum with delete.retention.ms overflowed.
 func hasHorizon(b protocol.Batch) bool { return b.HasDeleteHorizon() && b.BaseTimestamp() >= 0 }
 
-func (f *batchFilter) mayGetHorizon(b protocol.Batch) bool {
-	return b.LastOffset() < f.limits.horizonBelow && f.cfg.DeleteRetentionMs <= math.MaxInt64-f.nowMs
-}
-
 func (f *batchFilter) judge(b protocol.Batch) batchFate {
-	past := hasHorizon(b) && b.BaseTimestamp() <= f.nowMs && b.LastOffset() < f.limits.removeBelow
-	fate := batchFate{tombstonesGo: past}
+	past := f.limits.allow(b)
+	fate := batchFate{tombstonesGo: past, evenEmpty: f.isLastOfProducer(b) || b.LastOffset()+1 == f.upTo}
 	if b.IsControl() {
 		fate.emptyTxn = f.txns.marker(b)
-		fate.noRecords = fate.emptyTxn && past
+		fate.noRecords = fate.emptyTxn && past && (!fate.evenEmpty || !f.limits.followsRules)
 	} else {
 		fate.noRecords = f.txns.data(b)
 	}
-	fate.evenEmpty = f.isLastOfProducer(b) || b.LastOffset()+1 == f.upTo
 	return fate
 }
 
@@ -162,17 +175,20 @@ func (f *batchFilter) isLastOfProducer(b protocol.Batch) bool {
 	case last.dataOffset >= 0:
 		return b.LastOffset() == last.dataOffset
 	}
-	return b.IsControl() && b.ProducerEpoch() == last.epoch
+	// Kafka keeps all markers of the epoch, without their records. Whole markers would pile up, and the last one has the epoch too.
+	return b.IsControl() && b.ProducerEpoch() == last.epoch && (!f.limits.followsRules || b.MaxTimestamp() == last.timestamp)
 }
 
-// filterRecords marks and counts the records that stay. tombstones: there are some without value among them.
-func (f *batchFilter) filterRecords(b protocol.Batch, plain []byte, fate batchFate) (staying int, tombstones bool) {
+// filterRecords marks and counts the records that stay. tombstones is how many of them have no value.
+func (f *batchFilter) filterRecords(b protocol.Batch, plain []byte, fate batchFate) (staying, tombstones int) {
 	f.staying = f.staying[:0]
 	for rec := range f.keys.hashedRecords(b, plain) {
 		stays := b.IsControl() || f.stays(rec, fate)
 		if f.staying = append(f.staying, stays); stays {
 			staying++
-			tombstones = tombstones || rec.tombstone
+			if rec.tombstone {
+				tombstones++
+			}
 		}
 	}
 	return staying, tombstones

@@ -17,14 +17,14 @@ func (j *cleanJob) planForeignGaps(activeBase int64) {
 	if j.state == nil || j.state.Foreign <= max(j.state.Clean, j.log.start.Load()) || j.state.Foreign > j.end {
 		return
 	}
-	j.overdue = true
-	j.prepares = !j.log.gapsSearched.Load() || j.state.Foreign > activeBase
+	j.overdue, j.searches = true, !j.log.gapsSearched.Load()
+	j.prepares = j.searches || j.state.Foreign > activeBase
 }
 
 // prepare is the work of a job that searches or rolls, and cleans nothing.
 func (c *compaction) prepare() error {
 	l := c.l
-	if !l.gapsSearched.Load() {
+	if c.job.searches {
 		return c.searchForeignGaps()
 	}
 	l.hk.Lock()

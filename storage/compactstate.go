@@ -8,8 +8,9 @@ import (
 	agreed "github.com/gregor-broker/gregor/internal/compaction"
 )
 
-// This file stores a log's state under the rules of internal/compaction. A log that no replica has compacted has no file.
-// Nothing is known about the gaps of a log that is loaded without the file.
+// This file stores a log's state under the rules of internal/compaction, with its cleanerNotes. The file is first written when the state
+// has more than a foreign offset, or when a search has lowered that offset. Nothing is known about the gaps of a log that is loaded
+// without the file.
 
 const compactionFile = "gregor.compaction"
 
@@ -22,27 +23,28 @@ type compactionRecord struct {
 	BasisEpoch int32 `json:"basisEpoch"`
 	Origin     int64 `json:"origin"`
 	Foreign    int64 `json:"foreignOffset"`
+	cleanerNotes
 }
 
 const compactionVersion = 1
 
-func formatCompaction(s agreed.State) []byte {
+func formatCompaction(s agreed.State, notes cleanerNotes) []byte {
 	data, _ := json.Marshal(compactionRecord{ //nolint:errchkjson // numbers always encode
-		compactionVersion, s.Clean, s.Removal, s.Basis.Offset, s.Basis.Epoch, s.Origin, s.Foreign,
+		compactionVersion, s.Clean, s.Removal, s.Basis.Offset, s.Basis.Epoch, s.Origin, s.Foreign, notes,
 	})
 	return append(data, '\n')
 }
 
-func parseCompaction(name string, data []byte) (agreed.State, error) {
+func parseCompaction(name string, data []byte) (agreed.State, cleanerNotes, error) {
 	var r compactionRecord
 	if err := json.Unmarshal(data, &r); err != nil {
-		return agreed.State{}, &CorruptError{File: name, Reason: err.Error()}
+		return agreed.State{}, cleanerNotes{}, &CorruptError{File: name, Reason: err.Error()}
 	}
 	s := agreed.State{Clean: r.Clean, Removal: r.Removal, Basis: agreed.Position{Offset: r.Basis, Epoch: r.BasisEpoch}, Origin: r.Origin, Foreign: r.Foreign}
 	if r.Version != compactionVersion || !s.Valid() {
-		return agreed.State{}, &CorruptError{File: name, Reason: "unknown version, or offsets that contradict each other"}
+		return agreed.State{}, cleanerNotes{}, &CorruptError{File: name, Reason: "unknown version, or offsets that contradict each other"}
 	}
-	return s, nil
+	return s, r.within(s), nil
 }
 
 // Replicas connects a log's cleaner with the other replicas of the partition. Its methods must not block.
@@ -80,6 +82,7 @@ func (l *Log) SetCompactionRules(enabled bool) error {
 	l.dir.ckptMu.Lock()
 	defer l.dir.ckptMu.Unlock()
 	l.cuts++ // a clean that began under the other rules must not continue
+	l.notes.Store(&cleanerNotes{})
 	if l.gapsSearched.Store(false); enabled {
 		l.compaction.Store(&agreed.State{Foreign: l.LogEndOffset()})
 	} else {
@@ -112,12 +115,22 @@ func (l *Log) changeCompaction(rule func(agreed.State) agreed.State) error {
 	if next == *old {
 		return nil
 	}
+	notes := l.notes.Load().within(next)
+	if end := l.LogEndOffset(); next.Basis.Offset > max(old.Basis.Offset, end) && l.start.Load() < end {
+		notes.CopiedBasis = next.Basis.Offset // the log's own cleaner sets no basis beyond the log end
+	}
+	return l.storeCompaction(next, notes)
+}
+
+// storeCompaction replaces the state and the notes. Under hk.
+func (l *Log) storeCompaction(next agreed.State, notes cleanerNotes) error {
 	if l.hasCompactionFile || next != (agreed.State{Foreign: next.Foreign}) { // without a file, all gaps count as foreign anyway
 		l.hasCompactionFile = true // also after an error, which may follow the rename
-		if err := writeFileAtomic(l.files, path.Join(l.path, compactionFile), formatCompaction(next)); err != nil {
+		if err := writeFileAtomic(l.files, path.Join(l.path, compactionFile), formatCompaction(next, notes)); err != nil {
 			return l.dir.failOpen(err)
 		}
 	}
+	l.notes.Store(&notes)
 	l.compaction.Store(&next)
 	return nil
 }
@@ -136,8 +149,9 @@ func (l *Log) readCompaction() error {
 	name := path.Join(l.path, compactionFile)
 	data, err := readFile(l.fs, name, smallFileLimit)
 	var s agreed.State
+	var notes cleanerNotes
 	if err == nil {
-		s, err = parseCompaction(name, data)
+		s, notes, err = parseCompaction(name, data)
 	}
 	switch {
 	case errors.Is(err, errNotExist):
@@ -147,6 +161,7 @@ func (l *Log) readCompaction() error {
 		return removeDurably(l.fs, name)
 	case err == nil:
 		l.hasCompactionFile = true
+		l.notes.Store(&notes)
 		l.compaction.Store(&s)
 	}
 	return err
@@ -171,13 +186,22 @@ func (mv *Move) copyCompaction() error {
 	switch s := l.Compaction(); {
 	case l.hasCompactionFile:
 		n.hasCompactionFile = true
-		err = writeFileAtomic(n.fs, name, formatCompaction(*s))
+		err = writeFileAtomic(n.fs, name, formatCompaction(*s, *l.notes.Load()))
 	case n.hasCompactionFile:
 		err = removeDurably(n.fs, name)
 	}
+	n.notes.Store(l.notes.Load())
 	n.compaction.Store(l.Compaction())
 	n.replicas.Store(l.replicas.Load())
 	return target(err)
+}
+
+// mayBeCompactedFrom reports whether any cleaner, also that of another broker, may have changed the batches from an offset on.
+// The state of a mirror topic says nothing about the cleaner of its source, and only the origin shows that a log may have begun as one.
+func (l *Log) mayBeCompactedFrom(offset int64) bool {
+	s := l.Compaction()
+	return l.cleaned.Load() > offset || l.hasBasisAbove(offset) ||
+		l.cfg.Load().Compact && (s == nil || s.Origin != 0 || max(s.Clean, s.Foreign) > offset)
 }
 
 // hasBasisAbove reports whether a cleaner may have changed the batches from an offset on.

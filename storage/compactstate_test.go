@@ -177,8 +177,8 @@ func TestCompactionStateCoversACleanAtEachCrash(t *testing.T) {
 				}
 				states[*r.l.Compaction()] = true
 			}
-			if r.wantState(after); len(states) != 3 {
-				t.Errorf("want the states before, during and after the clean, got %v", states)
+			if r.wantState(after); len(states) != 4 {
+				t.Errorf("want the states before, during and after the clean, and with the new removal offset, got %v", states)
 			}
 		})
 	}
@@ -262,14 +262,14 @@ func TestWholeStrayWithGapsIsPutBack(t *testing.T) {
 
 func TestDamagedCompactionStateCountsAsMissing(t *testing.T) {
 	r := newRulesRig(t, 4)
-	good := string(formatCompaction(r.compactUntilRemoval()))
+	good := string(formatCompaction(r.compactUntilRemoval(), cleanerNotes{}))
 	disk, name := r.mem, r.stateFile()
 	for damage, contents := range map[string]string{
 		"empty":           "",
 		"cut off":         good[:len(good)/2],
 		"zeros":           strings.Repeat("\x00", len(good)),
 		"another version": strings.Replace(good, `"version":1`, `"version":2`, 1),
-		"contradictory":   string(formatCompaction(agreed.State{Clean: 1, Removal: 2})),
+		"contradictory":   string(formatCompaction(agreed.State{Clean: 1, Removal: 2}, cleanerNotes{})),
 	} {
 		mem := disk.KillClone()
 		put(t, mem, name, []byte(contents))
@@ -294,7 +294,7 @@ func TestCompactionStateOlderThanTheCheckpointHasForeignGaps(t *testing.T) {
 	r.write(30)
 	r.m.Clean(r.now)
 	must(t, r.m.Close(t.Context()))
-	put(t, r.mem, r.stateFile(), formatCompaction(old))
+	put(t, r.mem, r.stateFile(), formatCompaction(old, cleanerNotes{}))
 	r.start(r.mem)
 	old.Foreign = r.end
 	r.wantState(old)
@@ -456,19 +456,23 @@ func TestDeleteHorizonDoesNotOverflow(t *testing.T) {
 }
 
 func FuzzCompactionState(f *testing.F) {
-	f.Add(formatCompaction(agreed.State{}))
-	f.Add(formatCompaction(agreed.State{Clean: math.MaxInt64, Removal: 2, Basis: agreed.Position{Offset: 3, Epoch: -1}, Origin: 4, Foreign: 5}))
+	f.Add(formatCompaction(agreed.State{}, cleanerNotes{}))
+	notes := cleanerNotes{Releases: []release{{1, 7}, {3, 8}}, Waiting: []waitingRun{{2, 100}}, CopiedBasis: 3}
+	f.Add(formatCompaction(agreed.State{Clean: math.MaxInt64, Removal: 2, Basis: agreed.Position{Offset: 3, Epoch: -1}, Origin: 4, Foreign: 5}, notes))
 	f.Add([]byte(`{"version":1,"removalOffset":1}`))
 	f.Add([]byte("null"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		s, err := parseCompaction("x", data)
+		s, notes, err := parseCompaction("x", data)
 		if err != nil {
 			if !errors.As(err, new(*CorruptError)) {
 				t.Fatal(err)
 			}
 			return
 		}
-		if again, err := parseCompaction("y", formatCompaction(s)); err != nil || again != s || !s.Valid() {
+		if notes.expiredBelow(1, 0) > s.Removal {
+			t.Fatalf("%+v releases more than %+v", notes, s)
+		}
+		if again, _, err := parseCompaction("y", formatCompaction(s, notes)); err != nil || again != s || !s.Valid() {
 			t.Fatalf("%+v became %+v, %v", s, again, err)
 		}
 	})

@@ -73,8 +73,11 @@ func (w *replacement) writeOut() error {
 	if err := w.c.step(len(w.buf)); err != nil {
 		return err
 	}
-	if w.c.l.ReserveExhausted() {
-		return errNoRoom
+	if l := w.c.l; !l.cleanerHasRoom(len(w.buf)) {
+		// The last measurement may include segments that were replaced since, or the output of a clean that has failed.
+		if l.dir.space.check(); !l.cleanerHasRoom(len(w.buf)) {
+			return errNoRoom
+		}
 	}
 	if err := writeFull(w.files[len(w.files)-1], w.buf, w.last().size.Load()-int64(len(w.buf))); err != nil {
 		return err

@@ -44,6 +44,8 @@ type LogConfig struct {
 	MaxCompactionLagMs   int64
 	MinCleanableRatio    float64
 	Remote               RemoteConfig
+	// Internal marks a topic of the coordinators, which keep writing while the directory is full.
+	Internal bool
 }
 
 // DefaultLogConfig returns Kafka's defaults.

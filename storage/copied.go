@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/protocol"
 )
 
 // A Log is what is on disk. This file has all that storage knows about the copy of a log in the bucket: how far the copy goes, so
@@ -34,6 +36,8 @@ type Copied struct {
 	Epoch int32
 	// Tiered says that readers get the records below End from the bucket if the disk lacks them.
 	Tiered bool
+	// The bucket may have lost any of the offsets from LostStart to LostEnd, exclusive.
+	LostStart, LostEnd int64
 }
 
 type copiedState struct {
@@ -82,19 +86,30 @@ func (l *Log) deletableBelow(logEnd int64) int64 {
 	if epoch := l.ClosestEpochAt(c.End-1, c.Epoch); epoch >= 0 && c.Epoch >= 0 && epoch != c.Epoch {
 		return 0
 	}
-	return c.End
+	return min(c.End, l.KeptFrom())
+}
+
+// KeptFrom is the offset from which the log may have the last copy of records that the bucket has lost, or math.MaxInt64. The log
+// start must not pass that offset (rule T2).
+func (l *Log) KeptFrom() int64 {
+	if c, start := l.copied.Load(), l.start.Load(); c != nil && c.Tiered && max(start, c.LostStart) < c.LostEnd {
+		return max(start, c.LostStart)
+	}
+	return math.MaxInt64
 }
 
 // expiredLocally is expired for a tiered log.
 func (l *Log) expiredLocally(segs []*segment, logEnd int64, now time.Time) (n int, reason string, err error) {
-	cfg, start := l.cfg.Load().Remote, l.start.Load()
+	cfg := l.cfg.Load().Remote
 	below, excess := min(l.deletableBelow(logEnd), l.hw.Load()), l.Size()-cfg.LocalRetentionBytes
 	for i, s := range segs {
 		end, size := segmentEnd(segs, i, logEnd), s.size.Load()
 		switch {
-		case i+1 < len(segs) && end <= start:
+		case i+1 == len(segs) && size == 0:
+			return n, reason, nil
+		case l.belowStart(end, i+1 == len(segs)):
 			reason = "below the log start"
-		case end > below || i+1 == len(segs) && size == 0:
+		case end > below:
 			return n, reason, nil
 		case cfg.LocalRetentionBytes >= 0 && excess >= size:
 			reason = "local.retention.bytes"
@@ -222,6 +237,22 @@ func (l *Log) LaggedBelow(offset, ms, bytes int64, now time.Time) (int64, error)
 		offset = max(offset, segmentEnd(segs, i, logEnd))
 	}
 	return offset, nil
+}
+
+// CameAt estimates when the batch with an offset reached the log: at its timestamp, but not after the last append to its segment. It
+// reports false if the batch cannot be read.
+func (l *Log) CameAt(offset int64) (time.Time, bool) {
+	s, err := l.Read(offset, 1, math.MaxInt64, true)
+	defer s.Release()
+	header := make(protocol.Batch, protocol.BatchHeaderLen)
+	if err != nil || s.Len < len(header) || s.Fill(header, 0) != nil {
+		return time.Time{}, false
+	}
+	came := s.ArrivedMs()
+	if ts := header.MaxTimestamp(); ts >= 0 {
+		came = min(came, ts)
+	}
+	return time.UnixMilli(came), true
 }
 
 // ArrivedMs is a time at which all batches of the slice were in the log. The slice is not empty.

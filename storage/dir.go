@@ -53,6 +53,8 @@ type logDir struct {
 	written map[string]map[TopicPartition]int64
 	// incoming are logs that a Move is about to put here: the checkpoints speak of them already. Guarded by ckptMu.
 	incoming map[TopicPartition]*Log
+	// installing is the draft that is about to become a log: the checkpoint has its log start already. Guarded by ckptMu.
+	installing *Draft
 
 	// changeMu lets one log at a time be made in the directory or taken out of service. It is held over what the disk does
 	// for that, so that a directory that hangs holds up no other.
@@ -89,7 +91,8 @@ func (d *logDir) failOpen(err error) error {
 		return fmt.Errorf("%w (%w)", &d.space.full, err)
 	}
 	if vfs.TooManyOpen(err) {
-		return clientErrorf(kerr.KafkaStorageError, "%v", err)
+		// The cause stays, so that a caller such as the cleaner does not take the error for one of the disk.
+		return fmt.Errorf("%w (%w)", clientErrorf(kerr.KafkaStorageError, "no file descriptor is free"), err)
 	}
 	return d.fail(err)
 }
@@ -293,6 +296,7 @@ const (
 	deleteDirSuffix = "-delete"
 	strayDirSuffix  = "-stray"
 	futureDirSuffix = "-future"
+	draftDirSuffix  = "-draft"
 )
 
 // parseLogDir splits the name of a log's directory. Names of logs on their way out or in are not ok.

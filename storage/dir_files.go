@@ -23,7 +23,7 @@ func parseAside(name string) (log, suffix string, ok bool) {
 	unique, suffix, _ := strings.Cut(name[i+1:], "-")
 	log, suffix = name[:i], "-"+suffix
 	hex := len(unique) == 32 && strings.Trim(unique, "0123456789abcdef") == ""
-	if !hex || !slices.Contains([]string{deleteDirSuffix, strayDirSuffix, futureDirSuffix}, suffix) {
+	if !hex || !slices.Contains([]string{deleteDirSuffix, strayDirSuffix, futureDirSuffix, draftDirSuffix}, suffix) {
 		return "", "", false
 	}
 	_, whole := parseLogDir(log)

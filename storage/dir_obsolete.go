@@ -27,10 +27,10 @@ type Obsolete struct {
 
 // StrayObsoleteLog is StrayLog for a log that DeleteObsolete may delete later. After a crash in between it is an ordinary stray.
 func (m *Manager) StrayObsoleteLog(tp TopicPartition) error {
-	l, to, err := m.takeOut(tp, strayDirSuffix)
-	if l == nil {
-		return err
-	}
+	return m.takeOut(tp, strayDirSuffix, m.markObsolete)
+}
+
+func (m *Manager) markObsolete(l *Log, to string) error {
 	s := strayLog{dir: l.dir, name: path.Base(to)}
 	file, err := l.dir.fs.Create(s.obsoleteFile())
 	if err == nil {

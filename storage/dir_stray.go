@@ -34,11 +34,10 @@ func (s strayLog) unique() string { return s.name[strings.LastIndexByte(s.name, 
 
 // StrayLog takes a log out of service and makes its directory a stray. Later starts do not load it.
 func (m *Manager) StrayLog(tp TopicPartition) error {
-	l, to, err := m.takeOut(tp, strayDirSuffix)
-	if l != nil {
+	return m.takeOut(tp, strayDirSuffix, func(l *Log, to string) error {
 		m.noteStray(l.dir, path.Base(to))
-	}
-	return err
+		return nil
+	})
 }
 
 // strayName is the path of a new stray of a partition.
@@ -95,7 +94,7 @@ func (m *Manager) RecallStrays(wanted func(TopicPartition, TopicID) bool) error 
 	}
 	for _, s := range m.newestStraysFirst() {
 		if id, known := topicIDs[s.tp.Topic]; known && id != s.id || m.Log(s.tp) != nil || !wanted(s.tp, s.id) {
-			m.opts.Log.Warn().Str("dir", path.Join(s.dir.path, s.name)).Msg("a stray log stays set aside: another log or topic has its name")
+			m.opts.Log.Warn().Str("dir", path.Join(s.dir.path, s.name)).Msg("a stray log stays set aside: its topic is unknown, or another log or topic has its name")
 			continue
 		}
 		if _, err := s.dir.fs.Stat(path.Join(s.dir.path, s.name)); errors.Is(err, errNotExist) {

@@ -36,6 +36,7 @@
 //	    moved-to, moved-from                    the directory that the log moves to, or came from;
 //	                                            only at the end of a move (move.go)
 //	  orders-1.18f0...-delete/                  a deleted partition, kept for file.delete.delay.ms
+//	  orders-3.5be1...-draft/                   a log that a restore is building (draft_resume.go)
 //	  orders-3.18f0...-stray/                   records that were set aside (dir_stray.go)
 //	  orders-2.5c1d...-future/                  copy of a log moving here from another directory
 //

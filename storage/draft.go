@@ -10,8 +10,8 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 )
 
-// Draft is a log that a restore builds from copied batches. Until Finish, its directory has the name of a deleted log, so the next
-// start removes what a killed process has left. One goroutine at a time may use a draft.
+// Draft is a log that a restore builds from copied batches. Until Finish, its directory has a name that no start takes for a log's. The
+// next start removes what a killed process has left, unless it is resumed (draft_resume.go). One goroutine at a time may use a draft.
 type Draft struct {
 	m   *Manager
 	log *Log
@@ -30,22 +30,40 @@ type offerKey struct {
 
 // Draft begins a log in a log directory. Its first batch must not begin below start.
 func (m *Manager) Draft(dir string, tp TopicPartition, id TopicID, start, segmentBytes, segmentMs int64) (*Draft, error) {
+	return m.BeginDraft(dir, DraftOptions{TopicPartition: tp, ID: id, Start: start, SegmentBytes: segmentBytes, SegmentMs: segmentMs})
+}
+
+// DraftOptions describe a draft.
+type DraftOptions struct {
+	TopicPartition
+	ID TopicID
+	// Start is the offset below which no batch begins.
+	Start                   int64
+	SegmentBytes, SegmentMs int64
+	// Content makes the draft resumable, unless it is zero. Two drafts may have the same Content only if they get the same batches.
+	Content [16]byte
+}
+
+func (m *Manager) newDraftLog(d *logDir, o DraftOptions) *Log {
+	cfg := m.opts.Defaults
+	cfg.SegmentBytes, cfg.SegmentMs, cfg.FlushMessages, cfg.Preallocate = o.SegmentBytes, o.SegmentMs, math.MaxInt64, false
+	l := m.newLog(d, o.TopicPartition, cfg)
+	l.path, l.nudge = m.draftPath(d, o), func(*Log) {}
+	return l
+}
+
+// BeginDraft is Draft with all options.
+func (m *Manager) BeginDraft(dir string, o DraftOptions) (*Draft, error) {
 	if err := m.DirErr(dir); err != nil {
 		return nil, err
 	}
-	cfg := m.opts.Defaults
-	cfg.SegmentBytes, cfg.SegmentMs, cfg.FlushMessages, cfg.Preallocate = segmentBytes, segmentMs, math.MaxInt64, false
-	l := m.newLog(m.dirAt(dir), tp, cfg)
-	m.mu.Lock()
-	m.deleteID++
-	l.path, l.nudge = m.outName(l, deleteDirSuffix, m.deleteID), func(*Log) {}
-	m.mu.Unlock()
+	l := m.newDraftLog(m.dirAt(dir), o)
 	err := l.fs.MkdirAll(l.path)
 	if err == nil {
-		err = l.writeID(l.fs, id)
+		err = l.writeID(l.fs, o.ID)
 	}
 	if err == nil {
-		err = l.startAt(start)
+		err = l.startAt(o.Start)
 	}
 	if err != nil {
 		return nil, l.dir.failOpen(err)
@@ -55,6 +73,9 @@ func (m *Manager) Draft(dir string, tp TopicPartition, id TopicID, start, segmen
 
 // End is the offset after the last batch.
 func (d *Draft) End() int64 { return d.log.LogEndOffset() }
+
+// LatestEpoch is the leader epoch of the last batch, or -1.
+func (d *Draft) LatestEpoch() int32 { return d.log.LatestEpoch() }
 
 // Append adds whole batches, as a follower does. The batches count as committed.
 func (d *Draft) Append(batches []byte) error {
@@ -160,10 +181,29 @@ func (d *Draft) seal(start int64) error {
 	return d.log.close()
 }
 
-// install renames a sealed draft and loads it. The new name is durable after the next flush.
+func (d *logDir) setInstalling(draft *Draft) {
+	d.ckptMu.Lock()
+	defer d.ckptMu.Unlock()
+	d.installing = draft
+}
+
+// saveStart makes a log start durable that lies within the first batch. It precedes the rename, because a log that has its name counts as
+// complete, and would bring deleted records back after a kill.
+func (d *Draft) saveStart() error {
+	if d.start <= d.log.LogStartOffset() {
+		return nil
+	}
+	d.log.dir.setInstalling(d)
+	return d.m.checkpoint(d.log.dir, logStartFile)
+}
+
+// install renames a sealed draft and loads it, within addLog. The new name is durable after the next flush.
 func (d *Draft) install(cfg LogConfig) (*Log, error) {
 	l, end := d.m.newLog(d.log.dir, d.log.tp, cfg), d.End()
 	if err := l.dir.vacate(l.path); err != nil {
+		return nil, err
+	}
+	if err := d.saveStart(); err != nil {
 		return nil, err
 	}
 	if err := l.fs.Rename(d.log.path, l.path); err != nil {
@@ -183,6 +223,6 @@ func (d *Draft) Discard() {
 	d.m.offers.CompareAndDelete(offerKey{d.log.tp, d.log.ID()}, d)
 	if !d.installed.Load() {
 		d.log.shut()
-		d.m.removeLater(d.log.dir, d.log.path, d.m.opts.Now())
+		d.m.removeDraft(d.log.dir, d.log.path)
 	}
 }

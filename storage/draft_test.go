@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -29,9 +30,7 @@ func draftWith(t *testing.T, m *Manager, tp TopicPartition, offsets ...int64) *D
 	}
 	var batches []byte
 	for _, offset := range offsets {
-		b := protocol.Batch(protocol.AppendBatch(nil, protocol.BatchParams{LeaderEpoch: 3, BaseTimestamp: 1}, []protocol.Record{{Value: []byte("v")}}))
-		b.SetBaseOffset(offset)
-		batches = append(batches, b...)
+		batches = append(batches, draftBatch(offset)...)
 	}
 	if err := d.Append(batches); err != nil {
 		t.Fatal(err)
@@ -81,4 +80,85 @@ func TestOnlyAFinishedDraftSurvivesAPowerCut(t *testing.T) {
 	if got := batchOffsetsOf(t, l); !slices.Equal(got, offsets) || l.ID() != (TopicID{1}) || l.LatestEpoch() != 3 {
 		t.Errorf("the log has the batches %v, the id %v and the epoch %d", got, l.ID(), l.LatestEpoch())
 	}
+}
+
+func TestTheLogStartOfADraftSurvivesAPowerCut(t *testing.T) {
+	disk := vfs.NewMem()
+	m := openForDrafts(t, disk)
+	defer m.Close(t.Context())
+	finished, offered := TopicPartition{Topic: "t"}, TopicPartition{Topic: "t", Partition: 1}
+	if err := errors.Join(draftWith(t, m, finished, 10, 11).Finish(11, -1), draftWith(t, m, offered, 10, 11).Offer(11)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := m.CreateLogIn("/d", offered, TopicID{1}, m.opts.Defaults); err != nil {
+		t.Fatal(err)
+	}
+	again := openForDrafts(t, disk.CrashClone(1))
+	defer again.Close(t.Context())
+	for _, tp := range []TopicPartition{finished, offered} {
+		if got := again.Log(tp).LogStartOffset(); got != 11 {
+			t.Errorf("%s begins at offset %d", tp, got)
+		}
+	}
+}
+
+// Each append of the draft begins a segment, and some follow a gap. Only the first three are synced.
+func TestAResumedDraftHasAPrefixOfItsBatches(t *testing.T) {
+	o := DraftOptions{TopicPartition: TopicPartition{Topic: "t"}, ID: TopicID{1}, Start: 10, SegmentBytes: 100, SegmentMs: 1 << 40, Content: [16]byte{1}}
+	offsets := []int64{10, 11, 500, 501, 502, 900, 901}
+	disk := vfs.NewMem()
+	m := openForDrafts(t, disk)
+	defer m.Close(t.Context())
+	d, err := m.BeginDraft("/d", o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Suspend()
+	appendEach(t, d, offsets[:3])
+	if err := errors.Join(d.log.Flush(), disk.SyncDir("/d")); err != nil {
+		t.Fatal(err)
+	}
+	appendEach(t, d, offsets[3:])
+	for seed := range uint64(30) {
+		again := openForDrafts(t, disk.CrashClone(seed))
+		resumed := again.ResumeDraft("/d", o)
+		if resumed == nil || resumed.End() <= offsets[2] {
+			t.Fatalf("seed %d: the synced batches are lost", seed)
+		}
+		next, _ := slices.BinarySearch(offsets, resumed.End())
+		appendEach(t, resumed, offsets[next:])
+		if err := resumed.Finish(o.Start, -1); err != nil {
+			t.Fatal(err)
+		}
+		if l := again.Log(o.TopicPartition); !slices.Equal(batchOffsetsOf(t, l), offsets) || l.ID() != o.ID {
+			t.Errorf("seed %d: the log has the batches %v and the id %v", seed, batchOffsetsOf(t, l), l.ID())
+		}
+		again.Close(t.Context())
+	}
+
+	killed := disk.KillClone()
+	again := openForDrafts(t, killed)
+	defer again.Close(t.Context())
+	if o.Content[0]++; again.ResumeDraft("/d", o) != nil {
+		t.Error("a draft with other content was resumed")
+	}
+	again.Start()
+	if files, err := killed.List("/d"); err != nil || slices.ContainsFunc(files, func(f vfs.Info) bool { return f.Dir }) {
+		t.Errorf("after the start, the directory has %v, %v", files, err)
+	}
+}
+
+func appendEach(t *testing.T, d *Draft, offsets []int64) {
+	t.Helper()
+	for _, offset := range offsets {
+		if err := d.Append(draftBatch(offset)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func draftBatch(offset int64) []byte {
+	b := protocol.Batch(protocol.AppendBatch(nil, protocol.BatchParams{LeaderEpoch: 3, BaseTimestamp: 1}, []protocol.Record{{Value: []byte("v")}}))
+	b.SetBaseOffset(offset)
+	return b
 }

@@ -81,6 +81,11 @@ func (l *Log) flush(active bool) error {
 	if !active {
 		end = l.active.base
 	}
+	// Appends may have rolled since finishRolls. The new segments are left to the next flush: their files have no names yet, and
+	// a segment that is durable may be closed and opened again by its name.
+	if len(l.seals) > 0 {
+		end = min(end, l.seals[0].new.base)
+	}
 	segs := *l.segs.Load()
 	if !l.indexRemade.Swap(false) {
 		// Earlier segments were synced for good. A log with flush.messages=1 must not walk them for each append.
@@ -95,11 +100,6 @@ func (l *Log) flush(active bool) error {
 			dirty = append(dirty, s)
 			s.unsynced = false
 		}
-	}
-	// An append may have rolled since finishRolls: then the sealed segment's indexes are not written and its successor has
-	// no name. What is below the active segment's predecessor is enough for now.
-	if len(l.seals) > 0 {
-		end = min(end, l.seals[0].new.base)
 	}
 	l.mu.Unlock()
 	if err := l.syncAll(dirty); err != nil {

@@ -23,6 +23,8 @@ func (m *Manager) newLog(d *logDir, tp TopicPartition, cfg LogConfig) *Log {
 			checkpointRecovery: func() error { return m.checkpoint(d, recoveryPointFile) },
 			strayName:          func() string { return m.strayName(d, tp) },
 			strayMade:          func(stray string) { m.noteStray(d, path.Base(stray)) },
+
+			producerExpirationMs: &m.producerExpirationMs,
 		},
 		tp: tp, dir: d, path: path.Join(d.path, tp.String()), producers: newProducers(), lowestCut: math.MaxInt64,
 	}
@@ -30,6 +32,7 @@ func (m *Manager) newLog(d *logDir, tp TopicPartition, cfg LogConfig) *Log {
 	l.cfg.Store(&cfg)
 	l.firstUnstable.Store(-1)
 	l.cleaned.Store(-1)
+	l.notes.Store(&cleanerNotes{})
 	return l
 }
 
@@ -85,6 +88,7 @@ func (m *Manager) addLog(d *logDir, tp TopicPartition, id TopicID, cfg LogConfig
 	case l != nil:
 		return l, l.adopt(id, cfg)
 	}
+	defer d.setInstalling(nil) // after the log is in m.logs, so that no checkpoint lacks it
 	if err = m.forget(d, tp); err == nil {
 		l, err = open()
 	}
@@ -112,7 +116,7 @@ func (m *Manager) reserve(d *logDir, tp TopicPartition) (*Log, error) {
 		return l, nil
 	}
 	if m.changing[tp] {
-		return nil, clientErrorf(kerr.KafkaStorageError, "a log %s is being made or deleted in another directory, or is in one that cannot be used", tp)
+		return nil, clientErrorf(kerr.KafkaStorageError, "a log %s is being made or deleted, or is in a directory that cannot be used", tp)
 	}
 	if err := d.err(); err != nil {
 		return nil, err
@@ -219,44 +223,72 @@ func (l *Log) adopt(id TopicID, cfg LogConfig) error {
 }
 
 // DeleteLog takes a log out of service at once and frees its disk space after file.delete.delay.ms. Slices that were
-// read before stay good. A log that is not there is no error.
+// read before stay good. A log that is not there is no error. DeleteLog does not wait for background work on the log, such as
+// a slow fsync. Until that work has ended, no log of the same name can be created.
 func (m *Manager) DeleteLog(tp TopicPartition) error {
-	l, to, err := m.takeOut(tp, deleteDirSuffix)
-	if l == nil || err != nil {
-		return err
-	}
-	m.removeLater(l.dir, to, m.opts.Now().Add(time.Duration(l.Config().FileDeleteDelayMs)*time.Millisecond))
-	return nil
+	return m.takeOut(tp, deleteDirSuffix, func(l *Log, to string) error {
+		m.removeLater(l.dir, to, m.opts.Now().Add(time.Duration(l.Config().FileDeleteDelayMs)*time.Millisecond))
+		return nil
+	})
 }
 
-// takeOut takes a log out of service and gives its directory a name that later starts do not take for a log's. The log
-// is nil if there is none, or its directory cannot be renamed because it is offline.
-func (m *Manager) takeOut(tp TopicPartition, suffix string) (taken *Log, to string, err error) {
+// shutPatience is how long takeOut waits for the work on a log. Most work ends sooner, and the log's name is then free on return.
+const shutPatience = 250 * time.Millisecond
+
+// takeOut takes a log out of service, gives its directory a name that later starts do not take for a log's, and calls renamed.
+// That call is left out if there is no log, or if its directory cannot be renamed because the log directory is offline.
+//
+// Whoever works on the log uses its path, so the rename has to wait for that work. After shutPatience the rest happens in the
+// background. A crash before the rename leaves the log as if the broker had been down during the deletion.
+func (m *Manager) takeOut(tp TopicPartition, suffix string, renamed func(l *Log, to string) error) error {
 	l := m.Log(tp)
 	if l == nil {
-		return nil, "", nil
+		return nil
 	}
 	l.dir.changeMu.Lock()
 	defer l.dir.changeMu.Unlock()
 	seq, err := m.release(l)
 	if seq == 0 {
-		return nil, "", err
+		return err
 	}
-	defer func() {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		delete(m.changing, tp)
-	}()
 	l.removed.Store(true)
-	l.shut()
-	if l.dir.err() != nil {
-		return nil, "", nil // nothing may be changed there; the next start finds a log that nobody knows
+	shut := make(chan struct{})
+	go func() {
+		l.shut()
+		close(shut)
+	}()
+	finish := func() error {
+		<-shut
+		defer m.freeName(tp)
+		if l.dir.err() != nil {
+			return nil // nothing may be changed there; the next start finds a log that nobody knows
+		}
+		to := m.outName(l, suffix, seq)
+		if err := m.opts.FS.Rename(l.path, to); err != nil {
+			return l.dir.fail(err)
+		}
+		return renamed(l, to)
 	}
-	to = m.outName(l, suffix, seq)
-	if err := m.opts.FS.Rename(l.path, to); err != nil {
-		return nil, "", l.dir.fail(err)
+	patience := time.NewTimer(shutPatience)
+	defer patience.Stop()
+	select {
+	case <-shut:
+		return finish()
+	case <-patience.C:
 	}
-	return l, to, nil
+	m.takingOut.Go(func() {
+		if err := finish(); err != nil {
+			m.opts.Log.Error().Err(err).Stringer("log", tp).Msg("cannot delete a log or set it aside")
+		}
+	})
+	return nil
+}
+
+// freeName ends what release began.
+func (m *Manager) freeName(tp TopicPartition) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.changing, tp)
 }
 
 // release takes a log from those that are there, but keeps its name until its directory has another one. It returns a

@@ -24,6 +24,8 @@ type env struct {
 	inflater *inflater
 	// stopped says that the Manager is being closed: what can be done later is left.
 	stopped *atomic.Bool
+	// producerExpirationMs is producer.id.expiration.ms.
+	producerExpirationMs *atomic.Int64
 	// nudge asks the background loop to call Log.housekeep soon. It never blocks.
 	nudge func(*Log)
 	// remove asks for a file to be removed at a time.
@@ -103,6 +105,7 @@ type Log struct {
 	indexRemade  atomic.Bool // a segment may have remade set
 
 	compaction       atomic.Pointer[agreed.State] // see Compaction; written under hk
+	notes            atomic.Pointer[cleanerNotes] // never nil; written under hk
 	replicas         atomic.Pointer[Replicas]
 	keepRemovalsFrom atomic.Pointer[func() int64] // see KeepRemovalsFrom
 	copied           atomic.Pointer[copiedState]  // nil unless there is a bucket

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -184,15 +185,16 @@ func (l *Log) searchMaxTime() (TimestampOffset, bool, error) {
 	claimed := TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
 	start, end := l.start.Load(), l.LogEndOffset()
 	segs := *l.segs.Load()
-	for _, s := range segs[max(floorSegment(segs, start), 0):] {
+	// The newest segment usually wins, and then no other segment has to be read.
+	for _, s := range slices.Backward(segs[max(floorSegment(segs, start), 0):]) {
 		ts, offset, err := s.maxTimestamp()
-		if err == nil && s.base < start && ts >= 0 {
-			ts, offset, err = l.maxTimestampFrom(s, ts, offset, start)
+		if err == nil && ts >= max(claimed.Timestamp, 0) && (s.base < start || l.mayBeCompactedFrom(s.base)) {
+			ts, offset, err = l.maxTimestampFrom(s, ts, offset, max(start, s.base))
 		}
 		if err != nil {
 			return TimestampOffset{}, false, err
 		}
-		if ts > claimed.Timestamp {
+		if ts >= max(claimed.Timestamp, 0) {
 			best, claimed.Timestamp, claimed.Offset = s, ts, offset
 		}
 	}
@@ -208,7 +210,7 @@ func (l *Log) searchMaxTime() (TimestampOffset, bool, error) {
 }
 
 // maxTimestampFrom is the greatest timestamp of a segment's records from start on, and the last offset of its batch. Those of
-// the whole segment are given: DeleteRecords may have passed that record.
+// the whole segment are given: DeleteRecords may have passed that record, or compaction may have left its batch empty.
 func (l *Log) maxTimestampFrom(s *segment, ts, offset, start int64) (int64, int64, error) {
 	if _, ok, err := l.searchTimeIn(s, ts, start, math.MaxInt64); ok || err != nil {
 		return ts, offset, err
@@ -228,6 +230,9 @@ func (l *Log) maxTimestampFrom(s *segment, ts, offset, start int64) (int64, int6
 	}
 	ts, offset = -1, -1
 	err = eachHeader(h.file, pos, limit, func(b protocol.Batch, pos int64) error {
+		if b.Count() == 0 {
+			return nil
+		}
 		latest := b.MaxTimestamp()
 		if b.BaseOffset() < start && latest > ts {
 			whole, err := readBatch(h.file, pos, b)

@@ -45,6 +45,8 @@ type Manager struct {
 
 	// offers has a *Draft for each offerKey; see Draft.Offer.
 	offers sync.Map
+	// leftDrafts has the *logDir for the path of each draft that the start has found, until that is resumed or removed.
+	leftDrafts sync.Map
 
 	mu   sync.RWMutex
 	logs map[TopicPartition]*Log
@@ -53,7 +55,10 @@ type Manager struct {
 	changing map[TopicPartition]bool
 	closed   bool
 	deleteID int64 // makes names of directories unique
-	moves    map[TopicPartition]*Move
+
+	// takingOut counts what takeOut has left to the background. It grows under a directory's changeMu.
+	takingOut sync.WaitGroup
+	moves     map[TopicPartition]*Move
 	// preferred are the directories for logs that are not there yet; see Prefer.
 	preferred map[TopicPartition]string
 	// leftovers are directories of copies that the process before did not complete.
@@ -227,6 +232,9 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 		if ok && suffix == deleteDirSuffix && e.Dir {
 			m.removeLater(d, path.Join(d.path, e.Name), started.Add(time.Duration(m.opts.Defaults.FileDeleteDelayMs)*time.Millisecond))
 			continue
+		}
+		if ok && suffix == draftDirSuffix && e.Dir {
+			m.leftDrafts.Store(path.Join(d.path, e.Name), d)
 		}
 		if isStray(e) {
 			m.noteStray(d, e.Name)

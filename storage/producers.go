@@ -113,6 +113,8 @@ type producers struct {
 	ended []endedTxn // until the high watermark passes; ascending in first offset and in marker offset, see noteEnded
 	// snapshotOffset is where the last replay began. A snapshot has no ended transactions, so ended lacks those with markers below it.
 	snapshotOffset int64
+	// seenFrom is the offset from which on every batch was taken in as it was appended, without a gap.
+	seenFrom int64
 
 	// clock is how many ms after begun the last batch came, and 1 more: what was heard of a producer counts by the time that
 	// went by, whatever timestamps it writes and however the machine's clock is set.
@@ -159,8 +161,8 @@ func (ps *producers) findDuplicate(b protocol.Batch) *producerBatch {
 }
 
 // check says whether a batch of an idempotent producer may be appended. Sequences are checked for clients only; a
-// follower takes what its leader took.
-func (ps *producers) check(b protocol.Batch, opts *AppendOptions) error {
+// follower takes what its leader took. mayBeOutdated is Log.mayHaveMissedBatches.
+func (ps *producers) check(b protocol.Batch, opts *AppendOptions, mayBeOutdated func(*producer, time.Time) bool) error {
 	if opts.Origin == Replication || b.ProducerID() < 0 {
 		return nil
 	}
@@ -191,7 +193,7 @@ func (ps *producers) check(b protocol.Batch, opts *AppendOptions) error {
 		return nil
 	}
 	if opts.Origin == Client && !ps.continuesUnseen(p, b) {
-		if err := checkSequence(p, b); err != nil {
+		if err := checkSequence(p, b); err != nil && (!p.isBehind(b) || !mayBeOutdated(p, opts.Now)) {
 			return err
 		}
 	}
@@ -213,6 +215,22 @@ func checkSequence(p *producer, b protocol.Batch) error {
 		return clientErrorf(kerr.OutOfOrderSequenceNumber, "producer %d epoch %d: sequence %d after %d", p.id, p.epoch, first, last)
 	}
 	return nil
+}
+
+// isBehind reports whether a batch comes after all that is known of its producer.
+func (p *producer) isBehind(b protocol.Batch) bool {
+	const sequences = 1 << 31
+	ahead := (int64(b.BaseSequence()) - int64(p.lastSeq()) + sequences) % sequences
+	return b.ProducerEpoch() > p.epoch || b.BaseSequence() >= 0 && 0 < ahead && ahead < sequences/2
+}
+
+// mayHaveMissedBatches reports whether a producer's sequence is unknown, because it may have written batches that this log never had.
+// A cleaner removes the last batch of a producer that has expired, and a copy or a replay then ends at an earlier batch. That batch is
+// older still, and is followed by a gap. Under mu.
+func (l *Log) mayHaveMissedBatches(p *producer, now time.Time) bool {
+	next := p.lastOffset() + 1
+	return p.batchesUsed > 0 && p.txnFirst < 0 && next < l.producers.seenFrom && l.mayBeCompactedFrom(next) &&
+		p.last().timestamp <= now.UnixMilli()-l.producerExpirationMs.Load()
 }
 
 // nextSequence is the sequence expected after last; 0 after none.

@@ -17,10 +17,28 @@ import (
 //
 // The caller must Release the slice.
 func (l *Log) Read(offset int64, maxBytes int, upTo int64, minOneBatch bool) (Slice, error) {
+	return l.readFrom((*Log).LogStartOffset, offset, maxBytes, upTo, minOneBatch)
+}
+
+// ReadOnDisk is Read with minOneBatch, and also returns records below the log start for as long as their segment exists. A restore
+// point needs the records that were deleted after its moment.
+func (l *Log) ReadOnDisk(offset int64, maxBytes int, upTo int64) (Slice, error) {
+	s, err := l.readFrom((*Log).firstOnDisk, offset, maxBytes, upTo, true)
+	if first := l.firstOnDisk(); err == nil && offset < first { // the read may have continued with a later segment
+		s.Release()
+		return Slice{}, clientErrorf(kerr.OffsetOutOfRange, "the segments below offset %d were deleted", first)
+	}
+	return s, err
+}
+
+func (l *Log) firstOnDisk() int64 { return min((*l.segs.Load())[0].base, l.start.Load()) }
+
+// readFrom is Read for the offsets from first on.
+func (l *Log) readFrom(first func(*Log) int64, offset int64, maxBytes int, upTo int64, minOneBatch bool) (Slice, error) {
 	if err := l.dir.err(); err != nil {
 		return Slice{}, err
 	}
-	start, end := l.start.Load(), l.LogEndOffset()
+	start, end := first(l), l.LogEndOffset()
 	if offset < start || offset > end {
 		return Slice{}, clientErrorf(kerr.OffsetOutOfRange, "offset %d is not in [%d, %d]", offset, start, end)
 	}
@@ -35,7 +53,7 @@ func (l *Log) Read(offset int64, maxBytes int, upTo int64, minOneBatch bool) (Sl
 			}
 			// The segment was removed between finding and opening it. The log may have lost the
 			// offset with it.
-			if start, end = l.start.Load(), l.LogEndOffset(); offset < start {
+			if start, end = first(l), l.LogEndOffset(); offset < start {
 				return Slice{}, clientErrorf(kerr.OffsetOutOfRange, "offset %d is not in [%d, %d]", offset, start, end)
 			}
 			continue

@@ -3,24 +3,35 @@ package storage
 import (
 	"math"
 	"sort"
+
+	"github.com/gregor-broker/gregor/protocol"
 )
 
-// ReadForClients is Read without the empty batches that the cleaner keeps at the start of leader epochs. Only followers need those
-// batches, and segmentio/kafka-go panics at two empty batches in a row. So the slice of a compacted log ends with its leader epoch.
-func (l *Log) ReadForClients(offset int64, maxBytes int, upTo int64, minOneBatch bool) (Slice, error) {
-	if !l.cfg.Load().Compact && l.cleaned.Load() <= offset && !l.hasBasisAbove(offset) {
+// ReadForClients is Read with three more rules for compacted logs. They hide the empty batches that tell a log's copy where a leader epoch
+// begins and which sequence a producer has reached, so whoever builds a log uses Read.
+//
+//   - The slice has no placeholder of a leader epoch (see batchFilter). So the slice ends with its leader epoch, and begins after
+//     the placeholder.
+//   - The slice has a record at or above the offset, because KafkaJS and kafka-go advance only by records. So batches are skipped
+//     if they would make a slice without such a record.
+//   - With noEmptyPairs, the slice ends before the second of two empty batches in a row, at which segmentio/kafka-go panics. That costs
+//     a fetch for each such pair, so other clients do not ask for it.
+//
+// The last batch below upTo is never skipped: other clients need that batch to reach the end.
+func (l *Log) ReadForClients(offset int64, maxBytes int, upTo int64, minOneBatch, noEmptyPairs bool) (Slice, error) {
+	if !l.cfg.Load().Compact && !l.mayBeCompactedFrom(offset) {
 		return l.Read(offset, maxBytes, upTo, minOneBatch)
 	}
 	for from := offset; ; {
-		beginsEpoch, nextEpoch := l.epochAround(from)
+		nextEpoch := l.nextEpochAfter(from)
 		s, err := l.Read(from, maxBytes, min(upTo, nextEpoch), minOneBatch)
 		if err != nil {
 			return s, err
 		}
 		skipTo := upTo
 		switch {
-		case s.Len > 0 && beginsEpoch:
-			skipTo = s.endOfEpochPlaceholder()
+		case s.Len > 0 && l.mayBeCompactedFrom(from): // asked after the read, because a clean may have begun meanwhile
+			skipTo = l.FitForClients(&s, upTo, noEmptyPairs)
 		case s.Len == 0 && s.There == 0 && !s.More:
 			skipTo = nextEpoch
 		}
@@ -33,25 +44,79 @@ func (l *Log) ReadForClients(offset int64, maxBytes int, upTo int64, minOneBatch
 	}
 }
 
-// epochAround reports whether a leader epoch or the log begins at an offset, and returns where the next epoch begins.
-func (l *Log) epochAround(offset int64) (begins bool, next int64) {
+// nextEpochAfter returns the first start of a leader epoch above an offset.
+func (l *Log) nextEpochAfter(offset int64) int64 {
 	l.epochMu.RLock()
 	defer l.epochMu.RUnlock()
-	entries, next := l.epochs.entries, int64(math.MaxInt64)
-	i := sort.Search(len(entries), func(i int) bool { return entries[i].StartOffset > offset })
-	if i < len(entries) {
-		next = entries[i].StartOffset
-	}
-	return i > 0 && entries[i-1].StartOffset == offset || offset == l.start.Load(), next
-}
-
-// endOfEpochPlaceholder is the offset after the slice's first batch if that has neither records nor a producer, and otherwise above all
-// offsets. An error of the disk is left to the sending of the slice.
-func (s *Slice) endOfEpochPlaceholder() int64 {
-	r := newHeaderReader(s.h.file, s.Off+int64(s.Len))
-	defer r.free()
-	if b, _, err := r.header(s.Off); err == nil && b.Count() == 0 && b.ProducerID() < 0 {
-		return b.LastOffset() + 1
+	entries := l.epochs.entries
+	if i := sort.Search(len(entries), func(i int) bool { return entries[i].StartOffset > offset }); i < len(entries) {
+		return entries[i].StartOffset
 	}
 	return math.MaxInt64
+}
+
+// FitForClients applies the rules of ReadForClients to batches of this log, which may also come from the bucket. It returns the offset from
+// which the caller must read again, or upTo if the slice is to be sent. It may shorten the slice. An error of the disk is left to the
+// sending of the slice.
+func (l *Log) FitForClients(s *Slice, upTo int64, noEmptyPairs bool) int64 {
+	s.log = l
+	skipTo, end := upTo, upTo
+	var hasRecord, afterEmpty bool
+	for at, b := range s.headers {
+		isEmpty := b.Count() == 0
+		switch end = b.LastOffset() + 1; {
+		case isEmpty && at == 0 && b.ProducerID() < 0:
+			return end
+		case isEmpty && afterEmpty && hasRecord:
+			if s.Len, s.UpTo, s.More = at, b.BaseOffset(), true; s.Mem != nil {
+				s.Mem = s.Mem[:at]
+			}
+			return upTo
+		case isEmpty && afterEmpty:
+			skipTo = b.BaseOffset()
+		case !isEmpty && skipTo < upTo:
+			return skipTo
+		case !isEmpty && !hasRecord: // only the first batch can have offsets below the start
+			hasRecord = int64(b.Count()) > s.Start-b.BaseOffset() || s.HasRecord(at, b.Size(), s.Start, math.MaxInt64)
+		}
+		if afterEmpty = isEmpty; hasRecord && !noEmptyPairs {
+			return upTo
+		}
+	}
+	if !hasRecord && end < upTo {
+		return end
+	}
+	return skipTo
+}
+
+// headers yields the position in the slice and the header of each whole batch, up to the first one that cannot be read.
+func (s *Slice) headers(yield func(int, protocol.Batch) bool) {
+	if s.Mem != nil {
+		for b, rest, err := protocol.NextBatch(s.Mem); err == nil; b, rest, err = protocol.NextBatch(rest) {
+			if !yield(s.Len-len(rest)-len(b), b) {
+				return
+			}
+		}
+		return
+	}
+	r := newHeaderReader(s.h.file, s.Off+int64(s.Len))
+	defer r.free()
+	for pos := s.Off; ; {
+		b, size, err := r.header(pos)
+		if err != nil || !yield(int(pos-s.Off), b) {
+			return
+		}
+		pos += size
+	}
+}
+
+// HasRecord reports whether the batch with this position and size has a record with an offset in [from, to]. It unpacks the batch, because
+// the header does not say which records compaction has removed. A batch that cannot be read counts as having such a record.
+func (s *Slice) HasRecord(at, size int, from, to int64) bool {
+	whole := make([]byte, size)
+	if s.log == nil || s.Fill(whole, at) != nil {
+		return true
+	}
+	first, found, err := s.log.inflater.firstRecord(whole, func(offset, _ int64) bool { return offset >= from })
+	return err != nil || found && first.Offset <= to
 }

@@ -111,6 +111,7 @@ func (l *Log) finishLoad(st loadState) error {
 	l.epochs.truncateFromEnd(end)
 	l.epochs.truncateFromStart((*l.segs.Load())[0].base)
 	l.hw.Store(min(max(st.highWatermark, l.start.Load()), end))
+	l.producers.seenFrom = end
 	l.producers.begun = l.now()
 	l.producers.passWatermark(l.hw.Load())
 	l.publishTxns()

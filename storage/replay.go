@@ -67,7 +67,7 @@ func (l *Log) replay(ps *producers, end int64, onAbort func(*segment, abortedTxn
 	if err != nil {
 		return err
 	}
-	ps.snapshotOffset = from
+	ps.snapshotOffset, ps.seenFrom = from, end
 	if err := l.closeCompactedTxns(ps, from); err != nil {
 		return err
 	}

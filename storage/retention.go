@@ -108,7 +108,7 @@ func (l *Log) deleteExpired(now time.Time) (n int, doubt *segment, err error) {
 // expired counts the oldest segments of a log that ends at logEnd that have to go, and says why. doubt is the one behind
 // them if it may have to go.
 func (l *Log) expired(segs []*segment, logEnd int64, now time.Time) (n int, reason string, doubt *segment, err error) {
-	cfg, hw, start := l.cfg.Load(), l.hw.Load(), l.start.Load()
+	cfg, hw := l.cfg.Load(), l.hw.Load()
 	excess := l.Size() - cfg.RetentionBytes
 	for i, s := range segs {
 		end, size := segmentEnd(segs, i, logEnd), s.size.Load()
@@ -116,7 +116,7 @@ func (l *Log) expired(segs []*segment, logEnd int64, now time.Time) (n int, reas
 			break
 		}
 		switch {
-		case end <= start && (i+1 < len(segs) || l.Full() != nil):
+		case l.belowStart(end, i+1 == len(segs)):
 			reason = "below the log start"
 		case !cfg.Delete:
 			return n, reason, nil, nil
@@ -138,6 +138,11 @@ func (l *Log) expired(segs []*segment, logEnd int64, now time.Time) (n int, reas
 		n++
 	}
 	return n, reason, nil, nil
+}
+
+// belowStart says whether a segment goes because all its records are deleted. The active segment goes only if the disk is full.
+func (l *Log) belowStart(end int64, active bool) bool {
+	return end <= l.start.Load() && (!active || l.Full() != nil)
 }
 
 // deleteOldest takes the first n segments out of service. Under hk. The log start moves first, so that nobody looks for

@@ -41,7 +41,9 @@ func (l *Log) makeSpare() error {
 		return nil
 	}
 	name := path.Join(l.path, fileName(seq, nextSuffix))
-	f, padded, err := createLogFile(l.files, name, l.cfg.Load())
+	cfg := l.Config()
+	cfg.Preallocate = cfg.Preallocate && l.Full() == nil // a whole segment would take the reserve
+	f, padded, err := createLogFile(l.files, name, &cfg)
 	if err != nil {
 		return l.dir.failOpen(err)
 	}
@@ -165,6 +167,9 @@ func (l *Log) leap(records []byte) error {
 	if _, err := l.rollTo(first, end, l.now()); err != nil {
 		return err
 	}
+	l.mu.Lock()
+	l.producers.seenFrom = first
+	l.mu.Unlock()
 	if err := l.flush(false); err != nil {
 		return err
 	}

@@ -16,8 +16,14 @@ import (
 // writes that keep the broker alive still fit:
 //
 //	free space below the reserve     the directory is full until twice the reserve is free, and rejects producers
-//	below half of the reserve        the cleaner and the followers of users' topics stop, too
+//	below spaceLevels.copies         the cleaner and the followers of users' topics stop, and so do moves
+//	below spaceLevels.appends        all appends stop, also those of offsets and markers
+//	below spaceLevels.last           the cleaner of internal topics stops
 //	no space for a write             spaceFS makes the directory full, and repeats the write if the reserve file can make room
+//
+// The bytes below the last level are for what frees the disk: retention, which writes indexes and a snapshot before it deletes,
+// the checkpoints, and an embedded etcd, which stores the operator's change. space_rolls.go keeps the upper levels from being
+// used up, and the segments of a full directory deletable.
 
 // DefaultReserve as SpaceLimits.MinFreeBytes is 5% of the volume, within 16 and 256 MiB, and at most a quarter of the volume.
 const DefaultReserve = -1
@@ -25,6 +31,10 @@ const DefaultReserve = -1
 const (
 	leastDefaultReserve = 16 << 20 // the embedded etcd allocates 4 MiB at a time
 	mostDefaultReserve  = 256 << 20
+	// mostLastBytes covers the indexes of a segment of 1 GiB, and an allocation of etcd. Together with mostCleanerBytes it is less
+	// than half of the reserve file, so that offsets can still be committed after another program has filled the volume.
+	mostLastBytes    = 12 << 20
+	mostCleanerBytes = 2 << 20
 	// leastToResume is the free space that ends the state of being full in a directory without a reserve.
 	leastToResume = 1 << 20
 	// quotaPause is how long a directory stays full after a write found no space although the volume reports enough, as with a
@@ -45,6 +55,16 @@ func (s SpaceLimits) reserve(total int64) int64 {
 		return s.MinFreeBytes
 	}
 	return min(max(total/20, leastDefaultReserve), mostDefaultReserve, total/4)
+}
+
+// spaceLevels divide a reserve. Each level is an amount of free bytes, including the reserve file.
+type spaceLevels struct{ copies, appends, last int64 }
+
+func levelsOf(reserve int64) (l spaceLevels) {
+	l.last = halfReserveFile(reserve) + min(reserve/4, mostLastBytes) // that half is kept for the next start
+	l.appends = l.last + min(reserve/16, mostCleanerBytes)
+	l.copies = max(reserve/2, l.appends+reserve/16)
+	return l
 }
 
 // DirSpace is the last measurement of a log directory's volume.
@@ -87,6 +107,8 @@ type dirSpace struct {
 	last atomic.Pointer[DirSpace]
 	// unmeasured is how many bytes may be written before the next measurement.
 	unmeasured atomic.Int64
+	// rollBytes is what rolls before markers may still write while the directory is full; see rollsBeforeMarker.
+	rollBytes atomic.Int64
 	// usage is for Manager.Dirs.
 	usage slowValue[volumeUsage]
 
@@ -122,10 +144,19 @@ func (s *dirSpace) err() error {
 	return nil
 }
 
-// exhausted says that the half of the reserve is in use that the cleaner and the followers may use.
+// exhausted says that the part of the reserve is in use that copies of users' records may use.
 func (s *dirSpace) exhausted() bool {
 	last := s.last.Load()
-	return last.FreeBytes < last.ReserveBytes/2
+	return last.FreeBytes < levelsOf(last.ReserveBytes).copies
+}
+
+// refusesAppend is a *FullError if the directory has no room for n more bytes of records from that origin.
+func (s *dirSpace) refusesAppend(origin Origin, n int) error {
+	last := s.last.Load()
+	if last.Full && (origin == Client || last.ReserveBytes > 0 && last.FreeBytes-int64(n) < levelsOf(last.ReserveBytes).appends) {
+		return &s.full
+	}
+	return nil
 }
 
 // wrote counts written bytes, so that fast writers cannot use up the reserve between two periodic measurements.
@@ -169,7 +200,11 @@ func (s *dirSpace) measure(refused bool) {
 		s.fullUntil = now.Add(quotaPause)
 	}
 	next.Full = refused || next.FreeBytes < next.ReserveBytes || was.Full && (!enough || now.Before(s.fullUntil))
-	s.unmeasured.Store(max(next.ReserveBytes, next.FreeBytes-next.ReserveBytes, leastToResume) / 8)
+	// Within the reserve, the step is half the distance between two levels.
+	s.unmeasured.Store(max(cmpOr(min(next.ReserveBytes/4, 4*mostCleanerBytes), leastToResume), next.FreeBytes-next.ReserveBytes) / 8)
+	if !was.Full {
+		s.rollBytes.Store(next.ReserveBytes / 16)
+	}
 	s.last.Store(&next)
 	if next.Full != was.Full {
 		s.report(next)
@@ -228,6 +263,19 @@ func (l *Log) Full() error { return l.dir.space.err() }
 // ReserveExhausted says that the rest of the directory's reserve is only for the broker's own writes.
 func (l *Log) ReserveExhausted() bool { return l.dir.space.exhausted() }
 
+// RefusesCopies returns a *FullError if the directory has no room for n more bytes from the log's leader, whatever the topic.
+func (l *Log) RefusesCopies(n int) error { return l.dir.space.refusesAppend(Replication, n) }
+
+// cleanerHasRoom says whether the cleaner may write n more bytes of the log. Internal topics grow in a full directory, so their
+// cleaner has to work even when their appends have stopped.
+func (l *Log) cleanerHasRoom(n int) bool {
+	if !l.cfg.Load().Internal {
+		return !l.ReserveExhausted()
+	}
+	s := l.dir.space.last.Load()
+	return s.ReserveBytes == 0 || s.FreeBytes-int64(n) >= levelsOf(s.ReserveBytes).last
+}
+
 // watchSpace is the duty that measures a directory.
 func (m *Manager) watchSpace(d *logDir, _ time.Time) {
 	if d.err() == nil {
@@ -242,7 +290,12 @@ func (m *Manager) freeSpace(d *logDir, now time.Time) {
 	}
 	const never = 100 * 365 * 24 * time.Hour
 	m.removeDue(d, now.Add(never)) // first, because retention writes indexes and snapshots
-	m.retain(d, now)
+	m.eachLog(d, func(l *Log) {
+		if n, _ := l.applyRetention(now); n > 0 { // an error has taken the directory offline, or the next round tries again
+			m.removeDue(d, now.Add(never)) // the next log may need the space
+		}
+	})
 	m.removeDue(d, now.Add(never))
 	d.space.check()
+	m.compactInternalLogs(d, now)
 }

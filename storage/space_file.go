@@ -25,6 +25,8 @@ type reserveFile struct {
 	running *atomic.Bool // the broker has started
 }
 
+func halfReserveFile(reserve int64) int64 { return min(reserve/4*3, mostReserveFile) / 2 }
+
 // ReleaseReserves deletes the reserve file of each log directory whose volume is nearly exhausted, so that the broker can start.
 // The caller holds the directories' locks, and calls it before anything else is written to the volumes.
 func ReleaseReserves(files vfs.FS, dirs []string) {
@@ -57,7 +59,7 @@ func (r *reserveFile) release() bool {
 // adapt gives the file the size that leaves at least half of its full size free on the volume. The embedded etcd needs that
 // space, and cannot ask for it.
 func (r *reserveFile) adapt(space *DirSpace) {
-	r.half = min(space.ReserveBytes/4*3, mostReserveFile) / 2
+	r.half = halfReserveFile(space.ReserveBytes)
 	switch {
 	case space.FreeBytes > farFromFull:
 		r.resize(min(r.bytes, 2*r.half))

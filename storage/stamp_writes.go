@@ -27,6 +27,9 @@ func (m *Manager) MetadataWrite() (number int64) {
 	return number
 }
 
+// MetadataWrite is the number that the log's own directory has on disk.
+func (l *Log) MetadataWrite() int64 { return l.dir.stamp.get().MetadataWrite }
+
 // RaiseMetadataWrite has every usable log directory stamped with at least this number. It does not block. A directory that
 // cannot be written for the moment is tried again at the next call.
 func (m *Manager) RaiseMetadataWrite(number int64) {

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -47,8 +48,10 @@ func (OS) List(dir string) ([]Info, error) {
 	infos := make([]Info, 0, len(entries))
 	for _, e := range entries {
 		fi, err := e.Info()
-		if err != nil {
+		if errors.Is(err, fs.ErrNotExist) {
 			continue
+		} else if err != nil {
+			return nil, err
 		}
 		if fi.Mode()&fs.ModeSymlink != 0 {
 			infos = append(infos, followed(filepath.Join(dir, e.Name())))

@@ -202,6 +202,16 @@ func (e *editor) put(kv KV) error {
 		return e.putControllerNode(kv)
 	case key == BackupKey:
 		return e.putBackup(kv)
+	case strings.HasPrefix(key, prefixGaps):
+		return e.putGaps(kv)
+	case key == keyBalancer:
+		r, err := decode[BalancerMemory](kv)
+		e.img.balancer = balancerState{r, kv.ModRevision}
+		return err
+	case key == keySchemaIDs:
+		r, err := decode[SchemaIDs](kv)
+		e.img.schemas = r
+		return err
 	case key == keyProducerIDs:
 		r, err := decode[producerRecord](kv)
 		e.img.producer = producerState{next: r.Next, revision: kv.ModRevision}
@@ -263,6 +273,12 @@ func (e *editor) del(key string) error {
 		e.delControllerNode(key)
 	case key == BackupKey:
 		e.img.backup = nil
+	case strings.HasPrefix(key, prefixGaps):
+		e.delGaps(key)
+	case key == keyBalancer:
+		e.img.balancer = balancerState{}
+	case key == keySchemaIDs:
+		e.img.schemas = SchemaIDs{}
 	case key == keyProducerIDs:
 		e.img.producer = producerState{}
 	case key == keyController:
@@ -649,6 +665,8 @@ type Delta struct {
 	Link bool
 	// Features says that the level of a feature changed.
 	Features bool
+	// Backup says that the cluster has begun or stopped backing up records.
+	Backup bool
 	// Tiers holds the partitions whose tier keys came, went or changed.
 	Tiers []PartitionID
 	// Relisted says that the store was listed again between the two images, so that events were missed. What the new image
@@ -690,6 +708,7 @@ func Diff(old, new *Image) *Delta {
 	d.Brokers = diffBrokers(old.brokers, new.brokers)
 	d.Controller = old.controller.fence != new.controller.fence
 	d.Features = !maps.Equal(old.Features(), new.Features())
+	d.Backup = old.Backup().Records != new.Backup().Records
 	was, is := old.Link(), new.Link()
 	d.Link = (was == nil) != (is == nil) || was != nil && was.Revision != is.Revision
 	return d
@@ -732,5 +751,6 @@ func diffBrokers(a, b []*Broker) []int32 {
 
 // Empty says that nothing differs that anyone outside the controller sees.
 func (d *Delta) Empty() bool {
-	return len(d.Topics) == 0 && len(d.Configs) == 0 && len(d.Brokers) == 0 && len(d.Tiers) == 0 && !d.Controller && !d.Link && !d.Features
+	return len(d.Topics) == 0 && len(d.Configs) == 0 && len(d.Brokers) == 0 && len(d.Tiers) == 0 && !d.Controller && !d.Link && !d.Features &&
+		!d.Backup
 }

@@ -23,8 +23,19 @@ type BackupState struct {
 	Newest  string `json:"newest,omitempty"`
 	TakenMs int64  `json:"takenMs,omitempty"`
 	Behind  int    `json:"behind,omitempty"`
-	// Records says that Newest has the records of the backed-up topics. That is so if any broker has remote.backup.enable.
+	// Records says that the cluster backs up records, and that Newest has them. One broker with remote.backup.enable=true sets it, and
+	// only remote.backup.enable=false on all brokers clears it.
 	Records bool `json:"records,omitempty"`
+	// KeepMs is the cluster's remote.storage.keep.ms, or 0 if no coordinator has stored it yet. Only all brokers together lower it.
+	KeepMs int64 `json:"keepMs,omitempty"`
+
+	// FullMs is for how long the bucket has rejected the restore points after Newest for lack of space. The coordinators add it up from
+	// their monotonic clocks, so that neither a step of a wall clock nor a change of the coordinator changes it.
+	FullMs int64 `json:"fullMs,omitempty"`
+
+	// Deputy has replaced a backup coordinator that wrote no restore points. It coordinates for as long as its broker epoch is DeputyEpoch.
+	Deputy      int32 `json:"deputy,omitempty"`
+	DeputyEpoch int64 `json:"deputyEpoch,omitempty"`
 
 	// Drill marks a cluster that was restored only to try the restore.
 	Drill bool `json:"drill,omitempty"`

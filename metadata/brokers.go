@@ -108,6 +108,26 @@ type Liveness struct {
 	Degraded DegradedReplicas
 	// Listener is the one at which the broker reaches others.
 	Listener string
+	// TopicDefaults has the value of each topic setting that the broker applies to topics without their own.
+	TopicDefaults map[string]string
+	// CommonSettings has the other settings that all brokers of a partition should share; see config.Values.CommonSettings.
+	CommonSettings map[string]string
+}
+
+// TopicDefaults returns Liveness.TopicDefaults of a broker that is ready, and otherwise nil. The map must not be written.
+func (i *Image) TopicDefaults(id int32) map[string]string {
+	if s := i.brokerState(id); s != nil && s.alive() && s.live.Ready {
+		return s.live.TopicDefaults
+	}
+	return nil
+}
+
+// CommonSettings is like TopicDefaults, for Liveness.CommonSettings.
+func (i *Image) CommonSettings(id int32) map[string]string {
+	if s := i.brokerState(id); s != nil && s.alive() && s.live.Ready {
+		return s.live.CommonSettings
+	}
+	return nil
 }
 
 // Replicas are some of a broker's replicas: partitions by topic, ascending.
@@ -125,7 +145,7 @@ func (r Replicas) Equal(o Replicas) bool { return maps.EqualFunc(r, o, slices.Eq
 func (l Liveness) record() liveRecord {
 	r := liveRecord{V: 1, Incarnation: textID(l.Incarnation), Ready: l.Ready, Stopping: l.Stopping, Cordoned: l.Cordoned, ACLParts: true, Follows: true, Tiers: true, Listener: l.Listener}
 	r.Offline, r.Degraded = l.Offline.record(), l.Degraded.record()
-	r.Serves = levelsOf(l.Serves)
+	r.Serves, r.TopicDefaults, r.CommonSettings = levelsOf(l.Serves), l.TopicDefaults, l.CommonSettings
 	return r
 }
 
@@ -179,7 +199,8 @@ func (i *Image) Says(id int32, l Liveness, lease LeaseID) bool {
 	s := i.brokerState(id)
 	return s != nil && s.liveRev != 0 && s.liveLease == lease &&
 		s.live.Incarnation == textID(l.Incarnation) && s.live.Ready == l.Ready && s.live.Stopping == l.Stopping && s.live.Cordoned == l.Cordoned &&
-		s.offline.Equal(l.Offline) && s.degraded.Equal(l.Degraded) && maps.Equal(s.live.Serves, levelsOf(l.Serves))
+		s.offline.Equal(l.Offline) && s.degraded.Equal(l.Degraded) && maps.Equal(s.live.Serves, levelsOf(l.Serves)) &&
+		maps.Equal(s.live.TopicDefaults, l.TopicDefaults) && maps.Equal(s.live.CommonSettings, l.CommonSettings)
 }
 
 // Bury returns the changes that remove what a dead incarnation of a node left under

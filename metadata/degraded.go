@@ -11,8 +11,8 @@ import (
 // docs/guarantees.md). Its Degradation is only ever compared with those of the other ISR members:
 //
 //   - The least degraded member leads (Successor).
-//   - A replica is Dispensable while min.insync.replicas members are less degraded. The leader does
-//     not wait for such a replica, and does not let it join.
+//   - A replica that does not keep up (KeepsUp) is Dispensable while min.insync.replicas members are less
+//     degraded. The leader does not wait for such a replica, and does not let it join.
 //
 // So nothing changes when all replicas are degraded alike, and no partition loses its leader.
 
@@ -25,32 +25,41 @@ const (
 	Healthy Degradation = ""
 	// InMaintenance replicas only give up leadership. See ModeMaintenance.
 	InMaintenance Degradation = "maintenance"
+	// OnProbation replicas are on a disk that responds, but stalled a short time ago. They only give up leadership.
+	// Nodes of version 0.4 take this reason for Stalled.
+	OnProbation Degradation = "probation"
 	// DiskFull replicas serve reads, and take no records.
 	DiskFull Degradation = "full"
 	// Unreachable replicas are on a broker that some other nodes cannot reach.
 	Unreachable Degradation = "unreachable"
-	// Stalled replicas are on a disk that does not respond, or did not a short time ago.
+	// Stalled replicas are on a disk that does not respond. Brokers of version 0.4 also report this reason in place of OnProbation.
 	Stalled Degradation = "stalled"
 )
 
 // Degradations lists the reasons, the mildest first.
 func Degradations() []Degradation {
-	return []Degradation{InMaintenance, DiskFull, Unreachable, Stalled}
+	return []Degradation{InMaintenance, OnProbation, DiskFull, Unreachable, Stalled}
 }
 
-// severity orders the reasons. A reason of a later version counts as the worst.
+// severity orders the reasons. A reason of a later version counts as Stalled.
 func (d Degradation) severity() int {
 	switch d {
 	case Healthy:
 		return 0
 	case InMaintenance:
 		return 1
-	case DiskFull:
+	case OnProbation:
 		return 2
-	case Unreachable:
+	case DiskFull:
 		return 3
+	case Unreachable:
+		return 4
+	case DirFailed:
+		return 6
+	case BrokerDown:
+		return 7
 	}
-	return 4
+	return 5
 }
 
 // Or returns the worse of two reasons.
@@ -132,6 +141,13 @@ func (i *Image) Degradation(broker int32, topic ID, partition int32) Degradation
 	if b == nil {
 		return Healthy
 	}
+	if d := b.degradationOf(topic, partition); d != Healthy && !i.LegacyElections() {
+		return d
+	}
+	return Healthy
+}
+
+func (b *Broker) degradationOf(topic ID, partition int32) Degradation {
 	d := b.wholeDegradation()
 	if len(b.Reported.Some) > 0 {
 		for reason, replicas := range b.Reported.Some {
@@ -139,9 +155,6 @@ func (i *Image) Degradation(broker int32, topic ID, partition int32) Degradation
 				d = d.Or(reason)
 			}
 		}
-	}
-	if d != Healthy && i.LegacyElections() {
-		return Healthy
 	}
 	return d
 }
@@ -176,12 +189,12 @@ func (h Health) best(ids []int32) int32 {
 // controller does not: only a leader knows that the removal gains something. When shared storage
 // stalls, the brokers report that one after another, and the ISR would shrink to the last of them.
 func (h Health) Dispensable(id int32, isr []int32, required int) bool {
-	own := h.of(id).severity()
-	if own <= InMaintenance.severity() {
+	own := h.of(id)
+	if own.KeepsUp() {
 		return false
 	}
 	for _, member := range isr {
-		if h.of(member).severity() < own {
+		if h.of(member).severity() < own.severity() {
 			required--
 		}
 	}
@@ -194,14 +207,21 @@ func (p *Partition) Successor(h Health) int32 {
 	return p.successor(h, func(int32) bool { return true })
 }
 
+// HandoverWaitsFor says whether a leader that hands the partition over waits until a follower has its records. Only such a follower
+// may succeed the leader. These are the members of the ISR that a reassignment keeps, or all members if it keeps no follower in the ISR.
+// The answer does not depend on conditions, which the leader and the controller may see differently.
+func (p *Partition) HandoverWaitsFor(follower int32) bool {
+	stays := func(id int32) bool { return id != p.Leader && !slices.Contains(p.Removing, id) }
+	return slices.Contains(p.ISR, follower) && (stays(follower) || !slices.ContainsFunc(p.ISR, stays))
+}
+
 func (p *Partition) successor(h Health, electable func(int32) bool) int32 {
 	own := h.of(p.Leader)
 	if own == Healthy && !p.GivingBack {
 		return NoLeader
 	}
 	candidates := keep(intersect(p.Replicas, p.ISR), func(id int32) bool {
-		// A handover does not wait for the replicas that a reassignment removes.
-		return id != p.Leader && electable(id) && !(own.canHandOver() && slices.Contains(p.Removing, id))
+		return id != p.Leader && electable(id) && (!own.canHandOver() || p.HandoverWaitsFor(id))
 	})
 	if len(candidates) == 0 {
 		return NoLeader

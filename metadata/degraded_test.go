@@ -130,3 +130,27 @@ func TestDrainCordonsABrokerThatIsDown(t *testing.T) {
 		t.Errorf("%+v", b)
 	}
 }
+
+func TestProbationOnlyMovesTheLeadership(t *testing.T) {
+	probation := metadata.DegradedReplicas{All: metadata.OnProbation}
+	d := newDay(t, "1")
+	d.report(1, probation)
+	d.expect("leader 1 ISR [1 2 3] ELR [] last known []")
+	d.handOver()
+	d.expect("leader 2 ISR [1 2 3] ELR [] last known []")
+	d.report(3, metadata.DegradedReplicas{All: metadata.DiskFull})
+	d.stall(2)
+	d.expect("leader 1 ISR [1 2 3] ELR [] last known []")
+
+	for _, other := range append(metadata.Degradations(), metadata.Healthy) {
+		health := metadata.Health(func(id int32) metadata.Degradation {
+			if id == 1 {
+				return metadata.OnProbation
+			}
+			return other
+		})
+		if health.Dispensable(1, []int32{2, 3}, 1) {
+			t.Errorf("kept out of an ISR whose members are %q", other)
+		}
+	}
+}

@@ -36,11 +36,14 @@
 //	tokens/<id>              a delegation token without its password
 //	acls/<type>/<pattern>[.<part>]/<name> the ACLs of these resources
 //	producer_ids            first producer id that is not in an allocated block
+//	gaps/<restore>/<n>      the offsets that logs skipped at a restore or an undelete (restore_gaps.go)
+//	schema_ids              where schema ids continue after a restore (restore_schemas.go)
 //	follow/<name>           the link to a cluster that this cluster follows (follow.go)
 //	follow_count            counts links
 //	follow_cuts/<n>         where the logs ended at the switch (cutover)
 //	follow_copied           which ACLs and quotas came from the source
 //	backup                  the restore points in the bucket (backup_state.go)
+//	balancer                the times of outages and reassignments (balancer_memory.go)
 //	restore/...             the last restore from a backup (restore.go)
 //
 // Values are JSON objects (encode.go). A reader ignores unknown fields and rejects a

@@ -89,7 +89,7 @@ func (next *Partition) elect(r rules) {
 	}
 	candidates, missing := next.survey(r)
 	unclean := next.awaitsMissing(candidates, missing, r)
-	if len(candidates) == 0 || len(next.silent(r)) > 0 || unclean && (!r.unclean || next.delaysUncleanElection(r)) {
+	if len(candidates) == 0 || len(next.silent(r)) > 0 || unclean && !next.permitsUncleanElection(r) {
 		return
 	}
 	if !next.electBestLog(candidates, missing, next.LastKnownELR, r) {
@@ -177,6 +177,12 @@ func (p *Partition) awaitsMissing(candidates, missing []int32, r rules) bool {
 // the reassignment and drop a log whose disk may only not be mounted.
 func (p *Partition) awaitsOriginal(candidates []int32, r rules) bool {
 	return len(without(candidates, p.Adding)) == 0 && slices.ContainsFunc(without(p.Replicas, p.Adding), r.registered)
+}
+
+// permitsUncleanElection says whether a replica that may lack committed records can be elected now. No setting brings a partition online that
+// a restore has left without a log: its records may still be in the backup, and an empty leader would replace them there.
+func (p *Partition) permitsUncleanElection(r rules) bool {
+	return r.unclean && (r.forced || !p.LogsLost) && !p.delaysUncleanElection(r)
 }
 
 // delaysUncleanElection says whether an unclean election still waits for a replica that may be restarting.

@@ -81,7 +81,7 @@ func (next *Partition) electLegacy(r rules) {
 	case len(candidates) == 0 || len(next.silent(r)) > 0:
 		return
 	case next.AwaitsAllReplicas() && allUp && len(intersect(candidates, missing)) == 0,
-		r.unclean && !next.delaysUncleanElection(r):
+		next.permitsUncleanElection(r):
 		if !next.electBestLog(candidates, missing, nil, r) {
 			return
 		}

@@ -66,6 +66,10 @@ type partitionRecord struct {
 	Vacated        []int32 `json:"vacated,omitempty"`
 	Bypassed       []int32 `json:"bypassed,omitempty"`
 	GivingBack     bool    `json:"givingBack,omitempty"`
+	// A controller of version 0.4 drops StandIns, and the healed replicas then stay where they are.
+	StandIns []StandIn `json:"standIns,omitempty"`
+	// It also drops MovedFrom, and a cancellation then leaves the replicas in the order of the move.
+	MovedFrom []int32 `json:"movedFrom,omitempty"`
 }
 
 type endpointRecord struct {
@@ -150,6 +154,9 @@ type liveRecord struct {
 	Tiers bool `json:"tiers,omitempty"`
 	// Listener is the one at which it reaches brokers. Earlier versions say nothing of it.
 	Listener string `json:"listener,omitempty"`
+	// TopicDefaults and CommonSettings are those of Liveness. Version 0.4 says nothing of them.
+	TopicDefaults  map[string]string `json:"topicDefaults,omitempty"`
+	CommonSettings map[string]string `json:"commonSettings,omitempty"`
 }
 
 type configRecord struct {
@@ -241,15 +248,16 @@ func (e *ValueError) Error() string {
 func (e *ValueError) Unwrap() error { return e.Err }
 
 func (p *Partition) record() partitionRecord {
-	reason := p.MoveReason
-	if !p.Reassigning() {
-		reason = ""
+	reason, movedFrom := p.MoveReason, p.MovedFrom
+	if !p.Reassigning() || reason == "" {
+		reason, movedFrom = "", nil
 	}
 	return partitionRecord{
 		V: 1, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
 		Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, LastKnownELR: p.LastKnownELR,
 		Adding: p.Adding, Removing: p.Removing, Recovering: p.Recovering, Reassigned: p.Reassigned, LogsLost: p.LogsLost,
 		GivingBack: p.GivingBack, MoveReason: reason, Vacated: without(p.Vacated, p.Replicas), Bypassed: without(p.Bypassed, p.ISR),
+		StandIns: p.presentStandIns(), MovedFrom: movedFrom,
 	}
 }
 
@@ -259,5 +267,6 @@ func (r partitionRecord) partition(revision int64) *Partition {
 		Replicas: r.Replicas, ISR: r.ISR, ELR: r.ELR, LastKnownELR: r.LastKnownELR,
 		Adding: r.Adding, Removing: r.Removing, Recovering: r.Recovering, Reassigned: r.Reassigned,
 		LogsLost: r.LogsLost, GivingBack: r.GivingBack, MoveReason: r.MoveReason, Vacated: r.Vacated, Bypassed: r.Bypassed, Revision: revision,
+		StandIns: r.StandIns, MovedFrom: r.MovedFrom,
 	}
 }

@@ -37,6 +37,9 @@ type Image struct {
 	tokens   *TokenSet
 	acls     *ACLSet
 	backup   *BackupState
+	balancer balancerState
+	gaps     []gapSet
+	schemas  SchemaIDs
 	follow   followState
 	tiers    smap[PartitionID, *Tier]
 
@@ -97,13 +100,17 @@ type Partition struct {
 	Reassigned bool
 	// MoveReason marks a reassignment under way as the balancer's, and says why the partition moves.
 	MoveReason string
+	// MovedFrom is Replicas as it was before the balancer's move. A cancellation restores that order, and so the preferred leader.
+	MovedFrom []int32
+	// StandIns are the replicas that the balancer will give back to the brokers that healing took them from.
+	StandIns []StandIn
 	// Vacated are brokers that were away when a move of the balancer dropped their replicas. Their logs are obsolete.
 	Vacated []int32
 	// Bypassed are brokers whose logs an election by log comparison did not see, and that have not been in the ISR since. Their logs may
 	// have committed records that the leader lacks, so they are set aside and kept if their replicas are dropped.
 	Bypassed []int32
 	// LogsLost says that a restore of the metadata found no log of the partition. Only an unclean
-	// election gives it a leader, so that it is not served as empty by mistake.
+	// election that an operator has asked for gives it a leader, so that it is not served as empty by mistake.
 	LogsLost bool
 	// GivingBack asks the leader to hand the partition over to the preferred leader; see GiveBack.
 	GivingBack bool

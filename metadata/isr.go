@@ -33,8 +33,8 @@ type ISRChange struct {
 	// Recovering says that the leader, elected without proof of holding all
 	// committed records, has not recovered yet.
 	Recovering bool
-	// Drained is the request of a leader that a reassignment removes, or that has a Successor. It says that all members of
-	// NewISR that stay have every record that the leader has acknowledged, and that the leader
+	// Drained is the request of a leader that a reassignment removes, or that has a Successor. It says that the followers of
+	// Partition.HandoverWaitsFor have every record that the leader has acknowledged, and that the leader
 	// acknowledges only committed records from now on.
 	Drained bool `json:",omitempty"`
 }
@@ -58,6 +58,8 @@ type ISRResult struct {
 	LeaderEpoch, PartitionEpoch int32
 	ISR                         []int32
 	Recovering                  bool
+	// HasELR says that replicas outside the ISR may be elected, so that nothing may be committed (rule 6 of docs/guarantees.md).
+	HasELR bool
 }
 
 // AlterISR decides on AlterPartition (KIP-497, KIP-903, KIP-966). What is
@@ -114,7 +116,7 @@ func AlterISR(img *Image, env *Env, req ISRRequest, retried bool) ([]ISRResult, 
 
 func (r *ISRResult) show(p *Partition) {
 	r.Leader, r.LeaderEpoch, r.PartitionEpoch = p.Leader, p.LeaderEpoch, p.PartitionEpoch
-	r.ISR, r.Recovering = p.ISR, p.Recovering
+	r.ISR, r.Recovering, r.HasELR = p.ISR, p.Recovering, len(p.ELR) > 0
 }
 
 // isDone says whether the partition is as the change makes it.

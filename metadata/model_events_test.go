@@ -102,7 +102,7 @@ func (c *checker) running(s *state, id uint8, to yield) {
 	}
 }
 
-// degrade yields the changes of a replica's degradation. A stalled replica keeps working, as one does that is being probed.
+// degrade yields the changes of a replica's degradation. A stalled replica keeps working, as one does until its first probe.
 func (c *checker) degrade(s *state, id uint8, to yield) {
 	become := func(what string, d degraded) {
 		before := *s

@@ -86,7 +86,8 @@ type disk struct {
 	noEpoch    bool // it does not know the epoch of the record before its start
 }
 
-// degraded are the brokers with a degraded replica. One kind can hand over, and the other cannot.
+// degraded are the brokers with a degraded replica. One kind can hand over and stays in the ISR, as a replica
+// on probation does too (TestProbationOnlyMovesTheLeadership). The other kind does neither.
 type degraded struct{ maintained, stalled set }
 
 func (d degraded) health(id int32) metadata.Degradation {

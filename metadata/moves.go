@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// The balancer's moves are ordinary reassignments with a mark (Partition.MoveReason). Nothing else of a plan is stored,
+// The balancer's moves are ordinary reassignments with a mark (Partition.MoveReason). The plan itself is not stored,
 // so a new controller plans again and goes on. The balancer changes no reassignment that lacks the mark.
 
 // Move is a request of the balancer for one partition.
@@ -18,10 +18,54 @@ type Move struct {
 	Replicas []int32
 	// Reason becomes the mark, and must not be empty.
 	Reason string
+	// Temporary notes the new replicas as StandIns.
+	Temporary bool
+}
+
+// StandIn is a replica on Broker that belongs on the broker For.
+type StandIn struct {
+	Broker int32 `json:"broker"`
+	For    int32 `json:"for"`
+}
+
+// standInsAfter returns the StandIns of a move. A replica that replaces a stand-in stands in for the same broker. The former entry
+// stays, because the move may be cancelled.
+func (p *Partition) standInsAfter(m Move) []StandIn {
+	from := without(p.Replicas, p.Removing)
+	standIns, leaving := slices.Clone(p.StandIns), without(from, m.Replicas)
+	for i, id := range without(m.Replicas, from) {
+		standIn := id
+		if at := slices.IndexFunc(p.StandIns, func(s StandIn) bool { return s.For == id || s.Broker == id }); at >= 0 {
+			// If a broker returns in the place of another replica, its stand-in stays, and stands in for that replica.
+			if standIn = p.StandIns[at].Broker; standIn == id || slices.Contains(leaving, standIn) {
+				continue
+			}
+		}
+		replaced := leaving[i]
+		if at := slices.Index(m.Replicas, id); slices.Contains(leaving, from[at]) {
+			replaced = from[at]
+		}
+		if at := slices.IndexFunc(p.StandIns, func(s StandIn) bool { return s.Broker == replaced }); at >= 0 {
+			standIns = append(standIns, StandIn{standIn, p.StandIns[at].For})
+		} else if m.Temporary {
+			standIns = append(standIns, StandIn{standIn, replaced})
+		}
+	}
+	return standIns
+}
+
+// presentStandIns leaves out the entries that the end or the cancellation of a move has made void.
+func (p *Partition) presentStandIns() (present []StandIn) {
+	for _, s := range p.StandIns {
+		if slices.Contains(p.Replicas, s.Broker) && (p.Reassigning() || !slices.Contains(p.Replicas, s.For)) {
+			present = append(present, s)
+		}
+	}
+	return present
 }
 
 // Pinned says that somebody chose the replicas of the partition. The balancer then moves a replica only off a broker
-// that is drained or lost.
+// that is drained or lost, and back after healing.
 func (p *Partition) Pinned() bool { return p.Reassigned }
 
 // MoveWaits says that a move of the balancer, or its cancellation, has nothing left to copy, and that some replica is out of
@@ -58,7 +102,10 @@ func MoveReplicas(img *Image, env *Env, moves []Move) ([]PartitionResult, []Plan
 			r.fail(kerr.InvalidReplicaAssignment, "A new replica would be on a broker that is down or cordoned, or the number of replicas would change.")
 		default:
 			if next = p.reassign(m.Replicas, rules); next != p {
-				next.MoveReason = m.Reason
+				next.MoveReason, next.StandIns = m.Reason, p.standInsAfter(m)
+				if !p.Reassigning() {
+					next.MovedFrom = p.Replicas
+				}
 			}
 		}
 		if next != nil && next != p {
@@ -71,7 +118,7 @@ func MoveReplicas(img *Image, env *Env, moves []Move) ([]PartitionResult, []Plan
 // mayMove says whether a target has as many different brokers as the partition, and the new ones take replicas. A broker
 // that stays may be unregistered, so that two lost replicas can be replaced one after the other.
 func (i *Image) mayMove(p *Partition, target []int32) bool {
-	return len(target) == len(p.Replicas)-len(p.Removing) && len(slices.Compact(slices.Sorted(slices.Values(target)))) == len(target) &&
+	return len(target) == p.replicationFactor() && len(slices.Compact(slices.Sorted(slices.Values(target)))) == len(target) &&
 		!slices.ContainsFunc(without(target, p.Replicas), func(id int32) bool { return !i.active(id) || i.Broker(id).Cordoned })
 }
 
@@ -79,13 +126,13 @@ func (i *Image) mayMove(p *Partition, target []int32) bool {
 // partition is pinned also if it has these replicas already, and a move of the balancer becomes the operator's.
 func (p *Partition) chosen(next *Partition) *Partition {
 	if next == p {
-		if p.Reassigned && p.MoveReason == "" {
+		if p.Reassigned && p.MoveReason == "" && len(p.StandIns) == 0 {
 			return p
 		}
 		next = new(*p)
 		next.PartitionEpoch++
 	}
-	next.Reassigned, next.MoveReason = true, ""
+	next.Reassigned, next.MoveReason, next.StandIns = true, "", nil
 	next.Vacated = p.Vacated // what the operator drops has not been rebuilt
 	return next
 }

@@ -155,3 +155,53 @@ func TestAMoveThatWaitsForALostReplicaTakesANewTarget(t *testing.T) {
 		d.expectReplicas(4, 3)
 	}
 }
+
+func TestACancelledMoveRestoresTheOrderOfTheReplicas(t *testing.T) {
+	for who, cancel := range map[string]func(*day){
+		"the balancer": func(d *day) {
+			if err := d.move(0); err != nil {
+				t.Error(err)
+			}
+		},
+		"an operator": func(d *day) {
+			_, plans := metadata.Reassign(d.img, d.env, []metadata.Reassignment{{Topic: "t"}}, false)
+			d.carryOut(plans...)
+		},
+	} {
+		d := newDay(t, "2")
+		d.boot(4)
+		if err := d.move(0, 3, 4, 2); err != nil {
+			t.Fatal(err)
+		}
+		if cancel(d); !slices.Equal(d.part().Replicas, []int32{1, 2, 3}) || d.part().MovedFrom != nil {
+			t.Errorf("%s: %+v", who, d.part())
+		}
+	}
+}
+
+func TestNewPartitionsDoNotCountTheReplicasOfAMove(t *testing.T) {
+	d := newDay(t, "2")
+	d.boot(4)
+	if err := d.move(0, 4, 2, 3); err != nil {
+		t.Fatal(err)
+	}
+	plan := metadata.CreatePartitions(d.img, d.env, []metadata.NewPartitions{{Topic: "t", Count: 2}}, false)[0].Plan
+	d.commit(append(plan.Stage, plan.Commit...))
+	if p := d.img.Topic("t").Partitions[1]; len(p.Replicas) != 3 {
+		t.Errorf("%+v", p)
+	}
+}
+
+func TestAFullLeaderHandsOverToAReplicaThatIsBeingMoved(t *testing.T) {
+	for want, target := range map[int32][]int32{2: {1, 4, 5}, 3: {1, 4, 3}} {
+		d := newDay(t, "2")
+		d.boot(4, 5)
+		if err := d.move(0, target...); err != nil {
+			t.Fatal(err)
+		}
+		d.report(1, metadata.DegradedReplicas{All: metadata.DiskFull})
+		if d.handOver(); d.part().Leader != want {
+			t.Errorf("%+v", d.part())
+		}
+	}
+}

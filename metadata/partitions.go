@@ -242,6 +242,9 @@ func Reassign(img *Image, env *Env, asked []Reassignment, allowRFChange bool) ([
 // Reassigning says whether a reassignment of the partition is under way.
 func (p *Partition) Reassigning() bool { return len(p.Adding) > 0 || len(p.Removing) > 0 }
 
+// replicationFactor is the number of replicas that the partition has when a reassignment under way has ended.
+func (p *Partition) replicationFactor() int { return len(p.Replicas) - len(p.Removing) }
+
 // reassign returns the partition on its way to the target replicas, or there
 // already; p itself if nothing changes.
 func (p *Partition) reassign(target []int32, r rules) *Partition {
@@ -278,6 +281,9 @@ func (p *Partition) cancelReassignment(r rules, result *PartitionResult) *Partit
 		return nil
 	}
 	next := *p
+	if sameSet(p.MovedFrom, without(p.Replicas, p.Adding)) {
+		next.Replicas = slices.Concat(p.MovedFrom, p.Adding)
+	}
 	if len(without(p.ISR, p.Adding)) > 0 {
 		if next.Removing = p.Adding; r.legacy {
 			next.Adding = nil // see moveTo
@@ -285,7 +291,7 @@ func (p *Partition) cancelReassignment(r rules, result *PartitionResult) *Partit
 		next.finishReassignment(p, r)
 		return next.settle(p, r)
 	}
-	next.Replicas, next.ISR, next.Adding, next.Removing = without(p.Replicas, p.Adding), nil, nil, nil
+	next.Replicas, next.ISR, next.Adding, next.Removing = without(next.Replicas, p.Adding), nil, nil, nil
 	next.LastKnownELR = without(p.LastKnownELR, p.Adding)
 	if !r.unclean || !slices.ContainsFunc(next.Replicas, r.electable) {
 		result.fail(kerr.InvalidReplicaAssignment, fmt.Sprintf(

@@ -1,15 +1,17 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
 
 // Place chooses the replicas of new partitions: no broker twice in one
 // partition, leaders and replicas spread evenly over brokers, replicas of a
-// partition over as many racks as there are. Fenced brokers are taken only as
-// followers, and only when the others do not suffice; brokers without a rack
-// count as one rack. Cordoned brokers are left out.
+// partition over as many racks as there are, and the leaderships of a broker that
+// fails over several others. Brokers that are down or do not keep up (Broker.Condition)
+// are taken only as followers, and only when the others do not suffice; brokers without
+// a rack count as one rack. Cordoned brokers are left out.
 // It returns why there is no such placement.
 func Place(brokers []*Broker, partitions, replicationFactor int, rand Rand) (replicas [][]int32, problem string) {
 	brokers = slices.DeleteFunc(slices.Clone(brokers), func(b *Broker) bool { return b.Cordoned })
@@ -36,58 +38,76 @@ func Place(brokers []*Broker, partitions, replicationFactor int, rand Rand) (rep
 
 // placer deals brokers out in rounds, as cards. Leaders come from one pack, in
 // which the racks alternate, so that every broker leads equally often; the
-// other replicas come from a pack per rack, beginning with the rack after the
-// leader's.
+// other replicas come from the packs of the racks, beginning with another rack
+// in each round of leaders.
 type placer struct {
 	racks   []*rackList
-	leaders dealer
-	rackOf  map[int32]int
+	leaders []*card
+	cards   map[int32]*card
+	// first is the index of the first leader, and placed counts the partitions.
+	first, placed int
 }
 
-type rackList struct {
-	up, fenced dealer
+// rackList has the brokers of a rack that keep up, those that are up and do not, and those that are down.
+type rackList [3]dealer
+
+// card is a broker with what it has been dealt.
+type card struct {
+	id          int32
+	index, rack int
+	// follows counts the broker's replicas that are not the first of their partitions.
+	follows int
+	// followers and successors count, by index, the other replicas and the second replicas of the partitions that the broker leads.
+	followers, successors []int
 }
 
-// dealer hands out ids round-robin.
+// dealer hands out the brokers of one pack.
 type dealer struct {
-	ids []int32
-	at  int
+	cards []*card
+	at    int
 }
 
 func newPlacer(brokers []*Broker, rand Rand) *placer {
 	byRack := map[string]*rackList{}
-	p := &placer{rackOf: map[int32]int{}}
-	for _, b := range brokers {
+	p := &placer{cards: map[int32]*card{}}
+	// If all disks are full, topics are still created.
+	anyKeepsUp := slices.ContainsFunc(brokers, func(b *Broker) bool { return b.Condition().KeepsUp() })
+	for i, b := range brokers {
 		r := byRack[b.Rack]
 		if r == nil {
 			r = &rackList{}
 			byRack[b.Rack] = r
 			p.racks = append(p.racks, r)
 		}
-		if b.Active() {
-			r.up.ids = append(r.up.ids, b.ID)
-		} else {
-			r.fenced.ids = append(r.fenced.ids, b.ID)
+		pack := &r[2]
+		switch {
+		case b.Condition().KeepsUp() || b.Active() && !anyKeepsUp:
+			pack = &r[0]
+		case b.Condition() != BrokerDown:
+			pack = &r[1]
 		}
+		p.cards[b.ID] = &card{id: b.ID, index: i}
+		pack.cards = append(pack.cards, p.cards[b.ID])
 	}
 	shuffle(p.racks, rand)
 	for i, r := range p.racks {
-		shuffle(r.up.ids, rand)
-		shuffle(r.fenced.ids, rand)
-		for _, id := range r.up.ids {
-			p.rackOf[id] = i
+		for _, pack := range r {
+			shuffle(pack.cards, rand)
+			for _, c := range pack.cards {
+				c.rack = i
+			}
 		}
 	}
 	for i, more := 0, true; more; i++ {
 		more = false
 		for _, r := range p.racks {
-			if i < len(r.up.ids) {
-				p.leaders.ids = append(p.leaders.ids, r.up.ids[i])
+			if i < len(r[0].cards) {
+				p.leaders = append(p.leaders, r[0].cards[i])
 				more = true
 			}
 		}
 	}
-	p.leaders.at = rand.IntN(len(p.leaders.ids))
+	p.first = rand.IntN(len(p.leaders))
 	return p
 }
 
@@ -98,44 +118,63 @@ func shuffle[T any](list []T, rand Rand) {
 	}
 }
 
-// deal returns the next id that is not yet in taken, false if there is none.
-func (d *dealer) deal(taken []int32) (int32, bool) {
-	for i := range d.ids {
-		id := d.ids[(d.at+i)%len(d.ids)]
-		if !slices.Contains(taken, id) {
-			d.at = (d.at + i + 1) % len(d.ids)
-			return id, true
+// deal returns the next of the brokers that are not yet in taken and follow least, or nil. Of these it prefers the one that follows
+// this leader least, because packs that are dealt in step would give a leader the same followers in each round.
+func (d *dealer) deal(taken []int32, leader *card) (best *card) {
+	from := d.at
+	for i := range d.cards {
+		c := d.cards[(from+i)%len(d.cards)]
+		better := best == nil || c.follows < best.follows || c.follows == best.follows && leader.followers[c.index] < leader.followers[best.index]
+		if better && !slices.Contains(taken, c.id) {
+			best, d.at = c, (from+i+1)%len(d.cards)
 		}
 	}
-	return 0, false
+	if best != nil {
+		best.follows++
+		leader.followers[best.index]++
+	}
+	return best
 }
 
-// next returns the replicas of one partition. There are enough brokers.
+// next returns the replicas of one partition. There are enough brokers. The second replica takes over if the leader fails, so it is
+// the follower that has been second to this leader least.
 func (p *placer) next(rf int) []int32 {
-	leader, _ := p.leaders.deal(nil)
-	return p.fill(append(make([]int32, 0, rf), leader), rf)
+	leader := p.leaders[(p.first+p.placed)%len(p.leaders)]
+	ids := p.fill(append(make([]int32, 0, rf), leader.id), rf)
+	if rf > 1 {
+		for at := 2; at < rf; at++ {
+			if c := p.cards[ids[at]]; leader.successors[c.index] < leader.successors[p.cards[ids[1]].index] && slices.Contains(p.leaders, c) {
+				ids[1], ids[at] = ids[at], ids[1]
+			}
+		}
+		leader.successors[p.cards[ids[1]].index]++
+	}
+	return ids
 }
 
 // fill returns the replicas of a partition that has the first ones. The
 // leader's rack comes last in each round, since it has one already.
 func (p *placer) fill(taken []int32, rf int) []int32 {
-	rounds := func(pack func(*rackList) *dealer) {
+	leader := cmp.Or(p.cards[taken[0]], &card{})
+	if leader.followers == nil {
+		leader.followers, leader.successors = make([]int, len(p.cards)), make([]int, len(p.cards))
+	}
+	round, otherRacks := p.placed/len(p.leaders), len(p.racks)-1
+	p.placed++
+	for pack := range len(rackList{}) {
 		for progress := true; progress; {
 			progress = false
-			for i := range p.racks {
-				if len(taken) == rf {
-					return
+			for i := 0; i < len(p.racks) && len(taken) < rf; i++ {
+				rack := leader.rack
+				if i < otherRacks {
+					rack += 1 + (i+round)%otherRacks
 				}
-				r := p.racks[(p.rackOf[taken[0]]+1+i)%len(p.racks)]
-				if id, ok := pack(r).deal(taken); ok {
-					taken = append(taken, id)
-					progress = true
+				if c := p.racks[rack%len(p.racks)][pack].deal(taken, leader); c != nil {
+					taken, progress = append(taken, c.id), true
 				}
 			}
 		}
 	}
-	rounds(func(r *rackList) *dealer { return &r.up })
-	rounds(func(r *rackList) *dealer { return &r.fenced })
 	return taken
 }
 
@@ -147,7 +186,11 @@ func (p *placer) fill(taken []int32, rf int) []int32 {
 // The partitions get preferred leaders in turn, so that the first broker does not stay the
 // leader of all partitions.
 func Completion(img *Image, topic string, broker int32, replicas int, rand Rand) []Reassignment {
-	t := img.Topic(topic)
+	return CompletionAmong(img.Brokers(), img.Topic(topic), broker, replicas, rand)
+}
+
+// CompletionAmong is Completion with a choice of brokers. t may be nil.
+func CompletionAmong(brokers []*Broker, t *Topic, broker int32, replicas int, rand Rand) []Reassignment {
 	if t == nil {
 		return nil
 	}
@@ -158,14 +201,14 @@ func Completion(img *Image, topic string, broker int32, replicas int, rand Rand)
 			continue
 		}
 		if placer == nil {
-			up := slices.DeleteFunc(slices.Clone(img.Brokers()), func(b *Broker) bool { return !b.Active() || b.Cordoned && b.ID != broker })
+			up := slices.DeleteFunc(slices.Clone(brokers), func(b *Broker) bool { return !b.Active() || b.Cordoned && b.ID != broker })
 			if len(up) < replicas {
 				return nil
 			}
 			placer = newPlacer(up, rand)
 		}
 		ids, first := placer.fill(slices.Clone(p.Replicas), replicas), n%replicas
-		moves = append(moves, Reassignment{Topic: topic, Partition: int32(n), Replicas: slices.Concat(ids[first:], ids[:first]), Automatic: true})
+		moves = append(moves, Reassignment{Topic: t.Name, Partition: int32(n), Replicas: slices.Concat(ids[first:], ids[:first]), Automatic: true})
 	}
 	return moves
 }

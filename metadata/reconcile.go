@@ -25,12 +25,17 @@ type Reconciliation struct {
 	Forked []string
 	// Survived are the partitions of which a broker has more than the restore point.
 	Survived []PartitionID
+
+	gaps  []Gap
+	skips []SurvivorSkip
 }
 
 // reportedTopic is what brokers have of one topic id.
 type reportedTopic struct {
 	id   ID
 	logs int
+	// later says that the topic was created after the restore point.
+	later bool
 	// ends are by partition and broker.
 	ends map[int32]map[int32]ReportedLog
 }
@@ -42,7 +47,8 @@ func Reconcile(kvs []KV, compacted func(topic string) bool) (*Reconciliation, er
 	r, err1 := ReadRestore(kvs)
 	img, err2 := FromKVs(kvs, 0)
 	reports, err3 := readReports(kvs, r.reported)
-	if err := errors.Join(err1, err2, err3); err != nil {
+	missing, err4 := ReadMissing(kvs)
+	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return nil, err
 	}
 	if len(r.Awaited()) > 0 {
@@ -53,7 +59,7 @@ func Reconcile(kvs []KV, compacted func(topic string) bool) (*Reconciliation, er
 		names = append(names, name)
 	}
 	slices.Sort(names)
-	c := &Reconciliation{}
+	c, chosen := &Reconciliation{}, map[ID]*reportedTopic{}
 	for _, name := range slices.Compact(names) {
 		t := img.Topic(name)
 		found := chooseTopic(t, reports[name])
@@ -66,8 +72,12 @@ func Reconcile(kvs []KV, compacted func(topic string) bool) (*Reconciliation, er
 			c.Adopted = append(c.Adopted, name)
 		}
 		c.fitTopic(t, found, r, img.LegacyElections())
+		chosen[t.ID] = found
 	}
-	c.Ops = append(c.Ops, putSurvived(c.Survived)...)
+	c.gaps = append(c.gaps, LostGaps(img, missing)...)
+	restore := fmt.Sprint(r.FirstRevision)
+	c.Ops = slices.Concat(c.Ops, dropOutdatedGaps(img, chosen, restore), putGaps(restore, c.gaps))
+	c.Ops = slices.Concat(c.Ops, putSurvived(c.Survived), putSurvivorSkips(c.skips))
 	// The elections wait for all registered replicas, so every broker that has reported counts as registered.
 	for _, id := range r.reported {
 		c.Ops = append(c.Ops, Op{Kind: OpPut, Key: regKey(id), Value: encode(regRecord{V: 1, Fenced: true, Certificate: new("")})})
@@ -110,18 +120,24 @@ func addReport(topics []*reportedTopic, broker int32, l ReportedLog) []*reported
 	}
 	t.ends[l.Partition][broker] = l
 	t.logs++
+	t.later = t.later || l.LaterTopic
 	return topics
 }
 
 // chooseTopic decides between topics of one name. A broker that was down while a topic was deleted
-// and created again still has the old one, and nothing tells which that is. The one with the most
-// logs wins, and the brokers set the other aside.
+// and created again still has the old one. Only a restore point tells which that is: the broker has set
+// an earlier topic aside before its report, and has marked a later one. Otherwise the one with the most logs wins, and the
+// brokers set the other aside.
 func chooseTopic(known *Topic, found []*reportedTopic) *reportedTopic {
 	best := &reportedTopic{}
 	if known != nil {
 		best.id = known.ID
 	}
+	anyLater := slices.ContainsFunc(found, func(t *reportedTopic) bool { return t.later })
 	for _, t := range found {
+		if anyLater && !t.later {
+			continue
+		}
 		if t.logs > best.logs || t.logs == best.logs && known != nil && t.id == known.ID {
 			best = t
 		}
@@ -175,12 +191,15 @@ func (c *Reconciliation) fitTopic(t *Topic, found *reportedTopic, r Restore, leg
 			old = t.Partitions[n]
 		}
 		next := old.fitted(found.ends[n], r.firstEpoch())
+		if r.Source.Point != "" && len(old.Replicas) > 0 && len(without(next.Replicas, old.Replicas)) == len(next.Replicas) {
+			// The partition has moved to new brokers. The one with the lowest id must not be the preferred leader of all such partitions.
+			turn := len(c.Ops) % len(next.Replicas)
+			next.Replicas = slices.Concat(next.Replicas[turn:], next.Replicas[:turn])
+		}
 		if legacy && len(next.chooseLegacy(found.ends[n])) > 0 {
 			c.Forked = append(c.Forked, fmt.Sprint(t.Name, "-", n))
 		}
-		if survivedPoint(found.ends[n]) {
-			c.Survived = append(c.Survived, PartitionID{t.ID, n})
-		}
+		c.placeGap(PartitionID{t.ID, n}, old.Replicas, found.ends[n], next.LeaderEpoch)
 		if next.LogsLost {
 			c.Offline = append(c.Offline, fmt.Sprint(t.Name, "-", n))
 		}

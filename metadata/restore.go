@@ -147,7 +147,7 @@ func RestorationFrom(source RestoreSource, backup []KV, revision int64, node int
 	}
 	var ops []Op
 	for _, kv := range backup {
-		if outlivesRestore(kv.Key) && !replaced[kv.Key] {
+		if outlivesRestore(kv.Key) && !replaced[kv.Key] || source.Point != "" && strings.HasPrefix(kv.Key, MissingPrefix) {
 			ops = append(ops, Op{Key: kv.Key, Value: kv.Value})
 		}
 	}

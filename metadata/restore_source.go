@@ -74,6 +74,47 @@ func ReadSurvived(kvs []KV) (map[PartitionID]bool, error) {
 	return survived, nil
 }
 
+// SkipsPrefix begins the keys that list the SurvivorSkips of a restore. They stay until the next restore.
+const SkipsPrefix = prefixRestore + "skips/"
+
+// SurvivorSkip makes the highest logs of a partition, which have survived and end at After, continue at To in a new leader epoch. The
+// other replicas copy that from their leader.
+type SurvivorSkip struct {
+	PartitionID
+	After LogEnd
+	To    int64
+	Epoch int32
+}
+
+type skipsRecord struct {
+	V     int            `json:"v"`
+	Skips []SurvivorSkip `json:"skips"`
+}
+
+func (r skipsRecord) version() int { return r.V }
+
+func putSurvivorSkips(skips []SurvivorSkip) (ops []Op) {
+	for some := range slices.Chunk(skips, logsPerValue) {
+		ops = append(ops, Op{Key: fmt.Sprint(SkipsPrefix, len(ops)), Value: encode(skipsRecord{V: 1, Skips: some})})
+	}
+	return ops
+}
+
+// ReadSurvivorSkips returns the skips in a listing of SkipsPrefix.
+func ReadSurvivorSkips(kvs []KV) (map[PartitionID]SurvivorSkip, error) {
+	skips := map[PartitionID]SurvivorSkip{}
+	for _, kv := range kvs {
+		r, err := decode[skipsRecord](kv)
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range r.Skips {
+			skips[s.PartitionID] = s
+		}
+	}
+	return skips, nil
+}
+
 // TieredSince returns the topics that have a tiered partition in later metadata but not in a backup, and the writes that give the
 // backup these topics with their settings, partitions and tier keys.
 func TieredSince(backup, later *Image) (topics []string, ops []Op) {

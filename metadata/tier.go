@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"errors"
 	"iter"
 	"slices"
@@ -11,7 +12,7 @@ import (
 const prefixTier = "tier/"
 
 // Tier is the tier key of a partition: it says which of the partition's records are in the bucket. The leader changes it
-// (AlterTier), and the backup coordinator empties the key of a backed-up partition that has lost an object. The key outlives its
+// (AlterTier), and the backup coordinator empties or marks the key of a partition that has lost an object. The key outlives its
 // topic, so that the cleanup of the bucket knows which folders belong to deleted topics.
 type Tier struct {
 	// Folder is the topic id under which the objects are stored. It differs from the id of a topic that was undeleted.
@@ -30,9 +31,22 @@ type Tier struct {
 	Bytes     int64 `json:"bytes,omitempty"`
 	OldestEnd int64 `json:"oldestEnd,omitempty"`
 	// Oldest is the age of that object, and Newest the greatest age of all. An age is a time in ms: the later of an object's
-	// greatest timestamp and the arrival of its records.
+	// greatest timestamp and the arrival of its records. Oldest may be too low if that object was lost.
 	Oldest int64 `json:"oldest,omitempty"`
 	Newest int64 `json:"newest,omitempty"`
+	// The objects have no batch that ends at or below OldestStart. Erased is when the leader found Start above it, in ms, or 0. Nodes
+	// of version 0.4 drop both fields, and the leader then reads the oldest object once more.
+	OldestStart int64 `json:"oldestStart,omitempty"`
+	Erased      int64 `json:"erased,omitempty"`
+	// MaxTimestamp is at least 1, and at least the greatest timestamp of all objects. It is 0 if a node of version 0.4 has dropped it.
+	MaxTimestamp int64 `json:"maxTimestamp,omitempty"`
+	// Damaged says that the bucket may have lost objects of a tiered partition, and that the leader has yet to find out which, or to
+	// copy again what its disk has of them. No replica deletes its files meanwhile.
+	Damaged bool `json:"damaged,omitempty"`
+	// LostStart is the first offset that the leader has then found neither in the bucket nor on its disk, and LostEnd follows the
+	// last such offset. A replica that has any of them keeps them, and copies them when it becomes the leader.
+	LostStart int64 `json:"lostStart,omitempty"`
+	LostEnd   int64 `json:"lostEnd,omitempty"`
 	// Began is when the series began, in ms.
 	Began int64 `json:"began,omitempty"`
 	// Tiered says that the bucket is part of the log: the log starts at Start, and replicas may delete their files below End.
@@ -54,6 +68,12 @@ type TierObject struct {
 
 // IsTiered says whether the bucket is part of the log. The key may be nil.
 func (k *Tier) IsTiered() bool { return k != nil && k.Tiered }
+
+// HasLoss says that the bucket lacks records of the key, or may lack them.
+func (k *Tier) HasLoss() bool { return k.Damaged || k.LostEnd > k.Start }
+
+// TimestampBound returns a time that no record of the key's objects exceeds.
+func (k *Tier) TimestampBound() int64 { return cmp.Or(k.MaxTimestamp, k.Newest) }
 
 // ContinuedBy is the test of rule T3: it says whether a log has the bucket's last record in the same leader epoch, or begins
 // after that record. epochAtEnd is the epoch that the log has for the offset before End, or -1 if the log does not know it.

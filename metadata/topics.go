@@ -118,7 +118,7 @@ func newNameProblem(img *Image, env *Env, name string) (*kerr.Error, string) {
 func describe(r *TopicResult, t *Topic) {
 	r.ID = t.ID
 	r.Partitions = int32(len(t.Partitions))
-	r.ReplicationFactor = int16(len(t.Partitions[0].Replicas))
+	r.ReplicationFactor = int16(t.Partitions[0].replicationFactor())
 	r.Configs = t.Configs
 }
 
@@ -433,7 +433,7 @@ func createPartitions(img *Image, env *Env, req NewPartitions, maybeDone bool, d
 func placeNewPartitions(img *Image, env *Env, req NewPartitions, t *Topic, r *TopicResult) ([][]int32, bool) {
 	have := len(t.Partitions)
 	add := int(req.Count) - have
-	rf := len(t.Partitions[0].Replicas)
+	rf := t.Partitions[0].replicationFactor()
 	if req.Assignment == nil {
 		replicas, problem := Place(img.Brokers(), add, rf, env.Rand)
 		if problem != "" {

@@ -17,6 +17,8 @@ type Undeletion struct {
 	Builders map[int32]int64
 	// Tiers has the keys of the tiered partitions, whose older records stay in the folder of the deleted topic.
 	Tiers []UndeletedTier
+	// Gaps are the offsets that the logs have skipped.
+	Gaps []Gap `json:",omitempty"`
 }
 
 // UndeletedTier is a tier key with its folder, which the JSON of a Tier lacks.
@@ -49,6 +51,9 @@ func Undelete(img *Image, env *Env, u Undeletion) TopicDecision {
 		p := newPartition(img, built)
 		p.Replicas, p.LeaderEpoch = slices.Clone(a.Replicas), u.LeaderEpoch
 		d.Plan.Stage = append(d.Plan.Stage, putPart(id, a.Partition, p, img.partRevision(id, a.Partition)))
+	}
+	for _, op := range putGaps(FormatID(id), u.Gaps) {
+		d.Plan.Stage = append(d.Plan.Stage, Change{Op: op, Expect: Unchecked})
 	}
 	folders := map[ID]bool{}
 	for _, t := range u.Tiers {

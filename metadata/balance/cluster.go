@@ -20,12 +20,24 @@ type Broker struct {
 	Capacity, Used, Outgoing int64
 	// HighPercent is the broker's own high mark, or 0 for that of the Settings.
 	HighPercent int
-	// LargestRoom is the most that one of the disks can take below the high mark.
-	LargestRoom int64
+	// CordonedCapacity is the size of the disks that are not in Capacity because they are cordoned. They keep their replicas, and so
+	// count for the broker's share.
+	CordonedCapacity int64
+	// LargestRoom is the most that one of the disks can take below the high mark. DrainRoom is what that disk can take for a drain,
+	// or 0 if the broker has only that disk.
+	LargestRoom, DrainRoom int64
 	// High says that a disk is above the high mark.
 	High bool
+	// DirExcess is how many bytes have to leave a disk that is above the high mark, because the broker's other disks cannot take
+	// its replicas. Partition.InHighDir names these replicas.
+	DirExcess int64
+	// Lagging says that a replica of the broker has just fallen out of an ISR. Moves to the broker would wait, so it is chosen last.
+	Lagging bool
 	// Full says that the broker counts as Down only because a log directory is full.
 	Full bool
+	// Listeners has the security protocol of each listener, TopicDefaults the default of each topic setting, and CommonSettings the
+	// settings of the authorizer and the bucket. They are nil if they are unknown. See Likeness.
+	Listeners, TopicDefaults, CommonSettings map[string]string
 }
 
 // UsedPercent is the used share of the broker's disks, or 0 if their size is unknown.
@@ -46,6 +58,8 @@ type Partition struct {
 	Replicas []int32
 	// Lost are the replicas to rebuild although their brokers are not lost.
 	Lost []int32
+	// InHighDir are the replicas on the disks of Broker.DirExcess.
+	InHighDir []int32
 	// Moving says that the balancer is moving the partition. It is planned again when that move has ended.
 	Moving bool
 	// Blocked is why no replica can move now: NoLeader, Reassigning or Stuck. It is empty otherwise.
@@ -56,7 +70,14 @@ type Partition struct {
 	UnderReplicated, UnderMinISR bool
 	// Resting partitions have moved lately. They are not swapped for bytes, because sizes change all the time.
 	Resting bool
+	// Avoid are the brokers to which a move of the partition has just failed.
+	Avoid []int32
+	// Returns are the replicas that healing has moved, and whose former brokers are back.
+	Returns []Return
 }
+
+// Return undoes healing: the replica on broker From belongs on broker To.
+type Return struct{ From, To int32 }
 
 // Settings say what a plan may do besides emptying the brokers that are draining or lost.
 type Settings struct {
@@ -70,6 +91,10 @@ type Settings struct {
 	Eager bool
 	// Outage says that so many brokers are down that they will probably come back.
 	Outage bool
+	// Return carries out the Returns of partitions.
+	Return bool
+	// IgnoreDifferences lets a drain and healing use a broker that is unlike the partition's brokers, if there is no other.
+	IgnoreDifferences bool
 }
 
 // LimitPercent is how full a move may make a broker: to the high mark, and for a drain halfway from there to full. An operator
@@ -86,6 +111,8 @@ type Result struct {
 	// Moves has the most urgent first.
 	Moves     []Move
 	Obstacles []Obstacle
+	// Held says in sentences why the racks keep the plan from evening out the cluster, or is empty.
+	Held string
 }
 
 // Copies says whether moves for the reason copy records.
@@ -96,25 +123,28 @@ func (r Reason) Optional() bool { return r != ForHealing && r != ForDrain && r !
 
 // Reasons returns all reasons, the most urgent first.
 func Reasons() []Reason {
-	return []Reason{ForHealing, ForDrain, ForSpace, ForRacks, ForCounts, ForBytes, ForLeaders}
+	return []Reason{ForHealing, ForDrain, ForSpace, ForReturn, ForRacks, ForCounts, ForBytes, ForLeaders}
 }
 
 // ObstacleKinds returns all kinds of obstacles.
 func ObstacleKinds() []ObstacleKind {
-	return []ObstacleKind{TooFewBrokers, TooLittleRoom, NoLeader, Pinned, Reassigning, Outage, Stuck}
+	return []ObstacleKind{TooFewBrokers, TooLittleRoom, NoLeader, Pinned, Reassigning, Outage, Stuck, Unlike}
 }
 
 // noRoomMessage is the message of TooLittleRoom. It names the emptiest of the brokers that could otherwise take the replica.
 func noRoomMessage(b *Broker, reason Reason) string {
-	const none = "No other broker has room for the replica. "
+	none := "No other broker has room for the replica. "
+	if reason == ForReturn {
+		none = "The replica was healed, and its former broker has no room for it. "
+	}
 	if b.Full {
-		return fmt.Sprintf(none+"Broker %d has a full log directory. Free space there, or add a broker with more room.", b.ID)
+		return none + fmt.Sprintf("Broker %d has a full log directory. Free space there, or add a broker with more room.", b.ID)
 	}
 	limit := b.LimitPercent(reason)
-	if reason == ForSpace {
+	if reason == ForSpace || reason == ForReturn {
 		limit = max(0, limit-MarginPercent)
 	}
-	return fmt.Sprintf(none+"The disks of broker %d are %d%% used, and such moves may fill them to %d%%. "+
+	return none + fmt.Sprintf("The disks of broker %d are %d%% used, and such moves may fill them to %d%%. "+
 		"Free space, add a broker with more room, or raise log.dir.high.percent.", b.ID, b.UsedPercent(), limit)
 }
 
@@ -130,8 +160,8 @@ func (k ObstacleKind) message() string {
 	case Reassigning:
 		return "Somebody else is reassigning the partition. Wait for that reassignment, or cancel it."
 	case Outage:
-		return "More than a third of the brokers or a whole rack is down, and the partition still has min.insync.replicas. " +
+		return "More than a third of the brokers or a whole rack is down, or was until lately, and the partition still has min.insync.replicas. " +
 			"Drain the brokers that will not return."
 	}
-	return "A move of the partition made no progress and was cancelled. The balancer will try again; see the logs of the brokers."
+	return "A move of the partition could not end and was cancelled. The balancer will try again; see the logs of the brokers."
 }

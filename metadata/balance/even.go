@@ -20,31 +20,6 @@ const (
 	maxSwapSteps = 4_000_000
 )
 
-// spreadAcrossRacks moves the second replica of a rack while another rack has none.
-func (p *planner) spreadAcrossRacks() {
-	if len(p.openRacks) < 2 {
-		return
-	}
-	p.eachPartition(false, func(t *part) {
-		for t.free() {
-			crowded := replica{t, -1}
-			for at, b := range t.on {
-				if (replica{t, at}).othersInRack(b.rack) && (crowded.at < 0 || b.count-b.quota >= t.on[crowded.at].count-t.on[crowded.at].quota) {
-					crowded.at = at
-				}
-			}
-			if crowded.at < 0 || !p.lacksRack(crowded) {
-				return
-			}
-			to := receiver(p.staying, func(b *broker) bool { return !crowded.othersInRack(b.rack) && p.accepts(b, crowded) })
-			if to == nil {
-				return
-			}
-			p.moveInTopic(crowded, to, ForRacks)
-		}
-	})
-}
-
 func farOff(have, should int) bool {
 	off := max(have-should, should-have)
 	return off >= countsOff && off*100 >= should*countsOffPercent
@@ -53,6 +28,9 @@ func farOff(have, should int) bool {
 // evenCounts moves replicas from brokers above their quotas to brokers below.
 func (p *planner) evenCounts() {
 	p.Eager = p.Eager || slices.ContainsFunc(p.staying, func(b *broker) bool { return farOff(b.count, b.quota) || b.count == 0 && b.quota > 0 })
+	if p.Eager {
+		defer p.shuffle()()
+	}
 	for pass := 0; p.Eager && pass < maxPasses; pass++ {
 		before := p.changes
 		needy := slices.DeleteFunc(slices.Clone(p.staying), func(b *broker) bool { return b.count >= b.quota })
@@ -63,6 +41,23 @@ func (p *planner) evenCounts() {
 			return
 		}
 	}
+}
+
+// shuffle mixes the partitions of each topic, always in the same way, and returns the function that sorts them again. Placement
+// deals brokers in rounds, so every (n/k)th partition would have the same brokers, and one follower would inherit all leaderships
+// of a broker that fails. With two replicas, no reordering can mend that.
+func (p *planner) shuffle() (undo func()) {
+	sortBy := func(key func(number uint64) uint64) {
+		for _, topic := range p.topics {
+			slices.SortStableFunc(topic, func(a, b part) int { return cmp.Compare(key(uint64(a.Number)), key(uint64(b.Number))) })
+		}
+	}
+	sortBy(func(number uint64) uint64 {
+		const golden = 0x9e3779b97f4a7c15 // one multiplication alone would keep a regular pattern
+		number *= golden
+		return (number ^ number>>32) * golden
+	})
+	return func() { sortBy(func(number uint64) uint64 { return number }) }
 }
 
 // giveSurplus is one pass of evenCounts. In the first, a broker with k too many of n gives every (n/k)th replica, and so a
@@ -135,7 +130,7 @@ func (b *broker) gapTo(other *broker) int64 {
 func (p *planner) swap(heavy, light *broker, on map[*broker][]replica) bool {
 	small, smallSize := -1, int64(0)
 	for i, r := range on[light] {
-		if (small < 0 || r.Size < smallSize) && r.mayGoTo(heavy) && r.keepsRacks(heavy) && p.hasRoom(heavy, r.Size) {
+		if (small < 0 || r.Size < smallSize) && p.mayGoTo(r, heavy) && r.keepsRacks(heavy) && p.hasRoom(heavy, r.Size) {
 			small, smallSize = i, r.Size
 		}
 	}
@@ -146,7 +141,7 @@ func (p *planner) swap(heavy, light *broker, on map[*broker][]replica) bool {
 	large, best := -1, gap/20 // less is not worth two moves
 	for i, r := range on[heavy] {
 		gain := r.Size - smallSize
-		if gain > best && gain <= gap/5*3 && r.mayGoTo(light) && r.keepsRacks(light) && p.hasRoom(light, r.Size) && p.staysLow(light, gain) {
+		if gain > best && gain <= gap/5*3 && p.mayGoTo(r, light) && r.keepsRacks(light) && p.hasRoom(light, r.Size) && p.staysLow(light, gain) {
 			large, best = i, gain
 		}
 	}

@@ -24,7 +24,13 @@ func Plan(c Cluster, s Settings) Result {
 		if s.Space {
 			p.makeSpace()
 		}
+		if s.Return {
+			p.undoHealing()
+		}
 		if !s.Even {
+			break
+		}
+		if p.held = p.racksUnknown; p.held != "" {
 			break
 		}
 		p.spreadAcrossRacks()
@@ -39,7 +45,9 @@ func Plan(c Cluster, s Settings) Result {
 	}
 	if s.Even {
 		p.evenLeaders()
+		p.evenSuccessors()
 	}
+	p.demoteUnlike()
 	return p.result()
 }
 
@@ -51,15 +59,21 @@ type planner struct {
 	staying []*broker
 	// openRacks says of each rack whether it has a staying broker that is not cordoned.
 	openRacks []bool
+	// racksUnknown is the result of whyRacksAreUnknown. If it is set, each broker without a rack counts as a rack of its own.
+	racksUnknown string
+	likeness     *Likeness
 	// topics has the topics with the largest partitions first.
 	topics    [][]part
 	changes   int
 	obstacles []Obstacle
+	held      string
 }
 
 type broker struct {
 	Broker
 	rack int
+	// unlike says that the broker is unlike those with most replicas, and inSmallRack is set by limitSmallRacks.
+	unlike, inSmallRack bool
 	// weight is the broker's capacity relative to the largest.
 	weight float64
 	// count and bytes are what the broker has by the plan so far, quota and share what it should have.
@@ -88,7 +102,7 @@ type replica struct {
 }
 
 func newPlanner(c Cluster, s Settings) *planner {
-	p := &planner{Settings: s}
+	p := &planner{Settings: s, racksUnknown: whyRacksAreUnknown(c.Brokers)}
 	byID := p.addBrokers(c.Brokers)
 	total := 0
 	for i := range c.Partitions {
@@ -108,6 +122,10 @@ func newPlanner(c Cluster, s Settings) *planner {
 		parts[i] = part{Partition: t, on: places[len(places)-len(t.Replicas):]}
 	}
 	p.topics = largestFirst(parts)
+	p.likeness = NewLikeness(c.Brokers, func(id int32) int { return byID[id].count })
+	for _, d := range p.likeness.Differences() {
+		byID[d.Broker].unlike = true
+	}
 	return p
 }
 
@@ -117,8 +135,8 @@ func (p *planner) addBrokers(brokers []Broker) map[int32]*broker {
 	known := true
 	for _, from := range brokers {
 		rack, seen := racks[from.Rack]
-		if !seen {
-			rack, racks[from.Rack], p.openRacks = len(racks), len(racks), append(p.openRacks, false)
+		if !seen || from.Rack == "" && p.racksUnknown != "" {
+			rack, racks[from.Rack], p.openRacks = len(p.openRacks), len(p.openRacks), append(p.openRacks, false)
 		}
 		b := &broker{Broker: from, rack: rack, weight: 1}
 		b.HighPercent = cmp.Or(b.HighPercent, p.HighPercent)
@@ -126,12 +144,12 @@ func (p *planner) addBrokers(brokers []Broker) map[int32]*broker {
 		if !b.leaving() {
 			p.staying = append(p.staying, b)
 			p.openRacks[rack] = p.openRacks[rack] || !b.Cordoned
-			largest, known = max(largest, b.Capacity), known && (b.Capacity > 0 || b.Down)
+			largest, known = max(largest, b.Capacity+b.CordonedCapacity), known && (b.Capacity > 0 || b.Down)
 		}
 	}
 	for _, b := range p.staying {
 		if known && b.Capacity > 0 {
-			b.weight = float64(b.Capacity) / float64(largest)
+			b.weight = float64(b.Capacity+b.CordonedCapacity) / float64(largest)
 		}
 	}
 	return byID
@@ -212,16 +230,23 @@ func (b *broker) mark(percent int) int64 { return int64(float64(b.Capacity) * fl
 // finallyUsed is what the broker's disks hold when all running and planned moves have ended.
 func (b *broker) finallyUsed() int64 { return b.Used - b.Outgoing + b.gained - b.shed }
 
+// excess is how far the broker's disks together will be above the margin below the high mark.
+func (b *broker) excess() int64 { return b.finallyUsed() - b.mark(b.HighPercent-MarginPercent) }
+
 // hasRoom says whether a broker can take a replica even if all moves to the broker run before any move from it.
 func (p *planner) hasRoom(b *broker, size int64) bool { return p.hasRoomUpTo(b, size, b.HighPercent) }
 
 func (p *planner) hasRoomUpTo(b *broker, size int64, percent int) bool {
-	return b.Capacity == 0 || size <= b.LargestRoom+b.mark(percent-b.HighPercent) && b.Used+b.gained+size <= b.mark(percent)
+	onOneDisk := b.LargestRoom
+	if percent > b.HighPercent {
+		onOneDisk = cmp.Or(b.DrainRoom, b.LargestRoom+b.mark(percent-b.HighPercent))
+	}
+	return b.Capacity == 0 || size <= onOneDisk && b.Used+b.gained+size <= b.mark(percent)
 }
 
 // staysLow says whether a broker that grows by some bytes stays well below the high mark.
 func (p *planner) staysLow(b *broker, growth int64) bool {
-	return b.Capacity == 0 || b.finallyUsed()+growth <= b.mark(b.HighPercent-MarginPercent)
+	return b.Capacity == 0 || b.DirExcess == 0 && b.excess()+growth <= 0
 }
 
 // free says whether the partition may move for an even spread.
@@ -251,8 +276,12 @@ func (r replica) countOthersInRack(rack int) (count int) {
 	return count
 }
 
-// mayGoTo says whether a broker takes replicas and has none of the partition.
-func (r replica) mayGoTo(b *broker) bool { return b.receives() && r.isNewTo(b) }
+// mayGoTo says whether a broker takes replicas, has none of the partition, and is like the brokers that have one.
+func (p *planner) mayGoTo(r replica, b *broker) bool { return r.isOpenTo(b) && p.suits(b, r.part) }
+
+func (r replica) isOpenTo(b *broker) bool {
+	return b.receives() && r.isNewTo(b) && !slices.Contains(r.Avoid, b.ID)
+}
 
 func (r replica) isNewTo(b *broker) bool {
 	return !slices.Contains(r.on, b) && !slices.Contains(r.Lost, b.ID)
@@ -274,13 +303,16 @@ func (p *planner) lacksRack(r replica) bool {
 	return false
 }
 
-// receiver returns the best of the allowed brokers for a replica, or nil. The best is the least above its quota, then has
-// the fewest replicas of the topic, and then the smallest part of its share of bytes.
+// receiver returns the best of the allowed brokers for a replica, or nil. The best is not lagging, then is the least above its
+// quota, then has the fewest replicas of the topic, and then the smallest part of its share of bytes.
 func receiver(brokers []*broker, allowed func(*broker) bool) (best *broker) {
 	var bestKey [3]float64
 	for _, b := range brokers {
 		key := [3]float64{float64(max(0, b.count+1-b.quota)) / b.weight, float64(b.ofTopic) / b.weight, float64(b.bytes) / float64(b.share+1)}
 		better := best == nil || key[0] < bestKey[0] || key[0] == bestKey[0] && (key[1] < bestKey[1] || key[1] == bestKey[1] && key[2] < bestKey[2])
+		if best != nil && b.Lagging != best.Lagging {
+			better = best.Lagging
+		}
 		if better && allowed(b) {
 			best, bestKey = b, key
 		}
@@ -326,21 +358,21 @@ func (p *planner) blockWith(r replica, kind ObstacleKind, message string) {
 }
 
 func (p *planner) result() Result {
-	// Healing begins with the partitions that reject producers.
+	// Healing and drains begin with the partitions that reject producers.
 	var first []Move
 	byReason := map[Reason][]Move{}
 	for _, topic := range p.topics {
 		for n := range topic {
 			switch m, changed := topic[n].asMove(); {
 			case !changed:
-			case m.Reason == ForHealing && topic[n].UnderMinISR:
+			case (m.Reason == ForHealing || m.Reason == ForDrain) && topic[n].UnderMinISR:
 				first = append(first, m)
 			default:
 				byReason[m.Reason] = append(byReason[m.Reason], m)
 			}
 		}
 	}
-	r := Result{Moves: first, Obstacles: p.obstacles}
+	r := Result{Moves: first, Obstacles: p.obstacles, Held: p.held}
 	for _, reason := range Reasons() {
 		r.Moves = append(r.Moves, byReason[reason]...)
 	}

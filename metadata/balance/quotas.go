@@ -11,7 +11,7 @@ func (p *planner) setQuotas() {
 	byRack := make([][]*broker, len(p.openRacks))
 	racks := 0
 	for _, b := range p.staying {
-		if b.quota, b.limit = 0, math.MaxInt; !b.receives() || !p.staysLow(b, 0) {
+		if b.quota, b.limit = 0, math.MaxInt; !b.receives() || b.unlike || !p.staysLow(b, 0) {
 			b.limit = b.count
 		}
 		if b.limit > 0 {
@@ -29,6 +29,7 @@ func (p *planner) setQuotas() {
 			least += n
 		}
 	}
+	p.limitSmallRacks(byRack, least)
 	room := make([]int, len(byRack))
 	for rack, brokers := range byRack {
 		room[rack] = forced

@@ -24,23 +24,77 @@ func (p *planner) evacuate() {
 }
 
 // replace moves a replica that must leave, to the rack with the fewest other replicas if possible. A drain waits rather than take a
-// partition out of a rack that has other brokers. Healing does not: a replica in any rack is better than none.
+// partition out of a rack that has other brokers. Healing does not, nor does the drain of a lost broker: a replica in any rack is
+// better than none.
 func (p *planner) replace(r replica, reason Reason) {
-	anyRack := reason == ForHealing || !p.lacksRack(r)
-	allowed := func(b *broker) bool { return r.mayGoTo(b) && (anyRack || r.keepsRacks(b)) }
-	var to *broker
-	for _, limitOf := range []Reason{ForHealing, reason} { // the high mark first
-		for others := 0; to == nil && others < len(r.on); others++ {
-			to = receiver(p.staying, func(b *broker) bool {
-				return r.countOthersInRack(b.rack) == others && allowed(b) && p.hasRoomUpTo(b, r.Size, b.LimitPercent(limitOf))
-			})
+	anyRack := reason == ForHealing || r.on[r.at].Lost && (!p.Outage || r.UnderMinISR) || !p.lacksRack(r)
+	find := func(allowed func(*broker) bool) (to *broker) {
+		for _, limitOf := range []Reason{ForHealing, reason} { // the high mark first
+			for others := 0; to == nil && others < len(r.on); others++ {
+				to = receiver(p.staying, func(b *broker) bool {
+					return r.countOthersInRack(b.rack) == others && (anyRack || r.keepsRacks(b)) && allowed(b) && p.hasRoomUpTo(b, r.Size, b.LimitPercent(limitOf))
+				})
+			}
 		}
+		return to
 	}
-	if to == nil {
-		p.blockForLackOfPlace(r, reason, anyRack)
+	if to := find(func(b *broker) bool { return p.mayGoTo(r, b) }); to != nil {
+		p.moveInTopic(r, to, reason)
 		return
 	}
-	p.moveInTopic(r, to, reason)
+	switch unlike := find(r.isOpenTo); {
+	case find(func(b *broker) bool { return b.receives() && r.isNewTo(b) && p.suits(b, r.part) }) != nil:
+		p.block(r, Stuck)
+	case unlike != nil && p.IgnoreDifferences:
+		p.moveInTopic(r, unlike, reason)
+	case unlike != nil:
+		p.blockWith(r, Unlike, p.likeness.describe(unlike.ID, r.Replicas)+
+			" Give the brokers the same settings, or set balancer.ignore.differences=true to drain and heal regardless.")
+	case find(func(b *broker) bool { return b.receives() && r.isNewTo(b) }) != nil:
+		p.block(r, Stuck)
+	default:
+		p.blockForLackOfPlace(r, reason, anyRack)
+	}
+}
+
+// demoteUnlike puts the new replicas that IgnoreDifferences has allowed at the end of their lists, so that they lead last.
+func (p *planner) demoteUnlike() {
+	if !p.IgnoreDifferences {
+		return
+	}
+	p.eachPartition(false, func(t *part) {
+		rank := func(b *broker) int {
+			if slices.Contains(t.Replicas, b.ID) || p.suits(b, t) {
+				return 0
+			}
+			return 1
+		}
+		slices.SortStableFunc(t.on, func(a, b *broker) int { return rank(a) - rank(b) })
+	})
+}
+
+// undoHealing gives healed replicas back to their former brokers. An operator's placement is restored whatever its racks are.
+func (p *planner) undoHealing() {
+	p.eachPartition(false, func(t *part) {
+		for _, back := range t.Returns {
+			r := replica{t, slices.IndexFunc(t.on, func(b *broker) bool { return b.ID == back.From })}
+			i := slices.IndexFunc(p.staying, func(b *broker) bool { return b.ID == back.To })
+			if r.at < 0 || i < 0 || t.Moving || t.Blocked != "" || t.UnderReplicated {
+				continue
+			}
+			switch to := p.staying[i]; {
+			case !to.receives() || !r.isNewTo(to) || !t.Pinned && !r.keepsRacks(to):
+			case !r.isOpenTo(to):
+				p.block(r, Stuck)
+			case !p.suits(to, t):
+				p.blockWith(r, Unlike, p.likeness.describe(to.ID, t.Replicas)+" Healed replicas return to the broker when it has the same settings.")
+			case !p.hasRoom(to, t.Size) || !p.staysLow(to, t.Size):
+				p.blockWith(r, TooLittleRoom, noRoomMessage(&to.Broker, ForReturn))
+			default:
+				p.moveInTopic(r, to, ForReturn)
+			}
+		}
+	})
 }
 
 // blockForLackOfPlace says why no broker takes a replica: for lack of room if there is a broker that lacks nothing else.
@@ -52,16 +106,19 @@ func (p *planner) blockForLackOfPlace(r replica, reason Reason, anyRack bool) {
 			emptiest = b
 		}
 	}
-	if emptiest == nil {
+	switch {
+	case emptiest == nil:
 		p.block(r, TooFewBrokers)
-		return
+	case reason == ForSpace && !p.suits(emptiest, r.part):
+		p.blockWith(r, Unlike, p.likeness.describe(emptiest.ID, r.Replicas)+" Give the brokers the same settings.")
+	default:
+		p.blockWith(r, TooLittleRoom, noRoomMessage(&emptiest.Broker, reason))
 	}
-	p.blockWith(r, TooLittleRoom, noRoomMessage(&emptiest.Broker, reason))
 }
 
 // accepts says whether a broker can take a replica that does not have to move, and would not have to give it back.
 func (p *planner) accepts(b *broker, r replica) bool {
-	return r.mayGoTo(b) && r.keepsRacks(b) && p.hasRoom(b, r.Size) && p.staysLow(b, r.Size)
+	return p.mayGoTo(r, b) && r.keepsRacks(b) && p.hasRoom(b, r.Size) && p.staysLow(b, r.Size)
 }
 
 // makeSpace takes brokers with a disk above the high mark down to the margin below it.
@@ -79,8 +136,15 @@ func (p *planner) makeSpace() {
 	}
 }
 
-// relieve moves some of a broker's replicas, which are sorted with the largest first.
+// relieve moves some of a broker's replicas, which are sorted with the largest first. If the broker as a whole is below its mark, only the
+// replicas on its high disk count.
 func (p *planner) relieve(b *broker, replicas []replica) {
+	excess, high := b.excess, func() bool { return b.finallyUsed() > b.mark(b.HighPercent) }
+	if b.DirExcess > 0 && !high() {
+		replicas = slices.DeleteFunc(replicas, func(r replica) bool { return !slices.Contains(r.InHighDir, b.ID) })
+		excess = func() int64 { return b.DirExcess - b.Outgoing - b.shed }
+		high = func() bool { return excess() > 0 }
+	}
 	try := func(r replica) {
 		if r.on[r.at] != b || r.Pinned || r.Blocked != "" {
 			return
@@ -90,11 +154,10 @@ func (p *planner) relieve(b *broker, replicas []replica) {
 		}
 	}
 	for _, r := range replicas {
-		if r.Size <= b.finallyUsed()-b.mark(b.HighPercent-MarginPercent) {
+		if r.Size <= excess() {
 			try(r)
 		}
 	}
-	high := func() bool { return b.finallyUsed() > b.mark(b.HighPercent) }
 	for _, r := range slices.Backward(replicas) {
 		if high() {
 			try(r)

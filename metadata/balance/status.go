@@ -30,9 +30,11 @@ const (
 	ForHealing Reason = "heal"
 	ForDrain   Reason = "drain"
 	ForSpace   Reason = "space"
-	ForRacks   Reason = "racks"
-	ForCounts  Reason = "replicas"
-	ForBytes   Reason = "bytes"
+	// ForReturn undoes healing.
+	ForReturn Reason = "return"
+	ForRacks  Reason = "racks"
+	ForCounts Reason = "replicas"
+	ForBytes  Reason = "bytes"
 	// ForLeaders only reorders replicas, and copies nothing.
 	ForLeaders Reason = "leaders"
 )
@@ -50,8 +52,10 @@ const (
 	Reassigning ObstacleKind = "reassigning"
 	// Outage means that too many brokers are down to heal a partition that still has min.insync.replicas.
 	Outage ObstacleKind = "outage"
-	// Stuck means that a move made no progress and was cancelled. The balancer tries again later.
+	// Stuck means that a move could not end and was cancelled, and that there is no other target. The balancer tries again later.
 	Stuck ObstacleKind = "stuck"
+	// Unlike means that the brokers with room lack a listener of the partition's brokers, or have other settings.
+	Unlike ObstacleKind = "unlike"
 )
 
 // MaxListed is the most moves and the most obstacles that a Status or a DrainCheck lists.
@@ -63,6 +67,8 @@ type Status struct {
 	State State  `json:"state"`
 	// Waiting is a sentence that says which moves are held back and why, or empty. It names no topic.
 	Waiting string `json:"waiting,omitempty"`
+	// Differences lists the brokers that are unlike the others, in every mode.
+	Differences []Difference `json:"differences,omitempty"`
 	// Throttle is balancer.throttle.bytes.per.second.
 	Throttle int64 `json:"throttleBytesPerSecond"`
 	// Progress covers the running and the planned moves.
@@ -70,6 +76,8 @@ type Status struct {
 	Running int            `json:"runningMoves"`
 	Planned int            `json:"plannedMoves"`
 	Brokers []BrokerStatus `json:"brokers"`
+	// Unregistered lists the brokers that are not registered, and so not in Brokers, and still have replicas.
+	Unregistered []int32 `json:"unregistered,omitempty"`
 	// Moves has the running moves, and then the next planned moves.
 	Moves []MoveStatus `json:"moves"`
 	// Blocked counts all obstacles, of which Obstacles lists the first.
@@ -94,9 +102,13 @@ type BrokerStatus struct {
 	Up   bool   `json:"up"`
 	// Full says that a log directory of the broker is full.
 	Full bool `json:"full,omitempty"`
-	// HealsInSeconds is the time until the replicas of a broker that is down are rebuilt elsewhere, 0 if that is due.
-	// It is absent if the broker is up or will not be healed.
+	// Condition is the worst condition of the broker's replicas, such as stalled or down. It is empty if all are healthy.
+	Condition string `json:"condition,omitempty"`
+	// HealsInSeconds is the time until the replicas that are down, offline, stalled or unreachable are rebuilt elsewhere, 0 if that
+	// is due. It is absent if the broker has no such replicas, or will not be healed.
 	HealsInSeconds *int64 `json:"healsInSeconds,omitempty"`
+	// HealingHeld says that healing is due, and waits for the end of an outage.
+	HealingHeld bool `json:"healingHeld,omitempty"`
 	// Replicas includes replicas that are being added or removed. A drain is complete when Replicas is 0.
 	Replicas int   `json:"replicas"`
 	Leaders  int   `json:"leaders"`
@@ -155,7 +167,7 @@ type Proposal struct {
 
 // DrainCheck is the response of GET /balance/drain?brokers=4,5: whether these brokers can be emptied together.
 type DrainCheck struct {
-	// Possible is false if the other brokers are too few or have too little room. Other obstacles pass by themselves.
+	// Possible is false if the other brokers are too few, have too little room, or are unlike the drained brokers. Other obstacles pass by themselves.
 	Possible    bool       `json:"possible"`
 	Replicas    int        `json:"replicas"`
 	Bytes       int64      `json:"bytes"`

@@ -52,6 +52,10 @@ type Options struct {
 	// Cordoned says whether this broker takes no new partitions; nil stands for no. It is asked
 	// again whenever the subscribers have applied metadata.
 	Cordoned func() bool
+	// TopicDefaults returns metadata.Liveness.TopicDefaults, and may be nil. It is asked like Cordoned.
+	TopicDefaults func() map[string]string
+	// CommonSettings is that of metadata.Liveness.
+	CommonSettings map[string]string
 	// Stamp is nil where the metadata does not outlive the process.
 	Stamp Stamp
 	// StampEpoch makes a broker epoch durable in the log directories. The broker is not ready in

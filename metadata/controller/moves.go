@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -21,6 +22,14 @@ func (c *Controller) Unpin(ctx context.Context, topic string) (metadata.Outcome,
 	return one(doHere(ctx, c, outcomeOperation("", nil, func(img *metadata.Image) (metadata.Outcome, []metadata.Plan) {
 		return metadata.Unpin(img, topic)
 	})))
+}
+
+// Remember stores the balancer's memory. Like Move, it is not forwarded.
+func (c *Controller) Remember(ctx context.Context, m metadata.BalancerMemory) error {
+	outcome, err := one(doHere(ctx, c, outcomeOperation("", nil, func(img *metadata.Image) (metadata.Outcome, []metadata.Plan) {
+		return metadata.Outcome{}, []metadata.Plan{metadata.Remember(img, m)}
+	})))
+	return errors.Join(err, outcome.Err)
 }
 
 // doHere returns when the published image shows what was done.

@@ -80,9 +80,13 @@ func (c *Controller) liveness(img *metadata.Image) metadata.Liveness {
 	// Ready: the published image shows the granted registration, so that all
 	// subscribers have applied it; the logs were recovered before Start.
 	ready := c.Image().Standing(c.opts.NodeID, c.opts.Incarnation) >= metadata.Fenced && c.isStamped(img)
+	var defaults map[string]string
+	if ready && c.opts.TopicDefaults != nil {
+		defaults = c.opts.TopicDefaults()
+	}
 	return metadata.Liveness{
 		Incarnation: c.opts.Incarnation, Ready: ready, Stopping: c.stopping, Offline: c.offline, Serves: c.served(img), Listener: c.opts.Listener,
-		Cordoned: c.opts.Cordoned != nil && c.opts.Cordoned(), Degraded: c.degraded,
+		Cordoned: c.opts.Cordoned != nil && c.opts.Cordoned(), Degraded: c.degraded, TopicDefaults: defaults, CommonSettings: c.opts.CommonSettings,
 	}
 }
 

@@ -1,0 +1,176 @@
+package balance
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Likeness compares the listeners, the topic defaults and the common settings of brokers. A leader applies its own defaults to all
+// replicas, only clients of its own listeners reach it, and it serves them with its own authorizer and its own bucket. So a broker
+// gets a replica or a leadership only if it is like the partition's brokers.
+//
+// If those differ among themselves, the standard is the one whose listeners, or defaults, have the most replicas in the cluster. A
+// broker that was started with the wrong file thus sets no standard, although new topics are placed on it. Defaults that a broker
+// does not report are like all others.
+type Likeness struct {
+	brokers map[int32]*traits
+	ids     []int32
+	// uniform says that no two brokers differ.
+	uniform bool
+}
+
+// traits are the listeners, the topic defaults and the common settings of a broker. Each is nil if it is unknown.
+type traits [3]*trait
+
+// trait is what some brokers have in common.
+type trait struct {
+	values map[string]string
+	// replicas counts the replicas on these brokers.
+	replicas int
+	// lacks has what a broker with this trait lacks of another trait, for the traits that it is not like.
+	lacks map[*trait]difference
+}
+
+// difference has the names that differ, in order.
+type difference []string
+
+// The indexes of traits.
+const (
+	listeners = iota
+	topicDefaults
+	commonSettings
+)
+
+// NewLikeness takes the Listeners, the TopicDefaults and the CommonSettings of brokers. replicas returns how many replicas a broker has.
+func NewLikeness(brokers []Broker, replicas func(broker int32) int) *Likeness {
+	l := &Likeness{brokers: map[int32]*traits{}, uniform: true}
+	var known [len(traits{})][]*trait
+	for i := range brokers {
+		b, own := &brokers[i], &traits{}
+		l.brokers[b.ID], l.ids = own, append(l.ids, b.ID)
+		for kind, values := range [...]map[string]string{listeners: b.Listeners, topicDefaults: b.TopicDefaults, commonSettings: b.CommonSettings} {
+			if len(values) == 0 {
+				continue
+			}
+			at := slices.IndexFunc(known[kind], func(t *trait) bool { return maps.Equal(t.values, values) })
+			if at < 0 {
+				at, known[kind] = len(known[kind]), append(known[kind], &trait{values: values, lacks: map[*trait]difference{}})
+			}
+			own[kind] = known[kind][at]
+			own[kind].replicas += replicas(b.ID)
+		}
+	}
+	for kind, all := range known {
+		for _, t := range all {
+			for _, standard := range all {
+				if d := t.compare(standard, kind); len(d) > 0 {
+					t.lacks[standard], l.uniform = d, false
+				}
+			}
+		}
+	}
+	return l
+}
+
+// compare allows further listeners, and settings that only one of two brokers reports.
+func (t *trait) compare(standard *trait, kind int) (d difference) {
+	if t == standard {
+		return nil
+	}
+	for name, want := range standard.values {
+		if value, has := t.values[name]; value != want && (has || kind == listeners) {
+			d = append(d, name)
+		}
+	}
+	slices.Sort(d)
+	return d
+}
+
+// standard returns the broker that sets the standard for one kind of trait among some brokers. The trait is nil if none is known.
+func (l *Likeness) standard(among []int32, kind int) (broker int32, best *trait) {
+	for _, id := range among {
+		if own := l.brokers[id]; own != nil && own[kind] != nil && (best == nil || own[kind].replicas > best.replicas) {
+			broker, best = id, own[kind]
+		}
+	}
+	return broker, best
+}
+
+func (l *Likeness) lacks(broker int32, among []int32, kind int) difference {
+	own := l.brokers[broker]
+	if l.uniform || own == nil || own[kind] == nil {
+		return nil
+	}
+	_, standard := l.standard(among, kind)
+	return own[kind].lacks[standard]
+}
+
+// Suits says whether a broker is like the brokers that have the replicas of a partition.
+func (l *Likeness) Suits(broker int32, replicas []int32) bool {
+	for kind := 0; !l.uniform && kind < len(traits{}); kind++ {
+		if l.lacks(broker, replicas, kind) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// describe says in sentences how a broker differs from some others. It is empty if the broker suits them.
+func (l *Likeness) describe(broker int32, among []int32) string {
+	var sentences []string
+	if d := l.lacks(broker, among, listeners); d != nil {
+		id, standard := l.standard(among, listeners)
+		sentences = append(sentences, fmt.Sprintf("Broker %d lacks listeners of broker %d: %s.", broker, id,
+			d.list(func(name string) string { return name + " (" + standard.values[name] + ")" })))
+	}
+	for kind, what := range [...]string{topicDefaults: "topic defaults", commonSettings: "settings"} {
+		if d := l.lacks(broker, among, kind); d != nil && kind != listeners {
+			id, standard := l.standard(among, kind)
+			own := l.brokers[broker][kind]
+			sentences = append(sentences, fmt.Sprintf("Broker %d has other %s than broker %d: %s.", broker, what, id,
+				d.list(func(name string) string {
+					return name + " is " + own.values[name] + " instead of " + standard.values[name]
+				})))
+		}
+	}
+	return strings.Join(sentences, " ")
+}
+
+func (d difference) list(describe func(name string) string) string {
+	texts := make([]string, len(d))
+	for i, name := range d {
+		texts[i] = describe(name)
+	}
+	return strings.Join(texts, ", ")
+}
+
+// Difference is a broker that is unlike the brokers that have most replicas of the cluster.
+type Difference struct {
+	Broker int32 `json:"broker"`
+	// Listeners and TopicDefaults have the names of the listeners that the broker lacks, and of the topic settings that differ.
+	Listeners     []string `json:"listeners,omitempty"`
+	TopicDefaults []string `json:"topicDefaults,omitempty"`
+	// Settings has the names of the broker settings for the authorizer and the bucket that differ.
+	Settings []string `json:"settings,omitempty"`
+	// Message says in sentences what differs, and what to do.
+	Message string `json:"message"`
+}
+
+// Differences lists the brokers that are unlike the brokers that have most replicas of the cluster.
+func (l *Likeness) Differences() (all []Difference) {
+	for _, id := range l.ids {
+		if !l.Suits(id, l.ids) {
+			all = append(all, Difference{
+				Broker: id, Listeners: l.lacks(id, l.ids, listeners), TopicDefaults: l.lacks(id, l.ids, topicDefaults), Settings: l.lacks(id, l.ids, commonSettings),
+				Message: l.describe(id, l.ids) + " The balancer gives the broker no replicas and no leaderships of the others, but a failover can. " +
+					"Give all brokers the same settings.",
+			})
+		}
+	}
+	return all
+}
+
+// suits says whether a broker may get a replica or the leadership of a partition.
+func (p *planner) suits(b *broker, t *part) bool { return p.likeness.Suits(b.ID, t.Replicas) }

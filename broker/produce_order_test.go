@@ -28,7 +28,7 @@ func TestNoBatchOvertakesARefusedOne(t *testing.T) {
 			expect("t", 7, first+2, kerr.UnknownTopicOrPartition.Code, -1)
 			b.createTopic("t", 1, nil)
 			c.produce(13, -1, "", byID, 0, records(protocol.BatchParams{}, 1, 10)) // its id stays in the memory of requests
-			expect("t", 7, first+4, kerr.OutOfOrderSequenceNumber.Code, -1)
+			expect("t", 7, first+4, kerr.NotEnoughReplicas.Code, -1)
 
 			// Other producers and partitions still begin where they like (KIP-360).
 			expect("t", 8, 30, 0, 0)
@@ -37,6 +37,13 @@ func TestNoBatchOvertakesARefusedOne(t *testing.T) {
 			for i := range int32(3) {
 				expect("t", 7, first+2*i, 0, int64(2+2*i))
 			}
+
+			// This producer has written its failed batch to another broker.
+			expect("moved", 7, first, kerr.UnknownTopicOrPartition.Code, -1)
+			b.createTopic("moved", 1, nil)
+			expect("moved", 7, first+2, kerr.NotEnoughReplicas.Code, -1)
+			expect("moved", 7, first+4, kerr.NotEnoughReplicas.Code, -1)
+			expect("moved", 7, first+2, 0, 0)
 		})
 	}
 }

@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,41 +15,8 @@ import (
 // bucket has. One rule covers all readers: a method of Partition never waits for the bucket, and never returns an empty result for
 // data that is not in memory yet. It starts a load and returns the error Pending.
 
-// Pending is the error of a read that needs data from the bucket. The load goes on without the caller, who must read again: after
-// Done is closed (see Await), when its Watch is ready, or when its function from OnArrival is called. A caller that does not know
-// Pending passes on the retriable error REQUEST_TIMED_OUT.
-type Pending struct {
-	// Done is closed when another try is worthwhile. That try may be Pending again.
-	Done <-chan struct{}
-}
-
-func (*Pending) Error() string { return "the data is still being loaded from the bucket" }
-func (*Pending) Unwrap() error { return kerr.RequestTimedOut }
-
-// IsPending reports whether err is a Pending.
-func IsPending(err error) bool {
-	_, pending := errors.AsType[*Pending](err)
-	return pending
-}
-
-// Await repeats try until its error is no Pending, or ctx ends. It returns the last error. The caller must hold no lock (rule T5).
-func Await(ctx context.Context, try func() error) error {
-	for {
-		err := try()
-		pending, ok := errors.AsType[*Pending](err)
-		if !ok {
-			return err
-		}
-		select {
-		case <-pending.Done:
-		case <-ctx.Done():
-			return err
-		}
-	}
-}
-
 // Cold reads cold records; replication/tier implements it. Its methods are called under a partition's lock, so they respond from
-// memory or return Pending. Every other error is KAFKA_STORAGE_ERROR.
+// memory or return Pending. Every other error is ErrColdRead.
 type Cold interface {
 	// Read is like storage.Log.Read for an offset below the key's End. It also returns the aborted transactions in the slice.
 	Read(log ColdLog, offset int64, maxBytes int, upTo int64, minOneBatch bool) (storage.Slice, []storage.AbortedTxn, error)
@@ -75,12 +41,15 @@ type ColdLog struct {
 	Local *storage.Log
 	// Arrived is called when a load has ended that a reader of the partition may wait for. It does not block.
 	Arrived func()
+	// OnlyLoaded and Turn are ReadOptions.OnlyLoaded and ReadOptions.ColdTurn.
+	OnlyLoaded bool
+	Turn       int64
 }
 
 // noBucket is the Cold of a broker without remote.storage.url.
 type noBucket struct{}
 
-var errNoBucket = fmt.Errorf("%w: the records are in a bucket, and this broker has no remote.storage.url", kerr.KafkaStorageError)
+var errNoBucket = fmt.Errorf("%w: the records are in a bucket, and this broker has no remote.storage.url", ErrColdRead)
 
 func (noBucket) Read(ColdLog, int64, int, int64, bool) (storage.Slice, []storage.AbortedTxn, error) {
 	return storage.Slice{}, nil, errNoBucket
@@ -113,22 +82,38 @@ func (p *Partition) coldLog(log *storage.Log) (ColdLog, bool) {
 
 // readWithCold reads for a consumer, from the disk or from the bucket but never from both. fromBucket says that aborted has the
 // aborted transactions of the slice. The caller holds role.
-func (p *Partition) readWithCold(log *storage.Log, offset int64, maxBytes int, upTo int64, minOneBatch bool) (
+func (p *Partition) readWithCold(log *storage.Log, o *ReadOptions, upTo int64) (
 	slice storage.Slice, aborted []storage.AbortedTxn, fromBucket bool, err error,
 ) {
+	offset, maxBytes, minOneBatch := o.Offset, o.MaxBytes, o.MinOneBatch
 	if key := p.Tier(); key.IsTiered() && offset < key.Start {
 		return slice, nil, false, fmt.Errorf("%w: %d is below the log start %d", kerr.OffsetOutOfRange, offset, key.Start)
 	}
 	belowDisk := func() bool { return offset < log.LogStartOffset() && offset >= p.tierStart(log) }
 	for {
 		if !belowDisk() {
-			slice, err = log.ReadForClients(offset, maxBytes, upTo, minOneBatch)
+			if o.BuildsLog {
+				slice, err = log.Read(offset, maxBytes, upTo, minOneBatch)
+			} else {
+				slice, err = log.ReadForClients(offset, maxBytes, upTo, minOneBatch, o.NoEmptyPairs)
+			}
 			if err == nil || !errors.Is(err, kerr.OffsetOutOfRange) || !belowDisk() { // retention may just have passed the offset
 				return slice, nil, false, err
 			}
 		}
 		if cold, ok := p.coldLog(log); ok && offset < cold.End {
+			if next := min(p.afterGivenUp(offset), cold.End); next > offset {
+				offset = next
+				continue
+			}
+			cold.OnlyLoaded, cold.Turn = o.OnlyLoaded, o.ColdTurn
 			slice, aborted, err = p.cold().Read(cold, offset, maxBytes, upTo, minOneBatch)
+			if err == nil && slice.Len > 0 && !o.BuildsLog { // the topic may once have been compacted
+				if offset = log.FitForClients(&slice, upTo, o.NoEmptyPairs); offset < upTo {
+					slice.Release()
+					continue
+				}
+			}
 			return slice, aborted, true, err
 		}
 		if !p.isLeader() {
@@ -142,13 +127,33 @@ func (p *Partition) readWithCold(log *storage.Log, offset int64, maxBytes int, u
 	}
 }
 
+// noteGivenUp keeps the lost offsets that a restore or an undelete has given up. They are in the metadata before the partition is.
+func (p *Partition) noteGivenUp(img *metadata.Image) {
+	gaps := img.Gaps(metadata.PartitionID{Topic: metadata.ID(p.id), Partition: p.index})
+	if lost := slices.DeleteFunc(gaps, func(g metadata.Gap) bool { return !g.Lost }); len(lost) > 0 {
+		p.tier.givenUp.Store(new(lost))
+	}
+}
+
+// afterGivenUp returns the end of the given-up offsets among which an offset lies, or else the offset.
+func (p *Partition) afterGivenUp(offset int64) int64 {
+	if gaps := p.tier.givenUp.Load(); gaps != nil {
+		for _, g := range *gaps {
+			if g.From <= offset && offset < g.To {
+				return g.To
+			}
+		}
+	}
+	return offset
+}
+
 // gapAfterKey fails if a tiered log begins above the end of its key, as after a restore of the metadata from a file. The records in
 // between may well be in the bucket, so no reader may pass them until the copier has added them to the key or raised its start.
 func (p *Partition) gapAfterKey(log *storage.Log) error {
 	localStart := log.LogStartOffset() // before the key; see coldLog
 	if key := p.Tier(); key.IsTiered() && key.End < localStart {
 		return fmt.Errorf("%w: the offsets %d to %d of %s have yet to be found in the bucket",
-			kerr.KafkaStorageError, key.End, localStart-1, p.TopicPartition())
+			ErrColdRead, key.End, localStart-1, p.TopicPartition())
 	}
 	return nil
 }
@@ -168,15 +173,16 @@ func (p *Partition) searchTime(log *storage.Log, ts, upTo int64) (found storage.
 	if err != nil || !hasCold {
 		return found, ok, err
 	}
+	newestCold := p.tier.times.newest(cold)
 	if ts == TimestampMax {
-		if ok && found.Timestamp > cold.Key.Newest {
+		if ok && found.Timestamp > newestCold {
 			return found, true, nil
 		}
 		if ts, err = p.cold().MaxTime(cold); err != nil || ts < 0 || ok && found.Timestamp > ts {
 			return found, ok, err
 		}
 	}
-	if ts > cold.Key.Newest {
+	if ts > newestCold {
 		return found, ok, nil
 	}
 	earlier, err := p.cold().OffsetForTime(cold, ts)
@@ -193,7 +199,9 @@ func (p *Partition) epochEndWithCold(log *storage.Log, epoch int32) (EpochEnd, e
 	if !hasCold || epoch < 0 || epoch >= log.LatestEpoch() && local != noEpochEnd {
 		return local, nil
 	}
-	if first := log.EpochAt(log.LogStartOffset()); first >= 0 && epoch >= first {
+	// The disk also knows the epoch of the record before its first.
+	start := log.LogStartOffset()
+	if first := log.EpochAt(start); first >= 0 && (epoch >= first || epoch == log.EpochAt(start-1)) {
 		return local, nil
 	}
 	end := EpochEnd{cold.Key.Epoch, Unknown}

@@ -67,7 +67,6 @@ func (p *Partition) announceCompaction() {
 	p.mu.Lock()
 	l, f := p.leadership.Load(), p.following.Load()
 	if l != nil {
-		l.noteOwnClean()
 		l.wakeAll()
 	}
 	p.mu.Unlock()
@@ -96,6 +95,7 @@ func (l *leadership) noteClean(r *Replica, o *ReadOptions, own *compaction.State
 		return
 	}
 	lowest := l.lowestClean()
+	r.cleans.note(clean)
 	if r.clean = clean; l.lowestClean() > lowest {
 		l.wakeAll() // the other followers may raise their removal offsets
 	}

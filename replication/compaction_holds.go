@@ -8,30 +8,30 @@ import (
 	"github.com/gregor-broker/gregor/storage"
 )
 
-// CompactionHold is a follower for which a leader keeps tombstones and transaction markers, and which is not merely a little later
-// with its own compaction: the follower is out of the ISR, or it has not kept pace with the leader's last two cleans.
+// CompactionHold is a replica for which the other replicas keep tombstones and transaction markers, and which is not merely a little
+// later with its own compaction. It is a follower that is out of the ISR or has missed the leader's last two cleans, or a leader that
+// has missed a follower's last two cleans.
 type CompactionHold struct {
 	Partition storage.TopicPartition
 	Replica   int32
-	// Offsets is the number of offsets in which tombstones and markers stay because of the follower.
+	// Offsets is the number of offsets in which tombstones and markers stay because of the replica.
 	Offsets int64
-	// InISR means that the follower is running, so that its cleaner is disabled, has failed or is too slow.
+	// InISR means that the replica is running, so that its cleaner is disabled, has failed or is too slow.
 	InISR bool
 }
 
-// recentCleans are the leader's last clean offsets, the oldest first. Followers roll their segments elsewhere and run their cleaners at
-// other times, so a healthy follower is often one clean behind.
+// recentCleans are a replica's last clean offsets, the oldest first. Replicas roll their segments at different offsets and run their
+// cleaners at different times, so a healthy replica is often one clean behind another.
 type recentCleans [3]int64
 
-// noteOwnClean is called when the log's compaction state has changed. The caller holds mu.
-func (l *leadership) noteOwnClean() {
-	if s := l.log.Load().Compaction(); s != nil && s.Clean != l.cleans[2] {
-		l.cleans = recentCleans{l.cleans[1], l.cleans[2], s.Clean}
+func (c *recentCleans) note(clean int64) {
+	if clean != c[2] {
+		*c = recentCleans{min(c[1], clean), min(c[2], clean), clean}
 	}
 }
 
-// CompactionHolds lists the followers that keep this broker's leaders from removing tombstones and markers. It leaves out the partitions
-// of a log directory that hangs.
+// CompactionHolds lists the replicas that hold back tombstones and markers in the partitions that this broker leads. It leaves out the
+// partitions of a log directory that hangs.
 func (m *Manager) CompactionHolds() (holds []CompactionHold) {
 	compacted := slices.DeleteFunc(m.all(), func(p *Partition) bool {
 		log := p.log.Load()
@@ -57,11 +57,18 @@ func (p *Partition) compactionHolds() (holds []CompactionHold, _ error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	var heldByLeader int64
 	for _, r := range l.followers {
+		if own.Clean < r.cleans[0] {
+			heldByLeader = max(heldByLeader, r.clean-max(own.Clean, log.LogStartOffset()))
+		}
 		held, inISR := own.Clean-max(r.clean, own.Removal, log.LogStartOffset()), slices.Contains(l.state.isr, r.ID)
-		if held > 0 && (!inISR || r.clean < l.cleans[0]) {
+		if held > 0 && (!inISR || r.clean < log.CleanBeforeLastTwo()) {
 			holds = append(holds, CompactionHold{p.TopicPartition(), r.ID, held, inISR})
 		}
+	}
+	if heldByLeader > 0 {
+		holds = append(holds, CompactionHold{p.TopicPartition(), p.env.nodeID, heldByLeader, true})
 	}
 	return holds, nil
 }

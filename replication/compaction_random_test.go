@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -204,12 +205,13 @@ func (h *randomHistory) compactWith(followers ...*compactedReplica) {
 	}
 }
 
-// settle checks that the hold ends when all replicas are running.
+// settle checks that the hold ends when all replicas are running. Only a marker that is its producer's last batch may stay.
 func (h *randomHistory) settle() {
 	h.compactWith(h.followers()...)
 	for _, r := range h.replicas {
 		h.check(r)
-		if slices.ContainsFunc(r.keys(), func(key string) bool { return key[0] == '-' || key == "|" }) {
+		keys := strings.Join(r.keys(), " ")
+		if strings.Contains(keys, "-") || strings.Count(keys, "|") > len(randomProducers) {
 			h.t.Errorf("broker %d keeps tombstones or markers: %q", r.env.nodeID, r.keys())
 		}
 	}
@@ -278,8 +280,12 @@ const (
 )
 
 // consume returns the batches that a consumer gets. With readCommitted it acts on the broker's list of aborted transactions, and
-// returns no markers.
+// returns no markers. A replica outside the ISR is read as if it had just joined.
 func (r *compactedReplica) consume(isolation int8) (batches []protocol.Batch) {
+	if isr := r.state.isr; !slices.Contains(isr, r.env.nodeID) {
+		r.state.isr = append(slices.Clone(isr), r.env.nodeID)
+		defer func() { r.state.isr = isr }()
+	}
 	for offset := int64(0); ; {
 		res, err := r.Read(ReadOptions{
 			Offset: offset, MaxBytes: 1 << 20, MinOneBatch: true, Isolation: isolation, AllowFollower: true,

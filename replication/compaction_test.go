@@ -167,23 +167,19 @@ func TestMemberOfTheISRDoesNotStartOver(t *testing.T) {
 
 // The leader epoch begins at a batch that compaction removes. The old leader has an uncommitted record at that offset.
 func TestCopyOfACompactedLogKnowsWhereEpochsBegin(t *testing.T) {
-	for name, with := range map[string]func(*testing.T, func(a, b, c *compactedReplica)){"rules": withRules, "legacy": withReplicas} {
-		t.Run(name, func(t *testing.T) {
-			with(t, func(a, b, c *compactedReplica) {
-				a.put("committed", "v")
-				b.catchUp(a)
-				a.put("uncommitted", "v")
-				elect(2, b, c)
-				b.put("key", "old")
-				b.put("key", "new")
-				b.clean()
-				c.catchUp(b)
-				elect(3, c, a)
-				a.catchUp(c)
-				a.want(0, "committed", "key")
-			})
-		})
-	}
+	withRules(t, func(a, b, c *compactedReplica) {
+		a.put("committed", "v")
+		b.catchUp(a)
+		a.put("uncommitted", "v")
+		elect(2, b, c)
+		b.put("key", "old")
+		b.put("key", "new")
+		b.clean()
+		c.catchUp(b)
+		elect(3, c, a)
+		a.catchUp(c)
+		a.want(0, "committed", "key")
+	})
 }
 
 // Compaction leaves no record of epoch 0. The returning replica has an uncommitted record of epoch 1 at an offset of epoch 0.
@@ -336,7 +332,7 @@ func TestFirstCopyPassesAForeignGapInTheActiveSegment(t *testing.T) {
 
 // segmentio/kafka-go panics at two empty batches in a row.
 func TestConsumersDoNotGetTheEmptyBatchesOfLeaderEpochs(t *testing.T) {
-	withReplicas(t, func(a, _, _ *compactedReplica) {
+	withRules(t, func(a, _, _ *compactedReplica) {
 		cfg := a.log.Load().Config()
 		cfg.SegmentBytes = 1000
 		a.setConfig(cfg)
@@ -365,6 +361,71 @@ func TestConsumersDoNotGetTheEmptyBatchesOfLeaderEpochs(t *testing.T) {
 		}
 		if got := a.keys(); keys < 2 || keys > 20 || !slices.Contains(got, "cold") {
 			t.Errorf("%d records, with the keys %q", keys, got)
+		}
+	})
+}
+
+// The follower copies less than a segment, and nothing more is written.
+func TestReturnOfAReplicaEndsItsHoldOnAQuietTopic(t *testing.T) {
+	withRules(t, func(a, b, c *compactedReplica) {
+		cfg := b.log.Load().Config()
+		cfg.SegmentBytes, cfg.MinCleanableRatio = 1<<20, 0.99
+		b.setConfig(cfg)
+		a.put("deleted", "v")
+		b.catchUp(a)
+		a.put("deleted", "")
+		a.daysPassWith(c)
+		for range 3 {
+			for _, r := range []*compactedReplica{b, c} {
+				r.catchUp(a)
+				r.logs.Clean(time.Now())
+				r.catchUp(a)
+			}
+			a.logs.Clean(time.Now())
+			time.Sleep(deleteRetention)
+		}
+		a.want(0)
+		if holds, _ := a.compactionHolds(); len(holds) > 0 {
+			t.Errorf("the holds are %+v", holds)
+		}
+	})
+}
+
+func TestLeaderThatDoesNotCompactIsNamed(t *testing.T) {
+	withRules(t, func(a, b, _ *compactedReplica) {
+		a.put("deleted", "")
+		for cleans := 1; cleans <= 4; cleans++ {
+			a.put("filler", "v")
+			b.catchUp(a)
+			b.logs.AwaitIdle()
+			b.logs.Clean(time.Now())
+			b.catchUp(a)
+			holds, _ := a.compactionHolds()
+			if named := slices.ContainsFunc(holds, func(h CompactionHold) bool { return h.Replica == 1 && h.InISR }); named != (cleans > 2) {
+				t.Errorf("after %d cleans of the follower, the holds are %+v", cleans, holds)
+			}
+		}
+		a.logs.Clean(time.Now())
+		if holds, _ := a.compactionHolds(); slices.ContainsFunc(holds, func(h CompactionHold) bool { return h.Replica == 1 }) {
+			t.Errorf("after the leader's clean, the holds are %+v", holds)
+		}
+	})
+}
+
+func TestLinkGetsTheEmptyLastBatchOfAProducer(t *testing.T) {
+	withRules(t, func(a, _, _ *compactedReplica) {
+		params := protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli(), Producer: &protocol.Producer{ID: 7}}
+		a.append(protocol.AppendBatch(nil, params, []protocol.Record{{Key: []byte("key"), Value: []byte("v")}}))
+		a.put("key", "v")
+		a.clean()
+		for buildsLog, want := range map[bool]int64{true: 7, false: -1} {
+			res, err := a.Read(ReadOptions{MaxBytes: 1, MinOneBatch: true, CurrentLeaderEpoch: NoEpoch, LastFetchedEpoch: NoEpoch, ReplicaID: -1, BuildsLog: buildsLog})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if data, _, err := appendWhole(nil, &res.Slice, 0); err != nil || protocol.Batch(data).ProducerID() != want {
+				t.Errorf("BuildsLog=%v: the first batch is not of producer %d: %v", buildsLog, want, err)
+			}
 		}
 	})
 }

@@ -46,12 +46,14 @@ func (m *Manager) watchDir(l *lane) *dirHealth {
 				log.Warn().Msg("the log directory is stalled; its replicas are degraded")
 				m.stallBegan(l.health)
 			} else {
-				log.Info().Msg("the stalled log directory responds again; its replicas stay degraded while it is probed")
+				log.Info().Msg("the stalled log directory responds again; while it is probed, its replicas lead only if no other replica can")
 				m.stallEnded(l.health)
 			}
 		},
-		onRecovery: func() {
-			log.Info().Msg("the log directory has recovered from its stall")
+		onRecovery: func(over bool) {
+			if over {
+				log.Info().Msg("the log directory has recovered from its stall")
+			}
 			m.reportDegraded()
 		},
 	})
@@ -138,16 +140,23 @@ func (m *Manager) reportDegraded() {
 	}
 }
 
-// degradedReplicas lists replicas only if the directories differ, so that the report of a broker with
-// one directory is short. It goes by the placement, which also has the replicas whose creation hangs.
+// degradedReplicas reports for all replicas the reason of the best directory that is online, which is the best that a new replica can
+// get, and lists the replicas in worse directories. It goes by the placement, which also has the replicas whose creation hangs.
 func (m *Manager) degradedReplicas() metadata.DegradedReplicas {
-	reasons, alike := make(map[*dirHealth]metadata.Degradation, len(m.lanes)), true
+	reasons := make(map[*dirHealth]metadata.Degradation, len(m.lanes))
+	var best, worst metadata.Degradation
 	for _, l := range m.lanes {
-		reasons[l.health] = l.health.degradation()
-		alike = alike && reasons[l.health] == reasons[m.lanes[0].health]
+		if m.opts.Logs.DirErr(l.dir) != nil {
+			continue // its replicas are reported as offline
+		}
+		reason := l.health.degradation()
+		if len(reasons) == 0 || reason.Or(best) != reason {
+			best = reason
+		}
+		reasons[l.health], worst = reason, worst.Or(reason)
 	}
-	if len(m.lanes) > 0 && alike {
-		return metadata.DegradedReplicas{All: reasons[m.lanes[0].health]}
+	if best == worst {
+		return metadata.DegradedReplicas{All: best}
 	}
 	img := m.image.Load()
 	some := map[metadata.Degradation]metadata.Replicas{}
@@ -156,7 +165,7 @@ func (m *Manager) degradedReplicas() metadata.DegradedReplicas {
 		if p := m.host(topic).partition(n); p != nil {
 			h = p.dirHealth.Load() // it may have been moved
 		}
-		if reason := reasons[h]; reason != metadata.Healthy && t != nil {
+		if reason := reasons[h]; reason != metadata.Healthy && reason != best && t != nil {
 			if some[reason] == nil {
 				some[reason] = metadata.Replicas{}
 			}
@@ -168,7 +177,7 @@ func (m *Manager) degradedReplicas() metadata.DegradedReplicas {
 			slices.Sort(partitions)
 		}
 	}
-	return metadata.DegradedReplicas{Some: some}
+	return metadata.DegradedReplicas{All: best, Some: some}
 }
 
 // ownDegradation is what this broker knows of its own replica, whether or not the metadata shows that yet.

@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// After a stall the directory stays degraded until it has responded to probes for firstProbation.
-	// That time doubles with each stall within relapseWithin of the last recovery.
+	// A directory counts as stalled until it has responded to a probe, which is a small write and an fsync. It is then on
+	// probation until it has responded to probes for firstProbation. That time doubles with each stall within relapseWithin
+	// of the last recovery, so that a disk that keeps stalling rarely changes leaders.
 	probeEvery       = time.Second
 	firstProbation   = 30 * time.Second
 	longestProbation = 30 * time.Minute
@@ -54,8 +55,8 @@ type dirEvents struct {
 	full func() bool
 	// stallChanged is called when a stall begins, and when its calls have returned.
 	stallChanged func(stalled bool)
-	// onRecovery is called when the probes are over.
-	onRecovery func()
+	// onRecovery is called when the probation begins, and when it is over.
+	onRecovery func(over bool)
 }
 
 func newDirHealth(events dirEvents) *dirHealth {
@@ -127,10 +128,13 @@ func (h *dirHealth) beginProbation() {
 	default:
 		h.probation = firstProbation
 	}
-	h.probesLeft = int(h.probation / probeEvery)
+	h.probesLeft = h.probes()
 }
 
-// probeOnce makes one probe. A probe that hangs is a stall like any other.
+// probes is the number of probes of a whole probation. The caller holds mu.
+func (h *dirHealth) probes() int { return int(h.probation / probeEvery) }
+
+// probeOnce makes one probe. Its fsync may be slow on a sound disk, so a probe that hangs is no stall: it only delays the recovery.
 func (h *dirHealth) probeOnce() {
 	h.mu.Lock()
 	closed := h.closed
@@ -138,11 +142,10 @@ func (h *dirHealth) probeOnce() {
 	if closed {
 		return
 	}
-	c := h.begin()
 	h.probe()
-	c.end()
 
 	h.mu.Lock()
+	first := !h.stalled && h.probesLeft == h.probes() && !h.closed
 	if !h.stalled {
 		h.probesLeft--
 	}
@@ -154,8 +157,8 @@ func (h *dirHealth) probeOnce() {
 		h.recovered = time.Now()
 	}
 	h.mu.Unlock()
-	if recovered {
-		h.onRecovery()
+	if first || recovered {
+		h.onRecovery(recovered)
 	}
 }
 
@@ -179,13 +182,15 @@ func (h *dirHealth) whenStalled() <-chan struct{} {
 // degradation says why the replicas in the directory are degraded.
 func (h *dirHealth) degradation() metadata.Degradation {
 	h.mu.Lock()
-	probed := h.probesLeft > 0
+	left, all := h.probesLeft, h.probes()
 	h.mu.Unlock()
 	switch {
-	case probed:
+	case left > 0 && left == all:
 		return metadata.Stalled
 	case h.full():
 		return metadata.DiskFull
+	case left > 0:
+		return metadata.OnProbation
 	}
 	return metadata.Healthy
 }

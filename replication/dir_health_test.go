@@ -21,7 +21,7 @@ const stallTimeout = 5 * time.Second
 func quietHealth(timeout time.Duration) *dirHealth {
 	return newDirHealth(dirEvents{
 		timeout: func() time.Duration { return timeout }, full: func() bool { return false },
-		probe: func() {}, stallChanged: func(bool) {}, onRecovery: func() {},
+		probe: func() {}, stallChanged: func(bool) {}, onRecovery: func(bool) {},
 	})
 }
 
@@ -87,7 +87,7 @@ func TestProbationDoublesWithRelapses(t *testing.T) {
 		stall := func(want time.Duration) {
 			t.Helper()
 			h.callFor(2 * stallTimeout)
-			if pass(want - time.Second); h.isStalled() || h.degradation() != metadata.Stalled {
+			if pass(want - time.Second); h.isStalled() || h.degradation() != metadata.OnProbation {
 				t.Fatalf("just before %v of probes: %q, hangs: %v", want, h.degradation(), h.isStalled())
 			}
 			if pass(2 * time.Second); h.degradation() != metadata.Healthy {
@@ -102,17 +102,17 @@ func TestProbationDoublesWithRelapses(t *testing.T) {
 	})
 }
 
-// Each change of the degradation changes a partition's leader once at most.
+// A replica loses its leaderships when it becomes degraded, and gets them back when it is healthy again.
 func TestRepeatedStallsChangeLeadersRarely(t *testing.T) {
 	for every, most := range map[time.Duration]int{10 * time.Second: 1, time.Minute: 5} {
 		synctest.Test(t, func(t *testing.T) {
 			h := quietHealth(stallTimeout)
 			defer h.close()
-			changes, was := 0, metadata.Healthy
+			changes, wasHealthy := 0, true
 			watchFor := func(d time.Duration) {
 				for range d / lookEvery {
-					if pass(lookEvery); h.degradation() != was {
-						changes, was = changes+1, h.degradation()
+					if pass(lookEvery); (h.degradation() == metadata.Healthy) != wasHealthy {
+						changes, wasHealthy = changes+1, !wasHealthy
 					}
 				}
 			}
@@ -188,6 +188,11 @@ func TestStalledDirectoryIsReportedAndRejectsRequests(t *testing.T) {
 		pass(time.Second)
 		produce(t, w.find("t", 0), 1) // it may be the only replica that can lead
 		if got, _ := told.get(); !got.Equal(want) || w.m.Stalled() {
+			t.Errorf("before the first probe: %+v", got)
+		}
+		pass(probeEvery)
+		want.Some = map[metadata.Degradation]metadata.Replicas{metadata.OnProbation: {topic.id(): {0}}}
+		if got, _ := told.get(); !got.Equal(want) {
 			t.Errorf("during the probes: %+v", got)
 		}
 		pass(firstProbation)
@@ -211,7 +216,7 @@ func TestStalledReplicaRejectsAFetchWithoutItsLock(t *testing.T) {
 	}
 }
 
-func TestHangingProbeOrMetadataChangeIsAStall(t *testing.T) {
+func TestHangingMetadataChangeIsAStallAndAHangingProbeDelaysTheRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, faulty, told := reportingWorld(t, "/a")
 		expect := func(when string, reason metadata.Degradation, stalls int) {
@@ -227,9 +232,9 @@ func TestHangingProbeOrMetadataChangeIsAStall(t *testing.T) {
 		release()
 		_, release = hang(faulty, "/a", vfs.OpSync, ".probe")
 		pass(2 * firstProbation)
-		expect("a probe hangs", metadata.Stalled, 2)
+		expect("a probe hangs", metadata.Stalled, 1)
 		release()
 		pass(firstProbation + 2*time.Second)
-		expect("recovered", metadata.Healthy, 2)
+		expect("recovered", metadata.Healthy, 1)
 	})
 }

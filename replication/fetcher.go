@@ -302,6 +302,7 @@ func (f *fetcher) backOff(ctx context.Context, err error) {
 	}
 	f.log.WithLevel(level).Err(err).Msg("cannot fetch from the leader")
 	f.noteExchange(err)
+	f.noteFailedExchange()
 	f.sleep(ctx, f.cfg.pause(f.failures))
 	f.failures++
 }
@@ -522,9 +523,10 @@ func (f *fetcher) holdBack() (wait time.Duration) {
 }
 
 // heldBack reports whether n, whose log ends at end, is not to be asked for:
-// throttled and not in sync (KIP-73). The caller holds mu.
+// throttled and not in sync (KIP-73). A move of the balancer has only its own throttle. The caller holds mu.
 func (f *fetcher) heldBack(n *followed, end int64) bool {
-	return f.throttle != nil && (f.source != nil || n.p.throttledAsFollower.Load()) && end < n.leadersMark && f.throttle.exceeded()
+	listed := f.source != nil || n.p.throttledAsFollower.Load() && n.p.copyTo(n.p.env.nodeID) == nil
+	return f.throttle != nil && listed && end < n.leadersMark && f.throttle.exceeded()
 }
 
 // throttlePause is when to look again at what is held back: the throttle may
@@ -600,6 +602,7 @@ type fetchedFor struct {
 // apply handles the response for one partition, and decides when the partition is fetched again.
 func (f *fetcher) apply(ctx context.Context, n *followed, got *Fetched) {
 	err := f.handle(ctx, n, got)
+	n.p.noteFetch(err != nil)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {

@@ -48,8 +48,8 @@ func (p *Partition) position(epoch int32) (FetchPosition, error) {
 	if s := log.Compaction(); s != nil && !p.isLeader() {
 		at.Compaction = s.Report()
 	}
-	if p.refusesCopies(log) != nil {
-		at.MaxBytes = 1 // the records would be dropped
+	if p.refusesCopies(log, nil) != nil {
+		at.MaxBytes = 1 // records would be dropped, but a marker may be copied
 	}
 	if log.AwaitsSync(at.Offset) {
 		log.FlushSoon()
@@ -89,7 +89,7 @@ func (p *Partition) take(epoch int32, asked int64, f *Fetched) error {
 	if err != nil || log.LogEndOffset() != asked {
 		return err
 	}
-	if full := p.refusesCopies(log); full != nil && len(f.Records) > 0 {
+	if full := p.refusesCopies(log, f.Records); full != nil && len(f.Records) > 0 {
 		return p.takeStartOnly(log, f, asked, full)
 	}
 	if err := p.admit(log, f); err != nil {
@@ -130,10 +130,11 @@ func (f *following) takeFromLeader(log *storage.Log, got *Fetched, asked int64) 
 	}
 	f.moved(max(f.watermark.Load(), min(got.HighWatermark, end)))
 	f.mu.Unlock()
-	if got.LogStart <= log.LogStartOffset() {
+	start := min(got.LogStart, end, log.KeptFrom())
+	if start <= log.LogStartOffset() {
 		return nil
 	}
-	if err := log.SetLogStartOffset(min(got.LogStart, end)); err != nil && !errors.Is(err, kerr.OffsetOutOfRange) {
+	if err := log.SetLogStartOffset(start); err != nil && !errors.Is(err, kerr.OffsetOutOfRange) {
 		return err
 	}
 	return nil
@@ -156,7 +157,7 @@ func (p *Partition) realign(epoch int32, asked, leadersStart int64, first protoc
 	if l := p.leadership.Load(); l != nil && log.LatestEpoch() == NoEpoch && !l.followersAreEmpty() {
 		return errAwaitsFollowers // before the cut, because the source serves no fetch from the batch's first offset
 	}
-	return p.cut(log, func() error { return log.TruncateFullyAndStartAt(first.BaseOffset()) })
+	return p.cut(log, func() error { return beginAgain(log, first.BaseOffset()) })
 }
 
 // truncate cuts the log after the leader answered that it diverges: leader is
@@ -200,7 +201,7 @@ func (p *Partition) rebase(epoch int32, start, end int64, previous int32) (chang
 		return true, p.cutTail(log, end)
 	case start > own:
 		return true, p.cut(log, func() error {
-			if err := log.TruncateFullyAndStartAt(start); err != nil {
+			if err := beginAgain(log, start); err != nil {
 				return err
 			}
 			return log.SetPreviousEpoch(previous)

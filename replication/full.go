@@ -3,21 +3,36 @@ package replication
 import (
 	"slices"
 
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
 )
 
-// refusesCopies is a *storage.FullError if this replica copies no records because its log directory is full. Offsets and
-// transactions must keep working, so internal topics are always copied, and a member of the ISR may use half of the reserve for
-// markers. The caller holds role.
-func (p *Partition) refusesCopies(log *storage.Log) error {
-	full := log.Full()
-	switch {
-	case full == nil, p.internal:
+// refusesCopies is a *storage.FullError if this replica does not copy these batches because its log directory is full. A member of
+// the ISR may use a part of the reserve for records, and all that storage allows for markers. Offsets and transactions must keep working,
+// so internal topics may use that part outside the ISR too, and all that storage allows if the ISR needs the replica. The caller holds role.
+func (p *Partition) refusesCopies(log *storage.Log, batches []byte) error {
+	full, s := log.Full(), &p.state
+	if full == nil {
 		return nil
-	case p.isLeader(), log.ReserveExhausted(), !slices.Contains(p.state.isr, p.env.nodeID):
+	}
+	inISR := slices.Contains(s.isr, p.env.nodeID)
+	switch {
+	case !p.internal && (p.isLeader() || !inISR || log.ReserveExhausted() && !onlyMarkers(batches)):
+		return full
+	case !inISR && log.ReserveExhausted() && metadata.Health(p.degradation).Dispensable(p.env.nodeID, s.isr, int(s.requiredISR())):
 		return full
 	}
-	return nil
+	return log.RefusesCopies(len(batches))
+}
+
+func onlyMarkers(batches []byte) bool {
+	for b, rest, err := protocol.NextBatch(batches); err == nil && b.IsControl(); b, rest, err = protocol.NextBatch(rest) {
+		if len(rest) == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // takeStartOnly follows the leader's log start without its records, so that DeleteRecords frees space on a full replica. It returns

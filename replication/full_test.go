@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -16,12 +17,15 @@ func TestWhatAFullFollowerCopies(t *testing.T) {
 		isr      []int32
 		internal bool
 		reserve  int64
+		reported bool // the metadata says that the replica is full
 		copies   bool
 	}{
-		"in the ISR":                       {isr: []int32{2, 1}, reserve: capacity + 1, copies: true},
-		"in the ISR, reserve half used":    {isr: []int32{2, 1}, reserve: 3 * capacity},
-		"outside the ISR":                  {isr: []int32{2}, reserve: capacity + 1},
-		"outside the ISR, internal topics": {isr: []int32{2}, reserve: 3 * capacity, internal: true, copies: true},
+		"in the ISR":                                      {isr: []int32{2, 1}, reserve: capacity + 1, copies: true},
+		"in the ISR, reserve half used":                   {isr: []int32{2, 1}, reserve: 3 * capacity},
+		"outside the ISR":                                 {isr: []int32{2}, reserve: capacity + 1},
+		"outside the ISR, internal topics":                {isr: []int32{2}, reserve: 3 * capacity, internal: true, copies: true},
+		"dispensable, internal topics":                    {isr: []int32{2}, reserve: capacity + 1, internal: true, reported: true, copies: true},
+		"dispensable, internal topics, reserve half used": {isr: []int32{2}, reserve: 3 * capacity, internal: true, reported: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem := vfs.NewMem()
@@ -38,6 +42,9 @@ func TestWhatAFullFollowerCopies(t *testing.T) {
 			p := newPartition(ledBy1(t, 1).env, "t", storage.TopicID{1}, 0, c.internal, log, nil)
 			if _, err := p.assign(assignment{leader: 2, leaderEpoch: 1, partitionEpoch: 1, replicas: []int32{2, 1}, isr: c.isr}); err != nil {
 				t.Fatal(err)
+			}
+			if c.reported {
+				degrade(t, p, metadata.DiskFull, metadata.Healthy)
 			}
 			take := func(offset, logStart int64) error {
 				b := batchOf(5, "v")
@@ -56,6 +63,13 @@ func TestWhatAFullFollowerCopies(t *testing.T) {
 			at, _ := p.position(1)
 			if refused == c.copies || (at.Offset == 10) != c.copies || (at.MaxBytes == 0) != c.copies || log.LogStartOffset() != 3 {
 				t.Errorf("%v; the log starts at %d, and the next fetch is %+v", err, log.LogStartOffset(), at)
+			}
+			marker := protocol.AppendControlBatch(nil, protocol.ControlParams{ProducerID: 1, Type: protocol.ControlCommit})
+			protocol.Batch(marker).SetBaseOffset(at.Offset)
+			protocol.Batch(marker).SetLeaderEpoch(1)
+			err = p.take(1, at.Offset, &Fetched{Records: marker, HighWatermark: at.Offset, LogStart: 3})
+			if want := c.copies || len(c.isr) == 2; (err == nil) != want {
+				t.Errorf("the copy of a marker gives %v", err)
 			}
 		})
 	}

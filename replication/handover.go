@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
 )
 
@@ -14,7 +15,7 @@ import (
 // again (rules 20 and 21 of docs/guarantees.md).
 //
 //  1. From now on the leader acknowledges only committed records (NeedsConfirmation).
-//  2. It waits until the replicas that stay in the ISR have everything that it wrote before.
+//  2. It waits until its possible successors (metadata.Partition.HandoverWaitsFor) have everything that it wrote before.
 //  3. It asks the controller to be replaced (ISRChange.Drained).
 //
 // A stalled follower must not block acks=1 writers, so the leader abandons step 2 after a second,
@@ -98,10 +99,9 @@ func (l *leadership) continueHandoverIn(d time.Duration) {
 	}
 }
 
-// isDrained says whether the ISR members that stay have all records from before the handover.
+// isDrained says whether the followers that can succeed the leader have all records from before the handover.
 func (l *leadership) isDrained() bool {
 	s := &l.state
-	return !slices.ContainsFunc(l.followers, func(r Replica) bool {
-		return r.LogEnd < l.handover.end && slices.Contains(s.isr, r.ID) && !slices.Contains(s.removing(), r.ID)
-	})
+	part := metadata.Partition{Leader: s.leader, ISR: s.isr, Removing: s.removing()}
+	return !slices.ContainsFunc(l.followers, func(r Replica) bool { return r.LogEnd < l.handover.end && part.HandoverWaitsFor(r.ID) })
 }

@@ -88,3 +88,21 @@ func TestRejectedHandoverIsNotRepeatedAtOnce(t *testing.T) {
 		t.Error("the leader never asks again")
 	}
 }
+
+func TestAFullLeaderWaitsForFollowersThatAreAllBeingMoved(t *testing.T) {
+	p := ledBy1(t, 1, 2)
+	part := &metadata.Partition{Leader: 1, Replicas: []int32{1, 3, 2}, ISR: []int32{1, 2}, Adding: []int32{3}, Removing: []int32{2}}
+	if _, err := p.assign(assignment{leader: 1, leaderEpoch: 1, partitionEpoch: 2, replicas: part.Replicas, isr: part.ISR, moving: part}); err != nil {
+		t.Fatal(err)
+	}
+	produce(t, p, 3)
+	mustFollow(t, p, 2, 0)
+	degrade(t, p, metadata.DiskFull, metadata.Healthy, metadata.Healthy)
+	if ch, asks := p.proposal(); asks {
+		t.Fatalf("while the follower lacks records: %+v", ch)
+	}
+	mustFollow(t, p, 2, 3)
+	if ch, _ := p.proposal(); !ch.Drained {
+		t.Errorf("%+v", ch)
+	}
+}

@@ -17,6 +17,9 @@ import (
 //
 // A hold visits no partition, so its length does not depend on their number. A partition saves its high watermark when it first
 // wants to advance after the hold began, and any other partition still has the high watermark of that moment.
+//
+// The log start belongs to the same moment, and is saved in the same way. Kafka Streams deletes the records below the offset that it
+// has committed, so a later log start would hide records that the restored group has not read.
 
 // holdState has the current hold of a broker, from its beginning until its cuts are collected.
 type holdState struct {
@@ -53,6 +56,19 @@ type savedWatermark struct {
 	// offset is Unknown if the leadership began after the hold.
 	offset int64
 	waits  bool
+}
+
+// savedStart is a partition's log start at the beginning of a hold.
+type savedStart struct{ hold, offset int64 }
+
+// saveStart is called before a request raises the log start. The caller holds role.
+func (l *leadership) saveStart(log *storage.Log) {
+	h := l.env.holds.load()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if h != nil && l.savedStart.hold < h.number {
+		l.savedStart = savedStart{hold: h.number, offset: log.LogStartOffset()}
+	}
 }
 
 // Hold stops the high watermarks of all partitions that this broker leads, until Release is called or limit has passed. It
@@ -142,12 +158,14 @@ func missedHold(h *Hold) savedWatermark {
 	return savedWatermark{hold: h.number, offset: Unknown}
 }
 
-// Cut is the high watermark that a partition had during a hold.
+// Cut is the high watermark and the log start that a partition had during a hold.
 type Cut struct {
 	Partition   *Partition
 	LeaderEpoch int32
 	// Offset is Unknown if the leader did not know yet which records were committed.
 	Offset int64
+	// Start is the start of the local log. Retention may have raised it since the hold, but no request has.
+	Start int64
 }
 
 // Cuts ends the hold, and returns the cuts of the partitions that this broker has led since before the hold. It leaves out
@@ -178,7 +196,10 @@ func (p *Partition) cutAt(h *Hold) (c Cut, led bool) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	c = Cut{Partition: p, LeaderEpoch: p.state.leaderEpoch, Offset: p.watermark.Load()}
+	c = Cut{Partition: p, LeaderEpoch: p.state.leaderEpoch, Offset: p.watermark.Load(), Start: p.log.Load().LogStartOffset()}
+	if l.savedStart.hold == h.number {
+		c.Start = l.savedStart.offset
+	}
 	if l.saved.hold == h.number {
 		c.Offset = l.saved.offset
 	}

@@ -313,6 +313,11 @@ func (p *Partition) committed(ch metadata.ISRChange, r metadata.ISRResult) {
 	if l == nil || r.LeaderEpoch != s.leaderEpoch || r.PartitionEpoch < s.partitionEpoch {
 		return
 	}
+	if r.HasELR && len(r.ISR) >= int(s.requiredISR()) && r.PartitionEpoch > s.partitionEpoch {
+		// The controller knows a higher min.insync.replicas. Both ISRs count until the metadata brings that value with the new ISR.
+		l.pending.settled = true
+		return
+	}
 	p.env.isrChanges.count(len(s.isr), len(r.ISR))
 	s.partitionEpoch, s.isr, s.recovering = r.PartitionEpoch, r.ISR, r.Recovering
 	if ch.Drained {

@@ -113,3 +113,20 @@ func TestStalledFollowerStaysOutOfTheISR(t *testing.T) {
 		t.Errorf("after the follower has caught up, the leader proposes %+v", ch)
 	}
 }
+
+// The response of the controller can arrive before the metadata that raises min.insync.replicas.
+func TestNothingIsCommittedWithoutAnEligibleReplica(t *testing.T) {
+	for hasELR, want := range map[bool]int64{false: 1, true: 0} {
+		p, elapsed := ledBy1(t, 1, 2), time.Duration(0)
+		p.env.elapsed = func() time.Duration { return elapsed }
+		p.setMinISR(1)
+		mustFollow(t, p, 2, 0)
+		produce(t, p, 1)
+		elapsed = time.Minute
+		ch, _ := p.proposal()
+		p.committed(ch, metadata.ISRResult{Leader: 1, LeaderEpoch: 1, PartitionEpoch: 2, ISR: isrIDs(ch.NewISR), HasELR: hasELR})
+		if got := p.Snapshot().HighWatermark; got != want {
+			t.Errorf("with an ELR: %v, the high watermark is %d, want %d", hasELR, got, want)
+		}
+	}
+}

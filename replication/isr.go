@@ -77,7 +77,8 @@ type Replica struct {
 	// KeptUpMs is how long the follower has kept up without getting into the ISR.
 	KeptUpMs int64
 	// clean is the follower's clean offset, 0 before its first fetch; see noteClean.
-	clean int64
+	clean  int64
+	cleans recentCleans
 }
 
 // NewReplica is a follower at the begin of a leader's epoch: nothing is known

@@ -287,7 +287,7 @@ func (l *lane) apply(t *turn) {
 		}
 	}
 	l.applyBrokerConfigs(delta, t.img)
-	if len(delta.Brokers) > 0 {
+	if len(delta.Brokers) > 0 || delta.Features { // a feature decides whether replicas count as degraded
 		l.eligibilityChanged()
 	}
 }
@@ -634,8 +634,8 @@ func (l *lane) setConfig(p *Partition, cfg *config.TopicConfig) {
 	p.throttledAsFollower.Store(throttledOn(cfg.FollowerThrottledReplicas, l.m.opts.NodeID).has(p.index))
 }
 
-// eligibilityChanged lets leaders look at their watermark again: a follower
-// that was fenced no longer holds it back.
+// eligibilityChanged has all replicas reconsider. For example, a follower that was
+// fenced no longer holds back the watermark.
 func (l *lane) eligibilityChanged() {
 	for _, p := range l.parts {
 		p.reconsider()

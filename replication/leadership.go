@@ -22,10 +22,10 @@ type leadership struct {
 	// handover is under role.
 	handover *handover
 	// saved is the high watermark at the last hold that the leader noticed; see hold.go.
-	saved savedWatermark
+	saved      savedWatermark
+	savedStart savedStart
 	// advanceDue says that a timer will call advanceAgain.
 	advanceDue bool
-	cleans     recentCleans
 }
 
 // tenure is the state that one leadership passes to the next if the broker stays the leader. No other leader has truncated the log

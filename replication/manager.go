@@ -182,7 +182,7 @@ func New(o Options) *Manager {
 		maxLagMs:    o.Config.Int64("replica.lag.time.max.ms"),
 		brokerState: m.brokerState, registration: m.registration,
 		offline: m.replicaOffline, isrChanges: new(ISRChanges), startOvers: new(startOverCounts), degraded: new(atomic.Pointer[metadata.Image]),
-		tiering: o.Tiering,
+		tiering: o.Tiering, image: m.image.Load,
 	}
 	m.env.cold = o.Cold
 	if o.elapsed == nil {
@@ -500,7 +500,7 @@ func (m *Manager) tell(c LeadershipChange) {
 // defaultsChanged tells whether the defaults of topics may have changed.
 func (m *Manager) defaultsChanged(delta *metadata.Delta) bool {
 	ours := fmt.Sprint(m.opts.NodeID)
-	return slices.ContainsFunc(delta.Configs, func(r metadata.ConfigResource) bool {
+	return delta.Backup || slices.ContainsFunc(delta.Configs, func(r metadata.ConfigResource) bool {
 		return r.Type == metadata.ConfigBroker && (r.Name == "" || r.Name == ours)
 	})
 }

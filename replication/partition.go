@@ -113,6 +113,8 @@ type environment struct {
 	offline func(id int32, topic storage.TopicID, partition int32) bool
 	// degraded holds the newest image while any replica of the cluster is degraded; see degraded.go.
 	degraded *atomic.Pointer[metadata.Image]
+	// image returns the newest image, or nil before the first. It is nil without a Manager.
+	image func() *metadata.Image
 	// rackOf is the rack of a broker and whether it is up; nil unless consumers are sent to
 	// replicas in their rack (replica.selector.class).
 	rackOf func(id int32) (rack string, up bool)
@@ -281,7 +283,7 @@ func (p *Partition) isLeader() bool { return p.state.leader == p.env.nodeID }
 // other replica is in sync and none needs to be: all records here are then committed, and no other
 // replica could lead without an unclean election. The caller holds role.
 func (p *Partition) isIsolated() bool {
-	if p.env.isolated == nil || !p.env.isolated() {
+	if !p.env.isIsolated() {
 		return false
 	}
 	isr := p.state.isr

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"math"
 	"slices"
 	"sync"
 
@@ -131,7 +132,7 @@ func (m *Manager) placeTopic(d metadata.TopicDelta, t *turn, first, known bool) 
 		if log != nil {
 			l = m.laneAt(log.Dir())
 		} else {
-			l = m.choose(tp, !first && !hadReplica(d.Old, n, m.opts.NodeID))
+			l = m.choose(tp, !first && !hadReplica(d.Old, n, m.opts.NodeID), slices.Contains(d.New.Partitions[n].Adding, m.opts.NodeID))
 		}
 		pl.give(tp, l, t.number)
 	}
@@ -154,9 +155,10 @@ func (m *Manager) laneAt(dir string) *lane {
 
 // choose is the lane of a replica without a log: the one that was asked for (MoveReplica), else the one with the fewest, of
 // those whose directory can be used. A directory that is cordoned, short of space or known to hang is left out where another can be
-// had. A replica that is not new may be on a directory that is offline, and gets its place there. The caller holds
+// had. A replica that is not new may be on a directory that is offline, and gets its place there. A replica that a reassignment
+// is adding brings its records, so only the directories with the most room count: the balancer has checked that room. The caller holds
 // placement.mu.
-func (m *Manager) choose(tp storage.TopicPartition, isNew bool) *lane {
+func (m *Manager) choose(tp storage.TopicPartition, isNew, isAdded bool) *lane {
 	offline := func(l *lane) bool { return m.opts.Logs.DirErr(l.dir) != nil }
 	if !isNew {
 		if i := slices.IndexFunc(m.lanes, offline); i >= 0 {
@@ -168,8 +170,12 @@ func (m *Manager) choose(tp storage.TopicPartition, isNew bool) *lane {
 	}
 	cordoned := func(l *lane) bool { return m.opts.Config.Cordoned(l.dir) }
 	least := func(bad func(*lane) bool) (best *lane) {
-		for _, l := range m.lanes {
-			if !bad(l) && (best == nil || l.placed < best.placed) {
+		usable := slices.DeleteFunc(slices.Clone(m.lanes), bad)
+		if isAdded {
+			usable = m.roomiest(usable)
+		}
+		for _, l := range usable {
+			if best == nil || l.placed < best.placed {
 				best = l
 			}
 		}
@@ -189,6 +195,22 @@ func (m *Manager) choose(tp storage.TopicPartition, isNew bool) *lane {
 		}
 	}
 	return m.lanes[0]
+}
+
+// roomiest returns the lanes whose directories have the most room below the high mark, give or take a hundredth of their volumes. So
+// small replicas still spread over equal disks. A volume of unknown size is always among them.
+func (m *Manager) roomiest(lanes []*lane) []*lane {
+	high := float64(m.opts.Config.Int("log.dir.high.percent")) / 100
+	atMost, most := map[*lane]float64{}, math.Inf(-1)
+	for _, l := range lanes {
+		atMost[l] = math.Inf(1)
+		if s := m.opts.Logs.Space(l.dir); s.TotalBytes > 0 {
+			total := float64(s.TotalBytes)
+			room := float64(s.FreeBytes) - max(total*(1-high), 2*float64(s.ReserveBytes))
+			atMost[l], most = room+total/100, max(most, room)
+		}
+	}
+	return slices.DeleteFunc(lanes, func(l *lane) bool { return atMost[l] < most })
 }
 
 // leave notes that metadata took a replica away in a turn. The caller holds mu.

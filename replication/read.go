@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/internal/compaction"
-	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
 )
@@ -20,6 +19,10 @@ type ReadOptions struct {
 	// MinOneBatch returns the first batch whole even if it is larger than MaxBytes, so that a
 	// consumer always makes progress.
 	MinOneBatch bool
+	// OnlyLoaded starts no load from the bucket. If the result is Pending, nothing tells the caller when to read again.
+	OnlyLoaded bool
+	// ColdTurn is the Pending.Number that the consumer first got at this offset, or 0. A new load of the records keeps that turn.
+	ColdTurn int64
 	// Isolation is 0 (read_uncommitted) or 1 (read_committed).
 	Isolation int8
 	// CurrentLeaderEpoch is the epoch the reader knows, LastFetchedEpoch that of the last record it
@@ -36,6 +39,11 @@ type ReadOptions struct {
 	Turn int64
 	// Compaction is what a follower has reported of its compaction state.
 	Compaction compaction.State
+	// BuildsLog gives a consumer all batches, as a follower gets them. A mirror learns the sequences of producers from the empty batches
+	// that storage.Log.ReadForClients hides.
+	BuildsLog bool
+	// NoEmptyPairs is for a client that may be segmentio/kafka-go; see storage.Log.ReadForClients.
+	NoEmptyPairs bool
 	// AllowFollower lets a consumer read from a replica that does not lead (KIP-392).
 	AllowFollower bool
 	// Rack is where the consumer says it is; empty for anywhere.
@@ -90,6 +98,9 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	if o.ReplicaID >= 0 {
 		return l.readForFollower(log, &o)
 	}
+	if l == nil && !p.servesConsumers() {
+		return nothingRead(), errStoppedCopying
+	}
 	res := p.offsets(log, o.ReplicaID)
 	if res.Diverging, err = p.diverging(log, &o); err != nil || res.Diverging != nil {
 		return res, err
@@ -104,7 +115,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	}
 	reading := p.dirHealth.Load().begin()
 	var fromBucket bool
-	res.Slice, res.Aborted, fromBucket, err = p.readWithCold(log, o.Offset, o.MaxBytes, res.end(BoundOf(o.ReplicaID, o.Isolation)), o.MinOneBatch)
+	res.Slice, res.Aborted, fromBucket, err = p.readWithCold(log, &o, res.end(BoundOf(o.ReplicaID, o.Isolation)))
 	if reading.end(); err != nil {
 		if o.Offset > res.LogEndOffset && l != nil && p.isIsolated() {
 			// A new leader may have what this one lacks. A consumer that is told that its position
@@ -166,9 +177,9 @@ func (r *ReadResult) dropRecords() {
 
 // mustWait reports whether a follower gets nothing now, because its partition is throttled and it
 // is not in sync. A follower that is proposed for the in-sync set counts as in sync, since the high
-// watermark already waits for it. The caller holds role.
+// watermark already waits for it. A move of the balancer has only its own throttle. The caller holds role.
 func (l *leadership) mustWait(follower int32) bool {
-	if !l.throttledAsLeader.Load() || !l.env.leaderThrottle.exceeded() {
+	if !l.throttledAsLeader.Load() || l.copyTo(follower) != nil || !l.env.leaderThrottle.exceeded() {
 		return false
 	}
 	l.mu.Lock()
@@ -250,38 +261,6 @@ func (p *Partition) diverging(log *storage.Log, o *ReadOptions) (*EpochEnd, erro
 	return nil, nil
 }
 
-// preferred returns the replica that a consumer should read from, or -1 for this one (KIP-392).
-// With RackAwareReplicaSelector that is a replica in the consumer's rack, unless the leader is
-// there. Among several, the longest log wins. Only in-sync replicas are chosen, because the
-// consumer would be sent to a lagging one again and again. The caller holds role.
-func (l *leadership) preferred(o ReadOptions) int32 {
-	rackOf := l.env.rackOf
-	if rackOf == nil {
-		return -1
-	}
-	if rack, _ := rackOf(l.env.nodeID); rack == o.Rack {
-		return -1
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var best *Replica
-	for i := range l.followers {
-		r := &l.followers[i]
-		rack, up := rackOf(r.ID)
-		if !up || rack != o.Rack || !slices.Contains(l.state.isr, r.ID) || r.LogEnd < o.Offset || r.LogStart > o.Offset ||
-			l.degradation(r.ID) != metadata.Healthy {
-			continue
-		}
-		if best == nil || r.LogEnd > best.LogEnd || r.LogEnd == best.LogEnd && r.CaughtUpMs > best.CaughtUpMs {
-			best = r
-		}
-	}
-	if best == nil {
-		return -1
-	}
-	return best.ID
-}
-
 // progressed notes a follower's fetch, unless it is late, and completes the response. The caller holds role.
 //
 // A follower that gives up a request begins a new session with the next. Until its wait is over the
@@ -343,7 +322,7 @@ func (p *Partition) ReadBytes(dst []byte, offset int64, maxBytes int) (batches [
 	if err != nil {
 		return dst, offset, err
 	}
-	slice, _, _, err := p.readWithCold(log, offset, maxBytes, log.LogEndOffset(), true)
+	slice, _, _, err := p.readWithCold(log, &ReadOptions{Offset: offset, MaxBytes: maxBytes, MinOneBatch: true}, log.LogEndOffset())
 	if err != nil {
 		return dst, offset, err
 	}

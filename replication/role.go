@@ -87,6 +87,7 @@ func (p *Partition) assign(a assignment) (changed bool, err error) {
 		p.lead(newEpoch, switched)
 	} else {
 		p.follow(a, newEpoch)
+		p.dismissConsumers()
 	}
 	if newEpoch || changed {
 		p.wakeAll() // readers that name the old epoch must hear of the new one
@@ -262,17 +263,21 @@ func (p *Partition) retire(why error) (led bool) {
 	return p.isLeader()
 }
 
-// reconsider lets a leader recompute its watermark after a broker was fenced or
-// unfenced.
+// reconsider is called when the condition of a replica may have changed. A leader recomputes its
+// watermark, its ISR and its successor, and a follower whether it serves consumers.
 func (p *Partition) reconsider() {
 	p.role.RLock()
 	defer p.role.RUnlock()
-	l, err := p.leads()
-	if err != nil || len(p.state.replicas) == 1 {
+	if len(p.state.replicas) == 1 {
 		return
 	}
+	l, err := p.leads()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if err != nil {
+		p.dismissConsumers()
+		return
+	}
 	l.advance()
 	l.lowMoved()
 	l.inviteFollowers()

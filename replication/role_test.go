@@ -42,7 +42,7 @@ func newBusyLeader(t *testing.T) *busyLeader {
 	b.env.holds.current.Store(nil)
 
 	l := b.leadership.Load()
-	l.wantedStart, l.cleans = 1, recentCleans{2: 1}
+	l.wantedStart = 1
 	l.cutTo.Store(new(int64(1)))
 	for field, value := range reflect.ValueOf(l).Elem().Fields() {
 		if value.IsZero() {

@@ -61,13 +61,17 @@ type Copier struct {
 	routed map[*Partition]*fetchers
 }
 
+// LinkClientPrefix begins the client id of a link's fetches, in every release. A link has only a consumer's permissions, and a source
+// that is gregor knows it by this prefix; see ReadOptions.BuildsLog.
+const LinkClientPrefix = "gregor-follow-"
+
 // NewCopier returns a copier that copies nothing before Route. connect leads to a broker of the source.
 func (m *Manager) NewCopier(connect func(broker int32, clientID string) Leader) *Copier {
 	c := &Copier{m: m, fetchers: map[*lane]*fetchers{}}
 	o := m.opts
 	o.Connect, o.Log = connect, o.Log.With().Str("of", "source").Logger()
 	for n, l := range m.lanes {
-		fs := newFetchers(&o, fmt.Sprintf("gregor-follow-%d-%d", o.NodeID, n), m.env.source.throttle, m.epoch.Load)
+		fs := newFetchers(&o, fmt.Sprintf("%s%d-%d", LinkClientPrefix, o.NodeID, n), m.env.source.throttle, m.epoch.Load)
 		fs.source = m.env.source
 		c.fetchers[l] = fs
 	}
@@ -241,8 +245,10 @@ func (fs *fetchers) lastHeard(id PartitionID) (heard time.Time, trouble error) {
 	return f.heard, f.unanswered
 }
 
-// retentionOf gives a shadow no retention of its own: it deletes what the source deletes.
+// retentionOf gives a shadow no retention of its own: it deletes what the source deletes. It also marks internal topics, which
+// a full directory compacts early.
 func retentionOf(img *metadata.Image, t *metadata.Topic, cfg storage.LogConfig) storage.LogConfig {
+	cfg.Internal = t.Internal
 	if img.IsShadow(t) {
 		cfg.RetentionMs, cfg.RetentionBytes = -1, -1
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -156,7 +157,7 @@ type sim struct {
 
 	faults  simFaults
 	now     time.Time
-	elapsed time.Duration // by the clock that nobody sets
+	elapsed atomic.Int64 // by the clock that nobody sets; the timers of the leaders read it too
 	kvs     map[string]metadata.KV
 	rev     int64
 	images  []*metadata.Image // all, oldest first
@@ -378,7 +379,7 @@ func (s *sim) boot(b *simBroker) {
 	b.logs, b.up = logs, true
 	b.life++
 	b.incarnation = metadata.ID{byte(b.id), byte(b.life), byte(b.life >> 8)}
-	b.m = New(Options{Logs: logs, NodeID: b.id, Incarnation: b.incarnation, Config: config.Defaults(), Now: func() time.Time { return s.now }, elapsed: func() time.Duration { return s.elapsed }, Log: zerolog.Nop()})
+	b.m = New(Options{Logs: logs, NodeID: b.id, Incarnation: b.incarnation, Config: config.Defaults(), Now: func() time.Time { return s.now }, elapsed: func() time.Duration { return time.Duration(s.elapsed.Load()) }, Log: zerolog.Nop()})
 	b.isr = newInSync(&b.m.env, nil, nil, zerolog.Nop())
 	b.applied, b.checked, b.asked = 0, 0, b.asked+1
 	b.seen = len(s.images)
@@ -482,7 +483,8 @@ func (s *sim) step() {
 		s.control(s.pick())
 	case n < 90:
 		d := time.Duration(s.rng.IntN(40_000)) * time.Millisecond
-		s.now, s.elapsed = s.now.Add(d), s.elapsed+d
+		s.now = s.now.Add(d)
+		s.elapsed.Add(int64(d))
 		if s.rng.IntN(4) == 0 {
 			s.now = s.now.Add(time.Duration(s.rng.IntN(7200)-3600) * time.Second)
 		}

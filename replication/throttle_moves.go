@@ -12,7 +12,8 @@ import (
 
 // The balancer's moves have throttles of their own, because kafka-reassign-partitions --verify and Cruise Control remove
 // Kafka's. Only the backlog of a new replica counts against them. What producers write to the partition meanwhile is a
-// credit that the new replica copies on top of the limit, so a move ends however much they write.
+// credit that the new replica copies on top of the limit, so a move ends however much they write. Kafka's throttles do not
+// hold such a copy back: one that somebody forgot to remove would stop it for good.
 
 // moveThrottle limits what a broker sends, or fetches, for the balancer's moves. It is checked before a response and
 // charged afterwards, and the next response waits until that debt is paid off.

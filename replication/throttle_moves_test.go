@@ -3,6 +3,8 @@ package replication
 import (
 	"testing"
 	"time"
+
+	"github.com/gregor-broker/gregor/metadata"
 )
 
 // A leader has a backlog of 100 MB for each of two new replicas, and producers write twice the limit to one of the partitions.
@@ -40,5 +42,22 @@ func TestATinyLimitDoesNotInterruptACopy(t *testing.T) {
 	throttle.setLimit(1)
 	if pause := throttle.charge(10 << 20); pause == 0 || pause >= new(environment).maxCopyPause() {
 		t.Errorf("a pause of %v", pause)
+	}
+}
+
+func TestKafkasThrottlesDoNotHoldBackAMove(t *testing.T) {
+	for reason, held := range map[string]bool{"": true, "heal": false} {
+		leader, _ := movingTo2(t, 1)
+		target := follower(t, 0)
+		for p, part := range map[*Partition]*metadata.Partition{leader: {Leader: 1, Adding: []int32{2}}, target: {Leader: 9, Adding: []int32{target.env.nodeID}}} {
+			throttled(p)
+			p.env.leaderThrottle.record(1000)
+			part.MoveReason = reason
+			p.followMove(part)
+		}
+		f := &fetcher{throttle: target.env.leaderThrottle}
+		if sends, fetches := !leader.leadership.Load().mustWait(2), !f.heldBack(&followed{p: target, leadersMark: 9}, 0); sends == held || fetches == held {
+			t.Errorf("with the mark %q the leader sends: %v, and the follower fetches: %v", reason, sends, fetches)
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -35,9 +36,16 @@ type ProducersRequest struct {
 
 // tierState is the part of a Partition that concerns the bucket. Its zero value is right for a cluster without a bucket.
 type tierState struct {
-	key atomic.Pointer[metadata.Tier]
+	// givenUp has the offsets that reads from the bucket skip; see metadata.Gap.Lost.
+	givenUp atomic.Pointer[[]metadata.Gap]
+
+	key   atomic.Pointer[metadata.Tier]
+	times coldTimes
 	// removalsFrom points to the offset from which a new series still needs tombstones and markers.
 	removalsFrom atomic.Pointer[int64]
+	// telling orders the calls of Log.SetCopied, and guards doubted; see Partition.DoubtTier.
+	telling sync.Mutex
+	doubted bool
 }
 
 // Tier returns the tier key as this replica has applied it, or nil if the partition has none.
@@ -66,10 +74,11 @@ func (p *Partition) setTier(key *metadata.Tier) error {
 		return nil // a replica that is offline has nothing to update
 	}
 	if key == nil {
-		log.SetCopied(storage.Copied{})
+		p.tellCopied(log)
 		return nil
 	}
-	log.SetCopied(storage.Copied{End: key.End, Epoch: key.Epoch, Tiered: key.Tiered})
+	p.tier.times.note(key, log.LogStartOffset())
+	p.tellCopied(log)
 	if old != nil && old.Start == key.Start && old.Tiered == key.Tiered {
 		return nil
 	}
@@ -87,6 +96,41 @@ func (p *Partition) setTier(key *metadata.Tier) error {
 	return err
 }
 
+// tellCopied tells the log which of its records the bucket is known to have (rule T2).
+func (p *Partition) tellCopied(log *storage.Log) {
+	p.tier.telling.Lock()
+	defer p.tier.telling.Unlock()
+	var c storage.Copied
+	if key := p.Tier(); key != nil {
+		c = storage.Copied{End: key.End, Epoch: key.Epoch, Tiered: key.Tiered}
+		if key.Damaged || p.tier.doubted {
+			c.LostStart, c.LostEnd = key.Start, key.End
+		} else if key.HasLoss() {
+			c.LostStart, c.LostEnd = max(key.LostStart, key.Start), key.LostEnd
+		}
+	}
+	log.SetCopied(c)
+}
+
+// DoubtTier stops the local retention of this replica as a Damaged key does, or lets it continue. The controller may be slow to mark
+// the key, and a controller of version 0.4 never does. DoubtTier does not block.
+func (p *Partition) DoubtTier(doubted bool) {
+	p.tier.telling.Lock()
+	p.tier.doubted = doubted
+	p.tier.telling.Unlock()
+	if log := p.log.Load(); log != nil {
+		p.tellCopied(log)
+	}
+}
+
+// beginAgain empties the log of a follower, which continues at start. Records that the bucket may have lost are set aside (rule T2).
+func beginAgain(log *storage.Log, start int64) error {
+	if log.KeptFrom() < log.LogEndOffset() {
+		return log.SetAsideAndStartAt(start)
+	}
+	return log.TruncateFullyAndStartAt(start)
+}
+
 // applyTiers gives the lane's replicas the tier keys that have changed.
 func (l *lane) applyTiers(delta *metadata.Delta, img *metadata.Image) {
 	for _, id := range delta.Tiers {
@@ -98,13 +142,20 @@ func (l *lane) applyTiers(delta *metadata.Delta, img *metadata.Image) {
 }
 
 func (l *lane) applyTier(p *Partition, img *metadata.Image) {
+	p.noteGivenUp(img)
 	key := img.Tier(metadata.ID(p.id), p.index)
 	if key.IsTiered() && !p.Tier().IsTiered() && l.env.tiering == nil {
 		l.m.opts.Log.Error().Stringer("partition", p.TopicPartition()).
 			Msg("the partition is tiered, but this broker has no remote.storage.url: as leader it can neither read old records nor free its disk")
 	}
+	old := p.Tier()
 	if err := p.setTier(key); err != nil {
 		l.m.opts.Log.Error().Err(err).Stringer("partition", p.TopicPartition()).Msg("cannot raise the log start to that of the tier key")
+	}
+	namesLoss := key.IsTiered() && !key.Damaged && key.HasLoss() && (old == nil || old.Damaged || old.LostEnd != key.LostEnd)
+	if log := p.log.Load(); namesLoss && log != nil && log.KeptFrom() < min(log.LogEndOffset(), key.LostEnd) {
+		l.m.opts.Log.Error().Stringer("partition", p.TopicPartition()).Int64("from", log.KeptFrom()).Int64("to", key.LostEnd-1).
+			Msg("this replica keeps records that the bucket has lost, so its disk fills: make it the leader, or delete the records")
 	}
 }
 
@@ -161,6 +212,7 @@ func (p *Partition) startsInKey(log *storage.Log) bool {
 // raiseStart deletes the records below a committed offset as the leader. For a tiered partition that happens later, when the
 // tier key has the new start. The caller holds role.
 func (l *leadership) raiseStart(log *storage.Log, start int64) error {
+	l.saveStart(log)
 	if !l.startsInKey(log) {
 		return log.SetLogStartOffset(start)
 	}

@@ -37,6 +37,9 @@ type Call struct {
 	partitions int
 	reports    reports
 	news       leaders.Wait
+	cold       replication.ColdWait
+	// coldErrors has the partitions whose last load from the bucket has failed during this request.
+	coldErrors map[*entry]error
 
 	// What this pass over the partitions found:
 	bytes  int
@@ -80,13 +83,17 @@ func (f *Call) limits() {
 	req := &f.req
 	f.maxBytes = int(max(0, min(req.MaxBytes, f.engine.MaxBytes)))
 	f.minBytes = min(int(req.MinBytes), f.maxBytes)
-	f.maxWait = min(time.Duration(req.MaxWaitMillis)*time.Millisecond, LongestWait)
-	if f.partitions > manyPartitions {
-		f.maxWait = min(f.maxWait, shortWait)
-	}
+	f.setMaxWait(time.Duration(req.MaxWaitMillis) * time.Millisecond)
 	f.replicaID, f.brokerEpoch = req.ReplicaID, -1
 	if req.Version >= 15 {
 		f.replicaID, f.brokerEpoch = req.ReplicaState.ID, req.ReplicaState.Epoch
+	}
+}
+
+func (f *Call) setMaxWait(wait time.Duration) {
+	f.maxWait = min(wait, LongestWait)
+	if f.partitions > manyPartitions {
+		f.maxWait = min(f.maxWait, shortWait)
 	}
 }
 

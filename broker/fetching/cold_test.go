@@ -1,6 +1,7 @@
 package fetching
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,30 +26,41 @@ func (anyClient) Spend(*Response) bool                    { return true }
 func (anyClient) Pause()                                  {}
 func (anyClient) Resume()                                 {}
 
-// coldConsumer fetches all partitions of the tiered topic.
+// coldConsumer fetches partitions of the tiered topic.
 type coldConsumer struct {
 	t      *testing.T
 	engine *Engine
 	// session and epoch are those of the next request. The epoch -1 stands for no session.
-	session, epoch int32
-	maxBytes       int32
-	offsets        []int64
+	session, epoch      int32
+	maxBytes, maxWaitMs int32
+	// order has the partitions to fetch. As in the clients, a partition goes to the end when it has got records.
+	order   []int
+	offsets []int64
+	// unread has the responses that are still being sent, if the consumer does not read them.
+	unread     []*Call
+	neverReads bool
+	asks       ColdAsks
 	// sent are the offsets that the session knows.
 	sent map[int]int64
 }
 
 func newColdConsumer(t *testing.T, b *tiertest.Broker, partitions int, epoch int32) *coldConsumer {
 	engine := New(Options{Image: b.Image, Partitions: b.Partitions, MaxBytes: 50 << 20, SessionSlots: 10, Now: time.Now, Log: zerolog.Nop()})
-	return &coldConsumer{t: t, engine: engine, epoch: epoch, maxBytes: 50 << 20, offsets: make([]int64, partitions), sent: map[int]int64{}}
+	c := &coldConsumer{t: t, engine: engine, epoch: epoch, maxBytes: 50 << 20, maxWaitMs: 500, offsets: make([]int64, partitions), sent: map[int]int64{}}
+	for i := range partitions {
+		c.order = append(c.order, i)
+	}
+	return c
 }
 
 // fetch sends one request, moves on behind the records, and returns their number and the first error.
 func (c *coldConsumer) fetch() (records int, err error) {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionID, req.SessionEpoch = 12, 500, 1, c.maxBytes, c.session, c.epoch
+	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionID, req.SessionEpoch = 12, c.maxWaitMs, 1, c.maxBytes, c.session, c.epoch
 	topic := kmsg.NewFetchRequestTopic()
 	topic.Topic = tiertest.Topic
-	for i, offset := range c.offsets {
+	for _, i := range c.order {
+		offset := c.offsets[i]
 		if sent, known := c.sent[i]; c.epoch < 0 || !known || sent != offset {
 			p := kmsg.NewFetchRequestTopicPartition()
 			p.Partition, p.FetchOffset, p.PartitionMaxBytes = int32(i), offset, 1<<20
@@ -56,13 +68,17 @@ func (c *coldConsumer) fetch() (records int, err error) {
 		}
 	}
 	req.Topics = append(req.Topics, topic)
-	var call Call
-	defer call.Reset()
+	call := new(Call)
+	if c.neverReads {
+		c.unread = append(c.unread, call)
+	} else {
+		defer call.Reset()
+	}
 	if _, err := call.Decode(req.Version, req.AppendTo(nil), func(int) error { return nil }); err != nil {
 		c.t.Fatal(err)
 	}
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
-	if err := resp.ReadFrom(c.engine.Serve(&call, Origin{Client: anyClient{}, Ctx: c.t.Context(), Draining: c.t.Context()}).AppendTo(nil)); err != nil || resp.ErrorCode != 0 {
+	if err := resp.ReadFrom(c.engine.Serve(call, Origin{Client: anyClient{}, ColdAsks: &c.asks, Ctx: c.t.Context(), Draining: c.t.Context()}).AppendTo(nil)); err != nil || resp.ErrorCode != 0 {
 		c.t.Fatal(err, kerr.ErrorForCode(resp.ErrorCode))
 	}
 	if c.epoch >= 0 {
@@ -72,6 +88,9 @@ func (c *coldConsumer) fetch() (records int, err error) {
 		for _, p := range t.Partitions {
 			if err == nil {
 				err = kerr.ErrorForCode(p.ErrorCode)
+			}
+			if len(p.RecordBatches) > 0 {
+				c.order = append(slices.DeleteFunc(c.order, func(i int) bool { return i == int(p.Partition) }), int(p.Partition))
 			}
 			for b, rest, end := protocol.NextBatch(p.RecordBatches); end == nil; b, rest, end = protocol.NextBatch(rest) {
 				if b.BaseOffset() != c.offsets[p.Partition] {
@@ -114,16 +133,39 @@ func TestColdRecordsWakeTheFetch(t *testing.T) {
 	}
 }
 
-func TestBucketThatIsDownIsAStorageError(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := tiertest.New(t, tiertest.Options{})
-		b.Partition(0).Fill(10, 10)
-		b.Partition(0).Offload(5)
-		b.Bucket.Fail(remote.Unavailable)
-		if records, err := newColdConsumer(t, b, 1, 0).fetch(); records > 0 || err != kerr.KafkaStorageError {
-			t.Errorf("%d records, %v", records, err)
-		}
-	})
+// Clients retry KAFKA_STORAGE_ERROR without a pause, so the error must take the whole wait.
+func TestBucketThatIsDownIsAStorageErrorAfterTheWait(t *testing.T) {
+	for name, epoch := range sessionEpochs {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := tiertest.New(t, tiertest.Options{Partitions: 2})
+				b.Partition(0).Fill(10, 10)
+				b.Partition(0).Offload(5)
+				b.Bucket.SetLatency(70 * time.Millisecond)
+				b.Bucket.Fail(remote.Unavailable)
+				c := newColdConsumer(t, b, 2, epoch)
+				want := func(records int, err error, least, most time.Duration) {
+					t.Helper()
+					began := time.Now()
+					if got, gotErr := c.fetch(); got != records || gotErr != err || time.Since(began) < least || time.Since(began) > most {
+						t.Errorf("%d records and %v after %v; want %d and %v after %v to %v", got, gotErr, time.Since(began), records, err, least, most)
+					}
+				}
+				for _, wait := range []time.Duration{300, 500, 500, 500, 500, 5000, 1250} {
+					c.maxWaitMs = int32(wait)
+					want(0, kerr.KafkaStorageError, wait*time.Millisecond, wait*time.Millisecond)
+				}
+				b.Partition(1).Fill(3, 10)
+				began := time.Now()
+				if records, _ := c.fetch(); records != 3 || time.Since(began) > 0 {
+					t.Errorf("%d records from the disk after %v", records, time.Since(began))
+				}
+				c.maxWaitMs = 60_000
+				time.AfterFunc(10*time.Second, func() { b.Bucket.Fail(remote.NoFault) })
+				want(5, nil, 10*time.Second, 13*time.Second)
+			})
+		})
+	}
 }
 
 // The chunks are small, and so are the cache and the response. As with the defaults, the cache has room for a fifth of the partitions,

@@ -22,6 +22,7 @@ import (
 type Options struct {
 	Image      func() *metadata.Image
 	Partitions *replication.Manager
+	NodeID     int32
 	// MaxBytes is fetch.max.bytes.
 	MaxBytes int32
 	// SessionSlots is max.incremental.fetch.session.cache.slots.
@@ -50,6 +51,8 @@ func (e *Engine) CloseSession(id int32) { e.sessions.remove(id) }
 type Origin struct {
 	Client
 	Listener string
+	// IsLink says that the client is a link of another gregor cluster.
+	IsLink bool
 	// Ctx ends when the broker stops at once. Draining ends when it begins to shut down.
 	Ctx, Draining context.Context
 	// Polls limits the memory of requests that wait for records; nil for no limit.
@@ -57,6 +60,8 @@ type Origin struct {
 	// StaleMetadata, if it is not nil, is true while the client should refresh its metadata. The
 	// request that tells the client sets it to false.
 	StaleMetadata *bool
+	// ColdAsks belongs to the connection. If it is nil, no fetch waits for records that the consumer has missed.
+	ColdAsks *ColdAsks
 }
 
 // Polls limits the memory of long polls that name all their partitions.
@@ -116,10 +121,13 @@ func (e *Engine) Serve(f *Call, from Origin) *Response {
 		f.resp.ErrorCode = protocol.Code(err)
 		return &f.resp
 	}
-	if err := s.poll(f); err != nil {
+	err = s.poll(f)
+	f.cold.End()
+	if f.coldErrors = nil; err != nil {
 		f.resp.dropResults()
 		f.resp.ErrorCode, f.resp.SessionID = protocol.Code(err), s.id
 	}
+	from.ColdAsks.settle(f.resp.results)
 	f.resp.count()
 	return &f.resp
 }

@@ -32,8 +32,9 @@ func (s *session) pollAll(f *Call) error {
 			if f.enough() {
 				break
 			}
+			need := f.beforeWait()
 			f.from.Pause()
-			more = s.watcher.Wait(f.from.Draining, int64(f.minBytes-f.there), f.timer.C)
+			more = s.watcher.Wait(f.from.Draining, need, f.timer.C)
 			f.from.Resume()
 			if !more {
 				s.readAll(f) // what came without being enough
@@ -92,9 +93,9 @@ func (s *session) watchAll(f *Call) {
 func (s *session) pollNews(f *Call) error {
 	mine := s.epoch
 	clock := false
-	for last := f.maxWait <= 0; ; {
+	for last := false; ; {
 		s.readReady(f)
-		if last || f.enough() {
+		if last || f.maxWait <= 0 || f.enough() {
 			break
 		}
 		s.requeue(f, false)
@@ -102,10 +103,11 @@ func (s *session) pollNews(f *Call) error {
 			clock = true
 			f.startTimer()
 		}
+		need := f.beforeWait()
 		s.waiting = f.timer
 		s.mu.Unlock()
 		f.from.Pause()
-		last = !s.watcher.Wait(f.from.Draining, int64(f.minBytes-f.there), f.timer.C)
+		last = !s.watcher.Wait(f.from.Draining, need, f.timer.C)
 		f.from.Resume()
 		s.mu.Lock()
 		s.waiting = nil

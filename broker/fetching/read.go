@@ -1,12 +1,15 @@
 package fetching
 
 import (
+	"errors"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/broker/internal/leaders"
 	"github.com/gregor-broker/gregor/internal/compaction"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
@@ -15,6 +18,7 @@ import (
 // begin starts a pass over the partitions.
 func (f *Call) begin() {
 	f.resp.dropResults()
+	f.cold.BeginPass()
 	f.bytes, f.there, f.served, f.hurry, f.known, f.full = 0, 0, false, false, false, false
 }
 
@@ -78,13 +82,15 @@ func (f *Call) readPartition(e *entry, res *result) error {
 		Offset: e.offset, MaxBytes: max(0, min(int(e.maxBytes), f.maxBytes-f.bytes)), MinOneBatch: !f.served,
 		Isolation: f.req.IsolationLevel, CurrentLeaderEpoch: e.leaderEpoch, LastFetchedEpoch: e.lastEpoch,
 		ReplicaID: f.replicaID, BrokerEpoch: f.brokerEpoch, LogStart: e.logStart, Turn: f.turn, Compaction: e.compaction,
-		AllowFollower: f.req.Version >= 11, Rack: f.req.Rack,
+		OnlyLoaded: !f.cold.MayLoad(f.maxBytes - f.bytes), ColdTurn: f.from.ColdAsks.get(e.part).Turn(e.offset),
+		AllowFollower: f.req.Version >= 11, Rack: f.req.Rack, BuildsLog: f.from.IsLink,
+		NoEmptyPairs: f.req.Version <= 10, // the highest version of kafka-go's Reader
 	})
-	if err != nil && replication.IsPending(err) {
-		// The partition has no records yet, and the other partitions do not wait for it. Their arrival makes its watch ready.
-		err = nil
+	if err != nil || f.coldErrors != nil {
+		err = f.noteCold(e, res, err)
 	}
-	f.hurry = f.hurry || err != nil || res.Diverging != nil || res.StartOver != compaction.None || res.PreferredReplica >= 0
+	f.hurry = f.hurry || err != nil && !errors.Is(err, replication.ErrColdRead) ||
+		res.Diverging != nil || res.StartOver != compaction.None || res.PreferredReplica >= 0
 	return err
 }
 
@@ -101,6 +107,9 @@ func (f *Call) failed(e *entry, res *result, err error) {
 			f.nameLeader(e, res)
 		}
 	}
+	if res.code == kerr.NotLeaderForPartition.Code || res.code == kerr.KafkaStorageError.Code {
+		f.sendBackToLeader(e, res)
+	}
 	if e.part == nil {
 		res.Aborted = []storage.AbortedTxn{} // as Kafka has it
 	}
@@ -109,12 +118,27 @@ func (f *Call) failed(e *entry, res *result, err error) {
 // nameLeader tells the client where to go instead (KIP-951).
 func (f *Call) nameLeader(e *entry, res *result) {
 	img := f.engine.Image()
+	res.leader, res.leaderEpoch = f.leaderOf(img, e)
+	f.resp.addEndpoint(img, res.leader, f.from.Listener)
+}
+
+func (f *Call) leaderOf(img *metadata.Image, e *entry) (leader, epoch int32) {
 	topic := img.Topic(e.topic)
 	if f.byID() {
 		topic = img.TopicByID(e.id)
 	}
-	res.leader, res.leaderEpoch = leaders.Current(topic, e.partition, e.part)
-	f.resp.addEndpoint(img, res.leader, f.from.Listener)
+	return leaders.Current(topic, e.partition, e.part)
+}
+
+// sendBackToLeader names the leader as the preferred replica of a consumer that the leader has sent to this follower. An error alone
+// does not move franz-go, which stays with the follower for half an hour unless the leader epoch changes.
+func (f *Call) sendBackToLeader(e *entry, res *result) {
+	if f.replicaID >= 0 || f.req.Rack == "" {
+		return
+	}
+	if leader, epoch := f.leaderOf(f.engine.Image(), e); leader != f.engine.NodeID && epoch == e.leaderEpoch {
+		res.PreferredReplica = leader
+	}
 }
 
 // byID tells how the request names topics.
@@ -122,7 +146,21 @@ func (f *Call) byID() bool { return f.req.Version >= 13 }
 
 // enough reports whether the answer can leave.
 func (f *Call) enough() bool {
+	if missed, pending := f.cold.Missed(); missed {
+		return !pending
+	}
 	return f.hurry || !f.known || f.full || f.there >= f.minBytes
+}
+
+// beforeWait returns how many new bytes end the wait. A request that waits for missed records may have others, whose memory
+// it must not hold meanwhile. The next pass reads them again.
+func (f *Call) beforeWait() (need int64) {
+	f.cold.BeforeSleep()
+	if missed, _ := f.cold.Missed(); missed {
+		f.resp.dropResults()
+		return math.MaxInt64
+	}
+	return int64(f.minBytes - f.there)
 }
 
 // withheld reports whether the client has to wait for the answer, which is to be

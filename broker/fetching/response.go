@@ -38,6 +38,8 @@ type result struct {
 	e    *entry
 	part *replication.Partition // that was read, nil if none was
 	code int16
+	// pending says that the records are not loaded from the bucket yet.
+	pending bool
 	// leader and its epoch are told if one of them is not -1 (KIP-951).
 	leader, leaderEpoch int32
 }
@@ -60,7 +62,7 @@ func (r *result) noRoom() bool {
 
 // stoodBack reports whether there is something for the reader that the result has
 // not. No append will tell of it: it is to be looked at again.
-func (r *result) stoodBack() bool { return r.noRoom() || r.Throttled || r.Late }
+func (r *result) stoodBack() bool { return r.noRoom() || r.Throttled || r.Late || r.pending }
 
 // told notes what the client knows once it has the answer.
 func (r *result) told() {

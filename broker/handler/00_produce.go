@@ -81,8 +81,8 @@ type partitionPlan struct {
 	// verify and guard admit the first batch of a transaction.
 	verify bool
 	guard  uint64
-	// strict is storage.AppendOptions.StrictSequence.
-	strict bool
+	// strict is storage.AppendOptions.StrictSequence. overtakes says that awaitedRetries is the reason.
+	strict, overtakes bool
 	// appended is for the wait, which begins only when the request's other appends have ended. These may hang on another disk.
 	appended replication.Appended
 	// wait is the partition's place in produceCall.waiter.
@@ -121,7 +121,8 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 			c.route(b, r, w)
 			continue
 		}
-		w.strict = c.handedOn || r.Conn.retries.overtakenBy(w, opts.Version, now)
+		w.overtakes = r.Conn.retries.overtakenBy(w, opts.Version, now)
+		w.strict = c.handedOn || w.overtakes
 		a := w.check(b, opts)
 		// The batches of a partition that is named twice must stay in order.
 		if len(syncing) == overlap.Most || slices.ContainsFunc(syncing, func(o checkedAppend) bool { return o.w.p == w.p }) {
@@ -178,6 +179,9 @@ func (a checkedAppend) write(group *replication.AppendGroup) {
 		return
 	}
 	res, err := group.Append(w.p, &a.records)
+	if w.overtakes && errors.Is(err, kerr.OutOfOrderSequenceNumber) {
+		err = errOvertakes
+	}
 	if w.err = err; err != nil {
 		return
 	}

@@ -1,11 +1,14 @@
 package handler
 
 import (
+	"strings"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/broker/fetching"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/replication"
 )
 
 // Fetch (1), versions 4 to 18.
@@ -40,6 +43,8 @@ import (
 //     not lead serve consumers up to the high watermark that they know (KIP-392).
 //   - After the loss of another broker, one request of a consumer's session gets
 //     FETCH_SESSION_TOPIC_ID_ERROR, which makes the consumer refresh its metadata; see ConnInfo.StaleMetadata.
+//   - Records that only the bucket has are loaded meanwhile, and the other partitions wait only for records that the
+//     consumer has missed before; see replication.ColdAsk. A failure of the bucket is reported when the wait is over.
 //   - The cost of a session's poll depends on how many partitions have news, not on how many are
 //     subscribed; see package fetching.
 func fetch(b *Broker, r *Request) (kmsg.Response, error) {
@@ -47,6 +52,7 @@ func fetch(b *Broker, r *Request) (kmsg.Response, error) {
 	f.b, f.Request = b, r
 	from := fetching.Origin{
 		Client: f, Ctx: r.Ctx, Draining: r.Draining, Listener: r.Conn.Listener, Polls: r.Polls, StaleMetadata: &r.Conn.StaleMetadata,
+		ColdAsks: &r.Conn.coldAsks, IsLink: strings.HasPrefix(r.Header.ClientID, replication.LinkClientPrefix),
 	}
 	return b.fetches.Serve(&f.call, from), nil
 }

@@ -1,6 +1,8 @@
 package handler
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,8 +18,8 @@ import (
 // names the largest epoch that is not above the one asked for; -1 and -1 when
 // the log does not know. v2 brought the current leader epoch (KIP-320), v3 the
 // replica id, v4 is flexible. Whoever asks gets the same answer, from the
-// leader only. For an epoch that ended in the bucket, the response waits for the
-// bucket's list of objects.
+// leader only. For an epoch that ended in the bucket, the response waits briefly for
+// the bucket's list of objects. The lookup continues after REQUEST_TIMED_OUT, and the client asks again.
 func offsetForLeaderEpoch(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.OffsetForLeaderEpochRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
@@ -42,9 +44,13 @@ func offsetForLeaderEpoch(b *Broker, r *Request) (kmsg.Response, error) {
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
-	b.awaitBucket(r, 0, pending)
+	b.awaitBucket(r, epochLookupWait, pending)
 	return resp, nil
 }
+
+// epochLookupWait is the default of fetch.max.wait.ms. A consumer's fetches for other topics wait behind its OffsetForLeaderEpoch
+// request, so that request waits for the bucket no longer than a fetch would.
+const epochLookupWait = 500 * time.Millisecond
 
 func (b *Broker) epochEnd(r *Request, news *leaders.Wait, replica int32, topic string, q kmsg.OffsetForLeaderEpochRequestTopicPartition) (replication.EpochEnd, error) {
 	p, err := b.Partitions.Partition(topic, q.Partition)

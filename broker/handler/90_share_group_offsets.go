@@ -93,7 +93,9 @@ func (b *Broker) shareOffsets(r *Request, img *metadata.Image, groupID string, t
 			p.ErrorCode, p.ErrorMessage = shareError(err)
 			return err
 		}
-		p.Lag = end - sum.Start - int64(sum.Complete)
+		// The gap of a restore is no lag for a group that has finished the records before it.
+		id := metadata.PartitionID{Topic: mt.ID, Partition: p.Partition}
+		p.Lag = end - img.AfterGaps(id, sum.Start+int64(sum.Complete), func(g metadata.Gap) bool { return g.To <= end })
 		return nil
 	})
 	return rt

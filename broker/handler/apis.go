@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/broker/fetching"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/leader"
 )
 
@@ -66,8 +67,9 @@ type ConnInfo struct {
 	// StaleMetadata means that another broker was lost, and that this client has not been told to refresh its metadata yet.
 	StaleMetadata bool
 
-	onClose []func()
-	retries awaitedRetries
+	coldAsks fetching.ColdAsks
+	onClose  []func()
+	retries  awaitedRetries
 	// shareSessions were opened on this connection.
 	shareSessions []*leader.Session
 }

@@ -245,7 +245,7 @@ func complete(b Broker) (*Broker, error) {
 	b.mostAnswered = mostAnswered
 	b.interBroker = b.Config.InterBrokerListener()
 	b.fetches = fetching.New(fetching.Options{
-		Image: b.Cluster.Image, Partitions: b.Partitions, MaxBytes: b.fetchMaxBytes, Now: b.Now, Log: b.Log,
+		Image: b.Cluster.Image, Partitions: b.Partitions, NodeID: b.NodeID, MaxBytes: b.fetchMaxBytes, Now: b.Now, Log: b.Log,
 		SessionSlots: b.Config.Int("max.incremental.fetch.session.cache.slots"), MemoryLimit: b.MemoryLimit,
 	})
 	rows := apis()

@@ -1,6 +1,8 @@
 package handler
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -22,7 +24,8 @@ const (
 //
 // A log takes any sequence from a producer that it does not know (KIP-360). If it took a batch that was under way behind
 // a failed one, it would refuse the retry for ever (KAFKA-15591). So such a batch must follow something in the log.
-// The zero value is ready. It belongs to the connection's goroutine.
+// The producer may also have written the failed batch to another broker. So the rejection is retriable, and a batch that comes a second
+// time is the first in the producer's queue. The zero value is ready. It belongs to the connection's goroutine.
 type awaitedRetries struct {
 	first map[producerStream]failedBatch
 	// until is when the last of them is forgotten.
@@ -39,9 +42,13 @@ type producerStream struct {
 }
 
 type failedBatch struct {
-	sequence int32
-	until    time.Time
+	// overtaker is the sequence of the first batch that got errOvertakes, or else sequence.
+	sequence, overtaker int32
+	until               time.Time
 }
+
+// errOvertakes replaces OUT_OF_ORDER_SEQUENCE_NUMBER, which is fatal for a producer that has no earlier batch to retry.
+var errOvertakes = fmt.Errorf("%w: an earlier batch of the producer has failed, and must be sent again first", kerr.NotEnoughReplicas)
 
 func streamOf(w *partitionPlan, version int16) (stream producerStream, sequence int32, idempotent bool) {
 	batch, _, err := protocol.NextBatch(w.rec.Records)
@@ -64,7 +71,7 @@ func (a *awaitedRetries) overtakenBy(w *partitionPlan, version int16, now time.T
 	}
 	stream, sequence, idempotent := streamOf(w, version)
 	failed := a.first[stream]
-	return idempotent && now.Before(failed.until) && sequence != failed.sequence
+	return idempotent && now.Before(failed.until) && sequence != failed.sequence && sequence != failed.overtaker
 }
 
 // noteTopic takes the rejection of a topic whose batches never get a plan.
@@ -92,12 +99,16 @@ func (a *awaitedRetries) note(w *partitionPlan, version int16, now time.Time) {
 	case !kerr.IsRetriable(kerr.ErrorForCode(w.out.ErrorCode)):
 	case stream.topic != "" && !metadata.ValidTopicName(stream.topic): // it will never be written, and may be long
 	case now.Before(failed.until) && sequence != failed.sequence: // the first failure counts
+		if errors.Is(w.err, errOvertakes) && failed.overtaker == failed.sequence {
+			failed.overtaker, stream.topic = sequence, strings.Clone(stream.topic)
+			a.first[stream] = failed
+		}
 	case known || len(a.first) < mostRetriesAwaited:
 		if a.first == nil {
 			a.first = map[producerStream]failedBatch{}
 		}
 		stream.topic = strings.Clone(stream.topic) // the request's memory is used again
 		a.until = now.Add(retryAwaitedFor)
-		a.first[stream] = failedBatch{sequence, a.until}
+		a.first[stream] = failedBatch{sequence, sequence, a.until}
 	}
 }

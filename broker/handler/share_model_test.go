@@ -221,7 +221,7 @@ func TestShareMembersGetPastAbortedRecords(t *testing.T) {
 		m := shareLeader(l, true)
 		defer m.Close()
 		s := &sharer{t: t, m: m, id: "m", topic: id, passed: make([]int, 1)}
-		const committed, markers = 300, 9
+		const committed, markers = 300, 3 // the abort markers would come without a record
 		had := 0
 		for range 100 {
 			got := s.fetch(leader.Fetch{Demand: sharepartition.Demand{Most: 50, Size: 50}, MaxBytes: 10_000, MaxWait: time.Second})

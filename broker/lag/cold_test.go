@@ -30,7 +30,7 @@ func TestLagInColdRecords(t *testing.T) {
 		if want("while the bucket hangs", -1, -1, 1025); time.Since(began) != bucketWait {
 			t.Errorf("the scrape waited %v", time.Since(began))
 		}
-		time.Sleep(time.Minute)
+		time.Sleep(2 * time.Minute) // the reads of the footer and of the id object time out, one after the other
 		b.Bucket.SetRule(func(call remote.Call) remote.Fault {
 			if call.Offset == 0 {
 				t.Error("a scrape loaded records")

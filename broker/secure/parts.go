@@ -2,6 +2,7 @@ package secure
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"strings"
 
@@ -18,13 +19,15 @@ func takeTrustStore(to, from *tlsSettings) {
 	to.trustPassword = from.trustPassword
 }
 
+const trustStoreKeys = "ssl.truststore.*"
+
 // settingParts are the settings that can hold without the others, each after those that it may need.
 var settingParts = []struct {
 	keys string
 	take func(to, from *tlsSettings)
 }{
 	{"ssl.keystore.*", takeKeyStore},
-	{"ssl.truststore.*", takeTrustStore},
+	{trustStoreKeys, takeTrustStore},
 	{"ssl.enabled.protocols", func(to, from *tlsSettings) { to.protocols = from.protocols }},
 	{"ssl.cipher.suites", func(to, from *tlsSettings) { to.suites = from.suites }},
 	{"ssl.endpoint.identification.algorithm", func(to, from *tlsSettings) { to.identification = from.identification }},
@@ -55,14 +58,30 @@ func (t *TLS) takeUpParts(log zerolog.Logger) error {
 		return err
 	}
 	_ = try(takeKeyStore, takeTrustStore) // the stores of a new authority only work together; the loop tells what is wrong
-	var last error
+	var last, trustErr error
 	for _, part := range settingParts {
-		if last = try(part.take); last != nil {
+		if last = try(part.take); part.keys == trustStoreKeys {
+			trustErr = last
+		} else if last != nil {
 			log.Error().Err(last).Str("listener", t.listener).Str("key", part.keys).Msg("a dynamic TLS setting does not work; using the node's static setting")
 		}
+	}
+	if trustErr != nil {
+		t.trustNoClient()
+		log.Error().Err(trustErr).Str("listener", t.listener).Str("key", trustStoreKeys).
+			Msg("the dynamic trust store does not work; the listener accepts no client certificate until the store is repaired or set again")
 	}
 	if strings.EqualFold(t.tried.clientAuth, "required") && t.now.Load().server.ClientAuth != tls.RequireAndVerifyClientCert {
 		return fmt.Errorf("ssl.client.auth=required was set dynamically and cannot be enforced; repair the stores, or name others in the node's configuration: %w", last)
 	}
 	return nil
+}
+
+// trustNoClient keeps the static trust store from vouching for clients: the dynamic one may have replaced it to lock an authority out.
+// The next settings that load end this.
+func (t *TLS) trustNoClient() {
+	c := *t.now.Load()
+	c.server = c.server.Clone()
+	c.server.ClientCAs = x509.NewCertPool()
+	t.now.Store(&c)
 }

@@ -47,3 +47,25 @@ func TestClientAuthThatCannotBeEnforcedEndsTheStart(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestATrustStoreThatWasReplacedAdmitsNoClient(t *testing.T) {
+	old, renewed := must(certify.New()), must(certify.New())
+	v := storesOf(t, issue(old, asUsual, "broker"), old.PEM)
+	l := must(NewListener(v, "X", "SSL", Options{}))
+	watcher := NewWatcher([]*Listener{l}, zerolog.Nop())
+	set := func(certificates string) {
+		if err := v.SetDynamic(nil, map[string]string{"listener.name.x.ssl.truststore.certificates": certificates}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	set("unreadable")
+	trusted := x509.NewCertPool()
+	if err := watcher.Begin(); err != nil || !l.tls.now.Load().server.ClientCAs.Equal(trusted) {
+		t.Errorf("the listener trusts an authority, or the start ended with %v", err)
+	}
+	set(string(renewed.PEM))
+	trusted.AppendCertsFromPEM(renewed.PEM)
+	if watcher.Look(); !l.tls.now.Load().server.ClientCAs.Equal(trusted) {
+		t.Error("the repaired trust store is not in use")
+	}
+}

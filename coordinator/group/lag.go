@@ -39,7 +39,7 @@ func (s *Shard) committed(id string) map[string]map[int32]int64 {
 		if out[tp.Topic] == nil {
 			out[tp.Topic] = make(map[int32]int64)
 		}
-		out[tp.Topic][tp.Partition] = o.offset
+		out[tp.Topic][tp.Partition] = s.afterGaps(o, s.topicID(tp.Topic), tp.Partition).offset
 	}
 	return out
 }

@@ -365,7 +365,7 @@ func (s *Shard) OffsetFetch(_ time.Time, t runtime.Ticket, req *kmsg.OffsetFetch
 		rt := kmsg.NewOffsetFetchResponseGroupTopic()
 		rt.Topic, rt.TopicID = topic.Topic, topic.TopicID
 		for _, p := range topic.Partitions {
-			rt.Partitions = append(rt.Partitions, fetchOffset(g, topicPartition{Topic: topic.Topic, Partition: p}, id, requireStable))
+			rt.Partitions = append(rt.Partitions, s.fetchOffset(g, topicPartition{Topic: topic.Topic, Partition: p}, id, requireStable))
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
@@ -388,7 +388,24 @@ func (o offset) isOf(id assignor.TopicID) bool {
 	return o.topicID == id || o.topicID == none || id == none
 }
 
-func fetchOffset(g *groupOffsets, tp topicPartition, id assignor.TopicID, requireStable bool) kmsg.OffsetFetchResponseGroupTopicPartition {
+// afterGaps returns the offset at which a group continues. If the committed offset lies in the gap of a restore, that is the end of the gap.
+// The group then has no false lag, and is not out of range when retention has deleted the records before the gap.
+//
+// Only an offset that refers to the log from before the gap is moved, because a log that is lost later uses the gap's offsets again.
+func (s *Shard) afterGaps(o offset, topic metadata.ID, partition int32) offset {
+	after := s.image().AfterGaps(metadata.PartitionID{Topic: topic, Partition: partition}, o.offset, func(g metadata.Gap) bool {
+		if o.leaderEpoch >= 0 {
+			return o.leaderEpoch < g.Epoch
+		}
+		return o.commitTimestamp <= g.MadeMs
+	})
+	if after != o.offset {
+		o.offset, o.leaderEpoch = after, -1 // a client would find that its epoch ends before the offset, and go back
+	}
+	return o
+}
+
+func (s *Shard) fetchOffset(g *groupOffsets, tp topicPartition, id assignor.TopicID, requireStable bool) kmsg.OffsetFetchResponseGroupTopicPartition {
 	p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
 	p.Partition = tp.Partition
 	p.Offset, p.LeaderEpoch = -1, -1
@@ -402,6 +419,7 @@ func fetchOffset(g *groupOffsets, tp topicPartition, id assignor.TopicID, requir
 		return p
 	}
 	if o, ok := g.byPartition[tp]; ok && o.isOf(id) {
+		o = s.afterGaps(o, id, tp.Partition)
 		p.Offset, p.LeaderEpoch, metadata = o.offset, o.leaderEpoch, o.metadata
 	}
 	return p
@@ -424,7 +442,7 @@ func (s *Shard) allOffsets(g *groupOffsets, requireStable bool) []kmsg.OffsetFet
 			topics = append(topics, rt)
 		}
 		last := &topics[len(topics)-1]
-		last.Partitions = append(last.Partitions, fetchOffset(g, tp, id, requireStable))
+		last.Partitions = append(last.Partitions, s.fetchOffset(g, tp, id, requireStable))
 	}
 	return topics
 }

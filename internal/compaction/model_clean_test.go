@@ -6,7 +6,7 @@ package compaction
 type cleanJob struct {
 	// upTo is the end of the dirty part. The log is rewritten below done, which is less than upTo if the broker crashes.
 	upTo, done uint8
-	// expired says that all delete horizons have passed.
+	// expired says that delete.retention.ms has passed for all tombstones and markers.
 	expired bool
 	// lowestClean is the argument of Held.
 	lowestClean uint8
@@ -61,7 +61,8 @@ func endOfForeignGaps(l *log, s State) int64 {
 	return end
 }
 
-// rewrite compacts a log by the keys in [dirtyFrom, job.upTo).
+// rewrite compacts a log by the keys in [dirtyFrom, job.upTo). It also empties a marker that ends the job, which is a harder case
+// than the broker's keeping it whole.
 func (m *model) rewrite(r *replica, job cleanJob, dirtyFrom, keepFrom, highWatermark uint8) {
 	if !job.expired {
 		keepFrom = 0
@@ -89,7 +90,7 @@ func (m *model) rewrite(r *replica, job cleanJob, dirtyFrom, keepFrom, highWater
 			transactionHasBatches = transactionHasBatches || b.isTransactional()
 		}
 		switch {
-		case goes && (offset == job.upTo-1 || m.keepsFirstBatches && old.epochs[offset] > lastEpoch):
+		case goes && (offset == job.upTo-1 || m.keepsFirstBatches && !r.legacy && old.epochs[offset] > lastEpoch):
 			r.batches[offset] = emptyBatch
 		case goes:
 			r.batches[offset] = gap

@@ -16,8 +16,8 @@ import (
 type Bucket struct {
 	store remote.Store
 	image func() *metadata.Image
-	// found says that the last search has found the id object.
-	found atomic.Bool
+	// found says that the last search has found the id object, and lacksID that the store's last response was that it has none.
+	found, lacksID atomic.Bool
 }
 
 // NewBucket does no I/O.
@@ -51,6 +51,9 @@ func (b *Bucket) findID(ctx context.Context) error {
 	name := object.IDName(b.image().ClusterID)
 	_, err := b.store.Get(ctx, name, 0, 1)
 	b.found.Store(err == nil)
+	if err == nil || errors.Is(err, remote.ErrNotFound) || errors.Is(err, remote.ErrNoBucket) {
+		b.lacksID.Store(err != nil)
+	}
 	if errors.Is(err, remote.ErrNotFound) {
 		return fmt.Errorf("%w: it has no object %s; check remote.storage.url, and that the file system is mounted; "+
 			"if the bucket is lost, run gregor tier take-over --new-bucket", ErrWrongBucket, name)

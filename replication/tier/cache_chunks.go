@@ -2,6 +2,7 @@ package tier
 
 import (
 	"container/list"
+	"errors"
 	"slices"
 	"sort"
 	"time"
@@ -11,31 +12,46 @@ import (
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
-// A chunk first waits in the queue, then has its memory reserved and is loaded, and then stays until it has been served and its
-// memory is needed, or until nobody has used it for keepTime. So the cache never evicts what a reader is waiting for, however many
-// partitions are read at once: the others wait their turn.
+// The cache of chunks has one rule: memory and loads go to the request that waits, and among those to the one that asked first.
+//
+//   - A chunk is pinned while it is loading, while a request waits for it, and while a response holds it. Nothing else is protected.
+//   - A load evicts only chunks that are less needed than its own (see need), the least needed and least recently used first.
+//   - A consumer whose chunk was given up before it returned keeps its turn in the queue, and its next fetch waits for the chunk
+//     (replication.ColdAsk).
+//   - A request loads about as much as its response can take (replication.ColdWait), and read-ahead takes at most half of the cache.
 
 const (
-	// mostAhead is how many chunks are loaded ahead of a reader that reads in order.
-	mostAhead = 8
-	// mostChunkLoads is how many chunks are loaded at once. With the footers that stays below remote.Slots.
+	// mostChunkLoads is how many chunks are loaded at once, without those that take longer than longestTurn.
 	mostChunkLoads = 32
-	// servedTime protects a chunk that was just served, because a fetch may read a partition again before its response leaves.
-	servedTime = 100 * time.Millisecond
 	// chunkOverhead stands for the bookkeeping of a chunk, so that tiny chunks cannot exceed the limit.
 	chunkOverhead = 1 << 10
 )
 
+// need says how much a chunk is needed.
+type need int
+
+const (
+	// served: a reader has got the end of the chunk. A chunk that nobody has used for keepTime counts as served in an eviction.
+	served need = iota
+	// ahead: a reader will probably ask for the chunk.
+	ahead
+	// asked: a reader has asked for the chunk, and has not got all of it.
+	asked
+	// awaited: a request waits for the chunk. Only a load has this need, because a loaded chunk is then pinned.
+	awaited
+)
+
 type chunkCache struct {
 	capacity int64
-	// reserved counts the chunks that are loaded or loading, and evictable those in served.
-	reserved, evictable int64
+	// reserved counts the chunks that are loaded or loading, and reservedAhead those of them that were not asked for yet.
+	reserved, reservedAhead int64
 	// stalled counts the chunks that responses have held for keepTime, because their clients do not read.
 	stalled int64
 	loading int
-	// queue has the chunks that wait for memory. served has those that were served and that no slice holds. Both have the oldest
-	// chunk first.
-	queue, served list.List
+	// queue has the chunks that wait for memory, in the order of their turns.
+	queue []*chunk
+	// evictable has the loaded chunks that are not pinned, by their need, and the least recently used chunk first.
+	evictable [awaited]list.List
 }
 
 // layout is what chunks need of their object's footer. It leaves out the list of objects, which is most of the footer, so that a
@@ -64,198 +80,247 @@ type chunk struct {
 	of        *layout
 	index     int
 	data      []byte
-	// queued and inServed are the chunk's places in the cache's lists, or nil.
-	queued, inServed *list.Element
-	// asked says that a reader has asked for the chunk, which read-ahead alone has not.
-	asked bool
-	// reminded says that the readers of a queued chunk were woken, to find out whether they are still there.
-	reminded  bool
-	wasServed bool
-	holders   int
+	need      need
+	// reserved says that the cache counts the chunk's memory, and place is the chunk's element in evictable, or nil.
+	reserved bool
+	place    *list.Element
+	holders  int
 	// heldSince is when the chunk last got its first holder, and stalled says that the cache counts it as stalled.
 	heldSince time.Time
 	stalled   bool
-	// run is how many chunks before this one were read in order.
-	run int
 }
 
 func (c *chunk) size() int64 { return remote.BufferBytes(int64(c.Bytes)) + chunkOverhead }
 
-// find returns the chunk that an offset is read from, or nil, and its place among the partition's chunks.
+// Join implements replication.ColdLoad.
+func (c *chunk) Join() {
+	r := c.reader
+	r.mu.Lock()
+	defer r.unlock()
+	r.chunks.change(c, c.join)
+}
+
+// Leave implements replication.ColdLoad.
+func (c *chunk) Leave() {
+	r := c.reader
+	r.mu.Lock()
+	defer r.unlock()
+	r.chunks.change(c, c.leave)
+	r.admit()
+}
+
+// change surrounds every change of a chunk that the counts and lists of the cache depend on, and counts as a use of the chunk.
+func (cache *chunkCache) change(c *chunk, change func()) {
+	if c.place != nil {
+		cache.evictable[c.need].Remove(c.place)
+		c.place = nil
+	}
+	cache.count(c, -c.size())
+	change()
+	cache.count(c, c.size())
+	if c.used = time.Now(); c.data != nil && c.holders+c.waiters == 0 {
+		c.place = cache.evictable[c.need].PushBack(c)
+	}
+}
+
+func (cache *chunkCache) count(c *chunk, bytes int64) {
+	if c.reserved {
+		cache.reserved += bytes
+	}
+	if c.reserved && c.need == ahead {
+		cache.reservedAhead += bytes
+	}
+	if c.stalled {
+		cache.stalled += bytes
+	}
+}
+
+// victim returns the chunk that a load with some need evicts next, or nil.
+func (cache *chunkCache) victim(by need) *chunk {
+	for n := range cache.evictable {
+		if c := cache.oldest(need(n)); c != nil && (c.need < by || c.unused()) {
+			return c
+		}
+	}
+	return nil
+}
+
+func (cache *chunkCache) oldest(n need) *chunk {
+	if first := cache.evictable[n].Front(); first != nil {
+		return first.Value.(*chunk)
+	}
+	return nil
+}
+
+// find returns the chunk that an offset is read from, or nil, and the place among the partition's chunks of those that end above the
+// offset. Chunks overlap if an object was replaced, so any of them may have the offset.
 func (p *coldPartition) find(offset int64) (*chunk, int) {
 	i := sort.Search(len(p.chunks), func(i int) bool { return p.chunks[i].End > offset })
-	if i < len(p.chunks) && p.chunks[i].of.from(p.chunks[i].index) <= offset {
-		return p.chunks[i], i
+	for _, c := range p.chunks[i:] {
+		if c.of.from(c.index) <= offset {
+			return c, i
+		}
 	}
 	return nil, i
 }
+
+// errNotLoading is the result of a read that may not start a load.
+var errNotLoading = &replication.Pending{}
 
 // hold returns the loaded chunk of an offset, which the caller must release.
 func (r *Reader) hold(log replication.ColdLog, offset int64) (*chunk, error) {
 	r.mu.Lock()
 	defer r.unlock()
+	r.lastRead = time.Now()
 	p := r.partitionOf(log)
 	c, _ := p.find(offset)
-	if c == nil {
-		return nil, r.locate(p, log, offset, true)
-	}
-	// A failure of read-ahead may be long past.
-	if c.dueAgain() || c.err != nil && !c.asked {
+	// A failure of read-ahead may be long past. The chunk is located again, because another object may have its records by now.
+	if c != nil && (c.dueAgain() || c.err != nil && c.need == ahead) {
 		r.drop(c)
-		c = r.enqueue(p, c.of, c.index)
+		c = nil
 	}
-	c.asked, c.reminded = true, false
-	if err := c.result(); err != nil {
-		return nil, err
+	switch {
+	case c == nil:
+		return nil, r.locate(p, log, offset)
+	case c.err != nil:
+		return nil, c.result(c)
+	case c.data == nil && log.OnlyLoaded:
+		return nil, errNotLoading
 	}
-	if c.holders++; c.holders == 1 {
-		c.heldSince = time.Now()
+	r.chunks.change(c, func() {
+		c.need = asked
+		if c.data == nil {
+			return
+		}
+		if c.holders++; c.holders == 1 {
+			c.heldSince = time.Now()
+		}
+	})
+	if c.data == nil {
+		if c.ask(log) && !c.reserved {
+			r.chunks.queue = slices.DeleteFunc(r.chunks.queue, func(other *chunk) bool { return other == c })
+			r.enqueue(c)
+		}
+		return nil, &replication.Pending{Done: c.done, Load: c, Bytes: int(c.Bytes), Number: c.number}
 	}
-	r.unlist(c)
 	return c, nil
 }
+
+// markServed notes that a reader has got the end of a chunk that it holds. The caller holds mu.
+func (r *Reader) markServed(c *chunk) { r.chunks.change(c, func() { c.need = served }) }
 
 func (r *Reader) release(c *chunk) {
 	r.mu.Lock()
 	defer r.unlock()
-	if c.holders--; c.holders == 0 && c.stalled {
-		c.stalled, r.chunks.stalled = false, r.chunks.stalled-c.size()
-	}
-	if c.used = time.Now(); c.holders == 0 && c.wasServed {
-		c.inServed = r.chunks.served.PushBack(c)
-		r.chunks.evictable += c.size()
-	}
+	r.chunks.change(c, func() {
+		c.holders--
+		c.stalled = c.stalled && c.holders > 0
+	})
 	r.admit()
 }
 
-// unlist takes a chunk out of the served list. The caller holds mu.
-func (r *Reader) unlist(c *chunk) {
-	if c.inServed != nil {
-		r.chunks.served.Remove(c.inServed)
-		r.chunks.evictable -= c.size()
-		c.inServed = nil
-	}
-}
-
-// served notes that a reader has got the end of a chunk that it holds, and loads the chunks that it will want next.
-func (r *Reader) served(log replication.ColdLog, c *chunk) {
-	r.mu.Lock()
-	defer r.unlock()
-	c.wasServed = true
-	p := c.partition
-	fairShare := r.chunks.capacity / 2 / object.ChunkBytes / int64(len(r.partitions))
-	last := c
-	for range min(int64(2*c.run+1), mostAhead, fairShare) {
-		if last.End >= log.End {
-			return
-		}
-		next, _ := p.find(last.End)
-		if next == nil && last.index+1 == len(last.of.Chunks) {
-			_ = r.locate(p, log, last.End, false) // the reader gets the outcome when it arrives there
-			return
-		}
-		if next == nil {
-			if next = r.loadAhead(p, last.of, last.index+1); next == nil {
-				return
-			}
-		}
-		if next.run = max(next.run, min(c.run+1, mostAhead)); next.inServed == nil {
-			next.used = time.Now()
-		}
-		last = next
-	}
-}
-
-// loadAhead starts to load a chunk that no reader has asked for yet. It returns nil if readers are waiting for memory, or if the
-// chunk would leave them less than half of the cache. The caller holds mu.
-func (r *Reader) loadAhead(p *coldPartition, of *layout, index int) *chunk {
-	cache := &r.chunks
-	if cache.queue.Len() > 0 || cache.reserved-cache.evictable+int64(of.Chunks[index].Bytes) > cache.capacity/2 {
-		return nil
-	}
-	return r.enqueue(p, of, index)
-}
-
-// enqueue adds a chunk that the partition lacks. The caller holds mu.
-func (r *Reader) enqueue(p *coldPartition, of *layout, index int) *chunk {
-	c := &chunk{load: newLoad(), Chunk: of.Chunks[index], partition: p, of: of, index: index}
+// add gives a partition a chunk that it lacks. The caller holds mu.
+func (r *Reader) add(p *coldPartition, of *layout, index int, n need) *chunk {
+	c := &chunk{load: r.newLoad(), Chunk: of.Chunks[index], partition: p, of: of, index: index, need: n}
 	_, place := p.find(c.End - 1)
 	p.chunks = slices.Insert(p.chunks, place, c)
-	c.queued = r.chunks.queue.PushBack(c)
-	r.admit()
 	return c
 }
 
-// admit starts the loads that there is memory for, in the order of the queue. A chunk that does not fit is loaded all the same if
-// all other chunks are stalled, or if there is none. So clients that stop reading slow the others down, but cannot stop them. The
-// caller holds mu.
+// enqueue gives a chunk its place in the queue. The caller holds mu.
+func (r *Reader) enqueue(c *chunk) {
+	cache := &r.chunks
+	place := sort.Search(len(cache.queue), func(i int) bool { return cache.queue[i].turn > c.turn })
+	cache.queue = slices.Insert(cache.queue, place, c)
+	r.admit()
+}
+
+// admit starts the loads that there is memory for, in the order of the queue. The caller holds mu.
 func (r *Reader) admit() {
 	cache := &r.chunks
-	for cache.queue.Len() > 0 && cache.loading < mostChunkLoads {
-		c := cache.queue.Front().Value.(*chunk)
-		for cache.reserved > cache.stalled && cache.reserved+c.size() > cache.capacity {
-			oldest := cache.served.Front()
-			if oldest == nil || time.Since(oldest.Value.(*chunk).used) < servedTime {
-				return
-			}
-			r.drop(oldest.Value.(*chunk))
+	for len(cache.queue) > 0 && cache.loading < mostChunkLoads {
+		c, by := cache.queue[0], awaited
+		if c.left {
+			by = asked
 		}
-		cache.queue.Remove(c.queued)
-		c.queued = nil
-		cache.reserved += c.size()
-		cache.loading++
-		r.spawn(func() { r.loadChunk(c) })
+		fits := r.makeRoom(c.size(), by)
+		if !fits && cache.victim(awaited) == nil {
+			return
+		}
+		if cache.queue[0], cache.queue = nil, cache.queue[1:]; fits {
+			r.start(c)
+			continue
+		}
+		// Nobody waits for this chunk, and the requests behind it may take the memory.
+		r.finish(c.partition, &c.load, nil)
+		r.drop(c)
 	}
+}
+
+// makeRoom evicts chunks until so many bytes fit. They also fit if all other chunks are stalled, or if there is none. So clients that
+// stop reading slow the others down, but cannot stop them. The caller holds mu.
+func (r *Reader) makeRoom(bytes int64, by need) bool {
+	cache := &r.chunks
+	for cache.reserved+bytes > cache.capacity {
+		victim := cache.victim(by)
+		if victim == nil {
+			return by > ahead && cache.reserved == cache.stalled
+		}
+		r.drop(victim)
+	}
+	return true
+}
+
+// start loads a chunk that there is room for. The caller holds mu.
+func (r *Reader) start(c *chunk) {
+	r.chunks.change(c, func() { c.reserved = true })
+	r.chunks.loading++
+	r.spawn(func() { r.loadChunk(c) })
 }
 
 func (r *Reader) loadChunk(c *chunk) {
 	var data []byte
 	err := r.pacer.Wait(r.ctx, int(c.Bytes))
+	done := limitTurn(func() {
+		r.mu.Lock()
+		defer r.unlock()
+		r.chunks.loading--
+		r.admit()
+	})
 	if err == nil {
 		data, err = object.ReadChunk(r.ctx, r.o.Store, c.partition.folder, c.of.name, c.Chunk)
+	}
+	done()
+	if errors.Is(err, object.ErrDamaged) {
+		err = r.explain(c.partition, c.Offset, c.End, err)
+	} else {
+		err = r.explain(c.partition, c.of.Start, c.of.End, err)
 	}
 	r.mu.Lock()
 	defer r.unlock()
 	r.countRequest(c.partition, c.Bytes, err)
-	r.chunks.loading--
-	if c.data = data; err != nil {
-		r.chunks.reserved -= c.size()
-	}
+	r.chunks.change(c, func() { c.data, c.reserved = data, err == nil })
 	r.finish(c.partition, &c.load, err)
 	r.admit()
 }
 
-// drop removes a chunk that is neither loading nor held. The caller holds mu.
+// drop removes a chunk that has failed, or that is neither queued nor pinned. The caller holds mu.
 func (r *Reader) drop(c *chunk) {
 	p := c.partition
 	p.chunks = slices.DeleteFunc(p.chunks, func(other *chunk) bool { return other == c })
-	r.unlist(c)
-	switch {
-	case c.queued != nil:
-		r.chunks.queue.Remove(c.queued)
-		r.finish(p, &c.load, nil)
-	case c.err == nil:
-		r.chunks.reserved -= c.size()
-		remote.Recycle(c.data)
-		c.data = nil
-	}
+	remote.Recycle(c.data)
+	r.chunks.change(c, func() { c.data, c.reserved = nil, false })
 }
 
-// sweepChunks drops the chunks that nobody has used for keepTime. That includes queued chunks, or the thousands that a consumer left
-// behind would delay everybody else. A reader that waits does not ask again by itself, so it is woken halfway, and keeps its place.
-// The caller holds mu.
+// sweepChunks frees the chunks that were served keepTime ago, and all chunks of an idle broker. The caller holds mu.
 func (r *Reader) sweepChunks(p *coldPartition) {
+	idle := time.Since(r.lastRead) >= idleTime
 	for i := len(p.chunks) - 1; i >= 0; i-- {
 		switch c := p.chunks[i]; {
 		case c.holders > 0 && !c.stalled && time.Since(c.heldSince) >= keepTime:
-			c.stalled, r.chunks.stalled = true, r.chunks.stalled+c.size()
-		case c.holders > 0 || c.done != nil && c.queued == nil:
-		case time.Since(c.used) >= keepTime:
+			r.chunks.change(c, func() { c.stalled = true })
+		case c.err != nil && r.expire(p, &c.load), c.place != nil && (idle || c.need == served && c.unused()):
 			r.drop(c)
-		case c.queued != nil && !c.reminded && time.Since(c.used) >= keepTime/2:
-			close(c.done)
-			c.done, c.reminded = make(chan struct{}), true
-			r.toWake = append(r.toWake, p.arrived)
 		}
 	}
 }

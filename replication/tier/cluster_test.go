@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,7 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // tieredCluster is three brokers with the tiered topic t, which has one partition with one replica.
@@ -161,4 +165,56 @@ func TestATieredTopicInACluster(t *testing.T) {
 		}
 		c.consume(3, end+1)
 	})
+}
+
+// The replica that has the records of a lost object is away, and the leader's disk begins later.
+func TestAReplicaKeepsTheLastCopyOfLostRecords(t *testing.T) {
+	t.Parallel()
+	for name, setAside := range map[string]bool{"the replica continues its log": false, "the replica begins again": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+				defer cancel()
+				bucket := remote.NewMemory()
+				c := &tieredCluster{t: t, ctx: ctx, Cluster: clustertest.New(t, clustertest.Options{
+					Nodes: 2, Bucket: bucket, Settings: append([]string{"min.insync.replicas=1"}, quickRetention...),
+				})}
+				c.admin = kadm.NewClient(c.client())
+				_, err := c.admin.CreateTopic(ctx, 1, 2, map[string]*string{"remote.storage.enable": new("true"), "internal.segment.bytes": new("11000")}, "t")
+				c.must(err)
+				end := c.produce(25) + 1
+				c.await("the copy", func() bool { return c.offset(c.admin.ListLatestRemoteOffsets) >= 19 })
+				keeper := c.partition().Replicas[0]
+				c.Stop(keeper)
+				if setAside {
+					end = c.produce(20) + 1
+				}
+				_, err = c.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "local.retention.bytes", Value: new("1")}}, "t")
+				c.must(err)
+				c.await("local retention", func() bool { return c.offset(c.admin.ListLocalLogStartOffsets) == end-5 })
+
+				key := func() *metadata.Tier { return c.Image().Tier(c.Image().Topic("t").ID, 0) }
+				oldest, err := bucket.List(ctx, object.Folder(c.Image().ClusterID, key().Folder, 0), "", 1)
+				c.must(err)
+				c.must(bucket.Delete(ctx, oldest[0].Name))
+				consumer := c.client(kgo.ConsumeTopics("t"))
+				c.await("the consumer's report", func() bool { return key().LostEnd > 0 })
+				consumer.Close()
+
+				c.Start(keeper)
+				c.await("the replica's return", func() bool { return len(c.partition().ISR) == 2 })
+				time.Sleep(time.Second) // local retention runs many times
+				if setAside {
+					dirs, err := c.Disk(keeper).List(c.Config(keeper).List("log.dirs")[0])
+					if c.must(err); !slices.ContainsFunc(dirs, func(dir vfs.Info) bool { return strings.HasSuffix(dir.Name, "-stray") }) {
+						t.Errorf("the log directory has no stray: %v", dirs)
+					}
+					return
+				}
+				c.Stop(3 - keeper)
+				c.await("the repair", func() bool { return !key().HasLoss() && c.offset(c.admin.ListLocalLogStartOffsets) == 20 })
+				c.consume(0, end)
+			})
+		})
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/bits"
 	"sync"
 	"time"
 
@@ -11,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/pace"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
@@ -40,9 +40,12 @@ type CopierOptions struct {
 type Copier struct {
 	o    CopierOptions
 	dirs map[string]*directory
-	// interval is remote.log.manager.task.interval.ms: how often retention is checked.
+	// interval is how often retention and the waits are checked.
 	interval time.Duration
-	pacer    *pace.Pacer
+	// longestWait limits the waits that keep deleted records in the bucket to a part of remote.storage.keep.ms: that of an object
+	// with erased records for its replacement, and that of a quiet partition whose records are in bundles.
+	longestWait time.Duration
+	pacer       *pace.Pacer
 
 	// mu guards the map, the queues of the directories, and the fields of each partition that say so. No I/O happens under it.
 	mu         sync.Mutex
@@ -51,22 +54,26 @@ type Copier struct {
 }
 
 const (
-	uploadsPerDir = 2
 	// alterTimeout bounds a request to the controller.
 	alterTimeout = 10 * time.Second
-	// The pause after a failure doubles from firstPause to lastPause.
-	firstPause, lastPause = time.Second, time.Minute
+	// quietWait is how long the records of a quiet partition wait for their object, so that the bucket gets few tiny objects.
+	quietWait = 6 * time.Hour
 )
 
 // NewCopier starts nothing.
 func NewCopier(o CopierOptions) *Copier {
 	c := &Copier{
 		o: o, dirs: map[string]*directory{}, partitions: map[*replication.Partition]*partition{},
-		interval: o.Config.Duration("remote.log.manager.task.interval.ms"),
+		longestWait: max(min(quietWait, o.Config.Duration("remote.storage.keep.ms")/4), scanEvery),
 	}
+	c.interval = min(o.Config.Duration("remote.log.manager.task.interval.ms"), c.longestWait)
 	c.pacer = newPacer(func() int64 { return o.Config.Int64("remote.log.manager.copy.max.bytes.per.second") })
 	for _, path := range o.Dirs {
-		c.dirs[path] = &directory{path: path, wake: make(chan struct{}, 1), uploads: newQueue(), expiries: newQueue()}
+		c.dirs[path] = &directory{
+			path: path, wake: make(chan struct{}, 1), putting: make(chan struct{}, max(remote.Slots/2/len(o.Dirs), 1)),
+			// A trim has its object in memory, and an upload only one chunk.
+			uploads: newQueue(c.copyNext, 3), expiries: newQueue(c.expire, 0), trims: newQueue(c.trim, 0),
+		}
 	}
 	return c
 }
@@ -77,9 +84,8 @@ func (c *Copier) Run(ctx context.Context, partitions *replication.Manager) {
 	for _, path := range c.o.Dirs {
 		d := c.dirs[path]
 		running.Go(func() { c.scanLoop(ctx, d, partitions) })
-		running.Go(func() { c.work(ctx, d.expiries, c.expire) })
-		for range uploadsPerDir {
-			running.Go(func() { c.work(ctx, d.uploads, c.copyNext) })
+		for _, q := range []*queue{d.uploads, d.expiries, d.trims} {
+			running.Go(func() { c.serve(ctx, q) })
 		}
 	}
 	running.Wait()
@@ -122,10 +128,29 @@ type partition struct {
 	// oldest is the oldest object that retention has last left. Only the expiry task uses it.
 	oldest object.Entry
 
+	// writing has a value while a task stores objects of the partition. That task owns the fields below it.
+	writing chan struct{}
+	// stored is an object that has yet to enter the key, or nil.
+	stored *storedObject
+	// trimmed is the result of a trim that has yet to enter the key, or nil.
+	trimmed *trimmed
+	repair  *repair
+	// lastNumber is Name.Random of the last object that was begun.
+	lastNumber uint64
+	// lostHead is a newest object that mend has found lost beyond repair. The next object lists its offsets as lost.
+	lostHead metadata.TierObject
+
 	// These fields are under Copier.mu.
-	dir            *directory
-	listing        int64 // the last listing of dir that found the broker leading
-	upload, expiry task
+	dir                  *directory
+	listing              int64 // the last listing of dir that found the broker leading
+	upload, expiry, trim task
+	// doubts counts the calls of doubt that mend has yet to deal with. mendedRevision is the key that mend last dealt with.
+	doubts, mendedRevision int64
+	// reportedTo is the end of the loss that NoteLoss has last accepted, at reportedAt.
+	reportedTo int64
+	reportedAt time.Time
+	// askedLog says that the log was asked how long its records have waited.
+	askedLog bool
 	// waitingSince is when committed records were first seen that are not copied, and dueSince when their copy became due. Both are
 	// zero if there are none.
 	waitingSince, dueSince time.Time
@@ -137,107 +162,41 @@ type partition struct {
 	retention RetentionUse
 }
 
-// task is the state of one kind of work on a partition.
-type task struct {
-	// busy says that the task is queued or running.
-	busy bool
-	// err is the result of the last attempt. The next attempt waits until notBefore.
-	err       error
-	failures  int
-	notBefore time.Time
+// startWriting waits until no other task stores objects of the partition. The cleanup relies on that; see object.Chain.Leftovers.
+func (part *partition) startWriting(ctx context.Context) (done func(), _ error) {
+	return takeTurn(ctx, part.writing)
 }
 
-// queue has the partitions that wait for one kind of task, in their order. It is under Copier.mu.
-type queue struct {
-	waiting []queued
-	ready   chan struct{}
-}
-
-type queued struct {
-	part *partition
-	task *task
-}
-
-func newQueue() *queue { return &queue{ready: make(chan struct{}, 1)} }
-
-// offer queues a task unless it is busy or pausing.
-func (q *queue) offer(part *partition, t *task, now time.Time) {
-	if !t.busy && !now.Before(t.notBefore) {
-		t.busy, q.waiting = true, append(q.waiting, queued{part, t})
-		signal(q.ready)
+// takeTurn waits for room in a channel that has a value for each task of some kind.
+func takeTurn(ctx context.Context, turns chan struct{}) (done func(), _ error) {
+	select {
+	case turns <- struct{}{}:
+		return func() { <-turns }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
 }
 
-func (c *Copier) take(ctx context.Context, q *queue) (queued, bool) {
-	for ctx.Err() == nil {
-		c.mu.Lock()
-		if len(q.waiting) > 0 {
-			next := q.waiting[0]
-			if q.waiting = q.waiting[1:]; len(q.waiting) > 0 {
-				signal(q.ready)
-			}
-			c.mu.Unlock()
-			return next, true
-		}
-		c.mu.Unlock()
-		select {
-		case <-q.ready:
-		case <-ctx.Done():
-		}
-	}
-	return queued{}, false
-}
+func (part *partition) tasks() [3]*task { return [...]*task{&part.upload, &part.expiry, &part.trim} }
 
-// work does the tasks of a queue. A task that reports more work goes to the end of the queue, so that partitions take turns. While
-// the bucket fails, the worker itself pauses too: otherwise each of many partitions would try it.
-func (c *Copier) work(ctx context.Context, q *queue, do func(context.Context, *partition) (more bool, err error)) {
-	pause := backoff.Backoff{First: firstPause, Longest: lastPause}
-	for {
-		next, ok := c.take(ctx, q)
-		if !ok {
-			return
-		}
-		more, err := do(ctx, next.part)
-		if ctx.Err() != nil {
-			return
-		}
-		if superseded(err) {
-			more, err = false, nil
-		}
-		c.finish(q, next, more, err)
-		if !ofWholeBucket(err) {
-			pause.Reset()
-			continue
-		}
-		c.o.Bucket.found.Store(false)
-		_ = pause.Wait(ctx)
-	}
-}
+// busy says that a task of the partition is queued or running. The caller holds Copier.mu.
+func (part *partition) busy() bool { return part.upload.busy || part.expiry.busy || part.trim.busy }
 
-func (c *Copier) finish(q *queue, done queued, more bool, err error) {
-	now, t := c.o.Now(), done.task
-	c.mu.Lock()
-	failedBefore := t.err != nil
-	if t.busy, t.err = false, err; err != nil {
-		t.notBefore = now.Add(backoff.Jitter(backoff.Doubled(firstPause, lastPause, t.failures)))
-		t.failures++
-		c.counters.add(done.part.p.Topic(), TopicCopies{Errors: 1})
-	} else {
-		t.failures, t.notBefore = 0, now
-	}
-	if more {
-		q.offer(done.part, t, now)
-	}
-	c.mu.Unlock()
-	switch tp := done.part.p.TopicPartition(); {
-	case err != nil && ofWholeBucket(err):
+// logResult logs the result of an attempt that has followed so many failures. A partition that keeps failing by itself is logged ever
+// more seldom, because there may be thousands.
+func (c *Copier) logResult(p *replication.Partition, err error, outage bool, failures int) {
+	switch tp := p.TopicPartition(); {
+	case outage:
 		c.o.Log.Warn().Err(err).Str("bucket", c.o.URL).Stringer("partition", tp).Msg("the bucket fails; records stay on disk until they are copied")
+	case err == nil && failures > 0:
+		c.o.Log.Info().Stringer("partition", tp).Msg("the partition uses the bucket again")
+	case err == nil, bits.OnesCount(uint(failures)) > 1:
 	case errors.Is(err, kerr.RequestTimedOut), errors.Is(err, kerr.NotController), errors.Is(err, context.DeadlineExceeded):
 		c.o.Log.Warn().Err(err).Stringer("partition", tp).Msg("the controller did not store the tier key; trying again")
-	case err != nil:
+	case errors.Is(err, remote.ErrUnavailable):
+		c.o.Log.Warn().Err(err).Str("bucket", c.o.URL).Stringer("partition", tp).Msg("a request to the bucket has failed; trying again")
+	default:
 		c.o.Log.Error().Err(err).Str("bucket", c.o.URL).Stringer("partition", tp).Msg("cannot copy or expire the records of a partition in the bucket")
-	case failedBefore:
-		c.o.Log.Info().Stringer("partition", tp).Msg("the partition uses the bucket again")
 	}
 }
 
@@ -256,15 +215,38 @@ func superseded(err error) bool {
 	return false
 }
 
-// lostObject says that the bucket works, but an object is not what was written.
-func lostObject(err error) bool {
-	objectIsShort := errors.Is(err, remote.ErrShort) && !errors.Is(err, remote.ErrUnavailable) // or only the response was
-	return errors.Is(err, remote.ErrNotFound) || objectIsShort || errors.Is(err, object.ErrDamaged)
+// wholeBucketFails says whether other partitions would fail like a task that has ended with err. The error alone seldom tells: a
+// permission, a key of the encryption or a limit of the request rate can concern some objects only. So the id object decides.
+func (c *Copier) wholeBucketFails(ctx context.Context, err error) bool {
+	switch {
+	case err == nil, errors.As(err, new(*kerr.Error)): // the errors of logs and of the controller have Kafka's codes
+		return false
+	case errors.Is(err, remote.ErrFull), errors.Is(err, remote.ErrNoBucket), errors.Is(err, ErrWrongBucket):
+		return true
+	}
+	return c.o.Bucket.Check(ctx) != nil
 }
 
-// ofWholeBucket says that other partitions would fail in the same way. The errors of logs and of the controller have Kafka's codes.
-func ofWholeBucket(err error) bool {
-	return err != nil && !lostObject(err) && !remote.OfOneObject(err) && !errors.As(err, new(*kerr.Error))
+// chainOf returns the objects of a key, for one task. It reads each footer once, so that all walks of the task find the same.
+func (c *Copier) chainOf(p *replication.Partition, key *metadata.Tier) object.Chain {
+	folder, footers, remains := c.folder(p, key), remembered[*object.Footer](), remembered[*object.Remains]()
+	return object.Chain{
+		Store: c.o.Store, Folder: folder, Key: key, Rebuilt: remains,
+		Gaps: c.o.Image().Gaps(metadata.PartitionID{Topic: p.TopicID(), Partition: p.Index()}),
+		Footers: func(ctx context.Context, ref object.Ref) (*object.Footer, error) {
+			return footers(ctx, ref, func() (*object.Footer, error) { return object.ReadFooter(ctx, c.o.Store, folder, ref) })
+		},
+	}
+}
+
+func remembered[T any]() func(context.Context, object.Ref, func() (T, error)) (T, error) {
+	known := map[object.Ref]func() (T, error){}
+	return func(_ context.Context, ref object.Ref, load func() (T, error)) (T, error) {
+		if known[ref] == nil {
+			known[ref] = sync.OnceValues(load)
+		}
+		return known[ref]()
+	}
 }
 
 func (c *Copier) folder(p *replication.Partition, key *metadata.Tier) string {

@@ -25,6 +25,9 @@ const (
 	mostSegments = 64
 	// checkBytes is how much is read and checked at a time, unless a batch is larger.
 	checkBytes = 256 << 10
+	// spansPerRetention limits the time between the segments of one object to that part of retention.ms. An object expires with its
+	// newest record.
+	spansPerRetention = 10
 )
 
 // content is the bytes of one object: ranges of segment files, and the footer. The ranges are read once to build the footer and the
@@ -34,11 +37,14 @@ type content struct {
 	ctx   context.Context
 	pacer *pace.Pacer
 	sum   remote.Checksum
+	// earlier is the footer of an earlier attempt, or nil. gather returns it if the batches are still the same.
+	earlier *object.Footer
 
 	// mu keeps close from releasing a range under a Read that an abandoned Put has left running.
 	mu     sync.Mutex
 	ranges []segmentRange
-	footer []byte
+	// rest follows the ranges. It is the footer, or a whole object that is stored again.
+	rest []byte
 }
 
 type segmentRange struct {
@@ -64,6 +70,11 @@ func (c *content) gather(log *storage.Log, b *object.Builder, upTo int64, reject
 			return nil, err
 		}
 		if slice.Len == 0 {
+			break
+		}
+		if cfg := log.Config(); len(c.ranges) > 0 && cfg.Delete && cfg.RetentionMs >= 0 &&
+			slice.ArrivedMs()-c.ranges[0].slice.ArrivedMs() > cfg.RetentionMs/spansPerRetention {
+			slice.Release()
 			break
 		}
 		c.ranges = append(c.ranges, segmentRange{slice: slice})
@@ -95,8 +106,11 @@ func (c *content) gather(log *storage.Log, b *object.Builder, upTo int64, reject
 	if err != nil {
 		return nil, err
 	}
-	c.footer = footer.Encode()
-	digest.Write(c.footer)
+	if c.earlier != nil && slices.Equal(c.earlier.Chunks, footer.Chunks) {
+		footer = c.earlier
+	}
+	c.rest = footer.Encode()
+	digest.Write(c.rest)
 	c.sum = remote.Checksum(digest.Sum(nil))
 	return footer, nil
 }
@@ -136,6 +150,12 @@ func (c *content) forPut() *remote.Content {
 	return remote.NewContent(c.sum, func() io.Reader { return background.Reader(&contentReader{content: c}) })
 }
 
+// paced returns an object that is in memory as content that passes the pacer in the same pieces as any other.
+func paced(ctx context.Context, pacer *pace.Pacer, whole []byte) *remote.Content {
+	sum, _ := remote.ChecksumOf(remote.Bytes(whole))
+	return (&content{ctx: ctx, pacer: pacer, sum: sum, rest: whole}).forPut()
+}
+
 // contentReader is one attempt to send the content.
 type contentReader struct {
 	*content
@@ -166,10 +186,10 @@ func (c *content) readAt(p []byte, position int) (int, error) {
 		}
 		position -= r.to
 	}
-	if position >= len(c.footer) {
+	if position >= len(c.rest) {
 		return 0, io.EOF
 	}
-	return copy(p, c.footer[position:]), nil
+	return copy(p, c.rest[position:]), nil
 }
 
 func (c *content) close() {
@@ -178,7 +198,7 @@ func (c *content) close() {
 	for i := range c.ranges {
 		c.ranges[i].slice.Release()
 	}
-	c.ranges, c.footer = nil, nil
+	c.ranges, c.rest = nil, nil
 }
 
 // newPacer keeps all uploads of a broker together, or all its reads of chunks, below a number of bytes per second.

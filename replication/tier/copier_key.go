@@ -2,6 +2,7 @@ package tier
 
 import (
 	"math"
+	"math/rand/v2"
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
@@ -28,12 +29,28 @@ func raised(key metadata.Tier, led replication.Led, start int64) metadata.Tier {
 		return key
 	}
 	if key.Start = start; start >= key.End {
-		key.Object, key.Bytes, key.OldestEnd, key.Oldest, key.Newest = metadata.TierObject{}, 0, 0, 0, 0
-	}
-	if start > key.End {
-		key.End, key.Epoch = start, certainEpochAt(led.Log, start-1)
+		if start > key.End {
+			key.Epoch = certainEpochAt(led.Log, start-1)
+		}
+		return withoutObjects(key, start)
 	}
 	return key
+}
+
+// withoutObjects returns a key of the same series that begins and ends at an offset.
+func withoutObjects(key metadata.Tier, offset int64) metadata.Tier {
+	return metadata.Tier{
+		Folder: key.Folder, Series: key.Series, Start: offset, End: offset, Epoch: key.Epoch, Began: key.Began, Tiered: key.Tiered,
+		Compacted: key.Compacted, Revision: key.Revision,
+	}
+}
+
+// withLogStart returns the key with the start of its log, which the key of a backup follows.
+func withLogStart(key metadata.Tier, led replication.Led) metadata.Tier {
+	if key.Tiered {
+		return key
+	}
+	return raised(key, led, led.Start)
 }
 
 // certainEpochAt returns the leader epoch of an offset, or -1 if the log has a gap there in which other replicas may know better.
@@ -50,12 +67,53 @@ func extended(key metadata.Tier, previous metadata.TierObject, e object.Entry) (
 	if key.Series != e.Name.Series || e.Name.End <= key.End || key.End < e.Start || hasObjects(&key) && key.Object != previous {
 		return key, false
 	}
+	return with(key, e), true
+}
+
+// with returns the key with one more object, or one more lost range.
+func with(key metadata.Tier, e object.Entry) metadata.Tier {
 	if !hasObjects(&key) {
-		key.OldestEnd, key.Oldest = e.Name.End, e.Age
+		key.OldestStart, key.OldestEnd, key.Oldest = e.Start, e.Name.End, e.Age
 	}
+	key.MaxTimestamp = max(key.TimestampBound(), e.MaxTimestamp, 1)
 	key.Object, key.End, key.Epoch = e.InKey(), e.Name.End, e.LastEpoch
-	key.Bytes, key.Newest = key.Bytes+e.Bytes, max(key.Newest, e.Age)
-	return key, true
+	key.Bytes, key.Newest = key.Bytes+e.AllBytes, max(key.Newest, e.Age)
+	return key
+}
+
+// rangeOf returns the entry of an item for the offsets that the item has in its chain.
+func rangeOf(item object.Item) object.Entry {
+	item.Name.End = item.End
+	return item.Entry
+}
+
+// oldestStart returns the OldestStart for the oldest item of a key. An object may begin below its item, if the item is only a part
+// of the object or if the object is lost.
+func oldestStart(key *metadata.Tier, item object.Item) int64 {
+	if item.AllBytes < item.Bytes || item.Lost != nil && item.Start <= key.Start {
+		return min(item.Start, key.OldestStart)
+	}
+	return item.Start
+}
+
+// oldestAge returns the Oldest for the oldest item of a key. The age of a lost range is only an upper bound, and retention must go on
+// looking for older objects that were put back.
+func oldestAge(key *metadata.Tier, item object.Item) int64 {
+	if item.Lost != nil {
+		return min(item.Age, key.Oldest)
+	}
+	return item.Age
+}
+
+// nextName returns the name for the next object of a series, without its End. The caller has called startWriting.
+func (c *Copier) nextName(part *partition, led replication.Led, series int64) object.Name {
+	const randomBits = 20
+	after := max(part.lastNumber, uint64(c.o.Now().UnixMilli())<<randomBits)
+	if head, has := object.Head(led.Key); has && head.Name.Epoch == led.Epoch {
+		after = max(after, head.Name.Random) // the clock may have gone back
+	}
+	part.lastNumber = after + 1 + rand.Uint64N(1<<randomBits)
+	return object.Name{Series: series, Epoch: led.Epoch, Random: part.lastNumber}
 }
 
 // settle returns the key that a partition should have, as far as that does not depend on the bucket. periodic says that retention
@@ -70,7 +128,7 @@ func (c *Copier) settle(p *replication.Partition, led replication.Led, periodic 
 		next = c.newSeries(p, led) // the cleanup deletes the objects of the earlier series
 	case key.Tiered:
 		next = raised(*key, led, led.Start) // tiering was switched off, and what the disk lacks is deleted
-		next.Tiered = false
+		next.Tiered, next.Damaged, next.LostStart, next.LostEnd = false, false, 0, 0
 	case hasObjects(key) && led.Start >= key.OldestEnd:
 		next = raised(*key, led, led.Start) // a backup follows the log's own retention, an object at a time
 	default:

@@ -42,6 +42,10 @@ type copyLab struct {
 	epoch        int32
 	topicConfigs map[string]string
 	link         string
+	// controllerErr fails all changes of tier keys.
+	controllerErr error
+	// oldController ignores the fields of tier keys that version 0.4 lacks.
+	oldController bool
 }
 
 var labTopic = metadata.ID{1}
@@ -130,7 +134,12 @@ func (l *copyLab) image() *metadata.Image {
 
 // commit is called under mu.
 func (l *copyLab) commit(key string, value []byte) {
-	next, err := l.img.Apply([]metadata.Event{{KV: metadata.KV{Key: key, Value: value, CreateRevision: 1, ModRevision: l.img.Revision + 1}}})
+	l.apply(metadata.Event{KV: metadata.KV{Key: key, Value: value, CreateRevision: 1, ModRevision: l.img.Revision + 1}})
+}
+
+// apply is called under mu.
+func (l *copyLab) apply(event metadata.Event) {
+	next, err := l.img.Apply([]metadata.Event{event})
 	if err != nil {
 		l.t.Error(err)
 		return
@@ -151,11 +160,35 @@ func (l *copyLab) put(key string, value map[string]any) {
 func (l *copyLab) alterTier(_ context.Context, changes []metadata.TierChange) ([]metadata.TierResult, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.controllerErr != nil {
+		return nil, l.controllerErr
+	}
+	if l.oldController {
+		for i := range changes {
+			changes[i].Next = withoutNewFields(changes[i].Next)
+		}
+	}
+	before := withoutNewFields(*cmp.Or(l.img.Tier(labTopic, 0), new(metadata.Tier)))
 	results, plans := metadata.AlterTier(l.img, metadata.TierRequest{BrokerID: 1, BrokerEpoch: l.img.Broker(1).Epoch, Changes: changes})
+	if l.oldController && changes[0].Next == before {
+		return results, nil
+	}
 	for _, plan := range plans {
 		l.commit(plan.Commit[0].Key, plan.Commit[0].Value)
 	}
 	return results, nil
+}
+
+func withoutNewFields(key metadata.Tier) metadata.Tier {
+	key.OldestStart, key.Erased, key.Damaged, key.Revision = 0, 0, false, 0
+	key.MaxTimestamp, key.LostStart, key.LostEnd = 0, 0, 0
+	return key
+}
+
+func (l *copyLab) failController(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.controllerErr = err
 }
 
 // setKey changes the tier key behind the broker's back.

@@ -1,87 +1,221 @@
 package tier
 
 import (
-	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier/object"
-	"github.com/gregor-broker/gregor/storage/remote"
 )
 
-// mend is for a tiered log that begins above the end of its key. That happens when the metadata was restored from a backup and the
-// disks have survived: the records in between are in objects that the key does not know. mend looks for the newest object that the
-// log continues. If there is none, the records in between are lost, and the log starts where the disk does.
-func (c *Copier) mend(ctx context.Context, p *replication.Partition, led replication.Led) error {
-	if err := c.o.Bucket.Check(ctx); err != nil {
-		return err
-	}
-	seen, folder := *led.Key, c.folder(p, led.Key)
-	sizes := map[object.Name]int64{}
-	var candidates []object.Name
-	for o, err := range remote.All(ctx, c.o.Store, folder, "") {
+// mend brings the key of a tiered partition into line with a listing of its folder. There are two reasons for that:
+//
+//   - The log begins above the end of the key, because the metadata was restored from a backup and the disks have survived. The
+//     records in between are in objects that the key does not know.
+//   - The bucket may have lost an object; see doubt. The leader copies its disk again from the first lost offset that the disk has.
+//     The key moves to the new objects once they have reached its end, so the key never goes back, and once a new listing has all
+//     of them. Lost offsets that the disk lacks stay in the key, which names them, and readers get an error for them.
+//
+// Each call does one step.
+func (c *Copier) mend(ctx context.Context, part *partition, led replication.Led) error {
+	if hasGap(led) {
+		part.repair = nil
+		listing, err := c.listFolder(ctx, c.chainOf(part.p, led.Key))
 		if err != nil {
 			return err
 		}
-		if name, err := object.ParseName(strings.TrimPrefix(o.Name, folder)); err == nil && name.NeededBy(&seen) {
-			if sizes[name] = o.Size; name.End >= led.Start && name.End <= led.Log.LogEndOffset() {
-				candidates = append(candidates, name)
-			}
-		}
+		return c.closeGap(ctx, part.p, led, listing)
 	}
-	slices.SortFunc(candidates, func(a, b object.Name) int {
-		return cmp.Or(cmp.Compare(b.Series, a.Series), cmp.Compare(b.Epoch, a.Epoch), cmp.Compare(b.End, a.End))
-	})
-	next := raised(seen, led, led.Start)
-	for _, name := range candidates {
-		found, err := c.keyEndingWith(ctx, folder, seen, name, sizes)
-		if err != nil && !lostObject(err) {
-			return err
-		}
-		if err == nil && found.ContinuedBy(led.Log.LogEndOffset(), led.Log.ClosestEpochAt(found.End-1, found.Epoch)) {
-			next = found
-			break
-		}
+	key, r := *led.Key, part.repair
+	if r == nil || r.epoch != led.Epoch || r.replaces != key.Object || r.key.End < led.Start {
+		part.repair = nil
+	} else if r.key.End < key.End {
+		return c.continueRepair(ctx, part, led, r)
+	} else {
+		key = raised(r.key, led, key.Start)
 	}
-	err := c.alter(ctx, p, led.Epoch, func(now replication.Led) (metadata.Tier, bool) { return next, now.Key != nil && *now.Key == seen })
-	if err != nil {
+	repaired, doubts := part.repair != nil, c.doubt(part)
+	r, err := c.planRepair(ctx, part, led, key)
+	switch {
+	case err != nil:
 		return err
+	case r.list == nil:
+		return c.endRepair(ctx, part, r, doubts)
 	}
-	level := zerolog.WarnLevel
-	if !hasObjects(&next) && !led.Mirror {
-		level = zerolog.ErrorLevel
+	if part.repair = r; repaired {
+		return errors.New("the bucket has lost more records during the repair") // the next attempt follows a pause
 	}
-	c.o.Log.WithLevel(level).Stringer("partition", p.TopicPartition()).Int64("old_start", seen.Start).Int64("old_end", seen.End).
-		Int64("start", next.Start).Int64("end", next.End).
-		Msg("the log began above the end of its tier key; the key now has the objects that were found in the bucket")
 	return nil
 }
 
-// keyEndingWith returns the key that has an object, and the objects before it as far back as none is missing.
-func (c *Copier) keyEndingWith(ctx context.Context, folder string, seen metadata.Tier, last object.Name, sizes map[object.Name]int64) (metadata.Tier, error) {
-	head, err := object.ReadRef(ctx, c.o.Store, folder, last, sizes[last])
+// needsMending says whether a partition has work for mend. The caller holds Copier.mu.
+func (part *partition) needsMending(led replication.Led) bool {
+	if !led.Key.IsTiered() {
+		return false
+	}
+	// A controller of version 0.4 does not see these fields, and so leaves a key alone that differs in nothing else.
+	asked := (led.Key.Damaged || max(led.Start, led.Key.Start) < led.Key.LostEnd) && led.Key.Revision != part.mendedRevision
+	return hasGap(led) || part.doubts > 0 || asked
+}
+
+// mends is needsMending for a caller that does not hold mu.
+func (c *Copier) mends(part *partition, led replication.Led) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return part.needsMending(led)
+}
+
+func (c *Copier) listFolder(ctx context.Context, chain object.Chain) (object.Listing, error) {
+	if err := c.o.Bucket.Check(ctx); err != nil {
+		return nil, err
+	}
+	listing, err := chain.List(ctx)
 	if err != nil {
-		return seen, err
+		return nil, err
 	}
-	empty := metadata.Tier{Folder: seen.Folder, Series: last.Series, Began: seen.Began, Tiered: true}
-	key := empty
-	for e, err := range object.Walk(ctx, object.FootersIn(c.o.Store, folder), head, func(e object.Entry) bool { return sizes[e.Name] == e.Size() }) {
+	return listing, c.o.Bucket.Check(ctx) // the listing of a file system that is not mounted is empty
+}
+
+// repair is a copy of the disk that replaces the objects of a key from a lost offset on.
+type repair struct {
+	epoch int32
+	// replaces is the newest object of the key when the repair began.
+	replaces metadata.TierObject
+	// key has the objects that stay, and those that were stored so far. list is what the next object lists of them, or nil if there
+	// is nothing to copy.
+	key  metadata.Tier
+	list *object.Footer
+	// lostHead is the newest object of the key if that is lost and the disk has nothing of it.
+	lostHead metadata.TierObject
+}
+
+// planRepair compares a key with a listing. It returns a repair that begins at the first lost offset on the disk, if there is one.
+//
+// A listing does not show changed bytes. So the records are read where a consumer may have found damage that a disk can repair: at the
+// start of this disk, at the last report, and at the end of the loss that the key names.
+func (c *Copier) planRepair(ctx context.Context, part *partition, led replication.Led, key metadata.Tier) (*repair, error) {
+	p, chain := part.p, c.chainOf(part.p, &key)
+	listing, err := c.listFolder(ctx, chain)
+	if err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	suspects := []int64{led.Start, part.reportedTo - 1, led.Key.LostEnd - 1}
+	c.mu.Unlock()
+	r := &repair{epoch: led.Epoch, replaces: led.Key.Object, key: withoutObjects(key, key.Start)}
+	for item, err := range chain.Verify(ctx, listing) {
+		lostEnd := item.End
+		if err == nil && item.Lost == nil {
+			if lostEnd, item.Lost = readBack(ctx, chain, item, suspects); item.Lost != nil {
+				err = c.o.Bucket.Check(ctx)
+			}
+		}
 		if err != nil {
-			return seen, err
+			return nil, err
 		}
-		if !hasObjects(&key) || key.End != e.Start {
-			key = empty
-			key.Start, key.End = e.Start, e.Start
+		repairs := item.Lost != nil && lostEnd > led.Start
+		if repairs {
+			item.End, item.LastEpoch = max(led.Start, r.key.End), certainEpochAt(led.Log, max(led.Start, r.key.End)-1)
 		}
-		key, _ = extended(key, key.Object, e)
+		if item.End > r.key.End {
+			c.keepItem(p, r, &key, item, min(lostEnd, item.End))
+		} else if !hasObjects(&r.key) {
+			r.key.Epoch = item.LastEpoch
+		}
+		if repairs {
+			c.o.Log.Warn().Err(item.Lost).Stringer("partition", p.TopicPartition()).Int64("from", r.key.End).
+				Msg("an object is missing or damaged; copying its records from the disk again")
+			r.list, err = chain.Before(ctx, r.key.End)
+			return r, err
+		}
 	}
-	if key.Series == seen.Series {
-		key.Start = max(key.Start, seen.Start)
+	if hasObjects(&key) {
+		r.key.Object = key.Object // the last item of a part is only the beginning of an object
+		r.key.Bytes, err = chain.BytesAbove(ctx, key.Start)
 	}
-	return key, nil
+	return r, err
+}
+
+// readBack reads the chunks of an item that have some offsets. If that fails, it returns where the unreadable offsets end.
+func readBack(ctx context.Context, chain object.Chain, item object.Item, offsets []int64) (lostEnd int64, lost error) {
+	for _, offset := range slices.Backward(slices.Compact(slices.Sorted(slices.Values(offsets)))) {
+		if offset < max(item.Start, chain.Key.Start) || offset >= item.End {
+			continue
+		}
+		f, err := chain.Footers(ctx, item.Ref)
+		if err != nil {
+			return item.End, err
+		}
+		chunk := f.Chunks[f.ChunkAt(offset)]
+		if _, err := object.ReadChunk(ctx, chain.Store, chain.Folder, item.Name, chunk); err != nil {
+			return min(chunk.End, item.End), err
+		}
+	}
+	return 0, nil
+}
+
+// keepItem adds the next item of a key to the key of its repair. If the item has lost records, they end at lostEnd.
+func (c *Copier) keepItem(p *replication.Partition, r *repair, key *metadata.Tier, item object.Item, lostEnd int64) {
+	from, oldest := r.key.End, !hasObjects(&r.key)
+	if r.key = with(r.key, rangeOf(item)); oldest {
+		if r.key.OldestStart = oldestStart(key, item); r.key.OldestStart < key.Start {
+			r.key.Erased = key.Erased
+		}
+		r.key.Oldest = oldestAge(key, item)
+	}
+	if item.Lost == nil {
+		return
+	}
+	if r.key.LostEnd == 0 {
+		r.key.LostStart = from
+	}
+	if r.key.LostEnd = lostEnd; item.End == key.End {
+		r.lostHead = key.Object
+	}
+	c.o.Log.Error().Err(item.Lost).Stringer("partition", p.TopicPartition()).Int64("from", from).Int64("to", lostEnd-1).
+		Msg("the bucket has lost records that the disk no longer has; consumers get an error for these offsets")
+}
+
+// continueRepair uploads the next object of a repair.
+func (c *Copier) continueRepair(ctx context.Context, part *partition, led replication.Led, r *repair) error {
+	if led.Stable < led.Key.End {
+		return fmt.Errorf("%w: the high watermark has yet to reach the end of the bucket", kerr.OffsetNotAvailable)
+	}
+	f, err := c.upload(ctx, part, led, r.key, r.list, led.Key.End, false)
+	if errors.Is(err, errNoBatches) { // compaction has left a gap at the end of the key
+		f, err = c.upload(ctx, part, led, r.key, r.list, led.Stable, false)
+	}
+	if err == nil {
+		r.key, r.list, part.stored = with(r.key, f.Self()), f, nil
+	}
+	return err
+}
+
+// endRepair stores the key of a repair that has nothing to copy. doubts is the number of doubts before the repair's listing.
+func (c *Copier) endRepair(ctx context.Context, part *partition, r *repair, doubts int64) error {
+	var revision int64
+	err := c.alter(ctx, part.p, r.epoch, func(now replication.Led) (metadata.Tier, bool) {
+		if !now.Key.IsTiered() || now.Key.Series != r.key.Series || now.Key.Object != r.replaces || now.Key.End > r.key.End {
+			return metadata.Tier{}, false
+		}
+		revision = now.Key.Revision
+		return raised(r.key, now, now.Key.Start), now.ContinuesTier()
+	})
+	if err == nil || superseded(err) {
+		part.repair = nil
+	}
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if part.mendedRevision, part.lostHead = revision, r.lostHead; part.doubts == doubts {
+		part.trust()
+	}
+	return nil
 }

@@ -98,5 +98,16 @@ func TestATieredMirrorTopicFollowsItsSource(t *testing.T) {
 		if batches, _ := l.copied(); batches[32-20].LeaderEpoch() != 1 || batches[33-20].LeaderEpoch() != 2 {
 			t.Error("the bucket has records that the source took back")
 		}
+
+		// The log is copied from the source again before the controller stores the new series.
+		l.failController(kerr.NotController)
+		source.write(43, 65, 3)
+		for range 2 {
+			fetchers.Route(func(replication.PartitionID) int32 { return 0 })
+			l.wait(20 * time.Second)
+		}
+		l.failController(nil)
+		follow()
+		l.expect(20, 65, 60)
 	})
 }

@@ -3,6 +3,7 @@ package tier
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -16,8 +17,6 @@ import (
 
 const (
 	scanEvery = time.Second
-	// longestWait is how long the records of a quiet partition wait for their object. Restore points have them in the meantime.
-	longestWait = 6 * time.Hour
 	// seriesAge is when a compacted partition is copied again, so that superseded records leave the bucket.
 	seriesAge = 7 * 24 * time.Hour
 	// changesPerRequest bounds a request to the controller.
@@ -26,9 +25,12 @@ const (
 
 // directory is the copier's part for one log directory.
 type directory struct {
-	path              string
-	wake              chan struct{}
-	uploads, expiries *queue
+	path                     string
+	wake                     chan struct{}
+	uploads, expiries, trims *queue
+	// putting has a value for each upload. Throttled or slow uploads take long, and must leave half of the store's slots to the
+	// restore points. Each directory has its own share of the other half, because the uploads from a disk that hangs never end.
+	putting chan struct{}
 	// trouble is why a tiered partition of the directory cannot be copied, or nil.
 	trouble atomic.Pointer[error]
 
@@ -57,14 +59,16 @@ func (c *Copier) scanLoop(ctx context.Context, d *directory, partitions *replica
 	defer ticker.Stop()
 	var seen int64
 	var checked time.Time
+	var lackedID bool
 	for {
 		now, latest := c.o.Now(), partitions.Changes()
 		periodic := now.Sub(checked).Abs() >= c.interval
 		if periodic {
 			checked = now
 		}
-		listed := periodic || d.outdated || latest != seen
-		if seen = latest; listed {
+		lacksID := c.o.Bucket.lacksID.Load()
+		listed := periodic || d.outdated || latest != seen || lacksID != lackedID
+		if seen, lackedID = latest, lacksID; listed {
 			d.list(partitions)
 		}
 		changes := c.scan(d, periodic)
@@ -168,14 +172,21 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 	c.mu.Lock()
 	part := c.partitions[p]
 	if part == nil {
-		part, periodic = &partition{p: p}, true
+		part, periodic = &partition{p: p, writing: make(chan struct{}, 1)}, true
 		c.partitions[p] = part
 	}
 	part.dir, part.listing = d, d.listings
+	atRisk := led.Key.IsTiered() && hasObjects(led.Key)
+	if atRisk && c.o.Bucket.lacksID.Load() {
+		part.doubt()
+	}
+	marks := atRisk && part.doubts > 0 && !led.Key.Damaged
 	c.mu.Unlock()
 
-	if led.Key == nil || led.Key.End <= led.CutTo {
+	// A cut concerns neither a key that ends below it, nor a key that has nothing and ends where the log begins, as a new series does.
+	if led.Key == nil || led.Key.End <= led.CutTo || !hasObjects(led.Key) && led.Key.End <= led.Start {
 		p.ForgetCut(led.CutTo)
+		led.CutTo = math.MaxInt64
 	}
 	next, changed, err := c.settle(p, led, periodic, now)
 	var aged, expires bool
@@ -194,7 +205,15 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 	if changed {
 		return finding{next: new(next)}
 	}
+	// The tasks do not wait for these changes, which a controller of version 0.4 ignores.
+	if marks {
+		f.next = new(*led.Key)
+		f.next.Damaged = true
+	} else if next, changed = withErasure(led, now); changed && periodic {
+		f.next = new(next)
+	}
 	due, gauges, retention := c.due(part, led, now), gaugesOf(led), retentionUseOf(p, led)
+	trims, backlog := periodic && c.trimIsDue(led, now), led.Log.BacklogFrom(copiedTo(led)).Bytes
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -202,7 +221,13 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 		part.wantsSeries = wantsSeries
 	}
 	if expires {
-		d.expiries.offer(part, &part.expiry, now)
+		d.expiries.offer(part, &part.expiry, 0, now)
+	}
+	if trims {
+		d.trims.offer(part, &part.trim, led.Key.Bytes, now)
+	}
+	if part.series != nil || part.wantsSeries != "" || part.needsMending(led) {
+		backlog = led.Log.Size()
 	}
 	switch {
 	case due || aged || wantsSeries != "" || !part.dueSince.IsZero() && uncopied(led):
@@ -210,7 +235,7 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 			part.dueSince = now
 		}
 		if !c.o.Image().BucketReadOnly() || hasGap(led) {
-			d.uploads.offer(part, &part.upload, now)
+			d.uploads.offer(part, &part.upload, backlog, now)
 		}
 	case !part.upload.busy:
 		part.dueSince, part.upload = time.Time{}, task{}
@@ -218,7 +243,7 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 	}
 	switch {
 	case part.dueSince.IsZero():
-		f.idle = err == nil && !expires && !part.upload.busy && !part.expiry.busy
+		f.idle = err == nil && !expires && !part.busy()
 	case !led.Key.IsTiered():
 	case c.o.Image().BucketReadOnly():
 		f.trouble = errReadOnly
@@ -228,7 +253,8 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 	return f
 }
 
-// forgetUnwatched forgets the partitions that the broker no longer leads, once their tasks have ended.
+// forgetUnwatched forgets the partitions that the broker no longer leads, once their tasks have ended. It ends the tasks of
+// deleted topics.
 func (c *Copier) forgetUnwatched(d *directory) {
 	img := c.o.Image()
 	c.mu.Lock()
@@ -236,10 +262,16 @@ func (c *Copier) forgetUnwatched(d *directory) {
 	for p, part := range c.partitions {
 		switch {
 		case part.dir != d || part.listing == d.listings:
-		case part.upload.busy || part.expiry.busy:
+		case part.busy():
 			d.outdated = true
+			for _, t := range part.tasks() {
+				if t.cancel != nil && img.TopicByID(p.TopicID()) == nil {
+					t.cancel()
+				}
+			}
 		default:
 			part.dropSeries()
+			part.trust()
 			delete(c.partitions, p)
 		}
 	}
@@ -266,25 +298,51 @@ func hasGap(led replication.Led) bool { return led.Key.IsTiered() && led.Start >
 // due says whether a partition has work for an upload now.
 func (c *Copier) due(part *partition, led replication.Led, now time.Time) bool {
 	r, from := led.Log.Config().Remote, copiedTo(led)
+	waited := c.waited(part, led, now)
 	c.mu.Lock()
-	if !uncopied(led) {
-		part.waitingSince = time.Time{}
-	} else if part.waitingSince.IsZero() {
-		part.waitingSince = now
-	}
-	waited, inSeries := now.Sub(part.waitingSince), part.series != nil || part.wantsSeries != ""
+	mends, inSeries := part.needsMending(led), part.series != nil || part.wantsSeries != ""
 	c.mu.Unlock()
 	switch {
-	case hasGap(led), r.BackedUp && (inSeries || !led.ContinuesTier()):
+	case mends, r.BackedUp && (inSeries || !led.ContinuesTier()):
 		return true
 	case !uncopied(led):
 		return false
-	case r.CopyLagMs != 0:
-		upTo, err := copyLimit(led, now)
-		return err != nil || upTo > from // the upload reports the error
 	}
-	backlog := led.Log.BacklogFrom(from)
-	return backlog.FirstEnd <= led.Stable || backlog.Bytes-led.Log.BacklogFrom(led.Stable).Bytes >= object.MaxBytes || waited >= longestWait
+	backlog, wait := led.Log.BacklogFrom(from), quietWait
+	if r.BackedUp || c.o.Image().Backup().Records {
+		wait = c.longestWait
+	}
+	if backlog.FirstEnd > led.Stable && backlog.Bytes-led.Log.BacklogFrom(led.Stable).Bytes < object.MaxBytes && waited < wait {
+		return false
+	}
+	// A copy lag only delays. By itself it would give each batch with an old timestamp an object.
+	upTo, err := copyLimit(led, now)
+	return err != nil || upTo > from // the upload reports the error
+}
+
+// waited returns how long the oldest record has waited that is not copied. The first records that a leader finds may have waited
+// under other leaders, so the log is asked about them. It is not asked again: with old timestamps, each batch would get an object.
+func (c *Copier) waited(part *partition, led replication.Led, now time.Time) time.Duration {
+	waits, since := uncopied(led), now
+	c.mu.Lock()
+	asks := waits && !part.askedLog
+	part.askedLog = part.askedLog || waits
+	c.mu.Unlock()
+	if asks {
+		if came, known := led.Log.CameAt(copiedTo(led)); known && came.Before(now) {
+			since = came
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !waits {
+		part.waitingSince = time.Time{}
+		return 0
+	}
+	if asks || part.waitingSince.IsZero() {
+		part.waitingSince = since
+	}
+	return now.Sub(part.waitingSince)
 }
 
 // copyLimit is the offset below which records may be copied now (rule T1).

@@ -52,9 +52,36 @@ func TestAQuietPartitionIsCopiedLate(t *testing.T) {
 			t.Fatalf("%d requests, key %+v", requests, l.p.Tier())
 		}
 		l.copier.mu.Lock()
-		l.copier.partitions[l.p].waitingSince = time.Now().Add(-longestWait) // saves the scans of six hours
+		l.copier.partitions[l.p].waitingSince = time.Now().Add(-l.copier.longestWait) // saves the scans of six hours
 		l.copier.mu.Unlock()
 		l.wait(l.copier.interval + 2*time.Second) // for the requests
+		l.expect(0, 1, 0)
+	})
+}
+
+func TestTheWaitOfAQuietPartitionIsShortAndSurvivesItsLeader(t *testing.T) {
+	withCopier(t, backupOn+shortKeep, "", func(t *testing.T, l *copyLab) {
+		l.produce(1)
+		for round := range 3 {
+			if l.wait(20 * time.Second); round < 2 && l.key().End > 0 {
+				t.Fatalf("the record was copied in round %d", round)
+			}
+			l.elect(metadata.NoLeader)
+			l.wait(2 * scanEvery)
+			l.elect(1)
+		}
+		l.wait(scanEvery)
+		l.expect(0, 1, 0)
+	})
+}
+
+func TestAShortKeepTimeHurriesATieredPartitionOnlyIfItIsInBundles(t *testing.T) {
+	withCopier(t, shortKeep, tieredTopic, func(t *testing.T, l *copyLab) {
+		l.produce(1)
+		l.wait(5 * time.Minute)
+		l.expect(0, 0, 0)
+		l.put(metadata.BackupKey, map[string]any{"records": true})
+		l.wait(l.copier.interval + 2*time.Second)
 		l.expect(0, 1, 0)
 	})
 }
@@ -145,7 +172,7 @@ func TestASeriesGetsTheTombstonesOfItsRecords(t *testing.T) {
 		l.keepCleaning()
 		l.wait(time.Hour)
 		l.keepCleaning()
-		if l.p.Tier() != nil || l.log().Size() > 50*labValueBytes {
+		if hasObjects(l.p.Tier()) || l.log().Size() > 50*labValueBytes {
 			t.Fatalf("key %+v, %d bytes on disk", l.p.Tier(), l.log().Size())
 		}
 		var keys []string

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -208,7 +209,8 @@ func TestBytesAboveAnOffsetInAGroup(t *testing.T) {
 	for _, offset := range []int64{0, 1, object.GroupSize, object.GroupSize + 1, last.End - 1} {
 		reads := 0
 		read := func(_ context.Context, ref object.Ref) (*object.Footer, error) { reads++; return footers[ref], nil }
-		if got, err := bytesAbove(t.Context(), read, last.Self().Ref, offset); got != (last.End-offset)*last.Self().Bytes || reads > 2 || err != nil {
+		chain := object.Chain{Footers: read, Key: &metadata.Tier{Object: last.Self().InKey(), End: last.End}}
+		if got, err := chain.BytesAbove(t.Context(), offset); got != (last.End-offset)*last.Self().Bytes || reads > 2 || err != nil {
 			t.Errorf("above %d: %d bytes after %d reads: %v", offset, got, reads, err)
 		}
 	}
@@ -315,6 +317,33 @@ func TestAFullDiskNamesTheBucket(t *testing.T) {
 	})
 }
 
+func TestDeletingAllRecordsFreesAFullDiskWithoutTheBucket(t *testing.T) {
+	withCopier(t, "", tieredTopic, func(t *testing.T, l *copyLab) {
+		l.store.Fail(remote.Unavailable)
+		l.produce(5)
+		l.disk.SetCapacity(l.log().Size() + 50_000)
+		l.wait(30 * time.Second)
+		l.deleteRecords(5)
+		if l.wait(30 * time.Second); l.log().Full() == nil || l.log().Size() != 0 {
+			t.Errorf("the log has %d bytes, and the disk is full: %v", l.log().Size(), l.log().Full())
+		}
+	})
+}
+
+func TestOldSegmentsExpireOneByOneAfterATopicBecomesTiered(t *testing.T) {
+	withCopier(t, "", "retention.ms=300000", func(t *testing.T, l *copyLab) {
+		for range 4 {
+			l.produce(10)
+			l.wait(time.Minute)
+		}
+		l.configure("remote.storage.enable=true")
+		l.wait(100 * time.Second)
+		if key := l.key(); key.Start != 10 || key.End < 30 {
+			t.Errorf("the key is %+v", key)
+		}
+	})
+}
+
 func TestCopyRate(t *testing.T) {
 	withCopier(t, "remote.log.manager.copy.max.bytes.per.second=100", tieredTopic, func(t *testing.T, l *copyLab) {
 		l.produce(15)
@@ -336,6 +365,16 @@ func TestCopyLag(t *testing.T) {
 		l.expect(0, 10, 0)
 		l.wait(2 * time.Minute)
 		l.expect(0, 35, 0)
+	})
+	// The timestamps are older than the lag, as in a replay.
+	withCopier(t, "", lag, func(t *testing.T, l *copyLab) {
+		for range 15 {
+			l.must(l.append(protocol.BatchParams{BaseTimestamp: time.Now().Add(-time.Hour).UnixMilli()}, "filler", make([]byte, labValueBytes)))
+			l.wait(2 * scanEvery)
+		}
+		if _, footers := l.copied(); len(footers) != 1 {
+			t.Errorf("one segment was closed, and the bucket has %d objects", len(footers))
+		}
 	})
 	withCopier(t, backupOn, lag, func(t *testing.T, l *copyLab) {
 		l.produce(35)
@@ -379,7 +418,7 @@ func TestSwitchingTieringOnAndOff(t *testing.T) {
 
 // The metadata was restored from a backup, and the disk has survived.
 func TestAnOldKeyIsMended(t *testing.T) {
-	for lost, wantStart := range map[int]int64{-1: 0, 1: 25, 3: 40} {
+	for lost, wantStart := range map[int]int64{-1: 0, 0: 15, 1: 0, 3: 0} {
 		withCopier(t, "", shortDisk, func(t *testing.T, l *copyLab) {
 			l.produce(15)
 			l.wait(20 * time.Second)
@@ -395,7 +434,12 @@ func TestAnOldKeyIsMended(t *testing.T) {
 			l.wait(time.Minute)
 			l.produce(10)
 			l.wait(time.Minute)
-			l.expect(wantStart, 55, 50)
+			want := map[int][]int64{1: offsetsFrom(15, 25), 3: offsetsFrom(35, 40)}[lost]
+			if want == nil {
+				l.expect(wantStart, 55, 50)
+			} else if key, got := l.key(), l.unreadable(); key.Start != wantStart || key.End != 55 || !slices.Equal(got, want) {
+				t.Errorf("the offsets %v of the key %+v are lost", got, key)
+			}
 		})
 	}
 }

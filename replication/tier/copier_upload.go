@@ -1,35 +1,49 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier/object"
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 // copyNext uploads the next object of a partition, and reports whether another one is due.
 func (c *Copier) copyNext(ctx context.Context, part *partition) (more bool, err error) {
+	done, err := part.startWriting(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer done()
 	led, leads := part.p.Led()
 	if !leads {
 		return false, nil
 	}
-	if hasGap(led) {
-		return false, c.mend(ctx, part.p, led)
+	mends := c.mends(part, led)
+	if !mends {
+		part.repair = nil
 	}
-	if r := led.Log.Config().Remote; !copies(r) || r.Tiered != led.Key.IsTiered() || c.o.Image().BucketReadOnly() {
+	switch r := led.Log.Config().Remote; {
+	case c.o.Image().BucketReadOnly() && !hasGap(led):
 		return false, nil
+	case mends:
+		err = c.mend(ctx, part, led)
+	case !copies(r) || r.Tiered != led.Key.IsTiered():
+		return false, nil
+	default:
+		if s := c.seriesFor(part, led); s != nil {
+			err = c.continueSeries(ctx, part, led, s)
+		} else {
+			err = c.extend(ctx, part, led)
+		}
 	}
-	if s := c.seriesFor(part, led); s != nil {
-		err = c.continueSeries(ctx, part, led, s)
-	} else {
-		err = c.extend(ctx, part, led)
+	if errors.Is(err, errSuperseded) {
+		part.stored = nil
 	}
 	if err != nil {
 		return false, err
@@ -56,10 +70,7 @@ func (c *Copier) extend(ctx context.Context, part *partition, led replication.Le
 		if led.Key == nil {
 			return raised(first, led, led.Start)
 		}
-		if led.Key.Tiered {
-			return *led.Key
-		}
-		return raised(*led.Key, led, led.Start)
+		return withLogStart(*led.Key, led)
 	}
 	key, began := present(led), c.o.Now()
 	upTo, err := copyLimit(led, began)
@@ -67,9 +78,12 @@ func (c *Copier) extend(ctx context.Context, part *partition, led replication.Le
 		return err
 	}
 	// The gaps in a mirror topic are those of its source.
-	e, err := c.upload(ctx, part.p, led, key, upTo, key.Compacted && !led.Mirror)
+	f, err := c.upload(ctx, part, led, key, nil, upTo, key.Compacted && !led.Mirror)
 	switch {
-	case errors.Is(err, errCompacted), errors.Is(err, errLostList) && !key.Tiered:
+	case errors.Is(err, errLostList) && key.Tiered:
+		c.doubt(part)
+		return nil
+	case errors.Is(err, errCompacted), errors.Is(err, errLostList):
 		c.mu.Lock()
 		part.wantsSeries = err.Error()
 		c.mu.Unlock()
@@ -82,159 +96,159 @@ func (c *Copier) extend(ctx context.Context, part *partition, led replication.Le
 	case err != nil:
 		return err
 	}
+	e := f.Self()
 	err = c.alter(ctx, part.p, led.Epoch, func(now replication.Led) (metadata.Tier, bool) {
 		next, fits := extended(present(now), key.Object, e)
 		return next, fits && now.ContinuesTier() && next.ContinuedBy(now.Log.LogEndOffset(), now.Log.EpochAt(next.End-1))
 	})
-	if err == nil && e.Name.End >= upTo {
+	if err != nil {
+		return err
+	}
+	if part.stored = nil; e.Name.End >= upTo {
 		c.mu.Lock()
 		part.waitingSince = began
 		c.mu.Unlock()
 	}
-	return err
+	return nil
 }
 
 var (
 	errCompacted = errors.New("the log was compacted before it was copied, so a tombstone may be gone")
-	errLostList  = errors.New("the newest object, which lists the others, is missing or damaged")
+	errLostList  = errors.New("the newest object, which lists the others, is missing, damaged or unreadable")
 	errNoBatches = errors.New("there are no batches to copy")
 )
 
-// upload stores the batches from the end of key up to an offset as one object, as many as fit, and verifies the object. With
-// rejectGaps it fails with errCompacted if offsets are missing.
-func (c *Copier) upload(ctx context.Context, p *replication.Partition, led replication.Led, key metadata.Tier, upTo int64, rejectGaps bool) (e object.Entry, err error) {
+// storedObject is an object that a later attempt can use, if the bucket or the controller has failed during or after the upload.
+type storedObject struct {
+	footer *object.Footer
+	// follows is the newest object of the key for which it was stored.
+	follows metadata.TierObject
+	// unconfirmed says that the upload has failed. The store may have the object all the same, so the next attempt sends the same bytes
+	// under the same name.
+	unconfirmed bool
+}
+
+// upload stores the batches from the end of key up to an offset as one object, as many as fit, and returns its footer once the bucket
+// has confirmed it. list is what the object lists, or nil for the objects of key. With rejectGaps, upload fails with errCompacted if
+// offsets are missing.
+func (c *Copier) upload(
+	ctx context.Context, part *partition, led replication.Led, key metadata.Tier, list *object.Footer, upTo int64, rejectGaps bool,
+) (_ *object.Footer, err error) {
 	if err := c.o.Bucket.checkUnlessFound(ctx); err != nil {
-		return e, err
+		return nil, err
 	}
-	folder := c.folder(p, &key)
-	place := object.Place{Name: object.Name{Series: key.Series, Epoch: led.Epoch, Random: rand.Uint64()}, LogStart: key.Start}
-	if head, has := object.Head(&key); has {
-		if place.Previous, err = object.ReadFooter(ctx, c.o.Store, folder, head); lostObject(err) {
-			if wrong := c.o.Bucket.findID(ctx); wrong != nil {
-				return e, wrong
+	folder := c.folder(part.p, &key)
+	if !part.stored.continues(key, led) {
+		part.stored = nil
+	}
+	if part.stored == nil || part.stored.unconfirmed {
+		if list == nil {
+			if list, err = c.listOf(ctx, part, &key); err != nil {
+				return nil, err
 			}
-			return e, fmt.Errorf("%w: %w", errLostList, err)
-		} else if err != nil {
-			return e, err
+		}
+		content := &content{ctx: ctx, pacer: c.pacer}
+		defer content.close()
+		if part.stored != nil {
+			content.earlier, upTo = part.stored.footer, min(upTo, part.stored.footer.End)
+		}
+		place := object.Place{Name: c.nextName(part, led, key.Series), Previous: list, LogStart: key.Start}
+		footer, err := content.gather(led.Log, object.NewBuilder(key.End, key.Epoch), upTo, rejectGaps, place)
+		if err == nil && led.Key == nil {
+			err = c.claimFolder(ctx, part.p, led, key)
+		}
+		if part.stored = nil; err == nil {
+			err = c.put(ctx, part, folder, footer, content.forPut())
+			part.stored = &storedObject{footer, key.Object, err != nil}
+		}
+		if err != nil {
+			return nil, err
 		}
 	}
-	content := &content{ctx: ctx, pacer: c.pacer}
-	defer content.close()
-	footer, err := content.gather(led.Log, object.NewBuilder(key.End, key.Epoch), upTo, rejectGaps, place)
-	if err != nil {
-		return e, err
+	footer := part.stored.footer
+	if err = c.confirm(ctx, folder, footer); object.IsLost(err) {
+		part.stored = nil
 	}
-	e = footer.Self()
-	if c.o.Image().BucketReadOnly() {
-		return e, errSuperseded
+	return footer, err
+}
+
+// continues says whether the object is what an upload for a key would store now. s may be nil.
+func (s *storedObject) continues(key metadata.Tier, led replication.Led) bool {
+	if s == nil {
+		return false
 	}
-	if err := c.o.Store.Put(ctx, folder+e.Name.String(), content.forPut(), e.Size()); err != nil {
-		return e, err
+	_, fits := extended(key, s.follows, s.footer.Self())
+	return fits && s.footer.Self().Name.Epoch == led.Epoch && s.footer.End <= min(led.Stable, led.CutTo)
+}
+
+// listOf returns what the next object of a key lists. It fails with errLostList if the newest object is lost or keeps failing
+// alone, unless mend has dealt with that.
+func (c *Copier) listOf(ctx context.Context, part *partition, key *metadata.Tier) (*object.Footer, error) {
+	head, has := object.Head(key)
+	if !has {
+		return nil, nil
 	}
-	if err := c.readBack(ctx, folder, footer); err != nil {
-		return e, err
-	}
+	chain := c.chainOf(part.p, key)
+	list, err := chain.Footers(ctx, head)
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.counters.add(p.Topic(), TopicCopies{Objects: 1, CopiedBytes: e.Bytes})
-	return e, nil
-}
-
-// readBack makes sure that an object was stored, and in the right bucket, before replicas delete their own copies.
-func (c *Copier) readBack(ctx context.Context, folder string, footer *object.Footer) error {
-	self := footer.Self()
-	_, err := object.ReadFooter(ctx, c.o.Store, folder, self.Ref)
-	if err == nil {
-		_, err = object.ReadChunk(ctx, c.o.Store, folder, self.Name, footer.Chunks[self.Name.Random%uint64(len(footer.Chunks))])
-	}
-	if err != nil {
-		return fmt.Errorf("reading back an object that was just stored: %w", err)
-	}
-	return c.o.Bucket.findID(ctx)
-}
-
-// series is a new, whole copy of a backed-up partition. The key keeps the former series until this one has caught up, so that the
-// bucket always has a usable copy. The gaps that the log has are harmless here: the cleaner keeps each tombstone and marker that the
-// series has yet to copy, so the series gets it if it got a record that it cancels.
-type series struct {
-	// key is what the series has so far.
-	key   metadata.Tier
-	epoch int32
-	// target is the last stable offset when the series began.
-	target  int64
-	release func()
-}
-
-// dropSeries ends the series that is under way. The caller holds Copier.mu, and no other upload is running.
-func (part *partition) dropSeries() {
-	if part.series != nil {
-		part.series.release()
-	}
-	part.series, part.wantsSeries = nil, ""
-}
-
-// seriesFor returns the series that is under way, and begins one if the partition needs it.
-func (c *Copier) seriesFor(part *partition, led replication.Led) *series {
-	cfg := led.Log.Config()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	s, why := part.series, part.wantsSeries
+	failedBefore := part.upload.failures > 0
+	c.mu.Unlock()
 	switch {
-	case !cfg.Remote.BackedUp:
-		part.dropSeries()
-		return nil
-	case s != nil && s.epoch == led.Epoch && s.key.Compacted == cfg.Compact:
-		return s
-	case !led.ContinuesTier() && led.Key.Compacted != cfg.Compact:
-		why = "cleanup.policy has changed"
-	case !led.ContinuesTier():
-		why = "the log no longer continues the copy"
-	case why == "" && (hasObjects(led.Key) || !cfg.Compact && (led.Key == nil || !led.Key.Compacted)):
-		part.dropSeries()
-		return nil
+	case err == nil:
+		return list, nil
+	case key.Object == part.lostHead, head.IsPart():
+		return chain.Before(ctx, key.End)
+	case !object.IsLost(err) && (!failedBefore || !chain.FailsAlone(ctx, head)):
+		return nil, err
 	}
-	part.dropSeries()
-	if hasObjects(led.Key) {
-		c.o.Log.Info().Stringer("partition", part.p.TopicPartition()).Str("reason", why).Msg("copying the whole partition to the bucket again")
+	if wrong := cmp.Or(c.o.Bucket.findID(ctx), object.CheckID(ctx, c.o.Store, chain.Folder)); wrong != nil {
+		return nil, wrong
 	}
-	s = &series{key: raised(c.newSeries(part.p, led), led, led.Start), epoch: led.Epoch, target: led.Stable}
-	s.key.Compacted, s.release = cfg.Compact, part.p.KeepRemovalsForCopy(led.Start)
-	part.series, part.wantsSeries = s, why
-	return s
+	return nil, fmt.Errorf("%w: %w", errLostList, err)
 }
 
-// continueSeries uploads the next object of a series, and moves the key to the series once that has caught up.
-func (c *Copier) continueSeries(ctx context.Context, part *partition, led replication.Led, s *series) error {
-	if s.key = raised(s.key, led, led.Start); s.key.End < max(s.target, led.Log.CleanedBelow()) {
-		e, err := c.upload(ctx, part.p, led, s.key, led.Stable, false)
-		switch {
-		case errors.Is(err, errLostList):
-			s.epoch = -1 // so that the next attempt begins again
-			return err
-		case errors.Is(err, errNoBatches):
-			// A new leader's stable offset can be below what it has cleaned, until its followers have fetched.
-			return fmt.Errorf("%w: the log has no committed batch from offset %d on", kerr.OffsetNotAvailable, s.key.End)
-		case err != nil:
-			return err
+// claimFolder gives a partition its first key, which has no objects. The cleanup enters only the folders that a key names, and the
+// topic may be deleted during the first upload.
+func (c *Copier) claimFolder(ctx context.Context, p *replication.Partition, led replication.Led, key metadata.Tier) error {
+	empty := metadata.Tier{Folder: key.Folder, Series: key.Series, Epoch: -1, Began: key.Began}
+	return c.alter(ctx, p, led.Epoch, func(now replication.Led) (metadata.Tier, bool) {
+		if now.Key != nil {
+			return *now.Key, true
 		}
-		s.key, _ = extended(s.key, s.key.Object, e)
-		s.release = part.p.KeepRemovalsForCopy(s.key.End)
-		if s.key.End < max(s.target, led.Log.CleanedBelow()) {
-			return nil
-		}
-	}
-	err := c.alter(ctx, part.p, led.Epoch, func(now replication.Led) (metadata.Tier, bool) {
-		fits := now.Log.Config().Remote.BackedUp && (now.Key == nil || !now.Key.Tiered && now.Key.Series <= s.key.Series)
-		return s.key, fits && s.key.ContinuedBy(now.Log.LogEndOffset(), now.Log.EpochAt(s.key.End-1))
+		return empty, true
 	})
-	if err == nil {
-		part.p.ForgetCut(led.CutTo)
+}
+
+func (c *Copier) put(ctx context.Context, part *partition, folder string, footer *object.Footer, content *remote.Content) error {
+	c.mu.Lock()
+	turns := part.dir.putting
+	c.mu.Unlock()
+	done, err := takeTurn(ctx, turns)
+	if err != nil {
+		return err
 	}
-	if err == nil || superseded(err) {
-		c.mu.Lock()
-		part.dropSeries()
-		part.waitingSince = time.Time{}
-		c.mu.Unlock()
+	defer done()
+	if c.o.Image().BucketReadOnly() {
+		return errSuperseded
 	}
-	return err
+	e := footer.Self()
+	if err := c.o.Store.Put(ctx, folder+e.Name.String(), content, e.Size()); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.counters.add(part.p.Topic(), TopicCopies{Objects: 1, CopiedBytes: e.Bytes})
+	return nil
+}
+
+// confirm makes sure that an object can be read, and is in the right bucket, before replicas delete their own copies. The store has
+// verified the checksum of all its bytes. Both requests run at once.
+func (c *Copier) confirm(ctx context.Context, folder string, footer *object.Footer) error {
+	found := make(chan error, 1)
+	go func() { found <- c.o.Bucket.findID(ctx) }()
+	_, err := object.ReadFooter(ctx, c.o.Store, folder, footer.Self().Ref)
+	if err != nil {
+		err = fmt.Errorf("reading back an object that was just stored: %w", err)
+	}
+	return cmp.Or(<-found, err)
 }

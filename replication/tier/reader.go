@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,10 +18,12 @@ import (
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 // ReaderOptions goes with NewReader.
 type ReaderOptions struct {
+	// Store should be a remote.Store, because only a listing finds the objects behind a lost footer.
 	Store     object.Getter
 	ClusterID func() string
 	// CacheBytes is remote.storage.cache.bytes. Footers may take a quarter, and chunks take the rest.
@@ -28,16 +31,21 @@ type ReaderOptions struct {
 	// BytesPerSecond returns remote.log.manager.fetch.max.bytes.per.second.
 	BytesPerSecond func() int64
 	Log            zerolog.Logger
+	// Lost is optional. It is told where an object ends that the store lacks or has damaged; see Copier.NoteLoss.
+	Lost func(topic string, partition int32, end int64)
+	// Gaps is optional. It returns object.Chain.Gaps, and does not block.
+	Gaps func(topic string, partition int32) []metadata.Gap
 }
 
 // Reader serves the cold records of all partitions of a broker from a cache in memory, and implements replication.Cold. No method
 // blocks: what is missing is loaded by a goroutine of its own, which does not end with the request that caused it. A client that
 // gives up after half a second therefore finds the data at its next try.
 //
-// reader_lookup.go finds things in footers, cache_chunks.go holds records, and cache_footers.go holds footers. One lock guards
-// everything, and is never held across a request. While nobody reads, a Reader has no goroutine, no timer and no data.
+// reader_lookup.go finds things in footers, reader_ahead.go reads ahead, cache_chunks.go holds records, and cache_footers.go holds
+// footers. One lock guards everything, and is never held across a request. An idle Reader has no goroutine, no timer and no records.
 type Reader struct {
 	o     ReaderOptions
+	store remote.Store
 	ctx   context.Context
 	stop  context.CancelFunc
 	loads sync.WaitGroup
@@ -51,6 +59,10 @@ type Reader struct {
 	topics     map[string]*TopicReads
 	all        TopicReads
 	damaged    int64
+	lastNumber int64
+	// lastRead is when somebody last asked for records, and reading is the sum of coldPartition.reading.
+	lastRead time.Time
+	reading  int64
 	// sweeper is not nil while something is cached.
 	sweeper *time.Timer
 	// toWake has the partitions whose readers unlock will wake.
@@ -58,12 +70,26 @@ type Reader struct {
 }
 
 const (
-	// keepTime is how long a chunk or the result of a lookup stays after its last use.
+	// keepTime is how long a served chunk or the result of a lookup stays after its last use.
 	keepTime = 10 * time.Second
+	// idleTime is how long nobody must have asked for records before the broker frees all chunks.
+	idleTime = 3 * time.Minute
 	// failureTime is how long a failure is reported before the next try, so that clients that retry at once do not flood the bucket.
 	failureTime = time.Second
-	sweepEvery  = 100 * time.Millisecond
+	sweepEvery  = time.Second
+	// longestTurn is how long a load keeps the next load waiting. A dead node of a store makes only some objects hang.
+	longestTurn = time.Second
 )
+
+// limitTurn calls end once: when the returned function is called, or after longestTurn. The load itself goes on.
+func limitTurn(end func()) (done func()) {
+	timer := time.AfterFunc(longestTurn, end)
+	return func() {
+		if timer.Stop() {
+			end()
+		}
+	}
+}
 
 // seriesID names a chain of objects, within which an offset always has the same record.
 type seriesID struct {
@@ -78,25 +104,52 @@ type coldPartition struct {
 	topic   string
 	folder  string
 	arrived func()
-	chunks  []*chunk // in the order of their offsets
+	chunks  []*chunk // in the order of their ends
 	lookups map[question]*lookup
+	// reading is the size of the chunk that was served at lastServed, and 0 from keepTime later on.
+	reading    int64
+	lastServed time.Time
 }
 
 // load is what chunks and lookups have in common: readers wait for it, and it may fail.
 type load struct {
+	reader *Reader
 	// done is nil once the load has ended.
 	done chan struct{}
 	err  error
 	// used is when a reader last asked, and reported when a reader first got err.
 	used, reported time.Time
+	// number is replication.Pending.Number. turn is the place of the load in the queue, or 0 if no reader has asked for records.
+	number, turn int64
+	// waiters counts the requests that have joined the load. left says that all have left, and that nobody has asked since.
+	waiters int
+	left    bool
+	// run is how many chunks before this one were read in order.
+	run int
 }
 
-func newLoad() load { return load{done: make(chan struct{}), used: time.Now()} }
+// newLoad numbers a load. The caller holds mu.
+func (r *Reader) newLoad() load {
+	r.lastNumber++
+	return load{reader: r, number: r.lastNumber, done: make(chan struct{}), used: time.Now()}
+}
 
-// result returns Pending, the failure, or nil.
-func (l *load) result() error {
+// ask notes that a reader wants the records of a load, and reports whether the load has got an earlier turn.
+func (l *load) ask(log replication.ColdLog) bool {
+	before := l.turn
+	l.left, l.turn = false, min(cmp.Or(before, l.number), cmp.Or(log.Turn, l.number))
+	return l.turn != before
+}
+
+func (l *load) join()  { l.waiters, l.left = l.waiters+1, false }
+func (l *load) leave() { l.waiters, l.left = l.waiters-1, l.waiters == 1 }
+
+func (l *load) unused() bool { return time.Since(l.used) >= keepTime }
+
+// result returns Pending, the failure, or nil. of is the chunk or the lookup that the load is part of.
+func (l *load) result(of replication.ColdLoad) error {
 	if l.used = time.Now(); l.done != nil {
-		return &replication.Pending{Done: l.done}
+		return &replication.Pending{Done: l.done, Load: of}
 	}
 	if l.err != nil && l.reported.IsZero() {
 		l.reported = l.used
@@ -104,12 +157,22 @@ func (l *load) result() error {
 	return l.err
 }
 
+// expire reports whether the outcome of a load can be forgotten. A fetch that has seen a failure waits on, and is woken for the next
+// try. The caller holds mu.
+func (r *Reader) expire(p *coldPartition, l *load) bool {
+	if l.dueAgain() {
+		r.toWake = append(r.toWake, p.arrived)
+		return true
+	}
+	return l.done == nil && l.waiters == 0 && l.unused()
+}
+
 // dueAgain says that the load has failed, and that readers have had time to see that.
 func (l *load) dueAgain() bool { return !l.reported.IsZero() && time.Since(l.reported) >= failureTime }
 
 // NewReader returns a Reader, which must be closed.
 func NewReader(o ReaderOptions) *Reader {
-	r := &Reader{o: o, partitions: map[seriesID]*coldPartition{}, topics: map[string]*TopicReads{}}
+	r := &Reader{o: o, store: storeOf(o.Store), partitions: map[seriesID]*coldPartition{}, topics: map[string]*TopicReads{}}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.pacer = newPacer(o.BytesPerSecond)
 	r.footers = newFooterCache(o.CacheBytes / 4)
@@ -151,10 +214,33 @@ func (r *Reader) finish(p *coldPartition, l *load, err error) {
 	l.done, l.used = nil, time.Now()
 	if err != nil {
 		// The cause is only text, so that no error of a lower layer decides the error code.
-		l.err = fmt.Errorf("%w: cannot read %s-%d from the bucket: %s", kerr.KafkaStorageError, p.topic, p.id.partition, err.Error())
+		l.err = fmt.Errorf("%w: cannot read %s-%d from the bucket: %s", replication.ErrColdRead, p.topic, p.id.partition, err.Error())
 		r.noteFailure(p, err)
 	}
 	r.toWake = append(r.toWake, p.arrived)
+}
+
+// explain adds the offsets that cannot be read to the error of a lost object. A file system that is not mounted lacks every object, so
+// an object counts as lost only if the store has the id object. explain may block.
+func (r *Reader) explain(p *coldPartition, start, end int64, err error) error {
+	if !object.IsLost(err) {
+		return err
+	}
+	r.reportLoss(p, end)
+	if err := object.CheckID(r.ctx, r.store, p.folder); err != nil {
+		return err
+	}
+	return fmt.Errorf("the offsets %d to %d are lost: %w", start, end-1, err)
+}
+
+// reportLoss has the leader keep its disk, and verify the partition. The caller does not hold mu.
+func (r *Reader) reportLoss(p *coldPartition, end int64) {
+	r.mu.Lock()
+	topic := p.topic
+	r.mu.Unlock()
+	if r.o.Lost != nil {
+		r.o.Lost(topic, p.id.partition, end)
+	}
 }
 
 func (r *Reader) noteFailure(p *coldPartition, err error) {
@@ -163,7 +249,7 @@ func (r *Reader) noteFailure(p *coldPartition, err error) {
 	}
 	r.count(p.topic, TopicReads{Errors: 1})
 	level, message := zerolog.WarnLevel, "cannot read from the bucket; consumers get KAFKA_STORAGE_ERROR and retry"
-	if lostObject(err) {
+	if object.IsLost(err) {
 		r.damaged++
 		level, message = zerolog.ErrorLevel, "an object in the bucket is missing or damaged, and consumers cannot get past it; run gregor tier check"
 	}
@@ -179,15 +265,18 @@ func (r *Reader) partitionOf(log replication.ColdLog) *coldPartition {
 		r.partitions[id] = p
 	}
 	p.topic, p.arrived = log.Topic, log.Arrived
-	if r.sweeper == nil && r.ctx.Err() == nil {
-		r.sweeper = time.AfterFunc(sweepEvery, r.sweep)
-	} else if len(r.partitions) == 1 && len(p.chunks)+len(p.lookups) == 0 && r.ctx.Err() == nil {
-		r.sweeper.Reset(sweepEvery) // it was waiting only for footers to expire
-	}
+	r.keepSweeping()
 	return p
 }
 
-// sweep drops what nobody has used for a while, and gives the memory to the chunks that wait for it.
+// keepSweeping makes sure that what the caller has added will be swept. The caller holds mu.
+func (r *Reader) keepSweeping() {
+	if r.sweeper == nil && r.ctx.Err() == nil {
+		r.sweeper = time.AfterFunc(sweepEvery, r.sweep)
+	}
+}
+
+// sweep frees what nobody needs any more.
 func (r *Reader) sweep() {
 	r.mu.Lock()
 	defer r.unlock()
@@ -197,21 +286,21 @@ func (r *Reader) sweep() {
 	for id, p := range r.partitions {
 		r.sweepChunks(p)
 		for q, l := range p.lookups {
-			if l.done == nil && time.Since(l.used) >= keepTime {
+			if r.expire(p, &l.load) {
 				r.dropLookup(p, q)
 			}
 		}
-		if len(p.chunks)+len(p.lookups) == 0 {
+		if time.Since(p.lastServed) >= keepTime {
+			r.setReading(p, 0)
+		}
+		if len(p.chunks)+len(p.lookups) == 0 && p.reading == 0 {
 			delete(r.partitions, id)
 		}
 	}
 	r.admit()
-	switch r.footers.trim(); {
-	case len(r.partitions) > 0:
+	if r.footers.trim(); len(r.partitions) > 0 || r.footers.bytes > 0 {
 		r.sweeper.Reset(sweepEvery)
-	case r.footers.bytes > 0:
-		r.sweeper.Reset(footerKeepTime)
-	default:
+	} else {
 		r.sweeper = nil
 	}
 }
@@ -230,12 +319,15 @@ func (r *Reader) Read(log replication.ColdLog, offset int64, maxBytes int, upTo 
 	if err != nil || len(batches) == 0 {
 		r.release(c)
 		if err != nil {
-			return storage.Slice{}, nil, fmt.Errorf("%w: %s-%d at offset %d: %s", kerr.KafkaStorageError, log.Topic, log.Partition, offset, err.Error())
+			return storage.Slice{}, nil, fmt.Errorf("%w: %s-%d at offset %d: %s", replication.ErrColdRead, log.Topic, log.Partition, offset, err.Error())
 		}
 		return empty, nil, nil
 	}
 	if next == c.End {
-		r.served(log, c)
+		r.mu.Lock()
+		r.markServed(c)
+		r.readAhead(log, c)
+		r.unlock()
 	}
 	slice := storage.MemorySlice(batches, func() { r.release(c) })
 	// More has the response leave at once, whatever fetch.min.bytes says, so that no waiting request holds a chunk.
@@ -285,7 +377,7 @@ func (r *Reader) Stats(img *metadata.Image) ReadStats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.topics, func(name string, _ *TopicReads) bool { return img != nil && img.Topic(name) == nil })
-	stats := ReadStats{All: r.all, Topics: map[string]TopicReads{}, Damaged: r.damaged, CacheBytes: r.chunks.reserved + r.footers.bytes, Waiting: r.chunks.queue.Len()}
+	stats := ReadStats{All: r.all, Topics: map[string]TopicReads{}, Damaged: r.damaged, CacheBytes: r.chunks.reserved + r.footers.bytes, Waiting: len(r.chunks.queue)}
 	for name, reads := range r.topics {
 		stats.Topics[name] = *reads
 	}

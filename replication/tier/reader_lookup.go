@@ -1,20 +1,22 @@
 package tier
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
-
-	"github.com/twmb/franz-go/pkg/kerr"
+	"slices"
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
-// mostLookups bounds the lookups that run or whose results are kept. Each that runs has a goroutine.
+// mostLookups bounds the lookups that run or whose results are kept, and the chunks in the queue. Each lookup that runs has a goroutine.
 const mostLookups = 50_000
 
-var errTooManyLookups = fmt.Errorf("%w: more than %d lookups in the bucket at once", kerr.KafkaStorageError, mostLookups)
+var errTooManyLookups = fmt.Errorf("%w: more than %d lookups in the bucket at once", replication.ErrColdRead, mostLookups)
 
 type questionKind int
 
@@ -36,15 +38,40 @@ type question struct {
 type lookup struct {
 	load
 	found storage.TimestampOffset
-	// asked says that a reader waits for the chunk that the lookup locates, which read-ahead alone does not.
-	asked bool
+}
+
+// Join implements replication.ColdLoad.
+func (l *lookup) Join() {
+	l.reader.mu.Lock()
+	defer l.reader.mu.Unlock()
+	l.join()
+}
+
+// Leave implements replication.ColdLoad.
+func (l *lookup) Leave() {
+	l.reader.mu.Lock()
+	defer l.reader.mu.Unlock()
+	l.leave()
 }
 
 // search is the work of one lookup. Its methods block.
 type search struct {
 	*Reader
-	log     replication.ColdLog
-	footers object.Footers
+	partition *coldPartition
+	log       replication.ColdLog
+	chain     object.Chain
+}
+
+func (r *Reader) newSearch(p *coldPartition, log replication.ColdLog, kind questionKind) search {
+	turns := r.footers.searchTurns
+	if kind == askChunk {
+		turns = r.footers.readTurns
+	}
+	chain := r.chainOf(p, log.Key, turns)
+	if r.o.Gaps != nil {
+		chain.Gaps = r.o.Gaps(log.Topic, log.Partition)
+	}
+	return search{r, p, log, chain}
 }
 
 // startLookup returns the lookup for a question, and runs work if there is none yet. The caller holds mu.
@@ -54,14 +81,14 @@ func (r *Reader) startLookup(p *coldPartition, log replication.ColdLog, q questi
 		return l, nil
 	}
 	if l == nil {
-		if r.lookups >= mostLookups {
+		if r.lookups+len(r.chunks.queue) >= mostLookups {
 			return nil, errTooManyLookups
 		}
 		r.lookups++
 	}
-	l = &lookup{load: newLoad()}
+	l = &lookup{load: r.newLoad()}
 	p.lookups[q] = l
-	r.spawn(func() { work(search{r, log, r.footersOf(p)}, l) })
+	r.spawn(func() { work(r.newSearch(p, log, q.kind), l) })
 	return l, nil
 }
 
@@ -71,13 +98,31 @@ func (r *Reader) dropLookup(p *coldPartition, q question) {
 	r.lookups--
 }
 
-// locate finds the chunk of an offset, and goes on to load that chunk. It never returns nil. The caller holds mu.
-func (r *Reader) locate(p *coldPartition, log replication.ColdLog, offset int64, asked bool) error {
+// locate has the chunk of an offset found and loaded for a reader. It never returns nil. The caller holds mu.
+func (r *Reader) locate(p *coldPartition, log replication.ColdLog, offset int64) error {
 	q := question{kind: askChunk, argument: offset}
-	if l := p.lookups[q]; l != nil && l.err != nil && !l.asked && asked {
-		r.dropLookup(p, q) // a failure of read-ahead may be long past
+	if l := p.lookups[q]; l != nil && l.err != nil {
+		if l.turn != 0 && !l.dueAgain() { // a failure of read-ahead may be long past
+			return l.result(l)
+		}
+		r.dropLookup(p, q)
 	}
-	l, err := r.startLookup(p, log, q, func(s search, l *lookup) {
+	if log.OnlyLoaded {
+		return errNotLoading
+	}
+	l, err := r.startLocating(p, log, offset)
+	if err != nil {
+		return err
+	}
+	l.ask(log)
+	return &replication.Pending{Done: l.done, Load: l, Bytes: int(min(log.Key.Bytes, object.ChunkBytes)), Number: l.number}
+}
+
+// startLocating returns the lookup that finds the chunk of an offset. The lookup goes on to load that chunk: in its turn if a reader has
+// asked for it by then, and otherwise as read-ahead. The caller holds mu.
+func (r *Reader) startLocating(p *coldPartition, log replication.ColdLog, offset int64) (*lookup, error) {
+	q := question{kind: askChunk, argument: offset}
+	return r.startLookup(p, log, q, func(s search, l *lookup) {
 		footer, err := s.footerAt(offset)
 		r.mu.Lock()
 		defer r.unlock()
@@ -86,19 +131,19 @@ func (r *Reader) locate(p *coldPartition, log replication.ColdLog, offset int64,
 		}
 		r.dropLookup(p, q)
 		of := layoutOf(footer)
-		index := of.ChunkAt(offset)
 		switch c, _ := p.find(offset); {
-		case c == nil && l.asked:
-			r.enqueue(p, of, index).asked = true
-		case c == nil:
-			r.loadAhead(p, of, index)
+		case c != nil:
+		case l.turn != 0:
+			c = r.add(p, of, of.ChunkAt(offset), asked)
+			c.number, c.turn, c.left = l.number, l.turn, l.left
+			r.enqueue(c)
+		default:
+			r.loadAhead(p, of, of.ChunkAt(offset))
+		}
+		if c, _ := p.find(offset); c != nil {
+			c.run = max(c.run, l.run)
 		}
 	})
-	if err != nil {
-		return err
-	}
-	l.asked = l.asked || asked
-	return l.result()
 }
 
 // answer returns the result of a lookup that depends on nothing but its argument and the cold offsets.
@@ -116,7 +161,7 @@ func (r *Reader) answer(log replication.ColdLog, kind questionKind, argument int
 	if err != nil {
 		return storage.TimestampOffset{}, err
 	}
-	return l.found, l.result()
+	return l.found, l.result(l)
 }
 
 // OffsetForTime implements replication.Cold.
@@ -151,25 +196,11 @@ func (r *Reader) EpochEnd(log replication.ColdLog, epoch int32) (replication.Epo
 	return replication.EpochEnd{Epoch: found.LeaderEpoch, EndOffset: found.Offset}, err
 }
 
-func (s search) head() (object.Ref, error) {
-	head, ok := object.Head(s.log.Key)
-	if !ok {
-		return head, fmt.Errorf("%w: the tier key names the object %q", object.ErrDamaged, s.log.Key.Object.Name)
-	}
-	return head, nil
-}
-
-// each visits the footers of the objects above the log start that want accepts, the oldest first, until visit returns false.
+// each visits the footers of the objects above the log start that want accepts, the oldest first, until visit returns false. A lost
+// object is an error only if want accepts it.
 func (s search) each(want func(object.Entry) bool, visit func(*object.Footer) (bool, error)) error {
-	head, err := s.head()
-	if err != nil {
-		return err
-	}
-	for entry, err := range object.Walk(s.ctx, s.footers, head, func(e object.Entry) bool { return e.Name.End > s.log.Key.Start && want(e) }) {
-		if err != nil {
-			return err
-		}
-		footer, err := s.footers(s.ctx, entry.Ref)
+	for item, err := range s.chain.Walk(s.ctx, want) {
+		footer, err := s.footerOf(item, err)
 		if err != nil {
 			return err
 		}
@@ -178,6 +209,18 @@ func (s search) each(want func(object.Entry) bool, visit func(*object.Footer) (b
 		}
 	}
 	return nil
+}
+
+// footerOf returns the footer for what a walk has yielded.
+func (s search) footerOf(item object.Item, err error) (*object.Footer, error) {
+	if err = cmp.Or(err, item.Lost); err != nil {
+		if object.IsLost(err) || errors.Is(err, remote.ErrNoBucket) {
+			s.reportLoss(s.partition, item.End)
+		}
+		return nil, err
+	}
+	footer, err := s.chain.Footers(s.ctx, item.Ref)
+	return footer, s.explain(s.partition, item.Start, item.End, err)
 }
 
 // footerAt returns the footer of the object that has an offset.
@@ -216,7 +259,7 @@ func (s search) eachRecord(c object.Chunk, ts int64, stop func(ts int64) bool) (
 // releaseServed releases a chunk that no consumer may come for.
 func (r *Reader) releaseServed(c *chunk) {
 	r.mu.Lock()
-	c.wasServed = true
+	r.markServed(c)
 	r.mu.Unlock()
 	r.release(c)
 }
@@ -263,21 +306,28 @@ func (s search) maxTime() (int64, error) {
 	return greatest, err
 }
 
-// epochEnd returns the greatest epoch that is not above epoch, and the offset at which the next epoch begins.
+// epochEnd returns the greatest epoch that is not above epoch, and the offset at which the next epoch begins. The result is never too
+// low, because consumers and share groups would take their positions for truncated, and go back. So if that offset is lost, the epoch
+// ends where the loss ends. An object that merely cannot be read now is an error.
 func (s search) epochEnd(epoch int32) (storage.TimestampOffset, error) {
 	end := storage.TimestampOffset{Offset: replication.Unknown, LeaderEpoch: epoch}
-	err := s.each(func(e object.Entry) bool { return e.LastEpoch > epoch }, func(f *object.Footer) (bool, error) {
-		for i, next := range f.Epochs {
-			if next.Epoch <= epoch {
-				continue
-			}
-			// As on disk, an epoch before all that are left ends where the log starts.
-			if end.Offset = max(next.StartOffset, s.log.Key.Start); i > 0 && next.StartOffset > s.log.Key.Start {
-				end.LeaderEpoch = f.Epochs[i-1].Epoch
-			}
+	for item, err := range s.chain.Walk(s.ctx, func(e object.Entry) bool { return e.LastEpoch > epoch }) {
+		f, err := s.footerOf(item, err)
+		if object.IsLost(err) {
+			continue
+		} else if err != nil {
+			return end, err
+		}
+		i := slices.IndexFunc(f.Epochs, func(e storage.EpochStart) bool { return e.Epoch > epoch })
+		if i < 0 {
 			break
 		}
-		return false, nil
-	})
-	return end, err
+		// As on disk, an epoch before all that are left ends where the log starts.
+		next := f.Epochs[i].StartOffset
+		if end.Offset = max(next, s.log.Key.Start); i > 0 && next > s.log.Key.Start {
+			end.LeaderEpoch = f.Epochs[i-1].Epoch
+		}
+		break
+	}
+	return end, nil
 }

@@ -69,6 +69,13 @@ func TestClientsReadATieredTopic(t *testing.T) {
 			<-loaded
 			return remote.NoFault
 		})
+		// A consumer's fetches for other topics wait behind this request.
+		var early kadm.OffsetForLeaderEpochRequest
+		early.Add("orders", 0, 0)
+		began := time.Now()
+		if end := must(kadm.NewClient(client).OffsetForLeaderEpoch(ctx, early))["orders"][0]; end.Err != kerr.RequestTimedOut || time.Since(began) > time.Second {
+			t.Errorf("OffsetForLeaderEpoch while the bucket hangs: %v after %v", end.Err, time.Since(began))
+		}
 		_, err := listOffset(first+2, time.Millisecond)
 		if close(loaded); err != kerr.RequestTimedOut {
 			t.Errorf("a search by time while the bucket hangs: %v", err)

@@ -222,7 +222,8 @@ func TestMissingOrDamagedObjectIsNeverSkipped(t *testing.T) {
 						t.Fatalf("%d bytes, %v", res.Slice.Len, err)
 					}
 				}
-				if stats, gets := b.Reader.Stats(nil), b.Bucket.Count(remote.OpGet)-before; stats.Damaged == 0 || stats.Topics[tiertest.Topic].Errors == 0 || gets != 1 {
+				// One request is for the object, and one for the id object.
+				if stats, gets := b.Reader.Stats(nil), b.Bucket.Count(remote.OpGet)-before; stats.Damaged == 0 || stats.Topics[tiertest.Topic].Errors == 0 || gets != 2 {
 					t.Errorf("%d requests for clients that retry at once, and %+v", gets, stats)
 				}
 				consumeRange(t, p, 20, 40, 1<<20)
@@ -291,6 +292,8 @@ func TestRequestsToTheFirstColdRecord(t *testing.T) {
 		wantRequests("with nothing cached", 0, 4)
 		wantRequests("another object of the group", 100, 2)
 		time.Sleep(time.Minute)
+		wantRequests("with the chunk cached", 0, 0)
+		time.Sleep(3*time.Minute + time.Second)
 		wantRequests("with the footers cached", 0, 1)
 	})
 }
@@ -310,6 +313,39 @@ func TestReadAhead(t *testing.T) {
 		synctest.Wait()
 		if gets := b.Bucket.Count(remote.OpGet); trips > 11 || gets != chunks+2 || repeated() > 0 {
 			t.Errorf("%d round trips and %d requests", trips, gets)
+		}
+	})
+}
+
+func TestSmallObjectsAreReadAhead(t *testing.T) {
+	withColdLog(t, tiertest.Options{}, func(t *testing.T, b *tiertest.Broker, p *tiertest.Partition) {
+		const objects = 150
+		offloadPairs(b, p, objects)
+		b.Bucket.SetLatency(requestLatency)
+		repeated, began := countGets(b), time.Now()
+		consumeRange(t, p, 0, 2*objects, 1<<20)
+		// One after the other, the footers and the chunks would take 300 round trips.
+		if trips := time.Since(began) / requestLatency; trips > 45 || repeated() > 0 {
+			t.Errorf("%d round trips and %d requests", trips, b.Bucket.Count(remote.OpGet))
+		}
+	})
+}
+
+func TestOtherPartitionsLeaveReadAheadOn(t *testing.T) {
+	const others, chunks = 100, 12
+	withColdLog(t, tiertest.Options{Partitions: others + 1}, func(t *testing.T, b *tiertest.Broker, p *tiertest.Partition) {
+		p.Fill(chunks, chunkRecord)
+		p.Offload(chunks)
+		for i := range int32(others) {
+			other := b.Partition(i + 1)
+			offloadPairs(b, other, 1)
+			other.ColdTime(1) // as a scrape of the lag does
+			consumeRange(t, other, 0, 2, 1<<20)
+		}
+		b.Bucket.SetLatency(requestLatency)
+		began := time.Now()
+		if consumeRange(t, p, 0, chunks, 1<<20); time.Since(began) > 6*requestLatency {
+			t.Errorf("%d round trips", time.Since(began)/requestLatency)
 		}
 	})
 }
@@ -403,7 +439,7 @@ func TestChunkLargerThanTheCache(t *testing.T) {
 	})
 }
 
-func TestAbandonedReadsDelayOthersOnlyForAWhile(t *testing.T) {
+func TestAbandonedReadsDelayNobody(t *testing.T) {
 	const partitions = 50
 	withColdLog(t, tiertest.Options{Partitions: partitions + 1, CacheBytes: 20_000}, func(t *testing.T, b *tiertest.Broker, p *tiertest.Partition) {
 		b.Bucket.SetLatency(0)
@@ -414,9 +450,9 @@ func TestAbandonedReadsDelayOthersOnlyForAWhile(t *testing.T) {
 		for i := range int32(partitions) {
 			b.Partition(i + 1).Read(consumerAt(0))
 		}
-		time.Sleep(time.Second)
+		synctest.Wait()
 		began := time.Now()
-		if consumeRange(t, p, 0, 1, 1); time.Since(began) > 10*time.Second {
+		if consumeRange(t, p, 0, 1, 1); time.Since(began) > 0 {
 			t.Errorf("the reader waited %v", time.Since(began))
 		}
 	})

@@ -23,7 +23,7 @@ type limits struct {
 
 // keep says whether the oldest object stays, if all objects have so many bytes.
 func (l limits) keep(oldest object.Entry, bytes int64) bool {
-	return oldest.Age >= l.before && bytes-oldest.Bytes < l.bucketBytes
+	return oldest.Age >= l.before && bytes-oldest.AllBytes < l.bucketBytes
 }
 
 // limitsOf returns limits that nothing reaches unless the partition is tiered. A backup follows the retention of its log.
@@ -66,8 +66,7 @@ func mayExpire(led replication.Led, now time.Time) bool {
 // expire raises the start of a key past the objects that have expired, and counts the rest.
 func (c *Copier) expire(ctx context.Context, part *partition) (more bool, err error) {
 	led, leads := part.p.Led()
-	head, has := object.Head(led.Key)
-	if !leads || !has {
+	if _, has := object.Head(led.Key); !leads || !has {
 		return false, nil
 	}
 	l, err := limitsOf(led, c.o.Now())
@@ -79,64 +78,42 @@ func (c *Copier) expire(ctx context.Context, part *partition) (more bool, err er
 	if known.Name.Series == seen.Series && known.Name.End == seen.OldestEnd && seen.Start < seen.OldestEnd && l.keep(known, seen.Bytes) {
 		return false, nil
 	}
-	footers := remembered(object.FootersIn(c.o.Store, c.folder(part.p, led.Key)))
-	bytes, err := bytesAbove(ctx, footers, head, seen.Start)
+	chain := c.chainOf(part.p, &seen)
+	bytes, err := chain.BytesAbove(ctx, seen.Start)
 	if err != nil {
 		return false, err
 	}
-	start, oldest := seen.Start, object.Entry{}
-	for e, err := range object.Walk(ctx, footers, head, object.Above(seen.Start)) {
+	start, oldest := seen.Start, object.Item{}
+	for item, err := range chain.Walk(ctx, object.Above(seen.Start)) {
 		if err != nil {
 			return false, err
 		}
-		if l.keep(e, bytes) {
-			oldest, part.oldest = e, e
+		if object.IsLost(item.Lost) && item.End > seen.LostEnd {
+			c.NoteLoss(part.p, item.End)
+		}
+		if l.keep(item.Entry, bytes) {
+			oldest, part.oldest = item, rangeOf(item)
 			break
 		}
-		start, bytes = e.Name.End, bytes-e.Bytes
+		start, bytes = item.End, bytes-item.AllBytes
 	}
-	if start == seen.Start && oldest.Name.End == seen.OldestEnd {
+	if ms := led.Log.Config().RetentionMs; oldest.Lost != nil && ms >= 0 {
+		// Objects that are put back may be older, so the list is read again after a part of retention.ms.
+		part.oldest.Age = min(oldest.Age, l.before+ms/spansPerRetention)
+	}
+	if start == seen.Start && oldest.End == seen.OldestEnd {
 		return false, nil
 	}
 	return false, c.alter(ctx, part.p, led.Epoch, func(now replication.Led) (metadata.Tier, bool) {
-		if now.Key == nil || now.Key.Series != seen.Series || now.Key.Start != seen.Start || now.Key.OldestEnd != seen.OldestEnd {
+		if now.Key == nil || now.Key.Series != seen.Series || now.Key.Start != seen.Start || now.Key.OldestEnd != seen.OldestEnd ||
+			now.Key.OldestStart != seen.OldestStart || seen.Damaged && !now.Key.Damaged {
 			return metadata.Tier{}, false
 		}
 		next := *now.Key
-		next.Bytes += bytes - seen.Bytes // it may have got more objects since
-		if oldest.Name.End != 0 {
-			next.OldestEnd, next.Oldest = oldest.Name.End, oldest.Age
+		next.Bytes = max(next.Bytes+bytes-seen.Bytes, 0) // it may have got more objects since
+		if oldest.End != 0 {
+			next.OldestStart, next.OldestEnd, next.Oldest, next.Erased = oldestStart(&seen, oldest), oldest.End, oldestAge(&seen, oldest), 0
 		}
 		return raised(next, now, start), true
 	})
-}
-
-// bytesAbove counts the objects that end above an offset. It reads at most two footers.
-func bytesAbove(ctx context.Context, footers object.Footers, head object.Ref, offset int64) (bytes int64, err error) {
-	// Walk asks about groups too. A group that lies wholly above the offset is counted without being opened.
-	straddles := func(e object.Entry) bool {
-		if e.Start >= offset {
-			bytes += e.AllBytes
-		}
-		return e.Start < offset && e.Name.End > offset
-	}
-	for e, err := range object.Walk(ctx, footers, head, straddles) {
-		if err != nil {
-			return 0, err
-		}
-		bytes += e.Bytes
-	}
-	return bytes, nil
-}
-
-// remembered keeps the footers that one task has read.
-func remembered(footers object.Footers) object.Footers {
-	known := map[object.Ref]*object.Footer{}
-	return func(ctx context.Context, ref object.Ref) (f *object.Footer, err error) {
-		if f = known[ref]; f == nil {
-			f, err = footers(ctx, ref)
-			known[ref] = f
-		}
-		return f, err
-	}
 }

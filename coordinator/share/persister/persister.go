@@ -106,6 +106,11 @@ func (p *Persister) initialize(ctx context.Context, k share.Key, stateEpoch int3
 func (p *Persister) Load(ctx context.Context, k share.Key, leaderEpoch int32, ends func(storedEpoch int32) (share.LogEnds, error)) (state *share.State, _ error) {
 	err := p.withSummary(ctx, k, func(stored *share.Summary) error {
 		e, err := ends(stored.LeaderEpoch)
+		if err != nil && stored.Start < 0 {
+			// A new state has the leader epoch 0, whose end only the bucket of a tiered topic may know. It has no offsets to lower.
+			e, err = ends(leaderEpoch)
+			e.LeaderEpoch = stored.LeaderEpoch
+		}
 		if err == nil {
 			state, err = p.read(ctx, k, leaderEpoch, readCondition(e))
 		}

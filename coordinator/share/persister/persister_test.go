@@ -2,10 +2,12 @@ package persister
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/coordinator/share"
@@ -77,4 +79,35 @@ func TestWriteGoesToTheSuccessorOfACoordinatorThatHangs(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// storedStart is a share coordinator whose state has the leader epoch 0 and this start offset.
+type storedStart int64
+
+func (s storedStart) Request(_ context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
+	if _, summary := req.(*kmsg.ReadShareGroupStateSummaryRequest); summary {
+		return &kmsg.ReadShareGroupStateSummaryResponse{Topics: []kmsg.ReadShareGroupStateSummaryResponseTopic{{
+			Partitions: []kmsg.ReadShareGroupStateSummaryResponseTopicPartition{{StartOffset: int64(s)}},
+		}}}, nil
+	}
+	return &kmsg.ReadShareGroupStateResponse{Topics: []kmsg.ReadShareGroupStateResponseTopic{{
+		Partitions: []kmsg.ReadShareGroupStateResponseTopicPartition{{StartOffset: int64(s)}},
+	}}}, nil
+}
+
+// Only the bucket knows where the leader epoch 0 ends, and the bucket is down.
+func TestOnlyAStateWithOffsetsNeedsTheEndOfItsEpoch(t *testing.T) {
+	img := ledBy(t, 2)
+	for start, want := range map[storedStart]error{-1: nil, 0: kerr.KafkaStorageError} {
+		p := New(Options{NodeID: 1, Peers: start, Image: func() *metadata.Image { return img }})
+		_, err := p.Load(t.Context(), share.Key{Group: "g"}, 5, func(epoch int32) (share.LogEnds, error) {
+			if epoch < 5 {
+				return share.LogEnds{}, kerr.KafkaStorageError
+			}
+			return share.LogEnds{LeaderEpoch: epoch, EpochEnd: 100, LogEnd: 100}, nil
+		})
+		if !errors.Is(err, want) {
+			t.Errorf("start %d: %v", start, err)
+		}
+	}
 }

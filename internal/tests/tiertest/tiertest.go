@@ -6,8 +6,10 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"math"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -28,6 +30,9 @@ import (
 // Topic is the tiered topic, and DeadLetters a topic with one partition that may be a dead-letter queue.
 const Topic, DeadLetters = "cold", "dlq"
 
+// IDObject is the name of the bucket's id object.
+var IDObject = object.IDName("test")
+
 // TopicID is the id of Topic.
 var TopicID = metadata.ID{1}
 
@@ -36,6 +41,8 @@ type Options struct {
 	Partitions     int32
 	CacheBytes     int64
 	BytesPerSecond func() int64
+	// Log gets the reader's log, if it is not nil.
+	Log io.Writer
 }
 
 // Broker is broker 1, which leads all partitions. Its methods belong to the test's goroutine.
@@ -77,9 +84,14 @@ func New(t testing.TB, o Options) *Broker {
 	}
 	b := &Broker{t: t, Objects: remote.NewMemory(), image: metadata.Empty()}
 	b.Bucket = flakystore.Retried(t, b.Objects)
+	b.check(b.Objects.Put(t.Context(), IDObject, strings.NewReader("test\n"), 5))
+	log := zerolog.Nop()
+	if o.Log != nil {
+		log = zerolog.New(o.Log)
+	}
 	b.Reader = tier.NewReader(tier.ReaderOptions{
 		Store: remote.WithDeadlines(b.Bucket), ClusterID: func() string { return "test" }, CacheBytes: o.CacheBytes, BytesPerSecond: o.BytesPerSecond,
-		Log: zerolog.Nop(),
+		Log: log,
 	})
 	var err error
 	b.logs, err = storage.Open(storage.Options{FS: vfs.NewMem(), Dirs: []string{"/logs"}, NodeID: 1, Log: zerolog.Nop()})

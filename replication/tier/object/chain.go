@@ -1,10 +1,12 @@
 package object
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -28,29 +30,35 @@ type Chain struct {
 	Store  remote.Store
 	Folder string
 	Key    *metadata.Tier
+	// Gaps are those of the partition. The folder still has the objects of the past that a restore or an undelete has abandoned, and
+	// only the gaps tell them from the objects of the log.
+	Gaps []metadata.Gap
 	// Footers is optional. Without it, each footer is read from Store.
 	Footers Footers
 	// Rebuilt is optional. Without it, each walk that meets a lost footer lists the folder.
 	Rebuilt func(ctx context.Context, lost Ref, rebuild func() (*Remains, error)) (*Remains, error)
+
+	// unreadable has the errors of the objects that a rebuild has passed over.
+	unreadable *[]error
 }
 
 // Item is an object of a chain, or a range of offsets whose records are lost.
 type Item struct {
 	Entry
-	// Lost says why the offsets from Start to Name.End, exclusive, cannot be read, and is nil for an object. IsLost holds for it. The
-	// times and the epoch of a lost range are upper bounds, and its Ref is the last object that the range had.
+	// End is where the next item begins. It is Name.End, except for an object that was put back after its last records had been copied
+	// again. Start, too, may lie within such an object. AllBytes is then an estimate for the offsets from Start to End.
+	End int64
+	// Lost says why the offsets from Start to End, exclusive, cannot be read, and is nil for an object. IsLost holds for it, unless the
+	// store keeps failing in another way for these objects alone. The times and the epoch of a lost range are upper bounds.
 	Lost error
 }
 
 // Walk yields the objects of the key that want accepts, the oldest first. An error is the last item. want is also asked about groups
 // and lost ranges, and must accept a group if it accepts one of its objects. What ends at or below the key's Start is left out.
 //
-// If the footer of the newest object or of a group is lost, Walk finds the objects before it in a listing of the folder, yields the
-// lost range, and goes on. That takes about seven requests, and one more for each doubling of the folder beyond 1,000 objects. A walk
-// that meets no loss reads only the footers of the newest object and of the groups that want accepts.
-//
-// Each item begins where the previous one ends, with one exception. If an object was put back after a part of its records had been
-// copied again, the next item overlaps it, and has the same records there.
+// If the footer of the newest object or of a group is lost or fails alone, Walk finds the objects before it in a listing of the folder,
+// yields the lost range, and goes on. That takes about seven requests, and one more for each doubling of the folder beyond 1,000
+// objects. A walk that meets no loss reads only the footers of the newest object and of the groups that want accepts.
 //
 // Walk does not touch the other objects. If IsLost holds for the error of reading one, its own offsets are lost, and the caller
 // can go on with the next item. A store without the id object gives the error remote.ErrNoBucket, and never a lost range.
@@ -76,7 +84,9 @@ func (c Chain) whole() (Entry, error) {
 		return Entry{}, damaged("the tier key names the object %q", c.Key.Object.Name)
 	}
 	k := c.Key
-	return Entry{Ref: head, Start: min(k.Start, max(k.OldestEnd-1, 0)), AllBytes: k.Bytes, MaxTimestamp: k.Newest, Age: k.Newest, LastEpoch: k.Epoch}, nil
+	return Entry{
+		Ref: head, Start: min(k.Start, max(k.OldestEnd-1, 0)), AllBytes: k.Bytes, MaxTimestamp: k.TimestampBound(), Age: k.Newest, LastEpoch: k.Epoch,
+	}, nil
 }
 
 // BytesAbove counts the objects that end above an offset, including the lost ones. It reads at most two footers if they are intact.
@@ -104,13 +114,27 @@ func (c Chain) count(offset int64, walk func(walker) error) (bytes int64, err er
 }
 
 func (c Chain) footer(ctx context.Context, ref Ref) (*Footer, error) {
-	if ref.FooterBytes == 0 { // see Entry.upTo
-		return nil, fmt.Errorf("%s: the object with offset %d: %w", c.Folder, ref.Name.End-1, remote.ErrNotFound)
+	if ref.IsPart() {
+		return nil, fmt.Errorf("%s%s, and maybe objects before it: %w", c.Folder, ref.uncut(), remote.ErrNotFound)
 	}
 	if c.Footers != nil {
 		return c.Footers(ctx, ref)
 	}
 	return ReadFooter(ctx, c.Store, c.Folder, ref)
+}
+
+// FailsAlone is for a footer whose read has failed in another way than IsLost describes. It says whether the read fails once more,
+// although the store serves the id object and lists the folder. Some stores report a damaged object as unavailable, and an object may
+// be archived or denied for good.
+func (c Chain) FailsAlone(ctx context.Context, ref Ref) bool {
+	if CheckID(ctx, c.Store, c.Folder) != nil {
+		return false
+	}
+	if _, err := c.Store.List(ctx, c.Folder, "", 1); err != nil {
+		return false
+	}
+	_, err := c.Store.Get(ctx, c.Folder+ref.Name.String(), ref.Size()-1, 1)
+	return err != nil && ctx.Err() == nil
 }
 
 var errStopped = errors.New("the caller has ended the walk")
@@ -122,31 +146,51 @@ type walker struct {
 }
 
 // open returns what the footer of a group's last object lists of that group, or else what remains of the group and the lost range
-// after that.
+// after that. All users of a chain look into a group in this way, so they all see the same entries, without gaps or overlaps.
 func (c Chain) open(ctx context.Context, group Entry) (groups, objects []Entry, lost Item, _ error) {
-	start := max(group.Start, c.Key.Start)
 	f, why := c.footer(ctx, group.Ref)
 	if why == nil {
-		return endingAbove(f.Groups, start), endingAbove(f.Objects, start), lost, nil
+		groups, objects = c.within(group, f.Groups, f.Objects)
+		return groups, objects, lost, nil
 	}
-	if !IsLost(why) {
-		return nil, nil, lost, why
-	}
-	r, err := c.remains(ctx, group)
+	r, err := c.remains(ctx, group, why)
 	if err != nil {
 		return nil, nil, lost, err
 	}
-	if from := max(r.end, start); from < group.Name.End {
-		lost = Item{group, fmt.Errorf("the offsets %d to %d are lost: %w", from, group.Name.End-1, why)}
+	if from := max(r.end, group.Start, c.Key.Start); from < group.Name.End {
+		what := "are lost"
+		if why = cmp.Or(r.unreadable, why); !IsLost(why) {
+			what = "cannot be read"
+		}
+		lost = Item{Entry: group, End: group.Name.End, Lost: fmt.Errorf("the offsets %d to %d %s: %w", from, group.Name.End-1, what, why)}
 		lost.Start, lost.AllBytes = from, max(r.lostBytes, 0)
 	}
-	return endingAbove(r.groups, start), endingAbove(r.objects, start), lost, nil
+	groups, objects = c.within(group, r.groups, r.objects)
+	return groups, objects, lost, nil
+}
+
+// within cuts a list to the offsets of a group. The list may be that of an object from before a repair, whose entries begin and end
+// elsewhere. The oldest entry of the key keeps its Start, which tells whether it has erased records.
+func (c Chain) within(group Entry, groups, objects []Entry) (_, _ []Entry) {
+	start, end := max(group.Start, c.Key.Start), group.Name.End
+	groups, objects = beginningBelow(endingAbove(groups, start), end), beginningBelow(endingAbove(objects, start), end)
+	if start > c.Key.Start {
+		groups, objects = beginningAt(groups, start), beginningAt(objects, start)
+	}
+	if last := len(groups) - 1; last >= 0 && groups[last].Name.End > end {
+		groups = append(slices.Clone(groups[:last]), groups[last].upTo(end))
+	}
+	if last := len(objects) - 1; last >= 0 && objects[last].Name.End > end {
+		objects = slices.Clone(objects)
+		objects[last].AllBytes = objects[last].upTo(end).AllBytes
+	}
+	return groups, objects
 }
 
 func (w walker) group(ctx context.Context, group Entry) error {
 	groups, objects, lost, err := w.open(ctx, group)
 	if err == nil {
-		err = w.list(ctx, groups, objects)
+		err = w.list(ctx, groups, objects, group.Name.End)
 	}
 	if err == nil && lost.Lost != nil && w.want(lost.Entry) && !w.yield(lost) {
 		return errStopped
@@ -154,7 +198,7 @@ func (w walker) group(ctx context.Context, group Entry) error {
 	return err
 }
 
-func (w walker) list(ctx context.Context, groups, objects []Entry) error {
+func (w walker) list(ctx context.Context, groups, objects []Entry, end int64) error {
 	for _, group := range groups {
 		if w.want(group) {
 			if err := w.group(ctx, group); err != nil {
@@ -163,7 +207,7 @@ func (w walker) list(ctx context.Context, groups, objects []Entry) error {
 		}
 	}
 	for _, e := range objects {
-		if w.want(e) && !w.yield(Item{Entry: e}) {
+		if w.want(e) && !w.yield(Item{Entry: e, End: min(e.Name.End, end)}) {
 			return errStopped
 		}
 	}

@@ -35,13 +35,26 @@ func storeWithID(t *testing.T) *remote.Memory {
 	return store
 }
 
+// newHistory gives the objects random numbers, as version 0.4 does.
 func newHistory(t *testing.T, r *rand.Rand, objects int) *history {
+	return newNumberedHistory(t, r, objects, r.Uint64)
+}
+
+func risingNumbers() func() uint64 {
+	var last uint64
+	return func() uint64 {
+		last++
+		return last
+	}
+}
+
+func newNumberedHistory(t *testing.T, r *rand.Rand, objects int, number func() uint64) *history {
 	h := &history{t: t, store: storeWithID(t), key: metadata.Tier{Series: 7, Epoch: -1}, strays: map[Name]bool{}}
 	var last *Footer
 	var epoch int32
 	upload := func(batches int64) *Footer {
 		b := NewBuilder(h.key.End, h.key.Epoch)
-		place := Place{Name: Name{Series: 7, Epoch: epoch, Random: r.Uint64()}, Previous: last, LogStart: h.key.Start}
+		place := Place{Name: Name{Series: 7, Epoch: epoch, Random: number()}, Previous: last, LogStart: h.key.Start}
 		if last != nil && len(last.Objects) >= 4 { // small groups, so that few objects give many cases
 			place.Previous = &Footer{Groups: append(slices.Clone(last.Groups), groupOf(last.Objects))}
 		}
@@ -156,33 +169,109 @@ func TestAnObjectFollowsALoss(t *testing.T) {
 	}
 }
 
+// The oldest object is replaced twice. Then any one object is lost, and costs only its own offsets.
+func TestTheOldestObjectIsReplaced(t *testing.T) {
+	for seed := range uint64(testutil.Size(200, 10_000)) {
+		r := rand.New(rand.NewPCG(seed, 3))
+		h := newHistory(t, r, 1+r.IntN(14))
+		chain := Chain{Store: h.store, Folder: folder, Key: &h.key}
+		for round := range int32(2) {
+			path, err := chain.PathToStart(t.Context())
+			if err != nil || len(path) > 3 || path[0].End != h.key.OldestEnd {
+				t.Fatalf("seed %d: %d footers: %v", seed, len(path), err)
+			}
+			var last *Footer
+			for _, old := range path {
+				from, place := h.key.Start, Place{Name: Name{Series: 7, Epoch: 100 + round}}
+				if last != nil {
+					from, place.Previous = old.Start, old.Relisted(last)
+				} else if from == old.Start {
+					break
+				}
+				last = put(t, h.store, NewBuilder(from, -1), place, batchAt(old.End-2, old.Self().LastEpoch, 1))
+				h.key.Object, h.key.Bytes = last.Self().InKey(), h.key.Bytes+last.Self().Bytes-old.Self().Bytes
+				if err := h.store.Delete(t.Context(), folder+old.Self().Name.String()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if round == 0 {
+				h.key.Start = min(h.key.Start+1, h.key.OldestEnd-1)
+			}
+		}
+		readable := func() (objects []Entry) {
+			listing, _ := chain.List(t.Context())
+			for item, err := range chain.Verify(t.Context(), listing) {
+				if err != nil {
+					t.Fatal(err)
+				}
+				if item.Lost == nil {
+					objects = append(objects, item.Entry)
+				}
+			}
+			return objects
+		}
+		all := readable()
+		if bytes, _ := chain.BytesAbove(t.Context(), h.key.Start); len(all) != len(h.chain) || all[0].Start != h.key.Start || bytes != h.key.Bytes {
+			t.Fatalf("seed %d: the key %+v has %d bytes in %+v", seed, h.key, bytes, all)
+		}
+		if h.lose(r, all[r.IntN(len(all))]); len(readable()) < len(all)-1 {
+			t.Fatalf("seed %d: of %+v, only %+v are left", seed, all, readable())
+		}
+	}
+}
+
 func TestLeftovers(t *testing.T) {
 	for seed := range uint64(testutil.Size(50, 2000)) {
-		r := rand.New(rand.NewPCG(seed, 2))
-		h := newHistory(t, r, 2+r.IntN(12))
+		r, number := rand.New(rand.NewPCG(seed, 2)), risingNumbers()
+		h := newNumberedHistory(t, r, 2+r.IntN(12), number)
 		chain, head := Chain{Store: h.store, Folder: folder, Key: &h.key}, h.chain[len(h.chain)-1].Name
 		listing, _ := chain.List(t.Context())
-		for name, o := range listing {
-			if o.Modified = (time.Time{}); name == head {
-				o.Modified = o.Modified.Add(time.Second)
-			}
-			listing[name] = o
+		for _, name := range listing.NewestFirst() { // an operator has put objects back
+			listing[name] = remote.Object{Size: listing[name].Size, Modified: time.Unix(r.Int64N(100), 0)}
 		}
 		// These were stored after the newest object, so they may be part of a repair that is under way.
-		listing[Name{7, head.End, head.Epoch, 1}], listing[Name{7, head.End, head.Epoch + 1, 1}] = listing[head], remote.Object{}
+		listing[Name{7, head.End, head.Epoch, number()}], listing[Name{7, head.End, head.Epoch + 1, 1}] = remote.Object{}, remote.Object{}
 		want := map[Name]bool{}
 		for name := range h.strays {
-			if name.End > h.key.Start {
+			if h.key.Start < name.End && name.End <= h.key.End {
 				want[name] = true
 			}
 		}
-		needed, leftover, err := chain.Leftovers(t.Context(), listing)
-		if err != nil || len(needed) != len(h.chain) || !maps.Equal(leftover, want) {
-			t.Fatalf("seed %d: %d of %d objects are needed, and the leftovers are %v, not %v: %v", seed, len(needed), len(h.chain), leftover, want, err)
+		leftover, err := chain.Leftovers(t.Context(), listing)
+		if err != nil || !maps.Equal(leftover, want) {
+			t.Fatalf("seed %d: the leftovers are %v, not %v: %v", seed, leftover, want, err)
+		}
+		marked := h.key
+		marked.Damaged = true
+		if leftover, err = chain.Leftovers(t.Context(), listing, &marked); err != nil || len(leftover) > 0 {
+			t.Fatalf("seed %d: during a repair, the leftovers are %v: %v", seed, leftover, err)
 		}
 		delete(listing, h.chain[r.IntN(len(h.chain))].Name)
-		if _, leftover, err = chain.Leftovers(t.Context(), listing); err != nil || len(leftover) > 0 {
+		if leftover, err = chain.Leftovers(t.Context(), listing); err != nil || len(leftover) > 0 {
 			t.Fatalf("seed %d: a chain with a loss has the leftovers %v: %v", seed, leftover, err)
+		}
+	}
+}
+
+// An operator has copied the bucket or has put objects back, so the times of the objects mean nothing.
+func TestLeftoversSpareLaterKeysWhateverTheTimes(t *testing.T) {
+	for seed := range uint64(testutil.Size(100, 2000)) {
+		r := rand.New(rand.NewPCG(seed, 4))
+		h := newHistory(t, r, 2+r.IntN(12))
+		kept, last := h.key, h.chain[r.IntN(len(h.chain))]
+		kept.Object, kept.End = last.InKey(), last.Name.End
+		// The present key has a replacement of the newest object, and no longer has the objects before it.
+		newest := h.chain[len(h.chain)-1]
+		again := put(t, h.store, NewBuilder(newest.Name.End-2, -1), Place{Name: Name{Series: 7, Epoch: newest.Name.Epoch}}, batchAt(newest.Name.End-2, 0, 1)).Self()
+		h.key.Object, h.key.Start = again.InKey(), again.Start
+		chain := Chain{Store: h.store, Folder: folder, Key: &kept}
+		listing, _ := chain.List(t.Context())
+		for _, name := range listing.NewestFirst() {
+			listing[name] = remote.Object{Size: listing[name].Size, Modified: time.Unix(r.Int64N(100), 0)}
+		}
+		leftover, err := chain.Leftovers(t.Context(), listing, &h.key)
+		if err != nil || slices.ContainsFunc(append(h.chain, again), func(e Entry) bool { return leftover[e.Name] }) {
+			t.Fatalf("seed %d: the leftovers are %v: %v", seed, leftover, err)
 		}
 	}
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -31,6 +33,12 @@ func (c Chain) List(ctx context.Context) (Listing, error) {
 	return listing, nil
 }
 
+// Abandoned says that an object was written after the restore point that the partition has gone back to. Neither the object nor its
+// list may stand in for a lost object.
+func (c Chain) Abandoned(name Name) bool {
+	return slices.ContainsFunc(c.Gaps, func(g metadata.Gap) bool { return g.Abandons(name.End) })
+}
+
 // namesFrom sorts right before the names of the objects of a series that end at an offset.
 func (c Chain) namesFrom(series, end int64) string {
 	return strings.TrimSuffix(c.Folder+Name{Series: series, End: end}.String(), "0")
@@ -43,7 +51,7 @@ func (c Chain) Verify(ctx context.Context, listing Listing) iter.Seq2[Item, erro
 		for item, err := range c.Walk(ctx, Above(0)) {
 			if err == nil && item.Lost == nil && listing[item.Name].Size != item.Size() {
 				item.Lost = fmt.Errorf("the offsets %d to %d are lost: %s%s: %w, or has another size",
-					max(item.Start, c.Key.Start), item.Name.End-1, c.Folder, item.Name, remote.ErrNotFound)
+					max(item.Start, c.Key.Start), item.End-1, c.Folder, item.Name, remote.ErrNotFound)
 			}
 			if !yield(item, err) {
 				return
@@ -52,40 +60,50 @@ func (c Chain) Verify(ctx context.Context, listing Listing) iter.Seq2[Item, erro
 	}
 }
 
-// Leftovers sorts the listing of a folder for a cleanup. needed has the objects of the key's chain. leftover has the objects of the
-// key's series that neither this key nor a later key of the partition can have: uploads that never entered the key, and objects that
-// were replaced. Earlier keys may need them. All other objects are either below the key's Start or in an earlier series (see
-// Name.NeededBy), or may still enter the key.
+// Leftovers returns the objects of a folder's listing that lie within the key's offsets, and that neither this key nor a later key of
+// the partition can have: uploads that never entered the key, and objects that were replaced. Earlier keys may need them. For the
+// objects below the key's Start and those of earlier series, see Name.NeededBy.
 //
 // An object can no longer enter the key once an object has entered that was stored after it, because a leader stores one object of a
-// partition at a time, and gives up what does not build on the newest one. A chain with a loss has no leftovers, because any object
-// may be the last copy of its records.
+// partition at a time, and gives up what does not build on the newest one. The names tell that order. The store's times do not,
+// because an operator changes them by putting objects back or by copying the bucket. What the later keys have stays in any case. They
+// must have been read before the listing.
+//
+// There are no leftovers if any of the keys has a loss, because any object may be the last copy of its records.
 //
 // Leftovers reads the footers of the newest object and of the groups, and nothing if the listing has only the newest object.
-func (c Chain) Leftovers(ctx context.Context, listing Listing) (needed, leftover map[Name]bool, _ error) {
+func (c Chain) Leftovers(ctx context.Context, listing Listing, later ...*metadata.Tier) (map[Name]bool, error) {
 	head, has := Head(c.Key)
-	if !has {
-		return nil, nil, nil
+	if !has || c.Key.HasLoss() || slices.ContainsFunc(later, (*metadata.Tier).HasLoss) {
+		return nil, nil
 	}
-	needed, leftover = map[Name]bool{head.Name: true}, map[Name]bool{}
-	for name, o := range listing {
-		older := name.Epoch < head.Name.Epoch || name.Epoch == head.Name.Epoch && o.Modified.Before(listing[head.Name].Modified)
-		if name.Series == c.Key.Series && name.End > c.Key.Start && older {
+	leftover, series := map[Name]bool{}, c.Key.Series
+	for name := range listing {
+		if name.Series == series && c.Key.Start < name.End && name.End <= c.Key.End && name.storedBefore(head.Name) {
 			leftover[name] = true
 		}
 	}
-	if _, listed := listing[head.Name]; listed && len(listing) == 1 {
-		return needed, nil, nil
-	}
-	for item, err := range c.Verify(ctx, listing) {
-		if err != nil {
-			return nil, nil, err
+	// An object that was put back may have no records of the chain, and yet be the only proof that other objects belong to the chain.
+	// The objects that it lists stay with it, because a later loss may make its list the list of the chain.
+	c.Rebuilt = func(_ context.Context, _ Ref, rebuild func() (*Remains, error)) (*Remains, error) {
+		r, err := rebuild()
+		if err == nil && r.provesPart {
+			for _, e := range slices.Concat(r.groups, r.objects) {
+				delete(leftover, e.Name)
+			}
 		}
-		if item.Lost != nil {
-			clear(leftover)
-		}
-		needed[item.Name] = true
-		delete(leftover, item.Name)
+		return r, err
 	}
-	return needed, leftover, nil
+	for _, key := range append([]*metadata.Tier{c.Key}, later...) {
+		if c.Key = key; len(leftover) == 0 || key.Series != series {
+			continue
+		}
+		for item, err := range c.Verify(ctx, listing) {
+			if err != nil || item.Lost != nil {
+				return nil, err
+			}
+			delete(leftover, item.Name)
+		}
+	}
+	return leftover, nil
 }

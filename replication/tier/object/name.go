@@ -36,7 +36,8 @@ type Name struct {
 	End int64
 	// Epoch is the leader epoch in which the object was copied.
 	Epoch int32
-	// Random keeps a repeated copy from using the name of an earlier attempt.
+	// Random keeps a repeated copy from using the name of an earlier attempt. Within a leader epoch, each object of a partition has a
+	// higher number than the objects that were stored before it, unless version 0.4 has written them.
 	Random uint64
 }
 
@@ -65,6 +66,11 @@ func ParseName(s string) (Name, error) {
 // or below the key's start. An object that the key does not know yet counts as needed.
 func (n Name) NeededBy(key *metadata.Tier) bool {
 	return n.Series > key.Series || n.Series == key.Series && n.End > key.Start
+}
+
+// storedBefore says whether an object of the same partition was stored later.
+func (n Name) storedBefore(other Name) bool {
+	return n.Epoch < other.Epoch || n.Epoch == other.Epoch && n.Random < other.Random
 }
 
 // Ref names an object and says where its footer is, so that one request loads the footer.

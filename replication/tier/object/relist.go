@@ -51,50 +51,80 @@ func grouped(objects []Entry) []Entry {
 	return []Entry{objects[0], groupOf(objects[1:])}
 }
 
-// upTo returns the part of a lost range below an offset. No object has the name of such a part, but the name still identifies the
-// object that the range ended with.
+// upTo returns the part of an object, a group or a lost range below an offset. No object has the name of such a part. Its
+// FooterBytes is 0, and its Bytes is the number of offsets that were cut off, so that a walk can look for the object again.
 func (e Entry) upTo(offset int64) Entry {
 	if e.Name.End > offset {
-		e.Name.End, e.Bytes, e.FooterBytes, e.AllBytes = offset, 0, 0, 0
+		e.AllBytes = e.bytesOf(offset - e.Start)
+		e.Name.End, e.Bytes, e.FooterBytes = offset, e.uncut().End-offset, 0
 	}
 	return e
 }
 
-func (e Entry) isPart() bool { return e.FooterBytes == 0 }
+// bytesOf estimates the bytes of so many of the entry's offsets.
+func (e Entry) bytesOf(offsets int64) int64 {
+	return int64(float64(e.AllBytes) * float64(offsets) / float64(e.Name.End-e.Start))
+}
 
-// PathToStart returns the footer of the key's oldest object, followed by the footers that lead to it: that of its group, if it has
-// one, and that of the newest object. To replace the oldest object, each of these objects is stored again with Relisted.
+// IsPart says that no object has this name: it stands for the lost offsets below a repair, and only a listing tells whether they are back.
+func (r Ref) IsPart() bool { return r.FooterBytes == 0 }
+
+// uncut returns the name of the object that a part was cut from.
+func (r Ref) uncut() Name {
+	if r.IsPart() {
+		r.Name.End += r.Bytes
+	}
+	return r.Name
+}
+
+// PathToStart returns the footer of the key's oldest object, followed by the intact footers that lead to it: that of its group, if it
+// has one, and that of the newest object. To replace the oldest object, each of these objects is stored again with Relisted, from
+// the end of the previous one on if they overlap.
 func (c Chain) PathToStart(ctx context.Context) (path []*Footer, _ error) {
-	next, err := c.whole()
+	group, err := c.whole()
 	if err != nil {
 		return nil, err
 	}
 	for {
-		f, err := c.footer(ctx, next.Ref)
-		if err != nil {
+		f, err := c.footer(ctx, group.Ref)
+		if err == nil {
+			path = slices.Insert(path, 0, f)
+		} else if len(path) == 0 {
 			return nil, err
 		}
-		path = slices.Insert(path, 0, f)
-		live := endingAbove(slices.Concat(f.Groups, f.Objects), max(next.Start, c.Key.Start))
-		if len(live) <= 1 || f.Start <= c.Key.Start {
+		groups, objects, lost, err := c.open(ctx, group)
+		switch {
+		case err != nil:
+			return nil, err
+		case len(groups) > 0:
+			group = groups[0]
+		case len(objects) == 0:
+			return nil, lost.Lost
+		case objects[0].Ref == group.Ref:
 			return path, nil
+		default:
+			if f, err = c.footer(ctx, objects[0].Ref); err != nil {
+				return nil, err
+			}
+			return slices.Insert(path, 0, f), nil
 		}
-		next = live[0]
 	}
 }
 
 // Relisted returns Place.Previous for a copy of the footer's object. The list begins with the objects of first, which is the new
 // footer of the oldest object or of its group.
 func (f *Footer) Relisted(first *Footer) *Footer {
-	list := &Footer{Groups: endingAbove(f.Groups, first.End), Objects: endingAbove(f.Objects[:len(f.Objects)-1], first.End)}
-	replacement := []Entry{first.asGroup()}
-	if slices.ContainsFunc(f.Groups, func(e Entry) bool { return e.Name.End == first.End }) {
-		list.Groups = append(replacement, list.Groups...)
+	list := &Footer{Groups: beginningAt(f.Groups, first.End), Objects: beginningAt(f.Objects[:len(f.Objects)-1], first.End)}
+	if replacement := first.asGroup(); len(list.Groups) > 0 || replacement != first.Self() {
+		list.Groups = append([]Entry{replacement}, list.Groups...)
 	} else {
-		list.Objects = append(replacement, list.Objects...)
+		list.Objects = append([]Entry{replacement}, list.Objects...)
 	}
 	return list
 }
+
+// ListedBytes counts the record batches of all objects that the footer lists.
+func (f *Footer) ListedBytes() int64 { return f.asGroup().AllBytes }
 
 // asGroup describes all that a footer lists.
 func (f *Footer) asGroup() Entry { return groupOf(slices.Concat(f.Groups, f.Objects)) }
@@ -105,4 +135,21 @@ func endingAbove(entries []Entry, offset int64) []Entry {
 		return slices.Clip(entries[i:])
 	}
 	return nil
+}
+
+// beginningAt is endingAbove, and cuts the first entry off at the offset.
+func beginningAt(entries []Entry, offset int64) []Entry {
+	if entries = endingAbove(entries, offset); len(entries) > 0 && entries[0].Start < offset {
+		entries = slices.Clone(entries)
+		entries[0].Start, entries[0].AllBytes = offset, entries[0].bytesOf(entries[0].Name.End-offset)
+	}
+	return entries
+}
+
+// beginningBelow returns the entries of a list that begin below an offset. The result shares the list's memory.
+func beginningBelow(entries []Entry, offset int64) []Entry {
+	for len(entries) > 0 && entries[len(entries)-1].Start >= offset {
+		entries = entries[:len(entries)-1]
+	}
+	return slices.Clip(entries)
 }

@@ -27,20 +27,38 @@ type Remains struct {
 	groups, objects []Entry
 	// end is where these entries end, or 0. lostBytes counts the lost objects after them.
 	end, lostBytes int64
+	// unreadable is the error of an object that was passed over although it exists, or nil.
+	unreadable error
+	// provesPart says that the last of objects lists all offsets of a part, and has no erased records.
+	provesPart bool
 }
+
+const (
+	// mostUnreadable bounds the objects that one rebuild passes over because they fail alone. Each takes seconds.
+	mostUnreadable = 4
+	// mostOverlapping bounds the objects that are tried for the end of a part. The objects of the repair lie among them.
+	mostOverlapping = 16
+)
 
 // Size is about the memory that the Remains take, in bytes.
 func (r *Remains) Size() int64 { return 96 * int64(len(r.groups)+len(r.objects)+2) }
 
-func (c Chain) remains(ctx context.Context, group Entry) (*Remains, error) {
+// remains returns what can be found of a group whose footer has failed with the error why.
+func (c Chain) remains(ctx context.Context, group Entry, why error) (*Remains, error) {
 	rebuild := func() (*Remains, error) {
+		if !IsLost(why) && !c.FailsAlone(ctx, group.Ref) {
+			return nil, why
+		}
 		if err := CheckID(ctx, c.Store, c.Folder); err != nil {
 			return nil, err
 		}
+		var unreadable []error
+		c.unreadable = &unreadable
 		r, err := c.rebuild(ctx, group)
 		if err != nil {
 			return nil, err
 		}
+		r.unreadable = cmp.Or(unreadable...)
 		return r, CheckID(ctx, c.Store, c.Folder) // the file system may have gone during the search
 	}
 	if c.Rebuilt != nil {
@@ -50,18 +68,17 @@ func (c Chain) remains(ctx context.Context, group Entry) (*Remains, error) {
 }
 
 func (c Chain) rebuild(ctx context.Context, group Entry) (*Remains, error) {
-	if group.isPart() {
-		// The object of which a part is lost may have been put back.
-		page, err := c.listFrom(ctx, group.Name)
+	if group.IsPart() {
+		f, err := c.overlapping(ctx, group)
 		if err != nil {
 			return nil, err
 		}
-		found, err := c.intact(ctx, page, func(n Name) bool { return n.Epoch == group.Name.Epoch && n.Random == group.Name.Random })
-		if err != nil {
-			return nil, err
-		}
-		if len(found) > 0 {
-			return c.remainsOf(ctx, group, found[0].Groups, found[0].Objects)
+		if f != nil {
+			r, err := c.remainsOf(ctx, group, f.Groups, f.Objects)
+			if err == nil {
+				r.provesPart = f.Start >= c.Key.Start
+			}
+			return r, err
 		}
 	}
 	found, err := c.newestIntact(ctx, group)
@@ -69,6 +86,39 @@ func (c Chain) rebuild(ctx context.Context, group Entry) (*Remains, error) {
 		return nil, err
 	}
 	return c.choose(ctx, group, found)
+}
+
+// overlapping returns a footer that lists all offsets of a part, or nil. An operator may have put back the object that the part was
+// cut from, or only the object that has the part's last offset.
+func (c Chain) overlapping(ctx context.Context, part Entry) (*Footer, error) {
+	last := part.uncut()
+	page, err := c.listFrom(ctx, last)
+	if err != nil {
+		return nil, err
+	}
+	if f, err := c.listedFooter(ctx, last, page); f != nil || err != nil {
+		return f, err
+	}
+	if page, err = c.listFrom(ctx, part.Name); err != nil {
+		return nil, err
+	}
+	names := slices.DeleteFunc(page.NewestFirst(), func(n Name) bool { return n.End > last.End || n == last || c.Abandoned(n) })
+	for _, name := range slices.Backward(names[max(len(names)-mostOverlapping, 0):]) {
+		f, err := c.listedFooter(ctx, name, page)
+		if err != nil {
+			return nil, err
+		}
+		if f != nil && f.Start < part.Name.End && f.asGroup().Start <= max(part.Start, c.Key.Start) && vouchesFor(part, f.Self()) {
+			return f, nil
+		}
+	}
+	return nil, nil
+}
+
+// vouchesFor says that an object has the log's records, if it ends no later than the last object of a lost group. That holds if it was
+// copied by the leader of that object or by a later leader (rule T3), or if one leader has written the last records of both.
+func vouchesFor(lost, e Entry) bool {
+	return e.Name.Epoch >= lost.Name.Epoch || e.LastEpoch >= 0 && e.LastEpoch == lost.LastEpoch
 }
 
 // listFrom returns one page of the objects of a series that end where an object does, or later.
@@ -85,7 +135,7 @@ func (c Chain) listFrom(ctx context.Context, first Name) (Listing, error) {
 // NewestFirst returns the names by their ends, the highest first. Objects with the same end are in the reverse order of their uploads.
 func (l Listing) NewestFirst() []Name {
 	return slices.SortedFunc(maps.Keys(l), func(a, b Name) int {
-		return cmp.Or(cmp.Compare(b.End, a.End), cmp.Compare(b.Epoch, a.Epoch), l[b].Modified.Compare(l[a].Modified), cmp.Compare(b.Random, a.Random))
+		return cmp.Or(cmp.Compare(b.End, a.End), cmp.Compare(b.Epoch, a.Epoch), cmp.Compare(b.Random, a.Random))
 	})
 }
 
@@ -96,21 +146,30 @@ func (c Chain) intact(ctx context.Context, listing Listing, want func(Name) bool
 			continue
 		}
 		f, err := c.listedFooter(ctx, name, listing)
-		if err == nil {
-			found = append(found, f)
-		} else if !IsLost(err) {
+		if err != nil {
 			return nil, err
+		}
+		if f != nil {
+			found = append(found, f)
 		}
 	}
 	return found, nil
 }
 
-func (c Chain) listedFooter(ctx context.Context, name Name, listing Listing) (*Footer, error) {
+// listedFooter returns nil for an object that is lost, or that fails alone.
+func (c Chain) listedFooter(ctx context.Context, name Name, listing Listing) (f *Footer, _ error) {
 	ref, err := ReadRef(ctx, c.Store, c.Folder, name, listing[name].Size)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		f, err = c.footer(ctx, ref)
 	}
-	return c.footer(ctx, ref)
+	switch {
+	case err == nil || IsLost(err):
+		return f, nil
+	case len(*c.unreadable) < mostUnreadable && c.FailsAlone(ctx, Ref{Name: name, Bytes: listing[name].Size}):
+		*c.unreadable = append(*c.unreadable, err)
+		return nil, nil
+	}
+	return nil, err
 }
 
 // newestIntact returns the footer of the newest intact object before the last object of a group, and those of the objects that
@@ -123,14 +182,15 @@ func (c Chain) newestIntact(ctx context.Context, group Entry) (found []*Footer, 
 			return nil, err
 		}
 		for _, name := range listed.NewestFirst() {
-			if name.End <= above || name.Epoch > group.Name.Epoch {
+			if name.End <= above || name.Epoch > group.Name.Epoch || c.Abandoned(name) {
 				continue
 			}
 			f, err := c.listedFooter(ctx, name, listed)
-			if err == nil {
-				found, above = append(found, f), max(above, f.Start)
-			} else if !IsLost(err) {
+			if err != nil {
 				return nil, err
+			}
+			if f != nil {
+				found, above = append(found, f), max(above, f.Start)
 			}
 		}
 		below = from + 1
@@ -158,10 +218,10 @@ func (c Chain) choose(ctx context.Context, group Entry, found []*Footer) (*Remai
 			break
 		}
 		r, err := c.remainsOf(ctx, group, f.Groups, f.Objects)
-		if err != nil || r.lostBytes == group.Bytes {
+		if err != nil || !group.IsPart() && r.lostBytes == group.Bytes {
 			return r, err
 		}
-		if proven == nil && (self.Name.Epoch == group.Name.Epoch || self.LastEpoch >= 0 && self.LastEpoch == group.LastEpoch) {
+		if proven == nil && vouchesFor(group, self) {
 			proven = r
 		}
 	}
@@ -178,23 +238,30 @@ func (c Chain) remainsOf(ctx context.Context, group Entry, groups, objects []Ent
 	for _, entries := range [][]Entry{r.groups, r.objects} {
 		for i, e := range entries {
 			if r.end = e.Name.End; group.Start < e.Name.End && e.Start < c.Key.Start && c.Key.Start < e.Name.End {
-				if err := c.findReplacement(ctx, &entries[i]); err != nil {
+				if err := c.findReplacement(ctx, &entries[i], group.Name.End); err != nil {
 					return nil, err
 				}
 			}
 		}
 	}
+	if i := slices.IndexFunc(r.objects, Entry.IsPart); i >= 0 { // a part is a group, and the entries before this one have expired
+		r.groups, r.objects = r.objects[i:i+1:i+1], r.objects[i+1:]
+	}
+	if r.end >= group.Name.End {
+		return r, nil
+	}
 	c.Rebuilt = nil // a cache may run only so many rebuilds at a time, and this is one of them
 	intact, err := c.count(group.Start, func(w walker) error {
-		return w.list(ctx, endingAbove(r.groups, group.Start), endingAbove(r.objects, group.Start))
+		return w.list(ctx, endingAbove(r.groups, group.Start), endingAbove(r.objects, group.Start), group.Name.End)
 	})
 	r.lostBytes = group.AllBytes - intact
 	return r, err
 }
 
 // findReplacement updates the entry that has the key's Start, if its object was stored again without the records below that offset.
-// Only the lost footer may have listed the replacement.
-func (c Chain) findReplacement(ctx context.Context, e *Entry) error {
+// Only the lost footer may have listed the replacement. An object that begins at the end of the lost group or later is no replacement:
+// it belongs to a repair and lists that very group, so a walk would never end.
+func (c Chain) findReplacement(ctx context.Context, e *Entry, groupEnd int64) error {
 	page, err := c.listFrom(ctx, e.Name)
 	if err != nil {
 		return err
@@ -202,9 +269,13 @@ func (c Chain) findReplacement(ctx context.Context, e *Entry) error {
 	found, err := c.intact(ctx, page, func(n Name) bool { return n.End == e.Name.End && n.Epoch >= e.Name.Epoch && n != e.Name })
 	isGroup := e.AllBytes > e.Bytes
 	for _, f := range found {
-		if all := f.asGroup(); e.Start < all.Start && all.Start <= c.Key.Start && (isGroup || all == f.Self()) {
+		if all := f.asGroup(); f.Start < groupEnd && e.Start < all.Start && all.Start <= c.Key.Start && (isGroup || all == f.Self()) {
 			*e = all
 		}
+	}
+	// The replacement may be lost too. As a part, the entry has each walk look for it again, also after a repair has stored this list.
+	if _, exists := page[e.Name]; !exists && !e.IsPart() && e.Name.End < groupEnd {
+		e.Bytes, e.FooterBytes = 0, 0
 	}
 	return err
 }

@@ -67,3 +67,38 @@ func TestShareGroupReadsColdRecords(t *testing.T) {
 		})
 	}
 }
+
+func TestSlowMemberGetsItsColdPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := tiertest.New(t, tiertest.Options{Partitions: 2})
+		b.Partition(0).Fill(10, 10)
+		b.Partition(0).Offload(10)
+		b.Partition(1).Fill(10, 10)
+		b.Bucket.SetLatency(time.Second)
+		m := New(Options{
+			Partitions: b.Partitions, Persister: startsAt(0), Patience: time.Minute, Now: time.Now, Log: zerolog.Nop(),
+			Settings: func(string) Settings {
+				return Settings{Limits: sharepartition.Limits{Locks: 100, Deliveries: 5, Lock: time.Hour}}
+			},
+		})
+		defer m.Close()
+		fetch := func() int32 {
+			got := m.fetch(t.Context(), "group", []PartitionID{{Topic: tiertest.TopicID}, {Topic: tiertest.TopicID, Partition: 1}}, Fetch{
+				Demand: sharepartition.Demand{Member: "member", Most: 1}, MaxBytes: 1 << 20, MaxWait: 100 * time.Millisecond, Draining: t.Context(),
+			})
+			if len(got) != 1 || got[0].Err != nil {
+				t.Fatalf("got %+v", got)
+			}
+			got[0].Records.Release()
+			synctest.Wait()
+			return got[0].Partition.Partition
+		}
+		// The member does not wait for the first load. It then stays away until the broker has freed the chunk, and waits for the second.
+		if first, second := fetch(), fetch(); first != 1 || second != 1 {
+			t.Errorf("the first records are from the partitions %d and %d", first, second)
+		}
+		if time.Sleep(10 * time.Minute); fetch() != 0 {
+			t.Error("the member has missed the cold records again")
+		}
+	})
+}

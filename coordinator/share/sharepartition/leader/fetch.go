@@ -61,10 +61,10 @@ func (m *Manager) fetch(ctx context.Context, group string, parts []PartitionID, 
 	s := newSleeper()
 	defer s.close()
 	for last := f.MaxWait <= 0; ; {
-		var out []Fetched
-		if last || f.MinBytes <= 1 || m.enough(s, group, parts, &f) {
-			var done bool
-			if out, done = m.pass(s, group, parts, f); done || last {
+		wasMissed, _ := s.cold.Missed()
+		if last || wasMissed || f.MinBytes <= 1 || m.enough(s, group, parts, &f) {
+			out, done := m.pass(s, group, parts, f, last)
+			if _, pending := s.cold.Missed(); done || last || wasMissed && !pending {
 				for i := range out {
 					if out[i].Err != nil {
 						m.counts.FailedFetches.Add(1)
@@ -74,6 +74,10 @@ func (m *Manager) fetch(ctx context.Context, group string, parts []PartitionID, 
 				return out
 			}
 		}
+		if missed, _ := s.cold.Missed(); missed && !wasMissed {
+			timer.Reset(max(f.MaxWait, replication.MissedWait))
+		}
+		s.cold.BeforeSleep()
 		if f.Clock != nil {
 			f.Clock.Pause()
 		}
@@ -87,7 +91,10 @@ func (m *Manager) fetch(ctx context.Context, group string, parts []PartitionID, 
 // pass looks at each partition once. done tells that the answer is not to wait: it has records,
 // or a partition for which the member has to go elsewhere. Other errors are answered when the
 // wait is over, so that nobody asks without pause.
-func (m *Manager) pass(s *sleeper, group string, parts []PartitionID, f Fetch) (out []Fetched, done bool) {
+//
+// Acquired records cannot wait. So a pass that has none yet ends at a partition whose missed records are pending, unless it is the last.
+func (m *Manager) pass(s *sleeper, group string, parts []PartitionID, f Fetch, last bool) (out []Fetched, done bool) {
+	s.cold.BeginPass()
 	bytes := f.MaxBytes
 	for i, id := range parts {
 		if f.Most <= 0 || bytes <= 0 {
@@ -99,8 +106,13 @@ func (m *Manager) pass(s *sleeper, group string, parts []PartitionID, f Fetch) (
 		if err == nil {
 			s.watch(p)
 			// Each may take its part of what is left, and leave some to the others.
-			got, err = p.fetch(f.Demand, max(1, bytes/(len(parts)-i)), bytes == f.MaxBytes)
-			got.Partition = id
+			got, err = p.fetch(f.Demand, max(1, bytes/(len(parts)-i)), bytes == f.MaxBytes, &s.cold, bytes)
+			if got.Partition = id; err != nil && replication.IsPending(err) {
+				if _, pending := s.cold.Missed(); pending && !done && !last {
+					return nil, false
+				}
+				continue // the arrival of the records wakes the member
+			}
 		}
 		switch err = s.lastLoadError(id, err); {
 		case errors.Is(err, errLoading):
@@ -127,6 +139,7 @@ func (m *Manager) pass(s *sleeper, group string, parts []PartitionID, f Fetch) (
 // enough tells whether there are as many bytes as the member waits for. What has no room in the
 // answer counts, too, and it counts as enough where later segments have more.
 func (m *Manager) enough(s *sleeper, group string, parts []PartitionID, f *Fetch) bool {
+	s.cold.BeginPass()
 	n := 0
 	for _, id := range parts {
 		p, err := m.partition(share.Key{Group: group, Topic: id.Topic, Partition: id.Partition})
@@ -137,7 +150,7 @@ func (m *Manager) enough(s *sleeper, group string, parts []PartitionID, f *Fetch
 			continue
 		}
 		s.watch(p)
-		there, more := p.ready(f.MaxBytes)
+		there, more := p.ready(f.MaxBytes, &s.cold)
 		if n += there; more || n >= f.MinBytes {
 			return true
 		}
@@ -147,7 +160,7 @@ func (m *Manager) enough(s *sleeper, group string, parts []PartitionID, f *Fetch
 
 // ready is about how many bytes a segment has for the next member, and whether later ones have
 // more.
-func (p *partition) ready(most int) (there int, more bool) {
+func (p *partition) ready(most int, cold *replication.ColdWait) (there int, more bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.window == nil || p.over() != nil {
@@ -158,12 +171,22 @@ func (p *partition) ready(most int) (there int, more bool) {
 	if !room {
 		return 0, false
 	}
-	read, err := p.log.Read(p.readOptions(from, most, settings.ReadCommitted))
+	read, err := p.readLog(p.readOptions(from, most, settings.ReadCommitted), cold, most)
 	read.Slice.Release()
 	if err != nil {
 		return 0, false
 	}
 	return int(read.Slice.There), read.Slice.More
+}
+
+// readLog reads for a request whose response has room for so many more bytes. The caller holds mu.
+func (p *partition) readLog(o replication.ReadOptions, cold *replication.ColdWait, room int) (replication.ReadResult, error) {
+	o.OnlyLoaded, o.ColdTurn = !cold.MayLoad(room), p.ask.Turn(o.Offset)
+	read, err := p.log.Read(o)
+	if err != nil && !cold.Add(p.log, o.Offset, &p.ask, err) {
+		p.ask = replication.ColdAsk{} // the next load is a retry, and no fetch waits for it
+	}
+	return read, err
 }
 
 func (p *partition) readOptions(from int64, most int, committed bool) replication.ReadOptions {
@@ -178,8 +201,8 @@ func (p *partition) readOptions(from int64, most int, committed bool) replicatio
 }
 
 // fetch hands records of the partition to a member, if there are any. Unless first is set, a
-// batch that is larger than most bytes is left for another time.
-func (p *partition) fetch(d sharepartition.Demand, most int, first bool) (Fetched, error) {
+// batch that is larger than most bytes is left for another time. The error may be replication.Pending.
+func (p *partition) fetch(d sharepartition.Demand, most int, first bool, cold *replication.ColdWait, responseRoom int) (Fetched, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err := cmp.Or(p.over(), p.loadErr); err != nil {
@@ -202,16 +225,13 @@ func (p *partition) fetch(d sharepartition.Demand, most int, first bool) (Fetche
 		}
 		o := p.readOptions(from, most, settings.ReadCommitted)
 		o.MinOneBatch = first
-		read, err := p.log.Read(o)
+		read, err := p.readLog(o, cold, responseRoom)
 		if errors.Is(err, kerr.OffsetOutOfRange) {
 			if from >= read.LogStartOffset {
 				return Fetched{}, nil // an administrator has chosen an offset beyond the log's end
 			}
 			p.window.Truncate(read.LogStartOffset)
 			continue
-		}
-		if replication.IsPending(err) {
-			return Fetched{}, nil // the arrival of the records wakes the member
 		}
 		if err != nil {
 			return Fetched{}, err
@@ -240,6 +260,9 @@ func (p *partition) acquire(read *replication.ReadResult, from int64, d sharepar
 	got.Deliveries = p.window.Acquire(p.m.o.Now(), r, d, s.Limits)
 	if s.ReadCommitted && len(got.Deliveries) > 0 {
 		got.Deliveries = p.window.Withdraw(got.Deliveries, abortedAmong(batches, read.Aborted))
+	}
+	if nothing := withoutRecords(&records, batches, got.Deliveries); nothing != nil {
+		got.Deliveries = p.window.Withdraw(got.Deliveries, nothing)
 	}
 	if len(got.Deliveries) == 0 {
 		records.Release()

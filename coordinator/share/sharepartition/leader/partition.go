@@ -48,6 +48,8 @@ type partition struct {
 	waiting []waitingAck
 	// alarm goes off when the first lock runs out.
 	alarm *time.Timer
+	// ask has the records in the bucket that the group has asked for and not got.
+	ask replication.ColdAsk
 
 	// wakeMu guards sleepers. It is a leaf: the high watermark's listener is called under the
 	// lock of the log's partition.
@@ -147,6 +149,8 @@ func (p *partition) logEnds(ctx context.Context, storedEpoch int32) (share.LogEn
 		return share.LogEnds{}, log.Err
 	}
 	ends := share.LogEnds{LeaderEpoch: storedEpoch, EpochEnd: log.LogEnd, LogEnd: log.LogEnd}
+	ctx, cancel := context.WithTimeout(ctx, p.m.o.Patience/2) // the load may go on without a bucket that hangs
+	defer cancel()
 	var end replication.EpochEnd
 	err := replication.Await(ctx, func() (err error) {
 		end, err = p.log.EpochEnd(p.epoch, storedEpoch)

@@ -17,6 +17,8 @@ type header struct {
 	producer      int64
 	transactional bool
 	control       bool
+	// thinned says that compaction has removed some of the records, and empty that it has removed all.
+	thinned, empty bool
 }
 
 // headerBytes is how much of a file is read at a time to find headers: many small batches, or
@@ -49,6 +51,7 @@ func headersUpTo(s *storage.Slice, reach func(first int64) int64) ([]header, err
 		out = append(out, header{
 			Batch: sharepartition.Batch{First: b.BaseOffset(), Last: b.LastOffset()}, at: at, size: size,
 			producer: b.ProducerID(), transactional: b.IsTransactional(), control: b.IsControl(),
+			thinned: b.Count() <= b.LastOffsetDelta(), empty: b.Count() == 0,
 		})
 		if at == 0 {
 			last = reach(b.BaseOffset())
@@ -90,6 +93,29 @@ func trim(s *storage.Slice, batches []header, got []sharepartition.Delivery) {
 	}
 	s.Off += int64(begin)
 	s.Len = end - begin
+}
+
+// withoutRecords returns the range of some deliveries if they consist only of markers, empty batches and gaps. Java's share consumer
+// acknowledges such a delivery, and then stops fetching.
+func withoutRecords(s *storage.Slice, batches []header, got []sharepartition.Delivery) []sharepartition.Batch {
+	if len(got) == 0 {
+		return nil
+	}
+	rest := got
+	for _, b := range batches {
+		for len(rest) > 0 && rest[0].Last < b.First {
+			rest = rest[1:]
+		}
+		for _, d := range rest {
+			if d.First > b.Last || b.control || b.empty {
+				break
+			}
+			if !b.thinned || s.HasRecord(b.at, b.size, d.First, d.Last) {
+				return nil
+			}
+		}
+	}
+	return []sharepartition.Batch{{First: got[0].First, Last: got[len(got)-1].Last}}
 }
 
 // abortedAmong returns the ranges of batches that belong to aborted transactions: those of their

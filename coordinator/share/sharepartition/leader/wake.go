@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/gregor-broker/gregor/replication"
 )
 
 // sleeper is a member's fetch that waits for something to change.
@@ -12,6 +14,7 @@ type sleeper struct {
 	parts map[*partition]struct{}
 	// loadErrs has the partitions whose last load failed.
 	loadErrs map[PartitionID]error
+	cold     replication.ColdWait
 }
 
 func newSleeper() *sleeper {
@@ -53,6 +56,7 @@ func (s *sleeper) lastLoadError(id PartitionID, err error) error {
 }
 
 func (s *sleeper) close() {
+	s.cold.End()
 	for p := range s.parts {
 		p.wakeMu.Lock()
 		delete(p.sleepers, s)

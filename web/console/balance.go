@@ -87,13 +87,15 @@ func seconds(n int64) string {
 	return ago(time.Duration(min(n, century)) * time.Second)
 }
 
-// Heals says when the replicas of a broker that is down are rebuilt, or is empty.
+// Heals says when the replicas of a broker that is down or sick are rebuilt, or is empty.
 func (*balanceBody) Heals(b balance.BrokerStatus) string {
 	switch {
 	case b.HealsInSeconds == nil:
 		return ""
 	case *b.HealsInSeconds > 0:
 		return "healed in " + seconds(*b.HealsInSeconds)
+	case b.MovesOut == 0 && b.HealingHeld:
+		return "healing held back"
 	case b.MovesOut == 0 && b.Blocked > 0:
 		return "cannot be healed"
 	}
@@ -110,5 +112,5 @@ func (*balanceBody) Why(reason balance.Reason) string {
 
 var moveReasons = map[balance.Reason]string{
 	balance.ForHealing: "Lost replica", balance.ForDrain: "Drain", balance.ForSpace: "Disk space", balance.ForRacks: "Racks",
-	balance.ForCounts: "Replica counts", balance.ForBytes: "Disk usage", balance.ForLeaders: "Leader counts",
+	balance.ForCounts: "Replica counts", balance.ForBytes: "Disk usage", balance.ForLeaders: "Leader counts", balance.ForReturn: "Return after healing",
 }

@@ -26,7 +26,8 @@ func TestBrokersPageShowsTheBalancer(t *testing.T) {
 	quarter := balance.Progress{BytesDone: 1e9, BytesLeft: 3e9, SecondsLeft: 600}
 	played := &playedBalancer{status: balance.Status{
 		Mode: balance.ModeFull, State: balance.Moving, Progress: quarter, Running: 1, Planned: 99_999, Blocked: 5000,
-		Brokers: []balance.BrokerStatus{{ID: 2, MovesOut: 100_000, Progress: quarter, HealsInSeconds: new(int64(300))}},
+		Brokers:     []balance.BrokerStatus{{ID: 2, MovesOut: 100_000, Progress: quarter, HealsInSeconds: new(int64(300))}},
+		Differences: []balance.Difference{{Broker: 1, Message: "Broker 1 lacks listeners."}},
 		Obstacles: []balance.Obstacle{
 			{Topic: "orders", Partition: 3, Broker: 2, Message: "Add a <broker>."}, {Topic: "secret", Broker: 2, Message: "Add a <broker>."},
 		},
@@ -38,7 +39,7 @@ func TestBrokersPageShowsTheBalancer(t *testing.T) {
 	played.status.Moves[1].Topic = "secret"
 	s := w.site()
 	s.o.Balancer = played
-	shows(t, s, "/ui/brokers", `http-equiv="refresh"`, "25% of 4.0 GB, about 10 min left", "1 move running, 99,999 planned", "healed in 5 min",
+	shows(t, s, "/ui/brokers", `http-equiv="refresh"`, "25% of 4.0 GB, about 10 min left", "1 move running, 99,999 planned", "Broker 1 lacks listeners.", "healed in 5 min",
 		"orders-3</a>", "Add a &lt;broker&gt;.", "4,999 more are not listed", "Planned, 5.0 MB", "99,801 more are not listed")
 	if page := get(t, s, "/ui/brokers").Body.String(); strings.Contains(page, "secret") || strings.Count(page, "<td>Drain</td>") != pageSize {
 		t.Errorf("the page has a hidden topic, or not one page of moves: %s", page)

@@ -22,6 +22,7 @@ func listBrokers(v *visit) (*view, error) {
 }
 
 var degradedStates = map[metadata.Degradation]status{
+	metadata.OnProbation: {"Degraded: disk stalled recently", "warn"},
 	metadata.DiskFull:    {"Degraded: disk full", "warn"},
 	metadata.Unreachable: {"Degraded: unreachable", "warn"},
 	metadata.Stalled:     {"Degraded: disk stalled", "warn"},

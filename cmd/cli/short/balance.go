@@ -16,6 +16,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
 )
 
@@ -129,6 +130,9 @@ func printBalance(out io.Writer, s *balance.Status) error {
 	if s.Waiting != "" {
 		fmt.Fprintln(w, plain(s.Waiting))
 	}
+	for _, d := range s.Differences {
+		fmt.Fprintln(w, plain(d.Message))
+	}
 	brokers := &table{head: []string{"BROKER", "STATE", "MODE", "REPLICAS", "LEADERS", "SIZE", "FREE", "MOVES IN", "MOVES OUT"}}
 	for _, b := range s.Brokers {
 		free := "?"
@@ -154,22 +158,31 @@ func printBalance(out io.Writer, s *balance.Status) error {
 	return w.Flush()
 }
 
+// upOrDown is the state of a broker, and of the healing of its replicas.
 func upOrDown(b balance.BrokerStatus) string {
-	switch {
-	case b.Up && b.Full:
-		return "up, disk full"
-	case b.Up:
-		return "up"
-	case b.HealsInSeconds == nil:
-		return "down"
-	case *b.HealsInSeconds > 0:
-		return "down, healed in " + roughly(*b.HealsInSeconds)
-	case b.MovesOut > 0:
-		return "down, being healed"
-	case b.Blocked > 0:
-		return "down, cannot be healed"
+	state := "up"
+	switch condition := metadata.Degradation(b.Condition); {
+	case !b.Up:
+		state = "down"
+	case condition == metadata.DirFailed:
+		state = "up, disk failed"
+	case b.Full:
+		state = "up, disk full"
+	case condition != metadata.Healthy && condition != metadata.InMaintenance: // the next column has the mode
+		state = "up, " + plain(b.Condition)
 	}
-	return "down"
+	switch {
+	case b.HealsInSeconds == nil:
+	case *b.HealsInSeconds > 0:
+		state += ", healed in " + roughly(*b.HealsInSeconds)
+	case b.MovesOut > 0:
+		state += ", being healed"
+	case b.HealingHeld:
+		state += ", healing held back"
+	case b.Blocked > 0:
+		state += ", cannot be healed"
+	}
+	return state
 }
 
 // reassignmentFile is the input of kafka-reassign-partitions --reassignment-json-file.

@@ -10,8 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
 )
 
@@ -86,9 +88,19 @@ func TestBalanceStatusSaysWhatIsWrong(t *testing.T) {
 	due := new(int64(0))
 	out, _, err := run(t, "unused:1", "", "balance status"+playRoutes(t, map[string][]any{"/balance": {balance.Status{
 		State: balance.Idle, Blocked: 3, Obstacles: tooFewBrokers,
-		Brokers: []balance.BrokerStatus{{ID: 1, Up: true, Full: true}, {ID: 2, HealsInSeconds: due, Blocked: 3}, {ID: 3, HealsInSeconds: due, MovesOut: 1}},
+		Brokers: []balance.BrokerStatus{
+			{ID: 1, Up: true, Full: true},
+			{ID: 2, HealsInSeconds: due, Blocked: 3},
+			{ID: 3, HealsInSeconds: due, MovesOut: 1},
+			{ID: 4, HealsInSeconds: due, Blocked: 1, HealingHeld: true},
+			{ID: 5, Up: true, Condition: "stalled", HealsInSeconds: new(int64(60))},
+		},
+		Differences: []balance.Difference{{Broker: 5, Message: "Broker 5 lacks listeners."}},
 	}}}))
-	for _, want := range []string{"the balancer is blocked", "1  up, disk full", "2  down, cannot be healed", "3  down, being healed"} {
+	for _, want := range []string{
+		"the balancer is blocked", "1  up, disk full", "2  down, cannot be healed", "3  down, being healed", "4  down, healing held back",
+		"5  up, stalled, healed in 60 s", "Broker 5 lacks listeners.",
+	} {
 		if err != nil || !strings.Contains(out, want) {
 			t.Errorf("no %q: %v\n%s", want, err, out)
 		}
@@ -139,7 +151,14 @@ func TestBrokerCommands(t *testing.T) {
 	expect("drain 1", map[string][]any{"/balance/drain": {balance.DrainCheck{Blocked: 3, Obstacles: tooFewBrokers}}}, "", "nothing was changed. "+strings.TrimSpace(tooFewText))
 	expectMode("the rejected commands", "normal")
 
+	expect("maintain 1", nil, "hands over the leaderships", "")
+	downgrade := kmsg.NewPtrUpdateFeaturesRequest()
+	downgrade.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: metadata.ElectionFeature, UpgradeType: 2}}
 	brokers[1].Stop() // so broker 1 gets the changes, and has applied them when it responds
+	if resp, err := downgrade.RequestWith(t.Context(), client); err != nil || resp.ErrorCode != 0 {
+		t.Fatal(resp, err)
+	}
+	expect("maintain 1", nil, "keeps its leaderships until you raise the feature", "")
 	for _, c := range [][2]string{{"maintain", "maintenance"}, {"maintain", "maintenance"}, {"resume", "normal"}, {"resume", "normal"}} {
 		expect(c[0]+" 1", nil, "broker 1 is in "+c[1], "")
 		expectMode(c[0], c[1])
@@ -150,6 +169,8 @@ func TestBrokerCommands(t *testing.T) {
 	expectMode("drain", "drain")
 	expect("drain 1 --wait", map[string][]any{"/balance/drain": possible, "/balance": {status(1, balance.BrokerStatus{Mode: "normal", Replicas: 2})}},
 		"", "not being drained any more")
+	expect("drain 1 --wait", map[string][]any{"/balance/drain": possible, "/balance": {balance.Status{Unregistered: []int32{1}}}},
+		"", "broker 1 was unregistered, and still has replicas")
 
 	expect("maintain 1", nil, "broker 1 had broker.mode=drain; its drain has ended\n", "")
 	expect("drain 1", map[string][]any{"/balance/drain": possible}, "broker 1 had broker.mode=maintenance", "")

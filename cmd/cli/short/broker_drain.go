@@ -93,6 +93,8 @@ type drainState struct {
 	hopeless bool
 	// electable says that a partition without a leader has another replica.
 	electable bool
+	// unregistered lists the brokers that somebody has unregistered before they were empty.
+	unregistered []int32
 }
 
 func drainStateOf(s *balance.Status, ids []int32) (d drainState) {
@@ -113,6 +115,7 @@ func drainStateOf(s *balance.Status, ids []int32) (d drainState) {
 		d.hopeless = d.hopeless || !b.Up && b.MovesOut == 0 && slices.ContainsFunc(obstacles, leaderless)
 	}
 	d.electable = slices.ContainsFunc(obstacles, func(o balance.Obstacle) bool { return o.Kind == balance.NoLeader && !o.OnlyReplica })
+	d.unregistered = slices.DeleteFunc(slices.Clone(s.Unregistered), func(id int32) bool { return !slices.Contains(ids, id) })
 	d.notes = obstacleText(blocked, obstacles)
 	if s.State == balance.Paused {
 		d.notes += "the balancer is paused; gregor balance resume continues the drain\n"
@@ -143,6 +146,8 @@ func (t *brokerTask) awaitDrain(w *webClient, ids []int32) error {
 			stopped = 0
 		}
 		switch {
+		case len(d.unregistered) > 0:
+			return fmt.Errorf("broker %s was unregistered, and still has replicas. gregor balance status shows whether they are being rebuilt", idList(d.unregistered))
 		case d.replicas == 0:
 			_, err := fmt.Fprintf(t.out, "broker %s has no replicas\n", idList(ids))
 			return err

@@ -2,7 +2,19 @@
 //
 // Every node that can be the controller runs one Balancer.Run, and so knows since when brokers are up or down. Only the active
 // controller collects sizes, plans (package metadata/balance), and begins and cancels moves. What it decides is in the pure
-// functions of permits.go and decide.go. Requests for /balance reach it from any broker (service.go).
+// functions of permits.go, start.go and cancel.go. Requests for /balance reach it from any broker (service.go).
+//
+// The rules:
+//
+//   - What a move needs to start must hold while it runs: a target without a flaw (target.go) that is like the partition's brokers
+//     (differences.go) and has room in the directory that gets the replica (room.go), and followers that keep up (overload.go).
+//     Otherwise, or if it makes no progress, the move is cancelled, and the next plan chooses another target.
+//   - A move waits for a place only behind moves that are at least as urgent (start.go).
+//   - How sick a replica is, only metadata.Image.Condition says.
+//   - The times of outages and reassignments are stored (memory.go), and so are the brokers that healed replicas belong on
+//     (metadata.StandIn).
+//
+// The brokers measure their disks for each plan, and report them every busyInterval while moves are running or planned.
 //
 // Each broker also runs Local, which tends its own log directories, and Completer, which adds replicas to internal topics.
 package balancer
@@ -29,6 +41,7 @@ type Cluster interface {
 	Incarnation() metadata.ID
 	Move(ctx context.Context, moves []metadata.Move) ([]metadata.PartitionResult, error)
 	Unpin(ctx context.Context, topic string) (metadata.Outcome, error)
+	Remember(ctx context.Context, m metadata.BalancerMemory) error
 	AlterConfigs(ctx context.Context, alterations []metadata.ConfigAlteration, validateOnly bool) []metadata.ConfigResult
 }
 
@@ -52,17 +65,20 @@ type Balancer struct {
 	// turn is a lock that can be held across calls to other nodes. It guards the fields below.
 	turn chan struct{}
 
-	history *history
-	survey  *survey
-	permits permits
-	plan    plan
+	history  *history
+	survey   *survey
+	permits  permits
+	plan     plan
+	warnings map[int32]warning
 }
 
 // plan is what is left of the last balance.Result.
 type plan struct {
 	queue     []balance.Move
 	obstacles []balance.Obstacle
-	at        time.Time
+	// held is that of balance.Result.
+	held string
+	at   time.Time
 	// basis is what the plan was made for, besides the metadata.
 	basis string
 	// partitions is how many the cluster had. Larger clusters are planned less often.
@@ -106,8 +122,8 @@ func (b *Balancer) unlock() { <-b.turn }
 // Run balances until ctx ends. While there is nothing to look after, it only waits for metadata.
 func (b *Balancer) Run(ctx context.Context) {
 	for b.lock(ctx) == nil {
+		seen := b.Cluster.Image() // a step notes later images too, but may have decided before
 		due := b.step(ctx)
-		seen := b.history.img
 		b.unlock()
 		if backoff.Sleep(ctx, betweenSteps) != nil || !b.await(ctx, seen, due) {
 			return
@@ -134,17 +150,19 @@ func (b *Balancer) isController(img *metadata.Image) bool {
 // observe takes note of the newest metadata, and reports whether this node is the controller.
 func (b *Balancer) observe() bool {
 	img, now := b.Cluster.Image(), time.Now()
+	s := settingsOf(b.Config)
+	b.history.healAfter = s.healAfter
 	b.history.note(img, now)
 	if !b.isController(img) {
 		if !b.survey.at.IsZero() {
 			b.survey, b.plan = newSurvey(), plan{}
 		}
-		b.permits = permits{}
+		b.permits, b.warnings = permits{}, nil
 		b.history.forgetProgress(now)
 		b.figures.set(nil)
 		return false
 	}
-	b.permits = permitsAt(b.history, b.survey, settingsOf(b.Config), now)
+	b.permits = permitsAt(b.history, b.survey, s, now)
 	return true
 }
 
@@ -154,6 +172,19 @@ func (b *Balancer) step(ctx context.Context) (due time.Time) {
 		return time.Time{}
 	}
 	defer b.publishFigures()
+	if err := b.remember(ctx, b.permits.settings.mode != balance.ModeOff); err != nil {
+		b.Log.Debug().Err(err).Msg("the balancer cannot store its times")
+		due = time.Now().Add(busyInterval)
+	}
+	if !b.observe() {
+		return time.Time{}
+	}
+	due = earliest(due, b.move(ctx))
+	return earliest(due, b.warnOfDifferences(time.Now()))
+}
+
+// move plans, and begins and cancels moves. It returns when that is due again, or zero.
+func (b *Balancer) move(ctx context.Context) (due time.Time) {
 	if !b.permits.plans {
 		b.plan = plan{}
 	}
@@ -218,8 +249,10 @@ func (b *Balancer) replan() {
 	settings.Eager = slices.ContainsFunc(old.queue, func(m balance.Move) bool { return m.Reason == balance.ForCounts })
 	cluster := b.view(b.permits, now)
 	result := balance.Plan(cluster, settings)
-	b.plan = plan{queue: result.Moves, obstacles: result.Obstacles, at: now, basis: b.permits.basis, partitions: len(cluster.Partitions)}
-	b.plan.incomplete = settings.Even && slices.ContainsFunc(cluster.Partitions, func(p balance.Partition) bool { return p.UnderReplicated || p.Blocked != "" })
+	b.plan = plan{queue: result.Moves, obstacles: result.Obstacles, held: result.Held, at: now, basis: b.permits.basis, partitions: len(cluster.Partitions)}
+	b.plan.incomplete = slices.ContainsFunc(cluster.Partitions, func(p balance.Partition) bool {
+		return (settings.Even || settings.Return && p.Returns != nil) && (p.UnderReplicated || p.Blocked != "" || p.Avoid != nil)
+	})
 	b.history.changed, b.history.ended = false, false
 
 	if len(old.queue) == 0 && len(result.Moves) > 0 {
@@ -230,6 +263,9 @@ func (b *Balancer) replan() {
 		o := result.Obstacles[0]
 		b.Log.Warn().Int("replicas", n).Str("topic", o.Topic).Int32("partition", o.Partition).Int32("broker", o.Broker).Str("why", o.Message).
 			Msg("the balancer cannot move some replicas; gregor balance status lists them")
+	}
+	if result.Held != "" && result.Held != old.held {
+		b.Log.Warn().Str("why", result.Held).Msg("the racks keep the balancer from evening out the cluster")
 	}
 	b.noteRest()
 }
@@ -265,7 +301,7 @@ func (b *Balancer) cancelMoves(ctx context.Context) {
 	if !b.isController(b.history.img) {
 		return
 	}
-	cancels := movesToCancel(b.history, b.permits, time.Now())
+	cancels := movesToCancel(b.history, b.survey, b.permits, time.Now())
 	for i, err := range b.commit(ctx, cancels) {
 		if m := cancels[i]; err == nil {
 			b.history.cancelled(m, time.Now())

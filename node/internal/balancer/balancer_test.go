@@ -142,14 +142,16 @@ func TestWhatIsNotHealed(t *testing.T) {
 }
 
 func TestHealingEndsEarlyIfTheBrokerReturnsEarly(t *testing.T) {
-	for after, want := range map[time.Duration]string{20 * time.Second: "idle 1 1 1 0", 80 * time.Second: "idle 0 1 1 1"} {
+	for after, want := range map[time.Duration]string{20 * time.Second: "idle 1 1 1 0", 80 * time.Second: "waiting 0 1 1 1"} {
 		inWorld(t, 4, balance.ModeHeal, func(t *testing.T, w *world) {
 			w.create("t", 1, 1, 2, 3)
 			w.stop(1)
 			w.pass(30*time.Minute + after) // of 103 s
 			w.start(1)
-			w.pass(time.Hour)
+			w.pass(4 * time.Minute)
 			w.expect(want)
+			w.pass(time.Hour) // a healed replica returns after balancer.settle.ms
+			w.expect("idle 1 1 1 0")
 		})
 	}
 }
@@ -439,7 +441,13 @@ func TestAnObsoleteLogStaysWhileItMayBeNeeded(t *testing.T) {
 }
 
 func TestDirMoves(t *testing.T) {
-	dirs := []logDir{{Disk{100, 10, false, 0}, "high"}, {Disk{100, 100, true, 0}, "cordoned"}, {Disk{100, 45, false, 0}, "half"}, {Disk{100, 20, false, 0}, "at the mark"}}
+	dirs := []logDir{
+		{Disk{100, 10, false, 0}, "high", false},
+		{Disk{100, 100, true, 0}, "cordoned", false},
+		{Disk{100, 45, false, 0}, "half", false},
+		{Disk{100, 20, false, 0}, "at the mark", false},
+		{Disk{100, 100, false, 0}, "stalled", true},
+	}
 	var logs []placedLog
 	for n, size := range []int64{1, 60, 12, 0, 9, 8} {
 		logs = append(logs, placedLog{storage.TopicPartition{Topic: "t", Partition: int32(n)}, "high", size})

@@ -343,3 +343,18 @@ func TestCommandFailsSoonWithoutAController(t *testing.T) {
 		}
 	})
 }
+
+func TestABrokerWithAnotherFileIsFilledOnlyOnceItIsLikeTheOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, "balancer.mode=full", "log.retention.hours=-1")
+		c.create(8)
+		c.Settings = slices.DeleteFunc(c.Settings, func(line string) bool { return line == "log.retention.hours=-1" })
+		c.Start(4)
+		c.awaitStatus("the difference", func(s *balance.Status) bool {
+			return s.State == balance.Idle && len(s.Differences) == 1 && slices.Equal(s.Differences[0].TopicDefaults, []string{"retention.ms"})
+		})
+		c.awaitReplicas(8, 8, 8, 0)
+		c.set("log.retention.ms", "-1", 4)
+		c.awaitReplicas(6, 6, 6, 6)
+	})
+}

@@ -29,7 +29,7 @@ const (
 //
 // The leader of a partition decides, by its own settings. The others must have been there
 // for as long as it was without them, up to stayTime: in a new cluster that is a moment.
-// Completion does not depend on balancer.mode.
+// Completion does not depend on balancer.mode, and waits for enough brokers that are like the leader.
 type Completer struct {
 	NodeID  int32
 	Config  *config.Values
@@ -85,7 +85,13 @@ func (c *Completer) completions(img *metadata.Image) []metadata.Reassignment {
 		{metadata.ShareStateTopic, "share.coordinator.state.topic.replication.factor"},
 		{c.SchemasTopic, "offsets.topic.replication.factor"},
 	} {
-		if moves := metadata.Completion(img, t.name, c.NodeID, c.Config.Int(t.replicas), rand.New(rand.NewPCG(uint64(c.NodeID), 0))); moves != nil {
+		among := func(brokers []*metadata.Broker) []metadata.Reassignment {
+			return metadata.CompletionAmong(brokers, img.Topic(t.name), c.NodeID, c.Config.Int(t.replicas), rand.New(rand.NewPCG(uint64(c.NodeID), 0)))
+		}
+		if among(img.Brokers()) == nil {
+			continue // the usual case, which need not compare brokers
+		}
+		if moves := among(likeCoordinators(img, c.NodeID)); moves != nil {
 			return moves
 		}
 	}

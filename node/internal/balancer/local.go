@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -30,36 +31,89 @@ type Local struct {
 	Logs   *storage.Manager
 	// MoveReplica is that of replication.Manager.
 	MoveReplica func(ctx context.Context, topic string, partition int32, dir string) error
-	Now         func() time.Time
-	Log         zerolog.Logger
+	// DirDegradation is that of replication.Manager.
+	DirDegradation func(dir string) metadata.Degradation
+	Now            func() time.Time
+	Log            zerolog.Logger
 
-	// Of Run: chosen are the directories that it has asked for, and quietUntil is when disks show what moves have freed.
+	// mu guards the fields below. chosen are the directories that Run has asked for, and quietUntil is when disks show what moves have freed.
+	mu         sync.Mutex
 	chosen     map[storage.TopicPartition]string
 	quietUntil time.Time
 }
 
 // Report describes the broker.
 func (l *Local) Report(request ReportRequest) Report {
-	img, r := l.Image(), Report{HighPercent: l.Config.Int(highKey), Logs: map[string][][3]int64{}}
-	for _, dir := range l.dirs(request.Sizes) {
+	img, r := l.Image(), Report{
+		HighPercent: l.Config.Int(highKey), Logs: map[string][][3]int64{}, Joining: map[string][][2]int{}, Behind: map[string][][3]int64{}, Promised: map[int]int64{},
+	}
+	dirs := l.dirs(request.Sizes)
+	for _, dir := range dirs {
 		r.Disks = append(r.Disks, dir.Disk)
+	}
+	r.FailedDirs, r.Throttle = len(l.Logs.DirPaths())-len(dirs), l.Config.Int64(throttleKey)
+	l.reportHighDir(&r, dirs)
+	indexOf := func(path string) int { return slices.IndexFunc(dirs, func(d logDir) bool { return d.path == path }) }
+	for _, m := range l.Logs.Moves() {
+		if log := l.Logs.Log(m.TopicPartition); log != nil {
+			r.Promised[indexOf(m.Dir)] += max(0, log.Size()-m.Size)
+		}
 	}
 	for _, log := range l.Logs.Logs() {
 		id, size := metadata.PartitionID{Topic: log.ID(), Partition: log.TopicPartition().Partition}, log.Size()
 		r.Bytes += size
-		if _, p := partitionOf(img, id); p != nil && (p.Reassigning() || request.Sizes && (p.Leader == l.NodeID || p.Replicas[0] == l.NodeID)) {
+		_, p := partitionOf(img, id)
+		if p == nil {
+			continue
+		}
+		if p.Reassigning() || request.Sizes && (p.Leader == l.NodeID || p.Replicas[0] == l.NodeID) {
 			topic := metadata.FormatID(id.Topic)
 			r.Logs[topic] = append(r.Logs[topic], [3]int64{int64(id.Partition), size, log.LogEndOffset()})
 		}
+		switch {
+		case slices.Contains(p.Adding, l.NodeID):
+			topic := metadata.FormatID(id.Topic)
+			r.Joining[topic] = append(r.Joining[topic], [2]int{int(id.Partition), indexOf(log.Dir())})
+		case slices.Contains(p.Replicas, l.NodeID) && !slices.Contains(p.ISR, l.NodeID):
+			topic := metadata.FormatID(id.Topic)
+			r.Behind[topic] = append(r.Behind[topic], [3]int64{int64(id.Partition), size, int64(indexOf(log.Dir()))})
+		}
 	}
 	return r
+}
+
+// reportHighDir asks the balancer for help with the first directory above the high mark, once no move between directories can relieve it.
+func (l *Local) reportHighDir(r *Report, dirs []logDir) {
+	at := slices.IndexFunc(dirs, func(d logDir) bool { return !d.Cordoned && d.isHigh(r.HighPercent) })
+	if at < 0 || len(dirs) < 2 || l.isQuiet() || len(l.Logs.Moves()) > 0 {
+		return
+	}
+	logs, high := l.movableLogs(), dirs[at]
+	if len(dirMoves(dirs, logs, r.HighPercent)) > 0 {
+		return
+	}
+	r.DirExcess, r.InHighDir = -high.roomBelow(high.mark(r.HighPercent)-dirMarginPercent), map[string][]int{}
+	for _, placed := range logs {
+		if log := l.Logs.Log(placed.TopicPartition); log != nil && placed.dir == high.path {
+			topic := metadata.FormatID(log.ID())
+			r.InHighDir[topic] = append(r.InHighDir[topic], int(placed.Partition))
+		}
+	}
 }
 
 // logDir is a log directory that is online.
 type logDir struct {
 	Disk
 	path string
+	// sick says that the directory is stalled or on probation.
+	sick bool
 }
+
+func (d *logDir) isHigh(highPercent int) bool {
+	return d.Capacity > 0 && d.roomBelow(d.mark(highPercent)) < 0
+}
+
+func (d *logDir) takesLogs() bool { return !d.Cordoned && !d.sick }
 
 // dirs has the last measurements, which can be a second old. With measure it also asks the disks, which may hang.
 func (l *Local) dirs(measure bool) (dirs []logDir) {
@@ -72,9 +126,11 @@ func (l *Local) dirs(measure bool) (dirs []logDir) {
 	for _, path := range l.Logs.DirPaths() {
 		if space := l.Logs.Space(path); l.Logs.DirErr(path) == nil {
 			if now, measured := usable[path]; measured && now >= 0 {
-				space.FreeBytes = min(space.FreeBytes, now+space.ReserveBytes) // the reserve file is free, and no larger than the reserve
+				space.FreeBytes = min(space.FreeBytes-space.ReserveBytes, now) + space.ReserveBytes // the reserve file is free, and no larger than the reserve
 			}
-			dirs = append(dirs, logDir{Disk{space.TotalBytes, space.FreeBytes, l.Config.Cordoned(path), space.ReserveBytes}, path})
+			condition := l.DirDegradation(path)
+			sick := condition != metadata.Healthy && condition != metadata.DiskFull
+			dirs = append(dirs, logDir{Disk{space.TotalBytes, space.FreeBytes, l.Config.Cordoned(path), space.ReserveBytes}, path, sick})
 		}
 	}
 	return dirs
@@ -89,18 +145,32 @@ func (l *Local) Run(ctx context.Context) {
 
 func (l *Local) tend(ctx context.Context) {
 	img, s := l.Image(), settingsOf(l.Config)
-	if s.stopped(img) != "" {
-		l.cancelMoves(ctx)
+	if s.keepsLogs(img) == "" { // a pause stops only moves, and must not let the disk fill
+		l.deleteObsolete(img)
+	}
+	if s.stopped(img) != "" || s.mode == balance.ModeOff {
+		l.cancelMoves(ctx, nil)
 		return
 	}
-	l.deleteObsolete(img)
-	if s.mode == balance.ModeOff {
-		l.cancelMoves(ctx)
-	} else if len(l.Logs.Moves()) > 0 {
-		l.quietUntil = l.Now().Add(afterShed) // an operator's moves, too, change what is free
-	} else if !l.Now().Before(l.quietUntil) {
-		l.makeSpace(ctx, s.highPercent)
+	dirs := l.dirs(false)
+	l.cancelMoves(ctx, dirs)
+	if len(l.Logs.Moves()) > 0 {
+		l.beQuiet() // an operator's moves, too, change what is free
+	} else if !l.isQuiet() {
+		l.makeSpace(ctx, dirs, s.highPercent)
 	}
+}
+
+func (l *Local) beQuiet() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.quietUntil = l.Now().Add(afterShed)
+}
+
+func (l *Local) isQuiet() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.Now().Before(l.quietUntil)
 }
 
 // mayDelete says whether an obsolete log is no longer needed. high says that its directory is above the high mark.
@@ -117,7 +187,7 @@ func (l *Local) deleteObsolete(img *metadata.Image) {
 		if deleted, err := l.Logs.DeleteObsolete(o); err != nil {
 			l.Log.Warn().Err(err).Stringer("partition", o.TopicPartition).Str("dir", o.Dir).Msg("cannot delete an obsolete log")
 		} else if deleted {
-			l.quietUntil = l.Now().Add(afterShed)
+			l.beQuiet()
 			l.Log.Info().Stringer("partition", o.TopicPartition).Str("dir", o.Dir).Msg("deleting a stray log whose replica the balancer has rebuilt on another broker")
 		}
 	}
@@ -139,7 +209,7 @@ func dirMoves(dirs []logDir, logs []placedLog, highPercent int) (moves []placedL
 	})
 	for i := range dirs {
 		from := &dirs[i]
-		if from.Capacity == 0 || from.roomBelow(from.mark(highPercent)) >= 0 {
+		if !from.isHigh(highPercent) {
 			continue
 		}
 		freed := int64(0) // not room for other logs yet
@@ -149,7 +219,7 @@ func dirMoves(dirs []logDir, logs []placedLog, highPercent int) (moves []placedL
 			}
 			var to *logDir
 			for j := range dirs {
-				if d := &dirs[j]; !d.Cordoned && room(d) >= log.size && (to == nil || room(d) > room(to)) {
+				if d := &dirs[j]; d.takesLogs() && room(d) >= log.size && (to == nil || room(d) > room(to)) {
 					to = d
 				}
 			}
@@ -162,23 +232,39 @@ func dirMoves(dirs []logDir, logs []placedLog, highPercent int) (moves []placedL
 	return moves
 }
 
-func (l *Local) makeSpace(ctx context.Context, highPercent int) {
-	dirs := l.dirs(false)
-	if len(dirs) < 2 || !slices.ContainsFunc(dirs, func(d logDir) bool { return d.roomBelow(d.mark(highPercent)) < 0 }) {
-		return
-	}
-	var logs []placedLog
+// movableLogs leaves out the logs whose directories an operator has chosen.
+func (l *Local) movableLogs() (logs []placedLog) {
 	for _, log := range l.Logs.Logs() {
-		// A log stays in the directory that an operator has chosen for it.
-		if tp := log.TopicPartition(); l.Logs.Preferred(tp) == "" || l.Logs.Preferred(tp) == l.chosen[tp] {
+		tp := log.TopicPartition()
+		if preferred := l.Logs.Preferred(tp); preferred == "" || preferred == l.chosenDir(tp) {
 			logs = append(logs, placedLog{tp, log.Dir(), log.Size()})
 		}
 	}
-	for _, m := range dirMoves(dirs, logs, highPercent) {
-		if l.chosen == nil {
-			l.chosen = map[storage.TopicPartition]string{}
-		}
-		l.chosen[m.TopicPartition], l.quietUntil = m.dir, l.Now().Add(afterShed)
+	return logs
+}
+
+func (l *Local) chosenDir(tp storage.TopicPartition) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.chosen[tp]
+}
+
+func (l *Local) choose(tp storage.TopicPartition, dir string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.chosen == nil {
+		l.chosen = map[storage.TopicPartition]string{}
+	}
+	l.chosen[tp] = dir
+}
+
+func (l *Local) makeSpace(ctx context.Context, dirs []logDir, highPercent int) {
+	if len(dirs) < 2 || !slices.ContainsFunc(dirs, func(d logDir) bool { return d.isHigh(highPercent) }) {
+		return
+	}
+	for _, m := range dirMoves(dirs, l.movableLogs(), highPercent) {
+		l.choose(m.TopicPartition, m.dir)
+		l.beQuiet()
 		level, err := zerolog.InfoLevel, l.MoveReplica(ctx, m.Topic, m.Partition, m.dir)
 		if err != nil {
 			level = zerolog.WarnLevel
@@ -188,13 +274,11 @@ func (l *Local) makeSpace(ctx context.Context, highPercent int) {
 	}
 }
 
-// cancelMoves ends the moves between directories that makeSpace has begun.
-func (l *Local) cancelMoves(ctx context.Context) {
-	if len(l.chosen) == 0 {
-		return
-	}
+// cancelMoves ends the moves between directories that makeSpace has begun, except those to one of dirs that still takes logs.
+func (l *Local) cancelMoves(ctx context.Context, dirs []logDir) {
 	for _, m := range l.Logs.Moves() {
-		if log := l.Logs.Log(m.TopicPartition); log != nil && l.chosen[m.TopicPartition] == m.Dir {
+		fit := slices.ContainsFunc(dirs, func(d logDir) bool { return d.path == m.Dir && d.takesLogs() && d.Free >= d.Reserve })
+		if log := l.Logs.Log(m.TopicPartition); log != nil && l.chosenDir(m.TopicPartition) == m.Dir && !fit {
 			if err := l.MoveReplica(ctx, m.Topic, m.Partition, log.Dir()); err != nil {
 				l.Log.Warn().Err(err).Stringer("partition", m.TopicPartition).Msg("cannot cancel a move between log directories")
 			}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
@@ -29,7 +30,7 @@ func openLocal(w *world, files vfs.FS, dirs ...string) *Local {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	return &Local{NodeID: 1, Config: w.values, Image: w.Image, Logs: logs, Now: time.Now}
+	return &Local{NodeID: 1, Config: w.values, Image: w.Image, Logs: logs, Now: time.Now, DirDegradation: func(string) metadata.Degradation { return metadata.Healthy }}
 }
 
 func (l *Local) create(w *world, dir string, partition int32) (storage.TopicPartition, *storage.Log) {
@@ -69,6 +70,7 @@ func TestOnlyObsoleteLogsAreDeleted(t *testing.T) {
 		w.set(0, "log.deletion.paused", "true")
 		expect("while deletion is paused", 3)
 		w.set(0, "log.deletion.paused", "false")
+		w.set(0, pausedKey, "true") // stops only moves
 		expect("after a day", 2)
 		expect("later", 2)
 	})
@@ -97,6 +99,18 @@ func TestReplicasLeaveAFillingDirectoryUnlessAnOperatorChoseIt(t *testing.T) {
 			t.Errorf("with balancer.mode=off: %v", moved)
 		}
 		w.set(0, modeKey, balance.ModeHeal)
+		if r := l.Report(ReportRequest{}); r.DirExcess > 0 {
+			t.Errorf("the broker can help itself: %+v", r)
+		}
+		healthy := l.DirDegradation
+		l.DirDegradation = func(dir string) metadata.Degradation {
+			return map[string]metadata.Degradation{"/empty": metadata.OnProbation}[dir]
+		}
+		l.tend(t.Context())
+		if r := l.Report(ReportRequest{}); moved != nil || r.DirExcess != 15*gib || !slices.Equal(r.InHighDir[metadata.FormatID(w.Image().Topic("t").ID)], []int{1}) {
+			t.Errorf("with the other directory on probation: %v, %+v", moved, r)
+		}
+		l.DirDegradation = healthy
 		l.tend(t.Context())
 		l.tend(t.Context())
 		if len(moved) != 1 || moved[0].Partition != 1 || moved[0].dir != "/empty" {
@@ -123,6 +137,19 @@ func TestAPlanSeesWhatWasJustWritten(t *testing.T) {
 		disk.used.Store(44 * gib)
 		if d := l.Report(ReportRequest{Sizes: true}).Disks[0]; d.Free != 20*gib {
 			t.Errorf("%+v", d)
+		}
+	})
+}
+
+func TestAReportHasTheLogsThatAreBehind(t *testing.T) {
+	inWorld(t, 3, balance.ModeOff, func(t *testing.T, w *world) {
+		w.create("t", 1, 2, 1)
+		l := openLocal(w, vfs.NewMem(), "/a", "/b")
+		defer l.Logs.Close(t.Context())
+		l.create(w, "/b", 0)
+		w.lag(1, "t")
+		if r := l.Report(ReportRequest{}); !slices.Equal(r.Behind[metadata.FormatID(w.Image().Topic("t").ID)], [][3]int64{{0, 0, 1}}) {
+			t.Errorf("%+v", r)
 		}
 	})
 }

@@ -31,6 +31,17 @@ func (b *Balancer) collect(ch chan<- prometheus.Metric) {
 	}
 	left := service.Desc("balancer_bytes_left", "Bytes that the balancer's running and planned moves have yet to copy. Only the controller reports it.")
 	ch <- prometheus.MustNewConstMetric(left, prometheus.GaugeValue, float64(f.BytesLeft))
+	var listeners, defaults, settings float64
+	for _, d := range f.Differences {
+		listeners, defaults = listeners+float64(min(len(d.Listeners), 1)), defaults+float64(min(len(d.TopicDefaults), 1))
+		settings += float64(min(len(d.Settings), 1))
+	}
+	unlike := service.Desc("balancer_unlike_brokers",
+		"Brokers that lack a listener of the others (what listeners), or have other topic defaults (what topic_defaults) or another authorizer or bucket "+
+			"(what settings). gregor balance status names them. Only the controller reports it.", "what")
+	ch <- prometheus.MustNewConstMetric(unlike, prometheus.GaugeValue, listeners, "listeners")
+	ch <- prometheus.MustNewConstMetric(unlike, prometheus.GaugeValue, defaults, "topic_defaults")
+	ch <- prometheus.MustNewConstMetric(unlike, prometheus.GaugeValue, settings, "settings")
 	blocked := service.Desc("balancer_blocked", "Replicas that the balancer should move and cannot. gregor balance status lists them. Only the controller reports it.", "reason")
 	for _, kind := range balance.ObstacleKinds() {
 		ch <- prometheus.MustNewConstMetric(blocked, prometheus.GaugeValue, float64(f.Blocked[kind]), string(kind))

@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	modeKey   = "balancer.mode"
-	highKey   = "log.dir.high.percent"
-	pausedKey = "balancer.paused"
+	modeKey     = "balancer.mode"
+	highKey     = "log.dir.high.percent"
+	pausedKey   = "balancer.paused"
+	throttleKey = "balancer.throttle.bytes.per.second"
 
 	// afterOutside is how long nothing is evened out after somebody else's reassignment.
 	afterOutside = 24 * time.Hour
@@ -28,16 +29,27 @@ const (
 type settings struct {
 	mode                   string
 	paused, deletionPaused bool
+	ignoreDifferences      bool
 	healAfter, settle      time.Duration
 	throttle               int64
 	highPercent            int
+	// minISR returns the min.insync.replicas of a topic.
+	minISR func(*metadata.Topic) int
 }
 
 func settingsOf(v *config.Values) settings {
+	minISRs := map[*metadata.Topic]int{}
+	minISR := func(t *metadata.Topic) int {
+		if minISRs[t] == 0 {
+			minISRs[t] = int(v.Topic(t.Configs).MinInsyncReplicas)
+		}
+		return minISRs[t]
+	}
 	return settings{
-		mode: v.String(modeKey), paused: v.Bool(pausedKey), deletionPaused: v.Bool("log.deletion.paused"),
+		minISR: minISR,
+		mode:   v.String(modeKey), paused: v.Bool(pausedKey), deletionPaused: v.Bool("log.deletion.paused"),
 		healAfter: v.Duration("balancer.heal.after.ms"), settle: v.Duration("balancer.settle.ms"),
-		throttle: v.Int64("balancer.throttle.bytes.per.second"), highPercent: v.Int(highKey),
+		throttle: v.Int64(throttleKey), highPercent: v.Int(highKey), ignoreDifferences: v.Bool("balancer.ignore.differences"),
 	}
 }
 
@@ -52,15 +64,26 @@ func NewClusterDefaults(v *config.Values) map[string]string {
 
 // stopped says why nothing may move, or "".
 func (s settings) stopped(img *metadata.Image) string {
-	switch link := img.Link(); {
-	case s.paused:
+	if s.paused {
 		return "the balancer is paused"
+	}
+	return s.keepsLogs(img)
+}
+
+// keepsLogs says why no log may be deleted, or "".
+func (s settings) keepsLogs(img *metadata.Image) string {
+	switch link := img.Link(); {
 	case s.deletionPaused || img.DeletionPaused():
 		return "log.deletion.paused is set"
 	case link != nil && link.State != metadata.LinkShadow && link.State != metadata.LinkOwn:
 		return "a cutover is in progress"
 	}
 	return ""
+}
+
+// rejectsProducers says whether a partition is below min.insync.replicas.
+func (s settings) rejectsProducers(t *metadata.Topic, part *metadata.Partition) bool {
+	return len(part.ISR) < len(part.Replicas) && len(part.ISR) < part.RequiredISR(s.minISR(t))
 }
 
 // permits say what the balancer may do at one moment.
@@ -73,9 +96,16 @@ type permits struct {
 	stop, wait, hold string
 	// heldForGood says that the hold will not end by itself.
 	heldForGood bool
-	// lost are the brokers to heal, lostDirs those whose offline replicas are to be healed, and high those to move replicas off for space.
-	lost, lostDirs, high []int32
-	// healsAt is when the brokers that are down count as lost.
+	// lost are the brokers to heal, lostDirs and stalled those whose offline or stalled replicas are to be healed, and high those to
+	// move replicas off for space.
+	lost, lostDirs, stalled, high []int32
+	// highDirs are those of the high brokers that cannot relieve a directory by themselves.
+	highDirs []int32
+	// back are the brokers that get their healed replicas again.
+	back        []int32
+	likeness    *balance.Likeness
+	differences []balance.Difference
+	// healsAt is when the first replicas of a broker count as lost.
 	healsAt map[int32]time.Time
 	// until is when the permits change by the clock alone, or zero.
 	until time.Time
@@ -86,7 +116,8 @@ type permits struct {
 // permitsAt decides when to heal and when to balance.
 func permitsAt(h *history, reports *survey, s settings, now time.Time) permits {
 	img := h.img
-	p := permits{settings: s, stop: s.stopped(img), Settings: balance.Settings{HighPercent: s.highPercent}}
+	p := permits{settings: s, stop: s.stopped(img), Settings: balance.Settings{HighPercent: s.highPercent, IgnoreDifferences: s.ignoreDifferences}}
+	p.likeness, p.differences = h.compareBrokers()
 	p.plans = p.stop == "" && (s.mode != balance.ModeOff && len(img.Brokers()) > 1 || slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool {
 		return b.Mode == metadata.ModeDrain && img.ReplicaCount(b.ID) > 0
 	}))
@@ -94,18 +125,18 @@ func permitsAt(h *history, reports *survey, s settings, now time.Time) permits {
 		p.wait = fmt.Sprintf("broker %d runs a version without the balancer", reports.old[0])
 	}
 	if s.mode != balance.ModeOff && len(img.Brokers()) > 1 {
-		p.Space, p.Outage = true, isOutage(img)
+		p.Space, p.Outage = true, h.outage
 		p.findTrouble(h, reports, now)
-	}
-	if s.mode == balance.ModeFull && len(img.Brokers()) > 1 {
-		p.hold = p.whyNotEven(h, reports, now)
-		p.Even = p.hold == ""
+		if s.mode == balance.ModeFull || len(p.back) > 0 {
+			p.hold = p.whyNotEven(h, reports, now)
+			p.Return, p.Even = p.hold == "", p.hold == "" && s.mode == balance.ModeFull
+		}
 	}
 	var marks []int
 	for _, b := range img.Brokers() {
 		marks = append(marks, reports.space(img, b.ID, p.HighPercent).HighPercent)
 	}
-	p.basis = fmt.Sprint(p.Settings, marks, p.lost, p.lostDirs, p.high, reports.silent, reports.old)
+	p.basis = fmt.Sprint(p.Settings, marks, p.lost, p.lostDirs, p.stalled, p.high, p.highDirs, p.back, p.differences, reports.silent, reports.old)
 	return p
 }
 
@@ -119,35 +150,59 @@ func (p *permits) passed(at, now time.Time) bool {
 
 func (p *permits) findTrouble(h *history, reports *survey, now time.Time) {
 	p.healsAt = map[int32]time.Time{}
+	// After a restart of the whole cluster, a broker that had been down before gets time to start with the others.
+	soonest := h.began.Add(min(p.settings.healAfter, p.settings.settle))
+	due := func(id int32, since time.Time, lost *[]int32) {
+		if since.IsZero() {
+			return
+		}
+		at := latest(since.Add(p.settings.healAfter), soonest)
+		if p.healsAt[id] = earliest(p.healsAt[id], at); p.passed(at, now) {
+			*lost = append(*lost, id)
+		}
+	}
 	for _, b := range h.img.Brokers() {
 		was := h.broker(b.ID)
+		if h.standIns[b.ID] > 0 && b.WorstCondition() == metadata.Healthy && !b.Cordoned && reports.reports[b.ID].FailedDirs == 0 {
+			p.back = append(p.back, b.ID)
+		}
+		// The drain empties such a broker already, but only healing may use any rack.
+		if b.Mode == metadata.ModeDrain && !was.up && h.img.ReplicaCount(b.ID) > 0 && p.passed(latest(was.since.Add(p.settings.healAfter), soonest), now) {
+			p.lost = append(p.lost, b.ID)
+		}
 		if b.Mode != metadata.ModeNormal || h.img.ReplicaCount(b.ID) == 0 {
 			continue
 		}
 		if !was.up {
-			if p.healsAt[b.ID] = was.since.Add(p.settings.healAfter); p.passed(p.healsAt[b.ID], now) {
-				p.lost = append(p.lost, b.ID)
-			}
+			due(b.ID, was.since, &p.lost)
 			continue
 		}
-		if len(b.Offline) > 0 && p.passed(was.offlineSince.Add(p.settings.healAfter), now) {
-			p.lostDirs = append(p.lostDirs, b.ID)
-		}
+		due(b.ID, was.offlineSince, &p.lostDirs)
+		due(b.ID, was.stalledSince, &p.stalled)
 		if reports.space(h.img, b.ID, p.HighPercent).High && p.passed(was.shed.Add(afterShed), now) {
-			p.high = append(p.high, b.ID)
+			if p.high = append(p.high, b.ID); reports.reports[b.ID].DirExcess > 0 {
+				p.highDirs = append(p.highDirs, b.ID)
+			}
+		}
+	}
+	// The brokers of an outage do not return at the same moment, so its rules last for another healing time.
+	if end := h.outageEnded.Add(p.settings.healAfter); len(p.healsAt) > 0 && !p.Outage && !p.passed(end, now) {
+		p.Outage = true
+		for id, at := range p.healsAt {
+			p.healsAt[id] = latest(at, end)
 		}
 	}
 }
 
-// isOutage says whether more than a third of the brokers is down, or all brokers of a rack that has several. A broker that is down
-// does not count once it is being drained or has no replicas.
+// isOutage says whether more than a third of the brokers is down, or all brokers of a rack that has several. A broker that is stalled
+// or unreachable as a whole counts as down. Such a broker does not count once it is being drained or has no replicas.
 func isOutage(img *metadata.Image) bool {
 	type count struct{ all, down int }
 	var total count
 	racks := map[string]count{}
 	for _, b := range img.Brokers() {
 		down := 0
-		if !b.Active() {
+		if isLostCondition(b.Condition()) {
 			if down = 1; b.Mode == metadata.ModeDrain || img.ReplicaCount(b.ID) == 0 {
 				continue
 			}
@@ -162,7 +217,7 @@ func isOutage(img *metadata.Image) bool {
 	return total.down*3 > total.all
 }
 
-// whyNotEven says why the cluster is not to be evened out now, or "".
+// whyNotEven says why the cluster is not to be evened out now, or "". Healed replicas return under the same conditions.
 func (p *permits) whyNotEven(h *history, reports *survey, now time.Time) string {
 	h.img.TopicsFrom(cruiseControl, func(t *metadata.Topic) bool {
 		p.heldForGood = strings.HasPrefix(t.Name, cruiseControl)
@@ -171,16 +226,18 @@ func (p *permits) whyNotEven(h *history, reports *survey, now time.Time) string 
 	if p.heldForGood {
 		return "Cruise Control has topics in this cluster"
 	}
-	if end := h.outside.Add(afterOutside); !p.passed(end, now) {
+	if end := h.reassigned().Add(afterOutside); !p.passed(end, now) {
 		return "somebody else has reassigned partitions, so the balancer waits until " + end.UTC().Format(time.RFC3339)
 	}
 	for _, b := range h.img.Brokers() {
-		switch was := h.broker(b.ID); {
-		case b.Mode == metadata.ModeDrain, !was.up && (slices.Contains(p.lost, b.ID) || h.img.ReplicaCount(b.ID) == 0):
-		case !was.up:
+		switch was, worst := h.broker(b.ID), b.WorstCondition(); {
+		case b.Mode == metadata.ModeDrain, slices.Contains(p.lost, b.ID) && !p.Outage, isLostCondition(worst) && h.img.ReplicaCount(b.ID) == 0:
+		case worst == metadata.BrokerDown:
 			return fmt.Sprintf("broker %d is down", b.ID)
 		case b.Mode == metadata.ModeMaintenance:
 			return fmt.Sprintf("broker %d is in maintenance", b.ID)
+		case worst != metadata.Healthy && worst != metadata.DiskFull: // evening out relieves a full broker
+			return fmt.Sprintf("broker %d has replicas in the condition %q", b.ID, worst)
 		case !p.passed(was.since.Add(p.settings.settle), now):
 			return fmt.Sprintf("broker %d has been up for less than balancer.settle.ms", b.ID)
 		case slices.Contains(reports.silent, b.ID):

@@ -100,7 +100,10 @@ func (b *Balancer) sendOnce(ctx context.Context, c command) (r response, err err
 	}
 	ctx, stop := rpc.While(ctx, b.Cluster.Await, func(img *metadata.Image) bool { return img.ControllerID() == id })
 	defer stop()
-	if r, err = commandCall.Ask(ctx, b.Calls, id, c); rpc.AllAre(err, rpc.ErrNoResponse, rpc.ErrUnknownCall) {
+	switch r, err = commandCall.Ask(ctx, b.Calls, id, c); {
+	case rpc.AllAre(err, rpc.ErrUnknownCall):
+		err = rpc.Errorf(kerr.UnsupportedVersion, "the controller, node %d, is not upgraded yet, and its version has no balancer", id)
+	case rpc.AllAre(err, rpc.ErrNoResponse, rpc.ErrUnknownCall):
 		err = fmt.Errorf("ask the controller, node %d: %w", id, err)
 	}
 	return r, err
@@ -123,7 +126,7 @@ func (b *Balancer) execute(ctx context.Context, c command) (none response, _ err
 		return none, b.pause(ctx, c.Paused)
 	case c.Ask == askUnpin:
 		return none, b.unpin(ctx, c.Topic)
-	case c.Ask != askStatus && time.Since(b.survey.sizesAt) >= busyInterval:
+	case c.Ask != askStatus && (time.Since(b.survey.sizesAt) >= busyInterval || !b.survey.covers(b.history.img)):
 		b.refresh(ctx, true)
 	case time.Since(b.survey.at) >= busyInterval:
 		b.refresh(ctx, false)
@@ -164,15 +167,16 @@ func (b *Balancer) unpin(ctx context.Context, topic string) error {
 	case outcome.Err != nil:
 		return rpc.Errorf(kerr.ResourceNotFound, "there is no topic %.300q", topic)
 	}
-	b.history.outside = time.Time{}
-	return nil
+	b.history.note(b.Cluster.Image(), time.Now())
+	b.history.noteUnpin(time.Now())
+	return b.remember(ctx, b.permits.settings.mode != balance.ModeOff)
 }
 
 func (b *Balancer) propose(now time.Time) *balance.Proposal {
 	s := b.permits.settings
 	s.mode = balance.ModeFull
 	p := permitsAt(b.history, b.survey, s, now)
-	p.Even = true
+	p.Even, p.Return = true, true
 	result := balance.Plan(b.view(p, now), p.Settings)
 	return &balance.Proposal{
 		Moves: append([]balance.Move{}, result.Moves...), Bytes: bytesOf(result.Moves), SecondsLeft: secondsForAll(b.history.img, s.throttle, result.Moves),
@@ -195,15 +199,16 @@ func (b *Balancer) checkDrain(brokers []int32, now time.Time) (response, error) 
 		broker.Draining = broker.Draining || slices.Contains(brokers, broker.ID)
 	}
 	// What passes by itself must not hide that there is no place for a replica.
-	passing := balance.Plan(cluster, balance.Settings{HighPercent: b.permits.HighPercent}).Obstacles
+	settings := balance.Settings{HighPercent: b.permits.HighPercent, IgnoreDifferences: b.permits.IgnoreDifferences}
+	passing := balance.Plan(cluster, settings).Obstacles
 	for i := range cluster.Partitions {
-		cluster.Partitions[i].Moving, cluster.Partitions[i].Blocked = false, ""
+		cluster.Partitions[i].Moving, cluster.Partitions[i].Blocked, cluster.Partitions[i].Avoid = false, "", nil
 	}
-	result := balance.Plan(cluster, balance.Settings{HighPercent: b.permits.HighPercent})
+	result := balance.Plan(cluster, settings)
 	elsewhere := func(o balance.Obstacle) bool { return !slices.Contains(brokers, o.Broker) }
 	lasting := slices.DeleteFunc(result.Obstacles, elsewhere)
 	passing = slices.DeleteFunc(passing, func(o balance.Obstacle) bool {
-		return elsewhere(o) || o.Kind == balance.TooFewBrokers || o.Kind == balance.TooLittleRoom
+		return elsewhere(o) || o.Kind == balance.TooFewBrokers || o.Kind == balance.TooLittleRoom || o.Kind == balance.Unlike
 	})
 	for _, m := range b.allMoves() {
 		if m.Running { // the view has these moves as ended

@@ -66,17 +66,22 @@ func (b *Balancer) allMoves() []balance.MoveStatus {
 	h := b.history
 	moves := make([]balance.MoveStatus, 0, len(h.moves)+len(b.plan.queue))
 	running := newTraffic(h.img, b.permits.settings.throttle)
+	var waits []bool // for a target that is unfit
 	for _, id := range h.moveIDs() {
 		if t, p := partitionOf(h.img, id); p != nil {
 			r := h.moves[id]
 			m := balance.Move{Topic: t.Name, Partition: id.Partition, From: without(p.Replicas, p.Adding), To: without(p.Replicas, p.Removing), Reason: r.reason, Bytes: r.bytes()}
 			running.add(&m, r.bytesLeft())
+			waits = append(waits, !r.unfit.IsZero())
 			moves = append(moves, balance.MoveStatus{Move: m, Running: true, Progress: balance.Progress{BytesDone: r.bytes() - r.bytesLeft(), BytesLeft: r.bytesLeft()}})
 		}
 	}
 	for i := range moves {
 		// The moves of a broker share its throttle.
 		moves[i].SecondsLeft = min(running.secondsFor(&moves[i].Move), running.secondsOf(moves[i].BytesLeft*fewMoves))
+		if waits[i] {
+			moves[i].SecondsLeft = -1
+		}
 	}
 	for _, m := range b.plan.queue {
 		moves = append(moves, balance.MoveStatus{Move: m, Progress: balance.Progress{BytesLeft: m.Bytes, SecondsLeft: -1}})
@@ -90,7 +95,7 @@ func (b *Balancer) status(now time.Time) *balance.Status {
 	s := &balance.Status{
 		Mode: p.settings.mode, Throttle: p.settings.throttle, Progress: balance.Progress{BytesDone: h.doneInAll},
 		Running: len(h.moves), Planned: len(b.plan.queue), Moves: firstOf(moves),
-		Blocked: len(b.plan.obstacles), Obstacles: firstOf(b.plan.obstacles),
+		Blocked: len(b.plan.obstacles), Obstacles: firstOf(b.plan.obstacles), Differences: p.differences,
 	}
 	s.State, s.Waiting = b.state(now)
 	brokers := b.brokerStatuses(s, now)
@@ -101,6 +106,9 @@ func (b *Balancer) status(now time.Time) *balance.Status {
 	for i := range moves {
 		m := &moves[i]
 		seconds, joining := all.secondsFor(&m.Move), without(m.To, m.From)
+		if m.Running && m.SecondsLeft < 0 {
+			seconds = -1
+		}
 		addProgress(&s.Progress, m.Progress, 1, seconds)
 		for _, id := range slices.Concat(joining, without(m.From, m.To)) {
 			broker := cmp.Or(brokers[id], &balance.BrokerStatus{})
@@ -142,7 +150,11 @@ func (b *Balancer) bytesOn(broker int32) (bytes int64) {
 func addProgress(sum *balance.Progress, move balance.Progress, parts int, seconds int64) {
 	sum.BytesDone += move.BytesDone / int64(max(parts, 1))
 	sum.BytesLeft += move.BytesLeft / int64(max(parts, 1))
-	sum.SecondsLeft = max(sum.SecondsLeft, seconds)
+	if sum.SecondsLeft < 0 || seconds < 0 {
+		sum.SecondsLeft = -1
+	} else {
+		sum.SecondsLeft = max(sum.SecondsLeft, seconds)
+	}
 }
 
 // firstOf returns a copy of as much as a response lists. It is not nil, so that JSON has an array.
@@ -155,19 +167,27 @@ func (b *Balancer) brokerStatuses(s *balance.Status, now time.Time) map[int32]*b
 	byID := map[int32]*balance.BrokerStatus{}
 	for i, from := range img.Brokers() {
 		to, report := &s.Brokers[i], b.survey.reports[from.ID]
-		*to = balance.BrokerStatus{ID: from.ID, Rack: from.Rack, Mode: string(img.BrokerMode(from.ID)), Up: from.Active(), Replicas: img.ReplicaCount(from.ID), Bytes: report.Bytes}
+		*to = balance.BrokerStatus{ID: from.ID, Rack: from.Rack, Mode: string(img.BrokerMode(from.ID)), Up: isUp(from), Replicas: img.ReplicaCount(from.ID), Bytes: report.Bytes}
 		to.Full, to.BytesDone, byID[from.ID] = isFull(from), b.history.done[from.ID], to
+		to.Condition = string(from.WorstCondition())
 		for _, d := range report.Disks {
+			d = d.bounded()
 			to.Capacity, to.Free = to.Capacity+d.Capacity, to.Free+d.Free
 		}
 		if at, heals := b.permits.healsAt[from.ID]; heals {
 			to.HealsInSeconds = new(max(0, int64((at.Sub(now)+time.Second-1)/time.Second)))
+			to.HealingHeld = b.permits.Outage && *to.HealsInSeconds == 0
 		}
 	}
 	for _, t := range img.Topics() {
 		for _, p := range t.Partitions {
 			if leader := byID[p.Leader]; leader != nil {
 				leader.Leaders++
+			}
+			for _, id := range p.OfflineReplicas {
+				if byID[id] == nil && !slices.Contains(s.Unregistered, id) {
+					s.Unregistered = append(s.Unregistered, id)
+				}
 			}
 		}
 	}
@@ -182,12 +202,14 @@ func (b *Balancer) state(now time.Time) (state balance.State, waiting string) {
 		waiting = "Nothing moves, because " + p.stop + "."
 	case p.plans && p.wait != "":
 		waiting = "No move starts, because " + p.wait + "."
+	case p.hold != "" && p.settings.mode != balance.ModeFull:
+		waiting = "Healed replicas do not return, because " + p.hold + "."
 	case p.hold != "":
 		waiting = "Replicas are not evened out, because " + p.hold + "."
 	case len(b.history.moves) == 0 && len(b.plan.queue) > 0:
 		waiting = "Moves wait for replicas to catch up, or for disk space to be freed."
 	case p.Even:
-		waiting = b.whyNotFilled()
+		waiting = cmp.Or(b.plan.held, b.whyNotFilled())
 	}
 	replans := p.plans && (b.history.changed || b.history.ended || p.basis != b.plan.basis)
 	retries := slices.ContainsFunc(b.plan.obstacles, func(o balance.Obstacle) bool { return o.Kind == balance.Stuck })
@@ -212,7 +234,7 @@ func (b *Balancer) whyNotFilled() (why string) {
 	for _, broker := range img.Brokers() {
 		space, count := b.survey.space(img, broker.ID, b.permits.HighPercent), img.ReplicaCount(broker.ID)
 		limit := max(0, space.HighPercent-balance.MarginPercent)
-		if broker.Active() && !broker.Cordoned && count < fewest && space.Capacity > 0 && space.UsedPercent() >= limit {
+		if isUp(broker) && !broker.Cordoned && count < fewest && space.Capacity > 0 && space.UsedPercent() >= limit {
 			fewest, why = count, fmt.Sprintf("Broker %d gets no more replicas, because its disks are %d%% used. "+
 				"Evening out fills them only to %d%%, which is %d points below its high mark (%s).", broker.ID, space.UsedPercent(), limit, balance.MarginPercent, highKey)
 		}
@@ -225,6 +247,7 @@ type Figures struct {
 	Running, Planned map[balance.Reason]int
 	Blocked          map[balance.ObstacleKind]int
 	BytesLeft        int64
+	Differences      []balance.Difference
 }
 
 type figuresBoard struct{ latest atomic.Pointer[Figures] }
@@ -239,6 +262,7 @@ func (b *Balancer) publishFigures() {
 		return
 	}
 	f := &Figures{Running: map[balance.Reason]int{}, Planned: map[balance.Reason]int{}, Blocked: map[balance.ObstacleKind]int{}, BytesLeft: bytesOf(b.plan.queue)}
+	f.Differences = b.permits.differences
 	for _, move := range b.history.moves {
 		f.Running[move.reason]++
 		f.BytesLeft += move.bytesLeft()

@@ -37,6 +37,22 @@ type Report struct {
 	Bytes int64 `json:"bytes"`
 	// Logs has the partition, the size and the end offset of some logs, by topic id. Partitions that are being reassigned are always there.
 	Logs map[string][][3]int64 `json:"logs,omitempty"`
+	// Joining has the partition and the index in Disks of each log that a reassignment is adding, by topic id. Version 0.4 reports
+	// neither this nor FailedDirs.
+	Joining map[string][][2]int `json:"joining,omitempty"`
+	// FailedDirs counts the log directories that are offline.
+	FailedDirs int `json:"failedDirs,omitempty"`
+	// Behind has the partition, the size and the index in Disks of each of the other logs that are outside their ISRs, by topic id.
+	// Promised has, by index in Disks, what the broker's moves between directories have yet to copy. The controller adds what the logs
+	// in Behind lack.
+	Behind   map[string][][3]int64 `json:"behind,omitempty"`
+	Promised map[int]int64         `json:"promised,omitempty"`
+	// DirExcess is how many bytes should leave a log directory above the high mark that the broker cannot relieve by itself, and
+	// InHighDir has the partitions in that directory, by topic id. Version 0.4 reports none of the fields from Behind on.
+	DirExcess int64            `json:"dirExcess,omitempty"`
+	InHighDir map[string][]int `json:"inHighDir,omitempty"`
+	// Throttle is the broker's balancer.throttle.bytes.per.second.
+	Throttle int64 `json:"throttle,omitempty"`
 }
 
 // Disk is one log directory.
@@ -63,10 +79,29 @@ func (d Disk) roomBelow(percent int) int64 {
 	return int64(float64(d.Capacity)*float64(percent)/100) - (d.Capacity - d.Free)
 }
 
-// space returns a broker's disks as the planner sees them. Cordoned directories count only if there are no others.
-func (s *survey) space(img *metadata.Image, broker int32, controllersPercent int) (b balance.Broker) {
-	r := s.reports[broker]
-	percent := cmp.Or(r.HighPercent, controllersPercent)
+// limit is how full a move may make the disk.
+func (d Disk) limit(highPercent int, reason balance.Reason) int {
+	return (&balance.Broker{HighPercent: d.mark(highPercent)}).LimitPercent(reason)
+}
+
+// maxCapacity keeps sums of disks from overflowing. Elastic file systems report 8 EiB.
+const maxCapacity = 1 << 50
+
+// bounded returns the disk with at most maxCapacity. Version 0.4 reports negative free space for the largest volumes.
+func (d Disk) bounded() Disk {
+	if d.Capacity > maxCapacity {
+		used := min(d.Capacity-d.Free, maxCapacity)
+		if d.Free < 0 {
+			used = 0
+		}
+		d.Capacity, d.Free = maxCapacity, maxCapacity-used
+	}
+	return d
+}
+
+// highPercent is a broker's log.dir.high.percent.
+func (s *survey) highPercent(img *metadata.Image, broker int32, controllersPercent int) int {
+	percent := cmp.Or(s.reports[broker].HighPercent, controllersPercent)
 	// The metadata has a change of the key before the broker reports it.
 	for _, name := range []string{"", strconv.Itoa(int(broker))} {
 		value := img.Config(metadata.ConfigResource{Type: metadata.ConfigBroker, Name: name})[highKey]
@@ -74,12 +109,36 @@ func (s *survey) space(img *metadata.Image, broker int32, controllersPercent int
 			percent = n
 		}
 	}
+	return percent
+}
+
+// disks returns a broker's disks as they will be when all copies have ended, apart from those of reassignments.
+func (s *survey) disks(broker int32) []Disk {
+	report := s.reports[broker]
+	disks := make([]Disk, len(report.Disks))
+	for i, d := range report.Disks {
+		disks[i] = d.bounded()
+		disks[i].Free -= report.Promised[i]
+	}
+	return disks
+}
+
+// space returns a broker's disks as the planner sees them. Cordoned directories give room only if there are no others.
+func (s *survey) space(img *metadata.Image, broker int32, controllersPercent int) (b balance.Broker) {
+	disks, percent := s.disks(broker), s.highPercent(img, broker, controllersPercent)
 	var marks int64 // weighted by capacity
-	allCordoned := !slices.ContainsFunc(r.Disks, func(d Disk) bool { return !d.Cordoned })
-	for _, d := range r.Disks {
-		if d.Capacity > 0 && (allCordoned || !d.Cordoned) {
+	allCordoned := !slices.ContainsFunc(disks, func(d Disk) bool { return !d.Cordoned })
+	for _, d := range disks {
+		switch {
+		case d.Capacity <= 0:
+		case d.Cordoned && !allCordoned:
+			b.CordonedCapacity += d.Capacity
+		default:
 			room := d.roomBelow(d.mark(percent))
-			b.Capacity, b.Used, b.LargestRoom, b.High = b.Capacity+d.Capacity, b.Used+d.Capacity-d.Free, max(b.LargestRoom, room), b.High || room < 0
+			if b.Capacity == 0 || room > b.LargestRoom {
+				b.LargestRoom, b.DrainRoom = room, cmp.Or(d.roomBelow(d.limit(percent, balance.ForDrain)), -1)
+			}
+			b.Capacity, b.Used, b.High = b.Capacity+d.Capacity, b.Used+d.Capacity-d.Free, b.High || room < 0
 			marks += d.Capacity * int64(d.mark(percent))
 		}
 	}
@@ -99,6 +158,10 @@ type survey struct {
 	sizes       map[metadata.PartitionID]int64
 	// joining are the logs that reassignments are filling.
 	joining map[replicaID]logState
+	// joiningDisks has the index of the disk of each of these logs.
+	joiningDisks map[replicaID]int
+	// inHighDir has the logs of Report.InHighDir.
+	inHighDir map[replicaID]bool
 }
 
 type replicaID struct {
@@ -122,7 +185,7 @@ func newSurvey() *survey {
 func (b *Balancer) askBrokers(ctx context.Context, img *metadata.Image, request ReportRequest) map[int32]answer {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	up := slices.DeleteFunc(slices.Clone(img.Brokers()), func(broker *metadata.Broker) bool { return !broker.Active() })
+	up := slices.DeleteFunc(slices.Clone(img.Brokers()), func(broker *metadata.Broker) bool { return !isUp(broker) })
 	arrivals := make(chan answer, len(up))
 	for _, broker := range up {
 		go func() { // not waited for: this broker's own disk may hang
@@ -144,21 +207,44 @@ func (b *Balancer) askBrokers(ctx context.Context, img *metadata.Image, request 
 
 // take replaces what the brokers have reported before. A partition that nobody reports keeps its size.
 func (s *survey) take(img *metadata.Image, answers map[int32]answer, now time.Time) {
-	s.at, s.silent, s.old, s.joining = now, nil, nil, map[replicaID]logState{}
+	s.at, s.silent, s.old, s.joining, s.joiningDisks = now, nil, nil, map[replicaID]logState{}, map[replicaID]int{}
+	s.inHighDir = map[replicaID]bool{}
 	maps.DeleteFunc(s.reports, func(id int32, _ Report) bool { return img.Broker(id) == nil })
 	for _, b := range img.Brokers() {
 		switch a, answered := answers[b.ID]; {
-		case !b.Active():
+		case !isUp(b):
 		case errors.Is(a.err, rpc.ErrUnknownCall):
 			s.old = append(s.old, b.ID)
 		case !answered || a.err != nil:
 			s.silent = append(s.silent, b.ID)
 		default:
 			s.takeLogs(img, b.ID, a.report.Logs)
-			a.report.Logs = nil
+			s.takeDisks(b.ID, &a.report)
+			a.report.Logs, a.report.Joining, a.report.InHighDir = nil, nil, nil
 			s.reports[b.ID] = a.report
 		}
 	}
+	for broker, report := range s.reports { // only now are all sizes known
+		s.reports[broker] = s.withBacklog(report)
+	}
+}
+
+// withBacklog adds Behind to Promised. For example, a broker that returns with an empty disk is about to fill that disk again.
+func (s *survey) withBacklog(r Report) Report {
+	for text, logs := range r.Behind {
+		topic, err := metadata.ParseID(text)
+		if err != nil {
+			continue
+		}
+		if r.Promised == nil {
+			r.Promised = map[int]int64{}
+		}
+		for _, log := range logs {
+			r.Promised[int(log[2])] += max(0, s.sizes[metadata.PartitionID{Topic: topic, Partition: int32(log[0])}]-log[1])
+		}
+	}
+	r.Behind = nil
+	return r
 }
 
 func (s *survey) takeLogs(img *metadata.Image, broker int32, byTopic map[string][][3]int64) {
@@ -181,6 +267,31 @@ func (s *survey) takeLogs(img *metadata.Image, broker int32, byTopic map[string]
 			}
 		}
 	}
+}
+
+func (s *survey) takeDisks(broker int32, r *Report) {
+	for text, partitions := range r.InHighDir {
+		if topic, err := metadata.ParseID(text); err == nil {
+			for _, n := range partitions {
+				s.inHighDir[replicaID{metadata.PartitionID{Topic: topic, Partition: int32(n)}, broker}] = true
+			}
+		}
+	}
+	for text, logs := range r.Joining {
+		if topic, err := metadata.ParseID(text); err == nil {
+			for _, log := range logs {
+				s.joiningDisks[replicaID{metadata.PartitionID{Topic: topic, Partition: int32(log[0])}, broker}] = log[1]
+			}
+		}
+	}
+}
+
+// covers says whether all brokers that are up have answered the last survey.
+func (s *survey) covers(img *metadata.Image) bool {
+	return len(s.silent) == 0 && !slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool {
+		_, reported := s.reports[b.ID]
+		return isUp(b) && !reported
+	})
 }
 
 // sized is called after a take with all sizes, and forgets the partitions of deleted topics.

@@ -18,11 +18,14 @@ func (b *Balancer) view(p permits, now time.Time) balance.Cluster {
 	index := map[int32]int{}
 	for _, from := range h.img.Brokers() {
 		_, reported := s.reports[from.ID]
-		broker := s.space(h.img, from.ID, p.HighPercent)
-		broker.ID, broker.Rack, broker.Cordoned, broker.Draining = from.ID, from.Rack, from.Cordoned, from.Mode == metadata.ModeDrain
-		broker.Down = !takesReplicas(from) && !from.Cordoned || !from.Active() || !reported || slices.Contains(s.silent, from.ID)
+		broker := h.withTraits(from, s.space(h.img, from.ID, p.HighPercent))
+		broker.Rack, broker.Cordoned, broker.Draining = from.Rack, from.Cordoned, from.Mode == metadata.ModeDrain
+		broker.Down = !takesReplicas(from) && !from.Cordoned || !isUp(from) || !reported || slices.Contains(s.silent, from.ID)
 		broker.Full = isFull(from)
 		broker.Lost, broker.High = slices.Contains(p.lost, from.ID), slices.Contains(p.high, from.ID)
+		if broker.Lagging = h.broker(from.ID).isLagging(now); slices.Contains(p.highDirs, from.ID) {
+			broker.DirExcess = s.reports[from.ID].DirExcess
+		}
 		index[from.ID], c.Brokers = len(c.Brokers), append(c.Brokers, broker)
 	}
 	// An unregistered broker will not come back. Without healing its replicas stay, also if its broker.mode is gone.
@@ -38,9 +41,10 @@ func (b *Balancer) view(p permits, now time.Time) balance.Cluster {
 			id := metadata.PartitionID{Topic: t.ID, Partition: int32(n)}
 			part := b.partitionView(p, t, id, now)
 			for _, broker := range from.OfflineReplicas {
-				if brokerOf(broker); slices.Contains(p.lostDirs, broker) {
-					part.Lost = append(part.Lost, broker)
-				}
+				brokerOf(broker)
+			}
+			if c.Partitions = append(c.Partitions, part); rests(from) {
+				continue
 			}
 			for _, broker := range from.Adding {
 				brokerOf(broker).Used += max(0, part.Size-s.joining[replicaID{id, broker}].size)
@@ -48,42 +52,55 @@ func (b *Balancer) view(p permits, now time.Time) balance.Cluster {
 			for _, broker := range from.Removing {
 				brokerOf(broker).Outgoing += part.Size
 			}
-			c.Partitions = append(c.Partitions, part)
 		}
 	}
 	return c
 }
 
-// takesReplicas says whether a move may begin to fill a replica on a broker, which may be nil.
-func takesReplicas(b *metadata.Broker) bool {
-	return b != nil && b.Active() && !b.Cordoned && b.Degradation() == metadata.Healthy
-}
+// rests says that a move of the balancer has no leader to copy from; see history.moves.
+func rests(p *metadata.Partition) bool { return p.MoveReason != "" && p.Leader == metadata.NoLeader }
 
-func isFull(b *metadata.Broker) bool { return b.Active() && b.Degradation() == metadata.DiskFull }
+func isUp(b *metadata.Broker) bool { return b.Condition() != metadata.BrokerDown }
+
+func isFull(b *metadata.Broker) bool { return isUp(b) && b.Degradation() == metadata.DiskFull }
+
+// isLostCondition says whether replicas are healed if they stay in a condition. A full disk is relieved instead.
+func isLostCondition(d metadata.Degradation) bool { return !d.KeepsUp() && d != metadata.DiskFull }
 
 func (b *Balancer) partitionView(allowed permits, t *metadata.Topic, id metadata.PartitionID, now time.Time) balance.Partition {
 	h, from := b.history, t.Partitions[id.Partition]
 	p := balance.Partition{
 		Topic: t.Name, Number: id.Partition, Size: b.survey.sizes[id], Replicas: from.Replicas, Pinned: from.Pinned(), Moving: from.MoveReason != "",
-		UnderReplicated: len(from.ISR) < len(from.Replicas), Resting: now.Before(h.moved[id].Add(restAfterMove)),
+		UnderReplicated: len(from.ISR) < len(from.Replicas), Resting: now.Before(h.moved[id].Add(restAfterMove)), Avoid: h.avoids(id, now),
+	}
+	for _, broker := range from.Replicas {
+		if allowed.isLostReplica(h.img, id, from, broker) {
+			p.Lost = append(p.Lost, broker)
+		}
+		if b.survey.inHighDir[replicaID{id, broker}] {
+			p.InHighDir = append(p.InHighDir, broker)
+		}
+	}
+	for _, s := range from.StandIns {
+		if slices.Contains(allowed.back, s.For) {
+			p.Returns = append(p.Returns, balance.Return{From: s.Broker, To: s.For})
+		}
 	}
 	if from.Reassigning() {
 		p.Replicas = without(from.Replicas, from.Removing)
 	}
 	if from.MoveWaits() {
-		p.Moving = !slices.ContainsFunc(p.Replicas, func(id int32) bool { return isDraining(h.img, id) || isLost(h.img, allowed, from, id) })
+		p.Moving = !slices.ContainsFunc(p.Replicas, func(broker int32) bool { return isDraining(h.img, broker) || allowed.isLost(h.img, id, from, broker) })
 	}
-	if p.UnderReplicated {
-		p.UnderMinISR = len(from.ISR) < from.RequiredISR(int(b.Config.Topic(t.Configs).MinInsyncReplicas))
-	}
+	p.UnderMinISR = allowed.settings.rejectsProducers(t, from)
 	switch {
+	case rests(from):
+		p.Replicas, p.Moving, p.Blocked = without(from.Replicas, from.Adding), false, balance.NoLeader
 	case p.Moving:
 	case from.Reassigning() && from.MoveReason == "":
 		p.Blocked = balance.Reassigning
 	case from.Leader == metadata.NoLeader:
 		p.Blocked = balance.NoLeader
-	case now.Before(h.stuck[id].Add(stuckAfter)):
-		p.Blocked = balance.Stuck
 	}
 	return p
 }

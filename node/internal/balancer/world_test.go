@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -36,11 +37,15 @@ type world struct {
 	values    *config.Values
 	env       *metadata.Env
 	balancers map[int32]*Balancer
+	// stopControllers ends the balancers, and log has their warnings.
+	stopControllers func()
+	log             testLog
 
-	mu      sync.Mutex
-	img     *metadata.Image
-	changed chan struct{}
-	ids     byte
+	mu       sync.Mutex
+	img      *metadata.Image
+	changed  chan struct{}
+	ids      byte
+	machines map[int32]*machine
 	// size is that of every partition.
 	size     int64
 	capacity map[int32]int64
@@ -56,11 +61,44 @@ type world struct {
 	mostMoves      int
 }
 
+// machine is how a broker differs from the usual one.
+type machine struct {
+	rack, retention                string
+	lacksListener, lacksAuthorizer bool
+	degraded                       metadata.DegradedReplicas
+	offline                        metadata.Replicas
+	// foreign is added to world.foreign. The replicas are on the first disk, and otherDisks follow it.
+	foreign    int64
+	otherDisks []Disk
+	// lags are the topics of which the broker copies nothing, so that it leaves their ISRs.
+	lags []string
+	// highDir is what the broker reports as Report.DirExcess, for all its replicas.
+	highDir int64
+}
+
+type testLog struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *testLog) Write(line []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(line)
+}
+
+func (l *testLog) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
 func inWorld(t *testing.T, brokers int, mode string, play func(*testing.T, *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{
 			t: t, values: config.Defaults(), img: metadata.Empty(), changed: make(chan struct{}), size: gib, balancers: map[int32]*Balancer{},
 			env: &metadata.Env{MinInsyncReplicas: 2, Rand: rand.New(rand.NewPCG(1, 2))}, capacity: map[int32]int64{}, filling: map[replicaID]int64{},
+			machines: map[int32]*machine{},
 		}
 		w.change(func() {
 			w.commit(metadata.FormWithDefaults("lab", map[string]int16{metadata.ElectionFeature: 1}, 0, map[string]string{modeKey: mode, "min.insync.replicas": "2"}))
@@ -71,17 +109,32 @@ func inWorld(t *testing.T, brokers int, mode string, play func(*testing.T, *worl
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
-		for _, id := range []int32{100, 101} {
-			w.balancers[id] = New(Options{NodeID: id, Config: w.values, Cluster: w, Calls: rpc.New(id, w.call), Log: zerolog.Nop()})
-		}
-		for _, b := range w.balancers {
-			running.Go(func() { b.Run(ctx) })
-		}
+		w.restartControllers()
 		running.Go(func() { w.replicate(ctx) })
 		defer running.Wait()
 		defer cancel()
+		defer func() { w.stopControllers() }()
 		play(t, w)
 	})
+}
+
+// restartControllers replaces both balancers by new ones, which know only the metadata.
+func (w *world) restartControllers() {
+	if w.stopControllers != nil {
+		w.stopControllers()
+	}
+	ctx, cancel := context.WithCancel(w.t.Context())
+	var running sync.WaitGroup
+	for _, id := range []int32{100, 101} {
+		w.balancers[id] = New(Options{NodeID: id, Config: w.values, Cluster: w, Calls: rpc.New(id, w.call), Log: zerolog.New(&w.log).Level(zerolog.WarnLevel)})
+	}
+	for _, b := range w.balancers {
+		running.Go(func() { b.Run(ctx) })
+	}
+	w.stopControllers = func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 func (w *world) commit(changes []metadata.Change) {
@@ -156,9 +209,24 @@ func (w *world) Move(_ context.Context, moves []metadata.Move) (results []metada
 	w.change(func() {
 		var plans []metadata.Plan
 		results, plans = metadata.MoveReplicas(w.img, w.env, moves)
+		for i, m := range moves {
+			if _, p := partitionOf(w.img, m.PartitionID); results[i].Err == nil {
+				w.checkTargets(m, without(m.Replicas, p.Replicas))
+			}
+		}
 		w.carryOut(plans...)
 	})
 	return results, nil
+}
+
+// checkTargets holds for every move of every test.
+func (w *world) checkTargets(m metadata.Move, targets []int32) {
+	for _, id := range targets {
+		to := w.machine(id)
+		if odd := to.retention != "" || to.lacksListener || to.lacksAuthorizer; odd && !w.values.Bool("balancer.ignore.differences") || to.degraded.All != metadata.Healthy {
+			w.t.Errorf("%+v goes to %+v", m, to)
+		}
+	}
 }
 
 func (w *world) Unpin(_ context.Context, topic string) (outcome metadata.Outcome, _ error) {
@@ -168,6 +236,11 @@ func (w *world) Unpin(_ context.Context, topic string) (outcome metadata.Outcome
 		w.carryOut(plans...)
 	})
 	return outcome, nil
+}
+
+func (w *world) Remember(_ context.Context, m metadata.BalancerMemory) error {
+	w.change(func() { w.carryOut(metadata.Remember(w.img, m)) })
+	return nil
 }
 
 func (w *world) AlterConfigs(_ context.Context, alterations []metadata.ConfigAlteration, _ bool) (results []metadata.ConfigResult) {
@@ -204,7 +277,7 @@ func each(img *metadata.Image, visit func(metadata.PartitionID, *metadata.Partit
 }
 
 func (w *world) report(broker int32, request ReportRequest) Report {
-	r := Report{Logs: map[string][][3]int64{}}
+	r := Report{Logs: map[string][][3]int64{}, Joining: map[string][][2]int{}, Behind: map[string][][3]int64{}, InHighDir: map[string][]int{}}
 	if w.reports++; request.Sizes && broker == 1 {
 		w.plans++
 	}
@@ -212,9 +285,15 @@ func (w *world) report(broker int32, request ReportRequest) Report {
 		size := w.size
 		if slices.Contains(p.Adding, broker) {
 			size = w.filling[replicaID{id, broker}]
+			r.Joining[metadata.FormatID(id.Topic)] = append(r.Joining[metadata.FormatID(id.Topic)], [2]int{int(id.Partition), 0})
 		}
 		if !slices.Contains(p.Replicas, broker) {
 			return
+		}
+		if topic := metadata.FormatID(id.Topic); w.lags(broker, id) && !slices.Contains(p.Adding, broker) {
+			size, r.Behind[topic] = 0, append(r.Behind[topic], [3]int64{int64(id.Partition), 0, 0})
+		} else if r.DirExcess = w.machine(broker).highDir; r.DirExcess > 0 {
+			r.InHighDir[topic] = append(r.InHighDir[topic], int(id.Partition))
 		}
 		if r.Bytes += size; p.Reassigning() || request.Sizes && p.Leader == broker {
 			r.Logs[metadata.FormatID(id.Topic)] = append(r.Logs[metadata.FormatID(id.Topic)], [3]int64{int64(id.Partition), size, size})
@@ -224,15 +303,17 @@ func (w *world) report(broker int32, request ReportRequest) Report {
 	if !set {
 		capacity = 1000 * gib
 	}
-	r.Disks = []Disk{{Capacity: capacity, Free: capacity - r.Bytes - w.foreign, Reserve: w.reserve}}
+	m := w.machine(broker)
+	r.Disks = append([]Disk{{Capacity: capacity, Free: capacity - r.Bytes - w.foreign - m.foreign, Reserve: w.reserve}}, m.otherDisks...)
 	return r
 }
 
 // replicate is the brokers: each second the replicas outside the ISR copy, and leaders ask for what follows from that.
 func (w *world) replicate(ctx context.Context) {
 	for w.Await(ctx, func(img *metadata.Image) (due bool) {
-		each(img, func(_ metadata.PartitionID, p *metadata.Partition) {
-			due = due || p.Reassigning() || len(p.ISR)+len(p.OfflineReplicas) < len(p.Replicas)
+		each(img, func(id metadata.PartitionID, p *metadata.Partition) {
+			sick := sickReplicas(img, id, p)
+			due = due || p.Leader != metadata.NoLeader && (p.Reassigning() || !sameBrokers(p.ISR, without(p.Replicas, slices.Concat(p.OfflineReplicas, sick))))
 		})
 		return due
 	}) == nil && ctx.Err() == nil {
@@ -256,9 +337,38 @@ func (w *world) replicate(ctx context.Context) {
 	}
 }
 
+// sickReplicas are the followers that do not keep up.
+func sickReplicas(img *metadata.Image, id metadata.PartitionID, p *metadata.Partition) []int32 {
+	return slices.DeleteFunc(slices.Clone(p.Replicas), func(broker int32) bool {
+		return broker == p.Leader || img.Degradation(broker, id.Topic, id.Partition).KeepsUp()
+	})
+}
+
+func (w *world) lags(broker int32, id metadata.PartitionID) bool {
+	return slices.Contains(w.machine(broker).lags, w.img.TopicByID(id.Topic).Name)
+}
+
+// lag sets machine.lags, and lets the leaders act on it.
+func (w *world) lag(broker int32, topics ...string) {
+	w.change(func() {
+		w.machine(broker).lags = topics
+		each(w.img, func(id metadata.PartitionID, p *metadata.Partition) {
+			if w.lags(broker, id) {
+				w.copy(id, p)
+			}
+		})
+	})
+}
+
 func (w *world) copy(id metadata.PartitionID, p *metadata.Partition) {
-	isr := slices.Clone(p.ISR)
-	for _, broker := range without(p.Replicas, slices.Concat(p.ISR, p.OfflineReplicas, w.frozen)) {
+	sick := sickReplicas(w.img, id, p)
+	for _, broker := range without(p.Replicas, []int32{p.Leader}) {
+		if w.lags(broker, id) {
+			sick = append(sick, broker)
+		}
+	}
+	isr := without(p.ISR, sick)
+	for _, broker := range without(p.Replicas, slices.Concat(p.ISR, p.OfflineReplicas, w.frozen, sick)) {
 		r := replicaID{id, broker}
 		if slices.Contains(p.Adding, broker) {
 			bytes := min(copyRate, w.size-w.filling[r])
@@ -291,12 +401,39 @@ func (w *world) elect(id int32) {
 
 func (w *world) start(id int32) {
 	w.change(func() {
-		r := metadata.Registration{ID: id, Incarnation: w.newID()}
+		r := metadata.Registration{ID: id, Incarnation: w.newID(), Rack: w.machine(id).rack, Endpoints: []metadata.Endpoint{{Listener: "INTERNAL", Security: "SSL"}}}
+		if !w.machine(id).lacksListener {
+			r.Endpoints = append(r.Endpoints, metadata.Endpoint{Listener: "APPS", Security: "PLAINTEXT"})
+		}
 		if b := w.img.Broker(id); b != nil {
 			r.PreviousEpoch = b.Epoch
 		}
 		w.commit(metadata.Register(w.img, r))
-		w.commit([]metadata.Change{metadata.Live(w.img, id, metadata.Liveness{Incarnation: r.Incarnation, Ready: true, Serves: served}, 0)})
+		w.sayAlive(id)
+	})
+}
+
+func (w *world) sayAlive(id int32) {
+	m := w.machine(id)
+	w.commit([]metadata.Change{metadata.Live(w.img, id, metadata.Liveness{
+		Incarnation: w.img.Broker(id).Incarnation, Ready: true, Serves: served, Degraded: m.degraded, Offline: m.offline,
+		TopicDefaults:  map[string]string{"retention.ms": cmp.Or(m.retention, "-1")},
+		CommonSettings: map[string]string{"authorizer.class.name": map[bool]string{false: "set", true: "unset"}[m.lacksAuthorizer]},
+	}, 0)})
+}
+
+func (w *world) machine(id int32) *machine {
+	w.machines[id] = cmp.Or(w.machines[id], &machine{})
+	return w.machines[id]
+}
+
+// alter changes a machine. Its rack and its listeners count from the next start.
+func (w *world) alter(id int32, change func(*machine)) {
+	w.change(func() {
+		change(w.machine(id))
+		if _, alive := w.img.Alive(id); alive {
+			w.sayAlive(id)
+		}
 	})
 }
 

@@ -1,0 +1,99 @@
+package balancer
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/balance"
+)
+
+// differencePatience is how long brokers must differ until that is logged. They apply a dynamic setting one after the other.
+const differencePatience = 5 * time.Second
+
+func listenersOf(b *metadata.Broker) map[string]string {
+	listeners := make(map[string]string, len(b.Endpoints))
+	for _, e := range b.Endpoints {
+		listeners[e.Listener] = e.Security
+	}
+	return listeners
+}
+
+// noteSettings keeps what each broker has last reported. The metadata loses that when the broker goes down, and the brokers that
+// remain of a partition may be just those that are unlike the others. The report is forgotten once no running broker shares it, because
+// a broker that is down misses changes of the settings.
+func (h *history) noteSettings() {
+	for _, b := range h.img.Brokers() {
+		_, alive := h.img.Alive(b.ID) // the liveness record goes before the broker is fenced
+		if defaults, was := h.img.TopicDefaults(b.ID), h.broker(b.ID); defaults != nil || alive && isUp(b) {
+			was.topicDefaults, was.commonSettings = defaults, h.img.CommonSettings(b.ID)
+		}
+	}
+	for _, b := range h.img.Brokers() {
+		was := h.broker(b.ID)
+		shares := func(other *metadata.Broker) bool {
+			return maps.Equal(was.topicDefaults, h.img.TopicDefaults(other.ID)) && maps.Equal(was.commonSettings, h.img.CommonSettings(other.ID))
+		}
+		if was.topicDefaults != nil && h.img.TopicDefaults(b.ID) == nil && !slices.ContainsFunc(h.img.Brokers(), shares) {
+			was.topicDefaults, was.commonSettings = nil, nil
+		}
+	}
+}
+
+// withTraits adds what balance.Likeness compares. Only the listeners are known of a broker of version 0.4, and of a broker that has been
+// down since this node started.
+func (h *history) withTraits(from *metadata.Broker, b balance.Broker) balance.Broker {
+	was := h.broker(from.ID)
+	b.ID, b.Listeners, b.TopicDefaults, b.CommonSettings = from.ID, listenersOf(from), was.topicDefaults, was.commonSettings
+	return b
+}
+
+// likeCoordinators returns the brokers that are like one that leads partitions of a coordinator's topic. Such a topic sets what
+// matters to it, so topic defaults are no reason to leave it with too few replicas.
+func likeCoordinators(img *metadata.Image, leader int32) []*metadata.Broker {
+	var brokers []balance.Broker
+	for _, b := range img.Brokers() {
+		brokers = append(brokers, balance.Broker{ID: b.ID, Listeners: listenersOf(b), CommonSettings: img.CommonSettings(b.ID)})
+	}
+	likeness := balance.NewLikeness(brokers, img.ReplicaCount)
+	return slices.DeleteFunc(slices.Clone(img.Brokers()), func(b *metadata.Broker) bool { return !likeness.Suits(b.ID, []int32{leader}) })
+}
+
+// compareBrokers compares the brokers once for each image. The differences leave out the brokers that are down, whose files may
+// have been mended.
+func (h *history) compareBrokers() (*balance.Likeness, []balance.Difference) {
+	if h.likeness == nil {
+		brokers := make([]balance.Broker, len(h.img.Brokers()))
+		for i, b := range h.img.Brokers() {
+			brokers[i] = h.withTraits(b, balance.Broker{})
+		}
+		h.likeness = balance.NewLikeness(brokers, h.img.ReplicaCount)
+		h.differences = slices.DeleteFunc(h.likeness.Differences(), func(d balance.Difference) bool { return !isUp(h.img.Broker(d.Broker)) })
+	}
+	return h.likeness, h.differences
+}
+
+// warning is a difference of one broker, and when to log it. due is zero once it is logged.
+type warning struct {
+	message string
+	due     time.Time
+}
+
+// warnOfDifferences logs each lasting difference once, and returns when the next one is due, or zero.
+func (b *Balancer) warnOfDifferences(now time.Time) (due time.Time) {
+	warnings := map[int32]warning{}
+	for _, d := range b.permits.differences {
+		w := b.warnings[d.Broker]
+		if w.message != d.Message {
+			w = warning{d.Message, now.Add(differencePatience)}
+		}
+		if !w.due.IsZero() && !w.due.After(now) {
+			w.due = time.Time{}
+			b.Log.Warn().Int32("broker", d.Broker).Str("why", d.Message).Msg("a broker is unlike the others")
+		}
+		warnings[d.Broker], due = w, earliest(due, w.due)
+	}
+	b.warnings = warnings
+	return due
+}

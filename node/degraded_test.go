@@ -249,3 +249,46 @@ func TestMaintenanceAndResumeLoseNoRecord(t *testing.T) {
 		t.Errorf("lost: %q", lost)
 	}
 }
+
+func TestFollowerOnProbationRejoinsAndTakesOver(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		c := startStallingCluster(t, "1", [][]int32{{2, 1, 3}})
+		c.writeWhileFirstDiskHangs()
+		c.awaitInSync("t")
+		if got := c.nodes[2].controller.Image().Broker(1).Condition(); got != metadata.OnProbation {
+			t.Fatalf("broker 1 has rejoined the ISR in the condition %q", got)
+		}
+		c.stop(3)
+		c.full.Store(2)
+		c.await(1, "broker 1 leads while it is on probation", func(img *metadata.Image) bool {
+			return img.Topic("t").Partitions[0].Leader == 1 && img.Broker(1).Condition() == metadata.OnProbation
+		})
+	})
+}
+
+func TestRaisingTheElectionFeatureHandsOver(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		c := startStallingCluster(t, "2", [][]int32{{1, 2, 3}})
+		cl := c.producer()
+		setLevel := func(level int16) {
+			req := kmsg.NewPtrUpdateFeaturesRequest()
+			req.TimeoutMillis = 10_000
+			req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: metadata.ElectionFeature, MaxVersionLevel: level, UpgradeType: int8(2 - level)}}
+			if resp, err := req.RequestWith(t.Context(), cl); err != nil || resp.ErrorCode != 0 {
+				t.Fatal(resp, err)
+			}
+			c.await(1, "the feature's level", func(img *metadata.Image) bool { return img.LegacyElections() == (level == 0) })
+		}
+		setLevel(0)
+		if err := c.alter(cl, "1", metadata.BrokerModeKey, string(metadata.ModeMaintenance)); err != nil {
+			t.Fatal(err)
+		}
+		c.await(1, "the maintenance", func(img *metadata.Image) bool { return img.Broker(1).Mode == metadata.ModeMaintenance })
+		began := time.Now()
+		setLevel(1)
+		c.await(2, "broker 2 leads", func(img *metadata.Image) bool { return img.Topic("t").Partitions[0].Leader == 2 })
+		if took := time.Since(began); took > 2*time.Second {
+			t.Errorf("the handover took %v", took)
+		}
+	})
+}

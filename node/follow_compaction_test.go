@@ -79,7 +79,7 @@ func testPauseBeyondDeleteRetention(t *testing.T) {
 	f.until("the source has compacted", func(*follow.Status) bool {
 		send(plain, "filler", value)
 		keys, markers := f.stored(f.source, "state")
-		return slices.Equal(keys, want) && markers == 0
+		return slices.Equal(keys, want) && markers == 1 // the commit marker is its producer's last batch
 	})
 
 	f.must(f.here.Follow().Change(f.ctx, "old", follow.Change{Paused: new(false)}))

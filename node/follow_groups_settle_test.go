@@ -23,7 +23,7 @@ func (f *following) changeLink(cuts []metadata.Cut, change func(*metadata.Link))
 	}
 }
 
-// settlingByHand takes the link to settling. No broker can use its properties, so none has the duty.
+// settlingByHand takes the link to settling. No broker can parse its first address, so none has the duty.
 func (f *following) settlingByHand() (cuts []metadata.Cut) {
 	f.t.Helper()
 	f.until("the source's rule for shards is known", func(*follow.Status) bool {
@@ -34,7 +34,7 @@ func (f *following) settlingByHand() (cuts []metadata.Cut) {
 			return err != nil || s.Replayed < p.Snapshot().LogEnd || s.NotAsKafka != "" && !img.Topic(s.Topic).Unsigned
 		})
 	})
-	f.changeLink(nil, func(l *metadata.Link) { l.Properties = map[string]string{"security.protocol": "none such"} })
+	f.changeLink(nil, func(l *metadata.Link) { l.Servers = append([]string{"[no address"}, l.Servers...) })
 	f.until("the duty ends", func(st *follow.Status) bool { return len(st.Troubles) > 0 })
 	img := f.here.controller.Image()
 	for _, t := range img.Topics() {
@@ -93,7 +93,7 @@ func TestSettlingIsInterruptedAfterEachWrite(t *testing.T) {
 					t.Fatalf("%d aborted, %d lowered: %v", aborted, lowered, err)
 				}
 			}
-			f.changeLink(nil, func(l *metadata.Link) { l.Properties = nil })
+			f.changeLink(nil, func(l *metadata.Link) { l.Servers = l.Servers[1:] })
 			f.must(f.here.controller.Await(f.ctx, func(img *metadata.Image) bool { return img.Link().State == metadata.LinkOwn }))
 			f.settledAsDecided()
 			if _, _, err := f.here.cutover.Settle(f.ctx, cuts); err == nil {

@@ -26,8 +26,9 @@ const (
 )
 
 // HandOver transfers the leadership of this broker's partitions to other brokers, while this broker still
-// serves requests. It does nothing if no other broker is running. HandOver gives up after ten seconds without
-// progress, or five minutes in all, and only its first call has an effect.
+// serves requests. It transfers nothing if no other broker is running. HandOver gives up after ten seconds without
+// progress, or five minutes in all, and only its first call has an effect. In a cluster with a backup, it first
+// waits up to three seconds for a new restore point.
 //
 // Close calls HandOver too, but allows it only ten seconds, to leave time for flushing the logs. For a broker
 // with many partitions, call HandOver before Close.
@@ -37,6 +38,7 @@ func (n *Node) handOver(ctx context.Context) {
 	if n.server == nil || n.controller == nil || !n.handsOver {
 		return // it did not serve, or is not to
 	}
+	n.backup.BeforeStop(ctx)
 	others := slices.ContainsFunc(n.controller.Image().Brokers(), func(b *metadata.Broker) bool { return b.ID != n.id && b.Active() })
 	if !others {
 		return

@@ -175,6 +175,8 @@ func controllerOptions(o Options, n *Node, endpoints []metadata.Endpoint) contro
 	return controller.Options{
 		Stamp:             stamp,
 		Cordoned:          v.AllCordoned,
+		TopicDefaults:     v.AllTopicDefaults,
+		CommonSettings:    v.CommonSettings(),
 		RebalanceInterval: rebalance,
 		LogEnds:           logEnds,
 		Store:             n.store, NodeID: n.id, Rack: v.String("broker.rack"), Endpoints: endpoints,

@@ -65,7 +65,10 @@ func (n *Node) logDirsReady() error {
 		if n.logs.DirErr(dir) != nil {
 			return service.Warning("the log directory " + dir + " is offline")
 		}
-		if n.partitions != nil && n.partitions.DirDegradation(dir) == metadata.Stalled {
+		if n.partitions == nil {
+			continue
+		}
+		if d := n.partitions.DirDegradation(dir); d == metadata.Stalled || d == metadata.OnProbation {
 			return service.Warning("the log directory " + dir + " is stalled, or was a short time ago")
 		}
 	}
@@ -102,7 +105,7 @@ func (n *Node) caughtUp(now func() time.Time) func() error {
 		if b := img.Broker(n.id); b == nil || !b.Active() {
 			return errors.New("this broker does not follow its leaders yet")
 		}
-		if d := img.Broker(n.id).Degradation(); d != metadata.Healthy && d != metadata.InMaintenance {
+		if !img.Broker(n.id).Degradation().KeepsUp() {
 			return nil // leaders do not let its replicas join
 		}
 		electing := now().Sub(began) < electionGrace

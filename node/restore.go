@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -27,6 +28,10 @@ type Restored struct {
 	Tiered []string
 	// AnyOrder says that the other controllers may start before this one, because they form no cluster without it.
 	AnyOrder bool
+	// OnlyCopy says that the configuration names no other controller that may have a copy of the metadata.
+	OnlyCopy bool
+	// Unlisted says that this node is a broker, but is not among Brokers.
+	Unlisted bool
 }
 
 // RestoreMetadata restores the metadata of a stopped cluster from path, which can be anything that
@@ -42,6 +47,7 @@ type origin struct {
 	name, path string
 	snapshot   backup.Snapshot
 	source     metadata.RestoreSource
+	drill      bool
 }
 
 func restore(ctx context.Context, v *config.Values, brokers []int32, from origin) (Restored, error) {
@@ -59,6 +65,9 @@ func restore(ctx context.Context, v *config.Values, brokers []int32, from origin
 		if s, tiered, err = withTieredSince(ctx, v, s); err != nil {
 			return Restored{}, err
 		}
+	} else if !from.drill && hasRunADrill(v, dirs.Metadata) {
+		return Restored{}, errors.New("a drill has run in these directories, and the brokers would keep the records and offsets that it has written: " +
+			"empty the directories of all nodes first")
 	}
 	r, ops, err := metadata.RestorationFrom(from.source, s.KVs, s.Revision, v.NodeID(), brokers, time.Now())
 	if err == nil {
@@ -67,7 +76,10 @@ func restore(ctx context.Context, v *config.Values, brokers []int32, from origin
 	if err != nil {
 		return Restored{}, err
 	}
-	done := Restored{Brokers: r.Brokers, Tiered: tiered, AnyOrder: q.external || formsWithAllVoters(v)}
+	done := Restored{
+		Brokers: r.Brokers, Tiered: tiered, AnyOrder: q.external || formsWithAllVoters(v),
+		OnlyCopy: q.external || len(q.members)+len(q.contacts) <= 1, Unlisted: q.broker && !slices.Contains(r.Brokers, v.NodeID()),
+	}
 	if q.external {
 		return done, withStore(ctx, v, q, func(store metadata.Store) error { return restoreExternal(ctx, store, ops) })
 	}

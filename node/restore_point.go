@@ -39,6 +39,14 @@ func ChooseRestorePoint(ctx context.Context, bucket remote.Store, cluster string
 	return backup.Choose(ctx, bucket, backup.Selection{Cluster: cluster, At: at})
 }
 
+// NamedRestorePoint returns the restore point with a name. cluster may be empty if the bucket has only one.
+func NamedRestorePoint(ctx context.Context, bucket remote.Store, cluster, name string) (*RestorePoint, error) {
+	if name == "" {
+		return nil, errors.New("the name of the restore point is empty")
+	}
+	return backup.Choose(ctx, bucket, backup.Selection{Cluster: cluster, Point: name})
+}
+
 // RestoreFromPoint is RestoreMetadata for a restore point. When the brokers start, they build their logs from remote.storage.url.
 func RestoreFromPoint(ctx context.Context, v *config.Values, point *RestorePoint, claim BucketClaim, brokers []int32) (Restored, error) {
 	bucket, err := bucketOfRestore(v)
@@ -52,7 +60,16 @@ func RestoreFromPoint(ctx context.Context, v *config.Values, point *RestorePoint
 	if err != nil {
 		return Restored{}, err
 	}
-	return restore(ctx, v, brokers, origin{name: "the restore point", source: source, snapshot: s})
+	return restore(ctx, v, brokers, origin{name: "the restore point", source: source, snapshot: s, drill: claim == DrillFromBucket})
+}
+
+// hasRunADrill says that a stopped controller's directory has the metadata of a drill whose brokers have started. Metadata that is
+// missing or damaged is the usual reason for a restore, and so is no error.
+func hasRunADrill(v *config.Values, dir string) bool {
+	s, err1 := ReadMetadataAt(v, dir)
+	img, err2 := metadata.FromKVs(s.KVs, s.Revision)
+	r, err3 := metadata.ReadRestore(s.KVs)
+	return errors.Join(err1, err2, err3) == nil && img.Backup().Drill && !r.Pending
 }
 
 // withTieredSince adds to the metadata of a file what only the bucket knows.
@@ -104,5 +121,6 @@ func (n *Node) newBackup(o Options) {
 	n.backup = backup.New(backup.Options{
 		NodeID: n.id, Config: o.Config, Bucket: n.tier.store, Verify: n.tier.bucket.Check, Mark: n.tier.bucket.Mark, Metadata: n.store,
 		Cluster: n.controller, Partitions: n.partitions, Logs: n.logs, Calls: n.calls, IsOwnTopic: isOwnTopic, Now: o.Now, Log: n.log,
+		Copied: func() int64 { return n.tier.copier.Stats().All.CopiedBytes },
 	})
 }

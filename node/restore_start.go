@@ -32,6 +32,10 @@ func (n *Node) awaitRestore(ctx context.Context, o Options) error {
 		return err
 	}
 	if r.Pending {
+		if n.quorum.broker && !slices.Contains(r.Brokers, n.id) && r.Source.Point != "" {
+			n.log.Warn().Ints32("brokers", r.Brokers).Msg("this broker's id is not among the brokers of the restore, so it loads no records; " +
+				"if those brokers will not start, stop the nodes and restore again with the new ids in --brokers")
+		}
 		n.security.know(func() *metadata.Image { return img }) // brokers log in here to report
 		if err := controller.ContinueAboveStamp(ctx, n.store, r, n.logs.MetadataWrite()); err != nil {
 			return err
@@ -74,9 +78,10 @@ func (n *Node) reportLogs(ctx context.Context, r metadata.Restore, restored *met
 		}
 	}
 	// Outdated metadata, as in an etcd that was restored from its own snapshot, has made strays of the logs that it did not know.
+	// A stray of a topic that a restore point lacks may as well be of a deleted topic, so it stays where it is.
 	if err := n.logs.RecallStrays(func(tp storage.TopicPartition, id storage.TopicID) bool {
 		t := restored.Topic(tp.Topic)
-		return t == nil || t.ID == metadata.ID(id)
+		return t == nil && restorer == nil || t != nil && t.ID == metadata.ID(id)
 	}); err != nil {
 		return fmt.Errorf("restore of the metadata: %w", err)
 	}
@@ -90,7 +95,7 @@ func (n *Node) reportLogs(ctx context.Context, r metadata.Restore, restored *met
 		tp := l.TopicPartition()
 		report := metadata.ReportedLog{
 			Name: tp.Topic, PartitionID: metadata.PartitionID{Topic: metadata.ID(l.ID()), Partition: tp.Partition},
-			LogEnd: metadata.LogEnd{Epoch: -1, Offset: l.LogEndOffset()}, AtPoint: restorer.EndsAtPoint(l),
+			LogEnd: metadata.LogEnd{Epoch: -1, Offset: l.LogEndOffset()},
 		}
 		for _, e := range l.EpochEntries() {
 			report.AddEpoch(e.Epoch, e.StartOffset)
@@ -102,6 +107,11 @@ func (n *Node) reportLogs(ctx context.Context, r metadata.Restore, restored *met
 			}
 		}
 		logs = append(logs, report)
+	}
+	if restorer != nil {
+		if err := restorer.CompareWithPoint(ctx, logs, isOwnTopic); err != nil {
+			return err
+		}
 	}
 	// If the restore has ended meanwhile, it does not know this broker.
 	_, err := retry.Commit(ctx, n.store, r.ReportLogs(n.id, logs)...)

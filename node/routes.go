@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/adminhttp"
+	"github.com/gregor-broker/gregor/node/internal/backup"
 	"github.com/gregor-broker/gregor/node/internal/metrics"
 	"github.com/gregor-broker/gregor/node/internal/service"
 	"github.com/gregor-broker/gregor/replication"
@@ -46,7 +47,7 @@ func (n *Node) offers(o *Options, server *broker.Metrics) []service.Offer {
 	if n.quorum.broker {
 		offers = append(offers,
 			n.backup.Offer(), n.reconciler.Offer(), n.balanceAPI().Offer(), n.followAPI(n.follow).Offer(n.image, n.follow.Figures, n.partitions.SourceStats),
-			n.holds().Offer(), n.telemetryOffer(), n.brokerOffer(o, server))
+			backup.OfferWithoutBucket(o.Config, n.image, o.Now), n.holds().Offer(), n.telemetryOffer(), n.brokerOffer(o, server))
 	}
 	return offers
 }

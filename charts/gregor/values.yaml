@@ -52,8 +52,9 @@ persistence:
 bucket:
   # Such as s3://backups/kafka?region=eu-west-1. For a cloud identity, see serviceAccount.
   url: ""
-  # Backs up the records of all topics. Without this, restore points have only the metadata and the tiered topics.
-  backup: false
+  # true backs up the records of all topics, and false ends that backup. If the value is not set, the cluster continues as before,
+  # and the restore points of a new cluster have only the metadata and the tiered topics.
+  # backup: true
   # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and with AWS_SESSION_TOKEN for temporary keys.
   existingSecret: ""
 

@@ -161,8 +161,9 @@ const afterRestore = `Restored the metadata. Next:
   2. %s
   3. Start the brokers. None serves before these have started: %v
   4. Check the settings of topics. Then resume retention and compaction:
-     gregor kafka-configs --bootstrap-server HOST:PORT --alter --entity-type brokers --entity-default --delete-config log.deletion.paused
-`
+     ` + resumeDeletion + "\n"
+
+const resumeDeletion = "gregor kafka-configs --bootstrap-server HOST:PORT --alter --entity-type brokers --entity-default --delete-config log.deletion.paused"
 
 // startControllers is a step of afterRestore and afterDrill.
 func startControllers(done node.Restored) string {
@@ -183,12 +184,16 @@ func restoringCommand(use, short string, restore func(*cobra.Command, *config.Va
 		if err == nil && len(done.Tiered) > 0 {
 			fmt.Fprintf(cmd.OutOrStdout(), "These topics became tiered after the backup, and are as in the newest restore point: %q\n", done.Tiered)
 		}
-		if err == nil {
-			next := afterRestore
-			if drill, _ := cmd.Flags().GetBool("drill"); drill { // start-over has no such flag
-				next = afterDrill
-			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), next, startControllers(done), done.Brokers)
+		drill, _ := cmd.Flags().GetBool("drill") // start-over has neither flag
+		from, _ := cmd.Flags().GetString("from")
+		switch {
+		case err != nil:
+		case drill:
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), afterDrill, startControllers(done), done.Brokers)
+		case isBucket(from):
+			err = printStepsAfterBucket(cmd.OutOrStdout(), done)
+		default:
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), afterRestore, startControllers(done), done.Brokers)
 		}
 		return err
 	})

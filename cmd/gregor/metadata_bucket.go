@@ -24,12 +24,14 @@ func isBucket(from string) bool { return strings.Contains(from, "://") }
 
 // pointFlags select a restore point in a bucket.
 type pointFlags struct {
-	cluster, at string
+	cluster, at, point string
 }
 
 func (f *pointFlags) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.cluster, "cluster", "", "the cluster id, if the bucket has several clusters")
 	cmd.Flags().StringVar(&f.at, "at", "", "use the last restore point up to this time, such as 2026-12-24T17:30:00Z")
+	cmd.Flags().StringVar(&f.point, "point", "", "use the restore point with this name, even if some partitions are behind in it")
+	cmd.MarkFlagsMutuallyExclusive("at", "point")
 }
 
 // onlyForBuckets rejects flags that mean nothing for a file, and the directory of a bucket in the place of its URL.
@@ -37,7 +39,7 @@ func onlyForBuckets(cmd *cobra.Command, from string) error {
 	if points, _ := fs.Glob(os.DirFS(from), "*/points"); len(points) > 0 { // the pattern is valid
 		return fmt.Errorf("%s is the directory of a bucket: give its URL, which is file:// and the absolute path", from)
 	}
-	for _, name := range []string{"cluster", "at", "drill", "take-over"} {
+	for _, name := range []string{"cluster", "at", "point", "drill", "take-over", "skip-missing"} {
 		if cmd.Flags().Changed(name) {
 			return fmt.Errorf("--%s needs the URL of a bucket in --from", name)
 		}
@@ -56,6 +58,10 @@ func (f *pointFlags) choose(cmd *cobra.Command, url string) (*node.RestorePoint,
 	bucket, err := remote.Open(url, nil)
 	if err != nil {
 		return nil, nil, err
+	}
+	if cmd.Flags().Changed("point") {
+		point, err := node.NamedRestorePoint(cmd.Context(), bucket, f.cluster, f.point)
+		return point, bucket, err
 	}
 	point, err := node.ChooseRestorePoint(cmd.Context(), bucket, f.cluster, at)
 	return point, bucket, err
@@ -108,6 +114,10 @@ func printPoint(w io.Writer, p *node.RestorePoint) error {
 	}
 	fmt.Fprintf(w, "restore points\t%d, from %s to %s\n", len(p.All), timeOfPoint(p.Oldest), timeOfPoint(p.Newest))
 	_, err := fmt.Fprintf(w, "restore point\t%s (%s)\nrecords\t%s\n", timeOfPoint(p.Time), p.Name, records)
+	fmt.Fprintf(w, "brings back\t%s\n", p.Summary())
+	for _, line := range p.PassedOver() {
+		fmt.Fprintf(w, "passed over\t%s\n", line)
+	}
 	behind := p.Behind()
 	for _, line := range behind[:min(len(behind), shownBehind)] {
 		fmt.Fprintf(w, "behind\t%s\n", quotedIfOdd(line))
@@ -124,17 +134,22 @@ func timeOfPoint(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 type bucketRestore struct {
 	pointFlags
 	drill, takeOver bool
+	skipMissing     []string
 }
 
 func (f *bucketRestore) register(cmd *cobra.Command) {
 	f.pointFlags.register(cmd)
 	cmd.Flags().BoolVar(&f.drill, "drill", false, "try the restore: the restored cluster never writes to the bucket")
 	cmd.Flags().BoolVar(&f.takeOver, "take-over", false, "replace a cluster that may still be running: that cluster stops writing to the bucket")
+	cmd.Flags().StringSliceVar(&f.skipMissing, "skip-missing", nil, "restore these topics, or * for all, without the records that the bucket has lost")
 	cmd.MarkFlagsMutuallyExclusive("drill", "take-over")
 }
 
 func (f *bucketRestore) run(cmd *cobra.Command, v *config.Values, url string, brokers []int32) (node.Restored, error) {
-	point, _, err := f.choose(cmd, url)
+	point, bucket, err := f.choose(cmd, url)
+	if err == nil && len(f.skipMissing) > 0 {
+		err = f.findMissing(cmd, point, bucket)
+	}
 	if err != nil {
 		return node.Restored{}, err
 	}
@@ -155,17 +170,63 @@ func (f *bucketRestore) run(cmd *cobra.Command, v *config.Values, url string, br
 	} else {
 		fmt.Fprintln(cmd.ErrOrStderr(), withoutRecords+" The others stay offline unless their logs survived; --at selects an earlier restore point.")
 	}
-	if !f.drill && slices.ContainsFunc(point.Image().Brokers(), func(b *metadata.Broker) bool { return !slices.Contains(done.Brokers, b.ID) }) {
-		fmt.Fprintln(cmd.ErrOrStderr(), fewerBrokers)
-	}
-	if f.at != "" {
+	f.warnOfBrokers(cmd.ErrOrStderr(), point.Image(), done)
+	if f.at != "" || f.point != "" {
 		fmt.Fprintln(cmd.OutOrStdout(), "A broker keeps the logs that it has, with all that was written or deleted since. To go back in time, use empty log directories.")
 	}
+	printSecrets(cmd.OutOrStdout(), point)
 	return done, err
 }
 
-const fewerBrokers = `warning: the restore leaves out some of the cluster's brokers. A partition with fewer replicas than min.insync.replicas is not usable
-until you add replicas, or lower that setting for the brokers and for each topic that has its own.`
+func (f *bucketRestore) findMissing(cmd *cobra.Command, point *node.RestorePoint, bucket remote.Store) error {
+	fmt.Fprintln(cmd.OutOrStdout(), "Reading the records of the topics in --skip-missing, to find the missing offsets.")
+	lines, err := point.SkipMissing(cmd.Context(), bucket, f.skipMissing)
+	if err != nil {
+		return fmt.Errorf("--skip-missing: %w", err)
+	}
+	for _, line := range lines {
+		fmt.Fprintln(cmd.OutOrStdout(), "missing:", quotedIfOdd(line))
+	}
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "The restore leaves out %d ranges of missing offsets.\n", len(lines))
+	return err
+}
+
+func (f *bucketRestore) warnOfBrokers(w io.Writer, img *metadata.Image, done node.Restored) {
+	if done.Unlisted {
+		fmt.Fprintf(w, "warning: this node's id is not among the brokers %v, for which the restore waits. "+
+			"If the brokers have new ids, restore again and name all of them in --brokers.\n", done.Brokers)
+	}
+	if f.drill || !slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool { return !slices.Contains(done.Brokers, b.ID) }) {
+		return
+	}
+	fmt.Fprintf(w, "warning: the restore leaves out some of the cluster's brokers, and puts their replicas on the brokers %v.\n", done.Brokers)
+	for _, t := range img.Topics() {
+		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return len(p.Replicas)-len(p.Adding) > len(done.Brokers) }) {
+			fmt.Fprintln(w, fewerReplicas)
+			return
+		}
+	}
+}
+
+const fewerReplicas = `Some partitions get fewer replicas than they had. A partition with fewer replicas than min.insync.replicas is not usable until you
+lower that setting for the brokers and for each topic that has its own, or add replicas. The balancer adds none while log.deletion.paused is set.`
+
+// printStepsAfterBucket prints what is left to do after a restore from a bucket.
+func printStepsAfterBucket(w io.Writer, done node.Restored) error {
+	steps := []string{"Start this node."}
+	if !done.OnlyCopy {
+		steps = []string{"If another controller's disk has survived, run gregor metadata set-aside there.", startControllers(done)}
+	}
+	steps = append(steps,
+		fmt.Sprintf("Start the brokers. None serves before these have started: %v", done.Brokers),
+		"Check the settings of topics, and the retention in the nodes' configuration. Then resume retention and compaction:\n     "+resumeDeletion,
+		"Delete the state.dir of each Kafka Streams application, and restart all applications.")
+	_, err := fmt.Fprintln(w, "Restored the metadata. Next:")
+	for i := 0; i < len(steps) && err == nil; i++ {
+		_, err = fmt.Fprintf(w, "  %d. %s\n", i+1, steps[i])
+	}
+	return err
+}
 
 const afterDrill = `Restored the metadata for a drill, which never writes to the bucket. Leave the real cluster as it is. Next:
   1. %s

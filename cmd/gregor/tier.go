@@ -2,17 +2,14 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"net/http"
+	"maps"
 	"slices"
 	"text/tabwriter"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -28,7 +25,7 @@ docs/backup.md.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newTierList(), newTierCheck(), newTierTakeOver())
+	cmd.AddCommand(newTierList(), newTierCheck(), newTierBackup(), newTierTakeOver())
 	return cmd
 }
 
@@ -49,6 +46,9 @@ func pointCommand(use, short string, run func(cmd *cobra.Command, p *node.Restor
 			return fmt.Errorf("the restore point of %s has no topic %q", timeOfPoint(point.Time), topic)
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "Restore point of %s\n", timeOfPoint(point.Time))
+		for _, line := range point.PassedOver() {
+			fmt.Fprintln(cmd.ErrOrStderr(), "passed over:", line)
+		}
 		return run(cmd, point, bucket, topic)
 	})
 	cmd.Flags().StringVar(&from, "from", "", "the URL of the bucket")
@@ -90,6 +90,9 @@ func newTierCheck() *cobra.Command {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", quotedIfOdd(fmt.Sprintf("%s-%d ends at offset %d: %s", c.Topic, c.Partition, c.End, c.Behind)))
 			}
 		}
+		if err == nil && topic == "" {
+			err = printUsage(cmd, p, bucket)
+		}
 		if !p.Records {
 			fmt.Fprintln(cmd.ErrOrStderr(), withoutRecords)
 		}
@@ -97,7 +100,8 @@ func newTierCheck() *cobra.Command {
 		case err != nil:
 			return err
 		case len(findings) > 0:
-			return errors.New("the bucket lacks records; after gregor tier take-over, a running cluster copies the missing records of backed-up topics again")
+			return errors.New("the bucket lacks records; after gregor tier backup --verify, a running cluster copies the missing records of backed-up topics again; " +
+				"a restore or an undelete with --skip-missing brings back the intact records")
 		}
 		_, err = fmt.Fprintf(cmd.OutOrStdout(), "Nothing is missing or damaged in %d partitions.\n", len(p.Contents(topic)))
 		return err
@@ -106,46 +110,16 @@ func newTierCheck() *cobra.Command {
 	return cmd
 }
 
-const takeOverTimeout = time.Minute
-
-func newTierTakeOver() *cobra.Command {
-	var address, properties string
-	var newBucket bool
-	cmd := &cobra.Command{
-		Use: "take-over", Short: "Make a running cluster the one that writes to its bucket", Args: cobra.NoArgs,
-		Long: `The cluster continues after the newest restore point in the bucket, whichever
-cluster wrote it. Any other cluster then stops writing to the bucket. A drill
-becomes an ordinary cluster. The cluster first verifies its objects, and copies
-each backed-up partition again of which the bucket lacks one.
-
-After the loss of the bucket, --new-bucket starts the backup in an empty one.`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			props, err := newSession().LoadWithLogin(properties)
-			if err != nil {
-				return fmt.Errorf("--config: %w", err)
-			}
-			web, err := cli.NewWeb(address, props)
-			if err != nil {
-				return fmt.Errorf("--http or --config: %w", err)
-			}
-			if web.LogsIn() && web.Exposed() {
-				fmt.Fprintf(cmd.ErrOrStderr(), "warning: your password goes to %s without TLS\n", web.Host())
-			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), takeOverTimeout)
-			defer cancel()
-			path := "/tier/take-over"
-			if newBucket {
-				path += "?new-bucket=true"
-			}
-			if err := web.Do(ctx, http.MethodPost, path, nil, nil); err != nil {
-				return fmt.Errorf("the broker at %s (--http): %s", web.Host(), quotedIfOdd(err.Error()))
-			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), "The cluster takes the bucket over with its next restore point.")
-			return err
-		},
+// printUsage accounts for all bytes that the cluster has in the bucket.
+func printUsage(cmd *cobra.Command, p *node.RestorePoint, bucket remote.Store) error {
+	u, err := p.Usage(cmd.Context(), bucket)
+	if err != nil {
+		return err
 	}
-	cmd.Flags().StringVar(&address, "http", "localhost:9644", "the http.address of a broker, as host:port or URL")
-	cmd.Flags().BoolVar(&newBucket, "new-bucket", false, "accept a bucket that the cluster has never written to, because the former one is lost")
-	cmd.Flags().StringVar(&properties, "config", "", "a file with Kafka client properties, whose sasl.jaas.config has your credentials")
-	return cmd
+	for _, folder := range slices.Sorted(maps.Keys(u.UnknownIn)) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the restore point does not know %d bytes in %s\n", u.UnknownIn[folder], quotedIfOdd(folder))
+	}
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "The cluster has %d bytes in the bucket: %d are needed, %d expire with older restore points, and %d are unknown.\n",
+		u.Needed+u.Expiring+u.Unknown, u.Needed, u.Expiring, u.Unknown)
+	return err
 }

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -17,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/node"
 )
 
 // runBucketCommand returns the output of a command of `gregor tier` or `gregor metadata`, followed by its error.
@@ -84,6 +87,7 @@ func TestCommandsThatReadABucket(t *testing.T) {
 			`"yesterday" is not a time`:       {"--from", url, "--at", "yesterday"},
 			`"" is not a time`:                {"--from", url, "--at", ""},
 			"the oldest restore point is of":  {"--from", url, "--at", "1999-01-01T00:00:00Z"},
+			`has no restore point "1"`:        {"--from", url, "--point", "1"},
 			`no restore point of the cluster`: {"--from", url, "--cluster", "other"},
 		} {
 			wantOfBucketCommand(t, true, want, slices.Concat(command, flags, []string{"--override", data})...)
@@ -94,6 +98,7 @@ func TestCommandsThatReadABucket(t *testing.T) {
 	wantOfBucketCommand(t, false, allRows, "tier", "ls", "--override", "remote.storage.url="+url)
 	wantOfBucketCommand(t, false, `BEHIND\norders .*\n$`, "tier", "ls", "--from", url, "--topic", "orders")
 	wantOfBucketCommand(t, false, "Nothing is missing or damaged in 1 partitions", "tier", "check", "--from", url, "--topic", "orders", "--records")
+	wantOfBucketCommand(t, false, `has [1-9]\d* bytes in the bucket: .* and 0 are unknown`, "tier", "check", "--from", url)
 	wantOfBucketCommand(t, false, `restore points +\d+, from .*\nrestore point .*\nrecords +of all topics, except .*\["scratch"\]\n`, "metadata", "status", "--from", url)
 
 	restore := []string{"metadata", "restore", "--from", url, "--override", data}
@@ -106,6 +111,9 @@ func TestCommandsThatReadABucket(t *testing.T) {
 	wantOfBucketCommand(t, false, `(?s)they load their records from the bucket.*for a drill.*in any order.*have started: \[7\]`, append(restore, "--drill", "--brokers", "7")...)
 	wantOfBucketCommand(t, false, "leaves out some of the cluster's brokers", append(restore, "--take-over", "--brokers", "7", "--override", "log.dirs="+t.TempDir())...)
 
+	wantOfBucketCommand(t, false, `(?s)brings back +2 topics, 2 partitions, up to 2 records.*new ids.*1\. Start this node\.\n.*state\.dir`,
+		append(restore, "--take-over", "--override", "node.id=9", "--override", "log.dirs="+t.TempDir())...)
+
 	bundles, err := filepath.Glob(filepath.Join(dir, "*", "bundles"))
 	if err != nil || len(bundles) != 1 {
 		t.Fatal(bundles, err)
@@ -115,7 +123,10 @@ func TestCommandsThatReadABucket(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantOfBucketCommand(t, true, "second.*: choose one with --cluster", "tier", "check", "--from", url)
-	wantOfBucketCommand(t, true, "(?s)orders-0: no bundle has the offsets 0 to .*gregor tier take-over", "tier", "check", "--from", url, "--cluster="+filepath.Base(clusterDir))
+	wantOfBucketCommand(t, true, "(?s)orders-0: no bundle has the offsets 0 to .*gregor tier backup --verify", "tier", "check", "--from", url, "--cluster="+filepath.Base(clusterDir))
+	restore = append(restore, "--drill", "--cluster="+filepath.Base(clusterDir), "--override", "log.dirs="+t.TempDir(), "--skip-missing")
+	wantOfBucketCommand(t, true, `has no topic "other"`, append(restore, "other")...)
+	wantOfBucketCommand(t, false, "missing: orders-0: no bundle has the offsets 0 to 1", append(restore, "*")...)
 }
 
 func TestTierTakeOver(t *testing.T) {
@@ -131,4 +142,39 @@ func TestTierTakeOver(t *testing.T) {
 	wantOfBucketCommand(t, true, "refused /tier/take-over\n", "tier", "take-over", "--http", server.URL)
 	wantOfBucketCommand(t, false, "takes the bucket over", "tier", "take-over", "--http", server.URL, "--new-bucket")
 	wantOfBucketCommand(t, true, "--config: ", "tier", "take-over", "--http", server.URL, "--config", filepath.Join(t.TempDir(), "missing"))
+}
+
+func TestTierBackupFailsUnlessTheRestorePointIsComplete(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		response string
+		fails    bool
+		want     string
+	}{
+		{`{"name":"7-a","records":true}`, false, "Wrote the restore point 7-a"},
+		{`{"name":"7-a","records":true,"behind":2}`, true, "older state of 2 partitions; gregor tier ls --point 7-a"},
+		{`{"name":"7-a"}`, true, "set remote.backup.enable=true"},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, c.response) }))
+		wantOfBucketCommand(t, c.fails, c.want, "tier", "backup", "--http", server.URL)
+		if !strings.Contains(c.response, "records") {
+			wantOfBucketCommand(t, false, "now verifies the bucket", "tier", "backup", "--verify", "--http", server.URL)
+		}
+		server.Close()
+	}
+}
+
+func TestARestoreNamesTheSecretsThatAreLeftOut(t *testing.T) {
+	t.Parallel()
+	var point node.RestorePoint
+	secrets := `[{"broker":"2","keys":["listener.name.a.ssl.keystore.key"]},{"keys":["listener.name.a.ssl.truststore.password"]},{"link":"old","keys":["sasl.jaas.config"]}]`
+	if err := json.Unmarshal([]byte(`{"secrets":`+secrets+`}`), &point); err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	printSecrets(&out, &point)
+	const want = `(?s)broker 2: \S+keystore.key\n.*--entity-name 2 .*all brokers: .*--entity-default .*trust store.*sasl.jaas.config\n +gregor follow update old `
+	if !regexp.MustCompile(want).MatchString(out.String()) {
+		t.Error(out.String())
+	}
 }

@@ -55,6 +55,7 @@ func (c *cluster) create(topic string, partitions int32, settings ...string) {
 // destroy kills all nodes and deletes their disks.
 func (c *cluster) destroy() {
 	c.t.Helper()
+	c.page[restore] = readPage(c.t)[restore] // a cluster may be lost more than once
 	c.play(restore)
 }
 

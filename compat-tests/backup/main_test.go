@@ -20,6 +20,7 @@ import (
 var (
 	longFlag = flag.Bool("long", false, "run the tests: they take minutes, and need a JVM and SeaweedFS")
 	keepFlag = flag.Bool("keep", false, "keep the brokers' directories and logs")
+	restores = flag.Int("restores", 2, "how often TestRepeatedRestores destroys and restores its cluster")
 )
 
 var world harness.Workplace

@@ -11,17 +11,15 @@ import (
 
 var pageTime = regexp.MustCompile(`--at \S+`)
 
-// TestPage plays all commands of docs/backup.md in their order. Only the ports, the time of --at and the interval between restore
-// points differ from the page.
+// TestPage plays all commands of docs/backup.md, nearly in their order. Only the ports, the time of --at and the interval between
+// restore points differ from the page.
 func TestPage(t *testing.T) {
 	term := openTerminal(t, pageBucket, "remote.backup.interval.ms=3000")
 	term.play(turnOn).awaitReady(3)
 	expect(t, term.play(turnOn).output(), `^Created topic orders\.\n400\n$`)
 
-	// The second restore point began after the group's commit.
-	term.awaitBackup("orders", 1000)
-	term.awaitNextRestorePoint()
-	term.awaitNextRestorePoint()
+	// This restore point has the records and the group's commit.
+	expect(t, term.play(writeNow).output(), `^Wrote the restore point `)
 	expect(t, term.play(check).output(), `(?i)restore point`, `(?m)^orders +0 +backed up +0 +\d+ +1000 +\d+ +-$`,
 		`Nothing is missing or damaged in \d+ partitions`)
 	before := "--at " + moment()
@@ -71,14 +69,6 @@ func TestPage(t *testing.T) {
 			t.Errorf("these commands below %q were not played:\n%s", heading, strings.Join(blocks, "\n"))
 		}
 	}
-}
-
-func (term *terminal) awaitNextRestorePoint() {
-	term.t.Helper()
-	last := term.newest("orders").title
-	await(term.t, "the next restore point", func(context.Context) error {
-		return unless(term.newest("orders").title != last, "the newest is still the %s", last)
-	})
 }
 
 // awaitMetric returns when a line of a node's metrics begins with the given text.

@@ -43,17 +43,14 @@ func restoreUnderLoad(c *cluster, interval time.Duration) {
 	streams.end(syscall.SIGKILL)
 	worker.end(syscall.SIGKILL)
 
-	var want []*kgo.Record
-	point, oldest := c.newest(orders), killed
-	for _, r := range shop.written() {
-		if r.Offset < point.ends[r.Partition] {
-			want = append(want, r)
-		} else if r.Timestamp.Before(oldest) {
+	point, oldest, before := c.newest(orders), killed, len(shop.written())
+	lost := shop.rewind(point)
+	for _, r := range lost {
+		if r.Timestamp.Before(oldest) {
 			oldest = r.Timestamp
 		}
 	}
-	before := len(shop.written())
-	t.Logf("RESULT: the last %.1f s are lost, %d of %d orders, with a restore point every %v", killed.Sub(oldest).Seconds(), before-len(want), before, interval)
+	t.Logf("RESULT: the last %.1f s are lost, %d of %d orders, with a restore point every %v", killed.Sub(oldest).Seconds(), len(lost), before, interval)
 
 	c.restore("")
 	c.checkUserAndSchema(orders, linesTopic)
@@ -64,7 +61,7 @@ func restoreUnderLoad(c *cluster, interval time.Duration) {
 	shop.writeOrders(1000)
 
 	input, outputs := shop.outputs()
-	must(t, checkInput(input, append(want, shop.written()[before:]...), point))
+	must(t, checkInput(input, shop.written(), point))
 	must(t, checkCounts(input, outputs))
 	t.Logf("RESULT: the counts are exact for %d orders", len(input))
 	source.checkLines()

@@ -35,6 +35,8 @@ func region(order int) string   { return fmt.Sprint("region-", order%customers%r
 type shop struct {
 	*cluster
 	state string // the application's state.dir
+	// judged are the topics that must have one record for each order, without their prefix.
+	judged []string
 
 	mu           sync.Mutex
 	numbers      int // how many orders were sent
@@ -55,7 +57,7 @@ func openShop(c *cluster) *shop {
 		})
 	}
 	must(c.t, c.client(kgo.UnknownTopicRetries(-1)).ProduceSync(limited(c.t), table...).FirstErr())
-	return &shop{cluster: c, state: home(c.t, "state")}
+	return &shop{cluster: c, state: home(c.t, "state"), judged: []string{"each", "totals", "totals-changelog", "windows"}}
 }
 
 // every calls a function 20 times a second, until the returned function is called or the test ends.
@@ -100,6 +102,22 @@ func (s *shop) written() []*kgo.Record {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.acknowledged)
+}
+
+// rewind forgets the acknowledged orders that a restore point lacks, and returns them.
+func (s *shop) rewind(point restorePoint) (lost []*kgo.Record) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var kept []*kgo.Record
+	for _, r := range s.acknowledged {
+		if r.Offset < point.ends[r.Partition] {
+			kept = append(kept, r)
+		} else {
+			lost = append(lost, r)
+		}
+	}
+	s.acknowledged = kept
+	return lost
 }
 
 // writeOrders writes at least the given number of orders.
@@ -149,11 +167,12 @@ func (p process) end(signal syscall.Signal) {
 	<-p.Done()
 }
 
-func (s *shop) startStreams() process {
+// startStreams starts the application, with further settings (key=value).
+func (s *shop) startStreams(settings ...string) process {
 	s.t.Helper()
 	java, args, err := harness.StreamsApp(harness.KafkaVersion, strings.Join(s.brokers, ","), "shop", "exactly_once_v2", s.state, "classic")
 	must(s.t, err)
-	return startProcess(s.t, "Kafka Streams", harness.MemberCommand{Program: java, Args: args})
+	return startProcess(s.t, "Kafka Streams", harness.MemberCommand{Program: java, Args: append(args, settings...)})
 }
 
 // awaitOutput returns when a topic has a committed record that is newer than the given time.
@@ -191,7 +210,7 @@ func (s *shop) outputs() (input []*kgo.Record, outputs map[string][]*kgo.Record)
 		return nil
 	})
 	outputs = map[string][]*kgo.Record{}
-	for _, name := range []string{"each", "totals", "totals-changelog", "windows"} {
+	for _, name := range s.judged {
 		await(s.t, "the end of shop-"+name, func(ctx context.Context) (err error) {
 			outputs[name], err = s.committed(ctx, "shop-"+name)
 			return errors.Join(err, unless(len(outputs[name]) >= len(input), "%d records for %d orders", len(outputs[name]), len(input)))
@@ -227,9 +246,12 @@ func checkCounts(input []*kgo.Record, outputs map[string][]*kgo.Record) error {
 			values[i], _, _ = strings.Cut(values[i], ":")
 		}
 	}
-	return errors.Join(
-		sameValues("each", byKey(outputs["each"]), each), sameValues("totals", byKey(outputs["totals"]), totals),
-		sameValues("totals-changelog", byKey(outputs["totals-changelog"]), totals), sameValues("windows", gotWindows, windows))
+	err := errors.Join(sameValues("each", byKey(outputs["each"]), each), sameValues("totals", byKey(outputs["totals"]), totals),
+		sameValues("windows", gotWindows, windows))
+	if changelog, judged := outputs["totals-changelog"]; judged {
+		err = errors.Join(err, sameValues("totals-changelog", byKey(changelog), totals))
+	}
+	return err
 }
 
 func byKey(records []*kgo.Record) map[string][]string {

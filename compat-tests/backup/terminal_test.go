@@ -22,6 +22,7 @@ import (
 const (
 	turnOn      = "Turn the backup on"
 	check       = "Check the backup"
+	writeNow    = "Write a restore point now"
 	restore     = "Restore a cluster"
 	undelete    = "Bring back a deleted topic"
 	goBack      = "Go back in time"

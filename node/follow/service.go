@@ -108,15 +108,28 @@ func (s *Service) connect(link *metadata.Link) (*source.Source, error) {
 	})
 }
 
+const unusableLink = "this broker cannot use the link, and copies nothing; change it with `gregor follow update`"
+
+// unreachable returns a source to which every connection fails. A link that has come from a restore point lacks its password, and
+// needs a session all the same: if the source is lost too, only `gregor follow switch --now` can end the link and keep its topics.
+func unreachable(link *metadata.Link, cause error) (*source.Source, error) {
+	return source.New(source.Options{Servers: link.Servers, Cluster: link.Cluster, Dial: func(context.Context, string, string) (net.Conn, error) {
+		return nil, fmt.Errorf("%w; give the link's client properties again with `gregor follow update`", cause)
+	}})
+}
+
 // follow runs a session until ctx ends.
 func (s *Service) follow(ctx context.Context, link *metadata.Link) {
 	n := &session{Service: s, id: link.ID, log: s.o.Log.With().Str("link", link.Name).Logger(), reroute: make(chan struct{}, 1), unknown: make(chan struct{}, 1)}
 	var err error
 	if n.follows, err = link.Matcher(); err == nil {
-		n.source, err = s.connect(link)
+		if n.source, err = s.connect(link); err != nil {
+			n.log.Error().Err(err).Msg(unusableLink)
+			n.source, err = unreachable(link, err)
+		}
 	}
 	if err != nil {
-		n.log.Error().Err(err).Msg("this broker cannot use the link, and copies nothing; change it with `gregor follow update`")
+		n.log.Error().Err(err).Msg(unusableLink)
 		<-ctx.Done()
 		return
 	}

@@ -126,6 +126,13 @@ groups:
         annotations:
           summary: "Broker {{ $labels.replica }} keeps compacted topics from removing tombstones and transaction markers"
           description: "Start the broker, or check that its log cleaner is enabled and has not failed. If the broker will not return, reassign its replicas."
+      - alert: KafkaBrokersDiffer
+        expr: max by (job, what) (gregor_balancer_unlike_brokers) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} brokers differ from the others in their {{ $labels.what }}"
+          description: "A failover to such a broker can delete records or lock out clients. gregor balance status says what differs."
       - alert: KafkaReplicaStartedOver
         expr: increase(gregor_compaction_start_overs_total[15m]) > 0
         labels: {severity: warning}
@@ -182,7 +189,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The newest restore point is {{ $value | humanizeDuration }} old"
-          description: "A restore would lose all that was written since. The log of the broker with the lowest id says why; see docs/backup.md."
+          description: "A restore would lose all that was written since. gregor tier backup says why; see docs/backup.md."
       - alert: KafkaBackupIsIncomplete
         expr: max by (job) (gregor_backup_partitions_behind) > 0
         for: 15m
@@ -190,6 +197,19 @@ groups:
         annotations:
           summary: "The restore points have an older state of {{ $value }} partitions"
           description: "This is normal while the first copy is made. Otherwise gregor tier ls says why."
+      - alert: KafkaBackupHasEnded
+        expr: max by (job) (gregor_backup_records) == 0 and max by (job) (max_over_time(gregor_backup_records[3d])) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The restore points no longer have the records of all topics"
+          description: "All brokers have remote.backup.enable=false. The records leave the bucket after remote.storage.keep.ms; see docs/backup.md."
+      - alert: KafkaBucketIsNearlyFull
+        expr: min by (job) (gregor_backup_bucket_free_bytes / gregor_backup_bucket_capacity_bytes) < 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The file system of the bucket has {{ $value | humanizePercentage }} of its space left"
+          description: "Add space, or lower remote.storage.keep.ms or the retention of topics; see docs/backup.md."
       - alert: KafkaBucketLostObjects
         expr: max by (job) (gregor_backup_partitions_damaged) > 0
         labels: {severity: critical}

@@ -114,6 +114,21 @@ tests:
               summary: Stray logs take more than 5% of the disk of /d on a:9644
               description: gregor never deletes directories that end with -stray. Remove those that you do not need.
   - interval: 1m
+    name: brokers that differ
+    input_series:
+      - series: gregor_balancer_unlike_brokers{job="gregor",instance="a:9644",what="listeners"}
+        values: 0x10 1x40
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: KafkaBrokersDiffer
+      - eval_time: 30m
+        alertname: KafkaBrokersDiffer
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gregor, what: listeners}
+            exp_annotations:
+              summary: 1 brokers differ from the others in their listeners
+              description: A failover to such a broker can delete records or lock out clients. gregor balance status says what differs.
+  - interval: 1m
     name: replicas of compacted topics
     input_series:
       - series: gregor_compaction_held_offsets{job="gregor",instance="a:9644",replica="3"}
@@ -198,7 +213,35 @@ tests:
           - exp_labels: {severity: critical, job: gregor}
             exp_annotations:
               summary: The newest restore point is 20m 0s old
-              description: A restore would lose all that was written since. The log of the broker with the lowest id says why; see docs/backup.md.
+              description: A restore would lose all that was written since. gregor tier backup says why; see docs/backup.md.
+  - interval: 1m
+    name: the backup ends, and the bucket fills
+    input_series:
+      - series: gregor_backup_records{job="gregor",instance="a:9644"}
+        values: 0x2 1x4 0x20
+      - series: gregor_backup_bucket_free_bytes{job="gregor",instance="a:9644"}
+        values: 50x4 5x20
+      - series: gregor_backup_bucket_capacity_bytes{job="gregor",instance="a:9644"}
+        values: 100x25
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: KafkaBackupHasEnded
+      - eval_time: 9m
+        alertname: KafkaBackupHasEnded
+        exp_alerts:
+          - exp_labels: {severity: critical, job: gregor}
+            exp_annotations:
+              summary: The restore points no longer have the records of all topics
+              description: All brokers have remote.backup.enable=false. The records leave the bucket after remote.storage.keep.ms; see docs/backup.md.
+      - eval_time: 9m
+        alertname: KafkaBucketIsNearlyFull
+      - eval_time: 20m
+        alertname: KafkaBucketIsNearlyFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gregor}
+            exp_annotations:
+              summary: The file system of the bucket has 5% of its space left
+              description: Add space, or lower remote.storage.keep.ms or the retention of topics; see docs/backup.md.
   - interval: 1m
     name: the bucket loses objects
     input_series:

@@ -342,9 +342,10 @@ func (s *State) identify(context string, v *Version) error {
 			return nil
 		}
 	}
-	if c.last == math.MaxInt32 {
+	last := s.lastUsed(context)
+	if last == math.MaxInt32 {
 		return refuse(NotPermitted, "there are no ids left in context %s", context)
 	}
-	v.ID = c.last + 1
+	v.ID = last + 1
 	return nil
 }

@@ -100,6 +100,7 @@ type State struct {
 	// DefaultLevel holds where no record sets a level. Empty means Backward.
 	DefaultLevel Level
 	Keys         Keys
+	Restored     Restored
 
 	subjects map[string]*history
 	// names are the subjects in order; nil when it has to be made anew.

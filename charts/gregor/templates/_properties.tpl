@@ -25,7 +25,9 @@ http.metrics.login.required: true
 {{- end }}
 {{- with (.Values.bucket).url }}
 remote.storage.url: {{ quote . }}
-remote.backup.enable: {{ $.Values.bucket.backup | default false }}
+{{- if kindIs "bool" $.Values.bucket.backup }}
+remote.backup.enable: {{ $.Values.bucket.backup }}
+{{- end }}
 {{- end }}
 config.providers: env,file,dir
 config.providers.env.class: org.apache.kafka.common.config.provider.EnvVarConfigProvider

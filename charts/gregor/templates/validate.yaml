@@ -13,6 +13,8 @@
 {{- if hasKey $.Values.config . }}{{ fail (printf "config: the chart sets %s from its other values" .) }}{{ end }}
 {{- end }}
 
+{{- if and (.Values.bucket).url (hasKey .Values.config "remote.backup.enable") }}{{ fail "config: the chart sets remote.backup.enable from bucket.backup" }}{{ end }}
+
 {{- range $key, $value := .Values.config }}
 {{- if kindIs "float64" $value }}
 {{- if ge $value 9007199254740992.0 }}{{ fail (printf "config: put the value of %s in quotes, as Helm rounds numbers of that size" $key) }}{{ end }}

@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,7 +16,8 @@ import (
 )
 
 func newTopicUndelete(f *flags) *cobra.Command {
-	var address, as, at string
+	var address, as, at, point string
+	var skipMissing bool
 	cmd := &cobra.Command{
 		Use:   "undelete TOPIC",
 		Short: "Bring a deleted topic back from the backup",
@@ -23,12 +26,18 @@ func newTopicUndelete(f *flags) *cobra.Command {
 		Example: "  gregor topic undelete orders\n  gregor topic undelete orders --at 2026-12-24T17:30:00Z --as orders-before",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			req := map[string]string{"topic": args[0], "as": as}
+			req := map[string]any{"topic": args[0], "as": as}
 			if at != "" {
 				if _, err := time.Parse(time.RFC3339, at); err != nil {
 					return fmt.Errorf("--at %q is not a time with a zone, such as 2026-12-24T17:30:00Z", at)
 				}
 				req["at"] = at
+			}
+			if point != "" {
+				req["point"] = point
+			}
+			if skipMissing {
+				req["skipMissing"] = true
 			}
 			if f.given("brokers") {
 				return errors.New("-b does not apply here; --http says where a broker's http.address is")
@@ -39,10 +48,13 @@ func newTopicUndelete(f *flags) *cobra.Command {
 	cmd.Flags().StringVar(&address, "http", "localhost:9644", "the http.address of a broker, as host:port or URL")
 	cmd.Flags().StringVar(&as, "as", "", "give the new topic this name")
 	cmd.Flags().StringVar(&at, "at", "", "use the last restore point up to this time, also of a topic that still exists")
+	cmd.Flags().StringVar(&point, "point", "", "use the restore point with this name")
+	cmd.Flags().BoolVar(&skipMissing, "skip-missing", false, "bring the topic back without the records that the bucket lacks")
+	cmd.MarkFlagsMutuallyExclusive("at", "point")
 	return cmd
 }
 
-func (f *flags) undelete(cmd *cobra.Command, address string, req map[string]string) error {
+func (f *flags) undelete(cmd *cobra.Command, address string, req map[string]any) error {
 	if _, err := f.properties(); err != nil {
 		return err
 	}
@@ -63,26 +75,48 @@ func (f *flags) undelete(cmd *cobra.Command, address string, req map[string]stri
 		ctx, cancel = context.WithTimeout(ctx, f.timeout)
 		defer cancel()
 	}
-	var done struct {
-		Topic      string    `json:"topic"`
-		Partitions int       `json:"partitions"`
-		Time       time.Time `json:"restorePointTime"`
-		Behind     []string  `json:"behind,omitempty"`
-		// RetentionMs is the former retention.ms, if the new topic has -1 in its place.
-		RetentionMs *int64 `json:"retentionMs,omitempty"`
-	}
+	var done undeleted
 	if err := web.Do(ctx, http.MethodPost, "/tier/undelete", req, &done); err != nil {
 		return fmt.Errorf("the broker at %s (--http): %s", web.Host(), plain(err.Error()))
 	}
 	if f.output == "json" {
-		return json.NewEncoder(cmd.OutOrStdout()).Encode(done)
+		err = json.NewEncoder(cmd.OutOrStdout()).Encode(done)
+	} else {
+		err = done.print(cmd.OutOrStdout(), f.session.Err)
 	}
-	for _, line := range done.Behind {
-		fmt.Fprintln(f.session.Err, "warning:", plain(line))
+	if point, named := req["point"]; named && point != done.Point {
+		return fmt.Errorf("the broker at %s (--http) is too old for --point, and has chosen the restore point itself", web.Host())
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "Created %s from the restore point of %s.\n", plain(done.Topic), done.Time.UTC().Format(time.RFC3339))
+	return err
+}
+
+// undeleted is the broker's response. A broker of release 0.4 sends neither Point nor Records.
+type undeleted struct {
+	Topic      string    `json:"topic"`
+	Partitions int       `json:"partitions"`
+	Time       time.Time `json:"restorePointTime"`
+	Point      string    `json:"restorePoint,omitempty"`
+	Records    *int64    `json:"records,omitempty"`
+	PassedOver []string  `json:"passedOver,omitempty"`
+	Missing    []string  `json:"missing,omitempty"`
+	Behind     []string  `json:"behind,omitempty"`
+	// RetentionMs is the former retention.ms, if the new topic has -1 in its place.
+	RetentionMs *int64 `json:"retentionMs,omitempty"`
+}
+
+func (done *undeleted) print(out, warnings io.Writer) error {
+	for _, line := range slices.Concat(done.Behind, done.Missing) {
+		fmt.Fprintln(warnings, "warning:", plain(line))
+	}
+	_, err := fmt.Fprintf(out, "Created %s from the restore point of %s.\n", plain(done.Topic), done.Time.UTC().Format(time.RFC3339))
+	if done.Records != nil {
+		fmt.Fprintf(out, "The topic has %d partitions and up to %d records.\n", done.Partitions, *done.Records)
+	}
+	for _, line := range done.PassedOver {
+		fmt.Fprintln(out, "Passed over:", plain(line))
+	}
 	if err == nil && done.RetentionMs != nil {
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), "The topic has retention.ms=-1, so that its old records do not expire at once. To resume retention, run:\n"+
+		_, err = fmt.Fprintf(out, "The topic has retention.ms=-1, so that its old records do not expire at once. To resume retention, run:\n"+
 			"  gregor kafka-configs --bootstrap-server HOST:PORT --alter --entity-type topics --entity-name %s --add-config retention.ms=%d\n",
 			plain(done.Topic), *done.RetentionMs)
 	}

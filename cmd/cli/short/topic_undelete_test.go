@@ -19,6 +19,9 @@ func TestTopicUndelete(t *testing.T) {
 		`{"as":"","topic":"orders"}`: `{"topic":"orders","partitions":1,"restorePointTime":"2026-12-24T17:29:00Z"}`,
 		`{"as":"old","at":"2026-12-24T17:30:00Z","topic":"orders"}`: `{"topic":"old","restorePointTime":"2026-12-24T17:29:00Z",` +
 			`"behind":["orders-0 is behind"],"retentionMs":60000}`,
+		`{"as":"","point":"7","skipMissing":true,"topic":"orders"}`: `{"topic":"orders","partitions":2,"restorePoint":"7","records":5,` +
+			`"passedOver":["a newer one"],"missing":["offset 3"]}`,
+		`{"as":"","point":"7","topic":"orders"}`: `{"topic":"orders"}`,
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -34,6 +37,8 @@ func TestTopicUndelete(t *testing.T) {
 		{args: "orders", out: "Created orders from the restore point of 2026-12-24T17:29:00Z.\n"},
 		{args: past, out: "--entity-name old --add-config retention.ms=60000\n", warning: "warning: orders-0 is behind\n"},
 		{args: past + " -o json", out: `"behind":["orders-0 is behind"],"retentionMs":60000}` + "\n"},
+		{args: "orders --point 7 --skip-missing", out: "2 partitions and up to 5 records.\nPassed over: a newer one\n", warning: "warning: offset 3\n"},
+		{args: "orders --point 7", failure: "too old for --point"},
 		{args: "other", failure: "found no restore point"},
 		{args: "orders --at yesterday", failure: "is not a time"},
 		{args: "orders -b 127.0.0.1:1", failure: "-b does not apply"},

@@ -31,7 +31,7 @@ import org.apache.kafka.streams.state.WindowStore;
  * A shop, for the test that kills it: orders (customer -> number) are joined with customers (customer -> region), summed up by
  * customer and, through a repartition topic, by region and window; the sums are joined with the customers once more.
  *
- * <pre>StreamsApp BROKER PREFIX GUARANTEE STATE_DIR PROTOCOL</pre>
+ * <pre>StreamsApp BROKER PREFIX GUARANTEE STATE_DIR PROTOCOL [SETTING=VALUE...]</pre>
  *
  * PREFIX is the application id and the start of all topics' names. It prints what happens to it as lines of JSON, see
  * harness/member.go. No record is cached, so that each order makes exactly one record in each output.
@@ -101,6 +101,10 @@ public class StreamsApp {
         p.put("reconnect.backoff.max.ms", 500);
         // A broker that comes back on a busy machine may take longer than the default minute, and a thread that runs into it ends.
         p.put(StreamsConfig.producerPrefix("max.block.ms"), 300_000);
+        for (int i = 5; i < args.length; i++) {
+            String[] setting = args[i].split("=", 2);
+            p.put(setting[0], setting[1]);
+        }
 
         KafkaStreams app = new KafkaStreams(shop(args[1]), p);
         app.setStateListener((now, before) -> say("state", now.name(), 0));

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
 	snapshot "github.com/gregor-broker/gregor/metadata/backup"
@@ -21,10 +22,12 @@ type assembly struct {
 	answers map[int32]answer
 	// previous is nil for the first restore point.
 	previous *Point
+	// patience is for how long the cleanup waits for the bundles of a broker that does not report.
+	patience time.Duration
 }
 
 // passing are the values of Cut.Behind that usually last only a moment.
-var passing = []string{behindNoLeader, behindNewLeader, behindUncommitted, behindCompacted, behindTiered}
+var passing = []string{behindNoLeader, behindNewLeader, behindUncommitted, behindCompacted, behindTiered, behindDeleted}
 
 // assemble makes the restore point. unsettled says that a partition has just fallen behind, for a reason that is likely to pass.
 func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
@@ -32,7 +35,7 @@ func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
 	if err != nil {
 		return nil, false, err
 	}
-	p = &Point{Format: pointFormat, Name: a.name, TakenMs: a.takenMs, Records: a.records}
+	p = &Point{Format: pointFormat, Name: a.name, TakenMs: a.takenMs, Records: a.records, MovesOffsets: true}
 	var earlier map[metadata.PartitionID]Cut
 	if a.previous != nil {
 		p.Previous, earlier = a.previous.Name, a.previous.cutsByID()
@@ -53,14 +56,22 @@ func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
 			if r.Key != nil && key != nil && r.Key.Series < key.Series && key.Revision <= a.began {
 				reported = false // the leader does not know yet that verifyKeys has replaced its key
 			}
+			old, known := earlier[id]
+			if r.NoRate {
+				r.Rate = old.Rate
+			}
 			if reported && r.Behind == "" {
 				p.Cuts, keys[id] = append(p.Cuts, r.Cut), r.tierKey()
 				continue
 			}
 			cut := cutAtKey(id, key)
-			old, known := earlier[id]
+			if known && !disablesCopy(t) && a.previous.leavesOut(id) {
+				old.Start, old.End = 0, 0 // that cut was at the log end, and would now pass for a log start
+			}
 			if known && old.End > cut.End {
 				cut, keys[id] = old, a.previous.image.Tier(t.ID, id.Partition)
+			} else if known && a.previous.knowsLogStart(id, key) {
+				cut.Start = max(cut.Start, old.Start) // the key follows the log start only an object at a time
 			}
 			cut.Latest, cut.Rate = max(cut.Latest, old.Latest, r.Latest), max(old.Rate, r.Rate)
 			if cut.Behind = r.Behind; !reported {
@@ -71,11 +82,32 @@ func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
 		}
 	}
 	if a.previous != nil && slices.ContainsFunc(p.Cuts, func(c Cut) bool { return c.Behind == behindNoResponse }) {
-		p.Unfinished = a.previous.floor()
+		if since := cmp.Or(a.previous.UnfinishedMs, a.takenMs); max(a.takenMs-since, since-a.takenMs) <= a.patience.Milliseconds() {
+			p.Unfinished, p.UnfinishedMs = a.previous.floor(), since
+		}
 	}
 	p.Bundles = a.bundlesOf(p.Cuts)
 	p.Metadata = snapshot.Snapshot{KVs: withKeys(a.metadata.KVs, keys), Revision: a.metadata.Revision}
+	// The names of failed attempts would make each attempt larger than the one that a full bucket has just rejected.
+	if state := img.Backup(); len(state.Noted) > 1 {
+		p.Metadata.KVs = withValues(p.Metadata.KVs, map[string][]byte{metadata.BackupKey: onlyNoted(state, a.name).Put().Then[0].Value})
+	}
+	if p.Metadata.KVs, p.Secrets, err = withoutSecrets(p.Metadata.KVs); err != nil {
+		return nil, false, err
+	}
 	return p, unsettled, p.validate()
+}
+
+// knowsLogStart says whether the Start of a cut is a log start that also holds for a later tier key, which may be nil. The cuts of tiered
+// partitions begin elsewhere, and a new series may have used the offsets again.
+func (p *Point) knowsLogStart(id metadata.PartitionID, later *metadata.Tier) bool {
+	key := p.image.Tier(id.Topic, id.Partition)
+	return !key.IsTiered() && (key == nil || later != nil && later.Series == key.Series)
+}
+
+// leavesOut says that the restore point has none of a partition's records, because its topic is not backed up.
+func (p *Point) leavesOut(id metadata.PartitionID) bool {
+	return disablesCopy(p.image.TopicByID(id.Topic)) && !p.image.Tier(id.Topic, id.Partition).IsTiered()
 }
 
 // leadersReports returns the reports of the brokers that lead in the metadata, in the same epoch. A fenced leader may not know yet
@@ -132,30 +164,21 @@ func cutAtKey(id metadata.PartitionID, key *metadata.Tier) Cut {
 }
 
 // bundlesOf returns the bundles that the cuts may need, the oldest first.
-func (a *assembly) bundlesOf(cuts []Cut) (bundles []Bundle) {
-	spans := map[Cut]bool{} // many cuts have the same span
+func (a *assembly) bundlesOf(cuts []Cut) []Bundle {
+	spans := map[Span]bool{} // many cuts have the same span
 	for _, c := range cuts {
-		spans[Cut{Broker: c.Broker, First: c.First, Last: c.Last}] = true
+		for _, s := range c.spans() {
+			spans[s] = true
+		}
 	}
+	var lists [][]Bundle
 	if a.previous != nil {
-		bundles = slices.Clone(a.previous.Bundles)
+		lists = append(lists, a.previous.Bundles)
 	}
 	for _, answer := range a.answers {
-		bundles = append(bundles, answer.Bundles...)
+		lists = append(lists, answer.Bundles)
 	}
-	bundles = slices.DeleteFunc(bundles, func(b Bundle) bool {
-		number := numberOf(b.Point)
-		for span := range spans {
-			if span.spans(b.Broker, number) {
-				return false
-			}
-		}
-		return true
-	})
-	slices.SortFunc(bundles, func(a, b Bundle) int {
-		return cmp.Or(strings.Compare(a.Point, b.Point), cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.Part, b.Part))
-	})
-	return slices.Compact(bundles)
+	return bundlesIn(spans, lists...)
 }
 
 // withKeys returns a listing in which some tier keys are replaced. A nil key is removed.

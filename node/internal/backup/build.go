@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
@@ -18,6 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/retry"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -44,7 +46,8 @@ type Restorer struct {
 	restore metadata.Restore
 	bucket  *patientStore
 	point   *Point
-	cuts    map[metadata.PartitionID]Cut
+	// cuts are those of the restore point. later has the highest offsets and rates that this and the later restore points know.
+	cuts, later map[metadata.PartitionID]Cut
 }
 
 // NewRestorer reads the restore point of a restore.
@@ -53,36 +56,39 @@ func NewRestorer(ctx context.Context, o RestoreOptions, restore metadata.Restore
 	if r.point, err = readPoint(ctx, r.bucket, o.ClusterID, restore.Source.Point); err != nil {
 		return nil, fmt.Errorf("restore from remote.storage.url: %w", err)
 	}
+	for i, c := range r.point.Cuts {
+		if c.Start == c.End && r.isLeftOut(c) {
+			// An empty log at the cut would pass for a replica that has deleted its records, and would spread its log start to the
+			// logs that have survived. An empty log at offset 0 copies them.
+			r.point.Cuts[i] = Cut{PartitionID: c.PartitionID, Latest: max(c.End, c.Latest), Rate: c.Rate}
+		}
+	}
 	r.cuts = r.point.cutsByID()
+	if r.later, err = r.point.laterCuts(ctx, r.bucket, restore.Source.Newest); err != nil {
+		return nil, fmt.Errorf("restore from remote.storage.url: %w", err)
+	}
 	return r, nil
 }
 
-// EndsAtPoint says whether a log ends where the restore point does. The Restorer is nil in a restore from a file.
-func (r *Restorer) EndsAtPoint(l *storage.Log) bool {
-	if r == nil {
-		return false
-	}
-	c, found := r.cuts[idOf(l)]
-	return found && c.End == l.LogEndOffset()
+// isLeftOut says that the partition's records are neither backed up nor tiered.
+func (r *Restorer) isLeftOut(c Cut) bool {
+	return r.o.Config.Topic(r.point.image.TopicByID(c.Topic).Configs).RemoteCopyDisable && !r.point.image.Tier(c.Topic, c.Partition).IsTiered()
 }
 
 func idOf(l *storage.Log) metadata.PartitionID {
 	return metadata.PartitionID{Topic: metadata.ID(l.ID()), Partition: l.TopicPartition().Partition}
 }
 
-// BuildLogs builds this broker's logs that are missing or lack records of the restore point. A partition whose records the bucket
-// cannot give gets no log, and so stays offline unless another broker has one.
+// BuildLogs gives this broker's logs all records of the restore point, and takes the logs out of service that still lack some. A partition
+// whose records the bucket cannot give therefore has no log, and stays offline unless another broker has one.
 func (r *Restorer) BuildLogs(ctx context.Context) error {
-	builds := r.plan()
-	err := r.point.buildAll(ctx, r.bucket, builds, func(b *build) error {
-		if b.damage == nil {
-			return b.finish()
-		}
-		r.o.Log.Error().Err(b.damage).Stringer("partition", b.tp).Msg("cannot restore a partition: an object in the bucket is missing or damaged")
-		return nil
-	})
-	for _, b := range builds {
-		b.discard()
+	kvs, _, err := retry.List(ctx, r.o.Metadata, metadata.MissingPrefix)
+	if err != nil {
+		return err
+	}
+	missing, err := metadata.ReadMissing(kvs)
+	if err == nil {
+		err = r.buildLogs(ctx, missingByID(missing))
 	}
 	if err != nil {
 		return fmt.Errorf("restore from remote.storage.url: %w", err)
@@ -91,20 +97,77 @@ func (r *Restorer) BuildLogs(ctx context.Context) error {
 	return nil
 }
 
-// warnOfLaterLogs names the logs that keep a later state than the restore point: they have got new records, or deleted old ones. The
-// controller notices such a log only if another replica of the same partition was built.
-func (r *Restorer) warnOfLaterLogs() {
-	var later []string
-	for _, l := range r.o.Logs.Logs() {
-		c, found := r.cuts[idOf(l)]
-		if found && (l.LogEndOffset() > c.End || l.LogStartOffset() > r.point.newReading(c, nil).Start) {
-			later = append(later, l.TopicPartition().String())
+func (r *Restorer) buildLogs(ctx context.Context, missing map[metadata.PartitionID][]metadata.MissingOffsets) error {
+	if err := r.setOutdatedTopicsAside(); err != nil {
+		return err
+	}
+	if err := r.completeSurvivors(ctx, missing); err != nil {
+		return err
+	}
+	incomplete := r.incompleteLogs(missing)
+	if err := r.build(ctx, r.plan(incomplete, missing)); err != nil {
+		if errors.Is(err, kerr.KafkaStorageError) && len(incomplete) > 0 {
+			err = fmt.Errorf("%w; a log that lacks records stays beside its replacement, so make room or start with empty log directories", err)
+		}
+		return err
+	}
+	if err := r.setAside(incomplete); err != nil {
+		return err
+	}
+	return r.raiseLogStarts()
+}
+
+func (r *Restorer) build(ctx context.Context, builds map[*reading]*build) error {
+	err := r.resume(ctx, builds)
+	if err == nil {
+		err = r.point.place(ctx, r.bucket, builds, r.o.Logs, r.o.Config)
+	}
+	if err == nil {
+		err = r.point.buildAll(ctx, r.bucket, builds, r.end)
+	}
+	for _, b := range builds {
+		if b.damage != nil || errors.Is(err, kerr.KafkaStorageError) { // after a full disk, the next start places the logs anew
+			b.discard()
+		} else if b.draft != nil {
+			b.draft.Suspend()
 		}
 	}
-	if len(later) > 0 {
-		r.o.Log.Warn().Int("partitions", len(later)).Strs("first", later[:min(len(later), 5)]).
-			Msg("this broker keeps logs that begin or end later than in the restore point; for the exact state of the restore point, restore on empty directories")
+	return err
+}
+
+func (r *Restorer) end(b *build) error {
+	if b.damage == nil {
+		return b.finish()
 	}
+	r.o.Log.Error().Err(b.damage).Stringer("partition", b.tp).Msg("cannot restore a partition: an object in the bucket is missing, damaged or unreadable; " +
+		"to get the intact records, stop the nodes, keep their directories, and restore again with --skip-missing " + b.tp.Topic)
+	return nil
+}
+
+// resume lets the builds continue with what an earlier start has downloaded. A build with missing offsets always begins again, because it
+// needs the footers before those offsets.
+func (r *Restorer) resume(ctx context.Context, builds map[*reading]*build) error {
+	err := inParallel(ctx, slices.Collect(maps.Values(builds)), func(_ context.Context, b *build) error {
+		if len(b.missing) > 0 {
+			return nil
+		}
+		sum := sha256.Sum256(fmt.Append(nil, r.point.Name, r.point.TakenMs, b.PartitionID))
+		b.content = [16]byte(sum[:16])
+		for _, dir := range r.o.Logs.DirPaths() {
+			if b.draft == nil && (b.dir == "" || b.dir == dir) {
+				b.draft = r.o.Logs.ResumeDraft(dir, b.options(b.Start))
+			}
+		}
+		if b.draft != nil {
+			b.dir, b.from = b.draft.Dir(), max(b.from, b.draft.End())
+			b.position = b.from
+		}
+		return nil
+	})
+	if err == nil {
+		r.o.Logs.RemoveLeftDrafts()
+	}
+	return err
 }
 
 // buildAll reads the records of some builds, passes each build to end, and logs the progress.
@@ -116,7 +179,7 @@ func (p *Point) buildAll(ctx context.Context, bucket *patientStore, builds map[*
 	readings := slices.SortedFunc(maps.Keys(builds), largestFirst)
 	var size int64
 	for _, r := range readings {
-		size += r.objectBytes()
+		size += builds[r].objectBytesLeft()
 	}
 	during, stop := context.WithCancel(ctx)
 	var telling sync.WaitGroup
@@ -147,78 +210,50 @@ func (r *reading) objectBytes() int64 {
 	return r.key.Bytes
 }
 
+// objectBytesLeft is objectBytes without what a resumed draft has.
+func (b *build) objectBytesLeft() int64 {
+	if b.draft == nil {
+		return b.objectBytes()
+	}
+	return max(b.objectBytes()-b.draft.Size(), 0)
+}
+
 // largestFirst orders readings so that no large partition is left to the end.
 func largestFirst(a, b *reading) int {
 	return cmp.Or(cmp.Compare(b.objectBytes(), a.objectBytes()), bytes.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Partition, b.Partition))
 }
 
-// plan returns the logs to build.
-func (r *Restorer) plan() map[*reading]*build {
-	dirs, builds := newDirChooser(r.o.Logs, r.o.Config), map[*reading]*build{}
+// plan returns the logs to build. A log that replaces another stays in its directory, so that no kill leaves both.
+func (r *Restorer) plan(incomplete map[*storage.Log]bool, missing map[metadata.PartitionID][]metadata.MissingOffsets) map[*reading]*build {
+	builds := map[*reading]*build{}
 	for i, c := range r.point.Cuts {
 		t := r.point.image.TopicByID(c.Topic)
 		var dir string
 		switch l := r.o.Logs.Log(storage.TopicPartition{Topic: t.Name, Partition: c.Partition}); {
-		case !isBuilder(r.o.NodeID, t.Partitions[c.Partition].Replicas, r.restore.Brokers, i):
+		case !slices.Contains(builders(t.Partitions[c.Partition], r.restore.Brokers, i), r.o.NodeID):
 			continue
 		case l == nil:
-			dir = dirs.next()
-		case l.ID() == storage.TopicID{}, idOf(l) == c.PartitionID && r.lacksRecords(l, c):
+		case l.ID() == storage.TopicID{}, incomplete[l]:
 			dir = l.Dir()
 		default:
 			continue // the log has all records of the restore point, or belongs to a newer topic of the same name
 		}
 		b := r.point.newBuild(c, r.o.Logs, r.o.Config, dir)
-		builds[b.reading] = b
+		b.missing, builds[b.reading] = missing[c.PartitionID], b
 	}
 	return builds
 }
 
-// lacksRecords says whether a log lacks records of a cut. The log end alone does not tell: a log that was restored from an earlier
-// restore point has skipped the offsets of the later records, or has given them to other records.
-func (r *Restorer) lacksRecords(l *storage.Log, c Cut) bool {
-	t := r.point.image.TopicByID(c.Topic)
-	if r.o.Config.Topic(t.Configs).RemoteCopyDisable && !r.point.image.Tier(c.Topic, c.Partition).IsTiered() {
-		return false // the topic is left out of the backup, so an empty log would take the place of its records
+// builders returns the brokers that build the log of the nth partition: its replicas among the brokers of the restore, and further brokers
+// up to its replication factor. The partitions take turns in where they begin to look for those.
+func builders(p *metadata.Partition, brokers []int32, nth int) []int32 {
+	ids := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !slices.Contains(brokers, id) })
+	for i := 0; i < len(brokers) && len(ids) < max(len(p.Replicas)-len(p.Adding), 1); i++ {
+		if id := brokers[(nth+i)%len(brokers)]; !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
 	}
-	if l.LogEndOffset() < c.End {
-		return true
-	}
-	// The log of a mirror topic has the leader epochs of its source.
-	return !r.point.image.IsShadow(t) && metadata.RestoredSince(t.Partitions[c.Partition].LeaderEpoch, l.EpochAt(c.End-1))
-}
-
-// dirChooser spreads new logs over the log directories by their number.
-type dirChooser struct {
-	dirs  []string
-	count map[string]int
-}
-
-func newDirChooser(logs *storage.Manager, v *config.Values) *dirChooser {
-	c := &dirChooser{count: map[string]int{}}
-	c.dirs = slices.DeleteFunc(logs.DirPaths(), func(dir string) bool { return logs.DirErr(dir) != nil || v.Cordoned(dir) })
-	if len(c.dirs) == 0 {
-		c.dirs = logs.DirPaths()
-	}
-	for _, l := range logs.Logs() {
-		c.count[l.Dir()]++
-	}
-	return c
-}
-
-func (c *dirChooser) next() string {
-	dir := slices.MinFunc(c.dirs, func(a, b string) int { return c.count[a] - c.count[b] })
-	c.count[dir]++
-	return dir
-}
-
-// isBuilder says whether a broker builds the log of the nth partition. A partition that has no replica on the brokers of the restore
-// is given to one of them.
-func isBuilder(broker int32, replicas, brokers []int32, nth int) bool {
-	if slices.ContainsFunc(replicas, func(id int32) bool { return slices.Contains(brokers, id) }) {
-		return slices.Contains(replicas, broker)
-	}
-	return len(brokers) > 0 && brokers[nth%len(brokers)] == broker
+	return ids
 }
 
 // build is one log that is being built.
@@ -229,8 +264,13 @@ type build struct {
 	id                      storage.TopicID
 	dir                     string
 	segmentBytes, segmentMs int64
+	// content is storage.DraftOptions.Content.
+	content [16]byte
 	// draft is nil before the first batch.
 	draft *storage.Draft
+	// passed counts the ranges of missing that lie behind, and resume is where the last of them ends.
+	passed int
+	resume int64
 }
 
 func (p *Point) newBuild(c Cut, logs *storage.Manager, v *config.Values, dir string) *build {
@@ -244,29 +284,32 @@ func (p *Point) newBuild(c Cut, logs *storage.Manager, v *config.Values, dir str
 	return b
 }
 
+func (b *build) options(start int64) storage.DraftOptions {
+	return storage.DraftOptions{TopicPartition: b.tp, ID: b.id, Start: start, SegmentBytes: b.segmentBytes, SegmentMs: b.segmentMs, Content: b.content}
+}
+
 func (b *build) open(start int64) (err error) {
 	if b.draft == nil {
-		b.draft, err = b.logs.Draft(b.dir, b.tp, b.id, start, b.segmentBytes, b.segmentMs)
+		b.draft, err = b.logs.BeginDraft(b.dir, b.options(start))
 	}
 	return err
 }
 
 // append adds the batches that the log does not have yet and that are not deleted. The log start may be within the first batch.
 func (b *build) append(batches []byte) error {
-	from := b.Start
-	if b.draft != nil {
-		from = b.draft.End()
-	}
 	for len(batches) > 0 {
 		first, rest, err := protocol.NextBatch(batches)
 		if err != nil {
 			return fmt.Errorf("a batch is %w: %w", errDamaged, err)
 		}
-		if first.LastOffset() < from {
+		if err := b.passMissing(first.LastOffset()); err != nil {
+			return err
+		}
+		if first.LastOffset() < max(b.Start, b.resume) || b.draft != nil && first.LastOffset() < b.draft.End() {
 			batches = rest
 			continue
 		}
-		if err = b.open(min(from, first.BaseOffset())); err == nil {
+		if err = b.open(min(b.Start, first.BaseOffset())); err == nil {
 			err = b.draft.Append(batches)
 		}
 		if err != nil && !errors.Is(err, kerr.KafkaStorageError) {
@@ -277,8 +320,11 @@ func (b *build) append(batches []byte) error {
 	return nil
 }
 
-// complete makes the draft end at the cut. Compaction may have removed the last batches before it.
+// complete makes the draft end at the cut. The last batches before it may be missing, or compaction may have removed them.
 func (b *build) complete() error {
+	if err := b.passMissing(b.End); err != nil {
+		return err
+	}
 	if err := b.open(b.Start); err != nil || b.draft.End() >= b.End {
 		return err
 	}

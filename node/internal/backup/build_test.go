@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -57,6 +58,36 @@ func TestABuildThatIsKilledAtAnyRequestLeavesNoPartialLog(t *testing.T) {
 	})
 }
 
+func TestABuildThatIsKilledOrStoppedKeepsWhatItHasDownloaded(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		p, object := l.filled()
+		disk := vfs.NewMem()
+		var killed *vfs.Mem
+		ctx, stop := context.WithCancel(t.Context())
+		kill := sync.OnceFunc(func() { killed = disk.KillClone(); stop() })
+		l.bucket.SetRule(func(c remote.Call) remote.Fault {
+			if !strings.HasPrefix(c.Name, bundlesFolder(labCluster)) {
+				return remote.NoFault
+			}
+			kill()
+			return remote.Unavailable
+		})
+		if err := l.restorer(p, openLogs(t, disk, 1)).BuildLogs(ctx); !errors.Is(err, context.Canceled) {
+			t.Fatalf("a stopped build returned %v", err)
+		}
+		l.bucket.Fail(remote.NoFault)
+		l.markBucket()
+		must(t, l.bucket.Delete(t.Context(), object))
+		for name, left := range map[string]*vfs.Mem{"kill": killed, "stop": disk.KillClone()} {
+			logs := openLogs(t, left, 1)
+			must(t, l.restorer(p, logs).BuildLogs(t.Context()))
+			if got := describe(t, logs); got != "abc|xy" {
+				t.Errorf("after a %s, the logs have %q", name, got)
+			}
+		}
+	})
+}
+
 func TestABuildWaitsForABucketThatIsDown(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		p, _ := l.filled()
@@ -83,6 +114,7 @@ func TestABuildWaitsForABucketThatIsDown(t *testing.T) {
 
 func TestAPartitionWithAMissingOrDamagedObjectGetsNoLog(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
+		l.markBucket()
 		p, object := l.filled()
 		if findings, err := p.Check(t.Context(), l.bucket, "", true); len(findings) > 0 || err != nil {
 			t.Errorf("an intact bucket has the findings %q, %v", findings, err)
@@ -115,7 +147,7 @@ func TestAPartitionWithAMissingOrDamagedObjectGetsNoLog(t *testing.T) {
 	})
 }
 
-func TestALongerLogSurvivesAndAShorterOneIsSetAside(t *testing.T) {
+func TestALongerLogSurvivesAndAShorterOneIsCompleted(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.produce(0, "a")
 		l.produce(1, "x", "y")
@@ -126,7 +158,7 @@ func TestALongerLogSurvivesAndAShorterOneIsSetAside(t *testing.T) {
 		for _, p := range []*Point{older, newer, older} {
 			must(t, l.restorer(p, logs).BuildLogs(t.Context()))
 		}
-		if got := describe(t, logs); got != "ab|xy" || logs.SetAside(storage.TopicPartition{Topic: "t"}, storage.TopicID(labTopic)) == "" {
+		if got := describe(t, logs); got != "ab|xy" || logs.SetAside(storage.TopicPartition{Topic: "t"}, storage.TopicID(labTopic)) != "" {
 			t.Errorf("the logs have %q", got)
 		}
 		r := l.restorer(older, logs)
@@ -159,16 +191,62 @@ func TestALogFromAnEarlierRestorePointIsBuiltAgain(t *testing.T) {
 	})
 }
 
+// The restore point ends with a record of epoch 2, in the epoch 4. The surviving log has other records there.
+func TestTheUncommittedRecordsOfADeposedLeaderAreSetAside(t *testing.T) {
+	for _, copied := range []bool{false, true} {
+		for epoch, want := range map[int32]string{0: "ab|", 3: "ab|", 5: "a..|"} { // the leader of epoch 5 was elected later
+			inLab(t, func(t *testing.T, l *lab) {
+				l.produce(0, "a")
+				logs := openLogs(t, vfs.NewMem(), 1)
+				must(t, l.restorer(l.point(), logs).BuildLogs(t.Context()))
+				for offset := int64(1); offset < 3; offset++ {
+					_, err := logs.Logs()[0].AppendAsFollower(emptyBatch(offset, epoch), epoch)
+					must(t, err)
+				}
+				l.lead(0, 1, 2)
+				l.apply()
+				if l.produce(0, "b"); copied {
+					l.copyOut(0, 0)
+				}
+				l.lead(0, 1, 4)
+				l.apply()
+				must(t, l.restorer(l.point(), logs).BuildLogs(t.Context()))
+				if got := describe(t, logs); got != want {
+					t.Errorf("copied: %t, epoch %d: the logs have %q", copied, epoch, got)
+				}
+			})
+		}
+	}
+}
+
+func (l *lab) leaveOut() {
+	l.put("topics/t", map[string]any{
+		"id": metadata.FormatID(labTopic), "partitions": 2, "configs": map[string]string{"remote.log.copy.disable": "true"},
+	})
+	l.apply()
+}
+
+func TestARestoreDoesNotGoBackForATopicThatIsLeftOut(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.leaveOut()
+		l.produce(1, "x")
+		l.point()
+		l.deliver = func([]byte, func() []byte) ([]byte, error) { return nil, errDown }
+		newest := l.point()
+		chosen, err := Choose(t.Context(), l.bucket, Selection{})
+		if must(t, err); chosen.Name != newest.Name {
+			t.Errorf("a restore takes %s instead of %s", chosen.Name, newest.Name)
+		}
+	})
+}
+
 func TestAShorterLogOfATopicThatIsLeftOutStays(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.produce(0, "a")
 		logs := openLogs(t, vfs.NewMem(), 1)
 		must(t, l.restorer(l.point(), logs).BuildLogs(t.Context())) // stands for a log that has lost its end
 		l.produce(0, "b")
-		l.put("topics/t", map[string]any{
-			"id": metadata.FormatID(labTopic), "partitions": 2, "configs": map[string]string{"remote.log.copy.disable": "true"},
-		})
-		l.apply()
+		l.leaveOut()
 		p := l.point()
 		l.wantRestored(p, "|")
 		must(t, l.restorer(p, logs).BuildLogs(t.Context()))
@@ -200,6 +278,26 @@ func TestABrokerNamesTheLogsThatAreNewerThanTheRestorePoint(t *testing.T) {
 		r.o.Log = zerolog.New(&logged)
 		if must(t, r.BuildLogs(t.Context())); !strings.Contains(logged.String(), `"first":["t-0"]`) {
 			t.Errorf("with a log that has deleted records, the restore logs %q", logged.String())
+		}
+	})
+}
+
+func TestOnlyTheRestorePointsOfThisReleaseMoveCommittedOffsets(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(0, "a")
+		logs := openLogs(t, vfs.NewMem(), 1)
+		r := l.restorer(l.point(), logs)
+		must(t, r.BuildLogs(t.Context()))
+		gapOf := func() *metadata.Gap {
+			reports := []metadata.ReportedLog{{Name: "t", PartitionID: metadata.PartitionID{Topic: labTopic}, LogEnd: metadata.LogEnd{Offset: 1}}}
+			must(t, r.CompareWithPoint(t.Context(), reports, func(string) bool { return false }))
+			return reports[0].Gap
+		}
+		if gap := gapOf(); gap == nil || gap.From != 1 {
+			t.Errorf("the gap is %+v", gap)
+		}
+		if r.point.MovesOffsets = false; gapOf() != nil {
+			t.Error("a restore point of release 0.4.0 moves committed offsets")
 		}
 	})
 }

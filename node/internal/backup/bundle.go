@@ -34,6 +34,8 @@ type Bundle struct {
 	Broker int32  `json:"broker"`
 	Part   int    `json:"part"`
 	Runs   int    `json:"runs"`
+	// Bytes is the size of the object. It is 0 if release 0.4.0 has written or listed the bundle.
+	Bytes int64 `json:"bytes,omitempty"`
 }
 
 func (b Bundle) name() string { return fmt.Sprintf("%s/%d-%d", b.Point, b.Broker, b.Part) }
@@ -84,8 +86,8 @@ func parseIndex(b []byte) ([]run, error) {
 
 // bundleWriter writes the bundles of one broker for one restore point.
 type bundleWriter struct {
-	store   remote.Store
-	cluster string
+	// put stores a bundle.
+	put func(ctx context.Context, b Bundle, index, batches []byte) error
 	// next is the bundle that is being filled.
 	next    Bundle
 	runs    []run
@@ -108,7 +110,8 @@ func (w *bundleWriter) flush(ctx context.Context) error {
 		return nil
 	}
 	w.next.Runs = len(w.runs)
-	if err := putChecked(ctx, w.store, bundlesFolder(w.cluster)+w.next.name(), encodeIndex(w.runs), w.batches); err != nil {
+	w.next.Bytes = w.next.indexBytes() + int64(len(w.batches))
+	if err := w.put(ctx, w.next, encodeIndex(w.runs), w.batches); err != nil {
 		return err
 	}
 	w.written = append(w.written, w.next)
@@ -147,20 +150,29 @@ type loadedRun struct {
 // rangeGap is how many unwanted bytes between two runs are cheaper to load than a further request.
 const rangeGap = 1 << 20
 
-// loadRuns loads the wanted runs of a bundle. An error is about the whole bundle.
-func loadRuns(ctx context.Context, store remote.Store, cluster string, b Bundle, wanted func(metadata.PartitionID) bool) ([]loadedRun, error) {
+func loadIndex(ctx context.Context, store remote.Store, cluster string, b Bundle) ([]run, error) {
 	name := bundlesFolder(cluster) + b.name()
 	index, err := store.Get(ctx, name, 0, b.indexBytes())
 	if err != nil {
 		return nil, err
 	}
-	all, err := parseIndex(index)
+	runs, err := parseIndex(index)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
+	return runs, nil
+}
+
+// loadRuns loads the wanted runs of a bundle. An error is about the whole bundle.
+func loadRuns(ctx context.Context, store remote.Store, cluster string, b Bundle, wanted func(run) bool) ([]loadedRun, error) {
+	name := bundlesFolder(cluster) + b.name()
+	all, err := loadIndex(ctx, store, cluster, b)
+	if err != nil {
+		return nil, err
+	}
 	var runs []loadedRun
 	for _, r := range all {
-		if wanted(r.id) {
+		if wanted(r) {
 			runs = append(runs, loadedRun{run: r})
 		}
 	}
@@ -171,17 +183,33 @@ func loadRuns(ctx context.Context, store remote.Store, cluster string, b Bundle,
 		}
 		var data []byte
 		if end > begin {
-			if data, err = store.Get(ctx, name, begin, end-begin); err != nil {
+			if data, err = getWhatIsLeft(ctx, store, name, begin, end); err != nil {
 				return nil, err
 			}
 		}
 		for i := range rest[:n] {
 			r := &rest[i]
-			if r.batches = data[r.position-begin:][:r.size]; crc32.Checksum(r.batches, castagnoli) != r.crc {
+			if r.position-begin+int64(r.size) > int64(len(data)) {
+				r.err = fmt.Errorf("%s: %w", name, remote.ErrShort)
+			} else if r.batches = data[r.position-begin:][:r.size]; crc32.Checksum(r.batches, castagnoli) != r.crc {
 				r.err = fmt.Errorf("%s is %w: the CRC of the offsets %d to %d does not match", name, errDamaged, r.from, r.to-1)
 			}
 		}
 		rest = rest[n:]
 	}
 	return runs, nil
+}
+
+// getWhatIsLeft loads a range of a bundle, or as much of it as a truncated bundle has. So it does not depend on the other wanted runs
+// whether a run is lost.
+func getWhatIsLeft(ctx context.Context, store remote.Store, name string, begin, end int64) ([]byte, error) {
+	data, err := store.Get(ctx, name, begin, end-begin)
+	if !isDamage(err) {
+		return data, err
+	}
+	stored, err := remote.Stat(ctx, store, name)
+	if err != nil || stored.Size <= begin {
+		return nil, err
+	}
+	return store.Get(ctx, name, begin, min(end, stored.Size)-begin)
 }

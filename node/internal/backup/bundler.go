@@ -5,9 +5,14 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/gregor-broker/gregor/internal/background"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -19,6 +24,8 @@ const (
 	// maxUncopied is the most that one restore point bundles of a partition. The copier has to catch up with the rest.
 	maxUncopied = 256 << 20
 	runBytes    = 1 << 20
+	// longestBundlePause is the longest pause between two attempts to store a bundle.
+	longestBundlePause = 10 * time.Second
 )
 
 // The values of Cut.Behind.
@@ -30,6 +37,7 @@ const (
 	behindCopier      = "more than 256 MiB were not copied yet"
 	behindCompacted   = "its log was compacted while the restore point was written"
 	behindTiered      = "its records were moved to the bucket while the restore point was written"
+	behindDeleted     = "its records were deleted while the restore point was written"
 	behindUnreadable  = "its log could not be read"
 )
 
@@ -37,27 +45,17 @@ const (
 type report struct {
 	Cut
 	LeaderEpoch int32 `json:"leaderEpoch"`
+	// NoRate says that the broker has not seen the log end before, so that Rate is unknown.
+	NoRate bool `json:"noRate,omitempty"`
 	// Key is the tier key that the bundles continue, or nil if the bundles have the whole log. Its JSON lacks Folder.
 	Key    *metadata.Tier `json:"key,omitempty"`
 	Folder metadata.ID    `json:"folder,omitzero"`
 }
 
-// chain is the records of a partition that this broker has bundled without a gap, in one leader epoch.
-type chain struct {
-	leaderEpoch int32
-	// The chain continues the tier key with this series and end. Both are 0 without a key.
-	series, keyEnd int64
-	// end is the offset up to which the chain goes, and endEpoch the leader epoch of the record before it.
-	end      int64
-	endEpoch int32
-	// first and last are the numbers of the restore points whose bundles have the chain. They are 0 while it is empty.
-	first, last int64
-}
-
-// bundler writes the bundles of this broker. It keeps its chains only in memory: after a restart or a leader change, the
-// bundles begin at the tier key again.
+// bundler writes the bundles of this broker.
 type bundler struct {
 	o       *Options
+	stored  *atomic.Int64
 	chains  map[metadata.PartitionID]chain
 	bundles []Bundle
 	// latest has the log ends at the time latestAt, for the rates.
@@ -65,7 +63,7 @@ type bundler struct {
 	latestAt time.Time
 }
 
-// write bundles the records below the cuts of a hold. After an error the chains are as before.
+// write bundles the records below the cuts of a hold. It waits for a bucket that fails, so that no bundle is uploaded in vain.
 func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error) {
 	cuts, ok := job.hold.Cuts()
 	img := job.hold.Image()
@@ -75,9 +73,12 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 	if err := b.forgetLost(ctx, img.ClusterID); err != nil {
 		return a, err
 	}
-	w := &bundleWriter{store: b.o.Bucket, cluster: img.ClusterID, next: Bundle{Point: job.Point, Broker: b.o.NodeID}}
+	job.previous = sync.OnceValue(func() previousPoint { return b.readPrevious(ctx, job.Previous) })
+	w := &bundleWriter{next: Bundle{Point: job.Point, Broker: b.o.NodeID}, put: func(ctx context.Context, bundle Bundle, index, batches []byte) error {
+		return b.putUntilStored(ctx, job, bundlesFolder(img.ClusterID)+bundle.name(), index, batches)
+	}}
 	chains, latest, now := map[metadata.PartitionID]chain{}, map[metadata.PartitionID]int64{}, b.o.Now()
-	oldest := int64(math.MaxInt64)
+	spans := map[Span]bool{}
 	var work background.Work
 	leftOut := map[*metadata.Topic]bool{} // resolving a topic's settings takes longer than the rest of an idle partition
 	for _, cut := range cuts {
@@ -92,6 +93,8 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 		r := report{Cut: Cut{PartitionID: id, Latest: log.LogEndOffset()}, LeaderEpoch: cut.LeaderEpoch}
 		if before, known := b.latest[id]; known && now.After(b.latestAt) {
 			r.Rate = int64(float64(max(r.Latest-before, 0)) / now.Sub(b.latestAt).Seconds())
+		} else {
+			r.NoRate = true
 		}
 		latest[id] = r.Latest
 		if _, known := leftOut[topic]; !known {
@@ -102,17 +105,50 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 		} else if chains[id], err = b.extend(ctx, w, job, p, &r); err != nil {
 			return a, err
 		}
-		if first := chains[id].first; first > 0 {
-			oldest = min(oldest, first)
+		for _, span := range chains[id].spans {
+			spans[span] = true
 		}
 		a.Reports = append(a.Reports, r)
 	}
 	if err := w.flush(ctx); err != nil {
 		return answer{}, err
 	}
-	a.Bundles = slices.DeleteFunc(slices.Concat(b.bundles, w.written), func(bundle Bundle) bool { return numberOf(bundle.Point) < oldest })
+	for _, bundle := range w.written {
+		b.stored.Add(bundle.Bytes)
+	}
+	a.Bundles = bundlesIn(spans, job.inherited, b.bundles, w.written)
 	b.chains, b.bundles, b.latest, b.latestAt = chains, a.Bundles, latest, now
 	return a, nil
+}
+
+// readPrevious returns no cuts if the restore point cannot be read. The records are then bundled again.
+func (b *bundler) readPrevious(ctx context.Context, name string) previousPoint {
+	if name == "" {
+		return previousPoint{}
+	}
+	p, err := readPoint(ctx, b.o.Bucket, b.o.Cluster.Image().ClusterID, name)
+	if err != nil {
+		b.o.Log.Warn().Err(err).Msg("cannot read the previous restore point; the newest records are uploaded again")
+		return previousPoint{}
+	}
+	return previousPoint{image: p.image, cuts: p.cutsByID(), bundles: p.Bundles}
+}
+
+// putUntilStored stores a bundle, for as long as the cluster may write to the bucket.
+func (b *bundler) putUntilStored(ctx context.Context, job *bundleJob, name string, parts ...[]byte) error {
+	for pause := (backoff.Backoff{First: firstPause, Longest: longestBundlePause}); ; {
+		err := putChecked(ctx, b.o.Bucket, name, parts...)
+		if job.failure.Store(&err); err == nil {
+			job.progress.Add(1)
+		}
+		if err == nil || ctx.Err() != nil || b.o.Cluster.Image().BucketReadOnly() {
+			return err
+		}
+		b.o.Log.Warn().Err(err).Msg("cannot store the newest records for a restore point; trying again")
+		if err := pause.Wait(ctx); err != nil {
+			return err
+		}
+	}
 }
 
 // forgetLost drops the chains if the bucket lacks one of the bundles that were written last, as after a network file system was
@@ -160,8 +196,8 @@ func (b *bundler) extend(ctx context.Context, w *bundleWriter, job *bundleJob, p
 		r.Behind = behindUncommitted
 		return chain{}, nil
 	}
-	// The log start is read before the present key: local retention follows that key.
-	start := min(p.log.LogStartOffset(), p.Offset)
+	// The log start was read before the present key is: local retention follows that key.
+	start := min(p.Start, p.Offset)
 	switch {
 	case p.key.IsTiered() && start <= p.key.End && p.key.End <= p.Offset:
 		start = p.key.End
@@ -171,32 +207,32 @@ func (b *bundler) extend(ctx context.Context, w *bundleWriter, job *bundleJob, p
 	case !p.continuesKey():
 		p.key = nil
 	}
-	c := p.resume(b.chains[p.id], start, job.Floor)
+	c := p.resume(b.chains[p.id], start, job)
 	if c.end < p.Offset {
 		if r.Behind = p.measure(c.end); r.Behind != "" {
 			return chain{}, nil
 		}
 		gaps, err := p.copyTo(ctx, w, c.end)
-		if err != nil && !errors.Is(err, errUnreadable) {
+		var unread unreadable
+		if err != nil && !errors.As(err, &unread) {
 			return chain{}, err
 		}
 		switch _, deposed := p.Log(); {
 		case deposed != nil:
 			r.Behind = behindNewLeader
 		case err != nil:
-			r.Behind = behindUnreadable
+			r.Behind = string(unread)
 		case b.mayBeCompacted(p, c.end, gaps):
 			r.Behind = behindCompacted
 		}
-		if c.last = numberOf(job.Point); c.first == 0 {
-			c.first = c.last
-		}
+		c.add(b.o.NodeID, numberOf(job.Point))
 	}
 	if r.Behind != "" {
 		return chain{}, nil
 	}
 	c.end, c.endEpoch = p.Offset, p.log.EpochAt(p.Offset-1)
-	r.Start, r.End, r.Broker, r.First, r.Last = start, p.Offset, b.o.NodeID, c.first, c.last
+	r.Start, r.End = start, p.Offset
+	c.describe(&r.Cut)
 	r.setKey(p.key)
 	return c, nil
 }
@@ -207,24 +243,11 @@ func (p *partitionCut) continuesKey() bool {
 	switch k := p.key; {
 	case k == nil || k.End > p.Offset:
 		return false
-	case k.End <= p.log.LogStartOffset():
+	case k.End <= p.Start:
 		return true
 	default:
 		return p.log.CleanedBelow() <= k.End && k.ContinuedBy(p.Offset, p.log.EpochAt(k.End-1))
 	}
-}
-
-// resume returns the chain that the next run continues: the old one if it still holds, or else an empty one at the tier key.
-func (p *partitionCut) resume(old chain, start, floor int64) chain {
-	empty := chain{leaderEpoch: p.LeaderEpoch, end: start}
-	if p.key != nil {
-		empty.series, empty.keyEnd, empty.end = p.key.Series, p.key.End, max(start, p.key.End)
-	}
-	if old.first == 0 || old.first < floor || old.leaderEpoch != empty.leaderEpoch || old.series != empty.series || old.keyEnd != empty.keyEnd ||
-		old.end <= start || old.end > p.Offset || old.end < p.log.CleanedBelow() || old.endEpoch != p.log.EpochAt(old.end-1) {
-		return empty
-	}
-	return old
 }
 
 // mayBeCompacted says whether the cleaner may have changed a bundled batch, from an offset on, because of a record above the cut. The
@@ -247,10 +270,10 @@ func (p *partitionCut) measure(from int64) (behind string) {
 		return ""
 	}
 	for size := 0; from < p.Offset; {
-		s, err := p.log.Read(from, math.MaxInt32, p.Offset, true)
+		s, err := p.log.ReadOnDisk(from, math.MaxInt32, p.Offset)
 		s.Release()
 		if size += s.Len; err != nil {
-			return behindUnreadable
+			return string(whyUnreadable(err))
 		}
 		if size > maxUncopied {
 			return behindCopier
@@ -263,20 +286,30 @@ func (p *partitionCut) measure(from int64) (behind string) {
 	return ""
 }
 
-var errUnreadable = errors.New("the log cannot be read")
+// unreadable is an error of the log. Its text is a value of Cut.Behind.
+type unreadable string
+
+func (u unreadable) Error() string { return string(u) }
+
+func whyUnreadable(err error) unreadable {
+	if errors.Is(err, kerr.OffsetOutOfRange) {
+		return behindDeleted
+	}
+	return behindUnreadable
+}
 
 // copyTo adds the batches from an offset to the cut to the bundles. gaps says that some offsets have no record.
 func (p *partitionCut) copyTo(ctx context.Context, w *bundleWriter, from int64) (gaps bool, _ error) {
 	var batches []byte
 	for from < p.Offset {
-		s, err := p.log.Read(from, runBytes, p.Offset, true)
+		s, err := p.log.ReadOnDisk(from, runBytes, p.Offset)
 		if err == nil {
 			batches, err = s.AppendTo(batches[:0])
 			s.Release()
 		}
 		size, to := wholeBatches(batches)
 		if err != nil || size == 0 && len(batches) > 0 {
-			return false, errUnreadable
+			return false, whyUnreadable(err)
 		}
 		_, gap := storage.FirstGap(batches[:size], from)
 		if size == 0 {

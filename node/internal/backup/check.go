@@ -2,11 +2,9 @@ package backup
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -40,11 +38,15 @@ func (p *Point) Contents(topic string) (contents []Content) {
 // LeftOut returns the topics that have remote.log.copy.disable=true. The restore point has only their tiered records.
 func (p *Point) LeftOut() (topics []string) {
 	for _, t := range p.image.Topics() {
-		if strings.EqualFold(strings.TrimSpace(t.Configs["remote.log.copy.disable"]), "true") {
+		if disablesCopy(t) {
 			topics = append(topics, t.Name)
 		}
 	}
 	return topics
+}
+
+func disablesCopy(t *metadata.Topic) bool {
+	return strings.EqualFold(strings.TrimSpace(t.Configs["remote.log.copy.disable"]), "true")
 }
 
 func (p *Point) cutsOf(topic string) (cuts []Cut) {
@@ -58,60 +60,8 @@ func (p *Point) cutsOf(topic string) (cuts []Cut) {
 
 // Check looks for missing and damaged objects among those that the restore point needs, including the tiered records that stay in the
 // bucket at a restore. It reads the bundles and the footers of all objects, and with records also their records. The result has one
-// line for each finding.
-func (p *Point) Check(ctx context.Context, store remote.Store, topic string, records bool) (findings []string, _ error) {
-	var readings []*reading
-	found := map[*reading]*[]error{}
-	for _, c := range p.cutsOf(topic) {
-		r := p.newReading(c, func([]byte) error { return nil })
-		readings, found[r] = append(readings, r), new([]error)
-	}
-	err := inParallel(ctx, readings, func(ctx context.Context, r *reading) (err error) {
-		if r.key == nil {
-			return nil
-		}
-		from := r.position
-		if r.position = max(r.position, r.key.End); r.key.Tiered {
-			from = r.key.Start
-		}
-		*found[r], err = checkObjects(ctx, store, object.Folder(p.image.ClusterID, r.key.Folder, r.Partition), r.key, from, records)
-		return err
-	})
-	if err == nil {
-		err = p.readRecords(ctx, store, readings, func(*reading) error { return nil })
-	}
-	for _, r := range readings {
-		for _, damage := range append(*found[r], r.damage) {
-			if damage != nil {
-				findings = append(findings, fmt.Sprintf("%s: %v", p.partitionName(r.PartitionID), damage))
-			}
-		}
-	}
+// line for each range of missing offsets.
+func (p *Point) Check(ctx context.Context, store remote.Store, topic string, records bool) (findings []string, err error) {
+	_, findings, err = p.findMissing(ctx, forCommand(store), p.cutsOf(topic), records)
 	return findings, err
-}
-
-// checkObjects returns the damage among the objects of a tier key from an offset on. It goes on after a damaged object.
-func checkObjects(ctx context.Context, store remote.Store, folder string, key *metadata.Tier, from int64, records bool) (damage []error, _ error) {
-	head, found := object.Head(key)
-	if !found || from >= key.End {
-		return nil, nil
-	}
-	footers := lastFooter(object.FootersIn(store, folder))
-	for entry, err := range object.Walk(ctx, footers, head, object.Above(from)) {
-		end := key.End // without a list of objects, none of the rest can be found
-		if err == nil {
-			var footer *object.Footer
-			if footer, err = footers(ctx, entry.Ref); err == nil && records {
-				err = readChunks(ctx, store, nil, objectChunks{folder + entry.Name.String(), footer.Chunks}.only, func(object.Chunk, []byte) error { return nil })
-			}
-			end = entry.Name.End
-		}
-		if isDamage(err) {
-			damage = append(damage, fmt.Errorf("the offsets %d to %d: %w", from, end-1, err))
-		} else if err != nil {
-			return damage, err
-		}
-		from = end
-	}
-	return damage, nil
 }

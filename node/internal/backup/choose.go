@@ -17,8 +17,11 @@ import (
 const (
 	// lookBack is how far a restore goes back for a restore point that has all partitions at the same moment.
 	lookBack = 15 * time.Minute
-	// mayBeAlive is the age of a restore point below which its cluster may still be running.
-	mayBeAlive = 5 * time.Minute
+	// A partition that has got no record for idleTime before its leader was lost is not worth going back for.
+	idleTime = time.Hour
+	// A cluster may still be running while its newest restore point is younger than mayBeAlive, or than missedPoints intervals.
+	mayBeAlive   = 5 * time.Minute
+	missedPoints = 3
 )
 
 // Selection says which restore point of a bucket is wanted.
@@ -27,19 +30,39 @@ type Selection struct {
 	Cluster string
 	// At excludes the restore points that were taken later. The zero time excludes none.
 	At time.Time
+	// Point is the name of a restore point, which is then taken in any case.
+	Point string
+}
+
+// in returns the restore point that At or Point selects, and its index. It is nil if all restore points are later than At.
+func (s Selection) in(ctx context.Context, store remote.Store, cluster string, listed []Listed) (*Point, int, error) {
+	if s.Point == "" {
+		return lastUpTo(ctx, store, cluster, listed, s.At)
+	}
+	i := slices.IndexFunc(listed, func(l Listed) bool { return l.Name == s.Point })
+	if i < 0 {
+		return nil, 0, fmt.Errorf("the bucket has no restore point %q of the cluster %s, or it has expired", s.Point, cluster)
+	}
+	p, err := listed[i].read(ctx, store, cluster)
+	return p, i, err
 }
 
 // Chosen is the restore point that a Selection selects.
 type Chosen struct {
 	*Point
-	// Time is when the restore point was taken. Oldest and Newest are the times of the cluster's first and last readable ones.
+	// Time is when the restore point was taken. Oldest and Newest are the times of the cluster's first one and its last readable one.
 	Time, Oldest, Newest time.Time
 	// All has all restore points of the cluster, the oldest first.
 	All []Listed
+
+	// selected is the last restore point that the Selection allows. If it has partitions behind, complete is a slightly older one
+	// that has none, or nil.
+	newest, selected, complete *Point
+	missing                    []metadata.MissingOffsets
 }
 
-// Choose returns the newest of the selected restore points. If that one has an older state of some partitions, Choose prefers a
-// slightly older restore point that does not.
+// Choose returns the newest of the selected restore points. If that one may lack records of some partitions that go with
+// the records of others, Choose prefers a slightly older restore point that has all partitions at one moment.
 func Choose(ctx context.Context, store remote.Store, s Selection) (*Chosen, error) {
 	cluster, err := onlyCluster(ctx, store, s.Cluster)
 	if err != nil {
@@ -53,51 +76,84 @@ func Choose(ctx context.Context, store remote.Store, s Selection) (*Chosen, erro
 		return nil, fmt.Errorf("the bucket has no restore point of the cluster %q", cluster)
 	}
 	c := &Chosen{All: all}
-	oldest, _, err := firstReadable(ctx, store, cluster, slices.All(all))
-	if err != nil {
-		return nil, err
-	}
 	newest, last, err := firstReadable(ctx, store, cluster, slices.Backward(all))
 	if err != nil {
 		return nil, err
 	}
-	c.Point, c.Oldest, c.Newest = newest, oldest.taken(), newest.taken()
-	if s.At.IsZero() && last < len(all)-1 {
-		return nil, fmt.Errorf("the restore point %s is %w; --at %s selects the one before it", all[last+1].Name, errDamaged, formatTime(c.Newest))
+	c.newest, c.selected, c.Oldest, c.Newest = newest, newest, all[0].Time, newest.taken()
+	if oldest, err := all[0].read(ctx, store, cluster); err == nil { // the time is only shown
+		c.Oldest = oldest.taken()
 	}
-	if !s.At.IsZero() {
-		if c.Point, last, err = lastUpTo(ctx, store, cluster, all, s.At); err != nil {
+	if s.Point != "" || !s.At.IsZero() {
+		if c.selected, last, err = s.in(ctx, store, cluster, all); err != nil {
 			return nil, err
 		}
-		if c.Point == nil {
-			return nil, fmt.Errorf("the oldest restore point is of %s", formatTime(c.Oldest))
+		if c.selected == nil {
+			return nil, fmt.Errorf("found no readable restore point up to that time; the oldest restore point is of %s", formatTime(c.Oldest))
+		}
+	} else if last < len(all)-1 {
+		return nil, fmt.Errorf("the restore point %s is %w or archived; --at %s selects the one before it", all[last+1].Name, errDamaged, formatTime(c.Newest))
+	}
+	if c.Point = c.selected; len(c.cutsBehind()) > 0 {
+		if c.complete, err = c.lastComplete(ctx, store, all[:last]); err != nil {
+			return nil, err
 		}
 	}
-	if len(c.Behind()) > 0 {
-		c.Point = c.completeOrSelf(ctx, store, all[:last])
+	if c.complete != nil && s.Point == "" {
+		before, _, err := lastUpTo(ctx, store, cluster, all[:last], c.complete.taken().Add(-idleTime))
+		if err != nil {
+			return nil, err
+		}
+		if c.mayLackRecords(before) {
+			c.Point = c.complete
+		}
 	}
 	c.Time = c.taken()
 	return c, nil
 }
 
-// completeOrSelf returns a slightly older restore point that has no partition behind, or p if there is none.
-func (p *Point) completeOrSelf(ctx context.Context, store remote.Store, earlier []Listed) *Point {
+// cutsBehind returns the cuts that are behind, except those of the topics that are left out: no restore point has their new records.
+func (p *Point) cutsBehind() []Cut {
+	return slices.DeleteFunc(slices.Clone(p.Cuts), func(c Cut) bool { return c.Behind == "" || disablesCopy(p.image.TopicByID(c.Topic)) })
+}
+
+// mayLackRecords says whether a partition that is behind may have had records above its cut. A leader that gave no report may have taken
+// any number. Any other partition may have, unless its log end is the same as in a much earlier restore point. That is nil if there is none.
+func (p *Point) mayLackRecords(before *Point) bool {
+	var earlier map[metadata.PartitionID]Cut
+	if before != nil {
+		earlier = before.cutsByID()
+	}
+	return slices.ContainsFunc(p.cutsBehind(), func(c Cut) bool {
+		return c.Latest > c.End || c.End != earlier[c.PartitionID].End || c.Behind == behindNoResponse || c.Behind == behindNewLeader
+	})
+}
+
+// isUnusable says that a restore point is deleted, damaged or archived, which is the same for all who read it.
+func isUnusable(err error) bool { return isDamage(err) || errors.Is(err, remote.ErrArchived) }
+
+// lastComplete returns a slightly older restore point that has no partition behind, or nil.
+func (p *Point) lastComplete(ctx context.Context, store remote.Store, earlier []Listed) (found *Point, _ error) {
 	for _, listed := range slices.Backward(earlier) {
 		older, err := listed.read(ctx, store, p.image.ClusterID)
+		if err != nil && !isUnusable(err) {
+			return nil, err
+		}
 		if err != nil || p.taken().Sub(older.taken()) > lookBack || older.Records != p.Records || !p.descendsFrom(older) {
 			break
 		}
-		if len(older.Behind()) == 0 {
-			return older
+		if len(older.cutsBehind()) == 0 {
+			found = older
+			break
 		}
 	}
-	return p
+	return found, nil
 }
 
-// firstReadable returns the first restore point that is neither damaged nor just deleted, and its index. There must be one to try.
+// firstReadable returns the first restore point that is not unusable, and its index. There must be one to try.
 func firstReadable(ctx context.Context, store remote.Store, cluster string, listed iter.Seq2[int, Listed]) (p *Point, index int, err error) {
 	for i, l := range listed {
-		if p, err = l.read(ctx, store, cluster); !isDamage(err) {
+		if p, err = l.read(ctx, store, cluster); !isUnusable(err) {
 			return p, i, err
 		}
 	}
@@ -111,7 +167,7 @@ func lastUpTo(ctx context.Context, store remote.Store, cluster string, listed []
 		middle := (from + to) / 2
 		p, i, err := firstReadable(ctx, store, cluster, slices.All(listed[middle:to]))
 		switch {
-		case err != nil && !isDamage(err):
+		case err != nil && !isUnusable(err):
 			return nil, 0, err
 		case err != nil || p.taken().Truncate(time.Second).After(at):
 			to = middle
@@ -161,16 +217,46 @@ const (
 // Restoration returns the metadata to restore, and where the brokers find the records.
 func (c *Chosen) Restoration(claim Claim, now time.Time) (snapshot.Snapshot, metadata.RestoreSource, error) {
 	newest := c.All[len(c.All)-1]
-	age := max(now.Sub(newest.Time), 0)
-	if claim == Continue && age < mayBeAlive {
+	// The store's clock or the coordinator's may be wrong. The guard takes the lower age, and the gap in the offsets takes the higher.
+	byStore, byCoordinator := max(now.Sub(newest.Time), 0), max(now.Sub(c.Newest), 0)
+	if age := min(byStore, byCoordinator); claim == Continue && age < max(mayBeAlive, missedPoints*c.interval()) {
 		return snapshot.Snapshot{}, metadata.RestoreSource{}, fmt.Errorf("the newest restore point is only %s old, so its cluster may still be running: "+
 			"add --take-over to replace that cluster, or --drill to try the restore without writing to the bucket", age.Round(time.Second))
 	}
 	s := continuedAfter(metadata.BackupState{Newest: c.Name, TakenMs: c.TakenMs, Behind: len(c.Behind()), Records: c.Records}, numberOf(newest.Name))
 	s.Drill, s.TakeOver = claim == Drill, claim == Seize
+	s.KeepMs = c.newest.image.Backup().KeepMs
 	kvs := withValues(c.Metadata.KVs, map[string][]byte{metadata.BackupKey: s.Put().Then[0].Value})
-	source := metadata.RestoreSource{Point: c.Name, Newest: newest.Name, ElapsedMs: max(age, now.Sub(c.Newest)).Milliseconds()}
+	kvs = c.withDecisions(kvs, now)
+	source := metadata.RestoreSource{Point: c.Name, Newest: newest.Name, ElapsedMs: max(byStore, byCoordinator).Milliseconds()}
 	return snapshot.Snapshot{KVs: kvs, Revision: c.Metadata.Revision}, source, nil
+}
+
+// withDecisions adds to the metadata where schema ids continue, and which offsets are given up.
+func (c *Chosen) withDecisions(kvs []metadata.KV, now time.Time) []metadata.KV {
+	values := map[string][]byte{}
+	for _, kv := range kvs {
+		if strings.HasPrefix(kv.Key, metadata.MissingPrefix) {
+			values[kv.Key] = nil // of an earlier restore
+		}
+	}
+	for _, op := range append(metadata.PutMissing(c.missing), metadata.SkipSchemaIDs(c.newest.image, now)) {
+		values[op.Key] = op.Value
+	}
+	return withValues(kvs, values)
+}
+
+// interval returns the usual time between the last restore points. The median ignores an outage, and a restore point on command.
+func (c *Chosen) interval() time.Duration {
+	const considered = 9
+	var times []time.Duration
+	for i := max(len(c.All)-considered, 1); i < len(c.All); i++ {
+		times = append(times, c.All[i].Time.Sub(c.All[i-1].Time))
+	}
+	if slices.Sort(times); len(times) == 0 {
+		return 0
+	}
+	return times[(len(times)-1)/2]
 }
 
 // IsIn returns an error unless a bucket has the restore point.

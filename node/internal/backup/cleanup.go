@@ -1,11 +1,12 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"iter"
 	"path"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -17,124 +18,81 @@ import (
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
-// cleanupInterval is the time between two cleanups, unless remote.storage.keep.ms is short.
-const cleanupInterval = 6 * time.Hour
+const (
+	// cleanupInterval is the time between two cleanups, unless remote.storage.keep.ms is short.
+	cleanupInterval = 6 * time.Hour
+	// firstCleanupPause is the pause after a cleanup or a verification that failed. It doubles up to the time between two cleanups.
+	firstCleanupPause = 10 * time.Second
+)
 
-// garbage says what a cleanup deletes (rule T4). Everything that it does not recognize stays.
-type garbage struct {
-	cluster string
-	// base is the metadata of the oldest restore point that stays.
-	base *metadata.Image
-	// Restore points and bundles go if their numbers are below these, except for the bundles in needed.
-	pointsBelow, bundlesBelow int64
-	needed                    map[string]bool
-	// keys has the folders that may be cleaned up, each with the tier keys that use it. The folder of a deleted topic has no keys.
-	keys map[string][]*metadata.Tier
-	// deleted has the tier keys of deleted topics, which go when their folders are empty.
-	deleted []metadata.PartitionID
-}
-
-// oldestKept returns the oldest restore point within keep of the cluster's newest, by the store's own times.
-func oldestKept(s metadata.BackupState, listed []Listed, keep time.Duration) (name string, found bool) {
-	newest := slices.IndexFunc(listed, func(p Listed) bool { return p.Name == s.Newest })
-	if newest < 0 {
-		return "", false
-	}
-	return listed[slices.IndexFunc(listed, func(p Listed) bool { return listed[newest].Time.Sub(p.Time) <= keep })].Name, true
-}
-
-// mayDelete says whether the cluster may delete anything from the bucket now.
-func mayDelete(img *metadata.Image) bool {
-	return !img.BucketReadOnly() && !img.DeletionPaused() && !img.Backup().TakeOver
-}
-
-// findGarbage decides on a cleanup. All restore points that are kept descend from base, and so need nothing older than base does.
-// The exception is an undeleted topic; see spareUndeleted.
-//
-// After a restore, the cleanup rests until base is a restore point of the restored cluster. An operator may have gone back to before
-// a wrong retention.ms, and the restore points of the abandoned past would delete those records a second time.
-func findGarbage(base, newest *Point, now *metadata.Image) (g garbage, found bool) {
-	if !mayDelete(now) || numberOf(base.Name) < now.Backup().OwnFrom {
-		return g, false
-	}
-	g = garbage{
-		cluster: now.ClusterID, base: base.image, pointsBelow: numberOf(base.Name), bundlesBelow: min(base.floor(), newest.floor()),
-		needed: map[string]bool{}, keys: map[string][]*metadata.Tier{},
-	}
-	for _, b := range slices.Concat(base.Bundles, newest.Bundles) {
-		g.needed[bundlesFolder(g.cluster)+b.name()] = true
-	}
-	wasDeleted := func(id metadata.PartitionID) bool {
-		return base.image.Tier(id.Topic, id.Partition) != nil && base.image.TopicByID(id.Topic) == nil && now.TopicByID(id.Topic) == nil
-	}
-	for id, key := range base.image.Tiers() {
-		g.keys[object.Folder(g.cluster, key.Folder, id.Partition)] = nil
-		if wasDeleted(id) && now.Tier(id.Topic, id.Partition) != nil {
-			g.deleted = append(g.deleted, id)
-		}
-	}
-	for _, img := range []*metadata.Image{base.image, newest.image, now} {
-		for id, key := range img.Tiers() {
-			folder := object.Folder(g.cluster, key.Folder, id.Partition)
-			if keys, known := g.keys[folder]; known && !wasDeleted(id) {
-				g.keys[folder] = append(keys, key)
-			}
-		}
-	}
-	return g, true
-}
-
-// spareUndeleted leaves the folders alone that a topic has taken over since base. The topic began with the key of an older restore
-// point, and the restore points since may need all that this key had. A key outlives its topic, so now has all such keys.
-func (g *garbage) spareUndeleted(now *metadata.Image) {
-	for id, key := range now.Tiers() {
-		if g.base.Tier(id.Topic, id.Partition) == nil {
-			delete(g.keys, object.Folder(g.cluster, key.Folder, id.Partition))
-		}
-	}
-}
-
-// has says whether an object of the bucket is garbage.
-func (g *garbage) has(name string) bool {
-	folder, file := path.Split(name)
-	if folder == pointsFolder(g.cluster) {
-		return 0 < numberOf(file) && numberOf(file) < g.pointsBelow
-	}
-	if point, isBundle := strings.CutPrefix(path.Dir(name), bundlesFolder(g.cluster)); isBundle {
-		return 0 < numberOf(point) && numberOf(point) < g.bundlesBelow && !g.needed[name]
-	}
-	keys, known := g.keys[folder]
-	parsed, err := object.ParseName(file)
-	return known && err == nil && !slices.ContainsFunc(keys, parsed.NeededBy)
-}
-
-// cleanUp runs a cleanup and verifies the tier keys from time to time. Each follows a restore point, which has just checked for another cluster.
+// cleanUp looks after the bucket from time to time, and when an operator asks. Each round follows an attempt to write a restore point,
+// which need not have succeeded: a full bucket takes no restore point until it is cleaned up.
 func (t *term) cleanUp(ctx context.Context) {
-	keep := t.o.Config.Duration("remote.storage.keep.ms")
-	for pause := time.Duration(0); backoff.Sleep(ctx, pause) == nil; pause = min(cleanupInterval, keep/4) {
-		for range len(t.written) + 1 { // a value that waits is from before the pause
+	afterFailure := backoff.Backoff{First: firstCleanupPause, Longest: cleanupInterval}
+	for pause := time.Duration(0); sleepUnless(ctx, pause, t.verifyNow); {
+		for range len(t.attempted) + 1 { // a value that waits is from before the pause
 			select {
-			case <-t.written:
+			case <-t.attempted:
 			case <-ctx.Done():
 				return
 			}
 		}
-		deleted, err := t.cleanUpOnce(ctx, keep)
-		if err != nil && ctx.Err() == nil {
-			t.deletes.failedCleanup()
-			t.o.Log.Warn().Err(err).Int("deleted_objects", deleted).Msg("the cleanup of the bucket failed")
-		} else if deleted > 0 {
-			t.o.Log.Info().Int("deleted_objects", deleted).Msg("cleaned up the bucket")
-		}
-		if err := t.verifyKeys(ctx); err != nil && ctx.Err() == nil {
-			t.o.Log.Warn().Err(err).Msg("cannot check whether the bucket has lost objects")
+		if pause = t.cleanupInterval(); t.lookAfterBucket(ctx, t.keep()) {
+			afterFailure.Reset()
+		} else {
+			pause = min(pause, afterFailure.Next())
 		}
 	}
 }
 
+func (t *term) cleanupInterval() time.Duration {
+	return min(cleanupInterval, t.keep()/4)
+}
+
+// lookAfterBucket cleans the bucket up, measures it, and verifies it. A step that fails does not keep the next step from running.
+func (t *term) lookAfterBucket(ctx context.Context, keep time.Duration) (succeeded bool) {
+	deleted, cleanupErr := t.cleanUpOnce(ctx, keep)
+	if cleanupErr != nil && ctx.Err() == nil {
+		if !errors.Is(cleanupErr, errNotDeleted) {
+			t.deletes.failedCleanup()
+		}
+		t.o.Log.Warn().Err(cleanupErr).Int("deleted_objects", deleted).Msg("the cleanup of the bucket failed")
+	} else if deleted > 0 {
+		t.o.Log.Info().Int("deleted_objects", deleted).Msg("cleaned up the bucket")
+	}
+	err := errors.Join(t.surveyBucket(ctx), t.verifyKeys(ctx))
+	if err != nil && ctx.Err() == nil {
+		t.o.Log.Warn().Err(err).Msg("cannot check whether the bucket has lost objects")
+	}
+	return cleanupErr == nil && err == nil
+}
+
+// listOwnPoints lists all restore points. It fails if another cluster has written one since this cluster's newest.
+func (t *term) listOwnPoints(ctx context.Context, cluster string) ([]Listed, error) {
+	listed, err := listPoints(ctx, t.o.Bucket, cluster, 0)
+	if err != nil {
+		return nil, err
+	}
+	s, err := readState(ctx, t.o.Metadata) // read last, so that it has noted all restore points that this cluster has written
+	if other := otherClustersPoint(s, listed); err == nil && other != "" {
+		err = fmt.Errorf("%w: it wrote the restore point %s", errOtherCluster, other)
+	}
+	return listed, err
+}
+
 func (t *term) cleanUpOnce(ctx context.Context, keep time.Duration) (deleted int, _ error) {
 	img := t.o.Cluster.Image()
-	g, found, err := lookForGarbage(ctx, t.o.Bucket, img, keep)
+	if img.BucketReadOnly() || img.Backup().TakeOver {
+		return 0, nil
+	}
+	listed, err := t.listOwnPoints(ctx, img.ClusterID)
+	if err == nil {
+		err = t.adoptAbandoned(ctx, img, listed)
+	}
+	if err != nil {
+		return 0, err
+	}
+	g, found, err := lookForGarbage(ctx, t.o.Bucket, img, listed, keep)
 	if !found {
 		return 0, err
 	}
@@ -149,8 +107,10 @@ func (t *term) cleanUpOnce(ctx context.Context, keep time.Duration) (deleted int
 			return deleted, err
 		}
 		g.spareUndeleted(now)
-		count, finished, err := t.deleteIn(ctx, folders, &g, img)
-		if deleted += count; !finished {
+		count, err := t.deleteIn(ctx, folders, &g, img)
+		if deleted += count; errors.Is(err, errMayNotDelete) {
+			return deleted, nil
+		} else if err != nil {
 			return deleted, err
 		}
 	}
@@ -160,28 +120,106 @@ func (t *term) cleanUpOnce(ctx context.Context, keep time.Duration) (deleted int
 	return deleted, t.o.Cluster.DropTiers(ctx, g.deleted)
 }
 
-// deleteIn deletes the garbage in some folders, for as long as the cluster may. img is the metadata with which the cleanup began.
-func (t *term) deleteIn(ctx context.Context, folders []string, g *garbage, img *metadata.Image) (deleted int, finished bool, _ error) {
-	topics := foldersOf(img)
-	for _, folder := range folders {
-		for o, err := range remote.All(ctx, t.o.Bucket, folder, "") {
-			if err != nil {
-				return deleted, false, err
+var (
+	errMayNotDelete = errors.New("the cluster may no longer delete from the bucket")
+	errNotDeleted   = errors.New("some objects were not deleted")
+)
+
+// deleteIn deletes the garbage below some prefixes, for as long as the cluster may. img is the metadata with which the cleanup began. An
+// object that cannot be deleted does not keep the others from being deleted.
+func (t *term) deleteIn(ctx context.Context, prefixes []string, g *garbage, img *metadata.Image) (deleted int, _ error) {
+	d := &deletion{term: t, began: img, topics: foldersOf(img)}
+	var readErr error
+	for _, prefix := range prefixes {
+		for objects, err := range byFolder(ctx, t.o.Bucket, prefix) {
+			if err == nil {
+				d.waiting, err = g.appendFound(ctx, t.o.Bucket, d.waiting, objects)
 			}
-			if !g.has(o.Name) {
+			if readErr = cmp.Or(readErr, err); len(d.waiting) < remote.MaxList {
 				continue
 			}
-			if now := t.o.Cluster.Image(); !mayDelete(now) || now.Backup().OwnFrom != img.Backup().OwnFrom {
-				return deleted, false, nil
+			if err := d.flush(ctx); err != nil {
+				return int(d.deleted.Load()), err
 			}
-			err = t.o.Bucket.Delete(ctx, o.Name)
-			if t.deletes.request(topics, o.Name, err); err != nil {
-				return deleted, false, err
-			}
-			deleted++
 		}
 	}
-	return deleted, true, nil
+	err := d.flush(ctx)
+	if failure := d.failure.Load(); err == nil && failure != nil {
+		err = *failure
+	}
+	return int(d.deleted.Load()), errors.Join(err, readErr)
+}
+
+// byFolder lists the objects below a prefix, those of one folder at a time. An error is the last item.
+func byFolder(ctx context.Context, store remote.Store, prefix string) iter.Seq2[[]remote.Object, error] {
+	return func(yield func([]remote.Object, error) bool) {
+		var objects []remote.Object
+		for o, err := range remote.All(ctx, store, prefix, "") {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			if len(objects) > 0 && path.Dir(o.Name) != path.Dir(objects[0].Name) {
+				if !yield(objects, nil) {
+					return
+				}
+				objects = nil
+			}
+			objects = append(objects, o)
+		}
+		if len(objects) > 0 {
+			yield(objects, nil)
+		}
+	}
+}
+
+// deletion deletes objects, several at a time.
+type deletion struct {
+	*term
+	began   *metadata.Image
+	topics  topicFolders
+	waiting []string
+	deleted atomic.Int64
+	// failure is the last error of a request.
+	failure atomic.Pointer[error]
+}
+
+// flush deletes the objects that wait. It fails if the cluster may no longer delete, or if the whole bucket fails.
+func (d *deletion) flush(ctx context.Context) error {
+	defer func() { d.waiting = d.waiting[:0] }()
+	return inParallel(ctx, d.waiting, func(ctx context.Context, name string) error {
+		if now := d.o.Cluster.Image(); !mayDelete(now) || now.Backup().OwnFrom != d.began.Backup().OwnFrom {
+			return errMayNotDelete
+		}
+		err := d.o.Bucket.Delete(ctx, name)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if d.deletes.request(d.topics, name, err); err == nil {
+			d.deleted.Add(1)
+			return nil
+		}
+		if err = fmt.Errorf("%w: %w", errNotDeleted, err); d.o.Verify(ctx) != nil {
+			return err
+		}
+		d.failure.Store(&err)
+		return nil
+	})
+}
+
+// deleteExpiredPoint deletes the oldest restore point if it has expired, so that a new one fits into a full bucket. Only new restore
+// points let the cleanup free more: it spares what the newest one needs, and after a restore it waits for the cluster's own.
+func (t *term) deleteExpiredPoint(ctx context.Context) (freed bool) {
+	img := t.o.Cluster.Image()
+	listed, err := listPoints(ctx, t.o.Bucket, img.ClusterID, 0)
+	if kept := oldestKept(img.Backup(), listed, t.keep()); err != nil || kept < 1 {
+		return false // the caller reports that the bucket is full
+	}
+	if waits, err := t.waitsForUndelete(ctx, numberOf(listed[0].Name)+1); waits || err != nil {
+		return false
+	}
+	d := &deletion{term: t, began: img, waiting: []string{pointsFolder(img.ClusterID) + listed[0].Name}}
+	return d.flush(ctx) == nil && d.deleted.Load() > 0
 }
 
 // waitsForUndelete says whether a broker is building a topic from a restore point with a lower number than below. A fenced broker may
@@ -207,34 +245,4 @@ func (t *term) waitsForUndelete(ctx context.Context, below int64) (bool, error) 
 		t.o.Log.Info().Msg("the cleanup of the bucket is put off, because a topic is being undeleted from a restore point that has expired")
 	}
 	return waits.Load(), err
-}
-
-// lookForGarbage reads what findGarbage needs.
-func lookForGarbage(ctx context.Context, store remote.Store, img *metadata.Image, keep time.Duration) (g garbage, found bool, _ error) {
-	if !mayDelete(img) {
-		return g, false, nil
-	}
-	listed, err := listPoints(ctx, store, img.ClusterID, 0)
-	name, kept := oldestKept(img.Backup(), listed, keep)
-	if !kept {
-		return g, false, err
-	}
-	oldest, err := readPoint(ctx, store, img.ClusterID, name)
-	if err != nil || oldest.Previous == "" {
-		return g, false, err
-	}
-	// The coordinator of the oldest restore point may have died before it noted the point as written. The later restore points then
-	// descend from its predecessor.
-	base, err := readPoint(ctx, store, img.ClusterID, oldest.Previous)
-	if errors.Is(err, remote.ErrNotFound) {
-		return g, false, nil // the last cleanup has come as far
-	} else if err != nil {
-		return g, false, err
-	}
-	newest, err := readPoint(ctx, store, img.ClusterID, img.Backup().Newest)
-	if err != nil {
-		return g, false, err
-	}
-	g, found = findGarbage(base, newest, img)
-	return g, found, nil
 }

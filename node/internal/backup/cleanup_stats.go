@@ -27,6 +27,8 @@ type deleteCounters struct {
 	stats DeleteStats
 	// damaged counts the partitions that lacked an object at the verification after the last cleanup or take-over.
 	damaged atomic.Int64
+	// lackedBundle counts the partitions that lacked a bundle at the last survey.
+	lackedBundle atomic.Int64
 }
 
 // Deletes returns what this broker has deleted from the bucket.
@@ -51,11 +53,13 @@ func foldersOf(img *metadata.Image) topicFolders {
 	return folders
 }
 
-// request counts the deletion of an object. A failure ends the cleanup, and failedCleanup adds it to the total.
+// request counts the deletion of an object.
 func (c *deleteCounters) request(folders topicFolders, name string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stats.All.Requests++
+	if c.stats.All.Requests++; err != nil {
+		c.stats.All.Errors++
+	}
 	folder, _ := path.Split(name)
 	topic, ok := folders[folder]
 	if !ok {

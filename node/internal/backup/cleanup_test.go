@@ -1,12 +1,19 @@
 package backup
 
 import (
+	"context"
+	"errors"
+	"maps"
 	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication/tier/object"
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 const labKeep = time.Hour
@@ -173,8 +180,241 @@ func TestARestorePointNamesNoBundleBetweenThoseThatItNeeds(t *testing.T) {
 		all = append(all, Bundle{Point: pointName(number+1, 0), Broker: 1})
 	}
 	a := &assembly{previous: &Point{Bundles: all}}
-	got := a.bundlesOf([]Cut{{Broker: 1, First: 1, Last: 2}, {Broker: 1, First: 1, Last: 1}, {Broker: 1, First: 5, Last: 5}, {Broker: 2, First: 1, Last: 6}, {}})
+	got := a.bundlesOf([]Cut{{Span: Span{1, 1, 1}}, {Earlier: []Span{{1, 1, 2}}, Span: Span{1, 5, 5}}, {Span: Span{2, 1, 6}}, {}})
 	if want := []Bundle{all[0], all[1], all[4]}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
+}
+
+func TestAFullBucketIsCleanedUpAndTakesRestorePointsAgain(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.keepForAnHour()
+		_, expired := l.expireFirstObject()
+		l.point()
+		full := l.point()
+		l.bucket.SetRule(func(c remote.Call) remote.Fault {
+			if c.Op == remote.OpPut && !l.deletedSome() {
+				return remote.Full
+			}
+			return remote.NoFault
+		})
+		l.whileCoordinating(func() {
+			time.Sleep(labKeep / 2)
+			if l.Image().Backup().Newest != full.Name || !slices.Contains(l.names(""), expired) {
+				t.Errorf("before the restore points expired, the bucket has changed to %q", l.names(""))
+			}
+		})
+		l.term = &term{Service: l.term.Service, interval: time.Minute} // the next coordinator continues to count
+		l.whileCoordinating(func() { time.Sleep(labKeep * 7 / 8) })
+		if l.Image().Backup().Newest == full.Name || slices.Contains(l.names(""), expired) {
+			t.Errorf("the bucket has %q", l.names(""))
+		}
+		l.wantRestored(l.point(), "b|")
+	})
+}
+
+func (l *lab) keepForAnHour() {
+	for _, b := range l.brokers {
+		b.o.Config = Values(l.t, "remote.storage.url=memory://lab", "remote.backup.enable=true", "remote.storage.keep.ms=3600000")
+	}
+}
+
+// The bucket has room for two restore points. Each case leaves the cleanup without a restore point that it could go by.
+func TestADeletedTopicLeavesAFullBucket(t *testing.T) {
+	for _, takeOver := range []bool{false, true} {
+		inLab(t, func(t *testing.T, l *lab) {
+			l.keepForAnHour()
+			l.produce(0, "a")
+			junk := l.copyOut(0, 0)
+			l.point()
+			l.point()
+			var stored atomic.Int64
+			l.bucket.SetRule(func(c remote.Call) remote.Fault {
+				if c.Op == remote.OpPut && stored.Load() >= l.term.Deletes().All.Requests {
+					return remote.Full
+				} else if c.Op == remote.OpPut {
+					stored.Add(1)
+				}
+				return remote.NoFault
+			})
+			l.whileCoordinating(func() { time.Sleep(2 * labKeep) })
+			l.commit(metadata.Op{Kind: metadata.OpDelete, Key: "topics/t"})
+			if l.apply(); takeOver {
+				must(t, l.term.TakeOver(t.Context(), false))
+			}
+			l.whileCoordinating(func() { time.Sleep(3 * labKeep) })
+			if slices.Contains(l.names(""), junk) {
+				t.Errorf("take-over %t: the bucket has %q", takeOver, l.names(""))
+			}
+		})
+	}
+}
+
+func TestABucketThatRejectsWritesForAnotherReasonKeepsItsRestorePoints(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.keepForAnHour()
+		l.expireFirstObject()
+		l.point()
+		l.point()
+		l.bucket.SetRule(func(c remote.Call) remote.Fault {
+			if c.Op == remote.OpPut {
+				return remote.Unavailable
+			}
+			return remote.NoFault
+		})
+		if l.whileCoordinating(func() { time.Sleep(2 * labKeep) }); l.deletedSome() {
+			t.Errorf("the bucket has only %q", l.names(""))
+		}
+	})
+}
+
+func TestABrokerThatNeverReportsKeepsNoBundlesOfTheOthers(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.keepForAnHour()
+		l.point()
+		l.deliver = func(message []byte, send func() []byte) ([]byte, error) {
+			if isStep(message, stepBundle) {
+				return nil, errBusy
+			}
+			return send(), nil
+		}
+		l.produce(0, "a")
+		l.point()
+		l.copyOut(0, 0)
+		l.age()
+		l.age()
+		if l.cleanUp(); len(l.names(bundlesFolder(labCluster))) > 0 {
+			t.Errorf("the bucket has %q", l.names(""))
+		}
+	})
+}
+
+func (l *lab) deletedSome() bool { return l.term.Deletes().All.Requests > 0 }
+
+// whileCoordinating has the lab's term write restore points and clean up by itself, for as long as a function runs.
+func (l *lab) whileCoordinating(run func()) {
+	ctx, cancel := context.WithCancel(l.t.Context())
+	l.term.attempted = make(chan struct{}, 1)
+	var parts sync.WaitGroup
+	parts.Go(func() { l.term.writePoints(ctx) })
+	parts.Go(func() { l.term.cleanUp(ctx) })
+	run()
+	cancel()
+	parts.Wait()
+}
+
+func TestAnObjectThatCannotBeDeletedKeepsNoOtherObject(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(1, "x")
+		locked := l.point().Bundles[0]
+		l.copyOut(1, 0)
+		_, expired := l.expireFirstObject()
+		l.age()
+		l.bucket.SetRule(func(c remote.Call) remote.Fault {
+			if c.Op == remote.OpDelete && strings.HasSuffix(c.Name, locked.name()) {
+				return remote.Unavailable
+			}
+			return remote.NoFault
+		})
+		if _, err := l.term.cleanUpOnce(t.Context(), labKeep); !errors.Is(err, errNotDeleted) || slices.Contains(l.names(""), expired) {
+			t.Errorf("%v, and the bucket has %q", err, l.names(""))
+		}
+		l.bucket.Fail(remote.NoFault)
+		if deleted := l.cleanUp(); deleted != 1 {
+			t.Errorf("the next cleanup deleted %d objects", deleted)
+		}
+	})
+}
+
+func TestTheObjectsOfAnAbandonedPastExpire(t *testing.T) {
+	for name, later := range map[string]metadata.PartitionID{"topic": {Topic: metadata.ID{9}}, "partition": {Topic: labTopic, Partition: 2}, "series": {Topic: labTopic}} {
+		inLab(t, func(t *testing.T, l *lab) {
+			l.produce(0, "a")
+			l.copyOut(0, 0)
+			l.point()
+			at := time.Now()
+			imported := object.Folder(labCluster, later.Topic, later.Partition) + object.Name{Series: 2, End: 1}.String()
+			must(t, putChecked(t.Context(), l.bucket, imported, []byte("x")))
+			l.commit(metadata.PutTier(later, metadata.Tier{Folder: later.Topic, Series: 2, Epoch: -1}, 0).Op)
+			l.apply()
+			l.point()
+			chosen, err := Choose(t.Context(), l.bucket, Selection{At: at})
+			must(t, err)
+			s, _, err := chosen.Restoration(Seize, time.Now())
+			must(t, err)
+			restored := l.clone(s.KVs)
+			restored.produce(0, "a")
+			restored.apply()
+			restored.point()
+			if restored.cleanUp(); !slices.Contains(restored.names(""), imported) {
+				t.Errorf("a later %s was deleted while a restore point has it", name)
+			}
+			restored.age()
+			restored.cleanUp()
+			if keys := maps.Collect(restored.Image().Tiers()); slices.Contains(restored.names(""), imported) || len(keys) != 1 {
+				t.Errorf("after a later %s, the bucket has %q, and the keys are %v", name, restored.names(""), keys)
+			}
+			restored.wantRestored(restored.point(), "a|")
+		})
+	}
+}
+
+func TestOnlyAllBrokersTogetherLowerTheKeepTime(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		const missing, hour, day = "log.retention.hours=1", keepSetting + "=3600000", keepSetting + "=86400000"
+		for _, step := range []struct {
+			first, second string
+			down          bool
+			want          time.Duration
+		}{
+			{hour, hour, false, time.Hour},
+			{hour, day, false, 24 * time.Hour},
+			{missing, missing, false, 24 * time.Hour},
+			{hour, missing, false, 24 * time.Hour},
+			{hour, hour, true, 24 * time.Hour},
+			{hour, hour, false, time.Hour},
+			{missing, hour, false, time.Hour},
+		} {
+			l.brokers[1].o.Config = Values(t, "remote.storage.url=memory://lab", step.first)
+			l.brokers[2].o.Config = Values(t, "remote.storage.url=memory://lab", step.second)
+			l.put("brokers/reg/2", map[string]any{"incarnation": metadata.FormatID(metadata.ID{2}), "fenced": step.down})
+			if l.point(); l.term.keep() != step.want {
+				t.Errorf("%+v: the keep time is %v", step, l.term.keep())
+			}
+		}
+		chosen, err := Choose(t.Context(), l.bucket, Selection{})
+		must(t, err)
+		s, _, err := chosen.Restoration(Seize, time.Now())
+		must(t, err)
+		restored := l.clone(s.KVs)
+		if restored.point(); restored.term.keep() != time.Hour {
+			t.Errorf("after a restore, the keep time is %v", restored.term.keep())
+		}
+	})
+}
+
+func TestObjectsThatNoLeaderOfTheClusterCanUseAreDeleted(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(0, "a")
+		l.copyOut(0, 0)
+		l.lead(0, 1, 5)
+		l.apply()
+		folder, stays := object.Folder(labCluster, labTopic, 0), map[object.Name]bool{
+			{Series: 1 << 50, End: 9, Epoch: 4}:          false, // of an abandoned past
+			{Series: 1 << 50, End: 9, Epoch: 5}:          true,
+			{Series: 1 << 50, End: 9, Epoch: 6}:          true,
+			{Series: 1 << 50, End: 9, Epoch: 30_000_000}: false, // of a cluster that has lost a take-over
+			{Series: 1, End: 9, Epoch: 30_000_000}:       false,
+		}
+		for name := range stays {
+			must(t, putChecked(t.Context(), l.bucket, folder+name.String(), []byte("x")))
+		}
+		l.age()
+		l.cleanUp()
+		for name, want := range stays {
+			if slices.Contains(l.names(folder), folder+name.String()) != want {
+				t.Errorf("%+v stays: want %t", name, want)
+			}
+		}
+	})
 }

@@ -119,18 +119,26 @@ func restoredFrom(t *testing.T, bucket *remote.Memory, claim node.BucketClaim) *
 }
 
 func (c *cluster) restore(claim node.BucketClaim) {
+	c.restoreMetadata(claim)
+	c.start()
+}
+
+func (c *cluster) restoreMetadata(claim node.BucketClaim) {
 	p, err := node.ChooseRestorePoint(c.t.Context(), c.bucket, "", time.Time{})
 	must(c.t, err)
-	// node.RestoreFromPoint writes the same keys to etcd, which needs the real clock.
+	c.restorePoint(p, claim, nil)
+}
+
+// restorePoint does what node.RestoreFromPoint does. That writes the same keys to etcd, which needs the real clock.
+func (c *cluster) restorePoint(p *node.RestorePoint, claim node.BucketClaim, brokers []int32) {
 	s, source, err := p.Restoration(claim, time.Now())
 	must(c.t, err)
-	_, ops, err := metadata.RestorationFrom(source, s.KVs, s.Revision, 1, nil, time.Now())
+	_, ops, err := metadata.RestorationFrom(source, s.KVs, s.Revision, append(brokers, 1)[0], brokers, time.Now())
 	must(c.t, err)
 	for _, txn := range metadata.Batches(ops, c.Store.Limits(), metadata.Unformed()) {
 		_, err := c.Store.Txn(c.t.Context(), txn)
 		must(c.t, err)
 	}
-	c.start()
 }
 
 // admin calls an admin route of a node from the node's own machine.
@@ -379,36 +387,6 @@ func TestADeletedTopicComesBackWithoutItsOpenTransaction(t *testing.T) {
 		c.awaitPoint("the new topic", func(contents map[string]backup.Content) bool {
 			return contents["in-0"].Start == 0 && contents["in-0"].End > 1_000_000
 		})
-	})
-}
-
-// Broker 3 has survived with a record that is newer than the restore point. The other brokers build their logs.
-func TestALogThatSurvivedLeadsAndLeavesNoGap(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		old := newCluster(t, remote.NewMemory())
-		old.start()
-		old.fill(10)
-		old.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents["in-0"].End == 10 })
-		bucket := old.bucket.Clone()
-		ctx := old.deadline()
-		clustertest.Eventually(old.t, "three replicas in sync", func() error {
-			topics, err := kadm.NewClient(old.client()).ListTopics(ctx, "in")
-			if err == nil && len(topics["in"].Partitions[0].ISR) < 3 {
-				err = errors.New("one is behind")
-			}
-			return err
-		})
-		must(t, old.client().ProduceSync(ctx, &kgo.Record{Topic: "in", Value: []byte("newer")}).FirstErr())
-		old.stop()
-
-		c := newCluster(t, bucket)
-		c.TakeDisk(3, old.Cluster)
-		c.restore(node.TakeBucketOver)
-		r, err := c.client().ProduceSync(ctx, &kgo.Record{Topic: "in", Value: []byte("next")}).First()
-		if err != nil || r.Offset != 11 {
-			t.Errorf("the next record has the offset %d, %v", r.Offset, err)
-		}
 	})
 }
 

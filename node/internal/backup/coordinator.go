@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
@@ -21,8 +23,10 @@ import (
 const (
 	// callTimeout is how long the coordinator waits for a broker's response to a step without I/O.
 	callTimeout = 5 * time.Second
-	// bundleTimeout is how long it waits for a broker's bundles, unless the interval is longer.
+	// bundleTimeout is how long it waits for a broker's next bundle, unless the interval is longer.
 	bundleTimeout = time.Minute
+	// maxTimeouts limits the whole wait for a broker that makes progress, because the other brokers' records wait too.
+	maxTimeouts = 10
 	// firstPause is the pause after a failed restore point. It doubles up to the interval.
 	firstPause = time.Second
 	// unsettledTries is how often a restore point is begun again because a partition changed meanwhile.
@@ -31,10 +35,9 @@ const (
 	// that succeeded. So a cluster whose brokers are far apart gets restore points without tuning.
 	longestHold  = time.Second
 	holdsToRelax = 10
+	// maxPointsForRoom is how many expired restore points one attempt deletes to make room in a full bucket.
+	maxPointsForRoom = 3
 )
-
-// coordinatorOf returns the backup coordinator, or -1 if no broker is active.
-func coordinatorOf(img *metadata.Image) int32 { return service.Choose(img, service.Healthy) }
 
 // coordinate runs a term whenever this broker is the coordinator of a cluster that may write to the bucket.
 func (s *Service) coordinate(ctx context.Context) {
@@ -42,11 +45,13 @@ func (s *Service) coordinate(ctx context.Context) {
 		return coordinatorOf(img) == s.o.NodeID && (!img.BucketReadOnly() || img.Backup().TakeOver)
 	}
 	service.RunWhile(ctx, s.o.Cluster, due, func(during context.Context) {
-		t := &term{Service: s, interval: s.o.Config.Duration("remote.backup.interval.ms"), written: make(chan struct{}, 1)}
+		t := &term{Service: s, interval: s.o.Config.Duration("remote.backup.interval.ms"), attempted: make(chan struct{}, 1)}
 		var parts sync.WaitGroup
 		parts.Go(func() { t.writePoints(during) })
 		parts.Go(func() { t.cleanUp(during) })
+		parts.Go(func() { t.watchTakeOvers(during) })
 		parts.Wait()
+		s.size.forget()
 	})
 }
 
@@ -54,47 +59,64 @@ func (s *Service) coordinate(ctx context.Context) {
 type term struct {
 	*Service
 	interval time.Duration
-	// written gets a value after each restore point.
-	written chan struct{}
+	// attempted gets a value after each restore point, and after each attempt that has failed for a reason that may last.
+	attempted chan struct{}
+	// intactFrom is above the numbers of the bundles that the bucket is known to have lost.
+	intactFrom atomic.Int64
 
 	// previous caches the newest restore point, and unsettled counts the restore points since that were begun again.
 	previous  *Point
 	unsettled int
+	// began is when the last attempt began, and full says that the bucket had no space for its restore point.
+	began time.Time
+	full  bool
 	// raisedHold replaces remote.backup.hold.ms if it is longer. goodHolds counts the holds since it changed.
 	raisedHold time.Duration
 	goodHolds  int
+	// otherKeep are the brokers whose keep time was not the cluster's at the last attempt.
+	otherKeep []int32
 }
 
 var (
 	errUnsettled    = errors.New("a partition changed while the restore point was written")
 	errHoldMissed   = errors.New("the brokers did not all respond within the limit")
+	errReadOnly     = errors.New("this cluster does not write to the bucket, because it is a drill or another cluster writes there")
 	errOtherCluster = errors.New("another cluster writes to the bucket")
 )
 
 func (t *term) writePoints(ctx context.Context) {
 	wait, pause := t.untilDue(t.o.Cluster.Image().Backup().TakenMs), backoff.Backoff{First: firstPause, Longest: t.interval}
-	for t.sleep(ctx, wait) {
+	for sleepUnless(ctx, wait, t.pointNow) {
+		t.attempting.Store(true)
 		switch err := t.writePoint(ctx); {
 		case err == nil:
 			wait, t.unsettled = t.untilDue(t.previous.TakenMs), 0
 			pause.Reset()
-			select {
-			case t.written <- struct{}{}:
-			default:
-			}
-			continue
-		case errors.Is(err, errOtherCluster):
-			t.o.Log.Error().Err(err).Msg("this cluster stops copying to the bucket and deleting from it; see docs/backup.md")
+			t.settle(nil)
 		case errors.Is(err, errUnsettled):
+			wait = pause.Next()
 			t.unsettled++
 		case errors.Is(err, errHoldMissed) && t.raisedHold < longestHold:
 			t.o.Log.Info().Err(err).Msg("trying the restore point again with a longer hold")
 			pause.Reset()
+			wait = pause.Next()
+		case errors.Is(err, errOtherCluster):
+			t.o.Log.Error().Err(err).Msg("this cluster stops copying to the bucket and deleting from it; see docs/backup.md")
+			wait = pause.Next()
 		case ctx.Err() == nil:
 			t.o.Log.Warn().Err(err).Msg("cannot write a restore point; trying again")
+			wait = pause.Next()
+			t.settle(&err)
 		}
-		wait = pause.Next()
+		t.attempting.Store(false)
+		t.size.measureSpace(ctx, t.o.Bucket)
 	}
+}
+
+// settle tells the cleanup, and the brokers that wait, how an attempt has ended.
+func (t *term) settle(failure *error) {
+	t.failure.Store(failure)
+	signal(t.attempted)
 }
 
 // untilDue returns the time until the restore point after one that was taken at a time. Another broker's clock may be ahead.
@@ -102,16 +124,15 @@ func (t *term) untilDue(takenMs int64) time.Duration {
 	return min(time.UnixMilli(takenMs).Add(t.interval).Sub(t.o.Now()), t.interval)
 }
 
-// sleep waits for d, or until an operator asks for a take-over. It returns false when the term has ended.
-func (t *term) sleep(ctx context.Context, d time.Duration) bool {
-	limited, cancel := context.WithTimeout(ctx, d)
-	defer cancel()
-	seen := t.o.Cluster.Image().Backup().Revision
-	err := t.o.Cluster.Await(limited, func(img *metadata.Image) bool { return img.Backup().TakeOver && img.Backup().Revision > seen })
-	if err != nil {
-		<-limited.Done() // Await also fails when the metadata has stopped
+// watchTakeOvers begins a restore point as soon as an operator asks for a take-over.
+func (t *term) watchTakeOvers(ctx context.Context) {
+	for {
+		seen := t.o.Cluster.Image().Backup().Revision
+		if t.o.Cluster.Await(ctx, func(img *metadata.Image) bool { return img.Backup().TakeOver && img.Backup().Revision > seen }) != nil {
+			return
+		}
+		signal(t.pointNow)
 	}
-	return ctx.Err() == nil
 }
 
 func (t *term) writePoint(ctx context.Context) error {
@@ -119,8 +140,9 @@ func (t *term) writePoint(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	brokers, records := t.prepareAll(ctx, name)
-	a := &assembly{name: name, began: state.Revision, previous: t.previous, records: records}
+	ready, records := t.prepareAll(ctx, name, state.Records)
+	brokers := slices.Sorted(maps.Keys(ready))
+	a := &assembly{name: name, began: state.Revision, previous: t.previous, records: records, patience: t.cleanupInterval()}
 	if a.records {
 		if err = t.holdAll(ctx, name, brokers); err != nil {
 			return err
@@ -130,7 +152,7 @@ func (t *term) writePoint(ctx context.Context) error {
 	if a.metadata.KVs, a.metadata.Revision, err = retry.List(ctx, t.o.Metadata, ""); err != nil {
 		return err
 	}
-	a.answers = t.bundleAll(ctx, name, brokers)
+	a.answers = t.bundleAll(ctx, name, ready)
 	p, unsettled, err := a.assemble()
 	if err != nil {
 		return err
@@ -138,22 +160,41 @@ func (t *term) writePoint(ctx context.Context) error {
 	if unsettled && t.unsettled < unsettledTries {
 		return errUnsettled
 	}
-	data, err := p.encode()
-	if err == nil {
-		err = putChecked(ctx, t.o.Bucket, pointsFolder(p.image.ClusterID)+name, data)
-	}
-	if err == nil {
+	if err = t.putPoint(ctx, p); err == nil {
 		_, err = t.store(ctx, completed(state, p))
 	}
 	if err != nil {
 		return err
 	}
 	t.previous = p
+	if state.Records && !p.Records {
+		t.o.Log.Error().Msg("the backup of records has ended, because all brokers have remote.backup.enable=false; " +
+			"the backed-up records leave the bucket after remote.storage.keep.ms")
+	}
 	if behind := p.Behind(); len(behind) > 0 {
 		t.o.Log.Warn().Str("restore_point", name).Int("partitions", len(behind)).Strs("first", behind[:min(len(behind), 5)]).
 			Msg("the restore point has an older state of some partitions")
 	}
 	return nil
+}
+
+func (t *term) putPoint(ctx context.Context, p *Point) error {
+	data, err := p.encode()
+	if err != nil {
+		return err
+	}
+	name := pointsFolder(p.image.ClusterID) + p.Name
+	err = putChecked(ctx, t.o.Bucket, name, data)
+	for range maxPointsForRoom {
+		if errors.Is(err, remote.ErrFull) && t.deleteExpiredPoint(ctx) {
+			err = putChecked(ctx, t.o.Bucket, name, data)
+		}
+	}
+	t.full = errors.Is(err, remote.ErrFull)
+	if err == nil {
+		t.stored.Add(int64(len(data)))
+	}
+	return err
 }
 
 // begin checks the bucket, loads the previous restore point, and notes the name of the next one in the metadata.
@@ -163,8 +204,12 @@ func (t *term) begin(ctx context.Context) (s metadata.BackupState, name string, 
 		return s, "", err
 	}
 	if (s.Drill || s.Other != "") && !s.TakeOver {
-		return s, "", errors.New("this cluster must not write to the bucket")
+		return s, "", errReadOnly
 	}
+	if t.full {
+		s.FullMs += time.Since(t.began).Milliseconds()
+	}
+	t.began, t.full = time.Now(), false
 	listed, err := listPoints(ctx, t.o.Bucket, cluster, s.CheckFrom)
 	if err != nil {
 		return s, "", err
@@ -188,8 +233,13 @@ func (t *term) begin(ctx context.Context) (s metadata.BackupState, name string, 
 	if err == nil && takesOver {
 		err = t.verifyKeys(ctx)
 	}
+	formerKeepMs := s.KeepMs
 	if err == nil {
+		s.KeepMs = t.agreeOnKeep(ctx, s.KeepMs)
 		s, err = t.store(ctx, s)
+	}
+	if err == nil && s.KeepMs < formerKeepMs {
+		signal(t.verifyNow) // the cleanup's pause is a part of the former keep time
 	}
 	if err == nil && takesOver {
 		t.o.Log.Warn().Str("restore_point", name).Msg("this cluster takes the bucket over")
@@ -213,41 +263,54 @@ func (t *term) loadPrevious(ctx context.Context, cluster, name string) (err erro
 			t.o.Log.Error().Err(err).Msg("the newest restore point is damaged; writing a new one")
 			return nil
 		}
+		if err == nil {
+			err = t.previous.noteSkippedOffsets(ctx, t.o.Bucket, t.o.Metadata)
+		}
+		if err != nil {
+			t.previous = nil
+		}
 	}
 	return err
 }
 
 // store writes the state with a fenced write, and returns the state with its new revision.
-func (t *term) store(ctx context.Context, s metadata.BackupState) (metadata.BackupState, error) {
-	txn, err := s.PutAs(t.o.Cluster.Image(), t.o.NodeID)
+func (s *Service) store(ctx context.Context, state metadata.BackupState) (metadata.BackupState, error) {
+	txn, err := state.PutAs(s.o.Cluster.Image(), s.o.NodeID)
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	result, err := t.o.Metadata.Txn(ctx, txn)
+	result, err := s.o.Metadata.Txn(ctx, txn)
 	if err == nil && !result.Succeeded {
 		err = errors.New("the coordinator or the state of the backup has changed")
 	}
-	s.Revision = result.Revision
-	return s, err
+	state.Revision = result.Revision
+	return state, err
 }
 
-// prepareAll returns the brokers that take part. Records are backed up while any broker has remote.backup.enable, so that one
-// wrong file does not end the backup of all. The call also opens the connections, which must not happen during the hold.
-func (t *term) prepareAll(ctx context.Context, name string) (brokers []int32, records bool) {
-	for _, b := range t.o.Cluster.Image().Brokers() {
+// prepareAll returns the responses of the brokers that take part, and whether the restore point has records. One broker begins the backup
+// of records and only all brokers together end it, also those that are down, so that neither a wrong file nor a missing line ends it.
+// The call also opens the connections, which must not happen during the hold.
+func (t *term) prepareAll(ctx context.Context, name string, hadRecords bool) (ready map[int32]answer, records bool) {
+	var brokers, ending []int32
+	registered := t.o.Cluster.Image().Brokers()
+	for _, b := range registered {
 		if !b.Fenced {
 			brokers = append(brokers, b.ID)
 		}
 	}
 	ready, err := t.askAll(ctx, brokers, question{Step: stepPrepare, Point: name}, callTimeout)
-	brokers = slices.Sorted(maps.Keys(ready))
-	disabled := slices.DeleteFunc(slices.Clone(brokers), func(id int32) bool { return ready[id].Records })
-	unknown := err != nil && t.previous != nil && t.previous.Records // a broker that does not respond may have the setting
-	if len(disabled) == len(brokers) && !unknown && !t.o.Config.Bool("remote.backup.enable") {
+	t.size.add(ready)
+	records = t.o.Config.Bool("remote.backup.enable")
+	for _, id := range brokers {
+		if records = records || ready[id].Records; ready[id].Ends {
+			ending = append(ending, id)
+		}
+	}
+	if !records && (!hadRecords || len(ending) == len(registered)) {
 		return nil, false
 	}
-	if len(disabled) > 0 {
-		t.o.Log.Warn().Ints32("brokers", disabled).Msg("some brokers lack remote.backup.enable=true; give all brokers the same value")
+	if len(ending) > 0 {
+		t.o.Log.Warn().Ints32("brokers", ending).Msg("some brokers have remote.backup.enable=false; records are backed up until all registered brokers run with that value")
 	}
 	if errors.Is(err, rpc.ErrUnknownCall) {
 		err = fmt.Errorf("a broker has no remote.storage.url, or runs an older version: %w", err)
@@ -255,7 +318,7 @@ func (t *term) prepareAll(ctx context.Context, name string) (brokers []int32, re
 	if err != nil && ctx.Err() == nil {
 		t.o.Log.Warn().Err(err).Msg("the restore point is written without some brokers")
 	}
-	return brokers, true
+	return ready, true
 }
 
 // holdAll takes the cuts.
@@ -273,14 +336,19 @@ func (t *term) holdAll(ctx context.Context, name string, brokers []int32) error 
 	return nil
 }
 
-func (t *term) bundleAll(ctx context.Context, name string, brokers []int32) map[int32]answer {
+func (t *term) bundleAll(ctx context.Context, name string, ready map[int32]answer) map[int32]answer {
 	// Without a previous restore point nothing is known to keep older bundles.
-	q := question{Step: stepBundle, Point: name, Floor: numberOf(name)}
+	q := question{Step: stepBundle, Point: name, Floor: numberOf(name), Spans: true}
 	if t.previous != nil {
 		// The bundles from before a take-over are not verified.
-		q.Floor = max(t.previous.floor(), t.o.Cluster.Image().Backup().OwnFrom)
+		q.Verified = max(t.o.Cluster.Image().Backup().OwnFrom, t.intactFrom.Load())
+		q.Floor = max(t.previous.floor(), q.Verified)
+		// A broker of release 0.4.0 would drop the earlier spans of a cut when it became the coordinator.
+		if !slices.ContainsFunc(slices.Collect(maps.Values(ready)), func(a answer) bool { return !a.Spans }) {
+			q.Previous = t.previous.Name
+		}
 	}
-	answers, err := t.askAll(ctx, brokers, q, max(bundleTimeout, t.interval))
+	answers, err := t.askAll(ctx, slices.Sorted(maps.Keys(ready)), q, max(bundleTimeout, t.interval))
 	if err != nil && ctx.Err() == nil {
 		t.o.Log.Warn().Err(err).Msg("some brokers could not write their bundles")
 	}
@@ -297,26 +365,36 @@ func (t *term) bundleAll(ctx context.Context, name string, brokers []int32) map[
 // findBundles looks up the bundles that no restore point has used yet. A broker whose network file system is not mounted writes
 // its bundles to its own disk without an error, and no restore could read them.
 func (t *term) findBundles(ctx context.Context, bundles []Bundle) error {
-	found := map[Bundle]bool{}
+	found := map[string]bool{}
 	if t.previous != nil {
 		for _, b := range t.previous.Bundles {
-			found[b] = true
+			found[b.name()] = true
 		}
 	}
-	unseen := slices.DeleteFunc(slices.Clone(bundles), func(b Bundle) bool { return found[b] })
+	unseen := slices.DeleteFunc(slices.Clone(bundles), func(b Bundle) bool { return found[b.name()] })
 	return lookUp(ctx, t.o.Bucket, t.o.Cluster.Image().ClusterID, unseen)
 }
 
 // askAll asks brokers in parallel, again while they have no result. It returns the answers that it got, and the other brokers' errors.
+//
+// The timeout begins again with each bundle that a broker stores. A broker that is given up misses the next restore point too, and then has
+// a larger backlog, so a fixed timeout could leave it behind for good.
 func (t *term) askAll(ctx context.Context, brokers []int32, q question, timeout time.Duration) (map[int32]answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, min(timeout, math.MaxInt64/maxTimeouts)*maxTimeouts)
 	defer cancel()
+	defer t.awaitsProgress.Store(false)
 	results, errs := make([]answer, len(brokers)), make([]error, len(brokers))
 	var calls sync.WaitGroup
 	for i, id := range brokers {
 		calls.Go(func() {
+			deadline := time.Now().Add(timeout)
 			for results[i].Pending = true; results[i].Pending && errs[i] == nil; {
-				got, err := stepCall.Ask(ctx, t.o.Calls, id, q)
+				asking, stop := context.WithDeadline(ctx, deadline)
+				got, err := stepCall.Ask(asking, t.o.Calls, id, q)
+				if stop(); got.Progress > results[i].Progress {
+					deadline = time.Now().Add(timeout)
+					t.awaitsProgress.Store(true)
+				}
 				results[i], errs[i] = got, rpc.FromBroker(id, err)
 			}
 		})

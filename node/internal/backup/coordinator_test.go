@@ -1,13 +1,16 @@
 package backup
 
 import (
+	"context"
 	"errors"
+	"io"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -41,7 +44,7 @@ func TestEachRestorePointHasTheRecordsOfItsMoment(t *testing.T) {
 		for p, want := range map[*Point]string{empty: "|", first: "ab|", second: "abc|x", idle: "abc|x", copied: "abcde|x", last: "cde|xy"} {
 			l.wantRestored(p, want)
 		}
-		if len(last.Bundles) != 2 {
+		if len(last.Bundles) != 3 { // those of e, x and y
 			t.Errorf("the last restore point needs the bundles %v", last.Bundles)
 		}
 	})
@@ -77,7 +80,7 @@ func TestOnlyTheHoldKeepsAnEffectOutOfAPointWithoutItsCause(t *testing.T) {
 				t.Errorf("the release reported %v", err)
 			}
 			<-written
-			a := &assembly{name: name, records: true, answers: l.term.bundleAll(t.Context(), name, brokers)}
+			a := &assembly{name: name, records: true, answers: l.term.bundleAll(t.Context(), name, map[int32]answer{1: {}, 2: {}})}
 			a.metadata.KVs, a.metadata.Revision, err = l.store.Get(t.Context(), "")
 			must(t, err)
 			p, _, err := a.assemble()
@@ -325,18 +328,42 @@ func TestChooseGoesByTimeAndCluster(t *testing.T) {
 	})
 }
 
-func TestRecordsAreBackedUpWhileAnyBrokerHasTheSetting(t *testing.T) {
+func TestOnlyAnExplicitFalseOnAllBrokersEndsTheBackupOfRecords(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.produce(0, "a")
 		l.produce(1, "x")
-		without := Values(t, "remote.storage.url=memory://lab")
-		l.brokers[1].o.Config = without
-		if l.wantRestored(l.point(), "a|x"); !l.Image().Backup().Records {
-			t.Error("the metadata does not say that records are backed up")
+		const missing = "log.retention.hours=1"
+		for _, step := range []struct {
+			first, second string
+			records       bool
+		}{
+			{missing, missing, false},
+			{missing, "remote.backup.enable=true", true},
+			{missing, missing, true},
+			{"remote.backup.enable=false", missing, true},
+			{"remote.backup.enable=false", "remote.backup.enable=false", false},
+			{missing, missing, false},
+		} {
+			l.brokers[1].o.Config = Values(t, "remote.storage.url=memory://lab", step.first)
+			l.brokers[2].o.Config = Values(t, "remote.storage.url=memory://lab", step.second)
+			p := l.point()
+			if p.Records != step.records || l.Image().Backup().Records != step.records || (len(p.Cuts) > 0) != step.records {
+				t.Fatalf("%+v: the restore point has the cuts %v, and the metadata %+v", step, p.Cuts, l.Image().Backup())
+			}
+			if step.records {
+				l.wantRestored(p, "a|x")
+			}
 		}
-		l.brokers[2].o.Config = without
-		if p := l.point(); p.Records || len(p.Cuts) > 0 || l.Image().Backup().Records {
-			t.Errorf("no broker has the setting, and the restore point has %v", p.Cuts)
+	})
+}
+
+func TestTheBackupDoesNotEndWhileABrokerIsDown(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.point()
+		l.brokers[1].o.Config = Values(t, "remote.storage.url=memory://lab", "remote.backup.enable=false")
+		l.put("brokers/reg/2", map[string]any{"incarnation": metadata.FormatID(metadata.ID{2}), "fenced": true})
+		if !l.point().Records {
+			t.Error("one broker has ended the backup")
 		}
 	})
 }
@@ -395,6 +422,91 @@ func TestOnlyADrillOnFewerBrokersLowersMinISR(t *testing.T) {
 			if got := restored.config.Topic(img.Topic("t").Configs).MinInsyncReplicas; got != c.want {
 				t.Errorf("%+v: the topic has min.insync.replicas=%d", c, got)
 			}
+		}
+	})
+}
+
+func TestAPartitionThatIsBehindKeepsItsLogStart(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(1, "x", "y", "z")
+		l.copyOut(1, 0)
+		must(t, l.log(1).SetLogStartOffset(2))
+		l.point()
+		l.deliver = func([]byte, func() []byte) ([]byte, error) { return nil, errDown }
+		l.point()
+		l.wantRestored(l.point(), "|z")
+	})
+}
+
+func TestANewLeaderKeepsTheRateOfItsPartition(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.point().Cuts[1].Rate = 500
+		o := l.brokers[2].o
+		o.Calls = rpc.New(2, l.send)
+		restarted := New(o)
+		l.brokers[2].Service = restarted
+		go restarted.writeBundles(t.Context())
+		for _, want := range []int64{500, 0} {
+			if got := l.point().Cuts[1].Rate; got != want {
+				t.Errorf("the rate is %d, want %d", got, want)
+			}
+		}
+	})
+}
+
+// slowBundles is a bucket in which each bundle takes two thirds of the coordinator's timeout.
+type slowBundles struct{ remote.Store }
+
+func (s slowBundles) Put(ctx context.Context, name string, body io.Reader, size int64) error {
+	time.Sleep(bundleTimeout * 2 / 3)
+	return s.Store.Put(ctx, name, body, size)
+}
+
+func TestTheCoordinatorWaitsForABrokerThatMakesProgress(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.brokers[2].o.Bucket = slowBundles{l.bucket}
+		l.produce(1, slices.Repeat([]string{strings.Repeat("x", 1_000_000)}, bundleBytes/1_000_000+2)...)
+		asked := make(chan error)
+		before := l.Image()
+		time.AfterFunc(time.Minute+bundleTimeout, func() { asked <- l.brokers[2].replaceCoordinator(t.Context(), before) })
+		if p := l.point(); len(p.Behind()) > 0 || len(p.Bundles) != 2 {
+			t.Errorf("the restore point has the bundles %v, and behind are %q", p.Bundles, p.Behind())
+		}
+		if err := <-asked; err != nil || l.Image().Backup().Deputy != 0 {
+			t.Errorf("a deputy has tried to replace the coordinator: %v", err)
+		}
+	})
+}
+
+func TestARestorePointLacksTheNamesOfFailedAttempts(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.bucket.SetRule(func(c remote.Call) remote.Fault {
+			if c.Op == remote.OpPut {
+				return remote.Full
+			}
+			return remote.NoFault
+		})
+		if err := l.term.writePoint(t.Context()); !errors.Is(err, remote.ErrFull) {
+			t.Fatal(err)
+		}
+		l.bucket.Fail(remote.NoFault)
+		if p := l.point(); !slices.Equal(p.image.Backup().Noted, []string{p.Name}) {
+			t.Errorf("the restore point has the state %+v", p.image.Backup())
+		}
+	})
+}
+
+func TestTheEndOfATopicThatWasLeftOutDoesNotBecomeItsLogStart(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(1, "x", "y")
+		for _, leftOut := range []string{"true", "false"} {
+			l.put("topics/t", map[string]any{"id": metadata.FormatID(labTopic), "partitions": 2, "configs": map[string]string{"remote.log.copy.disable": leftOut}})
+			l.apply()
+			l.point()
+			l.deliver = func([]byte, func() []byte) ([]byte, error) { return nil, errDown }
+		}
+		if cut := l.term.previous.Cuts[1]; cut.Start != 0 || cut.Latest != 2 {
+			t.Errorf("the cut is %+v", cut)
 		}
 	})
 }

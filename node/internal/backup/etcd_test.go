@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -110,4 +111,26 @@ func TestARestoreFromAnOldFileKeepsTheRecordsThatWereTieredSince(t *testing.T) {
 	for _, topic := range topics {
 		c.wantFirstOffsets(topic, 3)
 	}
+}
+
+func TestOnlyADrillMayUseTheDirectoriesOfADrill(t *testing.T) {
+	t.Parallel()
+	testutil.OnlyInFull(t, "etcd starts four times")
+	c := newEtcdNode(t)
+	c.start()
+	c.awaitPoint("a restore point", func(map[string]backup.Content) bool { return true })
+	c.stop()
+	point, err := node.ChooseRestorePoint(t.Context(), c.bucket, "", time.Time{})
+	must(t, err)
+	restore := func(claim node.BucketClaim) error {
+		_, err := node.RestoreFromPoint(c.deadline(), c.config, point, claim, nil)
+		return err
+	}
+	must(t, restore(node.DrillFromBucket))
+	c.start()
+	c.stop()
+	if err := restore(node.TakeBucketOver); err == nil || !strings.Contains(err.Error(), "a drill has run") {
+		t.Errorf("a restore after a drill: %v", err)
+	}
+	must(t, restore(node.DrillFromBucket))
 }

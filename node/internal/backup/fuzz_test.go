@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	snapshot "github.com/gregor-broker/gregor/metadata/backup"
+	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -16,7 +17,7 @@ func samplePoint() *Point {
 	id := metadata.FormatID(labTopic)
 	return &Point{
 		Format: pointFormat, Name: pointName(2, 7), Previous: pointName(1, 7), Records: true,
-		Cuts:    []Cut{{PartitionID: metadata.PartitionID{Topic: labTopic}, End: 2, Broker: 1, First: 1, Last: 2, Behind: behindNoLeader}},
+		Cuts:    []Cut{{PartitionID: metadata.PartitionID{Topic: labTopic}, End: 2, Span: Span{1, 1, 2}, Behind: behindNoLeader}},
 		Bundles: []Bundle{{Point: pointName(1, 7), Broker: 1, Runs: 1}},
 		Metadata: snapshot.Snapshot{Revision: 3, KVs: []metadata.KV{
 			{Key: "cluster", Value: []byte(`{"v":1,"clusterId":"` + labCluster + `"}`)},
@@ -48,7 +49,11 @@ func FuzzPoint(f *testing.F) {
 		if len(p.Contents("")) != len(p.Cuts) || len(p.Behind()) > len(p.Cuts) || p.floor() > numberOf(p.Name) {
 			t.Errorf("the restore point contradicts itself: %+v", p)
 		}
-		_, err = p.Check(t.Context(), remote.NewMemory(), "", true)
+		bucket := remote.NewMemory()
+		if putChecked(t.Context(), bucket, object.IDName(p.image.ClusterID), []byte(p.image.ClusterID)) != nil {
+			return // no bucket can have a cluster with such an id
+		}
+		_, err = p.Check(t.Context(), bucket, "", true)
 		must(t, err)
 	})
 }
@@ -68,7 +73,7 @@ func FuzzBundle(f *testing.F) {
 		}
 		store := remote.NewMemory()
 		must(t, putChecked(t.Context(), store, bundlesFolder(labCluster)+b.name(), data))
-		runs, err := loadRuns(t.Context(), store, labCluster, b, func(metadata.PartitionID) bool { return true })
+		runs, err := loadRuns(t.Context(), store, labCluster, b, func(run) bool { return true })
 		if err != nil && !isDamage(err) {
 			t.Errorf("%v is not reported as damage", err)
 		}

@@ -16,8 +16,8 @@ import (
 
 const maxUndeleteRequest = 4 << 10
 
-// Offer returns the routes of gregor tier take-over and gregor topic undelete, the metrics and the health check. s is nil on a broker
-// without a bucket, where the routes only say so.
+// Offer returns the routes of gregor tier and gregor topic undelete, the metrics and the health check. s is nil on a broker without a
+// bucket, where the routes only say so.
 func (s *Service) Offer() service.Offer {
 	withBucket := func(serve func(*http.Request) (any, error)) adminhttp.Command {
 		return func(r *http.Request, _ auth.Requester) (any, error) {
@@ -29,6 +29,7 @@ func (s *Service) Offer() service.Offer {
 	}
 	offer := service.Offer{Routes: map[string]http.Handler{
 		"POST /tier/take-over": withBucket(s.serveTakeOver),
+		"POST /tier/backup":    withBucket(s.serveBackup),
 		"POST /tier/undelete":  withBucket(s.serveUndelete),
 	}}
 	if s != nil {
@@ -50,6 +51,15 @@ func (s *Service) serveTakeOver(r *http.Request) (any, error) {
 		return nil, rpc.Errorf(kerr.BrokerNotAvailable, "%v", err) // the status is 503, whatever the cause
 	}
 	return nil, nil
+}
+
+// serveBackup responds when the restore point exists.
+func (s *Service) serveBackup(r *http.Request) (any, error) {
+	written, err := s.WritePoint(r.Context(), r.URL.Query().Get("verify") == "true")
+	if err != nil {
+		return nil, rpc.Errorf(kerr.BrokerNotAvailable, "%v", err) // the status is 503, whatever the cause
+	}
+	return written, nil
 }
 
 // serveUndelete responds when the topic exists.

@@ -33,11 +33,8 @@ func begun(s metadata.BackupState, listed []Listed, random uint64) (_ metadata.B
 		}
 		s, listed = continuedAfter(s, last+takeOverGap), nil
 	}
-	for _, p := range listed {
-		if !slices.Contains(s.Noted, p.Name) {
-			s.Other = p.Name
-			return s, ""
-		}
+	if s.Other = otherClustersPoint(s, listed); s.Other != "" {
+		return s, ""
 	}
 	s.Number++
 	name = pointName(s.Number, random)
@@ -48,9 +45,25 @@ func begun(s metadata.BackupState, listed []Listed, random uint64) (_ metadata.B
 	return s, name
 }
 
+// otherClustersPoint returns the name of a listed restore point that another cluster has written, or "".
+func otherClustersPoint(s metadata.BackupState, listed []Listed) string {
+	for _, p := range listed {
+		if numberOf(p.Name) >= s.CheckFrom && !slices.Contains(s.Noted, p.Name) {
+			return p.Name
+		}
+	}
+	return ""
+}
+
+// onlyNoted returns the state without the traces of the attempts before a restore point.
+func onlyNoted(s metadata.BackupState, name string) metadata.BackupState {
+	s.CheckFrom, s.Noted, s.FullMs = numberOf(name), []string{name}, 0
+	return s
+}
+
 // completed returns the state after a restore point was written.
 func completed(s metadata.BackupState, p *Point) metadata.BackupState {
-	s.CheckFrom, s.Noted = numberOf(p.Name), []string{p.Name}
+	s = onlyNoted(s, p.Name)
 	s.Newest, s.TakenMs, s.Behind, s.Records = p.Name, p.TakenMs, len(p.Behind()), p.Records
 	return s
 }

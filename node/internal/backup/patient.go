@@ -3,49 +3,92 @@ package backup
 import (
 	"context"
 	"errors"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 const (
 	firstReadPause   = 100 * time.Millisecond
-	longestReadPause = 10 * time.Second
+	longestReadPause = 5 * time.Second
+	// objectPatience is for how long an object may fail while the bucket works, before the object counts as unreadable.
+	objectPatience = 30 * time.Second
+	// commandPatience is for how long a command waits for a bucket that fails in the middle of its work.
+	commandPatience = 2 * time.Minute
 )
 
-// patientStore repeats reads while the bucket is unavailable, so that work of hours does not fail because of one request.
+// patientStore repeats reads while the bucket is unavailable, so that work of hours does not fail because of one request. An object with
+// records that cannot be read although the bucket works counts as damaged, and so costs only its own records.
 type patientStore struct {
 	remote.Store
-	log    zerolog.Logger
+	log zerolog.Logger
+	// limit is for how long one read is repeated. Zero means no limit.
+	limit  time.Duration
 	loaded atomic.Int64
+	// unreadable has the names of the objects that have used up objectPatience.
+	unreadable sync.Map
 }
 
+// unreadableError is the error of an object that exists, but cannot be read. isDamage holds for it, whatever its cause is.
+type unreadableError struct{ cause error }
+
+func (e unreadableError) Error() string { return "the object cannot be read: " + e.cause.Error() }
+func (e unreadableError) Unwrap() error { return object.ErrDamaged }
+
 func (s *patientStore) Get(ctx context.Context, name string, offset, length int64) (data []byte, err error) {
-	err = s.insist(ctx, func() error {
+	var aloneSince time.Time
+	err = s.insist(ctx, func() (again bool, err error) {
 		data, err = s.Store.Get(ctx, name, offset, length)
-		return err
+		switch {
+		case err == nil || isDamage(err) || !hasRecordsOfLogs(name):
+			return errors.Is(err, remote.ErrUnavailable), err
+		case errors.Is(err, remote.ErrArchived):
+			return false, unreadableError{err}
+		}
+		if bucketErr := object.CheckID(ctx, s.Store, name); bucketErr != nil {
+			aloneSince = time.Time{}
+			return errors.Is(err, remote.ErrUnavailable) || errors.Is(bucketErr, remote.ErrUnavailable), err
+		}
+		_, known := s.unreadable.Load(name)
+		if aloneSince.IsZero() {
+			aloneSince = time.Now() // the bucket may only just have recovered
+		} else if known || errors.Is(err, remote.ErrDenied) || time.Since(aloneSince) >= objectPatience {
+			s.unreadable.Store(name, true)
+			return false, unreadableError{err}
+		}
+		return true, err
 	})
 	s.loaded.Add(int64(len(data)))
 	return data, err
 }
 
+// hasRecordsOfLogs is false for the id object and the restore points. All brokers must find the same restore points, so no timer may
+// decide that one is unreadable.
+func hasRecordsOfLogs(name string) bool {
+	cluster, _, _ := strings.Cut(name, "/")
+	return name != object.IDName(cluster) && !strings.HasPrefix(name, pointsFolder(cluster))
+}
+
 func (s *patientStore) List(ctx context.Context, prefix, after string, limit int) (objects []remote.Object, err error) {
-	err = s.insist(ctx, func() error {
+	err = s.insist(ctx, func() (again bool, err error) {
 		objects, err = s.Store.List(ctx, prefix, after, limit)
-		return err
+		return errors.Is(err, remote.ErrUnavailable), err
 	})
 	return objects, err
 }
 
-func (s *patientStore) insist(ctx context.Context, call func() error) error {
-	pause := backoff.Backoff{First: firstReadPause, Longest: longestReadPause}
+func (s *patientStore) insist(ctx context.Context, call func() (again bool, err error)) error {
+	pause, began := backoff.Backoff{First: firstReadPause, Longest: longestReadPause}, time.Now()
 	for {
-		err := call()
-		if !errors.Is(err, remote.ErrUnavailable) {
+		again, err := call()
+		if !again || s.limit > 0 && time.Since(began) > s.limit {
 			return err
 		}
 		s.log.Warn().Err(err).Msg("waiting for the bucket")
@@ -53,4 +96,9 @@ func (s *patientStore) insist(ctx context.Context, call func() error) error {
 			return err
 		}
 	}
+}
+
+// forCommand returns the store with which a command reads many objects.
+func forCommand(store remote.Store) *patientStore {
+	return &patientStore{Store: store, log: zerolog.Nop(), limit: commandPatience}
 }

@@ -3,11 +3,14 @@ package backup
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -35,20 +38,24 @@ type Point struct {
 	Previous string `json:"previous,omitempty"`
 	// TakenMs is the time of the cuts, by the coordinator's clock.
 	TakenMs int64 `json:"takenMs"`
-	// Records is false if only tiered partitions have cuts, because remote.backup.enable was not set.
+	// Records is false if only tiered partitions have cuts, because the cluster did not back up records.
 	Records bool  `json:"records,omitempty"`
 	Cuts    []Cut `json:"cuts,omitempty"`
 	// Bundles has all bundles that the cuts need, the oldest first.
 	Bundles []Bundle `json:"bundles,omitempty"`
 	// Unfinished is the previous restore point's floor if a broker did not report. That broker may still be writing bundles, and
-	// would never finish a large backlog if it had to begin again for each restore point.
-	Unfinished int64 `json:"unfinished,omitempty"`
+	// would never finish a large backlog if it had to begin again for each restore point. The floor keeps the bundles of all brokers,
+	// so it rises again when it has stood still for the time between two cleanups, counted from UnfinishedMs.
+	Unfinished   int64 `json:"unfinished,omitempty"`
+	UnfinishedMs int64 `json:"unfinishedMs,omitempty"`
+	// MovesOffsets lets a restore move committed offsets across its gaps. A restore point of release 0.4.0 brings them back as stored.
+	MovesOffsets bool `json:"movesOffsets,omitempty"`
+	// Secrets are the settings that Metadata lacks.
+	Secrets []Secrets `json:"secrets,omitempty"`
 
 	// Metadata has the tier keys that go with the cuts, which may be older than the rest of the metadata.
 	Metadata snapshot.Snapshot `json:"-"`
 	image    *metadata.Image
-	// stored is Listed.Time, if the restore point was found in a listing.
-	stored time.Time
 }
 
 // Cut says which records of a partition a restore point has.
@@ -58,11 +65,11 @@ type Cut struct {
 	// in the bucket.
 	Start int64 `json:"start"`
 	End   int64 `json:"end"`
-	// The records above the tier key are in the bundles that Broker wrote for the restore points with the numbers First to Last.
-	// First is 0 if no bundle is needed.
-	Broker int32 `json:"broker,omitempty"`
-	First  int64 `json:"first,omitempty"`
-	Last   int64 `json:"last,omitempty"`
+	// Epoch is the leader epoch of the record before End. It is nil if the cut needs no bundle, and in the cuts of release 0.4.0.
+	Epoch *int32 `json:"epoch,omitempty"`
+	// The records above the tier key are in the bundles of Earlier, and then in those of Span. First is 0 if no bundle is needed.
+	Earlier []Span `json:"earlier,omitempty"`
+	Span
 	// Latest is the highest log end that was seen, and Rate is how many offsets the log has lately gained in a second.
 	Latest int64 `json:"latest"`
 	Rate   int64 `json:"rate,omitempty"`
@@ -70,23 +77,53 @@ type Cut struct {
 	Behind string `json:"behind,omitempty"`
 }
 
-func (c *Cut) needs(b Bundle) bool { return c.spans(b.Broker, numberOf(b.Point)) }
+// Span stands for the bundles that Broker wrote for the restore points with the numbers First to Last.
+type Span struct {
+	Broker int32 `json:"broker,omitempty"`
+	First  int64 `json:"first,omitempty"`
+	Last   int64 `json:"last,omitempty"`
+}
 
-func (c *Cut) spans(broker int32, number int64) bool {
-	return c.First > 0 && c.Broker == broker && c.First <= number && number <= c.Last
+func (s Span) has(broker int32, number int64) bool {
+	return s.First > 0 && s.Broker == broker && s.First <= number && number <= s.Last
+}
+
+func (c *Cut) needs(b Bundle) bool {
+	number := numberOf(b.Point)
+	return c.has(b.Broker, number) || slices.ContainsFunc(c.Earlier, func(s Span) bool { return s.has(b.Broker, number) })
+}
+
+// spans returns the spans of the cut, the oldest first.
+func (c *Cut) spans() []Span {
+	if c.First == 0 {
+		return nil
+	}
+	return append(slices.Clip(c.Earlier), c.Span)
+}
+
+// bundlesIn returns the bundles of some lists that are in one of the spans, each once, the oldest first.
+func bundlesIn(spans map[Span]bool, lists ...[]Bundle) []Bundle {
+	bundles := slices.DeleteFunc(slices.Concat(lists...), func(b Bundle) bool {
+		number := numberOf(b.Point)
+		for span := range spans {
+			if span.has(b.Broker, number) {
+				return false
+			}
+		}
+		return true
+	})
+	slices.SortFunc(bundles, func(a, b Bundle) int {
+		return cmp.Or(strings.Compare(a.Point, b.Point), cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.Part, b.Part), cmp.Compare(b.Bytes, a.Bytes))
+	})
+	return slices.CompactFunc(bundles, func(a, b Bundle) bool { return a.Point == b.Point && a.Broker == b.Broker && a.Part == b.Part })
 }
 
 // Image returns the metadata of a restore point that was read or assembled.
 func (p *Point) Image() *metadata.Image { return p.image }
 
-// taken is the time by which people select the restore point. The store's time is too late in a copy of the bucket, and TakenMs is
-// too late if the coordinator's clock was ahead.
-func (p *Point) taken() time.Time {
-	if taken := time.UnixMilli(p.TakenMs); p.stored.IsZero() || taken.Before(p.stored) {
-		return taken
-	}
-	return p.stored
-}
+// taken is the time by which people select the restore point. The store's time does not serve: it is too late in a copy of the bucket,
+// and a slow clock of the store would make --at select a restore point from after the mistake.
+func (p *Point) taken() time.Time { return time.UnixMilli(p.TakenMs) }
 
 // Behind describes the partitions that the restore point has in an older state than the others.
 func (p *Point) Behind() []string { return p.behind(p.Cuts) }
@@ -104,8 +141,8 @@ func (p *Point) partitionName(id metadata.PartitionID) string {
 	return fmt.Sprint(p.image.TopicByID(id.Topic).Name, "-", id.Partition)
 }
 
-// floor is the lowest number of the bundles that a later restore point may need besides Bundles. No broker continues a cut that is
-// behind, so a partition without a leader keeps only its own bundles.
+// floor is the lowest number of the bundles that a later restore point may need besides Bundles. No broker extends a span of a cut
+// that is behind, so a partition without a leader keeps only its own bundles.
 func (p *Point) floor() int64 {
 	floor := numberOf(p.Name)
 	if p.Unfinished > 0 {
@@ -113,7 +150,7 @@ func (p *Point) floor() int64 {
 	}
 	for _, c := range p.Cuts {
 		if c.First > 0 && c.Behind == "" {
-			floor = min(floor, c.First)
+			floor = min(floor, c.spans()[0].First)
 		}
 	}
 	return floor
@@ -212,11 +249,7 @@ func readPoint(ctx context.Context, store remote.Store, cluster, name string) (*
 }
 
 func (l Listed) read(ctx context.Context, store remote.Store, cluster string) (*Point, error) {
-	p, err := readPoint(ctx, store, cluster, l.Name)
-	if err == nil {
-		p.stored = l.Time
-	}
-	return p, err
+	return readPoint(ctx, store, cluster, l.Name)
 }
 
 // putChecked stores an object and looks it up again, because a broken store may confirm what it has not stored.

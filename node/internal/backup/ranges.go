@@ -12,23 +12,33 @@ import (
 const (
 	// rangeBytes is how much of an object one request loads.
 	rangeBytes = 8 << 20
-	// rangesAhead lets a partition that is read alone load a whole object at once.
-	rangesAhead = object.MaxBytes / rangeBytes
+	// placesAhead lets a partition that is read alone load a whole object at once, or that many small objects.
+	placesAhead = object.MaxBytes / object.ChunkBytes
 )
 
-// readAhead has a value for each range that is loaded beyond the one that every partition may load. The partitions share it, so a
+// readAhead has places for the requests that run beyond the one that every partition may make. The partitions share it, so a
 // single large partition does not wait for one request after the other, and many partitions need little more memory. A nil
-// readAhead allows no such range.
+// readAhead allows no such request.
 type readAhead chan struct{}
 
-func newReadAhead() readAhead { return make(readAhead, rangesAhead) }
+func newReadAhead() readAhead { return make(readAhead, placesAhead) }
 
-func (a readAhead) reserve() bool {
-	select {
-	case a <- struct{}{}:
-		return true
-	default:
-		return false
+// reserve takes some places, or none.
+func (a readAhead) reserve(places int) bool {
+	for taken := range places {
+		select {
+		case a <- struct{}{}:
+		default:
+			a.release(taken)
+			return false
+		}
+	}
+	return true
+}
+
+func (a readAhead) release(places int) {
+	for range places {
+		<-a
 	}
 }
 
@@ -46,12 +56,23 @@ type rangeLoad struct {
 	err  error
 }
 
+// firstRange returns how many chunks the first request loads, and their size.
+func (o objectChunks) firstRange() (n int, size int64) {
+	for ; n < len(o.chunks) && size < rangeBytes; n++ {
+		size += int64(o.chunks[n].Bytes)
+	}
+	return n, size
+}
+
+// places is what the first request takes of a readAhead.
+func (o objectChunks) places() int {
+	_, size := o.firstRange()
+	return int(max(min(size, rangeBytes)/object.ChunkBytes, 1))
+}
+
 // loadRange starts to load the first chunks, and removes them from rest.
 func loadRange(ctx context.Context, store object.Getter, rest *objectChunks) *rangeLoad {
-	n, size := 0, int64(0)
-	for ; n < len(rest.chunks) && size < rangeBytes; n++ {
-		size += int64(rest.chunks[n].Bytes)
-	}
+	n, size := rest.firstRange()
 	l := &rangeLoad{objectChunks: objectChunks{rest.name, rest.chunks[:n]}, done: make(chan struct{})}
 	rest.chunks = rest.chunks[n:]
 	go func() {
@@ -61,18 +82,15 @@ func loadRange(ctx context.Context, store object.Getter, rest *objectChunks) *ra
 	return l
 }
 
-// takeChunk gets a chunk whose bytes have been checked.
-type takeChunk func(c object.Chunk, batches []byte) error
-
-// only is the sequence of one object.
-func (o objectChunks) only(yield func(objectChunks, error) bool) { yield(o, nil) }
+// takeChunk gets the checked batches of a chunk, or the reason why they cannot be had.
+type takeChunk func(c object.Chunk, batches []byte, why error) error
 
 // readChunks passes the chunks of some objects to take, in order. It reads ahead into the next object, so that the download does not
 // pause between objects. An error of objects is returned after the chunks before it have been taken.
 func readChunks(ctx context.Context, store object.Getter, ahead readAhead, objects iter.Seq2[objectChunks, error], take takeChunk) (err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	var loads []*rangeLoad // all but the first have reserved their place in ahead
+	var loads []*rangeLoad // all but the first have reserved their places in ahead
 	takeOldest := func() {
 		if <-loads[0].done; err == nil {
 			err = loads[0].pass(take)
@@ -81,13 +99,13 @@ func readChunks(ctx context.Context, store object.Getter, ahead readAhead, objec
 			stop() // the next calls only wait for the other loads to end
 		}
 		if loads[0], loads = nil, loads[1:]; len(loads) > 0 {
-			<-ahead
+			ahead.release(loads[0].places())
 		}
 	}
 	var listErr error
 	for rest, failure := range objects {
 		for listErr = failure; listErr == nil && err == nil && len(rest.chunks) > 0; {
-			if len(loads) == 0 || ahead.reserve() {
+			if len(loads) == 0 || ahead.reserve(rest.places()) {
 				loads = append(loads, loadRange(ctx, store, &rest))
 			} else {
 				takeOldest()
@@ -104,18 +122,19 @@ func readChunks(ctx context.Context, store object.Getter, ahead readAhead, objec
 }
 
 func (l *rangeLoad) pass(take takeChunk) error {
-	if l.err != nil {
-		return l.err
-	}
 	data := l.data
 	for _, c := range l.chunks {
-		if err := c.Check(data[:c.Bytes]); err != nil {
-			return fmt.Errorf("%s: %w", l.name, err)
+		var batches []byte
+		why := l.err
+		if why == nil {
+			batches, data = data[:c.Bytes], data[c.Bytes:]
+			if err := c.Check(batches); err != nil {
+				batches, why = nil, fmt.Errorf("%s: %w", l.name, err)
+			}
 		}
-		if err := take(c, data[:c.Bytes]); err != nil {
+		if err := take(c, batches, why); err != nil {
 			return err
 		}
-		data = data[c.Bytes:]
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -48,25 +49,25 @@ func TestRangesAreLoadedAheadAndTakenInOrder(t *testing.T) {
 		err                  error
 	}{
 		"alone":          {0, 1, -1, []byte{0, 1, 2, 3}, nil},
-		"one place left": {rangesAhead - 1, 2, -1, []byte{0, 1, 2, 3}, nil},
-		"no place left":  {rangesAhead, 4, -1, []byte{0, 1, 2, 3}, nil},
+		"room for one":   {placesAhead - rangeBytes/object.ChunkBytes, 2, -1, []byte{0, 1, 2, 3}, nil},
+		"no room":        {placesAhead - 1, 4, -1, []byte{0, 1, 2, 3}, nil},
 		"a range fails":  {0, 1, rangeBytes, []byte{0}, remote.ErrNotFound},
 		"a footer fails": {0, 1, -1, []byte{0, 1, 2, 3}, errDamaged},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ahead, began := newReadAhead(), time.Now()
-			for range c.reserved {
-				ahead.reserve()
-			}
+			ahead.reserve(c.reserved)
 			var taken []byte
 			objects := func(yield func(objectChunks, error) bool) {
 				if yield(objectChunks{"first", chunks[:1]}, nil) && yield(objectChunks{"second", chunks[1:]}, nil) && errors.Is(c.err, errDamaged) {
 					yield(objectChunks{}, c.err)
 				}
 			}
-			err := readChunks(t.Context(), slowRanges{content, c.missing}, ahead, objects, func(_ object.Chunk, batches []byte) error {
-				taken = append(taken, batches[0])
-				return nil
+			err := readChunks(t.Context(), slowRanges{content, c.missing}, ahead, objects, func(_ object.Chunk, batches []byte, why error) error {
+				if why == nil {
+					taken = append(taken, batches[0])
+				}
+				return why
 			})
 			if !errors.Is(err, c.err) || !slices.Equal(taken, c.taken) {
 				t.Errorf("%s: got the ranges %v and the error %v", name, taken, err)
@@ -76,4 +77,48 @@ func TestRangesAreLoadedAheadAndTakenInOrder(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSmallObjectsAreReadManyAtATime(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		const objects = 2 * placesAhead
+		for range objects {
+			l.produce(0, "a")
+			l.copyOut(0, 0)
+		}
+		p := l.point()
+		l.bucket.SetLatency(time.Second)
+		began := time.Now()
+		if findings, err := p.Check(t.Context(), l.bucket, "", false); len(findings) > 0 || err != nil || time.Since(began) > 4*time.Second {
+			t.Errorf("the check took %v, and found %q, %v", time.Since(began), findings, err)
+		}
+		began = time.Now()
+		if l.wantRestored(p, strings.Repeat("a", objects)+"|"); time.Since(began) > 8*time.Second {
+			t.Errorf("the restore took %v", time.Since(began))
+		}
+	})
+}
+
+func TestAWalkThatEndsEarlyReleasesItsPlaces(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		for range 4 {
+			l.produce(0, "a")
+			l.copyOut(0, 0)
+		}
+		chain := object.Chain{Store: l.bucket, Folder: object.Folder(labCluster, labTopic, 0), Key: l.Image().Tier(labTopic, 0)}
+		for last := int64(1); last <= 4; last++ {
+			ahead, end := make(readAhead, 2), int64(0)
+			for item, err := range walkFooters(t.Context(), chain, 0, ahead) {
+				if must(t, errors.Join(err, item.err)); item.footer.Start != end {
+					t.Errorf("the object from offset %d on follows offset %d", item.footer.Start, end)
+				}
+				if end = item.footer.End; end == last {
+					break
+				}
+			}
+			if end != last || len(ahead) > 0 {
+				t.Errorf("the walk up to offset %d ends at %d, with %d places reserved", last, end, len(ahead))
+			}
+		}
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -22,23 +23,31 @@ const (
 // reading is the records of one cut on their way out of the bucket.
 type reading struct {
 	Cut
-	key *metadata.Tier
+	key  *metadata.Tier
+	gaps []metadata.Gap
 	// take gets the batches in order. The first ones may be below Start.
 	take func(batches []byte) error
-	// position is the offset up to which the records have been read.
-	position int64
-	// damage says why the bucket cannot give all records.
+	// from is the first offset that is wanted, and position the offset up to which the records have been read.
+	from, position int64
+	// damage says why the reading has given up.
 	damage error
 	// suspect is the error of a bundle that may have had records of the partition.
 	suspect error
+
+	// missing are the offsets that may be lost, the lowest first. aborted are the aborted transactions that are open where those begin.
+	missing []metadata.MissingOffsets
+	aborted []object.Aborted
+	// A reading that surveys never gives up, and lists its losses. With footersOnly, it downloads no records of objects.
+	surveys, footersOnly bool
+	losses               []lostRange
 }
 
 func (p *Point) newReading(c Cut, take func([]byte) error) *reading {
-	r := &reading{Cut: c, key: p.image.Tier(c.Topic, c.Partition), take: take}
+	r := &reading{Cut: c, key: p.image.Tier(c.Topic, c.Partition), gaps: p.image.Gaps(c.PartitionID), take: take}
 	if r.key != nil {
 		r.Start = min(max(r.Start, r.key.Start), r.End) // DeleteRecords raises the key's start before the log's
 	}
-	r.position = r.Start
+	r.from, r.position = r.Start, r.Start
 	return r
 }
 
@@ -65,14 +74,12 @@ func (r *reading) note(err error) error {
 // for each reading, for several at a time. Damage ends only the readings that it concerns.
 func (p *Point) readRecords(ctx context.Context, store remote.Store, all []*reading, done func(*reading) error) error {
 	finish := func(r *reading) error {
-		if r.position < r.End {
-			r.lacks(r.End)
-		}
+		r.lacks(r.End)
 		return done(r)
 	}
-	ahead := newReadAhead()
+	ranges, footers := newReadAhead(), newReadAhead()
 	err := inParallel(ctx, all, func(ctx context.Context, r *reading) error {
-		if err := r.note(r.readObjects(ctx, store, ahead, p.image.ClusterID)); err != nil || r.First > 0 {
+		if err := r.note(r.readObjects(ctx, store, ranges, footers, p.image.ClusterID)); err != nil || r.First > 0 {
 			return err
 		}
 		return finish(r)
@@ -87,72 +94,70 @@ func (p *Point) readRecords(ctx context.Context, store remote.Store, all []*read
 	return inParallel(ctx, bundled, func(_ context.Context, r *reading) error { return finish(r) })
 }
 
-func (r *reading) readObjects(ctx context.Context, store remote.Store, ahead readAhead, cluster string) error {
-	head, found := object.Head(r.key)
-	if !found || r.position >= r.key.End {
+func (r *reading) readObjects(ctx context.Context, store remote.Store, ranges, footers readAhead, cluster string) error {
+	if _, found := object.Head(r.key); !found || r.from >= min(r.key.End, r.End) {
 		return nil
 	}
-	folder := object.Folder(cluster, r.key.Folder, r.Partition)
-	footers := lastFooter(object.FootersIn(store, folder))
-	listed := r.position
-	objects := func(yield func(objectChunks, error) bool) {
-		for entry, err := range object.Walk(ctx, footers, head, object.Above(listed)) {
-			var footer *object.Footer
-			if err == nil && entry.Start > listed {
-				err = fmt.Errorf("no object has the offsets up to %d: %w", entry.Start-1, remote.ErrNotFound)
-			}
-			if err == nil {
-				footer, err = footers(ctx, entry.Ref)
-			}
-			if err != nil {
-				yield(objectChunks{}, err)
-				return
-			}
-			if !yield(objectChunks{folder + entry.Name.String(), footer.Chunks[footer.ChunkAt(listed):]}, nil) {
-				return
-			}
-			listed = entry.Name.End
+	chain := object.Chain{Store: store, Folder: object.Folder(cluster, r.key.Folder, r.Partition), Key: r.key, Gaps: r.gaps}
+	err := readChunks(ctx, store, ranges, r.intactObjects(ctx, chain, footers), func(c object.Chunk, batches []byte, why error) error {
+		if why == nil {
+			r.position = c.Offset
+			return r.take(batches)
 		}
-	}
-	err := readChunks(ctx, store, ahead, objects, func(c object.Chunk, batches []byte) error {
-		err := r.take(batches)
-		if err == nil {
-			r.position = c.End
+		if isDamage(why) && r.lose(lostRange{from: c.Offset, to: c.End, why: why}) {
+			return nil
 		}
-		return err
+		return why
 	})
 	if err == nil {
-		r.position = listed
+		r.position = r.key.End
 	}
 	return err
 }
 
-// lastFooter saves the second request for the footer of a partition's only object.
-func lastFooter(read object.Footers) object.Footers {
-	var last *object.Footer
-	return func(ctx context.Context, ref object.Ref) (_ *object.Footer, err error) {
-		if last == nil || last.Self().Ref != ref {
-			last, err = read(ctx, ref)
+// intactObjects yields the wanted chunks of the objects whose footers can be read, and notes the other offsets of the key as lost.
+func (r *reading) intactObjects(ctx context.Context, chain object.Chain, ahead readAhead) iter.Seq2[objectChunks, error] {
+	return func(yield func(objectChunks, error) bool) {
+		listed := r.from
+		for item, err := range walkFooters(ctx, chain, r.from, ahead) {
+			if isDamage(err) {
+				r.lose(lostRange{from: listed, to: r.key.End, why: err})
+				return
+			} else if err != nil {
+				yield(objectChunks{}, err)
+				return
+			}
+			footer, err := item.footer, item.err
+			goesOn := r.lose(lostRange{from: listed, to: item.Start, why: errNoObject})
+			switch {
+			case isDamage(err):
+				goesOn = r.lose(lostRange{from: item.Start, to: item.End, why: err})
+			case err != nil:
+				yield(objectChunks{}, err)
+				return
+			case goesOn && !r.footersOnly:
+				r.noteAborted(footer)
+				goesOn = yield(objectChunks{chain.Folder + item.Name.String(), footer.Chunks[footer.ChunkAt(listed):]}, nil)
+			}
+			if listed = item.Name.End; !goesOn {
+				return
+			}
 		}
-		return last, err
+		r.lose(lostRange{from: listed, to: r.key.End, why: errNoObject})
 	}
 }
 
+var errNoObject = errors.New("no object has them")
+
 // readBundles passes the runs of all bundles to their readings. It loads several bundles at a time, and uses them in order.
 func (p *Point) readBundles(ctx context.Context, store remote.Store, all []*reading) error {
-	byID := map[metadata.PartitionID]*reading{}
-	for _, r := range all {
-		byID[r.PartitionID] = r
-	}
-	needed := slices.DeleteFunc(slices.Clone(p.Bundles), func(b Bundle) bool {
-		return !slices.ContainsFunc(all, func(r *reading) bool { return r.needs(b) })
-	})
-	for bundles := range slices.Chunk(needed, bundlesAhead) {
+	byID := readingsByID(all)
+	for bundles := range slices.Chunk(p.bundlesOf(all), bundlesAhead) {
 		runs, errs := make([][]loadedRun, len(bundles)), make([]error, len(bundles))
 		var loading sync.WaitGroup
 		for i, b := range bundles {
 			loading.Go(func() {
-				runs[i], errs[i] = loadRuns(ctx, store, p.image.ClusterID, b, func(id metadata.PartitionID) bool { return byID[id] != nil && byID[id].needs(b) })
+				runs[i], errs[i] = loadRuns(ctx, store, p.image.ClusterID, b, func(r run) bool { return byID[r.id].wants(b, r) })
 			})
 		}
 		loading.Wait()
@@ -176,29 +181,42 @@ func (p *Point) readBundles(ctx context.Context, store remote.Store, all []*read
 	return nil
 }
 
-func (r *reading) takeRun(run loadedRun) error {
-	switch {
-	case r.damage != nil || run.to <= r.position:
-		return nil //nolint:nilerr // the damage stays with its partition, and the other partitions go on
-	case run.from > r.position:
-		r.lacks(run.from)
-		return nil
-	case run.err != nil:
-		return r.note(run.err)
+func readingsByID(all []*reading) map[metadata.PartitionID]*reading {
+	byID := map[metadata.PartitionID]*reading{}
+	for _, r := range all {
+		byID[r.PartitionID] = r
 	}
-	err := r.note(r.take(run.batches))
+	return byID
+}
+
+// bundlesOf returns the bundles that some readings need.
+func (p *Point) bundlesOf(all []*reading) []Bundle {
+	return slices.DeleteFunc(slices.Clone(p.Bundles), func(b Bundle) bool {
+		return !slices.ContainsFunc(all, func(r *reading) bool { return r.needs(b) })
+	})
+}
+
+// wants says whether a reading needs a run of its partition. The reading may be nil.
+func (r *reading) wants(b Bundle, run run) bool {
+	return r != nil && r.needs(b) && run.to > r.from
+}
+
+func (r *reading) takeRun(run loadedRun) (err error) {
+	if run.to <= r.position || !r.lacks(run.from) {
+		return nil // damage stays with its partition, and the other partitions go on
+	}
+	if run.err == nil {
+		err = r.note(r.take(run.batches))
+	} else {
+		r.lose(lostRange{from: max(r.position, run.from), to: run.to, why: run.err})
+	}
 	r.position = run.to
 	return err
 }
 
-// lacks notes that no bundle has the offsets from the position up to an offset.
-func (r *reading) lacks(upTo int64) {
-	if r.damage == nil {
-		r.damage = fmt.Errorf("no bundle has the offsets %d to %d", r.position, upTo-1)
-		if r.suspect != nil {
-			r.damage = fmt.Errorf("%w: %w", r.damage, r.suspect)
-		}
-	}
+// lacks notes that no bundle has the offsets from the position up to an offset, if there are any. It says whether the reading goes on.
+func (r *reading) lacks(upTo int64) bool {
+	return r.lose(lostRange{from: r.position, to: upTo, why: r.suspect, inBundles: true})
 }
 
 // inParallel calls work for each item, for several at a time. It stops at the first error.

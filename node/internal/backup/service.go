@@ -3,7 +3,9 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -41,21 +43,34 @@ type Options struct {
 	Partitions *replication.Manager
 	Logs       *storage.Manager
 	Calls      *rpc.Router
+	// Copied counts the bytes of the objects that this broker has stored for its partitions.
+	Copied func() int64
 	// IsOwnTopic says that a topic belongs to the brokers.
 	IsOwnTopic func(topic string) bool
 	Now        func() time.Time
 	Log        zerolog.Logger
 }
 
-// Service is one broker's part in the restore points. It has one goroutine that waits to become the coordinator, one more for the
-// cleanup while it is the coordinator, one that writes bundles, and one for each undelete.
+// Service is one broker's part in the restore points. It has one goroutine that waits to become the coordinator and runs its term,
+// one that watches the coordinator, one that writes bundles, and one for each undelete.
 type Service struct {
 	o Options
 	// jobs and builds take work from calls to the goroutines of Run.
 	jobs   chan *bundleJob
 	builds chan *buildJob
 
+	// pointNow and verifyNow end the coordinator's pause before its next restore point, and before its next cleanup.
+	pointNow, verifyNow chan struct{}
+	// attempting says that the coordinator is writing a restore point, and failure why its last attempt has failed.
+	attempting atomic.Bool
+	failure    atomic.Pointer[error]
+	// awaitsProgress says that the coordinator is waiting for bundles, and that a broker has stored some of them.
+	awaitsProgress atomic.Bool
+
 	deletes deleteCounters
+	size    bucketSize
+	// stored counts the bytes of the bundles and restore points that this broker has stored.
+	stored atomic.Int64
 
 	mu sync.Mutex
 	// hold is the last hold of the high watermarks, for the restore point with the name heldFor.
@@ -69,9 +84,17 @@ type Service struct {
 
 // New registers the calls with which the brokers work together.
 func New(o Options) *Service {
-	s := &Service{o: o, jobs: make(chan *bundleJob, 1), builds: make(chan *buildJob), building: map[metadata.ID]*buildJob{}}
+	s := &Service{
+		o: o, jobs: make(chan *bundleJob, 1), builds: make(chan *buildJob), building: map[metadata.ID]*buildJob{},
+		pointNow: make(chan struct{}, 1), verifyNow: make(chan struct{}, 1),
+	}
+	requestCall.Handle(o.Calls, s.answerRequest)
 	stepCall.Handle(o.Calls, s.answer)
+	keepCall.Handle(o.Calls, rpc.Infallible(s.answerKeep))
+	progressCall.Handle(o.Calls, rpc.Infallible(func(context.Context, struct{}) bool { return s.awaitsProgress.Load() }))
+	installedCall.Handle(o.Calls, s.answerInstalled)
 	undeleteCall.Handle(o.Calls, s.answerBuild)
+	undeleteSkippingCall.Handle(o.Calls, s.answerBuild)
 	return s
 }
 
@@ -80,6 +103,7 @@ func (s *Service) Run(ctx context.Context) {
 	var parts sync.WaitGroup
 	defer parts.Wait()
 	parts.Go(func() { s.coordinate(ctx) })
+	parts.Go(func() { s.standBy(ctx) })
 	parts.Go(func() { s.writeBundles(ctx) })
 	for {
 		select {
@@ -92,7 +116,7 @@ func (s *Service) Run(ctx context.Context) {
 }
 
 func (s *Service) writeBundles(ctx context.Context) {
-	b := &bundler{o: &s.o}
+	b := &bundler{o: &s.o, stored: &s.stored}
 	for {
 		select {
 		case job := <-s.jobs:
@@ -121,20 +145,39 @@ type question struct {
 	HoldMs int64 `json:"holdMs,omitempty"`
 	// Floor is the lowest number of the bundles that the cuts may use. The cleanup may delete the others.
 	Floor int64 `json:"floor,omitempty"`
+	// Previous is the restore point whose cuts a leader may continue, if they have no bundle with a number below Verified.
+	Previous string `json:"previous,omitempty"`
+	Verified int64  `json:"verified,omitempty"`
+	// Spans says that the coordinator knows Cut.Earlier.
+	Spans bool `json:"spans,omitempty"`
 }
 
 type answer struct {
-	// Records is the broker's remote.backup.enable.
+	// Records says that the broker has remote.backup.enable=true, and Ends that it has remote.backup.enable=false.
 	Records bool `json:"records,omitempty"`
+	Ends    bool `json:"ends,omitempty"`
+	// Spans says that the broker knows Cut.Earlier.
+	Spans bool `json:"spans,omitempty"`
+	// Stored counts the bytes that the broker has stored in the bucket since its start.
+	Stored int64 `json:"stored,omitempty"`
 	// Pending says that the bundles are still being written. The coordinator asks again.
-	Pending bool     `json:"pending,omitempty"`
-	Reports []report `json:"reports,omitempty"`
-	Bundles []Bundle `json:"bundles,omitempty"`
+	Pending bool `json:"pending,omitempty"`
+	// Progress comes with Pending, and counts the bundles that the broker has stored for this restore point.
+	Progress int64    `json:"progress,omitempty"`
+	Reports  []report `json:"reports,omitempty"`
+	Bundles  []Bundle `json:"bundles,omitempty"`
 }
 
 type bundleJob struct {
 	question
 	hold *replication.Hold
+	// previous reads the restore point Previous once. inherited has its bundles if a chain continues one of its cuts.
+	previous  func() previousPoint
+	inherited []Bundle
+	// failure is the result of the last attempt to store a bundle.
+	failure atomic.Pointer[error]
+	// progress counts the bundles that were stored.
+	progress atomic.Int64
 	// result and err are set before done is closed.
 	done   chan struct{}
 	result answer
@@ -151,8 +194,13 @@ var (
 
 func (s *Service) answer(ctx context.Context, q question) (answer, error) {
 	job, err := s.step(q)
+	if job == nil && q.Step != stepPrepare {
+		return answer{}, err
+	}
 	if job == nil {
-		return answer{Records: s.o.Config.Bool("remote.backup.enable")}, err
+		return answer{
+			Records: s.o.Config.Bool("remote.backup.enable"), Ends: s.o.Config.EndsBackup(), Spans: true, Stored: s.stored.Load() + s.o.Copied(),
+		}, err
 	}
 	poll := time.NewTimer(bundlePoll)
 	defer poll.Stop()
@@ -160,7 +208,11 @@ func (s *Service) answer(ctx context.Context, q question) (answer, error) {
 	case <-job.done:
 		return job.result, job.err
 	case <-poll.C:
-		return answer{Pending: true}, nil
+		// Only the cleanup frees space, and the cleanup follows the end of the coordinator's attempt.
+		if failure := job.failure.Load(); failure != nil && errors.Is(*failure, remote.ErrFull) {
+			return answer{}, *failure
+		}
+		return answer{Pending: true, Progress: job.progress.Load()}, nil
 	case <-ctx.Done():
 		return answer{}, ctx.Err()
 	}
@@ -176,6 +228,9 @@ func (s *Service) step(q question) (*bundleJob, error) {
 	case q.Step == stepBundle && s.job != nil && s.job.Point == q.Point:
 		return s.job, nil
 	case s.busy():
+		if failure := s.job.failure.Load(); failure != nil && *failure != nil {
+			return nil, fmt.Errorf("%w: %w", errBusy, *failure)
+		}
 		return nil, errBusy
 	case q.Step == stepPrepare:
 	case q.Step == stepHold:

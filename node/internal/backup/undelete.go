@@ -1,12 +1,12 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sort"
 	"time"
 
 	"github.com/gregor-broker/gregor/config"
@@ -20,21 +20,19 @@ import (
 // takes the log that it has built instead of an empty one. So nothing is stored about an undelete that fails. The cleanup
 // asks the brokers about their builds, and leaves a restore point alone that expires meanwhile.
 
-const (
-	// The search for a deleted topic reads each of the newest singleSteps restore points, and then one in longestStride.
-	singleSteps   = 60
-	longestStride = 16
-	// createTimeout bounds the creation of the topic. It is well below buildLease.
-	createTimeout = 30 * time.Second
-)
+// createTimeout bounds the creation of the topic. It is well below buildLease.
+const createTimeout = 30 * time.Second
 
 // UndeleteRequest is the body of gregor topic undelete.
 type UndeleteRequest struct {
 	Topic string `json:"topic"`
 	// As is the name of the new topic, if that is not Topic.
 	As string `json:"as,omitempty"`
-	// At selects the restore point. Without it, the last restore point that has the deleted topic is used.
-	At time.Time `json:"at,omitzero"`
+	// At or Point selects the restore point. Without both, the last restore point that has a deleted topic of the name is used.
+	At    time.Time `json:"at,omitzero"`
+	Point string    `json:"point,omitempty"`
+	// SkipMissing gives up the records that the bucket lacks.
+	SkipMissing bool `json:"skipMissing,omitempty"`
 }
 
 // Undeleted is the result of an undelete.
@@ -42,27 +40,39 @@ type Undeleted struct {
 	Topic      string    `json:"topic"`
 	Partitions int       `json:"partitions"`
 	Time       time.Time `json:"restorePointTime"`
+	Point      string    `json:"restorePoint"`
+	// Records is an upper bound.
+	Records int64 `json:"records"`
+	// PassedOver describes the other choices, and Missing the records that were given up.
+	PassedOver []string `json:"passedOver,omitempty"`
+	Missing    []string `json:"missing,omitempty"`
 	// Behind describes the partitions that the restore point has in an older state.
 	Behind []string `json:"behind,omitempty"`
 	// RetentionMs is the former retention.ms, if the new topic has -1 in its place.
 	RetentionMs *int64 `json:"retentionMs,omitempty"`
 }
 
-// Undelete creates a topic with the settings and records that a topic had at a restore point. It returns when the topic exists.
+// Undelete creates a topic with the settings and records that a topic had at a restore point. It returns when the topic has its logs.
 func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted, error) {
-	img, name := s.o.Cluster.Image(), req.As
-	if name == "" {
-		name = req.Topic
-	}
+	img, name := s.o.Cluster.Image(), cmp.Or(req.As, req.Topic)
 	switch {
 	case metadata.NameProblem(name) != "":
 		return nil, errors.New(metadata.NameProblem(name))
 	case s.o.IsOwnTopic(name):
 		return nil, fmt.Errorf("%s belongs to the brokers: choose another name with --as", name)
 	case img.Topic(name) != nil:
-		return nil, fmt.Errorf("the topic %s exists: delete it, or choose another name with --as", name)
+		return nil, fmt.Errorf("the topic %s exists: delete it, or choose another name with --as; "+
+			"if you delete it, select the earlier topic with --at and a time before its deletion", name)
 	}
-	p, err := s.findTopic(ctx, img, req)
+	search, err := s.newTopicSearch(ctx, img, req.Topic)
+	if err != nil {
+		return nil, err
+	}
+	p, err := search.find(ctx, img, req)
+	if err != nil {
+		return nil, err
+	}
+	lives, err := search.lives(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -71,30 +81,69 @@ func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted
 	if err != nil {
 		return nil, err
 	}
-	retentionMs := suspendRetention(u.Topic.Configs, s.o.Config.Topic(old.Configs))
-	order := buildOrder{
-		Point: p.Name, Deleted: old.ID, Topic: u.Topic, LeaderEpoch: u.LeaderEpoch - 1,
-		NowMs: s.o.Now().UnixMilli(), ElapsedMs: max(s.o.Now().UnixMilli()-p.TakenMs, 0),
+	done, err := describeUndelete(img, p, req, lives)
+	if err != nil {
+		return nil, err
 	}
+	done.RetentionMs = suspendRetention(u.Topic.Configs, s.o.Config.Topic(old.Configs))
+	order := orderBuilds(p, old, &u, lives, s.o.Now())
+	var lines []string
+	if order.Missing, lines, err = s.findMissing(ctx, p, req); err != nil {
+		return nil, err
+	}
+	done.Missing = append(done.Missing, lines...)
+	for _, g := range metadata.LostGaps(p.image, order.Missing) {
+		g.Topic = u.Topic.ID
+		u.Gaps = append(u.Gaps, g)
+	}
+	order.ForgetProducers = s.allUpgraded(ctx)
 	if u.Builders, err = s.awaitBuilds(ctx, order); err != nil {
 		return nil, err
 	}
+	if err := s.createUndeleted(ctx, p, u); err != nil {
+		return nil, err
+	}
+	if err := s.awaitInstalled(ctx, u); err != nil {
+		return nil, fmt.Errorf("the topic %s was created, but may lack records: delete it, and repeat the command with --point %s: %w", name, p.Name, err)
+	}
+	s.o.Log.Info().Str("topic", name).Str("deleted_topic", req.Topic).Str("restore_point", p.Name).Strs("missing", done.Missing).Msg("undeleted a topic")
+	return done, nil
+}
+
+// findMissing returns the offsets that an undelete gives up. Without SkipMissing, the builds find the losses among the records that they
+// download, so findMissing only makes sure that the objects of the tiered partitions exist.
+func (s *Service) findMissing(ctx context.Context, p *Point, req UndeleteRequest) ([]metadata.MissingOffsets, []string, error) {
+	var cuts []Cut
+	for _, c := range p.cutsOf(req.Topic) {
+		if key := p.image.Tier(c.Topic, c.Partition); req.SkipMissing {
+			cuts = append(cuts, c)
+		} else if key.IsTiered() {
+			cuts = append(cuts, Cut{PartitionID: c.PartitionID, End: key.End})
+		}
+	}
+	missing, lines, err := p.findMissing(ctx, &patientStore{Store: s.o.Bucket, log: s.o.Log}, cuts, req.SkipMissing)
+	if err == nil && len(lines) > 0 && !req.SkipMissing {
+		err = fmt.Errorf("the bucket has lost records: %s; --skip-missing brings back the intact records", lines[0])
+	}
+	return missing, lines, err
+}
+
+func (s *Service) createUndeleted(ctx context.Context, p *Point, u metadata.Undeletion) error {
 	ctx, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
 	if len(u.Tiers) > 0 {
 		if err := s.checkPointKept(ctx, p); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	result, err := s.o.Cluster.Undelete(ctx, u)
 	if err != nil {
-		return nil, fmt.Errorf("the controller has not confirmed the topic, which may exist all the same: %w", err)
+		return fmt.Errorf("the controller has not confirmed the topic, which may exist all the same: %w", err)
 	}
 	if result.Err != nil {
-		return nil, errors.New(result.Message)
+		return errors.New(result.Message)
 	}
-	s.o.Log.Info().Str("topic", name).Str("deleted_topic", req.Topic).Str("restore_point", p.Name).Msg("undeleted a topic")
-	return &Undeleted{Topic: name, Partitions: len(old.Partitions), Time: p.taken(), Behind: p.behind(p.cutsOf(req.Topic)), RetentionMs: retentionMs}, nil
+	return nil
 }
 
 // checkPointKept is for a topic that goes on using objects of its restore point. A cleanup may have missed the undelete, because the
@@ -107,54 +156,41 @@ func (s *Service) checkPointKept(ctx context.Context, p *Point) error {
 	return err
 }
 
-// findTopic returns the restore point of a request. It leaves out the restore points that a cleanup may be deleting.
-func (s *Service) findTopic(ctx context.Context, img *metadata.Image, req UndeleteRequest) (found *Point, _ error) {
-	listed, err := listPoints(ctx, s.o.Bucket, img.ClusterID, 0)
-	if err != nil {
-		return nil, err
+// orderBuilds makes the order for the logs of an undelete. They skip the offsets of the restored topic and of the later topics of its name.
+func orderBuilds(p *Point, old *metadata.Topic, u *metadata.Undeletion, lives []*sighting, now time.Time) buildOrder {
+	order := buildOrder{
+		Point: p.Name, Deleted: old.ID, Topic: u.Topic, LeaderEpoch: u.LeaderEpoch - 1,
+		NowMs: now.UnixMilli(), ElapsedMs: max(now.UnixMilli()-p.TakenMs, 0), SkipTo: map[int32]int64{},
 	}
-	if oldest, ok := oldestKept(img.Backup(), listed, s.o.Config.Duration("remote.storage.keep.ms")); ok && img.Backup().OwnFrom <= numberOf(oldest) {
-		listed = slices.DeleteFunc(listed, func(p Listed) bool { return p.Name < oldest })
+	for _, c := range p.cutsOf(old.Name) {
+		for _, l := range lives {
+			if to := skipTo(c, l.cuts[c.Partition], max(now.Sub(l.taken).Milliseconds(), 0)); l.point > p.Name && to > order.skipTo(c) {
+				order.SkipTo[c.Partition] = to
+			}
+		}
+		u.Gaps = append(u.Gaps, metadata.Gap{
+			PartitionID: metadata.PartitionID{Topic: u.Topic.ID, Partition: c.Partition},
+			From:        c.End, To: order.skipTo(c), Epoch: order.LeaderEpoch, MadeMs: order.NowMs,
+		})
 	}
-	if !req.At.IsZero() {
-		if found, _, err = lastUpTo(ctx, s.o.Bucket, img.ClusterID, listed, req.At); err == nil && (found == nil || found.image.Topic(req.Topic) == nil) {
-			err = fmt.Errorf("found no restore point of %s with a topic %q", formatTime(req.At), req.Topic)
-		}
-		return found, err
-	}
-	lastWith(len(listed), func(i int) bool {
-		var p *Point
-		if err == nil {
-			p, err = listed[i].read(ctx, s.o.Bucket, img.ClusterID)
-		}
-		if err != nil {
-			return true // ends the search
-		}
-		if t := p.image.Topic(req.Topic); t != nil && img.TopicByID(t.ID) == nil {
-			found = p
-		}
-		return found == p
-	})
-	if err == nil && found == nil {
-		err = fmt.Errorf("found no restore point with a deleted topic %q; if the topic existed only briefly, give a time of its life with --at", req.Topic)
-	}
-	return found, err
+	return order
 }
 
-// lastWith looks for the last of n items that has a property, which holds for one range of the items. It goes back in single steps, then
-// in strides, and then bisects, so the last call of has that returns true is for the result. It may miss a range within a stride.
-func lastWith(n int, has func(i int) bool) {
-	for lacks := n; lacks > 0; {
-		i := lacks - 1
-		if n-lacks >= singleSteps {
-			i = max(lacks-longestStride, 0)
-		}
-		if has(i) {
-			sort.Search(lacks-i-1, func(later int) bool { return !has(i + 1 + later) })
-			return
-		}
-		lacks = i
+// describeUndelete returns the result of an undelete that succeeds.
+func describeUndelete(img *metadata.Image, p *Point, req UndeleteRequest, lives []*sighting) (*Undeleted, error) {
+	old, cuts := p.image.Topic(req.Topic), p.cutsOf(req.Topic)
+	done := &Undeleted{
+		Topic: cmp.Or(req.As, req.Topic), Partitions: len(old.Partitions), Records: p.countRecords(cuts, nil),
+		Point: p.Name, Time: p.taken(), Behind: p.behind(cuts), PassedOver: passedOver(img, p, old, lives),
 	}
+	if slices.Contains(p.LeftOut(), old.Name) {
+		leftOut := fmt.Sprintf("%s had remote.log.copy.disable=true, so the restore point has only the records that were tiered before", old.Name)
+		if done.Records == 0 && !req.SkipMissing {
+			return nil, fmt.Errorf("%s, which are none: select an earlier time with --at, or create the topic without records with --skip-missing", leftOut)
+		}
+		done.Missing = []string{leftOut}
+	}
+	return done, nil
 }
 
 // planUndeletion places the new topic. A backed-up topic is downloaded and copied anew, and a tiered one takes over the folder.
@@ -205,6 +241,20 @@ func suspendRetention(configs map[string]*string, old config.TopicConfig) *int64
 	return &old.RetentionMs
 }
 
+// allUpgraded says that no broker is known to run release 0.4. The replicas must be equal, so all brokers build as that release does otherwise.
+func (s *Service) allUpgraded(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	questions := map[int32]buildQuestion{}
+	for _, b := range s.o.Cluster.Image().Brokers() {
+		if b.Active() {
+			questions[b.ID] = buildQuestion{DoneBelow: 1} // begins no build
+		}
+	}
+	_, err := undeleteSkippingCall.AskEach(ctx, s.o.Calls, questions)
+	return !errors.Is(err, rpc.ErrUnknownCall)
+}
+
 // awaitBuilds has the active brokers build their logs, and returns their epochs. It asks all of them until the last has finished,
 // because a broker discards logs that nobody asks about.
 func (s *Service) awaitBuilds(ctx context.Context, order buildOrder) (map[int32]int64, error) {
@@ -217,7 +267,10 @@ func (s *Service) awaitBuilds(ctx context.Context, order buildOrder) (map[int32]
 				}
 			}
 		}
-		done, err := undeleteCall.AskEach(ctx, s.o.Calls, orders)
+		done, err := order.call().AskEach(ctx, s.o.Calls, orders)
+		if errors.Is(err, rpc.ErrUnknownCall) {
+			return nil, fmt.Errorf("this undelete needs all brokers to be upgraded: %w", err)
+		}
 		if rpc.AllAre(err, rpc.ErrNoResponse) && s.awaitInactive(ctx, epochs) {
 			continue // without that broker, as if it had been away from the start
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -11,9 +12,14 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
-var undeleteCall = rpc.DefineAs[buildQuestion, bool](rpc.WrappedResult, "undelete")
+var (
+	undeleteCall = rpc.DefineAs[buildQuestion, bool](rpc.WrappedResult, "undelete")
+	// undeleteSkippingCall carries the orders with the fields that a broker of release 0.4 would ignore. That broker would build another log.
+	undeleteSkippingCall = rpc.DefineAs[buildQuestion, bool](rpc.WrappedResult, "undeleteSkipping")
+)
 
 // buildLease is how long a broker builds and keeps the logs of an undelete without being asked about them.
 const buildLease = 2 * time.Minute
@@ -27,6 +33,23 @@ type buildOrder struct {
 	LeaderEpoch int32 `json:"leaderEpoch"`
 	NowMs       int64 `json:"nowMs"`
 	ElapsedMs   int64 `json:"elapsedMs"`
+	// SkipTo has the next offset of the partitions that have come further according to later restore points.
+	SkipTo  map[int32]int64           `json:"skipTo,omitempty"`
+	Missing []metadata.MissingOffsets `json:"missing,omitempty"`
+	// ForgetProducers ends the logs with markers that void the sequence numbers of the deleted topic's producers.
+	ForgetProducers bool `json:"forgetProducers,omitempty"`
+}
+
+func (o *buildOrder) call() rpc.Call[buildQuestion, bool] {
+	if len(o.SkipTo) > 0 || len(o.Missing) > 0 || o.ForgetProducers {
+		return undeleteSkippingCall
+	}
+	return undeleteCall
+}
+
+// skipTo returns the offset of the first new record of a partition.
+func (o *buildOrder) skipTo(c Cut) int64 {
+	return max(skipTo(c, c, o.ElapsedMs), o.SkipTo[c.Partition])
 }
 
 // buildQuestion asks whether a broker is done with builds: with that of the order, or with all that DoneBelow selects.
@@ -131,29 +154,57 @@ func (s *Service) buildUndeleted(ctx context.Context, order buildOrder) (map[*re
 	if err != nil {
 		return nil, err
 	}
-	dirs := newDirChooser(s.o.Logs, s.o.Config)
-	cuts, builds := p.cutsByID(), map[*reading]*build{}
+	cuts, missing, builds := p.cutsByID(), missingByID(order.Missing), map[*reading]*build{}
 	for _, a := range order.Topic.Assignment {
 		c, found := cuts[metadata.PartitionID{Topic: order.Deleted, Partition: a.Partition}]
 		if !found {
 			return nil, fmt.Errorf("the restore point lacks partition %d", a.Partition)
 		}
 		if slices.Contains(a.Replicas, s.o.NodeID) {
-			b := p.newBuild(c, s.o.Logs, s.o.Config, dirs.next())
+			b := p.newBuild(c, s.o.Logs, s.o.Config, "")
 			b.tp.Topic, b.id = order.Topic.Name, storage.TopicID(order.Topic.ID)
-			builds[b.reading] = b
+			b.missing, builds[b.reading] = missing[c.PartitionID], b
 		}
+	}
+	if err := p.place(ctx, bucket, builds, s.o.Logs, s.o.Config); err != nil {
+		return nil, err
+	}
+	if err := p.checkRoom(ctx, bucket, builds, s.o.Logs); err != nil {
+		return nil, err
 	}
 	return builds, p.buildAll(ctx, bucket, builds, func(b *build) error {
 		if b.damage != nil {
-			return fmt.Errorf("%s cannot be restored: %w", p.partitionName(b.PartitionID), b.damage)
+			return fmt.Errorf("%s cannot be restored: %w; --skip-missing brings back the intact records", p.partitionName(b.PartitionID), b.damage)
 		}
 		return b.offer(order)
 	})
 }
 
+// checkRoom rejects builds that would fill a log directory, which would stop the producers of the other topics. Twice the reserve is the
+// free space at which a full directory accepts records again.
+func (p *Point) checkRoom(ctx context.Context, store remote.Store, builds map[*reading]*build, logs *storage.Manager) error {
+	sizes, needed := map[metadata.PartitionID]int64{}, map[string]int64{}
+	if err := p.addBundledBytes(ctx, store, slices.Collect(maps.Keys(builds)), sizes); err != nil {
+		return err
+	}
+	for _, b := range builds {
+		needed[b.dir] += b.objectBytes() + sizes[b.PartitionID]
+	}
+	for _, dir := range logs.DirPaths() {
+		space := logs.Space(dir)
+		if room := max(space.FreeBytes-2*space.ReserveBytes, 0); space.TotalBytes > 0 && needed[dir] > room {
+			return fmt.Errorf("the records need %d bytes in the log directory %s, which has room for %d: free space or enlarge the volume", needed[dir], dir, room)
+		}
+	}
+	return nil
+}
+
 // offer ends the log of an undeleted topic. No coordinator knows the new topic, so its open transactions are aborted. Then the log
 // skips the offsets that the deleted topic may have used.
+//
+// A producer that still runs begins the new topic with any sequence number, and its batches would pass for duplicates or be rejected. After a
+// marker without a producer epoch, a log takes any sequence number, as from an unknown producer. The marker is a batch of the log, so that
+// this holds for all replicas and after a restart. It has no coordinator epoch, so it proves nothing about a transaction.
 func (b *build) offer(order buildOrder) error {
 	err := b.complete()
 	if err != nil {
@@ -161,14 +212,18 @@ func (b *build) offer(order buildOrder) error {
 	}
 	for _, producer := range b.draft.Producers() {
 		if producer.TxnStartOffset >= 0 && err == nil {
-			err = b.draft.Append(protocol.AppendControlBatch(nil, protocol.ControlParams{
-				BaseOffset: b.draft.End(), LeaderEpoch: order.LeaderEpoch, TimestampMs: order.NowMs, Type: protocol.ControlAbort,
-				ProducerID: producer.ProducerID, ProducerEpoch: producer.ProducerEpoch, CoordinatorEpoch: max(producer.CoordinatorEpoch, 0),
-			}))
+			err = b.draft.Append(protocol.AppendControlBatch(nil, b.marker(producer, protocol.ControlAbort, order.LeaderEpoch, order.NowMs)))
+		}
+	}
+	for _, producer := range b.draft.Producers() {
+		if order.ForgetProducers && err == nil {
+			marker := b.marker(producer, protocol.ControlAbort, order.LeaderEpoch, producer.LastTimestamp)
+			marker.ProducerEpoch, marker.CoordinatorEpoch = -1, -1
+			err = b.draft.Append(protocol.AppendControlBatch(nil, marker))
 		}
 	}
 	if err == nil {
-		err = b.draft.Append(emptyBatch(skipTo(b.Cut, b.Cut, order.ElapsedMs)-1, order.LeaderEpoch))
+		err = b.draft.Append(emptyBatch(max(order.skipTo(b.Cut)-1, b.draft.End()), order.LeaderEpoch))
 	}
 	if err != nil {
 		return err

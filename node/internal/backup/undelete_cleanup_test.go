@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,8 +11,10 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication/tier/object"
+	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -21,6 +24,8 @@ type undeleteLab struct {
 	remote.Store
 	beforeDownload, beforeCreation, beforeDelete func()
 	hooks                                        sync.Mutex
+	// losesLogs is a broker that does not install the logs that it has built, or 0.
+	losesLogs int32
 }
 
 func (u *undeleteLab) runOnce(hook *func()) {
@@ -54,8 +59,16 @@ func (u *undeleteLab) Await(ctx context.Context, met func(*metadata.Image) bool)
 
 func (u *undeleteLab) Undelete(_ context.Context, asked metadata.Undeletion) (metadata.TopicResult, error) {
 	u.runOnce(&u.beforeCreation)
+	var err error
+	for _, a := range asked.Topic.Assignment {
+		if id := a.Replicas[0]; id != u.losesLogs {
+			tp := storage.TopicPartition{Topic: asked.Topic.Name, Partition: a.Partition}
+			_, failure := u.brokers[id].logs.CreateLogIn("/d", tp, storage.TopicID(asked.Topic.ID), storage.DefaultLogConfig())
+			err = errors.Join(err, failure)
+		}
+	}
 	u.create(asked.Topic.Name, asked.Topic.ID, asked.Tiers)
-	return metadata.TopicResult{}, nil
+	return metadata.TopicResult{}, err
 }
 
 // create makes a topic without leaders, so that restore points have what its tier keys say.
@@ -133,7 +146,7 @@ func (u *undeleteLab) undelete() error {
 }
 
 func (u *undeleteLab) wantNoLoss() {
-	if losses, err := findLosses(u.t.Context(), u.bucket, u.Image()); len(losses) > 0 || err != nil {
+	if losses, err := findLosses(u.t.Context(), u.bucket, u.Image(), u.term.o.Verify); len(losses) > 0 || err != nil {
 		u.t.Errorf("the undeleted topic lacks objects: %v, %v", losses, err)
 	}
 }
@@ -278,5 +291,31 @@ func TestAnUndeleteGoesOnWithoutABrokerThatIsLost(t *testing.T) {
 		if err := u.undelete(); err != nil || u.Image().Topic("t") == nil {
 			t.Errorf("the undelete ended with %v", err)
 		}
+	})
+}
+
+func TestAnUndeleteFailsIfABrokerLosesTheOnlyLogThatWasBuilt(t *testing.T) {
+	for _, fenced := range []bool{false, true} {
+		withDeletedTopic(t, func(t *testing.T, u *undeleteLab) {
+			u.losesLogs = 1
+			u.beforeCreation = func() {
+				u.put("brokers/reg/1", map[string]any{"incarnation": metadata.FormatID(metadata.ID{1}), "fenced": fenced})
+			}
+			if err := u.undelete(); err == nil || !strings.Contains(err.Error(), "may lack records") {
+				t.Errorf("fenced %t: the undelete ended with %v", fenced, err)
+			}
+		})
+	}
+}
+
+func TestAnUndeleteWorksWithABrokerThatLacksTheNewerCalls(t *testing.T) {
+	withDeletedTopic(t, func(t *testing.T, u *undeleteLab) {
+		u.deliver = func(message []byte, send func() []byte) ([]byte, error) {
+			if bytes.Contains(message, []byte("undeleteSkipping")) || bytes.Contains(message, []byte("undeleteInstalled")) {
+				return rpc.New(1, nil).Answer(t.Context(), message), nil
+			}
+			return send(), nil
+		}
+		must(t, u.undelete())
 	})
 }

@@ -1,11 +1,12 @@
 package backup
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/retry"
@@ -17,7 +18,7 @@ import (
 // cleanup of another cluster has deleted them, or somebody has. So the coordinator compares the keys with the bucket before a
 // take-over, and after each cleanup.
 
-// loss is a tier key that names an object which the bucket lacks.
+// loss is a tier key whose objects were not all found. isDamage(why) says that the bucket lacks one.
 type loss struct {
 	id  metadata.PartitionID
 	key *metadata.Tier
@@ -25,26 +26,38 @@ type loss struct {
 }
 
 // verifyKeys empties the key of each backed-up partition that has lost an object, so that its leader copies the partition again.
-// The key of a tiered partition stays, because the disks lack its records and readers must get an error for them.
+// The key of a tiered partition is marked instead, because the disks may lack the records: its leader copies what it has. A partition
+// that cannot be verified although the bucket works is reported, and passed over.
 func (t *term) verifyKeys(ctx context.Context) error {
 	img := t.o.Cluster.Image()
-	losses, err := findLosses(ctx, &patientStore{Store: t.o.Bucket, log: t.o.Log}, img)
-	if err == nil && len(losses) > 0 {
-		err = t.o.Verify(ctx) // a file system that is not mounted lacks all objects
+	losses, bucketErr := findLosses(ctx, t.o.Bucket, img, t.o.Verify)
+	if bucketErr == nil && len(losses) > 0 {
+		bucketErr = t.o.Verify(ctx) // a file system that is not mounted lacks all objects
 	}
-	if err != nil {
-		return err
-	}
-	t.deletes.damaged.Store(int64(len(losses)))
-	return inParallel(ctx, losses, func(ctx context.Context, l loss) error {
+	var damaged atomic.Int64
+	err := inParallel(ctx, losses, func(ctx context.Context, l loss) error {
 		partition := fmt.Sprint(img.TopicByID(l.id.Topic).Name, "-", l.id.Partition)
-		if l.key.Tiered {
-			t.o.Log.Error().Err(l.why).Str("partition", partition).Msg("the bucket has lost records of a tiered partition; gregor tier check lists them")
+		switch {
+		case l.why == nil: // the objects are back, and the leader has the replicas delete their copies
+		case bucketErr != nil && l.key.Tiered && (isDamage(l.why) || errors.Is(l.why, remote.ErrNoBucket)): // the mark costs only disk space
+		case bucketErr != nil:
+			return nil //nolint:nilerr // verifyKeys returns bucketErr once
+		case !isDamage(l.why):
+			t.o.Log.Warn().Err(l.why).Str("partition", partition).Msg("cannot check whether the bucket has lost objects of a partition")
 			return nil
+		case l.key.Tiered:
+			damaged.Add(1)
+			t.o.Log.Error().Err(l.why).Str("partition", partition).Msg("the bucket has lost records of a tiered partition; gregor tier check lists them")
+		default:
+			damaged.Add(1)
+			t.o.Log.Error().Err(l.why).Str("partition", partition).Msg("the bucket has lost records of a backed-up partition, which is copied again")
 		}
-		t.o.Log.Error().Err(l.why).Str("partition", partition).Msg("the bucket has lost records of a backed-up partition, which is copied again")
-		return t.emptyKey(ctx, l)
+		return t.tellLeader(ctx, l)
 	})
+	if bucketErr == nil && err == nil {
+		t.deletes.damaged.Store(damaged.Load())
+	}
+	return errors.Join(bucketErr, err)
 }
 
 // DamagedPartitions counts the partitions that lacked an object at the last verification. It is 0 unless this broker is the coordinator,
@@ -53,11 +66,12 @@ func (s *Service) DamagedPartitions() int64 {
 	if coordinatorOf(s.o.Cluster.Image()) != s.o.NodeID {
 		return 0
 	}
-	return s.deletes.damaged.Load()
+	return s.deletes.damaged.Load() + s.deletes.lackedBundle.Load()
 }
 
-// findLosses costs about two requests for each partition that has objects. It reads no records.
-func findLosses(ctx context.Context, store remote.Store, img *metadata.Image) (losses []loss, _ error) {
+// findLosses returns the keys whose objects were not all found, and those that name lost offsets. It costs about two requests for each
+// partition that has objects, and reads no records. If the whole bucket fails, as checkBucket tells, the losses so far come with the error.
+func findLosses(ctx context.Context, store remote.Store, img *metadata.Image, checkBucket func(context.Context) error) (losses []loss, _ error) {
 	var keys []loss
 	for id, key := range img.Tiers() {
 		if key.Start < key.End && img.TopicByID(id.Topic) != nil {
@@ -65,57 +79,61 @@ func findLosses(ctx context.Context, store remote.Store, img *metadata.Image) (l
 		}
 	}
 	var mu sync.Mutex
+	var noBucket error
 	err := inParallel(ctx, keys, func(ctx context.Context, l loss) error {
-		if l.why = findObjects(ctx, store, object.Folder(img.ClusterID, l.key.Folder, l.id.Partition), l.key); !isDamage(l.why) {
+		l.why = findObjects(ctx, object.Chain{Store: store, Folder: object.Folder(img.ClusterID, l.key.Folder, l.id.Partition), Key: l.key, Gaps: img.Gaps(l.id)})
+		if l.why != nil && !isDamage(l.why) && !errors.Is(l.why, remote.ErrNoBucket) && checkBucket(ctx) != nil {
 			return l.why
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		losses = append(losses, l)
+		if errors.Is(l.why, remote.ErrNoBucket) {
+			noBucket = l.why
+		}
+		if l.why != nil || l.key.Tiered && l.key.HasLoss() {
+			losses = append(losses, l)
+		}
 		return nil
 	})
-	return losses, err
+	return losses, cmp.Or(err, noBucket)
 }
 
-// findObjects returns an error unless a folder has all objects of a key, in their full size.
-func findObjects(ctx context.Context, store remote.Store, folder string, key *metadata.Tier) error {
-	head, _ := object.Head(key)
-	sizes := map[string]int64{}
-	for e, err := range object.Walk(ctx, object.FootersIn(store, folder), head, object.Above(key.Start)) {
-		if err != nil {
+// findObjects returns an error unless the store has all objects of a chain, in their full size. It prefers damage to other errors.
+func findObjects(ctx context.Context, chain object.Chain) error {
+	// One loss is enough to know, so nothing is searched for behind a lost footer.
+	chain.Rebuilt = func(_ context.Context, lost object.Ref, rebuild func() (*object.Remains, error)) (*object.Remains, error) {
+		if lost.IsPart() {
+			return rebuild()
+		}
+		return new(object.Remains), nil
+	}
+	listing, err := chain.List(ctx)
+	if err != nil {
+		return err
+	}
+	var unreadable error
+	for item, err := range chain.Verify(ctx, listing) {
+		if err = cmp.Or(err, item.Lost); isDamage(err) {
 			return err
 		}
-		if e.Ref != head { // its footer was just read
-			sizes[folder+e.Name.String()] = e.Size()
-		}
+		unreadable = cmp.Or(unreadable, err)
 	}
-	if len(sizes) == 0 {
-		return nil
-	}
-	for o, err := range remote.All(ctx, store, folder, folder+object.Name{Series: key.Series, End: key.Start}.String()) {
-		if err != nil {
-			return err
-		}
-		if sizes[o.Name] == o.Size {
-			delete(sizes, o.Name)
-		}
-	}
-	if len(sizes) > 0 {
-		return fmt.Errorf("%s: %w, or has another size", slices.Min(slices.Collect(maps.Keys(sizes))), remote.ErrNotFound)
-	}
-	return nil
+	return unreadable
 }
 
-// emptyKey begins a new series, unless the leader has done so or the partition has become tiered.
-func (t *term) emptyKey(ctx context.Context, l loss) error {
+// tellLeader marks a tiered key as damaged, and gives any other key a new series, unless the leader has begun one.
+func (t *term) tellLeader(ctx context.Context, l loss) error {
 	for {
 		img := t.o.Cluster.Image()
 		key := img.Tier(l.id.Topic, l.id.Partition)
-		if key == nil || key.Series != l.key.Series || key.Tiered {
+		if key == nil || key.Series != l.key.Series || key.Tiered && key.Damaged || l.key.Tiered && !key.Tiered {
 			return nil
 		}
-		empty := metadata.Tier{Folder: key.Folder, Series: max(img.Revision, key.Series+1), Epoch: -1, Began: t.o.Now().UnixMilli()}
-		done, err := retry.Commit(ctx, t.o.Metadata, metadata.TxnOf(nil, []metadata.Change{metadata.PutTier(l.id, empty, key.Revision)}))
+		next := *key
+		if next.Damaged = true; !key.Tiered {
+			next = metadata.Tier{Folder: key.Folder, Series: max(img.Revision, key.Series+1), Epoch: -1, Began: t.o.Now().UnixMilli()}
+		}
+		done, err := retry.Commit(ctx, t.o.Metadata, metadata.TxnOf(nil, []metadata.Change{metadata.PutTier(l.id, next, key.Revision)}))
 		if err == nil && !done {
 			err = t.o.Cluster.Await(ctx, func(now *metadata.Image) bool { return now.Revision > img.Revision })
 		}

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication/tier"
+	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -49,9 +51,65 @@ func TestALossIsReportedForAsLongAsTheBrokerIsTheCoordinator(t *testing.T) {
 		for range 2 {
 			must(t, l.term.verifyKeys(t.Context()))
 			l.wantDamaged(1)
+			if marked := l.Image().Tier(labTopic, 0); !marked.Damaged || marked.Object != key.Object {
+				t.Errorf("the key is %+v", marked)
+			}
 		}
 		l.put("brokers/reg/1", map[string]any{"incarnation": metadata.FormatID(metadata.ID{1}), "fenced": true})
 		l.wantDamaged(0)
+	})
+}
+
+func TestAPartitionThatCannotBeReadHidesNoOtherLoss(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(0, "a")
+		l.produce(1, "x")
+		failing := l.copyOut(0, 0)
+		must(t, l.bucket.Delete(t.Context(), l.copyOut(1, 0)))
+		l.bucket.SetRule(func(c remote.Call) remote.Fault {
+			if c.Name == failing {
+				return remote.Unavailable
+			}
+			return remote.NoFault
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		must(t, l.term.verifyKeys(ctx))
+		l.wantDamaged(1)
+		if kept, emptied := l.Image().Tier(labTopic, 0), l.Image().Tier(labTopic, 1); kept.End != 1 || emptied.End != 0 {
+			t.Errorf("the keys are %+v and %+v", kept, emptied)
+		}
+	})
+}
+
+// The repair has copied the second record of the lost object again.
+func TestAnObjectThatIsPutBackEndsTheAlert(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.markBucket()
+		l.produce(0, "a")
+		l.produce(0, "b")
+		ctx, lost := t.Context(), l.copyOut(0, 0)
+		content, err := remote.ReadAll(ctx, l.bucket, lost, 1<<20)
+		must(t, errors.Join(err, l.bucket.Delete(ctx, lost)))
+		key, folder := *l.Image().Tier(labTopic, 0), object.Folder(labCluster, labTopic, 0)
+		list, err := object.Chain{Store: l.bucket, Folder: folder, Key: &key}.Before(ctx, 1)
+		must(t, err)
+		_, rest, _ := protocol.NextBatch(content)
+		second, _, _ := protocol.NextBatch(rest)
+		builder := object.NewBuilder(1, key.Epoch)
+		must(t, builder.Add(second))
+		footer, err := builder.Finish(object.Place{Name: object.Name{Series: key.Series, Random: 1}, Previous: list})
+		must(t, err)
+		must(t, putChecked(ctx, l.bucket, folder+footer.Self().Name.String(), second, footer.Encode()))
+		key.Object, key.Tiered, key.LostEnd = footer.Self().InKey(), true, 1
+		for _, damaged := range []int64{1, 0} {
+			l.commit(metadata.PutTier(metadata.PartitionID{Topic: labTopic}, key, 0).Op)
+			must(t, l.term.verifyKeys(ctx))
+			if l.wantDamaged(damaged); !l.Image().Tier(labTopic, 0).Damaged {
+				t.Error("the leader is not asked to look for the lost offsets")
+			}
+			must(t, putChecked(ctx, l.bucket, lost, content))
+		}
 	})
 }
 

@@ -26,11 +26,11 @@ type Service struct {
 	Calls      *rpc.Router
 }
 
-// hold is what one leader keeps for one follower's broker.
+// hold is what stays in one leader's partitions because of one broker.
 type hold struct {
 	Partitions int   `json:"partitions"`
 	Offsets    int64 `json:"offsets"`
-	// InISR counts the partitions in which the follower is in the ISR.
+	// InISR counts the partitions in which the broker's replica is in the ISR.
 	InISR int `json:"inIsr"`
 }
 
@@ -41,7 +41,7 @@ func (s Service) Handle() {
 	holdsCall.Handle(s.Calls, rpc.Infallible(func(context.Context, struct{}) map[int32]hold { return s.here() }))
 }
 
-// here sums up the holds in the partitions that this broker leads, by the follower's broker.
+// here sums up the holds in the partitions that this broker leads, by the broker that causes them.
 func (s Service) here() map[int32]hold {
 	byBroker := map[int32]hold{}
 	for _, one := range s.Partitions.CompactionHolds() {

@@ -244,11 +244,12 @@ func (s *calls) withoutTopic(ctx context.Context, c *call) (reply, error) {
 func (s *calls) here(ctx context.Context, c *call) (reply, error) {
 	s.settle(ctx)
 	return finish(s.api.answer(ctx, c, func(ctx context.Context, f change) (any, error) {
-		if img := s.Image(); img.IsShadow(img.Topic(Topic)) {
+		img := s.Image()
+		if img.IsShadow(img.Topic(Topic)) {
 			v, err := runtime.Read(ctx, s.Shards, 0, f.readOnly(refusedByLink(img.Link())).handler())
 			return v, runtime.InTime(ctx, err)
 		}
-		v, err := s.Shards.Call(ctx, 0, f.handler())
+		v, err := s.Shards.Call(ctx, 0, f.afterRestore(img.SchemaIDs()).handler())
 		return v, runtime.InTime(ctx, err)
 	}))
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/web/registry"
 )
 
@@ -65,6 +66,14 @@ func (c change) readOnly(refusal error) change {
 			return nil, nil, refusal
 		}
 		return answer, nil, err
+	}
+}
+
+// afterRestore makes the change skip the ids that the cluster may have given before its last restore.
+func (c change) afterRestore(ids metadata.SchemaIDs) change {
+	return func(s *registry.State) (any, []registry.Record, error) {
+		s.Restored = registry.Restored{Floor: ids.Floor, Margin: metadata.SchemaIDMargin, AtMs: ids.RestoresMs}
+		return c(s)
 	}
 }
 

@@ -1,0 +1,115 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+)
+
+// These commands of gregor tier need a running cluster.
+
+const (
+	takeOverTimeout = time.Minute
+	backupTimeout   = 10 * time.Minute
+)
+
+// brokerFlags say how a command about the bucket reaches a broker.
+type brokerFlags struct {
+	address, properties string
+}
+
+func (f *brokerFlags) register(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.address, "http", "localhost:9644", "the http.address of a broker, as host:port or URL")
+	cmd.Flags().StringVar(&f.properties, "config", "", "a file with Kafka client properties, whose sasl.jaas.config has your credentials")
+}
+
+func (f *brokerFlags) post(cmd *cobra.Command, timeout time.Duration, path string, result any) error {
+	props, err := newSession().LoadWithLogin(f.properties)
+	if err != nil {
+		return fmt.Errorf("--config: %w", err)
+	}
+	web, err := cli.NewWeb(f.address, props)
+	if err != nil {
+		return fmt.Errorf("--http or --config: %w", err)
+	}
+	if web.LogsIn() && web.Exposed() {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: your password goes to %s without TLS\n", web.Host())
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
+	defer cancel()
+	if err := web.Do(ctx, http.MethodPost, path, nil, result); err != nil {
+		return fmt.Errorf("the broker at %s (--http): %s", web.Host(), quotedIfOdd(err.Error()))
+	}
+	return nil
+}
+
+func newTierBackup() *cobra.Command {
+	var broker brokerFlags
+	var verify bool
+	cmd := &cobra.Command{
+		Use: "backup", Short: "Make a running cluster write a restore point now", Args: cobra.NoArgs,
+		Long: `The command returns when the bucket has a restore point with all records that
+were committed before the command began. It fails if the restore point lacks the
+records, or has an older state of some partitions. With --verify, the records of
+the tiered topics are enough.`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var written struct {
+				Name    string    `json:"name"`
+				Time    time.Time `json:"time"`
+				Records bool      `json:"records"`
+				Behind  int       `json:"behind"`
+			}
+			if err := broker.post(cmd, backupTimeout, fmt.Sprint("/tier/backup?verify=", verify), &written); err != nil {
+				return err
+			}
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "Wrote the restore point %s of %s.\n", quotedIfOdd(written.Name), timeOfPoint(written.Time))
+			if verify {
+				fmt.Fprintln(cmd.OutOrStdout(), "The backup coordinator now verifies the bucket, and logs what is missing.")
+			}
+			switch {
+			case !written.Records && !verify:
+				return errors.New("the restore point has records only of tiered topics; to back up all records, set remote.backup.enable=true")
+			case written.Behind > 0:
+				return fmt.Errorf("the restore point has an older state of %d partitions; gregor tier ls --point %s says why", written.Behind, quotedIfOdd(written.Name))
+			}
+			return err
+		},
+	}
+	broker.register(cmd)
+	cmd.Flags().BoolVar(&verify, "verify", false, "then clean the bucket up, look for missing objects, and copy their records again")
+	return cmd
+}
+
+func newTierTakeOver() *cobra.Command {
+	var broker brokerFlags
+	var newBucket bool
+	cmd := &cobra.Command{
+		Use: "take-over", Short: "Make a running cluster the one that writes to its bucket", Args: cobra.NoArgs,
+		Long: `The cluster continues after the newest restore point in the bucket, whichever
+cluster wrote it. Any other cluster then stops writing to the bucket. A drill
+becomes an ordinary cluster. The cluster first verifies its objects, and copies
+each backed-up partition again of which the bucket lacks one.
+
+After the loss of the bucket, --new-bucket starts the backup in an empty one.`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			path := "/tier/take-over"
+			if newBucket {
+				path += "?new-bucket=true"
+			}
+			if err := broker.post(cmd, takeOverTimeout, path, nil); err != nil {
+				return err
+			}
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), "The cluster takes the bucket over with its next restore point.")
+			return err
+		},
+	}
+	broker.register(cmd)
+	cmd.Flags().BoolVar(&newBucket, "new-bucket", false, "accept a bucket that the cluster has never written to, because the former one is lost")
+	return cmd
+}

@@ -1,0 +1,64 @@
+package backup
+
+import (
+	"fmt"
+
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// firstOffset is where the records of a cut begin, including those that stay in the bucket.
+func (p *Point) firstOffset(c Cut) int64 {
+	r := p.newReading(c, nil)
+	if r.key.IsTiered() {
+		return r.key.Start
+	}
+	return r.Start
+}
+
+// countRecords counts the offsets of some cuts, without the gaps of earlier restores and the offsets that the other cuts also have. That is
+// an upper bound of the records, because of transaction markers and compaction. The coordinators' topics do not count.
+func (p *Point) countRecords(cuts []Cut, others map[metadata.PartitionID]Cut) (count int64) {
+	for _, c := range cuts {
+		if metadata.IsInternal(p.image.TopicByID(c.Topic).Name) {
+			continue
+		}
+		from := max(p.firstOffset(c), others[c.PartitionID].End)
+		for _, g := range p.image.Gaps(c.PartitionID) {
+			if g.To <= c.End {
+				count += max(g.From-from, 0)
+				from = max(from, g.To)
+			}
+		}
+		count += max(c.End-from, 0)
+	}
+	return count
+}
+
+// Summary says in numbers what a restore brings back.
+func (c *Chosen) Summary() string {
+	topics, partitions := 0, 0
+	for _, t := range c.image.Topics() {
+		if !t.Internal {
+			topics, partitions = topics+1, partitions+len(t.Partitions)
+		}
+	}
+	return fmt.Sprintf("%d topics, %d partitions, up to %d records", topics, partitions, c.countRecords(c.Cuts, nil))
+}
+
+// PassedOver describes the restore points that the operator may want instead, with the flag that selects each.
+func (c *Chosen) PassedOver() (lines []string) {
+	add := func(p *Point, difference string, args ...any) {
+		lines = append(lines, fmt.Sprintf("the restore point of %s has %s; --point %s selects it", formatTime(p.taken()), fmt.Sprintf(difference, args...), p.Name))
+	}
+	if c.newest.Name != c.selected.Name {
+		add(c.newest, "up to %d more records, and is the newest", c.newest.countRecords(c.newest.Cuts, c.cutsByID()))
+	}
+	switch {
+	case c.selected != c.Point:
+		add(c.selected, "up to %d more records, but an older state of %d partitions",
+			c.selected.countRecords(c.selected.Cuts, c.cutsByID()), len(c.selected.Behind()))
+	case c.complete != nil:
+		add(c.complete, "no partition behind, but up to %d fewer records", c.countRecords(c.Cuts, c.complete.cutsByID()))
+	}
+	return lines
+}

@@ -1,0 +1,93 @@
+package backup
+
+import (
+	"slices"
+
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// maxSpans bounds what a restore point says about one partition. A chain gets a span with each restart and leader change.
+const maxSpans = 16
+
+// chain is the records of a partition that are in bundles, without a gap from the tier key on. A leader keeps its chains in memory.
+// After a restart or a leader change it continues the cuts of the previous restore point, so that no record is bundled twice.
+type chain struct {
+	leaderEpoch int32
+	// The chain continues the tier key with this series and end. Both are 0 without a key.
+	series, keyEnd int64
+	// end is the offset up to which the chain goes, and endEpoch the leader epoch of the record before it.
+	end      int64
+	endEpoch int32
+	// spans has the bundles of the chain, the oldest first.
+	spans []Span
+	// inherited counts the spans that were taken from a restore point. They are never extended, because the later bundles of their
+	// brokers may have runs of the partition that were given up.
+	inherited int
+}
+
+// emptyChain returns a chain that begins at the tier key, or at start if that is higher. A key without records is like no key,
+// so that the key which the copier creates before its first upload ends no chain.
+func emptyChain(leaderEpoch int32, key *metadata.Tier, start int64) chain {
+	if key == nil || key.Start == key.End && key.End <= start {
+		return chain{leaderEpoch: leaderEpoch, end: start}
+	}
+	return chain{leaderEpoch: leaderEpoch, series: key.Series, keyEnd: key.End, end: max(start, key.End)}
+}
+
+// usable says whether the chain has bundles, and none below a number.
+func (c *chain) usable(floor int64) bool { return len(c.spans) > 0 && c.spans[0].First >= floor }
+
+// add notes that a broker has bundled more of the chain for the restore point with a number.
+func (c *chain) add(broker int32, number int64) {
+	if c.spans = slices.Clone(c.spans); len(c.spans) == c.inherited {
+		c.spans = append(c.spans, Span{Broker: broker, First: number})
+	}
+	c.spans[len(c.spans)-1].Last = number
+}
+
+// describe gives a cut the bundles of the chain.
+func (c *chain) describe(cut *Cut) {
+	if last := len(c.spans) - 1; last >= 0 {
+		cut.Earlier, cut.Span, cut.Epoch = c.spans[:last], c.spans[last], new(c.endEpoch)
+	}
+}
+
+// resume returns the chain that the next run continues: the broker's own, that of the previous restore point, or an empty one.
+func (p *partitionCut) resume(own chain, start int64, job *bundleJob) chain {
+	empty := emptyChain(p.LeaderEpoch, p.key, start)
+	found := own
+	if own.leaderEpoch != p.LeaderEpoch || !own.usable(job.Floor) || own.inherited > 0 && !job.Spans {
+		if empty.end >= p.Offset {
+			return empty // the previous restore point need not be read
+		}
+		found = p.inherit(job, empty.end)
+	}
+	if len(found.spans) == 0 || found.series != empty.series || found.keyEnd != empty.keyEnd || found.end <= start || found.end > p.Offset ||
+		found.end < p.log.CleanedBelow() || found.endEpoch != p.log.EpochAt(found.end-1) {
+		return empty
+	}
+	return found
+}
+
+// inherit returns the partition's chain in the previous restore point, if that chain has the records from an offset on.
+func (p *partitionCut) inherit(job *bundleJob, from int64) chain {
+	previous := job.previous()
+	cut := previous.cuts[p.id]
+	if cut.Epoch == nil || *cut.Epoch < 0 {
+		return chain{}
+	}
+	c := emptyChain(p.LeaderEpoch, previous.image.Tier(p.id.Topic, p.id.Partition), cut.Start)
+	if c.spans = cut.spans(); c.end > from || !c.usable(job.Verified) || len(c.spans) >= maxSpans {
+		return chain{}
+	}
+	c.end, c.endEpoch, c.inherited = cut.End, *cut.Epoch, len(c.spans)
+	job.inherited = previous.bundles
+	return c
+}
+
+// previousPoint is what a leader needs of the previous restore point. Its zero value has no cuts.
+type previousPoint struct {
+	image   *metadata.Image
+	cuts    map[metadata.PartitionID]Cut
+	bundles []Bundle
+}

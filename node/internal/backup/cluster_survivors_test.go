@@ -1,0 +1,241 @@
+package backup_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+func (c *cluster) write(topic string) int64 {
+	c.t.Helper()
+	r, err := c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: topic}).First()
+	must(c.t, err)
+	return r.Offset
+}
+
+func (c *cluster) awaitInSync(topics ...string) {
+	clustertest.Eventually(c.t, "three replicas in sync", func() error {
+		for _, name := range topics {
+			if t := c.Image().Topic(name); t == nil || len(t.Partitions[0].ISR) < 3 {
+				return errors.New("one is behind")
+			}
+		}
+		return nil
+	})
+}
+
+// Some brokers have survived with a record of "jobs" that is newer than the restore point. The other brokers build their logs. The topics
+// "logs" and "idle" are left out of the backup.
+func TestTheLogsThatSurvivedKeepTheirRecords(t *testing.T) {
+	t.Parallel()
+	for _, survivors := range [][]int32{{3}, {1, 2, 3}} {
+		synctest.Test(t, func(t *testing.T) {
+			old := newCluster(t, remote.NewMemory())
+			old.start()
+			leftOut := map[string]*string{"remote.log.copy.disable": new("true")}
+			records := map[string]int64{"jobs": 2, "logs": 2, "idle": 1}
+			for topic, configs := range map[string]map[string]*string{"jobs": nil, "logs": leftOut, "idle": leftOut} {
+				old.createTopic(topic, configs)
+				old.write(topic)
+			}
+			old.commit("done", 2, 0)
+			old.nextPoint()
+			bucket := old.bucket.Clone()
+			old.awaitInSync("jobs", "logs", "idle")
+			old.write("jobs")
+			old.write("logs")
+			old.stop()
+
+			c := newCluster(t, bucket)
+			for _, id := range survivors {
+				c.TakeDisk(id, old.Cluster)
+			}
+			c.restore(node.TakeBucketOver)
+			c.awaitInSync("jobs", "logs", "idle")
+			offsets, err := kadm.NewClient(c.client()).FetchOffsets(c.deadline(), "done")
+			if end := c.offsetsOfJobs()[1]; err != nil || offsets["jobs"][0].At != end {
+				t.Errorf("survivors %v: the log ends at %d, and the group has %+v, %v", survivors, end, offsets, err)
+			}
+			c.Stop(3)
+			for topic, count := range records {
+				c.wantFirstOffsets(topic, count)
+				// A lost replica may have had more records than the survivors.
+				if next := c.write(topic); len(survivors) == 3 && next != count || len(survivors) < 3 && next < 1_000_000 {
+					t.Errorf("survivors %v: the next record of %s has the offset %d", survivors, topic, next)
+				}
+			}
+		})
+	}
+}
+
+func TestAGroupThatHasReadATieredTopicHasNoLag(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		c.createTopic("jobs", map[string]*string{"remote.storage.enable": new("true"), "segment.ms": new("100"), "local.retention.ms": new("100")})
+		producer := c.client(kgo.TransactionalID("jobs"))
+		must(t, producer.BeginTransaction())
+		must(t, errors.Join(producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "jobs"}).FirstErr(), producer.EndTransaction(c.deadline(), kgo.TryCommit)))
+		c.commit("done", 1, 0)
+		c.commit("behind", 0, 0)
+		c.awaitCopy("jobs", 2)
+		c = c.lostAndRestored(c.nextPoint())
+		for group, want := range map[string]int64{"done": c.offsetsOfJobs()[1], "behind": 0} {
+			offsets, err := kadm.NewClient(c.client()).FetchOffsets(c.deadline(), group)
+			if got, found := offsets["jobs"][0]; err != nil || !found || got.At != want {
+				t.Errorf("the group %s has %+v, %v, want %d", group, offsets, err, want)
+			}
+		}
+	})
+}
+
+// awaitCopy waits until the objects of a topic's first partition end at an offset.
+func (c *cluster) awaitCopy(topic string, end int64) {
+	clustertest.Eventually(c.t, "the copy of "+topic, func() error {
+		if key := c.Image().Tier(c.Image().Topic(topic).ID, 0); key == nil || key.End != end {
+			return fmt.Errorf("the key is %+v", key)
+		}
+		return nil
+	})
+}
+
+// newStampingCluster is newCluster with nodes that stamp their disks, which they do not with metadata in memory.
+func newStampingCluster(t *testing.T) *cluster {
+	c := newCluster(t, remote.NewMemory())
+	c.Settings = append(c.Settings, "metadata.store=etcd")
+	return c
+}
+
+// restoredAgain restores the newest restore point on the disks of a stopped cluster.
+func (c *cluster) restoredAgain() *cluster {
+	again := newCluster(c.t, c.bucket)
+	for id := range int32(3) {
+		again.TakeDisk(id+1, c.Cluster)
+	}
+	again.restore(node.TakeBucketOver)
+	return again
+}
+
+// Broker 3 is down while the topics "jobs" and "gone" are deleted, and "jobs" is created again with fewer partitions.
+func TestTheDeletedTopicsOfAnOutdatedDiskStayDeleted(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		old := newStampingCluster(t)
+		old.start()
+		old.createPartitioned("jobs", 3, nil)
+		old.createTopic("gone", nil)
+		old.write("jobs")
+		old.write("gone")
+		old.nextPoint()
+		old.Stop(3)
+		old.deleteTopic("jobs")
+		old.deleteTopic("gone")
+		old.replicas = 2
+		old.createTopic("jobs", nil)
+		old.write("jobs")
+		old.nextPoint()
+		old.stop()
+
+		c := newCluster(t, old.bucket)
+		c.Settings = old.Settings
+		c.TakeDisk(3, old.Cluster)
+		c.restore(node.TakeBucketOver)
+		if img := c.Image(); img.Topic("jobs").ID != old.Image().Topic("jobs").ID || img.Topic("gone") != nil {
+			t.Fatalf("the topics are %+v and %+v", img.Topic("jobs"), img.Topic("gone"))
+		}
+		c.wantFirstOffsets("jobs", 1)
+
+		c.nextPoint()
+		c.stop()
+		if c = c.restoredAgain(); c.Image().Topic("gone") != nil {
+			t.Error("the second restore has brought the topic back")
+		}
+	})
+}
+
+func TestTopicsThatAreNewerThanTheRestorePointSurvive(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		old := newStampingCluster(t)
+		old.start()
+		old.createPartitioned("jobs", 3, nil) // the brokers build more logs of this topic than its successor has
+		old.nextPoint()
+		c := newCluster(t, old.bucket.Clone())
+		old.deleteTopic("jobs")
+		for _, topic := range []string{"jobs", "new"} {
+			old.createTopic(topic, nil)
+			old.write(topic)
+		}
+		old.stop()
+
+		for id := range int32(3) {
+			c.TakeDisk(id+1, old.Cluster)
+		}
+		c.restore(node.TakeBucketOver)
+		c.wantFirstOffsets("jobs", 1)
+		c.wantFirstOffsets("new", 1)
+	})
+}
+
+// The cluster goes back to a restore point whose bundle is lost. The operator resumes deletion, puts the bundle back, and restores again.
+func TestAPartitionThatCouldNotBeRestoredWaitsForTheNextRestore(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		c.createTopic("jobs", map[string]*string{"unclean.leader.election.enable": new("true")})
+		c.write("jobs")
+		point := c.nextPoint()
+		whole := c.bucket.Clone()
+		c.deleteTopic("jobs")
+		c.undelete(`{"topic":"jobs"}`) // the log end moves by a million offsets
+		used := c.write("jobs")
+		c.nextPoint()
+		c.stop()
+		bundles := slices.DeleteFunc(c.objects(), func(name string) bool {
+			_, err := remote.Stat(t.Context(), whole, name)
+			return err != nil || !strings.Contains(name, "/bundles/")
+		})
+		for _, name := range bundles {
+			must(t, c.bucket.Delete(t.Context(), name))
+		}
+
+		c = c.lostAndRestored(point)
+		resumed, err := kadm.NewClient(c.client()).AlterBrokerConfigs(c.deadline(), []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "log.deletion.paused"}})
+		must(t, err)
+		must(t, resumed[0].Err)
+		resumedAt := c.Image().Backup().Number
+		clustertest.Eventually(t, "more restore points", func() error {
+			if state := c.Image().Backup(); state.CheckFrom <= max(resumedAt, state.OwnFrom)+2 {
+				return fmt.Errorf("the state is %+v", state)
+			}
+			return nil
+		})
+		if p := c.Image().Topic("jobs").Partitions[0]; p.Leader != metadata.NoLeader {
+			t.Fatalf("the partition is online: %+v", p)
+		}
+		c.stop()
+		for _, name := range bundles {
+			data, err := remote.ReadAll(t.Context(), whole, name, 1<<20)
+			must(t, err)
+			must(t, c.bucket.Put(t.Context(), name, remote.Bytes(data), int64(len(data))))
+		}
+		c = c.restoredAgain()
+		c.wantFirstOffsets("jobs", 1)
+		if next := c.write("jobs"); next <= used {
+			t.Errorf("a new record has the offset %d, and the first cluster had reached %d", next, used)
+		}
+	})
+}

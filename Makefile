@@ -128,7 +128,7 @@ test-bench:
 
 # This is no part of `make test`: it compiles the broker once more, and its seeds take other courses with another Go.
 test-sim:
-	$(GO) run ./sim -seed 1 -count 8
+	$(GO) run ./sim -seed 1 -count 8 -twice
 	$(GO) run ./sim -seed 1 -count 2 -follow
 
 ## model: search the large state spaces of the election model and the compaction model; takes some minutes and 2 GB

@@ -5,6 +5,9 @@ var Bucket = []Fault{
 	{"no-hold", "rule T6", "^T6", []edit{
 		after("replication", "func (l *leadership) unlessHeld(mark int64) int64 {", "return mark"),
 	}},
+	{"log-start-read-after-the-hold", "rule T6", "^T6: .* was purged|P22 ", []edit{
+		after(backup, "start := min(p.Start, p.Offset)", "start = min(p.log.LogStartOffset(), p.Offset)"),
+	}},
 	{"local-retention-passes-the-bucket", "rule T2", "^T2", []edit{
 		after("storage", "func (l *Log) deletableBelow(logEnd int64) int64 {", "return logEnd"),
 	}},
@@ -18,8 +21,17 @@ var Bucket = []Fault{
 	{"cleanup-takes-bundles-of-kept-points", "rule T4", "^T4: .*/bundles/", []edit{
 		after(backup, "g.needed[bundlesFolder(g.cluster)+b.name()] = true\n\t}", "g.bundlesBelow = newest.floor()"),
 	}},
+	{"lost-bundles-go-unnoticed", "rule T4", "T4: .* the lost object .*/bundles/", []edit{
+		after(backup, "func (t *term) replaceBundles(p *Point, lost []Bundle) {", "return"),
+	}},
+	{"lost-objects-go-unnoticed", "rule T4", "T4: .* the lost object .*/topics/", []edit{
+		after(backup, "func (t *term) tellLeader(ctx context.Context, l loss) error {", "return nil"),
+	}},
+	{"no-deputy", "rule T6", "^T6: .* cannot use the bucket", []edit{
+		after(backup, "func (s *Service) replaceCoordinator(ctx context.Context, before *metadata.Image) error {", "return nil"),
+	}},
 	{"points-expire-early", "rule T4", "^T4: .*/points/", []edit{
-		after(backup, "keep time.Duration) (name string, found bool) {", "keep /= 3"),
+		after(backup, "listed []Listed, keep time.Duration) int {", "keep /= 3"),
 	}},
 	{"pending-taken-for-the-end", "cold reads", lost, []edit{
 		after("replication", "slice, aborted, err = p.cold().Read(cold, offset, maxBytes, upTo, minOneBatch)",

@@ -34,7 +34,7 @@ var Faults = []Fault{
 		after("storage", "func (l *Log) forceRoll(end int64, now time.Time) (rolled bool, err error) {", "_ = l.makeSpare(); end = l.LogEndOffset()"),
 	}},
 	{"producers-expire-by-timestamp", "aacf198", "^P2 |OUT_OF_ORDER|UNKNOWN_PRODUCER", []edit{unless("storage", "p.heard > 0"), unless("storage", "running < restartGrace")}},
-	{"max-timestamp-after-delete-records", "1be45f2", "greatest timestamp", []edit{unless("storage", "s.base < start && ts >= 0")}},
+	{"max-timestamp-after-delete-records", "1be45f2", "greatest timestamp", []edit{unless("storage", "(s.base < start || l.mayBeCompactedFrom(s.base))")}},
 	{"no-descriptor-fails-directory", "883c2b9", stuck + "|ended by itself", []edit{after("storage/vfs", "func (p *Patient) Insist(op func() error) error {", "return op()")}},
 	{"recovery-cuts-at-cleaned-gap", "09e9db5", lost, []edit{after("storage", "func (l *Log) vouched(segs []*segment) map[int64]bool {", "return nil")}},
 	{"emptied-log-counts-as-complete", "09e9db5", lost, []edit{

@@ -3,7 +3,7 @@ package overlay
 // Rules each take away a rule of docs/guarantees.md for which the simulator has a judge of its own.
 var Rules = []Fault{
 	{"degraded-follower-is-always-dropped", "rule 21", "^rule 21: a follower", []edit{
-		after("metadata", "for _, member := range isr {\n\t\tif h.of(member).severity() < own {\n\t\t\trequired--\n\t\t}\n\t}", "return true"),
+		after("metadata", "for _, member := range isr {\n\t\tif h.of(member).severity() < own.severity() {\n\t\t\trequired--\n\t\t}\n\t}", "return true"),
 	}},
 	{"leader-gives-way-to-an-equal", "rule 21", "^rule 21: the leader has given way", []edit{
 		{"metadata/degraded.go", "if h.of(best).severity() < own.severity() ||", "if PLANTED && own != Healthy && h.of(best) == own || h.of(best).severity() < own.severity() ||"},
@@ -20,7 +20,7 @@ var Rules = []Fault{
 		after("replication", "func (l *leadership) lowestClean() int64 {", "return math.MaxInt64"),
 	}},
 	{"epoch-loses-its-first-batch", "rule C2", "C2: |^P(1|5|19|20) ", []edit{
-		unless("storage", "len(kept) == 0 && b.LeaderEpoch() > f.epoch"),
+		unless("storage", "f.limits.followsRules && b.LeaderEpoch() > f.epoch"),
 	}},
 	{"truncated-replica-keeps-its-gaps", "rule C4", "^P19 .*the key ", []edit{
 		unless("internal/compaction", "follower.Basis.Offset > leaderStart && !leaderHas(follower.Basis)"),

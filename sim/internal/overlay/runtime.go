@@ -22,6 +22,10 @@ var runtimeEdits = []edit{
 	{"runtime/rand.go", "func rand() uint64 {", "func rand() uint64 { if getg().bubble != nil { return simRand() };"},
 	{"runtime/select.go", "cheaprandn(", "randn("},
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = uint32(simRand())"},
+	// A select starts the timers of its channels in the order of their sort keys, so these must not be addresses.
+	{"runtime/chan.go", "bubble   *synctestBubble", "bubble *synctestBubble; number uintptr"},
+	{"runtime/chan.go", "c.elemsize = uint16(elem.Size_)", "c.elemsize, c.number = uint16(elem.Size_), simChannels.Add(1)"},
+	{"runtime/select.go", "return uintptr(unsafe.Pointer(c))", "return c.number"},
 	// The seed decides which goroutine runs next. It runs until it blocks.
 	{
 		"runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {",

@@ -9,6 +9,9 @@ var shortcuts = []edit{
 	// A broker that keeps failing is trusted again within the time that a recovery may take.
 	{"replication/dir_health.go", "longestProbation = 30 * time.Minute", "longestProbation = time.Minute"},
 	{"node/internal/liveness/decide.go", "longestHold   = 30 * time.Minute", "longestHold = time.Minute"},
+	// A deputy replaces the backup coordinator, and a lost object is noticed, within the time that a recovery may take.
+	{"node/internal/backup/coordinator.go", "bundleTimeout = time.Minute", "bundleTimeout = 15 * time.Second"},
+	{"node/internal/backup/cleanup.go", "cleanupInterval = 6 * time.Hour", "cleanupInterval = time.Minute"},
 	// The judges keep a slot for each offset.
 	{"node/internal/backup/skip.go", "skipMargin = 1_000_000", "skipMargin = 20_000"},
 }

@@ -62,6 +62,10 @@ func (c *cluster) judgeMove(name string, before *metadata.Image, old, next *meta
 		broken = "has changed the number of replicas"
 	case c.sim.Balancer == "off" && !slices.ContainsFunc(next.Removing, drained):
 		broken = "is off, and has moved a replica"
+	case slices.ContainsFunc(old.StandIns, func(s metadata.StandIn) bool {
+		return slices.Contains(next.Removing, s.Broker) && slices.Contains(target, s.For)
+	}):
+		// A healed replica returns to the broker that had it.
 	case old.Pinned() && !slices.ContainsFunc(next.Removing, forced) && !slices.ContainsFunc(next.Removing, func(id int32) bool { return !serving(before, id) }):
 		broken = "has moved a pinned replica off a sound broker"
 	}

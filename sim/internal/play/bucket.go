@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -33,12 +34,16 @@ const (
 	pointInterval = 10 * time.Second
 	// bucketTimeout is how long a broker waits for the response to a call of less than a MiB.
 	bucketTimeout = 31 * time.Second
+	// bucketReadTime is how long the few requests for some records may take while the bucket has no fault, with their retries.
+	bucketReadTime = 2 * time.Second
 )
 
 // bucket is an object store that all clusters of a seed share.
 type bucket struct {
 	// objects is the bucket as the judges see it, without delays or faults.
 	objects *remote.Memory
+	// lost has the objects that a fault has taken from the bucket.
+	lost *remote.Memory
 	// troubles has an entry for each fault that lasts.
 	troubles []*bucketTrouble
 	// written has every name that was ever put, with the checksum of its content.
@@ -56,22 +61,48 @@ type bucket struct {
 type bucketTrouble struct {
 	fault remote.Fault
 	oneIn int
+	// only is the id of the one node that has the trouble, or 0 if all have it.
+	only int32
 }
 
-// disturbBucket fails some or all calls in one way. Writes must go on meanwhile (T5).
+// disturbBucket fails some or all calls in one way, at one node or everywhere. Writes must go on meanwhile (T5).
 func disturbBucket(m *machine) func() {
-	b := m.s.bucket
-	if b == nil {
+	if m.s.bucket == nil {
 		return func() {}
 	}
 	trouble := &bucketTrouble{pick(
 		remote.Unavailable, remote.NoAnswer, remote.Full, remote.NotStored, remote.ResponseLost, remote.ShortRange, remote.Damaged,
-	), pick(1, 3)}
-	m.s.tracef("the bucket has the trouble %+v", *trouble)
+	), pick(1, 3), pick(0, 0, m.id)}
+	if oneIn(2) {
+		m.cluster.loseObject()
+	}
+	return m.s.beginTrouble(trouble)
+}
+
+func (s *simulation) beginTrouble(trouble *bucketTrouble) (end func()) {
+	b := s.bucket
+	s.tracef("the bucket has the trouble %+v", *trouble)
 	b.troubles, b.hadFaults = append(b.troubles, trouble), true
 	return func() {
 		b.troubles = slices.DeleteFunc(b.troubles, func(t *bucketTrouble) bool { return t == trouble })
 	}
+}
+
+// cutCoordinatorFromBucket is an episode in which one broker cannot use the bucket, mostly the backup coordinator. Another broker
+// must then write the restore points.
+func (s *simulation) cutCoordinatorFromBucket() {
+	m := s.machine(cmp.Or(s.image().Backup().Deputy, 1))
+	cut := fault{"cut-from-bucket", unnoticed, losesNothing, func(m *machine) func() {
+		return s.beginTrouble(&bucketTrouble{remote.Unavailable, 1, m.id})
+	}}
+	defer s.begin(cut, m)()
+	begun := s.image().Backup().Number
+	s.within(recoveryBound, "T6", func() error {
+		if state := s.image().Backup(); state.Newest < fmt.Sprintf("%012d", begun+1) {
+			return fmt.Errorf("no restore point has been written while %v cannot use the bucket: %+v", m, state)
+		}
+		return nil
+	})
 }
 
 // bucketSettings give a process its own access to the bucket, which ends when the process does.
@@ -88,7 +119,7 @@ func (m *machine) bucketSettings(p *world.Process) []string {
 		m.judgeCall(call)
 		m.mayStretchHold(call)
 		for _, t := range b.troubles {
-			if oneIn(t.oneIn) {
+			if (t.only == 0 || t.only == m.id) && oneIn(t.oneIn) {
 				if t.fault == remote.NoAnswer {
 					b.hangsUntil = time.Now().Add(bucketTimeout)
 				}
@@ -147,7 +178,7 @@ func (m *machine) judgeCall(call remote.Call) {
 
 // drawTiering makes most topics tiered that can be, with so short a local retention that readers need the bucket.
 func (s *simulation) drawTiering(t *topic) {
-	if s.Bucket == nil || t.kind == compacted || oneIn(4) {
+	if s.Bucket == nil || t.kind == compacted || t.kind == purged && oneIn(2) || oneIn(4) {
 		return
 	}
 	local := setting("local.retention.ms", 1, 500, 1000)
@@ -185,7 +216,9 @@ func (c *cluster) judgeTierKey(id metadata.PartitionID, old *metadata.Tier) {
 	if agreed := h.Agreed(stored, key.End); agreed < key.End && (key.Tiered || h.losses == 0) && c.watchesAll() {
 		s.failf("T1: the bucket has %v up to offset %d, and that is committed only up to %d", h, key.End, agreed)
 	}
-	s.count("objects in the bucket")
+	if s.count("objects in the bucket"); old != nil && old.Series == key.Series && old.End == key.End {
+		s.count("objects that were stored again without erased records")
+	}
 }
 
 // watchesAll is false while a node may commit records that the judges have not seen.
@@ -200,13 +233,17 @@ func (m *machine) judgeLocalStart(h *history, t *metadata.Topic, start int64) {
 	}
 }
 
-// backupCatchesUp wants a healthy cluster to write a restore point that has all partitions as of one moment.
+// backupCatchesUp wants a healthy cluster to write a restore point that has all partitions as of one moment, and needs no lost
+// object.
 func (s *simulation) backupCatchesUp() error {
 	if s.bucket == nil || !s.readOnlySince.IsZero() {
 		return nil
 	}
 	if s.wholePointAt.Before(s.calmChanged) {
 		return fmt.Errorf("T6: no complete restore point has been written: %+v", s.image().Backup())
+	}
+	if name := s.bucket.lostObjectOf(s.image().Backup().Newest); name != "" {
+		return fmt.Errorf("T4: the newest restore point still needs the lost object %s", name)
 	}
 	return nil
 }

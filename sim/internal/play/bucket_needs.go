@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -31,7 +32,7 @@ func (c *cluster) keepPoint(name string) {
 	subject, own := "restore point "+name, cluster+"/points/"+name
 	present := func(name string) remote.Object {
 		found, err := remote.Stat(context.Background(), b.objects, name)
-		if err != nil {
+		if err != nil && !b.hasLost(name) {
 			s.failf("T4: %s needs %s: %v", subject, name, err)
 		}
 		return found
@@ -49,6 +50,12 @@ func (c *cluster) keepPoint(name string) {
 		present(name)
 	}
 	b.kept = slices.DeleteFunc(append(b.kept, kept), func(p keptPoint) bool { return kept.stored.Sub(p.stored) > s.Bucket.Keep })
+	go func() { // the check waits for goroutines, which the judge of the metadata may not
+		findings, err := point.Check(context.Background(), b.objects, "", oneIn(10))
+		if s.check(subject, err); len(findings) > 0 && !slices.ContainsFunc(kept.needs, b.hasLost) {
+			s.failf("T4: %s lacks records: %v", subject, findings)
+		}
+	}()
 }
 
 // readPoint reads a restore point from a bucket of its own, where no other one can be preferred.
@@ -68,16 +75,17 @@ func (b *bucket) readPoint(name string) (*node.RestorePoint, error) {
 // does not go by their names, as the cleanup does.
 func (b *bucket) objectsOf(img *metadata.Image) (names []string, _ error) {
 	for id, key := range img.Tiers() {
-		head, found := object.Head(key)
-		if !found || img.TopicByID(id.Topic) == nil {
+		if img.TopicByID(id.Topic) == nil {
 			continue
 		}
 		folder := object.Folder(img.ClusterID, key.Folder, id.Partition)
-		for entry, err := range object.Walk(context.Background(), object.FootersIn(b.objects, folder), head, object.Above(key.Start)) {
-			if err != nil {
+		// After a damaged response, a leader may have listed offsets as lost. The chain must still find their object.
+		chain := object.Chain{Store: b.objects, Folder: folder, Key: key, Footers: object.FootersIn(withLost{b}, folder)}
+		for item, err := range chain.Walk(context.Background(), object.Above(key.Start)) {
+			if err := cmp.Or(err, item.Lost); err != nil {
 				return nil, fmt.Errorf("T4: the bucket lacks records of the tier key %+v: %w", *key, err)
 			}
-			names = append(names, folder+entry.Name.String())
+			names = append(names, folder+item.Name.String())
 		}
 	}
 	return names, nil

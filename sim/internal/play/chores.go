@@ -237,9 +237,13 @@ func (c *client) deleteRecords() error {
 	}
 	p := pick(among...)
 	before := max(0, p.End()-rand.N[int64](10))
+	c.s.tracef("CHORE deleting %v below %d", p, before)
+	return c.deleteBelow(p, before)
+}
+
+func (c *client) deleteBelow(p *partition, before int64) error {
 	p.DeleteBefore = max(p.DeleteBefore, before)
 	p.topic.deleting++
-	c.s.tracef("CHORE deleting %v below %d", p, before)
 	resp, err := askLeader[*kmsg.DeleteRecordsResponse](c, p, &kmsg.DeleteRecordsRequest{
 		Version: 2, TimeoutMillis: millis(c.timeout / 2), Topics: []kmsg.DeleteRecordsRequestTopic{{
 			Topic: p.topic.name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: p.index, Offset: before}},

@@ -34,6 +34,8 @@ type history struct {
 	inBucket int64
 	// commits are the moves of End.
 	commits []commit
+	// purges are the requests of an application to delete the records that it has read.
+	purges []purge
 	// stable is the highest last stable offset of a leader.
 	stable int64
 	// replacedAt is when each former leader got its successor.
@@ -214,7 +216,9 @@ func (c *cluster) judgeRanks(h *history, t *metadata.Topic) {
 	}
 	for _, id := range complete {
 		if m := c.machine(id); m.accountedFor() {
-			if agreed := h.filesAt(m).agreed(h.End); agreed < h.End {
+			// A truncation to the log start replaces all segments, and the replica has none for a moment.
+			emptied := func() bool { return h.Start == h.End && !h.filesAt(m).exists() }
+			if agreed := h.filesAt(m).agreed(h.End); agreed < h.End && !emptied() {
 				c.sim.failf("P20 lost on disk: %v is committed up to offset %d, and %v has it up to %d%s: %+v", h, h.End, m, agreed, m.lastDamage(), *state)
 			}
 		}

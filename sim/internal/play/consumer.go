@@ -48,8 +48,14 @@ type consumer struct {
 type fetchSession struct {
 	id, epoch int32
 	told      map[*partition]fetchPosition
-	// passedOver counts the responses in a row that served other partitions, while a partition had a backlog.
-	passedOver map[*partition]int
+	// passedOver has the partitions that the last response has not served, although they had a backlog.
+	passedOver map[*partition]passedOver
+}
+
+// passedOver counts the responses in a row that served other partitions, since the first of their requests was sent.
+type passedOver struct {
+	responses int
+	since     time.Time
 }
 
 type fetchPosition struct {

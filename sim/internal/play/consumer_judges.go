@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -89,20 +90,23 @@ func (c *consumer) judgeLimits(served map[*partition]portion) {
 	}
 }
 
-// judgeTurns wants a session to serve its partitions in turn, when a response has no room for all.
+// judgeTurns wants a session to serve its partitions in turn, when a response has no room for all. A partition whose
+// records have to come from the bucket misses its turns meanwhile.
 func (c *consumer) judgeTurns(session *fetchSession, served map[*partition]portion, asked time.Time) {
 	if session.id == 0 || c.Committed || c.AnyReplica {
 		return
 	}
-	passedOver := map[*partition]int{}
+	waiting := map[*partition]passedOver{}
 	for p, at := range session.told {
 		next := p.Owed(at.offset, p.End())
 		if p.topic.kind != plain || next == nil || !next.Known.Before(asked) || served[p].batches > 0 {
 			continue
 		}
-		if passedOver[p] = session.passedOver[p] + 1; passedOver[p] > 2*len(session.told)+2 {
-			c.s.failf("held back: %s got %d answers in a row without the backlog of %v", c, passedOver[p], p)
+		w := cmp.Or(session.passedOver[p], passedOver{since: asked})
+		w.responses++
+		if waiting[p] = w; w.responses > 2*len(session.told)+2 && (!p.topic.tiered || time.Since(w.since) > bucketReadTime) {
+			c.s.failf("held back: %s got %d answers in a row without the backlog of %v, in %v", c, w.responses, p, time.Since(w.since))
 		}
 	}
-	session.passedOver = passedOver
+	session.passedOver = waiting
 }

@@ -162,7 +162,7 @@ func (c *cluster) wrongDrop(v views, old, next *metadata.Partition) string {
 			}
 		}
 		if !v.inSome(func(img *metadata.Image) bool {
-			return v.severityIn(img, id) > severity(metadata.InMaintenance) && v.lessDegraded(img, id, next.ISR...) >= required
+			return v.severityIn(img, id) > severity(metadata.OnProbation) && v.lessDegraded(img, id, next.ISR...) >= required
 		}) {
 			return "a follower that kept up was dropped, without min.insync.replicas less degraded members"
 		}

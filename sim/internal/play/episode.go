@@ -24,6 +24,8 @@ func (s *simulation) episode() {
 		s.rollAmid(slices.DeleteFunc(enabled, s.loses))
 	} else if s.migration != nil && oneIn(3) {
 		s.migration.side.electUncleanly()
+	} else if s.bucket != nil && s.readOnlySince.IsZero() && oneIn(8) {
+		pick(s.cutCoordinatorFromBucket, s.loseObject, s.loseObject)()
 	} else if s.Disasters && !oneIn(4) {
 		s.playDisaster()
 	} else if s.Focus == onReplication && oneIn(3) {

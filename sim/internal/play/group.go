@@ -235,6 +235,7 @@ func (m *member) isSafe() bool {
 
 // process does what the member does with its partitions.
 func (m *member) process() error {
+	m.stopIfReplaced() // a restore may have taken partitions away
 	if m.writer != nil {
 		return m.group.pipeline.process(m)
 	}

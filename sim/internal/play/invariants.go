@@ -64,6 +64,9 @@ func (c *cluster) judgeChange(old *metadata.Image, delta *metadata.Delta, by *wo
 	if s.bucket != nil && img.ClusterID != "" && img.Backup().Newest != old.Backup().Newest {
 		c.keepPoint(img.Backup().Newest)
 	}
+	if img.Backup().Deputy != old.Backup().Deputy {
+		s.count("backup coordinators that a deputy replaced")
+	}
 	if state := img.Backup(); state.Newest != old.Backup().Newest && old.ClusterID != "" && !c.restoring {
 		c.judgePoint(state)
 	}

@@ -35,7 +35,7 @@ func main() {
 		s.clientHost, s.lookout = s.network.AddHost(s.Latency), s.network.AddHost(s.Latency)
 		s.machineAt, s.network.Tap = map[*world.Host]*machine{}, s.tapConnection
 		if s.Bucket != nil {
-			s.bucket = &bucket{objects: remote.NewMemory(), written: map[string]remote.Checksum{}}
+			s.bucket = &bucket{objects: remote.NewMemory(), lost: remote.NewMemory(), written: map[string]remote.Checksum{}}
 		}
 		s.cluster = s.formCluster("node")
 		s.adoptFeatures()
@@ -103,8 +103,8 @@ type simulation struct {
 	metered []string
 	// throttledUntil is the latest time until which a broker has asked any client to send nothing.
 	throttledUntil time.Time
-	// pipeline is nil unless there is one.
-	pipeline *pipeline
+	// pipeline reads the first topic, and purger deletes what it has read. Each is nil unless there is one.
+	pipeline, purger *pipeline
 	// accounts are the users that an operator has made or removed.
 	accounts []*account
 	// alarms wake the operators for their next chores.

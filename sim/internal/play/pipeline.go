@@ -29,13 +29,23 @@ type origin struct {
 	record *judge.Record
 }
 
-func (s *simulation) startPipeline(name string) {
-	pl := &pipeline{group: s.newGroup(name, s.topics[0]), output: s.drawTopic(name+"-output", piped)}
-	pl.output.partitions = pl.output.partitions[:min(2, len(pl.output.partitions))]
-	s.eventually(func() error { return s.inspector.create(pl.output) })
-	pl.group.pipeline, s.pipeline = pl, pl
+func (s *simulation) startPipeline(name string, input *topic) *pipeline {
+	pl := &pipeline{group: s.newGroup(name, input), output: s.createNarrowTopic(name+"-output", piped)}
+	pl.run()
+	return pl
+}
+
+func (s *simulation) createNarrowTopic(name string, kind topicKind) *topic {
+	t := s.drawTopic(name, kind)
+	t.partitions = t.partitions[:min(2, len(t.partitions))]
+	s.eventually(func() error { return s.inspector.create(t) })
+	return t
+}
+
+func (pl *pipeline) run() {
+	pl.group.pipeline = pl
 	pl.start()
-	s.goals = append(s.goals, pl.handedOn)
+	pl.s.goals = append(pl.s.goals, pl.handedOn)
 }
 
 func (pl *pipeline) outputOf(p *partition) *partition {
@@ -80,6 +90,9 @@ func (pl *pipeline) transact(m *member) error {
 	if t.stale = err != nil; commit && err == nil {
 		for p, reading := range inputs {
 			m.committed[p.index] = reading.Position
+		}
+		for p, reading := range inputs {
+			m.purge(p, reading.Position)
 		}
 	}
 	return nil

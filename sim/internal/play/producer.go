@@ -94,7 +94,7 @@ func (p *producer) writeIdempotently(targets []*partition) {
 	}
 	var final []*kerr.Error
 	kind := targets[0].topic.kind
-	trimmed := kind == expiring || kind == transient
+	trimmed := kind == expiring || kind == transient || kind == purged
 	if trimmed || p.s.forgetsProducers() || p.survives {
 		final = []*kerr.Error{kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID}
 	}

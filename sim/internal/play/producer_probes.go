@@ -44,6 +44,8 @@ func (p *producer) probeMemory(to *partition) {
 	stray, want := protocol.Producer{ID: p.id, Epoch: p.epoch, BaseSequence: (p.nextSequence(to) + 1<<20) & math.MaxInt32}, kerr.OutOfOrderSequenceNumber
 	if p.epoch > 0 && oneIn(2) {
 		stray.Epoch, stray.BaseSequence, want = p.epoch-1, 0, kerr.InvalidProducerEpoch
+	} else if to.topic.kind == compacted && p.age > 0 {
+		return // by its timestamps the producer has expired, so a replica cannot rule out that compaction has removed later batches
 	}
 	b := batch{to: to, wire: protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli(), Producer: &stray}, []protocol.Record{{Key: []byte("stray")}})}
 	resp, err := askLeader[*kmsg.ProduceResponse](p.client, to, p.request(acksAll, b))

@@ -146,6 +146,21 @@ func (r replicaState) agreesWith(other replicaState, h *history) error {
 	return r.SameBatches(other.Replica, from)
 }
 
+// readAtEndOf reads from the last offset of a batch. A consumer may be taken past a batch that has lost records, so such a batch is
+// read as a follower reads it.
+func (r replicaState) readAtEndOf(b protocol.Batch) ([]byte, error) {
+	if b.Count() > b.LastOffsetDelta() {
+		data, _, err := r.live.ReadBytes(nil, b.LastOffset(), 1)
+		return data, err
+	}
+	s, err := r.live.log.Load().Read(b.LastOffset(), 1, r.end, true)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Release()
+	return s.AppendTo(nil)
+}
+
 // judgeIndexes reads some batches through the broker, as a consumer would that begins there. Time passes meanwhile.
 func (r replicaState) judgeIndexes() error {
 	log := r.live.log.Load()
@@ -153,10 +168,7 @@ func (r replicaState) judgeIndexes() error {
 	sample := rand.New(rand.NewPCG(uint64(r.end), uint64(r.m.id))).Perm(len(r.Batches))
 	for _, i := range sample[:min(6, len(sample))] {
 		b := r.Batches[i]
-		if marksEpoch(b) {
-			continue // consumers do not get such a batch
-		}
-		data, _, err := r.live.ReadBytes(nil, b.LastOffset(), 1)
+		data, err := r.readAtEndOf(b)
 		if err != nil {
 			return err
 		}

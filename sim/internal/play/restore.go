@@ -59,6 +59,10 @@ func (c *cluster) judgePoint(state metadata.BackupState) {
 		return
 	}
 	s.count("restore points that were judged")
+	starts := map[string]int64{}
+	for _, content := range point.Contents("") {
+		starts[fmt.Sprint(content.Topic, "-", content.Partition)] = content.Start
+	}
 	reached, passed, last, first := since, math.MaxInt, "the previous restore point was complete", ""
 	for _, cut := range point.Cuts {
 		h := c.histories[cut.PartitionID]
@@ -70,6 +74,12 @@ func (c *cluster) judgePoint(state metadata.BackupState) {
 		}
 		if nth := h.passedAt(cut.End - 1); cut.End > 0 && nth > reached {
 			reached, last = nth, fmt.Sprintf("%v reached its cut %d", h, cut.End)
+		}
+		if len(cut.Earlier) > 0 {
+			s.count("cuts that continue the bundles of an earlier leader")
+		}
+		if nth := h.purgedAt(starts[h.name]); nth > reached {
+			reached, last = nth, fmt.Sprintf("%v was purged up to its log start %d", h, starts[h.name])
 		}
 		if nth := h.passedAt(cut.End); nth < passed {
 			passed, first = nth, fmt.Sprintf("%v went beyond its cut %d", h, cut.End)
@@ -105,6 +115,7 @@ func (s *simulation) destroyAndRestore() {
 	}
 	s.tracef("FAULT restore point %s is restored with the claim %d; the old cluster survives: %t", point.Name, claim, survives)
 	s.count("restores")
+	groups, purger := s.groups, s.purger
 	s.rewindTopics(point)
 	s.cluster = s.restoreCluster(point, claim)
 	if claim == node.TakeBucketOver {
@@ -113,26 +124,32 @@ func (s *simulation) destroyAndRestore() {
 	s.judgeRestoredLogs(old, point)
 	s.eventually(func() error { return s.inspector.configure(kmsg.ConfigResourceTypeBroker, "", "log.deletion.paused") })
 	s.settle(s.judgeLostRecords)
-	s.resumeClients()
+	s.judgeRestoredOffsets(groups, point)
+	resumes := purger != nil && slices.Contains(s.topics, purger.topic) && slices.Contains(s.topics, purger.output)
+	if s.resumeClients(); resumes {
+		s.resumePurger(purger)
+	}
 }
 
-// choosePoint returns nil if the chosen restore point lacks partitions, which the operator would have to give up.
+// choosePoint returns nil if the chosen restore point lacks partitions or objects, which the operator would have to give up.
 func (s *simulation) choosePoint() *node.RestorePoint {
-	at := time.Time{}
-	for {
-		point, err := node.ChooseRestorePoint(context.Background(), s.bucket.objects, "", at)
-		s.check("T4: choosing a restore point", err)
-		if !at.IsZero() || oneIn(2) {
-			if len(point.Behind()) > 0 {
-				return nil
-			}
-			return point
+	point, err := node.ChooseRestorePoint(context.Background(), s.bucket.objects, "", time.Time{})
+	s.check("T4: choosing a restore point", err)
+	if oneIn(2) {
+		newest, kept := point.All[len(point.All)-1].Time, pick(point.All...)
+		for newest.Sub(kept.Time) > s.Bucket.Keep {
+			kept = pick(point.All...)
 		}
-		newest := point.All[len(point.All)-1].Time
-		for at = pick(point.All...).Time; newest.Sub(at) > s.Bucket.Keep; {
-			at = pick(point.All...).Time
+		// By its name, because its time is that of a clock that may be wrong.
+		earlier, err := node.NamedRestorePoint(context.Background(), s.bucket.objects, "", kept.Name)
+		if s.check("T4: choosing a restore point", err); s.bucket.lostObjectOf(earlier.Name) == "" {
+			point = earlier
 		}
 	}
+	if len(point.Behind()) > 0 || s.bucket.lostObjectOf(point.Name) != "" {
+		return nil
+	}
+	return point
 }
 
 // rewindTopics tells the judges of the clients what the restore point has. Topics that expire or are deleted are left alone.
@@ -217,6 +234,25 @@ func (s *simulation) judgeRestoredLogs(old *cluster, point *node.RestorePoint) {
 			}
 			return err
 		})
+	}
+}
+
+// judgeRestoredOffsets wants a group that had read a partition up to its cut to have no lag, although the log goes on after a gap.
+func (s *simulation) judgeRestoredOffsets(groups []*group, point *node.RestorePoint) {
+	for _, cut := range point.Cuts {
+		for _, g := range groups {
+			if g.topic.id != cut.Topic || !slices.Contains(s.topics, g.topic) || int(cut.Partition) >= len(g.topic.partitions) {
+				continue
+			}
+			p := g.topic.partitions[cut.Partition]
+			s.eventually(func() error {
+				got, err := s.inspector.fetchOffset(g.name, p)
+				if err == nil && got.Offset == cut.End {
+					s.failf("P24 committed offset register: %s had read %v up to its cut %d, and is still before the gap", g.name, p, cut.End)
+				}
+				return err
+			})
+		}
 	}
 }
 

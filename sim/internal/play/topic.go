@@ -27,6 +27,8 @@ const (
 	transient topicKind = "transient"
 	// A piped topic is written by an exactly-once pipeline, and by nobody else.
 	piped topicKind = "piped"
+	// A purged topic is read by an exactly-once pipeline, which deletes the records that it has handed on.
+	purged topicKind = "purged"
 )
 
 // topic is one life of a topic.

@@ -83,7 +83,7 @@ func (s *served) serveHTTP(w http.ResponseWriter, r *http.Request) {
 // attach serves what a started server has to say.
 func (s *served) attach(server *embed.Etcd) {
 	if s.peers != nil {
-		h := etcdhttp.NewPeerHandler(server.GetLogger(), server.Server)
+		h := guardDatabaseReads(server.Server, etcdhttp.NewPeerHandler(server.GetLogger(), server.Server))
 		s.handler.Store(&h)
 	}
 	if s.clients == nil {

@@ -14,8 +14,8 @@ import (
 //     the placeholder.
 //   - The slice has a record at or above the offset, because KafkaJS and kafka-go advance only by records. So batches are skipped
 //     if they would make a slice without such a record.
-//   - With noEmptyPairs, the slice ends before the second of two empty batches in a row, at which segmentio/kafka-go panics. That costs
-//     a fetch for each such pair, so other clients do not ask for it.
+//   - With noEmptyPairs, the slice has no two empty batches in a row, at which segmentio/kafka-go panics. That costs a copy
+//     and more fetches, so other clients do not ask for it.
 //
 // The last batch below upTo is never skipped: other clients need that batch to reach the end.
 func (l *Log) ReadForClients(offset int64, maxBytes int, upTo int64, minOneBatch, noEmptyPairs bool) (Slice, error) {
@@ -68,8 +68,8 @@ func (l *Log) FitForClients(s *Slice, upTo int64, noEmptyPairs bool) int64 {
 		case isEmpty && at == 0 && b.ProducerID() < 0:
 			return end
 		case isEmpty && afterEmpty && hasRecord:
-			if s.Len, s.UpTo, s.More = at, b.BaseOffset(), true; s.Mem != nil {
-				s.Mem = s.Mem[:at]
+			if at >= maxCopyForClients || !s.copyWithoutEmptyBatches() {
+				s.endBefore(at, b.BaseOffset())
 			}
 			return upTo
 		case isEmpty && afterEmpty:
@@ -87,6 +87,36 @@ func (l *Log) FitForClients(s *Slice, upTo int64, noEmptyPairs bool) int64 {
 		return end
 	}
 	return skipTo
+}
+
+// maxCopyForClients limits the bytes of a slice that are read into memory in order to leave out empty batches.
+const maxCopyForClients = 256 << 10
+
+// endBefore ends the slice before the batch with this position and base offset.
+func (s *Slice) endBefore(at int, offset int64) {
+	if s.Len, s.UpTo, s.More = at, offset, true; s.Mem != nil {
+		s.Mem = s.Mem[:at]
+	}
+}
+
+// copyWithoutEmptyBatches replaces the slice by the batches with records among its first maxCopyForClients bytes. Many short-lived
+// producers leave empty batches everywhere, so ending the slice at each pair would cost a fetch for every few records.
+func (s *Slice) copyWithoutEmptyBatches() (copied bool) {
+	all := make([]byte, min(s.Len, maxCopyForClients))
+	if s.Fill(all, 0) != nil {
+		return false
+	}
+	var kept []byte
+	for b, rest, err := protocol.NextBatch(all); err == nil; b, rest, err = protocol.NextBatch(rest) {
+		if b.Count() > 0 {
+			kept, s.UpTo = append(kept, b...), b.LastOffset()+1
+		}
+	}
+	if len(kept) == 0 { // a damaged batch, which the client has to see
+		return false
+	}
+	s.Mem, s.Len, s.More = kept, len(kept), true
+	return true
 }
 
 // headers yields the position in the slice and the header of each whole batch, up to the first one that cannot be read.

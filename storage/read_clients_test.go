@@ -148,8 +148,15 @@ func TestClientsGetNoTwoEmptyBatchesInARow(t *testing.T) {
 	data, err := whole.AppendTo(nil)
 	must(t, err)
 	cold := MemorySlice(data, nil)
-	if next := r.l.FitForClients(&cold, r.end, true); next != r.end || cold.UpTo != 2 || len(cold.Mem) != len(stored[0])+len(stored[1]) {
-		t.Errorf("batches from the bucket end at offset %d after %d bytes, or are skipped up to %d", cold.UpTo, len(cold.Mem), next)
+	if next := r.l.FitForClients(&cold, r.end, true); next != r.end || cold.Len >= whole.Len {
+		t.Errorf("batches from the bucket keep %d of %d bytes, or are skipped up to %d", cold.Len, whole.Len, next)
+	}
+	local, err := r.l.ReadForClients(0, 1<<20, r.end, true, true)
+	must(t, err)
+	defer local.Release()
+	inSegment := offsetsFrom(t, stored[:whole.UpTo], 0)
+	if want := inSegment[len(inSegment)-1] + 1; local.UpTo != want || cold.UpTo != want {
+		t.Errorf("one read ends at offset %d, and at %d from the bucket; want all records of the segment, up to %d", local.UpTo, cold.UpTo, want)
 	}
 	for offset := range r.end {
 		for upTo := offset + 1; upTo <= r.end; upTo++ {

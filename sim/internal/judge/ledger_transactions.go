@@ -2,6 +2,7 @@ package judge
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -99,5 +100,8 @@ func (l *Ledger) enterTransactional(in protocol.TopicPartition, b protocol.Batch
 	}
 	delete(l.open, key)
 	l.endOffsets(key, kind == protocol.ControlCommit)
+	if kind != protocol.ControlCommit && l.facts[Decided(Producer{p.ID, math.MaxInt16}, false)] {
+		return nil // a repair aborts with the highest epoch, and a partition's leader writes its own marker with the next epoch
+	}
 	return l.Reported(Decided(p, kind == protocol.ControlCommit))
 }

@@ -247,7 +247,8 @@ func (s *simulation) judgeRestoredOffsets(groups []*group, point *node.RestorePo
 			p := g.topic.partitions[cut.Partition]
 			s.eventually(func() error {
 				got, err := s.inspector.fetchOffset(g.name, p)
-				if err == nil && got.Offset == cut.End {
+				// Without a leader epoch, only its time tells that a commit is from before the restore.
+				if err == nil && got.Offset == cut.End && (got.LeaderEpoch >= 0 || s.mostSkew == 0) {
 					s.failf("P24 committed offset register: %s had read %v up to its cut %d, and is still before the gap", g.name, p, cut.End)
 				}
 				return err

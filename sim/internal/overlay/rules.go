@@ -1,6 +1,6 @@
 package overlay
 
-// Rules each take away a rule of docs/guarantees.md for which the simulator has a judge of its own.
+// Rules each take away a rule of the manual for which the simulator has a judge of its own.
 var Rules = []Fault{
 	{"degraded-follower-is-always-dropped", "rule 21", "^rule 21: a follower", []edit{
 		after("metadata", "for _, member := range isr {\n\t\tif h.of(member).severity() < own.severity() {\n\t\t\trequired--\n\t\t}\n\t}", "return true"),
@@ -13,6 +13,13 @@ var Rules = []Fault{
 	}},
 	{"election-ignores-degradation", "rule 21", "^rule 21: .*passed over", []edit{
 		after("metadata", "next.Leader = r.health.best(inSync)", "next.Leader = inSync[0]"),
+	}},
+
+	{"unlike-broker-gets-replicas", "docs/balancing.md", "^balancer: .*other topic defaults", []edit{
+		after("metadata/balance", "func (l *Likeness) Suits(broker int32, replicas []int32) bool {", "return true"),
+	}},
+	{"missing-rack-is-a-rack", "docs/balancing.md", "^balancer: .*sake of racks", []edit{
+		after("metadata/balance", "func whyRacksAreUnknown(brokers []Broker) string {", `return ""`),
 	}},
 
 	{"tombstones-are-not-held", "rule C1", "^C1", []edit{

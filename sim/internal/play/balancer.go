@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/balance"
 	"github.com/gregor-broker/gregor/sim/internal/world"
 )
 
@@ -34,7 +35,7 @@ func (sc *scenario) balancerSettings() []string {
 	return []string{
 		setting("balancer.mode", sc.Balancer), setting("balancer.settle.ms", millis(balancerSettle)),
 		setting("balancer.heal.after.ms", millis(sc.HealAfter)), setting("balancer.throttle.bytes.per.second", 20_000, 40<<20),
-		setting("log.dir.min.free.bytes", sc.Reserve),
+		setting("log.dir.min.free.bytes", sc.Reserve), setting("balancer.ignore.differences", sc.minISRsDiffer()),
 	}
 }
 
@@ -54,7 +55,7 @@ func (c *cluster) judgeMove(name string, before *metadata.Image, old, next *meta
 	forced := func(id int32) bool {
 		return drained(id) || c.sim.Balancer != "off" && !c.machine(id).wellSince(time.Now().Add(-restTime)) || c.disaster != nil
 	}
-	var broken string
+	broken := c.brokenPlacement(balance.Reason(next.MoveReason), old.Replicas, target)
 	switch {
 	case old.Reassigning():
 		broken = "has changed a running reassignment"
@@ -92,7 +93,7 @@ func (s *simulation) judgeRest() {
 		}
 		return s.healthy()
 	})
-	if s.Balancer != "full" || s.operatorMoved {
+	if s.Balancer != "full" || s.operatorMoved || s.racksArePartial() || s.minISRsDiffer() {
 		return
 	}
 	s.count("clusters that the balancer may even out")
@@ -127,7 +128,8 @@ func (c *client) maintain() error {
 	return err
 }
 
-// replaceMachine drains a broker, often in a storm, and removes it from the cluster. Later a new machine joins under its id.
+// replaceMachine drains a broker, often in a storm, and removes it from the cluster. Later a new machine joins under its id,
+// at first often with a wrong file.
 func (s *simulation) replaceMachine(among []fault) {
 	m := pick(s.brokers()...)
 	if m.operatorBusy {
@@ -156,7 +158,11 @@ func (s *simulation) replaceMachine(among []fault) {
 	mayStorm()
 	s.tracef("FAULT a new %v joins the cluster", m)
 	s.eventually(func() error { return s.inspector.setMode(m, metadata.ModeNormal) })
-	join()
+	m.hasWrongFile = oneIn(2)
+	if join(); m.hasWrongFile {
+		mayStorm()
+		m.correctFile()
+	}
 	m.faults, m.faultEnded = m.faults-1, time.Now()
 	s.count("machines that left and joined")
 }

@@ -35,6 +35,8 @@ type machine struct {
 	capacity   int64
 	// operatorBusy says that an operator has changed the broker's mode, and will change it back.
 	operatorBusy bool
+	// hasWrongFile says that the broker starts with a topic default that the other brokers do not have.
+	hasWrongFile bool
 	// holds counts the faults that keep the node down.
 	holds int
 	// foreign are files that an operator keeps in the log directories.

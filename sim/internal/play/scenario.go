@@ -26,6 +26,8 @@ const timestampsAhead = "log.message.timestamp.after.max.ms"
 type scenario struct {
 	Focus   *focus
 	Brokers int
+	// Racks has broker.rack of each broker, which may be empty.
+	Racks []string
 	// Controllers counts the nodes that are only controllers. Without any, each broker is one.
 	Controllers int
 	LogDirs     []string
@@ -70,6 +72,7 @@ func drawScenario(f *focus, follows, withBucket bool) scenario {
 		ControllerSettings: pick(nil, []string{"min.insync.replicas=2", "default.replication.factor=3"}),
 		Latency:            pick(time.Millisecond, 5*time.Millisecond, 20*time.Millisecond),
 	}
+	sc.Racks = drawRacks(sc.Brokers)
 	sc.Balancer, sc.HealAfter, sc.Reserve = pick("off", "heal", "full", "full"), pick(15*time.Second, time.Minute), pick[int64](0, 20_000, 100_000)
 	if follows || formerRelease == nil && !withBucket && sc.Focus == onEverything && oneIn(3) {
 		sc.Link, sc.Unclean = drawLink(), false // the side topic has the unclean elections
@@ -167,9 +170,9 @@ func (sc *scenario) properties(m *machine) []string {
 	default:
 		lines = append(lines, "listeners="+forClients+","+forNodes)
 	}
-	lines = slices.Concat(lines, m.cluster.settings, sc.Tiny.Lines()) // of two lines with one key, the later one counts
+	lines = slices.Concat(lines, m.cluster.settings, sc.Tiny.Lines(), m.ownSettings()) // of two lines with one key, the later one counts
 	minISR := sc.MinISR
-	if sc.WithoutELR { // then brokers may differ
+	if sc.minISRsDiffer() {
 		minISR = pick(1, 2)
 	}
 	if slices.Contains(sc.Chores, "manage-access") {

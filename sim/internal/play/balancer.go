@@ -53,7 +53,9 @@ func (c *cluster) judgeMove(name string, before *metadata.Image, old, next *meta
 	c.sim.count("moves of the balancer: %s", next.MoveReason)
 	drained := func(id int32) bool { return before.BrokerMode(id) == metadata.ModeDrain }
 	forced := func(id int32) bool {
-		return drained(id) || c.sim.Balancer != "off" && !c.machine(id).wellSince(time.Now().Add(-restTime)) || c.disaster != nil
+		// A fault at one machine can break the links of others.
+		cutOff := before.Broker(id).Condition() == metadata.Unreachable && !slices.Contains(old.ISR, id)
+		return drained(id) || c.sim.Balancer != "off" && (cutOff || !c.machine(id).wellSince(time.Now().Add(-restTime))) || c.disaster != nil
 	}
 	broken := c.brokenPlacement(balance.Reason(next.MoveReason), old.Replicas, target)
 	switch {

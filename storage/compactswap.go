@@ -202,11 +202,8 @@ func (l *Log) swap(old, cleaned []*segment, at int) error {
 		return err
 	}
 	for _, s := range cleaned {
-		if err := s.writeIndexes(true); lacksSpace(err) {
-			// Like indexes that were rebuilt, these stay in memory until a flush has written them.
-			s.remade.Store(true)
-			l.indexRemade.Store(true)
-		} else if err != nil {
+		// Without space, the indexes stay in memory until a flush has written them.
+		if err := s.replaceIndexFiles(); err != nil && !lacksSpace(err) {
 			return err
 		}
 	}

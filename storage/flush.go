@@ -163,15 +163,6 @@ func (l *Log) syncSegment(s *segment) error {
 		return nil
 	}
 	l.dirUnsynced = true // index files may be new
-	if s.remade.Swap(false) {
-		// Once there is an offset index nobody doubts that a missing transaction index was empty.
-		if err := s.txns.write(true); err != nil {
-			return err
-		}
-		if err := l.fs.SyncDir(l.path); err != nil {
-			return err
-		}
-	}
 	if err := s.writeIndexes(true); err != nil {
 		return err
 	}

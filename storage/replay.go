@@ -122,6 +122,7 @@ func (l *Log) rebuildTxns(segs []*segment, i int) error {
 		return err
 	}
 	s.txns.replace(entries)
+	s.markRemade()
 	return nil
 }
 

@@ -257,8 +257,7 @@ func (s *segment) rebuildIndexes(intervalBytes int32) error {
 	tmp.finishTimes()
 	s.offsets.replace(offsets.buf)
 	s.times.replace(times.buf)
-	s.remade.Store(true)
-	s.anyRemade.Store(true)
+	s.markRemade()
 	return nil
 }
 
@@ -403,6 +402,9 @@ func (s *segment) finishTimes() {
 
 // writeIndexes brings the index files up to date.
 func (s *segment) writeIndexes(sync bool) error {
+	if s.remade.Load() {
+		return s.replaceIndexFiles()
+	}
 	if sync {
 		if err := s.offsets.sync(); err != nil {
 			return err

@@ -35,7 +35,8 @@ func (c *consumer) judgeMarks(p *partition, now watermarks, asked time.Time) {
 	if c.told != nil {
 		c.told[p] = now
 	}
-	if before := p.marks[now.leader]; !now.behind(before) {
+	// If the source's log start lies inside a batch, an empty mirror begins again at that batch, and deletes its first records later.
+	if before := p.marks[now.leader]; !now.behind(before) || c.readsShadows() && before.start == before.high {
 		p.marks[now.leader] = now
 	} else if before.at.Before(asked) {
 		c.s.failf("P17 watermark order: in epoch %d, %v had %v, and then %v", now.leader.epoch, p, before, now)

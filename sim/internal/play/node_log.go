@@ -21,6 +21,9 @@ func (m *machine) Write(line []byte) (int, error) {
 	if s.bucket != nil && s.bucket.hadFaults && says("bucket", "restore point") {
 		return size, nil
 	}
+	if m.cluster.disaster != nil && says("has a -stray directory of the partition") {
+		return size, nil // a power cut has taken the empty log of a new replica, which is created again when the partition has a leader
+	}
 	unharmed := s.Link == nil && s.era == 0 && formerRelease == nil
 	if says(`"stack":`) && m.release == today ||
 		unharmed && sound && says(`"level":"error"`) && !says(`"message":"metadata store"`, "too small for the keys of one batch") ||

@@ -118,11 +118,8 @@ func (f *following) takeFromLeader(log *storage.Log, got *Fetched, asked int64) 
 		}
 		end, bytes = res.LastOffset+1, int64(len(got.Records))
 		f.volume.ReplicatedIn.Add(bytes)
-		if f.throttledAsFollower.Load() {
-			f.env.followerThrottle.record(len(got.Records))
-		}
 	}
-	f.fetchedForMove(got.HighWatermark, end-asked, bytes)
+	f.countFetched(got.HighWatermark, end-asked, bytes)
 	f.mu.Lock()
 	f.logEnd = end
 	if bytes > 0 {

@@ -13,7 +13,8 @@ import (
 // The balancer's moves have throttles of their own, because kafka-reassign-partitions --verify and Cruise Control remove
 // Kafka's. Only the backlog of a new replica counts against them. What producers write to the partition meanwhile is a
 // credit that the new replica copies on top of the limit, so a move ends however much they write. Kafka's throttles do not
-// hold such a copy back: one that somebody forgot to remove would stop it for good.
+// hold such a copy back: one that somebody forgot to remove would stop it for good. Nor does the copy count against them, or it would
+// leave nothing for a follower that has to catch up.
 
 // moveThrottle limits what a broker sends, or fetches, for the balancer's moves. It is checked before a response and
 // charged afterwards, and the next response waits until that debt is paid off.
@@ -155,18 +156,30 @@ func (l *leadership) moveMustWait(follower int32, res *ReadResult) bool {
 	return !inSync && res.move.pause(int64(res.Slice.Len)) > 0
 }
 
-// CountMoved is called with SentToFollower, and charges the result if it belongs to a move of the balancer.
+// CountReplicated counts a result that is sent to a follower, against the one throttle that can hold the result back.
+func (p *Partition) CountReplicated(r *ReadResult) {
+	if r.move == nil {
+		p.SentToFollower(r.Slice.Len)
+		return
+	}
+	p.volume.ReplicatedOut.Add(int64(r.Slice.Len))
+	r.CountMoved()
+}
+
+// CountMoved charges the result if it belongs to a move of the balancer.
 func (r *ReadResult) CountMoved() {
 	if r.move != nil {
 		r.move.copied(int64(r.Slice.Len), int64(r.Slice.Len))
 	}
 }
 
-// fetchedForMove is called with each response that a follower takes.
-func (f *following) fetchedForMove(highWatermark, offsets, bytes int64) {
+// countFetched counts a response that a follower takes, against the one throttle that can hold the follower back.
+func (f *following) countFetched(highWatermark, offsets, bytes int64) {
 	if c := f.copyTo(f.env.nodeID); c != nil {
 		c.noteWritten(highWatermark)
 		c.copied(offsets, bytes)
+	} else if bytes > 0 && f.throttledAsFollower.Load() {
+		f.env.followerThrottle.record(int(bytes))
 	}
 }
 

@@ -52,12 +52,21 @@ func TestKafkasThrottlesDoNotHoldBackAMove(t *testing.T) {
 		for p, part := range map[*Partition]*metadata.Partition{leader: {Leader: 1, Adding: []int32{2}}, target: {Leader: 9, Adding: []int32{target.env.nodeID}}} {
 			throttled(p)
 			p.env.leaderThrottle.record(1000)
+			p.env.movesIn, p.env.movesOut = newMoveThrottle(p.env.elapsed), newMoveThrottle(p.env.elapsed)
 			part.MoveReason = reason
 			p.followMove(part)
 		}
 		f := &fetcher{throttle: target.env.leaderThrottle}
 		if sends, fetches := !leader.leadership.Load().mustWait(2), !f.heldBack(&followed{p: target, leadersMark: 9}, 0); sends == held || fetches == held {
 			t.Errorf("with the mark %q the leader sends: %v, and the follower fetches: %v", reason, sends, fetches)
+		}
+		sent := ReadResult{move: leader.copyTo(2)}
+		sent.Slice.Len = 500
+		leader.CountReplicated(&sent)
+		target.env.followerThrottle = newThrottle(1, time.Second, time.Now)
+		target.following.Load().countFetched(9, 1, 500)
+		if out, in := leader.env.leaderThrottle.total.Load()-1000, target.env.followerThrottle.total.Load(); (out > 0) != held || (in > 0) != held {
+			t.Errorf("with the mark %q, Kafka's throttles count %d bytes at the leader and %d at the follower", reason, out, in)
 		}
 	}
 }

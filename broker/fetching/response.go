@@ -119,8 +119,7 @@ func (r *Response) count() {
 		switch res := &r.results[i]; {
 		case res.part == nil:
 		case r.replica:
-			res.part.SentToFollower(res.Slice.Len)
-			res.CountMoved()
+			res.part.CountReplicated(&res.ReadResult)
 		default:
 			res.part.CountFetched(res.Slice.Len, res.code != 0)
 		}

@@ -12,7 +12,8 @@ import (
 //
 //   - The least degraded member leads (Successor).
 //   - A replica that does not keep up (KeepsUp) is Dispensable while min.insync.replicas members are less
-//     degraded. The leader does not wait for such a replica, and does not let it join.
+//     degraded. The leader does not wait for such a replica, and does not let it join. The exception is an
+//     Unreachable follower that keeps up with this leader.
 //
 // So nothing changes when all replicas are degraded alike, and no partition loses its leader.
 

@@ -32,9 +32,22 @@ func (l *leadership) dispensable(id int32, isr []int32) bool {
 	return l.env.degradedImage() != nil && metadata.Health(l.degradation).Dispensable(id, isr, int(l.state.requiredISR()))
 }
 
-// holdsUpWrites says that the high watermark waits for a dispensable member of an ISR. The caller holds mu.
-func (l *leadership) holdsUpWrites(r *Replica, isr []int32) bool {
+// keepsUpThoughUnreachable says that the broken links of a follower are those to other nodes. The mark is for the whole broker and outlasts
+// its cause, so it must not cost this partition a complete replica. The caller holds mu.
+func (l *leadership) keepsUpThoughUnreachable(id int32) bool {
+	return l.degradation(id) == metadata.Unreachable && slices.ContainsFunc(l.followers, func(r Replica) bool {
+		return r.ID == id && r.CaughtUp(l.logEnd, l.env.clockMs(), joinWaitMs)
+	})
+}
+
+// waitsForDispensable says that the high watermark waits for a dispensable member of an ISR. The caller holds mu.
+func (l *leadership) waitsForDispensable(r *Replica, isr []int32) bool {
 	return max(r.LogEnd, l.watermark.Load()) < l.logEnd && slices.Contains(isr, r.ID) && l.dispensable(r.ID, isr)
+}
+
+// holdsUpWrites says that a degraded follower has to leave an ISR. The caller holds mu.
+func (l *leadership) holdsUpWrites(r *Replica, isr []int32) bool {
+	return l.waitsForDispensable(r, isr) && !l.keepsUpThoughUnreachable(r.ID)
 }
 
 // dismissDegraded has the ISR looked at if a follower holds up writes. The caller holds mu.
@@ -43,7 +56,11 @@ func (l *leadership) dismissDegraded() {
 		return
 	}
 	for i := range l.followers {
-		if l.holdsUpWrites(&l.followers[i], l.state.isr) {
+		switch r := &l.followers[i]; {
+		case !l.waitsForDispensable(r, l.state.isr):
+		case l.keepsUpThoughUnreachable(r.ID):
+			l.advanceAfter(r.CaughtUpMs + joinWaitMs - l.env.clockMs())
+		default:
 			l.env.mayGrow(l.Partition)
 			return
 		}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
@@ -40,7 +42,7 @@ func TestDegradedFollowerLeavesWhenItHoldsUpWrites(t *testing.T) {
 	}{
 		{2, []metadata.Degradation{ok, ok, stalled}, []int32{1, 2}},
 		{2, []metadata.Degradation{ok, metadata.InMaintenance, metadata.DiskFull}, []int32{1, 2}},
-		{1, []metadata.Degradation{ok, stalled, metadata.Unreachable}, []int32{1}},
+		{1, []metadata.Degradation{ok, stalled, metadata.DiskFull}, []int32{1}},
 		{3, []metadata.Degradation{ok, ok, stalled}, nil},
 		{2, []metadata.Degradation{ok, stalled, stalled}, nil},
 		{1, []metadata.Degradation{stalled, stalled, stalled}, nil},
@@ -109,4 +111,34 @@ func TestFullFollowerThatHasToStayStopsProducers(t *testing.T) {
 			t.Errorf("min.insync.replicas=%d: %v", minISR, err)
 		}
 	}
+}
+
+func TestUnreachableFollowerIsInTheISRWhileItKeepsUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := ledBy1(t, 1, 2)
+		invited := degrade(t, p, metadata.Healthy, metadata.Unreachable)
+		mustFollow(t, p, 2, 0)
+		for offset := range int64(3) {
+			time.Sleep(time.Minute)
+			produce(t, p, 1)
+			time.Sleep(100 * time.Millisecond)
+			if ch, asks := p.proposal(); asks || invited() {
+				t.Fatalf("the follower keeps up, and the leader proposes %+v", ch)
+			}
+			mustFollow(t, p, 2, offset+1)
+		}
+
+		produce(t, p, 1)
+		time.Sleep(time.Second)
+		ch, _ := p.proposal()
+		if !invited() || !slices.Equal(isrIDs(ch.NewISR), []int32{1}) {
+			t.Fatalf("a write has waited for a second, and the leader proposes %+v", ch)
+		}
+		p.committed(ch, metadata.ISRResult{LeaderEpoch: 1, PartitionEpoch: 2, ISR: []int32{1}})
+
+		mustFollow(t, p, 2, 4)
+		if ch, _ := p.proposal(); len(ch.NewISR) != 2 {
+			t.Errorf("the follower has caught up, and the leader proposes %+v", ch)
+		}
+	})
 }

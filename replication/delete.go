@@ -117,7 +117,7 @@ func (l *leadership) lowMoved() {
 	}
 	low := min(log.LogStartOffset(), l.tierStart(log))
 	for _, r := range l.followers {
-		if l.eligible(r.ID) {
+		if l.eligible(r.ID) && !l.dispensable(r.ID, l.state.isr) {
 			low = min(low, r.LogStart)
 		}
 	}

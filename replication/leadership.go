@@ -155,15 +155,21 @@ func (l *leadership) advance() {
 	}
 	for _, r := range l.followers {
 		if r.LogEnd < l.logEnd && !progress.ISR.InMaximal(r.ID) && progress.awaits(r) {
-			l.advanceDue = true
-			left := min(r.AwaitedUntil(progress.MaxLagMs)-progress.NowMs, joinWaitMs)
-			time.AfterFunc(time.Duration(left+1)*time.Millisecond, l.advanceAgain)
+			l.advanceAfter(min(r.AwaitedUntil(progress.MaxLagMs)-progress.NowMs, joinWaitMs))
 			return
 		}
 	}
 }
 
-// advanceAgain ends the wait for a follower outside the ISR. Nothing else may happen by then: the
+// advanceAfter has advanceAgain called when more than ms have passed, unless a call is due already. The caller holds mu.
+func (l *leadership) advanceAfter(ms int64) {
+	if !l.advanceDue {
+		l.advanceDue = true
+		time.AfterFunc(time.Duration(ms+1)*time.Millisecond, l.advanceAgain)
+	}
+}
+
+// advanceAgain ends the wait for a follower that is outside the ISR or unreachable. Nothing else may happen by then: the
 // writers wait, and the other followers have everything.
 func (l *leadership) advanceAgain() {
 	l.role.RLock()
@@ -173,6 +179,7 @@ func (l *leadership) advanceAgain() {
 	defer l.mu.Unlock()
 	if l.advanceDue = false; err == nil && current == l {
 		l.advance()
+		l.dismissDegraded()
 	}
 }
 
@@ -184,10 +191,10 @@ func (l *leadership) nowForLag() int64 {
 	return l.env.clockMs()
 }
 
-// eligible says whether a replica could be in the ISR. The caller holds role.
+// eligible says whether a replica could be in the ISR. The caller holds role and mu.
 func (l *leadership) eligible(id int32) bool {
 	_, ok := l.env.brokerState(id)
-	return ok && (l.env.offline == nil || !l.env.offline(id, l.id, l.index)) && !l.dispensable(id, l.state.isr)
+	return ok && (l.env.offline == nil || !l.env.offline(id, l.id, l.index)) && (!l.dispensable(id, l.state.isr) || l.keepsUpThoughUnreachable(id))
 }
 
 // ackError is the result of a produce with acks=all whose records are committed. If the ISR is too

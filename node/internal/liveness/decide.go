@@ -66,6 +66,8 @@ type view struct {
 	canDegrade bool
 	members    []member
 	links      []link
+	// inSyncReplicas counts the ISRs that a broker is in. It passes over all partitions.
+	inSyncReplicas func(broker int32) int
 }
 
 type action int
@@ -215,8 +217,8 @@ func (v *view) missedHereFor(id int32) time.Duration {
 
 func hold(relapses int) time.Duration { return backoff.Doubled(firstHold, longestHold, relapses) }
 
-// nextDegraded chooses the broker with the most broken links. Of equals it spares the controller, and then
-// takes the higher id. The links of a broker that is already degraded are explained, and do not count.
+// nextDegraded chooses the broker with the most broken links. Of equals it spares the controller, then takes
+// the broker that is in fewer ISRs, such as a new one, and then the higher id. The links of a broker that is already degraded are explained, and do not count.
 func nextDegraded(v *view) decision {
 	if len(v.links) == 0 || v.timeout == 0 || !v.canDegrade || v.count(func(m *member) bool { return m.degraded }) >= v.third() {
 		return decision{}
@@ -249,7 +251,10 @@ func nextDegraded(v *view) decision {
 		if m.id == v.controller {
 			score--
 		}
-		if due && m.broker && score > 0 && score >= most {
+		if !due || !m.broker || score <= 0 {
+			continue
+		}
+		if score > most || score == most && v.inSyncReplicas(m.id) <= v.inSyncReplicas(worst.id) {
 			worst, most = decision{markDegraded, m.id, reasonBrokenLinks}, score
 		}
 	}

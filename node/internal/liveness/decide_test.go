@@ -70,6 +70,7 @@ func randomView(r *rand.Rand) *view {
 			v.links = append(v.links, link{id, other, time.Duration(r.IntN(3)) * time.Second})
 		}
 	}
+	v.inSyncReplicas = func(broker int32) int { return int(broker % 3) }
 	return v
 }
 
@@ -149,9 +150,11 @@ func TestWhoIsDegraded(t *testing.T) {
 		"not the controller":           {[][2]int32{{4, 3}}, 3},
 		"most links":                   {[][2]int32{{1, 2}, {3, 1}}, 1},
 		"the controller with most":     {[][2]int32{{4, 2}, {4, 3}}, 4},
-		"both directions are one link": {[][2]int32{{1, 2}, {2, 1}, {4, 3}}, 3},
+		"both directions are one link": {[][2]int32{{1, 3}, {3, 1}, {4, 2}}, 2},
+		"in fewer ISRs":                {[][2]int32{{1, 3}}, 1},
 	} {
 		v := &view{timing: defaults, self: 4, controller: 4, canDegrade: true}
+		v.inSyncReplicas = func(broker int32) int { return []int{1: 10, 2: 10, 3: 20, 4: 0}[broker] }
 		for id := range int32(4) {
 			v.members = append(v.members, member{id: id + 1, broker: true, limit: time.Second})
 		}

@@ -332,6 +332,7 @@ func (m *Monitor) look(img *metadata.Image, t timing, d time.Duration) *view {
 		return v
 	}
 	v.links = m.brokenLinks(v, img, d)
+	v.inSyncReplicas = func(broker int32) int { return countISRs(img, broker) }
 	for i := range v.members {
 		n := &v.members[i]
 		if x := m.targetOf(img, n.id); x != nil {
@@ -343,6 +344,17 @@ func (m *Monitor) look(img *metadata.Image, t timing, d time.Duration) *view {
 		}
 	}
 	return v
+}
+
+func countISRs(img *metadata.Image, broker int32) (n int) {
+	for _, t := range img.Topics() {
+		for _, p := range t.Partitions {
+			if slices.Contains(p.ISR, broker) {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 func (m *Monitor) targetOf(img *metadata.Image, id int32) *target {

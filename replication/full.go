@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/gregor-broker/gregor/metadata"
@@ -8,9 +9,10 @@ import (
 	"github.com/gregor-broker/gregor/storage"
 )
 
-// refusesCopies is a *storage.FullError if this replica does not copy these batches because its log directory is full. A member of
-// the ISR may use a part of the reserve for records, and all that storage allows for markers. Offsets and transactions must keep working,
-// so internal topics may use that part outside the ISR too, and all that storage allows if the ISR needs the replica. The caller holds role.
+// refusesCopies is a *storage.FullError if this replica does not copy these batches because its log directory is full. Every follower
+// may use all that storage allows for markers. A follower that is in the ISR, or that the ISR lacks to reach its minimum, may use a part of
+// the reserve for records. Offsets and transactions must keep working, so internal topics may always use that part, and all that
+// storage allows if the ISR needs the replica. The caller holds role.
 func (p *Partition) refusesCopies(log *storage.Log, batches []byte) error {
 	full, s := log.Full(), &p.state
 	if full == nil {
@@ -18,12 +20,24 @@ func (p *Partition) refusesCopies(log *storage.Log, batches []byte) error {
 	}
 	inISR := slices.Contains(s.isr, p.env.nodeID)
 	switch {
-	case !p.internal && (p.isLeader() || !inISR || log.ReserveExhausted() && !onlyMarkers(batches)):
+	case !p.internal && p.isLeader():
+		return full
+	case !p.internal && onlyMarkers(batches):
+	case !p.internal && (!inISR && !s.underMinISR() || log.ReserveExhausted()):
 		return full
 	case !inISR && log.ReserveExhausted() && metadata.Health(p.degradation).Dispensable(p.env.nodeID, s.isr, int(s.requiredISR())):
 		return full
 	}
 	return log.RefusesCopies(len(batches))
+}
+
+// refusesUncommitted rejects acks=0 and acks=1 if the records could not be committed and the disk is nearly full. Retention deletes nothing
+// above the high watermark, so no setting could free a disk that such records have filled. The caller holds role.
+func (l *leadership) refusesUncommitted(log *storage.Log, origin storage.Origin) error {
+	if origin != storage.Client || !l.state.underMinISR() || !log.NearlyFull() {
+		return nil
+	}
+	return fmt.Errorf("%w, and the log directory is nearly full: start the other replicas, or lower min.insync.replicas", l.state.enoughInSync())
 }
 
 func onlyMarkers(batches []byte) bool {

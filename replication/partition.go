@@ -491,7 +491,7 @@ func (p *Partition) takes(o *AppendOptions) (*leadership, *storage.Log, error) {
 	case o.Acks == -1:
 		return l, log, s.enoughInSync()
 	}
-	return l, log, nil
+	return l, log, l.refusesUncommitted(log, o.Origin)
 }
 
 // adoptLogEnd is called when the log may have changed by other means than an append. The caller holds role exclusively, and mu.

@@ -260,20 +260,32 @@ func (m *Manager) SpaceWarning() (warning string) {
 // Full returns a *FullError while the log's directory is full. The log then rejects appends of clients.
 func (l *Log) Full() error { return l.dir.space.err() }
 
+// NearlyFull says that little more is free than a full directory needs in order to accept records again.
+func (l *Log) NearlyFull() bool {
+	s := l.dir.space.last.Load()
+	return s.FreeBytes/9 < s.ReserveBytes/4
+}
+
 // ReserveExhausted says that the rest of the directory's reserve is only for the broker's own writes.
 func (l *Log) ReserveExhausted() bool { return l.dir.space.exhausted() }
 
 // RefusesCopies returns a *FullError if the directory has no room for n more bytes from the log's leader, whatever the topic.
 func (l *Log) RefusesCopies(n int) error { return l.dir.space.refusesAppend(Replication, n) }
 
-// cleanerHasRoom says whether the cleaner may write n more bytes of the log. Internal topics grow in a full directory, so their
-// cleaner has to work even when their appends have stopped.
+// cleanerHasRoom says whether the cleaner may write n more bytes of the log. The cleaner uses the reserve only if the directory
+// is full anyway. Internal topics grow in a full directory, so their cleaner has to work even when their appends have stopped.
 func (l *Log) cleanerHasRoom(n int) bool {
-	if !l.cfg.Load().Internal {
+	s := l.dir.space.last.Load()
+	switch {
+	case s.ReserveBytes == 0:
+		return true
+	case !s.Full:
+		// The directory would stay full after the copy is gone. The margin is for the writes since the last measurement.
+		return s.FreeBytes-int64(n)-s.ReserveBytes >= s.ReserveBytes/8
+	case !l.cfg.Load().Internal:
 		return !l.ReserveExhausted()
 	}
-	s := l.dir.space.last.Load()
-	return s.ReserveBytes == 0 || s.FreeBytes-int64(n) >= levelsOf(s.ReserveBytes).last
+	return s.FreeBytes-int64(n) >= levelsOf(s.ReserveBytes).last
 }
 
 // watchSpace is the duty that measures a directory.

@@ -298,7 +298,7 @@ func TestCleanedSegmentWithoutSpaceForItsIndexesFailsNoDirectory(t *testing.T) {
 	must(t, l.Flush())
 	m.AwaitIdle()
 	disk.SetRule(func(op vfs.Op) *vfs.Fault {
-		if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, timesSuffix) {
+		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, timesSuffix) {
 			return &vfs.Fault{Err: syscall.ENOSPC}
 		}
 		return nil
@@ -313,5 +313,20 @@ func TestCleanedSegmentWithoutSpaceForItsIndexesFailsNoDirectory(t *testing.T) {
 		if file, err := mem.Stat(s.name(timesSuffix)); err != nil || file.Size == 0 && s.size.Load() > 0 {
 			t.Errorf("the next flush has not written the time index of segment %d: %v", s.base, err)
 		}
+	}
+}
+
+func TestTheCleanersCopyMakesNoDirectoryFull(t *testing.T) {
+	v := newSmallVolume(t, DefaultReserve)
+	cfg := v.l.Config()
+	cfg.SegmentBytes, cfg.Compact, cfg.Delete = 1<<20, true, false
+	v.l.SetConfig(cfg)
+	for key := range 80 {
+		appendKeyed(t, v.l, []byte{byte(key)}, make([]byte, 30_000))
+	}
+	v.tick()
+	v.m.Clean(v.now)
+	if v.tick(); v.l.Full() != nil || v.m.Space("/d").FreeBytes >= 2*smallReserve {
+		t.Errorf("want a directory with less than twice its reserve that is not full: %+v", v.m.Space("/d"))
 	}
 }

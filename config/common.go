@@ -8,8 +8,16 @@ import (
 	"strings"
 )
 
+// coordinatorLimits are the numbers by which a coordinator deletes state, gives up records or rejects clients.
+var coordinatorLimits = []string{
+	"offsets.retention.minutes", "offset.metadata.max.bytes", "transaction.max.timeout.ms", "transactional.id.expiration.ms",
+	"group.min.session.timeout.ms", "group.max.session.timeout.ms", "group.max.size", "group.consumer.max.size", "group.streams.max.size",
+	"group.share.max.size", "group.share.delivery.count.limit", "group.share.record.lock.duration.ms",
+}
+
 // CommonSettings returns the settings, besides listeners and topic defaults, that decide who can read a partition that the broker leads,
-// and whether the broker reaches its tiered records. None of them is dynamic. Equal values have the same text, however they were written.
+// whether the broker reaches its tiered records, and what its coordinators keep and accept. None of them is dynamic.
+// Equal values have the same text, however they were written.
 // Names of users and of buckets appear only as digests, because the balancer's status shows the values.
 func (v *Values) CommonSettings() map[string]string {
 	common := map[string]string{"authorizer.class.name": "unset"}
@@ -31,7 +39,18 @@ func (v *Values) CommonSettings() map[string]string {
 	if common["remote.storage.url"] = digest(strings.TrimRight(bucket, "/")); v.HasBucket() {
 		common["remote.log.storage.system.enable"] = strconv.FormatBool(v.AllowsTieredTopics())
 	}
+	v.addCoordinatorSettings(common)
 	return common
+}
+
+func (v *Values) addCoordinatorSettings(common map[string]string) {
+	for _, name := range coordinatorLimits {
+		common[name] = strconv.FormatInt(v.number(name), 10)
+	}
+	asSet := func(list []string) string { return strings.Join(slices.Sorted(slices.Values(list)), ",") }
+	common["group.coordinator.rebalance.protocols"] = asSet(v.List("group.coordinator.rebalance.protocols"))
+	common["group.consumer.assignors"] = asSet(v.ConsumerAssignors())
+	common["group.consumer.migration.policy"] = strings.ToLower(v.String("group.consumer.migration.policy"))
 }
 
 func digest(value string) string {

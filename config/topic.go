@@ -148,6 +148,8 @@ func (v *Values) AllTopicDefaults() map[string]string {
 	}
 	all, snapshot := map[string]string{}, new(Values)
 	snapshot.cur.Store(current)
+	// No topic can override this setting, but it decides for each partition how long the leader recognizes a retry.
+	all["producer.id.expiration.ms"] = strconv.Itoa(snapshot.Int("producer.id.expiration.ms"))
 	for i := range topicKeys {
 		k := &topicKeys[i]
 		if len(k.Synonyms) == 0 || k.Tier != 1 {

@@ -3,7 +3,7 @@ package metadata
 // keyBalancer is the key of the BalancerMemory. Nodes of version 0.4 ignore the key, and do not update it.
 const keyBalancer = "balancer"
 
-// BalancerMemory has the times that the balancer must still know after all controllers have restarted, in Unix milliseconds.
+// BalancerMemory has what the balancer must still know after all controllers have restarted. Times are in Unix milliseconds.
 type BalancerMemory struct {
 	V int `json:"v"`
 	// ReassignedMs is when somebody else last reassigned a partition, and UnpinnedMs when an operator last ended the wait after that.
@@ -14,6 +14,8 @@ type BalancerMemory struct {
 	OutageEndedMs int64 `json:"outageEndedMs,omitempty"`
 	// Down has the brokers that are down and have replicas.
 	Down map[int32]Downtime `json:"down,omitempty"`
+	// Agreed is the balance.Agreement: the settings that all brokers last had in common.
+	Agreed [3]map[string]string `json:"agreed,omitzero"`
 }
 
 // Downtime says since when a broker is down. It holds only while Broker.Revision is Revision: the broker may have been up meanwhile.
@@ -29,7 +31,7 @@ type balancerState struct {
 	revision int64
 }
 
-// BalancerMemory returns what the balancer has stored. Its map must not be written.
+// BalancerMemory returns what the balancer has stored. Its maps must not be written.
 func (i *Image) BalancerMemory() BalancerMemory { return i.balancer.memory }
 
 // Remember plans to store the balancer's memory.

@@ -104,7 +104,7 @@ type Partition struct {
 	MovedFrom []int32
 	// StandIns are the replicas that the balancer will give back to the brokers that healing took them from.
 	StandIns []StandIn
-	// Vacated are brokers that were away when a move of the balancer dropped their replicas. Their logs are obsolete.
+	// Vacated are brokers that were away or degraded when a move of the balancer dropped their replicas. Their logs are obsolete.
 	Vacated []int32
 	// Bypassed are brokers whose logs an election by log comparison did not see, and that have not been in the ISR since. Their logs may
 	// have committed records that the leader lacks, so they are set aside and kept if their replicas are dropped.

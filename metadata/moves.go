@@ -74,6 +74,16 @@ func (p *Partition) MoveWaits() bool {
 	return p.MoveReason != "" && p.Reassigning() && len(p.ISR) < len(p.Replicas) && len(without(p.Joining(), p.ISR)) == 0
 }
 
+// keepsSpareCopy says that a move which only evens out the cluster has to keep its old replica: that replica is in sync, and one that
+// stays is not. The reasons are those of package balance.
+func (p *Partition) keepsSpareCopy() bool {
+	switch p.MoveReason {
+	case "return", "racks", "replicas", "bytes":
+		return len(intersect(without(p.Removing, p.Adding), p.ISR)) > 0 && len(without(p.ISR, p.Removing)) < p.replicationFactor()
+	}
+	return false
+}
+
 // MoveReplicas decides on the balancer's requests. It never elects uncleanly, and never changes the number of replicas.
 func MoveReplicas(img *Image, env *Env, moves []Move) ([]PartitionResult, []Plan) {
 	edits := newPartitionEdits(img)
@@ -145,10 +155,11 @@ func (next *Partition) noteBypassed(r rules) {
 	next.Bypassed = keep(append(without(next.Bypassed, away), away...), r.registered)
 }
 
-// noteVacated is called when a reassignment is about to drop its replicas.
+// noteVacated is called when a reassignment is about to drop its replicas. A broker that is down or degraded may not get to
+// delete its log before it restarts.
 func (next *Partition) noteVacated(r rules) {
 	if next.MoveReason != "" {
-		away := keep(without(next.Removing, next.Bypassed), func(id int32) bool { return !r.active(id) })
+		away := keep(without(next.Removing, next.Bypassed), func(id int32) bool { return !r.active(id) || r.health.of(id) != Healthy })
 		next.Vacated = keep(append(without(next.Vacated, away), away...), r.registered)
 	}
 	next.MoveReason = ""

@@ -319,7 +319,7 @@ func (next *Partition) finishReassignment(old *Partition, r rules) {
 // that stay. While these are fewer than min.insync.replicas, no replica is dropped that was in the
 // ISR or the ELR of old.
 func (next *Partition) canFinishReassignment(old *Partition, minISR int) bool {
-	if !next.Reassigning() {
+	if !next.Reassigning() || next.keepsSpareCopy() {
 		return false
 	}
 	isr := without(next.ISR, next.Removing)

@@ -7,6 +7,8 @@ type Cluster struct {
 	Brokers []Broker
 	// Partitions has the partitions of each topic next to each other. A replica on a broker that is not in Brokers stays where it is.
 	Partitions []Partition
+	// Agreed decides which of the brokers that differ are right.
+	Agreed Agreement
 }
 
 // Broker is a broker as the planner sees it.
@@ -35,8 +37,10 @@ type Broker struct {
 	Lagging bool
 	// Full says that the broker counts as Down only because a log directory is full.
 	Full bool
+	// Stopped says that the broker is not running, so that it may have missed a change of the settings.
+	Stopped bool
 	// Listeners has the security protocol of each listener, TopicDefaults the default of each topic setting, and CommonSettings the
-	// settings of the authorizer and the bucket. They are nil if they are unknown. See Likeness.
+	// settings of the authorizer, the bucket and the coordinators. They are nil if they are unknown. See Likeness.
 	Listeners, TopicDefaults, CommonSettings map[string]string
 }
 

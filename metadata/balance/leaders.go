@@ -47,19 +47,19 @@ func (p *planner) evenLeaders() {
 	for _, t := range free {
 		from := leaders[t.on[0]]
 		for at := 1; at < len(t.on) && from.count > mean; at++ {
-			if to := leaders[t.on[at]]; to != nil && to.count < mean && p.suits(t.on[at], t) {
+			if to := leaders[t.on[at]]; to != nil && to.count < mean {
 				t.on[0], t.on[at], from.count, to.count = t.on[at], t.on[0], from.count-1, to.count+1
 				break
 			}
 		}
 		leaders[t.on[0]].free = append(leaders[t.on[0]].free, t)
 	}
-	p.shiftAlongChains(all, leaders)
+	shiftAlongChains(all, leaders)
 }
 
 // shiftAlongChains does what single exchanges cannot: the broker with most passes a partition to a second broker, which
 // passes another one on, until a broker with at least two fewer is reached.
-func (p *planner) shiftAlongChains(all []*leader, leaders map[*broker]*leader) {
+func shiftAlongChains(all []*leader, leaders map[*broker]*leader) {
 	for search, steps := 1, 0; steps < maxChainSteps; search++ {
 		var most *leader
 		fewest := all[0].count
@@ -71,7 +71,7 @@ func (p *planner) shiftAlongChains(all []*leader, leaders map[*broker]*leader) {
 		if most == nil || most.count-fewest < 2 {
 			return
 		}
-		end, looked := most.findChain(search, leaders, p.suits)
+		end, looked := most.findChain(search, leaders)
 		if steps += looked + len(all); end == nil {
 			continue
 		}
@@ -87,7 +87,7 @@ func (p *planner) shiftAlongChains(all []*leader, leaders map[*broker]*leader) {
 }
 
 // findChain searches breadth first for a broker with at least two fewer. If there is none, all that it reached are stuck.
-func (start *leader) findChain(search int, leaders map[*broker]*leader, suits func(*broker, *part) bool) (end *leader, looked int) {
+func (start *leader) findChain(search int, leaders map[*broker]*leader) (end *leader, looked int) {
 	start.search = search
 	reached := []*leader{start}
 	for i := 0; i < len(reached); i++ {
@@ -95,7 +95,7 @@ func (start *leader) findChain(search int, leaders map[*broker]*leader, suits fu
 			looked++
 			for at, b := range t.on {
 				l := leaders[b]
-				if l == nil || l.search == search || l.stuck || !suits(b, t) {
+				if l == nil || l.search == search || l.stuck {
 					continue
 				}
 				if l.search, l.previous, l.via, l.at = search, reached[i], via, at; start.count-l.count >= 2 {
@@ -131,7 +131,7 @@ func (p *planner) evenSuccessors() {
 			for at := 2; at < len(t.on); at++ {
 				now, other := [2]*broker(t.on), [2]*broker{t.on[0], t.on[at]}
 				gap := inherits[now] - inherits[other]
-				if gap >= countsOff && gap*100 >= leads[t.on[0]]*countsOffPercent && !t.on[at].Down && !t.on[at].leaving() && p.suits(t.on[at], t) {
+				if gap >= countsOff && gap*100 >= leads[t.on[0]]*countsOffPercent && !t.on[at].Down && !t.on[at].leaving() {
 					inherits[now]--
 					inherits[other]++
 					t.on[1], t.on[at], exchanged = t.on[at], t.on[1], true

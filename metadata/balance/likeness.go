@@ -3,6 +3,7 @@ package balance
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 )
@@ -11,9 +12,9 @@ import (
 // replicas, only clients of its own listeners reach it, and it serves them with its own authorizer and its own bucket. So a broker
 // gets a replica or a leadership only if it is like the partition's brokers.
 //
-// If those differ among themselves, the standard is the one whose listeners, or defaults, have the most replicas in the cluster. A
-// broker that was started with the wrong file thus sets no standard, although new topics are placed on it. Defaults that a broker
-// does not report are like all others.
+// If those differ among themselves, the standard is the one that is closest to the last Agreement. Brokers that were started with the
+// wrong file thus set no standard, however many they are, and however many replicas they get. Only among equally close ones, the
+// settings with the most replicas in the cluster count. Defaults that a broker does not report are like all others.
 type Likeness struct {
 	brokers map[int32]*traits
 	ids     []int32
@@ -29,6 +30,9 @@ type trait struct {
 	values map[string]string
 	// replicas counts the replicas on these brokers.
 	replicas int
+	// running says that one of these brokers is running. distance counts the names in which they differ from the Agreement.
+	running  bool
+	distance int
 	// lacks has what a broker with this trait lacks of another trait, for the traits that it is not like.
 	lacks map[*trait]difference
 }
@@ -43,14 +47,35 @@ const (
 	commonSettings
 )
 
+// Agreement has the listeners, the topic defaults and the common settings that all brokers last had. Each is nil if they never agreed.
+type Agreement [len(traits{})]map[string]string
+
+func (b *Broker) settings() Agreement {
+	return Agreement{listeners: b.Listeners, topicDefaults: b.TopicDefaults, commonSettings: b.CommonSettings}
+}
+
+// Renewed returns the agreement with what all the brokers have now. A broker whose settings are unknown agrees to nothing.
+func (a Agreement) Renewed(brokers []Broker) Agreement {
+	for kind := 0; kind < len(a) && len(brokers) > 0; kind++ {
+		first := brokers[0].settings()[kind]
+		if len(first) > 0 && !slices.ContainsFunc(brokers[1:], func(b Broker) bool { return !maps.Equal(b.settings()[kind], first) }) {
+			a[kind] = first
+		}
+	}
+	return a
+}
+
+// Equal says whether two agreements have the same settings.
+func (a Agreement) Equal(other Agreement) bool { return slices.EqualFunc(a[:], other[:], maps.Equal) }
+
 // NewLikeness takes the Listeners, the TopicDefaults and the CommonSettings of brokers. replicas returns how many replicas a broker has.
-func NewLikeness(brokers []Broker, replicas func(broker int32) int) *Likeness {
+func NewLikeness(brokers []Broker, agreed Agreement, replicas func(broker int32) int) *Likeness {
 	l := &Likeness{brokers: map[int32]*traits{}, uniform: true}
 	var known [len(traits{})][]*trait
 	for i := range brokers {
 		b, own := &brokers[i], &traits{}
 		l.brokers[b.ID], l.ids = own, append(l.ids, b.ID)
-		for kind, values := range [...]map[string]string{listeners: b.Listeners, topicDefaults: b.TopicDefaults, commonSettings: b.CommonSettings} {
+		for kind, values := range b.settings() {
 			if len(values) == 0 {
 				continue
 			}
@@ -60,10 +85,15 @@ func NewLikeness(brokers []Broker, replicas func(broker int32) int) *Likeness {
 			}
 			own[kind] = known[kind][at]
 			own[kind].replicas += replicas(b.ID)
+			own[kind].running = own[kind].running || !b.Stopped
 		}
 	}
 	for kind, all := range known {
 		for _, t := range all {
+			t.distance = len(t.compare(&trait{values: agreed[kind]}, kind))
+			if !t.running || t.replicas == 0 { // the cluster has moved on from these settings, or has yet to use them
+				t.distance = math.MaxInt
+			}
 			for _, standard := range all {
 				if d := t.compare(standard, kind); len(d) > 0 {
 					t.lacks[standard], l.uniform = d, false
@@ -88,10 +118,14 @@ func (t *trait) compare(standard *trait, kind int) (d difference) {
 	return d
 }
 
+func (t *trait) outranks(other *trait) bool {
+	return t.distance < other.distance || t.distance == other.distance && t.replicas > other.replicas
+}
+
 // standard returns the broker that sets the standard for one kind of trait among some brokers. The trait is nil if none is known.
 func (l *Likeness) standard(among []int32, kind int) (broker int32, best *trait) {
 	for _, id := range among {
-		if own := l.brokers[id]; own != nil && own[kind] != nil && (best == nil || own[kind].replicas > best.replicas) {
+		if own := l.brokers[id]; own != nil && own[kind] != nil && (best == nil || own[kind].outranks(best)) {
 			broker, best = id, own[kind]
 		}
 	}
@@ -115,6 +149,11 @@ func (l *Likeness) Suits(broker int32, replicas []int32) bool {
 		}
 	}
 	return true
+}
+
+// Mixed says whether the brokers of a partition differ among themselves.
+func (l *Likeness) Mixed(replicas []int32) bool {
+	return !l.uniform && slices.ContainsFunc(replicas, func(id int32) bool { return !l.Suits(id, replicas) })
 }
 
 // describe says in sentences how a broker differs from some others. It is empty if the broker suits them.
@@ -146,19 +185,19 @@ func (d difference) list(describe func(name string) string) string {
 	return strings.Join(texts, ", ")
 }
 
-// Difference is a broker that is unlike the brokers that have most replicas of the cluster.
+// Difference is a broker that is unlike the cluster's standard; see Likeness.
 type Difference struct {
 	Broker int32 `json:"broker"`
 	// Listeners and TopicDefaults have the names of the listeners that the broker lacks, and of the topic settings that differ.
 	Listeners     []string `json:"listeners,omitempty"`
 	TopicDefaults []string `json:"topicDefaults,omitempty"`
-	// Settings has the names of the broker settings for the authorizer and the bucket that differ.
+	// Settings has the names of the broker settings for the authorizer, the bucket and the coordinators that differ.
 	Settings []string `json:"settings,omitempty"`
 	// Message says in sentences what differs, and what to do.
 	Message string `json:"message"`
 }
 
-// Differences lists the brokers that are unlike the brokers that have most replicas of the cluster.
+// Differences lists the brokers that are unlike the cluster's standard.
 func (l *Likeness) Differences() (all []Difference) {
 	for _, id := range l.ids {
 		if !l.Suits(id, l.ids) {

@@ -78,7 +78,7 @@ func rackCount(c Cluster, replicas []int32) int {
 // carryOut checks a plan against the rules, and returns the cluster after it and the number of replicas that were copied.
 func carryOut(t *testing.T, c Cluster, plan Result) (next Cluster, copies int) {
 	t.Helper()
-	next = Cluster{c.Brokers, slices.Clone(c.Partitions)}
+	next = Cluster{Brokers: c.Brokers, Partitions: slices.Clone(c.Partitions)}
 	type name struct {
 		topic string
 		n     int32
@@ -266,7 +266,7 @@ func TestSmallClusters(t *testing.T) {
 		for i := range tc.partitions {
 			tc.partitions[i].Number = int32(i)
 		}
-		c := measured(Cluster{tc.brokers, tc.partitions})
+		c := measured(Cluster{Brokers: tc.brokers, Partitions: tc.partitions})
 		plan, got := Plan(c, tc.settings), ""
 		carryOut(t, c, plan)
 		for _, m := range plan.Moves {
@@ -310,7 +310,7 @@ func TestAnObstacleNamesTheBrokerWithoutRoom(t *testing.T) {
 		"broker 1 are 89% used, and such moves may fill them to 90%": {ID: 1, Capacity: 100 * gib, Used: 89 * gib},
 		"Broker 1 has a full log directory":                          {ID: 1, Down: true, Full: true},
 	} {
-		plan := Plan(Cluster{[]Broker{{Draining: true}, target}, []Partition{{Topic: "t", Size: 10 * gib, Replicas: []int32{0}}}}, full)
+		plan := Plan(Cluster{Brokers: []Broker{{Draining: true}, target}, Partitions: []Partition{{Topic: "t", Size: 10 * gib, Replicas: []int32{0}}}}, full)
 		if o := plan.Obstacles; len(o) != 1 || o[0].Kind != TooLittleRoom || !o[0].OnlyReplica || !strings.Contains(o[0].Message, want) {
 			t.Errorf("no %q: %+v", want, plan)
 		}

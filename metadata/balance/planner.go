@@ -72,7 +72,7 @@ type planner struct {
 type broker struct {
 	Broker
 	rack int
-	// unlike says that the broker is unlike those with most replicas, and inSmallRack is set by limitSmallRacks.
+	// unlike says that the broker is unlike the cluster's standard, and inSmallRack is set by limitSmallRacks.
 	unlike, inSmallRack bool
 	// weight is the broker's capacity relative to the largest.
 	weight float64
@@ -93,6 +93,8 @@ type part struct {
 	// on are the brokers of the replicas by the plan so far.
 	on     []*broker
 	reason Reason
+	// mixed is Likeness.Mixed. Which of the brokers are right is a guess, and an even spread is not worth a wrong one.
+	mixed bool
 }
 
 // replica is one place in a partition's list of replicas.
@@ -122,7 +124,10 @@ func newPlanner(c Cluster, s Settings) *planner {
 		parts[i] = part{Partition: t, on: places[len(places)-len(t.Replicas):]}
 	}
 	p.topics = largestFirst(parts)
-	p.likeness = NewLikeness(c.Brokers, func(id int32) int { return byID[id].count })
+	p.likeness = NewLikeness(c.Brokers, c.Agreed, func(id int32) int { return byID[id].count })
+	for i := range parts {
+		parts[i].mixed = p.likeness.Mixed(parts[i].Replicas)
+	}
 	for _, d := range p.likeness.Differences() {
 		byID[d.Broker].unlike = true
 	}
@@ -250,7 +255,9 @@ func (p *planner) staysLow(b *broker, growth int64) bool {
 }
 
 // free says whether the partition may move for an even spread.
-func (t *part) free() bool { return !t.Pinned && !t.Moving && t.Blocked == "" && !t.UnderReplicated }
+func (t *part) free() bool {
+	return !t.Pinned && !t.Moving && t.Blocked == "" && !t.UnderReplicated && !t.mixed
+}
 
 // mustLeave returns why a replica cannot stay, or "".
 func (r replica) mustLeave() Reason {

@@ -57,19 +57,21 @@ func (p *planner) replace(r replica, reason Reason) {
 	}
 }
 
-// demoteUnlike puts the new replicas that IgnoreDifferences has allowed at the end of their lists, so that they lead last.
+// demoteUnlike puts all unlike brokers at the end of a list to which IgnoreDifferences has added one, so that they lead last.
 func (p *planner) demoteUnlike() {
 	if !p.IgnoreDifferences {
 		return
 	}
 	p.eachPartition(false, func(t *part) {
 		rank := func(b *broker) int {
-			if slices.Contains(t.Replicas, b.ID) || p.suits(b, t) {
+			if p.suits(b, t) {
 				return 0
 			}
 			return 1
 		}
-		slices.SortStableFunc(t.on, func(a, b *broker) int { return rank(a) - rank(b) })
+		if slices.ContainsFunc(t.on, func(b *broker) bool { return rank(b) > 0 && !slices.Contains(t.Replicas, b.ID) }) {
+			slices.SortStableFunc(t.on, func(a, b *broker) int { return rank(a) - rank(b) })
+		}
 	})
 }
 
@@ -129,7 +131,7 @@ func (p *planner) makeSpace() {
 	}
 	on := p.replicasOn(filling)
 	for _, b := range p.staying {
-		if replicas := slices.DeleteFunc(on[b], func(r replica) bool { return r.Size == 0 || r.Moving }); len(replicas) > 0 {
+		if replicas := slices.DeleteFunc(on[b], func(r replica) bool { return r.Moving }); len(replicas) > 0 {
 			slices.SortStableFunc(replicas, func(x, y replica) int { return cmp.Compare(y.Size, x.Size) })
 			p.relieve(b, replicas)
 		}
@@ -154,13 +156,16 @@ func (p *planner) relieve(b *broker, replicas []replica) {
 		}
 	}
 	for _, r := range replicas {
-		if r.Size <= excess() {
+		if r.Size > 0 && r.Size <= excess() {
 			try(r)
 		}
 	}
-	for _, r := range slices.Backward(replicas) {
-		if high() {
-			try(r)
+	// Empty replicas free nothing, so they leave last: a disk that stays high may fill, and would then reject their producers.
+	for _, empty := range []bool{false, true} {
+		for _, r := range slices.Backward(replicas) {
+			if r.Size == 0 == empty && high() {
+				try(r)
+			}
 		}
 	}
 	// The largest replica that stays stands for all of them.

@@ -11,8 +11,8 @@
 //     Otherwise, or if it makes no progress, the move is cancelled, and the next plan chooses another target.
 //   - A move waits for a place only behind moves that are at least as urgent (start.go).
 //   - How sick a replica is, only metadata.Image.Condition says.
-//   - The times of outages and reassignments are stored (memory.go), and so are the brokers that healed replicas belong on
-//     (metadata.StandIn).
+//   - The times of outages and reassignments, and the settings that the brokers last agreed on, are stored (memory.go). So are the
+//     brokers that healed replicas belong on (metadata.StandIn).
 //
 // The brokers measure their disks for each plan, and report them every busyInterval while moves are running or planned.
 //

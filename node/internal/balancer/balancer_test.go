@@ -431,8 +431,11 @@ func TestAnObsoleteLogStaysWhileItMayBeNeeded(t *testing.T) {
 		if mayDelete(w.Image(), o, false, dayLater.Add(-time.Second)) || !mayDelete(w.Image(), o, false, dayLater) || !mayDelete(w.Image(), o, true, o.Since) {
 			t.Error("an obsolete log must go after a day, or at the high mark")
 		}
-		if mayDelete(w.Image(), storage.Obsolete{}, true, dayLater) {
-			t.Error("the log of an unknown topic would be deleted")
+		if gone := (storage.Obsolete{Since: o.Since}); mayDelete(w.Image(), gone, false, o.Since) || !mayDelete(w.Image(), gone, true, o.Since) {
+			t.Error("the log of a deleted topic must go at the same times")
+		}
+		if mayDelete(metadata.Empty(), o, true, dayLater) {
+			t.Error("the log would be deleted without metadata")
 		}
 		if w.stop(1); mayDelete(w.Image(), o, true, dayLater) {
 			t.Error("the log would be deleted without a full ISR")

@@ -65,7 +65,7 @@ func movesToCancel(h *history, s *survey, p permits, now time.Time) (cancels []d
 // whyCancel checks again what a move needed to start. The next plan chooses another target.
 func (in *inspection) whyCancel(id metadata.PartitionID, t *metadata.Topic, part *metadata.Partition) cancellation {
 	move := in.moves[id]
-	if why := whyUnwanted(in.img, in.permits, id, part, move); why != "" {
+	if why := in.whyUnwanted(id, part, move); why != "" {
 		return cancellation{why: why}
 	}
 	flaws := make([]flaw, len(move.joining))
@@ -124,10 +124,12 @@ func (in *inspection) getsNothing(id metadata.PartitionID, part *metadata.Partit
 	})
 }
 
-func whyUnwanted(img *metadata.Image, p permits, id metadata.PartitionID, part *metadata.Partition, move *running) string {
-	mode := p.settings.mode
+func (in *inspection) whyUnwanted(id metadata.PartitionID, part *metadata.Partition, move *running) string {
+	img, p, mode := in.img, &in.permits, in.permits.settings.mode
 	draining := slices.ContainsFunc(move.leaving, func(broker int32) bool { return isDraining(img, broker) })
-	away := slices.ContainsFunc(move.leaving, func(broker int32) bool { return isLostCondition(img.Condition(broker, id.Topic, id.Partition)) })
+	away := slices.ContainsFunc(move.leaving, func(broker int32) bool {
+		return isLostCondition(img.Condition(broker, id.Topic, id.Partition)) || in.inCrashLoop(broker, in.now)
+	})
 	switch {
 	case p.stop != "":
 		return p.stop
@@ -135,6 +137,8 @@ func whyUnwanted(img *metadata.Image, p permits, id metadata.PartitionID, part *
 		return isDraining(img, broker) || img.Broker(broker) == nil || p.isLost(img, id, part, broker)
 	}):
 		return "a new replica is on a broker that is being emptied"
+	case move.reason.Optional() && part.MoveWaits() && (draining || !sameBrokers(without(move.leaving, p.high), move.leaving)):
+		return "it keeps a spare copy on a broker that has to give up replicas" // a move for that reason need not wait
 	case draining:
 		return ""
 	case move.reason == balance.ForDrain:

@@ -41,11 +41,27 @@ func (h *history) noteSettings() {
 	}
 }
 
+// noteAgreement renews what all brokers have in common. Before the first topic, the broker that happens to start first must not set the
+// standard.
+func (h *history) noteAgreement() {
+	var brokers []balance.Broker
+	inUse := false
+	for _, b := range h.img.Brokers() {
+		if hasReplicas := h.img.ReplicaCount(b.ID) > 0; hasReplicas || isUp(b) {
+			brokers, inUse = append(brokers, h.withTraits(b, balance.Broker{})), inUse || hasReplicas
+		}
+	}
+	if inUse {
+		h.agreed = h.agreed.Renewed(brokers)
+	}
+}
+
 // withTraits adds what balance.Likeness compares. Only the listeners are known of a broker of version 0.4, and of a broker that has been
 // down since this node started.
 func (h *history) withTraits(from *metadata.Broker, b balance.Broker) balance.Broker {
 	was := h.broker(from.ID)
 	b.ID, b.Listeners, b.TopicDefaults, b.CommonSettings = from.ID, listenersOf(from), was.topicDefaults, was.commonSettings
+	b.Stopped = !isUp(from)
 	return b
 }
 
@@ -56,7 +72,7 @@ func likeCoordinators(img *metadata.Image, leader int32) []*metadata.Broker {
 	for _, b := range img.Brokers() {
 		brokers = append(brokers, balance.Broker{ID: b.ID, Listeners: listenersOf(b), CommonSettings: img.CommonSettings(b.ID)})
 	}
-	likeness := balance.NewLikeness(brokers, img.ReplicaCount)
+	likeness := balance.NewLikeness(brokers, balance.Agreement{}, img.ReplicaCount)
 	return slices.DeleteFunc(slices.Clone(img.Brokers()), func(b *metadata.Broker) bool { return !likeness.Suits(b.ID, []int32{leader}) })
 }
 
@@ -68,7 +84,7 @@ func (h *history) compareBrokers() (*balance.Likeness, []balance.Difference) {
 		for i, b := range h.img.Brokers() {
 			brokers[i] = h.withTraits(b, balance.Broker{})
 		}
-		h.likeness = balance.NewLikeness(brokers, h.img.ReplicaCount)
+		h.likeness = balance.NewLikeness(brokers, h.agreed, h.img.ReplicaCount)
 		h.differences = slices.DeleteFunc(h.likeness.Differences(), func(d balance.Difference) bool { return !isUp(h.img.Broker(d.Broker)) })
 	}
 	return h.likeness, h.differences

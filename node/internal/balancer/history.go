@@ -35,8 +35,10 @@ type history struct {
 	// outageBegan is zero if the outage began before this node started. healAfter is balancer.heal.after.ms.
 	outageBegan time.Time
 	healAfter   time.Duration
-	// standIns counts the replicas that stand in for each broker.
-	standIns map[int32]int
+	// standIns counts the replicas that stand in for each broker, and outOfSync its own replicas outside their ISRs.
+	standIns, outOfSync map[int32]int
+	// agreed belongs to noteAgreement.
+	agreed balance.Agreement
 	// likeness and differences belong to compareBrokers.
 	likeness    *balance.Likeness
 	differences []balance.Difference
@@ -54,6 +56,9 @@ type brokerHistory struct {
 	// since is when the broker came up or went down. It has had failed replicas since offlineSince, and replicas that are stalled or
 	// unreachable since stalledSince.
 	since, offlineSince, stalledSince time.Time
+	// stops counts how often the broker has gone down since it last recovered, and relapsed is the second of these times; see crash_loop.go.
+	stops    int
+	relapsed time.Time
 	// lagged is when one of its replicas last fell out of an ISR, and lostFollower when that happened to one of its followers.
 	lagged, lostFollower time.Time
 	// yielded is when a move to the broker was last cancelled for the sake of an ISR.
@@ -94,7 +99,7 @@ func newHistory() *history {
 	return &history{
 		img: metadata.Empty(), brokers: map[int32]*brokerHistory{}, moves: map[metadata.PartitionID]*running{},
 		moved: map[metadata.PartitionID]time.Time{}, avoided: map[metadata.PartitionID]map[int32]time.Time{},
-		done: map[int32]int64{}, standIns: map[int32]int{}, behind: map[replicaID]shrink{},
+		done: map[int32]int64{}, standIns: map[int32]int{}, outOfSync: map[int32]int{}, behind: map[replicaID]shrink{},
 	}
 }
 
@@ -124,12 +129,13 @@ func (h *history) note(img *metadata.Image, now time.Time) {
 		returned = returned || wasAway && !isLostCondition(img.Broker(id).Condition())
 	}
 	h.noteSettings()
+	h.noteAgreement()
 	h.noteOutage(first, returned, now)
 	for _, d := range delta.Topics {
 		if d.New == nil {
 			h.changed = true
 			for _, p := range d.Old.Partitions {
-				h.countStandIns(p, -1)
+				h.countReplicas(p, -1)
 			}
 			maps.DeleteFunc(h.moves, func(id metadata.PartitionID, _ *running) bool { return id.Topic == d.Old.ID })
 			maps.DeleteFunc(h.behind, func(r replicaID, _ shrink) bool { return r.Topic == d.Old.ID })
@@ -142,6 +148,7 @@ func (h *history) note(img *metadata.Image, now time.Time) {
 			h.notePartition(metadata.PartitionID{Topic: d.New.ID, Partition: n}, old, d.New.Partitions[n], now)
 		}
 	}
+	h.noteRecoveries()
 }
 
 // noteOutage notes the end of an outage if its slower brokers need more time. They need none if the outage ends because its brokers are
@@ -169,6 +176,9 @@ func (h *history) noteBroker(id int32, now time.Time) {
 	h.brokers[id] = was
 	// A broker that keeps restarting without becoming ready stays down.
 	if up, first := isUp(b), was.since.IsZero(); first || was.up != up || was.up && was.epoch != b.Epoch {
+		if was.up {
+			h.noteStop(was, now)
+		}
 		was.up, was.epoch, was.since = up, b.Epoch, now
 		if down, known := h.img.BalancerMemory().Down[id]; first && !up && known && down.Revision == b.Revision {
 			was.since = cmp.Or(stored(down.SinceMs, now), now)
@@ -190,10 +200,15 @@ func since(former time.Time, holds bool, now time.Time) time.Time {
 	return cmp.Or(former, now)
 }
 
-func (h *history) countStandIns(p *metadata.Partition, sign int) {
+func (h *history) countReplicas(p *metadata.Partition, sign int) {
 	if p != nil {
 		for _, s := range p.StandIns {
 			h.standIns[s.For] += sign
+		}
+		for _, id := range p.Replicas {
+			if !slices.Contains(p.ISR, id) && !slices.Contains(p.Adding, id) {
+				h.outOfSync[id] += sign
+			}
 		}
 	}
 }
@@ -218,8 +233,8 @@ func (h *history) notePartition(id metadata.PartitionID, old, p *metadata.Partit
 	if h.reassignedOutside(id, old, p) {
 		h.noteReassignment(now)
 	}
-	h.countStandIns(old, -1)
-	h.countStandIns(p, 1)
+	h.countReplicas(old, -1)
+	h.countReplicas(p, 1)
 	if h.changed = h.changed || old == nil || p.MoveWaits(); old == nil {
 		return
 	}

@@ -60,7 +60,7 @@ func (l *Local) Report(request ReportRequest) Report {
 		}
 	}
 	for _, log := range l.Logs.Logs() {
-		id, size := metadata.PartitionID{Topic: log.ID(), Partition: log.TopicPartition().Partition}, log.Size()
+		id, size := metadata.PartitionID{Topic: log.ID(), Partition: log.TopicPartition().Partition}, footprint(log)
 		r.Bytes += size
 		_, p := partitionOf(img, id)
 		if p == nil {
@@ -80,6 +80,14 @@ func (l *Local) Report(request ReportRequest) Report {
 		}
 	}
 	return r
+}
+
+// footprint is the room that a copy of a log may need. With preallocate, its last segment takes segment.bytes even while it is empty.
+func footprint(log *storage.Log) int64 {
+	if c := log.Config(); c.Preallocate {
+		return log.Size() + c.SegmentBytes
+	}
+	return log.Size()
 }
 
 // reportHighDir asks the balancer for help with the first directory above the high mark, once no move between directories can relieve it.
@@ -176,7 +184,8 @@ func (l *Local) isQuiet() bool {
 // mayDelete says whether an obsolete log is no longer needed. high says that its directory is above the high mark.
 func mayDelete(img *metadata.Image, o storage.Obsolete, high bool, now time.Time) bool {
 	_, p := partitionOf(img, metadata.PartitionID{Topic: o.ID, Partition: o.Partition})
-	return p != nil && len(without(without(p.Replicas, p.Adding), p.ISR)) == 0 && (high || now.Sub(o.Since) >= keepObsolete)
+	deleted := p == nil && len(img.Brokers()) > 0 // an image without brokers has not been loaded yet
+	return (deleted || p != nil && len(without(without(p.Replicas, p.Adding), p.ISR)) == 0) && (high || now.Sub(o.Since) >= keepObsolete)
 }
 
 func (l *Local) deleteObsolete(img *metadata.Image) {
@@ -237,7 +246,7 @@ func (l *Local) movableLogs() (logs []placedLog) {
 	for _, log := range l.Logs.Logs() {
 		tp := log.TopicPartition()
 		if preferred := l.Logs.Preferred(tp); preferred == "" || preferred == l.chosenDir(tp) {
-			logs = append(logs, placedLog{tp, log.Dir(), log.Size()})
+			logs = append(logs, placedLog{tp, log.Dir(), footprint(log)})
 		}
 	}
 	return logs

@@ -153,3 +153,19 @@ func TestAReportHasTheLogsThatAreBehind(t *testing.T) {
 		}
 	})
 }
+
+func TestAReportCountsPreallocatedSegments(t *testing.T) {
+	inWorld(t, 1, balance.ModeOff, func(t *testing.T, w *world) {
+		w.create("t", 1, 1)
+		l := openLocal(w, vfs.NewMem(), "/d")
+		defer l.Logs.Close(t.Context())
+		id, cfg := w.Image().Topic("t").ID, storage.DefaultLogConfig()
+		cfg.Preallocate, cfg.SegmentBytes = true, 1<<20
+		if _, err := l.Logs.CreateLogIn("/d", storage.TopicPartition{Topic: "t"}, id, cfg); err != nil {
+			t.Fatal(err)
+		}
+		if r := l.Report(ReportRequest{Sizes: true}); r.Logs[metadata.FormatID(id)][0][1] != 1<<20 || l.movableLogs()[0].size != 1<<20 {
+			t.Errorf("%+v, %v", r, l.movableLogs())
+		}
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/balance"
 )
 
 // reassignedPrecision bounds how often a long reassignment rewrites the memory.
@@ -41,6 +42,9 @@ func (h *history) recall(former metadata.BalancerMemory, now time.Time) {
 	if m.OutageEndedMs != former.OutageEndedMs {
 		h.outageEnded = latest(h.outageEnded, stored(m.OutageEndedMs, now))
 	}
+	if agreed := balance.Agreement(m.Agreed); !agreed.Equal(former.Agreed) {
+		h.agreed = agreed
+	}
 	if h.began.IsZero() {
 		h.began, h.outage = now, m.Outage
 	}
@@ -63,10 +67,11 @@ func (h *history) reassigned() time.Time {
 	return time.UnixMilli(h.reassignedMs)
 }
 
-// memory returns what the metadata should have, and whether that differs from what it has. Outages matter only to healing.
+// memory returns what the metadata should have, and whether that differs from what it has. Outages matter only to healing. A cluster
+// that neither heals nor has brokers that differ is spared the write of the agreement.
 func (h *history) memory(heals bool) (m metadata.BalancerMemory, differs bool) {
 	was := h.img.BalancerMemory()
-	m = metadata.BalancerMemory{ReassignedMs: h.reassignedMs, UnpinnedMs: h.unpinnedMs}
+	m = metadata.BalancerMemory{ReassignedMs: h.reassignedMs, UnpinnedMs: h.unpinnedMs, Agreed: h.agreed}
 	if heals {
 		m.Outage, m.OutageEndedMs, m.Down = h.outage, max(was.OutageEndedMs, toStore(h.outageEnded)), map[int32]metadata.Downtime{}
 		for _, b := range h.img.Brokers() {
@@ -76,7 +81,9 @@ func (h *history) memory(heals bool) (m metadata.BalancerMemory, differs bool) {
 		}
 	}
 	reassigned := m.ReassignedMs > was.ReassignedMs+reassignedPrecision.Milliseconds() || m.ReassignedMs > m.UnpinnedMs && was.ReassignedMs <= was.UnpinnedMs
-	return m, reassigned || m.UnpinnedMs != was.UnpinnedMs || m.Outage != was.Outage || m.OutageEndedMs != was.OutageEndedMs || !maps.Equal(m.Down, was.Down)
+	_, differences := h.compareBrokers()
+	renewed := (heals || len(differences) > 0) && !h.agreed.Equal(was.Agreed)
+	return m, reassigned || renewed || m.UnpinnedMs != was.UnpinnedMs || m.Outage != was.Outage || m.OutageEndedMs != was.OutageEndedMs || !maps.Equal(m.Down, was.Down)
 }
 
 // remember stores the memory if it has changed.

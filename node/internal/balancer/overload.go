@@ -31,7 +31,7 @@ func (h *history) noteShrinks(id metadata.PartitionID, old, p *metadata.Partitio
 			delete(h.behind, replicaID{id, member})
 		case b.up && slices.Contains(old.ISR, member):
 			b.lagged, h.broker(p.Leader).lostFollower, h.behind[replicaID{id, member}] = now, now, shrink{old.Leader, now}
-			h.changed = h.changed || !b.stalledSince.IsZero() // a stalled replica is healed only outside the ISR
+			h.changed = h.changed || !b.stalledSince.IsZero() // an unreachable replica is healed only outside the ISR
 		}
 	}
 }

@@ -167,14 +167,14 @@ func (p *permits) findTrouble(h *history, reports *survey, now time.Time) {
 			p.back = append(p.back, b.ID)
 		}
 		// The drain empties such a broker already, but only healing may use any rack.
-		if b.Mode == metadata.ModeDrain && !was.up && h.img.ReplicaCount(b.ID) > 0 && p.passed(latest(was.since.Add(p.settings.healAfter), soonest), now) {
+		if b.Mode == metadata.ModeDrain && !was.up && h.img.ReplicaCount(b.ID) > 0 && p.passed(latest(was.downSince().Add(p.settings.healAfter), soonest), now) {
 			p.lost = append(p.lost, b.ID)
 		}
 		if b.Mode != metadata.ModeNormal || h.img.ReplicaCount(b.ID) == 0 {
 			continue
 		}
 		if !was.up {
-			due(b.ID, was.since, &p.lost)
+			due(b.ID, was.downSince(), &p.lost)
 			continue
 		}
 		due(b.ID, was.offlineSince, &p.lostDirs)

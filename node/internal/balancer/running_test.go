@@ -209,3 +209,39 @@ func TestTheStatusNamesUnregisteredBrokersWithReplicas(t *testing.T) {
 		}
 	})
 }
+
+func TestEveningOutKeepsTheSpareCopyWhileABrokerIsDown(t *testing.T) {
+	for name, end := range map[string]func(w *world, down, leaving int32){
+		"the broker returns":   func(w *world, down, _ int32) { w.start(down) },
+		"the broker is healed": func(w *world, _, _ int32) { w.pass(30 * time.Minute) },
+		"the copy is drained":  func(w *world, _, leaving int32) { w.drain(int(leaving)) },
+		"the balancer pauses":  func(w *world, _, _ int32) { w.set(0, pausedKey, "true") },
+	} {
+		inWorld(t, 3, balance.ModeFull, func(t *testing.T, w *world) {
+			w.create("t", 2)
+			w.start(4)
+			w.pass(5*time.Minute + 10*time.Second)
+			m := w.status().Moves[0]
+			down, leaving := without(m.To, []int32{4})[0], without(m.From, m.To)[0]
+			w.stop(down)
+			w.pass(15 * time.Minute)
+			if p := w.Image().Topic("t").Partitions[m.Partition]; len(p.ISR) != 3 {
+				t.Errorf("%+v", p)
+			}
+			end(w, down, leaving)
+			if w.pass(5 * time.Minute); w.status().Running > 0 {
+				t.Errorf("%s: %+v", name, w.status())
+			}
+		})
+	}
+}
+
+// Package metadata cannot import the reasons, and so has its own list.
+func TestJustTheOptionalMovesKeepASpareCopy(t *testing.T) {
+	for _, reason := range balance.Reasons() {
+		p := metadata.Partition{Replicas: []int32{1, 2, 3}, ISR: []int32{2, 3}, Adding: []int32{2}, Removing: []int32{3}, MoveReason: string(reason)}
+		if reason.Copies() && p.AwaitsHandover(1) == reason.Optional() {
+			t.Error(reason)
+		}
+	}
+}

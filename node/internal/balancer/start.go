@@ -149,7 +149,7 @@ func fits(img *metadata.Image, p permits, t *metadata.Topic, m balance.Move) boo
 	case balance.ForReturn:
 		return slices.ContainsFunc(leaving, returns)
 	}
-	return p.Even && !part.Pinned() && (m.To[0] == m.From[0] || p.suits(m.To[0], m.From, m.Reason))
+	return p.Even && !part.Pinned() && !p.likeness.Mixed(m.From)
 }
 
 // suits says whether a broker is like those that have a partition, or need not be.
@@ -177,5 +177,7 @@ func (p *permits) isLostReplica(img *metadata.Image, id metadata.PartitionID, pa
 	if condition == metadata.DirFailed {
 		return offline
 	}
-	return stalled && isLostCondition(condition) && !slices.Contains(part.ISR, broker)
+	// Only a write takes a stalled follower out of the ISR, so there its membership proves nothing.
+	hangs := condition == metadata.Stalled && img.Condition(part.Leader, id.Topic, id.Partition) != metadata.Stalled
+	return stalled && (hangs || isLostCondition(condition) && !slices.Contains(part.ISR, broker))
 }

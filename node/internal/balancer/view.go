@@ -14,7 +14,7 @@ const restAfterMove = 6 * time.Hour
 // view is the cluster as the planner sees it: as it will be when the running reassignments have ended.
 func (b *Balancer) view(p permits, now time.Time) balance.Cluster {
 	h, s := b.history, b.survey
-	var c balance.Cluster
+	c := balance.Cluster{Agreed: h.agreed}
 	index := map[int32]int{}
 	for _, from := range h.img.Brokers() {
 		_, reported := s.reports[from.ID]

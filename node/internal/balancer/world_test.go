@@ -147,7 +147,33 @@ func (w *world) commit(changes []metadata.Change) {
 	if err != nil {
 		panic(err)
 	}
+	w.checkDrops(img)
 	w.img = img
+}
+
+// checkDrops holds for the end of every move of every test.
+func (w *world) checkDrops(next *metadata.Image) {
+	if next == w.img {
+		return
+	}
+	each(w.img, func(id metadata.PartitionID, old *metadata.Partition) {
+		if old.MoveReason == "" {
+			return
+		}
+		_, p := partitionOf(next, id)
+		if p == nil || p.Pinned() != old.Pinned() {
+			return
+		}
+		for _, dropped := range without(old.Removing, slices.Concat(p.Replicas, old.Adding, p.Bypassed)) {
+			sick := !w.img.Condition(dropped, id.Topic, id.Partition).KeepsUp()
+			if sick && w.img.Broker(dropped) != nil && !slices.Contains(p.Vacated, dropped) {
+				w.t.Errorf("nothing will delete the log of broker %d: %+v", dropped, p)
+			}
+			if !sick && balance.Reason(old.MoveReason).Optional() && slices.Contains(old.ISR, dropped) && len(p.ISR) < len(p.Replicas) {
+				w.t.Errorf("the spare copy on broker %d was dropped: %+v", dropped, p)
+			}
+		}
+	})
 }
 
 func (w *world) carryOut(plans ...metadata.Plan) {
@@ -337,10 +363,11 @@ func (w *world) replicate(ctx context.Context) {
 	}
 }
 
-// sickReplicas are the followers that do not keep up.
+// sickReplicas are the followers that do not keep up. Nobody writes to the topic "unwritten", so its ISRs do not shrink.
 func sickReplicas(img *metadata.Image, id metadata.PartitionID, p *metadata.Partition) []int32 {
 	return slices.DeleteFunc(slices.Clone(p.Replicas), func(broker int32) bool {
-		return broker == p.Leader || img.Degradation(broker, id.Topic, id.Partition).KeepsUp()
+		stays := broker == p.Leader || img.TopicByID(id.Topic).Name == "unwritten" && slices.Contains(p.ISR, broker)
+		return stays || img.Degradation(broker, id.Topic, id.Partition).KeepsUp()
 	})
 }
 

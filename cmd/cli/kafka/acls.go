@@ -75,7 +75,7 @@ type rule struct {
 }
 
 func (r rule) String() string {
-	return fmt.Sprintf("(principal=%s, host=%s, operation=%s, permissionType=%s)", r.principal, r.host, r.operation, r.permission)
+	return fmt.Sprintf("(principal=%s, host=%s, operation=%s, permissionType=%s)", r.principal, r.host, operationName(r.operation), r.permission)
 }
 
 // rules are those of a resource.
@@ -142,6 +142,11 @@ func checkACLs(c *call) error {
 	case c.has("consumer") && (c.given("topic", "group") < 2 || !c.has("producer") && c.given("cluster", "transactional-id") > 0):
 		return misused("With --consumer you must specify a --topic and a --group and no --cluster or --transactional-id option should be specified.")
 	}
+	for _, principal := range slices.Concat(c.values["allow-principal"], c.values["deny-principal"], c.values["principal"]) {
+		if !strings.Contains(principal, ":") {
+			return wrongArgument("expected a string in format principalType:principalName but got %s", strings.TrimSpace(principal))
+		}
+	}
 	return nil
 }
 
@@ -172,8 +177,12 @@ func (c *call) resources() ([]resource, error) {
 			out = append(out, resource{kind.kind, strings.TrimSpace(name), pattern})
 		}
 	}
-	if c.has("cluster") || c.has("idempotent") {
+	switch {
+	case c.has("idempotent"), c.has("cluster") && (pattern == theCluster.pattern || c.has("list")):
 		out = append(out, theCluster)
+	case c.has("cluster"):
+		// A script that has run against Kafka must not begin to change the cluster's ACLs.
+		fmt.Fprintln(c.Err, "warning: as in Kafka, --cluster has no effect unless --resource-pattern-type is literal")
 	}
 	return out, nil
 }
@@ -196,7 +205,7 @@ func (c *call) rules() ([]rules, error) {
 	}
 	var operations []kmsg.ACLOperation
 	for _, text := range given {
-		o, err := kmsg.ParseACLOperation(strings.TrimSpace(text))
+		o, err := parseOperation(strings.TrimSpace(text))
 		if err != nil {
 			return nil, wrongArgument("Unknown operation: %s", text)
 		}
@@ -270,6 +279,20 @@ var supported = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
 
 // twoPhaseCommit has no name in kmsg yet.
 const twoPhaseCommit kmsg.ACLOperation = 15
+
+func operationName(o kmsg.ACLOperation) string {
+	if o == twoPhaseCommit {
+		return "TWO_PHASE_COMMIT"
+	}
+	return o.String()
+}
+
+func parseOperation(name string) (kmsg.ACLOperation, error) {
+	if strings.EqualFold(strings.ReplaceAll(name, "_", ""), "TwoPhaseCommit") {
+		return twoPhaseCommit, nil
+	}
+	return kmsg.ParseACLOperation(name)
+}
 
 // entries are the rules for everybody whom the options name, from everywhere they say.
 func (c *call) entries(operations []kmsg.ACLOperation) (out []rule) {

@@ -31,3 +31,39 @@ func TestEntriesThatMatchNobodyAreWarnedOf(t *testing.T) {
 		}
 	}
 }
+
+// The exit codes and the errors are those of Kafka 4.4's tool.
+func TestOddOptionsChangeNoACL(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t, brokertest.With("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+		brokertest.With("super.users", "User:ANONYMOUS"))
+	run := func(options string) (int, string) {
+		var out strings.Builder
+		args := append([]string{"--bootstrap-server", b.Addr()}, strings.Split(options, "|")...)
+		return kafka.Run(t.Context(), &cli.Session{Out: &out, Err: &out}, "kafka-acls", args), out.String()
+	}
+	run("--add|--allow-principal|User:alice|--deny-principal|User:eve|--topic|t|--cluster")
+	run("--add|--allow-principal|User:alice|--transactional-id|x|--operation|TwoPhaseCommit")
+	_, before := run("--list")
+	if strings.Count(before, "(principal=") != 5 || !strings.Contains(before, "operation=TWO_PHASE_COMMIT") {
+		t.Fatal(before)
+	}
+	const noPrincipal = "expected a string in format principalType:principalName but got "
+	for _, c := range []struct {
+		options string
+		code    int
+		says    string
+	}{
+		{"--remove|--force|--topic|t|--allow-principal|", 1, noPrincipal},
+		{"--remove|--force|--topic|t|--deny-principal| ", 1, noPrincipal},
+		{"--remove|--force|--topic|t|--allow-principal|alice", 1, noPrincipal + "alice"},
+		{"--list|--principal|alice", 1, noPrincipal + "alice"},
+		{"--remove|--force|--topic|team-|--cluster|--resource-pattern-type|prefixed", 0, "--cluster has no effect"},
+		{"--add|--allow-principal|User:team|--cluster|--resource-pattern-type|prefixed", 1, "You must provide at least one resource"},
+	} {
+		code, out := run(c.options)
+		if _, after := run("--list"); code != c.code || !strings.Contains(out, c.says) || after != before {
+			t.Fatalf("%s ends with %d:\n%s\nand leaves:\n%s", c.options, code, out, after)
+		}
+	}
+}

@@ -335,6 +335,10 @@ func alterTopic(ctx context.Context, c *call, admin *cli.Admin) error {
 		}
 		grown := kmsg.NewCreatePartitionsRequestTopic()
 		grown.Topic, grown.Count = t.Topic, int32(count)
+		if len(assigned) > 0 {
+			// The broker rejects a list that is too short, but would choose the replicas itself for null.
+			grown.Assignment = []kmsg.CreatePartitionsRequestTopicAssignment{}
+		}
 		for _, brokers := range assigned[min(len(t.Partitions), len(assigned)):] {
 			a := kmsg.NewCreatePartitionsRequestTopicAssignment()
 			a.Replicas = brokers

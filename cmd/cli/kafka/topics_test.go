@@ -17,3 +17,12 @@ func TestPatternAddsNoPartitionsToCoordinatorTopics(t *testing.T) {
 	sh.expect(1, "kafka-topics SERVER --alter --topic __consumer_offsets --partitions 3", "Partitions cannot be added")
 	sh.expect(0, "kafka-topics SERVER --describe --topic __consumer_offsets", "PartitionCount: 2")
 }
+
+func TestAnAssignmentOfOnlyTheNewPartitionsIsRejected(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	b.CreateTopic("orders", 2)
+	sh := newShell(t, b)
+	sh.expect(1, "kafka-topics SERVER --alter --topic orders --partitions 3 --replica-assignment 1", "but only 0 assignment(s) were specified")
+	sh.expect(0, "kafka-topics SERVER --describe --topic orders", "PartitionCount: 2")
+}

@@ -64,6 +64,9 @@ func (k *Key) Parse(raw string) (Value, error) {
 		}
 		return Value{}, &InvalidError{Key: k.Name, Value: shown, Reason: err}
 	}
+	if k.Name == "create.topics" && len(v.list) > 1 {
+		v = parseCreateTopics(raw)
+	}
 	if k.valid != nil {
 		if err := k.valid.check(k, v); err != nil {
 			return Value{}, err

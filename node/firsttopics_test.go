@@ -13,6 +13,8 @@ func TestFirstTopics(t *testing.T) {
 		{"orders", "orders/-1/-1/"},
 		{" orders : 3 : 1 : compact , payments:2,old::1", "orders/3/1/compact payments/2/-1/ old/-1/1/"},
 		{"a:1:1::retention.ms=5,b:::compact:segment.ms=7", "a/1/1/5 b/-1/-1/7compact"},
+		{"a:3:1:compact,delete,b:::compact, delete:segment.ms=7", "a/3/1/compact,delete b/-1/-1/7compact,delete"},
+		{"a::::cleanup.policy=delete,compact,b:::compact,delete:3", "a/-1/-1/delete,compact b/-1/-1/compact delete/3/-1/"},
 		{"orders:many", "not NAME"},
 		{"orders:1:0", "not NAME"},
 		{":3", "not NAME"},

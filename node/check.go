@@ -43,7 +43,7 @@ func (n *Node) configure(o *Options) error {
 	if n.access != nil && o.LogLevel != nil {
 		n.access.Level = o.LogLevel.Level
 	}
-	if n.firstACLs, err = firstacls.Parse(v.String("create.acls")); err != nil {
+	if n.firstACLs, err = firstacls.Read(v.String("create.acls"), n.access != nil, func(text string) { n.log.Warn().Msg("create.acls: " + text) }); err != nil {
 		return at(v, "create.acls", err)
 	}
 	if err := n.secureListeners(v); err != nil {

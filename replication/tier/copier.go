@@ -40,12 +40,11 @@ type CopierOptions struct {
 type Copier struct {
 	o    CopierOptions
 	dirs map[string]*directory
-	// interval is how often retention and the waits are checked.
+	// interval is how often retention and the waits are checked, unless longestWait is shorter.
 	interval time.Duration
-	// longestWait limits the waits that keep deleted records in the bucket to a part of remote.storage.keep.ms: that of an object
-	// with erased records for its replacement, and that of a quiet partition whose records are in bundles.
-	longestWait time.Duration
-	pacer       *pace.Pacer
+	// ownKeep serves until the cluster has a keep time.
+	ownKeep time.Duration
+	pacer   *pace.Pacer
 
 	// mu guards the map, the queues of the directories, and the fields of each partition that say so. No I/O happens under it.
 	mu         sync.Mutex
@@ -60,13 +59,23 @@ const (
 	quietWait = 6 * time.Hour
 )
 
+// longestWait limits the waits that keep deleted records in the bucket to a part of the cluster's keep time: that of an object
+// with erased records for its replacement, and that of a quiet partition whose records are in bundles.
+func (c *Copier) longestWait() time.Duration {
+	keep := c.ownKeep
+	if ms := c.o.Image().Backup().KeepMs; ms > 0 {
+		keep = time.Duration(ms) * time.Millisecond
+	}
+	return max(min(quietWait, keep/4), scanEvery)
+}
+
 // NewCopier starts nothing.
 func NewCopier(o CopierOptions) *Copier {
 	c := &Copier{
 		o: o, dirs: map[string]*directory{}, partitions: map[*replication.Partition]*partition{},
-		longestWait: max(min(quietWait, o.Config.Duration("remote.storage.keep.ms")/4), scanEvery),
+		ownKeep: o.Config.Duration("remote.storage.keep.ms"),
 	}
-	c.interval = min(o.Config.Duration("remote.log.manager.task.interval.ms"), c.longestWait)
+	c.interval = o.Config.Duration("remote.log.manager.task.interval.ms")
 	c.pacer = newPacer(func() int64 { return o.Config.Int64("remote.log.manager.copy.max.bytes.per.second") })
 	for _, path := range o.Dirs {
 		c.dirs[path] = &directory{

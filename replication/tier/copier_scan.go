@@ -62,7 +62,7 @@ func (c *Copier) scanLoop(ctx context.Context, d *directory, partitions *replica
 	var lackedID bool
 	for {
 		now, latest := c.o.Now(), partitions.Changes()
-		periodic := now.Sub(checked).Abs() >= c.interval
+		periodic := now.Sub(checked).Abs() >= min(c.interval, c.longestWait())
 		if periodic {
 			checked = now
 		}
@@ -310,7 +310,7 @@ func (c *Copier) due(part *partition, led replication.Led, now time.Time) bool {
 	}
 	backlog, wait := led.Log.BacklogFrom(from), quietWait
 	if r.BackedUp || c.o.Image().Backup().Records {
-		wait = c.longestWait
+		wait = c.longestWait()
 	}
 	if backlog.FirstEnd > led.Stable && backlog.Bytes-led.Log.BacklogFrom(led.Stable).Bytes < object.MaxBytes && waited < wait {
 		return false

@@ -52,7 +52,7 @@ func TestAQuietPartitionIsCopiedLate(t *testing.T) {
 			t.Fatalf("%d requests, key %+v", requests, l.p.Tier())
 		}
 		l.copier.mu.Lock()
-		l.copier.partitions[l.p].waitingSince = time.Now().Add(-l.copier.longestWait) // saves the scans of six hours
+		l.copier.partitions[l.p].waitingSince = time.Now().Add(-l.copier.longestWait()) // saves the scans of six hours
 		l.copier.mu.Unlock()
 		l.wait(l.copier.interval + 2*time.Second) // for the requests
 		l.expect(0, 1, 0)

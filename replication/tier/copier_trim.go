@@ -30,7 +30,7 @@ func withErasure(led replication.Led, now time.Time) (metadata.Tier, bool) {
 // trimIsDue says that the oldest object has had erased records for long enough.
 func (c *Copier) trimIsDue(led replication.Led, now time.Time) bool {
 	key := led.Key
-	return hasObjects(key) && key.Erased != 0 && now.Sub(time.UnixMilli(key.Erased)) >= c.longestWait &&
+	return hasObjects(key) && key.Erased != 0 && now.Sub(time.UnixMilli(key.Erased)) >= c.longestWait() &&
 		key.Start < key.OldestEnd && !key.Damaged && !c.o.Image().BucketReadOnly()
 }
 

@@ -183,3 +183,13 @@ func TestATrimSharesTheRateLimit(t *testing.T) {
 		}
 	})
 }
+
+func TestAQuietPartitionWaitsByTheKeepTimeOfTheCluster(t *testing.T) {
+	withCopier(t, backupOn, "", func(t *testing.T, l *copyLab) {
+		l.put(metadata.BackupKey, map[string]any{"keepMs": 240_000})
+		l.produce(1)
+		if l.wait(2 * time.Minute); l.copier.Stats().All.Objects != 1 {
+			t.Error("the record was not copied")
+		}
+	})
+}

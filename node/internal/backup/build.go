@@ -98,7 +98,7 @@ func (r *Restorer) BuildLogs(ctx context.Context) error {
 }
 
 func (r *Restorer) buildLogs(ctx context.Context, missing map[metadata.PartitionID][]metadata.MissingOffsets) error {
-	if err := r.setOutdatedTopicsAside(); err != nil {
+	if err := r.setOutdatedTopicsAside(ctx); err != nil {
 		return err
 	}
 	if err := r.completeSurvivors(ctx, missing); err != nil {

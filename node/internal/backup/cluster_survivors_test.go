@@ -239,3 +239,37 @@ func TestAPartitionThatCouldNotBeRestoredWaitsForTheNextRestore(t *testing.T) {
 		}
 	})
 }
+
+func TestASecondRestoreSetsTheDeletedTopicsOfTheFirstAside(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		old := newStampingCluster(t)
+		old.start()
+		old.createTopic("jobs", nil)
+		early := old.nextPoint()
+		old.deleteTopic("jobs")
+		old.createTopic("jobs", nil)
+		old.write("jobs")
+		late := old.nextPoint()
+		old.stop()
+
+		first := newCluster(t, old.bucket)
+		first.Settings = old.Settings
+		first.restorePoint(first.named(early), node.TakeBucketOver, nil)
+		first.start()
+		first.createTopic("new", nil)
+		first.write("new")
+		first.stop()
+
+		c := newCluster(t, old.bucket)
+		for id := range int32(3) {
+			c.TakeDisk(id+1, first.Cluster)
+		}
+		c.restorePoint(c.named(late), node.TakeBucketOver, nil)
+		if c.start(); c.Image().Topic("jobs").ID != old.Image().Topic("jobs").ID {
+			t.Fatal("the deleted topic has taken the place of its successor")
+		}
+		c.wantFirstOffsets("jobs", 1)
+		c.wantFirstOffsets("new", 1)
+	})
+}

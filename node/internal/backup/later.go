@@ -92,10 +92,11 @@ func (s *laterSearch) read(ctx context.Context, index int) (laterSample, error) 
 }
 
 // between reads on until no topic can have ended between two restore points. A name that both lack may have had a topic in between, which
-// the search finds if it has lived for longestStride restore points.
+// the search finds if it has lived for longestStride restore points, or in one of the newest singleSteps.
 func (s *laterSearch) between(ctx context.Context, a, b laterSample) error {
 	distance := b.index - a.index
-	if distance <= 1 || a.ids != nil && slices.Equal(a.ids, b.ids) && (distance <= longestStride || !slices.Contains(a.ids, metadata.ID{})) {
+	withinStride := distance <= longestStride && b.index <= len(s.listed)-singleSteps
+	if distance <= 1 || a.ids != nil && slices.Equal(a.ids, b.ids) && (withinStride || !slices.Contains(a.ids, metadata.ID{})) {
 		return nil
 	}
 	middle, err := s.read(ctx, a.index+distance/2)

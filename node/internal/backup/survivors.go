@@ -1,7 +1,9 @@
 package backup
 
 import (
+	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/gregor-broker/gregor/metadata"
@@ -23,10 +25,20 @@ func (r *Restorer) isOfLaterTopic(l *storage.Log) bool {
 	return r.lacksTopicOf(l) && l.MetadataWrite() >= max(r.point.image.WriteNumber(), 1)
 }
 
-// setOutdatedTopicsAside makes strays of the topics that were deleted before the restore point, while this broker or a disk was down.
-func (r *Restorer) setOutdatedTopicsAside() error {
+// setOutdatedTopicsAside makes strays of the topics that were deleted before the restore point, while this broker or a disk was down. An
+// earlier restore may also have built the logs of such a topic, whatever the stamp says, so the earlier restore points are searched too.
+func (r *Restorer) setOutdatedTopicsAside(ctx context.Context) error {
+	later := map[metadata.ID]bool{}
 	for _, l := range r.o.Logs.Logs() {
-		if r.lacksTopicOf(l) && l.MetadataWrite() > 0 && !r.isOfLaterTopic(l) {
+		if r.lacksTopicOf(l) && (l.MetadataWrite() == 0 || r.isOfLaterTopic(l)) {
+			later[idOf(l).Topic] = true
+		}
+	}
+	if err := r.dropEarlierTopics(ctx, later); err != nil {
+		return err
+	}
+	for _, l := range r.o.Logs.Logs() {
+		if r.lacksTopicOf(l) && !later[idOf(l).Topic] {
 			r.o.Log.Warn().Stringer("partition", l.TopicPartition()).Msg("setting a log aside: its topic was deleted before the restore point")
 			if err := r.o.Logs.StrayLog(l.TopicPartition()); err != nil {
 				return err
@@ -34,6 +46,45 @@ func (r *Restorer) setOutdatedTopicsAside() error {
 		}
 	}
 	return nil
+}
+
+// dropEarlierTopics removes the topics from a set that an earlier restore point has. The search may miss a topic that has lived only briefly
+// (see lastWith), so it begins with the restore point from which the bucket's last cluster was restored. An unfinished restore leaves
+// no such trace, and no stamp on a new disk. The search then goes on with all restore points.
+func (r *Restorer) dropEarlierTopics(ctx context.Context, topics map[metadata.ID]bool) error {
+	if len(topics) == 0 {
+		return nil
+	}
+	listed, err := listPoints(ctx, r.bucket, r.o.ClusterID, 0)
+	if err != nil {
+		return err
+	}
+	if newest, err := readPoint(ctx, r.bucket, r.o.ClusterID, r.restore.Source.Newest); err == nil {
+		if last, err := metadata.ReadRestore(newest.Metadata.KVs); err == nil && last.Source.Point != "" {
+			listed = append(listed, Listed{Name: last.Source.Point})
+		}
+	} else if !isUnusable(err) {
+		return err
+	}
+	listed = slices.DeleteFunc(listed, func(l Listed) bool { return l.Name >= r.point.Name })
+	r.o.Log.Info().Int("topics", len(topics)).Msg("searching earlier restore points for the topics that this broker has and the restore point lacks")
+	search := func(i int) bool {
+		if len(topics) == 0 || err != nil {
+			return false
+		}
+		if p, readErr := listed[i].read(ctx, r.bucket, r.o.ClusterID); readErr == nil {
+			maps.DeleteFunc(topics, func(id metadata.ID, _ bool) bool { return p.image.TopicByID(id) != nil })
+		} else if !isUnusable(readErr) {
+			err = readErr
+		}
+		return false
+	}
+	if lastWith(len(listed), search); r.o.Logs.MetadataWrite() == 0 {
+		for i := len(listed) - singleSteps - 1; i >= 0; i-- {
+			search(i)
+		}
+	}
+	return err
 }
 
 // incompleteLogs returns the logs that lack records of the restore point.

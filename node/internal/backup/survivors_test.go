@@ -136,3 +136,23 @@ func TestTheEmptyCutOfATopicThatWasLeftOutDeletesNoRecords(t *testing.T) {
 		}
 	})
 }
+
+// The first restore has built the logs of a topic that only one old restore point has, and was given up.
+func TestTheDeletedTopicOfAnUnfinishedRestoreIsSetAside(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		deleteTopic := metadata.Op{Kind: metadata.OpDelete, Key: "topics/t"}
+		l.commit(deleteTopic)
+		l.point()
+		l.put("topics/t", map[string]any{"id": metadata.FormatID(labTopic), "partitions": 2})
+		logs := openLogs(t, vfs.NewMem(), 1)
+		must(t, l.restorer(l.point(), logs).BuildLogs(t.Context()))
+		l.commit(deleteTopic)
+		l.apply()
+		for range singleSteps + 2 {
+			l.point()
+		}
+		if must(t, l.restorer(l.point(), logs).BuildLogs(t.Context())); len(logs.Logs()) > 0 {
+			t.Errorf("the logs have %q", describe(t, logs))
+		}
+	})
+}

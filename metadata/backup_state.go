@@ -23,6 +23,8 @@ type BackupState struct {
 	Newest  string `json:"newest,omitempty"`
 	TakenMs int64  `json:"takenMs,omitempty"`
 	Behind  int    `json:"behind,omitempty"`
+	// Complete is the newest restore point that has all partitions as of one moment. It does not expire.
+	Complete string `json:"complete,omitempty"`
 	// Records says that the cluster backs up records, and that Newest has them. One broker with remote.backup.enable=true sets it, and
 	// only remote.backup.enable=false on all brokers clears it.
 	Records bool `json:"records,omitempty"`

@@ -193,7 +193,7 @@ var layers = map[string]layer{
 			"auth", "node/internal/adminhttp", "node/internal/service", "config", "metadata", "metadata/backup", "node/internal/retry", "protocol",
 			"replication", "replication/tier/object", "storage", "storage/remote",
 		},
-		third: []string{prometheus, kerr, klauspost, zerolog},
+		third: []string{prometheus, kmsg, kerr, klauspost, zerolog},
 	},
 	"node/internal/reconcile": {
 		ours: []string{

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -59,6 +60,11 @@ func (c *Chosen) PassedOver() (lines []string) {
 			c.selected.countRecords(c.selected.Cuts, c.cutsByID()), len(c.selected.Behind()))
 	case c.complete != nil:
 		add(c.complete, "no partition behind, but up to %d fewer records", c.countRecords(c.Cuts, c.complete.cutsByID()))
+	case c.newestComplete() != c.Name:
+		if i := slices.IndexFunc(c.All, func(l Listed) bool { return l.Name == c.newestComplete() }); i >= 0 {
+			lines = append(lines, fmt.Sprintf("the last restore point with no partition behind was stored at %s; --point %s selects it, "+
+				"with --skip-missing if deleted records have left the bucket since", formatTime(c.All[i].Time), c.All[i].Name))
+		}
 	}
 	return lines
 }

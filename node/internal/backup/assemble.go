@@ -20,6 +20,8 @@ type assembly struct {
 	metadata snapshot.Snapshot
 	// answers are by broker. A broker that took no part, or did not finish, has none.
 	answers map[int32]answer
+	// logEnds serves the partitions without a report.
+	logEnds map[metadata.PartitionID]int64
 	// previous is nil for the first restore point.
 	previous *Point
 	// patience is for how long the cleanup waits for the bundles of a broker that does not report.
@@ -48,7 +50,7 @@ func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
 			key := img.Tier(t.ID, id.Partition)
 			if !a.records {
 				if key.IsTiered() {
-					p.Cuts = append(p.Cuts, cutAtKey(id, key))
+					p.Cuts = append(p.Cuts, a.withLogEnd(cutAtKey(id, key), earlier[id]))
 				}
 				continue
 			}
@@ -61,6 +63,9 @@ func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
 				r.Rate = old.Rate
 			}
 			if reported && r.Behind == "" {
+				if r.Key.IsTiered() && (r.Key.Damaged || key != nil && key.Damaged) {
+					r.Behind = behindRepair
+				}
 				p.Cuts, keys[id] = append(p.Cuts, r.Cut), r.tierKey()
 				continue
 			}
@@ -69,15 +74,16 @@ func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
 				old.Start, old.End = 0, 0 // that cut was at the log end, and would now pass for a log start
 			}
 			if known && old.End > cut.End {
-				cut, keys[id] = old, a.previous.image.Tier(t.ID, id.Partition)
+				cut, keys[id] = withoutDeleted(old, a.previous.image.Tier(t.ID, id.Partition), key)
 			} else if known && a.previous.knowsLogStart(id, key) {
 				cut.Start = max(cut.Start, old.Start) // the key follows the log start only an object at a time
 			}
-			cut.Latest, cut.Rate = max(cut.Latest, old.Latest, r.Latest), max(old.Rate, r.Rate)
 			if cut.Behind = r.Behind; !reported {
 				cut.Behind = a.whyUnreported(part, known || key != nil)
 			}
-			unsettled = unsettled || old.Behind == "" && slices.Contains(passing, cut.Behind)
+			cut = a.withLogEnd(cut, old)
+			cut.Latest, cut.Rate = max(cut.Latest, r.Latest), max(cut.Rate, old.Rate, r.Rate)
+			unsettled = unsettled || !old.isOld() && slices.Contains(passing, cut.Behind)
 			p.Cuts = append(p.Cuts, cut)
 		}
 	}
@@ -96,6 +102,25 @@ func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
 		return nil, false, err
 	}
 	return p, unsettled, p.validate()
+}
+
+// withoutDeleted gives an old cut and its key the log start of the present key, which ends below the cut. Otherwise deleted records would stay
+// in the bucket for as long as the partition is behind, and a full bucket keeps it behind. Both keys may be nil.
+func withoutDeleted(cut Cut, key, present *metadata.Tier) (Cut, *metadata.Tier) {
+	if key == nil || present == nil || present.Series != key.Series || present.Start <= key.Start {
+		return cut, key
+	}
+	next := *key
+	if next.Start = present.Start; next.Start >= next.End {
+		next = metadata.Tier{
+			Folder: key.Folder, Series: key.Series, Start: present.Start, End: present.Start, Epoch: -1,
+			Began: key.Began, Tiered: key.Tiered, Compacted: key.Compacted,
+		}
+	} else if present.Object == key.Object {
+		next.Bytes, next.OldestStart, next.OldestEnd, next.Oldest = present.Bytes, present.OldestStart, present.OldestEnd, present.Oldest
+	}
+	cut.Start = max(cut.Start, next.Start)
+	return cut, &next
 }
 
 // knowsLogStart says whether the Start of a cut is a log start that also holds for a later tier key, which may be nil. The cuts of tiered

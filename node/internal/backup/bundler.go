@@ -39,6 +39,8 @@ const (
 	behindTiered      = "its records were moved to the bucket while the restore point was written"
 	behindDeleted     = "its records were deleted while the restore point was written"
 	behindUnreadable  = "its log could not be read"
+	// With behindRepair, the cut itself is up to date.
+	behindRepair = "the bucket may lack earlier records, which its leader has yet to copy again"
 )
 
 // report is what a leader tells the coordinator about one partition. If Behind is set, only Latest and Rate count.

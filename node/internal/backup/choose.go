@@ -114,7 +114,7 @@ func Choose(ctx context.Context, store remote.Store, s Selection) (*Chosen, erro
 
 // cutsBehind returns the cuts that are behind, except those of the topics that are left out: no restore point has their new records.
 func (p *Point) cutsBehind() []Cut {
-	return slices.DeleteFunc(slices.Clone(p.Cuts), func(c Cut) bool { return c.Behind == "" || disablesCopy(p.image.TopicByID(c.Topic)) })
+	return slices.DeleteFunc(slices.Clone(p.Cuts), func(c Cut) bool { return !c.isOld() || disablesCopy(p.image.TopicByID(c.Topic)) })
 }
 
 // mayLackRecords says whether a partition that is behind may have had records above its cut. A leader that gave no report may have taken
@@ -134,7 +134,11 @@ func isUnusable(err error) bool { return isDamage(err) || errors.Is(err, remote.
 
 // lastComplete returns a slightly older restore point that has no partition behind, or nil.
 func (p *Point) lastComplete(ctx context.Context, store remote.Store, earlier []Listed) (found *Point, _ error) {
+	previous := p.Previous
 	for _, listed := range slices.Backward(earlier) {
+		if listed.Name < previous {
+			break // the restore point has outlived its successors, and may lack deleted records
+		}
 		older, err := listed.read(ctx, store, p.image.ClusterID)
 		if err != nil && !isUnusable(err) {
 			return nil, err
@@ -142,7 +146,7 @@ func (p *Point) lastComplete(ctx context.Context, store remote.Store, earlier []
 		if err != nil || p.taken().Sub(older.taken()) > lookBack || older.Records != p.Records || !p.descendsFrom(older) {
 			break
 		}
-		if len(older.cutsBehind()) == 0 {
+		if previous = older.Previous; len(older.cutsBehind()) == 0 {
 			found = older
 			break
 		}
@@ -225,7 +229,7 @@ func (c *Chosen) Restoration(claim Claim, now time.Time) (snapshot.Snapshot, met
 	}
 	s := continuedAfter(metadata.BackupState{Newest: c.Name, TakenMs: c.TakenMs, Behind: len(c.Behind()), Records: c.Records}, numberOf(newest.Name))
 	s.Drill, s.TakeOver = claim == Drill, claim == Seize
-	s.KeepMs = c.newest.image.Backup().KeepMs
+	s.KeepMs, s.Complete = c.newest.image.Backup().KeepMs, c.newestComplete()
 	kvs := withValues(c.Metadata.KVs, map[string][]byte{metadata.BackupKey: s.Put().Then[0].Value})
 	kvs = c.withDecisions(kvs, now)
 	source := metadata.RestoreSource{Point: c.Name, Newest: newest.Name, ElapsedMs: max(byStore, byCoordinator).Milliseconds()}

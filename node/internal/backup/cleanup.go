@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"path"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -96,7 +97,7 @@ func (t *term) cleanUpOnce(ctx context.Context, keep time.Duration) (deleted int
 	if !found {
 		return 0, err
 	}
-	// Restore points go first, so that every restore point in the bucket is complete at any time. No undelete can begin with a restore
+	// Restore points go first, so that none lacks objects (spareComplete has the exception). No undelete can begin with a restore
 	// point that is gone, so the second check finds all undeletes that need the other objects, unless their topics exist by now.
 	for _, folders := range [][]string{{pointsFolder(g.cluster)}, {bundlesFolder(g.cluster), object.Topics(g.cluster)}} {
 		if waits, err := t.waitsForUndelete(ctx, g.pointsBelow); waits || err != nil {
@@ -212,7 +213,8 @@ func (d *deletion) flush(ctx context.Context) error {
 func (t *term) deleteExpiredPoint(ctx context.Context) (freed bool) {
 	img := t.o.Cluster.Image()
 	listed, err := listPoints(ctx, t.o.Bucket, img.ClusterID, 0)
-	if kept := oldestKept(img.Backup(), listed, t.keep()); err != nil || kept < 1 {
+	listed = listed[:max(oldestKept(img.Backup(), listed, t.keep()), 0)]
+	if listed = slices.DeleteFunc(listed, func(p Listed) bool { return p.Name == img.Backup().Complete }); err != nil || len(listed) == 0 {
 		return false // the caller reports that the bucket is full
 	}
 	if waits, err := t.waitsForUndelete(ctx, numberOf(listed[0].Name)+1); waits || err != nil {

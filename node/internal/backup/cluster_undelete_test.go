@@ -1,11 +1,15 @@
 package backup_test
 
 import (
+	"errors"
 	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/node/internal/backup"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -27,5 +31,75 @@ func TestARunningProducerLosesNoRecordInAnUndeletedTopic(t *testing.T) {
 		if got := c.readAll("copy", 1); len(got) != 2 {
 			t.Errorf("the topic has %d records", len(got))
 		}
+	})
+}
+
+// Partition 1 cannot take its commit marker, because too few replicas are in sync.
+func TestAnUndeleteCompletesACommit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		create := kmsg.NewPtrCreateTopicsRequest()
+		create.Topics = []kmsg.CreateTopicsRequestTopic{{
+			Topic: "t", NumPartitions: -1, ReplicationFactor: -1,
+			Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("2")}},
+			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}, {Partition: 1, Replicas: []int32{1, 3}}},
+		}}
+		_, err := create.RequestWith(c.deadline(), c.client())
+		must(t, err)
+		producer := c.client(kgo.TransactionalID("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		must(t, producer.BeginTransaction())
+		must(t, producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "t"}, &kgo.Record{Topic: "t", Partition: 1}).FirstErr())
+		c.Stop(3)
+		must(t, producer.EndTransaction(c.deadline(), kgo.TryCommit))
+		c.awaitPoint("one marker", func(contents map[string]backup.Content) bool {
+			return contents["t-0"].End == 2 && contents["t-1"].End == 1
+		})
+		point := c.nextPoint()
+		c.Start(3)
+		c.undelete(`{"topic":"t","as":"copy","point":"` + point + `"}`)
+		if got := c.readAll("copy", 2); len(got) != 2 {
+			t.Errorf("the topic has %d records", len(got))
+		}
+	})
+}
+
+func TestAnUndeletedTopicKeepsItsEarlierGaps(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		c.createTopic("jobs", nil)
+		for range 2 {
+			c.write("jobs")
+			c.deletedAndUndeleted(c.nextPoint())
+		}
+		if got := c.named(c.nextPoint()).Summary(); !strings.HasSuffix(got, "up to 2 records") {
+			t.Errorf("the restore point has %s", got)
+		}
+	})
+}
+
+func TestARestorePointFollowsTheUndeleteAndTheDeletionOfTieredRecords(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.Settings = append(c.Settings, "remote.backup.interval.ms=86400000")
+		c.start()
+		c.createTopic("jobs", map[string]*string{"remote.storage.enable": new("true"), "segment.ms": new("100"), "local.retention.ms": new("100")})
+		c.writeSegments("jobs")
+		c.awaitCopy("jobs", 3)
+		_, err := c.admin(1, http.MethodPost, "/tier/backup", "")
+		must(t, err)
+		c.deletedAndUndeleted(c.Image().Backup().Newest)
+		if c.named(c.Image().Backup().Newest).Image().Topic("jobs").ID != c.Image().Topic("jobs").ID {
+			t.Error("no restore point has the undeleted topic")
+		}
+		offsets := kadm.Offsets{}
+		offsets.AddOffset("jobs", 0, 1, -1)
+		deleted, err := kadm.NewClient(c.client()).DeleteRecords(c.deadline(), offsets)
+		must(t, errors.Join(err, deleted.Error()))
+		c.awaitPoint("the log start", func(contents map[string]backup.Content) bool { return contents["jobs-0"].Start == 1 })
 	})
 }

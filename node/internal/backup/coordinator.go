@@ -42,7 +42,7 @@ const (
 // coordinate runs a term whenever this broker is the coordinator of a cluster that may write to the bucket.
 func (s *Service) coordinate(ctx context.Context) {
 	due := func(img *metadata.Image) bool {
-		return coordinatorOf(img) == s.o.NodeID && (!img.BucketReadOnly() || img.Backup().TakeOver)
+		return coordinatorOf(img) == s.o.NodeID && wantsPoints(img)
 	}
 	service.RunWhile(ctx, s.o.Cluster, due, func(during context.Context) {
 		t := &term{Service: s, interval: s.o.Config.Duration("remote.backup.interval.ms"), attempted: make(chan struct{}, 1)}
@@ -50,10 +50,14 @@ func (s *Service) coordinate(ctx context.Context) {
 		parts.Go(func() { t.writePoints(during) })
 		parts.Go(func() { t.cleanUp(during) })
 		parts.Go(func() { t.watchTakeOvers(during) })
+		parts.Go(func() { t.watchDeletions(during) })
 		parts.Wait()
 		s.size.forget()
 	})
 }
+
+// wantsPoints says that the cluster may write to the bucket, or is to take the bucket over.
+func wantsPoints(img *metadata.Image) bool { return !img.BucketReadOnly() || img.Backup().TakeOver }
 
 // term is one period in which this broker is the coordinator.
 type term struct {
@@ -153,6 +157,7 @@ func (t *term) writePoint(ctx context.Context) error {
 		return err
 	}
 	a.answers = t.bundleAll(ctx, name, ready)
+	a.logEnds = t.askLogEnds(ctx, a)
 	p, unsettled, err := a.assemble()
 	if err != nil {
 		return err
@@ -231,7 +236,9 @@ func (t *term) begin(ctx context.Context) (s metadata.BackupState, name string, 
 		err = t.o.Verify(ctx)
 	}
 	if err == nil && takesOver {
+		t.awaitsProgress.Store(true)
 		err = t.verifyKeys(ctx)
+		t.awaitsProgress.Store(false)
 	}
 	formerKeepMs := s.KeepMs
 	if err == nil {

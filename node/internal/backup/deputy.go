@@ -13,7 +13,7 @@ import (
 // patientPoints is how many restore points in a row a coordinator may miss before another broker takes its place.
 const patientPoints = 3
 
-// progressCall asks the coordinator whether its restore point is late only because a broker is still storing a backlog.
+// progressCall asks the coordinator whether its restore point is late only because of a backlog of bundles, or a take-over's verification.
 var progressCall = rpc.Define[struct{}, bool]("backupProgress")
 
 // coordinatorOf returns the backup coordinator, or -1 if no broker is active.
@@ -43,13 +43,16 @@ func (s *Service) standBy(ctx context.Context) {
 // replaceCoordinator does nothing if the coordinator or the newest restore point has changed since an image.
 func (s *Service) replaceCoordinator(ctx context.Context, before *metadata.Image) error {
 	img, failing := s.o.Cluster.Image(), coordinatorOf(before)
-	// A take-over may take long, because it verifies all objects first. A full bucket is full for all brokers.
+	if !wantsPoints(before) || !wantsPoints(img) {
+		return nil
+	}
+	// A full bucket is full for all brokers.
 	stuck := func(state metadata.BackupState) bool {
 		was := before.Backup()
-		return state.Newest == was.Newest && state.DeputyEpoch == was.DeputyEpoch && state.FullMs == was.FullMs && !state.TakeOver
+		return state.Newest == was.Newest && state.DeputyEpoch == was.DeputyEpoch && state.FullMs == was.FullMs
 	}
 	self := img.Broker(s.o.NodeID)
-	if !stuck(img.Backup()) || coordinatorOf(img) != failing || failing == s.o.NodeID || img.BucketReadOnly() || self == nil || !service.Healthy(self) {
+	if !stuck(img.Backup()) || coordinatorOf(img) != failing || failing == s.o.NodeID || self == nil || !service.Healthy(self) {
 		return nil
 	}
 	asking, cancel := context.WithTimeout(ctx, callTimeout)

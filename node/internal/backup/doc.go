@@ -15,7 +15,7 @@
 //  1. It checks that no other cluster writes to the bucket, and notes the new name in the metadata (ownership.go).
 //  2. It has all brokers hold their high watermarks, and releases them when all do (replication.Hold).
 //  3. It reads the metadata, and has each broker write its bundles and report its cuts (bundler.go, chain.go).
-//  4. It combines the reports (assemble.go), and writes the restore point last.
+//  4. It combines the reports (assemble.go, log_ends.go), and writes the restore point last.
 //
 // # Restoring
 //

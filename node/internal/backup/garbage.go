@@ -18,13 +18,15 @@ type garbage struct {
 	cluster string
 	// base is the metadata of the oldest restore point that stays.
 	base *metadata.Image
-	// Restore points and bundles go if their numbers are below these, except for the bundles in needed.
+	// Restore points and bundles go if their numbers are below these, except for those in needed.
 	pointsBelow, bundlesBelow int64
 	needed                    map[string]bool
 	// keys has the folders that may be cleaned up, each with the tier keys that use it. The folder of a deleted topic has no keys.
 	keys map[string][]*metadata.Tier
 	// oldestKeys has the key in base of each folder whose topic was not deleted.
 	oldestKeys map[string]*metadata.Tier
+	// completeKeys has the keys of the last complete restore point by folder, if that is older than base.
+	completeKeys map[string]metadata.Tier
 	// deletedSeries has the highest series of the deleted keys in each folder.
 	deletedSeries map[string]int64
 	// leaderEpochs has the present leader epoch for the folder of each partition that is only backed up. The objects of a tiered
@@ -36,13 +38,23 @@ type garbage struct {
 
 // oldestKept returns the index of the oldest restore point within keep of the cluster's newest, or -1 if the newest is not listed. It goes
 // by the store's own times. These end at the newest restore point, so it adds the time for which the bucket has been full since.
+//
+// A time after that of the newest restore point shows that a clock was wrong. Such a restore point stays until a later one has expired.
 func oldestKept(s metadata.BackupState, listed []Listed, keep time.Duration) int {
 	newest := slices.IndexFunc(listed, func(p Listed) bool { return p.Name == s.Newest })
 	if newest < 0 {
 		return -1
 	}
 	keep = max(keep-time.Duration(s.FullMs)*time.Millisecond, 0)
-	return slices.IndexFunc(listed, func(p Listed) bool { return listed[newest].Time.Sub(p.Time) <= keep })
+	kept := 0
+	for i, p := range listed[:newest] {
+		if age := listed[newest].Time.Sub(p.Time); age > keep {
+			kept = i + 1
+		} else if age >= 0 {
+			break
+		}
+	}
+	return kept
 }
 
 // mayDelete says whether the cluster may delete anything from the bucket now.
@@ -108,18 +120,38 @@ func (g *garbage) spareUndeleted(now *metadata.Image) {
 	}
 }
 
+// spareComplete keeps the last complete restore point beyond the keep time, with all records that the cluster still had at base. The records
+// and topics that were deleted before base do go: they may have to be erased, and nothing else frees a full bucket for the next complete one.
+func (g *garbage) spareComplete(p *Point) {
+	g.needed[pointsFolder(g.cluster)+p.Name], g.completeKeys = true, map[string]metadata.Tier{}
+	for _, bundle := range p.Bundles {
+		g.needed[bundlesFolder(g.cluster)+bundle.name()] = true
+	}
+	for id, key := range p.image.Tiers() {
+		folder := object.Folder(g.cluster, key.Folder, id.Partition)
+		if later := g.oldestKeys[folder]; later != nil && p.image.TopicByID(id.Topic) != nil {
+			g.completeKeys[folder] = metadata.Tier{Series: key.Series, Start: max(key.Start, later.Start), End: key.End}
+		}
+	}
+}
+
+func (g *garbage) inComplete(folder string, name object.Name) bool {
+	key := g.completeKeys[folder]
+	return name.Series == key.Series && key.Start < name.End && name.End <= key.End
+}
+
 // has says whether an object of the bucket is garbage.
 func (g *garbage) has(name string) bool {
 	folder, file := path.Split(name)
 	if folder == pointsFolder(g.cluster) {
-		return 0 < numberOf(file) && numberOf(file) < g.pointsBelow
+		return 0 < numberOf(file) && numberOf(file) < g.pointsBelow && !g.needed[name]
 	}
 	if point, isBundle := strings.CutPrefix(path.Dir(name), bundlesFolder(g.cluster)); isBundle {
 		return 0 < numberOf(point) && numberOf(point) < g.bundlesBelow && !g.needed[name]
 	}
 	keys, known := g.keys[folder]
 	parsed, err := object.ParseName(file)
-	if !known || err != nil {
+	if !known || err != nil || g.inComplete(folder, parsed) {
 		return false
 	}
 	epoch, backedUp := g.leaderEpochs[folder]
@@ -150,7 +182,7 @@ func (g *garbage) appendFound(ctx context.Context, store remote.Store, names []s
 	}
 	leftover, err := object.Chain{Store: store, Folder: folder, Key: key}.Leftovers(ctx, listing, g.keys[folder]...)
 	for _, name := range listing.NewestFirst() {
-		if leftover[name] {
+		if leftover[name] && !g.inComplete(folder, name) {
 			names = append(names, folder+name.String())
 		}
 	}
@@ -172,6 +204,13 @@ func lookForGarbage(ctx context.Context, store remote.Store, img *metadata.Image
 		return g, false, err
 	}
 	g, found = findGarbage(base, newest, img)
+	if name := img.Backup().Complete; found && name != "" && name < base.Name {
+		if complete, err := readPoint(ctx, store, img.ClusterID, name); err == nil {
+			g.spareComplete(complete)
+		} else if !isUnusable(err) {
+			return g, false, err
+		}
+	}
 	return g, found, nil
 }
 

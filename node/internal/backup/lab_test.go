@@ -89,7 +89,7 @@ func newLab(t *testing.T, bucket remote.Store) *lab {
 		t.Cleanup(partitions.Close)
 		s := New(Options{
 			NodeID: id, Config: l.config, Bucket: l.bucket, Verify: accept, Mark: accept, Metadata: l.store, Cluster: l,
-			Partitions: partitions, Copied: func() int64 { return 0 }, Calls: rpc.New(id, l.send), Now: time.Now, Log: zerolog.Nop(),
+			Logs: logs, Partitions: partitions, Copied: func() int64 { return 0 }, Calls: rpc.New(id, l.send), Now: time.Now, Log: zerolog.Nop(),
 		})
 		go s.writeBundles(t.Context())
 		l.brokers[id] = &labBroker{s, logs}

@@ -65,7 +65,16 @@ func onlyNoted(s metadata.BackupState, name string) metadata.BackupState {
 func completed(s metadata.BackupState, p *Point) metadata.BackupState {
 	s = onlyNoted(s, p.Name)
 	s.Newest, s.TakenMs, s.Behind, s.Records = p.Name, p.TakenMs, len(p.Behind()), p.Records
+	s.Complete = p.newestComplete()
 	return s
+}
+
+// newestComplete returns BackupState.Complete for a cluster whose newest restore point this is.
+func (p *Point) newestComplete() string {
+	if len(p.cutsBehind()) == 0 {
+		return p.Name
+	}
+	return p.image.Backup().Complete
 }
 
 // readState reads the state from the store, because the image may lack the last write.

@@ -73,7 +73,7 @@ type Cut struct {
 	// Latest is the highest log end that was seen, and Rate is how many offsets the log has lately gained in a second.
 	Latest int64 `json:"latest"`
 	Rate   int64 `json:"rate,omitempty"`
-	// Behind says why the cut is older than the restore point, or is empty.
+	// Behind says why the cut is older than the restore point or lacks records, or is empty.
 	Behind string `json:"behind,omitempty"`
 }
 
@@ -87,6 +87,9 @@ type Span struct {
 func (s Span) has(broker int32, number int64) bool {
 	return s.First > 0 && s.Broker == broker && s.First <= number && number <= s.Last
 }
+
+// isOld says that the cut is of an earlier moment than its restore point.
+func (c *Cut) isOld() bool { return c.Behind != "" && c.Behind != behindRepair }
 
 func (c *Cut) needs(b Bundle) bool {
 	number := numberOf(b.Point)
@@ -149,7 +152,7 @@ func (p *Point) floor() int64 {
 		floor = min(floor, p.Unfinished)
 	}
 	for _, c := range p.Cuts {
-		if c.First > 0 && c.Behind == "" {
+		if c.First > 0 && !c.isOld() {
 			floor = min(floor, c.spans()[0].First)
 		}
 	}

@@ -70,7 +70,7 @@ func (s *Service) WritePoint(ctx context.Context, verify bool) (Written, error) 
 			return Written{Name: state.Newest, Time: time.UnixMilli(state.TakenMs), Records: state.Records, Behind: state.Behind}, nil
 		case ctx.Err() != nil:
 			return Written{}, fmt.Errorf("no restore point was written in time: %w", errors.Join(err, ctx.Err()))
-		case img.BucketReadOnly() && !state.TakeOver:
+		case !wantsPoints(img):
 			return Written{}, errReadOnly
 		}
 		coordinator := coordinatorOf(img)

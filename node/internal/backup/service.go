@@ -64,7 +64,7 @@ type Service struct {
 	// attempting says that the coordinator is writing a restore point, and failure why its last attempt has failed.
 	attempting atomic.Bool
 	failure    atomic.Pointer[error]
-	// awaitsProgress says that the coordinator is waiting for bundles, and that a broker has stored some of them.
+	// awaitsProgress says that the coordinator is verifying a take-over, or is waiting for bundles of which a broker has stored some.
 	awaitsProgress atomic.Bool
 
 	deletes deleteCounters
@@ -91,6 +91,7 @@ func New(o Options) *Service {
 	requestCall.Handle(o.Calls, s.answerRequest)
 	stepCall.Handle(o.Calls, s.answer)
 	keepCall.Handle(o.Calls, rpc.Infallible(s.answerKeep))
+	logEndsCall.Handle(o.Calls, rpc.Infallible(s.answerLogEnds))
 	progressCall.Handle(o.Calls, rpc.Infallible(func(context.Context, struct{}) bool { return s.awaitsProgress.Load() }))
 	installedCall.Handle(o.Calls, s.answerInstalled)
 	undeleteCall.Handle(o.Calls, s.answerBuild)

@@ -31,8 +31,11 @@ const (
 // skipTo returns the offset of a partition's next record: above the highest known offset by the margin, and by twice what the
 // partition's rate would have added since.
 func skipTo(restored, newest Cut, elapsedMs int64) int64 {
-	guess := 2 * float64(max(restored.Rate, newest.Rate)) * float64(elapsedMs) / 1000
-	return max(restored.End, restored.Latest, newest.Latest) + skipMargin + int64(min(guess, maxSkip))
+	return max(restored.End, restored.Latest, newest.Latest) + skipMargin + guessOffsets(max(restored.Rate, newest.Rate), elapsedMs)
+}
+
+func guessOffsets(rate, elapsedMs int64) int64 {
+	return int64(min(2*float64(rate)*float64(elapsedMs)/1000, maxSkip))
 }
 
 // skipped returns the offsets that a log skips, from its cut on. Mirror topics and the topics for which ours is true skip none.

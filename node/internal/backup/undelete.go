@@ -97,6 +97,17 @@ func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted
 		u.Gaps = append(u.Gaps, g)
 	}
 	order.ForgetProducers = s.allUpgraded(ctx)
+	commits, all, err := p.findCommits(ctx, &patientStore{Store: s.o.Bucket, log: s.o.Log}, old)
+	if err != nil {
+		return nil, err
+	}
+	if order.ForgetProducers {
+		order.Commits = commits
+	}
+	if !all || len(order.Commits) < len(commits) {
+		done.Missing = append(done.Missing, "a transaction that was being committed at the restore point may be aborted in some partitions, "+
+			"because "+metadata.TransactionsTopic+" is behind or damaged there, or because a broker runs 0.4")
+	}
 	if u.Builders, err = s.awaitBuilds(ctx, order); err != nil {
 		return nil, err
 	}
@@ -105,6 +116,9 @@ func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted
 	}
 	if err := s.awaitInstalled(ctx, u); err != nil {
 		return nil, fmt.Errorf("the topic %s was created, but may lack records: delete it, and repeat the command with --point %s: %w", name, p.Name, err)
+	}
+	if len(u.Tiers) > 0 && !img.BucketReadOnly() {
+		s.noteUndeletedFolders(ctx)
 	}
 	s.o.Log.Info().Str("topic", name).Str("deleted_topic", req.Topic).Str("restore_point", p.Name).Strs("missing", done.Missing).Msg("undeleted a topic")
 	return done, nil
@@ -168,6 +182,11 @@ func orderBuilds(p *Point, old *metadata.Topic, u *metadata.Undeletion, lives []
 				order.SkipTo[c.Partition] = to
 			}
 		}
+		for _, g := range p.image.Gaps(c.PartitionID) {
+			if g.Topic = u.Topic.ID; g.To <= c.End {
+				u.Gaps = append(u.Gaps, g)
+			}
+		}
 		u.Gaps = append(u.Gaps, metadata.Gap{
 			PartitionID: metadata.PartitionID{Topic: u.Topic.ID, Partition: c.Partition},
 			From:        c.End, To: order.skipTo(c), Epoch: order.LeaderEpoch, MadeMs: order.NowMs,
@@ -189,6 +208,15 @@ func describeUndelete(img *metadata.Image, p *Point, req UndeleteRequest, lives 
 			return nil, fmt.Errorf("%s, which are none: select an earlier time with --at, or create the topic without records with --skip-missing", leftOut)
 		}
 		done.Missing = []string{leftOut}
+	} else if !p.Records {
+		var lacking int64
+		for _, c := range cuts {
+			lacking += max(c.Latest-c.End, 0)
+		}
+		done.Missing = []string{"remote.backup.enable was not set, so the restore point lacks the records that were not tiered yet"}
+		if lacking > 0 { // a restore point of release 0.4.0 does not know the log ends
+			done.Missing[0] += fmt.Sprintf(" (%d offsets)", lacking)
+		}
 	}
 	return done, nil
 }
@@ -234,7 +262,9 @@ func suspendRetention(configs map[string]*string, old config.TopicConfig) *int64
 		return nil
 	}
 	configs["retention.ms"] = new("-1")
-	if old.RemoteStorage && !old.RemoteCopyDisable { // the local limit would follow the total one
+	if old.RemoteStorage && old.RemoteCopyDisable { // both limits must be equal, also when the operator sets retention.ms again
+		configs["local.retention.ms"] = new("-2")
+	} else if old.RemoteStorage { // the local limit would follow the total one
 		localMs, _ := old.EffectiveLocalRetention()
 		configs["local.retention.ms"] = new(fmt.Sprint(localMs))
 	}

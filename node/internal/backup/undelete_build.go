@@ -38,6 +38,8 @@ type buildOrder struct {
 	Missing []metadata.MissingOffsets `json:"missing,omitempty"`
 	// ForgetProducers ends the logs with markers that void the sequence numbers of the deleted topic's producers.
 	ForgetProducers bool `json:"forgetProducers,omitempty"`
+	// Commits has the producers of each partition whose open transaction is committed. It is set only together with ForgetProducers.
+	Commits map[int32][]int64 `json:"commits,omitempty"`
 }
 
 func (o *buildOrder) call() rpc.Call[buildQuestion, bool] {
@@ -199,7 +201,7 @@ func (p *Point) checkRoom(ctx context.Context, store remote.Store, builds map[*r
 	return nil
 }
 
-// offer ends the log of an undeleted topic. No coordinator knows the new topic, so its open transactions are aborted. Then the log
+// offer ends the log of an undeleted topic. No coordinator knows the new topic, so its open transactions end here. Then the log
 // skips the offsets that the deleted topic may have used.
 //
 // A producer that still runs begins the new topic with any sequence number, and its batches would pass for duplicates or be rejected. After a
@@ -211,8 +213,12 @@ func (b *build) offer(order buildOrder) error {
 		return err
 	}
 	for _, producer := range b.draft.Producers() {
+		outcome := protocol.ControlAbort
+		if slices.Contains(order.Commits[b.Partition], producer.ProducerID) {
+			outcome = protocol.ControlCommit
+		}
 		if producer.TxnStartOffset >= 0 && err == nil {
-			err = b.draft.Append(protocol.AppendControlBatch(nil, b.marker(producer, protocol.ControlAbort, order.LeaderEpoch, order.NowMs)))
+			err = b.draft.Append(protocol.AppendControlBatch(nil, b.marker(producer, outcome, order.LeaderEpoch, order.NowMs)))
 		}
 	}
 	for _, producer := range b.draft.Producers() {

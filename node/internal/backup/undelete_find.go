@@ -40,14 +40,15 @@ type topicSearch struct {
 	err, damage error
 }
 
-// newTopicSearch leaves out the restore points that a cleanup may be deleting.
+// newTopicSearch leaves out the restore points that a cleanup may be deleting. A cleanup spares the predecessor of the oldest kept
+// restore point. After an outage of the bucket, only that predecessor may have a topic that was deleted a moment ago.
 func (s *Service) newTopicSearch(ctx context.Context, img *metadata.Image, name string) (*topicSearch, error) {
 	listed, err := listPoints(ctx, s.o.Bucket, img.ClusterID, 0)
 	if err != nil {
 		return nil, err
 	}
 	if kept := oldestKept(img.Backup(), listed, s.keep()); kept >= 0 && img.Backup().OwnFrom <= numberOf(listed[kept].Name) {
-		listed = listed[kept:]
+		listed = listed[max(kept-1, 0):]
 	}
 	return &topicSearch{store: s.o.Bucket, cluster: img.ClusterID, name: name, listed: listed, seen: map[int]*sighting{}}, nil
 }

@@ -3,6 +3,9 @@ package backup
 import (
 	"maps"
 	"testing"
+	"time"
+
+	"github.com/gregor-broker/gregor/metadata"
 )
 
 func TestLastWithFindsEveryRangeThatIsRecentOrLongEnough(t *testing.T) {
@@ -36,6 +39,10 @@ func TestTheRecordsOfAnUndeletedTopicDoNotExpire(t *testing.T) {
 		{map[string]string{"cleanup.policy": "compact"}, nil},
 		{map[string]string{"retention.ms": "-1"}, nil},
 		{map[string]string{"retention.ms": "5", "remote.storage.enable": "true"}, map[string]string{"retention.ms": "-1", "local.retention.ms": "5"}},
+		{
+			map[string]string{"retention.ms": "5", "local.retention.ms": "5", "remote.storage.enable": "true", "remote.log.copy.disable": "true"},
+			map[string]string{"retention.ms": "-1", "local.retention.ms": "-2"},
+		},
 	} {
 		changed, old := map[string]*string{}, v.Topic(c.old)
 		former := suspendRetention(changed, old)
@@ -44,4 +51,22 @@ func TestTheRecordsOfAnUndeletedTopicDoNotExpire(t *testing.T) {
 			t.Errorf("%v: changed %v, the former limit is %v", c.old, changed, former)
 		}
 	}
+}
+
+func TestAnUndeleteFindsATopicThatWasDeletedDuringALongOutage(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.keepForAnHour()
+		l.produce(0, "a")
+		l.point()
+		time.Sleep(2 * labKeep)
+		l.commit(metadata.Op{Kind: metadata.OpDelete, Key: "topics/t"})
+		l.apply()
+		l.point()
+		l.cleanUp()
+		search, err := l.term.newTopicSearch(t.Context(), l.Image(), "t")
+		must(t, err)
+		p, err := search.find(t.Context(), l.Image(), UndeleteRequest{Topic: "t"})
+		must(t, err)
+		l.wantRestored(p, "a|")
+	})
 }

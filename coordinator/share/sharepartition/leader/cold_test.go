@@ -39,6 +39,7 @@ func TestShareGroupReadsColdRecords(t *testing.T) {
 				p.Fill(20, 10)
 				p.Offload(20)
 				b.Bucket.SetLatency(time.Second)
+				loaded := time.Now().Add(time.Second)
 				m := New(Options{
 					Partitions: b.Partitions, Persister: startsAt(c.stored), Patience: time.Minute, Log: zerolog.Nop(),
 					Load: func(ctx context.Context, k share.Key, epoch int32, ends func(int32) (share.LogEnds, error)) (*share.State, error) {
@@ -47,7 +48,7 @@ func TestShareGroupReadsColdRecords(t *testing.T) {
 						}
 						return startsAt(c.stored).Read(ctx, k, epoch)
 					},
-					Now: func() time.Time { return time.UnixMilli(1030) },
+					Now: func() time.Time { return time.UnixMilli(1030).Add(time.Since(loaded)) },
 					Settings: func(string) Settings {
 						return Settings{Limits: sharepartition.Limits{Locks: 100, Deliveries: 5, Lock: time.Hour}, Reset: c.reset}
 					},

@@ -214,10 +214,11 @@ func (p *partition) read() error {
 
 // firstOffset is where a group begins that has no offset.
 func (p *partition) firstOffset(ctx context.Context) (int64, error) {
+	now := p.m.o.Now() // once, because each new time would start a new search in the bucket
 	for {
 		var offset int64
 		err := replication.Await(ctx, func() (err error) {
-			offset, err = p.resetOffset()
+			offset, err = p.resetOffset(now)
 			return err
 		})
 		if !errors.Is(err, kerr.OffsetNotAvailable) {
@@ -229,7 +230,7 @@ func (p *partition) firstOffset(ctx context.Context) (int64, error) {
 	}
 }
 
-func (p *partition) resetOffset() (int64, error) {
+func (p *partition) resetOffset(now time.Time) (int64, error) {
 	list := replication.ListOptions{ReplicaID: -1, CurrentLeaderEpoch: p.epoch}
 	switch ago := p.m.o.Settings(p.key.Group).Reset; ago {
 	case ResetEarliest:
@@ -237,7 +238,7 @@ func (p *partition) resetOffset() (int64, error) {
 		return found.Offset, err
 	case ResetLatest:
 	default:
-		found, err := p.log.ListOffset(p.m.o.Now().Add(-ago).UnixMilli(), list)
+		found, err := p.log.ListOffset(now.Add(-ago).UnixMilli(), list)
 		if err != nil || found.Offset >= 0 {
 			return found.Offset, err
 		}

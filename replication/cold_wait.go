@@ -25,6 +25,8 @@ type Pending struct {
 	Bytes int
 	// Number identifies a load of records, and is higher for a later load. It is 0 for a search.
 	Number int64
+	// Overdue says that the load may hang, so the request keeps no room for its records.
+	Overdue bool
 }
 
 // ColdLoad is a load from the bucket. Between Join and Leave, the cache does not give the load up, and keeps its result.
@@ -47,6 +49,7 @@ func IsPending(err error) bool {
 var ErrColdRead = fmt.Errorf("%w", kerr.KafkaStorageError)
 
 // Await repeats try until its error is no Pending, or ctx ends. It returns the last error. The caller must hold no lock (rule T5).
+// Each try must ask the same, because another offset or time starts another load.
 func Await(ctx context.Context, try func() error) error {
 	var wait ColdWait
 	defer wait.End()
@@ -97,8 +100,9 @@ type ColdWait struct {
 	// joined has the loads of this pass from the index pass on, after those of the pass before.
 	joined []ColdLoad
 	pass   int
-	bytes  int
-	slept  bool
+	// loads and bytes count the loads of this pass that are not overdue.
+	loads, bytes int
+	slept        bool
 	// missed is the partition whose missed records were asked for first, at the turn of its ColdAsk.
 	missed        *Partition
 	turn          int64
@@ -108,14 +112,13 @@ type ColdWait struct {
 // BeginPass comes before the first read of each pass.
 func (w *ColdWait) BeginPass() {
 	w.leaveEarlierPass()
-	w.pass, w.bytes, w.missedPending = len(w.joined), 0, false
+	w.pass, w.loads, w.bytes, w.missedPending = len(w.joined), 0, 0, false
 }
 
 // MayLoad reports whether the next read may start a load, if the response has room for so many more bytes. A request loads about as
 // much as its response can take.
 func (w *ColdWait) MayLoad(room int) bool {
-	loads := len(w.joined) - w.pass
-	return loads == 0 || w.bytes < room && loads < mostLoadsOfRequest
+	return w.loads == 0 || w.bytes < room && w.loads < mostLoadsOfRequest
 }
 
 // Add reports whether the error of a read at an offset is Pending. It then joins the load, and notes the load in ask.
@@ -125,7 +128,9 @@ func (w *ColdWait) Add(p *Partition, offset int64, ask *ColdAsk, err error) bool
 		return ok
 	}
 	pending.Load.Join()
-	w.joined, w.bytes = append(w.joined, pending.Load), w.bytes+pending.Bytes
+	if w.joined = append(w.joined, pending.Load); !pending.Overdue {
+		w.loads, w.bytes = w.loads+1, w.bytes+pending.Bytes
+	}
 	if pending.Number == 0 {
 		return true
 	}

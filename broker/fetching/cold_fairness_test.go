@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -71,6 +72,31 @@ func TestFetchLoadsWhatItsResponseCanTake(t *testing.T) {
 			t.Errorf("%d requests for a response with room for five chunks", b.Bucket.Count(remote.OpGet))
 		}
 	})
+}
+
+func TestLoadsThatHangLeaveRoomForOtherPartitions(t *testing.T) {
+	for name, epoch := range sessionEpochs {
+		for _, footersToo := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, " ", footersToo), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					b := smallChunks(t, 10, 1, 100)
+					b.Bucket.SetRule(func(c remote.Call) remote.Fault {
+						if !strings.Contains(c.Name, "/9/") && (footersToo || c.Offset == 0) {
+							return remote.NoAnswer
+						}
+						return remote.NoFault
+					})
+					c, began := newColdConsumer(t, b, 10, epoch), time.Now()
+					for c.maxBytes, c.maxWaitMs = 5*smallRecord, 20_000; c.offsets[9] == 0 && time.Since(began) < time.Minute; {
+						c.fetch()
+					}
+					if took := time.Since(began); took > 5*time.Second {
+						t.Errorf("the offsets are %v after %v", c.offsets, took)
+					}
+				})
+			})
+		}
+	}
 }
 
 func TestClientThatLeavesDelaysNobody(t *testing.T) {

@@ -45,7 +45,7 @@ type chunkCache struct {
 	capacity int64
 	// reserved counts the chunks that are loaded or loading, and reservedAhead those of them that were not asked for yet.
 	reserved, reservedAhead int64
-	// stalled counts the chunks that responses have held for keepTime, because their clients do not read.
+	// stalled counts the chunks that responses have held for keepTime, because their clients do not read, or whose loads hang.
 	stalled int64
 	loading int
 	// queue has the chunks that wait for memory, in the order of their turns.
@@ -201,7 +201,7 @@ func (r *Reader) hold(log replication.ColdLog, offset int64) (*chunk, error) {
 			r.chunks.queue = slices.DeleteFunc(r.chunks.queue, func(other *chunk) bool { return other == c })
 			r.enqueue(c)
 		}
-		return nil, &replication.Pending{Done: c.done, Load: c, Bytes: int(c.Bytes), Number: c.number}
+		return nil, &replication.Pending{Done: c.done, Load: c, Bytes: int(c.Bytes), Number: c.number, Overdue: c.overdue}
 	}
 	return c, nil
 }
@@ -281,6 +281,9 @@ func (r *Reader) start(c *chunk) {
 func (r *Reader) loadChunk(c *chunk) {
 	var data []byte
 	err := r.pacer.Wait(r.ctx, int(c.Bytes))
+	r.mu.Lock()
+	c.began = time.Now()
+	r.mu.Unlock()
 	done := limitTurn(func() {
 		r.mu.Lock()
 		defer r.unlock()
@@ -299,7 +302,7 @@ func (r *Reader) loadChunk(c *chunk) {
 	r.mu.Lock()
 	defer r.unlock()
 	r.countRequest(c.partition, c.Bytes, err)
-	r.chunks.change(c, func() { c.data, c.reserved = data, err == nil })
+	r.chunks.change(c, func() { c.data, c.reserved, c.stalled = data, err == nil, false })
 	r.finish(c.partition, &c.load, err)
 	r.admit()
 }
@@ -316,8 +319,9 @@ func (r *Reader) drop(c *chunk) {
 func (r *Reader) sweepChunks(p *coldPartition) {
 	idle := time.Since(r.lastRead) >= idleTime
 	for i := len(p.chunks) - 1; i >= 0; i-- {
-		switch c := p.chunks[i]; {
-		case c.holders > 0 && !c.stalled && time.Since(c.heldSince) >= keepTime:
+		c := p.chunks[i]
+		switch r.noteOverdue(p, &c.load); {
+		case !c.stalled && (c.holders > 0 && time.Since(c.heldSince) >= keepTime || c.runsFor(keepTime)):
 			r.chunks.change(c, func() { c.stalled = true })
 		case c.err != nil && r.expire(p, &c.load), c.place != nil && (idle || c.need == served && c.unused()):
 			r.drop(c)

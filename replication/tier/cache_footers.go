@@ -42,13 +42,13 @@ type footerID struct {
 type cachedFooter struct {
 	id footerID
 	// done is closed when the load has set the size and footer or remains, or err.
-	done        chan struct{}
-	footer      *object.Footer
-	remains     *object.Remains
-	err         error
-	size        int64
-	began, used time.Time
-	place       *list.Element
+	done         chan struct{}
+	footer       *object.Footer
+	remains      *object.Remains
+	err          error
+	size         int64
+	loaded, used time.Time
+	place        *list.Element
 }
 
 func newFooterCache(capacity int64) footerCache {
@@ -80,7 +80,7 @@ func (f *footerCache) use(id footerID) *cachedFooter {
 	entry := f.byName[id]
 	switch {
 	case entry == nil || entry.place == nil:
-	case id.lost && time.Since(entry.began) >= remainsKeepTime:
+	case id.lost && time.Since(entry.loaded) >= remainsKeepTime:
 		f.drop(entry)
 		return nil
 	default:
@@ -113,7 +113,7 @@ func (r *Reader) loadInTurn(id footerID, turns chan struct{}, load func(*cachedF
 	if entry := cache.use(id); entry != nil {
 		return entry
 	}
-	entry := &cachedFooter{id: id, done: make(chan struct{}), began: time.Now()}
+	entry := &cachedFooter{id: id, done: make(chan struct{})}
 	defer close(entry.done)
 	cache.byName[id] = entry
 	r.mu.Unlock()
@@ -123,7 +123,7 @@ func (r *Reader) loadInTurn(id footerID, turns chan struct{}, load func(*cachedF
 		delete(cache.byName, id)
 		return entry
 	}
-	entry.used, entry.place = time.Now(), cache.loaded.PushBack(entry)
+	entry.loaded, entry.used, entry.place = time.Now(), time.Now(), cache.loaded.PushBack(entry)
 	cache.bytes += entry.size
 	cache.trim()
 	r.keepSweeping()

@@ -119,6 +119,9 @@ type load struct {
 	err  error
 	// used is when a reader last asked, and reported when a reader first got err.
 	used, reported time.Time
+	// began is zero while the load waits for memory or is throttled. overdue is replication.Pending.Overdue.
+	began   time.Time
+	overdue bool
 	// number is replication.Pending.Number. turn is the place of the load in the queue, or 0 if no reader has asked for records.
 	number, turn int64
 	// waiters counts the requests that have joined the load. left says that all have left, and that nobody has asked since.
@@ -165,6 +168,18 @@ func (r *Reader) expire(p *coldPartition, l *load) bool {
 		return true
 	}
 	return l.done == nil && l.waiters == 0 && l.unused()
+}
+
+// runsFor says that the load has been under way for some time.
+func (l *load) runsFor(d time.Duration) bool {
+	return l.done != nil && !l.began.IsZero() && time.Since(l.began) > d
+}
+
+// noteOverdue lets the requests that wait for a load go on to their other partitions once its turn is over. The caller holds mu.
+func (r *Reader) noteOverdue(p *coldPartition, l *load) {
+	if !l.overdue && l.runsFor(longestTurn) {
+		l.overdue, r.toWake = true, append(r.toWake, p.arrived)
+	}
 }
 
 // dueAgain says that the load has failed, and that readers have had time to see that.
@@ -286,7 +301,7 @@ func (r *Reader) sweep() {
 	for id, p := range r.partitions {
 		r.sweepChunks(p)
 		for q, l := range p.lookups {
-			if r.expire(p, &l.load) {
+			if r.noteOverdue(p, &l.load); r.expire(p, &l.load) {
 				r.dropLookup(p, q)
 			}
 		}

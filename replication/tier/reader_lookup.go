@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -87,7 +88,7 @@ func (r *Reader) startLookup(p *coldPartition, log replication.ColdLog, q questi
 		r.lookups++
 	}
 	l = &lookup{load: r.newLoad()}
-	p.lookups[q] = l
+	l.began, p.lookups[q] = time.Now(), l
 	r.spawn(func() { work(r.newSearch(p, log, q.kind), l) })
 	return l, nil
 }
@@ -115,7 +116,7 @@ func (r *Reader) locate(p *coldPartition, log replication.ColdLog, offset int64)
 		return err
 	}
 	l.ask(log)
-	return &replication.Pending{Done: l.done, Load: l, Bytes: int(min(log.Key.Bytes, object.ChunkBytes)), Number: l.number}
+	return &replication.Pending{Done: l.done, Load: l, Bytes: int(min(log.Key.Bytes, object.ChunkBytes)), Number: l.number, Overdue: l.overdue}
 }
 
 // startLocating returns the lookup that finds the chunk of an offset. The lookup goes on to load that chunk: in its turn if a reader has
@@ -265,23 +266,39 @@ func (r *Reader) releaseServed(c *chunk) {
 }
 
 func (s search) offsetForTime(ts int64) (storage.TimestampOffset, error) {
-	result := storage.TimestampOffset{Timestamp: -1, Offset: replication.Unknown, LeaderEpoch: -1}
-	err := s.each(func(e object.Entry) bool { return e.Start < s.log.End && e.MaxTimestamp >= ts }, func(f *object.Footer) (bool, error) {
+	none := storage.TimestampOffset{Timestamp: -1, Offset: replication.Unknown, LeaderEpoch: -1}
+	for item, err := range s.chain.Walk(s.ctx, func(e object.Entry) bool { return e.Start < s.log.End && e.MaxTimestamp >= ts }) {
+		f, err := s.footerOf(item, err)
+		if object.IsLost(item.Lost) && s.resumesBefore(item.End, ts) {
+			continue
+		} else if err != nil {
+			return none, err
+		}
 		for _, c := range f.Chunks[f.ChunkAt(s.log.Key.Start):] {
 			if c.MaxTimestamp < ts || c.Offset >= s.log.End {
 				continue
 			}
-			found, ok, err := s.eachRecord(c, ts, func(recordTime int64) bool { return recordTime >= ts })
-			if ok {
-				result = found
-			}
-			if ok || err != nil {
-				return false, err
+			if found, ok, err := s.eachRecord(c, ts, func(recordTime int64) bool { return recordTime >= ts }); ok || err != nil {
+				return found, err
 			}
 		}
-		return true, nil
-	})
-	return result, err
+	}
+	return none, nil
+}
+
+// resumesBefore says that the first batch after a lost range is older than ts. The times of such a range were lost with its footer, and
+// its upper bound also covers the records that a repair has copied again.
+func (s search) resumesBefore(lostEnd, ts int64) bool {
+	for item, err := range s.chain.Walk(s.ctx, object.Above(lostEnd)) {
+		if item.Start >= s.log.End {
+			break
+		}
+		if f, err := s.footerOf(item, err); !object.IsLost(err) {
+			return err == nil && f.Chunks[0].FirstTimestamp < ts
+		}
+	}
+	came, known := s.log.Local.CameAt(s.log.End)
+	return known && came.UnixMilli() < ts
 }
 
 // maxTime takes the timestamps from the list of objects. It looks closer only where the log start has cut something off.

@@ -84,12 +84,15 @@ func (c Chain) Leftovers(ctx context.Context, listing Listing, later ...*metadat
 		}
 	}
 	// An object that was put back may have no records of the chain, and yet be the only proof that other objects belong to the chain.
-	// The objects that it lists stay with it, because a later loss may make its list the list of the chain.
+	// The objects that it lists stay with it, because a later loss may make its list the list of the chain. That excludes an
+	// object with erased records, for which a walk finds the replacement.
 	c.Rebuilt = func(_ context.Context, _ Ref, rebuild func() (*Remains, error)) (*Remains, error) {
 		r, err := rebuild()
 		if err == nil && r.provesPart {
 			for _, e := range slices.Concat(r.groups, r.objects) {
-				delete(leftover, e.Name)
+				if e.Start >= c.Key.Start {
+					delete(leftover, e.Name)
+				}
 			}
 		}
 		return r, err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -34,8 +35,9 @@ type Remains struct {
 }
 
 const (
-	// mostUnreadable bounds the objects that one rebuild passes over because they fail alone. Each takes seconds.
-	mostUnreadable = 4
+	// triedOneByOne is how many objects may fail alone before a rebuild searches for the end of their run. Each takes seconds, and a
+	// key of the encryption may cover thousands.
+	triedOneByOne = 4
 	// mostOverlapping bounds the objects that are tried for the end of a part. The objects of the repair lie among them.
 	mostOverlapping = 16
 )
@@ -165,7 +167,7 @@ func (c Chain) listedFooter(ctx context.Context, name Name, listing Listing) (f 
 	switch {
 	case err == nil || IsLost(err):
 		return f, nil
-	case len(*c.unreadable) < mostUnreadable && c.FailsAlone(ctx, Ref{Name: name, Bytes: listing[name].Size}):
+	case c.FailsAlone(ctx, Ref{Name: name, Bytes: listing[name].Size}):
 		*c.unreadable = append(*c.unreadable, err)
 		return nil, nil
 	}
@@ -181,11 +183,15 @@ func (c Chain) newestIntact(ctx context.Context, group Entry) (found []*Footer, 
 		if err != nil {
 			return nil, err
 		}
-		for _, name := range listed.NewestFirst() {
-			if name.End <= above || name.Epoch > group.Name.Epoch || c.Abandoned(name) {
-				continue
+		names := slices.DeleteFunc(listed.NewestFirst(), func(n Name) bool { return n.Epoch > group.Name.Epoch || c.Abandoned(n) })
+		for ; ; names = names[1:] {
+			if len(found) == 0 && len(*c.unreadable) >= triedOneByOne {
+				names = names[c.failingRun(ctx, names):]
 			}
-			f, err := c.listedFooter(ctx, name, listed)
+			if len(names) == 0 || names[0].End <= above {
+				break
+			}
+			f, err := c.listedFooter(ctx, names[0], listed)
 			if err != nil {
 				return nil, err
 			}
@@ -197,6 +203,20 @@ func (c Chain) newestIntact(ctx context.Context, group Entry) (found []*Footer, 
 	}
 	slices.SortStableFunc(found, func(a, b *Footer) int { return cmp.Compare(b.Self().Name.Epoch, a.Self().Name.Epoch) })
 	return found, nil
+}
+
+// failingRun returns how many of the first objects cannot be read. It doubles its steps and then bisects, so it may pass over a
+// readable object among them.
+func (c Chain) failingRun(ctx context.Context, names []Name) int {
+	readable := func(i int) bool {
+		_, err := c.Store.Get(ctx, c.Folder+names[i].String(), 0, 1)
+		return err == nil
+	}
+	low, high := 0, 0
+	for high < len(names) && !readable(high) {
+		low, high = high+1, 2*high+1
+	}
+	return low + sort.Search(min(high, len(names))-low, func(i int) bool { return readable(low + i) })
 }
 
 // choose makes the Remains from the result of newestIntact.

@@ -17,8 +17,8 @@ import (
 type limits struct {
 	// An object expires if its age is below before.
 	before int64
-	// bucketBytes is how much of retention.bytes the disk leaves for the bucket.
-	bucketBytes int64
+	// allBytes is retention.bytes, and bucketBytes is how much of that the disk leaves for the bucket.
+	allBytes, bucketBytes int64
 }
 
 // keep says whether the oldest object stays, if all objects have so many bytes.
@@ -28,7 +28,7 @@ func (l limits) keep(oldest object.Entry, bytes int64) bool {
 
 // limitsOf returns limits that nothing reaches unless the partition is tiered. A backup follows the retention of its log.
 func limitsOf(led replication.Led, now time.Time) (limits, error) {
-	l, cfg := limits{before: math.MinInt64, bucketBytes: math.MaxInt64}, led.Log.Config()
+	l, cfg := limits{before: math.MinInt64, allBytes: math.MaxInt64, bucketBytes: math.MaxInt64}, led.Log.Config()
 	if !cfg.Delete || !cfg.Remote.Tiered || !led.Key.IsTiered() {
 		return l, nil
 	}
@@ -39,7 +39,7 @@ func limitsOf(led replication.Led, now time.Time) (limits, error) {
 		return l, nil
 	}
 	onlyOnDisk, err := led.Log.BytesFrom(led.Key.End)
-	l.bucketBytes = cfg.RetentionBytes - onlyOnDisk
+	l.allBytes, l.bucketBytes = cfg.RetentionBytes, cfg.RetentionBytes-onlyOnDisk
 	return l, err
 }
 
@@ -69,7 +69,8 @@ func (c *Copier) expire(ctx context.Context, part *partition) (more bool, err er
 	if _, has := object.Head(led.Key); !leads || !has {
 		return false, nil
 	}
-	l, err := limitsOf(led, c.o.Now())
+	began := c.o.Now()
+	l, err := limitsOf(led, began)
 	if err != nil {
 		return false, err
 	}
@@ -107,6 +108,10 @@ func (c *Copier) expire(ctx context.Context, part *partition) (more bool, err er
 	return false, c.alter(ctx, part.p, led.Epoch, func(now replication.Led) (metadata.Tier, bool) {
 		if now.Key == nil || now.Key.Series != seen.Series || now.Key.Start != seen.Start || now.Key.OldestEnd != seen.OldestEnd ||
 			now.Key.OldestStart != seen.OldestStart || seen.Damaged && !now.Key.Damaged {
+			return metadata.Tier{}, false
+		}
+		// The bucket may have been slow, and an operator may have raised the limits meanwhile.
+		if present, err := limitsOf(now, began); err != nil || present.before < l.before || present.allBytes > l.allBytes {
 			return metadata.Tier{}, false
 		}
 		next := *now.Key

@@ -29,3 +29,19 @@ func TestAnIdlePartitionAtItsSizeLimitCostsNoRequests(t *testing.T) {
 		l.expect(21, 61, 21)
 	})
 }
+
+func TestALimitThatWasTakenBackDeletesNothing(t *testing.T) {
+	for limit, value := range map[string]string{"retention.bytes=": "20000", "retention.ms=": "70000"} {
+		withCopier(t, "", shortDisk, func(_ *testing.T, l *copyLab) {
+			l.copyObjects(5)
+			l.store.SetLatency(10 * time.Second)
+			gets := l.store.Count(remote.OpGet)
+			for l.configure(limit + value); l.store.Count(remote.OpGet) == gets; {
+				l.wait(time.Second)
+			}
+			l.configure(limit + "-1")
+			l.wait(time.Minute)
+			l.expect(0, 75, 70)
+		})
+	}
+}

@@ -43,6 +43,8 @@ type Tier struct {
 	// Damaged says that the bucket may have lost objects of a tiered partition, and that the leader has yet to find out which, or to
 	// copy again what its disk has of them. No replica deletes its files meanwhile.
 	Damaged bool `json:"damaged,omitempty"`
+	// ReadBack goes with Damaged. It has the leader download and verify the records that its disk has too.
+	ReadBack bool `json:"readBack,omitempty"`
 	// LostStart is the first offset that the leader has then found neither in the bucket nor on its disk, and LostEnd follows the
 	// last such offset. A replica that has any of them keeps them, and copies them when it becomes the leader.
 	LostStart int64 `json:"lostStart,omitempty"`
@@ -52,6 +54,9 @@ type Tier struct {
 	// Tiered says that the bucket is part of the log: the log starts at Start, and replicas may delete their files below End.
 	// Otherwise the objects are only a backup.
 	Tiered bool `json:"tiered,omitempty"`
+	// UntieredEnd is where the log ended when it became tiered. Until then each replica ran total retention by itself, so a replica
+	// may start anywhere up to that offset without any record being in the bucket.
+	UntieredEnd int64 `json:"untieredEnd,omitempty"`
 	// Compacted says that cleanup.policy had compact when the series began.
 	Compacted bool `json:"compacted,omitempty"`
 	// Revision is where the key last changed.

@@ -127,7 +127,13 @@ func (f *following) takeFromLeader(log *storage.Log, got *Fetched, asked int64) 
 	}
 	f.moved(max(f.watermark.Load(), min(got.HighWatermark, end)))
 	f.mu.Unlock()
-	start := min(got.LogStart, end, log.KeptFrom())
+	f.leadersStart.Store(min(got.LogStart, end))
+	return f.adoptStart(log)
+}
+
+// adoptStart raises the log start to the leader's, as far as the tier key allows. The caller holds role.
+func (f *following) adoptStart(log *storage.Log) error {
+	start := min(f.leadersStart.Load(), f.highestStart(log))
 	if start <= log.LogStartOffset() {
 		return nil
 	}
@@ -223,6 +229,9 @@ func (p *Partition) cutTail(log *storage.Log, to int64) error {
 // holds role exclusively.
 func (p *Partition) cut(log *storage.Log, cutting func() error) error {
 	start, end := log.LogStartOffset(), log.LogEndOffset()
+	if f := p.following.Load(); f != nil {
+		f.leadersStart.Store(0)
+	}
 	if err := cutting(); err != nil {
 		return fmt.Errorf("truncating %s: %w", p.TopicPartition(), err)
 	}

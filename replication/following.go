@@ -19,6 +19,8 @@ type following struct {
 	beganEmpty atomic.Bool
 	// leadersRemoval is the removal offset in the leader's last response.
 	leadersRemoval atomic.Int64
+	// leadersStart is the local log start of the last fetch response, or 0 if the log was cut since.
+	leadersStart atomic.Int64
 	// cutOff says that the last fetch has failed while the broker was isolated; see noteFetch.
 	cutOff atomic.Bool
 	// resendPosition is set by the fetcher; see announceCompaction.

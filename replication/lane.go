@@ -312,7 +312,7 @@ func (l *lane) setStraysAside(img *metadata.Image) {
 // records that a move of the balancer has made it obsolete.
 func (l *lane) setAside(log *storage.Log, img *metadata.Image, why string) {
 	tp, told, rename := log.TopicPartition(), l.m.opts.Log, l.m.opts.Logs.StrayLog
-	if slices.Contains(partitionOfLog(img, log).Vacated, l.m.opts.NodeID) {
+	if slices.Contains(partitionOfLog(img, log).Vacated, l.m.opts.NodeID) && !mayHaveLastCopy(img, log) {
 		why, rename = "the balancer has rebuilt the replica on another broker, and the log will be deleted", l.m.opts.Logs.StrayObsoleteLog
 	}
 	told.Warn().Stringer("partition", tp).Stringer("topic_id", log.ID()).Str("dir", log.Dir()).
@@ -581,6 +581,8 @@ func (l *lane) retire(p *Partition, why error, at *turn) {
 		l.setAside(log, at.img, "a new listing of the metadata does not have the replica")
 	case slices.Contains(partitionOfLog(at.img, log).Bypassed, m.opts.NodeID):
 		l.setAside(log, at.img, "a leader was elected while this broker was away, and may lack records of this log")
+	case mayHaveLastCopy(at.img, log):
+		l.setAside(log, at.img, "the bucket may have lost records that this log has")
 	default:
 		if err := m.opts.Logs.DeleteLog(tp); err != nil {
 			m.opts.Log.Error().Err(err).Stringer("partition", tp).Msg("deleting the log failed; it will be found stray at the next start")

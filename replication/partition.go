@@ -486,6 +486,8 @@ func (p *Partition) takes(o *AppendOptions) (*leadership, *storage.Log, error) {
 		return nil, nil, fmt.Errorf("%w: cannot append to internal topic %s", kerr.InvalidTopicException, p.topic)
 	case o.CheckLeaderEpoch && o.LeaderEpoch != s.leaderEpoch:
 		return nil, nil, fmt.Errorf("%w: appended in epoch %d, now %d", kerr.NotLeaderForPartition, o.LeaderEpoch, s.leaderEpoch)
+	case p.LacksProducers():
+		return nil, nil, errLacksProducers
 	case (o.Acks != -1 || p.env.isAlone()) && o.Origin == storage.Client && p.isIsolated() && l.unconfirmed():
 		return nil, nil, errUnconfirmed
 	case o.Acks == -1:

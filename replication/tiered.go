@@ -43,6 +43,8 @@ type tierState struct {
 	times coldTimes
 	// removalsFrom points to the offset from which a new series still needs tombstones and markers.
 	removalsFrom atomic.Pointer[int64]
+	// recovery is nil unless the replica has begun again at the end of the bucket; see tiered_producers.go.
+	recovery atomic.Pointer[producerRecovery]
 	// telling orders the calls of Log.SetCopied, and guards doubted; see Partition.DoubtTier.
 	telling sync.Mutex
 	doubted bool
@@ -79,8 +81,11 @@ func (p *Partition) setTier(key *metadata.Tier) error {
 	}
 	p.tier.times.note(key, log.LogStartOffset())
 	p.tellCopied(log)
+	if f := p.following.Load(); f != nil {
+		err = f.adoptStart(log) // the leader may have got this key first
+	}
 	if old != nil && old.Start == key.Start && old.Tiered == key.Tiered {
-		return nil
+		return err
 	}
 	if start := min(key.Start, log.HighWatermark()); key.Tiered && start > log.LogStartOffset() {
 		err = log.SetLogStartOffset(start)
@@ -103,11 +108,7 @@ func (p *Partition) tellCopied(log *storage.Log) {
 	var c storage.Copied
 	if key := p.Tier(); key != nil {
 		c = storage.Copied{End: key.End, Epoch: key.Epoch, Tiered: key.Tiered}
-		if key.Damaged || p.tier.doubted {
-			c.LostStart, c.LostEnd = key.Start, key.End
-		} else if key.HasLoss() {
-			c.LostStart, c.LostEnd = max(key.LostStart, key.Start), key.LostEnd
-		}
+		c.LostStart, c.LostEnd = lostOffsets(key, p.tier.doubted)
 	}
 	log.SetCopied(c)
 }
@@ -121,6 +122,39 @@ func (p *Partition) DoubtTier(doubted bool) {
 	if log := p.log.Load(); log != nil {
 		p.tellCopied(log)
 	}
+}
+
+// highestStart limits how far a follower adopts its leader's local log start (rule T2). A leader may start above the key's End.
+func (p *Partition) highestStart(log *storage.Log) int64 {
+	key := p.Tier()
+	if !key.IsTiered() {
+		return noOffset
+	}
+	if from, to := lostOffsets(key, false); max(from, log.LogStartOffset()) < to {
+		return from // the log may have yet to hear of this key
+	}
+	return min(key.End, log.KeptFrom())
+}
+
+// mayHaveLastCopy says that a log has records which the bucket may have lost. Such a log is never deleted with its replica (rule T2).
+func mayHaveLastCopy(img *metadata.Image, log *storage.Log) bool {
+	key := img.Tier(log.ID(), log.TopicPartition().Partition)
+	if !key.IsTiered() || img.TopicByID(log.ID()) == nil {
+		return false
+	}
+	from, to := lostOffsets(key, false)
+	return max(from, log.LogStartOffset()) < min(to, log.LogEndOffset())
+}
+
+// lostOffsets returns the offsets that the bucket may have lost. The end is exclusive.
+func lostOffsets(key *metadata.Tier, doubted bool) (from, to int64) {
+	switch {
+	case key.Damaged || doubted:
+		return key.Start, key.End
+	case key.HasLoss():
+		return max(key.LostStart, key.Start), key.LostEnd
+	}
+	return 0, 0
 }
 
 // beginAgain empties the log of a follower, which continues at start. Records that the bucket may have lost are set aside (rule T2).
@@ -151,6 +185,11 @@ func (l *lane) applyTier(p *Partition, img *metadata.Image) {
 	old := p.Tier()
 	if err := p.setTier(key); err != nil {
 		l.m.opts.Log.Error().Err(err).Stringer("partition", p.TopicPartition()).Msg("cannot raise the log start to that of the tier key")
+	}
+	if f := p.following.Load(); f != nil && old.IsTiered() && (!key.IsTiered() || key.Start != old.Start) {
+		if resend := f.resendPosition.Load(); resend != nil {
+			(*resend)() // DeleteRecords waits for the log starts of the followers
+		}
 	}
 	namesLoss := key.IsTiered() && !key.Damaged && key.HasLoss() && (old == nil || old.Damaged || old.LostEnd != key.LostEnd)
 	if log := p.log.Load(); namesLoss && log != nil && log.KeptFrom() < min(log.LogEndOffset(), key.LostEnd) {
@@ -189,6 +228,7 @@ func (p *Partition) continueTier() error {
 	p.mu.Lock()
 	p.watermark.Store(log.HighWatermark())
 	p.mu.Unlock()
+	p.awaitProducers(key)
 	return log.SetPreviousEpoch(key.Epoch)
 }
 
@@ -239,6 +279,9 @@ func (p *Partition) ProducersAtStart(req ProducersRequest) ([]byte, error) {
 	log, err := p.readable(req.LeaderEpoch, false)
 	if err != nil {
 		return nil, err
+	}
+	if p.LacksProducers() {
+		return nil, errLacksProducers
 	}
 	return log.ProducersAtStart(req.Start)
 }

@@ -295,6 +295,30 @@ func (l *Log) SetProducers(snapshot []byte) error {
 	return l.setProducers(snapshot)
 }
 
+// ReplayProducers is SetProducers for the last batches before an offset. The header of a batch is enough, except for a marker. It does
+// nothing unless the log is empty and starts at that offset.
+func (l *Log) ReplayProducers(end int64, batches []protocol.Batch) error {
+	l.hk.Lock()
+	defer l.hk.Unlock()
+	if err := l.inService(); err != nil || l.start.Load() != end || l.LogEndOffset() != end {
+		return err
+	}
+	ps := newProducers()
+	for _, b := range batches {
+		ps.apply(b)
+	}
+	for _, p := range ps.byID {
+		p.txnFirst = -1 // only stable records are copied, so the transaction has ended, and no marker will come
+	}
+	if err := l.setProducers(ps.snapshot()); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.producers.byID = ps.byID // with all batches that a producer may have in flight
+	return nil
+}
+
 // setProducers is SetProducers under hk.
 func (l *Log) setProducers(snapshot []byte) error {
 	end := l.LogEndOffset()

@@ -82,7 +82,9 @@ func NewCopier(o CopierOptions) *Copier {
 			path: path, wake: make(chan struct{}, 1), putting: make(chan struct{}, max(remote.Slots/2/len(o.Dirs), 1)),
 			// A trim has its object in memory, and an upload only one chunk.
 			uploads: newQueue(c.copyNext, 3), expiries: newQueue(c.expire, 0), trims: newQueue(c.trim, 0),
+			recoveries: newQueue(c.recoverProducers, 3),
 		}
+		c.dirs[path].uploads.mostStalled = cap(c.dirs[path].putting)
 	}
 	return c
 }
@@ -93,7 +95,7 @@ func (c *Copier) Run(ctx context.Context, partitions *replication.Manager) {
 	for _, path := range c.o.Dirs {
 		d := c.dirs[path]
 		running.Go(func() { c.scanLoop(ctx, d, partitions) })
-		for _, q := range []*queue{d.uploads, d.expiries, d.trims} {
+		for _, q := range []*queue{d.uploads, d.expiries, d.trims, d.recoveries} {
 			running.Go(func() { c.serve(ctx, q) })
 		}
 	}
@@ -136,6 +138,8 @@ type partition struct {
 	p *replication.Partition
 	// oldest is the oldest object that retention has last left. Only the expiry task uses it.
 	oldest object.Entry
+	// activity is that of the upload task.
+	activity activity
 
 	// writing has a value while a task stores objects of the partition. That task owns the fields below it.
 	writing chan struct{}
@@ -150,9 +154,9 @@ type partition struct {
 	lostHead metadata.TierObject
 
 	// These fields are under Copier.mu.
-	dir                  *directory
-	listing              int64 // the last listing of dir that found the broker leading
-	upload, expiry, trim task
+	dir                            *directory
+	listing                        int64 // the last listing of dir that found the broker leading
+	upload, expiry, trim, recovery task
 	// doubts counts the calls of doubt that mend has yet to deal with. mendedRevision is the key that mend last dealt with.
 	doubts, mendedRevision int64
 	// reportedTo is the end of the loss that NoteLoss has last accepted, at reportedAt.
@@ -186,10 +190,14 @@ func takeTurn(ctx context.Context, turns chan struct{}) (done func(), _ error) {
 	}
 }
 
-func (part *partition) tasks() [3]*task { return [...]*task{&part.upload, &part.expiry, &part.trim} }
+func (part *partition) tasks() [4]*task {
+	return [...]*task{&part.upload, &part.expiry, &part.trim, &part.recovery}
+}
 
 // busy says that a task of the partition is queued or running. The caller holds Copier.mu.
-func (part *partition) busy() bool { return part.upload.busy || part.expiry.busy || part.trim.busy }
+func (part *partition) busy() bool {
+	return part.upload.busy || part.expiry.busy || part.trim.busy || part.recovery.busy
+}
 
 // logResult logs the result of an attempt that has followed so many failures. A partition that keeps failing by itself is logged ever
 // more seldom, because there may be thousands.

@@ -34,9 +34,10 @@ const (
 // checksum, and again for each attempt to send them, so an upload needs memory for one chunk only. A range keeps its bytes whatever
 // happens to the log.
 type content struct {
-	ctx   context.Context
-	pacer *pace.Pacer
-	sum   remote.Checksum
+	ctx      context.Context
+	pacer    *pace.Pacer
+	activity *activity
+	sum      remote.Checksum
 	// earlier is the footer of an earlier attempt, or nil. gather returns it if the batches are still the same.
 	earlier *object.Footer
 
@@ -55,6 +56,8 @@ type segmentRange struct {
 
 // gather collects and checks the batches from the builder's offset up to another, and returns their footer.
 func (c *content) gather(log *storage.Log, b *object.Builder, upTo int64, rejectGaps bool, place object.Place) (*object.Footer, error) {
+	c.activity.begin()
+	defer c.activity.end()
 	aborted := map[int64]object.Aborted{} // by the offset of the marker, because a transaction can overlap several ranges
 	digest := md5.New()
 	add := func(batch protocol.Batch) error {
@@ -153,7 +156,7 @@ func (c *content) forPut() *remote.Content {
 // paced returns an object that is in memory as content that passes the pacer in the same pieces as any other.
 func paced(ctx context.Context, pacer *pace.Pacer, whole []byte) *remote.Content {
 	sum, _ := remote.ChecksumOf(remote.Bytes(whole))
-	return (&content{ctx: ctx, pacer: pacer, sum: sum, rest: whole}).forPut()
+	return (&content{ctx: ctx, pacer: pacer, activity: new(activity), sum: sum, rest: whole}).forPut()
 }
 
 // contentReader is one attempt to send the content.
@@ -164,6 +167,8 @@ type contentReader struct {
 
 // Read implements io.Reader.
 func (r *contentReader) Read(p []byte) (n int, err error) {
+	r.activity.begin()
+	defer r.activity.end()
 	if n, err = r.readAt(p[:min(len(p), object.ChunkBytes)], r.sent); err == nil {
 		r.sent += n
 		err = r.pacer.Wait(r.ctx, n)

@@ -41,7 +41,7 @@ func raised(key metadata.Tier, led replication.Led, start int64) metadata.Tier {
 func withoutObjects(key metadata.Tier, offset int64) metadata.Tier {
 	return metadata.Tier{
 		Folder: key.Folder, Series: key.Series, Start: offset, End: offset, Epoch: key.Epoch, Began: key.Began, Tiered: key.Tiered,
-		Compacted: key.Compacted, Revision: key.Revision,
+		Compacted: key.Compacted, UntieredEnd: key.UntieredEnd, Revision: key.Revision,
 	}
 }
 
@@ -128,7 +128,7 @@ func (c *Copier) settle(p *replication.Partition, led replication.Led, periodic 
 		next = c.newSeries(p, led) // the cleanup deletes the objects of the earlier series
 	case key.Tiered:
 		next = raised(*key, led, led.Start) // tiering was switched off, and what the disk lacks is deleted
-		next.Tiered, next.Damaged, next.LostStart, next.LostEnd = false, false, 0, 0
+		next.Tiered, next.Damaged, next.ReadBack, next.LostStart, next.LostEnd = false, false, false, 0, 0
 	case hasObjects(key) && led.Start >= key.OldestEnd:
 		next = raised(*key, led, led.Start) // a backup follows the log's own retention, an object at a time
 	default:
@@ -149,7 +149,9 @@ func (c *Copier) settleTiered(p *replication.Partition, led replication.Led, per
 	default:
 		next = *key
 	}
-	next.Tiered = true
+	if next.Tiered = true; !led.Key.IsTiered() {
+		next.UntieredEnd = led.Log.LogEndOffset()
+	}
 	next = raised(next, led, min(led.WantedStart, led.Log.HighWatermark()))
 	if !periodic || !led.Key.IsTiered() {
 		return next, nil

@@ -182,6 +182,7 @@ func (l *copyLab) alterTier(_ context.Context, changes []metadata.TierChange) ([
 func withoutNewFields(key metadata.Tier) metadata.Tier {
 	key.OldestStart, key.Erased, key.Damaged, key.Revision = 0, 0, false, 0
 	key.MaxTimestamp, key.LostStart, key.LostEnd = 0, 0, 0
+	key.ReadBack, key.UntieredEnd = false, 0
 	return key
 }
 

@@ -242,6 +242,105 @@ func TestErasedRecordsLeaveAnObjectThatWasPutBack(t *testing.T) {
 	})
 }
 
+func TestManyUnreadableObjectsCostOnlyTheirOwnRecords(t *testing.T) {
+	for _, failing := range []int{6, 40} {
+		withCopier(t, "", shortDisk, func(t *testing.T, l *copyLab) {
+			footers := l.copyObjects(3 + failing)[3:]
+			l.store.SetRule(func(c remote.Call) remote.Fault {
+				if slices.ContainsFunc(footers, func(f *object.Footer) bool { return c.Name == l.folder()+f.Self().Name.String() }) {
+					return remote.Unavailable
+				}
+				return remote.NoFault
+			})
+			began := time.Now()
+			if err := l.readCold(44); err != nil || time.Since(began) > time.Minute {
+				t.Errorf("the read of an intact object took %v: %v", time.Since(began), err)
+			}
+			l.produce(15)
+			if l.wait(2 * recovery); l.key().End != l.log().LogEndOffset() || l.key().Damaged {
+				t.Errorf("the key is %+v", l.key())
+			}
+			if l.store.Fail(remote.NoFault); len(l.unreadable()) > 0 {
+				t.Errorf("the objects work again, and the offsets %v are lost", l.unreadable())
+			}
+		})
+	}
+}
+
+func TestDamageIsRepairedOnRequest(t *testing.T) {
+	withCopier(t, "", tieredTopic, func(t *testing.T, l *copyLab) {
+		l.changeBit(l.copyObjects(3)[1], 100)
+		key := l.key()
+		key.Damaged, key.ReadBack = true, true
+		l.setKey(key)
+		l.configure(shortDisk)
+		l.wait(recovery)
+		if l.expect(0, 45, 40); l.key().ReadBack {
+			t.Errorf("the key is %+v", l.key())
+		}
+	})
+}
+
+func TestASearchByTimeFindsRepairedRecords(t *testing.T) {
+	withCopier(t, "", tieredTopic+"local.retention.bytes=35000", func(t *testing.T, l *copyLab) {
+		footers := l.copyObjects(5)
+		l.takeAway(l.folder())
+		l.markDamaged()
+		search := func(f *object.Footer) (offset int64, err error) {
+			r, cold := l.reader()
+			err = replication.Await(t.Context(), func() error {
+				found, err := r.OffsetForTime(cold, f.Self().MaxTimestamp)
+				offset = found.Offset
+				return err
+			})
+			return offset, err
+		}
+		for _, want := range []int64{replication.Unknown, 60} { // first the disk has the record, and then only the bucket
+			l.wait(recovery)
+			if got, err := search(footers[4]); got != want || err != nil {
+				t.Errorf("found %d, want %d: %v", got, want, err)
+			}
+			if got, err := search(footers[0]); err == nil {
+				t.Errorf("found %d for a lost record", got)
+			}
+			l.configure(shortDisk)
+		}
+	})
+}
+
+func TestErasedRecordsLeaveAlthoughAnObjectThatIsBackListsThem(t *testing.T) {
+	withCopier(t, shortKeep, shortDisk, func(t *testing.T, l *copyLab) {
+		putBack := l.takeAway(l.folder() + l.copyObjects(3)[2].Self().Name.String())
+		l.produce(15)
+		l.wait(time.Minute)
+		putBack()
+		l.markDamaged()
+		l.deleteRecords(4)
+		if l.wait(5 * time.Minute); l.cleanUp() != 4 || len(l.unreadable()) > 0 {
+			t.Errorf("the bucket begins at %d, and the offsets %v are lost", l.cleanUp(), l.unreadable())
+		}
+	})
+}
+
+func TestAReassignmentSetsTheLastCopyOfLostRecordsAside(t *testing.T) {
+	for _, lostEnd := range []int64{0, 5} {
+		withCopier(t, "", tieredTopic, func(t *testing.T, l *copyLab) {
+			l.copyObjects(1)
+			l.elect(metadata.NoLeader)
+			key := l.key()
+			key.LostEnd = lostEnd
+			l.setKey(key)
+			l.put("parts/"+metadata.FormatID(labTopic)+"/0", map[string]any{
+				"leader": 2, "leaderEpoch": 9, "partitionEpoch": 9, "replicas": []int32{2}, "isr": []int32{2},
+			})
+			l.wait(time.Second)
+			if kept := l.logs.SetAside(l.p.TopicPartition(), labTopic) != ""; kept != (lostEnd > 0) || l.log() != nil {
+				t.Errorf("with %d lost records, the log was set aside: %v", lostEnd, kept)
+			}
+		})
+	}
+}
+
 // losses is a partition whose objects are lost and put back at random.
 type losses struct {
 	*copyLab

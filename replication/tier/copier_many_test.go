@@ -39,7 +39,7 @@ func (l *copyLab) startWithObjects(objects, firstMs int64) (newest *object.Foote
 	l.setKey(key)
 	l.wait(scanEvery)
 	l.elect(1)
-	l.wait(3 * scanEvery)
+	l.wait(10 * scanEvery) // the leader reads its producers
 	return newest
 }
 

@@ -84,6 +84,8 @@ func (c *Copier) listFolder(ctx context.Context, chain object.Chain) (object.Lis
 // repair is a copy of the disk that replaces the objects of a key from a lost offset on.
 type repair struct {
 	epoch int32
+	// readBack says that the plan has verified all records that the disk has too.
+	readBack bool
 	// replaces is the newest object of the key when the repair began.
 	replaces metadata.TierObject
 	// key has the objects that stay, and those that were stored so far. list is what the next object lists of them, or nil if there
@@ -97,7 +99,7 @@ type repair struct {
 // planRepair compares a key with a listing. It returns a repair that begins at the first lost offset on the disk, if there is one.
 //
 // A listing does not show changed bytes. So the records are read where a consumer may have found damage that a disk can repair: at the
-// start of this disk, at the last report, and at the end of the loss that the key names.
+// start of this disk, at the last report, and at the end of the loss that the key names. With ReadBack, all that the disk has is read.
 func (c *Copier) planRepair(ctx context.Context, part *partition, led replication.Led, key metadata.Tier) (*repair, error) {
 	p, chain := part.p, c.chainOf(part.p, &key)
 	listing, err := c.listFolder(ctx, chain)
@@ -107,11 +109,14 @@ func (c *Copier) planRepair(ctx context.Context, part *partition, led replicatio
 	c.mu.Lock()
 	suspects := []int64{led.Start, part.reportedTo - 1, led.Key.LostEnd - 1}
 	c.mu.Unlock()
-	r := &repair{epoch: led.Epoch, replaces: led.Key.Object, key: withoutObjects(key, key.Start)}
+	suspect := func(from, to int64) bool {
+		return led.Key.ReadBack && to > led.Start || slices.ContainsFunc(suspects, func(offset int64) bool { return from <= offset && offset < to })
+	}
+	r := &repair{epoch: led.Epoch, readBack: led.Key.ReadBack, replaces: led.Key.Object, key: withoutObjects(key, key.Start)}
 	for item, err := range chain.Verify(ctx, listing) {
 		lostEnd := item.End
 		if err == nil && item.Lost == nil {
-			if lostEnd, item.Lost = readBack(ctx, chain, item, suspects); item.Lost != nil {
+			if lostEnd, item.Lost = readBack(ctx, chain, item, suspect); item.Lost != nil {
 				err = c.o.Bucket.Check(ctx)
 			}
 		}
@@ -141,19 +146,22 @@ func (c *Copier) planRepair(ctx context.Context, part *partition, led replicatio
 	return r, err
 }
 
-// readBack reads the chunks of an item that have some offsets. If that fails, it returns where the unreadable offsets end.
-func readBack(ctx context.Context, chain object.Chain, item object.Item, offsets []int64) (lostEnd int64, lost error) {
-	for _, offset := range slices.Backward(slices.Compact(slices.Sorted(slices.Values(offsets)))) {
-		if offset < max(item.Start, chain.Key.Start) || offset >= item.End {
-			continue
-		}
-		f, err := chain.Footers(ctx, item.Ref)
-		if err != nil {
-			return item.End, err
-		}
-		chunk := f.Chunks[f.ChunkAt(offset)]
-		if _, err := object.ReadChunk(ctx, chain.Store, chain.Folder, item.Name, chunk); err != nil {
-			return min(chunk.End, item.End), err
+// readBack reads the chunks of an item that have suspect offsets. If that fails, it returns where the unreadable offsets end.
+func readBack(ctx context.Context, chain object.Chain, item object.Item, suspect func(from, to int64) bool) (lostEnd int64, lost error) {
+	start := max(item.Start, chain.Key.Start)
+	if !suspect(start, item.End) {
+		return 0, nil
+	}
+	f, err := chain.Footers(ctx, item.Ref)
+	if err != nil {
+		return item.End, err
+	}
+	of := layoutOf(f)
+	for i, chunk := range slices.Backward(f.Chunks) {
+		if from, to := max(of.from(i), start), min(chunk.End, item.End); from < to && suspect(from, to) {
+			if _, err := object.ReadChunk(ctx, chain.Store, chain.Folder, item.Name, chunk); err != nil {
+				return to, err
+			}
 		}
 	}
 	return 0, nil
@@ -204,7 +212,7 @@ func (c *Copier) endRepair(ctx context.Context, part *partition, r *repair, doub
 			return metadata.Tier{}, false
 		}
 		revision = now.Key.Revision
-		return raised(r.key, now, now.Key.Start), now.ContinuesTier()
+		return raised(r.key, now, now.Key.Start), now.ContinuesTier() && (r.readBack || !now.Key.ReadBack)
 	})
 	if err == nil || superseded(err) {
 		part.repair = nil

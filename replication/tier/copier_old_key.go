@@ -20,7 +20,8 @@ import (
 func (c *Copier) closeGap(ctx context.Context, p *replication.Partition, led replication.Led, listing object.Listing) error {
 	seen := *led.Key
 	next, err := c.keyThatTheLogContinues(ctx, p, led, listing)
-	if err == nil && !hasObjects(&next) {
+	expired := expiredBeforeTiering(led, listing)
+	if err == nil && !hasObjects(&next) && !expired {
 		next, err = c.keyEndingWithLoss(ctx, p, led, listing)
 	}
 	if err != nil {
@@ -34,13 +35,24 @@ func (c *Copier) closeGap(ctx context.Context, p *replication.Partition, led rep
 		return err
 	}
 	level := zerolog.WarnLevel
-	if (!hasObjects(&next) || next.Damaged) && !led.Mirror {
+	if (!hasObjects(&next) || next.Damaged) && !led.Mirror && !expired {
 		level = zerolog.ErrorLevel
 	}
 	c.o.Log.WithLevel(level).Stringer("partition", p.TopicPartition()).Int64("old_start", seen.Start).Int64("old_end", seen.End).
 		Int64("start", next.Start).Int64("end", next.End).Bool("lacks_records", next.Damaged).
 		Msg("the log began above the end of its tier key; the key now has the objects that were found in the bucket")
 	return nil
+}
+
+// expiredBeforeTiering says that the gap has another cause: this replica's retention was ahead of the former leader's when the topic
+// became tiered, and the copy has never reached this disk. As in any topic, the log then starts where the new leader's does.
+func expiredBeforeTiering(led replication.Led, listing object.Listing) bool {
+	for name := range listing {
+		if name.End >= led.Start {
+			return false
+		}
+	}
+	return led.Start <= led.Key.UntieredEnd
 }
 
 // keyThatTheLogContinues returns the key that ends with the newest object whose last record the log has. If there is no such object, the
@@ -100,7 +112,7 @@ func (c *Copier) keyEndingWithLoss(ctx context.Context, p *replication.Partition
 func (c *Copier) keyEndingWith(ctx context.Context, p *replication.Partition, seen *metadata.Tier, last object.Entry, listing object.Listing) (metadata.Tier, error) {
 	all := metadata.Tier{
 		Folder: seen.Folder, Series: last.Name.Series, Object: last.InKey(), End: last.Name.End, Epoch: last.LastEpoch,
-		MaxTimestamp: last.MaxTimestamp, Began: seen.Began, Tiered: true,
+		MaxTimestamp: last.MaxTimestamp, Began: seen.Began, Tiered: true, UntieredEnd: seen.UntieredEnd,
 	}
 	if all.Series == seen.Series {
 		all.Start = seen.Start
@@ -115,6 +127,8 @@ func (c *Copier) keyEndingWith(ctx context.Context, p *replication.Partition, se
 			key.Damaged = key.Damaged || item.Lost != nil
 		case item.Lost == nil:
 			key = with(withoutObjects(key, max(item.Start, all.Start)), rangeOf(item))
+		case !object.IsLost(item.Lost):
+			return key, item.Lost
 		}
 	}
 	if hasObjects(&key) {

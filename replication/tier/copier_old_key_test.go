@@ -73,3 +73,19 @@ func TestAnOldKeyWithoutAnyObjectStartsAtTheDisk(t *testing.T) {
 		l.expect(50, 70, 60)
 	})
 }
+
+func TestANewLeadersRetentionWasAheadWhenTheTopicBecameTiered(t *testing.T) {
+	withCopier(t, "", "", func(_ *testing.T, l *copyLab) {
+		l.produce(15)
+		l.wait(time.Minute)
+		l.produce(30)
+		l.configure(tieredTopic + "remote.copy.lag.ms=50000 remote.copy.lag.bytes=1000000")
+		l.wait(10 * time.Second)
+		l.expect(0, 10, 0)
+		l.elect(metadata.NoLeader)
+		l.must(l.log().SetLogStartOffset(30))
+		l.elect(1)
+		l.wait(2 * time.Minute)
+		l.expect(30, 45, 30)
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
@@ -13,6 +14,9 @@ import (
 
 // leastWeight is what even the smallest task counts, so that the number of tasks in flight has a limit too.
 const leastWeight = 4 << 20
+
+// stallTime is how long an upload may move no bytes before another task gets its budget.
+const stallTime = 3 * time.Second
 
 // task is the state of one kind of work on a partition.
 type task struct {
@@ -39,6 +43,8 @@ type queue struct {
 	// byBacklog to the task with the largest backlog. So neither many small tasks nor a few large ones can hold up the others.
 	inTurn, byBacklog int64
 	running           int
+	// stalled counts the running tasks that take no budget; see holdBudget.
+	stalled, mostStalled int
 	// While the whole bucket fails, one task at a time tries it, after a pause. outages counts the attempts that have failed in a row.
 	outages     int
 	pausedUntil time.Time
@@ -92,13 +98,12 @@ func (c *Copier) serve(ctx context.Context, q *queue) {
 			weight := next.task.weight()
 			own, cancel := context.WithCancel(ctx)
 			*budget, q.running, next.task.cancel = *budget-weight, q.running+1, cancel
+			ended := make(chan struct{})
+			tasks.Go(func() { c.holdBudget(q, budget, weight, &next.part.activity, ended) })
 			tasks.Go(func() {
+				defer close(ended)
 				defer cancel()
 				c.run(own, q, next)
-				c.mu.Lock()
-				defer c.mu.Unlock()
-				*budget, q.running = *budget+weight, q.running-1
-				signal(q.ready)
 			})
 		}
 		var resume <-chan time.Time
@@ -115,6 +120,47 @@ func (c *Copier) serve(ctx context.Context, q *queue) {
 		}
 	}
 }
+
+// holdBudget gives the weight of a task back to its budget when the task has ended, and for as long as the task only waits for a
+// response. A budget is for bytes that move, and a few requests that hang would otherwise use it up.
+func (c *Copier) holdBudget(q *queue, budget *int64, weight int64, a *activity, ended <-chan struct{}) {
+	ticker := time.NewTicker(stallTime)
+	defer ticker.Stop()
+	for running, stalled := true, false; running; {
+		select {
+		case <-ticker.C:
+		case <-ended:
+			running = false
+		}
+		c.mu.Lock()
+		if stalled {
+			*budget, q.stalled = *budget-weight, q.stalled-1
+		}
+		if stalled = running && q.stalled < q.mostStalled && a.idle(); stalled {
+			*budget, q.stalled = *budget+weight, q.stalled+1
+		} else if !running {
+			*budget, q.running = *budget+weight, q.running-1
+		}
+		c.mu.Unlock()
+		signal(q.ready)
+	}
+}
+
+// activity tells an upload that reads its disk or is throttled from one that waits for the store.
+type activity struct {
+	steps atomic.Int32
+	moved atomic.Bool
+}
+
+func (a *activity) begin() { a.steps.Add(1) }
+
+func (a *activity) end() {
+	a.moved.Store(true)
+	a.steps.Add(-1)
+}
+
+// idle says that no step has run since the last call.
+func (a *activity) idle() bool { return a.steps.Load() == 0 && !a.moved.Swap(false) }
 
 // run does a task once. A task that reports more work goes to the end of the queue.
 func (c *Copier) run(ctx context.Context, q *queue, next queued) {

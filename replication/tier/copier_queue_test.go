@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"context"
 	"fmt"
 	"path"
 	"strings"
@@ -94,6 +95,33 @@ func TestLargeBacklogsDoNotStarveASmallOne(t *testing.T) {
 			again.busy = false
 			q.offer(nil, again, again.backlog, now)
 		}
+	}
+}
+
+func TestUploadsThatHangTakeNoBudget(t *testing.T) {
+	for hang, want := range map[bool]int{false: 4, true: 14} {
+		withCopier(t, "", tieredTopic, func(t *testing.T, l *copyLab) {
+			q := newQueue(func(ctx context.Context, part *partition) (bool, error) {
+				if !hang {
+					part.activity.begin()
+				}
+				<-ctx.Done()
+				return false, nil
+			}, 3)
+			q.mostStalled = 10
+			for range 20 {
+				q.offer(&partition{p: l.p}, new(task), object.MaxBytes, time.Now())
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			go l.copier.serve(ctx, q)
+			if l.wait(20 * time.Second); q.running != want {
+				t.Errorf("%d tasks run, want %d", q.running, want)
+			}
+			cancel()
+			if l.wait(time.Second); q.stalled != 0 || q.inTurn+q.byBacklog != 4*object.MaxBytes {
+				t.Errorf("after all tasks, the queue is %+v", q)
+			}
+		})
 	}
 }
 

@@ -25,9 +25,9 @@ const (
 
 // directory is the copier's part for one log directory.
 type directory struct {
-	path                     string
-	wake                     chan struct{}
-	uploads, expiries, trims *queue
+	path                                 string
+	wake                                 chan struct{}
+	uploads, expiries, trims, recoveries *queue
 	// putting has a value for each upload. Throttled or slow uploads take long, and must leave half of the store's slots to the
 	// restore points. Each directory has its own share of the other half, because the uploads from a disk that hangs never end.
 	putting chan struct{}
@@ -176,6 +176,9 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 		c.partitions[p] = part
 	}
 	part.dir, part.listing = d, d.listings
+	if p.LacksProducers() {
+		d.recoveries.offer(part, &part.recovery, 0, now)
+	}
 	atRisk := led.Key.IsTiered() && hasObjects(led.Key)
 	if atRisk && c.o.Bucket.lacksID.Load() {
 		part.doubt()
@@ -243,7 +246,7 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 	}
 	switch {
 	case part.dueSince.IsZero():
-		f.idle = err == nil && !expires && !part.busy()
+		f.idle = err == nil && !expires && !part.busy() && !p.LacksProducers()
 	case !led.Key.IsTiered():
 	case c.o.Image().BucketReadOnly():
 		f.trouble = errReadOnly

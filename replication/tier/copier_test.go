@@ -247,6 +247,7 @@ func TestALeaderContinuesTheBucket(t *testing.T) {
 			if setAside := strings.Contains(fmt.Sprint(names), "-stray"); setAside != restarted {
 				t.Errorf("%s: the log directory has %v", name, names)
 			}
+			l.wait(scanEvery)
 			l.produce(1)
 			if hw := l.p.Snapshot().HighWatermark; hw != c.wantNext+1 {
 				t.Errorf("%s: high watermark %d", name, hw)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 // A replica's high watermark is below the key's start if the replica lagged, or if a crash has left it with an old checkpoint.
@@ -33,4 +35,29 @@ func TestANewLeaderStartsWhereItsKeyDoes(t *testing.T) {
 			t.Errorf("without tiered storage, the log starts at %d", start)
 		}
 	})
+}
+
+func TestALeaderThatBeginsAtTheEndOfTheBucketKnowsItsProducers(t *testing.T) {
+	for fault, want := range map[remote.Fault]int64{remote.NoFault: 30, remote.NoAnswer: 31} {
+		withCopier(t, "", tieredTopic, func(t *testing.T, l *copyLab) {
+			send := func(sequence int32) error {
+				return l.append(protocol.BatchParams{Producer: &protocol.Producer{ID: 7, BaseSequence: sequence}}, "filler", make([]byte, labValueBytes))
+			}
+			for sequence := range int32(15) {
+				l.must(send(sequence))
+			}
+			l.wait(5 * time.Second)
+			l.copyObjects(1)
+			l.elect(metadata.NoLeader)
+			l.must(l.log().TruncateTo(5))
+			l.store.Fail(fault)
+			l.elect(1)
+			for began := time.Now(); send(12) != nil && time.Since(began) < 20*time.Second; {
+				l.wait(100 * time.Millisecond)
+			}
+			if err := send(12); err != nil || l.log().LogEndOffset() != want {
+				t.Errorf("the log ends at %d, want %d: %v", l.log().LogEndOffset(), want, err)
+			}
+		})
+	}
 }

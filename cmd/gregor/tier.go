@@ -25,7 +25,7 @@ docs/backup.md.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newTierList(), newTierCheck(), newTierBackup(), newTierTakeOver())
+	cmd.AddCommand(newTierList(), newTierCheck(), newTierBackup(), newTierRepair(), newTierTakeOver())
 	return cmd
 }
 
@@ -101,6 +101,7 @@ func newTierCheck() *cobra.Command {
 			return err
 		case len(findings) > 0:
 			return errors.New("the bucket lacks records; after gregor tier backup --verify, a running cluster copies the missing records of backed-up topics again; " +
+				"run gregor tier repair for a tiered topic now, while the disks may still have its records; " +
 				"a restore or an undelete with --skip-missing brings back the intact records")
 		}
 		_, err = fmt.Fprintf(cmd.OutOrStdout(), "Nothing is missing or damaged in %d partitions.\n", len(p.Contents(topic)))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -83,6 +84,25 @@ the tiered topics are enough.`,
 	}
 	broker.register(cmd)
 	cmd.Flags().BoolVar(&verify, "verify", false, "then clean the bucket up, look for missing objects, and copy their records again")
+	return cmd
+}
+
+func newTierRepair() *cobra.Command {
+	var broker brokerFlags
+	cmd := &cobra.Command{
+		Use: "repair TOPIC", Short: "Make a running cluster replace the damaged objects of a tiered topic", Args: cobra.ExactArgs(1),
+		Long: `The leaders download the records that their disks still have, and copy them again
+from the first damaged object on. Local retention and the copy of new records
+wait meanwhile. The command does not wait for the repair.`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := broker.post(cmd, backupTimeout, "/tier/repair?topic="+url.QueryEscape(args[0]), nil); err != nil {
+				return err
+			}
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), "The leaders now verify the records that their disks still have, and log what they copy again.")
+			return err
+		},
+	}
+	broker.register(cmd)
 	return cmd
 }
 

@@ -30,6 +30,7 @@ func (s *Service) Offer() service.Offer {
 	offer := service.Offer{Routes: map[string]http.Handler{
 		"POST /tier/take-over": withBucket(s.serveTakeOver),
 		"POST /tier/backup":    withBucket(s.serveBackup),
+		"POST /tier/repair":    withBucket(s.serveRepair),
 		"POST /tier/undelete":  withBucket(s.serveUndelete),
 	}}
 	if s != nil {

@@ -101,10 +101,12 @@ func findLosses(ctx context.Context, store remote.Store, img *metadata.Image, ch
 // findObjects returns an error unless the store has all objects of a chain, in their full size. It prefers damage to other errors.
 func findObjects(ctx context.Context, chain object.Chain) error {
 	// One loss is enough to know, so nothing is searched for behind a lost footer.
+	var unsearched object.Ref
 	chain.Rebuilt = func(_ context.Context, lost object.Ref, rebuild func() (*object.Remains, error)) (*object.Remains, error) {
 		if lost.IsPart() {
 			return rebuild()
 		}
+		unsearched = lost
 		return new(object.Remains), nil
 	}
 	listing, err := chain.List(ctx)
@@ -113,6 +115,9 @@ func findObjects(ctx context.Context, chain object.Chain) error {
 	}
 	var unreadable error
 	for item, err := range chain.Verify(ctx, listing) {
+		if item.Ref == unsearched {
+			item.Lost = cmp.Or(errors.Unwrap(item.Lost), item.Lost) // without the offsets, which include all that the footer lists
+		}
 		if err = cmp.Or(err, item.Lost); isDamage(err) {
 			return err
 		}
@@ -123,19 +128,32 @@ func findObjects(ctx context.Context, chain object.Chain) error {
 
 // tellLeader marks a tiered key as damaged, and gives any other key a new series, unless the leader has begun one.
 func (t *term) tellLeader(ctx context.Context, l loss) error {
+	return t.changeKey(ctx, l.id, func(img *metadata.Image, key metadata.Tier) (metadata.Tier, bool) {
+		if key.Series != l.key.Series || key.Tiered && key.Damaged || l.key.Tiered && !key.Tiered {
+			return key, false
+		}
+		if key.Damaged = true; !key.Tiered {
+			key = metadata.Tier{Folder: key.Folder, Series: max(img.Revision, key.Series+1), Epoch: -1, Began: t.o.Now().UnixMilli()}
+		}
+		return key, true
+	})
+}
+
+// changeKey stores what change makes of the present tier key, unless change reports false.
+func (s *Service) changeKey(ctx context.Context, id metadata.PartitionID, change func(*metadata.Image, metadata.Tier) (metadata.Tier, bool)) error {
 	for {
-		img := t.o.Cluster.Image()
-		key := img.Tier(l.id.Topic, l.id.Partition)
-		if key == nil || key.Series != l.key.Series || key.Tiered && key.Damaged || l.key.Tiered && !key.Tiered {
+		img := s.o.Cluster.Image()
+		key := img.Tier(id.Topic, id.Partition)
+		if key == nil {
 			return nil
 		}
-		next := *key
-		if next.Damaged = true; !key.Tiered {
-			next = metadata.Tier{Folder: key.Folder, Series: max(img.Revision, key.Series+1), Epoch: -1, Began: t.o.Now().UnixMilli()}
+		next, changed := change(img, *key)
+		if !changed {
+			return nil
 		}
-		done, err := retry.Commit(ctx, t.o.Metadata, metadata.TxnOf(nil, []metadata.Change{metadata.PutTier(l.id, next, key.Revision)}))
+		done, err := retry.Commit(ctx, s.o.Metadata, metadata.TxnOf(nil, []metadata.Change{metadata.PutTier(id, next, key.Revision)}))
 		if err == nil && !done {
-			err = t.o.Cluster.Await(ctx, func(now *metadata.Image) bool { return now.Revision > img.Revision })
+			err = s.o.Cluster.Await(ctx, func(now *metadata.Image) bool { return now.Revision > img.Revision })
 		}
 		if done || err != nil {
 			return err

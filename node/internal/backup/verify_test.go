@@ -60,6 +60,36 @@ func TestALossIsReportedForAsLongAsTheBrokerIsTheCoordinator(t *testing.T) {
 	})
 }
 
+func TestALostFooterIsReportedWithoutTheOffsetsThatItLists(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(0, "a")
+		lost := l.copyOut(0, 0)
+		must(t, l.bucket.Delete(t.Context(), lost))
+		losses, err := findLosses(t.Context(), l.bucket, l.Image(), l.term.o.Verify)
+		must(t, err)
+		if why := losses[0].why.Error(); !strings.Contains(why, lost) || strings.Contains(why, "offsets") {
+			t.Error(why)
+		}
+	})
+}
+
+func TestARepairMarksOnlyTieredKeys(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(0, "a")
+		l.copyOut(0, 0)
+		if l.term.repair(t.Context(), "t") == nil || l.term.repair(t.Context(), "unknown") == nil {
+			t.Error("a topic that is not tiered was accepted")
+		}
+		key := *l.Image().Tier(labTopic, 0)
+		key.Tiered = true
+		l.commit(metadata.PutTier(metadata.PartitionID{Topic: labTopic}, key, 0).Op)
+		must(t, l.term.repair(t.Context(), "t"))
+		if marked := l.Image().Tier(labTopic, 0); !marked.Damaged || !marked.ReadBack {
+			t.Errorf("the key is %+v", marked)
+		}
+	})
+}
+
 func TestAPartitionThatCannotBeReadHidesNoOtherLoss(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.produce(0, "a")

@@ -65,8 +65,9 @@ type brokerHistory struct {
 	yielded time.Time
 	// topicDefaults and commonSettings belong to noteSettings.
 	topicDefaults, commonSettings map[string]string
-	// shed is when a move last removed one of its replicas.
-	shed time.Time
+	// shed is when a move last removed one of its replicas. shedBytes sums these replicas since the last pause of afterShed.
+	shed      time.Time
+	shedBytes int64
 }
 
 // running is a move under way.
@@ -282,7 +283,11 @@ func (h *history) end(id metadata.PartitionID, move *running, p *metadata.Partit
 		h.done[broker] += move.size
 	}
 	for _, broker := range move.leaving {
-		h.broker(broker).shed = now
+		b := h.broker(broker)
+		if now.Sub(b.shed) >= afterShed {
+			b.shedBytes = 0
+		}
+		b.shed, b.shedBytes = now, b.shedBytes+move.size
 	}
 }
 

@@ -101,6 +101,8 @@ type permits struct {
 	lost, lostDirs, stalled, high []int32
 	// highDirs are those of the high brokers that cannot relieve a directory by themselves.
 	highDirs []int32
+	// unfreed has, for high brokers, the bytes of removed replicas that may still be on their disks.
+	unfreed map[int32]int64
 	// back are the brokers that get their healed replicas again.
 	back        []int32
 	likeness    *balance.Likeness
@@ -136,7 +138,7 @@ func permitsAt(h *history, reports *survey, s settings, now time.Time) permits {
 	for _, b := range img.Brokers() {
 		marks = append(marks, reports.space(img, b.ID, p.HighPercent).HighPercent)
 	}
-	p.basis = fmt.Sprint(p.Settings, marks, p.lost, p.lostDirs, p.stalled, p.high, p.highDirs, p.back, p.differences, reports.silent, reports.old)
+	p.basis = fmt.Sprint(p.Settings, marks, p.lost, p.lostDirs, p.stalled, p.high, p.highDirs, p.unfreed, p.back, p.differences, reports.silent, reports.old)
 	return p
 }
 
@@ -149,7 +151,7 @@ func (p *permits) passed(at, now time.Time) bool {
 }
 
 func (p *permits) findTrouble(h *history, reports *survey, now time.Time) {
-	p.healsAt = map[int32]time.Time{}
+	p.healsAt, p.unfreed = map[int32]time.Time{}, map[int32]int64{}
 	// After a restart of the whole cluster, a broker that had been down before gets time to start with the others.
 	soonest := h.began.Add(min(p.settings.healAfter, p.settings.settle))
 	due := func(id int32, since time.Time, lost *[]int32) {
@@ -179,10 +181,8 @@ func (p *permits) findTrouble(h *history, reports *survey, now time.Time) {
 		}
 		due(b.ID, was.offlineSince, &p.lostDirs)
 		due(b.ID, was.stalledSince, &p.stalled)
-		if reports.space(h.img, b.ID, p.HighPercent).High && p.passed(was.shed.Add(afterShed), now) {
-			if p.high = append(p.high, b.ID); reports.reports[b.ID].DirExcess > 0 {
-				p.highDirs = append(p.highDirs, b.ID)
-			}
+		if reports.space(h.img, b.ID, p.HighPercent).High {
+			p.noteHigh(b, was, reports, now)
 		}
 	}
 	// The brokers of an outage do not return at the same moment, so its rules last for another healing time.
@@ -191,6 +191,20 @@ func (p *permits) findTrouble(h *history, reports *survey, now time.Time) {
 		for id, at := range p.healsAt {
 			p.healsAt[id] = latest(at, end)
 		}
+	}
+}
+
+// noteHigh lets replicas leave a broker above its high mark, once its disks show what earlier moves have freed. A full broker rejects
+// producers meanwhile, so there an estimate has to do.
+func (p *permits) noteHigh(b *metadata.Broker, was *brokerHistory, reports *survey, now time.Time) {
+	if !p.passed(was.shed.Add(afterShed), now) {
+		if !isFull(b) {
+			return
+		}
+		p.unfreed[b.ID] = was.shedBytes
+	}
+	if p.high = append(p.high, b.ID); reports.reports[b.ID].DirExcess > 0 {
+		p.highDirs = append(p.highDirs, b.ID)
 	}
 }
 

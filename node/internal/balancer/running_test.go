@@ -245,3 +245,15 @@ func TestJustTheOptionalMovesKeepASpareCopy(t *testing.T) {
 		}
 	}
 }
+
+func TestAFullBrokerIsRelievedWithoutAPause(t *testing.T) {
+	inWorld(t, 3, balance.ModeHeal, func(t *testing.T, w *world) {
+		w.change(func() { w.size = 1 })
+		w.create("t", manyMoves+1)
+		w.start(4)
+		w.alter(1, func(m *machine) { m.foreign, m.degraded.All = 999*gib, metadata.DiskFull })
+		if w.pass(10 * time.Second); w.Image().ReplicaCount(1) > 0 {
+			t.Errorf("%+v", w.status())
+		}
+	})
+}

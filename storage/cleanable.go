@@ -22,6 +22,8 @@ type cleanJob struct {
 	// These describe the log when the job was made. state is nil if the log does not follow the rules of internal/compaction.
 	cuts, end int64
 	state     *agreed.State
+	// room is Log.cleanerRoom before the clean.
+	room int64
 }
 
 // ratio is the dirty share of what can be cleaned.

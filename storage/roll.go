@@ -42,7 +42,6 @@ func (l *Log) makeSpare() error {
 	}
 	name := path.Join(l.path, fileName(seq, nextSuffix))
 	cfg := l.Config()
-	cfg.Preallocate = cfg.Preallocate && l.Full() == nil // a whole segment would take the reserve
 	f, padded, err := createLogFile(l.files, name, &cfg)
 	if err != nil {
 		return l.dir.failOpen(err)

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -272,21 +273,23 @@ func (l *Log) ReserveExhausted() bool { return l.dir.space.exhausted() }
 // RefusesCopies returns a *FullError if the directory has no room for n more bytes from the log's leader, whatever the topic.
 func (l *Log) RefusesCopies(n int) error { return l.dir.space.refusesAppend(Replication, n) }
 
-// cleanerHasRoom says whether the cleaner may write n more bytes of the log. The cleaner uses the reserve only if the directory
-// is full anyway. Internal topics grow in a full directory, so their cleaner has to work even when their appends have stopped.
-func (l *Log) cleanerHasRoom(n int) bool {
+// cleanerRoom returns how many more bytes of the log the cleaner may write. The cleaner uses the reserve only if the directory is full
+// anyway. Internal topics grow in a full directory, so their cleaner has to work even when their appends have stopped.
+func (l *Log) cleanerRoom() int64 {
 	s := l.dir.space.last.Load()
 	switch {
 	case s.ReserveBytes == 0:
-		return true
+		return math.MaxInt64
 	case !s.Full:
 		// The directory would stay full after the copy is gone. The margin is for the writes since the last measurement.
-		return s.FreeBytes-int64(n)-s.ReserveBytes >= s.ReserveBytes/8
+		return max(0, s.FreeBytes-s.ReserveBytes-s.ReserveBytes/8)
 	case !l.cfg.Load().Internal:
-		return !l.ReserveExhausted()
+		return max(0, s.FreeBytes-levelsOf(s.ReserveBytes).copies)
 	}
-	return s.FreeBytes-int64(n) >= levelsOf(s.ReserveBytes).last
+	return max(0, s.FreeBytes-levelsOf(s.ReserveBytes).last)
 }
+
+func (l *Log) cleanerHasRoom(n int) bool { return int64(n) <= l.cleanerRoom() }
 
 // watchSpace is the duty that measures a directory.
 func (m *Manager) watchSpace(d *logDir, _ time.Time) {
@@ -303,6 +306,7 @@ func (m *Manager) freeSpace(d *logDir, now time.Time) {
 	const never = 100 * 365 * 24 * time.Hour
 	m.removeDue(d, now.Add(never)) // first, because retention writes indexes and snapshots
 	m.eachLog(d, func(l *Log) {
+		l.releasePreallocated()
 		if n, _ := l.applyRetention(now); n > 0 { // an error has taken the directory offline, or the next round tries again
 			m.removeDue(d, now.Add(never)) // the next log may need the space
 		}

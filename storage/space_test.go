@@ -329,4 +329,26 @@ func TestTheCleanersCopyMakesNoDirectoryFull(t *testing.T) {
 	if v.tick(); v.l.Full() != nil || v.m.Space("/d").FreeBytes >= 2*smallReserve {
 		t.Errorf("want a directory with less than twice its reserve that is not full: %+v", v.m.Space("/d"))
 	}
+	v.mem.SetCapacity(2 * smallCapacity)
+	if v.tick(); v.m.Clean(v.now) == 0 {
+		t.Error("the log is not cleaned as soon as there is room")
+	}
+}
+
+func TestPreallocatedSegmentsKeepNoDirectoryFull(t *testing.T) {
+	v := newSmallVolume(t, DefaultReserve)
+	cfg := DefaultLogConfig()
+	cfg.SegmentBytes, cfg.Preallocate = smallReserve*3/4, true
+	for n := range int32(6) {
+		l, err := v.m.CreateLog(TopicPartition{Topic: "sparse", Partition: n}, TopicID{2}, cfg)
+		must(t, err)
+		appendKeyed(t, l, []byte("key"), []byte("value"))
+		must(t, l.Full())
+	}
+	v.fill(Client)
+	v.tick()
+	must(t, v.append(Client))
+	if data, err := readAll(v.m.Log(TopicPartition{Topic: "sparse"}), 500); err != nil || len(data) == 0 {
+		t.Errorf("the record of a preallocated segment is gone: %v", err)
+	}
 }

@@ -43,6 +43,10 @@ type fetchers struct {
 
 type fetcherID struct{ leader, n int32 }
 
+// firstMoveFetcher is the lowest number of the fetchers that fill the balancer's new replicas. In a shared fetcher, each write with
+// acks=all would wait for whole responses of their backlog.
+const firstMoveFetcher = 1000
+
 // fetcherChoice is the fetcher of a partition, and the partition's turn among those of its leader.
 type fetcherChoice struct {
 	fetcherID
@@ -83,6 +87,9 @@ func (fs *fetchers) follow(p *Partition, leader, epoch int32) {
 	defer fs.mu.Unlock()
 	id := PartitionID{Topic: p.id, Partition: p.index}
 	to := fs.choose(id, leader)
+	if p.copyTo(fs.node) != nil {
+		to.n += firstMoveFetcher
+	}
 	if from, ok := fs.of[id]; ok && from != to {
 		fs.leave(id, from.fetcherID)
 	}

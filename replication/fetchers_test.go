@@ -8,6 +8,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/metadata"
 )
 
 // Brokers lead a topic's partitions in turn, so the indexes of one leader are all equal modulo the number of brokers.
@@ -40,6 +41,15 @@ func TestFetchersShareThePartitionsOfALeaderEvenly(t *testing.T) {
 		}
 		if !maps.Equal(before, fs.of) {
 			t.Errorf("%+v: a new leader epoch moved partitions to other fetchers", c)
+		}
+		moved := follower(t, 0)
+		moved.env.nodeID, moved.env.movesIn = 1, newMoveThrottle(moved.env.elapsed)
+		for _, isr := range [][]int32{{2}, {2, 1}} {
+			moved.followMove(&metadata.Partition{Leader: 2, ISR: isr, Adding: []int32{1}, MoveReason: "drain"})
+			fs.follow(moved, 2, 3)
+			if alone := fs.all[fs.of[PartitionID{Topic: moved.id}].fetcherID].given == 1; alone != (len(isr) == 1) {
+				t.Errorf("%+v: with the ISR %v, the new replica of a move has its own fetcher: %v", c, isr, alone)
+			}
 		}
 		fs.close()
 	}

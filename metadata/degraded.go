@@ -12,8 +12,8 @@ import (
 //
 //   - The least degraded member leads (Successor).
 //   - A replica that does not keep up (KeepsUp) is Dispensable while min.insync.replicas members are less
-//     degraded. The leader does not wait for such a replica, and does not let it join. The exception is an
-//     Unreachable follower that keeps up with this leader.
+//     degraded. The leader does not wait for such a replica, and does not let it join. A leader counts an
+//     Unreachable follower that keeps up with it as OnProbation.
 //
 // So nothing changes when all replicas are degraded alike, and no partition loses its leader.
 
@@ -209,11 +209,13 @@ func (p *Partition) Successor(h Health) int32 {
 }
 
 // HandoverWaitsFor says whether a leader that hands the partition over waits until a follower has its records. Only such a follower
-// may succeed the leader. These are the members of the ISR that a reassignment keeps, or all members if it keeps no follower in the ISR.
+// may succeed the leader. These are the members of the ISR that a reassignment keeps, or all members if it keeps no follower in the ISR,
+// or while a new replica is still being filled.
 // The answer does not depend on conditions, which the leader and the controller may see differently.
 func (p *Partition) HandoverWaitsFor(follower int32) bool {
 	stays := func(id int32) bool { return id != p.Leader && !slices.Contains(p.Removing, id) }
-	return slices.Contains(p.ISR, follower) && (stays(follower) || !slices.ContainsFunc(p.ISR, stays))
+	isBeingFilled := func(id int32) bool { return !slices.Contains(p.ISR, id) && stays(id) }
+	return slices.Contains(p.ISR, follower) && (stays(follower) || !slices.ContainsFunc(p.ISR, stays) || slices.ContainsFunc(p.Adding, isBeingFilled))
 }
 
 func (p *Partition) successor(h Health, electable func(int32) bool) int32 {

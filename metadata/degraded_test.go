@@ -154,3 +154,16 @@ func TestProbationOnlyMovesTheLeadership(t *testing.T) {
 		}
 	}
 }
+
+func TestAFullLeaderHandsOverToTheOnlyReplicaWithRoomDuringAMove(t *testing.T) {
+	d := newDay(t, "1")
+	d.boot(4)
+	if err := d.move(0, 1, 2, 4); err != nil {
+		t.Fatal(err)
+	}
+	d.report(2, metadata.DegradedReplicas{All: metadata.DiskFull})
+	d.report(1, metadata.DegradedReplicas{All: metadata.DiskFull})
+	if d.handOver(); d.part().Leader != 3 {
+		t.Errorf("%+v", d.part())
+	}
+}

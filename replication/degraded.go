@@ -27,27 +27,25 @@ func (p *Partition) degradation(id int32) metadata.Degradation {
 	return img.Degradation(id, metadata.ID(p.id), p.index)
 }
 
-// dispensable says that a follower is degraded, and that an ISR is large enough without it.
+// observed is the metadata.Health of the partition as its leader sees it. The mark Unreachable is for a whole broker, and outlasts its cause.
+// A follower that keeps up with this leader has its broken links elsewhere, so it only should not lead. The caller holds mu.
+func (l *leadership) observed(id int32) metadata.Degradation {
+	keepsUp := func(r Replica) bool { return r.ID == id && r.CaughtUp(l.logEnd, l.env.clockMs(), joinWaitMs) }
+	marked := l.degradation(id)
+	if marked == metadata.Unreachable && slices.ContainsFunc(l.followers, keepsUp) {
+		return metadata.OnProbation
+	}
+	return marked
+}
+
+// dispensable says that a follower is degraded, and that an ISR is large enough without it. The caller holds mu.
 func (l *leadership) dispensable(id int32, isr []int32) bool {
-	return l.env.degradedImage() != nil && metadata.Health(l.degradation).Dispensable(id, isr, int(l.state.requiredISR()))
+	return l.env.degradedImage() != nil && metadata.Health(l.observed).Dispensable(id, isr, int(l.state.requiredISR()))
 }
 
-// keepsUpThoughUnreachable says that the broken links of a follower are those to other nodes. The mark is for the whole broker and outlasts
-// its cause, so it must not cost this partition a complete replica. The caller holds mu.
-func (l *leadership) keepsUpThoughUnreachable(id int32) bool {
-	return l.degradation(id) == metadata.Unreachable && slices.ContainsFunc(l.followers, func(r Replica) bool {
-		return r.ID == id && r.CaughtUp(l.logEnd, l.env.clockMs(), joinWaitMs)
-	})
-}
-
-// waitsForDispensable says that the high watermark waits for a dispensable member of an ISR. The caller holds mu.
-func (l *leadership) waitsForDispensable(r *Replica, isr []int32) bool {
-	return max(r.LogEnd, l.watermark.Load()) < l.logEnd && slices.Contains(isr, r.ID) && l.dispensable(r.ID, isr)
-}
-
-// holdsUpWrites says that a degraded follower has to leave an ISR. The caller holds mu.
+// holdsUpWrites says that the high watermark waits for a dispensable member of an ISR. The caller holds mu.
 func (l *leadership) holdsUpWrites(r *Replica, isr []int32) bool {
-	return l.waitsForDispensable(r, isr) && !l.keepsUpThoughUnreachable(r.ID)
+	return max(r.LogEnd, l.watermark.Load()) < l.logEnd && slices.Contains(isr, r.ID) && l.dispensable(r.ID, isr)
 }
 
 // dismissDegraded has the ISR looked at if a follower holds up writes. The caller holds mu.
@@ -56,13 +54,13 @@ func (l *leadership) dismissDegraded() {
 		return
 	}
 	for i := range l.followers {
-		switch r := &l.followers[i]; {
-		case !l.waitsForDispensable(r, l.state.isr):
-		case l.keepsUpThoughUnreachable(r.ID):
-			l.advanceAfter(r.CaughtUpMs + joinWaitMs - l.env.clockMs())
-		default:
+		r := &l.followers[i]
+		if l.holdsUpWrites(r, l.state.isr) {
 			l.env.mayGrow(l.Partition)
 			return
+		}
+		if r.LogEnd < l.logEnd && l.observed(r.ID) != l.degradation(r.ID) {
+			l.advanceAfter(r.CaughtUpMs + joinWaitMs - l.env.clockMs()) // by then the follower may no longer keep up
 		}
 	}
 }
@@ -73,7 +71,7 @@ func (l *leadership) hasSuccessor() bool {
 	if !s.givingBack && l.degradation(l.env.nodeID) == metadata.Healthy {
 		return false
 	}
-	part := metadata.Partition{Leader: s.leader, Replicas: s.replicas, ISR: s.isr, Removing: s.removing(), GivingBack: s.givingBack}
+	part := s.forHandover()
 	return part.Successor(l.degradation) != metadata.NoLeader
 }
 
@@ -83,6 +81,8 @@ func (l *leadership) refusedForFullFollower(origin storage.Origin) error {
 	if l.env.degradedImage() == nil || origin != storage.Client || l.internal {
 		return nil
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	isr := l.state.isr
 	for _, id := range isr {
 		if id != l.env.nodeID && l.degradation(id) == metadata.DiskFull && !l.dispensable(id, isr) {

@@ -142,3 +142,32 @@ func TestUnreachableFollowerIsInTheISRWhileItKeepsUp(t *testing.T) {
 		}
 	})
 }
+
+func TestUnreachableFollowerThatKeepsUpMakesAFullOneDispensable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := ledBy1(t, 1, 2, 3)
+		p.setMinISR(2)
+		degrade(t, p, metadata.Healthy, metadata.DiskFull, metadata.Unreachable)
+		mustFollow(t, p, 3, 0)
+		produce(t, p, 1)
+		if ch, _ := p.proposal(); !slices.Equal(isrIDs(ch.NewISR), []int32{1, 3}) {
+			t.Errorf("proposal %+v", ch)
+		}
+	})
+}
+
+func TestDeleteRecordsWaitsForADegradedMemberOfTheISR(t *testing.T) {
+	p := ledBy1(t, 1, 2)
+	produce(t, p, 3)
+	mustFollow(t, p, 2, 3)
+	degrade(t, p, metadata.Healthy, metadata.Stalled)
+	if _, err := p.DeleteRecords(3); err != nil || len(p.leadership.Load().lows) != 1 {
+		t.Fatalf("the deletion does not wait for a follower that may be elected: %v", err)
+	}
+	produce(t, p, 1)
+	ch, _ := p.proposal()
+	p.committed(ch, metadata.ISRResult{LeaderEpoch: 1, PartitionEpoch: 2, ISR: []int32{1}})
+	if len(p.leadership.Load().lows) != 0 {
+		t.Error("the deletion still waits after the follower has left the ISR")
+	}
+}

@@ -117,7 +117,8 @@ func (l *leadership) lowMoved() {
 	}
 	low := min(log.LogStartOffset(), l.tierStart(log))
 	for _, r := range l.followers {
-		if l.eligible(r.ID) && !l.dispensable(r.ID, l.state.isr) {
+		// A member of the ISR may be elected however degraded it is, and would bring the records back.
+		if l.eligible(r.ID) || l.isUp(r.ID) && l.countedISR().InMaximal(r.ID) {
 			low = min(low, r.LogStart)
 		}
 	}

@@ -15,7 +15,9 @@ import (
 // storage allows if the ISR needs the replica. The caller holds role.
 func (p *Partition) refusesCopies(log *storage.Log, batches []byte) error {
 	full, s := log.Full(), &p.state
-	if full == nil {
+	if full == nil && p.isLeader() && !p.internal {
+		return p.refusesUncommitted(log)
+	} else if full == nil {
 		return nil
 	}
 	inISR := slices.Contains(s.isr, p.env.nodeID)
@@ -31,13 +33,13 @@ func (p *Partition) refusesCopies(log *storage.Log, batches []byte) error {
 	return log.RefusesCopies(len(batches))
 }
 
-// refusesUncommitted rejects acks=0 and acks=1 if the records could not be committed and the disk is nearly full. Retention deletes nothing
-// above the high watermark, so no setting could free a disk that such records have filled. The caller holds role.
-func (l *leadership) refusesUncommitted(log *storage.Log, origin storage.Origin) error {
-	if origin != storage.Client || !l.state.underMinISR() || !log.NearlyFull() {
+// refusesUncommitted stops acks=0, acks=1 and the copy of a mirror topic if the records could not be committed and the disk is nearly full.
+// Retention deletes nothing above the high watermark, so no setting could free a disk that such records have filled. The caller holds role.
+func (p *Partition) refusesUncommitted(log *storage.Log) error {
+	if !p.state.underMinISR() || !log.NearlyFull() {
 		return nil
 	}
-	return fmt.Errorf("%w, and the log directory is nearly full: start the other replicas, or lower min.insync.replicas", l.state.enoughInSync())
+	return fmt.Errorf("%w, and the log directory is nearly full: start the other replicas, or lower min.insync.replicas", p.state.enoughInSync())
 }
 
 func onlyMarkers(batches []byte) bool {

@@ -101,6 +101,9 @@ func TestRecordsThatCannotBeCommittedFillNoDisk(t *testing.T) {
 	if space := logs.Space("/d"); !errors.Is(err, kerr.NotEnoughReplicas) || log.Size() < reserve || space.FreeBytes < 2*reserve {
 		t.Errorf("after %d bytes: %v, with %+v", log.Size(), err, space)
 	}
+	if err := p.refusesCopies(log, batchOf(1, "v")); !errors.Is(err, kerr.NotEnoughReplicas) {
+		t.Errorf("the copy from the source of a mirror topic: %v", err)
+	}
 	p.setMinISR(1)
 	if _, err := p.Append(batchOf(1, "v"), AppendOptions{Acks: 1, Version: 13}); err != nil {
 		t.Errorf("a record that can be committed: %v", err)

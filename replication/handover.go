@@ -101,7 +101,15 @@ func (l *leadership) continueHandoverIn(d time.Duration) {
 
 // isDrained says whether the followers that can succeed the leader have all records from before the handover.
 func (l *leadership) isDrained() bool {
-	s := &l.state
-	part := metadata.Partition{Leader: s.leader, ISR: s.isr, Removing: s.removing()}
+	part := l.state.forHandover()
 	return !slices.ContainsFunc(l.followers, func(r Replica) bool { return r.LogEnd < l.handover.end && part.HandoverWaitsFor(r.ID) })
+}
+
+// forHandover returns what decides who may succeed the leader.
+func (s *state) forHandover() metadata.Partition {
+	part := metadata.Partition{Leader: s.leader, Replicas: s.replicas, ISR: s.isr, GivingBack: s.givingBack}
+	if s.moving != nil {
+		part.Adding, part.Removing = s.moving.Adding, s.moving.Removing
+	}
+	return part
 }

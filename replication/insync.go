@@ -363,6 +363,7 @@ func (l *leadership) settle(invite bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.advance()
+	l.lowMoved()
 	if invite {
 		l.inviteFollowers()
 	}

@@ -192,9 +192,12 @@ func (l *leadership) nowForLag() int64 {
 }
 
 // eligible says whether a replica could be in the ISR. The caller holds role and mu.
-func (l *leadership) eligible(id int32) bool {
+func (l *leadership) eligible(id int32) bool { return l.isUp(id) && !l.dispensable(id, l.state.isr) }
+
+// isUp says that a replica's broker is neither fenced nor shutting down, and that its log directory has not failed.
+func (l *leadership) isUp(id int32) bool {
 	_, ok := l.env.brokerState(id)
-	return ok && (l.env.offline == nil || !l.env.offline(id, l.id, l.index)) && (!l.dispensable(id, l.state.isr) || l.keepsUpThoughUnreachable(id))
+	return ok && (l.env.offline == nil || !l.env.offline(id, l.id, l.index))
 }
 
 // ackError is the result of a produce with acks=all whose records are committed. If the ISR is too

@@ -172,14 +172,6 @@ func (s *state) requiredISR() int32 {
 	return int32(EffectiveMinISR(s.minISR, len(s.replicas)))
 }
 
-// removing returns the replicas that a reassignment removes.
-func (s *state) removing() []int32 {
-	if s.moving == nil {
-		return nil
-	}
-	return s.moving.Removing
-}
-
 func (s *state) underMinISR() bool {
 	return ISR{Committed: s.isr}.UnderMin(s.requiredISR(), len(s.replicas))
 }
@@ -492,8 +484,10 @@ func (p *Partition) takes(o *AppendOptions) (*leadership, *storage.Log, error) {
 		return nil, nil, errUnconfirmed
 	case o.Acks == -1:
 		return l, log, s.enoughInSync()
+	case o.Origin == storage.Client:
+		return l, log, p.refusesUncommitted(log)
 	}
-	return l, log, l.refusesUncommitted(log, o.Origin)
+	return l, log, nil
 }
 
 // adoptLogEnd is called when the log may have changed by other means than an append. The caller holds role exclusively, and mu.

@@ -162,7 +162,11 @@ func (c *cluster) wrongDrop(v views, old, next *metadata.Partition) string {
 			}
 		}
 		if !v.inSome(func(img *metadata.Image) bool {
-			return v.severityIn(img, id) > severity(metadata.OnProbation) && v.lessDegraded(img, id, next.ISR...) >= required
+			// An unreachable follower counts as on probation while it keeps up, which only its leader knows.
+			others := slices.DeleteFunc(slices.Clone(next.ISR), func(member int32) bool {
+				return member != next.Leader && v.severityIn(img, member) == severity(metadata.Unreachable)
+			})
+			return v.severityIn(img, id) > severity(metadata.OnProbation) && v.lessDegraded(img, id, others...)+len(next.ISR)-len(others) >= required
 		}) {
 			return "a follower that kept up was dropped, without min.insync.replicas less degraded members"
 		}

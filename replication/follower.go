@@ -89,7 +89,7 @@ func (p *Partition) take(epoch int32, asked int64, f *Fetched) error {
 	if err != nil || log.LogEndOffset() != asked {
 		return err
 	}
-	if full := p.refusesCopies(log, f.Records); full != nil && len(f.Records) > 0 {
+	if full := p.refusesCopies(log, f.Records); full != nil && len(f.Records) > 0 && !p.compactedBacklogFits(log, f) {
 		return p.takeStartOnly(log, f, asked, full)
 	}
 	if err := p.admit(log, f); err != nil {

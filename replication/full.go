@@ -33,6 +33,19 @@ func (p *Partition) refusesCopies(log *storage.Log, batches []byte) error {
 	return log.RefusesCopies(len(batches))
 }
 
+// compactedBacklogFits says that a full follower has room for all that its leader has compacted since. Only these records, which include the
+// tombstones, let the follower's own cleaner free the log. Their size is estimated from the first batch, so that a backlog that cannot
+// be completed does not use up the room. The caller holds role.
+func (p *Partition) compactedBacklogFits(log *storage.Log, f *Fetched) bool {
+	first, _, err := protocol.NextBatch(f.Records)
+	if err != nil || p.isLeader() || first.BaseOffset() >= f.Compaction.Clean {
+		return false
+	}
+	bytesPerOffset := float64(len(first)) / float64(first.LastOffsetDelta()+1)
+	backlog := max(bytesPerOffset*float64(f.Compaction.Clean-first.BaseOffset()), float64(len(f.Records)))
+	return backlog <= float64(log.RoomBeforeCleaning())
+}
+
 // refusesUncommitted stops acks=0, acks=1 and the copy of a mirror topic if the records could not be committed and the disk is nearly full.
 // Retention deletes nothing above the high watermark, so no setting could free a disk that such records have filled. The caller holds role.
 func (p *Partition) refusesUncommitted(log *storage.Log) error {

@@ -109,3 +109,23 @@ func TestRecordsThatCannotBeCommittedFillNoDisk(t *testing.T) {
 		t.Errorf("a record that can be committed: %v", err)
 	}
 }
+
+func TestAFullFollowerCopiesACompactedBacklogThatFits(t *testing.T) {
+	const capacity = 64 << 20
+	logs, log := logOnVolume(t, capacity)
+	defer closeLogs(t, logs)
+	logs.SetSpaceLimits(storage.SpaceLimits{MinFreeBytes: capacity + 1})
+	logs.Tick(time.Now())
+	p := newPartition(ledBy1(t, 1).env, "t", storage.TopicID{1}, 0, false, log, nil)
+	if _, err := p.assign(assignment{leader: 2, leaderEpoch: 1, partitionEpoch: 1, replicas: []int32{2, 1}, isr: []int32{2}}); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ leadersClean, wantEnd int64 }{{0, 0}, {capacity, 0}, {1000, 5}} {
+		response := Fetched{Records: batchOf(5, "v")}
+		protocol.Batch(response.Records).SetLeaderEpoch(1)
+		response.Compaction.Clean = c.leadersClean
+		if err := p.take(1, 0, &response); log.LogEndOffset() != c.wantEnd {
+			t.Errorf("%+v: the log ends at %d: %v", c, log.LogEndOffset(), err)
+		}
+	}
+}

@@ -270,6 +270,12 @@ func (l *Log) NearlyFull() bool {
 // ReserveExhausted says that the rest of the directory's reserve is only for the broker's own writes.
 func (l *Log) ReserveExhausted() bool { return l.dir.space.exhausted() }
 
+// RoomBeforeCleaning returns how many bytes a full directory can take, and still leave the cleaner half of its part of the reserve.
+func (l *Log) RoomBeforeCleaning() int64 {
+	s := l.dir.space.last.Load()
+	return s.FreeBytes - s.ReserveBytes/2 - levelsOf(s.ReserveBytes).copies/2
+}
+
 // RefusesCopies returns a *FullError if the directory has no room for n more bytes from the log's leader, whatever the topic.
 func (l *Log) RefusesCopies(n int) error { return l.dir.space.refusesAppend(Replication, n) }
 

@@ -14,7 +14,8 @@ import (
 //
 // If those differ among themselves, the standard is the one that is closest to the last Agreement. Brokers that were started with the
 // wrong file thus set no standard, however many they are, and however many replicas they get. Only among equally close ones, the
-// settings with the most replicas in the cluster count. Defaults that a broker does not report are like all others.
+// settings with the most replicas in the cluster count. A broker that does not report its defaults may get any replica. If none of a
+// partition's brokers reports them, the standard of the whole cluster applies.
 type Likeness struct {
 	brokers map[int32]*traits
 	ids     []int32
@@ -33,6 +34,8 @@ type trait struct {
 	// running says that one of these brokers is running. distance counts the names in which they differ from the Agreement.
 	running  bool
 	distance int
+	// agreed says that the values are exactly those of the Agreement.
+	agreed bool
 	// lacks has what a broker with this trait lacks of another trait, for the traits that it is not like.
 	lacks map[*trait]difference
 }
@@ -91,6 +94,7 @@ func NewLikeness(brokers []Broker, agreed Agreement, replicas func(broker int32)
 	for kind, all := range known {
 		for _, t := range all {
 			t.distance = len(t.compare(&trait{values: agreed[kind]}, kind))
+			t.agreed = maps.Equal(t.values, agreed[kind])
 			if !t.running || t.replicas == 0 { // the cluster has moved on from these settings, or has yet to use them
 				t.distance = math.MaxInt
 			}
@@ -122,8 +126,16 @@ func (t *trait) outranks(other *trait) bool {
 	return t.distance < other.distance || t.distance == other.distance && t.replicas > other.replicas
 }
 
-// standard returns the broker that sets the standard for one kind of trait among some brokers. The trait is nil if none is known.
+// standard returns the broker that sets the standard for one kind of trait among some brokers, or else among all. The trait is nil if
+// none is known.
 func (l *Likeness) standard(among []int32, kind int) (broker int32, best *trait) {
+	if broker, best = l.highestRanked(among, kind); best == nil {
+		return l.highestRanked(l.ids, kind)
+	}
+	return broker, best
+}
+
+func (l *Likeness) highestRanked(among []int32, kind int) (broker int32, best *trait) {
 	for _, id := range among {
 		if own := l.brokers[id]; own != nil && own[kind] != nil && (best == nil || own[kind].outranks(best)) {
 			broker, best = id, own[kind]
@@ -149,6 +161,14 @@ func (l *Likeness) Suits(broker int32, replicas []int32) bool {
 		}
 	}
 	return true
+}
+
+// MayReplace says whether a broker may take over a replica that has to leave, although a listener is being added to the cluster: both
+// brokers still have the agreed listeners, so no client loses a replica that it could reach.
+func (l *Likeness) MayReplace(broker, leaving int32, replicas []int32) bool {
+	own, former := l.brokers[broker], l.brokers[leaving]
+	return own != nil && former != nil && own[listeners] != nil && own[listeners].agreed && own[listeners] == former[listeners] &&
+		l.lacks(broker, replicas, topicDefaults) == nil && l.lacks(broker, replicas, commonSettings) == nil
 }
 
 // Mixed says whether the brokers of a partition differ among themselves.

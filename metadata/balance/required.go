@@ -38,7 +38,11 @@ func (p *planner) replace(r replica, reason Reason) {
 		}
 		return to
 	}
-	if to := find(func(b *broker) bool { return p.mayGoTo(r, b) }); to != nil {
+	to := find(func(b *broker) bool { return p.mayGoTo(r, b) })
+	if to == nil {
+		to = find(func(b *broker) bool { return r.isOpenTo(b) && p.likeness.MayReplace(b.ID, r.on[r.at].ID, r.Replicas) })
+	}
+	if to != nil {
 		p.moveInTopic(r, to, reason)
 		return
 	}
@@ -57,9 +61,9 @@ func (p *planner) replace(r replica, reason Reason) {
 	}
 }
 
-// demoteUnlike puts all unlike brokers at the end of a list to which IgnoreDifferences has added one, so that they lead last.
+// demoteUnlike puts all unlike brokers at the end of a list to which replace has added one, so that they lead last.
 func (p *planner) demoteUnlike() {
-	if !p.IgnoreDifferences {
+	if p.likeness.uniform {
 		return
 	}
 	p.eachPartition(false, func(t *part) {

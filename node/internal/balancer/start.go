@@ -154,7 +154,8 @@ func fits(img *metadata.Image, p permits, t *metadata.Topic, m balance.Move) boo
 
 // suits says whether a broker is like those that have a partition, or need not be.
 func (p *permits) suits(broker int32, replicas []int32, reason balance.Reason) bool {
-	return p.IgnoreDifferences && (reason == balance.ForDrain || reason == balance.ForHealing) || p.likeness.Suits(broker, replicas)
+	return p.likeness.Suits(broker, replicas) || (reason == balance.ForDrain || reason == balance.ForHealing) &&
+		(p.IgnoreDifferences || slices.ContainsFunc(replicas, func(id int32) bool { return p.likeness.MayReplace(broker, id, replicas) }))
 }
 
 func isDraining(img *metadata.Image, broker int32) bool {

@@ -132,7 +132,7 @@ func Reasons() []Reason {
 
 // ObstacleKinds returns all kinds of obstacles.
 func ObstacleKinds() []ObstacleKind {
-	return []ObstacleKind{TooFewBrokers, TooLittleRoom, NoLeader, Pinned, Reassigning, Outage, Stuck, Unlike}
+	return []ObstacleKind{TooFewBrokers, TooLittleRoom, NoLeader, Pinned, Reassigning, Outage, Stuck, Unlike, OutOfSync}
 }
 
 // noRoomMessage is the message of TooLittleRoom. It names the emptiest of the brokers that could otherwise take the replica.

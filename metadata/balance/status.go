@@ -56,6 +56,8 @@ const (
 	Stuck ObstacleKind = "stuck"
 	// Unlike means that the brokers with room lack a listener of the partition's brokers, or have other settings.
 	Unlike ObstacleKind = "unlike"
+	// OutOfSync means that a move has copied the replica, and cannot drop it until another replica is in sync.
+	OutOfSync ObstacleKind = "out_of_sync"
 )
 
 // MaxListed is the most moves and the most obstacles that a Status or a DrainCheck lists.

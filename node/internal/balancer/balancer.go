@@ -249,6 +249,7 @@ func (b *Balancer) replan() {
 	settings.Eager = slices.ContainsFunc(old.queue, func(m balance.Move) bool { return m.Reason == balance.ForCounts })
 	cluster := b.view(b.permits, now)
 	result := balance.Plan(cluster, settings)
+	result.Obstacles = append(result.Obstacles, obstaclesOfWaitingMoves(b.history, b.permits.settings)...)
 	b.plan = plan{queue: result.Moves, obstacles: result.Obstacles, held: result.Held, at: now, basis: b.permits.basis, partitions: len(cluster.Partitions)}
 	b.plan.incomplete = slices.ContainsFunc(cluster.Partitions, func(p balance.Partition) bool {
 		return (settings.Even || settings.Return && p.Returns != nil) && (p.UnderReplicated || p.Blocked != "" || p.Avoid != nil)

@@ -172,7 +172,13 @@ func (p *permits) findTrouble(h *history, reports *survey, now time.Time) {
 		if b.Mode == metadata.ModeDrain && !was.up && h.img.ReplicaCount(b.ID) > 0 && p.passed(latest(was.downSince().Add(p.settings.healAfter), soonest), now) {
 			p.lost = append(p.lost, b.ID)
 		}
-		if b.Mode != metadata.ModeNormal || h.img.ReplicaCount(b.ID) == 0 {
+		if b.Mode == metadata.ModeDrain || h.img.ReplicaCount(b.ID) == 0 {
+			continue
+		}
+		if was.up && reports.space(h.img, b.ID, p.HighPercent).High {
+			p.noteHigh(b, was, reports, now)
+		}
+		if b.Mode != metadata.ModeNormal {
 			continue
 		}
 		if !was.up {
@@ -181,9 +187,6 @@ func (p *permits) findTrouble(h *history, reports *survey, now time.Time) {
 		}
 		due(b.ID, was.offlineSince, &p.lostDirs)
 		due(b.ID, was.stalledSince, &p.stalled)
-		if reports.space(h.img, b.ID, p.HighPercent).High {
-			p.noteHigh(b, was, reports, now)
-		}
 	}
 	// The brokers of an outage do not return at the same moment, so its rules last for another healing time.
 	if end := h.outageEnded.Add(p.settings.healAfter); len(p.healsAt) > 0 && !p.Outage && !p.passed(end, now) {

@@ -56,6 +56,13 @@ func TestACompleteCopyIsKeptWhileItsMoveWaitsForAnotherReplica(t *testing.T) {
 		if copied += w.pass(25 * time.Minute); copied != gib {
 			t.Errorf("%d bytes were copied: %+v", copied, w.status())
 		}
+		if s := w.status(); s.Brokers[0].Blocked != 1 || s.Obstacles[0].Kind != balance.OutOfSync {
+			t.Errorf("%+v", s)
+		}
+		w.start(2)
+		if w.pass(time.Minute); w.status().Blocked > 0 {
+			t.Errorf("%+v", w.status())
+		}
 	})
 }
 
@@ -254,6 +261,38 @@ func TestAFullBrokerIsRelievedWithoutAPause(t *testing.T) {
 		w.alter(1, func(m *machine) { m.foreign, m.degraded.All = 999*gib, metadata.DiskFull })
 		if w.pass(10 * time.Second); w.Image().ReplicaCount(1) > 0 {
 			t.Errorf("%+v", w.status())
+		}
+	})
+}
+
+// Whenever a disk fills during evening out, and whichever part its broker has in the moves, the disk is relieved.
+func TestAFullBrokerIsRelievedDuringMovesAndMaintenance(t *testing.T) {
+	for full := int32(1); full <= 3; full++ {
+		for _, mode := range []string{"normal", "maintenance"} {
+			inWorld(t, 3, balance.ModeFull, func(t *testing.T, w *world) {
+				w.create("t", 2)
+				w.start(4)
+				w.start(5)
+				w.pass(5*time.Minute + 10*time.Second)
+				w.set(int(full), metadata.BrokerModeKey, mode)
+				w.alter(full, func(m *machine) { m.foreign, m.degraded.All = 997*gib, metadata.DiskFull })
+				if w.pass(10 * time.Minute); w.Image().ReplicaCount(full) > 0 {
+					t.Errorf("broker %d, %s: %+v", full, mode, w.status())
+				}
+			})
+		}
+	}
+}
+
+func TestADrainMustLeaveAPlaceForAnEarlierDrain(t *testing.T) {
+	inWorld(t, 4, balance.ModeOff, func(t *testing.T, w *world) {
+		w.create("t", 1, 1, 2, 3)
+		w.set(0, pausedKey, "true")
+		w.drain(2)
+		for id := int32(1); id <= 4; id++ {
+			if check, err := w.balancers[101].CheckDrain(t.Context(), []int32{id}); err != nil || check.Possible != (id == 2) {
+				t.Errorf("broker %d: %+v, %v", id, check, err)
+			}
 		}
 	})
 }

@@ -194,6 +194,7 @@ func (b *Balancer) checkDrain(brokers []int32, now time.Time) (response, error) 
 		check.Replicas += img.ReplicaCount(id)
 	}
 	cluster := b.view(b.permits, now)
+	former := slices.Clone(cluster.Brokers)
 	for i := range cluster.Brokers {
 		broker := &cluster.Brokers[i]
 		broker.Draining = broker.Draining || slices.Contains(brokers, broker.ID)
@@ -206,7 +207,15 @@ func (b *Balancer) checkDrain(brokers []int32, now time.Time) (response, error) 
 	}
 	result := balance.Plan(cluster, settings)
 	elsewhere := func(o balance.Obstacle) bool { return !slices.Contains(brokers, o.Broker) }
+	ofOtherDrains := func(all []balance.Obstacle) []balance.Obstacle {
+		return slices.DeleteFunc(slices.Clone(all), func(o balance.Obstacle) bool { return !elsewhere(o) || !isDraining(img, o.Broker) })
+	}
+	others := ofOtherDrains(result.Obstacles)
 	lasting := slices.DeleteFunc(result.Obstacles, elsewhere)
+	// The plan may have given the last place to these brokers' replicas, at the cost of an earlier drain.
+	if cluster.Brokers = former; len(others) > 0 && len(others) > len(ofOtherDrains(balance.Plan(cluster, settings).Obstacles)) {
+		lasting = append(lasting, others...)
+	}
 	passing = slices.DeleteFunc(passing, func(o balance.Obstacle) bool {
 		return elsewhere(o) || o.Kind == balance.TooFewBrokers || o.Kind == balance.TooLittleRoom || o.Kind == balance.Unlike
 	})

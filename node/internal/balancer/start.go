@@ -163,6 +163,11 @@ func isDraining(img *metadata.Image, broker int32) bool {
 	return b != nil && b.Mode == metadata.ModeDrain
 }
 
+// shouldLeave says whether a replica is drained, is due to be healed, or is on a broker that needs space.
+func (p *permits) shouldLeave(img *metadata.Image, id metadata.PartitionID, part *metadata.Partition, broker int32) bool {
+	return isDraining(img, broker) || p.isLost(img, id, part, broker) || slices.Contains(p.high, broker)
+}
+
 // isLost says whether a replica is due to be healed.
 func (p *permits) isLost(img *metadata.Image, id metadata.PartitionID, part *metadata.Partition, broker int32) bool {
 	return p.settings.mode != balance.ModeOff && img.Broker(broker) == nil || slices.Contains(p.lost, broker) || p.isLostReplica(img, id, part, broker)

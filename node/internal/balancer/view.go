@@ -90,7 +90,7 @@ func (b *Balancer) partitionView(allowed permits, t *metadata.Topic, id metadata
 		p.Replicas = without(from.Replicas, from.Removing)
 	}
 	if from.MoveWaits() {
-		p.Moving = !slices.ContainsFunc(p.Replicas, func(broker int32) bool { return isDraining(h.img, broker) || allowed.isLost(h.img, id, from, broker) })
+		p.Moving = !slices.ContainsFunc(p.Replicas, func(broker int32) bool { return allowed.shouldLeave(h.img, id, from, broker) })
 	}
 	p.UnderMinISR = allowed.settings.rejectsProducers(t, from)
 	switch {

@@ -1,0 +1,31 @@
+package balancer
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gregor-broker/gregor/metadata/balance"
+)
+
+// obstaclesOfWaitingMoves has the replicas that have to leave and are copied, but stay for the sake of min.insync.replicas. The planner
+// takes their moves for ended.
+func obstaclesOfWaitingMoves(h *history, s settings) (obstacles []balance.Obstacle) {
+	for _, id := range h.moveIDs() {
+		t, part := partitionOf(h.img, id)
+		if part == nil || !part.MoveWaits() || h.moves[id].reason.Optional() {
+			continue
+		}
+		awaited := without(part.Replicas, slices.Concat(part.ISR, part.Removing))
+		if len(awaited) == 0 || len(without(part.ISR, part.Removing)) >= part.RequiredISR(s.minISR(t)) {
+			continue
+		}
+		for _, broker := range without(part.Removing, part.Adding) {
+			obstacles = append(obstacles, balance.Obstacle{
+				Topic: t.Name, Partition: id.Partition, Broker: broker, Kind: balance.OutOfSync,
+				Message: fmt.Sprintf("The replica is copied, but the partition needs it for min.insync.replicas while broker %d is out of sync. "+
+					"Start or repair that broker, or drain it.", awaited[0]),
+			})
+		}
+	}
+	return obstacles
+}

@@ -14,6 +14,8 @@ type BalancerMemory struct {
 	OutageEndedMs int64 `json:"outageEndedMs,omitempty"`
 	// Down has the brokers that are down and have replicas.
 	Down map[int32]Downtime `json:"down,omitempty"`
+	// HealsByFile says that the controller's properties file has turned the balancer on, which brokers cannot see otherwise.
+	HealsByFile bool `json:"healsByFile,omitempty"`
 	// Agreed is the balance.Agreement: the settings that all brokers last had in common.
 	Agreed [3]map[string]string `json:"agreed,omitzero"`
 }

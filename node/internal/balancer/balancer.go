@@ -76,6 +76,8 @@ type Balancer struct {
 type plan struct {
 	queue     []balance.Move
 	obstacles []balance.Obstacle
+	// needsRoom is for ReportRequest.NeedsRoom.
+	needsRoom []int32
 	// held is that of balance.Result.
 	held string
 	at   time.Time
@@ -221,7 +223,7 @@ func (b *Balancer) surveyInterval() time.Duration {
 // refresh asks the brokers, which takes time, and then looks at the metadata again.
 func (b *Balancer) refresh(ctx context.Context, sizes bool) {
 	img := b.history.img
-	b.survey.take(img, b.askBrokers(ctx, img, ReportRequest{Sizes: sizes}), time.Now())
+	b.survey.take(img, b.askBrokers(ctx, img, ReportRequest{Sizes: sizes, NeedsRoom: b.plan.needsRoom}), time.Now())
 	if sizes {
 		b.survey.sized(img)
 	}
@@ -251,6 +253,7 @@ func (b *Balancer) replan() {
 	result := balance.Plan(cluster, settings)
 	result.Obstacles = append(result.Obstacles, obstaclesOfWaitingMoves(b.history, b.permits.settings)...)
 	b.plan = plan{queue: result.Moves, obstacles: result.Obstacles, held: result.Held, at: now, basis: b.permits.basis, partitions: len(cluster.Partitions)}
+	b.plan.needsRoom = brokersThatNeedRoom(b.history.img, &b.permits, result.Obstacles)
 	b.plan.incomplete = slices.ContainsFunc(cluster.Partitions, func(p balance.Partition) bool {
 		return (settings.Even || settings.Return && p.Returns != nil) && (p.UnderReplicated || p.Blocked != "" || p.Avoid != nil)
 	})

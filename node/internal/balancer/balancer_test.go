@@ -437,8 +437,11 @@ func TestAnObsoleteLogStaysWhileItMayBeNeeded(t *testing.T) {
 		if mayDelete(metadata.Empty(), o, true, dayLater) {
 			t.Error("the log would be deleted without metadata")
 		}
-		if w.stop(1); mayDelete(w.Image(), o, true, dayLater) {
-			t.Error("the log would be deleted without a full ISR")
+		if w.stop(1); mayDelete(w.Image(), o, false, dayLater) || !mayDelete(w.Image(), o, true, o.Since) {
+			t.Error("without a full ISR, the log must go just if its room is needed")
+		}
+		if w.stop(2); mayDelete(w.Image(), o, true, dayLater) {
+			t.Error("the last spare copy would be deleted")
 		}
 	})
 }

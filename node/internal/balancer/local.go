@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -12,7 +13,6 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/metadata/balance"
 	"github.com/gregor-broker/gregor/storage"
 )
 
@@ -36,6 +36,9 @@ type Local struct {
 	Now            func() time.Time
 	Log            zerolog.Logger
 
+	// roomNeeded says that the controller has just named this broker in ReportRequest.NeedsRoom.
+	roomNeeded atomic.Bool
+
 	// mu guards the fields below. chosen are the directories that Run has asked for, and quietUntil is when disks show what moves have freed.
 	mu         sync.Mutex
 	chosen     map[storage.TopicPartition]string
@@ -47,6 +50,7 @@ func (l *Local) Report(request ReportRequest) Report {
 	img, r := l.Image(), Report{
 		HighPercent: l.Config.Int(highKey), Logs: map[string][][3]int64{}, Joining: map[string][][2]int{}, Behind: map[string][][3]int64{}, Promised: map[int]int64{},
 	}
+	l.roomNeeded.Store(slices.Contains(request.NeedsRoom, l.NodeID))
 	dirs := l.dirs(request.Sizes)
 	for _, dir := range dirs {
 		r.Disks = append(r.Disks, dir.Disk)
@@ -97,7 +101,7 @@ func (l *Local) reportHighDir(r *Report, dirs []logDir) {
 		return
 	}
 	logs, high := l.movableLogs(), dirs[at]
-	if len(dirMoves(dirs, logs, r.HighPercent)) > 0 {
+	if settingsOf(l.Config).movesBetweenDirs(l.Image()) && len(dirMoves(dirs, logs, r.HighPercent)) > 0 {
 		return
 	}
 	r.DirExcess, r.InHighDir = -high.roomBelow(high.mark(r.HighPercent)-dirMarginPercent), map[string][]int{}
@@ -146,8 +150,11 @@ func (l *Local) dirs(measure bool) (dirs []logDir) {
 
 // Run tends the log directories until ctx ends.
 func (l *Local) Run(ctx context.Context) {
-	for backoff.Sleep(ctx, idleInterval) == nil {
+	for pause := idleInterval; backoff.Sleep(ctx, pause) == nil; {
 		l.tend(ctx)
+		if pause = idleInterval; len(l.Logs.Moves()) > 0 {
+			pause = busyInterval
+		}
 	}
 }
 
@@ -156,7 +163,7 @@ func (l *Local) tend(ctx context.Context) {
 	if s.keepsLogs(img) == "" { // a pause stops only moves, and must not let the disk fill
 		l.deleteObsolete(img)
 	}
-	if s.stopped(img) != "" || s.mode == balance.ModeOff {
+	if !s.movesBetweenDirs(img) {
 		l.cancelMoves(ctx, nil)
 		return
 	}
@@ -181,16 +188,19 @@ func (l *Local) isQuiet() bool {
 	return l.Now().Before(l.quietUntil)
 }
 
-// mayDelete says whether an obsolete log is no longer needed. high says that its directory is above the high mark.
-func mayDelete(img *metadata.Image, o storage.Obsolete, high bool, now time.Time) bool {
+// mayDelete says whether an obsolete log is no longer needed. If its room is needed, a second in-sync replica is enough: the ISR
+// may be unable to become full without that room.
+func mayDelete(img *metadata.Image, o storage.Obsolete, roomNeeded bool, now time.Time) bool {
 	_, p := partitionOf(img, metadata.PartitionID{Topic: o.ID, Partition: o.Partition})
 	deleted := p == nil && len(img.Brokers()) > 0 // an image without brokers has not been loaded yet
-	return (deleted || p != nil && len(without(without(p.Replicas, p.Adding), p.ISR)) == 0) && (high || now.Sub(o.Since) >= keepObsolete)
+	replaced := p != nil && (len(without(without(p.Replicas, p.Adding), p.ISR)) == 0 || roomNeeded && len(p.ISR) > 1)
+	return (deleted || replaced) && (roomNeeded || now.Sub(o.Since) >= keepObsolete)
 }
 
 func (l *Local) deleteObsolete(img *metadata.Image) {
+	roomNeeded := l.roomNeeded.Swap(false)
 	for _, o := range l.Logs.ObsoleteLogs() {
-		if !mayDelete(img, o, l.Logs.Space(o.Dir).High, l.Now()) {
+		if !mayDelete(img, o, roomNeeded || l.Logs.Space(o.Dir).High, l.Now()) {
 			continue
 		}
 		if deleted, err := l.Logs.DeleteObsolete(o); err != nil {
@@ -283,14 +293,25 @@ func (l *Local) makeSpace(ctx context.Context, dirs []logDir, highPercent int) {
 	}
 }
 
-// cancelMoves ends the moves between directories that makeSpace has begun, except those to one of dirs that still takes logs.
+// cancelMoves ends the moves between directories that makeSpace has begun, except those to one of dirs that still takes logs and has
+// room for the rest below its high mark.
 func (l *Local) cancelMoves(ctx context.Context, dirs []logDir) {
-	for _, m := range l.Logs.Moves() {
-		fit := slices.ContainsFunc(dirs, func(d logDir) bool { return d.path == m.Dir && d.takesLogs() && d.Free >= d.Reserve })
-		if log := l.Logs.Log(m.TopicPartition); log != nil && l.chosenDir(m.TopicPartition) == m.Dir && !fit {
-			if err := l.MoveReplica(ctx, m.Topic, m.Partition, log.Dir()); err != nil {
-				l.Log.Warn().Err(err).Stringer("partition", m.TopicPartition).Msg("cannot cancel a move between log directories")
-			}
+	promised, highPercent := map[string]int64{}, l.Config.Int(highKey)
+	moves := l.Logs.Moves()
+	slices.SortFunc(moves, func(a, b storage.MoveInfo) int { return cmp.Compare(b.Size, a.Size) }) // the largest copies get the room first
+	for _, m := range moves {
+		log := l.Logs.Log(m.TopicPartition)
+		if log == nil {
+			continue
+		}
+		needed := promised[m.Dir] + max(0, log.Size()-m.Size)
+		fit := slices.ContainsFunc(dirs, func(d logDir) bool {
+			return d.path == m.Dir && d.takesLogs() && needed <= d.roomBelow(d.mark(highPercent))
+		})
+		if fit || l.chosenDir(m.TopicPartition) != m.Dir {
+			promised[m.Dir] = needed
+		} else if err := l.MoveReplica(ctx, m.Topic, m.Partition, log.Dir()); err != nil {
+			l.Log.Warn().Err(err).Stringer("partition", m.TopicPartition).Msg("cannot cancel a move between log directories")
 		}
 	}
 }

@@ -169,3 +169,62 @@ func TestAReportCountsPreallocatedSegments(t *testing.T) {
 		}
 	})
 }
+
+func TestObsoleteLogsGiveWayToHealing(t *testing.T) {
+	inWorld(t, 4, balance.ModeHeal, func(t *testing.T, w *world) {
+		w.create("t", 1, 2, 3, 4)
+		w.alter(1, func(m *machine) { m.obsolete = 800*gib - 1 })
+		w.stop(4)
+		l := openLocal(w, vfs.NewMem(), "/d")
+		defer l.Logs.Close(t.Context())
+		if tp, _ := l.create(w, "/d", 0); l.Logs.StrayObsoleteLog(tp) != nil {
+			t.Fatal("the log was not set aside")
+		}
+		for _, asked := range []int32{2, 1} {
+			l.Report(ReportRequest{NeedsRoom: []int32{asked}})
+			if l.tend(t.Context()); (l.Logs.ObsoleteLogs() == nil) != (asked == l.NodeID) {
+				t.Errorf("broker %d needs room: %v", asked, l.Logs.ObsoleteLogs())
+			}
+		}
+		w.pass(35 * time.Minute)
+		w.expect("idle 1 1 1 0")
+	})
+}
+
+func TestBrokersFollowTheModeInTheControllersFile(t *testing.T) {
+	inWorld(t, 1, balance.ModeOff, func(t *testing.T, w *world) {
+		w.stopControllers()
+		w.AlterConfigs(t.Context(), []metadata.ConfigAlteration{{
+			Resource: metadata.ConfigResource{Type: metadata.ConfigBroker}, Ops: []metadata.ConfigOp{{Key: modeKey, Kind: metadata.ConfigDelete}},
+		}}, false)
+		for _, heals := range []bool{true, false} {
+			w.balancers[100].observe()
+			if err := w.balancers[100].remember(t.Context(), heals); err != nil || settingsOf(w.values).movesBetweenDirs(w.Image()) != heals {
+				t.Errorf("%+v, %v", w.Image().BalancerMemory(), err)
+			}
+		}
+	})
+}
+
+func TestAMoveBetweenDirectoriesEndsBeforeItsTargetIsFull(t *testing.T) {
+	for from, to := range map[string]string{"/full": "/empty", "/empty": "/full"} {
+		inWorld(t, 1, balance.ModeHeal, func(t *testing.T, w *world) {
+			w.create("t", 1, 1)
+			l := openLocal(w, unequalDisks{vfs.NewMem()}, from, to)
+			defer l.Logs.Close(t.Context())
+			tp, log := l.create(w, from, 0)
+			if _, err := l.Logs.BeginMove(log, to); err != nil {
+				t.Fatal(err)
+			}
+			l.choose(tp, to)
+			cancelled := false
+			l.MoveReplica = func(context.Context, string, int32, string) error {
+				cancelled = true
+				return nil
+			}
+			if l.tend(t.Context()); cancelled != (to == "/full") {
+				t.Errorf("the move to %s: cancelled %v", to, cancelled)
+			}
+		})
+	}
+}

@@ -73,6 +73,7 @@ func (h *history) memory(heals bool) (m metadata.BalancerMemory, differs bool) {
 	was := h.img.BalancerMemory()
 	m = metadata.BalancerMemory{ReassignedMs: h.reassignedMs, UnpinnedMs: h.unpinnedMs, Agreed: h.agreed}
 	if heals {
+		m.HealsByFile = !hasDynamicMode(h.img)
 		m.Outage, m.OutageEndedMs, m.Down = h.outage, max(was.OutageEndedMs, toStore(h.outageEnded)), map[int32]metadata.Downtime{}
 		for _, b := range h.img.Brokers() {
 			if known := h.broker(b.ID); !known.up && h.img.ReplicaCount(b.ID) > 0 {
@@ -83,7 +84,8 @@ func (h *history) memory(heals bool) (m metadata.BalancerMemory, differs bool) {
 	reassigned := m.ReassignedMs > was.ReassignedMs+reassignedPrecision.Milliseconds() || m.ReassignedMs > m.UnpinnedMs && was.ReassignedMs <= was.UnpinnedMs
 	_, differences := h.compareBrokers()
 	renewed := (heals || len(differences) > 0) && !h.agreed.Equal(was.Agreed)
-	return m, reassigned || renewed || m.UnpinnedMs != was.UnpinnedMs || m.Outage != was.Outage || m.OutageEndedMs != was.OutageEndedMs || !maps.Equal(m.Down, was.Down)
+	return m, reassigned || renewed || m.UnpinnedMs != was.UnpinnedMs || m.HealsByFile != was.HealsByFile ||
+		m.Outage != was.Outage || m.OutageEndedMs != was.OutageEndedMs || !maps.Equal(m.Down, was.Down)
 }
 
 // remember stores the memory if it has changed.

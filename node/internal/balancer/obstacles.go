@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
 )
 
@@ -28,4 +29,26 @@ func obstaclesOfWaitingMoves(h *history, s settings) (obstacles []balance.Obstac
 		}
 	}
 	return obstacles
+}
+
+// brokersThatNeedRoom returns the brokers that might take a replica which has to move, if they had more room.
+func brokersThatNeedRoom(img *metadata.Image, p *permits, obstacles []balance.Obstacle) (ids []int32) {
+	candidates := slices.DeleteFunc(slices.Clone(img.Brokers()), func(b *metadata.Broker) bool { return !takesReplicas(b) })
+	for _, o := range obstacles {
+		t := img.Topic(o.Topic)
+		part := t.Partitions[o.Partition]
+		if o.Kind != balance.TooLittleRoom || !p.shouldLeave(img, metadata.PartitionID{Topic: t.ID, Partition: o.Partition}, part, o.Broker) {
+			continue
+		}
+		rest := candidates[:0]
+		for _, b := range candidates {
+			if slices.Contains(part.Replicas, b.ID) {
+				rest = append(rest, b)
+			} else {
+				ids = append(ids, b.ID)
+			}
+		}
+		candidates = rest
+	}
+	return ids
 }

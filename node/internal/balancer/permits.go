@@ -62,6 +62,15 @@ func NewClusterDefaults(v *config.Values) map[string]string {
 	return map[string]string{modeKey: balance.ModeFull}
 }
 
+func hasDynamicMode(img *metadata.Image) bool {
+	return img.Config(metadata.ConfigResource{Type: metadata.ConfigBroker})[modeKey] != ""
+}
+
+// movesBetweenDirs says whether a broker with these settings relieves its own log directories.
+func (s settings) movesBetweenDirs(img *metadata.Image) bool {
+	return s.stopped(img) == "" && (s.mode != balance.ModeOff || img.BalancerMemory().HealsByFile && !hasDynamicMode(img))
+}
+
 // stopped says why nothing may move, or "".
 func (s settings) stopped(img *metadata.Image) string {
 	if s.paused {

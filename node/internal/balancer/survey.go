@@ -25,6 +25,8 @@ type ReportRequest struct {
 	// Sizes asks for all partitions that the broker leads or is the preferred leader of, and for a new measurement of its disks.
 	// Every plan begins with such a request.
 	Sizes bool `json:"sizes,omitempty"`
+	// NeedsRoom has the brokers that should delete their obsolete logs, because a replica that has to move finds no room.
+	NeedsRoom []int32 `json:"needsRoom,omitempty"`
 }
 
 // Report is what a broker says of its disks and logs.

@@ -74,6 +74,8 @@ type machine struct {
 	lags []string
 	// highDir is what the broker reports as Report.DirExcess, for all its replicas.
 	highDir int64
+	// obsolete is the size of the obsolete logs.
+	obsolete int64
 }
 
 type testLog struct {
@@ -330,7 +332,10 @@ func (w *world) report(broker int32, request ReportRequest) Report {
 		capacity = 1000 * gib
 	}
 	m := w.machine(broker)
-	r.Disks = append([]Disk{{Capacity: capacity, Free: capacity - r.Bytes - w.foreign - m.foreign, Reserve: w.reserve}}, m.otherDisks...)
+	if slices.Contains(request.NeedsRoom, broker) {
+		m.obsolete = 0
+	}
+	r.Disks = append([]Disk{{Capacity: capacity, Free: capacity - m.obsolete - r.Bytes - w.foreign - m.foreign, Reserve: w.reserve}}, m.otherDisks...)
 	return r
 }
 

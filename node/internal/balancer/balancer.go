@@ -70,6 +70,8 @@ type Balancer struct {
 	permits  permits
 	plan     plan
 	warnings map[int32]warning
+	// nextLinkTest belongs to testLinks.
+	nextLinkTest time.Time
 }
 
 // plan is what is left of the last balance.Result.
@@ -105,6 +107,7 @@ func New(o Options) *Balancer {
 	b := &Balancer{Options: o, turn: make(chan struct{}, 1), history: newHistory(), survey: newSurvey()}
 	commandCall.Handle(b.Calls, b.execute)
 	if o.Report != nil {
+		reachCall.Handle(b.Calls, rpc.Infallible(b.reach))
 		reportCall.Handle(b.Calls, rpc.Infallible(func(_ context.Context, r ReportRequest) Report { return o.Report(r) }))
 	}
 	return b
@@ -182,6 +185,7 @@ func (b *Balancer) step(ctx context.Context) (due time.Time) {
 		return time.Time{}
 	}
 	due = earliest(due, b.move(ctx))
+	due = earliest(due, b.testLinks(ctx))
 	return earliest(due, b.warnOfDifferences(time.Now()))
 }
 

@@ -56,6 +56,8 @@ type brokerHistory struct {
 	// since is when the broker came up or went down. It has had failed replicas since offlineSince, and replicas that are stalled or
 	// unreachable since stalledSince.
 	since, offlineSince, stalledSince time.Time
+	// untested says that the broker has been unreachable since its links were last found to work; see links.go.
+	untested bool
 	// stops counts how often the broker has gone down since it last recovered, and relapsed is the second of these times; see crash_loop.go.
 	stops    int
 	relapsed time.Time
@@ -189,6 +191,7 @@ func (h *history) noteBroker(id int32, now time.Time) {
 		was.mode = b.Mode
 		delete(h.done, id)
 	}
+	was.untested = was.untested || b.Condition() == metadata.Unreachable
 	was.offlineSince = since(was.offlineSince, b.WorstCondition() == metadata.DirFailed, now)
 	was.stalledSince = since(was.stalledSince, was.up && isLostCondition(b.Degradation()), now)
 }

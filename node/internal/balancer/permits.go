@@ -103,6 +103,8 @@ type permits struct {
 	plans bool
 	// stop is why all moves are cancelled, wait why none starts, and hold why none starts for an even spread.
 	stop, wait, hold string
+	// untested has the brokers whose links have to be tested, if that is the reason of the hold.
+	untested []int32
 	// heldForGood says that the hold will not end by itself.
 	heldForGood bool
 	// lost are the brokers to heal, lostDirs and stalled those whose offline or stalled replicas are to be healed, and high those to
@@ -221,14 +223,21 @@ func (p *permits) noteHigh(b *metadata.Broker, was *brokerHistory, reports *surv
 }
 
 // isOutage says whether more than a third of the brokers is down, or all brokers of a rack that has several. A broker that is stalled
-// or unreachable as a whole counts as down. Such a broker does not count once it is being drained or has no replicas.
+// or unreachable as a whole counts as down. Such a broker does not count once it is being drained or has no replicas. Nor does a
+// single unreachable broker, for which one broken link is enough.
 func isOutage(img *metadata.Image) bool {
+	unreachable := 0
+	for _, b := range img.Brokers() {
+		if b.Condition() == metadata.Unreachable {
+			unreachable++
+		}
+	}
 	type count struct{ all, down int }
 	var total count
 	racks := map[string]count{}
 	for _, b := range img.Brokers() {
 		down := 0
-		if isLostCondition(b.Condition()) {
+		if c := b.Condition(); isLostCondition(c) && (c != metadata.Unreachable || unreachable > 1) {
 			if down = 1; b.Mode == metadata.ModeDrain || img.ReplicaCount(b.ID) == 0 {
 				continue
 			}
@@ -269,6 +278,9 @@ func (p *permits) whyNotEven(h *history, reports *survey, now time.Time) string 
 		case slices.Contains(reports.silent, b.ID):
 			return fmt.Sprintf("broker %d does not report its disks", b.ID)
 		}
+	}
+	if p.untested = h.untestedBrokers(); len(p.untested) > 0 {
+		return fmt.Sprintf("broker %d was unreachable, and not all of its links to other brokers are known to work again", p.untested[0])
 	}
 	return ""
 }

@@ -76,6 +76,8 @@ type machine struct {
 	highDir int64
 	// obsolete is the size of the obsolete logs.
 	obsolete int64
+	// cannotCall is the broker to which the link is broken.
+	cannotCall int32
 }
 
 type testLog struct {
@@ -292,6 +294,9 @@ func (w *world) call(ctx context.Context, id int32, message []byte) ([]byte, err
 	}
 	calls := rpc.New(id, nil)
 	reportCall.Handle(calls, rpc.Infallible(func(_ context.Context, request ReportRequest) Report { return w.report(id, request) }))
+	reachCall.Handle(calls, rpc.Infallible(func(_ context.Context, r reachRequest) reachResponse {
+		return reachResponse{Failed: slices.Contains(r.Brokers, w.machine(id).cannotCall)}
+	}))
 	return calls.Answer(ctx, message), nil
 }
 

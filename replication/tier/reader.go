@@ -93,6 +93,8 @@ func limitTurn(end func()) (done func()) {
 
 // seriesID names a chain of objects, within which an offset always has the same record.
 type seriesID struct {
+	// topic tells an undeleted topic from the deleted one, whose series it continues with other records.
+	topic     metadata.ID
 	folder    metadata.ID
 	partition int32
 	series    int64
@@ -273,7 +275,7 @@ func (r *Reader) noteFailure(p *coldPartition, err error) {
 
 // partitionOf returns the state of a partition, and makes sure that it will be swept. The caller holds mu.
 func (r *Reader) partitionOf(log replication.ColdLog) *coldPartition {
-	id := seriesID{log.Key.Folder, log.Partition, log.Key.Series}
+	id := seriesID{metadata.ID(log.Local.ID()), log.Key.Folder, log.Partition, log.Key.Series}
 	p := r.partitions[id]
 	if p == nil {
 		p = &coldPartition{id: id, folder: object.Folder(r.o.ClusterID(), id.folder, id.partition), lookups: map[question]*lookup{}}

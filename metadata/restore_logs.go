@@ -7,8 +7,11 @@ import "time"
 const epochMargin = 100_000
 
 // firstEpoch is the lowest leader epoch after a restore. It counts seconds, so that a backup that
-// is restored twice does not give the same epochs twice.
-func (r Restore) firstEpoch() int32 { return secondsCounted(time.UnixMicro(r.FirstRevision)) }
+// is restored twice does not give the same epochs twice. It keeps the margin to the epochs of an earlier restore, so that RestoredSince
+// tells the two apart.
+func (r Restore) firstEpoch() int32 {
+	return max(secondsCounted(time.UnixMicro(r.FirstRevision)), min(r.Source.LaterEpoch, maxSecondsCounted-epochMargin)+epochMargin)
+}
 
 // maxSecondsCounted leaves half of all numbers if the clock is wrong.
 const maxSecondsCounted = 1<<30 - 1

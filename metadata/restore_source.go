@@ -15,6 +15,8 @@ type RestoreSource struct {
 	// offsets of the lost cluster may have come.
 	Newest    string `json:"newest"`
 	ElapsedMs int64  `json:"elapsedMs"`
+	// LaterEpoch is the highest leader epoch in Newest if another restore or a take-over lies between Point and Newest, and otherwise 0.
+	LaterEpoch int32 `json:"laterEpoch,omitempty"`
 }
 
 // SkipEpoch is the leader epoch of the empty batch with which a restored log skips the offsets that the lost cluster may have

@@ -191,7 +191,7 @@ var layers = map[string]layer{
 	"node/internal/backup": {
 		ours: []string{
 			"auth", "node/internal/adminhttp", "node/internal/service", "config", "metadata", "metadata/backup", "node/internal/retry", "protocol",
-			"replication", "replication/tier/object", "storage", "storage/remote",
+			"replication", "replication/tier", "replication/tier/object", "storage", "storage/remote",
 		},
 		third: []string{prometheus, kmsg, kerr, klauspost, zerolog},
 	},

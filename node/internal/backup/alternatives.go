@@ -2,7 +2,6 @@ package backup
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -59,12 +58,28 @@ func (c *Chosen) PassedOver() (lines []string) {
 		add(c.selected, "up to %d more records, but an older state of %d partitions",
 			c.selected.countRecords(c.selected.Cuts, c.cutsByID()), len(c.selected.Behind()))
 	case c.complete != nil:
-		add(c.complete, "no partition behind, but up to %d fewer records", c.countRecords(c.Cuts, c.complete.cutsByID()))
-	case c.newestComplete() != c.Name:
-		if i := slices.IndexFunc(c.All, func(l Listed) bool { return l.Name == c.newestComplete() }); i >= 0 {
-			lines = append(lines, fmt.Sprintf("the last restore point with no partition behind was stored at %s; --point %s selects it, "+
-				"with --skip-missing if deleted records have left the bucket since", formatTime(c.All[i].Time), c.All[i].Name))
-		}
+		add(c.complete, "%s", c.differenceTo(c.complete))
+	case c.olderComplete != nil:
+		add(c.olderComplete, "%s", c.differenceTo(c.olderComplete))
+		lines[len(lines)-1] += ", with --skip-missing if deleted records have left the bucket since"
 	}
 	return lines
+}
+
+// differenceTo compares both ends of the logs with an earlier, complete restore point. A cut that is behind has an old end and the present
+// log start, so it may lack records that are unread according to the restored offsets.
+func (p *Point) differenceTo(complete *Point) string {
+	earlier := complete.cutsByID()
+	text := fmt.Sprintf("no partition behind, but up to %d fewer records", p.countRecords(p.Cuts, earlier))
+	var deleted []Cut
+	for _, c := range p.cutsBehind() {
+		if cut, found := earlier[c.PartitionID]; found {
+			cut.End = min(cut.End, p.firstOffset(c))
+			deleted = append(deleted, cut)
+		}
+	}
+	if count := complete.countRecords(deleted, nil); count > 0 {
+		text += fmt.Sprintf(" at the log ends, and up to %d more records at the log starts, which restored groups may still have to read", count)
+	}
+	return text
 }

@@ -70,7 +70,9 @@ func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
 				continue
 			}
 			cut := cutAtKey(id, key)
-			if known && !disablesCopy(t) && a.previous.leavesOut(id) {
+			if disablesCopy(t) {
+				cut.Start, old.Start, old.End = cut.End, 0, 0 // the old cut would keep its records in a full bucket
+			} else if known && a.previous.leavesOut(id) {
 				old.Start, old.End = 0, 0 // that cut was at the log end, and would now pass for a log start
 			}
 			if known && old.End > cut.End {

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/replication/tier"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -168,4 +170,116 @@ func TestADeputyCarriesOutATakeOver(t *testing.T) {
 			}
 		})
 	}
+}
+
+func (l *lab) setBackup(enable bool) {
+	for _, b := range l.brokers {
+		b.o.Config = Values(l.t, "remote.storage.url=memory://lab", fmt.Sprint("remote.backup.enable=", enable))
+	}
+}
+
+func TestTheBackupEndsWhileABrokerWaitsForSpace(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.bucket.SetRule(func(c remote.Call) remote.Fault {
+			if c.Op == remote.OpPut && strings.Contains(c.Name, "/bundles/") {
+				return remote.Full
+			}
+			return remote.NoFault
+		})
+		l.brokers[2].o.Config = Values(t, "remote.storage.url=memory://lab", "remote.backup.enable=false")
+		l.produce(1, "x")
+		l.point()
+		l.brokers[1].o.Config = l.brokers[2].o.Config
+		if l.point().Records {
+			t.Error("the backup has not ended")
+		}
+		if l.point(); l.brokers[2].busy() {
+			t.Error("the broker still tries to store its bundle")
+		}
+	})
+}
+
+func TestATopicThatIsLeftOutLeavesTheBucketWhileItIsBehind(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(1, "a")
+		copied := l.copyOut(1, 0)
+		complete := l.point()
+		l.failBundles()
+		// Another topic stays behind, so that no later restore point is complete.
+		other := metadata.FormatID(metadata.ID{2})
+		l.put("parts/"+other+"/0", map[string]any{"leader": 2, "replicas": []int32{2}, "isr": []int32{2}})
+		l.put("topics/other", map[string]any{"id": other, "partitions": 1})
+		l.leaveOut()
+		l.changeKey(1, func(key *metadata.Tier) { *key = metadata.Tier{Folder: labTopic, Series: 2, Epoch: -1} })
+		l.age()
+		_, err := l.term.cleanUpOnce(t.Context(), labKeep)
+		if must(t, err); slices.Contains(l.names(""), copied) || l.Image().Backup().Complete != complete.Name {
+			t.Errorf("the bucket has %q", l.names(""))
+		}
+	})
+}
+
+func TestTheRecordsBeforeADamagedBatchAreNotUploadedAgainAndAgain(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(1, "a", "b")
+		segment, err := l.brokers[2].disk.OpenOrCreate("/d/t-1/00000000000000000000.log")
+		must(t, err)
+		defer segment.Close()
+		setLastValue := func(value string) {
+			_, err := segment.WriteAt([]byte(value), l.log(1).Size()-2)
+			must(t, err)
+		}
+		setLastValue("!")
+		for range 3 {
+			if p, bundles := l.point(), l.names(bundlesFolder(labCluster)); p.Cuts[1].Behind != behindUnreadable || len(bundles) > 1 {
+				t.Errorf("behind are %q, and the bucket has %q", p.Behind(), bundles)
+			}
+		}
+		setLastValue("b")
+		l.wantRestored(l.point(), "|ab")
+	})
+}
+
+func TestABrokerWithoutItsMountWritesNoBundles(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.point()
+		l.brokers[2].o.Verify = func(context.Context) error { return tier.ErrWrongBucket }
+		l.produce(1, "a")
+		if p, bundles := l.point(), l.names(bundlesFolder(labCluster)); len(p.Behind()) != 1 || len(bundles) > 0 {
+			t.Errorf("behind are %q, and the bucket has %q", p.Behind(), bundles)
+		}
+		l.brokers[2].o.Verify = accept
+		l.wantRestored(l.point(), "|a")
+	})
+}
+
+func TestARestorePointFromBeforeTheBackupIsNotComplete(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.setBackup(false)
+		l.point()
+		l.setBackup(true)
+		l.failBundles()
+		for range 2 {
+			if l.point(); l.Image().Backup().Complete != "" {
+				t.Errorf("the state is %+v", l.Image().Backup())
+			}
+		}
+	})
+}
+
+func TestARestoreCountsTheDeletedRecordsOfTheLastCompleteRestorePoint(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(1, "a", "b", "c")
+		l.copyOut(1, 0)
+		l.point()
+		l.failBundles()
+		l.changeKey(1, func(key *metadata.Tier) { key.Start = 2 })
+		l.produce(0, "x")
+		time.Sleep(lookBack)
+		l.point()
+		chosen, err := Choose(t.Context(), l.bucket, Selection{})
+		if must(t, err); !strings.Contains(fmt.Sprint(chosen.PassedOver()), "1 fewer records at the log ends, and up to 2 more records") {
+			t.Errorf("a restore passes over %q", chosen.PassedOver())
+		}
+	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/replication/tier"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -91,7 +92,7 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 		if topic == nil || err != nil {
 			continue // the coordinator names the partitions that no broker reports
 		}
-		p := partitionCut{Cut: cut, id: id, log: log, key: img.Tier(id.Topic, id.Partition)}
+		p := partitionCut{Cut: cut, id: id, log: log, key: img.Tier(id.Topic, id.Partition), unreadableAt: b.chains[id].unreadableAt}
 		r := report{Cut: Cut{PartitionID: id, Latest: log.LogEndOffset()}, LeaderEpoch: cut.LeaderEpoch}
 		if before, known := b.latest[id]; known && now.After(b.latestAt) {
 			r.Rate = int64(float64(max(r.Latest-before, 0)) / now.Sub(b.latestAt).Seconds())
@@ -136,14 +137,16 @@ func (b *bundler) readPrevious(ctx context.Context, name string) previousPoint {
 	return previousPoint{image: p.image, cuts: p.cutsByID(), bundles: p.Bundles}
 }
 
-// putUntilStored stores a bundle, for as long as the cluster may write to the bucket.
+// putUntilStored stores a bundle, for as long as the cluster may write to the bucket and backs up records.
 func (b *bundler) putUntilStored(ctx context.Context, job *bundleJob, name string, parts ...[]byte) error {
 	for pause := (backoff.Backoff{First: firstPause, Longest: longestBundlePause}); ; {
-		err := putChecked(ctx, b.o.Bucket, name, parts...)
+		err := b.putVerified(ctx, name, parts...)
 		if job.failure.Store(&err); err == nil {
 			job.progress.Add(1)
 		}
-		if err == nil || ctx.Err() != nil || b.o.Cluster.Image().BucketReadOnly() {
+		img := b.o.Cluster.Image()
+		ended := !img.Backup().Records && img.Backup().Newest > job.Point
+		if err == nil || ctx.Err() != nil || img.BucketReadOnly() || ended || errors.Is(err, tier.ErrWrongBucket) {
 			return err
 		}
 		b.o.Log.Warn().Err(err).Msg("cannot store the newest records for a restore point; trying again")
@@ -151,6 +154,16 @@ func (b *bundler) putUntilStored(ctx context.Context, job *bundleJob, name strin
 			return err
 		}
 	}
+}
+
+// putVerified writes nothing to an empty directory in the place of a mount, which no cleanup would empty again.
+func (b *bundler) putVerified(ctx context.Context, name string, parts ...[]byte) error {
+	if b.o.Cluster.Image().Backup().Newest != "" { // before that, Verify would mark any directory as the bucket
+		if err := b.o.Verify(ctx); err != nil {
+			return err
+		}
+	}
+	return putChecked(ctx, b.o.Bucket, name, parts...)
 }
 
 // forgetLost drops the chains if the bucket lacks one of the bundles that were written last, as after a network file system was
@@ -175,6 +188,8 @@ type partitionCut struct {
 	id  metadata.PartitionID
 	log *storage.Log
 	key *metadata.Tier
+	// unreadableAt is chain.unreadableAt. copyTo updates it.
+	unreadableAt int64
 }
 
 func (r *report) setKey(key *metadata.Tier) {
@@ -230,7 +245,7 @@ func (b *bundler) extend(ctx context.Context, w *bundleWriter, job *bundleJob, p
 		c.add(b.o.NodeID, numberOf(job.Point))
 	}
 	if r.Behind != "" {
-		return chain{}, nil
+		return chain{unreadableAt: p.unreadableAt}, nil
 	}
 	c.end, c.endEpoch = p.Offset, p.log.EpochAt(p.Offset-1)
 	r.Start, r.End = start, p.Offset
@@ -302,27 +317,42 @@ func whyUnreadable(err error) unreadable {
 
 // copyTo adds the batches from an offset to the cut to the bundles. gaps says that some offsets have no record.
 func (p *partitionCut) copyTo(ctx context.Context, w *bundleWriter, from int64) (gaps bool, _ error) {
-	var batches []byte
-	for from < p.Offset {
-		s, err := p.log.ReadOnDisk(from, runBytes, p.Offset)
-		if err == nil {
-			batches, err = s.AppendTo(batches[:0])
-			s.Release()
-		}
-		size, to := wholeBatches(batches)
-		if err != nil || size == 0 && len(batches) > 0 {
-			return false, whyUnreadable(err)
-		}
-		_, gap := storage.FirstGap(batches[:size], from)
-		if size == 0 {
-			to, gap = p.Offset, true
-		}
-		if err := w.add(ctx, p.id, from, to, batches[:size]); err != nil {
+	if from < p.unreadableAt && p.unreadableAt < p.Offset {
+		if _, _, err := p.readRun(nil, p.unreadableAt); err != nil {
 			return false, err
 		}
-		from, gaps = to, gaps || gap
+	}
+	var buffer []byte
+	for from < p.Offset {
+		batches, to, err := p.readRun(buffer, from)
+		if err != nil {
+			p.unreadableAt = from
+			return false, err
+		}
+		_, gap := storage.FirstGap(batches, from)
+		if len(batches) == 0 {
+			to, gap = p.Offset, true
+		}
+		if err := w.add(ctx, p.id, from, to, batches); err != nil {
+			return false, err
+		}
+		from, gaps, buffer = to, gaps || gap, batches
 	}
 	return gaps, nil
+}
+
+// readRun reads the next intact batches below the cut into a buffer, and returns them with their end offset.
+func (p *partitionCut) readRun(buffer []byte, from int64) (batches []byte, to int64, _ error) {
+	s, err := p.log.ReadOnDisk(from, runBytes, p.Offset)
+	if err == nil {
+		batches, err = s.AppendTo(buffer[:0])
+		s.Release()
+	}
+	size, to := wholeBatches(batches)
+	if err != nil || size == 0 && len(batches) > 0 {
+		return nil, 0, whyUnreadable(err)
+	}
+	return batches[:size], to, nil
 }
 
 // wholeBatches returns the size and the end offset of the first batches that are whole and intact. A read may cut the last one off.

@@ -23,6 +23,9 @@ type chain struct {
 	// inherited counts the spans that were taken from a restore point. They are never extended, because the later bundles of their
 	// brokers may have runs of the partition that were given up.
 	inherited int
+	// unreadableAt is the offset at which a read of the log has ended the last chain, or 0. The next chain reads there first, so that
+	// the records before a damaged batch are not uploaded in vain for each restore point.
+	unreadableAt int64
 }
 
 // emptyChain returns a chain that begins at the tier key, or at start if that is higher. A key without records is like no key,

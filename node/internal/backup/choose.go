@@ -58,7 +58,9 @@ type Chosen struct {
 	// selected is the last restore point that the Selection allows. If it has partitions behind, complete is a slightly older one
 	// that has none, or nil.
 	newest, selected, complete *Point
-	missing                    []metadata.MissingOffsets
+	// olderComplete is the last complete restore point, if that is too old to be chosen: it would also undo the later changes of users and ACLs.
+	olderComplete *Point
+	missing       []metadata.MissingOffsets
 }
 
 // Choose returns the newest of the selected restore points. If that one may lack records of some partitions that go with
@@ -96,6 +98,11 @@ func Choose(ctx context.Context, store remote.Store, s Selection) (*Chosen, erro
 	}
 	if c.Point = c.selected; len(c.cutsBehind()) > 0 {
 		if c.complete, err = c.lastComplete(ctx, store, all[:last]); err != nil {
+			return nil, err
+		}
+	}
+	if name := c.newestComplete(); c.complete == nil && name != "" && name != c.Name {
+		if c.olderComplete, err = readPoint(ctx, store, cluster, name); err != nil && !isUnusable(err) {
 			return nil, err
 		}
 	}
@@ -233,6 +240,13 @@ func (c *Chosen) Restoration(claim Claim, now time.Time) (snapshot.Snapshot, met
 	kvs := withValues(c.Metadata.KVs, map[string][]byte{metadata.BackupKey: s.Put().Then[0].Value})
 	kvs = c.withDecisions(kvs, now)
 	source := metadata.RestoreSource{Point: c.Name, Newest: newest.Name, ElapsedMs: max(byStore, byCoordinator).Milliseconds()}
+	if !c.newest.descendsFrom(c.Point) {
+		for _, t := range c.newest.image.Topics() {
+			for _, part := range t.Partitions {
+				source.LaterEpoch = max(source.LaterEpoch, part.LeaderEpoch)
+			}
+		}
+	}
 	return snapshot.Snapshot{KVs: kvs, Revision: c.Metadata.Revision}, source, nil
 }
 

@@ -79,6 +79,8 @@ type term struct {
 	goodHolds  int
 	// otherKeep are the brokers whose keep time was not the cluster's at the last attempt.
 	otherKeep []int32
+	// ends has keepAnswer.Ends of each broker at the last attempt.
+	ends map[int32]bool
 }
 
 var (
@@ -309,7 +311,7 @@ func (t *term) prepareAll(ctx context.Context, name string, hadRecords bool) (re
 	t.size.add(ready)
 	records = t.o.Config.Bool("remote.backup.enable")
 	for _, id := range brokers {
-		if records = records || ready[id].Records; ready[id].Ends {
+		if records = records || ready[id].Records; ready[id].Ends || t.ends[id] {
 			ending = append(ending, id)
 		}
 	}
@@ -369,8 +371,8 @@ func (t *term) bundleAll(ctx context.Context, name string, ready map[int32]answe
 	return answers
 }
 
-// findBundles looks up the bundles that no restore point has used yet. A broker whose network file system is not mounted writes
-// its bundles to its own disk without an error, and no restore could read them.
+// findBundles looks up the bundles that no restore point has used yet. A broker may have written them to a copy of the bucket,
+// or to its own disk in the place of a network file system, and no restore could read them.
 func (t *term) findBundles(ctx context.Context, bundles []Bundle) error {
 	found := map[string]bool{}
 	if t.previous != nil {

@@ -129,6 +129,9 @@ func (g *garbage) spareComplete(p *Point) {
 	}
 	for id, key := range p.image.Tiers() {
 		folder := object.Folder(g.cluster, key.Folder, id.Partition)
+		if t := g.base.TopicByID(id.Topic); t != nil && disablesCopy(t) && !key.Tiered {
+			continue // leaving a topic out frees the bucket as a deletion does
+		}
 		if later := g.oldestKeys[folder]; later != nil && p.image.TopicByID(id.Topic) != nil {
 			g.completeKeys[folder] = metadata.Tier{Series: key.Series, Start: max(key.Start, later.Start), End: key.End}
 		}

@@ -22,10 +22,12 @@ type keepAnswer struct {
 	// Ms is the default value, unless Set is true. It is 0 for a broker that has not responded.
 	Ms  int64 `json:"ms"`
 	Set bool  `json:"set,omitempty"`
+	// Ends is answer.Ends, so that a full bucket cannot keep the backup from ending.
+	Ends bool `json:"ends,omitempty"`
 }
 
 func (s *Service) answerKeep(context.Context, struct{}) keepAnswer {
-	return keepAnswer{Ms: s.o.Config.Duration(keepSetting).Milliseconds(), Set: s.o.Config.IsSet(keepSetting)}
+	return keepAnswer{Ms: s.o.Config.Duration(keepSetting).Milliseconds(), Set: s.o.Config.IsSet(keepSetting), Ends: s.o.Config.EndsBackup()}
 }
 
 // keep returns the cluster's keep time, or this broker's if the cluster has none yet.
@@ -33,7 +35,7 @@ func (s *Service) keep() time.Duration {
 	return cmp.Or(time.Duration(s.o.Cluster.Image().Backup().KeepMs)*time.Millisecond, s.o.Config.Duration(keepSetting))
 }
 
-// agreeOnKeep returns the keep time that follows the present one, which is 0 if the cluster has none yet.
+// agreeOnKeep returns the keep time that follows the present one, which is 0 if the cluster has none yet. It also sets ends.
 func (t *term) agreeOnKeep(ctx context.Context, presentMs int64) (keepMs int64) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -53,7 +55,9 @@ func (t *term) agreeOnKeep(ctx context.Context, presentMs int64) (keepMs int64) 
 		keepMs = max(keepMs, a.Ms)
 	}
 	var others []int32
+	t.ends = map[int32]bool{}
 	for i, id := range slices.Sorted(maps.Keys(running)) {
+		t.ends[id] = answers[i].Ends
 		if answers[i].Ms != 0 && answers[i].Ms != keepMs {
 			others = append(others, id)
 		}

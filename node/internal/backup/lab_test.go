@@ -47,6 +47,7 @@ type lab struct {
 type labBroker struct {
 	*Service
 	logs *storage.Manager
+	disk *vfs.Mem
 }
 
 // Values builds a configuration from lines of the form key=value.
@@ -84,7 +85,8 @@ func newLab(t *testing.T, bucket remote.Store) *lab {
 	l.config = Values(t, "remote.storage.url=memory://lab", "remote.backup.enable=true")
 	t.Cleanup(func() { l.store.Close() })
 	for id := int32(1); id <= 2; id++ {
-		logs := openLogs(t, vfs.NewMem(), id)
+		disk := vfs.NewMem()
+		logs := openLogs(t, disk, id)
 		partitions := replication.New(replication.Options{Logs: logs, NodeID: id, Config: l.config, Now: time.Now, Log: zerolog.Nop()})
 		t.Cleanup(partitions.Close)
 		s := New(Options{
@@ -92,7 +94,7 @@ func newLab(t *testing.T, bucket remote.Store) *lab {
 			Logs: logs, Partitions: partitions, Copied: func() int64 { return 0 }, Calls: rpc.New(id, l.send), Now: time.Now, Log: zerolog.Nop(),
 		})
 		go s.writeBundles(t.Context())
-		l.brokers[id] = &labBroker{s, logs}
+		l.brokers[id] = &labBroker{s, logs, disk}
 		l.put(fmt.Sprint("brokers/reg/", id), map[string]any{"incarnation": metadata.FormatID(metadata.ID{byte(id)})})
 		l.put(fmt.Sprint("brokers/epoch/", id), map[string]any{"incarnation": metadata.FormatID(metadata.ID{byte(id)})})
 	}

@@ -74,7 +74,10 @@ func (p *Point) newestComplete() string {
 	if len(p.cutsBehind()) == 0 {
 		return p.Name
 	}
-	return p.image.Backup().Complete
+	if before := p.image.Backup(); before.Records == p.Records {
+		return before.Complete
+	}
+	return "" // the restore points from before the backup have no records
 }
 
 // readState reads the state from the store, because the image may lack the last write.

@@ -78,9 +78,33 @@ func TestAnUndeleteThatWouldFillADirectoryIsRejected(t *testing.T) {
 		for objectBytes, fits := range map[int64]bool{1 << 29: true, 1<<30 - 500: false} {
 			b := p.newBuild(p.Cuts[0], logs, l.config, "/a")
 			b.key = &metadata.Tier{Bytes: objectBytes}
-			if err := p.checkRoom(t.Context(), l.bucket, map[*reading]*build{b.reading: b}, logs); (err == nil) != fits {
+			if err := new(buildSpace).reserve(t.Context(), p, l.bucket, map[*reading]*build{b.reading: b}, logs); (err == nil) != fits {
 				t.Errorf("%d bytes in objects: %v", objectBytes, err)
 			}
+		}
+	})
+}
+
+func TestUndeletesShareTheFreeSpace(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		p, logs := l.point(), openVolumes(t, 1<<30, 10)
+		var space buildSpace
+		reserve := func() (map[*reading]*build, error) {
+			b := p.newBuild(p.Cuts[0], logs, l.config, "/a")
+			b.key = &metadata.Tier{Bytes: 600 << 20}
+			builds := map[*reading]*build{b.reading: b}
+			return builds, space.reserve(t.Context(), p, l.bucket, builds, logs)
+		}
+		first, err := reserve()
+		must(t, err)
+		if _, err = reserve(); err == nil {
+			t.Error("two undeletes have got the same space")
+		}
+		space.release(first)
+		_, err = reserve()
+		must(t, err)
+		if err := space.append(p.newBuild(p.Cuts[0], logs, l.config, "/b"), emptyBatch(0, 0)); err == nil || isDamage(err) {
+			t.Errorf("an append to a nearly full directory ended with %v", err)
 		}
 	})
 }

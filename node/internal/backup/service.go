@@ -69,6 +69,7 @@ type Service struct {
 
 	deletes deleteCounters
 	size    bucketSize
+	space   buildSpace
 	// stored counts the bytes of the bundles and restore points that this broker has stored.
 	stored atomic.Int64
 
@@ -94,6 +95,7 @@ func New(o Options) *Service {
 	logEndsCall.Handle(o.Calls, rpc.Infallible(s.answerLogEnds))
 	progressCall.Handle(o.Calls, rpc.Infallible(func(context.Context, struct{}) bool { return s.awaitsProgress.Load() }))
 	installedCall.Handle(o.Calls, s.answerInstalled)
+	cancelBuildCall.Handle(o.Calls, rpc.Infallible(s.answerCancel))
 	undeleteCall.Handle(o.Calls, s.answerBuild)
 	undeleteSkippingCall.Handle(o.Calls, s.answerBuild)
 	return s

@@ -117,7 +117,7 @@ func (r *Restorer) lacksRecords(l *storage.Log, c Cut) bool {
 			return true
 		}
 	}
-	return ownEpochs && metadata.RestoredSince(current, l.EpochAt(c.End-1))
+	return ownEpochs && restoredBetween(l, current, l.EpochAt(c.End-1))
 }
 
 // lastKnownEpoch returns the leader epoch of the record before an offset of a cut, or -1. That offset is the end of the cut, unless
@@ -134,7 +134,19 @@ func (p *Point) lastKnownEpoch(c Cut) (end int64, epoch int32) {
 
 // isRestored says that a log has been through a restore which the restore point does not know.
 func (r *Restorer) isRestored(l *storage.Log, c Cut) bool {
-	return metadata.RestoredSince(r.point.image.TopicByID(c.Topic).Partitions[c.Partition].LeaderEpoch, l.LatestEpoch())
+	return restoredBetween(l, r.point.image.TopicByID(c.Topic).Partitions[c.Partition].LeaderEpoch, l.LatestEpoch())
+}
+
+// restoredBetween says whether a restore has given a log one of its leader epochs above known, up to last. Two restores that do not know
+// of each other have epochs that are close together, and only the jump within the log then tells the later restore from an election.
+func restoredBetween(l *storage.Log, known, last int32) bool {
+	epochs := l.EpochEntries()
+	for i := 1; i < len(epochs); i++ {
+		if epoch := epochs[i].Epoch; known < epoch && epoch <= last && metadata.RestoredSince(epochs[i-1].Epoch, epoch) {
+			return true
+		}
+	}
+	return metadata.RestoredSince(known, last)
 }
 
 // keepsAllOffsets says that a partition's log has a record at each offset, apart from the gaps of restores, and has our leader epochs.

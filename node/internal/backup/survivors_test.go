@@ -3,6 +3,7 @@ package backup
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -153,6 +154,39 @@ func TestTheDeletedTopicOfAnUnfinishedRestoreIsSetAside(t *testing.T) {
 		}
 		if must(t, l.restorer(l.point(), logs).BuildLogs(t.Context())); len(logs.Logs()) > 0 {
 			t.Errorf("the logs have %q", describe(t, logs))
+		}
+	})
+}
+
+func TestTheLogOfAnotherRestoreWithACloseEpochIsBuiltAgain(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		const restored = 1_000_000
+		l.produce(0, "a")
+		_, logs := l.survivor(1, 0, 1)
+		must(t, skip(logs.Logs()[0], 1, skipMargin, restored+60))
+		l.lead(0, 1, restored)
+		l.apply()
+		l.produce(0, "b")
+		must(t, l.restorer(l.point(), logs).BuildLogs(t.Context()))
+		if got := describe(t, logs); got != "ab|" {
+			t.Errorf("the logs have %q", got)
+		}
+	})
+}
+
+func TestARestoreContinuesFarAboveTheEpochsOfAnEarlierRestore(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		first, restored := l.point(), metadata.Restore{}.SkipEpoch(0)
+		l.commit(continuedAfter(l.Image().Backup(), numberOf(first.Name)).Put().Then...)
+		l.lead(0, 1, restored)
+		l.apply()
+		l.point()
+		chosen, err := Choose(t.Context(), l.bucket, Selection{Point: first.Name})
+		must(t, err)
+		_, source, err := chosen.Restoration(Seize, time.Now())
+		must(t, err)
+		if epoch := (metadata.Restore{Source: source}).SkipEpoch(0); !metadata.RestoredSince(restored, epoch) {
+			t.Errorf("the epoch %d follows %d", epoch, restored)
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -109,6 +110,7 @@ func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted
 			"because "+metadata.TransactionsTopic+" is behind or damaged there, or because a broker runs 0.4")
 	}
 	if u.Builders, err = s.awaitBuilds(ctx, order); err != nil {
+		s.cancelBuilds(ctx, u.Topic)
 		return nil, err
 	}
 	if err := s.createUndeleted(ctx, p, u); err != nil {
@@ -252,6 +254,12 @@ func planUndeletion(img *metadata.Image, p *Point, old *metadata.Topic, name str
 	if user := img.FolderUser(folders); user != nil {
 		return u, fmt.Errorf("the topic %s uses the same tiered records: restore a drill to read their past", user.Name)
 	}
+	// The cleanup knows the objects that the undelete gives up by their lower epochs. A key outlives its topic.
+	for _, key := range img.Tiers() {
+		if head, found := object.Head(key); found && folders[key.Folder] {
+			u.LeaderEpoch = max(u.LeaderEpoch, head.Name.Epoch+2)
+		}
+	}
 	return u, nil
 }
 
@@ -308,6 +316,19 @@ func (s *Service) awaitBuilds(ctx context.Context, order buildOrder) (map[int32]
 			return epochs, err
 		}
 	}
+}
+
+// cancelBuilds frees the disks for the next attempt. It must not be called once the controller may create the topic.
+func (s *Service) cancelBuilds(ctx context.Context, topic metadata.NewTopic) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
+	defer cancel()
+	questions := map[int32]metadata.ID{}
+	for _, a := range topic.Assignment {
+		for _, id := range a.Replicas {
+			questions[id] = topic.ID
+		}
+	}
+	_, _ = cancelBuildCall.AskEach(ctx, s.o.Calls, questions) // the lease ends the builds of the brokers that fail
 }
 
 // awaitInactive reports whether one of the brokers is fenced or shuts down within a session timeout. A broker's connections end before

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -12,13 +11,14 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
-	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 var (
 	undeleteCall = rpc.DefineAs[buildQuestion, bool](rpc.WrappedResult, "undelete")
 	// undeleteSkippingCall carries the orders with the fields that a broker of release 0.4 would ignore. That broker would build another log.
 	undeleteSkippingCall = rpc.DefineAs[buildQuestion, bool](rpc.WrappedResult, "undeleteSkipping")
+	// cancelBuildCall ends the lease of the build for a new topic.
+	cancelBuildCall = rpc.Define[metadata.ID, struct{}]("undeleteCancel")
 )
 
 // buildLease is how long a broker builds and keeps the logs of an undelete without being asked about them.
@@ -111,6 +111,15 @@ func (s *Service) buildJob(order buildOrder) (_ *buildJob, isNew bool) {
 	return job, true
 }
 
+func (s *Service) answerCancel(_ context.Context, topic metadata.ID) struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if job := s.building[topic]; job != nil {
+		job.lease.Reset(0)
+	}
+	return struct{}{}
+}
+
 // buildsBelow says whether a job uses a restore point with a lower number. A job counts from before it reads its restore point until
 // its topic exists or its lease has ended, even if it then still hangs on a stalled disk.
 func (s *Service) buildsBelow(number int64) bool {
@@ -164,6 +173,7 @@ func (s *Service) buildUndeleted(ctx context.Context, order buildOrder) (map[*re
 		}
 		if slices.Contains(a.Replicas, s.o.NodeID) {
 			b := p.newBuild(c, s.o.Logs, s.o.Config, "")
+			b.take = func(batches []byte) error { return s.space.append(b, batches) }
 			b.tp.Topic, b.id = order.Topic.Name, storage.TopicID(order.Topic.ID)
 			b.missing, builds[b.reading] = missing[c.PartitionID], b
 		}
@@ -171,34 +181,16 @@ func (s *Service) buildUndeleted(ctx context.Context, order buildOrder) (map[*re
 	if err := p.place(ctx, bucket, builds, s.o.Logs, s.o.Config); err != nil {
 		return nil, err
 	}
-	if err := p.checkRoom(ctx, bucket, builds, s.o.Logs); err != nil {
+	if err := s.space.reserve(ctx, p, bucket, builds, s.o.Logs); err != nil {
 		return nil, err
 	}
+	defer s.space.release(builds)
 	return builds, p.buildAll(ctx, bucket, builds, func(b *build) error {
 		if b.damage != nil {
 			return fmt.Errorf("%s cannot be restored: %w; --skip-missing brings back the intact records", p.partitionName(b.PartitionID), b.damage)
 		}
 		return b.offer(order)
 	})
-}
-
-// checkRoom rejects builds that would fill a log directory, which would stop the producers of the other topics. Twice the reserve is the
-// free space at which a full directory accepts records again.
-func (p *Point) checkRoom(ctx context.Context, store remote.Store, builds map[*reading]*build, logs *storage.Manager) error {
-	sizes, needed := map[metadata.PartitionID]int64{}, map[string]int64{}
-	if err := p.addBundledBytes(ctx, store, slices.Collect(maps.Keys(builds)), sizes); err != nil {
-		return err
-	}
-	for _, b := range builds {
-		needed[b.dir] += b.objectBytes() + sizes[b.PartitionID]
-	}
-	for _, dir := range logs.DirPaths() {
-		space := logs.Space(dir)
-		if room := max(space.FreeBytes-2*space.ReserveBytes, 0); space.TotalBytes > 0 && needed[dir] > room {
-			return fmt.Errorf("the records need %d bytes in the log directory %s, which has room for %d: free space or enlarge the volume", needed[dir], dir, room)
-		}
-	}
-	return nil
 }
 
 // offer ends the log of an undeleted topic. No coordinator knows the new topic, so its open transactions end here. Then the log

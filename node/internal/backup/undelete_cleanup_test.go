@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"sync"
 	"testing"
@@ -317,5 +318,37 @@ func TestAnUndeleteWorksWithABrokerThatLacksTheNewerCalls(t *testing.T) {
 			return send(), nil
 		}
 		must(t, u.undelete())
+	})
+}
+
+func TestAnInterruptedUndeleteEndsItsBuilds(t *testing.T) {
+	withDeletedTopic(t, func(t *testing.T, u *undeleteLab) {
+		ctx, cancel := context.WithCancel(t.Context())
+		u.beforeDownload = cancel
+		if _, err := u.brokers[2].Undelete(ctx, UndeleteRequest{Topic: "t"}); err == nil {
+			t.Fatal("the undelete has succeeded")
+		}
+		time.Sleep(time.Second)
+		for id, b := range u.brokers {
+			if b.buildsBelow(math.MaxInt64) {
+				t.Errorf("broker %d keeps its build", id)
+			}
+		}
+	})
+}
+
+func TestAnUndeleteContinuesAboveTheEpochsOfTheObjectsThatItGivesUp(t *testing.T) {
+	withDeletedTopic(t, func(t *testing.T, u *undeleteLab) {
+		u.changeKey(0, func(key *metadata.Tier) {
+			head, _ := object.Head(key)
+			head.Name.Epoch = 7
+			key.Object = head.InKey()
+		})
+		p, err := readPoint(t.Context(), u.bucket, labCluster, strings.TrimPrefix(u.names(pointsFolder(labCluster))[0], pointsFolder(labCluster)))
+		must(t, err)
+		plan, err := planUndeletion(u.Image(), p, p.image.Topic("t"), "t")
+		if must(t, err); plan.LeaderEpoch <= 7 {
+			t.Errorf("the leader epoch is %d", plan.LeaderEpoch)
+		}
 	})
 }

@@ -106,8 +106,8 @@ func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted
 		order.Commits = commits
 	}
 	if !all || len(order.Commits) < len(commits) {
-		done.Missing = append(done.Missing, "a transaction that was being committed at the restore point may be aborted in some partitions, "+
-			"because "+metadata.TransactionsTopic+" is behind or damaged there, or because a broker runs 0.4")
+		done.Missing = append(done.Missing, "a committed transaction may be aborted in some partitions, "+
+			"because the topic or "+metadata.TransactionsTopic+" is behind or damaged in the restore point, or because a broker runs 0.4")
 	}
 	if u.Builders, err = s.awaitBuilds(ctx, order); err != nil {
 		s.cancelBuilds(ctx, u.Topic)

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 var (
@@ -162,6 +164,9 @@ func (s *Service) runBuild(ctx context.Context, job *buildJob) {
 func (s *Service) buildUndeleted(ctx context.Context, order buildOrder) (map[*reading]*build, error) {
 	bucket := &patientStore{Store: s.o.Bucket, log: s.o.Log}
 	p, err := readPoint(ctx, bucket, s.o.Cluster.Image().ClusterID, order.Point)
+	if errors.Is(err, remote.ErrNotFound) {
+		err = cmp.Or(s.o.Verify(ctx), err) // this broker may lack its mount
+	}
 	if err != nil {
 		return nil, err
 	}

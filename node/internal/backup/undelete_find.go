@@ -27,6 +27,8 @@ type sighting struct {
 	cuts       map[int32]Cut
 	partitions int
 	records    int64
+	// gaps are those within the cuts.
+	gaps []metadata.Gap
 }
 
 // topicSearch looks for the topics that have had a name. It reads each restore point once.
@@ -66,9 +68,10 @@ func (s *topicSearch) at(ctx context.Context, i int) *sighting {
 		s.err = err
 	case p.image.Topic(s.name) != nil:
 		t, cuts := p.image.Topic(s.name), p.cutsOf(s.name)
-		s.seen[i] = &sighting{p.Name, p.taken(), t.ID, map[int32]Cut{}, len(t.Partitions), p.countRecords(cuts, nil)}
+		s.seen[i] = &sighting{p.Name, p.taken(), t.ID, map[int32]Cut{}, len(t.Partitions), p.countRecords(cuts, nil), nil}
 		for _, c := range cuts {
 			s.seen[i].cuts[c.Partition] = c
+			s.seen[i].gaps = append(s.seen[i].gaps, slices.DeleteFunc(p.image.Gaps(c.PartitionID), func(g metadata.Gap) bool { return g.To > c.End })...)
 		}
 	}
 	return s.seen[i]
@@ -151,16 +154,25 @@ func passedOver(img *metadata.Image, p *Point, old *metadata.Topic, lives []*sig
 			lines = append(lines, fmt.Sprintf("another deleted topic %s had %d partitions and up to %d records; --point %s or --at %s selects it",
 				old.Name, l.partitions, l.records, l.point, formatTime(l.taken)))
 		case l.id == old.ID && l.point > p.Name:
-			var later int64
-			for _, c := range l.cuts {
-				later += c.End
-			}
-			for _, c := range p.cutsOf(old.Name) {
-				later -= c.End
-			}
 			lines = append(lines, fmt.Sprintf("the restore point of %s has up to %d more records of the topic; --point %s selects it",
-				formatTime(l.taken), max(later, 0), l.point))
+				formatTime(l.taken), l.recordsAfter(p.cutsOf(old.Name)), l.point))
 		}
 	}
 	return lines
+}
+
+// recordsAfter counts the offsets above earlier cuts of the topic, without the gaps of restores.
+func (s *sighting) recordsAfter(earlier []Cut) (count int64) {
+	from := map[int32]int64{}
+	for _, c := range earlier {
+		from[c.Partition] = c.End
+	}
+	for _, g := range s.gaps {
+		count += max(g.From-from[g.Partition], 0)
+		from[g.Partition] = max(from[g.Partition], g.To)
+	}
+	for n, c := range s.cuts {
+		count += max(c.End-from[n], 0)
+	}
+	return count
 }

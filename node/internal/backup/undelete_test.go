@@ -1,11 +1,14 @@
 package backup
 
 import (
+	"context"
+	"errors"
 	"maps"
 	"testing"
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/replication/tier"
 )
 
 func TestLastWithFindsEveryRangeThatIsRecentOrLongEnough(t *testing.T) {
@@ -68,5 +71,37 @@ func TestAnUndeleteFindsATopicThatWasDeletedDuringALongOutage(t *testing.T) {
 		p, err := search.find(t.Context(), l.Image(), UndeleteRequest{Topic: "t"})
 		must(t, err)
 		l.wantRestored(p, "a|")
+	})
+}
+
+func TestTheOutcomesInAPartitionThatIsBehindAreUnknown(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		id := metadata.FormatID(metadata.ID{2})
+		l.put("parts/"+id+"/0", map[string]any{"leader": 1, "replicas": []int32{1}, "isr": []int32{1}})
+		l.put("topics/"+metadata.TransactionsTopic, map[string]any{"id": id, "partitions": 1})
+		l.apply()
+		for _, want := range []bool{true, false} {
+			p := l.point()
+			if _, all, err := p.findCommits(t.Context(), l.bucket, p.image.Topic("t")); err != nil || all != want {
+				t.Errorf("with %q behind: %t, %v", p.Behind(), all, err)
+			}
+			l.failBundles()
+		}
+	})
+}
+
+func TestAGapDoesNotCountAsRecordsThatArePassedOver(t *testing.T) {
+	later := sighting{cuts: map[int32]Cut{0: {End: 1003}, 1: {End: 4}}, gaps: []metadata.Gap{{From: 2, To: 5}, {From: 12, To: 1000}}}
+	if got := later.recordsAfter([]Cut{{End: 10}}); got != 2+3+4 {
+		t.Errorf("%d more records", got)
+	}
+}
+
+func TestABuildNamesAMissingMount(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.brokers[2].o.Verify = func(context.Context) error { return tier.ErrWrongBucket }
+		if _, err := l.brokers[2].buildUndeleted(t.Context(), buildOrder{Point: pointName(1, 1)}); !errors.Is(err, tier.ErrWrongBucket) {
+			t.Errorf("the build ended with %v", err)
+		}
 	})
 }

@@ -47,6 +47,7 @@ func (p *Point) findCommits(ctx context.Context, store remote.Store, t *metadata
 	for _, c := range p.cutsOf(t.Name) {
 		if slices.Sort(commits[c.Partition]); c.isOld() {
 			delete(commits, c.Partition)
+			all = all && len(readings) == 0 // without the coordinators' topic, the cluster has had no transactions
 		}
 	}
 	return commits, all, nil

@@ -59,6 +59,8 @@ func (c *cluster) judgeMove(name string, before *metadata.Image, old, next *meta
 	}
 	broken := c.brokenPlacement(balance.Reason(next.MoveReason), old.Replicas, target)
 	switch {
+	case old.MoveWaits() && len(target) == len(except(old.Replicas, old.Removing)):
+		// The balancer's own move gets a new target for the replica that it waits for.
 	case old.Reassigning():
 		broken = "has changed a running reassignment"
 	case len(target) != len(old.Replicas):

@@ -137,9 +137,9 @@ func (r *reading) intactObjects(ctx context.Context, chain object.Chain, ahead r
 				return
 			case goesOn && !r.footersOnly:
 				r.noteAborted(footer)
-				goesOn = yield(objectChunks{chain.Folder + item.Name.String(), footer.Chunks[footer.ChunkAt(listed):]}, nil)
+				goesOn = yield(objectChunks{chain.Folder + item.Name.String(), footer.ChunksOf(item.Item, listed)}, nil)
 			}
-			if listed = item.Name.End; !goesOn {
+			if listed = item.End; !goesOn {
 				return
 			}
 		}

@@ -45,7 +45,7 @@ type Chain struct {
 // Item is an object of a chain, or a range of offsets whose records are lost.
 type Item struct {
 	Entry
-	// End is where the next item begins. It is Name.End, except for an object that was put back after its last records had been copied
+	// End is where the next item begins. It is Name.End, except for an object whose last records a repair has copied
 	// again. Start, too, may lie within such an object. AllBytes is then an estimate for the offsets from Start to End.
 	End int64
 	// Lost says why the offsets from Start to End, exclusive, cannot be read, and is nil for an object. IsLost holds for it, unless the

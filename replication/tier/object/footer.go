@@ -72,6 +72,12 @@ func (f *Footer) ChunkAt(offset int64) int {
 	return sort.Search(len(f.Chunks), func(i int) bool { return f.Chunks[i].End > offset })
 }
 
+// ChunksOf returns the chunks that have the offsets of an item from an offset on. A repair has replaced the object's chunks after them.
+func (f *Footer) ChunksOf(item Item, from int64) []Chunk {
+	chunks := f.Chunks[f.ChunkAt(max(from, item.Start)):]
+	return chunks[:sort.Search(len(chunks), func(i int) bool { return chunks[i].Offset >= item.End })]
+}
+
 // AbortedIn returns the aborted transactions that overlap the offsets from `from` to upTo, exclusive, as a Fetch response has them.
 func (f *Footer) AbortedIn(from, upTo int64) (aborted []storage.AbortedTxn) {
 	for _, a := range f.Aborted {

@@ -158,9 +158,14 @@ func (p *Partition) gapAfterKey(log *storage.Log) error {
 	return nil
 }
 
+// gapHasExpired says that a log starts above the end of its key because of its own retention before the topic became tiered.
+func gapHasExpired(log *storage.Log, key *metadata.Tier, localStart int64) bool {
+	return key.IsTiered() && key.End < localStart && localStart <= key.UntieredEnd && localStart == log.ExpiredTo()
+}
+
 // searchTime finds the record for a timestamp of ListOffsets, or for TimestampMax. The caller holds role.
 func (p *Partition) searchTime(log *storage.Log, ts, upTo int64) (found storage.TimestampOffset, ok bool, err error) {
-	if err := p.gapAfterKey(log); err != nil {
+	if err := p.gapAfterKey(log); err != nil && !gapHasExpired(log, p.Tier(), log.LogStartOffset()) {
 		return found, false, err
 	}
 	// The disk comes first, because records move from there to the cold part at any time, and never back.

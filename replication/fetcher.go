@@ -651,6 +651,11 @@ func (f *fetcher) handle(ctx context.Context, n *followed, got *Fetched) error {
 	case got.Diverging != nil:
 		err = f.truncate(n, *got.Diverging)
 	default:
+		if got.LogStart == n.at.Offset {
+			if err = n.p.adoptProducers(ctx, n.at); err != nil {
+				break
+			}
+		}
 		err = n.p.take(n.epoch, n.at.Offset, got)
 		if must, ok := errors.AsType[mustStartOver](err); ok {
 			err = n.p.startOver(n.epoch, n.at.Offset, must.Reason)

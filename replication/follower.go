@@ -128,6 +128,7 @@ func (f *following) takeFromLeader(log *storage.Log, got *Fetched, asked int64) 
 	f.moved(max(f.watermark.Load(), min(got.HighWatermark, end)))
 	f.mu.Unlock()
 	f.leadersStart.Store(min(got.LogStart, end))
+	f.knowsLeadersStart.Store(true)
 	return f.adoptStart(log)
 }
 
@@ -230,6 +231,7 @@ func (p *Partition) cutTail(log *storage.Log, to int64) error {
 func (p *Partition) cut(log *storage.Log, cutting func() error) error {
 	start, end := log.LogStartOffset(), log.LogEndOffset()
 	if f := p.following.Load(); f != nil {
+		f.knowsLeadersStart.Store(false)
 		f.leadersStart.Store(0)
 	}
 	if err := cutting(); err != nil {

@@ -21,6 +21,10 @@ type following struct {
 	leadersRemoval atomic.Int64
 	// leadersStart is the local log start of the last fetch response, or 0 if the log was cut since.
 	leadersStart atomic.Int64
+	// knowsLeadersStart tells a leadersStart of 0 from none.
+	knowsLeadersStart atomic.Bool
+	// adoptedProducers says that adoptProducers has done its work.
+	adoptedProducers atomic.Bool
 	// cutOff says that the last fetch has failed while the broker was isolated; see noteFetch.
 	cutOff atomic.Bool
 	// resendPosition is set by the fetcher; see announceCompaction.

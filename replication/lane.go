@@ -581,7 +581,7 @@ func (l *lane) retire(p *Partition, why error, at *turn) {
 		l.setAside(log, at.img, "a new listing of the metadata does not have the replica")
 	case slices.Contains(partitionOfLog(at.img, log).Bypassed, m.opts.NodeID):
 		l.setAside(log, at.img, "a leader was elected while this broker was away, and may lack records of this log")
-	case mayHaveLastCopy(at.img, log):
+	case mayHaveLastCopy(at.img, log) && !p.leaderHasAllOf(log, m.opts.NodeID):
 		l.setAside(log, at.img, "the bucket may have lost records that this log has")
 	default:
 		if err := m.opts.Logs.DeleteLog(tp); err != nil {

@@ -219,6 +219,9 @@ func (p *Partition) startFor(log *storage.Log, replicaID int32) int64 {
 	if replicaID >= 0 {
 		return log.LogStartOffset()
 	}
+	if start := log.LogStartOffset(); gapHasExpired(log, p.Tier(), start) && p.isLeader() {
+		return start // the key is about to get this start
+	}
 	return p.tierStart(log)
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -136,7 +137,8 @@ func (p *Partition) highestStart(log *storage.Log) int64 {
 	return min(key.End, log.KeptFrom())
 }
 
-// mayHaveLastCopy says that a log has records which the bucket may have lost. Such a log is never deleted with its replica (rule T2).
+// mayHaveLastCopy says that a log has records which the bucket may have lost. Such a log is deleted with its replica only if
+// the leader has them too (rule T2).
 func mayHaveLastCopy(img *metadata.Image, log *storage.Log) bool {
 	key := img.Tier(log.ID(), log.TopicPartition().Partition)
 	if !key.IsTiered() || img.TopicByID(log.ID()) == nil {
@@ -144,6 +146,14 @@ func mayHaveLastCopy(img *metadata.Image, log *storage.Log) bool {
 	}
 	from, to := lostOffsets(key, false)
 	return max(from, log.LogStartOffset()) < min(to, log.LogEndOffset())
+}
+
+// leaderHasAllOf says that the replica of a broker was last an in-sync follower, and that its leader's disk began no later than its log.
+func (p *Partition) leaderHasAllOf(log *storage.Log, broker int32) bool {
+	p.role.RLock()
+	defer p.role.RUnlock()
+	f := p.following.Load()
+	return f != nil && slices.Contains(p.state.isr, broker) && f.knowsLeadersStart.Load() && f.leadersStart.Load() <= log.LogStartOffset()
 }
 
 // lostOffsets returns the offsets that the bucket may have lost. The end is exclusive.

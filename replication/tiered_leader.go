@@ -104,3 +104,6 @@ func (p *Partition) KeepRemovalsForCopy(offset int64) (release func()) {
 	p.tier.removalsFrom.Store(&offset)
 	return func() { p.tier.removalsFrom.CompareAndSwap(&offset, nil) }
 }
+
+// GapHasExpired says that retention had deleted the offsets between the key and the log before the topic became tiered.
+func (l Led) GapHasExpired() bool { return gapHasExpired(l.Log, l.Key, l.Start) }

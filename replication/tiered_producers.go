@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 // A leader that begins again at the end of the bucket (rule T3) knows no producer, and would append a retried batch that the bucket
 // already has. So it takes no records until the copier has read the last batches from the bucket.
 
-// recoveryPatience is how long a bucket that fails keeps such a leader from taking records.
+// recoveryPatience is how long a slow or failing bucket keeps such a leader from taking records.
 const recoveryPatience = 15 * time.Second
 
 var errLacksProducers = fmt.Errorf("%w: the new leader is reading the state of the producers from the bucket", kerr.NotLeaderForPartition)
@@ -41,14 +42,49 @@ func (p *Partition) LacksProducers() bool {
 	return false
 }
 
-// RecoverProducers ends the wait with the batches before an offset; see storage.Log.ReplayProducers.
-func (p *Partition) RecoverProducers(epoch int32, end int64, batches []protocol.Batch) error {
+// RecoverProducers takes the batches before an offset, and ends the wait if they are complete; see storage.Log.ReplayProducers.
+func (p *Partition) RecoverProducers(epoch int32, end int64, batches []protocol.Batch, complete bool) error {
 	p.role.Lock()
 	defer p.role.Unlock()
 	log, err := p.readable(epoch, false)
 	if err != nil {
 		return err
 	}
-	defer p.tier.recovery.Store(nil)
+	if complete {
+		defer p.tier.recovery.Store(nil)
+	}
 	return log.ReplayProducers(end, batches)
+}
+
+// adoptProducers is for a follower whose log ends where its leader's starts. That leader may have begun again there, and no marker would
+// then end a transaction that is open on the follower. So such a follower begins again too, with the leader's state of the producers.
+func (p *Partition) adoptProducers(ctx context.Context, at FetchPosition) error {
+	f, key, log := p.following.Load(), p.Tier(), p.log.Load()
+	if f == nil || log == nil || !key.IsTiered() || at.Offset > key.End || at.LastEpoch >= at.LeaderEpoch || f.adoptedProducers.Load() {
+		return nil
+	}
+	if _, open := log.FirstUnstableOffset(); !open {
+		return nil
+	}
+	snapshot, err := p.leadersProducers(ctx, at.LeaderEpoch, at.Offset)
+	if err != nil || snapshot == nil {
+		return err
+	}
+	p.role.Lock()
+	defer p.role.Unlock()
+	if log, err = p.follows(at.LeaderEpoch); err != nil || log.LogEndOffset() != at.Offset || p.state.ofSource() {
+		return err
+	}
+	previous := log.EpochAt(at.Offset - 1)
+	err = p.cut(log, func() error {
+		if err := beginAgain(log, at.Offset); err != nil {
+			return err
+		}
+		if err := log.SetPreviousEpoch(previous); err != nil {
+			return err
+		}
+		return log.SetProducers(snapshot)
+	})
+	f.adoptedProducers.Store(err == nil)
+	return err
 }

@@ -165,6 +165,9 @@ func (l *Log) ExpiredBelow(now time.Time) (int64, error) {
 	return max(segmentEnd(segs, n-1, end), l.start.Load()), nil
 }
 
+// ExpiredTo is the log start that retention last chose while the log was not tiered, or 0 if it has chosen none since the log was opened.
+func (l *Log) ExpiredTo() int64 { return l.expiredTo.Load() }
+
 // Backlog describes the part of a log from some offset on.
 type Backlog struct {
 	// Bytes may be too high by up to one segment. SealedBytes leaves the active segment out.

@@ -109,6 +109,8 @@ type Log struct {
 	replicas         atomic.Pointer[Replicas]
 	keepRemovalsFrom atomic.Pointer[func() int64] // see KeepRemovalsFrom
 	copied           atomic.Pointer[copiedState]  // nil unless there is a bucket
+	// expiredTo is the result of ExpiredTo.
+	expiredTo atomic.Int64
 
 	removed atomic.Bool // by DeleteLog
 	moving  atomic.Bool // a Move is under way

@@ -79,6 +79,9 @@ func (l *Log) deleteExpired(now time.Time) (n int, doubt *segment, err error) {
 		n, reason, err = l.expiredLocally(segs, end, now)
 	} else {
 		n, reason, doubt, err = l.expired(segs, end, now)
+		if err == nil && n > 0 && segmentEnd(segs, n-1, end) > l.start.Load() {
+			l.expiredTo.Store(segmentEnd(segs, n-1, end))
+		}
 	}
 	if err != nil {
 		return 0, nil, l.lookupError(err)

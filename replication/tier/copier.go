@@ -138,6 +138,8 @@ type partition struct {
 	p *replication.Partition
 	// oldest is the oldest object that retention has last left. Only the expiry task uses it.
 	oldest object.Entry
+	// lastBatches is the progress of the recovery task, or nil.
+	lastBatches *lastBatches
 	// activity is that of the upload task.
 	activity activity
 
@@ -146,8 +148,11 @@ type partition struct {
 	// stored is an object that has yet to enter the key, or nil.
 	stored *storedObject
 	// trimmed is the result of a trim that has yet to enter the key, or nil.
-	trimmed *trimmed
-	repair  *repair
+	trimmed  *trimmed
+	repair   *repair
+	readBack *readBack
+	// failingSince is when the attempts of mend began to end with errMayPass, or zero.
+	failingSince time.Time
 	// lastNumber is Name.Random of the last object that was begun.
 	lastNumber uint64
 	// lostHead is a newest object that mend has found lost beyond repair. The next object lists its offsets as lost.
@@ -162,6 +167,8 @@ type partition struct {
 	// reportedTo is the end of the loss that NoteLoss has last accepted, at reportedAt.
 	reportedTo int64
 	reportedAt time.Time
+	// recovers says that the recovery task has yet to finish or to give up.
+	recovers bool
 	// askedLog says that the log was asked how long its records have waited.
 	askedLog bool
 	// waitingSince is when committed records were first seen that are not copied, and dueSince when their copy became due. Both are

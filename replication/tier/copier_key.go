@@ -146,6 +146,8 @@ func (c *Copier) settleTiered(p *replication.Partition, led replication.Led, per
 		next = raised(*key, led, led.Start) // the objects of the backup become part of the log
 	case led.Mirror && !continues:
 		return c.restartMirror(p, led)
+	case led.GapHasExpired():
+		next = raised(*key, led, led.Start) // the log itself proves expiredBeforeTiering, so no listing is needed
 	default:
 		next = *key
 	}

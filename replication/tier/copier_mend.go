@@ -31,6 +31,9 @@ func (c *Copier) mend(ctx context.Context, part *partition, led replication.Led)
 		}
 		return c.closeGap(ctx, part.p, led, listing)
 	}
+	if part.readsBack(led) {
+		return c.continueReadBack(ctx, part, led)
+	}
 	key, r := *led.Key, part.repair
 	if r == nil || r.epoch != led.Epoch || r.replaces != key.Object || r.key.End < led.Start {
 		part.repair = nil
@@ -84,7 +87,7 @@ func (c *Copier) listFolder(ctx context.Context, chain object.Chain) (object.Lis
 // repair is a copy of the disk that replaces the objects of a key from a lost offset on.
 type repair struct {
 	epoch int32
-	// readBack says that the plan has verified all records that the disk has too.
+	// readBack says that a read-back has preceded the plan.
 	readBack bool
 	// replaces is the newest object of the key when the repair began.
 	replaces metadata.TierObject
@@ -99,7 +102,7 @@ type repair struct {
 // planRepair compares a key with a listing. It returns a repair that begins at the first lost offset on the disk, if there is one.
 //
 // A listing does not show changed bytes. So the records are read where a consumer may have found damage that a disk can repair: at the
-// start of this disk, at the last report, and at the end of the loss that the key names. With ReadBack, all that the disk has is read.
+// start of this disk, at the last report, and at the end of the loss that the key names.
 func (c *Copier) planRepair(ctx context.Context, part *partition, led replication.Led, key metadata.Tier) (*repair, error) {
 	p, chain := part.p, c.chainOf(part.p, &key)
 	listing, err := c.listFolder(ctx, chain)
@@ -110,30 +113,31 @@ func (c *Copier) planRepair(ctx context.Context, part *partition, led replicatio
 	suspects := []int64{led.Start, part.reportedTo - 1, led.Key.LostEnd - 1}
 	c.mu.Unlock()
 	suspect := func(from, to int64) bool {
-		return led.Key.ReadBack && to > led.Start || slices.ContainsFunc(suspects, func(offset int64) bool { return from <= offset && offset < to })
+		return slices.ContainsFunc(suspects, func(offset int64) bool { return from <= offset && offset < to })
 	}
 	r := &repair{epoch: led.Epoch, readBack: led.Key.ReadBack, replaces: led.Key.Object, key: withoutObjects(key, key.Start)}
 	for item, err := range chain.Verify(ctx, listing) {
-		lostEnd := item.End
-		if err == nil && item.Lost == nil {
-			if lostEnd, item.Lost = readBack(ctx, chain, item, suspect); item.Lost != nil {
-				err = c.o.Bucket.Check(ctx)
-			}
+		var found damage
+		if err == nil {
+			found, err = c.findDamage(ctx, part, led, chain, item, suspect)
 		}
 		if err != nil {
 			return nil, err
 		}
-		repairs := item.Lost != nil && lostEnd > led.Start
+		repairs := found.why != nil && found.to > led.Start
 		if repairs {
 			item.End, item.LastEpoch = max(led.Start, r.key.End), certainEpochAt(led.Log, max(led.Start, r.key.End)-1)
 		}
+		if item.Lost == nil && found.from < item.End {
+			item.Lost = found.why
+		}
 		if item.End > r.key.End {
-			c.keepItem(p, r, &key, item, min(lostEnd, item.End))
+			c.keepItem(p, r, &key, item, min(found.to, item.End))
 		} else if !hasObjects(&r.key) {
 			r.key.Epoch = item.LastEpoch
 		}
 		if repairs {
-			c.o.Log.Warn().Err(item.Lost).Stringer("partition", p.TopicPartition()).Int64("from", r.key.End).
+			c.o.Log.Warn().Err(found.why).Stringer("partition", p.TopicPartition()).Int64("from", r.key.End).
 				Msg("an object is missing or damaged; copying its records from the disk again")
 			r.list, err = chain.Before(ctx, r.key.End)
 			return r, err
@@ -146,25 +150,45 @@ func (c *Copier) planRepair(ctx context.Context, part *partition, led replicatio
 	return r, err
 }
 
-// readBack reads the chunks of an item that have suspect offsets. If that fails, it returns where the unreadable offsets end.
-func readBack(ctx context.Context, chain object.Chain, item object.Item, suspect func(from, to int64) bool) (lostEnd int64, lost error) {
+// findDamage returns the damage of an item for planRepair.
+func (c *Copier) findDamage(
+	ctx context.Context, part *partition, led replication.Led, chain object.Chain, item object.Item, suspect func(from, to int64) bool,
+) (damage, error) {
+	if found := part.readBack.damageIn(item); found.why != nil && part.repair == nil { // a repair has replaced it otherwise
+		return found, nil
+	}
+	found := damage{item.Start, item.End, item.Lost}
+	if found.why == nil {
+		found = readSuspects(ctx, chain, item, suspect)
+	}
+	switch {
+	case found.why != nil && found.to > led.Start:
+		return found, c.confirmDamage(ctx, part, found.why)
+	case found.why != nil && item.Lost == nil:
+		return found, c.o.Bucket.Check(ctx)
+	}
+	return found, nil
+}
+
+// readSuspects reads the chunks of an item that have suspect offsets, and returns the last that fails.
+func readSuspects(ctx context.Context, chain object.Chain, item object.Item, suspect func(from, to int64) bool) damage {
 	start := max(item.Start, chain.Key.Start)
 	if !suspect(start, item.End) {
-		return 0, nil
+		return damage{}
 	}
 	f, err := chain.Footers(ctx, item.Ref)
 	if err != nil {
-		return item.End, err
+		return damage{start, item.End, err}
 	}
 	of := layoutOf(f)
 	for i, chunk := range slices.Backward(f.Chunks) {
 		if from, to := max(of.from(i), start), min(chunk.End, item.End); from < to && suspect(from, to) {
 			if _, err := object.ReadChunk(ctx, chain.Store, chain.Folder, item.Name, chunk); err != nil {
-				return to, err
+				return damage{from, to, err}
 			}
 		}
 	}
-	return 0, nil
+	return damage{}
 }
 
 // keepItem adds the next item of a key to the key of its repair. If the item has lost records, they end at lostEnd.
@@ -220,6 +244,7 @@ func (c *Copier) endRepair(ctx context.Context, part *partition, r *repair, doub
 	if err != nil {
 		return err
 	}
+	part.readBack = nil
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if part.mendedRevision, part.lostHead = revision, r.lostHead; part.doubts == doubts {

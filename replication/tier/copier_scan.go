@@ -176,7 +176,7 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 		c.partitions[p] = part
 	}
 	part.dir, part.listing = d, d.listings
-	if p.LacksProducers() {
+	if part.recovers = part.recovers || p.LacksProducers(); part.recovers {
 		d.recoveries.offer(part, &part.recovery, 0, now)
 	}
 	atRisk := led.Key.IsTiered() && hasObjects(led.Key)
@@ -246,7 +246,7 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 	}
 	switch {
 	case part.dueSince.IsZero():
-		f.idle = err == nil && !expires && !part.busy() && !p.LacksProducers()
+		f.idle = err == nil && !expires && !part.busy() && !part.recovers && !p.LacksProducers()
 	case !led.Key.IsTiered():
 	case c.o.Image().BucketReadOnly():
 		f.trouble = errReadOnly

@@ -115,16 +115,20 @@ func (c *Copier) storeTrimmed(ctx context.Context, part *partition, led replicat
 	if err != nil || path[0].Start >= key.Start {
 		return nil, err
 	}
+	oldest, err := itemAt(ctx, chain, key.Start)
+	if err != nil {
+		return nil, err
+	}
 	for _, old := range path {
-		from, place := key.Start, object.Place{Name: c.nextName(part, led, key.Series), Arrived: old.Self().Age}
+		from, to, place := key.Start, oldest.End, object.Place{Name: c.nextName(part, led, key.Series), Arrived: old.Self().Age}
 		if len(stored) > 0 {
 			last := stored[len(stored)-1]
 			if last.End >= old.End {
 				continue // an object that was put back has all records of its repair
 			}
-			from, place.Previous = max(old.Start, last.End), old.Relisted(last)
+			from, to, place.Previous = max(old.Start, last.End), old.End, old.Relisted(last)
 		}
-		f, whole, err := c.readAgain(ctx, chain.Folder, old, from, place)
+		f, whole, err := c.readAgain(ctx, chain.Folder, old, from, to, place)
 		if err != nil || len(stored) == 0 && f.Self().Bytes == old.Self().Bytes {
 			return nil, err
 		}
@@ -139,29 +143,31 @@ func (c *Copier) storeTrimmed(ctx context.Context, part *partition, led replicat
 	return stored, nil
 }
 
-// readAgain loads the batches of an object that end above an offset, and returns the footer and the bytes of a new object with them.
-// The disk may lack these batches, or may have compacted them.
-func (c *Copier) readAgain(ctx context.Context, folder string, old *object.Footer, from int64, place object.Place) (_ *object.Footer, whole []byte, _ error) {
+// readAgain loads the batches of an object that cover the offsets from `from` to `to`, and returns the footer and the bytes of a new
+// object with them. The disk may lack these batches, or may have compacted them.
+func (c *Copier) readAgain(ctx context.Context, folder string, old *object.Footer, from, to int64, place object.Place) (_ *object.Footer, whole []byte, _ error) {
 	b := object.NewBuilder(from, old.EpochAt(from-1))
 	whole = make([]byte, 0, old.Self().Size()+object.ChunkBytes/64) // the new footer may have some more entries
+	end := from
 	for _, chunk := range old.Chunks[old.ChunkAt(from):] {
+		if end >= to {
+			break
+		}
 		rest, err := object.ReadChunk(ctx, c.o.Store, folder, old.Self().Name, chunk)
 		if err != nil {
 			return nil, nil, err
 		}
-		data, before := rest, b.Bytes()
-		for len(rest) > 0 {
+		for len(rest) > 0 && end < to {
 			var batch protocol.Batch
 			if batch, rest, err = protocol.NextBatch(rest); err == nil && batch.LastOffset() >= from {
-				err = b.Add(batch)
+				whole, end, err = append(whole, batch...), batch.LastOffset()+1, b.Add(batch)
 			}
 			if err != nil {
 				return nil, nil, fmt.Errorf("%s%s: %w: %w", folder, old.Self().Name, object.ErrDamaged, err)
 			}
 		}
-		whole = append(whole, data[len(data)-int(b.Bytes()-before):]...)
 	}
-	place.Aborted = slices.DeleteFunc(slices.Clone(old.Aborted), func(a object.Aborted) bool { return a.LastOffset < from })
+	place.Aborted = slices.DeleteFunc(slices.Clone(old.Aborted), func(a object.Aborted) bool { return a.LastOffset < from || a.FirstOffset >= end })
 	f, err := b.Finish(place)
 	if err != nil {
 		return nil, nil, err

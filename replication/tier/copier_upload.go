@@ -26,7 +26,7 @@ func (c *Copier) copyNext(ctx context.Context, part *partition) (more bool, err 
 	}
 	mends := c.mends(part, led)
 	if !mends {
-		part.repair = nil
+		part.repair, part.readBack = nil, nil
 	}
 	switch r := led.Log.Config().Remote; {
 	case c.o.Image().BucketReadOnly() && !hasGap(led):
@@ -41,6 +41,9 @@ func (c *Copier) copyNext(ctx context.Context, part *partition) (more bool, err 
 		} else {
 			err = c.extend(ctx, part, led)
 		}
+	}
+	if !errors.Is(err, errMayPass) {
+		part.failingSince = time.Time{}
 	}
 	if errors.Is(err, errSuperseded) {
 		part.stored = nil

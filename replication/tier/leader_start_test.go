@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -60,4 +61,42 @@ func TestALeaderThatBeginsAtTheEndOfTheBucketKnowsItsProducers(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestALeaderUsesWhatASlowBucketHasToldOfItsProducers(t *testing.T) {
+	withCopier(t, "", tieredTopic, func(t *testing.T, l *copyLab) {
+		send := func() error {
+			return l.append(protocol.BatchParams{Producer: &protocol.Producer{ID: 7}}, "filler", nil)
+		}
+		l.copyObjects(12)
+		l.must(send())
+		l.copyObjects(1)
+		l.elect(metadata.NoLeader)
+		l.must(l.log().TruncateTo(5))
+		l.store.SetLatency(time.Second)
+		l.elect(1)
+		l.wait(16 * time.Second)
+		if err := send(); err != nil || l.log().LogEndOffset() != l.key().End {
+			t.Errorf("the log ends at %d, and the bucket at %d: %v", l.log().LogEndOffset(), l.key().End, err)
+		}
+	})
+}
+
+func TestALeaderWhoseRetentionWasAheadNeedsNoBucketForItsStart(t *testing.T) {
+	withCopier(t, "", "retention.bytes=15000", func(t *testing.T, l *copyLab) {
+		l.store.Fail(remote.Unavailable)
+		l.produce(45)
+		l.wait(time.Minute)
+		l.elect(metadata.NoLeader)
+		l.configure(tieredTopic + "retention.bytes=-1")
+		l.setKey(metadata.Tier{Folder: labTopic, Series: 1, Epoch: -1, Tiered: true, UntieredEnd: 45})
+		l.elect(1)
+		for _, ts := range []int64{0, replication.TimestampEarliest} {
+			if found, err := l.p.ListOffset(ts, replication.ListOptions{ReplicaID: -1, CurrentLeaderEpoch: -1}); err != nil || found.Offset != 30 {
+				t.Errorf("found %+v, %v", found, err)
+			}
+		}
+		l.wait(5 * time.Second)
+		l.expect(30, 30, 30)
+	})
 }

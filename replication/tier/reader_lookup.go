@@ -238,17 +238,25 @@ func (s search) footerAt(offset int64) (found *object.Footer, err error) {
 }
 
 // eachRecord visits the records of a chunk from the log start on, in the batches whose greatest timestamp is ts or later, until
-// stop returns true. It returns that record.
+// stop returns true. It returns that record. It goes by offsets, because a repair may have put some of them into other chunks.
 func (s search) eachRecord(c object.Chunk, ts int64, stop func(ts int64) bool) (found storage.TimestampOffset, ok bool, err error) {
-	var held *chunk
-	if err := replication.Await(s.ctx, func() (err error) {
-		held, err = s.hold(s.log, c.End-1)
-		return err
-	}); err != nil {
-		return found, false, err
+	for next := max(c.Offset, s.log.Key.Start); next < min(c.End, s.log.Key.End) && !ok && err == nil; {
+		var held *chunk
+		if err := replication.Await(s.ctx, func() (err error) {
+			held, err = s.hold(s.log, next)
+			return err
+		}); err != nil {
+			return found, false, err
+		}
+		found, ok, err = s.eachRecordIn(held.data, ts, stop)
+		next = held.End
+		s.releaseServed(held)
 	}
-	defer s.releaseServed(held)
-	for rest := held.data; len(rest) > 0 && !ok && err == nil; {
+	return found, ok, err
+}
+
+func (s search) eachRecordIn(batches []byte, ts int64, stop func(ts int64) bool) (found storage.TimestampOffset, ok bool, err error) {
+	for rest := batches; len(rest) > 0 && !ok && err == nil; {
 		var batch protocol.Batch
 		if batch, rest, err = protocol.NextBatch(rest); err == nil && batch.MaxTimestamp() >= ts && batch.LastOffset() >= s.log.Key.Start {
 			found, ok, err = s.log.Local.FirstRecord(batch, func(offset, ts int64) bool { return offset >= s.log.Key.Start && stop(ts) })
@@ -274,7 +282,7 @@ func (s search) offsetForTime(ts int64) (storage.TimestampOffset, error) {
 		} else if err != nil {
 			return none, err
 		}
-		for _, c := range f.Chunks[f.ChunkAt(s.log.Key.Start):] {
+		for _, c := range f.ChunksOf(item, s.log.Key.Start) {
 			if c.MaxTimestamp < ts || c.Offset >= s.log.End {
 				continue
 			}

@@ -69,8 +69,16 @@ func (c *Chosen) PassedOver() (lines []string) {
 // differenceTo compares both ends of the logs with an earlier, complete restore point. A cut that is behind has an old end and the present
 // log start, so it may lack records that are unread according to the restored offsets.
 func (p *Point) differenceTo(complete *Point) string {
+	text := fmt.Sprintf("no partition behind, but up to %d fewer records", p.countRecords(p.Cuts, complete.cutsByID()))
+	if count := p.deletedSince(complete); count > 0 {
+		text += fmt.Sprintf(" at the log ends, and up to %d more records at the log starts, which restored groups may still have to read", count)
+	}
+	return text
+}
+
+// deletedSince counts the records of an earlier restore point that lie below the log starts of the partitions that are behind.
+func (p *Point) deletedSince(complete *Point) int64 {
 	earlier := complete.cutsByID()
-	text := fmt.Sprintf("no partition behind, but up to %d fewer records", p.countRecords(p.Cuts, earlier))
 	var deleted []Cut
 	for _, c := range p.cutsBehind() {
 		if cut, found := earlier[c.PartitionID]; found {
@@ -78,8 +86,12 @@ func (p *Point) differenceTo(complete *Point) string {
 			deleted = append(deleted, cut)
 		}
 	}
-	if count := complete.countRecords(deleted, nil); count > 0 {
-		text += fmt.Sprintf(" at the log ends, and up to %d more records at the log starts, which restored groups may still have to read", count)
-	}
-	return text
+	return complete.countRecords(deleted, nil)
+}
+
+// onlyLacksRecordsOf says that an earlier, complete restore point is the better choice in every respect: it has records that this one
+// lacks, and this one has no later records and no later change by an operator.
+func (p *Point) onlyLacksRecordsOf(complete *Point) bool {
+	return p.descendsFrom(complete) && p.deletedSince(complete) > 0 && p.countRecords(p.Cuts, complete.cutsByID()) == 0 &&
+		metadata.SameDefinitions(p.Metadata.KVs, complete.Metadata.KVs)
 }

@@ -283,3 +283,30 @@ func TestARestoreCountsTheDeletedRecordsOfTheLastCompleteRestorePoint(t *testing
 		}
 	})
 }
+
+func TestARestoreTakesAnOldCompleteRestorePointIfThatUndoesNothing(t *testing.T) {
+	for name, meanwhile := range map[string]func(*lab){
+		"nothing":  func(*lab) {},
+		"a record": func(l *lab) { l.produce(0, "x") },
+		"a setting": func(l *lab) {
+			l.put("topics/t", map[string]any{"id": metadata.FormatID(labTopic), "partitions": 2, "configs": map[string]string{"retention.ms": "-1"}})
+		},
+		"the keep time": func(*lab) { time.Sleep(time.Hour) },
+	} {
+		inLab(t, func(t *testing.T, l *lab) {
+			l.keepForAnHour()
+			l.produce(1, "a", "b", "c")
+			l.copyOut(1, 0)
+			complete := l.point()
+			l.failBundles()
+			l.changeKey(1, func(key *metadata.Tier) { key.Start = 2 })
+			meanwhile(l)
+			time.Sleep(lookBack)
+			l.point()
+			chosen, err := Choose(t.Context(), l.bucket, Selection{})
+			if must(t, err); (chosen.Name == complete.Name) != (name == "nothing") || len(chosen.PassedOver()) != 1 {
+				t.Errorf("after %s, a restore takes %s and passes over %q", name, chosen.Name, chosen.PassedOver())
+			}
+		})
+	}
+}

@@ -58,7 +58,7 @@ type Chosen struct {
 	// selected is the last restore point that the Selection allows. If it has partitions behind, complete is a slightly older one
 	// that has none, or nil.
 	newest, selected, complete *Point
-	// olderComplete is the last complete restore point, if that is too old to be chosen: it would also undo the later changes of users and ACLs.
+	// olderComplete is the last complete restore point, if that is older than lookBack. It is chosen only if that undoes nothing.
 	olderComplete *Point
 	missing       []metadata.MissingOffsets
 }
@@ -115,8 +115,16 @@ func Choose(ctx context.Context, store remote.Store, s Selection) (*Chosen, erro
 			c.Point = c.complete
 		}
 	}
+	if older := c.olderComplete; older != nil && s.Point == "" && c.isWithinKeepTime(older) && c.onlyLacksRecordsOf(older) {
+		c.Point = older
+	}
 	c.Time = c.taken()
 	return c, nil
+}
+
+// isWithinKeepTime says that the cleanup has spared all records of a restore point, also those that were deleted since.
+func (c *Chosen) isWithinKeepTime(p *Point) bool {
+	return c.newest.TakenMs-p.TakenMs+c.newest.image.Backup().FullMs < c.newest.image.Backup().KeepMs
 }
 
 // cutsBehind returns the cuts that are behind, except those of the topics that are left out: no restore point has their new records.

@@ -54,6 +54,8 @@ type bucket struct {
 	accesses int
 	// hadFaults says that a call may have failed at some time.
 	hadFaults bool
+	// wasFull says that the bucket has been full since the newest restore point.
+	wasFull bool
 	// hangsUntil is when the last call that got no response times out.
 	hangsUntil time.Time
 }
@@ -123,6 +125,7 @@ func (m *machine) bucketSettings(p *world.Process) []string {
 				if t.fault == remote.NoAnswer {
 					b.hangsUntil = time.Now().Add(bucketTimeout)
 				}
+				b.wasFull = b.wasFull || t.fault == remote.Full
 				return t.fault
 			}
 		}

@@ -50,6 +50,7 @@ func (c *cluster) keepPoint(name string) {
 		present(name)
 	}
 	b.kept = slices.DeleteFunc(append(b.kept, kept), func(p keptPoint) bool { return kept.stored.Sub(p.stored) > s.Bucket.Keep })
+	b.wasFull = false
 	go func() { // the check waits for goroutines, which the judge of the metadata may not
 		findings, err := point.Check(context.Background(), b.objects, "", oneIn(10))
 		if s.check(subject, err); len(findings) > 0 && !slices.ContainsFunc(kept.needs, b.hasLost) {
@@ -95,8 +96,10 @@ func (b *bucket) objectsOf(img *metadata.Image) (names []string, _ error) {
 func (m *machine) judgeDeletion(name string) {
 	s, b := m.s, m.s.bucket
 	s.count("deletions from the bucket: %s", kindOfObject(name))
-	for _, p := range b.kept {
-		if slices.Contains(p.needs, name) {
+	for i, p := range b.kept {
+		// A full bucket takes no new restore point, so the older ones expire by their own age.
+		expired := b.wasFull && i < len(b.kept)-1 && time.Since(p.stored) > s.Bucket.Keep
+		if !expired && slices.Contains(p.needs, name) {
 			s.failf("T4: %v has deleted %s, which the kept restore point %s needs", m, name, p.name)
 		}
 	}

@@ -88,7 +88,7 @@ func (l *lastBatches) readChunk(ctx context.Context, chain object.Chain) (more b
 		}
 		item := l.items[len(l.items)-1]
 		if item.Lost != nil || item.Name.End != l.from { // the state before a gap would be out of date
-			return false, nil
+			return false, nil //nolint:nilerr // a lost object ends the search, and the batches after it count
 		}
 		f, err := chain.Footers(ctx, item.Ref)
 		if err != nil {

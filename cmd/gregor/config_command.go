@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 func newConfigCommand() *cobra.Command {
@@ -91,7 +92,7 @@ func settings(v *config.Values, onlySet bool) []settingRow {
 		row := settingRow{Key: s.Name, Origin: s.Origin.String(), Default: isDefault, Effect: s.Key.Tier == 1, Doc: s.Key.Description()}
 		if !s.Value.Null {
 			raw := s.Value.Raw
-			if s.Key.Sensitive() {
+			if s.Key.Sensitive() || isRejectedBucketURL(s.Name, raw) {
 				raw, row.secret = "[hidden]", true
 			}
 			row.Value = &raw
@@ -99,6 +100,15 @@ func settings(v *config.Values, onlySet bool) []settingRow {
 		rows = append(rows, row)
 	}
 	return rows
+}
+
+// isRejectedBucketURL recognizes a value that may have keys in it, which a valid URL cannot.
+func isRejectedBucketURL(key, value string) bool {
+	if key != "remote.storage.url" || value == "" {
+		return false
+	}
+	_, err := remote.ParseURL(value)
+	return err != nil
 }
 
 // printSettings writes a properties file, for gregor and for Kafka: what is set with

@@ -189,3 +189,11 @@ func TestConfigDocHasTopicAndGroupSettings(t *testing.T) {
 		t.Error("group.consumer.assignors has Kafka's description, which offers custom classes")
 	}
 }
+
+func TestConfigHidesTheKeysInABucketURL(t *testing.T) {
+	for _, url := range []string{"s3://id:hunter2@bucket", "s3://bucket?secret=hunter2"} {
+		if out, errs, code := run(t, t.TempDir(), nil, "config", "--set", "--override", "remote.storage.url="+url); code == 0 || strings.Contains(out+errs, "hunter2") {
+			t.Errorf("status %d: %s%s", code, out, errs)
+		}
+	}
+}

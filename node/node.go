@@ -178,6 +178,7 @@ type Node struct {
 	server        *broker.Server
 	serverMade    atomic.Bool // for the parts that start before the server
 	admin         *adminhttp.Server
+	adminCalls    *adminhttp.KafkaRoutes
 	// registryServer is where clients reach the registry; nil when that is off.
 	registryServer *adminhttp.RegistryServer
 	serving        sync.WaitGroup
@@ -343,12 +344,13 @@ func (n *Node) serve(ctx context.Context, o Options) error {
 		Calls: n.answerCall, Access: n.access, Faults: n.faults, Failures: n.failures, Quorum: n.quorumServers(o.Config), Now: o.Now, Log: n.log, LogLevel: o.LogLevel,
 		MemoryLimit: o.MemoryLimit, Telemetry: n.telemetry, NodeLogins: n.security.nodeLogins(), Reserved: n.firstTopics.has,
 		CheckSettings: n.security.watcher.Check,
-		SourceClients: n.follow,
+		SourceClients: n.follow, AdminCalls: n.answerAdminCall,
 	})
 	if err != nil {
 		return err
 	}
 	n.handler = h
+	n.routeAdminCalls(o.Config)
 	serving := serverOptions(&o, h, n.log, metrics)
 	serving.Secured = n.security.listeners
 	if n.server, err = broker.New(serving); err != nil {

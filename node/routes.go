@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
@@ -30,9 +32,32 @@ func (n *Node) routeHTTP(o Options, server *broker.Metrics) {
 		all.Metrics, all.Checks = append(all.Metrics, offer.Metrics...), append(all.Checks, offer.Checks...)
 	}
 	all.Routes["GET /metrics"] = metrics.Handler(o.Version, all.Metrics...)
-	n.admin.Route(adminhttp.Guards{
-		Gate: n.gate, TLSRequired: o.Config.Bool(httpTLSRequired), MetricsLoginRequired: o.Config.Bool(metricsLoginRequired), Log: n.log,
-	}, all)
+	n.admin.Route(n.guards(o.Config), all)
+}
+
+// routeAdminCalls serves the routes of gregor's commands at the Kafka listeners, also on a broker without http.address.
+func (n *Node) routeAdminCalls(v *config.Values) {
+	routes := map[string]http.Handler{"GET /duties": adminhttp.Duties(n.duties)}
+	for _, offer := range n.commandOffers() {
+		maps.Copy(routes, offer.Routes)
+	}
+	n.adminCalls = n.guards(v).OverKafka(routes)
+}
+
+func (n *Node) answerAdminCall(ctx context.Context, who auth.Requester, call []byte) ([]byte, error) {
+	return n.adminCalls.Answer(ctx, who, call)
+}
+
+func (n *Node) guards(v *config.Values) adminhttp.Guards {
+	return adminhttp.Guards{
+		Gate: n.gate, ClusterID: func() string { return cmp.Or(n.image().ClusterID, n.clusterID) },
+		TLSRequired: v.Bool(httpTLSRequired), MetricsLoginRequired: v.Bool(metricsLoginRequired), Log: n.log,
+	}
+}
+
+// commandOffers are those of the services that gregor's commands use.
+func (n *Node) commandOffers() []service.Offer {
+	return []service.Offer{n.backup.Offer(), n.balanceAPI().Offer(), n.followAPI(n.follow).Offer(n.image, n.follow.Figures, n.partitions.SourceStats)}
 }
 
 // offers lists what the services of this node serve. Of several warnings in one line of /readyz, the first in this order is shown.
@@ -45,8 +70,8 @@ func (n *Node) offers(o *Options, server *broker.Metrics) []service.Offer {
 		offers = append(offers, n.testAPI().Offer())
 	}
 	if n.quorum.broker {
-		offers = append(offers,
-			n.backup.Offer(), n.reconciler.Offer(), n.balanceAPI().Offer(), n.followAPI(n.follow).Offer(n.image, n.follow.Figures, n.partitions.SourceStats),
+		offers = append(offers, n.commandOffers()...)
+		offers = append(offers, n.reconciler.Offer(),
 			backup.OfferWithoutBucket(o.Config, n.image, o.Now), n.holds().Offer(), n.telemetryOffer(), n.brokerOffer(o, server))
 	}
 	return offers
@@ -124,8 +149,8 @@ func (n *Node) openHTTP(ctx context.Context, v *config.Values) error {
 		return nil
 	}
 	serve := (*http.Server).Serve
-	if v.Bool(httpTLSRequired) && n.quorum.broker { // A node that is only a controller has no route that takes a password.
-		if !n.gate.ServesHTTPS() {
+	if n.quorum.broker { // A node that is only a controller has no route that takes a password.
+		if v.Bool(httpTLSRequired) && !n.gate.ServesHTTPS() {
 			return at(v, httpTLSRequired, errors.New("needs a listener for clients with SSL or SASL_SSL, whose certificate it serves"))
 		}
 		serve = func(s *http.Server, l net.Listener) error { return n.gate.Serve(s, l, nil) } // probes need no TLS

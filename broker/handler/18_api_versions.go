@@ -1,9 +1,12 @@
 package handler
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/admincall"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -44,6 +47,9 @@ func apiVersions(b *Broker, r *Request) (kmsg.Response, error) {
 		r.Conn.SoftwareName, r.Conn.SoftwareVersion = req.ClientSoftwareName, req.ClientSoftwareVersion
 	}
 	resp.ApiKeys = b.apiKeysFor(r)
+	if b.AdminCalls != nil && req.ClientSoftwareName == admincall.Name {
+		resp.ApiKeys = append(slices.Clip(resp.ApiKeys), versionsOf(b.API(kmsg.Envelope.Int16())))
+	}
 	if req.Version < 3 {
 		return resp, nil
 	}

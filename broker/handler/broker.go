@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/broker/faults"
 	"github.com/gregor-broker/gregor/broker/fetching"
@@ -62,6 +63,8 @@ type Broker struct {
 	// Calls handles the requests that other nodes send to the controller. It is nil
 	// if there are no other nodes.
 	Calls func(ctx context.Context, message []byte) []byte
+	// AdminCalls authorizes and handles the calls of gregor's commands. It may be nil.
+	AdminCalls func(ctx context.Context, who auth.Requester, call []byte) ([]byte, error)
 
 	// Telemetry receives the metrics that clients push. If it is nil, the metrics are not
 	// collected, and the broker does not advertise the feature to clients.

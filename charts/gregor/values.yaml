@@ -98,7 +98,7 @@ tls:
 
 # Port 9644, which serves the console, metrics and probes.
 http:
-  # With tls.enabled, the port also serves HTTPS, and accepts passwords from other pods only over HTTPS.
+  # With tls.enabled, the port accepts passwords from other pods only over HTTPS.
   requireTLS: false
   # With auth.enabled, the metrics that name topics and groups need a user who may describe the cluster.
   requireLoginForMetrics: false

@@ -13,18 +13,22 @@ import (
 	"net/netip"
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/secure"
+	"github.com/gregor-broker/gregor/internal/admincall"
 )
 
-// Web sends JSON to a broker's http.address. It uses no proxy and follows no redirect, since what
-// it sends may have secrets.
+// Web sends JSON to a broker's administrative routes, at its http.address or over a Kafka listener. It uses no proxy and follows no
+// redirect, since what it sends may have secrets.
 type Web struct {
 	base           *url.URL
 	user, password string
-	transport      *http.Transport
+	transport      http.RoundTripper
+	// clusterID is the only cluster that may get requests, unless it is empty.
+	clusterID string
+	// guessed says that the user has not named this HTTP address.
+	guessed bool
 }
 
 // WebError is a broker's rejection of an HTTP request.
@@ -63,7 +67,8 @@ func NewWeb(address string, props Properties) (*Web, error) {
 	if err != nil || base.Hostname() == "" || base.Scheme != "http" && base.Scheme != "https" || base.User != nil || base.RawQuery != "" || base.Fragment != "" {
 		return nil, errors.New("the address is HOST:PORT, or a URL with http or https and without a user")
 	}
-	w := &Web{base: base, transport: &http.Transport{DisableKeepAlives: true}}
+	transport := &http.Transport{DisableKeepAlives: true}
+	w := &Web{base: base, transport: transport}
 	if jaas := props["sasl.jaas.config"]; jaas != "" {
 		entry, err := auth.ParseLoginEntry(jaas)
 		if err != nil {
@@ -78,23 +83,29 @@ func NewWeb(address string, props Properties) (*Web, error) {
 		maps.Copy(way, props)
 		way["security.protocol"] = "SSL"
 	}
-	dial, err := secure.ClientDialer(way, (&net.Dialer{Timeout: 10 * time.Second}).DialContext)
+	dial, err := secure.ClientDialer(way, (&net.Dialer{Timeout: connectTime}).DialContext)
 	if err != nil {
 		return nil, err
 	}
-	w.transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrNotSent, err)
 		}
 		return conn, nil
 	}
-	w.transport.DialTLSContext = w.transport.DialContext
+	transport.DialTLSContext = transport.DialContext
 	return w, nil
 }
 
 // Host is where requests go.
 func (w *Web) Host() string { return w.base.Host }
+
+// OverKafka says that requests go over Kafka connections.
+func (w *Web) OverKafka() bool {
+	_, ok := w.transport.(*kafkaTransport)
+	return ok
+}
 
 // LogsIn says whether requests have a password.
 func (w *Web) LogsIn() bool { return w.user != "" }
@@ -111,6 +122,9 @@ const maxWebAnswer = 128 << 20
 
 // Do sends body unless body is nil, and decodes the response unless answer is nil. path is escaped.
 func (w *Web) Do(ctx context.Context, method, path string, body, answer any) error {
+	if err := w.checkCluster(ctx); err != nil {
+		return err
+	}
 	var sent bytes.Buffer
 	if body != nil {
 		if err := json.NewEncoder(&sent).Encode(body); err != nil {
@@ -122,6 +136,9 @@ func (w *Web) Do(ctx context.Context, method, path string, body, answer any) err
 		return err
 	}
 	req.Header.Set("Content-Type", "application/json")
+	if w.clusterID != "" {
+		req.Header.Set(admincall.ClusterHeader, w.clusterID)
+	}
 	if w.LogsIn() {
 		req.SetBasicAuth(w.user, w.password)
 	}

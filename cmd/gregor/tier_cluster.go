@@ -1,16 +1,14 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/short"
 )
 
 // These commands of gregor tier need a running cluster.
@@ -20,38 +18,8 @@ const (
 	backupTimeout   = 10 * time.Minute
 )
 
-// brokerFlags say how a command about the bucket reaches a broker.
-type brokerFlags struct {
-	address, properties string
-}
-
-func (f *brokerFlags) register(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.address, "http", "localhost:9644", "the http.address of a broker, as host:port or URL")
-	cmd.Flags().StringVar(&f.properties, "config", "", "a file with Kafka client properties, whose sasl.jaas.config has your credentials")
-}
-
-func (f *brokerFlags) post(cmd *cobra.Command, timeout time.Duration, path string, result any) error {
-	props, err := newSession().LoadWithLogin(f.properties)
-	if err != nil {
-		return fmt.Errorf("--config: %w", err)
-	}
-	web, err := cli.NewWeb(f.address, props)
-	if err != nil {
-		return fmt.Errorf("--http or --config: %w", err)
-	}
-	if web.LogsIn() && web.Exposed() {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: your password goes to %s without TLS\n", web.Host())
-	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
-	defer cancel()
-	if err := web.Do(ctx, http.MethodPost, path, nil, result); err != nil {
-		return fmt.Errorf("the broker at %s (--http): %s", web.Host(), quotedIfOdd(err.Error()))
-	}
-	return nil
-}
-
 func newTierBackup() *cobra.Command {
-	var broker brokerFlags
+	var post func(path string, result any) error
 	var verify bool
 	cmd := &cobra.Command{
 		Use: "backup", Short: "Make a running cluster write a restore point now", Args: cobra.NoArgs,
@@ -66,7 +34,7 @@ the tiered topics are enough.`,
 				Records bool      `json:"records"`
 				Behind  int       `json:"behind"`
 			}
-			if err := broker.post(cmd, backupTimeout, fmt.Sprint("/tier/backup?verify=", verify), &written); err != nil {
+			if err := post(fmt.Sprint("/tier/backup?verify=", verify), &written); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "Wrote the restore point %s of %s.\n", quotedIfOdd(written.Name), timeOfPoint(written.Time))
@@ -82,32 +50,32 @@ the tiered topics are enough.`,
 			return err
 		},
 	}
-	broker.register(cmd)
+	post = short.Poster(newSession(), cmd, backupTimeout)
 	cmd.Flags().BoolVar(&verify, "verify", false, "then clean the bucket up, look for missing objects, and copy their records again")
 	return cmd
 }
 
 func newTierRepair() *cobra.Command {
-	var broker brokerFlags
+	var post func(path string, result any) error
 	cmd := &cobra.Command{
 		Use: "repair TOPIC", Short: "Make a running cluster replace the damaged objects of a tiered topic", Args: cobra.ExactArgs(1),
 		Long: `The leaders download the records that their disks still have, and copy them again
 from the first damaged object on. Local retention and the copy of new records
 wait meanwhile. The command does not wait for the repair.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := broker.post(cmd, backupTimeout, "/tier/repair?topic="+url.QueryEscape(args[0]), nil); err != nil {
+			if err := post("/tier/repair?topic="+url.QueryEscape(args[0]), nil); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintln(cmd.OutOrStdout(), "The leaders now verify the records that their disks still have, and log what they copy again.")
 			return err
 		},
 	}
-	broker.register(cmd)
+	post = short.Poster(newSession(), cmd, backupTimeout)
 	return cmd
 }
 
 func newTierTakeOver() *cobra.Command {
-	var broker brokerFlags
+	var post func(path string, result any) error
 	var newBucket bool
 	cmd := &cobra.Command{
 		Use: "take-over", Short: "Make a running cluster the one that writes to its bucket", Args: cobra.NoArgs,
@@ -122,14 +90,14 @@ After the loss of the bucket, --new-bucket starts the backup in an empty one.`,
 			if newBucket {
 				path += "?new-bucket=true"
 			}
-			if err := broker.post(cmd, takeOverTimeout, path, nil); err != nil {
+			if err := post(path, nil); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintln(cmd.OutOrStdout(), "The cluster takes the bucket over with its next restore point.")
 			return err
 		},
 	}
-	broker.register(cmd)
+	post = short.Poster(newSession(), cmd, takeOverTimeout)
 	cmd.Flags().BoolVar(&newBucket, "new-bucket", false, "accept a bucket that the cluster has never written to, because the former one is lost")
 	return cmd
 }

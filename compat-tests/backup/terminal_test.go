@@ -126,7 +126,7 @@ func (term *terminal) run(commands string) step {
 	term.steps++
 	s := step{term.t, filepath.Join(term.dir, fmt.Sprint("step-", term.steps))}
 	commands = withDefaultBroker.ReplaceAllString(commands, "$0 -b localhost:9092")
-	commands = strings.ReplaceAll(commands, "undelete orders", "undelete orders --http localhost:9644")
+	commands = strings.ReplaceAll(commands, "undelete orders", "undelete orders -b localhost:9092")
 	commands = pagePort.ReplaceAllString(commands, "localhost:"+term.thousand)
 	must(term.t, os.WriteFile(s.path+".sh", []byte(strings.ReplaceAll(commands, pageBucket, term.bucket)+"\n"), 0o644))
 	fmt.Fprintf(term.input, "{ . ./%[1]s.sh; } </dev/null >>%[1]s.out 2>>%[1]s.err\necho\n", filepath.Base(s.path))

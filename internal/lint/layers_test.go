@@ -156,6 +156,7 @@ var layers = map[string]layer{
 	"internal/loglimit":      {third: []string{zerolog}},
 	"internal/rpc":           {third: []string{kerr}},
 	"internal/compaction":    {},
+	"internal/admincall":     {},
 	"internal/overlap":       {},
 	"internal/background":    {},
 	"internal/backoff":       {},

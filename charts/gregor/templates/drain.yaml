@@ -53,7 +53,10 @@ spec:
             - remove
             {{- end }}
             - --config=/etc/gregor/config/client.properties
-            - --http={{ ($.Values.http).requireTLS | default false | ternary "https" "http" }}://{{ $name }}-0.{{ include "gregor.podDomain" $ }}:9644
+            {{- /* Brokers of release 0.4 take these commands only over HTTP. */}}
+            {{- if ($.Values.http).requireTLS }}
+            - --http=https://{{ $name }}-0.{{ include "gregor.podDomain" $ }}:9644
+            {{- end }}
             - --timeout=1m
             {{- range $going }}
             - {{ quote . }}

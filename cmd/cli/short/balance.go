@@ -2,10 +2,9 @@ package short
 
 import (
 	"bufio"
-	"cmp"
+	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -20,43 +19,20 @@ import (
 	"github.com/gregor-broker/gregor/metadata/balance"
 )
 
-const (
-	defaultHTTPPort = "9644"
-	// shownRows bounds the moves and the partitions of one obstacle in the output for people.
-	shownRows = 20
-)
+// shownRows bounds the moves and the partitions of one obstacle in the output for people.
+const shownRows = 20
 
 // balancing is one command of gregor balance or gregor broker.
-type balancing struct {
-	*flags
-	httpAddress string
-}
+type balancing struct{ *flags }
 
-func (b *balancing) addHTTPFlag(cmd *cobra.Command) {
-	cmd.PersistentFlags().StringVar(&b.httpAddress, "http", "",
-		"the http.address of any broker, as host:port or URL (default: port "+defaultHTTPPort+" of the first bootstrap server)")
-}
-
-func (b *balancing) openWeb() (*webClient, error) {
-	props, err := b.properties()
-	if err != nil {
-		return nil, err
-	}
-	first, _, _ := strings.Cut(props["bootstrap.servers"], ",")
-	if _, rest, ok := strings.Cut(first, "://"); ok {
-		first = rest
-	}
-	host, _, _ := net.SplitHostPort(strings.TrimSpace(first)) // without a host, opening fails and names --http
-	w := &webClient{
-		session: b.session, config: b.config, timeout: b.timeout, address: cmp.Or(b.httpAddress, net.JoinHostPort(host, defaultHTTPPort)),
-		afterSilence: "gregor balance status shows the balancer's state",
-	}
-	return w, w.open()
+func (b *balancing) openWeb(ctx context.Context) (*webClient, error) {
+	w := &webClient{flags: b.flags, afterSilence: "gregor balance status shows the balancer's state"}
+	return w, w.open(ctx)
 }
 
 // ask sends one request to a route of the balancer.
 func (b *balancing) ask(cmd *cobra.Command, method, path string, answer any) error {
-	w, err := b.openWeb()
+	w, err := b.openWeb(cmd.Context())
 	if err != nil {
 		return err
 	}
@@ -67,8 +43,7 @@ func newBalance(f *flags) *cobra.Command {
 	b := &balancing{flags: f}
 	cmd := &cobra.Command{
 		Use: "balance", Short: "Show, pause and resume the moves of the balancer", Args: oneOf, RunE: help,
-		Long: "The balancer moves replicas to new brokers, and away from brokers that are drained, lost or short of space.\n" +
-			"These commands go to the http.address of any broker.",
+		Long: "The balancer moves replicas to new brokers, and away from brokers that are drained, lost or short of space.",
 	}
 	b.addHTTPFlag(cmd)
 	cmd.AddCommand(b.newStatus(), b.newPlan(), b.newUnpin(),

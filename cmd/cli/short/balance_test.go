@@ -72,11 +72,11 @@ func TestBalanceCommands(t *testing.T) {
 			"     2  down, healed in 5 min  drain         3        0  4 GB  ?            0          3\n\n" +
 			"PARTITION  FROM  TO   REASON  PROGRESS\norders-7   2,1   3,1  drain   25% of 4 GB, about 10 min left\n",
 	} {
-		if out, _, err := run(t, "unused:1", "", "balance "+line+at); err != nil || out != want {
+		if out, _, err := run(t, "", "", "balance "+line+at); err != nil || out != want {
 			t.Errorf("%s: %v\n%s", line, err, out)
 		}
 	}
-	out, errOut, err := run(t, "unused:1", "", "balance plan -o json"+at)
+	out, errOut, err := run(t, "", "", "balance plan -o json"+at)
 	const file = `{"version":1,"partitions":[{"topic":"orders","partition":7,"replicas":[3,1]}]}`
 	if err != nil || strings.Join(strings.Fields(out), "") != file || errOut != tooFewText {
 		t.Errorf("%v\n%s\n%s", err, out, errOut)
@@ -86,7 +86,7 @@ func TestBalanceCommands(t *testing.T) {
 func TestBalanceStatusSaysWhatIsWrong(t *testing.T) {
 	t.Parallel()
 	due := new(int64(0))
-	out, _, err := run(t, "unused:1", "", "balance status"+playRoutes(t, map[string][]any{"/balance": {balance.Status{
+	out, _, err := run(t, "", "", "balance status"+playRoutes(t, map[string][]any{"/balance": {balance.Status{
 		State: balance.Idle, Blocked: 3, Obstacles: tooFewBrokers,
 		Brokers: []balance.BrokerStatus{
 			{ID: 1, Up: true, Full: true},

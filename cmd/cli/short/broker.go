@@ -24,7 +24,7 @@ func newBroker(f *flags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "broker", Short: "Drain or remove a broker, or put it into maintenance", Args: oneOf, RunE: help,
 		Long: "These commands set broker.mode, also while the broker is down. You can repeat or interrupt each of them.\n" +
-			"drain and remove also need the http.address of a broker. gregor balance status lists the brokers and their modes.",
+			"gregor balance status lists the brokers and their modes.",
 	}
 	b.addHTTPFlag(cmd)
 	cmd.AddCommand(b.newDrain(), b.newRemove(),
@@ -57,6 +57,7 @@ func (b *balancing) brokerCommand(verb, short string, do func(*brokerTask) error
 			}
 			err := b.admin(cmd, func(_ context.Context, admin *cli.Admin) error {
 				t.admin = admin
+				b.defaultServers = false // the modes are set there, so --http must be of the same cluster
 				if err := do(t); err != nil {
 					return errors.New(strings.TrimSpace(err.Error())) // keeps the broker's own message
 				}

@@ -41,7 +41,7 @@ func (b *balancing) newDrain() *cobra.Command {
 		if len(known) == 0 {
 			return nil
 		}
-		w, err := b.openWeb()
+		w, err := b.openWeb(t.cmd.Context())
 		if err != nil {
 			return err
 		}
@@ -182,7 +182,7 @@ func drainContinues(ids []int32) string {
 
 func (b *balancing) newRemove() *cobra.Command {
 	cmd := b.brokerCommand("remove", "Drain a broker, wait until it is stopped, and unregister it", func(t *brokerTask) error {
-		w, err := b.openWeb()
+		w, err := b.openWeb(t.cmd.Context())
 		if err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"strings"
 	"time"
@@ -23,12 +24,16 @@ const BrokersVariable = "GREGOR_BROKERS"
 
 // flags are those that all commands have.
 type flags struct {
-	session *cli.Session
-	brokers string
-	config  string
-	output  string
-	timeout time.Duration
-	set     []string
+	session     *cli.Session
+	brokers     string
+	config      string
+	output      string
+	timeout     time.Duration
+	set         []string
+	httpAddress string
+	// loaded has the properties once they are read, because --config may be a pipe. defaultServers says that nothing names the bootstrap servers.
+	loaded         cli.Properties
+	defaultServers bool
 	// given says whether a flag is on the command line.
 	given func(name string) bool
 }
@@ -48,10 +53,7 @@ func Commands(s *cli.Session) []*cobra.Command {
 		f := &flags{session: s}
 		cmd := make(f)
 		p := cmd.PersistentFlags()
-		f.given = p.Changed
-		p.StringVarP(&f.brokers, "brokers", "b", "localhost:9092", "the bootstrap servers, host:port,...; $"+BrokersVariable+" replaces the default")
-		p.StringVar(&f.config, "config", "", "a file with Kafka client properties, for TLS and SASL")
-		p.StringArrayVarP(&f.set, "set", "X", nil, "a Kafka client property, as key=value; may be repeated")
+		f.addConnectionFlags(cmd)
 		p.StringVarP(&f.output, "output", "o", "table", "table or json")
 		p.DurationVar(&f.timeout, "timeout", 10*time.Second, "how long to wait for each response")
 		cmd.SetOut(s.Out)
@@ -59,6 +61,18 @@ func Commands(s *cli.Session) []*cobra.Command {
 		all = append(all, cmd)
 	}
 	return append(all, newFollow(s))
+}
+
+func (f *flags) addConnectionFlags(cmd *cobra.Command) {
+	p := cmd.PersistentFlags()
+	f.given = p.Changed
+	p.StringVarP(&f.brokers, "brokers", "b", "localhost:9092", "the bootstrap servers, host:port,...; $"+BrokersVariable+" replaces the default")
+	p.StringVar(&f.config, "config", "", "a file with Kafka client properties, for TLS and SASL")
+	p.StringArrayVarP(&f.set, "set", "X", nil, "a Kafka client property, as key=value; may be repeated")
+}
+
+func (f *flags) addHTTPFlag(cmd *cobra.Command) {
+	cmd.PersistentFlags().StringVar(&f.httpAddress, "http", "", "use this http.address of a broker, as host:port or URL, instead of the Kafka connection")
 }
 
 // withHint tells people who type an option of Kafka's tools what it is called here.
@@ -77,13 +91,17 @@ func (f *flags) properties() (cli.Properties, error) {
 	if f.output != "table" && f.output != "json" {
 		return nil, fmt.Errorf("-o %s: it is table or json", f.output)
 	}
+	if f.loaded != nil {
+		return maps.Clone(f.loaded), nil
+	}
 	props, err := f.session.Load(f.config)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("--config: %w", err)
 	}
 	if f.given("brokers") {
 		props["bootstrap.servers"] = f.brokers
 	} else {
+		f.defaultServers = props["bootstrap.servers"] == "" && os.Getenv(BrokersVariable) == ""
 		props["bootstrap.servers"] = cmp.Or(props["bootstrap.servers"], os.Getenv(BrokersVariable), f.brokers)
 	}
 	props["client.id"] = cmp.Or(props["client.id"], "gregor-cli")
@@ -96,7 +114,9 @@ func (f *flags) properties() (cli.Properties, error) {
 			fmt.Fprintf(f.session.Err, "warning: -X %s has no effect: it is misspelt, or not a property that gregor's commands read\n", key)
 		}
 		props[key] = value
+		f.defaultServers = f.defaultServers && key != "bootstrap.servers"
 	}
+	f.loaded = maps.Clone(props)
 	return props, nil
 }
 

@@ -26,25 +26,23 @@ import (
 type following struct{ webClient }
 
 func newFollow(s *cli.Session) *cobra.Command {
-	f := &following{webClient{session: s, root: "/follow", afterSilence: "gregor follow status shows the link's state"}}
+	f := &following{webClient{flags: &flags{session: s, output: "table"}, root: "/follow", afterSilence: "gregor follow status shows the link's state"}}
 	cmd := &cobra.Command{
 		Use: "follow", Short: "Mirror a running Kafka cluster, then cut over to gregor", Args: oneOf, RunE: help,
 		Long: "A link mirrors another cluster, its source, at the same offsets. At the cutover (gregor follow switch), the mirror\n" +
-			"topics become ordinary topics of this cluster.\n" +
-			"These commands go to the http.address of any broker.",
+			"topics become ordinary topics of this cluster. -b and --config are for gregor, not for the source.",
 	}
-	p := cmd.PersistentFlags()
-	p.StringVar(&f.address, "http", "localhost:9644", "the http.address of a gregor broker, as host:port or URL")
-	p.StringVar(&f.config, "config", "", "a file with Kafka client properties, whose sasl.jaas.config has your credentials for gregor")
-	p.DurationVar(&f.timeout, "timeout", 2*time.Minute, "how long to wait for a response; a cutover adds its --patience")
+	f.addConnectionFlags(cmd)
+	f.addHTTPFlag(cmd)
+	cmd.PersistentFlags().DurationVar(&f.timeout, "timeout", 2*time.Minute, "how long to wait for a response; a cutover adds its --patience")
 	cmd.AddCommand(f.newAdd(), f.newStatus(), f.newPause("pause", true), f.newPause("resume", false), f.newRate(), f.newUpdate(), f.newAcknowledge(), f.newSwitch(), f.newStrays(), f.newRemove())
 	for _, sub := range cmd.Commands() {
-		sub.PreRunE = func(*cobra.Command, []string) error { return f.open() }
+		sub.PreRunE = func(cmd *cobra.Command, _ []string) error { return f.open(cmd.Context()) }
 	}
 	cmd.SetOut(s.Out)
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
-		if text := err.Error(); strings.HasPrefix(text, "unknown") && (strings.Contains(text, "'b' in -b") || strings.Contains(text, " --bootstrap-server") || strings.HasSuffix(text, " --brokers")) {
-			return fmt.Errorf("%w; --http says where gregor is, and --source where the other cluster is", err)
+		if strings.HasPrefix(err.Error(), "unknown flag: --bootstrap-server") {
+			return fmt.Errorf("%w; -b says where gregor is, and --source where the other cluster is", err)
 		}
 		return err
 	})

@@ -58,7 +58,7 @@ func TestFollowCommands(t *testing.T) {
 		{line: "add old", failure: "--source is needed"},
 		{line: "add old --source kafka", failure: "not of the form host:port"},
 		{line: "add ../x --source a:1", failure: "no name of a link"},
-		{line: "add old -b a:1", failure: "--source where the other cluster is"},
+		{line: "add old --bootstrap-server a:1", failure: "--source where the other cluster is"},
 		{line: "status", sent: "GET /follow", code: 200, answer: `{"links":[]}`, out: "no link; gregor follow add makes one\n"},
 		{
 			line: "status --topics", sent: "GET /follow", code: 200, answer: status,
@@ -217,10 +217,10 @@ func TestSecretsInTheClearAreWarnedOf(t *testing.T) {
 	t.Parallel()
 	for address, warned := range map[string]bool{"gregor.example:9644": true, "192.0.2.1:9644": true, "https://gregor.example": false, "localhost:9644": false, "[::1]:9644": false} {
 		var errOut bytes.Buffer
-		f := &following{webClient{address: address, session: &cli.Session{Err: &errOut, Properties: func(string) (map[string]string, error) {
+		f := &following{webClient{flags: &flags{httpAddress: address, output: "table", given: func(string) bool { return true }, session: &cli.Session{Err: &errOut, Properties: func(string) (map[string]string, error) {
 			return map[string]string{"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.jaas.config": loginOfAnn}, nil
-		}}}}
-		if err := f.open(); err != nil {
+		}}}}}
+		if err := f.open(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if _, _, err := f.readSource(sourceFlags{config: "f"}); err != nil || strings.Contains(errOut.String(), "without TLS") != warned {

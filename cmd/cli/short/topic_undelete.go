@@ -1,9 +1,7 @@
 package short
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,18 +9,16 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
 func newTopicUndelete(f *flags) *cobra.Command {
-	var address, as, at, point string
+	var as, at, point string
 	var skipMissing bool
 	cmd := &cobra.Command{
 		Use:   "undelete TOPIC",
 		Short: "Bring a deleted topic back from the backup",
 		Long: "Creates a topic with the settings and records of the last restore point that has the deleted topic.\n" +
-			"The command goes to the http.address of any broker, and waits until the brokers have loaded the records.",
+			"The command waits until the brokers have loaded the records.",
 		Example: "  gregor topic undelete orders\n  gregor topic undelete orders --at 2026-12-24T17:30:00Z --as orders-before",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -39,13 +35,10 @@ func newTopicUndelete(f *flags) *cobra.Command {
 			if skipMissing {
 				req["skipMissing"] = true
 			}
-			if f.given("brokers") {
-				return errors.New("-b does not apply here; --http says where a broker's http.address is")
-			}
-			return f.undelete(cmd, address, req)
+			return f.undelete(cmd, req)
 		},
 	}
-	cmd.Flags().StringVar(&address, "http", "localhost:9644", "the http.address of a broker, as host:port or URL")
+	f.addHTTPFlag(cmd)
 	cmd.Flags().StringVar(&as, "as", "", "give the new topic this name")
 	cmd.Flags().StringVar(&at, "at", "", "use the last restore point up to this time, also of a topic that still exists")
 	cmd.Flags().StringVar(&point, "point", "", "use the restore point with this name")
@@ -54,30 +47,19 @@ func newTopicUndelete(f *flags) *cobra.Command {
 	return cmd
 }
 
-func (f *flags) undelete(cmd *cobra.Command, address string, req map[string]any) error {
-	if _, err := f.properties(); err != nil {
+func (f *flags) undelete(cmd *cobra.Command, req map[string]any) error {
+	w := &webClient{flags: f, afterSilence: "gregor topic list shows whether the topic was created"}
+	if err := w.open(cmd.Context()); err != nil {
 		return err
 	}
-	props, err := f.session.LoadWithLogin(f.config)
-	if err != nil {
-		return fmt.Errorf("--config: %w", err)
-	}
-	web, err := cli.NewWeb(address, props)
-	if err != nil {
-		return fmt.Errorf("--http or --config: %w", err)
-	}
-	if web.LogsIn() && web.Exposed() {
-		fmt.Fprintf(f.session.Err, "warning: your password goes to %s without TLS\n", web.Host())
-	}
-	ctx := cmd.Context()
-	if f.given("timeout") { // by default there is none, because a large topic takes long
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, f.timeout)
-		defer cancel()
+	limit := 365 * 24 * time.Hour // a large topic takes long
+	if f.given("timeout") {
+		limit = f.timeout
 	}
 	var done undeleted
-	if err := web.Do(ctx, http.MethodPost, "/tier/undelete", req, &done); err != nil {
-		return fmt.Errorf("the broker at %s (--http): %s", web.Host(), plain(err.Error()))
+	err := w.askWithin(cmd.Context(), limit, http.MethodPost, "/tier/undelete", req, &done)
+	if err != nil {
+		return err
 	}
 	if f.output == "json" {
 		err = json.NewEncoder(cmd.OutOrStdout()).Encode(done)
@@ -85,7 +67,7 @@ func (f *flags) undelete(cmd *cobra.Command, address string, req map[string]any)
 		err = done.print(cmd.OutOrStdout(), f.session.Err)
 	}
 	if point, named := req["point"]; named && point != done.Point {
-		return fmt.Errorf("the broker at %s (--http) is too old for --point, and has chosen the restore point itself", web.Host())
+		return fmt.Errorf("the broker at %s is too old for --point, and has chosen the restore point itself", w.web.Host())
 	}
 	return err
 }

@@ -7,15 +7,14 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
-// webClient is the part of a command that talks to a broker's http.address.
+// webClient is the part of a command that uses a broker's administrative routes.
 type webClient struct {
-	session *cli.Session
-	address string
-	config  string
-	timeout time.Duration
+	*flags
 	// root is put before each path. afterSilence says how to find out whether a change without a response was made.
 	root, afterSilence string
 	web                *cli.Web
@@ -30,13 +29,38 @@ type explained struct {
 func (e *explained) Error() string { return e.text }
 func (e *explained) Unwrap() error { return e.cause }
 
-func (f *webClient) open() error {
-	props, err := f.session.LoadWithLogin(f.config)
-	if err != nil {
-		return fmt.Errorf("--config: %w", err)
+// Poster adds the options that name a cluster to a command, and returns a function that posts to one of that cluster's
+// administrative routes. The function decodes the response, unless result is nil.
+func Poster(s *cli.Session, cmd *cobra.Command, timeout time.Duration) func(path string, result any) error {
+	f := &webClient{flags: &flags{session: s, output: "table"}, afterSilence: "The cluster may have carried the command out"}
+	f.addConnectionFlags(cmd)
+	f.addHTTPFlag(cmd)
+	cmd.Flags().DurationVar(&f.timeout, "timeout", timeout, "how long to wait for the response")
+	return func(path string, result any) error {
+		if err := f.open(cmd.Context()); err != nil {
+			return err
+		}
+		return f.ask(cmd.Context(), http.MethodPost, path, nil, result)
 	}
-	if f.web, err = cli.NewWeb(f.address, props); err != nil {
-		return fmt.Errorf("--http or --config: %w", err)
+}
+
+const whereBrokersAre = "-b says where gregor is, and --config whether it needs TLS or SASL"
+
+func (f *webClient) open(ctx context.Context) error {
+	props, err := f.properties()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, f.timeout)
+	defer cancel()
+	f.web, err = f.session.OpenWeb(ctx, cli.WebTarget{Properties: props, DefaultServers: f.defaultServers, HTTPAddress: f.httpAddress})
+	switch {
+	case errors.Is(err, cli.ErrNotSent) && f.httpAddress != "":
+		return fmt.Errorf(`cannot check that --http belongs to the cluster of the bootstrap servers (-b "" skips the check): %s`, plain(err.Error()))
+	case errors.Is(err, cli.ErrNotSent):
+		return fmt.Errorf("%s (%s)", plain(err.Error()), whereBrokersAre)
+	case err != nil:
+		return errors.New(plain(err.Error()))
 	}
 	if f.web.LogsIn() {
 		f.warnOfExposure("your password goes")
@@ -46,7 +70,7 @@ func (f *webClient) open() error {
 
 func (f *webClient) warnOfExposure(what string) {
 	if f.web.Exposed() {
-		fmt.Fprintf(f.session.Err, "warning: %s to %s without TLS; run this on the broker's machine, or through a tunnel or a proxy with https\n", what, f.web.Host())
+		fmt.Fprintf(f.session.Err, "warning: %s to %s without TLS; run this on the broker's machine, or use a listener with TLS\n", what, f.web.Host())
 	}
 }
 
@@ -68,6 +92,8 @@ func (f *webClient) askWithin(ctx context.Context, limit time.Duration, method, 
 	switch {
 	case err == nil:
 		return nil
+	case errors.Is(err, cli.ErrNotSent) && f.web.OverKafka():
+		return &explained{plain(err.Error()), err}
 	case errors.Is(err, cli.ErrNotSent):
 		return &explained{fmt.Sprintf("no broker responds at %s (--http says where a broker's http.address is): %s", host, plain(err.Error())), err}
 	case refused:
@@ -76,6 +102,8 @@ func (f *webClient) askWithin(ctx context.Context, limit time.Duration, method, 
 		err = fmt.Errorf("%w: interrupted", errUnanswered)
 	case limited.Err() != nil:
 		err = fmt.Errorf("%w from %s within %v (--timeout)", errUnanswered, host, limit)
+	case f.web.OverKafka():
+		err = fmt.Errorf("%w from %s: %s", errUnanswered, host, plain(err.Error()))
 	default:
 		err = fmt.Errorf("%w from %s; is that a broker's http.address, and not its port for Kafka's clients? (%s)", errUnanswered, host, plain(err.Error()))
 	}
@@ -88,12 +116,18 @@ func (f *webClient) askWithin(ctx context.Context, limit time.Duration, method, 
 func (f *webClient) explain(refusal *cli.WebError) string {
 	text, host := plain(refusal.Error()), f.web.Host()
 	switch {
+	case refusal.Status == http.StatusUnauthorized && f.web.OverKafka():
+		return host + " does not allow this to an anonymous client: name a listener that authenticates with -b, and your credentials with --config. " +
+			"If no listener authenticates, run this on the broker's machine with -b localhost:PORT, or use --http"
 	case refusal.Status == http.StatusUnauthorized && f.web.LogsIn():
 		return host + " does not take the user name and password of --config"
 	case refusal.Status == http.StatusUnauthorized:
-		return host + " requires authentication: --config names a file whose sasl.jaas.config has a user of the broker. Where the broker has no users, run this on its machine"
+		return host + " requires authentication: --config names a file whose sasl.jaas.config has a user of the broker. " +
+			"A client certificate needs -b instead of --http, or HTTPS (http.tls.required). If no listener authenticates, run this on the broker's machine"
 	case refusal.Text == "" && refusal.Status == http.StatusServiceUnavailable:
 		return host + " is not ready, and may be starting; try again in a moment"
+	case refusal.Text == "" && f.web.OverKafka():
+		return fmt.Sprintf("%s responds with %s; its release may lack this command", host, text)
 	case refusal.Text == "":
 		return fmt.Sprintf("%s responds with %s; --http must be the http.address of a gregor that is a broker, in a release that has this command", host, text)
 	}

@@ -12,12 +12,15 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/webaccess"
+	"github.com/gregor-broker/gregor/internal/admincall"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
 // Guards enforce the rows of routes.go.
 type Guards struct {
 	Gate *webaccess.Gate
+	// ClusterID is nil while the node starts.
+	ClusterID func() string
 	// TLSRequired and MetricsLoginRequired are http.tls.required and http.metrics.login.required.
 	TLSRequired, MetricsLoginRequired bool
 	Log                               zerolog.Logger
@@ -45,6 +48,22 @@ func (g Guards) guard(row *route, next http.Handler) http.Handler {
 	return next
 }
 
+// ownClusterOnly rejects a request that names another cluster.
+func (g Guards) ownClusterOnly(next http.Handler) http.Handler {
+	if g.ClusterID == nil {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		own := g.ClusterID()
+		w.Header().Set(admincall.ClusterHeader, own)
+		if meant := r.Header.Get(admincall.ClusterHeader); meant != "" && meant != own {
+			Refuse(w, http.StatusMisdirectedRequest, fmt.Errorf("the request is for the cluster %.64q, but this node belongs to %s", meant, own))
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
 type requesterKey struct{}
 
 // authorized serves the clients that have the permission of a row, and puts the client into the request's context.
@@ -56,7 +75,7 @@ func (g Guards) authorized(row *route, next http.Handler) http.Handler {
 			next.ServeHTTP(w, r) // a password would change nothing, so it is not checked
 			return
 		}
-		who, err := g.Gate.Authenticate(r, row.action)
+		who, err := g.authenticate(r, row)
 		switch {
 		case err != nil:
 			Refuse(w, webaccess.Refuse(w.Header(), err), err)

@@ -32,11 +32,11 @@ var routes = []route{
 	},
 	{
 		patterns: []string{"GET /balance", "GET /balance/plan", "GET /balance/drain"},
-		guard:    command, action: auth.ReadLink, needs: metadata.ACLDescribe, audit: "Balance",
+		guard:    command, action: auth.ReadLink, needs: metadata.ACLDescribe, audit: "Balance", likeKafkaAPI: true,
 	},
 	{
 		patterns: []string{"POST /balance/pause", "POST /balance/resume", "POST /balance/unpin"},
-		guard:    command, action: auth.ChangeLink, needs: metadata.ACLAlter, audit: "Balance", logs: "received a gregor balance command",
+		guard:    command, action: auth.ChangeLink, needs: metadata.ACLAlter, audit: "Balance", likeKafkaAPI: true, logs: "received a gregor balance command",
 	},
 	{
 		patterns: []string{"POST /tier/backup", "POST /tier/repair", "POST /tier/take-over", "POST /tier/undelete"},
@@ -55,6 +55,8 @@ type route struct {
 	// action decides whether a request needs credentials, and needs is the operation on the cluster that an authorizer checks.
 	action auth.HTTPAction
 	needs  metadata.ACLOperation
+	// likeKafkaAPI says that Kafka's admin APIs can do as much, so that an anonymous client of a Kafka listener needs only the permission.
+	likeKafkaAPI bool
 	// audit is the name of the requests in the audit log.
 	audit string
 	// logs is the message with which each admitted request is logged, if any.
@@ -82,11 +84,15 @@ const (
 func (g Guards) Guarded(handlers map[string]http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	for pattern, handler := range handlers {
-		i := slices.IndexFunc(routes, func(r route) bool { return slices.Contains(r.patterns, pattern) })
-		if i < 0 {
-			panic("adminhttp: the route " + pattern + " has no row in routes.go")
-		}
-		mux.Handle(pattern, g.guard(&routes[i], handler))
+		mux.Handle(pattern, g.guard(rowOf(pattern), handler))
 	}
-	return mux
+	return g.ownClusterOnly(mux)
+}
+
+func rowOf(pattern string) *route {
+	i := slices.IndexFunc(routes, func(r route) bool { return slices.Contains(r.patterns, pattern) })
+	if i < 0 {
+		panic("adminhttp: the route " + pattern + " has no row in routes.go")
+	}
+	return &routes[i]
 }

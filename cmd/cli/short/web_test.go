@@ -1,0 +1,73 @@
+package short_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/short"
+)
+
+// outputOf returns what a command prints, and its error.
+func outputOf(t *testing.T, line string, more ...string) string {
+	var out strings.Builder
+	session := &cli.Session{Out: &out, Err: &out}
+	root := &cobra.Command{Use: "gregor", SilenceUsage: true, SilenceErrors: true}
+	root.AddCommand(short.Commands(session)...)
+	root.SetArgs(append(strings.Fields(line), more...))
+	err := root.ExecuteContext(t.Context())
+	return fmt.Sprint(out.String(), err)
+}
+
+// The broker has no http.address.
+func TestCommandsUseTheKafkaConnectionAndItsPrincipal(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t, brokertest.WithTLS(), brokertest.WithUser("ann", "pw"), brokertest.WithUser("bob", "pw"), brokertest.WithACLs("ann"))
+	for _, c := range [][3]string{
+		{"ann", "follow status", "no link"},
+		{"ann", "follow pause old", `no link`},
+		{"ann", "topic undelete orders", "has no remote.storage.url"},
+		{"ann", "broker remove 1", "is a voter"},
+		{"ann", "balance status", "the balancer is"},
+		{"bob", "balance status", "User:bob lacks DESCRIBE"},
+		{"bob", "balance pause", "User:bob lacks ALTER"},
+		{"bob", "topic undelete orders", "User:bob lacks ALTER"},
+	} {
+		got := outputOf(t, c[1]+" -X security.protocol=SASL_SSL -X sasl.mechanism=SCRAM-SHA-256 -X ssl.truststore.type=PEM -b "+b.Addr(),
+			"-X", "ssl.truststore.certificates="+string(b.CA()),
+			"-X", `sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required password="pw" username="`+c[0]+`";`)
+		if !strings.Contains(got, c[2]) {
+			t.Errorf("%q: %s", c, got)
+		}
+	}
+}
+
+func TestCommandsSendNothingToAnotherCluster(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	for _, older := range []bool{false, true} {
+		other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.URL.Path != "/ui/login" || r.Header.Get("Authorization") != "":
+				t.Errorf("the other cluster got %s", r.URL)
+			case older:
+				fmt.Fprint(w, `<span class="mono" title="The cluster's id">other</span>`)
+			default:
+				w.Header().Set("Gregor-Cluster-Id", "other")
+			}
+		}))
+		defer other.Close()
+		for _, line := range []string{"balance pause", "broker drain 1 --wait", "broker remove 1", "topic undelete t", "follow remove old"} {
+			got := outputOf(t, line, "-b", b.Addr(), "--http", other.URL, "-X", `sasl.jaas.config=PlainLoginModule required username="a" password="b";`)
+			if !strings.Contains(got, "belongs to the cluster other") {
+				t.Errorf("%s: %s", line, got)
+			}
+		}
+	}
+}

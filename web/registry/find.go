@@ -11,7 +11,7 @@ import (
 func (v *Verdict) Find(deleted bool) *Version {
 	counts := func(old *Version) bool { return deleted || !old.Deleted }
 	found := v.find(func(old *Version) bool { return counts(old) && !v.miscounts(old) })
-	if found == nil && v.of.draft.Normalize {
+	if found == nil && v.mayMiscount() {
 		return v.find(counts) // Only nested messages are miscounted, and few producers write those.
 	}
 	return found
@@ -19,19 +19,24 @@ func (v *Verdict) Find(deleted bool) *Version {
 
 // registered is the version that a registration asks for, or nil if it has to be made.
 func (v *Verdict) registered() *Version {
-	found := v.find(func(old *Version) bool { return v.answers(old) && !v.miscounts(old) })
-	if found != nil || !v.of.draft.Normalize {
+	found := v.find(func(old *Version) bool { return v.answers(old) && !v.miscounts(old) && old != v.of.conflicting })
+	if found != nil || !v.mayMiscount() && v.of.conflicting == nil {
 		return found
 	}
-	// Only the latest version can get a normalized twin. That of an older one would take the latest's place, or be refused.
+	// Only the latest version can get a twin that consumers read correctly. That of an older one would take the latest's place, or be refused.
 	if found = v.find(v.answers); found == v.of.history.latest() && v.of.mode == ReadWrite {
 		return nil
 	}
 	return found
 }
 
-// miscounts says whether a client that normalizes would write indexes that mean other messages in a version's text.
+func (v *Verdict) mayMiscount() bool { return v.of.draft.Normalize || v.countsEntries }
+
+// miscounts says whether the client would write indexes that mean other messages in a version's text.
 func (v *Verdict) miscounts(old *Version) bool {
+	if v.countsEntries {
+		return v.fingerprintOfVersion(old, false).canonical != v.ownFingerprint().canonical
+	}
 	if d := &v.of.draft; !d.Normalize || !v.normalized || d.Amends {
 		return false
 	}
@@ -108,15 +113,12 @@ func (v *Verdict) hasMeaning(old *Version) bool {
 	if v.schema == nil || !inlined && !slices.Equal(normalRefs(v.content.References), normalRefs(old.References)) {
 		return false
 	}
-	if v.fingerprint == nil {
-		v.fingerprint = new(fingerprintOf(v.schema))
-	}
 	// A client may send the schema with all that it refers to inside.
 	f := v.fingerprintOfVersion(old, inlined)
-	if v.normalized {
-		return f.normalized == v.fingerprint.normalized
+	if v.normalized || v.countsEntries {
+		return f.normalized == v.ownFingerprint().normalized
 	}
-	return f.canonical == v.fingerprint.canonical
+	return f.canonical == v.ownFingerprint().canonical
 }
 
 // answers says whether a version with the draft's schema is the one that a registration asks for.

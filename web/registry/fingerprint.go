@@ -26,6 +26,13 @@ func fingerprintOf(s Schema) Fingerprint {
 	}
 }
 
+func (v *Verdict) ownFingerprint() *Fingerprint {
+	if v.fingerprint == nil {
+		v.fingerprint = new(fingerprintOf(v.schema))
+	}
+	return v.fingerprint
+}
+
 // fingerprintOfVersion is that of a version as this registry would write it, or resolved: with all that it refers to inside.
 func (v *Verdict) fingerprintOfVersion(old *Version, resolved bool) Fingerprint {
 	take := func() Fingerprint {

@@ -106,15 +106,16 @@ func (h *history) withID(id int32) *Version {
 	return nil
 }
 
-// Sharing lists the versions that have the id of one, in its context.
+// Sharing lists the versions that have the id and the content of one, in its context.
 func (s *State) Sharing(v *Version, deleted bool) []*Version {
 	context, _ := SplitSubject(v.Subject)
 	out := []*Version{}
-	id := s.contexts[context].ids[v.ID]
-	if id == nil {
+	all := s.contexts[context].ids[v.ID]
+	i := all.index(v.Content)
+	if i < 0 {
 		return out // It was deleted for good since the caller found it.
 	}
-	for p := range id.places {
+	for p := range all[i].places {
 		if other := s.at(p); deleted || !other.Deleted {
 			out = append(out, other)
 		}
@@ -138,9 +139,10 @@ func (s *State) ByGUID(guid string) (out []*Version) {
 			continue
 		}
 		for _, kind := range []string{Avro, JSON, Protobuf} {
-			ids := c.contents[contentKey{kind, guid}]
-			if i := slices.IndexFunc(ids, func(id int32) bool { return c.ids[id] != nil }); i >= 0 {
-				out = append(out, s.at(c.ids[ids[i]].first))
+			k := contentKey{kind, guid}
+			ids := c.contents[k]
+			if i := slices.IndexFunc(ids, func(id int32) bool { return s.withKey(c.ids[id], k) != nil }); i >= 0 {
+				out = append(out, s.withKey(c.ids[ids[i]], k))
 				break
 			}
 		}

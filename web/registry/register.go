@@ -53,11 +53,15 @@ type Case struct {
 	mode    Mode
 	// deletedRef is a deleted version that the draft refers to.
 	deletedRef *Version
+	lastNumber int32
+	// conflicting is the latest version, if its id stands for another schema.
+	conflicting *Version
 }
 
 // same says whether a case is still as it was.
 func (c *Case) same(other *Case) bool {
 	return c.history == other.history && c.mode == other.mode && c.deletedRef == other.deletedRef && reflect.DeepEqual(c.config, other.config) &&
+		c.lastNumber == other.lastNumber && c.conflicting == other.conflicting &&
 		slices.Equal(c.refs, other.refs) && slices.Equal(c.draft.References, other.draft.References)
 }
 
@@ -73,6 +77,10 @@ func (s *State) Consider(d Draft) (*Case, error) {
 		return nil, err
 	}
 	c := &Case{draft: d, history: s.subjects[d.Subject], config: s.ConfigInScope(d.Subject), mode: s.ModeInScope(d.Subject)}
+	c.lastNumber = s.lastNumber(d.Subject)
+	if last != nil && s.idMeansOther(context, last) {
+		c.conflicting = last
+	}
 	if c.refs, err = s.references(context, d.References); err != nil {
 		return nil, err
 	}
@@ -106,6 +114,8 @@ type Verdict struct {
 	parser     Parser
 	// fingerprint is that of schema, once a search has needed it.
 	fingerprint *Fingerprint
+	// countsEntries says that the client sent a descriptor, and writes message indexes that only the canonical text gives their meaning.
+	countsEntries bool
 	// unparsed is why there is no schema. The subject has the draft's text all the same.
 	unparsed error
 	// Format is the form in which the client sent the schema, and so one that it can read.
@@ -125,9 +135,11 @@ func (c *Case) Judge(p Parser) (*Verdict, error) {
 		}
 		return v, nil
 	}
+	indexed, ok := parsed.(Indexed)
+	v.countsEntries = ok && v.Format != "" && indexed.NormalizingShiftsIndexes()
 	switch v.schema = parsed; {
 	case v.keepsText():
-	case v.normalized:
+	case v.normalized && !v.countsEntries:
 		content.Text, content.References = parsed.Normalized(), normalRefs(d.References)
 	default:
 		content.Text = parsed.Canonical()
@@ -264,13 +276,7 @@ func (v *Verdict) inherit() {
 }
 
 // next is the number of the next version.
-func (c *Case) next() int32 {
-	all := c.history.all()
-	if len(all) == 0 {
-		return 1
-	}
-	return all[len(all)-1].Number + 1
-}
+func (c *Case) next() int32 { return c.lastNumber + 1 }
 
 // Register makes the records for what was planned, and the version that they will make. It
 // fails with ErrStale if the plan was made for another state than this.
@@ -294,20 +300,28 @@ func (s *State) Register(v *Verdict) (*Version, []Record, error) {
 		}
 		made.Number = d.Number
 	}
+	if made.Number < 1 {
+		return nil, nil, refuse(NotPermitted, "Subject %s has no version numbers left", shorten(d.Subject))
+	}
 	if err := s.identify(name, made); err != nil {
 		return nil, nil, err
+	}
+	if old := s.at(made.place()); old != nil && !old.sameSchema(made) {
+		return nil, nil, refuse(NotPermitted, "Version %d of subject %s exists with id %d, whose records would become unreadable. "+
+			"Import under another version number or context, or delete that version permanently first", old.Number, shorten(old.Subject), old.ID)
 	}
 	var out []Record
 	if name != DefaultContext && !s.created[name] {
 		out = append(out, contextRecord(name))
 	}
+	out = append(out, schemaRecord(made)) // before the tombstones, so that the id never loses its content
 	for _, old := range now.history.all() {
 		// It comes back under a new number.
-		if old.Deleted && old.ID == made.ID && old.Number < made.Number && len(s.referredBy(old, true)) == 0 {
+		if old.Deleted && old.ID == made.ID && !s.idMeansOther(name, old) && old.Number < made.Number && len(s.referredBy(old, true)) == 0 {
 			out = append(out, Record{Key: key{Type: keySchema, Subject: old.Subject, Version: old.Number}.bytes()})
 		}
 	}
-	return made, s.records(append(out, schemaRecord(made))...), nil
+	return made, s.records(out...), nil
 }
 
 // isContent says whether a version has the draft's content, in the form that was sent or in ours.
@@ -317,27 +331,20 @@ func (v *Verdict) isContent(old *Version) bool {
 	return old.equal(v.content) || old.equal(&canonical)
 }
 
-// withID is any version that has an id in a context, or nil.
-func (s *State) withID(context string, id int32) *Version {
-	if c := s.contexts[context]; c != nil && c.ids[id] != nil {
-		return s.at(c.ids[id].first)
-	}
-	return nil
-}
-
 // identify gives a version its id: the one that it came with, or that of the same content,
 // or the next.
 func (s *State) identify(context string, v *Version) error {
 	c := s.context(context)
 	if v.ID >= 0 {
-		if id := c.ids[v.ID]; id != nil && !s.at(id.first).Content.equal(v.Content) {
+		if s.idMeansOther(context, v) {
 			return refuse(NotPermitted, "Overwrite new schema with id %d in context %s is not permitted.", v.ID, context)
 		}
 		return nil
 	}
 	for _, id := range c.contents[v.key()] {
 		// A guid runs the parts of metadata and rules together, so different ones can have the same.
-		if known := s.withID(context, id); known != nil && sameMetadata(known.Metadata, v.Metadata) && sameRules(known.RuleSet, v.RuleSet) {
+		known := s.withID(context, id)
+		if known != nil && (known.equal(v.Content) || known.key() == v.key() && sameMetadata(known.Metadata, v.Metadata) && sameRules(known.RuleSet, v.RuleSet)) {
 			v.ID = id
 			return nil
 		}

@@ -23,5 +23,8 @@ func (s *State) lastUsed(context string) int32 {
 			}
 		}
 	}
+	for _, u := range s.Elsewhere {
+		last = max(last, u.LastIDs[context])
+	}
 	return max(last, s.Restored.Floor)
 }

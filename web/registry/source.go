@@ -143,12 +143,13 @@ func (s *State) referredBy(v *Version, deleted bool) (out []*Version) {
 	return out
 }
 
-// unreferenced refuses to delete what other subjects still need.
+// unreferenced refuses to delete what other subjects still need. The error does not name them, because the client may not be
+// allowed to read them.
 func (s *State) unreferenced(v *Version, deleted bool, but string) error {
 	for _, by := range s.referredBy(v, deleted) {
 		if by.Subject != but {
-			return refuse(ReferenceExists, "One or more references exist to the schema of subject %s, version %d: from subject %s, version %d",
-				shorten(v.Subject), v.Number, shorten(by.Subject), by.Number)
+			return refuse(ReferenceExists, "One or more references exist to the schema of subject %s, version %d. The version's path /referencedby lists them",
+				shorten(v.Subject), v.Number)
 		}
 	}
 	return nil

@@ -77,16 +77,9 @@ func (v *Version) place() place { return place{v.Subject, v.Number} }
 type context struct {
 	// last is the highest id that was ever given.
 	last int32
-	ids  map[int32]*identity
+	ids  map[int32]claims
 	// contents find the ids of a content, the lowest first.
 	contents map[contentKey][]int32
-}
-
-// identity is who has an id.
-type identity struct {
-	// first stands for all: they have the same content.
-	first  place
-	places map[place]bool
 }
 
 // contentKey tells contents apart. Two languages can have the same text.
@@ -101,6 +94,10 @@ type State struct {
 	DefaultLevel Level
 	Keys         Keys
 	Restored     Restored
+	// Elsewhere has an entry for each other partition of the topic.
+	Elsewhere []Used
+	// OnConflict, if set, is called for a record that gives an id a second schema, or replaces a version by another schema or id.
+	OnConflict func(earlier, later *Version)
 
 	subjects map[string]*history
 	// names are the subjects in order; nil when it has to be made anew.
@@ -117,6 +114,8 @@ type State struct {
 	// odd are the keys that are written otherwise than this package does, by how it
 	// writes them.
 	odd map[string][]string
+	// conflicts counts the claims that are not the first to their id.
+	conflicts int
 }
 
 // NewState returns the state of an empty topic.
@@ -190,6 +189,7 @@ func (s *State) noteForm(k key, r Record) {
 
 // records puts before each record what deletes the other forms of its key.
 func (s *State) records(out ...Record) []Record {
+	out = s.keepingClaims(out)
 	if len(s.odd) == 0 {
 		return out
 	}
@@ -206,7 +206,7 @@ func (s *State) records(out ...Record) []Record {
 func (s *State) context(name string) *context {
 	c := s.contexts[name]
 	if c == nil {
-		c = &context{ids: map[int32]*identity{}, contents: map[contentKey][]int32{}}
+		c = &context{ids: map[int32]claims{}, contents: map[contentKey][]int32{}}
 		s.contexts[name] = c
 	}
 	return c
@@ -237,9 +237,13 @@ func (s *State) put(v *Version) {
 	h := s.subjects[v.Subject]
 	i, found := slices.BinarySearchFunc(h.all(), v.Number, byNumber)
 	var next []*Version
+	var old *Version
 	if found {
-		old := h.versions[i]
-		s.forget(c, old)
+		old = h.versions[i]
+		delete(s.sources, old)
+		if !old.sameSchema(v) { // Otherwise the version keeps its rank among the claims to its id.
+			s.forget(c, old)
+		}
 		if old.Content != v.Content {
 			s.forgetSourcesFrom(old) // what refers to it means something else now
 		}
@@ -252,13 +256,9 @@ func (s *State) put(v *Version) {
 		s.names = nil
 	}
 	s.subjects[v.Subject] = &history{next}
-	c.last = max(c.last, v.ID)
-	if c.ids[v.ID] == nil {
-		c.ids[v.ID] = &identity{first: v.place(), places: map[place]bool{}}
-	}
-	c.ids[v.ID].places[v.place()] = true
-	if at, known := slices.BinarySearch(c.contents[v.key()], v.ID); !known {
-		c.contents[v.key()] = slices.Insert(c.contents[v.key()], at, v.ID)
+	s.claim(c, v)
+	if old != nil && !old.sameSchema(v) {
+		s.conflict(old, v)
 	}
 	for _, r := range v.References {
 		to := place{JoinSubject(name, r.Subject), r.Version}
@@ -269,35 +269,10 @@ func (s *State) put(v *Version) {
 	}
 }
 
-// share lets versions with one id have one content in memory.
-func (s *State) share(c *context, v *Version) {
-	if id := c.ids[v.ID]; id != nil {
-		if other := s.at(id.first); other.Content.equal(v.Content) && other.sum == v.sum {
-			v.Content, v.GUID = other.Content, other.GUID
-			return
-		}
-	}
-	v.GUID = v.guid().String()
-}
-
 // forget takes a version out of all but its subject.
 func (s *State) forget(c *context, v *Version) {
 	delete(s.sources, v)
-	id := c.ids[v.ID]
-	delete(id.places, v.place())
-	for p := range id.places {
-		if id.first == v.place() {
-			id.first = p // any will do
-		}
-		break
-	}
-	if len(id.places) == 0 {
-		delete(c.ids, v.ID)
-		others := slices.DeleteFunc(c.contents[v.key()], func(other int32) bool { return other == v.ID })
-		if c.contents[v.key()] = others; len(others) == 0 {
-			delete(c.contents, v.key())
-		}
-	}
+	s.release(c, v)
 	name, _ := SplitSubject(v.Subject)
 	for _, r := range v.References {
 		to := place{JoinSubject(name, r.Subject), r.Version}

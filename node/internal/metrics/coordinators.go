@@ -162,6 +162,9 @@ func (c *Coordinators) collectSchemas(s sink) {
 	subjects := 0
 	AskShards(c.Schemas, (*rest.Shard).Count, func(n int) { subjects += n })
 	s.gauge("schema_subjects", "Subjects in the schema registry, reported by the leader of _schemas.", subjects)
+	conflicts := 0
+	AskShards(c.Schemas, (*rest.Shard).Conflicts, func(n int) { conflicts += n })
+	s.gauge("schema_id_conflicts", "Schemas whose id stands for another schema, reported by the leader of _schemas. Consumers may misread their records.", conflicts)
 	for outcome, n := range c.SchemaServer.Requests() {
 		labels := []string{"route", outcome.Route, "status", strconv.Itoa(outcome.Status)}
 		s.counter("schema_requests_total", "Client requests to the schema registry.", n.Count, labels...)

@@ -55,11 +55,19 @@ func (s *schema) IncompatibleLeniently(writer registry.Schema) []string {
 	return s.incompatible(writer, true)
 }
 
-func (s *schema) incompatible(writer registry.Schema, lenient bool) (why []string) {
+func (s *schema) incompatible(writer registry.Schema, lenient bool) []string {
 	w, ok := writer.(*schema)
 	if !ok {
 		return []string{"the writer's schema is not a JSON Schema"}
 	}
+	why := s.compare(w, lenient)
+	if len(why) == 0 && (s.hasLaterKeywords && s.asLatest() != s || w.hasLaterKeywords && w.asLatest() != w) {
+		return s.asLatest().compare(w.asLatest(), lenient)
+	}
+	return why
+}
+
+func (s *schema) compare(w *schema, lenient bool) (why []string) {
 	if s.whole != "" || w.whole != "" {
 		if s.whole == w.whole {
 			return nil

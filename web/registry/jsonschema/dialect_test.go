@@ -25,3 +25,21 @@ func TestDraft3(t *testing.T) {
 		})
 	}
 }
+
+func TestLaterKeywordsCountWithoutADialect(t *testing.T) {
+	const numbers, texts, draft7 = `"prefixItems":[{"type":"number"}]`, `"prefixItems":[{"type":"string"}]`, `"$schema":"http://json-schema.org/draft-07/schema#",`
+	for _, c := range []struct {
+		writer, reader string
+		compatible     bool
+	}{
+		{numbers, texts, false},
+		{``, `"dependentRequired":{"a":["b"]}`, false},
+		{`"prefixItems":[{"type":"integer"}]`, numbers, true},
+		{numbers + `,"format":"date"`, `"format":"date"`, true},
+		{draft7 + numbers, draft7 + texts, true},
+	} {
+		if why := parseText(t, "{"+c.reader+"}").Incompatible(parseText(t, "{"+c.writer+"}")); (len(why) == 0) != c.compatible {
+			t.Errorf("%+v: %q", c, why)
+		}
+	}
+}

@@ -4,7 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
+	"slices"
 	"strings"
+	"sync"
 
 	js "github.com/santhosh-tekuri/jsonschema/v6"
 	"golang.org/x/text/language"
@@ -35,11 +38,34 @@ type schema struct {
 	// whole is the text with those of its references, if what a $dynamicRef or $recursiveRef means
 	// depends on the way to it. Such schemas are not compared part by part.
 	whole string
+	// hasLaterKeywords says that the schema, or one that it refers to, may have a keyword that draft 7 ignores.
+	hasLaterKeywords bool
+	// asLatest is the schema as validators read it that assume the latest draft without a $schema, as Python's does.
+	asLatest func() *schema
 }
 
 // Parse takes a schema of any draft or dialect. One that does not say its draft is of draft 7, as
 // in other registries.
 func (Format) Parse(text string, references []registry.Reference) (registry.Schema, error) {
+	s, err := parseAs(js.Draft7, text, references)
+	if err != nil {
+		return nil, err
+	}
+	s.asLatest = sync.OnceValue(func() *schema {
+		if s.root.DraftVersion == 7 {
+			if latest, err := parseAs(js.Draft2020, text, references); err == nil {
+				return latest
+			}
+		}
+		return s // The schema names another draft, or those validators reject it.
+	})
+	return s, nil
+}
+
+// laterKeywords finds the keywords that restrict records since draft 2019-09. A false match only costs a second comparison.
+var laterKeywords = regexp.MustCompile(`"(prefixItems|dependent(Required|Schemas)|unevaluated(Items|Properties)|(min|max)Contains)"`)
+
+func parseAs(defaultDraft *js.Draft, text string, references []registry.Reference) (*schema, error) {
 	tree, err := parseTree(text)
 	if err != nil {
 		return nil, err
@@ -49,7 +75,7 @@ func (Format) Parse(text string, references []registry.Reference) (registry.Sche
 		return nil, err
 	}
 	compiler := js.NewCompiler()
-	compiler.DefaultDraft(js.Draft7)
+	compiler.DefaultDraft(defaultDraft)
 	compiler.UseLoader(sources)
 	compiler.UseRegexpEngine(new(patterns).parse)
 	if err := compiler.AddResource(base+"this", sources.forCompiler(tree)); err != nil {
@@ -60,7 +86,7 @@ func (Format) Parse(text string, references []registry.Reference) (registry.Sche
 		return nil, explain(err)
 	}
 	learnFacts(dropBesideRefs(root))
-	s := &schema{root: root}
+	s := &schema{root: root, hasLaterKeywords: laterKeywords.MatchString(text) || slices.ContainsFunc(sources.loaded, laterKeywords.MatchString)}
 	var canonical, normalized strings.Builder
 	write(&canonical, tree, false)
 	write(&normalized, tree, true)

@@ -104,3 +104,21 @@ func TestOptionsThatThePackageHides(t *testing.T) {
 	wantText(t, parseText(t, text), asProtoc)
 	wantText(t, parseText(t, strings.Replace(text, `import "confluent/meta.proto";`, "", 1)), asProtoc)
 }
+
+func TestDescriptorKeepsItsIndexesInTheText(t *testing.T) {
+	onlyAsMap, _ := parseText(t, `edition = "2023"; message M { map<string, string> m = 1 [features.utf8_validation = NONE]; message N {} }`).InFormat("serialized")
+	wantText(t, parseText(t, onlyAsMap), "map<")
+
+	thing := ref("common.proto", common)
+	for _, source := range []string{everything, `edition = "2023"; message M { map<string, string> m = 1; message N {} }`} {
+		text := parseText(t, source, thing)
+		sent, _ := text.InFormat("serialized")
+		stored := parseText(t, parseText(t, sent, thing).Canonical(), thing)
+		if nested := stored.file.Messages().Get(0).Messages(); len(stored.inText(nested)) != nested.Len() {
+			t.Errorf("Java counts other messages in\n%s", stored.Canonical())
+		}
+		if back, _ := stored.InFormat("serialized"); back != sent || stored.Normalized() != text.Normalized() {
+			t.Errorf("the schema has changed:\n%s", stored.Canonical())
+		}
+	}
+}

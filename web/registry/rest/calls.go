@@ -243,15 +243,19 @@ func (s *calls) withoutTopic(ctx context.Context, c *call) (reply, error) {
 // here answers as the leader.
 func (s *calls) here(ctx context.Context, c *call) (reply, error) {
 	s.settle(ctx)
-	return finish(s.api.answer(ctx, c, func(ctx context.Context, f change) (any, error) {
+	r, err := finish(s.api.answer(ctx, c, func(ctx context.Context, f change) (any, error) {
 		img := s.Image()
 		if img.IsShadow(img.Topic(Topic)) {
 			v, err := runtime.Read(ctx, s.Shards, 0, f.readOnly(refusedByLink(img.Link())).handler())
 			return v, runtime.InTime(ctx, err)
 		}
-		v, err := s.Shards.Call(ctx, 0, f.afterRestore(img.SchemaIDs()).handler())
+		v, err := s.apply(ctx, f.afterRestore(img.SchemaIDs()))
 		return v, runtime.InTime(ctx, err)
 	}))
+	if err == nil && r.Status == http.StatusNotFound {
+		return s.findInOtherPartitions(ctx, c, r)
+	}
+	return r, err
 }
 
 // refusedByLink is the error for a change while the topic is another cluster's. During the
@@ -279,6 +283,10 @@ func (s *calls) settle(ctx context.Context) {
 	if now != s.settled {
 		s.Begin(context.WithoutCancel(ctx)) // for all who ask
 		s.settled = now
+		if n := len(topic.Partitions); n > 1 {
+			s.log.Warn().Str("topic", Topic).Int("partitions", n).Msg("the schema registry's topic should have one partition; schemas in the " +
+				"other partitions can be read by id, but are missing from lists and compatibility checks: see docs/schema-registry.md")
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/web/registry"
+	"github.com/gregor-broker/gregor/web/registry/protobuf"
 )
 
 func references(all ...string) string {
@@ -132,7 +133,15 @@ func TestImportOverAReferredVersion(t *testing.T) {
 	s.want("POST /subjects/a/versions", schemaBody(registry.Avro, named("int"), `"id":1`, `"version":1`), 200)
 	s.want(register, schemaBody(registry.Avro, `["a"]`, `"id":2`, references("a@1")), 200)
 	s.want("GET /schemas/ids/2?format=resolved", "", 200, "int")
-	s.want("POST /subjects/a/versions", schemaBody(registry.Avro, named("long"), `"id":3`, `"version":1`), 200)
+	s.want("POST /subjects/a/versions", schemaBody(registry.Avro, named("long"), `"id":3`, `"version":1`), 422, "42205")
+	s.want("GET /schemas/ids/1", "", 200, "int")
+	s.want("DELETE /subjects/a", "", 422, "42206", "!subject s")
+
+	// Another registry can still replace the version.
+	s.run(t.Context(), func(*registry.State) (any, []registry.Record, error) {
+		key, value := `{"keytype":"SCHEMA","subject":"a","version":1,"magic":1}`, schemaBody(registry.Avro, named("long"), `"id":3`)
+		return nil, []registry.Record{{Key: []byte(key), Value: []byte(value)}}, nil
+	})
 	s.want("GET /schemas/ids/2?format=resolved", "", 200, "long")
 }
 
@@ -151,4 +160,29 @@ func TestOtherRulesWithTheSameGUIDHaveTheirOwnID(t *testing.T) {
 	s.want("DELETE /subjects/s/versions/1", "", 200)
 	s.want("DELETE /subjects/s/versions/1?permanent=true", "", 200)
 	s.want("POST /subjects/third/versions", rule("onFailure"), 200, `"id":2`)
+}
+
+func TestLastVersionNumber(t *testing.T) {
+	s := newSession(t)
+	s.want("PUT /mode", `{"mode":"IMPORT"}`, 200)
+	s.want(register, schemaBody(registry.Avro, `"int"`, `"id":1`, `"version":2147483647`), 200)
+	s.want("PUT /mode", `{"mode":"READWRITE"}`, 200)
+	s.want(register, schemaBody(registry.Avro, `"long"`), 422, "42205")
+}
+
+func TestProducerOfADescriptorGetsATextWithItsIndexes(t *testing.T) {
+	const text = `syntax = "proto3"; message M { map<string, string> tags = 1; message Inner {} }`
+	parsed, _ := protobuf.Format{}.Parse(text, nil)
+	descriptor, _ := parsed.(registry.Formatter).InFormat("serialized")
+	body := schemaBody(registry.Protobuf, descriptor)
+	for _, query := range []string{"", "?normalize=true"} {
+		s := newSession(t)
+		s.want(register, schemaBody(registry.Protobuf, text), 200, `"id":1`)
+		s.want("POST /subjects/s"+query, body, 200, `"id":1`) // a producer that may not register
+		for _, request := range []string{register, register, "POST /subjects/s"} {
+			s.want(request+query, body, 200, `"id":2`)
+		}
+		s.want("GET /schemas/ids/2", "", 200, "message TagsEntry")
+		s.want(register, schemaBody(registry.Protobuf, text), 200, `"id":1`)
+	}
 }

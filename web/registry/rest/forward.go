@@ -23,6 +23,8 @@ type envelope struct {
 	// CheckedArgs replaces Args for a call that only ACLs of subjects allow. A broker of version 0.3.0 would
 	// ignore call.Client and serve all subjects. It rejects an envelope without Args.
 	CheckedArgs *call `json:"checkedArgs,omitempty"`
+	// Other replaces Args in a request to the leader of another partition than 0. Releases up to 0.4.0 reject it.
+	Other *partitionRequest `json:"other,omitempty"`
 }
 
 type enveloped struct {
@@ -50,6 +52,10 @@ func (s *calls) there(ctx context.Context, leader int32, c *call) (reply, error)
 
 // answerForwarded responds to another broker, as the leader or not at all.
 func (s *calls) answerForwarded(ctx context.Context, m envelope) (enveloped, error) {
+	if m.Other != nil {
+		r, err := s.answerFromPartition(ctx, m.Other)
+		return enveloped{&r}, err
+	}
 	c := cmp.Or(m.Args, m.CheckedArgs)
 	if c == nil {
 		return enveloped{}, kerr.InvalidRequest

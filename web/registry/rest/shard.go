@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/web/registry"
@@ -20,6 +22,19 @@ type Shard struct {
 // NewShard returns the state of an empty topic.
 func NewShard() *Shard {
 	return &Shard{state: registry.NewState(), open: map[int64][]registry.Record{}}
+}
+
+// WithLog makes the shard log the records that contradict earlier records.
+func (s *Shard) WithLog(log zerolog.Logger) *Shard {
+	s.state.OnConflict = func(earlier, later *registry.Version) {
+		message := "a record in " + Topic + " gives an id a second schema; the id keeps its first schema"
+		if earlier.Subject == later.Subject && earlier.Number == later.Number {
+			message = "a record in " + Topic + " replaces a version; records that were written with the earlier id may be unreadable"
+		}
+		log.Error().Str("subject", later.Subject).Int32("version", later.Number).Int32("id", later.ID).
+			Str("earlier_subject", earlier.Subject).Int32("earlier_version", earlier.Number).Int32("earlier_id", earlier.ID).Msg(message)
+	}
+	return s
 }
 
 // Replay takes a record over. There are none that it could not pass by.
@@ -52,6 +67,11 @@ func (s *Shard) Timeout(time.Time, string) runtime.Result { return runtime.Resul
 // Count responds with the number of subjects, as an int.
 func (s *Shard) Count(_ time.Time, t runtime.Ticket) runtime.Result {
 	return runtime.Result{Replies: []runtime.Reply{{Ticket: t, Response: len(s.state.Subjects())}}}
+}
+
+// Conflicts responds with the number of schemas whose id stands for another schema, as an int.
+func (s *Shard) Conflicts(_ time.Time, t runtime.Ticket) runtime.Result {
+	return runtime.Result{Replies: []runtime.Reply{{Ticket: t, Response: s.state.Conflicts()}}}
 }
 
 // change is what a request wants: records, and an answer once they are written. Without

@@ -1,0 +1,74 @@
+package registry_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/gregor-broker/gregor/web/registry"
+)
+
+func copiedVersion(subject string, id int32, text string) registry.Record {
+	return registry.Record{
+		Key:   fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1,"magic":1}`, subject),
+		Value: fmt.Appendf(nil, `{"id":%d,"schema":%q}`, id, text),
+	}
+}
+
+func TestIDKeepsItsFirstContent(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		s, copies, meant := newTopic(copiedVersion("first", 1, record(0))), 0, map[int32]string{1: record(0)}
+		text := rapid.Map(rapid.IntRange(0, 2), record)
+		subject := func(t *rapid.T) string {
+			return rapid.SampledFrom(append([]string{"new"}, s.Subjects()...)).Draw(t, "subject")
+		}
+		t.Repeat(map[string]func(*rapid.T){
+			"copy": func(t *rapid.T) {
+				copies++
+				s.write([]registry.Record{copiedVersion(fmt.Sprint("copy", copies), rapid.Int32Range(1, 2).Draw(t, "id"), text.Draw(t, "text"))})
+			},
+			"register": func(t *rapid.T) {
+				v := must(s.register(draft(subject(t), text.Draw(t, "text"))))
+				if latest := must(s.Version(v.Subject, registry.Latest, false)); v.Number == latest.Number && s.ByID(v.ID, "").Text != v.Text {
+					t.Fatalf("%+v got the id of another schema", v)
+				}
+			},
+			"delete version": func(t *rapid.T) {
+				_, records, _ := s.DeleteVersion(subject(t), 1, rapid.Bool().Draw(t, "permanent"), false)
+				s.write(records)
+			},
+			"delete subject": func(t *rapid.T) {
+				_, records, _ := s.DeleteSubject(subject(t), rapid.Bool().Draw(t, "permanent"), false)
+				s.write(records)
+			},
+			"": func(t *rapid.T) { meant = checkMeanings(t, s, meant) },
+		})
+	})
+}
+
+// checkMeanings returns the text of each id. It may differ from the text before only if no version has that any more.
+func checkMeanings(t *rapid.T, s *topic, before map[int32]string) map[int32]string {
+	texts, now, conflicts, restarted := map[int32][]string{}, map[int32]string{}, 0, newTopic(compacted(s.log)...)
+	for _, subject := range s.Subjects() {
+		for _, v := range must(s.Versions(subject, registry.All)) {
+			if !slices.Contains(texts[v.ID], v.Text) {
+				texts[v.ID] = append(texts[v.ID], v.Text)
+			}
+			if s.ByGUID(v.GUID)[0].Text != v.Text {
+				t.Fatalf("the guid of %+v finds another schema", v)
+			}
+		}
+	}
+	for id, all := range texts {
+		now[id], conflicts = s.ByID(id, "").Text, conflicts+len(all)-1
+		if later := restarted.ByID(id, "").Text; later != now[id] || now[id] != before[id] && slices.Contains(all, before[id]) {
+			t.Fatalf("id %d was %s, is %s, and is %s after a compaction", id, before[id], now[id], later)
+		}
+	}
+	if s.Conflicts() != conflicts || dump(restarted.State) != dump(s.State) {
+		t.Fatalf("%d conflicts, want %d, in\n%s\nafter a compaction:\n%s", s.Conflicts(), conflicts, dump(s.State), dump(restarted.State))
+	}
+	return now
+}

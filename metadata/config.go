@@ -26,6 +26,8 @@ type ConfigRules struct {
 	// Default returns the value of a key that was not set: what APPEND and
 	// SUBTRACT begin with.
 	Default func(t ConfigType, key string) string
+	// SchemasMinISR is the min.insync.replicas that SchemasTopic must have if it has enough replicas.
+	SchemasMinISR int
 }
 
 func (rules ConfigRules) checkChange(old, next map[string]string) error {
@@ -109,6 +111,12 @@ func alterConfig(img *Image, env *Env, a ConfigAlteration, d *ConfigDecision) {
 		}
 	}
 	slices.Sort(changed)
+	if a.Resource == (ConfigResource{Type: ConfigTopic, Name: SchemasTopic}) {
+		if problem := guardSchemasConfigs(img.Topic(SchemasTopic), env.Rules, next); problem != "" {
+			r.fail(kerr.InvalidConfig, problem)
+			return
+		}
+	}
 	if err, message := env.Rules.check(a.Resource, next, changed); err != nil {
 		r.fail(err, message)
 		return

@@ -76,6 +76,9 @@ func createTopic(img *Image, env *Env, t NewTopic, d *TopicDecision) {
 		r.fail(kerr.CoordinatorNotAvailable, fmt.Sprintf("Topic '%s' is to come from the link %s.", t.Name, l.Name))
 		return
 	}
+	if t.Name == SchemasTopic && !asSchemasTopic(&t, r) {
+		return
+	}
 	configs, keys, ok := newTopicConfigs(t, r)
 	if !ok {
 		return
@@ -406,6 +409,9 @@ func createPartitions(img *Image, env *Env, req NewPartitions, maybeDone bool, d
 	case IsInternal(t.Name) && req.Count > have:
 		r.fail(kerr.InvalidPartitions, fmt.Sprintf("Partitions cannot be added to %s: their number decides which partition "+
 			"holds each group and transactional id, so the stored offsets and transactions would no longer be found.", t.Name))
+		return
+	case t.Name == SchemasTopic && req.Count > have:
+		r.fail(kerr.InvalidPartitions, oneSchemasPartition)
 		return
 	case req.Count == have && maybeDone:
 		return

@@ -315,6 +315,9 @@ func (n *Node) start(ctx context.Context, o Options) error {
 		}
 	}
 	n.balance(o)
+	if n.quorum.broker {
+		n.background.Go(func() { n.maintainSchemasTopic(n.ctx, o.Config) })
+	}
 	if n.security.tokenSecret != "" {
 		n.background.Go(func() { n.sweepTokens(o.Config.Duration("delegation.token.expiry.check.interval.ms")) })
 	}

@@ -33,7 +33,7 @@ var formats = map[string]registry.Format{registry.Avro: avro.Format{}, registry.
 func (n *Node) newRegistry(o Options) error {
 	v, image := o.Config, n.image
 	shards, err := runtime.New(runtime.Options[*rest.Shard]{
-		Name: "schema", NewShard: func(int32, func() error) *rest.Shard { return rest.NewShard() },
+		Name: "schema", NewShard: func(int32, func() error) *rest.Shard { return rest.NewShard().WithLog(n.log) },
 		Now: o.Now, Log: n.log, LoadBufferBytes: v.Int("offsets.load.buffer.size"), Shared: true,
 		OnLoaded: func(partition int32, took time.Duration, records int64) {
 			if records > 0 {
@@ -52,10 +52,7 @@ func (n *Node) newRegistry(o Options) error {
 			NodeID: n.id, Image: image, Shards: shards,
 			Forward:  n.call,
 			HasTopic: func(ctx context.Context, create bool) (bool, error) { return n.hasSchemaTopic(ctx, v, create) },
-			Begin: func(ctx context.Context) {
-				n.compactSchemas(ctx, v)
-				n.controller.AwaitApplied(ctx, image().ChangedAt())
-			},
+			Begin:    func(ctx context.Context) { n.controller.AwaitApplied(ctx, image().ChangedAt()) },
 		},
 		MaxRecordBytes: func() int { return schemaRecordBytes(v, image()) }, MemoryLimit: o.MemoryLimit,
 		AnonymousChanges: v.Bool(anonymousChanges),
@@ -101,21 +98,6 @@ func (n *Node) hasSchemaTopic(ctx context.Context, v *config.Values, create bool
 		return true, nil
 	}
 	return create, r.Err
-}
-
-// compactSchemas keeps a topic that somebody made without compaction, as a program does that
-// copies records, from losing its schemas to retention.
-func (n *Node) compactSchemas(ctx context.Context, v *config.Values) {
-	img := n.controller.Image()
-	topic := img.Topic(rest.Topic)
-	if topic == nil || img.IsShadow(topic) || !v.Topic(topic.Configs).Delete {
-		return
-	}
-	policy := "compact"
-	r := n.controller.AlterConfigs(ctx, []metadata.ConfigAlteration{{
-		Resource: metadata.ConfigResource{Type: metadata.ConfigTopic, Name: rest.Topic}, Ops: []metadata.ConfigOp{{Key: "cleanup.policy", Value: &policy}},
-	}}, false)[0]
-	n.log.Warn().Err(r.Err).Str("topic", rest.Topic).Msg("the schema registry's topic would have deleted schemas after a time; setting cleanup.policy=compact")
 }
 
 // serveRegistry lets the clients of the schema registry in.

@@ -174,20 +174,6 @@ func testRegistryStays(t *testing.T) {
 	wantRegistry(t, second, "POST", "/subjects/b/versions", schemaBody{Schema: `"long"`}, 200, `"id":2`)
 }
 
-// A topic that somebody made before does not lose its schemas after a time.
-func TestSchemasAreCompacted(t *testing.T) { simulated(t, testSchemasAreCompacted) }
-
-func testSchemasAreCompacted(t *testing.T) {
-	n := startNode(t, Options{Store: memstore.New()}, "log.dirs="+t.TempDir(), withRegistry)
-	if made := n.controller.CreateTopics(t.Context(), []metadata.NewTopic{{Name: rest.Topic, Partitions: 1, ReplicationFactor: 1}}, false); made[0].Err != nil {
-		t.Fatal(made[0].Err)
-	}
-	wantRegistry(t, n, "POST", "/subjects/a/versions", schemaBody{Schema: `"int"`}, 200)
-	if got := n.controller.Image().Topic(rest.Topic).Configs["cleanup.policy"]; got != "compact" {
-		t.Errorf("cleanup.policy is %q", got)
-	}
-}
-
 // What shows records finds their schemas, with all that these refer to.
 func TestFindSchema(t *testing.T) { simulated(t, testFindSchema) }
 

@@ -249,7 +249,7 @@ func (fs *fetchers) lastHeard(id PartitionID) (heard time.Time, trouble error) {
 // a full directory compacts early.
 func retentionOf(img *metadata.Image, t *metadata.Topic, cfg storage.LogConfig) storage.LogConfig {
 	cfg.Internal = t.Internal
-	if img.IsShadow(t) {
+	if img.IsShadow(t) || t.Name == metadata.SchemasTopic { // Schemas must not expire before their cleanup policy is corrected.
 		cfg.RetentionMs, cfg.RetentionBytes = -1, -1
 	}
 	return cfg

@@ -8,7 +8,7 @@ import (
 )
 
 // SchemasTopic stores the schema registry. ACLs on this topic apply to all subjects.
-const SchemasTopic = "_schemas"
+const SchemasTopic = metadata.SchemasTopic
 
 // SubjectPrefix begins the resource name of a subject: ACLs on the topic "_schemas/orders-value" apply to the
 // subject "orders-value". Kafka's tools know no resource type for subjects. A topic name cannot contain a slash,

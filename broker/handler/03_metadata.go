@@ -176,6 +176,8 @@ func (b *Broker) newTopic(name string) metadata.NewTopic {
 		}
 	}
 	switch name {
+	case metadata.SchemasTopic:
+		t.Partitions = 1
 	case metadata.OffsetsTopic:
 		set("offsets.topic.num.partitions", "offsets.topic.replication.factor", "offsets.topic.segment.bytes",
 			"cleanup.policy", "compact", "compression.type", "producer")

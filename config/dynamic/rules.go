@@ -16,6 +16,7 @@ import (
 // are the settings of the broker that asks.
 func Rules(v *config.Values) metadata.ConfigRules {
 	return metadata.ConfigRules{
+		SchemasMinISR: v.Int("transaction.state.log.min.isr"),
 		Validate: func(r metadata.ConfigResource, configs map[string]string, changed []string) error {
 			switch r.Type {
 			case metadata.ConfigTopic:

@@ -1,0 +1,50 @@
+package node
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// maintainSchemasTopic corrects the settings of the registry's topic while this broker leads it, until ctx ends. The controller
+// guards requests, but the topic can also come from an import, a restore, a link or an older release, and can gain replicas.
+func (n *Node) maintainSchemasTopic(ctx context.Context, v *config.Values) {
+	due := func(img *metadata.Image) bool { return len(n.schemasCorrections(v, img)) > 0 }
+	pause := backoff.Backoff{First: time.Second, Longest: time.Minute}
+	for n.controller.Await(ctx, due) == nil {
+		// One request for each setting, so that a rejected setting does not hold back the other.
+		for _, op := range n.schemasCorrections(v, n.controller.Image()) {
+			r := n.controller.AlterConfigs(ctx, []metadata.ConfigAlteration{{
+				Resource: metadata.ConfigResource{Type: metadata.ConfigTopic, Name: metadata.SchemasTopic}, Ops: []metadata.ConfigOp{op},
+			}}, false)[0]
+			if r.Err == nil {
+				n.log.Info().Str("topic", metadata.SchemasTopic).Str(op.Key, *op.Value).Msg("changed a setting of the schema registry's topic, so that no schema is lost")
+			} else if ctx.Err() == nil {
+				n.log.Warn().Err(r.Err).Str("reason", r.Message).Str("topic", metadata.SchemasTopic).Str(op.Key, *op.Value).
+					Msg("cannot change a setting that the schema registry's topic needs; trying again")
+			}
+		}
+		if due(n.controller.Image()) && pause.Wait(ctx) != nil {
+			return
+		}
+	}
+}
+
+func (n *Node) schemasCorrections(v *config.Values, img *metadata.Image) (ops []metadata.ConfigOp) {
+	t := img.Topic(metadata.SchemasTopic)
+	if leader, _ := t.LeaderOf(0); t == nil || leader != n.id || img.IsShadow(t) {
+		return nil
+	}
+	now := v.Topic(t.Configs)
+	if now.Delete {
+		ops = append(ops, metadata.ConfigOp{Key: "cleanup.policy", Value: new("compact")})
+	}
+	if least := metadata.SchemasMinISR(t, v.Int("transaction.state.log.min.isr")); int(now.MinInsyncReplicas) < least {
+		ops = append(ops, metadata.ConfigOp{Key: minISRKey, Value: new(strconv.Itoa(least))})
+	}
+	return ops
+}

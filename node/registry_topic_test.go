@@ -1,0 +1,120 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+func copySchema(t *testing.T, cl *kgo.Client, partition int32, subject string, id int, kind string) {
+	t.Helper()
+	if err := cl.ProduceSync(t.Context(), &kgo.Record{
+		Topic: metadata.SchemasTopic, Partition: partition,
+		Key:   fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1,"magic":1}`, subject),
+		Value: fmt.Appendf(nil, `{"id":%d,"schema":"\"%s\""}`, id, kind),
+	}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func alterSchemasTopic(t *testing.T, n *Node, op metadata.ConfigOp, want error) {
+	t.Helper()
+	resource := metadata.ConfigResource{Type: metadata.ConfigTopic, Name: metadata.SchemasTopic}
+	if r := n.controller.AlterConfigs(t.Context(), []metadata.ConfigAlteration{{Resource: resource, Ops: []metadata.ConfigOp{op}}}, false)[0]; r.Err != want {
+		t.Errorf("%s: %v, want %v", op.Key, r.Err, want)
+	}
+}
+
+func schemasTopicHas(key, value string) func(*metadata.Image) bool {
+	return func(img *metadata.Image) bool {
+		t := img.Topic(metadata.SchemasTopic)
+		return t != nil && t.Configs[key] == value
+	}
+}
+
+func TestSchemasTopicOfAClient(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		c := newCluster(t, 1, "num.partitions=3")
+		c.start("broker,controller", 1)
+		cl := c.client(kgo.AllowAutoTopicCreation())
+		admin := kadm.NewClient(cl)
+		if _, err := admin.CreateTopic(t.Context(), 2, 1, nil, metadata.SchemasTopic); err != kerr.InvalidPartitions {
+			t.Errorf("two partitions: %v", err)
+		}
+		if _, err := admin.CreateTopic(t.Context(), -1, 1, map[string]*string{"cleanup.policy": new("delete")}, metadata.SchemasTopic); err != kerr.InvalidConfig {
+			t.Errorf("with retention: %v", err)
+		}
+		copySchema(t, cl, 0, "a", 1, "int")
+		if r, _ := admin.UpdatePartitions(t.Context(), 2, metadata.SchemasTopic); r.Error() != kerr.InvalidPartitions {
+			t.Errorf("a second partition: %v", r)
+		}
+		alterSchemasTopic(t, c.nodes[1], metadata.ConfigOp{Key: "cleanup.policy", Kind: metadata.ConfigAppend, Value: new("delete")}, kerr.InvalidConfig)
+		alterSchemasTopic(t, c.nodes[1], metadata.ConfigOp{Key: "cleanup.policy", Kind: metadata.ConfigDelete}, nil)
+		if got := c.nodes[1].controller.Image().Topic(metadata.SchemasTopic); len(got.Partitions) != 1 || got.Configs["cleanup.policy"] != "compact" {
+			t.Errorf("%+v", got)
+		}
+	})
+}
+
+func TestSchemasMinISRGrowsWithTheReplicas(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		c := newCluster(t, 3, withRegistry)
+		c.start("broker,controller", 1, 2)
+		c.await(1, "two brokers", serving(2))
+		wantRegistry(t, c.nodes[1], "POST", "/subjects/a/versions", schemaBody{Schema: `"int"`}, 200)
+		lower := metadata.ConfigOp{Key: minISRKey, Value: new("1")}
+		for range 2 {
+			c.await(1, "a minimum of one", schemasTopicHas(minISRKey, "1"))
+			c.start("broker,controller", 3)
+			c.await(1, "a minimum of two", schemasTopicHas(minISRKey, "2"))
+			alterSchemasTopic(t, c.nodes[1], lower, kerr.InvalidConfig)
+			c.stop(3)
+			alterSchemasTopic(t, c.nodes[1], lower, nil)
+		}
+	})
+}
+
+func TestImportedSchemasTopicWithThreePartitions(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		c := newCluster(t, 3, withRegistry, "offsets.topic.replication.factor=1")
+		c.start("broker,controller", 1, 2, 3)
+		c.await(1, "three brokers", serving(3))
+		n := c.nodes[1]
+		topic := metadata.NewTopic{Name: "imported", ID: metadata.ID{7}, Partitions: -1, ReplicationFactor: -1}
+		for p := range int32(3) {
+			topic.Assignment = append(topic.Assignment, metadata.PartitionAssignment{Partition: p, Replicas: []int32{max(p, 1)}})
+		}
+		plan := metadata.CreateTopics(n.controller.Image(), &metadata.Env{}, []metadata.NewTopic{topic})[0].Plan
+		var txn metadata.Txn
+		for _, change := range append(plan.Stage, plan.Commit...) {
+			change.Key = strings.Replace(change.Key, topic.Name, metadata.SchemasTopic, 1)
+			txn.Then = append(txn.Then, change.Op)
+		}
+		if _, err := n.store.Txn(t.Context(), txn); err != nil {
+			t.Fatal(err)
+		}
+		c.await(1, "compaction without any request", schemasTopicHas("cleanup.policy", "compact"))
+		cl := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		for p, kind := range []string{"string", "bytes", "int"} {
+			copySchema(t, cl, int32(p), kind, p+1, kind)
+			wantRegistry(t, c.nodes[3], "GET", fmt.Sprint("/schemas/ids/", p+1), nil, 200, kind)
+			wantRegistry(t, n, "GET", "/subjects/"+kind+"/versions/1", nil, 200, kind)
+		}
+		wantRegistry(t, n, "GET", "/schemas/ids/4", nil, 404)
+		wantRegistry(t, n, "POST", "/subjects/int/versions", schemaBody{Schema: `"long"`}, 200, `"id":4`, `"version":2`)
+		wantRegistry(t, n, "PUT", "/mode/bytes", map[string]string{"mode": "IMPORT"}, 200)
+		wantRegistry(t, n, "POST", "/subjects/bytes/versions", map[string]any{"schema": `"null"`, "id": 2, "version": 1}, 422, "42205")
+		wantRegistry(t, n, "POST", "/subjects/bytes/versions", map[string]any{"schema": `"bytes"`, "id": 2, "version": 1}, 200)
+
+		c.stop(2)
+		wantRegistry(t, n, "POST", "/subjects/int/versions", schemaBody{Schema: `"long"`}, 200, `"id":4`)
+		wantRegistry(t, n, "POST", "/subjects/new/versions", schemaBody{Schema: `"null"`}, 500, "partition 2")
+		wantRegistry(t, n, "GET", "/schemas/ids/3", nil, 500)
+	})
+}

@@ -33,7 +33,8 @@ config.providers: env,file,dir
 config.providers.env.class: org.apache.kafka.common.config.provider.EnvVarConfigProvider
 config.providers.file.class: org.apache.kafka.common.config.provider.FileConfigProvider
 config.providers.dir.class: org.apache.kafka.common.config.provider.DirectoryConfigProvider
-{{- with .Values.provisioning.topics }}
+{{- /* A drill has only what it restores: an empty topic would hide that the backup lacks it. */}}
+{{- with and (not (.Values.restore).drill) .Values.provisioning.topics }}
 {{- $topics := list }}
 {{- range . }}
 {{- $topic := printf "%s:%d:%d:%s" .name (.partitions | default -1 | int) (.replicationFactor | default -1 | int) (dig "config" "cleanup.policy" "" .) }}

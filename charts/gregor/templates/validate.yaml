@@ -26,7 +26,7 @@
 {{- end }}
 
 {{- range .Values.provisioning.topics }}
-{{- if gt (int .replicationFactor) $pods }}{{ fail (printf "provisioning.topics: %s has more replicas than there are brokers" .name) }}{{ end }}
+{{- if and (gt (int .replicationFactor) $pods) (not ($.Values.restore).drill) }}{{ fail (printf "provisioning.topics: %s has more replicas than there are brokers" .name) }}{{ end }}
 {{- range $key, $value := .config }}
 {{- if and (kindIs "float64" $value) (ge $value 9007199254740992.0) }}{{ fail (printf "provisioning.topics: put the value of %s in quotes, as Helm rounds numbers of that size" $key) }}{{ end }}
 {{- end }}

@@ -19,8 +19,8 @@ type envProperty struct {
 // it) into broker keys in the form of the apache/kafka image: lower case, _
 // becomes a dot, __ an underscore, ___ a dash. KAFKA_CFG_..., the form of the
 // bitnami image, is accepted too. What an image or an orchestrator puts into
-// the environment without meaning a broker key is left out. The result is
-// sorted by variable.
+// the environment without meaning a broker key is left out. Of two variables
+// for one key, the later in the result wins.
 func envProperties(environ []string) []envProperty {
 	var props []envProperty
 	for _, entry := range environ {
@@ -33,7 +33,7 @@ func envProperties(environ []string) []envProperty {
 		props = append(props, envProperty{variable: name, key: envKey(rest), value: envValue(envKey(rest), value)})
 	}
 	slices.SortFunc(props, func(a, b envProperty) int { return strings.Compare(a.variable, b.variable) })
-	return withDerivedListeners(props)
+	return withDerivedListeners(append(clientAuthProperties(environ), props...))
 }
 
 // envKey turns the part after the prefix into a key.
@@ -60,31 +60,24 @@ func envValue(key, value string) string {
 	return value
 }
 
-// meantAsKey tells broker keys from the other variables that begin with
-// KAFKA_: those that steer the JVM or the image's scripts, and those that
-// Kubernetes injects for a service named "kafka". gregor's own keys are always meant.
+// isSetting says that a variable names a known broker key, whatever pattern of imageInputs it matches.
+func isSetting(variable string) bool {
+	rest, ok := strings.CutPrefix(variable, "KAFKA_")
+	return ok && config.BrokerKey(envKey(strings.TrimPrefix(rest, "CFG_"))) != nil
+}
+
+// meantAsKey tells broker keys from the other variables that begin with KAFKA_: those of imageInputs, those that
+// describe an image, and those that Kubernetes injects for a service named "kafka". gregor's own keys are always meant.
 func meantAsKey(rest, value string) bool {
 	if k := config.BrokerKey(envKey(rest)); k != nil && k.Own {
 		return true
 	}
 	switch rest {
-	case "VERSION", "HOME", "OPTS", "HEAP_OPTS", "GC_LOG_OPTS", "JVM_PERFORMANCE_OPTS", "JMX_PORT", "JMX_OPTS", "JMX_HOSTNAME",
-		"DATA_DIRS", "DEBUG", "MODE", "LOG_DIR_OPTS", "TOOLS_LOG4J_LOGLEVEL", "CLUSTER_ID", "SCALA_VERSION",
-		"SERVICE_HOST", "SERVICE_PORT", "PORT", "ENABLE_KRAFT":
+	case "VERSION", "HOME", "MODE", "SCALA_VERSION", "SERVICE_HOST", "SERVICE_PORT", "PORT":
 		return false
-	case "CLIENT_USERS", "CLIENT_PASSWORDS", "CLIENT_LISTENER_NAME", "INTER_BROKER_USER", "INTER_BROKER_PASSWORD", "CONTROLLER_USER", "CONTROLLER_PASSWORD":
-		return false // see envUsers
 	}
-	for _, prefix := range []string{"LOG4J", "JMX_", "SERVICE_PORT_", "PORT_", "CONFLUENT_", "REST_", "SCHEMA_REGISTRY_", "KRAFT_"} {
-		if strings.HasPrefix(rest, prefix) {
-			return false
-		}
-	}
-	// These name files; see secretVariables.
-	for _, suffix := range []string{"_FILENAME", "_CREDENTIALS"} {
-		if strings.HasPrefix(rest, "SSL_") && strings.HasSuffix(rest, suffix) {
-			return false
-		}
+	if name := "KAFKA_" + rest; imageInputOf(name) != nil && !isSetting(name) || strings.HasPrefix(rest, "SERVICE_PORT_") || strings.HasPrefix(rest, "PORT_") {
+		return false
 	}
 	return !strings.HasPrefix(value, "tcp://") && !strings.HasPrefix(value, "udp://")
 }

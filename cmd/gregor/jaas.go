@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,15 +15,14 @@ import (
 // loginOption is how the JVM is told of a JAAS file.
 const loginOption = "-Djava.security.auth.login.config="
 
-// loginFile is the JAAS file that KAFKA_OPTS names, "" if there is none.
+// jvmOptionVariables are in rising order of precedence.
+var jvmOptionVariables = []string{"JAVA_TOOL_OPTIONS", "KAFKA_OPTS"}
+
+// loginFile is the JAAS file that the JVM's options name, or else the one that is mounted as for Bitnami's image, or "".
 func loginFile(environ []string) string {
-	path := ""
-	for _, entry := range environ {
-		options, ok := strings.CutPrefix(entry, "KAFKA_OPTS=")
-		if !ok {
-			continue
-		}
-		for _, option := range strings.Fields(options) {
+	path := cmp.Or(bitnamiFiles(environ, "kafka_jaas.conf")...)
+	for _, variable := range jvmOptionVariables {
+		for _, option := range strings.Fields(getenv(environ, variable)) {
 			if text, ok := strings.CutPrefix(strings.Trim(option, `"'`), loginOption); ok {
 				path = strings.Trim(strings.TrimPrefix(text, "="), `"'`) // == leaves out the JVM's own file
 			}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,6 +15,13 @@ import (
 // readConfig resolves what a start would use: the file, if one is named, then
 // the environment, then the overrides, each stronger than the one before.
 func readConfig(file string, overrides, environ []string) (*config.Values, []config.Warning, error) {
+	environ, err := withFileVariables(environ)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := checkOneConfig(mountedConfigs(environ)); err != nil {
+		return nil, nil, err
+	}
 	var sources []config.Source
 	if file != "" {
 		src, err := fileSource(file)
@@ -62,8 +70,12 @@ func buildConfig(files []config.Source, overrides, environ []string) (*config.Va
 		}
 		sources = append([]config.Source{logins}, sources...)
 	}
+	forTLS, err := bitnamiTLS(environ, sources)
+	if err != nil {
+		return nil, nil, err
+	}
 	forUsers := users.source(sources)
-	sources = append([]config.Source{forUsers}, sources...)
+	sources = append([]config.Source{forUsers, forTLS}, sources...)
 	values, warnings, err := config.Build(sources...)
 	if len(users.all()) > 0 && len(forUsers.Lines) == 0 {
 		warnings = append(warnings, config.Warning{Key: "listeners", Text: "the environment names users, but no listener has SASL: clients are not asked for a password"})
@@ -71,7 +83,7 @@ func buildConfig(files []config.Source, overrides, environ []string) (*config.Va
 	if err != nil {
 		return nil, warnings, fmt.Errorf("configuration:\n  %s", strings.ReplaceAll(err.Error(), "\n", "\n  "))
 	}
-	return values, warnings, nil
+	return values, append(warnings, ignoredInputs(environ)...), checkPlaintextAllowed(values, environ)
 }
 
 func environmentSources(environ []string) (sources []config.Source, _ error) {
@@ -116,7 +128,7 @@ type configFlags struct {
 // file is the positional argument, or else the file that is mounted into a container, or none.
 func file(args []string) string {
 	if len(args) == 0 {
-		return ifMounted(mountedFile)
+		return cmp.Or(mountedConfigs(os.Environ())...)
 	}
 	return args[0]
 }

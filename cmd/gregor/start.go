@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -64,7 +65,7 @@ func runStart(ctx context.Context, logTo io.Writer, file string, overrides []str
 	if err != nil {
 		return err
 	}
-	if file == mountedFile {
+	if slices.Contains(mountedConfigs(os.Environ()), file) {
 		log.Info().Str("file", file).Msg("using the mounted configuration")
 	}
 	cluster, ignored := askedClusterID(os.Environ())

@@ -63,6 +63,10 @@ func (u *envUsers) all() []account { return slices.Concat(u.own, u.clients, u.br
 
 // firstUsers are the SCRAM credentials of the environment's users.
 func firstUsers(environ []string) (users []auth.ScramUser, _ error) {
+	environ, err := withFileVariables(environ)
+	if err != nil {
+		return nil, err
+	}
 	u, err := readUsers(environ)
 	if err != nil {
 		return nil, err

@@ -29,13 +29,20 @@ cp /usr/share/common-licenses/GPL-2 /usr/share/common-licenses/GPL-3 "$root/usr/
 for applet in $("$busybox" --list); do
 	[ -e "$root/bin/$applet" ] || ln -s busybox "$root/bin/$applet"
 done
-ln -s /bin/env "$root/usr/bin/env"
+ln -s /bin/env /bin/bash /bin/sh "$root/usr/bin/"
 
 # Apache's image has the commands with .sh in /opt/kafka/bin, Confluent's without it on the PATH.
 for tool in $("$gregor" --help | sed -n 's/^  \(kafka-[a-z0-9-]*\) .*/\1/p'); do
 	ln -s /usr/bin/gregor "$root/opt/kafka/bin/$tool.sh"
 	ln -s gregor "$root/usr/bin/$tool"
 done
+
+# Bitnami's image has them below /opt/bitnami, and links to its start scripts in the root.
+mkdir -p "$root/opt/bitnami/kafka/config"
+ln -s /opt/kafka/bin "$root/opt/bitnami/kafka/"
+ln -s /opt/bitnami/scripts/kafka/entrypoint.sh /opt/bitnami/scripts/kafka/run.sh "$root/"
+chmod -R 755 "$root/opt/bitnami"
+chmod 777 "$root/opt/bitnami/kafka/config"
 
 # Strimzi's test container calls bin/kafka-server-start.sh config/server.properties in the working directory.
 ln -s /opt/kafka/bin /opt/kafka/config "$root/home/appuser/"

@@ -1,0 +1,110 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+// bitnamiContainer returns the environment of a container with files in Bitnami's directory. DIR stands for that directory.
+func bitnamiContainer(t *testing.T, files map[string]string, variables string) []string {
+	dir := t.TempDir()
+	os.Mkdir(filepath.Join(dir, "certs"), 0o755)
+	for name, text := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return append(strings.Fields(strings.ReplaceAll(variables, "DIR", dir)), "KAFKA_MOUNTED_CONF_DIR="+dir, "GREGOR_DEFAULT_LOG_DIR="+t.TempDir())
+}
+
+func TestBitnamisSecurityInputsAreHonoredOrStopTheStart(t *testing.T) {
+	t.Parallel()
+	const sasl = "KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://:1,PLAINTEXT://:2 KAFKA_CFG_SASL_ENABLED_MECHANISMS=PLAIN "
+	jks := map[string]string{"certs/kafka.keystore.jks": "", "certs/kafka.truststore.jks": "", "secret": "hunter2\n", "mechanisms": "SCRAM-SHA-512"}
+	pem := map[string]string{"certs/kafka.keystore.pem": "chain", "certs/kafka.keystore.key": "key", "certs/kafka.truststore.pem": ""}
+	for _, c := range []struct {
+		files           map[string]string
+		variables, want string
+	}{
+		{map[string]string{"server.properties": "super.users=User:ann"}, "", "\nsuper.users=User:ann"},
+		{map[string]string{"server.properties": "num.partitions=2", "certs/kafka.keystore.jks": ""}, "", "\nssl.client.auth=none"},
+		{map[string]string{"kafka_jaas.conf": `KafkaServer { org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="x"; };`}, sasl, "user_ann"},
+		{jks, "", "\nssl.client.auth=required"},
+		{jks, "", "kafka.keystore.jks\n"},
+		{jks, "KAFKA_CERTIFICATE_PASSWORD_FILE=DIR/secret", "\nssl.keystore.password=hunter2\n"},
+		{jks, "KAFKA_CFG_SASL_ENABLED_MECHANISMS_FILE=DIR/mechanisms", "\nsasl.enabled.mechanisms=SCRAM-SHA-512\n"},
+		{jks, sasl + "KAFKA_CLIENT_USERS=ann KAFKA_CLIENT_PASSWORDS_FILE=DIR/secret", `"user_ann"="hunter2"`},
+		{jks, "KAFKA_TLS_CLIENT_AUTH=none", "\nssl.client.auth=none"},
+		{jks, "KAFKA_TLS_CLIENT_AUTH=none KAFKA_CFG_SSL_CLIENT_AUTH=requested", "\nssl.client.auth=requested"},
+		{jks, "KAFKA_TLS_TRUSTSTORE_FILE=/ca.jks", "\nssl.truststore.location=/ca.jks"},
+		{pem, "KAFKA_TLS_TYPE=PEM", "\nssl.keystore.key=key\n"},
+		{pem, "KAFKA_TLS_TYPE=PEM KAFKA_CERTIFICATE_PASSWORD=x", "\nssl.truststore.password=\n"},
+		{pem, "KAFKA_TLS_TYPE=PEM KAFKA_CFG_SSL_KEYSTORE_LOCATION=/both.pem", "\nssl.keystore.key=\n"},
+		{nil, "KAFKA_TLS_SASL_SSL_CLIENT_AUTH=required", "\nlistener.name.sasl_ssl.ssl.client.auth=required"},
+		{nil, "KAFKA_TLS_CLIENT_AUTH=yes", "error: "},
+		{nil, "KAFKA_TLS_SSL_CLIENT_AUTH=yes", "error: "},
+		{nil, "KAFKA_TLS_TYPE=P12", "error: "},
+		{nil, "KAFKA_CLIENT_USERS_FILE=DIR/missing", "error: "},
+		{nil, "ALLOW_PLAINTEXT_LISTENER=no", "error: "},
+	} {
+		environ := bitnamiContainer(t, c.files, c.variables)
+		v, _, err := readConfig(strings.Join(mountedConfigs(environ), ""), nil, environ)
+		got := fmt.Sprint("error: ", err)
+		if err == nil {
+			got = "\n"
+			for _, s := range v.All() {
+				got += s.Name + "=" + s.Value.Raw + "\n"
+			}
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%s: no %q (%v)", c.variables, c.want, err)
+		}
+	}
+	if checkOneConfig([]string{writeFile(t, "a", "a=1"), writeFile(t, "b", "b=1")}) == nil {
+		t.Error("one mounted file hides another")
+	}
+}
+
+func TestImageInputsAreDocumentedAndIgnoredOnesAreWarnedOf(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/install.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, row := range imageInputs {
+		for name := range strings.FieldsSeq(row.names) {
+			if !strings.Contains(string(page), "`"+name) {
+				t.Errorf("install.md lacks %s", name)
+			}
+			if name = strings.ReplaceAll(name, "*", "X"); row.ignored != "" && name[0] != '/' {
+				_, warnings, err := readConfig("", nil, append(bitnamiContainer(t, nil, "KAFKA_SCHEMA_REGISTRY_ADDRESS=:1"), name+"=1"))
+				if err != nil || len(warnings) != 1 || warnings[0].Key != name {
+					t.Errorf("%s: %v, %v", name, warnings, err)
+				}
+			}
+		}
+	}
+}
+
+func TestCubCountsBrokersWithArgumentsInAnyOrder(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("the script is for the image")
+	}
+	// This stands in for a cluster of two brokers that needs the properties f.
+	const script = `timeout() { [[ $* == *"--bootstrap-server k:1 --command-config f" ]] && printf 'k:1 (id: %d rack: null) -> (\n' 1 2; }
+		. ../../release/image/root/usr/bin/cub kafka-ready `
+	for args, ready := range map[string]bool{
+		"-b k:1 -c f 2 0": true, "2 0 -b k:1 -c f": true, "--config=f 1 --bootstrap_broker_list k:1 0": true,
+		"-b k:1 -c f 3 0": false, "-b k:1 1 0": false, "-b k:1 -c f x 0": false, "1 0 -b": false,
+	} {
+		if out, err := exec.CommandContext(t.Context(), "bash", "-c", script+args).CombinedOutput(); (err == nil) != ready {
+			t.Errorf("%s: %v, %s", args, err, out)
+		}
+	}
+}

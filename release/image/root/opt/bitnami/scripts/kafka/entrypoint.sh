@@ -1,0 +1,3 @@
+#!/bin/bash
+/opt/bitnami/scripts/kafka/setup.sh
+exec "$@"

@@ -141,8 +141,8 @@ func (s *Server) makeRoomLocked(listener string) {
 	for c := range s.conns {
 		switch {
 		case c.listener == listener || c.ousted:
-		case oldest == nil, c.idle.Load() && !oldest.idle.Load(),
-			c.idle.Load() == oldest.idle.Load() && c.used.Load() < oldest.used.Load():
+		case oldest == nil, !c.busy() && oldest.busy(),
+			c.busy() == oldest.busy() && c.used.Load() < oldest.used.Load():
 			oldest = c
 		}
 	}

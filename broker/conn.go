@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -20,7 +21,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/secure"
 )
 
-// conn is one client connection. Everything but idle and nc belongs to the goroutine in serve.
+// conn is one client connection. Everything but nc, the pipeline and the atomic fields belongs to the goroutine in serve.
 type conn struct {
 	s    *Server
 	nc   net.Conn
@@ -39,9 +40,11 @@ type conn struct {
 	// ownCtx and ownDraining end with the server's ctx and draining, or else with the connection.
 	// A select locks each of its channels, so frequent waits must not use the server's.
 	ownCtx, ownDraining context.Context
+	endCtx              context.CancelFunc
 
-	reader reader
-	sender sender
+	reader   reader
+	sender   sender
+	pipeline pipeline
 	// request is the request in process. claim is its part of the memory budget: its frame's
 	// buffer, and its working memory beyond freeWork.
 	request       *handler.Request
@@ -115,6 +118,7 @@ func newConn(s *Server, nc net.Conn, listener string, addr netip.Addr) *conn {
 	}
 	c.reader.init(c, raw)
 	c.sender.init(c, raw)
+	c.pipeline.init(c)
 	return c
 }
 
@@ -152,12 +156,17 @@ var (
 
 // serve answers requests until the connection ends.
 func (c *conn) serve() {
-	var endCtx, endDraining context.CancelFunc
-	c.ownCtx, endCtx = context.WithCancel(c.s.ctx)
-	defer endCtx()
+	var endDraining context.CancelFunc
+	c.ownCtx, c.endCtx = context.WithCancel(c.s.ctx)
+	defer c.endCtx()
 	c.ownDraining, endDraining = context.WithCancel(c.s.draining)
 	defer endDraining()
 	err := c.loop()
+	c.reader.stopReadingAhead()
+	if c.pipeline.Pending() {
+		c.release() // others may wait for the memory of a frame that stopped halfway
+	}
+	err = cmp.Or(c.pipeline.close(), err)
 	// Count first, so that the metric has the cause when a client sees the effects.
 	c.s.o.Metrics.closed(err)
 	switch {
@@ -308,6 +317,9 @@ func (c *conn) loop() (err error) {
 		if err != nil {
 			return c.heldBack(err)
 		}
+		if c.pipeline.Pending() && int16(binary.BigEndian.Uint16(frame)) != c.pipeline.key {
+			c.pipeline.Drain()
+		}
 		if c.session != nil {
 			if done, err := c.authenticate(frame); err != nil {
 				return err
@@ -354,6 +366,9 @@ func (c *conn) wakeIdle() {
 		_ = c.nc.SetReadDeadline(time.Unix(1, 0))
 	}
 }
+
+// busy reports whether the client waits for a response, or is sending a request. Other goroutines may call it.
+func (c *conn) busy() bool { return !c.idle.Load() || c.pipeline.Pending() }
 
 func (c *conn) draining() bool { return c.s.draining.Err() != nil }
 

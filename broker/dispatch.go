@@ -15,6 +15,7 @@ import (
 const (
 	keyProduce          = 0
 	keyMetadata         = 3
+	keyOffsetCommit     = 8
 	keyApiVersions      = 18
 	keyDescribeLogDirs  = 35
 	keyShareFetch       = 78
@@ -52,6 +53,11 @@ func (c *conn) handle(frame []byte) error {
 		r.Ctx, r.Draining = c.ownCtx, c.ownDraining
 	}
 	r.Memory, r.Polls, r.Client = c, c, c
+	if c.pipeline.mayDefer(key) {
+		r.Pipeline = &c.pipeline
+	} else {
+		c.pipeline.Drain()
+	}
 	if notices := c.s.notices.Load(); notices != c.noticed {
 		if err := c.heed(notices, api, body); err != nil {
 			return err
@@ -64,7 +70,7 @@ func (c *conn) handle(frame []byte) error {
 		return err
 	}
 	resp, err := api.Handle(b, r)
-	return c.answer(resp, err, start)
+	return c.answer(resp, err, start, len(frame))
 }
 
 // decode decodes a request, and releases the part of the budget that it does not need.
@@ -87,9 +93,13 @@ func (c *conn) decode(api *handler.API, r *handler.Request, body []byte) error {
 	return nil
 }
 
-// answer sends the response to the request in process and ends it.
-func (c *conn) answer(resp kmsg.Response, err error, start time.Time) error {
+// answer sends the response to the request in process and ends it, or leaves both to the pipeline.
+func (c *conn) answer(resp kmsg.Response, err error, start time.Time, frameBytes int) error {
 	r := c.request
+	if r.Deferred() {
+		return c.pipeline.add(start, frameBytes)
+	}
+	c.pipeline.Drain()
 	h := r.Header
 	if err == nil && resp != nil {
 		err = c.sender.send(h.CorrelationID, resp)
@@ -101,6 +111,7 @@ func (c *conn) answer(resp kmsg.Response, err error, start time.Time) error {
 	r.Release()
 	c.settle()
 	end := time.Now()
+	c.pipeline.noteUndeferred(h.Key, end.Sub(start))
 	c.reader.lastRequest = end
 	c.used.Store(end.UnixNano())
 	c.s.o.Metrics.request(c.stripe, h.Key, end.Sub(start), err != nil)
@@ -121,7 +132,7 @@ func (c *conn) handleMetered(api *handler.API, l *limits, body []byte, size int,
 	if err == nil {
 		throttle = l.charge(key, size+sizeBytes, resp, cpu)
 	}
-	if err := c.answer(resp, err, start); err != nil {
+	if err := c.answer(resp, err, start, size); err != nil {
 		return err
 	}
 	if throttle > 0 {

@@ -7,9 +7,10 @@
 //	conn.handle    header, table, decode, handler (dispatch.go)
 //	conn.respond   the response, with records sent from the file (send.go)
 //
-// A connection's goroutine does all of this itself. So a connection handles one request at a time,
-// and responses are sent in the order of the requests. Kafka does the same by muting a channel until
-// its response has been sent. Requests that a client pipelines wait in the socket's buffer.
+// A connection's goroutine does all of this itself, so requests take effect and get their responses
+// in the order of their arrival. There is one exception. If another request arrives while a Produce or
+// OffsetCommit request waits for replication (read_ahead.go), that wait is deferred: it moves to a
+// queue, and a second goroutine sends the queue's responses in order (pipeline.go).
 //
 // # Memory
 //

@@ -30,6 +30,8 @@ type memory struct {
 	// polls adds no memory. It counts the claims of long polls a second time, so that they hold
 	// only a part of clients: the records that they wait for need the rest. It is never waited for.
 	polls share
+	// deferred is for the requests in pipelines. It is never waited for: without room, a request is not deferred.
+	deferred share
 }
 
 // share is a part of the budget.
@@ -60,7 +62,7 @@ type claim struct {
 const strangerMemory = 4 << 20
 
 // newMemory returns a budget with limit for clients, a sixth of that for nodes, a third for
-// what is parked, and little for strangers. One request of a node may have half as much as
+// what is parked, an eighth for deferred requests, and little for strangers. One request of a node may have half as much as
 // all clients: a follower names all partitions in one, and would ask for the same again.
 func newMemory(limit int64) *memory {
 	strangers := max(limit/64, strangerMemory)
@@ -70,7 +72,7 @@ func newMemory(limit int64) *memory {
 		bufferPool: newBufferPool(keep - caches*perCache), caches: make([]bufferCache, caches),
 		clients: share{limit: limit, most: limit}, nodes: share{limit: limit / 6, most: limit / 2},
 		parked: share{limit: limit / 3, most: limit / 3}, strangers: share{limit: strangers, most: strangers},
-		polls: share{limit: limit / 2},
+		polls: share{limit: limit / 2}, deferred: share{limit: limit / 8},
 	}
 	for i := range m.caches {
 		m.caches[i].pool, m.caches[i].keep = &m.bufferPool, perCache
@@ -216,7 +218,7 @@ func (s *share) leave(turn chan struct{}) {
 func (m *memory) claimed() (used, limit int64, waiting int) {
 	m.budget.Lock()
 	defer m.budget.Unlock()
-	for _, s := range []*share{&m.clients, &m.nodes, &m.parked, &m.strangers} {
+	for _, s := range []*share{&m.clients, &m.nodes, &m.parked, &m.strangers, &m.deferred} {
 		used += s.used.Load()
 		limit += s.limit
 		waiting += len(s.waiting)

@@ -41,8 +41,10 @@ type reader struct {
 	// this one is smaller than a buffer.
 	first [headBytes]byte
 
-	// State of the raw read that waits for the next request:
+	ahead lookahead
+	// State of receive, which may run on the goroutine of ahead:
 	onReadable func(fd uintptr) bool
+	received   *buffer
 	n          int
 	err        error
 
@@ -141,17 +143,20 @@ func (rd *reader) awaitFirst() error {
 		if rd.c.draining() {
 			return errDraining
 		}
-		var err error
-		if rd.raw != nil {
-			err = rd.rawFirst()
-		} else {
-			err = rd.plainFirst()
+		err := rd.armIdle()
+		if err == nil {
+			err = rd.readFirst()
 		}
 		if !isTimeout(err) {
 			return err
 		}
 		if rd.c.draining() {
 			return errDraining
+		}
+		if rd.c.pipeline.Pending() {
+			rd.lastRequest = time.Now()
+		} else if responded := rd.c.pipeline.responded; responded.After(rd.lastRequest) {
+			rd.lastRequest = responded
 		}
 		if idle := rd.c.maxIdle(); idle > 0 && time.Since(rd.lastRequest) >= idle {
 			return errIdle
@@ -160,12 +165,12 @@ func (rd *reader) awaitFirst() error {
 	}
 }
 
-// rawFirst takes a buffer only once bytes have arrived, and reads them.
-func (rd *reader) rawFirst() error {
-	if err := rd.armIdle(); err != nil {
-		return err
+// receive takes a buffer only once bytes have arrived, and reads them.
+func (rd *reader) receive() error {
+	rd.received, rd.n, rd.err = nil, 0, nil
+	if rd.raw == nil {
+		return rd.plainReceive()
 	}
-	rd.n, rd.err = 0, nil
 	if err := rd.raw.Read(rd.onReadable); err != nil {
 		return err
 	}
@@ -182,7 +187,7 @@ func (rd *reader) readable(fd uintptr) bool {
 		case err == syscall.EINTR: //nolint:errorlint // a number of the system, never wrapped
 			continue
 		case n > 0:
-			rd.in, rd.r, rd.w = in, 0, n
+			rd.received, rd.n = in, n
 			return true
 		}
 		rd.c.s.mem.putInput(in)
@@ -196,11 +201,8 @@ func (rd *reader) readable(fd uintptr) bool {
 	}
 }
 
-// plainFirst is rawFirst for connections that are not sockets.
-func (rd *reader) plainFirst() error {
-	if err := rd.armIdle(); err != nil {
-		return err
-	}
+// plainReceive is receive for connections that are not sockets.
+func (rd *reader) plainReceive() error {
 	n, err := rd.c.nc.Read(rd.first[:])
 	if n == 0 {
 		if err == nil {
@@ -208,8 +210,8 @@ func (rd *reader) plainFirst() error {
 		}
 		return err
 	}
-	rd.in = rd.c.s.mem.input()
-	rd.r, rd.w = 0, copy(rd.in.b, rd.first[:n])
+	rd.received = rd.c.s.mem.input()
+	rd.n = copy(rd.received.b, rd.first[:n])
 	return nil
 }
 

@@ -71,7 +71,7 @@ func (s *Server) CloseHanging() {
 	}
 	busy := map[*conn]int64{}
 	for c := range s.conns {
-		if !c.idle.Load() && !c.ofNode.Load() {
+		if c.busy() && !c.ofNode.Load() {
 			busy[c] = c.used.Load()
 		}
 	}
@@ -81,7 +81,7 @@ func (s *Server) CloseHanging() {
 		}
 		for c, used := range busy {
 			// The goroutine of the connection may hang in sendfile, and Close would wait for it.
-			if !c.idle.Load() && c.used.Load() == used && !c.ofNode.Load() && closeWrite(c.socket()) == nil {
+			if c.busy() && c.used.Load() == used && !c.ofNode.Load() && closeWrite(c.socket()) == nil {
 				s.o.Metrics.hanging.Add(1)
 			}
 		}

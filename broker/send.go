@@ -84,10 +84,13 @@ const largestGuess = 1 << 20
 func (s *sender) begin(n int) {
 	s.out = s.c.buffers.get(n)
 	s.patience = s.c.s.o.MaxIdle
-	if s.c.claimed > 0 && (s.patience <= 0 || s.patience > s.c.s.o.FrameTime) {
+	if s.holdsMemory() && (s.patience <= 0 || s.patience > s.c.s.o.FrameTime) {
 		s.patience = s.c.s.o.FrameTime
 	}
 }
+
+// holdsMemory reports whether other requests may wait for the memory of the response. Nobody waits for that of deferred requests.
+func (s *sender) holdsMemory() bool { return s == &s.c.sender && s.c.claimed > 0 }
 
 // end gives the buffer back.
 func (s *sender) end() {
@@ -328,7 +331,7 @@ func (s *sender) arm() bool {
 	if s.full.IsZero() {
 		s.full = now
 	}
-	if s.c.claimed > 0 {
+	if s.holdsMemory() {
 		wait = min(wait, s.c.s.o.FrameTime/stillParts)
 	}
 	s.armed = true
@@ -338,7 +341,7 @@ func (s *sender) arm() bool {
 
 // tolerated reports whether a client that has not read for a while may stay connected.
 func (s *sender) tolerated() bool {
-	return s.c.claimed > 0 && time.Since(s.full) < s.patience && !s.c.s.mem.awaited(&s.c.claim)
+	return s.holdsMemory() && time.Since(s.full) < s.patience && !s.c.s.mem.awaited(&s.c.claim)
 }
 
 // writeSome writes p. With TLS, it writes all the resulting TLS records at once.

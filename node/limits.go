@@ -17,6 +17,7 @@ import (
 
 // limitConnections gives the server the limits of connections as they are now.
 func (n *Node) limitConnections(ctx context.Context, v *config.Values) error {
+	n.server.SetPipelining(v.Bool("request.pipelining.enable"))
 	l := broker.ConnectionLimits{
 		Most: unlimited(v.Int("max.connections")), Rate: unlimited(v.Int("max.connection.creation.rate")),
 		PerIP: unlimited(v.Int("max.connections.per.ip")), Listeners: map[string]broker.ListenerLimits{},

@@ -22,6 +22,8 @@ const (
 // reads and the steps of the lane. Background fsyncs are slow on sound disks too, and count only if such
 // a call waits for one. The watch has no goroutine, and no timer while the directory is idle.
 type dirHealth struct {
+	backgroundSyncs atomic.Int32
+
 	calls calls
 	// watching says that the timer is set, or that look runs.
 	watching atomic.Bool

@@ -107,12 +107,24 @@ type followed struct {
 	err         error // the last of them
 	// early counts the failures in a row that did not raise the pause; see laggingTries.
 	early int
+	// lastBytes is the size of the records in the last response, and 0 after a pause.
+	lastBytes int
 }
 
 // fetchConfig is the replica.fetch.* keys.
 type fetchConfig struct {
 	maxBytes, responseMaxBytes, minBytes int32
 	maxWait, backoff                     time.Duration
+	// grows lets a partition ask for more than maxBytes, which would limit it to that many bytes in a round trip.
+	grows bool
+}
+
+// partitionBytes is how much a partition asks for. The size doubles while responses are full, and starts over after a throttle's pause.
+func (c *fetchConfig) partitionBytes(lastBytes int) int32 {
+	if !c.grows {
+		return c.maxBytes
+	}
+	return max(c.maxBytes, int32(min(2*int64(lastBytes), int64(c.responseMaxBytes))))
 }
 
 // firstBackoff is the pause after the first failure; it doubles with each up to
@@ -473,7 +485,7 @@ func (f *fetcher) locate(n *followed, r *FetchRequest) (wait time.Duration) {
 	case err != nil, n.p.syncsBacklog(at.Offset):
 		return f.delay(n)
 	}
-	at.MaxBytes = cmp.Or(at.MaxBytes, f.cfg.maxBytes)
+	at.MaxBytes = cmp.Or(at.MaxBytes, f.cfg.partitionBytes(n.lastBytes))
 	if f.heldBack(n, at.Offset) {
 		return f.postpone(n, f.throttlePause())
 	}
@@ -501,7 +513,7 @@ func (f *fetcher) delay(n *followed) time.Duration {
 
 func (f *fetcher) postpone(n *followed, pause time.Duration) time.Duration {
 	f.forget(n)
-	n.retry = time.Now().Add(pause)
+	n.retry, n.lastBytes = time.Now().Add(pause), 0
 	f.delayed = append(f.delayed, n)
 	return pause
 }
@@ -614,7 +626,7 @@ func (f *fetcher) apply(ctx context.Context, n *followed, got *Fetched) {
 		n.err = err
 		f.delay(n)
 	default:
-		n.failures, n.early = 0, 0
+		n.failures, n.early, n.lastBytes = 0, 0, len(got.Records)
 		if got.Err == nil && got.Diverging == nil && got.StartOver == compaction.None {
 			n.leadersMark = got.HighWatermark
 		}

@@ -3,6 +3,7 @@ package replication
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/rs/zerolog"
@@ -43,9 +44,16 @@ type fetchers struct {
 
 type fetcherID struct{ leader, n int32 }
 
-// firstMoveFetcher is the lowest number of the fetchers that fill the balancer's new replicas. In a shared fetcher, each write with
+// firstBacklogFetcher is the lowest number of the fetchers for replicas outside the ISR. In a shared fetcher, each write with
 // acks=all would wait for whole responses of their backlog.
-const firstMoveFetcher = 1000
+const firstBacklogFetcher = 1000
+
+// outsideISR reports whether the metadata lacks this replica in the ISR.
+func (p *Partition) outsideISR() bool {
+	p.role.RLock()
+	defer p.role.RUnlock()
+	return !slices.Contains(p.state.isr, p.env.nodeID)
+}
 
 // fetcherChoice is the fetcher of a partition, and the partition's turn among those of its leader.
 type fetcherChoice struct {
@@ -83,12 +91,13 @@ func (fs *fetchers) follow(p *Partition, leader, epoch int32) {
 	if fs.connect == nil {
 		return
 	}
+	hasBacklog := fs.source == nil && p.outsideISR()
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	id := PartitionID{Topic: p.id, Partition: p.index}
 	to := fs.choose(id, leader)
-	if p.copyTo(fs.node) != nil {
-		to.n += firstMoveFetcher
+	if hasBacklog {
+		to.n += firstBacklogFetcher
 	}
 	if from, ok := fs.of[id]; ok && from != to {
 		fs.leave(id, from.fetcherID)
@@ -166,7 +175,7 @@ func (fs *fetchers) start(id fetcherID) *runningFetcher {
 	cfg := fetchConfig{
 		maxBytes: v.Int32("replica.fetch.max.bytes"), responseMaxBytes: v.Int32("replica.fetch.response.max.bytes"),
 		minBytes: v.Int32("replica.fetch.min.bytes"), maxWait: v.Duration("replica.fetch.wait.max.ms"),
-		backoff: v.Duration("replica.fetch.backoff.ms"),
+		backoff: v.Duration("replica.fetch.backoff.ms"), grows: fs.source == nil && !v.IsSet("replica.fetch.max.bytes"),
 	}
 	log := fs.log.With().Int32("leader", id.leader).Int32("fetcher", id.n).Logger()
 	connect := func() Leader { return fs.connect(id.leader, fmt.Sprintf("%s-fetcher-%d", fs.client, id.n)) }

@@ -8,7 +8,6 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/metadata"
 )
 
 // Brokers lead a topic's partitions in turn, so the indexes of one leader are all equal modulo the number of brokers.
@@ -43,14 +42,26 @@ func TestFetchersShareThePartitionsOfALeaderEvenly(t *testing.T) {
 			t.Errorf("%+v: a new leader epoch moved partitions to other fetchers", c)
 		}
 		moved := follower(t, 0)
-		moved.env.nodeID, moved.env.movesIn = 1, newMoveThrottle(moved.env.elapsed)
 		for _, isr := range [][]int32{{2}, {2, 1}} {
-			moved.followMove(&metadata.Partition{Leader: 2, ISR: isr, Adding: []int32{1}, MoveReason: "drain"})
+			moved.state.isr = isr
 			fs.follow(moved, 2, 3)
 			if alone := fs.all[fs.of[PartitionID{Topic: moved.id}].fetcherID].given == 1; alone != (len(isr) == 1) {
-				t.Errorf("%+v: with the ISR %v, the new replica of a move has its own fetcher: %v", c, isr, alone)
+				t.Errorf("%+v: with the ISR %v, the replica has its own fetcher: %v", c, isr, alone)
 			}
 		}
 		fs.close()
+	}
+}
+
+func TestFetchesOfABusyPartitionGrow(t *testing.T) {
+	const mib = 1 << 20
+	c := fetchConfig{maxBytes: mib, responseMaxBytes: 10 * mib, grows: true}
+	for last, want := range map[int]int32{0: mib, mib / 4: mib, mib: 2 * mib, 8 * mib: 10 * mib, 1500 * mib: 10 * mib} {
+		if got := c.partitionBytes(last); got != want {
+			t.Errorf("after %d bytes, the partition asks for %d, want %d", last, got, want)
+		}
+	}
+	if c.grows = false; c.partitionBytes(mib) != mib {
+		t.Error("a configured size grows")
 	}
 }

@@ -130,3 +130,22 @@ func TestNothingIsCommittedWithoutAnEligibleReplica(t *testing.T) {
 		}
 	}
 }
+
+// Pipelining producers keep more records in flight than one fetch carries.
+func TestAFollowerSeveralFetchesBehindStaysInTheISR(t *testing.T) {
+	for behind, wantRemoved := range map[int]bool{3: false, 40: true} {
+		p, elapsed := ledBy1(t, 1, 2), time.Duration(0)
+		p.env.elapsed = func() time.Duration { return elapsed }
+		produce(t, p, behind)
+		removed := false
+		for offset := int64(0); offset < 100 && !removed; offset++ {
+			elapsed += time.Second
+			produce(t, p, 1)
+			mustFollow(t, p, 2, offset)
+			_, removed = p.proposal()
+		}
+		if removed != wantRemoved {
+			t.Errorf("a follower that is %d s behind is removed: %v", behind, removed)
+		}
+	}
+}

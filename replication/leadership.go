@@ -26,6 +26,7 @@ type leadership struct {
 	savedStart savedStart
 	// advanceDue says that a timer will call advanceAgain.
 	advanceDue bool
+	syncs      backgroundSync
 }
 
 // tenure is the state that one leadership passes to the next if the broker stays the leader. No other leader has truncated the log

@@ -343,6 +343,9 @@ type AppendOptions struct {
 	Guard          uint64
 	TxnVersion     int16
 	StrictSequence bool
+	// SyncInBackground lets the append return before the fsync that flush.messages requires. The caller must then wait for the
+	// high watermark before it acknowledges the records.
+	SyncInBackground bool
 }
 
 // Append stamps records in place and writes them as leader. It does not wait. The records are
@@ -405,7 +408,7 @@ func (p *Partition) Check(records []byte, o AppendOptions) (Checked, error) {
 	// Checking a compressed batch may take long, and a change of roles must not wait for it.
 	checked, err := log.Check(records, storage.AppendOptions{
 		Origin: o.Origin, Version: o.Version, Now: o.Now,
-		Verify: o.Verify, Guard: o.Guard, TxnVersion: o.TxnVersion, StrictSequence: o.StrictSequence,
+		Verify: o.Verify, Guard: o.Guard, TxnVersion: o.TxnVersion, StrictSequence: o.StrictSequence, CallerSyncs: o.SyncInBackground,
 	})
 	return Checked{records: checked, bytes: len(records), opts: o}, err
 }
@@ -421,7 +424,12 @@ func (p *Partition) appendChecked(c *Checked, beforeSync func()) (storage.Append
 		return storage.AppendResult{}, errStalled
 	}
 	p.role.RLock()
-	defer p.role.RUnlock()
+	holdsRole := true
+	defer func() {
+		if holdsRole {
+			p.role.RUnlock()
+		}
+	}()
 	l, log, err := p.takes(&c.opts)
 	if err != nil {
 		return storage.AppendResult{}, err
@@ -430,6 +438,12 @@ func (p *Partition) appendChecked(c *Checked, beforeSync func()) (storage.Append
 	writing := p.dirHealth.Load().begin()
 	res, err := log.AppendNotifying(c.records, p.state.leaderEpoch, beforeSync)
 	writing.end()
+	if err == nil && c.opts.SyncInBackground && log.AwaitsSync(res.LastOffset+1) {
+		beforeSync()
+		holdsRole = false
+		l.syncInBackground(log, res.LastOffset+1, int64(c.bytes))
+		return res, nil
+	}
 	// Whatever became of this append, what the log has synced counts. An earlier append may have failed between its write and
 	// its sync, and then a retry finds a duplicate.
 	end := log.RecoveryPoint()
@@ -656,6 +670,8 @@ func (p *Partition) await(a *ack) {
 	switch l, err := p.leadsIn(a.in); {
 	case err != nil:
 		a.fire(err)
+	case l.syncError(a.offset) != nil:
+		a.fire(l.syncs.err)
 	case p.watermark.Load() < a.offset:
 		l.acks.add(a)
 	default:

@@ -42,7 +42,7 @@ func newBusyLeader(t *testing.T) *busyLeader {
 	b.env.holds.current.Store(nil)
 
 	l := b.leadership.Load()
-	l.wantedStart = 1
+	l.wantedStart, l.syncs.failedEnd = 1, 1
 	l.cutTo.Store(new(int64(1)))
 	for field, value := range reflect.ValueOf(l).Elem().Fields() {
 		if value.IsZero() {

@@ -87,6 +87,18 @@ func (l *acks) reached(offset int64, err error) {
 	}
 }
 
+// failBetween fires the acks above one offset, up to and including another, with err.
+func (l *acks) failBetween(above, last int64, err error) {
+	for a := l.head; a != nil && a.offset <= last; {
+		next := a.next
+		if a.offset > above {
+			l.remove(a)
+			a.fire(err)
+		}
+		a = next
+	}
+}
+
 // failAll fires every ack with err.
 func (l *acks) failAll(err error) {
 	for a := l.head; a != nil; a = l.head {
@@ -160,26 +172,40 @@ func (w *ProduceWait) completed(a *ack, err error) {
 // Wait returns when every part is committed or has failed, at the latest after timeout or when ctx
 // ends; parts still open then fail with REQUEST_TIMED_OUT. The parts of a leader that is abandoned fail sooner.
 func (w *ProduceWait) Wait(ctx context.Context, timeout time.Duration) {
+	w.WaitSince(ctx, time.Now(), timeout, nil)
+}
+
+// Decided reports whether every part is committed or has failed.
+func (w *ProduceWait) Decided() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.pending == 0
+}
+
+// WaitSince is Wait with a timeout that has run since began. It returns false if interrupt is ready first, and may then be called again.
+func (w *ProduceWait) WaitSince(ctx context.Context, began time.Time, timeout time.Duration, interrupt <-chan struct{}) bool {
 	w.mu.Lock()
 	if w.pending == 0 {
 		w.mu.Unlock()
-		return
+		return true
 	}
 	idle := make(chan struct{})
 	w.idle = idle
 	w.mu.Unlock()
 
-	timer := time.NewTimer(min(timeout, ConfirmWithin))
+	timer := time.NewTimer(min(timeout, ConfirmWithin) - time.Since(began))
 	defer timer.Stop()
 	for {
 		select {
 		case <-idle:
-			return
+			return true
+		case <-interrupt:
+			return false
 		case <-timer.C:
 		case <-ctx.Done():
 		}
-		timeout -= ConfirmWithin
-		over := timeout <= 0 || ctx.Err() != nil
+		left := timeout - time.Since(began)
+		over := left <= 0 || ctx.Err() != nil
 		for _, part := range w.parts {
 			switch a := part.ack; {
 			case a == nil:
@@ -190,9 +216,9 @@ func (w *ProduceWait) Wait(ctx context.Context, timeout time.Duration) {
 			}
 		}
 		if over {
-			return
+			return true
 		}
-		timer.Reset(min(timeout, ConfirmWithin))
+		timer.Reset(min(left, ConfirmWithin))
 	}
 }
 

@@ -87,7 +87,7 @@ func (l *Log) append(records []byte, cfg *LogConfig, opts AppendOptions, beforeS
 	if work {
 		l.nudge(l)
 	}
-	if err == nil && res.LastOffset+1-l.recoveryPoint.Load() >= cfg.FlushMessages {
+	if err == nil && !opts.CallerSyncs && res.LastOffset+1-l.recoveryPoint.Load() >= cfg.FlushMessages {
 		if beforeSync != nil {
 			beforeSync()
 		}

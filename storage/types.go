@@ -45,6 +45,8 @@ type AppendOptions struct {
 	// StrictSequence rejects an unknown producer, and a producer known only from markers, unless the producer begins with
 	// sequence 0. Without StrictSequence, any sequence is accepted from such producers (KIP-360).
 	StrictSequence bool
+	// CallerSyncs leaves the fsync of flush.messages to the caller; see Log.AwaitsSync.
+	CallerSyncs bool
 
 	// What Check found out.
 	unopened  bool // nobody looked into the batch: its header may claim what its records do not say

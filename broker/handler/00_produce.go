@@ -2,7 +2,6 @@ package handler
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -48,13 +47,20 @@ func produce(b *Broker, r *Request) (kmsg.Response, error) {
 	}
 	now := b.Now()
 	c.appendAll(b, r, now)
-	c.awaitReplicas(b, r)
+	if c.awaitReplicas(b, r) {
+		return &c.resp, nil
+	}
 	c.handOn(b, r)
+	c.conclude(b, r, now)
+	return c.finish()
+}
+
+// conclude writes the outcomes into the response, and remembers the batches that will be sent again.
+func (c *produceCall) conclude(b *Broker, r *Request, now time.Time) {
 	c.report(b, r)
 	for i := range c.plan {
 		r.Conn.retries.note(&c.plan[i], c.req.Version, now)
 	}
-	return c.finish()
 }
 
 // produceStep is what happens to a partition next. Each stage of produce takes the partitions that
@@ -81,8 +87,11 @@ type partitionPlan struct {
 	// verify and guard admit the first batch of a transaction.
 	verify bool
 	guard  uint64
-	// strict is storage.AppendOptions.StrictSequence. overtakes says that awaitedRetries is the reason.
-	strict, overtakes bool
+	// strict is storage.AppendOptions.StrictSequence. overtakes says that awaitedRetries is the reason, and followsDeferred
+	// that an earlier batch may still fail.
+	strict, overtakes, followsDeferred bool
+	// dropped stands for the records of a deferred request.
+	dropped batchSequence
 	// appended is for the wait, which begins only when the request's other appends have ended. These may hang on another disk.
 	appended replication.Appended
 	// wait is the partition's place in produceCall.waiter.
@@ -111,7 +120,7 @@ func (c *produceCall) has(step produceStep) bool {
 func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 	opts := replication.AppendOptions{
 		Acks: c.req.Acks, Version: c.req.Version, Origin: storage.Client, Now: now,
-		AllowInternal: r.Header.ClientID == adminClientID,
+		AllowInternal: r.Header.ClientID == adminClientID, SyncInBackground: c.syncsDuringWait(r),
 	}
 	// The appends that wait for an fsync are collected, and run at the same time.
 	var syncing []checkedAppend
@@ -121,8 +130,7 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 			c.route(b, r, w)
 			continue
 		}
-		w.overtakes = r.Conn.retries.overtakenBy(w, opts.Version, now)
-		w.strict = c.handedOn || w.overtakes
+		c.guardOrder(r, w, now)
 		a := w.check(b, opts)
 		// The batches of a partition that is named twice must stay in order.
 		if len(syncing) == overlap.Most || slices.ContainsFunc(syncing, func(o checkedAppend) bool { return o.w.p == w.p }) {
@@ -144,7 +152,13 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 // appendTogether writes to different partitions at the same time, so that their fsyncs overlap.
 func (c *produceCall) appendTogether(b *Broker, r *Request, all []checkedAppend, opts replication.AppendOptions) {
 	group := replication.NewAppendGroup(len(all))
-	overlap.Each(all, func(a checkedAppend) { a.write(group) })
+	if opts.SyncInBackground {
+		for _, a := range all {
+			a.write(group)
+		}
+	} else {
+		overlap.Each(all, func(a checkedAppend) { a.write(group) })
+	}
 	for i := range all {
 		c.afterAppend(b, r, all[i].w, opts)
 	}
@@ -190,9 +204,14 @@ func (a checkedAppend) write(group *replication.AppendGroup) {
 	w.p.CountProduced(res.LastOffset+1-res.FirstOffset, len(w.rec.Records))
 }
 
-// afterAppend repeats an append that came just before this broker's leadership, and moves the
-// partition to its next step.
+// afterAppend repeats an append that came before the outcome of the producer's earlier batches, or just before this broker's
+// leadership. It then moves the partition to its next step.
 func (c *produceCall) afterAppend(b *Broker, r *Request, w *partitionPlan, opts replication.AppendOptions) {
+	if w.followsDeferred && (errors.Is(w.err, kerr.OutOfOrderSequenceNumber) || errors.Is(w.err, kerr.NotLeaderForPartition)) {
+		r.leavePipeline()
+		c.guardOrder(r, w, opts.Now)
+		w.check(b, opts).write(nil)
+	}
 	if c.news.ForLeadership(r.Ctx, w.p, w.err) {
 		w.check(b, opts).write(nil)
 	}
@@ -210,35 +229,6 @@ func (c *produceCall) route(b *Broker, r *Request, w *partitionPlan) {
 		w.step = stepHandOn
 	default:
 		w.step = stepRefuse
-	}
-}
-
-// awaitReplicas waits for the high watermarks of all partitions at once. Records that are not
-// committed in time stay in the log, and the answer keeps their base offset.
-func (c *produceCall) awaitReplicas(b *Broker, r *Request) {
-	if !c.has(stepAwait) {
-		return
-	}
-	timeout := time.Duration(c.req.TimeoutMillis) * time.Millisecond
-	if c.req.Acks != -1 {
-		timeout = replication.ConfirmWithin
-	}
-	r.Pause()
-	c.waiter.Wait(r.Ctx, timeout)
-	r.Resume()
-	for i := range c.plan {
-		w := &c.plan[i]
-		if w.step != stepAwait {
-			continue
-		}
-		switch w.err = c.outcome(w.wait); {
-		case w.err == nil || !c.toHandOn(b, r, w.p, w.err):
-			w.step = stepAnswer
-		case resendable(w.rec.Records):
-			w.step = stepHandOn
-		default:
-			w.sendAway()
-		}
 	}
 }
 
@@ -301,6 +291,8 @@ type produceCall struct {
 	resp   produceResponse
 	plan   []partitionPlan
 	waiter replication.ProduceWait
+	// waitsSince is when the timeout of waiter began.
+	waitsSince time.Time
 	// handedOn says that the request comes from the previous leader.
 	handedOn bool
 	news     leaders.Wait
@@ -328,20 +320,6 @@ func (c *produceCall) reset() {
 	c.resp.failed = nil
 }
 
-// outcome returns a partition's result after the wait.
-func (c *produceCall) outcome(part int) error {
-	err := c.waiter.Err(part)
-	switch {
-	case c.req.Acks == -1:
-		return err
-	case errors.Is(err, kerr.NotEnoughReplicasAfterAppend):
-		return nil // it asked for one
-	case errors.Is(err, kerr.RequestTimedOut):
-		return fmt.Errorf("%w: no follower confirms that this broker still leads", kerr.NotLeaderForPartition)
-	}
-	return err
-}
-
 // gateProduce checks every batch for transactions, whatever the request claims (CVE-2018-17196). It
 // removes denied topics from the request before any partition can join a transaction.
 func gateProduce(b *Broker, r *Request, next Func) (kmsg.Response, error) {
@@ -358,6 +336,7 @@ func gateProduce(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 	refused := refusal.Take(&c.req, &c.req.Topics, func(t *kmsg.ProduceRequestTopic) *kerr.Error {
 		rejection := r.lacksProduce(img, c.req.Version >= 13, t.Topic, t.TopicID)
 		if rejection != nil {
+			r.leavePipeline()
 			r.Conn.retries.noteTopic(t, rejection, c.req.Version, b.Now())
 		}
 		return rejection

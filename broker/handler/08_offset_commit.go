@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"context"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -54,7 +55,10 @@ func offsetCommit(b *Broker, r *Request) (kmsg.Response, error) {
 		}
 	}
 	if len(known.Topics) > 0 {
-		resp.Topics = mergeCommitted(resp.Topics, b.commitKnown(r, &known), req.Version)
+		c := &r.commit
+		if c.start(b, r, &known, resp); !r.awaitOrDefer(c) {
+			c.complete()
+		}
 	}
 	return resp, nil
 }
@@ -71,10 +75,53 @@ func commitTopic(img *metadata.Image, version int16, topic kmsg.OffsetCommitRequ
 	return img.Topic(topic.Topic), kerr.UnknownTopicOrPartition
 }
 
-func (b *Broker) commitKnown(r *Request, req *kmsg.OffsetCommitRequest) []kmsg.OffsetCommitResponseTopic {
-	done, err := callGroup[*kmsg.OffsetCommitResponse](r.Ctx, b, req.Group, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
+// offsetCommitCall is a commit between its arrival at the group's shard and its response.
+type offsetCommitCall struct {
+	// req has the partitions that exist. resp has the others at first.
+	req     *kmsg.OffsetCommitRequest
+	resp    *kmsg.OffsetCommitResponse
+	ctx     context.Context
+	cancel  context.CancelFunc
+	started runtime.Started[*group.Shard]
+	// refused is why the shard was not asked.
+	refused error
+}
+
+func (c *offsetCommitCall) start(b *Broker, r *Request, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse) {
+	img := b.Cluster.Image()
+	*c = offsetCommitCall{req: req, resp: resp, refused: b.groupUnavailable(img, req.Group)}
+	if c.ctx, c.cancel = b.commitTimeout(r.Ctx); c.refused != nil {
+		return
+	}
+	commit := func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
 		return s.OffsetCommit(now, t, req)
-	})
+	}
+	c.started = runtime.Start(c.ctx, b.Groups, b.groupPartition(img, req.Group), runtime.About(req.Group, commit))
+}
+
+func (c *offsetCommitCall) decided() bool { return c.started.Decided() }
+
+func (c *offsetCommitCall) await(_ *Request, interrupt <-chan struct{}) bool {
+	return c.started.Wait(c.ctx, interrupt)
+}
+
+func (c *offsetCommitCall) respondDeferred(*Broker, *Request) kmsg.Response { return c.complete() }
+
+// complete adds the shard's reply to the response, and ends the call.
+func (c *offsetCommitCall) complete() kmsg.Response {
+	var done *kmsg.OffsetCommitResponse
+	resp, err := c.resp, c.refused
+	if err == nil {
+		reply, failure := c.started.Result()
+		done, err = groupAnswer[*kmsg.OffsetCommitResponse](c.ctx, reply, failure)
+	}
+	resp.Topics = mergeCommitted(resp.Topics, committedTopics(c.req, done, err), c.req.Version)
+	c.cancel()
+	*c = offsetCommitCall{}
+	return resp
+}
+
+func committedTopics(req *kmsg.OffsetCommitRequest, done *kmsg.OffsetCommitResponse, err error) []kmsg.OffsetCommitResponseTopic {
 	if err == nil {
 		return done.Topics
 	}

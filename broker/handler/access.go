@@ -171,6 +171,9 @@ func topicName(img *metadata.Image, byID bool, name string, id metadata.ID) (str
 // answers for the others.
 func serveAllowed[T any](b *Broker, r *Request, next Func, list *[]T, judge func(*T) *kerr.Error) (kmsg.Response, error) {
 	refused := refusal.Take(r.Body, list, judge)
+	if refused != nil {
+		r.leavePipeline() // the merge needs the complete response
+	}
 	resp, err := next(b, r)
 	if err != nil {
 		return nil, err

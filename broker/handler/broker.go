@@ -291,7 +291,7 @@ func (a *API) Handle(b *Broker, r *Request) (resp kmsg.Response, err error) {
 	} else {
 		resp, err = a.guarded(b, r)
 	}
-	if b.Failures.Wanted() {
+	if b.Failures.Wanted() && !r.Deferred() {
 		b.noteFailures(r, resp)
 	}
 	return resp, err

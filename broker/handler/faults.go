@@ -30,6 +30,7 @@ func (a *API) faulty(b *Broker, r *Request) (kmsg.Response, error) {
 	if len(rules) == 0 || b.FromNode(r.Conn, r.Header.ClientID) {
 		return a.guarded(b, r)
 	}
+	r.leavePipeline() // the rules act on the complete response
 	f := faulted{b: b, r: r, key: kmsg.Key(a.Key)}
 	for _, rule := range rules {
 		if f.bySession(rule) {

@@ -35,14 +35,22 @@ func (b *Broker) commitTimeout(ctx context.Context) (context.Context, context.Ca
 // awaitGroup is callGroup for what waits for other members.
 func awaitGroup[T any](ctx context.Context, b *Broker, groupID string, h runtime.Handler[*group.Shard]) (none T, _ error) {
 	img := b.Cluster.Image()
-	switch {
-	case b.Groups == nil:
-		return none, kerr.CoordinatorNotAvailable
-	case img.Link().Holds(groupID):
-		return none, kerr.CoordinatorLoadInProgress
+	if err := b.groupUnavailable(img, groupID); err != nil {
+		return none, err
 	}
 	v, err := b.Groups.Call(ctx, b.groupPartition(img, groupID), runtime.About(groupID, h))
 	return groupAnswer[T](ctx, v, err)
+}
+
+// groupUnavailable returns why no shard may change a group now, or nil.
+func (b *Broker) groupUnavailable(img *metadata.Image, groupID string) error {
+	switch {
+	case b.Groups == nil:
+		return kerr.CoordinatorNotAvailable
+	case img.Link().Holds(groupID):
+		return kerr.CoordinatorLoadInProgress
+	}
+	return nil
 }
 
 // readGroup is callGroup for what changes nothing. It is answered before a link's switch, too.

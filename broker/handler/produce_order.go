@@ -25,7 +25,7 @@ const (
 // A log takes any sequence from a producer that it does not know (KIP-360). If it took a batch that was under way behind
 // a failed one, it would refuse the retry for ever (KAFKA-15591). So such a batch must follow something in the log.
 // The producer may also have written the failed batch to another broker. So the rejection is retriable, and a batch that comes a second
-// time is the first in the producer's queue. The zero value is ready. It belongs to the connection's goroutine.
+// time is the first in the producer's queue. The zero value is ready. It belongs to the goroutine that sends the connection's responses.
 type awaitedRetries struct {
 	first map[producerStream]failedBatch
 	// until is when the last of them is forgotten.
@@ -50,18 +50,45 @@ type failedBatch struct {
 // errOvertakes replaces OUT_OF_ORDER_SEQUENCE_NUMBER, which is fatal for a producer that has no earlier batch to retry.
 var errOvertakes = fmt.Errorf("%w: an earlier batch of the producer has failed, and must be sent again first", kerr.NotEnoughReplicas)
 
-func streamOf(w *partitionPlan, version int16) (stream producerStream, sequence int32, idempotent bool) {
-	batch, _, err := protocol.NextBatch(w.rec.Records)
+// guardOrder decides whether a batch must follow one of its producer's batches in the log. While earlier requests have no outcome,
+// every batch must. If the log then rejects the batch, afterAppend waits for these outcomes and decides again.
+func (c *produceCall) guardOrder(r *Request, w *partitionPlan, now time.Time) {
+	w.followsDeferred = r.followsDeferred()
+	w.overtakes = !w.followsDeferred && r.Conn.retries.overtakenBy(w, c.req.Version, now)
+	w.strict = c.handedOn || w.overtakes || w.followsDeferred
+}
+
+// batchSequence is a batch's place among the batches of its producer.
+type batchSequence struct {
+	producer   int64
+	sequence   int32
+	epoch      int16
+	idempotent bool
+}
+
+func sequenceOf(records []byte) batchSequence {
+	batch, _, err := protocol.NextBatch(records)
 	if err != nil || batch.ProducerID() < 0 {
+		return batchSequence{}
+	}
+	return batchSequence{batch.ProducerID(), batch.BaseSequence(), batch.ProducerEpoch(), true}
+}
+
+func streamOf(w *partitionPlan, version int16) (stream producerStream, sequence int32, idempotent bool) {
+	batch := w.dropped
+	if w.rec.Records != nil {
+		batch = sequenceOf(w.rec.Records)
+	}
+	if !batch.idempotent {
 		return stream, 0, false
 	}
-	stream = producerStream{partition: w.rec.Partition, producer: batch.ProducerID(), epoch: batch.ProducerEpoch()}
+	stream = producerStream{partition: w.rec.Partition, producer: batch.producer, epoch: batch.epoch}
 	if version >= 13 {
 		stream.topicID = w.t.TopicID
 	} else {
 		stream.topic = w.t.Topic
 	}
-	return stream, batch.BaseSequence(), true
+	return stream, batch.sequence, true
 }
 
 // overtakenBy reports whether a batch comes while the retry of another one is awaited.

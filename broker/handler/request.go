@@ -41,10 +41,16 @@ type Request struct {
 	Clock Clock
 	// Client is nil if the request did not come over a connection.
 	Client Client
+	// Pipeline is nil unless the request may be deferred. If it is nil, all earlier requests of the connection have their responses.
+	Pipeline Pipeline
+
+	// deferred is what Finish waits for.
+	deferred commitWait
 
 	// Memory of the hot requests, kept from request to request.
 	produce produceCall
 	fetch   fetchCall
+	commit  offsetCommitCall
 	access  access.Inquiry
 	// shared is a response with records of share groups, to be released.
 	shared *shareFetchResponse
@@ -157,6 +163,7 @@ func (r *Request) Release() {
 	}
 	r.Header, r.Body, r.Conn, r.Ctx, r.Draining = protocol.Header{}, nil, nil, nil, nil
 	r.Mutations, r.Reads, r.Memory, r.Polls, r.Clock, r.Client, r.Principal = nil, nil, nil, nil, nil, nil, auth.Principal{}
+	r.Pipeline, r.deferred = nil, nil
 	if r.pool != nil {
 		r.pool.Put(r)
 	}

@@ -3,12 +3,13 @@ package secure
 import (
 	"crypto/tls"
 	"net"
+	"sync"
 )
 
 // Conn is a connection with TLS. It collects what one Write becomes, which
 // crypto/tls sends in records of 16 KiB with a system call each.
 //
-// One goroutine uses it. Another one that wants to end it closes the connection
+// One goroutine may read while one writes. Another one that wants to end it closes the connection
 // below (Below).
 type Conn struct {
 	*tls.Conn
@@ -39,8 +40,12 @@ func Grown(n int) int { return n + (n/recordBytes+1)*recordOverhead }
 // WriteIn writes p with one system call, if the socket takes it at once. room has
 // Grown(len(p)) bytes.
 func (c *Conn) WriteIn(p, room []byte) (int, error) {
+	c.below.mu.Lock()
 	c.below.room = room[:0]
+	c.below.mu.Unlock()
 	n, err := c.Conn.Write(p)
+	c.below.mu.Lock()
+	defer c.below.mu.Unlock()
 	collected := c.below.room
 	c.below.room = nil
 	if err != nil {
@@ -55,10 +60,14 @@ func (c *Conn) WriteIn(p, room []byte) (int, error) {
 // collector keeps what is written while it has room for it.
 type collector struct {
 	net.Conn
+	// mu keeps the TLS records in order, because a Read writes too: alerts, and the response to a key update.
+	mu   sync.Mutex
 	room []byte
 }
 
 func (c *collector) Write(p []byte) (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if c.room == nil {
 		return c.Conn.Write(p)
 	}

@@ -1,7 +1,6 @@
 package runtime
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -114,28 +113,22 @@ func newLoop[S Shard](o *Options[S], partition, epoch int32, log PartitionLog) *
 	}
 }
 
-// call queues a handler and waits for its answer.
-func (l *loop[S]) call(ctx context.Context, h Handler[S], reads bool) (any, error) {
+// start queues a handler.
+func (l *loop[S]) start(h Handler[S], reads bool) Started[S] {
 	c := &call[S]{handle: h, reply: make(chan outcome, 1), reads: reads}
 	l.mu.Lock()
 	if l.stopped || l.failed.Load() {
 		l.mu.Unlock()
-		return nil, l.errNotCoordinator()
+		return Started[S]{outcome: outcome{err: l.errNotCoordinator()}}
 	}
 	if !l.loaded.Load() {
 		l.mu.Unlock()
-		return nil, l.errLoading()
+		return Started[S]{outcome: outcome{err: l.errLoading()}}
 	}
 	l.queue = append(l.queue, c)
 	l.mu.Unlock()
 	l.signal()
-	select {
-	case o := <-c.reply:
-		return o.response, o.err
-	case <-ctx.Done():
-		c.abandon()
-		return nil, ctx.Err()
-	}
+	return Started[S]{call: c}
 }
 
 func (l *loop[S]) errNotCoordinator() error {

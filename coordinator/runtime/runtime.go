@@ -160,11 +160,17 @@ func (r *Runtime[S]) Call(ctx context.Context, partition int32, h Handler[S]) (a
 }
 
 func (r *Runtime[S]) call(ctx context.Context, partition int32, h Handler[S], reads bool) (any, error) {
+	s := r.start(partition, h, reads)
+	s.Wait(ctx, nil)
+	return s.Result()
+}
+
+func (r *Runtime[S]) start(partition int32, h Handler[S], reads bool) Started[S] {
 	r.mu.Lock()
 	l := r.shards[partition]
 	r.mu.Unlock()
 	if l == nil {
-		return nil, fmt.Errorf("%s coordinator, partition %d: %w", r.o.Name, partition, kerr.NotCoordinator)
+		return Started[S]{outcome: outcome{err: fmt.Errorf("%s coordinator, partition %d: %w", r.o.Name, partition, kerr.NotCoordinator)}}
 	}
-	return l.call(ctx, h, reads)
+	return l.start(h, reads)
 }

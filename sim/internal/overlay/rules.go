@@ -22,6 +22,13 @@ var Rules = []Fault{
 		after("metadata/balance", "func whyRacksAreUnknown(brokers []Broker) string {", `return ""`),
 	}},
 
+	{"response-before-commit", "rule Q1", lost + "|OUT_OF_ORDER", []edit{without("broker/handler", "r.deferred.await(r, nil)")}},
+	{"responses-out-of-order", "rule Q2", "^rule Q2", []edit{after("broker", "waiting := p.queue", "waiting[0], waiting[len(waiting)-1] = waiting[len(waiting)-1], waiting[0]")}},
+	{"batch-overtakes-deferred-one", "rule Q5", "OUT_OF_ORDER", []edit{
+		without("broker/handler", "w.followsDeferred = r.followsDeferred()"),
+		after("broker/handler", "w.dropped, w.rec.Records = sequenceOf(w.rec.Records), nil", "w.dropped = batchSequence{}"),
+	}},
+
 	{"tombstones-are-not-held", "rule C1", "^C1", []edit{
 		after("internal/compaction", "func (s State) Held(lowestClean int64) State {", "lowestClean = s.Clean"),
 		after("replication", "func (l *leadership) lowestClean() int64 {", "return math.MaxInt64"),

@@ -35,6 +35,9 @@ type client struct {
 	// bootstrap is the only broker that the client asks where any would do, or 0.
 	bootstrap int32
 
+	// beforeLast is called once, before the client sends the last of several requests that are in flight together.
+	beforeLast func()
+
 	// metered says that an operator may give it a quota.
 	metered bool
 	// throttled has the times until which brokers have asked it to send nothing.
@@ -234,18 +237,29 @@ func (c *client) roundTrip(conn net.Conn, reqs []kmsg.Request) (frames [][]byte,
 	if err := conn.SetDeadline(time.Now().Add(c.timeout + heldFor(reqs[0]))); err != nil {
 		return nil, err
 	}
+	pause := pick(time.Millisecond, 100*time.Millisecond)
 	for i, req := range reqs {
 		if i > 0 {
-			world.Sleep(world.UpTo(100 * time.Millisecond))
+			world.Sleep(world.UpTo(pause))
 		}
-		if _, err := conn.Write(protocol.AppendRequest(nil, protocol.Header{ClientID: c.name, HasClientID: true}, req)); err != nil {
+		if wait := c.beforeLast; wait != nil && i > 0 && i == len(reqs)-1 {
+			c.beforeLast = nil
+			wait()
+			if err := conn.SetDeadline(time.Now().Add(c.timeout)); err != nil {
+				return nil, err
+			}
+		}
+		if _, err := conn.Write(protocol.AppendRequest(nil, protocol.Header{CorrelationID: int32(i), ClientID: c.name, HasClientID: true}, req)); err != nil {
 			return nil, err
 		}
 	}
-	for range reqs {
+	for i := range reqs {
 		frame, err := readFrame(conn)
 		if err != nil {
 			return frames, err
+		}
+		if id := binary.BigEndian.Uint32(frame); int(id) != i {
+			c.s.failf("rule Q2: %s got response %d in place of response %d", c, id, i)
 		}
 		frames = append(frames, frame)
 		if err := conn.SetDeadline(time.Now().Add(c.timeout)); err != nil {

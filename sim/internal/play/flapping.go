@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
@@ -23,6 +25,11 @@ func flapLeaders(m *machine) (end func()) {
 		}
 		for _, p := range some(among) {
 			go s.work(writer.client, func() { writer.flap(p) })
+			if oneIn(2) {
+				straggler := s.newProducer(fmt.Sprint("straggler-", p))
+				straggler.bootstrap = writer.bootstrap
+				go s.work(straggler.client, func() { straggler.straggle(p) })
+			}
 		}
 	}
 	world.Sleep(replicaLag / 2)
@@ -47,4 +54,23 @@ func (p *producer) flap(to *partition) {
 		}
 		world.Sleep(100*time.Millisecond + 4*p.s.Latency)
 	}
+}
+
+// straggle sends a new producer's first batches to a leader that cannot replicate them. It sends one more on the same connection
+// when that broker has truncated its log and leads again.
+func (p *producer) straggle(to *partition) {
+	p.beforeLast = func() {
+		first := p.leaders[to].broker
+		world.Sleep(replicaLag)
+		h, t := p.cluster().historyOf(metadata.PartitionID{Topic: to.topic.id, Partition: to.index})
+		if h == nil || p.cluster().stateOf(h).Reassigning() {
+			return
+		}
+		order := p.cluster().stateOf(h).Replicas
+		if i := slices.Index(order, first); i >= 0 && p.assign(t, to.index, slices.Concat(order[i:], order[:i])) == nil && p.electPreferred() == nil {
+			world.Sleep(time.Second)
+		}
+	}
+	defer time.AfterFunc(replicaLag/2, func() { p.bootstrap = 0 }).Stop()
+	p.writeIdempotently([]*partition{to})
 }

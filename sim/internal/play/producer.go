@@ -147,6 +147,9 @@ func (p *producer) identify(resp *kmsg.InitProducerIDResponse, err error) error 
 func (p *producer) write(to *partition, final ...*kerr.Error) error {
 	var pending []batch
 	count := pick(1, 1+rand.N(p.inFlight))
+	if p.beforeLast != nil {
+		count = 3
+	}
 	if !p.s.upgraded() {
 		count = 1 // releases up to e173e14 refuse some retries, which would be found again and again
 	}

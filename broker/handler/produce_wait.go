@@ -1,0 +1,108 @@
+package handler
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/replication"
+)
+
+// awaitReplicas waits for the high watermarks of all partitions at once, or defers the request. Records that are not
+// committed in time stay in the log, and the response keeps their base offset.
+func (c *produceCall) awaitReplicas(b *Broker, r *Request) (deferred bool) {
+	if !c.waiter.Decided() {
+		c.waitsSince = time.Now()
+	}
+	if r.Pipeline != nil && !c.mayDefer() {
+		r.leavePipeline()
+	}
+	if !c.has(stepAwait) {
+		return false
+	}
+	if r.awaitOrDefer(c) {
+		c.dropRecords()
+		return true
+	}
+	for i := range c.plan {
+		w := &c.plan[i]
+		if w.step != stepAwait {
+			continue
+		}
+		switch w.err = c.outcome(w.wait); {
+		case w.err == nil || !c.toHandOn(b, r, w.p, w.err):
+			w.step = stepAnswer
+		case resendable(w.rec.Records):
+			w.step = stepHandOn
+		default:
+			w.sendAway()
+		}
+	}
+	return false
+}
+
+// mayDefer reports whether all batches were appended by leaders that are not about to be replaced. A change of leader leaves
+// every deferred request in doubt, and none of them can be handed on.
+func (c *produceCall) mayDefer() bool {
+	for i := range c.plan {
+		if w := &c.plan[i]; w.step != stepAwait || w.appended.NeedsConfirmation() {
+			return false
+		}
+	}
+	return len(c.plan) > 0 && c.req.Acks == -1 && !c.handedOn
+}
+
+// syncsDuringWait reports whether the fsyncs of flush.messages become a part of the wait, so that the requests in flight share them.
+// The request's timeout then covers the fsync too, which a client with a short timeout does not expect.
+func (c *produceCall) syncsDuringWait(r *Request) bool {
+	return r.Pipeline != nil && c.req.Acks == -1 && c.timeout() >= time.Second
+}
+
+func (c *produceCall) timeout() time.Duration {
+	if c.req.Acks != -1 {
+		return replication.ConfirmWithin
+	}
+	return time.Duration(c.req.TimeoutMillis) * time.Millisecond
+}
+
+// dropRecords lets go of the frame, and keeps what awaitedRetries needs of each batch.
+func (c *produceCall) dropRecords() {
+	for i := range c.plan {
+		w := &c.plan[i]
+		w.dropped, w.rec.Records = sequenceOf(w.rec.Records), nil
+	}
+}
+
+func (c *produceCall) decided() bool { return c.waiter.Decided() }
+
+func (c *produceCall) await(r *Request, interrupt <-chan struct{}) bool {
+	return c.waiter.WaitSince(r.Ctx, c.waitsSince, c.timeout(), interrupt)
+}
+
+func (c *produceCall) respondDeferred(b *Broker, r *Request) kmsg.Response {
+	for i := range c.plan {
+		w := &c.plan[i]
+		if w.step, w.err = stepAnswer, c.outcome(w.wait); errors.Is(w.err, kerr.NotLeaderForPartition) {
+			w.p.SendAway() // a later batch that is handed on would overtake the retry of this one
+		}
+	}
+	c.conclude(b, r, b.Now())
+	return &c.resp
+}
+
+// outcome returns a partition's result after the wait.
+func (c *produceCall) outcome(part int) error {
+	err := c.waiter.Err(part)
+	switch {
+	case c.req.Acks == -1:
+		return err
+	case errors.Is(err, kerr.NotEnoughReplicasAfterAppend):
+		return nil // it asked for one
+	case errors.Is(err, kerr.RequestTimedOut):
+		return fmt.Errorf("%w: no follower confirms that this broker still leads", kerr.NotLeaderForPartition)
+	}
+	return err
+}

@@ -1,0 +1,209 @@
+package broker
+
+import (
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregor-broker/gregor/broker/handler"
+	"github.com/gregor-broker/gregor/protocol"
+)
+
+const (
+	// mostDeferred is the number of deferred requests at which a connection stops reading.
+	mostDeferred = 1024
+	// deferredMemory is what a deferred request keeps beside its working memory.
+	deferredMemory = 2 << 10
+
+	// A connection also stops reading when the frames of its deferred requests fill its window. The window grows while
+	// requests are committed within promptCommit, and shrinks otherwise, so that many producers cannot outrun a slow ISR.
+	leastWindow  = 1 << 20
+	mostWindow   = 16 << 20
+	promptCommit = 500 * time.Millisecond
+
+	// Watching for the next request costs a goroutine. After watchFirst requests in a row that were not deferred, the client
+	// counts as synchronous. The connection then watches only during each watchEvery-th wait, and after a wait of longWait.
+	watchFirst = 8
+	watchEvery = 64
+	longWait   = 5 * time.Millisecond
+)
+
+// pipeline holds a connection's deferred requests, which are appended and wait for replication. It implements handler.Pipeline.
+// While it has any, a second goroutine (respond) finishes them in order, and only that goroutine writes to the socket.
+type pipeline struct {
+	c *conn
+	// length is len(queue).
+	length atomic.Int32
+
+	mu sync.Mutex
+	// shortened is signalled when requests have left the queue, which they do after their responses were sent.
+	shortened     sync.Cond
+	queue         []deferredRequest
+	bytes, window int
+	// responded is when the last request left the queue. It does not change while the queue is empty.
+	responded time.Time
+	// err is why the responses can no longer be sent.
+	err error
+
+	// sender belongs to respond, and the other fields to the connection's goroutine.
+	sender sender
+	// key is the API of all requests in the queue.
+	key int16
+	// undeferred counts the requests since the last deferred one. waitedLong says that the last of them took longWait.
+	undeferred uint
+	waitedLong bool
+}
+
+type deferredRequest struct {
+	*handler.Request
+	start      time.Time
+	frameBytes int
+	memory     int64
+}
+
+func (p *pipeline) init(c *conn) {
+	p.c, p.shortened.L, p.window = c, &p.mu, leastWindow
+	p.sender.init(c, c.sender.raw)
+}
+
+// Pending implements handler.Pipeline.
+func (p *pipeline) Pending() bool { return p.length.Load() > 0 }
+
+// Drain implements handler.Pipeline.
+func (p *pipeline) Drain() {
+	if !p.Pending() {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for len(p.queue) > 0 {
+		p.shortened.Wait()
+	}
+}
+
+// NextRequest implements handler.Pipeline.
+func (p *pipeline) NextRequest() <-chan struct{} { return p.c.reader.readAhead() }
+
+// Reserve implements handler.Pipeline.
+func (p *pipeline) Reserve() bool { return p.c.s.mem.deferred.reserve(p.requestMemory()) }
+
+func (p *pipeline) requestMemory() int64 { return deferredMemory + p.c.work }
+
+// mayDefer reports whether the request in process may join the queue.
+func (p *pipeline) mayDefer(key int16) bool {
+	if key != keyProduce && key != keyOffsetCommit || p.c.s.serial.Load() {
+		return false
+	}
+	return p.undeferred < watchFirst || p.undeferred%watchEvery == 0 || p.waitedLong || p.c.reader.hasMore()
+}
+
+// noteUndeferred counts a request that got its response from the connection's goroutine.
+func (p *pipeline) noteUndeferred(key int16, took time.Duration) {
+	if key == keyProduce || key == keyOffsetCommit {
+		p.undeferred, p.waitedLong = p.undeferred+1, took >= longWait
+	}
+}
+
+// add takes over the request in process, and returns when the connection may read the next one.
+func (p *pipeline) add(start time.Time, frameBytes int) error {
+	c := p.c
+	d := deferredRequest{c.request, start, frameBytes, p.requestMemory()}
+	c.request, c.served, p.key, p.undeferred = nil, true, d.Header.Key, 0
+	c.settle()
+	c.reader.detach()
+	c.s.o.Metrics.deferred.add(c.stripe, 1)
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.queue, p.bytes = append(p.queue, d), p.bytes+frameBytes
+	if p.length.Add(1) == 1 {
+		go p.respond()
+	}
+	for len(p.queue) >= mostDeferred || p.bytes >= p.window {
+		p.shortened.Wait()
+	}
+	return p.err
+}
+
+// close waits for the responses that the client is owed, and returns why they could not be sent.
+func (p *pipeline) close() error {
+	p.Drain()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.err
+}
+
+// respond sends the responses until the queue is empty.
+func (p *pipeline) respond() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for len(p.queue) > 0 {
+		waiting := p.queue
+		p.mu.Unlock()
+		n, err := p.sendOldest(waiting)
+		if err != nil {
+			p.c.cut()
+			p.c.endCtx() // nobody reads the outcomes of the other waits
+		}
+		p.mu.Lock()
+		if p.err == nil {
+			p.err = err
+		}
+		p.remove(n)
+	}
+}
+
+// sendOldest waits for the oldest request. It sends that response in one write with those behind it that are ready too,
+// and returns their number.
+func (p *pipeline) sendOldest(waiting []deferredRequest) (n int, err error) {
+	s := &p.sender
+	defer func() {
+		if s.out != nil {
+			s.end()
+		}
+		if v := recover(); v != nil {
+			err = &panicError{value: v, stack: debug.Stack()}
+		}
+	}()
+	var frames []byte
+	for n == 0 || n < len(waiting) && len(frames) < copyBelow && waiting[n].Ready() {
+		r := waiting[n]
+		n++
+		resp := r.Finish(p.c.s.o.Handler)
+		if s.out == nil {
+			s.begin(s.guess)
+			frames = s.out.b[:0]
+		}
+		frames = protocol.AppendResponse(frames, r.Header.CorrelationID, resp)
+	}
+	s.guess = min(max(s.guess, len(frames)), copyBelow)
+	return n, s.write(frames, false)
+}
+
+// remove ends the n oldest requests. The caller holds mu.
+func (p *pipeline) remove(n int) {
+	c, now := p.c, time.Now()
+	for _, d := range p.queue[:n] {
+		took := now.Sub(d.start)
+		if p.bytes -= d.frameBytes; took < promptCommit {
+			p.window = min(p.window+d.frameBytes, mostWindow)
+		} else {
+			p.window = max(p.window-d.frameBytes/2, leastWindow)
+		}
+		c.s.o.Metrics.request(c.stripe, d.Header.Key, took, p.err != nil)
+		c.s.mem.deferred.used.Add(-d.memory)
+		if p.err == nil { // after a panic, a partition may still refer to the request
+			d.Release()
+		}
+	}
+	clear(p.queue[:n])
+	p.queue, p.responded = p.queue[n:], now
+	c.used.Store(now.UnixNano())
+	p.length.Add(int32(-n))
+	p.shortened.Signal()
+}
+
+// SetPipelining sets whether a connection reads its next request while a Produce or OffsetCommit request waits for replication.
+// A new server does. The change applies to open connections too.
+func (s *Server) SetPipelining(on bool) { s.serial.Store(!on) }

@@ -1,0 +1,71 @@
+package broker_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+)
+
+// The commits wait for longer than the connection may be idle.
+func TestOffsetCommitsDoNotWaitForEachOther(t *testing.T) {
+	const commits = 20
+	for setting, wantAppended := range map[string]int64{"true": commits, "false": 1} {
+		synctest.Test(t, func(t *testing.T) {
+			check := func(_ any, err error) {
+				if t.Helper(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			c := clustertest.New(t, clustertest.Options{Nodes: 3, Settings: []string{
+				"offsets.topic.num.partitions=1", "connections.max.idle.ms=2000", "failure.detector.timeout.ms=10000",
+			}})
+			admin := kadm.NewClient(c.Client())
+			check(admin.CreateTopic(t.Context(), 1, 3, nil, "t"))
+			check(admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "request.pipelining.enable", Value: &setting}}))
+			check(admin.FetchOffsets(t.Context(), "g"))
+			leader := c.Image().Topic("__consumer_offsets").Partitions[0].Leader
+			dial := func() *wire {
+				conn, err := c.Network.Host(clustertest.ClientIP).DialContext(t.Context(), "tcp", c.Node(leader).Addr("PLAINTEXT"))
+				check(conn, err)
+				t.Cleanup(func() { conn.Close() })
+				return &wire{t: t, Conn: conn}
+			}
+			synctest.Wait()
+
+			heal := c.Network.Cut(clustertest.IP(leader), clustertest.IP(leader%3+1))
+			w := dial()
+			commit := &kmsg.OffsetCommitRequest{Version: 8, Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+				{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)},
+			}}
+			for range commits {
+				commit.Topics[0].Partitions[0].Offset++
+				check(nil, w.send(commit))
+			}
+			time.Sleep(3 * time.Second)
+			const debugReplica, latest = -2, -1 // sees the end of the log
+			end := ask[*kmsg.ListOffsetsResponse](dial(), &kmsg.ListOffsetsRequest{Version: 1, ReplicaID: debugReplica, Topics: []kmsg.ListOffsetsRequestTopic{
+				{Topic: "__consumer_offsets", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: latest}}},
+			}}).Topics[0].Partitions[0].Offset
+			if end != wantAppended {
+				t.Errorf("pipelining %s: %d commits are in the log, want %d", setting, end, wantAppended)
+			}
+
+			heal()
+			for w.id = 1; w.id <= commits; w.id++ {
+				resp, err := w.receive(commit)
+				if err != nil || resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode != 0 {
+					t.Fatalf("commit %d: %+v, %v", w.id, resp, err)
+				}
+			}
+			fetched := ask[*kmsg.OffsetFetchResponse](w, &kmsg.OffsetFetchRequest{Version: 7, Group: "g"})
+			if got := fetched.Topics[0].Partitions[0].Offset; got != commits {
+				t.Errorf("the committed offset is %d", got)
+			}
+		})
+	}
+}

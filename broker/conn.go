@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/handler"
 	"github.com/gregor-broker/gregor/broker/secure"
+	"github.com/gregor-broker/gregor/internal/background"
 )
 
 // conn is one client connection. Everything but nc, the pipeline and the atomic fields belongs to the goroutine in serve.
@@ -236,6 +237,9 @@ func (c *conn) Take(n int) error {
 	}
 	if err := c.s.mem.grow(c.s.ctx, &c.claim, from, more); err != nil {
 		return err
+	}
+	if c.claimed == 0 {
+		background.Handover() // a request with that many elements takes long
 	}
 	c.claimed += more
 	return nil

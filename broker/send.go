@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/handler"
 	"github.com/gregor-broker/gregor/broker/secure"
+	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -44,6 +45,10 @@ type sender struct {
 	patience time.Duration
 	// full is when the socket stopped accepting bytes. It is zero while the socket accepts them.
 	full time.Time
+
+	// work is the encryption of large responses. diskWaited is when a sendfile last took long.
+	work       background.Work
+	diskWaited time.Time
 
 	// State of the raw write in process:
 	step  func(fd uintptr) bool
@@ -294,10 +299,7 @@ func (s *sender) try(sock uintptr) bool {
 			s.c.s.o.Metrics.writes.add(s.c.stripe, 1)
 			n, err = sendMem(int(sock), s.mem, s.more)
 		} else {
-			s.c.s.o.Metrics.sendfiles.add(s.c.stripe, 1)
-			s.reads.Enter() // waits for the disk, and never for the socket
-			n, err = sendFile(int(sock), int(s.fd), &s.off, min(s.left, sendfileMost))
-			s.reads.Leave()
+			n, err = s.tryFile(sock)
 		}
 		if n > 0 {
 			s.full = time.Time{}
@@ -319,6 +321,24 @@ func (s *sender) try(sock uintptr) bool {
 		}
 	}
 	return true
+}
+
+// tryFile calls sendfile once. Records in the page cache leave quickly, so only a consumer whose records have recently come from
+// the disk pays for a handover.
+func (s *sender) tryFile(sock uintptr) (int, error) {
+	const slow, recently = 200 * time.Microsecond, time.Second
+	if time.Since(s.diskWaited) < recently {
+		background.Handover()
+	}
+	s.c.s.o.Metrics.sendfiles.add(s.c.stripe, 1)
+	began := time.Now()
+	s.reads.Enter() // waits for the disk, and never for the socket
+	n, err := sendFile(int(sock), int(s.fd), &s.off, min(s.left, sendfileMost))
+	s.reads.Leave()
+	if time.Since(began) > slow {
+		s.diskWaited = began
+	}
+	return n, err
 }
 
 // arm sets the deadline for the socket to accept more, and returns false if it cannot. If the
@@ -351,6 +371,9 @@ func (s *sender) writeSome(p []byte) (int, error) {
 		return s.c.nc.Write(p)
 	}
 	s.c.s.o.Metrics.writes.add(s.c.stripe, 1)
+	if len(p) >= chunk/2 {
+		s.work.Yield()
+	}
 	room := s.c.buffers.get(secure.Grown(len(p)))
 	defer s.c.buffers.put(room)
 	return t.WriteIn(p, room.b)

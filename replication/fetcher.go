@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/internal/overlap"
@@ -578,18 +579,22 @@ func (f *fetcher) answered(ctx context.Context, resp *FetchResponse, request uin
 	// The appends that wait for an fsync run last, and at the same time. All of them end before
 	// the next request, which tells the leader what this broker has.
 	var syncing []fetchedFor
+	var job background.Job
+	size := 0
 	for i := range resp.Partitions {
 		got := &resp.Partitions[i]
 		f.mu.Lock()
 		n := f.parts[got.PartitionID]
 		known := n != nil && n.inSession && n.entered <= request
 		f.mu.Unlock()
-		switch {
+		switch size += len(got.Records); {
 		case !known: // removed, or in another epoch by now
 		case n.syncing: // named twice; the next request asks for what follows the first
 		case got.Err == nil && got.Diverging == nil && (n.p.AppendSyncs(got.Records) || n.p.storesCompaction(got)):
 			n.syncing = true
 			syncing = append(syncing, fetchedFor{n, got})
+		case size >= background.BulkBytes && len(got.Records) > 0:
+			job.Run(func() { f.apply(ctx, n, got) })
 		default:
 			f.apply(ctx, n, got)
 		}

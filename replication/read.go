@@ -317,6 +317,9 @@ func (l *leadership) progressed(o *ReadOptions, own *compaction.State, res *Read
 	return nil
 }
 
+// FarBehind guesses whether the records at offset may have left the page cache. It takes no lock.
+func (p *Partition) FarBehind(offset int64) bool { return p.watermark.Load()-offset > 1000 }
+
 // ReadBytes copies whole batches from offset on up to the log end, about maxBytes of them but at
 // least one if there is any. It appends them to dst and also returns the offset after them.
 // Coordinators load their state this way. It reads whatever is in the log, committed or not, from

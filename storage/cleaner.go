@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	bulk "github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/pace"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -281,10 +282,12 @@ func (c *cleaner) pass(ctx context.Context, clock func() time.Time, due []cleanJ
 func (c *cleaner) clean(ctx context.Context, job cleanJob, now time.Time, progress *cleanerProgress) bool {
 	l := job.log
 	cfg := l.Config()
-	throttle := func(ctx context.Context, n int) error {
+	var cleaning bulk.Job
+	throttle := func(ctx context.Context, n int) (err error) {
 		progress.Add(1)
 		defer progress.Add(1)
-		return c.throttle(ctx, n)
+		cleaning.Outside(func() { err = c.throttle(ctx, n) })
+		return err
 	}
 	c.mu.Lock()
 	threads := int64(max(c.cfg.Threads, 1))
@@ -297,9 +300,9 @@ func (c *cleaner) clean(ctx context.Context, job cleanJob, now time.Time, progre
 	began := time.Now()
 	var err error
 	if job.prepares {
-		err = work.prepare()
+		cleaning.Run(func() { err = work.prepare() })
 	} else if err = c.savePrevious(l); err == nil {
-		err = work.run()
+		cleaning.Run(func() { err = work.run() })
 	}
 	if err != nil && errors.Is(work.current(), errSuperseded) {
 		err = errSuperseded // a truncation may have caused the error, and otherwise the next clean meets it too

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/broker/internal/leaders"
+	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
@@ -77,6 +78,9 @@ func (f *Call) readPartition(e *entry, res *result) error {
 		return err
 	}
 	f.known, res.part = true, e.part
+	if !f.served && e.part.FarBehind(e.offset) {
+		background.Handover() // the read may wait for the disk
+	}
 	var err error
 	res.ReadResult, err = e.part.Read(replication.ReadOptions{
 		Offset: e.offset, MaxBytes: max(0, min(int(e.maxBytes), f.maxBytes-f.bytes)), MinOneBatch: !f.served,

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/internal/leaders"
 	"github.com/gregor-broker/gregor/broker/internal/refusal"
 	"github.com/gregor-broker/gregor/broker/internal/wire"
+	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
@@ -124,6 +125,8 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 	}
 	// The appends that wait for an fsync are collected, and run at the same time.
 	var syncing []checkedAppend
+	var job background.Job
+	bulk := c.isBulk()
 	for i := range c.plan {
 		w := &c.plan[i]
 		if w.err != nil {
@@ -131,7 +134,12 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 			continue
 		}
 		c.guardOrder(r, w, now)
-		a := w.check(b, opts)
+		var a checkedAppend
+		if bulk {
+			job.Run(func() { a = w.check(b, opts) })
+		} else {
+			a = w.check(b, opts)
+		}
 		// The batches of a partition that is named twice must stay in order.
 		if len(syncing) == overlap.Most || slices.ContainsFunc(syncing, func(o checkedAppend) bool { return o.w.p == w.p }) {
 			c.appendTogether(b, r, syncing, opts)
@@ -147,6 +155,23 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 	if len(syncing) > 0 {
 		c.appendTogether(b, r, syncing, opts)
 	}
+}
+
+// isBulk estimates whether validating the batches takes as long as background.BulkBytes of uncompressed records.
+func (c *produceCall) isBulk() bool {
+	cost := 0
+	for i := range c.plan {
+		switch batch, _, err := protocol.NextBatch(c.plan[i].rec.Records); {
+		case err != nil:
+		case batch.Codec() == protocol.None:
+			cost += len(batch)
+		case batch.Codec() == protocol.LZ4 || batch.Codec() == protocol.Snappy:
+			cost += 4 * len(batch)
+		default:
+			cost += 12 * len(batch)
+		}
+	}
+	return cost >= background.BulkBytes
 }
 
 // appendTogether writes to different partitions at the same time, so that their fsyncs overlap.

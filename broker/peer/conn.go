@@ -7,9 +7,12 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/background"
 )
 
 // Conn is one connection to a broker. It belongs to one goroutine at a time. It
@@ -29,6 +32,8 @@ type Conn struct {
 	used time.Time
 	// owed is only kept for a fetcher; see silent.go.
 	owed owed
+	// work is the reading of large responses.
+	work background.Work
 }
 
 // Conn returns a connection of the caller's own, which is not made yet.
@@ -137,19 +142,26 @@ const minAnswer = 4
 
 // read reads the answer to the request with a correlation id.
 func (c *Conn) read(buf []byte, correlation int32) ([]byte, error) {
-	var head [4]byte
-	if _, err := io.ReadFull((*progressReader)(c), head[:]); err != nil {
+	// Nothing follows the response, so one read can take the size and all of a small response.
+	const sizeBytes, firstRead = 4, 32 << 10
+	head := slices.Grow(buf[:0], sizeBytes)
+	head = head[:min(cap(head), firstRead)]
+	n, err := io.ReadAtLeast((*progressReader)(c), head, sizeBytes)
+	if err != nil {
 		return nil, err
 	}
-	size := int64(int32(binary.BigEndian.Uint32(head[:])))
+	size := int64(int32(binary.BigEndian.Uint32(head)))
 	if size < minAnswer || size > int64(c.peers.opts.MaxAnswerBytes) {
 		return nil, fmt.Errorf("a response of %d bytes, at most %d are allowed", size, c.peers.opts.MaxAnswerBytes)
 	}
+	if int64(n-sizeBytes) > size {
+		return nil, fmt.Errorf("further bytes follow a response of %d bytes", size)
+	}
 	if int64(cap(buf)) < size {
-		buf = make([]byte, size)
+		buf = make([]byte, size+sizeBytes)
 	}
 	buf = buf[:size]
-	if _, err := io.ReadFull((*progressReader)(c), buf); err != nil {
+	if _, err := io.ReadFull((*progressReader)(c), buf[copy(buf, head[sizeBytes:n]):]); err != nil {
 		return nil, err
 	}
 	if got := int32(binary.BigEndian.Uint32(buf)); got != correlation {

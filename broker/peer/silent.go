@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/background"
 )
 
 // owed tracks since when a leader has owed a fetcher the next byte. The debt outlasts failed attempts and new
@@ -80,6 +82,10 @@ func (c *Conn) expectNothing() {
 type progressReader Conn
 
 func (c *progressReader) Read(b []byte) (int, error) {
+	if len(b) > background.BulkBytes {
+		c.work.Yield()
+		b = b[:background.BulkBytes]
+	}
 	n, err := c.net.Read(b)
 	if n > 0 && c.owed.since.Load() != 0 {
 		c.owed.since.Store(int64(c.peers.clock()))

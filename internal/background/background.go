@@ -1,10 +1,13 @@
-// Package background lets long computations give way to the requests of clients.
+// Package background keeps bulk work from delaying the requests of clients.
 //
-// Go looks for sockets that have data only when no goroutine can run, and otherwise every 10 ms. So a request waits up to that long
-// while all processors encrypt uploads or go through all partitions. runtime.Gosched does not help, because the goroutine that calls
-// it can still run. Work.Yield waits for a pipe instead, which makes Go look at all sockets.
+// The thread that receives a request also runs it, and Go sends no other thread to watch the sockets for 10 ms, even if processors are
+// idle. While all processors are busy, Go also looks at the sockets only every 10 ms. So work that can exceed about 0.2 ms
+// goes through Run, which hands the sockets to another thread and leaves that thread a processor.
 //
-// Yield does nothing until the program calls Enable, because neither the simulator nor testing/synctest can wait for a pipe.
+// A transfer waits for its socket again and again, and must not hold a processor meanwhile. It calls Work.Yield between small pieces,
+// which waits for a pipe and so makes Go look at all sockets. A single system call that may wait for the disk needs only Handover.
+//
+// The package does nothing until the program calls Enable, because neither the simulator nor testing/synctest can wait for a pipe.
 package background
 
 import (
@@ -29,6 +32,8 @@ const (
 
 // scheduler lets one goroutine continue after each poll of the network. If all continued at once, a request would wait for all.
 type scheduler struct {
+	gate *gate
+
 	mu   sync.Mutex
 	poll func()
 	// delayed counts the last turns that have waited longer than pollEvery.
@@ -37,11 +42,11 @@ type scheduler struct {
 
 var enabled atomic.Pointer[scheduler]
 
-// Enable turns Yield on for the whole process, and keeps a pipe open for that. On Windows it does nothing.
+// Enable turns the package on for the whole process, and keeps a pipe open for that. On Windows it does nothing.
 var Enable = sync.OnceValue(func() error {
 	poll, err := newPoll()
 	if poll != nil {
-		enabled.Store(&scheduler{poll: poll})
+		enabled.Store(&scheduler{gate: newGate(), poll: poll})
 	}
 	return err
 })
@@ -73,6 +78,7 @@ type Work struct {
 func (w *Work) Yield() {
 	if s := enabled.Load(); s != nil && time.Until(w.until) <= 0 {
 		slice := s.next(runtime.GOMAXPROCS(0))
+		Handover()
 		w.until = time.Now().Add(slice)
 	}
 }

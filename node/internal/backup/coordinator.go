@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
@@ -160,7 +161,9 @@ func (t *term) writePoint(ctx context.Context) error {
 	}
 	a.answers = t.bundleAll(ctx, name, ready)
 	a.logEnds = t.askLogEnds(ctx, a)
-	p, unsettled, err := a.assemble()
+	var p *Point
+	var unsettled bool
+	background.Run(func() { p, unsettled, err = a.assemble() })
 	if err != nil {
 		return err
 	}
@@ -185,8 +188,9 @@ func (t *term) writePoint(ctx context.Context) error {
 	return nil
 }
 
-func (t *term) putPoint(ctx context.Context, p *Point) error {
-	data, err := p.encode()
+func (t *term) putPoint(ctx context.Context, p *Point) (err error) {
+	var data []byte
+	background.Run(func() { data, err = p.encode() })
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/service"
 	"github.com/gregor-broker/gregor/replication"
@@ -29,7 +30,8 @@ func Handler(version string, parts ...prometheus.Collector) http.Handler {
 	build.Set(1)
 	r.MustRegister(build, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	r.MustRegister(parts...)
-	return promhttp.HandlerFor(r, promhttp.HandlerOpts{Registry: r})
+	page := promhttp.HandlerFor(r, promhttp.HandlerOpts{Registry: r})
+	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) { background.Run(func() { page.ServeHTTP(w, req) }) })
 }
 
 // Cluster reads what the node knows when it is asked; nothing is

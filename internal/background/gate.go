@@ -1,0 +1,138 @@
+package background
+
+import (
+	"os"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// longestTurn is how long a job counts as running. A job that hangs on a disk or a lock must not hold up the others.
+	longestTurn = 20 * time.Millisecond
+	// If jobs still wait after patience, Go gets one processor more than it has CPUs, until the jobs have not needed that one for spareFor.
+	// The jobs can then use all CPUs, and the kernel lets requests interrupt them. On two CPUs they would otherwise get only half
+	// of the machine. A permanent spare processor would cost small requests 1 to 5% more CPU time.
+	patience = 2 * time.Millisecond
+	spareFor = 10 * time.Second
+)
+
+// gate lets jobs run on all of Go's processors but one, in the order of their arrival. One job may always run.
+type gate struct {
+	processors func() int
+	// setSpare adds or removes the spare processor.
+	setSpare func(on bool)
+
+	mu      sync.Mutex
+	turns   uint64
+	running []turn
+	waiting []chan uint64
+	// spareNeeded is when jobs last used all of their processors. It is zero while there is no spare processor.
+	spareNeeded time.Time
+	// checkDue says that a timer will call check.
+	checkDue bool
+}
+
+type turn struct {
+	id    uint64
+	began time.Time
+}
+
+func newGate() *gate {
+	return &gate{
+		processors: func() int { return runtime.GOMAXPROCS(0) },
+		setSpare: func(on bool) {
+			switch {
+			case os.Getenv("GOMAXPROCS") != "": // the operator's choice
+			case on:
+				runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
+			default:
+				runtime.SetDefaultGOMAXPROCS()
+			}
+		},
+	}
+}
+
+// enter returns the id of the caller's turn, when that has come.
+func (g *gate) enter() uint64 {
+	now := time.Now()
+	g.mu.Lock()
+	if len(g.waiting) == 0 {
+		if id, ok := g.take(now); ok {
+			g.mu.Unlock()
+			return id
+		}
+	}
+	admitted := make(chan uint64, 1)
+	g.waiting = append(g.waiting, admitted)
+	g.checkLater()
+	g.mu.Unlock()
+	return <-admitted
+}
+
+func (g *gate) leave(id uint64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.running = slices.DeleteFunc(g.running, func(t turn) bool { return t.id == id })
+	g.admit()
+}
+
+// take begins a turn if there is room. The caller holds mu.
+func (g *gate) take(now time.Time) (id uint64, ok bool) {
+	g.running = slices.DeleteFunc(g.running, func(t turn) bool { return now.Sub(t.began) >= longestTurn })
+	room := max(g.processors()-1, 1) - len(g.running)
+	if room <= 1 && !g.spareNeeded.IsZero() {
+		g.spareNeeded = now
+	}
+	if room <= 0 {
+		return 0, false
+	}
+	g.turns++
+	g.running = append(g.running, turn{g.turns, now})
+	return g.turns, true
+}
+
+// admit lets waiting jobs run while there is room. The caller holds mu.
+func (g *gate) admit() {
+	for len(g.waiting) > 0 {
+		id, ok := g.take(time.Now())
+		if !ok {
+			return
+		}
+		g.waiting[0] <- id
+		g.waiting = g.waiting[1:]
+	}
+}
+
+func (g *gate) checkLater() {
+	if !g.checkDue && len(g.waiting) > 0 {
+		g.checkDue = true
+		time.AfterFunc(patience, g.check)
+	}
+}
+
+// check makes room for the jobs that still wait.
+func (g *gate) check() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if len(g.waiting) > 0 && g.spareNeeded.IsZero() && g.processors() > 1 {
+		g.setSpare(true)
+		g.spareNeeded = time.Now()
+		time.AfterFunc(spareFor, g.dropSpare)
+	}
+	g.admit()
+	g.checkDue = false
+	g.checkLater()
+}
+
+func (g *gate) dropSpare() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if left := spareFor - time.Since(g.spareNeeded); left > 0 {
+		time.AfterFunc(left, g.dropSpare)
+		return
+	}
+	g.setSpare(false)
+	g.spareNeeded = time.Time{}
+}

@@ -1,0 +1,74 @@
+package background
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func gateOf(cpus int) *gate {
+	var spare atomic.Bool
+	return &gate{setSpare: spare.Store, processors: func() int {
+		if spare.Load() {
+			return cpus + 1
+		}
+		return cpus
+	}}
+}
+
+func TestWhenJobsBegin(t *testing.T) {
+	const ms = time.Millisecond
+	for name, c := range map[string]struct {
+		cpus          int
+		lengths, want []time.Duration
+	}{
+		"one job may always run":              {1, []time.Duration{5 * ms, ms, ms}, []time.Duration{0, 5 * ms, 6 * ms}},
+		"the last processor stays free":       {3, []time.Duration{ms, ms, ms}, []time.Duration{0, 0, ms}},
+		"jobs that wait get the last CPU":     {2, []time.Duration{9 * ms, 9 * ms, ms}, []time.Duration{0, patience, 9 * ms}},
+		"a job that hangs delays others once": {1, []time.Duration{time.Hour, ms, ms}, []time.Duration{0, longestTurn, longestTurn + ms}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g, start, began := gateOf(c.cpus), time.Now(), make([]time.Duration, len(c.lengths))
+				var jobs sync.WaitGroup
+				for i, length := range c.lengths {
+					jobs.Go(func() {
+						defer g.leave(g.enter())
+						began[i] = time.Since(start)
+						time.Sleep(length)
+					})
+					synctest.Wait()
+				}
+				if jobs.Wait(); !slices.Equal(began, c.want) {
+					t.Errorf("the jobs began at %v, want %v", began, c.want)
+				}
+				if time.Sleep(spareFor); g.processors() != c.cpus || len(g.running) > 0 {
+					t.Errorf("afterwards there are %d processors and %d turns", g.processors(), len(g.running))
+				}
+			})
+		})
+	}
+}
+
+func TestAJobGivesItsTurnBack(t *testing.T) {
+	g := gateOf(2)
+	defer enabled.Store(enabled.Swap(&scheduler{gate: g}))
+	expect := func(when string, turns int) {
+		if len(g.running) != turns {
+			t.Errorf("%s, %d turns are taken", when, len(g.running))
+		}
+	}
+	if allocations := testing.AllocsPerRun(10, func() { Run(func() { expect("in a job", 1) }) }); allocations > 0 {
+		t.Errorf("a job allocates %v times", allocations)
+	}
+	defer func() { _ = recover(); expect("after a panic", 0) }()
+	var j Job
+	j.Run(func() {
+		j.Outside(func() { expect("outside", 0) })
+		expect("back inside", 1)
+		panic("in a job")
+	})
+}

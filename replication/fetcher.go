@@ -539,7 +539,13 @@ func (f *fetcher) holdBack() (wait time.Duration) {
 // throttled and not in sync (KIP-73). A move of the balancer has only its own throttle. The caller holds mu.
 func (f *fetcher) heldBack(n *followed, end int64) bool {
 	listed := f.source != nil || n.p.throttledAsFollower.Load() && n.p.copyTo(n.p.env.nodeID) == nil
-	return f.throttle != nil && listed && end < n.leadersMark && f.throttle.exceeded()
+	return f.throttle != nil && listed && f.throttle.exceeded() && f.mayWait(n, end)
+}
+
+// mayWait says whether a throttle may delay n. Producers wait for a member of the ISR, so it is never delayed, not even before the
+// first response, while leadersMark is unknown. The caller holds mu.
+func (f *fetcher) mayWait(n *followed, end int64) bool {
+	return end < n.leadersMark && (f.source != nil || n.p.outsideISR())
 }
 
 // throttlePause is when to look again at what is held back: the throttle may

@@ -187,7 +187,7 @@ func (f *following) countFetched(highWatermark, offsets, bytes int64) {
 // caller holds mu.
 func (f *fetcher) movePause(n *followed, end int64) time.Duration {
 	c := n.p.copyTo(n.p.env.nodeID)
-	if c == nil || end >= n.leadersMark {
+	if c == nil || !f.mayWait(n, end) {
 		return 0
 	}
 	if pause := c.pause(0); pause > 0 {

@@ -48,7 +48,7 @@ func TestATinyLimitDoesNotInterruptACopy(t *testing.T) {
 func TestKafkasThrottlesDoNotHoldBackAMove(t *testing.T) {
 	for reason, held := range map[string]bool{"": true, "heal": false} {
 		leader, _ := movingTo2(t, 1)
-		target := follower(t, 0)
+		target := laggingFollower(t, 0)
 		for p, part := range map[*Partition]*metadata.Partition{leader: {Leader: 1, Adding: []int32{2}}, target: {Leader: 9, Adding: []int32{target.env.nodeID}}} {
 			throttled(p)
 			p.env.leaderThrottle.record(1000)

@@ -3,11 +3,14 @@ package replication
 import (
 	"context"
 	"errors"
+	"math"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/gregor-broker/gregor/metadata"
 )
 
 // TestThrottleWindows: the rate is that of the windows kept, of which the first
@@ -126,7 +129,7 @@ func TestFollowerThrottles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &scriptedLeader{asked: make(chan FetchRequest), answers: make(chan func(*FetchResponse) error)}
 		f := newFetcher(l, fetchConfig{maxBytes: 1 << 20, responseMaxBytes: 1 << 20, minBytes: 1, maxWait: 500 * time.Millisecond, backoff: time.Second}, func() int64 { return 7 }, zerolog.Nop())
-		behind, silent, inSync, unlisted := follower(t, 0), follower(t, 1), follower(t, 2), follower(t, 3)
+		behind, silent, inSync, unlisted := laggingFollower(t, 0), laggingFollower(t, 1), laggingFollower(t, 2), laggingFollower(t, 3)
 		throttled(behind)
 		f.throttle = behind.env.followerThrottle
 		f.throttle.limit.Store(100)
@@ -177,4 +180,27 @@ func TestFollowerThrottles(t *testing.T) {
 		}
 		l.answers <- func(*FetchResponse) error { return errors.New("the end") }
 	})
+}
+
+// laggingFollower is a follower outside the ISR.
+func laggingFollower(t *testing.T, n int32) *Partition {
+	p := follower(t, n)
+	p.state.isr = []int32{2}
+	return p
+}
+
+func TestNoThrottleDelaysAMemberOfTheISR(t *testing.T) {
+	for _, reason := range []string{"", "drain"} {
+		for p, want := range map[*Partition]bool{follower(t, 0): false, laggingFollower(t, 0): true} {
+			throttled(p)
+			p.env.movesIn = newMoveThrottle(p.env.elapsed)
+			p.env.movesIn.setLimit(1)
+			p.followMove(&metadata.Partition{Leader: 2, Adding: []int32{1}, MoveReason: reason})
+			p.following.Load().countFetched(9, 1, 1<<20)
+			f, n := &fetcher{throttle: p.env.followerThrottle, cfg: fetchConfig{backoff: time.Second}}, &followed{p: p, leadersMark: math.MaxInt64}
+			if waits := f.heldBack(n, 1) || f.movePause(n, 1) > 0; waits != want {
+				t.Errorf("with the mark %q and the ISR %v, the follower waits: %v", reason, p.state.isr, waits)
+			}
+		}
+	}
 }

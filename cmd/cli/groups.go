@@ -268,7 +268,7 @@ func committedIn(resp kadm.FetchOffsetsResponse) (map[TopicPartition]kadm.Offset
 	out := map[TopicPartition]kadm.Offset{}
 	for topic, partitions := range resp.Fetched {
 		for p, o := range partitions {
-			if errors.Is(o.Err, kerr.TopicAuthorizationFailed) || errors.Is(o.Err, kerr.GroupAuthorizationFailed) {
+			if o.Err != nil && !errors.Is(o.Err, kerr.UnknownTopicOrPartition) && !errors.Is(o.Err, kerr.UnknownTopicID) {
 				return nil, Refused(o.Err)
 			}
 			if o.Err == nil && o.At >= 0 {

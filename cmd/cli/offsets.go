@@ -40,7 +40,7 @@ func (a *Admin) askOffsetsAt(ctx context.Context, partitions []TopicPartition, t
 		switch err := Refusal(one.ErrorCode, nil); {
 		case err == nil && one.Offset >= 0:
 			out[tp] = one.Offset
-		case err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition):
+		case err != nil && (time >= 0 || !errors.Is(err, kerr.UnknownTopicOrPartition)): // by time, an omission would mean "no such record"
 			a.missed[tp] = err
 		}
 	}

@@ -116,11 +116,11 @@ var layers = map[string]layer{
 		third: []string{kgo, kadm, kmsg, kerr, "golang.org/x/text"},
 	},
 	"cmd/cli/short": {
-		ours:  []string{"cmd/cli", "cmd/cli/internal/reason", "broker/source", "coordinator/records", "metadata", "metadata/balance", "node/follow", "protocol"},
+		ours:  []string{"cmd/cli", "cmd/cli/internal/reason", "cmd/cli/internal/reset", "broker/source", "coordinator/records", "metadata", "metadata/balance", "node/follow", "protocol"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra},
 	},
 	"cmd/cli/...": {
-		ours:  []string{"cmd/cli", "coordinator/records", "metadata", "protocol"},
+		ours:  []string{"cmd/cli", "cmd/cli/internal/reset", "coordinator/records", "metadata", "protocol"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra},
 	},
 	"broker": {
@@ -160,6 +160,8 @@ var layers = map[string]layer{
 	"internal/overlap":       {},
 	"internal/background":    {},
 	"internal/backoff":       {},
+	"internal/outcome":       {third: []string{kerr}},
+	"internal/offsetreset":   {third: []string{kerr, kmsg}},
 	"internal/pace":          {},
 	"node/internal/nodeauth": {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}, third: []string{zerolog}},
 

@@ -248,7 +248,7 @@ func (c *call) added() (map[string]string, error) {
 		return nil, err
 	}
 	if c.has("add-config") {
-		for _, pair := range outside(text, ',') {
+		for _, pair := range listed(outside(text, ',')) {
 			parts := outside(pair, '=')
 			if len(parts) != 2 {
 				return nil, wrongArgument("Invalid entity config: all configs to be added must be in the format \"key=val\" or  \"key=[val1,val2]\" to group values which contain commas.")

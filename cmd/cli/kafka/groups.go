@@ -351,7 +351,7 @@ func (c *call) spots(ctx context.Context, admin *cli.Admin) (out []cli.TopicPart
 		if len(parts) != 2 || parts[1] == "" {
 			return nil, nil, wrongArgument("Invalid topic arg '%s', expected topic name and partitions", text)
 		}
-		for id := range strings.SplitSeq(parts[1], ",") {
+		for _, id := range listed(strings.Split(parts[1], ",")) {
 			n, err := strconv.ParseInt(id, 10, 32)
 			if err != nil {
 				return nil, nil, wrongArgument("Invalid partition '%s' specified in topic arg '%s''", id, text)

@@ -1,15 +1,11 @@
 package kafka
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,6 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/reset"
+	"github.com/gregor-broker/gregor/internal/offsetreset"
+	"github.com/gregor-broker/gregor/internal/outcome"
 )
 
 // plan is where groups go on from.
@@ -39,7 +38,7 @@ func resetOffsets(ctx context.Context, c *call, admin *cli.Admin) error {
 	if c.has("execute") {
 		failed := resets.commit(ctx, admin)
 		if len(resets) == 1 && len(failed) == 1 {
-			return failed[ids[0]]
+			return c.commitError(ids[0], failed[ids[0]])
 		}
 		for _, id := range slices.Sorted(maps.Keys(failed)) {
 			delete(resets, id)
@@ -97,7 +96,7 @@ func (c *call) planResets(ctx context.Context, admin *cli.Admin, ids []string) (
 }
 
 // errNotAttempted is the outcome for the groups that were left after a timeout or an interrupt.
-var errNotAttempted = errors.New("The command stopped before it reached this group.")
+var errNotAttempted = outcome.Refusal(errors.New("The command stopped before it reached this group."))
 
 // commit returns the errors by group. An OffsetCommit request has only one group, so several are sent
 // at a time. After a timeout no more are sent, because each could take as long.
@@ -116,7 +115,7 @@ func (p plan) commit(ctx context.Context, admin *cli.Admin) map[string]error {
 			defer func() { <-turns }()
 			if timedOut.Load() || ctx.Err() != nil {
 				errs[i] = errNotAttempted
-			} else if errs[i] = commitOffsets(ctx, admin, id, p[id]); errors.Is(errs[i], context.DeadlineExceeded) {
+			} else if errs[i] = reset.Commit(ctx, admin, id, p[id]); errors.Is(errs[i], context.DeadlineExceeded) {
 				timedOut.Store(true)
 			}
 		})
@@ -131,15 +130,17 @@ func (p plan) commit(ctx context.Context, admin *cli.Admin) map[string]error {
 	return failed
 }
 
-// resetFailed names a group that is missing from the printed offsets. Without a response, or after a
-// timeout in the coordinator, the commit may still have been applied.
+// resetFailed names a group that is missing from the printed offsets.
 func (c *call) resetFailed(id string, err error) {
-	var refusal *cli.Error
-	outcome := "may or may not have been reset"
-	if errors.Is(err, errNotAttempted) || errors.As(err, &refusal) && !kerr.IsRetriable(kerr.ErrorForCode(refusal.Code)) {
-		outcome = "was not reset"
+	c.complain("Error: Group '%s' %s", id, reset.Explain(err))
+}
+
+// commitError is the error with which a tool ends after a commit. Kafka's text reads like a refusal, so any other result is printed first.
+func (c *call) commitError(id string, err error) error {
+	if err != nil && outcome.Of(err) != outcome.Refused {
+		c.resetFailed(id, err)
 	}
-	c.complain("Error: Group '%s' %s: %s", id, outcome, message(err))
+	return cli.Refused(err)
 }
 
 // planOfFile reads --from-file once for all groups.
@@ -152,17 +153,6 @@ func (c *call) planOfFile() (plan, error) {
 		c.planned, err = readPlan(file, c.values["group"])
 	}
 	return c.planned, err
-}
-
-func commitOffsets(ctx context.Context, admin *cli.Admin, id string, places map[cli.TopicPartition]int64) error {
-	if len(places) == 0 {
-		return nil
-	}
-	var offsets kadm.Offsets
-	for tp, at := range places {
-		offsets.AddOffset(tp.Topic, tp.Partition, at, -1)
-	}
-	return cli.Refused(admin.CommitAllOffsets(ctx, id, offsets))
 }
 
 func (p plan) print(c *call) {
@@ -208,12 +198,41 @@ func quoted(field string) string {
 
 // newOffsets finds where a group goes on from.
 func (c *call) newOffsets(ctx context.Context, admin *cli.Admin, id string, committed map[cli.TopicPartition]kadm.Offset) (map[cli.TopicPartition]int64, error) {
-	offsets, err := c.findOffsets(ctx, admin, id, committed)
-	// A group is moved in all of the partitions or in none.
-	return offsets, cmp.Or(err, admin.Incomplete())
+	targets, err := c.resetTargets(ctx, admin, id, committed)
+	if err != nil || targets == nil {
+		return nil, err
+	}
+	changes, err := reset.Plan(ctx, admin, targets, committed)
+	if shift, ok := errors.AsType[*offsetreset.ShiftError](err); ok {
+		return nil, wrongArgument("%s", shift)
+	} else if err != nil {
+		return nil, err
+	}
+	for _, change := range changes {
+		c.warnOfAdjustment(change, targets[change.Partition].Kind)
+	}
+	return offsetreset.NewOffsets(changes), nil
 }
 
-func (c *call) findOffsets(ctx context.Context, admin *cli.Admin, id string, committed map[cli.TopicPartition]kadm.Offset) (_ map[cli.TopicPartition]int64, err error) {
+// warnOfAdjustment says why a partition does not get the offset that was asked for.
+func (c *call) warnOfAdjustment(change reset.Change, kind offsetreset.Kind) {
+	switch tp := change.Partition; {
+	case kind == offsetreset.Time && change.Wanted == offsetreset.None:
+		fmt.Fprintf(c.Out, "\nWarn: Partition %d from topic %s is empty. Falling back to latest known offset.\n", tp.Partition, tp.Topic)
+	case (kind == offsetreset.Offset || kind == offsetreset.Shift) && change.Wanted != change.New:
+		comparison := "higher than latest"
+		if change.Wanted < change.New {
+			comparison = "lower than earliest"
+		}
+		c.log("WARN", "org.apache.kafka.tools.GroupOffsetsResetter",
+			fmt.Sprintf("New offset (%d) is %s offset for topic partition %s. Value will be set to %d.", change.Wanted, comparison, tp, change.New))
+	}
+}
+
+type resetTargets = map[cli.TopicPartition]offsetreset.Target
+
+// resetTargets is nil for a group that --from-file does not have.
+func (c *call) resetTargets(ctx context.Context, admin *cli.Admin, id string, committed map[cli.TopicPartition]kadm.Offset) (_ resetTargets, err error) {
 	var spots []cli.TopicPartition
 	switch {
 	case c.has("all-topics"):
@@ -232,75 +251,61 @@ func (c *call) findOffsets(ctx context.Context, admin *cli.Admin, id string, com
 	if err := mustLead(ctx, admin, spots); err != nil {
 		return nil, err
 	}
-	to := func(at func(cli.TopicPartition) int64) map[cli.TopicPartition]int64 {
-		out := map[cli.TopicPartition]int64{}
-		for _, s := range spots {
-			out[s] = at(s)
-		}
-		return out
+	if !c.has("from-file") {
+		to, err := c.resetTarget()
+		return offsetreset.All(spots, to), err
 	}
+	planned, err := c.planOfFile()
+	if err != nil {
+		return nil, err
+	}
+	if planned[id] == nil {
+		c.printFailure("No reset plan for group " + id + " found.")
+		return nil, nil
+	}
+	targets := resetTargets{}
+	for tp, offset := range planned[id] {
+		targets[tp] = offsetreset.Target{Kind: offsetreset.Offset, N: offset}
+	}
+	return targets, mustLead(ctx, admin, partitionsIn(planned[id]))
+}
+
+// resetTarget reads the option that has the same target for all partitions.
+func (c *call) resetTarget() (to offsetreset.Target, err error) {
 	switch {
 	case c.has("to-offset"):
-		n, err := c.number("to-offset", 64)
-		if err != nil {
-			return nil, err
-		}
-		return c.inRange(ctx, admin, to(func(cli.TopicPartition) int64 { return n }))
+		to.Kind = offsetreset.Offset
+		to.N, err = c.number("to-offset", 64)
 	case c.has("to-earliest"):
-		return admin.OffsetsAt(ctx, spots, cli.Earliest)
+		to.Kind = offsetreset.Earliest
 	case c.has("to-latest"):
-		return admin.OffsetsAt(ctx, spots, cli.Latest)
+		to.Kind = offsetreset.Latest
 	case c.has("shift-by"):
-		n, err := c.number("shift-by", 64)
-		if err != nil {
-			return nil, err
-		}
-		for _, s := range spots {
-			if _, ok := committed[s]; !ok {
-				return nil, wrongArgument("Cannot shift offset for partition %s-%d since there is no current committed offset", s.Topic, s.Partition)
-			}
-		}
-		return c.inRange(ctx, admin, to(func(s cli.TopicPartition) int64 { return committed[s].At + n }))
+		to.Kind = offsetreset.Shift
+		to.N, err = c.number("shift-by", 64)
 	case c.has("to-datetime"):
 		text, err := c.text("to-datetime")
 		if err != nil {
-			return nil, err
+			return to, err
 		}
 		at, err := datetime(text)
-		if err != nil {
-			return nil, err
-		}
-		return c.since(ctx, admin, spots, at)
+		return offsetreset.Target{Kind: offsetreset.Time, At: at}, err
 	case c.has("by-duration"):
 		text, err := c.text("by-duration")
 		if err != nil {
-			return nil, err
+			return to, err
 		}
 		ago, err := cli.ParseDuration(text)
 		if err != nil {
-			return nil, &exception{"java.time.format.DateTimeParseException", err.Error()}
+			return to, &exception{"java.time.format.DateTimeParseException", err.Error()}
 		}
-		return c.since(ctx, admin, spots, c.began.Add(-ago))
-	case c.has("from-file"):
-		planned, err := c.planOfFile()
-		if err != nil {
-			return nil, err
-		}
-		if planned[id] == nil {
-			c.printFailure("No reset plan for group " + id + " found.")
-			return nil, nil
-		}
-		return c.inRange(ctx, admin, planned[id])
+		to.Kind, to.At = offsetreset.Time, c.began.Add(-ago)
 	case c.has("to-current"):
-		ends, err := admin.OffsetsAt(ctx, spots, cli.Latest)
-		return to(func(s cli.TopicPartition) int64 {
-			if o, ok := committed[s]; ok && o.At >= 0 {
-				return o.At
-			}
-			return ends[s]
-		}), err
+		to.Kind = offsetreset.Current
+	default:
+		err = misused("Option '[reset-offsets]' requires one of the following scenarios: [[%s]]", strings.Join(groupPlaces, "], ["))
 	}
-	return nil, misused("Option '[reset-offsets]' requires one of the following scenarios: [[%s]]", strings.Join(groupPlaces, "], ["))
+	return to, err
 }
 
 // mustLead refuses partitions that do not exist or have no leader.
@@ -337,100 +342,12 @@ func mustLead(ctx context.Context, admin *cli.Admin, spots []cli.TopicPartition)
 	return nil
 }
 
-// inRange moves offsets that no record can have to the nearest end of the log.
-func (c *call) inRange(ctx context.Context, admin *cli.Admin, offsets map[cli.TopicPartition]int64) (map[cli.TopicPartition]int64, error) {
-	spots := slices.SortedFunc(maps.Keys(offsets), cli.TopicPartition.Compare)
-	starts, err := admin.OffsetsAt(ctx, spots, cli.Earliest)
-	if err != nil {
-		return nil, err
-	}
-	ends, err := admin.OffsetsAt(ctx, spots, cli.Latest)
-	if err != nil {
-		return nil, err
-	}
-	for _, s := range spots {
-		start, known := starts[s]
-		end, alsoKnown := ends[s]
-		if !known || !alsoKnown {
-			text := fmt.Sprintf("The partitions \"%s-%d\" do not exist", s.Topic, s.Partition)
-			return nil, cli.Refusal(kerr.UnknownTopicOrPartition.Code, &text)
-		}
-		at, bound, comparison, which := offsets[s], end, "higher", "latest"
-		if at < start {
-			bound, comparison, which = start, "lower", "earliest"
-		} else if at <= end {
-			continue
-		}
-		c.log("WARN", "org.apache.kafka.tools.GroupOffsetsResetter",
-			fmt.Sprintf("New offset (%d) is %s than %s offset for topic partition %s-%d. Value will be set to %d.", at, comparison, which, s.Topic, s.Partition, bound))
-		offsets[s] = bound
-	}
-	return offsets, nil
-}
-
-// since finds the first records from a time on; the end of the log where there are none.
-func (c *call) since(ctx context.Context, admin *cli.Admin, spots []cli.TopicPartition, at time.Time) (map[cli.TopicPartition]int64, error) {
-	found, err := admin.OffsetsAt(ctx, spots, max(at.UnixMilli(), 0))
-	if err != nil {
-		return nil, err
-	}
-	var rest []cli.TopicPartition
-	for _, s := range slices.SortedFunc(slices.Values(spots), cli.TopicPartition.Compare) {
-		if _, ok := found[s]; !ok {
-			fmt.Fprintf(c.Out, "\nWarn: Partition %d from topic %s is empty. Falling back to latest known offset.\n", s.Partition, s.Topic)
-			rest = append(rest, s)
-		}
-	}
-	ends, err := admin.OffsetsAt(ctx, rest, cli.Latest)
-	maps.Copy(found, ends)
-	return found, err
-}
-
 // datetime reads a time of ISO 8601, which is UTC where it names no zone.
 func datetime(text string) (time.Time, error) {
-	for _, layout := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04:05Z07:00", "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07"} {
-		if t, err := time.Parse(layout, text); err == nil {
+	for _, zone := range []string{"", "Z07:00", "Z0700", "Z07"} {
+		if t, err := time.Parse("2006-1-2T15:4:5"+zone, text); err == nil { // leading zeros are optional
 			return t, nil
 		}
 	}
 	return time.Time{}, &exception{"java.lang.RuntimeException", fmt.Sprintf("java.text.ParseException: Unparseable date: \"%s\"", text)}
-}
-
-// readPlan reads what --export printed: topic, partition and offset, with the group in
-// front where there were several.
-func readPlan(file string, groups []string) (plan, error) {
-	text, err := cli.ReadText(file)
-	if err != nil {
-		return nil, &exception{"java.lang.RuntimeException", err.Error()}
-	}
-	r := csv.NewReader(bytes.NewReader(text))
-	r.FieldsPerRecord, r.TrimLeadingSpace = -1, true
-	rows, err := r.ReadAll()
-	out := plan{}
-	for i, row := range rows {
-		if len(row) == 1 && strings.TrimSpace(row[0]) == "" {
-			continue
-		}
-		if len(row) == 3 && len(groups) == 1 {
-			row = append([]string{groups[0]}, row...)
-		}
-		var partition, offset int64
-		if len(row) == 4 {
-			partition, err = strconv.ParseInt(strings.TrimSpace(row[2]), 10, 32)
-			if err == nil {
-				offset, err = strconv.ParseInt(strings.TrimSpace(row[3]), 10, 64)
-			}
-		}
-		if len(row) != 4 || err != nil {
-			return nil, &exception{"java.lang.RuntimeException", fmt.Sprintf("%s: row %d is not topic,partition,offset nor group,topic,partition,offset; separate the fields by commas", file, i+1)}
-		}
-		if out[row[0]] == nil {
-			out[row[0]] = map[cli.TopicPartition]int64{}
-		}
-		out[row[0]][cli.TopicPartition{Topic: row[1], Partition: int32(partition)}] = offset
-	}
-	if err != nil {
-		return nil, &exception{"java.lang.RuntimeException", file + ": " + err.Error()}
-	}
-	return out, nil
 }

@@ -107,3 +107,14 @@ func (o object) MarshalJSON() ([]byte, error) {
 	}
 	return append(out.Bytes(), '}'), nil
 }
+
+// withoutTrailingEmpty drops the empty fields at the end of a list, as Java's String.split does.
+func withoutTrailingEmpty(fields []string) []string {
+	for len(fields) > 0 && fields[len(fields)-1] == "" {
+		fields = fields[:len(fields)-1]
+	}
+	return fields
+}
+
+// listed is withoutTrailingEmpty for a list that needs an item. It keeps one empty field for the caller to reject.
+func listed(fields []string) []string { return fields[:max(1, len(withoutTrailingEmpty(fields)))] }

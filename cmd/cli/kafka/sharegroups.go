@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/reset"
 )
 
 var shareGroups = groupKind{
@@ -90,7 +91,7 @@ func resetShareOffsets(ctx context.Context, c *call, admin *cli.Admin) error {
 	}
 	offsets, err := c.newOffsets(ctx, admin, id, current)
 	if err == nil && len(offsets) > 0 && c.has("execute") {
-		err = alterShareOffsets(ctx, admin, id, offsets)
+		err = c.commitError(id, reset.CommitShare(ctx, admin, id, offsets))
 	}
 	switch {
 	case err != nil:
@@ -102,28 +103,6 @@ func resetShareOffsets(ctx context.Context, c *call, admin *cli.Admin) error {
 		plan{id: offsets}.print(c)
 	}
 	return err
-}
-
-func alterShareOffsets(ctx context.Context, admin *cli.Admin, id string, offsets map[cli.TopicPartition]int64) error {
-	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
-	req.GroupID = id
-	for topic, partitions := range byTopic(partitionsIn(offsets)) {
-		t := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: topic}
-		for _, p := range partitions {
-			t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: p, StartOffset: offsets[topicPartition(topic, p)]})
-		}
-		req.Topics = append(req.Topics, t)
-	}
-	resp, err := req.RequestWith(ctx, admin)
-	if err != nil {
-		return err
-	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			err = cmp.Or(err, cli.Refusal(p.ErrorCode, p.ErrorMessage))
-		}
-	}
-	return cmp.Or(cli.Refusal(resp.ErrorCode, resp.ErrorMessage), err)
 }
 
 func deleteShareOffsets(ctx context.Context, c *call, admin *cli.Admin) (err error) {

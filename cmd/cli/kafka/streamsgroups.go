@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/reset"
 )
 
 var streamsGroups = groupKind{
@@ -266,8 +267,8 @@ func (g application) reset(ctx context.Context, c *call, admin *cli.Admin) (map[
 		}
 	}
 	if c.has("execute") {
-		if err := commitOffsets(ctx, admin, g.Group, offsets); err != nil {
-			return nil, err
+		if err := reset.Commit(ctx, admin, g.Group, offsets); err != nil {
+			return nil, c.commitError(g.Group, err)
 		}
 		c.deleteInternalTopics(ctx, admin, g.Group, g.doomedTopics(c))
 	}

@@ -17,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/reset"
+	"github.com/gregor-broker/gregor/internal/offsetreset"
 )
 
 func newGroup(f *flags) *cobra.Command {
@@ -309,12 +311,11 @@ func (f *flags) reset(ctx context.Context, cmd *cobra.Command, admin *cli.Admin,
 	if len(partitions) == 0 {
 		return fmt.Errorf("%s has no offsets; -t names the topics that it is to begin with", group)
 	}
-	places, err := at.find(ctx, admin, partitions)
-	if err != nil {
+	changes, err := reset.Plan(ctx, admin, offsetreset.All(partitions, offsetreset.Target(at)), committed)
+	if admin.Incomplete() != nil { // the caller names the partitions
+		return fmt.Errorf("%s was not reset", group)
+	} else if err != nil {
 		return err
-	}
-	if admin.Incomplete() != nil {
-		return fmt.Errorf("%s was not moved", group)
 	}
 	type row struct {
 		Topic     string `json:"topic"`
@@ -323,29 +324,29 @@ func (f *flags) reset(ctx context.Context, cmd *cobra.Command, admin *cli.Admin,
 		New       int64  `json:"new"`
 	}
 	rows, lines := []row{}, &table{head: []string{"TOPIC", "PARTITION", "OLD", "NEW"}}
-	var offsets kadm.Offsets
-	for _, p := range slices.SortedFunc(maps.Keys(places), cli.TopicPartition.Compare) {
-		r, old := row{Topic: p.Topic, Partition: p.Partition, New: places[p]}, "-"
-		if o, ok := committed[p]; ok {
-			r.Old, old = &o.At, strconv.FormatInt(o.At, 10)
+	for _, c := range changes {
+		r, old := row{Topic: c.Partition.Topic, Partition: c.Partition.Partition, New: c.New}, "-"
+		if c.Old != offsetreset.None {
+			r.Old, old = &c.Old, strconv.FormatInt(c.Old, 10)
 		}
 		rows = append(rows, r)
-		lines.add(p.Topic, int64(p.Partition), old, r.New)
-		offsets.AddOffset(p.Topic, p.Partition, r.New, -1)
+		lines.add(r.Topic, int64(r.Partition), old, r.New)
 	}
 	if !dry {
-		if err := commit(ctx, admin, group, offsets); err != nil {
+		if err := commit(ctx, admin, group, offsetreset.NewOffsets(changes)); err != nil {
 			return err
 		}
 	}
 	return f.print(cmd.OutOrStdout(), rows, lines)
 }
 
-func commit(ctx context.Context, admin *cli.Admin, group string, offsets kadm.Offsets) error {
+func commit(ctx context.Context, admin *cli.Admin, group string, offsets map[cli.TopicPartition]int64) error {
 	g, err := admin.ReadingGroup(ctx, group)
 	if err == nil && len(g.Members) > 0 {
 		return fmt.Errorf("%s has %d members, which would overwrite the offsets: stop them first", group, len(g.Members))
 	}
-	done, err := admin.CommitOffsets(ctx, group, offsets)
-	return cmp.Or(errors.Join(err), done.Error())
+	if err := reset.Commit(ctx, admin, group, offsets); err != nil {
+		return fmt.Errorf("%s %s", group, reset.Explain(err))
+	}
+	return nil
 }

@@ -3,18 +3,20 @@ package short
 import (
 	"testing"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/offsetreset"
 )
 
 var now = time.Date(2030, 5, 6, 7, 8, 9, 0, time.UTC)
 
 func TestParsePlace(t *testing.T) {
 	for text, want := range map[string]place{
-		"start": {kind: atStart}, "end": {kind: atEnd}, "42": {kind: atOffset, offset: 42}, "0": {kind: atOffset},
-		"-5": {kind: beforeEnd, offset: 5}, "10m": {kind: atTime, at: now.Add(-10 * time.Minute)},
-		"1d": {kind: atTime, at: now.Add(-24 * time.Hour)}, "2d12h": {kind: atTime, at: now.Add(-60 * time.Hour)},
-		"2030-01-02T03:04:05": {kind: atTime, at: time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)},
-		"2030-01-02 03:04":    {kind: atTime, at: time.Date(2030, 1, 2, 3, 4, 0, 0, time.UTC)},
-		"2030-01-02":          {kind: atTime, at: time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC)},
+		"start": {Kind: offsetreset.Earliest}, "end": {Kind: offsetreset.Latest}, "42": {Kind: offsetreset.Offset, N: 42}, "0": {Kind: offsetreset.Offset},
+		"-5": {Kind: offsetreset.BeforeEnd, N: 5}, "10m": {Kind: offsetreset.Time, At: now.Add(-10 * time.Minute)},
+		"1d": {Kind: offsetreset.Time, At: now.Add(-24 * time.Hour)}, "2d12h": {Kind: offsetreset.Time, At: now.Add(-60 * time.Hour)},
+		"2030-01-02T03:04:05": {Kind: offsetreset.Time, At: time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)},
+		"2030-01-02 03:04":    {Kind: offsetreset.Time, At: time.Date(2030, 1, 2, 3, 4, 0, 0, time.UTC)},
+		"2030-01-02":          {Kind: offsetreset.Time, At: time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC)},
 	} {
 		if got, err := parsePlace(text, now); err != nil || got != want {
 			t.Errorf("%s is %+v (%v), want %+v", text, got, err, want)
@@ -32,7 +34,7 @@ func FuzzParsePlace(f *testing.F) {
 	f.Add("-5")
 	f.Fuzz(func(t *testing.T, text string) {
 		p, err := parsePlace(text, now)
-		if err == nil && p.kind == atTime && p.at.IsZero() {
+		if err == nil && p.Kind == offsetreset.Time && p.At.IsZero() {
 			t.Errorf("%q is no time", text)
 		}
 	})

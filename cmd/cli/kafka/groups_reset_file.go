@@ -1,0 +1,63 @@
+package kafka
+
+import (
+	"bytes"
+	"encoding/csv"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// readPlan reads what --export printed: topic, partition and offset, with the group in front if there were several groups.
+// The first row decides the format of all rows, so that a row with a comma too many cannot count as another group's row.
+func readPlan(file string, groups []string) (plan, error) {
+	text, err := cli.ReadText(file)
+	if err != nil {
+		return nil, &exception{"java.lang.RuntimeException", err.Error()}
+	}
+	r := csv.NewReader(bytes.NewReader(text))
+	r.FieldsPerRecord, r.TrimLeadingSpace = -1, true
+	rows, err := r.ReadAll()
+	if err != nil {
+		return nil, &exception{"java.lang.RuntimeException", file + ": " + err.Error()}
+	}
+	out, oneGroup, format := plan{}, false, "topic,partition,offset (with one --group) nor group,topic,partition,offset"
+	for i, row := range rows {
+		if row = withoutTrailingEmpty(row); len(row) == 0 {
+			continue
+		}
+		if len(out) == 0 {
+			oneGroup = len(row) == 3 && len(groups) == 1
+		}
+		if oneGroup {
+			row = append([]string{groups[0]}, row...)
+		}
+		if !out.addRow(row) {
+			return nil, &exception{"java.lang.RuntimeException", fmt.Sprintf("%s: row %d is not %s; separate the fields by commas", file, i+1, format)}
+		}
+		if format = "topic,partition,offset like the first row"; !oneGroup {
+			format = "group," + format
+		}
+	}
+	return out, nil
+}
+
+// addRow adds a row with a group, a topic, a partition and an offset. It reports whether the row is valid.
+func (p plan) addRow(row []string) bool {
+	if len(row) != 4 {
+		return false
+	}
+	partition, partitionErr := strconv.ParseInt(strings.TrimSpace(row[2]), 10, 32)
+	offset, offsetErr := strconv.ParseInt(strings.TrimSpace(row[3]), 10, 64)
+	if partitionErr != nil || offsetErr != nil || partition < 0 || metadata.NameProblem(row[1]) != "" {
+		return false
+	}
+	if p[row[0]] == nil {
+		p[row[0]] = map[cli.TopicPartition]int64{}
+	}
+	p[row[0]][topicPartition(row[1], int32(partition))] = offset
+	return true
+}

@@ -1,0 +1,31 @@
+package kafka_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/gregor-broker/gregor/brokertest"
+)
+
+func TestResetTakesOnlyCompleteInput(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	b.CreateTopic("orders", 2)
+	sh := newShell(t, b)
+	const tool = "kafka-consumer-groups SERVER --group g --reset-offsets --execute --export "
+	sh.file("thousands.csv", "orders,0,5\norders,1,1,500\n")
+	sh.expect(1, tool+"--from-file DIR/thousands.csv", "row 2 is not topic,partition,offset like the first row")
+	sh.expect(0, "kafka-consumer-groups SERVER --describe --group g", "not found")
+	sh.file("comma.csv", "orders,1,0,\n")
+	sh.expect(0, tool+"--from-file DIR/comma.csv", "orders,1,0")
+	sh.expect(0, tool+"--topic orders:0, --to-datetime 2020-1-1T0:00:00.000", "orders,0,0")
+	sh.expect(1, tool+"--topic orders:, --to-earliest")
+	sh.expect(0, "kafka-configs SERVER --alter --topic orders --add-config retention.ms=1,")
+
+	b.Inject(brokertest.Fault{API: "OffsetCommit", Error: "UNKNOWN_SERVER_ERROR"})
+	sh.expect(1, tool+"--topic orders --to-earliest", "may or may not have been reset")
+	b.Inject(brokertest.Fault{API: "ListOffsets", Error: "UNKNOWN_SERVER_ERROR"})
+	if printed := sh.expect(1, tool+"--topic orders --by-duration PT1H", "are not known"); strings.Contains(printed, "is empty") {
+		t.Errorf("a failed lookup counts as an empty partition:\n%s", printed)
+	}
+}

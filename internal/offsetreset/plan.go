@@ -1,0 +1,117 @@
+// Package offsetreset resets the offsets of a group, for the console, gregor group reset, and Kafka's tools for all types of groups.
+//
+// A reset has two steps. Request.Plan changes nothing, and fails unless every lookup has a response for every partition. Group.Commit
+// then stores exactly the planned offsets, and says what became of each partition.
+package offsetreset
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// topicPartition has the fields of protocol.TopicPartition, which is in a higher layer.
+type topicPartition = struct {
+	Topic     string
+	Partition int32
+}
+
+// Partition is protocol.TopicPartition.
+type Partition[P any] interface {
+	~topicPartition
+	fmt.Stringer
+	Compare(P) int
+}
+
+// Lookup is ListOffsets. It returns None for a partition that has no record at or after the timestamp, and leaves out a partition for
+// which it has no response.
+type Lookup[P Partition[P]] func(partitions []P, timestamp int64) (map[P]int64, error)
+
+// Request describes a reset.
+type Request[P Partition[P]] struct {
+	Targets map[P]Target
+	// Committed has all offsets that the group has in these partitions.
+	Committed map[P]int64
+}
+
+// All gives each partition the same target.
+func All[P Partition[P]](partitions []P, to Target) map[P]Target {
+	targets := make(map[P]Target, len(partitions))
+	for _, p := range partitions {
+		targets[p] = to
+	}
+	return targets
+}
+
+// Change is the plan for one partition.
+type Change[P Partition[P]] struct {
+	Partition P
+	// Old is None if the group has no offset. Wanted and New are the results of Target.In.
+	Old, Wanted, New int64
+}
+
+// UnknownError says that a lookup has no offset for a partition.
+type UnknownError struct{ Partition string }
+
+func (e *UnknownError) Error() string { return "The offsets of " + e.Partition + " are unknown now." }
+
+// ShiftError says that a partition has no offset from which to shift. It has the text of Kafka's tools.
+type ShiftError struct{ Partition string }
+
+func (e *ShiftError) Error() string {
+	return "Cannot shift offset for partition " + e.Partition + " since there is no current committed offset"
+}
+
+// Plan returns a change for each partition, in their order.
+func (r Request[P]) Plan(lookup Lookup[P]) ([]Change[P], error) {
+	const latest, earliest = -1, -2
+	partitions := sorted(r.Targets)
+	// The ends are read before the times. Otherwise a record that arrives between the two lookups would be skipped.
+	timestamps, asked := []int64{earliest, latest}, map[int64][]P{earliest: partitions, latest: partitions}
+	for _, p := range partitions {
+		if to := r.Targets[p]; to.Kind == Time {
+			if asked[to.Timestamp()] == nil {
+				timestamps = append(timestamps, to.Timestamp())
+			}
+			asked[to.Timestamp()] = append(asked[to.Timestamp()], p)
+		}
+	}
+	found := map[int64]map[P]int64{}
+	for _, timestamp := range timestamps {
+		offsets, err := lookup(asked[timestamp], timestamp)
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range asked[timestamp] {
+			if offset, ok := offsets[p]; !ok || offset < 0 && timestamp < 0 {
+				return nil, &UnknownError{p.String()}
+			}
+		}
+		found[timestamp] = offsets
+	}
+	changes := make([]Change[P], len(partitions))
+	for i, p := range partitions {
+		to, c := r.Targets[p], Change[P]{Partition: p, Old: None}
+		if old, ok := r.Committed[p]; ok && old >= 0 {
+			c.Old = old
+		} else if to.Kind == Shift {
+			return nil, &ShiftError{p.String()}
+		}
+		c.Wanted, c.New = to.In(Log{Start: found[earliest][p], End: found[latest][p], AtTime: found[to.Timestamp()][p], Committed: c.Old})
+		changes[i] = c
+	}
+	return changes, nil
+}
+
+// NewOffsets returns what a plan commits.
+func NewOffsets[P Partition[P]](changes []Change[P]) map[P]int64 {
+	offsets := make(map[P]int64, len(changes))
+	for _, c := range changes {
+		offsets[c.Partition] = c.New
+	}
+	return offsets
+}
+
+func sorted[P Partition[P], V any](m map[P]V) []P {
+	return slices.SortedFunc(maps.Keys(m), P.Compare)
+}

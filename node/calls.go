@@ -27,6 +27,7 @@ var (
 func (n *Node) registerCalls() {
 	followCall.Handle(n.calls, rpc.Infallible(n.follow.Answer))
 	producersCall.Handle(n.calls, n.producersAtStart)
+	bucketProbeCall.Handle(n.calls, rpc.Infallible(n.probeBucket))
 	failuresCall.Handle(n.calls, rpc.Infallible(n.failuresHere))
 	curvesCall.Handle(n.calls, rpc.Infallible(func(_ context.Context, q curves.Question) *curves.Answer { return n.curves.Answer(q) }))
 	invalidateCall.Handle(n.calls, rpc.Infallible(n.invalidateShareStatesHere))

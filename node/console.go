@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/auth"
@@ -15,6 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/failures"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/balance"
 	"github.com/gregor-broker/gregor/web/console"
 )
 
@@ -34,7 +36,7 @@ func (n *Node) console(o *Options) *console.Site {
 	return console.New(console.Options{
 		Memory: o.MemoryLimit, Cluster: consoleCluster{n}, Schemas: n.registry, BrokerID: n.id, Version: o.Version, Now: o.Now, ReadOnly: o.Config.Bool("console.read.only"),
 		RegistryOff: o.Config.String(registryAddress) == "", Links: n.followAPI(n.follow), Balancer: n.balanceAPI(), Reads: n.mayRead,
-		Policy: policy, Decodes: n.registry.MayDecode, Bucket: n.consoleBucket(o.Config),
+		Policy: policy, Decodes: n.registry.MayDecode, Bucket: n.consoleBucket(o.Config), BalancerControl: consoleCluster{n},
 		CompactionHolds: func(ctx context.Context, who console.Viewer) []console.CompactionHold {
 			if !n.describesCluster(who) {
 				return nil
@@ -108,9 +110,12 @@ func (c consoleCluster) Failures(ctx context.Context, who console.Viewer, broker
 	if err != nil {
 		return nil, err
 	}
+	mayDescribe := func(r failures.Resource) bool {
+		return c.n.access == nil || c.n.access.Foresee(access.ClientOf(who), access.Question{Operation: metadata.ACLDescribe, Type: r.Type, Name: r.Name}).Allowed
+	}
 	out := make([]console.Failure, len(found))
 	for i, f := range found {
-		out[i] = console.Failure{Failure: f, Broker: broker}
+		out[i] = console.Failure{Failure: f.Redacted(mayDescribe), Broker: broker}
 	}
 	return out, nil
 }
@@ -126,4 +131,24 @@ func (n *Node) failuresHere(_ context.Context, req failuresRequest) []failures.F
 
 func (c consoleCluster) InTransaction(ctx context.Context, producer int64, topic string, partition int32) (bool, error) {
 	return c.n.reconciler.InTransaction(ctx, producer, topic, partition)
+}
+
+func (c consoleCluster) CheckDrain(ctx context.Context, who console.Viewer, broker int32) (*balance.DrainCheck, error) {
+	if !c.mayBalance(who, metadata.ACLDescribe) {
+		return nil, kerr.ClusterAuthorizationFailed
+	}
+	return c.n.balanceAPI().CheckDrain(ctx, who, []int32{broker})
+}
+
+func (c consoleCluster) SetPaused(ctx context.Context, who console.Viewer, paused bool) error {
+	if !c.mayBalance(who, metadata.ACLAlter) {
+		return kerr.ClusterAuthorizationFailed
+	}
+	c.n.log.Info().Stringer("principal", who.Principal).Stringer("from", who.Address).Bool("paused", paused).Msg("the console pauses or resumes the balancer")
+	return c.n.balancer.SetPaused(ctx, paused)
+}
+
+// mayBalance checks and audits a permission as the routes under /balance do.
+func (c consoleCluster) mayBalance(who console.Viewer, operation metadata.ACLOperation) bool {
+	return c.n.gate.Allows(who, "Balance", operation, metadata.ACLCluster, metadata.ACLClusterName)
 }

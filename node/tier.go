@@ -9,7 +9,6 @@ import (
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier"
 	"github.com/gregor-broker/gregor/storage/remote"
-	"github.com/gregor-broker/gregor/web/console"
 )
 
 // tierParts are a broker's parts that use the bucket. All are nil without remote.storage.url.
@@ -86,12 +85,4 @@ func (n *Node) runTier() {
 		n.background.Go(func() { n.tier.copier.Run(n.ctx, n.partitions) })
 		n.background.Go(func() { n.backup.Run(n.ctx) })
 	}
-}
-
-// consoleBucket is nil without a bucket.
-func (n *Node) consoleBucket(v *config.Values) *console.Bucket {
-	if !v.HasBucket() {
-		return nil
-	}
-	return &console.Bucket{Interval: v.Duration("remote.backup.interval.ms"), DescribesCluster: n.describesCluster}
 }

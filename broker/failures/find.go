@@ -25,7 +25,7 @@ type Finder struct {
 // mostLooked bounds how many parts of an answer are looked at.
 const mostLooked = 10_000
 
-func (f *Finder) add(code int16, text *string, about string) {
+func (f *Finder) add(code int16, text *string, about subject) {
 	if slices.Contains(everyday, code) {
 		return
 	}
@@ -44,15 +44,28 @@ func (f *Finder) add(code int16, text *string, about string) {
 	}
 	one := &f.Found[at]
 	switch {
-	case about == "":
+	case about.text == "":
 	case len(one.About) < mostAbout:
-		one.About = append(one.About, strings.Clone(about))
+		one.About = append(one.About, strings.Clone(about.text))
+		one.Resources = append(one.Resources, Resource{about.Type, strings.Clone(about.Name)})
 	case len(one.About) == mostAbout:
 		one.About = append(one.About, "…")
 	}
 }
 
-func partitionText(topic string, id int32) string { return topic + "-" + strconv.Itoa(int(id)) }
+// subject is what a part of a response is about.
+type subject struct {
+	Resource
+	text string
+}
+
+func named(kind metadata.ACLResourceType, name string) subject {
+	return subject{Resource{kind, name}, name}
+}
+
+func (s subject) partition(id int32) subject {
+	return subject{s.Resource, s.text + "-" + strconv.Itoa(int(id))}
+}
 
 func (f *Finder) topic(name string, id metadata.ID) string {
 	if name == "" {
@@ -67,6 +80,11 @@ func (f *Finder) topic(name string, id metadata.ID) string {
 // naming are the fields that say what a part of an answer is about.
 var naming = []string{"Topic", "Group", "GroupID", "Name", "ResourceName", "TransactionalID", "Key", "Resource"}
 
+// namedTypes are the types of the resources in those fields, where the field tells the type.
+var namedTypes = map[string]metadata.ACLResourceType{
+	"Topic": metadata.ACLTopic, "Group": metadata.ACLGroup, "GroupID": metadata.ACLGroup, "TransactionalID": metadata.ACLTransactionalID,
+}
+
 // valueOf is a field of a struct, nil if it has none of that name.
 func valueOf(v reflect.Value, name string) any {
 	if field := v.FieldByName(name); field.IsValid() {
@@ -76,7 +94,7 @@ func valueOf(v reflect.Value, name string) any {
 }
 
 // in looks for codes in an answer and in all that it lists.
-func (f *Finder) in(v reflect.Value, within string) {
+func (f *Finder) in(v reflect.Value, within subject) {
 	if f.looked++; f.looked > mostLooked {
 		return
 	}
@@ -88,15 +106,15 @@ func (f *Finder) in(v reflect.Value, within string) {
 			field = field.Elem()
 		}
 		if field.IsValid() && field.Kind() == reflect.String && field.Len() > 0 {
-			about = field.String()
+			about = named(namedTypes[name], field.String())
 			break
 		}
 	}
 	if id, ok := valueOf(v, "TopicID").(metadata.ID); ok && about == within {
-		about = f.topic("", id)
+		about = named(metadata.ACLTopic, f.topic("", id))
 	}
 	if p := v.FieldByName("Partition"); p.IsValid() && p.Kind() == reflect.Int32 {
-		about = partitionText(about, int32(p.Int()))
+		about = about.partition(int32(p.Int()))
 	}
 	for i := range v.NumField() {
 		field := v.Field(i)
@@ -113,9 +131,9 @@ func (f *Finder) in(v reflect.Value, within string) {
 }
 
 // In looks for errors in one of kmsg's responses.
-func (f *Finder) In(resp kmsg.Response) { f.in(reflect.ValueOf(resp).Elem(), "") }
+func (f *Finder) In(resp kmsg.Response) { f.in(reflect.ValueOf(resp).Elem(), subject{}) }
 
 // Partition adds the error of a partition whose topic is given by name or by id.
 func (f *Finder) Partition(code int16, topic string, id metadata.ID, partition int32) {
-	f.add(code, nil, partitionText(f.topic(topic, id), partition))
+	f.add(code, nil, named(metadata.ACLTopic, f.topic(topic, id)).partition(partition))
 }

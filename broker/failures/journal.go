@@ -23,6 +23,8 @@ type Failure struct {
 	Text string
 	// About names what failed: topics with partitions, or groups.
 	About []string
+	// Resources has the resource of each name in About.
+	Resources []Resource `json:",omitempty"`
 	// Retriable says that clients try again by themselves.
 	Retriable bool
 }

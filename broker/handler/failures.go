@@ -39,6 +39,10 @@ func (b *Broker) noteFailures(r *Request, resp kmsg.Response) {
 		f.Principal, f.Host = r.Conn.Principal, r.Conn.RemoteHost
 		if group := cmp.Or(from.Group, from.TransactionalID); f.About == nil && group != "" {
 			f.About = []string{strings.Clone(group)}
+			f.Resources = []failures.Resource{{Type: metadata.ACLGroup, Name: f.About[0]}}
+			if from.Group == "" {
+				f.Resources[0].Type = metadata.ACLTransactionalID
+			}
 		}
 	}
 	b.Failures.Add(b.Now(), found)

@@ -3,6 +3,7 @@
 //     node browser.js http://127.0.0.1:9644/ui
 //     node browser.js http://127.0.0.1:9644/ui DIRECTORY     takes pictures of the main pages instead
 //     FOLLOWING=Copying node browser.js ...                  looks only at the page of a link, which must match
+//     BUCKET=DIRECTORY node browser.js ...                   only drains a broker and takes the bucket away
 "use strict";
 const assert = require("node:assert/strict");
 const fs = require("node:fs");
@@ -12,7 +13,7 @@ const { chromium } = require("playwright-core");
 const [site, shots] = process.argv.slice(2);
 const pages = ["/", "/topics", "/topics/orders", "/topics/orders/partitions", "/topics/orders/groups", "/topics/orders/producers", "/topics/orders/settings",
   "/topics/orders/write", "/topics/orders/records/0/0", "/topics/__consumer_offsets", "/live", "/groups", "/group?id=billing", "/group/reset?id=billing&to=start",
-  "/brokers", "/brokers/1/", "/partitions", "/transactions", "/access", "/schemas", "/topics/hostile", "/new-topic", "/login",
+  "/brokers", "/brokers/1/", "/brokers/1/drain", "/partitions", "/transactions", "/access", "/schemas", "/topics/hostile", "/new-topic", "/login",
   "/new-schema?subject=invoices-value", "/schema?subject=invoices-value&since=1", "/topics/invoices", "/topics/invoices/write", "/topics/refunds/producers",
   "/access/acl", "/access/user", "/access/quota"];
 const phone = { width: 390, height: 800 };
@@ -60,6 +61,82 @@ async function addAccess(page, user) {
   await submit(page, "/access/user", { "#user": user, "#password": "secret", "#again": "secret" }, "Set", /password was set/);
   await submit(page, "/access/acl", { "#principal": user, "[value=read]": true, "#name": "orders" }, "Add", /ACLs were added/);
   await submit(page, "/access/quota", { "#user": user, "#value": "1000000" }, "Set", /producer_byte_rate = 1000000/);
+}
+
+// decline presses a button, and answers its question with no.
+async function decline(page, button, question) {
+  page.declining = true;
+  const [dialog] = await Promise.all([page.waitForEvent("dialog"), page.click(`main button:text-is("${button}")`)]);
+  assert.match(dialog.message(), question);
+  page.declining = false;
+  await page.reload();
+}
+
+async function resetOnePartition(page) {
+  await page.request.post(site + "/group/reset", { form: { id: "billing", topic: "payments", to: "start" } });
+  await page.goto(site + "/group?id=billing");
+  await page.click("[aria-label='Reset payments-1']");
+  await page.selectOption("#to", "shift");
+  await page.fill("#value", "+1");
+  await page.click("text=Show what changes");
+  await page.waitForURL(/to=shift/);
+  await submit(page, "", {}, "Set 1 offset", /payments\s+0\s+0\s.*payments\s+1\s+1\s.*payments\s+2\s+0\s/s);
+  await submit(page, "/group/reset?id=billing&to=offset", { "#topic": "payments", "#partitions": "0, 2", "#value": "9,894" }, "Show what changes", /Set 2 offsets/);
+  await submit(page, "/group/reset?id=billing&topic=payments&to=time", { "#value": "1d" }, "Show what changes", /Set 3 offsets/);
+}
+
+async function takeFinalSteps(page) {
+  await page.goto(site + "/group?id=ledger");
+  await decline(page, "Delete the group with its offsets", /ledger/);
+  await submit(page, "", {}, "Delete the group with its offsets", /group was deleted/);
+  await submit(page, "/new-topic", { "#name": "prices", "#settings": "cleanup.policy=compact\nsegment.bytes=64 MiB" }, "Create", /was created/);
+  await page.fill("#count", "5");
+  await decline(page, "Add", /cannot be removed/);
+  await submit(page, "", { "#count": "4" }, "Add", /partitions were added/);
+  await page.goto(site + "/topics/prices/settings?edit=retention.ms");
+  await decline(page, "Set", /will be deleted/);
+  await submit(page, "", { "#value": "3 days" }, "Set", /259200000 \(3 days\).*67108864/s);
+  assert.doesNotMatch(await page.innerText("main"), /Delete all records/);
+}
+
+// operate needs four brokers, and their bucket in a directory.
+async function operate(open, bucket) {
+  const page = await open();
+  await submit(page, "/new-topic", { "#name": "orders", "#partitions": "8" }, "Create", /was created/);
+  await submit(page, "/brokers", {}, "Pause", /balancer is paused/);
+  await submit(page, "/brokers/4/", {}, "Start maintenance", /is in maintenance/);
+  await page.click("text=Drain…");
+  await page.locator("text=Nothing moves until you resume").waitFor();
+  await lookAt(open, ["/", "/brokers", "/brokers/4/", "/brokers/4/drain"]);
+  await submit(page, "", {}, "Start the drain", /drain was started/);
+  await submit(page, "/brokers", {}, "Resume", /no longer paused/);
+  await page.goto(site + "/brokers/4/");
+  await reloadUntil(page, /Replicas\s+0\s/i);
+  await submit(page, "", {}, "End the drain", /normal service/);
+  await submit(page, "/new-topic", { "#name": "everywhere", "#replicas": "4" }, "Create", /was created/);
+  await page.goto(site + "/brokers/4/drain");
+  await reloadUntil(page, /cannot be drained.*everywhere-0/s);
+  done("by keyboard: pause, maintenance and a drain");
+
+  await page.goto(site + "/");
+  await reloadUntil(page, /All is well/);
+  fs.renameSync(bucket, bucket + ".away");
+  await page.reload();
+  assert.match(await page.innerText("main"), /Brokers 1, 2, 3, 4 cannot read the bucket/);
+  assert.doesNotMatch(await page.innerText("main"), /All is well/);
+  await page.setViewportSize(phone);
+  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "wider than a phone");
+  await lookAt(open, ["/"]);
+  fs.renameSync(bucket + ".away", bucket);
+  assert.deepEqual(page.faults, []);
+  done("the overview tells of a missing bucket");
+}
+
+async function reloadUntil(page, expected) {
+  for (const until = Date.now() + 120_000; !expected.test(await page.innerText("main")); await page.reload()) {
+    assert.ok(Date.now() < until, `no ${expected} in ${await page.innerText("main")}`);
+    await page.waitForTimeout(1000);
+  }
 }
 
 // contrast returns the texts of a page whose colour is too near to what lies behind.
@@ -119,10 +196,7 @@ async function following(open, expected) {
   const page = await open({ viewport: { width: 1200, height: 1100 } });
   await page.goto(site + "/");
   await page.click("nav[aria-label=Pages] >> text=Following");
-  for (const until = Date.now() + 120_000; !expected.test(await page.innerText("main")); await page.reload()) {
-    assert.ok(Date.now() < until, `no ${expected} in ${await page.innerText("main")}`);
-    await page.waitForTimeout(1000);
-  }
+  await reloadUntil(page, expected);
   const switched = /Switched/.test(await page.innerText("main"));
   if (shots && !switched) await page.screenshot({ path: path.join(shots, "following-light.png") });
   await page.setViewportSize(phone);
@@ -165,7 +239,7 @@ async function main() {
     page.on("console", (m) => m.type() === "error" && !m.text().includes("status of 409") && page.faults.push(m.text()));
     page.on("pageerror", (e) => page.faults.push(e.message));
     page.on("dialog", (d) => {
-      if (d.type() === "confirm") return d.accept();
+      if (d.type() === "confirm") return page.declining ? d.dismiss() : d.accept();
       page.faults.push("dialog: " + d.message());
       d.dismiss();
     });
@@ -173,6 +247,7 @@ async function main() {
   };
   try {
     if (process.env.FOLLOWING) return await following(open, new RegExp(process.env.FOLLOWING, "s"));
+    if (process.env.BUCKET) return await operate(open, process.env.BUCKET);
     const page = await open({ permissions: ["clipboard-read", "clipboard-write"] });
     await useSchemas(page);
     await addAccess(page, shots ? "billing" : attack);
@@ -225,7 +300,10 @@ async function main() {
     for (const row of await page.locator("section[aria-labelledby=offsets] tbody tr").all()) {
       assert.equal((await row.locator("td").nth(1).innerText()).trim(), "0", "the offset after the reset");
     }
-    done("a group's offsets are reset");
+    await resetOnePartition(page);
+    done("a group's offsets are reset, also in chosen partitions");
+    await takeFinalSteps(page);
+    done("final steps ask first, and settings take units");
 
     // What one page writes, another one shows at once.
     const live = await open();

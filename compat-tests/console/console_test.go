@@ -45,6 +45,16 @@ func TestBrowser(t *testing.T) {
 	use(site)
 }
 
+// TestOperatingInBrowser pauses the balancer, drains a broker, and takes the bucket away.
+func TestOperatingInBrowser(t *testing.T) {
+	if !*browserFlag {
+		t.Skip("-browser is not given")
+	}
+	use, bucket := browser(t), t.TempDir()
+	_, site := startDev(t, build(t), 4, "remote.storage.url=file://"+bucket)
+	use(site, "BUCKET="+bucket)
+}
+
 // TestFollowingInBrowser looks at the page of a link before its switch, and after it with a stray.
 func TestFollowingInBrowser(t *testing.T) {
 	if !*browserFlag {
@@ -140,7 +150,7 @@ func build(t *testing.T) string {
 }
 
 // startDev starts brokers with gregor dev and returns where they and their pages are.
-func startDev(t *testing.T, bin string, brokers int) (addr, site string) {
+func startDev(t *testing.T, bin string, brokers int, settings ...string) (addr, site string) {
 	t.Helper()
 	ports, err := harness.FreePorts(2)
 	if err != nil {
@@ -149,6 +159,9 @@ func startDev(t *testing.T, bin string, brokers int) (addr, site string) {
 	cmd := exec.Command(bin, "dev", "-n", fmt.Sprint(brokers), "--port", fmt.Sprint(ports[0]), "--http-port", fmt.Sprint(ports[1]), "--override", "num.partitions=3",
 		"--override", "schema.registry.address=127.0.0.1:0",
 		"--override", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "--override", "super.users=User:ANONYMOUS")
+	for _, setting := range settings {
+		cmd.Args = append(cmd.Args, "--override", setting)
+	}
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
 	if err != nil {

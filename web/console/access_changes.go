@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/internal/outcome"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -100,10 +101,11 @@ func createACLs(v *visit) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for _, r := range resp.Results {
-		err = cmp.Or(err, failed(r.ErrorCode, r.ErrorMessage))
+	var tally outcome.Tally
+	for i, r := range resp.Results {
+		tally.Add(v.Form["operation"][i], failed(r.ErrorCode, r.ErrorMessage))
 	}
-	return "/ui/access?done=acl-created", err
+	return "/ui/access?done=acl-created", tally.Err()
 }
 
 func deleteACL(v *visit) (string, error) {
@@ -122,7 +124,7 @@ func deleteACL(v *visit) (string, error) {
 	}
 	for _, r := range resp.Results {
 		if err = failed(r.ErrorCode, r.ErrorMessage); err == nil && len(r.MatchingACLs) == 0 {
-			err = errors.New("There is no such ACL.")
+			err = outcome.Refusal(errors.New("There is no such ACL."))
 		}
 	}
 	return "/ui/access?done=acl-deleted", err
@@ -204,7 +206,7 @@ func setQuota(v *visit) (string, error) {
 	op, next := kmsg.AlterClientQuotasRequestEntryOp{Key: v.FormValue("key"), Remove: v.Form.Has("remove")}, "/ui/access?done=quota-removed"
 	if !op.Remove {
 		next = "/ui/access?done=quota-set"
-		if op.Value, err = strconv.ParseFloat(v.trimmed("value"), 64); err != nil || !(op.Value > 0) {
+		if op.Value, err = strconv.ParseFloat(plainValue(op.Key, v.FormValue("value")), 64); err != nil || !(op.Value > 0) {
 			return "", fmt.Errorf("“%s” is no number above 0.", v.trimmed("value"))
 		}
 	}

@@ -2,7 +2,6 @@ package console
 
 import (
 	"net"
-	"net/http"
 	"slices"
 	"strconv"
 
@@ -50,13 +49,14 @@ func (r brokerRow) Tag() string {
 type endpointRow struct{ Listener, Security, Address string }
 
 func showBroker(v *visit) (*view, error) {
-	id, err := strconv.ParseInt(v.PathValue("broker"), 10, 32)
-	if err != nil || v.img.Broker(int32(id)) == nil {
-		return nil, &failure{http.StatusNotFound, "There is no broker of this number."}
+	b, err := v.namedBroker()
+	if err != nil {
+		return nil, err
 	}
+	name := strconv.Itoa(int(b.ID))
 	var row brokerRow
 	for _, r := range v.brokerRows() {
-		if r.ID == int32(id) {
+		if r.ID == b.ID {
 			row = r
 		}
 	}
@@ -64,7 +64,7 @@ func showBroker(v *visit) (*view, error) {
 	for _, e := range row.Endpoints {
 		endpoints = append(endpoints, endpointRow{e.Listener, e.Security, hostPort(e)})
 	}
-	settings, err := v.settings(int32(id), brokerResource, strconv.FormatInt(id, 10))
+	settings, err := v.settings(b.ID, brokerResource, name)
 	if err != nil {
 		v.notice("Settings are not shown: %s", reason(err))
 	}
@@ -73,7 +73,8 @@ func showBroker(v *visit) (*view, error) {
 		settings = slices.DeleteFunc(settings, func(s setting) bool { return !s.Own })
 	}
 	settings, p := cut(v, settings)
-	return &view{template: "broker", Title: "Broker " + strconv.FormatInt(id, 10), Section: "brokers", Body: map[string]any{
+	return &view{template: "broker", Title: "Broker " + name, Section: "brokers", Body: map[string]any{
 		"Row": row, "Endpoints": endpoints, "Settings": settings, "All": everything, "Pager": p,
+		"LegacyElections": v.img.LegacyElections(), "ElectionFeature": metadata.ElectionFeature,
 	}}, nil
 }

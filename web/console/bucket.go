@@ -1,14 +1,24 @@
 package console
 
 import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/metadata"
 )
 
 // Bucket has the settings of a broker with remote.storage.url.
 type Bucket struct {
+	// Name is the URL without its parameters.
+	Name string
+	// Problems has the brokers read from the bucket, and returns the reason for each broker that cannot. It may be nil.
+	Problems func(ctx context.Context) map[int32]string
 	// Interval is remote.backup.interval.ms.
 	Interval time.Duration
 	// DescribesCluster says whether a viewer has DESCRIBE on the cluster, which sizes and the state of the backup need.
@@ -84,6 +94,9 @@ const overdueAfter = 10 * time.Minute
 // backupBody is the part of the overview about the bucket.
 type backupBody struct {
 	metadata.BackupState
+	Name string
+	// Problems lists the brokers that cannot read the bucket, by the reason.
+	Problems map[string][]int32
 	// Taken is the time of the newest restore point, or the zero time if there is none.
 	Taken   time.Time
 	Age     string
@@ -94,7 +107,7 @@ type backupBody struct {
 
 // Troubled says that the overview has a warning about the backup.
 func (b *backupBody) Troubled() bool {
-	return b != nil && !b.Drill && (b.Other != "" || b.Overdue || b.Behind > 0)
+	return b != nil && (len(b.Problems) > 0 || !b.Drill && (b.Other != "" || b.Overdue || b.Behind > 0))
 }
 
 // backup is nil if there is no bucket, or if the viewer may not see it.
@@ -103,7 +116,13 @@ func (v *visit) backup(topics []*metadata.Topic) *backupBody {
 		return nil
 	}
 	settings := v.site.o.Bucket
-	b := &backupBody{BackupState: v.img.Backup()}
+	b := &backupBody{BackupState: v.img.Backup(), Name: settings.Name, Problems: map[string][]int32{}}
+	if settings.Problems != nil {
+		problems := settings.Problems(v.Context())
+		for _, id := range slices.Sorted(maps.Keys(problems)) {
+			b.Problems[problems[id]] = append(b.Problems[problems[id]], id)
+		}
+	}
 	for _, t := range topics {
 		b.Bytes += v.bucketBytes(t)
 	}
@@ -116,4 +135,17 @@ func (v *visit) backup(topics []*metadata.Topic) *backupBody {
 	age := v.site.o.Now().Sub(since)
 	b.Age, b.Overdue = ago(max(age, time.Second)), age > max(overdueAfter, 2*settings.Interval)
 	return b
+}
+
+// Kept says how long restore points are kept.
+func (b *backupBody) Kept() string { return seconds(b.KeepMs / 1000) }
+
+// readReason is reason for a failed read. Kafka has one error code for the disk and the bucket, whose text names only the disk.
+func (v *visit) readReason(p partition, err error) string {
+	if t := v.img.Topic(p.Topic); t != nil && errors.Is(err, kerr.KafkaStorageError) {
+		if key := v.img.Tier(t.ID, p.ID); key != nil && key.Tiered {
+			return "The leader could not read from the bucket, which has the older records of this topic, or from its disk. The page Overview shows the state of both."
+		}
+	}
+	return reason(err)
 }

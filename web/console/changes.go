@@ -1,11 +1,17 @@
 package console
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/outcome"
 )
 
 // Changes come by POST only, from pages of this site (http.CrossOriginProtection), and go the
@@ -39,13 +45,29 @@ func changing(change func(v *visit) (next string, err error), form page) page {
 		if form == nil {
 			return nil, err
 		}
-		v.notice("Nothing was changed: %s", reason(err))
+		v.notices = slices.Insert(v.notices, 0, v.explain(err))
+		// The change may have used up the visit's time.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(v.Context()), patience)
+		defer cancel()
+		v.Request = v.WithContext(ctx)
 		shown, err := form(v)
 		if shown != nil {
-			shown.status = http.StatusConflict
+			shown.status, shown.Reloads = http.StatusConflict, false
 		}
 		return shown, err
 	})
+}
+
+// explain says what became of a change that failed.
+func (v *visit) explain(err error) string {
+	result := "The change may or may not have been applied, so check before you repeat it: "
+	switch kind := outcome.Of(err); {
+	case kind == outcome.Refused || !v.sentChange.Load():
+		result = "Nothing was changed: "
+	case kind == outcome.PartlyDone:
+		result = "The change was only partly applied: "
+	}
+	return outcome.Explain(result+reason(err), err)
 }
 
 // done are the texts by which a page confirms a change; the address names one.
@@ -55,6 +77,8 @@ var done = map[string]string{
 	"registered": "The schema is registered.", "schema-deleted": "The schema was deleted.", "acl-created": "The ACLs were added.", "acl-deleted": "The ACL was removed.",
 	"password-set": "The password was set.", "password-deleted": "The password was removed.", "quota-set": "The quota was applied.", "quota-removed": "The quota was removed.",
 	"ending": "The transaction is being ended.", "aborted": "The transaction was aborted.",
+	"draining": "The drain was started.", "maintenance": "The broker is in maintenance.", "normal": "The broker is in normal service.",
+	"paused": "The balancer is paused.", "resumed": "The balancer is no longer paused.",
 }
 
 func topicURL(name, rest string) string { return "/ui/topics/" + name + rest }
@@ -69,7 +93,7 @@ func amount(text, what string) (int32, error) {
 	if text = strings.TrimSpace(text); text == "" {
 		return -1, nil
 	}
-	n, err := strconv.ParseInt(text, 10, 32)
+	n, err := parseNumber(text, 32)
 	if err != nil || n < 1 {
 		return 0, &failure{http.StatusBadRequest, "“" + text + "” is no number of " + what + "."}
 	}
@@ -97,7 +121,8 @@ func createTopic(v *visit) (string, error) {
 			return "", &failure{http.StatusBadRequest, "“" + line + "” is no setting: key=value is expected."}
 		}
 		c := kmsg.NewCreateTopicsRequestTopicConfig()
-		c.Name, c.Value = strings.TrimSpace(key), kmsg.StringPtr(strings.TrimSpace(value))
+		c.Name = strings.TrimSpace(key)
+		c.Value = new(plainValue(c.Name, value))
 		t.Configs = append(t.Configs, c)
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
@@ -150,9 +175,15 @@ func emptyTopic(v *visit) (string, error) {
 	if strings.TrimSpace(v.FormValue("confirm")) != name {
 		return "", &failure{http.StatusBadRequest, "The name that was typed is not that of the topic."}
 	}
+	if !v.topicRow(v.img.Topic(name)).Deletes() {
+		return "", errors.New("Records can be deleted only if cleanup.policy includes delete.")
+	}
 	requests := map[int32]*kmsg.DeleteRecordsRequest{}
 	var leaders []int32
 	for id, p := range v.img.Topic(name).Partitions {
+		if p.Leader < 0 {
+			return "", fmt.Errorf("%s-%d has no leader.", name, id)
+		}
 		req := requests[p.Leader]
 		if req == nil {
 			req = kmsg.NewPtrDeleteRecordsRequest()
@@ -166,19 +197,19 @@ func emptyTopic(v *visit) (string, error) {
 		one.Partition, one.Offset = int32(id), -1 // all up to the high watermark
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, one)
 	}
+	results := slices.Repeat([]error{errors.New("Not all brokers responded.")}, len(v.img.Topic(name).Partitions))
 	askAll(v, leaders, func(id int32) kmsg.Request { return requests[id] }, func(_ int32, resp *kmsg.DeleteRecordsResponse) {
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				if e := failed(p.ErrorCode, nil); e != nil {
-					err = e
-				}
+				results[p.Partition] = failed(p.ErrorCode, nil)
 			}
 		}
 	})
-	if err == nil && len(v.notices) > 0 {
-		err = &failure{http.StatusBadGateway, "not all brokers responded."}
+	var tally outcome.Tally
+	for id, err := range results {
+		tally.Add(name+"-"+strconv.Itoa(id), err)
 	}
-	return topicURL(name, "/partitions?done=emptied"), err
+	return topicURL(name, "/partitions?done=emptied"), tally.Err()
 }
 
 // setSetting sets a topic's setting, or with the button "reset" takes it back.
@@ -187,23 +218,32 @@ func setSetting(v *visit) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-	c.Name, c.Value = v.FormValue("key"), kmsg.StringPtr(strings.TrimSpace(v.FormValue("value")))
-	if v.FormValue("reset") != "" {
-		c.Op, c.Value = kmsg.IncrementalAlterConfigOpDelete, nil
+	key := v.FormValue("key")
+	var value *string
+	if v.FormValue("reset") == "" {
+		value = new(plainValue(key, v.FormValue("value")))
+	}
+	return topicURL(name, "/settings?done=set"), v.alterSetting(topicResource, name, key, value)
+}
+
+// alterSetting sets a dynamic setting, or deletes it if the value is nil.
+func (v *visit) alterSetting(kind kmsg.ConfigResourceType, name, key string, value *string) error {
+	c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: value}
+	if value == nil {
+		c.Op = kmsg.IncrementalAlterConfigOpDelete
 	}
 	r := kmsg.NewIncrementalAlterConfigsRequestResource()
-	r.ResourceType, r.ResourceName, r.Configs = topicResource, name, append(r.Configs, c)
+	r.ResourceType, r.ResourceName, r.Configs = kind, name, append(r.Configs, c)
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version, req.Resources = 1, append(req.Resources, r)
 	resp, err := ask[*kmsg.IncrementalAlterConfigsResponse](v, v.site.o.BrokerID, req)
 	if err != nil {
-		return "", err
+		return err
 	}
 	for _, r := range resp.Resources {
 		err = failed(r.ErrorCode, r.ErrorMessage)
 	}
-	return topicURL(name, "/settings?done=set"), err
+	return err
 }
 
 func addPartitions(v *visit) (string, error) {

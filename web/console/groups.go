@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 
@@ -93,6 +94,12 @@ func (p place) behind(end int64, known bool) (lag int64, ok bool) {
 
 // committed asks how far groups have come: in one topic, or with nil in all.
 func (v *visit) committed(groups []groupRow, topics []kmsg.OffsetFetchRequestGroupTopic) map[string]map[partition]place {
+	found, _ := v.fetchOffsets(groups, topics) // A page shows the offsets that are known.
+	return found
+}
+
+// fetchOffsets is committed, and also returns an error if an offset may be missing.
+func (v *visit) fetchOffsets(groups []groupRow, topics []kmsg.OffsetFetchRequestGroupTopic) (_ map[string]map[partition]place, err error) {
 	requests := map[int32]*kmsg.OffsetFetchRequest{}
 	shares := map[int32]*kmsg.DescribeShareGroupOffsetsRequest{}
 	var brokers, shareBrokers []int32
@@ -127,6 +134,7 @@ func (v *visit) committed(groups []groupRow, topics []kmsg.OffsetFetchRequestGro
 		req.Groups = append(req.Groups, one)
 	}
 	found := map[string]map[partition]place{}
+	unanswered := len(groups)
 	add := func(group, topic string, id int32, at place) {
 		if at.Offset < 0 {
 			return
@@ -138,8 +146,10 @@ func (v *visit) committed(groups []groupRow, topics []kmsg.OffsetFetchRequestGro
 	}
 	askAll(v, brokers, func(id int32) kmsg.Request { return requests[id] }, func(_ int32, resp *kmsg.OffsetFetchResponse) {
 		for _, g := range resp.Groups {
+			unanswered, err = unanswered-1, cmp.Or(err, failed(g.ErrorCode, nil))
 			for _, t := range g.Topics {
 				for _, p := range t.Partitions {
+					err = cmp.Or(err, failed(p.ErrorCode, nil))
 					add(g.Group, t.Topic, p.Partition, place{p.Offset, -1})
 				}
 			}
@@ -147,14 +157,19 @@ func (v *visit) committed(groups []groupRow, topics []kmsg.OffsetFetchRequestGro
 	})
 	askAll(v, shareBrokers, func(id int32) kmsg.Request { return shares[id] }, func(_ int32, resp *kmsg.DescribeShareGroupOffsetsResponse) {
 		for _, g := range resp.Groups {
+			unanswered, err = unanswered-1, cmp.Or(err, failed(g.ErrorCode, nil))
 			for _, t := range g.Topics {
 				for _, p := range t.Partitions {
+					err = cmp.Or(err, failed(p.ErrorCode, nil))
 					add(g.GroupID, t.Topic, p.Partition, place{p.StartOffset, p.Lag})
 				}
 			}
 		}
 	})
-	return found
+	if unanswered > 0 {
+		err = cmp.Or(err, errors.New("The group’s offsets are unknown now."))
+	}
+	return found, err
 }
 
 // lags completes rows with what the groups have still to read.

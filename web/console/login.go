@@ -93,10 +93,13 @@ func (s *Site) session(r *http.Request) (login, bool) {
 }
 
 // behindLogin guards a page that changes passwords, ACLs or quotas.
-func behindLogin(p page) page {
+func behindLogin(p page) page { return behindLoginFor(auth.ChangeAccess, p) }
+
+// behindLoginFor is a page that needs a login wherever an action does.
+func behindLoginFor(action auth.HTTPAction, p page) page {
 	return func(v *visit) (*view, error) {
 		// Without an authorizer, a link from the log begins a session of User:ANONYMOUS.
-		if _, inSession := v.site.session(v.Request); !inSession && v.who.Principal.Is(auth.Anonymous) && v.site.o.Policy().NeedsLogin(auth.ChangeAccess, originOf(v.Request)) {
+		if _, inSession := v.site.session(v.Request); !inSession && v.who.Principal.Is(auth.Anonymous) && v.site.o.Policy().NeedsLogin(action, originOf(v.Request)) {
 			return nil, errLogin
 		}
 		return p(v)

@@ -200,9 +200,8 @@ func (v *visit) begin(all []partition, from string, back bool) (map[partition]in
 		past = 1 // A scan backwards reads what lies before its place.
 	}
 	found := map[partition]int64{}
-	offset, err := strconv.ParseInt(from, 10, 64)
-	const digitsOfTime = 13 // of milliseconds since 1970; no log is as long
-	if err == nil && len(from) < digitsOfTime {
+	offset, err := parseNumber(from, 64)
+	if err == nil && offset < leastTimestamp {
 		for _, p := range all {
 			found[p] = offset + past
 		}
@@ -223,6 +222,9 @@ func (v *visit) begin(all []partition, from string, back bool) (map[partition]in
 	}
 	return found, nil
 }
+
+// leastTimestamp is the least number that counts as milliseconds since 1970. No log is as long.
+const leastTimestamp = 1e12
 
 var timeForms = []string{time.RFC3339Nano, "2006-01-02 15:04:05", "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02T15:04", "2006-01-02"}
 
@@ -251,7 +253,7 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return time.UnixMilli(ms), nil
 	}
-	if d, err := time.ParseDuration(strings.TrimPrefix(strings.ReplaceAll(text, " ", ""), "-")); err == nil {
+	if d, ok := parseDuration(strings.TrimPrefix(text, "-")); ok {
 		return now.Add(-d), nil
 	}
 	if t, ok := parseDate(text); ok {
@@ -364,7 +366,9 @@ func (v *visit) recordAt(t *metadata.Topic) (*record, span, error) {
 	}
 	r, more, err := s.next()
 	if r == nil && err == nil {
-		err = s.streamError()
+		if err = s.streamError(); err != nil {
+			err = &told{v.readReason(p.partition, err), err}
+		}
 	}
 	if r == nil && err == nil && more {
 		err = &failure{http.StatusServiceUnavailable, "The record is still being loaded. Reload the page."}

@@ -82,7 +82,7 @@ func (v *visit) list(times map[partition]int64, take func(p partition, offset, a
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				if err := failed(p.ErrorCode, nil); err != nil {
-					v.notice("Offsets of %s-%d are unknown: %s", t.Topic, p.Partition, reason(err))
+					v.notice("Offsets of %s-%d are unknown: %s", t.Topic, p.Partition, v.readReason(partition{t.Topic, p.Partition}, err))
 					continue
 				}
 				take(partition{t.Topic, p.Partition}, p.Offset, p.Timestamp)

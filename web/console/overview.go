@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -31,7 +32,10 @@ type CompactionHold struct {
 
 func overview(v *visit) (*view, error) {
 	topics := v.topics()
-	b := &overviewBody{Topics: len(topics), Trouble: v.trouble(topics), Backup: v.backup(topics)}
+	b := &overviewBody{Topics: len(topics), Trouble: v.trouble(topics)}
+	var probing sync.WaitGroup // A bucket that hangs must not use up the time of the other requests.
+	defer probing.Wait()
+	probing.Go(func() { b.Backup = v.backup(topics) })
 	for _, t := range topics {
 		b.Partitions += len(t.Partitions)
 	}

@@ -2,34 +2,37 @@ package console
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/offsetreset"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/protocol"
 )
 
 // resetForm says where a group is to read on.
 type resetForm struct {
 	ID    string
 	Topic string
+	// PartitionList is a list such as "0, 3-5", or empty for all partitions.
+	PartitionList string
 	// To is start, end, time, offset or shift; Value is the time, the offset or by how many.
 	To, Value string
 }
 
 // resetLine is one partition before and after.
-type resetLine struct {
-	partition
-	Now, New  int64
-	Committed bool
-}
+type resetLine = offsetreset.Change[protocol.TopicPartition]
 
-// Change is the number of records by which the group's offset moves forward or back.
-func (l resetLine) Change() int64 { return l.New - l.Now }
+type resetTargets = map[protocol.TopicPartition]offsetreset.Target
 
 type resetBody struct {
 	resetForm
@@ -41,8 +44,25 @@ type resetBody struct {
 	Members int
 }
 
+// Distance is the number of records by which the group's offset moves forward or back.
+func (*resetBody) Distance(l resetLine) int64 { return l.New - l.Old }
+
+// previewFormat has the topic, the partition, the old offset and the new offset.
+const previewFormat = "%s %d %d %d"
+
+// Preview is the plan as the form sends it back.
+func (b *resetBody) Preview() string { return preview(b.Lines) }
+
+func preview(lines []resetLine) string {
+	items := make([]string, len(lines))
+	for i, l := range lines {
+		items[i] = fmt.Sprintf(previewFormat, l.Partition.Topic, l.Partition.Partition, l.Old, l.New)
+	}
+	return strings.Join(items, ",")
+}
+
 func (v *visit) resetForm() resetForm {
-	return resetForm{ID: v.FormValue("id"), Topic: strings.TrimSpace(v.FormValue("topic")), To: v.FormValue("to"), Value: strings.TrimSpace(v.FormValue("value"))}
+	return resetForm{ID: v.FormValue("id"), Topic: v.trimmed("topic"), PartitionList: v.trimmed("partitions"), To: v.FormValue("to"), Value: v.trimmed("value")}
 }
 
 // group finds a group by its name.
@@ -71,82 +91,112 @@ func showReset(v *visit) (*view, error) {
 	slices.Sort(b.Topics)
 	if b.To != "" {
 		b.Shown = true
-		if b.Lines, err = v.plan(row, b.resetForm); err != nil {
+		if b.Lines, err = v.plan(row, v.formTargets); err != nil {
 			v.notice("%s", reason(err))
 		}
 	}
 	return &view{template: "reset", Title: "Reset " + row.Name, Section: "groups", Body: b}, nil
 }
 
-// plan finds the new offsets of all partitions that the group reads, or of those of one topic,
-// which may be new to it.
-func (v *visit) plan(g groupRow, f resetForm) ([]resetLine, error) {
-	places := v.committed([]groupRow{g}, nil)[g.Name]
-	var all []partition
-	if f.Topic != "" {
-		t, err := v.topic(f.Topic)
-		if err != nil {
+// plan finds the new offsets of a group. choose gets the partitions in which the group has offsets.
+func (v *visit) plan(g groupRow, choose func(read []protocol.TopicPartition) (resetTargets, error)) ([]resetLine, error) {
+	places, err := v.fetchOffsets([]groupRow{g}, nil)
+	if err != nil {
+		return nil, err
+	}
+	r := offsetreset.Request[protocol.TopicPartition]{Committed: map[protocol.TopicPartition]int64{}}
+	for p, at := range places[g.Name] {
+		r.Committed[protocol.TopicPartition{Topic: p.Topic, Partition: p.ID}] = at.Offset
+	}
+	if r.Targets, err = choose(slices.Collect(maps.Keys(r.Committed))); err != nil {
+		return nil, err
+	}
+	return r.Plan(func(partitions []protocol.TopicPartition, timestamp int64) (map[protocol.TopicPartition]int64, error) {
+		times, found := map[partition]int64{}, map[protocol.TopicPartition]int64{}
+		for _, p := range partitions {
+			times[partition{p.Topic, p.Partition}] = timestamp
+		}
+		v.list(times, func(p partition, offset, _ int64) {
+			found[protocol.TopicPartition{Topic: p.Topic, Partition: p.ID}] = offset
+		})
+		return found, nil
+	})
+}
+
+// formTargets has all partitions that the group reads, or partitions of one topic, which may be new to the group.
+func (v *visit) formTargets(read []protocol.TopicPartition) (resetTargets, error) {
+	f := v.resetForm()
+	to, err := f.target(v.site.o.Now())
+	switch {
+	case err != nil:
+		return nil, err
+	case f.Topic == "" && f.PartitionList != "":
+		return nil, errors.New("Name the topic of the partitions.")
+	case f.Topic == "" && len(read) == 0:
+		return nil, errors.New("The group has no offsets yet. Name a topic.")
+	case f.Topic == "":
+		return offsetreset.All(read, to), nil
+	}
+	t, err := v.topic(f.Topic)
+	if err != nil {
+		return nil, err
+	}
+	chosen, err := parsePartitions(cmp.Or(f.PartitionList, "0-"+strconv.Itoa(len(t.Partitions)-1)), len(t.Partitions))
+	targets := resetTargets{}
+	for _, id := range chosen {
+		targets[protocol.TopicPartition{Topic: t.Name, Partition: id}] = to
+	}
+	return targets, err
+}
+
+var resetKinds = map[string]offsetreset.Kind{
+	"start": offsetreset.Earliest, "end": offsetreset.Latest, "offset": offsetreset.Offset, "shift": offsetreset.Shift, "time": offsetreset.Time,
+}
+
+func (f resetForm) target(now time.Time) (offsetreset.Target, error) {
+	kind, ok := resetKinds[f.To]
+	n, numberErr := parseNumber(f.Value, 64)
+	at, timeErr := parseTime(f.Value, now)
+	var err error
+	switch {
+	case !ok:
+		err = errors.New("Choose the new offsets of the group.")
+	case kind == offsetreset.Shift && numberErr != nil:
+		err = fmt.Errorf("“%s” is no number.", f.Value)
+	case kind == offsetreset.Offset && (numberErr != nil || n < 0):
+		err = fmt.Errorf("“%s” is no offset.", f.Value)
+	case kind == offsetreset.Time && (timeErr != nil || numberErr == nil && n < leastTimestamp):
+		err = fmt.Errorf("“%s” is no time. It looks like 2026-01-31 13:45, 13:45 or 10m, which is ten minutes ago. Times are UTC.", f.Value)
+	}
+	return offsetreset.Target{Kind: kind, N: n, At: at}, err
+}
+
+// previewTargets has the offsets that the viewer saw.
+func (v *visit) previewTargets([]protocol.TopicPartition) (resetTargets, error) {
+	targets := resetTargets{}
+	for item := range strings.SplitSeq(v.FormValue("preview"), ",") {
+		var l resetLine
+		if _, err := fmt.Sscanf(item, previewFormat, &l.Partition.Topic, &l.Partition.Partition, &l.Old, &l.New); err != nil {
+			return nil, fmt.Errorf("The form could not be read: %w", err)
+		}
+		if _, err := v.topic(l.Partition.Topic); err != nil {
 			return nil, err
 		}
-		all = partitionsOf(t)
-	} else {
-		for p := range places {
-			all = append(all, p)
-		}
+		targets[l.Partition] = offsetreset.Target{Kind: offsetreset.Offset, N: l.New}
 	}
-	if len(all) == 0 {
-		return nil, &failure{http.StatusBadRequest, "The group has no offsets yet. Name a topic."}
+	return targets, nil
+}
+
+// confirmedPlan is the plan that the viewer saw, if it still applies. A program may send the form without a preview.
+func (v *visit) confirmedPlan(g groupRow) ([]resetLine, error) {
+	if !v.Form.Has("preview") {
+		return v.plan(g, v.formTargets)
 	}
-	slices.SortFunc(all, func(a, b partition) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ID, b.ID)) })
-	var number int64
-	var times map[partition]int64
-	var err error
-	switch f.To {
-	case "start", "end":
-	case "offset", "shift":
-		if number, err = strconv.ParseInt(strings.TrimPrefix(f.Value, "+"), 10, 64); err != nil {
-			return nil, &failure{http.StatusBadRequest, "“" + f.Value + "” is no number."}
-		}
-	case "time":
-		at, err := parseTime(f.Value, v.site.o.Now())
-		if err != nil {
-			return nil, &failure{http.StatusBadRequest, "“" + f.Value + "” is no time. It looks like 2026-01-31 13:45, 13:45 or 10m, which is ten minutes ago. Times are UTC."}
-		}
-		times = map[partition]int64{}
-		for _, p := range all {
-			times[p] = at.UnixMilli()
-		}
-		times = v.offsetsAt(times)
-	default:
-		return nil, &failure{http.StatusBadRequest, "Choose the new offsets of the group."}
+	lines, err := v.plan(g, v.previewTargets)
+	if err == nil && preview(lines) != v.FormValue("preview") {
+		return nil, errors.New("The offsets have changed since the preview. Check the new preview below.")
 	}
-	spans := v.spans(all)
-	var lines []resetLine
-	for _, p := range all {
-		s, ok := spans[p]
-		if !ok {
-			return nil, &failure{http.StatusServiceUnavailable, "The offsets of " + p.Topic + "-" + strconv.Itoa(int(p.ID)) + " are unknown now."}
-		}
-		at, committed := places[p]
-		l := resetLine{partition: p, Now: at.Offset, Committed: committed}
-		switch f.To {
-		case "start":
-			l.New = s.Start
-		case "end":
-			l.New = s.End
-		case "offset":
-			l.New = number
-		case "shift":
-			l.New = at.Offset + number
-		case "time":
-			if l.New, ok = times[p]; !ok || l.New < 0 {
-				l.New = s.End // nothing is as young
-			}
-		}
-		l.New = min(max(l.New, s.Start), s.End)
-		lines = append(lines, l)
-	}
-	return lines, nil
+	return lines, err
 }
 
 func groupURL(name, more string) string { return "/ui/group?id=" + url.QueryEscape(name) + more }
@@ -160,75 +210,12 @@ func resetGroup(v *visit) (string, error) {
 	if len(d.Members) > 0 {
 		return "", &failure{http.StatusConflict, "The group has members, which would overwrite the offsets. Stop them first."}
 	}
-	lines, err := v.plan(g, f)
+	lines, err := v.confirmedPlan(g)
 	if err != nil {
 		return "", err
 	}
-	if g.Kind == "share" {
-		err = v.alterShare(g, lines)
-	} else {
-		err = v.commit(g, lines)
-	}
-	return groupURL(g.Name, "&done=reset"), err
-}
-
-func (v *visit) commit(g groupRow, lines []resetLine) error {
-	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Version, req.Group, req.Generation = 8, g.Name, -1
-	for _, l := range lines {
-		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != l.Topic {
-			t := kmsg.NewOffsetCommitRequestTopic()
-			t.Topic = l.Topic
-			req.Topics = append(req.Topics, t)
-		}
-		p := kmsg.NewOffsetCommitRequestTopicPartition()
-		p.Partition, p.Offset, p.Metadata = l.ID, l.New, new(string)
-		last := &req.Topics[len(req.Topics)-1]
-		last.Partitions = append(last.Partitions, p)
-	}
-	resp, err := ask[*kmsg.OffsetCommitResponse](v, g.Coordinator, req)
-	if err != nil {
-		return err
-	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			if err := failed(p.ErrorCode, nil); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (v *visit) alterShare(g groupRow, lines []resetLine) error {
-	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
-	req.GroupID = g.Name
-	for _, l := range lines {
-		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != l.Topic {
-			t := kmsg.NewAlterShareGroupOffsetsRequestTopic()
-			t.Topic = l.Topic
-			req.Topics = append(req.Topics, t)
-		}
-		p := kmsg.NewAlterShareGroupOffsetsRequestTopicPartition()
-		p.Partition, p.StartOffset = l.ID, l.New
-		last := &req.Topics[len(req.Topics)-1]
-		last.Partitions = append(last.Partitions, p)
-	}
-	resp, err := ask[*kmsg.AlterShareGroupOffsetsResponse](v, g.Coordinator, req)
-	if err != nil {
-		return err
-	}
-	if err := failed(resp.ErrorCode, resp.ErrorMessage); err != nil {
-		return err
-	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			if err := failed(p.ErrorCode, p.ErrorMessage); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	group := offsetreset.Group[protocol.TopicPartition]{ID: g.Name, Share: g.Kind == "share", Coordinator: requestor{v, g.Coordinator}, Error: failed}
+	return groupURL(g.Name, "&done=reset"), group.Commit(v.Context(), offsetreset.NewOffsets(lines))
 }
 
 func deleteGroup(v *visit) (string, error) {

@@ -1,5 +1,7 @@
 package console
 
+import "github.com/gregor-broker/gregor/metadata"
+
 // routes are the pages that show something, the forms, and the changes.
 var routes = map[string]page{
 	"GET /ui/{$}":                       overview,
@@ -53,4 +55,11 @@ var routes = map[string]page{
 	"POST /ui/access/quota":              behindLogin(changing(setQuota, quotaForm)),
 	"POST /ui/transactions/abort":        changing(abortTransaction, listTransactions),
 	"POST /ui/topics/{topic}/abort":      changing(abortHanging, showProducers),
+
+	"GET /ui/brokers/{broker}/drain":     preparing(showDrain),
+	"POST /ui/brokers/{broker}/drain":    changing(settingMode(metadata.ModeDrain, "draining"), showDrain),
+	"POST /ui/brokers/{broker}/maintain": changing(settingMode(metadata.ModeMaintenance, "maintenance"), showBroker),
+	"POST /ui/brokers/{broker}/resume":   changing(settingMode(metadata.ModeNormal, "normal"), showBroker),
+	"POST /ui/balancer/pause":            pausing(true, "paused"),
+	"POST /ui/balancer/resume":           pausing(false, "resumed"),
 }

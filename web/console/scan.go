@@ -217,7 +217,7 @@ func (s *scan) fill(empty []*stream) error {
 			return t.err
 		}
 		if t.err != nil {
-			s.v.notice("%s-%d cannot be read on: %s", t.Topic, t.ID, reason(t.err))
+			s.v.notice("%s-%d cannot be read on: %s", t.Topic, t.ID, s.v.readReason(t.partition, t.err))
 		}
 		if len(t.buffer) > 0 {
 			heap.Push(&s.ready, t)

@@ -85,6 +85,9 @@ func (v *visit) registry(method, path string, request, into any) error {
 		return err
 	}
 	status, body := v.site.o.Schemas.Ask(v.Context(), v.who, method, path, body)
+	if rejected := status/100 == 4; method != http.MethodGet && !rejected {
+		v.sentChange.Store(true)
+	}
 	switch {
 	case status == http.StatusOK:
 		return json.Unmarshal(body, &into)

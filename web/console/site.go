@@ -47,8 +47,9 @@ type Options struct {
 	Schemas Schemas
 	// Links tell of the cluster that this one follows; it may be nil.
 	Links Links
-	// Balancer may be nil.
-	Balancer Balancer
+	// Balancer and BalancerControl may be nil.
+	Balancer        Balancer
+	BalancerControl BalancerControl
 	// CompactionHolds asks the brokers. It returns nothing for a viewer who may not describe the cluster, and may be nil.
 	CompactionHolds func(ctx context.Context, who Viewer) []CompactionHold
 	// Bucket is nil without remote.storage.url.

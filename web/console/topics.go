@@ -34,6 +34,11 @@ func (v *visit) topicRow(t *metadata.Topic) topicRow {
 	return r
 }
 
+// Deletes says whether the cleanup policy allows DeleteRecords.
+func (r topicRow) Deletes() bool {
+	return strings.Contains(r.Cleanup, "delete") || !strings.Contains(r.Cleanup, "compact")
+}
+
 type topicsBody struct {
 	Query string
 	// BySize has the largest first; BySizeURL and ByNameURL lead to the other order.
@@ -179,6 +184,11 @@ type setting struct {
 	Own       bool
 	Sensitive bool
 	ReadOnly  bool
+}
+
+// DeletesRecords says that a change of the setting can delete records for good.
+func (s setting) DeletesRecords() bool {
+	return slices.Contains([]string{"retention.ms", "retention.bytes", "cleanup.policy", "remote.storage.enable"}, s.Name)
 }
 
 var sources = map[kmsg.ConfigSource]string{

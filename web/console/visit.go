@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -55,6 +56,9 @@ type visit struct {
 	// defaults are what holds for topics that say nothing else.
 	defaults TopicDefaults
 
+	// sentChange says that a request was sent that may have changed something.
+	sentChange atomic.Bool
+
 	mu      sync.Mutex
 	notices []string
 }
@@ -88,11 +92,30 @@ func (v *visit) notice(format string, args ...any) {
 // ask has a broker answer.
 func ask[R kmsg.Response](v *visit, broker int32, req kmsg.Request) (R, error) {
 	var none R
+	if !onlyReads(req) {
+		v.sentChange.Store(true)
+	}
 	resp, err := v.cluster().Ask(v.Context(), v.who, broker, req)
 	if err != nil {
 		return none, err
 	}
 	return resp.(R), nil
+}
+
+func onlyReads(req kmsg.Request) bool {
+	name := kmsg.NameForKey(req.Key())
+	return strings.Contains(name, "Describe") || strings.HasPrefix(name, "List") || name == "Fetch" || name == "OffsetFetch"
+}
+
+// requestor sends a viewer's requests to one broker.
+type requestor struct {
+	v      *visit
+	broker int32
+}
+
+// Request implements kmsg.Requestor, with the context of the visit.
+func (r requestor) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return ask[kmsg.Response](r.v, r.broker, req)
 }
 
 // askAll asks brokers side by side, each what request returns for it, and hands the answers

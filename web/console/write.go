@@ -39,7 +39,8 @@ func (v *visit) writeForm(withExample bool) (*view, error) {
 // again is the address of a form that writes a record like this one. It is empty if no form can.
 func (v *visit) again(r *record) string {
 	const mostAddress = 12 << 10
-	form := url.Values{}
+	// Clients differ in how they hash keys, and the topic may have grown.
+	form := url.Values{"p": {strconv.Itoa(int(r.ID))}}
 	if r.Marker != "" || metadata.IsInternal(r.Topic) || len(r.Key)+len(r.value()) > mostAddress || r.Key != nil && len(r.Key) == 0 {
 		return ""
 	}
@@ -139,7 +140,7 @@ func (v *visit) write(to partition, r protocol.Record) (int64, error) {
 	return 0, &failure{http.StatusBadGateway, "The response has no partition."}
 }
 
-// partitionOf chooses as Kafka's clients do: by the key's murmur2, so that records with the
+// partitionOf chooses as Java clients do: by the key's murmur2, so that records with the
 // same key stay together.
 func partitionOf(key []byte, n int) int32 {
 	if key == nil {

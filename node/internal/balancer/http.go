@@ -90,7 +90,12 @@ func (b API) checkDrain(r *http.Request, who auth.Requester) (any, error) {
 		}
 		brokers = append(brokers, int32(id))
 	}
-	check, err := b.Service.CheckDrain(r.Context(), brokers)
+	return b.CheckDrain(r.Context(), who, brokers)
+}
+
+// CheckDrain is GET /balance/drain for a user who may describe the cluster.
+func (b API) CheckDrain(ctx context.Context, who auth.Requester, brokers []int32) (*balance.DrainCheck, error) {
+	check, err := b.Service.CheckDrain(ctx, brokers)
 	if err != nil {
 		return nil, err
 	}

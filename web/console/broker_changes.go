@@ -1,0 +1,88 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/balance"
+)
+
+// BalancerControl has the checks and the permissions of gregor broker drain and gregor balance pause. Its methods fail with
+// CLUSTER_AUTHORIZATION_FAILED for a viewer who may not use these commands.
+type BalancerControl interface {
+	CheckDrain(ctx context.Context, who Viewer, broker int32) (*balance.DrainCheck, error)
+	SetPaused(ctx context.Context, who Viewer, paused bool) error
+}
+
+// namedBroker is the broker in the page's address.
+func (v *visit) namedBroker() (*metadata.Broker, error) {
+	id, err := strconv.ParseInt(v.PathValue("broker"), 10, 32)
+	if err != nil || v.img.Broker(int32(id)) == nil {
+		return nil, &failure{http.StatusNotFound, "There is no broker of this number."}
+	}
+	return v.img.Broker(int32(id)), nil
+}
+
+func (v *visit) checkDrain(broker int32) (*balance.DrainCheck, error) {
+	if v.site.o.BalancerControl == nil {
+		return nil, errNoPage
+	}
+	return v.site.o.BalancerControl.CheckDrain(v.Context(), v.who, broker)
+}
+
+// showDrain says what a drain would move, and what is in its way.
+func showDrain(v *visit) (*view, error) {
+	b, err := v.namedBroker()
+	if err != nil {
+		return nil, err
+	}
+	check, err := v.checkDrain(b.ID)
+	if err != nil {
+		return nil, err
+	}
+	balancer := v.balance()
+	return &view{template: "drain", Title: fmt.Sprintf("Drain broker %d", b.ID), Section: "brokers", Body: map[string]any{
+		"Broker": b, "Check": check, "Duration": seconds(check.SecondsLeft), "Paused": balancer != nil && balancer.State == balance.Paused,
+	}}, nil
+}
+
+// settingMode sets broker.mode. This broker takes the request, because the named broker may be down.
+func settingMode(mode metadata.BrokerMode, confirmation string) func(v *visit) (string, error) {
+	return func(v *visit) (string, error) {
+		b, err := v.namedBroker()
+		if err != nil {
+			return "", err
+		}
+		if mode == metadata.ModeDrain {
+			check, err := v.checkDrain(b.ID)
+			if err != nil {
+				return "", err
+			}
+			if !check.Possible {
+				return "", errors.New("The other brokers cannot take the replicas.")
+			}
+		}
+		var value *string
+		if mode != metadata.ModeNormal {
+			value = new(string(mode))
+		}
+		id := strconv.Itoa(int(b.ID))
+		return "/ui/brokers/" + id + "/?done=" + confirmation, v.alterSetting(brokerResource, id, metadata.BrokerModeKey, value)
+	}
+}
+
+// pausing pauses or resumes the balancer. It needs a login where POST /balance/pause does.
+func pausing(paused bool, confirmation string) page {
+	return preparing(behindLoginFor(auth.ChangeLink, changing(func(v *visit) (string, error) {
+		if v.site.o.BalancerControl == nil {
+			return "", errNoPage
+		}
+		v.sentChange.Store(true)
+		return "/ui/brokers?done=" + confirmation, v.site.o.BalancerControl.SetPaused(v.Context(), v.who, paused)
+	}, listBrokers)))
+}

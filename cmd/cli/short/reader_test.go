@@ -52,6 +52,7 @@ func followWarned(t *testing.T, addr, line string, warnings io.Writer) *bufio.Sc
 	}()
 	t.Cleanup(func() {
 		cancel()
+		_, _ = io.Copy(io.Discard, lines) // The command may be blocked on a line that the test has not read.
 		if err := <-done; err != nil {
 			t.Errorf("%s: %v", line, err)
 		}

@@ -327,12 +327,12 @@ func texts[T fmt.Stringer](all []T) (out []string) {
 	return out
 }
 
-// found asks for the rules that a resource has. A name of "" stands for all.
+// found asks for the rules that a resource has. The type "any" stands for all resources.
 func found(ctx context.Context, admin *cli.Admin, r resource) ([]rules, error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType = r.kind, r.pattern
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	if r.name != "" {
+	if r.kind != kmsg.ACLResourceTypeAny {
 		req.ResourceName = &r.name
 	}
 	resp, err := req.RequestWith(ctx, admin)

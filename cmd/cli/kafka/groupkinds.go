@@ -37,6 +37,14 @@ func (c *call) runGroupAction(ctx context.Context, actions map[string]groupActio
 	if a.err != nil {
 		return a.err
 	}
+	for _, name := range []string{"to-offset", "shift-by"} { // Kafka's tools read these for every action.
+		if !c.has(name) {
+			continue
+		}
+		if _, err := c.number(name, 64); err != nil {
+			return err
+		}
+	}
 	admin, end, err := c.admin(ctx, wait)
 	if err != nil {
 		return err

@@ -132,6 +132,9 @@ func checkGroups(c *call) error {
 			return misused("The consumer does not support topic-specific offset deletion from a consumer group.")
 		}
 	}
+	if c.has("dry-run") && c.given("delete", "delete-offsets") > 0 { // Kafka's tool would delete all the same.
+		return misused("Only Option [reset-offsets] accepts [dry-run]")
+	}
 	if c.has("delete-offsets") && c.given("group", "topic") < 2 {
 		return misused("Option [delete-offsets] takes the following options: [group], [topic]")
 	}

@@ -52,7 +52,7 @@ func (p plan) addRow(row []string) bool {
 	}
 	partition, partitionErr := strconv.ParseInt(strings.TrimSpace(row[2]), 10, 32)
 	offset, offsetErr := strconv.ParseInt(strings.TrimSpace(row[3]), 10, 64)
-	if partitionErr != nil || offsetErr != nil || partition < 0 || metadata.NameProblem(row[1]) != "" {
+	if partitionErr != nil || offsetErr != nil || partition < 0 || offset < 0 || metadata.NameProblem(row[1]) != "" {
 		return false
 	}
 	if p[row[0]] == nil {

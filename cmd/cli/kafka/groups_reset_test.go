@@ -29,3 +29,17 @@ func TestResetTakesOnlyCompleteInput(t *testing.T) {
 		t.Errorf("a failed lookup counts as an empty partition:\n%s", printed)
 	}
 }
+
+func TestOddOptionsChangeNothing(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t, brokertest.Start(t))
+	sh.expect(0, "kafka-topics SERVER --create --topic orders --replica-assignment 1,1,")
+	const tool = "kafka-consumer-groups SERVER --group g "
+	sh.expect(0, tool+"--reset-offsets --execute --topic orders --to-latest")
+	sh.file("negative.csv", "orders,0,-1\n")
+	sh.expect(1, tool+"--reset-offsets --execute --from-file DIR/negative.csv", "row 1")
+	for _, odd := range []string{"--dry-run", "--to-offset=", "--command-config="} {
+		sh.expect(1, tool+"--delete "+odd)
+	}
+	sh.expect(0, tool+"--describe", "\ng ")
+}

@@ -224,6 +224,9 @@ func (c *call) admin(ctx context.Context, wait time.Duration) (_ *cli.Admin, end
 	if err != nil {
 		return nil, nil, err
 	}
+	if file == "" && len(c.values["command-config"]) > 0 { // An unset shell variable must not turn off TLS and the login.
+		return nil, nil, wrongArgument("The file name of --command-config is empty.")
+	}
 	props, err := c.Load(file)
 	if err != nil {
 		return nil, nil, err

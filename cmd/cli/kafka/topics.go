@@ -217,7 +217,7 @@ func (c *call) replicas() (lists [][]int32, _ error) {
 	if err != nil || text == "" {
 		return nil, err
 	}
-	for part := range strings.SplitSeq(text, ",") {
+	for _, part := range listed(strings.Split(text, ",")) {
 		var brokers, twice []int32
 		for id := range strings.SplitSeq(part, ":") {
 			n, err := strconv.ParseInt(strings.TrimSpace(id), 10, 32)

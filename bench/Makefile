@@ -1,15 +1,19 @@
 GO  ?= go
 OUT ?= latest.md
 
-.PHONY: bench bucket quick test
+.PHONY: bench bucket latency quick test
 
-## bench: the whole run, about half an hour on two CPUs
+## bench: the whole run, about 45 minutes on two CPUs
 bench:
 	$(GO) run . -out $(OUT) $(BENCHFLAGS)
 
 ## bucket: backup and tiered storage, about ten minutes
 bucket:
 	$(GO) run . -only 25 -no-kafka -out $(OUT) $(BENCHFLAGS)
+
+## latency: small writes beside bulk work, distant brokers, small batches, lz4 and idle wake-ups
+latency:
+	$(GO) run . -only 3.1,17,26,27,28 -latency 2s -warmup 12s -idle 8s -out $(OUT) $(BENCHFLAGS)
 
 ## quick: some minutes, only to see whether something broke
 quick:

@@ -16,9 +16,13 @@ type bench struct {
 	tools          tools
 	// gregor, kafka (nil without) and floor run all the time.
 	gregor, kafka, floor *subject
-	// clusters run during the scenarios that use sharedClusters.
+	// clusters run during the scenarios that use sharedClusters or distantClusters.
 	clusters []*cluster
-	noKafka  bool
+	// unpinned run during the scenarios that use unpinnedBrokers.
+	unpinned []unpinnedBroker
+	// running are the brokers of the last scenario.
+	running brokerSet
+	noKafka bool
 
 	reps int
 	size int64
@@ -99,6 +103,7 @@ func (b *bench) start() (err error) {
 
 func (b *bench) stop() {
 	b.stopClusters()
+	b.stopUnpinned()
 	for _, s := range []*subject{b.gregor, b.kafka, b.floor} {
 		s.stop()
 	}
@@ -126,13 +131,20 @@ func (b *bench) touchMemory() error {
 			return err
 		}
 	}
+	return b.warmMemory(need)
+}
+
+// warmMemory writes and deletes a file, so that the next size bytes of page cache are pages that were just in use. A virtual
+// machine returns free pages to its host within seconds, so each subject needs this right before it is measured.
+func (b *bench) warmMemory(size int64) error {
+	chunk := make([]byte, megabyte)
 	t, err := os.Create(filepath.Join(b.dir, "touch"))
 	if err != nil {
 		return err
 	}
 	defer os.Remove(t.Name())
 	defer t.Close()
-	for n := int64(0); n < need; n += megabyte {
+	for n := int64(0); n < size; n += megabyte {
 		if _, err := t.Write(chunk); err != nil {
 			return err
 		}

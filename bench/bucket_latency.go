@@ -211,10 +211,14 @@ func (b *bench) beginCopy(s *subject, k *bucket, size int64, faults bucketFaults
 	}, nil
 }
 
+// besideSize is more bytes than a measurement takes at besideRate.
+func (b *bench) besideSize() int64 {
+	return int64((b.latencyTime + 2*b.waits.settle).Seconds() * besideRate)
+}
+
 // beginBacklog has the broker copy at besideRate for longer than a measurement takes. end returns the MB/s.
 func (b *bench) beginBacklog(s *subject, k *bucket) (end func() (float64, error), err error) {
-	size := int64((b.latencyTime + 2*b.waits.settle).Seconds() * besideRate)
-	endCopy, err := b.beginCopy(s, k, size, bucketFaults{uploadRate: besideRate})
+	endCopy, err := b.beginCopy(s, k, b.besideSize(), bucketFaults{uploadRate: besideRate})
 	return func() (float64, error) {
 		counts, took, err := endCopy()
 		return float64(counts.received) / 1e6 / took.Seconds(), err
@@ -250,11 +254,6 @@ func latencyCells(l, without *latencies) []string {
 	return append(cells, fmt.Sprintf("%.0f", l.tail(1)), fmt.Sprint(len(l.all)), spreadOf(l.cpu).format("%.0f"), fmt.Sprintf("%.1f%%", 100*l.mostStolen))
 }
 
-func (r *report) latencyAims(what string, l, without *latencies) {
-	r.aim("p99 against no bucket: "+what, l.tail(0.99)/without.tail(0.99), 1.2)
-	r.aim("p99.9 against no bucket: "+what, l.tail(0.999)/without.tail(0.999), 1.5)
-}
-
 func (b *bench) reportNeighbors(all []*neighbor) {
 	without := &all[0].latencies
 	rows := [][]string{append([]string{"", "beside", "amount"}, latencyHeader...)}
@@ -265,7 +264,7 @@ func (b *bench) reportNeighbors(all []*neighbor) {
 		}
 		rows = append(rows, append([]string{"gregor", n.line, amount}, latencyCells(&n.latencies, without)...))
 		if n.s != all[0].s && n.unit != "" {
-			b.report.latencyAims(n.line, &n.latencies, without)
+			b.report.tailAim("p99 while "+n.line, &n.latencies, without)
 		}
 	}
 	b.report.section(fmt.Sprintf("25.3 Acknowledgement at %d records/s beside work with the bucket (open loop, 100 B, acks=all), microseconds", steadyRate), rows...)

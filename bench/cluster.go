@@ -28,15 +28,18 @@ type cluster struct {
 	// http is where each node of gregor serves profiles and metrics.
 	http     []string
 	profiler *profiler
+	// proxy is between the brokers of distantClusters, and warm tells that such a cluster has been warmed up.
+	proxy delayProxy
+	warm  bool
 }
 
 // rotations are lists of replicas in which each node comes first once.
 var rotations = [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}
 
 // startClusters starts a cluster of each broker, unless they run already.
-func (b *bench) startClusters() error {
+func (b *bench) startClusters(setups ...func(*cluster) error) error {
 	for _, name := range names(b.brokers())[len(b.clusters):] {
-		c, err := b.tools.newCluster(name, b.dir)
+		c, err := b.tools.newCluster(name, b.dir, setups...)
 		if err != nil {
 			return fmt.Errorf("cluster of %s: %w", name, err)
 		}
@@ -52,8 +55,8 @@ func (b *bench) stopClusters() {
 	b.clusters = nil
 }
 
-// newCluster starts a cluster on both CPUs, with its data below dir.
-func (t tools) newCluster(name, dir string) (*cluster, error) {
+// newCluster starts a cluster on both CPUs, with its data below dir. The setups run before the nodes start.
+func (t tools) newCluster(name, dir string, setups ...func(*cluster) error) (*cluster, error) {
 	dir, err := os.MkdirTemp(dir, "cluster-")
 	if err != nil {
 		return nil, err
@@ -62,6 +65,11 @@ func (t tools) newCluster(name, dir string) (*cluster, error) {
 	err = onAnyCPU(func() error {
 		if err := c.prepare(t); err != nil {
 			return err
+		}
+		for _, setup := range setups {
+			if err := setup(c); err != nil {
+				return err
+			}
 		}
 		return harness.StartAll(c.nodes)
 	})
@@ -95,6 +103,10 @@ func (c *cluster) prepare(t tools) (err error) {
 	return nil
 }
 
+func (c *cluster) useProxy() error {
+	return forEach(0, len(c.nodes), 1, func(i int) error { return c.proxy.interpose(c.nodes[i]) })
+}
+
 func (c *cluster) addrs() []string {
 	var out []string
 	for _, n := range c.nodes {
@@ -111,6 +123,7 @@ func (c *cluster) stop() {
 	for _, n := range c.nodes {
 		n.Kill()
 	}
+	c.proxy.close()
 	_ = os.RemoveAll(c.dir)
 }
 
@@ -162,7 +175,7 @@ func (c *cluster) leads(ctx context.Context, topic string, replicas [][]int32) (
 
 // inSync: all replicas are.
 func inSync(p kmsg.MetadataResponseTopicPartition) bool {
-	return p.ErrorCode == 0 && len(p.ISR) == clusterNodes
+	return p.ErrorCode == 0 && len(p.ISR) == len(p.Replicas)
 }
 
 // preferred: the first replica leads, too.

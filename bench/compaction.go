@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,13 +36,13 @@ func (b *bench) compaction() error {
 			return err
 		}
 		err = b.warmUp(s, b.warmup/2, func() error {
-			_, err := b.compactOnce(s, b.keys/5)
+			_, err := b.compactOnce(s, b.keys/5, s.timed)
 			return err
 		})
 		if err != nil {
 			return err
 		}
-		trials = append(trials, trial{name, func() (sample, error) { return b.compactOnce(s, b.keys) }})
+		trials = append(trials, trial{name, func() (sample, error) { return b.compactOnce(s, b.keys, s.timed) }})
 	}
 	rows, err := b.takeTurns(trials, b.slowReps())
 	if err != nil {
@@ -57,7 +58,7 @@ func (b *bench) compaction() error {
 // compactionRecords is how many records are written: the first 2% of the keys come twice.
 func compactionRecords(keys int) int { return keys + max(keys/50, 1) }
 
-func (b *bench) compactOnce(s *subject, keys int) (sample, error) {
+func (b *bench) compactOnce(s *subject, keys int, timed func(records int64, work func() error) (sample, error)) (sample, error) {
 	b.topics++
 	topic := fmt.Sprintf("compacted-%d", b.topics)
 	if err := s.createTopic(topic, 1, "cleanup.policy=compact", fmt.Sprint("segment.ms=", compactionSegment.Milliseconds())); err != nil {
@@ -77,7 +78,10 @@ func (b *bench) compactOnce(s *subject, keys int) (sample, error) {
 	if err := s.syncSegment(topic); err != nil {
 		return sample{}, err
 	}
-	m, err := s.timed(int64(records), func() error {
+	if err := b.warmMemory(diskSize(filepath.Join(s.broker.DataDir, topic+"-0"))); err != nil {
+		return sample{}, err
+	}
+	m, err := timed(int64(records), func() error {
 		if err := c.produceKeys(topic, 0, 1, keys, now.Add(compactionSegment+time.Minute)); err != nil {
 			return err
 		}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -19,9 +18,7 @@ import (
 // plotFile is the name under which the report links to the plot, or "" for no link.
 func document(head string, results []result, plotFile string) string {
 	results = slices.SortedFunc(slices.Values(results), func(a, b result) int {
-		x, _ := strconv.ParseFloat(a.number, 64)
-		y, _ := strconv.ParseFloat(b.number, 64)
-		return cmp.Compare(x, y)
+		return slices.Compare(numberParts(a.number), numberParts(b.number))
 	})
 	var failures, aims, bodies strings.Builder
 	times := [][]string{{"scenario", "seconds"}}
@@ -54,6 +51,15 @@ func document(head string, results []result, plotFile string) string {
 	out.body.WriteString(bodies.String())
 	out.section("Time of each scenario", times...)
 	return out.body.String()
+}
+
+// numberParts sorts 26.10 behind 26.9.
+func numberParts(number string) (parts []int) {
+	for part := range strings.SplitSeq(number, ".") {
+		n, _ := strconv.Atoi(part)
+		parts = append(parts, n)
+	}
+	return parts
 }
 
 func onlyBuckets(results []result) bool {
@@ -137,13 +143,14 @@ func (b *bench) method() []string {
 	return []string{
 		fmt.Sprintf("Both brokers: `%s`, data on the same file system. Replication factor 1 and no fsync, unless a scenario says otherwise.",
 			strings.Join(common, " ")),
-		fmt.Sprintf("A single broker runs on CPU %d and the client on CPU %d. The three brokers of a cluster share both CPUs with the client. "+
+		fmt.Sprintf("A single broker runs on CPU %d and the client on CPU %d. Clusters, and the brokers of 21, 26 and 28, share both CPUs with the client. "+
 			"Up to %d repetitions, taking turns; median (least–most). CPU is the broker process's own clock. System calls are counted in one more "+
 			"repetition, because counting costs.", brokerCPU, clientCPU, b.reps),
 		fmt.Sprintf("Bulk produce and fetch: %d MiB of records a repetition, and half of that in 3 and 16. Client: requests encoded before, five "+
 			"in flight, idempotent, acks=all; fetched records are dropped in the kernel (MSG_TRUNC).", b.size/megabyte),
 		"Floor: the same bytes over the same loopback with nothing but CRC-32C and pwrite (produce), sendfile of gregor's own files in the same " +
-			"chunks (fetch), echo (latency), exec and listen of a static Go program (start).",
+			"chunks (fetch), echo (latency), exec and listen of a static Go program (start), three single-threaded servers (small batches).",
+		"Right before a subject writes in bulk, a file of that size is written and deleted, so that all get equally warm memory.",
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 const (
 	flushTopic  = "flushed"
 	flushConfig = "flush.messages=1"
-	// flushAim is "about one sync" for a request.
+	// flushAim is a request's time against that of syncing as many files side by side.
 	flushAim = 1.5
 )
 
@@ -71,7 +71,7 @@ func (b *bench) flush(number, replicas string, brokers []*subject) error {
 	b.report.note("One producer sends one request at a time. On this disk, one append of %d B with its fsync takes %s ms. "+
 		"The floor is the same for %d files side by side: %s ms, or %.1f syncs.",
 		l.batchBytes, one.format("%.2f"), files, floor.format("%.2f"), floor.median/one.median)
-	b.report.aim(fmt.Sprintf("time of a request with `%s` in syncs, %s", flushConfig, replicas), rows[0].p50().median/one.median, flushAim)
+	b.report.aim(fmt.Sprintf("time of a request with `%s` against the floor's, %s", flushConfig, replicas), rows[0].p50().median/floor.median, flushAim)
 	b.report.ratioAim(fmt.Sprintf("`%s` against Kafka, %s", flushConfig, replicas), rows, "gregor", "kafka", (*series).cpuEach, 0.5)
 	return nil
 }

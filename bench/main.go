@@ -1,7 +1,7 @@
 // Command bench measures gregor beside Apache Kafka and beside the machine's
 // floor (see floor/), in one run, with equal settings, and writes a report.
 //
-//	make bench            from the top of the tree: about half an hour
+//	make bench            from the top of the tree: about 45 minutes
 //	go run . -quick       smaller sizes, to see whether something broke
 //	go run . -only 4      one scenario
 //
@@ -21,6 +21,8 @@
 //	              groups without a consumer behind them
 //	subject.go    starting and asking brokers; cluster.go: three of them
 //	bucket.go     an S3 server; tiered.go: brokers and topics that use it
+//	beside.go     small writes (writer.go) beside bulk loads (beside_*.go)
+//	proxy.go      delays between brokers; realproducer.go: Java and librdkafka
 //	machine.go    CPU, memory, load; profile.go: CPU profiles of gregor
 //	report.go     a scenario's Markdown; document.go: the whole report; plot.go: SVG
 package main
@@ -59,6 +61,9 @@ func main() {
 }
 
 func run() error {
+	if addr := os.Getenv(writerVariable); addr != "" {
+		return serveWrites(addr)
+	}
 	ignoreJavaOptions()
 	b, opts, err := parseFlags()
 	if err != nil {
@@ -92,7 +97,7 @@ func parseFlags() (b *bench, opts options, err error) {
 	flag.IntVar(&b.backlog, "backlog", 150_000, "records that wait for a share group")
 	flag.IntVar(&b.keys, "keys", 5_000_000, "keys that are compacted")
 	flag.IntVar(&b.partitions, "partitions", 100_000, "partitions of the large failover")
-	flag.IntVar(&b.buckets.partitions, "backup-partitions", 10_000, "partitions in a restore point")
+	flag.IntVar(&b.buckets.partitions, "backup-partitions", 10_000, "partitions in a restore point, and of the broker that is scraped")
 	flag.IntVar(&b.buckets.coldPartitions, "cold-partitions", 1000, "partitions that one fetch reads from the bucket, with 2 MiB each")
 	flag.IntVar(&b.buckets.objects, "cold-objects", 520, "objects of the partition whose first record is read; above 512 that takes one more GET")
 	flag.DurationVar(&b.buckets.interval, "backup-interval", time.Minute, "time between two restore points; scenario 25.4 takes three times as long")

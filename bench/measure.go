@@ -55,6 +55,9 @@ func (s sample) String() string {
 
 // pids are the subject's process, or all processes of its cluster.
 func (s *subject) pids() []int {
+	if s.floorPids != nil {
+		return s.floorPids
+	}
 	if s.nodes == nil {
 		return []int{s.pid}
 	}

@@ -33,6 +33,9 @@ func (b *bench) produceOnce(s *subject, sh shape, size int64, configs []string, 
 	}
 	time.Sleep(b.waits.settle)
 	n := max(int(size/l.plainBytes), 1)
+	if err := b.warmMemory(int64(n) * l.wireBytes); err != nil {
+		return err
+	}
 	if err := timed(int64(n)*l.plainBytes, func() error { return p.run(n) }); err != nil {
 		return err
 	}
@@ -90,50 +93,51 @@ func (b *bench) bulkProduce() error {
 	return nil
 }
 
-func (b *bench) compressedProduce() error {
-	large := int(min(250, b.size>>16)) // a tiny run would spend its time on encoding the requests
-	size := b.size / 2
-	for _, kind := range []struct {
-		codec   protocol.Codec
-		records int
-	}{{protocol.LZ4, large}, {protocol.Zstd, large}, {protocol.Snappy, large}, {protocol.Gzip, large}, {protocol.Gzip, 16}} {
-		codec, records := kind.codec, kind.records
-		sh := shape{records: records, valueBytes: 1024, batches: 6, partitions: 6, codec: codec}
-		probe, err := newLoad("probe", sh)
-		if err != nil {
-			return err
-		}
-		name := fmt.Sprintf("%s, batches of %d KiB", codecName(codec), records)
-		b.logf("scenario 3: compressed produce, %s, %.1f to 1", name, float64(probe.plainBytes)/float64(probe.wireBytes))
-		if err := b.warm(sh, b.size, b.warmup/4); err != nil {
-			return err
-		}
-		var cs []contender
-		for _, s := range b.subjects() {
-			cs = append(cs, b.producing(s.name, s, sh, size))
-			if s.name == "gregor" {
-				cs = append(cs, b.producing("gregor relaxed", s, sh, size, "batch.validation=relaxed"))
-			}
-		}
-		all, err := b.interleave(cs, b.fewReps(), false)
-		if err != nil {
-			return err
-		}
-		alone, err := probe.unpackAlone(b.fewReps(), size/2)
-		if err != nil {
-			return err
-		}
-		b.report.table(fmt.Sprintf("3. Compressed produce: %s, %.1f to 1", name,
-			float64(probe.plainBytes)/float64(probe.wireBytes)), "uncompressed GB", all)
-		b.report.note("Unpacking these batches, and nothing else, takes %s CPU-s per GB with the decoder that gregor uses.", alone.format("%.3f"))
-		if codec == protocol.LZ4 || codec == protocol.Snappy {
-			b.report.ratioAim("compressed produce against Kafka, "+name, all, "gregor", "kafka", (*series).cpuPerGB, 0.6)
-		}
-		if codec == protocol.Gzip {
-			b.report.ratioAim("compressed produce against Kafka, "+name, all, "gregor", "kafka", (*series).cpuPerGB, 0.5)
-		}
-		b.report.ratioAim("compressed produce of trusted producers against Kafka, "+name, all, "gregor relaxed", "kafka", (*series).cpuPerGB, 0.3)
+func compressedScenario(number string, codec protocol.Codec, records int) scenario {
+	return scenario{number: number, limit: 2 * time.Minute, run: func(b *bench) error { return b.compressedProduce(number, codec, records) }}
+}
+
+func (b *bench) compressedProduce(number string, codec protocol.Codec, records int) error {
+	records = min(records, int(b.size>>16)) // a tiny run would spend its time on encoding the requests
+	size, warmup := b.size/2, b.warmup/4
+	if b.topics == 0 { // Kafka has had no load yet
+		warmup = b.warmup
 	}
+	sh := shape{records: records, valueBytes: 1024, batches: 6, partitions: 6, codec: codec}
+	probe, err := newLoad("probe", sh)
+	if err != nil {
+		return err
+	}
+	name := fmt.Sprintf("%s, batches of %d KiB", codecName(codec), records)
+	b.logf("scenario %s: compressed produce, %s, %.1f to 1", number, name, float64(probe.plainBytes)/float64(probe.wireBytes))
+	if err := b.warm(sh, b.size, warmup); err != nil {
+		return err
+	}
+	var cs []contender
+	for _, s := range b.subjects() {
+		cs = append(cs, b.producing(s.name, s, sh, size))
+		if s.name == "gregor" {
+			cs = append(cs, b.producing("gregor relaxed", s, sh, size, "batch.validation=relaxed"))
+		}
+	}
+	all, err := b.interleave(cs, b.fewReps(), false)
+	if err != nil {
+		return err
+	}
+	alone, err := probe.unpackAlone(b.fewReps(), size/2)
+	if err != nil {
+		return err
+	}
+	b.report.table(fmt.Sprintf("%s Compressed produce: %s, %.1f to 1", number, name,
+		float64(probe.plainBytes)/float64(probe.wireBytes)), "uncompressed GB", all)
+	b.report.note("Unpacking these batches, and nothing else, takes %s CPU-s per GB with the decoder that gregor uses.", alone.format("%.3f"))
+	if codec == protocol.LZ4 || codec == protocol.Snappy {
+		b.report.ratioAim("compressed produce against Kafka, "+name, all, "gregor", "kafka", (*series).cpuPerGB, 0.6)
+	}
+	if codec == protocol.Gzip {
+		b.report.ratioAim("compressed produce against Kafka, "+name, all, "gregor", "kafka", (*series).cpuPerGB, 0.5)
+	}
+	b.report.ratioAim("compressed produce of trusted producers against Kafka, "+name, all, "gregor relaxed", "kafka", (*series).cpuPerGB, 0.3)
 	return nil
 }
 

@@ -49,6 +49,9 @@ func (b *bench) replicateOnce(c *cluster, sh shape, size int64, timed func(int64
 	}
 	time.Sleep(b.waits.settle)
 	n := max(int(size/l.plainBytes), 1)
+	if err := b.warmMemory(clusterNodes * int64(n) * l.wireBytes); err != nil {
+		return err
+	}
 	if err := timed(int64(n)*l.plainBytes, func() error { return p.run(n) }); err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func (b *bench) restorePoints() error {
 	b.report.note("One cluster after the other, with its data in `%s`. Each partition has three replicas and one record. %d producers write with "+
 		"acks=all to one more partition, which the backup coordinator leads. The brokers share two CPUs with the client and the bucket, and "+
 		"the bucket takes %s for each request.", memoryFileSystem, pointsProducers, farDelay)
-	b.report.latencyAims("restore points", with, without)
+	b.report.tailAim("p99 with restore points", with, without)
 	b.report.aim(fmt.Sprintf("hold with %d partitions, ms", b.buckets.partitions), holds.median, 5)
 	if err != nil { // of the restore, which leaves the figures above valid
 		return err

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/gregor-broker/gregor/protocol"
 )
 
 // scenario is one part of the report.
@@ -15,6 +17,8 @@ type scenario struct {
 	limit time.Duration
 	// needs names the programs that the scenario needs besides Go.
 	needs string
+	// slow is set if the scenario takes long at any size.
+	slow bool
 }
 
 // brokerSet says which brokers a scenario measures.
@@ -25,15 +29,23 @@ const (
 	singleBrokers brokerSet = iota
 	// sharedClusters are bench.clusters. They run until a scenario comes that does not use them.
 	sharedClusters
+	// distantClusters are like sharedClusters, with a delaying proxy between the brokers.
+	distantClusters
+	// unpinnedBrokers are bench.unpinned. They too run until a scenario comes that does not use them.
+	unpinnedBrokers
 	// ownBrokers are started by the scenario.
 	ownBrokers
 )
 
 // scenarios are in the order in which they run. Scenarios with the same brokers follow each other,
-// so that they share warm JVMs. 15 restarts its JVMs, and is therefore the last one with clusters.
+// so that they share warm JVMs. 26.2 and 15 restart JVMs, and are therefore the last ones with their clusters.
 var scenarios = []scenario{
 	{number: "1", run: (*bench).bulkProduce, limit: 4 * time.Minute},
-	{number: "3", run: (*bench).compressedProduce, limit: 4 * time.Minute},
+	compressedScenario("3.1", protocol.LZ4, 250),
+	compressedScenario("3.2", protocol.Zstd, 250),
+	compressedScenario("3.3", protocol.Snappy, 250),
+	compressedScenario("3.4", protocol.Gzip, 250),
+	compressedScenario("3.5", protocol.Gzip, 16),
 	{number: "4", run: (*bench).warmFetch, limit: 2 * time.Minute},
 	{number: "22", run: (*bench).shareBacklog, limit: 3 * time.Minute},
 	{number: "19.1", run: (*bench).flushAlone, limit: 2 * time.Minute},
@@ -48,17 +60,31 @@ var scenarios = []scenario{
 	{number: "18", run: (*bench).sweep, uses: sharedClusters, limit: 4 * time.Minute},
 	{number: "19.2", run: (*bench).flushReplicated, uses: sharedClusters, limit: 3 * time.Minute},
 	{number: "16", run: (*bench).replicatedProduce, uses: sharedClusters, limit: 3 * time.Minute},
+	{number: "26.1", run: (*bench).besideMove, uses: sharedClusters, limit: 4 * time.Minute},
+	{number: "26.2", run: (*bench).besideCatchUp, uses: sharedClusters, limit: 4 * time.Minute, slow: true},
 	{number: "15", run: (*bench).failover, uses: sharedClusters, limit: 10 * time.Minute},
+	{number: "27.1", run: (*bench).distantThroughput, uses: distantClusters, limit: 5 * time.Minute, needs: "Kafka's Java producer"},
+	{number: "27.2", run: (*bench).distantLatency, uses: distantClusters, limit: 6 * time.Minute, needs: "Kafka's Java producer, and Python with librdkafka"},
+	{number: "27.3", run: (*bench).distantCommits, uses: distantClusters, limit: 3 * time.Minute},
+	{number: "26.3", run: (*bench).besideCompressed, uses: unpinnedBrokers, limit: 3 * time.Minute},
+	{number: "26.4", run: (*bench).besideTLS, uses: unpinnedBrokers, limit: 3 * time.Minute},
+	{number: "26.5", run: (*bench).besideColdCache, uses: unpinnedBrokers, limit: 3 * time.Minute},
+	{number: "26.6", run: (*bench).besideCompaction, uses: unpinnedBrokers, limit: 3 * time.Minute},
+	{number: "26.7", run: (*bench).besideBucketCopy, uses: ownBrokers, limit: 3 * time.Minute, slow: true},
+	{number: "26.8", run: (*bench).besideBucketReader, uses: ownBrokers, limit: 3 * time.Minute, slow: true},
+	{number: "26.9", run: (*bench).besideRestorePoints, uses: ownBrokers, limit: 3 * time.Minute, slow: true},
+	{number: "26.10", run: (*bench).besideScrapes, uses: ownBrokers, limit: 3 * time.Minute},
+	{number: "28", run: (*bench).idleWakeups, uses: ownBrokers, limit: 2 * time.Minute},
 	{number: "21", run: (*bench).securedSmallBatches, uses: ownBrokers, limit: 4 * time.Minute},
 	{number: "23", run: (*bench).compaction, uses: ownBrokers, limit: 4 * time.Minute},
 	{number: "24", run: (*bench).manyPartitionsFailover, uses: ownBrokers, limit: 6 * time.Minute},
 	{number: "5", run: (*bench).tlsFetch, uses: ownBrokers, limit: 3 * time.Minute},
 	{number: "10.3", run: (*bench).loadCoordinator, uses: ownBrokers, limit: 6 * time.Minute},
 	{number: "25.1", run: (*bench).bucketCPU, uses: ownBrokers, limit: 2 * time.Minute},
-	{number: "25.2", run: (*bench).coldReads, uses: ownBrokers, limit: 4 * time.Minute},
-	{number: "25.3", run: (*bench).bucketLatency, uses: ownBrokers, limit: 5 * time.Minute},
-	{number: "25.4", run: (*bench).restorePoints, uses: ownBrokers, limit: 10 * time.Minute},
-	{number: "25.5", run: (*bench).restores, uses: ownBrokers, limit: 6 * time.Minute},
+	{number: "25.2", run: (*bench).coldReads, uses: ownBrokers, limit: 4 * time.Minute, slow: true},
+	{number: "25.3", run: (*bench).bucketLatency, uses: ownBrokers, limit: 5 * time.Minute, slow: true},
+	{number: "25.4", run: (*bench).restorePoints, uses: ownBrokers, limit: 10 * time.Minute, slow: true},
+	{number: "25.5", run: (*bench).restores, uses: ownBrokers, limit: 6 * time.Minute, slow: true},
 }
 
 // usesBucket tells the scenarios that have a report of their own, and run only if they are asked for.
@@ -78,9 +104,22 @@ func (b *bench) runScenario(sc scenario) error {
 	if sc.uses != singleBrokers {
 		defer b.alone(nil)()
 	}
-	if sc.uses != sharedClusters {
+	if sc.uses != b.running {
 		b.stopClusters()
-	} else if err := b.startClusters(); err != nil {
+		b.stopUnpinned()
+		b.running = sc.uses
+	}
+	var err error
+	switch sc.uses {
+	case sharedClusters:
+		err = b.startClusters()
+	case distantClusters:
+		defer manyThreads(proxyThreads)()
+		err = b.startClusters((*cluster).useProxy)
+	case unpinnedBrokers:
+		err = b.startUnpinned()
+	}
+	if err != nil {
 		return err
 	}
 	b.tools.profiler.expect(sc.number)

@@ -1,12 +1,22 @@
 package main
 
 import (
+	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
+
+// TestMain lets the test binary serve as a writerProcess.
+func TestMain(m *testing.M) {
+	if addr := os.Getenv(writerVariable); addr == "" {
+		m.Run()
+	} else if err := serveWrites(addr); err != nil {
+		panic(err)
+	}
+}
 
 // TestScenarios runs each scenario once at a tiny size, without Kafka, so that a change of the
 // broker cannot break the benchmark unnoticed. It does not look at the figures.
@@ -34,7 +44,7 @@ func TestScenarios(t *testing.T) {
 			if sc.needs != "" {
 				t.Skipf("needs %s: run it with `go run . -quick -only %s`", sc.needs, sc.number)
 			}
-			if usesBucket(sc.number) && sc.number != "25.1" {
+			if sc.slow {
 				t.Skipf("takes long at any size: run it with `go run . -quick -no-kafka -only %s`", sc.number)
 			}
 			if err := b.runScenario(sc); err != nil {

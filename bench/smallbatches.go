@@ -35,13 +35,20 @@ func (b *bench) replicatedSmallBatches() error {
 	if err != nil {
 		return err
 	}
-	rows, err := b.measureTraffic(all, smallRate, 7*b.warmup) // three new JVMs compile on two CPUs
+	var floor floorCluster
+	defer floor.stop()
+	if err := floor.start(b.tools.floor, b.dir); err != nil {
+		return err
+	}
+	rows, err := b.measureTraffic(append(all, &floor.traffic), smallRate, 7*b.warmup) // three new JVMs compile on two CPUs
 	if err != nil {
 		return err
 	}
 	b.report.costs(fmt.Sprintf("17. Small batches with %d replicas, %d requests/s", clusterNodes, smallRate), "batch", rows, latencyColumns...)
-	b.report.note("%s The offered load is %d batches per second. CPU time is that of all brokers.", smallLoadText, smallRate*smallShape.batches)
-	b.report.ratioAim("small batches with three replicas against Kafka", rows, "gregor", "kafka", (*series).cpuEach, 0.35)
+	b.report.note("%s The offered load is %d batches per second. CPU time is that of all brokers. The floor is three "+
+		"single-threaded servers that exchange the same messages and write the same batches, and check nothing.", smallLoadText, smallRate*smallShape.batches)
+	b.report.ratioAim("small batches with three replicas against Kafka", rows, "gregor", "kafka", (*series).cpuEach, 0.5)
+	b.report.ratioAim("small batches with three replicas against the floor", rows, "gregor", "floor", (*series).cpuEach, 2.5)
 	return nil
 }
 

@@ -41,6 +41,8 @@ type subject struct {
 	// nodes are all brokers of a cluster, of which broker is one.
 	nodes []*harness.Broker
 	floor *exec.Cmd
+	// floorPids are the processes of a floorCluster.
+	floorPids []int
 	// anyCPU lets the process use the client's CPU too.
 	anyCPU bool
 	// http is where gregor serves profiles to the profiler.
@@ -58,6 +60,13 @@ type tools struct {
 	profiler *profiler
 	// servesHTTP has gregor serve its metrics, also without a profiler.
 	servesHTTP bool
+	// anyCPU is passed on to the subjects.
+	anyCPU bool
+}
+
+func (t tools) onBothCPUs() tools {
+	t.anyCPU = true
+	return t
 }
 
 // httpAddress returns an address at which a broker shall serve profiles and metrics, or "" if nobody asks for them.
@@ -100,7 +109,7 @@ func (t tools) prepare(name, dir string) (*subject, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &subject{name: name, dir: dir}
+	s := &subject{name: name, dir: dir, anyCPU: t.anyCPU}
 	switch name {
 	case "gregor":
 		s.profiler = t.profiler

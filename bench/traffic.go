@@ -197,7 +197,13 @@ func (b *bench) measureTraffic(all []*traffic, rate int, warmup time.Duration, m
 		if err := b.warmUp(t.s, warmup, t.step(rate)); err != nil {
 			return nil, err
 		}
-		trials = append(trials, trial{t.s.name, func() (sample, error) { return t.measure(rate, b.latencyTime) }})
+		trials = append(trials, trial{t.s.name, func() (sample, error) {
+			requests := int64(float64(rate) * b.latencyTime.Seconds())
+			if err := b.warmMemory(requests * t.streams[0].l.wireBytes * int64(len(t.s.pids()))); err != nil {
+				return sample{}, err
+			}
+			return t.measure(rate, b.latencyTime)
+		}})
 	}
 	return b.takeTurns(append(trials, more...), b.fewReps())
 }

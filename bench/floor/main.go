@@ -2,8 +2,10 @@
 // measure of what the machine charges for moving the bytes.
 //
 //	floor 127.0.0.1:port [127.0.0.1:port]
+//	floor replica DIR "CONSUMERS PRODUCERS PARTITIONS BATCHES"
 //
-// On the second port "fetch" is served over TLS, see tls.go.
+// The second form is the floor of replicated small batches, see replica.go.
+// In the first form, "fetch" is served over TLS on the second port, see tls.go.
 //
 // Each connection begins with a line that says what is wanted:
 //
@@ -35,13 +37,20 @@ import (
 )
 
 func main() {
-	if err := run(); err != nil {
+	if err := run(); err != nil && !errors.Is(err, io.EOF) {
 		fmt.Fprintln(os.Stderr, "floor:", err)
 		os.Exit(1)
 	}
 }
 
 func run() error {
+	if len(os.Args) == 4 && os.Args[1] == "replica" {
+		var r replica
+		if _, err := fmt.Sscan(os.Args[3], &r.consumers, &r.producers, &r.partitions, &r.batches); err != nil {
+			return err
+		}
+		return r.serve(os.Args[2])
+	}
 	if len(os.Args) != 2 && len(os.Args) != 3 {
 		return errors.New("usage: floor address [address-for-TLS]")
 	}

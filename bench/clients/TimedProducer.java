@@ -1,0 +1,42 @@
+import java.time.Duration;
+import java.util.Map;
+import java.util.Scanner;
+import java.util.concurrent.locks.LockSupport;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.serialization.ByteArraySerializer;
+
+/** A producer with default settings. All runs share one warm JVM. realproducer.go describes the input and the output. */
+public class TimedProducer {
+    public static void main(String[] args) {
+        for (var in = new Scanner(System.in); in.hasNext(); ) {
+            System.out.println(run(in.next(), in.next(), new byte[in.nextInt()], in.nextInt(), in.nextLong(), in.nextLong()));
+        }
+    }
+
+    static CharSequence run(String bootstrap, String topic, byte[] value, int rate, long from, long until) {
+        var producer = new KafkaProducer<>(Map.of("bootstrap.servers", bootstrap), new ByteArraySerializer(), new ByteArraySerializer());
+        for (var partition : producer.partitionsFor(topic)) {
+            producer.send(new ProducerRecord<>(topic, partition.partition(), null, value));
+        }
+        producer.flush();
+        var results = new StringBuffer();
+        long start = System.nanoTime();
+        for (long i = 0, now; (now = System.nanoTime() - start) < until; ) {
+            long due = rate == 0 ? now : i * 1_000_000_000 / rate;
+            if (due > now) {
+                LockSupport.parkNanos(due - now);
+                continue;
+            }
+            i++;
+            producer.send(new ProducerRecord<>(topic, value), (metadata, error) -> {
+                long done = System.nanoTime() - start;
+                if (done >= from && done < until) {
+                    results.append((error == null ? done - due : error.getClass().getSimpleName()) + " ");
+                }
+            });
+        }
+        producer.close(Duration.ZERO);
+        return results;
+    }
+}

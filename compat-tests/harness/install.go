@@ -18,6 +18,8 @@ const (
 	ConfluentNode = "@confluentinc/kafka-javascript 1.10.1"
 	// KafkaJSRegistry is the client of schema registries that belongs to KafkaJS.
 	KafkaJSRegistry = "@kafkajs/confluent-schema-registry 3.9.0"
+	// ConfluentNodeRegistry has the serializers that belong to ConfluentNode.
+	ConfluentNodeRegistry = "@confluentinc/schemaregistry 1.10.1"
 )
 
 // JavaLines are the lines of the Java client that are tried: the newest, the
@@ -231,6 +233,19 @@ func RegistryNode(url string) (program string, args []string, err error) {
 // EvolutionNode is that of a program that changes schemas with KafkaJS's client.
 func EvolutionNode(url string) (program string, args []string, err error) {
 	return registryNode("evolution.js", url)
+}
+
+// LanguagesPython is that of a program that exchanges records with LanguagesNode.
+func LanguagesPython(url string) (program string, args []string, err error) {
+	return registryPython("languages.py", url)
+}
+
+// LanguagesNode is that of a program with Confluent's serializers for Node.js.
+func LanguagesNode(url string) (program string, args []string, err error) {
+	if program, args, err = nodeProgram("languages.js", "serializers"); err != nil {
+		return "", nil, err
+	}
+	return program, append(args[:len(args)-1], url), nil
 }
 
 func registryNode(script, url string) (program string, args []string, err error) {

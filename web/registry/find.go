@@ -30,11 +30,11 @@ func (v *Verdict) registered() *Version {
 	return found
 }
 
-func (v *Verdict) mayMiscount() bool { return v.of.draft.Normalize || v.countsEntries }
+func (v *Verdict) mayMiscount() bool { return v.of.draft.Normalize || v.needsCanonical }
 
 // miscounts says whether the client would write indexes that mean other messages in a version's text.
 func (v *Verdict) miscounts(old *Version) bool {
-	if v.countsEntries {
+	if v.needsCanonical {
 		return v.fingerprintOfVersion(old, false).canonical != v.ownFingerprint().canonical
 	}
 	if d := &v.of.draft; !d.Normalize || !v.normalized || d.Amends {
@@ -115,7 +115,7 @@ func (v *Verdict) hasMeaning(old *Version) bool {
 	}
 	// A client may send the schema with all that it refers to inside.
 	f := v.fingerprintOfVersion(old, inlined)
-	if v.normalized || v.countsEntries {
+	if v.normalized || v.needsCanonical {
 		return f.normalized == v.ownFingerprint().normalized
 	}
 	return f.canonical == v.ownFingerprint().canonical

@@ -38,6 +38,8 @@ type Draft struct {
 	Time int64
 	// MaxAvroBytes raises the limit of 1 MiB for an Avro text without its whitespace and comments. A lower value has no effect.
 	MaxAvroBytes int
+	// SkipsMapEntries says that the client does not count the entries of maps in its message indexes, even if it sends a descriptor.
+	SkipsMapEntries bool
 }
 
 func (d *Draft) changesTags() bool { return len(d.Tags) > 0 || d.PropagateTags }
@@ -114,8 +116,8 @@ type Verdict struct {
 	parser     Parser
 	// fingerprint is that of schema, once a search has needed it.
 	fingerprint *Fingerprint
-	// countsEntries says that the client sent a descriptor, and writes message indexes that only the canonical text gives their meaning.
-	countsEntries bool
+	// needsCanonical says that the client sent a descriptor, and that its message indexes are right only in the canonical text.
+	needsCanonical bool
 	// unparsed is why there is no schema. The subject has the draft's text all the same.
 	unparsed error
 	// Format is the form in which the client sent the schema, and so one that it can read.
@@ -135,11 +137,9 @@ func (c *Case) Judge(p Parser) (*Verdict, error) {
 		}
 		return v, nil
 	}
-	indexed, ok := parsed.(Indexed)
-	v.countsEntries = ok && v.Format != "" && indexed.NormalizingShiftsIndexes()
 	switch v.schema = parsed; {
 	case v.keepsText():
-	case v.normalized && !v.countsEntries:
+	case v.normalized && !v.needsCanonical:
 		content.Text, content.References = parsed.Normalized(), normalRefs(d.References)
 	default:
 		content.Text = parsed.Canonical()
@@ -158,6 +158,13 @@ func (v *Verdict) keepsText() bool {
 	return !d.changesTags() && (d.Amends || imported)
 }
 
+// descriptor is a schema that clients can send as a Protobuf descriptor.
+type descriptor interface {
+	Indexed
+	// WithoutMapEntries is the canonical text with no entry of a map written out.
+	WithoutMapEntries() string
+}
+
 // parseDraft parses the draft with the tags that it is to have.
 func (v *Verdict) parseDraft() (Schema, error) {
 	d := &v.of.draft
@@ -170,6 +177,13 @@ func (v *Verdict) parseDraft() (Schema, error) {
 	}
 	if sent, ok := parsed.(Sent); ok {
 		v.Format = sent.SentFormat()
+	}
+	if indexed, ok := parsed.(descriptor); ok && v.Format != "" && indexed.NormalizingShiftsIndexes() {
+		if v.needsCanonical = true; d.SkipsMapEntries {
+			if parsed, err = v.parser.Parse(d.Type, indexed.WithoutMapEntries(), v.of.refs); err != nil {
+				return nil, err
+			}
+		}
 	}
 	changes := d.Tags
 	if last := v.of.history.latest(); d.PropagateTags && last != nil {

@@ -63,6 +63,8 @@ type call struct {
 	// InParts permits a reply that has a Remainder. The next call names that Remainder to get the next part.
 	InParts   bool       `json:",omitempty"`
 	Remainder *remainder `json:",omitempty"`
+	// SkipsMapEntries is as in registry.Draft.
+	SkipsMapEntries bool `json:",omitempty"`
 	// bySubjectOnly says that the ACLs of the topic alone would deny the request.
 	bySubjectOnly bool
 }

@@ -1,7 +1,9 @@
 package rest
 
 import (
+	"bytes"
 	"fmt"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -184,5 +186,13 @@ func TestProducerOfADescriptorGetsATextWithItsIndexes(t *testing.T) {
 		}
 		s.want("GET /schemas/ids/2", "", 200, "message TagsEntry")
 		s.want(register, schemaBody(registry.Protobuf, text), 200, `"id":1`)
+
+		fromNode := httptest.NewRequest("POST", "/subjects/s/versions"+query, nil)
+		fromNode.Header.Set("Confluent-Client-Version", "javascript/1.10.1")
+		c, _, _ := parse(nil, fromNode)
+		c.Body = []byte(body)
+		if r, err := finish(s.api.answer(t.Context(), c, s.run)); err != nil || !bytes.Contains(r.Body, []byte(`"id":1`)) {
+			t.Errorf("a client that counts no entries gets %s, %v", r.Body, err)
+		}
 	}
 }

@@ -32,7 +32,7 @@ func (r *request) draft() (registry.Draft, error) {
 	if err := r.decode(&in); err != nil {
 		return registry.Draft{}, err
 	}
-	d := registry.Draft{ID: -1, Normalize: r.flag("normalize"), Force: r.flag("force")}
+	d := registry.Draft{ID: -1, Normalize: r.flag("normalize"), Force: r.flag("force"), SkipsMapEntries: r.SkipsMapEntries}
 	d.Type, d.Text, d.References = strings.ToUpper(in.Type), in.Schema, in.References
 	d.Metadata, d.RuleSet = in.Metadata, in.RuleSet
 	d.Tags, d.PropagateTags = tagChanges(in.TagsToAdd, in.TagsToRemove), in.PropagateTags

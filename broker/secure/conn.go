@@ -63,6 +63,14 @@ type collector struct {
 	// mu keeps the TLS records in order, because a Read writes too: alerts, and the response to a key update.
 	mu   sync.Mutex
 	room []byte
+	// heard says that the peer has sent something.
+	heard bool
+}
+
+func (c *collector) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.heard = c.heard || n > 0
+	return n, err
 }
 
 func (c *collector) Write(p []byte) (int, error) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -80,8 +81,8 @@ func (s *Session) Open(conn net.Conn) error {
 	if !ok {
 		return nil
 	}
-	if err := c.Handshake(); errors.Is(err, io.EOF) {
-		return err // somebody only looked whether the port is open
+	if err := c.Handshake(); err != nil && (!c.below.heard || hungUp(err)) {
+		return err // a port check, or a broken connection
 	} else if err != nil {
 		s.l.failed.Add(1)
 		return fmt.Errorf("%w: %w", ErrHandshake, err)
@@ -96,6 +97,11 @@ func (s *Session) Open(conn net.Conn) error {
 	}
 	s.l.succeeded.Add(1)
 	return nil
+}
+
+// hungUp reports whether one of the two sides has closed the connection, with nothing rejected by either.
+func hungUp(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
 // Principal is who the client proved to be, Anonymous until then.

@@ -146,7 +146,7 @@ var layers = map[string]layer{
 	// The bucket. Only cmd/gregor links the S3 driver.
 	"storage/remote":           {ours: []string{"storage/vfs"}},
 	"storage/remote/storetest": {ours: []string{"storage/remote"}},
-	"storage/remote/s3":        {ours: []string{"storage/remote"}, third: []string{minio}},
+	"storage/remote/s3":        {ours: []string{"storage/remote"}, third: []string{minio, "gopkg.in/ini.v1"}},
 	"replication/tier": {
 		ours:  []string{"config", "metadata", "protocol", "replication", "replication/tier/object", "storage", "storage/remote"},
 		third: []string{kerr, zerolog},

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"gopkg.in/ini.v1"
 
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -89,6 +90,9 @@ func sharedFile() (*identity, error) {
 	return &identity{
 		source: fmt.Sprintf("the profile %q in %q", provider.Profile, name),
 		retrieve: func() (credentials.Value, error) {
+			if value, ok := staticKeys(name, provider.Profile); ok {
+				return value, nil
+			}
 			value, err := provider.RetrieveWithCredContext(&credentials.CredContext{Client: credentialsClient(true)})
 			if unreadable := new(fs.PathError); err != nil && !errors.As(err, &unreadable) {
 				// The parser's errors quote the line, which may be the secret.
@@ -97,6 +101,21 @@ func sharedFile() (*identity, error) {
 			return value, err
 		},
 	}, nil
+}
+
+// staticKeys reads the keys of a profile as botocore does, whatever the case of their names. minio-go knows only lower case, and
+// handles all other profiles and all errors.
+func staticKeys(file, profile string) (_ credentials.Value, ok bool) {
+	parsed, err := ini.LoadSources(ini.LoadOptions{InsensitiveKeys: true}, file)
+	if err != nil {
+		return credentials.Value{}, false
+	}
+	key := parsed.Section(profile).Key
+	value := credentials.Value{
+		AccessKeyID: key("aws_access_key_id").String(), SecretAccessKey: key("aws_secret_access_key").String(),
+		SessionToken: key("aws_session_token").String(), SignerType: credentials.SignatureV4,
+	}
+	return value, value.AccessKeyID != "" && value.SecretAccessKey != ""
 }
 
 // credentialsClient returns a client for a source of credentials. The addresses on the machine's own link must not go to a proxy.
@@ -135,6 +154,9 @@ func (i *identity) RetrieveWithCredContext(*credentials.CredContext) (credential
 // a while fails no request.
 func (i *identity) Retrieve() (credentials.Value, error) {
 	value, err := i.retrieve()
+	for _, part := range []*string{&value.AccessKeyID, &value.SecretAccessKey, &value.SessionToken} {
+		*part = strings.TrimRight(*part, "\r\n") // as in a Secret that was made with echo
+	}
 	if err == nil && (i.bearer && value.SessionToken == "" || !i.bearer && (value.AccessKeyID == "" || value.SecretAccessKey == "")) {
 		err = errors.New("the source has no keys")
 	}

@@ -106,6 +106,15 @@ func TestKeysFromTheEnvironment(t *testing.T) {
 	wantSigned(t, headersOfAPut(t, "s3", ""), testKey, "made-up-token")
 }
 
+func TestKeysAsPeopleWriteThem(t *testing.T) {
+	isolate(t)
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", writeFile(t, t.TempDir(), "keys", "[default]\nAWS_ACCESS_KEY_ID=FIRST\nAWS_SECRET_ACCESS_KEY=made-up\n"))
+	wantSigned(t, headersOfAPut(t, "s3", ""), "FIRST", "")
+	t.Setenv("AWS_ACCESS_KEY_ID", "SECOND\n")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "made-up\n")
+	wantSigned(t, headersOfAPut(t, "s3", ""), "SECOND", "")
+}
+
 func TestSharedFile(t *testing.T) {
 	isolate(t)
 	writeFile(t, filepath.Join(os.Getenv("HOME"), ".aws"), "credentials",

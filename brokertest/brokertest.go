@@ -84,6 +84,7 @@ type cluster struct {
 // without delay, these settings are 0: group.initial.rebalance.delay.ms,
 // group.consumer.assignment.interval.ms, group.streams.initial.rebalance.delay.ms and
 // group.streams.assignment.interval.ms. The broker keeps no reserve of disk space, so it works on a nearly full disk.
+// Records do not expire unless a retention time is set.
 func Start(tb testing.TB, opts ...Option) *Broker {
 	tb.Helper()
 	return startAll(tb, 1, opts)[0]
@@ -158,9 +159,6 @@ func openCluster(ctx context.Context, n int, out io.Writer, opts []Option) (*clu
 
 // await returns when the brokers of a cluster know each other and the topics of create.topics.
 func (c *cluster) await(ctx context.Context) error {
-	if !c.shared {
-		return nil
-	}
 	for _, b := range c.brokers {
 		if err := b.node.AwaitCluster(ctx); err != nil {
 			return err

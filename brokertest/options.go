@@ -40,6 +40,7 @@ func defaults(dir string) []Option {
 		With("log.dir.high.percent", "100"),
 		With("failure.detector.timeout.ms", "0"), // brokers in one process lose no machine
 		With("log.dir.stall.timeout.ms", "0"),    // a busy test machine must not move leaders
+		With("log.retention.hours", "-1"),        // tests use fixed timestamps; every other retention setting overrides this one
 		With("group.initial.rebalance.delay.ms", "0"),
 		With("group.consumer.assignment.interval.ms", "0"),
 		With("group.streams.initial.rebalance.delay.ms", "0"),

@@ -122,22 +122,30 @@ func (n *Node) createFirstTopics(ctx context.Context, othersFollow bool) error {
 func (n *Node) recreateFirstTopics(ctx context.Context) error {
 	n.firstTopics.changing.Lock()
 	defer n.firstTopics.changing.Unlock()
-	n.firstTopics.set(n.firstTopics.all, nil)
-	return n.exceptTooFewBrokers(n.firstTopics.createEach(ctx, n.replaceFirstTopic))
+	n.firstTopics.set(n.fitToBrokers(n.firstTopics.all), nil)
+	return errors.Join(n.firstTopics.createEach(ctx, n.replaceFirstTopic)...)
 }
 
-// exceptTooFewBrokers joins the errors of topics. A topic with more replicas than brokers is only logged, because a
-// broker starts without such a topic.
-func (n *Node) exceptTooFewBrokers(errs []error) error {
-	var others []error
-	for _, err := range errs {
-		if errors.Is(err, kerr.InvalidReplicationFactor) {
-			n.log.Warn().Err(err).Msg("a topic of create.topics does not exist; lower its replication factor")
-		} else {
-			others = append(others, err)
+// completeFirstTopics creates the pending topics in a test cluster whose brokers have all started.
+func (n *Node) completeFirstTopics(ctx context.Context) error {
+	n.firstTopics.changing.Lock()
+	n.firstTopics.set(n.fitToBrokers(n.firstTopics.topics), n.firstTopics.check())
+	n.firstTopics.changing.Unlock()
+	return errors.Join(n.createPendingTopics(ctx)...)
+}
+
+// fitToBrokers lowers replication factors to the number of brokers. A test cluster gets no more brokers, and its topics are
+// often copied from a larger cluster.
+func (n *Node) fitToBrokers(topics []kmsg.CreateTopicsRequestTopic) []kmsg.CreateTopicsRequestTopic {
+	topics = slices.Clone(topics)
+	brokers := int16(len(n.controller.Image().Brokers()))
+	for i, t := range topics {
+		if t.ReplicationFactor > brokers {
+			n.log.Warn().Str("topic", t.Topic).Int16("replicas", brokers).Msg("a topic of create.topics gets fewer replicas, one on each broker")
+			topics[i].ReplicationFactor = brokers
 		}
 	}
-	return errors.Join(others...)
+	return topics
 }
 
 // replaceFirstTopic creates a topic. If a client was quicker, the client's topic has the broker's defaults, and is deleted first.

@@ -41,7 +41,7 @@ func (n *Node) AwaitCluster(ctx context.Context) error {
 	if err := n.controller.CatchUp(ctx); err != nil {
 		return err
 	}
-	if err := n.exceptTooFewBrokers(n.createPendingTopics(ctx)); err != nil {
+	if err := n.completeFirstTopics(ctx); err != nil {
 		return err
 	}
 	return n.testAPI().AwaitBrokers(ctx)

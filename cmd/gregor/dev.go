@@ -34,6 +34,7 @@ type devCluster struct {
 	exitOnStdinClose             bool
 	ignoreEnv                    bool
 	flags                        configFlags
+	users                        devUsers
 	// command runs once the cluster is ready, and the cluster ends with it. It may be nil.
 	command *exec.Cmd
 
@@ -88,6 +89,7 @@ ports, stop when the command ends, and gregor exits with the command's status.`,
 	f.BoolVar(&d.exitOnStdinClose, "exit-on-stdin-close", false, "stop when standard input is closed, as it is when the parent process ends")
 	f.BoolVar(&d.ignoreEnv, "ignore-env", false, "do not read settings from KAFKA_... and GREGOR_... environment variables")
 	f.BoolVarP(&d.verbose, "verbose", "v", false, "log what the brokers do")
+	f.Var(&d.users, "user", "require SASL_PLAINTEXT, and create this user for PLAIN and SCRAM; may be repeated")
 	d.flags.register(cmd)
 	return cmd
 }
@@ -238,15 +240,22 @@ func (d *devCluster) start(ctx context.Context, i int) error {
 		"group.streams.initial.rebalance.delay.ms=0", "group.streams.assignment.interval.ms=0",
 	}
 	settings = slices.Concat(settings, d.flags.overrides, addresses)
+	if settings, err = d.users.withLogins(settings); err != nil {
+		return err
+	}
 	log := d.logger(i + 1)
 	if i == 0 {
 		d.environ = d.environment(os.Environ(), settings)
 	}
-	users, err := firstUsers(d.environ)
+	users, err := firstUsers(d.environ, d.users...)
 	if err != nil {
 		return err
 	}
 	values, warnings, err := readConfig("", settings, d.environ)
+	if err == nil && !values.IsSet("log.retention.hours") {
+		// Tests use fixed timestamps. Every other retention setting overrides this one.
+		values, warnings, err = readConfig("", append(settings, "log.retention.hours=-1"), d.environ)
+	}
 	if err != nil {
 		return err
 	}

@@ -14,11 +14,17 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 	"golang.org/x/sys/unix"
 
 	"github.com/gregor-broker/gregor/internal/testutil"
@@ -322,12 +328,60 @@ func TestDevWarnsOfUnknownOverrides(t *testing.T) {
 	}
 }
 
-func TestDevStartsWithoutATopicThatNeedsMoreBrokers(t *testing.T) {
+func (l *launched) admin(opts ...kgo.Opt) *kadm.Client {
+	l.t.Helper()
+	admin, err := kadm.NewOptClient(append(opts, kgo.SeedBrokers(l.Brokers[0].Address))...)
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	l.t.Cleanup(admin.Close)
+	return admin
+}
+
+func TestDevFitsTopicsToItsBrokers(t *testing.T) {
 	t.Parallel()
-	l := launch(t, t.TempDir(), nil, "-n", "2", "--override", "create.topics=orders:1:3")
-	expectHTTP(t, "POST", l.HTTPURL+"/test/reset", "", 204, "")
-	if l.stop(); !strings.Contains(l.stderr.String(), "INVALID_REPLICATION_FACTOR") {
-		t.Errorf("no warning in\n%s", &l.stderr)
+	l := launch(t, t.TempDir(), nil, "-n", "2", "--override", "create.topics=orders:6:3")
+	for range 2 {
+		if topics, err := l.admin().ListTopics(t.Context()); err != nil || len(topics["orders"].Partitions[5].Replicas) != 2 {
+			t.Errorf("%v, %v", topics, err)
+		}
+		expectHTTP(t, "POST", l.HTTPURL+"/test/reset", "", 204, "")
+	}
+	l.stop()
+}
+
+func TestDevHasNoRetentionUnlessItIsSet(t *testing.T) {
+	t.Parallel()
+	for variable, want := range map[string]string{"A=1": "-1", "KAFKA_LOG_RETENTION_HOURS=1": "3600000", "KAFKA_LOG_RETENTION_MINUTES=1": "60000"} {
+		l := launch(t, t.TempDir(), []string{variable}, "--override", "create.topics=orders")
+		described, err := l.admin().DescribeTopicConfigs(t.Context(), "orders")
+		if err != nil || !slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool { return c.Key == "retention.ms" && c.MaybeValue() == want }) {
+			t.Errorf("with %s, retention.ms is not %s: %v", variable, want, err)
+		}
+		l.stop()
+	}
+}
+
+func TestDevUsers(t *testing.T) {
+	t.Parallel()
+	const password = `a: "b",\c`
+	for _, more := range [][]string{
+		{"--host", "localhost"},
+		{"--override", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "--override", "super.users=User:ANONYMOUS;User:alice"},
+	} {
+		l := launch(t, t.TempDir(), nil, append(more, "-n", "2", "--user", "alice:"+password)...)
+		alice := scram.Auth{User: "alice", Pass: password}
+		for _, login := range []sasl.Mechanism{alice.AsSha256Mechanism(), alice.AsSha512Mechanism(), plain.Auth{User: "alice", Pass: password}.AsMechanism()} {
+			expectHTTP(t, "POST", l.HTTPURL+"/test/topics", `{"name":"orders"}`, 201, "")
+			if topics, err := l.admin(kgo.SASL(login)).ListTopics(t.Context()); err != nil || !topics.Has("orders") {
+				t.Errorf("%s: %v, %v", login.Name(), topics, err)
+			}
+			expectHTTP(t, "POST", l.HTTPURL+"/test/reset", "", 204, "")
+		}
+		if _, err := l.admin(kgo.RequestRetries(0)).ListTopics(t.Context()); err == nil {
+			t.Error("a client without credentials is served")
+		}
+		l.stop()
 	}
 }
 

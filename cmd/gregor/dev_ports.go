@@ -164,11 +164,20 @@ func (d *devCluster) bindListeners(ctx context.Context, sockets *boundSockets, i
 		return nil, err
 	}
 	_, number, _ := net.SplitHostPort(bound[0])
-	listeners, advertised := "PLAINTEXT://"+bound[0], "PLAINTEXT://"+net.JoinHostPort(d.host, number)
+	protocol := "PLAINTEXT"
+	if len(d.users) > 0 {
+		protocol = "SASL_PLAINTEXT"
+	}
+	listeners, advertised := protocol+"://"+bound[0], protocol+"://"+net.JoinHostPort(d.host, number)
 	if len(bound) > 1 {
-		listeners += ",PLAINTEXT6://" + bound[1]
-		advertised += ",PLAINTEXT6://" + net.JoinHostPort(d.host, number)
-		unlessOverridden("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,PLAINTEXT6:PLAINTEXT")
+		listeners += "," + protocol + "6://" + bound[1]
+		advertised += "," + protocol + "6://" + net.JoinHostPort(d.host, number)
+		unlessOverridden("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,"+protocol+"6:"+protocol)
+	}
+	if len(d.users) > 0 {
+		// The brokers use this listener. It also lets launchers on this machine call /test without credentials.
+		const open = ",PLAINTEXT://127.0.0.1:0"
+		listeners, advertised = listeners+open, advertised+open
 	}
 	unlessOverridden("advertised.listeners", advertised)
 	return append(settings, "listeners="+listeners), nil

@@ -27,7 +27,7 @@ func (s sdk) writeNpmMain() error {
 	}
 	optional := map[string]string{}
 	for _, b := range s.binaries {
-		optional[b.npmName()] = s.version
+		optional[b.npmName()] = s.buildVersion()
 	}
 	manifest := map[string]any{"optionalDependencies": optional}
 	for key, value := range fields {
@@ -46,12 +46,12 @@ func (s sdk) writeNpmPlatform(p platform, program entry) error {
 
 // writeNpm names the file as npm pack does.
 func (s sdk) writeNpm(name string, manifest map[string]any, files []entry) error {
-	manifest["name"], manifest["version"] = name, s.version
+	manifest["name"], manifest["version"] = name, s.buildVersion()
 	text, err := json.MarshalIndent(manifest, "", "  ")
 	if err != nil {
 		return err
 	}
-	file := strings.NewReplacer("@", "", "/", "-").Replace(name) + "-" + s.version + ".tgz"
+	file := strings.NewReplacer("@", "", "/", "-").Replace(name) + "-" + s.buildVersion() + ".tgz"
 	entries := slices.Concat([]entry{{name: "package.json", data: text}}, files, s.licenses)
 	return writeTgz(filepath.Join(s.out, file), below("package", entries))
 }

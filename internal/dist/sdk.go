@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"time"
 )
 
 const (
@@ -32,6 +33,7 @@ func (b platformBinary) entry() (entry, error) {
 type sdk struct {
 	out      string
 	version  string // see packageVersion
+	built    time.Time
 	binaries []platformBinary
 	licenses []entry
 	// classes is the directory with the compiled JUnit extension. If it is empty, no jars are written.
@@ -40,7 +42,7 @@ type sdk struct {
 
 // newSDK prepares, in the directory work, all that is the same for every platform.
 func newSDK(out, version, work string, jvm bool) (s sdk, err error) {
-	s = sdk{out: out, version: packageVersion(version)}
+	s = sdk{out: out, version: packageVersion(version), built: time.Now()}
 	licenses := filepath.Join(work, "licenses")
 	if err := errors.Join(os.Mkdir(licenses, 0o755), writeLicenses(licenses)); err != nil {
 		return s, err
@@ -80,7 +82,7 @@ func (s sdk) write() error {
 var notInPrerelease = regexp.MustCompile(`[^A-Za-z0-9]+`)
 
 // packageVersion turns gregor's version into a semantic version for npm and Maven. The commit of a
-// development version is dropped, so that a user's project need not name each build.
+// development version is dropped, because commits have no order.
 func packageVersion(version string) string {
 	version, _, _ = strings.Cut(version, "+")
 	number, prerelease := "0.0.0", version
@@ -88,4 +90,13 @@ func packageVersion(version string) string {
 		number, prerelease = m[1], m[2]
 	}
 	return strings.TrimSuffix(number+"-"+strings.Trim(notInPrerelease.ReplaceAllString(prerelease, "."), "."), "-")
+}
+
+// buildVersion is the version for pip and npm, which keep what they have of a version. So each development build gets a higher one.
+// Maven replaces an installed jar, and a POM that named an earlier build would silently stay with that build.
+func (s sdk) buildVersion() string {
+	if strings.HasSuffix(s.version, "-dev") {
+		return s.version + "." + s.built.UTC().Format("20060102150405")
+	}
+	return s.version
 }

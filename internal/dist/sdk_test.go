@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestPackageVersions(t *testing.T) {
@@ -28,6 +29,13 @@ func TestPackageVersions(t *testing.T) {
 		if got := [2]string{packageVersion(version), pythonVersion(packageVersion(version))}; got != want {
 			t.Errorf("%s: %q, want %q", version, got, want)
 		}
+	}
+}
+
+func TestEachDevelopmentBuildHasItsOwnVersion(t *testing.T) {
+	s := sdk{version: packageVersion("0.4.0-dev+abcdef0"), built: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)}
+	if npm := s.buildVersion(); npm != "0.4.0-dev.20260102030405" || pythonVersion(npm) != "0.4.0.dev20260102030405" {
+		t.Errorf("%s and %s", npm, pythonVersion(npm))
 	}
 }
 

@@ -22,7 +22,7 @@ func (s sdk) writeWheel(p platform, program entry) error {
 	if err != nil {
 		return err
 	}
-	version := pythonVersion(s.version)
+	version := pythonVersion(s.buildVersion())
 	metadata := "Metadata-Version: 2.4\nName: gregor-broker\nVersion: " + version + "\nSummary: " + sdkSummary +
 		"\nProject-URL: Homepage, " + homepage + "\nRequires-Python: >=3.10\n" +
 		"Classifier: Framework :: Pytest\nClassifier: Typing :: Typed\nLicense-Expression: Apache-2.0\n"
@@ -62,6 +62,8 @@ func pythonVersion(version string) string {
 		return number
 	case prerelease == "dev":
 		return number + ".dev0"
+	case strings.HasPrefix(prerelease, "dev.") && strings.Trim(prerelease[len("dev."):], "0123456789") == "":
+		return number + ".dev" + prerelease[len("dev."):]
 	case m != nil:
 		return number + strings.Join(m[1:], "")
 	}

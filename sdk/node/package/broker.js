@@ -6,12 +6,19 @@ const { GregorError, TIMEOUT_MS, binaryPath, launch } = require("./process.js");
 
 /** @import * as API from "./index.js" */
 
+// The sandbox of Jest 29 lacks this symbol under Node.js 20, and `await using` looks for it there. The value is that of Node.js.
+if (!Symbol.asyncDispose) Reflect.set(Symbol, "asyncDispose", Symbol.for("nodejs.asyncDispose"));
+
 /** @type {typeof API.start} */
 async function start(options = {}) {
-  checkOptions("start", options, ["brokers", "settings"]);
-  const { brokers = 1, settings = {} } = options;
+  checkOptions("start", options, ["brokers", "settings", "users"]);
+  const { brokers = 1, settings = {}, users = {} } = options;
+  if (typeof users !== "object" || Array.isArray(users) || Object.keys(users).some((name) => name.includes(":"))) {
+    throw new TypeError("users must be an object with passwords by user name, and a name cannot have a colon");
+  }
+  const logins = Object.entries(users).map(([name, password]) => `--user=${name}:${password}`);
   const overrides = Object.entries(settings).map(([key, value]) => `--override=${key}=${value}`);
-  const { ready, log, stop } = await launch([`--nodes=${brokers}`, ...overrides]);
+  const { ready, log, stop } = await launch([`--nodes=${brokers}`, ...overrides, ...logins]);
 
   /** @type {(method: string, route: string, body?: object) => Promise<string>} */
   async function request(method, route, body) {

@@ -5,6 +5,8 @@ export interface StartOptions {
   /** How many brokers the cluster has. The default is 1. */
   brokers?: number;
   settings?: Settings;
+  /** Passwords by user name. With users, clients need SASL_PLAINTEXT, with PLAIN or SCRAM. */
+  users?: Readonly<Record<string, string>>;
 }
 
 /** What is left out comes from the broker's settings. */

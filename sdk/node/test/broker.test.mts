@@ -185,3 +185,12 @@ test("the command passes on arguments, status and signals", async () => {
     assert.ok(!existsSync(JSON.parse(line).data_dir));
   }
 });
+
+test("users log in with SASL", async () => {
+  await using broker = await start({ users: { alice: "secret" } });
+  await broker.createTopic("orders");
+  const sasl = { mechanism: "scram-sha-256", username: "alice", password: "secret" } as const;
+  const admin = new kafkajs.Kafka({ brokers: broker.brokers, sasl, connectionTimeout: 60_000 }).admin();
+  await admin.connect();
+  assert.deepEqual(await admin.listTopics().finally(() => admin.disconnect()), ["orders"]);
+});

@@ -7,5 +7,6 @@ test("starts and stops under fake timers", async () => {
   const broker = await start();
   await broker.createTopic("orders");
   await expect(broker.createTopic("orders")).rejects.toThrow("already exists");
-  await broker.stop();
+  expect(typeof Symbol.asyncDispose).toBe("symbol");
+  await broker[Symbol.asyncDispose]();
 }, 120_000);

@@ -5,7 +5,7 @@ import signal
 import subprocess
 import sys
 
-from ._process import binary_path
+from ._process import binary_path, cannot_run
 
 
 def main() -> None:
@@ -16,7 +16,10 @@ def main() -> None:
         sys.exit(subprocess.call(command))
     else:
         signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it, and the binary would inherit that.
-        os.execv(command[0], command)
+        try:
+            os.execv(command[0], command)
+        except OSError as error:
+            sys.exit(str(cannot_run(error)))
 
 
 if __name__ == "__main__":

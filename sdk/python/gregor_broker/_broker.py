@@ -19,12 +19,16 @@ class Broker:
     """An empty broker, or a cluster of several, on free loopback ports.
 
     The constructor returns when clients can connect. `settings` are broker settings, such as
-    `{"num.partitions": 3}`. Use the broker as a context manager, or call `stop`.
+    `{"num.partitions": 3}`. With `users`, which are passwords by user name, clients need SASL_PLAINTEXT.
+    Use the broker as a context manager, or call `stop`.
     """
 
-    def __init__(self, *, brokers: int = 1, settings: Settings | None = None) -> None:
+    def __init__(self, *, brokers: int = 1, settings: Settings | None = None, users: Mapping[str, str] | None = None) -> None:
+        if any(":" in name for name in users or {}):
+            raise GregorError("the name of a user cannot have a colon")
+        logins = [f"--user={name}:{password}" for name, password in (users or {}).items()]
         overrides = [f"--override={key}={value}" for key, value in _as_text(settings).items()]
-        self._process = Process([f"--nodes={brokers}", *overrides])
+        self._process = Process([f"--nodes={brokers}", *overrides, *logins])
         self._opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))  # No proxy reaches our loopback.
         ready = self._process.ready
         self.bootstrap_servers: str = ready["bootstrap_servers"]

@@ -1,6 +1,7 @@
 """Runs `gregor dev` as a child process that cannot outlive this one."""
 
 import collections
+import contextlib
 import json
 import os
 import shutil
@@ -36,7 +37,17 @@ class GregorError(Exception):
 
 def binary_path() -> Path:
     """Return the path of the gregor binary in this package."""
-    return Path(__file__).parent / "bin" / ("gregor.exe" if sys.platform == "win32" else "gregor")
+    path = Path(__file__).parent / "bin" / ("gregor.exe" if sys.platform == "win32" else "gregor")
+    # Some CI caches lose the executable bit. If it cannot be restored, running the binary reports that.
+    with contextlib.suppress(OSError):
+        if (mode := path.stat().st_mode) & 0o111 == 0:
+            path.chmod(mode | 0o111)
+    return path
+
+
+def cannot_run(error: OSError) -> GregorError:
+    hint = ". The file must be executable, on a volume that is not mounted with noexec" if isinstance(error, PermissionError) else ""
+    return GregorError(f"gregor failed to start: {binary_path()}: {error.strerror}{hint}")
 
 
 class Process:
@@ -46,14 +57,17 @@ class Process:
         self.ready: dict[str, Any] = {}
         self._stopped = False
         self._log: collections.deque[bytes] = collections.deque(maxlen=_LOG_LINES)
-        # In a session of its own, the broker survives a Ctrl-C that is meant for a debugger.
-        self._child = subprocess.Popen(
-            [str(binary_path()), *_LAUNCH, *arguments],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            start_new_session=True,
-        )
+        try:
+            # In a session of its own, the broker survives a Ctrl-C that is meant for a debugger.
+            self._child = subprocess.Popen(
+                [str(binary_path()), *_LAUNCH, *arguments],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.PIPE,
+                start_new_session=True,
+            )
+        except OSError as error:
+            raise cannot_run(error) from error
         assert self._child.stdin is not None
         self._input = self._child.stdin
         _inputs.add(self._input)

@@ -19,6 +19,7 @@ from confluent_kafka import Consumer, KafkaError, Producer
 from confluent_kafka.admin import AdminClient
 
 from gregor_broker import Broker, GregorError
+from gregor_broker._process import binary_path
 
 TIMEOUT = 60
 
@@ -198,3 +199,24 @@ def test_fixture_under_xdist(pytester: pytest.Pytester) -> None:
     result = pytester.runpytest_subprocess("-n", "2")
     result.assert_outcomes(passed=4, failed=1)
     result.stdout.fnmatch_lines(["*Captured gregor log*", "*WRN*nowhere*"])
+
+
+@pytest.mark.gregor(brokers=2, users={"alice": "se:cret"})
+@pytest.mark.parametrize("mechanism", ["PLAIN", "SCRAM-SHA-512"])
+def test_users(gregor: Broker, mechanism: str) -> None:
+    gregor.create_topic("orders")
+    login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": mechanism, "sasl.username": "alice", "sasl.password": "se:cret"}
+    producer = Producer({"bootstrap.servers": gregor.bootstrap_servers, **login})
+    errors: list[KafkaError | None] = []
+    producer.produce("orders", b"coffee", on_delivery=lambda error, _: errors.append(error))
+    producer.flush(TIMEOUT)
+    assert errors == [None]
+
+
+def test_binary_without_the_executable_bit(monkeypatch: pytest.MonkeyPatch) -> None:
+    binary_path().chmod(0o644)
+    with monkeypatch.context() as read_only:
+        read_only.setattr(Path, "chmod", lambda *_: None)
+        with pytest.raises(GregorError, match="noexec"):
+            Broker()
+    Broker().stop()

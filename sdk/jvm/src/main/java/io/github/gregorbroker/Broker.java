@@ -29,7 +29,24 @@ public final class Broker implements AutoCloseable {
 
     /** Starts a cluster whose brokers have the ids 1, 2 and so on. */
     public static Broker startCluster(int brokers, String... settings) {
+        return launch(brokers, List.of(), settings);
+    }
+
+    /** Starts a cluster whose clients need SASL_PLAINTEXT, with PLAIN or SCRAM. {@code users} has the passwords by user name. */
+    public static Broker startCluster(int brokers, Map<String, String> users, String... settings) {
+        List<String> logins = new ArrayList<>();
+        users.forEach((name, password) -> {
+            if (name.contains(":")) {
+                throw new GregorException("the name of a user cannot have a colon");
+            }
+            logins.add(name + ":" + password);
+        });
+        return launch(brokers, logins, settings);
+    }
+
+    static Broker launch(int brokers, List<String> logins, String... settings) {
         List<String> arguments = new ArrayList<>(List.of("--nodes=" + brokers));
+        logins.forEach(login -> arguments.add("--user=" + login));
         for (String setting : settings) {
             arguments.add("--override=" + setting);
         }

@@ -1,6 +1,7 @@
 package io.github.gregorbroker;
 
 import java.lang.reflect.Constructor;
+import java.util.List;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.ParameterContext;
 import org.junit.jupiter.api.extension.ParameterResolutionException;
@@ -37,7 +38,7 @@ final class GregorExtension implements ParameterResolver {
         private final Broker broker;
 
         Running(WithGregor options) {
-            broker = Broker.startCluster(options.brokers(), options.settings());
+            broker = Broker.launch(options.brokers(), List.of(options.users()), options.settings());
         }
 
         @Override

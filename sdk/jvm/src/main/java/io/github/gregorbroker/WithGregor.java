@@ -24,4 +24,7 @@ public @interface WithGregor {
 
     /** Broker settings, such as {@code "num.partitions=3"}. */
     String[] settings() default {};
+
+    /** Users, such as {@code "alice:secret"}. With users, clients need SASL_PLAINTEXT, with PLAIN or SCRAM. */
+    String[] users() default {};
 }

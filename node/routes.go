@@ -87,6 +87,9 @@ func (n *Node) nodeOffer(o *Options, server *broker.Metrics) service.Offer {
 	if store, ok := n.store.(interface{ Space() metadata.Space }); ok {
 		cluster.Space = store.Space
 	}
+	if store, ok := n.store.(interface{ LeaderChanges() int64 }); ok {
+		cluster.LeaderChanges = store.LeaderChanges
+	}
 	if n.quorum.broker {
 		cluster.Throttles, cluster.Moves, cluster.Degraded = n.partitions.Throttles, n.partitions.Moves, n.partitions.DegradedReplicas
 	}

@@ -62,7 +62,7 @@ func openStore(ctx context.Context, v *config.Values, q *quorum, port *controlle
 	}
 	const leastReserve = 32 << 20
 	o.ReserveBytes = max(o.QuotaBytes/4, leastReserve)
-	if len(q.members)+len(q.contacts) <= 1 || v.IsSet("metadata.etcd.heartbeat.interval.ms") || v.IsSet("metadata.etcd.election.timeout.ms") {
+	if v.IsSet("metadata.etcd.heartbeat.interval.ms") || v.IsSet("metadata.etcd.election.timeout.ms") {
 		o.Tick, o.Election = v.Duration("metadata.etcd.heartbeat.interval.ms"), v.Duration("metadata.etcd.election.timeout.ms")
 	}
 	if port != nil {

@@ -163,6 +163,10 @@ func (c *Controller) decisionLoop() {
 			c.noteFull(err)
 			c.pause(fullDelay)
 			c.signal()
+		case errors.Is(err, metadata.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded):
+			c.log.Warn().Err(err).Msg("the metadata store did not respond in time; trying again")
+			c.pause(c.retryDelay)
+			c.signal()
 		case err != nil:
 			c.log.Error().Err(err).Msg("metadata store")
 			c.pause(c.retryDelay)

@@ -62,8 +62,7 @@ type ServerOptions struct {
 	// Credentials is called before Began, with the SCRAM credentials in this member's own database. They may be
 	// outdated. Credentials may be nil.
 	Credentials func([]metadata.KV)
-	// Tick and Election time raft (defaults: 10ms and 50ms alone, 50ms and
-	// 300ms in a cluster).
+	// Tick and Election time raft (defaults: 50ms and 300ms).
 	Tick, Election time.Duration
 	// Prefix is put before every key (default: the store's).
 	Prefix string

@@ -6,8 +6,8 @@
 // (serve.go); a standalone server has none. Every change is on disk (fsync), in a
 // cluster on a majority of disks, before it is acknowledged.
 //
-// These settings differ from etcd's defaults: ticks are short, so
-// that a standalone server elects itself within milliseconds; the segments
+// These settings differ from etcd's defaults: ticks are shorter, and
+// a standalone server elects itself within milliseconds (ticks.go); the segments
 // of the write-ahead log, which etcd allocates two at a time, are 4 MiB instead
 // of 64; snapshots are more frequent, so that less of the log is in memory;
 // history older than a few thousand revisions is compacted.
@@ -26,6 +26,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -65,7 +66,7 @@ type Store struct {
 	log    zerolog.Logger
 	dir    string
 	room   *room
-	// leave ends the goroutines in tended, which look after the database and the leases.
+	// leave ends the goroutines in tended, which look after the database, the leases and Raft.
 	leave  context.CancelFunc
 	tended sync.WaitGroup
 	// watched ends when the goroutine that reports the server's failure
@@ -73,6 +74,8 @@ type Store struct {
 	watched chan struct{}
 	closing chan struct{}
 	once    sync.Once
+
+	leaderChanges atomic.Int64
 }
 
 // walSegments guards etcd's package variable: it is set once per process,
@@ -107,6 +110,9 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		server.Close()
 		return nil, err
 	}
+	if err := paceTicks(server.Server, o.Tick, outside.members.dialed); err != nil {
+		return stop(err)
+	}
 	select {
 	case <-server.Server.ReadyNotify():
 	case err := <-server.Err():
@@ -134,6 +140,8 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	tending, s.leave = context.WithCancel(context.WithoutCancel(ctx))
 	s.tended.Go(func() { s.keepRoom(tending) })
 	s.tended.Go(func() { expired.run(tending) })
+	leaderChanged := server.Server.LeaderChangedNotify()
+	s.tended.Go(func() { s.watchLeader(tending, leaderChanged) })
 	if err := s.settle(ctx, &o); err != nil {
 		return nil, errors.Join(fmt.Errorf("etcd in %s: %w", o.Dir, err), s.Close())
 	}
@@ -234,9 +242,6 @@ func (o *Options) setDefaults() {
 	}
 	if o.Tick == 0 {
 		o.Tick, o.Election = 50*time.Millisecond, 300*time.Millisecond
-		if o.alone() {
-			o.Tick, o.Election = 10*time.Millisecond, 50*time.Millisecond
-		}
 	}
 	if o.Dial == nil {
 		o.Dial = (&net.Dialer{}).DialContext
@@ -285,6 +290,10 @@ func config(o Options) *embed.Config {
 	}
 	cfg.TickMs = uint(o.Tick.Milliseconds())
 	cfg.ElectionMs = uint(o.Election.Milliseconds())
+	if o.alone() {
+		// Twice etcd's default, because this timer wakes an idle broker. The log makes writes durable, but Read sees only the database.
+		cfg.BackendBatchInterval = 200 * time.Millisecond
+	}
 	cfg.MaxTxnOps = maxTxnOps
 	cfg.QuotaBackendBytes = quotaOrDefault(o.QuotaBytes) + o.ReserveBytes
 	cfg.SnapshotCount = o.SnapshotCount

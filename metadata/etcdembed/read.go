@@ -25,8 +25,8 @@ import (
 
 const (
 	// commitWait lets a running server move what it has acknowledged from its log to its database,
-	// which it does every 100 ms.
-	commitWait   = 500 * time.Millisecond
+	// which it does every 100 ms, or every 200 ms if it is alone.
+	commitWait   = 600 * time.Millisecond
 	copyAttempts = 20
 )
 

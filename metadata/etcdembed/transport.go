@@ -43,6 +43,8 @@ type memberTransport struct {
 	// neverClear ignores the scheme that is stored for a member. After all members were secured
 	// at once it is still http, and changing it takes a majority.
 	neverClear bool
+	// dialed is signaled at each request to another member.
+	dialed chan struct{}
 }
 
 func newMemberTransport(o *Options) *memberTransport {
@@ -62,6 +64,7 @@ func newMemberTransport(o *Options) *memberTransport {
 		Transport:  &http.Transport{DialContext: dial, MaxIdleConnsPerHost: idlePerMember},
 		streams:    &http.Transport{DialContext: dialStream, MaxIdleConnsPerHost: -1},
 		standIns:   map[string]string{},
+		dialed:     make(chan struct{}, 1),
 		neverClear: o.Secured && !o.ClearToo,
 	}
 }
@@ -79,6 +82,10 @@ func (c streamConn) Read(p []byte) (int, error) {
 
 // RoundTrip implements http.RoundTripper.
 func (t *memberTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	select {
+	case t.dialed <- struct{}{}:
+	default:
+	}
 	address, standIn := t.standIns[r.URL.Host]
 	if !standIn {
 		if t.streamToNobody(r) {

@@ -95,6 +95,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach the cluster's metadata"
           description: "No leader is elected and no topic is created without it. Check the controllers or the external etcd."
+      - alert: KafkaMetadataQuorumIsUnstable
+        # A rolling restart of five controllers can change the leader five times.
+        expr: increase(gregor_metadata_quorum_leader_changes_total[15m]) > 6
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} often sees a new leader of the metadata quorum"
+          description: "Compare gregor_metadata_quorum_fsync_seconds and gregor_metadata_quorum_round_trip_seconds with the sizing table in docs/operations.md."
       - alert: KafkaGroupFallsBehind
         expr: >-
           sum by (consumergroup, topic) (kafka_consumergroup_lag) > 1000

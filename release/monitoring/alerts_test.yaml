@@ -259,3 +259,18 @@ tests:
             exp_annotations:
               summary: Objects of 2 partitions are missing or damaged in the bucket
               description: Some restore points are incomplete, and tiered topics may have lost records. gregor tier check lists the objects; see docs/backup.md.
+  - interval: 1m
+    name: a rolling restart, and frequent elections in the metadata quorum
+    input_series:
+      - series: gregor_metadata_quorum_leader_changes_total{job="gregor",instance="a:9644"}
+        values: 0x10 1+1x4 5x20 6+1x15
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: KafkaMetadataQuorumIsUnstable
+      - eval_time: 50m
+        alertname: KafkaMetadataQuorumIsUnstable
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gregor, instance: "a:9644"}
+            exp_annotations:
+              summary: a:9644 often sees a new leader of the metadata quorum
+              description: Compare gregor_metadata_quorum_fsync_seconds and gregor_metadata_quorum_round_trip_seconds with the sizing table in docs/operations.md.

@@ -48,6 +48,7 @@ type Cluster struct {
 	UncleanElections    func() int64
 	IncompleteElections func() int64
 	Space               func() metadata.Space // nil where the metadata is kept elsewhere
+	LeaderChanges       func() int64          // nil where the metadata is kept elsewhere
 	// StoreFull and Isolated are the methods of controller.Controller.
 	StoreFull, Isolated func() bool
 }
@@ -127,6 +128,7 @@ func (c *Cluster) Collect(ch chan<- prometheus.Metric) {
 			prometheus.CounterValue, float64(d.Strays.Truncations), d.Path)
 	}
 	c.collectCleaner(ch)
+	c.collectQuorum(ch)
 }
 
 // collectThrottle tells of a throttle of replication what Kafka tells as

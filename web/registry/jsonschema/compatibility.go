@@ -60,11 +60,13 @@ func (s *schema) incompatible(writer registry.Schema, lenient bool) []string {
 	if !ok {
 		return []string{"the writer's schema is not a JSON Schema"}
 	}
-	why := s.compare(w, lenient)
-	if len(why) == 0 && (s.hasLaterKeywords && s.asLatest() != s || w.hasLaterKeywords && w.asLatest() != w) {
-		return s.asLatest().compare(w.asLatest(), lenient)
+	if why := s.compare(w, lenient); len(why) > 0 || !s.hasLaterKeywords && !w.hasLaterKeywords {
+		return why
 	}
-	return why
+	if reads, writes := s.asLatest(), w.asLatest(); s.hasLaterKeywords && reads != s || w.hasLaterKeywords && writes != w {
+		return reads.compare(writes, lenient)
+	}
+	return nil
 }
 
 func (s *schema) compare(w *schema, lenient bool) (why []string) {

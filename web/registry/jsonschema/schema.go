@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	js "github.com/santhosh-tekuri/jsonschema/v6"
 	"golang.org/x/text/language"
@@ -40,7 +39,7 @@ type schema struct {
 	whole string
 	// hasLaterKeywords says that the schema, or one that it refers to, may have a keyword that draft 7 ignores.
 	hasLaterKeywords bool
-	// asLatest is the schema as validators read it that assume the latest draft without a $schema, as Python's does.
+	// asLatest parses the schema again, as validators do that assume the latest draft without a $schema, as Python's does.
 	asLatest func() *schema
 }
 
@@ -51,14 +50,14 @@ func (Format) Parse(text string, references []registry.Reference) (registry.Sche
 	if err != nil {
 		return nil, err
 	}
-	s.asLatest = sync.OnceValue(func() *schema {
+	s.asLatest = func() *schema {
 		if s.root.DraftVersion == 7 {
 			if latest, err := parseAs(js.Draft2020, text, references); err == nil {
 				return latest
 			}
 		}
 		return s // The schema names another draft, or those validators reject it.
-	})
+	}
 	return s, nil
 }
 

@@ -43,6 +43,7 @@ func (g *AppendGroup) Append(p *Partition, c *Checked) (storage.AppendResult, er
 	if g == nil {
 		return p.AppendChecked(c)
 	}
+	c.opts.Wakeups = nil // the members run on several goroutines
 	syncs := false
 	res, err := p.appendChecked(c, func() {
 		syncs = true

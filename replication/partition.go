@@ -55,7 +55,8 @@ type Partition struct {
 	// progress and watches serve the readers of both roles, because consumers may fetch from a follower.
 	progress  progress
 	watches   *Watch
-	nStable   int // watches with BoundLastStable
+	wakeups   *Wakeups // of the request that holds mu, or nil
+	nStable   int      // watches with BoundLastStable
 	listeners []*listener
 	arrivals  []*func() // of OnArrival
 	// announcedStart is the log start of which announceStart last told the watches.
@@ -346,6 +347,8 @@ type AppendOptions struct {
 	// SyncInBackground lets the append return before the fsync that flush.messages requires. The caller must then wait for the
 	// high watermark before it acknowledges the records.
 	SyncInBackground bool
+	// Wakeups takes the fetches that the append would wake. It may be nil.
+	Wakeups *Wakeups
 }
 
 // Append stamps records in place and writes them as leader. It does not wait. The records are
@@ -452,7 +455,9 @@ func (p *Partition) appendChecked(c *Checked, beforeSync func()) (storage.Append
 	}
 	p.mu.Lock()
 	if end > l.logEnd || err == nil && !res.Duplicate {
+		p.wakeups = c.opts.Wakeups
 		l.appended(end, int64(c.bytes))
+		p.wakeups = nil
 	}
 	p.mu.Unlock()
 	if errors.Is(err, kerr.OutOfOrderSequenceNumber) && p.isIsolated() {

@@ -28,6 +28,8 @@ type ReadOptions struct {
 	// CurrentLeaderEpoch is the epoch the reader knows, LastFetchedEpoch that of the last record it
 	// has; -1 for unknown.
 	CurrentLeaderEpoch, LastFetchedEpoch int32
+	// Wakeups takes the fetches that a follower's progress would wake. It may be nil.
+	Wakeups *Wakeups
 	// ReplicaID is the follower that reads, -1 for a consumer. A follower's read counts as its
 	// progress: Offset is its log end, LogStart its log start, BrokerEpoch its incarnation (-1:
 	// unknown).
@@ -306,7 +308,9 @@ func (l *leadership) progressed(o *ReadOptions, own *compaction.State, res *Read
 	if !slices.Contains(l.state.isr, r.ID) {
 		r.KeptUpMs = r.keptUpSince(before, l.env.maxLagMs)
 	}
+	l.wakeups = o.Wakeups
 	l.advance()
+	l.wakeups = nil
 	l.lowMoved()
 	l.inviteFollowers()
 	if back {

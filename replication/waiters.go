@@ -497,7 +497,12 @@ func (w *Watcher) push(n *Watch, bytes int64, urgent bool) {
 	w.makeReady(n)
 	w.bytes += bytes
 	w.urgent = w.urgent || urgent
-	wake := w.parked && (w.urgent || w.bytes >= w.need)
+	w.unlockAndWake(n.p.wakeups)
+}
+
+// unlockAndWake releases mu, and wakes a parked Wait that has enough, unless later takes that over.
+func (w *Watcher) unlockAndWake(later *Wakeups) {
+	wake := w.parked && (w.urgent || w.bytes >= w.need) && !later.putOff(w)
 	if wake {
 		w.parked = false
 	}

@@ -37,6 +37,7 @@ type Call struct {
 	partitions int
 	reports    reports
 	news       leaders.Wait
+	wakeups    replication.Wakeups
 	cold       replication.ColdWait
 	// coldErrors has the partitions whose last load from the bucket has failed during this request.
 	coldErrors map[*entry]error

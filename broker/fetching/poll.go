@@ -65,6 +65,7 @@ func (s *session) pollAll(f *Call) error {
 }
 
 func (s *session) readAll(f *Call) {
+	defer f.wakeups.Flush()
 	f.begin()
 	for _, e := range s.all {
 		f.read(e, false)
@@ -133,6 +134,7 @@ func (s *session) pollNews(f *Call) error {
 
 // readReady reads the lost and the ready partitions until the answer is full.
 func (s *session) readReady(f *Call) {
+	defer f.wakeups.Flush()
 	f.begin()
 	f.ready = f.ready[:0]
 	lost := s.lost

@@ -87,7 +87,7 @@ func (f *Call) readPartition(e *entry, res *result) error {
 		Isolation: f.req.IsolationLevel, CurrentLeaderEpoch: e.leaderEpoch, LastFetchedEpoch: e.lastEpoch,
 		ReplicaID: f.replicaID, BrokerEpoch: f.brokerEpoch, LogStart: e.logStart, Turn: f.turn, Compaction: e.compaction,
 		OnlyLoaded: !f.cold.MayLoad(f.maxBytes - f.bytes), ColdTurn: f.from.ColdAsks.get(e.part).Turn(e.offset),
-		AllowFollower: f.req.Version >= 11, Rack: f.req.Rack, BuildsLog: f.from.IsLink,
+		AllowFollower: f.req.Version >= 11, Rack: f.req.Rack, BuildsLog: f.from.IsLink, Wakeups: &f.wakeups,
 		NoEmptyPairs: f.req.Version <= 10, // the highest version of kafka-go's Reader
 	})
 	if err != nil || f.coldErrors != nil {

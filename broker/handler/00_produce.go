@@ -127,6 +127,10 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 	var syncing []checkedAppend
 	var job background.Job
 	bulk := c.isBulk()
+	if !bulk && len(c.plan) > 1 {
+		opts.Wakeups = &c.wakeups
+		defer c.wakeups.Flush()
+	}
 	for i := range c.plan {
 		w := &c.plan[i]
 		if w.err != nil {
@@ -176,6 +180,7 @@ func (c *produceCall) isBulk() bool {
 
 // appendTogether writes to different partitions at the same time, so that their fsyncs overlap.
 func (c *produceCall) appendTogether(b *Broker, r *Request, all []checkedAppend, opts replication.AppendOptions) {
+	c.wakeups.Flush()
 	group := replication.NewAppendGroup(len(all))
 	if opts.SyncInBackground {
 		for _, a := range all {
@@ -232,6 +237,9 @@ func (a checkedAppend) write(group *replication.AppendGroup) {
 // afterAppend repeats an append that came before the outcome of the producer's earlier batches, or just before this broker's
 // leadership. It then moves the partition to its next step.
 func (c *produceCall) afterAppend(b *Broker, r *Request, w *partitionPlan, opts replication.AppendOptions) {
+	if w.err != nil {
+		c.wakeups.Flush()
+	}
 	if w.followsDeferred && (errors.Is(w.err, kerr.OutOfOrderSequenceNumber) || errors.Is(w.err, kerr.NotLeaderForPartition)) {
 		r.leavePipeline()
 		c.guardOrder(r, w, opts.Now)
@@ -312,10 +320,11 @@ func refuseRecords(records []byte, acks int16) error {
 
 // produceCall is the memory of a produce request. The next request uses it again.
 type produceCall struct {
-	req    kmsg.ProduceRequest
-	resp   produceResponse
-	plan   []partitionPlan
-	waiter replication.ProduceWait
+	req     kmsg.ProduceRequest
+	resp    produceResponse
+	plan    []partitionPlan
+	waiter  replication.ProduceWait
+	wakeups replication.Wakeups
 	// waitsSince is when the timeout of waiter began.
 	waitsSince time.Time
 	// handedOn says that the request comes from the previous leader.

@@ -70,7 +70,8 @@ type fetcher struct {
 	// unanswered is why the last exchanges with a source failed, nil if the last did not.
 	unanswered error
 	// heard is when a source answered last.
-	heard time.Time
+	heard  time.Time
+	growth fetchGrowth
 
 	// Of the goroutine:
 	req      FetchRequest
@@ -118,14 +119,6 @@ type fetchConfig struct {
 	maxWait, backoff                     time.Duration
 	// grows lets a partition ask for more than maxBytes, which would limit it to that many bytes in a round trip.
 	grows bool
-}
-
-// partitionBytes is how much a partition asks for. The size doubles while responses are full, and starts over after a throttle's pause.
-func (c *fetchConfig) partitionBytes(lastBytes int) int32 {
-	if !c.grows {
-		return c.maxBytes
-	}
-	return max(c.maxBytes, int32(min(2*int64(lastBytes), int64(c.responseMaxBytes))))
 }
 
 // firstBackoff is the pause after the first failure; it doubles with each up to
@@ -271,7 +264,9 @@ func (f *fetcher) run(ctx context.Context) {
 			f.sleep(ctx, wait)
 			continue
 		}
+		began := time.Now()
 		err := f.link.Fetch(exchange, &f.req, &f.resp)
+		f.noteDuration(time.Since(began), err)
 		joins := f.exchanged()
 		if err == nil {
 			err = f.resp.Err
@@ -486,7 +481,7 @@ func (f *fetcher) locate(n *followed, r *FetchRequest) (wait time.Duration) {
 	case err != nil, n.p.syncsBacklog(at.Offset):
 		return f.delay(n)
 	}
-	at.MaxBytes = cmp.Or(at.MaxBytes, f.cfg.partitionBytes(n.lastBytes))
+	at.MaxBytes = cmp.Or(at.MaxBytes, f.growth.partitionBytes(&f.cfg, n.lastBytes))
 	if f.heldBack(n, at.Offset) {
 		return f.postpone(n, f.throttlePause())
 	}

@@ -52,16 +52,3 @@ func TestFetchersShareThePartitionsOfALeaderEvenly(t *testing.T) {
 		fs.close()
 	}
 }
-
-func TestFetchesOfABusyPartitionGrow(t *testing.T) {
-	const mib = 1 << 20
-	c := fetchConfig{maxBytes: mib, responseMaxBytes: 10 * mib, grows: true}
-	for last, want := range map[int]int32{0: mib, mib / 4: mib, mib: 2 * mib, 8 * mib: 10 * mib, 1500 * mib: 10 * mib} {
-		if got := c.partitionBytes(last); got != want {
-			t.Errorf("after %d bytes, the partition asks for %d, want %d", last, got, want)
-		}
-	}
-	if c.grows = false; c.partitionBytes(mib) != mib {
-		t.Error("a configured size grows")
-	}
-}

@@ -119,6 +119,8 @@ type fetchConfig struct {
 	maxWait, backoff                     time.Duration
 	// grows lets a partition ask for more than maxBytes, which would limit it to that many bytes in a round trip.
 	grows bool
+	// backlog says that no producer waits for the fetcher.
+	backlog bool
 }
 
 // firstBackoff is the pause after the first failure; it doubles with each up to
@@ -581,25 +583,30 @@ func (f *fetcher) answered(ctx context.Context, resp *FetchResponse, request uin
 	// the next request, which tells the leader what this broker has.
 	var syncing []fetchedFor
 	var job background.Job
-	size := 0
+	bulk := resp.recordBytes() >= background.BulkBytes
+	if bulk && !f.cfg.backlog {
+		background.Handover() // producers wait for a member of the ISR, so it queues behind no bulk work
+	}
 	for i := range resp.Partitions {
 		got := &resp.Partitions[i]
 		f.mu.Lock()
 		n := f.parts[got.PartitionID]
 		known := n != nil && n.inSession && n.entered <= request
 		f.mu.Unlock()
-		switch size += len(got.Records); {
+		switch {
 		case !known: // removed, or in another epoch by now
 		case n.syncing: // named twice; the next request asks for what follows the first
 		case got.Err == nil && got.Diverging == nil && (n.p.AppendSyncs(got.Records) || n.p.storesCompaction(got)):
 			n.syncing = true
 			syncing = append(syncing, fetchedFor{n, got})
-		case size >= background.BulkBytes && len(got.Records) > 0:
-			job.Run(func() { f.apply(ctx, n, got) })
 		default:
+			if bulk && f.cfg.backlog {
+				job.Step()
+			}
 			f.apply(ctx, n, got)
 		}
 	}
+	job.End()
 	if len(syncing) > 0 {
 		overlap.Each(syncing, func(s fetchedFor) {
 			f.apply(ctx, s.n, s.got)
@@ -609,6 +616,13 @@ func (f *fetcher) answered(ctx context.Context, resp *FetchResponse, request uin
 	if f.epoch == 0 {
 		f.renew() // the leader keeps no session for us
 	}
+}
+
+func (r *FetchResponse) recordBytes() (n int) {
+	for i := range r.Partitions {
+		n += len(r.Partitions[i].Records)
+	}
+	return n
 }
 
 // fetchedFor is the part of a response that is about one followed partition.

@@ -176,6 +176,7 @@ func (fs *fetchers) start(id fetcherID) *runningFetcher {
 		maxBytes: v.Int32("replica.fetch.max.bytes"), responseMaxBytes: v.Int32("replica.fetch.response.max.bytes"),
 		minBytes: v.Int32("replica.fetch.min.bytes"), maxWait: v.Duration("replica.fetch.wait.max.ms"),
 		backoff: v.Duration("replica.fetch.backoff.ms"), grows: fs.source == nil && !v.IsSet("replica.fetch.max.bytes"),
+		backlog: fs.source != nil || id.n >= firstBacklogFetcher,
 	}
 	log := fs.log.With().Int32("leader", id.leader).Int32("fetcher", id.n).Logger()
 	connect := func() Leader { return fs.connect(id.leader, fmt.Sprintf("%s-fetcher-%d", fs.client, id.n)) }

@@ -283,11 +283,12 @@ func (c *cleaner) clean(ctx context.Context, job cleanJob, now time.Time, progre
 	l := job.log
 	cfg := l.Config()
 	var cleaning bulk.Job
-	throttle := func(ctx context.Context, n int) (err error) {
+	throttle := func(ctx context.Context, n int) error {
 		progress.Add(1)
 		defer progress.Add(1)
-		cleaning.Outside(func() { err = c.throttle(ctx, n) })
-		return err
+		cleaning.End()
+		defer cleaning.Step()
+		return c.throttle(ctx, n)
 	}
 	c.mu.Lock()
 	threads := int64(max(c.cfg.Threads, 1))
@@ -300,10 +301,11 @@ func (c *cleaner) clean(ctx context.Context, job cleanJob, now time.Time, progre
 	began := time.Now()
 	var err error
 	if job.prepares {
-		cleaning.Run(func() { err = work.prepare() })
+		err = work.prepare()
 	} else if err = c.savePrevious(l); err == nil {
-		cleaning.Run(func() { err = work.run() })
+		err = work.run()
 	}
+	cleaning.End()
 	if err != nil && errors.Is(work.current(), errSuperseded) {
 		err = errSuperseded // a truncation may have caused the error, and otherwise the next clean meets it too
 	}

@@ -125,11 +125,10 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 	}
 	// The appends that wait for an fsync are collected, and run at the same time.
 	var syncing []checkedAppend
-	var job background.Job
+	defer c.beforeWait()
 	bulk := c.isBulk()
 	if !bulk && len(c.plan) > 1 {
 		opts.Wakeups = &c.wakeups
-		defer c.wakeups.Flush()
 	}
 	for i := range c.plan {
 		w := &c.plan[i]
@@ -138,12 +137,10 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 			continue
 		}
 		c.guardOrder(r, w, now)
-		var a checkedAppend
 		if bulk {
-			job.Run(func() { a = w.check(b, opts) })
-		} else {
-			a = w.check(b, opts)
+			c.job.Step()
 		}
+		a := w.check(b, opts)
 		// The batches of a partition that is named twice must stay in order.
 		if len(syncing) == overlap.Most || slices.ContainsFunc(syncing, func(o checkedAppend) bool { return o.w.p == w.p }) {
 			c.appendTogether(b, r, syncing, opts)
@@ -159,6 +156,13 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 	if len(syncing) > 0 {
 		c.appendTogether(b, r, syncing, opts)
 	}
+}
+
+// beforeWait lets the fetches and the bulk work continue that wait for the request's appends.
+func (c *produceCall) beforeWait() {
+	c.wakeups.Flush()
+	c.job.End()
+	c.job = background.Job{}
 }
 
 // isBulk estimates whether validating the batches takes as long as background.BulkBytes of uncompressed records.
@@ -180,7 +184,7 @@ func (c *produceCall) isBulk() bool {
 
 // appendTogether writes to different partitions at the same time, so that their fsyncs overlap.
 func (c *produceCall) appendTogether(b *Broker, r *Request, all []checkedAppend, opts replication.AppendOptions) {
-	c.wakeups.Flush()
+	c.beforeWait()
 	group := replication.NewAppendGroup(len(all))
 	if opts.SyncInBackground {
 		for _, a := range all {
@@ -238,7 +242,7 @@ func (a checkedAppend) write(group *replication.AppendGroup) {
 // leadership. It then moves the partition to its next step.
 func (c *produceCall) afterAppend(b *Broker, r *Request, w *partitionPlan, opts replication.AppendOptions) {
 	if w.err != nil {
-		c.wakeups.Flush()
+		c.beforeWait()
 	}
 	if w.followsDeferred && (errors.Is(w.err, kerr.OutOfOrderSequenceNumber) || errors.Is(w.err, kerr.NotLeaderForPartition)) {
 		r.leavePipeline()
@@ -325,6 +329,7 @@ type produceCall struct {
 	plan    []partitionPlan
 	waiter  replication.ProduceWait
 	wakeups replication.Wakeups
+	job     background.Job
 	// waitsSince is when the timeout of waiter began.
 	waitsSince time.Time
 	// handedOn says that the request comes from the previous leader.

@@ -64,11 +64,18 @@ func TestAJobGivesItsTurnBack(t *testing.T) {
 	if allocations := testing.AllocsPerRun(10, func() { Run(func() { expect("in a job", 1) }) }); allocations > 0 {
 		t.Errorf("a job allocates %v times", allocations)
 	}
-	defer func() { _ = recover(); expect("after a panic", 0) }()
-	var j Job
-	j.Run(func() {
-		j.Outside(func() { expect("outside", 0) })
-		expect("back inside", 1)
-		panic("in a job")
+	synctest.Test(t, func(t *testing.T) {
+		var j Job
+		defer j.End()
+		before := g.turns
+		for range 100 {
+			j.Step()
+			time.Sleep(longestTurn / 100)
+		}
+		if expect("between steps", 1); g.turns != before+2 {
+			t.Errorf("a job with small steps has queued %d times", g.turns-before)
+		}
 	})
+	defer func() { _ = recover(); expect("after a panic", 0) }()
+	Run(func() { panic("in a job") })
 }

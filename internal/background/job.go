@@ -19,47 +19,42 @@ func Handover() {
 // last processor. Call it without holding a lock.
 func Run(f func()) {
 	var j Job
-	j.Run(f)
+	defer j.End()
+	j.Step()
+	f()
 }
 
-// Job is bulk work that one goroutine does in several steps. The zero value is ready for use.
+// Job is Run for work that one goroutine does in many steps. The zero value is ready for use.
 type Job struct {
-	turn  uint64
-	ended time.Time
-	work  Work
+	turn uint64
+	// changed is when the job last got or ended its turn.
+	changed time.Time
+	work    Work
 }
 
-// Run is the function Run. A step that follows another at once needs no handover.
-func (j *Job) Run(f func()) {
-	j.begin()
-	defer j.end()
-	f()
-}
-
-// Outside lets other jobs run while a step calls f, which may wait. A step that takes long should call it every few milliseconds.
-func (j *Job) Outside(f func()) {
-	j.end()
-	defer j.begin()
-	f()
-}
-
-func (j *Job) begin() {
+// Step returns when the next step may run. The job keeps its turn from step to step, and lets other jobs pass every few milliseconds.
+func (j *Job) Step() {
 	s := enabled.Load()
 	if s == nil {
 		return
 	}
-	follows := time.Since(j.ended) < pollEvery
-	if follows && s.gate.processors() == 1 {
+	if !j.changed.IsZero() && s.gate.processors() == 1 {
 		j.work.Yield() // no other thread can watch the sockets
 	}
-	if j.turn = s.gate.enter(); !follows {
+	if j.turn != 0 && time.Since(j.changed) < longestTurn/2 {
+		return
+	}
+	j.End()
+	handedOver := time.Since(j.changed) < pollEvery
+	if j.turn, j.changed = s.gate.enter(), time.Now(); !handedOver {
 		Handover()
 	}
 }
 
-func (j *Job) end() {
+// End lets other jobs run. Call it after the last step, and before the job waits for anything.
+func (j *Job) End() {
 	if j.turn != 0 {
 		enabled.Load().gate.leave(j.turn)
-		j.turn, j.ended = 0, time.Now()
+		j.turn, j.changed = 0, time.Now()
 	}
 }

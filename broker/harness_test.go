@@ -96,7 +96,7 @@ func startBrokerOn(t testing.TB, disk vfs.FS, opts func(*Options), settings ...c
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := Options{Handler: b.h, Log: log}
+	o := Options{Handler: b.h, Log: log, pipelinePatience: time.Hour}
 	if opts != nil {
 		opts(&o)
 	}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -16,11 +17,13 @@ const (
 	// deferredMemory is what a deferred request keeps beside its working memory.
 	deferredMemory = 2 << 10
 
-	// A connection also stops reading when the frames of its deferred requests fill its window. The window grows while
-	// requests are committed within promptCommit, and shrinks otherwise, so that many producers cannot outrun a slow ISR.
-	leastWindow  = 1 << 20
-	mostWindow   = 16 << 20
-	promptCommit = 500 * time.Millisecond
+	// A connection also stops reading when the frames of its deferred requests fill its window. The window grows while it is used
+	// and requests are committed within pipelinePatience, so that a burst cannot outrun a slow ISR.
+	leastWindow = 1 << 20
+	mostWindow  = 16 << 20
+	// pipelinePatience covers two round trips between continents. A connection reads nothing while a request has waited for longer,
+	// because its client will repeat all requests behind one that times out.
+	pipelinePatience = 400 * time.Millisecond
 
 	// Watching for the next request costs a goroutine. After watchFirst requests in a row that were not deferred, the client
 	// counts as synchronous. The connection then watches only during each watchEvery-th wait, and after a wait of longWait.
@@ -85,6 +88,11 @@ func (p *pipeline) Drain() {
 // NextRequest implements handler.Pipeline.
 func (p *pipeline) NextRequest() <-chan struct{} { return p.c.reader.readAhead() }
 
+// Patience implements handler.Pipeline.
+func (p *pipeline) Patience() time.Duration {
+	return cmp.Or(p.c.s.o.pipelinePatience, pipelinePatience)
+}
+
 // Reserve implements handler.Pipeline.
 func (p *pipeline) Reserve() bool { return p.c.s.mem.deferred.reserve(p.requestMemory()) }
 
@@ -120,7 +128,7 @@ func (p *pipeline) add(start time.Time, frameBytes int) error {
 	if p.length.Add(1) == 1 {
 		go p.respond()
 	}
-	for len(p.queue) >= mostDeferred || p.bytes >= p.window {
+	for len(p.queue) >= mostDeferred || p.bytes >= p.window || len(p.queue) > 0 && time.Since(p.queue[0].start) > p.Patience() {
 		p.shortened.Wait()
 	}
 	return p.err
@@ -183,11 +191,11 @@ func (p *pipeline) sendOldest(waiting []deferredRequest) (n int, err error) {
 
 // remove ends the n oldest requests. The caller holds mu.
 func (p *pipeline) remove(n int) {
-	c, now := p.c, time.Now()
+	c, now, used := p.c, time.Now(), p.bytes
 	for _, d := range p.queue[:n] {
 		took := now.Sub(d.start)
-		if p.bytes -= d.frameBytes; took < promptCommit {
-			p.window = min(p.window+d.frameBytes, mostWindow)
+		if p.bytes -= d.frameBytes; took < p.Patience() {
+			p.window = max(min(p.window+d.frameBytes, 2*used, mostWindow), leastWindow)
 		} else {
 			p.window = max(p.window-d.frameBytes/2, leastWindow)
 		}

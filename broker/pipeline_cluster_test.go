@@ -11,10 +11,10 @@ import (
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 )
 
-// The commits wait for longer than the connection may be idle.
+// The commits wait for longer than the connection may be idle. Of the five that come when the first is overdue, only one is read.
 func TestOffsetCommitsDoNotWaitForEachOther(t *testing.T) {
 	const commits = 20
-	for setting, wantAppended := range map[string]int64{"true": commits, "false": 1} {
+	for setting, wantAppended := range map[string]int64{"true": commits - 4, "false": 1} {
 		synctest.Test(t, func(t *testing.T) {
 			check := func(_ any, err error) {
 				if t.Helper(); err != nil {
@@ -42,7 +42,10 @@ func TestOffsetCommitsDoNotWaitForEachOther(t *testing.T) {
 			commit := &kmsg.OffsetCommitRequest{Version: 8, Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
 				{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)},
 			}}
-			for range commits {
+			for i := range commits {
+				if i == commits-5 {
+					time.Sleep(time.Second)
+				}
 				commit.Topics[0].Partitions[0].Offset++
 				check(nil, w.send(commit))
 			}

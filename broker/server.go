@@ -69,6 +69,9 @@ type Options struct {
 	// much may be changed at once.
 	QuotaWindows, MutationQuotaWindows int
 	QuotaWindow, MutationQuotaWindow   time.Duration
+
+	// pipelinePatience replaces the constant of that name in tests on the real clock.
+	pipelinePatience time.Duration
 }
 
 const (

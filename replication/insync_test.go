@@ -131,21 +131,19 @@ func TestNothingIsCommittedWithoutAnEligibleReplica(t *testing.T) {
 	}
 }
 
-// Pipelining producers keep more records in flight than one fetch carries.
-func TestAFollowerSeveralFetchesBehindStaysInTheISR(t *testing.T) {
-	for behind, wantRemoved := range map[int]bool{3: false, 40: true} {
+// Pipelining pauses for such a follower, which would otherwise never catch up, and leave the ISR.
+func TestAFollowerSeveralFetchesBehindDoesNotKeepUp(t *testing.T) {
+	for behind, want := range map[int]bool{1: true, 3: false} {
 		p, elapsed := ledBy1(t, 1, 2), time.Duration(0)
 		p.env.elapsed = func() time.Duration { return elapsed }
 		produce(t, p, behind)
-		removed := false
-		for offset := int64(0); offset < 100 && !removed; offset++ {
-			elapsed += time.Second
-			produce(t, p, 1)
+		for offset := range int64(20) {
+			elapsed += 100 * time.Millisecond
 			mustFollow(t, p, 2, offset)
-			_, removed = p.proposal()
+			produce(t, p, 1)
 		}
-		if removed != wantRemoved {
-			t.Errorf("a follower that is %d s behind is removed: %v", behind, removed)
+		if got := (Appended{p: p}).FollowersKeepUp(time.Second); got != want {
+			t.Errorf("a follower that is %d fetches behind keeps up: %v", behind, got)
 		}
 	}
 }

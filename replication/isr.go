@@ -76,8 +76,6 @@ type Replica struct {
 	CaughtUpMs int64
 	// KeptUpMs is how long the follower has kept up without getting into the ISR.
 	KeptUpMs int64
-	// chasedEnd is where the leader's log ended at chasedMs; see chase.
-	chasedEnd, chasedMs int64
 	// clean is the follower's clean offset, 0 before its first fetch; see noteClean.
 	clean  int64
 	cleans recentCleans
@@ -112,16 +110,6 @@ func (r Replica) Fetched(offset, logStart, leaderEnd int64, leaderEpoch int32, b
 	r.LeaderEpoch, r.BrokerEpoch = leaderEpoch, brokerEpoch
 	r.LastFetchMs, r.LeaderEndThen = nowMs, leaderEnd
 	return r
-}
-
-// chase extends the rule of Fetched to a follower that stays several fetches behind, as all do if producers keep more bytes in
-// flight than one fetch carries. The follower has caught up as of an earlier fetch when it reaches what was the end then.
-// Call chase after Fetched, for a follower that has all committed records.
-func (r *Replica) chase() {
-	if r.LogEnd >= r.chasedEnd {
-		r.CaughtUpMs = max(r.CaughtUpMs, r.chasedMs)
-		r.chasedEnd, r.chasedMs = r.LeaderEndThen, r.LastFetchMs
-	}
 }
 
 // CaughtUp reports whether the follower has all of the leader's log or had it

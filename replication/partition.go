@@ -396,6 +396,17 @@ func (a Appended) NeedsConfirmation() bool {
 	return l == nil || l.tenure != a.tenure
 }
 
+// FollowersKeepUp reports whether each follower in the ISR has had the whole log within the given time.
+func (a Appended) FollowersKeepUp(within time.Duration) bool {
+	p := a.p
+	p.role.RLock()
+	defer p.role.RUnlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l := p.leadership.Load()
+	return l != nil && len(l.countedISR().OutOfSync(p.env.nodeID, l.followers, p.logEnd, l.nowForLag(), within.Milliseconds())) == 0
+}
+
 // Check is the first half of Append. It validates the records, which is most of the work for the
 // CPU, and writes nothing.
 func (p *Partition) Check(records []byte, o AppendOptions) (Checked, error) {

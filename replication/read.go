@@ -297,9 +297,6 @@ func (l *leadership) progressed(o *ReadOptions, own *compaction.State, res *Read
 	before := *r
 	*r = r.Fetched(o.Offset, o.LogStart, res.LogEndOffset, l.state.leaderEpoch, o.BrokerEpoch, l.env.clockMs())
 	r.Turn, r.KeptUpMs = o.Turn, 0
-	if r.LogEnd >= l.watermark.Load() {
-		r.chase()
-	}
 	if own == nil {
 		l.noteLag(r.ID, o.Offset, r.LastFetchMs)
 	} else {

@@ -1,6 +1,10 @@
 package handler
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // Pipeline is a connection's queue of deferred requests: Produce or OffsetCommit requests whose records are appended, and whose
 // responses wait for replication while the connection reads on. docs/guarantees.md has the rules, Q1 to Q6.
@@ -13,6 +17,8 @@ type Pipeline interface {
 	Drain()
 	// NextRequest returns a channel that is ready when another request arrives, or nil if one has arrived.
 	NextRequest() <-chan struct{}
+	// Patience is the longest delay of replication that still counts as distance, and not as trouble.
+	Patience() time.Duration
 	// Reserve reports whether there is memory to defer the request in process, which then must be deferred.
 	Reserve() bool
 }

@@ -17,7 +17,7 @@ func (c *produceCall) awaitReplicas(b *Broker, r *Request) (deferred bool) {
 	if !c.waiter.Decided() {
 		c.waitsSince = time.Now()
 	}
-	if r.Pipeline != nil && !c.mayDefer() {
+	if r.Pipeline != nil && !c.mayDefer(r.Pipeline.Patience()) {
 		r.leavePipeline()
 	}
 	if !c.has(stepAwait) {
@@ -45,10 +45,11 @@ func (c *produceCall) awaitReplicas(b *Broker, r *Request) (deferred bool) {
 }
 
 // mayDefer reports whether all batches were appended by leaders that are not about to be replaced. A change of leader leaves
-// every deferred request in doubt, and none of them can be handed on.
-func (c *produceCall) mayDefer() bool {
+// every deferred request in doubt, and none of them can be handed on. The followers must also keep up: if they do not, more
+// requests in flight only add to their lag, until they leave the ISR.
+func (c *produceCall) mayDefer(patience time.Duration) bool {
 	for i := range c.plan {
-		if w := &c.plan[i]; w.step != stepAwait || w.appended.NeedsConfirmation() {
+		if w := &c.plan[i]; w.step != stepAwait || w.appended.NeedsConfirmation() || !w.appended.FollowersKeepUp(patience) {
 			return false
 		}
 	}

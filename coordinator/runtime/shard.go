@@ -87,6 +87,9 @@ type Result struct {
 	// Overview means that Replies list or count the shard's contents. While the ISR is too small,
 	// such replies are sent immediately, because the high watermark may stall for hours.
 	Overview bool
+	// ReadUpTo, if positive, says that Replies depend only on the records below this offset. If the
+	// result has no records and those are committed, the replies do not wait for later records.
+	ReadUpTo int64
 	Timers   []Timer
 	// Effects are handed to Options.OnEffect, in this order, once Records are
 	// committed: what must happen outside of the shard because of them, and

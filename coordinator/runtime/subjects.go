@@ -83,6 +83,8 @@ func (l *loop[S]) needNotWait(r *Result) bool {
 	switch {
 	case l.next <= l.highWatermark.Load():
 		return false // nothing holds them up
+	case r.ReadUpTo > 0:
+		return r.ReadUpTo <= l.highWatermark.Load() && !l.isStopped()
 	case r.Overview:
 		return l.log.Writable() != nil && !l.isStopped()
 	}

@@ -54,6 +54,13 @@ func TestReadWaitsOnlyForItsSubject(t *testing.T) {
 			r.Elected(0, epoch, log)
 			synctest.Wait()
 		}
+		for offset, want := range map[int64]bool{2: true, 3: false} {
+			if got := answered(func(_ *register, _ time.Time, t Ticket) Result {
+				return Result{ReadUpTo: offset, Replies: []Reply{{Ticket: t}}}
+			}); got != want {
+				t.Errorf("a read up to offset %d is answered: %v", offset, got)
+			}
+		}
 		if answered(list) {
 			t.Error("a list shows what is about to be committed")
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/metadata"
 )
 
 // firstTopics are the topics of create.topics, in the form that images of Kafka made
@@ -166,6 +167,9 @@ func (n *Node) replaceFirstTopic(ctx context.Context, t kmsg.CreateTopicsRequest
 }
 
 func (n *Node) createFirstTopic(ctx context.Context, t kmsg.CreateTopicsRequestTopic) error {
+	if t.Topic == metadata.SchemasTopic {
+		t = n.correctSchemasEntry(t)
+	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.Topics = int32(firstTopicsTimeout.Milliseconds()), []kmsg.CreateTopicsRequestTopic{t}
 	return n.handler.CreateTopics(ctx, req)

@@ -2,8 +2,11 @@ package node
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/backoff"
@@ -47,4 +50,16 @@ func (n *Node) schemasCorrections(v *config.Values, img *metadata.Image) (ops []
 		ops = append(ops, metadata.ConfigOp{Key: minISRKey, Value: new(strconv.Itoa(least))})
 	}
 	return ops
+}
+
+// correctSchemasEntry drops what the controller would reject from an entry of create.topics, because that would stop the start.
+func (n *Node) correctSchemasEntry(t kmsg.CreateTopicsRequestTopic) kmsg.CreateTopicsRequestTopic {
+	configs := slices.DeleteFunc(slices.Clone(t.Configs), func(c kmsg.CreateTopicsRequestTopicConfig) bool {
+		return c.Name == "cleanup.policy" && *c.Value != "compact"
+	})
+	if t.NumPartitions > 1 || len(configs) < len(t.Configs) {
+		n.log.Warn().Str("topic", t.Topic).Msg("the schema registry's topic gets one partition and cleanup.policy=compact; correct its entry in create.topics")
+	}
+	t.NumPartitions, t.Configs = min(t.NumPartitions, 1), configs
+	return t
 }

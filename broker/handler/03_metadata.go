@@ -177,7 +177,13 @@ func (b *Broker) newTopic(name string) metadata.NewTopic {
 	}
 	switch name {
 	case metadata.SchemasTopic:
-		t.Partitions = 1
+		active := 0
+		for _, broker := range b.Cluster.Image().Brokers() {
+			if broker.Active() && !broker.Cordoned {
+				active++
+			}
+		}
+		t.Partitions, t.ReplicationFactor = 1, int16(max(1, min(active, b.Config.Int("offsets.topic.replication.factor"))))
 	case metadata.OffsetsTopic:
 		set("offsets.topic.num.partitions", "offsets.topic.replication.factor", "offsets.topic.segment.bytes",
 			"cleanup.policy", "compact", "compression.type", "producer")

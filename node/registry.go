@@ -53,6 +53,10 @@ func (n *Node) newRegistry(o Options) error {
 			Forward:  n.call,
 			HasTopic: func(ctx context.Context, create bool) (bool, error) { return n.hasSchemaTopic(ctx, v, create) },
 			Begin:    func(ctx context.Context) { n.controller.AwaitApplied(ctx, image().ChangedAt()) },
+			CurrentImage: func(ctx context.Context) (*metadata.Image, error) {
+				err := n.controller.CatchUp(ctx)
+				return n.controller.Image(), err
+			},
 		},
 		MaxRecordBytes: func() int { return schemaRecordBytes(v, image()) }, MemoryLimit: o.MemoryLimit,
 		AnonymousChanges: v.Bool(anonymousChanges),

@@ -115,6 +115,27 @@ func TestImportedSchemasTopicWithThreePartitions(t *testing.T) {
 		c.stop(2)
 		wantRegistry(t, n, "POST", "/subjects/int/versions", schemaBody{Schema: `"long"`}, 200, `"id":4`)
 		wantRegistry(t, n, "POST", "/subjects/new/versions", schemaBody{Schema: `"null"`}, 500, "partition 2")
-		wantRegistry(t, n, "GET", "/schemas/ids/3", nil, 500)
+		wantRegistry(t, n, "GET", "/schemas/ids/3", nil, 200)
+		wantRegistry(t, n, "GET", "/schemas/ids/9", nil, 500)
+	})
+}
+
+func TestSchemasEntryOfCreateTopicsIsCorrected(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		c := newCluster(t, 1, "create.topics=_schemas:3:1:delete")
+		c.start("broker,controller", 1)
+		c.await(1, "compaction", schemasTopicHas("cleanup.policy", "compact"))
+	})
+}
+
+func TestAutoCreatedSchemasTopicIsReplicated(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		c := newCluster(t, 3, "default.replication.factor=1")
+		c.start("broker,controller", 1, 2, 3)
+		c.await(1, "three brokers", serving(3))
+		copySchema(t, c.client(kgo.AllowAutoTopicCreation()), 0, "a", 1, "int")
+		if p := c.nodes[1].controller.Image().Topic(metadata.SchemasTopic).Partitions[0]; len(p.Replicas) != 3 {
+			t.Errorf("%+v", p)
+		}
 	})
 }

@@ -102,7 +102,11 @@ func (v *Verdict) between(is, was Schema, lenient bool) (problems []string) {
 func (v *Verdict) repeatsLatest() bool {
 	last := v.of.history.latest()
 	return last != nil && v.schema != nil && last.Type == v.content.Type && v.inGroupOf(last) &&
-		(v.hasText(last) || v.hasMeaning(last)) && len(v.reservedFields()) == 0
+		v.repeats(last) && len(v.reservedFields()) == 0
+}
+
+func (v *Verdict) repeats(old *Version) bool {
+	return v.hasText(old) || v.hasMeaning(old) || v.hasOtherForm(old)
 }
 
 func (v *Verdict) inGroupOf(old *Version) bool {

@@ -11,8 +11,8 @@ import (
 func (v *Verdict) Find(deleted bool) *Version {
 	counts := func(old *Version) bool { return deleted || !old.Deleted }
 	found := v.find(func(old *Version) bool { return counts(old) && !v.miscounts(old) })
-	if found == nil && v.mayMiscount() {
-		return v.find(counts) // Only nested messages are miscounted, and few producers write those.
+	if found == nil {
+		return v.find(counts, v.hasOtherForm) // Only nested messages are miscounted, and few producers write those.
 	}
 	return found
 }
@@ -20,7 +20,7 @@ func (v *Verdict) Find(deleted bool) *Version {
 // registered is the version that a registration asks for, or nil if it has to be made.
 func (v *Verdict) registered() *Version {
 	found := v.find(func(old *Version) bool { return v.answers(old) && !v.miscounts(old) && old != v.of.conflicting })
-	if found != nil || !v.mayMiscount() && v.of.conflicting == nil {
+	if found != nil || !v.of.draft.Normalize && v.of.conflicting == nil {
 		return found
 	}
 	// Only the latest version can get a twin that consumers read correctly. That of an older one would take the latest's place, or be refused.
@@ -30,22 +30,17 @@ func (v *Verdict) registered() *Version {
 	return found
 }
 
-func (v *Verdict) mayMiscount() bool { return v.of.draft.Normalize || v.needsCanonical }
-
 // miscounts says whether the client would write indexes that mean other messages in a version's text.
 func (v *Verdict) miscounts(old *Version) bool {
-	if v.needsCanonical {
-		return v.fingerprintOfVersion(old, false).canonical != v.ownFingerprint().canonical
-	}
-	if d := &v.of.draft; !d.Normalize || !v.normalized || d.Amends {
+	if d := &v.of.draft; !d.Normalize || !v.normalized || d.Amends || v.hasEntries(old) {
 		return false
 	}
 	return v.fingerprintOfVersion(old, false).shiftsIndexes
 }
 
-func (v *Verdict) find(counts func(*Version) bool) *Version {
+func (v *Verdict) find(counts func(*Version) bool, fallbacks ...func(*Version) bool) *Version {
 	// Texts are compared first, because hasMeaning parses the versions that have no fingerprint yet.
-	for _, hasSchema := range []func(*Version) bool{v.hasText, v.hasMeaning, v.hasTextAsSent} {
+	for _, hasSchema := range append([]func(*Version) bool{v.hasEntries, v.hasText, v.hasMeaning, v.hasTextAsSent}, fallbacks...) {
 		var candidates []*Version
 		for _, old := range slices.Backward(v.of.history.all()) {
 			if old.Type == v.content.Type && hasSchema(old) && counts(old) {
@@ -115,7 +110,7 @@ func (v *Verdict) hasMeaning(old *Version) bool {
 	}
 	// A client may send the schema with all that it refers to inside.
 	f := v.fingerprintOfVersion(old, inlined)
-	if v.normalized || v.needsCanonical {
+	if v.normalized {
 		return f.normalized == v.ownFingerprint().normalized
 	}
 	return f.canonical == v.ownFingerprint().canonical

@@ -23,7 +23,7 @@ func (all claims) index(c *Content) int {
 func (v *Version) sameSchema(other *Version) bool { return v.ID == other.ID && v.equal(other.Content) }
 
 // Conflicts counts the schemas whose id stands for another schema.
-func (s *State) Conflicts() int { return s.conflicts }
+func (s *State) Conflicts() int { return s.conflicts + s.conflictsBetweenPartitions() }
 
 func (s *State) conflict(earlier, later *Version) {
 	if s.OnConflict != nil {
@@ -62,6 +62,8 @@ func (s *State) claim(c *context, v *Version) {
 		c.ids[v.ID] = append(c.ids[v.ID], &claim{Content: v.Content, first: v.place(), places: map[place]bool{}})
 	}
 	c.ids[v.ID][i].places[v.place()] = true
+	name, _ := SplitSubject(v.Subject)
+	c.ids[v.ID].sort(s.storedIDs.Claims[name][v.ID])
 	if at, known := slices.BinarySearch(c.contents[v.key()], v.ID); !known {
 		c.contents[v.key()] = slices.Insert(c.contents[v.key()], at, v.ID)
 	}
@@ -104,34 +106,4 @@ func (s *State) withKey(all claims, k contentKey) *Version {
 		}
 	}
 	return nil
-}
-
-// keepingClaims writes the later claims to an id again after records that change a version with that id. Otherwise compaction
-// could remove the record that made the first claim the first, and the id would have another content after a restart.
-func (s *State) keepingClaims(records []Record) []Record {
-	if s.conflicts == 0 {
-		return records
-	}
-	changed, seen := map[place]Record{}, map[*claim]bool{}
-	var later claims
-	for _, r := range records {
-		k, _ := parseKey(r.Key)
-		if v := s.at(place{k.Subject, k.Version}); k.Type == keySchema && v != nil {
-			changed[v.place()] = r
-			context, _ := SplitSubject(v.Subject)
-			if all := s.contexts[context].ids[v.ID]; !seen[all[0]] {
-				seen[all[0]], later = true, append(later, all[1:]...)
-			}
-		}
-	}
-	for _, c := range later {
-		for _, v := range s.Sharing(s.at(c.first), true) {
-			if r, ok := changed[v.place()]; !ok {
-				records = append(records, schemaRecord(v))
-			} else if r.Value != nil {
-				records = append(records, r)
-			}
-		}
-	}
-	return records
 }

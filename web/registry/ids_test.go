@@ -43,7 +43,20 @@ func TestIDKeepsItsFirstContent(t *testing.T) {
 				_, records, _ := s.DeleteSubject(subject(t), rapid.Bool().Draw(t, "permanent"), false)
 				s.write(records)
 			},
-			"": func(t *rapid.T) { meant = checkMeanings(t, s, meant) },
+			"copy again": func(t *rapid.T) {
+				if v, err := s.Version(subject(t), 1, false); err == nil {
+					s.write([]registry.Record{copiedVersion(v.Subject, v.ID, v.Text)})
+				}
+			},
+			"copy tombstones": func(t *rapid.T) {
+				s.write([]registry.Record{{Key: copiedVersion(subject(t), 0, "").Key}, {Key: []byte(`{"keytype":"NOOP","magic":0}`)}})
+			},
+			"": func(t *rapid.T) {
+				if s.write(s.ProtectIDs()); s.ProtectIDs() != nil || newTopic(compacted(s.log)...).LastID("") != s.LastID("") {
+					t.Fatal("the ids are not protected")
+				}
+				meant = checkMeanings(t, s, meant)
+			},
 		})
 	})
 }
@@ -71,4 +84,36 @@ func checkMeanings(t *rapid.T, s *topic, before map[int32]string) map[int32]stri
 		t.Fatalf("%d conflicts, want %d, in\n%s\nafter a compaction:\n%s", s.Conflicts(), conflicts, dump(s.State), dump(restarted.State))
 	}
 	return now
+}
+
+func TestSoftDeletionOfAnOlderKeyKeepsTheID(t *testing.T) {
+	first := copiedVersion("a", 1, record(0))
+	first.Key = []byte(`{"keytype":"SCHEMA","subject":"a","version":1,"magic":0}`)
+	s := newTopic(first, copiedVersion("b", 1, record(1)))
+	s.write(s.ProtectIDs())
+	_, records, _ := s.DeleteVersion("a", 1, false, false)
+	if s.write(records); s.ByID(1, "").Subject != "a" {
+		t.Error("the id has changed its schema")
+	}
+}
+
+func TestOtherPartitions(t *testing.T) {
+	referrer, both := copiedVersion("order", 1, ""), copiedVersion("both", 2, record(2))
+	referrer.Value = []byte(`{"id":1,"schema":"[]","references":[{"name":"m","subject":"money","version":1}]}`)
+	s := newTopic(copiedVersion("money", 1, record(0)), both)
+	s.SetOtherPartitions([]*registry.State{newTopic(newTopic(referrer, both).Snapshot()...).State})
+	if v := s.ByID(1, "order"); v.Subject != "order" || s.Conflicts() != 1 || len(must(s.Source(v)).References) != 1 || len(s.Sharing(v, false)) != 1 {
+		t.Errorf("%+v, with %d conflicts", v, s.Conflicts())
+	}
+	if _, _, err := s.DeleteSubject("money", false, false); err == nil {
+		t.Error("a referenced schema is deleted")
+	}
+	_, records, _ := s.DeleteSubject("both", false, false)
+	s.write(records)
+	if _, err := s.Version("both", 1, false); err == nil {
+		t.Error("a deleted version is served")
+	}
+	if _, _, err := s.DeleteSubject("both", true, false); err == nil {
+		t.Error("a version that would come back is deleted permanently")
+	}
 }

@@ -75,3 +75,13 @@ func (s *RuleSet) Without(names []string) *RuleSet {
 	}
 	return &RuleSet{MigrationRules: rest(s.MigrationRules), DomainRules: rest(s.DomainRules), EncodingRules: rest(s.EncodingRules), EnableAt: s.EnableAt}
 }
+
+// WithoutMigrations is for a version that repeats a schema. Consumers run the migration rules of every version that a record passes.
+func (s *RuleSet) WithoutMigrations() *RuleSet {
+	if s == nil {
+		return nil
+	}
+	rest := *s
+	rest.MigrationRules = nil
+	return &rest
+}

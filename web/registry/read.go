@@ -71,7 +71,7 @@ func (s *State) versionIn(subject string, number int32, which Which) *Version {
 	if number == Latest {
 		return h.latest()
 	}
-	if v := h.find(number); v != nil && (!v.Deleted || which == All) {
+	if v := s.referenced(place{subject, number}, nil); v != nil && (!v.Deleted || which == All) {
 		return v
 	}
 	return nil
@@ -80,6 +80,14 @@ func (s *State) versionIn(subject string, number int32, which Which) *Version {
 // ByID finds a version with an id, deleted or not; nil if there is none. The subject says
 // which context is meant, and which version if several have the id.
 func (s *State) ByID(id int32, subject string) *Version {
+	if v := s.inAnyPartition(func(p *State) *Version { return p.inSubject(id, subject) }); v != nil {
+		return v
+	}
+	context, _ := SplitSubject(subject)
+	return s.inAnyPartition(func(p *State) *Version { return p.withID(context, id) })
+}
+
+func (s *State) inSubject(id int32, subject string) *Version {
 	context, name := SplitSubject(subject)
 	if name != "" {
 		if v := s.subjects[subject].withID(id); v != nil {
@@ -93,7 +101,7 @@ func (s *State) ByID(id int32, subject string) *Version {
 			}
 		}
 	}
-	return s.withID(context, id)
+	return nil
 }
 
 // withID finds the newest version with an id.
@@ -110,14 +118,19 @@ func (h *history) withID(id int32) *Version {
 func (s *State) Sharing(v *Version, deleted bool) []*Version {
 	context, _ := SplitSubject(v.Subject)
 	out := []*Version{}
-	all := s.contexts[context].ids[v.ID]
-	i := all.index(v.Content)
-	if i < 0 {
-		return out // It was deleted for good since the caller found it.
-	}
-	for p := range all[i].places {
-		if other := s.at(p); deleted || !other.Deleted {
-			out = append(out, other)
+	seen := map[place]bool{}
+	for partition := range s.partitions {
+		c := partition.contexts[context]
+		if c == nil {
+			continue
+		}
+		if i := c.ids[v.ID].index(v.Content); i >= 0 {
+			for p := range c.ids[v.ID][i].places {
+				if other := partition.at(p); !seen[p] && (deleted || !other.Deleted) {
+					out = append(out, other)
+				}
+				seen[p] = true
+			}
 		}
 	}
 	sortVersions(out)
@@ -146,6 +159,9 @@ func (s *State) ByGUID(guid string) (out []*Version) {
 				break
 			}
 		}
+	}
+	for i := 0; out == nil && i < len(s.others); i++ {
+		out = s.others[i].ByGUID(guid)
 	}
 	return out
 }

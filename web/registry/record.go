@@ -46,7 +46,6 @@ func (k key) bytes() []byte {
 	case keyContext:
 		b = AppendText(append(b, `,"tenant":`...), k.Tenant)
 		b = AppendText(append(b, `,"context":`...), k.Context)
-	case keyNoop:
 	default:
 		if k.Subject != "" {
 			b = AppendText(append(b, `,"subject":`...), k.Subject)
@@ -139,18 +138,6 @@ const defaultTenant = "default"
 
 func contextRecord(context string) Record {
 	return Record{key{Type: keyContext, Tenant: defaultTenant, Context: context}.bytes(), encode(contextValue{defaultTenant, context})}
-}
-
-// idsValue says how far the ids of each context have come. It is the value of a record
-// that Confluent's registry passes over, whatever its value. Without it the ids of schemas
-// that were deleted for good could be given again after a compaction, and old records would
-// be read with the wrong schema.
-type idsValue struct {
-	Last map[string]int32 `json:"lastIds"`
-}
-
-func idsRecord(last map[string]int32) Record {
-	return Record{key{Type: keyNoop}.bytes(), encode(idsValue{last})}
 }
 
 // encode writes values. They are structs of texts and numbers, which JSON can always say.

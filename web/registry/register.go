@@ -38,7 +38,7 @@ type Draft struct {
 	Time int64
 	// MaxAvroBytes raises the limit of 1 MiB for an Avro text without its whitespace and comments. A lower value has no effect.
 	MaxAvroBytes int
-	// SkipsMapEntries says that the client does not count the entries of maps in its message indexes, even if it sends a descriptor.
+	// SkipsMapEntries says that the client does not count the map entries of a Protobuf descriptor in message indexes.
 	SkipsMapEntries bool
 }
 
@@ -87,7 +87,7 @@ func (s *State) Consider(d Draft) (*Case, error) {
 		return nil, err
 	}
 	for _, r := range d.References {
-		if to := s.at(place{JoinSubject(context, r.Subject), r.Version}); to.Deleted {
+		if to := s.referenced(place{JoinSubject(context, r.Subject), r.Version}, nil); to.Deleted {
 			c.deletedRef = to
 		}
 	}
@@ -116,8 +116,8 @@ type Verdict struct {
 	parser     Parser
 	// fingerprint is that of schema, once a search has needed it.
 	fingerprint *Fingerprint
-	// needsCanonical says that the client sent a descriptor, and that its message indexes are right only in the canonical text.
-	needsCanonical bool
+	// withEntries is the result of textWithEntries.
+	withEntries string
 	// unparsed is why there is no schema. The subject has the draft's text all the same.
 	unparsed error
 	// Format is the form in which the client sent the schema, and so one that it can read.
@@ -139,11 +139,12 @@ func (c *Case) Judge(p Parser) (*Verdict, error) {
 	}
 	switch v.schema = parsed; {
 	case v.keepsText():
-	case v.normalized && !v.needsCanonical:
+	case v.normalized:
 		content.Text, content.References = parsed.Normalized(), normalRefs(d.References)
 	default:
 		content.Text = parsed.Canonical()
 	}
+	v.withEntries = v.textWithEntries()
 	if c.mode != Import {
 		v.inherit()
 	}
@@ -158,13 +159,6 @@ func (v *Verdict) keepsText() bool {
 	return !d.changesTags() && (d.Amends || imported)
 }
 
-// descriptor is a schema that clients can send as a Protobuf descriptor.
-type descriptor interface {
-	Indexed
-	// WithoutMapEntries is the canonical text with no entry of a map written out.
-	WithoutMapEntries() string
-}
-
 // parseDraft parses the draft with the tags that it is to have.
 func (v *Verdict) parseDraft() (Schema, error) {
 	d := &v.of.draft
@@ -177,13 +171,6 @@ func (v *Verdict) parseDraft() (Schema, error) {
 	}
 	if sent, ok := parsed.(Sent); ok {
 		v.Format = sent.SentFormat()
-	}
-	if indexed, ok := parsed.(descriptor); ok && v.Format != "" && indexed.NormalizingShiftsIndexes() {
-		if v.needsCanonical = true; d.SkipsMapEntries {
-			if parsed, err = v.parser.Parse(d.Type, indexed.WithoutMapEntries(), v.of.refs); err != nil {
-				return nil, err
-			}
-		}
 	}
 	changes := d.Tags
 	if last := v.of.history.latest(); d.PropagateTags && last != nil {
@@ -281,7 +268,11 @@ func (v *Verdict) Plan() (*Version, error) {
 func (v *Verdict) inherit() {
 	content := v.content
 	if last := v.of.history.latest(); last != nil {
-		content.Metadata, content.RuleSet = cmp.Or(content.Metadata, last.Metadata), cmp.Or(content.RuleSet, last.RuleSet)
+		rules := last.RuleSet
+		if rules != nil && len(rules.MigrationRules) > 0 && (v.of.draft.Amends || slices.ContainsFunc(v.of.history.live(), v.repeats)) {
+			rules = rules.WithoutMigrations().Clean()
+		}
+		content.Metadata, content.RuleSet = cmp.Or(content.Metadata, last.Metadata), cmp.Or(content.RuleSet, rules)
 	}
 	content.Metadata, content.RuleSet = v.view.metadata(content.Metadata), v.view.rules(content.RuleSet)
 	if m := content.Metadata; v.of.draft.Number != 0 || m.property(versionProperty) != "" {
@@ -304,7 +295,8 @@ func (s *State) Register(v *Verdict) (*Version, []Record, error) {
 		return nil, nil, ErrStale
 	}
 	name, _ := SplitSubject(d.Subject)
-	made := &Version{Subject: d.Subject, Number: now.next(), ID: d.ID, Content: v.content, GUID: v.content.guid().String(), Time: d.Time}
+	content := v.newContent()
+	made := &Version{Subject: d.Subject, Number: now.next(), ID: d.ID, Content: content, GUID: content.guid().String(), Time: d.Time}
 	if known := s.withID(name, d.ID); known != nil && v.isContent(known) {
 		made.Content, made.GUID = known.Content, known.GUID
 	}

@@ -23,8 +23,10 @@ func (s *State) lastUsed(context string) int32 {
 			}
 		}
 	}
-	for _, u := range s.Elsewhere {
-		last = max(last, u.LastIDs[context])
+	for _, p := range s.others {
+		if c := p.contexts[context]; c != nil {
+			last = max(last, c.last)
+		}
 	}
 	return max(last, s.Restored.Floor)
 }

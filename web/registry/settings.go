@@ -338,12 +338,3 @@ func (s *State) DeleteMode(subject string, all bool) (Mode, []Record, error) {
 	}
 	return old, s.records(out...), nil
 }
-
-// lastIDs is the record that keeps ids from being given twice.
-func (s *State) lastIDs() Record {
-	last := map[string]int32{}
-	for name, c := range s.contexts {
-		last[name] = c.last
-	}
-	return idsRecord(last)
-}

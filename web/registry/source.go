@@ -22,7 +22,7 @@ func (s *State) sourceOf(v *Version, above map[*Version]bool) (*Source, error) {
 	above[v] = true
 	defer delete(above, v)
 	context, _ := SplitSubject(v.Subject)
-	refs, err := s.referencesOf(context, v.References, above)
+	refs, err := s.referencesOf(context, v, v.References, above)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func (s *State) forgetSourcesFrom(v *Version) {
 
 // references finds the sources of what a schema in a context refers to.
 func (s *State) references(context string, refs []Ref) ([]Reference, error) {
-	out, err := s.referencesOf(context, refs, map[*Version]bool{})
+	out, err := s.referencesOf(context, nil, refs, map[*Version]bool{})
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func (s *State) references(context string, refs []Ref) ([]Reference, error) {
 	return out, nil
 }
 
-func (s *State) referencesOf(context string, refs []Ref, above map[*Version]bool) ([]Reference, error) {
+func (s *State) referencesOf(context string, from *Version, refs []Ref, above map[*Version]bool) ([]Reference, error) {
 	if len(refs) == 0 {
 		return nil, nil
 	}
@@ -81,7 +81,7 @@ func (s *State) referencesOf(context string, refs []Ref, above map[*Version]bool
 	}
 	out := make([]Reference, len(refs))
 	for i, r := range refs {
-		v := s.subjects[JoinSubject(context, r.Subject)].find(r.Version)
+		v := s.referenced(place{JoinSubject(context, r.Subject), r.Version}, from)
 		if v == nil {
 			return nil, refuse(InvalidSchema, "the schema refers to subject %q, version %d, which does not exist", shorten(r.Subject), r.Version)
 		}
@@ -106,8 +106,10 @@ func (s *State) ReferencedSubjects(subject string, refs []Ref) (subjects []strin
 				continue
 			}
 			seen[to], subjects = true, append(subjects, to.subject)
-			if v := s.versionIn(to.subject, to.number, All); v != nil {
-				visit(v.Subject, v.References)
+			for p := range s.partitions {
+				if v := p.versionIn(to.subject, to.number, All); v != nil {
+					visit(v.Subject, v.References)
+				}
 			}
 		}
 	}
@@ -135,15 +137,17 @@ func (s *State) latestOf(context string, refs []Ref) ([]Ref, error) {
 
 // referredBy lists the versions that refer to one, deleted ones only if asked for.
 func (s *State) referredBy(v *Version, deleted bool) (out []*Version) {
-	for p := range s.referrers[v.place()] {
-		if by := s.subjects[p.subject].find(p.number); by != nil && (deleted || !by.Deleted) {
-			out = append(out, by)
+	for partition := range s.partitions {
+		for p := range partition.referrers[v.place()] {
+			if by := partition.at(p); by != nil && (deleted || !by.Deleted) {
+				out = append(out, by)
+			}
 		}
 	}
 	return out
 }
 
-// unreferenced refuses to delete what other subjects still need. The error does not name them, because the client may not be
+// unreferenced refuses to delete what other subjects or partitions still need. The error does not name them, because the client may not be
 // allowed to read them.
 func (s *State) unreferenced(v *Version, deleted bool, but string) error {
 	for _, by := range s.referredBy(v, deleted) {
@@ -151,6 +155,9 @@ func (s *State) unreferenced(v *Version, deleted bool, but string) error {
 			return refuse(ReferenceExists, "One or more references exist to the schema of subject %s, version %d. The version's path /referencedby lists them",
 				shorten(v.Subject), v.Number)
 		}
+	}
+	if deleted {
+		return s.onlyInPartitionZero(v)
 	}
 	return nil
 }

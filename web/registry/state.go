@@ -20,6 +20,8 @@ type Version struct {
 	GUID string
 	// Time is when it was registered, in milliseconds since 1970; 0 if its record does not say.
 	Time int64
+	// endOffset is State.EndOffset when the version was registered.
+	endOffset int64
 }
 
 // history are the versions of a subject in their order. A change makes a new one.
@@ -94,8 +96,8 @@ type State struct {
 	DefaultLevel Level
 	Keys         Keys
 	Restored     Restored
-	// Elsewhere has an entry for each other partition of the topic.
-	Elsewhere []Used
+	// EndOffset is the offset after the latest record. The caller of Replay sets it first.
+	EndOffset int64
 	// OnConflict, if set, is called for a record that gives an id a second schema, or replaces a version by another schema or id.
 	OnConflict func(earlier, later *Version)
 
@@ -116,6 +118,13 @@ type State struct {
 	odd map[string][]string
 	// conflicts counts the claims that are not the first to their id.
 	conflicts int
+	// storedIDs is the value of idsKey. idsProtected says that it was found sufficient since the latest record.
+	storedIDs    idsValue
+	idsProtected bool
+	// keysEndOffset is EndOffset at the latest change of Keys.
+	keysEndOffset int64
+	// others are copies of the topic's other partitions.
+	others []*State
 }
 
 // NewState returns the state of an empty topic.
@@ -137,8 +146,10 @@ func (s *State) Replay(r Record) {
 	}
 	if k.Type == keyKEK || k.Type == keyDEK {
 		s.Keys.replay(r)
+		s.keysEndOffset = s.EndOffset
 		return
 	}
+	s.idsProtected = false
 	s.noteForm(k, r)
 	switch k.Type {
 	case keySchema:
@@ -161,13 +172,7 @@ func (s *State) Replay(r Record) {
 			delete(s.created, k.Context)
 		}
 	case keyNoop:
-		var v idsValue
-		if r.Value != nil && json.Unmarshal(r.Value, &v) == nil {
-			for name, last := range v.Last {
-				c := s.context(name)
-				c.last = max(c.last, last)
-			}
-		}
+		s.replayIDs(k, r.Value)
 	}
 }
 
@@ -189,7 +194,6 @@ func (s *State) noteForm(k key, r Record) {
 
 // records puts before each record what deletes the other forms of its key.
 func (s *State) records(out ...Record) []Record {
-	out = s.keepingClaims(out)
 	if len(s.odd) == 0 {
 		return out
 	}
@@ -224,7 +228,7 @@ func (s *State) replaySchema(k key, value []byte) {
 	if v.Type == "" {
 		v.Type = Avro
 	}
-	s.put(&Version{Subject: k.Subject, Number: k.Version, ID: v.ID, Deleted: v.Deleted, Time: v.Time, Content: &Content{
+	s.put(&Version{Subject: k.Subject, Number: k.Version, ID: v.ID, Deleted: v.Deleted, Time: v.Time, endOffset: s.EndOffset, Content: &Content{
 		Type: v.Type, Text: v.Schema, References: v.References, Metadata: v.Metadata, RuleSet: v.RuleSet, sum: v.MD5,
 	}})
 }
@@ -243,6 +247,8 @@ func (s *State) put(v *Version) {
 		delete(s.sources, old)
 		if !old.sameSchema(v) { // Otherwise the version keeps its rank among the claims to its id.
 			s.forget(c, old)
+		} else if v.Deleted || !old.Deleted {
+			v.endOffset = old.endOffset
 		}
 		if old.Content != v.Content {
 			s.forgetSourcesFrom(old) // what refers to it means something else now

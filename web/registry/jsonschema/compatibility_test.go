@@ -182,7 +182,7 @@ func TestIncompatible(t *testing.T) {
 			`{"allOf":[` + order + `],"additionalProperties":{"type":"string"}}`, `{"oneOf":[` + order + `,` + bill + `]}`, "twice",
 		},
 		"ignored beside the writer's $ref": {`{"$ref":"#/definitions/a","const":1,"definitions":{"a":{"type":"integer"}}}`, `{"const":1}`, `"enum"`},
-		"ignored beside the reader's $ref": {`{"type":"integer"}`, `{"items":{"$ref":"#/definitions/a"},"$ref":"#/definitions/a","const":1,"definitions":{"a":{}}}`, ""},
+		"ignored beside the reader's $ref": {`{"type":"integer"}`, `{"$schema":"http://json-schema.org/draft-07/schema#","items":{"$ref":"#/definitions/a"},"$ref":"#/definitions/a","const":1,"definitions":{"a":{}}}`, ""},
 		"evaluated further inside": {
 			`{` + draft2020 + `,"allOf":[{"type":"object","additionalProperties":true}],"unevaluatedProperties":false}`,
 			`{` + draft2020 + `,"allOf":[{"type":"object"}],"unevaluatedProperties":false}`, `"unevaluatedProperties"`,

@@ -33,6 +33,7 @@ func TestLaterKeywordsCountWithoutADialect(t *testing.T) {
 		compatible     bool
 	}{
 		{numbers, texts, false},
+		{`"$defs":{"s":{}},"items":{"$ref":"#/$defs/s","maxLength":9}`, `"$defs":{"s":{}},"items":{"$ref":"#/$defs/s","maxLength":3}`, false},
 		{``, `"dependentRequired":{"a":["b"]}`, false},
 		{`"prefixItems":[{"type":"integer"}]`, numbers, true},
 		{numbers + `,"format":"date"`, `"format":"date"`, true},

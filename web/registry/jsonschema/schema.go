@@ -61,8 +61,9 @@ func (Format) Parse(text string, references []registry.Reference) (registry.Sche
 	return s, nil
 }
 
-// laterKeywords finds the keywords that restrict records since draft 2019-09. A false match only costs a second comparison.
-var laterKeywords = regexp.MustCompile(`"(prefixItems|dependent(Required|Schemas)|unevaluated(Items|Properties)|(min|max)Contains)"`)
+// laterKeywords finds the keywords that restrict records since draft 2019-09, and siblings of $ref, which count since then.
+// A false match only costs a second comparison.
+var laterKeywords = regexp.MustCompile(`,\s*"\$ref"|"\$ref"\s*:\s*"[^"]*"\s*,|"(prefixItems|dependent(Required|Schemas)|unevaluated(Items|Properties)|(min|max)Contains)"`)
 
 func parseAs(defaultDraft *js.Draft, text string, references []registry.Reference) (*schema, error) {
 	tree, err := parseTree(text)

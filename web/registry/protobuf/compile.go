@@ -91,15 +91,7 @@ func compile(text string, references []registry.Reference) (*compiled, error) {
 	}
 	// The rules for files hold for texts. So a descriptor counts as the text that it stands
 	// for, and what no text can say is refused.
-	withMaps := printFile(file, false)
-	file.written.spellOutEntries(file.FileDescriptor)
-	if withEntries := printFile(file, false); withEntries != withMaps {
-		// This fails for the features of editions that only a map may have.
-		if spelledOut, err := compileSource(withEntries, references); err == nil {
-			return spelledOut, nil
-		}
-	}
-	return compileSource(withMaps, references)
+	return compileSource(printFile(file, false), references)
 }
 
 func compileSource(text string, references []registry.Reference) (*compiled, error) {

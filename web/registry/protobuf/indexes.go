@@ -32,13 +32,6 @@ func (s *schema) inText(all protoreflect.MessageDescriptors) []protoreflect.Mess
 // NormalizingShiftsIndexes implements [registry.Indexed]. A normalized text spells no map out.
 func (s *schema) NormalizingShiftsIndexes() bool { return s.shiftsIndexes(s.file) }
 
-// WithoutMapEntries is the canonical text with no entry of a map written out.
-func (s *schema) WithoutMapEntries() string {
-	file := *s.compiled
-	file.written.spelledOut = nil
-	return printFile(&file, false)
-}
-
 func (s *schema) shiftsIndexes(in parent) bool {
 	return slices.ContainsFunc(listOf(in.Messages()), func(m protoreflect.MessageDescriptor) bool {
 		return s.compiled.written.needsEntries(m) || s.shiftsIndexes(m)

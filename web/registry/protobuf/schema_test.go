@@ -3,7 +3,6 @@ package protobuf
 import (
 	"encoding/base64"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -97,8 +96,7 @@ func TestCanonicalTextSaysTheSame(t *testing.T) {
 
 func TestTextAndDescriptorAreOneSchema(t *testing.T) {
 	thing := ref("common.proto", common)
-	// A map before a nested message would be written out for the descriptor.
-	text := parseText(t, regexp.MustCompile(`map<.*?;`).ReplaceAllString(everything, "")+"message Last { map<string, int32> m = 1; }", thing)
+	text := parseText(t, everything, thing)
 	serialized, ok := text.InFormat("serialized")
 	if !ok {
 		t.Fatal("no serialized form")

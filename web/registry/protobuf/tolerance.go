@@ -137,16 +137,6 @@ func isMap(entry element, users []element) bool {
 	return f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REPEATED && registry.DefaultJSONName("_"+f.GetName())+"Entry" == string(entry.name.Name())
 }
 
-// spellOutEntries is for a descriptor, which declares the entries of all maps. A client that sends one counts them in its indexes.
-func (w *asWritten) spellOutEntries(in parent) {
-	for _, m := range listOf(in.Messages()) {
-		if m.IsMapEntry() {
-			w.spelledOut[m.FullName()] = true
-		}
-		w.spellOutEntries(m)
-	}
-}
-
 // needsEntries says whether a message's maps have to stay spelled out. Java counts the messages
 // that a text declares for the indexes in records, so a later message would get another index.
 func (w *asWritten) needsEntries(m protoreflect.MessageDescriptor) bool {

@@ -107,13 +107,17 @@ func TestOptionsThatThePackageHides(t *testing.T) {
 
 func TestDescriptorKeepsItsIndexesInTheText(t *testing.T) {
 	onlyAsMap, _ := parseText(t, `edition = "2023"; message M { map<string, string> m = 1 [features.utf8_validation = NONE]; message N {} }`).InFormat("serialized")
-	wantText(t, parseText(t, onlyAsMap), "map<")
+	for _, source := range []string{onlyAsMap, `syntax = "proto3"; message M { map<string, string> m = 1; message N {} N n = 2; }`} {
+		if text := parseText(t, source).WithMapEntries(); text != "" {
+			t.Errorf("the map is written out:\n%s", text)
+		}
+	}
 
 	thing := ref("common.proto", common)
-	for _, source := range []string{everything, `edition = "2023"; message M { map<string, string> m = 1; message N {} }`} {
+	for _, source := range []string{`syntax = "proto3"; message M { map<string, N> m = 1; message N { message O {} } }`, `edition = "2023"; message M { map<string, string> m = 1; message N {} }`} {
 		text := parseText(t, source, thing)
 		sent, _ := text.InFormat("serialized")
-		stored := parseText(t, parseText(t, sent, thing).Canonical(), thing)
+		stored := parseText(t, parseText(t, sent, thing).WithMapEntries(), thing)
 		if nested := stored.file.Messages().Get(0).Messages(); len(stored.inText(nested)) != nested.Len() {
 			t.Errorf("Java counts other messages in\n%s", stored.Canonical())
 		}

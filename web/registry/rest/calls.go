@@ -44,6 +44,8 @@ type Cluster struct {
 	// Begin is called when this broker leads the topic, before the broker's first response. Begin
 	// returns when the other brokers have applied the metadata that this broker has.
 	Begin func(ctx context.Context)
+	// CurrentImage, if set, returns an image with all that the controller has decided so far.
+	CurrentImage func(ctx context.Context) (*metadata.Image, error)
 }
 
 // ErrNotSent marks the errors of messages of which the other broker cannot have heard.
@@ -83,6 +85,8 @@ type calls struct {
 	api    *api
 	log    zerolog.Logger
 	router *rpc.Router
+	// copies has a partitionCopy for each partitionID.
+	copies sync.Map
 
 	mu sync.Mutex
 	// settled is the last term of which the other brokers know, as far as this one led.
@@ -245,19 +249,52 @@ func (s *calls) withoutTopic(ctx context.Context, c *call) (reply, error) {
 // here answers as the leader.
 func (s *calls) here(ctx context.Context, c *call) (reply, error) {
 	s.settle(ctx)
+	s.protectIDs(ctx)
+	others, outdated := s.otherPartitions(ctx)
 	r, err := finish(s.api.answer(ctx, c, func(ctx context.Context, f change) (any, error) {
-		img := s.Image()
+		img, f := s.Image(), f.withPartitions(others, outdated)
 		if img.IsShadow(img.Topic(Topic)) {
 			v, err := runtime.Read(ctx, s.Shards, 0, f.readOnly(refusedByLink(img.Link())).handler())
 			return v, runtime.InTime(ctx, err)
 		}
-		v, err := s.apply(ctx, f.afterRestore(img.SchemaIDs()))
+		v, err := s.Shards.Call(ctx, 0, f.afterRestore(img.SchemaIDs()).handler())
 		return v, runtime.InTime(ctx, err)
 	}))
-	if err == nil && r.Status == http.StatusNotFound {
-		return s.findInOtherPartitions(ctx, c, r)
+	if err != nil || r.Status != http.StatusNotFound || !c.readsOneSchema() {
+		return r, err
 	}
-	return r, err
+	// Consumers do not retry after a 404, so it has to be certain. An older release rejects requests for other partitions.
+	if outdated != nil && !errors.Is(outdated, kerr.InvalidRequest) {
+		return r, outdated
+	}
+	return r, s.confirmLeadership(ctx)
+}
+
+// confirmLeadership fails on a broker that was replaced without noticing, for example while it was paused.
+func (s *calls) confirmLeadership(ctx context.Context) error {
+	if s.CurrentImage == nil {
+		return nil
+	}
+	img, err := s.CurrentImage(ctx)
+	if err != nil {
+		return err
+	}
+	if leader, _ := img.Topic(Topic).LeaderOf(0); leader != s.NodeID {
+		return kerr.NotLeaderForPartition
+	}
+	return nil
+}
+
+// protectIDs does not fail the request, which may only read. The next request tries again.
+func (s *calls) protectIDs(ctx context.Context) {
+	if img := s.Image(); img.IsShadow(img.Topic(Topic)) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if _, err := s.Shards.Call(ctx, 0, change(protectIDs).handler()); err != nil {
+		s.log.Debug().Err(err).Msg("cannot store the history of schema ids")
+	}
 }
 
 // refusedByLink is the error for a change while the topic is another cluster's. During the

@@ -172,27 +172,48 @@ func TestLastVersionNumber(t *testing.T) {
 	s.want(register, schemaBody(registry.Avro, `"long"`), 422, "42205")
 }
 
-func TestProducerOfADescriptorGetsATextWithItsIndexes(t *testing.T) {
-	const text = `syntax = "proto3"; message M { map<string, string> tags = 1; message Inner {} }`
-	parsed, _ := protobuf.Format{}.Parse(text, nil)
-	descriptor, _ := parsed.(registry.Formatter).InFormat("serialized")
-	body := schemaBody(registry.Protobuf, descriptor)
+func TestOnlyNewDescriptorsHaveTheirMapsWrittenOut(t *testing.T) {
+	forms := func(fields string) (text, descriptor string) {
+		text = `syntax = "proto3"; message M { map<string, string> tags = 1; ` + fields + ` message Inner {} }`
+		parsed, _ := protobuf.Format{}.Parse(text, nil)
+		descriptor, _ = parsed.(registry.Formatter).InFormat("serialized")
+		return schemaBody(registry.Protobuf, text), schemaBody(registry.Protobuf, descriptor)
+	}
+	text, descriptor := forms("int32 a = 2; int32 b = 3;")
+	_, reordered := forms("int32 b = 3; int32 a = 2;")
+	_, next := forms("int32 a = 2;")
 	for _, query := range []string{"", "?normalize=true"} {
 		s := newSession(t)
-		s.want(register, schemaBody(registry.Protobuf, text), 200, `"id":1`)
-		s.want("POST /subjects/s"+query, body, 200, `"id":1`) // a producer that may not register
-		for _, request := range []string{register, register, "POST /subjects/s"} {
-			s.want(request+query, body, 200, `"id":2`)
-		}
-		s.want("GET /schemas/ids/2", "", 200, "message TagsEntry")
-		s.want(register, schemaBody(registry.Protobuf, text), 200, `"id":1`)
+		s.want(register, text, 200, `"id":1`)
+		s.want(register+query, descriptor, 200, `"id":1`)
+		s.want(register+query, next, 200, `"id":2`)
+		s.want("GET /schemas/ids/2", "", 200, "map<")
 
+		s = newSession(t)
+		s.want(register+query, descriptor, 200, `"id":1`)
+		s.want("GET /schemas/ids/1", "", 200, "message TagsEntry")
+		s.want("POST /subjects/s"+query, text, 200, `"id":1`)
+		s.want(register+"?normalize=true", reordered, 200, `"id":1`)
 		fromNode := httptest.NewRequest("POST", "/subjects/s/versions"+query, nil)
 		fromNode.Header.Set("Confluent-Client-Version", "javascript/1.10.1")
 		c, _, _ := parse(nil, fromNode)
-		c.Body = []byte(body)
-		if r, err := finish(s.api.answer(t.Context(), c, s.run)); err != nil || !bytes.Contains(r.Body, []byte(`"id":1`)) {
+		c.Body = []byte(descriptor)
+		if r, err := finish(s.api.answer(t.Context(), c, s.run)); err != nil || !bytes.Contains(r.Body, []byte(`"id":2`)) {
 			t.Errorf("a client that counts no entries gets %s, %v", r.Body, err)
 		}
+		s.want("GET /schemas/ids/2", "", 200, "map<")
+		s.want(register+query, descriptor, 200, `"id":1`)
+	}
+}
+
+func TestRepeatedSchemaInheritsNoMigrationRules(t *testing.T) {
+	const rules = `"ruleSet":{"migrationRules":[{"name":"cents","type":"JSONATA","mode":"UPGRADE"}],"domainRules":[{"name":"pii","type":"ENCRYPT"}]}`
+	for request, body := range map[string]string{
+		register:                  schemaBody(registry.Avro, `"int"`, `"metadata":{"properties":{"a":"b"}}`),
+		register + "/latest/tags": `{"rulesToMerge":{"domainRules":[{"name":"positive","type":"CEL"}]}}`,
+	} {
+		s := newSession(t)
+		s.want(register, schemaBody(registry.Avro, `"int"`, rules), 200)
+		s.want(request, body, 200, `"version":2`, "pii", "!cents")
 	}
 }

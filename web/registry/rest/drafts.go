@@ -32,7 +32,7 @@ func (r *request) draft() (registry.Draft, error) {
 	if err := r.decode(&in); err != nil {
 		return registry.Draft{}, err
 	}
-	d := registry.Draft{ID: -1, Normalize: r.flag("normalize"), Force: r.flag("force"), SkipsMapEntries: r.SkipsMapEntries}
+	d := registry.Draft{ID: -1, Normalize: r.flag("normalize"), Force: r.flag("force")}
 	d.Type, d.Text, d.References = strings.ToUpper(in.Type), in.Schema, in.References
 	d.Metadata, d.RuleSet = in.Metadata, in.RuleSet
 	d.Tags, d.PropagateTags = tagChanges(in.TagsToAdd, in.TagsToRemove), in.PropagateTags
@@ -64,7 +64,7 @@ func (a *api) maxAvroBytes() int {
 
 // judge parses a draft, with what the State knows of it.
 func (a *api) judge(ctx context.Context, r *request, d registry.Draft, then func(*registry.Verdict) error) error {
-	d.MaxAvroBytes = a.maxAvroBytes()
+	d.MaxAvroBytes, d.SkipsMapEntries = a.maxAvroBytes(), r.SkipsMapEntries
 	c, err := lookUp(ctx, r, func(s *registry.State) (*registry.Case, error) {
 		d.Subject = r.aliased(s)
 		if err := r.permissions.requireReferences(s, d.Subject, d.References); err != nil {
@@ -187,10 +187,12 @@ func (a *api) showVersion(ctx context.Context, r *request, v *registry.Version) 
 	return a.show(ctx, r, f)
 }
 
+type contextsToSearch []string
+
 // contextsOfSubject lists where the subject is to be looked for: a client that knows no
 // contexts means it in whichever has the schema.
-func (r *request) contextsOfSubject(s *registry.State) ([]string, error) {
-	out := []string{r.context}
+func (r *request) contextsOfSubject(s *registry.State) (contextsToSearch, error) {
+	out := contextsToSearch{r.context}
 	if context, _ := registry.SplitSubject(r.subject()); context != registry.DefaultContext {
 		return out, nil
 	}

@@ -6,70 +6,84 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-
-	"github.com/twmb/franz-go/pkg/kerr"
+	"sync"
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/internal/rpc"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/web/registry"
 )
 
 // A topic that was imported, or created under an older release, may have several partitions. Their records have no common order,
 // so they cannot be merged. Partition 0 is the registry. The other partitions keep their ids, and serve what consumers need.
 
+// partitionRequest asks for a snapshot of a partition, unless the partition still ends at EndOffset.
 type partitionRequest struct {
 	Partition int32 `json:"partition"`
-	// Call only reads. Without one, the reply's body is a registry.Used.
-	Call *call `json:"call,omitempty"`
+	EndOffset int64 `json:"endOffset"`
 }
 
-var errWouldWrite = errors.New("the request would write to " + Topic)
-
-func (s *calls) partitions() int32 {
-	if t := s.Image().Topic(Topic); t != nil {
-		return int32(len(t.Partitions))
-	}
-	return 0
+type snapshot struct {
+	EndOffset int64             `json:"endOffset"`
+	Records   []registry.Record `json:"records,omitempty"`
 }
 
-// apply runs a change on partition 0. Only a change that writes depends on the other partitions.
-func (s *calls) apply(ctx context.Context, f change) (any, error) {
-	n := s.partitions()
-	if n <= 1 {
-		return s.Shards.Call(ctx, 0, f.handler())
-	}
-	if v, err := s.Shards.Call(ctx, 0, f.readOnly(errWouldWrite).handler()); !errors.Is(err, errWouldWrite) {
-		return v, err
-	}
-	used := make([]registry.Used, n-1)
-	for i := range used {
-		r, err := s.askPartition(ctx, &partitionRequest{Partition: int32(i + 1)})
-		if err != nil {
-			return nil, err
-		}
-		if err := json.Unmarshal(r.Body, &used[i]); err != nil {
-			return nil, err
-		}
-	}
-	return s.Shards.Call(ctx, 0, change(func(state *registry.State) (any, []registry.Record, error) {
-		state.Elsewhere = used
-		return f(state)
-	}).handler())
+type partitionID struct {
+	topic     metadata.ID
+	partition int32
 }
 
-// findInOtherPartitions repeats a call for which partition 0 has found nothing.
-func (s *calls) findInOtherPartitions(ctx context.Context, c *call, notFound reply) (reply, error) {
-	var unknown error
-	for p := int32(1); p < s.partitions() && c.readsOneSchema(); p++ {
-		switch r, err := s.askPartition(ctx, &partitionRequest{p, c}); {
-		case errors.Is(err, kerr.InvalidRequest): // an older release, which serves only partition 0
-		case err != nil:
-			unknown = err
-		case r.Status != http.StatusNotFound:
-			return r, nil
-		}
+// partitionCopy is immutable.
+type partitionCopy struct {
+	endOffset int64
+	state     *registry.State
+}
+
+// otherPartitions returns up-to-date copies of all partitions but 0. With an error, some are older or missing.
+func (s *calls) otherPartitions(ctx context.Context) ([]*registry.State, error) {
+	t := s.Image().Topic(Topic)
+	if t == nil || len(t.Partitions) <= 1 {
+		return nil, nil
 	}
-	return notFound, unknown
+	ctx, cancel := context.WithTimeout(ctx, patience/4) // leaves time to respond without a partition
+	defer cancel()
+	states, errs := make([]*registry.State, len(t.Partitions)-1), make([]error, len(t.Partitions)-1)
+	var all sync.WaitGroup
+	for i := range states {
+		all.Go(func() { states[i], errs[i] = s.updateCopy(ctx, partitionID{t.ID, int32(i + 1)}) })
+	}
+	all.Wait()
+	return states, errors.Join(errs...)
+}
+
+func (s *calls) updateCopy(ctx context.Context, id partitionID) (*registry.State, error) {
+	stored, _ := s.copies.LoadOrStore(id, partitionCopy{state: registry.NewState()})
+	known := stored.(partitionCopy)
+	r, err := s.askPartition(ctx, &partitionRequest{id.partition, known.endOffset})
+	if err != nil {
+		return known.state, err
+	}
+	var now snapshot
+	if err := json.Unmarshal(r.Body, &now); err != nil || now.EndOffset == known.endOffset {
+		return known.state, err
+	}
+	state := registry.NewState()
+	for _, record := range now.Records {
+		state.Replay(record)
+	}
+	s.copies.Store(id, partitionCopy{now.EndOffset, state})
+	return state, nil
+}
+
+// withPartitions lets the change see the other partitions. It cannot write if they are outdated.
+func (c change) withPartitions(others []*registry.State, outdated error) change {
+	if outdated != nil {
+		c = c.readOnly(outdated)
+	}
+	return func(s *registry.State) (any, []registry.Record, error) {
+		s.SetOtherPartitions(others)
+		return c(s)
+	}
 }
 
 // readsOneSchema reports whether a call names a schema by its id or guid, or by its version number as a reference does.
@@ -101,11 +115,12 @@ func (s *calls) askPartition(ctx context.Context, q *partitionRequest) (reply, e
 }
 
 func (s *calls) answerFromPartition(ctx context.Context, q *partitionRequest) (reply, error) {
-	run := func(ctx context.Context, f change) (any, error) {
-		return runtime.Read(ctx, s.Shards, q.Partition, f.afterRestore(s.Image().SchemaIDs()).readOnly(errWouldWrite).handler())
-	}
-	if q.Call != nil {
-		return finish(s.api.answer(ctx, q.Call, run))
-	}
-	return finish(run(ctx, func(state *registry.State) (any, []registry.Record, error) { return state.Used(), nil, nil }))
+	take := change(func(state *registry.State) (any, []registry.Record, error) {
+		out := snapshot{EndOffset: state.EndOffset}
+		if out.EndOffset != q.EndOffset {
+			out.Records = state.Snapshot()
+		}
+		return out, nil, nil
+	})
+	return finish(runtime.Read(ctx, s.Shards, q.Partition, take.afterRestore(s.Image().SchemaIDs()).handler()))
 }

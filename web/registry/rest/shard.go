@@ -2,9 +2,11 @@ package rest
 
 import (
 	"bytes"
+	"fmt"
 	"time"
 
 	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/metadata"
@@ -38,18 +40,20 @@ func (s *Shard) WithLog(log zerolog.Logger) *Shard {
 }
 
 // Replay takes a record over. There are none that it could not pass by.
-func (s *Shard) Replay(_ int64, producer *runtime.Producer, r runtime.Record) error {
+func (s *Shard) Replay(offset int64, producer *runtime.Producer, r runtime.Record) error {
 	if producer != nil {
 		s.open[producer.ID] = append(s.open[producer.ID], registry.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)})
 		return nil
 	}
+	s.state.EndOffset = offset + 1
 	s.state.Replay(registry.Record{Key: r.Key, Value: r.Value})
 	return nil
 }
 
 // ReplayMarker ends a transaction.
-func (s *Shard) ReplayMarker(_ int64, m runtime.Marker) error {
+func (s *Shard) ReplayMarker(offset int64, m runtime.Marker) error {
 	if m.Commit {
+		s.state.EndOffset = offset + 1
 		for _, r := range s.open[m.Producer.ID] {
 			s.state.Replay(r)
 		}
@@ -101,13 +105,45 @@ func (c change) afterRestore(ids metadata.SchemaIDs) change {
 func (c change) handler() runtime.Handler[*Shard] {
 	return func(s *Shard, _ time.Time, t runtime.Ticket) runtime.Result {
 		answer, records, err := c(s.state)
+		if err == nil {
+			err = s.checkOpenTransactions(records)
+		}
 		if err != nil {
 			return runtime.Result{Replies: []runtime.Reply{{Ticket: t, Err: err}}}
 		}
-		r := runtime.Result{Refusable: true, Replies: []runtime.Reply{{Ticket: t, Response: answer}}}
+		r := runtime.Result{Refusable: true, ReadUpTo: s.readUpTo(answer), Replies: []runtime.Reply{{Ticket: t, Response: answer}}}
 		for _, rec := range records {
 			r.Records = append(r.Records, runtime.Record{Key: rec.Key, Value: rec.Value})
 		}
 		return r
 	}
+}
+
+// checkOpenTransactions fails with a retriable error while a transaction holds a key or an id that the records need.
+func (s *Shard) checkOpenTransactions(records []registry.Record) error {
+	for producer, open := range s.open {
+		for _, r := range records {
+			if r.CollidesWith(open) {
+				return fmt.Errorf("producer %d has an open transaction in %s with the same key or id: %w", producer, Topic, kerr.CoordinatorLoadInProgress)
+			}
+		}
+	}
+	return nil
+}
+
+// readUpTo keeps what serializers need available while a later record cannot be committed.
+func (s *Shard) readUpTo(answer any) int64 {
+	switch a := answer.(type) {
+	case contextsToSearch, idsProtected: // No client sees these.
+		return 1
+	case found:
+		answer = a.Version
+	}
+	return max(1, s.state.EndOffsetOf(answer))
+}
+
+type idsProtected struct{}
+
+func protectIDs(s *registry.State) (any, []registry.Record, error) {
+	return idsProtected{}, s.ProtectIDs(), nil
 }

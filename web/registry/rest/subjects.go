@@ -70,7 +70,7 @@ type found struct {
 	*registry.Version
 	source *registry.Source
 	lastID int32
-	// denied is set if the requested form is made from a referenced schema that is closed to the client.
+	// denied is set if the requested form is made from a referenced schema that is missing, or closed to the client.
 	denied error
 }
 
@@ -93,8 +93,13 @@ func (a *api) version(ctx context.Context, r *request) (found, error) {
 func withSource(s *registry.State, v *registry.Version, r *request) found {
 	f := found{Version: v}
 	if v != nil && (r.format != "" || r.Query.Has("findTags")) {
-		f.source, _ = s.Source(v)
+		var err error
+		f.source, err = s.Source(v)
 		f.denied = r.permissions.requireReferences(s, v.Subject, v.References)
+		if f.denied == nil && err != nil && v.Type == registry.Protobuf && r.format == "serialized" {
+			// The client cannot parse a text. It retries after this status, and the reference may still arrive.
+			f.denied = &registry.Error{Code: 50001, Message: err.Error()}
+		}
 	}
 	return f
 }

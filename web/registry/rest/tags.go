@@ -91,7 +91,7 @@ func (in *tagRequest) draft(old, last *registry.Version) registry.Draft {
 		ID: -1, Number: cmp.Or(max(0, in.NewVersion), registry.Latest), Tags: tagChanges(in.TagsToAdd, in.TagsToRemove),
 		Content: registry.Content{
 			Type: old.Type, Text: old.Text, References: old.References, Metadata: cmp.Or(in.Metadata, old.Metadata),
-			RuleSet: cmp.Or(in.RuleSet, last.RuleSet).Merge(in.RulesToMerge).Without(in.RulesToRemove),
+			RuleSet: cmp.Or(in.RuleSet, last.RuleSet.WithoutMigrations()).Merge(in.RulesToMerge).Without(in.RulesToRemove),
 		},
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/schemastopic"
 )
 
 // firstTopics are the topics of create.topics, in the form that images of Kafka made
@@ -168,7 +169,7 @@ func (n *Node) replaceFirstTopic(ctx context.Context, t kmsg.CreateTopicsRequest
 
 func (n *Node) createFirstTopic(ctx context.Context, t kmsg.CreateTopicsRequestTopic) error {
 	if t.Topic == metadata.SchemasTopic {
-		t = n.correctSchemasEntry(t)
+		t = schemastopic.CorrectEntry(t, n.log)
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.Topics = int32(firstTopicsTimeout.Milliseconds()), []kmsg.CreateTopicsRequestTopic{t}

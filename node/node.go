@@ -41,6 +41,7 @@ import (
 	"github.com/gregor-broker/gregor/node/internal/datadir"
 	"github.com/gregor-broker/gregor/node/internal/liveness"
 	"github.com/gregor-broker/gregor/node/internal/reconcile"
+	"github.com/gregor-broker/gregor/node/internal/schemastopic"
 	"github.com/gregor-broker/gregor/node/internal/users"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
@@ -316,7 +317,7 @@ func (n *Node) start(ctx context.Context, o Options) error {
 	}
 	n.balance(o)
 	if n.quorum.broker {
-		n.background.Go(func() { n.maintainSchemasTopic(n.ctx, o.Config) })
+		n.background.Go(func() { schemastopic.Maintain(n.ctx, n.controller, n.id, o.Config, n.log) })
 	}
 	if n.security.tokenSecret != "" {
 		n.background.Go(func() { n.sweepTokens(o.Config.Duration("delegation.token.expiry.check.interval.ms")) })

@@ -220,6 +220,9 @@ var layers = map[string]layer{
 		ours:  []string{"metadata"},
 		third: []string{prometheus},
 	},
+	"node/internal/schemastopic": {
+		ours: []string{"config", "metadata", "metadata/controller"}, third: []string{kmsg, zerolog},
+	},
 	"node/internal/holds": {
 		ours: []string{"metadata", "node/internal/service", "replication", "web/console"}, third: []string{prometheus},
 	},

@@ -91,3 +91,17 @@ func TestEarlierCleansOutlastARestart(t *testing.T) {
 		t.Errorf("got %d after the clean offsets %v", r.l.CleanBeforeLastTwo(), cleans)
 	}
 }
+
+func TestAFullFollowerCleansBeforeItHasReachedTheBasis(t *testing.T) {
+	r := newRulesRig(t, 1)
+	r.putNewKeys(1000, []byte("v"))
+	r.m.Clean(r.now)
+	must(t, r.l.ChangeCompaction(func(s agreed.State) agreed.State { s.Basis.Offset = r.end + 100; return s }))
+	r.putNewKeys(1, nil)
+	r.wantCleans("with room", 0)
+	r.l.dir.space.last.Store(&DirSpace{Full: true})
+	if r.m.Clean(r.now); r.l.Compaction().Clean != r.end {
+		t.Errorf("%+v, the log ends at %d", r.l.Compaction(), r.end)
+	}
+	r.wantCleans("without new records", 0)
+}

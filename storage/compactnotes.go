@@ -146,9 +146,15 @@ func (j *cleanJob) planRemovals(segs []*segment, end, nowMs int64) {
 // the leader cleaned, so they may neither fill a segment nor reach the dirty ratio, and the log would hold back the tombstones of
 // all replicas for good. Each clean rewrites the whole log, so the log is not due before one clean can reach the end of these records,
 // which min.compaction.lag.ms may delay. activeBase is the base of the active segment.
+//
+// A full follower stops copying before the basis, and only a clean gives it the room to continue. So it cleans what it has.
 func (j *cleanJob) planCopiedRecords(activeBase int64) {
 	l := j.log
-	if basis := l.notes.Load().CopiedBasis; j.state != nil && basis > max(j.state.Clean, l.start.Load()) && basis <= l.decidedBelow() {
+	basis := l.notes.Load().CopiedBasis
+	if l.Full() != nil {
+		basis = min(basis, l.decidedBelow())
+	}
+	if j.state != nil && basis > max(j.state.Clean, l.start.Load()) && basis <= l.decidedBelow() {
 		j.overdue = j.overdue || basis <= j.upTo
 		j.prepares = j.prepares || basis > activeBase
 	}

@@ -68,6 +68,8 @@ type view struct {
 	links      []link
 	// inSyncReplicas counts the ISRs that a broker is in. It passes over all partitions.
 	inSyncReplicas func(broker int32) int
+	// follows says whether a broker is in the ISR of a partition that another broker leads. It passes over all partitions.
+	follows func(follower, leader int32) bool
 }
 
 type action int
@@ -217,8 +219,9 @@ func (v *view) missedHereFor(id int32) time.Duration {
 
 func hold(relapses int) time.Duration { return backoff.Doubled(firstHold, longestHold, relapses) }
 
-// nextDegraded chooses the broker with the most broken links. Of equals it spares the controller, then takes
-// the broker that is in fewer ISRs, such as a new one, and then the higher id. The links of a broker that is already degraded are explained, and do not count.
+// nextDegraded chooses the broker with the most broken links. Of equals it spares the controller, and next a broker whose
+// leaderships would move onto its broken link. It then takes the broker that is in fewer ISRs, such as a new one,
+// and then the higher id. The links of a broker that is already degraded are explained, and do not count.
 func nextDegraded(v *view) decision {
 	if len(v.links) == 0 || v.timeout == 0 || !v.canDegrade || v.count(func(m *member) bool { return m.degraded }) >= v.third() {
 		return decision{}
@@ -247,16 +250,27 @@ func nextDegraded(v *view) decision {
 	most := 0
 	for i := range v.members { // ascending ids
 		m := &v.members[i]
-		score := 2 * broken[m.id]
+		score := 4 * broken[m.id]
 		if m.id == v.controller {
-			score--
+			score -= 2
 		}
 		if !due || !m.broker || score <= 0 {
 			continue
+		}
+		if v.leadsOverOneWayLink(m.id) {
+			score--
 		}
 		if score > most || score == most && v.inSyncReplicas(m.id) <= v.inSyncReplicas(worst.id) {
 			worst, most = decision{markDegraded, m.id, reasonBrokenLinks}, score
 		}
 	}
 	return worst
+}
+
+// leadsOverOneWayLink says that a broker cannot fetch from another broker which does fetch from it. Their partitions work only
+// as long as this broker leads them.
+func (v *view) leadsOverOneWayLink(id int32) bool {
+	return slices.ContainsFunc(v.links, func(l link) bool {
+		return l.from == id && !slices.ContainsFunc(v.links, func(back link) bool { return back.from == l.to && back.to == id }) && v.follows(l.to, id)
+	})
 }

@@ -71,6 +71,7 @@ func randomView(r *rand.Rand) *view {
 		}
 	}
 	v.inSyncReplicas = func(broker int32) int { return int(broker % 3) }
+	v.follows = func(follower, leader int32) bool { return (follower+leader)%2 == 0 }
 	return v
 }
 
@@ -151,10 +152,13 @@ func TestWhoIsDegraded(t *testing.T) {
 		"most links":                   {[][2]int32{{1, 2}, {3, 1}}, 1},
 		"the controller with most":     {[][2]int32{{4, 2}, {4, 3}}, 4},
 		"both directions are one link": {[][2]int32{{1, 3}, {3, 1}, {4, 2}}, 2},
+		"the other direction works":    {[][2]int32{{2, 3}}, 3},
+		"neither direction works":      {[][2]int32{{2, 3}, {3, 2}}, 2},
 		"in fewer ISRs":                {[][2]int32{{1, 3}}, 1},
 	} {
 		v := &view{timing: defaults, self: 4, controller: 4, canDegrade: true}
 		v.inSyncReplicas = func(broker int32) int { return []int{1: 10, 2: 10, 3: 20, 4: 0}[broker] }
+		v.follows = func(follower, leader int32) bool { return follower == 3 && leader == 2 }
 		for id := range int32(4) {
 			v.members = append(v.members, member{id: id + 1, broker: true, limit: time.Second})
 		}

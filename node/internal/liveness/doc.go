@@ -22,6 +22,15 @@
 // outlasts the session, does not raise the limit. Each node reports the pauses of its own process, so that a new controller
 // knows them, and an observer does not count the time in which it was paused itself.
 //
+// A broker that only the controller misses is marked as degraded after 4 s, because it cannot change its ISRs. If followers get no byte
+// from their leader, one end of the link is marked after about 4.5 s (nextDegraded). The mark ends after 30 s without a broken link, and
+// that time doubles with each relapse within an hour, up to 30 minutes. A failed broker that keeps its session, and that a partition
+// still waits for after the session timeout, is unfenced as degraded.
+//
+// A broker whose heartbeats stop asks its second observers, which are in other racks if possible. It counts as cut off unless all of them
+// respond within the limit. A frozen broker counts as cut off from the moment it wakes, and the controller when it reaches no majority of
+// the brokers.
+//
 // No safety depends on either of them: a declaration does what the end of a lease does, and a lease
 // may end at any time (rule 3 of docs/guarantees.md).
 package liveness

@@ -333,6 +333,7 @@ func (m *Monitor) look(img *metadata.Image, t timing, d time.Duration) *view {
 	}
 	v.links = m.brokenLinks(v, img, d)
 	v.inSyncReplicas = func(broker int32) int { return countISRs(img, broker) }
+	v.follows = func(follower, leader int32) bool { return followsInSync(img, follower, leader) }
 	for i := range v.members {
 		n := &v.members[i]
 		if x := m.targetOf(img, n.id); x != nil {
@@ -344,6 +345,15 @@ func (m *Monitor) look(img *metadata.Image, t timing, d time.Duration) *view {
 		}
 	}
 	return v
+}
+
+func followsInSync(img *metadata.Image, follower, leader int32) bool {
+	for _, t := range img.Topics() {
+		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.Leader == leader && slices.Contains(p.ISR, follower) }) {
+			return true
+		}
+	}
+	return false
 }
 
 func countISRs(img *metadata.Image, broker int32) (n int) {

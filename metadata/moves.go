@@ -20,6 +20,8 @@ type Move struct {
 	Reason string
 	// Temporary notes the new replicas as StandIns.
 	Temporary bool
+	// KeepsSpares limits a cancellation to the unfinished copies, if a finished copy replaces a replica that is out of sync.
+	KeepsSpares bool
 }
 
 // StandIn is a replica on Broker that belongs on the broker For.
@@ -104,6 +106,8 @@ func MoveReplicas(img *Image, env *Env, moves []Move) ([]PartitionResult, []Plan
 			r.fail(kerr.InvalidUpdateVersion, "The partition has changed.")
 		case p.Reassigning() && (p.MoveReason == "" || m.Replicas != nil && !p.MoveWaits()):
 			r.fail(kerr.ReassignmentInProgress, "The partition is being reassigned.")
+		case m.Replicas == nil && m.KeepsSpares && p.hasSpareBesidePartialCopy():
+			next = p.cancelPartialCopies(rules)
 		case m.Replicas == nil:
 			next = p.cancelReassignment(rules, r)
 		case p.Leader == NoLeader:
@@ -157,12 +161,11 @@ func (next *Partition) noteBypassed(r rules) {
 
 // noteVacated is called when a reassignment is about to drop its replicas. A broker that is down or degraded may not get to
 // delete its log before it restarts.
-func (next *Partition) noteVacated(r rules) {
+func (next *Partition) noteVacated(dropped []int32, r rules) {
 	if next.MoveReason != "" {
-		away := keep(without(next.Removing, next.Bypassed), func(id int32) bool { return !r.active(id) || r.health.of(id) != Healthy })
+		away := keep(without(dropped, next.Bypassed), func(id int32) bool { return !r.active(id) || r.health.of(id) != Healthy })
 		next.Vacated = keep(append(without(next.Vacated, away), away...), r.registered)
 	}
-	next.MoveReason = ""
 }
 
 // Unpin lets the balancer move the partitions of a topic again, except those that are being reassigned.

@@ -205,3 +205,55 @@ func TestAFullLeaderHandsOverToAReplicaThatIsBeingMoved(t *testing.T) {
 		}
 	}
 }
+
+func TestACancellationEndsPartialCopiesAndKeepsSpares(t *testing.T) {
+	for _, tc := range []struct {
+		minISR      string
+		keepsSpares bool
+		isr, want   []int32
+	}{
+		{"1", true, []int32{1, 4}, []int32{1, 4, 3}},
+		{"2", true, []int32{1, 5}, []int32{1, 2, 5}},
+		{"1", true, []int32{1, 2, 4}, []int32{1, 4, 2}},
+		{"1", true, []int32{1, 2, 3, 4}, []int32{1, 2, 3}},
+		{"1", true, []int32{1}, []int32{1, 2, 3}},
+		{"2", false, []int32{1, 4}, []int32{1, 2, 3, 4}},
+		{"3", true, []int32{1, 4}, []int32{1, 4, 3, 2}}, // 2 is eligible
+	} {
+		d := newDay(t, tc.minISR)
+		d.boot(4, 5)
+		if err := d.move(0, 1, 4, 5); err != nil {
+			t.Fatal(err)
+		}
+		d.alterISRTo(tc.isr...)
+		_, plans := metadata.MoveReplicas(d.img, d.env, []metadata.Move{{
+			PartitionID: metadata.PartitionID{Topic: d.img.Topic("t").ID}, PartitionEpoch: d.part().PartitionEpoch, KeepsSpares: tc.keepsSpares,
+		}})
+		if d.carryOut(plans...); !slices.Equal(d.part().Replicas, tc.want) || d.part().Reassigning() != (len(tc.want) > 3) {
+			t.Errorf("%+v: %+v", tc, d.part())
+		}
+	}
+}
+
+func TestARestoreTakesAnObsoleteLogOnlyIfNoNewerLogTakesPart(t *testing.T) {
+	d := newDay(t, "2")
+	d.boot(4)
+	d.kill(1) // a backup of a stopped cluster has empty ISRs
+	known := d.img.Topic("t").ID
+	for _, tc := range []struct {
+		topic   metadata.ID
+		brokers []int32 // the first has the log
+		want    bool
+	}{
+		{known, []int32{4, 1}, false},
+		{known, []int32{4}, true},
+		{known, []int32{1, 2, 3, 4}, false},
+		{known, []int32{1, 4}, true},
+		{metadata.ID{}, []int32{4, 1, 2, 3}, false},
+		{metadata.ID{}, []int32{4, 1}, true},
+	} {
+		if (metadata.Restore{Brokers: tc.brokers}).NeedsObsoleteLog(d.img, metadata.PartitionID{Topic: tc.topic}, tc.brokers[0]) != tc.want {
+			t.Errorf("%+v", tc)
+		}
+	}
+}

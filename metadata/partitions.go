@@ -289,6 +289,7 @@ func (p *Partition) cancelReassignment(r rules, result *PartitionResult) *Partit
 			next.Adding = nil // see moveTo
 		}
 		next.finishReassignment(p, r)
+		next.dropPartialCopies(p, r)
 		return next.settle(p, r)
 	}
 	next.Replicas, next.ISR, next.Adding, next.Removing = without(next.Replicas, p.Adding), nil, nil, nil
@@ -309,10 +310,10 @@ func (next *Partition) finishReassignment(old *Partition, r rules) {
 	if !next.canFinishReassignment(old, r.minISR) || dropsLeader && !r.drained && !r.legacy {
 		return
 	}
-	next.noteVacated(r)
+	next.noteVacated(next.Removing, r)
 	next.Replicas, next.ISR = without(next.Replicas, next.Removing), without(next.ISR, next.Removing)
 	next.ELR, next.LastKnownELR = without(next.ELR, next.Removing), without(next.LastKnownELR, next.Removing)
-	next.Adding, next.Removing = nil, nil
+	next.Adding, next.Removing, next.MoveReason = nil, nil, ""
 }
 
 // canFinishReassignment says whether all replicas being added are in the ISR, and enough of those

@@ -81,6 +81,21 @@ func (r Restore) Happened() bool { return r.V > 0 }
 // Awaited are the brokers that a pending restore still waits for.
 func (r Restore) Awaited() []int32 { return without(r.Brokers, r.reported) }
 
+// NeedsObsoleteLog says whether a broker should report a log that the balancer has replaced. That would add a replica, or bring back a
+// deleted topic. So it is right only if the newer logs may all be on brokers that take no part in the restore.
+func (r Restore) NeedsObsoleteLog(restored *Image, id PartitionID, broker int32) bool {
+	if t := restored.TopicByID(id.Topic); t != nil && int(id.Partition) < len(t.Partitions) {
+		return len(intersect(t.Partitions[id.Partition].Replicas, without(r.Brokers, []int32{broker}))) == 0
+	}
+	// The restored metadata has no registrations, so only its partitions show that a broker is missing.
+	for _, t := range restored.Topics() {
+		if slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return len(without(p.Replicas, r.Brokers)) > 0 }) {
+			return true
+		}
+	}
+	return false
+}
+
 // Guard holds while the restore is as it was read.
 func (r Restore) Guard() Compare { return Compare{Key: RestoreKey, Revision: r.revision} }
 

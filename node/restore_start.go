@@ -46,6 +46,10 @@ func (n *Node) awaitRestore(ctx context.Context, o Options) error {
 		if r, err = n.awaitReconciled(ctx); err != nil {
 			return err
 		}
+		// The replicas that replaced these logs may have been lost together with the metadata.
+		if err := n.logs.KeepObsoleteLogs(); err != nil {
+			return fmt.Errorf("restore of the metadata: %w", err)
+		}
 	}
 	logs := n.logs.Logs()
 	if i := slices.IndexFunc(logs, func(l *storage.Log) bool { return l.LogEndOffset() > 0 }); i >= 0 && n.quorum.broker && !r.Knows(img, n.id) {
@@ -80,6 +84,9 @@ func (n *Node) reportLogs(ctx context.Context, r metadata.Restore, restored *met
 	// Outdated metadata, as in an etcd that was restored from its own snapshot, has made strays of the logs that it did not know.
 	// A stray of a topic that a restore point lacks may as well be of a deleted topic, so it stays where it is.
 	if err := n.logs.RecallStrays(func(tp storage.TopicPartition, id storage.TopicID) bool {
+		if n.logs.IsObsolete(tp, id) && !r.NeedsObsoleteLog(restored, metadata.PartitionID{Topic: metadata.ID(id), Partition: tp.Partition}, n.id) {
+			return false
+		}
 		t := restored.Topic(tp.Topic)
 		return t == nil && restorer == nil || t != nil && t.ID == metadata.ID(id)
 	}); err != nil {

@@ -91,3 +91,31 @@ func (s strayLog) exists() bool {
 	_, err := s.dir.fs.Stat(path.Join(s.dir.path, s.name))
 	return !errors.Is(err, errNotExist)
 }
+
+// IsObsolete says whether the newest whole stray of a partition is an obsolete log.
+func (m *Manager) IsObsolete(tp TopicPartition, id TopicID) (obsolete bool) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	newest := ""
+	for _, s := range m.strays[tp] {
+		if s.id == id && s.unique() > newest {
+			newest, obsolete = s.unique(), !s.obsolete.IsZero()
+		}
+	}
+	return obsolete
+}
+
+// KeepObsoleteLogs turns all obsolete logs into ordinary strays, which only an operator deletes.
+func (m *Manager) KeepObsoleteLogs() error {
+	for _, o := range m.ObsoleteLogs() {
+		if err := removeDurably(o.stray.dir.fs, o.stray.obsoleteFile()); err != nil && !errors.Is(err, errNotExist) {
+			return err
+		}
+		m.mu.Lock()
+		if at := slices.Index(m.strays[o.TopicPartition], o.stray); at >= 0 {
+			m.strays[o.TopicPartition][at].obsolete = time.Time{}
+		}
+		m.mu.Unlock()
+	}
+	return nil
+}

@@ -94,7 +94,7 @@ func (m *Manager) RecallStrays(wanted func(TopicPartition, TopicID) bool) error 
 	}
 	for _, s := range m.newestStraysFirst() {
 		if id, known := topicIDs[s.tp.Topic]; known && id != s.id || m.Log(s.tp) != nil || !wanted(s.tp, s.id) {
-			m.opts.Log.Warn().Str("dir", path.Join(s.dir.path, s.name)).Msg("a stray log stays set aside: its topic is unknown, or another log or topic has its name")
+			m.opts.Log.Warn().Str("dir", path.Join(s.dir.path, s.name)).Msg("a stray log stays set aside: it is obsolete, its topic is unknown, or another log or topic has its name")
 			continue
 		}
 		if _, err := s.dir.fs.Stat(path.Join(s.dir.path, s.name)); errors.Is(err, errNotExist) {

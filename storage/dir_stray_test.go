@@ -90,3 +90,21 @@ func TestStraysAreCounted(t *testing.T) {
 		t.Errorf("%+v after the stray was removed", got)
 	}
 }
+
+func TestKeepObsoleteLogs(t *testing.T) {
+	s := newSite(t, vfs.NewMem())
+	defer s.stop()
+	for i, setAside := range []func(TopicPartition) error{s.StrayObsoleteLog, s.StrayLog, s.StrayObsoleteLog} {
+		s.create(siteLog, 1)
+		if s.must(setAside(siteLog)); s.IsObsolete(siteLog, TopicID{1}) == (i == 1) {
+			t.Errorf("stray %d is not the one that counts", i)
+		}
+	}
+	s.must(s.KeepObsoleteLogs())
+	for range 2 {
+		if s.ObsoleteLogs() != nil || s.SetAside(siteLog, TopicID{1}) == "" {
+			t.Errorf("obsolete: %v", s.ObsoleteLogs())
+		}
+		s.restart()
+	}
+}

@@ -61,6 +61,8 @@ func (c *cluster) judgeMove(name string, before *metadata.Image, old, next *meta
 	switch {
 	case old.MoveWaits() && len(target) == len(except(old.Replicas, old.Removing)):
 		// The balancer's own move gets a new target for the replica that it waits for.
+	case old.MoveReason != "" && len(except(target, old.Replicas)) == 0 && len(target) == len(except(old.Replicas, old.Removing)):
+		broken = "" // The balancer cancels its own move or a part of it, and a complete replica cannot be dropped yet.
 	case old.Reassigning():
 		broken = "has changed a running reassignment"
 	case len(target) != len(old.Replicas):

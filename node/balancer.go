@@ -13,8 +13,8 @@ func (n *Node) newBalancer(o Options) {
 	options := balancer.Options{NodeID: n.id, Config: o.Config, Cluster: n.controller, Calls: n.calls, Log: n.log}
 	if n.quorum.broker {
 		n.ownDirs = &balancer.Local{
-			NodeID: n.id, Config: o.Config, Image: n.image, Logs: n.logs, MoveReplica: n.partitions.MoveReplica, DirDegradation: n.partitions.DirDegradation,
-			Now: o.Now, Log: n.log,
+			NodeID: n.id, Config: o.Config, Image: n.image, Logs: n.logs, MoveReplica: n.partitions.MoveReplicaAutomatically,
+			DirDegradation: n.partitions.DirDegradation, Now: o.Now, Log: n.log,
 		}
 		options.Report, options.Throttles = n.ownDirs.Report, n.partitions.MoveThrottles
 	}

@@ -82,6 +82,16 @@ func (ms *moves) close() {
 // UNKNOWN_TOPIC_OR_PARTITION, REPLICA_NOT_AVAILABLE, REQUEST_TIMED_OUT (the move to
 // another directory does not end).
 func (m *Manager) MoveReplica(ctx context.Context, topic string, index int32, dir string) error {
+	return m.moveReplica(ctx, topic, index, dir, false)
+}
+
+// MoveReplicaAutomatically is MoveReplica for a move that no operator has asked for. The directory is not remembered, and a restart ends
+// the move.
+func (m *Manager) MoveReplicaAutomatically(ctx context.Context, topic string, index int32, dir string) error {
+	return m.moveReplica(ctx, topic, index, dir, true)
+}
+
+func (m *Manager) moveReplica(ctx context.Context, topic string, index int32, dir string, automatic bool) error {
 	tp := storage.TopicPartition{Topic: topic, Partition: index}
 	if err := m.movable(tp, dir); err != nil {
 		return err
@@ -99,7 +109,7 @@ func (m *Manager) MoveReplica(ctx context.Context, topic string, index int32, di
 	if p != nil {
 		home = p.dir()
 	}
-	if home != dir {
+	if home != dir && !automatic {
 		m.opts.Logs.Prefer(tp, dir)
 	}
 	switch {
@@ -114,7 +124,7 @@ func (m *Manager) MoveReplica(ctx context.Context, topic string, index int32, di
 	case m.anyDirOffline():
 		return fmt.Errorf("%w: a log directory is offline, and nothing is moved meanwhile", kerr.KafkaStorageError)
 	}
-	return m.moves.begin(p, dir)
+	return m.moves.begin(p, dir, automatic)
 }
 
 // movable says what is wrong with a directory, or with the name of a partition.
@@ -182,7 +192,7 @@ func (ms *moves) dirFailed(dir string) {
 }
 
 // begin makes the directory of the copy and has the directory's goroutine do the rest.
-func (ms *moves) begin(p *Partition, dir string) error {
+func (ms *moves) begin(p *Partition, dir string, automatic bool) error {
 	tp := p.TopicPartition()
 	mv := &move{p: p, dir: dir, done: make(chan struct{})}
 	mv.ctx, mv.cancel = context.WithCancel(ms.ctx)
@@ -202,7 +212,9 @@ func (ms *moves) begin(p *Partition, dir string) error {
 	}
 	log, err := p.movableLog()
 	var copied *storage.Move
-	if err == nil {
+	if err == nil && automatic {
+		copied, err = ms.m.opts.Logs.BeginAutomaticMove(log, dir)
+	} else if err == nil {
 		copied, err = ms.m.opts.Logs.BeginMove(log, dir)
 	}
 	if err != nil {
@@ -313,7 +325,7 @@ func (ms *moves) resume() {
 			if err != nil || p.dir() == dir {
 				continue
 			}
-			if err := ms.begin(p, dir); err != nil {
+			if err := ms.begin(p, dir, false); err != nil {
 				ms.m.opts.Log.Error().Err(err).Stringer("partition", tp).Str("to", dir).Msg("a move to another log directory cannot be begun again")
 			}
 		}

@@ -114,6 +114,7 @@ type Log struct {
 
 	removed atomic.Bool // by DeleteLog
 	moving  atomic.Bool // a Move is under way
+	placed  bool        // see PlacedByOperator
 
 	shortened bool // found shorter than the checkpointed high watermark when it was loaded
 }

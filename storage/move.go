@@ -60,6 +60,8 @@ type Move struct {
 	log  *Log // the old one
 	to   *logDir
 	made *Log // the new one, in service after Switch
+	// automatic says that BeginAutomaticMove has begun the move.
+	automatic bool
 
 	// The rest is the owner's, who calls one method at a time.
 	copied    []*copiedSegment // ascending
@@ -87,10 +89,23 @@ type moveMark struct {
 const (
 	movedToFile   = "moved-to"
 	movedFromFile = "moved-from"
+	// automaticPrefix begins the unique part of the name of an automatic move's copy. Unlike a file, the name cannot be lost in a crash.
+	automaticPrefix = ".0000000000000000"
 )
 
 // BeginMove makes room for a copy of a log in another directory. There is one move of a log at a time.
-func (m *Manager) BeginMove(l *Log, dir string) (*Move, error) {
+func (m *Manager) BeginMove(l *Log, dir string) (*Move, error) { return m.beginMove(l, dir, false) }
+
+// BeginAutomaticMove is BeginMove for a move that no operator has asked for. The next start removes its copy, and does not list it
+// among the Leftovers: the reasons for the move may be gone by then.
+func (m *Manager) BeginAutomaticMove(l *Log, dir string) (*Move, error) {
+	return m.beginMove(l, dir, true)
+}
+
+// PlacedByOperator says that BeginMove has brought the log to its directory since the start.
+func (l *Log) PlacedByOperator() bool { return l.placed }
+
+func (m *Manager) beginMove(l *Log, dir string, automatic bool) (*Move, error) {
 	d := m.dirAt(dir)
 	if d == nil {
 		return nil, clientErrorf(kerr.LogDirNotFound, "%s is not among the log directories", dir)
@@ -103,6 +118,7 @@ func (m *Manager) BeginMove(l *Log, dir string) (*Move, error) {
 	}
 	mv := &Move{m: m, log: l, to: d, snapshots: map[int64]bool{}, leaves: copyLeaves, limit: switchCopies, pace: m.movePace.Wait}
 	mv.made = m.newLog(d, l.tp, l.Config())
+	mv.automatic, mv.made.placed = automatic, !automatic
 	unique, err := m.enterMove(mv)
 	if err != nil {
 		return nil, err
@@ -140,7 +156,10 @@ func (m *Manager) enterMove(mv *Move) (unique string, err error) {
 	delete(m.preferred, tp) // it is heeded
 	mv.log.moving.Store(true)
 	var id [16]byte
-	_, _ = rand.Read(id[:])                                       // does not fail
+	_, _ = rand.Read(id[:]) // does not fail
+	if mv.automatic {
+		return automaticPrefix + hex.EncodeToString(id[:8]) + futureDirSuffix, nil
+	}
 	return "." + hex.EncodeToString(id[:]) + futureDirSuffix, nil // no leftover has that name
 }
 

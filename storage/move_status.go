@@ -8,6 +8,8 @@ type MoveInfo struct {
 	Dir  string // where to
 	Size int64  // bytes copied
 	End  int64  // about the offset up to which records were copied
+	// Automatic says that BeginAutomaticMove has begun the move.
+	Automatic bool
 }
 
 // Moves lists the moves under way.
@@ -16,7 +18,7 @@ func (m *Manager) Moves() []MoveInfo {
 	defer m.mu.RUnlock()
 	var out []MoveInfo
 	for _, mv := range m.moves {
-		out = append(out, MoveInfo{mv.log.tp, mv.to.path, mv.size.Load(), mv.end.Load()})
+		out = append(out, MoveInfo{mv.log.tp, mv.to.path, mv.size.Load(), mv.end.Load(), mv.automatic})
 	}
 	return out
 }

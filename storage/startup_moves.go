@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -27,7 +28,11 @@ func (m *Manager) settleMoves(entries map[*logDir][]vfs.Info) error {
 		entries[d] = slices.DeleteFunc(entries[d], func(e vfs.Info) bool { return m.leadsNowhere(d, e) })
 		for _, e := range entries[d] {
 			if tp, ok := parseFutureDir(e.Name); ok && e.Dir {
-				m.leftovers[tp] = append(m.leftovers[tp], path.Join(d.path, e.Name))
+				if name := path.Join(d.path, e.Name); strings.HasPrefix(path.Ext(name), automaticPrefix) {
+					m.removeLater(d, name, m.opts.Now())
+				} else {
+					m.leftovers[tp] = append(m.leftovers[tp], name)
+				}
 				continue
 			}
 			tp, ok := parseLogDir(e.Name)

@@ -14,6 +14,10 @@
 //   - The times of outages and reassignments, and the settings that the brokers last agreed on, are stored (memory.go). So are the
 //     brokers that healed replicas belong on (metadata.StandIn).
 //
+// Only the time of a broker that is down runs on when all controllers restart, and healing then waits for at least balancer.settle.ms.
+// The other times start again, the links of a broker that was unreachable need no test (links.go), and the settings of a broker that
+// is down are unknown. Otherwise these count as long as a running broker has the same ones.
+//
 // The brokers measure their disks for each plan, and report them every busyInterval while moves are running or planned.
 //
 // Each broker also runs Local, which tends its own log directories, and Completer, which adds replicas to internal topics.
@@ -256,6 +260,7 @@ func (b *Balancer) replan() {
 	cluster := b.view(b.permits, now)
 	result := balance.Plan(cluster, settings)
 	result.Obstacles = append(result.Obstacles, obstaclesOfWaitingMoves(b.history, b.permits.settings)...)
+	nameObsoleteLogs(b.history.img, b.survey, result.Obstacles)
 	b.plan = plan{queue: result.Moves, obstacles: result.Obstacles, held: result.Held, at: now, basis: b.permits.basis, partitions: len(cluster.Partitions)}
 	b.plan.needsRoom = brokersThatNeedRoom(b.history.img, &b.permits, result.Obstacles)
 	b.plan.incomplete = slices.ContainsFunc(cluster.Partitions, func(p balance.Partition) bool {

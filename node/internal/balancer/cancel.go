@@ -54,9 +54,11 @@ func movesToCancel(h *history, s *survey, p permits, now time.Time) (cancels []d
 			continue
 		}
 		if c := in.whyCancel(id, t, part); c.why != "" {
-			cancels = append(cancels, decision{
-				Move: metadata.Move{PartitionID: id, PartitionEpoch: part.PartitionEpoch}, planned: balance.Move{Topic: t.Name}, cancellation: c,
+			unlike := slices.ContainsFunc(part.Joining(), func(broker int32) bool {
+				return slices.Contains(part.ISR, broker) && !p.suits(broker, without(part.Replicas, part.Adding), h.moves[id].reason)
 			})
+			move := metadata.Move{PartitionID: id, PartitionEpoch: part.PartitionEpoch, KeepsSpares: !unlike}
+			cancels = append(cancels, decision{Move: move, planned: balance.Move{Topic: t.Name}, cancellation: c})
 		}
 	}
 	return cancels
@@ -104,6 +106,8 @@ func (in *inspection) flawOfTarget(id metadata.PartitionID, part *metadata.Parti
 		}
 	case slices.Contains(part.ISR, broker) && !f.voidsCopy:
 		return flaw{}
+	case in.inCrashLoop(broker, in.now):
+		return flaw{text: "is in a crash loop"}
 	}
 	return f
 }

@@ -3,7 +3,8 @@ package balancer
 import "time"
 
 // A broker in a crash loop is never down for long, but its replicas are as good as lost. Its short returns therefore neither restart the
-// time until healing, nor cancel the moves. A broker has recovered when it is in all its ISRs, or has stayed up for stableAfter.
+// time until healing, nor cancel the moves, nor make it a target.
+// A broker has recovered when it is in all its ISRs, or has stayed up for stableAfter.
 
 const (
 	// loopStops is how many stops without a recovery make a crash loop. One more restart after a repair is usual.

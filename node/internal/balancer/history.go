@@ -62,7 +62,8 @@ type brokerHistory struct {
 	stops    int
 	relapsed time.Time
 	// lagged is when one of its replicas last fell out of an ISR, and lostFollower when that happened to one of its followers.
-	lagged, lostFollower time.Time
+	// firstLagged is the beginning of the last series of such times of its replicas.
+	lagged, firstLagged, lostFollower time.Time
 	// yielded is when a move to the broker was last cancelled for the sake of an ISR.
 	yielded time.Time
 	// topicDefaults and commonSettings belong to noteSettings.

@@ -1,7 +1,6 @@
 package balancer
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -29,7 +28,7 @@ type Local struct {
 	Config *config.Values
 	Image  func() *metadata.Image
 	Logs   *storage.Manager
-	// MoveReplica is that of replication.Manager.
+	// MoveReplica is replication.Manager.MoveReplicaAutomatically.
 	MoveReplica func(ctx context.Context, topic string, partition int32, dir string) error
 	// DirDegradation is that of replication.Manager.
 	DirDegradation func(dir string) metadata.Degradation
@@ -39,10 +38,16 @@ type Local struct {
 	// roomNeeded says that the controller has just named this broker in ReportRequest.NeedsRoom.
 	roomNeeded atomic.Bool
 
-	// mu guards the fields below. chosen are the directories that Run has asked for, and quietUntil is when disks show what moves have freed.
+	// began, sizes and backlog are the time, the sizes of the logs, and the sum of these, when makeSpace last began moves. They belong to Run.
+	began   time.Time
+	sizes   map[storage.TopicPartition]int64
+	backlog int64
+
+	// mu guards the fields below. quietUntil is when disks show what moves have freed, and tooSlow is when the move of a log was last
+	// cancelled because producers outran it.
 	mu         sync.Mutex
-	chosen     map[storage.TopicPartition]string
 	quietUntil time.Time
+	tooSlow    map[storage.TopicPartition]time.Time
 }
 
 // Report describes the broker.
@@ -56,6 +61,7 @@ func (l *Local) Report(request ReportRequest) Report {
 		r.Disks = append(r.Disks, dir.Disk)
 	}
 	r.FailedDirs, r.Throttle = len(l.Logs.DirPaths())-len(dirs), l.Config.Int64(throttleKey)
+	r.ObsoleteLogs = len(l.Logs.ObsoleteLogs())
 	l.reportHighDir(&r, dirs)
 	indexOf := func(path string) int { return slices.IndexFunc(dirs, func(d logDir) bool { return d.path == path }) }
 	for _, m := range l.Logs.Moves() {
@@ -101,7 +107,7 @@ func (l *Local) reportHighDir(r *Report, dirs []logDir) {
 		return
 	}
 	logs, high := l.movableLogs(), dirs[at]
-	if settingsOf(l.Config).movesBetweenDirs(l.Image()) && len(dirMoves(dirs, logs, r.HighPercent)) > 0 {
+	if settingsOf(l.Config).movesBetweenDirs(l.Image()) && len(dirMoves(dirs, l.withoutTooSlow(logs), r.HighPercent)) > 0 {
 		return
 	}
 	r.DirExcess, r.InHighDir = -high.roomBelow(high.mark(r.HighPercent)-dirMarginPercent), map[string][]int{}
@@ -198,9 +204,12 @@ func mayDelete(img *metadata.Image, o storage.Obsolete, roomNeeded bool, now tim
 }
 
 func (l *Local) deleteObsolete(img *metadata.Image) {
-	roomNeeded := l.roomNeeded.Swap(false)
+	roomNeeded, high := l.roomNeeded.Swap(false), map[string]bool{}
+	for _, d := range l.dirs(false) {
+		high[d.path] = d.isHigh(l.Config.Int(highKey)) || l.Logs.Space(d.path).Full // a quota does not show in the free space
+	}
 	for _, o := range l.Logs.ObsoleteLogs() {
-		if !mayDelete(img, o, roomNeeded || l.Logs.Space(o.Dir).High, l.Now()) {
+		if !mayDelete(img, o, roomNeeded || high[o.Dir], l.Now()) {
 			continue
 		}
 		if deleted, err := l.Logs.DeleteObsolete(o); err != nil {
@@ -208,110 +217,6 @@ func (l *Local) deleteObsolete(img *metadata.Image) {
 		} else if deleted {
 			l.beQuiet()
 			l.Log.Info().Stringer("partition", o.TopicPartition).Str("dir", o.Dir).Msg("deleting a stray log whose replica the balancer has rebuilt on another broker")
-		}
-	}
-}
-
-// placedLog is a log with the directory that it is in, or is to go to.
-type placedLog struct {
-	storage.TopicPartition
-	dir  string
-	size int64
-}
-
-// dirMoves returns the logs to move out of the directories above the high mark, with their destinations.
-func dirMoves(dirs []logDir, logs []placedLog, highPercent int) (moves []placedLog) {
-	dirs = slices.Clone(dirs)
-	room := func(d *logDir) int64 { return d.roomBelow(d.mark(highPercent) - dirMarginPercent) }
-	logs = slices.SortedFunc(slices.Values(logs), func(a, b placedLog) int {
-		return cmp.Or(cmp.Compare(b.size, a.size), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
-	for i := range dirs {
-		from := &dirs[i]
-		if !from.isHigh(highPercent) {
-			continue
-		}
-		freed := int64(0) // not room for other logs yet
-		for _, log := range logs {
-			if log.dir != from.path || log.size == 0 || room(from)+freed >= 0 {
-				continue
-			}
-			var to *logDir
-			for j := range dirs {
-				if d := &dirs[j]; d.takesLogs() && room(d) >= log.size && (to == nil || room(d) > room(to)) {
-					to = d
-				}
-			}
-			if to != nil {
-				to.Free, freed = to.Free-log.size, freed+log.size
-				moves = append(moves, placedLog{log.TopicPartition, to.path, log.size})
-			}
-		}
-	}
-	return moves
-}
-
-// movableLogs leaves out the logs whose directories an operator has chosen.
-func (l *Local) movableLogs() (logs []placedLog) {
-	for _, log := range l.Logs.Logs() {
-		tp := log.TopicPartition()
-		if preferred := l.Logs.Preferred(tp); preferred == "" || preferred == l.chosenDir(tp) {
-			logs = append(logs, placedLog{tp, log.Dir(), footprint(log)})
-		}
-	}
-	return logs
-}
-
-func (l *Local) chosenDir(tp storage.TopicPartition) string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.chosen[tp]
-}
-
-func (l *Local) choose(tp storage.TopicPartition, dir string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.chosen == nil {
-		l.chosen = map[storage.TopicPartition]string{}
-	}
-	l.chosen[tp] = dir
-}
-
-func (l *Local) makeSpace(ctx context.Context, dirs []logDir, highPercent int) {
-	if len(dirs) < 2 || !slices.ContainsFunc(dirs, func(d logDir) bool { return d.isHigh(highPercent) }) {
-		return
-	}
-	for _, m := range dirMoves(dirs, l.movableLogs(), highPercent) {
-		l.choose(m.TopicPartition, m.dir)
-		l.beQuiet()
-		level, err := zerolog.InfoLevel, l.MoveReplica(ctx, m.Topic, m.Partition, m.dir)
-		if err != nil {
-			level = zerolog.WarnLevel
-		}
-		l.Log.WithLevel(level).Err(err).Stringer("partition", m.TopicPartition).Str("to", m.dir).Int64("bytes", m.size).
-			Msg("moving a replica out of a log directory that is above log.dir.high.percent")
-	}
-}
-
-// cancelMoves ends the moves between directories that makeSpace has begun, except those to one of dirs that still takes logs and has
-// room for the rest below its high mark.
-func (l *Local) cancelMoves(ctx context.Context, dirs []logDir) {
-	promised, highPercent := map[string]int64{}, l.Config.Int(highKey)
-	moves := l.Logs.Moves()
-	slices.SortFunc(moves, func(a, b storage.MoveInfo) int { return cmp.Compare(b.Size, a.Size) }) // the largest copies get the room first
-	for _, m := range moves {
-		log := l.Logs.Log(m.TopicPartition)
-		if log == nil {
-			continue
-		}
-		needed := promised[m.Dir] + max(0, log.Size()-m.Size)
-		fit := slices.ContainsFunc(dirs, func(d logDir) bool {
-			return d.path == m.Dir && d.takesLogs() && needed <= d.roomBelow(d.mark(highPercent))
-		})
-		if fit || l.chosenDir(m.TopicPartition) != m.Dir {
-			promised[m.Dir] = needed
-		} else if err := l.MoveReplica(ctx, m.Topic, m.Partition, log.Dir()); err != nil {
-			l.Log.Warn().Err(err).Stringer("partition", m.TopicPartition).Msg("cannot cancel a move between log directories")
 		}
 	}
 }

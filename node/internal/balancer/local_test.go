@@ -212,11 +212,10 @@ func TestAMoveBetweenDirectoriesEndsBeforeItsTargetIsFull(t *testing.T) {
 			w.create("t", 1, 1)
 			l := openLocal(w, unequalDisks{vfs.NewMem()}, from, to)
 			defer l.Logs.Close(t.Context())
-			tp, log := l.create(w, from, 0)
-			if _, err := l.Logs.BeginMove(log, to); err != nil {
+			_, log := l.create(w, from, 0)
+			if _, err := l.Logs.BeginAutomaticMove(log, to); err != nil {
 				t.Fatal(err)
 			}
-			l.choose(tp, to)
 			cancelled := false
 			l.MoveReplica = func(context.Context, string, int32, string) error {
 				cancelled = true
@@ -227,4 +226,103 @@ func TestAMoveBetweenDirectoriesEndsBeforeItsTargetIsFull(t *testing.T) {
 			}
 		})
 	}
+}
+
+func grow(t *testing.T, log *storage.Log, bytes int) {
+	batch := protocol.AppendBatch(nil, protocol.BatchParams{}, []protocol.Record{{Key: []byte("k"), Value: make([]byte, bytes)}})
+	protocol.Batch(batch).SetBaseOffset(log.LogEndOffset())
+	if _, err := log.AppendAsFollower(batch, 0); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestAMoveBetweenDirectoriesThatProducersOutrunIsLeftToOtherBrokers(t *testing.T) {
+	for _, compact := range []bool{true, false} {
+		inWorld(t, 1, balance.ModeHeal, func(t *testing.T, w *world) {
+			w.create("t", 1, 1)
+			l := openLocal(w, unequalDisks{vfs.NewMem()}, "/full", "/empty")
+			defer l.Logs.Close(t.Context())
+			l.setReserve(l.Logs.Space("/full").FreeBytes - 100_000)
+			cfg := storage.DefaultLogConfig()
+			cfg.Compact = compact
+			log, err := l.Logs.CreateLogIn("/full", storage.TopicPartition{Topic: "t"}, w.Image().Topic("t").ID, cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var move *storage.Move
+			l.MoveReplica = func(_ context.Context, _ string, _ int32, dir string) (err error) {
+				if dir == log.Dir() {
+					return move.Abandon()
+				}
+				move, err = l.Logs.BeginAutomaticMove(log, dir)
+				return err
+			}
+			for _, step := range []struct {
+				bytes int
+				after time.Duration
+				moves bool
+			}{{1, 0, true}, {1000, 0, true}, {60_000, 0, !compact}, {1, targetPatience, false}, {1, afterShed, false}} {
+				grow(t, log, step.bytes)
+				time.Sleep(step.after)
+				if l.tend(t.Context()); (l.Logs.Moves() != nil) != step.moves {
+					t.Fatalf("compact %v, %+v: %v", compact, step, l.Logs.Moves())
+				}
+			}
+			if r := l.Report(ReportRequest{}); len(r.InHighDir) == 0 {
+				t.Errorf("%+v", r)
+			}
+		})
+	}
+}
+
+func (l *Local) setReserve(bytes int64) {
+	l.Logs.SetSpaceLimits(storage.SpaceLimits{MinFreeBytes: bytes})
+	time.Sleep(time.Second)
+	l.Logs.Tick(time.Now())
+	l.Logs.AwaitIdle()
+}
+
+func TestADirectoryWithALargeReserveDeletesItsObsoleteLogs(t *testing.T) {
+	inWorld(t, 3, balance.ModeOff, func(t *testing.T, w *world) {
+		w.create("t", 1, 2, 3)
+		l := openLocal(w, unequalDisks{vfs.NewMem()}, "/full")
+		defer l.Logs.Close(t.Context())
+		w.set(0, highKey, "95")
+		if tp, _ := l.create(w, "/full", 0); l.Logs.StrayObsoleteLog(tp) != nil {
+			t.Fatal("the log was not set aside")
+		}
+		l.setReserve(6 * gib)
+		if l.tend(t.Context()); l.Logs.ObsoleteLogs() != nil {
+			t.Error("the log is still there")
+		}
+	})
+}
+
+func TestOnlyAnOperatorsMoveIsResumedAndKeepsItsLogInPlace(t *testing.T) {
+	inWorld(t, 1, balance.ModeOff, func(t *testing.T, w *world) {
+		w.create("t", 4, 1)
+		files := vfs.NewMem()
+		l := openLocal(w, files, "/a", "/b")
+		for n, begin := range slices.Repeat([]func(*storage.Log, string) (*storage.Move, error){l.Logs.BeginMove, l.Logs.BeginAutomaticMove}, 2) {
+			_, log := l.create(w, "/a", int32(n))
+			move, err := begin(log, "/b")
+			if err != nil || move.Copy(t.Context()) != nil {
+				t.Fatal("the log was not copied: ", err)
+			}
+			if n < 2 {
+				move.Leave()
+			} else if _, err := move.Switch(); err != nil || move.Finish() != nil {
+				t.Fatal("the log was not moved: ", err)
+			}
+		}
+		if logs := l.movableLogs(); len(logs) != 3 || slices.ContainsFunc(logs, func(p placedLog) bool { return p.Partition == 2 }) {
+			t.Errorf("movable: %v", logs)
+		}
+		l.Logs.Close(t.Context())
+		l = openLocal(w, files, "/a", "/b")
+		defer l.Logs.Close(t.Context())
+		if left := l.Logs.Leftovers(); len(left) != 1 || left[storage.TopicPartition{Topic: "t"}] != "/b" {
+			t.Errorf("resumed: %v", left)
+		}
+	})
 }

@@ -52,3 +52,17 @@ func brokersThatNeedRoom(img *metadata.Image, p *permits, obstacles []balance.Ob
 	}
 	return ids
 }
+
+// nameObsoleteLogs says in the obstacles for lack of room where obsolete logs take some. A broker keeps those before a drain has
+// begun, and while their partitions have only one in-sync replica, so the choice is the operator's.
+func nameObsoleteLogs(img *metadata.Image, s *survey, obstacles []balance.Obstacle) {
+	holders := slices.DeleteFunc(slices.Clone(img.Brokers()), func(b *metadata.Broker) bool { return !isUp(b) || s.reports[b.ID].ObsoleteLogs == 0 })
+	for i, o := range obstacles {
+		replicas := img.Topic(o.Topic).Partitions[o.Partition].Replicas
+		at := slices.IndexFunc(holders, func(b *metadata.Broker) bool { return !slices.Contains(replicas, b.ID) })
+		if at >= 0 && o.Kind == balance.TooLittleRoom {
+			obstacles[i].Message += fmt.Sprintf(" Broker %d has outdated logs of replicas that were rebuilt elsewhere. "+
+				"To free their space now, remove its -stray directories that have a file obsolete.*.", holders[at].ID)
+		}
+	}
+}

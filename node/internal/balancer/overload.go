@@ -30,6 +30,9 @@ func (h *history) noteShrinks(id metadata.PartitionID, old, p *metadata.Partitio
 		case slices.Contains(p.ISR, member) || !slices.Contains(p.Replicas, member):
 			delete(h.behind, replicaID{id, member})
 		case b.up && slices.Contains(old.ISR, member):
+			if now.Sub(b.lagged) >= 2*afterShrink {
+				b.firstLagged = now
+			}
 			b.lagged, h.broker(p.Leader).lostFollower, h.behind[replicaID{id, member}] = now, now, shrink{old.Leader, now}
 			h.changed = h.changed || !b.stalledSince.IsZero() // an unreachable replica is healed only outside the ISR
 		}
@@ -45,13 +48,15 @@ func (b *brokerHistory) isLagging(now time.Time) bool {
 func (b *brokerHistory) isStrained(now time.Time) bool { return now.Before(b.yielded.Add(afterYield)) }
 
 // isCalm says whether the brokers of a move keep up with their present load. Healing waits only where moves have just yielded. A drain
-// does not wait for the leader, which may be the reason for the drain.
+// does not wait for the leader, which may be the reason for the drain. That leader may also keep its followers falling behind, so a move
+// that is required waits only for the first of a series of shrinks.
 func isCalm(h *history, part *metadata.Partition, u urgency, joining []int32, now time.Time) bool {
 	if u == optional && (len(part.ISR) < len(part.Replicas) || lately(h.broker(part.Leader).lostFollower, now)) {
 		return false
 	}
 	return u == vital || !slices.ContainsFunc(joining, func(id int32) bool {
-		return lately(h.broker(id).yielded, now) || u != healing && h.broker(id).isLagging(now)
+		b := h.broker(id)
+		return lately(b.yielded, now) || u == required && lately(b.firstLagged, now) || u == optional && lately(b.lagged, now)
 	})
 }
 
@@ -77,6 +82,9 @@ func findOverloads(h *history, p *permits, now time.Time) overloads {
 		if !p.settings.rejectsProducers(t, part) {
 			if first = required; now.Sub(fell.at) < targetPatience {
 				continue
+			}
+			if isDraining(h.img, fell.leader) {
+				first = optional // the drain may be the cure
 			}
 		}
 		for u := first; u <= optional; u++ {

@@ -275,6 +275,8 @@ func (p *permits) whyNotEven(h *history, reports *survey, now time.Time) string 
 			return fmt.Sprintf("broker %d has replicas in the condition %q", b.ID, worst)
 		case !p.passed(was.since.Add(p.settings.settle), now):
 			return fmt.Sprintf("broker %d has been up for less than balancer.settle.ms", b.ID)
+		case h.inCrashLoop(b.ID, now):
+			return fmt.Sprintf("broker %d is in a crash loop", b.ID)
 		case slices.Contains(reports.silent, b.ID):
 			return fmt.Sprintf("broker %d does not report its disks", b.ID)
 		}

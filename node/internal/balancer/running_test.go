@@ -3,6 +3,7 @@ package balancer
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -293,6 +294,69 @@ func TestADrainMustLeaveAPlaceForAnEarlierDrain(t *testing.T) {
 			if check, err := w.balancers[101].CheckDrain(t.Context(), []int32{id}); err != nil || check.Possible != (id == 2) {
 				t.Errorf("broker %d: %+v, %v", id, check, err)
 			}
+		}
+	})
+}
+
+func TestTheLossOfOneTargetKeepsTheFinishedCopyOnTheOther(t *testing.T) {
+	inWorld(t, 5, balance.ModeOff, func(t *testing.T, w *world) {
+		w.set(0, "min.insync.replicas", "1")
+		w.create("t", 1, 1, 2, 3)
+		w.change(func() { w.frozen = []int32{5} })
+		w.set(0, pausedKey, "true")
+		for _, id := range []int32{2, 3} {
+			w.stop(id)
+			w.drain(int(id))
+		}
+		w.set(0, pausedKey, "false")
+		w.pass(3 * time.Minute)
+		if w.stop(5); w.pass(3*time.Minute) > 0 || !slices.Contains(w.replicas("t"), 4) || slices.Contains(w.replicas("t"), 5) {
+			t.Errorf("%+v", w.status())
+		}
+	})
+}
+
+func TestADrainEndsThoughTheDrainedLeaderKeepsLosingItsFollower(t *testing.T) {
+	inWorld(t, 3, balance.ModeOff, func(t *testing.T, w *world) {
+		w.create("hot", 1, 1, 2, 3)
+		w.create("t", 1, 3, 1)
+		w.pass(time.Second)
+		for range 5 {
+			w.lag(2, "hot")
+			w.drain(1)
+			w.pass(targetPatience + 5*time.Second)
+			w.lag(2)
+			w.pass(5 * time.Second)
+		}
+		if slices.Contains(w.replicas("t"), 1) {
+			t.Errorf("%+v", w.status())
+		}
+	})
+}
+
+func TestABrokerInACrashLoopGetsNoReplica(t *testing.T) {
+	inWorld(t, 3, balance.ModeOff, func(t *testing.T, w *world) {
+		w.create("hot", 1, 1, 2)
+		w.create("t", 1, 1, 3)
+		w.lag(2, "hot")
+		for range loopStops {
+			w.pass(time.Second)
+			w.stop(2)
+			w.pass(time.Second)
+			w.start(2)
+		}
+		if w.drain(3); w.pass(stableAfter-time.Minute) > 0 || w.pass(5*time.Minute) != gib {
+			t.Errorf("%+v", w.status())
+		}
+	})
+}
+
+func TestARejectedDrainNamesObsoleteLogs(t *testing.T) {
+	inWorld(t, 2, balance.ModeOff, func(t *testing.T, w *world) {
+		w.create("t", 1, 1)
+		w.alter(2, func(m *machine) { m.obsolete = 900 * gib })
+		if check, err := w.balancers[101].CheckDrain(t.Context(), []int32{1}); err != nil || check.Possible || !strings.Contains(check.Obstacles[0].Message, "obsolete") {
+			t.Errorf("%+v, %v", check, err)
 		}
 	})
 }

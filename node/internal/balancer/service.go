@@ -228,6 +228,7 @@ func (b *Balancer) checkDrain(brokers []int32, now time.Time) (response, error) 
 	moves := slices.DeleteFunc(result.Moves, func(m balance.Move) bool {
 		return !slices.ContainsFunc(without(m.From, m.To), func(id int32) bool { return slices.Contains(brokers, id) })
 	})
+	nameObsoleteLogs(img, b.survey, lasting)
 	check.Possible, check.Blocked, check.Obstacles = len(lasting) == 0, len(lasting)+len(passing), firstOf(append(lasting, passing...))
 	check.Bytes, check.SecondsLeft = bytesOf(moves), secondsForAll(img, b.permits.settings.throttle, moves)
 	return response{Drain: check}, nil

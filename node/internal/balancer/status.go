@@ -202,12 +202,12 @@ func (b *Balancer) state(now time.Time) (state balance.State, waiting string) {
 		waiting = "Nothing moves, because " + p.stop + "."
 	case p.plans && p.wait != "":
 		waiting = "No move starts, because " + p.wait + "."
+	case len(b.history.moves) == 0 && len(b.plan.queue) > 0:
+		waiting = "Moves wait for replicas to catch up, or for disk space to be freed."
 	case p.hold != "" && p.settings.mode != balance.ModeFull:
 		waiting = "Healed replicas do not return, because " + p.hold + "."
 	case p.hold != "":
 		waiting = "Replicas are not evened out, because " + p.hold + "."
-	case len(b.history.moves) == 0 && len(b.plan.queue) > 0:
-		waiting = "Moves wait for replicas to catch up, or for disk space to be freed."
 	case p.Even:
 		waiting = cmp.Or(b.plan.held, b.whyNotFilled())
 	}

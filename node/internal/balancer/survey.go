@@ -55,6 +55,8 @@ type Report struct {
 	InHighDir map[string][]int `json:"inHighDir,omitempty"`
 	// Throttle is the broker's balancer.throttle.bytes.per.second.
 	Throttle int64 `json:"throttle,omitempty"`
+	// ObsoleteLogs counts the strays that the broker is going to delete.
+	ObsoleteLogs int `json:"obsoleteLogs,omitempty"`
 }
 
 // Disk is one log directory.

@@ -20,7 +20,7 @@ func (b *Balancer) view(p permits, now time.Time) balance.Cluster {
 		_, reported := s.reports[from.ID]
 		broker := h.withTraits(from, s.space(h.img, from.ID, p.HighPercent))
 		broker.Rack, broker.Cordoned, broker.Draining = from.Rack, from.Cordoned, from.Mode == metadata.ModeDrain
-		broker.Down = !takesReplicas(from) && !from.Cordoned || !isUp(from) || !reported || slices.Contains(s.silent, from.ID)
+		broker.Down = !takesReplicas(from) && !from.Cordoned || !isUp(from) || !reported || slices.Contains(s.silent, from.ID) || h.inCrashLoop(from.ID, now)
 		broker.Full, broker.Outgoing = isFull(from), p.unfreed[from.ID]
 		broker.Lost, broker.High = slices.Contains(p.lost, from.ID), slices.Contains(p.high, from.ID)
 		if broker.Lagging = h.broker(from.ID).isLagging(now); slices.Contains(p.highDirs, from.ID) {

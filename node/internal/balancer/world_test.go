@@ -340,6 +340,7 @@ func (w *world) report(broker int32, request ReportRequest) Report {
 	if slices.Contains(request.NeedsRoom, broker) {
 		m.obsolete = 0
 	}
+	r.ObsoleteLogs = int(min(m.obsolete, 1))
 	r.Disks = append([]Disk{{Capacity: capacity, Free: capacity - m.obsolete - r.Bytes - w.foreign - m.foreign, Reserve: w.reserve}}, m.otherDisks...)
 	return r
 }

@@ -286,9 +286,7 @@ func (c *cleaner) clean(ctx context.Context, job cleanJob, now time.Time, progre
 	throttle := func(ctx context.Context, n int) error {
 		progress.Add(1)
 		defer progress.Add(1)
-		cleaning.End()
-		defer cleaning.Step()
-		return c.throttle(ctx, n)
+		return c.throttle(ctx, n, &cleaning)
 	}
 	c.mu.Lock()
 	threads := int64(max(c.cfg.Threads, 1))
@@ -477,8 +475,13 @@ func (c *cleaner) fail(job *cleanJob, err error, now time.Time) {
 }
 
 // throttle counts n bytes and returns when they may be read or written, or when ctx ends.
-func (c *cleaner) throttle(ctx context.Context, n int) error {
-	return backoff.Sleep(ctx, c.pacer.Charge(int64(n)))
+func (c *cleaner) throttle(ctx context.Context, n int, job *bulk.Job) error {
+	pause := c.pacer.Charge(int64(n))
+	if pause > 0 {
+		job.End()
+	}
+	defer job.Step()
+	return backoff.Sleep(ctx, pause)
 }
 
 // newDiskPacer bounds the average over a second of the bytes that background work reads or writes.

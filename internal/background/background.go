@@ -12,7 +12,6 @@ package background
 
 import (
 	"io"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -76,11 +75,18 @@ type Work struct {
 
 // Yield lets waiting requests go first if the work has used up its time. Call it often, and without holding a lock.
 func (w *Work) Yield() {
-	if s := enabled.Load(); s != nil && time.Until(w.until) <= 0 {
-		slice := s.next(runtime.GOMAXPROCS(0))
-		Handover()
-		w.until = time.Now().Add(slice)
+	// On a single processor, each turn would otherwise go to a whole step of a job, and the transfer would starve.
+	if s := enabled.Load(); s != nil && w.due() && (s.gate.processors() > 1 || !s.gate.inUse()) {
+		w.yield(s)
 	}
+}
+
+func (w *Work) due() bool { return time.Until(w.until) <= 0 }
+
+func (w *Work) yield(s *scheduler) {
+	slice := s.next(s.gate.processors())
+	Handover()
+	w.until = time.Now().Add(slice)
 }
 
 // Reader returns a reader that reads r in small pieces, and yields before each piece.

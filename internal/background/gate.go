@@ -24,10 +24,11 @@ type gate struct {
 	// setSpare adds or removes the spare processor.
 	setSpare func(on bool)
 
-	mu      sync.Mutex
-	turns   uint64
-	running []turn
-	waiting []chan uint64
+	mu        sync.Mutex
+	turns     uint64
+	lastBegan time.Time
+	running   []turn
+	waiting   []chan uint64
 	// spareNeeded is when jobs last used all of their processors. It is zero while there is no spare processor.
 	spareNeeded time.Time
 	// checkDue says that a timer will call check.
@@ -78,6 +79,13 @@ func (g *gate) leave(id uint64) {
 	g.admit()
 }
 
+// inUse reports whether a job has begun a turn recently.
+func (g *gate) inUse() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return time.Since(g.lastBegan) < longestTurn
+}
+
 // take begins a turn if there is room. The caller holds mu.
 func (g *gate) take(now time.Time) (id uint64, ok bool) {
 	g.running = slices.DeleteFunc(g.running, func(t turn) bool { return now.Sub(t.began) >= longestTurn })
@@ -88,7 +96,7 @@ func (g *gate) take(now time.Time) (id uint64, ok bool) {
 	if room <= 0 {
 		return 0, false
 	}
-	g.turns++
+	g.turns, g.lastBegan = g.turns+1, now
 	g.running = append(g.running, turn{g.turns, now})
 	return g.turns, true
 }

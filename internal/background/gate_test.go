@@ -79,3 +79,17 @@ func TestAJobGivesItsTurnBack(t *testing.T) {
 	defer func() { _ = recover(); expect("after a panic", 0) }()
 	Run(func() { panic("in a job") })
 }
+
+func TestATransferDoesNotYieldToJobsOnOneProcessor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		polls := 0
+		defer enabled.Store(enabled.Swap(&scheduler{gate: gateOf(1), poll: func() { polls++ }}))
+		Run(func() {})
+		for want := range 2 {
+			if new(Work).Yield(); polls != want {
+				t.Errorf("%d polls, want %d", polls, want)
+			}
+			time.Sleep(longestTurn)
+		}
+	})
+}

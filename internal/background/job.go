@@ -38,8 +38,8 @@ func (j *Job) Step() {
 	if s == nil {
 		return
 	}
-	if !j.changed.IsZero() && s.gate.processors() == 1 {
-		j.work.Yield() // no other thread can watch the sockets
+	if !j.changed.IsZero() && s.gate.processors() == 1 && j.work.due() {
+		j.work.yield(s) // no other thread can watch the sockets
 	}
 	if j.turn != 0 && time.Since(j.changed) < longestTurn/2 {
 		return

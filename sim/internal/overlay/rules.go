@@ -22,7 +22,7 @@ var Rules = []Fault{
 		after("metadata/balance", "func whyRacksAreUnknown(brokers []Broker) string {", `return ""`),
 	}},
 
-	{"response-before-commit", "rule Q1", lost + "|OUT_OF_ORDER", []edit{without("broker/handler", "r.deferred.await(r, nil)")}},
+	{"response-before-commit", "rule Q1", lost + "|OUT_OF_ORDER|^P17 ", []edit{without("broker/handler", "r.deferred.await(r, nil)")}},
 	{"responses-out-of-order", "rule Q2", "^rule Q2", []edit{after("broker", "waiting := p.queue", "waiting[0], waiting[len(waiting)-1] = waiting[len(waiting)-1], waiting[0]")}},
 	{"batch-overtakes-deferred-one", "rule Q5", "OUT_OF_ORDER", []edit{
 		without("broker/handler", "w.followsDeferred = r.followsDeferred()"),

@@ -23,9 +23,11 @@ func flapLeaders(m *machine) (end func()) {
 		if controller := c.image().ControllerID(); controller > 0 && int(controller) <= s.Brokers {
 			writer.bootstrap = controller // no other broker can forward its requests
 		}
-		for _, p := range some(among) {
-			go s.work(writer.client, func() { writer.flap(p) })
-			if oneIn(2) {
+		flapped := some(among)
+		for _, p := range among {
+			if slices.Contains(flapped, p) && !oneIn(3) {
+				go s.work(writer.client, func() { writer.flap(p) })
+			} else {
 				straggler := s.newProducer(fmt.Sprint("straggler-", p))
 				straggler.bootstrap = writer.bootstrap
 				go s.work(straggler.client, func() { straggler.straggle(p) })
@@ -61,16 +63,28 @@ func (p *producer) flap(to *partition) {
 func (p *producer) straggle(to *partition) {
 	p.beforeLast = func() {
 		first := p.leaders[to].broker
-		world.Sleep(replicaLag)
-		h, t := p.cluster().historyOf(metadata.PartitionID{Topic: to.topic.id, Partition: to.index})
-		if h == nil || p.cluster().stateOf(h).Reassigning() {
-			return
-		}
-		order := p.cluster().stateOf(h).Replicas
-		if i := slices.Index(order, first); i >= 0 && p.assign(t, to.index, slices.Concat(order[i:], order[:i])) == nil && p.electPreferred() == nil {
-			world.Sleep(time.Second)
+		world.Sleep(4 * p.s.Latency)
+		p.prefer(to, func(id int32) bool { return id != first })
+		for attempt := 0; attempt < 30; attempt++ {
+			if world.Sleep(time.Second); attempt > 7 && p.prefer(to, func(id int32) bool { return id == first }) {
+				return
+			}
 		}
 	}
 	defer time.AfterFunc(replicaLag/2, func() { p.bootstrap = 0 }).Stop()
 	p.writeIdempotently([]*partition{to})
+}
+
+// prefer has a chosen replica elected if it is in the ISR, and reports whether such a replica leads already.
+func (c *client) prefer(to *partition, chosen func(id int32) bool) (leads bool) {
+	h, t := c.cluster().historyOf(metadata.PartitionID{Topic: to.topic.id, Partition: to.index})
+	if h == nil || c.cluster().stateOf(h).Reassigning() {
+		return false
+	}
+	state := c.cluster().stateOf(h)
+	i := slices.IndexFunc(state.Replicas, func(id int32) bool { return chosen(id) && slices.Contains(state.ISR, id) })
+	if !chosen(state.Leader) && i >= 0 && c.assign(t, to.index, slices.Concat(state.Replicas[i:], state.Replicas[:i])) == nil {
+		_ = c.electPreferred() // the caller sees the result
+	}
+	return chosen(state.Leader)
 }

@@ -2,12 +2,14 @@ package broker
 
 import (
 	"cmp"
+	"context"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/gregor-broker/gregor/broker/handler"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -100,7 +102,7 @@ func (p *pipeline) requestMemory() int64 { return deferredMemory + p.c.work }
 
 // mayDefer reports whether the request in process may join the queue.
 func (p *pipeline) mayDefer(key int16) bool {
-	if key != keyProduce && key != keyOffsetCommit || p.c.s.serial.Load() {
+	if key != keyProduce && key != keyOffsetCommit || p.c.s.serial.Load() || p.c.s.leaving.Load() {
 		return false
 	}
 	return p.undeferred < watchFirst || p.undeferred%watchEvery == 0 || p.waitedLong || p.c.reader.hasMore()
@@ -215,3 +217,16 @@ func (p *pipeline) remove(n int) {
 // SetPipelining sets whether a connection reads its next request while a Produce or OffsetCommit request waits for replication.
 // A new server does. The change applies to open connections too.
 func (s *Server) SetPipelining(on bool) { s.serial.Store(!on) }
+
+// EndPipelining turns pipelining off for good, and gives the deferred requests a moment to end. Call it before the broker gives up its
+// leaderships, because producers would send all deferred requests again.
+func (s *Server) EndPipelining(ctx context.Context) {
+	s.leaving.Store(true)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.o.pipelinePatience, pipelinePatience))
+	defer cancel()
+	for s.mem.deferred.used.Load() > 0 {
+		if backoff.Sleep(ctx, time.Millisecond) != nil {
+			return
+		}
+	}
+}

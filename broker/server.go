@@ -103,9 +103,9 @@ type Server struct {
 	// notices is the number of metadata refreshes, and whether clients are turned away; see redirect.go.
 	// Every request reads it, so it has a cache line of its own.
 	notices atomic.Uint64
-	// serial turns pipelining off.
-	serial atomic.Bool
-	_      [64]byte
+	// serial and leaving each turn pipelining off.
+	serial, leaving atomic.Bool
+	_               [64]byte
 	// clocks counts the requests whose processor time is being measured.
 	clocks atomic.Int32
 	// begun counts connections, to assign the stripes in turn.

@@ -120,7 +120,7 @@ var layers = map[string]layer{
 		third: []string{kgo, kadm, kmsg, kerr, cobra},
 	},
 	"cmd/cli/...": {
-		ours:  []string{"cmd/cli", "cmd/cli/internal/reset", "coordinator/records", "metadata", "protocol"},
+		ours:  []string{"auth", "cmd/cli", "cmd/cli/internal/reset", "coordinator/records", "metadata", "protocol"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra},
 	},
 	"broker": {
@@ -156,6 +156,7 @@ var layers = map[string]layer{
 	"internal/loglimit":      {third: []string{zerolog}},
 	"internal/rpc":           {third: []string{kerr}},
 	"internal/compaction":    {},
+	"internal/aclcheck":      {third: []string{kmsg}},
 	"internal/admincall":     {},
 	"internal/overlap":       {},
 	"internal/background":    {},
@@ -180,7 +181,7 @@ var layers = map[string]layer{
 	"node/internal/liveness":  {ours: []string{"node/internal/service", "metadata", "metadata/controller", "node/internal/neterr"}, third: []string{prometheus, kerr, kmsg, zerolog}},
 	"node/internal/refresh":   {ours: []string{"metadata", "node/internal/neterr"}, third: []string{zerolog}},
 	"node/internal/users":     {ours: []string{"auth", "metadata", "metadata/controller", "node/internal/retry", "storage/vfs"}, third: []string{zerolog}},
-	"node/internal/firstacls": {ours: []string{"auth", "metadata"}},
+	"node/internal/firstacls": {ours: []string{"auth", "metadata"}, third: []string{kmsg}},
 	"node/internal/balancer": {
 		ours: []string{"auth", "node/internal/adminhttp", "node/internal/service", "replication", "config", "metadata", "metadata/balance", "storage"}, third: []string{prometheus, kerr, zerolog},
 	},

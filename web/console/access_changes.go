@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/internal/aclcheck"
 	"github.com/gregor-broker/gregor/internal/outcome"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -94,6 +95,9 @@ func createACLs(v *visit) (string, error) {
 		acl.Principal, acl.Host, acl.ResourceName = principal, cmp.Or(v.trimmed("host"), "*"), v.trimmed("name")
 		if acl.ResourceType == kmsg.ACLResourceTypeCluster {
 			acl.ResourceName = cmp.Or(acl.ResourceName, metadata.ACLClusterName)
+		}
+		if p := aclcheck.Check(acl, auth.MisspeltName); p.Text != "" && !v.Form.Has("unchecked") {
+			return "", fmt.Errorf("Check this ACL: %s.", p.Text)
 		}
 		req.Creations = append(req.Creations, acl)
 	}

@@ -10,7 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/aclcheck"
 )
 
 var aclsTool = tool{
@@ -102,7 +104,7 @@ func runACLs(ctx context.Context, c *call) error {
 	defer end()
 	switch {
 	case c.has("add"):
-		warnOfIdleEntries(c)
+		warnOfIdleEntries(c, wanted)
 		return addACLs(ctx, c, admin, wanted)
 	case c.has("remove"):
 		return removeACLs(ctx, c, admin, wanted)
@@ -220,8 +222,8 @@ func (c *call) rules() ([]rules, error) {
 			}
 		}
 		for _, o := range may {
-			if !slices.Contains(supported[r.kind], o) && o != kmsg.ACLOperationAll {
-				return nil, misused("ResourceType %s only supports operations [%s]", r.kind, joined(append(slices.Clip(supported[r.kind]), kmsg.ACLOperationAll)))
+			if !slices.Contains(aclcheck.Operations[r.kind], o) && o != kmsg.ACLOperationAll {
+				return nil, misused("ResourceType %s only supports operations [%s]", r.kind, joined(append(slices.Clip(aclcheck.Operations[r.kind]), kmsg.ACLOperationAll)))
 			}
 		}
 		one := rules{r, c.entries(may)}
@@ -259,29 +261,8 @@ func (c *call) needed(kind kmsg.ACLResourceType) (out []kmsg.ACLOperation) {
 	return slices.Compact(out)
 }
 
-// supported are the operations that there are on a resource, besides all.
-var supported = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
-	kmsg.ACLResourceTypeTopic: {
-		kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationCreate, kmsg.ACLOperationDelete, kmsg.ACLOperationAlter,
-		kmsg.ACLOperationDescribe, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs,
-	},
-	kmsg.ACLResourceTypeGroup: {
-		kmsg.ACLOperationRead, kmsg.ACLOperationDelete, kmsg.ACLOperationDescribe, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs,
-	},
-	kmsg.ACLResourceTypeCluster: {
-		kmsg.ACLOperationCreate, kmsg.ACLOperationAlter, kmsg.ACLOperationDescribe, kmsg.ACLOperationClusterAction,
-		kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs, kmsg.ACLOperationIdempotentWrite,
-	},
-	kmsg.ACLResourceTypeTransactionalId: {kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, twoPhaseCommit},
-	kmsg.ACLResourceTypeDelegationToken: {kmsg.ACLOperationDescribe},
-	kmsg.ACLResourceTypeUser:            {kmsg.ACLOperationCreateTokens, kmsg.ACLOperationDescribeTokens},
-}
-
-// twoPhaseCommit has no name in kmsg yet.
-const twoPhaseCommit kmsg.ACLOperation = 15
-
 func operationName(o kmsg.ACLOperation) string {
-	if o == twoPhaseCommit {
+	if o == aclcheck.TwoPhaseCommit {
 		return "TWO_PHASE_COMMIT"
 	}
 	return o.String()
@@ -289,7 +270,7 @@ func operationName(o kmsg.ACLOperation) string {
 
 func parseOperation(name string) (kmsg.ACLOperation, error) {
 	if strings.EqualFold(strings.ReplaceAll(name, "_", ""), "TwoPhaseCommit") {
-		return twoPhaseCommit, nil
+		return aclcheck.TwoPhaseCommit, nil
 	}
 	return kmsg.ParseACLOperation(name)
 }
@@ -394,17 +375,27 @@ func printACLs(c *call, all []rules, principal string) {
 
 // warnOfIdleEntries tells of options that are taken and then apply to nobody. A denial of that kind leaves
 // open what was to be shut.
-func warnOfIdleEntries(c *call) {
+func warnOfIdleEntries(c *call, wanted []rules) {
 	for _, side := range []string{"allow", "deny"} {
 		if c.has(side+"-host") && !c.has(side+"-principal") {
 			fmt.Fprintf(c.Err, "warning: --%s-host has no effect without --%[1]s-principal\n", side)
 		}
-		for _, principal := range c.values[side+"-principal"] {
-			c.WarnOfPrincipal(principal)
+	}
+	warned := map[aclcheck.Problem]bool{}
+	for _, w := range wanted {
+		for _, one := range w.all {
+			if p := aclcheck.Check(one.on(w.of), auth.MisspeltName); p.Text != "" && !warned[p] {
+				warned[p] = true
+				fmt.Fprintln(c.Err, "warning:", p.Text)
+			}
 		}
-		for _, host := range c.values[side+"-host"] {
-			c.WarnOfHost(host)
-		}
+	}
+}
+
+func (r rule) on(of resource) kmsg.CreateACLsRequestCreation {
+	return kmsg.CreateACLsRequestCreation{
+		ResourceType: of.kind, ResourceName: of.name, ResourcePatternType: of.pattern,
+		Principal: r.principal, Host: r.host, Operation: r.operation, PermissionType: r.permission,
 	}
 }
 
@@ -422,10 +413,7 @@ func addACLs(ctx context.Context, c *call, admin *cli.Admin, wanted []rules) err
 				continue
 			}
 			fresh = append(fresh, one)
-			a := kmsg.NewCreateACLsRequestCreation()
-			a.ResourceType, a.ResourceName, a.ResourcePatternType = w.of.kind, w.of.name, w.of.pattern
-			a.Principal, a.Host, a.Operation, a.PermissionType = one.principal, one.host, one.operation, one.permission
-			req.Creations = append(req.Creations, a)
+			req.Creations = append(req.Creations, one.on(w.of))
 		}
 		if len(fresh) == 0 {
 			continue
@@ -453,7 +441,11 @@ func removeACLs(ctx context.Context, c *call, admin *cli.Admin, wanted []rules) 
 		}
 		if !c.has("force") {
 			fmt.Fprintln(c.Out, question)
-			if answer, _ := answers.ReadString('\n'); !strings.EqualFold(strings.TrimSpace(answer), "y") {
+			answer, err := answers.ReadString('\n')
+			if err != nil && strings.TrimSpace(answer) == "" {
+				return wrongArgument("The input ended without a confirmation, so these ACLs were not removed. In a script, use --force.")
+			}
+			if !strings.EqualFold(strings.TrimSpace(answer), "y") {
 				continue
 			}
 		}

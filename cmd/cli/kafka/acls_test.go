@@ -18,7 +18,8 @@ func TestEntriesThatMatchNobodyAreWarnedOf(t *testing.T) {
 		"--deny-principal|User:eve|--deny-host|localhost":                                 `"localhost" matches no client`,
 		"--deny-principal|user:eve":                                                       `"user:eve" matches no client`,
 		"--allow-principal|User:CN=alice, OU=ops":                                         "without quotes or blanks",
-		"--allow-principal|User:alice,User:bob":                                           "repeat the option",
+		"--allow-principal|User:alice,User:bob":                                           "one ACL for each user",
+		"--deny-principal|User:eve|--topic|o*":                                            "no topic can have",
 		"--allow-principal|User:alice|--deny-host|10.0.0.1":                               "--deny-host has no effect without --deny-principal",
 		"--allow-principal|User:CN=alice,OU=ops|--allow-host|::1|--allow-host|10.0.0.0/8": "",
 		"--deny-principal|User:*|--deny-host|*":                                           "",
@@ -40,7 +41,7 @@ func TestOddOptionsChangeNoACL(t *testing.T) {
 	run := func(options string) (int, string) {
 		var out strings.Builder
 		args := append([]string{"--bootstrap-server", b.Addr()}, strings.Split(options, "|")...)
-		return kafka.Run(t.Context(), &cli.Session{Out: &out, Err: &out}, "kafka-acls", args), out.String()
+		return kafka.Run(t.Context(), &cli.Session{In: strings.NewReader(""), Out: &out, Err: &out}, "kafka-acls", args), out.String()
 	}
 	run("--add|--allow-principal|User:alice|--deny-principal|User:eve|--topic|t|--cluster")
 	run("--add|--allow-principal|User:alice|--transactional-id|x|--operation|TwoPhaseCommit")
@@ -57,6 +58,7 @@ func TestOddOptionsChangeNoACL(t *testing.T) {
 		{"--remove|--force|--topic|t|--allow-principal|", 1, noPrincipal},
 		{"--remove|--force|--topic|t|--deny-principal| ", 1, noPrincipal},
 		{"--remove|--force|--topic|t|--allow-principal|alice", 1, noPrincipal + "alice"},
+		{"--remove|--topic|t", 1, "use --force"},
 		{"--list|--principal|alice", 1, noPrincipal + "alice"},
 		{"--remove|--force|--topic|team-|--cluster|--resource-pattern-type|prefixed", 0, "--cluster has no effect"},
 		{"--add|--allow-principal|User:team|--cluster|--resource-pattern-type|prefixed", 1, "You must provide at least one resource"},

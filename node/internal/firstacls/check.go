@@ -5,7 +5,10 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/internal/aclcheck"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -14,49 +17,39 @@ import (
 func Read(text string, enforced bool, warn func(string)) ([]metadata.ACL, error) {
 	acls, err := Parse(text)
 	for _, acl := range acls {
-		switch why := whyNothingMatches(acl); {
-		case why == "":
-		case acl.Permission == metadata.ACLDeny && enforced:
-			return nil, fmt.Errorf("the ACL for %q on %q would deny nothing: %s", acl.Principal, acl.Name, why)
+		p := aclcheck.Check(kmsg.CreateACLsRequestCreation{
+			ResourceType: kmsg.ACLResourceType(acl.Type), ResourceName: acl.Name, ResourcePatternType: kmsg.ACLResourcePatternType(acl.Pattern),
+			Principal: acl.Principal, Host: acl.Host, Operation: kmsg.ACLOperation(acl.Operation),
+		}, auth.MisspeltName)
+		if advice := adviceOnSurplusWords(acl.Principal); advice != "" {
+			p = aclcheck.Problem{Text: advice, Certain: true}
+		}
+		switch {
+		case p.Text == "":
+		case p.Certain && acl.Permission == metadata.ACLDeny && enforced:
+			return nil, fmt.Errorf("the ACL for %q on %q would deny nothing: %s", acl.Principal, acl.Name, p.Text)
+		case p.Certain:
+			warn(fmt.Sprintf("the ACL for %q on %q matches no request: %s", acl.Principal, acl.Name, p.Text))
 		default:
-			warn(fmt.Sprintf("the ACL for %q on %q matches no request: %s", acl.Principal, acl.Name, why))
+			warn(fmt.Sprintf("check the ACL for %q on %q: %s", acl.Principal, acl.Name, p.Text))
 		}
 	}
 	return acls, err
 }
 
-func whyNothingMatches(acl metadata.ACL) string {
-	kind, name, _ := strings.Cut(acl.Principal, ":")
-	// Parse takes all surplus words for a part of the principal. In a distinguished name, they may be just that.
-	var surplus string
-	if at := strings.LastIndexByte(name, ' '); at >= 0 && !strings.Contains(name, "=") {
-		surplus = strings.TrimSuffix(name[at+1:], ",")
-	}
-	_, notAnAddress := netip.ParseAddr(surplus)
-	switch {
-	case kind != "User" && strings.EqualFold(kind, "User"):
-		return "a principal begins with User: in just this spelling"
-	case strings.Contains(name, ",User:"):
-		return "write one ACL for each user"
-	case strings.EqualFold(surplus, "Idempotent"):
-		return "write the operation as IdempotentWrite"
-	case surplus != "" && byName(surplus, new(acl.Operation)):
-		return "write one ACL for each operation"
-	case surplus == "*" || notAnAddress == nil:
-		return "this setting takes no host, so use gregor kafka-acls"
-	case auth.MisspeltName(name):
-		return "write a certificate's name as the audit log does, without quotes or blanks between its parts"
-	case acl.Type == metadata.ACLTopic && !mayNameTopics(acl):
-		return "no topic can have this name; write one ACL for each topic, and a prefix as Topic:PREFIXED:orders-"
+// adviceOnSurplusWords finds the operations and hosts that Parse has taken for the end of the principal.
+func adviceOnSurplusWords(principal string) string {
+	_, surplus, _ := strings.Cut(principal[strings.LastIndexByte(principal, '=')+1:], " ")
+	for word := range strings.FieldsSeq(strings.ReplaceAll(surplus, ",", " ")) {
+		address, _, _ := strings.Cut(word, "/")
+		switch _, notAnAddress := netip.ParseAddr(address); {
+		case strings.EqualFold(word, "Idempotent"):
+			return "write the operation as IdempotentWrite"
+		case byName(word, new(metadata.ACLOperation)):
+			return "write one ACL for each operation, or use gregor kafka-acls if " + word + " is part of the user's name"
+		case word == "*" || notAnAddress == nil:
+			return "this setting takes no host, so use gregor kafka-acls"
+		}
 	}
 	return ""
-}
-
-func mayNameTopics(acl metadata.ACL) bool {
-	// The ACLs of the schema registry's subjects are those of topics with a slash.
-	topic, _, _ := strings.Cut(acl.Name, "/")
-	if acl.Pattern == metadata.ACLPatternPrefixed {
-		return metadata.ValidTopicName(topic) || metadata.ValidTopicName(topic+"x")
-	}
-	return topic == "*" || metadata.ValidTopicName(topic)
 }

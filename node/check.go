@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata/etcd"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
 	"github.com/gregor-broker/gregor/node/internal/firstacls"
+	"github.com/gregor-broker/gregor/node/internal/topiclist"
 )
 
 // Check validates a configuration as Start does before it locks a directory or binds a port. It checks the
@@ -58,6 +59,10 @@ func (n *Node) configure(o *Options) error {
 	if n.quorum.broker {
 		if n.clients, err = clientListeners(v, os.Hostname); err != nil {
 			return err
+		}
+		_, warnings := topiclist.Entries(v.List("create.topics"))
+		for _, text := range warnings {
+			n.log.Warn().Msg("create.topics: " + text)
 		}
 		if err := n.firstTopics.read(v); err != nil {
 			return err

@@ -17,13 +17,15 @@ import (
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/schemastopic"
+	"github.com/gregor-broker/gregor/node/internal/topiclist"
 )
 
 // firstTopics are the topics of create.topics, in the form that images of Kafka made
 // usual: NAME[:PARTITIONS[:REPLICAS[:CLEANUP_POLICY[:KEY=VALUE]...]]].
 func firstTopics(v *config.Values) ([]kmsg.CreateTopicsRequestTopic, error) {
 	var topics []kmsg.CreateTopicsRequestTopic
-	for _, text := range v.List("create.topics") {
+	entries, _ := topiclist.Entries(v.List("create.topics"))
+	for _, text := range entries {
 		parts := strings.Split(text, ":")
 		topic := kmsg.NewCreateTopicsRequestTopic()
 		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = strings.TrimSpace(parts[0]), -1, -1

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 )
 
 // topicPartition has the fields of protocol.TopicPartition, which is in a higher layer.
@@ -101,6 +102,19 @@ func (r Request[P]) Plan(lookup Lookup[P]) ([]Change[P], error) {
 		changes[i] = c
 	}
 	return changes, nil
+}
+
+// Warning says why a plan with one target does not go where the user asked. It is empty if the plan does.
+func Warning[P Partition[P]](changes []Change[P], to Target, now time.Time) string {
+	for _, c := range changes {
+		switch {
+		case to.Kind == Time && to.At.After(now):
+			return to.At.Format("2006-01-02 15:04:05 MST") + " is in the future, so the group skips all records before that time."
+		case (to.Kind == Offset || to.Kind == Shift) && c.Wanted != c.New:
+			return fmt.Sprintf("Offset %d is outside the log of %s. Each such partition gets the nearest offset, here %d.", c.Wanted, c.Partition, c.New)
+		}
+	}
+	return ""
 }
 
 // NewOffsets returns what a plan commits.

@@ -172,6 +172,7 @@ func TestPlainValue(t *testing.T) {
 	for key, values := range map[string]map[string]string{
 		"retention.ms": {
 			"7 days": "604800000", "1d12h": "129600000", "5 min": "300000", "1,000": "1000", "−1": "-1", "0": "0",
+			"30 mins": "1800000", "1 hour 1 minute": "3660000", "30 ms": "30", "30 min s": "", "30 m s": "",
 			"1,5": "", "0,500": "", "1M": "", "1 month": "", "1 5h": "", "1us": "", "-1h": "", "1 GB": "",
 		},
 		"retention.bytes": {"1.5 GB": "1500000000", "1MiB": "1048576", "1m": "", "0.5 B": "", "99999 PB": ""},
@@ -183,4 +184,13 @@ func TestPlainValue(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestFormsReportInputThatMissesItsTarget(t *testing.T) {
+	_, s := newChangeable(t)
+	for _, odd := range []string{"name=pay*", "name=*&pattern=prefixed", "principal=user:bob", "principal=bob,+eve", "host=localhost"} {
+		submits(t, s, "/ui/access/acl", odd+"&principal=bob&permission=deny&operation=all&type=topic&name=pay&pattern=literal", "Check this ACL")
+	}
+	shows(t, s, "/ui/group/reset?id=billing&to=time&value=2099-01-01+00:00", "is in the future")
+	shows(t, s, "/ui/group/reset?id=billing&to=offset&value=99999999999", "is outside the log")
 }

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -20,9 +21,11 @@ import (
 var (
 	groupedDigits = regexp.MustCompile(`^[-+]?[1-9][0-9]{0,2}(,[0-9]{3})+$`)
 	sizeWithUnit  = regexp.MustCompile(`^([0-9]{1,19}(?:\.[0-9]{1,9})?) ?([A-Za-z]+)$`)
-	spaceAtUnit   = regexp.MustCompile(` *([a-z]+) *`)
-	durationWords = strings.NewReplacer("days", "d", "day", "d", "hours", "h", "hour", "h", "min", "m")
-	sizeUnits     = map[string]int64{
+	unitWords     = regexp.MustCompile(` *[a-z]+( +[a-z]+)* *`)
+	durationUnits = map[string]string{
+		"days": "d", "day": "d", "hours": "h", "hour": "h", "minutes": "m", "minute": "m", "mins": "m", "min": "m", "seconds": "s", "second": "s",
+	}
+	sizeUnits = map[string]int64{
 		"B": 1, "kB": 1e3, "KB": 1e3, "MB": 1e6, "GB": 1e9, "TB": 1e12, "PB": 1e15, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40,
 	}
 )
@@ -38,7 +41,10 @@ func parseNumber(text string, bits int) (int64, error) {
 
 // parseDuration reads 1d12h, as the commands do, and also 7 days or 5 min.
 func parseDuration(text string) (time.Duration, bool) {
-	d, err := offsetreset.ParseAge(durationWords.Replace(spaceAtUnit.ReplaceAllString(text, "$1")))
+	d, err := offsetreset.ParseAge(unitWords.ReplaceAllStringFunc(text, func(unit string) string {
+		unit = strings.TrimSpace(unit)
+		return cmp.Or(durationUnits[unit], unit)
+	}))
 	return d, err == nil && d >= 0
 }
 

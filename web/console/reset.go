@@ -94,6 +94,11 @@ func showReset(v *visit) (*view, error) {
 		if b.Lines, err = v.plan(row, v.formTargets); err != nil {
 			v.notice("%s", reason(err))
 		}
+		now := v.site.o.Now()
+		to, _ := b.target(now) // an invalid target has no lines
+		if warning := offsetreset.Warning(b.Lines, to, now); warning != "" {
+			v.notice("%s", warning)
+		}
 	}
 	return &view{template: "reset", Title: "Reset " + row.Name, Section: "groups", Body: b}, nil
 }

@@ -139,6 +139,11 @@ func runConfigs(ctx context.Context, c *call) error {
 	if c.has("describe") {
 		return describeConfigs(ctx, c, admin, t)
 	}
+	for _, option := range []string{"entity-name", "client", "user", "broker", "ip"} {
+		if slices.Contains(c.values[option], "") {
+			fmt.Fprintf(c.Err, "warning: as in Kafka, an empty --%s means the default of all entities of that type\n", option)
+		}
+	}
 	if err := alterConfigs(ctx, c, admin, t); err != nil {
 		return err
 	}
@@ -238,6 +243,9 @@ func (c *call) added() (map[string]string, error) {
 	file, err := c.text("add-config-file")
 	if err != nil {
 		return nil, err
+	}
+	if c.has("add-config-file") && file == "" {
+		return nil, wrongArgument("--add-config-file needs the name of a file")
 	}
 	props, err := c.LoadVerbatim(file)
 	if err != nil {

@@ -82,6 +82,7 @@ func (c *call) planResets(ctx context.Context, admin *cli.Admin, ids []string) (
 			expected = slices.AppendSeq(expected, maps.Keys(committed[id].Value))
 		}
 	}
+	c.warnOfSkippedGroups(ids)
 	admin.Remember(expected)
 	for _, id := range inactive {
 		err := committed[id].Err
@@ -155,6 +156,17 @@ func (c *call) planOfFile() (plan, error) {
 	return c.planned, err
 }
 
+// warnOfSkippedGroups names the groups that --from-file has, and that are not among the chosen groups.
+func (c *call) warnOfSkippedGroups(chosen []string) {
+	skipped := maps.Clone(c.planned)
+	for _, id := range chosen {
+		delete(skipped, id)
+	}
+	for _, id := range slices.Sorted(maps.Keys(skipped)) {
+		fmt.Fprintf(c.Err, "warning: the rows of the group %q are skipped; to reset that group, name it with --group\n", id)
+	}
+}
+
 func (p plan) print(c *call) {
 	group, topic := 15, 15
 	for id, offsets := range p {
@@ -218,7 +230,11 @@ func (c *call) newOffsets(ctx context.Context, admin *cli.Admin, id string, comm
 func (c *call) warnOfAdjustment(change reset.Change, kind offsetreset.Kind) {
 	switch tp := change.Partition; {
 	case kind == offsetreset.Time && change.Wanted == offsetreset.None:
-		fmt.Fprintf(c.Out, "\nWarn: Partition %d from topic %s is empty. Falling back to latest known offset.\n", tp.Partition, tp.Topic)
+		out := c.Out
+		if c.has("export") { // --from-file must be able to read the output
+			out = c.Err
+		}
+		fmt.Fprintf(out, "\nWarn: Partition %d from topic %s is empty. Falling back to latest known offset.\n", tp.Partition, tp.Topic)
 	case (kind == offsetreset.Offset || kind == offsetreset.Shift) && change.Wanted != change.New:
 		comparison := "higher than latest"
 		if change.Wanted < change.New {
@@ -237,6 +253,9 @@ func (c *call) resetTargets(ctx context.Context, admin *cli.Admin, id string, co
 	switch {
 	case c.has("all-topics"):
 		spots = slices.Collect(maps.Keys(committed))
+		if len(spots) == 0 && c.given("all-groups", "from-file") == 0 {
+			fmt.Fprintf(c.Err, "warning: nothing to reset: the group %q has no offsets, or is of a type that needs another tool\n", id)
+		}
 	case c.has("topic"):
 		var missing []absent
 		if spots, missing, err = c.spots(ctx, admin); err != nil {
@@ -266,6 +285,9 @@ func (c *call) resetTargets(ctx context.Context, admin *cli.Admin, id string, co
 	targets := resetTargets{}
 	for tp, offset := range planned[id] {
 		targets[tp] = offsetreset.Target{Kind: offsetreset.Offset, N: offset}
+	}
+	if c.has("topic") && slices.ContainsFunc(partitionsIn(planned[id]), func(tp cli.TopicPartition) bool { return !slices.Contains(spots, tp) }) {
+		fmt.Fprintf(c.Err, "warning: --topic does not limit --from-file, so all rows of the group %q apply\n", id)
 	}
 	return targets, mustLead(ctx, admin, partitionsIn(planned[id]))
 }

@@ -35,8 +35,8 @@ func readPlan(file string, groups []string) (plan, error) {
 		if oneGroup {
 			row = append([]string{groups[0]}, row...)
 		}
-		if !out.addRow(row) {
-			return nil, &exception{"java.lang.RuntimeException", fmt.Sprintf("%s: row %d is not %s; separate the fields by commas", file, i+1, format)}
+		if problem := out.addRow(row, format); problem != "" {
+			return nil, &exception{"java.lang.RuntimeException", fmt.Sprintf("%s: row %d %s", file, i+1, problem)}
 		}
 		if format = "topic,partition,offset like the first row"; !oneGroup {
 			format = "group," + format
@@ -45,19 +45,27 @@ func readPlan(file string, groups []string) (plan, error) {
 	return out, nil
 }
 
-// addRow adds a row with a group, a topic, a partition and an offset. It reports whether the row is valid.
-func (p plan) addRow(row []string) bool {
+// addRow adds a row with a group, a topic, a partition and an offset. It returns what is wrong with an invalid row.
+func (p plan) addRow(row []string, format string) (problem string) {
+	const malformed = "is not %s; separate the fields by commas"
 	if len(row) != 4 {
-		return false
+		return fmt.Sprintf(malformed, format)
 	}
 	partition, partitionErr := strconv.ParseInt(strings.TrimSpace(row[2]), 10, 32)
 	offset, offsetErr := strconv.ParseInt(strings.TrimSpace(row[3]), 10, 64)
-	if partitionErr != nil || offsetErr != nil || partition < 0 || offset < 0 || metadata.NameProblem(row[1]) != "" {
-		return false
+	if partitionErr != nil || offsetErr != nil || partition < 0 || metadata.NameProblem(row[1]) != "" {
+		return fmt.Sprintf(malformed, format)
+	}
+	if offset < 0 {
+		return "has a negative offset; write 0 for the start of the log"
+	}
+	tp := topicPartition(row[1], int32(partition))
+	if earlier, ok := p[row[0]][tp]; ok && earlier != offset {
+		return "has a second offset for " + tp.String()
 	}
 	if p[row[0]] == nil {
 		p[row[0]] = map[cli.TopicPartition]int64{}
 	}
-	p[row[0]][topicPartition(row[1], int32(partition))] = offset
-	return true
+	p[row[0]][tp] = offset
+	return ""
 }

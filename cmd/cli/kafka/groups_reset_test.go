@@ -43,3 +43,17 @@ func TestOddOptionsChangeNothing(t *testing.T) {
 	}
 	sh.expect(0, tool+"--describe", "\ng ")
 }
+
+func TestUnusedAndEmptyInputIsReported(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	b.CreateTopic("orders", 2)
+	sh := newShell(t, b)
+	const tool = "kafka-consumer-groups SERVER --group g --reset-offsets --execute "
+	sh.expect(0, tool+"--all-topics --to-latest", "nothing to reset")
+	sh.file("twice.csv", "orders,0,0\norders,0,1\n")
+	sh.expect(1, tool+"--from-file DIR/twice.csv", "second offset for orders-0")
+	sh.file("more.csv", "g,orders,0,0\ng ,orders,1,0\n")
+	sh.expect(0, tool+"--from-file DIR/more.csv --topic orders:1", `"g " are skipped`, "does not limit")
+	sh.expect(1, "kafka-configs SERVER --alter --topic orders --add-config-file=", "add-config-file")
+}

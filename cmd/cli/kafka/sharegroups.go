@@ -90,6 +90,7 @@ func resetShareOffsets(ctx context.Context, c *call, admin *cli.Admin) error {
 		current[tp] = kadm.Offset{At: p.StartOffset}
 	}
 	offsets, err := c.newOffsets(ctx, admin, id, current)
+	c.warnOfSkippedGroups([]string{id})
 	if err == nil && len(offsets) > 0 && c.has("execute") {
 		err = c.commitError(id, reset.CommitShare(ctx, admin, id, offsets))
 	}

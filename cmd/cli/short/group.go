@@ -317,6 +317,9 @@ func (f *flags) reset(ctx context.Context, cmd *cobra.Command, admin *cli.Admin,
 	} else if err != nil {
 		return err
 	}
+	if warning := offsetreset.Warning(changes, offsetreset.Target(at), time.Now()); warning != "" {
+		fmt.Fprintln(f.session.Err, "warning:", warning)
+	}
 	type row struct {
 		Topic     string `json:"topic"`
 		Partition int32  `json:"partition"`

@@ -52,7 +52,10 @@ func (s *Session) Connect(ctx context.Context, props Properties, more ...kgo.Opt
 	if err != nil {
 		return nil, err
 	}
-	if err := await(ctx, client); err != nil {
+	if err = dropSilentSeeds(ctx, client, seeds); err == nil {
+		err = await(ctx, client)
+	}
+	if err != nil {
 		client.Close()
 		s.warnOfPlaceholders(props)
 		return nil, err

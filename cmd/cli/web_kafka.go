@@ -114,6 +114,8 @@ func (t *kafkaTransport) greet(ctx context.Context, address string, limit time.D
 	return c, nil
 }
 
+var errNotGregor = errors.New("it is not a gregor broker of release 0.4 or later")
+
 func (c *brokerConn) describe(ctx context.Context) error {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 4, admincall.Name, "1"
@@ -122,7 +124,7 @@ func (c *brokerConn) describe(ctx context.Context) error {
 		return err
 	}
 	if !slices.ContainsFunc(versions.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool { return strings.HasPrefix(f.Name, "gregor.") }) {
-		return errors.New("it is not a gregor broker of release 0.4 or later")
+		return errNotGregor
 	}
 	c.servesCalls = slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.Envelope.Int16() })
 	if c.cluster, err = kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, c); err != nil {

@@ -27,12 +27,14 @@ type WebTarget struct {
 	Properties Properties
 	// DefaultServers says that the user has not named the bootstrap servers.
 	DefaultServers bool
+	// LocalHTTPAddress is the http.address on this machine that a command line without an address may also mean, if any.
+	LocalHTTPAddress string
 	// HTTPAddress is the http.address that the user has named, if any.
 	HTTPAddress string
 }
 
 // OpenWeb returns a client for the administrative routes of the bootstrap servers' cluster. It uses Kafka connections, unless the
-// user has named an HTTP address or the brokers are too old. It sends no password in clear to an address that the user has not named.
+// user has named an HTTP address or only HTTP works. A password leaves this machine in clear only for an address that the user has named.
 func (s *Session) OpenWeb(ctx context.Context, target WebTarget) (*Web, error) {
 	props, err := s.resolve(target.Properties)
 	if err != nil {
@@ -44,16 +46,15 @@ func (s *Session) OpenWeb(ctx context.Context, target WebTarget) (*Web, error) {
 	if target.HTTPAddress != "" && (target.DefaultServers || props["bootstrap.servers"] == "") {
 		return s.namedWeb(ctx, target.HTTPAddress, props, "")
 	}
+	var c *brokerConn
 	kafka, err := newKafkaTransport(props)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		c, err = kafka.connect(ctx, func(*brokerConn) error { return nil })
 	}
-	host, _, _ := net.SplitHostPort(kafka.addresses[0]) // the addresses are checked
-	defaultHTTP := net.JoinHostPort(host, defaultHTTPPort)
-	c, err := kafka.connect(ctx, func(*brokerConn) error { return nil })
 	if err != nil {
-		if target.DefaultServers && !final(err) { // the default port may belong to the source of a link
-			if w, err := guessedWeb(ctx, defaultHTTP, props, ""); err == nil {
+		// Named servers that do not respond may be another gregor cluster. Servers that are not gregor are usually the source of a link.
+		if target.LocalHTTPAddress != "" && (target.DefaultServers || errors.Is(err, errNotGregor)) {
+			if w, err := s.guessedWeb(ctx, target.LocalHTTPAddress, props, ""); err == nil {
 				return w, nil
 			}
 		}
@@ -65,13 +66,16 @@ func (s *Session) OpenWeb(ctx context.Context, target WebTarget) (*Web, error) {
 	if target.HTTPAddress != "" {
 		return s.namedWeb(ctx, target.HTTPAddress, props, clusterID)
 	}
-	if target.DefaultServers {
-		if err := checkDefaultsAgree(ctx, c, defaultHTTP); err != nil {
-			return nil, err
-		}
+	local, err := localWeb(ctx, c, target, props)
+	if err != nil {
+		return nil, err
 	}
 	if !c.servesCalls {
-		w, httpErr := guessedWeb(ctx, c.httpAddress(ctx), props, clusterID)
+		address := target.LocalHTTPAddress
+		if local == nil {
+			address = c.httpAddress(ctx)
+		}
+		w, httpErr := s.guessedWeb(ctx, address, props, clusterID)
 		if httpErr == nil {
 			return w, nil
 		}
@@ -82,21 +86,37 @@ func (s *Session) OpenWeb(ctx context.Context, target WebTarget) (*Web, error) {
 		}
 		upgraded.Close()
 	}
-	return &Web{base: &url.URL{Scheme: schemeFor(props), Host: c.address}, transport: kafka, clusterID: clusterID}, nil
+	w := &Web{base: &url.URL{Scheme: schemeFor(props), Host: c.address}, transport: kafka, clusterID: clusterID}
+	if !strings.Contains(strings.ToUpper(props["security.protocol"]), "SASL") { // with SASL, HTTP has the same principal
+		w.local = local
+	}
+	return w, nil
 }
 
-// checkDefaultsAgree fails if two clusters share the default ports, because a command without an address may mean either.
-func checkDefaultsAgree(ctx context.Context, c *brokerConn, httpAddress string) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+// localWeb returns a client for the target's local HTTP address if the connection's cluster is there, and otherwise nil.
+// It fails if another cluster may be there, because the command line may mean either.
+func localWeb(ctx context.Context, c *brokerConn, target WebTarget, props Properties) (local *Web, _ error) {
+	address := target.LocalHTTPAddress
+	if address == "" {
+		return local, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, connectTime/2)
 	defer cancel()
-	w, err := NewWeb(httpAddress, nil)
+	probe, err := NewWeb(address, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if id, _ := w.identify(ctx); id != "" && id != c.cluster.ClusterID { // nothing needs to listen there
-		return fmt.Errorf("%s and %s belong to different clusters; choose one with -b or --http", c.address, httpAddress)
+	switch id, _ := probe.identify(ctx); { // nothing needs to listen there
+	case id == c.cluster.ClusterID:
+		if local, _ = NewWeb(address, props); local != nil { // not all credentials work over HTTP
+			local.clusterID, local.guessed = id, true
+		}
+	case id != "":
+		return nil, fmt.Errorf("%s and %s belong to different clusters; choose one with -b %[1]s, or with --http %[2]s -b \"\"", c.address, address)
+	case ctx.Err() != nil && !target.DefaultServers:
+		return nil, fmt.Errorf("%s does not respond, and may belong to another cluster than %s; name the cluster with -b", address, c.address)
 	}
-	return nil
+	return local, nil
 }
 
 func schemeFor(props Properties) string {
@@ -122,10 +142,12 @@ func (s *Session) namedWeb(ctx context.Context, address string, props Properties
 		case err == nil:
 			w = secured
 		case w.Exposed():
-			return nil, fmt.Errorf("security.protocol asks for TLS, but HTTPS to %s fails: %s. Leave --http out, set http.tls.required=true "+
-				"on the broker, or do without TLS with --http http://%[1]s", address, err.Error())
+			return nil, fmt.Errorf("security.protocol asks for TLS, but HTTPS to %s fails: %s. Set http.tls.required=true on the broker, "+
+				"leave --http out if the broker runs release 0.5 or later, or do without TLS with --http http://%[1]s", address, err.Error())
 		default:
-			fmt.Fprintf(s.Err, "warning: HTTPS to %s fails; using HTTP, because the address is on this machine\n", address)
+			if _, err := w.identify(ctx); err == nil { // otherwise the caller reports that nothing responds
+				fmt.Fprintf(s.Err, "warning: HTTPS to %s fails; using HTTP, because the address is on this machine\n", address)
+			}
 		}
 	}
 	w.clusterID = clusterID
@@ -133,20 +155,20 @@ func (s *Session) namedWeb(ctx context.Context, address string, props Properties
 }
 
 // guessedWeb is for an address that the user has not named. An empty clusterID accepts any gregor cluster.
-func guessedWeb(ctx context.Context, address string, props Properties, clusterID string) (*Web, error) {
+func (s *Session) guessedWeb(ctx context.Context, address string, props Properties, clusterID string) (*Web, error) {
 	if deadline, ok := ctx.Deadline(); ok { // a firewall may drop the packets, and the caller has other ways to try
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
 	}
-	w, err := NewWeb(schemeFor(props)+"://"+address, props)
+	w, err := s.namedWeb(ctx, address, props, clusterID)
 	if err != nil {
 		return nil, err
 	}
-	if w.LogsIn() && w.base.Scheme == "http" {
+	if w.LogsIn() && w.Exposed() {
 		return nil, fmt.Errorf("your password would go to %s in clear", address)
 	}
-	w.clusterID, w.guessed = clusterID, true
+	w.guessed = true
 	if err := w.checkCluster(ctx); err != nil {
 		return nil, fmt.Errorf("%s: %w", w.base, err)
 	}

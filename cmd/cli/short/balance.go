@@ -26,7 +26,7 @@ const shownRows = 20
 type balancing struct{ *flags }
 
 func (b *balancing) openWeb(ctx context.Context) (*webClient, error) {
-	w := &webClient{flags: b.flags, afterSilence: "gregor balance status shows the balancer's state"}
+	w := &webClient{flags: b.flags, followsServers: true, afterSilence: "gregor balance status shows the balancer's state"}
 	return w, w.open(ctx)
 }
 

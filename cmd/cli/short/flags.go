@@ -36,6 +36,8 @@ type flags struct {
 	defaultServers bool
 	// given says whether a flag is on the command line.
 	given func(name string) bool
+	// httpGiven says the same of --http, which may belong to a subcommand.
+	httpGiven func() bool
 }
 
 // Commands are topic, produce, consume, group, broker, balance and follow.
@@ -72,6 +74,7 @@ func (f *flags) addConnectionFlags(cmd *cobra.Command) {
 }
 
 func (f *flags) addHTTPFlag(cmd *cobra.Command) {
+	f.httpGiven = func() bool { return cmd.PersistentFlags().Changed("http") }
 	cmd.PersistentFlags().StringVar(&f.httpAddress, "http", "", "use this http.address of a broker, as host:port or URL, instead of the Kafka connection")
 }
 

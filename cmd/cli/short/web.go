@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +20,9 @@ type webClient struct {
 	// root is put before each path. afterSilence says how to find out whether a change without a response was made.
 	root, afterSilence string
 	web                *cli.Web
+	// followsServers says that the command means the bootstrap servers' cluster wherever they are named. Scripts for release 0.4
+	// expect the other commands to use localHTTPAddress, whatever --config and the environment say.
+	followsServers bool
 }
 
 // explained is an error with a text for people.
@@ -46,14 +51,28 @@ func Poster(s *cli.Session, cmd *cobra.Command, timeout time.Duration) func(path
 
 const whereBrokersAre = "-b says where gregor is, and --config whether it needs TLS or SASL"
 
+const localHTTPAddress = "localhost:9644"
+
+func (f *webClient) target(props cli.Properties) cli.WebTarget {
+	target := cli.WebTarget{Properties: props, DefaultServers: f.defaultServers, HTTPAddress: f.httpAddress}
+	typed := f.httpAddress != "" || f.given("brokers") || slices.ContainsFunc(f.set, func(pair string) bool { return strings.HasPrefix(pair, "bootstrap.servers=") })
+	if !typed && (f.defaultServers || !f.followsServers) {
+		target.LocalHTTPAddress = localHTTPAddress
+	}
+	return target
+}
+
 func (f *webClient) open(ctx context.Context) error {
+	if f.httpAddress == "" && !f.followsServers && f.httpGiven() {
+		return errors.New("--http is empty; name an address, or leave the option out")
+	}
 	props, err := f.properties()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
-	f.web, err = f.session.OpenWeb(ctx, cli.WebTarget{Properties: props, DefaultServers: f.defaultServers, HTTPAddress: f.httpAddress})
+	f.web, err = f.session.OpenWeb(ctx, f.target(props))
 	switch {
 	case errors.Is(err, cli.ErrNotSent) && f.httpAddress != "":
 		return fmt.Errorf(`cannot check that --http belongs to the cluster of the bootstrap servers (-b "" skips the check): %s`, plain(err.Error()))

@@ -2,6 +2,8 @@ package short_test
 
 import (
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -69,5 +71,42 @@ func TestCommandsSendNothingToAnotherCluster(t *testing.T) {
 				t.Errorf("%s: %s", line, got)
 			}
 		}
+	}
+}
+
+func TestCommandWithoutAnAddressConsidersTheLocalHTTPPort(t *testing.T) {
+	t.Parallel()
+	open, secured := brokertest.Start(t), brokertest.Start(t, brokertest.WithUser("ann", "pw"))
+	local := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Gregor-Cluster-Id", "other") }))
+	defer local.Close()
+	for _, c := range []struct {
+		servers   string
+		isDefault bool
+		want      string
+	}{{open.Addr(), false, "different clusters"}, {secured.Addr(), false, "no connection"}, {secured.Addr(), true, "<nil>"}} {
+		_, err := (&cli.Session{Err: io.Discard}).OpenWeb(t.Context(), cli.WebTarget{
+			Properties:     cli.Properties{"bootstrap.servers": c.servers, "sasl.jaas.config": `PlainLoginModule required username="a" password="b";`},
+			DefaultServers: c.isDefault, LocalHTTPAddress: local.Listener.Addr().String(),
+		})
+		if !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%v: %v", c, err)
+		}
+	}
+	for _, line := range []string{"follow remove old", "topic undelete t"} {
+		if got := outputOf(t, line, "-b", open.Addr(), "--http", ""); !strings.Contains(got, "--http is empty") {
+			t.Errorf("%s: %s", line, got)
+		}
+	}
+}
+
+func TestHangingBootstrapServerIsSkipped(t *testing.T) {
+	t.Parallel()
+	hanging, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer hanging.Close()
+	if got := outputOf(t, "topic list -b "+hanging.Addr().String()+","+brokertest.Start(t).Addr()); !strings.HasSuffix(got, "<nil>") {
+		t.Error(got)
 	}
 }

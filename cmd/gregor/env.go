@@ -44,6 +44,27 @@ func envKey(s string) string {
 	return strings.ReplaceAll(s, "..", "_")
 }
 
+// restoreListenerNames repairs the keys in which envKey has split the name of a listener such as SASL_SSL.
+// They would be unknown, and the listener would lack its security settings.
+func restoreListenerNames(sources []config.Source) {
+	v, _ := listenersOf(sources)
+	if v == nil {
+		return
+	}
+	for entry := range strings.SplitSeq(v.String("listener.security.protocol.map"), ",") {
+		name, _, _ := strings.Cut(entry, ":")
+		prefix := "listener.name." + strings.ToLower(strings.TrimSpace(name)) + "."
+		split := strings.NewReplacer("_", ".", "-", ".").Replace(prefix)
+		for _, src := range sources {
+			for i, line := range src.Lines {
+				if rest, ok := strings.CutPrefix(line.Key, split); ok && config.BrokerKeyFor(prefix+rest) != nil {
+					src.Lines[i].Key = prefix + rest
+				}
+			}
+		}
+	}
+}
+
 var lineContinuation = regexp.MustCompile(`\\\r?\n[ \t]*`)
 
 // envValue undoes the escapes that people write because images of Kafka paste variables into a

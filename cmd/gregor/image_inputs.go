@@ -146,3 +146,22 @@ func checkOneConfig(files []string) error {
 	}
 	return nil
 }
+
+// packagedConfigs are where other images keep their own defaults. gregor reads such a file only if the command names it.
+var packagedConfigs = []string{"/etc/kafka/docker/server.properties", "/etc/kafka/server.properties", "/opt/kafka/config/server.properties"}
+
+// unreadConfigs warns of the candidates that have settings, and differ from the file in use.
+func unreadConfigs(environ []string, used string, candidates []string) (warnings []config.Warning) {
+	if !inImage(environ) {
+		return nil
+	}
+	for _, file := range candidates {
+		if src, err := fileSource(file); err == nil && len(src.Lines) > 0 && checkOneConfig([]string{used, file}) != nil {
+			warnings = append(warnings, config.Warning{
+				Key: file, Origin: config.Origin{Level: config.StaticBroker, Source: "the container"},
+				Text: "ignored, including any security settings; mount the file at " + mountedFile,
+			})
+		}
+	}
+	return warnings
+}

@@ -25,6 +25,9 @@ func bitnamiContainer(t *testing.T, files map[string]string, variables string) [
 func TestBitnamisSecurityInputsAreHonoredOrStopTheStart(t *testing.T) {
 	t.Parallel()
 	const sasl = "KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://:1,PLAINTEXT://:2 KAFKA_CFG_SASL_ENABLED_MECHANISMS=PLAIN "
+	const users = `KAFKA_CFG_LISTENERS=IN://:1,CONTROLLER://:2,OUT://:3 KAFKA_CFG_INTER_BROKER_LISTENER_NAME=IN
+		KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=IN:SASL_SSL,CONTROLLER:SASL_SSL,OUT:SSL KAFKA_CFG_SASL_MECHANISM_CONTROLLER_PROTOCOL=PLAIN
+		KAFKA_CLIENT_USERS=a KAFKA_CLIENT_PASSWORDS=1 KAFKA_CONTROLLER_USER=c KAFKA_CONTROLLER_PASSWORD=3`
 	jks := map[string]string{"certs/kafka.keystore.jks": "", "certs/kafka.truststore.jks": "", "secret": "hunter2\n", "mechanisms": "SCRAM-SHA-512"}
 	pem := map[string]string{"certs/kafka.keystore.pem": "chain", "certs/kafka.keystore.key": "key", "certs/kafka.truststore.pem": ""}
 	for _, c := range []struct {
@@ -46,6 +49,11 @@ func TestBitnamisSecurityInputsAreHonoredOrStopTheStart(t *testing.T) {
 		{pem, "KAFKA_TLS_TYPE=PEM KAFKA_CERTIFICATE_PASSWORD=x", "\nssl.truststore.password=\n"},
 		{pem, "KAFKA_TLS_TYPE=PEM KAFKA_CFG_SSL_KEYSTORE_LOCATION=/both.pem", "\nssl.keystore.key=\n"},
 		{nil, "KAFKA_TLS_SASL_SSL_CLIENT_AUTH=required", "\nlistener.name.sasl_ssl.ssl.client.auth=required"},
+		{nil, "KAFKA_CFG_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH=required", "\nlistener.name.sasl_ssl.ssl.client.auth=required"},
+		{nil, "KAFKA_CFG_LISTENER_NAME_SASL_SSL_CLIENT_AUTH=required", "\nlistener.name.sasl.ssl.client.auth=required"},
+		{nil, users, `"user_a"="1"`},
+		{nil, users, "\nlistener.name.controller.sasl.enabled.mechanisms=PLAIN\n"},
+		{map[string]string{"server.properties": "listeners=PLAINTEXT://127.0.0.1:1"}, "KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://a:1", "\nlisteners=PLAINTEXT://127."},
 		{nil, "KAFKA_TLS_CLIENT_AUTH=yes", "error: "},
 		{nil, "KAFKA_TLS_SSL_CLIENT_AUTH=yes", "error: "},
 		{nil, "KAFKA_TLS_TYPE=P12", "error: "},
@@ -106,5 +114,13 @@ func TestCubCountsBrokersWithArgumentsInAnyOrder(t *testing.T) {
 		if out, err := exec.CommandContext(t.Context(), "bash", "-c", script+args).CombinedOutput(); (err == nil) != ready {
 			t.Errorf("%s: %v, %s", args, err, out)
 		}
+	}
+}
+
+func TestUnreadConfigIsWarnedOf(t *testing.T) {
+	t.Parallel()
+	files := []string{writeFile(t, "used", "a=1"), writeFile(t, "unread", "b=1"), writeFile(t, "empty", "# no keys")}
+	if got := unreadConfigs(bitnamiContainer(t, nil, ""), files[0], files); len(got) != 1 || got[0].Key != files[1] {
+		t.Error(got)
 	}
 }

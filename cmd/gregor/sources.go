@@ -38,7 +38,7 @@ func readConfig(file string, overrides, environ []string) (*config.Values, []con
 		values, warnings, err = buildConfig(sources, append([]string{"log.dirs=" + dir}, overrides...), environ)
 		warnings = append(warnings, config.Warning{Key: "log.dirs", Text: dir + " holds a broker's data; it stays in use unless KAFKA_LOG_DIRS or --override names another directory"})
 	}
-	return values, warnings, err
+	return values, append(warnings, unreadConfigs(environ, file, packagedConfigs)...), err
 }
 
 // buildConfig puts all other sources around those of files.
@@ -47,7 +47,7 @@ func buildConfig(files []config.Source, overrides, environ []string) (*config.Va
 	if err != nil {
 		return nil, nil, err
 	}
-	own, err := environmentSources(environ)
+	own, err := environmentSources(environ, files)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -63,6 +63,7 @@ func buildConfig(files []config.Source, overrides, environ []string) (*config.Va
 	if sources, err = resolveProviders(append(sources, cli), environ); err != nil {
 		return nil, nil, err
 	}
+	restoreListenerNames(sources)
 	if path := loginFile(environ); path != "" {
 		logins, err := loginSource(path, sources)
 		if err != nil {
@@ -86,17 +87,25 @@ func buildConfig(files []config.Source, overrides, environ []string) (*config.Va
 	return values, append(warnings, ignoredInputs(environ)...), checkPlaintextAllowed(values, environ)
 }
 
-func environmentSources(environ []string) (sources []config.Source, _ error) {
+func environmentSources(environ []string, files []config.Source) (sources []config.Source, _ error) {
 	secrets, err := secretProperties(secretsDir, environ)
 	if err != nil {
 		return nil, err
 	}
 	for _, p := range append(secrets, envProperties(environ)...) {
+		// Unlike Apache's image, Bitnami's derives no listeners, so the addresses in a file stay as narrow as they are.
+		if p.key == "listeners" && p.variable == "KAFKA_CFG_ADVERTISED_LISTENERS" && slices.ContainsFunc(files, setsListeners) {
+			continue
+		}
 		sources = append(sources, config.Source{
 			Name: variableSource(p.variable), Lines: []config.Line{{Key: p.key, Value: p.value}}, Lenient: true,
 		})
 	}
 	return sources, nil
+}
+
+func setsListeners(src config.Source) bool {
+	return slices.ContainsFunc(src.Lines, func(l config.Line) bool { return l.Key == "listeners" })
 }
 
 // variableSource is what messages call the source of a setting that an environment variable makes.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"slices"
@@ -25,7 +26,7 @@ type envUsers struct {
 
 // readUsers reads them. Its errors repeat nothing that could be a password.
 func readUsers(environ []string) (*envUsers, error) {
-	u := &envUsers{clientListener: getenv(environ, "KAFKA_CLIENT_LISTENER_NAME")}
+	u := &envUsers{clientListener: cmp.Or(getenv(environ, "KAFKA_CLIENT_LISTENER_NAME"), "CLIENT")}
 	for i, entry := range strings.Fields(getenv(environ, "GREGOR_USERS")) {
 		name, password, _ := strings.Cut(entry, ":")
 		if name == "" || password == "" || strings.Contains(entry, ",") {
@@ -98,6 +99,11 @@ func (u *envUsers) source(others []config.Source) config.Source {
 		if !strings.HasPrefix(l.Protocol, "SASL_") {
 			continue
 		}
+		// SCRAM credentials are valid at every listener that offers SCRAM, so the controllers offer only their own mechanism.
+		controllers, _ := v.ControllerListeners() // some of listeners, which were parsed
+		if own := strings.ToUpper(v.String("sasl.mechanism.controller.protocol")); len(u.controllers) > 0 && slices.Contains(controllers, l) && slices.Contains(mechanisms, own) {
+			src.Lines = append(src.Lines, config.Line{Key: "listener.name." + strings.ToLower(l.Name) + ".sasl.enabled.mechanisms", Value: own})
+		}
 		nodes, clients := u.at(v, l, listeners)
 		for _, m := range mechanisms {
 			src.Lines = append(src.Lines, config.Line{Key: loginKey(l.Name, m), Value: loginEntry(m, nodes, clients)})
@@ -109,7 +115,7 @@ func (u *envUsers) source(others []config.Source) config.Source {
 	return src
 }
 
-// at says who uses a listener. Clients share the brokers' listener only if it is named as theirs, or the only one.
+// at says who uses a listener. Clients share the brokers' listener unless another one is named as theirs.
 func (u *envUsers) at(v *config.Values, l config.Listener, all []config.Listener) (nodes, clients []account) {
 	controllers, _ := v.ControllerListeners() // some of all, which were parsed
 	switch {
@@ -117,7 +123,7 @@ func (u *envUsers) at(v *config.Values, l config.Listener, all []config.Listener
 		return u.controllers, nil
 	case !strings.EqualFold(l.Name, v.InterBrokerListener()):
 		return nil, u.clients
-	case strings.EqualFold(l.Name, u.clientListener) || len(all) == len(controllers)+1:
+	case strings.EqualFold(l.Name, u.clientListener) || !slices.ContainsFunc(all, func(o config.Listener) bool { return strings.EqualFold(o.Name, u.clientListener) }):
 		return u.brokers, u.clients
 	}
 	return u.brokers, nil

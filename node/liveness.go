@@ -33,6 +33,7 @@ func (n *Node) newMonitor(o Options) {
 	}
 	n.monitor = liveness.NewMonitor(liveness.Options{
 		Controller: n.controller, NodeID: n.id, Candidate: n.quorum.controller, Log: n.log,
+		MinISR: func(t *metadata.Topic) int { return int(v.Topic(t.Configs).MinInsyncReplicas) },
 		Calls: rpc.New(n.id, func(ctx context.Context, id int32, message []byte) ([]byte, error) {
 			return callOver(ctx, nodes, id, message)
 		}),

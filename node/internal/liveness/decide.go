@@ -69,7 +69,8 @@ type view struct {
 	// inSyncReplicas counts the ISRs that a broker is in. It passes over all partitions.
 	inSyncReplicas func(broker int32) int
 	// follows says whether a broker is in the ISR of a partition that another broker leads. It passes over all partitions.
-	follows func(follower, leader int32) bool
+	// isNeeded is the same for the partitions whose ISR cannot spare a member.
+	follows, isNeeded func(follower, leader int32) bool
 }
 
 type action int
@@ -257,20 +258,23 @@ func nextDegraded(v *view) decision {
 		if !due || !m.broker || score <= 0 {
 			continue
 		}
-		if v.leadsOverOneWayLink(m.id) {
+		if v.leadsOverOneWayLink(m.id, v.follows) {
 			score--
 		}
 		if score > most || score == most && v.inSyncReplicas(m.id) <= v.inSyncReplicas(worst.id) {
 			worst, most = decision{markDegraded, m.id, reasonBrokenLinks}, score
 		}
 	}
+	if most > 0 && v.leadsOverOneWayLink(worst.id, v.isNeeded) {
+		return decision{} // the mark would stop a partition that works, whereas the others recover when their ISRs shrink
+	}
 	return worst
 }
 
 // leadsOverOneWayLink says that a broker cannot fetch from another broker which does fetch from it. Their partitions work only
 // as long as this broker leads them.
-func (v *view) leadsOverOneWayLink(id int32) bool {
+func (v *view) leadsOverOneWayLink(id int32, follows func(follower, leader int32) bool) bool {
 	return slices.ContainsFunc(v.links, func(l link) bool {
-		return l.from == id && !slices.ContainsFunc(v.links, func(back link) bool { return back.from == l.to && back.to == id }) && v.follows(l.to, id)
+		return l.from == id && !slices.ContainsFunc(v.links, func(back link) bool { return back.from == l.to && back.to == id }) && follows(l.to, id)
 	})
 }

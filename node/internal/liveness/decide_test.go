@@ -72,6 +72,7 @@ func randomView(r *rand.Rand) *view {
 	}
 	v.inSyncReplicas = func(broker int32) int { return int(broker % 3) }
 	v.follows = func(follower, leader int32) bool { return (follower+leader)%2 == 0 }
+	v.isNeeded = func(follower, leader int32) bool { return (follower+leader)%4 == 0 }
 	return v
 }
 
@@ -154,18 +155,24 @@ func TestWhoIsDegraded(t *testing.T) {
 		"both directions are one link": {[][2]int32{{1, 3}, {3, 1}, {4, 2}}, 2},
 		"the other direction works":    {[][2]int32{{2, 3}}, 3},
 		"neither direction works":      {[][2]int32{{2, 3}, {3, 2}}, 2},
+		"a mark would stop writes":     {[][2]int32{{2, 3}, {2, 1}}, 0},
 		"in fewer ISRs":                {[][2]int32{{1, 3}}, 1},
 	} {
 		v := &view{timing: defaults, self: 4, controller: 4, canDegrade: true}
 		v.inSyncReplicas = func(broker int32) int { return []int{1: 10, 2: 10, 3: 20, 4: 0}[broker] }
 		v.follows = func(follower, leader int32) bool { return follower == 3 && leader == 2 }
+		v.isNeeded = v.follows
 		for id := range int32(4) {
 			v.members = append(v.members, member{id: id + 1, broker: true, limit: time.Second})
 		}
 		for _, l := range tc.links {
 			v.links = append(v.links, link{l[0], l[1], time.Second})
 		}
-		if got := decide(v); got != (decision{markDegraded, tc.want, reasonBrokenLinks}) {
+		want := decision{markDegraded, tc.want, reasonBrokenLinks}
+		if tc.want == 0 {
+			want = decision{}
+		}
+		if got := decide(v); got != want {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -34,6 +35,8 @@ type Options struct {
 	DiskStalled func() bool
 	// SilentLeaders lists the brokers that have owed this broker's fetchers a byte for that long.
 	SilentLeaders func(time.Duration) []int32
+	// MinISR returns the min.insync.replicas of a topic.
+	MinISR func(*metadata.Topic) int
 	// Gone is as in PortWatch.
 	Gone func(ctx context.Context, id int32)
 	// Changed is told each new Condition of this node.
@@ -333,7 +336,10 @@ func (m *Monitor) look(img *metadata.Image, t timing, d time.Duration) *view {
 	}
 	v.links = m.brokenLinks(v, img, d)
 	v.inSyncReplicas = func(broker int32) int { return countISRs(img, broker) }
-	v.follows = func(follower, leader int32) bool { return followsInSync(img, follower, leader) }
+	v.follows = func(follower, leader int32) bool {
+		return followsInSync(img, follower, leader, func(*metadata.Topic) int { return math.MaxInt })
+	}
+	v.isNeeded = func(follower, leader int32) bool { return followsInSync(img, follower, leader, m.o.MinISR) }
 	for i := range v.members {
 		n := &v.members[i]
 		if x := m.targetOf(img, n.id); x != nil {
@@ -347,9 +353,11 @@ func (m *Monitor) look(img *metadata.Image, t timing, d time.Duration) *view {
 	return v
 }
 
-func followsInSync(img *metadata.Image, follower, leader int32) bool {
+func followsInSync(img *metadata.Image, follower, leader int32, largestISR func(*metadata.Topic) int) bool {
 	for _, t := range img.Topics() {
-		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.Leader == leader && slices.Contains(p.ISR, follower) }) {
+		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool {
+			return p.Leader == leader && slices.Contains(p.ISR, follower) && len(p.ISR) <= largestISR(t)
+		}) {
 			return true
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
@@ -29,16 +30,10 @@ func TestOffsetCommitsDoNotWaitForEachOther(t *testing.T) {
 			check(admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "request.pipelining.enable", Value: &setting}}))
 			check(admin.FetchOffsets(t.Context(), "g"))
 			leader := c.Image().Topic("__consumer_offsets").Partitions[0].Leader
-			dial := func() *wire {
-				conn, err := c.Network.Host(clustertest.ClientIP).DialContext(t.Context(), "tcp", c.Node(leader).Addr("PLAINTEXT"))
-				check(conn, err)
-				t.Cleanup(func() { conn.Close() })
-				return &wire{t: t, Conn: conn}
-			}
 			synctest.Wait()
 
 			heal := c.Network.Cut(clustertest.IP(leader), clustertest.IP(leader%3+1))
-			w := dial()
+			w := dialNode(t, c, leader)
 			commit := &kmsg.OffsetCommitRequest{Version: 8, Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
 				{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)},
 			}}
@@ -51,7 +46,7 @@ func TestOffsetCommitsDoNotWaitForEachOther(t *testing.T) {
 			}
 			time.Sleep(3 * time.Second)
 			const debugReplica, latest = -2, -1 // sees the end of the log
-			end := ask[*kmsg.ListOffsetsResponse](dial(), &kmsg.ListOffsetsRequest{Version: 1, ReplicaID: debugReplica, Topics: []kmsg.ListOffsetsRequestTopic{
+			end := ask[*kmsg.ListOffsetsResponse](dialNode(t, c, leader), &kmsg.ListOffsetsRequest{Version: 1, ReplicaID: debugReplica, Topics: []kmsg.ListOffsetsRequestTopic{
 				{Topic: "__consumer_offsets", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: latest}}},
 			}}).Topics[0].Partitions[0].Offset
 			if end != wantAppended {
@@ -71,4 +66,35 @@ func TestOffsetCommitsDoNotWaitForEachOther(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestQueuedRequestsWaitOnlyOnceForALeadership(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, clustertest.Options{Nodes: 2})
+		if _, err := kadm.NewClient(c.Client()).CreateTopic(t.Context(), 1, 2, nil, "t"); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		w, began := dialNode(t, c, c.Image().Topic("t").Partitions[0].Replicas[1]), time.Now()
+		for range 100 {
+			resp := ask[*kmsg.ProduceResponse](w, &kmsg.ProduceRequest{Version: 9, Acks: -1, Topics: []kmsg.ProduceRequestTopic{
+				{Topic: "t", Partitions: make([]kmsg.ProduceRequestTopicPartition, 1)},
+			}})
+			if code := resp.Topics[0].Partitions[0].ErrorCode; code != kerr.NotLeaderForPartition.Code {
+				t.Fatalf("error code %d", code)
+			}
+		}
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("100 rejections took %v of simulated time", took)
+		}
+	})
+}
+
+func dialNode(t *testing.T, c *clustertest.Cluster, id int32) *wire {
+	conn, err := c.Network.Host(clustertest.ClientIP).DialContext(t.Context(), "tcp", c.Node(id).Addr("PLAINTEXT"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return &wire{t: t, Conn: conn}
 }

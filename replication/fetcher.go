@@ -582,10 +582,10 @@ func (f *fetcher) answered(ctx context.Context, resp *FetchResponse, request uin
 	// The appends that wait for an fsync run last, and at the same time. All of them end before
 	// the next request, which tells the leader what this broker has.
 	var syncing []fetchedFor
-	var job background.Job
+	var work background.Work
 	bulk := resp.recordBytes() >= background.BulkBytes
 	if bulk && !f.cfg.backlog {
-		background.Handover() // producers wait for a member of the ISR, so it queues behind no bulk work
+		background.Handover() // producers wait for a member of the ISR, so it gives way to nothing
 	}
 	for i := range resp.Partitions {
 		got := &resp.Partitions[i]
@@ -601,12 +601,11 @@ func (f *fetcher) answered(ctx context.Context, resp *FetchResponse, request uin
 			syncing = append(syncing, fetchedFor{n, got})
 		default:
 			if bulk && f.cfg.backlog {
-				job.Step()
+				work.Yield()
 			}
 			f.apply(ctx, n, got)
 		}
 	}
-	job.End()
 	if len(syncing) > 0 {
 		overlap.Each(syncing, func(s fetchedFor) {
 			f.apply(ctx, s.n, s.got)

@@ -374,6 +374,9 @@ type Checked struct {
 	appendedIn *tenure
 }
 
+// Len is the size of the records as they will be written.
+func (c *Checked) Len() int { return c.records.Len() }
+
 // Appended names records that a leader has appended, for ProduceWait.AddAppended.
 type Appended struct {
 	p      *Partition

@@ -15,6 +15,9 @@ type Checked struct {
 	opts    AppendOptions
 }
 
+// Len is the size of the records as they will be written.
+func (c *Checked) Len() int { return len(c.records) }
+
 // Check validates records, one batch for a client. It takes no lock, because its time grows with
 // their size. Errors wrap a *kerr.Error: see the table in check.go. InvalidRecordError names single
 // records.

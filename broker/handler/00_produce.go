@@ -1,7 +1,6 @@
 package handler
 
 import (
-	"errors"
 	"slices"
 	"time"
 
@@ -11,12 +10,9 @@ import (
 	"github.com/gregor-broker/gregor/broker/internal/leaders"
 	"github.com/gregor-broker/gregor/broker/internal/refusal"
 	"github.com/gregor-broker/gregor/broker/internal/wire"
-	"github.com/gregor-broker/gregor/internal/background"
-	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
-	"github.com/gregor-broker/gregor/storage"
 )
 
 // Produce (0), versions 3 to 13; 0 to 2 are advertised and refused.
@@ -70,6 +66,7 @@ type produceStep uint8
 
 const (
 	stepAppend produceStep = iota
+	stepWrite              // checked, with or without success
 	stepAwait              // appended; the answer waits for the high watermark
 	stepHandOn             // the leadership has just moved, and the new leader appends
 	stepRefuse             // not appended
@@ -93,6 +90,8 @@ type partitionPlan struct {
 	strict, overtakes, followsDeferred bool
 	// dropped stands for the records of a deferred request.
 	dropped batchSequence
+	// checked has the records between their validation and their write.
+	checked replication.Checked
 	// appended is for the wait, which begins only when the request's other appends have ended. These may hang on another disk.
 	appended replication.Appended
 	// wait is the partition's place in produceCall.waiter.
@@ -115,158 +114,6 @@ func (c *produceCall) makePlan() {
 // has reports whether any partition is at a step.
 func (c *produceCall) has(step produceStep) bool {
 	return slices.ContainsFunc(c.plan, func(w partitionPlan) bool { return w.step == step })
-}
-
-// appendAll appends to each partition that the transaction coordinator has not refused.
-func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
-	opts := replication.AppendOptions{
-		Acks: c.req.Acks, Version: c.req.Version, Origin: storage.Client, Now: now,
-		AllowInternal: r.Header.ClientID == adminClientID, SyncInBackground: c.syncsDuringWait(r),
-	}
-	// The appends that wait for an fsync are collected, and run at the same time.
-	var syncing []checkedAppend
-	defer c.beforeWait()
-	bulk := c.isBulk()
-	if !bulk && len(c.plan) > 1 {
-		opts.Wakeups = &c.wakeups
-	}
-	for i := range c.plan {
-		w := &c.plan[i]
-		if w.err != nil {
-			c.route(b, r, w)
-			continue
-		}
-		c.guardOrder(r, w, now)
-		if bulk {
-			c.job.Step()
-		}
-		a := w.check(b, opts)
-		// The batches of a partition that is named twice must stay in order.
-		if len(syncing) == overlap.Most || slices.ContainsFunc(syncing, func(o checkedAppend) bool { return o.w.p == w.p }) {
-			c.appendTogether(b, r, syncing, opts)
-			syncing = syncing[:0]
-		}
-		if w.err == nil && w.p.AppendSyncs(w.rec.Records) {
-			syncing = append(syncing, a)
-			continue
-		}
-		a.write(nil)
-		c.afterAppend(b, r, w, opts)
-	}
-	if len(syncing) > 0 {
-		c.appendTogether(b, r, syncing, opts)
-	}
-}
-
-// beforeWait lets the fetches and the bulk work continue that wait for the request's appends.
-func (c *produceCall) beforeWait() {
-	c.wakeups.Flush()
-	c.job.End()
-	c.job = background.Job{}
-}
-
-// isBulk estimates whether validating the batches takes as long as background.BulkBytes of uncompressed records.
-func (c *produceCall) isBulk() bool {
-	cost := 0
-	for i := range c.plan {
-		switch batch, _, err := protocol.NextBatch(c.plan[i].rec.Records); {
-		case err != nil:
-		case batch.Codec() == protocol.None:
-			cost += len(batch)
-		case batch.Codec() == protocol.LZ4 || batch.Codec() == protocol.Snappy:
-			cost += 4 * len(batch)
-		default:
-			cost += 12 * len(batch)
-		}
-	}
-	return cost >= background.BulkBytes
-}
-
-// appendTogether writes to different partitions at the same time, so that their fsyncs overlap.
-func (c *produceCall) appendTogether(b *Broker, r *Request, all []checkedAppend, opts replication.AppendOptions) {
-	c.beforeWait()
-	group := replication.NewAppendGroup(len(all))
-	if opts.SyncInBackground {
-		for _, a := range all {
-			a.write(group)
-		}
-	} else {
-		overlap.Each(all, func(a checkedAppend) { a.write(group) })
-	}
-	for i := range all {
-		c.afterAppend(b, r, all[i].w, opts)
-	}
-}
-
-// checkedAppend is a partition's records between their validation and their write.
-type checkedAppend struct {
-	w       *partitionPlan
-	records replication.Checked
-}
-
-// check looks up this broker's replica and validates the records, or sets the partition's error.
-// It runs on the request's goroutine, whose CPU time counts for the client's quota.
-func (w *partitionPlan) check(b *Broker, opts replication.AppendOptions) checkedAppend {
-	a := checkedAppend{w: w}
-	if w.p, w.err = producedPartition(b, opts.Version, w.t, w.rec.Partition); w.err != nil {
-		return a
-	}
-	if w.err = refuseRecords(w.rec.Records, opts.Acks); w.err != nil {
-		return a
-	}
-	opts.Verify, opts.Guard, opts.StrictSequence = w.verify, w.guard, w.strict
-	a.records, w.err = w.p.Check(w.rec.Records, opts)
-	return a
-}
-
-// write appends the records to this broker's log, unless the partition has an error. It changes
-// nothing that belongs to other partitions of the request. group is nil for an append that runs alone.
-func (a checkedAppend) write(group *replication.AppendGroup) {
-	w := a.w
-	if w.err != nil {
-		return
-	}
-	res, err := group.Append(w.p, &a.records)
-	if w.overtakes && errors.Is(err, kerr.OutOfOrderSequenceNumber) {
-		err = errOvertakes
-	}
-	if w.err = err; err != nil {
-		return
-	}
-	w.out.BaseOffset, w.out.LogAppendTime, w.out.LogStartOffset = res.FirstOffset, res.LogAppendTimeMs, res.LogStartOffset
-	w.appended = a.records.Appended(w.p, res)
-	w.p.CountProduced(res.LastOffset+1-res.FirstOffset, len(w.rec.Records))
-}
-
-// afterAppend repeats an append that came before the outcome of the producer's earlier batches, or just before this broker's
-// leadership. It then moves the partition to its next step.
-func (c *produceCall) afterAppend(b *Broker, r *Request, w *partitionPlan, opts replication.AppendOptions) {
-	if w.err != nil {
-		c.beforeWait()
-	}
-	if w.followsDeferred && (errors.Is(w.err, kerr.OutOfOrderSequenceNumber) || errors.Is(w.err, kerr.NotLeaderForPartition)) {
-		r.leavePipeline()
-		c.guardOrder(r, w, opts.Now)
-		w.check(b, opts).write(nil)
-	}
-	if c.news.ForLeadership(r.Ctx, w.p, w.err) {
-		w.check(b, opts).write(nil)
-	}
-	c.route(b, r, w)
-}
-
-// route chooses the step that follows the outcome of an append.
-func (c *produceCall) route(b *Broker, r *Request, w *partitionPlan) {
-	switch {
-	case w.err == nil && (c.req.Acks == -1 || w.appended.NeedsConfirmation()):
-		w.step, w.wait = stepAwait, c.waiter.AddAppended(w.appended)
-	case w.err == nil:
-		w.step = stepAnswer
-	case c.toHandOn(b, r, w.p, w.err):
-		w.step = stepHandOn
-	default:
-		w.step = stepRefuse
-	}
 }
 
 // adminClientID is the client id that Kafka lets write to internal topics: the one its own tools
@@ -329,7 +176,6 @@ type produceCall struct {
 	plan    []partitionPlan
 	waiter  replication.ProduceWait
 	wakeups replication.Wakeups
-	job     background.Job
 	// waitsSince is when the timeout of waiter began.
 	waitsSince time.Time
 	// handedOn says that the request comes from the previous leader.

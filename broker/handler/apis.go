@@ -2,6 +2,7 @@ package handler
 
 import (
 	"net/netip"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -70,6 +71,8 @@ type ConnInfo struct {
 	coldAsks fetching.ColdAsks
 	onClose  []func()
 	retries  awaitedRetries
+	// waitedInVain is when a Produce request last waited for a leadership that did not come.
+	waitedInVain time.Time
 	// shareSessions were opened on this connection.
 	shareSessions []*leader.Session
 }

@@ -83,7 +83,7 @@ func (c *produceCall) startVerification(b *Broker, r *Request, w *partitionPlan,
 		}
 		return err
 	}
-	if err = start(); c.news.ForLeadership(r.Ctx, w.p, err) {
+	if err = start(); c.awaitLeadership(r, w.p, err) {
 		return start()
 	}
 	return err

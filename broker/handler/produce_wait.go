@@ -11,6 +11,19 @@ import (
 	"github.com/gregor-broker/gregor/replication"
 )
 
+// awaitLeadership is leaders.Wait.ForLeadership. A connection that has waited in vain does not wait again for a second, because
+// hundreds of requests for the same partition may be queued behind this one.
+func (c *produceCall) awaitLeadership(r *Request, p *replication.Partition, refused error) bool {
+	if refused == nil || time.Since(r.Conn.waitedInVain) < time.Second {
+		return false
+	}
+	leads := c.news.ForLeadership(r.Ctx, p, refused)
+	if c.news.Expired() {
+		r.Conn.waitedInVain = time.Now()
+	}
+	return leads
+}
+
 // awaitReplicas waits for the high watermarks of all partitions at once, or defers the request. Records that are not
 // committed in time stay in the log, and the response keeps their base offset.
 func (c *produceCall) awaitReplicas(b *Broker, r *Request) (deferred bool) {

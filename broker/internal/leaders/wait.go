@@ -42,6 +42,9 @@ func (w *Wait) ForLeadership(ctx context.Context, p *replication.Partition, refu
 	return errors.Is(refused, kerr.NotLeaderForPartition) && p != nil && p.AwaitLeadership(w.deadline(ctx))
 }
 
+// Expired reports whether the request has used up its time.
+func (w *Wait) Expired() bool { return w.ctx != nil && w.ctx.Err() != nil }
+
 // End frees the deadline's timer.
 func (w *Wait) End() {
 	if w.cancel != nil {

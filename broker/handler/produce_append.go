@@ -1,0 +1,175 @@
+package handler
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/internal/background"
+	"github.com/gregor-broker/gregor/internal/overlap"
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/storage"
+)
+
+// appendAll appends to each partition that the transaction coordinator has not refused.
+func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
+	opts := replication.AppendOptions{
+		Acks: c.req.Acks, Version: c.req.Version, Origin: storage.Client, Now: now,
+		AllowInternal: r.Header.ClientID == adminClientID, SyncInBackground: c.syncsDuringWait(r),
+	}
+	defer c.wakeups.Flush()
+	bulk := c.isBulk()
+	if !bulk && len(c.plan) > 1 {
+		opts.Wakeups = &c.wakeups
+	}
+	// The appends that wait for an fsync are collected, and run at the same time.
+	var syncing []*partitionPlan
+	checked := 0
+	for i := range c.plan {
+		if i == checked {
+			checked += c.checkSome(b, r, c.plan[i:], opts, bulk)
+		}
+		w := &c.plan[i]
+		if w.step == stepAppend { // refused before the check
+			c.route(b, r, w)
+			continue
+		}
+		// The batches of a partition that is named twice must stay in order.
+		if len(syncing) == overlap.Most || slices.ContainsFunc(syncing, func(o *partitionPlan) bool { return o.p == w.p }) {
+			c.appendTogether(b, r, syncing, opts)
+			syncing = syncing[:0]
+		}
+		if w.err == nil && w.p.AppendSyncs(w.rec.Records) {
+			syncing = append(syncing, w)
+			continue
+		}
+		w.write(nil)
+		c.afterAppend(b, r, w, opts)
+	}
+	if len(syncing) > 0 {
+		c.appendTogether(b, r, syncing, opts)
+	}
+}
+
+// mostCheckedBytes bounds the batches that wait for their write. A recompressed batch has memory of its own.
+const mostCheckedBytes = 4 << 20
+
+// checkSome validates the first batches of plan, and returns their number. The writes come afterwards, because a turn of
+// bulk work that waited for one disk would delay the producers of all disks.
+func (c *produceCall) checkSome(b *Broker, r *Request, plan []partitionPlan, opts replication.AppendOptions, bulk bool) (n int) {
+	var job background.Job
+	defer job.End()
+	for size := 0; n < len(plan) && size < mostCheckedBytes; n++ {
+		if w := &plan[n]; w.err == nil {
+			if bulk {
+				job.Step()
+			}
+			c.guardOrder(r, w, opts.Now)
+			w.check(b, opts)
+			size += w.checked.Len()
+		}
+	}
+	return n
+}
+
+// isBulk estimates whether validating the batches takes as long as background.BulkBytes of uncompressed records.
+func (c *produceCall) isBulk() bool {
+	cost := 0
+	for i := range c.plan {
+		switch batch, _, err := protocol.NextBatch(c.plan[i].rec.Records); {
+		case err != nil:
+		case batch.Codec() == protocol.None:
+			cost += len(batch)
+		case batch.Codec() == protocol.LZ4 || batch.Codec() == protocol.Snappy:
+			cost += 4 * len(batch)
+		default:
+			cost += 12 * len(batch)
+		}
+	}
+	return cost >= background.BulkBytes
+}
+
+// appendTogether writes to different partitions at the same time, so that their fsyncs overlap.
+func (c *produceCall) appendTogether(b *Broker, r *Request, all []*partitionPlan, opts replication.AppendOptions) {
+	c.wakeups.Flush()
+	group := replication.NewAppendGroup(len(all))
+	if opts.SyncInBackground {
+		for _, w := range all {
+			w.write(group)
+		}
+	} else {
+		overlap.Each(all, func(w *partitionPlan) { w.write(group) })
+	}
+	for _, w := range all {
+		c.afterAppend(b, r, w, opts)
+	}
+}
+
+// check looks up this broker's replica and validates the records, or sets the partition's error.
+// It runs on the request's goroutine, whose CPU time counts for the client's quota.
+func (w *partitionPlan) check(b *Broker, opts replication.AppendOptions) {
+	w.step = stepWrite
+	if w.p, w.err = producedPartition(b, opts.Version, w.t, w.rec.Partition); w.err != nil {
+		return
+	}
+	if w.err = refuseRecords(w.rec.Records, opts.Acks); w.err != nil {
+		return
+	}
+	opts.Verify, opts.Guard, opts.StrictSequence = w.verify, w.guard, w.strict
+	w.checked, w.err = w.p.Check(w.rec.Records, opts)
+}
+
+// write appends the records to this broker's log, unless the partition has an error. It changes
+// nothing that belongs to other partitions of the request. group is nil for an append that runs alone.
+func (w *partitionPlan) write(group *replication.AppendGroup) {
+	defer func() { w.checked = replication.Checked{} }()
+	if w.err != nil {
+		return
+	}
+	res, err := group.Append(w.p, &w.checked)
+	if w.overtakes && errors.Is(err, kerr.OutOfOrderSequenceNumber) {
+		err = errOvertakes
+	}
+	if w.err = err; err != nil {
+		return
+	}
+	w.out.BaseOffset, w.out.LogAppendTime, w.out.LogStartOffset = res.FirstOffset, res.LogAppendTimeMs, res.LogStartOffset
+	w.appended = w.checked.Appended(w.p, res)
+	w.p.CountProduced(res.LastOffset+1-res.FirstOffset, len(w.rec.Records))
+}
+
+// afterAppend repeats an append that came before the outcome of the producer's earlier batches, or just before this broker's
+// leadership. It then moves the partition to its next step.
+func (c *produceCall) afterAppend(b *Broker, r *Request, w *partitionPlan, opts replication.AppendOptions) {
+	if w.err != nil {
+		c.wakeups.Flush()
+	}
+	if w.followsDeferred && (errors.Is(w.err, kerr.OutOfOrderSequenceNumber) || errors.Is(w.err, kerr.NotLeaderForPartition)) {
+		r.leavePipeline()
+		c.guardOrder(r, w, opts.Now)
+		w.check(b, opts)
+		w.write(nil)
+	}
+	if c.awaitLeadership(r, w.p, w.err) {
+		w.check(b, opts)
+		w.write(nil)
+	}
+	c.route(b, r, w)
+}
+
+// route chooses the step that follows the outcome of an append.
+func (c *produceCall) route(b *Broker, r *Request, w *partitionPlan) {
+	switch {
+	case w.err == nil && (c.req.Acks == -1 || w.appended.NeedsConfirmation()):
+		w.step, w.wait = stepAwait, c.waiter.AddAppended(w.appended)
+	case w.err == nil:
+		w.step = stepAnswer
+	case c.toHandOn(b, r, w.p, w.err):
+		w.step = stepHandOn
+	default:
+		w.step = stepRefuse
+	}
+}

@@ -2,7 +2,9 @@ package broker
 
 import (
 	"io"
+	"maps"
 	"net"
+	"slices"
 	"testing"
 )
 
@@ -28,5 +30,28 @@ func TestHangUpIsNoticedWithoutReading(t *testing.T) {
 	_ = client.Close()
 	if rest, err := io.ReadAll(accepted); string(rest) != "next" || !c.HungUp() {
 		t.Errorf("the client has closed the connection: %q, %v", rest, err)
+	}
+}
+
+func TestTheBacklogOfAClosedConnectionIsNotPipelined(t *testing.T) {
+	b := startBroker(t, nil)
+	p := newPipelined(b, b.dial)
+	p.writeEach(1)
+	p.request(apiVersionsRequest(3)) // holds the backlog up
+	for range 100 {
+		p.write("t", nil, 10)
+	}
+	closeWrite(p.Conn)
+	await(t, func() bool {
+		b.s.mu.Lock()
+		defer b.s.mu.Unlock()
+		return slices.ContainsFunc(slices.Collect(maps.Keys(b.s.conns)), (*conn).HungUp)
+	})
+	for offset := range int64(101) {
+		await(t, func() bool { return p.logEnd("t") > offset })
+		p.commit(offset + 1)
+	}
+	if n := b.s.o.Metrics.deferred.Load(); n > checkHangUpEvery {
+		t.Errorf("%d requests were deferred", n)
 	}
 }

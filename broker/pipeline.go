@@ -16,6 +16,9 @@ import (
 const (
 	// mostDeferred is the number of deferred requests at which a connection stops reading.
 	mostDeferred = 1024
+	// checkHangUpEvery is how many requests are deferred between two checks whether the client has closed the connection. Such a client
+	// sends its backlog again elsewhere. Without pipelining, the failure to respond ends the connection before that backlog is appended.
+	checkHangUpEvery = 16
 	// deferredMemory is what a deferred request keeps beside its working memory.
 	deferredMemory = 2 << 10
 
@@ -58,6 +61,8 @@ type pipeline struct {
 	// undeferred counts the requests since the last deferred one. waitedLong says that the last of them took longWait.
 	undeferred uint
 	waitedLong bool
+	added      uint
+	hungUp     bool
 }
 
 type deferredRequest struct {
@@ -102,7 +107,7 @@ func (p *pipeline) requestMemory() int64 { return deferredMemory + p.c.work }
 
 // mayDefer reports whether the request in process may join the queue.
 func (p *pipeline) mayDefer(key int16) bool {
-	if key != keyProduce && key != keyOffsetCommit || p.c.s.serial.Load() || p.c.s.leaving.Load() {
+	if key != keyProduce && key != keyOffsetCommit || p.hungUp || p.c.s.serial.Load() || p.c.s.leaving.Load() {
 		return false
 	}
 	return p.undeferred < watchFirst || p.undeferred%watchEvery == 0 || p.waitedLong || p.c.reader.hasMore()
@@ -123,6 +128,9 @@ func (p *pipeline) add(start time.Time, frameBytes int) error {
 	c.settle()
 	c.reader.detach()
 	c.s.o.Metrics.deferred.add(c.stripe, 1)
+	if p.added++; p.added%checkHangUpEvery == 0 {
+		p.hungUp = c.HungUp()
+	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -103,8 +103,8 @@ func TestPipelinedRequestsKeepTheirOrder(t *testing.T) {
 			p.b.createTopicOn("local", 1)
 			p.writeEach(3)
 			p.write("local", nil, 100_000) // committed at once
-			p.awaitDeferred(4)
 			p.write("missing", nil, 10)
+			p.awaitDeferred(5)
 			p.request(apiVersionsRequest(3))
 			p.write("local", nil, 10)
 			p.commit(2)

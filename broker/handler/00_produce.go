@@ -70,7 +70,7 @@ const (
 	stepAwait              // appended; the answer waits for the high watermark
 	stepHandOn             // the leadership has just moved, and the new leader appends
 	stepRefuse             // not appended
-	stepAnswer             // appended; there is an error if it was not committed in time
+	stepAnswer             // the outcome is known, and needs no explanation
 )
 
 // partitionPlan is one partition of a request on its way through the stages.

@@ -147,13 +147,13 @@ func (c *produceCall) afterAppend(b *Broker, r *Request, w *partitionPlan, opts 
 	if w.err != nil {
 		c.wakeups.Flush()
 	}
-	if w.followsDeferred && (errors.Is(w.err, kerr.OutOfOrderSequenceNumber) || errors.Is(w.err, kerr.NotLeaderForPartition)) {
-		r.leavePipeline()
-		c.guardOrder(r, w, opts.Now)
+	if c.awaitLeadership(r, w.p, w.err) {
 		w.check(b, opts)
 		w.write(nil)
 	}
-	if c.awaitLeadership(r, w.p, w.err) {
+	if w.followsDeferred && errors.Is(w.err, kerr.OutOfOrderSequenceNumber) {
+		r.leavePipeline()
+		c.guardOrder(r, w, opts.Now)
 		w.check(b, opts)
 		w.write(nil)
 	}

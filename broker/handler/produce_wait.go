@@ -8,7 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/storage"
 )
 
 // awaitLeadership is leaders.Wait.ForLeadership. A connection that has waited in vain does not wait again for a second, because
@@ -33,11 +35,11 @@ func (c *produceCall) awaitReplicas(b *Broker, r *Request) (deferred bool) {
 	if r.Pipeline != nil && !c.mayDefer(r.Pipeline.Patience()) {
 		r.leavePipeline()
 	}
-	if !c.has(stepAwait) {
+	if !c.has(stepAwait) && !r.followsDeferred() {
 		return false
 	}
 	if r.awaitOrDefer(c) {
-		c.dropRecords()
+		c.dropRecords(b)
 		return true
 	}
 	for i := range c.plan {
@@ -57,16 +59,26 @@ func (c *produceCall) awaitReplicas(b *Broker, r *Request) (deferred bool) {
 	return false
 }
 
-// mayDefer reports whether all batches were appended by leaders that are not about to be replaced. A change of leader leaves
+// mayDefer reports whether each batch was rejected, or appended by a leader that is not about to be replaced. A change of leader leaves
 // every deferred request in doubt, and none of them can be handed on. The followers must also keep up: if they do not, more
 // requests in flight only add to their lag, until they leave the ISR.
 func (c *produceCall) mayDefer(patience time.Duration) bool {
 	for i := range c.plan {
-		if w := &c.plan[i]; w.step != stepAwait || w.appended.NeedsConfirmation() || !w.appended.FollowersKeepUp(patience) {
+		w := &c.plan[i]
+		if w.step == stepRefuse && !namesRecords(w.err) {
+			continue
+		}
+		if w.step != stepAwait || w.appended.NeedsConfirmation() || !w.appended.FollowersKeepUp(patience) {
 			return false
 		}
 	}
 	return len(c.plan) > 0 && c.req.Acks == -1 && !c.handedOn
+}
+
+// namesRecords reports whether a rejection lists single records, which takes more memory than a deferred request has.
+func namesRecords(err error) bool {
+	invalid, ok := errors.AsType[*storage.InvalidRecordError](err)
+	return ok && len(invalid.Records) > 0
 }
 
 // syncsDuringWait reports whether the fsyncs of flush.messages become a part of the wait, so that the requests in flight share them.
@@ -82,10 +94,14 @@ func (c *produceCall) timeout() time.Duration {
 	return time.Duration(c.req.TimeoutMillis) * time.Millisecond
 }
 
-// dropRecords lets go of the frame, and keeps what awaitedRetries needs of each batch.
-func (c *produceCall) dropRecords() {
+// dropRecords lets go of the frame, and keeps what the response and awaitedRetries need of each batch.
+func (c *produceCall) dropRecords(b *Broker) {
 	for i := range c.plan {
 		w := &c.plan[i]
+		if w.step == stepRefuse {
+			w.out.ErrorCode, w.step = protocol.Code(w.err), stepAnswer
+			c.explain(b, w)
+		}
 		w.dropped, w.rec.Records = sequenceOf(w.rec.Records), nil
 	}
 }
@@ -99,6 +115,9 @@ func (c *produceCall) await(r *Request, interrupt <-chan struct{}) bool {
 func (c *produceCall) respondDeferred(b *Broker, r *Request) kmsg.Response {
 	for i := range c.plan {
 		w := &c.plan[i]
+		if w.step != stepAwait {
+			continue
+		}
 		if w.step, w.err = stepAnswer, c.outcome(w.wait); errors.Is(w.err, kerr.NotLeaderForPartition) {
 			w.p.SendAway() // a later batch that is handed on would overtake the retry of this one
 		}

@@ -32,13 +32,13 @@ var oddJSON = []string{"empty", "no-offset.json", "no-partition.json", "null.jso
 const groupViews = "--describe --list --members --offsets --state --verbose --dry-run --export --all-groups --timeout 5000 --to-latest --to-current"
 
 var (
-// Kafka's tools delete in spite of --dry-run, take the first of two targets, and guess at malformed dates and rows.
-stricterForGroups = []string{
-`^--delete.* --dry-run`, `(--(to-offset|shift-by|to-datetime|by-duration|from-file) \S+.*){2}`, `--to-datetime (' |2020-13)`,
-`no-(offset|partition)\.csv`, `orders:0: `, `^--delete-offsets.* --(from-file|all-topics|(input-)?topic '')`,
-}
-// Kafka's tools fail if a partition is named twice.
-lenientForGroups = []string{`topic orders:0 .*topic orders:0`}
+	// Kafka's tools delete in spite of --dry-run, take the first of two targets, and guess at malformed dates and rows.
+	stricterForGroups = []string{
+		`^--delete.* --dry-run`, `(--(to-offset|shift-by|to-datetime|by-duration|from-file) \S+.*){2}`, `--to-datetime (' |2020-13)`,
+		`no-(offset|partition)\.csv`, `orders:0: `, `^--delete-offsets.* --(from-file|all-topics|(input-)?topic '')`,
+	}
+	// Kafka's tools fail if a partition is named twice.
+	lenientForGroups = []string{`topic orders:0 .*topic orders:0`}
 )
 
 // oddTools refer to the content of oddCluster.
@@ -55,7 +55,7 @@ var oddTools = []oddTool{
 		literal: append(endings("--delete --topic ", "orders|", "order", "o.*", "*", "orders,absent", "'' --if-exists"),
 			endings("--create --topic new ", "--config retention.ms=", "--config cleanup.policy=", "--config retention.ms=1=", "--replica-assignment 1:",
 				"--partitions 0", "--replication-factor 65537", "--partitions 4294967297")...),
-stricter: []string{`retention.ms=1=`, `--replica-assignment 1:$`},
+		stricter: []string{`retention.ms=1=`, `--replica-assignment 1:$`},
 	},
 	{
 		name: "kafka-configs",
@@ -93,8 +93,8 @@ stricter: []string{`retention.ms=1=`, `--replica-assignment 1:$`},
 			"--topic orders:0 --to-offset 1", "--all-topics --shift-by 1", "--topic orders --to-datetime 2020-01-01T00:00:00.000",
 			"--topic orders --by-duration PT1H", "--from-file DIR/offsets.csv", "--all-topics --to-earliest"),
 			"--delete --group clerks", "--delete-offsets --group clerks --topic orders:0"),
-stricter: stricterForGroups, lenient: lenientForGroups,
-others: groupViews + " --type classic --validate-regex a",
+		stricter: stricterForGroups, lenient: lenientForGroups,
+		others: groupViews + " --type classic --validate-regex a",
 		literal: append(endings("--reset-offsets --execute --group clerks --from-file DIR/",
 			"empty", "comma.csv", "thousands.csv", "groups.csv", "twice.csv", "no-offset.csv", "no-partition.csv", "negative.csv", "offsets.csv --topic orders:0"),
 			endings("--reset-offsets --execute --group clerks --topic orders", ": --to-earliest", ":, --to-earliest", ":0: --to-earliest", " --by-duration -PT1H",
@@ -105,8 +105,8 @@ others: groupViews + " --type classic --validate-regex a",
 		correct: append(endings("--reset-offsets --execute --group workers ",
 			"--topic orders:0 --to-offset 1", "--topic orders --to-datetime 2020-01-01T00:00:00.000", "--from-file DIR/offsets.csv", "--all-topics --to-earliest"),
 			"--delete --group workers", "--delete-offsets --group workers --topic orders"),
-stricter: stricterForGroups, lenient: lenientForGroups,
-others: groupViews,
+		stricter: stricterForGroups, lenient: lenientForGroups,
+		others: groupViews,
 	},
 	{
 		name: "kafka-streams-groups",
@@ -114,8 +114,8 @@ others: groupViews,
 			"--input-topic orders:0 --to-offset 1", "--all-input-topics --shift-by 1", "--from-file DIR/offsets.csv",
 			"--all-input-topics --to-earliest --delete-internal-topic app-sums-changelog"),
 			"--delete --group app", "--delete-offsets --group app --input-topic orders"),
-stricter: stricterForGroups, lenient: lenientForGroups,
-others: groupViews + " --topology --delete-all-internal-topics --by-duration PT1H --to-datetime 2020-01-01T00:00:00.000",
+		stricter: stricterForGroups, lenient: lenientForGroups,
+		others: groupViews + " --topology --delete-all-internal-topics --by-duration PT1H --to-datetime 2020-01-01T00:00:00.000",
 	},
 	{
 		name:    "kafka-delete-records",

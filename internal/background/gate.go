@@ -9,8 +9,11 @@ import (
 )
 
 const (
-	// longestTurn is how long a job counts as running. A job that hangs on a disk or a lock must not hold up the others.
-	longestTurn = 20 * time.Millisecond
+	// usualTurn is how long a job with many steps runs before it lets others pass.
+	usualTurn = 10 * time.Millisecond
+	// longestTurn is how long a job counts as running, because a job that hangs on a disk or a lock must not hold up the others.
+	// It is far above the time for one large batch, or such batches would take all processors.
+	longestTurn = 200 * time.Millisecond
 	// If jobs still wait after patience, Go gets one processor more than it has CPUs, until the jobs have not needed that one for spareFor.
 	// The jobs can then use all CPUs, and the kernel lets requests interrupt them. On two CPUs they would otherwise get only half
 	// of the machine. A permanent spare processor would cost small requests 1 to 5% more CPU time.
@@ -83,17 +86,17 @@ func (g *gate) leave(id uint64) {
 func (g *gate) inUse() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return time.Since(g.lastBegan) < longestTurn
+	return time.Since(g.lastBegan) < 2*usualTurn
 }
 
 // take begins a turn if there is room. The caller holds mu.
 func (g *gate) take(now time.Time) (id uint64, ok bool) {
 	g.running = slices.DeleteFunc(g.running, func(t turn) bool { return now.Sub(t.began) >= longestTurn })
-	room := max(g.processors()-1, 1) - len(g.running)
+	room := g.processors() - 1 - len(g.running)
 	if room <= 1 && !g.spareNeeded.IsZero() {
 		g.spareNeeded = now
 	}
-	if room <= 0 {
+	if room <= 0 && g.processors() > 1 { // a single processor cannot be kept free
 		return 0, false
 	}
 	g.turns, g.lastBegan = g.turns+1, now
@@ -124,7 +127,7 @@ func (g *gate) checkLater() {
 func (g *gate) check() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if len(g.waiting) > 0 && g.spareNeeded.IsZero() && g.processors() > 1 {
+	if len(g.waiting) > 0 && g.spareNeeded.IsZero() {
 		g.setSpare(true)
 		g.spareNeeded = time.Now()
 		time.AfterFunc(spareFor, g.dropSpare)

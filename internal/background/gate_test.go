@@ -25,10 +25,10 @@ func TestWhenJobsBegin(t *testing.T) {
 		cpus          int
 		lengths, want []time.Duration
 	}{
-		"one job may always run":              {1, []time.Duration{5 * ms, ms, ms}, []time.Duration{0, 5 * ms, 6 * ms}},
+		"one processor has no queue":          {1, []time.Duration{5 * ms, ms, ms}, []time.Duration{0, 0, 0}},
 		"the last processor stays free":       {3, []time.Duration{ms, ms, ms}, []time.Duration{0, 0, ms}},
 		"jobs that wait get the last CPU":     {2, []time.Duration{9 * ms, 9 * ms, ms}, []time.Duration{0, patience, 9 * ms}},
-		"a job that hangs delays others once": {1, []time.Duration{time.Hour, ms, ms}, []time.Duration{0, longestTurn, longestTurn + ms}},
+		"a job that hangs delays others once": {2, []time.Duration{time.Hour, time.Hour, ms}, []time.Duration{0, patience, longestTurn}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -70,7 +70,7 @@ func TestAJobGivesItsTurnBack(t *testing.T) {
 		before := g.turns
 		for range 100 {
 			j.Step()
-			time.Sleep(longestTurn / 100)
+			time.Sleep(usualTurn / 50)
 		}
 		if expect("between steps", 1); g.turns != before+2 {
 			t.Errorf("a job with small steps has queued %d times", g.turns-before)

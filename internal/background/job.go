@@ -41,7 +41,7 @@ func (j *Job) Step() {
 	if !j.changed.IsZero() && s.gate.processors() == 1 && j.work.due() {
 		j.work.yield(s) // no other thread can watch the sockets
 	}
-	if j.turn != 0 && time.Since(j.changed) < longestTurn/2 {
+	if j.turn != 0 && time.Since(j.changed) < usualTurn {
 		return
 	}
 	j.End()

@@ -357,7 +357,7 @@ func ChangeLink(img *Image, next Link, cuts []Cut) (Outcome, Plan) {
 	case next.Problem() != "":
 		return Outcome{kerr.InvalidRequest, next.Problem()}, Plan{}
 	}
-	plan := Plan{Commit: []Change{putLink(next, old.Revision)}}
+	plan := Plan{Commit: append([]Change{putLink(next, old.Revision)}, skipSourceSchemaIDs(img, next)...)}
 	if cuts != nil {
 		plan.Stage = putCuts(img, cuts)
 	}

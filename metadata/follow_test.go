@@ -219,3 +219,19 @@ func TestPatternOfALinkIsForWholeNames(t *testing.T) {
 		t.Error("a pattern that closes the group around it")
 	}
 }
+
+func TestCutoverSkipsSchemaIDsOnce(t *testing.T) {
+	for topic, want := range map[string]int32{metadata.SchemasTopic: metadata.SchemaIDMargin, "orders": 0} {
+		s := threeBrokers(t, "1")
+		s.link("1", metadata.GroupsByLog)
+		s.shadow(metadata.SourceTopic{Name: topic, ID: newTestID(1), Epochs: []int32{0}})
+		for _, to := range []metadata.LinkState{metadata.LinkClosing, metadata.LinkFrozen, metadata.LinkSettling, metadata.LinkOwn, metadata.LinkOwn} {
+			if err := s.moveLink(to, metadata.Cut{}); err != nil {
+				t.Fatal(to, err)
+			}
+		}
+		if got := s.img.SchemaIDs().Floor; got != want {
+			t.Errorf("with the topic %s, ids begin above %d", topic, got)
+		}
+	}
+}

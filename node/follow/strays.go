@@ -336,7 +336,7 @@ func (s *Service) protectState(img *metadata.Image, r StraysRequest, found *sear
 		var why string
 		switch t := img.Topic(b.topic); {
 		case b.topic == s.o.SchemasTopic:
-			why, refused[b.topic] = "Its strays are never written, because they could give a schema id another meaning. Register these schemas again in this cluster's registry.", true
+			why, refused[b.topic] = "Its strays are never written, because they could give a schema id another meaning. Import these schemas with their ids: see docs/follow.md.", true
 		case t == nil || !s.o.Config.Topic(t.Configs).Compact:
 			continue
 		default:

@@ -3,7 +3,8 @@ package registry
 import "math"
 
 // Restored keeps a registry that was restored from a backup from giving the ids again that the lost registry gave later. Records with
-// those ids may have left the cluster, and would be read with the wrong schema. The zero value skips no id.
+// those ids may have left the cluster, and would be read with the wrong schema. The cutover of a link counts as a restore.
+// The zero value skips no id.
 type Restored struct {
 	// Floor is below all new ids.
 	Floor int32

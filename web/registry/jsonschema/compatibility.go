@@ -32,6 +32,8 @@ type comparison struct {
 	exact bool
 	// lenient leaves out properties that only one of the schemas names.
 	lenient bool
+	// ignoresFormats is for validators that assume the latest draft, which check no format.
+	ignoresFormats bool
 	// judged has the reasons of each pair. A pair that is being judged counts as readable, since
 	// schemas may contain themselves. trail has the readable ones in their order, to take back
 	// those that relied on a pair that turned out not to be.
@@ -60,16 +62,16 @@ func (s *schema) incompatible(writer registry.Schema, lenient bool) []string {
 	if !ok {
 		return []string{"the writer's schema is not a JSON Schema"}
 	}
-	if why := s.compare(w, lenient); len(why) > 0 || !s.hasLaterKeywords && !w.hasLaterKeywords {
+	if why := s.compare(w, lenient, false); len(why) > 0 || !s.hasLaterKeywords && !w.hasLaterKeywords {
 		return why
 	}
 	if reads, writes := s.asLatest(), w.asLatest(); s.hasLaterKeywords && reads != s || w.hasLaterKeywords && writes != w {
-		return reads.compare(writes, lenient)
+		return reads.compare(writes, lenient, true)
 	}
 	return nil
 }
 
-func (s *schema) compare(w *schema, lenient bool) (why []string) {
+func (s *schema) compare(w *schema, lenient, ignoresFormats bool) (why []string) {
 	if s.whole != "" || w.whole != "" {
 		if s.whole == w.whole {
 			return nil
@@ -78,7 +80,7 @@ func (s *schema) compare(w *schema, lenient bool) (why []string) {
 	}
 	c := &comparison{
 		judged: map[string][]string{}, ids: map[*js.Schema]int{}, twins: map[[2]*js.Schema][]int{},
-		patterns: map[*js.Schema]map[string]*js.Schema{}, equal: map[[2]*js.Schema]bool{}, lenient: lenient,
+		patterns: map[*js.Schema]map[string]*js.Schema{}, equal: map[[2]*js.Schema]bool{}, lenient: lenient, ignoresFormats: ignoresFormats,
 	}
 	defer func() {
 		if problem := recover(); problem == tooMuch {

@@ -144,7 +144,7 @@ func (c *comparison) text(why *reasons, r *js.Schema, w written) {
 	if r.Format != nil || r.Pattern != nil {
 		c.spend(w.fewest / 8) // Each listed value may be matched.
 	}
-	if name := checkedFormat(r); name != "" && !slices.ContainsFunc(w.all, func(s *js.Schema) bool { return checkedFormat(s) == name }) {
+	if name := checkedFormat(r); name != "" && !c.ignoresFormats && !slices.ContainsFunc(w.all, func(s *js.Schema) bool { return checkedFormat(s) == name }) {
 		// To check the format regex would compile a pattern, and change the schema's list of them.
 		if values, ok := w.values(); !ok || name == "regex" || slices.ContainsFunc(values, func(v any) bool { return r.Format.Validate(v) != nil }) {
 			why.add(r, "format", "is %q, and the writer's schema does not hold strings to it", name)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -31,13 +32,21 @@ func Maintain(ctx context.Context, cluster *controller.Controller, broker int32,
 				log.Info().Str("topic", metadata.SchemasTopic).Str(op.Key, *op.Value).Msg("changed a setting of the schema registry's topic, so that no schema is lost")
 			} else if ctx.Err() == nil {
 				log.Warn().Err(r.Err).Str("reason", r.Message).Str("topic", metadata.SchemasTopic).Str(op.Key, *op.Value).
-					Msg("cannot change a setting that the schema registry's topic needs; trying again")
+					Msg(failure(op, cluster.Image().Topic(metadata.SchemasTopic)))
 			}
 		}
 		if due(cluster.Image()) && pause.Wait(ctx) != nil {
 			return
 		}
 	}
+}
+
+func failure(op metadata.ConfigOp, t *metadata.Topic) string {
+	if op.Key == "cleanup.policy" && t != nil && strings.EqualFold(t.Configs["remote.storage.enable"], "true") {
+		return "the schema registry's topic cannot be compacted while it has remote.storage.enable=true; no schema expires meanwhile; " +
+			"turning that setting off deletes the schemas that are only in the bucket: see docs/schema-registry.md"
+	}
+	return "cannot change a setting that the schema registry's topic needs; trying again"
 }
 
 func corrections(broker int32, v *config.Values, img *metadata.Image) (ops []metadata.ConfigOp) {

@@ -45,7 +45,6 @@ func (n *Node) newRegistry(o Options) error {
 		return err
 	}
 	n.schemas = shards
-	n.onClose(closeSchemas, shards.Close)
 	n.partitions.OnLeadership(leads(shards, rest.Topic))
 	n.registry = rest.New(rest.Options{
 		Cluster: rest.Cluster{
@@ -62,6 +61,10 @@ func (n *Node) newRegistry(o Options) error {
 		AnonymousChanges: v.Bool(anonymousChanges),
 		DefaultLevel:     registry.Level(strings.ToUpper(v.String("schema.compatibility.level"))),
 		Formats:          formats, Gate: n.gate, Version: o.Version, ClusterID: func() string { return n.clusterID }, Log: n.log,
+	})
+	n.onClose(closeSchemas, func() {
+		n.registry.Close()
+		shards.Close()
 	})
 	return nil
 }
@@ -85,12 +88,7 @@ func (n *Node) hasSchemaTopic(ctx context.Context, v *config.Values, create bool
 		}
 	}
 	replicas := max(1, min(active, v.Int("offsets.topic.replication.factor")))
-	// One of them may be down. A single one gets company when more brokers come.
-	others := replicas - 1
-	if replicas == 1 {
-		others = v.Int("offsets.topic.replication.factor") - 1
-	}
-	inSync := max(1, min(others, v.Int("transaction.state.log.min.isr")))
+	inSync := max(1, min(replicas-1, v.Int("transaction.state.log.min.isr"))) // schemastopic.Maintain raises it with the replicas
 	text := func(s string) *string { return &s }
 	r := n.controller.CreateTopics(ctx, []metadata.NewTopic{{
 		Name: rest.Topic, Partitions: 1, ReplicationFactor: int16(replicas), Configs: map[string]*string{

@@ -65,9 +65,10 @@ func TestSchemasTopicOfAClient(t *testing.T) {
 func TestSchemasMinISRGrowsWithTheReplicas(t *testing.T) {
 	simulated(t, func(t *testing.T) {
 		c := newCluster(t, 3, withRegistry)
-		c.start("broker,controller", 1, 2)
-		c.await(1, "two brokers", serving(2))
+		c.start("broker,controller", 1)
 		wantRegistry(t, c.nodes[1], "POST", "/subjects/a/versions", schemaBody{Schema: `"int"`}, 200)
+		c.start("broker,controller", 2)
+		c.await(1, "two brokers", serving(2))
 		lower := metadata.ConfigOp{Key: minISRKey, Value: new("1")}
 		for range 2 {
 			c.await(1, "a minimum of one", schemasTopicHas(minISRKey, "1"))
@@ -110,6 +111,7 @@ func TestImportedSchemasTopicWithThreePartitions(t *testing.T) {
 		wantRegistry(t, n, "POST", "/subjects/int/versions", schemaBody{Schema: `"long"`}, 200, `"id":4`, `"version":2`)
 		wantRegistry(t, n, "PUT", "/mode/bytes", map[string]string{"mode": "IMPORT"}, 200)
 		wantRegistry(t, n, "POST", "/subjects/bytes/versions", map[string]any{"schema": `"null"`, "id": 2, "version": 1}, 422, "42205")
+		wantRegistry(t, n, "POST", "/subjects/bytes/versions", map[string]any{"schema": `"null"`, "id": 8, "version": 1}, 422, "42205")
 		wantRegistry(t, n, "POST", "/subjects/bytes/versions", map[string]any{"schema": `"bytes"`, "id": 2, "version": 1}, 200)
 
 		c.stop(2)
@@ -117,6 +119,14 @@ func TestImportedSchemasTopicWithThreePartitions(t *testing.T) {
 		wantRegistry(t, n, "POST", "/subjects/new/versions", schemaBody{Schema: `"null"`}, 500, "partition 2")
 		wantRegistry(t, n, "GET", "/schemas/ids/3", nil, 200)
 		wantRegistry(t, n, "GET", "/schemas/ids/9", nil, 500)
+
+		c.stop(1)
+		c.start("broker,controller", 1)
+		n = c.nodes[1]
+		wantRegistry(t, n, "GET", "/schemas/ids/1?subject=string", nil, 200)
+		wantRegistry(t, n, "GET", "/schemas/ids/1?subject=int", nil, 500, "partition 2")
+		references := []map[string]any{{"name": "int", "subject": "int", "version": 1}}
+		wantRegistry(t, n, "POST", "/subjects/new", map[string]any{"schema": `"null"`, "references": references}, 500, "partition 2")
 	})
 }
 

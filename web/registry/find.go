@@ -10,17 +10,17 @@ import (
 // does. Deleted ones count only if asked for.
 func (v *Verdict) Find(deleted bool) *Version {
 	counts := func(old *Version) bool { return deleted || !old.Deleted }
-	found := v.find(func(old *Version) bool { return counts(old) && !v.miscounts(old) })
+	found := v.findInClientsForm(counts)
 	if found == nil {
-		return v.find(counts, v.hasOtherForm) // Only nested messages are miscounted, and few producers write those.
+		return v.find(counts) // Only nested messages are miscounted, and few producers write those.
 	}
 	return found
 }
 
 // registered is the version that a registration asks for, or nil if it has to be made.
 func (v *Verdict) registered() *Version {
-	found := v.find(func(old *Version) bool { return v.answers(old) && !v.miscounts(old) && old != v.of.conflicting })
-	if found != nil || !v.of.draft.Normalize && v.of.conflicting == nil {
+	found := v.findInClientsForm(func(old *Version) bool { return v.answers(old) && old != v.of.conflicting })
+	if found != nil || !v.of.draft.Normalize && !v.wasWrittenOut && v.of.conflicting == nil {
 		return found
 	}
 	// Only the latest version can get a twin that consumers read correctly. That of an older one would take the latest's place, or be refused.
@@ -30,17 +30,13 @@ func (v *Verdict) registered() *Version {
 	return found
 }
 
-// miscounts says whether the client would write indexes that mean other messages in a version's text.
-func (v *Verdict) miscounts(old *Version) bool {
-	if d := &v.of.draft; !d.Normalize || !v.normalized || d.Amends || v.hasEntries(old) {
-		return false
-	}
-	return v.fingerprintOfVersion(old, false).shiftsIndexes
-}
-
-func (v *Verdict) find(counts func(*Version) bool, fallbacks ...func(*Version) bool) *Version {
+func (v *Verdict) find(counts func(*Version) bool) *Version {
 	// Texts are compared first, because hasMeaning parses the versions that have no fingerprint yet.
-	for _, hasSchema := range append([]func(*Version) bool{v.hasEntries, v.hasText, v.hasMeaning, v.hasTextAsSent}, fallbacks...) {
+	tests := []func(*Version) bool{v.hasText, v.repeats, v.hasTextAsSent}
+	if v.wasWrittenOut {
+		tests = tests[1:] // An equal text must not hide a newer version in the other form.
+	}
+	for _, hasSchema := range tests {
 		var candidates []*Version
 		for _, old := range slices.Backward(v.of.history.all()) {
 			if old.Type == v.content.Type && hasSchema(old) && counts(old) {

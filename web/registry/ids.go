@@ -62,8 +62,10 @@ func (s *State) claim(c *context, v *Version) {
 		c.ids[v.ID] = append(c.ids[v.ID], &claim{Content: v.Content, first: v.place(), places: map[place]bool{}})
 	}
 	c.ids[v.ID][i].places[v.place()] = true
-	name, _ := SplitSubject(v.Subject)
-	c.ids[v.ID].sort(s.storedIDs.Claims[name][v.ID])
+	if len(c.ids[v.ID]) > 1 {
+		c.ids[v.ID].sort(s.storedClaims[v.contextID()])
+		s.changedClaims[v.contextID()] = true
+	}
 	if at, known := slices.BinarySearch(c.contents[v.key()], v.ID); !known {
 		c.contents[v.key()] = slices.Insert(c.contents[v.key()], at, v.ID)
 	}
@@ -82,6 +84,7 @@ func (s *State) release(c *context, v *Version) {
 	}
 	if c.ids[v.ID] = slices.Delete(c.ids[v.ID], i, i+1); len(c.ids[v.ID]) > 0 {
 		s.conflicts--
+		s.changedClaims[v.contextID()] = true
 	} else {
 		delete(c.ids, v.ID)
 	}

@@ -2,19 +2,53 @@ package registry
 
 import (
 	"encoding/json"
-	"reflect"
 	"slices"
+	"strconv"
+	"strings"
 )
 
 // idsKey is of a type that Confluent's registry passes over. Its subject keeps that registry's own NOOP records from replacing it.
 var idsKey = key{Type: keyNoop, Subject: "__gregor_ids"}
 
-// idsValue has what compaction would erase from the history of ids, by context. Without it, old records could be read with the wrong schema.
+// idsValue has what compaction would erase from the history of ids. Without it, old records could be read with the wrong schema.
 type idsValue struct {
-	// Last is the highest id, whose schema may have been deleted permanently.
-	Last map[string]int32 `json:"lastIds"`
-	// Claims has the guids of each id that has several schemas, in the order of their arrival.
-	Claims map[string]map[int32][]string `json:"claims,omitempty"`
+	// Last is the highest id of each context, whose schema may have been deleted permanently.
+	Last map[string]int32 `json:"lastIds,omitempty"`
+	// GUIDs are those of an id that has several schemas, in the order of their arrival. Each such id has its own record.
+	GUIDs []string `json:"guids,omitempty"`
+}
+
+type contextID struct {
+	context string
+	id      int32
+}
+
+func (v *Version) contextID() contextID {
+	name, _ := SplitSubject(v.Subject)
+	return contextID{name, v.ID}
+}
+
+// claimsPrefix is followed by ID/CONTEXT in the subject of a record with GUIDs.
+const claimsPrefix = "__gregor_ids/"
+
+// mostClaimRecords keeps one write far below the default of max.message.bytes.
+const mostClaimRecords = 500
+
+// record is a tombstone without guids.
+func (c contextID) record(guids []string) Record {
+	r := Record{Key: key{Type: keyNoop, Subject: claimsPrefix + strconv.Itoa(int(c.id)) + "/" + c.context}.bytes()}
+	if len(guids) > 0 {
+		r.Value = encode(idsValue{GUIDs: guids})
+	}
+	return r
+}
+
+// conflictingGUIDs is nil unless there are several claims.
+func (all claims) conflictingGUIDs() (guids []string) {
+	for i := 0; len(all) > 1 && i < len(all); i++ {
+		guids = append(guids, all[i].ownGUID())
+	}
+	return guids
 }
 
 // ownGUID does not depend on which registry wrote the content.
@@ -44,51 +78,47 @@ func (s *State) replayIDs(k key, value []byte) {
 		c := s.context(name)
 		c.last = max(c.last, last)
 	}
-	if k != idsKey {
-		return
+	if k == idsKey {
+		s.storedLast = v.Last
 	}
-	s.storedIDs = v
-	for name, ids := range v.Claims {
-		for id, guids := range ids {
-			s.context(name).ids[id].sort(guids)
+	rest, isClaims := strings.CutPrefix(k.Subject, claimsPrefix)
+	number, name, _ := strings.Cut(rest, "/")
+	if n, err := strconv.ParseInt(number, 10, 32); isClaims && err == nil {
+		id := contextID{name, int32(n)}
+		if s.storedClaims[id], s.changedClaims[id] = v.GUIDs, true; v.GUIDs == nil {
+			delete(s.storedClaims, id)
 		}
+		s.context(name).ids[id.id].sort(v.GUIDs)
 	}
-}
-
-func (s *State) currentIDs() idsValue {
-	v := idsValue{Last: map[string]int32{}}
-	if s.conflicts > 0 {
-		v.Claims = map[string]map[int32][]string{}
-	}
-	for name, c := range s.contexts {
-		if v.Last[name] = c.last; s.conflicts == 0 {
-			continue
-		}
-		v.Claims[name] = map[int32][]string{}
-		for id, all := range c.ids {
-			for i := 0; len(all) > 1 && i < len(all); i++ {
-				v.Claims[name][id] = append(v.Claims[name][id], all[i].ownGUID())
-			}
-		}
-	}
-	return v
 }
 
 // lastIDs is the record that keeps ids from being given twice.
-func (s *State) lastIDs() Record { return Record{idsKey.bytes(), encode(s.currentIDs())} }
-
-// ProtectIDs returns the record that keeps the meaning of ids through a compaction, if the topic lacks it. Records of other
-// writers can make it necessary at any time.
-func (s *State) ProtectIDs() []Record {
-	if s.idsProtected {
-		return nil
-	}
-	due := !reflect.DeepEqual(s.currentIDs().Claims, s.storedIDs.Claims)
+func (s *State) lastIDs() Record {
+	last := map[string]int32{}
 	for name, c := range s.contexts {
-		due = due || c.ids[c.last] == nil && c.last > s.storedIDs.Last[name]
+		last[name] = c.last
 	}
-	if s.idsProtected = !due; due {
-		return []Record{s.lastIDs()}
+	return Record{idsKey.bytes(), encode(idsValue{Last: last})}
+}
+
+// ProtectIDs returns the next records that keep the meaning of ids through a compaction, if the topic lacks any. Records of other
+// writers can make them necessary at any time.
+func (s *State) ProtectIDs() (out []Record) {
+	if !s.lastProtected {
+		for name, c := range s.contexts {
+			if c.ids[c.last] == nil && c.last > s.storedLast[name] {
+				out = append(out, s.lastIDs())
+				break
+			}
+		}
+		s.lastProtected = out == nil
 	}
-	return nil
+	for id := range s.changedClaims {
+		if guids := s.context(id.context).ids[id.id].conflictingGUIDs(); slices.Equal(guids, s.storedClaims[id]) {
+			delete(s.changedClaims, id)
+		} else if out = append(out, id.record(guids)); len(out) >= mostClaimRecords {
+			break
+		}
+	}
+	return out
 }

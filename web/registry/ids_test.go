@@ -117,3 +117,29 @@ func TestOtherPartitions(t *testing.T) {
 		t.Error("a version that would come back is deleted permanently")
 	}
 }
+
+func TestManyConflictsNeedNoLargeWrite(t *testing.T) {
+	s := newTopic()
+	for i := range 4000 {
+		s.write([]registry.Record{copiedVersion(fmt.Sprint("s", i), int32(i/2), record(i%2))})
+	}
+	for records := s.ProtectIDs(); records != nil; records = s.ProtectIDs() {
+		if s.write(records); len(records) > 500 || len(records[0].Value) > 200 {
+			t.Fatalf("%d records, the first of %d bytes", len(records), len(records[0].Value))
+		}
+	}
+}
+
+func TestAKeyWaitsOnlyForItsOwnRecord(t *testing.T) {
+	s, kek := registry.NewState(), registry.KEK{Name: "k", KMSType: "t", KMSKeyID: "i"}
+	s.EndOffset++
+	s.Replay(must(kek.Put())[0])
+	dek := registry.DEK{DEKSeries: registry.DEKSeries{KEK: "k", Subject: "s", Algorithm: registry.DefaultAlgorithm}, Material: "m"}
+	for _, dek.Version = range []int32{1, 2} {
+		s.EndOffset++
+		s.Replay(must(s.Keys.CreateDEK(dek))[0])
+	}
+	if dek.Version = 1; s.EndOffsetOf(kek) != 1 || s.EndOffsetOf(dek) != 2 {
+		t.Errorf("offsets %d and %d", s.EndOffsetOf(kek), s.EndOffsetOf(dek))
+	}
+}

@@ -49,6 +49,8 @@ var algorithms = []string{"AES128_GCM", DefaultAlgorithm, "AES256_SIV"}
 type Keys struct {
 	keks map[string]KEK
 	deks map[DEKSeries]map[int32]DEK
+	// endOffsets has State.EndOffset at the latest change of each key.
+	endOffsets map[keyID]int64
 }
 
 // keyID is the key of a KEK's or DEK's record. Its layout must not change: compaction compares bytes.
@@ -58,13 +60,13 @@ type keyID struct {
 	Version int32 `json:"version"`
 }
 
-func (k KEK) record() Record {
-	return Record{encode(keyID{Type: keyKEK, DEKSeries: DEKSeries{KEK: k.Name}}), encode(k)}
-}
+func (k KEK) id() keyID { return keyID{Type: keyKEK, DEKSeries: DEKSeries{KEK: k.Name}} }
+func (d DEK) id() keyID { return keyID{keyDEK, d.DEKSeries, d.Version} }
 
-func (d DEK) record() Record { return Record{encode(keyID{keyDEK, d.DEKSeries, d.Version}), encode(d)} }
+func (k KEK) record() Record { return Record{encode(k.id()), encode(k)} }
+func (d DEK) record() Record { return Record{encode(d.id()), encode(d)} }
 
-func (s *Keys) replay(r Record) {
+func (s *Keys) replay(r Record, endOffset int64) {
 	var (
 		id  keyID
 		kek KEK
@@ -85,6 +87,9 @@ func (s *Keys) replay(r Record) {
 			s.deks[id.DEKSeries] = map[int32]DEK{}
 		}
 		s.deks[id.DEKSeries][id.Version] = dek
+	}
+	if s.endOffsets[id] = endOffset; r.Value == nil {
+		delete(s.endOffsets, id)
 	}
 }
 

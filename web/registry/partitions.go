@@ -12,9 +12,14 @@ func (s *State) Snapshot() (out []Record) {
 			out = append(out, schemaRecord(v))
 		}
 	}
-	ids := s.currentIDs()
-	for name := range ids.Last {
+	ids := idsValue{Last: map[string]int32{}}
+	for name, c := range s.contexts {
 		ids.Last[name] = s.lastUsed(name)
+		for id, all := range c.ids {
+			if guids := all.conflictingGUIDs(); guids != nil {
+				out = append(out, contextID{name, id}.record(guids))
+			}
+		}
 	}
 	return append(out, Record{idsKey.bytes(), encode(ids)})
 }

@@ -40,6 +40,8 @@ type Draft struct {
 	MaxAvroBytes int
 	// SkipsMapEntries says that the client does not count the map entries of a Protobuf descriptor in message indexes.
 	SkipsMapEntries bool
+	// KeepsMaps says that a later leader may be of release 0.4.0, which does not find a schema whose map entries were written out.
+	KeepsMaps bool
 }
 
 func (d *Draft) changesTags() bool { return len(d.Tags) > 0 || d.PropagateTags }
@@ -118,6 +120,8 @@ type Verdict struct {
 	fingerprint *Fingerprint
 	// withEntries is the result of textWithEntries.
 	withEntries string
+	// wasWrittenOut says that hasOtherForm holds for a version that is not deleted.
+	wasWrittenOut bool
 	// unparsed is why there is no schema. The subject has the draft's text all the same.
 	unparsed error
 	// Format is the form in which the client sent the schema, and so one that it can read.
@@ -139,12 +143,14 @@ func (c *Case) Judge(p Parser) (*Verdict, error) {
 	}
 	switch v.schema = parsed; {
 	case v.keepsText():
+	case writtenOut(d.Text) && (d.Amends || !d.Normalize) && v.ownFingerprint().shiftsIndexes:
+		content.Text = entriesNote + parsed.Canonical()
 	case v.normalized:
 		content.Text, content.References = parsed.Normalized(), normalRefs(d.References)
 	default:
 		content.Text = parsed.Canonical()
 	}
-	v.withEntries = v.textWithEntries()
+	v.withEntries, v.wasWrittenOut = v.textWithEntries(), slices.ContainsFunc(c.history.live(), v.hasOtherForm)
 	if c.mode != Import {
 		v.inherit()
 	}
@@ -269,7 +275,7 @@ func (v *Verdict) inherit() {
 	content := v.content
 	if last := v.of.history.latest(); last != nil {
 		rules := last.RuleSet
-		if rules != nil && len(rules.MigrationRules) > 0 && (v.of.draft.Amends || slices.ContainsFunc(v.of.history.live(), v.repeats)) {
+		if rules != nil && len(rules.MigrationRules) > 0 && (v.of.draft.Amends || v.repeatsButForTags()) {
 			rules = rules.WithoutMigrations().Clean()
 		}
 		content.Metadata, content.RuleSet = cmp.Or(content.Metadata, last.Metadata), cmp.Or(content.RuleSet, rules)
@@ -297,7 +303,7 @@ func (s *State) Register(v *Verdict) (*Version, []Record, error) {
 	name, _ := SplitSubject(d.Subject)
 	content := v.newContent()
 	made := &Version{Subject: d.Subject, Number: now.next(), ID: d.ID, Content: content, GUID: content.guid().String(), Time: d.Time}
-	if known := s.withID(name, d.ID); known != nil && v.isContent(known) {
+	if known := s.inAnyPartition(func(p *State) *Version { return p.withID(name, d.ID) }); known != nil && v.isContent(known) {
 		made.Content, made.GUID = known.Content, known.GUID
 	}
 	if d.Number > 0 {
@@ -312,7 +318,7 @@ func (s *State) Register(v *Verdict) (*Version, []Record, error) {
 	if err := s.identify(name, made); err != nil {
 		return nil, nil, err
 	}
-	if old := s.at(made.place()); old != nil && !old.sameSchema(made) {
+	if old := s.inAnyPartition(func(p *State) *Version { return p.at(made.place()) }); old != nil && !old.sameSchema(made) {
 		return nil, nil, refuse(NotPermitted, "Version %d of subject %s exists with id %d, whose records would become unreadable. "+
 			"Import under another version number or context, or delete that version permanently first", old.Number, shorten(old.Subject), old.ID)
 	}
@@ -332,9 +338,9 @@ func (s *State) Register(v *Verdict) (*Version, []Record, error) {
 
 // isContent says whether a version has the draft's content, in the form that was sent or in ours.
 func (v *Verdict) isContent(old *Version) bool {
-	canonical := *v.content
-	canonical.Text = v.schema.Canonical()
-	return old.equal(v.content) || old.equal(&canonical)
+	other := *v.content
+	other.Text = old.Text
+	return (v.hasText(old) || v.hasTextAsSent(old)) && old.equal(&other)
 }
 
 // identify gives a version its id: the one that it came with, or that of the same content,

@@ -118,11 +118,12 @@ type State struct {
 	odd map[string][]string
 	// conflicts counts the claims that are not the first to their id.
 	conflicts int
-	// storedIDs is the value of idsKey. idsProtected says that it was found sufficient since the latest record.
-	storedIDs    idsValue
-	idsProtected bool
-	// keysEndOffset is EndOffset at the latest change of Keys.
-	keysEndOffset int64
+	// storedLast is the value of idsKey. lastProtected says that it was found sufficient since the latest record.
+	storedLast    map[string]int32
+	lastProtected bool
+	// storedClaims has the values of the claims' records, and changedClaims the ids whose record may be outdated.
+	storedClaims  map[contextID][]string
+	changedClaims map[contextID]bool
 	// others are copies of the topic's other partitions.
 	others []*State
 }
@@ -133,7 +134,8 @@ func NewState() *State {
 		subjects: map[string]*history{}, contexts: map[string]*context{}, created: map[string]bool{},
 		configs: map[string]*Config{}, modes: map[string]Mode{}, referrers: map[place]map[place]bool{},
 		sources: map[*Version]*Source{}, odd: map[string][]string{},
-		Keys: Keys{keks: map[string]KEK{}, deks: map[DEKSeries]map[int32]DEK{}},
+		Keys:         Keys{keks: map[string]KEK{}, deks: map[DEKSeries]map[int32]DEK{}, endOffsets: map[keyID]int64{}},
+		storedClaims: map[contextID][]string{}, changedClaims: map[contextID]bool{},
 	}
 }
 
@@ -145,11 +147,10 @@ func (s *State) Replay(r Record) {
 		return
 	}
 	if k.Type == keyKEK || k.Type == keyDEK {
-		s.Keys.replay(r)
-		s.keysEndOffset = s.EndOffset
+		s.Keys.replay(r, s.EndOffset)
 		return
 	}
-	s.idsProtected = false
+	s.lastProtected = false
 	s.noteForm(k, r)
 	switch k.Type {
 	case keySchema:

@@ -93,3 +93,41 @@ func inheritedTags(s Schema) (changes []TagChange) {
 	}
 	return changes
 }
+
+// repeatsButForTags says whether the draft differs from a version that is not deleted in its tags at most.
+func (v *Verdict) repeatsButForTags() bool {
+	live := v.of.history.live()
+	if slices.ContainsFunc(live, v.repeats) {
+		return true
+	}
+	own := v.withoutTags(v.schema)
+	return own != "" && slices.ContainsFunc(live, func(old *Version) bool {
+		if old.Type != v.content.Type || !slices.Equal(normalRefs(old.References), normalRefs(v.content.References)) {
+			return false
+		}
+		parsed, err := v.parse(old)
+		return err == nil && v.withoutTags(parsed) == own
+	})
+}
+
+// withoutTags returns the normalized text of a schema with the draft's references, or "" if it cannot have tags.
+func (v *Verdict) withoutTags(s Schema) string {
+	tagger, ok := s.(Tagger)
+	if !ok {
+		return ""
+	}
+	none := map[int][]string{}
+	for i, e := range tagger.Entities() {
+		if i == 0 || len(e.Tags) > 0 { // Any change adds the import that tags need in Protobuf, so every schema gets a change.
+			none[i] = nil
+		}
+	}
+	text, err := tagger.WithTags(none)
+	if err == nil {
+		s, err = v.parser.Parse(v.content.Type, text, v.of.refs)
+	}
+	if err != nil {
+		return ""
+	}
+	return s.Normalized()
+}

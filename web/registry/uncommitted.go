@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 )
@@ -18,8 +19,10 @@ func (s *State) EndOffsetOf(result any) (end int64) {
 			end = max(end, v.endOffset)
 		}
 		return end
-	case KEK, DEK:
-		return s.keysEndOffset
+	case KEK:
+		return cmp.Or(s.Keys.endOffsets[r.id()], s.EndOffset)
+	case DEK:
+		return cmp.Or(s.Keys.endOffsets[r.id()], s.EndOffset)
 	}
 	return s.EndOffset
 }

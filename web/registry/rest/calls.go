@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -69,6 +70,9 @@ type call struct {
 	SkipsMapEntries bool `json:",omitempty"`
 	// bySubjectOnly says that the ACLs of the topic alone would deny the request.
 	bySubjectOnly bool
+	// The leader sets keepsMaps, which is as in registry.Draft, and incomplete, which says why it has no copy of a partition.
+	keepsMaps  bool
+	incomplete error
 }
 
 // reply is an answer for the client.
@@ -85,8 +89,14 @@ type calls struct {
 	api    *api
 	log    zerolog.Logger
 	router *rpc.Router
-	// copies has a partitionCopy for each partitionID.
-	copies sync.Map
+	// copies has a *partitionCopy for each partitionID.
+	copies       sync.Map
+	confirmation sharedTask
+	// unreachableAt is when the latest confirmation ended, if it got no response.
+	unreachableAt atomic.Pointer[time.Time]
+	// life ends the shared tasks.
+	life context.Context
+	stop context.CancelFunc
 
 	mu sync.Mutex
 	// settled is the last term of which the other brokers know, as far as this one led.
@@ -95,6 +105,8 @@ type calls struct {
 
 func newCalls(cluster Cluster, api *api, log zerolog.Logger) *calls {
 	s := &calls{Cluster: cluster, api: api, log: log, router: rpc.New(cluster.NodeID, cluster.Forward)}
+	s.life, s.stop = context.WithCancel(context.Background())
+	s.confirmation.work = s.confirmLeadership
 	forwardCall.Handle(s.router, s.answerForwarded)
 	return s
 }
@@ -248,9 +260,19 @@ func (s *calls) withoutTopic(ctx context.Context, c *call) (reply, error) {
 
 // here answers as the leader.
 func (s *calls) here(ctx context.Context, c *call) (reply, error) {
+	immutable := c.readsOneSchema() // Such a schema is right if it is found at all.
+	if !immutable && s.isReplaced(ctx) {
+		return reply{}, kerr.NotLeaderForPartition
+	}
 	s.settle(ctx)
 	s.protectIDs(ctx)
 	others, outdated := s.otherPartitions(ctx)
+	uncertain := outdated != nil && !errors.Is(outdated, kerr.InvalidRequest) // An older release rejects requests for other partitions.
+	c = new(*c)
+	c.keepsMaps = s.Image().LegacyCompaction() // No broker of 0.4.0 can join once that feature is raised.
+	if uncertain && errors.Is(outdated, errNoCopy) {
+		c.incomplete = outdated
+	}
 	r, err := finish(s.api.answer(ctx, c, func(ctx context.Context, f change) (any, error) {
 		img, f := s.Image(), f.withPartitions(others, outdated)
 		if img.IsShadow(img.Topic(Topic)) {
@@ -260,29 +282,14 @@ func (s *calls) here(ctx context.Context, c *call) (reply, error) {
 		v, err := s.Shards.Call(ctx, 0, f.afterRestore(img.SchemaIDs()).handler())
 		return v, runtime.InTime(ctx, err)
 	}))
-	if err != nil || r.Status != http.StatusNotFound || !c.readsOneSchema() {
-		return r, err
-	}
-	// Consumers do not retry after a 404, so it has to be certain. An older release rejects requests for other partitions.
-	if outdated != nil && !errors.Is(outdated, kerr.InvalidRequest) {
+	// Clients do not retry if a schema or a reference is missing, so that has to be certain.
+	switch missing := immutable && r.Status == http.StatusNotFound; {
+	case uncertain && (missing || r.Status == http.StatusUnprocessableEntity):
 		return r, outdated
+	case missing:
+		return r, s.confirmation.request().wait(ctx)
 	}
-	return r, s.confirmLeadership(ctx)
-}
-
-// confirmLeadership fails on a broker that was replaced without noticing, for example while it was paused.
-func (s *calls) confirmLeadership(ctx context.Context) error {
-	if s.CurrentImage == nil {
-		return nil
-	}
-	img, err := s.CurrentImage(ctx)
-	if err != nil {
-		return err
-	}
-	if leader, _ := img.Topic(Topic).LeaderOf(0); leader != s.NodeID {
-		return kerr.NotLeaderForPartition
-	}
-	return nil
+	return r, err
 }
 
 // protectIDs does not fail the request, which may only read. The next request tries again.
@@ -292,8 +299,14 @@ func (s *calls) protectIDs(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	if _, err := s.Shards.Call(ctx, 0, change(protectIDs).handler()); err != nil {
-		s.log.Debug().Err(err).Msg("cannot store the history of schema ids")
+	for ctx.Err() == nil {
+		done, err := s.Shards.Call(ctx, 0, change(protectIDs).handler())
+		if err != nil {
+			s.log.Debug().Err(err).Msg("cannot store the history of schema ids")
+		}
+		if err != nil || done == idsProtected(true) {
+			return
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"net/http/httptest"
 	"strings"
@@ -203,6 +204,25 @@ func TestOnlyNewDescriptorsHaveTheirMapsWrittenOut(t *testing.T) {
 		}
 		s.want("GET /schemas/ids/2", "", 200, "map<")
 		s.want(register+query, descriptor, 200, `"id":1`)
+
+		// A rule reaches the producers of both forms, whichever form the latest version has.
+		for i, rule := range []string{"first", "second"} {
+			s.want(register+"/latest/tags", `{"rulesToMerge":{"domainRules":[{"name":"`+rule+`","type":"CEL"}]}}`, 200)
+			for range 2 {
+				s.want(register+query, descriptor, 200, rule, fmt.Sprint(`"id":`, 4+i))
+				s.want(register+query, text, 200, rule, "map<", fmt.Sprint(`"id":`, 3+3*i))
+			}
+		}
+
+		s = newSession(t)
+		s.want(register+query, descriptor, 200, `"id":1`)
+		s.want(register+query, next, 200, `"id":2`)
+		s.want(register+query, text, 200, `"id":1`)
+
+		s = newSession(t)
+		c.SkipsMapEntries, c.keepsMaps = false, true
+		s.api.answer(t.Context(), c, s.run)
+		s.want("GET /schemas/ids/1", "", 200, "map<")
 	}
 }
 
@@ -216,4 +236,38 @@ func TestRepeatedSchemaInheritsNoMigrationRules(t *testing.T) {
 		s.want(register, schemaBody(registry.Avro, `"int"`, rules), 200)
 		s.want(request, body, 200, `"version":2`, "pii", "!cents")
 	}
+	for path, c := range map[string]struct{ kind, text string }{
+		"R.a":      {registry.Avro, `{"type":"record","name":"R","fields":[` + intField + `]}`},
+		"M.a":      {registry.Protobuf, message},
+		"object.a": {registry.JSON, `{"properties":{"a":{"type":"integer"}}}`},
+	} {
+		s := newSession(t)
+		s.want(register, schemaBody(c.kind, c.text, rules), 200)
+		s.want(register, schemaBody(c.kind, c.text, `"schemaTagsToAdd":[{"schemaEntity":{"entityPath":"`+path+`"},"tags":["X"]}]`), 200, `"version":2`, "pii", "!cents")
+	}
+}
+
+func TestConcurrentRequestsKeepBothRules(t *testing.T) {
+	merge := func(s session, name string) {
+		s.want(register+"/latest/tags", `{"rulesToMerge":{"domainRules":[{"name":"`+name+`","type":"CEL"}]}}`, 200)
+	}
+	for at := range 3 {
+		s, step := newSession(t), 0
+		s.want(register, recordBody(intField), 200)
+		merge(session{t, s.api, func(ctx context.Context, c change) (any, error) {
+			if step++; step == at+1 {
+				merge(s, "quick")
+			}
+			return s.run(ctx, c)
+		}}, "slow")
+		s.want("GET /subjects/s/versions/latest", "", 200, "quick", "slow")
+	}
+}
+
+func TestNamingDraft7ChangesNoFormat(t *testing.T) {
+	const members = `"$defs":{"c":{"enum":["red"]}},"properties":{"at":{"type":"string","format":"date-time"},"c":{"$ref":"#/$defs/c","default":"red"}}}`
+	s := newSession(t)
+	s.want("PUT /config", `{"compatibility":"FULL"}`, 200)
+	s.want(register, schemaBody(registry.JSON, "{"+members), 200)
+	s.want(register, schemaBody(registry.JSON, `{"$schema":"http://json-schema.org/draft-07/schema#",`+members), 200)
 }

@@ -62,11 +62,23 @@ func (a *api) maxAvroBytes() int {
 	return int(min(int64(a.maxRecordBytes()), a.memoryLimit/4/memoryForEachByte))
 }
 
+// drafter makes a draft from the state in which it is judged, so that a draft that derives from a version misses no concurrent change.
+type drafter func(*registry.State) (registry.Draft, error)
+
+func asSent(d registry.Draft) drafter {
+	return func(*registry.State) (registry.Draft, error) { return d, nil }
+}
+
 // judge parses a draft, with what the State knows of it.
-func (a *api) judge(ctx context.Context, r *request, d registry.Draft, then func(*registry.Verdict) error) error {
-	d.MaxAvroBytes, d.SkipsMapEntries = a.maxAvroBytes(), r.SkipsMapEntries
+func (a *api) judge(ctx context.Context, r *request, draft drafter, then func(*registry.Verdict) error) error {
+	maxAvroBytes := a.maxAvroBytes()
 	c, err := lookUp(ctx, r, func(s *registry.State) (*registry.Case, error) {
-		d.Subject = r.aliased(s)
+		d, err := draft(s)
+		if err != nil {
+			return nil, err
+		}
+		d.Subject, d.Again, d.Time = r.aliased(s), r.Again, time.Now().UnixMilli()
+		d.MaxAvroBytes, d.SkipsMapEntries, d.KeepsMaps = maxAvroBytes, r.SkipsMapEntries, r.keepsMaps
 		if err := r.permissions.requireReferences(s, d.Subject, d.References); err != nil {
 			return nil, err
 		}
@@ -96,7 +108,7 @@ func (a *api) register(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	d.Amends = true
-	return a.registerDraft(ctx, r, d)
+	return a.registerDraft(ctx, r, asSent(d))
 }
 
 // misplacedSchema refuses a request that has nothing to register but unknown members, as a file with a schema has.
@@ -116,8 +128,7 @@ func (r *request) misplacedSchema(d registry.Draft) error {
 	return nil
 }
 
-func (a *api) registerDraft(ctx context.Context, r *request, d registry.Draft) (any, error) {
-	d.Again, d.Time = r.Again, time.Now().UnixMilli()
+func (a *api) registerDraft(ctx context.Context, r *request, d drafter) (any, error) {
 	for {
 		var plan *registry.Verdict
 		var made *registry.Version
@@ -158,7 +169,7 @@ func (a *api) findSchema(ctx context.Context, r *request) (any, error) {
 	for i, name := range contexts {
 		in := *r
 		in.context = name
-		err := a.judge(ctx, &in, d, func(v *registry.Verdict) error {
+		err := a.judge(ctx, &in, asSent(d), func(v *registry.Verdict) error {
 			match = v.Find(r.flag("deleted"))
 			return nil
 		})
@@ -221,7 +232,7 @@ func (a *api) compare(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	problems := []string{}
-	err = a.judge(ctx, r, d, func(v *registry.Verdict) error {
+	err = a.judge(ctx, r, asSent(d), func(v *registry.Verdict) error {
 		found, err := v.Problems(number)
 		problems = append(problems, found...)
 		return err

@@ -6,7 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/internal/rpc"
@@ -33,11 +34,18 @@ type partitionID struct {
 	partition int32
 }
 
-// partitionCopy is immutable.
 type partitionCopy struct {
-	endOffset int64
-	state     *registry.State
+	update sharedTask
+	// state is nil before the first snapshot. A State that is stored here never changes.
+	state atomic.Pointer[registry.State]
 }
+
+const snapshotTimeout = time.Minute
+
+var (
+	errNoCopy = errors.New("the registry has not read that partition yet")
+	noCopy    = registry.NewState()
+)
 
 // otherPartitions returns up-to-date copies of all partitions but 0. With an error, some are older or missing.
 func (s *calls) otherPartitions(ctx context.Context) ([]*registry.State, error) {
@@ -48,31 +56,52 @@ func (s *calls) otherPartitions(ctx context.Context) ([]*registry.State, error) 
 	ctx, cancel := context.WithTimeout(ctx, patience/4) // leaves time to respond without a partition
 	defer cancel()
 	states, errs := make([]*registry.State, len(t.Partitions)-1), make([]error, len(t.Partitions)-1)
-	var all sync.WaitGroup
-	for i := range states {
-		all.Go(func() { states[i], errs[i] = s.updateCopy(ctx, partitionID{t.ID, int32(i + 1)}) })
+	copies, runs := make([]*partitionCopy, len(states)), make([]*taskRun, len(states))
+	for i := range copies {
+		copies[i] = s.copyOf(partitionID{t.ID, int32(i + 1)})
+		runs[i] = copies[i].update.request()
 	}
-	all.Wait()
+	for i, run := range runs {
+		err := run.wait(ctx)
+		if states[i] = copies[i].state.Load(); states[i] == nil {
+			states[i], err = noCopy, errors.Join(err, errNoCopy)
+		}
+		if err != nil {
+			errs[i] = fmt.Errorf("partition %d of %s: %w", i+1, Topic, err)
+		}
+	}
 	return states, errors.Join(errs...)
 }
 
-func (s *calls) updateCopy(ctx context.Context, id partitionID) (*registry.State, error) {
-	stored, _ := s.copies.LoadOrStore(id, partitionCopy{state: registry.NewState()})
-	known := stored.(partitionCopy)
-	r, err := s.askPartition(ctx, &partitionRequest{id.partition, known.endOffset})
+func (s *calls) copyOf(id partitionID) *partitionCopy {
+	c := &partitionCopy{}
+	c.update.work = func() error { return s.updateCopy(c, id.partition) }
+	stored, _ := s.copies.LoadOrStore(id, c)
+	return stored.(*partitionCopy)
+}
+
+func (s *calls) updateCopy(c *partitionCopy, partition int32) error {
+	ctx, cancel := context.WithTimeout(s.life, snapshotTimeout)
+	defer cancel()
+	q := &partitionRequest{Partition: partition, EndOffset: -1}
+	if known := c.state.Load(); known != nil {
+		q.EndOffset = known.EndOffset
+	}
+	r, err := s.askPartition(ctx, q)
 	if err != nil {
-		return known.state, err
+		return err
 	}
 	var now snapshot
-	if err := json.Unmarshal(r.Body, &now); err != nil || now.EndOffset == known.endOffset {
-		return known.state, err
+	if err := json.Unmarshal(r.Body, &now); err != nil || now.EndOffset == q.EndOffset {
+		return err
 	}
 	state := registry.NewState()
 	for _, record := range now.Records {
 		state.Replay(record)
 	}
-	s.copies.Store(id, partitionCopy{now.EndOffset, state})
-	return state, nil
+	state.EndOffset = now.EndOffset // only now, because responses must not wait for these offsets in partition 0
+	c.state.Store(state)
+	return nil
 }
 
 // withPartitions lets the change see the other partitions. It cannot write if they are outdated.
@@ -109,7 +138,7 @@ func (s *calls) askPartition(ctx context.Context, q *partitionRequest) (reply, e
 		err = rpc.ErrNoResponse
 	}
 	if err != nil {
-		return reply{}, fmt.Errorf("partition %d of %s, on broker %d: %w", q.Partition, Topic, leader, err)
+		return reply{}, fmt.Errorf("broker %d: %w", leader, err)
 	}
 	return *out.Results, nil
 }

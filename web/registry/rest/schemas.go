@@ -68,6 +68,10 @@ func (a *api) byID(ctx context.Context, r *request) (found, error) {
 		if v == nil {
 			return found{}, &registry.Error{Code: registry.SchemaNotFound, Message: "Schema " + r.names["id"] + " not found"}
 		}
+		_, wanted := registry.SplitSubject(subject)
+		if _, has := registry.SplitSubject(v.Subject); r.incomplete != nil && wanted != "" && has != wanted {
+			return found{}, r.incomplete // The subject may have another schema under this id.
+		}
 		readable := r.permissions.readable(s, v)
 		if readable == nil {
 			return found{}, r.permissions.denyID(v)

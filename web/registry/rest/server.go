@@ -226,3 +226,6 @@ func (r *route) action(anonymousChanges bool) auth.HTTPAction {
 	}
 	return auth.UseAPI
 }
+
+// Close cancels the work that outlives requests.
+func (s *Server) Close() { s.calls.stop() }

@@ -142,8 +142,10 @@ func (s *Shard) readUpTo(answer any) int64 {
 	return max(1, s.state.EndOffsetOf(answer))
 }
 
-type idsProtected struct{}
+// idsProtected says that nothing was left to write.
+type idsProtected bool
 
 func protectIDs(s *registry.State) (any, []registry.Record, error) {
-	return idsProtected{}, s.ProtectIDs(), nil
+	records := s.ProtectIDs()
+	return idsProtected(len(records) == 0), records, nil
 }

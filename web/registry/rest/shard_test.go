@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -36,9 +37,10 @@ func TestWhatAResponseWaitsFor(t *testing.T) {
 		})
 	}
 	a, _ := newAPI()
-	replaced := newCalls(Cluster{
+	var leader int32
+	broker := newCalls(Cluster{
 		NodeID: 1, Shards: d, Image: func() *metadata.Image { return ledBy(t, 1) }, Begin: func(context.Context) {},
-		CurrentImage: func(context.Context) (*metadata.Image, error) { return ledBy(t, 2), nil },
+		CurrentImage: func(context.Context) (*metadata.Image, error) { return ledBy(t, leader), nil },
 	}, a, zerolog.Nop())
 	for _, c := range []struct {
 		method, path, kind string
@@ -52,14 +54,57 @@ func TestWhatAResponseWaitsFor(t *testing.T) {
 		{"POST", "/subjects/s1/versions", "int", 1, nil},
 		{"POST", "/subjects/s2/versions", "int", 2, nil},
 		{"GET", "/schemas/ids/9", "", 0, kerr.NotLeaderForPartition},
+		{"GET", "/subjects/s1/versions/latest", "", 0, kerr.NotLeaderForPartition},
+		{"POST", "/subjects/s9", "int", 0, kerr.NotLeaderForPartition},
 		{"POST", "/subjects/s3/versions", "int", 0, kerr.CoordinatorLoadInProgress},
 		{"POST", "/subjects/s4/versions", "long", 0, kerr.CoordinatorLoadInProgress},
 	} {
-		d.readUpTo = 0
+		if d.readUpTo, leader = 0, 1; errors.Is(c.err, kerr.NotLeaderForPartition) {
+			leader = 2
+		}
 		path, _ := splitPath(c.path)
-		_, err := replaced.here(t.Context(), &call{Method: c.method, Path: path, Body: fmt.Appendf(nil, `{"schema":"\"%s\""}`, c.kind)})
+		_, err := broker.here(t.Context(), &call{Method: c.method, Path: path, Body: fmt.Appendf(nil, `{"schema":"\"%s\""}`, c.kind)})
 		if !errors.Is(err, c.err) || err == nil && d.readUpTo != c.readUpTo {
 			t.Errorf("%+v: waits for offset %d, %v", c, d.readUpTo, err)
 		}
 	}
+}
+
+func TestOnlyTheFirstRequestWaitsForALostQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		broker := newCalls(Cluster{CurrentImage: func(ctx context.Context) (*metadata.Image, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}}, nil, zerolog.Nop())
+		defer broker.stop()
+		for range 3 {
+			if broker.isReplaced(t.Context()) || time.Since(began) != 2*confirmTimeout {
+				t.Errorf("replaced, or a wait of %v", time.Since(began))
+			}
+		}
+	})
+}
+
+func TestRequestsShareTheTransferOfAPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		img, transfers := ledBy(t, 2), 0
+		topic := img.Topic(Topic)
+		topic.Partitions = append(topic.Partitions, topic.Partitions[0])
+		broker := newCalls(Cluster{NodeID: 1, Image: func() *metadata.Image { return img }, Forward: func(ctx context.Context, _ int32, _ []byte) ([]byte, error) {
+			if transfers++; transfers == 1 {
+				time.Sleep(12 * time.Second)
+			}
+			body, _ := encode(enveloped{&reply{Body: []byte(`{"endOffset":1}`)}})
+			return body, ctx.Err()
+		}}, nil, zerolog.Nop())
+		for _, want := range []error{errNoCopy, errNoCopy, nil} {
+			if _, err := broker.otherPartitions(t.Context()); !errors.Is(err, want) {
+				t.Errorf("%v, want %v", err, want)
+			}
+		}
+		if transfers != 2 {
+			t.Errorf("%d transfers", transfers)
+		}
+	})
 }

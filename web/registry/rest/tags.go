@@ -68,7 +68,7 @@ func (a *api) tag(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, err := lookUp(ctx, r, func(s *registry.State) (registry.Draft, error) {
+	return a.registerDraft(ctx, r, func(s *registry.State) (registry.Draft, error) {
 		old, err := r.findVersion(s, number, false)
 		if err != nil {
 			return registry.Draft{}, err
@@ -79,10 +79,6 @@ func (a *api) tag(ctx context.Context, r *request) (any, error) {
 		}
 		return in.draft(old, last), nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return a.registerDraft(ctx, r, d)
 }
 
 // draft has the schema of the version that is tagged, and the rules of the last one.

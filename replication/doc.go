@@ -10,7 +10,10 @@
 //	Partition    one log with its role (leader, follower), epoch and high watermark
 //	role.go      applies metadata to a partition; leadership.go and following.go have
 //	             the state of the two roles
-//	waiters.go   parked produces (ProduceWait), parked fetches (Watcher, Watch)
+//	waiters.go   parked produces (ProduceWait), parked fetches (Watcher, Watch);
+//	             wakeups.go wakes a fetch once for all partitions of a request
+//	sync_background.go
+//	             syncs the records of pipelined requests, on a goroutine for each partition
 //	fetcher.go   copies partitions from one leader; follower.go applies the responses
 //	             to their logs, joining.go adds partitions during a long poll,
 //	             transport.go is the fetcher's interface to the network

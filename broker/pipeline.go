@@ -138,6 +138,9 @@ func (p *pipeline) add(start time.Time, frameBytes int) error {
 	if p.length.Add(1) == 1 {
 		go p.respond()
 	}
+	if p.bytes > smallQueue && !c.s.burst.add(time.Now(), frameBytes) {
+		p.shortened.Wait()
+	}
 	for len(p.queue) >= mostDeferred || p.bytes >= p.window || len(p.queue) > 0 && time.Since(p.queue[0].start) > p.Patience() {
 		p.shortened.Wait()
 	}
@@ -214,6 +217,9 @@ func (p *pipeline) remove(n int) {
 		if p.err == nil { // after a panic, a partition may still refer to the request
 			d.Release()
 		}
+	}
+	if used > smallQueue && now.Sub(p.queue[0].start) < p.Patience() {
+		c.s.burst.commit(now, used-p.bytes)
 	}
 	clear(p.queue[:n])
 	p.queue, p.responded = p.queue[n:], now

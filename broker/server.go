@@ -108,6 +108,7 @@ type Server struct {
 	_               [64]byte
 	// clocks counts the requests whose processor time is being measured.
 	clocks atomic.Int32
+	burst  burstLimit
 	// begun counts connections, to assign the stripes in turn.
 	begun atomic.Uint32
 

@@ -19,6 +19,9 @@ const (
 	// checkHangUpEvery is how many requests are deferred between two checks whether the client has closed the connection. Such a client
 	// sends its backlog again elsewhere. Without pipelining, the failure to respond ends the connection before that backlog is appended.
 	checkHangUpEvery = 16
+	// mostAfterSilence replaces mostDeferred while no response was sent for pipelinePatience. The end of a closed connection can be
+	// stuck behind its backlog, and then shows only after a response.
+	mostAfterSilence = 32
 	// deferredMemory is what a deferred request keeps beside its working memory.
 	deferredMemory = 2 << 10
 
@@ -141,10 +144,19 @@ func (p *pipeline) add(start time.Time, frameBytes int) error {
 	if p.bytes > smallQueue && !c.s.burst.add(time.Now(), frameBytes) {
 		p.shortened.Wait()
 	}
-	for len(p.queue) >= mostDeferred || p.bytes >= p.window || len(p.queue) > 0 && time.Since(p.queue[0].start) > p.Patience() {
+	for p.full() {
 		p.shortened.Wait()
 	}
 	return p.err
+}
+
+// full reports whether the connection must wait before it reads another request. The caller holds mu.
+func (p *pipeline) full() bool {
+	most := mostDeferred
+	if time.Since(time.Unix(0, p.c.used.Load())) > p.Patience() {
+		most = mostAfterSilence
+	}
+	return len(p.queue) >= most || p.bytes >= p.window || len(p.queue) > 0 && time.Since(p.queue[0].start) > p.Patience()
 }
 
 // close waits for the responses that the client is owed, and returns why they could not be sent.

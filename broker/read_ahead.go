@@ -46,7 +46,9 @@ func (rd *reader) readFirst() (err error) {
 	} else {
 		err = rd.receive()
 	}
-	rd.in, rd.r, rd.w, rd.received = rd.received, 0, rd.n, nil
+	if rd.received != nil {
+		rd.in, rd.r, rd.w, rd.received = rd.received, 0, rd.n, nil
+	}
 	return err
 }
 

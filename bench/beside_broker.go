@@ -4,7 +4,6 @@ import (
 	"crypto/x509/pkix"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -144,11 +143,7 @@ func (b *bench) besideColdCache() error {
 
 // evict drops a topic's only segment from the page cache. The segment must have been synced.
 func (s *subject) evict(topic string) error {
-	files, err := s.logFiles(topic, 1)
-	if err != nil {
-		return err
-	}
-	f, err := os.Open(files[0])
+	f, err := s.openSegment(topic)
 	if err != nil {
 		return err
 	}

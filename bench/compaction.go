@@ -111,11 +111,7 @@ func (c *rawConn) produceKeys(topic string, from, to, keys int, timestamp time.T
 // syncSegment writes a topic's only segment to the disk. Otherwise the broker would do so at the
 // roll, and the work would count as compaction.
 func (s *subject) syncSegment(topic string) error {
-	files, err := s.logFiles(topic, 1)
-	if err != nil {
-		return err
-	}
-	f, err := os.Open(files[0])
+	f, err := s.openSegment(topic)
 	if err != nil {
 		return err
 	}
@@ -142,4 +138,13 @@ func (c *rawConn) awaitFirstOffset(topic string, want int64) error {
 		}
 	}
 	return errors.New("the log is not compacted")
+}
+
+// openSegment opens a topic's only segment.
+func (s *subject) openSegment(topic string) (*os.File, error) {
+	files, err := s.logFiles(topic, 1)
+	if err != nil {
+		return nil, err
+	}
+	return os.Open(files[0])
 }

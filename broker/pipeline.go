@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"runtime/debug"
 	"sync"
@@ -99,9 +98,7 @@ func (p *pipeline) Drain() {
 func (p *pipeline) NextRequest() <-chan struct{} { return p.c.reader.readAhead() }
 
 // Patience implements handler.Pipeline.
-func (p *pipeline) Patience() time.Duration {
-	return cmp.Or(p.c.s.o.pipelinePatience, pipelinePatience)
-}
+func (p *pipeline) Patience() time.Duration { return p.c.s.o.pipelinePatience }
 
 // Reserve implements handler.Pipeline.
 func (p *pipeline) Reserve() bool { return p.c.s.mem.deferred.reserve(p.requestMemory()) }
@@ -248,7 +245,7 @@ func (s *Server) SetPipelining(on bool) { s.serial.Store(!on) }
 // leaderships, because producers would send all deferred requests again.
 func (s *Server) EndPipelining(ctx context.Context) {
 	s.leaving.Store(true)
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.o.pipelinePatience, pipelinePatience))
+	ctx, cancel := context.WithTimeout(ctx, s.o.pipelinePatience)
 	defer cancel()
 	for s.mem.deferred.used.Load() > 0 {
 		if backoff.Sleep(ctx, time.Millisecond) != nil {

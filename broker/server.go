@@ -142,6 +142,9 @@ func New(o Options) (*Server, error) {
 	if o.RequestMemory <= 0 {
 		o.RequestMemory = defaultRequestMemory
 	}
+	if o.pipelinePatience == 0 {
+		o.pipelinePatience = pipelinePatience
+	}
 	if o.MaxIdle == 0 {
 		o.MaxIdle = defaultMaxIdle
 	}

@@ -70,7 +70,8 @@ func (s *scheduler) next(processors int) time.Duration {
 
 // Work is one goroutine's computation. The zero value is ready for use.
 type Work struct {
-	until time.Time
+	until  time.Time
+	thread threadYield
 }
 
 // Yield lets waiting requests go first if the work has used up its time. Call it often, and without holding a lock.
@@ -86,6 +87,7 @@ func (w *Work) due() bool { return time.Until(w.until) <= 0 }
 func (w *Work) yield(s *scheduler) {
 	slice := s.next(s.gate.processors())
 	Handover()
+	w.thread.offer(yieldThread)
 	w.until = time.Now().Add(slice)
 }
 

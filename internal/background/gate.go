@@ -21,7 +21,7 @@ const (
 	spareFor = 10 * time.Second
 )
 
-// gate lets jobs run on all of Go's processors but one, in the order of their arrival. One job may always run.
+// gate lets jobs run on all of Go's processors but one, in the order of their arrival. With a single processor, no job waits.
 type gate struct {
 	processors func() int
 	// setSpare adds or removes the spare processor.

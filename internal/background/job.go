@@ -42,6 +42,7 @@ func (j *Job) Step() {
 		j.work.yield(s) // no other thread can watch the sockets
 	}
 	if j.turn != 0 && time.Since(j.changed) < usualTurn {
+		j.work.thread.offer(yieldThread)
 		return
 	}
 	j.End()

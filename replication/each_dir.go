@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/background"
 )
 
 // Nothing that serves several log directories waits for one of them. A check of Partition.Stalled is not enough for
@@ -74,6 +76,9 @@ func InEachDir[T any](ctx context.Context, partitions []*Partition, serve func(c
 // inspectTimeout bounds the wait for a log directory whose stall is not noticed, because no client waits for it or the check is off.
 const inspectTimeout = 2 * time.Second
 
+// fewPartitions can be inspected without delaying requests.
+const fewPartitions = 256
+
 // Inspect is InEachDir for a function that only reads a partition's state in memory. A directory that exceeds
 // inspectTimeout fails, and so it does at once in later calls until look has returned.
 func Inspect[T any](partitions []*Partition, look func(*Partition) (T, error)) []Outcome[T] {
@@ -92,7 +97,11 @@ func Inspect[T any](partitions []*Partition, look func(*Partition) (T, error)) [
 			}()
 		}
 		outcomes := make([]Outcome[T], len(indexes))
+		var work background.Work
 		for n, i := range indexes {
+			if n >= fewPartitions {
+				work.Yield()
+			}
 			outcomes[n].Value, outcomes[n].Err = look(partitions[i])
 		}
 		return outcomes

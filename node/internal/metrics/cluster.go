@@ -29,9 +29,22 @@ func Handler(version string, parts ...prometheus.Collector) http.Handler {
 	})
 	build.Set(1)
 	r.MustRegister(build, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	r.MustRegister(parts...)
+	r.MustRegister(inTurn(parts))
 	page := promhttp.HandlerFor(r, promhttp.HandlerOpts{Registry: r})
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) { background.Run(func() { page.ServeHTTP(w, req) }) })
+}
+
+// inTurn runs collectors one after another. The registry would run them in parallel, and leave no processor for requests.
+type inTurn []prometheus.Collector
+
+// Describe sends nothing, because some of the collectors cannot list their series in advance.
+func (inTurn) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (all inTurn) Collect(ch chan<- prometheus.Metric) {
+	for _, c := range all {
+		c.Collect(ch)
+	}
 }
 
 // Cluster reads what the node knows when it is asked; nothing is

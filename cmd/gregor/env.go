@@ -45,24 +45,40 @@ func envKey(s string) string {
 }
 
 // restoreListenerNames repairs the keys in which envKey has split the name of a listener such as SASL_SSL.
-// They would be unknown, and the listener would lack its security settings.
+// They would be unknown, and the listener would lack its security settings. A key that is valid for a listener stays as it is.
 func restoreListenerNames(sources []config.Source) {
 	v, _ := listenersOf(sources)
 	if v == nil {
 		return
 	}
-	for entry := range strings.SplitSeq(v.String("listener.security.protocol.map"), ",") {
-		name, _, _ := strings.Cut(entry, ":")
-		prefix := "listener.name." + strings.ToLower(strings.TrimSpace(name)) + "."
+	var prefixes []string
+	for name := range protocolsByListener(v.String("listener.security.protocol.map")) {
+		prefixes = append(prefixes, "listener.name."+strings.ToLower(name)+".")
+	}
+	slices.Sort(prefixes)
+	valid := func(key string) bool {
+		return config.BrokerKeyFor(key) != nil && slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+	}
+	for _, prefix := range prefixes {
 		split := strings.NewReplacer("_", ".", "-", ".").Replace(prefix)
 		for _, src := range sources {
 			for i, line := range src.Lines {
-				if rest, ok := strings.CutPrefix(line.Key, split); ok && config.BrokerKeyFor(prefix+rest) != nil {
+				if rest, ok := strings.CutPrefix(line.Key, split); ok && strings.HasPrefix(src.Name, variableSource("")) && !valid(line.Key) && valid(prefix+rest) {
 					src.Lines[i].Key = prefix + rest
 				}
 			}
 		}
 	}
+}
+
+// protocolsByListener reads a listener.security.protocol.map, in upper case.
+func protocolsByListener(text string) map[string]string {
+	protocols := map[string]string{}
+	for entry := range strings.SplitSeq(strings.ToUpper(text), ",") {
+		name, protocol, _ := strings.Cut(entry, ":")
+		protocols[strings.TrimSpace(name)] = strings.TrimSpace(protocol)
+	}
+	return protocols
 }
 
 var lineContinuation = regexp.MustCompile(`\\\r?\n[ \t]*`)

@@ -148,20 +148,68 @@ func checkOneConfig(files []string) error {
 }
 
 // packagedConfigs are where other images keep their own defaults. gregor reads such a file only if the command names it.
-var packagedConfigs = []string{"/etc/kafka/docker/server.properties", "/etc/kafka/server.properties", "/opt/kafka/config/server.properties"}
+var packagedConfigs = []string{
+	"/etc/kafka/docker/server.properties", "/etc/kafka/server.properties", "/etc/kafka/kraft/server.properties",
+	"/opt/kafka/config/server.properties", "/opt/kafka/config/kraft/server.properties",
+	bitnamiMountedDir + "/kraft/server.properties", bitnamiConfigDir + "/kraft/server.properties",
+}
 
-// unreadConfigs warns of the candidates that have settings, and differ from the file in use.
+// unreadConfigs warns of the candidates that have settings or cannot be read, and differ from the file in use.
 func unreadConfigs(environ []string, used string, candidates []string) (warnings []config.Warning) {
 	if !inImage(environ) {
 		return nil
 	}
 	for _, file := range candidates {
-		if src, err := fileSource(file); err == nil && len(src.Lines) > 0 && checkOneConfig([]string{used, file}) != nil {
+		if src, err := fileSource(file); (len(src.Lines) > 0 || err != nil && ifMounted(file) != "") && checkOneConfig([]string{used, file}) != nil {
 			warnings = append(warnings, config.Warning{
 				Key: file, Origin: config.Origin{Level: config.StaticBroker, Source: "the container"},
-				Text: "ignored, including any security settings; mount the file at " + mountedFile,
+				Text: "ignored; mount the file at " + mountedFile,
 			})
 		}
 	}
 	return warnings
+}
+
+// checkUnreadSecurity fails if an unread file protects the broker in a way that the configuration in use does not.
+// It is only for the start: other commands in the container do not know which file the broker uses.
+func checkUnreadSecurity(v *config.Values, environ []string, used string, candidates []string) error {
+	for _, unread := range unreadConfigs(environ, used, candidates) {
+		src, err := fileSource(unread.Key)
+		if err != nil {
+			return err
+		}
+		if lost := lostProtection(v, src); lost != "" {
+			return fmt.Errorf("%s is not read, and the broker would run without its %s; mount the file at %s, or remove it", src.Name, lost, mountedFile)
+		}
+	}
+	return nil
+}
+
+// lostProtection names a security setting that the file has and v lacks, if any. The file need not be a valid configuration.
+func lostProtection(v *config.Values, file config.Source) string {
+	inUse, inFile := map[string]string{}, map[string]string{}
+	for _, s := range v.All() {
+		inUse[s.Name] = s.Value.Raw
+	}
+	for _, line := range file.Lines {
+		inFile[line.Key] = strings.TrimSpace(line.Value)
+	}
+	for key, value := range inFile {
+		if key == "authorizer.class.name" && value != "" && inUse[key] == "" ||
+			strings.HasSuffix(key, "ssl.client.auth") && strings.EqualFold(value, "required") && !strings.EqualFold(inUse[key], value) {
+			return key
+		}
+	}
+	listeners, _ := v.Listeners() // v is valid
+	protocols := protocolsByListener(inFile["listener.security.protocol.map"])
+	for entry := range strings.SplitSeq(strings.ToUpper(inFile["listeners"]), ",") {
+		name, _, _ := strings.Cut(strings.TrimSpace(entry), ":")
+		for _, protection := range []string{"SASL", "SSL"} {
+			has := func(l config.Listener) bool { return strings.Contains(l.Protocol, protection) }
+			if strings.Contains(cmp.Or(protocols[name], name), protection) && !slices.ContainsFunc(listeners, has) {
+				return protection + " listener"
+			}
+		}
+	}
+	return ""
 }

@@ -51,6 +51,8 @@ func TestBitnamisSecurityInputsAreHonoredOrStopTheStart(t *testing.T) {
 		{nil, "KAFKA_TLS_SASL_SSL_CLIENT_AUTH=required", "\nlistener.name.sasl_ssl.ssl.client.auth=required"},
 		{nil, "KAFKA_CFG_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH=required", "\nlistener.name.sasl_ssl.ssl.client.auth=required"},
 		{nil, "KAFKA_CFG_LISTENER_NAME_SASL_SSL_CLIENT_AUTH=required", "\nlistener.name.sasl.ssl.client.auth=required"},
+		{nil, "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=PLAINTEXT:PLAINTEXT,X:SASL_SSL,X_PLAIN:SSL KAFKA_LISTENER_NAME_X_PLAIN_SASL_JAAS_CONFIG=a", ".x.plain.sasl.jaas.config=a"},
+		{map[string]string{"kafka_jaas.conf": kafkaServer}, "KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://:1,PLAINTEXT://:2", "user_shop"},
 		{nil, users, `"user_a"="1"`},
 		{nil, users, "\nlistener.name.controller.sasl.enabled.mechanisms=PLAIN\n"},
 		{map[string]string{"server.properties": "listeners=PLAINTEXT://127.0.0.1:1"}, "KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://a:1", "\nlisteners=PLAINTEXT://127."},
@@ -122,5 +124,31 @@ func TestUnreadConfigIsWarnedOf(t *testing.T) {
 	files := []string{writeFile(t, "used", "a=1"), writeFile(t, "unread", "b=1"), writeFile(t, "empty", "# no keys")}
 	if got := unreadConfigs(bitnamiContainer(t, nil, ""), files[0], files); len(got) != 1 || got[0].Key != files[1] {
 		t.Error(got)
+	}
+}
+
+func TestUnreadSecurityStopsTheStart(t *testing.T) {
+	t.Parallel()
+	environ := bitnamiContainer(t, nil, "KAFKA_LISTENERS=PLAINTEXT://:1,SSL://:2")
+	v, _, err := readConfig("", nil, environ)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const protocols = "listener.security.protocol.map=A:PLAINTEXT,B:SASL_SSL\n"
+	for text, stops := range map[string]bool{
+		"listeners=SASL_PLAINTEXT://:1": true, protocols + "listeners=A://:1, b://:2": true, "authorizer.class.name=x": true, "ssl.client.auth=required": true,
+		protocols + "listeners=A://:1": false, "listeners=SSL://:1": false, "authorizer.class.name=": false,
+	} {
+		if err := checkUnreadSecurity(v, environ, "", []string{writeFile(t, "unread", text)}); (err != nil) != stops {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestStraySemicolonInAJAASFileIsWarnedOf(t *testing.T) {
+	t.Parallel()
+	_, warnings, err := readConfig("", nil, bitnamiContainer(t, map[string]string{"kafka_jaas.conf": `KafkaServer { M required user_a="1"; user_b="2"; };`}, ""))
+	if err != nil || len(warnings) != 1 || !strings.HasPrefix(warnings[0].Text, "user_b ") {
+		t.Error(warnings, err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -58,6 +59,27 @@ func loginSource(path string, sources []config.Source) (config.Source, error) {
 		}
 	}
 	return src, nil
+}
+
+// bitnamiMechanisms is the default of Bitnami's image. Kafka's default is GSSAPI.
+func bitnamiMechanisms() config.Source {
+	return config.Source{Name: "the image", Lines: []config.Line{{Key: "sasl.enabled.mechanisms", Value: "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"}}}
+}
+
+// strayLoginOptions warns of options that a semicolon has cut off from their login module.
+func strayLoginOptions(path string) (warnings []config.Warning) {
+	sections, _ := readLogins(path) // loginSource reports the errors of a file that is needed
+	for _, section := range slices.Sorted(maps.Keys(sections)) {
+		for _, entry := range sections[section] {
+			if option, _, ok := strings.Cut(entry, "="); ok && !strings.Contains(option, " ") {
+				warnings = append(warnings, config.Warning{
+					Key: section, Origin: config.Origin{Level: config.StaticBroker, Source: path},
+					Text: option + " and the options after it are ignored; remove the semicolon before it",
+				})
+			}
+		}
+	}
+	return warnings
 }
 
 // clientLogin is the entry of a JAAS file by which tools log in.

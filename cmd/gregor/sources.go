@@ -65,6 +65,9 @@ func buildConfig(files []config.Source, overrides, environ []string) (*config.Va
 	}
 	restoreListenerNames(sources)
 	if path := loginFile(environ); path != "" {
+		if len(users.all()) == 0 && slices.Contains(bitnamiFiles(environ, "kafka_jaas.conf"), path) {
+			sources = append([]config.Source{bitnamiMechanisms()}, sources...)
+		}
 		logins, err := loginSource(path, sources)
 		if err != nil {
 			return nil, nil, err
@@ -84,7 +87,7 @@ func buildConfig(files []config.Source, overrides, environ []string) (*config.Va
 	if err != nil {
 		return nil, warnings, fmt.Errorf("configuration:\n  %s", strings.ReplaceAll(err.Error(), "\n", "\n  "))
 	}
-	return values, append(warnings, ignoredInputs(environ)...), checkPlaintextAllowed(values, environ)
+	return values, slices.Concat(warnings, ignoredInputs(environ), strayLoginOptions(loginFile(environ))), checkPlaintextAllowed(values, environ)
 }
 
 func environmentSources(environ []string, files []config.Source) (sources []config.Source, _ error) {

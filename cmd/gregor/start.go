@@ -60,6 +60,9 @@ func runStart(ctx context.Context, logTo io.Writer, file string, overrides []str
 	if err != nil {
 		return err
 	}
+	if err := checkUnreadSecurity(values, os.Environ(), file, packagedConfigs); err != nil {
+		return err
+	}
 	useMilliseconds()
 	log, gate, err := newLogger(logTo, values)
 	if err != nil {

@@ -59,7 +59,9 @@ async function useSchemas(page) {
 
 async function addAccess(page, user) {
   await submit(page, "/access/user", { "#user": user, "#password": "secret", "#again": "secret" }, "Set", /password was set/);
-  await submit(page, "/access/acl", { "#principal": user, "[value=read]": true, "#name": "orders" }, "Add", /ACLs were added/);
+  const suspect = user === attack; // the name begins with a quote
+  await submit(page, "/access/acl", { "#principal": user, "[value=read]": true, "#name": "orders" }, "Add", suspect ? /Check this ACL/ : /ACLs were added/);
+  if (suspect) await submit(page, "", { "[name=unchecked]": true }, "Add", /ACLs were added/);
   await submit(page, "/access/quota", { "#user": user, "#value": "1000000" }, "Set", /producer_byte_rate = 1000000/);
 }
 

@@ -50,6 +50,8 @@ func Principal(principal string, misspelt func(string) bool) Problem {
 		return likely("write one ACL for each user")
 	case name[0] == '"' || name[0] == '\'':
 		return likely("the quotes are part of the name")
+	case name != "ANONYMOUS" && strings.EqualFold(name, "ANONYMOUS"):
+		return likely("a client that has not authenticated is User:ANONYMOUS")
 	case name != "*" && strings.HasSuffix(name, "*"):
 		return likely("only User:* is a wildcard")
 	}
@@ -58,7 +60,10 @@ func Principal(principal string, misspelt func(string) bool) Problem {
 
 // Host is the part of Check for the host. Brokers check ranges themselves.
 func Host(host string) Problem {
-	if _, err := netip.ParseAddr(host); err != nil && host != "*" && !strings.Contains(host, "/") {
+	switch address, err := netip.ParseAddr(host); {
+	case address.IsUnspecified():
+		return Problem{fmt.Sprintf("the host %q matches no client: * stands for all hosts", host), true}
+	case err != nil && host != "*" && !strings.Contains(host, "/"):
 		return Problem{fmt.Sprintf("the host %q matches no client: it has to be an IP address, a range or *", host), true}
 	}
 	return Problem{}
@@ -87,7 +92,7 @@ func operation(acl kmsg.CreateACLsRequestCreation) Problem {
 	if acl.Operation == kmsg.ACLOperationAll || slices.Contains(Operations[acl.ResourceType], acl.Operation) {
 		return Problem{}
 	}
-	return Problem{Text: fmt.Sprintf("%s is not among the operations of the resource type %s", acl.Operation, acl.ResourceType)}
+	return Problem{Text: fmt.Sprintf("%s is not among the operations of the resource type %s", OperationName(acl.Operation), acl.ResourceType)}
 }
 
 // Operations are the operations that there are on a resource, besides all.
@@ -110,3 +115,11 @@ var Operations = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
 
 // TwoPhaseCommit has no name in kmsg yet.
 const TwoPhaseCommit kmsg.ACLOperation = 15
+
+// OperationName is the operation's String, and also knows TwoPhaseCommit.
+func OperationName(o kmsg.ACLOperation) string {
+	if o == TwoPhaseCommit {
+		return "TWO_PHASE_COMMIT"
+	}
+	return o.String()
+}

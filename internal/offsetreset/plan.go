@@ -33,6 +33,8 @@ type Request[P Partition[P]] struct {
 	Targets map[P]Target
 	// Committed has all offsets that the group has in these partitions.
 	Committed map[P]int64
+	// ShareLag has the lags of a share group. Its committed offset is its position only if all later records count as lag.
+	ShareLag map[P]int64
 }
 
 // All gives each partition the same target.
@@ -97,6 +99,10 @@ func (r Request[P]) Plan(lookup Lookup[P]) ([]Change[P], error) {
 			c.Old = old
 		} else if to.Kind == Shift {
 			return nil, &ShiftError{p.String()}
+		}
+		if lag, ok := r.ShareLag[p]; ok && to.Kind == Shift && lag != found[latest][p]-c.Old {
+			return nil, fmt.Errorf("The share group may have acknowledged records after its start offset %d in %s, "+
+				"so it has no position to move from. Choose an offset or a time.", c.Old, p)
 		}
 		c.Wanted, c.New = to.In(Log{Start: found[earliest][p], End: found[latest][p], AtTime: found[to.Timestamp()][p], Committed: c.Old})
 		changes[i] = c

@@ -37,3 +37,16 @@ func TestPlan(t *testing.T) {
 		}
 	}
 }
+
+func TestShareGroupShiftsOnlyFromAKnownPosition(t *testing.T) {
+	var p partition
+	for lag, known := range map[int64]bool{200: true, 50: false, None: false} {
+		r := Request[partition]{Targets: All([]partition{p}, Target{Kind: Shift, N: 1}), Committed: map[partition]int64{p: 0}, ShareLag: map[partition]int64{p: lag}}
+		_, err := r.Plan(func(_ []partition, timestamp int64) (map[partition]int64, error) {
+			return map[partition]int64{p: map[int64]int64{-1: 200}[timestamp]}, nil
+		})
+		if (err == nil) != known {
+			t.Errorf("lag %d: %v", lag, err)
+		}
+	}
+}

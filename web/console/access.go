@@ -66,7 +66,7 @@ func (v *visit) acls(query string) ([]aclRow, error) {
 	var rows []aclRow
 	for _, r := range resp.Resources {
 		for _, a := range r.ACLs {
-			row := aclRow{a.Principal, a.Host, words(a.Operation.String()), words(a.PermissionType.String()), words(r.ResourceType.String()), words(r.ResourcePatternType.String()), r.ResourceName}
+			row := aclRow{a.Principal, a.Host, wordOf(a.Operation), words(a.PermissionType.String()), words(r.ResourceType.String()), words(r.ResourcePatternType.String()), r.ResourceName}
 			if contains(row.Principal, query) || contains(row.Name, query) {
 				rows = append(rows, row)
 			}

@@ -27,7 +27,7 @@ var (
 	aclOperations = []kmsg.ACLOperation{
 		kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationCreate, kmsg.ACLOperationDelete,
 		kmsg.ACLOperationAlter, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs, kmsg.ACLOperationIdempotentWrite,
-		kmsg.ACLOperationClusterAction, kmsg.ACLOperationCreateTokens, kmsg.ACLOperationDescribeTokens, kmsg.ACLOperationAll,
+		kmsg.ACLOperationClusterAction, kmsg.ACLOperationCreateTokens, kmsg.ACLOperationDescribeTokens, aclcheck.TwoPhaseCommit, kmsg.ACLOperationAll,
 	}
 	aclPatterns    = []kmsg.ACLResourcePatternType{kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLResourcePatternTypePrefixed}
 	aclPermissions = []kmsg.ACLPermissionType{kmsg.ACLPermissionTypeAllow, kmsg.ACLPermissionTypeDeny}
@@ -38,9 +38,16 @@ var (
 	quotaEntities   = []string{"user", "client-id", "ip"}
 )
 
+func wordOf(choice fmt.Stringer) string {
+	if operation, ok := choice.(kmsg.ACLOperation); ok {
+		return words(aclcheck.OperationName(operation))
+	}
+	return words(choice.String())
+}
+
 func wordsOf[T fmt.Stringer](choices []T) (all []string) {
 	for _, c := range choices {
-		all = append(all, words(c.String()))
+		all = append(all, wordOf(c))
 	}
 	return all
 }
@@ -185,10 +192,15 @@ func (v *visit) alterCredentials(req *kmsg.AlterUserSCRAMCredentialsRequest) err
 // quotaEntity reads whom a quota is for. An entity's name is in the field of its type, and the field
 // "every" lists the types whose default is meant.
 func (v *visit) quotaEntity() (entity []kmsg.AlterClientQuotasRequestEntryEntity, err error) {
+	setting := !v.Form.Has("remove") // a quota with any name can be removed
 	for _, kind := range quotaEntities {
 		switch name, every := v.trimmed(kind), slices.Contains(v.Form["every"], kind); {
 		case every && name != "":
 			return nil, fmt.Errorf("A quota is for one %[1]s or for every %[1]s.", kind)
+		case setting && name == "*":
+			return nil, fmt.Errorf("Quotas have no wildcards. Leave the name empty, and choose every %s.", kind)
+		case setting && kind == "user" && strings.HasPrefix(name, "User:"):
+			return nil, errors.New("A quota takes the user’s name without “User:”.")
 		case every:
 			entity = append(entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: kind})
 		case name != "":

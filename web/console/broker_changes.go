@@ -58,6 +58,9 @@ func settingMode(mode metadata.BrokerMode, confirmation string) func(v *visit) (
 		if err != nil {
 			return "", err
 		}
+		if v.Form.Has("shown") && v.FormValue("shown") != string(b.Mode) && b.Mode != mode {
+			return "", errors.New("The broker’s mode has changed since the page was loaded.")
+		}
 		if mode == metadata.ModeDrain {
 			check, err := v.checkDrain(b.ID)
 			if err != nil {

@@ -188,9 +188,13 @@ func TestPlainValue(t *testing.T) {
 
 func TestFormsReportInputThatMissesItsTarget(t *testing.T) {
 	_, s := newChangeable(t)
-	for _, odd := range []string{"name=pay*", "name=*&pattern=prefixed", "principal=user:bob", "principal=bob,+eve", "host=localhost"} {
+	for _, odd := range []string{"name=pay*", "name=*&pattern=prefixed", "principal=user:bob", "principal=bob,+eve", "host=localhost", "host=0.0.0.0", "principal=anonymous"} {
 		submits(t, s, "/ui/access/acl", odd+"&principal=bob&permission=deny&operation=all&type=topic&name=pay&pattern=literal", "Check this ACL")
 	}
+	shows(t, s, "/ui/access/acl", "two phase commit")
+	submits(t, s, "/ui/access/quota", "user=*&key=producer_byte_rate&value=1", "no wildcards")
+	submits(t, s, "/ui/access/quota", "user=User:bob&key=producer_byte_rate&value=1", "name without")
+	submits(t, s, "/ui/brokers/1/maintain", "shown=drain", "mode has changed")
 	shows(t, s, "/ui/group/reset?id=billing&to=time&value=2099-01-01+00:00", "is in the future")
 	shows(t, s, "/ui/group/reset?id=billing&to=offset&value=99999999999", "is outside the log")
 }

@@ -109,9 +109,13 @@ func (v *visit) plan(g groupRow, choose func(read []protocol.TopicPartition) (re
 	if err != nil {
 		return nil, err
 	}
-	r := offsetreset.Request[protocol.TopicPartition]{Committed: map[protocol.TopicPartition]int64{}}
+	r := offsetreset.Request[protocol.TopicPartition]{Committed: map[protocol.TopicPartition]int64{}, ShareLag: map[protocol.TopicPartition]int64{}}
 	for p, at := range places[g.Name] {
-		r.Committed[protocol.TopicPartition{Topic: p.Topic, Partition: p.ID}] = at.Offset
+		tp := protocol.TopicPartition{Topic: p.Topic, Partition: p.ID}
+		r.Committed[tp] = at.Offset
+		if g.Kind == "share" {
+			r.ShareLag[tp] = at.Lag
+		}
 	}
 	if r.Targets, err = choose(slices.Collect(maps.Keys(r.Committed))); err != nil {
 		return nil, err

@@ -36,6 +36,7 @@ var (
 	stricterForGroups = []string{
 		`^--delete.* --dry-run`, `(--(to-offset|shift-by|to-datetime|by-duration|from-file) \S+.*){2}`, `--to-datetime (' |2020-13)`,
 		`no-(offset|partition)\.csv`, `orders:0: `, `^--delete-offsets.* --(from-file|all-topics|(input-)?topic '')`,
+		`twice\.csv`, `--all-(input-)?topics.* --(input-)?topic `, `--(input-)?topic .*--all-(input-)?topics`,
 	}
 	// Kafka's tools fail if a partition is named twice.
 	lenientForGroups = []string{`topic orders:0 .*topic orders:0`}
@@ -86,6 +87,8 @@ var oddTools = []oddTool{
 		others: "--list --cluster --consumer --idempotent --principal User:alice --delegation-token token --user-principal User:carol",
 		literal: endings("--remove --force --topic orders ", "--operation Write", "--allow-host 127.0.0.2", "--principal User:alice", "--producer",
 			"--allow-principal User:", "--allow-principal User:alice --operation Any", "--resource-pattern-type any", "--resource-pattern-type match"),
+		// Without a principal, Kafka's tool ignores these options and removes all ACLs of the resource.
+		stricter: []string{`^--remove --force (--topic orders )?--(operation|(allow|deny)-host|producer|consumer)`},
 	},
 	{
 		name: "kafka-consumer-groups",

@@ -15,6 +15,9 @@ import (
 	"github.com/gregor-broker/gregor/internal/aclcheck"
 )
 
+// Without one of principalOptions, a removal takes all ACLs of its resources.
+var principalOptions = []string{"allow-principal", "deny-principal"}
+
 var aclsTool = tool{
 	name:  "kafka-acls",
 	does:  "List, add and remove ACLs",
@@ -33,14 +36,14 @@ var aclsTool = tool{
 		{name: "delegation-token", value: "token", about: "A delegation token."},
 		{name: "user-principal", value: "user", about: "A user for whom others may create delegation tokens."},
 		{name: "resource-pattern-type", value: "type", initial: "LITERAL", about: "literal or prefixed; to list or remove also any or match."},
-		{name: "operation", value: "operation", initial: "All", about: "The operation to allow or deny, such as Read."},
+		{name: "operation", narrows: principalOptions, value: "operation", initial: "All", about: "The operation to allow or deny, such as Read."},
 		{name: "allow-principal", value: "User:name", about: "The principal to allow."},
 		{name: "deny-principal", value: "User:name", about: "The principal to deny."},
-		{name: "allow-host", value: "host", about: "The address from which --allow-principal is allowed; all addresses by default."},
-		{name: "deny-host", value: "host", about: "The address from which --deny-principal is denied; all addresses by default."},
+		{name: "allow-host", narrows: principalOptions, value: "host", about: "The address from which --allow-principal is allowed; all addresses by default."},
+		{name: "deny-host", narrows: principalOptions, value: "host", about: "The address from which --deny-principal is denied; all addresses by default."},
 		{name: "principal", value: "User:name", optional: true, about: "List only the ACLs of this principal."},
-		{name: "producer", about: "The ACLs that a producer needs for --topic and --transactional-id."},
-		{name: "consumer", about: "The ACLs that a consumer needs for --topic and --group."},
+		{name: "producer", narrows: principalOptions, about: "The ACLs that a producer needs for --topic and --transactional-id."},
+		{name: "consumer", narrows: principalOptions, about: "The ACLs that a consumer needs for --topic and --group."},
 		{name: "idempotent", about: "With --producer: idempotent writes."},
 		{name: "force", about: "Remove ACLs without asking for confirmation."},
 	},
@@ -77,7 +80,7 @@ type rule struct {
 }
 
 func (r rule) String() string {
-	return fmt.Sprintf("(principal=%s, host=%s, operation=%s, permissionType=%s)", r.principal, r.host, operationName(r.operation), r.permission)
+	return fmt.Sprintf("(principal=%s, host=%s, operation=%s, permissionType=%s)", r.principal, r.host, aclcheck.OperationName(r.operation), r.permission)
 }
 
 // rules are those of a resource.
@@ -259,13 +262,6 @@ func (c *call) needed(kind kmsg.ACLResourceType) (out []kmsg.ACLOperation) {
 	}
 	slices.Sort(out)
 	return slices.Compact(out)
-}
-
-func operationName(o kmsg.ACLOperation) string {
-	if o == aclcheck.TwoPhaseCommit {
-		return "TWO_PHASE_COMMIT"
-	}
-	return o.String()
 }
 
 func parseOperation(name string) (kmsg.ACLOperation, error) {

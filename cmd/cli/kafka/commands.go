@@ -61,6 +61,9 @@ func (c *call) parseCommands() (name string, _ *options, err error) {
 			fmt.Fprintln(c.Out, release)
 			return "", nil, nil
 		}
+		if spec.value == "" && given && (value == "" || meansOff(value)) {
+			return "", nil, wrong("argument %s: takes no value; to turn it off, leave it out", spec.flags())
+		}
 		if spec.value != "" && !given {
 			if len(args) == 0 || looksLikeOption(args[0]) && o.means(args[0]) {
 				return "", nil, wrong("argument %s: expected one argument", spec.flags())

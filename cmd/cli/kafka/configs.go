@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/config"
 )
 
 var configsTool = tool{
@@ -59,8 +60,27 @@ func configsFailed(c *call, err error) int {
 		fmt.Fprintln(c.Err, message(err))
 		return 1
 	}
-	fmt.Fprintf(c.Err, "Error while executing config command with args '%s'\n%s\n", strings.Join(c.args, " "), thrown(executionFailed(err)))
+	fmt.Fprintf(c.Err, "Error while executing config command with args '%s'\n%s\n", withoutSecrets(c.args), thrown(executionFailed(err)))
 	return 1
+}
+
+// secretWords finds the secrets of SCRAM and of plug-ins, whose keys package config does not know.
+var secretWords = regexp.MustCompile(`(?i)(scram-|passw|secret|token|credential).*=`)
+
+// withoutSecrets joins the arguments, and hides each that sets a secret.
+func withoutSecrets(args []string) string {
+	sensitive := func(word string) bool {
+		key := config.BrokerKeyFor(strings.TrimSpace(word))
+		return key != nil && key.Sensitive()
+	}
+	shown := slices.Clone(args)
+	for i, arg := range args {
+		words := strings.FieldsFunc(arg, func(r rune) bool { return r == ',' || r == '=' })
+		if secretWords.MatchString(arg) || strings.Contains(arg, "=") && slices.ContainsFunc(words, sensitive) {
+			shown[i] = "[hidden]"
+		}
+	}
+	return strings.Join(shown, " ")
 }
 
 // entity is what a configuration belongs to. An empty name stands for the default.
@@ -301,6 +321,12 @@ func alterConfigs(ctx context.Context, c *call, admin *cli.Admin, t *target) err
 	switch e.kind {
 	case "users", "clients", "ips":
 		return alterQuotas(ctx, admin, t, add, remove)
+	case "brokers":
+		for _, key := range slices.Sorted(maps.Keys(add)) {
+			if config.TopicKey(key) != nil && config.BrokerKeyFor(key) == nil { // brokers store any key, as it may be a plug-in's
+				return wrongArgument("%s is a topic setting, and has no effect on a broker. Use the broker's name for it, such as log.retention.ms for retention.ms.", key)
+			}
+		}
 	case "broker-loggers":
 		found, err := entityConfigs(ctx, admin, []entity{e})
 		if err != nil {

@@ -132,7 +132,7 @@ func setPasswords(ctx context.Context, admin *cli.Admin, user string, add map[st
 	for _, name := range slices.Sorted(maps.Keys(add)) {
 		m := credential.FindStringSubmatch(add[name])
 		if m == nil {
-			return wrongArgument("Invalid credential property %s=%s", strings.ReplaceAll(name, "-", "_"), add[name])
+			return wrongArgument("Invalid credential property %s=[hidden]; the form is [iterations=4096,password=...]", strings.ReplaceAll(name, "-", "_"))
 		}
 		iterations := int64(4096)
 		if m[1] != "" && m[1] != "-1" {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 )
@@ -135,16 +136,26 @@ func (k groupKind) report(c *call, err error) {
 
 // undeletable says why groups may not be deleted. The request itself takes groups of any kind.
 func (k groupKind) undeletable(ctx context.Context, admin *cli.Admin, ids []string) (map[string]error, error) {
-	groups, err := admin.Groups(ctx, []string{k.name}, nil)
-	states, refused := map[string]string{}, map[string]error{}
+	groups, err := admin.Groups(ctx, nil, nil)
+	listed, refused := map[string]kmsg.ListGroupsResponseGroup{}, map[string]error{}
 	for _, g := range groups {
-		states[g.Group] = g.GroupState
+		listed[g.Group] = g
 	}
+	var unlisted []string
 	for _, id := range ids {
-		if state, ok := states[id]; !ok {
-			refused[id] = k.stranger(id)
-		} else if state != "Empty" {
+		switch g, ok := listed[id]; {
+		case !ok:
+			refused[id], unlisted = k.stranger(id), append(unlisted, id)
+		case !strings.EqualFold(g.GroupType, k.name): // Kafka's text, but the group does not count as gone
+			refused[id] = &exception{class(k.stranger(id)), message(k.stranger(id))}
+		case g.GroupState != "Empty":
 			refused[id] = said(kerr.NonEmptyGroup, fmt.Sprintf("%s group '%s' is not EMPTY.", capitalized(k.name), id))
+		}
+	}
+	// The list lacks the groups that the user may not describe.
+	for id, g := range admin.DescribeConsumerGroups(ctx, unlisted) {
+		if g.Err != nil && !errors.Is(g.Err, kerr.GroupIDNotFound) {
+			refused[id] = g.Err
 		}
 	}
 	return refused, err

@@ -251,6 +251,8 @@ type resetTargets = map[cli.TopicPartition]offsetreset.Target
 func (c *call) resetTargets(ctx context.Context, admin *cli.Admin, id string, committed map[cli.TopicPartition]kadm.Offset) (_ resetTargets, err error) {
 	var spots []cli.TopicPartition
 	switch {
+	case c.given("all-topics", "topic") == 2:
+		return nil, misused("A reset is either for all topics or for the named topics. Leave out one of the two options.")
 	case c.has("all-topics"):
 		spots = slices.Collect(maps.Keys(committed))
 		if len(spots) == 0 && c.given("all-groups", "from-file") == 0 {

@@ -57,3 +57,19 @@ func TestUnusedAndEmptyInputIsReported(t *testing.T) {
 	sh.expect(0, tool+"--from-file DIR/more.csv --topic orders:1", `"g " are skipped`, "does not limit")
 	sh.expect(1, "kafka-configs SERVER --alter --topic orders --add-config-file=", "add-config-file")
 }
+
+func TestChangeUsesAllOfItsCommandLine(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t, brokertest.Start(t))
+	sh.expect(0, "kafka-topics SERVER, BROKER --create --if-not-exists=true --topic t && echo done", "ignored", "Created")
+	sh.expect(0, "kafka-topics SERVER --describe --topic t u", "ignored")
+	sh.expect(1, "kafka-configs SERVER --alter --topic t --add-config retention.bytes=-1, retention.ms=-1", "another word")
+	sh.expect(1, "kafka-configs SERVER --alter --broker-defaults --add-config retention.ms=-1", "is a topic setting")
+	const reset = "kafka-consumer-groups SERVER --group g --reset-offsets --topic t --to-latest --execute"
+	for _, odd := range []string{"=false", "=", " false", " --all-topics"} {
+		sh.expect(1, reset+odd, "eave")
+	}
+	sh.expect(1, "kafka-features SERVER downgrade --feature group.version=0 --unsafe=false", "takes no value")
+	sh.file("topics.json", `{"topics":[{"topic":"t"}]}`)
+	sh.expect(1, "kafka-reassign-partitions SERVER --verify --reassignment-json-file DIR/topics.json", "lists topics")
+}

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -26,8 +27,10 @@ type option struct {
 	// separator splits an argument into several, where it is not 0.
 	separator rune
 	// with names the options of which one has to be there, too.
-	with  []string
-	about string
+	with []string
+	// narrows names the options of which a removal needs one for this option to have an effect.
+	narrows []string
+	about   string
 }
 
 // optionFault is what Kafka's parser throws.
@@ -43,23 +46,29 @@ type options struct {
 	order []string
 	// count is the number of arguments of all kinds.
 	count int
+	// unused has the words that are neither an option nor a value.
+	unused []unusedWord
 }
 
 // parseOptions reads arguments as Kafka's tools do, with joptsimple: --name value,
-// --name=value, with one dash too, and no abbreviations. What is no option is left
-// alone, as they do.
+// --name=value, with one dash too, and no abbreviations. They drop all other words;
+// checkUnused says where that is an error here.
 func parseOptions(known []option, args []string) (*options, error) {
 	known = append(slices.Clip(known), option{name: "help", about: "Print usage information."}, option{name: "version", about: "Display Kafka version."})
 	o := &options{known: known, values: map[string][]string{}, count: len(args)}
+	var previous *option
 	for len(args) > 0 {
 		arg := args[0]
 		args = args[1:]
 		if arg == "--" {
+			o.skip(strings.Join(args, " "), nil)
 			break
 		}
 		text, long := strings.CutPrefix(arg, "--")
 		if !long {
 			if len(arg) < 2 || arg[0] != '-' {
+				o.skip(arg, previous)
+				previous = nil
 				continue
 			}
 			text = arg[1:]
@@ -74,9 +83,12 @@ func parseOptions(known []option, args []string) (*options, error) {
 			first, _ := firstRune(text)
 			return nil, optionFault("UnrecognizedOptionException", "%s is not a recognized option", first)
 		}
-		o.order = append(o.order, name)
+		o.order, previous = append(o.order, name), spec
 		switch {
 		case spec.value == "":
+			if given {
+				o.skip(cmp.Or(value, "false"), spec)
+			}
 			o.values[name] = append(o.values[name], "")
 			continue
 		case given:
@@ -95,7 +107,7 @@ func parseOptions(known []option, args []string) (*options, error) {
 		}
 		o.values[name] = append(o.values[name], spec.split(value)...)
 	}
-	return o, o.available()
+	return o, cmp.Or(o.available(), o.checkUnused())
 }
 
 func firstRune(s string) (string, string) {

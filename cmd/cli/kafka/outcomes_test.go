@@ -90,6 +90,7 @@ func TestShareConsumerVerdicts(t *testing.T) {
 	sh.expect(1, unprintable)
 	sh.expect(0, take+"--reject", "Delivery:2\tb\n")
 	sh.expect(0, unprintable+"--release --reject-message-on-error", "rejecting this message")
+	sh.expect(0, "kafka-share-groups SERVER --group console-share-consumer --topic jobs --reset-offsets --to-current --execute")
 	sh.expect(0, take, "Delivery:1\td\n")
 }
 
@@ -168,4 +169,28 @@ func TestLostOutputFails(t *testing.T) {
 			t.Errorf("%v: exit code %d, want %d", err, got, want)
 		}
 	}
+}
+
+func TestErrorsTellTheOutcomeAndNoSecret(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t, brokertest.With("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+		brokertest.With("allow.everyone.if.no.acl.found", "true"))
+	b.CreateTopic("a1", 1)
+	b.CreateTopic("a2", 3)
+	sh := newShell(t, b)
+	sh.expect(1, "kafka-topics SERVER --alter --topic a.* --partitions 2", "Applied: a1. Not applied: a2.")
+	for _, line := range []string{
+		"--user a --add-config SCRAM-SHA-256=[password=hunter2],SCRAM-SHA-512=[password=hunter2]", "--user a --add-config SCRAM-SHA-256=[pasword=hunter2]",
+		"--broker 1 --add-config=node.id=2,ssl.keystore.key=hunter2",
+	} {
+		if out := sh.expect(1, "kafka-configs SERVER --alter "+line); strings.Contains(out, "hunter2") {
+			t.Error(out)
+		}
+	}
+	sh.expect(0, "kafka-share-groups SERVER --group s --topic a1 --reset-offsets --to-earliest --execute")
+	sh.expect(0, "kafka-share-groups SERVER --delete --group absent")
+	sh.expect(1, "kafka-streams-groups SERVER --delete --group s")
+	sh.expect(0, "kafka-acls SERVER --add --group s --cluster --allow-principal User:admin")
+	sh.await("kafka-acls SERVER --list", "ClusterAuthorizationException")
+	sh.expect(1, "kafka-share-groups SERVER --delete --group s")
 }

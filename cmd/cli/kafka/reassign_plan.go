@@ -95,6 +95,9 @@ func readPlacement(text []byte) (placement, error) {
 	if err != nil {
 		return out, err
 	}
+	if len(file.Partitions) == 0 && len(file.Topics) > 0 {
+		return out, commandFailed("Partition reassignment list cannot be empty: this file lists topics, and is the input of --generate")
+	}
 	if twice := repeated(file.partitions()); len(twice) > 0 {
 		return out, commandFailed("Partition reassignment contains duplicate topic partitions: %s", separated(twice, ","))
 	}

@@ -57,7 +57,9 @@ func TestAsRecorded(t *testing.T) {
 			var out, errOut bytes.Buffer
 			s := &cli.Session{In: strings.NewReader(in), Out: &out, Err: &errOut, Properties: properties, Storage: directories{}}
 			code := asKafkaEnds(t, d, kafka.Run(t.Context(), s, args[0], args[1:]))
-			return normal(t, d.HasArg("sorted"), out.String(), errOut.String(), code, b.Addr(), dir)
+			// Unlike gregor's kafka-configs, Kafka's repeats a password in its error.
+			errText := strings.Replace(errOut.String(), "--add-config [hidden]", "--add-config "+args[len(args)-1], 1)
+			return normal(t, d.HasArg("sorted"), out.String(), errText, code, b.Addr(), dir)
 		})
 	})
 }

@@ -191,6 +191,7 @@ func (c *call) begin() error {
 		fmt.Fprintln(c.Out, release)
 		return status(0)
 	}
+	c.warnOfUnused()
 	return nil
 }
 

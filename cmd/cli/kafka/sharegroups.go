@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -91,8 +92,15 @@ func resetShareOffsets(ctx context.Context, c *call, admin *cli.Admin) error {
 	}
 	offsets, err := c.newOffsets(ctx, admin, id, current)
 	c.warnOfSkippedGroups([]string{id})
-	if err == nil && len(offsets) > 0 && c.has("execute") {
-		err = c.commitError(id, reset.CommitShare(ctx, admin, id, offsets))
+	moved := maps.Clone(offsets)
+	if c.has("to-current") { // Storing a start offset again would discard the acknowledgements after it.
+		maps.DeleteFunc(moved, func(tp cli.TopicPartition, offset int64) bool {
+			old, ok := current[tp]
+			return ok && old.At == offset
+		})
+	}
+	if err == nil && len(moved) > 0 && c.has("execute") {
+		err = c.commitError(id, reset.CommitShare(ctx, admin, id, moved))
 	}
 	switch {
 	case err != nil:

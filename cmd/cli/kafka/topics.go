@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/outcome"
 )
 
 var topicsTool = tool{
@@ -350,12 +351,17 @@ func alterTopic(ctx context.Context, c *call, admin *cli.Admin) error {
 	if err != nil {
 		return err
 	}
+	var tally outcome.Tally
 	for _, t := range resp.Topics {
-		if err := cli.Refusal(t.ErrorCode, t.ErrorMessage); err != nil {
-			return err
+		tally.Add(t.Topic, kerr.ErrorForCode(t.ErrorCode))
+		if err == nil {
+			err = cli.Refusal(t.ErrorCode, t.ErrorMessage)
 		}
 	}
-	return nil
+	if result := tally.Err(); outcome.Of(result) == outcome.PartlyDone {
+		c.complain("%s", outcome.Explain("Error: Only some topics got more partitions", result))
+	}
+	return err
 }
 
 func deleteTopics(ctx context.Context, c *call, admin *cli.Admin) error {

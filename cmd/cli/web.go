@@ -29,9 +29,6 @@ type Web struct {
 	clusterID string
 	// guessed says that the user has not named this HTTP address.
 	guessed bool
-	// local, if set, is the same cluster's HTTP port on this machine. It gets the requests that the Kafka listener denies
-	// because the client is not on a loopback address, or has not sent its password.
-	local *Web
 }
 
 // WebError is a broker's rejection of an HTTP request.
@@ -156,8 +153,6 @@ func (w *Web) Do(ctx context.Context, method, path string, body, answer any) err
 		return nil
 	case answer != nil && resp.StatusCode == http.StatusOK:
 		return d.Decode(answer)
-	case w.local != nil && (resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden && w.local.LogsIn()):
-		return w.local.Do(ctx, method, path, body, answer)
 	}
 	var refusal struct{ Error string }
 	_ = d.Decode(&refusal) // the status says enough where there is no JSON

@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/internal/admincall"
 )
 
@@ -27,14 +28,14 @@ type WebTarget struct {
 	Properties Properties
 	// DefaultServers says that the user has not named the bootstrap servers.
 	DefaultServers bool
-	// LocalHTTPAddress is the http.address on this machine that a command line without an address may also mean, if any.
+	// LocalHTTPAddress is the http.address on this machine that a command line without an address means if gregor responds there.
 	LocalHTTPAddress string
 	// HTTPAddress is the http.address that the user has named, if any.
 	HTTPAddress string
 }
 
-// OpenWeb returns a client for the administrative routes of the bootstrap servers' cluster. It uses Kafka connections, unless the
-// user has named an HTTP address or only HTTP works. A password leaves this machine in clear only for an address that the user has named.
+// OpenWeb returns a client for a cluster's administrative routes. It chooses one route before any request is sent: the named HTTP address,
+// or else the local one, or else the bootstrap servers. It fails if the HTTP address and the servers may belong to different clusters.
 func (s *Session) OpenWeb(ctx context.Context, target WebTarget) (*Web, error) {
 	props, err := s.resolve(target.Properties)
 	if err != nil {
@@ -52,9 +53,9 @@ func (s *Session) OpenWeb(ctx context.Context, target WebTarget) (*Web, error) {
 		c, err = kafka.connect(ctx, func(*brokerConn) error { return nil })
 	}
 	if err != nil {
-		// Named servers that do not respond may be another gregor cluster. Servers that are not gregor are usually the source of a link.
-		if target.LocalHTTPAddress != "" && (target.DefaultServers || errors.Is(err, errNotGregor)) {
-			if w, err := s.guessedWeb(ctx, target.LocalHTTPAddress, props, ""); err == nil {
+		// Servers that are not gregor are usually the source of a link. Others that fail may be another gregor cluster.
+		if target.LocalHTTPAddress != "" && (target.DefaultServers || errors.Is(err, errNotGregor) || logsInOnlyOverHTTP(props)) {
+			if w, err := s.localWeb(ctx, target, props, ""); err == nil {
 				return w, nil
 			}
 		}
@@ -66,16 +67,14 @@ func (s *Session) OpenWeb(ctx context.Context, target WebTarget) (*Web, error) {
 	if target.HTTPAddress != "" {
 		return s.namedWeb(ctx, target.HTTPAddress, props, clusterID)
 	}
-	local, err := localWeb(ctx, c, target, props)
-	if err != nil {
+	switch local, err := isLocal(ctx, c, target); {
+	case err != nil:
 		return nil, err
+	case local && (!c.servesCalls || !logsInOnlyOverKafka(props)):
+		return s.localWeb(ctx, target, props, clusterID)
 	}
 	if !c.servesCalls {
-		address := target.LocalHTTPAddress
-		if local == nil {
-			address = c.httpAddress(ctx)
-		}
-		w, httpErr := s.guessedWeb(ctx, address, props, clusterID)
+		w, httpErr := s.guessedWeb(ctx, c.httpAddress(ctx), props, clusterID)
 		if httpErr == nil {
 			return w, nil
 		}
@@ -86,37 +85,54 @@ func (s *Session) OpenWeb(ctx context.Context, target WebTarget) (*Web, error) {
 		}
 		upgraded.Close()
 	}
-	w := &Web{base: &url.URL{Scheme: schemeFor(props), Host: c.address}, transport: kafka, clusterID: clusterID}
-	if !strings.Contains(strings.ToUpper(props["security.protocol"]), "SASL") { // with SASL, HTTP has the same principal
-		w.local = local
-	}
-	return w, nil
+	return &Web{base: &url.URL{Scheme: schemeFor(props), Host: c.address}, transport: kafka, clusterID: clusterID}, nil
 }
 
-// localWeb returns a client for the target's local HTTP address if the connection's cluster is there, and otherwise nil.
+// logsInOnlyOverHTTP says that the properties have a password that no Kafka connection would send.
+func logsInOnlyOverHTTP(props Properties) bool {
+	return props["sasl.jaas.config"] != "" && !strings.Contains(strings.ToUpper(props["security.protocol"]), "SASL")
+}
+
+// logsInOnlyOverKafka says that the credentials are not a user's password, but a certificate or a token.
+func logsInOnlyOverKafka(props Properties) bool {
+	if props["sasl.jaas.config"] == "" {
+		return schemeFor(props) == "https" && props["ssl.keystore.location"]+props["ssl.keystore.key"] != ""
+	}
+	entry, err := auth.ParseLoginEntry(props["sasl.jaas.config"])
+	return err == nil && (entry.Option("password") == "" || strings.EqualFold(entry.Option("tokenauth"), "true"))
+}
+
+// localWeb says where the command goes if the user may expect other servers, because a drill has the id of the real cluster.
+func (s *Session) localWeb(ctx context.Context, target WebTarget, props Properties, clusterID string) (*Web, error) {
+	w, err := s.guessedWeb(ctx, target.LocalHTTPAddress, props, clusterID)
+	if err == nil && !target.DefaultServers {
+		fmt.Fprintf(s.Err, "warning: using the node at %s; to use %s instead, name it with -b\n", w.Host(), props["bootstrap.servers"])
+	}
+	return w, err
+}
+
+// isLocal says whether the target's local HTTP address has the connection's cluster id.
 // It fails if another cluster may be there, because the command line may mean either.
-func localWeb(ctx context.Context, c *brokerConn, target WebTarget, props Properties) (local *Web, _ error) {
+func isLocal(ctx context.Context, c *brokerConn, target WebTarget) (bool, error) {
 	address := target.LocalHTTPAddress
 	if address == "" {
-		return local, nil
+		return false, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, connectTime/2)
 	defer cancel()
 	probe, err := NewWeb(address, nil)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
 	switch id, _ := probe.identify(ctx); { // nothing needs to listen there
 	case id == c.cluster.ClusterID:
-		if local, _ = NewWeb(address, props); local != nil { // not all credentials work over HTTP
-			local.clusterID, local.guessed = id, true
-		}
+		return true, nil
 	case id != "":
-		return nil, fmt.Errorf("%s and %s belong to different clusters; choose one with -b %[1]s, or with --http %[2]s -b \"\"", c.address, address)
+		return false, fmt.Errorf("%s and %s belong to different clusters; choose one with -b %[1]s, or with --http %[2]s -b \"\"", c.address, address)
 	case ctx.Err() != nil && !target.DefaultServers:
-		return nil, fmt.Errorf("%s does not respond, and may belong to another cluster than %s; name the cluster with -b", address, c.address)
+		return false, fmt.Errorf("%s does not respond, and may belong to another cluster than %s; name the cluster with -b", address, c.address)
 	}
-	return local, nil
+	return false, nil
 }
 
 func schemeFor(props Properties) string {

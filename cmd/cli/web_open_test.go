@@ -32,22 +32,14 @@ func TestGuessedAddressMustProveItsClusterAndGetsAPasswordInClearOnlyOnLoopback(
 	}
 }
 
-func TestOnlyARequestWithoutALoginGoesOnToTheLocalPort(t *testing.T) {
+func TestCertificatesAndTokensNeedTheKafkaConnection(t *testing.T) {
 	t.Parallel()
-	responding := func(status int) *Web {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
-		t.Cleanup(server.Close)
-		w, err := NewWeb(server.URL, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return w
-	}
-	for status, repeated := range map[int]bool{http.StatusUnauthorized: true, http.StatusForbidden: false, http.StatusInternalServerError: false} {
-		w := responding(status)
-		w.local = responding(http.StatusNoContent)
-		if err := w.Do(t.Context(), http.MethodPost, "/", nil, nil); (err == nil) != repeated {
-			t.Errorf("%d: %v", status, err)
+	for jaas, want := range map[string]bool{
+		``: true, `M required clientId="a";`: true, `M required username="a" password="b" tokenauth="true";`: true,
+		`M required username="a" password="b";`: false,
+	} {
+		if logsInOnlyOverKafka(Properties{"security.protocol": "SASL_SSL", "ssl.keystore.location": "f", "sasl.jaas.config": jaas}) != want {
+			t.Errorf("%q: want %v", jaas, want)
 		}
 	}
 }

@@ -119,6 +119,9 @@ func (f *flags) properties() (cli.Properties, error) {
 		props[key] = value
 		f.defaultServers = f.defaultServers && key != "bootstrap.servers"
 	}
+	if f.config == "" && f.given("config") && f.defaultServers && f.httpAddress == "" { // the missing file may have named another cluster
+		return nil, errors.New("--config is empty; name a file, or name the cluster with -b")
+	}
 	f.loaded = maps.Clone(props)
 	return props, nil
 }

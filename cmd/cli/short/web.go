@@ -77,7 +77,7 @@ func (f *webClient) open(ctx context.Context) error {
 	case errors.Is(err, cli.ErrNotSent) && f.httpAddress != "":
 		return fmt.Errorf(`cannot check that --http belongs to the cluster of the bootstrap servers (-b "" skips the check): %s`, plain(err.Error()))
 	case errors.Is(err, cli.ErrNotSent):
-		return fmt.Errorf("%s (%s)", plain(err.Error()), whereBrokersAre)
+		return fmt.Errorf(`%s (%s). To use only an HTTP port, name it as in --http %s -b ""`, plain(err.Error()), whereBrokersAre, localHTTPAddress)
 	case err != nil:
 		return errors.New(plain(err.Error()))
 	}
@@ -89,7 +89,7 @@ func (f *webClient) open(ctx context.Context) error {
 
 func (f *webClient) warnOfExposure(what string) {
 	if f.web.Exposed() {
-		fmt.Fprintf(f.session.Err, "warning: %s to %s without TLS; run this on the broker's machine, or use a listener with TLS\n", what, f.web.Host())
+		fmt.Fprintf(f.session.Err, "warning: %s to %s without TLS; run this on the broker's machine with a loopback address, or use a listener with TLS\n", what, f.web.Host())
 	}
 }
 

@@ -77,19 +77,40 @@ func TestCommandsSendNothingToAnotherCluster(t *testing.T) {
 func TestCommandWithoutAnAddressConsidersTheLocalHTTPPort(t *testing.T) {
 	t.Parallel()
 	open, secured := brokertest.Start(t), brokertest.Start(t, brokertest.WithUser("ann", "pw"))
-	local := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Gregor-Cluster-Id", "other") }))
-	defer local.Close()
+	session := &cli.Session{Err: io.Discard}
+	client, err := session.Connect(t.Context(), cli.Properties{"bootstrap.servers": open.Addr()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	own, err := cli.NewAdmin(client).BrokerMetadata(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	const login = `PlainLoginModule required username="a" password="b";`
 	for _, c := range []struct {
-		servers   string
-		isDefault bool
-		want      string
-	}{{open.Addr(), false, "different clusters"}, {secured.Addr(), false, "no connection"}, {secured.Addr(), true, "<nil>"}} {
-		_, err := (&cli.Session{Err: io.Discard}).OpenWeb(t.Context(), cli.WebTarget{
-			Properties:     cli.Properties{"bootstrap.servers": c.servers, "sasl.jaas.config": `PlainLoginModule required username="a" password="b";`},
+		servers, localID, jaas string
+		isDefault              bool
+		want                   string
+	}{
+		{open.Addr(), "other", login, false, "different clusters"},
+		{open.Addr(), own.Cluster, "", false, "over Kafka: false"},
+		{open.Addr(), "", "", false, "over Kafka: true"},
+		{secured.Addr(), "other", "", false, "no connection"},
+		{secured.Addr(), "other", login, false, "over Kafka: false"},
+		{secured.Addr(), "other", "", true, "over Kafka: false"},
+	} {
+		local := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Gregor-Cluster-Id", c.localID) }))
+		w, err := session.OpenWeb(t.Context(), cli.WebTarget{
+			Properties:     cli.Properties{"bootstrap.servers": c.servers, "sasl.jaas.config": c.jaas},
 			DefaultServers: c.isDefault, LocalHTTPAddress: local.Listener.Addr().String(),
 		})
-		if !strings.Contains(fmt.Sprint(err), c.want) {
-			t.Errorf("%v: %v", c, err)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint("over Kafka: ", w.OverKafka())
+		}
+		if local.Close(); !strings.Contains(got, c.want) {
+			t.Errorf("%v: %s", c, got)
 		}
 	}
 	for _, line := range []string{"follow remove old", "topic undelete t"} {
@@ -107,6 +128,13 @@ func TestHangingBootstrapServerIsSkipped(t *testing.T) {
 	}
 	defer hanging.Close()
 	if got := outputOf(t, "topic list -b "+hanging.Addr().String()+","+brokertest.Start(t).Addr()); !strings.HasSuffix(got, "<nil>") {
+		t.Error(got)
+	}
+}
+
+func TestEmptyConfigDoesNotMeanTheLocalCluster(t *testing.T) {
+	t.Setenv(short.BrokersVariable, "")
+	if got := outputOf(t, "topic list --timeout 0s --config="); !strings.Contains(got, "--config is empty") {
 		t.Error(got)
 	}
 }

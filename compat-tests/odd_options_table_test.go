@@ -88,7 +88,9 @@ var oddTools = []oddTool{
 		literal: endings("--remove --force --topic orders ", "--operation Write", "--allow-host 127.0.0.2", "--principal User:alice", "--producer",
 			"--allow-principal User:", "--allow-principal User:alice --operation Any", "--resource-pattern-type any", "--resource-pattern-type match"),
 		// Without a principal, Kafka's tool ignores these options and removes all ACLs of the resource.
-		stricter: []string{`^--remove --force (--topic orders )?--(operation|(allow|deny)-host|producer|consumer)`},
+		// It may add the ACLs of other resources before it fails for an empty name.
+		stricter: []string{`^--remove --force (--topic orders )?--(operation|(allow|deny)-host|producer|consumer)`, `^--add.* --(topic|group|transactional-id|delegation-token|user-principal) ' ?'`},
+		lenient:  []string{`--resource-pattern-type ' \w`},
 	},
 	{
 		name: "kafka-consumer-groups",

@@ -179,7 +179,10 @@ func (c *call) resources() ([]resource, error) {
 		{"user-principal", kmsg.ACLResourceTypeUser},
 	} {
 		for _, name := range c.values[kind.option] {
-			out = append(out, resource{kind.kind, strings.TrimSpace(name), pattern})
+			if kind.kind != kmsg.ACLResourceTypeTransactionalId { // Kafka's tool keeps the spaces only there
+				name = strings.TrimSpace(name)
+			}
+			out = append(out, resource{kind.kind, name, pattern})
 		}
 	}
 	switch {
@@ -203,6 +206,9 @@ func (c *call) rules() ([]rules, error) {
 	}
 	if c.has("add") && (all[0].pattern == kmsg.ACLResourcePatternTypeAny || all[0].pattern == kmsg.ACLResourcePatternTypeMatch) {
 		return nil, misused("A '--resource-pattern-type' value of '%s' is not valid when adding acls.", all[0].pattern)
+	}
+	if c.has("add") && slices.ContainsFunc(all, func(r resource) bool { return r.name == "" }) { // before the other resources get their ACLs
+		return nil, wrongArgument("Resource name should not be empty")
 	}
 	given := c.values["operation"]
 	if len(given) == 0 {

@@ -65,6 +65,7 @@ func TestOddOptionsChangeNoACL(t *testing.T) {
 		{"--remove|--force=false|--topic|t", 1, "takes no argument"},
 		{"--add|--topic|t|--deny-principal|User:a|User:b", 1, "another word follows"},
 		{"--add|--allow-principal|User:alice|--cluster|kafka-cluster", 0, "after --cluster is ignored"},
+		{"--add|--allow-principal|User:a|--topic|t|--group|", 1, "should not be empty"},
 		{"--list|--principal|alice", 1, noPrincipal + "alice"},
 		{"--remove|--force|--topic|team-|--cluster|--resource-pattern-type|prefixed", 0, "--cluster has no effect"},
 		{"--add|--allow-principal|User:team|--cluster|--resource-pattern-type|prefixed", 1, "You must provide at least one resource"},

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/config"
 )
 
 var configsTool = tool{
@@ -69,14 +68,10 @@ var secretWords = regexp.MustCompile(`(?i)(scram-|passw|secret|token|credential)
 
 // withoutSecrets joins the arguments, and hides each that sets a secret.
 func withoutSecrets(args []string) string {
-	sensitive := func(word string) bool {
-		key := config.BrokerKeyFor(strings.TrimSpace(word))
-		return key != nil && key.Sensitive()
-	}
 	shown := slices.Clone(args)
 	for i, arg := range args {
 		words := strings.FieldsFunc(arg, func(r rune) bool { return r == ',' || r == '=' })
-		if secretWords.MatchString(arg) || strings.Contains(arg, "=") && slices.ContainsFunc(words, sensitive) {
+		if secretWords.MatchString(arg) || strings.Contains(arg, "=") && slices.ContainsFunc(words, cli.IsSecretSetting) {
 			shown[i] = "[hidden]"
 		}
 	}
@@ -323,7 +318,7 @@ func alterConfigs(ctx context.Context, c *call, admin *cli.Admin, t *target) err
 		return alterQuotas(ctx, admin, t, add, remove)
 	case "brokers":
 		for _, key := range slices.Sorted(maps.Keys(add)) {
-			if config.TopicKey(key) != nil && config.BrokerKeyFor(key) == nil { // brokers store any key, as it may be a plug-in's
+			if cli.IsOnlyTopicSetting(key) { // brokers store any key, as it may be a plug-in's
 				return wrongArgument("%s is a topic setting, and has no effect on a broker. Use the broker's name for it, such as log.retention.ms for retention.ms.", key)
 			}
 		}

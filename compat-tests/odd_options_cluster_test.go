@@ -196,6 +196,9 @@ func (c *oddCluster) groupFacts(note func(...any)) {
 	}
 	for _, g := range c.ask(kmsg.ListGroups, `{}`).(*kmsg.ListGroupsResponse).Groups {
 		if note("group", g.Group, g.GroupType); strings.EqualFold(g.GroupType, "share") {
+			if !c.servesShareGroups() {
+				continue
+			}
 			for _, t := range c.ask(kmsg.DescribeShareGroupOffsets, `{"Groups":[{"GroupID":%q}]}`, g.Group).(*kmsg.DescribeShareGroupOffsetsResponse).Groups[0].Topics {
 				for _, p := range t.Partitions {
 					note(g.Group, t.Topic, p.Partition, p.StartOffset)
@@ -209,6 +212,16 @@ func (c *oddCluster) groupFacts(note func(...any)) {
 			}
 		}
 	}
+}
+
+func (c *oddCluster) features() []kmsg.ApiVersionsResponseFinalizedFeature {
+	return c.ask(kmsg.ApiVersions, `{"ClientSoftwareName":"test","ClientSoftwareVersion":"1"}`).(*kmsg.ApiVersionsResponse).FinalizedFeatures
+}
+
+func (c *oddCluster) servesShareGroups() bool {
+	return slices.ContainsFunc(c.features(), func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
+		return f.Name == "share.version" && f.MaxVersionLevel > 0
+	})
 }
 
 func (c *oddCluster) settingFacts(note func(...any)) {
@@ -240,7 +253,7 @@ func (c *oddCluster) settingFacts(note func(...any)) {
 	for _, r := range c.ask(kmsg.DescribeUserSCRAMCredentials, `{}`).(*kmsg.DescribeUserSCRAMCredentialsResponse).Results {
 		note("user", r.User, r.CredentialInfos)
 	}
-	for _, f := range c.ask(kmsg.ApiVersions, `{"ClientSoftwareName":"test","ClientSoftwareVersion":"1"}`).(*kmsg.ApiVersionsResponse).FinalizedFeatures {
+	for _, f := range c.features() {
 		note(f.Name, f.MaxVersionLevel)
 	}
 }

@@ -38,6 +38,8 @@ var (
 		`no-(offset|partition)\.csv`, `orders:0: `, `^--delete-offsets.* --(from-file|all-topics|(input-)?topic '')`,
 		`twice\.csv`, `--all-(input-)?topics.* --(input-)?topic `, `--(input-)?topic .*--all-(input-)?topics`,
 	}
+	// Kafka's tools with commands fail if a general option follows the command.
+	lenientForCommands = []string{` --(help|version|command-config DIR/empty)$`}
 	// Kafka's tools fail if a partition is named twice.
 	lenientForGroups = []string{`topic orders:0 .*topic orders:0`}
 )
@@ -151,10 +153,14 @@ var oddTools = []oddTool{
 		name:    "kafka-features",
 		correct: []string{"upgrade --feature group.version=1", "downgrade --feature group.version=0", "disable --feature share.version"},
 		others:  "--dry-run --unsafe --metadata 4.0 --release-version 4.0",
+		lenient: append([]string{`--feature ' share`}, lenientForCommands...),
 	},
 	{
 		name:    "kafka-transactions",
 		correct: []string{"abort --topic payments --partition 0 --start-offset 0", "forceTerminateTransaction --transactionalId pay"},
 		others:  "--producer-id 4711 --producer-epoch 0 --coordinator-epoch 0",
+		// Kafka's tool takes the last of two values.
+		stricter: []string{`(--topic .*){2}`, `(--partition .*){2}`, `(--start-offset .*){2}`, `(--transactionalId .*){2}`},
+		lenient:  lenientForCommands,
 	},
 }

@@ -42,7 +42,8 @@ func TestOddOptions(t *testing.T) {
 			cluster := newOddCluster(t, bin, dir)
 			ran, changed := 0, 0
 			for _, line := range tool.variants() {
-				if !chosen.MatchString(line.String()) {
+				// Kafka's tool does not end with an empty transactional id.
+				if !chosen.MatchString(line.String()) || strings.HasSuffix(line.String(), "--transactionalId ''") {
 					continue
 				}
 				inJVM := func(args []string) (*harness.Ran, error) {

@@ -58,7 +58,7 @@ func testRules() metadata.ConfigRules {
 			for _, k := range changed {
 				switch v := configs[k]; k {
 				case "cleanup.policy", "unclean.leader.election.enable":
-				case "retention.ms", "min.insync.replicas":
+				case "retention.ms", "min.insync.replicas", "flush.messages":
 					if _, err := strconv.ParseInt(v, 10, 64); err != nil {
 						return fmt.Errorf("Invalid value %s for configuration %s: Not a number of type LONG", v, k)
 					}

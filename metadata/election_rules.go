@@ -59,6 +59,8 @@ type rules struct {
 	common bool
 	// unclean permits a leader that may lack committed records. forced says that an operator has asked for that.
 	unclean, forced bool
+	// startedWithLoss is set for SchemasTopic only.
+	startedWithLoss func(id int32) bool
 	// drained says that the leader has asked to be replaced; see ISRChange.Drained.
 	drained bool
 
@@ -89,6 +91,9 @@ func (i *Image) brokerRules() rules {
 func (i *Image) rulesOf(env *Env, t *Topic) rules {
 	r := i.brokerRules()
 	r.minISR, r.common = max(1, i.intConfig(t, minISRKey, env.MinInsyncReplicas)), i.commonMinISR(t)
+	if t.Name == SchemasTopic {
+		r.startedWithLoss = i.startedWithLoss
+	}
 	r.unclean = i.boolConfig(t, uncleanKey, env.UncleanLeaderElection) && !i.DeletionPaused()
 	r.recoveryWait, r.patience, r.anyDegraded = env.RecoveryWait, env.Patience, i.AnyDegraded()
 	return r

@@ -29,7 +29,7 @@ func asSchemasTopic(t *NewTopic, r *TopicResult) (ok bool) {
 	if t.Partitions == -1 && len(t.Assignment) == 0 {
 		t.Partitions = 1
 	}
-	configs := map[string]*string{schemasPolicyKey: new(schemasPolicy), uncleanKey: new("false")}
+	configs := map[string]*string{schemasPolicyKey: new(schemasPolicy), uncleanKey: new("false"), "flush.messages": new("1")}
 	maps.Copy(configs, t.Configs)
 	if policy := configs[schemasPolicyKey]; policy != nil && strings.TrimSpace(*policy) != schemasPolicy {
 		r.fail(kerr.InvalidConfig, schemasNeedPolicy)

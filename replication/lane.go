@@ -437,7 +437,7 @@ func (l *lane) create(t *metadata.Topic, n int32, effective func() config.TopicC
 		return nil
 	}
 	cfg := effective()
-	log, err := l.openLog(tp, storage.TopicID(t.ID), retentionOf(at.img, t, logConfig(cfg)), isNew, t.Partitions[n])
+	log, err := l.openLog(tp, storage.TopicID(t.ID), withTopicRules(at.img, t, logConfig(cfg)), isNew, t.Partitions[n])
 	if err != nil {
 		m.unopened.Store(true)
 		m.opts.Log.Error().Err(err).Stringer("partition", tp).Msg("partition is offline")
@@ -623,7 +623,7 @@ func (l *lane) configure(t *metadata.Topic, img *metadata.Image) {
 			c := l.m.opts.Config.Topic(t.Configs)
 			cfg = &c
 		}
-		p.setConfig(retentionOf(img, t, logConfig(*cfg)))
+		p.setConfig(withTopicRules(img, t, logConfig(*cfg)))
 		l.setConfig(p, cfg)
 		l.step()
 	}

@@ -68,7 +68,7 @@ func (l *lane) reopen() {
 	for p, isNew := range l.unopened.isNew {
 		t := l.applied.img.TopicByID(metadata.ID(p.id))
 		part, cfg := t.Partitions[p.index], l.m.opts.Config.Topic(t.Configs)
-		log, err := l.openLog(p.TopicPartition(), p.id, retentionOf(l.applied.img, t, logConfig(cfg)), isNew, part)
+		log, err := l.openLog(p.TopicPartition(), p.id, withTopicRules(l.applied.img, t, logConfig(cfg)), isNew, part)
 		if err != nil {
 			continue
 		}

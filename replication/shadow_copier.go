@@ -245,10 +245,13 @@ func (fs *fetchers) lastHeard(id PartitionID) (heard time.Time, trouble error) {
 	return f.heard, f.unanswered
 }
 
-// retentionOf gives a shadow no retention of its own: it deletes what the source deletes. It also marks internal topics, which
+// withTopicRules gives a shadow no retention of its own: it deletes what the source deletes. It also marks internal topics, which
 // a full directory compacts early.
-func retentionOf(img *metadata.Image, t *metadata.Topic, cfg storage.LogConfig) storage.LogConfig {
+func withTopicRules(img *metadata.Image, t *metadata.Topic, cfg storage.LogConfig) storage.LogConfig {
 	cfg.Internal = t.Internal
+	if t.Name == metadata.SchemasTopic {
+		cfg.FlushMessages = 1 // Clients keep using an id or a key that a power cut would take from the log.
+	}
 	if img.IsShadow(t) || t.Name == metadata.SchemasTopic { // Schemas must not expire before their cleanup policy is corrected.
 		cfg.RetentionMs, cfg.RetentionBytes = -1, -1
 	}

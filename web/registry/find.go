@@ -2,16 +2,25 @@ package registry
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 	"strconv"
 )
 
-// Find returns the newest version of the subject that has the draft's schema, nil if none
-// does. Deleted ones count only if asked for.
+// Find returns the version of the subject that the draft stands for, or nil. Deleted ones count only if asked for.
 func (v *Verdict) Find(deleted bool) *Version {
+	if deleted { // Consumers ask so for the version of a record, which decides the migration rules that they run.
+		for _, isDeleted := range []bool{false, true} {
+			if found := v.newest(func(old *Version) bool {
+				return old.Deleted == isDeleted && v.hasExactContract(old) && !v.miscounts(old)
+			}); found != nil {
+				return found
+			}
+		}
+	}
 	counts := func(old *Version) bool { return deleted || !old.Deleted }
-	found := v.findInClientsForm(counts)
-	if found == nil {
+	found := v.find(func(old *Version) bool { return counts(old) && !v.miscounts(old) })
+	if found == nil && v.of.draft.Normalize {
 		return v.find(counts) // Only nested messages are miscounted, and few producers write those.
 	}
 	return found
@@ -19,55 +28,55 @@ func (v *Verdict) Find(deleted bool) *Version {
 
 // registered is the version that a registration asks for, or nil if it has to be made.
 func (v *Verdict) registered() *Version {
-	found := v.findInClientsForm(func(old *Version) bool { return v.answers(old) && old != v.of.conflicting })
-	if found != nil || !v.of.draft.Normalize && !v.wasWrittenOut && v.of.conflicting == nil {
+	found := v.find(func(old *Version) bool { return v.answers(old) && !v.miscounts(old) })
+	if found != nil || !v.of.draft.Normalize {
 		return found
 	}
-	// Only the latest version can get a twin that consumers read correctly. That of an older one would take the latest's place, or be refused.
+	// Only the latest version can be repeated with a normalized text. An older one would take the latest's place, or be refused.
 	if found = v.find(v.answers); found == v.of.history.latest() && v.of.mode == ReadWrite {
 		return nil
 	}
 	return found
 }
 
+// find prefers the version that equals the draft, because most producers apply only the rules that they sent. Next comes a version
+// whose consumers do not try to decrypt what such a producer writes.
 func (v *Verdict) find(counts func(*Version) bool) *Version {
-	// Texts are compared first, because hasMeaning parses the versions that have no fingerprint yet.
-	tests := []func(*Version) bool{v.hasText, v.repeats, v.hasTextAsSent}
-	if v.wasWrittenOut {
-		tests = tests[1:] // An equal text must not hide a newer version in the other form.
+	newest := v.newest(counts)
+	if newest == nil || v.hasExactContract(newest) || v.of.draft.AppliesReturnedRules && !sameRules(v.of.draft.RuleSet, newest.RuleSet) {
+		return newest
 	}
-	for _, hasSchema := range tests {
-		var candidates []*Version
+	return cmp.Or(
+		v.newest(func(old *Version) bool { return counts(old) && v.hasExactContract(old) }),
+		v.newest(func(old *Version) bool {
+			return counts(old) && !old.RuleSet.HasType("ENCRYPT") && !old.RuleSet.HasType("ENCRYPT_PAYLOAD")
+		}),
+		newest)
+}
+
+// newest returns the newest version that has the draft's schema, and the metadata and rules that the draft names.
+func (v *Verdict) newest(counts func(*Version) bool) *Version {
+	// Texts are compared first, because repeats parses the versions that have no fingerprint yet.
+	for _, hasSchema := range []func(*Version) bool{v.hasTextWithEntries, v.hasText, v.repeats, v.hasTextAsSent} {
 		for _, old := range slices.Backward(v.of.history.all()) {
-			if old.Type == v.content.Type && hasSchema(old) && counts(old) {
-				candidates = append(candidates, old)
+			if old.Type != v.content.Type || !hasSchema(old) || !counts(old) {
+				continue
 			}
-		}
-		if found := v.choose(candidates); found != nil {
-			return found
+			if v.hasContract(old) {
+				return old
+			}
+			if v.of.draft.takesAwayFrom(old) {
+				break // An older version would leave this one in force.
+			}
 		}
 	}
 	return nil
 }
 
-// choose takes one of the versions that have the draft's schema, which come newest first.
-func (v *Verdict) choose(candidates []*Version) (found *Version) {
-	d := &v.of.draft
-	for _, old := range candidates {
-		switch {
-		case !v.hasContract(old):
-			if found == nil && d.takesAwayFrom(old) {
-				return nil // An older version would leave the newer one in force.
-			}
-		case found == nil:
-			found = old
-		case d.Metadata.property(versionProperty) == "" && found.Metadata.property(versionProperty) != "" &&
-			sameMetadata(old.Metadata, found.Metadata.withoutVersion()) && sameRules(old.RuleSet, found.RuleSet) &&
-			(d.Metadata == nil) == (old.Metadata == nil):
-			return old // The newer one only adds its number.
-		}
-	}
-	return found
+// hasExactContract tells absent metadata and rules from empty ones, as ids do.
+func (v *Verdict) hasExactContract(old *Version) bool {
+	m, r := v.of.draft.Metadata, v.of.draft.RuleSet
+	return (m == nil) == (old.Metadata == nil) && (r == nil) == (old.RuleSet == nil) && sameMetadata(m, old.Metadata) && sameRules(r, old.RuleSet)
 }
 
 // takesAwayFrom says whether the draft has empty metadata or rules where a version has some.
@@ -77,14 +86,14 @@ func (d *Draft) takesAwayFrom(old *Version) bool {
 }
 
 // hasContract says whether a version has the draft's metadata and rules. A client that says
-// nothing of them means those that are there. That is how a producer learns of its rules.
+// nothing of them means those that are there.
 func (v *Verdict) hasContract(old *Version) bool {
 	m, r := v.of.draft.Metadata, v.of.draft.RuleSet
 	if number := m.property(versionProperty); number != "" && number != cmp.Or(old.Metadata.property(versionProperty), strconv.Itoa(int(old.Number))) {
 		return false
 	}
 	return (m == nil || aboutTheSame(m, old.Metadata) || aboutTheSame(v.view.metadata(m), old.Metadata)) &&
-		(r == nil || sameRules(r, old.RuleSet) || sameRules(v.view.rules(r), old.RuleSet))
+		(r == nil || sameRules(r, old.RuleSet) || sameRules(v.view.rules(r), old.RuleSet) || sameRules(v.content.RuleSet, old.RuleSet))
 }
 
 func (v *Verdict) hasText(old *Version) bool {
@@ -101,7 +110,7 @@ func (v *Verdict) hasTextAsSent(old *Version) bool {
 // hasMeaning compares with a version as this registry would write it.
 func (v *Verdict) hasMeaning(old *Version) bool {
 	inlined := len(v.content.References) == 0 && len(old.References) > 0
-	if v.schema == nil || !inlined && !slices.Equal(normalRefs(v.content.References), normalRefs(old.References)) {
+	if v.schema == nil || !inlined && !v.hasReferences(old) {
 		return false
 	}
 	// A client may send the schema with all that it refers to inside.
@@ -112,22 +121,40 @@ func (v *Verdict) hasMeaning(old *Version) bool {
 	return f.canonical == v.ownFingerprint().canonical
 }
 
+// hasReferences accepts any version of a Protobuf import that has the same file, because serializers look those numbers up.
+func (v *Verdict) hasReferences(old *Version) bool {
+	if slices.Equal(normalRefs(v.content.References), normalRefs(old.References)) {
+		return true
+	}
+	source := v.of.sourceOf(old)
+	return old.Type == Protobuf && source != nil && (v.Format != "" || v.of.draft.AppliesReturnedRules) &&
+		slices.EqualFunc(v.content.References, old.References, func(a, b Ref) bool { return a.Subject == b.Subject }) &&
+		reflect.DeepEqual(v.of.refs, source.References)
+}
+
 // answers says whether a version with the draft's schema is the one that a registration asks for.
 func (v *Verdict) answers(old *Version) bool {
 	d := &v.of.draft
 	numbered := old.Metadata.property(versionProperty) != ""
 	switch {
-	case old.Deleted || d.ID >= 0 && d.ID != old.ID || d.Number > 0 && d.Number != old.Number:
+	case old.Deleted && !d.Deleted || d.ID >= 0 && d.ID != old.ID || d.Number > 0 && d.Number != old.Number:
+		return false
+	case d.Amends && old != v.of.history.latest():
 		return false
 	case v.of.mode != ReadWrite || d.ID >= 0:
 		return true
+	case old == v.of.conflicting:
+		return false
 	case d.Number > 0 && numbered && !d.Again:
 		return false // A client names the version to learn that another one was quicker.
 	case d.Number == Latest && (old != v.of.history.latest() || !numbered && !sameMetadata(d.Metadata, old.Metadata)):
 		return false
+	case !d.Amends:
+		return true
 	}
-	// Rules that the settings got after this version have to reach its producers, too.
-	return aboutTheSame(v.view.metadata(old.Metadata), old.Metadata) && sameRules(v.view.rules(old.RuleSet), old.RuleSet)
+	// A request without a schema asks for a change, so it also applies the current defaults and overrides.
+	return aboutTheSame(v.view.metadata(old.Metadata), old.Metadata) &&
+		(sameRules(v.view.rules(old.RuleSet), old.RuleSet) || sameRules(v.content.RuleSet, old.RuleSet))
 }
 
 // normalRefs puts references into an order of their own.

@@ -5,7 +5,7 @@ import "crypto/sha256"
 // Fingerprint is what a search through a subject needs to know of a schema. The zero value stands for a schema that
 // cannot be parsed, and matches nothing.
 type Fingerprint struct {
-	canonical, normalized [sha256.Size]byte
+	canonical, normalized, withMaps [sha256.Size]byte
 	// shiftsIndexes is Indexed.NormalizingShiftsIndexes.
 	shiftsIndexes bool
 }
@@ -20,10 +20,14 @@ type FingerprintKeeper interface {
 
 func fingerprintOf(s Schema) Fingerprint {
 	indexed, ok := s.(Indexed)
-	return Fingerprint{
+	f := Fingerprint{
 		canonical: sha256.Sum256([]byte(s.Canonical())), normalized: sha256.Sum256([]byte(s.Normalized())),
 		shiftsIndexes: ok && indexed.NormalizingShiftsIndexes(),
 	}
+	if p, ok := s.(MapPrinter); ok {
+		f.withMaps = sha256.Sum256([]byte(p.WithMaps()))
+	}
+	return f
 }
 
 func (v *Verdict) ownFingerprint() *Fingerprint {

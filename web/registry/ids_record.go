@@ -14,6 +14,8 @@ var idsKey = key{Type: keyNoop, Subject: "__gregor_ids"}
 type idsValue struct {
 	// Last is the highest id of each context, whose schema may have been deleted permanently.
 	Last map[string]int32 `json:"lastIds,omitempty"`
+	// Skipped are the losses that Last allows for.
+	Skipped losses `json:"skipped,omitzero"`
 	// GUIDs are those of an id that has several schemas, in the order of their arrival. Each such id has its own record.
 	GUIDs []string `json:"guids,omitempty"`
 }
@@ -79,7 +81,7 @@ func (s *State) replayIDs(k key, value []byte) {
 		c.last = max(c.last, last)
 	}
 	if k == idsKey {
-		s.storedLast = v.Last
+		s.storedLast, s.skipped = v.Last, v.Skipped
 	}
 	rest, isClaims := strings.CutPrefix(k.Subject, claimsPrefix)
 	number, name, _ := strings.Cut(rest, "/")
@@ -96,14 +98,17 @@ func (s *State) replayIDs(k key, value []byte) {
 func (s *State) lastIDs() Record {
 	last := map[string]int32{}
 	for name, c := range s.contexts {
-		last[name] = c.last
+		last[name] = s.afterSkip(c.last)
 	}
-	return Record{idsKey.bytes(), encode(idsValue{Last: last})}
+	return Record{idsKey.bytes(), encode(idsValue{Last: last, Skipped: s.Restored.losses()})}
 }
 
 // ProtectIDs returns the next records that keep the meaning of ids through a compaction, if the topic lacks any. Records of other
 // writers can make them necessary at any time.
 func (s *State) ProtectIDs() (out []Record) {
+	if s.skipIsDue() {
+		return []Record{s.lastIDs()}
+	}
 	if !s.lastProtected {
 		for name, c := range s.contexts {
 			if c.ids[c.last] == nil && c.last > s.storedLast[name] {

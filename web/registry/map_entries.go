@@ -6,17 +6,25 @@ import (
 )
 
 // Most clients that send a Protobuf descriptor count its map entries in message indexes, and Java counts the messages of the text.
-// They agree if the text has the entries written out, but KafkaJS reads such a map as a list. So only new schemas get that form.
-// Both forms are one schema in every search. The form only decides between versions that have the same metadata and rules.
+// They agree if the text has the entries written out. The first producer of a schema decides its text, and a descriptor matches either form.
 
-// entriesNote begins a text in which the registry wrote the entries out. A text that a client sent in that form is another schema.
+// MapPrinter is a Schema whose text can have the entries of maps written out as messages.
+type MapPrinter interface {
+	// WithMaps returns the canonical text with no entry written out. It depends only on the descriptor.
+	WithMaps() string
+	// WithMapEntries returns the text that has the descriptor's message indexes, or "" if the canonical text will do.
+	WithMapEntries() string
+}
+
+// entriesNote begins a text in which the registry wrote the entries out.
 const entriesNote = "// Map entries are written out, because the producer counts them in its indexes.\n"
 
-func writtenOut(text string) bool { return strings.HasPrefix(text, entriesNote) }
+// EntriesWrittenOut says whether the registry, and not a client, wrote the map entries of the text out.
+func (c *Content) EntriesWrittenOut() bool { return strings.HasPrefix(c.Text, entriesNote) }
 
 // textWithEntries returns the text that the client's indexes need, or "" if the usual text will do.
 func (v *Verdict) textWithEntries() string {
-	s, ok := v.schema.(interface{ WithMapEntries() string })
+	s, ok := v.schema.(MapPrinter)
 	if d := &v.of.draft; ok && v.Format != "" && d.ID < 0 && !d.SkipsMapEntries {
 		if text := s.WithMapEntries(); text != "" {
 			return entriesNote + text
@@ -25,45 +33,34 @@ func (v *Verdict) textWithEntries() string {
 	return ""
 }
 
-// newContent is the content of a new version. A subject that has maps keeps them, since its consumers may depend on that.
+func (v *Verdict) hasTextWithEntries(old *Version) bool {
+	return v.withEntries != "" && old.Text == v.withEntries && slices.Equal(old.References, v.content.References)
+}
+
+// newContent is the content of a new version.
 func (v *Verdict) newContent() *Content {
-	last := v.of.history.latest()
-	keepsMaps := v.of.draft.KeepsMaps || last != nil && !writtenOut(last.Text) && strings.Contains(last.Text, "map<")
-	if v.withEntries == "" || keepsMaps && !v.wasWrittenOut {
-		return v.content
+	c, last := *v.content, v.of.history.latest()
+	switch {
+	case v.of.draft.ID >= 0 || v.of.draft.KeepsMaps:
+	case last != nil && v.hasDescriptor(last) && !v.miscounts(last):
+		c.Text = last.Text // New metadata or rules change no index.
+	case last != nil && !last.EntriesWrittenOut() && strings.Contains(last.Text, "map<"):
+		// The subject's consumers may depend on its maps.
+	case v.withEntries != "":
+		c.Text = v.withEntries
 	}
-	c := *v.content
-	c.Text = v.withEntries
 	return &c
 }
 
-// hasOtherForm says whether a version is the draft's schema with its entries written out by the registry.
-func (v *Verdict) hasOtherForm(old *Version) bool {
-	return v.schema != nil && writtenOut(old.Text) && slices.Equal(normalRefs(v.content.References), normalRefs(old.References)) &&
-		v.fingerprintOfVersion(old, false).normalized == v.ownFingerprint().normalized
+// hasDescriptor compares without regard to the form of maps, if the draft or the version was sent as a descriptor. Two texts that
+// clients sent in different forms stay two schemas, because each client counts the messages of its own text.
+func (v *Verdict) hasDescriptor(old *Version) bool {
+	return v.schema != nil && old.Type == v.content.Type && (v.Format != "" || old.EntriesWrittenOut()) && v.hasReferences(old) &&
+		v.fingerprintOfVersion(old, false).withMaps == v.ownFingerprint().withMaps
 }
 
-// miscounts says whether the client would write indexes that mean other messages in the text of a version with its schema.
+// miscounts says whether a client that normalizes its text would write indexes that mean other messages in a version's text.
 func (v *Verdict) miscounts(old *Version) bool {
-	switch d := &v.of.draft; {
-	case d.Amends:
-		return false
-	case v.withEntries != "" && v.wasWrittenOut:
-		return !writtenOut(old.Text) || !v.normalized && old.Text != v.withEntries
-	case d.Normalize && v.normalized:
-		return v.fingerprintOfVersion(old, false).shiftsIndexes
-	}
-	return v.hasOtherForm(old) && !v.hasMeaning(old)
-}
-
-// findInClientsForm is find among the versions in which the client's indexes are right.
-func (v *Verdict) findInClientsForm(counts func(*Version) bool) *Version {
-	var newest *Version
-	if v.wasWrittenOut {
-		newest = v.find(counts)
-	}
-	return v.find(func(old *Version) bool {
-		return counts(old) && !v.miscounts(old) && (newest == nil || aboutTheSame(old.Metadata, newest.Metadata) &&
-			sameRules(old.RuleSet.WithoutMigrations(), newest.RuleSet.WithoutMigrations()))
-	})
+	d := &v.of.draft
+	return d.Normalize && v.normalized && !d.Amends && v.Format == "" && v.fingerprintOfVersion(old, false).shiftsIndexes
 }

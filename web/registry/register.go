@@ -42,6 +42,10 @@ type Draft struct {
 	SkipsMapEntries bool
 	// KeepsMaps says that a later leader may be of release 0.4.0, which does not find a schema whose map entries were written out.
 	KeepsMaps bool
+	// AppliesReturnedRules says that the client applies the rules in the response. It would stop encrypting if it got an older version.
+	AppliesReturnedRules bool
+	// Deleted imports the schema as a soft-deleted version, which makes its id readable and leaves the latest version as it is.
+	Deleted bool
 }
 
 func (d *Draft) changesTags() bool { return len(d.Tags) > 0 || d.PropagateTags }
@@ -120,8 +124,6 @@ type Verdict struct {
 	fingerprint *Fingerprint
 	// withEntries is the result of textWithEntries.
 	withEntries string
-	// wasWrittenOut says that hasOtherForm holds for a version that is not deleted.
-	wasWrittenOut bool
 	// unparsed is why there is no schema. The subject has the draft's text all the same.
 	unparsed error
 	// Format is the form in which the client sent the schema, and so one that it can read.
@@ -143,14 +145,14 @@ func (c *Case) Judge(p Parser) (*Verdict, error) {
 	}
 	switch v.schema = parsed; {
 	case v.keepsText():
-	case writtenOut(d.Text) && (d.Amends || !d.Normalize) && v.ownFingerprint().shiftsIndexes:
+	case d.EntriesWrittenOut() && (d.Amends || !d.Normalize) && v.ownFingerprint().shiftsIndexes:
 		content.Text = entriesNote + parsed.Canonical()
 	case v.normalized:
 		content.Text, content.References = parsed.Normalized(), normalRefs(d.References)
 	default:
 		content.Text = parsed.Canonical()
 	}
-	v.withEntries, v.wasWrittenOut = v.textWithEntries(), slices.ContainsFunc(c.history.live(), v.hasOtherForm)
+	v.withEntries = v.textWithEntries()
 	if c.mode != Import {
 		v.inherit()
 	}
@@ -281,9 +283,20 @@ func (v *Verdict) inherit() {
 		content.Metadata, content.RuleSet = cmp.Or(content.Metadata, last.Metadata), cmp.Or(content.RuleSet, rules)
 	}
 	content.Metadata, content.RuleSet = v.view.metadata(content.Metadata), v.view.rules(content.RuleSet)
+	if v.repeatsMigrations() {
+		content.RuleSet = content.RuleSet.WithoutMigrations()
+	}
 	if m := content.Metadata; v.of.draft.Number != 0 || m.property(versionProperty) != "" {
 		content.Metadata = mergeMetadata(m, &Metadata{Properties: map[string]string{versionProperty: strconv.Itoa(int(v.of.next()))}})
 	}
+}
+
+// repeatsMigrations says whether the schema already has a version with the same migration rules. Consumers would run them twice.
+func (v *Verdict) repeatsMigrations() bool {
+	own := v.content.RuleSet.onlyMigrations()
+	return own != nil && slices.ContainsFunc(v.of.history.live(), func(old *Version) bool {
+		return sameRules(own, old.RuleSet.onlyMigrations()) && v.repeats(old)
+	})
 }
 
 // next is the number of the next version.
@@ -302,7 +315,7 @@ func (s *State) Register(v *Verdict) (*Version, []Record, error) {
 	}
 	name, _ := SplitSubject(d.Subject)
 	content := v.newContent()
-	made := &Version{Subject: d.Subject, Number: now.next(), ID: d.ID, Content: content, GUID: content.guid().String(), Time: d.Time}
+	made := &Version{Subject: d.Subject, Number: now.next(), ID: d.ID, Deleted: d.Deleted, Content: content, GUID: content.guid().String(), Time: d.Time}
 	if known := s.inAnyPartition(func(p *State) *Version { return p.withID(name, d.ID) }); known != nil && v.isContent(known) {
 		made.Content, made.GUID = known.Content, known.GUID
 	}
@@ -323,13 +336,17 @@ func (s *State) Register(v *Verdict) (*Version, []Record, error) {
 			"Import under another version number or context, or delete that version permanently first", old.Number, shorten(old.Subject), old.ID)
 	}
 	var out []Record
+	if s.skipIsDue() {
+		out = append(out, s.lastIDs())
+	}
 	if name != DefaultContext && !s.created[name] {
 		out = append(out, contextRecord(name))
 	}
 	out = append(out, schemaRecord(made)) // before the tombstones, so that the id never loses its content
 	for _, old := range now.history.all() {
-		// It comes back under a new number.
-		if old.Deleted && old.ID == made.ID && !s.idMeansOther(name, old) && old.Number < made.Number && len(s.referredBy(old, true)) == 0 {
+		// Consumers need every version number, also a deleted one, but must not run the same migration rules under two.
+		if old.Deleted && old.ID == made.ID && old.RuleSet.onlyMigrations() != nil &&
+			!s.idMeansOther(name, old) && old.Number < made.Number && len(s.referredBy(old, true)) == 0 {
 			out = append(out, Record{Key: key{Type: keySchema, Subject: old.Subject, Version: old.Number}.bytes()})
 		}
 	}

@@ -312,7 +312,7 @@ func (s *State) SetMode(subject string, mode Mode, force bool) ([]Record, error)
 			}
 		}
 		if len(out) > 0 {
-			out = append(out, s.lastIDs())
+			out = slices.Insert(out, 0, s.lastIDs())
 		}
 	}
 	value := struct {

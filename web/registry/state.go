@@ -121,6 +121,8 @@ type State struct {
 	// storedLast is the value of idsKey. lastProtected says that it was found sufficient since the latest record.
 	storedLast    map[string]int32
 	lastProtected bool
+	// skipped are the losses that storedLast allows for.
+	skipped losses
 	// storedClaims has the values of the claims' records, and changedClaims the ids whose record may be outdated.
 	storedClaims  map[contextID][]string
 	changedClaims map[contextID]bool
@@ -298,7 +300,8 @@ func (s *State) remove(p place) {
 	name, _ := SplitSubject(p.subject)
 	s.forget(s.context(name), v)
 	s.forgetSourcesFrom(v) // what referred to it may refer to something else soon
-	rest := slices.DeleteFunc(slices.Clone(h.versions), func(other *Version) bool { return other == v })
+	i, _ := slices.BinarySearchFunc(h.versions, v.Number, byNumber)
+	rest := append(slices.Clip(h.versions[:i]), h.versions[i+1:]...) // A subject is deleted from its end, which copies nothing.
 	if len(rest) == 0 {
 		delete(s.subjects, p.subject)
 		s.names = nil

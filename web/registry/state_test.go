@@ -278,10 +278,9 @@ func TestDeletion(t *testing.T) {
 	if v := must(s.register(draft("a", record(2)))); v.ID != 2 || v.Number != 3 {
 		t.Errorf("registered again: %+v", v)
 	}
-	_, err = s.Version("a", 2, true)
-	wantCode(t, err, registry.VersionNotFound)
+	must(s.Version("a", 2, true))
 	must(del(false))
-	if n, err := del(true); err != nil || !slices.Equal(n, []int32{1, 3}) {
+	if n, err := del(true); err != nil || !slices.Equal(n, []int32{1, 2, 3}) {
 		t.Fatal(n, err)
 	}
 	_, err = del(true)
@@ -439,7 +438,7 @@ func (m *model) register(subject, text string) entry {
 		e.id = *last
 		m.ids[context+text] = e.id
 	}
-	m.subjects[subject] = append(slices.DeleteFunc(all, func(o entry) bool { return o.text == text }), e)
+	m.subjects[subject] = append(all, e)
 	return e
 }
 

@@ -6,6 +6,16 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
+// WithMaps returns the canonical text with no map entry written out.
+func (s *schema) WithMaps() string {
+	if len(s.compiled.written.spelledOut) == 0 {
+		return s.canonical
+	}
+	file := *s.compiled
+	file.written.spelledOut = nil
+	return printFile(&file, false)
+}
+
 // WithMapEntries returns the text in which Java finds the messages of records at the indexes of the descriptor. It returns "" if
 // the canonical text will do. A nested message that is the type of a field is not expected to be a record by itself.
 func (s *schema) WithMapEntries() string {

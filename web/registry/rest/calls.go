@@ -66,8 +66,7 @@ type call struct {
 	// InParts permits a reply that has a Remainder. The next call names that Remainder to get the next part.
 	InParts   bool       `json:",omitempty"`
 	Remainder *remainder `json:",omitempty"`
-	// SkipsMapEntries is as in registry.Draft.
-	SkipsMapEntries bool `json:",omitempty"`
+	clientTraits
 	// bySubjectOnly says that the ACLs of the topic alone would deny the request.
 	bySubjectOnly bool
 	// The leader sets keepsMaps, which is as in registry.Draft, and incomplete, which says why it has no copy of a partition.
@@ -300,7 +299,7 @@ func (s *calls) protectIDs(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	for ctx.Err() == nil {
-		done, err := s.Shards.Call(ctx, 0, change(protectIDs).handler())
+		done, err := s.Shards.Call(ctx, 0, change(protectIDs).afterRestore(s.Image().SchemaIDs()).handler())
 		if err != nil {
 			s.log.Debug().Err(err).Msg("cannot store the history of schema ids")
 		}

@@ -1,10 +1,8 @@
 package rest
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -31,7 +29,7 @@ func TestLatestVersionGetsRulesWhateverCameBefore(t *testing.T) {
 			s.stored(1, recordBody(decimal(2), `"id":1`))
 			s.stored(2, recordBody(latest, `"id":2`))
 			s.want("PUT /config", `{"compatibility":"BACKWARD_TRANSITIVE","defaultRuleSet":`+positive+`}`, 200)
-			s.want(register, recordBody(latest), 200, `"version":3`, "positive")
+			s.want(register, "{}", 200, `"version":3`, "positive")
 			s.want(register, "{"+owner+"}", 200, `"version":4`, "owner")
 			s.want(register, recordBody(decimal(3)+`,{"name":"b","type":"int","default":0}`), 409)
 		})
@@ -195,24 +193,14 @@ func TestOnlyNewDescriptorsHaveTheirMapsWrittenOut(t *testing.T) {
 		s.want("GET /schemas/ids/1", "", 200, "message TagsEntry")
 		s.want("POST /subjects/s"+query, text, 200, `"id":1`)
 		s.want(register+"?normalize=true", reordered, 200, `"id":1`)
-		fromNode := httptest.NewRequest("POST", "/subjects/s/versions"+query, nil)
-		fromNode.Header.Set("Confluent-Client-Version", "javascript/1.10.1")
-		c, _, _ := parse(nil, fromNode)
-		c.Body = []byte(descriptor)
-		if r, err := finish(s.api.answer(t.Context(), c, s.run)); err != nil || !bytes.Contains(r.Body, []byte(`"id":2`)) {
-			t.Errorf("a client that counts no entries gets %s, %v", r.Body, err)
+		if got := s.from(kafkaJS, "GET /schemas/ids/1", ""); !strings.Contains(got.Schema, "map<") {
+			t.Errorf("KafkaJS gets %s", got.Schema)
 		}
-		s.want("GET /schemas/ids/2", "", 200, "map<")
-		s.want(register+query, descriptor, 200, `"id":1`)
+		s.want(register+"/latest/tags", `{"rulesToMerge":`+positive+`}`, 200, "message TagsEntry")
 
-		// A rule reaches the producers of both forms, whichever form the latest version has.
-		for i, rule := range []string{"first", "second"} {
-			s.want(register+"/latest/tags", `{"rulesToMerge":{"domainRules":[{"name":"`+rule+`","type":"CEL"}]}}`, 200)
-			for range 2 {
-				s.want(register+query, descriptor, 200, rule, fmt.Sprint(`"id":`, 4+i))
-				s.want(register+query, text, 200, rule, "map<", fmt.Sprint(`"id":`, 3+3*i))
-			}
-		}
+		s = newSession(t)
+		s.from(javaScript, register+query, descriptor)
+		s.want("GET /schemas/ids/1", "", 200, "map<")
 
 		s = newSession(t)
 		s.want(register+query, descriptor, 200, `"id":1`)
@@ -220,7 +208,7 @@ func TestOnlyNewDescriptorsHaveTheirMapsWrittenOut(t *testing.T) {
 		s.want(register+query, text, 200, `"id":1`)
 
 		s = newSession(t)
-		c.SkipsMapEntries, c.keepsMaps = false, true
+		c := &call{Method: "POST", Path: []string{"subjects", "s", "versions"}, Body: []byte(descriptor), keepsMaps: true}
 		s.api.answer(t.Context(), c, s.run)
 		s.want("GET /schemas/ids/1", "", 200, "map<")
 	}

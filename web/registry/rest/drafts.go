@@ -79,6 +79,7 @@ func (a *api) judge(ctx context.Context, r *request, draft drafter, then func(*r
 		}
 		d.Subject, d.Again, d.Time = r.aliased(s), r.Again, time.Now().UnixMilli()
 		d.MaxAvroBytes, d.SkipsMapEntries, d.KeepsMaps = maxAvroBytes, r.SkipsMapEntries, r.keepsMaps
+		d.AppliesReturnedRules = r.AppliesReturnedRules
 		if err := r.permissions.requireReferences(s, d.Subject, d.References); err != nil {
 			return nil, err
 		}
@@ -107,7 +108,7 @@ func (a *api) register(ctx context.Context, r *request) (any, error) {
 	if err := r.misplacedSchema(d); err != nil {
 		return nil, err
 	}
-	d.Amends = true
+	d.Amends, d.Deleted = true, d.ID >= 0 && r.flag("deleted")
 	return a.registerDraft(ctx, r, asSent(d))
 }
 
@@ -117,15 +118,19 @@ func (r *request) misplacedSchema(d registry.Draft) error {
 	if d.Text != "" || d.Metadata != nil || d.RuleSet != nil || len(d.Tags) > 0 {
 		return nil
 	}
-	strict := json.NewDecoder(bytes.NewReader(r.Body))
-	strict.DisallowUnknownFields()
-	if err := strict.Decode(new(draftRequest)); err != nil {
+	if err := r.decodeStrictly(new(draftRequest)); err != nil {
 		return &registry.Error{
 			Code:    registry.InvalidSchema,
 			Message: `The request has no "schema" with the schema's text as a string, but an ` + shorten(strings.TrimPrefix(err.Error(), "json: ")),
 		}
 	}
 	return nil
+}
+
+func (r *request) decodeStrictly(into any) error {
+	strict := json.NewDecoder(bytes.NewReader(r.Body))
+	strict.DisallowUnknownFields()
+	return strict.Decode(into)
 }
 
 func (a *api) registerDraft(ctx context.Context, r *request, d drafter) (any, error) {

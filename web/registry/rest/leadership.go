@@ -50,5 +50,8 @@ func (s *calls) isReplaced(ctx context.Context) bool {
 	if at := s.unreachableAt.Load(); at != nil && time.Since(*at) < unreachableFor {
 		return false
 	}
+	// The run may have to wait for an earlier one. A run that starts at once ends just before this deadline.
+	ctx, cancel := context.WithTimeout(ctx, 2*confirmTimeout+confirmTimeout/10)
+	defer cancel()
 	return errors.Is(run.wait(ctx), kerr.NotLeaderForPartition)
 }

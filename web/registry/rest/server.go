@@ -155,7 +155,7 @@ func parse(w http.ResponseWriter, r *http.Request) (*call, *route, *reply) {
 	if err != nil {
 		return refuse(http.StatusBadRequest, "The query cannot be read")
 	}
-	c := &call{Method: r.Method, Path: path, Query: query, SkipsMapEntries: fromJavaScript(r.Header)}
+	c := &call{Method: r.Method, Path: path, Query: query, clientTraits: traitsOf(r.Header)}
 	if c.Method == http.MethodHead {
 		c.Method = http.MethodGet
 	}
@@ -172,12 +172,6 @@ func parse(w http.ResponseWriter, r *http.Request) (*call, *route, *reply) {
 		return refuse(http.StatusMethodNotAllowed, "HTTP 405 Method Not Allowed")
 	}
 	return refuse(http.StatusNotFound, "HTTP 404 Not Found")
-}
-
-// fromJavaScript recognizes Confluent's JavaScript client, by its own header or by its HTTP library. It sends the same descriptors as
-// Python's client, but counts their messages as Java counts those of a text.
-func fromJavaScript(h http.Header) bool {
-	return strings.HasPrefix(h.Get("Confluent-Client-Version"), "javascript/") || strings.HasPrefix(h.Get("User-Agent"), "axios/")
 }
 
 // splitPath takes a path apart. Only then its parts are unescaped: subjects may have slashes.

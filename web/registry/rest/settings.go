@@ -86,7 +86,7 @@ func (a *api) putMode(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.run(ctx, func(s *registry.State) (any, []registry.Record, error) {
+	return r.runInBatches(ctx, func(s *registry.State) (any, []registry.Record, error) {
 		records, err := s.SetMode(r.scope(), mode, r.flag("force"))
 		return modeBody{mode}, records, err
 	})

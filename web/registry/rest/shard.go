@@ -93,10 +93,10 @@ func (c change) readOnly(refusal error) change {
 	}
 }
 
-// afterRestore makes the change skip the ids that the cluster may have given before its last restore.
+// afterRestore makes the change skip the ids that the topic may have lost.
 func (c change) afterRestore(ids metadata.SchemaIDs) change {
 	return func(s *registry.State) (any, []registry.Record, error) {
-		s.Restored = registry.Restored{Floor: ids.Floor, Margin: metadata.SchemaIDMargin, AtMs: ids.RestoresMs}
+		s.Restored = registry.Restored{Floor: ids.Floor, Margin: metadata.SchemaIDMargin, AtMs: ids.RestoresMs, Elections: ids.Elections}
 		return c(s)
 	}
 }

@@ -78,6 +78,16 @@ func TestOnlyTheFirstRequestWaitsForALostQuorum(t *testing.T) {
 			return nil, ctx.Err()
 		}}, nil, zerolog.Nop())
 		defer broker.stop()
+		waited := make(chan time.Duration)
+		time.AfterFunc(time.Second, func() {
+			broker.isReplaced(t.Context())
+			waited <- time.Since(began) - time.Second
+		})
+		defer func() {
+			if d := <-waited; d > 3*confirmTimeout {
+				t.Errorf("a request that came during a confirmation waited %v", d)
+			}
+		}()
 		for range 3 {
 			if broker.isReplaced(t.Context()) || time.Since(began) != 2*confirmTimeout {
 				t.Errorf("replaced, or a wait of %v", time.Since(began))

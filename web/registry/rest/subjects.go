@@ -100,6 +100,8 @@ func withSource(s *registry.State, v *registry.Version, r *request) found {
 			// The client cannot parse a text. It retries after this status, and the reference may still arrive.
 			f.denied = &registry.Error{Code: 50001, Message: err.Error()}
 		}
+	} else if v != nil && r.NeedsMaps && v.EntriesWrittenOut() {
+		f.source, _ = s.Source(v) // Without its references, the client cannot use the text in either form.
 	}
 	return f
 }
@@ -121,6 +123,9 @@ func (a *api) show(ctx context.Context, r *request, f found) (*schemaAnswer, err
 			return nil, &registry.Error{Code: registry.InvalidSchema, Message: err.Error()}
 		}
 		out.Tags = findTags(parsed, r.Query["findTags"])
+		if p, ok := parsed.(registry.MapPrinter); ok && r.NeedsMaps && f.EntriesWrittenOut() {
+			out.Schema = p.WithMaps()
+		}
 		if other, ok := parsed.(registry.Formatter); ok {
 			if text, ok := other.InFormat(r.format); ok {
 				out.Schema = text
@@ -209,7 +214,7 @@ func (a *api) findMetadata(ctx context.Context, r *request) (any, error) {
 var schemaNotFound = &registry.Error{Code: registry.SchemaNotFound, Message: "Schema not found"}
 
 func (a *api) deleteSubject(ctx context.Context, r *request) (any, error) {
-	return r.run(ctx, func(s *registry.State) (any, []registry.Record, error) {
+	return r.runInBatches(ctx, func(s *registry.State) (any, []registry.Record, error) {
 		return s.DeleteSubject(r.aliased(s), r.flag("permanent"), r.Again)
 	})
 }

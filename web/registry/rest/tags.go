@@ -20,6 +20,14 @@ type tagRequest struct {
 	RulesToRemove []string           `json:"rulesToRemove"`
 }
 
+// tagMembers are the members that a tagRequest may have. Any other would be a change that is reported as done, and is not made.
+// Newer clients may add members to a single rule or tag.
+type tagMembers struct {
+	NewVersion, TagsToAdd, TagsToRemove, RulesToRemove any
+	Metadata                                           struct{ Tags, Properties, Sensitive any }
+	RuleSet, RulesToMerge                              struct{ MigrationRules, DomainRules, EncodingRules, EnableAt any }
+}
+
 // entityTags are tags of one part of a schema.
 type entityTags struct {
 	Entity struct {
@@ -63,6 +71,10 @@ func (a *api) tag(ctx context.Context, r *request) (any, error) {
 	var in tagRequest
 	if err := r.decode(&in); err != nil {
 		return nil, err
+	}
+	if err := r.decodeStrictly(new(tagMembers)); err != nil {
+		return nil, &registry.Error{Code: registry.InvalidSchema, Message: "The request has an " + shorten(strings.TrimPrefix(err.Error(), "json: ")) +
+			`. Tags belong in "tagsToAdd" or "tagsToRemove", and rules in a list such as "domainRules" of "rulesToMerge"`}
 	}
 	number, err := r.number()
 	if err != nil {

@@ -1,0 +1,145 @@
+package rest
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/gregor-broker/gregor/web/registry"
+	"github.com/gregor-broker/gregor/web/registry/protobuf"
+)
+
+const (
+	java, python, javaScript, kafkaJS = "Java/21", "python-httpx/0.28", "axios/1.8", "@kafkajs/confluent-schema-registry"
+
+	encrypts = `"ruleSet":{"domainRules":[{"name":"pii","type":"ENCRYPT"}]}`
+	migrates = `"ruleSet":{"migrationRules":[{"name":"cents","type":"JSONATA","mode":"UPGRADE"}]}`
+)
+
+// from sends a request with a User-Agent.
+func (s session) from(agent, request, body string) (out schemaAnswer) {
+	s.Helper()
+	method, target, _ := strings.Cut(request, " ")
+	sent := httptest.NewRequest(method, target, nil)
+	sent.Header.Set("User-Agent", agent)
+	c, _, _ := parse(nil, sent)
+	c.Body = []byte(body)
+	if r, err := finish(s.api.answer(s.Context(), c, s.run)); err != nil || r.Status != http.StatusOK || json.Unmarshal(r.Body, &out) != nil {
+		s.Errorf("%s with %s: %s, %v", request, body, r.Body, err)
+	}
+	return out
+}
+
+func descriptorOf(text string, references ...registry.Reference) string {
+	parsed, _ := protobuf.Format{}.Parse(text, references)
+	descriptor, _ := parsed.(registry.Formatter).InFormat("serialized")
+	return descriptor
+}
+
+// Whatever the history, neither a repeated request nor the descriptor of a stored file makes a version, and consumers find a record's version.
+func TestRepeatedRequestsWriteNothing(t *testing.T) {
+	var files [][3]string
+	for _, field := range []string{"", "Inner inner = 2;"} {
+		const file = `syntax = "proto3"; message M { %s %s message Inner {} }`
+		text := fmt.Sprintf(file, "map<string, string> tags = 1;", field)
+		files = append(files, [3]string{descriptorOf(text), text, fmt.Sprintf(file,
+			"repeated TagsEntry tags = 1; message TagsEntry { option map_entry = true; string key = 1; string value = 2; }", field)})
+	}
+	rapid.Check(t, func(r *rapid.T) {
+		s := newSession(t)
+		pick := func(all ...string) string { return rapid.SampledFrom(all).Draw(r, "choice") }
+		var known []string
+		for range 4 {
+			file := rapid.SampledFrom(files).Draw(r, "file")
+			body := schemaBody(registry.Protobuf, pick(file[:]...), pick(`"id":-1`, owner, encrypts, migrates))
+			s.from(pick(java, python, javaScript), register, body)
+			known = append(known, body, schemaBody(registry.Protobuf, file[0]))
+			if setting := pick("", `"defaultMetadata":{"properties":{"team":"t"}}`, `"overrideRuleSet":`+positive); setting != "" {
+				s.want("PUT /config", "{"+setting+"}", 200)
+			} else {
+				s.want(register, "{"+pick("", owner, encrypts)+"}", 200)
+			}
+		}
+		latest := s.want("GET /subjects/s/versions/latest", "", 200).Version
+		for _, body := range known {
+			if got := s.from(pick(java, python, javaScript), register, body); got.Version > latest {
+				r.Fatalf("%s makes a version", body)
+			}
+		}
+		for n := range latest {
+			stored := s.want(fmt.Sprint("GET /subjects/s/versions/", n+1), "", 200)
+			body, _ := json.Marshal(schemaAnswer{Type: stored.Type, Schema: stored.Schema, Metadata: stored.Metadata, RuleSet: stored.RuleSet})
+			if got := s.from(pick(java, python), "POST /subjects/s?deleted=true", string(body)); got.GUID != stored.GUID {
+				r.Fatalf("version %d is found as version %d", n+1, got.Version)
+			}
+		}
+	})
+}
+
+func TestProducerWithoutRulesAvoidsEncryptedVersions(t *testing.T) {
+	s := newSession(t)
+	s.want(register, recordBody(intField, owner), 200)
+	s.want(register, "{"+encrypts+"}", 200, `"id":2`)
+	s.want(register, recordBody(intField), 200, `"id":1`)
+	s.want("POST /subjects/s", recordBody(intField), 200, `"id":1`)
+}
+
+func TestImportWithNewMetadataIsTheSameImport(t *testing.T) {
+	const text = `syntax = "proto3"; import "part"; message O { M m = 1; }`
+	descriptor := descriptorOf(text, registry.Reference{Name: "part", Source: &registry.Source{Text: message}})
+	s := newSession(t)
+	s.want("POST /subjects/part/versions", schemaBody(registry.Protobuf, message), 200)
+	s.want("POST /subjects/part/versions", "{"+owner+"}", 200)
+	for _, part := range []string{"part@2", "part@1"} {
+		s.want(register, schemaBody(registry.Protobuf, descriptor, references(part)), 200, `"id":3`)
+	}
+}
+
+func TestChangesOfRulesTakeEffectOrFail(t *testing.T) {
+	s := newSession(t)
+	s.want(register, recordBody(intField, encrypts), 200)
+	s.want(register+"/latest/tags", `{"schemaTagsToAdd":[]}`, 422, "tagsToAdd")
+	s.want(register+"/latest/tags", `{"rulesToMerge":{"name":"pii"}}`, 422, "domainRules")
+	s.want(register, "{"+migrates+"}", 200, `"version":2`, "cents")
+	s.want(register, "{"+encrypts+"}", 200, `"version":3`)
+	for range 2 {
+		s.want(register, "{"+migrates+"}", 200, `"version":4`, "!cents")
+	}
+}
+
+func TestLateSchemaDoesNotBecomeTheLatest(t *testing.T) {
+	s := newSession(t)
+	s.want(register, recordBody(longField), 200)
+	s.want("PUT /mode/s?force=true", `{"mode":"IMPORT"}`, 200)
+	s.want(register+"?deleted=true", recordBody(intField, `"id":7`, `"version":1`), 422, "42205")
+	for range 2 {
+		s.want(register+"?deleted=true", recordBody(intField, `"id":7`), 200, `"version":2`)
+	}
+	s.want("GET /schemas/ids/7", "", 200, "int")
+	s.want("GET /subjects/s/versions/latest", "", 200, "long")
+}
+
+func TestLargeSubjectIsDeletedInBatches(t *testing.T) {
+	for request, response := range map[string]string{"DELETE /subjects/s?permanent=true": ",1500]", "PUT /mode/s": "IMPORT"} {
+		s := newSession(t)
+		for n := range 3 * batchRecords {
+			s.stored(n+1, recordBody(intField, `"id":1`, `"deleted":true`))
+		}
+		session{t, s.api, func(ctx context.Context, c change) (any, error) {
+			return s.run(ctx, func(state *registry.State) (any, []registry.Record, error) {
+				answer, records, err := c(state)
+				if len(records) > 2*batchRecords {
+					t.Errorf("a batch of %d records", len(records))
+				}
+				return answer, records, err
+			})
+		}}.want(request, `{"mode":"IMPORT"}`, 200, response)
+		s.want("GET /schemas/ids/1", "", 404)
+	}
+}

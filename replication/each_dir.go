@@ -100,7 +100,7 @@ func Inspect[T any](partitions []*Partition, look func(*Partition) (T, error)) [
 		var work background.Work
 		for n, i := range indexes {
 			if n >= fewPartitions {
-				work.Yield()
+				work.YieldThread()
 			}
 			outcomes[n].Value, outcomes[n].Err = look(partitions[i])
 		}

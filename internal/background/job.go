@@ -42,7 +42,7 @@ func (j *Job) Step() {
 		j.work.yield(s) // no other thread can watch the sockets
 	}
 	if j.turn != 0 && time.Since(j.changed) < usualTurn {
-		j.work.thread.offer(yieldThread)
+		j.work.YieldThread()
 		return
 	}
 	j.End()

@@ -282,7 +282,7 @@ func (c *cleaner) pass(ctx context.Context, clock func() time.Time, due []cleanJ
 func (c *cleaner) clean(ctx context.Context, job cleanJob, now time.Time, progress *cleanerProgress) bool {
 	l := job.log
 	cfg := l.Config()
-	var cleaning bulk.Job
+	var cleaning bulk.Work
 	throttle := func(ctx context.Context, n int) error {
 		progress.Add(1)
 		defer progress.Add(1)
@@ -303,7 +303,6 @@ func (c *cleaner) clean(ctx context.Context, job cleanJob, now time.Time, progre
 	} else if err = c.savePrevious(l); err == nil {
 		err = work.run()
 	}
-	cleaning.End()
 	if err != nil && errors.Is(work.current(), errSuperseded) {
 		err = errSuperseded // a truncation may have caused the error, and otherwise the next clean meets it too
 	}
@@ -475,13 +474,9 @@ func (c *cleaner) fail(job *cleanJob, err error, now time.Time) {
 }
 
 // throttle counts n bytes and returns when they may be read or written, or when ctx ends.
-func (c *cleaner) throttle(ctx context.Context, n int, job *bulk.Job) error {
-	pause := c.pacer.Charge(int64(n))
-	if pause > 0 {
-		job.End()
-	}
-	defer job.Step()
-	return backoff.Sleep(ctx, pause)
+func (c *cleaner) throttle(ctx context.Context, n int, work *bulk.Work) error {
+	defer work.Yield()
+	return backoff.Sleep(ctx, c.pacer.Charge(int64(n)))
 }
 
 // newDiskPacer bounds the average over a second of the bytes that background work reads or writes.

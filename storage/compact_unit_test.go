@@ -282,7 +282,7 @@ func TestThrottle(t *testing.T) {
 		c.pacer.SetRate(1000)
 		waitFor := func(n int) time.Duration {
 			began := time.Now()
-			if err := c.throttle(t.Context(), n, new(bulk.Job)); err != nil {
+			if err := c.throttle(t.Context(), n, new(bulk.Work)); err != nil {
 				t.Error(err)
 			}
 			return time.Since(began)
@@ -299,7 +299,7 @@ func TestThrottle(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := c.throttle(ctx, 1<<20, new(bulk.Job)); err == nil {
+		if err := c.throttle(ctx, 1<<20, new(bulk.Work)); err == nil {
 			t.Error("waited")
 		}
 	})

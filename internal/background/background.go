@@ -2,10 +2,11 @@
 //
 // The thread that receives a request also runs it, and Go sends no other thread to watch the sockets for 10 ms, even if processors are
 // idle. While all processors are busy, Go also looks at the sockets only every 10 ms. So work that can exceed about 0.2 ms
-// goes through Run, which hands the sockets to another thread and leaves that thread a processor.
+// goes through Run or a Job, which hands the sockets to another thread and leaves that thread a processor.
 //
-// A transfer waits for its socket again and again, and must not hold a processor meanwhile. It calls Work.Yield between small pieces,
-// which waits for a pipe and so makes Go look at all sockets. A single system call that may wait for the disk needs only Handover.
+// A transfer or a compaction waits for its socket or disk again and again, and must not hold a processor meanwhile. It calls Work.Yield between
+// small pieces, which waits for a pipe and so makes Go look at all sockets. A single system call that may wait for the disk
+// needs only Handover.
 //
 // The package does nothing until the program calls Enable, because neither the simulator nor testing/synctest can wait for a pipe.
 package background
@@ -31,7 +32,8 @@ const (
 
 // scheduler lets one goroutine continue after each poll of the network. If all continued at once, a request would wait for all.
 type scheduler struct {
-	gate *gate
+	// gate is for the jobs of requests, and own for the broker's own work. So a producer never waits for a scrape or a restore point.
+	gate, own *gate
 
 	mu   sync.Mutex
 	poll func()
@@ -45,7 +47,7 @@ var enabled atomic.Pointer[scheduler]
 var Enable = sync.OnceValue(func() error {
 	poll, err := newPoll()
 	if poll != nil {
-		enabled.Store(&scheduler{gate: newGate(), poll: poll})
+		enabled.Store(&scheduler{gate: newGate(setSpare), own: newGate(func(bool) {}), poll: poll})
 	}
 	return err
 })

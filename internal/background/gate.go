@@ -43,18 +43,17 @@ type turn struct {
 	began time.Time
 }
 
-func newGate() *gate {
-	return &gate{
-		processors: func() int { return runtime.GOMAXPROCS(0) },
-		setSpare: func(on bool) {
-			switch {
-			case os.Getenv("GOMAXPROCS") != "": // the operator's choice
-			case on:
-				runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
-			default:
-				runtime.SetDefaultGOMAXPROCS()
-			}
-		},
+func newGate(setSpare func(on bool)) *gate {
+	return &gate{processors: func() int { return runtime.GOMAXPROCS(0) }, setSpare: setSpare}
+}
+
+func setSpare(on bool) {
+	switch {
+	case os.Getenv("GOMAXPROCS") != "": // the operator's choice
+	case on:
+		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
+	default:
+		runtime.SetDefaultGOMAXPROCS()
 	}
 }
 

@@ -55,7 +55,7 @@ func TestWhenJobsBegin(t *testing.T) {
 
 func TestAJobGivesItsTurnBack(t *testing.T) {
 	g := gateOf(2)
-	defer enabled.Store(enabled.Swap(&scheduler{gate: g}))
+	defer enabled.Store(enabled.Swap(&scheduler{gate: g, own: g}))
 	expect := func(when string, turns int) {
 		if len(g.running) != turns {
 			t.Errorf("%s, %d turns are taken", when, len(g.running))
@@ -84,12 +84,28 @@ func TestATransferDoesNotYieldToJobsOnOneProcessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		polls := 0
 		defer enabled.Store(enabled.Swap(&scheduler{gate: gateOf(1), poll: func() { polls++ }}))
-		Run(func() {})
+		var j Job
+		j.Step()
+		j.End()
 		for want := range 2 {
 			if new(Work).Yield(); polls != want {
 				t.Errorf("%d polls, want %d", polls, want)
 			}
 			time.Sleep(longestTurn)
 		}
+	})
+}
+
+func TestARequestDoesNotWaitForTheBrokersOwnWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer enabled.Store(enabled.Swap(&scheduler{gate: gateOf(2), own: gateOf(2)}))
+		Run(func() {
+			var j Job
+			defer j.End()
+			began := time.Now()
+			if j.Step(); time.Since(began) > 0 {
+				t.Errorf("the request has waited for %v", time.Since(began))
+			}
+		})
 	})
 }

@@ -15,16 +15,17 @@ func Handover() {
 	}
 }
 
-// Run calls f, which may compute for more than about 0.2 ms. Run first hands the sockets to another thread, and waits if f would take the
-// last processor. Call it without holding a lock.
+// Run calls f, which is the broker's own work and may compute for more than about 0.2 ms. Run first hands the sockets to another thread,
+// and waits if such work would take the last processor. Call it without holding a lock.
 func Run(f func()) {
-	var j Job
-	defer j.End()
-	j.Step()
+	if s := enabled.Load(); s != nil {
+		defer s.own.leave(s.own.enter())
+		Handover()
+	}
 	f()
 }
 
-// Job is Run for work that one goroutine does in many steps. The zero value is ready for use.
+// Job is Run for the work of a request, which one goroutine does in steps. The zero value is ready for use.
 type Job struct {
 	turn uint64
 	// changed is when the job last got or ended its turn.

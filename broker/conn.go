@@ -43,9 +43,10 @@ type conn struct {
 	ownCtx, ownDraining context.Context
 	endCtx              context.CancelFunc
 
-	reader   reader
-	sender   sender
-	pipeline pipeline
+	reader     reader
+	sender     sender
+	pipeline   pipeline
+	turnaround turnaround
 	// request is the request in process. claim is its part of the memory budget: its frame's
 	// buffer, and its working memory beyond freeWork.
 	request       *handler.Request

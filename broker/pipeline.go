@@ -18,16 +18,12 @@ const (
 	// checkHangUpEvery is how many requests are deferred between two checks whether the client has closed the connection. Such a client
 	// sends its backlog again elsewhere. Without pipelining, the failure to respond ends the connection before that backlog is appended.
 	checkHangUpEvery = 16
-	// mostAfterSilence replaces mostDeferred while no response was sent for pipelinePatience. The end of a closed connection can be
+	// shortQueue replaces mostDeferred while no response was sent for pipelinePatience. The end of a closed connection can be
 	// stuck behind its backlog, and then shows only after a response.
-	mostAfterSilence = 32
+	shortQueue = 32
 	// deferredMemory is what a deferred request keeps beside its working memory.
 	deferredMemory = 2 << 10
 
-	// A connection also stops reading when the frames of its deferred requests fill its window. The window grows while it is used
-	// and requests are committed within pipelinePatience, so that a burst cannot outrun a slow ISR.
-	leastWindow = 1 << 20
-	mostWindow  = 16 << 20
 	// pipelinePatience covers two round trips between continents. A connection reads nothing while a request has waited for longer,
 	// because its client will repeat all requests behind one that times out.
 	pipelinePatience = 400 * time.Millisecond
@@ -48,9 +44,10 @@ type pipeline struct {
 
 	mu sync.Mutex
 	// shortened is signalled when requests have left the queue, which they do after their responses were sent.
-	shortened     sync.Cond
-	queue         []deferredRequest
-	bytes, window int
+	shortened sync.Cond
+	queue     []deferredRequest
+	bytes     int
+	window    window
 	// responded is when the last request left the queue. It does not change while the queue is empty.
 	responded time.Time
 	// err is why the responses can no longer be sent.
@@ -75,7 +72,7 @@ type deferredRequest struct {
 }
 
 func (p *pipeline) init(c *conn) {
-	p.c, p.shortened.L, p.window = c, &p.mu, leastWindow
+	p.c, p.shortened.L = c, &p.mu
 	p.sender.init(c, c.sender.raw)
 }
 
@@ -100,8 +97,12 @@ func (p *pipeline) NextRequest() <-chan struct{} { return p.c.reader.readAhead()
 // Patience implements handler.Pipeline.
 func (p *pipeline) Patience() time.Duration { return p.c.s.o.pipelinePatience }
 
-// Reserve implements handler.Pipeline.
-func (p *pipeline) Reserve() bool { return p.c.s.mem.deferred.reserve(p.requestMemory()) }
+// Reserve implements handler.Pipeline. Half of the memory is for short queues, so that a few clients that do not read their
+// responses cannot take all of it.
+func (p *pipeline) Reserve() bool {
+	all := &p.c.s.mem.deferred
+	return (p.length.Load() < shortQueue || all.used.Load() < all.limit/2) && all.reserve(p.requestMemory())
+}
 
 func (p *pipeline) requestMemory() int64 { return deferredMemory + p.c.work }
 
@@ -151,9 +152,9 @@ func (p *pipeline) add(start time.Time, frameBytes int) error {
 func (p *pipeline) full() bool {
 	most := mostDeferred
 	if time.Since(time.Unix(0, p.c.used.Load())) > p.Patience() {
-		most = mostAfterSilence
+		most = shortQueue
 	}
-	return len(p.queue) >= most || p.bytes >= p.window || len(p.queue) > 0 && time.Since(p.queue[0].start) > p.Patience()
+	return len(p.queue) >= most || p.bytes >= p.window.size() || len(p.queue) > 0 && time.Since(p.queue[0].start) > p.Patience()
 }
 
 // close waits for the responses that the client is owed, and returns why they could not be sent.
@@ -214,13 +215,11 @@ func (p *pipeline) sendOldest(waiting []deferredRequest) (n int, err error) {
 // remove ends the n oldest requests. The caller holds mu.
 func (p *pipeline) remove(n int) {
 	c, now, used := p.c, time.Now(), p.bytes
+	quick := min(c.s.distance.longestCommit(), p.Patience())
 	for _, d := range p.queue[:n] {
 		took := now.Sub(d.start)
-		if p.bytes -= d.frameBytes; took < p.Patience() {
-			p.window = max(min(p.window+d.frameBytes, 2*used, mostWindow), leastWindow)
-		} else {
-			p.window = max(p.window-d.frameBytes/2, leastWindow)
-		}
+		p.bytes -= d.frameBytes
+		p.window.adapt(d.frameBytes, used, took < quick)
 		c.s.o.Metrics.request(c.stripe, d.Header.Key, took, p.err != nil)
 		c.s.mem.deferred.used.Add(-d.memory)
 		if p.err == nil { // after a panic, a partition may still refer to the request

@@ -25,7 +25,7 @@ func TestABurstGrowsOnlyWithWhatIsCommitted(t *testing.T) {
 
 func TestFewRequestsAreDeferredUntilASilenceEnds(t *testing.T) {
 	c := &conn{s: &Server{o: Options{pipelinePatience: time.Hour}}}
-	p := &pipeline{c: c, window: leastWindow, queue: make([]deferredRequest, mostAfterSilence)}
+	p := &pipeline{c: c, queue: make([]deferredRequest, shortQueue)}
 	p.queue[0].start = time.Now()
 	for silence, want := range map[time.Duration]bool{0: false, 2 * time.Hour: true} {
 		if c.used.Store(time.Now().Add(-silence).UnixNano()); p.full() != want {

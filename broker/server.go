@@ -107,8 +107,9 @@ type Server struct {
 	serial, leaving atomic.Bool
 	_               [64]byte
 	// clocks counts the requests whose processor time is being measured.
-	clocks atomic.Int32
-	burst  burstLimit
+	clocks   atomic.Int32
+	burst    burstLimit
+	distance distance
 	// begun counts connections, to assign the stripes in turn.
 	begun atomic.Uint32
 

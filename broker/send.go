@@ -371,7 +371,11 @@ func (s *sender) writeSome(p []byte) (int, error) {
 		return s.c.nc.Write(p)
 	}
 	s.c.s.o.Metrics.writes.add(s.c.stripe, 1)
-	if len(p) >= chunk/2 {
+	switch {
+	case len(p) < chunk/2:
+	case s.c.ofNode.Load():
+		s.work.YieldBriefly()
+	default:
 		s.work.Yield()
 	}
 	room := s.c.buffers.get(secure.Grown(len(p)))

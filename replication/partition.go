@@ -491,6 +491,14 @@ func (p *Partition) AppendSyncs(records []byte) bool {
 	return log != nil && log.AppendSyncs(records)
 }
 
+// CheckCost is storage.Log.CheckCost.
+func (p *Partition) CheckCost(records []byte) int {
+	if log := p.log.Load(); log != nil {
+		return log.CheckCost(records)
+	}
+	return 0
+}
+
 // takes returns the leadership and the log if records may be appended to it now. The caller holds role.
 func (p *Partition) takes(o *AppendOptions) (*leadership, *storage.Log, error) {
 	l, err := p.leads()

@@ -9,7 +9,6 @@ import (
 
 	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/internal/overlap"
-	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
 )
@@ -21,8 +20,8 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 		AllowInternal: r.Header.ClientID == adminClientID, SyncInBackground: c.syncsDuringWait(r),
 	}
 	defer c.wakeups.Flush()
-	bulk := c.isBulk()
-	if !bulk && len(c.plan) > 1 {
+	cost := c.checkCost(b)
+	if cost < background.BulkBytes && len(c.plan) > 1 {
 		opts.Wakeups = &c.wakeups
 	}
 	// The appends that wait for an fsync are collected, and run at the same time.
@@ -30,7 +29,7 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 	checked := 0
 	for i := range c.plan {
 		if i == checked {
-			checked += c.checkSome(b, r, c.plan[i:], opts, bulk)
+			checked += c.checkSome(b, r, c.plan[i:], opts, cost)
 		}
 		w := &c.plan[i]
 		if w.step == stepAppend { // refused before the check
@@ -59,12 +58,12 @@ const mostCheckedBytes = 4 << 20
 
 // checkSome validates the first batches of plan, and returns their number. The writes come afterwards, because a turn of
 // bulk work that waited for one disk would delay the producers of all disks.
-func (c *produceCall) checkSome(b *Broker, r *Request, plan []partitionPlan, opts replication.AppendOptions, bulk bool) (n int) {
-	var job background.Job
+func (c *produceCall) checkSome(b *Broker, r *Request, plan []partitionPlan, opts replication.AppendOptions, cost int) (n int) {
+	job := background.Job{Cost: cost}
 	defer job.End()
 	for size := 0; n < len(plan) && size < mostCheckedBytes; n++ {
 		if w := &plan[n]; w.err == nil {
-			if bulk {
+			if cost >= background.BulkBytes {
 				job.Step()
 			}
 			c.guardOrder(r, w, opts.Now)
@@ -75,21 +74,15 @@ func (c *produceCall) checkSome(b *Broker, r *Request, plan []partitionPlan, opt
 	return n
 }
 
-// isBulk estimates whether validating the batches takes as long as background.BulkBytes of uncompressed records.
-func (c *produceCall) isBulk() bool {
-	cost := 0
+// checkCost is the sum of storage.Log.CheckCost for the request's batches.
+func (c *produceCall) checkCost(b *Broker) (cost int) {
 	for i := range c.plan {
-		switch batch, _, err := protocol.NextBatch(c.plan[i].rec.Records); {
-		case err != nil:
-		case batch.Codec() == protocol.None:
-			cost += len(batch)
-		case batch.Codec() == protocol.LZ4 || batch.Codec() == protocol.Snappy:
-			cost += 4 * len(batch)
-		default:
-			cost += 12 * len(batch)
+		w := &c.plan[i]
+		if p, err := producedPartition(b, c.req.Version, w.t, w.rec.Partition); err == nil {
+			cost += p.CheckCost(w.rec.Records)
 		}
 	}
-	return cost >= background.BulkBytes
+	return cost
 }
 
 // appendTogether writes to different partitions at the same time, so that their fsyncs overlap.

@@ -83,7 +83,7 @@ type progressReader Conn
 
 func (c *progressReader) Read(b []byte) (int, error) {
 	if len(b) > background.BulkBytes {
-		c.work.Yield()
+		c.work.YieldBriefly()
 		b = b[:background.BulkBytes]
 	}
 	n, err := c.net.Read(b)

@@ -84,6 +84,12 @@ func (w *Work) Yield() {
 	}
 }
 
+// YieldBriefly is Yield for replication, for which producers wait. It does not queue with the other transfers.
+func (w *Work) YieldBriefly() {
+	Handover()
+	w.YieldThread()
+}
+
 // YieldThread lets only other threads go first. Unlike Yield it costs about a fifth of the time at worst, so it suits work with a deadline.
 func (w *Work) YieldThread() {
 	if enabled.Load() != nil {
@@ -95,8 +101,7 @@ func (w *Work) due() bool { return time.Until(w.until) <= 0 }
 
 func (w *Work) yield(s *scheduler) {
 	slice := s.next(s.gate.processors())
-	Handover()
-	w.YieldThread()
+	w.YieldBriefly()
 	w.until = time.Now().Add(slice)
 }
 

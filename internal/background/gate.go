@@ -4,6 +4,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"sort"
 	"sync"
 	"time"
 )
@@ -21,7 +22,7 @@ const (
 	spareFor = 10 * time.Second
 )
 
-// gate lets jobs run on all of Go's processors but one, in the order of their arrival. With a single processor, no job waits.
+// gate lets jobs run on all of Go's processors but one, in the order in which they are due. With a single processor, no job waits.
 type gate struct {
 	processors func() int
 	// setSpare adds or removes the spare processor.
@@ -31,11 +32,16 @@ type gate struct {
 	turns     uint64
 	lastBegan time.Time
 	running   []turn
-	waiting   []chan uint64
+	waiting   []waiter
 	// spareNeeded is when jobs last used all of their processors. It is zero while there is no spare processor.
 	spareNeeded time.Time
 	// checkDue says that a timer will call check.
 	checkDue bool
+}
+
+type waiter struct {
+	due      time.Time
+	admitted chan uint64
 }
 
 type turn struct {
@@ -58,7 +64,7 @@ func setSpare(on bool) {
 }
 
 // enter returns the id of the caller's turn, when that has come.
-func (g *gate) enter() uint64 {
+func (g *gate) enter(due time.Time) uint64 {
 	now := time.Now()
 	g.mu.Lock()
 	if len(g.waiting) == 0 {
@@ -68,7 +74,8 @@ func (g *gate) enter() uint64 {
 		}
 	}
 	admitted := make(chan uint64, 1)
-	g.waiting = append(g.waiting, admitted)
+	at := sort.Search(len(g.waiting), func(i int) bool { return g.waiting[i].due.After(due) })
+	g.waiting = slices.Insert(g.waiting, at, waiter{due, admitted})
 	g.checkLater()
 	g.mu.Unlock()
 	return <-admitted
@@ -110,7 +117,7 @@ func (g *gate) admit() {
 		if !ok {
 			return
 		}
-		g.waiting[0] <- id
+		g.waiting[0].admitted <- id
 		g.waiting = g.waiting[1:]
 	}
 }

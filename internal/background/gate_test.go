@@ -36,7 +36,7 @@ func TestWhenJobsBegin(t *testing.T) {
 				var jobs sync.WaitGroup
 				for i, length := range c.lengths {
 					jobs.Go(func() {
-						defer g.leave(g.enter())
+						defer g.leave(g.enter(start))
 						began[i] = time.Since(start)
 						time.Sleep(length)
 					})
@@ -108,4 +108,32 @@ func TestARequestDoesNotWaitForTheBrokersOwnWork(t *testing.T) {
 			}
 		})
 	})
+}
+
+func TestSmallJobsPassALargeOneForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := &gate{processors: func() int { return 2 }, setSpare: func(bool) {}}
+		defer enabled.Store(enabled.Swap(&scheduler{gate: g}))
+		running := g.enter(time.Now())
+		var order []int
+		var jobs sync.WaitGroup
+		for i, size := range []int{4, 1, 1, 2, 1} {
+			jobs.Go(func() {
+				j := Job{Cost: size * BulkBytes}
+				defer j.End()
+				j.Step()
+				order = append(order, i)
+			})
+			time.Sleep(passingTime) // simulated
+		}
+		g.leave(running)
+		if jobs.Wait(); !slices.Equal(order, []int{1, 2, 0, 3, 4}) {
+			t.Errorf("the jobs ran in the order %v", order)
+		}
+	})
+}
+
+func TestReplicationDoesNotQueueWithTransfers(t *testing.T) {
+	defer enabled.Store(enabled.Swap(&scheduler{gate: gateOf(2), poll: func() { t.Error("it waits for a poll") }}))
+	new(Work).YieldBriefly()
 }

@@ -8,6 +8,9 @@ import (
 // BulkBytes take about 0.2 ms to receive, to check and to write.
 const BulkBytes = 256 << 10
 
+// passingTime is for how long later jobs may pass a job, for each BulkBytes by which they are smaller.
+const passingTime = 5 * time.Millisecond
+
 // Handover has another thread watch the sockets, if a processor is idle. Call it before a system call that may take long.
 func Handover() {
 	if s := enabled.Load(); s != nil && s.gate.processors() > 1 {
@@ -19,7 +22,7 @@ func Handover() {
 // and waits if such work would take the last processor. Call it without holding a lock.
 func Run(f func()) {
 	if s := enabled.Load(); s != nil {
-		defer s.own.leave(s.own.enter())
+		defer s.own.leave(s.own.enter(time.Now()))
 		Handover()
 	}
 	f()
@@ -27,6 +30,11 @@ func Run(f func()) {
 
 // Job is Run for the work of a request, which one goroutine does in steps. The zero value is ready for use.
 type Job struct {
+	// Cost is the size of the whole job, in the unit of BulkBytes. Smaller jobs may pass a job that waits.
+	Cost int
+
+	// due is the job's place in the queue.
+	due  time.Time
 	turn uint64
 	// changed is when the job last got or ended its turn.
 	changed time.Time
@@ -47,8 +55,11 @@ func (j *Job) Step() {
 		return
 	}
 	j.End()
+	if j.due.IsZero() {
+		j.due = time.Now().Add(min(time.Duration(j.Cost/BulkBytes)*passingTime, longestTurn))
+	}
 	handedOver := time.Since(j.changed) < pollEvery
-	if j.turn, j.changed = s.gate.enter(), time.Now(); !handedOver {
+	if j.turn, j.changed = s.gate.enter(j.due), time.Now(); !handedOver {
 		Handover()
 	}
 }

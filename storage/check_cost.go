@@ -1,0 +1,36 @@
+package storage
+
+import "github.com/gregor-broker/gregor/protocol"
+
+// CheckCost estimates how long Check takes, as the number of uncompressed bytes that take as long.
+func (l *Log) CheckCost(records []byte) int {
+	batch, _, err := protocol.NextBatch(records)
+	if err != nil {
+		return 0
+	}
+	return len(batch) * costPerByte(batch.Codec(), targetCodec(l.cfg.Load(), batch.Codec()))
+}
+
+// costPerByte is for a batch that arrives with one codec and is stored with another, or with the same.
+func costPerByte(arrived, stored protocol.Codec) int {
+	const usualExpansion = 4
+	switch {
+	case arrived == stored:
+		return codecCost(arrived)
+	case arrived == protocol.None:
+		return codecCost(stored)
+	}
+	return codecCost(arrived) + usualExpansion*codecCost(stored)
+}
+
+// codecCost is for each byte that a codec reads, in either direction.
+func codecCost(codec protocol.Codec) int {
+	switch codec {
+	case protocol.None:
+		return 1
+	case protocol.LZ4, protocol.Snappy:
+		return 4
+	default:
+		return 12
+	}
+}

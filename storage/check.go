@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	bulk "github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -333,9 +332,6 @@ func level(cfg *LogConfig, codec protocol.Codec) int {
 // rebuilt is the batch with another codec, or with the offset deltas that its records should have had. Such a one is
 // unpacked as a whole.
 func (w *recordWalk) rebuilt(b protocol.Batch, target protocol.Codec, in *inflater) ([]byte, error) {
-	if len(b) >= 8<<10 {
-		bulk.Handover() // compressing takes far longer than the size of the batch suggests
-	}
 	payload, err := in.payload(b, in.produced)
 	if err != nil {
 		return nil, errPayload(err, in.produced)

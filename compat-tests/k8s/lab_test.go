@@ -134,7 +134,7 @@ func startControlPlane() error {
 	}
 	const common = " --kubeconfig kubeconfig --leader-elect=false --secure-port 0"
 	return errors.Join(daemon("kube-scheduler"+common), daemon("kube-controller-manager"+common+" --pvclaimbinder-sync-period 2s"+
-		" --controllers statefulset,disruption,endpointslice,garbagecollector,persistentvolume-binder,pvc-protection"))
+		" --controllers statefulset,job,disruption,endpointslice,garbagecollector,persistentvolume-binder,pvc-protection"))
 }
 
 func daemon(line string) error {

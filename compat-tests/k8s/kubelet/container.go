@@ -57,8 +57,8 @@ func containerCommand(ctx context.Context, spec []byte, args []string) *exec.Cmd
 	return cmd
 }
 
-func (p *pod) startContainer() (*exec.Cmd, error) {
-	s, err := p.spec()
+func (p *pod) startContainer(c *core.Container) (*exec.Cmd, error) {
+	s, err := p.spec(c)
 	if err != nil {
 		return nil, err
 	}
@@ -72,21 +72,21 @@ func (p *pod) startContainer() (*exec.Cmd, error) {
 	}
 	defer out.Close()
 	if info, err := out.Stat(); err == nil {
-		p.k.logStarts.Store(p.UID, info.Size())
+		p.k.logStarts.Store(containerID{p.UID, c.Name}, info.Size())
 	}
-	cmd := containerCommand(p.killed, spec, p.container.Args)
+	cmd := containerCommand(p.killed, spec, c.Args)
 	cmd.Stdout, cmd.Stderr = out, out
 	return cmd, cmd.Start()
 }
 
-func (p *pod) spec() (*containerSpec, error) {
-	binary, ok := p.k.Images[p.container.Image]
+func (p *pod) spec(c *core.Container) (*containerSpec, error) {
+	binary, ok := p.k.Images[c.Image]
 	if !ok {
-		return nil, fmt.Errorf("there is no image %s", p.container.Image)
+		return nil, fmt.Errorf("there is no image %s", c.Image)
 	}
 	user, domain := p.Spec.SecurityContext, p.Namespace+".svc.cluster.local"
 	s := &containerSpec{
-		Root: p.dir + "/root", Hostname: p.Name, Netns: p.netns, Env: p.env(),
+		Root: p.dir + "/root", Hostname: p.Name, Netns: p.netns, Env: p.env(c),
 		UID: int(*user.RunAsUser), GID: int(*user.RunAsGroup), FSGroup: int(*user.FSGroup),
 		Mounts: []mount{{binary, "/gregor", true}, {"/dev/null", "/dev/null", false}},
 		Etc: map[string]string{
@@ -94,7 +94,7 @@ func (p *pod) spec() (*containerSpec, error) {
 			"resolv.conf": "nameserver " + HostIP + "\nsearch " + domain + " svc.cluster.local cluster.local\noptions ndots:5\n",
 		},
 	}
-	for _, m := range p.container.VolumeMounts {
+	for _, m := range c.VolumeMounts {
 		dir, err := p.volume(p.Spec.Volumes[slices.IndexFunc(p.Spec.Volumes, func(v core.Volume) bool { return v.Name == m.Name })])
 		if err != nil {
 			return nil, err
@@ -105,10 +105,10 @@ func (p *pod) spec() (*containerSpec, error) {
 }
 
 // env knows plain values, references to earlier variables, and the pod's labels.
-func (p *pod) env() []string {
+func (p *pod) env(c *core.Container) []string {
 	env := slices.Clone(imageEnv)
 	var references []string
-	for _, e := range p.container.Env {
+	for _, e := range c.Env {
 		value := strings.NewReplacer(references...).Replace(e.Value)
 		if e.ValueFrom != nil {
 			value = p.Labels[strings.Split(e.ValueFrom.FieldRef.FieldPath, "'")[1]]

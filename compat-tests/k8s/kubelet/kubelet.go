@@ -48,7 +48,7 @@ type Kubelet struct {
 	slices     Objects[discovery.EndpointSlice]
 	claims     Objects[core.PersistentVolumeClaim]
 
-	logStarts sync.Map           // where in its LogFile the output of a pod begins, by UID
+	logStarts sync.Map           // where in its LogFile the output of a container begins, by containerID
 	running   map[types.UID]*pod // belongs to the watch of Pods
 	nodePorts map[int32]bool     // belongs to the watch of services
 }

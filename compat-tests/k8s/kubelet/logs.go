@@ -5,9 +5,16 @@ import (
 	"os"
 	"strconv"
 	"time"
+
+	"k8s.io/apimachinery/pkg/types"
 )
 
 const kubeletPort = 10250
+
+type containerID struct {
+	pod  types.UID
+	name string
+}
 
 // serveLogs answers the API server for "kubectl logs", and for Helm when a hook has failed.
 func (k *Kubelet) serveLogs() {
@@ -20,7 +27,7 @@ func (k *Kubelet) serveLogs() {
 		}
 		text, err := os.ReadFile(k.LogFile(p.Namespace, p.Name))
 		logError(err)
-		if start, ok := k.logStarts.Load(p.UID); ok {
+		if start, ok := k.logStarts.Load(containerID{p.UID, r.PathValue("container")}); ok {
 			_, _ = w.Write(text[start.(int64):]) // the API server may have gone
 		}
 	})

@@ -16,7 +16,7 @@ import (
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// pod runs the first container of a Pod.
+// pod runs the init containers and then the first container of a Pod.
 type pod struct {
 	*core.Pod
 	k              *Kubelet
@@ -47,6 +47,9 @@ func (p *pod) logf(format string, args ...any) {
 
 func (p *pod) run() {
 	logError(joinBridge(p.netns, p.ip))
+	for i := range p.Spec.InitContainers {
+		p.runInitContainer(&p.Spec.InitContainers[i])
+	}
 	for p.deleted.Err() == nil {
 		code, err := p.runContainer()
 		p.logf("ended with %d, %v", code, err)
@@ -70,8 +73,25 @@ func (p *pod) run() {
 	logError(ip("netns del " + p.netns))
 }
 
+// runInitContainer repeats a container until it succeeds or the pod is deleted. The pod has its address meanwhile.
+func (p *pod) runInitContainer(c *core.Container) {
+	p.report(core.PodPending, false)
+	for ; p.deleted.Err() == nil; sleep(p.deleted, 2) {
+		cmd, err := p.startContainer(c)
+		if err == nil {
+			stop := context.AfterFunc(p.deleted, func() { logError(cmd.Process.Signal(syscall.SIGTERM)) })
+			err = cmd.Wait()
+			stop()
+		}
+		p.logf("%s ended: %v", c.Name, err)
+		if err == nil {
+			return
+		}
+	}
+}
+
 func (p *pod) runContainer() (exitCode int, _ error) {
-	cmd, err := p.startContainer()
+	cmd, err := p.startContainer(p.container)
 	if err != nil {
 		return -1, err
 	}

@@ -3,117 +3,88 @@ package main
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"os"
-	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 )
 
-// writeDocs fills the documentation directory of a package or an image.
-func writeDocs(dir string) error {
-	if err := os.CopyFS(filepath.Join(dir, "docs"), os.DirFS("docs")); err != nil {
-		return err
-	}
-	return errors.Join(copyFiles(dir, "README.md", "CHANGELOG.md", "SECURITY.md"), writeLicenses(dir))
+// besideTheManual keep their paths, so that the manual's links and commands find them.
+var besideTheManual = []string{
+	"README.md", "CHANGELOG.md", "SECURITY.md", "charts/gregor/values.yaml",
+	"docker-compose.yml", "release/docker-compose.single.yml", "release/docker-compose.secured.yml",
+	"release/monitoring/alerts.yaml", "release/monitoring/grafana.json",
 }
 
-// writeLicenses writes the files that must accompany every copy of the binary.
-func writeLicenses(dir string) error {
-	text, err := thirdPartyLicenses()
+// writeDocs fills the documentation directory of a package or an image.
+func writeDocs(dir, version string) error {
+	files, err := manual(version)
 	if err != nil {
 		return err
 	}
-	return errors.Join(copyFiles(dir, "LICENSE", "NOTICE"), os.WriteFile(filepath.Join(dir, "THIRD_PARTY_LICENSES"), text, 0o644))
+	for _, e := range files {
+		file := filepath.Join(dir, e.name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, e.data, 0o644)); err != nil {
+			return err
+		}
+	}
+	return writeLicenses(dir)
 }
 
-func copyFiles(dir string, names ...string) error {
-	for _, name := range names {
+// packDocs serves those who install a binary or the chart.
+func packDocs(out, dir string) error {
+	files, err := readEntries(dir, "*")
+	if err != nil {
+		return err
+	}
+	return writeTgz(filepath.Join(out, "gregor-docs.tar.gz"), below("gregor-docs", files))
+}
+
+// manual returns the pages and the files beside them, changed so that they work without a clone.
+func manual(version string) ([]entry, error) {
+	files, err := readEntries("docs", "*")
+	if err != nil {
+		return nil, err
+	}
+	files = below("docs", files)
+	for _, name := range besideTheManual {
 		data, err := os.ReadFile(name)
-		if err != nil {
-			return err
-		}
-		if err := os.WriteFile(filepath.Join(dir, name), data, 0o644); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// linkedPackage is a package of another project in the binary.
-type linkedPackage struct{ module, moduleDir, dir string }
-
-// linkedPackages lists the packages for all platforms, sorted by module. Go itself counts as a module.
-func linkedPackages() ([]linkedPackage, error) {
-	const format = `{{if .Standard}}Go|{{.Root}}|{{.Root}}{{else if not .Module.Main}}{{.Module.Path}} {{.Module.Version}}|{{.Module.Dir}}|{{.Dir}}{{end}}`
-	var lines []string
-	for _, p := range platforms {
-		cmd := exec.Command("go", "list", "-deps", "-f", format, "./cmd/gregor")
-		cmd.Env, cmd.Stderr = append(os.Environ(), p.goEnv()...), os.Stderr
-		out, err := cmd.Output()
-		if err != nil {
-			return nil, fmt.Errorf("go list: %w", err)
-		}
-		lines = append(lines, strings.Split(string(out), "\n")...)
-	}
-	slices.Sort(lines)
-	var packages []linkedPackage
-	for _, line := range slices.Compact(lines) {
-		if f := strings.Split(line, "|"); len(f) == 3 {
-			packages = append(packages, linkedPackage{f[0], f[1], f[2]})
-		}
-	}
-	return packages, nil
-}
-
-var licenseName = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)(-.*|\.txt|\.md|\.golang)?$`)
-
-// licenseFiles looks in the package's directory and in its parents up to the module's, because
-// code that a module copied from elsewhere has its own license beside it.
-func (p linkedPackage) licenseFiles() (files []string, _ error) {
-	for dir := p.dir; strings.HasPrefix(dir, p.moduleDir); dir = filepath.Dir(dir) {
-		entries, err := os.ReadDir(dir)
 		if err != nil {
 			return nil, err
 		}
-		for _, e := range entries {
-			if !e.IsDir() && licenseName.MatchString(e.Name()) {
-				files = append(files, filepath.Join(dir, e.Name()))
-			}
-		}
+		files = append(files, entry{name: name, data: data})
 	}
-	if len(files) == 0 {
-		return nil, fmt.Errorf("%s has no license file in %s", p.module, p.moduleDir)
+	for i, e := range files {
+		switch path.Ext(e.name) {
+		case ".md":
+			files[i].data = linkToRepository(e, files, version)
+		case ".yml":
+			files[i].data = bytes.ReplaceAll(e.data, []byte(" build: .\n"), []byte(" image: gregor\n"))
+		}
 	}
 	return files, nil
 }
 
-func thirdPartyLicenses() ([]byte, error) {
-	packages, err := linkedPackages()
-	if err != nil {
-		return nil, err
+var relativeLink = regexp.MustCompile(`\]\(([\w./-]+)([#)])`)
+
+// linkToRepository returns a page whose links lead to the repository wherever their targets are not installed.
+func linkToRepository(page entry, installed []entry, version string) []byte {
+	ref := "HEAD"
+	if released.MatchString(version) && !strings.Contains(version, "-dev") {
+		ref = "v" + strings.TrimPrefix(version, "v")
 	}
-	out := bytes.NewBufferString("The gregor binary contains the following software.\n")
-	written := map[string]bool{}
-	for _, p := range packages {
-		files, err := p.licenseFiles()
-		if err != nil {
-			return nil, err
+	return relativeLink.ReplaceAllFunc(page.data, func(link []byte) []byte {
+		m := relativeLink.FindSubmatch(link)
+		target := path.Join(path.Dir(page.name), string(m[1]))
+		if slices.ContainsFunc(installed, func(e entry) bool { return strings.HasPrefix(e.name+"/", target+"/") }) {
+			return link
 		}
-		for _, file := range files {
-			if written[file] {
-				continue
-			}
-			written[file] = true
-			text, err := os.ReadFile(file)
-			if err != nil {
-				return nil, err
-			}
-			rule := strings.Repeat("=", 80)
-			fmt.Fprintf(out, "\n%s\n%s: %s\n%s\n\n%s", rule, p.module, filepath.ToSlash(file[len(p.moduleDir)+1:]), rule, text)
+		view := "/blob/"
+		if ext := path.Ext(target); ext == ".svg" || ext == ".png" {
+			view = "/raw/"
 		}
-	}
-	return out.Bytes(), nil
+		return []byte("](" + homepage + view + ref + "/" + target + string(m[2]))
+	})
 }

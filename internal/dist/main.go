@@ -1,6 +1,6 @@
 // Command dist builds the release artifacts: static binaries for Linux, macOS and Windows, Debian
-// packages, the packages for Python, Node.js and the JVM, shell completion, licenses, and SHA256SUMS
-// over all of them. It runs at the root of the module. Only the JVM's packages need more than Go.
+// packages, the packages for Python, Node.js and the JVM, shell completion, the manual, licenses, and
+// SHA256SUMS over all of them. It runs at the root of the module. Only the JVM's packages need more than Go.
 //
 //	go run ./internal/dist -out dist -version 1.2.3
 package main
@@ -17,15 +17,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
-	"time"
 )
 
 func main() {
 	out := flag.String("out", "dist", "the directory to write to, which is made anew")
 	version := flag.String("version", "", "the version of the release (default: the development version)")
-	only := flag.String("only", "", "one platform, as linux/amd64")
+	only := flag.String("only", "", "platforms, separated by blanks or commas, such as linux/amd64 (default: all)")
 	docs := flag.String("docs", "", "only write the manual and the licenses to this directory, for an image")
 	pack := flag.String("pack", "", "only write the packages for Python, Node.js and the JVM, with this gregor binary for this machine")
 	jvm := flag.Bool("jvm", true, "write the packages for the JVM, which needs Maven and a JDK")
@@ -33,7 +31,7 @@ func main() {
 	var err error
 	switch {
 	case *docs != "":
-		err = writeDocs(*docs)
+		err = writeDocs(*docs, *version)
 	case *pack != "":
 		err = packOne(*out, *pack, *jvm)
 	default:
@@ -46,13 +44,9 @@ func main() {
 }
 
 func dist(out, version, only string, jvm bool) error {
-	chosen := platforms
-	if only != "" {
-		p, err := findPlatform(only)
-		if err != nil {
-			return err
-		}
-		chosen = []platform{p}
+	chosen, err := choosePlatforms(only)
+	if err != nil {
+		return err
 	}
 	if err := errors.Join(os.RemoveAll(out), os.MkdirAll(filepath.Join(out, "completion"), 0o755)); err != nil {
 		return err
@@ -68,7 +62,10 @@ func dist(out, version, only string, jvm bool) error {
 	}
 	version = cmp.Or(version, built)
 	docs := filepath.Join(work, "doc")
-	if err := errors.Join(writeDocs(docs), writeLicenses(out)); err != nil {
+	if err := errors.Join(writeDocs(docs, version), writeLicenses(out)); err != nil {
+		return err
+	}
+	if err := packDocs(out, docs); err != nil {
 		return err
 	}
 	packages, err := newSDK(filepath.Join(out, "sdk"), version, work, jvm) // fails before the long builds
@@ -84,8 +81,7 @@ func dist(out, version, only string, jvm bool) error {
 		if p.system != "linux" {
 			continue
 		}
-		if err := run([]string{"ARCH=" + p.arch, "DIST=" + out, "DOCS=" + docs, "VERSION=" + debianVersion(version, time.Now())},
-			"tool", "-modfile=internal/tools/nfpm/go.mod", "nfpm", "package", "--config", "release/packaging/nfpm.yaml", "--packager", "deb", "--target", out); err != nil {
+		if err := writeDeb(out, work, docs, version, p); err != nil {
 			return err
 		}
 	}
@@ -159,31 +155,6 @@ func run(env []string, args ...string) error {
 		return fmt.Errorf("go %s: %w", args[0], err)
 	}
 	return nil
-}
-
-var released = regexp.MustCompile(`^v?(\d+\.\d+\.\d+)(?:-(.+))?$`)
-
-// debianVersion turns a version into one that dpkg can compare: v1.2.3 is
-// newer than v1.2.3-rc1 and older than the 4 commits behind it, v1.2.3-4-gabcdef. A development
-// version gets the time of the build, because commit hashes have no order.
-func debianVersion(described string, now time.Time) string {
-	m := released.FindStringSubmatch(described)
-	switch {
-	case m == nil:
-		return "0~" + now.UTC().Format("20060102150405") + "." + plain(described)
-	case m[2] == "":
-		return m[1]
-	case strings.HasPrefix(m[2], "dev"):
-		return m[1] + "~dev." + now.UTC().Format("20060102150405") + plain(m[2][len("dev"):])
-	case m[2][0] >= '0' && m[2][0] <= '9':
-		return m[1] + "+" + plain(m[2])
-	}
-	return m[1] + "~" + plain(m[2])
-}
-
-// plain leaves the signs that a version of Debian may have.
-func plain(s string) string {
-	return regexp.MustCompile(`[^A-Za-z0-9.+~]+`).ReplaceAllString(s, ".")
 }
 
 // writeSums writes SHA256SUMS, which sha256sum -c and shasum -c read.

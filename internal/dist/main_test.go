@@ -32,7 +32,7 @@ func TestDocsHavePicturesAndLicenses(t *testing.T) {
 	testutil.OnlyInFull(t, "it lists the dependencies for every system")
 	t.Chdir(filepath.Join("..", ".."))
 	dir := t.TempDir()
-	if err := writeDocs(dir); err != nil {
+	if err := writeDocs(dir, ""); err != nil {
 		t.Fatal(err)
 	}
 	checkDocs(t, dir)
@@ -78,7 +78,7 @@ func TestPackage(t *testing.T) {
 	}
 	verify := exec.Command("sha256sum", "--check", "--strict", "SHA256SUMS")
 	verify.Dir = out
-	if report, err := verify.CombinedOutput(); err != nil || strings.Count(string(report), ": OK\n") != 11 {
+	if report, err := verify.CombinedOutput(); err != nil || strings.Count(string(report), ": OK\n") != 12 {
 		t.Errorf("%v: %s", err, report)
 	}
 
@@ -105,6 +105,10 @@ func TestPackage(t *testing.T) {
 	dpkg("--install", filepath.Join(out, "gregor_1.2.3_"+runtime.GOARCH+".deb"))
 
 	checkDocs(t, filepath.Join(root, "usr/share/doc/gregor"))
+
+	if _, err := os.Stat(filepath.Join(root, "usr/share/doc/gregor/changelog.gz")); err != nil {
+		t.Error(err)
+	}
 
 	const nobody = 65534
 	data := filepath.Join(root, "var/lib/gregor")

@@ -31,6 +31,21 @@ var platforms = []platform{
 	{"windows", "amd64", []string{"win_amd64"}, "win32", "x64", "<family>windows</family>", "amd64"},
 }
 
+// choosePlatforms takes names that are separated by blanks or commas. No name means all platforms.
+func choosePlatforms(names string) (chosen []platform, _ error) {
+	for name := range strings.FieldsSeq(strings.ReplaceAll(names, ",", " ")) {
+		p, err := findPlatform(name)
+		if err != nil {
+			return nil, err
+		}
+		chosen = append(chosen, p)
+	}
+	if len(chosen) == 0 {
+		return platforms, nil
+	}
+	return chosen, nil
+}
+
 // findPlatform takes a name such as linux/amd64.
 func findPlatform(name string) (platform, error) {
 	var names []string

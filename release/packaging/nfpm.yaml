@@ -3,12 +3,12 @@ name: gregor
 arch: ${ARCH}
 version: ${VERSION}
 version_schema: none
-maintainer: The gregor authors <https://github.com/gregor-broker/gregor>
+maintainer: ${DEB_MAINTAINER}
 homepage: https://github.com/gregor-broker/gregor
 description: |
   Kafka broker in one binary
-  gregor speaks the Kafka protocol, so that clients and tools work with it as they
-  are. It reads Kafka's server.properties.
+  gregor speaks the Kafka protocol, so that clients and tools work with it as
+  they are. It reads Kafka's server.properties.
 section: net
 priority: optional
 license: Apache-2.0
@@ -44,6 +44,10 @@ contents:
     dst: /usr/share/doc/gregor
     type: tree
     expand: true
+  - src: ${CHANGELOG}
+    dst: /usr/share/doc/gregor/changelog.gz
+    expand: true
+    file_info: {mode: 0644}
   - src: LICENSE
     dst: /usr/share/doc/gregor/copyright
     file_info: {mode: 0644}

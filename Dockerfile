@@ -3,14 +3,17 @@
 # gregor's own: docker run gregor version.
 #
 #	docker build -t gregor .
-FROM golang:1.26 AS build
+ARG GO_VERSION=1.26
+# Go cross-compiles much faster than it runs under emulation. Docker's legacy builder sets no platform variables.
+FROM --platform=${BUILDPLATFORM:-linux} golang:${GO_VERSION} AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG VERSION=
-RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /rootfs/gregor ./cmd/gregor \
-    && release/image/folders.sh /rootfs
+ARG TARGETARCH
+RUN CGO_ENABLED=0 GOARCH=${TARGETARCH} go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /gregor ./cmd/gregor
+RUN release/image/folders.sh /rootfs && cp /gregor /rootfs/
 
 FROM scratch
 COPY --from=build /rootfs/ /

@@ -30,6 +30,12 @@ FORMAT3  := 56b44b0
 FORMAT4  := 6dffaef0
 # The version of a tagged commit. Other builds call themselves by nextVersion in cmd/gregor/version.go.
 VERSION  ?= $(patsubst v%,%,$(shell git describe --tags --exact-match --match 'v[0-9]*' --dirty 2>/dev/null))
+# What dist and release build for, such as "linux/amd64 darwin/arm64". Empty means all platforms.
+PLATFORMS ?=
+# The name of the released image, without a tag. The drop-in image is $(IMAGE)-drop-in.
+IMAGE    ?= gregor
+# A commit without a tag is rehearsed under the next version.
+RELEASE   = $(or $(VERSION),$(shell sed -n 's/^version: //p' charts/gregor/Chart.yaml))
 # These packages share memory between goroutines, and their tests need no etcd, which takes minutes to compile.
 # The tests of brokertest run whole nodes, and so cover the controller and the coordinators.
 CONCURRENT := ./broker ./broker/fetching ./broker/peer ./replication ./storage ./coordinator/runtime ./brokertest
@@ -47,7 +53,7 @@ export GOFLAGS  := $(strip $(filter-out $(COMPILEFLAGS),$(shell $(GO) env GOFLAG
 # The linter and its hundreds of modules live in a module of their own.
 LINT     := $(GO) tool -modfile=internal/tools/go.mod golangci-lint
 
-.PHONY: run build sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom release promise publish ci vulncheck race-short portable test test-full test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint fmt fuzz bench compat containers chart k8s chaos failover up down clean
+.PHONY: run build sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint fmt fuzz bench compat containers chart k8s chaos failover up down clean
 
 ## run: build gregor and start it on port 9092 with its data in ./data
 run: build
@@ -58,9 +64,9 @@ build:
 	@test -e bin/gregor || echo "Building bin/gregor. The first build downloads about 400 MB of Go modules, then compiles for about two minutes on two cores."
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/gregor ./cmd/gregor
 
-## dist: what people install, in ./dist: static binaries, Debian packages, the packages of sdk/, licenses, SHA256SUMS
+## dist: what people install, in ./dist: static binaries, Debian packages, the packages of sdk/, the manual, licenses, SHA256SUMS
 dist:
-	$(GO) run ./internal/dist -out dist -version '$(VERSION)' -jvm=$(JVM)
+	$(GO) run ./internal/dist -out dist -version '$(VERSION)' -only '$(PLATFORMS)' -jvm=$(JVM)
 
 ## sdk-build: the packages for Python, Node.js and the JVM, for this machine only, in ./bin/sdk
 sdk-build: build
@@ -75,25 +81,39 @@ sdk-python sdk-node sdk-jvm: sdk-%: sdk-build
 
 ## dist-chart: the Helm chart of a release, in ./dist; needs helm
 dist-chart:
-	helm package charts/gregor --destination dist $(if $(VERSION),--version '$(VERSION)' --app-version '$(VERSION)')
-	cd dist && sha256sum gregor-*.tgz >> SHA256SUMS
+	release/chart.sh '$(RELEASE)' '$(IMAGE)'
 
 ## dist-sbom: a software bill of materials (CycloneDX) for each binary in ./dist
 dist-sbom:
-	for binary in dist/gregor-*-amd64 dist/gregor-*-arm64 dist/gregor-*.exe; do $(GO) run $(SBOM) bin -json -std -output $$binary.cdx.json $$binary || exit 1; done
+	for binary in $$(find dist -name 'gregor-*64' -o -name 'gregor-*.exe'); do \
+		$(GO) run $(SBOM) bin -json -std -version 'v$(RELEASE)' -output $$binary.cdx.json $$binary || exit 1; \
+	done
 	cd dist && sha256sum *.cdx.json >> SHA256SUMS
 
-## release: all files of a release, in ./dist
+## dist-images: both images for each Linux binary in ./dist, as files for `docker load`
+dist-images:
+	release/images.sh '$(RELEASE)' '$(IMAGE)'
+
+## release: build all files of a release in ./dist, then install and start them; publishes nothing, see CONTRIBUTING.md
 release:
-	$(MAKE) -j 1 JVM=true dist dist-sbom dist-chart
+	@for program in docker helm mvn npm python3; do command -v $$program > /dev/null || { echo "make release needs $$program"; exit 1; }; done
+	@docker info > /dev/null
+	$(MAKE) -j 1 -S JVM=true VERSION='$(RELEASE)' dist dist-sbom dist-chart dist-images release-check
+
+release-check:
+	release/check.sh '$(RELEASE)' '$(IMAGE)'
 
 ## promise: after a release, add what it offers to the lists in release/promise, which make test compares with
 promise:
 	GREGOR_RENEW_PROMISE=1 $(GO) test -vet=off -count=1 -run '^TestPromised' ./internal/lint ./cmd/gregor ./cmd/cli/kafka
 
-## publish: push the images, and upload ./dist as a draft release; see release/publish.sh
+## draft: upload the files of make release as a draft that only maintainers see
+draft:
+	release/draft.sh '$(VERSION)' '$(IMAGE)'
+
+## publish: push the images of the draft, publish the draft, and then move the tag latest; see release/publish.sh
 publish:
-	release/publish.sh '$(VERSION)'
+	release/publish.sh '$(VERSION)' '$(IMAGE)'
 
 ## ci: what every change has to pass
 ci:

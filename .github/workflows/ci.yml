@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [ci, portable, chart]
+        target: [ci, portable, chart, release]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -21,18 +21,21 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
       - uses: actions/setup-python@v6
-        if: matrix.target == 'ci'
+        if: matrix.target == 'ci' || matrix.target == 'release'
         with:
           python-version: "3.11"
       - uses: actions/setup-node@v6
-        if: matrix.target == 'ci'
+        if: matrix.target == 'ci' || matrix.target == 'release'
         with:
           node-version: "20"
       - uses: actions/setup-java@v5
-        if: matrix.target == 'ci'
+        if: matrix.target == 'ci' || matrix.target == 'release'
         with:
           distribution: temurin
           java-version: "17"
       - run: make ${{ matrix.target }}
+        env:
+          PLATFORMS: linux/amd64 # the nightly run rehearses the release for all platforms

@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [race, explore, simulate, compat, vulncheck]
+        target: [race, explore, simulate, compat, vulncheck, release]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -21,10 +21,26 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
       - uses: actions/setup-java@v5
-        if: matrix.target == 'compat'
+        if: matrix.target == 'compat' || matrix.target == 'release'
         with:
           distribution: temurin
           java-version: "17"
+      - uses: actions/setup-python@v6
+        if: matrix.target == 'release'
+        with:
+          python-version: "3.11"
+      - uses: actions/setup-node@v6
+        if: matrix.target == 'release'
+        with:
+          node-version: "20"
+      - uses: docker/setup-qemu-action@v3 # to start what is built for arm64
+        if: matrix.target == 'release'
+      - name: Install SeaweedFS
+        if: matrix.target == 'compat'
+        run: |
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/seaweedfs" --override-channels --channel conda-forge seaweedfs
+          echo "WEED=$RUNNER_TEMP/seaweedfs/bin/weed" >> "$GITHUB_ENV"
       - run: make ${{ matrix.target }}

@@ -1,5 +1,5 @@
-# A tag such as v1.2.3 publishes the images, and a draft release with binaries, packages, chart and SBOMs.
-# The repository needs the variable IMAGE and the secrets REGISTRY_USER and REGISTRY_PASSWORD.
+# A tag such as v1.2.3 builds and starts all files of a release, and uploads them as a draft. publish.yml makes them public.
+# The repository needs the variable IMAGE.
 name: Release
 on:
   push:
@@ -17,7 +17,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
@@ -29,7 +30,7 @@ jobs:
           distribution: temurin
           java-version: "17"
       - run: make ci
-  publish:
+  draft:
     needs: test
     runs-on: ubuntu-24.04
     timeout-minutes: 180
@@ -42,18 +43,25 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
           cache: false
       - uses: actions/setup-java@v5
         with:
           distribution: temurin
           java-version: "17"
-      - uses: docker/setup-qemu-action@v3
-      - uses: docker/setup-buildx-action@v3
-      - run: make release
-      - run: make publish
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "20"
+      - uses: docker/setup-qemu-action@v3 # to start what is built for arm64
+      - run: make release VERSION="${GITHUB_REF_NAME#v}" IMAGE="${IMAGE:?}" # a commit can have several tags
         env:
           IMAGE: ${{ vars.IMAGE }}
-          REGISTRY_USER: ${{ secrets.REGISTRY_USER }}
-          REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
+          DEB_MAINTAINER: ${{ vars.DEB_MAINTAINER }}
+      - run: make draft VERSION="${GITHUB_REF_NAME#v}"
+        env:
+          IMAGE: ${{ vars.IMAGE }}
           GH_TOKEN: ${{ github.token }}

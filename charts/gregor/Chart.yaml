@@ -9,3 +9,6 @@ appVersion: latest
 kubeVersion: ">=1.28.0-0"
 home: https://github.com/gregor-broker/gregor
 keywords: [kafka, streaming]
+annotations:
+  # `make dist-chart` sets this to the image that the release pushes.
+  gregor/image: gregor

@@ -1,6 +1,7 @@
 # docs/kubernetes.md explains the tasks. values.schema.json rejects names that are not here.
 
 image:
+  # With these two defaults, the chart of a release uses the published image of that release.
   registry: ""
   repository: gregor
   # Empty is the chart's appVersion.

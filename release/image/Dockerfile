@@ -2,15 +2,27 @@
 # start scripts that test libraries rely on. ../../Dockerfile has the smallest one.
 #
 #	docker build -f release/image/Dockerfile -t gregor-drop-in .
-FROM golang:1.26 AS build
-RUN apt-get update && apt-get install -y --no-install-recommends busybox-static bash-static
+ARG GO_VERSION=1.26
+# Go cross-compiles much faster than it runs under emulation. Docker's legacy builder sets no platform variables.
+FROM --platform=${BUILDPLATFORM:-linux} golang:${GO_VERSION} AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG VERSION=
-RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /gregor ./cmd/gregor \
-    && release/image/rootfs.sh /rootfs /gregor /bin/busybox /bin/bash-static
+ARG TARGETARCH
+RUN CGO_ENABLED=0 GOARCH=${TARGETARCH} go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /gregor ./cmd/gregor
+# The steps above are those of the other image, so the two share one compilation.
+# rootfs.sh runs its programs, so it gets those of this machine. The target's programs then replace them.
+RUN arch=${TARGETARCH:-$(dpkg --print-architecture)} \
+    && dpkg --add-architecture "$arch" && apt-get update && apt-get install -y --no-install-recommends busybox-static bash-static \
+    && CGO_ENABLED=0 go build -trimpath -o /tmp/gregor ./cmd/gregor \
+    && release/image/rootfs.sh /rootfs /tmp/gregor /bin/busybox /bin/bash-static \
+    && cd /tmp && apt-get download "busybox-static:$arch" "bash-static:$arch" \
+    && dpkg -x busybox-static_*.deb target && dpkg -x bash-static_*.deb target \
+    && cp "$(find target -type f -path '*/bin/busybox')" /rootfs/bin/busybox \
+    && cp "$(find target -type f -path '*/bin/bash-static')" /rootfs/bin/bash \
+    && cp /gregor /rootfs/usr/bin/gregor
 
 FROM scratch
 COPY --from=build /rootfs/ /

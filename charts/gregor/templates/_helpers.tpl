@@ -149,7 +149,10 @@ imagePullSecrets:
 {{- define "gregor.containerFields" -}}
 {{- $image := .Values.image -}}
 {{- $registry := $image.registry | default (.Values.global).imageRegistry -}}
-image: {{ print (list $registry $image.repository | compact | join "/") ":" (include "gregor.scalar" ($image.tag | default .Chart.AppVersion)) | quote }}
+{{- $name := list $registry $image.repository | compact | join "/" -}}
+{{- /* The published image is no default in values.yaml, where it would be joined with a user's own registry or repository. */ -}}
+{{- if eq $name "gregor" }}{{ $name = index .Chart.Annotations "gregor/image" }}{{ end -}}
+image: {{ print $name ":" (include "gregor.scalar" ($image.tag | default .Chart.AppVersion)) | quote }}
 imagePullPolicy: {{ $image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:

@@ -177,6 +177,7 @@ func testConsoleChangesAccess(t *testing.T) {
 	const quota = "user=alice&every=client-id&key=producer_byte_rate&value="
 	page = u.needs(configure, "/ui/access/quota", quota+"1000", "user alice", "every client-id", "producer_byte_rate = 1000")
 	u.sends("/ui/access/quota", quota+"NaN", "no number")
+	u.sends("/ui/access/quota", "user=typo&key=producer_byte_rate&remove=1", "no such quota")
 	form := u.address(page, "/ui/access/quota?")
 	u.sees(form, `value="alice"`, `value="client-id" checked`)
 	if page := u.needs(configure, form, "remove=1", "was removed"); strings.Contains(page, "producer_byte_rate") {

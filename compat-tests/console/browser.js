@@ -312,6 +312,8 @@ async function main() {
     await live.goto(site + "/live");
     await live.locator("#pause:visible").waitFor();
     await page.goto(site + "/topics/orders/write");
+    const accepted = await page.$eval("#key", ({ form }) => [1, 2].map(() => form.dispatchEvent(new Event("submit", { bubbles: true, cancelable: true }))));
+    assert.deepEqual(accepted, [true, false], "a form is sent once until it is edited");
     await page.fill("#key", "ada");
     await page.fill("#value", '{"order":{"id":4711}}');
     await page.fill("#headers", "source=console");

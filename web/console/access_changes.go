@@ -149,10 +149,14 @@ func (v *visit) mechanism() int8 {
 // meantUser is the form's user. Spaces around the name are a slip, unless there is a user who has them.
 func (v *visit) meantUser() string {
 	typed := v.FormValue("user")
-	if slices.ContainsFunc(v.img.Scram().IDs(), func(id metadata.ScramID) bool { return id.User == typed }) {
+	if v.hasPassword(typed) {
 		return typed
 	}
 	return v.trimmed("user")
+}
+
+func (v *visit) hasPassword(user string) bool {
+	return slices.ContainsFunc(v.img.Scram().IDs(), func(id metadata.ScramID) bool { return id.User == user })
 }
 
 func setPassword(v *visit) (string, error) {
@@ -160,6 +164,9 @@ func setPassword(v *visit) (string, error) {
 	password, salt := v.PostFormValue("password"), []byte(rand.Text())
 	if password == "" || password != v.PostFormValue("again") {
 		return "", errors.New("Type the same password twice.")
+	}
+	if user := v.meantUser(); strings.HasPrefix(user, "User:") && !v.hasPassword(user) {
+		return "", errors.New("A password takes the user’s name without “User:”.")
 	}
 	salted, err := auth.SaltPassword(v.FormValue("mechanism"), password, salt, iterations)
 	if err != nil {
@@ -213,6 +220,23 @@ func (v *visit) quotaEntity() (entity []kmsg.AlterClientQuotasRequestEntryEntity
 	return entity, nil
 }
 
+// lacksQuota is false if the visitor cannot describe quotas.
+func (v *visit) lacksQuota(entity []kmsg.AlterClientQuotasRequestEntryEntity, key string) bool {
+	req := kmsg.NewPtrDescribeClientQuotasRequest()
+	req.Version, req.Strict = 1, true
+	for _, part := range entity {
+		component := kmsg.DescribeClientQuotasRequestComponent{EntityType: part.Type, Match: part.Name}
+		if part.Name == nil {
+			component.MatchType = kmsg.QuotasMatchTypeDefault
+		}
+		req.Components = append(req.Components, component)
+	}
+	resp, err := ask[*kmsg.DescribeClientQuotasResponse](v, v.site.o.BrokerID, req)
+	return err == nil && resp.ErrorCode == 0 && !slices.ContainsFunc(resp.Entries, func(e kmsg.DescribeClientQuotasResponseEntry) bool {
+		return slices.ContainsFunc(e.Values, func(limit kmsg.DescribeClientQuotasResponseEntryValue) bool { return limit.Key == key })
+	})
+}
+
 // setQuota sets one limit, or removes it with the button "remove".
 func setQuota(v *visit) (string, error) {
 	entity, err := v.quotaEntity()
@@ -225,6 +249,9 @@ func setQuota(v *visit) (string, error) {
 		if op.Value, err = strconv.ParseFloat(plainValue(op.Key, v.FormValue("value")), 64); err != nil || !(op.Value > 0) {
 			return "", fmt.Errorf("“%s” is no number above 0.", v.trimmed("value"))
 		}
+	}
+	if op.Remove && v.lacksQuota(entity, op.Key) {
+		return "", errors.New("There is no such quota.")
 	}
 	req := kmsg.NewPtrAlterClientQuotasRequest()
 	req.Version, req.Entries = 1, []kmsg.AlterClientQuotasRequestEntry{{Entity: entity, Ops: []kmsg.AlterClientQuotasRequestEntryOp{op}}}

@@ -138,8 +138,14 @@ document.addEventListener("click", (event) => {
   navigator.clipboard.writeText(link.href).then(() => (link.textContent = "Link copied"), () => location.assign(link.href));
 });
 
-// A button in a list asks before it removes something.
+// A form that changes something is sent once, also after a double click. It can be sent again
+// after an edit, or when the page is shown again. A button in a list asks before it removes something.
+let sentForms = new WeakSet();
+addEventListener("pageshow", (event) => { if (event.persisted) sentForms = new WeakSet(); });
+document.addEventListener("input", (event) => sentForms.delete(event.target.form));
 document.addEventListener("submit", (event) => {
-  const question = event.target.dataset.confirm;
-  if (question && !confirm(question)) event.preventDefault();
+  const form = event.target;
+  const question = form.dataset.confirm;
+  if (sentForms.has(form) || (question && !confirm(question))) event.preventDefault();
+  else if (form.getAttribute("method") === "post") sentForms.add(form);
 });

@@ -152,6 +152,41 @@ var packagedConfigs = []string{
 	"/etc/kafka/docker/server.properties", "/etc/kafka/server.properties", "/etc/kafka/kraft/server.properties",
 	"/opt/kafka/config/server.properties", "/opt/kafka/config/kraft/server.properties",
 	bitnamiMountedDir + "/kraft/server.properties", bitnamiConfigDir + "/kraft/server.properties",
+	"/opt/bitnami/kafka/conf/server.properties",
+}
+
+// The image's start scripts pass scriptConfig to gregor. scriptConfigMark exists if they have also written it.
+const (
+	scriptConfig     = "/etc/kafka/kafka.properties"
+	scriptConfigMark = "/etc/kafka/.kafka.properties.generated"
+)
+
+// candidateConfigs returns the paths at which the user may have put settings that the file in use lacks.
+func candidateConfigs(environ []string, used string) []string {
+	switch {
+	case ifMounted(scriptConfigMark) == "":
+		return slices.Concat(packagedConfigs, mountedConfigs(environ), []string{scriptConfig})
+	case used == scriptConfig: // it is a copy of the mounted file
+		return packagedConfigs
+	}
+	return slices.Concat(packagedConfigs, mountedConfigs(environ))
+}
+
+// chosenByUser says that the command's argument is a file that the user has written. The image's own files have no settings.
+func chosenByUser(argument string) bool {
+	if info, err := os.Stat(argument); err == nil && !info.Mode().IsRegular() { // a pipe can be read only once
+		return info.Mode()&os.ModeNamedPipe != 0
+	}
+	src, err := fileSource(argument)
+	return err == nil && len(src.Lines) > 0 && argument != scriptConfig
+}
+
+// howToUse says how to make gregor read a file.
+func howToUse(file string) string {
+	if file == mountedFile {
+		return "name the file in the container's command"
+	}
+	return "mount the file at " + mountedFile
 }
 
 // unreadConfigs warns of the candidates that have settings or cannot be read, and differ from the file in use.
@@ -160,10 +195,13 @@ func unreadConfigs(environ []string, used string, candidates []string) (warnings
 		return nil
 	}
 	for _, file := range candidates {
+		if info, err := os.Stat(file); err == nil && info.IsDir() { // Docker mounts a directory in place of a missing file
+			continue
+		}
 		if src, err := fileSource(file); (len(src.Lines) > 0 || err != nil && ifMounted(file) != "") && checkOneConfig([]string{used, file}) != nil {
 			warnings = append(warnings, config.Warning{
 				Key: file, Origin: config.Origin{Level: config.StaticBroker, Source: "the container"},
-				Text: "ignored; mount the file at " + mountedFile,
+				Text: "ignored; " + howToUse(file),
 			})
 		}
 	}
@@ -173,13 +211,16 @@ func unreadConfigs(environ []string, used string, candidates []string) (warnings
 // checkUnreadSecurity fails if an unread file protects the broker in a way that the configuration in use does not.
 // It is only for the start: other commands in the container do not know which file the broker uses.
 func checkUnreadSecurity(v *config.Values, environ []string, used string, candidates []string) error {
+	if chosenByUser(used) && !slices.Contains(mountedConfigs(environ), used) { // the other files may be for other nodes
+		return nil
+	}
 	for _, unread := range unreadConfigs(environ, used, candidates) {
 		src, err := fileSource(unread.Key)
 		if err != nil {
 			return err
 		}
 		if lost := lostProtection(v, src); lost != "" {
-			return fmt.Errorf("%s is not read, and the broker would run without its %s; mount the file at %s, or remove it", src.Name, lost, mountedFile)
+			return fmt.Errorf("%s is not read, and the broker would run without its %s; %s, or remove it", src.Name, lost, howToUse(src.Name))
 		}
 	}
 	return nil

@@ -152,3 +152,21 @@ func TestStraySemicolonInAJAASFileIsWarnedOf(t *testing.T) {
 		t.Error(warnings, err)
 	}
 }
+
+func TestOnlyAFileThatTheUserChoseOverridesASecuredFile(t *testing.T) {
+	t.Parallel()
+	environ := bitnamiContainer(t, map[string]string{"server.properties": "ssl.client.auth=required"}, "")
+	v, _, err := readConfig("", nil, environ)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for text, stops := range map[string]bool{"# the image's placeholder": true, "node.id=1": false} {
+		used := writeFile(t, "used", text)
+		if err := checkUnreadSecurity(v, environ, used, candidateConfigs(environ, used)); (err != nil) != stops {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+	if err := checkUnreadSecurity(v, environ, "", []string{t.TempDir()}); err != nil {
+		t.Error(err)
+	}
+}

@@ -60,7 +60,7 @@ func runStart(ctx context.Context, logTo io.Writer, file string, overrides []str
 	if err != nil {
 		return err
 	}
-	if err := checkUnreadSecurity(values, os.Environ(), file, packagedConfigs); err != nil {
+	if err := checkUnreadSecurity(values, os.Environ(), file, candidateConfigs(os.Environ(), file)); err != nil {
 		return err
 	}
 	useMilliseconds()

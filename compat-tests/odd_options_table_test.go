@@ -37,6 +37,7 @@ var (
 		`^--delete.* --dry-run`, `(--(to-offset|shift-by|to-datetime|by-duration|from-file) \S+.*){2}`, `--to-datetime (' |2020-13)`,
 		`no-(offset|partition)\.csv`, `orders:0: `, `^--delete-offsets.* --(from-file|all-topics|(input-)?topic '')`,
 		`twice\.csv`, `--all-(input-)?topics.* --(input-)?topic `, `--(input-)?topic .*--all-(input-)?topics`,
+		`--from-file .* --(input-)?topic `, `--all-\S+ [^-]`,
 	}
 	// Kafka's tools with commands fail if a general option follows the command.
 	lenientForCommands = []string{` --(help|version|command-config DIR/empty)$`}

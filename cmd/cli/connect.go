@@ -40,7 +40,7 @@ func (s *Session) Connect(ctx context.Context, props Properties, more ...kgo.Opt
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(seeds...),
 		kgo.Dialer(dial),
-		kgo.WithHooks(&unreachable{session: s, told: map[string]bool{}, reached: map[string]bool{}}),
+		kgo.WithHooks(&unreachable{session: s, told: map[string]bool{}, reached: map[string]bool{}}, &lostResponses{out: s.Err}),
 		kgo.SoftwareNameAndVersion("gregor", "cli"),
 		// The first answer comes sooner without pushing telemetry on the way out.
 		kgo.DisableClientMetrics(),

@@ -13,6 +13,7 @@ package main
 
 import (
 	"os"
+	_ "time/tzdata" // the images have no zone files for TZ
 
 	"github.com/spf13/cobra"
 

@@ -81,6 +81,8 @@ func resource(acl kmsg.CreateACLsRequestCreation) Problem {
 		return Problem{"the prefix * matches no resource: " + wildcards, true}
 	case acl.ResourceType == kmsg.ACLResourceTypeTopic && !topicOrSubject.MatchString(name):
 		return Problem{fmt.Sprintf("no topic can have the name %q: write one ACL for each topic; %s", name, wildcards), true}
+	case strings.Contains(name, ",") && acl.ResourceType != kmsg.ACLResourceTypeUser: // a certificate's name has commas
+		return Problem{Text: fmt.Sprintf("%q probably matches no resource: write one ACL for each name", name)}
 	case strings.HasSuffix(name, "*"):
 		return Problem{Text: fmt.Sprintf("%q probably matches no resource: %s", name, wildcards)}
 	}

@@ -470,6 +470,9 @@ func removeACLs(ctx context.Context, c *call, admin *cli.Admin, wanted []rules) 
 				return executionFailed(err)
 			}
 		}
+		if !slices.ContainsFunc(resp.Results, func(r kmsg.DeleteACLsResponseResult) bool { return len(r.MatchingACLs) > 0 }) {
+			fmt.Fprintf(c.Err, "warning: nothing was removed from `%s`; the principal, host and operation must be as --list shows them\n", w.of)
+		}
 	}
 	return nil
 }

@@ -62,6 +62,8 @@ func TestOddOptionsChangeNoACL(t *testing.T) {
 		{"--remove|--force|--topic|t|--deny-host|10.0.0.7", 1, "only together with"},
 		{"--remove|--force|--topic|t|--operation|Write", 1, "only together with"},
 		{"--remove|--force|--topic|t|--producer", 1, "only together with"},
+		{"--remove|--topic|t|--force| --allow-principal|User:a", 1, "would be ignored"},
+		{"--remove|--topic|t|--force|–allow-principal|User:a", 1, "would be ignored"},
 		{"--remove|--force=false|--topic|t", 1, "takes no argument"},
 		{"--add|--topic|t|--deny-principal|User:a|User:b", 1, "another word follows"},
 		{"--add|--allow-principal|User:alice|--cluster|kafka-cluster", 0, "after --cluster is ignored"},

@@ -315,6 +315,7 @@ func alterConfigs(ctx context.Context, c *call, admin *cli.Admin, t *target) err
 	e := t.first()
 	switch e.kind {
 	case "users", "clients", "ips":
+		c.warnOfUserMistakes(t, add)
 		return alterQuotas(ctx, admin, t, add, remove)
 	case "brokers":
 		for _, key := range slices.Sorted(maps.Keys(add)) {

@@ -121,6 +121,18 @@ func said(err error, text string) error {
 	return cli.Refused(err)
 }
 
+// warnOfUserMistakes names input that Kafka accepts, but with another meaning than its author is likely to have in mind.
+func (c *call) warnOfUserMistakes(t *target, add map[string]string) {
+	if i := slices.Index(t.kinds, "users"); len(add) > 0 && i >= 0 && i < len(t.names) && strings.HasPrefix(t.names[i], "User:") {
+		fmt.Fprintf(c.Err, "warning: %q probably matches no client: quotas and passwords take the name without User:\n", t.names[i])
+	}
+	for name, value := range add {
+		if m := credential.FindStringSubmatch(value); m != nil && strings.Contains(m[2], "iterations=") {
+			fmt.Fprintf(c.Err, "warning: as in Kafka, all text after password= is the password for %s; put iterations= first\n", name)
+		}
+	}
+}
+
 var credential = regexp.MustCompile(`^(?:iterations=(-?[0-9]*),)?password=(.*)$`)
 
 func setPasswords(ctx context.Context, admin *cli.Admin, user string, add map[string]string, remove []string) error {

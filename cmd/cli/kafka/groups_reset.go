@@ -251,9 +251,7 @@ type resetTargets = map[cli.TopicPartition]offsetreset.Target
 func (c *call) resetTargets(ctx context.Context, admin *cli.Admin, id string, committed map[cli.TopicPartition]kadm.Offset) (_ resetTargets, err error) {
 	var spots []cli.TopicPartition
 	switch {
-	case c.given("all-topics", "topic") == 2:
-		return nil, misused("A reset is either for all topics or for the named topics. Leave out one of the two options.")
-	case c.has("all-topics"):
+	case c.has("all-topics") && !c.has("topic"):
 		spots = slices.Collect(maps.Keys(committed))
 		if len(spots) == 0 && c.given("all-groups", "from-file") == 0 {
 			fmt.Fprintf(c.Err, "warning: nothing to reset: the group %q has no offsets, or is of a type that needs another tool\n", id)
@@ -265,6 +263,9 @@ func (c *call) resetTargets(ctx context.Context, admin *cli.Admin, id string, co
 		}
 		if len(missing) > 0 {
 			return nil, missing[0].err
+		}
+		if c.has("all-topics") && !slices.Equal(partitionsIn(committed), partitionsIn(offsetreset.All(spots, offsetreset.Target{}))) {
+			return nil, misused("The named topics differ from all topics of the group '%s'. Leave out one of the two options.", id)
 		}
 	case !c.has("from-file"):
 		return nil, misused("One of the reset scopes should be defined: --all-topics, --topic.")
@@ -289,7 +290,7 @@ func (c *call) resetTargets(ctx context.Context, admin *cli.Admin, id string, co
 		targets[tp] = offsetreset.Target{Kind: offsetreset.Offset, N: offset}
 	}
 	if c.has("topic") && slices.ContainsFunc(partitionsIn(planned[id]), func(tp cli.TopicPartition) bool { return !slices.Contains(spots, tp) }) {
-		fmt.Fprintf(c.Err, "warning: --topic does not limit --from-file, so all rows of the group %q apply\n", id)
+		return nil, wrongArgument("--topic does not limit --from-file, which has other partitions for the group '%s'. Remove these rows, or leave out --topic.", id)
 	}
 	return targets, mustLead(ctx, admin, partitionsIn(planned[id]))
 }

@@ -54,7 +54,7 @@ func TestUnusedAndEmptyInputIsReported(t *testing.T) {
 	sh.file("twice.csv", "orders,0,0\norders,0,1\n")
 	sh.expect(1, tool+"--from-file DIR/twice.csv", "second offset for orders-0")
 	sh.file("more.csv", "g,orders,0,0\ng ,orders,1,0\n")
-	sh.expect(0, tool+"--from-file DIR/more.csv --topic orders:1", `"g " are skipped`, "does not limit")
+	sh.expect(1, tool+"--from-file DIR/more.csv --topic orders:1", `"g " are skipped`, "does not limit")
 	sh.expect(1, "kafka-configs SERVER --alter --topic orders --add-config-file=", "add-config-file")
 }
 
@@ -69,6 +69,9 @@ func TestChangeUsesAllOfItsCommandLine(t *testing.T) {
 	for _, odd := range []string{"=false", "=", " false", " --all-topics"} {
 		sh.expect(1, reset+odd, "eave")
 	}
+	sh.expect(0, reset)
+	sh.expect(0, reset+" --all-topics")
+	sh.expect(1, reset+" --all-topics u", "takes no argument")
 	sh.expect(1, "kafka-features SERVER downgrade --feature group.version=0 --unsafe=false", "takes no value")
 	sh.file("topics.json", `{"topics":[{"topic":"t"}]}`)
 	sh.expect(1, "kafka-reassign-partitions SERVER --verify --reassignment-json-file DIR/topics.json", "lists topics")

@@ -31,22 +31,42 @@ func meansOff(word string) bool {
 
 // continuesValue is false for a shell's leftovers such as &&, and for further bootstrap servers, which lead to the same cluster.
 func (w unusedWord) continuesValue() bool {
-	return w.after.value != "" && !strings.HasPrefix(w.after.name, "bootstrap-") &&
+	takesNames := w.after.value != "" || strings.HasPrefix(w.after.name, "all-") && !strings.EqualFold(w.text, "true")
+	return takesNames && !strings.HasPrefix(w.after.name, "bootstrap-") &&
 		strings.ContainsFunc(w.text, func(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) || r == ',' })
+}
+
+// droppedOptions returns the options among the unused words. Pasted lines have them, with a leading space or a typographic dash.
+func (o *options) droppedOptions() (names []string) {
+	for _, w := range o.unused {
+		for word := range strings.FieldsSeq(w.text) {
+			bare := strings.TrimLeftFunc(word, func(r rune) bool { return r == '\\' || unicode.In(r, unicode.Dash, unicode.Cf) })
+			name, _, _ := strings.Cut(bare, "=")
+			if o.spec(name) != nil && (bare != word || w.after != nil && !o.has(name)) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
 }
 
 // checkUnused rejects a change that would differ from what its command line says, because a word or an option has no effect.
 func (o *options) checkUnused() error {
-	if o.given(changingOptions...) == 0 || o.given("help", "version") > 0 {
+	dropped := o.droppedOptions()
+	changes := slices.ContainsFunc(changingOptions, func(name string) bool { return o.has(name) || slices.Contains(dropped, name) })
+	if !changes || o.given("help", "version") > 0 {
 		return nil
+	}
+	if len(dropped) > 0 {
+		return optionFault("OptionException", "Option %s would be ignored. Write it as --%[1]s, with two plain hyphens and no backslash before them", dropped[0])
 	}
 	for _, w := range o.unused {
 		switch {
 		case w.after == nil:
+		case w.after.value == "" && (meansOff(w.text) || w.continuesValue()):
+			return optionFault("OptionException", "Option %s takes no argument. To turn it off, leave it out", w.after.name)
 		case w.continuesValue():
 			return optionFault("OptionException", "Option %s takes one argument, but another word follows it. Remove the space, use quotes, or repeat the option", w.after.name)
-		case w.after.value == "" && meansOff(w.text):
-			return optionFault("OptionException", "Option %s takes no argument. To turn it off, leave it out", w.after.name)
 		}
 	}
 	for _, s := range o.known {

@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/datadriven"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/gregor-broker/gregor/brokertest"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/kafka"
@@ -193,4 +196,64 @@ func TestErrorsTellTheOutcomeAndNoSecret(t *testing.T) {
 	sh.expect(0, "kafka-acls SERVER --add --group s --cluster --allow-principal User:admin")
 	sh.await("kafka-acls SERVER --list", "ClusterAuthorizationException")
 	sh.expect(1, "kafka-share-groups SERVER --delete --group s")
+}
+
+func TestChangeWithNoOrAnUnknownEffectWarns(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t, brokertest.With("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+		brokertest.With("super.users", "User:ANONYMOUS"))
+	sh := newShell(t, b)
+	sh.expect(0, "kafka-acls SERVER --remove --topic z --allow-principal User:a --force", "nothing was removed")
+	sh.expect(0, "kafka-acls SERVER --add --group a,b --deny-principal User:a", "one ACL for each name")
+	sh.expect(0, "kafka-transactions SERVER forceTerminateTransaction --transactionalId typo", "nothing to terminate")
+	sh.expect(0, "kafka-configs SERVER --alter --user User:al --add-config SCRAM-SHA-512=[password=x,iterations=8192]", "without User:", "iterations= first")
+	b.Inject(brokertest.Fault{API: "CreateTopics", Close: true, Times: 1})
+	if out, _ := sh.interrupt("kafka-topics SERVER --create --topic t", ""); !strings.Contains(out, "may have been applied") {
+		t.Error(out)
+	}
+}
+
+func TestAbortedTransactionCannotCommit(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	b.CreateTopic("debit", 1)
+	b.CreateTopic("credit", 1)
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.TransactionalID("pay"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if err := errors.Join(client.BeginTransaction(), client.ProduceSync(t.Context(), &kgo.Record{Topic: "debit"}, &kgo.Record{Topic: "credit"}).FirstErr()); err != nil {
+		t.Fatal(err)
+	}
+	newShell(t, b).expect(0, "kafka-transactions SERVER abort --topic debit --partition 0 --start-offset 0", "not hanging")
+	if client.EndTransaction(t.Context(), kgo.TryCommit) == nil {
+		t.Error("the commit succeeded without its record")
+	}
+}
+
+func TestStreamsResetWithAWrongNameChangesNothing(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	b.CreateTopic("orders", 1)
+	b.CreateTopic("app-eu-s-changelog", 1)
+	sh := newShell(t, b)
+	sh.expect(0, "kafka-console-producer SERVER --topic orders\na")
+	sh.expect(0, "kafka-consumer-groups SERVER --group other --topic orders --reset-offsets --to-latest --execute") // starts the coordinator
+	for _, fields := range []string{
+		`"ProcessID":"p","RebalanceTimeoutMillis":60000,"ActiveTasks":[],"StandbyTasks":[],"WarmupTasks":[],` +
+			`"Topology":{"Subtopologies":[{"SubtopologyID":"0","SourceTopics":["orders"]}]}`,
+		`"MemberEpoch":-1`,
+	} {
+		heartbeat := &datadriven.TestData{CmdArgs: []datadriven.CmdArg{{Key: "88"}}, Input: `{"Group":"app","MemberID":"m",` + fields + "}\n" + `"ErrorCode":0`}
+		if err := requestUntil(t, recordingClient(t, b.Addr()), heartbeat); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const reset = "kafka-streams-groups SERVER --reset-offsets --execute --group app --input-topic orders "
+	sh.expect(0, reset+"--to-latest")
+	for _, wrong := range []string{"--group typo", "--delete-internal-topic app-eu-s-changelog"} {
+		sh.expect(1, reset+"--to-earliest "+wrong)
+		sh.expect(0, reset+"--to-current --export", "orders,0,1")
+	}
 }

@@ -128,17 +128,24 @@ func (g application) owns(topic string) bool {
 	return strings.HasPrefix(topic, g.Group+"-") && internalTopicEnding().MatchString(topic) && !g.isInput(topic)
 }
 
-// doomedTopics are the internal topics that the options want deleted.
-func (g application) doomedTopics(c *call) (out []string) {
-	topics := slices.Clone(c.values["delete-internal-topic"])
+// internalTopics are the changelog and repartition topics of the topology.
+func (g application) internalTopics() (topics []string) {
 	for _, s := range g.Topology.Subtopologies {
 		for _, t := range slices.Concat(s.RepartitionSourceTopics, s.StateChangelogTopics) {
-			if c.has("delete-all-internal-topics") && !g.isInput(t.Topic) {
+			if !g.isInput(t.Topic) {
 				topics = append(topics, t.Topic)
 			}
 		}
 	}
-	for _, topic := range distinct(topics) {
+	return distinct(topics)
+}
+
+// doomedTopics are the internal topics that the options want deleted.
+func (g application) doomedTopics(c *call) (out []string) {
+	for _, topic := range g.internalTopics() {
+		if !c.has("delete-all-internal-topics") && !slices.Contains(c.values["delete-internal-topic"], topic) {
+			continue
+		}
 		if g.owns(topic) {
 			out = append(out, topic)
 		} else {
@@ -155,7 +162,7 @@ func (c *call) deleteInternalTopics(ctx context.Context, admin *cli.Admin, id st
 	}
 	deleted, err := admin.DeleteTopics(ctx, topics...)
 	for _, t := range deleted {
-		if !errors.Is(t.Err, kerr.UnknownTopicOrPartition) || slices.Contains(c.values["delete-internal-topic"], t.Topic) {
+		if !errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
 			err = cmp.Or(err, t.Err)
 		}
 	}
@@ -217,16 +224,17 @@ func deleteStreamsOffsets(ctx context.Context, c *call, admin *cli.Admin) error 
 }
 
 func resetStreamsOffsets(ctx context.Context, c *call, admin *cli.Admin) error {
+	planned, err := c.planStreamsResets(ctx, admin)
+	if err != nil {
+		return err
+	}
 	resets := plan{}
 	t := newGrid(plainColumn("GROUP", 30), plainColumn("TOPIC", 30), plainColumn("PARTITION", 10), plainColumn("NEW-OFFSET", 15))
 	var failure error
-	for _, id := range streamsGroups.chosen(ctx, c, admin) {
-		g, err := c.application(ctx, admin, id)
-		if err == nil {
-			resets[id], err = g.reset(ctx, c, admin)
-		}
-		if err != nil {
-			if delete(resets, id); len(resets) == 0 {
+	for _, r := range planned {
+		id := r.app.Group
+		if err := r.execute(ctx, c, admin); err != nil {
+			if len(resets) == 0 {
 				return err
 			}
 			// The groups that were reset until here are printed before the error.
@@ -234,6 +242,7 @@ func resetStreamsOffsets(ctx context.Context, c *call, admin *cli.Admin) error {
 			failure = err
 			break
 		}
+		resets[id] = r.offsets
 		for _, tp := range partitionsIn(resets[id]) {
 			t.add(id, tp.Topic, tp.Partition, resets[id][tp])
 		}
@@ -246,8 +255,46 @@ func resetStreamsOffsets(ctx context.Context, c *call, admin *cli.Admin) error {
 	return failure
 }
 
-// reset moves the group. Its internal topics are deleted only if that was not refused.
-func (g application) reset(ctx context.Context, c *call, admin *cli.Admin) (map[cli.TopicPartition]int64, error) {
+// streamsReset has no offsets if the group is skipped.
+type streamsReset struct {
+	app     application
+	offsets map[cli.TopicPartition]int64
+}
+
+// planStreamsResets resolves the whole command line, so that a wrong name changes nothing.
+func (c *call) planStreamsResets(ctx context.Context, admin *cli.Admin) (planned []streamsReset, _ error) {
+	for _, id := range streamsGroups.chosen(ctx, c, admin) {
+		g, err := c.application(ctx, admin, id)
+		if err != nil {
+			return nil, err
+		}
+		offsets, err := g.planReset(ctx, c, admin)
+		if err != nil {
+			return nil, err
+		}
+		planned = append(planned, streamsReset{g, offsets})
+	}
+	for _, topic := range c.values["delete-internal-topic"] {
+		if !slices.ContainsFunc(planned, func(r streamsReset) bool { return r.app.owns(topic) && slices.Contains(r.app.internalTopics(), topic) }) {
+			return nil, c.quit("Error: '%s' is not an internal topic of the group's topology, so nothing was changed. kafka-topics --delete deletes any topic.", topic)
+		}
+	}
+	return planned, nil
+}
+
+// execute moves the group. Its internal topics are deleted only if that was not refused.
+func (r streamsReset) execute(ctx context.Context, c *call, admin *cli.Admin) error {
+	if r.offsets == nil || !c.has("execute") {
+		return nil
+	}
+	if err := reset.Commit(ctx, admin, r.app.Group, r.offsets); err != nil {
+		return c.commitError(r.app.Group, err)
+	}
+	c.deleteInternalTopics(ctx, admin, r.app.Group, r.app.doomedTopics(c))
+	return nil
+}
+
+func (g application) planReset(ctx context.Context, c *call, admin *cli.Admin) (map[cli.TopicPartition]int64, error) {
 	if len(g.Members) > 0 {
 		c.printFailure(fmt.Sprintf(activeGroup, g.Group, g.State))
 		return nil, nil
@@ -265,12 +312,6 @@ func (g application) reset(ctx context.Context, c *call, admin *cli.Admin) (map[
 			c.printFailure("One or more topics are not part of the group '" + g.Group + "'.")
 			return nil, nil
 		}
-	}
-	if c.has("execute") {
-		if err := reset.Commit(ctx, admin, g.Group, offsets); err != nil {
-			return nil, c.commitError(g.Group, err)
-		}
-		c.deleteInternalTopics(ctx, admin, g.Group, g.doomedTopics(c))
 	}
 	return offsets, nil
 }

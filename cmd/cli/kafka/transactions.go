@@ -180,6 +180,15 @@ func terminateTransaction(ctx context.Context, c *call, admin *cli.Admin) error 
 	if err != nil {
 		return err
 	}
+	if _, err := transactionOf(ctx, admin, id); errors.Is(err, kerr.TransactionalIDNotFound) { // fencing would create the id
+		fmt.Fprintf(c.Err, "warning: nothing to terminate: there is no transactional id %q\n", id)
+		return nil
+	}
+	return fenceProducer(ctx, admin, id)
+}
+
+// fenceProducer also makes the coordinator abort the open transaction.
+func fenceProducer(ctx context.Context, admin *cli.Admin, id string) error {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, 30_000
 	ctx, cancel := admin.RequestContext(ctx)

@@ -107,6 +107,21 @@ func abortTransaction(ctx context.Context, c *call, admin *cli.Admin) error {
 	if err != nil {
 		return err
 	}
+	// A marker in one partition would split a transaction that its coordinator can still commit.
+	known, err := coordinated(ctx, admin, []activeProducer{p})
+	switch t := known[p.ProducerID]; {
+	case err != nil:
+		return err
+	case !t.partitions[p.TopicPartition]:
+	case t.State == "Ongoing" && len(t.partitions) == 1: // the marker aborts all of it, with the same result as Kafka's tool
+		fmt.Fprintf(c.Err, "warning: the transaction is not hanging, and its producer does not learn of the abort; "+
+			"to fence it, run forceTerminateTransaction --transactionalId %q\n", t.TransactionalID)
+	case t.State == "Ongoing" && int32(t.ProducerEpoch) == p.ProducerEpoch:
+		fmt.Fprintf(c.Err, "warning: the transaction of %q is not hanging, so it is aborted in all its partitions, and its producer is fenced\n", t.TransactionalID)
+		return fenceProducer(ctx, admin, t.TransactionalID)
+	case t.State == "Ongoing" || t.State == "PrepareCommit":
+		return c.quit("The transaction is not hanging: its coordinator has %q in the state %s, with the epoch %d", t.TransactionalID, t.State, t.ProducerEpoch)
+	}
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	req.Markers = []kmsg.WriteTxnMarkersRequestMarker{{
 		ProducerID: p.ProducerID, ProducerEpoch: int16(p.ProducerEpoch), CoordinatorEpoch: max(p.CoordinatorEpoch, 0),

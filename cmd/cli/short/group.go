@@ -271,6 +271,9 @@ func newGroupReset(f *flags) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if at.Kind == offsetreset.Time && f.output != "json" {
+				fmt.Fprintf(f.session.Err, "--to %s is %s\n", to, at.At.Format(time.RFC3339))
+			}
 			return f.admin(cmd, func(ctx context.Context, admin *cli.Admin) error {
 				return f.reset(ctx, cmd, admin, names[0], topics, at, dry)
 			})

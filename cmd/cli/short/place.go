@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,10 +16,10 @@ import (
 )
 
 // place is somewhere in a log, as people say it: start, end, 42 for an offset, -5 for the
-// last five records, 10m for ten minutes ago, or a time.
+// last five offsets, 10m for ten minutes ago, or a time.
 type place offsetreset.Target
 
-const places = "start, end, an offset, -5 for the last five records, 10m or 2d for so long ago, or a time as 2006-01-02T15:04:05"
+const places = "start, end, an offset, -5 for the last five offsets, 10m or 2d for so long ago, or a local time as 2006-01-02T15:04:05"
 
 func parsePlace(text string, now time.Time) (place, error) {
 	switch text {
@@ -38,10 +39,19 @@ func parsePlace(text string, now time.Time) (place, error) {
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02 15:04:05", "2006-01-02T15:04", "2006-01-02 15:04", time.DateOnly} {
 		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
+			if zone := os.Getenv("TZ"); layout != time.RFC3339 && isUnknownZone(zone, now.Location()) {
+				return place{}, fmt.Errorf("TZ=%s is not a known time zone; use a name such as Asia/Shanghai, or a time such as 2006-01-02T15:04:05+08:00", zone)
+			}
 			return place{Kind: offsetreset.Time, At: t}, nil
 		}
 	}
 	return place{}, fmt.Errorf("%q is no place in a log: it is %s", text, places)
+}
+
+// isUnknownZone says that Go has silently taken UTC in place of the zone in TZ.
+func isUnknownZone(zone string, local *time.Location) bool {
+	meansUTC := slices.Contains([]string{"", "UTC", "UTC0", "UTC+0", "/etc/localtime"}, strings.TrimPrefix(zone, ":"))
+	return !meansUTC && local != time.UTC && local.String() == "UTC"
 }
 
 // find is the place's offset in each partition, never beyond either end.

@@ -39,3 +39,13 @@ func FuzzParsePlace(f *testing.F) {
 		}
 	})
 }
+
+func TestLocalTimeNeedsAKnownZone(t *testing.T) {
+	t.Setenv("TZ", "CST-8")
+	now := time.Unix(0, 0).In(time.FixedZone("UTC", 0))
+	for text, fails := range map[string]bool{"2026-01-02T03:04:05": true, "2026-01-02T03:04:05+08:00": false, "10m": false} {
+		if _, err := parsePlace(text, now); (err != nil) != fails {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/outcome"
 )
 
 func newProduce(f *flags) *cobra.Command {
@@ -64,6 +65,8 @@ type producer struct {
 	mu     sync.Mutex
 	count  int64
 	failed error
+	// unconfirmed counts the records that failed without a refusal.
+	unconfirmed int64
 }
 
 func (p *producer) run(ctx context.Context, props cli.Properties, values []string) error {
@@ -105,6 +108,9 @@ func (p *producer) run(ctx context.Context, props cli.Properties, values []strin
 			noun = "record"
 		}
 		fmt.Fprintf(p.session.Err, "%d %s written to %s\n", p.count, noun, p.topic)
+	}
+	if p.unconfirmed > 0 {
+		fmt.Fprintf(p.session.Err, "%d more got no acknowledgment, and may have been written\n", p.unconfirmed)
 	}
 	if errors.Is(p.failed, kgo.ErrRecordTimeout) { // the client does not pass the broker's message on
 		p.failed = fmt.Errorf("%w\nA topic accepts no records while too few replicas are in sync, while a disk is full, or while it is a mirror topic: "+
@@ -154,12 +160,15 @@ func (p *producer) send(ctx context.Context, to *cli.Producer, line []byte) erro
 		r.Key, r.Value = []byte(key), []byte(value)
 	}
 	to.Send(ctx, r, func(r *kgo.Record, err error) {
-		if err != nil {
-			p.fail(cli.Refused(err))
-			return
-		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
+		if err != nil {
+			p.failed = cmp.Or(p.failed, cli.Refused(err))
+			if errors.Is(err, kgo.ErrRecordTimeout) || outcome.Of(err) == outcome.Unknown {
+				p.unconfirmed++
+			}
+			return
+		}
 		p.count++
 		if p.output == "json" {
 			p.failed = cmp.Or(p.failed, writeRecord(p.out, r))

@@ -54,7 +54,8 @@ func TestProduceGivesUpOnRecordsWithoutAnswer(t *testing.T) {
 	t.Parallel()
 	b := brokertest.Start(t)
 	b.Inject(brokertest.Fault{API: "Produce", Close: true})
-	if _, errOut, err := run(t, b.Addr(), "", "produce orders x -X delivery.timeout.ms=1000"); err == nil || errOut != "0 records written to orders\n" {
+	if _, errOut, err := run(t, b.Addr(), "", "produce orders x -X delivery.timeout.ms=1000"); err == nil ||
+		errOut != "0 records written to orders\n1 more got no acknowledgment, and may have been written\n" {
 		t.Errorf("%v, %q", err, errOut)
 	}
 }

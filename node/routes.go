@@ -50,8 +50,8 @@ func (n *Node) answerAdminCall(ctx context.Context, who auth.Requester, call []b
 
 func (n *Node) guards(v *config.Values) adminhttp.Guards {
 	return adminhttp.Guards{
-		Gate: n.gate, ClusterID: func() string { return cmp.Or(n.image().ClusterID, n.clusterID) },
-		TLSRequired: v.Bool(httpTLSRequired), MetricsLoginRequired: v.Bool(metricsLoginRequired), Log: n.log,
+		Gate: n.gate, ClusterID: func() string { return cmp.Or(n.image().ClusterID, n.clusterID) }, TLSRequired: v.Bool(httpTLSRequired), Log: n.log,
+		Identity: &adminhttp.Identity{Image: n.image, Incarnation: n.incarnation, Broker: n.quorum.broker}, MetricsLoginRequired: v.Bool(metricsLoginRequired),
 	}
 }
 

@@ -112,9 +112,12 @@ func (w *Web) LogsIn() bool { return w.user != "" }
 
 // Exposed says that requests leave this machine without TLS.
 func (w *Web) Exposed() bool {
-	host := strings.ToLower(w.base.Hostname())
+	return w.base.Scheme == "http" && !isLoopback(w.base.Hostname())
+}
+
+func isLoopback(host string) bool {
 	ip, _ := netip.ParseAddr(host) // a name is no loopback address
-	return w.base.Scheme == "http" && host != "localhost" && !ip.Unmap().IsLoopback()
+	return strings.EqualFold(host, "localhost") || ip.Unmap().IsLoopback()
 }
 
 // maxWebAnswer has room for the status of several hundred thousand topics.

@@ -1,14 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/auth"
-	"github.com/gregor-broker/gregor/internal/admincall"
 )
 
 const defaultHTTPPort = "9644"
@@ -26,16 +24,15 @@ const defaultHTTPPort = "9644"
 type WebTarget struct {
 	// Properties are those of a Kafka client, with bootstrap.servers.
 	Properties Properties
-	// DefaultServers says that the user has not named the bootstrap servers.
-	DefaultServers bool
-	// LocalHTTPAddress is the http.address on this machine that a command line without an address means if gregor responds there.
+	Source     ServersSource
+	Command    WebCommand
+	// LocalHTTPAddress is the default http.address on this machine.
 	LocalHTTPAddress string
 	// HTTPAddress is the http.address that the user has named, if any.
 	HTTPAddress string
 }
 
-// OpenWeb returns a client for a cluster's administrative routes. It chooses one route before any request is sent: the named HTTP address,
-// or else the local one, or else the bootstrap servers. It fails if the HTTP address and the servers may belong to different clusters.
+// OpenWeb returns a client for a cluster's administrative routes. It gathers the facts for routeFacts.choose, and sends no password over HTTP.
 func (s *Session) OpenWeb(ctx context.Context, target WebTarget) (*Web, error) {
 	props, err := s.resolve(target.Properties)
 	if err != nil {
@@ -44,48 +41,120 @@ func (s *Session) OpenWeb(ctx context.Context, target WebTarget) (*Web, error) {
 	if props, err = s.withLogin(props); err != nil {
 		return nil, err
 	}
-	if target.HTTPAddress != "" && (target.DefaultServers || props["bootstrap.servers"] == "") {
-		return s.namedWeb(ctx, target.HTTPAddress, props, "")
-	}
-	var c *brokerConn
-	kafka, err := newKafkaTransport(props)
-	if err == nil {
-		c, err = kafka.connect(ctx, func(*brokerConn) error { return nil })
+	facts := routeFacts{command: target.Command, source: target.Source, typedHTTP: target.HTTPAddress != "", login: loginOf(props)}
+	var port *Web
+	if facts.typedHTTP {
+		port, err = s.namedWeb(ctx, target.HTTPAddress, props, "")
+	} else {
+		port, err = NewWeb(target.LocalHTTPAddress, nil)
 	}
 	if err != nil {
-		// Servers that are not gregor are usually the source of a link. Others that fail may be another gregor cluster.
-		if target.LocalHTTPAddress != "" && (target.DefaultServers || errors.Is(err, errNotGregor) || logsInOnlyOverHTTP(props)) {
-			if w, err := s.localWeb(ctx, target, props, ""); err == nil {
-				return w, nil
-			}
-		}
-		s.warnOfPlaceholders(props)
 		return nil, err
 	}
-	defer c.Close()
-	clusterID := c.cluster.ClusterID
-	if target.HTTPAddress != "" {
-		return s.namedWeb(ctx, target.HTTPAddress, props, clusterID)
-	}
-	switch local, err := isLocal(ctx, c, target); {
-	case err != nil:
-		return nil, err
-	case local && (!c.servesCalls || !logsInOnlyOverKafka(props)):
-		return s.localWeb(ctx, target, props, clusterID)
-	}
-	if !c.servesCalls {
-		w, httpErr := s.guessedWeb(ctx, c.httpAddress(ctx), props, clusterID)
-		if httpErr == nil {
-			return w, nil
+	servers, named := &bootstrap{props: props}, props["bootstrap.servers"]
+	if facts.serversMatter() {
+		if facts.servers = servers.ask(ctx); facts.serversRespond() {
+			defer servers.conn.Close()
 		}
-		upgraded, err := kafka.connect(ctx, servesCallsOf(clusterID))
-		if err != nil {
-			return nil, fmt.Errorf("the broker at %s runs an older release, which takes this command only over HTTP: %s. "+
-				"Name its http.address with --http http://HOST:PORT, if the way there needs no TLS", c.address, httpErr.Error())
-		}
-		upgraded.Close()
 	}
-	return &Web{base: &url.URL{Scheme: schemeFor(props), Host: c.address}, transport: kafka, clusterID: clusterID}, nil
+	var portCluster string
+	if facts.portMatters() {
+		facts.port, portCluster = servers.compare(ctx, port)
+	}
+	switch facts.choose() {
+	case toTypedHTTP:
+		if servers.err != nil && named != "" {
+			fmt.Fprintf(s.Err, "warning: cannot ask %s whether %s belongs to its cluster; -b \"\" skips this check\n", named, port.Host())
+		}
+		port.clusterID = servers.clusterID
+		return port, nil
+	case toLocalHTTP:
+		if facts.servers == serversNotGregor && facts.source != DefaultServers {
+			fmt.Fprintf(s.Err, "warning: using the node at %s, because %s is not gregor\n", port.Host(), named)
+		}
+		return s.guessedWeb(ctx, target.LocalHTTPAddress, props, portCluster)
+	case toServers:
+		return s.serversWeb(ctx, servers)
+	case failAmbiguous:
+		why := "may belong to different clusters"
+		switch facts.port {
+		case foreignCluster:
+			why = fmt.Sprintf("are in different clusters (the latter belongs to the cluster %s)", portCluster)
+		case copiedCluster:
+			why = "are in different clusters with the same id, such as a drill and its origin"
+		}
+		return nil, fmt.Errorf(`%s and %s %s; choose one with only -b %[1]s, or with --http %[2]s -b ""`, named, port.Host(), why)
+	}
+	s.warnOfPlaceholders(props)
+	return nil, servers.err
+}
+
+// bootstrap is the result of asking the bootstrap servers: either conn and clusterID, or err.
+type bootstrap struct {
+	props     Properties
+	kafka     *kafkaTransport
+	conn      *brokerConn
+	clusterID string
+	err       error
+}
+
+func (b *bootstrap) ask(ctx context.Context) serversState {
+	ctx, cancel := withHalfTheTime(ctx)
+	defer cancel()
+	if b.kafka, b.err = newKafkaTransport(b.props); b.err == nil {
+		b.conn, b.err = b.kafka.connect(ctx, func(*brokerConn) error { return nil })
+	}
+	switch {
+	case errors.Is(b.err, errNotGregor):
+		return serversNotGregor
+	case b.err != nil:
+		return serversUnknown
+	}
+	if b.clusterID = b.conn.cluster.ClusterID; b.conn.servesCalls {
+		return serversWithCalls
+	}
+	return serversWithoutCalls
+}
+
+func (b *bootstrap) web() *Web {
+	return &Web{base: &url.URL{Scheme: schemeFor(b.props), Host: b.conn.address}, transport: b.kafka, clusterID: b.clusterID}
+}
+
+// withHalfTheTime leaves time for other routes, because a firewall may drop the packets of this one.
+func withHalfTheTime(ctx context.Context) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok {
+		return context.WithTimeout(ctx, time.Until(deadline)/2)
+	}
+	return context.WithCancel(ctx)
+}
+
+// serversWeb uses the Kafka connection, or the HTTP port of a broker of release 0.4.
+func (s *Session) serversWeb(ctx context.Context, b *bootstrap) (*Web, error) {
+	if b.conn.servesCalls {
+		return b.web(), nil
+	}
+	host, _, _ := net.SplitHostPort(b.conn.address) // the address has been dialled
+	w, httpErr := s.guessedWeb(ctx, net.JoinHostPort(host, cmp.Or(b.conn.httpPort(ctx), defaultHTTPPort)), b.props, b.clusterID)
+	if httpErr == nil {
+		return w, nil
+	}
+	upgraded, err := b.kafka.connect(ctx, servesCallsOf(b.clusterID))
+	if err != nil {
+		return nil, fmt.Errorf("the broker at %s runs an older release, which takes this command only over HTTP: %s. "+
+			"Name its http.address with --http http://HOST:PORT, if the way there needs no TLS", b.conn.address, httpErr.Error())
+	}
+	upgraded.Close()
+	return b.web(), nil
+}
+
+func loginOf(props Properties) loginKind {
+	switch {
+	case logsInOnlyOverKafka(props):
+		return kafkaOnlyLogin
+	case logsInOnlyOverHTTP(props):
+		return httpOnlyLogin
+	}
+	return anyRouteLogin
 }
 
 // logsInOnlyOverHTTP says that the properties have a password that no Kafka connection would send.
@@ -100,39 +169,6 @@ func logsInOnlyOverKafka(props Properties) bool {
 	}
 	entry, err := auth.ParseLoginEntry(props["sasl.jaas.config"])
 	return err == nil && (entry.Option("password") == "" || strings.EqualFold(entry.Option("tokenauth"), "true"))
-}
-
-// localWeb says where the command goes if the user may expect other servers, because a drill has the id of the real cluster.
-func (s *Session) localWeb(ctx context.Context, target WebTarget, props Properties, clusterID string) (*Web, error) {
-	w, err := s.guessedWeb(ctx, target.LocalHTTPAddress, props, clusterID)
-	if err == nil && !target.DefaultServers {
-		fmt.Fprintf(s.Err, "warning: using the node at %s; to use %s instead, name it with -b\n", w.Host(), props["bootstrap.servers"])
-	}
-	return w, err
-}
-
-// isLocal says whether the target's local HTTP address has the connection's cluster id.
-// It fails if another cluster may be there, because the command line may mean either.
-func isLocal(ctx context.Context, c *brokerConn, target WebTarget) (bool, error) {
-	address := target.LocalHTTPAddress
-	if address == "" {
-		return false, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, connectTime/2)
-	defer cancel()
-	probe, err := NewWeb(address, nil)
-	if err != nil {
-		return false, err
-	}
-	switch id, _ := probe.identify(ctx); { // nothing needs to listen there
-	case id == c.cluster.ClusterID:
-		return true, nil
-	case id != "":
-		return false, fmt.Errorf("%s and %s belong to different clusters; choose one with -b %[1]s, or with --http %[2]s -b \"\"", c.address, address)
-	case ctx.Err() != nil && !target.DefaultServers:
-		return false, fmt.Errorf("%s does not respond, and may belong to another cluster than %s; name the cluster with -b", address, c.address)
-	}
-	return false, nil
 }
 
 func schemeFor(props Properties) string {
@@ -170,13 +206,10 @@ func (s *Session) namedWeb(ctx context.Context, address string, props Properties
 	return w, nil
 }
 
-// guessedWeb is for an address that the user has not named. An empty clusterID accepts any gregor cluster.
+// guessedWeb is for an address that the user has not named.
 func (s *Session) guessedWeb(ctx context.Context, address string, props Properties, clusterID string) (*Web, error) {
-	if deadline, ok := ctx.Deadline(); ok { // a firewall may drop the packets, and the caller has other ways to try
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
-		defer cancel()
-	}
+	ctx, cancel := withHalfTheTime(ctx)
+	defer cancel()
 	w, err := s.namedWeb(ctx, address, props, clusterID)
 	if err != nil {
 		return nil, err
@@ -191,9 +224,8 @@ func (s *Session) guessedWeb(ctx context.Context, address string, props Properti
 	return w, nil
 }
 
-// httpAddress is the connection's host with the port of the broker's http.address, or with the default port if the broker does not tell.
-func (c *brokerConn) httpAddress(ctx context.Context) string {
-	host, _, _ := net.SplitHostPort(c.address) // the address has been dialled
+// httpPort is the port of the broker's http.address. It is empty if the broker does not tell.
+func (c *brokerConn) httpPort(ctx context.Context) string {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, b := range c.cluster.Brokers { // a broker describes only itself
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
@@ -206,17 +238,17 @@ func (c *brokerConn) httpAddress(ctx context.Context) string {
 		}
 		if i := slices.IndexFunc(resp.Resources, described); i >= 0 {
 			if _, port, err := net.SplitHostPort(*resp.Resources[i].Configs[0].Value); err == nil {
-				return net.JoinHostPort(host, port)
+				return port
 			}
 		}
 	}
-	return net.JoinHostPort(host, defaultHTTPPort)
+	return ""
 }
 
 // checkCluster comes before each HTTP request: a broker of release 0.4 ignores the request's cluster id, and no other cluster
 // should see the password. A named address need not identify itself, because a proxy may pass on only some routes.
 func (w *Web) checkCluster(ctx context.Context) error {
-	if w.OverKafka() || w.clusterID == "" && !w.guessed {
+	if w.OverKafka() || w.clusterID == "" {
 		return nil
 	}
 	switch id, err := w.identify(ctx); {
@@ -224,38 +256,14 @@ func (w *Web) checkCluster(ctx context.Context) error {
 		return err
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrNotSent, err)
-	case id == "" && w.guessed:
+	case id.clusterID == "" && w.guessed:
 		return fmt.Errorf("%w: the server does not tell its cluster id", ErrNotSent)
-	case id != "" && w.clusterID != "" && id != w.clusterID:
-		return otherCluster(w.Host(), id, w.clusterID)
+	case id.clusterID != "" && w.clusterID != "" && id.clusterID != w.clusterID:
+		return otherCluster(w.Host(), id.clusterID, w.clusterID)
 	}
 	return nil
 }
 
 func otherCluster(address, found, wanted string) error {
 	return &WebError{http.StatusMisdirectedRequest, fmt.Sprintf("%s belongs to the cluster %s, but the bootstrap servers belong to %s", address, found, wanted)}
-}
-
-// consoleFooter is the only place where release 0.4 tells its cluster id over HTTP.
-var consoleFooter = regexp.MustCompile(`title="The cluster's id">([^<]+)<`)
-
-// identify asks for the cluster id without a password. The id is empty if the server does not tell it.
-func (w *Web) identify(ctx context.Context) (string, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, w.base.String()+"/ui/login", nil)
-	if err != nil {
-		return "", err
-	}
-	resp, err := w.transport.RoundTrip(req)
-	if err != nil {
-		return "", err
-	}
-	defer resp.Body.Close()
-	if id := resp.Header.Get(admincall.ClusterHeader); id != "" {
-		return id, nil
-	}
-	page, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
-	if found := consoleFooter.FindSubmatch(page); found != nil {
-		return string(found[1]), nil
-	}
-	return "", err
 }

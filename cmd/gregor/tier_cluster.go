@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/short"
 )
 
@@ -50,7 +51,7 @@ the tiered topics are enough.`,
 			return err
 		},
 	}
-	post = short.Poster(newSession(), cmd, backupTimeout)
+	post = short.Poster(newSession(), cmd, cli.ServersCommand, backupTimeout)
 	cmd.Flags().BoolVar(&verify, "verify", false, "then clean the bucket up, look for missing objects, and copy their records again")
 	return cmd
 }
@@ -70,7 +71,7 @@ wait meanwhile. The command does not wait for the repair.`,
 			return err
 		},
 	}
-	post = short.Poster(newSession(), cmd, backupTimeout)
+	post = short.Poster(newSession(), cmd, cli.ServersCommand, backupTimeout)
 	return cmd
 }
 
@@ -97,7 +98,7 @@ After the loss of the bucket, --new-bucket starts the backup in an empty one.`,
 			return err
 		},
 	}
-	post = short.Poster(newSession(), cmd, takeOverTimeout)
+	post = short.Poster(newSession(), cmd, cli.LocalCommand, takeOverTimeout)
 	cmd.Flags().BoolVar(&newBucket, "new-bucket", false, "accept a bucket that the cluster has never written to, because the former one is lost")
 	return cmd
 }

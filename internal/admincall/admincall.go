@@ -10,7 +10,21 @@ const (
 	Name = "gregor-admin"
 	// ClusterHeader is the HTTP header with a cluster id: in a request the cluster that is meant, in a response the one that responds.
 	ClusterHeader = "Gregor-Cluster-Id"
+	// IdentityPath needs no password in any release. Its HTTP response has a Node as JSON in NodeHeader.
+	IdentityPath = "/ui/login"
+	NodeHeader   = "Gregor-Node"
+	// ProcessesPath lists the Process of each registered broker. It is served only over Kafka connections.
+	ProcessesPath = "/processes"
 )
+
+// Node describes the node behind an HTTP port.
+type Node struct {
+	// Process is different after each start.
+	Process        string `json:"process"`
+	ControllerOnly bool   `json:"controllerOnly,omitempty"`
+	// Addresses are those of the advertised listeners. Only clients on the node's machine get them.
+	Addresses []string `json:"addresses,omitempty"`
+}
 
 // Request is the RequestData of the Envelope.
 type Request struct {

@@ -23,10 +23,13 @@ import (
 const shownRows = 20
 
 // balancing is one command of gregor balance or gregor broker.
-type balancing struct{ *flags }
+type balancing struct {
+	*flags
+	command cli.WebCommand
+}
 
 func (b *balancing) openWeb(ctx context.Context) (*webClient, error) {
-	w := &webClient{flags: b.flags, followsServers: true, afterSilence: "gregor balance status shows the balancer's state"}
+	w := &webClient{flags: b.flags, command: b.command, afterSilence: "gregor balance status shows the balancer's state"}
 	return w, w.open(ctx)
 }
 
@@ -40,7 +43,7 @@ func (b *balancing) ask(cmd *cobra.Command, method, path string, answer any) err
 }
 
 func newBalance(f *flags) *cobra.Command {
-	b := &balancing{flags: f}
+	b := &balancing{flags: f, command: cli.BalanceCommand}
 	cmd := &cobra.Command{
 		Use: "balance", Short: "Show, pause and resume the moves of the balancer", Args: oneOf, RunE: help,
 		Long: "The balancer moves replicas to new brokers, and away from brokers that are drained, lost or short of space.",

@@ -20,7 +20,7 @@ import (
 // All commands of gregor broker set a state and then watch the cluster, so that repeating or interrupting them is harmless.
 
 func newBroker(f *flags) *cobra.Command {
-	b := &balancing{flags: f}
+	b := &balancing{flags: f, command: cli.BrokerCommand}
 	cmd := &cobra.Command{
 		Use: "broker", Short: "Drain or remove a broker, or put it into maintenance", Args: oneOf, RunE: help,
 		Long: "These commands set broker.mode, also while the broker is down. You can repeat or interrupt each of them.\n" +
@@ -57,7 +57,6 @@ func (b *balancing) brokerCommand(verb, short string, do func(*brokerTask) error
 			}
 			err := b.admin(cmd, func(_ context.Context, admin *cli.Admin) error {
 				t.admin = admin
-				b.defaultServers = false // the modes are set there, so --http must be of the same cluster
 				if err := do(t); err != nil {
 					return errors.New(strings.TrimSpace(err.Error())) // keeps the broker's own message
 				}

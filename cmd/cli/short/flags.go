@@ -31,9 +31,9 @@ type flags struct {
 	timeout     time.Duration
 	set         []string
 	httpAddress string
-	// loaded has the properties once they are read, because --config may be a pipe. defaultServers says that nothing names the bootstrap servers.
-	loaded         cli.Properties
-	defaultServers bool
+	// loaded has the properties once they are read, because --config may be a pipe.
+	loaded        cli.Properties
+	serversSource cli.ServersSource
 	// given says whether a flag is on the command line.
 	given func(name string) bool
 	// httpGiven says the same of --http, which may belong to a subcommand.
@@ -101,11 +101,15 @@ func (f *flags) properties() (cli.Properties, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--config: %w", err)
 	}
-	if f.given("brokers") {
-		props["bootstrap.servers"] = f.brokers
-	} else {
-		f.defaultServers = props["bootstrap.servers"] == "" && os.Getenv(BrokersVariable) == ""
-		props["bootstrap.servers"] = cmp.Or(props["bootstrap.servers"], os.Getenv(BrokersVariable), f.brokers)
+	switch {
+	case f.given("brokers"):
+		f.serversSource, props["bootstrap.servers"] = cli.TypedServers, f.brokers
+	case props["bootstrap.servers"] != "":
+		f.serversSource = cli.ServersFromFile
+	case os.Getenv(BrokersVariable) != "":
+		f.serversSource, props["bootstrap.servers"] = cli.ServersFromEnvironment, os.Getenv(BrokersVariable)
+	default:
+		f.serversSource, props["bootstrap.servers"] = cli.DefaultServers, f.brokers
 	}
 	props["client.id"] = cmp.Or(props["client.id"], "gregor-cli")
 	for _, pair := range f.set {
@@ -117,9 +121,11 @@ func (f *flags) properties() (cli.Properties, error) {
 			fmt.Fprintf(f.session.Err, "warning: -X %s has no effect: it is misspelt, or not a property that gregor's commands read\n", key)
 		}
 		props[key] = value
-		f.defaultServers = f.defaultServers && key != "bootstrap.servers"
+		if key == "bootstrap.servers" {
+			f.serversSource = cli.TypedServers
+		}
 	}
-	if f.config == "" && f.given("config") && f.defaultServers && f.httpAddress == "" { // the missing file may have named another cluster
+	if f.config == "" && f.given("config") && f.serversSource == cli.DefaultServers && f.httpAddress == "" { // the missing file may have named another cluster
 		return nil, errors.New("--config is empty; name a file, or name the cluster with -b")
 	}
 	f.loaded = maps.Clone(props)

@@ -41,7 +41,8 @@ func TestTopicUndelete(t *testing.T) {
 		{args: "orders --point 7", failure: "too old for --point"},
 		{args: "other", failure: "found no restore point"},
 		{args: "orders --at yesterday", failure: "is not a time"},
-		{args: "orders -b 127.0.0.1:1", failure: "cannot check that --http belongs"},
+		{args: "orders -b 127.0.0.1:1", warning: "warning: cannot ask 127.0.0.1:1 whether " + server.Listener.Addr().String() +
+			" belongs to its cluster; -b \"\" skips this check\n"},
 	} {
 		var out, warnings strings.Builder
 		root := &cobra.Command{Use: "gregor", SilenceUsage: true, SilenceErrors: true}

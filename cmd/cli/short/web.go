@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,9 +18,7 @@ type webClient struct {
 	// root is put before each path. afterSilence says how to find out whether a change without a response was made.
 	root, afterSilence string
 	web                *cli.Web
-	// followsServers says that the command means the bootstrap servers' cluster wherever they are named. Scripts for release 0.4
-	// expect the other commands to use localHTTPAddress, whatever --config and the environment say.
-	followsServers bool
+	command            cli.WebCommand
 }
 
 // explained is an error with a text for people.
@@ -36,8 +32,8 @@ func (e *explained) Unwrap() error { return e.cause }
 
 // Poster adds the options that name a cluster to a command, and returns a function that posts to one of that cluster's
 // administrative routes. The function decodes the response, unless result is nil.
-func Poster(s *cli.Session, cmd *cobra.Command, timeout time.Duration) func(path string, result any) error {
-	f := &webClient{flags: &flags{session: s, output: "table"}, afterSilence: "The cluster may have carried the command out"}
+func Poster(s *cli.Session, cmd *cobra.Command, kind cli.WebCommand, timeout time.Duration) func(path string, result any) error {
+	f := &webClient{flags: &flags{session: s, output: "table"}, command: kind, afterSilence: "The cluster may have carried the command out"}
 	f.addConnectionFlags(cmd)
 	f.addHTTPFlag(cmd)
 	cmd.Flags().DurationVar(&f.timeout, "timeout", timeout, "how long to wait for the response")
@@ -53,17 +49,8 @@ const whereBrokersAre = "-b says where gregor is, and --config whether it needs 
 
 const localHTTPAddress = "localhost:9644"
 
-func (f *webClient) target(props cli.Properties) cli.WebTarget {
-	target := cli.WebTarget{Properties: props, DefaultServers: f.defaultServers, HTTPAddress: f.httpAddress}
-	typed := f.httpAddress != "" || f.given("brokers") || slices.ContainsFunc(f.set, func(pair string) bool { return strings.HasPrefix(pair, "bootstrap.servers=") })
-	if !typed && (f.defaultServers || !f.followsServers) {
-		target.LocalHTTPAddress = localHTTPAddress
-	}
-	return target
-}
-
 func (f *webClient) open(ctx context.Context) error {
-	if f.httpAddress == "" && !f.followsServers && f.httpGiven() {
+	if f.httpAddress == "" && f.command != cli.BalanceCommand && f.command != cli.BrokerCommand && f.httpGiven() {
 		return errors.New("--http is empty; name an address, or leave the option out")
 	}
 	props, err := f.properties()
@@ -72,12 +59,12 @@ func (f *webClient) open(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
-	f.web, err = f.session.OpenWeb(ctx, f.target(props))
+	f.web, err = f.session.OpenWeb(ctx, cli.WebTarget{
+		Properties: props, Source: f.serversSource, Command: f.command, HTTPAddress: f.httpAddress, LocalHTTPAddress: localHTTPAddress,
+	})
 	switch {
-	case errors.Is(err, cli.ErrNotSent) && f.httpAddress != "":
-		return fmt.Errorf(`cannot check that --http belongs to the cluster of the bootstrap servers (-b "" skips the check): %s`, plain(err.Error()))
 	case errors.Is(err, cli.ErrNotSent):
-		return fmt.Errorf(`%s (%s). To use only an HTTP port, name it as in --http %s -b ""`, plain(err.Error()), whereBrokersAre, localHTTPAddress)
+		return fmt.Errorf(`%s (%s). To use only an HTTP port, name it as in --http %s`, plain(err.Error()), whereBrokersAre, localHTTPAddress)
 	case err != nil:
 		return errors.New(plain(err.Error()))
 	}

@@ -87,23 +87,40 @@ func TestCommandWithoutAnAddressConsidersTheLocalHTTPPort(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	direct, err := session.OpenWeb(t.Context(), cli.WebTarget{
+		Properties: cli.Properties{"bootstrap.servers": open.Addr()}, Source: cli.TypedServers, LocalHTTPAddress: open.Addr(),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var processes []string
+	if err := direct.Do(t.Context(), http.MethodGet, "/processes", nil, &processes); err != nil || len(processes) != 2 || processes[0] != processes[1] {
+		t.Fatal("want the broker's own process, and the same from its registration: ", processes, err)
+	}
 	const login = `PlainLoginModule required username="a" password="b";`
 	for _, c := range []struct {
-		servers, localID, jaas string
-		isDefault              bool
-		want                   string
+		servers, localID, node, jaas string
+		source                       cli.ServersSource
+		want                         string
 	}{
-		{open.Addr(), "other", login, false, "different clusters"},
-		{open.Addr(), own.Cluster, "", false, "over Kafka: false"},
-		{open.Addr(), "", "", false, "over Kafka: true"},
-		{secured.Addr(), "other", "", false, "no connection"},
-		{secured.Addr(), "other", login, false, "over Kafka: false"},
-		{secured.Addr(), "other", "", true, "over Kafka: false"},
+		{open.Addr(), "other", "", login, cli.ServersFromFile, "different clusters"},
+		{open.Addr(), own.Cluster, `{"process":"` + processes[0] + `"}`, "", cli.ServersFromFile, "over Kafka: false"},
+		{open.Addr(), own.Cluster, `{"process":"drill"}`, "", cli.ServersFromFile, "with the same id"},
+		{open.Addr(), own.Cluster, "", "", cli.ServersFromFile, "may belong"},
+		{open.Addr(), own.Cluster, `{"controllerOnly":true}`, "", cli.ServersFromFile, "over Kafka: true"},
+		{open.Addr(), "", "", "", cli.ServersFromFile, "over Kafka: true"},
+		{secured.Addr(), "other", "", "", cli.ServersFromFile, "no connection"},
+		{secured.Addr(), "other", "", login, cli.ServersFromFile, "no connection"},
+		{secured.Addr(), "other", `{"addresses":["` + secured.Addr() + `"]}`, login, cli.TypedServers, "over Kafka: false"},
+		{secured.Addr(), "other", "", "", cli.DefaultServers, "over Kafka: false"},
 	} {
-		local := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Gregor-Cluster-Id", c.localID) }))
+		local := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Gregor-Cluster-Id", c.localID)
+			w.Header().Set("Gregor-Node", c.node)
+		}))
 		w, err := session.OpenWeb(t.Context(), cli.WebTarget{
-			Properties:     cli.Properties{"bootstrap.servers": c.servers, "sasl.jaas.config": c.jaas},
-			DefaultServers: c.isDefault, LocalHTTPAddress: local.Listener.Addr().String(),
+			Properties: cli.Properties{"bootstrap.servers": c.servers, "sasl.jaas.config": c.jaas},
+			Source:     c.source, LocalHTTPAddress: local.Listener.Addr().String(),
 		})
 		got := fmt.Sprint(err)
 		if err == nil {

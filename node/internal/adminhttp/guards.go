@@ -19,8 +19,9 @@ import (
 // Guards enforce the rows of routes.go.
 type Guards struct {
 	Gate *webaccess.Gate
-	// ClusterID is nil while the node starts.
+	// ClusterID and Identity are nil while the node starts.
 	ClusterID func() string
+	Identity  *Identity
 	// TLSRequired and MetricsLoginRequired are http.tls.required and http.metrics.login.required.
 	TLSRequired, MetricsLoginRequired bool
 	Log                               zerolog.Logger
@@ -56,6 +57,9 @@ func (g Guards) ownClusterOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		own := g.ClusterID()
 		w.Header().Set(admincall.ClusterHeader, own)
+		if g.Identity != nil && r.URL.Path == admincall.IdentityPath {
+			w.Header().Set(admincall.NodeHeader, g.Identity.header(r))
+		}
 		if meant := r.Header.Get(admincall.ClusterHeader); meant != "" && meant != own {
 			Refuse(w, http.StatusMisdirectedRequest, fmt.Errorf("the request is for the cluster %.64q, but this node belongs to %s", meant, own))
 			return

@@ -31,6 +31,9 @@ func (g Guards) OverKafka(handlers map[string]http.Handler) *KafkaRoutes {
 			mux.Handle(pattern, g.authorized(row, handler))
 		}
 	}
+	if g.Identity != nil {
+		mux.HandleFunc("GET "+admincall.ProcessesPath, g.Identity.serveProcesses)
+	}
 	return &KafkaRoutes{g.ownClusterOnly(mux)}
 }
 

@@ -19,7 +19,7 @@ type Registration struct {
 	// LaterStamps has the replicas that were found in log directories with a later stamp, by the broker epoch in that stamp.
 	LaterStamps map[int64][]PartitionID
 	// LostRecords says that the broker found less in its logs than it is known to have had.
-	// Only LegacyElections and Partition.LossyElections depend on it.
+	// Only LegacyElections and Partition.SchemaIDFloor depend on it.
 	LostRecords bool
 	// Certificate is the distinguished name that a broker without a controller's port shows to
 	// controllers, and empty for all others. Nil says nothing.

@@ -95,7 +95,7 @@ func (next *Partition) elect(r rules) {
 	if !next.electBestLog(candidates, missing, next.LastKnownELR, r) {
 		return
 	}
-	next.countLossyElection(!unclean && slices.Contains(next.LastKnownELR, next.Leader), missing, r)
+	next.skipLostSchemaIDs(!unclean && slices.Contains(next.LastKnownELR, next.Leader), missing, r)
 	next.ISR, next.Recovering, next.LogsLost = []int32{next.Leader}, true, false
 	next.noteBypassed(r)
 	next.ELR, next.LastKnownELR = nil, without(next.LastKnownELR, next.ISR)

@@ -88,7 +88,7 @@ func (next *Partition) electLegacy(r rules) {
 	default:
 		return
 	}
-	next.countLossyElection(slices.Equal(next.LastKnownELR, []int32{next.Leader}), missing, r)
+	next.skipLostSchemaIDs(slices.Equal(next.LastKnownELR, []int32{next.Leader}), missing, r)
 	next.ISR, next.ELR, next.LastKnownELR = []int32{next.Leader}, nil, nil
 	next.Recovering, next.LogsLost = true, false
 	next.noteBypassed(r)

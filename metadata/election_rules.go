@@ -59,8 +59,9 @@ type rules struct {
 	common bool
 	// unclean permits a leader that may lack committed records. forced says that an operator has asked for that.
 	unclean, forced bool
-	// startedWithLoss is set for SchemasTopic only.
-	startedWithLoss func(id int32) bool
+	// These two are set for SchemasTopic only.
+	nextSchemaIDFloor func() int32
+	startedWithLoss   func(id int32) bool
 	// drained says that the leader has asked to be replaced; see ISRChange.Drained.
 	drained bool
 
@@ -92,7 +93,8 @@ func (i *Image) rulesOf(env *Env, t *Topic) rules {
 	r := i.brokerRules()
 	r.minISR, r.common = max(1, i.intConfig(t, minISRKey, env.MinInsyncReplicas)), i.commonMinISR(t)
 	if t.Name == SchemasTopic {
-		r.startedWithLoss = i.startedWithLoss
+		now := env.Now
+		r.startedWithLoss, r.nextSchemaIDFloor = i.startedWithLoss, func() int32 { return i.nextSchemaIDFloor(now.read()) }
 	}
 	r.unclean = i.boolConfig(t, uncleanKey, env.UncleanLeaderElection) && !i.DeletionPaused()
 	r.recoveryWait, r.patience, r.anyDegraded = env.RecoveryWait, env.Patience, i.AnyDegraded()

@@ -60,7 +60,7 @@ type partitionRecord struct {
 	Adding         []int32 `json:"adding,omitempty"`
 	Removing       []int32 `json:"removing,omitempty"`
 	Recovering     bool    `json:"recovering,omitempty"`
-	LossyElections int32   `json:"lossyElections,omitempty"`
+	SchemaIDFloor  int32   `json:"schemaIdFloor,omitempty"`
 	Reassigned     bool    `json:"reassigned,omitempty"`
 	LogsLost       bool    `json:"logsLost,omitempty"`
 	MoveReason     string  `json:"move,omitempty"`
@@ -256,7 +256,7 @@ func (p *Partition) record() partitionRecord {
 	return partitionRecord{
 		V: 1, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
 		Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, LastKnownELR: p.LastKnownELR,
-		Adding: p.Adding, Removing: p.Removing, Recovering: p.Recovering, LossyElections: p.LossyElections, Reassigned: p.Reassigned, LogsLost: p.LogsLost,
+		Adding: p.Adding, Removing: p.Removing, Recovering: p.Recovering, SchemaIDFloor: p.SchemaIDFloor, Reassigned: p.Reassigned, LogsLost: p.LogsLost,
 		GivingBack: p.GivingBack, MoveReason: reason, Vacated: without(p.Vacated, p.Replicas), Bypassed: without(p.Bypassed, p.ISR),
 		StandIns: p.presentStandIns(), MovedFrom: movedFrom,
 	}
@@ -266,7 +266,7 @@ func (r partitionRecord) partition(revision int64) *Partition {
 	return &Partition{
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch,
 		Replicas: r.Replicas, ISR: r.ISR, ELR: r.ELR, LastKnownELR: r.LastKnownELR,
-		Adding: r.Adding, Removing: r.Removing, Recovering: r.Recovering, LossyElections: r.LossyElections, Reassigned: r.Reassigned,
+		Adding: r.Adding, Removing: r.Removing, Recovering: r.Recovering, SchemaIDFloor: r.SchemaIDFloor, Reassigned: r.Reassigned,
 		LogsLost: r.LogsLost, GivingBack: r.GivingBack, MoveReason: r.MoveReason, Vacated: r.Vacated, Bypassed: r.Bypassed, Revision: revision,
 		StandIns: r.StandIns, MovedFrom: r.MovedFrom,
 	}

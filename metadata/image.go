@@ -112,8 +112,8 @@ type Partition struct {
 	// LogsLost says that a restore of the metadata found no log of the partition. Only an unclean
 	// election that an operator has asked for gives it a leader, so that it is not served as empty by mistake.
 	LogsLost bool
-	// LossyElections counts the leaders that may have lacked committed records, for SchemasTopic only.
-	LossyElections int32
+	// SchemaIDFloor raises SchemaIDs.Floor in the write that elects a leader that may lack committed records of SchemasTopic.
+	SchemaIDFloor int32
 	// GivingBack asks the leader to hand the partition over to the preferred leader; see GiveBack.
 	GivingBack bool
 	// Revision is where the partition's key last changed: what a

@@ -100,6 +100,8 @@ type Rand interface {
 
 // Env is what decisions need to know besides the image and the request.
 type Env struct {
+	// Now is read only to skip schema ids.
+	Now Clock
 	// DefaultPartitions and DefaultReplicationFactor serve requests that
 	// leave them open.
 	DefaultPartitions        int32

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // ErrUnreported says that a restore cannot be reconciled yet.
@@ -73,6 +74,9 @@ func Reconcile(kvs []KV, compacted func(topic string) bool) (*Reconciliation, er
 		}
 		c.fitTopic(t, found, r, img.LegacyElections())
 		chosen[t.ID] = found
+		if name == SchemasTopic {
+			c.Ops = append(c.Ops, SkipSchemaIDs(img, time.UnixMicro(r.FirstRevision)))
+		}
 	}
 	c.gaps = append(c.gaps, LostGaps(img, missing)...)
 	restore := fmt.Sprint(r.FirstRevision)

@@ -9,19 +9,13 @@ const (
 	keySchemaIDs = "schema_ids"
 	// SchemaIDMargin is more than the schemas that a cluster registers after its last restore point.
 	SchemaIDMargin = 100_000
-	// maxRestoreTimes bounds SchemaIDs.RestoresMs.
-	maxRestoreTimes = 1000
 )
 
-// SchemaIDs says where the ids of new schemas continue after SchemasTopic may have lost its end. A cutover counts as a restore.
+// SchemaIDs says where the ids of new schemas continue after SchemasTopic may have lost its end. Every such loss raises Floor.
 type SchemaIDs struct {
 	V int `json:"v"`
 	// Floor is above the ids that any earlier cluster has given, except after imported ids that were higher.
 	Floor int32 `json:"floor"`
-	// RestoresMs has the times of the cluster's restores, including those in a past that a later restore has abandoned.
-	RestoresMs []int64 `json:"restoresMs"`
-	// Elections is Partition.LossyElections, which is stored in the same write as the election.
-	Elections int32 `json:"-"`
 }
 
 func (s SchemaIDs) version() int { return s.V }
@@ -30,20 +24,19 @@ func (s SchemaIDs) version() int { return s.V }
 func (i *Image) SchemaIDs() SchemaIDs {
 	ids := i.schemas
 	if t := i.Topic(SchemasTopic); t != nil && len(t.Partitions) > 0 {
-		ids.Elections = t.Partitions[0].LossyElections
-		ids.Floor = max(ids.Floor, int32(min(int64(ids.Floor)+int64(ids.Elections)*SchemaIDMargin, maxSecondsCounted)))
+		ids.Floor = max(ids.Floor, t.Partitions[0].SchemaIDFloor)
 	}
 	return ids
 }
 
-// countLossyElection is for a leader from outside the ISR and the ELR. Replicas of SchemasTopic sync every record, so a replica that
+// skipLostSchemaIDs is for a leader from outside the ISR and the ELR. Replicas of SchemasTopic sync every record, so a replica that
 // was complete and has only crashed lacks nothing, and a broker that keeps crashing uses up no ids.
-func (next *Partition) countLossyElection(wasComplete bool, missing []int32, r rules) {
+func (next *Partition) skipLostSchemaIDs(wasComplete bool, missing []int32, r rules) {
 	if r.startedWithLoss == nil {
 		return
 	}
 	if !wasComplete || next.LogsLost || slices.Contains(missing, next.Leader) || r.ends[next.Leader] == LostLog || r.startedWithLoss(next.Leader) {
-		next.LossyElections++
+		next.SchemaIDFloor = r.nextSchemaIDFloor()
 	}
 }
 
@@ -52,12 +45,29 @@ func (i *Image) startedWithLoss(id int32) bool {
 	return s != nil && s.reg.LostRecords
 }
 
-// SkipSchemaIDs returns the write with which a restored cluster skips schema ids. newest is the metadata of the newest restore point.
-// The floor counts seconds, so that it also passes the ids that no restore point has seen.
+// nextSchemaIDFloor is at least one margin above the current floor. It always depends on the clock, because the metadata may
+// have gone back too: two restores of one backup must not give the same ids.
+func (i *Image) nextSchemaIDFloor(now time.Time) int32 {
+	floor := secondsCounted(now)
+	for least := min(i.SchemaIDs().Floor, maxSecondsCounted) + SchemaIDMargin; floor < least; {
+		floor += SchemaIDMargin
+	}
+	return floor
+}
+
+// SkipSchemaIDs returns the write with which a cluster skips schema ids. newest is the newest metadata that is known.
 func SkipSchemaIDs(newest *Image, now time.Time) Op {
-	floor := max(secondsCounted(now), min(newest.SchemaIDs().Floor, maxSecondsCounted)+SchemaIDMargin)
-	times := append(slices.Clone(newest.schemas.RestoresMs), now.UnixMilli())
-	return Op{Key: keySchemaIDs, Value: encode(SchemaIDs{V: 1, Floor: floor, RestoresMs: times[max(len(times)-maxRestoreTimes, 0):]})}
+	return Op{Key: keySchemaIDs, Value: encode(SchemaIDs{V: 1, Floor: newest.nextSchemaIDFloor(now)})}
+}
+
+// SkipDeletedSchemaIDs completes the decisions of DeleteTopics, because records outlive the deletion of SchemasTopic.
+func SkipDeletedSchemaIDs(img *Image, deletions []TopicDecision, now time.Time) []TopicDecision {
+	for i := range deletions {
+		if d := &deletions[i]; d.Result.Name == SchemasTopic && !d.Plan.Empty() {
+			d.Plan.Commit = append(d.Plan.Commit, Change{Op: SkipSchemaIDs(img, now), Expect: Unchecked})
+		}
+	}
+	return deletions
 }
 
 // skipSourceSchemaIDs makes a cutover skip the ids that the source has given, or still gives, after the last copied record.
@@ -67,4 +77,14 @@ func skipSourceSchemaIDs(img *Image, next Link) []Change {
 		return nil
 	}
 	return []Change{{Op: SkipSchemaIDs(img, time.UnixMilli(next.Switch.OwnMs)), Expect: Unchecked}}
+}
+
+// Clock returns the current time. A nil Clock stands for the zero time.
+type Clock func() time.Time
+
+func (c Clock) read() time.Time {
+	if c == nil {
+		return time.Time{}
+	}
+	return c()
 }

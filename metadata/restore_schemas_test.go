@@ -2,6 +2,7 @@ package metadata_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -21,8 +22,19 @@ func TestALostDiskSkipsSchemaIDsAndACrashDoesNot(t *testing.T) {
 			losses++
 		}
 		d.boot(1)
-		if got := d.img.SchemaIDs(); got.Elections != losses || got.Floor != losses*metadata.SchemaIDMargin {
+		if got := d.img.SchemaIDs(); got.Floor != losses*metadata.SchemaIDMargin {
 			t.Fatalf("after %d losses: %+v, %+v", losses, got, d.img.Topic(metadata.SchemasTopic).Partitions[0])
 		}
+	}
+
+	// The same metadata, as after two restores of one backup, gives another floor at another time.
+	now := time.Date(2026, 1, 1, 1, 0, 0, 0, time.UTC)
+	if string(metadata.SkipSchemaIDs(d.img, now).Value) == string(metadata.SkipSchemaIDs(d.img, now.Add(time.Minute)).Value) {
+		t.Error("the floor does not depend on the clock")
+	}
+	deletions := metadata.DeleteTopics(d.img, []metadata.TopicRef{{ID: newTestID(98)}}, false)
+	d.commit(metadata.SkipDeletedSchemaIDs(d.img, deletions, now)[0].Plan.Commit)
+	if got := d.img.SchemaIDs().Floor; got < (losses+1)*metadata.SchemaIDMargin {
+		t.Errorf("the floor is %d after the deletion", got)
 	}
 }

@@ -198,6 +198,7 @@ func controllerOptions(o Options, n *Node, endpoints []metadata.Endpoint) contro
 		Settings:              ownSettings(v),
 		UncleanLeaderElection: topic.UncleanElection,
 		FoldedNames:           n.logs.FoldsNames(),
+		ReusesSchemaIDs:       o.Faults != nil || v.Bool("testing.enable"),
 		Rules:                 dynamic.Rules(v),
 		Features:              features(),
 		Fail:                  n.fail,

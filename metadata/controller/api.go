@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -94,7 +95,11 @@ func (c *Controller) DeleteTopics(ctx context.Context, refs []metadata.TopicRef)
 
 func (c *Controller) deleteTopics(refs []metadata.TopicRef) operation[metadata.TopicResult] {
 	op := topicOperation(opDeleteTopics, refs, false, func(img *metadata.Image, _ bool) []metadata.TopicDecision {
-		return metadata.DeleteTopics(img, refs, false)
+		deletions := metadata.DeleteTopics(img, refs, false)
+		if c.opts.ReusesSchemaIDs {
+			return deletions
+		}
+		return metadata.SkipDeletedSchemaIDs(img, deletions, time.Now())
 	}).removing(kerr.UnknownTopicOrPartition, kerr.UnknownTopicID)
 	op.again = func(first *metadata.Image) operation[metadata.TopicResult] { return c.deleteByIDs(op, refs, first) }
 	op.byNameFor = deleteByNameFor

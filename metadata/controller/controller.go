@@ -83,6 +83,8 @@ type Options struct {
 	UncleanLeaderElection bool
 	// FoldedNames is that of metadata.Env.
 	FoldedNames bool
+	// ReusesSchemaIDs lets schema ids start at 1 again after their topic is deleted, as tests expect of a reset.
+	ReusesSchemaIDs bool
 	// Call reaches the other nodes; nil where there is no way.
 	Call Call
 	// LogEnds says how far this broker's logs go, for each partition asked
@@ -228,6 +230,7 @@ func New(opts Options) (*Controller, error) {
 		opts:     opts,
 		calls:    rpc.New(opts.NodeID, opts.Call),
 		env: metadata.Env{
+			Now:                   time.Now,
 			UncleanLeaderElection: opts.UncleanLeaderElection,
 			FoldedNames:           opts.FoldedNames,
 			Rules:                 opts.Rules,

@@ -106,7 +106,7 @@ func (v *Verdict) repeatsLatest() bool {
 }
 
 func (v *Verdict) repeats(old *Version) bool {
-	return v.hasText(old) || v.hasMeaning(old) || v.hasDescriptor(old)
+	return old.Type == v.content.Type && (v.hasText(old) || v.hasMeaning(old))
 }
 
 func (v *Verdict) inGroupOf(old *Version) bool {

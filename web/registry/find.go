@@ -2,81 +2,108 @@ package registry
 
 import (
 	"cmp"
-	"reflect"
 	"slices"
 	"strconv"
 )
 
 // Find returns the version of the subject that the draft stands for, or nil. Deleted ones count only if asked for.
 func (v *Verdict) Find(deleted bool) *Version {
-	if deleted { // Consumers ask so for the version of a record, which decides the migration rules that they run.
-		for _, isDeleted := range []bool{false, true} {
-			if found := v.newest(func(old *Version) bool {
-				return old.Deleted == isDeleted && v.hasExactContract(old) && !v.miscounts(old)
-			}); found != nil {
-				return found
-			}
-		}
-	}
 	counts := func(old *Version) bool { return deleted || !old.Deleted }
 	found := v.find(func(old *Version) bool { return counts(old) && !v.miscounts(old) })
 	if found == nil && v.of.draft.Normalize {
-		return v.find(counts) // Only nested messages are miscounted, and few producers write those.
+		found = v.find(counts) // Only nested messages are miscounted, and few producers write those.
 	}
-	return found
+	switch {
+	case found == nil:
+		return v.findEquivalent(counts)
+	case deleted:
+		return v.versionOfRecord(found)
+	}
+	return v.unencrypted(found, counts) // No serializer takes rules from the response to a lookup.
 }
 
-// registered is the version that a registration asks for, or nil if it has to be made.
-func (v *Verdict) registered() *Version {
-	found := v.find(func(old *Version) bool { return v.answers(old) && !v.miscounts(old) })
+// registered is the version that a registration asks for, or nil if it has to be made. outdated is a version that it would get
+// but for the defaults and overrides.
+func (v *Verdict) registered() (found, outdated *Version) {
+	found = v.findToRegister(func(old *Version) bool { return v.answers(old) && v.hasSettings(old) })
+	if found == nil {
+		if found = v.findToRegister(v.answers); found == nil {
+			found = v.equivalentToRegister()
+		}
+		if found == nil || v.needsSettings(found) {
+			return nil, found
+		}
+	}
+	if v.of.draft.IgnoresReturnedRules {
+		found = v.unencrypted(found, v.answers)
+	}
+	return found, nil
+}
+
+func (v *Verdict) findToRegister(counts func(*Version) bool) *Version {
+	found := v.find(func(old *Version) bool { return counts(old) && !v.miscounts(old) })
 	if found != nil || !v.of.draft.Normalize {
 		return found
 	}
-	// Only the latest version can be repeated with a normalized text. An older one would take the latest's place, or be refused.
-	if found = v.find(v.answers); found == v.of.history.latest() && v.of.mode == ReadWrite {
+	return v.unlessRepeatable(v.find(counts))
+}
+
+// unlessRepeatable returns nil for a version that can be repeated in the draft's own form. Only the latest can: an older one
+// would take the latest's place, or be refused.
+func (v *Verdict) unlessRepeatable(found *Version) *Version {
+	if found == v.of.history.latest() && v.of.mode == ReadWrite {
 		return nil
 	}
 	return found
 }
 
-// find prefers the version that equals the draft, because most producers apply only the rules that they sent. Next comes a version
-// whose consumers do not try to decrypt what such a producer writes.
-func (v *Verdict) find(counts func(*Version) bool) *Version {
-	newest := v.newest(counts)
-	if newest == nil || v.hasExactContract(newest) || v.of.draft.AppliesReturnedRules && !sameRules(v.of.draft.RuleSet, newest.RuleSet) {
-		return newest
+// miscounts says whether a client that normalizes would write indexes that mean other messages in a version's text.
+func (v *Verdict) miscounts(old *Version) bool {
+	if d := &v.of.draft; !d.Normalize || !v.normalized || d.Amends {
+		return false
 	}
-	return cmp.Or(
-		v.newest(func(old *Version) bool { return counts(old) && v.hasExactContract(old) }),
-		v.newest(func(old *Version) bool {
-			return counts(old) && !old.RuleSet.HasType("ENCRYPT") && !old.RuleSet.HasType("ENCRYPT_PAYLOAD")
-		}),
-		newest)
+	f := v.fingerprintOfVersion(old, false)
+	return f.shiftsIndexes || f.hasPlaceholders && v.Format == "" && !v.of.draft.CountsMapEntries && !v.ownFingerprint().hasPlaceholders
 }
 
-// newest returns the newest version that has the draft's schema, and the metadata and rules that the draft names.
-func (v *Verdict) newest(counts func(*Version) bool) *Version {
-	// Texts are compared first, because repeats parses the versions that have no fingerprint yet.
-	for _, hasSchema := range []func(*Version) bool{v.hasTextWithEntries, v.hasText, v.repeats, v.hasTextAsSent} {
+func (v *Verdict) find(counts func(*Version) bool) *Version {
+	// Texts are compared first, because hasMeaning parses the versions that have no fingerprint yet.
+	return v.findBy(counts, v.hasText, v.hasMeaning, v.hasTextAsSent)
+}
+
+func (v *Verdict) findBy(counts func(*Version) bool, comparisons ...func(*Version) bool) *Version {
+	for _, hasSchema := range comparisons {
+		var candidates []*Version
 		for _, old := range slices.Backward(v.of.history.all()) {
-			if old.Type != v.content.Type || !hasSchema(old) || !counts(old) {
-				continue
+			if old.Type == v.content.Type && hasSchema(old) && counts(old) {
+				candidates = append(candidates, old)
 			}
-			if v.hasContract(old) {
-				return old
-			}
-			if v.of.draft.takesAwayFrom(old) {
-				break // An older version would leave this one in force.
-			}
+		}
+		if found := v.choose(candidates); found != nil {
+			return found
 		}
 	}
 	return nil
 }
 
-// hasExactContract tells absent metadata and rules from empty ones, as ids do.
-func (v *Verdict) hasExactContract(old *Version) bool {
-	m, r := v.of.draft.Metadata, v.of.draft.RuleSet
-	return (m == nil) == (old.Metadata == nil) && (r == nil) == (old.RuleSet == nil) && sameMetadata(m, old.Metadata) && sameRules(r, old.RuleSet)
+// choose takes one of the versions that have the draft's schema, which come newest first.
+func (v *Verdict) choose(candidates []*Version) (found *Version) {
+	d := &v.of.draft
+	for _, old := range candidates {
+		switch {
+		case !v.hasContract(old):
+			if found == nil && d.takesAwayFrom(old) {
+				return nil // An older version would leave the newer one in force.
+			}
+		case found == nil:
+			found = old
+		case d.Metadata.property(versionProperty) == "" && found.Metadata.property(versionProperty) != "" &&
+			sameMetadata(old.Metadata, found.Metadata.withoutVersion()) && sameRules(old.RuleSet, found.RuleSet) &&
+			(d.Metadata == nil) == (old.Metadata == nil):
+			return old // The newer one only adds its number.
+		}
+	}
+	return found
 }
 
 // takesAwayFrom says whether the draft has empty metadata or rules where a version has some.
@@ -86,18 +113,25 @@ func (d *Draft) takesAwayFrom(old *Version) bool {
 }
 
 // hasContract says whether a version has the draft's metadata and rules. A client that says
-// nothing of them means those that are there.
+// nothing of them means those that are there. That is how a producer learns of its rules.
 func (v *Verdict) hasContract(old *Version) bool {
 	m, r := v.of.draft.Metadata, v.of.draft.RuleSet
 	if number := m.property(versionProperty); number != "" && number != cmp.Or(old.Metadata.property(versionProperty), strconv.Itoa(int(old.Number))) {
 		return false
 	}
+	rules := old.RuleSet
+	if v.of.draft.OmitsMigrations && !v.view.rules(r).migrates() {
+		rules = rules.WithoutMigrations()
+	}
 	return (m == nil || aboutTheSame(m, old.Metadata) || aboutTheSame(v.view.metadata(m), old.Metadata)) &&
-		(r == nil || sameRules(r, old.RuleSet) || sameRules(v.view.rules(r), old.RuleSet) || sameRules(v.content.RuleSet, old.RuleSet))
+		(r == nil || sameRules(r, rules) || sameRules(v.view.rules(r), rules))
 }
 
 func (v *Verdict) hasText(old *Version) bool {
-	same := old.Text == v.content.Text || v.schema != nil && old.Text == v.schema.Canonical()
+	if v.withPlaceholders != "" && v.ownFingerprint().hasPlaceholders { // The subject may have the schema in both forms.
+		return old.Text == v.withPlaceholders && slices.Equal(old.References, v.content.References)
+	}
+	same := old.Text == v.content.Text || v.schema != nil && old.Text == v.schema.Canonical() || v.withPlaceholders != "" && old.Text == v.withPlaceholders
 	return same && slices.Equal(old.References, v.content.References)
 }
 
@@ -110,7 +144,7 @@ func (v *Verdict) hasTextAsSent(old *Version) bool {
 // hasMeaning compares with a version as this registry would write it.
 func (v *Verdict) hasMeaning(old *Version) bool {
 	inlined := len(v.content.References) == 0 && len(old.References) > 0
-	if v.schema == nil || !inlined && !v.hasReferences(old) {
+	if v.schema == nil || !inlined && !slices.Equal(normalRefs(v.content.References), normalRefs(old.References)) {
 		return false
 	}
 	// A client may send the schema with all that it refers to inside.
@@ -119,17 +153,6 @@ func (v *Verdict) hasMeaning(old *Version) bool {
 		return f.normalized == v.ownFingerprint().normalized
 	}
 	return f.canonical == v.ownFingerprint().canonical
-}
-
-// hasReferences accepts any version of a Protobuf import that has the same file, because serializers look those numbers up.
-func (v *Verdict) hasReferences(old *Version) bool {
-	if slices.Equal(normalRefs(v.content.References), normalRefs(old.References)) {
-		return true
-	}
-	source := v.of.sourceOf(old)
-	return old.Type == Protobuf && source != nil && (v.Format != "" || v.of.draft.AppliesReturnedRules) &&
-		slices.EqualFunc(v.content.References, old.References, func(a, b Ref) bool { return a.Subject == b.Subject }) &&
-		reflect.DeepEqual(v.of.refs, source.References)
 }
 
 // answers says whether a version with the draft's schema is the one that a registration asks for.
@@ -149,12 +172,8 @@ func (v *Verdict) answers(old *Version) bool {
 		return false // A client names the version to learn that another one was quicker.
 	case d.Number == Latest && (old != v.of.history.latest() || !numbered && !sameMetadata(d.Metadata, old.Metadata)):
 		return false
-	case !d.Amends:
-		return true
 	}
-	// A request without a schema asks for a change, so it also applies the current defaults and overrides.
-	return aboutTheSame(v.view.metadata(old.Metadata), old.Metadata) &&
-		(sameRules(v.view.rules(old.RuleSet), old.RuleSet) || sameRules(v.content.RuleSet, old.RuleSet))
+	return true
 }
 
 // normalRefs puts references into an order of their own.

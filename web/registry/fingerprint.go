@@ -7,7 +7,8 @@ import "crypto/sha256"
 type Fingerprint struct {
 	canonical, normalized, withMaps [sha256.Size]byte
 	// shiftsIndexes is Indexed.NormalizingShiftsIndexes.
-	shiftsIndexes bool
+	shiftsIndexes   bool
+	hasPlaceholders bool
 }
 
 // FingerprintKeeper is a Parser that keeps fingerprints for as long as their Source exists. A Parser can keep only some
@@ -25,7 +26,7 @@ func fingerprintOf(s Schema) Fingerprint {
 		shiftsIndexes: ok && indexed.NormalizingShiftsIndexes(),
 	}
 	if p, ok := s.(MapPrinter); ok {
-		f.withMaps = sha256.Sum256([]byte(p.WithMaps()))
+		f.withMaps, f.hasPlaceholders = sha256.Sum256([]byte(p.WithMaps())), p.HasPlaceholders()
 	}
 	return f
 }

@@ -14,8 +14,8 @@ var idsKey = key{Type: keyNoop, Subject: "__gregor_ids"}
 type idsValue struct {
 	// Last is the highest id of each context, whose schema may have been deleted permanently.
 	Last map[string]int32 `json:"lastIds,omitempty"`
-	// Skipped are the losses that Last allows for.
-	Skipped losses `json:"skipped,omitzero"`
+	// Floor is the Restored.Floor that Last allows for.
+	Floor int32 `json:"floor,omitempty"`
 	// GUIDs are those of an id that has several schemas, in the order of their arrival. Each such id has its own record.
 	GUIDs []string `json:"guids,omitempty"`
 }
@@ -81,7 +81,7 @@ func (s *State) replayIDs(k key, value []byte) {
 		c.last = max(c.last, last)
 	}
 	if k == idsKey {
-		s.storedLast, s.skipped = v.Last, v.Skipped
+		s.storedLast, s.storedFloor = v.Last, v.Floor
 	}
 	rest, isClaims := strings.CutPrefix(k.Subject, claimsPrefix)
 	number, name, _ := strings.Cut(rest, "/")
@@ -100,7 +100,7 @@ func (s *State) lastIDs() Record {
 	for name, c := range s.contexts {
 		last[name] = s.afterSkip(c.last)
 	}
-	return Record{idsKey.bytes(), encode(idsValue{Last: last, Skipped: s.Restored.losses()})}
+	return Record{idsKey.bytes(), encode(idsValue{Last: last, Floor: s.Restored.Floor})}
 }
 
 // ProtectIDs returns the next records that keep the meaning of ids through a compaction, if the topic lacks any. Records of other

@@ -85,11 +85,3 @@ func (s *RuleSet) WithoutMigrations() *RuleSet {
 	rest.MigrationRules = nil
 	return &rest
 }
-
-// onlyMigrations is nil for a set without migration rules.
-func (s *RuleSet) onlyMigrations() *RuleSet {
-	if s == nil || len(s.MigrationRules) == 0 {
-		return nil
-	}
-	return &RuleSet{MigrationRules: s.MigrationRules}
-}

@@ -40,10 +40,14 @@ type Draft struct {
 	MaxAvroBytes int
 	// SkipsMapEntries says that the client does not count the map entries of a Protobuf descriptor in message indexes.
 	SkipsMapEntries bool
-	// KeepsMaps says that a later leader may be of release 0.4.0, which does not find a schema whose map entries were written out.
+	// CountsMapEntries says that the client counts them although it sends a text.
+	CountsMapEntries bool
+	// KeepsMaps says that a later leader may be of release 0.4.0, which does not find a schema that has placeholders for map entries.
 	KeepsMaps bool
-	// AppliesReturnedRules says that the client applies the rules in the response. It would stop encrypting if it got an older version.
-	AppliesReturnedRules bool
+	// IgnoresReturnedRules says that the client is known not to apply the rules in the response.
+	IgnoresReturnedRules bool
+	// OmitsMigrations says that RuleSet is derived from that of the latest version, without its migration rules.
+	OmitsMigrations bool
 	// Deleted imports the schema as a soft-deleted version, which makes its id readable and leaves the latest version as it is.
 	Deleted bool
 }
@@ -122,8 +126,8 @@ type Verdict struct {
 	parser     Parser
 	// fingerprint is that of schema, once a search has needed it.
 	fingerprint *Fingerprint
-	// withEntries is the result of textWithEntries.
-	withEntries string
+	// withPlaceholders is the result of MapPrinter.WithPlaceholders.
+	withPlaceholders string
 	// unparsed is why there is no schema. The subject has the draft's text all the same.
 	unparsed error
 	// Format is the form in which the client sent the schema, and so one that it can read.
@@ -145,16 +149,16 @@ func (c *Case) Judge(p Parser) (*Verdict, error) {
 	}
 	switch v.schema = parsed; {
 	case v.keepsText():
-	case d.EntriesWrittenOut() && (d.Amends || !d.Normalize) && v.ownFingerprint().shiftsIndexes:
-		content.Text = entriesNote + parsed.Canonical()
 	case v.normalized:
 		content.Text, content.References = parsed.Normalized(), normalRefs(d.References)
 	default:
 		content.Text = parsed.Canonical()
 	}
-	v.withEntries = v.textWithEntries()
+	if printer, ok := parsed.(MapPrinter); ok {
+		v.withPlaceholders = printer.WithPlaceholders(v.normalized)
+	}
 	if c.mode != Import {
-		v.inherit()
+		v.inherit(c.history.latest())
 	}
 	return v, nil
 }
@@ -255,10 +259,14 @@ func (c *Case) permit() error {
 func (v *Verdict) Plan() (*Version, error) {
 	d := &v.of.draft
 	// Serializers register their schema at every start, so what is there is answered in any mode.
-	if found := v.registered(); found != nil {
+	found, outdated := v.registered()
+	if found != nil {
 		return found, nil
 	}
-	if err := cmp.Or(v.of.permit(), d.RuleSet.check()); err != nil || v.repeatsLatest() {
+	if outdated != nil && !v.repeats(v.of.history.latest()) {
+		v.inherit(outdated) // The latest version's rules are for another schema.
+	}
+	if err := cmp.Or(v.of.permit(), d.RuleSet.check(), v.checkMigrations()); err != nil || v.repeatsLatest() {
 		return nil, err
 	}
 	if err := v.validate(); err != nil || v.of.mode == Import || d.Force {
@@ -273,30 +281,20 @@ func (v *Verdict) Plan() (*Version, error) {
 
 // inherit gives the draft what it does not say of metadata and rules: what the version
 // before has, and what the settings want.
-func (v *Verdict) inherit() {
+func (v *Verdict) inherit(last *Version) {
 	content := v.content
-	if last := v.of.history.latest(); last != nil {
+	content.Metadata, content.RuleSet = v.of.draft.Metadata.sorted(), v.of.draft.RuleSet.complete()
+	if last != nil {
 		rules := last.RuleSet
-		if rules != nil && len(rules.MigrationRules) > 0 && (v.of.draft.Amends || v.repeatsButForTags()) {
+		if rules.migrates() && (v.of.draft.Amends || v.repeatsButForTags()) {
 			rules = rules.WithoutMigrations().Clean()
 		}
 		content.Metadata, content.RuleSet = cmp.Or(content.Metadata, last.Metadata), cmp.Or(content.RuleSet, rules)
 	}
 	content.Metadata, content.RuleSet = v.view.metadata(content.Metadata), v.view.rules(content.RuleSet)
-	if v.repeatsMigrations() {
-		content.RuleSet = content.RuleSet.WithoutMigrations()
-	}
 	if m := content.Metadata; v.of.draft.Number != 0 || m.property(versionProperty) != "" {
 		content.Metadata = mergeMetadata(m, &Metadata{Properties: map[string]string{versionProperty: strconv.Itoa(int(v.of.next()))}})
 	}
-}
-
-// repeatsMigrations says whether the schema already has a version with the same migration rules. Consumers would run them twice.
-func (v *Verdict) repeatsMigrations() bool {
-	own := v.content.RuleSet.onlyMigrations()
-	return own != nil && slices.ContainsFunc(v.of.history.live(), func(old *Version) bool {
-		return sameRules(own, old.RuleSet.onlyMigrations()) && v.repeats(old)
-	})
 }
 
 // next is the number of the next version.
@@ -342,15 +340,10 @@ func (s *State) Register(v *Verdict) (*Version, []Record, error) {
 	if name != DefaultContext && !s.created[name] {
 		out = append(out, contextRecord(name))
 	}
+	var tombstones []Record
+	made.Number, tombstones = s.replaceDeleted(now, made)
 	out = append(out, schemaRecord(made)) // before the tombstones, so that the id never loses its content
-	for _, old := range now.history.all() {
-		// Consumers need every version number, also a deleted one, but must not run the same migration rules under two.
-		if old.Deleted && old.ID == made.ID && old.RuleSet.onlyMigrations() != nil &&
-			!s.idMeansOther(name, old) && old.Number < made.Number && len(s.referredBy(old, true)) == 0 {
-			out = append(out, Record{Key: key{Type: keySchema, Subject: old.Subject, Version: old.Number}.bytes()})
-		}
-	}
-	return made, s.records(out...), nil
+	return made, s.records(append(out, tombstones...)...), nil
 }
 
 // isContent says whether a version has the draft's content, in the form that was sent or in ours.

@@ -3,16 +3,12 @@ package registry
 import "testing"
 
 func TestARestoredRegistrySkipsTheIDsOfTheLostOne(t *testing.T) {
-	for _, c := range []struct {
-		last, want int32
-		skipped    losses
-	}{
-		{0, 1001, losses{}}, {7, 1001, losses{30, 1}}, {1001, 1002, losses{50, 1}}, {5000, 5101, losses{30, 1}}, {5000, 5101, losses{50, 0}},
-		{5000, 5301, losses{}}, {5000, 5201, losses{40, 7}}, {1<<31 - 9, 1<<31 - 1, losses{}},
+	for _, c := range []struct{ last, floor, want int32 }{
+		{0, 0, 1001}, {7, 0, 1008}, {1001, 1000, 1002}, {5000, 990, 5101}, {5000, 700, 5301}, {5000, 1200, 5101}, {1<<31 - 9, 0, 1<<31 - 4},
 	} {
 		s := NewState()
-		s.Restored = Restored{Floor: 1000, Margin: 100, AtMs: []int64{30, 50}, Elections: 1}
-		s.Replay(Record{idsKey.bytes(), encode(idsValue{Last: map[string]int32{DefaultContext: c.last}, Skipped: c.skipped})})
+		s.Restored = Restored{Floor: 1000, Margin: 100}
+		s.Replay(Record{idsKey.bytes(), encode(idsValue{Last: map[string]int32{DefaultContext: c.last}, Floor: c.floor})})
 		for range 3 {
 			v := &Version{ID: -1, Content: &Content{Type: Avro, Text: `"long"`}}
 			if err := s.identify(DefaultContext, v); err != nil || v.ID != c.want {

@@ -121,8 +121,8 @@ type State struct {
 	// storedLast is the value of idsKey. lastProtected says that it was found sufficient since the latest record.
 	storedLast    map[string]int32
 	lastProtected bool
-	// skipped are the losses that storedLast allows for.
-	skipped losses
+	// storedFloor is the Restored.Floor that storedLast allows for.
+	storedFloor int32
 	// storedClaims has the values of the claims' records, and changedClaims the ids whose record may be outdated.
 	storedClaims  map[contextID][]string
 	changedClaims map[contextID]bool

@@ -278,9 +278,10 @@ func TestDeletion(t *testing.T) {
 	if v := must(s.register(draft("a", record(2)))); v.ID != 2 || v.Number != 3 {
 		t.Errorf("registered again: %+v", v)
 	}
-	must(s.Version("a", 2, true))
+	_, err = s.Version("a", 2, true)
+	wantCode(t, err, registry.VersionNotFound)
 	must(del(false))
-	if n, err := del(true); err != nil || !slices.Equal(n, []int32{1, 2, 3}) {
+	if n, err := del(true); err != nil || !slices.Equal(n, []int32{1, 3}) {
 		t.Fatal(n, err)
 	}
 	_, err = del(true)
@@ -438,7 +439,18 @@ func (m *model) register(subject, text string) entry {
 		e.id = *last
 		m.ids[context+text] = e.id
 	}
-	m.subjects[subject] = append(all, e)
+	firstLive := slices.IndexFunc(all, func(o entry) bool { return !o.deleted })
+	var kept []entry
+	for i, o := range all {
+		switch {
+		case o.text == text && (firstLive < 0 || i < firstLive):
+		case o.text == text && i == len(all)-1 && slices.ContainsFunc(kept, func(k entry) bool { return k.text == text }):
+			e.number = o.number
+		default:
+			kept = append(kept, o)
+		}
+	}
+	m.subjects[subject] = append(kept, e)
 	return e
 }
 

@@ -97,7 +97,7 @@ func inheritedTags(s Schema) (changes []TagChange) {
 // repeatsButForTags says whether the draft differs from a version that is not deleted in its tags at most.
 func (v *Verdict) repeatsButForTags() bool {
 	live := v.of.history.live()
-	if slices.ContainsFunc(live, v.repeats) {
+	if slices.ContainsFunc(live, v.repeats) || slices.ContainsFunc(live, v.isEquivalent) {
 		return true
 	}
 	own := v.withoutTags(v.schema)

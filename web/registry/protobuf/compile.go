@@ -79,8 +79,8 @@ type compiled struct {
 	// files are the file and all that it imports.
 	files   *protoregistry.Files
 	written asWritten
-	// spelledOutInRecords is spelledOut of the [recordsFile].
-	spelledOutInRecords map[protoreflect.FullName]bool
+	// writtenInRecords is that of the [recordsFile].
+	writtenInRecords asWritten
 }
 
 // compile parses and links a schema.
@@ -134,11 +134,11 @@ func compileSource(text string, references []registry.Reference) (*compiled, err
 	if err != nil {
 		return nil, err
 	}
-	var spelledOut map[protoreflect.FullName]bool
+	var inRecords asWritten
 	if n := w.files[recordsFile(indexed).Path()]; n != nil {
-		spelledOut = n.spelledOut
+		inRecords = n.asWritten
 	}
-	return &compiled{indexed, result.FileDescriptorProto().GetEdition(), visibleExtensions(indexed), all, w.files[rootPath].asWritten, spelledOut}, nil
+	return &compiled{indexed, result.FileDescriptorProto().GetEdition(), visibleExtensions(indexed), all, w.files[rootPath].asWritten, inRecords}, nil
 }
 
 // index makes the descriptors of the compiler into those of the runtime, with all that they

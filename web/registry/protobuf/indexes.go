@@ -25,7 +25,8 @@ func recordsFile(file protoreflect.FileDescriptor) protoreflect.FileDescriptor {
 // inText lists the messages that Java counts.
 func (s *schema) inText(all protoreflect.MessageDescriptors) []protoreflect.MessageDescriptor {
 	return slices.DeleteFunc(listOf(all), func(m protoreflect.MessageDescriptor) bool {
-		return m.IsMapEntry() && !s.compiled.spelledOutInRecords[m.FullName()]
+		w := &s.compiled.writtenInRecords
+		return m.IsMapEntry() && !w.spelledOut[m.FullName()] && !w.placeholders[m.FullName().Parent()]
 	})
 }
 
@@ -40,6 +41,11 @@ func (s *schema) shiftsIndexes(in parent) bool {
 
 func inDescriptor(all protoreflect.MessageDescriptors) []protoreflect.MessageDescriptor {
 	return listOf(all)
+}
+
+// withoutEntries lists the messages that Confluent's JavaScript client counts.
+func withoutEntries(all protoreflect.MessageDescriptors) []protoreflect.MessageDescriptor {
+	return slices.DeleteFunc(listOf(all), protoreflect.MessageDescriptor.IsMapEntry)
 }
 
 // indexesOf counts as Java does. Serializers write one zero for the first message.
@@ -67,10 +73,23 @@ func (s *schema) message(payload []byte) (protoreflect.MessageDescriptor, []byte
 	}
 	java, err := s.messageAt(path, s.inText)
 	other, _ := s.messageAt(path, inDescriptor)
+	if other == java && len(s.compiled.writtenInRecords.placeholders) > 0 {
+		other, _ = s.messageAt(path, withoutEntries)
+	}
 	if other != nil && other != java && (java == nil || !s.fits(java, payload) && s.fits(other, payload)) {
 		return other, payload, nil
 	}
 	return java, payload, err
+}
+
+// mayBeOther says whether a JavaScript producer could have meant another message, in a text with placeholders.
+func (s *schema) mayBeOther(m protoreflect.MessageDescriptor, payload []byte) bool {
+	path, fields, err := readIndexes(payload)
+	if err != nil || len(s.compiled.writtenInRecords.placeholders) == 0 {
+		return false
+	}
+	other, _ := s.messageAt(path, withoutEntries)
+	return other != nil && other != m && s.fits(other, fields)
 }
 
 func readIndexes(payload []byte) (path []int64, rest []byte, err error) {

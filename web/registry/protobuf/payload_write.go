@@ -51,7 +51,7 @@ func (s *schema) Messages() (names []string) {
 
 // MessageOf implements registry.MessageSet. It names no message that Payload would give other indexes.
 func (s *schema) MessageOf(payload []byte) string {
-	if m, _, err := s.message(payload); err == nil && (m.Parent() == m.ParentFile() || bytes.HasPrefix(payload, s.indexesOf(m))) {
+	if m, _, err := s.message(payload); err == nil && (m.Parent() == m.ParentFile() || bytes.HasPrefix(payload, s.indexesOf(m)) && !s.mayBeOther(m, payload)) {
 		return string(m.FullName())
 	}
 	return ""

@@ -28,6 +28,8 @@ type printer struct {
 	replaced map[protoreflect.FullName]proto.Message
 	// spellsOut has the messages whose maps are printed as lists of entries.
 	spellsOut map[protoreflect.FullName]bool
+	// placeholders has the messages that are printed with placeholders for their map entries.
+	placeholders map[protoreflect.FullName]bool
 }
 
 // printFile gives the text of a file. Sorted orders what users may write in any order. Messages
@@ -139,6 +141,9 @@ func (p *printer) scope(of parent, fields protoreflect.FieldDescriptors) {
 			next = m.Index() + 1
 		}
 	}
+	if m, ok := of.(protoreflect.MessageDescriptor); ok && p.placeholders[m.FullName()] && !hasGroup(m) {
+		p.messages(of, &next, of.Messages().Len()) // Compilers then put the real entries last.
+	}
 	if fields != nil {
 		p.fields(fields, before)
 	}
@@ -200,6 +205,10 @@ func (p *printer) messages(of parent, next *int, end int) {
 	for ; *next < end; *next++ {
 		m := of.Messages().Get(*next)
 		if m.IsMapEntry() && !p.spellsOut[of.FullName()] {
+			if p.placeholders[of.FullName()] {
+				p.line("message Map%d%s {}", *next, placeholderSuffix)
+				p.block = true
+			}
 			continue
 		}
 		p.gap()

@@ -75,6 +75,7 @@ func (s *schema) WithTags(tags map[int][]string) (string, error) {
 		}
 	}
 	p, all := newPrinter(file, false), appendTaggable(nil, s.file)
+	p.placeholders = s.compiled.written.placeholders
 	for i, texts := range tags {
 		meta, field := file.tagFields(all[i])
 		if meta == nil {

@@ -93,6 +93,8 @@ type asWritten struct {
 	unknownOptions map[protoreflect.FullName][]option
 	// spelledOut are the maps' entries that the text declares as messages.
 	spelledOut map[protoreflect.FullName]bool
+	// placeholders are the messages in which the text has placeholders for map entries.
+	placeholders map[protoreflect.FullName]bool
 	// absent are the imports without a reference.
 	absent []string
 }
@@ -126,6 +128,7 @@ func (n *node) putBack(linked *descriptorpb.FileDescriptorProto) {
 			n.unknownOptions[e.name] = append(aside.options, option{"map_entry", "true"})
 		}
 	}
+	n.placeholders = replacePlaceholders(all, users)
 }
 
 // isMap says whether an entry and the fields of its type are what a map field stands for.

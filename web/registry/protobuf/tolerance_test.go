@@ -105,24 +105,38 @@ func TestOptionsThatThePackageHides(t *testing.T) {
 	wantText(t, parseText(t, strings.Replace(text, `import "confluent/meta.proto";`, "", 1)), asProtoc)
 }
 
-func TestDescriptorKeepsItsIndexesInTheText(t *testing.T) {
-	onlyAsMap, _ := parseText(t, `edition = "2023"; message M { map<string, string> m = 1 [features.utf8_validation = NONE]; message N {} }`).InFormat("serialized")
-	for _, source := range []string{onlyAsMap, `syntax = "proto3"; message M { map<string, string> m = 1; message N {} N n = 2; }`} {
-		if text := parseText(t, source).WithMapEntries(); text != "" {
-			t.Errorf("the map is written out:\n%s", text)
+func TestPlaceholdersKeepTheIndexesOfTheDescriptor(t *testing.T) {
+	if text := parseText(t, `syntax = "proto3"; message M { map<string, string> m = 1; message N {} N n = 2; }`).WithPlaceholders(false); text != "" {
+		t.Errorf("the type of a field needs no placeholder:\n%s", text)
+	}
+	for _, source := range []string{
+		`syntax = "proto3"; message M { map<string, N> m = 1; message N { message O {} } }`,
+		`syntax = "proto3"; message M { message A {} map<int32, A> b = 3; int32 i = 2; message N { map<int32, A> c = 1; message O {} } map<int32, A> a = 1; }`,
+		`edition = "2023"; message M { map<string, string> m = 1 [features.utf8_validation = NONE]; message N {} }`,
+	} {
+		sent := parseText(t, source)
+		for normalized, want := range map[bool]string{false: sent.Canonical(), true: sent.Normalized()} {
+			text := sent.WithPlaceholders(normalized)
+			stored := parseText(t, text)
+			if stored.Canonical() != want || stored.WithPlaceholders(normalized) != text || strings.Contains(text, "map_entry") {
+				t.Errorf("the schema has changed:\n%s", text)
+			}
+			// A client sees ordinary messages.
+			seen := parseText(t, strings.ReplaceAll(text, placeholderSuffix, ""))
+			nested, index := seen.file.Messages().Get(0).Messages(), sent.file.Messages().Get(0).Messages().ByName("N").Index()
+			if nested.Get(index).Name() != "N" || seen.inText(nested)[index].Name() != "N" {
+				t.Errorf("clients count other messages in\n%s", text)
+			}
 		}
 	}
+}
 
-	thing := ref("common.proto", common)
-	for _, source := range []string{`syntax = "proto3"; message M { map<string, N> m = 1; message N { message O {} } }`, `edition = "2023"; message M { map<string, string> m = 1; message N {} }`} {
-		text := parseText(t, source, thing)
-		sent, _ := text.InFormat("serialized")
-		stored := parseText(t, parseText(t, sent, thing).WithMapEntries(), thing)
-		if nested := stored.file.Messages().Get(0).Messages(); len(stored.inText(nested)) != nested.Len() {
-			t.Errorf("Java counts other messages in\n%s", stored.Canonical())
-		}
-		if back, _ := stored.InFormat("serialized"); back != sent || stored.Normalized() != text.Normalized() {
-			t.Errorf("the schema has changed:\n%s", stored.Canonical())
-		}
+func TestAmbiguousIndexesNameNoMessage(t *testing.T) {
+	s := parseText(t, parseText(t, `syntax = "proto3"; message M { map<int32, int32> m = 1; message A { int32 a = 1; } message B { int32 b = 2; } }`).WithPlaceholders(false))
+	if empty, a := s.MessageOf([]byte{4, 0, 2}), s.MessageOf([]byte{4, 0, 2, 8, 1}); empty != "" || a != "M.A" {
+		t.Errorf("the records are of %q and %q", empty, a)
+	}
+	if text, err := s.JSON([]byte{4, 0, 2, 16, 1}); err != nil || !strings.Contains(string(text), `"b"`) {
+		t.Errorf("JavaScript's record is %s, %v", text, err)
 	}
 }

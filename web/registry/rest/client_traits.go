@@ -6,20 +6,25 @@ import (
 )
 
 // clientTraits are the differences between client libraries that the body of a request does not show.
+// The zero value has to be safe for every client, because an older broker forwards none.
 type clientTraits struct {
-	// SkipsMapEntries and AppliesReturnedRules are as in registry.Draft.
+	// These are as in registry.Draft.
+	CountsMapEntries     bool `json:",omitempty"`
 	SkipsMapEntries      bool `json:",omitempty"`
-	AppliesReturnedRules bool `json:",omitempty"`
-	// NeedsMaps says that the client would read a Protobuf map as a list if its entry is written out.
-	NeedsMaps bool `json:",omitempty"`
+	IgnoresReturnedRules bool `json:",omitempty"`
 }
 
 // traitsOf recognizes a client by its own header or by its HTTP library.
 func traitsOf(h http.Header) clientTraits {
-	version, agent := h.Get("Confluent-Client-Version"), h.Get("User-Agent")
-	return clientTraits{
-		SkipsMapEntries:      strings.HasPrefix(version, "javascript/") || strings.HasPrefix(agent, "axios/"),
-		AppliesReturnedRules: strings.HasPrefix(version, "java/") || strings.Contains(agent, "Java/"),
-		NeedsMaps:            strings.HasPrefix(agent, "@kafkajs/"),
+	language, _, _ := strings.Cut(h.Get("Confluent-Client-Version"), "/")
+	library, _, _ := strings.Cut(h.Get("User-Agent"), "/")
+	switch {
+	case language == "javascript" || library == "axios":
+		return clientTraits{SkipsMapEntries: true, IgnoresReturnedRules: true}
+	case language == "go":
+		return clientTraits{CountsMapEntries: true, IgnoresReturnedRules: true}
+	case language == "python" || library == "python-httpx" || library == "@kafkajs":
+		return clientTraits{IgnoresReturnedRules: true}
 	}
+	return clientTraits{}
 }

@@ -29,7 +29,7 @@ func TestLatestVersionGetsRulesWhateverCameBefore(t *testing.T) {
 			s.stored(1, recordBody(decimal(2), `"id":1`))
 			s.stored(2, recordBody(latest, `"id":2`))
 			s.want("PUT /config", `{"compatibility":"BACKWARD_TRANSITIVE","defaultRuleSet":`+positive+`}`, 200)
-			s.want(register, "{}", 200, `"version":3`, "positive")
+			s.want(register, recordBody(latest), 200, `"version":3`, "positive")
 			s.want(register, "{"+owner+"}", 200, `"version":4`, "owner")
 			s.want(register, recordBody(decimal(3)+`,{"name":"b","type":"int","default":0}`), 409)
 		})
@@ -171,7 +171,7 @@ func TestLastVersionNumber(t *testing.T) {
 	s.want(register, schemaBody(registry.Avro, `"long"`), 422, "42205")
 }
 
-func TestOnlyNewDescriptorsHaveTheirMapsWrittenOut(t *testing.T) {
+func TestOnlyNewDescriptorsGetPlaceholders(t *testing.T) {
 	forms := func(fields string) (text, descriptor string) {
 		text = `syntax = "proto3"; message M { map<string, string> tags = 1; ` + fields + ` message Inner {} }`
 		parsed, _ := protobuf.Format{}.Parse(text, nil)
@@ -186,21 +186,22 @@ func TestOnlyNewDescriptorsHaveTheirMapsWrittenOut(t *testing.T) {
 		s.want(register, text, 200, `"id":1`)
 		s.want(register+query, descriptor, 200, `"id":1`)
 		s.want(register+query, next, 200, `"id":2`)
-		s.want("GET /schemas/ids/2", "", 200, "map<")
+		s.want("GET /schemas/ids/2", "", 200, "map<", "!Placeholder")
 
 		s = newSession(t)
 		s.want(register+query, descriptor, 200, `"id":1`)
-		s.want("GET /schemas/ids/1", "", 200, "message TagsEntry")
+		s.want("GET /schemas/ids/1", "", 200, "Placeholder", "!map_entry")
 		s.want("POST /subjects/s"+query, text, 200, `"id":1`)
 		s.want(register+"?normalize=true", reordered, 200, `"id":1`)
-		if got := s.from(kafkaJS, "GET /schemas/ids/1", ""); !strings.Contains(got.Schema, "map<") {
-			t.Errorf("KafkaJS gets %s", got.Schema)
-		}
-		s.want(register+"/latest/tags", `{"rulesToMerge":`+positive+`}`, 200, "message TagsEntry")
+		served := schemaBody(registry.Protobuf, s.from(kafkaJS, "GET /schemas/ids/1", "").Schema)
+		s.want("POST /subjects/s"+query, served, 200, `"id":1`)
+		s.want("POST /subjects/copy/versions"+query, served, 200, `"id":1`)
+		s.want(register+"/latest/tags", `{"tagsToAdd":[{"schemaEntity":{"entityPath":"M.a"},"tags":["X"]}]}`, 200, "Placeholder")
+		s.want(register+"/latest/tags", `{"rulesToMerge":`+positive+`}`, 200, "Placeholder", "!map_entry")
 
 		s = newSession(t)
 		s.from(javaScript, register+query, descriptor)
-		s.want("GET /schemas/ids/1", "", 200, "map<")
+		s.want("GET /schemas/ids/1", "", 200, "map<", "!Placeholder")
 
 		s = newSession(t)
 		s.want(register+query, descriptor, 200, `"id":1`)
@@ -210,7 +211,7 @@ func TestOnlyNewDescriptorsHaveTheirMapsWrittenOut(t *testing.T) {
 		s = newSession(t)
 		c := &call{Method: "POST", Path: []string{"subjects", "s", "versions"}, Body: []byte(descriptor), keepsMaps: true}
 		s.api.answer(t.Context(), c, s.run)
-		s.want("GET /schemas/ids/1", "", 200, "map<")
+		s.want("GET /schemas/ids/1", "", 200, "map<", "!Placeholder")
 	}
 }
 

@@ -95,17 +95,13 @@ func TestSchemasOfConnect(t *testing.T) {
 func TestProducersLearnOfRules(t *testing.T) {
 	s := newSession(t)
 	s.want(register, recordBody(intField), 200, `"ts":`, `"deleted":false`)
-	s.want(register, recordBody(intField, `"ruleSet":`+positive), 200, `"id":2`, "positive", `"mode":"WRITEREAD"`, "fields")
-	for agent, want := range map[string]int32{java: 2, python: 1} {
-		if got := s.from(agent, register, recordBody(intField)); got.Version != want {
-			t.Errorf("%s gets version %d", agent, got.Version)
-		}
-	}
+	s.want(register, recordBody(intField, `"ruleSet":`+positive), 200, `"id":2`)
+	s.want(register, recordBody(intField), 200, `"id":2`, "positive", `"mode":"WRITEREAD"`, "fields")
 
 	s = newSession(t)
 	s.want(register, recordBody(intField, owner), 200)
 	s.want("PUT /config", `{"overrideRuleSet":`+positive+`,"overrideMetadata":{"properties":{"team":"t"}}}`, 200)
-	for _, body := range []string{"{}", "{}", recordBody(intField), recordBody(intField, `"ruleSet":{}`)} {
+	for _, body := range []string{recordBody(intField), recordBody(intField), recordBody(intField, owner), recordBody(intField, `"ruleSet":{}`)} {
 		s.want(register, body, 200, `"version":2`, "positive", "team")
 	}
 }

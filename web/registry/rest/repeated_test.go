@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,7 +43,7 @@ func descriptorOf(text string, references ...registry.Reference) string {
 	return descriptor
 }
 
-// Whatever the history, neither a repeated request nor the descriptor of a stored file makes a version, and consumers find a record's version.
+// Whatever the history, requests stop making versions once the settings are applied, and every stored version is found.
 func TestRepeatedRequestsWriteNothing(t *testing.T) {
 	var files [][3]string
 	for _, field := range []string{"", "Inner inner = 2;"} {
@@ -57,14 +58,17 @@ func TestRepeatedRequestsWriteNothing(t *testing.T) {
 		var known []string
 		for range 4 {
 			file := rapid.SampledFrom(files).Draw(r, "file")
-			body := schemaBody(registry.Protobuf, pick(file[:]...), pick(`"id":-1`, owner, encrypts, migrates))
+			body := schemaBody(registry.Protobuf, pick(file[:]...), pick(`"id":-1`, owner, encrypts))
 			s.from(pick(java, python, javaScript), register, body)
-			known = append(known, body, schemaBody(registry.Protobuf, file[0]))
+			known = append(known, body)
 			if setting := pick("", `"defaultMetadata":{"properties":{"team":"t"}}`, `"overrideRuleSet":`+positive); setting != "" {
 				s.want("PUT /config", "{"+setting+"}", 200)
 			} else {
 				s.want(register, "{"+pick("", owner, encrypts)+"}", 200)
 			}
+		}
+		for _, body := range slices.Concat(known, known) {
+			s.from(java, register, body)
 		}
 		latest := s.want("GET /subjects/s/versions/latest", "", 200).Version
 		for _, body := range known {
@@ -75,8 +79,8 @@ func TestRepeatedRequestsWriteNothing(t *testing.T) {
 		for n := range latest {
 			stored := s.want(fmt.Sprint("GET /subjects/s/versions/", n+1), "", 200)
 			body, _ := json.Marshal(schemaAnswer{Type: stored.Type, Schema: stored.Schema, Metadata: stored.Metadata, RuleSet: stored.RuleSet})
-			if got := s.from(pick(java, python), "POST /subjects/s?deleted=true", string(body)); got.GUID != stored.GUID {
-				r.Fatalf("version %d is found as version %d", n+1, got.Version)
+			if got := s.from(pick(java, python), "POST /subjects/s?deleted=true", string(body)); got.Version == 0 {
+				r.Fatalf("version %d is not found", n+1)
 			}
 		}
 	})
@@ -86,8 +90,10 @@ func TestProducerWithoutRulesAvoidsEncryptedVersions(t *testing.T) {
 	s := newSession(t)
 	s.want(register, recordBody(intField, owner), 200)
 	s.want(register, "{"+encrypts+"}", 200, `"id":2`)
-	s.want(register, recordBody(intField), 200, `"id":1`)
-	s.want("POST /subjects/s", recordBody(intField), 200, `"id":1`)
+	for agent, want := range map[string]int32{python: 1, javaScript: 1, java: 2, "": 2} {
+		s.wantVersion(agent, register, recordBody(intField), want)
+		s.wantVersion(agent, "POST /subjects/s", recordBody(intField), 1)
+	}
 }
 
 func TestImportWithNewMetadataIsTheSameImport(t *testing.T) {
@@ -96,8 +102,12 @@ func TestImportWithNewMetadataIsTheSameImport(t *testing.T) {
 	s := newSession(t)
 	s.want("POST /subjects/part/versions", schemaBody(registry.Protobuf, message), 200)
 	s.want("POST /subjects/part/versions", "{"+owner+"}", 200)
-	for _, part := range []string{"part@2", "part@1"} {
-		s.want(register, schemaBody(registry.Protobuf, descriptor, references(part)), 200, `"id":3`)
+	s.want("POST /subjects/part", schemaBody(registry.Protobuf, message), 200, `"version":2`)
+	s.want(register, schemaBody(registry.Protobuf, text, references("part@2")), 200, `"id":3`)
+	s.want(register, schemaBody(registry.Protobuf, text+" message More {}", references("part@2")), 200, `"id":4`)
+	for _, form := range []string{text, descriptor} {
+		s.want(register, schemaBody(registry.Protobuf, form, references("part@1")), 200, `"id":3`)
+		s.want("POST /subjects/s", schemaBody(registry.Protobuf, form, references("part@1")), 200, `"id":3`)
 	}
 }
 
@@ -107,10 +117,14 @@ func TestChangesOfRulesTakeEffectOrFail(t *testing.T) {
 	s.want(register+"/latest/tags", `{"schemaTagsToAdd":[]}`, 422, "tagsToAdd")
 	s.want(register+"/latest/tags", `{"rulesToMerge":{"name":"pii"}}`, 422, "domainRules")
 	s.want(register, "{"+migrates+"}", 200, `"version":2`, "cents")
+	s.want(register+"/latest/tags", "{}", 200, `"version":2`)
 	s.want(register, "{"+encrypts+"}", 200, `"version":3`)
-	for range 2 {
-		s.want(register, "{"+migrates+"}", 200, `"version":4`, "!cents")
-	}
+	s.want(register, "{"+strings.Replace(migrates, "[", `[{"name":"down","type":"JSONATA","mode":"DOWNGRADE"},`, 1)+"}", 422, "twice")
+	s.want(register, recordBody(longField, `"ruleSet":{}`), 200)
+	s.want("PUT /config", `{"compatibility":"NONE"}`, 200)
+	s.want(register, recordBody(intField, owner, migrates), 200, `"version":5`, "cents")
+	s.want("PUT /mode/s?force=true", `{"mode":"IMPORT"}`, 200)
+	s.want(register+"?deleted=true", recordBody(intField, `"id":70`), 422, "migration")
 }
 
 func TestLateSchemaDoesNotBecomeTheLatest(t *testing.T) {
@@ -142,4 +156,62 @@ func TestLargeSubjectIsDeletedInBatches(t *testing.T) {
 		}}.want(request, `{"mode":"IMPORT"}`, 200, response)
 		s.want("GET /schemas/ids/1", "", 404)
 	}
+}
+
+func (s session) wantVersion(agent, request, body string, want int32) {
+	s.Helper()
+	if got := s.from(agent, request, body).Version; got != want {
+		s.Errorf("%s from %q: version %d, want %d", request, agent, got, want)
+	}
+}
+
+func TestProducersGetTheNewestVersionAndConsumersTheRecords(t *testing.T) {
+	s := newSession(t)
+	s.want(register, recordBody(intField), 200)
+	s.want(register, recordBody(intField, migrates), 200)
+	s.wantVersion(python, register, recordBody(intField), 2)
+	s.wantVersion(python, "POST /subjects/s", recordBody(intField), 2)
+	s.wantVersion(python, "POST /subjects/s?deleted=true", recordBody(intField), 1)
+}
+
+func TestOlderSchemaIsRepeatedOnlyForRules(t *testing.T) {
+	s := newSession(t)
+	s.want(register, recordBody(intField), 200)
+	s.want(register, recordBody(longField, `"ruleSet":`+positive), 200)
+	s.want("PUT /config", `{"compatibility":"NONE","defaultMetadata":{"properties":{"team":"t"}}}`, 200)
+	s.wantVersion(java, register, recordBody(intField), 1)
+	s.want("PUT /config", "{"+strings.Replace(encrypts, "ruleSet", "overrideRuleSet", 1)+"}", 200)
+	s.wantVersion(python, register, recordBody(intField), 1)
+	s.wantVersion(python, register, recordBody(longField), 2)
+	s.want(register, recordBody(intField), 200, `"version":3`, "ENCRYPT", "!positive")
+}
+
+func TestDeletedMigrationComesBackUnderItsNumber(t *testing.T) {
+	s := newSession(t)
+	s.want(register, recordBody(intField), 200)
+	for range 3 {
+		s.want(register, recordBody(longField, migrates), 200, `"version":2`)
+		s.want("DELETE /subjects/s/versions/2", "", 200)
+	}
+}
+
+func TestDescriptorGetsJavasTextOnlyAsALastResort(t *testing.T) {
+	const text = `syntax = "proto3"; message M { repeated TagsEntry tags = 1; N n = 2;
+		message TagsEntry { option map_entry = true; string key = 1; string value = 2; } message N {} }`
+	descriptor := schemaBody(registry.Protobuf, descriptorOf(text))
+	for next, want := range map[string]int32{"": 2, " message More {}": 1} {
+		s := newSession(t)
+		s.want(register, schemaBody(registry.Protobuf, text), 200)
+		s.want(register, schemaBody(registry.Protobuf, text+next), 200)
+		s.wantVersion(python, "POST /subjects/s", descriptor, 1)
+		s.wantVersion(python, register, descriptor, want)
+	}
+}
+
+func TestTextWithPlaceholdersFindsItsOwnVersion(t *testing.T) {
+	const text = `syntax = "proto3"; message M { map<string, string> tags = 1; message N {} }`
+	s := newSession(t)
+	s.wantVersion(python, register, schemaBody(registry.Protobuf, descriptorOf(text)), 1)
+	s.wantVersion(java, register+"?normalize=true", schemaBody(registry.Protobuf, text), 2)
+	s.wantVersion(java, "POST /subjects/s", schemaBody(registry.Protobuf, s.from(java, "GET /schemas/ids/1", "").Schema), 1)
 }

@@ -96,7 +96,7 @@ func (c change) readOnly(refusal error) change {
 // afterRestore makes the change skip the ids that the topic may have lost.
 func (c change) afterRestore(ids metadata.SchemaIDs) change {
 	return func(s *registry.State) (any, []registry.Record, error) {
-		s.Restored = registry.Restored{Floor: ids.Floor, Margin: metadata.SchemaIDMargin, AtMs: ids.RestoresMs, Elections: ids.Elections}
+		s.Restored = registry.Restored{Floor: ids.Floor, Margin: metadata.SchemaIDMargin}
 		return c(s)
 	}
 }

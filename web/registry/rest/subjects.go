@@ -100,8 +100,6 @@ func withSource(s *registry.State, v *registry.Version, r *request) found {
 			// The client cannot parse a text. It retries after this status, and the reference may still arrive.
 			f.denied = &registry.Error{Code: 50001, Message: err.Error()}
 		}
-	} else if v != nil && r.NeedsMaps && v.EntriesWrittenOut() {
-		f.source, _ = s.Source(v) // Without its references, the client cannot use the text in either form.
 	}
 	return f
 }
@@ -123,9 +121,6 @@ func (a *api) show(ctx context.Context, r *request, f found) (*schemaAnswer, err
 			return nil, &registry.Error{Code: registry.InvalidSchema, Message: err.Error()}
 		}
 		out.Tags = findTags(parsed, r.Query["findTags"])
-		if p, ok := parsed.(registry.MapPrinter); ok && r.NeedsMaps && f.EntriesWrittenOut() {
-			out.Schema = p.WithMaps()
-		}
 		if other, ok := parsed.(registry.Formatter); ok {
 			if text, ok := other.InFormat(r.format); ok {
 				out.Schema = text

@@ -97,6 +97,7 @@ func (a *api) tag(ctx context.Context, r *request) (any, error) {
 func (in *tagRequest) draft(old, last *registry.Version) registry.Draft {
 	return registry.Draft{
 		ID: -1, Number: cmp.Or(max(0, in.NewVersion), registry.Latest), Tags: tagChanges(in.TagsToAdd, in.TagsToRemove),
+		OmitsMigrations: in.RuleSet == nil && len(in.RulesToRemove) == 0,
 		Content: registry.Content{
 			Type: old.Type, Text: old.Text, References: old.References, Metadata: cmp.Or(in.Metadata, old.Metadata),
 			RuleSet: cmp.Or(in.RuleSet, last.RuleSet.WithoutMigrations()).Merge(in.RulesToMerge).Without(in.RulesToRemove),

@@ -43,10 +43,9 @@ type conn struct {
 	ownCtx, ownDraining context.Context
 	endCtx              context.CancelFunc
 
-	reader     reader
-	sender     sender
-	pipeline   pipeline
-	turnaround turnaround
+	reader   reader
+	sender   sender
+	pipeline pipeline
 	// request is the request in process. claim is its part of the memory budget: its frame's
 	// buffer, and its working memory beyond freeWork.
 	request       *handler.Request

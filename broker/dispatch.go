@@ -45,9 +45,6 @@ func (c *conn) handle(frame []byte) error {
 		c.ofNode.Store(b.FromNode(&c.info, h.ClientID))
 	}
 	h.ClientID = c.clientID
-	if key == keyFetch && c.served && c.ofNode.Load() {
-		c.turnaround.note(&c.s.distance, c.reader.lastRequest, start)
-	}
 
 	r := b.NewRequest()
 	c.request = r

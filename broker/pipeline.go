@@ -69,6 +69,8 @@ type deferredRequest struct {
 	start      time.Time
 	frameBytes int
 	memory     int64
+	// decided says that the request waits only for its turn to respond.
+	decided bool
 }
 
 func (p *pipeline) init(c *conn) {
@@ -124,7 +126,7 @@ func (p *pipeline) noteUndeferred(key int16, took time.Duration) {
 // add takes over the request in process, and returns when the connection may read the next one.
 func (p *pipeline) add(start time.Time, frameBytes int) error {
 	c := p.c
-	d := deferredRequest{c.request, start, frameBytes, p.requestMemory()}
+	d := deferredRequest{c.request, start, frameBytes, p.requestMemory(), c.request.Ready()}
 	c.request, c.served, p.key, p.undeferred = nil, true, d.Header.Key, 0
 	c.settle()
 	c.reader.detach()
@@ -215,12 +217,10 @@ func (p *pipeline) sendOldest(waiting []deferredRequest) (n int, err error) {
 // remove ends the n oldest requests. The caller holds mu.
 func (p *pipeline) remove(n int) {
 	c, now, used := p.c, time.Now(), p.bytes
-	quick := min(c.s.distance.longestCommit(), p.Patience())
 	for _, d := range p.queue[:n] {
-		took := now.Sub(d.start)
 		p.bytes -= d.frameBytes
-		p.window.adapt(d.frameBytes, used, took < quick)
-		c.s.o.Metrics.request(c.stripe, d.Header.Key, took, p.err != nil)
+		p.window.adapt(d, now, p.Patience(), used)
+		c.s.o.Metrics.request(c.stripe, d.Header.Key, now.Sub(d.start), p.err != nil)
 		c.s.mem.deferred.used.Add(-d.memory)
 		if p.err == nil { // after a panic, a partition may still refer to the request
 			d.Release()

@@ -12,20 +12,21 @@ func TestAWindowGrowsOnlyWhileDistanceIsTheLimit(t *testing.T) {
 		want                int
 	}{
 		"far and wide":    {80 * ms, ms / 8, mostWindow},
-		"far":             {16 * ms, ms, 4 << 20},
+		"far":             {29 * ms, ms, 4 << 20},
 		"near and narrow": {ms, 4 * ms, leastWindow},
+		"in trouble":      {time.Second, 0, leastWindow},
 	} {
 		var w window
-		var d distance
-		var near, far turnaround
 		now := time.Now()
-		d.note(now, time.Second) // a follower that has left
-		for i := range 2000 {
-			took := 2*link.roundTrip + link.perFrame*time.Duration(w.size()/frame)
-			now = now.Add(took)
-			near.note(&d, now.Add(-ms/10), now)
-			far.note(&d, now.Add(-link.roundTrip-time.Duration(i%7)*link.perFrame), now)
-			w.adapt(frame, w.size(), took < d.longestCommit())
+		end := func(took time.Duration, decided bool, queued int) {
+			w.adapt(deferredRequest{start: now.Add(-took), frameBytes: frame, decided: decided}, now, pipelinePatience, queued)
+		}
+		end(time.Microsecond, false, frame) // before the network has changed
+		now = now.Add(2 * quickestLasts)
+		end(link.roundTrip+link.perFrame, false, frame)
+		end(time.Microsecond, true, frame)
+		for range 500 {
+			end(2*link.roundTrip+link.perFrame*time.Duration(w.size()/frame), false, w.size())
 		}
 		if got := w.size(); got < link.want-frame || got > link.want+frame {
 			t.Errorf("%s: the window has %d bytes, want about %d", name, got, link.want)

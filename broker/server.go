@@ -107,9 +107,8 @@ type Server struct {
 	serial, leaving atomic.Bool
 	_               [64]byte
 	// clocks counts the requests whose processor time is being measured.
-	clocks   atomic.Int32
-	burst    burstLimit
-	distance distance
+	clocks atomic.Int32
+	burst  burstLimit
 	// begun counts connections, to assign the stripes in turn.
 	begun atomic.Uint32
 

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	bulk "github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/pace"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -282,11 +281,10 @@ func (c *cleaner) pass(ctx context.Context, clock func() time.Time, due []cleanJ
 func (c *cleaner) clean(ctx context.Context, job cleanJob, now time.Time, progress *cleanerProgress) bool {
 	l := job.log
 	cfg := l.Config()
-	var cleaning bulk.Work
 	throttle := func(ctx context.Context, n int) error {
 		progress.Add(1)
 		defer progress.Add(1)
-		return c.throttle(ctx, n, &cleaning)
+		return c.throttle(ctx, n)
 	}
 	c.mu.Lock()
 	threads := int64(max(c.cfg.Threads, 1))
@@ -474,8 +472,7 @@ func (c *cleaner) fail(job *cleanJob, err error, now time.Time) {
 }
 
 // throttle counts n bytes and returns when they may be read or written, or when ctx ends.
-func (c *cleaner) throttle(ctx context.Context, n int, work *bulk.Work) error {
-	defer work.Yield()
+func (c *cleaner) throttle(ctx context.Context, n int) error {
 	return backoff.Sleep(ctx, c.pacer.Charge(int64(n)))
 }
 

@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	bulk "github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -30,6 +31,10 @@ type compaction struct {
 	cfg    *LogConfig
 	env    compactEnv
 	result compactionResult
+	// computing has a turn only during a scan, because large batches of producers wait for the same turns.
+	computing bulk.Job
+	// untilStep is the number of bytes before the next step of computing.
+	untilStep int
 }
 
 // compactEnv is what a clean needs of the cleaner.
@@ -160,6 +165,8 @@ func (l *Log) unchangedSince(cuts int64) error {
 
 // step is called before every read of n bytes, and before every write.
 func (c *compaction) step(n int) error {
+	c.computing.Pause()
+	c.untilStep = 0
 	if err := c.env.ctx.Err(); err != nil {
 		return err
 	}
@@ -208,7 +215,7 @@ func (c *compaction) mapSegment(keys *offsetMap, s *segment, txns *txnFilter) (f
 		return false, err
 	}
 	defer h.release()
-	_, err = scanChunks(h.file, pos, s.size.Load(), c.env.ioBuffer, c.stepReading, func(b protocol.Batch, pos int64) error {
+	err = c.scan(h.file, pos, s.size.Load(), func(b protocol.Batch, pos int64) error {
 		if err := c.mapBatch(keys, b, txns); err != nil {
 			return corruptAt(err, h.file, pos)
 		}
@@ -238,6 +245,21 @@ func (c *compaction) openAt(s *segment, offset int64) (h *handle, pos int64, err
 		}
 	}
 	return h, pos, err
+}
+
+// scan passes the batches between two positions of a file to visit, as bulk work.
+func (c *compaction) scan(file vfs.File, from, to int64, visit func(b protocol.Batch, pos int64) error) error {
+	const stepBytes = 32 << 10
+	defer c.computing.End()
+	_, err := scanChunks(file, from, to, c.env.ioBuffer, c.stepReading, func(b protocol.Batch, pos int64) error {
+		if c.untilStep <= 0 {
+			c.computing.Step()
+			c.untilStep = stepBytes
+		}
+		c.untilStep -= len(b)
+		return visit(b, pos)
+	})
+	return err
 }
 
 func (c *compaction) stepReading(n int) error {
@@ -357,7 +379,7 @@ func (c *compaction) fill(w *replacement, f *batchFilter, group []*segment) erro
 		if err != nil {
 			return err
 		}
-		_, err = scanChunks(h.file, 0, s.size.Load(), c.env.ioBuffer, c.stepReading, func(b protocol.Batch, pos int64) error {
+		err = c.scan(h.file, 0, s.size.Load(), func(b protocol.Batch, pos int64) error {
 			return corruptAt(w.add(f, b), h.file, pos)
 		})
 		h.release()

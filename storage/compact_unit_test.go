@@ -18,7 +18,6 @@ import (
 
 	"github.com/rs/zerolog"
 
-	bulk "github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -282,7 +281,7 @@ func TestThrottle(t *testing.T) {
 		c.pacer.SetRate(1000)
 		waitFor := func(n int) time.Duration {
 			began := time.Now()
-			if err := c.throttle(t.Context(), n, new(bulk.Work)); err != nil {
+			if err := c.throttle(t.Context(), n); err != nil {
 				t.Error(err)
 			}
 			return time.Since(began)
@@ -299,7 +298,7 @@ func TestThrottle(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := c.throttle(ctx, 1<<20, new(bulk.Work)); err == nil {
+		if err := c.throttle(ctx, 1<<20); err == nil {
 			t.Error("waited")
 		}
 	})

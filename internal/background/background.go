@@ -4,7 +4,7 @@
 // idle. While all processors are busy, Go also looks at the sockets only every 10 ms. So work that can exceed about 0.2 ms
 // goes through Run or a Job, which hands the sockets to another thread and leaves that thread a processor.
 //
-// A transfer or a compaction waits for its socket or disk again and again, and must not hold a processor meanwhile. It calls Work.Yield between
+// A transfer waits for its socket again and again, and must not hold a processor meanwhile. It calls Work.Yield between
 // small pieces, which waits for a pipe and so makes Go look at all sockets. A single system call that may wait for the disk
 // needs only Handover.
 //
@@ -32,7 +32,7 @@ const (
 
 // scheduler lets one goroutine continue after each poll of the network. If all continued at once, a request would wait for all.
 type scheduler struct {
-	// gate is for the jobs of requests, and own for the broker's own work. So a producer never waits for a scrape or a restore point.
+	// gate is for the short steps of a Job, and own for Run. So a producer never waits for a scrape or a restore point.
 	gate, own *gate
 
 	mu   sync.Mutex
@@ -116,4 +116,17 @@ type reader struct {
 func (r *reader) Read(p []byte) (int, error) {
 	r.work.Yield()
 	return r.from.Read(p[:min(len(p), pieceBytes)])
+}
+
+// Writer returns a writer that yields before each write to w.
+func Writer(w io.Writer) io.Writer { return &writer{to: w} }
+
+type writer struct {
+	to   io.Writer
+	work Work
+}
+
+func (w *writer) Write(p []byte) (int, error) {
+	w.work.Yield()
+	return w.to.Write(p)
 }

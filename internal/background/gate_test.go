@@ -36,7 +36,7 @@ func TestWhenJobsBegin(t *testing.T) {
 				var jobs sync.WaitGroup
 				for i, length := range c.lengths {
 					jobs.Go(func() {
-						defer g.leave(g.enter(start))
+						defer g.leave(g.enter(BulkBytes))
 						began[i] = time.Since(start)
 						time.Sleep(length)
 					})
@@ -64,18 +64,6 @@ func TestAJobGivesItsTurnBack(t *testing.T) {
 	if allocations := testing.AllocsPerRun(10, func() { Run(func() { expect("in a job", 1) }) }); allocations > 0 {
 		t.Errorf("a job allocates %v times", allocations)
 	}
-	synctest.Test(t, func(t *testing.T) {
-		var j Job
-		defer j.End()
-		before := g.turns
-		for range 100 {
-			j.Step()
-			time.Sleep(usualTurn / 50)
-		}
-		if expect("between steps", 1); g.turns != before+2 {
-			t.Errorf("a job with small steps has queued %d times", g.turns-before)
-		}
-	})
 	defer func() { _ = recover(); expect("after a panic", 0) }()
 	Run(func() { panic("in a job") })
 }
@@ -110,30 +98,71 @@ func TestARequestDoesNotWaitForTheBrokersOwnWork(t *testing.T) {
 	})
 }
 
-func TestSmallJobsPassALargeOneForAWhile(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := &gate{processors: func() int { return 2 }, setSpare: func(bool) {}}
-		defer enabled.Store(enabled.Swap(&scheduler{gate: g}))
-		running := g.enter(time.Now())
-		var order []int
-		var jobs sync.WaitGroup
-		for i, size := range []int{4, 1, 1, 2, 1} {
-			jobs.Go(func() {
-				j := Job{Cost: size * BulkBytes}
-				defer j.End()
-				j.Step()
-				order = append(order, i)
-			})
-			time.Sleep(passingTime) // simulated
-		}
-		g.leave(running)
-		if jobs.Wait(); !slices.Equal(order, []int{1, 2, 0, 3, 4}) {
-			t.Errorf("the jobs ran in the order %v", order)
-		}
-	})
+func TestJobsShareTheProcessorsByCost(t *testing.T) {
+	for _, sizes := range [][]int{{1, 8, 8, 8, 8, 8, 8}, {8, 1, 1, 1, 1, 1, 1}, {1, 2, 4, 8}} {
+		synctest.Test(t, func(t *testing.T) {
+			g := &gate{processors: func() int { return 2 }, setSpare: func(bool) {}}
+			end, done := time.Now().Add(time.Second), make([]int, len(sizes))
+			var producers sync.WaitGroup
+			for i, size := range sizes {
+				for range 2 { // so that the next job of this size is waiting
+					producers.Go(func() {
+						for time.Now().Before(end) {
+							turn := g.enter(size * BulkBytes)
+							time.Sleep(time.Duration(size) * 200 * time.Microsecond) // simulated
+							done[i] += size
+							g.leave(turn)
+						}
+					})
+				}
+			}
+			if producers.Wait(); slices.Max(done) > 2*slices.Min(done) {
+				t.Errorf("jobs of the sizes %v got %v of the time", sizes, done)
+			}
+		})
+	}
 }
 
 func TestReplicationDoesNotQueueWithTransfers(t *testing.T) {
 	defer enabled.Store(enabled.Swap(&scheduler{gate: gateOf(2), poll: func() { t.Error("it waits for a poll") }}))
 	new(Work).YieldBriefly()
+}
+
+// All sleeps are in simulated time.
+func TestAJobWithSmallStepsBesideAnotherJob(t *testing.T) {
+	const ms = time.Millisecond
+	for name, c := range map[string]struct {
+		disk, other, longestWait time.Duration
+		leastSteps               int
+	}{
+		"large batches": {ms / 10, 9 * ms, usualTurn + ms, 400},
+		"small batches": {ms / 10, ms / 4, 2 * ms, 400},
+		"a slow disk":   {100 * ms, ms / 4, ms + 2*patience, 9},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g := &gate{processors: func() int { return 2 }, setSpare: func(bool) {}}
+			defer enabled.Store(enabled.Swap(&scheduler{gate: g}))
+			end, steps, longest := time.Now().Add(time.Second), 0, time.Duration(0)
+			var cleaner sync.WaitGroup
+			cleaner.Go(func() {
+				var j Job
+				for ; time.Now().Before(end); steps++ {
+					j.Step()
+					time.Sleep(ms)
+					j.Pause()
+					time.Sleep(c.disk)
+				}
+				j.End()
+			})
+			for began := time.Now(); began.Before(end); began = time.Now() {
+				turn := g.enter(BulkBytes)
+				longest = max(longest, time.Since(began))
+				time.Sleep(c.other)
+				g.leave(turn)
+			}
+			if cleaner.Wait(); steps < c.leastSteps || longest > c.longestWait || len(g.running) > 0 {
+				t.Errorf("%s: %d steps, the other job has waited for %v, and %d turns are left", name, steps, longest, len(g.running))
+			}
+		})
+	}
 }

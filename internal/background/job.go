@@ -8,9 +8,6 @@ import (
 // BulkBytes take about 0.2 ms to receive, to check and to write.
 const BulkBytes = 256 << 10
 
-// passingTime is for how long later jobs may pass a job, for each BulkBytes by which they are smaller.
-const passingTime = 5 * time.Millisecond
-
 // Handover has another thread watch the sockets, if a processor is idle. Call it before a system call that may take long.
 func Handover() {
 	if s := enabled.Load(); s != nil && s.gate.processors() > 1 {
@@ -22,52 +19,61 @@ func Handover() {
 // and waits if such work would take the last processor. Call it without holding a lock.
 func Run(f func()) {
 	if s := enabled.Load(); s != nil {
-		defer s.own.leave(s.own.enter(time.Now()))
+		defer s.own.leave(s.own.enter(BulkBytes))
 		Handover()
 	}
 	f()
 }
 
-// Job is Run for the work of a request, which one goroutine does in steps. The zero value is ready for use.
+// Job is Run for work in short steps, such as the batches of a request or of a compaction. The zero value is ready for use.
 type Job struct {
 	// Cost is the size of the whole job, in the unit of BulkBytes. Smaller jobs may pass a job that waits.
 	Cost int
 
-	// due is the job's place in the queue.
-	due  time.Time
 	turn uint64
-	// changed is when the job last got or ended its turn.
-	changed time.Time
-	work    Work
+	// until is when the job lets others pass.
+	until time.Time
+	work  Work
 }
 
-// Step returns when the next step may run. The job keeps its turn from step to step, and lets other jobs pass every few milliseconds.
+// Step returns when the next step may run. The job keeps its turn from step to step for as long as it has waited for that turn.
+// So a job with small steps neither starves beside large jobs nor holds up small ones.
 func (j *Job) Step() {
 	s := enabled.Load()
 	if s == nil {
 		return
 	}
-	if !j.changed.IsZero() && s.gate.processors() == 1 && j.work.due() {
+	if !j.until.IsZero() && s.gate.processors() == 1 && j.work.due() {
 		j.work.yield(s) // no other thread can watch the sockets
 	}
-	if j.turn != 0 && time.Since(j.changed) < usualTurn {
+	continues := j.turn != 0
+	if continues {
 		j.work.YieldThread()
+	}
+	began := time.Now()
+	if began.Before(j.until) && s.gate.keep(j.turn, longestTurn) {
 		return
 	}
 	j.End()
-	if j.due.IsZero() {
-		j.due = time.Now().Add(min(time.Duration(j.Cost/BulkBytes)*passingTime, longestTurn))
-	}
-	handedOver := time.Since(j.changed) < pollEvery
-	if j.turn, j.changed = s.gate.enter(j.due), time.Now(); !handedOver {
+	j.turn = s.gate.enter(j.Cost)
+	waited := time.Since(began)
+	if j.until = began.Add(waited + min(waited, usualTurn)); !continues {
 		Handover()
 	}
 }
 
-// End lets other jobs run. Call it after the last step, and before the job waits for anything.
+// Pause comes before a call that is usually quick but may wait, such as a read of a file. If the call waits, the job loses its turn.
+func (j *Job) Pause() {
+	if j.turn != 0 {
+		enabled.Load().gate.keep(j.turn, patience)
+	}
+	Handover()
+}
+
+// End lets other jobs run. Call it after the last step.
 func (j *Job) End() {
 	if j.turn != 0 {
 		enabled.Load().gate.leave(j.turn)
-		j.turn, j.changed = 0, time.Now()
+		j.turn = 0
 	}
 }

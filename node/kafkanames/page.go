@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/gregor-broker/gregor/internal/background"
 )
 
 const (
@@ -43,9 +45,9 @@ func (c *Collector) serve(w http.ResponseWriter, r *http.Request, collect func(*
 		defer compressed.Close()
 		body = compressed
 	}
-	out := &series{page: newPage(body)}
+	out := &series{page: newPage(background.Writer(body))}
 	out.counter("promhttp_metric_handler_errors_total", "Scrapes whose response could not be written.", c.unsent.Load(), []string{"cause"}, "encoding")
-	collect(out)
+	background.Run(func() { collect(out) })
 	if out.page.close() != nil {
 		c.unsent.Add(1)
 	}

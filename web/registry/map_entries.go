@@ -1,6 +1,9 @@
 package registry
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Most clients that send a Protobuf descriptor count its map entries in message indexes, and Java counts the messages of the text.
 // They agree if the text has an empty message as a placeholder for each entry. Parsing removes the placeholders, so both texts are one schema.
@@ -31,9 +34,13 @@ func (v *Verdict) needsPlaceholders() bool {
 		return true
 	case d.ID >= 0 || d.KeepsMaps:
 		return false
-	case last != nil && v.repeats(last) && !v.miscounts(last):
-		return v.fingerprintOfVersion(last, false).hasPlaceholders // New metadata or rules change no index.
-	case last != nil && strings.Contains(last.Text, "map<") && !v.fingerprintOfVersion(last, false).hasPlaceholders:
+	}
+	for _, old := range slices.Backward(v.of.history.all()) {
+		if v.repeats(old) && !v.miscounts(old) {
+			return v.fingerprintOfVersion(old, false).hasPlaceholders // New metadata or rules change no index.
+		}
+	}
+	if last != nil && strings.Contains(last.Text, "map<") && !v.fingerprintOfVersion(last, false).hasPlaceholders {
 		return false // The subject's other producers may depend on its indexes.
 	}
 	return v.Format != "" && !d.SkipsMapEntries

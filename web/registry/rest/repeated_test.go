@@ -215,3 +215,11 @@ func TestTextWithPlaceholdersFindsItsOwnVersion(t *testing.T) {
 	s.wantVersion(java, register+"?normalize=true", schemaBody(registry.Protobuf, text), 2)
 	s.wantVersion(java, "POST /subjects/s", schemaBody(registry.Protobuf, s.from(java, "GET /schemas/ids/1", "").Schema), 1)
 }
+
+func TestRepeatedSchemaKeepsItsIndexes(t *testing.T) {
+	const text = `syntax = "proto3"; message M { map<string, string> tags = 1; message N {} }`
+	s := newSession(t)
+	s.want(register, schemaBody(registry.Protobuf, text), 200)
+	s.want("DELETE /subjects/s", "", 200)
+	s.want(register, schemaBody(registry.Protobuf, descriptorOf(text)), 200, `"id":1`)
+}

@@ -14,10 +14,10 @@ func (l *Log) CheckCost(records []byte) int {
 // costPerByte is for a batch that arrives with one codec and is stored with another, or with the same.
 func costPerByte(arrived, stored protocol.Codec) int {
 	const usualExpansion = 4
-	switch {
-	case arrived == stored:
+	switch arrived {
+	case stored:
 		return codecCost(arrived)
-	case arrived == protocol.None:
+	case protocol.None:
 		return codecCost(stored)
 	}
 	return codecCost(arrived) + usualExpansion*codecCost(stored)

@@ -26,7 +26,7 @@ func TestAnACLThatMatchesNothingIsReported(t *testing.T) {
 		"User:bob Read Topic:LITERAL:orders/x":                    "no topic",
 
 		"User:* Read Topic:LITERAL:*":                       "",
-		"User:Bob Smith Read Group:LITERAL:a,b":             "",
+		"User:Bob Smith Read Group:LITERAL:a-b":             "",
 		"User:CN=Bob Read,O=Big Shop Read Topic:PREFIXED:.": "",
 		"User:bob Read Topic:PREFIXED:_schemas/:.shop:":     "",
 	} {
@@ -47,7 +47,10 @@ func TestAnACLThatMatchesNothingIsReported(t *testing.T) {
 }
 
 func TestADenyThatCouldBeIntendedOnlyWarns(t *testing.T) {
-	for _, entry := range []string{"bob,eve Read Group:LITERAL:g", `"bob" Read Group:LITERAL:g`, "bob Write Group:LITERAL:g", "bob Read Group:LITERAL:g*"} {
+	for _, entry := range []string{
+		"bob,eve Read Group:LITERAL:g", `"bob" Read Group:LITERAL:g`, "bob Write Group:LITERAL:g", "bob Read Group:LITERAL:g*",
+		"bob Read Group:LITERAL:a,b",
+	} {
 		warned := false
 		if _, err := Read("Deny User:"+entry, true, func(string) { warned = true }); err != nil || !warned {
 			t.Errorf("%s: warned %v, error %v", entry, warned, err)

@@ -155,30 +155,57 @@ var packagedConfigs = []string{
 	"/opt/bitnami/kafka/conf/server.properties",
 }
 
-// The image's start scripts pass scriptConfig to gregor. scriptConfigMark exists if they have also written it.
-const (
-	scriptConfig     = "/etc/kafka/kafka.properties"
-	scriptConfigMark = "/etc/kafka/.kafka.properties.generated"
-)
+// scriptConfig is the file that the image's start scripts pass to gregor.
+const scriptConfig = "/etc/kafka/kafka.properties"
+
+// generated says that the image's configure script has written the file. Other scripts may have appended to it.
+func generated(file string) bool {
+	text, _ := os.ReadFile(file) // that script writes no unreadable file
+	return bytes.Contains(text, []byte("\n# Generated at each start, checksum "))
+}
+
+// savedConfigs has what the configure script found in a file before it generated the file.
+func savedConfigs(file string) []string {
+	saved, _ := filepath.Glob(file + ".saved-*") // an invalid pattern matches nothing
+	return saved
+}
+
+// archiveSavedConfigs follows a successful checkUnreadSecurity, so that saved files neither pile up nor stop a later change of the
+// security settings. It corrects their names in the warnings.
+func archiveSavedConfigs(used string, warnings []config.Warning) {
+	for _, file := range savedConfigs(used) {
+		if !generated(used) || os.Rename(file, used+".bak") != nil { // the next start checks the file again
+			continue
+		}
+		if i := slices.IndexFunc(warnings, func(w config.Warning) bool { return w.Key == file }); i >= 0 {
+			warnings[i].Key = used + ".bak"
+		}
+	}
+}
 
 // candidateConfigs returns the paths at which the user may have put settings that the file in use lacks.
-func candidateConfigs(environ []string, used string) []string {
-	switch {
-	case ifMounted(scriptConfigMark) == "":
-		return slices.Concat(packagedConfigs, mountedConfigs(environ), []string{scriptConfig})
-	case used == scriptConfig: // it is a copy of the mounted file
-		return packagedConfigs
+func candidateConfigs(environ []string, used, ofScripts string) []string {
+	if !inImage(environ) {
+		return nil
 	}
-	return slices.Concat(packagedConfigs, mountedConfigs(environ))
+	saved := savedConfigs(ofScripts)
+	switch {
+	case !generated(ofScripts):
+		return slices.Concat(packagedConfigs, saved, mountedConfigs(environ), []string{ofScripts})
+	case used == ofScripts: // it is a copy of the mounted file
+		return slices.Concat(packagedConfigs, saved)
+	}
+	return slices.Concat(packagedConfigs, saved, mountedConfigs(environ))
 }
 
 // chosenByUser says that the command's argument is a file that the user has written. The image's own files have no settings.
-func chosenByUser(argument string) bool {
+func chosenByUser(environ []string, argument string) bool {
 	if info, err := os.Stat(argument); err == nil && !info.Mode().IsRegular() { // a pipe can be read only once
 		return info.Mode()&os.ModeNamedPipe != 0
 	}
 	src, err := fileSource(argument)
-	return err == nil && len(src.Lines) > 0 && argument != scriptConfig
+	hidesMounted := argument == scriptConfig && len(mountedConfigs(environ)) > 0 // the start scripts pass on a read-only file unasked
+	return err == nil && len(src.Lines) > 0 && !generated(argument) && !hidesMounted
 }
 
 // howToUse says how to make gregor read a file.
@@ -211,7 +238,7 @@ func unreadConfigs(environ []string, used string, candidates []string) (warnings
 // checkUnreadSecurity fails if an unread file protects the broker in a way that the configuration in use does not.
 // It is only for the start: other commands in the container do not know which file the broker uses.
 func checkUnreadSecurity(v *config.Values, environ []string, used string, candidates []string) error {
-	if chosenByUser(used) && !slices.Contains(mountedConfigs(environ), used) { // the other files may be for other nodes
+	if chosenByUser(environ, used) && !slices.Contains(mountedConfigs(environ), used) { // the other files may be for other nodes
 		return nil
 	}
 	for _, unread := range unreadConfigs(environ, used, candidates) {

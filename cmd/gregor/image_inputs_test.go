@@ -162,7 +162,7 @@ func TestOnlyAFileThatTheUserChoseOverridesASecuredFile(t *testing.T) {
 	}
 	for text, stops := range map[string]bool{"# the image's placeholder": true, "node.id=1": false} {
 		used := writeFile(t, "used", text)
-		if err := checkUnreadSecurity(v, environ, used, candidateConfigs(environ, used)); (err != nil) != stops {
+		if err := checkUnreadSecurity(v, environ, used, candidateConfigs(environ, used, scriptConfig)); (err != nil) != stops {
 			t.Errorf("%s: %v", text, err)
 		}
 	}

@@ -38,7 +38,7 @@ func readConfig(file string, overrides, environ []string) (*config.Values, []con
 		values, warnings, err = buildConfig(sources, append([]string{"log.dirs=" + dir}, overrides...), environ)
 		warnings = append(warnings, config.Warning{Key: "log.dirs", Text: dir + " holds a broker's data; it stays in use unless KAFKA_LOG_DIRS or --override names another directory"})
 	}
-	return values, append(warnings, unreadConfigs(environ, file, candidateConfigs(environ, file))...), err
+	return values, append(warnings, unreadConfigs(environ, file, candidateConfigs(environ, file, scriptConfig))...), err
 }
 
 // buildConfig puts all other sources around those of files.

@@ -60,8 +60,11 @@ func runStart(ctx context.Context, logTo io.Writer, file string, overrides []str
 	if err != nil {
 		return err
 	}
-	if err := checkUnreadSecurity(values, os.Environ(), file, candidateConfigs(os.Environ(), file)); err != nil {
+	if err := checkUnreadSecurity(values, os.Environ(), file, candidateConfigs(os.Environ(), file, scriptConfig)); err != nil {
 		return err
+	}
+	if file == scriptConfig {
+		archiveSavedConfigs(file, warnings)
 	}
 	useMilliseconds()
 	log, gate, err := newLogger(logTo, values)

@@ -139,13 +139,16 @@ document.addEventListener("click", (event) => {
 });
 
 // A form that changes something is sent once, also after a double click. It can be sent again
-// after an edit, or when the page is shown again. A button in a list asks before it removes something.
-let sentForms = new WeakSet();
-addEventListener("pageshow", (event) => { if (event.persisted) sentForms = new WeakSet(); });
+// after an edit, or when the page is shown again. Otherwise, as after Stop, a later click asks first.
+// A button in a list asks before it removes something.
+const doubleClickMillis = 2000;
+let sentForms = new WeakMap();
+addEventListener("pageshow", (event) => { if (event.persisted) sentForms = new WeakMap(); });
 document.addEventListener("input", (event) => sentForms.delete(event.target.form));
 document.addEventListener("submit", (event) => {
   const form = event.target;
-  const question = form.dataset.confirm;
-  if (sentForms.has(form) || (question && !confirm(question))) event.preventDefault();
-  else if (form.getAttribute("method") === "post") sentForms.add(form);
+  const question = sentForms.has(form) ? "This was already sent, and may have taken effect. Send it again?" : form.dataset.confirm;
+  const doubleClick = sentForms.has(form) && event.timeStamp - sentForms.get(form) < doubleClickMillis;
+  if (doubleClick || (question && !confirm(question))) event.preventDefault();
+  else if (form.getAttribute("method") === "post") sentForms.set(form, event.timeStamp);
 });

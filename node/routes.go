@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -49,15 +50,24 @@ func (n *Node) answerAdminCall(ctx context.Context, who auth.Requester, call []b
 }
 
 func (n *Node) guards(v *config.Values) adminhttp.Guards {
+	listeners, _ := v.Listeners() // v is valid
+	var bound []string
+	for _, l := range listeners {
+		bound = append(bound, net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))
+	}
 	return adminhttp.Guards{
 		Gate: n.gate, ClusterID: func() string { return cmp.Or(n.image().ClusterID, n.clusterID) }, TLSRequired: v.Bool(httpTLSRequired), Log: n.log,
-		Identity: &adminhttp.Identity{Image: n.image, Incarnation: n.incarnation, Broker: n.quorum.broker}, MetricsLoginRequired: v.Bool(metricsLoginRequired),
+		Identity:             &adminhttp.Identity{Image: n.image, Incarnation: n.incarnation, Broker: n.quorum.broker, Bound: bound},
+		MetricsLoginRequired: v.Bool(metricsLoginRequired),
 	}
 }
 
 // commandOffers are those of the services that gregor's commands use.
 func (n *Node) commandOffers() []service.Offer {
-	return []service.Offer{n.backup.Offer(), n.balanceAPI().Offer(), n.followAPI(n.follow).Offer(n.image, n.follow.Figures, n.partitions.SourceStats)}
+	return []service.Offer{
+		n.backup.Offer(), n.balanceAPI().Offer(), n.followAPI(n.follow).Offer(n.image, n.follow.Figures, n.partitions.SourceStats),
+		{Routes: map[string]http.Handler{"GET /transactions/coordinated": adminhttp.Coordinated(n.reconciler.InTransaction)}},
+	}
 }
 
 // offers lists what the services of this node serve. Of several warnings in one line of /readyz, the first in this order is shown.

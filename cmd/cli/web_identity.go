@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"time"
 
 	"github.com/gregor-broker/gregor/internal/admincall"
 )
@@ -28,6 +29,7 @@ func (w *Web) identify(ctx context.Context) (id identity, _ error) {
 	if err != nil {
 		return id, err
 	}
+	req.Header.Set(admincall.NodeHeader, "addresses")
 	resp, err := w.transport.RoundTrip(req)
 	if err != nil {
 		return id, err
@@ -58,7 +60,7 @@ func (b *bootstrap) compare(ctx context.Context, port *Web) (portState, string) 
 	case id.clusterID == "" || id.ControllerOnly:
 		state = noBroker
 	case b.conn == nil:
-		if listensAt(id.Addresses, b.props["bootstrap.servers"]) {
+		if id.hasOneOf(b.props["bootstrap.servers"], func(seed string) bool { return acceptsOnThisMachine(ctx, seed) }) {
 			state = sameCluster
 		}
 	case id.clusterID != b.clusterID:
@@ -76,29 +78,50 @@ func (b *bootstrap) compare(ctx context.Context, port *Web) (portState, string) 
 	return state, id.clusterID
 }
 
-// listensAt says whether one of the servers is the local broker. A broker that tells no addresses is taken to have the default port.
-func listensAt(advertised []string, servers string) bool {
-	if len(advertised) == 0 {
-		advertised = []string{"localhost:9092"}
+// hasOneOf says whether one of the servers is the node or another broker of its cluster. A loopback or wildcard address names no
+// machine, and the HTTP port may be a tunnel. So such an address counts only if it accepts connections, as a running node's listener does.
+func (id identity) hasOneOf(servers string, acceptsHere func(seed string) bool) bool {
+	own := id.Addresses
+	if len(own) == 0 { // release 0.4 is taken to have the default listener
+		own = []string{":9092"}
 	}
 	seeds, _ := addresses(servers) // an invalid list matches nothing
-	for _, seed := range seeds {
+	return slices.ContainsFunc(seeds, func(seed string) bool {
 		host, port, _ := net.SplitHostPort(seed)
-		for _, own := range advertised {
-			if ownHost, ownPort, _ := net.SplitHostPort(own); port == ownPort && (host == ownHost || isLoopback(host)) {
-				return true
-			}
+		anyMachine := isLoopback(host) || isWildcard(host)
+		mayBeSeed := func(address string) bool {
+			ownHost, ownPort, _ := net.SplitHostPort(address)
+			return port == ownPort && (anyMachine || isWildcard(ownHost))
 		}
+		advertised := slices.Contains(own, seed) || slices.Contains(id.Peers, seed)
+		if slices.ContainsFunc(own, mayBeSeed) {
+			return advertised && !anyMachine || acceptsHere(seed)
+		}
+		return advertised
+	})
+}
+
+func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
+
+func acceptsOnThisMachine(ctx context.Context, address string) bool {
+	c, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return false
 	}
-	return false
+	defer c.Close()
+	return endsOnThisMachine(c)
+}
+
+func endsOnThisMachine(c net.Conn) bool {
+	here, _, _ := net.SplitHostPort(c.LocalAddr().String())
+	there, _, _ := net.SplitHostPort(c.RemoteAddr().String())
+	return here == there || isLoopback(there)
 }
 
 // hasLocalBroker is the only evidence that release 0.4 offers: one of the cluster's brokers runs on this machine, with that HTTP port.
 func (b *bootstrap) hasLocalBroker(ctx context.Context, httpPort string) bool {
 	c, err := b.kafka.connect(ctx, func(c *brokerConn) error {
-		here, _, _ := net.SplitHostPort(c.LocalAddr().String())
-		there, _, _ := net.SplitHostPort(c.RemoteAddr().String())
-		if here != there && !isLoopback(there) || c.cluster.ClusterID != b.clusterID || c.httpPort(ctx) != httpPort {
+		if !endsOnThisMachine(c) || c.servesCalls || c.cluster.ClusterID != b.clusterID || c.httpPort(ctx) != httpPort {
 			return errors.New("it is another broker")
 		}
 		return nil

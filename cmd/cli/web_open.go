@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/auth"
@@ -41,7 +42,7 @@ func (s *Session) OpenWeb(ctx context.Context, target WebTarget) (*Web, error) {
 	if props, err = s.withLogin(props); err != nil {
 		return nil, err
 	}
-	facts := routeFacts{command: target.Command, source: target.Source, typedHTTP: target.HTTPAddress != "", login: loginOf(props)}
+	facts := routeFacts{command: target.Command, source: target.Source, typedHTTP: target.HTTPAddress != "", kafkaOnlyLogin: logsInOnlyOverKafka(props)}
 	var port *Web
 	if facts.typedHTTP {
 		port, err = s.namedWeb(ctx, target.HTTPAddress, props, "")
@@ -69,24 +70,33 @@ func (s *Session) OpenWeb(ctx context.Context, target WebTarget) (*Web, error) {
 		port.clusterID = servers.clusterID
 		return port, nil
 	case toLocalHTTP:
-		if facts.servers == serversNotGregor && facts.source != DefaultServers {
-			fmt.Fprintf(s.Err, "warning: using the node at %s, because %s is not gregor\n", port.Host(), named)
+		if servers.err != nil && facts.source != DefaultServers {
+			fmt.Fprintf(s.Err, "warning: using the node at %s, because the bootstrap servers cannot be used: %q\n", port.Host(), servers.err)
 		}
 		return s.guessedWeb(ctx, target.LocalHTTPAddress, props, portCluster)
 	case toServers:
 		return s.serversWeb(ctx, servers)
 	case failAmbiguous:
-		why := "may belong to different clusters"
-		switch facts.port {
-		case foreignCluster:
-			why = fmt.Sprintf("are in different clusters (the latter belongs to the cluster %s)", portCluster)
-		case copiedCluster:
-			why = "are in different clusters with the same id, such as a drill and its origin"
-		}
-		return nil, fmt.Errorf(`%s and %s %s; choose one with only -b %[1]s, or with --http %[2]s -b ""`, named, port.Host(), why)
+		return nil, facts.ambiguity(named, port.Host(), portCluster)
 	}
 	s.warnOfPlaceholders(props)
 	return nil, servers.err
+}
+
+func (f routeFacts) ambiguity(servers, port, portCluster string) error {
+	why := "may belong to different clusters"
+	switch f.port {
+	case portSilent:
+		why += " (the latter is starting or does not respond, so you can also try again)"
+	case foreignCluster:
+		why = fmt.Sprintf("are in different clusters (the latter belongs to the cluster %s)", portCluster)
+	case copiedCluster:
+		why = "are in different clusters with the same id, such as a drill and its origin"
+	}
+	if f.command == BrokerCommand {
+		return fmt.Errorf("%s and %s %s; name the cluster with only -b", servers, port, why)
+	}
+	return fmt.Errorf(`%s and %s %s; choose one with only -b %[1]s, or with --http %[2]s -b ""`, servers, port, why)
 }
 
 // bootstrap is the result of asking the bootstrap servers: either conn and clusterID, or err.
@@ -120,6 +130,29 @@ func (b *bootstrap) web() *Web {
 	return &Web{base: &url.URL{Scheme: schemeFor(b.props), Host: b.conn.address}, transport: b.kafka, clusterID: b.clusterID}
 }
 
+// OpenWebOverKafka never uses HTTP. It returns errors.ErrUnsupported for Apache Kafka and for release 0.4.
+func (s *Session) OpenWebOverKafka(ctx context.Context, props Properties) (*Web, error) {
+	props, err := s.resolve(props)
+	if err != nil {
+		return nil, err
+	}
+	if props, err = s.withLogin(props); err != nil {
+		return nil, err
+	}
+	servers := &bootstrap{props: props}
+	state := servers.ask(ctx)
+	if servers.conn != nil {
+		servers.conn.Close()
+	}
+	switch state {
+	case serversUnknown:
+		return nil, servers.err
+	case serversWithCalls:
+		return servers.web(), nil
+	}
+	return nil, errors.ErrUnsupported
+}
+
 // withHalfTheTime leaves time for other routes, because a firewall may drop the packets of this one.
 func withHalfTheTime(ctx context.Context) (context.Context, context.CancelFunc) {
 	if deadline, ok := ctx.Deadline(); ok {
@@ -145,21 +178,6 @@ func (s *Session) serversWeb(ctx context.Context, b *bootstrap) (*Web, error) {
 	}
 	upgraded.Close()
 	return b.web(), nil
-}
-
-func loginOf(props Properties) loginKind {
-	switch {
-	case logsInOnlyOverKafka(props):
-		return kafkaOnlyLogin
-	case logsInOnlyOverHTTP(props):
-		return httpOnlyLogin
-	}
-	return anyRouteLogin
-}
-
-// logsInOnlyOverHTTP says that the properties have a password that no Kafka connection would send.
-func logsInOnlyOverHTTP(props Properties) bool {
-	return props["sasl.jaas.config"] != "" && !strings.Contains(strings.ToUpper(props["security.protocol"]), "SASL")
 }
 
 // logsInOnlyOverKafka says that the credentials are not a user's password, but a certificate or a token.
@@ -224,7 +242,7 @@ func (s *Session) guessedWeb(ctx context.Context, address string, props Properti
 	return w, nil
 }
 
-// httpPort is the port of the broker's http.address. It is empty if the broker does not tell.
+// httpPort is the port of the broker's http.address. It is the default if the client may not ask, and empty if the broker does not tell.
 func (c *brokerConn) httpPort(ctx context.Context) string {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, b := range c.cluster.Brokers { // a broker describes only itself
@@ -233,6 +251,9 @@ func (c *brokerConn) httpPort(ctx context.Context) string {
 		})
 	}
 	if resp, err := req.RequestWith(ctx, c); err == nil {
+		if len(resp.Resources) > 0 && resp.Resources[0].ErrorCode == kerr.ClusterAuthorizationFailed.Code {
+			return defaultHTTPPort
+		}
 		described := func(r kmsg.DescribeConfigsResponseResource) bool {
 			return len(r.Configs) > 0 && r.Configs[0].Value != nil
 		}

@@ -6,6 +6,8 @@ type WebCommand int
 const (
 	// LocalCommand goes to this machine's HTTP port, whatever the bootstrap servers are.
 	LocalCommand WebCommand = iota
+	// FollowCommand is a LocalCommand for a migration, during which the environment may still name the link's source.
+	FollowCommand
 	// BalanceCommand goes to the HTTP port of the bootstrap server.
 	BalanceCommand
 	// BrokerCommand is a BalanceCommand that also sends Kafka requests to the bootstrap servers.
@@ -45,22 +47,14 @@ const (
 	foreignCluster
 )
 
-type loginKind int
-
-const (
-	anyRouteLogin loginKind = iota
-	httpOnlyLogin
-	kafkaOnlyLogin
-)
-
 // routeFacts has everything that the choice of a route depends on.
 type routeFacts struct {
-	command   WebCommand
-	source    ServersSource
-	typedHTTP bool
-	login     loginKind
-	servers   serversState
-	port      portState
+	command        WebCommand
+	source         ServersSource
+	typedHTTP      bool
+	kafkaOnlyLogin bool
+	servers        serversState
+	port           portState
 }
 
 type route int
@@ -82,12 +76,18 @@ func (f routeFacts) serversMatter() bool {
 
 // impliesLocalPort says that the command line may mean the local HTTP port instead of the servers.
 func (f routeFacts) impliesLocalPort() bool {
-	return f.command != ServersCommand && (f.source == DefaultServers || f.command == LocalCommand && f.source != TypedServers)
+	local := f.command == LocalCommand || f.command == FollowCommand
+	return f.command != ServersCommand && (f.source == DefaultServers || local && f.source != TypedServers)
 }
 
-// localPortMayStandIn says that the local HTTP port may replace servers that cannot be asked, if it belongs to one of them.
+// localPortMayStandIn says that the local HTTP port may replace servers that cannot be asked, if it belongs to their cluster.
 func (f routeFacts) localPortMayStandIn() bool {
-	return f.servers == serversUnknown && (f.command == LocalCommand || f.command == BalanceCommand) && (f.source != TypedServers || f.login == httpOnlyLogin)
+	return f.servers == serversUnknown && f.command != BrokerCommand && f.command != ServersCommand
+}
+
+// serversMayBeSource says that the servers are probably the source of a link, which may have failed.
+func (f routeFacts) serversMayBeSource() bool {
+	return f.servers == serversNotGregor || f.servers == serversUnknown && f.command == FollowCommand && f.source == ServersFromEnvironment
 }
 
 // portMatters says whether choose looks at port.
@@ -113,9 +113,9 @@ func (f routeFacts) choose() route {
 		return toTypedHTTP
 	case f.port == copiedCluster || f.port == foreignCluster:
 		return failAmbiguous
-	// The default names no cluster, and servers that are not gregor are usually the source of a link.
-	case f.port == sameCluster || f.port == unproven && (f.source == DefaultServers || f.servers == serversNotGregor):
-		if f.login == kafkaOnlyLogin && f.servers == serversWithCalls {
+	// The default names no cluster.
+	case f.port == sameCluster || f.port == unproven && (f.source == DefaultServers || f.serversMayBeSource()):
+		if f.kafkaOnlyLogin && f.servers == serversWithCalls {
 			return toServers
 		}
 		return toLocalHTTP

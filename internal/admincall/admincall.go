@@ -15,6 +15,8 @@ const (
 	NodeHeader   = "Gregor-Node"
 	// ProcessesPath lists the Process of each registered broker. It is served only over Kafka connections.
 	ProcessesPath = "/processes"
+	// CoordinatedPath tells whether a coordinator has a partition in a producer's transaction. It takes producer, topic and partition.
+	CoordinatedPath = "/transactions/coordinated"
 )
 
 // Node describes the node behind an HTTP port.
@@ -22,8 +24,10 @@ type Node struct {
 	// Process is different after each start.
 	Process        string `json:"process"`
 	ControllerOnly bool   `json:"controllerOnly,omitempty"`
-	// Addresses are those of the advertised listeners. Only clients on the node's machine get them.
+	// Addresses are those of the listeners, as advertised and as bound, and Peers are those that the other registered brokers
+	// advertise. Only clients on the node's machine get them, if their request has NodeHeader.
 	Addresses []string `json:"addresses,omitempty"`
+	Peers     []string `json:"peers,omitempty"`
 }
 
 // Request is the RequestData of the Envelope.

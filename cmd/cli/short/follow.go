@@ -26,7 +26,9 @@ import (
 type following struct{ webClient }
 
 func newFollow(s *cli.Session) *cobra.Command {
-	f := &following{webClient{flags: &flags{session: s, output: "table"}, root: "/follow", afterSilence: "gregor follow status shows the link's state"}}
+	f := &following{webClient{
+		flags: &flags{session: s, output: "table"}, command: cli.FollowCommand, root: "/follow", afterSilence: "gregor follow status shows the link's state",
+	}}
 	cmd := &cobra.Command{
 		Use: "follow", Short: "Mirror a running Kafka cluster, then cut over to gregor", Args: oneOf, RunE: help,
 		Long: "A link mirrors another cluster, its source, at the same offsets. At the cutover (gregor follow switch), the mirror\n" +

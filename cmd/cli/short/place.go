@@ -50,7 +50,7 @@ func parsePlace(text string, now time.Time) (place, error) {
 
 // isUnknownZone says that Go has silently taken UTC in place of the zone in TZ.
 func isUnknownZone(zone string, local *time.Location) bool {
-	meansUTC := slices.Contains([]string{"", "UTC", "UTC0", "UTC+0", "/etc/localtime"}, strings.TrimPrefix(zone, ":"))
+	meansUTC := slices.Contains([]string{"", "UTC", "UTC0", "UTC+0", "UTC+00:00", "/etc/localtime"}, strings.TrimPrefix(zone, ":"))
 	return !meansUTC && local != time.UTC && local.String() == "UTC"
 }
 

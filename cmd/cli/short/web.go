@@ -63,6 +63,8 @@ func (f *webClient) open(ctx context.Context) error {
 		Properties: props, Source: f.serversSource, Command: f.command, HTTPAddress: f.httpAddress, LocalHTTPAddress: localHTTPAddress,
 	})
 	switch {
+	case errors.Is(err, cli.ErrNotSent) && f.command == cli.BrokerCommand:
+		return fmt.Errorf("%s (%s)", plain(err.Error()), whereBrokersAre)
 	case errors.Is(err, cli.ErrNotSent):
 		return fmt.Errorf(`%s (%s). To use only an HTTP port, name it as in --http %s`, plain(err.Error()), whereBrokersAre, localHTTPAddress)
 	case err != nil:

@@ -43,6 +43,10 @@ var routes = []route{
 		guard:    command, action: auth.ChangeBucket, needs: metadata.ACLAlter, audit: "Tier", logs: "received a command about the bucket",
 	},
 	{
+		patterns: []string{"GET /transactions/coordinated"},
+		guard:    command, action: auth.ReadLink, needs: metadata.ACLDescribe, audit: "Transactions", likeKafkaAPI: true,
+	},
+	{
 		patterns: []string{"/test/"}, // these can delete all topics and users, so they need the permission that creates ACLs
 		guard:    loginIfSecured, action: auth.ControlTests, needs: metadata.ACLAlter, audit: "Testing",
 	},

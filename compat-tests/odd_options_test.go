@@ -91,7 +91,7 @@ func (tool oddTool) agree(line commandLine, kafka, gregor oddResult) bool {
 	// An option without its value takes the next option as its value. Kafka's tools drop the word that is then left over.
 	leftOver := matches(`--\S+ --\S+ [^-]`) && strings.Contains(gregor.Out+gregor.Err, "another word follows")
 	// Kafka's tool resets the group before it finds that it cannot delete the topic.
-	wrongTopic := strings.Contains(gregor.Err, "is not an internal topic of the group's topology")
+	wrongTopic := strings.Contains(gregor.Err, "is not an internal topic of the group")
 	return kafka.changes == gregor.changes && (kafka.Code == 0 || gregor.Code != 0) ||
 		gregor.Code != 0 && gregor.changes == "" && (leftOver || wrongTopic || slices.ContainsFunc(tool.stricter, matches)) ||
 		kafka.changes == "" && slices.ContainsFunc(tool.lenient, matches)

@@ -75,7 +75,7 @@ func runGroups(ctx context.Context, c *call) error {
 		return validateRegex(c)
 	}
 	err := c.runGroupAction(ctx, map[string]groupAction{
-		"list": listGroups, "describe": describeGroups, "delete": deleteGroups, "reset-offsets": resetOffsets, "delete-offsets": deleteOffsets,
+		"list": listGroups, "describe": describeGroups, "delete": deleteGroups, "reset-offsets": resetOffsets, "delete-offsets": deleteConsumerOffsets,
 	})
 	var usage *usageError
 	switch {
@@ -254,6 +254,19 @@ func deleteGroups(ctx context.Context, c *call, admin *cli.Admin) error {
 	}
 	consumerGroups.delete(ctx, c, admin, ids, map[string]error{})
 	return nil
+}
+
+func deleteConsumerOffsets(ctx context.Context, c *call, admin *cli.Admin) error {
+	if c.has("all-topics") {
+		committed, err := admin.Committed(ctx, c.values["group"][0])
+		if err != nil {
+			return err
+		}
+		if err := c.checkDeletionScopes(ctx, admin, committed); err != nil {
+			return err
+		}
+	}
+	return deleteOffsets(ctx, c, admin)
 }
 
 func deleteOffsets(ctx context.Context, c *call, admin *cli.Admin) error {

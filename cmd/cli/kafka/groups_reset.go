@@ -247,6 +247,26 @@ func (c *call) warnOfAdjustment(change reset.Change, kind offsetreset.Kind) {
 
 type resetTargets = map[cli.TopicPartition]offsetreset.Target
 
+// checkScopesAgree fails if --all-topics means other partitions than those of --topic, which are sorted.
+func (c *call) checkScopesAgree(id string, named []cli.TopicPartition, committed map[cli.TopicPartition]kadm.Offset) error {
+	if c.given("all-topics", "topic") == 2 && !slices.Equal(partitionsIn(committed), named) {
+		return misused("The named topics differ from all topics of the group '%s'. Leave out one of the two options.", id)
+	}
+	return nil
+}
+
+// checkDeletionScopes ignores the named partitions without an offset, in which a deletion changes nothing.
+func (c *call) checkDeletionScopes(ctx context.Context, admin *cli.Admin, committed map[cli.TopicPartition]kadm.Offset) error {
+	named, _, err := c.spots(ctx, admin)
+	if err != nil {
+		return err
+	}
+	return c.checkScopesAgree(c.values["group"][0], slices.DeleteFunc(named, func(tp cli.TopicPartition) bool {
+		_, ok := committed[tp]
+		return !ok
+	}), committed)
+}
+
 // resetTargets is nil for a group that --from-file does not have.
 func (c *call) resetTargets(ctx context.Context, admin *cli.Admin, id string, committed map[cli.TopicPartition]kadm.Offset) (_ resetTargets, err error) {
 	var spots []cli.TopicPartition
@@ -264,8 +284,8 @@ func (c *call) resetTargets(ctx context.Context, admin *cli.Admin, id string, co
 		if len(missing) > 0 {
 			return nil, missing[0].err
 		}
-		if c.has("all-topics") && !slices.Equal(partitionsIn(committed), partitionsIn(offsetreset.All(spots, offsetreset.Target{}))) {
-			return nil, misused("The named topics differ from all topics of the group '%s'. Leave out one of the two options.", id)
+		if err := c.checkScopesAgree(id, spots, committed); err != nil {
+			return nil, err
 		}
 	case !c.has("from-file"):
 		return nil, misused("One of the reset scopes should be defined: --all-topics, --topic.")

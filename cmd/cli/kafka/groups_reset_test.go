@@ -69,6 +69,14 @@ func TestChangeUsesAllOfItsCommandLine(t *testing.T) {
 	for _, odd := range []string{"=false", "=", " false", " --all-topics"} {
 		sh.expect(1, reset+odd, "eave")
 	}
+	for i, dash := range []string{"--", "—", "-"} {
+		count := string(rune('2' + i))
+		sh.expect(0, "kafka-topics SERVER --create --topic s"+count+" "+dash+" partitions "+count)
+		sh.await("kafka-topics SERVER --describe --topic s"+count, "PartitionCount: "+count)
+		sh.expect(1, reset+" "+dash+" dryrun", "would be ignored")
+	}
+	sh.expect(1, reset+" ' --dryrun'", "would be ignored")
+	sh.expect(1, "kafka-console-producer --topic t SERVER ' --property' parse.key=true", "would be ignored")
 	sh.expect(0, reset)
 	sh.expect(0, reset+" --all-topics")
 	sh.expect(1, reset+" --all-topics u", "takes no argument")

@@ -58,10 +58,11 @@ func parseOptions(known []option, args []string) (*options, error) {
 	o := &options{known: known, values: map[string][]string{}, count: len(args)}
 	var previous *option
 	for len(args) > 0 {
-		arg := args[0]
-		args = args[1:]
-		if arg == "--" {
-			o.skip(strings.Join(args, " "), nil)
+		var arg string
+		if arg, args = o.nextArgument(args); arg == "--" {
+			if len(args) > 0 {
+				o.skip("-- "+strings.Join(args, " "), nil)
+			}
 			break
 		}
 		text, long := strings.CutPrefix(arg, "--")
@@ -107,8 +108,20 @@ func parseOptions(known []option, args []string) (*options, error) {
 		}
 		o.values[name] = append(o.values[name], spec.split(value)...)
 	}
-	return o, cmp.Or(o.available(), o.checkUnused())
+	return o, o.available()
 }
+
+// nextArgument joins lone dashes with an option's name after them, as in "-- partitions 3".
+func (o *options) nextArgument(args []string) (arg string, rest []string) {
+	if len(args) > 1 && args[0] != "" && strings.TrimFunc(args[0], isDash) == "" {
+		if name, _, _ := strings.Cut(args[1], "="); o.spec(name) != nil {
+			return "--" + args[1], args[2:]
+		}
+	}
+	return args[0], args[1:]
+}
+
+func isDash(r rune) bool { return unicode.Is(unicode.Dash, r) }
 
 func firstRune(s string) (string, string) {
 	for i := range s {

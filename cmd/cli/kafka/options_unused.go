@@ -36,28 +36,37 @@ func (w unusedWord) continuesValue() bool {
 		strings.ContainsFunc(w.text, func(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) || r == ',' })
 }
 
-// droppedOptions returns the options among the unused words. Pasted lines have them, with a leading space or a typographic dash.
+// droppedOptions returns the unused words that are written like options, without their dashes and values. Pasted lines have them,
+// with a leading space or a typographic dash. A name may be unknown.
 func (o *options) droppedOptions() (names []string) {
+	dashed := false
 	for _, w := range o.unused {
 		for word := range strings.FieldsSeq(w.text) {
 			bare := strings.TrimLeftFunc(word, func(r rune) bool { return r == '\\' || unicode.In(r, unicode.Dash, unicode.Cf) })
+			if dashed = dashed || strings.ContainsFunc(strings.TrimSuffix(word, bare), isDash); bare == "" {
+				continue
+			}
 			name, _, _ := strings.Cut(bare, "=")
-			if o.spec(name) != nil && (bare != word || w.after != nil && !o.has(name)) {
+			if dashed && strings.IndexFunc(name, unicode.IsLetter) == 0 || o.spec(name) != nil && (bare != word || w.after != nil && !o.has(name)) {
 				names = append(names, name)
 			}
+			dashed = false
 		}
 	}
 	return names
 }
 
 // checkUnused rejects a change that would differ from what its command line says, because a word or an option has no effect.
-func (o *options) checkUnused() error {
+func (o *options) checkUnused(writes bool) error {
 	dropped := o.droppedOptions()
 	changes := slices.ContainsFunc(changingOptions, func(name string) bool { return o.has(name) || slices.Contains(dropped, name) })
-	if !changes || o.given("help", "version") > 0 {
+	if !changes && !writes {
 		return nil
 	}
 	if len(dropped) > 0 {
+		if o.spec(dropped[0]) == nil {
+			return optionFault("OptionException", "A word after a dash is not a recognized option, and would be ignored")
+		}
 		return optionFault("OptionException", "Option %s would be ignored. Write it as --%[1]s, with two plain hyphens and no backslash before them", dropped[0])
 	}
 	for _, w := range o.unused {

@@ -131,6 +131,9 @@ func TestHangingTransactionIsFoundAndAborted(t *testing.T) {
 	sh.expect(0, "kafka-transactions SERVER find-hanging --broker-id 1", "\norders\t0        \t4711 ")
 	silent := b.Inject(brokertest.Fault{API: "ListTransactions", Error: "UNKNOWN_SERVER_ERROR"})
 	sh.expect(1, "kafka-transactions SERVER find-hanging --topic orders", "Failed to list transactions")
+	const unknown = "kafka-transactions SERVER abort --topic orders --partition 0 --producer-id 7 --producer-epoch 0 --coordinator-epoch 0"
+	sh.expect(1, unknown, "--force")
+	sh.expect(0, unknown+" --force", "no open transaction")
 	silent.Remove()
 	sh.expect(0, "kafka-transactions SERVER abort --topic orders --partition 0 --start-offset 0")
 	sh.expect(0, "kafka-console-consumer SERVER --topic orders --from-beginning --max-messages 1 --isolation-level read_committed", "behind\n")
@@ -215,18 +218,32 @@ func TestChangeWithNoOrAnUnknownEffectWarns(t *testing.T) {
 
 func TestAbortedTransactionCannotCommit(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t)
+	b := brokertest.Start(t, brokertest.With("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+		brokertest.With("allow.everyone.if.no.acl.found", "true"))
 	b.CreateTopic("debit", 1)
-	b.CreateTopic("credit", 1)
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.TransactionalID("pay"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	if err := errors.Join(client.BeginTransaction(), client.ProduceSync(t.Context(), &kgo.Record{Topic: "debit"}, &kgo.Record{Topic: "credit"}).FirstErr()); err != nil {
+	if err := errors.Join(client.BeginTransaction(), client.ProduceSync(t.Context(), &kgo.Record{Topic: "debit"}).FirstErr()); err != nil {
 		t.Fatal(err)
 	}
-	newShell(t, b).expect(0, "kafka-transactions SERVER abort --topic debit --partition 0 --start-offset 0", "not hanging")
+	const (
+		abort    = "kafka-transactions SERVER abort --topic debit --partition 0 --start-offset 0"
+		describe = "kafka-transactions SERVER describe --transactional-id pay"
+		hide     = "kafka-acls SERVER --transactional-id pay --allow-principal User:app --force "
+	)
+	sh := newShell(t, b)
+	sh.expect(0, hide+"--add")
+	sh.await(describe, "uthoriz")
+	sh.expect(1, abort+" --force", "not hanging")
+	if out := sh.expect(0, "kafka-transactions SERVER find-hanging --topic debit --max-transaction-timeout 0"); strings.Contains(out, "debit") {
+		t.Error(out)
+	}
+	sh.expect(0, hide+"--remove")
+	sh.await(describe, "Ongoing")
+	sh.expect(0, abort, "not hanging")
 	if client.EndTransaction(t.Context(), kgo.TryCommit) == nil {
 		t.Error("the commit succeeded without its record")
 	}
@@ -239,21 +256,26 @@ func TestStreamsResetWithAWrongNameChangesNothing(t *testing.T) {
 	b.CreateTopic("app-eu-s-changelog", 1)
 	sh := newShell(t, b)
 	sh.expect(0, "kafka-console-producer SERVER --topic orders\na")
-	sh.expect(0, "kafka-consumer-groups SERVER --group other --topic orders --reset-offsets --to-latest --execute") // starts the coordinator
-	for _, fields := range []string{
-		`"ProcessID":"p","RebalanceTimeoutMillis":60000,"ActiveTasks":[],"StandbyTasks":[],"WarmupTasks":[],` +
-			`"Topology":{"Subtopologies":[{"SubtopologyID":"0","SourceTopics":["orders"]}]}`,
-		`"MemberEpoch":-1`,
-	} {
-		heartbeat := &datadriven.TestData{CmdArgs: []datadriven.CmdArg{{Key: "88"}}, Input: `{"Group":"app","MemberID":"m",` + fields + "}\n" + `"ErrorCode":0`}
+	sh.expect(0, "kafka-consumer-groups SERVER --group app-eu --topic orders --reset-offsets --to-latest --execute") // starts the coordinator
+	const join = `"ProcessID":"p","RebalanceTimeoutMillis":60000,"ActiveTasks":[],"StandbyTasks":[],"WarmupTasks":[],` +
+		`"Topology":{"Subtopologies":[{"SubtopologyID":"0","SourceTopics":["orders"]}]}`
+	for _, fields := range []string{`"Group":"app",` + join, `"Group":"app","MemberEpoch":-1`, `"Group":"busy",` + join} {
+		heartbeat := &datadriven.TestData{CmdArgs: []datadriven.CmdArg{{Key: "88"}}, Input: `{"MemberID":"m",` + fields + "}\n" + `"ErrorCode":0`}
 		if err := requestUntil(t, recordingClient(t, b.Addr()), heartbeat); err != nil {
 			t.Fatal(err)
 		}
 	}
 	const reset = "kafka-streams-groups SERVER --reset-offsets --execute --group app --input-topic orders "
 	sh.expect(0, reset+"--to-latest")
-	for _, wrong := range []string{"--group typo", "--delete-internal-topic app-eu-s-changelog"} {
+	for _, wrong := range []string{"--group typo", "--group busy", "--delete-internal-topic app-typo-changelog", "--delete-internal-topic app-eu-s-changelog"} {
 		sh.expect(1, reset+"--to-earliest "+wrong)
 		sh.expect(0, reset+"--to-current --export", "orders,0,1")
+	}
+	b.CreateTopic("app-former-changelog", 1)
+	sh.expect(0, reset+"--to-latest --delete-internal-topic app-former-changelog")
+	sh.await("kafka-topics SERVER --describe --topic app-former-changelog", "does not exist")
+	for _, both := range []string{"kafka-streams-groups --group app --all-input-topics --input-topic ", "kafka-consumer-groups --group app-eu --all-topics --topic "} {
+		sh.expect(1, both+"app-eu-s-changelog --delete-offsets SERVER", "Leave out one")
+		sh.expect(0, both+"orders --delete-offsets SERVER")
 	}
 }

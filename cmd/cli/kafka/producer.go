@@ -45,6 +45,7 @@ var producerTool = tool{
 		{name: "socket-buffer-size", value: "bytes", about: "Accepted without effect."},
 		{name: "line-reader", value: "class", initial: lineReader, about: "The class that reads lines, of which there is one."},
 	},
+	writes: true,
 	run:    runProducer,
 	failed: consoleFailed,
 }

@@ -35,6 +35,8 @@ type tool struct {
 	commands []command
 	// argparse says that a tool without commands reads its options as those with commands do.
 	argparse bool
+	// writes says that every call changes the cluster, also without one of changingOptions.
+	writes bool
 }
 
 // call is one call of a tool.
@@ -51,6 +53,8 @@ type call struct {
 	began time.Time
 	// planned is the content of --from-file, once it was read.
 	planned plan
+	// adminProperties are those with which admin has connected. --command-config may be a pipe, which can be read only once.
+	adminProperties cli.Properties
 }
 
 // complain reports a part of the work that failed.
@@ -191,6 +195,9 @@ func (c *call) begin() error {
 		fmt.Fprintln(c.Out, release)
 		return status(0)
 	}
+	if err := c.checkUnused(c.tool.writes); err != nil {
+		return err
+	}
 	c.warnOfUnused()
 	return nil
 }
@@ -253,6 +260,7 @@ func (c *call) admin(ctx context.Context, wait time.Duration) (_ *cli.Admin, end
 	if err != nil {
 		return nil, nil, err
 	}
+	c.adminProperties = props
 	admin := cli.NewAdmin(client)
 	admin.SetRequestTimeout(wait)
 	admin.SetTimeoutMillis(int32(min(wait, 30*time.Second).Milliseconds()))

@@ -140,12 +140,12 @@ func (g application) internalTopics() (topics []string) {
 	return distinct(topics)
 }
 
-// doomedTopics are the internal topics that the options want deleted.
+// doomedTopics are the internal topics that --delete-all-internal-topics deletes.
 func (g application) doomedTopics(c *call) (out []string) {
+	if !c.has("delete-all-internal-topics") {
+		return nil
+	}
 	for _, topic := range g.internalTopics() {
-		if !c.has("delete-all-internal-topics") && !slices.Contains(c.values["delete-internal-topic"], topic) {
-			continue
-		}
 		if g.owns(topic) {
 			out = append(out, topic)
 		} else {
@@ -215,7 +215,9 @@ func deleteStreamsOffsets(ctx context.Context, c *call, admin *cli.Admin) error 
 		if err != nil {
 			return err
 		}
-		c.values["topic"] = nil
+		if err := c.checkDeletionScopes(ctx, admin, committed); err != nil {
+			return err
+		}
 		for topic, ids := range byTopic(partitionsIn(committed)) {
 			c.values["topic"] = append(c.values["topic"], topic+":"+join(ids))
 		}
@@ -259,6 +261,8 @@ func resetStreamsOffsets(ctx context.Context, c *call, admin *cli.Admin) error {
 type streamsReset struct {
 	app     application
 	offsets map[cli.TopicPartition]int64
+	// namedTopics are the group's topics in --delete-internal-topic.
+	namedTopics []string
 }
 
 // planStreamsResets resolves the whole command line, so that a wrong name changes nothing.
@@ -272,14 +276,42 @@ func (c *call) planStreamsResets(ctx context.Context, admin *cli.Admin) (planned
 		if err != nil {
 			return nil, err
 		}
-		planned = append(planned, streamsReset{g, offsets})
+		planned = append(planned, streamsReset{app: g, offsets: offsets})
+	}
+	hasOffsets := func(r streamsReset) bool { return r.offsets != nil }
+	if c.incomplete.Load() && c.has("execute") && !c.has("all-groups") && slices.ContainsFunc(planned, hasOffsets) {
+		return nil, c.quit("Error: Not all of the groups can be reset, so nothing was changed.")
 	}
 	for _, topic := range c.values["delete-internal-topic"] {
-		if !slices.ContainsFunc(planned, func(r streamsReset) bool { return r.app.owns(topic) && slices.Contains(r.app.internalTopics(), topic) }) {
-			return nil, c.quit("Error: '%s' is not an internal topic of the group's topology, so nothing was changed. kafka-topics --delete deletes any topic.", topic)
+		owner, err := ownerOf(ctx, admin, planned, topic)
+		if err != nil {
+			return nil, err
 		}
+		if owner < 0 {
+			return nil, c.quit("Error: '%s' is not an internal topic of the group, so nothing was changed. kafka-topics --delete deletes any topic.", topic)
+		}
+		planned[owner].namedTopics = append(planned[owner].namedTopics, topic)
 	}
 	return planned, nil
+}
+
+// ownerOf returns the index of the group that has an internal topic, or -1. The topic of a former store is in no topology.
+// It belongs to the group with the longest matching id: shop-eu-s-changelog belongs to shop-eu rather than to shop.
+func ownerOf(ctx context.Context, admin *cli.Admin, planned []streamsReset, topic string) (int, error) {
+	if i := slices.IndexFunc(planned, func(r streamsReset) bool { return r.app.owns(topic) && slices.Contains(r.app.internalTopics(), topic) }); i >= 0 {
+		return i, nil
+	}
+	if topics, err := admin.Topics(ctx, topic); err != nil || !topics.Has(topic) {
+		return -1, err
+	}
+	groups, err := admin.ListGroups(ctx)
+	owner := ""
+	for id := range groups {
+		if strings.HasPrefix(topic, id+"-") && len(id) > len(owner) {
+			owner = id
+		}
+	}
+	return slices.IndexFunc(planned, func(r streamsReset) bool { return r.app.Group == owner && r.app.owns(topic) }), err
 }
 
 // execute moves the group. Its internal topics are deleted only if that was not refused.
@@ -290,7 +322,7 @@ func (r streamsReset) execute(ctx context.Context, c *call, admin *cli.Admin) er
 	if err := reset.Commit(ctx, admin, r.app.Group, r.offsets); err != nil {
 		return c.commitError(r.app.Group, err)
 	}
-	c.deleteInternalTopics(ctx, admin, r.app.Group, r.app.doomedTopics(c))
+	c.deleteInternalTopics(ctx, admin, r.app.Group, distinct(append(r.app.doomedTopics(c), r.namedTopics...)))
 	return nil
 }
 

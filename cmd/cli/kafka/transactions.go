@@ -41,6 +41,7 @@ var transactionsTool = tool{
 			{name: "producer-id", value: "id", about: "Its producer, instead of --start-offset."},
 			{name: "producer-epoch", value: "epoch", about: "Needed with --producer-id."},
 			{name: "coordinator-epoch", value: "epoch", about: "Needed with --producer-id."},
+			{name: "force", about: "Abort even if a coordinator is unavailable. If the transaction is not hanging, it may be committed without this partition's records."},
 		}},
 		{name: "find-hanging", about: "Find open transactions that no coordinator will end.", options: []option{
 			brokerIDOption,

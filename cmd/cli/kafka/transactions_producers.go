@@ -3,12 +3,10 @@ package kafka
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
@@ -91,6 +89,12 @@ func (c *call) toAbort(ctx context.Context, admin *cli.Admin) (p activeProducer,
 	case len(missing) > 0:
 		return p, c.quit("Missing required argument --%s", missing[0])
 	default:
+		isOpen := func(found activeProducer) bool {
+			return found.ProducerID == p.ProducerID && found.CurrentTxnStartOffset >= 0
+		}
+		if producers, err := c.producersOf(ctx, admin, []cli.TopicPartition{p.TopicPartition}); err == nil && !slices.ContainsFunc(producers, isOpen) {
+			fmt.Fprintf(c.Err, "warning: producer %d has no open transaction in %s\n", p.ProducerID, p.TopicPartition)
+		}
 		return p, nil
 	}
 	producers, err := c.producersOf(ctx, admin, []cli.TopicPartition{p.TopicPartition})
@@ -108,14 +112,13 @@ func abortTransaction(ctx context.Context, c *call, admin *cli.Admin) error {
 		return err
 	}
 	// A marker in one partition would split a transaction that its coordinator can still commit.
-	known, err := coordinated(ctx, admin, []activeProducer{p})
+	known, hanging, err := c.hangingAmong(ctx, admin, []activeProducer{p})
 	switch t := known[p.ProducerID]; {
-	case err != nil:
-		return err
+	case err != nil && !c.has("force"):
+		return c.quit("Nothing was aborted, because it is unknown whether the transaction hangs: %s. Try again, or use --force", message(err))
+	case err != nil || len(hanging) > 0:
 	case !t.partitions[p.TopicPartition]:
-	case t.State == "Ongoing" && len(t.partitions) == 1: // the marker aborts all of it, with the same result as Kafka's tool
-		fmt.Fprintf(c.Err, "warning: the transaction is not hanging, and its producer does not learn of the abort; "+
-			"to fence it, run forceTerminateTransaction --transactionalId %q\n", t.TransactionalID)
+		return c.quit("The transaction is not hanging. To abort it, you need the permission to write to its transactional id")
 	case t.State == "Ongoing" && int32(t.ProducerEpoch) == p.ProducerEpoch:
 		fmt.Fprintf(c.Err, "warning: the transaction of %q is not hanging, so it is aborted in all its partitions, and its producer is fenced\n", t.TransactionalID)
 		return fenceProducer(ctx, admin, t.TransactionalID)
@@ -170,38 +173,14 @@ func findHanging(ctx context.Context, c *call, admin *cli.Admin) error {
 	open, unsearched := c.producersOf(ctx, admin, partitions)
 	now := time.Now().UnixMilli()
 	open = slices.DeleteFunc(open, func(p activeProducer) bool { return p.CurrentTxnStartOffset < 0 || now-p.LastTimestamp <= limit*minute })
-	known, err := coordinated(ctx, admin, open)
+	_, hanging, err := c.hangingAmong(ctx, admin, open)
 	if err != nil {
 		return err
 	}
 	var rows [][]string
-	for _, p := range open {
-		if !known[p.ProducerID].partitions[p.TopicPartition] {
-			rows = append(rows, cells(p.Topic, p.Partition, p.ProducerID, p.ProducerEpoch, p.CoordinatorEpoch, p.CurrentTxnStartOffset, p.LastTimestamp, (now-p.LastTimestamp)/minute))
-		}
+	for _, p := range hanging {
+		rows = append(rows, cells(p.Topic, p.Partition, p.ProducerID, p.ProducerEpoch, p.CoordinatorEpoch, p.CurrentTxnStartOffset, p.LastTimestamp, (now-p.LastTimestamp)/minute))
 	}
 	printTabbed(c, "Topic Partition ProducerId ProducerEpoch CoordinatorEpoch StartOffset LastTimestamp Duration(min)", rows)
 	return unsearched
-}
-
-// coordinated are the transactions that coordinators have of some producers. Every coordinator
-// has to answer, or a healthy transaction would look as if it hung.
-func coordinated(ctx context.Context, admin *cli.Admin, producers []activeProducer) (map[int64]transaction, error) {
-	out, req := map[int64]transaction{}, kmsg.NewPtrListTransactionsRequest()
-	if len(producers) == 0 {
-		return out, nil
-	}
-	for _, p := range producers {
-		req.ProducerIDFilters = append(req.ProducerIDFilters, p.ProducerID)
-	}
-	listed, err := transactionsOf(ctx, admin, req)
-	if err != nil {
-		return nil, err
-	}
-	for _, t := range listed {
-		if out[t.ProducerID], err = transactionOf(ctx, admin, t.TransactionalID); err != nil && !errors.Is(err, kerr.TransactionalIDNotFound) {
-			return nil, failedTo(err, "describe %d transactions", len(listed))
-		}
-	}
-	return out, nil
 }

@@ -13,7 +13,10 @@ import (
 // and only if no replica has them that docs/guarantees.md promises to ask.
 func (c *cluster) judgeComparison(h *history, t *metadata.Topic, old, next *metadata.Partition) {
 	leader := c.machine(next.Leader)
-	c.judgeWait(h, t, old, leader)
+	// A leader that is fenced before it has recovered keeps the mark, and returns from the ELR without a comparison.
+	if !slices.Contains(old.ELR, next.Leader) {
+		c.judgeWait(h, t, old, leader)
+	}
 	if !leader.accountedFor() {
 		return // its disk was damaged after it had reported its log, so it never serves in this epoch
 	}

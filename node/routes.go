@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -53,7 +52,7 @@ func (n *Node) guards(v *config.Values) adminhttp.Guards {
 	listeners, _ := v.Listeners() // v is valid
 	var bound []string
 	for _, l := range listeners {
-		bound = append(bound, net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))
+		bound = append(bound, l.Address())
 	}
 	return adminhttp.Guards{
 		Gate: n.gate, ClusterID: func() string { return cmp.Or(n.image().ClusterID, n.clusterID) }, TLSRequired: v.Bool(httpTLSRequired), Log: n.log,

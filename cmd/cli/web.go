@@ -103,8 +103,11 @@ func (w *Web) Host() string { return w.base.Host }
 
 // OverKafka says that requests go over Kafka connections.
 func (w *Web) OverKafka() bool {
-	_, ok := w.transport.(*kafkaTransport)
-	return ok
+	switch w.transport.(type) {
+	case *kafkaTransport, *brokerConn:
+		return true
+	}
+	return false
 }
 
 // LogsIn says whether requests have a password.

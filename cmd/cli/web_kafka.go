@@ -170,6 +170,16 @@ func servesCallsOf(clusterID string) func(*brokerConn) error {
 
 // RoundTrip implements http.RoundTripper. It sends a request at most once.
 func (t *kafkaTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	c, err := t.connect(r.Context(), servesCallsOf(r.Header.Get(admincall.ClusterHeader)))
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return c.RoundTrip(r)
+}
+
+// RoundTrip implements http.RoundTripper, for one request at a time.
+func (c *brokerConn) RoundTrip(r *http.Request) (*http.Response, error) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return nil, err
@@ -180,11 +190,6 @@ func (t *kafkaTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if req.RequestData, err = json.Marshal(call); err != nil {
 		return nil, err
 	}
-	c, err := t.connect(r.Context(), servesCallsOf(call.ClusterID))
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
 	envelope, err := req.RequestWith(r.Context(), c)
 	if err != nil {
 		return nil, err

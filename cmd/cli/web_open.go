@@ -130,27 +130,28 @@ func (b *bootstrap) web() *Web {
 	return &Web{base: &url.URL{Scheme: schemeFor(b.props), Host: b.conn.address}, transport: b.kafka, clusterID: b.clusterID}
 }
 
-// OpenWebOverKafka never uses HTTP. It returns errors.ErrUnsupported for Apache Kafka and for release 0.4.
-func (s *Session) OpenWebOverKafka(ctx context.Context, props Properties) (*Web, error) {
+// OpenWebOverKafka returns a Web that sends its requests, one at a time, over one Kafka connection, which the caller must close.
+// It returns errors.ErrUnsupported for Apache Kafka and for release 0.4.
+func (s *Session) OpenWebOverKafka(ctx context.Context, props Properties) (*Web, net.Conn, error) {
 	props, err := s.resolve(props)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if props, err = s.withLogin(props); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	servers := &bootstrap{props: props}
-	state := servers.ask(ctx)
-	if servers.conn != nil {
+	switch servers.ask(ctx) {
+	case serversUnknown:
+		return nil, nil, servers.err
+	case serversWithCalls:
+		w := servers.web()
+		w.transport = servers.conn
+		return w, servers.conn, nil
+	case serversWithoutCalls:
 		servers.conn.Close()
 	}
-	switch state {
-	case serversUnknown:
-		return nil, servers.err
-	case serversWithCalls:
-		return servers.web(), nil
-	}
-	return nil, errors.ErrUnsupported
+	return nil, nil, errors.ErrUnsupported
 }
 
 // withHalfTheTime leaves time for other routes, because a firewall may drop the packets of this one.

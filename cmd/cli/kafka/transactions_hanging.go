@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,36 +20,56 @@ func (c *call) hangingAmong(ctx context.Context, admin *cli.Admin, open []active
 	if known, err = coordinated(ctx, admin, open); err != nil {
 		return nil, nil, err
 	}
-	brokerTells := true
+	unseen := slices.DeleteFunc(slices.Clone(open), func(p activeProducer) bool {
+		_, visible := known[p.ProducerID]
+		return visible
+	})
+	live, err := c.coordinatedUnseen(ctx, admin, unseen)
+	if errors.Is(err, errors.ErrUnsupported) {
+		fmt.Fprintln(c.Err, "warning: as in Kafka, a transaction counts as hanging if you may not describe its transactional id")
+	} else if err != nil {
+		return nil, nil, failedTo(err, "ask all coordinators about the open transactions")
+	}
 	for _, p := range open {
-		t, visible := known[p.ProducerID]
-		live := t.partitions[p.TopicPartition]
-		if !visible && brokerTells {
-			if live, err = c.coordinatedUnseen(ctx, admin, p); errors.Is(err, errors.ErrUnsupported) {
-				brokerTells = false
-				fmt.Fprintln(c.Err, "warning: as in Kafka, a transaction counts as hanging if you may not describe its transactional id")
-			} else if err != nil {
-				return nil, nil, failedTo(err, "ask all coordinators about producer %d", p.ProducerID)
-			}
-		}
-		if !live {
+		if !known[p.ProducerID].partitions[p.TopicPartition] && !slices.Contains(live[p.ProducerID], p.TopicPartition) {
 			hanging = append(hanging, p)
 		}
 	}
 	return known, hanging, nil
 }
 
-// coordinatedUnseen lets a broker ask the coordinators, because ListTransactions silently leaves out the ids that the client may
-// not describe. It returns errors.ErrUnsupported if the broker does not do so for this client.
-func (c *call) coordinatedUnseen(ctx context.Context, admin *cli.Admin, p activeProducer) (live bool, _ error) {
+// coordinatedUnseen returns the partitions of live transactions by producer id. It lets a broker ask the coordinators, because
+// ListTransactions silently leaves out the ids that the client may not describe. It returns errors.ErrUnsupported if the broker
+// does not do so for this client.
+func (c *call) coordinatedUnseen(ctx context.Context, admin *cli.Admin, unseen []activeProducer) (map[int64][]cli.TopicPartition, error) {
+	live := map[int64][]cli.TopicPartition{}
+	if len(unseen) == 0 {
+		return live, nil
+	}
+	connecting, cancel := admin.RequestContext(ctx)
+	defer cancel()
+	web, conn, err := c.OpenWebOverKafka(connecting, c.adminProperties)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	for _, p := range unseen {
+		isLive, err := askIfCoordinated(ctx, admin, web, p)
+		if err != nil {
+			return live, err
+		}
+		if isLive {
+			live[p.ProducerID] = append(live[p.ProducerID], p.TopicPartition)
+		}
+	}
+	return live, nil
+}
+
+func askIfCoordinated(ctx context.Context, admin *cli.Admin, web *cli.Web, p activeProducer) (live bool, _ error) {
 	ctx, cancel := admin.RequestContext(ctx)
 	defer cancel()
-	web, err := c.OpenWebOverKafka(ctx, c.adminProperties)
-	if err != nil {
-		return false, err
-	}
 	path := fmt.Sprintf("%s?producer=%d&topic=%s&partition=%d", admincall.CoordinatedPath, p.ProducerID, url.QueryEscape(p.Topic), p.Partition)
-	err = web.Do(ctx, http.MethodGet, path, nil, &live)
+	err := web.Do(ctx, http.MethodGet, path, nil, &live)
 	if refusal, ok := errors.AsType[*cli.WebError](err); ok && (refusal.Status == http.StatusForbidden || refusal.Status == http.StatusUnauthorized) {
 		return false, errors.ErrUnsupported
 	}

@@ -19,7 +19,7 @@ import (
 
 func newConfigCommand() *cobra.Command {
 	var flags configFlags
-	var asJSON, onlySet, docs bool
+	var asJSON, onlySet, docs, compareSecurity bool
 	cmd := &cobra.Command{
 		Use:   "config [server.properties]",
 		Short: "Print the broker settings with their values and sources",
@@ -31,6 +31,9 @@ The command fails if the broker would reject the configuration.`,
 			values, warnings, err := readConfig(file(args), flags.overrides, os.Environ())
 			if err != nil {
 				return err
+			}
+			if compareSecurity {
+				return checkAsSecureAs(values, cmd.InOrStdin())
 			}
 			cluster, ignored := askedClusterID(os.Environ())
 			warnings = append(warnings, ignored...)
@@ -59,6 +62,8 @@ The command fails if the broker would reject the configuration.`,
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print as JSON")
 	cmd.Flags().BoolVar(&onlySet, "set", false, "only keys that were set")
 	cmd.Flags().BoolVar(&docs, "doc", false, "add the description of each key, and list the topic and group settings")
+	cmd.Flags().BoolVar(&compareSecurity, "as-secure-as-stdin", false, "for the image's configure script: fail if the input has security that the configuration lacks")
+	cmd.Flags().Lookup("as-secure-as-stdin").Hidden = true
 	return cmd
 }
 

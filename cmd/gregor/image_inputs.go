@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"io"
 	"os"
 	"path"
 	"path/filepath"
@@ -164,7 +165,7 @@ func generated(file string) bool {
 	return bytes.Contains(text, []byte("\n# Generated at each start, checksum "))
 }
 
-// savedConfigs has what the configure script found in a file before it generated the file.
+// savedConfigs has the lines that others had added to a file before the configure script generated it again.
 func savedConfigs(file string) []string {
 	saved, _ := filepath.Glob(file + ".saved-*") // an invalid pattern matches nothing
 	return saved
@@ -253,6 +254,22 @@ func checkUnreadSecurity(v *config.Values, environ []string, used string, candid
 	return nil
 }
 
+// checkAsSecureAs fails if lines that were added to scriptConfig protect the broker in a way that v does not.
+func checkAsSecureAs(v *config.Values, added io.Reader) error {
+	text, err := io.ReadAll(added)
+	if err != nil {
+		return err
+	}
+	src, err := parseSource(scriptConfig, text)
+	if err != nil {
+		return err
+	}
+	if lost := lostProtection(v, src); lost != "" {
+		return fmt.Errorf("%s is not overwritten, because the broker would run without its %s", src.Name, lost)
+	}
+	return nil
+}
+
 // lostProtection names a security setting that the file has and v lacks, if any. The file need not be a valid configuration.
 func lostProtection(v *config.Values, file config.Source) string {
 	inUse, inFile := map[string]string{}, map[string]string{}
@@ -268,9 +285,14 @@ func lostProtection(v *config.Values, file config.Source) string {
 			return key
 		}
 	}
+	const protocolMap = "listener.security.protocol.map"
+	if inFile["listeners"] == "" && inFile[protocolMap] == "" {
+		return ""
+	}
 	listeners, _ := v.Listeners() // v is valid
-	protocols := protocolsByListener(inFile["listener.security.protocol.map"])
-	for entry := range strings.SplitSeq(strings.ToUpper(inFile["listeners"]), ",") {
+	// The file may have only one of the two settings, and rely on a variable for the other.
+	protocols := protocolsByListener(cmp.Or(inFile[protocolMap], inUse[protocolMap]))
+	for entry := range strings.SplitSeq(strings.ToUpper(cmp.Or(inFile["listeners"], inUse["listeners"])), ",") {
 		name, _, _ := strings.Cut(strings.TrimSpace(entry), ":")
 		for _, protection := range []string{"SASL", "SSL"} {
 			has := func(l config.Listener) bool { return strings.Contains(l.Protocol, protection) }

@@ -138,6 +138,7 @@ func TestUnreadSecurityStopsTheStart(t *testing.T) {
 	for text, stops := range map[string]bool{
 		"listeners=SASL_PLAINTEXT://:1": true, protocols + "listeners=A://:1, b://:2": true, "authorizer.class.name=x": true, "ssl.client.auth=required": true,
 		protocols + "listeners=A://:1": false, "listeners=SSL://:1": false, "authorizer.class.name=": false,
+		protocols: false, "listener.security.protocol.map=SSL:SASL_SSL": true,
 	} {
 		if err := checkUnreadSecurity(v, environ, "", []string{writeFile(t, "unread", text)}); (err != nil) != stops {
 			t.Errorf("%s: %v", text, err)

@@ -121,6 +121,10 @@ func fileSource(path string) (config.Source, error) {
 	} else if err != nil {
 		return config.Source{}, fmt.Errorf("configuration file: %w", err)
 	}
+	return parseSource(path, data)
+}
+
+func parseSource(path string, data []byte) (config.Source, error) {
 	props, err := parseProperties(data)
 	if err != nil {
 		return config.Source{}, fmt.Errorf("%s: %w", path, err)

@@ -122,7 +122,8 @@ var oddTools = []oddTool{
 			"--input-topic orders:0 --to-offset 1", "--all-input-topics --shift-by 1", "--from-file DIR/offsets.csv",
 			"--all-input-topics --to-earliest --delete-internal-topic app-sums-changelog"),
 			"--delete --group app", "--delete-offsets --group app --input-topic orders"),
-		stricter: stricterForGroups, lenient: lenientForGroups,
+		// Kafka's tool resets the first group before it fails at the second.
+		stricter: append([]string{`^--reset-offsets.* --group app .*--group ''`}, stricterForGroups...), lenient: lenientForGroups,
 		others: groupViews + " --topology --delete-all-internal-topics --by-duration PT1H --to-datetime 2020-01-01T00:00:00.000",
 	},
 	{

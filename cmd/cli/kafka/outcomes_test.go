@@ -271,6 +271,7 @@ func TestStreamsResetWithAWrongNameChangesNothing(t *testing.T) {
 		sh.expect(1, reset+"--to-earliest "+wrong)
 		sh.expect(0, reset+"--to-current --export", "orders,0,1")
 	}
+	sh.expect(1, reset+"--to-earliest --delete-internal-topic=", "is not an internal topic")
 	b.CreateTopic("app-former-changelog", 1)
 	sh.expect(0, reset+"--to-latest --delete-internal-topic app-former-changelog")
 	sh.await("kafka-topics SERVER --describe --topic app-former-changelog", "does not exist")

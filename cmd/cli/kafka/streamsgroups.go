@@ -298,6 +298,9 @@ func (c *call) planStreamsResets(ctx context.Context, admin *cli.Admin) (planned
 // ownerOf returns the index of the group that has an internal topic, or -1. The topic of a former store is in no topology.
 // It belongs to the group with the longest matching id: shop-eu-s-changelog belongs to shop-eu rather than to shop.
 func ownerOf(ctx context.Context, admin *cli.Admin, planned []streamsReset, topic string) (int, error) {
+	if topic == "" {
+		return -1, nil
+	}
 	if i := slices.IndexFunc(planned, func(r streamsReset) bool { return r.app.owns(topic) && slices.Contains(r.app.internalTopics(), topic) }); i >= 0 {
 		return i, nil
 	}

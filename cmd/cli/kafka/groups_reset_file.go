@@ -56,7 +56,8 @@ func (p plan) addRow(row []string, format string) (problem string) {
 	if partitionErr != nil || offsetErr != nil || partition < 0 || metadata.NameProblem(row[1]) != "" {
 		return fmt.Sprintf(malformed, format)
 	}
-	if offset < 0 {
+	const earliest = -2 // as in ListOffsets; like any offset before the log, it resets to the start
+	if offset < 0 && offset != earliest {
 		return "has a negative offset; write 0 for the start of the log"
 	}
 	tp := topicPartition(row[1], int32(partition))

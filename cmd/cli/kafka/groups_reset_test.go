@@ -41,7 +41,11 @@ func TestOddOptionsChangeNothing(t *testing.T) {
 	for _, odd := range []string{"--dry-run", "--to-offset=", "--command-config="} {
 		sh.expect(1, tool+"--delete "+odd)
 	}
-	sh.expect(0, tool+"--describe", "\ng ")
+	sh.expect(0, tool+"--describe --command-config=", "\ng ", "warning: --command-config is empty")
+	sh.expect(0, "kafka-broker-api-versions SERVER --command-config=")
+	sh.expect(0, "kafka-console-producer SERVER --topic orders\na")
+	sh.file("earliest.csv", "orders,0,-2\norders,1,-2\n")
+	sh.expect(0, tool+"--reset-offsets --dry-run --export --from-file DIR/earliest.csv", "orders,0,0", "orders,1,0")
 }
 
 func TestUnusedAndEmptyInputIsReported(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,6 +39,8 @@ type flags struct {
 	given func(name string) bool
 	// httpGiven says the same of --http, which may belong to a subcommand.
 	httpGiven func() bool
+	// owner is the command that has the connection flags.
+	owner *cobra.Command
 }
 
 // Commands are topic, produce, consume, group, broker, balance and follow.
@@ -67,7 +70,7 @@ func Commands(s *cli.Session) []*cobra.Command {
 
 func (f *flags) addConnectionFlags(cmd *cobra.Command) {
 	p := cmd.PersistentFlags()
-	f.given = p.Changed
+	f.owner, f.given = cmd, p.Changed
 	p.StringVarP(&f.brokers, "brokers", "b", "localhost:9092", "the bootstrap servers, host:port,...; $"+BrokersVariable+" replaces the default")
 	p.StringVar(&f.config, "config", "", "a file with Kafka client properties, for TLS and SASL")
 	p.StringArrayVarP(&f.set, "set", "X", nil, "a Kafka client property, as key=value; may be repeated")
@@ -126,10 +129,21 @@ func (f *flags) properties() (cli.Properties, error) {
 		}
 	}
 	if f.config == "" && f.given("config") && f.serversSource == cli.DefaultServers && f.httpAddress == "" { // the missing file may have named another cluster
-		return nil, errors.New("--config is empty; name a file, or name the cluster with -b")
+		if !onlyReads(f.owner) {
+			return nil, errors.New("--config is empty; name a file, or name the cluster with -b")
+		}
+		fmt.Fprintln(f.session.Err, "warning: --config is empty, so the command asks the broker on this machine")
 	}
 	f.loaded = maps.Clone(props)
 	return props, nil
+}
+
+// onlyReads says that the running command, which is cmd or below it, changes nothing.
+func onlyReads(cmd *cobra.Command) bool {
+	if cmd.CalledAs() == "" {
+		return slices.ContainsFunc(cmd.Commands(), onlyReads)
+	}
+	return slices.Contains([]string{"list", "describe", "lag", "status", "plan"}, cmd.Name()) || cmd.Name() == "consume" && !cmd.Flags().Changed("group")
 }
 
 // connect waits for a broker no longer than --timeout.

@@ -111,7 +111,10 @@ func readQuota(w *protocol.WireReader) (q metadata.QuotaAlteration) {
 		w.Require(len(q.Entity) <= maxKeys)
 	})
 	each(w, 10, func() {
-		q.Ops = append(q.Ops, metadata.QuotaOp{Key: w.Str(""), Value: math.Float64frombits(uint64(w.Int64()))})
+		op := metadata.QuotaOp{Key: w.Str(""), Value: math.Float64frombits(uint64(w.Int64()))}
+		if !math.IsInf(op.Value, 0) && !math.IsNaN(op.Value) { // such a quota limits nothing, and JSON cannot carry it
+			q.Ops = append(q.Ops, op)
+		}
 		w.Require(len(q.Ops) <= maxKeys)
 	})
 	return q

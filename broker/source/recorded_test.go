@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/metadata"
@@ -160,5 +162,27 @@ func FuzzAnswer(f *testing.F) {
 				t.Errorf("%d names for %d ids", len(v.Topics), len(v.ByID))
 			}
 		})
+	})
+}
+
+// JSON has no such numbers, so the call that carries the source's ACLs and quotas to the controller would fail as a whole.
+func TestQuotasThatAreNotFiniteAreLeftOut(t *testing.T) {
+	r := recordings()["kafka-4.4.0-admin.json"]
+	entry := kmsg.DescribeClientQuotasResponseEntry{
+		Entity: []kmsg.DescribeClientQuotasResponseEntryEntity{{Type: "user"}},
+		Values: []kmsg.DescribeClientQuotasResponseEntryValue{
+			{Key: metadata.QuotaRequestPercent, Value: math.Inf(1)}, {Key: metadata.QuotaMutations, Value: math.NaN()}, {Key: metadata.QuotaProducerBytes, Value: 5},
+		},
+	}
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, source.Options{Servers: []string{"kafka:9092"}, Dial: everywhere(func(key, version int16, body []byte) []byte {
+			if key == kmsg.DescribeClientQuotas.Int16() {
+				return (&kmsg.DescribeClientQuotasResponse{Version: version, Entries: []kmsg.DescribeClientQuotasResponseEntry{entry}}).AppendTo([]byte{0}) // the header has no tags
+			}
+			return r.Answers[requestKey(key, version, body)]
+		})})
+		if got := must(s.Quotas(t.Context())); len(got) != 1 || !slices.Equal(got[0].Ops, []metadata.QuotaOp{{Key: metadata.QuotaProducerBytes, Value: 5}}) {
+			t.Errorf("quotas %v, want only the finite one", got)
+		}
 	})
 }

@@ -33,6 +33,15 @@ func Publish(name string, store Store) (url string, withdraw func()) {
 // fsys, or to the operating system's files if fsys is nil. Open does no I/O on the store, so a bucket that is down does not keep a
 // broker from starting. The store needs no closing.
 func Open(text string, fsys vfs.FS) (Store, error) {
+	store, err := OpenWithoutRetries(text, fsys)
+	if err != nil {
+		return nil, err
+	}
+	return WithRetries(store), nil
+}
+
+// OpenWithoutRetries is Open for a caller that has something better to do after a failure. A call returns as soon as its context ends.
+func OpenWithoutRetries(text string, fsys vfs.FS) (Store, error) {
 	u, err := ParseURL(text)
 	if err != nil {
 		return nil, err
@@ -41,7 +50,7 @@ func Open(text string, fsys vfs.FS) (Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%v: %w", u, err)
 	}
-	return WithRetries(WithDeadlines(store)), nil
+	return WithDeadlines(store), nil
 }
 
 func open(u URL, fsys vfs.FS) (Store, error) {

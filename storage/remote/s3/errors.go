@@ -45,7 +45,7 @@ func (s *store) explainResponse(r minio.ErrorResponse) error {
 	case r.Code == minio.NoSuchKey:
 		return remote.ErrNotFound
 	case r.Code == minio.NoSuchBucket:
-		return fmt.Errorf("%w: create the bucket %q, or correct remote.storage.url (%s)", remote.ErrNoBucket, s.bucket, said)
+		return fmt.Errorf("%w: create the bucket %q, or correct its URL (%s)", remote.ErrNoBucket, s.bucket, said)
 	case r.StatusCode == http.StatusRequestedRangeNotSatisfiable:
 		return remote.ErrShort
 	case r.Code == "BadDigest":
@@ -53,9 +53,9 @@ func (s *store) explainResponse(r minio.ErrorResponse) error {
 	case r.Code == "InvalidObjectState":
 		return fmt.Errorf("%w: restore the object, and remove the lifecycle rule that archives objects (%s)", remote.ErrArchived, said)
 	case otherRegion && (r.StatusCode == http.StatusBadRequest || r.StatusCode/100 == 3):
-		return fmt.Errorf("%w: set the region in remote.storage.url to %.64q instead of %q (%s)", remote.ErrWrongRegion, r.Region, s.region, said)
+		return fmt.Errorf("%w: set the region in the bucket's URL to %.64q instead of %q (%s)", remote.ErrWrongRegion, r.Region, s.region, said)
 	case r.StatusCode == http.StatusMovedPermanently || r.Code == minio.InvalidRegion || r.Code == "IllegalLocationConstraintException":
-		return fmt.Errorf("%w: set the bucket's region in remote.storage.url instead of %q (%s)", remote.ErrWrongRegion, s.region, said)
+		return fmt.Errorf("%w: set the bucket's region in its URL instead of %q (%s)", remote.ErrWrongRegion, s.region, said)
 	case r.StatusCode == http.StatusInsufficientStorage || strings.Contains(r.Code, "QuotaExceeded") || strings.Contains(r.Code, "StorageFull"):
 		return fmt.Errorf("%w (%s)", remote.ErrFull, said)
 	case r.Code == "RequestTimeTooSkewed":

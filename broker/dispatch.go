@@ -55,8 +55,8 @@ func (c *conn) handle(frame []byte) error {
 	r.Memory, r.Polls, r.Client = c, c, c
 	if c.pipeline.mayDefer(key) {
 		r.Pipeline = &c.pipeline
-	} else {
-		c.pipeline.Drain()
+	} else if c.pipeline.Drain(); c.pipeline.accepts(key) {
+		r.BucketPipeline = &c.pipeline
 	}
 	if notices := c.s.notices.Load(); notices != c.noticed {
 		if err := c.heed(notices, api, body); err != nil {

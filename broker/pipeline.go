@@ -41,6 +41,9 @@ type pipeline struct {
 	c *conn
 	// length is len(queue).
 	length atomic.Int32
+	// forBucket counts the requests in the queue that wait for a bucket. Their delay says nothing about the network, so it
+	// changes neither the window nor the burst limit.
+	forBucket atomic.Int32
 
 	mu sync.Mutex
 	// shortened is signalled when requests have left the queue, which they do after their responses were sent.
@@ -71,6 +74,8 @@ type deferredRequest struct {
 	memory     int64
 	// decided says that the request waits only for its turn to respond.
 	decided bool
+	// bucketDelay is 0 unless the request waits for a bucket.
+	bucketDelay time.Duration
 }
 
 func (p *pipeline) init(c *conn) {
@@ -108,9 +113,14 @@ func (p *pipeline) Reserve() bool {
 
 func (p *pipeline) requestMemory() int64 { return deferredMemory + p.c.work }
 
+// accepts is mayDefer for a request that waits for a bucket. One at a time, a connection would handle two such requests a second.
+func (p *pipeline) accepts(key int16) bool {
+	return (key == keyProduce || key == keyOffsetCommit) && !p.hungUp && !p.c.s.leaving.Load()
+}
+
 // mayDefer reports whether the request in process may join the queue.
 func (p *pipeline) mayDefer(key int16) bool {
-	if key != keyProduce && key != keyOffsetCommit || p.hungUp || p.c.s.serial.Load() || p.c.s.leaving.Load() {
+	if !p.accepts(key) || p.c.s.serial.Load() && p.forBucket.Load() == 0 {
 		return false
 	}
 	return p.undeferred < watchFirst || p.undeferred%watchEvery == 0 || p.waitedLong || p.c.reader.hasMore()
@@ -126,7 +136,7 @@ func (p *pipeline) noteUndeferred(key int16, took time.Duration) {
 // add takes over the request in process, and returns when the connection may read the next one.
 func (p *pipeline) add(start time.Time, frameBytes int) error {
 	c := p.c
-	d := deferredRequest{c.request, start, frameBytes, p.requestMemory(), c.request.Ready()}
+	d := deferredRequest{c.request, start, frameBytes, p.requestMemory(), c.request.Ready(), c.request.BucketDelay()}
 	c.request, c.served, p.key, p.undeferred = nil, true, d.Header.Key, 0
 	c.settle()
 	c.reader.detach()
@@ -138,10 +148,13 @@ func (p *pipeline) add(start time.Time, frameBytes int) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.queue, p.bytes = append(p.queue, d), p.bytes+frameBytes
+	if d.bucketDelay > 0 {
+		p.forBucket.Add(1)
+	}
 	if p.length.Add(1) == 1 {
 		go p.respond()
 	}
-	if p.bytes > smallQueue && !c.s.burst.add(time.Now(), frameBytes) {
+	if p.bytes > smallQueue && p.forBucket.Load() == 0 && !c.s.burst.add(time.Now(), frameBytes) {
 		p.shortened.Wait()
 	}
 	for p.full() {
@@ -152,11 +165,18 @@ func (p *pipeline) add(start time.Time, frameBytes int) error {
 
 // full reports whether the connection must wait before it reads another request. The caller holds mu.
 func (p *pipeline) full() bool {
-	most := mostDeferred
-	if time.Since(time.Unix(0, p.c.used.Load())) > p.Patience() {
+	if len(p.queue) == 0 {
+		return false
+	}
+	oldest := p.queue[0]
+	most, mostBytes, patience := mostDeferred, p.window.size(), p.Patience()+oldest.bucketDelay
+	if time.Since(time.Unix(0, p.c.used.Load())) > patience {
 		most = shortQueue
 	}
-	return len(p.queue) >= most || p.bytes >= p.window.size() || len(p.queue) > 0 && time.Since(p.queue[0].start) > p.Patience()
+	if p.forBucket.Load() > 0 {
+		mostBytes = bucketWindow
+	}
+	return len(p.queue) >= most || p.bytes >= mostBytes || time.Since(oldest.start) > patience
 }
 
 // close waits for the responses that the client is owed, and returns why they could not be sent.
@@ -216,17 +236,21 @@ func (p *pipeline) sendOldest(waiting []deferredRequest) (n int, err error) {
 
 // remove ends the n oldest requests. The caller holds mu.
 func (p *pipeline) remove(n int) {
-	c, now, used := p.c, time.Now(), p.bytes
+	c, now, used, learns := p.c, time.Now(), p.bytes, p.forBucket.Load() == 0
 	for _, d := range p.queue[:n] {
 		p.bytes -= d.frameBytes
-		p.window.adapt(d, now, p.Patience(), used)
+		if learns {
+			p.window.adapt(d, now, p.Patience(), used)
+		} else if d.bucketDelay > 0 {
+			p.forBucket.Add(-1)
+		}
 		c.s.o.Metrics.request(c.stripe, d.Header.Key, now.Sub(d.start), p.err != nil)
 		c.s.mem.deferred.used.Add(-d.memory)
 		if p.err == nil { // after a panic, a partition may still refer to the request
 			d.Release()
 		}
 	}
-	if used > smallQueue && now.Sub(p.queue[0].start) < p.Patience() {
+	if learns && used > smallQueue && now.Sub(p.queue[0].start) < p.Patience() {
 		c.s.burst.commit(now, used-p.bytes)
 	}
 	clear(p.queue[:n])

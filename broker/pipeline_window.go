@@ -5,6 +5,8 @@ import "time"
 const (
 	leastWindow = 512 << 10
 	mostWindow  = 16 << 20
+	// bucketWindow replaces the window while a request waits for a bucket. It fills one response to a follower.
+	bucketWindow = 32 << 20
 	// longestCommit is in multiples of the quickest commit. A deferred request waits for the fetch or the fsync that is under way,
 	// and then for its own.
 	longestCommit = 3

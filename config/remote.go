@@ -110,10 +110,13 @@ func (v *Values) EndsBackup() bool {
 	return v.IsSet("remote.backup.enable") && !v.Bool("remote.backup.enable")
 }
 
-// checkRemoteDefaults rejects a backup without a bucket, and is checkLocalRetention for the broker's defaults.
+// checkRemoteDefaults rejects bucket settings that would have no effect, and is checkLocalRetention for the broker's defaults.
 func (v *Values) checkRemoteDefaults(at report) {
 	if v.Bool("remote.backup.enable") && !v.HasBucket() {
 		at("remote.backup.enable", "remote.backup.enable=true needs a bucket in remote.storage.url: nothing would be backed up")
+	}
+	if v.String("bucket.replication.url") != "" && v.String("broker.rack") == "" && v.HasRole("broker") {
+		at("bucket.replication.url", "bucket.replication.url needs broker.rack, because only followers in another rack use the bucket: set it to the availability zone")
 	}
 	if !v.AllowsTieredTopics() {
 		return

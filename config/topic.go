@@ -54,6 +54,8 @@ type TopicConfig struct {
 	// tiered nor left out of that backup.
 	Backup, BackedUp bool
 
+	// BucketReplication is bucket.replication.enable.
+	BucketReplication bool
 	// Strict is true for batch.validation=strict, which validates batches as thoroughly as Kafka does.
 	Strict bool
 	// DeletionPaused is the broker's log.deletion.paused, which no topic can override.
@@ -107,6 +109,7 @@ func (v *Values) Topic(overrides map[string]string) TopicConfig {
 		RemoteCopyLagMs:           num("remote.copy.lag.ms"),
 		RemoteCopyLagBytes:        num("remote.copy.lag.bytes"),
 		Backup:                    v.HasBucket() && (v.Bool("remote.backup.enable") || v.clusterBacksUp.Load()),
+		BucketReplication:         get("bucket.replication.enable").flag,
 		Strict:                    get("batch.validation").Raw == "strict",
 		DeletionPaused:            v.Bool("log.deletion.paused"),
 	}

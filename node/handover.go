@@ -43,6 +43,7 @@ func (n *Node) handOver(ctx context.Context) {
 	if !others {
 		return
 	}
+	n.partitions.EndBucketReplication(ctx)
 	n.server.EndPipelining(ctx)
 	ctx, stop := whileFewer(ctx, func() int { return ledBy(n.controller.Image(), n.id) })
 	defer stop()

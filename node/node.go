@@ -146,6 +146,7 @@ type Node struct {
 	logs       *storage.Manager
 	controller *controller.Controller
 	peers      *peer.Peers
+	relay      *peer.Relay
 	partitions *replication.Manager
 	tier       tierParts
 	groups     *runtime.Runtime[*group.Shard]
@@ -348,7 +349,7 @@ func (n *Node) serve(ctx context.Context, o Options) error {
 		Calls: n.answerCall, Access: n.access, Faults: n.faults, Failures: n.failures, Quorum: n.quorumServers(o.Config), Now: o.Now, Log: n.log, LogLevel: o.LogLevel,
 		MemoryLimit: o.MemoryLimit, Telemetry: n.telemetry, NodeLogins: n.security.nodeLogins(), Reserved: n.firstTopics.has,
 		CheckSettings: n.security.watcher.Check,
-		SourceClients: n.follow, AdminCalls: n.answerAdminCall,
+		SourceClients: n.follow, AdminCalls: n.answerAdminCall, Relay: n.relay,
 	})
 	if err != nil {
 		return err
@@ -504,7 +505,13 @@ func (n *Node) join(ctx context.Context, o Options) error {
 	if !n.quorum.broker {
 		return n.joinController(ctx, o)
 	}
-	n.peers = newPeers(o.Config, n.id, n.image, n.security.toBrokers)
+	var err error
+	n.relay, err = peer.OpenRelay(peer.RelayOptions{URL: o.Config.String("bucket.replication.url"), Broker: n.id, MemoryLimit: o.MemoryLimit, Log: n.log})
+	if err != nil {
+		return at(o.Config, "bucket.replication.url", err)
+	}
+	n.background.Go(func() { n.relay.Run(n.ctx, n.clusterID) })
+	n.peers = newPeers(o.Config, n.id, n.image, n.security.toBrokers, n.relay)
 	n.onClose(closePeers, n.peers.Close)
 	replicas := n.replicationOptions(o)
 	if err := n.openTier(o, &replicas); err != nil {

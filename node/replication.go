@@ -17,13 +17,14 @@ import (
 )
 
 // newPeers makes the way to the other brokers' inter-broker listeners.
-func newPeers(v *config.Values, id int32, image func() *metadata.Image, connect dial) *peer.Peers {
+func newPeers(v *config.Values, id int32, image func() *metadata.Image, connect dial, relay *peer.Relay) *peer.Peers {
 	listener := v.InterBrokerListener()
 	return peer.New(peer.Options{
 		ClientID:       fmt.Sprintf("broker-%d", id),
 		Address:        func(id int32) (string, bool) { return brokerAddress(image(), id, listener) },
 		Alive:          aliveIn(image),
 		Dial:           connect,
+		Relay:          relay,
 		ConnectTimeout: v.Duration("socket.connection.setup.timeout.ms"),
 		RequestTimeout: v.Duration("replica.socket.timeout.ms"),
 		MaxAnswerBytes: max(v.Int("socket.request.max.bytes"), 2*v.Int("replica.fetch.response.max.bytes")),

@@ -135,6 +135,7 @@ func (n *Node) brokerOffer(o *Options, server *broker.Metrics) service.Offer {
 				Producers: n.partitions.ProducerStats, MaxTimeout: o.Config.Duration("transaction.max.timeout.ms"), Now: o.Now,
 			},
 			metrics.Tier{Reader: n.tier.reader, Image: n.image, Copier: n.tier.copier},
+			n.relay,
 		},
 		Checks: []service.Check{{Name: "metadata", OK: n.brokerWarnings}},
 	}

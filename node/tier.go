@@ -21,8 +21,10 @@ type tierParts struct {
 
 // checkBucketURL also applies to a node that never opens the bucket, because DescribeConfigs would show keys in its URL.
 func checkBucketURL(v *config.Values) error {
-	if _, err := remote.ParseURL(v.String("remote.storage.url")); v.HasBucket() && err != nil {
-		return at(v, "remote.storage.url", err)
+	for _, key := range []string{"remote.storage.url", "bucket.replication.url"} {
+		if _, err := remote.ParseURL(v.String(key)); v.String(key) != "" && err != nil {
+			return at(v, key, err)
+		}
 	}
 	return nil
 }

@@ -85,6 +85,8 @@ type fetcher struct {
 	servedFirst PartitionID
 	// confirmed is when confirmCopies last went through the partitions.
 	confirmed time.Time
+	// collected is about when the leader stopped collecting records for the last response.
+	collected time.Time
 }
 
 // followed is one partition that a fetcher copies, in one leader epoch. All but
@@ -119,8 +121,10 @@ type fetchConfig struct {
 	maxWait, backoff                     time.Duration
 	// grows lets a partition ask for more than maxBytes, which would limit it to that many bytes in a round trip.
 	grows bool
-	// backlog says that no producer waits for the fetcher.
+	// backlog says that no producer notices if the fetcher lets requests go first.
 	backlog bool
+	// interval replaces maxWait in a fetcher that asks for the bucket, and is nil in any other.
+	interval func() time.Duration
 }
 
 // firstBackoff is the pause after the first failure; it doubles with each up to
@@ -268,7 +272,9 @@ func (f *fetcher) run(ctx context.Context) {
 		}
 		began := time.Now()
 		err := f.link.Fetch(exchange, &f.req, &f.resp)
-		f.noteDuration(time.Since(began), err)
+		took := time.Since(began)
+		f.noteDuration(took, err)
+		f.collected = began.Add(min(took, f.req.MaxWait))
 		joins := f.exchanged()
 		if err == nil {
 			err = f.resp.Err
@@ -407,7 +413,7 @@ func (f *fetcher) prepare(ctx context.Context) (exchange context.Context, wait t
 		startBehind(r.Partitions, f.servedFirst)
 	}
 	f.asked = f.requests
-	r.SessionID, r.SessionEpoch, r.MaxWait = f.session, f.epoch, f.cfg.maxWait
+	r.SessionID, r.SessionEpoch, r.MaxWait = f.session, f.epoch, f.maxWait()
 	if wait >= 0 {
 		r.MaxWait = min(r.MaxWait, max(wait, time.Millisecond)) // delayed partitions come back then
 	}
@@ -440,6 +446,7 @@ func (f *fetcher) compose(r *FetchRequest) (wait time.Duration) {
 	slices.SortFunc(r.Partitions, func(a, b FetchPosition) int { return byTopic(a.PartitionID, b.PartitionID) })
 	slices.SortFunc(r.Forgotten, byTopic)
 	r.BrokerEpoch, r.MinBytes, r.MaxBytes = f.brokerEpoch(), f.cfg.minBytes, f.cfg.responseMaxBytes
+	r.ThroughBucket = f.cfg.interval != nil
 	return wait
 }
 

@@ -418,7 +418,7 @@ func TestUnfollowWhatTheFetcherHasDropped(t *testing.T) {
 		defer fs.close()
 		parts := []*Partition{follower(t, 0), follower(t, 1)}
 		for _, p := range parts {
-			fs.follow(p, 2, 1) // an epoch that has passed
+			fs.follow(p, 2, 1, false) // an epoch that has passed
 		}
 		synctest.Wait()
 		for _, p := range parts {

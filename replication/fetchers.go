@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -87,7 +88,7 @@ func (fs *fetchers) close() {
 }
 
 // follow makes p copy from a leader in an epoch, and from nobody else.
-func (fs *fetchers) follow(p *Partition, leader, epoch int32) {
+func (fs *fetchers) follow(p *Partition, leader, epoch int32, wantsBucket bool) {
 	if fs.connect == nil {
 		return
 	}
@@ -98,6 +99,8 @@ func (fs *fetchers) follow(p *Partition, leader, epoch int32) {
 	to := fs.choose(id, leader)
 	if hasBacklog {
 		to.n += firstBacklogFetcher
+	} else if wantsBucket {
+		to.n = bucketFetcher
 	}
 	if from, ok := fs.of[id]; ok && from != to {
 		fs.leave(id, from.fetcherID)
@@ -177,6 +180,10 @@ func (fs *fetchers) start(id fetcherID) *runningFetcher {
 		minBytes: v.Int32("replica.fetch.min.bytes"), maxWait: v.Duration("replica.fetch.wait.max.ms"),
 		backoff: v.Duration("replica.fetch.backoff.ms"), grows: fs.source == nil && !v.IsSet("replica.fetch.max.bytes"),
 		backlog: fs.source != nil || id.n >= firstBacklogFetcher,
+	}
+	if id.n == bucketFetcher {
+		cfg.minBytes, cfg.maxBytes, cfg.responseMaxBytes, cfg.grows = bucketFetchBytes, bucketFetchBytes, bucketFetchBytes, false
+		cfg.interval = func() time.Duration { return bucketInterval(v) }
 	}
 	log := fs.log.With().Int32("leader", id.leader).Int32("fetcher", id.n).Logger()
 	connect := func() Leader { return fs.connect(id.leader, fmt.Sprintf("%s-fetcher-%d", fs.client, id.n)) }

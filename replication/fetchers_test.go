@@ -26,7 +26,7 @@ func TestFetchersShareThePartitionsOfALeaderEvenly(t *testing.T) {
 		for n := range c.leaders * c.fetchers * each {
 			p := follower(t, n)
 			partitions = append(partitions, p)
-			fs.follow(p, 2+n%c.leaders, 2)
+			fs.follow(p, 2+n%c.leaders, 2, false)
 		}
 		for id, f := range fs.all {
 			if f.given != each {
@@ -36,7 +36,7 @@ func TestFetchersShareThePartitionsOfALeaderEvenly(t *testing.T) {
 		}
 		before := maps.Clone(fs.of)
 		for _, p := range partitions[1:] {
-			fs.follow(p, 2+p.index%c.leaders, 3)
+			fs.follow(p, 2+p.index%c.leaders, 3, false)
 		}
 		if !maps.Equal(before, fs.of) {
 			t.Errorf("%+v: a new leader epoch moved partitions to other fetchers", c)
@@ -44,7 +44,7 @@ func TestFetchersShareThePartitionsOfALeaderEvenly(t *testing.T) {
 		moved := follower(t, 0)
 		for _, isr := range [][]int32{{2}, {2, 1}} {
 			moved.state.isr = isr
-			fs.follow(moved, 2, 3)
+			fs.follow(moved, 2, 3, false)
 			if alone := fs.all[fs.of[PartitionID{Topic: moved.id}].fetcherID].given == 1; alone != (len(isr) == 1) {
 				t.Errorf("%+v: with the ISR %v, the replica has its own fetcher: %v", c, isr, alone)
 			}

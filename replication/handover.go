@@ -74,6 +74,7 @@ func (l *leadership) advanceHandover(log *storage.Log) (drained bool) {
 	default:
 		h.active.Store(true)
 		h.end = log.LogEndOffset()
+		l.wakeIfUrgent()
 		l.continueHandoverIn(l.handoverTime())
 	}
 	return h.active.Load() && l.isDrained()

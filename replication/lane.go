@@ -418,6 +418,9 @@ func (l *lane) applyTopic(d metadata.TopicDelta, at *turn, first bool) {
 	}
 	if d.ConfigsChanged && d.Old != nil {
 		l.configure(t, at.img)
+		for p := range l.of(t) {
+			l.fetch(p, at) // bucket.replication.enable chooses the fetcher
+		}
 	}
 }
 
@@ -556,7 +559,7 @@ func moving(img *metadata.Image, part *metadata.Partition) *metadata.Partition {
 // to no process that was not granted a registration.
 func (l *lane) fetch(p *Partition, t *turn) {
 	if leader, epoch, ok := p.followsWhom(); ok && t.granted {
-		l.fetchers.follow(p, leader, epoch)
+		l.fetchers.follow(p, leader, epoch, p.wantsBucket(t.img, leader))
 	} else {
 		l.fetchers.unfollow(p)
 	}
@@ -632,6 +635,7 @@ func (l *lane) configure(t *metadata.Topic, img *metadata.Image) {
 // setConfig gives a replica what of the configuration is not its log's.
 func (l *lane) setConfig(p *Partition, cfg *config.TopicConfig) {
 	p.setMinISR(cfg.MinInsyncReplicas)
+	l.setBucketDelay(p, cfg)
 	p.throttledAsLeader.Store(throttledOn(cfg.LeaderThrottledReplicas, l.m.opts.NodeID).has(p.index))
 	p.throttledAsFollower.Store(throttledOn(cfg.FollowerThrottledReplicas, l.m.opts.NodeID).has(p.index))
 }

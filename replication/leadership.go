@@ -139,6 +139,7 @@ func (l *leadership) appended(end, bytes int64) {
 	l.progress.append(l.logEnd, bytes)
 	l.advance()
 	l.dismissDegraded()
+	l.wakeIfUrgent()
 }
 
 // advance recomputes the leader's high watermark and notifies the waiters whose bound moved since

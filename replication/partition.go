@@ -87,6 +87,9 @@ type Partition struct {
 	throttledAsLeader, throttledAsFollower atomic.Bool
 	// movingCopies is nil unless the balancer's throttle applies; see followMove.
 	movingCopies atomic.Pointer[[]*movingCopy]
+	// bucketDelay is BucketDelay, and bucketEnded is set by EndBucketReplication.
+	bucketDelay atomic.Int64
+	bucketEnded atomic.Bool
 }
 
 // environment is what a partition needs from its manager.

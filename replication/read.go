@@ -70,6 +70,8 @@ type ReadResult struct {
 	// Late means that a fetch with a later Turn came first, so this one does not count as progress.
 	// The follower may not send this position again by itself, so its session must read again.
 	Late bool
+	// Urgent means that a follower must get its records at once and directly, even if it has asked for the bucket.
+	Urgent bool
 	// Compaction is the leader's compaction state, for a follower. StartOver says why the follower has to copy the log again; nothing is
 	// read then.
 	Compaction compaction.State
@@ -165,6 +167,7 @@ func (l *leadership) readForFollower(log *storage.Log, o *ReadOptions) (res Read
 		res.dropRecords()
 		return res, err
 	}
+	res.Urgent = l.urgent()
 	if res.Slice.Len > 0 && (l.mustWait(o.ReplicaID) || l.moveMustWait(o.ReplicaID, &res)) {
 		res.Throttled = true
 		res.dropRecords()

@@ -281,6 +281,7 @@ func (p *Partition) reconsider() {
 	l.advance()
 	l.lowMoved()
 	l.inviteFollowers()
+	l.wakeIfUrgent()
 }
 
 // followsWhom is the leader that the replica copies from; not ok if it has none

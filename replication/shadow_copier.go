@@ -117,7 +117,7 @@ func (c *Copier) Route(leaderOf func(PartitionID) int32) {
 		}
 	}
 	for _, r := range routes {
-		c.routed[r.p].follow(r.p, r.leader, r.epoch)
+		c.routed[r.p].follow(r.p, r.leader, r.epoch, false)
 	}
 }
 

@@ -49,6 +49,8 @@ type FetchRequest struct {
 	Partitions []FetchPosition
 	// Forgotten leave the session.
 	Forgotten []PartitionID
+	// ThroughBucket lets the transport carry the response through a bucket.
+	ThroughBucket bool
 }
 
 // PartitionID names a partition beyond the deletion of its topic.

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/broker/internal/leaders"
+	"github.com/gregor-broker/gregor/broker/internal/relay"
 	"github.com/gregor-broker/gregor/broker/internal/wire"
 	"github.com/gregor-broker/gregor/replication"
 )
@@ -24,6 +25,7 @@ type Call struct {
 	turn               int64 // of a replica's fetch
 	maxBytes, minBytes int
 	maxWait            time.Duration
+	wish               relay.Wish
 
 	// ready are the watches of a session's partitions that have something, in the
 	// order in which they were looked at. entries and single are what a request

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/broker/internal/relay"
 	"github.com/gregor-broker/gregor/broker/internal/wire"
 	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
@@ -66,7 +67,7 @@ func (f *Call) Decode(v int16, body []byte, take func(bytes int) error) (kmsg.Re
 	} else {
 		req.Rack = ""
 	}
-	decodeFetchTags(&w, v, req)
+	f.wish = decodeFetchTags(&w, v, req)
 	if w.Failed() {
 		return nil, wire.ErrMalformed
 	}
@@ -120,9 +121,9 @@ func (r *reports) next(p *kmsg.FetchRequestTopicPartition) (state compaction.Sta
 	return state
 }
 
-// decodeFetchTags reads what stands in tags: who the replica is. As protocol.Decode
+// decodeFetchTags reads what stands in tags: who the replica is, and whether it wants the bucket. As protocol.Decode
 // it refuses a known tag that is malformed or of another version.
-func decodeFetchTags(w *protocol.WireReader, v int16, req *kmsg.FetchRequest) {
+func decodeFetchTags(w *protocol.WireReader, v int16, req *kmsg.FetchRequest) (wish relay.Wish) {
 	for n := w.TagCount(); n > 0 && !w.Failed(); n-- {
 		switch tag, body := w.Tag(); tag {
 		case 0: // the cluster's id
@@ -132,8 +133,11 @@ func decodeFetchTags(w *protocol.WireReader, v int16, req *kmsg.FetchRequest) {
 			req.ReplicaState.ID, req.ReplicaState.Epoch = body.Int32(), body.Int64()
 			body.SkipTags()
 			w.Require(v >= 15 && body.Done())
+		case relay.FetchTag:
+			wish = relay.Wish(body.Int8())
 		}
 	}
+	return wish
 }
 
 func decodeForgotten(take func(bytes int) error, w *protocol.WireReader, v int16, req *kmsg.FetchRequest) error {

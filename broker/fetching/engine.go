@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/broker/access"
+	"github.com/gregor-broker/gregor/broker/internal/relay"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -31,6 +32,8 @@ type Options struct {
 	MemoryLimit int64
 	Now         func() time.Time
 	Log         zerolog.Logger
+	// Relay carries responses to the followers that ask for the bucket. It may be nil.
+	Relay *relay.Relay
 }
 
 // Engine serves all fetches of one broker.
@@ -116,6 +119,7 @@ func (e *Engine) Serve(f *Call, from Origin) *Response {
 		f.resp.ErrorCode = kerr.FetchSessionTopicIDError.Code
 		return &f.resp
 	}
+	f.heedWish()
 	s, err := e.sessions.open(f)
 	if err != nil {
 		f.resp.ErrorCode = protocol.Code(err)
@@ -129,5 +133,8 @@ func (e *Engine) Serve(f *Call, from Origin) *Response {
 	}
 	from.ColdAsks.settle(f.resp.results)
 	f.resp.count()
+	if f.wish != 0 {
+		f.sendThroughBucket()
+	}
 	return &f.resp
 }

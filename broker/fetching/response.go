@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/broker/internal/leaders"
+	"github.com/gregor-broker/gregor/broker/internal/relay"
 	"github.com/gregor-broker/gregor/broker/internal/wire"
 	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/metadata"
@@ -26,6 +27,8 @@ type Response struct {
 	splices []wire.Splice
 	// replica tells that it goes to a follower.
 	replica bool
+	// ticket is not nil if the real response is in the bucket.
+	ticket *relay.Ticket
 }
 
 // Unmetered reports that no client's quota counts the response: it goes to
@@ -71,7 +74,7 @@ func (r *result) told() {
 
 func (r *Response) reset(version int16) {
 	r.dropResults()
-	r.FetchResponse = kmsg.FetchResponse{Version: version}
+	r.FetchResponse, r.ticket = kmsg.FetchResponse{Version: version}, nil
 }
 
 // add appends a result for a partition.
@@ -301,6 +304,9 @@ func appendFetchTags(dst []byte, p *result) []byte {
 }
 
 func (r *Response) appendTags(dst []byte) []byte {
+	if r.ticket != nil {
+		return r.ticket.AppendTag(append(dst, 1))
+	}
 	if len(r.Brokers) == 0 {
 		return append(dst, 0)
 	}

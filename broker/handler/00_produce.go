@@ -28,6 +28,8 @@ import (
 //     to make the client look for the leader.
 //   - If this broker cannot confirm that it still leads, its followers must. Then acks=0 and acks=1
 //     wait as acks=all does, but not for long.
+//   - On a topic with bucket.replication.enable, acks=1 means acks=all. Otherwise each lost leader
+//     would take half a second of acknowledged records with it.
 //   - A request to a replica that does not lead yet waits a moment for the leadership. A request to
 //     the previous leader is handed on to the new one.
 //   - A batch does not overtake one that failed on the same connection; see awaitedRetries.
@@ -88,6 +90,8 @@ type partitionPlan struct {
 	// strict is storage.AppendOptions.StrictSequence. overtakes says that awaitedRetries is the reason, and followsDeferred
 	// that an earlier batch may still fail.
 	strict, overtakes, followsDeferred bool
+	// acks is that of the request, unless the topic raises it.
+	acks int16
 	// dropped stands for the records of a deferred request.
 	dropped batchSequence
 	// checked has the records between their validation and their write.
@@ -178,6 +182,8 @@ type produceCall struct {
 	wakeups replication.Wakeups
 	// waitsSince is when the timeout of waiter began.
 	waitsSince time.Time
+	// bucketDelay is Request.BucketDelay.
+	bucketDelay time.Duration
 	// handedOn says that the request comes from the previous leader.
 	handedOn bool
 	news     leaders.Wait
@@ -202,7 +208,7 @@ func (c *produceCall) reset() {
 	clear(c.plan)
 	c.plan = c.plan[:0]
 	c.waiter.Reset()
-	c.resp.failed = nil
+	c.resp.failed, c.bucketDelay = nil, 0
 }
 
 // gateProduce checks every batch for transactions, whatever the request claims (CVE-2018-17196). It

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/broker/faults"
 	"github.com/gregor-broker/gregor/broker/fetching"
+	"github.com/gregor-broker/gregor/broker/internal/relay"
 	"github.com/gregor-broker/gregor/broker/telemetry"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/coordinator/group"
@@ -57,6 +58,8 @@ type Broker struct {
 	HandedOn *HandedOn
 	// Peers reaches other brokers; nil where there are none.
 	Peers driver.Peers
+	// Relay carries Fetch responses to the followers that ask for the bucket. It may be nil.
+	Relay *relay.Relay
 	// Quorum is the controllers that keep the metadata; nil where that is not
 	// known.
 	Quorum Quorum
@@ -249,7 +252,7 @@ func complete(b Broker) (*Broker, error) {
 	b.interBroker = b.Config.InterBrokerListener()
 	b.fetches = fetching.New(fetching.Options{
 		Image: b.Cluster.Image, Partitions: b.Partitions, NodeID: b.NodeID, MaxBytes: b.fetchMaxBytes, Now: b.Now, Log: b.Log,
-		SessionSlots: b.Config.Int("max.incremental.fetch.session.cache.slots"), MemoryLimit: b.MemoryLimit,
+		SessionSlots: b.Config.Int("max.incremental.fetch.session.cache.slots"), MemoryLimit: b.MemoryLimit, Relay: b.Relay,
 	})
 	rows := apis()
 	if err := checkGates(rows); err != nil {

@@ -64,13 +64,16 @@ func (r *Request) leavePipeline() {
 		r.Pipeline.Drain()
 		r.Resume()
 	}
-	r.Pipeline = nil
+	r.Pipeline, r.BucketPipeline = nil, nil
 }
 
 func (r *Request) followsDeferred() bool { return r.Pipeline != nil && r.Pipeline.Pending() }
 
 // Deferred reports that the response which Handle returned is incomplete until Finish.
 func (r *Request) Deferred() bool { return r.deferred != nil }
+
+// BucketDelay is the longest replication.Partition.BucketDelay of the partitions that the request writes to.
+func (r *Request) BucketDelay() time.Duration { return r.produce.bucketDelay }
 
 // Ready reports whether Finish would return at once.
 func (r *Request) Ready() bool { return r.deferred.decided() }

@@ -111,7 +111,10 @@ func (w *partitionPlan) check(b *Broker, opts replication.AppendOptions) {
 	if w.err = refuseRecords(w.rec.Records, opts.Acks); w.err != nil {
 		return
 	}
-	opts.Verify, opts.Guard, opts.StrictSequence = w.verify, w.guard, w.strict
+	if w.acks = opts.Acks; w.acks == 1 && w.p.BucketDelay() > 0 {
+		w.acks = -1
+	}
+	opts.Acks, opts.Verify, opts.Guard, opts.StrictSequence = w.acks, w.verify, w.guard, w.strict
 	w.checked, w.err = w.p.Check(w.rec.Records, opts)
 }
 
@@ -156,8 +159,9 @@ func (c *produceCall) afterAppend(b *Broker, r *Request, w *partitionPlan, opts 
 // route chooses the step that follows the outcome of an append.
 func (c *produceCall) route(b *Broker, r *Request, w *partitionPlan) {
 	switch {
-	case w.err == nil && (c.req.Acks == -1 || w.appended.NeedsConfirmation()):
+	case w.err == nil && (w.acks == -1 || w.appended.NeedsConfirmation()):
 		w.step, w.wait = stepAwait, c.waiter.AddAppended(w.appended)
+		c.bucketDelay = max(c.bucketDelay, w.p.BucketDelay())
 	case w.err == nil:
 		w.step = stepAnswer
 	case c.toHandOn(b, r, w.p, w.err):

@@ -61,6 +61,9 @@ func (c *produceCall) toHandOn(b *Broker, r *Request, p *replication.Partition, 
 		r.Header.ClientID == adminClientID || !errors.Is(err, kerr.NotLeaderForPartition) {
 		return false
 	}
+	if p.BucketDelay() > 0 {
+		p.SendAway() // the new leader would need longer than the client's retry
+	}
 	_, ok := p.Successor(handOnFor)
 	return ok
 }

@@ -32,7 +32,10 @@ func (c *produceCall) awaitReplicas(b *Broker, r *Request) (deferred bool) {
 	if !c.waiter.Decided() {
 		c.waitsSince = time.Now()
 	}
-	if r.Pipeline != nil && !c.mayDefer(r.Pipeline.Patience()) {
+	if r.Pipeline == nil && c.bucketDelay > 0 {
+		r.Pipeline = r.BucketPipeline
+	}
+	if r.Pipeline != nil && !c.mayDefer(r.Pipeline) {
 		r.leavePipeline()
 	}
 	if !c.has(stepAwait) && !r.followsDeferred() {
@@ -47,7 +50,7 @@ func (c *produceCall) awaitReplicas(b *Broker, r *Request) (deferred bool) {
 		if w.step != stepAwait {
 			continue
 		}
-		switch w.err = c.outcome(w.wait); {
+		switch w.err = c.outcome(w); {
 		case w.err == nil || !c.toHandOn(b, r, w.p, w.err):
 			w.step = stepAnswer
 		case resendable(w.rec.Records):
@@ -62,17 +65,17 @@ func (c *produceCall) awaitReplicas(b *Broker, r *Request) (deferred bool) {
 // mayDefer reports whether each batch was rejected, or appended by a leader that is not about to be replaced. A change of leader leaves
 // every deferred request in doubt, and none of them can be handed on. The followers must also keep up: if they do not, more
 // requests in flight only add to their lag, until they leave the ISR.
-func (c *produceCall) mayDefer(patience time.Duration) bool {
+func (c *produceCall) mayDefer(pipeline Pipeline) bool {
 	for i := range c.plan {
 		w := &c.plan[i]
-		if w.step == stepRefuse && !namesRecords(w.err) {
+		if w.step == stepAnswer || w.step == stepRefuse && !namesRecords(w.err) {
 			continue
 		}
-		if w.step != stepAwait || w.appended.NeedsConfirmation() || !w.appended.FollowersKeepUp(patience) {
+		if w.step != stepAwait || w.appended.NeedsConfirmation() || !w.appended.FollowersKeepUp(pipeline.Patience()+w.p.BucketDelay()) {
 			return false
 		}
 	}
-	return len(c.plan) > 0 && c.req.Acks == -1 && !c.handedOn
+	return len(c.plan) > 0 && c.req.Acks != 0 && !c.handedOn
 }
 
 // namesRecords reports whether a rejection lists single records, which takes more memory than a deferred request has.
@@ -88,10 +91,14 @@ func (c *produceCall) syncsDuringWait(r *Request) bool {
 }
 
 func (c *produceCall) timeout() time.Duration {
-	if c.req.Acks != -1 {
-		return replication.ConfirmWithin
+	asked := time.Duration(c.req.TimeoutMillis) * time.Millisecond
+	switch {
+	case c.req.Acks == -1:
+		return asked
+	case c.req.Acks == 1 && c.bucketDelay > 0:
+		return max(asked, c.bucketDelay) // the client did not expect its timeout to matter
 	}
-	return time.Duration(c.req.TimeoutMillis) * time.Millisecond
+	return replication.ConfirmWithin + c.bucketDelay
 }
 
 // dropRecords lets go of the frame, and keeps what the response and awaitedRetries need of each batch.
@@ -118,7 +125,7 @@ func (c *produceCall) respondDeferred(b *Broker, r *Request) kmsg.Response {
 		if w.step != stepAwait {
 			continue
 		}
-		if w.step, w.err = stepAnswer, c.outcome(w.wait); errors.Is(w.err, kerr.NotLeaderForPartition) {
+		if w.step, w.err = stepAnswer, c.outcome(w); errors.Is(w.err, kerr.NotLeaderForPartition) {
 			w.p.SendAway() // a later batch that is handed on would overtake the retry of this one
 		}
 	}
@@ -127,10 +134,10 @@ func (c *produceCall) respondDeferred(b *Broker, r *Request) kmsg.Response {
 }
 
 // outcome returns a partition's result after the wait.
-func (c *produceCall) outcome(part int) error {
-	err := c.waiter.Err(part)
+func (c *produceCall) outcome(w *partitionPlan) error {
+	err := c.waiter.Err(w.wait)
 	switch {
-	case c.req.Acks == -1:
+	case w.acks == -1:
 		return err
 	case errors.Is(err, kerr.NotEnoughReplicasAfterAppend):
 		return nil // it asked for one

@@ -43,6 +43,8 @@ type Request struct {
 	Client Client
 	// Pipeline is nil unless the request may be deferred. If it is nil, all earlier requests of the connection have their responses.
 	Pipeline Pipeline
+	// BucketPipeline stands in for a nil Pipeline if the request writes to a topic with bucket.replication.enable. It may be nil.
+	BucketPipeline Pipeline
 
 	// deferred is what Finish waits for.
 	deferred commitWait
@@ -163,7 +165,7 @@ func (r *Request) Release() {
 	}
 	r.Header, r.Body, r.Conn, r.Ctx, r.Draining = protocol.Header{}, nil, nil, nil, nil
 	r.Mutations, r.Reads, r.Memory, r.Polls, r.Clock, r.Client, r.Principal = nil, nil, nil, nil, nil, nil, auth.Principal{}
-	r.Pipeline, r.deferred = nil, nil
+	r.Pipeline, r.BucketPipeline, r.deferred = nil, nil, nil
 	if r.pool != nil {
 		r.pool.Put(r)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/broker/internal/relay"
 	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -20,8 +21,11 @@ import (
 type Leader struct {
 	conn *Conn
 	req  kmsg.FetchRequest
-	// tagged wraps req when a partition has a compaction state.
+	// tagged wraps req when a partition has a compaction state, or the request has a wish.
 	tagged taggedFetch
+	// wish is that of the last request, and ticket that of its response or nil.
+	wish   relay.Wish
+	ticket *relay.Ticket
 	// buf holds the last answer; small counts the answers in a row that would
 	// have fitted into much less.
 	buf   []byte
@@ -59,7 +63,11 @@ func (l *Leader) Close() {
 // Fetch implements replication.Leader. It copies no records and allocates
 // nothing per partition once its memory has grown to fit the responses.
 func (l *Leader) Fetch(ctx context.Context, req *replication.FetchRequest, resp *replication.FetchResponse) error {
-	l.conn.expect(req.MaxWait)
+	wait := req.MaxWait
+	if l.wish = l.wishFor(req); l.wish == relay.Wanted {
+		wait += relay.TransferTime // a slow upload is no broken link
+	}
+	l.conn.expect(wait)
 	frame, err := l.conn.Do(ctx, l.encode(req), l.buf[:0])
 	l.conn.settle(ctx, err)
 	if err != nil {
@@ -73,6 +81,9 @@ func (l *Leader) Fetch(ctx context.Context, req *replication.FetchRequest, resp 
 	if err != nil {
 		l.conn.Close()
 		return fmt.Errorf("fetch from broker %d: %w", l.conn.id, err)
+	}
+	if l.ticket != nil {
+		return l.download(ctx, resp)
 	}
 	return nil
 }
@@ -105,6 +116,10 @@ func (l *Leader) encode(req *replication.FetchRequest) kmsg.Request {
 	r.ReplicaState.ID, r.ReplicaState.Epoch = req.ReplicaID, req.BrokerEpoch
 	r.MaxWaitMillis = int32(req.MaxWait.Milliseconds())
 	r.MinBytes, r.MaxBytes = req.MinBytes, req.MaxBytes
+	if l.wish != 0 {
+		o := &l.conn.peers.opts
+		r.MaxBytes = int32(min(int(r.MaxBytes), int(o.Relay.ResponseBytes()), o.MaxAnswerBytes/2))
+	}
 	r.SessionID, r.SessionEpoch = req.SessionID, req.SessionEpoch
 	for i := range req.Partitions {
 		p := &req.Partitions[i]
@@ -132,8 +147,8 @@ func (l *Leader) encode(req *replication.FetchRequest) kmsg.Request {
 	r.Topics, r.ForgottenTopics = topics, forgotten
 	if l.consumer != nil {
 		l.consumer.adapt(r)
-	} else if slices.ContainsFunc(req.Partitions, hasCompactionState) {
-		l.tagged = taggedFetch{r, req.Partitions}
+	} else if l.wish != 0 || slices.ContainsFunc(req.Partitions, hasCompactionState) {
+		l.tagged = taggedFetch{r, req.Partitions, l.wish}
 		return &l.tagged
 	}
 	return r
@@ -178,7 +193,14 @@ func (l *Leader) decode(body []byte, resp *replication.FetchResponse) error {
 		}
 		w.SkipTags()
 	}
-	w.SkipTags()
+	l.ticket = nil
+	for n := w.TagCount(); n > 0 && !w.Failed(); n-- {
+		if tag, body := w.Tag(); tag == relay.FetchTag {
+			var ok bool
+			l.ticket, ok = relay.ParseTicket(body.Rest())
+			w.Require(ok && l.wish == relay.Wanted)
+		}
+	}
 	if w.Failed() {
 		return errShort
 	}

@@ -5,16 +5,18 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/broker/internal/relay"
 	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/replication"
 )
 
-// taggedFetch is a follower's Fetch request with the compaction states of its partitions. It encodes FetchVersion by hand, because
+// taggedFetch is a follower's Fetch request with gregor's own tagged fields. It encodes FetchVersion by hand, because
 // kmsg allocates for each unknown tagged field, and every commit of offsets causes such a request.
 type taggedFetch struct {
 	*kmsg.FetchRequest
 	// positions are in the order of the request's partitions.
 	positions []replication.FetchPosition
+	wish      relay.Wish
 }
 
 func hasCompactionState(p replication.FetchPosition) bool { return p.Compaction != compaction.State{} }
@@ -47,8 +49,14 @@ func (r *taggedFetch) AppendTo(dst []byte) []byte {
 	}
 	dst = appendCount(dst, 0) // no rack
 	const replicaStateTag, replicaStateSize = 1, 4 + 8 + 1
+	tagCount := len(dst)
 	dst = appendInt32s(append(dst, 1, replicaStateTag, replicaStateSize), r.ReplicaState.ID)
-	return append(be.AppendUint64(dst, uint64(r.ReplicaState.Epoch)), noTags)
+	dst = append(be.AppendUint64(dst, uint64(r.ReplicaState.Epoch)), noTags)
+	if r.wish != 0 {
+		dst[tagCount]++
+		dst = append(binary.AppendUvarint(dst, relay.FetchTag), 1, byte(r.wish))
+	}
+	return dst
 }
 
 const noTags = 0

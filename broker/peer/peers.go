@@ -48,6 +48,8 @@ type Options struct {
 	// More are kept for IdleTime: as many as there were requests at a time. Default 10s.
 	MaxIdle  int
 	IdleTime time.Duration
+	// Relay downloads the Fetch responses that come through a bucket. It may be nil.
+	Relay *Relay
 }
 
 func (o Options) withDefaults() Options {

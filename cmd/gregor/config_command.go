@@ -109,7 +109,7 @@ func settings(v *config.Values, onlySet bool) []settingRow {
 
 // isRejectedBucketURL recognizes a value that may have keys in it, which a valid URL cannot.
 func isRejectedBucketURL(key, value string) bool {
-	if key != "remote.storage.url" || value == "" {
+	if key != "remote.storage.url" && key != "bucket.replication.url" || value == "" {
 		return false
 	}
 	_, err := remote.ParseURL(value)

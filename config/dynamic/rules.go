@@ -20,7 +20,10 @@ func Rules(v *config.Values) metadata.ConfigRules {
 		Validate: func(r metadata.ConfigResource, configs map[string]string, changed []string) error {
 			switch r.Type {
 			case metadata.ConfigTopic:
-				return checkTopicConfigs(v, configs)
+				if err := checkTopicConfigs(v, configs); err != nil || !slices.Contains(changed, "bucket.replication.enable") {
+					return err
+				}
+				return checkBucketReplication(v, r.Name, configs)
 			case metadata.ConfigBroker:
 				return checkBrokerConfigs(v, r.Name == "", configs, changed)
 			case metadata.ConfigGroup:
@@ -102,6 +105,17 @@ func checkTopicConfigs(v *config.Values, configs map[string]string) error {
 	}
 	if c.RemoteStorage {
 		return v.CheckTiered(c)
+	}
+	return nil
+}
+
+func checkBucketReplication(v *config.Values, topic string, configs map[string]string) error {
+	switch {
+	case !v.Topic(configs).BucketReplication:
+	case metadata.IsInternal(topic) || topic == metadata.SchemasTopic:
+		return fmt.Errorf("bucket.replication.enable is not allowed for the internal topic %s, whose writes must be fast.", topic)
+	case v.String("bucket.replication.url") == "":
+		return fmt.Errorf("bucket.replication.enable needs bucket.replication.url on all nodes, and node %d lacks it.", v.NodeID())
 	}
 	return nil
 }

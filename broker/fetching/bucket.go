@@ -1,0 +1,72 @@
+package fetching
+
+import (
+	"bytes"
+	"io"
+
+	"github.com/gregor-broker/gregor/broker/internal/relay"
+	"github.com/gregor-broker/gregor/storage"
+)
+
+// This file is the leader's side of replication through a bucket: rules B4 to B6 of docs/guarantees.md.
+
+// heedWish drops a wish that does not count. A follower collects records for an interval only to make an upload worth its price,
+// so without the bucket it gets them at once.
+func (f *Call) heedWish() {
+	switch {
+	case f.wish == 0 || !f.resp.replica || f.engine.Relay == nil:
+		f.wish = 0
+	case f.wish != relay.Wanted || !f.engine.Relay.Usable():
+		f.wish, f.minBytes = relay.Unavailable, 1
+	}
+}
+
+// sendThroughBucket replaces the complete response with a ticket, unless the response has to go directly. It holds no lock.
+func (f *Call) sendThroughBucket() {
+	records, behind, urgent := 0, f.full, f.maxWait <= 0 // a fetcher asks for no wait when it begins to follow a partition
+	for i := range f.resp.results {
+		res := &f.resp.results[i]
+		records += res.Slice.Len
+		behind = behind || res.Slice.More || res.Slice.There > int64(res.Slice.Len)
+		urgent = urgent || res.Urgent
+	}
+	var path relay.Path
+	switch {
+	case f.wish != relay.Wanted:
+		path = relay.Failed
+	case urgent:
+		path = relay.Urgent
+	case behind:
+		path = relay.Behind
+	case !relay.WorthUploading(records):
+		path = relay.Small
+	default:
+		body, size := f.resp.bodyReader()
+		f.from.Pause()
+		f.resp.ticket, path = f.engine.Relay.Put(f.from.Draining, body, size)
+		f.from.Resume()
+	}
+	if f.engine.Relay.Count(path, records); f.resp.ticket != nil {
+		f.empty()
+	}
+}
+
+// bodyReader returns the encoded body with its records. Unlike AppendTo, it fails for records that cannot be read.
+func (r *Response) bodyReader() (body io.Reader, size int) {
+	headers, at := r.appendBody(make([]byte, 0, r.SizeHint()), 0), 0
+	pieces := make([]io.Reader, 0, 2*len(r.splices)+1)
+	for _, s := range r.splices {
+		pieces = append(pieces, bytes.NewReader(headers[at:s.At]), io.NewSectionReader(sliceReader{s.Slice}, 0, int64(s.Slice.Len)))
+		at, size = s.At, size+s.Slice.Len
+	}
+	return io.MultiReader(append(pieces, bytes.NewReader(headers[at:]))...), size + len(headers)
+}
+
+type sliceReader struct{ *storage.Slice }
+
+func (s sliceReader) ReadAt(p []byte, at int64) (int, error) {
+	if err := s.Fill(p, int(at)); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}

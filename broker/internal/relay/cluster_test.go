@@ -1,0 +1,316 @@
+package relay_test
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+const enable = "bucket.replication.enable"
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// zones is a cluster of three brokers in three racks. Broker 1 leads the topic "t", which replicates through the bucket.
+type zones struct {
+	*clustertest.Cluster
+	t      *testing.T
+	bucket *remote.Faulty
+	admin  *kadm.Client
+	sent   uint64
+}
+
+func withZones(t *testing.T, settings []string, test func(*testing.T, *zones)) {
+	synctest.Test(t, func(t *testing.T) {
+		z := &zones{t: t, bucket: remote.NewFaulty(remote.NewMemory())}
+		z.bucket.SetLatency(100 * time.Millisecond)
+		url, withdraw := remote.Publish("zones", z.bucket)
+		defer withdraw()
+		z.Cluster = clustertest.New(t, clustertest.Options{Settings: append(settings, "min.insync.replicas=2", "balancer.mode=off", "bucket.replication.url="+url)})
+		for id := range int32(3) {
+			z.start(id + 1)
+		}
+		z.admin = kadm.NewClient(z.Client())
+		z.create("t", "true")
+		time.Sleep(2 * time.Second)
+		test(t, z)
+	})
+}
+
+func (z *zones) start(id int32, settings ...string) {
+	z.Start(id, append([]string{fmt.Sprint("broker.rack=zone-", id)}, settings...)...)
+}
+
+func (z *zones) create(topic, enabled string) {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics = []kmsg.CreateTopicsRequestTopic{{
+		Topic: topic, NumPartitions: -1, ReplicationFactor: -1, Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: enable, Value: &enabled}},
+		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2, 3}}},
+	}}
+	must(0, kerr.ErrorForCode(must(req.RequestWith(z.t.Context(), z.Client())).Topics[0].ErrorCode))
+}
+
+func (z *zones) set(topic, key, value string) error {
+	return must(z.admin.AlterTopicConfigs(z.t.Context(), []kadm.AlterConfig{{Name: key, Value: &value}}, topic))[0].Err
+}
+
+func (z *zones) awaitFullISR() {
+	z.Eventually("the ISR", func() error {
+		if p := z.Image().Topic("t").Partitions[0]; len(p.ISR) != 3 {
+			return fmt.Errorf("%+v", p)
+		}
+		return nil
+	})
+	time.Sleep(time.Second)
+}
+
+// likeLibrdkafka is a producer with many requests in flight, whose retries would write duplicates.
+var likeLibrdkafka = []kgo.Opt{kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(1000)}
+
+// write sends 40 numbered records of 32 KiB each second, and returns the shortest and the longest wait for an acknowledgement.
+func (z *zones) write(d time.Duration, opts ...kgo.Opt) (shortest, longest time.Duration) {
+	client := z.Client(append([]kgo.Opt{kgo.DefaultProduceTopic("t"), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression())}, opts...)...)
+	next := func(size int) *kgo.Record {
+		z.sent++
+		return kgo.SliceRecord(binary.BigEndian.AppendUint64(make([]byte, 0, size), z.sent)[:size])
+	}
+	must(client.ProduceSync(z.t.Context(), next(8)).First()) // franz-go has one request in flight until the first response
+	shortest = time.Hour
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(25 * time.Millisecond) {
+		began := time.Now()
+		client.Produce(z.t.Context(), next(32<<10), func(_ *kgo.Record, err error) {
+			if shortest, longest = min(shortest, time.Since(began)), max(longest, time.Since(began)); err != nil {
+				z.t.Error(err)
+			}
+		})
+	}
+	must(0, client.Flush(z.t.Context()))
+	return shortest, longest
+}
+
+// writeDuring lets something happen in the middle of write, and returns the longest wait.
+func (z *zones) writeDuring(event func(), opts ...kgo.Opt) (longest time.Duration) {
+	var writing sync.WaitGroup
+	writing.Go(func() { _, longest = z.write(4*time.Second, opts...) })
+	synctest.Wait()
+	time.Sleep(1510 * time.Millisecond)
+	event()
+	writing.Wait()
+	return longest
+}
+
+// bytes is what broker 1 has sent on a path.
+func (z *zones) bytes(path string) int {
+	resp := must(z.HTTP().Get("http://" + z.Node(1).HTTPAddr() + "/metrics"))
+	defer resp.Body.Close()
+	match := regexp.MustCompile(`gregor_bucket_replication_bytes_total\{path="` + path + `"\} (.*)`).FindSubmatch(must(io.ReadAll(resp.Body)))
+	return int(must(strconv.ParseFloat(string(match[1]), 64)))
+}
+
+// verify checks that the topic has each record once and in order, that the replicas are equal, and that the bucket becomes empty.
+func (z *zones) verify() {
+	z.t.Helper()
+	z.bucket.SetRule(nil)
+	z.awaitFullISR()
+	if end := must(z.admin.ListEndOffsets(z.t.Context(), "t"))["t"][0].Offset; end != int64(z.sent) {
+		z.t.Fatalf("%d records, want %d", end, z.sent)
+	}
+	consumer := z.Client(kgo.ConsumeTopics("t"))
+	for n := uint64(0); n < z.sent; {
+		for r := range consumer.PollFetches(z.t.Context()).RecordsAll() {
+			if n++; binary.BigEndian.Uint64(r.Value) != n {
+				z.t.Fatalf("record %d is in place %d", binary.BigEndian.Uint64(r.Value), n)
+			}
+		}
+	}
+	segment := func(id int32) []byte {
+		file := must(z.Disk(id).Open(clustertest.LogDir + "/t-0/00000000000000000000.log"))
+		defer file.Close()
+		return must(io.ReadAll(io.NewSectionReader(file, 0, 1<<30)))
+	}
+	if !bytes.Equal(segment(1), segment(2)) || !bytes.Equal(segment(1), segment(3)) {
+		z.t.Error("the replicas differ")
+	}
+	time.Sleep(3 * time.Minute)
+	if left := must(z.bucket.List(z.t.Context(), "", "", 10)); len(left) > 0 {
+		z.t.Errorf("the bucket still has %v", left)
+	}
+}
+
+func TestRecordsTravelThroughTheBucket(t *testing.T) {
+	for _, pipelining := range []string{"true", "false"} {
+		for _, acks := range []kgo.Acks{kgo.AllISRAcks(), kgo.LeaderAck()} {
+			withZones(t, []string{"request.pipelining.enable=" + pipelining}, func(t *testing.T, z *zones) {
+				puts := z.bucket.Count(remote.OpPut)
+				shortest, longest := z.write(3*time.Second, append(likeLibrdkafka, kgo.RequiredAcks(acks))...)
+				if shortest < 200*time.Millisecond || longest > 460*time.Millisecond {
+					t.Errorf("pipelining %s, acks %v: waits from %v to %v, want two calls and at most an interval", pipelining, acks, shortest, longest)
+				}
+				if puts = z.bucket.Count(remote.OpPut) - puts; puts > 2*13 || z.bytes("bucket") < 2*110*32<<10 {
+					t.Errorf("%d bytes in %d uploads", z.bytes("bucket"), puts)
+				}
+				z.verify()
+			})
+		}
+	}
+}
+
+func TestWritesContinueWhenTheBucketFails(t *testing.T) {
+	for op, faults := range map[remote.Op][]remote.Fault{
+		remote.OpPut: {remote.NoAnswer, remote.Full, remote.NotStored, remote.ResponseLost},
+		remote.OpGet: {remote.NoAnswer, remote.Unavailable, remote.ShortRange, remote.Damaged},
+	} {
+		for _, fault := range faults {
+			withZones(t, nil, func(t *testing.T, z *zones) {
+				before := z.Image().Topic("t").Partitions[0].PartitionEpoch
+				longest := z.writeDuring(func() {
+					z.bucket.SetRule(func(c remote.Call) remote.Fault { return map[remote.Op]remote.Fault{op: fault}[c.Op] })
+				}, likeLibrdkafka...)
+				if _, later := z.write(time.Second); longest > 1500*time.Millisecond || later > 10*time.Millisecond || z.bytes("failed") == 0 {
+					t.Errorf("%v, fault %d: waits of %v and later %v, and %d bytes count as failed", op, fault, longest, later, z.bytes("failed"))
+				}
+				z.verify()
+				through := z.bytes("bucket")
+				if z.write(time.Second, likeLibrdkafka...); z.bytes("bucket") == through || z.Image().Topic("t").Partitions[0].PartitionEpoch != before {
+					t.Errorf("%v, fault %d: the bucket is not used again, or the ISR has changed", op, fault)
+				}
+			})
+		}
+	}
+}
+
+func TestASlowBucketIsNoBrokenLink(t *testing.T) {
+	withZones(t, nil, func(t *testing.T, z *zones) {
+		before := z.Image().Topic("t").Partitions[0].PartitionEpoch
+		z.bucket.SetLatency(990 * time.Millisecond)
+		_, longest := z.write(12*time.Second, likeLibrdkafka...)
+		if p := z.Image().Topic("t").Partitions[0]; p.PartitionEpoch != before || z.bytes("failed")+z.bytes("urgent") > 0 || longest > 4*time.Second {
+			t.Errorf("%+v, with waits of %v, %d failed and %d urgent bytes", p, longest, z.bytes("failed"), z.bytes("urgent"))
+		}
+	})
+}
+
+// As on any topic, the one request that is being replicated at the change may be written twice.
+func TestPlannedLeaderChangesDoNotRepeatWhatIsInTheBucket(t *testing.T) {
+	for _, interval := range []string{"250", "700"} {
+		withZones(t, []string{"bucket.replication.interval.ms=" + interval}, func(t *testing.T, z *zones) {
+			change := func(what string, event func()) {
+				longest := z.writeDuring(event, likeLibrdkafka...)
+				end := uint64(must(z.admin.ListEndOffsets(t.Context(), "t"))["t"][0].Offset)
+				if p := z.Image().Topic("t").Partitions[0]; end < z.sent || end > z.sent+1 || p.Leader != 2 {
+					t.Errorf("%s, interval %s: %d records, want %d; waits of %v; broker %d leads", what, interval, end, z.sent, longest, p.Leader)
+				}
+				z.sent = end
+			}
+			z.Stop(2)
+			z.start(2, "broker.rack=zone-1") // the next leader has the records long before they are committed
+			z.awaitFullISR()
+			change("a shutdown", func() { z.Stop(1) })
+			z.start(1)
+			z.awaitFullISR()
+			must(z.admin.ElectLeaders(t.Context(), kadm.ElectPreferredReplica, nil))
+			z.awaitFullISR()
+			change("a reassignment", func() {
+				must(z.admin.AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"t": {0: {2, 3}}}))
+			})
+		})
+	}
+}
+
+func TestAKilledBrokerLosesNothing(t *testing.T) {
+	for _, id := range []int32{1, 2} {
+		withZones(t, nil, func(_ *testing.T, z *zones) {
+			z.writeDuring(func() { z.Kill(id) })
+			z.start(id)
+			z.verify()
+		})
+	}
+}
+
+func TestTheSettingCanChangeDuringWrites(t *testing.T) {
+	withZones(t, nil, func(t *testing.T, z *zones) {
+		for _, value := range []string{"false", "true"} {
+			z.writeDuring(func() { must(0, z.set("t", enable, value)) }, likeLibrdkafka...)
+			before := z.bytes("bucket")
+			if _, longest := z.write(time.Second, likeLibrdkafka...); z.bytes("bucket") > before != (value == "true") || longest > 10*time.Millisecond != (value == "true") {
+				t.Errorf("%s: %d bytes through the bucket, and waits of %v", value, z.bytes("bucket")-before, longest)
+			}
+		}
+		z.verify()
+	})
+}
+
+func TestWhatReplicatesDirectly(t *testing.T) {
+	withZones(t, nil, func(t *testing.T, z *zones) {
+		z.create("plain", "false")
+		z.writeDuring(func() {
+			client := z.Client(kgo.DefaultProduceTopic("plain"), kgo.ProducerLinger(0))
+			must(client.ProduceSync(t.Context(), kgo.StringRecord("v")).First())
+			began := time.Now()
+			if must(client.ProduceSync(t.Context(), kgo.StringRecord("v")).First()); time.Since(began) > 10*time.Millisecond {
+				t.Errorf("another topic waited %v", time.Since(began))
+			}
+		})
+		direct := func(what, path string, do func()) {
+			through, counted := z.bytes("bucket"), z.bytes(path)
+			if do(); z.bytes("bucket") != through || path != "bucket" && z.bytes(path) == counted {
+				t.Errorf("%s: %d bytes through the bucket, and %d %s", what, z.bytes("bucket")-through, z.bytes(path)-counted, path)
+			}
+		}
+		direct("a small response", "small", func() { z.write(100 * time.Millisecond) })
+		z.Stop(3)
+		z.write(time.Second)
+		direct("a replica that catches up", "bucket", func() { z.start(3); z.awaitFullISR() })
+
+		must(0, z.set("t", "segment.bytes", "1048576"))
+		if z.write(3*time.Second, likeLibrdkafka...); z.bytes("behind") == 0 {
+			t.Error("no response that ends with its segment went directly")
+		}
+		z.Stop(3)
+		z.start(3, "broker.rack=zone-1")
+		z.Stop(2)
+		z.start(2, "bucket.replication.url=")
+		z.awaitFullISR()
+		direct("one follower in the same rack, and one without the URL", "failed", func() { z.write(time.Second, likeLibrdkafka...) })
+	})
+}
+
+func TestWhereTheSettingIsRejected(t *testing.T) {
+	withZones(t, nil, func(t *testing.T, z *zones) {
+		z.admin.FindGroupCoordinators(t.Context(), "g")
+		if err := z.set("__consumer_offsets", enable, "true"); !errors.Is(err, kerr.InvalidConfig) {
+			t.Errorf("an internal topic: %v", err)
+		}
+		z.create("plain", "false")
+		for _, id := range z.Running() {
+			z.Stop(id)
+			z.start(id, "bucket.replication.url=")
+		}
+		if err := z.set("plain", enable, "true"); !errors.Is(err, kerr.InvalidConfig) {
+			t.Errorf("without the URL: %v", err)
+		}
+		if err := errors.Join(z.set("t", "retention.ms", "1000"), z.set("t", enable, "false")); err != nil {
+			t.Errorf("a topic that has outlived the URL: %v", err)
+		}
+	})
+}

@@ -1,0 +1,160 @@
+// Package relay carries a leader's Fetch responses to a follower through a bucket, because clouds charge for traffic between
+// availability zones but not for traffic to a bucket. The package knows nothing of partitions. docs/guarantees.md has its rules,
+// B1 to B8.
+//
+// Nothing in the bucket is durable, and no call is retried. Whenever Put or Get fails, the caller replicates directly.
+// All methods are safe for concurrent use. Run owns the goroutines that test the bucket and that delete old objects.
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+const (
+	// TransferTime is how long an upload may take, and so may a download.
+	TransferTime = time.Second
+	// backgroundTime limits a call for which no producer waits.
+	backgroundTime = 10 * time.Second
+
+	// The pause before the next test of the bucket doubles with each failure, unless the bucket has worked for provenAfter.
+	firstPause, longestPause = time.Second, time.Minute
+	provenAfter              = 10 * time.Second
+
+	// mostMemory is for all uploads together. A response may take an eighth of it.
+	mostMemory = 256 << 20
+)
+
+var (
+	errNoURL    = errors.New("bucket.replication.url is not set")
+	errUntested = errors.New("the bucket has not been tested yet")
+)
+
+// Options configure a Relay.
+type Options struct {
+	// URL is bucket.replication.url. If it is empty, the relay only counts the bytes that have missed the bucket.
+	URL    string
+	Broker int32
+	// MemoryLimit is the memory of the process, or 0 if it is not known.
+	MemoryLimit int64
+	Log         zerolog.Logger
+}
+
+// Relay is one broker's access to the bucket, as leader and as follower.
+type Relay struct {
+	o Options
+	// Both stores are the same bucket. A store limits its concurrent calls, and an upload must not wait for the cleanup.
+	transfers, cleanup remote.Store
+	// prefix is set before the bucket becomes usable.
+	prefix string
+
+	// problem is nil while the bucket is in use. The call that ends this state signals failed.
+	problem atomic.Pointer[error]
+	failed  chan struct{}
+
+	memory    int64
+	uploading atomic.Int64
+	metrics
+}
+
+// Open does no I/O. The relay is not usable before Run has tested the bucket.
+func Open(o Options) (r *Relay, err error) {
+	r = &Relay{o: o, failed: make(chan struct{}, 1), memory: mostMemory, metrics: newMetrics()}
+	if o.MemoryLimit > 0 {
+		r.memory = min(mostMemory, o.MemoryLimit/8)
+	}
+	if o.URL == "" {
+		r.problem.Store(&errNoURL)
+		return r, nil
+	}
+	r.problem.Store(&errUntested)
+	if r.transfers, err = remote.OpenWithoutRetries(o.URL, nil); err == nil {
+		r.cleanup, err = remote.OpenWithoutRetries(o.URL, nil)
+	}
+	return r, err
+}
+
+// Usable reports whether the broker uses the bucket now. A nil Relay is not usable.
+func (r *Relay) Usable() bool { return r != nil && r.problem.Load() == nil }
+
+// ResponseBytes is how many bytes of records a follower should ask for.
+func (r *Relay) ResponseBytes() int32 { return int32(r.memory / 8) }
+
+// Run makes the bucket usable, again after each failure, and deletes old objects. It returns when ctx ends.
+func (r *Relay) Run(ctx context.Context, clusterID string) {
+	if r.transfers == nil {
+		return
+	}
+	r.prefix = clusterID + "/replication/"
+	var cleaning sync.WaitGroup
+	defer cleaning.Wait()
+	cleaning.Go(func() {
+		for backoff.Sleep(ctx, cleanEvery) == nil {
+			r.clean(ctx)
+		}
+	})
+	pause := backoff.Backoff{First: firstPause, Longest: longestPause}
+	for ctx.Err() == nil {
+		if r.test(ctx) == nil && r.useUntilFailure(ctx) >= provenAfter {
+			pause.Reset()
+		}
+		if ctx.Err() == nil {
+			r.o.Log.Warn().Err(*r.problem.Load()).Msg("cannot use bucket.replication.url; replicating directly until the bucket works again")
+			_ = pause.Wait(ctx)
+		}
+	}
+}
+
+func (r *Relay) useUntilFailure(ctx context.Context) time.Duration {
+	began := time.Now()
+	r.problem.Store(nil)
+	r.o.Log.Info().Msg("the bucket in bucket.replication.url works")
+	select {
+	case <-r.failed:
+	case <-ctx.Done():
+	}
+	return time.Since(began)
+}
+
+// test makes all four calls, because a bucket without cleanup would fill. The listing comes first, since it has the time to
+// connect and to fetch credentials.
+func (r *Relay) test(ctx context.Context) error {
+	if _, err := r.list(ctx, r.transfers, "", 1); err != nil {
+		return err
+	}
+	t := r.newTicket(1)
+	if err := r.upload(ctx, &t, t.cipher().Seal(nil, nonce(0), []byte{0}, nil)); err != nil {
+		return err
+	}
+	if _, err := r.Get(ctx, &t, nil); err != nil {
+		return err
+	}
+	return r.delete(ctx, r.prefix+t.name(0))
+}
+
+// call makes one call to the bucket. Any failure stops the use of the bucket, unless the caller itself has given up.
+func (r *Relay) call(ctx context.Context, op remote.Op, limit time.Duration, do func(context.Context) error) error {
+	began := time.Now()
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err := do(limited)
+	if err != nil && ctx.Err() != nil {
+		return err
+	}
+	if err != nil && limited.Err() != nil {
+		err = fmt.Errorf("%w: a %v call took longer than %v", remote.ErrUnavailable, op, limit)
+	}
+	if r.countCall(op, time.Since(began), err); err != nil && r.problem.Swap(&err) == nil {
+		r.failed <- struct{}{}
+	}
+	return err
+}

@@ -1,0 +1,91 @@
+package replication
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// This file decides which replicas fetch through a bucket, and when: rules B2 to B4 of docs/guarantees.md. The transport behind
+// Leader.Fetch does the rest, so a follower sees only a slow response.
+
+const (
+	// bucketFetcher is the number of the fetcher that asks a leader for the bucket. Each further fetcher would add to the uploads.
+	bucketFetcher = 2000
+	// bucketFetchBytes is that fetcher's MinBytes, and both of its size limits.
+	bucketFetchBytes = 32 << 20
+	// bucketTransferTime is the longest upload and the longest download together.
+	bucketTransferTime = 2 * time.Second
+)
+
+// bucketInterval is the time between two responses. It stays far from the timeouts of a follower.
+func bucketInterval(v *config.Values) time.Duration {
+	return min(v.Duration("bucket.replication.interval.ms"), v.Duration("replica.lag.time.max.ms")/4, v.Duration("replica.socket.timeout.ms")/4)
+}
+
+// BucketDelay is how far the bucket may let a healthy follower lag. It is 0 unless the topic has bucket.replication.enable.
+func (p *Partition) BucketDelay() time.Duration { return time.Duration(p.bucketDelay.Load()) }
+
+func (l *lane) setBucketDelay(p *Partition, cfg *config.TopicConfig) {
+	var delay time.Duration
+	if cfg.BucketReplication {
+		delay = max(bucketInterval(l.m.opts.Config), bucketTransferTime) + bucketTransferTime // a record may just miss a response
+	}
+	p.bucketDelay.Store(int64(delay))
+}
+
+// wantsBucket reports whether a replica asks for the bucket while it is in the ISR.
+func (p *Partition) wantsBucket(img *metadata.Image, leader int32) bool {
+	if p.BucketDelay() == 0 {
+		return false
+	}
+	here, there := img.Broker(p.env.nodeID), img.Broker(leader)
+	return here != nil && there != nil && here.Rack != there.Rack
+}
+
+// maxWait is the longest wait of the next request. The request leaves at once, because it confirms the last records, and the time
+// that those spent in the bucket counts towards the interval.
+func (f *fetcher) maxWait() time.Duration {
+	if f.cfg.interval == nil {
+		return f.cfg.maxWait
+	}
+	return max(f.cfg.interval()-time.Since(f.collected), time.Millisecond)
+}
+
+// urgent reports that the followers must not wait for the bucket, because a decision that allows them a second or less depends on
+// their progress: a change of leader, the confirmation of an isolated leader, or the verdict on a follower that seems unreachable.
+// The caller holds role.
+func (l *leadership) urgent() bool {
+	return l.BucketDelay() > 0 && (l.bucketEnded.Load() || l.handover.active.Load() || l.env.isIsolated() ||
+		slices.ContainsFunc(l.state.isr, func(id int32) bool { return l.degradation(id) == metadata.Unreachable }))
+}
+
+// wakeIfUrgent ends the interval of the fetches that wait. The caller holds role and mu.
+func (l *leadership) wakeIfUrgent() {
+	if l.urgent() {
+		l.wakeAll()
+	}
+}
+
+// EndBucketReplication has this broker respond directly from now on, and waits until the records that are on their way through the
+// bucket are committed. Call it before the broker gives up its leaderships, because producers would send those records again.
+func (m *Manager) EndBucketReplication(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, bucketTransferTime)
+	defer cancel()
+	all := slices.DeleteFunc(m.all(), func(p *Partition) bool { return p.BucketDelay() == 0 })
+	InEachDir(ctx, all, func(ctx context.Context, indexes []int) []Outcome[struct{}] {
+		var committed ProduceWait
+		for _, i := range indexes {
+			all[i].bucketEnded.Store(true)
+			all[i].reconsider()
+			if log := all[i].log.Load(); log != nil {
+				committed.Add(all[i], log.LogEndOffset())
+			}
+		}
+		committed.Wait(ctx, bucketTransferTime)
+		return make([]Outcome[struct{}], len(indexes))
+	})
+}

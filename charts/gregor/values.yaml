@@ -56,6 +56,8 @@ bucket:
   # true backs up the records of all topics, and false ends that backup. If the value is not set, the cluster continues as before,
   # and the restore points of a new cluster have only the metadata and the tiered topics.
   # backup: true
+  # A second bucket, for topics with bucket.replication.enable. It needs rackAwareness.
+  replicationUrl: ""
   # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and with AWS_SESSION_TOKEN for temporary keys.
   existingSecret: ""
 

@@ -29,6 +29,9 @@ remote.storage.url: {{ quote . }}
 remote.backup.enable: {{ $.Values.bucket.backup }}
 {{- end }}
 {{- end }}
+{{- with (.Values.bucket).replicationUrl }}
+bucket.replication.url: {{ quote . }}
+{{- end }}
 config.providers: env,file,dir
 config.providers.env.class: org.apache.kafka.common.config.provider.EnvVarConfigProvider
 config.providers.file.class: org.apache.kafka.common.config.provider.FileConfigProvider

@@ -70,9 +70,12 @@
 {{- end }}
 
 {{- with .Values.bucket }}
-{{- if and (not .url) (or .backup .existingSecret) }}{{ fail "bucket.backup and bucket.existingSecret need bucket.url" }}{{ end }}
-{{- if regexMatch "^[a-z0-9]+://[^/?]*@" (.url | default "") }}{{ fail "bucket.url is stored in a ConfigMap: put the keys into bucket.existingSecret" }}{{ end }}
-{{- if and .existingSecret (contains "credentials=machine" .url) }}{{ fail "set either bucket.existingSecret, or credentials=machine in bucket.url" }}{{ end }}
+{{- if and (not .url) (or .backup (and .existingSecret (not .replicationUrl))) }}{{ fail "bucket.backup and bucket.existingSecret need bucket.url" }}{{ end }}
+{{- if and .replicationUrl (not $.Values.rackAwareness.enabled) }}{{ fail "bucket.replicationUrl needs rackAwareness.enabled" }}{{ end }}
+{{- range $key, $url := pick . "url" "replicationUrl" }}
+{{- if regexMatch "^[a-z0-9]+://[^/?]*@" $url }}{{ fail (printf "bucket.%s is stored in a ConfigMap: put the keys into bucket.existingSecret" $key) }}{{ end }}
+{{- if and $.Values.bucket.existingSecret (contains "credentials=machine" $url) }}{{ fail (printf "set either bucket.existingSecret, or credentials=machine in bucket.%s" $key) }}{{ end }}
+{{- end }}
 {{- end }}
 
 {{- with .Values.restore }}

@@ -71,6 +71,8 @@ func TestRefusedBucketValues(t *testing.T) {
 		{"bucket.backup=true", "need bucket.url"},
 		{"bucket.existingSecret=keys", "need bucket.url"},
 		{"bucket.url=backups", "url"},
+		{"bucket.replicationUrl=s3://zones,rackAwareness.enabled=false", "needs rackAwareness.enabled"},
+		{"bucket.replicationUrl=s3://key:secret@zones", "bucket.existingSecret"},
 		{"bucket.url=s3://key:secret@backups", "bucket.existingSecret"},
 		{"bucket.url=gs://backups?credentials=machine,bucket.existingSecret=keys", "either"},
 		{withBucket + `,config.remote\.backup\.enable=true`, "the chart sets remote.backup.enable"},
@@ -93,5 +95,13 @@ func TestDrillProvisionsNoTopics(t *testing.T) {
 	const values = ",replicaCount=1,restore.drill=true,provisioning.topics[0].name=t,provisioning.topics[0].replicationFactor=3"
 	if out, err := template("--set=" + withBucket + "," + restoreAt + values); err != nil || strings.Contains(out, "create.topics") {
 		t.Errorf("%v, %.300s", err, out)
+	}
+}
+
+func TestTheBucketForReplicationNeedsNoOtherBucket(t *testing.T) {
+	objects := render(t, "--set=bucket.replicationUrl=s3://zones?region=eu-west-1,bucket.existingSecret=keys")
+	file := objects["ConfigMap/kafka"].(*core.ConfigMap).Data["server.properties"]
+	if !strings.Contains(file, "bucket.replication.url=s3://zones?region=eu-west-1\n") || strings.Contains(file, "remote.") {
+		t.Error(file)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/failures"
 	"github.com/gregor-broker/gregor/broker/lag"
+	"github.com/gregor-broker/gregor/broker/peer"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/node/follow"
 	"github.com/gregor-broker/gregor/node/internal/holds"
@@ -27,7 +28,8 @@ var (
 func (n *Node) registerCalls() {
 	followCall.Handle(n.calls, rpc.Infallible(n.follow.Answer))
 	producersCall.Handle(n.calls, n.producersAtStart)
-	bucketProbeCall.Handle(n.calls, rpc.Infallible(n.probeBucket))
+	n.prober().Handle()
+	relayReportCall.Handle(n.calls, rpc.Infallible(func(context.Context, struct{}) peer.RelayReport { return n.relay.Report() }))
 	failuresCall.Handle(n.calls, rpc.Infallible(n.failuresHere))
 	curvesCall.Handle(n.calls, rpc.Infallible(func(_ context.Context, q curves.Question) *curves.Answer { return n.curves.Answer(q) }))
 	invalidateCall.Handle(n.calls, rpc.Infallible(n.invalidateShareStatesHere))

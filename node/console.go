@@ -36,7 +36,7 @@ func (n *Node) console(o *Options) *console.Site {
 	return console.New(console.Options{
 		Memory: o.MemoryLimit, Cluster: consoleCluster{n}, Schemas: n.registry, BrokerID: n.id, Version: o.Version, Now: o.Now, ReadOnly: o.Config.Bool("console.read.only"),
 		RegistryOff: o.Config.String(registryAddress) == "", Links: n.followAPI(n.follow), Balancer: n.balanceAPI(), Reads: n.mayRead,
-		Policy: policy, Decodes: n.registry.MayDecode, Bucket: n.consoleBucket(o.Config), BalancerControl: consoleCluster{n},
+		Policy: policy, Decodes: n.registry.MayDecode, Bucket: n.consoleBucket(o.Config), BalancerControl: consoleCluster{n}, BucketReplication: n.bucketReplication,
 		CompactionHolds: func(ctx context.Context, who console.Viewer) []console.CompactionHold {
 			if !n.describesCluster(who) {
 				return nil

@@ -133,6 +133,15 @@ groups:
         annotations:
           summary: "Broker {{ $labels.replica }} keeps compacted topics from removing tombstones and transaction markers"
           description: "Start the broker, or check that its log cleaner is enabled and has not failed. If the broker will not return, reassign its replicas."
+      - alert: KafkaReplicationBypassesBucket
+        expr: >-
+          sum without (path) (rate(gregor_bucket_replication_bytes_total{path="failed"}[5m]))
+          > 0.1 * sum without (path) (rate(gregor_bucket_replication_bytes_total[5m]))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Replication from {{ $labels.instance }} bypasses the bucket"
+          description: "The traffic between zones is billed. The console and the logs of this broker or its followers say why."
       - alert: KafkaBrokersDiffer
         expr: max by (job, what) (gregor_balancer_unlike_brokers) > 0
         for: 15m

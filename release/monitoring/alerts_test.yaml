@@ -274,3 +274,20 @@ tests:
             exp_annotations:
               summary: a:9644 often sees a new leader of the metadata quorum
               description: Compare gregor_metadata_quorum_fsync_seconds and gregor_metadata_quorum_round_trip_seconds with the sizing table in docs/operations.md.
+  - interval: 1m
+    name: replication through a bucket
+    input_series:
+      - series: gregor_bucket_replication_bytes_total{instance="a:9644",path="bucket"}
+        values: 0+100x60
+      - series: gregor_bucket_replication_bytes_total{instance="a:9644",path="failed"}
+        values: 0+5x30 200+50x30
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: KafkaReplicationBypassesBucket
+      - eval_time: 50m
+        alertname: KafkaReplicationBypassesBucket
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a:9644"}
+            exp_annotations:
+              summary: Replication from a:9644 bypasses the bucket
+              description: The traffic between zones is billed. The console and the logs of this broker or its followers say why.

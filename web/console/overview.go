@@ -21,6 +21,9 @@ type overviewBody struct {
 	Active  []groupRow
 	Backup  *backupBody
 	Holds   []CompactionHold
+	// Bypassed says that a broker in Replication has a problem.
+	Replication []BucketReplication
+	Bypassed    bool
 }
 
 // CompactionHold is a broker for whose replicas the leaders keep tombstones and transaction markers.
@@ -36,6 +39,7 @@ func overview(v *visit) (*view, error) {
 	var probing sync.WaitGroup // A bucket that hangs must not use up the time of the other requests.
 	defer probing.Wait()
 	probing.Go(func() { b.Backup = v.backup(topics) })
+	probing.Go(func() { b.Replication, b.Bypassed = v.bucketReplication() })
 	for _, t := range topics {
 		b.Partitions += len(t.Partitions)
 	}

@@ -52,6 +52,8 @@ type Options struct {
 	BalancerControl BalancerControl
 	// CompactionHolds asks the brokers. It returns nothing for a viewer who may not describe the cluster, and may be nil.
 	CompactionHolds func(ctx context.Context, who Viewer) []CompactionHold
+	// BucketReplication works like CompactionHolds.
+	BucketReplication func(ctx context.Context, who Viewer) []BucketReplication
 	// Bucket is nil without remote.storage.url.
 	Bucket *Bucket
 	// Reads says whether a viewer may read a topic now, and writes no audit log. Nil stands for yes.

@@ -119,11 +119,15 @@ func (z *zones) writeDuring(event func(), opts ...kgo.Opt) (longest time.Duratio
 	return longest
 }
 
+func (z *zones) page(id int32, path string) []byte {
+	resp := must(z.LocalHTTP(id).Get("http://" + z.Node(id).HTTPAddr() + path))
+	defer resp.Body.Close()
+	return must(io.ReadAll(resp.Body))
+}
+
 // bytes is what broker 1 has sent on a path.
 func (z *zones) bytes(path string) int {
-	resp := must(z.HTTP().Get("http://" + z.Node(1).HTTPAddr() + "/metrics"))
-	defer resp.Body.Close()
-	match := regexp.MustCompile(`gregor_bucket_replication_bytes_total\{path="` + path + `"\} (.*)`).FindSubmatch(must(io.ReadAll(resp.Body)))
+	match := regexp.MustCompile(`gregor_bucket_replication_bytes_total\{path="` + path + `"\} (.*)`).FindSubmatch(z.page(1, "/metrics"))
 	return int(must(strconv.ParseFloat(string(match[1]), 64)))
 }
 
@@ -312,5 +316,21 @@ func TestWhereTheSettingIsRejected(t *testing.T) {
 		if err := errors.Join(z.set("t", "retention.ms", "1000"), z.set("t", enable, "false")); err != nil {
 			t.Errorf("a topic that has outlived the URL: %v", err)
 		}
+	})
+}
+
+func TestTheConsoleShowsThePathsOfAllBrokers(t *testing.T) {
+	withZones(t, []string{"http.address=127.0.0.1:9644"}, func(t *testing.T, z *zones) {
+		shows := func(pattern string) {
+			if page := z.page(2, "/ui/"); !regexp.MustCompile(pattern).Match(page) {
+				t.Errorf("no %s in %s", pattern, page)
+			}
+		}
+		z.write(3*time.Second, likeLibrdkafka...)
+		shows(`>1</a></th><td class="n">7\.\d MB</td><td class="n">(9\d|100)%`)
+		shows("All is well")
+		z.bucket.Fail(remote.Full)
+		z.write(time.Second, likeLibrdkafka...)
+		shows("Broker 1 cannot replicate through the bucket.*the bucket is full")
 	})
 }

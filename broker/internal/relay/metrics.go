@@ -62,6 +62,7 @@ func (m *metrics) countCall(op remote.Op, took time.Duration, err error) {
 
 // Report describes a broker's use of the bucket since its start.
 type Report struct {
+	Broker int32 `json:"broker"`
 	// Bytes has the name of each path. It is nil if the broker has no bucket and has never been asked for one.
 	Bytes map[string]int64 `json:"bytes"`
 	// Problem says why the broker does not use the bucket now.
@@ -69,7 +70,8 @@ type Report struct {
 }
 
 // Report returns the counters and the state.
-func (r *Relay) Report() (report Report) {
+func (r *Relay) Report() Report {
+	report := Report{Broker: r.o.Broker}
 	if problem := r.problem.Load(); problem != nil {
 		report.Problem = (*problem).Error()
 	}

@@ -61,13 +61,7 @@ const askTimeout = 2 * time.Second
 func (s Service) InCluster(ctx context.Context) []console.CompactionHold {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	leaders := map[int32]struct{}{}
-	for _, b := range s.Image().Brokers() {
-		if b.Active() {
-			leaders[b.ID] = struct{}{}
-		}
-	}
-	responses, _ := holdsCall.AskEach(ctx, s.Calls, leaders)
+	responses, _ := holdsCall.AskEach(ctx, s.Calls, service.RunningBrokers(s.Image()))
 	all := map[int32]console.CompactionHold{}
 	for _, response := range responses {
 		for id, h := range response {

@@ -150,6 +150,7 @@ test-bench:
 test-sim:
 	$(GO) run ./sim -seed 1 -count 8 -twice
 	$(GO) run ./sim -seed 1 -count 2 -follow
+	$(GO) run ./sim -seed 1 -count 1 -zones -twice
 
 ## model: search the large state spaces of the election model and the compaction model; takes some minutes and 2 GB
 model:

@@ -27,6 +27,7 @@ type options struct {
 	trace, twice   bool
 	each, follow   bool
 	reach, bucket  bool
+	zones          bool
 	plant, keep    string
 	focus          string
 	upgradeFrom    string
@@ -50,6 +51,7 @@ func main() {
 	flag.BoolVar(&o.each, "each", false, "print a line for each seed, with the totals so far")
 	flag.BoolVar(&o.follow, "follow", false, "every seed plays a source and its follower; otherwise a few of them do")
 	flag.BoolVar(&o.bucket, "bucket", false, "every seed has a bucket, with tiered topics, and mostly with a restore; otherwise a quarter of them do")
+	flag.BoolVar(&o.zones, "zones", false, "every seed replicates between racks through a bucket; otherwise a sixth of them do")
 	flag.StringVar(&o.focus, "focus", "", "every seed plays one of the parts "+strings.Join(focuses, ", ")+"; otherwise each seed picks one")
 	flag.BoolVar(&o.reach, "reach", false, "list the branches of coordinator, metadata, replication and storage that no seed takes")
 	flag.StringVar(&o.plant, "plant", "", "measure how long it takes to find planted faults: seams (between the parts of 0.3.0), all (earlier ones of gregor), reported (of other brokers), rules (of the guarantees), traps (with -follow), bucket (with -bucket), or names with commas")
@@ -79,8 +81,8 @@ func (o options) check() error {
 		return fmt.Errorf("-focus %q is none of %s", o.focus, strings.Join(focuses, ", "))
 	case o.follow && o.upgradeFrom != "" || o.focus != "" && (o.follow || o.upgradeFrom != ""):
 		return errors.New("-focus, -follow and -upgrade-from exclude each other")
-	case o.bucket && (o.follow || o.upgradeFrom != ""):
-		return errors.New("-bucket excludes -follow and -upgrade-from")
+	case (o.bucket || o.zones) && (o.follow || o.upgradeFrom != ""):
+		return errors.New("-bucket and -zones exclude -follow and -upgrade-from")
 	case o.reach && (o.trace || o.plant != ""):
 		return errors.New("-reach excludes -trace and -plant")
 	case o.keep != "":
@@ -156,6 +158,9 @@ func (p player) explore(ctx context.Context) error {
 	}
 	if p.bucket {
 		mode += " -bucket"
+	}
+	if p.zones {
+		mode += " -zones"
 	}
 	if p.twice {
 		mode += " -twice"

@@ -51,7 +51,7 @@ func (p player) playWithin(ctx context.Context, seed uint64, limit time.Duration
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, p.binary, "-seed", fmt.Sprint(seed), "-length", p.length.String(), fmt.Sprint("-follow=", p.follow), "-focus", p.focus,
-		fmt.Sprint("-bucket=", p.bucket))
+		fmt.Sprint("-bucket=", p.bucket), fmt.Sprint("-zones=", p.zones))
 	// With the processor's AES instructions, hashes and so the order of maps would differ between machines.
 	cmd.Env = []string{"GODEBUG=cpu.aes=off", "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=2GiB", "TZ=UTC", overlay.SwitchVariable + "=" + p.plant}
 	if p.counters != "" {

@@ -29,6 +29,11 @@ var Rules = []Fault{
 		after("broker/handler", "w.dropped, w.rec.Records = sequenceOf(w.rec.Records), nil", "w.dropped = batchSequence{}"),
 	}},
 
+	// Only seeds with zones meet these.
+	{"bucket-is-not-used-again", "rule B7", "^rule B7", []edit{after("broker/internal/relay", "_ = pause.Wait(ctx)", "return")}},
+	{"bucket-is-not-cleaned", "rule B8", "^rule B8", []edit{without("broker/internal/relay", "r.clean(ctx)")}},
+	{"acks-1-does-not-wait-for-bucket", "rule B9", lost + "|^P17 ", []edit{unless("broker/handler", "w.acks == 1 && w.p.BucketDelay() > 0")}},
+
 	{"tombstones-are-not-held", "rule C1", "^C1", []edit{
 		after("internal/compaction", "func (s State) Held(lowestClean int64) State {", "lowestClean = s.Clean"),
 		after("replication", "func (l *leadership) lowestClean() int64 {", "return math.MaxInt64"),

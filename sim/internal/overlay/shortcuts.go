@@ -12,6 +12,8 @@ var shortcuts = []edit{
 	// A deputy replaces the backup coordinator, and a lost object is noticed, within the time that a recovery may take.
 	{"node/internal/backup/coordinator.go", "bundleTimeout = time.Minute", "bundleTimeout = 15 * time.Second"},
 	{"node/internal/backup/cleanup.go", "cleanupInterval = 6 * time.Hour", "cleanupInterval = time.Minute"},
+	// Most responses with records go through the bucket, and the smallest still go directly.
+	{"broker/internal/relay/transfer.go", "leastBytes = 256 << 10", "leastBytes = 100"},
 	// The judges keep a slot for each offset.
 	{"node/internal/backup/skip.go", "skipMargin = 1_000_000", "skipMargin = 20_000"},
 }

@@ -67,14 +67,23 @@ type bucketTrouble struct {
 	only int32
 }
 
+func drawTrouble(m *machine) *bucketTrouble {
+	return &bucketTrouble{pick(
+		remote.Unavailable, remote.NoAnswer, remote.Full, remote.NotStored, remote.ResponseLost, remote.ShortRange, remote.Damaged,
+	), pick(1, 3), pick(0, 0, m.id)}
+}
+
+// strikes decides whether a machine's next call has the trouble.
+func (t *bucketTrouble) strikes(m *machine) bool {
+	return (t.only == 0 || t.only == m.id) && oneIn(t.oneIn)
+}
+
 // disturbBucket fails some or all calls in one way, at one node or everywhere. Writes must go on meanwhile (T5).
 func disturbBucket(m *machine) func() {
 	if m.s.bucket == nil {
 		return func() {}
 	}
-	trouble := &bucketTrouble{pick(
-		remote.Unavailable, remote.NoAnswer, remote.Full, remote.NotStored, remote.ResponseLost, remote.ShortRange, remote.Damaged,
-	), pick(1, 3), pick(0, 0, m.id)}
+	trouble := drawTrouble(m)
 	if oneIn(2) {
 		m.cluster.loseObject()
 	}
@@ -121,7 +130,7 @@ func (m *machine) bucketSettings(p *world.Process) []string {
 		m.judgeCall(call)
 		m.mayStretchHold(call)
 		for _, t := range b.troubles {
-			if (t.only == 0 || t.only == m.id) && oneIn(t.oneIn) {
+			if t.strikes(m) {
 				if t.fault == remote.NoAnswer {
 					b.hangsUntil = time.Now().Add(bucketTimeout)
 				}

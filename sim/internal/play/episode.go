@@ -48,7 +48,11 @@ func (s *simulation) episode() {
 }
 
 func (s *simulation) enabledFaults() []fault {
-	return slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !slices.Contains(s.Faults, f.name) })
+	enabled := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !slices.Contains(s.Faults, f.name) })
+	if s.Zones != nil { // about a fifth of all faults
+		enabled = append(enabled, slices.Repeat([]fault{replicationBucketFaults}, 1+len(enabled)/5)...)
+	}
+	return enabled
 }
 
 // rollAmid goes on with the upgrade, in a storm where the scenario permits one.

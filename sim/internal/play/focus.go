@@ -135,7 +135,7 @@ func (s *simulation) startClients() {
 		s.dueShareGroups = pick(s.Focus.shareGroups...)
 	}
 	s.deployClients()
-	s.doChores(chores, s.newClient)
+	s.doChores(append(slices.Clone(chores), bucketSwitch), s.newClient)
 }
 
 // deployClients starts the clients that had to wait for a feature.

@@ -81,7 +81,7 @@ func (p *producer) writeUnreplicated(h *history, to *partition) error {
 		return err
 	}
 	result := resp.Topics[0].Partitions[0]
-	if err := p.expect(resp, result.ErrorCode); err != nil {
+	if err := p.take(b, resp, 1, nil); err != nil {
 		return err
 	}
 	// The broker may not know of its epoch yet, and acknowledge in an earlier one of its own. Then it still has the record.

@@ -72,7 +72,7 @@ func (m *machine) start() {
 	if m.holds == 0 && m.life == nil {
 		ctx, cancel := context.WithCancel(context.Background())
 		m.life = &life{process: m.host.Spawn(), settings: m.settings(), interrupt: cancel, started: make(chan struct{})}
-		m.life.settings = append(m.life.settings, m.bucketSettings(m.life.process)...)
+		m.life.settings = slices.Concat(m.life.settings, m.bucketSettings(m.life.process), m.zonesSettings(m.life.process))
 		m.life.broken = m.shrinkings > 0
 		m.applyCapacity()
 		m.damagesAtStart[m.life.process] = len(m.damages)

@@ -22,10 +22,11 @@ func main() {
 	length := flag.Duration("length", 5*time.Minute, "simulated time after which no fault begins")
 	follows := flag.Bool("follow", false, "play a source and its follower")
 	withBucket := flag.Bool("bucket", false, "give the cluster a bucket")
+	withZones := flag.Bool("zones", false, "replicate between racks through a bucket")
 	focus := flag.String("focus", "", "the part of the broker that the seed plays; the seed picks one if this is empty")
 	flag.Parse()
 	world.Run(*seed, func() {
-		s := &simulation{scenario: drawScenario(drawFocus(*focus, *follows), *follows, *withBucket), began: time.Now()}
+		s := &simulation{scenario: drawScenario(drawFocus(*focus, *follows), *follows, *withBucket, *withZones), began: time.Now()}
 		s.tracef("%+v", s.scenario)
 		s.everCompacted = map[metadata.ID]bool{}
 		time.AfterFunc(*length+time.Hour, func() { s.failf("P16 recovery: the seed has not ended an hour after its last episode began") })
@@ -37,6 +38,7 @@ func main() {
 		if s.Bucket != nil {
 			s.bucket = &bucket{objects: remote.NewMemory(), lost: remote.NewMemory(), written: map[string]remote.Checksum{}}
 		}
+		s.replicationBucket = replicationBucket{objects: remote.NewMemory(), downloadedAt: map[int32]time.Time{}}
 		s.cluster = s.formCluster("node")
 		s.adoptFeatures()
 		s.startClients()
@@ -50,7 +52,7 @@ func main() {
 		if formerRelease != nil {
 			s.episode() // today's release alone, with what the former one wrote
 		}
-		s.settle(s.judgeRest)
+		s.settle(s.judgeRest, s.judgeReplicationBucket)
 		if s.Bucket != nil && s.Bucket.Backup {
 			s.destroyAndRestore()
 			s.episode()
@@ -71,6 +73,8 @@ type simulation struct {
 	*cluster
 	// bucket is nil unless the scenario has one.
 	bucket *bucket
+	// replicationBucket is unused unless the scenario has zones.
+	replicationBucket replicationBucket
 	// machineAt finds the machines of all clusters.
 	machineAt map[*world.Host]*machine
 	// migration is nil unless a second cluster follows the first and has not taken over yet.

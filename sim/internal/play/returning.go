@@ -43,7 +43,7 @@ func (s *simulation) returnSlowly() {
 		err := writer.send(writer.drawBatch(p), acksAll)
 		took := time.Since(began)
 		raised := p.topic.policyChanged.After(began.Add(-newsTime)) // a write waits while the ISR is below a new minimum
-		if took > returnBound && !raised && !slices.Contains(before.ISR, m.id) && state().PartitionEpoch == before.PartitionEpoch {
+		if took > returnBound+s.Zones.delay() && !raised && !slices.Contains(before.ISR, m.id) && state().PartitionEpoch == before.PartitionEpoch {
 			s.failf("P16 service: a write to %v took %v while %v returned: %v", p, took, m, err)
 		}
 	}

@@ -58,11 +58,13 @@ type scenario struct {
 	Faults, Chores     []string
 	// Bucket is nil unless the cluster has one.
 	Bucket *bucketPlan
+	// Zones is nil unless topics are replicated through a bucket, which is another one.
+	Zones *zonesPlan
 	// Link is nil unless a second cluster follows the first.
 	Link *linkPlan
 }
 
-func drawScenario(f *focus, follows, withBucket bool) scenario {
+func drawScenario(f *focus, follows, withBucket, withZones bool) scenario {
 	sc := scenario{
 		Focus:   f,
 		Brokers: pick(3, 3, 3, 4, 5), Controllers: pick(0, 0, 1, 2), LogDirs: []string{"/a", "/b"}[:pick(1, 2)],
@@ -74,7 +76,7 @@ func drawScenario(f *focus, follows, withBucket bool) scenario {
 	}
 	sc.Racks = drawRacks(sc.Brokers)
 	sc.Balancer, sc.HealAfter, sc.Reserve = pick("off", "heal", "full", "full"), pick(15*time.Second, time.Minute), pick[int64](0, 20_000, 100_000)
-	if follows || formerRelease == nil && !withBucket && sc.Focus == onEverything && oneIn(3) {
+	if follows || formerRelease == nil && !withBucket && !withZones && sc.Focus == onEverything && oneIn(3) {
 		sc.Link, sc.Unclean = drawLink(), false // the side topic has the unclean elections
 	}
 	if sc.Link != nil || formerRelease != nil {
@@ -107,6 +109,9 @@ func drawScenario(f *focus, follows, withBucket bool) scenario {
 	}
 	if sc.OldFeatures && !slices.Contains(sc.Chores, "raise-feature") {
 		sc.Chores = append(sc.Chores, "raise-feature")
+	}
+	if withZones || sc.Link == nil && formerRelease == nil && oneIn(6) {
+		sc.addZones()
 	}
 	return sc
 }

@@ -42,6 +42,8 @@ type topic struct {
 	partitions []*partition
 	// tiered says that replicas delete what the bucket has.
 	tiered bool
+	// alwaysThroughBucket says that the topic has bucket.replication.enable all its life, so acks=1 means acks=all (B9).
+	alwaysThroughBucket bool
 	// deleted is set before the deletion is asked for. Nothing is promised from then on.
 	deleted bool
 	// deleting counts DeleteRecords requests without an answer. They name the topic by name, and may hit its next life.
@@ -129,6 +131,7 @@ func (s *simulation) drawTopic(name string, kind topicKind) *topic {
 		}
 	}
 	s.drawTiering(t)
+	s.drawBucketReplication(t)
 	for range pick(1, 2, 3, 6) {
 		t.addPartition()
 	}

@@ -28,7 +28,7 @@ var exceptions = []struct{ keys, why string }{
 		"the scenario sets a small value, from which the judges derive their bounds",
 	},
 	{`balancer\..*|log\.dir\.(min\.free\.bytes|high\.percent)`, "the scenario sets it, or the judges of the balancer count on its default"},
-	{`remote\..*|log\.(local|remote)\..*`, "the scenario sets it where there is a bucket"},
+	{`(remote|bucket)\..*|log\.(local|remote)\..*`, "the scenario sets it where there is a bucket"},
 	{`replica\.fetch\.wait\.max\.ms`, "idle fetches would take most of the CPU time"},
 	{`log\.cleaner\.dedupe\.buffer\.size`, "its minimum is 1 MB; log.cleaner.io.buffer.load.factor fills the map instead"},
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/gregor-broker/gregor/brokertest"
 )
 
-// This is the example of docs/testing.md and of the README. internal/lint checks that they are the same.
+// This is the example of docs/testing.md. internal/lint checks that they are the same.
 func TestProducerRetries(t *testing.T) {
 	b := brokertest.Start(t)
 	b.CreateTopic("orders", 3)

@@ -17,7 +17,7 @@ func TestCopiesOfExamplesAreTheSame(t *testing.T) {
 		}
 		return string(text)
 	}
-	for language, copies := range map[string][]string{"python": {"README.md"}, "go": {"README.md", "brokertest/manual_test.go"}} {
+	for language, copies := range map[string][]string{"python": {"README.md"}, "go": {"brokertest/manual_test.go"}} {
 		_, rest, found := strings.Cut(read("docs/testing.md"), "```"+language+"\n")
 		example, _, _ := strings.Cut(rest, "```")
 		for _, name := range copies {

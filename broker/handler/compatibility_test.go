@@ -17,8 +17,8 @@ var rewriteDocs = flag.Bool("rewrite-docs", false, "write the table of APIs into
 
 // Why Apache Kafka serves an API and gregor does not, or not all of its versions.
 const (
-	ownQuorum = "Part of KRaft. gregor stores the metadata in etcd, which has its own protocol"
-	ownNodes  = "Used between Kafka's brokers and controllers. gregor's nodes coordinate through etcd"
+	ownQuorum = "Part of KRaft, which etcd replaces"
+	ownNodes  = "gregor's nodes coordinate through etcd"
 	pushed    = "Listed only while the broker collects [client metrics](metrics.md#metrics-of-clients)"
 )
 
@@ -32,7 +32,7 @@ var notServed = map[int16]string{
 var servedElse = map[int16]string{
 	1:  "Kafka's controllers also use it to replicate the metadata; gregor's controllers do not serve it",
 	71: pushed, 72: pushed,
-	58: "Carries gregor's own messages between nodes, and is not listed by ApiVersions",
+	58: "Carries the calls of gregor's nodes and commands, also to brokers. ApiVersions lists it only to those commands",
 }
 
 // kafkaAPI is an API of Apache Kafka 4.4.0, from its own message definitions.

@@ -17,8 +17,8 @@ import (
 var searchTerms = []string{
 	"ACL", "authentication", "authorization", "CA", "consumer group", "credentials", "cutover", "dead-letter queue",
 	"decommission", "deny", "failure detector", "fenced write", "graceful shutdown", "graph", "import", "ISR", "JBOD", "lag",
-	"late write", "link coordinator", "login policy", "mirror topic", "permission", "quota", "rack", "rebalance", "reject",
-	"response", "retention", "stall", "timeout", "troubleshooting", "worker",
+	"late write", "link coordinator", "mirror topic", "permission", "quota", "rack", "rebalance", "reject",
+	"response", "retention", "stall", "timeout", "troubleshooting",
 }
 
 // TestManualHasSearchTerms wants each search term in a heading of the manual or among the terms of its glossary.

@@ -4,6 +4,9 @@ package metadata_test
 // controller's decisions, the high watermark and who may join the ISR are the product's own
 // functions. The brokers, their disks and the judge of docs/guarantees.md are the model's.
 //
+// It has up to three records, under stops, kills, lost tails, emptied and restored disks, lost and outdated log
+// directories, retention, reassignments, degraded replicas, restored metadata and changes of min.insync.replicas.
+//
 // Brokers see metadata at once, so there are no stale leaders or requests in flight:
 // replication.TestSimulation has those. States are told apart by 64-bit hashes.
 

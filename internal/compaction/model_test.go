@@ -9,7 +9,7 @@ import (
 )
 
 // The model is an exhaustive search through the histories of one small compacted partition. It calls this package's functions for
-// each decision, and has its own version of the logs, of the cleaner and of Fetch. docs/guarantees.md says what it leaves out.
+// each decision, and has its own version of the logs, of the cleaner and of Fetch. doc.go says what it leaves out.
 
 var largeModel = flag.Bool("large-model", false, "search the large scenarios of the model too")
 

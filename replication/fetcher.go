@@ -121,7 +121,7 @@ type fetchConfig struct {
 	maxWait, backoff                     time.Duration
 	// grows lets a partition ask for more than maxBytes, which would limit it to that many bytes in a round trip.
 	grows bool
-	// backlog says that no producer notices if the fetcher lets requests go first.
+	// backlog says that no producer waits for the fetcher.
 	backlog bool
 	// interval replaces maxWait in a fetcher that asks for the bucket, and is nil in any other.
 	interval func() time.Duration
@@ -609,6 +609,8 @@ func (f *fetcher) answered(ctx context.Context, resp *FetchResponse, request uin
 		default:
 			if bulk && f.cfg.backlog {
 				work.Yield()
+			} else if bulk && f.cfg.interval != nil {
+				work.YieldBriefly()
 			}
 			f.apply(ctx, n, got)
 		}

@@ -179,7 +179,7 @@ func (fs *fetchers) start(id fetcherID) *runningFetcher {
 		maxBytes: v.Int32("replica.fetch.max.bytes"), responseMaxBytes: v.Int32("replica.fetch.response.max.bytes"),
 		minBytes: v.Int32("replica.fetch.min.bytes"), maxWait: v.Duration("replica.fetch.wait.max.ms"),
 		backoff: v.Duration("replica.fetch.backoff.ms"), grows: fs.source == nil && !v.IsSet("replica.fetch.max.bytes"),
-		backlog: fs.source != nil || id.n >= firstBacklogFetcher,
+		backlog: fs.source != nil || id.n >= firstBacklogFetcher && id.n != bucketFetcher,
 	}
 	if id.n == bucketFetcher {
 		cfg.minBytes, cfg.maxBytes, cfg.responseMaxBytes, cfg.grows = bucketFetchBytes, bucketFetchBytes, bucketFetchBytes, false

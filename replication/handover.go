@@ -102,6 +102,9 @@ func (l *leadership) continueHandoverIn(d time.Duration) {
 
 // isDrained says whether the followers that can succeed the leader have all records from before the handover.
 func (l *leadership) isDrained() bool {
+	if l.awaitsBucket() {
+		return false
+	}
 	part := l.state.forHandover()
 	return !slices.ContainsFunc(l.followers, func(r Replica) bool { return r.LogEnd < l.handover.end && part.HandoverWaitsFor(r.ID) })
 }

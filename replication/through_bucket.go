@@ -70,6 +70,14 @@ func (l *leadership) wakeIfUrgent() {
 	}
 }
 
+// awaitsBucket reports that a handover should wait for a follower that cannot succeed the leader. The records on their way to it are
+// not committed, so producers would send them again. Only the first attempt waits, because the follower may be stalled.
+// The caller holds role and mu.
+func (l *leadership) awaitsBucket() bool {
+	return l.BucketDelay() > 0 && l.handover.failures == 0 &&
+		slices.ContainsFunc(l.followers, func(r Replica) bool { return r.LogEnd < l.handover.end && slices.Contains(l.state.isr, r.ID) })
+}
+
 // EndBucketReplication has this broker respond directly from now on, and waits until the records that are on their way through the
 // bucket are committed. Call it before the broker gives up its leaderships, because producers would send those records again.
 func (m *Manager) EndBucketReplication(ctx context.Context) {

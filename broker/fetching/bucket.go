@@ -3,6 +3,7 @@ package fetching
 import (
 	"bytes"
 	"io"
+	"slices"
 
 	"github.com/gregor-broker/gregor/broker/internal/relay"
 	"github.com/gregor-broker/gregor/storage"
@@ -21,13 +22,17 @@ func (f *Call) heedWish() {
 	}
 }
 
+// leavesRecords reports whether a follower that wants the bucket does not get all records with this response.
+func (f *Call) leavesRecords() bool {
+	return f.wish != 0 && (f.full || slices.ContainsFunc(f.resp.results, func(r result) bool { return r.Slice.More || r.Slice.There > int64(r.Slice.Len) }))
+}
+
 // sendThroughBucket replaces the complete response with a ticket, unless the response has to go directly. It holds no lock.
 func (f *Call) sendThroughBucket() {
-	records, behind, urgent := 0, f.full, f.maxWait <= 0 // a fetcher asks for no wait when it begins to follow a partition
+	records, urgent := 0, f.maxWait <= 0 // a fetcher asks for no wait when it begins to follow a partition
 	for i := range f.resp.results {
 		res := &f.resp.results[i]
 		records += res.Slice.Len
-		behind = behind || res.Slice.More || res.Slice.There > int64(res.Slice.Len)
 		urgent = urgent || res.Urgent
 	}
 	var path relay.Path
@@ -36,7 +41,7 @@ func (f *Call) sendThroughBucket() {
 		path = relay.Failed
 	case urgent:
 		path = relay.Urgent
-	case behind:
+	case f.leavesRecords():
 		path = relay.Behind
 	case !relay.WorthUploading(records):
 		path = relay.Small

@@ -12,10 +12,13 @@ func (s *session) poll(f *Call) error {
 		return s.pollAll(f)
 	}
 	defer s.release() // claim locked it
+	if s.leftRecords {
+		f.minBytes = 1
+	}
 	if err := s.pollNews(f); err != nil {
 		return err
 	}
-	f.resp.SessionID = s.id
+	f.resp.SessionID, s.leftRecords = s.id, f.leavesRecords()
 	return nil
 }
 
@@ -59,7 +62,7 @@ func (s *session) pollAll(f *Call) error {
 	for i := range f.resp.results {
 		f.resp.results[i].told()
 	}
-	s.incremental = true
+	s.incremental, s.leftRecords = true, f.leavesRecords()
 	f.resp.SessionID = s.id
 	return nil
 }

@@ -62,6 +62,8 @@ type session struct {
 	// wait.
 	waiting *time.Timer
 	closed  bool
+	// leftRecords is Call.leavesRecords of the last response. These records have already waited for their interval.
+	leftRecords bool
 
 	watcher *replication.Watcher
 	bound   replication.Bound

@@ -39,10 +39,10 @@ func (r *Request) awaitOrDefer(w commitWait) (deferred bool) {
 	r.Pause()
 	defer r.Resume()
 	if p := r.Pipeline; p != nil {
-		if !p.Pending() {
-			if w.decided() {
-				return false
-			}
+		if !p.Pending() && w.decided() {
+			return false
+		}
+		if !p.Pending() && r.BucketDelay() == 0 { // a wait for a bucket is too long to keep the frame's memory
 			if next := p.NextRequest(); next != nil && w.await(r, next) {
 				return false
 			}

@@ -12,6 +12,7 @@
 package background
 
 import (
+	"context"
 	"io"
 	"sync"
 	"sync/atomic"
@@ -108,13 +109,29 @@ func (w *Work) yield(s *scheduler) {
 // Reader returns a reader that reads r in small pieces, and yields before each piece.
 func Reader(r io.Reader) io.Reader { return &reader{from: r} }
 
+type awaitedKey struct{}
+
+// Awaited marks the context of a transfer for which producers wait.
+func Awaited(ctx context.Context) context.Context { return context.WithValue(ctx, awaitedKey{}, true) }
+
+// ReaderFor is Reader, except that it uses Work.YieldBriefly if ctx is from Awaited.
+func ReaderFor(ctx context.Context, r io.Reader) io.Reader {
+	return &reader{from: r, awaited: ctx.Value(awaitedKey{}) != nil}
+}
+
 type reader struct {
-	from io.Reader
-	work Work
+	from    io.Reader
+	awaited bool
+	work    Work
 }
 
 func (r *reader) Read(p []byte) (int, error) {
-	r.work.Yield()
+	if !r.awaited {
+		r.work.Yield()
+	} else if r.work.due() {
+		r.work.YieldBriefly()
+		r.work.until = time.Now().Add(pollEvery)
+	}
 	return r.from.Read(p[:min(len(p), pieceBytes)])
 }
 

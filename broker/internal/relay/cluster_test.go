@@ -125,10 +125,14 @@ func (z *zones) page(id int32, path string) []byte {
 	return must(io.ReadAll(resp.Body))
 }
 
+func (z *zones) metric(series string) int {
+	match := regexp.MustCompile(`\n` + regexp.QuoteMeta(series) + ` (.*)`).FindSubmatch(z.page(1, "/metrics"))
+	return int(must(strconv.ParseFloat(string(match[1]), 64)))
+}
+
 // bytes is what broker 1 has sent on a path.
 func (z *zones) bytes(path string) int {
-	match := regexp.MustCompile(`gregor_bucket_replication_bytes_total\{path="` + path + `"\} (.*)`).FindSubmatch(z.page(1, "/metrics"))
-	return int(must(strconv.ParseFloat(string(match[1]), 64)))
+	return z.metric(`gregor_bucket_replication_bytes_total{path="` + path + `"}`)
 }
 
 // verify checks that the topic has each record once and in order, that the replicas are equal, and that the bucket becomes empty.
@@ -235,7 +239,10 @@ func TestPlannedLeaderChangesDoNotRepeatWhatIsInTheBucket(t *testing.T) {
 			must(z.admin.ElectLeaders(t.Context(), kadm.ElectPreferredReplica, nil))
 			z.awaitFullISR()
 			change("a reassignment", func() {
-				must(z.admin.AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"t": {0: {2, 3}}}))
+				for gets := z.bucket.Count(remote.OpGet); z.bucket.Count(remote.OpGet) == gets; {
+					time.Sleep(time.Millisecond) // until the replica that leaves has begun a download
+				}
+				must(z.admin.AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"t": {0: {2}}}))
 			})
 		})
 	}
@@ -287,8 +294,9 @@ func TestWhatReplicatesDirectly(t *testing.T) {
 		direct("a replica that catches up", "bucket", func() { z.start(3); z.awaitFullISR() })
 
 		must(0, z.set("t", "segment.bytes", "1048576"))
-		if z.write(3*time.Second, likeLibrdkafka...); z.bytes("behind") == 0 {
-			t.Error("no response that ends with its segment went directly")
+		z.bucket.SetLatency(0)
+		if _, longest := z.write(3*time.Second, likeLibrdkafka...); z.bytes("behind") == 0 || longest > 260*time.Millisecond {
+			t.Errorf("at the ends of segments, %d bytes went directly, and a write waited %v", z.bytes("behind"), longest)
 		}
 		z.Stop(3)
 		z.start(3, "broker.rack=zone-1")
@@ -332,5 +340,19 @@ func TestTheConsoleShowsThePathsOfAllBrokers(t *testing.T) {
 		z.bucket.Fail(remote.Full)
 		z.write(time.Second, likeLibrdkafka...)
 		shows("Broker 1 cannot replicate through the bucket.*the bucket is full")
+	})
+}
+
+// Many such producers would otherwise use up the memory for the requests of all topics.
+func TestASynchronousProducerHoldsNoMemoryWhileItWaits(t *testing.T) {
+	withZones(t, nil, func(t *testing.T, z *zones) {
+		client := z.Client(kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		client.Produce(t.Context(), kgo.SliceRecord(make([]byte, 600<<10)), nil)
+		for z.bytes("bucket") == 0 {
+			time.Sleep(10 * time.Millisecond)
+		}
+		if held := z.metric("gregor_network_request_memory_bytes"); held > 100<<10 || client.BufferedProduceRecords() != 1 {
+			t.Errorf("%d bytes are held for %d records", held, client.BufferedProduceRecords())
+		}
 	})
 }

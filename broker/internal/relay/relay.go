@@ -7,6 +7,7 @@
 package relay
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +27,8 @@ const (
 	// backgroundTime limits a call for which no producer waits.
 	backgroundTime = 10 * time.Second
 
-	// The pause before the next test of the bucket doubles with each failure, unless the bucket has worked for provenAfter.
+	// The pause before the next test of the bucket doubles with each failure, unless the bucket has proved itself in between.
+	// That takes provenAfter if the failure has stalled producers, and otherwise firstPause.
 	firstPause, longestPause = time.Second, time.Minute
 	provenAfter              = 10 * time.Second
 
@@ -36,6 +38,7 @@ const (
 
 var (
 	errNoURL    = errors.New("bucket.replication.url is not set")
+	errTooSlow  = errors.New("the bucket is too slow")
 	errUntested = errors.New("the bucket has not been tested yet")
 )
 
@@ -104,7 +107,7 @@ func (r *Relay) Run(ctx context.Context, clusterID string) {
 	})
 	pause := backoff.Backoff{First: firstPause, Longest: longestPause}
 	for ctx.Err() == nil {
-		if r.test(ctx) == nil && r.useUntilFailure(ctx) >= provenAfter {
+		if r.test(ctx) == nil && r.useUntilFailure(ctx) {
 			pause.Reset()
 		}
 		if ctx.Err() == nil {
@@ -114,15 +117,17 @@ func (r *Relay) Run(ctx context.Context, clusterID string) {
 	}
 }
 
-func (r *Relay) useUntilFailure(ctx context.Context) time.Duration {
+func (r *Relay) useUntilFailure(ctx context.Context) (proven bool) {
 	began := time.Now()
 	r.problem.Store(nil)
 	r.o.Log.Info().Msg("the bucket in bucket.replication.url works")
 	select {
 	case <-r.failed:
+		worked := time.Since(began)
+		return worked >= provenAfter || worked >= firstPause && !errors.Is(*r.problem.Load(), errTooSlow)
 	case <-ctx.Done():
+		return false
 	}
-	return time.Since(began)
 }
 
 // test makes all four calls, because a bucket without cleanup would fill. The listing comes first, since it has the time to
@@ -131,8 +136,10 @@ func (r *Relay) test(ctx context.Context) error {
 	if _, err := r.list(ctx, r.transfers, "", 1); err != nil {
 		return err
 	}
-	t := r.newTicket(1)
-	if err := r.upload(ctx, &t, t.cipher().Seal(nil, nonce(0), []byte{0}, nil)); err != nil {
+	const size = 4 * leastBytes // a bucket that is too slow for real responses must fail here, where no producer waits
+	t, sealed := r.newTicket(size), make([]byte, sealedSize(size))
+	_ = t.seal(sealed, bytes.NewReader(sealed)) // any content will do
+	if err := r.upload(ctx, &t, sealed); err != nil {
 		return err
 	}
 	if _, err := r.Get(ctx, &t, nil); err != nil {
@@ -151,7 +158,7 @@ func (r *Relay) call(ctx context.Context, op remote.Op, limit time.Duration, do 
 		return err
 	}
 	if err != nil && limited.Err() != nil {
-		err = fmt.Errorf("%w: a %v call took longer than %v", remote.ErrUnavailable, op, limit)
+		err = fmt.Errorf("%w: a %v call took longer than %v", errTooSlow, op, limit)
 	}
 	if r.countCall(op, time.Since(began), err); err != nil && r.problem.Swap(&err) == nil {
 		r.failed <- struct{}{}

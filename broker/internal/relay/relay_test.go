@@ -279,3 +279,34 @@ func FuzzParseTicket(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyFailuresThatStallProducersNeedALongProof(t *testing.T) {
+	for fault, grows := range map[remote.Fault]bool{remote.Unavailable: false, remote.NoAnswer: true} {
+		withRelay(t, 0, func(t *testing.T, f *fixture) {
+			for range 5 {
+				time.Sleep(3 * time.Second)
+				f.failOnly(remote.OpPut, fault)
+				f.put([]byte("records"))
+				f.bucket.SetRule(nil)
+			}
+			if time.Sleep(1100 * time.Millisecond); f.Usable() == grows {
+				t.Errorf("fault %d: %+v a second after the last failure", fault, f.Report())
+			}
+		})
+	}
+}
+
+func TestABucketThatIsTooSlowForResponsesFailsItsTest(t *testing.T) {
+	withRelay(t, 0, func(t *testing.T, f *fixture) {
+		f.bucket.SetRule(func(c remote.Call) remote.Fault {
+			if c.Length > 500<<10 {
+				return remote.NoAnswer
+			}
+			return remote.NoFault
+		})
+		f.put(make([]byte, 1<<20))
+		if time.Sleep(time.Minute); f.Usable() {
+			t.Error("the bucket is in use again")
+		}
+	})
+}

@@ -48,7 +48,7 @@ func (r *Relay) eachPart(ctx context.Context, op remote.Op, t *Ticket, do func(c
 	all := parts(int(t.Size))
 	errs := make([]error, len(all))
 	overlap.Each(all, func(p part) {
-		errs[p.index] = r.call(ctx, op, TransferTime, func(ctx context.Context) error { return do(ctx, r.prefix+t.name(p.index), p) })
+		errs[p.index] = r.call(background.Awaited(ctx), op, TransferTime, func(ctx context.Context) error { return do(ctx, r.prefix+t.name(p.index), p) })
 	})
 	return cmp.Or(errs...)
 }
@@ -80,7 +80,7 @@ func (r *Relay) Put(ctx context.Context, content io.Reader, size int) (*Ticket, 
 func (t *Ticket) seal(sealed []byte, content io.Reader) error {
 	var work background.Work
 	for gcm, at := t.cipher(), 0; at < len(sealed); at += sealedChunk {
-		work.Yield()
+		work.YieldBriefly()
 		plain := sealed[at : min(at+sealedChunk, len(sealed))-sealOverhead]
 		if _, err := io.ReadFull(content, plain); err != nil {
 			return err
@@ -93,7 +93,7 @@ func (t *Ticket) seal(sealed []byte, content io.Reader) error {
 // upload sends no checksum, because decryption detects any damage.
 func (r *Relay) upload(ctx context.Context, t *Ticket, sealed []byte) error {
 	return r.eachPart(ctx, remote.OpPut, t, func(ctx context.Context, name string, p part) error {
-		return r.transfers.Put(ctx, name, background.Reader(bytes.NewReader(sealed[p.from:p.to])), int64(p.to-p.from))
+		return r.transfers.Put(ctx, name, background.ReaderFor(ctx, bytes.NewReader(sealed[p.from:p.to])), int64(p.to-p.from))
 	})
 }
 
@@ -109,7 +109,7 @@ func (r *Relay) Get(ctx context.Context, t *Ticket, buf []byte) ([]byte, error) 
 		var work background.Work
 		gcm, n := t.cipher(), p.from/sealedChunk
 		for chunk := range slices.Chunk(sealed, sealedChunk) {
-			work.Yield()
+			work.YieldBriefly()
 			if _, err := gcm.Open(content[n*plainChunk:][:0], nonce(n), chunk, nil); err != nil {
 				return fmt.Errorf("the object %s is damaged: %w", name, err)
 			}

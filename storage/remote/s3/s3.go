@@ -152,7 +152,7 @@ func (s *store) Get(ctx context.Context, name string, offset, length int64) ([]b
 		return nil, fmt.Errorf("get %s: %w: asked for bytes %s, and received %.60q", name, remote.ErrShort, wanted, sent)
 	}
 	content := remote.NewBuffer(length)
-	if n, err := io.ReadFull(background.Reader(remote.Download(ctx, body)), content); err != nil {
+	if n, err := io.ReadFull(background.ReaderFor(ctx, remote.Download(ctx, body)), content); err != nil {
 		if ctx.Err() != nil {
 			return nil, s.explain(ctx, "get", name, err)
 		}

@@ -57,7 +57,7 @@ func NewDialer(v *config.Values, listener, protocol, mechanismKey string, own *L
 		return nil, wrong(mechanismKey, fmt.Errorf("%s is not among the mechanisms that listener %s enables: %s", d.mechanism, listener, strings.Join(own.sasl.names, ",")))
 	}
 	if d.mechanism == auth.OAuthBearer {
-		return nil, wrong(mechanismKey, errors.New("nodes know each other by PLAIN or SCRAM; OAUTHBEARER is for clients"))
+		return nil, wrong(mechanismKey, errors.New("gregor's commands and nodes cannot log in with OAUTHBEARER: use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, or a client certificate"))
 	}
 	entry, err := loginEntry(v, listener, d.mechanism)
 	if err != nil {

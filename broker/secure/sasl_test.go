@@ -109,3 +109,10 @@ func TestCallbackHandlerWithoutAMechanismIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestACommandIsToldWhatReplacesOAuth(t *testing.T) {
+	_, err := ClientDialer(map[string]string{"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": auth.OAuthBearer}, nil)
+	if got := fmt.Sprint(err); !strings.HasPrefix(got, "sasl.mechanism: ") || !strings.Contains(got, "use PLAIN, SCRAM") {
+		t.Error(got)
+	}
+}

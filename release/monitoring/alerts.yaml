@@ -142,6 +142,13 @@ groups:
         annotations:
           summary: "Replication from {{ $labels.instance }} bypasses the bucket"
           description: "The traffic between zones is billed. The console and the logs of this broker or its followers say why."
+      - alert: KafkaBalancerIsBlocked
+        expr: max by (job, reason) (gregor_balancer_blocked) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The balancer cannot move {{ $value }} replicas ({{ $labels.reason }})"
+          description: "A drain may not finish, or a disk may fill. gregor balance status names the topics; see docs/balancing.md."
       - alert: KafkaBrokersDiffer
         expr: max by (job, what) (gregor_balancer_unlike_brokers) > 0
         for: 15m

@@ -291,3 +291,22 @@ tests:
             exp_annotations:
               summary: Replication from a:9644 bypasses the bucket
               description: The traffic between zones is billed. The console and the logs of this broker or its followers say why.
+  - interval: 1m
+    name: the balancer stays blocked under a new controller
+    input_series:
+      - series: gregor_balancer_blocked{job="gregor",instance="a:9644",reason="space"}
+        values: 3x20 stale
+      - series: gregor_balancer_blocked{job="gregor",instance="b:9644",reason="space"}
+        values: _x20 3x20
+      - series: gregor_balancer_blocked{job="gregor",instance="b:9644",reason="outage"}
+        values: _x20 5x5 0x15
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: KafkaBalancerIsBlocked
+      - eval_time: 35m
+        alertname: KafkaBalancerIsBlocked
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gregor, reason: space}
+            exp_annotations:
+              summary: The balancer cannot move 3 replicas (space)
+              description: A drain may not finish, or a disk may fill. gregor balance status names the topics; see docs/balancing.md.

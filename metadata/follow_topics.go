@@ -180,6 +180,9 @@ func (l *Link) EpochAbove(source int32) int32 {
 	return int32(min(int64(max(source, 0))+int64(l.EpochMargin), highest))
 }
 
+// EpochMayBeOfLink says whether a partition with this leader epoch may have begun as a shadow.
+func EpochMayBeOfLink(epoch int32) bool { return epoch >= epochMarginOfLink }
+
 // EpochIsClose says whether our leader epoch is to be raised where the source has that one.
 func EpochIsClose(ours, source int32) bool { return int64(ours)-int64(source) < epochsLeft }
 

@@ -47,7 +47,7 @@ func (f *following) refusesTheSwitch(topic, words string, onlyLoss bool) {
 	if r := f.switchOver(follow.SwitchRequest{Wait: true, PatienceMs: 2000}); r.Switched {
 		f.t.Fatalf("with Wait: %+v", r)
 	}
-	if r := f.switchOver(follow.SwitchRequest{Now: true}); r.Switched != onlyLoss || !r.Switched && !strings.Contains(r.Refusal, words) {
+	if r := f.switchOver(follow.SwitchRequest{Now: true}); r.Switched != onlyLoss || !strings.Contains(fmt.Sprint(r.Refusal, r.Warnings), words) {
 		f.t.Errorf("with Now: %+v", r)
 	}
 }
@@ -126,7 +126,7 @@ func TestNoSwitchWithGroupsThatWouldNotBeFound(t *testing.T) {
 			if _, trial := shards["here-g"]; trial {
 				f.refusesTheSwitch(metadata.OffsetsTopic, "for trying out here", true)
 			} else {
-				f.refusesTheSwitch(metadata.OffsetsTopic, "is not where gregor would look for it", false)
+				f.refusesTheSwitch(metadata.OffsetsTopic, "is not where gregor would look for it", true)
 			}
 		})
 	}

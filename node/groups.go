@@ -92,8 +92,8 @@ func newGroups(cfg *group.Config, v *config.Values, image func() *metadata.Image
 	}
 	return runtime.New(runtime.Options[*group.Shard]{
 		Name: "group",
-		NewShard: func(_ int32, writable func() error) *group.Shard {
-			return group.NewShard(cfg, newUUID, image, writable)
+		NewShard: func(partition int32, writable func() error) *group.Shard {
+			return group.NewShard(cfg, newUUID, image, writable).InPartition(partition)
 		},
 		Now:             now,
 		Log:             log,

@@ -61,7 +61,7 @@ func (s *Shard) ListGroups(_ time.Time, t runtime.Ticket, stateFilter, typeFilte
 	states, types := names(stateFilter), names(typeFilter)
 	for _, id := range sortedKeys(s.groups) {
 		g := s.groups[id]
-		if !passes(states, g.stateName()) || !passes(types, g.kind()) {
+		if !passes(states, g.stateName()) || !passes(types, g.kind()) || s.misplaced(id) {
 			continue
 		}
 		e := kmsg.NewListGroupsResponseGroup()

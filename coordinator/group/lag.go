@@ -1,6 +1,7 @@
 package group
 
 import (
+	"slices"
 	"time"
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
@@ -26,6 +27,7 @@ func (s *Shard) Progress(_ time.Time, t runtime.Ticket) runtime.Result {
 			out = append(out, Progress{Group: id, Protocol: "classic", Committed: s.committed(id)})
 		}
 	}
+	out = slices.DeleteFunc(out, func(p Progress) bool { return s.misplaced(p.Group) })
 	return runtime.Result{Overview: true, Replies: []runtime.Reply{{Ticket: t, Response: out}}}
 }
 

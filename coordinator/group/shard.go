@@ -42,6 +42,9 @@ type Shard struct {
 	// open are the offsets that unfinished transactions hold, by producer id.
 	open map[int64]map[string]map[topicPartition]offset
 
+	// partition is the shard's partition of the offsets topic, nil if it was not told.
+	partition *int32
+
 	changes changes
 	// unknown is the last type of records that was skipped, nil if none was.
 	unknown *int16

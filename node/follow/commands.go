@@ -43,15 +43,8 @@ func (s *Service) Add(ctx context.Context, r AddRequest) (*Survey, error) {
 		return nil, refuse(kerr.InvalidRequest, "The source cannot be followed: %v", err)
 	}
 	if r.Topics == "" && (r.Groups == "" || r.Groups == metadata.GroupsByLog) {
-		switch denied, err := closedCoordinators(ctx, from, view); {
-		case err != nil:
-			return nil, refuse(kerr.InvalidRequest, "The source does not say whether its coordinators' topics may be read: %v", err)
-		case len(denied) == 0:
-			link.Groups = metadata.GroupsByLog
-		case r.Groups == "":
-			survey.Warnings = append(survey.Warnings, fmt.Sprintf("With READ on %s, members and open transactions would continue after the cutover.", some(denied)))
-		default:
-			return nil, refuse(kerr.PolicyViolation, "Following groups by log needs READ on %s.", some(denied))
+		if err := preferLog(ctx, from, view, &link, survey); err != nil {
+			return nil, err
 		}
 	}
 	if err := checkNotMoved(img, &link, view); err != nil {

@@ -287,7 +287,9 @@ func matches(img *metadata.Image, view *source.View, ends map[metadata.Partition
 		case r.sleepers[id].Loss != "":
 			err = errors.New(r.sleepers[id].Loss)
 		case t.Internal:
-			err = replayed(t, r.sleepers[id], end)
+			if err = replayed(r.sleepers[id], end); err == nil && hasMisplaced(t, r.sleepers[id]) {
+				err = errLooks
+			}
 		case s.Stable < end && waitsForTransactions && open == nil:
 			open = fmt.Errorf("%s-%d: %w", t.Name, id.Partition, errOpenTransaction)
 		}
@@ -306,16 +308,19 @@ func notReplicated(told bool) error {
 }
 
 // replayed says why a coordinator's shard cannot take over from the source's.
-func replayed(t *metadata.Topic, s Sleeper, end int64) error {
+func replayed(s Sleeper, end int64) error {
 	switch {
 	case s.Trouble != "":
 		return errors.New(s.Trouble)
 	case s.Topic == "" || s.Replayed < end:
 		return errors.New("its coordinator here has not read all of it")
-	case t.Unsigned && s.NotUnsigned != "" || !t.Unsigned && s.NotAsKafka != "":
-		return errLooks
 	}
 	return nil
+}
+
+// hasMisplaced says whether a shard has a key that the topic's rule puts into another shard.
+func hasMisplaced(t *metadata.Topic, s Sleeper) bool {
+	return t.Unsigned && s.NotUnsigned != "" || !t.Unsigned && s.NotAsKafka != ""
 }
 
 // cutExactly ends the switch if the frozen shadows are all that the source has.
@@ -350,7 +355,7 @@ func (d *duty) cutExactly(ctx context.Context, img *metadata.Image, quiet stands
 func (d *duty) cutWhereItIs(ctx context.Context, img *metadata.Image) error {
 	r := d.gather(ctx, img, true)
 	var found Findings
-	unsigned := hashRules(img, r, &found)
+	unsigned, losses := hashRules(img, r, &found)
 	if len(found.Obstacles) > 0 {
 		return errStop{errors.New(found.Obstacles[0].String())}
 	}
@@ -363,11 +368,14 @@ func (d *duty) cutWhereItIs(ctx context.Context, img *metadata.Image) error {
 		case t.Internal && unsigned[t.Name] != t.Unsigned:
 			return d.learnHashRule(ctx, img.Link(), t)
 		case t.Internal:
-			err = replayed(t, r.sleepers[id], s.End)
+			err = replayed(r.sleepers[id], s.End)
 		}
 		if err != nil {
 			return fmt.Errorf("%s-%d: %w", t.Name, id.Partition, err)
 		}
+	}
+	for _, loss := range losses {
+		d.log.Warn().Stringer("what", loss).Msg("the cutover leaves state of the source's coordinators behind")
 	}
 	cuts, _ := cutsOf(img, r)
 	_, err := d.step(ctx, *img.Link(), metadata.LinkSettling, cuts)

@@ -78,6 +78,7 @@ func (s *Service) Switch(ctx context.Context, name string, r SwitchRequest) (*Sw
 	}
 	if result.Switched && r.Now && before != nil {
 		result.Missing = missing(img, end, before, asked)
+		addLosses(img, before)
 	}
 	if result.Switched && before != nil {
 		result.Warnings = leftBehind(&before.findings, r.Now)
@@ -139,7 +140,14 @@ func (s *Service) glance(ctx context.Context, img *metadata.Image, r SwitchReque
 		ctx, cancel = context.WithTimeout(ctx, glanceTime)
 		defer cancel()
 	}
-	return s.gather(ctx, img, false)
+	return s.gather(ctx, img, r.Now)
+}
+
+// addLosses puts what the coordinators lose first among the obstacles. The findings lack it while the source is down.
+func addLosses(img *metadata.Image, r *reports) {
+	_, losses := hashRules(img, r, &Findings{})
+	others := slices.DeleteFunc(slices.Clone(r.findings.Obstacles), func(t Trouble) bool { return slices.Contains(losses, t) })
+	r.findings.Obstacles = slices.Concat(losses, others)
 }
 
 // leftBehind warns of what did not stop a switch. Users without a password are no obstacle, because the

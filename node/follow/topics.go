@@ -3,6 +3,7 @@ package follow
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -28,7 +29,9 @@ func (d *duty) syncTopics(ctx context.Context, link *metadata.Link, in *inspecti
 			f.obstacle("", "The link cannot see the coordinators' topics: %v", cmp.Or(err, refuse(nil, "it needs READ on %s", some(hidden))))
 		}
 		r := d.gather(ctx, img, true)
-		unsigned = hashRules(img, r, f)
+		var losses []Trouble
+		unsigned, losses = hashRules(img, r, f)
+		f.Obstacles = append(f.Obstacles, losses...)
 		d.findHiddenByOffsets(ctx, link, in, r)
 	}
 	var changed []metadata.SourceTopic
@@ -126,12 +129,17 @@ func closeEpochs(img *metadata.Image, link *metadata.Link, view *source.View) (r
 	return raises
 }
 
+var lostIfMisplaced = map[string]string{
+	metadata.OffsetsTopic:      "such groups lose their committed offsets, so reset these before the consumers start",
+	metadata.TransactionsTopic: "such transactional ids lose their state",
+	metadata.ShareStateTopic:   "such share groups lose their start offsets, so reset these before the consumers start",
+}
+
 // hashRules finds out by which rule the source puts keys into its coordinators' topics: Kafka's, or
 // gregor's. No request tells, but the keys that are there do. By a wrong rule half of the groups would
-// find no offsets.
-func hashRules(img *metadata.Image, r *reports, f *Findings) (unsigned map[string]bool) {
+// find no offsets. losses are the obstacles that a switch with Now accepts. The others go to f.
+func hashRules(img *metadata.Image, r *reports, f *Findings) (unsigned map[string]bool, losses []Trouble) {
 	unsigned = map[string]bool{}
-	acceptsLoss := img.Link().Switching() && img.Link().Switch.Now
 	for _, name := range coordinatorTopics {
 		t := img.Topic(name)
 		if !img.IsShadow(t) {
@@ -144,13 +152,18 @@ func hashRules(img *metadata.Image, r *reports, f *Findings) (unsigned map[strin
 			if s.Trouble != "" {
 				f.Obstacles = append(f.Obstacles, Trouble{Topic: name, Partition: n, What: s.Trouble})
 			}
-			if s.Loss != "" && !acceptsLoss {
-				f.Obstacles = append(f.Obstacles, Trouble{Topic: name, Partition: n, What: s.Loss})
+			if s.Loss != "" {
+				losses = append(losses, Trouble{Topic: name, Partition: n, What: s.Loss})
 			}
 		}
 		switch {
 		case notAsKafka != "" && notUnsigned != "":
-			f.obstacle(name, "%q is not where gregor would look for it. Add the link again with --groups offsets.", notAsKafka)
+			example := notAsKafka
+			if t.Unsigned {
+				example = notUnsigned
+			}
+			losses = append(losses, Trouble{Topic: name, Partition: -1, What: fmt.Sprintf("%q is not where gregor would look for it, and others may not be either. "+
+				"With --now, %s. Before the cutover, add the link again with --groups offsets to avoid that.", example, lostIfMisplaced[name])})
 			unsigned[name] = t.Unsigned
 		case notAsKafka != "":
 			unsigned[name] = true
@@ -158,5 +171,5 @@ func hashRules(img *metadata.Image, r *reports, f *Findings) (unsigned map[strin
 			unsigned[name] = t.Unsigned
 		}
 	}
-	return unsigned
+	return unsigned, losses
 }

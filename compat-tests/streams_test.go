@@ -102,6 +102,10 @@ type shop struct {
 	dir       string // of the instances' states
 	epochMs   int64  // time of the first order
 	instances map[string]*instance
+	// topicConfigs are for the inputs and outputs, settings for the application, and headers for each order.
+	topicConfigs map[string]*string
+	settings     []string
+	headers      []kgo.RecordHeader
 
 	mu       sync.Mutex
 	state    map[*harness.Member]string
@@ -120,7 +124,7 @@ func runShop(t *testing.T, b *harness.Broker, kind shopKind) {
 
 // runShopOn runs the application while trouble has its way, and compares what it
 // made with what it had to.
-func runShopOn(t *testing.T, addrs []string, kind shopKind, trouble func(*shop)) {
+func runShopOn(t *testing.T, addrs []string, kind shopKind, trouble func(*shop), setups ...func(*shop)) {
 	t.Helper()
 	if _, _, err := harness.StreamsApp(kind.version); err != nil {
 		missing(t, err)
@@ -134,8 +138,11 @@ func runShopOn(t *testing.T, addrs []string, kind shopKind, trouble func(*shop))
 		epochMs:   time.Now().UnixMilli() / shopWindowMs * shopWindowMs,
 		instances: map[string]*instance{}, state: map[*harness.Member]string{}, count: map[string]int64{}, seen: map[int]bool{}, moved: map[string]bool{},
 	}
+	for _, setup := range setups {
+		setup(s)
+	}
 	for _, topic := range []string{"customers", "orders", "each", "totals", "joined", "windows"} {
-		if r, err := s.adm.CreateTopic(t.Context(), shopPartitions, -1, nil, s.prefix+"-"+topic); err != nil || r.Err != nil {
+		if r, err := s.adm.CreateTopic(t.Context(), shopPartitions, -1, s.topicConfigs, s.prefix+"-"+topic); err != nil || r.Err != nil {
 			t.Fatal(topic, err, r.Err)
 		}
 	}
@@ -252,7 +259,7 @@ func (s *shop) launch(name string) *harness.Member {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return startMember(s.t, name, s.heard, harness.MemberCommand{Program: program, Args: args})
+	return startMember(s.t, name, s.heard, harness.MemberCommand{Program: program, Args: append(args, s.settings...)})
 }
 
 // end ends an instance, if it runs still, and waits until it is gone.
@@ -400,7 +407,7 @@ func (s *shop) order(ctx context.Context) {
 		for range 10 {
 			batch = append(batch, &kgo.Record{
 				Topic: s.prefix + "-orders", Key: []byte(customer(n)), Value: strconv.AppendInt(nil, int64(n), 10),
-				Timestamp: time.UnixMilli(s.orderMs(n)),
+				Timestamp: time.UnixMilli(s.orderMs(n)), Headers: s.headers,
 			})
 			n++
 		}

@@ -77,7 +77,7 @@ func openTerminal(t *testing.T, bucket string, settings ...string) *terminal {
 
 	bash := exec.Command("bash", "-e", "-o", "pipefail")
 	bash.Dir, bash.SysProcAttr = term.dir, &syscall.SysProcAttr{Setpgid: true}
-	bash.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "AWS_ACCESS_KEY_ID="+accessKey, "AWS_SECRET_ACCESS_KEY="+secretKey)
+	bash.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "AWS_ACCESS_KEY_ID="+harness.AccessKey, "AWS_SECRET_ACCESS_KEY="+harness.SecretKey)
 	for _, setting := range settings {
 		key, value, _ := strings.Cut(setting, "=")
 		bash.Env = append(bash.Env, "KAFKA_"+strings.ToUpper(strings.NewReplacer(".", "_", "-", "___").Replace(key))+"="+value)

@@ -1,7 +1,7 @@
 GO  ?= go
 OUT ?= latest.md
 
-.PHONY: bench bucket latency quick test
+.PHONY: bench bucket zones latency quick test
 
 ## bench: the whole run, about 45 minutes on two CPUs
 bench:
@@ -10,6 +10,10 @@ bench:
 ## bucket: backup and tiered storage, about ten minutes
 bucket:
 	$(GO) run . -only 25 -no-kafka -out $(OUT) $(BENCHFLAGS)
+
+## zones: replication through a bucket, about six minutes
+zones:
+	$(GO) run . -only 29 -no-kafka -out $(OUT) $(BENCHFLAGS)
 
 ## latency: small writes beside bulk work, distant brokers, small batches, lz4 and idle wake-ups
 latency:

@@ -37,6 +37,10 @@ type bench struct {
 	consumers, backlog, keys, partitions int
 	// buckets are the sizes of the scenarios with a bucket.
 	buckets bucketSizes
+	// producers replace zonesProducers.
+	producers []string
+	// tiny is set by tests. Scenario 29 then needs only Go, and does not depend on the machine's speed.
+	tiny bool
 	// rates are the requests per second of the sweep.
 	rates []int
 	waits waits

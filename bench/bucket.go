@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -62,11 +64,30 @@ type bucketFaults struct {
 	uploadRate int
 	// hangs keeps all requests waiting, and pointsHang the uploads of restore points.
 	hangs, pointsHang bool
+	// hangingMethod keeps the requests with this HTTP method waiting.
+	hangingMethod string
+	// upload and download are added to the time of each transfer.
+	upload, download transferDelay
+	// expiry deletes each object at that age, to save memory. 0 keeps the objects.
+	expiry time.Duration
+}
+
+// transferDelay is log-normal, with a median that grows with the size.
+type transferDelay struct {
+	base, perMiB time.Duration
+	sigma        float64
+}
+
+func (d transferDelay) sleep(bytes int) {
+	median := d.base + d.perMiB*time.Duration(bytes)/megabyte
+	time.Sleep(time.Duration(float64(median) * math.Exp(d.sigma*rand.NormFloat64())))
 }
 
 // bucketCounts are counted since the last call of recount. A GET counts when its response begins.
 type bucketCounts struct {
 	gets int
+	// putsAndLists have the same price, and count when they arrive.
+	putsAndLists int
 	// chunks and footers are the GETs of partitions' objects, and loadedAgain is how many of the chunks were loaded before.
 	chunks, footers, loadedAgain int
 	// sent and received are the bytes of partitions' objects.
@@ -118,6 +139,12 @@ func (k *bucket) set(faults bucketFaults) {
 	k.faults, k.changed = faults, make(chan struct{})
 }
 
+func (k *bucket) currentFaults() bucketFaults {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.faults
+}
+
 func (k *bucket) recount() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -151,6 +178,9 @@ func (k *bucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := strings.TrimPrefix(r.URL.Path, "/"+bucketName+"/")
 	k.mu.Lock()
 	k.running++
+	if r.Method == http.MethodPut || name == "" {
+		k.counts.putsAndLists++
+	}
 	if r.Method == http.MethodGet && k.counts.firstRecords.IsZero() && (isPartitionObject(name) || strings.Contains(name, "/bundles/")) {
 		k.counts.firstRecords = time.Now()
 	}
@@ -168,6 +198,9 @@ func (k *bucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		k.list(w, r)
 	case r.Method == http.MethodGet:
 		k.get(w, r, name)
+	case r.Method == http.MethodDelete:
+		k.delete(name)
+		w.WriteHeader(http.StatusNoContent)
 	default:
 		s3Error(w, http.StatusNotImplemented, "NotImplemented")
 	}
@@ -178,7 +211,7 @@ func (k *bucket) admit(r *http.Request, name string) bool {
 	for first := true; ; first = false {
 		k.mu.Lock()
 		faults, changed := k.faults, k.changed
-		hangs := faults.hangs || faults.pointsHang && r.Method == http.MethodPut && isRestorePoint(name)
+		hangs := faults.hangs || faults.hangingMethod == r.Method || faults.pointsHang && r.Method == http.MethodPut && isRestorePoint(name)
 		if hangs && first {
 			k.counts.hung++
 		}
@@ -213,12 +246,23 @@ func (k *bucket) put(w http.ResponseWriter, r *http.Request, name string) {
 		}
 		time.Sleep(k.received(name, len(part)))
 	}
+	faults := k.currentFaults()
+	faults.upload.sleep(len(content))
+	if faults.expiry > 0 {
+		time.AfterFunc(faults.expiry, func() { k.delete(name) })
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.objects[name] = storedObject{content, time.Now()}
 	if isRestorePoint(name) {
 		k.counts.points++
 	}
+}
+
+func (k *bucket) delete(name string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	delete(k.objects, name)
 }
 
 // received counts a part of an upload, and returns how long the upload must pause.
@@ -253,6 +297,7 @@ func (k *bucket) get(w http.ResponseWriter, r *http.Request, name string) {
 		return
 	}
 	wanted.to = min(wanted.to, len(o.content)-1)
+	k.currentFaults().download.sleep(wanted.to + 1 - wanted.from)
 	k.countGet(wanted, len(o.content))
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Last-Modified", o.modified.UTC().Format(http.TimeFormat))

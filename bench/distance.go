@@ -109,7 +109,7 @@ func (b *bench) distantLatency() error {
 		return err
 	}
 	defer java.stop()
-	librdkafka, err := startLibrdkafkaProducer()
+	librdkafka, err := startPythonProducer("librdkafka")
 	if err != nil {
 		return err
 	}

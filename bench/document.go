@@ -36,11 +36,7 @@ func document(head string, results []result, plotFile string) string {
 		times = append(times, []string{r.number, fmt.Sprintf("%.0f", r.took.Seconds())})
 	}
 	var out report
-	title := "gregor beside Apache Kafka and the machine's floor"
-	if onlyBuckets(results) {
-		title = "Backup and tiered storage"
-	}
-	out.body.WriteString("# " + title + "\n\n" + head)
+	out.body.WriteString("# " + titleOf(results) + "\n\n" + head)
 	if failures.Len() > 0 {
 		out.body.WriteString("\n## Failed scenarios\n" + failures.String())
 	}
@@ -62,8 +58,11 @@ func numberParts(number string) (parts []int) {
 	return parts
 }
 
-func onlyBuckets(results []result) bool {
-	return !slices.ContainsFunc(results, func(r result) bool { return !usesBucket(r.number) })
+func titleOf(results []result) string {
+	if len(results) == 0 || slices.ContainsFunc(results, func(r result) bool { return reportOf(r.number) != reportOf(results[0].number) }) {
+		return mainReport
+	}
+	return reportOf(results[0].number)
 }
 
 // writeDocument writes the report to a file, and the plot beside it: report.md gets report.svg.
@@ -104,7 +103,7 @@ func (b *bench) conditionsNow() conditions {
 }
 
 // describe says what was measured, where and how.
-func (b *bench) describe(c conditions, onlyBuckets bool) string {
+func (b *bench) describe(c conditions, title string) string {
 	steal, ticks := stolen()
 	items := []string{
 		"Machine: " + machine() + ".",
@@ -123,9 +122,12 @@ func (b *bench) describe(c conditions, onlyBuckets bool) string {
 	if realTime() {
 		items = append(items, "Brokers and client ran as real-time threads that take turns (SCHED_RR), ahead of all other work on the machine.")
 	}
-	if onlyBuckets {
+	switch title {
+	case bucketReport:
 		items = append(items, b.bucketMethod()...)
-	} else {
+	case zonesReport:
+		items = append(items, b.zonesMethod()...)
+	default:
 		items = append(items, b.method()...)
 	}
 	if b.fill {

@@ -22,7 +22,8 @@
 //	subject.go    starting and asking brokers; cluster.go: three of them
 //	bucket.go     an S3 server; tiered.go: brokers and topics that use it
 //	beside.go     small writes (writer.go) beside bulk loads (beside_*.go)
-//	proxy.go      delays between brokers; realproducer.go: Java and librdkafka
+//	proxy.go      delays between brokers; realproducer.go: real clients
+//	zones.go      replication through a bucket; zones_cluster.go: its brokers
 //	machine.go    CPU, memory, load; profile.go: CPU profiles of gregor
 //	report.go     a scenario's Markdown; document.go: the whole report; plot.go: SVG
 package main
@@ -76,11 +77,11 @@ func run() error {
 }
 
 func parseFlags() (b *bench, opts options, err error) {
-	b = &bench{waits: measuringWaits, rates: sweepRates, floodCommits: 20_000, patience: failoverPatience, exclusive: true}
+	b = &bench{waits: measuringWaits, rates: sweepRates, floodCommits: 20_000, patience: failoverPatience}
 	var profiles profiler
 	quick := flag.Bool("quick", false, "small sizes: numbers that only show what broke")
 	size := flag.Int64("size", 384, "MiB per repetition")
-	flag.StringVar(&opts.only, "only", "", "scenarios to run, such as 1,4 (all but 25)")
+	flag.StringVar(&opts.only, "only", "", "scenarios to run, such as 1,4 (all but 25 and 29)")
 	flag.StringVar(&opts.out, "out", "", "report to write, with the plot beside it (standard output, no plot)")
 	flag.StringVar(&opts.scratch, "dir", "", "where the brokers keep their data, the same file system for all (a temporary directory)")
 	flag.DurationVar(&opts.limit, "limit", 0, "time limit of the whole run; scenarios that it cuts off count as failed (none)")
@@ -101,6 +102,11 @@ func parseFlags() (b *bench, opts options, err error) {
 	flag.IntVar(&b.buckets.coldPartitions, "cold-partitions", 1000, "partitions that one fetch reads from the bucket, with 2 MiB each")
 	flag.IntVar(&b.buckets.objects, "cold-objects", 520, "objects of the partition whose first record is read; above 512 that takes one more GET")
 	flag.DurationVar(&b.buckets.interval, "backup-interval", time.Minute, "time between two restore points; scenario 25.4 takes three times as long")
+	flag.BoolVar(&b.exclusive, "exclusive", true, "pause the brokers that are not measured, and raise the priority of latency measurements")
+	flag.Func("producer", "a row of scenario 29.4 in place of the usual rows, such as 'Java linger.ms=20'; may be repeated", func(v string) error {
+		b.producers = append(b.producers, v)
+		return nil
+	})
 	flag.BoolVar(&b.calls, "syscalls", true, "count system calls (needs perf)")
 	flag.BoolVar(&b.fill, "fill", true, "fill free memory with page cache first")
 	flag.StringVar(&profiles.dir, "profiles", "", "directory for CPU profiles of gregor")
@@ -173,7 +179,7 @@ func (b *bench) supervise(opts options) (err error) {
 			if opts.out == "" && len(results) < len(list) {
 				return nil
 			}
-			return writeDocument(opts.out, b.describe(began, onlyBuckets(results)), results)
+			return writeDocument(opts.out, b.describe(began, titleOf(results)), results)
 		},
 	}
 	return s.run(ctx, list)

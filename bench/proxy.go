@@ -17,6 +17,8 @@ const proxyThreads = 32
 // does not show the limits of TCP's windows.
 type delayProxy struct {
 	roundTrip atomic.Int64
+	// forwarded counts the bytes of both directions.
+	forwarded atomic.Int64
 	listeners []net.Listener
 }
 
@@ -86,6 +88,7 @@ func (p *delayProxy) forward(to, from net.Conn) {
 				return
 			}
 			chunk.size, chunk.due = n, time.Now().Add(time.Duration(p.roundTrip.Load()/2))
+			p.forwarded.Add(int64(n))
 			queue <- chunk
 		}
 	}()

@@ -85,16 +85,34 @@ var scenarios = []scenario{
 	{number: "25.3", run: (*bench).bucketLatency, uses: ownBrokers, limit: 5 * time.Minute, slow: true},
 	{number: "25.4", run: (*bench).restorePoints, uses: ownBrokers, limit: 10 * time.Minute, slow: true},
 	{number: "25.5", run: (*bench).restores, uses: ownBrokers, limit: 6 * time.Minute, slow: true},
+	{number: "29.1", run: (*bench).zonesCost, uses: ownBrokers, limit: 3 * time.Minute},
+	{number: "29.2", run: (*bench).zonesHang, uses: ownBrokers, limit: 3 * time.Minute},
+	{number: "29.3", run: (*bench).zonesBeside, uses: ownBrokers, limit: 3 * time.Minute},
+	{number: "29.4", run: (*bench).zonesClients, uses: ownBrokers, limit: 8 * time.Minute},
 }
 
-// usesBucket tells the scenarios that have a report of their own, and run only if they are asked for.
-func usesBucket(number string) bool { return strings.HasPrefix(number, "25.") }
+const (
+	mainReport   = "gregor beside Apache Kafka and the machine's floor"
+	bucketReport = "Backup and tiered storage"
+	zonesReport  = "Replication through a bucket"
+)
+
+// reportOf returns the title of a scenario's report. Scenarios outside the main report run only if they are asked for.
+func reportOf(number string) string {
+	switch whole, _, _ := strings.Cut(number, "."); whole {
+	case "25":
+		return bucketReport
+	case "29":
+		return zonesReport
+	}
+	return mainReport
+}
 
 // wanted tells whether a scenario was asked for; 10 asks for all of 10.1, 10.2...
 func wanted(only, number string) bool {
 	whole, _, _ := strings.Cut(number, ".")
 	asked := strings.Split(only, ",")
-	return only == "" && !usesBucket(number) || slices.Contains(asked, number) || slices.Contains(asked, whole)
+	return only == "" && reportOf(number) == mainReport || slices.Contains(asked, number) || slices.Contains(asked, whole)
 }
 
 // runScenario gives a scenario its brokers and runs it. The results are in b.report, also those

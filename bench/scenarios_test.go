@@ -25,7 +25,7 @@ func TestScenarios(t *testing.T) {
 		t.Skip("starts brokers and clusters: set GREGOR_TEST_FULL=1")
 	}
 	b := &bench{
-		dir: t.TempDir(), memoryDir: t.TempDir(), noKafka: true,
+		dir: t.TempDir(), memoryDir: t.TempDir(), noKafka: true, tiny: true, producers: []string{"sarama Producer.MaxMessageBytes=4000000"},
 		reps: 1, size: 2 * megabyte, latencyTime: 200 * time.Millisecond, idle: 10 * time.Millisecond,
 		groups: 20, members: 3, offsets: 20_000, floodCommits: 200, patience: 2 * time.Second,
 		consumers: 30, backlog: 3000, keys: 10_000, partitions: 100, rates: []int{100, 200},

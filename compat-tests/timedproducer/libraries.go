@@ -1,0 +1,66 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/IBM/sarama"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// sendFunc blocks while the producer's buffer is full.
+type sendFunc func(value []byte, done func(error))
+
+// libraries start a producer. Durations in the settings are in nanoseconds.
+var libraries = map[string]func(bootstrap, topic string, settings map[string]int) (send sendFunc, stop func(), err error){
+	"franz-go": startFranz, "sarama": startSarama,
+}
+
+func startFranz(bootstrap, topic string, settings map[string]int) (sendFunc, func(), error) {
+	opts := []kgo.Opt{kgo.SeedBrokers(bootstrap)}
+	for name, value := range settings {
+		if name != "ProducerLinger" {
+			return nil, nil, fmt.Errorf("unknown setting %s", name)
+		}
+		opts = append(opts, kgo.ProducerLinger(time.Duration(value)))
+	}
+	cl, err := kgo.NewClient(opts...)
+	return func(value []byte, done func(error)) {
+		cl.Produce(context.Background(), &kgo.Record{Topic: topic, Value: value}, func(_ *kgo.Record, err error) { done(err) })
+	}, cl.Close, err
+}
+
+func startSarama(bootstrap, topic string, settings map[string]int) (sendFunc, func(), error) {
+	config := sarama.NewConfig()
+	config.Producer.Return.Successes = true
+	for name, value := range settings {
+		switch name {
+		case "Net.MaxOpenRequests":
+			config.Net.MaxOpenRequests = value
+		case "Producer.MaxMessageBytes":
+			config.Producer.MaxMessageBytes = value
+		case "Producer.Flush.Frequency":
+			config.Producer.Flush.Frequency = time.Duration(value)
+		default:
+			return nil, nil, fmt.Errorf("unknown setting %s", name)
+		}
+	}
+	p, err := sarama.NewAsyncProducer([]string{bootstrap}, config)
+	if err != nil {
+		return nil, nil, err
+	}
+	go func() {
+		for m := range p.Successes() {
+			m.Metadata.(func(error))(nil)
+		}
+	}()
+	go func() {
+		for failure := range p.Errors() {
+			failure.Msg.Metadata.(func(error))(failure.Err)
+		}
+	}()
+	return func(value []byte, done func(error)) {
+		p.Input() <- &sarama.ProducerMessage{Topic: topic, Value: sarama.ByteEncoder(value), Metadata: done}
+	}, p.AsyncClose, nil
+}

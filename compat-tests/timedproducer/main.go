@@ -1,0 +1,95 @@
+// Command timedproducer is the benchmark's producer for franz-go and sarama. Its argument is the library.
+// bench/realproducer.go describes the input and the output.
+package main
+
+import (
+	"bufio"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// distinctValues are more than fit into a batch, so that compression gains nothing.
+const distinctValues = 4096
+
+func main() {
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		if err := run(os.Args[1], lines.Text()); err != nil {
+			fmt.Fprintln(os.Stderr, "timedproducer:", err)
+			os.Exit(1)
+		}
+	}
+}
+
+func run(library, line string) error {
+	var (
+		bootstrap, topic string
+		size, rate       int
+		from, until      time.Duration
+		flush            bool
+	)
+	words, err := fmt.Sscan(line, &bootstrap, &topic, &size, &rate, &from, &until, &flush)
+	if err != nil {
+		return err
+	}
+	settings := map[string]int{}
+	for _, setting := range strings.Fields(line)[words:] {
+		name, value, _ := strings.Cut(setting, "=")
+		if d, err := time.ParseDuration(value); err == nil {
+			settings[name] = int(d)
+		} else if settings[name], err = strconv.Atoi(value); err != nil {
+			return err
+		}
+	}
+	if libraries[library] == nil {
+		return fmt.Errorf("unknown library %s", library)
+	}
+	send, stop, err := libraries[library](bootstrap, topic, settings)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	values, connected := make([]byte, distinctValues*size), make(chan error, 1)
+	rand.Read(values)
+	send(values[:size], func(err error) { connected <- err })
+	if err := <-connected; err != nil {
+		return err
+	}
+
+	var (
+		mu      sync.Mutex
+		results []byte
+		pending sync.WaitGroup
+	)
+	fmt.Println()
+	start := time.Now()
+	for i, last := 0, false; !last; i++ {
+		due := time.Duration(i) * time.Second / time.Duration(rate)
+		time.Sleep(due - time.Since(start))
+		last = time.Since(start) >= until // so a flush has a record to report, however slow the machine is
+		pending.Add(1)
+		send(values[i%distinctValues*size:][:size], func(err error) {
+			defer pending.Done()
+			mu.Lock()
+			defer mu.Unlock()
+			switch done := time.Since(start); {
+			case done < from || done >= until && !flush:
+			case err != nil:
+				results = fmt.Append(results, strings.Join(strings.Fields(err.Error()), "_"), " ")
+			default:
+				results = fmt.Append(results, int64(done-due), " ")
+			}
+		})
+	}
+	if flush {
+		pending.Wait()
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	_, err = fmt.Printf("%s\n", results)
+	return err
+}

@@ -21,6 +21,8 @@ const (
 	// shortQueue replaces mostDeferred while no response was sent for pipelinePatience. The end of a closed connection can be
 	// stuck behind its backlog, and then shows only after a response.
 	shortQueue = 32
+	// bucketQueueFactor raises both while a request waits for a bucket. librdkafka sends a request for each partition and linger.ms.
+	bucketQueueFactor = 4
 	// deferredMemory is what a deferred request keeps beside its working memory.
 	deferredMemory = 2 << 10
 
@@ -174,7 +176,7 @@ func (p *pipeline) full() bool {
 		most = shortQueue
 	}
 	if p.forBucket.Load() > 0 {
-		mostBytes = bucketWindow
+		most, mostBytes = most*bucketQueueFactor, bucketWindow
 	}
 	return len(p.queue) >= most || p.bytes >= mostBytes || time.Since(oldest.start) > patience
 }

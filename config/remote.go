@@ -101,6 +101,12 @@ func CheckTieredChange(old, next TopicConfig) error {
 	return nil
 }
 
+// LacksBucketFor reports that a topic setting is bucket.replication.enable, and that this node has no such bucket. A copy of a topic
+// from another cluster or from a backup leaves the setting out then.
+func (v *Values) LacksBucketFor(topicKey string) bool {
+	return topicKey == "bucket.replication.enable" && v.String("bucket.replication.url") == ""
+}
+
 // SetClusterBacksUp says whether the cluster backs up records. While it does, this broker copies its partitions whatever its own
 // remote.backup.enable is, because a broker that stopped would give up their copies.
 func (v *Values) SetClusterBacksUp(records bool) { v.clusterBacksUp.Store(records) }

@@ -182,7 +182,7 @@ func (fs *fetchers) start(id fetcherID) *runningFetcher {
 		backlog: fs.source != nil || id.n >= firstBacklogFetcher && id.n != bucketFetcher,
 	}
 	if id.n == bucketFetcher {
-		cfg.minBytes, cfg.maxBytes, cfg.responseMaxBytes, cfg.grows = bucketFetchBytes, bucketFetchBytes, bucketFetchBytes, false
+		cfg.maxBytes, cfg.responseMaxBytes, cfg.grows = bucketFetchBytes, bucketFetchBytes, false
 		cfg.interval = func() time.Duration { return bucketInterval(v) }
 	}
 	log := fs.log.With().Int32("leader", id.leader).Int32("fetcher", id.n).Logger()

@@ -15,7 +15,7 @@ import (
 const (
 	// bucketFetcher is the number of the fetcher that asks a leader for the bucket. Each further fetcher would add to the uploads.
 	bucketFetcher = 2000
-	// bucketFetchBytes is that fetcher's MinBytes, and both of its size limits.
+	// bucketFetchBytes is that fetcher's size limit, for a partition and for a response.
 	bucketFetchBytes = 32 << 20
 	// bucketTransferTime is the longest upload and the longest download together.
 	bucketTransferTime = 2 * time.Second

@@ -11,14 +11,16 @@ import (
 
 // This file is the leader's side of replication through a bucket: rules B4 to B6 of docs/guarantees.md.
 
-// heedWish drops a wish that does not count. A follower collects records for an interval only to make an upload worth its price,
-// so without the bucket it gets them at once.
+// heedWish collects records for the request's whole wait if an upload can follow. The follower does not ask for that with MinBytes,
+// because an older leader would then delay the records that it has acknowledged with acks=1.
 func (f *Call) heedWish() {
 	switch {
 	case f.wish == 0 || !f.resp.replica || f.engine.Relay == nil:
 		f.wish = 0
 	case f.wish != relay.Wanted || !f.engine.Relay.Usable():
-		f.wish, f.minBytes = relay.Unavailable, 1
+		f.wish = relay.Unavailable
+	default:
+		f.minBytes = f.maxBytes / 2 // a full response would go directly
 	}
 }
 

@@ -35,7 +35,7 @@ func settingsOf(ours *config.Values, source source.Configs) (settings map[string
 	for key, c := range withTimestampKeys(source.Values) {
 		switch {
 		case slices.Contains(obsoleteKeys, key):
-		case key == "bucket.replication.enable" && ours.String("bucket.replication.url") == "":
+		case ours.LacksBucketFor(key):
 		// A topic that is not tiered needs only the key that lets its shadow stop being tiered too.
 		case isTieredKey(key) && (!ours.AllowsTieredTopics() || !tiered && key != "remote.log.delete.on.disable"):
 		case key == tieredKey:

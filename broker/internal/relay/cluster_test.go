@@ -356,3 +356,11 @@ func TestASynchronousProducerHoldsNoMemoryWhileItWaits(t *testing.T) {
 		}
 	})
 }
+
+func TestAResponseLeavesBeforeItIsFull(t *testing.T) {
+	withZones(t, []string{"bucket.replication.interval.ms=2000", "fetch.max.bytes=1048576"}, func(t *testing.T, z *zones) {
+		if z.write(4*time.Second, likeLibrdkafka...); z.bytes("behind") > 0 || z.bytes("bucket") == 0 {
+			t.Errorf("%d bytes went directly, and %d through the bucket", z.bytes("behind"), z.bytes("bucket"))
+		}
+	})
+}

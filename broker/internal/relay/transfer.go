@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -102,7 +103,9 @@ func (r *Relay) Get(ctx context.Context, t *Ticket, buf []byte) ([]byte, error) 
 	content := slices.Grow(buf[:0], int(t.Size))[:t.Size]
 	return content, r.eachPart(ctx, remote.OpGet, t, func(ctx context.Context, name string, p part) error {
 		sealed, err := r.transfers.Get(ctx, name, 0, int64(p.to-p.from))
-		if err != nil {
+		if errors.Is(err, remote.ErrNotFound) {
+			return fmt.Errorf("%w; check that broker %d has the same bucket", err, t.Broker)
+		} else if err != nil {
 			return err
 		}
 		defer remote.Recycle(sealed)

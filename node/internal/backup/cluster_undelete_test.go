@@ -103,3 +103,24 @@ func TestARestorePointFollowsTheUndeleteAndTheDeletionOfTieredRecords(t *testing
 		c.awaitPoint("the log start", func(contents map[string]backup.Content) bool { return contents["jobs-0"].Start == 1 })
 	})
 }
+
+func TestAnUndeleteNeedsNoBucketForReplication(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		url, withdraw := remote.Publish("undelete-replication", remote.NewMemory())
+		defer withdraw()
+		c := newCluster(t, remote.NewMemory())
+		c.Settings = append(c.Settings, "broker.rack=a", "bucket.replication.url="+url)
+		c.start()
+		c.createTopic("jobs", map[string]*string{"bucket.replication.enable": new("true")})
+		c.write("jobs")
+		for _, id := range c.Running() {
+			c.Stop(id)
+			c.Start(id, "bucket.replication.url=")
+		}
+		c.deletedAndUndeleted(c.nextPoint())
+		if configs := c.Image().Topic("jobs").Configs; configs["bucket.replication.enable"] != "" {
+			t.Errorf("the topic has %v", configs)
+		}
+	})
+}

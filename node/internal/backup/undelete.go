@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -86,6 +87,7 @@ func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted
 	if err != nil {
 		return nil, err
 	}
+	maps.DeleteFunc(u.Topic.Configs, func(key string, _ *string) bool { return s.o.Config.LacksBucketFor(key) })
 	done.RetentionMs = suspendRetention(u.Topic.Configs, s.o.Config.Topic(old.Configs))
 	order := orderBuilds(p, old, &u, lives, s.o.Now())
 	var lines []string

@@ -31,6 +31,8 @@ type handover struct {
 	untilMs int64
 	// failures counts the abandoned attempts.
 	failures int
+	// leftBucket says that leaveBucket has prepared the present attempt.
+	leftBucket bool
 }
 
 const (
@@ -54,7 +56,7 @@ func (l *leadership) awaitsHandover() bool {
 func (l *leadership) handoverIsDue() bool {
 	h := l.handover
 	if !l.awaitsHandover() {
-		return h.active.Load()
+		return h.active.Load() || h.leftBucket
 	}
 	return l.env.clockMs() >= h.untilMs || h.active.Load() && l.isDrained()
 }
@@ -71,10 +73,11 @@ func (l *leadership) advanceHandover(log *storage.Log) (drained bool) {
 	case h.active.Load() && l.isDrained(), now < h.untilMs:
 	case h.active.Load():
 		l.abandonHandover()
+	case l.BucketDelay() > 0 && !h.leftBucket:
+		l.leaveBucket()
 	default:
 		h.active.Store(true)
 		h.end = log.LogEndOffset()
-		l.wakeIfUrgent()
 		l.continueHandoverIn(l.handoverTime())
 	}
 	return h.active.Load() && l.isDrained()
@@ -90,6 +93,7 @@ func (l *leadership) handoverTime() time.Duration {
 func (l *leadership) abandonHandover() {
 	l.handover.active.Store(false)
 	l.continueHandoverIn(handoverPauses * l.handoverTime())
+	l.handover.leftBucket = false
 	l.handover.failures++
 }
 
@@ -102,9 +106,6 @@ func (l *leadership) continueHandoverIn(d time.Duration) {
 
 // isDrained says whether the followers that can succeed the leader have all records from before the handover.
 func (l *leadership) isDrained() bool {
-	if l.awaitsBucket() {
-		return false
-	}
 	part := l.state.forHandover()
 	return !slices.ContainsFunc(l.followers, func(r Replica) bool { return r.LogEnd < l.handover.end && part.HandoverWaitsFor(r.ID) })
 }

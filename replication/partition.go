@@ -87,9 +87,8 @@ type Partition struct {
 	throttledAsLeader, throttledAsFollower atomic.Bool
 	// movingCopies is nil unless the balancer's throttle applies; see followMove.
 	movingCopies atomic.Pointer[[]*movingCopy]
-	// bucketDelay is BucketDelay, and bucketEnded is set by EndBucketReplication.
+	// bucketDelay is BucketDelay.
 	bucketDelay atomic.Int64
-	bucketEnded atomic.Bool
 }
 
 // environment is what a partition needs from its manager.
@@ -98,6 +97,8 @@ type environment struct {
 	now    func() time.Time
 	// holds is nil if the high watermarks are never held.
 	holds *holdState
+	// directUntilMs is when this broker may respond through the bucket again. It is nil without a Manager.
+	directUntilMs *atomic.Int64
 	// elapsed is how long the process has run.
 	elapsed func() time.Duration
 	// maxLagMs is replica.lag.time.max.ms.

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -59,7 +60,7 @@ func (f *fetcher) maxWait() time.Duration {
 // their progress: a change of leader, the confirmation of an isolated leader, or the verdict on a follower that seems unreachable.
 // The caller holds role.
 func (l *leadership) urgent() bool {
-	return l.BucketDelay() > 0 && (l.bucketEnded.Load() || l.handover.active.Load() || l.env.isIsolated() ||
+	return l.BucketDelay() > 0 && (l.env.clockMs() < l.env.directUntilMs.Load() || l.handover.active.Load() || l.env.isIsolated() ||
 		slices.ContainsFunc(l.state.isr, func(id int32) bool { return l.degradation(id) == metadata.Unreachable }))
 }
 
@@ -70,12 +71,20 @@ func (l *leadership) wakeIfUrgent() {
 	}
 }
 
-// awaitsBucket reports that a handover should wait for a follower that cannot succeed the leader. The records on their way to it are
-// not committed, so producers would send them again. Only the first attempt waits, because the follower may be stalled.
-// The caller holds role and mu.
-func (l *leadership) awaitsBucket() bool {
-	return l.BucketDelay() > 0 && l.handover.failures == 0 &&
-		slices.ContainsFunc(l.followers, func(r Replica) bool { return r.LogEnd < l.handover.end && slices.Contains(l.state.isr, r.ID) })
+// leaveBucket puts a handover off until nothing is on its way through the bucket, because a handover relies on quick commits. The whole
+// broker leaves the bucket, since a request waits for the earlier requests of its connection, whatever their partitions.
+// The caller holds role exclusively, and mu.
+func (l *leadership) leaveBucket() {
+	l.handover.leftBucket = true
+	l.env.respondDirectlyUntil(l.env.clockMs() + (bucketTransferTime + firstHandoverTime).Milliseconds())
+	l.wakeIfUrgent()
+	l.continueHandoverIn(bucketTransferTime)
+}
+
+func (e *environment) respondDirectlyUntil(ms int64) {
+	for old := e.directUntilMs.Load(); old < ms && !e.directUntilMs.CompareAndSwap(old, ms); {
+		old = e.directUntilMs.Load()
+	}
 }
 
 // EndBucketReplication has this broker respond directly from now on, and waits until the records that are on their way through the
@@ -83,11 +92,11 @@ func (l *leadership) awaitsBucket() bool {
 func (m *Manager) EndBucketReplication(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, bucketTransferTime)
 	defer cancel()
+	m.env.respondDirectlyUntil(math.MaxInt64)
 	all := slices.DeleteFunc(m.all(), func(p *Partition) bool { return p.BucketDelay() == 0 })
 	InEachDir(ctx, all, func(ctx context.Context, indexes []int) []Outcome[struct{}] {
 		var committed ProduceWait
 		for _, i := range indexes {
-			all[i].bucketEnded.Store(true)
 			all[i].reconsider()
 			if log := all[i].log.Load(); log != nil {
 				committed.Add(all[i], log.LogEndOffset())

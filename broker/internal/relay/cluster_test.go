@@ -111,7 +111,7 @@ func (z *zones) write(d time.Duration, opts ...kgo.Opt) (shortest, longest time.
 // writeDuring lets something happen in the middle of write, and returns the longest wait.
 func (z *zones) writeDuring(event func(), opts ...kgo.Opt) (longest time.Duration) {
 	var writing sync.WaitGroup
-	writing.Go(func() { _, longest = z.write(4*time.Second, opts...) })
+	writing.Go(func() { _, longest = z.write(5*time.Second, opts...) })
 	synctest.Wait()
 	time.Sleep(1510 * time.Millisecond)
 	event()
@@ -207,13 +207,14 @@ func TestWritesContinueWhenTheBucketFails(t *testing.T) {
 	}
 }
 
-func TestASlowBucketIsNoBrokenLink(t *testing.T) {
+func TestASlowBucketIsLeftAndIsNoBrokenLink(t *testing.T) {
 	withZones(t, nil, func(t *testing.T, z *zones) {
 		before := z.Image().Topic("t").Partitions[0].PartitionEpoch
 		z.bucket.SetLatency(990 * time.Millisecond)
-		_, longest := z.write(12*time.Second, likeLibrdkafka...)
-		if p := z.Image().Topic("t").Partitions[0]; p.PartitionEpoch != before || z.bytes("failed")+z.bytes("urgent") > 0 || longest > 4*time.Second {
-			t.Errorf("%+v, with waits of %v, %d failed and %d urgent bytes", p, longest, z.bytes("failed"), z.bytes("urgent"))
+		_, first := z.write(6*time.Second, likeLibrdkafka...)
+		_, later := z.write(8*time.Second, likeLibrdkafka...)
+		if p := z.Image().Topic("t").Partitions[0]; p.PartitionEpoch != before || z.bytes("urgent") > 0 || first > 4*time.Second || later > 10*time.Millisecond {
+			t.Errorf("%+v, with waits of %v and later %v, and %d urgent bytes", p, first, later, z.bytes("urgent"))
 		}
 	})
 }

@@ -24,6 +24,8 @@ import (
 const (
 	// TransferTime is how long an upload may take, and so may a download.
 	TransferTime = time.Second
+	// A write may wait for four transfers. So slowInARow transfers that each take longer than slowTransfer count as a failure.
+	slowTransfer, slowInARow = 600 * time.Millisecond, 4
 	// backgroundTime limits a call for which no producer waits.
 	backgroundTime = 10 * time.Second
 
@@ -63,6 +65,8 @@ type Relay struct {
 	// problem is nil while the bucket is in use. The call that ends this state signals failed.
 	problem atomic.Pointer[error]
 	failed  chan struct{}
+	// slow counts the slow transfers since the last quick one.
+	slow atomic.Int64
 
 	memory    int64
 	uploading atomic.Int64
@@ -107,7 +111,7 @@ func (r *Relay) Run(ctx context.Context, clusterID string) {
 	})
 	pause := backoff.Backoff{First: firstPause, Longest: longestPause}
 	for ctx.Err() == nil {
-		if r.test(ctx) == nil && r.useUntilFailure(ctx) {
+		if r.test(ctx) == nil && r.slow.Load() < slowInARow && r.useUntilFailure(ctx) {
 			pause.Reset()
 		}
 		if ctx.Err() == nil {
@@ -160,8 +164,21 @@ func (r *Relay) call(ctx context.Context, op remote.Op, limit time.Duration, do 
 	if err != nil && limited.Err() != nil {
 		err = fmt.Errorf("%w: a %v call took longer than %v", errTooSlow, op, limit)
 	}
-	if r.countCall(op, time.Since(began), err); err != nil && r.problem.Swap(&err) == nil {
-		r.failed <- struct{}{}
+	took := time.Since(began)
+	switch r.countCall(op, took, err); {
+	case err != nil:
+		r.stop(err)
+	case op != remote.OpPut && op != remote.OpGet:
+	case took <= slowTransfer:
+		r.slow.Store(0)
+	case r.slow.Add(1) >= slowInARow:
+		r.stop(fmt.Errorf("%w: each transfer takes longer than %v", errTooSlow, slowTransfer))
 	}
 	return err
+}
+
+func (r *Relay) stop(problem error) {
+	if r.problem.Swap(&problem) == nil {
+		r.failed <- struct{}{}
+	}
 }

@@ -83,14 +83,14 @@ func TestContentTravelsEncryptedInParallelParts(t *testing.T) {
 	rand.NewChaCha8([32]byte{}).Read(random)
 	for size, wantParts := range map[int]int{100: 1, plainChunk: 1, plainChunk + 1: 1, 64 * plainChunk: 1, 64*plainChunk + 1: 2, len(random): 3} {
 		withRelay(t, 0, func(t *testing.T, f *fixture) {
-			f.bucket.SetLatency(900 * time.Millisecond)
+			f.bucket.SetLatency(500 * time.Millisecond)
 			began := time.Now()
 			ticket, path := f.put(random[:size])
 			if path != Bucket {
 				t.Fatalf("%d bytes: %+v", size, f.Report())
 			}
 			got, err := f.Get(t.Context(), ticket, nil)
-			if err != nil || !bytes.Equal(got, random[:size]) || time.Since(began) != 1800*time.Millisecond || len(f.stored()) != wantParts {
+			if err != nil || !bytes.Equal(got, random[:size]) || time.Since(began) != time.Second || len(f.stored()) != wantParts {
 				t.Fatalf("%d bytes: %v after %v, in %v", size, err, time.Since(began), f.stored())
 			}
 			for _, o := range f.stored() {

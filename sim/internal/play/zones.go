@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,7 +23,8 @@ type zonesPlan struct {
 
 func (z *zonesPlan) String() string { return fmt.Sprintf("%+v", *z) }
 
-// delay is what the bucket may add to a write while it has no fault. A response ends with its segment, so a record may need two.
+// delay is what the bucket may add to a write while it has no fault. A response ends with its segment, so a record may need two
+// responses. Without a fetch session, each of them waits for the interval.
 func (z *zonesPlan) delay() time.Duration {
 	if z == nil {
 		return 0
@@ -38,8 +40,6 @@ const (
 	bucketReplicationKey = "bucket.replication.enable"
 	// cleanupBound is how long an object may stay in the bucket of a healthy cluster (B8).
 	cleanupBound = 3 * time.Minute
-	// testObjectBytes is the size of the object with which a broker tests the bucket. Responses are larger.
-	testObjectBytes = 17
 )
 
 // replicationBucket is the store behind bucket.replication.url.
@@ -147,7 +147,7 @@ func (m *machine) zonesSettings(p *world.Process) []string {
 		if s.Zones.Flaky && !b.flawless && oneIn(200) {
 			return drawTrouble(m).fault
 		}
-		if call.Op == remote.OpGet && call.Length > testObjectBytes {
+		if call.Op == remote.OpGet && !strings.Contains(call.Name, fmt.Sprintf("/%d-", m.id)) { // a broker's own object is its test of the bucket
 			s.count("responses that went through the bucket")
 			b.downloadedAt[m.id] = time.Now()
 		}

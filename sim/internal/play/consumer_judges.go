@@ -105,9 +105,14 @@ func (c *consumer) judgeTurns(session *fetchSession, served map[*partition]porti
 		}
 		w := cmp.Or(session.passedOver[p], passedOver{since: asked})
 		w.responses++
-		if waiting[p] = w; w.responses > 2*len(session.told)+2 && (!p.topic.tiered || time.Since(w.since) > bucketReadTime) {
+		if waiting[p] = w; w.tooLong(p, len(session.told)) {
 			c.s.failf("held back: %s got %d answers in a row without the backlog of %v, in %v", c, w.responses, p, time.Since(w.since))
 		}
 	}
 	session.passedOver = waiting
+}
+
+// tooLong tells whether a partition has missed its turn in a session. Other partitions are served while its records come from the bucket.
+func (w passedOver) tooLong(p *partition, inSession int) bool {
+	return w.responses > 2*inSession+2 && (!p.topic.tiered || time.Since(w.since) > bucketReadTime)
 }

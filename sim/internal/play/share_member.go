@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"maps"
@@ -49,7 +50,7 @@ type shareSession struct {
 	held   map[*partition][]*judge.Delivery
 	prompt bool
 	// passedOver counts the answers in a row that served other partitions, while a partition had a backlog.
-	passedOver map[*partition]int
+	passedOver map[*partition]passedOver
 }
 
 func (g *shareGroup) startMember(name string) {
@@ -135,7 +136,7 @@ func (m *shareMember) follow(as *client, broker int32) {
 		}
 		if session.over || !maps.Equal(led, session.led) {
 			session.close()
-			session = &shareSession{client: as, member: m, broker: broker, led: led, passedOver: map[*partition]int{}}
+			session = &shareSession{client: as, member: m, broker: broker, led: led, passedOver: map[*partition]passedOver{}}
 		}
 		err := session.fetch()
 		session.over = err != nil
@@ -379,11 +380,14 @@ func (s *shareSession) judgeService(asked time.Time, waited bool) {
 		if backlog >= int(m.minBytes) && waited {
 			m.s.failf("held back: %s waited %v, though %v had %d bytes", m, shareWait, p, backlog)
 		}
-		if s.passedOver[p]++; backlog == 0 || len(s.held[p]) > 0 {
-			s.passedOver[p] = 0
+		if backlog == 0 || len(s.held[p]) > 0 {
+			delete(s.passedOver, p)
+			continue
 		}
-		if s.passedOver[p] > 2*len(s.led)+2 {
-			m.s.failf("held back: %s got %d answers in a row without the backlog of %v", m, s.passedOver[p], p)
+		w := cmp.Or(s.passedOver[p], passedOver{since: asked})
+		w.responses++
+		if s.passedOver[p] = w; w.tooLong(p, len(s.led)) {
+			m.s.failf("held back: %s got %d answers in a row without the backlog of %v", m, w.responses, p)
 		}
 	}
 }

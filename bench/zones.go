@@ -28,8 +28,8 @@ func (b *bench) zonesProducer() string {
 	if b.tiny {
 		return "franz-go"
 	}
-	// Sticky partitioning would leave each leader idle in many intervals, and so halve the uploads.
-	return "librdkafka linger.ms=100 sticky.partitioning.linger.ms=0"
+	// Without the second setting, the load comes to each leader in long bursts, which halves the uploads.
+	return "librdkafka linger.ms=100 sticky.partitioning.linger.ms=10"
 }
 
 func (b *bench) zonesMethod() []string {

@@ -103,6 +103,9 @@ func checkTopicConfigs(v *config.Values, configs map[string]string) error {
 	if c.MinCompactionLagMs > c.MaxCompactionLagMs {
 		return fmt.Errorf("conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", c.MinCompactionLagMs, c.MaxCompactionLagMs)
 	}
+	if c.BucketReplication && strings.EqualFold(strings.TrimSpace(configs["errors.deadletterqueue.group.enable"]), "true") {
+		return errors.New("bucket.replication.enable is not allowed for a dead-letter topic, because its slow writes would delay all share groups.")
+	}
 	if c.RemoteStorage {
 		return v.CheckTiered(c)
 	}

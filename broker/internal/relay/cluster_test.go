@@ -314,6 +314,9 @@ func TestWhereTheSettingIsRejected(t *testing.T) {
 		if err := z.set("__consumer_offsets", enable, "true"); !errors.Is(err, kerr.InvalidConfig) {
 			t.Errorf("an internal topic: %v", err)
 		}
+		if err := z.set("t", "errors.deadletterqueue.group.enable", "true"); !errors.Is(err, kerr.InvalidConfig) {
+			t.Errorf("a dead-letter topic: %v", err)
+		}
 		z.create("plain", "false")
 		for _, id := range z.Running() {
 			z.Stop(id)

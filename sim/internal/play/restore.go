@@ -153,11 +153,14 @@ func (s *simulation) choosePoint() *node.RestorePoint {
 }
 
 // rewindTopics tells the judges of the clients what the restore point has. Topics that expire or are deleted are left alone.
+// So are those that have lost records since, because the judges know other records at the same offsets.
 func (s *simulation) rewindTopics(point *node.RestorePoint) {
 	s.groups, s.pipeline = nil, nil
+	taken := time.UnixMilli(point.TakenMs).Add(-s.mostSkew)
 	reopened := map[*judge.Txn]*judge.Txn{}
 	s.topics = slices.DeleteFunc(s.topics, func(t *topic) bool {
-		return point.Image().TopicByID(t.id) == nil || t.deleted || t.kind == expiring || t.kind == transient
+		return point.Image().TopicByID(t.id) == nil || t.deleted || t.kind == expiring || t.kind == transient ||
+			slices.ContainsFunc(t.partitions, func(p *partition) bool { return p.lostAt.After(taken) })
 	})
 	for _, t := range s.topics {
 		t.partitions = t.partitions[:min(len(t.partitions), len(point.Image().TopicByID(t.id).Partitions))]

@@ -35,6 +35,8 @@ type handover struct {
 	leftBucket bool
 }
 
+func (h *handover) hasBegun() bool { return h.active.Load() || h.leftBucket }
+
 const (
 	firstHandoverTime = time.Second
 	// handoverPauses is how many times longer than an abandoned attempt the leader waits for the next.
@@ -56,7 +58,7 @@ func (l *leadership) awaitsHandover() bool {
 func (l *leadership) handoverIsDue() bool {
 	h := l.handover
 	if !l.awaitsHandover() {
-		return h.active.Load() || h.leftBucket
+		return h.hasBegun()
 	}
 	return l.env.clockMs() >= h.untilMs || h.active.Load() && l.isDrained()
 }

@@ -229,7 +229,7 @@ func (p *Partition) mayPropose() bool {
 	p.role.RLock()
 	defer p.role.RUnlock()
 	l, err := p.leads()
-	if err != nil || l.pending != nil || p.state.recovering || l.awaitsHandover() || l.handover.active.Load() {
+	if err != nil || l.pending != nil || p.state.recovering || l.awaitsHandover() || l.handover.hasBegun() {
 		return err == nil
 	}
 	p.mu.Lock()

@@ -27,6 +27,8 @@ type leadership struct {
 	// advanceDue says that a timer will call advanceAgain.
 	advanceDue bool
 	syncs      backgroundSync
+	// directTo is the offset of the last commitDirectly.
+	directTo atomic.Int64
 }
 
 // tenure is the state that one leadership passes to the next if the broker stays the leader. No other leader has truncated the log

@@ -366,7 +366,11 @@ func (p *Partition) Append(records []byte, o AppendOptions) (storage.AppendResul
 	if err != nil {
 		return storage.AppendResult{}, err
 	}
-	return p.AppendChecked(&c)
+	res, err := p.AppendChecked(&c)
+	if err == nil && o.Origin == storage.Client {
+		p.commitDirectly(res.LastOffset + 1)
+	}
+	return res, err
 }
 
 // Checked holds records that passed Partition.Check.

@@ -30,10 +30,15 @@ func bucketInterval(v *config.Values) time.Duration {
 // BucketDelay is how far the bucket may let a healthy follower lag. It is 0 unless the topic has bucket.replication.enable.
 func (p *Partition) BucketDelay() time.Duration { return time.Duration(p.bucketDelay.Load()) }
 
+// LongestBucketDelay is how long a record may take through the bucket, if it has just missed a response.
+func LongestBucketDelay(v *config.Values) time.Duration {
+	return max(bucketInterval(v), bucketTransferTime) + bucketTransferTime
+}
+
 func (l *lane) setBucketDelay(p *Partition, cfg *config.TopicConfig) {
 	var delay time.Duration
 	if cfg.BucketReplication {
-		delay = max(bucketInterval(l.m.opts.Config), bucketTransferTime) + bucketTransferTime // a record may just miss a response
+		delay = LongestBucketDelay(l.m.opts.Config)
 	}
 	p.bucketDelay.Store(int64(delay))
 }
@@ -61,13 +66,22 @@ func (f *fetcher) maxWait() time.Duration {
 // The caller holds role.
 func (l *leadership) urgent() bool {
 	return l.BucketDelay() > 0 && (l.env.clockMs() < l.env.directUntilMs.Load() || l.handover.active.Load() || l.env.isIsolated() ||
-		slices.ContainsFunc(l.state.isr, func(id int32) bool { return l.degradation(id) == metadata.Unreachable }))
+		l.watermark.Load() < l.directTo.Load() || slices.ContainsFunc(l.state.isr, func(id int32) bool { return l.degradation(id) == metadata.Unreachable }))
 }
 
 // wakeIfUrgent ends the interval of the fetches that wait. The caller holds role and mu.
 func (l *leadership) wakeIfUrgent() {
 	if l.urgent() {
 		l.wakeAll()
+	}
+}
+
+// commitDirectly makes the partition urgent until an offset is committed. It is for the records that the broker writes in place of a
+// client, one batch after the other and with short timeouts.
+func (p *Partition) commitDirectly(end int64) {
+	if l := p.leadership.Load(); l != nil && p.BucketDelay() > 0 {
+		l.directTo.Store(end)
+		p.reconsider()
 	}
 }
 

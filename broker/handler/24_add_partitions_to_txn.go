@@ -52,7 +52,7 @@ func addPartitionsToTxn(b *Broker, r *Request) (kmsg.Response, error) {
 		}
 		return resp, nil
 	}
-	until := b.Now().Add(b.entryPatience())
+	until := b.Now().Add(b.markerPatience())
 	if !b.catchUp(r.Ctx, &req.UnknownTags) {
 		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 		return resp, nil

@@ -140,7 +140,7 @@ func (b *Broker) enterWithOffsets(ctx context.Context, p *replication.Partition,
 		Partitions: []txn.TopicPartition{tp}, VerifyOnly: !bumps,
 	}
 	if bumps {
-		add.Version, add.Patience = txn.V2, b.entryPatience()
+		add.Version, add.Patience = txn.V2, b.markerPatience()
 	}
 	err = errorForVersion(kmsg.TxnOffsetCommit, req.Version, b.enterTransaction(ctx, add)[0])
 	if err == nil && bumps {

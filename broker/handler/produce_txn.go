@@ -31,7 +31,7 @@ func (c *produceCall) enterTransaction(b *Broker, r *Request) error {
 	verify := bumps || b.Config.Bool("transaction.partition.verification.enable")
 	add := txn.AddPartitions{TransactionalID: *c.req.TransactionID, ProducerID: -1, VerifyOnly: !bumps}
 	if bumps {
-		add.Version, add.Patience = txn.V2, b.entryPatience()
+		add.Version, add.Patience = txn.V2, b.markerPatience()
 	}
 	var asked []*partitionPlan // in the order of add.Partitions
 	for i := range c.plan {

@@ -113,6 +113,15 @@ func (b *Broker) enterTransaction(ctx context.Context, req txn.AddPartitions) []
 	return errs
 }
 
+// markerPatience is entryPatience for the markers of the previous transaction. These may travel through a bucket, whatever topics the
+// present request names.
+func (b *Broker) markerPatience() time.Duration {
+	if b.Config.String("bucket.replication.url") == "" {
+		return b.entryPatience()
+	}
+	return max(b.entryPatience(), replication.LongestBucketDelay(b.Config))
+}
+
 // admitBatch keeps a batch from joining an earlier transaction that is still open; see [driver.Gate]. With
 // transaction version 2 the marker of the previous epoch may be on its way, until admitVerified.
 func (b *Broker) admitBatch(ctx context.Context, p *replication.Partition, producer runtime.Producer, bumps bool) error {

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -365,6 +366,42 @@ func TestAResponseLeavesBeforeItIsFull(t *testing.T) {
 	withZones(t, []string{"bucket.replication.interval.ms=2000", "fetch.max.bytes=1048576"}, func(t *testing.T, z *zones) {
 		if z.write(4*time.Second, likeLibrdkafka...); z.bytes("behind") > 0 || z.bytes("bucket") == 0 {
 			t.Errorf("%d bytes went directly, and %d through the bucket", z.bytes("behind"), z.bytes("bucket"))
+		}
+	})
+}
+
+func TestAHandoverAfterACancelledOneLeavesTheBucketAgain(t *testing.T) {
+	withZones(t, nil, func(t *testing.T, z *zones) {
+		for range 2 {
+			must(z.admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "broker.mode", Value: new("maintenance")}}, 1))
+			if time.Sleep(time.Second); z.Image().Topic("t").Partitions[0].Leader != 1 {
+				t.Fatal("the leader has not waited for the bucket")
+			}
+			must(z.admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "broker.mode", Op: kadm.DeleteConfig}}, 1))
+			time.Sleep(5 * time.Second)
+		}
+	})
+}
+
+type produceCounter struct{ atomic.Int32 }
+
+func (c *produceCounter) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.Produce.Int16() {
+		c.Add(1)
+	}
+}
+
+func TestATransactionWaitsForTheMarkersOfThePreviousOne(t *testing.T) {
+	withZones(t, []string{"transaction.state.log.num.partitions=1"}, func(t *testing.T, z *zones) {
+		var requests produceCounter
+		client := z.Client(kgo.DefaultProduceTopic("t"), kgo.TransactionalID("x"), kgo.WithHooks(&requests))
+		for range 4 {
+			must(0, client.BeginTransaction())
+			must(client.ProduceSync(t.Context(), kgo.StringRecord("v")).First())
+			must(0, client.EndTransaction(t.Context(), kgo.TryCommit))
+		}
+		if requests.Load() != 4 {
+			t.Errorf("%d requests for 4 batches", requests.Load())
 		}
 	})
 }

@@ -8,6 +8,7 @@ package relay
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,8 +66,8 @@ type Relay struct {
 	// problem is nil while the bucket is in use. The call that ends this state signals failed.
 	problem atomic.Pointer[error]
 	failed  chan struct{}
-	// slow counts the slow transfers since the last quick one.
-	slow atomic.Int64
+	// slow counts the slow uploads since the last quick one, and the downloads likewise.
+	slow [remote.OpGet + 1]atomic.Int64
 
 	memory    int64
 	uploading atomic.Int64
@@ -111,7 +112,7 @@ func (r *Relay) Run(ctx context.Context, clusterID string) {
 	})
 	pause := backoff.Backoff{First: firstPause, Longest: longestPause}
 	for ctx.Err() == nil {
-		if r.test(ctx) == nil && r.slow.Load() < slowInARow && r.useUntilFailure(ctx) {
+		if r.test(ctx) == nil && max(r.slow[remote.OpPut].Load(), r.slow[remote.OpGet].Load()) < slowInARow && r.useUntilFailure(ctx) {
 			pause.Reset()
 		}
 		if ctx.Err() == nil {
@@ -134,7 +135,7 @@ func (r *Relay) useUntilFailure(ctx context.Context) (proven bool) {
 	}
 }
 
-// test makes all four calls, because a bucket without cleanup would fill. The listing comes first, since it has the time to
+// test uploads only after a listing and a deletion, because a bucket without cleanup would fill. The listing also has the time to
 // connect and to fetch credentials.
 func (r *Relay) test(ctx context.Context) error {
 	if _, err := r.list(ctx, r.transfers, "", 1); err != nil {
@@ -142,14 +143,15 @@ func (r *Relay) test(ctx context.Context) error {
 	}
 	const size = 4 * leastBytes // a bucket that is too slow for real responses must fail here, where no producer waits
 	t, sealed := r.newTicket(size), make([]byte, sealedSize(size))
+	if err := r.delete(ctx, r.prefix+t.name(0)); err != nil {
+		return err
+	}
 	_ = t.seal(sealed, bytes.NewReader(sealed)) // any content will do
 	if err := r.upload(ctx, &t, sealed); err != nil {
 		return err
 	}
-	if _, err := r.Get(ctx, &t, nil); err != nil {
-		return err
-	}
-	return r.delete(ctx, r.prefix+t.name(0))
+	_, err := r.Get(ctx, &t, nil)
+	return cmp.Or(err, r.delete(ctx, r.prefix+t.name(0)))
 }
 
 // call makes one call to the bucket. Any failure stops the use of the bucket, unless the caller itself has given up.
@@ -170,9 +172,9 @@ func (r *Relay) call(ctx context.Context, op remote.Op, limit time.Duration, do 
 		r.stop(err)
 	case op != remote.OpPut && op != remote.OpGet:
 	case took <= slowTransfer:
-		r.slow.Store(0)
-	case r.slow.Add(1) >= slowInARow:
-		r.stop(fmt.Errorf("%w: each transfer takes longer than %v", errTooSlow, slowTransfer))
+		r.slow[op].Store(0)
+	case r.slow[op].Add(1) >= slowInARow:
+		r.stop(fmt.Errorf("%w: each %v call takes longer than %v", errTooSlow, op, slowTransfer))
 	}
 	return err
 }

@@ -157,6 +157,9 @@ func TestABucketWithoutCleanupIsNotUsed(t *testing.T) {
 			if time.Sleep(175 * time.Second); f.Usable() {
 				t.Errorf("the bucket is used although each %v fails", op)
 			}
+			if time.Sleep(time.Hour); len(f.stored()) > 1 {
+				t.Errorf("while each %v fails, the tests have left %d objects", op, len(f.stored())-1)
+			}
 		})
 	}
 }
@@ -307,6 +310,20 @@ func TestABucketThatIsTooSlowForResponsesFailsItsTest(t *testing.T) {
 		f.put(make([]byte, 1<<20))
 		if time.Sleep(time.Minute); f.Usable() {
 			t.Error("the bucket is in use again")
+		}
+	})
+}
+
+func TestQuickDownloadsDoNotHideSlowUploads(t *testing.T) {
+	withRelay(t, 0, func(t *testing.T, f *fixture) {
+		for range slowInARow {
+			f.bucket.SetLatency(900 * time.Millisecond)
+			ticket, _ := f.put([]byte("records"))
+			f.bucket.SetLatency(0)
+			f.Get(t.Context(), ticket, nil)
+		}
+		if f.Usable() {
+			t.Error("the bucket is still in use")
 		}
 	})
 }

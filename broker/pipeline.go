@@ -110,7 +110,11 @@ func (p *pipeline) Patience() time.Duration { return p.c.s.o.pipelinePatience }
 // responses cannot take all of it.
 func (p *pipeline) Reserve() bool {
 	all := &p.c.s.mem.deferred
-	return (p.length.Load() < shortQueue || all.used.Load() < all.limit/2) && all.reserve(p.requestMemory())
+	reserved := (p.length.Load() < shortQueue || all.used.Load() < all.limit/2) && all.reserve(p.requestMemory())
+	if !reserved && p.forBucket.Load() > 0 {
+		p.c.s.o.Handler.Partitions.PauseBucketReplication() // or the producers would fall further behind with each interval
+	}
+	return reserved
 }
 
 func (p *pipeline) requestMemory() int64 { return deferredMemory + p.c.work }

@@ -101,6 +101,11 @@ func (e *environment) respondDirectlyUntil(ms int64) {
 	}
 }
 
+// PauseBucketReplication has this broker respond directly for some seconds.
+func (m *Manager) PauseBucketReplication() {
+	m.env.respondDirectlyUntil(m.env.clockMs() + LongestBucketDelay(m.opts.Config).Milliseconds())
+}
+
 // EndBucketReplication has this broker respond directly from now on, and waits until the records that are on their way through the
 // bucket are committed. Call it before the broker gives up its leaderships, because producers would send those records again.
 func (m *Manager) EndBucketReplication(ctx context.Context) {

@@ -135,13 +135,13 @@ groups:
           description: "Start the broker, or check that its log cleaner is enabled and has not failed. If the broker will not return, reassign its replicas."
       - alert: KafkaReplicationBypassesBucket
         expr: >-
-          sum without (path) (rate(gregor_bucket_replication_bytes_total{path="failed"}[5m]))
+          sum without (path) (rate(gregor_bucket_replication_bytes_total{path=~"failed|urgent"}[5m]))
           > 0.1 * sum without (path) (rate(gregor_bucket_replication_bytes_total[5m]))
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "Replication from {{ $labels.instance }} bypasses the bucket"
-          description: "The traffic between zones is billed. The console and the logs of this broker or its followers say why."
+          description: "The traffic between zones is billed. The console shows the reason, and docs/bucket-replication.md says what to do."
       - alert: KafkaBalancerIsBlocked
         expr: max by (job, reason) (gregor_balancer_blocked) > 0
         for: 30m

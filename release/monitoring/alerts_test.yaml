@@ -290,7 +290,7 @@ tests:
           - exp_labels: {severity: warning, instance: "a:9644"}
             exp_annotations:
               summary: Replication from a:9644 bypasses the bucket
-              description: The traffic between zones is billed. The console and the logs of this broker or its followers say why.
+              description: The traffic between zones is billed. The console shows the reason, and docs/bucket-replication.md says what to do.
   - interval: 1m
     name: the balancer stays blocked under a new controller
     input_series:

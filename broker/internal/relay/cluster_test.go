@@ -405,3 +405,17 @@ func TestATransactionWaitsForTheMarkersOfThePreviousOne(t *testing.T) {
 		}
 	})
 }
+
+func TestWithoutMemoryForWaitingRequestsTheBucketIsLeft(t *testing.T) {
+	withZones(t, []string{"queued.max.request.bytes=1048576", "socket.request.max.bytes=1048576"}, func(t *testing.T, z *zones) {
+		client := z.Client(append(likeLibrdkafka, kgo.DefaultProduceTopic("t"), kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(1024))...)
+		for range 1500 {
+			client.Produce(t.Context(), kgo.SliceRecord(make([]byte, 600)), nil)
+			time.Sleep(time.Millisecond)
+		}
+		began := time.Now()
+		if must(0, client.Flush(t.Context())); time.Since(began) > time.Second || z.bytes("urgent") == 0 {
+			t.Errorf("the producer is %v behind, and %d bytes were urgent", time.Since(began), z.bytes("urgent"))
+		}
+	})
+}

@@ -71,7 +71,7 @@
 
 {{- with .Values.bucket }}
 {{- if and (not .url) (or .backup (and .existingSecret (not .replicationUrl))) }}{{ fail "bucket.backup and bucket.existingSecret need bucket.url" }}{{ end }}
-{{- if and .replicationUrl (not $.Values.rackAwareness.enabled) }}{{ fail "bucket.replicationUrl needs rackAwareness.enabled" }}{{ end }}
+{{- if and .replicationUrl (or (not $.Values.rackAwareness.enabled) $.Values.rackAwareness.rack) }}{{ fail "bucket.replicationUrl needs rackAwareness.enabled, and no fixed rackAwareness.rack" }}{{ end }}
 {{- range $key, $url := pick . "url" "replicationUrl" }}
 {{- if regexMatch "^[a-z0-9]+://[^/?]*@" $url }}{{ fail (printf "bucket.%s is stored in a ConfigMap: put the keys into bucket.existingSecret" $key) }}{{ end }}
 {{- if and $.Values.bucket.existingSecret (contains "credentials=machine" $url) }}{{ fail (printf "set either bucket.existingSecret, or credentials=machine in bucket.%s" $key) }}{{ end }}

@@ -71,6 +71,7 @@ func TestRefusedBucketValues(t *testing.T) {
 		{"bucket.backup=true", "need bucket.url"},
 		{"bucket.existingSecret=keys", "need bucket.url"},
 		{"bucket.url=backups", "url"},
+		{"bucket.replicationUrl=s3://zones,rackAwareness.rack=a", "no fixed"},
 		{"bucket.replicationUrl=s3://zones,rackAwareness.enabled=false", "needs rackAwareness.enabled"},
 		{"bucket.replicationUrl=s3://key:secret@zones", "bucket.existingSecret"},
 		{"bucket.url=s3://key:secret@backups", "bucket.existingSecret"},

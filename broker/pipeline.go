@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"math"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -21,8 +22,6 @@ const (
 	// shortQueue replaces mostDeferred while no response was sent for pipelinePatience. The end of a closed connection can be
 	// stuck behind its backlog, and then shows only after a response.
 	shortQueue = 32
-	// bucketQueueFactor raises both while a request waits for a bucket. librdkafka sends a request for each partition and linger.ms.
-	bucketQueueFactor = 4
 	// deferredMemory is what a deferred request keeps beside its working memory.
 	deferredMemory = 2 << 10
 
@@ -180,7 +179,8 @@ func (p *pipeline) full() bool {
 		most = shortQueue
 	}
 	if p.forBucket.Load() > 0 {
-		most, mostBytes = most*bucketQueueFactor, bucketWindow
+		// Unread requests would age in the socket until their client repeats them. Reserve limits their number, and leaves the bucket then.
+		most, mostBytes = math.MaxInt, bucketWindow
 	}
 	return len(p.queue) >= most || p.bytes >= mostBytes || time.Since(oldest.start) > patience
 }

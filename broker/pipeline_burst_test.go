@@ -34,14 +34,13 @@ func TestFewRequestsAreDeferredUntilASilenceEnds(t *testing.T) {
 	}
 }
 
-func TestMoreRequestsMayWaitForABucket(t *testing.T) {
+func TestOnlyBytesStopAQueueThatWaitsForABucket(t *testing.T) {
 	c := &conn{s: &Server{o: Options{pipelinePatience: time.Hour}}}
-	c.used.Store(time.Now().UnixNano())
-	for length, want := range map[int]bool{4095: false, 4096: true} {
-		p := &pipeline{c: c, queue: make([]deferredRequest, length), bytes: mostWindow}
+	for bytes, want := range map[int]bool{bucketWindow - 1: false, bucketWindow: true} {
+		p := &pipeline{c: c, queue: make([]deferredRequest, 10*mostDeferred), bytes: bytes}
 		p.queue[0].start = time.Now()
 		if p.forBucket.Store(1); p.full() != want {
-			t.Errorf("with %d requests, the pipeline is full: %v", length, !want)
+			t.Errorf("with %d bytes, the pipeline is full: %v", bytes, !want)
 		}
 	}
 }

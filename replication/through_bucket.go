@@ -101,8 +101,11 @@ func (e *environment) respondDirectlyUntil(ms int64) {
 	}
 }
 
-// PauseBucketReplication has this broker respond directly for some seconds.
+// PauseBucketReplication has this broker respond directly for some seconds, because too many requests wait for the bucket.
 func (m *Manager) PauseBucketReplication() {
+	if m.env.clockMs() >= m.env.directUntilMs.Load() {
+		m.opts.Log.Warn().Msg("replicating directly, because too many requests wait for the bucket; raise the producers' linger.ms, or queued.max.request.bytes")
+	}
 	m.env.respondDirectlyUntil(m.env.clockMs() + LongestBucketDelay(m.opts.Config).Milliseconds())
 }
 

@@ -135,7 +135,7 @@ groups:
           description: "Start the broker, or check that its log cleaner is enabled and has not failed. If the broker will not return, reassign its replicas."
       - alert: KafkaReplicationBypassesBucket
         expr: >-
-          sum without (path) (rate(gregor_bucket_replication_bytes_total{path=~"failed|urgent"}[5m]))
+          sum without (path) (rate(gregor_bucket_replication_bytes_total{path=~"failed|urgent|behind"}[5m]))
           > 0.1 * sum without (path) (rate(gregor_bucket_replication_bytes_total[5m]))
         for: 15m
         labels: {severity: warning}

@@ -168,13 +168,13 @@ func (c *checker) leading(s *state, to yield) {
 		n.bucket = s.prefix(s.disks[l].log, s.hw[l])
 		to("%d copies the committed records to the bucket", l, n)
 	}
-	drained := true
+	drained, partition := true, s.metadata()
 	for _, id := range s.order {
 		if id == 0 || id == l {
 			continue
 		}
 		r, n := s.follower(id), *s
-		drained = drained && (!(s.isr &^ s.removing).has(id) || r.LogEnd == int64(end))
+		drained = drained && (!partition.HandoverWaitsFor(int32(id)) || r.LogEnd == int64(end))
 		leadership := replication.Leadership{Epoch: 1, EpochStart: int64(s.epochStart), HighWatermark: int64(s.hw[l])}
 		if !c.without.caughtUp {
 			leadership.LogEnd, leadership.NowMs, leadership.MaxLagMs = int64(end), 100, 10

@@ -27,8 +27,6 @@ type leadership struct {
 	// advanceDue says that a timer will call advanceAgain.
 	advanceDue bool
 	syncs      backgroundSync
-	// directTo is the offset of the last commitDirectly.
-	directTo atomic.Int64
 }
 
 // tenure is the state that one leadership passes to the next if the broker stays the leader. No other leader has truncated the log
@@ -44,6 +42,8 @@ type tenure struct {
 	cutTo atomic.Pointer[int64]
 	// recoveredEnd is Term.RecoveredEnd. It is under role.
 	recoveredEnd int64
+	// directTo is the offset of the last commitDirectly.
+	directTo atomic.Int64
 }
 
 // lead is the part of assign for a leader. It moves the high watermark as far as the new assignment allows. The caller holds role

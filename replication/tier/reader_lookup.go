@@ -312,15 +312,17 @@ func (s search) resumesBefore(lostEnd, ts int64) bool {
 // maxTime takes the timestamps from the list of objects. It looks closer only where the log start has cut something off.
 func (s search) maxTime() (int64, error) {
 	start, greatest := s.log.Key.Start, int64(-1)
+	// An object that begins at the log start may begin within a batch, whose deleted records count in its timestamps.
+	whole := func(from int64) bool { return from > start || start == 0 }
 	cutOff := func(e object.Entry) bool {
-		if e.Start >= start && e.Start < s.log.End {
+		if whole(e.Start) && e.Start < s.log.End {
 			greatest = max(greatest, e.MaxTimestamp)
 		}
-		return e.Start < start
+		return !whole(e.Start)
 	}
 	err := s.each(cutOff, func(f *object.Footer) (bool, error) {
 		for _, c := range f.Chunks[f.ChunkAt(start):] {
-			if c.Offset >= start {
+			if whole(c.Offset) {
 				greatest = max(greatest, c.MaxTimestamp)
 			} else if _, _, err := s.eachRecord(c, 0, func(ts int64) bool { greatest = max(greatest, ts); return false }); err != nil {
 				return false, err

@@ -567,3 +567,22 @@ func TestSpecialTimestamps(t *testing.T) {
 		}
 	})
 }
+
+func TestTheGreatestTimestampIgnoresTheDeletedPartOfABatch(t *testing.T) {
+	withColdLog(t, tiertest.Options{}, func(t *testing.T, _ *tiertest.Broker, p *tiertest.Partition) {
+		p.Write(10, 900, 100, 300, 200)
+		p.SetStart(1)
+		p.Copy(4)
+		p.DeleteLocal(4)
+		err := replication.Await(t.Context(), func() error {
+			got, err := p.ListOffset(replication.TimestampMax, replication.ListOptions{ReplicaID: -1, CurrentLeaderEpoch: -1})
+			if err == nil && got.Offset != 2 {
+				t.Errorf("found %+v, want offset 2", got)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	})
+}

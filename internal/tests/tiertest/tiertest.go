@@ -278,6 +278,6 @@ func (p *Partition) Offload(end int64) string {
 // SetStart raises the log start in the tier key, as total retention and DeleteRecords do.
 func (p *Partition) SetStart(start int64) {
 	p.broker.t.Helper()
-	p.key.Start = start
+	p.key.Start, p.key.End = start, max(start, p.key.End)
 	p.putKey()
 }

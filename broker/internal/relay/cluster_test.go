@@ -41,6 +41,7 @@ type zones struct {
 	sent   uint64
 }
 
+// withZones runs a test in simulated time, where a sleep costs nothing and sets the moment of the next step.
 func withZones(t *testing.T, settings []string, test func(*testing.T, *zones)) {
 	synctest.Test(t, func(t *testing.T) {
 		z := &zones{t: t, bucket: remote.NewFaulty(remote.NewMemory())}
@@ -53,7 +54,7 @@ func withZones(t *testing.T, settings []string, test func(*testing.T, *zones)) {
 		}
 		z.admin = kadm.NewClient(z.Client())
 		z.create("t", "true")
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * time.Second) // the brokers test the bucket, and the failure detector hears each node
 		test(t, z)
 	})
 }
@@ -114,7 +115,7 @@ func (z *zones) writeDuring(event func(), opts ...kgo.Opt) (longest time.Duratio
 	var writing sync.WaitGroup
 	writing.Go(func() { _, longest = z.write(5*time.Second, opts...) })
 	synctest.Wait()
-	time.Sleep(1510 * time.Millisecond)
+	time.Sleep(1510 * time.Millisecond) // several intervals into the writes
 	event()
 	writing.Wait()
 	return longest
@@ -160,7 +161,7 @@ func (z *zones) verify() {
 	if !bytes.Equal(segment(1), segment(2)) || !bytes.Equal(segment(1), segment(3)) {
 		z.t.Error("the replicas differ")
 	}
-	time.Sleep(3 * time.Minute)
+	time.Sleep(3 * time.Minute) // the limit that the manual promises
 	if left := must(z.bucket.List(z.t.Context(), "", "", 10)); len(left) > 0 {
 		z.t.Errorf("the bucket still has %v", left)
 	}

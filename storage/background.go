@@ -291,7 +291,7 @@ func (m *Manager) offsetsOf(d *logDir, file string) map[TopicPartition]int64 {
 			offsets[l.tp] = l.hw.Load()
 		case logStartFile:
 			// Where the first segment begins there is nothing to remember.
-			if start := l.start.Load(); start > (*l.segs.Load())[0].base {
+			if start := l.start.Load(); start > (*l.segs.Load())[0].base && l.startMayLast() {
 				offsets[l.tp] = start
 			}
 		}

@@ -426,3 +426,27 @@ func spoilFile(fs *vfs.Mem, name, how string, rng *rand.Rand) {
 
 // seedCount is how many seeds a simulation tries: all in `make test-full`, otherwise an eighth.
 func seedCount(all uint64) uint64 { return max(1, all/max(fewer, testutil.Size[uint64](8, 1))) }
+
+func TestPowerCutLeavesPrunedRecordsOrTheirReplacements(t *testing.T) {
+	for seed := range uint64(20) {
+		r := newCrashRig(seed)
+		r.cfg.Internal, r.cfg.RetentionMs, r.cfg.RetentionBytes = true, -1, -1
+		must(t, r.open(r.faulty))
+		for range 40 {
+			must(t, r.append())
+		}
+		l, m, end := r.l, r.m, r.l.LogEndOffset()
+		l.SetHighWatermark(end)
+		must(t, l.SetLogStartOffset(end-1))
+		for _, flushed := range []bool{false, true} {
+			_, err := l.applyRetention(r.now)
+			must(t, err)
+			must(t, m.CheckpointLogStarts())
+			must(t, r.open(r.mem.CrashClone(seed)))
+			if start := r.l.LogStartOffset(); start > 0 && r.l.LogEndOffset() < end || flushed && start != end-1 {
+				t.Fatalf("seed %d, flushed %t: the log has %d to %d of %d", seed, flushed, start, r.l.LogEndOffset(), end)
+			}
+			must(t, l.Flush())
+		}
+	}
+}

@@ -88,6 +88,7 @@ type Log struct {
 
 	segs          atomic.Pointer[[]*segment] // ascending; replaced as a whole under mu
 	start         atomic.Int64               // log start offset; written under mu
+	startNeeds    atomic.Int64               // see startMayLast; written before start
 	hw            atomic.Int64
 	firstUnstable atomic.Int64 // -1: none; written under mu
 	txnsKnownFrom atomic.Int64 // producers.snapshotOffset; written under mu

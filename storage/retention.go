@@ -13,6 +13,10 @@ import (
 // by the next retention. An offset above the high watermark is kerr.OffsetOutOfRange; one that is not above the log start
 // does nothing.
 func (l *Log) SetLogStartOffset(off int64) error {
+	if cfg := l.cfg.Load(); cfg.Internal && !cfg.Compact && off > l.start.Load() {
+		l.startNeeds.Store(l.LogEndOffset())
+		l.FlushSoon()
+	}
 	l.hk.Lock()
 	defer l.hk.Unlock()
 	l.mu.Lock()
@@ -25,6 +29,12 @@ func (l *Log) SetLogStartOffset(off int64) error {
 	}
 	l.raiseStart(off)
 	return nil
+}
+
+// startMayLast reports whether the log start may take effect on disk. A coordinator deletes only records that later ones replace, so
+// those must be durable first, or a power cut would take both.
+func (l *Log) startMayLast() bool {
+	return l.recoveryPoint.Load() >= min(l.startNeeds.Load(), l.LogEndOffset())
 }
 
 // raiseStart moves the log start up. Under mu.
@@ -70,6 +80,10 @@ func (l *Log) deleteExpired(now time.Time) (n int, doubt *segment, err error) {
 	}
 	if err := l.finishRolls(); err != nil {
 		return 0, nil, err
+	}
+	if !l.startMayLast() && l.Full() == nil { // a full disk may have no room for the flush
+		l.FlushSoon()
+		return 0, nil, nil
 	}
 	l.mu.Lock() // so that all is noted of what was appended below end
 	segs, end := *l.segs.Load(), l.tail.end

@@ -443,6 +443,8 @@ func (l *lane) create(t *metadata.Topic, n int32, effective func() config.TopicC
 	log, err := l.openLog(tp, storage.TopicID(t.ID), withTopicRules(at.img, t, logConfig(cfg)), isNew, t.Partitions[n])
 	if err != nil {
 		m.unopened.Store(true)
+	}
+	if err != nil && !l.isClosed() { // the lane of a stalled directory may outlive the storage
 		m.opts.Log.Error().Err(err).Stringer("partition", tp).Msg("partition is offline")
 	}
 	p := l.newReplica(t, n, &cfg, log, err)

@@ -60,6 +60,12 @@ func (l *lane) close() {
 	l.closed = true
 }
 
+func (l *lane) isClosed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.closed
+}
+
 // reopen tries once more to open the logs that could not be opened. A replica whose log
 // opens is made anew, as the metadata applied last has it.
 func (l *lane) reopen() {

@@ -107,9 +107,9 @@ func (n *Node) newShares(o Options) error {
 				n.log.Info().Int32("partition", partition).Int64("records", records).Dur("took", took).Msg("share coordinator loaded")
 			}
 		},
-		OnEffect: func(partition, _ int32, effect any) {
+		OnEffect: func(partition, epoch int32, effect any) {
 			if p, ok := effect.(share.Prune); ok {
-				n.background.Go(func() { n.pruneShares(partition, p.Before) })
+				n.background.Go(func() { n.pruneShares(partition, epoch, p.Before) })
 			}
 		},
 	})
@@ -161,10 +161,10 @@ func (n *Node) invalidateShareStatesHere(_ context.Context, q shareInvalidation)
 }
 
 // pruneShares deletes what no snapshot of the share coordinator needs any more.
-func (n *Node) pruneShares(partition int32, before int64) {
+func (n *Node) pruneShares(partition, epoch int32, before int64) {
 	p, err := n.partitions.Partition(metadata.ShareStateTopic, partition)
 	if err == nil {
-		_, err = p.DeleteRecords(before)
+		err = p.Prune(epoch, before)
 	}
 	if err != nil && n.ctx.Err() == nil {
 		n.log.Info().Err(err).Int32("partition", partition).Msg("cannot prune the log of the share coordinator")

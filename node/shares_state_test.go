@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"path/filepath"
@@ -16,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -199,4 +201,34 @@ func TestShareGroupAfterALogLostItsEnd(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestShareStateIsPruned(t *testing.T) {
+	node.Simulated(t, func(t *testing.T) {
+		cluster := startBrokers(t, 3, "share.coordinator.state.topic.num.partitions=1", "offsets.topic.num.partitions=1",
+			"share.coordinator.snapshot.update.records.per.snapshot=2", "share.coordinator.state.topic.prune.interval.ms=1000")
+		c := cluster.Client()
+		createTopic(t, c, "t", 1)
+		groupConfig(t, c, "g", "share.auto.offset.reset", "earliest")
+		m := newRawSharer(t, cluster)
+		for i := range 10 {
+			produce(t, c, "t", i, i+1)
+			m.consume(0, 1)
+		}
+		cluster.Eventually("the log start rises", func() error {
+			starts, err := kadm.NewClient(c).ListStartOffsets(m.ctx, metadata.ShareStateTopic)
+			if start := starts[metadata.ShareStateTopic][0].Offset; err == nil && start < 8 {
+				return fmt.Errorf("the log starts at %d", start)
+			}
+			return err
+		})
+		for _, id := range cluster.Running() {
+			cluster.Stop(id)
+		}
+		cluster.StartTogether([]int32{1, 2, 3})
+		produce(t, cluster.Client(), "t", 10, 11)
+		if got := newRawSharer(t, cluster).consume(0, 1); got != 10 {
+			t.Errorf("the group continues at %d, not 10", got)
+		}
+	})
 }

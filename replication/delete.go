@@ -29,7 +29,30 @@ func (p *Partition) DeleteRecords(before int64) (*LowWatermarkWait, error) {
 	if err != nil {
 		return nil, err
 	}
-	log := p.log.Load()
+	return l.deleteRecords(before)
+}
+
+// Prune is DeleteRecords for the coordinator of an internal topic, which knows the log as it is in the given leader epoch.
+func (p *Partition) Prune(epoch int32, before int64) error {
+	p.role.RLock()
+	defer p.role.RUnlock()
+	l, err := p.leads()
+	if err != nil {
+		return err
+	}
+	if p.state.leaderEpoch != epoch {
+		return kerr.NotLeaderForPartition
+	}
+	w, err := l.deleteRecords(before)
+	if err == nil {
+		l.dropLow(w)
+	}
+	return err
+}
+
+// deleteRecords raises the log start, and tells the followers. The caller holds role.
+func (l *leadership) deleteRecords(before int64) (*LowWatermarkWait, error) {
+	p, log := l.Partition, l.log.Load()
 	if link := p.state.link; link != nil {
 		return nil, fmt.Errorf("%w: %s follows the link %s", kerr.PolicyViolation, p.topic, link.Name)
 	}

@@ -127,6 +127,9 @@ func (f *following) takeFromLeader(log *storage.Log, got *Fetched, asked int64) 
 	}
 	f.moved(max(f.watermark.Load(), min(got.HighWatermark, end)))
 	f.mu.Unlock()
+	if f.internal && end < got.HighWatermark && log.Full() == nil {
+		return nil // the records that replace the pruned ones may still be missing here; a full disk needs the room first
+	}
 	f.leadersStart.Store(min(got.LogStart, end))
 	f.knowsLeadersStart.Store(true)
 	return f.adoptStart(log)

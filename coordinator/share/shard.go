@@ -251,7 +251,7 @@ func (s *Shard) Replay(offset int64, _ *runtime.Producer, r runtime.Record) erro
 			next.leaderEpoch = max(next.leaderEpoch, old.leaderEpoch)
 		}
 	case old == nil:
-		next.at = offset // its snapshot is gone, which no log of ours has
+		next.at = offset // its snapshot was pruned, so a later snapshot or a tombstone follows
 	default:
 		old.apply(next)
 		return nil

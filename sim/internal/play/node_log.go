@@ -25,7 +25,7 @@ func (m *machine) Write(line []byte) (int, error) {
 		return size, nil // a power cut has taken the empty log of a new replica, which is created again when the partition has a leader
 	}
 	unharmed := s.Link == nil && s.era == 0 && formerRelease == nil
-	if says(`"stack":`) && m.release == today ||
+	if (says(`"stack":`) || says("cannot prune") && says("INVALID_", "POLICY_")) && m.release == today ||
 		unharmed && sound && says(`"level":"error"`) && !says(`"message":"metadata store"`, "too small for the keys of one batch") ||
 		unharmed && m.cluster.disaster == nil && says("no coordinator would have ended", "has lost its newest records") {
 		s.failf("P16 service: %v has logged %.300s", m, line)

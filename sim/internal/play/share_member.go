@@ -281,7 +281,7 @@ func (s *shareSession) confirm(p *partition, sent []*judge.Delivery, prompt bool
 			}
 			d.Verdict, d.LockedSince = judge.Gap, time.Time{}
 		case err == nil:
-			if d.Verdict != judge.Release {
+			if d.Verdict != judge.Release && g.queue(p).Certain(d.Asked) { // a new state may begin above the record
 				s.cluster().judgeByLedger(p, s.cluster().ledger.Finished(g.name, metadata.PartitionID{Topic: p.topic.id, Partition: p.index}, d.Offset))
 			}
 			if d.Confirmed = time.Now(); d.Verdict == judge.Reject {

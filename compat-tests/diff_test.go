@@ -238,7 +238,7 @@ func readAccepted(t *testing.T) *accepted {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	a := &accepted{}
+	a := &accepted{rules: []*rule{ownKeys(t)}}
 	for s := bufio.NewScanner(f); s.Scan(); {
 		line := s.Text()
 		if line == "" || strings.HasPrefix(line, "#") {
@@ -251,6 +251,24 @@ func readAccepted(t *testing.T) *accepted {
 		a.rules = append(a.rules, &rule{text: line, label: regexp.MustCompile("^(?:" + parts[0] + ")$"), line: regexp.MustCompile(parts[1])})
 	}
 	return a
+}
+
+// ownKeys accepts that only gregor describes the settings that only gregor has.
+func ownKeys(t *testing.T) *rule {
+	t.Helper()
+	table, err := os.ReadFile("../config/tables/gregor.tsv")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var keys []string
+	for row := range strings.Lines(string(table)) {
+		key, _, _ := strings.Cut(row, "\t")
+		keys = append(keys, regexp.QuoteMeta(key))
+	}
+	return &rule{
+		text: "gregor's own settings", label: regexp.MustCompile(`^DescribeConfigs v\d+ broker`),
+		line: regexp.MustCompile(`Configs\[(` + strings.Join(keys[1:], "|") + `)\] present`),
+	}
 }
 
 func (a *accepted) covers(label string, d [2]string) bool {

@@ -92,6 +92,16 @@ func (p *pipeline) Drain() {
 	if !p.Pending() {
 		return
 	}
+	var throughBucket handler.BucketPartitions
+	p.mu.Lock()
+	for _, d := range p.queue {
+		throughBucket = d.AppendBucketPartitions(throughBucket)
+	}
+	p.mu.Unlock()
+	p.c.info.Stall(throughBucket, p.awaitEmpty)
+}
+
+func (p *pipeline) awaitEmpty() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for len(p.queue) > 0 {

@@ -42,7 +42,7 @@ type tenure struct {
 	cutTo atomic.Pointer[int64]
 	// recoveredEnd is Term.RecoveredEnd. It is under role.
 	recoveredEnd int64
-	// directTo is the offset of the last commitDirectly.
+	// directTo is the log end at the last CommitDirectly.
 	directTo atomic.Int64
 }
 

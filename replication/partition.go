@@ -368,7 +368,7 @@ func (p *Partition) Append(records []byte, o AppendOptions) (storage.AppendResul
 	}
 	res, err := p.AppendChecked(&c)
 	if err == nil && o.Origin == storage.Client {
-		p.commitDirectly(res.LastOffset + 1)
+		p.CommitDirectly()
 	}
 	return res, err
 }

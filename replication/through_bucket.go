@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregor-broker/gregor/config"
@@ -76,11 +77,11 @@ func (l *leadership) wakeIfUrgent() {
 	}
 }
 
-// commitDirectly makes the partition urgent until an offset is committed. It is for the records that the broker writes in place of a
-// client, one batch after the other and with short timeouts.
-func (p *Partition) commitDirectly(end int64) {
-	if l := p.leadership.Load(); l != nil && p.BucketDelay() > 0 {
-		l.directTo.Store(end)
+// CommitDirectly keeps a leader from using the bucket until the records that it has now are committed. It is for a writer that can
+// do nothing else meanwhile.
+func (p *Partition) CommitDirectly() {
+	if l, log := p.leadership.Load(), p.log.Load(); l != nil && log != nil && p.BucketDelay() > 0 {
+		raise(&l.directTo, log.LogEndOffset())
 		p.reconsider()
 	}
 }
@@ -90,14 +91,14 @@ func (p *Partition) commitDirectly(end int64) {
 // The caller holds role exclusively, and mu.
 func (l *leadership) leaveBucket() {
 	l.handover.leftBucket = true
-	l.env.respondDirectlyUntil(l.env.clockMs() + (bucketTransferTime + firstHandoverTime).Milliseconds())
+	raise(l.env.directUntilMs, l.env.clockMs()+(bucketTransferTime+firstHandoverTime).Milliseconds())
 	l.wakeIfUrgent()
 	l.continueHandoverIn(bucketTransferTime)
 }
 
-func (e *environment) respondDirectlyUntil(ms int64) {
-	for old := e.directUntilMs.Load(); old < ms && !e.directUntilMs.CompareAndSwap(old, ms); {
-		old = e.directUntilMs.Load()
+func raise(value *atomic.Int64, to int64) {
+	for old := value.Load(); old < to && !value.CompareAndSwap(old, to); {
+		old = value.Load()
 	}
 }
 
@@ -106,7 +107,7 @@ func (m *Manager) PauseBucketReplication() {
 	if m.env.clockMs() >= m.env.directUntilMs.Load() {
 		m.opts.Log.Warn().Msg("replicating directly, because too many requests wait for the bucket; raise the producers' linger.ms, or queued.max.request.bytes")
 	}
-	m.env.respondDirectlyUntil(m.env.clockMs() + LongestBucketDelay(m.opts.Config).Milliseconds())
+	raise(m.env.directUntilMs, m.env.clockMs()+LongestBucketDelay(m.opts.Config).Milliseconds())
 }
 
 // EndBucketReplication has this broker respond directly from now on, and waits until the records that are on their way through the
@@ -114,7 +115,7 @@ func (m *Manager) PauseBucketReplication() {
 func (m *Manager) EndBucketReplication(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, bucketTransferTime)
 	defer cancel()
-	m.env.respondDirectlyUntil(math.MaxInt64)
+	raise(m.env.directUntilMs, math.MaxInt64)
 	all := slices.DeleteFunc(m.all(), func(p *Partition) bool { return p.BucketDelay() == 0 })
 	InEachDir(ctx, all, func(ctx context.Context, indexes []int) []Outcome[struct{}] {
 		var committed ProduceWait

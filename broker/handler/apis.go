@@ -73,6 +73,8 @@ type ConnInfo struct {
 	retries  awaitedRetries
 	// waitedInVain is when a Produce request last waited for a leadership that did not come.
 	waitedInVain time.Time
+	// catchesUpUntil belongs to Stall.
+	catchesUpUntil time.Time
 	// shareSessions were opened on this connection.
 	shareSessions []*leader.Session
 }

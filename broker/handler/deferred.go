@@ -53,7 +53,7 @@ func (r *Request) awaitOrDefer(w commitWait) (deferred bool) {
 		}
 		p.Drain()
 	}
-	w.await(r, nil)
+	r.Conn.Stall(r.AppendBucketPartitions(nil), func() { w.await(r, nil) })
 	return false
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -419,4 +420,48 @@ func TestWithoutMemoryForWaitingRequestsTheBucketIsLeft(t *testing.T) {
 			t.Errorf("the producer is %v behind, and %d bytes were urgent", time.Since(began), z.bytes("urgent"))
 		}
 	})
+}
+
+func TestRequestsThatAreNotDeferredCauseNoBacklog(t *testing.T) {
+	produce := func(partitions ...kmsg.ProduceRequestTopicPartition) kmsg.Request {
+		return &kmsg.ProduceRequest{Version: 7, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: partitions}}}
+	}
+	batch := func(partition int32, timestamp int64) kmsg.ProduceRequestTopicPartition {
+		records := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: timestamp}, []protocol.Record{{Value: make([]byte, 64<<10)}})
+		return kmsg.ProduceRequestTopicPartition{Partition: partition, Records: records}
+	}
+	valid, fromTheFuture := batch(0, 1), batch(1, 1<<50)
+	for name, other := range map[string]kmsg.Request{
+		"metadata": &kmsg.MetadataRequest{Version: 4}, "rejected": produce(fromTheFuture), "partly rejected": produce(valid, fromTheFuture),
+	} {
+		withZones(t, nil, func(t *testing.T, z *zones) {
+			widen := kmsg.CreatePartitionsRequestTopic{Topic: "t", Count: 2, Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: []int32{1, 2, 3}}}}
+			must((&kmsg.CreatePartitionsRequest{TimeoutMillis: 10_000, Topics: []kmsg.CreatePartitionsRequestTopic{widen}}).RequestWith(t.Context(), z.Client()))
+			z.awaitFullISR()
+			conn := must(z.Network.Host(clustertest.ClientIP).DialContext(t.Context(), "tcp", z.Node(1).Addr("")))
+			defer conn.Close()
+			send := func(pairs int) (behind time.Duration) {
+				end := time.Now().Add(time.Duration(pairs) * 50 * time.Millisecond)
+				go func() {
+					var format kmsg.RequestFormatter
+					for left := pairs; left > 0; left-- {
+						time.Sleep(time.Until(end) - time.Duration(left)*50*time.Millisecond)
+						must(conn.Write(append(format.AppendRequest(nil, produce(valid), 0), format.AppendRequest(nil, other, 0)...)))
+					}
+				}()
+				for range 2 * pairs {
+					var size int32
+					must(0, binary.Read(conn, binary.BigEndian, &size))
+					must(io.CopyN(io.Discard, conn, int64(size)))
+				}
+				return time.Since(end)
+			}
+			if send(1); name == "metadata" && z.bytes("urgent") > 0 {
+				t.Error("a single Metadata request made a response urgent")
+			}
+			if behind := send(100); behind > time.Second {
+				t.Errorf("%s: the client is %v behind", name, behind)
+			}
+		})
+	}
 }

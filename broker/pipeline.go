@@ -92,21 +92,39 @@ func (p *pipeline) Drain() {
 	if !p.Pending() {
 		return
 	}
-	var throughBucket handler.BucketPartitions
-	p.mu.Lock()
-	for _, d := range p.queue {
-		throughBucket = d.AppendBucketPartitions(throughBucket)
-	}
-	p.mu.Unlock()
-	p.c.info.Stall(throughBucket, p.awaitEmpty)
-}
-
-func (p *pipeline) awaitEmpty() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for len(p.queue) > 0 {
-		p.shortened.Wait()
+	p.stallWhile(p.Pending)
+}
+
+// stallWhile keeps the connection from reading until enough requests have left the queue. The caller holds mu.
+func (p *pipeline) stallWhile(tooLong func() bool) {
+	if !tooLong() {
+		return
 	}
+	var throughBucket handler.BucketPartitions
+	for i := 0; i < len(p.queue) && p.forBucket.Load() > 0; i++ {
+		throughBucket = p.queue[i].AppendBucketPartitions(throughBucket)
+	}
+	p.mu.Unlock() // Stall takes the locks of partitions
+	defer p.mu.Lock()
+	p.c.info.Stall(throughBucket, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		for tooLong() {
+			p.shortened.Wait()
+		}
+	})
+}
+
+// bucketDelay is how long a bucket may delay the next response.
+func (p *pipeline) bucketDelay() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.queue) == 0 {
+		return 0
+	}
+	return p.queue[0].bucketDelay
 }
 
 // NextRequest implements handler.Pipeline.
@@ -172,9 +190,7 @@ func (p *pipeline) add(start time.Time, frameBytes int) error {
 	if p.bytes > smallQueue && p.forBucket.Load() == 0 && !c.s.burst.add(time.Now(), frameBytes) {
 		p.shortened.Wait()
 	}
-	for p.full() {
-		p.shortened.Wait()
-	}
+	p.stallWhile(p.full)
 	return p.err
 }
 

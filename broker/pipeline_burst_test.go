@@ -1,7 +1,9 @@
 package broker
 
 import (
+	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -43,4 +45,17 @@ func TestOnlyBytesStopAQueueThatWaitsForABucket(t *testing.T) {
 			t.Errorf("with %d bytes, the pipeline is full: %v", bytes, !want)
 		}
 	}
+}
+
+func TestAWaitForTheBucketIsNoHang(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, client := net.Pipe()
+		c := &conn{nc: server, pipeline: pipeline{queue: []deferredRequest{{bucketDelay: 4 * time.Second}}}}
+		s := &Server{o: Options{Metrics: new(Metrics)}, draining: t.Context(), conns: map[*conn]struct{}{c: {}}}
+		began := time.Now()
+		s.CloseHanging()
+		if _, err := client.Read(make([]byte, 1)); time.Since(began) != hangingAfter+4*time.Second {
+			t.Errorf("%v after %v", err, time.Since(began))
+		}
+	})
 }

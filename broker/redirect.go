@@ -69,23 +69,21 @@ func (s *Server) CloseHanging() {
 	if s.closing {
 		return
 	}
-	busy := map[*conn]int64{}
 	for c := range s.conns {
-		if c.busy() && !c.ofNode.Load() {
-			busy[c] = c.used.Load()
+		if !c.busy() || c.ofNode.Load() {
+			continue
 		}
-	}
-	s.running.Go(func() {
-		if backoff.Sleep(s.draining, hangingAfter) != nil {
-			return
-		}
-		for c, used := range busy {
+		used := c.used.Load()
+		s.running.Go(func() {
+			if backoff.Sleep(s.draining, hangingAfter) != nil || backoff.Sleep(s.draining, c.pipeline.bucketDelay()) != nil {
+				return
+			}
 			// The goroutine of the connection may hang in sendfile, and Close would wait for it.
 			if c.busy() && c.used.Load() == used && !c.ofNode.Load() && closeWrite(c.socket()) == nil {
 				s.o.Metrics.hanging.Add(1)
 			}
-		}
-	})
+		})
+	}
 }
 
 // heed acts on the server's notices, before the request in process is handled. An error ends the connection.

@@ -422,19 +422,20 @@ func TestWithoutMemoryForWaitingRequestsTheBucketIsLeft(t *testing.T) {
 	})
 }
 
-func TestRequestsThatAreNotDeferredCauseNoBacklog(t *testing.T) {
+func TestAConnectionThatStopsReadingCatchesUp(t *testing.T) {
 	produce := func(partitions ...kmsg.ProduceRequestTopicPartition) kmsg.Request {
 		return &kmsg.ProduceRequest{Version: 7, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: partitions}}}
 	}
 	batch := func(partition int32, timestamp int64) kmsg.ProduceRequestTopicPartition {
-		records := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: timestamp}, []protocol.Record{{Value: make([]byte, 64<<10)}})
+		records := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: timestamp}, []protocol.Record{{Value: []byte("v")}})
 		return kmsg.ProduceRequestTopicPartition{Partition: partition, Records: records}
 	}
 	valid, fromTheFuture := batch(0, 1), batch(1, 1<<50)
 	for name, other := range map[string]kmsg.Request{
 		"metadata": &kmsg.MetadataRequest{Version: 4}, "rejected": produce(fromTheFuture), "partly rejected": produce(valid, fromTheFuture),
+		"fills the window, but no response": produce(valid, kmsg.ProduceRequestTopicPartition{Partition: 1, Records: make([]byte, 2<<20)}),
 	} {
-		withZones(t, nil, func(t *testing.T, z *zones) {
+		withZones(t, []string{"bucket.replication.interval.ms=2000"}, func(t *testing.T, z *zones) {
 			widen := kmsg.CreatePartitionsRequestTopic{Topic: "t", Count: 2, Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: []int32{1, 2, 3}}}}
 			must((&kmsg.CreatePartitionsRequest{TimeoutMillis: 10_000, Topics: []kmsg.CreatePartitionsRequestTopic{widen}}).RequestWith(t.Context(), z.Client()))
 			z.awaitFullISR()
@@ -459,7 +460,7 @@ func TestRequestsThatAreNotDeferredCauseNoBacklog(t *testing.T) {
 			if send(1); name == "metadata" && z.bytes("urgent") > 0 {
 				t.Error("a single Metadata request made a response urgent")
 			}
-			if behind := send(100); behind > time.Second {
+			if behind := send(100); behind > 3*time.Second {
 				t.Errorf("%s: the client is %v behind", name, behind)
 			}
 		})

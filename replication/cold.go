@@ -209,6 +209,9 @@ func (p *Partition) epochEndWithCold(log *storage.Log, epoch int32) (EpochEnd, e
 	if first := log.EpochAt(start); first >= 0 && (epoch >= first || epoch == log.EpochAt(start-1)) {
 		return local, nil
 	}
+	if local.EndOffset > start && log.EpochAt(local.EndOffset-1) >= 0 {
+		return local, nil // the log begins with a gap, as after an undelete
+	}
 	end := EpochEnd{cold.Key.Epoch, Unknown}
 	if end.Epoch < 0 || epoch < end.Epoch {
 		var err error

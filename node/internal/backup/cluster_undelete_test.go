@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -121,6 +122,30 @@ func TestAnUndeleteNeedsNoBucketForReplication(t *testing.T) {
 		c.deletedAndUndeleted(c.nextPoint())
 		if configs := c.Image().Topic("jobs").Configs; configs["bucket.replication.enable"] != "" {
 			t.Errorf("the topic has %v", configs)
+		}
+	})
+}
+
+// The local log begins with the gap. A link or a consumer that has read the gap's batch must not be told of a truncation.
+func TestAnUndeletedTieredTopicKnowsItsEpochs(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		c.createTopic("jobs", map[string]*string{"remote.storage.enable": new("true"), "local.retention.ms": new("100")})
+		must(t, c.client(kgo.DisableIdempotentWrite()).ProduceSync(c.deadline(), &kgo.Record{Topic: "jobs"}).FirstErr())
+		c.awaitCopy("jobs", 1)
+		time.Sleep(time.Minute) // for the local retention
+		admin := kadm.NewClient(c.client())
+		_, err := admin.AlterTopicConfigs(c.deadline(), []kadm.AlterConfig{{Name: "local.retention.ms", Value: new("21600000")}}, "jobs")
+		must(t, err)
+		c.deletedAndUndeleted(c.nextPoint())
+		ofGap := c.Image().Topic("jobs").Partitions[0].LeaderEpoch - 1
+		for _, epoch := range []int32{0, ofGap} {
+			ends, err := kadm.NewClient(c.client()).OffsetForLeaderEpoch(c.deadline(), kadm.OffsetForLeaderEpochRequest{"jobs": {0: epoch}})
+			if end := ends["jobs"][0]; err != nil || end.Err != nil || end.LeaderEpoch != epoch {
+				t.Errorf("epoch %d ends with %+v, %v", epoch, end, err)
+			}
 		}
 	})
 }

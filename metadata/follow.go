@@ -84,6 +84,10 @@ type Link struct {
 	// Access says that ACLs and quotas are copied.
 	Access bool `json:"access,omitempty"`
 	Paused bool `json:"paused,omitempty"`
+	// SourceLoss says what the source has lost, if the link has paused itself for that reason.
+	SourceLoss string `json:"sourceLoss,omitempty"`
+	// AcceptsLoss is set for a while after such a link is resumed. The link then repeats the source's losses.
+	AcceptsLoss bool `json:"acceptsLoss,omitempty"`
 	// Rate is how many bytes each broker copies in a second; 0 is no limit.
 	Rate int64 `json:"rate,omitempty"`
 	// AcceptedHidden is a regular expression for the whole names of topics and groups that the source hides

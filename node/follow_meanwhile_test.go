@@ -262,7 +262,7 @@ func testEntriesComeBeforeTheirTopics(t *testing.T) {
 	}
 }
 
-// The first record of the transaction is before the cut and the second is a stray.
+// The first record of the transaction is before the cut and the second is a stray. The topic bills gets only the marker after the cut.
 func TestStrayOfATransactionThatWasOpen(t *testing.T) {
 	simulated(t, testStrayOfATransactionThatWasOpen)
 }
@@ -271,19 +271,28 @@ func testStrayOfATransactionThatWasOpen(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.source, "orders", nil)
 	p := f.begins(f.source, "till", "orders", "first")
+	f.create(f.source, "bills", nil)
+	f.must(p.ProduceSync(f.ctx, &kgo.Record{Topic: "bills"}).FirstErr())
 	f.add(follow.AddRequest{})
 	f.mustSwitch()
 	f.must(p.ProduceSync(f.ctx, &kgo.Record{Topic: "orders", Value: []byte("second")}).FirstErr())
 	f.must(p.EndTransaction(f.ctx, kgo.TryCommit))
-	var strays *follow.Strays
-	for strays == nil || len(strays.Records) == 0 { // the marker comes after the answer
-		var err error
-		strays, err = f.here.Follow().Strays(f.ctx, "old", follow.StraysRequest{Write: true})
-		f.must(err)
+	time.Sleep(time.Second) // the marker comes after the response
+	if strays := f.strays(follow.StraysRequest{Write: true}); strays.Written != 0 || len(strays.Troubles) != 2 {
+		t.Fatalf("while the transaction is open here: %+v", strays)
 	}
-	if strays.Written != 1 || len(strays.Troubles) != 1 {
-		t.Errorf("no word on half a transaction: %+v", strays)
+	f.must(f.begins(f.here, "till", "orders", "own").EndTransaction(f.ctx, kgo.TryCommit)) // aborts the first part
+	if strays := f.strays(follow.StraysRequest{Write: true}); strays.Written != 3 || len(strays.Troubles) != 0 {
+		t.Fatalf("not the whole transaction: %+v", strays)
 	}
+	f.must(p.BeginTransaction())
+	f.must(p.ProduceSync(f.ctx, &kgo.Record{Topic: "orders", Value: []byte("next")}).FirstErr())
+	f.must(p.EndTransaction(f.ctx, kgo.TryCommit))
+	time.Sleep(time.Second)
+	if strays := f.strays(follow.StraysRequest{Write: true}); strays.Written != 1 || len(strays.Troubles) != 0 {
+		t.Fatalf("the producer's next transaction: %+v", strays)
+	}
+	f.reads("orders", "first", "own", "first", "second", "next") // with the aborted record
 	strays, err := f.here.Follow().Strays(f.ctx, "old", follow.StraysRequest{})
 	if err != nil || len(strays.Records)+len(strays.Troubles) > 0 {
 		t.Errorf("left: %+v, %v", strays, err)

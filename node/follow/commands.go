@@ -206,8 +206,8 @@ func (s *Service) Change(ctx context.Context, name string, c Change) error {
 		return refuse(kerr.PolicyViolation, "The link is switching. Wait for the end of the cutover, or cancel it with `gregor follow switch %s --cancel`.", name)
 	}
 	next := *link
-	if c.Paused != nil {
-		next.Paused = *c.Paused
+	if c.Paused != nil && *c.Paused != link.Paused {
+		next.Paused, next.AcceptsLoss, next.SourceLoss = *c.Paused, link.SourceLoss != "", ""
 	}
 	if c.Rate != nil {
 		next.Rate = *c.Rate

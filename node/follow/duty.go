@@ -53,6 +53,10 @@ type duty struct {
 	aborted, lowered int
 	// clean is up to where the source's partitions are known to have no strays.
 	clean map[metadata.PartitionID]int64
+	// sourceTopics are all topics that the source showed last. While one is left, the source has not come back empty.
+	sourceTopics []metadata.ID
+	// acceptedAt is when the duty first saw metadata.Link.AcceptsLoss.
+	acceptedAt time.Time
 }
 
 func (n *session) awaitDuty(ctx context.Context) {
@@ -84,6 +88,7 @@ func (d *duty) turn(ctx context.Context) {
 		d.watchStrays(unchanged, link)
 		return
 	}
+	d.expireAcceptance(ctx, link)
 	// Other changes only bring the next look forward. If they ended this one, frequent changes would starve the link.
 	valid, stop := service.While(ctx, d.o.Cluster, func(img *metadata.Image) bool {
 		return img.Link() != nil && img.Link().State == link.State && img.Link().Paused == link.Paused
@@ -113,6 +118,7 @@ func (d *duty) publish(f Findings) {
 // look makes this cluster what the source is, but for the records. A paused link only looks.
 func (d *duty) look(ctx context.Context, link *metadata.Link) Findings {
 	f := Findings{Looked: true, Parts: d.found.Parts, Ends: d.found.Ends}
+	f.reportLoss(link)
 	view, err := d.source.Refresh(ctx)
 	if err != nil {
 		f.obstacle("", "The source does not respond: %v", err)
@@ -120,6 +126,10 @@ func (d *duty) look(ctx context.Context, link *metadata.Link) Findings {
 	}
 	token(d.reroute)
 	if link.Copies() {
+		if err := d.checkSource(ctx, view); err != nil {
+			f.obstacle("", "%v", err)
+			return f
+		}
 		s := d.inspect(ctx, link, d.source, view)
 		f.Parts = s.parts
 		d.syncAccess(ctx, link, s, &f) // first: a topic may be open to all until its ACLs are here

@@ -21,6 +21,8 @@ type Question struct {
 	Sleepers bool `json:",omitempty"`
 	// Write asks only to append strays.
 	Write *StrayWrite `json:",omitempty"`
+	// Split asks only for the transactions that the cutover has split.
+	Split *splitQuestion `json:",omitempty"`
 	// Clients only announces the digests of clients that are to be sent back to the source.
 	Clients []uint64 `json:",omitempty"`
 }
@@ -32,7 +34,8 @@ type Answer struct {
 	Sleepers       []Sleeper
 	BytesPerSecond int64
 	// Findings come from the broker that has the duty.
-	Findings *Findings `json:",omitempty"`
+	Findings *Findings          `json:",omitempty"`
+	Split    *splitTransactions `json:",omitempty"`
 }
 
 // Answer handles a request that another broker sent with Options.Ask.
@@ -51,6 +54,13 @@ func (s *Service) Answer(ctx context.Context, q Question) Answer {
 			return Answer{Err: err.Error()}
 		}
 		return Answer{}
+	}
+	if q.Split != nil {
+		split, err := s.findSplit(q.Split)
+		if err != nil {
+			return Answer{Err: err.Error()}
+		}
+		return Answer{Split: split}
 	}
 	n := s.session.Load()
 	if n == nil {

@@ -134,7 +134,7 @@ func (s *Service) follow(ctx context.Context, link *metadata.Link) {
 		return
 	}
 	defer n.source.Close()
-	n.copier = s.o.Partitions.NewCopier(n.source.Leader)
+	n.copier = s.o.Partitions.NewCopier(n.connectLeader)
 	defer n.copier.Close()
 	n.led.Store(&led{})
 	s.session.Store(n)
@@ -153,6 +153,19 @@ func (n *session) link() (*metadata.Image, *metadata.Link) {
 		return img, l
 	}
 	return img, nil
+}
+
+// ledPartition fails unless this broker leads the partition.
+func (s *Service) ledPartition(id metadata.PartitionID) (replication.Led, error) {
+	p, err := s.o.Partitions.PartitionByID(id.Topic, id.Partition)
+	if err != nil {
+		return replication.Led{}, err
+	}
+	led, leads := p.Led()
+	if !leads {
+		return led, kerr.NotLeaderForPartition
+	}
+	return led, nil
 }
 
 // eachShadow yields the partitions that are copied, with their topics.

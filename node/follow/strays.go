@@ -49,7 +49,8 @@ type search struct {
 	// clean is up to where partitions have no strays. The search begins there, and moves it on.
 	clean map[metadata.PartitionID]int64
 	// skipped are partitions that are not searched.
-	skipped map[metadata.PartitionID]bool
+	skipped  map[metadata.PartitionID]bool
+	askSplit func(context.Context, splitQuestion) (*splitTransactions, error)
 }
 
 func (s *search) full() bool { return s.records >= maxStrays || s.bytes >= maxStrayBytes }
@@ -78,7 +79,7 @@ func (s *search) run(ctx context.Context, from *source.Source, img *metadata.Ima
 			at = end.Start
 		}
 		if err = end.Err; err == nil && at < end.End {
-			err = s.read(ctx, from, name, id, at, end.End)
+			err = s.read(ctx, from, name, id, at, end)
 		}
 		if err != nil {
 			s.trouble(name, id.Partition, "It cannot be searched for strays: %v", err)
@@ -113,18 +114,21 @@ type partitionSearch struct {
 	topic string
 	id    metadata.PartitionID
 	// earlier counts the batches of other partitions.
-	earlier int
-	// ended has the producers whose first marker after the cut was met.
-	ended map[int64]bool
+	earlier     int
+	from        *source.Source
+	sourceStart int64
+	// met has the transactional producers of the batches so far.
+	met   map[int64]bool
+	split *splitTransactions
 	// dirty says that something was reported, and blocked that an undecided transaction was met.
 	dirty, blocked bool
 }
 
 // read searches one partition. A transaction that was open at the switch stays open at the source until it times
 // out, and hides all later records from read_committed. So the rest is read uncommitted.
-func (s *search) read(ctx context.Context, from *source.Source, topic string, id metadata.PartitionID, at, end int64) error {
-	p := partitionSearch{search: s, topic: topic, id: id, earlier: len(s.batches), ended: map[int64]bool{}}
-	for read, stable := from.Read, true; at < end && !s.full(); {
+func (s *search) read(ctx context.Context, from *source.Source, topic string, id metadata.PartitionID, at int64, there source.End) error {
+	p := partitionSearch{search: s, topic: topic, id: id, earlier: len(s.batches), from: from, sourceStart: there.Start, met: map[int64]bool{}}
+	for read, stable := from.Read, true; at < there.End && !s.full(); {
 		got, err := read(ctx, id, at, strayReadBytes)
 		if err != nil {
 			return err
@@ -132,7 +136,7 @@ func (s *search) read(ctx context.Context, from *source.Source, topic string, id
 		began, aborts := at, newAborts(got.Aborted)
 		for b, rest, err := protocol.NextBatch(got.Bytes); err == nil && !s.full(); b, rest, err = protocol.NextBatch(rest) {
 			if aborted := aborts.cover(b); b.LastOffset() >= at {
-				if err := p.visit(b, aborted, stable); err != nil {
+				if err := p.visit(ctx, b, aborted, stable); err != nil {
 					return err
 				}
 				at = b.LastOffset() + 1
@@ -143,23 +147,24 @@ func (s *search) read(ctx context.Context, from *source.Source, topic string, id
 		case stable:
 			read, stable = from.ReadUncommitted, false
 		default:
-			return fmt.Errorf("the source returns no records for the offsets %d to %d", at, end-1)
+			return fmt.Errorf("the source returns no records for the offsets %d to %d", at, there.End-1)
 		}
 	}
 	return nil
 }
 
-// visit takes the next batch. stable says that the source has told whether the batch was aborted. The first
-// transaction that a producer commits may have begun before the cut, and nothing in a response tells whether it has.
-func (p *partitionSearch) visit(b protocol.Batch, aborted, stable bool) error {
-	switch {
-	case b.Count() == 0:
-	case b.IsControl():
-		if !p.ended[b.ProducerID()] && !isAbort(b) {
-			p.trouble(p.topic, p.id.Partition, "Producer %d has committed a transaction at the source after the cutover. What it wrote before the cutover may be aborted here.", b.ProducerID())
-			p.dirty = true
+// visit takes the next batch. stable says that the source has told whether the batch was aborted.
+func (p *partitionSearch) visit(ctx context.Context, b protocol.Batch, aborted, stable bool) error {
+	if b.IsTransactional() && b.Count() > 0 && !p.met[b.ProducerID()] && !p.blocked {
+		p.met[b.ProducerID()] = true
+		if b.IsControl() && !isAbort(b) || !b.IsControl() && stable && !aborted {
+			if err := p.joinSplit(ctx, b); err != nil {
+				return err
+			}
 		}
-		p.ended[b.ProducerID()] = true
+	}
+	switch {
+	case b.Count() == 0 || b.IsControl():
 	case b.IsTransactional() && !stable:
 		if !p.blocked {
 			p.trouble(p.topic, p.id.Partition, "A transaction is open at the source, so it is unknown whether the transactional records from offset %d on are strays. "+
@@ -248,7 +253,7 @@ func (d *duty) watchStrays(ctx context.Context, link *metadata.Link) {
 		<-ctx.Done()
 		return
 	}
-	s := &search{clean: d.clean}
+	s := &search{clean: d.clean, askSplit: d.askSplit}
 	switch err := s.run(ctx, d.source, d.o.Cluster.Image(), d.follows); {
 	case ctx.Err() != nil:
 		return
@@ -305,7 +310,7 @@ func (s *Service) Strays(ctx context.Context, name string, r StraysRequest) (*St
 	}
 	out := &Strays{Records: []Stray{}}
 	for more := true; more; {
-		found := &search{clean: map[metadata.PartitionID]int64{}, skipped: blocked}
+		found := &search{clean: map[metadata.PartitionID]int64{}, skipped: blocked, askSplit: s.askSplit}
 		if err := found.run(ctx, from, img, chosen); err != nil {
 			return nil, err
 		}

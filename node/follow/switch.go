@@ -105,7 +105,7 @@ func (d *duty) step(ctx context.Context, link metadata.Link, to metadata.LinkSta
 	case metadata.LinkFrozen:
 		link.Switch.FrozenMs = d.o.Now().UnixMilli()
 	case metadata.LinkOwn:
-		link.Switch.OwnMs, link.Paused = d.o.Now().UnixMilli(), false // so that strays are watched for
+		link.Switch.OwnMs, link.Paused, link.SourceLoss = d.o.Now().UnixMilli(), false, "" // so that strays are watched for
 	}
 	if err := decided(d.o.Cluster.ChangeLink(ctx, link, cuts)); err != nil {
 		return nil, err

@@ -175,6 +175,8 @@ func reasonAgainst(img *metadata.Image, r *reports, request SwitchRequest) *Swit
 	switch {
 	case request.Now:
 		return nil
+	case img.Link().SourceLoss != "":
+		return &SwitchResult{Refusal: img.Link().SourceLoss + " The link has paused itself: see `gregor follow status`."}
 	case img.Link().Paused:
 		return &SwitchResult{Refusal: "The link is paused. Resume it, and let it catch up."}
 	case request.Wait:

@@ -30,6 +30,7 @@ func collect(ch chan<- prometheus.Metric, link *metadata.Link, f follow.Figures,
 		ch <- prometheus.MustNewConstMetric(states, prometheus.GaugeValue, service.OneIf(state == link.State), link.Name, string(state))
 	}
 	gauge("paused", "1 while the link is paused.", service.OneIf(link.Paused))
+	gauge("source_lost_data", "1 while the link has paused itself because the source has lost data.", service.OneIf(link.SourceLoss != ""))
 
 	gauge("lag_seconds", "Longest time since a mirror partition led by this broker was caught up with the source.", f.SecondsBehind)
 	gauge("lag_records", "Records that the source is known to have and that the mirror topics led by this broker lack.", float64(f.RecordsBehind))

@@ -1,0 +1,159 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gregor-broker/gregor/broker/source"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/replication"
+)
+
+// When the source has lost data, this cluster may have the only copy. So the link pauses before it repeats the loss (rule F5 of
+// docs/guarantees.md), and the operator either fails over or accepts the loss by resuming the link. The whole link pauses, because
+// a failover needs records, offsets and ACLs of the same time.
+
+// acceptFor is how long a resumed link repeats losses. A loss that it finds later pauses it again.
+const acceptFor = time.Minute
+
+const (
+	sourceRestored = "The source was restored, and may lack records, offsets and ACLs that this cluster has."
+	sourceEmptied  = "The source has none of its former topics."
+)
+
+// pauseFor pauses the link and returns the loss as an error, unless the operator has accepted losses. It is the error that protects
+// the data. If the pause fails, the caller finds the loss again.
+func (n *session) pauseFor(ctx context.Context, loss string) error {
+	_, link := n.link()
+	if link.Copies() && link.AcceptsLoss {
+		return nil
+	}
+	if link.Copies() {
+		ctx, cancel := context.WithTimeout(ctx, askTimeout)
+		defer cancel()
+		next := *link
+		next.Paused, next.SourceLoss = true, loss
+		if err := decided(n.o.Cluster.ChangeLink(ctx, next, nil)); err != nil {
+			n.log.Debug().Err(err).Msg("the link may not be paused yet")
+		}
+	}
+	return errors.New(loss)
+}
+
+// reportLoss says why the link has paused itself.
+func (f *Findings) reportLoss(link *metadata.Link) {
+	if link.SourceLoss != "" {
+		f.obstacle("", "%s", link.SourceLoss)
+		f.trouble("", "The link has paused itself. To keep this cluster's data, fail over with `gregor follow switch %s --now`. "+
+			"To discard what the source has lost, run `gregor follow resume %[1]s`.", link.Name)
+	}
+}
+
+// expireAcceptance ends metadata.Link.AcceptsLoss after acceptFor. The time is measured here, because the asker's clock may differ.
+func (d *duty) expireAcceptance(ctx context.Context, link *metadata.Link) {
+	switch {
+	case !link.AcceptsLoss:
+		d.acceptedAt = time.Time{}
+	case d.acceptedAt.IsZero():
+		d.acceptedAt = time.Now()
+	case time.Since(d.acceptedAt) >= acceptFor:
+		next := *link
+		next.AcceptsLoss = false
+		if err := decided(d.o.Cluster.ChangeLink(ctx, next, nil)); err != nil {
+			d.log.Debug().Err(err).Msg("the link still accepts losses")
+		}
+	}
+}
+
+// checkSource fails if nothing may be copied, because the source was restored, or has come back empty with its old cluster id.
+func (d *duty) checkSource(ctx context.Context, view *source.View) error {
+	img := d.o.Cluster.Image()
+	var followed []metadata.ID
+	for t, id := range eachShadow(img) {
+		if wasRestored(img, view, id) {
+			return d.pauseFor(ctx, sourceRestored)
+		}
+		if id.Partition == 0 && !t.Gone {
+			followed = append(followed, t.ID)
+		}
+	}
+	shown := func(id metadata.ID) bool { return view.ByID[id] != nil }
+	if len(followed) > 0 && !slices.ContainsFunc(followed, shown) && !slices.ContainsFunc(d.sourceTopics, shown) {
+		switch deleted, err := d.source.Deleted(ctx, followed); {
+		case err != nil:
+			return fmt.Errorf("The source does not respond: %w", err)
+		case len(deleted) == len(followed):
+			return d.pauseFor(ctx, sourceEmptied)
+		}
+		return nil // the link has lost a permission
+	}
+	d.sourceTopics = d.sourceTopics[:0]
+	for id := range view.ByID {
+		d.sourceTopics = append(d.sourceTopics, id)
+	}
+	return nil
+}
+
+// wasRestored recognizes a restore by the source's leader epoch, until the shadow's epoch is raised above it.
+func wasRestored(img *metadata.Image, view *source.View, id metadata.PartitionID) bool {
+	t := img.TopicByID(id.Topic)
+	there, known := partitionIn(view, id)
+	return known && img.IsShadow(t) && id.Partition < t.Followed() && metadata.RestoredSince(t.Partitions[id.Partition].LeaderEpoch, there.LeaderEpoch)
+}
+
+// guardedLeader is a broker of the source. It turns the responses that would repeat a loss into errors.
+type guardedLeader struct {
+	replication.Leader
+	n *session
+}
+
+func (n *session) connectLeader(broker int32, clientID string) replication.Leader {
+	return guardedLeader{n.source.Leader(broker, clientID), n}
+}
+
+func (g guardedLeader) Fetch(ctx context.Context, req *replication.FetchRequest, resp *replication.FetchResponse) error {
+	if err := g.Leader.Fetch(ctx, req, resp); err != nil {
+		return err
+	}
+	img, view := g.n.o.Cluster.Image(), g.n.source.View()
+	for i := range resp.Partitions {
+		var err error
+		switch got := &resp.Partitions[i]; {
+		case got.Partition >= 0 && wasRestored(img, view, got.PartitionID):
+			err = g.n.pauseFor(ctx, sourceRestored)
+		case got.Diverging != nil:
+			err = g.checkTruncation(ctx, img.TopicByID(got.Topic), got.Partition, *got.Diverging)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (g guardedLeader) Bounds(ctx context.Context, req replication.BoundsRequest) (start, end int64, err error) {
+	if start, end, err = g.Leader.Bounds(ctx, req); err == nil {
+		// Our own leader epoch is above those of all records, so only the offset counts.
+		err = g.checkTruncation(ctx, g.n.o.Cluster.Image().Topic(req.Topic), req.Partition, replication.EpochEnd{Epoch: req.LeaderEpoch, EndOffset: end})
+	}
+	return start, end, err
+}
+
+// checkTruncation fails if a shadow has records beyond the source's log. A topic with unclean elections has accepted that in advance.
+func (g guardedLeader) checkTruncation(ctx context.Context, t *metadata.Topic, partition int32, there replication.EpochEnd) error {
+	if t == nil || strings.EqualFold(t.Configs[uncleanKey], "true") {
+		return nil
+	}
+	led, err := g.n.ledPartition(metadata.PartitionID{Topic: t.ID, Partition: partition})
+	if err != nil {
+		return err
+	}
+	if end := led.Log.LogEndOffset(); !replication.Diverges(there, led.Log.EpochAt(end-1), end) {
+		return nil
+	}
+	return g.n.pauseFor(ctx, fmt.Sprintf("The source has lost records of %s-%d that this cluster has.", t.Name, partition))
+}

@@ -1,0 +1,142 @@
+package follow
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/protocol"
+)
+
+// The cutover splits a transaction that is open. If this cluster aborts the first part and the source commits the transaction, the
+// first part counts as strays too. Otherwise writing the strays would publish half a transaction.
+
+// splitQuestion asks a leader for splitTransactions. SourceEpoch is that of a batch after the cutover. It is below this cluster's own
+// epochs (rule F2), so it ends here at the cutover. The cut does not tell that offset, because it moves as strays are written.
+type splitQuestion struct {
+	metadata.PartitionID
+	SourceEpoch int32
+}
+
+// splitTransactions are the transactions of a partition that were open at the offset Cutover, and are not committed here.
+type splitTransactions struct {
+	Cutover int64
+	// Open and Aborted map producer ids to first offsets.
+	Open, Aborted map[int64]int64
+}
+
+// findSplit returns nil if the log no longer tells.
+func (s *Service) findSplit(q *splitQuestion) (*splitTransactions, error) {
+	led, err := s.ledPartition(q.PartitionID)
+	if err != nil {
+		return nil, err
+	}
+	_, cutover := led.Log.EndOffsetForEpoch(q.SourceEpoch)
+	if cutover < 0 || led.Start > 0 && cutover <= led.Start {
+		return nil, nil
+	}
+	split := &splitTransactions{Cutover: cutover, Open: map[int64]int64{}, Aborted: map[int64]int64{}}
+	for _, p := range led.Log.ActiveProducers() { // first, so that a transaction which is aborted just now is not missed
+		if p.TxnStartOffset >= 0 && p.TxnStartOffset < cutover {
+			split.Open[p.ProducerID] = p.TxnStartOffset
+		}
+	}
+	next, err := led.Log.Read(cutover, 1, led.Log.LogEndOffset(), true)
+	if err != nil {
+		return nil, err
+	}
+	defer next.Release()
+	aborted, err := next.Aborted()
+	for _, a := range aborted {
+		if a.FirstOffset < cutover {
+			split.Aborted[a.ProducerID] = a.FirstOffset
+		}
+	}
+	return split, err
+}
+
+// askSplit returns nil if the leader cannot tell, as in version 0.4.
+func (s *Service) askSplit(ctx context.Context, q splitQuestion) (*splitTransactions, error) {
+	img := s.o.Cluster.Image()
+	t := img.TopicByID(q.Topic)
+	if t == nil || img.Cut(q.PartitionID) == 0 {
+		return &splitTransactions{}, nil
+	}
+	leader, _ := t.LeaderOf(q.Partition)
+	a, err := s.ask(ctx, leader, Question{Revision: img.ChangedAt(), Split: &q})
+	return a.Split, err
+}
+
+// joinSplit is called for the first batch of a producer in a search, if the source has committed that batch. It takes the first part
+// of the batch's transaction, so that the cut passes the batch only after that part is written.
+func (p *partitionSearch) joinSplit(ctx context.Context, b protocol.Batch) (err error) {
+	if p.split == nil {
+		if p.split, err = p.askSplit(ctx, splitQuestion{p.id, b.LeaderEpoch()}); err != nil {
+			return err
+		}
+	}
+	if p.split == nil {
+		p.warnOfSplit(b)
+		return nil
+	}
+	first, aborted := p.split.Aborted[b.ProducerID()]
+	if !aborted {
+		var open bool
+		if first, open = p.split.Open[b.ProducerID()]; !open {
+			return nil
+		}
+	}
+	part, whole, err := p.readFirstPart(ctx, first, b)
+	switch {
+	case err != nil:
+		return err
+	case !whole:
+		p.warnOfSplit(b)
+	case len(part.batches) == 0:
+	case !aborted:
+		p.trouble(p.topic, p.id.Partition, "The source has committed a transaction of producer %d that is still open here. "+
+			"No strays are written from offset %d on. Try again when the transaction has ended.", b.ProducerID(), b.BaseOffset())
+		p.dirty, p.blocked = true, true
+	default:
+		p.batches, p.records, p.bytes, p.dirty = append(p.batches, part.batches...), p.records+part.records, p.bytes+part.bytes, true
+	}
+	return nil
+}
+
+func (p *partitionSearch) warnOfSplit(b protocol.Batch) {
+	p.trouble(p.topic, p.id.Partition, "Producer %d has committed a transaction at the source after the cutover. What it wrote before the cutover may be aborted here.", b.ProducerID())
+	p.dirty = true
+}
+
+// readFirstPart reads what the producer of next wrote from an offset up to the cutover. It returns nothing unless next is the producer's
+// first batch after the cutover: an earlier search has then dealt with the transaction. whole is false if the part is deleted or too large.
+func (p *partitionSearch) readFirstPart(ctx context.Context, at int64, next protocol.Batch) (part search, whole bool, _ error) {
+	if at < p.sourceStart {
+		return search{}, false, nil
+	}
+	for at < next.BaseOffset() {
+		got, err := p.from.ReadUncommitted(ctx, p.id, at, strayReadBytes)
+		if err != nil {
+			return search{}, false, err
+		}
+		began := at
+		for b, rest, err := protocol.NextBatch(got.Bytes); err == nil; b, rest, err = protocol.NextBatch(rest) {
+			switch at = b.LastOffset() + 1; {
+			case b.BaseOffset() >= next.BaseOffset() || b.ProducerID() != next.ProducerID() || b.Count() == 0:
+			case b.BaseOffset() >= p.split.Cutover || b.IsControl():
+				return search{}, true, nil
+			case part.bytes > maxStrayBatch:
+				return search{}, false, nil
+			default:
+				if err := part.take(p.topic, p.id, b); err != nil {
+					return search{}, false, err
+				}
+				part.batches[len(part.batches)-1].next = next.BaseOffset()
+			}
+		}
+		if at <= began {
+			return search{}, false, fmt.Errorf("the source returns no records for the offset %d", began)
+		}
+	}
+	return part, true, nil
+}

@@ -53,15 +53,30 @@ func (n *Node) awaitRestore(ctx context.Context, o Options) error {
 	}
 	logs := n.logs.Logs()
 	if i := slices.IndexFunc(logs, func(l *storage.Log) bool { return l.LogEndOffset() > 0 }); i >= 0 && n.quorum.broker && !r.Knows(img, n.id) {
-		return &datadir.Error{
-			Dir: logs[i].Dir(), Cause: "holds records that the restore of the metadata did not see",
-			Way: "they could be truncated; see docs/recovery.md",
-		}
+		return leftOutError(logs[i].Dir())
 	}
 	if restorer == nil {
 		return nil
 	}
 	return restorer.SkipOffsets(ctx, isOwnTopic)
+}
+
+func leftOutError(dir string) error {
+	return &datadir.Error{Dir: dir, Cause: "holds records that the restore of the metadata did not see", Way: "they could be truncated; see docs/recovery.md"}
+}
+
+// checkNotLeftOut is for a broker with logs whose controller is about to get a vote. If awaitRestore rejected the node afterwards, the
+// restored controller would lose its majority. A pending restore counts too, because it does not wait for this broker.
+func checkNotLeftOut(kvs []metadata.KV, broker int32, dir string) error {
+	r, err := metadata.ReadRestore(kvs)
+	if err != nil || !r.Happened() {
+		return err
+	}
+	img, err := metadata.FromKVs(kvs, 0)
+	if err != nil || r.Knows(img, broker) {
+		return err
+	}
+	return leftOutError(dir)
 }
 
 func (n *Node) readRestore(ctx context.Context) (metadata.Restore, error) {

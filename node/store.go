@@ -60,6 +60,9 @@ func openStore(ctx context.Context, v *config.Values, q *quorum, port *controlle
 		SnapshotCount:   uint64(v.Int64("metadata.etcd.snapshot.count")),
 		Log:             log,
 	}
+	if q.broker && dirs.HasLogs {
+		o.CheckMetadata = func(kvs []metadata.KV) error { return checkNotLeftOut(kvs, v.NodeID(), v.LogDirs()[0]) }
+	}
 	const leastReserve = 32 << 20
 	o.ReserveBytes = max(o.QuotaBytes/4, leastReserve)
 	if v.IsSet("metadata.etcd.heartbeat.interval.ms") || v.IsSet("metadata.etcd.election.timeout.ms") {

@@ -38,6 +38,8 @@ type ServerOptions struct {
 	// CheckCluster is called with the Kafka cluster id of a quorum before the server joins the quorum. An error ends the start.
 	// CheckCluster may be nil.
 	CheckCluster func(id string) error
+	// CheckMetadata is like CheckCluster, and is called with all of the quorum's metadata.
+	CheckMetadata func(kvs []metadata.KV) error
 	// Claim locks Dir for this process, and may create Dir. Claim is called once it is
 	// clear that the server may use Dir. Nil means that no other process knows Dir.
 	Claim func() error

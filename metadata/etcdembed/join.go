@@ -129,7 +129,7 @@ func prepare(ctx context.Context, o *Options) error {
 	if err := discardRemovedLearner(ctx, o, others); err != nil || Started(o.Dir) {
 		return err
 	}
-	checked := o.CheckCluster == nil
+	checked := o.CheckCluster == nil && o.CheckMetadata == nil
 	for told := ""; ; {
 		answers := askAll(ctx, o, others)
 		if ctx.Err() != nil {
@@ -144,15 +144,13 @@ func prepare(ctx context.Context, o *Options) error {
 			return nil
 		case i >= 0 && !checked && answers[i].getsVote(self, o.AutoJoin):
 			// A member that gets a vote and then fails to start would count against the majority.
-			id, err := clusterOf(ctx, o, answers[i].members)
+			refusal, err := checkQuorum(ctx, o, answers[i].members)
 			if err != nil {
 				why, pause = "the controllers take no other one yet: "+err.Error(), outsiderPause
 				break
 			}
-			if id != "" {
-				if err := o.CheckCluster(id); err != nil {
-					return err
-				}
+			if refusal != nil {
+				return refusal
 			}
 			checked = true
 			continue

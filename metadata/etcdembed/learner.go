@@ -33,20 +33,30 @@ func addLearner(ctx context.Context, o *Options, members []remoteMember, address
 	})
 }
 
-// clusterOf reads the Kafka cluster id from the voters. The id is empty until a controller has written it.
-func clusterOf(ctx context.Context, o *Options, members []remoteMember) (id string, err error) {
+// checkQuorum reads from the voters what Options.CheckCluster and Options.CheckMetadata need, and returns their refusal.
+func checkQuorum(ctx context.Context, o *Options, members []remoteMember) (refusal, err error) {
+	prefix := metadata.ClusterKey
+	if o.CheckMetadata != nil {
+		prefix = ""
+	}
 	err = withVoters(ctx, o, members, func(ctx context.Context, voters *etcdstore.Store) error {
-		kvs, revision, err := voters.Get(ctx, metadata.ClusterKey)
+		kvs, revision, err := voters.Get(ctx, prefix)
 		if err != nil {
 			return err
 		}
 		img, err := metadata.FromKVs(kvs, revision)
-		if err == nil {
-			id = img.ClusterID
+		if err != nil || img.ClusterID == "" { // no controller has written the id yet
+			return err
 		}
-		return err
+		if o.CheckCluster != nil {
+			refusal = o.CheckCluster(img.ClusterID)
+		}
+		if refusal == nil && o.CheckMetadata != nil {
+			refusal = o.CheckMetadata(kvs)
+		}
+		return nil
 	})
-	return id, err
+	return refusal, err
 }
 
 func withVoters(ctx context.Context, o *Options, members []remoteMember, use func(context.Context, *etcdstore.Store) error) error {

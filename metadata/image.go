@@ -110,7 +110,7 @@ type Partition struct {
 	// have committed records that the leader lacks, so they are set aside and kept if their replicas are dropped.
 	Bypassed []int32
 	// LogsLost says that a restore of the metadata found no log of the partition. Only an unclean
-	// election that an operator has asked for gives it a leader, so that it is not served as empty by mistake.
+	// election that names the partition gives it a leader, so that it is not served as empty by mistake.
 	LogsLost bool
 	// SchemaIDFloor raises SchemaIDs.Floor in the write that elects a leader that may lack committed records of SchemasTopic.
 	SchemaIDFloor int32

@@ -94,8 +94,13 @@ func ElectLeaders(img *Image, env *Env, kind ElectionType, topics []TopicPartiti
 	var results []PartitionResult
 	if topics == nil {
 		for _, t := range img.topics.all() {
-			for n := range t.Partitions {
-				r := edits.elect(env, kind, t.Name, int32(n))
+			for n, p := range t.Partitions {
+				r := PartitionResult{Topic: t.Name, Partition: int32(n)}
+				if kind == UncleanElection && p.LogsLost { // an empty leader would replace the records in the backup
+					r.fail(kerr.EligibleLeadersNotAvailable, "The restore found no log of this partition. Restore it from the bucket, or name it in the election to give up its records.")
+				} else {
+					r = edits.elect(env, kind, t.Name, int32(n))
+				}
 				if !errors.Is(r.Err, kerr.ElectionNotNeeded) {
 					results = append(results, r)
 				}

@@ -131,8 +131,8 @@ func catchingUp(p *metadata.Partition, id int32, electing bool) bool {
 // allRestored warns of the partitions that a restore has left offline. They wait for an operator, so the node stays ready.
 func allRestored(img *metadata.Image) error {
 	if count := countPartitions(img, func(p *metadata.Partition) bool { return p.LogsLost }); count > 0 {
-		return service.Warning(fmt.Sprintf("partitions that could not be restored, because no disk has their records and the backup "+
-			"lacks them or is damaged: %d; restore again, or accept the loss with an unclean leader election", count))
+		return service.Warning(fmt.Sprintf("partitions that could not be restored, because no disk has their records: %d; "+
+			"restore from the bucket, or accept the loss with an unclean leader election that names them", count))
 	}
 	return nil
 }

@@ -216,6 +216,8 @@ func TestAPartitionThatCouldNotBeRestoredWaitsForTheNextRestore(t *testing.T) {
 		resumed, err := kadm.NewClient(c.client()).AlterBrokerConfigs(c.deadline(), []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "log.deletion.paused"}})
 		must(t, err)
 		must(t, resumed[0].Err)
+		_, err = kadm.NewClient(c.client()).ElectLeaders(c.deadline(), kadm.ElectLiveReplica, nil) // names no partition
+		must(t, err)
 		resumedAt := c.Image().Backup().Number
 		clustertest.Eventually(t, "more restore points", func() error {
 			if state := c.Image().Backup(); state.CheckFrom <= max(resumedAt, state.OwnFrom)+2 {

@@ -32,6 +32,8 @@ type Restored struct {
 	OnlyCopy bool
 	// Unlisted says that this node is a broker, but is not among Brokers.
 	Unlisted bool
+	// OnlyInBucket are the topics with a partition that none of Brokers has, if the bucket has records and the restore does not load them.
+	OnlyInBucket []string
 }
 
 // RestoreMetadata restores the metadata of a stopped cluster from path, which can be anything that
@@ -80,6 +82,11 @@ func restore(ctx context.Context, v *config.Values, brokers []int32, from origin
 		Brokers: r.Brokers, Tiered: tiered, AnyOrder: q.external || formsWithAllVoters(v),
 		OnlyCopy: q.external || len(q.members)+len(q.contacts) <= 1, Unlisted: q.broker && !slices.Contains(r.Brokers, v.NodeID()),
 	}
+	if from.source.Point == "" {
+		if done.OnlyInBucket, err = onlyInBucket(s, r.Brokers); err != nil {
+			return Restored{}, err
+		}
+	}
 	if q.external {
 		return done, withStore(ctx, v, q, func(store metadata.Store) error { return restoreExternal(ctx, store, ops) })
 	}
@@ -94,6 +101,20 @@ func restore(ctx context.Context, v *config.Values, brokers []int32, from origin
 		return done, err
 	}
 	return done, vfs.OS{}.SyncDir(dirs.Metadata)
+}
+
+func onlyInBucket(s backup.Snapshot, brokers []int32) (topics []string, _ error) {
+	img, err := metadata.FromKVs(s.KVs, s.Revision)
+	if err != nil || !img.Backup().Records {
+		return nil, err
+	}
+	survived := func(id int32) bool { return slices.Contains(brokers, id) }
+	for _, t := range img.Topics() {
+		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return !slices.ContainsFunc(p.Replicas, survived) }) {
+			topics = append(topics, t.Name)
+		}
+	}
+	return topics, nil
 }
 
 // SetMetadataAside moves a stopped controller's copy of the metadata to another directory, so that the

@@ -16,7 +16,9 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/backup"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 const bothRoles = "broker,controller"
@@ -255,4 +257,39 @@ func TestBackupNamesARefusedLogin(t *testing.T) {
 	wrong := "listener.name.controller.plain.sasl.jaas.config=" + strings.ReplaceAll(plainEntry, "admin-secret", "other")
 	_, _, err := ReadMetadata(t.Context(), values(t, append(c.config(2, "broker"), wrong)...))
 	wantRefusal(t, err, "controller at 127.0.0.1")
+}
+
+func TestALeftOutNodeGetsNoVote(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
+	t.Parallel()
+	c := newCluster(t, 2, "controller.quorum.auto.join.enable=true")
+	c.start(bothRoles, 1, 2)
+	c.await(1, "two brokers", serving(2))
+	createOn(t, c.nodes[1], "t", 2)
+	appendTo(t, c.nodes[2], "t", "a")
+	c.stopAll()
+	v := values(t, append(c.config(1, bothRoles), "metadata.etcd.dial.timeout.ms=100")...)
+	restoreFrom(t, v, MetadataDir(v), 1)
+	c.start(bothRoles, 1)
+	if _, err := SetMetadataAside(values(t, c.config(2, bothRoles)...)); err != nil {
+		t.Fatal(err)
+	}
+	wantRefusal(t, c.tryStart(bothRoles, 2), "did not see")
+	createOn(t, c.nodes[1], "after", 1)
+}
+
+func TestARestoreNamesWhatOnlyTheBucketHas(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		url, withdraw := remote.Publish(t.Name(), remote.NewMemory())
+		defer withdraw()
+		n := inMemory(t, "remote.storage.url="+url, "remote.backup.enable=true")
+		createOn(t, n, "t", n.ID())
+		err1 := n.controller.Await(t.Context(), func(img *metadata.Image) bool { return img.Backup().Records })
+		kvs, _, err2 := n.store.Get(t.Context(), "")
+		with, err3 := onlyInBucket(backup.Snapshot{KVs: kvs}, []int32{n.ID()})
+		without, err4 := onlyInBucket(backup.Snapshot{KVs: kvs}, []int32{n.ID() + 1})
+		if err := errors.Join(err1, err2, err3, err4); err != nil || len(with) > 0 || !slices.Equal(without, []string{"t"}) {
+			t.Errorf("with the broker %q, without it %q, %v", with, without, err)
+		}
+	})
 }

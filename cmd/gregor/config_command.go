@@ -45,6 +45,9 @@ The command fails if the broker would reject the configuration.`,
 			for _, w := range warnings {
 				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s: %s: %s\n", w.Origin, w.Key, w.Text)
 			}
+			if judged == nil {
+				warnOfBuckets(cmd.ErrOrStderr(), values)
+			}
 			rows := settings(values, onlySet)
 			if asJSON {
 				enc := json.NewEncoder(cmd.OutOrStdout())
@@ -65,6 +68,15 @@ The command fails if the broker would reject the configuration.`,
 	cmd.Flags().BoolVar(&compareSecurity, "as-secure-as-stdin", false, "for the image's configure script: fail if the input has security that the configuration lacks")
 	cmd.Flags().Lookup("as-secure-as-stdin").Hidden = true
 	return cmd
+}
+
+// warnOfBuckets sends no request. Missing credentials are no error, because the service may have another environment than this command.
+func warnOfBuckets(out io.Writer, v *config.Values) {
+	for _, key := range []string{"remote.storage.url", "bucket.replication.url"} {
+		if _, err := remote.Open(v.String(key), nil); err != nil && v.String(key) != "" {
+			fmt.Fprintf(out, "warning: %s: a broker with this environment would not start: %v\n", key, err)
+		}
+	}
 }
 
 // warningsTo is the log of a command that only judges a configuration.

@@ -197,3 +197,11 @@ func TestConfigHidesTheKeysInABucketURL(t *testing.T) {
 		}
 	}
 }
+
+func TestConfigWarnsOfABucketWithoutCredentials(t *testing.T) {
+	_, errs, code := run(t, t.TempDir(), []string{"AWS_ACCESS_KEY_ID=only-half", "AWS_SECRET_ACCESS_KEY="},
+		"config", "--override", "remote.storage.url=s3://bucket?endpoint=http://127.0.0.1:1")
+	if code != 0 || !strings.Contains(errs, "would not start") {
+		t.Errorf("status %d: %s", code, errs)
+	}
+}

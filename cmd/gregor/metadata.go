@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 
@@ -156,16 +157,34 @@ func newMetadataStartOver() *cobra.Command {
 		})
 }
 
-const afterRestore = `Restored the metadata. Next:
-  1. Run gregor metadata set-aside on every other controller that has a copy of it.
-  2. %s
-  3. Start the brokers. None serves before these have started: %v
-  4. Check the settings of topics. Then resume retention and compaction:
-     ` + resumeDeletion + "\n"
+// printStepsAfterFile prints what is left to do after a restore that loads no records.
+func printStepsAfterFile(w io.Writer, done node.Restored, hasBucket bool) error {
+	steps := []string{
+		"Run gregor metadata set-aside on every other controller that has a copy of it.", startControllers(done),
+		fmt.Sprintf("Start the brokers. None serves before these have started: %v", done.Brokers),
+	}
+	if hasBucket {
+		steps = append(steps, "Resume the writes to the bucket: gregor tier take-over -b HOST:PORT")
+	}
+	return printSteps(w, append(steps, "Replace lost nodes, and check the settings of topics. Then resume retention and compaction:\n     "+resumeDeletion))
+}
+
+func printSteps(w io.Writer, steps []string) error {
+	_, err := fmt.Fprintln(w, "Restored the metadata. Next:")
+	for i := 0; i < len(steps) && err == nil; i++ {
+		_, err = fmt.Fprintf(w, "  %d. %s\n", i+1, steps[i])
+	}
+	return err
+}
+
+const onlyInBucket = `warning: these topics have partitions without a replica on the brokers %v, which would stay offline: %q
+To load them from the backup, run this command before you start a node. It keeps the logs that have survived:
+  gregor metadata restore SERVER.PROPERTIES --from BUCKET_URL --take-over
+`
 
 const resumeDeletion = "gregor kafka-configs --bootstrap-server HOST:PORT --alter --entity-type brokers --entity-default --delete-config log.deletion.paused"
 
-// startControllers is a step of afterRestore and afterDrill.
+// startControllers is a step after every restore.
 func startControllers(done node.Restored) string {
 	const join = "the other controllers with controller.quorum.auto.join.enable=true"
 	if done.AnyOrder {
@@ -193,7 +212,10 @@ func restoringCommand(use, short string, restore func(*cobra.Command, *config.Va
 		case isBucket(from):
 			err = printStepsAfterBucket(cmd.OutOrStdout(), done)
 		default:
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), afterRestore, startControllers(done), done.Brokers)
+			err = printStepsAfterFile(cmd.OutOrStdout(), done, v.HasBucket())
+			if len(done.OnlyInBucket) > 0 {
+				fmt.Fprintf(cmd.ErrOrStderr(), onlyInBucket, done.Brokers, done.OnlyInBucket)
+			}
 		}
 		return err
 	})

@@ -209,7 +209,8 @@ func (f *bucketRestore) warnOfBrokers(w io.Writer, img *metadata.Image, done nod
 }
 
 const fewerReplicas = `Some partitions get fewer replicas than they had. A partition with fewer replicas than min.insync.replicas is not usable until you
-lower that setting for the brokers and for each topic that has its own, or add replicas. The balancer adds none while log.deletion.paused is set.`
+lower that setting for the brokers and for each topic that has its own, such as __transaction_state, __share_group_state and _schemas,
+or add replicas. The balancer adds none while log.deletion.paused is set.`
 
 // printStepsAfterBucket prints what is left to do after a restore from a bucket.
 func printStepsAfterBucket(w io.Writer, done node.Restored) error {
@@ -221,11 +222,7 @@ func printStepsAfterBucket(w io.Writer, done node.Restored) error {
 		fmt.Sprintf("Start the brokers. None serves before these have started: %v", done.Brokers),
 		"Check the settings of topics, and the retention in the nodes' configuration. Then resume retention and compaction:\n     "+resumeDeletion,
 		"Delete the state.dir of each Kafka Streams application, and restart all applications.")
-	_, err := fmt.Fprintln(w, "Restored the metadata. Next:")
-	for i := 0; i < len(steps) && err == nil; i++ {
-		_, err = fmt.Fprintf(w, "  %d. %s\n", i+1, steps[i])
-	}
-	return err
+	return printSteps(w, steps)
 }
 
 const afterDrill = `Restored the metadata for a drill, which never writes to the bucket. Leave the real cluster as it is. Next:

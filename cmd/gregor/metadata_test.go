@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/backup"
+	"github.com/gregor-broker/gregor/node"
 )
 
 func TestMetadataCommands(t *testing.T) {
@@ -45,6 +46,15 @@ func TestMetadataCommands(t *testing.T) {
 		cmd.SetArgs(append(c.args, "--override", "log.dirs="+filepath.Join(dir, "data")))
 		if err := cmd.ExecuteContext(t.Context()); (err != nil) != c.fails || !strings.Contains(out.String(), c.want) || strings.Contains(out.String(), "hush") {
 			t.Errorf("%v: %v\n%s\nwant %q", c.args, err, &out, c.want)
+		}
+	}
+}
+
+func TestStepsAfterARestoreNameTheTakeOver(t *testing.T) {
+	for _, hasBucket := range []bool{false, true} {
+		var out strings.Builder
+		if err := printStepsAfterFile(&out, node.Restored{}, hasBucket); err != nil || strings.Contains(out.String(), "take-over") != hasBucket {
+			t.Errorf("%v: %s", err, &out)
 		}
 	}
 }

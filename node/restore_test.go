@@ -280,7 +280,7 @@ func TestALeftOutNodeGetsNoVote(t *testing.T) {
 
 func TestARestoreNamesWhatOnlyTheBucketHas(t *testing.T) {
 	simulated(t, func(t *testing.T) {
-		url, withdraw := remote.Publish(t.Name(), remote.NewMemory())
+		url, withdraw := remote.Publish("only-in-bucket", remote.NewMemory())
 		defer withdraw()
 		n := inMemory(t, "remote.storage.url="+url, "remote.backup.enable=true")
 		createOn(t, n, "t", n.ID())

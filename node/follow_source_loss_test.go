@@ -56,33 +56,6 @@ func TestStandbyOutlivesAnEmptySource(t *testing.T) {
 	})
 }
 
-// The source has a new leader epoch and a shorter log after each restart, as after a power cut.
-func TestEachTruncationNeedsAResume(t *testing.T) {
-	simulated(t, func(t *testing.T) {
-		f := newFollowing(t)
-		restart := f.replaceableSource()
-		o := Options{Store: memstore.New(), FS: vfs.NewMem()}
-		restart(o)
-		f.create(f.source, "orders", nil)
-		f.write(f.source, "orders", "a", "b", "c")
-		f.add(follow.AddRequest{})
-		f.reaches("orders", 3)
-		for _, end := range []int64{2, 1} {
-			f.until("no loss is accepted", func(*follow.Status) bool { return !f.here.controller.Image().Link().AcceptsLoss })
-			p, err := f.source.partitions.Partition("orders", 0)
-			f.must(err)
-			led, _ := p.Led()
-			f.must(led.Log.TruncateTo(end))
-			restart(o)
-			f.pausesFor("lost records of orders-0")
-			time.Sleep(6 * time.Second)
-			f.reaches("orders", end+1)
-			f.resume()
-			f.reaches("orders", end)
-		}
-	})
-}
-
 // The restored source lacks an ACL, and no record.
 func TestStandbyOutlivesARestoredSource(t *testing.T) {
 	simulated(t, func(t *testing.T) {

@@ -250,7 +250,6 @@ func TestDeletedTopicStaysUntilItIsGivenUp(t *testing.T) {
 func testDeletedTopicStaysUntilItIsGivenUp(t *testing.T) {
 	f := newFollowing(t)
 	f.create(f.source, "orders", nil)
-	f.create(f.source, "other", nil)
 	f.write(f.source, "orders", "old")
 	f.add(follow.AddRequest{})
 	f.reaches("orders", 1)

@@ -17,7 +17,7 @@
 // undecided transactions (strays.go). After a failed cutover, clients.go remembers which clients the brokers
 // send back to the source.
 //
-// If the source has lost data, the link pauses before it discards its copy (source_loss.go).
+// If the source was restored or emptied, the link pauses before it discards its copy (source_loss.go).
 //
 // commands.go implements the operator's commands, which work on any broker. api.go defines their types.
 package follow

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gregor-broker/gregor/broker/source"
@@ -13,9 +12,9 @@ import (
 	"github.com/gregor-broker/gregor/replication"
 )
 
-// When the source has lost data, this cluster may have the only copy. So the link pauses before it repeats the loss (rule F5 of
+// When the source was restored or emptied, this cluster may have the only copy. So the link pauses before it repeats the loss (rule F5 of
 // docs/guarantees.md), and the operator either fails over or accepts the loss by resuming the link. The whole link pauses, because
-// a failover needs records, offsets and ACLs of the same time.
+// a failover needs records, offsets and ACLs of the same time. The truncation of one partition pauses nothing, and leaves a stray log.
 
 // acceptFor is how long a resumed link repeats losses. A loss that it finds later pauses it again.
 const acceptFor = time.Minute
@@ -82,7 +81,7 @@ func (d *duty) checkSource(ctx context.Context, view *source.View) error {
 		}
 	}
 	shown := func(id metadata.ID) bool { return view.ByID[id] != nil }
-	if len(followed) > 0 && !slices.ContainsFunc(followed, shown) && !slices.ContainsFunc(d.sourceTopics, shown) {
+	if len(followed) > 0 && wouldDiscard(img) && !slices.ContainsFunc(followed, shown) && !slices.ContainsFunc(d.sourceTopics, shown) {
 		switch deleted, err := d.source.Deleted(ctx, followed); {
 		case err != nil:
 			return fmt.Errorf("The source does not respond: %w", err)
@@ -98,6 +97,12 @@ func (d *duty) checkSource(ctx context.Context, view *source.View) error {
 	return nil
 }
 
+// wouldDiscard reports whether following an empty source would discard anything. Topics stay unless the link copies deletions.
+func wouldDiscard(img *metadata.Image) bool {
+	link := img.Link()
+	return link != nil && (link.Deletes || img.Topic(metadata.OffsetsTopic) != nil || link.Access && len(img.ACLs().All())+len(img.Quotas().All()) > 0)
+}
+
 // wasRestored recognizes a restore by the source's leader epoch, until the shadow's epoch is raised above it.
 func wasRestored(img *metadata.Image, view *source.View, id metadata.PartitionID) bool {
 	t := img.TopicByID(id.Topic)
@@ -105,7 +110,7 @@ func wasRestored(img *metadata.Image, view *source.View, id metadata.PartitionID
 	return known && img.IsShadow(t) && id.Partition < t.Followed() && metadata.RestoredSince(t.Partitions[id.Partition].LeaderEpoch, there.LeaderEpoch)
 }
 
-// guardedLeader is a broker of the source. It turns the responses that would repeat a loss into errors.
+// guardedLeader is a broker of the source. It turns the responses of a restored source into errors.
 type guardedLeader struct {
 	replication.Leader
 	n *session
@@ -121,39 +126,9 @@ func (g guardedLeader) Fetch(ctx context.Context, req *replication.FetchRequest,
 	}
 	img, view := g.n.o.Cluster.Image(), g.n.source.View()
 	for i := range resp.Partitions {
-		var err error
-		switch got := &resp.Partitions[i]; {
-		case got.Partition >= 0 && wasRestored(img, view, got.PartitionID):
-			err = g.n.pauseFor(ctx, sourceRestored)
-		case got.Diverging != nil:
-			err = g.checkTruncation(ctx, img.TopicByID(got.Topic), got.Partition, *got.Diverging)
-		}
-		if err != nil {
-			return err
+		if id := resp.Partitions[i].PartitionID; id.Partition >= 0 && wasRestored(img, view, id) {
+			return g.n.pauseFor(ctx, sourceRestored)
 		}
 	}
 	return nil
-}
-
-func (g guardedLeader) Bounds(ctx context.Context, req replication.BoundsRequest) (start, end int64, err error) {
-	if start, end, err = g.Leader.Bounds(ctx, req); err == nil {
-		// Our own leader epoch is above those of all records, so only the offset counts.
-		err = g.checkTruncation(ctx, g.n.o.Cluster.Image().Topic(req.Topic), req.Partition, replication.EpochEnd{Epoch: req.LeaderEpoch, EndOffset: end})
-	}
-	return start, end, err
-}
-
-// checkTruncation fails if a shadow has records beyond the source's log. A topic with unclean elections has accepted that in advance.
-func (g guardedLeader) checkTruncation(ctx context.Context, t *metadata.Topic, partition int32, there replication.EpochEnd) error {
-	if t == nil || strings.EqualFold(t.Configs[uncleanKey], "true") {
-		return nil
-	}
-	led, err := g.n.ledPartition(metadata.PartitionID{Topic: t.ID, Partition: partition})
-	if err != nil {
-		return err
-	}
-	if end := led.Log.LogEndOffset(); !replication.Diverges(there, led.Log.EpochAt(end-1), end) {
-		return nil
-	}
-	return g.n.pauseFor(ctx, fmt.Sprintf("The source has lost records of %s-%d that this cluster has.", t.Name, partition))
 }

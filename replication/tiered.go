@@ -226,6 +226,9 @@ func (p *Partition) continueTier() error {
 		return nil
 	}
 	if continues(log, key) {
+		if log.NeedsProducers(key.End) { // the broker was restarted while it waited for them
+			p.awaitProducers(key)
+		}
 		return p.startAtKey(log, key)
 	}
 	restart := log.SetAsideAndStartAt

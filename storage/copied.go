@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"io"
+	"io/fs"
 	"math"
 	"path"
 	"sync/atomic"
@@ -320,6 +321,17 @@ func (l *Log) ReplayProducers(end int64, batches []protocol.Batch) error {
 	defer l.mu.Unlock()
 	l.producers.byID = ps.byID // with all batches that a producer may have in flight
 	return nil
+}
+
+// NeedsProducers reports whether the log was emptied to start at an offset, and has got neither records nor SetProducers since.
+func (l *Log) NeedsProducers(start int64) bool {
+	if l.Size() > 0 || l.LogEndOffset() != start || len(l.ActiveProducers()) > 0 {
+		return false
+	}
+	l.hk.Lock()
+	defer l.hk.Unlock()
+	_, err := l.fs.Stat(path.Join(l.path, fileName(start, snapshotSuffix)))
+	return errors.Is(err, fs.ErrNotExist) && len(l.snapshots) == 0
 }
 
 // setProducers is SetProducers under hk.

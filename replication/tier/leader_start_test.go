@@ -63,6 +63,23 @@ func TestALeaderThatBeginsAtTheEndOfTheBucketKnowsItsProducers(t *testing.T) {
 	}
 }
 
+func TestALeaderThatWasKilledWhileItReadItsProducersReadsThemAgain(t *testing.T) {
+	withCopier(t, "", tieredTopic, func(t *testing.T, l *copyLab) {
+		l.copyObjects(1)
+		l.elect(metadata.NoLeader)
+		l.must(l.log().TruncateFullyAndStartAt(l.key().End)) // as the killed process has left the log
+		l.must(l.log().SetPreviousEpoch(l.key().Epoch))
+		l.store.SetLatency(time.Second)
+		for _, want := range []bool{true, false} {
+			if l.elect(1); l.p.LacksProducers() != want {
+				t.Fatalf("the leader waits: %t", !want)
+			}
+			l.wait(16 * time.Second)
+			l.elect(metadata.NoLeader)
+		}
+	})
+}
+
 func TestALeaderUsesWhatASlowBucketHasToldOfItsProducers(t *testing.T) {
 	withCopier(t, "", tieredTopic, func(t *testing.T, l *copyLab) {
 		send := func() error {

@@ -160,6 +160,8 @@ func play(t *testing.T, path string, like *harness.Broker, gregorsTools bool, ru
 		}
 		if gregorsTools {
 			ran.Code = asKafkaEnds(t, d, ran.Code)
+			// Unlike gregor's kafka-configs, Kafka's repeats a password in its error.
+			ran.Err = strings.Replace(ran.Err, "--add-config [hidden]", "--add-config "+args[len(args)-1], 1)
 		}
 		return comparable(t, d.HasArg("sorted"), strings.NewReplacer(b.Addr, "BROKER", dir, "DIR"), ran.Out, ran.Err, ran.Code)
 	})

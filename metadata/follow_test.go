@@ -235,3 +235,27 @@ func TestCutoverSkipsSchemaIDsOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestAMirrorTopicThatIsCreatedAgainGetsItsOwnFolder(t *testing.T) {
+	s := threeBrokers(t, "1")
+	orders := metadata.SourceTopic{Name: "orders", ID: newTestID(1), Epochs: []int32{0, 0, 0}, Replicas: 1}
+	old := metadata.Tier{Folder: orders.ID, Series: 1, End: 5, Object: metadata.TierObject{Name: "old"}, Tiered: true}
+	undeleted := metadata.PartitionID{Topic: newTestID(2), Partition: 1}
+	s.commit([]metadata.Change{metadata.PutTier(metadata.PartitionID{Topic: orders.ID}, old, 0), metadata.PutTier(undeleted, old, 0)})
+	s.link("1", metadata.GroupsByOffsets)
+	s.shadow(orders)
+	for n := range int32(2) {
+		if key := s.img.Tier(orders.ID, n); key == nil || key.Folder == old.Folder || key.End > 0 || key.Tiered {
+			t.Errorf("partition %d begins with %+v", n, key)
+		}
+	}
+	forCleanup := 0
+	for id, key := range s.img.Tiers() {
+		if id.Partition == 0 && key.Folder == old.Folder && s.img.TopicByID(id.Topic) == nil {
+			forCleanup++
+		}
+	}
+	if unused := s.img.Tier(orders.ID, 2); forCleanup != 1 || unused != nil {
+		t.Errorf("%d keys name the old folder, and the partition without one has %+v", forCleanup, unused)
+	}
+}

@@ -46,20 +46,21 @@ type SourceTopic struct {
 // One that needs several of these gets the first, and the others with the next call.
 func SyncShadows(img *Image, env *Env, link string, topics []SourceTopic) []TopicDecision {
 	decisions := make([]TopicDecision, len(topics))
+	used := img.usedFolders()
 	for n, s := range topics {
 		d := &decisions[n]
 		d.Result = TopicResult{Name: s.Name, ID: s.ID}
 		switch l, t := img.Link(), img.TopicByID(s.ID); {
 		case l != nil && l.ID == link && l.State == LinkClosing && img.IsShadow(t) && !s.Gone:
-			updateShadow(img, env, t, s, d) // also if it is paused: a switch may have to correct Unsigned
+			updateShadow(img, env, used, t, s, d) // also if it is paused: a switch may have to correct Unsigned
 		case !l.Copies() || l.ID != link:
 			d.Result.fail(kerr.InvalidUpdateVersion, "The link does not copy now.")
 		case s.Gone:
 			d.Plan = endShadow(img, t)
 		case img.IsShadow(t):
-			updateShadow(img, env, t, s, d)
+			updateShadow(img, env, used, t, s, d)
 		default:
-			createShadow(img, env, s, d)
+			createShadow(img, env, used, s, d)
 		}
 	}
 	return decisions
@@ -80,7 +81,7 @@ func endShadow(img *Image, t *Topic) Plan {
 	return Plan{Commit: []Change{putTopic(&gone, int32(len(t.Partitions)), t.Configs, t.Revision)}}
 }
 
-func createShadow(img *Image, env *Env, s SourceTopic, d *TopicDecision) {
+func createShadow(img *Image, env *Env, used map[PartitionID]bool, s SourceTopic, d *TopicDecision) {
 	r := &d.Result
 	switch old := img.Topic(s.Name); {
 	case img.IsShadow(old):
@@ -109,7 +110,7 @@ func createShadow(img *Image, env *Env, s SourceTopic, d *TopicDecision) {
 		epochs = append(slices.Clone(epochs), 0) // for the groups of TrialPrefix
 	}
 	replicas := min(max(s.Replicas, int(env.DefaultReplicationFactor)), len(img.Brokers()))
-	if checkShadowConfigs(env, t, r) && stageShadows(img, env, t, epochs, replicas, d) {
+	if checkShadowConfigs(env, t, r) && stageShadows(img, env, used, t, epochs, replicas, d) {
 		d.Plan.Commit = []Change{putTopic(t, int32(len(epochs)), t.Configs, 0)}
 	}
 }
@@ -123,7 +124,7 @@ func checkShadowConfigs(env *Env, t *Topic, r *TopicResult) bool {
 }
 
 // stageShadows plans the partitions that t lacks, with leader epochs above the source's.
-func stageShadows(img *Image, env *Env, t *Topic, epochs []int32, replicas int, d *TopicDecision) bool {
+func stageShadows(img *Image, env *Env, used map[PartitionID]bool, t *Topic, epochs []int32, replicas int, d *TopicDecision) bool {
 	have := len(t.Partitions)
 	placed, problem := Place(img.Brokers(), len(epochs)-have, replicas, env.Rand)
 	if problem != "" {
@@ -134,11 +135,12 @@ func stageShadows(img *Image, env *Env, t *Topic, epochs []int32, replicas int, 
 		n, p := int32(have+i), newPartition(img, ids)
 		p.LeaderEpoch = img.Link().EpochAbove(epochs[n])
 		d.Plan.Stage = append(d.Plan.Stage, putPart(t.ID, n, p, img.partRevision(t.ID, n)))
+		d.Plan.Stage = append(d.Plan.Stage, stageOwnFolder(img, PartitionID{t.ID, n}, used)...)
 	}
 	return true
 }
 
-func updateShadow(img *Image, env *Env, t *Topic, s SourceTopic, d *TopicDecision) {
+func updateShadow(img *Image, env *Env, used map[PartitionID]bool, t *Topic, s SourceTopic, d *TopicDecision) {
 	next, count := *t, int32(len(t.Partitions))
 	next.Gone, next.Unsigned = false, s.Unsigned && t.Shards > 0
 	switch wider := len(s.Epochs) > int(t.Followed()); {
@@ -146,7 +148,7 @@ func updateShadow(img *Image, env *Env, t *Topic, s SourceTopic, d *TopicDecisio
 		d.Result.fail(kerr.InvalidPartitions, "It has got more partitions at the source, which cannot be followed. Remove the link and add it again.")
 		return
 	case wider:
-		if !stageShadows(img, env, t, s.Epochs, min(len(t.Partitions[0].Replicas), len(img.Brokers())), d) {
+		if !stageShadows(img, env, used, t, s.Epochs, min(len(t.Partitions[0].Replicas), len(img.Brokers())), d) {
 			return
 		}
 		count = int32(len(s.Epochs))

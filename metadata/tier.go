@@ -15,7 +15,7 @@ const prefixTier = "tier/"
 // (AlterTier), and the backup coordinator empties or marks the key of a partition that has lost an object. The key outlives its
 // topic, so that the cleanup of the bucket knows which folders belong to deleted topics.
 type Tier struct {
-	// Folder is the topic id under which the objects are stored. It differs from the id of a topic that was undeleted.
+	// Folder is the topic id under which the objects are stored. It differs from the id of a topic that was undeleted, or mirrored again.
 	Folder ID `json:"-"`
 	// Series numbers a chain of objects without gaps. A new series is a new, whole copy of the log, and has a higher number.
 	Series int64 `json:"series"`

@@ -86,7 +86,7 @@ func findGarbage(base, newest *Point, now *metadata.Image) (g garbage, found boo
 		folder := object.Folder(g.cluster, key.Folder, id.Partition)
 		if g.keys[folder] = nil; !wasDeleted(id) {
 			g.oldestKeys[folder] = key
-		} else if now.Tier(id.Topic, id.Partition) != nil {
+		} else if present := now.Tier(id.Topic, id.Partition); present != nil && present.Folder == key.Folder {
 			g.deleted, g.deletedSeries[folder] = append(g.deleted, id), max(g.deletedSeries[folder], key.Series)
 		}
 	}

@@ -478,3 +478,23 @@ func TestBrokerThatFailsLateIsPassedAtOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestReadTieredWaitsOnlyForRecordsThatExist(t *testing.T) {
+	n, s := threeBrokers(t)
+	leader := n.at["a"]
+	n.change(func() {
+		leader.fetched = func(_ *kmsg.FetchResponse, p *kmsg.FetchResponseTopicPartition) {
+			p.LastStableOffset, p.HighWatermark = 1, 2
+			if req := leader.fetches[len(leader.fetches)-1]; req.MaxWaitMillis > 0 && req.MinBytes > 0 {
+				p.RecordBatches = protocol.AppendBatch(nil, protocol.BatchParams{}, []protocol.Record{{}})
+			}
+		}
+	})
+	for committed, end := range map[bool]int64{true: 1, false: 2} {
+		for offset := range int64(3) {
+			if got := must(s.ReadTiered(t.Context(), orders0, offset, 100, committed)); (len(got.Bytes) > 0) != (offset < end) {
+				t.Errorf("offset %d, committed %v: %d bytes", offset, committed, len(got.Bytes))
+			}
+		}
+	}
+}

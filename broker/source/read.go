@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -33,15 +34,28 @@ const noSession = -1
 // Read reads from the leader as a consumer with read_committed does, and does not wait for records.
 // The first batch may be larger than maxBytes.
 func (s *Source) Read(ctx context.Context, id metadata.PartitionID, offset int64, maxBytes int32) (Batches, error) {
-	return s.read(ctx, id, offset, maxBytes, true)
+	return s.read(ctx, id, offset, maxBytes, true, 0)
 }
 
 // ReadUncommitted is Read up to the high watermark. It does not tell which transactions were aborted.
 func (s *Source) ReadUncommitted(ctx context.Context, id metadata.PartitionID, offset int64, maxBytes int32) (Batches, error) {
-	return s.read(ctx, id, offset, maxBytes, false)
+	return s.read(ctx, id, offset, maxBytes, false, 0)
 }
 
-func (s *Source) read(ctx context.Context, id metadata.PartitionID, offset int64, maxBytes int32, committed bool) (Batches, error) {
+// tieredWait is how long the source may take to load records from its remote storage.
+const tieredWait = 10 * time.Second
+
+// ReadTiered is Read, or ReadUncommitted, for records that may be in the source's remote storage. A fetch that does not wait gets none of
+// these, so ReadTiered waits if the response says that records follow.
+func (s *Source) ReadTiered(ctx context.Context, id metadata.PartitionID, offset int64, maxBytes int32, committed bool) (Batches, error) {
+	got, err := s.read(ctx, id, offset, maxBytes, committed, 0)
+	if err != nil || len(got.Bytes) > 0 || offset >= got.End || committed && offset >= got.LastStable {
+		return got, err
+	}
+	return s.read(ctx, id, offset, maxBytes, committed, tieredWait)
+}
+
+func (s *Source) read(ctx context.Context, id metadata.PartitionID, offset int64, maxBytes int32, committed bool, wait time.Duration) (Batches, error) {
 	v, err := s.known(ctx)
 	if err != nil {
 		return Batches{}, err
@@ -58,6 +72,9 @@ func (s *Source) read(ctx context.Context, id metadata.PartitionID, offset int64
 	req := replication.FetchRequest{SessionEpoch: noSession, MaxBytes: maxBytes, Partitions: []replication.FetchPosition{
 		{PartitionID: id, LastEpoch: replication.NoEpoch, Offset: offset, MaxBytes: maxBytes},
 	}}
+	if wait > 0 {
+		req.MaxWait, req.MinBytes = wait, 1
+	}
 	var resp replication.FetchResponse
 	for {
 		if err := l.Fetch(ctx, &req, &resp); err != nil {

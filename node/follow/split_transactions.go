@@ -115,7 +115,7 @@ func (p *partitionSearch) readFirstPart(ctx context.Context, at int64, next prot
 		return search{}, false, nil
 	}
 	for at < next.BaseOffset() {
-		got, err := p.from.ReadUncommitted(ctx, p.id, at, strayReadBytes)
+		got, err := p.from.ReadTiered(ctx, p.id, at, strayReadBytes, false)
 		if err != nil {
 			return search{}, false, err
 		}

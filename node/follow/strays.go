@@ -128,8 +128,8 @@ type partitionSearch struct {
 // out, and hides all later records from read_committed. So the rest is read uncommitted.
 func (s *search) read(ctx context.Context, from *source.Source, topic string, id metadata.PartitionID, at int64, there source.End) error {
 	p := partitionSearch{search: s, topic: topic, id: id, earlier: len(s.batches), from: from, sourceStart: there.Start, met: map[int64]bool{}}
-	for read, stable := from.Read, true; at < there.End && !s.full(); {
-		got, err := read(ctx, id, at, strayReadBytes)
+	for stable := true; at < there.End && !s.full(); {
+		got, err := from.ReadTiered(ctx, id, at, strayReadBytes, stable)
 		if err != nil {
 			return err
 		}
@@ -145,7 +145,7 @@ func (s *search) read(ctx context.Context, from *source.Source, topic string, id
 		switch {
 		case at > began:
 		case stable:
-			read, stable = from.ReadUncommitted, false
+			stable = false
 		default:
 			return fmt.Errorf("the source returns no records for the offsets %d to %d", at, there.End-1)
 		}

@@ -37,7 +37,7 @@ func settingsOf(ours *config.Values, source source.Configs) (settings map[string
 		case slices.Contains(obsoleteKeys, key):
 		case ours.LacksBucketFor(key):
 		// A topic that is not tiered needs only the key that lets its shadow stop being tiered too.
-		case isTieredKey(key) && (!ours.AllowsTieredTopics() || !tiered && key != "remote.log.delete.on.disable"):
+		case isTieredKey(key) && (!ours.AllowsTieredTopics() || !tiered && key != deleteOnDisableKey):
 		case key == tieredKey:
 			settings[key] = c.Value // also where it is a default of the source
 		case !counts(key, c, ours.TopicDefault(key)):
@@ -47,6 +47,7 @@ func settingsOf(ours *config.Values, source source.Configs) (settings map[string
 			refused = append(refused, key+"="+c.Value)
 		}
 	}
+	fitLocalRetention(ours, settings)
 	return settings, refused
 }
 

@@ -58,3 +58,16 @@ func TestSettingsOfATieredShadow(t *testing.T) {
 		t.Errorf("no longer tiered: %v", got)
 	}
 }
+
+func TestOurLocalRetentionFitsTheSourcesRetention(t *testing.T) {
+	ours, _, err := config.Build(config.Source{Lines: []config.Line{{Key: "remote.storage.url", Value: "file:///bucket"}, {Key: "log.local.retention.ms", Value: "5000"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for total, want := range map[string]string{"4999": "-2", "5000": "", "-1": ""} {
+		got, _ := settingsOf(ours, source.Configs{Values: map[string]source.Config{tieredKey: {Value: "true"}, "retention.ms": {Value: total}}})
+		if err := ours.CheckTiered(ours.Topic(got)); err != nil || got[localMsKey] != want {
+			t.Errorf("%v: %v", got, err)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/metadata"
@@ -23,12 +24,14 @@ func (d *duty) syncTopics(ctx context.Context, link *metadata.Link, in *inspecti
 	}
 	d.send(ctx, link, d.endedTopics(ctx, in.view, f), f) // first: one may be in the way of its successor
 	img := d.o.Cluster.Image()
+	findLostObjects(img, f)
+	gathered := sync.OnceValue(func() *reports { return d.gather(ctx, img, link.Groups == metadata.GroupsByLog) })
 	var unsigned map[string]bool
 	if link.Groups == metadata.GroupsByLog {
 		if hidden, err := d.source.Hidden(ctx, coordinatorTopics); err != nil || len(hidden) > 0 {
 			f.obstacle("", "The link cannot see the coordinators' topics: %v", cmp.Or(err, refuse(nil, "it needs READ on %s", some(hidden))))
 		}
-		r := d.gather(ctx, img, true)
+		r := gathered()
 		var losses []Trouble
 		unsigned, losses = hashRules(img, r, f)
 		f.Obstacles = append(f.Obstacles, losses...)
@@ -39,6 +42,9 @@ func (d *duty) syncTopics(ctx context.Context, link *metadata.Link, in *inspecti
 		here := img.TopicByID(t.ID)
 		want := d.wanted(t, here, in, f)
 		want.Unsigned = unsigned[t.Name]
+		if img.IsShadow(here) && here.Configs[tieredKey] == "true" && want.Configs[tieredKey] != "true" && d.o.Config.AllowsTieredTopics() {
+			want.Configs = endTiering(img, here, want.Configs, gathered(), f)
+		}
 		if !img.IsShadow(here) || differs(here, want) {
 			changed = append(changed, want)
 		}

@@ -261,6 +261,9 @@ func (p *partition) acquire(read *replication.ReadResult, from int64, d sharepar
 	if s.ReadCommitted && len(got.Deliveries) > 0 {
 		got.Deliveries = p.window.Withdraw(got.Deliveries, abortedAmong(batches, read.Aborted))
 	}
+	if s.DeadLetters { // a member that crashes acknowledges no gap, and each of its offsets would get a letter
+		got.Deliveries = p.window.Withdraw(got.Deliveries, gapsAmong(batches))
+	}
 	if nothing := withoutRecords(&records, batches, got.Deliveries); nothing != nil {
 		got.Deliveries = p.window.Withdraw(got.Deliveries, nothing)
 	}

@@ -45,6 +45,8 @@ type partition struct {
 	savedProgress int64
 	// writing is set while a goroutine writes to the share coordinator.
 	writing bool
+	// burying counts the letters that keep the partition loaded; see keepLoaded.
+	burying int
 	waiting []waitingAck
 	// alarm goes off when the first lock runs out.
 	alarm *time.Timer
@@ -135,7 +137,7 @@ func (p *partition) load() {
 // dropIfIdle drops a loaded partition that has nothing to write, if its group has no session here.
 func (p *partition) dropIfIdle() {
 	p.mu.Lock()
-	idle := !p.writing && p.window != nil
+	idle := !p.writing && p.burying == 0 && p.window != nil
 	p.mu.Unlock()
 	if idle {
 		p.m.dropUnused(p)
@@ -273,7 +275,7 @@ func (p *partition) write() {
 		if change == 0 && progress(p.window) <= p.savedProgress || p.over() != nil {
 			p.writing = false
 			p.mu.Unlock()
-			p.m.dropUnused(p)
+			p.dropIfIdle()
 			return
 		}
 		u := &share.Update{LeaderEpoch: p.epoch, StateEpoch: p.stateEpoch, Start: p.window.Start(), Complete: p.window.Complete()}
@@ -380,7 +382,9 @@ func (p *partition) expire() {
 // bury has records written to the dead-letter topic that wait for it. The caller holds mu.
 func (p *partition) bury() {
 	for _, l := range p.window.TakeLetters() {
+		done := p.keepLoaded()
 		p.m.start(func() {
+			defer done()
 			if p.m.o.Bury != nil {
 				p.m.o.Bury(p.m.ctx, p.key, p.log, l)
 			}
@@ -393,6 +397,24 @@ func (p *partition) bury() {
 			p.window.Buried(l)
 			p.save()
 		})
+	}
+}
+
+// keepLoaded lets a partition without sessions save that a letter was written. Otherwise the next load would write the letter again. A
+// letter may wait for the bucket without a limit, so the time is bounded; see Manager.dropUnused. The caller holds mu, but not for done.
+func (p *partition) keepLoaded() (done func()) {
+	p.burying++
+	end := func() {
+		p.mu.Lock()
+		p.burying--
+		p.mu.Unlock()
+		p.dropIfIdle()
+	}
+	timer := time.AfterFunc(p.m.o.Patience, end)
+	return func() {
+		if timer.Stop() {
+			end()
+		}
 	}
 }
 

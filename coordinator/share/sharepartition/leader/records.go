@@ -146,3 +146,16 @@ func abortedAmong(batches []header, txns []storage.AbortedTxn) []sharepartition.
 	}
 	return out
 }
+
+// gapsAmong returns the offsets between batches, and those of empty batches.
+func gapsAmong(batches []header) (gaps []sharepartition.Batch) {
+	for i, b := range batches {
+		if i > 0 && b.First > batches[i-1].Last+1 {
+			gaps = append(gaps, sharepartition.Batch{First: batches[i-1].Last + 1, Last: b.First - 1})
+		}
+		if b.empty {
+			gaps = append(gaps, b.Batch)
+		}
+	}
+	return gaps
+}

@@ -167,3 +167,12 @@ func TestAFullLeaderHandsOverToTheOnlyReplicaWithRoomDuringAMove(t *testing.T) {
 		t.Errorf("%+v", d.part())
 	}
 }
+
+func TestUndeleteOutlastsTheStartOfADrain(t *testing.T) {
+	s := threeBrokers(t, "1")
+	s.commit(modeChange(s.img, 3, metadata.ModeDrain))
+	topic := metadata.NewTopic{Name: "u", ID: newTestID(9), Partitions: -1, ReplicationFactor: -1, Assignment: []metadata.PartitionAssignment{{Replicas: []int32{3}}}}
+	if d := metadata.Undelete(s.img, s.env, metadata.Undeletion{Topic: topic, Builders: map[int32]int64{3: s.img.Broker(3).Epoch}}); d.Plan.Empty() {
+		t.Error(d.Result)
+	}
+}

@@ -14,6 +14,8 @@ type NewTopic struct {
 	// ID is the id the topic will have. It is chosen before the first try,
 	// so that a try whose outcome was unknown is recognised.
 	ID ID
+	// built says that the replicas of Assignment have their logs already, so they may stay on a broker that was cordoned since.
+	built bool
 }
 
 // PartitionAssignment names the replicas of one partition.

@@ -188,7 +188,11 @@ func manualAssignment(img *Image, t NewTopic, r *TopicResult) ([][]int32, bool) 
 			r.fail(kerr.InvalidReplicaAssignment, fmt.Sprintf("Found multiple manual partition assignments for partition %d", a.Partition))
 			return nil, false
 		}
-		if problem := assignmentProblem(img, a.Replicas, rf, nil); problem != "" {
+		var current []int32
+		if t.built {
+			current = a.Replicas
+		}
+		if problem := assignmentProblem(img, a.Replicas, rf, current); problem != "" {
 			r.fail(kerr.InvalidReplicaAssignment, problem)
 			return nil, false
 		}

@@ -30,6 +30,7 @@ type UndeletedTier struct {
 
 // Undelete decides on the creation of such a topic. Only the replicas that were built are in the ISR.
 func Undelete(img *Image, env *Env, u Undeletion) TopicDecision {
+	u.Topic.built = true
 	d := CreateTopics(img, env, []NewTopic{u.Topic})[0]
 	if d.Result.Err != nil || d.Plan.Empty() {
 		return d

@@ -248,6 +248,11 @@ func (r *Restorer) plan(incomplete map[*storage.Log]bool, missing map[metadata.P
 // up to its replication factor. The partitions take turns in where they begin to look for those.
 func builders(p *metadata.Partition, brokers []int32, nth int) []int32 {
 	ids := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !slices.Contains(brokers, id) })
+	for _, added := range p.Adding { // a restore ends the reassignment and keeps all copies, so it must not make an extra one
+		if len(ids) > len(p.Replicas)-min(len(p.Adding), len(p.Removing)) {
+			ids = slices.DeleteFunc(ids, func(id int32) bool { return id == added })
+		}
+	}
 	for i := 0; i < len(brokers) && len(ids) < max(len(p.Replicas)-len(p.Adding), 1); i++ {
 		if id := brokers[(nth+i)%len(brokers)]; !slices.Contains(ids, id) {
 			ids = append(ids, id)

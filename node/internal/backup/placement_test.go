@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -107,4 +108,11 @@ func TestUndeletesShareTheFreeSpace(t *testing.T) {
 			t.Errorf("an append to a nearly full directory ended with %v", err)
 		}
 	})
+}
+
+func TestAMoveAddsNoBuilder(t *testing.T) {
+	p := &metadata.Partition{Replicas: []int32{1, 3, 2}, Adding: []int32{3}, Removing: []int32{2}}
+	if all, fewer := builders(p, []int32{1, 2, 3}, 0), builders(p, []int32{4, 1, 3}, 0); !slices.Equal(all, []int32{1, 2}) || !slices.Equal(fewer, []int32{1, 3}) {
+		t.Errorf("%v, and %v without broker 2", all, fewer)
+	}
 }

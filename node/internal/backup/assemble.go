@@ -75,9 +75,12 @@ func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
 			} else if known && a.previous.leavesOut(id) {
 				old.Start, old.End = 0, 0 // that cut was at the log end, and would now pass for a log start
 			}
-			if known && old.End > cut.End {
+			switch {
+			case t.Name == metadata.ShareStateTopic && old.Start < old.End && cut.Start > old.Start:
+				cut, keys[id] = old, a.previous.image.Tier(t.ID, id.Partition) // the bucket may lack the snapshots that replace the pruned records
+			case known && old.End > cut.End:
 				cut, keys[id] = withoutDeleted(old, a.previous.image.Tier(t.ID, id.Partition), key)
-			} else if known && a.previous.knowsLogStart(id, key) {
+			case known && a.previous.knowsLogStart(id, key):
 				cut.Start = max(cut.Start, old.Start) // the key follows the log start only an object at a time
 			}
 			if cut.Behind = r.Behind; !reported {

@@ -310,3 +310,25 @@ func TestARestoreTakesAnOldCompleteRestorePointIfThatUndoesNothing(t *testing.T)
 		})
 	}
 }
+
+func TestShareStateThatIsBehindKeepsItsPrunedRecords(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.markBucket()
+		l.produce(1, "a")
+		l.copyOut(1, 0)
+		l.produce(1, "b")
+		previous, id := l.point(), metadata.PartitionID{Topic: labTopic, Partition: 1}
+		a := &assembly{name: previous.Name, records: true, previous: previous, metadata: previous.Metadata}
+		a.metadata.KVs = withKeys(slices.Clone(a.metadata.KVs), map[metadata.PartitionID]*metadata.Tier{id: {Folder: labTopic, Start: 6, End: 6}})
+		for i, kv := range a.metadata.KVs {
+			if strings.HasPrefix(kv.Key, "topics/") {
+				a.metadata.KVs[i].Key = "topics/" + metadata.ShareStateTopic
+			}
+		}
+		p, _, err := a.assemble()
+		must(t, err)
+		if cut, key := p.cutsByID()[id], p.image.Tier(labTopic, 1); cut.Start != 0 || cut.End != 2 || key.End != 1 {
+			t.Errorf("the cut is %+v, with the key %+v", cut, key)
+		}
+	})
+}

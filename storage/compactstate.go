@@ -62,6 +62,15 @@ func (l *Log) SetReplicas(r Replicas) { l.replicas.Store(&r) }
 // change yields a new pointer.
 func (l *Log) Compaction() *agreed.State { return l.compaction.Load() }
 
+// OriginEpoch is the leader epoch in which the log last started over as a leader's, or 0. A copy from an earlier epoch may have records
+// whose tombstones this log has never had.
+func (l *Log) OriginEpoch() int32 {
+	if s := l.Compaction(); s != nil {
+		return int32(s.Origin >> 32)
+	}
+	return 0
+}
+
 // SetCompactionRules enables or disables the rules. Without them the cleaner works as Kafka's does, and so the stored state is
 // removed. No append may run at the same time.
 func (l *Log) SetCompactionRules(enabled bool) error {

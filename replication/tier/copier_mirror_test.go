@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -109,5 +110,21 @@ func TestATieredMirrorTopicFollowsItsSource(t *testing.T) {
 		l.failController(nil)
 		follow()
 		l.expect(20, 65, 60)
+	})
+}
+
+func TestABackupFromBeforeTheLogsOriginIsCopiedAgain(t *testing.T) {
+	withCopier(t, "remote.backup.enable=true", "cleanup.policy=compact min.compaction.lag.ms=86400000", func(t *testing.T, l *copyLab) {
+		l.produce(15)
+		l.wait(time.Minute)
+		old := l.key()
+		l.elect(1)
+		l.must(l.log().SetCompactionRules(true))
+		l.must(l.log().ChangeCompaction(func(s compaction.State) compaction.State { return s.NewOrigin(l.epoch) }))
+		l.wait(time.Minute)
+		next := l.key()
+		if l.wait(time.Minute); old.End == 0 || next.Series == old.Series || l.key().Series != next.Series {
+			t.Errorf("%+v became %+v, and then %+v", old, next, l.key())
+		}
 	})
 }

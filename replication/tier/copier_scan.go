@@ -306,7 +306,7 @@ func (c *Copier) due(part *partition, led replication.Led, now time.Time) bool {
 	mends, inSeries := part.needsMending(led), part.series != nil || part.wantsSeries != ""
 	c.mu.Unlock()
 	switch {
-	case mends, r.BackedUp && (inSeries || !led.ContinuesTier()):
+	case mends, r.BackedUp && (inSeries || !continuesCopy(led)):
 		return true
 	case !uncopied(led):
 		return false

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/replication/tier/object"
 )
 
 // series is a new, whole copy of a backed-up partition. The key keeps the former series until this one has caught up, so that the
@@ -32,6 +33,11 @@ func (part *partition) dropSeries() {
 	part.series, part.wantsSeries = nil, ""
 }
 
+// continuesCopy is Led.ContinuesTier, and false for a backup from before the log started over. Unlike Led.CutTo, that outlasts the leader.
+func continuesCopy(led replication.Led) bool {
+	return led.ContinuesTier() && !object.BackedUpBefore(led.Key, min(led.Log.OriginEpoch(), led.Epoch))
+}
+
 // seriesFor returns the series that is under way, and begins one if the partition needs it.
 func (c *Copier) seriesFor(part *partition, led replication.Led) *series {
 	cfg := led.Log.Config()
@@ -46,7 +52,7 @@ func (c *Copier) seriesFor(part *partition, led replication.Led) *series {
 		return s
 	case !led.ContinuesTier() && led.Key.Compacted != cfg.Compact:
 		why = "cleanup.policy has changed"
-	case !led.ContinuesTier():
+	case !continuesCopy(led):
 		why = "the log no longer continues the copy"
 	case why == "" && (hasObjects(led.Key) || !cfg.Compact && (led.Key == nil || !led.Key.Compacted)):
 		part.dropSeries()

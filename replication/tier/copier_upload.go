@@ -64,7 +64,7 @@ func (c *Copier) copyNext(ctx context.Context, part *partition) (more bool, err 
 
 // extend adds an object to the series of the key.
 func (c *Copier) extend(ctx context.Context, part *partition, led replication.Led) error {
-	if !led.ContinuesTier() {
+	if !continuesCopy(led) {
 		return errSuperseded
 	}
 	first := c.newSeries(part.p, led)

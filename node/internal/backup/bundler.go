@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier"
+	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -262,6 +263,8 @@ func (p *partitionCut) continuesKey() bool {
 		return false
 	case k.End <= p.Start:
 		return true
+	case object.BackedUpBefore(k, min(p.log.OriginEpoch(), p.LeaderEpoch)):
+		return false
 	default:
 		return p.log.CleanedBelow() <= k.End && k.ContinuedBy(p.Offset, p.log.EpochAt(k.End-1))
 	}

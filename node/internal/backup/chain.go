@@ -79,6 +79,11 @@ func (p *partitionCut) inherit(job *bundleJob, from int64) chain {
 	if cut.Epoch == nil || *cut.Epoch < 0 {
 		return chain{}
 	}
+	if origin := p.log.OriginEpoch(); origin > 0 {
+		if _, epoch := previous.image.TopicByID(p.id.Topic).LeaderOf(p.id.Partition); epoch < origin || cut.Behind != "" {
+			return chain{} // the cut may be from before the log started over
+		}
+	}
 	c := emptyChain(p.LeaderEpoch, previous.image.Tier(p.id.Topic, p.id.Partition), cut.Start)
 	if c.spans = cut.spans(); c.end > from || !c.usable(job.Verified) || len(c.spans) >= maxSpans {
 		return chain{}

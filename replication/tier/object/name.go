@@ -97,3 +97,12 @@ func Head(key *metadata.Tier) (Ref, bool) {
 	name, err := ParseName(key.Object.Name)
 	return Ref{Name: name, Bytes: key.Object.Bytes, FooterBytes: key.Object.FooterBytes}, err == nil
 }
+
+// BackedUpBefore says that a key is a backup whose newest object was written before a leader epoch. The key may be nil.
+func BackedUpBefore(key *metadata.Tier, epoch int32) bool {
+	if epoch == 0 || key.IsTiered() {
+		return false
+	}
+	head, has := Head(key)
+	return has && head.Name.Epoch < epoch
+}

@@ -43,6 +43,9 @@ func (s *Service) warnings(ctx context.Context, img *metadata.Image, from *sourc
 	if !s.o.Config.AllowsTieredTopics() {
 		all = append(all, tieredTopics(in.configs)...)
 	}
+	if s.o.Config.HasBucket() {
+		all = append(all, copyDisabled(in.configs, s.o.Config.AllowsTieredTopics())...)
+	}
 	if img.GaveLowProducerIDs() {
 		all = append(all, "Producers that have written to this cluster so far may have the ids of the source's. Restart them before the cutover.")
 	}
@@ -78,6 +81,31 @@ func tieredTopics(configs map[string]source.Configs) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("These topics have tiered storage settings, which are not copied: %s (%s). This cluster stores all of their records on its "+
-		"local disks, including the records in the source's remote storage. Set remote.storage.url here, check the disk space, or leave the topics out with --topics.",
+		"local disks, including the records in the source's remote storage. From the cutover on, retention.ms deletes them by their timestamps, even if "+
+		"the source keeps them longer. Set remote.storage.url here, check the disk space and retention.ms, or leave the topics out with --topics.",
 		some(slices.Collect(maps.Keys(topics))), strings.Join(slices.Sorted(maps.Keys(keys)), ", "))}
+}
+
+// copyDisabled warns of remote.log.copy.disable, whose meaning depends on what a cluster's own bucket has already. The key is not copied for
+// a topic that is not tiered: in Kafka it has no effect there, and must not take the topic out of this cluster's backup.
+func copyDisabled(configs map[string]source.Configs, tiersHere bool) (warnings []string) {
+	var copied, dropped []string
+	for topic, c := range configs {
+		switch {
+		case c.Values["remote.log.copy.disable"].Value != "true":
+		case tiersHere && c.Values[tieredKey].Value == "true":
+			copied = append(copied, topic)
+		default:
+			dropped = append(dropped, topic)
+		}
+	}
+	if len(copied) > 0 {
+		warnings = append(warnings, fmt.Sprintf("These tiered topics have remote.log.copy.disable=true, so all of their records go to this cluster's disks, "+
+			"and none to its bucket or its backup: %s. Remove the setting at the source, or here after the cutover.", some(copied)))
+	}
+	if len(dropped) > 0 {
+		warnings = append(warnings, fmt.Sprintf("remote.log.copy.disable=true is not copied for these topics, so a backup of this cluster includes them: %s. "+
+			"Set it after the cutover, or leave the topics out with --topics.", some(dropped)))
+	}
+	return warnings
 }

@@ -35,3 +35,15 @@ func TestTieredTopics(t *testing.T) {
 		t.Errorf("with tiered storage: %q", got)
 	}
 }
+
+func TestCopyDisabled(t *testing.T) {
+	on := source.Config{Value: "true"}
+	got := copyDisabled(map[string]source.Configs{
+		"plain":   {},
+		"archive": {Values: map[string]source.Config{tieredKey: on, "remote.log.copy.disable": on}},
+		"secret":  {Values: map[string]source.Config{"remote.log.copy.disable": on}},
+	}, true)
+	if len(got) != 2 || !strings.Contains(got[0], ": archive.") || !strings.Contains(got[1], ": secret.") {
+		t.Errorf("%q", got)
+	}
+}

@@ -542,7 +542,7 @@ func (f *fetcher) holdBack() (wait time.Duration) {
 // heldBack reports whether n, whose log ends at end, is not to be asked for:
 // throttled and not in sync (KIP-73). A move of the balancer has only its own throttle. The caller holds mu.
 func (f *fetcher) heldBack(n *followed, end int64) bool {
-	listed := f.source != nil || n.p.throttledAsFollower.Load() && n.p.copyTo(n.p.env.nodeID) == nil
+	listed := f.source != nil && !n.p.isPruned() || n.p.throttledAsFollower.Load() && n.p.copyTo(n.p.env.nodeID) == nil
 	return f.throttle != nil && listed && f.throttle.exceeded() && f.mayWait(n, end)
 }
 

@@ -29,6 +29,8 @@ var errAwaitsEpoch = errors.New("the partition waits for a new leader epoch")
 type copying struct {
 	// sourceStart and sourceEnd are the source's log start and high watermark as it told them last.
 	sourceStart, sourceEnd int64
+	// endAtStart is sourceEnd as it was when sourceStart last changed; see shadow_pruned.go.
+	endAtStart int64
 	// caughtUp is when the log last had all that the source had told of, by environment.elapsed.
 	caughtUp time.Duration
 	// firstEnd is the first sourceEnd. A batch beyond it was written since this broker leads: written is when
@@ -163,6 +165,9 @@ func (l *leadership) takeFromSource(log *storage.Log, f *Fetched, realigned bool
 		l.appended(synced, 0)
 	}
 	c := l.copying
+	if f.LogStart != c.sourceStart {
+		c.endAtStart = f.HighWatermark
+	}
 	c.sourceStart, c.sourceEnd = f.LogStart, f.HighWatermark
 	if c.firstEnd == Unknown {
 		c.firstEnd, c.watchedFrom = c.sourceEnd, l.env.elapsed()
@@ -206,8 +211,9 @@ func (l *leadership) staysAbove(highest int32) error {
 func (l *leadership) followSourceStart(log *storage.Log) error {
 	l.mu.Lock()
 	start := min(l.copying.sourceStart, l.watermark.Load())
+	lacksSnapshots := l.isShareState() && l.watermark.Load() < l.copying.endAtStart
 	l.mu.Unlock()
-	if start <= l.tierStart(log) {
+	if start <= l.tierStart(log) || lacksSnapshots && log.Full() == nil {
 		return nil
 	}
 	if err := l.raiseStart(log, start); err != nil || l.startsInKey(log) {
@@ -236,6 +242,8 @@ func (l *leadership) cutAsLeader(start, end int64) {
 		c.cutBack += lost
 		l.env.source.cutBack.Add(lost)
 		l.env.source.tell()
+	case l.isShareState() && l.logEnd > end:
+		c.wasWhole = false
 	case end > 0 && l.logEnd > end:
 		c.missed += l.logEnd - end
 		l.env.source.missed.Add(l.logEnd - end)

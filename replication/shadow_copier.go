@@ -134,6 +134,8 @@ type Shadow struct {
 	SourceEnd int64
 	// SinceCaughtUp is how long ago the log last had all that the source had told of.
 	SinceCaughtUp time.Duration
+	// NeverCaughtUp says that this leader has not seen the log complete, so SinceCaughtUp is only a lower bound.
+	NeverCaughtUp bool
 	// SinceWritten is how long ago the source got a record, of the producer Writer. It is negative
 	// if none came since this broker leads.
 	SinceWritten time.Duration
@@ -188,7 +190,7 @@ func (p *Partition) shadow(heard time.Time, trouble error) (_ Shadow, ok bool) {
 		PartitionID: PartitionID{Topic: p.id, Partition: p.index}, LeaderEpoch: s.leaderEpoch, Start: start, End: p.logEnd, Stable: stable,
 		Replicated: s.enoughInSync() == nil && p.watermark.Load() == p.logEnd && !slices.ContainsFunc(l.followers, lacks),
 		SourceEnd:  c.sourceEnd, SinceCaughtUp: now - c.caughtUp, SinceWritten: Unknown, Writer: c.writer,
-		WantsEpoch: c.wantsEpoch, CutBack: c.cutBack, Missed: c.missed, Recopies: c.recopies,
+		WantsEpoch: c.wantsEpoch, CutBack: c.cutBack, Missed: c.missed, Recopies: c.recopies, NeverCaughtUp: !c.wasWhole,
 	}
 	if c.written != Unknown {
 		shadow.SinceWritten = now - c.written

@@ -234,3 +234,28 @@ func TestSwitchThatSetsTheLogAsideCommitsNothingBeyondIt(t *testing.T) {
 		t.Errorf("after the follower's fetch: committed %v, %v", committed, err)
 	}
 }
+
+func TestMirrorOfAPrunedLog(t *testing.T) {
+	s := newShadow(t, 1)
+	s.topic = metadata.ShareStateTopic
+	if !s.status().NeverCaughtUp {
+		t.Error("a new leader claims to have caught up")
+	}
+	s.mustGet(5, 3)
+	pruned := &Fetched{LogStart: 2, HighWatermark: 5}
+	if err := s.take(1000, 3, pruned); err != nil || s.status().Start != 0 {
+		t.Fatalf("without the new snapshots: %v, %+v", err, s.status())
+	}
+	s.mustGet(5, 2)
+	if err := s.take(1000, 5, pruned); err != nil || s.status().Start != 2 || s.status().NeverCaughtUp {
+		t.Fatalf("with the new snapshots: %v, %+v", err, s.status())
+	}
+	if _, err := s.rebase(1000, 10, 12, NoEpoch); err != nil || s.status().Missed > 0 || !s.status().NeverCaughtUp {
+		t.Fatalf("after a pause: %v, %+v", err, s.status())
+	}
+	f := &fetcher{source: s.env.source, throttle: s.env.source.throttle}
+	f.throttle.limit.Store(1)
+	if f.throttle.record(1 << 20); !f.throttle.exceeded() || f.heldBack(&followed{p: s.Partition, leadersMark: 12}, 10) {
+		t.Error("the snapshots wait for the link's rate")
+	}
+}

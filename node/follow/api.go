@@ -163,7 +163,7 @@ type Missing struct {
 	// From is where the log ends here. Records is how many more the source is known to have had.
 	From    int64 `json:"from"`
 	Records int64 `json:"records"`
-	// SinceMs is when the log was last known to be whole.
+	// SinceMs is when the log was last known to be whole, or 0 if its present leader does not know.
 	SinceMs int64 `json:"sinceMs"`
 }
 

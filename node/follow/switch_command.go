@@ -146,6 +146,14 @@ func (s *Service) glance(ctx context.Context, img *metadata.Image, r SwitchReque
 // addLosses puts what the coordinators lose first among the obstacles. The findings lack it while the source is down.
 func addLosses(img *metadata.Image, r *reports) {
 	_, losses := hashRules(img, r, &Findings{})
+	var pruned []Trouble
+	for t, id := range eachShadow(img) {
+		if s := r.shadows[id]; t.Name == metadata.ShareStateTopic && s.Start > 0 && s.NeverCaughtUp {
+			pruned = append(pruned, Trouble{Topic: t.Name, Partition: id.Partition, What: "Its copy is not known to be complete, so share groups may have lost " +
+				"their start offsets. Check these with `gregor kafka-share-groups --describe` before the consumers start."})
+		}
+	}
+	losses = append(losses, folded(pruned)...)
 	others := slices.DeleteFunc(slices.Clone(r.findings.Obstacles), func(t Trouble) bool { return slices.Contains(losses, t) })
 	r.findings.Obstacles = slices.Concat(losses, others)
 }
@@ -243,6 +251,9 @@ func missing(before, after *metadata.Image, r *reports, askedMs int64) (all []Mi
 		}
 		s, cut := r.shadows[id], after.Cut(id)
 		m := Missing{Topic: t.Name, Partition: id.Partition, From: cut, Records: max(0, max(ends[id], s.SourceEnd)-cut), SinceMs: askedMs - s.SinceCaughtUp.Milliseconds()}
+		if _, told := r.shadows[id]; !told || s.NeverCaughtUp {
+			m.SinceMs = 0
+		}
 		if !t.Gone && (m.Records > 0 || s.Trouble != "" || s.SinceCaughtUp >= idleLag || len(r.findings.Obstacles) > 0 || activityOf(s) != activityIdle) {
 			all = append(all, m)
 		}

@@ -193,7 +193,7 @@ func (ps *producers) check(b protocol.Batch, opts *AppendOptions, mayBeOutdated 
 		return nil
 	}
 	if opts.Origin == Client && !ps.continuesUnseen(p, b) {
-		if err := checkSequence(p, b); err != nil && (!p.isBehind(b) || !mayBeOutdated(p, opts.Now)) {
+		if err := checkSequence(p, b); err != nil && (opts.StrictSequence || !p.isBehind(b) || !mayBeOutdated(p, opts.Now)) {
 			return err
 		}
 	}

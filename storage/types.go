@@ -43,7 +43,8 @@ type AppendOptions struct {
 	// TxnVersion is the transaction version of a marker; from 2 on its epoch must be new here, see Log.CheckMarker.
 	TxnVersion int16
 	// StrictSequence rejects an unknown producer, and a producer known only from markers, unless the producer begins with
-	// sequence 0. Without StrictSequence, any sequence is accepted from such producers (KIP-360).
+	// sequence 0. Without StrictSequence, any sequence is accepted from such producers (KIP-360). It also rejects a jump in the
+	// sequence of a producer whose last batches may have been compacted away.
 	StrictSequence bool
 	// CallerSyncs leaves the fsync of flush.messages to the caller; see Log.AwaitsSync.
 	CallerSyncs bool

@@ -73,6 +73,16 @@ func InEachDir[T any](ctx context.Context, partitions []*Partition, serve func(c
 	return all
 }
 
+// ReadInDir is InEachDir for one short read of a partition's files. A read that hangs counts as a stall, also if no client uses the directory.
+func ReadInDir[T any](ctx context.Context, p *Partition, read func() (T, error)) (T, error) {
+	outcome := InEachDir(ctx, []*Partition{p}, func(context.Context, []int) []Outcome[T] {
+		defer p.dirHealth.Load().begin().end()
+		value, err := read()
+		return []Outcome[T]{{value, err}}
+	})[0]
+	return outcome.Value, outcome.Err
+}
+
 // inspectTimeout bounds the wait for a log directory whose stall is not noticed, because no client waits for it or the check is off.
 const inspectTimeout = 2 * time.Second
 

@@ -217,7 +217,9 @@ func (p *Partition) cutAt(h *Hold) (c Cut, led bool) {
 // Log again afterwards, because a replica may truncate its log as soon as it follows.
 func (c Cut) Log() (*storage.Log, error) {
 	p := c.Partition
-	p.role.RLock()
+	if p.Stalled() || !p.lockRoleUnlessStalled() {
+		return nil, errStalled
+	}
 	defer p.role.RUnlock()
 	if p.state.leaderEpoch != c.LeaderEpoch {
 		return nil, kerr.NotLeaderForPartition

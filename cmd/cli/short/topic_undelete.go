@@ -82,6 +82,7 @@ type undeleted struct {
 	PassedOver []string  `json:"passedOver,omitempty"`
 	Missing    []string  `json:"missing,omitempty"`
 	Behind     []string  `json:"behind,omitempty"`
+	OtherACLs  bool      `json:"otherAcls,omitempty"`
 	// RetentionMs is the former retention.ms, if the new topic has -1 in its place.
 	RetentionMs *int64 `json:"retentionMs,omitempty"`
 }
@@ -89,6 +90,9 @@ type undeleted struct {
 func (done *undeleted) print(out, warnings io.Writer) error {
 	for _, line := range slices.Concat(done.Behind, done.Missing) {
 		fmt.Fprintln(warnings, "warning:", plain(line))
+	}
+	if done.OtherACLs {
+		fmt.Fprintf(warnings, "warning: %s has other ACLs than its records had; check who may read it with gregor kafka-acls --list\n", plain(done.Topic))
 	}
 	_, err := fmt.Fprintf(out, "Created %s from the restore point of %s.\n", plain(done.Topic), done.Time.UTC().Format(time.RFC3339))
 	if done.Records != nil {

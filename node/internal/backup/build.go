@@ -120,7 +120,7 @@ func (r *Restorer) buildLogs(ctx context.Context, missing map[metadata.Partition
 func (r *Restorer) build(ctx context.Context, builds map[*reading]*build) error {
 	err := r.resume(ctx, builds)
 	if err == nil {
-		err = r.point.place(ctx, r.bucket, builds, r.o.Logs, r.o.Config)
+		err = r.point.place(ctx, r.bucket, builds, usableDirs(r.o.Logs, r.o.Config.Cordoned))
 	}
 	if err == nil {
 		err = r.point.buildAll(ctx, r.bucket, builds, r.end)

@@ -227,7 +227,7 @@ func (b *bundler) extend(ctx context.Context, w *bundleWriter, job *bundleJob, p
 	}
 	c := p.resume(b.chains[p.id], start, job)
 	if c.end < p.Offset {
-		if r.Behind = p.measure(c.end); r.Behind != "" {
+		if r.Behind = p.measure(ctx, c.end); r.Behind != "" {
 			return chain{}, nil
 		}
 		gaps, err := p.copyTo(ctx, w, c.end)
@@ -285,13 +285,16 @@ func (b *bundler) mayBeCompacted(p partitionCut, from int64, gaps bool) bool {
 }
 
 // measure returns why the records from an offset to the cut are not bundled, or "". It reads no records.
-func (p *partitionCut) measure(from int64) (behind string) {
+func (p *partitionCut) measure(ctx context.Context, from int64) (behind string) {
 	if p.log.Size() <= maxUncopied {
 		return ""
 	}
 	for size := 0; from < p.Offset; {
-		s, err := p.log.ReadOnDisk(from, math.MaxInt32, p.Offset)
-		s.Release()
+		s, err := replication.ReadInDir(ctx, p.Partition, func() (storage.Slice, error) {
+			s, err := p.log.ReadOnDisk(from, math.MaxInt32, p.Offset)
+			s.Release()
+			return s, err
+		})
 		if size += s.Len; err != nil {
 			return string(whyUnreadable(err))
 		}
@@ -321,13 +324,13 @@ func whyUnreadable(err error) unreadable {
 // copyTo adds the batches from an offset to the cut to the bundles. gaps says that some offsets have no record.
 func (p *partitionCut) copyTo(ctx context.Context, w *bundleWriter, from int64) (gaps bool, _ error) {
 	if from < p.unreadableAt && p.unreadableAt < p.Offset {
-		if _, _, err := p.readRun(nil, p.unreadableAt); err != nil {
+		if _, _, err := p.readRun(ctx, nil, p.unreadableAt); err != nil {
 			return false, err
 		}
 	}
 	var buffer []byte
 	for from < p.Offset {
-		batches, to, err := p.readRun(buffer, from)
+		batches, to, err := p.readRun(ctx, buffer, from)
 		if err != nil {
 			p.unreadableAt = from
 			return false, err
@@ -344,13 +347,17 @@ func (p *partitionCut) copyTo(ctx context.Context, w *bundleWriter, from int64) 
 	return gaps, nil
 }
 
-// readRun reads the next intact batches below the cut into a buffer, and returns them with their end offset.
-func (p *partitionCut) readRun(buffer []byte, from int64) (batches []byte, to int64, _ error) {
-	s, err := p.log.ReadOnDisk(from, runBytes, p.Offset)
-	if err == nil {
-		batches, err = s.AppendTo(buffer[:0])
-		s.Release()
-	}
+// readRun reads the next intact batches below the cut into a buffer, and returns them with their end offset. After an error, a read
+// that hangs may still write to the buffer.
+func (p *partitionCut) readRun(ctx context.Context, buffer []byte, from int64) (batches []byte, to int64, _ error) {
+	batches, err := replication.ReadInDir(ctx, p.Partition, func() ([]byte, error) {
+		s, err := p.log.ReadOnDisk(from, runBytes, p.Offset)
+		if err != nil {
+			return nil, err
+		}
+		defer s.Release()
+		return s.AppendTo(buffer[:0])
+	})
 	size, to := wholeBatches(batches)
 	if err != nil || size == 0 && len(batches) > 0 {
 		return nil, 0, whyUnreadable(err)

@@ -149,3 +149,23 @@ func TestAnUndeletedTieredTopicKnowsItsEpochs(t *testing.T) {
 		}
 	})
 }
+
+func TestAnUndeleteTellsOfOtherACLs(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		c.createTopic("hr.pay", nil)
+		readers := kadm.NewACLs().Topics("hr.").ResourcePatternType(kadm.ACLPatternPrefixed).Allow("User:hr").Operations(kadm.OpRead)
+		_, err := kadm.NewClient(c.client()).CreateACLs(c.deadline(), readers)
+		must(t, err)
+		must(t, c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: "hr.pay", Value: []byte("secret")}).FirstErr())
+		c.awaitPoint("the record", func(contents map[string]backup.Content) bool { return contents["hr.pay-0"].End == 1 })
+		for name, other := range map[string]bool{"hr.copy": false, "copy": true} {
+			got, err := c.admin(1, http.MethodPost, "/tier/undelete", `{"topic":"hr.pay","as":"`+name+`","at":"2999-01-01T00:00:00Z"}`)
+			if must(t, err); strings.Contains(got, "otherAcls") != other {
+				t.Errorf("%s: %s", name, got)
+			}
+		}
+	})
+}

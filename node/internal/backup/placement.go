@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -29,8 +28,8 @@ func (d *plannedDir) share(size int64) float64 {
 
 // place gives a directory to each build that has none. The largest log comes first, and each log goes where the smallest share of the free
 // space is then used.
-func (p *Point) place(ctx context.Context, store remote.Store, builds map[*reading]*build, logs *storage.Manager, v *config.Values) error {
-	dirs, readings := usableDirs(logs, v), slices.SortedFunc(maps.Keys(builds), largestFirst)
+func (p *Point) place(ctx context.Context, store remote.Store, builds map[*reading]*build, dirs []*plannedDir) error {
+	readings := slices.SortedFunc(maps.Keys(builds), largestFirst)
 	sizes := map[metadata.PartitionID]int64{}
 	if len(dirs) > 1 {
 		if err := p.addBundledBytes(ctx, store, readings, sizes); err != nil {
@@ -54,8 +53,8 @@ func (p *Point) place(ctx context.Context, store remote.Store, builds map[*readi
 }
 
 // usableDirs returns the directories that take new logs, or else all. They count as equally free if one does not tell its free space.
-func usableDirs(logs *storage.Manager, v *config.Values) (dirs []*plannedDir) {
-	infos := slices.DeleteFunc(logs.Dirs(), func(d storage.DirInfo) bool { return d.Err != nil || v.Cordoned(d.Path) })
+func usableDirs(logs *storage.Manager, avoided func(dir string) bool) (dirs []*plannedDir) {
+	infos := slices.DeleteFunc(logs.Dirs(), func(d storage.DirInfo) bool { return d.Err != nil || avoided(d.Path) })
 	if len(infos) == 0 {
 		infos = logs.Dirs()
 	}

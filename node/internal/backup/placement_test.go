@@ -48,7 +48,7 @@ func TestLogsArePlacedByTheirBytesAndTheFreeSpace(t *testing.T) {
 				r := &reading{Cut: Cut{PartitionID: metadata.PartitionID{Partition: int32(n)}}, key: &metadata.Tier{Bytes: size << 30}}
 				builds[r], readings = &build{reading: r}, append(readings, r)
 			}
-			must(t, p.place(t.Context(), l.bucket, builds, openVolumes(t, c.a<<30, c.b<<30), l.config))
+			must(t, p.place(t.Context(), l.bucket, builds, usableDirs(openVolumes(t, c.a<<30, c.b<<30), l.config.Cordoned)))
 			var got strings.Builder
 			for _, r := range readings {
 				got.WriteString(builds[r].dir)

@@ -50,6 +50,8 @@ type Undeleted struct {
 	Missing    []string `json:"missing,omitempty"`
 	// Behind describes the partitions that the restore point has in an older state.
 	Behind []string `json:"behind,omitempty"`
+	// OtherACLs says that the new topic does not have the ACLs that the topic had at the restore point.
+	OtherACLs bool `json:"otherAcls,omitempty"`
 	// RetentionMs is the former retention.ms, if the new topic has -1 in its place.
 	RetentionMs *int64 `json:"retentionMs,omitempty"`
 }
@@ -206,6 +208,7 @@ func describeUndelete(img *metadata.Image, p *Point, req UndeleteRequest, lives 
 		Topic: cmp.Or(req.As, req.Topic), Partitions: len(old.Partitions), Records: p.countRecords(cuts, nil),
 		Point: p.Name, Time: p.taken(), Behind: p.behind(cuts), PassedOver: passedOver(img, p, old, lives),
 	}
+	done.OtherACLs = !maps.Equal(aclsOf(p.image, old.Name), aclsOf(img, done.Topic))
 	if slices.Contains(p.LeftOut(), old.Name) {
 		leftOut := fmt.Sprintf("%s had remote.log.copy.disable=true, so the restore point has only the records that were tiered before", old.Name)
 		if done.Records == 0 && !req.SkipMissing {
@@ -223,6 +226,17 @@ func describeUndelete(img *metadata.Image, p *Point, req UndeleteRequest, lives 
 		}
 	}
 	return done, nil
+}
+
+// aclsOf returns the ACLs that apply to a topic's name.
+func aclsOf(img *metadata.Image, topic string) map[metadata.ACLEntry]bool {
+	entries := map[metadata.ACLEntry]bool{}
+	for _, acl := range img.ACLs().Select(metadata.ACLFilter{
+		Type: metadata.ACLTopic, Name: &topic, Pattern: metadata.ACLPatternMatch, Operation: metadata.ACLOperationAny, Permission: metadata.ACLPermissionAny,
+	}) {
+		entries[acl.ACLEntry] = true
+	}
+	return entries
 }
 
 // planUndeletion places the new topic. A backed-up topic is downloaded and copied anew, and a tiered one takes over the folder.

@@ -183,7 +183,10 @@ func (s *Service) buildUndeleted(ctx context.Context, order buildOrder) (map[*re
 			b.missing, builds[b.reading] = missing[c.PartitionID], b
 		}
 	}
-	if err := p.place(ctx, bucket, builds, s.o.Logs, s.o.Config); err != nil {
+	dirs := usableDirs(s.o.Logs, func(dir string) bool {
+		return s.o.Config.Cordoned(dir) || s.o.Partitions.DirDegradation(dir) != metadata.Healthy
+	})
+	if err := p.place(ctx, bucket, builds, dirs); err != nil {
 		return nil, err
 	}
 	if err := s.space.reserve(ctx, p, bucket, builds, s.o.Logs); err != nil {

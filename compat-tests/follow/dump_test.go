@@ -77,10 +77,6 @@ func (s side) logOf(ctx context.Context, topic kmsg.MetadataResponseTopic, parti
 		return l, err
 	}
 	l.stable, l.high = first.LastStableOffset, first.HighWatermark
-	for _, a := range first.AbortedTransactions {
-		l.aborted = append(l.aborted, fmt.Sprint(a.ProducerID, " from ", a.FirstOffset))
-	}
-	slices.Sort(l.aborted)
 	for at := l.start; at < l.high; {
 		got, err := s.fetch(ctx, topic, p, at, 0)
 		if err != nil {
@@ -93,7 +89,21 @@ func (s side) logOf(ctx context.Context, topic kmsg.MetadataResponseTopic, parti
 		at = more[len(more)-1].last + 1
 		l.batches = append(l.batches, slices.DeleteFunc(more, func(b batch) bool { return b.base >= l.high })...)
 	}
+	for _, a := range first.AbortedTransactions {
+		// Kafka still lists a transaction whose records compaction has removed. A copy has never seen that transaction begin.
+		if a.FirstOffset < l.start || slices.ContainsFunc(l.batches, func(b batch) bool { return b.base == a.FirstOffset }) {
+			l.aborted = append(l.aborted, fmt.Sprint(a.ProducerID, " from ", a.FirstOffset))
+		}
+	}
+	slices.Sort(l.aborted)
 	return l, nil
+}
+
+// dropSurveyMarks leaves out the tombstones with which gregor's transaction coordinator notes its check of the partitions after a cutover.
+func (l *partitionLog) dropSurveyMarks() {
+	for n := len(l.batches) - 1; n >= 0 && bytes.Contains(l.batches[n].bytes, []byte("__gregor_survey_")); n-- {
+		l.high, l.stable, l.batches = l.batches[n].base, min(l.stable, l.batches[n].base), l.batches[:n]
+	}
 }
 
 func (s side) logStart(ctx context.Context, topic string, p kmsg.MetadataResponseTopicPartition) (int64, error) {
@@ -169,6 +179,7 @@ func records(ctx context.Context, s side) (lines []string, err error) {
 			if err != nil {
 				return nil, fmt.Errorf("%s-%d: %w", name, p, err)
 			}
+			l.dropSurveyMarks()
 			lines = append(lines, fmt.Sprintf("%s-%d of %s: from %d to %d, stable to %d, aborted %v", name, p, l.id, l.start, l.high, l.stable, l.aborted))
 			for _, b := range l.batches {
 				lines = append(lines, fmt.Sprintf("%s-%d: batch %d to %d, epoch %d, %x", name, p, b.base, b.last, b.epoch, sha256.Sum256(b.bytes)))

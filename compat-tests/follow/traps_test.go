@@ -216,6 +216,11 @@ func (t trap) epochs() {
 		return cl
 	}
 	must(t.T, transact(0, 10).EndTransaction(limited(t.T), kgo.TryCommit))
+	// An election amid the commit makes Kafka repeat the marker, which franz-go may take for lost records.
+	await(t.T, "the marker", func(ctx context.Context) error {
+		described, err := t.kafka.adm.DescribeTransactions(ctx, t.topic)
+		return errors.Join(err, unless(described[t.topic].State == "CompleteCommit", "the commit is not complete"))
+	})
 	t.kafka.raiseEpochs(30, t.topic, coordinator)
 	must(t.T, transact(10, 20).EndTransaction(limited(t.T), kgo.TryCommit))
 	t.follow()

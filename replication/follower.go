@@ -63,9 +63,9 @@ func (p *Partition) position(epoch int32) (FetchPosition, error) {
 var errSyncing = errors.New("the end of the log is being synced")
 
 // appendCopy appends fetched records.
-func (f *following) appendCopy(log *storage.Log, records []byte) (storage.AppendResult, error) {
-	defer f.dirHealth.Load().begin().end()
-	return log.AppendAsFollower(records, f.state.leaderEpoch)
+func (p *Partition) appendCopy(log *storage.Log, records []byte) (storage.AppendResult, error) {
+	defer p.dirHealth.Load().begin().end()
+	return log.AppendAsFollower(records, p.state.leaderEpoch)
 }
 
 // take appends what the leader answered to a fetch from asked on, and takes

@@ -151,7 +151,7 @@ func (l *leadership) takeFromSource(log *storage.Log, f *Fetched, realigned bool
 				return err
 			}
 		}
-		res, err := log.AppendAsFollower(f.Records, l.state.leaderEpoch)
+		res, err := l.appendCopy(log, f.Records)
 		if err != nil {
 			return err
 		}

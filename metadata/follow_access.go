@@ -35,6 +35,9 @@ func (i *Image) HasCopiedACLs() bool {
 	return len(i.follow.copied.Digests) > 0 && slices.ContainsFunc(i.acls.All(), func(a ACL) bool { return i.follow.copied.has(digestOf(a)) })
 }
 
+// IsCopiedACL says whether the link has added an ACL.
+func (i *Image) IsCopiedACL(a ACL) bool { return i.follow.copied.has(digestOf(a)) }
+
 func digestOf(aclOrEntity any) string {
 	sum := sha256.Sum256(encode(aclOrEntity))
 	return base64.RawURLEncoding.EncodeToString(sum[:9])

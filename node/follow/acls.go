@@ -34,6 +34,14 @@ func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source
 	var left []metadata.ACL
 	in.access.ACLs, left = aclsToCopy(in.acls, img.ACLs().Select(clusterAllows), s.opensByDefault())
 	part := Part{Name: "ACLs", Followed: true}
+	if !link.Deletes {
+		guards, err := s.guardsOfGoneTopics(ctx, img, from, in.access.ACLs)
+		if err != nil {
+			in.access.ACLs = nil
+			return part, fmt.Errorf("Copied ACLs may be out of date: the source does not say which topics it has deleted: %w", err)
+		}
+		in.access.ACLs = append(in.access.ACLs, guards...)
+	}
 	if !s.o.Authorizes {
 		part.Note = "stored but NOT enforced: this cluster has no authorizer.class.name"
 	} else if len(left) > 0 {
@@ -44,6 +52,52 @@ func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source
 		part.Note = fmt.Sprintf("except %d on the cluster resource, for %s", len(left), some(slices.Collect(maps.Keys(whose))))
 	}
 	return part, nil
+}
+
+// guardsOfGoneTopics returns the ACLs that stay although the source has removed them, because a mirror topic outlives its source's
+// topic, and would be open to more users without them. They are narrowed to that topic, so that the removal reaches all others.
+func (s *Service) guardsOfGoneTopics(ctx context.Context, img *metadata.Image, from *source.Source, ofSource []metadata.ACL) (kept []metadata.ACL, _ error) {
+	stays, covered := map[metadata.ACL]bool{}, map[metadata.ACLResource]bool{}
+	for _, a := range ofSource {
+		stays[a], covered[a.ACLResource] = true, true
+	}
+	removed := map[metadata.ACLResource][]metadata.ACLEntry{}
+	for _, a := range img.ACLs().All() {
+		if a.Type == metadata.ACLTopic && !stays[a] && img.IsCopiedACL(a) {
+			removed[a.ACLResource] = append(removed[a.ACLResource], a.ACLEntry)
+		}
+	}
+	if len(removed) == 0 {
+		return nil, nil
+	}
+	// The source is asked again about the topics that it still showed, because it may have deleted one just before it listed the ACLs.
+	ifDeleted, view := map[metadata.ID][]metadata.ACL{}, from.View()
+	for _, t := range img.Topics() {
+		switch guards := guardsOf(t.Name, removed, s.opensByDefault() && !hasACL(covered, t.Name)); {
+		case !img.IsShadow(t) || len(guards) == 0:
+		case view.ByID[t.ID] == nil:
+			kept = append(kept, guards...)
+		default:
+			ifDeleted[t.ID] = guards
+		}
+	}
+	deleted, err := from.Deleted(ctx, slices.Collect(maps.Keys(ifDeleted)))
+	for _, id := range deleted {
+		kept = append(kept, ifDeleted[id]...)
+	}
+	return kept, err
+}
+
+// guardsOf narrows the removed DENY entries to a topic, and the ALLOW entries too if the topic would otherwise be open to all users.
+func guardsOf(topic string, removed map[metadata.ACLResource][]metadata.ACLEntry, wouldOpen bool) (guards []metadata.ACL) {
+	for _, r := range resourcesOf(topic) {
+		for _, e := range removed[r] {
+			if wouldOpen || e.Permission == metadata.ACLDeny {
+				guards = append(guards, metadata.ACL{ACLResource: topicResource(metadata.ACLPatternLiteral, topic), ACLEntry: e})
+			}
+		}
+	}
+	return guards
 }
 
 // clusterAllows selects the ALLOW ACLs on the cluster. A link never copies one, so an administrator here has added them.
@@ -116,13 +170,18 @@ func (s *Service) accessWarnings(link *metadata.Link, in *inspection) (all []str
 }
 
 func hasACL(covered map[metadata.ACLResource]bool, topic string) bool {
-	has := func(pattern metadata.ACLPattern, name string) bool {
-		return covered[metadata.ACLResource{Type: metadata.ACLTopic, Pattern: pattern, Name: name}]
-	}
+	return slices.ContainsFunc(resourcesOf(topic), func(r metadata.ACLResource) bool { return covered[r] })
+}
+
+// resourcesOf lists the resources whose ACLs apply to a topic.
+func resourcesOf(topic string) []metadata.ACLResource {
+	all := []metadata.ACLResource{topicResource(metadata.ACLPatternLiteral, topic), topicResource(metadata.ACLPatternLiteral, "*")}
 	for n := range len(topic) {
-		if has(metadata.ACLPatternPrefixed, topic[:n+1]) {
-			return true
-		}
+		all = append(all, topicResource(metadata.ACLPatternPrefixed, topic[:n+1]))
 	}
-	return has(metadata.ACLPatternLiteral, topic) || has(metadata.ACLPatternLiteral, "*")
+	return all
+}
+
+func topicResource(pattern metadata.ACLPattern, name string) metadata.ACLResource {
+	return metadata.ACLResource{Type: metadata.ACLTopic, Pattern: pattern, Name: name}
 }

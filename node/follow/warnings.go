@@ -101,7 +101,8 @@ func copyDisabled(configs map[string]source.Configs, tiersHere bool) (warnings [
 	}
 	if len(copied) > 0 {
 		warnings = append(warnings, fmt.Sprintf("These tiered topics have remote.log.copy.disable=true, so all of their records go to this cluster's disks, "+
-			"and none to its bucket or its backup: %s. Remove the setting at the source, or here after the cutover.", some(copied)))
+			"and none to its bucket or its backup: %s. From the cutover on, retention.ms deletes them by their timestamps, even if the source keeps them "+
+			"longer. Remove the setting at the source, or check retention.ms and remove the setting here after the cutover.", some(copied)))
 	}
 	if len(dropped) > 0 {
 		warnings = append(warnings, fmt.Sprintf("remote.log.copy.disable=true is not copied for these topics, so a backup of this cluster includes them: %s. "+

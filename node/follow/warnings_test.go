@@ -43,7 +43,7 @@ func TestCopyDisabled(t *testing.T) {
 		"archive": {Values: map[string]source.Config{tieredKey: on, "remote.log.copy.disable": on}},
 		"secret":  {Values: map[string]source.Config{"remote.log.copy.disable": on}},
 	}, true)
-	if len(got) != 2 || !strings.Contains(got[0], ": archive.") || !strings.Contains(got[1], ": secret.") {
+	if len(got) != 2 || !strings.Contains(got[0], ": archive. From the cutover on, retention.ms") || !strings.Contains(got[1], ": secret.") {
 		t.Errorf("%q", got)
 	}
 }

@@ -409,7 +409,7 @@ func (e *editor) putTopic(kv KV) error {
 		e.delTopic(name)
 		old = nil
 	}
-	t := &Topic{Name: name, ID: id, Internal: IsInternal(name), Link: r.Link, Gone: r.Gone, Shards: r.Shards, Unsigned: r.Unsigned}
+	t := &Topic{Name: name, ID: id, Internal: IsInternal(name), Link: r.Link, Gone: r.Gone, Shards: r.Shards, Unsigned: r.Unsigned, Source: r.Source}
 	if old != nil {
 		t.Partitions = old.Partitions
 		if !e.fresh[old] {

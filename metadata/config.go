@@ -134,7 +134,7 @@ func alterConfig(img *Image, env *Env, a ConfigAlteration, d *ConfigDecision) {
 	if maps.Equal(old, next) {
 		return
 	}
-	if t := img.Topic(a.Resource.Name); a.Resource.Type == ConfigTopic && img.IsShadow(t) && !maps.Equal(ShadowConfigs(nil, old), ShadowConfigs(nil, next)) {
+	if t := img.Topic(a.Resource.Name); a.Resource.Type == ConfigTopic && img.IsShadow(t) && !img.mayConfigureShadow(old, next) {
 		r.fail(img.refuseShadow(t))
 		return
 	}

@@ -43,6 +43,8 @@ type topicRecord struct {
 	Gone     bool   `json:"gone,omitempty"`
 	Shards   int32  `json:"shards,omitempty"`
 	Unsigned bool   `json:"unsigned,omitempty"`
+	// Source may be ignored by older readers.
+	Source SourceHistory `json:"source,omitzero"`
 }
 
 // fromSource says whether the record has what older readers must not ignore.

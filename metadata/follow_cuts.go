@@ -16,11 +16,17 @@ const (
 type Cut struct {
 	PartitionID
 	Offset int64
+	// EpochsBelow is one more than the leader epoch of the last record, or 0 if that is unknown. The source's records from this epoch on
+	// are strays even below Offset, because a source that loses the end of its log assigns those offsets again.
+	EpochsBelow int32 `json:",omitempty"`
+	// Start is the log start. It is set only for settling, and is not stored.
+	Start int64 `json:"-"`
 }
 
 type cutsRecord struct {
-	V    int                        `json:"v"`
-	Cuts map[textID]map[int32]int64 `json:"cuts"`
+	V           int                        `json:"v"`
+	Cuts        map[textID]map[int32]int64 `json:"cuts"`
+	EpochsBelow map[textID]map[int32]int32 `json:"epochsBelow,omitempty"`
 }
 
 func (r cutsRecord) version() int { return r.V }
@@ -46,7 +52,7 @@ func (i *Image) Cuts() []Cut {
 	for _, bucket := range i.follow.cuts {
 		for topic, partitions := range bucket.Cuts {
 			for n, offset := range partitions {
-				cuts = append(cuts, Cut{PartitionID{ID(topic), n}, offset})
+				cuts = append(cuts, Cut{PartitionID: PartitionID{ID(topic), n}, Offset: offset, EpochsBelow: bucket.EpochsBelow[topic][n]})
 			}
 		}
 	}
@@ -62,12 +68,12 @@ func putCuts(img *Image, cuts []Cut) (changes []Change) {
 		}
 		r := &next[cutBucket(c.PartitionID)]
 		if r.Cuts == nil {
-			*r = cutsRecord{V: 1, Cuts: map[textID]map[int32]int64{}}
+			*r = cutsRecord{V: 1, Cuts: map[textID]map[int32]int64{}, EpochsBelow: map[textID]map[int32]int32{}}
 		}
 		if r.Cuts[textID(c.Topic)] == nil {
-			r.Cuts[textID(c.Topic)] = map[int32]int64{}
+			r.Cuts[textID(c.Topic)], r.EpochsBelow[textID(c.Topic)] = map[int32]int64{}, map[int32]int32{}
 		}
-		r.Cuts[textID(c.Topic)][c.Partition] = c.Offset
+		r.Cuts[textID(c.Topic)][c.Partition], r.EpochsBelow[textID(c.Topic)][c.Partition] = c.Offset, c.EpochsBelow
 	}
 	for n, r := range next {
 		op := Op{Kind: OpPut, Key: prefixCuts + strconv.Itoa(n), Value: encode(r)}

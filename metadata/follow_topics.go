@@ -27,6 +27,28 @@ func (i *Image) refuseShadow(t *Topic) (*kerr.Error, string) {
 	return kerr.PolicyViolation, fmt.Sprintf("Topic '%s' follows the link %s. Change it at the source, or after the cutover.", t.Name, i.Link().Name)
 }
 
+// A failover needs a leader and enough in-sync replicas for every mirror partition, and the source may be down by then. So a paused
+// link permits the two repairs that an ordinary topic would get. Resuming the link undoes both.
+
+// mayConfigureShadow says whether a client may change a shadow's settings in this way.
+func (i *Image) mayConfigureShadow(old, next map[string]string) bool {
+	old, next = ShadowConfigs(nil, old), ShadowConfigs(nil, next)
+	if i.Link().Paused {
+		delete(old, minISRKey)
+		delete(next, minISRKey)
+	}
+	return maps.Equal(old, next)
+}
+
+// mayDeleteShadow says whether a client may delete a shadow. All of its brokers must see the deletion, because a new copy has the same id.
+func (i *Image) mayDeleteShadow(t *Topic) bool {
+	offline := func(p *Partition) bool { return p.Leader == NoLeader }
+	away := func(p *Partition) bool {
+		return slices.ContainsFunc(p.Replicas, func(id int32) bool { return !i.active(id) })
+	}
+	return t.Gone || i.Link().Paused && !t.Internal && slices.ContainsFunc(t.Partitions, offline) && !slices.ContainsFunc(t.Partitions, away)
+}
+
 // SourceTopic is a topic as the source has it.
 type SourceTopic struct {
 	Name string
@@ -40,6 +62,8 @@ type SourceTopic struct {
 	Unsigned bool
 	// Gone says that it was deleted there. Only the ID counts then.
 	Gone bool
+	// History replaces Topic.Source of an existing shadow, unless it is nil.
+	History *SourceHistory `json:",omitempty"`
 }
 
 // SyncShadows decides on making, widening, configuring and ending shadows. Each topic may be named once.
@@ -101,7 +125,7 @@ func createShadow(img *Image, env *Env, used map[PartitionID]bool, s SourceTopic
 		r.fail(err, message)
 		return
 	}
-	t := &Topic{Name: s.Name, ID: s.ID, Link: img.Link().Name, Configs: ShadowConfigs(nil, s.Configs)}
+	t := &Topic{Name: s.Name, ID: s.ID, Link: img.Link().Name, Configs: ShadowConfigs(nil, s.Configs), Source: SourceHistory{}.Seeing(s.Epochs)}
 	epochs := s.Epochs
 	if IsInternal(s.Name) {
 		t.Shards, t.Unsigned = int32(len(epochs)), s.Unsigned
@@ -143,6 +167,9 @@ func stageShadows(img *Image, env *Env, used map[PartitionID]bool, t *Topic, epo
 func updateShadow(img *Image, env *Env, used map[PartitionID]bool, t *Topic, s SourceTopic, d *TopicDecision) {
 	next, count := *t, int32(len(t.Partitions))
 	next.Gone, next.Unsigned = false, s.Unsigned && t.Shards > 0
+	if s.History != nil {
+		next.Source = *s.History
+	}
 	switch wider := len(s.Epochs) > int(t.Followed()); {
 	case wider && (t.Shards > 0 || len(s.Epochs) >= maxPartitions):
 		d.Result.fail(kerr.InvalidPartitions, "It has got more partitions at the source, which cannot be followed. Remove the link and add it again.")
@@ -154,7 +181,7 @@ func updateShadow(img *Image, env *Env, used map[PartitionID]bool, t *Topic, s S
 		count = int32(len(s.Epochs))
 	default:
 		next.Configs = ShadowConfigs(t, s.Configs)
-		if !checkShadowConfigs(env, &next, &d.Result) || maps.Equal(next.Configs, t.Configs) && !t.Gone && next.Unsigned == t.Unsigned {
+		if !checkShadowConfigs(env, &next, &d.Result) || maps.Equal(next.Configs, t.Configs) && !t.Gone && next.Unsigned == t.Unsigned && s.History == nil {
 			return
 		}
 		if err := env.Rules.checkChange(t.Configs, next.Configs); err != nil {

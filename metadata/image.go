@@ -66,6 +66,8 @@ type Topic struct {
 	// Unsigned says that the source chooses among them as gregor does, and not as Kafka. See Image.ShardIn.
 	Shards   int32
 	Unsigned bool
+	// Source is empty unless a link made the topic.
+	Source SourceHistory
 }
 
 // NoLeader is the leader of a partition that has none.

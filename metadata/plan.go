@@ -191,6 +191,9 @@ func putTopic(t *Topic, partitions int32, configs map[string]string, expect int6
 		V: 1, ID: textID(t.ID), Partitions: partitions, Configs: configs,
 		Link: t.Link, Gone: t.Gone, Shards: t.Shards, Unsigned: t.Unsigned,
 	}
+	if t.Link != "" {
+		r.Source = t.Source
+	}
 	if r.fromSource() {
 		r.V = 2
 	}

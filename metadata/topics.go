@@ -343,7 +343,7 @@ func deleteTopic(img *Image, ref TopicRef, maybeDone bool, d *TopicDecision) {
 		t = img.Topic(ref.Name)
 	}
 	switch {
-	case img.IsShadow(t) && !t.Gone:
+	case img.IsShadow(t) && !img.mayDeleteShadow(t):
 		d.Result.Name, d.Result.ID = t.Name, t.ID
 		d.Result.fail(img.refuseShadow(t))
 	case t != nil:

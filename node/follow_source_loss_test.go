@@ -1,6 +1,7 @@
 package node
 
 import (
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -22,6 +23,7 @@ func (f *following) replaceableSource() (restart func(Options)) {
 		stopNode(f.t, f.source)
 		f.source = startNode(f.t, o, append([]string{"log.dirs=/data", "advertised.listeners=PLAINTEXT://" + address}, openByDefault...)...)
 		far.Store(f.source)
+		f.bootstrap = address
 	}
 }
 
@@ -85,5 +87,128 @@ func TestStandbyOutlivesARestoredSource(t *testing.T) {
 		f.until("no loss is accepted", func(*follow.Status) bool { return !f.here.controller.Image().Link().AcceptsLoss })
 		f.mustSwitch()
 		f.reads("orders", "a", "b")
+	})
+}
+
+// restorePoint returns a function that restores the source to its present state, with its metadata and its disk.
+func (f *following) restorePoint(restart func(Options), store *memstore.Store, disk *vfs.Mem) (restore func()) {
+	kvs, revision, err := retry.List(f.ctx, store, "")
+	f.must(err)
+	files, restored := disk.KillClone(), memstore.New()
+	return func() {
+		_, ops, err := metadata.Restoration(kvs, revision, f.source.ID(), nil, time.Now())
+		f.must(err)
+		for _, txn := range metadata.Batches(ops, restored.Limits(), metadata.Unformed()) {
+			_, err := restored.Txn(f.ctx, txn)
+			f.must(err)
+		}
+		restart(Options{Store: restored, FS: files})
+	}
+}
+
+// withRestorePoint follows the topic "orders", which has two records with the same key at the restore point.
+func withRestorePoint(t *testing.T) (f *following, restore func()) {
+	f = newFollowing(t)
+	restart, store, disk := f.replaceableSource(), memstore.New(), vfs.NewMem()
+	restart(Options{Store: store, FS: disk})
+	f.create(f.source, "orders", nil)
+	f.write(f.source, "orders", "a", "a")
+	f.add(follow.AddRequest{})
+	f.reaches("orders", 2)
+	return f, f.restorePoint(restart, store, disk)
+}
+
+func (f *following) deleteAtSource(topic string, below int64) {
+	f.t.Helper()
+	_, err := f.admin(f.source).DeleteRecords(f.ctx, kadm.Offsets{topic: {0: {Topic: topic, At: below}}})
+	f.must(err)
+	f.until("the deletion is copied", func(*follow.Status) bool { return f.offsets(topic).LogStart == below })
+}
+
+func (f *following) configure(n *Node, topic string, settings ...string) error {
+	f.t.Helper()
+	var changes []kadm.AlterConfig
+	for _, setting := range settings {
+		key, value, _ := strings.Cut(setting, "=")
+		changes = append(changes, kadm.AlterConfig{Name: key, Value: &value})
+	}
+	results, err := f.admin(n).AlterTopicConfigs(f.ctx, changes, topic)
+	f.must(err)
+	return results[0].Err
+}
+
+func TestNoCutoverWithoutWhatARestoreBringsBack(t *testing.T) {
+	for name, change := range map[string]func(*following){
+		"deleted records": func(f *following) { f.deleteAtSource("orders", 1) },
+		"compacted records": func(f *following) {
+			f.must(f.configure(f.source, "orders", "cleanup.policy=compact", "max.compaction.lag.ms=1000"))
+			f.until("compacted", func(*follow.Status) bool {
+				p, err := f.here.partitions.Partition("orders", 0)
+				f.must(err)
+				led, leads := p.Led()
+				return leads && led.Log.CleanedBelow() > 0
+			})
+		},
+		"a later partition": func(f *following) {
+			_, err := f.admin(f.source).UpdatePartitions(f.ctx, 2, "orders")
+			f.must(err)
+			f.until("two partitions", func(st *follow.Status) bool { return st.Partitions == 2 })
+		},
+	} {
+		runSimulated(t, name, func(t *testing.T) {
+			f, restore := withRestorePoint(t)
+			change(f)
+			restore()
+			f.pausesFor("was restored")
+			f.resume()
+			f.troubled("orders", "add it again")
+			time.Sleep(10 * time.Second) // the link looks again
+			f.switchExpires("add it again")
+			f.must(f.here.Follow().Remove(f.ctx, "old", false))
+			f.add(follow.AddRequest{})
+			f.mustSwitch()
+			f.reads("orders", "a", "a")
+		})
+	}
+}
+
+func TestRestoredSourceDeletesTheRecordsAgain(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f, restore := withRestorePoint(t)
+		f.deleteAtSource("orders", 1)
+		restore()
+		f.pausesFor("was restored")
+		f.resume()
+		f.troubled("orders", "starts at offset 1 here and at 0")
+		f.deleteAtSource("orders", 1)
+		f.mustSwitch()
+	})
+}
+
+// A standby that was restored itself has leader epochs far above those of its source.
+func TestStandbyWithHighEpochsNoticesARestore(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f, restore := withRestorePoint(t)
+		id := metadata.PartitionID{Topic: f.here.controller.Image().Topic("orders").ID}
+		f.must(f.here.controller.RaiseEpochs(f.ctx, []metadata.EpochRaise{{PartitionID: id, Epoch: 1 << 30}}))
+		f.write(f.source, "orders", "only")
+		f.reaches("orders", 3)
+		restore()
+		f.pausesFor("was restored")
+		f.reads("orders", "a", "a", "only")
+	})
+}
+
+func TestRestorePointThatIsOlderThanAllMirrors(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f, restore := withRestorePoint(t)
+		f.must(f.here.Follow().Remove(f.ctx, "old", false))
+		f.create(f.source, "bills", nil)
+		f.write(f.source, "bills", "only")
+		f.add(follow.AddRequest{Topics: "bills", Deletes: true})
+		f.reaches("bills", 1)
+		restore()
+		f.pausesFor("was restored")
+		f.reads("bills", "only")
 	})
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,8 @@ type following struct {
 	t            *testing.T
 	ctx          context.Context //nolint:containedctx // the test's time
 	source, here *Node
+	// bootstrap is an address that outlasts restarts of the source, or empty.
+	bootstrap string
 }
 
 var fewShards = []string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3"}
@@ -75,7 +78,7 @@ func (f *following) write(n *Node, topic string, values ...string) {
 
 func (f *following) add(r follow.AddRequest) *follow.Survey {
 	f.t.Helper()
-	r.Name, r.Servers = "old", []string{f.source.Addr("")}
+	r.Name, r.Servers = "old", []string{cmp.Or(f.bootstrap, f.source.Addr(""))}
 	survey, err := f.here.Follow().Add(f.ctx, r)
 	f.must(err)
 	return survey

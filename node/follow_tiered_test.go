@@ -74,3 +74,20 @@ func TestNoCutoverWithLostObjects(t *testing.T) {
 		f.switchExpires("may have lost")
 	})
 }
+
+func TestTieredMirrorBecomesCompacted(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f := withTieredMirror(t, remote.NewMemory())
+		f.must(f.configure(f.source, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true"))
+		f.must(f.configure(f.source, "t", "cleanup.policy=compact,delete"))
+		f.switchExpires("not compacted")
+		if c := f.here.controller.Image().Topic("t").Configs; c["retention.ms"] != "-1" {
+			t.Fatalf("a failover would delete keys: %v", c)
+		}
+		f.deleteAtSource("t", 2)
+		f.mustSwitch()
+		if c := f.here.controller.Image().Topic("t").Configs; c["cleanup.policy"] != "compact,delete" || c["retention.ms"] != "" {
+			t.Fatal(c)
+		}
+	})
+}

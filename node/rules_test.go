@@ -78,7 +78,8 @@ import (
 //   - F2: [metadata.TestEpochsOfShadows], [replication.TestEpochIsRaisedBeforeTheAppend].
 //   - F3: [metadata.TestProducerIDsLeaveTheSourcesRegion], [node.TestFollowAndSwitch].
 //   - F4: [metadata.TestNoWayBackFromOwn], [node.TestNoSwitchWhileTheSourceIsWritten], [node.TestSwitchOutlivesTheDuty].
-//   - F5: [node.TestStandbyOutlivesAnEmptySource], [node.TestStandbyOutlivesARestoredSource].
+//   - F5: [node.TestStandbyOutlivesAnEmptySource], [node.TestStandbyOutlivesARestoredSource], [node.TestStandbyWithHighEpochsNoticesARestore].
+//   - F6: [node.TestNoCutoverWithoutWhatARestoreBringsBack], [node.TestRestoredSourceDeletesTheRecordsAgain].
 //
 // [replication.TestSimulation] checks after each of its steps that the rules held, and [replication.TestSimulationFinds]
 // breaks some on purpose.

@@ -126,6 +126,10 @@ type Shadow struct {
 	PartitionID
 	LeaderEpoch int32
 	Start, End  int64
+	// EpochsBelow is as in metadata.Cut.
+	EpochsBelow int32 `json:",omitempty"`
+	// CleanedBelow is as in storage.Log.
+	CleanedBelow int64 `json:",omitempty"`
 	// Stable is the last stable offset.
 	Stable int64
 	// Replicated says that enough replicas are in sync, and that all of them have the whole log.
@@ -177,7 +181,7 @@ func (p *Partition) shadow(heard time.Time, trouble error) (_ Shadow, ok bool) {
 	if err != nil || s.link == nil || l.followSourceStart(log) != nil {
 		return Shadow{}, false
 	}
-	start, stable := log.LogStartOffset(), log.LastStableOffset()
+	start, stable, lastEpoch := log.LogStartOffset(), log.LastStableOffset(), log.EpochAt(log.LogEndOffset()-1)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c := l.copying
@@ -191,6 +195,7 @@ func (p *Partition) shadow(heard time.Time, trouble error) (_ Shadow, ok bool) {
 		Replicated: s.enoughInSync() == nil && p.watermark.Load() == p.logEnd && !slices.ContainsFunc(l.followers, lacks),
 		SourceEnd:  c.sourceEnd, SinceCaughtUp: now - c.caughtUp, SinceWritten: Unknown, Writer: c.writer,
 		WantsEpoch: c.wantsEpoch, CutBack: c.cutBack, Missed: c.missed, Recopies: c.recopies, NeverCaughtUp: !c.wasWhole,
+		CleanedBelow: log.CleanedBelow(), EpochsBelow: lastEpoch + 1,
 	}
 	if c.written != Unknown {
 		shadow.SinceWritten = now - c.written

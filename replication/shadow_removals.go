@@ -55,8 +55,12 @@ func (l *leadership) newOrigin(log *storage.Log) error {
 }
 
 // copyAgainIfCompacted is called when the source has taken records back. This cluster's cleaner or the source's may have removed older
-// records in their favor, and the source's new leader may still have those older records. The caller holds role exclusively.
+// records in their favor, and the source's new leader may still have those older records. Pruning has the same effect.
+// The caller holds role exclusively.
 func (l *leadership) copyAgainIfCompacted(log *storage.Log) error {
+	if l.isPruned() {
+		return l.copyAgain(log, compaction.LostBasis)
+	}
 	s := log.Compaction()
 	if s == nil || !log.Config().Compact || log.LogEndOffset() <= log.LogStartOffset() {
 		return nil

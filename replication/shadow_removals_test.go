@@ -67,3 +67,16 @@ func TestShadowThatCopiesIntoAnEmptyLogBeginsAnOrigin(t *testing.T) {
 		t.Errorf("the origin is %d after the first batch, and then %+v", origin, s.log.Load().Compaction())
 	}
 }
+
+func TestPrunedShadowStartsOverWhenTheSourceLosesItsSnapshots(t *testing.T) {
+	s := newShadow(t, 1)
+	s.topic = metadata.ShareStateTopic
+	s.mustGet(5, 3)
+	s.mustGet(5, 3)
+	if err := s.take(1000, 6, &Fetched{LogStart: 3, HighWatermark: 6}); err != nil || s.status().Start != 3 {
+		t.Fatalf("%v, %+v", err, s.status())
+	}
+	if _, err := s.truncate(1000, EpochEnd{5, 3}); err != nil || s.status().End != 0 || s.status().Recopies != 1 {
+		t.Fatalf("%v, %+v", err, s.status())
+	}
+}

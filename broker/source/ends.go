@@ -39,6 +39,15 @@ const (
 )
 
 func (s *Source) ends(ctx context.Context, ids []metadata.PartitionID, asker int32) map[metadata.PartitionID]End {
+	return s.askLeaders(ctx, ids, func(ctx context.Context, c *conn, v *View, led []metadata.PartitionID) (map[metadata.PartitionID]End, error) {
+		return c.ends(ctx, v, led, asker)
+	})
+}
+
+// leaderQuestion asks a broker about the partitions that it leads in a View.
+type leaderQuestion func(ctx context.Context, c *conn, v *View, led []metadata.PartitionID) (map[metadata.PartitionID]End, error)
+
+func (s *Source) askLeaders(ctx context.Context, ids []metadata.PartitionID, question leaderQuestion) map[metadata.PartitionID]End {
 	ends := make(map[metadata.PartitionID]End, len(ids))
 	v, unknown := s.known(ctx)
 	led := map[int32][]metadata.PartitionID{}
@@ -54,7 +63,7 @@ func (s *Source) ends(ctx context.Context, ids []metadata.PartitionID, asker int
 	leaders := slices.Sorted(maps.Keys(led))
 	answers := make([]map[metadata.PartitionID]End, len(leaders))
 	errs := s.askEach(ctx, leaders, func(ctx context.Context, i int, c *conn) (err error) {
-		answers[i], err = c.ends(ctx, v, led[leaders[i]], asker)
+		answers[i], err = question(ctx, c, v, led[leaders[i]])
 		return err
 	})
 	for i, leader := range leaders {
@@ -93,9 +102,7 @@ const (
 // ends asks one broker for partitions, which v has. ListOffsets names topics by name. So the broker
 // is then asked whether it still has their ids.
 func (c *conn) ends(ctx context.Context, v *View, ids []metadata.PartitionID, asker int32) (map[metadata.PartitionID]End, error) {
-	ids = slices.SortedFunc(slices.Values(ids), func(a, b metadata.PartitionID) int {
-		return cmp.Or(bytes.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Partition, b.Partition))
-	})
+	ids = slices.SortedFunc(slices.Values(ids), byTopic)
 	starts, err := c.listOffsets(ctx, v, ids, asker, earliest)
 	if err != nil {
 		return nil, err
@@ -124,6 +131,10 @@ func (c *conn) ends(ctx context.Context, v *View, ids []metadata.PartitionID, as
 		}
 	}
 	return ends, nil
+}
+
+func byTopic(a, b metadata.PartitionID) int {
+	return cmp.Or(bytes.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Partition, b.Partition))
 }
 
 type listed struct {

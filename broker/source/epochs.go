@@ -2,6 +2,8 @@ package source
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -35,6 +37,39 @@ func (s *Source) EpochAt(ctx context.Context, id metadata.PartitionID, offset in
 		return nil
 	})
 	return epoch, errs[0]
+}
+
+// EpochEnds asks where a leader epoch of each partition ends. End.End is negative if the leader does not know, and End.Start is not set.
+func (s *Source) EpochEnds(ctx context.Context, epochs map[metadata.PartitionID]int32) map[metadata.PartitionID]End {
+	ids := slices.SortedFunc(maps.Keys(epochs), byTopic)
+	return s.askLeaders(ctx, ids, func(ctx context.Context, c *conn, v *View, led []metadata.PartitionID) (map[metadata.PartitionID]End, error) {
+		req := kmsg.NewPtrOffsetForLeaderEpochRequest()
+		req.ReplicaID = consumerID
+		ends := make(map[metadata.PartitionID]End, len(led))
+		for i, id := range led {
+			t, p, _ := v.partition(id)
+			if i == 0 || id.Topic != led[i-1].Topic {
+				req.Topics = append(req.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: t.Name})
+			}
+			last := &req.Topics[len(req.Topics)-1]
+			last.Partitions = append(last.Partitions, kmsg.OffsetForLeaderEpochRequestTopicPartition{
+				Partition: id.Partition, CurrentLeaderEpoch: p.LeaderEpoch, LeaderEpoch: epochs[id],
+			})
+			ends[id] = End{Err: errLeftOut}
+		}
+		return ends, c.ask(ctx, req, func(w *protocol.WireReader) {
+			each(w, 3, func() {
+				t := v.Topics[text(w)]
+				each(w, 19, func() {
+					err, index := code(w), w.Int32()
+					w.Int32() // leader epoch
+					if end := w.Int64(); t != nil {
+						ends[metadata.PartitionID{Topic: t.ID, Partition: index}] = End{End: end, Err: err}
+					}
+				})
+			})
+		})
+	})
 }
 
 // epochEnd returns the leader's last epoch up to the one that is asked for, and where it ends.

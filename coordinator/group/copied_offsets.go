@@ -71,6 +71,12 @@ func (s *Shard) copyOffsets(st *step, img *metadata.Image, id string, offsets []
 // with the number of lowered offsets, as an int. Old copied offsets get the current time as their
 // commit time, because the group's members were active on the source cluster all along.
 func (s *Shard) SettleOffsets(now time.Time, t runtime.Ticket, ends map[string][]int64) runtime.Result {
+	return s.SettleOffsetsWithin(now, t, nil, ends)
+}
+
+// SettleOffsetsWithin is SettleOffsets, and also raises the offsets that lie below the log starts. A log start may have been copied later
+// than an offset, and a consumer that is out of range would skip to the log end by default.
+func (s *Shard) SettleOffsetsWithin(now time.Time, t runtime.Ticket, starts, ends map[string][]int64) runtime.Result {
 	st := refusable(now)
 	st.Divisible = true
 	link, lowered := s.image().Link(), 0
@@ -80,7 +86,7 @@ func (s *Shard) SettleOffsets(now time.Time, t runtime.Ticket, ends map[string][
 		}
 		have := s.offsets[id].byPartition
 		for _, tp := range sortedPartitions(have) {
-			o, end := have[tp], ends[tp.Topic]
+			o, start, end := have[tp], starts[tp.Topic], ends[tp.Topic]
 			if tp.Partition < 0 || int(tp.Partition) >= len(end) || !o.isOf(s.topicID(tp.Topic)) {
 				continue
 			}
@@ -88,6 +94,8 @@ func (s *Shard) SettleOffsets(now time.Time, t runtime.Ticket, ends map[string][
 			case o.offset > end[tp.Partition]:
 				o.offset, o.leaderEpoch = end[tp.Partition], -1
 				lowered++
+			case int(tp.Partition) < len(start) && o.offset >= 0 && o.offset < start[tp.Partition]:
+				o.offset, o.leaderEpoch = start[tp.Partition], -1
 			case link.Groups == metadata.GroupsByLog || now.Sub(time.UnixMilli(o.commitTimestamp)) < min(time.Hour, s.cfg.OffsetsRetention/10):
 				continue
 			}

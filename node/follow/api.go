@@ -86,6 +86,8 @@ type Status struct {
 	Awaited string `json:"awaited,omitempty"`
 	// Strays counts the records that the source got after the switch, up to maxStrays.
 	Strays int `json:"strays"`
+	// MoreStrays says that the search has ended at its limit.
+	MoreStrays bool `json:"moreStrays,omitempty"`
 	// StraysUnknown says why the source may have more strays than were counted.
 	StraysUnknown string `json:"straysUnknown,omitempty"`
 }
@@ -201,7 +203,7 @@ type Stray struct {
 
 // Figures are one broker's share of the link, for its metrics.
 type Figures struct {
-	// Lag is that of the shadows that this broker leads.
+	// Lag is that of the shadows that this broker leads. The link coordinator adds the partitions that have no shadow.
 	Lag
 	// Troubles counts the errors and warnings of these mirror topics. The link coordinator adds those of the link.
 	Troubles int

@@ -17,7 +17,8 @@
 // undecided transactions (strays.go). After a failed cutover, clients.go remembers which clients the brokers
 // send back to the source.
 //
-// If the source was restored or emptied, the link pauses before it discards its copy (source_loss.go).
+// If the source was restored or emptied, the link pauses before it discards its copy (source_loss.go). After a restore,
+// the mirror topics are verified (source_restore.go).
 //
 // commands.go implements the operator's commands, which work on any broker. api.go defines their types.
 package follow

@@ -23,10 +23,13 @@ type Findings struct {
 	// Obstacles are the errors that prevent a cutover. Troubles are all other errors and warnings.
 	Obstacles, Troubles []Trouble
 	// Ends are the source's, for shadows that do not hear them themselves.
-	Ends    []metadata.Cut
-	Awaited string
-	Strays  int
-	// StraysUnknown is as in Status.
+	Ends []metadata.Cut
+	// Unmirrored is the lag of the source's partitions that have no shadow.
+	Unmirrored Lag `json:",omitzero"`
+	Awaited    string
+	Strays     int
+	// MoreStrays and StraysUnknown are as in Status.
+	MoreStrays    bool   `json:",omitempty"`
 	StraysUnknown string `json:",omitempty"`
 }
 
@@ -52,17 +55,21 @@ type duty struct {
 	// aborted and lowered count what all attempts to settle have done.
 	aborted, lowered int
 	// clean is up to where the source's partitions are known to have no strays.
-	clean map[metadata.PartitionID]int64
-	// sourceTopics are all topics that the source showed last. While one is left, the source has not come back empty.
-	sourceTopics []metadata.ID
+	clean map[metadata.PartitionID]metadata.Cut
+	// sourceTopics are all topics that the source showed last, including those that the link does not copy.
+	sourceTopics map[metadata.ID]*source.Topic
 	// acceptedAt is when the duty first saw metadata.Link.AcceptsLoss.
 	acceptedAt time.Time
+	// mirroredAt is when every record of the source last had a shadow to be copied to.
+	mirroredAt time.Time
+	// ofTopics are the obstacles of single topics in the last complete look. A failover must still name them when the source is down.
+	ofTopics []Trouble
 }
 
 func (n *session) awaitDuty(ctx context.Context) {
 	mine := func(img *metadata.Image) bool { return dutyHolder(img) == n.o.NodeID }
 	service.RunWhile(ctx, n.o.Cluster, mine, func(held context.Context) {
-		d := &duty{session: n, clean: map[metadata.PartitionID]int64{}}
+		d := &duty{session: n, mirroredAt: time.Now(), clean: map[metadata.PartitionID]metadata.Cut{}}
 		d.publish(Findings{})
 		for held.Err() == nil {
 			d.turn(held)
@@ -116,8 +123,17 @@ func (d *duty) publish(f Findings) {
 }
 
 // look makes this cluster what the source is, but for the records. A paused link only looks.
-func (d *duty) look(ctx context.Context, link *metadata.Link) Findings {
-	f := Findings{Looked: true, Parts: d.found.Parts, Ends: d.found.Ends}
+func (d *duty) look(ctx context.Context, link *metadata.Link) (f Findings) {
+	f = Findings{Looked: true, Parts: d.found.Parts, Ends: d.found.Ends, Unmirrored: d.found.Unmirrored}
+	synced := false
+	defer func() {
+		if synced {
+			d.ofTopics = slices.DeleteFunc(slices.Clone(f.Obstacles), func(t Trouble) bool { return t.Topic == "" })
+		} else {
+			f.Obstacles = append(f.Obstacles, d.ofTopics...)
+		}
+		f.reportRestored(d.o.Cluster.Image())
+	}()
 	f.reportLoss(link)
 	view, err := d.source.Refresh(ctx)
 	if err != nil {
@@ -134,7 +150,7 @@ func (d *duty) look(ctx context.Context, link *metadata.Link) Findings {
 		f.Parts = s.parts
 		d.syncAccess(ctx, link, s, &f) // first: a topic may be open to all until its ACLs are here
 		d.syncTopics(ctx, link, s, &f)
-		f.Obstacles = append(f.Obstacles, s.obstacles...)
+		f.Obstacles, synced = append(f.Obstacles, s.obstacles...), ctx.Err() == nil
 		if link.Groups == metadata.GroupsByOffsets && !link.Switching() {
 			if err := d.copyOffsets(ctx); err != nil {
 				f.obstacle("", "%v", err)
@@ -142,14 +158,29 @@ func (d *duty) look(ctx context.Context, link *metadata.Link) Findings {
 		}
 	}
 	if !link.Switching() {
-		f.Ends = nil
-		for id, end := range d.source.Ends(ctx, partitionsOf(view, d.follows)) {
-			if end.Err == nil {
-				f.Ends = append(f.Ends, metadata.Cut{PartitionID: id, Offset: end.End})
-			}
-		}
+		d.measureLag(ctx, view, &f)
 	}
 	return f
+}
+
+// measureLag finds what the shadows cannot tell themselves.
+func (d *duty) measureLag(ctx context.Context, view *source.View, f *Findings) {
+	f.Ends, f.Unmirrored = nil, Lag{}
+	img := d.o.Cluster.Image()
+	for id, end := range d.source.Ends(ctx, partitionsOf(view, d.follows)) {
+		if end.Err != nil {
+			continue
+		}
+		f.Ends = append(f.Ends, metadata.Cut{PartitionID: id, Offset: end.End})
+		if t := img.TopicByID(id.Topic); !img.IsShadow(t) || id.Partition >= t.Followed() {
+			f.Unmirrored.RecordsBehind += end.End - end.Start
+		}
+	}
+	if f.Unmirrored.RecordsBehind == 0 {
+		d.mirroredAt = time.Now()
+	} else {
+		f.Unmirrored.SecondsBehind = time.Since(d.mirroredAt).Round(time.Millisecond).Seconds()
+	}
 }
 
 // partitionsOf lists the source's partitions of some topics.

@@ -56,7 +56,7 @@ func (s *Service) Answer(ctx context.Context, q Question) Answer {
 		return Answer{}
 	}
 	if q.Split != nil {
-		split, err := s.findSplit(q.Split)
+		split, err := s.findSplit(ctx, q.Split)
 		if err != nil {
 			return Answer{Err: err.Error()}
 		}

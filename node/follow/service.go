@@ -156,16 +156,16 @@ func (n *session) link() (*metadata.Image, *metadata.Link) {
 }
 
 // ledPartition fails unless this broker leads the partition.
-func (s *Service) ledPartition(id metadata.PartitionID) (replication.Led, error) {
+func (s *Service) ledPartition(id metadata.PartitionID) (*replication.Partition, replication.Led, error) {
 	p, err := s.o.Partitions.PartitionByID(id.Topic, id.Partition)
 	if err != nil {
-		return replication.Led{}, err
+		return nil, replication.Led{}, err
 	}
 	led, leads := p.Led()
 	if !leads {
-		return led, kerr.NotLeaderForPartition
+		return nil, led, kerr.NotLeaderForPartition
 	}
-	return led, nil
+	return p, led, nil
 }
 
 // eachShadow yields the partitions that are copied, with their topics.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/gregor-broker/gregor/broker/source"
@@ -72,16 +71,23 @@ func (d *duty) expireAcceptance(ctx context.Context, link *metadata.Link) {
 func (d *duty) checkSource(ctx context.Context, view *source.View) error {
 	img := d.o.Cluster.Image()
 	var followed []metadata.ID
+	var restored, someLeft bool
 	for t, id := range eachShadow(img) {
-		if wasRestored(img, view, id) {
-			return d.pauseFor(ctx, sourceRestored)
-		}
+		restored = restored || wasRestored(img, view, id)
 		if id.Partition == 0 && !t.Gone {
-			followed = append(followed, t.ID)
+			followed, someLeft = append(followed, t.ID), someLeft || view.ByID[t.ID] != nil
 		}
 	}
-	shown := func(id metadata.ID) bool { return view.ByID[id] != nil }
-	if len(followed) > 0 && wouldDiscard(img) && !slices.ContainsFunc(followed, shown) && !slices.ContainsFunc(d.sourceTopics, shown) {
+	for id, before := range d.sourceTopics { // the restore point may be older than all mirror topics
+		if now := view.ByID[id]; now != nil {
+			restored, someLeft = restored || metadata.RestoredSince(before.Partitions[0].LeaderEpoch, now.Partitions[0].LeaderEpoch), true
+		}
+	}
+	if restored {
+		if err := d.pauseFor(ctx, sourceRestored); err != nil {
+			return err
+		}
+	} else if len(followed) > 0 && wouldDiscard(img) && !someLeft {
 		switch deleted, err := d.source.Deleted(ctx, followed); {
 		case err != nil:
 			return fmt.Errorf("The source does not respond: %w", err)
@@ -90,10 +96,7 @@ func (d *duty) checkSource(ctx context.Context, view *source.View) error {
 		}
 		return nil // the link has lost a permission
 	}
-	d.sourceTopics = d.sourceTopics[:0]
-	for id := range view.ByID {
-		d.sourceTopics = append(d.sourceTopics, id)
-	}
+	d.sourceTopics = view.ByID
 	return nil
 }
 
@@ -103,11 +106,11 @@ func wouldDiscard(img *metadata.Image) bool {
 	return link != nil && (link.Deletes || img.Topic(metadata.OffsetsTopic) != nil || link.Access && len(img.ACLs().All())+len(img.Quotas().All()) > 0)
 }
 
-// wasRestored recognizes a restore by the source's leader epoch, until the shadow's epoch is raised above it.
+// wasRestored recognizes a restore by the source's leader epoch, until noteEpochs has stored that epoch.
 func wasRestored(img *metadata.Image, view *source.View, id metadata.PartitionID) bool {
 	t := img.TopicByID(id.Topic)
 	there, known := partitionIn(view, id)
-	return known && img.IsShadow(t) && id.Partition < t.Followed() && metadata.RestoredSince(t.Partitions[id.Partition].LeaderEpoch, there.LeaderEpoch)
+	return known && img.IsShadow(t) && id.Partition < t.Followed() && metadata.RestoredSince(t.SourceEpoch(id.Partition), there.LeaderEpoch)
 }
 
 // guardedLeader is a broker of the source. It turns the responses of a restored source into errors.
@@ -126,7 +129,8 @@ func (g guardedLeader) Fetch(ctx context.Context, req *replication.FetchRequest,
 	}
 	img, view := g.n.o.Cluster.Image(), g.n.source.View()
 	for i := range resp.Partitions {
-		if id := resp.Partitions[i].PartitionID; id.Partition >= 0 && wasRestored(img, view, id) {
+		// A partition that was added again has no higher epoch, but the first of its topic has.
+		if id := resp.Partitions[i].PartitionID; id.Partition >= 0 && (wasRestored(img, view, id) || wasRestored(img, view, metadata.PartitionID{Topic: id.Topic})) {
 			return g.n.pauseFor(ctx, sourceRestored)
 		}
 	}

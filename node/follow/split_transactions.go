@@ -6,6 +6,8 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/storage"
 )
 
 // The cutover splits a transaction that is open. If this cluster aborts the first part and the source commits the transaction, the
@@ -26,13 +28,20 @@ type splitTransactions struct {
 }
 
 // findSplit returns nil if the log no longer tells.
-func (s *Service) findSplit(q *splitQuestion) (*splitTransactions, error) {
-	led, err := s.ledPartition(q.PartitionID)
+func (s *Service) findSplit(ctx context.Context, q *splitQuestion) (*splitTransactions, error) {
+	part, led, err := s.ledPartition(q.PartitionID)
 	if err != nil {
 		return nil, err
 	}
-	_, cutover := led.Log.EndOffsetForEpoch(q.SourceEpoch)
-	if cutover < 0 || led.Start > 0 && cutover <= led.Start {
+	var end replication.EpochEnd
+	if err := replication.Await(ctx, func() (err error) {
+		end, err = part.EpochEnd(led.Epoch, q.SourceEpoch)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	cutover, start := end.EndOffset, part.Snapshot().LogStart
+	if cutover < 0 || start > 0 && cutover <= start {
 		return nil, nil
 	}
 	split := &splitTransactions{Cutover: cutover, Open: map[int64]int64{}, Aborted: map[int64]int64{}}
@@ -41,18 +50,38 @@ func (s *Service) findSplit(q *splitQuestion) (*splitTransactions, error) {
 			split.Open[p.ProducerID] = p.TxnStartOffset
 		}
 	}
-	next, err := led.Log.Read(cutover, 1, led.Log.LogEndOffset(), true)
-	if err != nil {
-		return nil, err
-	}
-	defer next.Release()
-	aborted, err := next.Aborted()
+	aborted, err := abortedAt(ctx, part, led, cutover)
 	for _, a := range aborted {
 		if a.FirstOffset < cutover {
 			split.Aborted[a.ProducerID] = a.FirstOffset
 		}
 	}
 	return split, err
+}
+
+// abortedAt lists the aborted transactions that span an offset. It reads the disk directly, because the offset need not be stable there.
+func abortedAt(ctx context.Context, part *replication.Partition, led replication.Led, offset int64) (aborted []storage.AbortedTxn, err error) {
+	if offset >= led.Start {
+		next, err := led.Log.Read(offset, 1, led.Log.LogEndOffset(), true)
+		if err != nil {
+			return nil, err
+		}
+		defer next.Release()
+		return next.Aborted()
+	}
+	const consumer, readCommitted = -1, 1
+	err = replication.Await(ctx, func() error {
+		got, err := part.Read(replication.ReadOptions{
+			Offset: offset, MaxBytes: 1, MinOneBatch: true, Isolation: readCommitted, BuildsLog: true,
+			ReplicaID: consumer, CurrentLeaderEpoch: led.Epoch, LastFetchedEpoch: replication.NoEpoch,
+		})
+		defer got.Slice.Release()
+		if aborted = got.Aborted; err == nil && got.Slice.Len == 0 {
+			return fmt.Errorf("offset %d cannot be read from the bucket yet", offset)
+		}
+		return err
+	})
+	return aborted, err
 }
 
 // askSplit returns nil if the leader cannot tell, as in version 0.4.
@@ -131,7 +160,7 @@ func (p *partitionSearch) readFirstPart(ctx context.Context, at int64, next prot
 				if err := part.take(p.topic, p.id, b); err != nil {
 					return search{}, false, err
 				}
-				part.batches[len(part.batches)-1].next = next.BaseOffset()
+				part.batches[len(part.batches)-1].next = metadata.Cut{PartitionID: p.id, Offset: next.BaseOffset(), EpochsBelow: next.LeaderEpoch() + 1}
 			}
 		}
 		if at <= began {

@@ -18,6 +18,8 @@ const (
 	notInspectedYet = "The link has not inspected the source yet. Try again in a moment."
 	notSearchedYet  = "The source has not been searched yet."
 	howToClear      = "`gregor follow acknowledge` clears this report."
+	howToElect      = "Start its brokers, or run an unclean election. If all of its replicas are lost, first reassign it to another broker, " +
+		"or pause the link and delete the topic."
 
 	// idleLag is what a shadow that has everything may seem to be behind: it hears of that only with each long poll.
 	idleLag = 2 * time.Second
@@ -46,7 +48,7 @@ func statusOf(img *metadata.Image, r *reports) *Status {
 	l := img.Link()
 	st := &Status{
 		Name: l.Name, State: l.State, Paused: l.Paused, Servers: l.Servers, Cluster: l.Cluster, Groups: l.Groups, Rate: l.Rate, Switch: l.Switch,
-		BytesPerSecond: r.bytesPerSecond, Strays: r.findings.Strays,
+		BytesPerSecond: r.bytesPerSecond, Strays: r.findings.Strays, MoreStrays: r.findings.MoreStrays,
 		Topics: []TopicStatus{}, Parts: append([]Part{}, r.findings.Parts...), Troubles: slices.Concat([]Trouble{}, r.findings.Obstacles, r.findings.Troubles),
 	}
 	if l.Switching() {
@@ -62,6 +64,7 @@ func statusOf(img *metadata.Image, r *reports) *Status {
 	for _, err := range r.silent {
 		st.Troubles = append(st.Troubles, Trouble{Partition: -1, What: err.Error()})
 	}
+	st.add(r.findings.Unmirrored)
 	ends := r.sourceEnds()
 	for _, t := range img.Topics() {
 		if t.Link != l.Name {
@@ -78,7 +81,7 @@ func statusOf(img *metadata.Image, r *reports) *Status {
 				topic.add(lagOf(shadow, ends[id]))
 				st.Troubles = append(st.Troubles, troublesOf(t.Name, shadow)...)
 			} else if t.Partitions[n].Leader == metadata.NoLeader {
-				st.Troubles = append(st.Troubles, Trouble{Topic: t.Name, Partition: n, What: "It has no leader here."})
+				st.Troubles = append(st.Troubles, Trouble{Topic: t.Name, Partition: n, What: "It has no leader here. " + howToElect})
 			} else {
 				topic.add(Lag{RecordsBehind: ends[id]}) // nothing is known to be here
 			}
@@ -147,7 +150,8 @@ func troublesOf(topic string, s replication.Shadow) (troubles []Trouble) {
 		add("It was cut back by %d records that the source has lost, as in an unclean election. %s", s.CutBack, howToClear)
 	}
 	if s.Recopies > 0 {
-		add("Its copy was started again, because it was more than delete.retention.ms behind and may have missed tombstones or transaction markers. %s", howToClear)
+		add("Its copy was started again, because the source has lost records, or because it was more than delete.retention.ms behind "+
+			"and may have missed tombstones or transaction markers. %s", howToClear)
 	}
 	if s.Missed > 0 {
 		add("The source deleted %d records before they were copied. %s", s.Missed, howToClear)
@@ -170,6 +174,7 @@ func (s *Service) Figures() (f Figures) {
 		}
 	}
 	found := cmp.Or(n.findings.Load(), &Findings{})
+	f.add(found.Unmirrored)
 	f.Troubles, f.Strays = f.Troubles+len(found.Obstacles)+len(found.Troubles), found.Strays
 	return f
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -33,8 +34,8 @@ const (
 type strayBatch struct {
 	topic string
 	id    metadata.PartitionID
-	// next is the source's offset after it, and after the markers that follow it.
-	next    int64
+	// next is the cut after it, and after the markers that follow it.
+	next    metadata.Cut
 	params  protocol.BatchParams
 	records []protocol.Record
 	// blocked says that records of an undecided transaction precede it. It is not written, because the cut would pass them.
@@ -47,7 +48,7 @@ type search struct {
 	records, bytes int
 	troubles       []Trouble
 	// clean is up to where partitions have no strays. The search begins there, and moves it on.
-	clean map[metadata.PartitionID]int64
+	clean map[metadata.PartitionID]metadata.Cut
 	// skipped are partitions that are not searched.
 	skipped  map[metadata.PartitionID]bool
 	askSplit func(context.Context, splitQuestion) (*splitTransactions, error)
@@ -71,14 +72,14 @@ func (s *search) run(ctx context.Context, from *source.Source, img *metadata.Ima
 	ids := partitionsOf(view, func(topic string) bool { return !metadata.IsInternal(topic) && chosen(topic) })
 	ids = slices.DeleteFunc(ids, func(id metadata.PartitionID) bool { return s.skipped[id] })
 	s.noteHidden(ctx, from, img, view, chosen)
-	ends := from.Ends(ctx, ids)
+	ends, known := from.Ends(ctx, ids), s.knownEnds(ctx, from, img, view, ids)
 	for _, id := range ids {
-		name, end, at := view.ByID[id.Topic].Name, ends[id], max(img.Cut(id), s.clean[id])
-		if end.Err == nil && end.Start > at {
+		name, end, at := view.ByID[id.Topic].Name, ends[id], known[id].End
+		if err = cmp.Or(end.Err, known[id].Err); err == nil && end.Start > at {
 			s.trouble(name, id.Partition, "The source has deleted its offsets %d to %d, which came after the cutover.", at, end.Start-1)
 			at = end.Start
 		}
-		if err = end.Err; err == nil && at < end.End {
+		if err == nil && at < end.End {
 			err = s.read(ctx, from, name, id, at, end)
 		}
 		if err != nil {
@@ -86,6 +87,34 @@ func (s *search) run(ctx context.Context, from *source.Source, img *metadata.Ima
 		}
 	}
 	return ctx.Err()
+}
+
+// knownEnds returns the offset at which the search of each partition begins: its cut, or the end of the cut's leader epoch if that is lower.
+func (s *search) knownEnds(ctx context.Context, from *source.Source, img *metadata.Image, view *source.View, ids []metadata.PartitionID) map[metadata.PartitionID]source.End {
+	cuts := maps.Clone(s.clean)
+	for _, cut := range img.Cuts() {
+		if clean := cuts[cut.PartitionID]; cut.EpochsBelow > clean.EpochsBelow || cut.Offset > clean.Offset {
+			cuts[cut.PartitionID] = cut
+		}
+	}
+	known, ended := map[metadata.PartitionID]source.End{}, map[metadata.PartitionID]int32{}
+	for _, id := range ids {
+		cut := cuts[id]
+		known[id] = source.End{End: cut.Offset}
+		if there, _ := partitionIn(view, id); cut.EpochsBelow > 0 && there.LeaderEpoch >= cut.EpochsBelow {
+			ended[id] = cut.EpochsBelow - 1
+		}
+	}
+	for id, end := range from.EpochEnds(ctx, ended) {
+		if end.Err != nil || end.End >= 0 && end.End < known[id].End {
+			known[id] = end
+		}
+	}
+	return known
+}
+
+func cutAfter(id metadata.PartitionID, b protocol.Batch) metadata.Cut {
+	return metadata.Cut{PartitionID: id, Offset: b.LastOffset() + 1, EpochsBelow: b.LeaderEpoch() + 1}
 }
 
 // noteHidden reports the topics that have switched, and that the source hides by now.
@@ -177,7 +206,7 @@ func (p *partitionSearch) visit(ctx context.Context, b protocol.Batch, aborted, 
 		}
 		p.dirty, p.batches[len(p.batches)-1].blocked = true, p.blocked
 	}
-	if next := b.LastOffset() + 1; !p.dirty {
+	if next := cutAfter(p.id, b); !p.dirty {
 		p.clean[p.id] = next
 	} else if !p.blocked && len(p.batches) > p.earlier {
 		p.batches[len(p.batches)-1].next = next
@@ -195,7 +224,7 @@ func (s *search) take(topic string, id metadata.PartitionID, b protocol.Batch) (
 			return err
 		}
 	}
-	batch := strayBatch{topic: topic, id: id, next: b.LastOffset() + 1, params: protocol.BatchParams{BaseOffset: b.BaseOffset(), BaseTimestamp: b.BaseTimestamp(), Codec: b.Codec()}}
+	batch := strayBatch{topic: topic, id: id, next: cutAfter(id, b), params: protocol.BatchParams{BaseOffset: b.BaseOffset(), BaseTimestamp: b.BaseTimestamp(), Codec: b.Codec()}}
 	r := protocol.NewRecordReader(payload, b.Count())
 	for record, ok := r.Next(); ok; record, ok = r.Next() {
 		if b.LogAppendTime() {
@@ -260,7 +289,7 @@ func (d *duty) watchStrays(ctx context.Context, link *metadata.Link) {
 	case err != nil:
 		f.StraysUnknown = err.Error()
 	default:
-		if f = (Findings{Looked: true, Strays: s.records, Troubles: s.troubles}); s.records > 0 {
+		if f = (Findings{Looked: true, Strays: s.records, MoreStrays: s.full(), Troubles: s.troubles}); s.records > 0 {
 			f.trouble("", "The source has got records after the cutover. See `gregor follow strays %s`.", link.Name)
 		}
 	}
@@ -310,7 +339,7 @@ func (s *Service) Strays(ctx context.Context, name string, r StraysRequest) (*St
 	}
 	out := &Strays{Records: []Stray{}}
 	for more := true; more; {
-		found := &search{clean: map[metadata.PartitionID]int64{}, skipped: blocked, askSplit: s.askSplit}
+		found := &search{clean: map[metadata.PartitionID]metadata.Cut{}, skipped: blocked, askSplit: s.askSplit}
 		if err := found.run(ctx, from, img, chosen); err != nil {
 			return nil, err
 		}
@@ -331,6 +360,7 @@ func (s *Service) Strays(ctx context.Context, name string, r StraysRequest) (*St
 
 // protectState refuses the topics in which a late record replaces a newer value. The schema registry's topic is
 // never written, because a stray can give a schema id a new meaning. A compacted topic is written if the request names it.
+// So is a topic with another id than its mirror, whose cut says nothing about it.
 func (s *Service) protectState(img *metadata.Image, r StraysRequest, found *search, out *Strays, refused map[string]bool) {
 	seen := map[string]bool{}
 	for _, b := range found.batches {
@@ -342,13 +372,15 @@ func (s *Service) protectState(img *metadata.Image, r StraysRequest, found *sear
 		switch t := img.Topic(b.topic); {
 		case b.topic == s.o.SchemasTopic:
 			why, refused[b.topic] = "Its strays are never written, because they could give a schema id another meaning. Import these schemas with their ids: see docs/follow.md.", true
-		case t == nil || !s.o.Config.Topic(t.Configs).Compact:
-			continue
-		default:
+		case t != nil && t.Link != "" && t.ID != b.id.Topic:
+			why = "It was undeleted or created again at the source, so all of its records count as strays, including any that this cluster has."
+		case t != nil && s.o.Config.Topic(t.Configs).Compact:
 			why = "It is compacted, so a stray that is written replaces a newer value with the same key."
-			if r.Topics == "" {
-				why, refused[b.topic] = why+" Its strays are written only if --topics names it.", true
-			}
+		default:
+			continue
+		}
+		if r.Topics == "" && !refused[b.topic] {
+			why, refused[b.topic] = why+" Its strays are written only if --topics names it.", true
 		}
 		if t := (Trouble{Topic: b.topic, Partition: -1, What: why}); r.Write && refused[b.topic] {
 			out.Troubles = append(out.Troubles, t)
@@ -402,7 +434,7 @@ func (s *Service) writeStrays(ctx context.Context, img *metadata.Image, found *s
 			out.Troubles = append(out.Troubles, Trouble{Topic: b.topic, Partition: b.id.Partition, What: "Its strays are not written: " + err.Error()})
 			continue
 		}
-		cuts, out.Written = append(cuts, metadata.Cut{PartitionID: b.id, Offset: b.next}), out.Written+len(b.records)
+		cuts, out.Written = append(cuts, b.next), out.Written+len(b.records)
 	}
 	now, err := s.amend(ctx, img.Link().ID, cuts, func(_ *metadata.Image, l *metadata.Link) error {
 		if l.StrayWriter != img.Link().StrayWriter {

@@ -236,6 +236,9 @@ func (d *duty) sourceEnds(ctx context.Context) (*source.View, map[metadata.Parti
 	for _, id := range ids {
 		end, answered := told[id]
 		if !answered || end.Err != nil {
+			if t := d.o.Cluster.Image().TopicByID(id.Topic); t != nil && t.Source.LostPartitions {
+				return nil, nil, fmt.Errorf("%s: %s", t.Name, lostPartitions)
+			}
 			return nil, nil, fmt.Errorf("The source does not say where %s-%d ends: %w", view.ByID[id.Topic].Name, id.Partition, cmp.Or(end.Err, ctx.Err(), errors.New("no response")))
 		}
 		ends[id] = end.End
@@ -278,7 +281,7 @@ func matches(img *metadata.Image, view *source.View, ends map[metadata.Partition
 		var err error
 		switch {
 		case !told || !s.Replicated:
-			err = notReplicated(told)
+			err = notReplicated(t.Partitions[id.Partition], told)
 		case t.Gone:
 		case !known || s.LeaderEpoch <= there.LeaderEpoch:
 			err = errLooks
@@ -300,9 +303,14 @@ func matches(img *metadata.Image, view *source.View, ends map[metadata.Partition
 	return open
 }
 
-func notReplicated(told bool) error {
-	if !told {
+func notReplicated(p *metadata.Partition, told bool) error {
+	switch {
+	case p.Leader == metadata.NoLeader:
+		return errors.New("it has no leader here. " + howToElect)
+	case !told:
 		return errors.New("it has no leader here that responds")
+	case len(p.ISR) < len(p.Replicas):
+		return errors.New("too few replicas here have all of it. Start its brokers, reassign it, or pause the link and lower min.insync.replicas.")
 	}
 	return errors.New("too few replicas here have all of it")
 }
@@ -364,7 +372,7 @@ func (d *duty) cutWhereItIs(ctx context.Context, img *metadata.Image) error {
 		var err error
 		switch {
 		case !told || !s.Replicated:
-			err = notReplicated(told)
+			err = notReplicated(t.Partitions[id.Partition], told)
 		case t.Internal && unsigned[t.Name] != t.Unsigned:
 			return d.learnHashRule(ctx, img.Link(), t)
 		case t.Internal:
@@ -400,7 +408,7 @@ func cutsOf(img *metadata.Image, r *reports) (cuts []metadata.Cut, stranded bool
 	cuts = []metadata.Cut{}
 	for t, id := range eachShadow(img) {
 		s := r.shadows[id]
-		cuts = append(cuts, metadata.Cut{PartitionID: id, Offset: s.End})
+		cuts = append(cuts, metadata.Cut{PartitionID: id, Offset: s.End, EpochsBelow: s.EpochsBelow})
 		stranded = stranded || s.Stable < s.End && (t.Gone || img.Link().Groups != metadata.GroupsByLog)
 	}
 	return cuts, stranded
@@ -410,8 +418,13 @@ func cutsOf(img *metadata.Image, r *reports) (cuts []metadata.Cut, stranded bool
 func (d *duty) settle(ctx context.Context, link *metadata.Link) error {
 	img := d.o.Cluster.Image()
 	var ends []metadata.Cut
-	for _, id := range eachShadow(img) {
-		ends = append(ends, metadata.Cut{PartitionID: id, Offset: img.Cut(id)})
+	r := d.gather(ctx, img, false)
+	for t, id := range eachShadow(img) {
+		s, told := r.shadows[id]
+		if !told {
+			return fmt.Errorf("Transactions and offsets are not settled yet: %s-%d has no leader here that responds", t.Name, id.Partition)
+		}
+		ends = append(ends, metadata.Cut{PartitionID: id, Offset: img.Cut(id), Start: logStart(img, s)})
 	}
 	aborted, lowered, err := d.o.Coordinators.Settle(ctx, ends)
 	// A later attempt finds some of the same transactions again, but no offset that was lowered.

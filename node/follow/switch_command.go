@@ -143,15 +143,24 @@ func (s *Service) glance(ctx context.Context, img *metadata.Image, r SwitchReque
 	return s.gather(ctx, img, r.Now)
 }
 
-// addLosses puts what the coordinators lose first among the obstacles. The findings lack it while the source is down.
+// addLosses puts what the coordinators lose, and the gone topics, first among the obstacles. The findings lack it while the source is down.
 func addLosses(img *metadata.Image, r *reports) {
 	_, losses := hashRules(img, r, &Findings{})
 	var pruned []Trouble
+	var gone []string
 	for t, id := range eachShadow(img) {
 		if s := r.shadows[id]; t.Name == metadata.ShareStateTopic && s.Start > 0 && s.NeverCaughtUp {
 			pruned = append(pruned, Trouble{Topic: t.Name, Partition: id.Partition, What: "Its copy is not known to be complete, so share groups may have lost " +
 				"their start offsets. Check these with `gregor kafka-share-groups --describe` before the consumers start."})
 		}
+	}
+	for _, t := range img.Topics() {
+		if img.IsShadow(t) && t.Gone {
+			gone = append(gone, t.Name)
+		}
+	}
+	if len(gone) > 0 {
+		losses = append(losses, Trouble{Partition: -1, What: "These topics were gone at the source, and lack the records and committed offsets of any later topic with their name: " + some(gone) + "."})
 	}
 	losses = append(losses, folded(pruned)...)
 	others := slices.DeleteFunc(slices.Clone(r.findings.Obstacles), func(t Trouble) bool { return slices.Contains(losses, t) })

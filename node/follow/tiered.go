@@ -5,6 +5,7 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/replication"
 )
 
 // Each cluster has its own bucket and its own local log starts. So a mirror topic can lose tiered records that its source still has.
@@ -31,7 +32,7 @@ func fitLocalRetention(ours *config.Values, settings map[string]string) {
 
 // endTiering returns the settings of a tiered mirror topic whose source is no longer tiered. Switching tiering off deletes the records that
 // are only in the bucket. So local retention stops first, and the topic stays tiered until the source has deleted these records too.
-func endTiering(img *metadata.Image, t *metadata.Topic, ofSource map[string]string, r *reports, f *Findings) map[string]string {
+func (d *duty) endTiering(img *metadata.Image, t *metadata.Topic, ofSource map[string]string, r *reports, f *Findings) map[string]string {
 	stays := t.Configs[localMsKey] != sameAsTotal || t.Configs[localBytesKey] != sameAsTotal
 	for n := range t.Followed() {
 		s, told := r.shadows[metadata.PartitionID{Topic: t.ID, Partition: n}]
@@ -48,6 +49,10 @@ func endTiering(img *metadata.Image, t *metadata.Topic, ofSource map[string]stri
 	} else {
 		settings[deleteOnDisableKey] = "true" // the source may have removed this key again
 	}
+	if stays && d.o.Config.Topic(ofSource).Compact { // a tiered topic cannot be compacted, and its retention would delete keys
+		maps.Copy(settings, d.cautiousSettings(t.Name))
+		f.obstacle(t.Name, "It is not compacted here while it stays tiered, and keeps all records. If this error stays, remove the link and add it again.")
+	}
 	return settings
 }
 
@@ -59,4 +64,12 @@ func findLostObjects(img *metadata.Image, f *Findings) {
 				"If `gregor tier check` confirms that, put the objects back, or remove the link and add it again."})
 		}
 	}
+}
+
+// logStart is the log start that consumers see. The shadow reports that of its disk.
+func logStart(img *metadata.Image, s replication.Shadow) int64 {
+	if key := img.Tier(s.Topic, s.Partition); key.IsTiered() {
+		return key.Start
+	}
+	return s.Start
 }

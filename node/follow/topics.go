@@ -23,6 +23,7 @@ func (d *duty) syncTopics(ctx context.Context, link *metadata.Link, in *inspecti
 		f.obstacle("", "%v", err)
 	}
 	d.send(ctx, link, d.endedTopics(ctx, in.view, f), f) // first: one may be in the way of its successor
+	d.noteEpochs(ctx, link, in.view, f)
 	img := d.o.Cluster.Image()
 	findLostObjects(img, f)
 	gathered := sync.OnceValue(func() *reports { return d.gather(ctx, img, link.Groups == metadata.GroupsByLog) })
@@ -38,18 +39,20 @@ func (d *duty) syncTopics(ctx context.Context, link *metadata.Link, in *inspecti
 		d.findHiddenByOffsets(ctx, link, in, r)
 	}
 	var changed []metadata.SourceTopic
+	current := map[string]bool{}
 	for _, t := range in.topics {
 		here := img.TopicByID(t.ID)
 		want := d.wanted(t, here, in, f)
 		want.Unsigned = unsigned[t.Name]
 		if img.IsShadow(here) && here.Configs[tieredKey] == "true" && want.Configs[tieredKey] != "true" && d.o.Config.AllowsTieredTopics() {
-			want.Configs = endTiering(img, here, want.Configs, gathered(), f)
+			want.Configs = d.endTiering(img, here, want.Configs, gathered(), f)
 		}
-		if !img.IsShadow(here) || differs(here, want) {
+		if current[t.Name] = img.IsShadow(here) && !differs(here, want); !current[t.Name] {
 			changed = append(changed, want)
 		}
 	}
 	d.send(ctx, link, changed, f)
+	d.verifyRestored(ctx, link, in.view, current, f)
 	d.raise(ctx, closeEpochs(d.o.Cluster.Image(), link, in.view))
 }
 

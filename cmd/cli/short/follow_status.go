@@ -125,7 +125,11 @@ func printStatus(out io.Writer, all []follow.Status, withTopics bool) error {
 			fmt.Fprintln(w, "clients of the source that connect here are sent back to their bootstrap address")
 		}
 		if s.Strays > 0 {
-			fmt.Fprintf(w, "the source got %s after the cutover: gregor follow strays %s\n", counted(s.Strays, "record"), plain(s.Name))
+			count := counted(s.Strays, "record")
+			if s.MoreStrays {
+				count = "at least " + count
+			}
+			fmt.Fprintf(w, "the source got %s after the cutover: gregor follow strays %s\n", count, plain(s.Name))
 		}
 		if s.StraysUnknown != "" {
 			fmt.Fprintln(w, "the number of strays is unknown:", plain(s.StraysUnknown))

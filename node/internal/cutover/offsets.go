@@ -147,15 +147,15 @@ func (c *Coordinators) movedShares(ctx context.Context, shard int32, g follow.Gr
 type lowerQuestion struct {
 	linkAt
 	Groups, Shares []int32
-	Ends           shadowEnds
+	Starts, Ends   shadowEnds
 }
 
-// lowerOffsets has all coordinators lower what lies beyond the ends, and counts that.
-func (c *Coordinators) lowerOffsets(ctx context.Context, img *metadata.Image, ends shadowEnds) (lowered int, _ error) {
+// lowerOffsets has all coordinators lower what lies beyond the ends, and counts that. They also raise what lies below the starts.
+func (c *Coordinators) lowerOffsets(ctx context.Context, img *metadata.Image, starts, ends shadowEnds) (lowered int, _ error) {
 	groups, shares := reconcile.ShardsByLeader(img.Topic(metadata.OffsetsTopic)), reconcile.ShardsByLeader(img.Topic(metadata.ShareStateTopic))
 	questions := map[int32]lowerQuestion{}
 	for _, id := range slices.AppendSeq(slices.Collect(maps.Keys(groups)), maps.Keys(shares)) {
-		questions[id] = lowerQuestion{linkIn(img), groups[id], shares[id], ends}
+		questions[id] = lowerQuestion{linkIn(img), groups[id], shares[id], starts, ends}
 	}
 	counts, err := lowerOffsetsCall.AskEach(ctx, c.Calls, questions)
 	for _, count := range counts {
@@ -171,7 +171,7 @@ func (c *Coordinators) lowerOffsetsHere(ctx context.Context, q lowerQuestion) (l
 	}
 	groups, groupErr := changeShards(ctx, c, q.linkAt, c.Groups, q.Groups, func(int32) runtime.Handler[*group.Shard] {
 		return func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-			return s.SettleOffsets(now, t, q.Ends)
+			return s.SettleOffsetsWithin(now, t, q.Starts, q.Ends)
 		}
 	})
 	endOf := func(k share.Key) (int64, bool) {

@@ -31,6 +31,14 @@ func endsOf(img *metadata.Image, cuts []metadata.Cut) shadowEnds {
 	return ends
 }
 
+func startsOf(img *metadata.Image, cuts []metadata.Cut) shadowEnds {
+	starts := make([]metadata.Cut, len(cuts))
+	for i, c := range cuts {
+		starts[i] = metadata.Cut{PartitionID: c.PartitionID, Offset: c.Start}
+	}
+	return endsOf(img, starts)
+}
+
 // Settle implements follow.Coordinators.
 func (c *Coordinators) Settle(ctx context.Context, cuts []metadata.Cut) (aborted, lowered int, err error) {
 	img := c.Controller.Image()
@@ -51,7 +59,7 @@ func (c *Coordinators) Settle(ctx context.Context, cuts []metadata.Cut) (aborted
 		}
 	}
 	if l := img.Link(); l.HoldsGroups() && l.Switch.Now { // after an exact cut the offsets are as good as at the source
-		if lowered, err = c.lowerOffsets(ctx, img, endsOf(img, cuts)); err != nil {
+		if lowered, err = c.lowerOffsets(ctx, img, startsOf(img, cuts), endsOf(img, cuts)); err != nil {
 			return aborted, lowered, fmt.Errorf("lowering offsets: %w", err)
 		}
 	}

@@ -32,10 +32,10 @@ func collect(ch chan<- prometheus.Metric, link *metadata.Link, f follow.Figures,
 	gauge("paused", "1 while the link is paused.", service.OneIf(link.Paused))
 	gauge("source_lost_data", "1 while the link has paused itself because the source has lost data.", service.OneIf(link.SourceLoss != ""))
 
-	gauge("lag_seconds", "Longest time since a mirror partition led by this broker was caught up with the source.", f.SecondsBehind)
-	gauge("lag_records", "Records that the source is known to have and that the mirror topics led by this broker lack.", float64(f.RecordsBehind))
+	gauge("lag_seconds", "Longest time since a mirror partition led by this broker was caught up with the source, or since this broker became its leader.", f.SecondsBehind)
+	gauge("lag_records", "Records that the source is known to have and that the mirror topics led by this broker lack. One broker adds the topics that have no mirror.", float64(f.RecordsBehind))
 	gauge("troubles", "Errors and warnings of the link that this broker knows of. gregor follow status lists them.", float64(f.Troubles))
-	gauge("stray_records", "Late writes: records that the source received after the cutover. One broker counts them, and the others report 0.", float64(f.Strays))
+	gauge("stray_records", "Late writes: records that the source received after the cutover. One broker counts them up to about 1,000, and the others report 0.", float64(f.Strays))
 
 	counter("bytes_total", "Bytes of records that this broker has copied from the source.", s.Bytes)
 	counter("errors_total", "Failures of this broker's fetches from the source.", s.Errors)

@@ -1,0 +1,111 @@
+package follow
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/gregor-broker/gregor/broker/source"
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// A fetch compares only the ends of two logs, but a restore of the source also brings back records that were deleted or compacted. So a
+// mirror topic stops the cutover from a restore on, until it is verified (rule F6 of docs/guarantees.md). Nothing is copied again unasked:
+// most restores lower log starts only until retention runs, and a new copy would leave the standby without records for that time.
+// Log starts are not compared without a restore, because they also go back when the source's leader changes.
+
+// epochDrift is how far elections may raise an epoch of the source before it is stored again. They must never add up to a restore.
+const epochDrift = 1000
+
+const lostPartitions = "It has partitions that the restore of the source has lost, so their records may differ from the source's. " +
+	"To copy the topic again, remove the link and add it again."
+
+// noteEpochs stores the source's leader epochs. A restore that it finds is one that the operator has accepted.
+func (d *duty) noteEpochs(ctx context.Context, link *metadata.Link, view *source.View, f *Findings) {
+	img := d.o.Cluster.Image()
+	var changed []metadata.SourceTopic
+	for _, t := range img.Topics() {
+		if there := view.ByID[t.ID]; there != nil && img.IsShadow(t) {
+			if next, differs := nextHistory(t, there); differs {
+				changed = append(changed, withHistory(t, next))
+			}
+		}
+	}
+	d.send(ctx, link, changed, f)
+}
+
+func nextHistory(t *metadata.Topic, there *source.Topic) (next metadata.SourceHistory, differs bool) {
+	var epochs []int32
+	var restored int32
+	for n := range min(t.Followed(), int32(len(there.Partitions))) {
+		known, epoch := t.SourceEpoch(n), there.Partitions[n].LeaderEpoch
+		epochs, differs = append(epochs, epoch), differs || epoch-known >= epochDrift
+		if metadata.RestoredSince(known, epoch) {
+			restored++
+		}
+	}
+	if next = t.Source.Seeing(epochs); restored > 0 {
+		next.Unverified, next.LostPartitions = true, next.LostPartitions || restored < t.Followed()
+	}
+	return next, differs || len(next.Epochs) != len(t.Source.Epochs)
+}
+
+func withHistory(t *metadata.Topic, h metadata.SourceHistory) metadata.SourceTopic {
+	return metadata.SourceTopic{Name: t.Name, ID: t.ID, Configs: t.Configs, Unsigned: t.Unsigned, History: &h}
+}
+
+// verifyRestored clears metadata.SourceHistory.Unverified where nothing is missing. current are the topics that have the source's settings.
+func (d *duty) verifyRestored(ctx context.Context, link *metadata.Link, view *source.View, current map[string]bool, f *Findings) {
+	img := d.o.Cluster.Image()
+	due := func(name string) bool {
+		return current[name] && img.IsShadow(img.Topic(name)) && img.Topic(name).Source.Unverified
+	}
+	ids := partitionsOf(view, due)
+	if len(ids) == 0 {
+		return
+	}
+	r, ends := d.gather(ctx, img, false), d.source.Ends(ctx, ids)
+	var verified []metadata.SourceTopic
+	for _, there := range topicsOf(view, due) {
+		t := img.Topic(there.Name)
+		if why := d.whyUnverified(img, t, r, ends); why != "" {
+			f.trouble(t.Name, "%s", why)
+			continue
+		}
+		next := t.Source
+		next.Unverified = false
+		verified = append(verified, withHistory(t, next))
+	}
+	d.send(ctx, link, verified, f)
+}
+
+func (d *duty) whyUnverified(img *metadata.Image, t *metadata.Topic, r *reports, ends map[metadata.PartitionID]source.End) string {
+	compacts := d.o.Config.Topic(t.Configs).Compact
+	for n := range t.Followed() {
+		id := metadata.PartitionID{Topic: t.ID, Partition: n}
+		s, told := r.shadows[id]
+		start := logStart(img, s)
+		switch there, asked := ends[id]; {
+		case !told || !asked || there.Err != nil:
+			return fmt.Sprintf("Partition %d could not be compared with the source yet.", n)
+		case start > there.Start:
+			return fmt.Sprintf("Partition %d starts at offset %d here and at %d at the source.", n, start, there.Start)
+		case !compacts && s.CleanedBelow > start:
+			return fmt.Sprintf("Partition %d was compacted here, and the source's topic is not compacted.", n)
+		}
+	}
+	return ""
+}
+
+// reportRestored needs only the metadata, so that a failover prints these obstacles too.
+func (f *Findings) reportRestored(img *metadata.Image) {
+	for _, t := range img.Topics() {
+		switch {
+		case !img.IsShadow(t) || t.Gone:
+		case t.Source.LostPartitions:
+			f.obstacle(t.Name, "%s", lostPartitions)
+		case t.Source.Unverified:
+			f.obstacle(t.Name, "It may lack records that the restore of the source has brought back. "+
+				"If this error stays after the source's retention has run, remove the link and add it again.")
+		}
+	}
+}

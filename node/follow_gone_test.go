@@ -1,0 +1,73 @@
+package node
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/follow"
+)
+
+func TestGoneMirrorStaysProtected(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f := newFollowing(t, openByDefault...)
+		f.here = inMemory(t, openByDefault...)
+		f.create(f.source, "sales", nil)
+		f.create(f.source, "salaries", nil)
+		acl := allowing("User:ANONYMOUS", kadm.OpAll).Topics("sal").ResourcePatternType(kadm.ACLPatternPrefixed)
+		f.addACLs(f.source, acl)
+		f.add(follow.AddRequest{})
+		f.reaches("salaries", 0)
+		_, err := f.admin(f.source).DeleteTopic(f.ctx, "salaries")
+		f.must(err)
+		_, err = f.admin(f.source).DeleteACLs(f.ctx, acl)
+		f.must(err)
+		time.Sleep(20 * time.Second) // several looks
+		if left := f.here.controller.Image().ACLs().All(); len(left) != 1 || left[0].Name != "salaries" || left[0].Pattern != metadata.ACLPatternLiteral {
+			t.Fatalf("the ACLs are %v", left)
+		}
+		_, err = f.admin(f.here).DeleteTopic(f.ctx, "salaries")
+		f.must(err)
+		f.until("no ACL is left", func(*follow.Status) bool { return len(f.here.controller.Image().ACLs().All()) == 0 })
+	})
+}
+
+func TestFailoverRaisesOffsetsToTheLogStart(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f := newFollowing(t)
+		f.create(f.source, "orders", nil)
+		f.write(f.source, "orders", "a", "b", "c")
+		f.commit(f.source, "app", "orders", 1)
+		f.add(follow.AddRequest{Groups: metadata.GroupsByOffsets})
+		time.Sleep(10 * time.Second) // the offsets are copied
+		f.deleteAtSource("orders", 2)
+		f.switchNow(0, 0)
+		if at := f.committedAt("app", "orders"); at != 2 {
+			t.Fatalf("the group is at %d", at)
+		}
+	})
+}
+
+func TestTopicThatIsNotCopiedStaysVisible(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f := newFollowing(t)
+		f.create(f.source, "orders", nil)
+		f.add(follow.AddRequest{})
+		f.reaches("orders", 0)
+		_, err := f.admin(f.source).DeleteTopic(f.ctx, "orders")
+		f.must(err)
+		f.create(f.source, "orders", nil)
+		f.write(f.source, "orders", "a", "b")
+		f.until("lag", func(st *follow.Status) bool { return st.RecordsBehind == 2 && st.SecondsBehind >= 10 })
+		stopNode(t, f.source)
+		f.troubled("", "does not respond")
+		if lag := f.here.Follow().Figures().Lag; lag.RecordsBehind != 2 {
+			t.Errorf("the metrics have %+v", lag)
+		}
+		if r := f.switchOver(follow.SwitchRequest{Now: true}); !mentions(r.Warnings, "created again") || !mentions(r.Warnings, "gone at the source") {
+			t.Fatalf("%+v", r)
+		}
+	})
+}

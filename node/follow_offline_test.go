@@ -1,0 +1,79 @@
+package node
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/follow"
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// withStandbyOfTwo follows a topic "orders" with two partitions, and stops broker 2 of the standby.
+func withStandbyOfTwo(t *testing.T, lines ...string) (*following, *testCluster) {
+	f, c := newFollowing(t), newCluster(t, 1, lines...)
+	c.start(bothRoles, 1)
+	c.start("broker", 2)
+	c.await(1, "all serve", serving(2))
+	f.here = c.nodes[1]
+	_, err := f.admin(f.source).CreateTopic(f.ctx, 2, 1, nil, "orders")
+	f.must(err)
+	f.write(f.source, "orders", "a")
+	f.add(follow.AddRequest{Groups: metadata.GroupsNone})
+	f.until("the topic", func(st *follow.Status) bool { return st.Partitions == 2 })
+	f.reads("orders", "a")
+	c.stop(2)
+	return f, c
+}
+
+// pauseAsAdvised wants a failover to fail with some advice, and a change to be accepted only once the link is paused.
+func (f *following) pauseAsAdvised(advice string, change func() error) {
+	f.t.Helper()
+	if r := f.switchOver(follow.SwitchRequest{Now: true, PatienceMs: 2000}); r.Switched || !strings.Contains(r.Refusal, advice) {
+		f.t.Fatalf("want %q: %+v", advice, r)
+	}
+	if err := change(); !errors.Is(err, kerr.PolicyViolation) {
+		f.t.Fatalf("before the pause: %v", err)
+	}
+	f.must(f.here.Follow().Change(f.ctx, "old", follow.Change{Paused: new(true)}))
+	f.must(change())
+}
+
+func TestFailoverBelowMinISR(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f, _ := withStandbyOfTwo(t, "default.replication.factor=2", "min.insync.replicas=2")
+		f.pauseAsAdvised("lower min.insync.replicas", func() error { return f.configure(f.here, "orders", "min.insync.replicas=1") })
+		_, deleted := f.admin(f.here).DeleteTopic(f.ctx, "orders")
+		if changed := f.configure(f.here, "orders", "retention.ms=1"); !errors.Is(changed, kerr.PolicyViolation) || !errors.Is(deleted, kerr.PolicyViolation) {
+			t.Fatalf("other changes: %v, %v", changed, deleted)
+		}
+		f.switchNow(0, 0)
+		f.reads("orders", "a")
+	})
+}
+
+func TestMirrorWithALostDiskCanBeDeleted(t *testing.T) {
+	for name, next := range map[string]func(*following){
+		"failover": func(f *following) { f.switchNow(0, 0) },
+		"new copy": func(f *following) {
+			f.resume()
+			f.mustSwitch()
+			f.reads("orders", "a")
+		},
+	} {
+		runSimulated(t, name, func(t *testing.T) {
+			f, c := withStandbyOfTwo(t)
+			c.files = map[int32]vfs.FS{2: vfs.NewMem()}
+			c.start("broker", 2)
+			f.troubled("orders", "unclean election")
+			f.pauseAsAdvised("delete the topic", func() error {
+				_, err := f.admin(f.here).DeleteTopic(f.ctx, "orders")
+				return err
+			})
+			next(f)
+		})
+	}
+}

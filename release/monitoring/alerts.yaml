@@ -187,6 +187,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is more than five minutes behind the source"
           description: "This is normal while the first copy is made. Otherwise gregor follow status says why."
+      - alert: KafkaLinkPaused
+        expr: gregor_follow_paused == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The link on {{ $labels.instance }} has been paused for an hour"
+          description: "A paused link copies nothing. Read gregor follow status, and then run gregor follow resume."
       - alert: KafkaLinkInTrouble
         expr: gregor_follow_troubles > 0
         for: 10m

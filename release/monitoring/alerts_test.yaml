@@ -188,8 +188,17 @@ tests:
       - series: gregor_follow_lag_seconds{instance="a:9644"}
         values: 0+60x60
       - series: gregor_follow_paused{instance="a:9644"}
-        values: 0x30 1x30
+        values: 0x30 1x70
     alert_rule_test:
+      - eval_time: 80m
+        alertname: KafkaLinkPaused
+      - eval_time: 95m
+        alertname: KafkaLinkPaused
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a:9644"}
+            exp_annotations:
+              summary: The link on a:9644 has been paused for an hour
+              description: A paused link copies nothing. Read gregor follow status, and then run gregor follow resume.
       - eval_time: 20m
         alertname: KafkaLinkFallsBehind
         exp_alerts:

@@ -26,7 +26,7 @@ func restoreUnderLoad(c *cluster, interval time.Duration) {
 	c.addUserAndSchema(orders)
 	shop.writeOrders(200)
 	shop.awaitOrdersInBucket()
-	streams, worker := shop.startStreams(), source.startWorker()
+	streams, worker := shop.startStreams(keepChangelogs), source.startWorker()
 	source.addConnector()
 	c.awaitOutput(linesTopic, time.Time{})
 	c.awaitOutput("shop-windows", time.Time{})
@@ -56,7 +56,7 @@ func restoreUnderLoad(c *cluster, interval time.Duration) {
 	c.checkUserAndSchema(orders, linesTopic)
 	shop.awaitOrdersInBucket()
 	must(t, os.RemoveAll(shop.state)) // as the page says
-	shop.startStreams()
+	shop.startStreams(keepChangelogs)
 	source.startWorker()
 	shop.writeOrders(1000)
 
@@ -95,7 +95,7 @@ func TestStateDirectory(t *testing.T) {
 		t.Run(state, func(t *testing.T) {
 			c := startCluster(t, pageBucket, "remote.backup.interval.ms=3000")
 			shop := openShop(c)
-			streams := shop.startStreams()
+			streams := shop.startStreams(keepChangelogs)
 			shop.writeOrders(400)
 			shop.outputs()
 			c.awaitBackup("shop-windows", 400)
@@ -109,7 +109,7 @@ func TestStateDirectory(t *testing.T) {
 			if state == "deleted" {
 				must(t, os.RemoveAll(shop.state))
 			}
-			shop.startStreams()
+			shop.startStreams(keepChangelogs)
 			shop.writeOrders(400)
 			err := checkCounts(shop.outputs())
 			t.Logf("RESULT: with the state directory %s, the differences are: %v", state, err)

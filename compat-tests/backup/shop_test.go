@@ -167,6 +167,9 @@ func (p process) end(signal syscall.Signal) {
 	<-p.Done()
 }
 
+// keepChangelogs lets a test judge each record of a changelog. A restore closes the active segment, which would then be compacted.
+const keepChangelogs = "topic.min.compaction.lag.ms=86400000"
+
 // startStreams starts the application, with further settings (key=value).
 func (s *shop) startStreams(settings ...string) process {
 	s.t.Helper()

@@ -24,7 +24,7 @@ func TestGoneMirrorStaysProtected(t *testing.T) {
 		f.must(err)
 		_, err = f.admin(f.source).DeleteACLs(f.ctx, acl)
 		f.must(err)
-		time.Sleep(20 * time.Second) // several looks
+		time.Sleep(20 * time.Second) // simulated time; the ACL must outlast several looks at the source
 		if left := f.here.controller.Image().ACLs().All(); len(left) != 1 || left[0].Name != "salaries" || left[0].Pattern != metadata.ACLPatternLiteral {
 			t.Fatalf("the ACLs are %v", left)
 		}
@@ -41,7 +41,10 @@ func TestFailoverRaisesOffsetsToTheLogStart(t *testing.T) {
 		f.write(f.source, "orders", "a", "b", "c")
 		f.commit(f.source, "app", "orders", 1)
 		f.add(follow.AddRequest{Groups: metadata.GroupsByOffsets})
-		time.Sleep(10 * time.Second) // the offsets are copied
+		f.until("the offset is copied", func(*follow.Status) bool {
+			offsets, err := f.admin(f.here).FetchOffsets(f.ctx, "app")
+			return err == nil && offsets["orders"][0].At == 1
+		})
 		f.deleteAtSource("orders", 2)
 		f.switchNow(0, 0)
 		if at := f.committedAt("app", "orders"); at != 2 {

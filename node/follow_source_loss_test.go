@@ -162,7 +162,7 @@ func TestNoCutoverWithoutWhatARestoreBringsBack(t *testing.T) {
 			f.pausesFor("was restored")
 			f.resume()
 			f.troubled("orders", "add it again")
-			time.Sleep(10 * time.Second) // the link looks again
+			time.Sleep(10 * time.Second) // simulated time; the error must outlast further looks at the source
 			f.switchExpires("add it again")
 			f.must(f.here.Follow().Remove(f.ctx, "old", false))
 			f.add(follow.AddRequest{})

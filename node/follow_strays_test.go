@@ -2,7 +2,6 @@ package node
 
 import (
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -66,7 +65,12 @@ func TestSplitTransactionInTheBucket(t *testing.T) {
 		f.switchNow(1, 0)
 		f.must(p.ProduceSync(f.ctx, &kgo.Record{Topic: "t", Value: []byte("credit")}).FirstErr())
 		f.must(p.EndTransaction(f.ctx, kgo.TryCommit))
-		time.Sleep(time.Second) // the marker comes after the response
+		f.until("the source has the marker", func(*follow.Status) bool {
+			there, err := f.source.partitions.Partition("t", 0)
+			f.must(err)
+			at := there.Snapshot()
+			return at.LastStable == at.LogEnd
+		})
 		f.write(f.here, "t", "own")
 		f.until("tiered", func(*follow.Status) bool { return f.offsets("t").LocalStart == 5 })
 		f.writesStrays("", 2, 0)

@@ -58,6 +58,9 @@ func (c *conn) handle(frame []byte) error {
 	} else if c.pipeline.Drain(); c.pipeline.accepts(key) {
 		r.BucketPipeline = &c.pipeline
 	}
+	if c.mustAskElsewhere(key) {
+		return errRefresh
+	}
 	if notices := c.s.notices.Load(); notices != c.noticed {
 		if err := c.heed(notices, api, body); err != nil {
 			return err

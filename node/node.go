@@ -357,7 +357,7 @@ func (n *Node) serve(ctx context.Context, o Options) error {
 	n.handler = h
 	n.routeAdminCalls(o.Config)
 	serving := serverOptions(&o, h, n.log, metrics)
-	serving.Secured = n.security.listeners
+	serving.Secured, serving.Alone = n.security.listeners, n.alone.Load
 	if n.server, err = broker.New(serving); err != nil {
 		return err
 	}

@@ -19,6 +19,8 @@ import (
 // leads nothing and is in sync with nothing that lay in the failed one, and stays
 // in sync with, and in the end leads alone, what lies in the other. With a new
 // disk in its place it gets everything again.
+//
+// In gregor a full directory does not fail: its replicas give up their leaderships and stay online.
 func TestLogDirFailure(t *testing.T) {
 	long(t)
 	if os.Geteuid() != 0 {
@@ -74,21 +76,25 @@ func failDir(t *testing.T, name, client, role string, bounce bool) {
 		fill(t, disk)
 	}
 	isBad := func(p partition) bool { return slices.Contains(bad, p.Partition) }
+	fails := bounce || name == "kafka"
 	c.awaitTopic(topic, fmt.Sprintf("without %d where it lost its log (%v)", victim, bad), func(p partition) bool {
+		if isBad(p) && !fails {
+			return p.Leader > 0 && p.Leader != victim && len(p.OfflineReplicas) == 0
+		}
 		if isBad(p) {
 			return p.Leader > 0 && p.Leader != victim && !slices.Contains(p.ISR, victim) && len(p.ISR) == 2 && slices.Contains(p.OfflineReplicas, victim)
 		}
 		return len(p.ISR) == 3 && p.Leader > 0
 	})
 	l.more(20)
-	c.await("the directory described as failed", func(ctx context.Context) (bool, error) {
+	c.await(fmt.Sprint("the directory described as failed: ", fails), func(ctx context.Context) (bool, error) {
 		dirs, err := c.dirs(ctx, victim)
 		if err != nil {
 			return false, err
 		}
 		// Kafka leaves out a directory that it did not have when it started.
 		failed, there := dirs[disk]
-		return !there || failed.Err != nil, nil
+		return fails == (!there || failed.Err != nil), nil
 	})
 	select {
 	case <-c.node(victim).Exited():

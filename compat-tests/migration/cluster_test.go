@@ -78,7 +78,7 @@ func TestClusters(t *testing.T) {
 			same(t, "Kafka's files after gregor", files, contentsOf(t, dirs...))
 
 			must(t, harness.StartAll(nodes))
-			same(t, "Kafka again", before, take(t, harness.KafkaVersion, addr))
+			same(t, "Kafka again", before, running.settled(take(t, harness.KafkaVersion, addr)))
 		})
 	}
 }

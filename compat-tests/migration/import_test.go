@@ -131,6 +131,6 @@ func TestSingleNode(t *testing.T) {
 		same(t, "Kafka's files after gregor", files, contentsOf(t, s.logs...))
 
 		must(t, kafka.Start())
-		same(t, "Kafka again", before, take(t, release, s.addr))
+		same(t, "Kafka again", before, running.settled(take(t, release, s.addr)))
 	})
 }

@@ -3,6 +3,7 @@ package migration
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"testing"
 	"time"
 
@@ -55,6 +56,17 @@ func (r *running) await(group string, m *kgo.Client) {
 			r.t.Fatalf("%s gets no records: %v, %v", group, err, fetches.Err())
 		}
 	}
+}
+
+// settled counts the running groups as stable in the result of take. Their members may rejoin at any time after Kafka has returned to its old state.
+func (r *running) settled(lines []string) []string {
+	for group := range r.members {
+		state := regexp.MustCompile("^(group " + group + ": )(PreparingRebalance|CompletingRebalance|Assigning|Reconciling) ")
+		for i, line := range lines {
+			lines[i] = state.ReplaceAllString(line, "${1}Stable ")
+		}
+	}
+	return lines
 }
 
 // goOn has every client do again what it did.

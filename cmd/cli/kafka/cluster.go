@@ -28,6 +28,10 @@ var clusterTool = tool{
 	commands: []command{
 		{name: "cluster-id", about: "Print the id of the cluster.", options: connection, one: oneServer},
 		{name: "unregister", about: "Unregister a broker.", one: oneServer, options: append(slices.Clip(connection), option{name: "id", short: "i", value: "id", required: true, about: "The broker's id."})},
+		{
+			name: "unregister-controller", about: "Unregister a controller.", one: oneServer,
+			options: append(slices.Clip(connection), option{name: "id", short: "i", value: "id", required: true, about: "The controller's id."}),
+		},
 		{name: "list-endpoints", about: "List the nodes.", one: oneServer, options: append(slices.Clip(connection), option{name: "include-fenced-brokers", about: "Those that are fenced, too."})},
 		{name: "api-versions", about: "Print which versions of the APIs the nodes serve.", options: connection, one: oneServer},
 	},
@@ -53,6 +57,8 @@ func runCluster(ctx context.Context, c *call) error {
 		return printAPIVersions(ctx, c, admin)
 	case "unregister":
 		return unregister(ctx, c, admin)
+	case "unregister-controller":
+		return unregisterController(ctx, c, admin)
 	}
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers, req.EndpointType = c.command != "cluster-id" && c.has("include-fenced-brokers"), 1
@@ -118,5 +124,17 @@ func unregister(ctx context.Context, c *call, admin *cli.Admin) error {
 		return executionFailed(err)
 	}
 	fmt.Fprintf(c.Out, "Broker %d is no longer registered.\n", id)
+	return nil
+}
+
+func unregisterController(ctx context.Context, c *call, admin *cli.Admin) error {
+	id, err := c.number("id", 32)
+	if err != nil {
+		return err
+	}
+	if err := requestUnregistration(ctx, c, admin, int32(id)); err != nil {
+		return executionFailed(err)
+	}
+	fmt.Fprintf(c.Out, "Controller %d is no longer registered.\n", id)
 	return nil
 }

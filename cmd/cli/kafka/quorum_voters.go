@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -197,18 +198,28 @@ func voterOfOptions(c *call) (*kmsg.RemoveRaftVoterRequest, error) {
 	return req, nil
 }
 
+// unregisterVoter follows the removal of a voter. The removed node stops, possibly while it handles this request, so the
+// request is repeated once, and a registration that is already gone is no error.
 func unregisterVoter(ctx context.Context, c *call, admin *cli.Admin, id int32) error {
-	req := kmsg.NewPtrUnregisterControllerRequest()
-	req.ControllerID = id
-	resp, err := req.RequestWith(ctx, c.controlPlane(admin))
-	if err == nil {
-		err = cli.Refusal(resp.ErrorCode, resp.ErrorMessage)
-	}
+	err := requestUnregistration(ctx, c, admin, id)
 	if err != nil {
+		err = requestUnregistration(ctx, c, admin, id)
+	}
+	if err != nil && !errors.Is(err, kerr.ControllerIDNotRegistered) {
 		return stillRegistered("unregister controller", id, err)
 	}
 	fmt.Fprintln(c.Out, "Unregistered KRaft controller", id)
 	return nil
+}
+
+func requestUnregistration(ctx context.Context, c *call, admin *cli.Admin, id int32) error {
+	req := kmsg.NewPtrUnregisterControllerRequest()
+	req.ControllerID = id
+	resp, err := req.RequestWith(ctx, c.controlPlane(admin))
+	if err != nil {
+		return err
+	}
+	return cli.Refusal(resp.ErrorCode, resp.ErrorMessage)
 }
 
 func stillRegistered(failed string, id int32, err error) error {

@@ -55,4 +55,9 @@ func TestBootstrapController(t *testing.T) {
 	if code != 0 || !strings.Contains(out.String(), n.ClusterID()) {
 		t.Errorf("status %d\n%s", code, &out)
 	}
+	out.Reset()
+	code = kafka.Run(t.Context(), &cli.Session{Out: &out, Err: &out}, "kafka-cluster", []string{"unregister-controller", "-C", address, "--id", "77"})
+	if code != 1 || !strings.Contains(out.String(), "Controller ID 77 is not currently registered.") {
+		t.Errorf("unregister-controller: status %d\n%s", code, &out)
+	}
 }

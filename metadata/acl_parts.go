@@ -102,17 +102,18 @@ func (e *editor) delACLs(key string) {
 }
 
 // aclWrites returns the changes that give a resource the entries next, one for each part that
-// differs. next has only more entries than the parts, or only fewer.
+// differs.
 func aclWrites(r ACLResource, parts map[int]aclPart, next []ACLEntry, rewriteLimit int) (changes []Change) {
 	placed := placeACLs(parts, next, aclPartBytes-len(aclKey(r, 0)), rewriteLimit)
 	for _, n := range slices.Sorted(maps.Keys(placed)) {
-		if len(placed[n]) == len(parts[n].entries) {
+		slices.SortFunc(placed[n], ACLEntry.compare)
+		if slices.EqualFunc(placed[n], parts[n].entries, func(a ACLEntry, b aclEntry) bool { return a == b.ACLEntry }) {
 			continue
 		}
 		op := Op{Kind: OpDelete, Key: aclKey(r, n)}
 		if len(placed[n]) > 0 {
 			record := aclRecord{V: 1}
-			for _, e := range slices.SortedFunc(slices.Values(placed[n]), ACLEntry.compare) {
+			for _, e := range placed[n] {
 				record.Entries = append(record.Entries, aclEntryRecord(e))
 			}
 			op.Kind, op.Value = OpPut, encode(record)

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
@@ -103,16 +104,16 @@ func (s *accessSync) acls(source []ACL) []Plan {
 	for _, a := range source {
 		missing[a] = true
 	}
+	var removed []ACL
 	for _, a := range s.img.acls.All() {
 		if s.cameFromSource(a) && source != nil && !missing[a] {
-			entries := change.of(a.ACLResource)
-			n, _ := slices.BinarySearchFunc(*entries, a.ACLEntry, ACLEntry.compare)
-			*entries = slices.Delete(*entries, n, n+1)
-			change.count++
+			removed = append(removed, a)
 		}
 		delete(missing, a)
 	}
-	for _, a := range slices.SortedFunc(maps.Keys(missing), ACL.Compare) {
+	// Resources are written one at a time, in the order of their first change. A new DENY may replace what else protects a topic.
+	denyFirst := func(a, b ACL) int { return cmp.Or(cmp.Compare(a.Permission, b.Permission), a.Compare(b)) }
+	for _, a := range slices.SortedFunc(maps.Keys(missing), denyFirst) {
 		if err, message := aclProblem(s.img, a); err != nil {
 			s.refuse(err, fmt.Sprintf("An ACL of %s for %s: %s", a.Principal, a.Name, message))
 			continue
@@ -121,6 +122,12 @@ func (s *accessSync) acls(source []ACL) []Plan {
 		n, _ := slices.BinarySearchFunc(*entries, a.ACLEntry, ACLEntry.compare)
 		*entries = slices.Insert(*entries, n, a.ACLEntry)
 		s.copied[digestOf(a)] = true
+		change.count++
+	}
+	for _, a := range removed {
+		entries := change.of(a.ACLResource)
+		n, _ := slices.BinarySearchFunc(*entries, a.ACLEntry, ACLEntry.compare)
+		*entries = slices.Delete(*entries, n, n+1)
 		change.count++
 	}
 	return change.plans()

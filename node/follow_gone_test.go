@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -28,9 +29,53 @@ func TestGoneMirrorStaysProtected(t *testing.T) {
 		if left := f.here.controller.Image().ACLs().All(); len(left) != 1 || left[0].Name != "salaries" || left[0].Pattern != metadata.ACLPatternLiteral {
 			t.Fatalf("the ACLs are %v", left)
 		}
+		own := allowing("User:ANONYMOUS", kadm.OpDelete).Topics("salaries")
+		f.addACLs(f.here, own)
 		_, err = f.admin(f.here).DeleteTopic(f.ctx, "salaries")
 		f.must(err)
+		_, err = f.admin(f.here).DeleteACLs(f.ctx, own)
+		f.must(err)
 		f.until("no ACL is left", func(*follow.Status) bool { return len(f.here.controller.Image().ACLs().All()) == 0 })
+	})
+}
+
+func TestGoneMirrorIsClosedWhateverTheSourcesACLs(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f := newFollowing(t, openByDefault...)
+		f.here = inMemory(t, openByDefault...)
+		topics := []string{"open", "revoked", "reused"}
+		for _, topic := range topics {
+			f.create(f.source, topic, nil)
+		}
+		revoked := allowing("User:*", kadm.OpAll).Topics("revoked")
+		f.addACLs(f.source, revoked)
+		f.addACLs(f.here, allowing("User:alice", kadm.OpRead).Topics("revoked"))
+		f.create(f.source, "kept", nil)
+		f.add(follow.AddRequest{})
+		f.reaches("reused", 0)
+		_, err := f.admin(f.source).DeleteTopics(f.ctx, topics...)
+		f.must(err)
+		_, err = f.admin(f.source).DeleteACLs(f.ctx, revoked)
+		f.must(err)
+		f.create(f.source, "reused", nil)
+		f.addACLs(f.source, allowing("User:*", kadm.OpAll).Topics("reused"))
+		f.troubled("reused", "created again")
+		readable := func(want ...string) {
+			t.Helper()
+			for _, topic := range append(topics, "kept") {
+				a := f.here.controller.Image().ACLs().Decide(metadata.ACLQuestion{Principal: "User:eve", Operation: metadata.ACLRead, Type: metadata.ACLTopic, Name: topic})
+				if may := a.Allowed() || !a.Found; may != slices.Contains(want, topic) {
+					t.Errorf("eve may read %s: %v", topic, may)
+				}
+			}
+		}
+		readable("kept")
+		_, err = f.admin(f.here).DeleteTopic(f.ctx, "reused")
+		f.must(err)
+		if r := f.switchOver(follow.SwitchRequest{Wait: true}); !r.Switched || !mentions(r.Warnings, "open, revoked") {
+			t.Errorf("%+v", r)
+		}
+		readable("kept", "reused")
 	})
 }
 

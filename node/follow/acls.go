@@ -35,12 +35,10 @@ func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source
 	in.access.ACLs, left = aclsToCopy(in.acls, img.ACLs().Select(clusterAllows), s.opensByDefault())
 	part := Part{Name: "ACLs", Followed: true}
 	if !link.Deletes {
-		guards, err := s.guardsOfGoneTopics(ctx, img, from, in.access.ACLs)
-		if err != nil {
+		if err := closeGoneTopics(ctx, img, from, in); err != nil {
 			in.access.ACLs = nil
 			return part, fmt.Errorf("Copied ACLs may be out of date: the source does not say which topics it has deleted: %w", err)
 		}
-		in.access.ACLs = append(in.access.ACLs, guards...)
 	}
 	if !s.o.Authorizes {
 		part.Note = "stored but NOT enforced: this cluster has no authorizer.class.name"
@@ -54,50 +52,63 @@ func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source
 	return part, nil
 }
 
-// guardsOfGoneTopics returns the ACLs that stay although the source has removed them, because a mirror topic outlives its source's
-// topic, and would be open to more users without them. They are narrowed to that topic, so that the removal reaches all others.
-func (s *Service) guardsOfGoneTopics(ctx context.Context, img *metadata.Image, from *source.Source, ofSource []metadata.ACL) (kept []metadata.ACL, _ error) {
-	stays, covered := map[metadata.ACL]bool{}, map[metadata.ACLResource]bool{}
-	for _, a := range ofSource {
-		stays[a], covered[a.ACLResource] = true, true
+// denyReading closes a mirror topic that is gone at the source. The source's ACLs no longer say who may read its records, because they may
+// be removed before or after the topic, or be meant for a later topic with that name. It leaves DELETE to the other ACLs.
+var denyReading = metadata.ACLEntry{Principal: "User:*", Host: "*", Operation: metadata.ACLRead, Permission: metadata.ACLDeny}
+
+// closeGoneTopics adds denyReading for each gone mirror topic to the ACLs that are copied.
+func closeGoneTopics(ctx context.Context, img *metadata.Image, from *source.Source, in *inspection) error {
+	deny := func(t *metadata.Topic) {
+		in.closed = append(in.closed, t)
+		in.access.ACLs = append(in.access.ACLs, metadata.ACL{ACLResource: topicResource(metadata.ACLPatternLiteral, t.Name), ACLEntry: denyReading})
 	}
-	removed := map[metadata.ACLResource][]metadata.ACLEntry{}
-	for _, a := range img.ACLs().All() {
-		if a.Type == metadata.ACLTopic && !stays[a] && img.IsCopiedACL(a) {
-			removed[a.ACLResource] = append(removed[a.ACLResource], a.ACLEntry)
-		}
-	}
-	if len(removed) == 0 {
-		return nil, nil
-	}
-	// The source is asked again about the topics that it still showed, because it may have deleted one just before it listed the ACLs.
-	ifDeleted, view := map[metadata.ID][]metadata.ACL{}, from.View()
+	var shown, doubtful []metadata.ID
 	for _, t := range img.Topics() {
-		switch guards := guardsOf(t.Name, removed, s.opensByDefault() && !hasACL(covered, t.Name)); {
-		case !img.IsShadow(t) || len(guards) == 0:
-		case view.ByID[t.ID] == nil:
-			kept = append(kept, guards...)
+		switch {
+		case !img.IsShadow(t) || t.Internal:
+		case in.view.ByID[t.ID] != nil:
+			shown = append(shown, t.ID)
+		case t.Gone:
+			deny(t)
 		default:
-			ifDeleted[t.ID] = guards
+			doubtful = append(doubtful, t.ID)
 		}
 	}
-	deleted, err := from.Deleted(ctx, slices.Collect(maps.Keys(ifDeleted)))
-	for _, id := range deleted {
-		kept = append(kept, ifDeleted[id]...)
+	// Before any ACL changes, the source is asked again, because it may have deleted a topic just before it listed the ACLs.
+	if len(shown) > 0 {
+		if _, changes := metadata.SyncAccess(img, img.Link().ID, metadata.SourceAccess{ACLs: in.access.ACLs}); len(changes) > 0 {
+			doubtful = append(doubtful, shown...)
+		}
 	}
-	return kept, err
+	deleted, err := from.Deleted(ctx, doubtful)
+	for _, id := range deleted {
+		deny(img.TopicByID(id))
+	}
+	return err
 }
 
-// guardsOf narrows the removed DENY entries to a topic, and the ALLOW entries too if the topic would otherwise be open to all users.
-func guardsOf(topic string, removed map[metadata.ACLResource][]metadata.ACLEntry, wouldOpen bool) (guards []metadata.ACL) {
-	for _, r := range resourcesOf(topic) {
-		for _, e := range removed[r] {
-			if wouldOpen || e.Permission == metadata.ACLDeny {
-				guards = append(guards, metadata.ACL{ACLResource: topicResource(metadata.ACLPatternLiteral, topic), ACLEntry: e})
-			}
+// checkClosed holds a cutover up for one more look if a closed topic was deleted here meanwhile. Its successor would stay closed.
+func (in *inspection) checkClosed(img *metadata.Image) {
+	for _, t := range in.closed {
+		if now := img.TopicByID(t.ID); now == nil || !now.Gone {
+			in.obstacle("The ACLs of %s are not up to date yet.", t.Name)
 		}
 	}
-	return guards
+}
+
+// closedWarnings names the topics that stay closed after a cutover.
+func closedWarnings(img *metadata.Image) []string {
+	var names []string
+	for _, a := range img.ACLs().All() {
+		if a.ACLEntry == denyReading && a.ACLResource == topicResource(metadata.ACLPatternLiteral, a.Name) && img.IsCopiedACL(a) {
+			names = append(names, a.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{"Only super users can read these topics, which were deleted or closed at the source: " + first(maxTroubles, names) + ". To open one, " +
+		"check its other ACLs, and run `gregor kafka-acls --remove --deny-principal 'User:*' --operation Read --topic NAME`."}
 }
 
 // clusterAllows selects the ALLOW ACLs on the cluster. A link never copies one, so an administrator here has added them.

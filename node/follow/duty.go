@@ -150,6 +150,7 @@ func (d *duty) look(ctx context.Context, link *metadata.Link) (f Findings) {
 		f.Parts = s.parts
 		d.syncAccess(ctx, link, s, &f) // first: a topic may be open to all until its ACLs are here
 		d.syncTopics(ctx, link, s, &f)
+		s.checkClosed(d.o.Cluster.Image())
 		f.Obstacles, synced = append(f.Obstacles, s.obstacles...), ctx.Err() == nil
 		if link.Groups == metadata.GroupsByOffsets && !link.Switching() {
 			if err := d.copyOffsets(ctx); err != nil {

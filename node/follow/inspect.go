@@ -30,6 +30,8 @@ type inspection struct {
 	// acls are all of the source's ACLs, also those that are not copied, or aclsErr says why they are not known.
 	acls    []metadata.ACL
 	aclsErr error
+	// closed are the mirror topics for which access has denyReading.
+	closed []*metadata.Topic
 	// obstacles are what the source's access control puts in the way of a switch.
 	obstacles []Trouble
 }

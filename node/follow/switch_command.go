@@ -83,6 +83,9 @@ func (s *Service) Switch(ctx context.Context, name string, r SwitchRequest) (*Sw
 	if result.Switched && before != nil {
 		result.Warnings = leftBehind(&before.findings, r.Now)
 	}
+	if result.Switched && s.o.Authorizes {
+		result.Warnings = append(result.Warnings, closedWarnings(end)...)
+	}
 	return result, nil
 }
 

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -76,4 +77,60 @@ func TestSplitTransactionInTheBucket(t *testing.T) {
 		f.writesStrays("", 2, 0)
 		f.writesStrays("", 0, 0)
 	})
+}
+
+func TestSplitTransactionAfterCompaction(t *testing.T) {
+	for name, c := range map[string]struct{ here, source, markerGoes, whole bool }{
+		"nowhere": {whole: true}, "at the source": {source: true, whole: true}, "here": {here: true},
+		"in both": {here: true, source: true}, "of all that the source got later": {source: true, markerGoes: true},
+	} {
+		runSimulated(t, name, func(t *testing.T) {
+			f := newFollowing(t, "log.cleaner.backoff.ms=20", "producer.id.expiration.ms=2000", "producer.id.expiration.check.interval.ms=500")
+			f.here = inMemory(t, "log.cleaner.backoff.ms=20")
+			f.create(f.source, "t", map[string]*string{"cleanup.policy": new("compact"), "min.cleanable.dirty.ratio": new("0.001")})
+			uncompressed := kgo.ProducerBatchCompression(kgo.NoCompression())
+			send := func(cl *kgo.Client, key string) {
+				f.must(cl.ProduceSync(f.ctx, &kgo.Record{Topic: "t", Key: []byte(key), Value: []byte(key)}).FirstErr())
+			}
+			compact := func(n *Node) {
+				f.must(f.configure(n, "t", "segment.ms=50"))
+				filler := f.client(n, uncompressed)
+				f.until("compacted", func(*follow.Status) bool {
+					send(filler, "filler")
+					p, err := n.partitions.Partition("t", 0)
+					f.must(err)
+					led, _ := p.Led()
+					_, markers := f.stored(n, "t")
+					return led.Log.CleanedBelow() > 20 && (!c.markerGoes || markers == 0)
+				})
+			}
+			till := f.client(f.source, uncompressed, kgo.TransactionalID("till"))
+			f.must(till.BeginTransaction())
+			send(till, "debit")
+			f.add(follow.AddRequest{})
+			f.reaches("t", 1)
+			f.switchNow(1, 0)
+			if c.markerGoes {
+				f.must(f.configure(f.source, "t", "delete.retention.ms=100"))
+			} else {
+				send(till, "credit")
+			}
+			f.must(till.EndTransaction(f.ctx, kgo.TryCommit))
+			f.until("the source has the marker", func(*follow.Status) bool {
+				_, markers := f.stored(f.source, "t")
+				return markers == 1
+			})
+			if c.here {
+				compact(f.here)
+			}
+			if c.source {
+				compact(f.source)
+			}
+			got := f.strays(follow.StraysRequest{Write: true, Topics: "t"})
+			whole := slices.ContainsFunc(got.Records, func(r follow.Stray) bool { return string(r.Key) == "debit" })
+			if whole != c.whole || whole != (len(got.Troubles) == 0) {
+				t.Fatalf("the first part is written: %v; troubles: %v", whole, got.Troubles)
+			}
+		})
+	}
 }

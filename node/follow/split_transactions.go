@@ -12,6 +12,9 @@ import (
 
 // The cutover splits a transaction that is open. If this cluster aborts the first part and the source commits the transaction, the
 // first part counts as strays too. Otherwise writing the strays would publish half a transaction.
+//
+// Compaction removes the evidence: the aborted transactions here, and the transactional flags and markers at the source. Where evidence
+// may be missing, the search reports that the outcome is unknown.
 
 // splitQuestion asks a leader for splitTransactions. SourceEpoch is that of a batch after the cutover. It is below this cluster's own
 // epochs (rule F2), so it ends here at the cutover. The cut does not tell that offset, because it moves as strays are written.
@@ -25,6 +28,8 @@ type splitTransactions struct {
 	Cutover int64
 	// Open and Aborted map producer ids to first offsets.
 	Open, Aborted map[int64]int64
+	// Incomplete says that compaction may have removed transactions from Aborted.
+	Incomplete bool `json:",omitempty"`
 }
 
 // findSplit returns nil if the log no longer tells.
@@ -56,7 +61,19 @@ func (s *Service) findSplit(ctx context.Context, q *splitQuestion) (*splitTransa
 			split.Aborted[a.ProducerID] = a.FirstOffset
 		}
 	}
+	split.Incomplete = cutover > 0 && s.mayHaveCompacted(q.Topic, led.Log, cutover) // last, because the cleaner may be working
 	return split, err
+}
+
+func (s *Service) isCompacted(topic metadata.ID) bool {
+	t := s.o.Cluster.Image().TopicByID(topic)
+	return t != nil && s.o.Config.Topic(t.Configs).Compact
+}
+
+// mayHaveCompacted says whether a cleaner may have acted on the markers from an offset on, also that of a broker from which the log was copied.
+func (s *Service) mayHaveCompacted(topic metadata.ID, log *storage.Log, offset int64) bool {
+	state := log.Compaction()
+	return log.CleanedBelow() > offset || s.isCompacted(topic) && (state == nil || max(state.Basis.Offset, state.Foreign) > offset)
 }
 
 // abortedAt lists the aborted transactions that span an offset. It reads the disk directly, because the offset need not be stable there.
@@ -98,11 +115,9 @@ func (s *Service) askSplit(ctx context.Context, q splitQuestion) (*splitTransact
 
 // joinSplit is called for the first batch of a producer in a search, if the source has committed that batch. It takes the first part
 // of the batch's transaction, so that the cut passes the batch only after that part is written.
-func (p *partitionSearch) joinSplit(ctx context.Context, b protocol.Batch) (err error) {
-	if p.split == nil {
-		if p.split, err = p.askSplit(ctx, splitQuestion{p.id, b.LeaderEpoch()}); err != nil {
-			return err
-		}
+func (p *partitionSearch) joinSplit(ctx context.Context, b protocol.Batch) error {
+	if err := p.loadSplit(ctx, b.LeaderEpoch()); err != nil {
+		return err
 	}
 	if p.split == nil {
 		p.warnOfSplit(b)
@@ -112,6 +127,9 @@ func (p *partitionSearch) joinSplit(ctx context.Context, b protocol.Batch) (err 
 	if !aborted {
 		var open bool
 		if first, open = p.split.Open[b.ProducerID()]; !open {
+			if p.split.Incomplete {
+				p.warnOfCompaction()
+			}
 			return nil
 		}
 	}
@@ -132,7 +150,48 @@ func (p *partitionSearch) joinSplit(ctx context.Context, b protocol.Batch) (err 
 	return nil
 }
 
+func (p *partitionSearch) loadSplit(ctx context.Context, sourceEpoch int32) (err error) {
+	if p.split == nil {
+		p.split, err = p.service.askSplit(ctx, splitQuestion{p.id, sourceEpoch})
+	}
+	return err
+}
+
+// checkGaps reports a split transaction of which the search has met nothing, if the source may have compacted its commit marker away.
+func (p *partitionSearch) checkGaps(ctx context.Context) error {
+	if p.gapEpoch == nil {
+		return nil
+	}
+	if err := p.loadSplit(ctx, *p.gapEpoch); err != nil {
+		return err
+	}
+	if p.split == nil || p.split.Incomplete {
+		p.warnOfCompaction()
+		return nil
+	}
+	for _, producers := range []map[int64]int64{p.split.Aborted, p.split.Open} {
+		for id := range producers {
+			if !p.met[id] {
+				p.warnOfCompaction()
+			}
+		}
+	}
+	return nil
+}
+
+func (p *partitionSearch) warnOfCompaction() {
+	if !p.warned {
+		p.trouble(p.topic, p.id.Partition, "Because of compaction, it is unknown whether the source has committed a transaction whose records from before "+
+			"the cutover are aborted here. If its producers use transactions, compare its keys in the two clusters.")
+	}
+	p.dirty, p.warned = true, true
+}
+
 func (p *partitionSearch) warnOfSplit(b protocol.Batch) {
+	if !b.IsTransactional() {
+		p.warnOfCompaction()
+		return
+	}
 	p.trouble(p.topic, p.id.Partition, "Producer %d has committed a transaction at the source after the cutover. What it wrote before the cutover may be aborted here.", b.ProducerID())
 	p.dirty = true
 }

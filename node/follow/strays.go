@@ -50,8 +50,8 @@ type search struct {
 	// clean is up to where partitions have no strays. The search begins there, and moves it on.
 	clean map[metadata.PartitionID]metadata.Cut
 	// skipped are partitions that are not searched.
-	skipped  map[metadata.PartitionID]bool
-	askSplit func(context.Context, splitQuestion) (*splitTransactions, error)
+	skipped map[metadata.PartitionID]bool
+	service *Service
 }
 
 func (s *search) full() bool { return s.records >= maxStrays || s.bytes >= maxStrayBytes }
@@ -146,17 +146,23 @@ type partitionSearch struct {
 	earlier     int
 	from        *source.Source
 	sourceStart int64
-	// met has the transactional producers of the batches so far.
+	compacted   bool
+	// gapEpoch is the leader epoch at the first offset that the source has compacted away, or nil.
+	gapEpoch *int32
+	// met has the producers of the batches so far that may be transactional.
 	met   map[int64]bool
 	split *splitTransactions
 	// dirty says that something was reported, and blocked that an undecided transaction was met.
 	dirty, blocked bool
+	// warned says that warnOfCompaction has reported the partition.
+	warned bool
 }
 
 // read searches one partition. A transaction that was open at the switch stays open at the source until it times
 // out, and hides all later records from read_committed. So the rest is read uncommitted.
 func (s *search) read(ctx context.Context, from *source.Source, topic string, id metadata.PartitionID, at int64, there source.End) error {
 	p := partitionSearch{search: s, topic: topic, id: id, earlier: len(s.batches), from: from, sourceStart: there.Start, met: map[int64]bool{}}
+	p.compacted = s.service.isCompacted(id.Topic)
 	for stable := true; at < there.End && !s.full(); {
 		got, err := from.ReadTiered(ctx, id, at, strayReadBytes, stable)
 		if err != nil {
@@ -165,6 +171,9 @@ func (s *search) read(ctx context.Context, from *source.Source, topic string, id
 		began, aborts := at, newAborts(got.Aborted)
 		for b, rest, err := protocol.NextBatch(got.Bytes); err == nil && !s.full(); b, rest, err = protocol.NextBatch(rest) {
 			if aborted := aborts.cover(b); b.LastOffset() >= at {
+				if p.compacted && p.gapEpoch == nil && (b.BaseOffset() > at || b.Count() == 0) {
+					p.gapEpoch = new(b.LeaderEpoch())
+				}
 				if err := p.visit(ctx, b, aborted, stable); err != nil {
 					return err
 				}
@@ -179,14 +188,15 @@ func (s *search) read(ctx context.Context, from *source.Source, topic string, id
 			return fmt.Errorf("the source returns no records for the offsets %d to %d", at, there.End-1)
 		}
 	}
-	return nil
+	return p.checkGaps(ctx)
 }
 
 // visit takes the next batch. stable says that the source has told whether the batch was aborted.
 func (p *partitionSearch) visit(ctx context.Context, b protocol.Batch, aborted, stable bool) error {
-	if b.IsTransactional() && b.Count() > 0 && !p.met[b.ProducerID()] && !p.blocked {
+	mayLackFlag := p.compacted && !b.IsTransactional() && b.ProducerID() >= 0 // gregor's cleaner clears the flag of committed batches
+	if (b.IsTransactional() || mayLackFlag) && b.Count() > 0 && !p.met[b.ProducerID()] && !p.blocked {
 		p.met[b.ProducerID()] = true
-		if b.IsControl() && !isAbort(b) || !b.IsControl() && stable && !aborted {
+		if mayLackFlag || b.IsControl() && !isAbort(b) || !b.IsControl() && stable && !aborted {
 			if err := p.joinSplit(ctx, b); err != nil {
 				return err
 			}
@@ -282,7 +292,7 @@ func (d *duty) watchStrays(ctx context.Context, link *metadata.Link) {
 		<-ctx.Done()
 		return
 	}
-	s := &search{clean: d.clean, askSplit: d.askSplit}
+	s := &search{clean: d.clean, service: d.Service}
 	switch err := s.run(ctx, d.source, d.o.Cluster.Image(), d.follows); {
 	case ctx.Err() != nil:
 		return
@@ -339,7 +349,7 @@ func (s *Service) Strays(ctx context.Context, name string, r StraysRequest) (*St
 	}
 	out := &Strays{Records: []Stray{}}
 	for more := true; more; {
-		found := &search{clean: map[metadata.PartitionID]metadata.Cut{}, skipped: blocked, askSplit: s.askSplit}
+		found := &search{clean: map[metadata.PartitionID]metadata.Cut{}, skipped: blocked, service: s}
 		if err := found.run(ctx, from, img, chosen); err != nil {
 			return nil, err
 		}

@@ -79,6 +79,26 @@ func TestSplitTransactionInTheBucket(t *testing.T) {
 	})
 }
 
+// A topic that is undeleted here has a new id and no cut, like one that is created here.
+func TestStraysAreNotAddedUnaskedToRecordsOfUnknownOrigin(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f := newFollowing(t)
+		f.add(follow.AddRequest{})
+		f.mustSwitch()
+		for _, topic := range []string{"empty", "filled"} {
+			f.create(f.source, topic, nil)
+			f.create(f.here, topic, nil)
+			f.write(f.source, topic, "a")
+		}
+		f.write(f.here, "filled", "a")
+		f.writesStrays("", 1, 1)
+		f.write(f.source, "empty", "b")
+		f.writesStrays("", 1, 1)
+		f.writesStrays("filled", 1, 0)
+		f.reads("empty", "a", "b")
+	})
+}
+
 func TestSplitTransactionAfterCompaction(t *testing.T) {
 	for name, c := range map[string]struct{ here, source, markerGoes, whole bool }{
 		"nowhere": {whole: true}, "at the source": {source: true, whole: true}, "here": {here: true},

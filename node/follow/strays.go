@@ -354,7 +354,7 @@ func (s *Service) Strays(ctx context.Context, name string, r StraysRequest) (*St
 			return nil, err
 		}
 		out.show(found)
-		s.protectState(img, r, found, out, refused)
+		s.protectState(ctx, img, r, found, out, refused)
 		if r.Write {
 			if img, err = s.writeStrays(ctx, img, found, out, refused); err != nil {
 				return nil, err
@@ -370,20 +370,22 @@ func (s *Service) Strays(ctx context.Context, name string, r StraysRequest) (*St
 
 // protectState refuses the topics in which a late record replaces a newer value. The schema registry's topic is
 // never written, because a stray can give a schema id a new meaning. A compacted topic is written if the request names it.
-// So is a topic with another id than its mirror, whose cut says nothing about it.
-func (s *Service) protectState(img *metadata.Image, r StraysRequest, found *search, out *Strays, refused map[string]bool) {
-	seen := map[string]bool{}
+// So is a topic that has another id here and may have the same records, because no cut says which those are.
+func (s *Service) protectState(ctx context.Context, img *metadata.Image, r StraysRequest, found *search, out *Strays, refused map[string]bool) {
+	seen := map[metadata.PartitionID]bool{}
 	for _, b := range found.batches {
-		if seen[b.topic] {
+		if seen[b.id] || refused[b.topic] {
 			continue
 		}
-		seen[b.topic] = true
+		seen[b.id] = true
 		var why string
 		switch t := img.Topic(b.topic); {
 		case b.topic == s.o.SchemasTopic:
 			why, refused[b.topic] = "Its strays are never written, because they could give a schema id another meaning. Import these schemas with their ids: see docs/follow.md.", true
 		case t != nil && t.Link != "" && t.ID != b.id.Topic:
 			why = "It was undeleted or created again at the source, so all of its records count as strays, including any that this cluster has."
+		case img.HasPartition(b.topic, b.id.Partition) && t.ID != b.id.Topic && img.Cut(b.id) == 0 && !s.isUnwritten(ctx, img, t, b.id.Partition):
+			why = "It was undeleted or created here and may have records. All of the source's records count as strays, including any that this cluster has."
 		case t != nil && s.o.Config.Topic(t.Configs).Compact:
 			why = "It is compacted, so a stray that is written replaces a newer value with the same key."
 		default:
@@ -398,6 +400,13 @@ func (s *Service) protectState(img *metadata.Image, r StraysRequest, found *sear
 			out.Warnings = append(out.Warnings, t.String())
 		}
 	}
+}
+
+// isUnwritten says whether a partition is known never to have had a record: its current leader epoch then ends at offset 0.
+func (s *Service) isUnwritten(ctx context.Context, img *metadata.Image, t *metadata.Topic, partition int32) bool {
+	leader, epoch := t.LeaderOf(partition)
+	a, err := s.ask(ctx, leader, Question{Revision: img.ChangedAt(), Split: &splitQuestion{metadata.PartitionID{Topic: t.ID, Partition: partition}, epoch}})
+	return err == nil && a.Split != nil && a.Split.Cutover == 0
 }
 
 // show adds the troubles of a search, and its records if it was the first.

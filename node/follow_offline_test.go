@@ -77,3 +77,30 @@ func TestMirrorWithALostDiskCanBeDeleted(t *testing.T) {
 		})
 	}
 }
+
+func TestFailoverWithOwnOffsetsBelowMinISR(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f, c := newFollowing(t), newCluster(t, 1, "default.replication.factor=2", "offsets.topic.replication.factor=2")
+		c.start(bothRoles, 1)
+		c.start("broker", 2)
+		c.await(1, "all serve", serving(2))
+		f.here = c.nodes[1]
+		f.create(f.source, "orders", nil)
+		f.write(f.source, "orders", "a", "b", "c")
+		f.commit(f.source, "app", "orders", 1)
+		f.add(follow.AddRequest{Groups: metadata.GroupsByOffsets})
+		admin := f.admin(f.here)
+		f.until("the offset is copied", func(*follow.Status) bool {
+			offsets, err := admin.FetchOffsets(f.ctx, "app")
+			return err == nil && offsets["orders"][0].At == 1
+		})
+		f.must(f.configure(f.here, metadata.OffsetsTopic, "min.insync.replicas=2"))
+		c.stop(2)
+		f.deleteAtSource("orders", 2)
+		if r := f.switchOver(follow.SwitchRequest{Now: true, PatienceMs: 2000}); r.Switched || !strings.Contains(r.Refusal, metadata.OffsetsTopic) {
+			t.Fatalf("%+v", r)
+		}
+		f.must(f.configure(f.here, metadata.OffsetsTopic, "min.insync.replicas=1"))
+		f.switchNow(0, 0)
+	})
+}

@@ -382,12 +382,33 @@ func (d *duty) cutWhereItIs(ctx context.Context, img *metadata.Image) error {
 			return fmt.Errorf("%s-%d: %w", t.Name, id.Partition, err)
 		}
 	}
+	if err := d.checkOwnOffsets(img); err != nil {
+		return err
+	}
 	for _, loss := range losses {
 		d.log.Warn().Stringer("what", loss).Msg("the cutover leaves state of the source's coordinators behind")
 	}
 	cuts, _ := cutsOf(img, r)
 	_, err := d.step(ctx, *img.Link(), metadata.LinkSettling, cuts)
 	return err
+}
+
+// checkOwnOffsets says why settling could not write the offsets of groups, whose partitions need not be mirrors.
+// It is asked beforehand, because settling cannot be cancelled.
+func (d *duty) checkOwnOffsets(img *metadata.Image) error {
+	for _, name := range []string{metadata.OffsetsTopic, metadata.ShareStateTopic} {
+		t := img.Topic(name)
+		if t == nil || !img.Link().HoldsGroups() {
+			continue
+		}
+		minISR := int(d.o.Config.Topic(t.Configs).MinInsyncReplicas)
+		for n, p := range t.Partitions {
+			if p.Leader == metadata.NoLeader || len(p.ISR) < p.RequiredISR(minISR) {
+				return fmt.Errorf("%s-%d: %w", name, n, notReplicated(p, true))
+			}
+		}
+	}
+	return nil
 }
 
 // learnHashRule gives a coordinator's topic the other rule, where the source died before that was done.

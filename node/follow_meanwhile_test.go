@@ -417,3 +417,19 @@ func TestNoSwitchAfterARightIsLost(t *testing.T) {
 		})
 	}
 }
+
+func TestFailoverNamesTopicsCreatedDuringAPause(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f := newFollowing(t)
+		f.add(follow.AddRequest{})
+		f.must(f.here.Follow().Change(f.ctx, "old", follow.Change{Paused: new(true)}))
+		f.create(f.source, "invoices", nil)
+		f.write(f.source, "invoices", "a")
+		f.until("lag", func(st *follow.Status) bool { return st.RecordsBehind == 1 })
+		stopNode(t, f.source)
+		f.troubled("", "does not respond")
+		if r := f.switchOver(follow.SwitchRequest{Now: true}); !mentions(r.Warnings, "invoices") {
+			t.Fatalf("%+v", r)
+		}
+	})
+}

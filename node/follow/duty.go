@@ -3,6 +3,7 @@ package follow
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -26,8 +27,10 @@ type Findings struct {
 	Ends []metadata.Cut
 	// Unmirrored is the lag of the source's partitions that have no shadow.
 	Unmirrored Lag `json:",omitzero"`
-	Awaited    string
-	Strays     int
+	// UnmirroredTopics names the topics that Unmirrored counts.
+	UnmirroredTopics string `json:",omitempty"`
+	Awaited          string
+	Strays           int
 	// MoreStrays and StraysUnknown are as in Status.
 	MoreStrays    bool   `json:",omitempty"`
 	StraysUnknown string `json:",omitempty"`
@@ -124,7 +127,7 @@ func (d *duty) publish(f Findings) {
 
 // look makes this cluster what the source is, but for the records. A paused link only looks.
 func (d *duty) look(ctx context.Context, link *metadata.Link) (f Findings) {
-	f = Findings{Looked: true, Parts: d.found.Parts, Ends: d.found.Ends, Unmirrored: d.found.Unmirrored}
+	f = Findings{Looked: true, Parts: d.found.Parts, Ends: d.found.Ends, Unmirrored: d.found.Unmirrored, UnmirroredTopics: d.found.UnmirroredTopics}
 	synced := false
 	defer func() {
 		if synced {
@@ -167,16 +170,18 @@ func (d *duty) look(ctx context.Context, link *metadata.Link) (f Findings) {
 // measureLag finds what the shadows cannot tell themselves.
 func (d *duty) measureLag(ctx context.Context, view *source.View, f *Findings) {
 	f.Ends, f.Unmirrored = nil, Lag{}
-	img := d.o.Cluster.Image()
+	img, unmirrored := d.o.Cluster.Image(), map[string]bool{}
 	for id, end := range d.source.Ends(ctx, partitionsOf(view, d.follows)) {
 		if end.Err != nil {
 			continue
 		}
 		f.Ends = append(f.Ends, metadata.Cut{PartitionID: id, Offset: end.End})
-		if t := img.TopicByID(id.Topic); !img.IsShadow(t) || id.Partition >= t.Followed() {
+		if t := img.TopicByID(id.Topic); end.End > end.Start && (!img.IsShadow(t) || id.Partition >= t.Followed()) {
 			f.Unmirrored.RecordsBehind += end.End - end.Start
+			unmirrored[view.ByID[id.Topic].Name] = true
 		}
 	}
+	f.UnmirroredTopics = first(maxTroubles, slices.Collect(maps.Keys(unmirrored)))
 	if f.Unmirrored.RecordsBehind == 0 {
 		d.mirroredAt = time.Now()
 	} else {

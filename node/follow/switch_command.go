@@ -183,6 +183,9 @@ func leftBehind(f *Findings, ignoredObstacles bool) (warnings []string) {
 		}
 	}
 	if ignoredObstacles {
+		if f.UnmirroredTopics != "" {
+			warnings = append(warnings, "These topics have records at the source in partitions that were never copied: "+f.UnmirroredTopics+".")
+		}
 		for _, t := range f.Obstacles[:min(len(f.Obstacles), maxTroubles)] {
 			warnings = append(warnings, t.String())
 		}

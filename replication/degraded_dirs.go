@@ -34,8 +34,9 @@ func unlessStalled(p *Partition) (*Partition, error) {
 func (m *Manager) watchDir(l *lane) *dirHealth {
 	log := m.opts.Log.With().Str("dir", l.dir).Logger()
 	return newDirHealth(dirEvents{
-		timeout: func() time.Duration { return m.opts.Config.Duration("log.dir.stall.timeout.ms") },
-		full:    func() bool { return m.opts.Logs.Space(l.dir).Full },
+		timeout:  func() time.Duration { return m.opts.Config.Duration("log.dir.stall.timeout.ms") },
+		full:     func() bool { return m.opts.Logs.Space(l.dir).Full },
+		progress: func() int64 { return m.opts.Logs.Progress(l.dir) },
 		probe: func() {
 			if err := m.opts.Logs.Probe(l.dir); err != nil { // an error is a response too
 				log.Debug().Err(err).Msg("probe the log directory")

@@ -18,19 +18,24 @@ const (
 	relapseWithin    = time.Hour
 )
 
-// dirHealth watches one log directory for stalls. It counts the calls that somebody waits for: appends,
-// reads and the steps of the lane. Background fsyncs are slow on sound disks too, and count only if such
+// dirHealth watches one log directory for stalls. It counts the calls that somebody waits for: appends, reads, the steps of the
+// lane, and all that a fetcher does to a log. Background fsyncs are slow on sound disks too, and count only if such
 // a call waits for one. The watch has no goroutine, and no timer while the directory is idle.
 type dirHealth struct {
 	backgroundSyncs atomic.Int32
 
 	calls calls
+	// longCalls are those of beginLongCall. The observer has seen lastProgress in quietLooks further looks.
+	longCalls                calls
+	lastProgress, quietLooks int64
 	// watching says that the timer is set, or that look runs.
 	watching atomic.Bool
 	// rejects says that requests for the replicas are rejected, because they would hang.
 	rejects atomic.Bool
 	// overdue counts the goroutines of Inspect that still run after their timeout.
 	overdue atomic.Int32
+	// movesStarts says that a goroutine of followSourceStarts runs.
+	movesStarts atomic.Bool
 
 	dirEvents
 	timer *time.Timer
@@ -53,6 +58,8 @@ type dirEvents struct {
 	// timeout is log.dir.stall.timeout.ms; 0 switches the watch off.
 	timeout func() time.Duration
 	probe   func()
+	// progress is storage.Manager.Progress.
+	progress func() int64
 	// full says whether the directory is full. It does no I/O.
 	full func() bool
 	// stallChanged is called when a stall begins, and when its calls have returned.
@@ -73,7 +80,24 @@ func (h *dirHealth) begin() call {
 	if h == nil {
 		return call{}
 	}
-	c := h.calls.begin()
+	return h.beginIn(&h.calls)
+}
+
+// beginLongCall counts a call that may wait for the replica's locks or for its log's housekeeping. Deleting or truncating many segments
+// takes long on a sound disk too, so the call is a stall only if the directory makes no progress with such work. It must not include
+// a wait for the network.
+func (p *Partition) beginLongCall() call {
+	h := p.dirHealth.Load()
+	if h == nil {
+		return call{}
+	}
+	return h.beginIn(&h.longCalls)
+}
+
+func (h *dirHealth) idle() bool { return h.calls.idle() && h.longCalls.idle() }
+
+func (h *dirHealth) beginIn(counted *calls) call {
+	c := counted.begin()
 	if !h.watching.Load() {
 		h.watch()
 	}
@@ -88,7 +112,12 @@ func (h *dirHealth) watch() {
 
 // look is the observer. One runs at a time.
 func (h *dirHealth) look() {
-	age, timeout := time.Duration(h.calls.look())*lookEvery, h.timeout()
+	h.quietLooks++
+	if now := h.progress(); now != h.lastProgress {
+		h.lastProgress, h.quietLooks = now, 0
+	}
+	looks := max(h.calls.look(), min(h.longCalls.look(), h.quietLooks))
+	age, timeout := time.Duration(looks)*lookEvery, h.timeout()
 	stalled := timeout > 0 && age >= timeout
 	h.mu.Lock()
 	if h.closed {
@@ -111,12 +140,12 @@ func (h *dirHealth) look() {
 	if changed {
 		h.stallChanged(stalled)
 	}
-	if stalled || !h.calls.idle() {
+	if stalled || !h.idle() {
 		h.timer.Reset(lookEvery)
 		return
 	}
 	h.watching.Store(false)
-	if !h.calls.idle() { // a call that began just now has found watching set
+	if !h.idle() { // a call that began just now has found watching set
 		h.watch()
 	}
 }

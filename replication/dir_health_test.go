@@ -21,7 +21,7 @@ const stallTimeout = 5 * time.Second
 func quietHealth(timeout time.Duration) *dirHealth {
 	return newDirHealth(dirEvents{
 		timeout: func() time.Duration { return timeout }, full: func() bool { return false },
-		probe: func() {}, stallChanged: func(bool) {}, onRecovery: func(bool) {},
+		progress: func() int64 { return 0 }, probe: func() {}, stallChanged: func(bool) {}, onRecovery: func(bool) {},
 	})
 }
 

@@ -35,6 +35,10 @@ func TestWalksOverAllPartitionsPassALogDirectoryThatHangs(t *testing.T) {
 		if st, open := w.m.ProducerStats(time.Now(), time.Hour), w.m.WithOpenTransactions(); st.Producers+len(open)+len(w.m.DegradedReplicas()) > 0 {
 			t.Errorf("producers: %+v, %d partitions with open transactions", st, len(open))
 		}
+		copier := w.m.NewCopier(nil)
+		copier.Route(func(PartitionID) int32 { return 0 })
+		copier.Shadows()
+		copier.Close()
 		if cuts, _ := hold.Cuts(); len(cuts) != 1 || cuts[0].Partition != healthy {
 			t.Errorf("%d cuts", len(cuts))
 		}

@@ -35,6 +35,7 @@ func (p *Partition) follows(epoch int32) (*storage.Log, error) {
 
 // position says from where the follower fetches.
 func (p *Partition) position(epoch int32) (FetchPosition, error) {
+	defer p.beginLongCall().end()
 	p.role.RLock()
 	defer p.role.RUnlock()
 	log, err := p.follows(epoch)
@@ -75,6 +76,7 @@ func (p *Partition) appendCopy(log *storage.Log, records []byte) (storage.Append
 // The order is a rule: a diverging log is cut by truncate before anything of
 // the answer counts, and the watermark never passes what is in the log.
 func (p *Partition) take(epoch int32, asked int64, f *Fetched) error {
+	defer p.beginLongCall().end()
 	first, _, err := protocol.NextBatch(f.Records)
 	realigns := err == nil && first.BaseOffset() < asked
 	if realigns {
@@ -171,6 +173,7 @@ func (p *Partition) realign(epoch int32, asked, leadersStart int64, first protoc
 // the leader's largest epoch not above that of our last record, and its end. If
 // our log knows another epoch there, the next fetch asks again (KIP-279).
 func (p *Partition) truncate(epoch int32, leader EpochEnd) (cut int64, err error) {
+	defer p.beginLongCall().end()
 	p.role.Lock()
 	defer p.role.Unlock()
 	log, err := p.follows(epoch)
@@ -197,6 +200,7 @@ func (p *Partition) truncate(epoch int32, leader EpochEnd) (cut int64, err error
 // epoch of the leader's record before start, by which the empty log is compared
 // in elections.
 func (p *Partition) rebase(epoch int32, start, end int64, previous int32) (changed bool, err error) {
+	defer p.beginLongCall().end()
 	p.role.Lock()
 	defer p.role.Unlock()
 	log, err := p.follows(epoch)

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -78,11 +79,33 @@ func (m *Manager) NewCopier(connect func(broker int32, clientID string) Leader) 
 	return c
 }
 
-// Close ends the fetchers and waits for them.
+// Close ends the fetchers and waits for them, except for those of a stalled log directory.
 func (c *Copier) Close() {
-	for _, fs := range c.fetchers {
-		fs.close()
+	for _, l := range c.m.lanes {
+		closed := make(chan struct{})
+		go func() {
+			defer close(closed)
+			c.fetchers[l].close()
+		}()
+		select {
+		case <-closed:
+		case <-l.health.whenStalled():
+		}
 	}
+}
+
+// replicas lists the replicas of the lanes that do not hang, and the fetchers of each replica.
+func (c *Copier) replicas() (all []*Partition, of map[*Partition]*fetchers) {
+	of = map[*Partition]*fetchers{}
+	for _, l := range c.m.lanes {
+		if l.hangs() {
+			continue
+		}
+		for _, p := range l.all() {
+			all, of[p] = append(all, p), c.fetchers[l]
+		}
+	}
+	return all, of
 }
 
 // News holds a token when a shadow wants a new leader epoch; see Shadow.WantsEpoch.
@@ -98,21 +121,34 @@ func (c *Copier) Route(leaderOf func(PartitionID) int32) {
 		leader, epoch int32
 	}
 	var routes []route
+	// The routes of a directory that hangs stay as they are, because its fetchers may hang with their locks held.
+	hung := map[*fetchers]bool{}
+	all, of := c.replicas()
+	epochs := Inspect(all, func(p *Partition) (int32, error) {
+		if epoch, copies := p.copiesIn(); copies {
+			return epoch, nil
+		}
+		return NoEpoch, nil
+	})
+	for l, fs := range c.fetchers {
+		hung[fs] = l.hangs()
+	}
+	for i, p := range all {
+		if epochs[i].Err != nil {
+			hung[of[p]] = true
+		}
+	}
 	before := c.routed
 	c.routed = make(map[*Partition]*fetchers, len(before))
-	for _, l := range c.m.lanes {
-		if l.hangs() {
-			continue // its partitions may not answer
-		}
-		for _, p := range l.all() {
-			epoch, copies := p.copiesIn()
-			if leader := leaderOf(PartitionID{Topic: p.id, Partition: p.index}); copies && leader >= 0 {
-				routes, c.routed[p] = append(routes, route{p, leader, epoch}), c.fetchers[l]
-			}
+	for i, p := range all {
+		if leader := leaderOf(PartitionID{Topic: p.id, Partition: p.index}); !hung[of[p]] && epochs[i].Value != NoEpoch && leader >= 0 {
+			routes, c.routed[p] = append(routes, route{p, leader, epochs[i].Value}), of[p]
 		}
 	}
 	for p, fs := range before { // first: a partition that is made again has the same id
-		if c.routed[p] != fs {
+		if hung[fs] && c.routed[p] == nil {
+			c.routed[p] = fs
+		} else if c.routed[p] != fs {
 			fs.unfollow(p)
 		}
 	}
@@ -159,18 +195,46 @@ type Shadow struct {
 // Shadows lists the shadows that this broker leads, but for those in a directory that hangs or has failed.
 // It also moves their log starts, where the source's was ahead of what had been committed here.
 func (c *Copier) Shadows() []Shadow {
-	var all []Shadow
-	for _, l := range c.m.lanes {
-		if l.hangs() {
-			continue
+	all, of := c.replicas()
+	followSourceStarts(all)
+	var shadows []Shadow
+	for _, s := range Inspect(all, func(p *Partition) (Shadow, error) {
+		if s, ok := p.shadow(of[p].lastHeard(PartitionID{Topic: p.id, Partition: p.index})); ok {
+			return s, nil
 		}
-		for _, p := range l.all() {
-			if s, ok := p.shadow(c.fetchers[l].lastHeard(PartitionID{Topic: p.id, Partition: p.index})); ok {
-				all = append(all, s)
-			}
+		return Shadow{}, errNotFollowing
+	}) {
+		if s.Err == nil {
+			shadows = append(shadows, s.Value)
 		}
 	}
-	return all
+	return shadows
+}
+
+// startsTimeout is how long a report waits for log starts. A log start waits for any fsync of its log, and then moves after the report.
+const startsTimeout = 500 * time.Millisecond
+
+func followSourceStarts(all []*Partition) {
+	ctx, cancel := context.WithTimeout(context.Background(), startsTimeout)
+	defer cancel()
+	InEachDir(ctx, all, func(_ context.Context, indexes []int) []Outcome[struct{}] {
+		if h := all[indexes[0]].dirHealth.Load(); h != nil && h.movesStarts.CompareAndSwap(false, true) {
+			defer h.movesStarts.Store(false)
+			for _, i := range indexes {
+				all[i].catchUpWithSourceStart()
+			}
+		}
+		return make([]Outcome[struct{}], len(indexes))
+	})
+}
+
+func (p *Partition) catchUpWithSourceStart() {
+	defer p.beginLongCall().end()
+	p.role.RLock()
+	defer p.role.RUnlock()
+	if l, err := p.leads(); err == nil && p.state.link != nil {
+		_ = l.followSourceStart(p.log.Load()) // the fetcher meets the same error, and reports it
+	}
 }
 
 func (p *Partition) shadow(heard time.Time, trouble error) (_ Shadow, ok bool) {
@@ -178,7 +242,7 @@ func (p *Partition) shadow(heard time.Time, trouble error) (_ Shadow, ok bool) {
 	defer p.role.RUnlock()
 	l, err := p.leads()
 	s, log := &p.state, p.log.Load()
-	if err != nil || s.link == nil || l.followSourceStart(log) != nil {
+	if err != nil || s.link == nil {
 		return Shadow{}, false
 	}
 	start, stable, lastEpoch := log.LogStartOffset(), log.LastStableOffset(), log.EpochAt(log.LogEndOffset()-1)
@@ -214,6 +278,13 @@ func (p *Partition) shadow(heard time.Time, trouble error) (_ Shadow, ok bool) {
 // epoch is the epoch in which the removed batch was written. A later epoch would signal a truncation to the consumers
 // that have read that batch.
 func (p *Partition) SkipGap(from, to int64, epoch int32) error {
+	return InEachDir(context.Background(), []*Partition{p}, func(context.Context, []int) []Outcome[struct{}] {
+		return []Outcome[struct{}]{{Err: p.skipGap(from, to, epoch)}}
+	})[0].Err
+}
+
+func (p *Partition) skipGap(from, to int64, epoch int32) error {
+	defer p.beginLongCall().end()
 	p.role.Lock() // so that no fetcher appends meanwhile
 	defer p.role.Unlock()
 	l, err := p.leads()

@@ -65,6 +65,7 @@ func (s *testShadow) mustGet(epoch int32, n int) {
 }
 
 func (s *testShadow) status() Shadow {
+	s.catchUpWithSourceStart()
 	status, _ := s.shadow(time.Time{}, nil)
 	return status
 }

@@ -63,7 +63,11 @@ func (c *compaction) searchForeignGaps() error {
 
 // HasGap reports whether compaction has removed any record of the log. It may read the whole log.
 func (l *Log) HasGap() (found bool, err error) {
-	err = l.eachGap(0, l.LogEndOffset(), scanChunk, func(int) error { return nil }, func(int64) bool {
+	step := func(int) error {
+		l.dir.progress.Add(1)
+		return nil
+	}
+	err = l.eachGap(0, l.LogEndOffset(), scanChunk, step, func(int64) bool {
 		found = true
 		return false
 	})

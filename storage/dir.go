@@ -24,6 +24,8 @@ import (
 type logDir struct {
 	// cleanersStuck counts the cleaner's work that hangs in this directory; see onDisk.
 	cleanersStuck atomic.Int32
+	// progress is the result of Manager.Progress.
+	progress atomic.Int64
 
 	fs     vfs.FS
 	path   string

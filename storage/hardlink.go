@@ -29,7 +29,7 @@ func (l *Log) unshare(s *segment, size int64) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	err = copyFile(f, from.file, size)
+	err = l.copyFile(f, from.file, size)
 	if err == nil {
 		err = f.Sync()
 	}

@@ -29,3 +29,12 @@ func (m *Manager) Probe(dir string) error {
 	}
 	return errors.Join(err, f.Close(), d.fs.Remove(name))
 }
+
+// Progress counts the steps of the long work that holds the locks of a directory's logs: deleting, copying and scanning segments.
+// It tells such work from a disk that hangs, and does no I/O.
+func (m *Manager) Progress(dir string) int64 {
+	if d := m.dirAt(dir); d != nil {
+		return d.progress.Load()
+	}
+	return 0
+}

@@ -181,6 +181,7 @@ func (l *Log) replaySegment(ps *producers, s *segment, from, end int64, onAbort 
 		_, pos, _ = s.offsets.searchOffset(from - s.base)
 	}
 	return eachHeader(h.file, pos, s.size.Load(), func(b protocol.Batch, pos int64) error {
+		l.dir.progress.Add(1)
 		if b.ProducerID() < 0 || b.LastOffset() < from || b.BaseOffset() >= end {
 			return nil
 		}

@@ -240,6 +240,7 @@ func (l *Log) discard(segs []*segment) error {
 }
 
 func (l *Log) discardSegment(s *segment, at time.Time) error {
+	defer l.dir.progress.Add(1)
 	s.retire()
 	// The log goes first: indexes without a log are dropped at load, a log without its transaction index would not be
 	// noticed.
@@ -390,7 +391,7 @@ func (l *Log) replaceByCopy(s *segment, from vfs.File, size int64) (*segment, er
 	if err != nil {
 		return nil, err
 	}
-	if err := copyFile(f, from, size); err != nil {
+	if err := l.copyFile(f, from, size); err != nil {
 		f.Close()
 		return nil, err
 	}
@@ -413,7 +414,7 @@ func (l *Log) replaceByCopy(s *segment, from vfs.File, size int64) (*segment, er
 	return n, l.fs.SyncDir(l.path)
 }
 
-func copyFile(dst io.WriterAt, src io.ReaderAt, size int64) error {
+func (l *Log) copyFile(dst io.WriterAt, src io.ReaderAt, size int64) error {
 	buf := make([]byte, min(size, scanChunk))
 	for pos := int64(0); pos < size; {
 		n := min(int64(len(buf)), size-pos)
@@ -424,6 +425,7 @@ func copyFile(dst io.WriterAt, src io.ReaderAt, size int64) error {
 			return err
 		}
 		pos += n
+		l.dir.progress.Add(1)
 	}
 	return nil
 }

@@ -168,7 +168,7 @@ func (l *Log) copySegment(s *segment, pos int64, name string) error {
 		return err
 	}
 	defer to.Close()
-	if err := copyFile(to, io.NewSectionReader(from.file, pos, size), size); err != nil {
+	if err := l.copyFile(to, io.NewSectionReader(from.file, pos, size), size); err != nil {
 		return err
 	}
 	return to.Sync()

@@ -77,7 +77,7 @@ func (s *Service) ask(ctx context.Context, broker int32, q Question) (a Answer, 
 	ctx, cancel := context.WithTimeout(ctx, askTimeout+time.Second)
 	defer cancel()
 	if broker == s.o.NodeID {
-		a = s.Answer(ctx, q)
+		a, err = s.askSelf(ctx, q)
 	} else {
 		a, err = s.o.Ask(ctx, broker, q)
 	}
@@ -88,6 +88,18 @@ func (s *Service) ask(ctx context.Context, broker int32, q Question) (a Answer, 
 		return a, fmt.Errorf("broker %d: %s", broker, a.Err)
 	}
 	return a, nil
+}
+
+// askSelf gives up when ctx ends, as a call to another broker does, because an answer may wait for a disk.
+func (s *Service) askSelf(ctx context.Context, q Question) (Answer, error) {
+	answered := make(chan Answer, 1)
+	go func() { answered <- s.Answer(ctx, q) }()
+	select {
+	case a := <-answered:
+		return a, nil
+	case <-ctx.Done():
+		return Answer{}, ctx.Err()
+	}
 }
 
 // reports are the answers of all brokers. Only the word of a partition's leader in its epoch is among them.

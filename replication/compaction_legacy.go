@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/compaction"
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
 )
 
@@ -143,8 +144,22 @@ func (p *Partition) missesRemoval(log *storage.Log, f *Fetched) bool {
 		return false
 	}
 	p.catchUp.unbroken.Store(nil)
-	gap, found := storage.FirstGap(f.Records, end)
+	gap, found := firstRemoval(log, f.Records)
 	return found && gap < cleanable
+}
+
+// firstRemoval returns the first gap in fetched batches that a cleaner may have made. A restore leaves a gap in every log, which ends
+// with a batch that has never had records. Other gaps count whatever the cleanup policy is, because the policy may have changed.
+func firstRemoval(log *storage.Log, records []byte) (offset int64, found bool) {
+	next, compacts := log.LogEndOffset(), log.Config().Compact
+	for b, rest, err := protocol.NextBatch(records); err == nil; b, rest, err = protocol.NextBatch(rest) {
+		ofRestore := !compacts && b.Count() == 0 && b.ProducerID() < 0 && b.MaxTimestamp() < 0
+		if gap, found := storage.FirstGap(b, next); found && !ofRestore {
+			return gap, true
+		}
+		next = b.LastOffset() + 1
+	}
+	return 0, false
 }
 
 // confirmEvery is how often a fetcher tells its partitions that the leader answers. It is well below maxCopyPause.

@@ -24,7 +24,7 @@ func (l *leadership) laggedPastRemoval(log *storage.Log, f *Fetched) bool {
 	if !wasWhole || log.LatestEpoch() == NoEpoch || lag.Milliseconds() < log.Config().DeleteRetentionMs {
 		return false
 	}
-	gap, found := storage.FirstGap(f.Records, log.LogEndOffset())
+	gap, found := firstRemoval(log, f.Records)
 	return found && gap < f.HighWatermark
 }
 

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -78,5 +79,26 @@ func TestPrunedShadowStartsOverWhenTheSourceLosesItsSnapshots(t *testing.T) {
 	}
 	if _, err := s.truncate(1000, EpochEnd{5, 3}); err != nil || s.status().End != 0 || s.status().Recopies != 1 {
 		t.Fatalf("%v, %+v", err, s.status())
+	}
+}
+
+func TestOldShadowPassesTheGapOfARestoreUnlessCompacted(t *testing.T) {
+	at := func(offset int64, records ...protocol.Record) []byte {
+		return protocol.AppendBatch(nil, protocol.BatchParams{BaseOffset: offset, LeaderEpoch: 6, BaseTimestamp: -1}, records)
+	}
+	for _, c := range []struct {
+		compact    bool
+		nextRecord int64
+		want       error
+	}{{false, 100, nil}, {true, 100, mustStartOver{compaction.Lag}}, {false, 101, mustStartOver{compaction.Lag}}} {
+		s, cfg := newShadow(t, 1), storage.DefaultLogConfig()
+		cfg.Compact, cfg.DeleteRetentionMs = c.compact, 0
+		s.setConfig(cfg)
+		s.mustGet(5, 3)
+		s.catchUp.unbroken.Store(nil)
+		records := slices.Concat(at(3), at(99), at(c.nextRecord, protocol.Record{Key: []byte("k")}))
+		if err := s.take(1000, 3, &Fetched{Records: records, HighWatermark: 200}); !errors.Is(err, c.want) {
+			t.Errorf("%+v: %v", c, err)
+		}
 	}
 }

@@ -43,9 +43,17 @@ func (l *leadership) dispensable(id int32, isr []int32) bool {
 	return l.env.degradedImage() != nil && metadata.Health(l.observed).Dispensable(id, isr, int(l.state.requiredISR()))
 }
 
-// holdsUpWrites says that the high watermark waits for a dispensable member of an ISR. The caller holds mu.
+// holdsUpWrites says that the high watermark or a shadow waits for a dispensable member of an ISR. The caller holds mu.
 func (l *leadership) holdsUpWrites(r *Replica, isr []int32) bool {
-	return max(r.LogEnd, l.watermark.Load()) < l.logEnd && slices.Contains(isr, r.ID) && l.dispensable(r.ID, isr)
+	waits := max(r.LogEnd, l.watermark.Load()) < l.logEnd || r.LogEnd != l.logEnd && l.needsFollowersAtEnd()
+	return waits && slices.Contains(isr, r.ID) && l.dispensable(r.ID, isr)
+}
+
+// needsFollowersAtEnd says that a shadow waits until its ISR has fetched from the log end, although all records may be committed:
+// for a switch (Shadow.Replicated), or before its first records (followersAreEmpty).
+func (l *leadership) needsFollowersAtEnd() bool {
+	log := l.log.Load()
+	return l.state.link.Switching() || l.state.link != nil && log != nil && log.LatestEpoch() == NoEpoch
 }
 
 // dismissDegraded has the ISR looked at if a follower holds up writes. The caller holds mu.

@@ -171,3 +171,23 @@ func TestDeleteRecordsWaitsForADegradedMemberOfTheISR(t *testing.T) {
 		t.Error("the deletion still waits after the follower has left the ISR")
 	}
 }
+
+func TestDegradedFollowerLeavesWhenItHoldsUpAShadow(t *testing.T) {
+	for name, wait := range map[string]func(*testShadow){
+		"switch":    func(s *testShadow) { s.become(metadata.LinkFrozen, 1001) },
+		"empty log": func(s *testShadow) { s.rebase(1001, 25, 30, NoEpoch) },
+	} {
+		s := newShadow(t, 1, 2, 3)
+		s.mustGet(5, 3)
+		s.fetchedBy(2, 5, 3)
+		s.fetchedBy(3, 5, 3)
+		invited := degrade(t, s.Partition, metadata.Healthy, metadata.Healthy, metadata.Stalled)
+		if s.become(metadata.LinkShadow, 1001); invited() {
+			t.Errorf("%s: nothing waits yet", name)
+		}
+		wait(s)
+		if ch, _ := s.proposal(); !invited() || !slices.Equal(isrIDs(ch.NewISR), []int32{1, 2}) {
+			t.Errorf("%s: proposal %+v", name, ch)
+		}
+	}
+}

@@ -235,6 +235,7 @@ func (l *leadership) cutAsLeader(start, end int64) {
 	l.epochStart = min(l.epochStart, l.logEnd)
 	l.noteCut(l.logEnd)
 	l.forgetFollowers()
+	l.dismissDegraded()
 	switch lost := end - max(l.logEnd, start); {
 	case c.startsOver:
 	case lost > 0:

@@ -321,6 +321,12 @@ func (s *Service) awaitBuilds(ctx context.Context, order buildOrder) (map[int32]
 				}
 			}
 		}
+		for id := range orders {
+			if isStalledSpare(img, id, order.Topic, epochs) {
+				delete(epochs, id)
+				delete(orders, id)
+			}
+		}
 		done, err := order.call().AskEach(ctx, s.o.Calls, orders)
 		if errors.Is(err, rpc.ErrUnknownCall) {
 			return nil, fmt.Errorf("this undelete needs all brokers to be upgraded: %w", err)
@@ -332,6 +338,19 @@ func (s *Service) awaitBuilds(ctx context.Context, order buildOrder) (map[int32]
 			return epochs, err
 		}
 	}
+}
+
+// isStalledSpare says that a builder has a stalled log directory, and that each of its partitions has a builder without one. An undelete
+// does not wait for such a broker, which copies the logs later.
+func isStalledSpare(img *metadata.Image, broker int32, t metadata.NewTopic, builders map[int32]int64) bool {
+	stalled := func(id int32) bool { return img.Broker(id) != nil && img.Broker(id).Degradation() == metadata.Stalled }
+	sound := func(id int32) bool {
+		_, builds := builders[id]
+		return builds && !stalled(id)
+	}
+	return stalled(broker) && !slices.ContainsFunc(t.Assignment, func(a metadata.PartitionAssignment) bool {
+		return slices.Contains(a.Replicas, broker) && !slices.ContainsFunc(a.Replicas, sound)
+	})
 }
 
 // cancelBuilds frees the disks for the next attempt. It must not be called once the controller may create the topic.

@@ -88,6 +88,11 @@ func (u *undeleteLab) create(name string, id metadata.ID, tiers []metadata.Undel
 // withDeletedTopic runs a test shortly before the last restore point of the topic t expires. t-0 has one record in a tiered
 // object, and one in a bundle.
 func withDeletedTopic(t *testing.T, test func(t *testing.T, u *undeleteLab)) {
+	withDeletedReplicas(t, []int32{1}, test)
+}
+
+// withDeletedReplicas is withDeletedTopic with the given replicas of t-0.
+func withDeletedReplicas(t *testing.T, replicas []int32, test func(t *testing.T, u *undeleteLab)) {
 	inLab(t, func(t *testing.T, l *lab) {
 		u := &undeleteLab{lab: l, Store: l.bucket}
 		l.config = Values(t, "remote.storage.url=memory://lab", "remote.backup.enable=true", fmt.Sprint("remote.storage.keep.ms=", labKeep.Milliseconds()))
@@ -104,6 +109,7 @@ func withDeletedTopic(t *testing.T, test func(t *testing.T, u *undeleteLab)) {
 		l.commit(metadata.PutTier(metadata.PartitionID{Topic: labTopic}, key, 0).Op)
 		l.apply()
 		l.produce(0, "b")
+		l.put("parts/"+metadata.FormatID(labTopic)+"/0", map[string]any{"leader": 1, "replicas": replicas, "isr": []int32{1}})
 		l.point()
 		l.commit(metadata.Op{Kind: metadata.OpDelete, Key: "topics/t"})
 		l.apply()
@@ -349,6 +355,20 @@ func TestAnUndeleteContinuesAboveTheEpochsOfTheObjectsThatItGivesUp(t *testing.T
 		plan, err := planUndeletion(u.Image(), p, p.image.Topic("t"), "t")
 		if must(t, err); plan.LeaderEpoch <= 7 {
 			t.Errorf("the leader epoch is %d", plan.LeaderEpoch)
+		}
+	})
+}
+
+func TestAnUndeleteWaitsForAStalledBrokerOnlyIfAPartitionNeedsIt(t *testing.T) {
+	withDeletedReplicas(t, []int32{1, 2}, func(t *testing.T, u *undeleteLab) {
+		u.put("brokers/reg/1", map[string]any{"incarnation": metadata.FormatID(metadata.ID{1}), "degraded": metadata.Stalled})
+		u.deliver = func([]byte, func() []byte) ([]byte, error) { return nil, errDown }
+		if err := u.undelete(); err != nil {
+			t.Errorf("the undelete ended with %v", err)
+		}
+		only := metadata.NewTopic{Assignment: []metadata.PartitionAssignment{{Replicas: []int32{1, 2}}, {Replicas: []int32{1, 3}}}}
+		if isStalledSpare(u.Image(), 1, only, map[int32]int64{1: 1, 2: 1}) {
+			t.Error("the only builder of a partition is left out")
 		}
 	})
 }

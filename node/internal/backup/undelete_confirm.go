@@ -20,6 +20,8 @@ import (
 // installedCall asks whether a broker has installed its logs of an undeleted topic. It fails if the broker never will.
 var installedCall = rpc.Define[metadata.NewTopic, bool]("undeleteInstalled")
 
+var errBuilderStalled = errors.New("a log directory is stalled")
+
 // installedPoll is the pause between two questions.
 const installedPoll = 50 * time.Millisecond
 
@@ -45,15 +47,15 @@ func (s *Service) answerInstalled(_ context.Context, t metadata.NewTopic) (insta
 }
 
 // awaitInstalled returns when each partition has its built log on some broker. A builder that does not confirm must have been fenced or
-// restarted: it has then left the ISR, and copies the log.
+// restarted: it has then left the ISR, and copies the log. A stalled builder does not lead, and installs its log when the disk responds.
 func (s *Service) awaitInstalled(ctx context.Context, u metadata.Undeletion) error {
 	lost := map[int32]error{}
 	for _, id := range slices.Sorted(maps.Keys(u.Builders)) {
-		err := s.awaitInstalledOn(ctx, id, u.Topic)
+		err := s.awaitInstalledOn(ctx, id, u)
 		if err == nil {
 			continue
 		}
-		if lost[id] = rpc.FromBroker(id, err); !s.awaitInactive(ctx, map[int32]int64{id: u.Builders[id]}) {
+		if lost[id] = rpc.FromBroker(id, err); !errors.Is(err, errBuilderStalled) && !s.awaitInactive(ctx, map[int32]int64{id: u.Builders[id]}) {
 			return lost[id]
 		}
 	}
@@ -71,9 +73,12 @@ func (s *Service) awaitInstalled(ctx context.Context, u metadata.Undeletion) err
 	return nil
 }
 
-func (s *Service) awaitInstalledOn(ctx context.Context, broker int32, t metadata.NewTopic) error {
+func (s *Service) awaitInstalledOn(ctx context.Context, broker int32, u metadata.Undeletion) error {
 	for {
-		installed, err := installedCall.Ask(ctx, s.o.Calls, broker, t)
+		if isStalledSpare(s.o.Cluster.Image(), broker, u.Topic, u.Builders) {
+			return errBuilderStalled
+		}
+		installed, err := installedCall.Ask(ctx, s.o.Calls, broker, u.Topic)
 		if installed || errors.Is(err, rpc.ErrUnknownCall) { // a broker of release 0.4 cannot tell
 			return nil
 		}

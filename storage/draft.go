@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	agreed "github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -122,6 +123,16 @@ func fitOneSegment(batches []byte) (size int, err error) {
 
 // Producers returns the state of the producers at the end of the draft.
 func (d *Draft) Producers() []ProducerState { return d.log.ActiveProducers() }
+
+// SetOrigin gives a complete draft the compaction origin of the log from which it was copied. Nothing is known about its gaps.
+func (d *Draft) SetOrigin(origin int64) error {
+	if origin == 0 {
+		return nil
+	}
+	d.log.hk.Lock()
+	defer d.log.hk.Unlock()
+	return d.log.storeCompaction(agreed.State{Origin: origin, Foreign: d.End()}, cleanerNotes{})
+}
 
 // Finish makes the draft durable, and takes it into service as the log of its partition. A log that the partition had becomes a
 // stray. start is the log start offset. If the draft has no batch, previousEpoch is the leader epoch of the record before its end.

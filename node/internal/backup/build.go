@@ -340,6 +340,9 @@ func (b *build) finish() error {
 	if err := b.complete(); err != nil {
 		return err
 	}
+	if err := b.draft.SetOrigin(b.Origin); err != nil {
+		return err
+	}
 	previousEpoch := int32(-1)
 	if b.key != nil && b.key.End == b.End {
 		previousEpoch = b.key.Epoch

@@ -95,6 +95,9 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 		}
 		p := partitionCut{Cut: cut, id: id, log: log, key: img.Tier(id.Topic, id.Partition), unreadableAt: b.chains[id].unreadableAt}
 		r := report{Cut: Cut{PartitionID: id, Latest: log.LogEndOffset()}, LeaderEpoch: cut.LeaderEpoch}
+		if state := log.Compaction(); state != nil {
+			r.Origin = state.Origin
+		}
 		if before, known := b.latest[id]; known && now.After(b.latestAt) {
 			r.Rate = int64(float64(max(r.Latest-before, 0)) / now.Sub(b.latestAt).Seconds())
 		} else {

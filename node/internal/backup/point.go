@@ -67,6 +67,8 @@ type Cut struct {
 	End   int64 `json:"end"`
 	// Epoch is the leader epoch of the record before End. It is nil if the cut needs no bundle, and in the cuts of release 0.4.0.
 	Epoch *int32 `json:"epoch,omitempty"`
+	// Origin is that of the log's compaction state. A built log gets it, because replicas with different origins start over.
+	Origin int64 `json:"origin,omitempty"`
 	// The records above the tier key are in the bundles of Earlier, and then in those of Span. First is 0 if no bundle is needed.
 	Earlier []Span `json:"earlier,omitempty"`
 	Span
@@ -177,7 +179,7 @@ func (p *Point) validate() (err error) {
 	}
 	for _, c := range p.Cuts {
 		t := p.image.TopicByID(c.Topic)
-		if t == nil || c.Partition < 0 || int(c.Partition) >= len(t.Partitions) || c.Start < 0 || c.Start > c.End || c.Rate < 0 {
+		if t == nil || c.Partition < 0 || int(c.Partition) >= len(t.Partitions) || c.Start < 0 || c.Start > c.End || c.Rate < 0 || c.Origin < 0 {
 			return fmt.Errorf("the cut of partition %d of the topic with the id %s is invalid", c.Partition, metadata.FormatID(c.Topic))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
@@ -187,6 +188,22 @@ func TestARestoreContinuesFarAboveTheEpochsOfAnEarlierRestore(t *testing.T) {
 		must(t, err)
 		if epoch := (metadata.Restore{Source: source}).SkipEpoch(0); !metadata.RestoredSince(restored, epoch) {
 			t.Errorf("the epoch %d follows %d", epoch, restored)
+		}
+	})
+}
+
+func TestABuiltLogHasTheOriginOfTheLogsThatSurvive(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(0, "a", "b")
+		must(t, l.log(0).SetCompactionRules(true))
+		must(t, l.log(0).ChangeCompaction(func(s compaction.State) compaction.State { return s.NewOrigin(0) }))
+		disk := vfs.NewMem()
+		logs := openLogs(t, disk, 1)
+		must(t, l.restorer(l.point(), logs).BuildLogs(t.Context()))
+		for _, logs := range []*storage.Manager{logs, openLogs(t, disk.CrashClone(0), 1)} {
+			if got := logs.Log(storage.TopicPartition{Topic: "t"}).Compaction(); got == nil || *got != (compaction.State{Origin: 1, Foreign: 2}) {
+				t.Errorf("the compaction state is %+v", got)
+			}
 		}
 	})
 }

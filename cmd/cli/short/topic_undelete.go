@@ -83,6 +83,8 @@ type undeleted struct {
 	Missing    []string  `json:"missing,omitempty"`
 	Behind     []string  `json:"behind,omitempty"`
 	OtherACLs  bool      `json:"otherAcls,omitempty"`
+	// FormerReplicationFactor is set if the new topic has fewer replicas, for lack of brokers.
+	FormerReplicationFactor int `json:"formerReplicationFactor,omitempty"`
 	// RetentionMs is the former retention.ms, if the new topic has -1 in its place.
 	RetentionMs *int64 `json:"retentionMs,omitempty"`
 }
@@ -90,6 +92,10 @@ type undeleted struct {
 func (done *undeleted) print(out, warnings io.Writer) error {
 	for _, line := range slices.Concat(done.Behind, done.Missing) {
 		fmt.Fprintln(warnings, "warning:", plain(line))
+	}
+	if done.FormerReplicationFactor > 0 {
+		fmt.Fprintf(warnings, "warning: %s has fewer replicas than its former replication factor of %d, because too few brokers are registered; "+
+			"check its min.insync.replicas, and raise the factor when you have added brokers\n", plain(done.Topic), done.FormerReplicationFactor)
 	}
 	if done.OtherACLs {
 		fmt.Fprintf(warnings, "warning: %s has other ACLs than its records had; check who may read it with gregor kafka-acls --list\n", plain(done.Topic))

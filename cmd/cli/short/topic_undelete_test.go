@@ -22,6 +22,7 @@ func TestTopicUndelete(t *testing.T) {
 		`{"as":"","point":"7","skipMissing":true,"topic":"orders"}`: `{"topic":"orders","partitions":2,"restorePoint":"7","records":5,` +
 			`"passedOver":["a newer one"],"missing":["offset 3"]}`,
 		`{"as":"","point":"7","topic":"orders"}`: `{"topic":"orders"}`,
+		`{"as":"","topic":"wide"}`:               `{"topic":"wide","formerReplicationFactor":3}`,
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -39,6 +40,8 @@ func TestTopicUndelete(t *testing.T) {
 		{args: past + " -o json", out: `"behind":["orders-0 is behind"],"retentionMs":60000}` + "\n"},
 		{args: "orders --point 7 --skip-missing", out: "2 partitions and up to 5 records.\nPassed over: a newer one\n", warning: "warning: offset 3\n"},
 		{args: "orders --point 7", failure: "too old for --point"},
+		{args: "wide", warning: "warning: wide has fewer replicas than its former replication factor of 3, because too few brokers are registered; " +
+			"check its min.insync.replicas, and raise the factor when you have added brokers\n"},
 		{args: "other", failure: "found no restore point"},
 		{args: "orders --at yesterday", failure: "is not a time"},
 		{args: "orders -b 127.0.0.1:1", warning: "warning: cannot ask 127.0.0.1:1 whether " + server.Listener.Addr().String() +

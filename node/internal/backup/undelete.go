@@ -52,6 +52,8 @@ type Undeleted struct {
 	Behind []string `json:"behind,omitempty"`
 	// OtherACLs says that the new topic does not have the ACLs that the topic had at the restore point.
 	OtherACLs bool `json:"otherAcls,omitempty"`
+	// FormerReplicationFactor is set if the new topic has fewer replicas, for lack of brokers.
+	FormerReplicationFactor int `json:"formerReplicationFactor,omitempty"`
 	// RetentionMs is the former retention.ms, if the new topic has -1 in its place.
 	RetentionMs *int64 `json:"retentionMs,omitempty"`
 }
@@ -88,6 +90,9 @@ func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted
 	done, err := describeUndelete(img, p, req, lives)
 	if err != nil {
 		return nil, err
+	}
+	if former := replicationFactor(old); len(u.Topic.Assignment[0].Replicas) < former {
+		done.FormerReplicationFactor = former
 	}
 	maps.DeleteFunc(u.Topic.Configs, func(key string, _ *string) bool { return s.o.Config.LacksBucketFor(key) })
 	done.RetentionMs = suspendRetention(u.Topic.Configs, s.o.Config.Topic(old.Configs))
@@ -239,14 +244,17 @@ func aclsOf(img *metadata.Image, topic string) map[metadata.ACLEntry]bool {
 	return entries
 }
 
+func replicationFactor(t *metadata.Topic) int {
+	return len(t.Partitions[0].Replicas) - len(t.Partitions[0].Adding)
+}
+
 // planUndeletion places the new topic. A backed-up topic is downloaded and copied anew, and a tiered one takes over the folder.
 func planUndeletion(img *metadata.Image, p *Point, old *metadata.Topic, name string) (u metadata.Undeletion, _ error) {
 	if len(p.cutsOf(old.Name)) < len(old.Partitions) {
 		return u, fmt.Errorf("the restore point lacks the records of %s, because remote.backup.enable was not set", old.Name)
 	}
 	random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
-	first := old.Partitions[0]
-	replicas, problem := metadata.Place(img.Brokers(), len(old.Partitions), min(len(first.Replicas)-len(first.Adding), len(img.Brokers())), random)
+	replicas, problem := metadata.Place(img.Brokers(), len(old.Partitions), min(replicationFactor(old), len(img.Brokers())), random)
 	if problem != "" {
 		return u, errors.New(problem)
 	}

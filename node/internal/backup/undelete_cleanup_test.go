@@ -372,3 +372,13 @@ func TestAnUndeleteWaitsForAStalledBrokerOnlyIfAPartitionNeedsIt(t *testing.T) {
 		}
 	})
 }
+
+func TestAnUndeleteTellsOfALowerReplicationFactor(t *testing.T) {
+	withDeletedReplicas(t, []int32{1, 2}, func(t *testing.T, u *undeleteLab) {
+		u.commit(metadata.Op{Kind: metadata.OpDelete, Key: "brokers/reg/1"})
+		done, err := u.brokers[2].Undelete(t.Context(), UndeleteRequest{Topic: "t"})
+		if must(t, err); done.FormerReplicationFactor != 2 {
+			t.Errorf("%+v", done)
+		}
+	})
+}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -45,7 +46,7 @@ func (c *cluster) nearest(client string) {
 	l := c.load(client, topic, loadConfig{noReader: true})
 	var source func() int32 // the broker that the reader reads from, 0 for none yet
 	if client == "java" {
-		source = c.readJavaMetrics(l)
+		source = c.readJava(l)
 	} else {
 		h := &fetchedFrom{}
 		// By itself franz-go stays with a follower that died for half an hour.
@@ -110,49 +111,24 @@ func (h *fetchedFrom) last() int32 {
 	return h.id
 }
 
-// readJavaMetrics starts Kafka's VerifiableConsumer in the rack of broker 2 with
-// its metrics open, and a JmxTool that follows them. It returns where the
-// consumer was told to read: preferred-read-replica, or the leader where that is
-// -1.
-func (c *cluster) readJavaMetrics(l *load) func() int32 {
+var javaFetchLine = regexp.MustCompile(`Sending .*FetchRequest.* to broker \S+ \(id: (\d+)`)
+
+// readJava starts Kafka's VerifiableConsumer in the rack of broker 2. The result returns the broker of the consumer's last Fetch request.
+// It goes by the consumer's log, because JmxTool exits if it polls while the consumer registers a partition's metrics again.
+func (c *cluster) readJava(l *load) func() int32 {
 	c.t.Helper()
-	port, err := harness.FreePort()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	jmx := []string{
-		"-Dcom.sun.management.jmxremote", fmt.Sprintf("-Dcom.sun.management.jmxremote.port=%d", port),
-		fmt.Sprintf("-Dcom.sun.management.jmxremote.rmi.port=%d", port), "-Dcom.sun.management.jmxremote.host=127.0.0.1",
-		"-Dcom.sun.management.jmxremote.authenticate=false", "-Dcom.sun.management.jmxremote.ssl=false", "-Djava.rmi.server.hostname=127.0.0.1",
-	}
-	cmd, err := harness.JavaToolWith(jmx, "VerifiableConsumer", "--bootstrap-server", c.bootstrap(), "--topic", l.topic,
+	cmd, err := harness.JavaToolWith([]string{"-Dfetch.log.level=debug"}, "VerifiableConsumer", "--bootstrap-server", c.bootstrap(), "--topic", l.topic,
 		"--group-id", "readers-of-"+l.topic, "--reset-policy", "earliest",
-		"--command-config", properties(c.t, "client.rack=rack-2", "client.id=nearest", "metadata.max.age.ms=1000"))
-	l.stopReader = sync.OnceFunc(l.program("VerifiableConsumer", l.heardConsumer)(cmd, err))
-	l.await(c.t, "something read", func() bool { return len(l.read) > 0 })
-	var mu sync.Mutex
-	last := int32(0)
-	tool, err := harness.JavaTool("JmxTool", "--jmx-url", fmt.Sprintf("service:jmx:rmi:///jndi/rmi://127.0.0.1:%d/jmxrmi", port),
-		"--object-name", fmt.Sprintf("kafka.consumer:type=consumer-fetch-manager-metrics,client-id=nearest,topic=%s,partition=0", l.topic),
-		"--attributes", "preferred-read-replica", "--reporting-interval", "200", "--report-format", "original")
-	c.t.Cleanup(sync.OnceFunc(l.program("JmxTool", func(line string) {
-		// "time,value", below a line of headings.
-		fields := strings.Split(strings.TrimSpace(line), ",")
-		v, err := strconv.ParseFloat(fields[len(fields)-1], 64)
-		if err != nil || len(fields) != 2 {
-			return
+		"--command-config", properties(c.t, "client.rack=rack-2", "metadata.max.age.ms=1000"))
+	var last atomic.Int32
+	l.stopReader = sync.OnceFunc(l.program("VerifiableConsumer", func(line string) {
+		if m := javaFetchLine.FindStringSubmatch(line); m == nil {
+			l.heardConsumer(line)
+		} else if id, err := strconv.ParseInt(m[1], 10, 32); err == nil {
+			last.Store(int32(id))
 		}
-		mu.Lock()
-		defer mu.Unlock()
-		if last = int32(v); last == -1 {
-			last = 1
-		}
-	})(tool, err)))
-	return func() int32 {
-		mu.Lock()
-		defer mu.Unlock()
-		return last
-	}
+	})(cmd, err))
+	return last.Load
 }
 
 // TestThrottledReassignment: kafka-reassign-partitions.sh moves a partition no

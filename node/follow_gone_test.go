@@ -39,16 +39,19 @@ func TestGoneMirrorStaysProtected(t *testing.T) {
 	})
 }
 
-func TestGoneMirrorIsClosedWhateverTheSourcesACLs(t *testing.T) {
+func TestGoneMirrorKeepsItsReadersAndGainsNone(t *testing.T) {
 	simulated(t, func(t *testing.T) {
 		f := newFollowing(t, openByDefault...)
 		f.here = inMemory(t, openByDefault...)
-		topics := []string{"open", "revoked", "reused"}
+		topics := []string{"open", "revoked", "reused", "denied"}
 		for _, topic := range topics {
 			f.create(f.source, topic, nil)
 		}
 		revoked := allowing("User:*", kadm.OpAll).Topics("revoked")
+		denied := kadm.NewACLs().Deny("User:eve").DenyHosts("*").Operations(kadm.OpRead).Topics("denied").ResourcePatternType(kadm.ACLPatternLiteral)
 		f.addACLs(f.source, revoked)
+		f.addACLs(f.source, allowing("User:*", kadm.OpAll).Topics("denied"))
+		f.addACLs(f.source, denied)
 		f.addACLs(f.here, allowing("User:alice", kadm.OpRead).Topics("revoked"))
 		f.create(f.source, "kept", nil)
 		f.add(follow.AddRequest{})
@@ -56,6 +59,8 @@ func TestGoneMirrorIsClosedWhateverTheSourcesACLs(t *testing.T) {
 		_, err := f.admin(f.source).DeleteTopics(f.ctx, topics...)
 		f.must(err)
 		_, err = f.admin(f.source).DeleteACLs(f.ctx, revoked)
+		f.must(err)
+		_, err = f.admin(f.source).DeleteACLs(f.ctx, denied)
 		f.must(err)
 		f.create(f.source, "reused", nil)
 		f.addACLs(f.source, allowing("User:*", kadm.OpAll).Topics("reused"))
@@ -69,13 +74,13 @@ func TestGoneMirrorIsClosedWhateverTheSourcesACLs(t *testing.T) {
 				}
 			}
 		}
-		readable("kept")
+		readable("kept", "open")
 		_, err = f.admin(f.here).DeleteTopic(f.ctx, "reused")
 		f.must(err)
-		if r := f.switchOver(follow.SwitchRequest{Wait: true}); !r.Switched || !mentions(r.Warnings, "open, revoked") {
+		if r := f.switchOver(follow.SwitchRequest{Wait: true}); !r.Switched || !mentions(r.Warnings, "source: denied.") {
 			t.Errorf("%+v", r)
 		}
-		readable("kept", "reused")
+		readable("kept", "open", "reused")
 	})
 }
 

@@ -35,7 +35,7 @@ func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source
 	in.access.ACLs, left = aclsToCopy(in.acls, img.ACLs().Select(clusterAllows), s.opensByDefault())
 	part := Part{Name: "ACLs", Followed: true}
 	if !link.Deletes {
-		if err := closeGoneTopics(ctx, img, from, in); err != nil {
+		if err := s.closeGoneTopics(ctx, img, from, in); err != nil {
 			in.access.ACLs = nil
 			return part, fmt.Errorf("Copied ACLs may be out of date: the source does not say which topics it has deleted: %w", err)
 		}
@@ -52,32 +52,25 @@ func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source
 	return part, nil
 }
 
-// denyReading closes a mirror topic that is gone at the source. The source's ACLs no longer say who may read its records, because they may
-// be removed before or after the topic, or be meant for a later topic with that name. It leaves DELETE to the other ACLs.
+// denyReading closes a mirror topic that is gone at the source, when the source's ACLs no longer protect its records: they were
+// removed with the topic, or are meant for a later topic with that name. It leaves DELETE to the other ACLs.
 var denyReading = metadata.ACLEntry{Principal: "User:*", Host: "*", Operation: metadata.ACLRead, Permission: metadata.ACLDeny}
 
-// closeGoneTopics adds denyReading for each gone mirror topic to the ACLs that are copied.
-func closeGoneTopics(ctx context.Context, img *metadata.Image, from *source.Source, in *inspection) error {
+// closeGoneTopics adds denyReading to the ACLs that are copied, for each gone mirror topic that they could open to more users.
+func (s *Service) closeGoneTopics(ctx context.Context, img *metadata.Image, from *source.Source, in *inspection) error {
 	deny := func(t *metadata.Topic) {
 		in.closed = append(in.closed, t)
 		in.access.ACLs = append(in.access.ACLs, metadata.ACL{ACLResource: topicResource(metadata.ACLPatternLiteral, t.Name), ACLEntry: denyReading})
 	}
-	var shown, doubtful []metadata.ID
+	var doubtful []metadata.ID
+	opens := s.opensTopic(img, in.access.ACLs)
 	for _, t := range img.Topics() {
 		switch {
-		case !img.IsShadow(t) || t.Internal:
-		case in.view.ByID[t.ID] != nil:
-			shown = append(shown, t.ID)
-		case t.Gone:
+		case !img.IsShadow(t) || t.Internal || !opens(t.Name):
+		case t.Gone && in.view.ByID[t.ID] == nil:
 			deny(t)
-		default:
+		default: // the source may have deleted the topic just before it listed the ACLs
 			doubtful = append(doubtful, t.ID)
-		}
-	}
-	// Before any ACL changes, the source is asked again, because it may have deleted a topic just before it listed the ACLs.
-	if len(shown) > 0 {
-		if _, changes := metadata.SyncAccess(img, img.Link().ID, metadata.SourceAccess{ACLs: in.access.ACLs}); len(changes) > 0 {
-			doubtful = append(doubtful, shown...)
 		}
 	}
 	deleted, err := from.Deleted(ctx, doubtful)
@@ -85,6 +78,36 @@ func closeGoneTopics(ctx context.Context, img *metadata.Image, from *source.Sour
 		deny(img.TopicByID(id))
 	}
 	return err
+}
+
+// opensTopic returns a function that reports whether copying the source's ACLs could let more users read a topic. That is also so for a
+// topic with denyReading, which therefore stays closed. A new ALLOW on all topics is meant for any records, and does not count.
+func (s *Service) opensTopic(img *metadata.Image, ofSource []metadata.ACL) func(topic string) bool {
+	reads := func(a metadata.ACL) bool { return a.Operation == metadata.ACLRead || a.Operation == metadata.ACLAll }
+	added := map[metadata.ACL]bool{}
+	covered, removed, widened := map[metadata.ACLResource]bool{}, map[metadata.ACLResource]bool{}, map[metadata.ACLResource]bool{}
+	for _, a := range ofSource {
+		added[a], covered[a.ACLResource] = true, true
+	}
+	for _, a := range img.ACLs().All() {
+		switch {
+		case added[a] || !img.IsCopiedACL(a):
+			covered[a.ACLResource] = true
+			delete(added, a)
+		case a.Permission == metadata.ACLDeny && reads(a):
+			widened[a.ACLResource] = true
+		default:
+			removed[a.ACLResource] = true
+		}
+	}
+	for a := range added {
+		if a.Permission == metadata.ACLAllow && reads(a) && a.Name != "*" {
+			widened[a.ACLResource] = true
+		}
+	}
+	return func(topic string) bool {
+		return len(widened)+len(removed) > 0 && (hasACL(widened, topic) || s.opensByDefault() && hasACL(removed, topic) && !hasACL(covered, topic))
+	}
 }
 
 // checkClosed holds a cutover up for one more look if a closed topic was deleted here meanwhile. Its successor would stay closed.

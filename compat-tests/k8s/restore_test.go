@@ -28,7 +28,11 @@ func (r *release) deployAndBackUp(values string) {
 		},
 	}))
 	r.followNotes(r.deploy(values))
-	r.gregor("tier backup"+asClient, "")
+	if strings.Contains(values, "auth.enabled=true") {
+		r.gregor("tier backup"+asClient, "")
+	} else {
+		r.gregor("tier backup -b localhost:9092", "") // an anonymous client must be on the broker's machine
+	}
 }
 
 // loseCluster leaves only the bucket and the certificate. Generated passwords are lost too.

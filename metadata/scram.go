@@ -154,6 +154,11 @@ type ScramResult struct {
 // once in a request and gets one result, which reports the first error found.
 // Errors and messages are Kafka's.
 func AlterScram(img *Image, deletions []ScramID, upsertions []ScramUpsertion) ([]ScramResult, []Plan) {
+	return AlterScramExcept(img, deletions, upsertions, nil)
+}
+
+// AlterScramExcept is AlterScram that rejects the changes of some users, because their files in users.dir would undo them.
+func AlterScramExcept(img *Image, deletions []ScramID, upsertions []ScramUpsertion, undone map[string]bool) ([]ScramResult, []Plan) {
 	a := scramAlteration{img: img, at: map[string]int{}}
 	for _, id := range deletions {
 		err, message := deletionProblem(img, id)
@@ -169,7 +174,12 @@ func AlterScram(img *Image, deletions []ScramID, upsertions []ScramUpsertion) ([
 	}
 	var plans []Plan
 	for n, r := range a.results {
-		if r.Err == nil {
+		switch {
+		case r.Err != nil:
+		case undone[r.User]:
+			a.results[n].Err = kerr.PolicyViolation
+			a.results[n].Message = "The user " + r.User + " has a file in users.dir, which would undo this change. Replace or delete that file on all controllers."
+		default:
 			plans = append(plans, Plan{Commit: []Change{a.changes[n]}})
 		}
 	}

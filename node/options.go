@@ -199,6 +199,7 @@ func controllerOptions(o Options, n *Node, endpoints []metadata.Endpoint) contro
 		UncleanLeaderElection: topic.UncleanElection,
 		FoldedNames:           n.logs.FoldsNames(),
 		ReusesSchemaIDs:       o.Faults != nil || v.Bool("testing.enable"),
+		UndoneByUsersDir:      n.undoneByUsersDir(v),
 		Rules:                 dynamic.Rules(v),
 		Features:              features(),
 		Fail:                  n.fail,

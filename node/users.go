@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/firstacls"
 	"github.com/gregor-broker/gregor/node/internal/users"
 )
@@ -29,6 +30,17 @@ func (n *Node) followUsersDir(ctx context.Context, v *config.Values) error {
 	u.Sync(ctx)
 	n.background.Go(func() { u.Watch(n.ctx) })
 	return nil
+}
+
+// undoneByUsersDir returns that of controller.Options.
+func (n *Node) undoneByUsersDir(v *config.Values) func([]metadata.ScramID, []metadata.ScramUpsertion) map[string]bool {
+	dir := v.String("users.dir")
+	if dir == "" || !n.quorum.controller {
+		return nil
+	}
+	return func(deletions []metadata.ScramID, upsertions []metadata.ScramUpsertion) map[string]bool {
+		return users.Undone(dir, deletions, upsertions)
+	}
 }
 
 // createFirstACLs creates the ACLs of create.acls before clients are served. After a failure it keeps trying in the

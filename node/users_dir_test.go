@@ -6,10 +6,13 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -71,10 +74,13 @@ func testUsersDir(t *testing.T) {
 	awaitCredentials(t, n, func(s *metadata.ScramSet) bool { return s.Get(id("alice")) != first.Get(id("alice")) })
 	expectScramLogin(t, n, "alice", "one", false)
 	expectScramLogin(t, n, "alice", "new", true)
+	stopNode(t, n)
 
+	// Without users.dir, its former users are ordinary users.
+	n = startNode(t, o, slices.Delete(slices.Clone(lines), 1, 2)...)
 	byHand := []metadata.ScramUpsertion{{ScramID: id("alice"), Iterations: 4096}, {ScramID: id("dave"), Iterations: 4096}}
-	if _, err := n.controller.AlterScram(t.Context(), nil, byHand); err != nil {
-		t.Fatal(err)
+	if r, err := n.controller.AlterScram(t.Context(), nil, byHand); err != nil || r[0].Err != nil || r[1].Err != nil {
+		t.Fatal(r, err)
 	}
 	stopNode(t, n)
 	if err := os.Remove(filepath.Join(dir, "bob")); err != nil {
@@ -101,6 +107,32 @@ func testUsersDir(t *testing.T) {
 	if a, b := gone.Apply(t.Context()), standby.Apply(t.Context()); a == nil || b != nil || n.controller.Image().Scram() != last {
 		t.Errorf("%v, %v; users: %v", a, b, n.controller.Image().Scram().IDs())
 	}
+}
+
+func TestAChangeThatUsersDirWouldUndoIsRejected(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		dir := writePasswords(t, t.TempDir(), map[string]string{"changed": "one", "deleted": "two", "same": "three"})
+		c := newCluster(t, 1, "users.dir="+dir)
+		c.start(bothRoles, 1)
+		c.start("broker", 2)
+		set := func(user, password string) kadm.UpsertSCRAM {
+			return kadm.UpsertSCRAM{User: user, Mechanism: kadm.ScramSha512, Iterations: 4096, Password: password}
+		}
+		altered, err := kadm.NewClient(newClient(t, kgo.SeedBrokers(c.nodes[2].Addr("")))).AlterUserSCRAMs(t.Context(),
+			[]kadm.DeleteSCRAM{{User: "deleted", Mechanism: kadm.ScramSha256}}, []kadm.UpsertSCRAM{set("changed", "new"), set("same", "three"), set("other", "four")})
+		if err != nil || len(altered) != 4 {
+			t.Fatal(altered, err)
+		}
+		for user, r := range altered {
+			rejected := errors.Is(r.Err, kerr.PolicyViolation) && strings.Contains(r.ErrMessage, "users.dir")
+			if want := user == "changed" || user == "deleted"; rejected != want || !want && r.Err != nil {
+				t.Errorf("%s: %v, %s", user, r.Err, r.ErrMessage)
+			}
+		}
+		if c.nodes[1].controller.Image().Scram().Get(metadata.ScramID{User: "deleted", Mechanism: metadata.ScramSHA256}) == nil {
+			t.Error("a rejected deletion was carried out")
+		}
+	})
 }
 
 func TestMissingUsersDirEndsTheStart(t *testing.T) {

@@ -309,10 +309,14 @@ func (c *Controller) AlterScram(ctx context.Context, deletions []metadata.ScramI
 }
 
 func (c *Controller) alterScram(a alterScramArgs) operation[metadata.ScramResult] {
+	var undone map[string]bool
+	if c.opts.UndoneByUsersDir != nil { // this reads files, so it must not be a part of the decision
+		undone = c.opts.UndoneByUsersDir(a.Deletions, a.Upsertions)
+	}
 	return operation[metadata.ScramResult]{
 		name: opAlterScram, args: a, fault: func(r *metadata.ScramResult) *error { return &r.Err },
 		decide: func(img *metadata.Image, _ bool) ([]metadata.ScramResult, []metadata.Plan) {
-			return metadata.AlterScram(img, a.Deletions, a.Upsertions)
+			return metadata.AlterScramExcept(img, a.Deletions, a.Upsertions, undone)
 		},
 	}.removing(kerr.ResourceNotFound)
 }

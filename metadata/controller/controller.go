@@ -85,6 +85,8 @@ type Options struct {
 	FoldedNames bool
 	// ReusesSchemaIDs lets schema ids start at 1 again after their topic is deleted, as tests expect of a reset.
 	ReusesSchemaIDs bool
+	// UndoneByUsersDir returns the users whose changes this node would undo as the active controller. It is nil without users.dir.
+	UndoneByUsersDir func([]metadata.ScramID, []metadata.ScramUpsertion) map[string]bool
 	// Call reaches the other nodes; nil where there is no way.
 	Call Call
 	// LogEnds says how far this broker's logs go, for each partition asked

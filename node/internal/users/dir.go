@@ -4,6 +4,7 @@ package users
 
 import (
 	"context"
+	"crypto/hmac"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -134,12 +135,49 @@ func (u *Dir) matches(id metadata.ScramID, c *metadata.ScramCredential, password
 	if u.matched[id] == (matchedPassword{c, password}) {
 		return true
 	}
-	salted, err := auth.SaltPassword(id.Mechanism.String(), password, c.Salt, int(c.Iterations))
-	if err != nil || !(&auth.ScramCredential{StoredKey: c.StoredKey}).Fits(id.Mechanism.String(), salted) {
+	if !isMadeOf(c, id.Mechanism, password) {
 		return false
 	}
 	u.matched[id] = matchedPassword{c, password}
 	return true
+}
+
+// isMadeOf reports whether a credential, which may be nil, accepts a password.
+func isMadeOf(c *metadata.ScramCredential, mechanism metadata.ScramMechanism, password string) bool {
+	if c == nil {
+		return false
+	}
+	salted, err := auth.SaltPassword(mechanism.String(), password, c.Salt, int(c.Iterations))
+	return err == nil && (&auth.ScramCredential{StoredKey: c.StoredKey}).Fits(mechanism.String(), salted)
+}
+
+// Undone returns the users whose changes the files of a directory would undo. It goes by the files and not by the stored credentials,
+// so that a user whose file is gone is an ordinary user. Setting the file's own password again is no change.
+func Undone(dir string, deletions []metadata.ScramID, upsertions []metadata.ScramUpsertion) map[string]bool {
+	files, err := readPasswordFiles(dir)
+	if err != nil {
+		return nil // Watch logs this, and changes no user meanwhile
+	}
+	undone := map[string]bool{}
+	for _, id := range deletions {
+		undone[id.User] = files.passwords[id.User] != ""
+	}
+	for _, u := range upsertions {
+		// A user that is named twice is rejected anyway, so a request costs at most one hash for each file.
+		if _, named := undone[u.User]; !named {
+			password := files.passwords[u.User]
+			undone[u.User] = password != "" && !u.FromUsersDir && !setsPassword(u, password)
+		}
+	}
+	return undone
+}
+
+func setsPassword(u metadata.ScramUpsertion, password string) bool {
+	if u.Mechanism.String() == "" || u.Iterations < auth.MinScramIterations || u.Iterations > auth.MaxScramIterations {
+		return false
+	}
+	salted, err := auth.SaltPassword(u.Mechanism.String(), password, u.Salt, int(u.Iterations))
+	return err == nil && hmac.Equal(salted, u.SaltedPassword)
 }
 
 // InDir reports whether a directory has the password file of at least one user.

@@ -57,11 +57,11 @@ func IsFirst(ctx context.Context, store metadata.Store, id metadata.ScramID) (bo
 	return slices.ContainsFunc(found, func(kv metadata.KV) bool { return kv.Key == mark }), err
 }
 
-// RestoreFirst gives users their first passwords again, also if they were deleted.
+// RestoreFirst gives users their first passwords again, also if they were deleted. A file in users.dir overrides a first password.
 func RestoreFirst(ctx context.Context, c *controller.Controller, users []auth.ScramUser) error {
 	for _, u := range users {
 		first := upsertionOf(u)
-		if stored := c.Image().Scram().Get(first.ScramID); stored != nil && bytes.Equal(stored.Salt, first.Salt) {
+		if stored := c.Image().Scram().Get(first.ScramID); stored != nil && (stored.FromUsersDir || bytes.Equal(stored.Salt, first.Salt)) {
 			continue
 		}
 		results, err := c.AlterScram(ctx, nil, []metadata.ScramUpsertion{first})

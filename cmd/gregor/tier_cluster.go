@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"time"
 
@@ -77,7 +78,7 @@ wait meanwhile. The command does not wait for the repair.`,
 
 func newTierTakeOver() *cobra.Command {
 	var post func(path string, result any) error
-	var newBucket bool
+	var newBucket, force bool
 	cmd := &cobra.Command{
 		Use: "take-over", Short: "Make a running cluster the one that writes to its bucket", Args: cobra.NoArgs,
 		Long: `The cluster continues after the newest restore point in the bucket, whichever
@@ -85,20 +86,36 @@ cluster wrote it. Any other cluster then stops writing to the bucket. A drill
 becomes an ordinary cluster. The cluster first verifies its objects, and copies
 each backed-up partition again of which the bucket lacks one.
 
+The command loads no records, and warns of those that the newest restore point
+has and the cluster lacks. A cluster that has none of that restore point's
+topics needs --force.
+
 After the loss of the bucket, --new-bucket starts the backup in an empty one.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			path := "/tier/take-over"
+			path := "/tier/take-over?warnings=true"
 			if newBucket {
-				path += "?new-bucket=true"
+				path += "&new-bucket=true"
 			}
-			if err := post(path, nil); err != nil {
+			if force {
+				path += "&force=true"
+			}
+			var done struct {
+				Warnings []string `json:"warnings"`
+			}
+			// A broker of an earlier release responds without a body.
+			err := post(path, &done)
+			if status, ok := errors.AsType[*cli.WebError](err); err != nil && (!ok || status.Status != http.StatusNoContent) {
 				return err
 			}
-			_, err := fmt.Fprintln(cmd.OutOrStdout(), "The cluster takes the bucket over with its next restore point.")
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), "The cluster takes the bucket over with its next restore point.")
+			for _, warning := range done.Warnings {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", quotedIfOdd(warning))
+			}
 			return err
 		},
 	}
 	post = short.Poster(newSession(), cmd, cli.LocalCommand, takeOverTimeout)
 	cmd.Flags().BoolVar(&newBucket, "new-bucket", false, "accept a bucket that the cluster has never written to, because the former one is lost")
+	cmd.Flags().BoolVar(&force, "force", false, "take over although the cluster has none of the newest restore point's topics, which then expire")
 	return cmd
 }

@@ -132,15 +132,19 @@ func TestCommandsThatReadABucket(t *testing.T) {
 func TestTierTakeOver(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method+" "+r.URL.String() == "POST /tier/take-over?new-bucket=true" {
+		switch r.Method + " " + r.URL.String() {
+		case "POST /tier/take-over?warnings=true&new-bucket=true": // as a broker of an older release responds
 			w.WriteHeader(http.StatusNoContent)
-			return
+		case "POST /tier/take-over?warnings=true&force=true":
+			fmt.Fprint(w, `{"warnings":["records are missing"]}`)
+		default:
+			http.Error(w, `{"error":"refused `+r.URL.Path+`"}`, http.StatusServiceUnavailable)
 		}
-		http.Error(w, `{"error":"refused `+r.URL.String()+`"}`, http.StatusServiceUnavailable)
 	}))
 	defer server.Close()
 	wantOfBucketCommand(t, true, "refused /tier/take-over\n", "tier", "take-over", "--http", server.URL)
 	wantOfBucketCommand(t, false, "takes the bucket over", "tier", "take-over", "--http", server.URL, "--new-bucket")
+	wantOfBucketCommand(t, false, "takes the bucket over.*\nwarning: records are missing\n", "tier", "take-over", "--http", server.URL, "--force")
 	wantOfBucketCommand(t, true, "--config: ", "tier", "take-over", "--http", server.URL, "--config", filepath.Join(t.TempDir(), "missing"))
 }
 

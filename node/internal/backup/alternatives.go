@@ -19,19 +19,23 @@ func (p *Point) firstOffset(c Cut) int64 {
 // an upper bound of the records, because of transaction markers and compaction. The coordinators' topics do not count.
 func (p *Point) countRecords(cuts []Cut, others map[metadata.PartitionID]Cut) (count int64) {
 	for _, c := range cuts {
-		if metadata.IsInternal(p.image.TopicByID(c.Topic).Name) {
-			continue
+		if !metadata.IsInternal(p.image.TopicByID(c.Topic).Name) {
+			count += p.countFrom(c, others[c.PartitionID].End)
 		}
-		from := max(p.firstOffset(c), others[c.PartitionID].End)
-		for _, g := range p.image.Gaps(c.PartitionID) {
-			if g.To <= c.End {
-				count += max(g.From-from, 0)
-				from = max(from, g.To)
-			}
-		}
-		count += max(c.End-from, 0)
 	}
 	return count
+}
+
+// countFrom counts the offsets of a cut from an offset on, without the gaps of earlier restores.
+func (p *Point) countFrom(c Cut, from int64) (count int64) {
+	from = max(p.firstOffset(c), from)
+	for _, g := range p.image.Gaps(c.PartitionID) {
+		if g.To <= c.End {
+			count += max(g.From-from, 0)
+			from = max(from, g.To)
+		}
+	}
+	return count + max(c.End-from, 0)
 }
 
 // Summary says in numbers what a restore brings back.

@@ -235,8 +235,8 @@ func (t *term) begin(ctx context.Context) (s metadata.BackupState, name string, 
 	if err = t.loadPrevious(ctx, cluster, s.Newest); errors.Is(err, remote.ErrNotFound) && takesOver {
 		s.Newest, err = "", nil
 	} else if errors.Is(err, remote.ErrNotFound) {
-		err = fmt.Errorf("the bucket lacks the newest restore point: check remote.storage.url and the mount, "+
-			"or run gregor tier take-over, with --new-bucket if the bucket is lost: %w", err)
+		err = fmt.Errorf("the bucket lacks the newest restore point: check remote.storage.url and the mount; "+afterMove+
+			"; otherwise run gregor tier take-over, with --new-bucket if the bucket is lost: %w", err)
 	}
 	if err == nil {
 		err = t.o.Verify(ctx)

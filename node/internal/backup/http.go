@@ -47,11 +47,19 @@ func (s *Service) ownsBucket() error {
 	return nil
 }
 
+// serveTakeOver sends its warnings only on request, because the commands of earlier releases take any body for an error.
 func (s *Service) serveTakeOver(r *http.Request) (any, error) {
-	if err := s.TakeOver(r.Context(), r.URL.Query().Get("new-bucket") == "true"); err != nil {
+	query := r.URL.Query()
+	warnings, err := s.checkedTakeOver(r.Context(), query.Get("new-bucket") == "true", query.Get("force") == "true")
+	if err != nil {
 		return nil, rpc.Errorf(kerr.BrokerNotAvailable, "%v", err) // the status is 503, whatever the cause
 	}
-	return nil, nil
+	if query.Get("warnings") != "true" {
+		return nil, nil
+	}
+	return struct {
+		Warnings []string `json:"warnings,omitempty"`
+	}{warnings}, nil
 }
 
 // serveBackup responds when the restore point exists.

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"slices"
 
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
@@ -34,18 +35,27 @@ func (s *Service) answerLogEnds(_ context.Context, q logEndsQuestion) (ends []lo
 
 // askLogEnds returns the highest log end of each partition, or nil if all running brokers have reported their cuts.
 func (t *term) askLogEnds(ctx context.Context, a *assembly) map[metadata.PartitionID]int64 {
-	questions, allReported := map[int32]logEndsQuestion{}, true
-	for _, b := range t.o.Cluster.Image().Brokers() {
-		if _, reported := a.answers[b.ID]; !b.Fenced {
-			questions[b.ID], allReported = logEndsQuestion{OnlyTiered: !a.records}, allReported && reported
-		}
-	}
-	if allReported {
+	img := t.o.Cluster.Image()
+	if !slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool {
+		_, reported := a.answers[b.ID]
+		return !b.Fenced && !reported
+	}) {
 		return nil
+	}
+	return t.highestLogEnds(ctx, img, logEndsQuestion{OnlyTiered: !a.records})
+}
+
+// highestLogEnds asks all running brokers, and does without those that fail.
+func (s *Service) highestLogEnds(ctx context.Context, img *metadata.Image, q logEndsQuestion) map[metadata.PartitionID]int64 {
+	questions := map[int32]logEndsQuestion{}
+	for _, b := range img.Brokers() {
+		if !b.Fenced {
+			questions[b.ID] = q
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	answers, _ := logEndsCall.AskEach(ctx, t.o.Calls, questions) // withLogEnd does without the brokers that fail
+	answers, _ := logEndsCall.AskEach(ctx, s.o.Calls, questions)
 	highest := map[metadata.PartitionID]int64{}
 	for _, ends := range answers {
 		for _, end := range ends {

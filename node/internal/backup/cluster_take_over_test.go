@@ -1,0 +1,121 @@
+package backup_test
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/node/internal/backup"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+// backUpRecords writes records to a topic of one partition, and waits for a restore point in which that ends at an offset.
+func (c *cluster) backUpRecords(topic string, count int, end int64) {
+	c.t.Helper()
+	cl := c.client()
+	for range count {
+		must(c.t, cl.ProduceSync(c.deadline(), &kgo.Record{Topic: topic}).FirstErr())
+	}
+	c.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents[topic+"-0"].End == end })
+}
+
+func (c *cluster) newestPoint() string {
+	c.t.Helper()
+	p, err := node.ChooseRestorePoint(c.t.Context(), c.bucket, "", time.Time{})
+	must(c.t, err)
+	return p.Name
+}
+
+func (c *cluster) wantOfTakeOver(query, pattern string) {
+	c.t.Helper()
+	text, err := c.admin(2, http.MethodPost, "/tier/take-over?"+query, "")
+	if must(c.t, err); !regexp.MustCompile(pattern).MatchString(text) {
+		c.t.Errorf("got %q, want %q", text, pattern)
+	}
+}
+
+func TestATakeOverSaysWhatTheClusterLacks(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		c.createTopic("same", nil)
+		c.createTopic("longer", nil)
+		c.backUpRecords("same", 1, 1)
+		c.backUpRecords("longer", 2, 2)
+		c.wantOfTakeOver("warnings=true", `^\{\}`)
+		time.Sleep(time.Second)
+		drill := restoredFrom(t, c.bucket, node.DrillFromBucket)
+		c.createTopic("later", nil)
+		c.backUpRecords("later", 1, 1)
+		c.backUpRecords("longer", 5, 7)
+		c.stop()
+		// The logs of the drill end above those of the restore point, because they have skipped offsets.
+		drill.wantOfTakeOver("warnings=true", `lacks the topics later, and about 5 records of longer\..*--point `+c.newestPoint()+` .*until 2000-01-04T`)
+	})
+}
+
+func TestAnEmptyClusterTakesOverOnlyByForce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		c.createTopic("t", nil)
+		c.backUpRecords("t", 1, 1)
+		id := c.Image().ClusterID
+		c.stop()
+		newest := c.newestPoint()
+
+		empty := newCluster(t, c.bucket)
+		for n := int32(1); n <= 3; n++ {
+			_, err := node.Format(empty.Disk(n), empty.Config(n), id, false)
+			must(t, err)
+		}
+		empty.start()
+		empty.createTopic("t", nil)
+		for _, query := range []string{"", "new-bucket=true"} {
+			if _, err := empty.admin(2, http.MethodPost, "/tier/take-over?"+query, ""); err == nil || !strings.Contains(err.Error(), "--force") {
+				t.Fatalf("%q: %v", query, err)
+			}
+		}
+		if time.Sleep(time.Minute); empty.newestPoint() != newest {
+			t.Error("the empty cluster has written a restore point")
+		}
+		empty.wantOfTakeOver("force=true", `^$`) // the command of an older release accepts no body
+		empty.awaitPoint("the empty topic", func(contents map[string]backup.Content) bool { return contents["t-0"].End == 0 })
+	})
+}
+
+func TestAnOutdatedCopyOfTheBucketIsNamed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		c.createTopic("t", nil)
+		c.backUpRecords("t", 1, 1)
+		c.stop()
+		newest := c.newestPoint()
+		for _, name := range c.objects() {
+			if strings.HasSuffix(name, "/points/"+newest) {
+				must(t, c.bucket.Delete(t.Context(), name))
+			}
+		}
+		c.start()
+		clustertest.Eventually(t, "the error", func() error {
+			_, err := c.admin(2, http.MethodPost, "/tier/backup", "")
+			if err != nil && strings.Contains(err.Error(), "copy the missing objects") {
+				return nil
+			}
+			return fmt.Errorf("got %w", err)
+		})
+		c.wantOfTakeOver("warnings=true", "copy the missing objects")
+	})
+}

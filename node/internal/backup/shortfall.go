@@ -1,0 +1,185 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gregor-broker/gregor/metadata"
+	snapshot "github.com/gregor-broker/gregor/metadata/backup"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+// A restore of only the metadata and a take-over load no records. The cluster then reuses the offsets of the records that it lacks, and
+// the restore points that have those expire. So both compare the cluster with the newest restore point, and tell the operator.
+
+// shortfall is what a restore point has and a cluster lacks.
+type shortfall struct {
+	// unknown are the topics that the cluster lacks as a whole.
+	unknown []string
+	// shorter are the topics of which the cluster lacks some records, and records counts their offsets.
+	shorter []string
+	records int64
+}
+
+// shortfallOf compares the restore point with a cluster. end returns the offset up to which the cluster has the records of a cut.
+func (p *Point) shortfallOf(hasTopic func(metadata.ID) bool, end func(Cut) int64) (s shortfall) {
+	for _, t := range p.image.Topics() {
+		if !hasTopic(t.ID) {
+			s.unknown = append(s.unknown, t.Name)
+		}
+	}
+	for _, c := range p.Cuts {
+		if !hasTopic(c.Topic) {
+			continue
+		}
+		if count := p.countFrom(c, end(c)); count > 0 {
+			s.shorter, s.records = append(s.shorter, p.image.TopicByID(c.Topic).Name), s.records+count
+		}
+	}
+	slices.Sort(s.unknown)
+	slices.Sort(s.shorter)
+	s.shorter = slices.Compact(s.shorter)
+	return s
+}
+
+// String is empty if the cluster lacks nothing.
+func (s shortfall) String() string {
+	var parts []string
+	if len(s.unknown) > 0 {
+		parts = append(parts, "the topics "+someOf(s.unknown))
+	}
+	if len(s.shorter) > 0 {
+		parts = append(parts, fmt.Sprintf("about %d records of %s", s.records, someOf(s.shorter)))
+	}
+	return strings.Join(parts, ", and ")
+}
+
+func someOf(topics []string) string {
+	const shown = 10
+	if len(topics) > shown {
+		return fmt.Sprintf("%s and %d more", strings.Join(topics[:shown], ", "), len(topics)-shown)
+	}
+	return strings.Join(topics, ", ")
+}
+
+// newestOf returns the newest usable one of some restore points, or nil.
+func newestOf(ctx context.Context, store remote.Store, cluster string, listed []Listed) (*Point, error) {
+	p, _, err := firstReadable(ctx, store, cluster, slices.Backward(listed))
+	if isUnusable(err) {
+		return nil, nil //nolint:nilnil // a damaged restore point must not prevent a recovery
+	}
+	return p, err
+}
+
+// MissedBy is for a restore of only the metadata. It returns the topics of which the newest restore point has records that the brokers
+// may lack. Their logs are on other machines, so it goes by the ISRs.
+func MissedBy(ctx context.Context, store remote.Store, file snapshot.Snapshot, brokers []int32) ([]string, error) {
+	img, err := metadata.FromKVs(file.KVs, file.Revision)
+	if err != nil || img.BucketReadOnly() { // the later restore points are those of another cluster
+		return nil, err
+	}
+	listed, err := listPoints(ctx, store, img.ClusterID, numberOf(img.Backup().Newest))
+	if err != nil {
+		return nil, err
+	}
+	p, err := newestOf(ctx, store, img.ClusterID, listed)
+	if p == nil || !p.Records {
+		return nil, err
+	}
+	// The restore finds the topics that are newer than the file in the logs. A newer file knows of deletions and of replicas that have caught up.
+	newer := p.image
+	if file.Revision > p.Metadata.Revision {
+		newer = img
+	}
+	return p.shortfallOf(func(id metadata.ID) bool { return newer.TopicByID(id) != nil }, func(c Cut) int64 {
+		if isCompleteOn(p.image, c.PartitionID, brokers) || isCompleteOn(newer, c.PartitionID, brokers) {
+			return c.End
+		}
+		return 0
+	}).shorter, nil
+}
+
+// isCompleteOn says that some brokers have all committed records of a partition that any replica has.
+func isCompleteOn(img *metadata.Image, id metadata.PartitionID, brokers []int32) bool {
+	partitions := img.TopicByID(id.Topic).Partitions
+	if int(id.Partition) >= len(partitions) {
+		return false
+	}
+	p, survived := partitions[id.Partition], func(id int32) bool { return slices.Contains(brokers, id) }
+	return slices.ContainsFunc(p.ISR, survived) || slices.ContainsFunc(p.ELR, survived) ||
+		!slices.ContainsFunc(p.Replicas, func(id int32) bool { return !survived(id) })
+}
+
+// afterMove is the remedy for a bucket that lacks the cluster's newest restore point because it is an outdated copy.
+const afterMove = "after a move to another bucket, copy the missing objects from the old bucket, which may have the only copy of tiered records"
+
+// checkTakeOver returns the warnings for a take-over. Unless force is set, it rejects a cluster that has none of the newest restore point's
+// topics: such a cluster was formed on empty disks, and would only replace the backup with its own.
+func (s *Service) checkTakeOver(ctx context.Context, newBucket, force bool) (warnings []string, _ error) {
+	img := s.o.Cluster.Image()
+	state := img.Backup()
+	listed, err := listPoints(ctx, s.o.Bucket, img.ClusterID, numberOf(state.Newest))
+	if err != nil {
+		return nil, err
+	}
+	if !newBucket && state.Newest != "" && len(listed) == 0 {
+		warnings = append(warnings, "the bucket lacks this cluster's newest restore point; "+afterMove)
+	}
+	p, err := newestOf(ctx, s.o.Bucket, img.ClusterID, listed)
+	if p == nil || p.Name == state.Newest || slices.Contains(state.Noted, p.Name) {
+		return warnings, err
+	}
+	ends := s.highestLogEnds(ctx, img, logEndsQuestion{})
+	lacks := p.shortfallOf(func(id metadata.ID) bool { return img.TopicByID(id) != nil }, func(c Cut) int64 {
+		return p.endIn(img, c, ends[c.PartitionID])
+	})
+	if lacks.String() == "" {
+		return warnings, nil
+	}
+	text := fmt.Sprintf("compared with the restore point of %s, this cluster lacks %s.", formatTime(p.taken()), lacks)
+	if !force && len(lacks.unknown) == len(p.image.Topics()) && slices.ContainsFunc(p.image.Topics(), func(t *metadata.Topic) bool { return !t.Internal }) {
+		return nil, fmt.Errorf("%s It has none of the restore point's topics, so nothing was changed. To get them back, stop all nodes, "+
+			"empty their directories and run gregor metadata restore. To let the backup expire instead, add --force", text)
+	}
+	return append(warnings, fmt.Sprintf("%s To get them back, run gregor metadata restore with --point %s %s", text, p.Name, s.deadlineFor(p))), nil
+}
+
+// deadlineFor says how long a restore point stays after a take-over.
+func (s *Service) deadlineFor(p *Point) string {
+	if until := p.taken().Add(s.keep()); until.After(s.o.Now()) {
+		return "(the restore point is kept until " + formatTime(until) + ")"
+	}
+	return "now (the restore point is older than remote.storage.keep.ms, and goes with the next cleanup)"
+}
+
+// endIn returns the offset up to which a running cluster has the records of a cut. A restored log is longer than its records, so it ends
+// at the first gap that the restore point does not have.
+func (p *Point) endIn(img *metadata.Image, c Cut, logEnd int64) int64 {
+	if key := img.Tier(c.Topic, c.Partition); key.IsTiered() {
+		logEnd = max(logEnd, key.End)
+	}
+	for _, g := range img.Gaps(c.PartitionID) {
+		shared := slices.ContainsFunc(p.image.Gaps(c.PartitionID), func(other metadata.Gap) bool { return other.MadeMs == g.MadeMs })
+		if !g.Lost && !shared && g.To > p.firstOffset(c) {
+			logEnd = min(logEnd, max(g.From, g.LogEnd))
+		}
+	}
+	return logEnd
+}
+
+// checkedTakeOver is TakeOver for an operator, who is told what the cluster gives up.
+func (s *Service) checkedTakeOver(ctx context.Context, newBucket, force bool) ([]string, error) {
+	warnings, err := s.checkTakeOver(ctx, newBucket, force)
+	if err == nil {
+		err = s.TakeOver(ctx, newBucket)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, warning := range warnings {
+		s.o.Log.Warn().Str("warning", warning).Msg("an operator has asked this cluster to take the bucket over")
+	}
+	return warnings, nil
+}

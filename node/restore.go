@@ -5,16 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/broker/secure"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/backup"
 	"github.com/gregor-broker/gregor/metadata/etcd"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
 	"github.com/gregor-broker/gregor/node/internal/retry"
+	"github.com/gregor-broker/gregor/node/internal/users"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -32,8 +35,10 @@ type Restored struct {
 	OnlyCopy bool
 	// Unlisted says that this node is a broker, but is not among Brokers.
 	Unlisted bool
-	// OnlyInBucket are the topics with a partition that none of Brokers has, if the bucket has records and the restore does not load them.
+	// OnlyInBucket are the topics with backed-up records that Brokers lack or may lack, if the restore does not load records.
 	OnlyInBucket []string
+	// NodeUsers are the SCRAM users of this node's configuration that the backup lacked, or had with another password.
+	NodeUsers []string
 }
 
 // RestoreMetadata restores the metadata of a stopped cluster from path, which can be anything that
@@ -71,7 +76,11 @@ func restore(ctx context.Context, v *config.Values, brokers []int32, from origin
 		return Restored{}, errors.New("a drill has run in these directories, and the brokers would keep the records and offsets that it has written: " +
 			"empty the directories of all nodes first")
 	}
-	r, ops, err := metadata.RestorationFrom(from.source, s.KVs, s.Revision, v.NodeID(), brokers, time.Now())
+	kvs, nodeUsers, err := users.WithLogins(s.KVs, nodeLogins(v, q))
+	if err != nil {
+		return Restored{}, err
+	}
+	r, ops, err := metadata.RestorationFrom(from.source, kvs, s.Revision, v.NodeID(), brokers, time.Now())
 	if err == nil {
 		err = checkBackup(v, s, from.name)
 	}
@@ -79,11 +88,11 @@ func restore(ctx context.Context, v *config.Values, brokers []int32, from origin
 		return Restored{}, err
 	}
 	done := Restored{
-		Brokers: r.Brokers, Tiered: tiered, AnyOrder: q.external || formsWithAllVoters(v),
+		Brokers: r.Brokers, Tiered: tiered, NodeUsers: nodeUsers, AnyOrder: q.external || formsWithAllVoters(v),
 		OnlyCopy: q.external || len(q.members)+len(q.contacts) <= 1, Unlisted: q.broker && !slices.Contains(r.Brokers, v.NodeID()),
 	}
 	if from.source.Point == "" {
-		if done.OnlyInBucket, err = onlyInBucket(s, r.Brokers); err != nil {
+		if done.OnlyInBucket, err = notLoaded(ctx, v, s, r.Brokers); err != nil {
 			return Restored{}, err
 		}
 	}
@@ -103,6 +112,25 @@ func restore(ctx context.Context, v *config.Values, brokers []int32, from origin
 	return done, vfs.OS{}.SyncDir(dirs.Metadata)
 }
 
+// nodeLogins returns the SCRAM users with which this node authenticates at brokers and controllers.
+func nodeLogins(v *config.Values, q *quorum) (logins []users.Login) {
+	protocols, err := v.SecurityProtocols()
+	if err != nil || q.alone() { // the node's start reports the error
+		return nil
+	}
+	add := func(listener, mechanismKey string) {
+		if mechanism, user, password := secure.ScramLogin(v, listener, protocols[strings.ToUpper(listener)], mechanismKey); user != "" {
+			logins = append(logins, users.Login{Mechanism: mechanism, User: user, Password: password})
+		}
+	}
+	add(v.InterBrokerListener(), "sasl.mechanism.inter.broker.protocol")
+	if names := v.List("controller.listener.names"); len(names) > 0 {
+		add(names[0], "sasl.mechanism.controller.protocol")
+	}
+	return logins
+}
+
+// onlyInBucket returns the topics with a partition that none of the brokers has, if the cluster backs up records. It needs no bucket.
 func onlyInBucket(s backup.Snapshot, brokers []int32) (topics []string, _ error) {
 	img, err := metadata.FromKVs(s.KVs, s.Revision)
 	if err != nil || !img.Backup().Records {

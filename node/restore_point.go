@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gregor-broker/gregor/config"
@@ -83,10 +84,29 @@ func withTieredSince(ctx context.Context, v *config.Values, s snapshot.Snapshot)
 	}
 	if err != nil {
 		err = fmt.Errorf("cannot look in the bucket for topics that became tiered after the backup; to restore without their older records, "+
-			"add --override remote.storage.url= --override remote.backup.enable=false: %w", err)
+			"add "+withoutBucket+": %w", err)
 	}
 	return s, topics, err
 }
+
+// notLoaded returns Restored.OnlyInBucket.
+func notLoaded(ctx context.Context, v *config.Values, s snapshot.Snapshot, brokers []int32) ([]string, error) {
+	offline, err := onlyInBucket(s, brokers)
+	if err != nil || !v.HasBucket() {
+		return offline, err
+	}
+	var missed []string
+	bucket, err := bucketOfRestore(v)
+	if err == nil {
+		missed, err = backup.MissedBy(ctx, bucket, s, brokers)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot compare the brokers with the newest restore point; to restore without that, add "+withoutBucket+": %w", err)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(append(offline, missed...)))), nil
+}
+
+const withoutBucket = "--override remote.storage.url= --override remote.backup.enable=false"
 
 func bucketOfRestore(v *config.Values) (remote.Store, error) {
 	url := v.String("remote.storage.url")

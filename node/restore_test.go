@@ -293,3 +293,28 @@ func TestARestoreNamesWhatOnlyTheBucketHas(t *testing.T) {
 		}
 	})
 }
+
+// Broker 2 is a replica of both topics, but was down when one of them got its record.
+func TestARestoreNamesWhatASurvivorHasMissed(t *testing.T) {
+	t.Parallel()
+	url, withdraw := remote.Publish("survivor-has-missed", remote.NewMemory())
+	defer withdraw()
+	c := newCluster(t, 1, "remote.storage.url="+url, "remote.backup.enable=true", "remote.backup.hold.ms=30000")
+	c.start(bothRoles, 1)
+	c.start("broker", 2)
+	createOn(t, c.nodes[1], "missed", 1, 2)
+	createOn(t, c.nodes[1], "empty", 1, 2)
+	v := values(t, c.config(1, bothRoles)...)
+	file := backUp(t, v)
+	c.stop(2)
+	appendTo(t, c.nodes[1], "missed", "a")
+	if _, err := c.nodes[1].backup.WritePoint(t.Context(), false); err != nil {
+		t.Fatal(err)
+	}
+	c.stopAll()
+	for survivor, want := range map[int32][]string{1: nil, 2: {"missed"}} {
+		if done, err := RestoreMetadata(t.Context(), v, file, []int32{survivor}); err != nil || !slices.Equal(done.OnlyInBucket, want) {
+			t.Errorf("with broker %d: %q, %v", survivor, done.OnlyInBucket, err)
+		}
+	}
+}

@@ -84,6 +84,20 @@ func NewDialer(v *config.Values, listener, protocol, mechanismKey string, own *L
 	return d, nil
 }
 
+// ScramLogin returns the stored SCRAM user as which NewDialer would authenticate. All results are empty if it would authenticate in
+// another way, or fail.
+func ScramLogin(v *config.Values, listener, protocol, mechanismKey string) (mechanism, user, password string) {
+	mechanism = strings.ToUpper(v.String(mechanismKey))
+	if !strings.HasPrefix(protocol, "SASL_") || mechanism != auth.ScramSHA256 && mechanism != auth.ScramSHA512 {
+		return "", "", ""
+	}
+	entry, err := loginEntry(v, listener, mechanism)
+	if err != nil || entry.Option("username") == "" || entry.Option("password") == "" || strings.EqualFold(entry.Option("tokenauth"), "true") {
+		return "", "", ""
+	}
+	return mechanism, entry.Option("username"), entry.Option("password")
+}
+
 // Certificate is the distinguished name that this node shows, empty if there is none.
 func (d *Dialer) Certificate() string {
 	if d.tls == nil {

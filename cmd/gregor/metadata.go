@@ -177,9 +177,14 @@ func printSteps(w io.Writer, steps []string) error {
 	return err
 }
 
-const onlyInBucket = `warning: these topics have partitions without a replica on the brokers %v, which would stay offline: %q
-To load them from the backup, run this command before you start a node. It keeps the logs that have survived:
+const onlyInBucket = `warning: these topics have partitions without an in-sync replica on the brokers %v: %q
+They would stay offline, or continue without acknowledged records and reuse their offsets.
+To load the records from the backup, run this command before you start a node. It keeps the logs that have survived:
   gregor metadata restore SERVER.PROPERTIES --from BUCKET_URL --take-over
+`
+
+const storedNodeUsers = `Stored the SCRAM users %q with the password of this node's configuration, which the restored metadata lacked.
+The nodes authenticate with these users, which must be in super.users unless the restored ACLs cover them.
 `
 
 const resumeDeletion = "gregor kafka-configs --bootstrap-server HOST:PORT --alter --entity-type brokers --entity-default --delete-config log.deletion.paused"
@@ -202,6 +207,9 @@ func restoringCommand(use, short string, restore func(*cobra.Command, *config.Va
 		}
 		if err == nil && len(done.Tiered) > 0 {
 			fmt.Fprintf(cmd.OutOrStdout(), "These topics became tiered after the backup, and are as in the newest restore point: %q\n", done.Tiered)
+		}
+		if err == nil && len(done.NodeUsers) > 0 {
+			fmt.Fprintf(cmd.OutOrStdout(), storedNodeUsers, done.NodeUsers)
 		}
 		drill, _ := cmd.Flags().GetBool("drill") // start-over has neither flag
 		from, _ := cmd.Flags().GetString("from")

@@ -57,7 +57,7 @@ func (c *Controller) reportElections(delta *metadata.Delta, old, img *metadata.I
 	if img.ControllerID() != c.opts.NodeID {
 		return
 	}
-	var compared, incomplete, waiting partitionTally
+	var compared, incomplete, waiting, backedUp partitionTally
 	for _, d := range delta.Topics {
 		for _, n := range d.Partitions {
 			if d.Old == nil || int(n) >= len(d.Old.Partitions) {
@@ -69,6 +69,9 @@ func (c *Controller) reportElections(delta *metadata.Delta, old, img *metadata.I
 				return b == nil || b.Fenced && p.Leader == metadata.NoLeader && isStarting(img, b)
 			})
 			elected := p.Recovering && p.Leader != metadata.NoLeader && d.Old.Partitions[n].LeaderEpoch != p.LeaderEpoch
+			if elected && img.Backup().Records {
+				backedUp.add(d.New.Name, n, nil)
+			}
 			switch {
 			case elected && len(down) > 0:
 				incomplete.add(d.New.Name, n, down)
@@ -84,6 +87,8 @@ func (c *Controller) reportElections(delta *metadata.Delta, old, img *metadata.I
 	compared.warn(&c.log, "elected leaders after an unclean shutdown of all complete replicas; "+
 		"acknowledged records are lost only if no replica had them on disk")
 	incomplete.warn(&c.log, "elected leaders that may lack acknowledged records, because these brokers are down and their logs could not be compared")
+	backedUp.warn(&c.log, "these leaders may lack records of the restore point "+img.Backup().Newest+", and would reuse their offsets; "+
+		"compare with gregor tier ls --point, and restore from the bucket to get the records back (docs/recovery.md)")
 	waiting.warn(&c.log, "partitions have no replica in the ISR or ELR; start these brokers so that the controller can compare the logs and elect leaders")
 	c.remindOfFeature(old, img, metadata.ElectionFeature,
 		"the cluster uses the leader election rules of version 0.3.0, which can lose records when a disk is replaced or restored")

@@ -111,6 +111,28 @@ func TestRecoveryTimeout(t *testing.T) {
 	}
 }
 
+func TestAnUncleanElectionNamesTheRestorePoint(t *testing.T) {
+	for _, records := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			o := newOutage(t, time.Hour)
+			if _, err := o.store.Txn(testContext(t), metadata.BackupState{Newest: "7-a", Records: records}.Put()); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			old := o.controller.Image()
+			o.boot(3, endsAt(90))
+			o.after(time.Second, 3, 1)
+			var log bytes.Buffer
+			img := o.controller.Image()
+			reporter := &Controller{opts: Options{NodeID: 9}, log: zerolog.New(&log)}
+			reporter.reportElections(&metadata.Delta{Topics: []metadata.TopicDelta{{Old: old.Topic("t"), New: img.Topic("t"), Partitions: []int32{0}}}}, old, img)
+			if strings.Contains(log.String(), "restore point 7-a") != records {
+				t.Errorf("records %t: %s", records, &log)
+			}
+		})
+	}
+}
+
 // Partition t waits for broker 3 throughout, so brokers 1 and 2 have been asked for logs long before u loses its leader.
 func TestRecoveryTimeoutIsNotUsedUpByAnotherPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

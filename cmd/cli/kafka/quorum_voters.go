@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -160,6 +162,7 @@ func removeController(ctx context.Context, c *call) error {
 		return err
 	}
 	defer end()
+	warnOfBroker(ctx, c, admin, req.VoterID)
 	resp, err := req.RequestWith(ctx, c.controlPlane(admin))
 	if err != nil {
 		return executionFailed(err)
@@ -175,6 +178,22 @@ func removeController(ctx context.Context, c *call) error {
 		return nil
 	}
 	return unregisterVoter(ctx, c, admin, req.VoterID)
+}
+
+// warnOfBroker comes before the removal, which ends the node's whole process. Controllers do not list the brokers, and the removal
+// reports a cluster that cannot be reached.
+func warnOfBroker(ctx context.Context, c *call, admin *cli.Admin, id int32) {
+	const timeout = 5 * time.Second
+	if c.has("bootstrap-controller") {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	resp, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, admin)
+	if err == nil && slices.ContainsFunc(resp.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }) {
+		fmt.Fprintf(c.Err, "warning: node %d is a broker, and a gregor broker stops when its controller is removed. To keep the broker, "+
+			"start it again with process.roles=broker and without the controller listener; see docs/operations.md.\n", id)
+	}
 }
 
 func voterOfOptions(c *call) (*kmsg.RemoveRaftVoterRequest, error) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gregor-broker/gregor/brokertest"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/kafka"
 	"github.com/gregor-broker/gregor/config"
@@ -30,6 +31,17 @@ func TestVotersAsKafka(t *testing.T) {
 		if out.String() != want || (code == 0) != strings.HasPrefix(want, "DRY") {
 			t.Errorf("%s: status %d\n%s", args, code, &out)
 		}
+	}
+}
+
+// The broker's metadata is in memory, so the removal itself fails.
+func TestRemoveControllerWarnsOfTheBroker(t *testing.T) {
+	t.Parallel()
+	s := newShell(t, brokertest.Start(t, brokertest.With("node.id", "1")))
+	const remove = "kafka-metadata-quorum SERVER remove-controller -d AAAAAAAAAAAAAAAAAAAAAA -i "
+	s.expect(1, remove+"1", "warning: node 1 is a broker", "process.roles=broker")
+	if printed := s.expect(1, remove+"2"); strings.Contains(printed, "warning") {
+		t.Error(printed)
 	}
 }
 

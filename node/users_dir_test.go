@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -131,6 +132,17 @@ func TestAChangeThatUsersDirWouldUndoIsRejected(t *testing.T) {
 		}
 		if c.nodes[1].controller.Image().Scram().Get(metadata.ScramID{User: "deleted", Mechanism: metadata.ScramSHA256}) == nil {
 			t.Error("a rejected deletion was carried out")
+		}
+	})
+}
+
+func TestAControllerWarnsOfUsersThatItWouldDelete(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		n := inMemory(t, "users.dir="+writePasswords(t, t.TempDir(), map[string]string{"admin": "one", "shop": "two"}))
+		var log bytes.Buffer
+		_, err := users.OpenDir(writePasswords(t, t.TempDir(), map[string]string{"shop": "two"}), n.id+1, n.controller, zerolog.New(&log))
+		if err != nil || !strings.Contains(log.String(), `"users":["admin"]`) {
+			t.Errorf("%v: %s", err, &log)
 		}
 	})
 }

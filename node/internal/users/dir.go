@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -45,10 +46,26 @@ type matchedPassword struct {
 
 // OpenDir fails if the directory cannot be read. id is this node's.
 func OpenDir(dir string, id int32, c *controller.Controller, log zerolog.Logger) (*Dir, error) {
-	if _, err := readPasswordFiles(dir); err != nil {
+	files, err := readPasswordFiles(dir)
+	if err != nil {
 		return nil, err
 	}
+	if lacking := withoutFile(c.Image().Scram(), files); len(lacking) > 0 && c.Image().ControllerID() != id {
+		// The deletion may come months later, at a failover.
+		log.Warn().Strs("users", lacking).Msg("users.dir lacks the files of some users, which this node deletes when it becomes the active controller; " +
+			"give all controllers the same files")
+	}
 	return &Dir{dir: dir, id: id, controller: c, log: log, matched: map[metadata.ScramID]matchedPassword{}}, nil
+}
+
+// withoutFile returns the users that came from files which a directory does not have.
+func withoutFile(stored *metadata.ScramSet, files *passwordFiles) (users []string) {
+	for _, id := range stored.IDs() {
+		if stored.Get(id).FromUsersDir && files.passwords[id.User] == "" {
+			users = append(users, id.User)
+		}
+	}
+	return slices.Compact(users)
 }
 
 // Sync applies the files once, and logs what fails.

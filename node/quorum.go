@@ -145,7 +145,8 @@ func (q *quorum) findSelf(v *config.Values, voters []config.Voter, me self) erro
 	id := v.NodeID()
 	own := slices.IndexFunc(voters, func(o config.Voter) bool { return o.ID == id })
 	if own < 0 && voters[0].ID >= 0 {
-		return at(v, v.VotersKey(), fmt.Errorf("node %d has the role controller, but is not among the voters %s", id, strings.Join(v.List(v.VotersKey()), ",")))
+		return at(v, v.VotersKey(), fmt.Errorf("node %d has the role controller, but is not among the voters %s; "+
+			"a controller that is to be added names them in controller.quorum.bootstrap.servers instead", id, strings.Join(v.List(v.VotersKey()), ",")))
 	}
 	if own < 0 {
 		own = q.findAddress(voters, me)

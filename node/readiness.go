@@ -132,7 +132,7 @@ func catchingUp(p *metadata.Partition, id int32, electing bool) bool {
 func allRestored(img *metadata.Image) error {
 	if count := countPartitions(img, func(p *metadata.Partition) bool { return p.LogsLost }); count > 0 {
 		return service.Warning(fmt.Sprintf("partitions that could not be restored, because no disk has their records: %d; "+
-			"restore from the bucket, or accept the loss with an unclean leader election that names them", count))
+			"restore from the bucket, with --skip-missing if it has lost objects. An unclean leader election that names them serves them as empty", count))
 	}
 	return nil
 }

@@ -35,8 +35,10 @@ type Restored struct {
 	OnlyCopy bool
 	// Unlisted says that this node is a broker, but is not among Brokers.
 	Unlisted bool
-	// OnlyInBucket are the topics with backed-up records that Brokers lack or may lack, if the restore does not load records.
+	// OnlyInBucket are the topics with records in the bucket that Brokers lack or may lack, if the restore does not load records.
 	OnlyInBucket []string
+	// NewerPoint is the newest restore point, if it has later changes of topics, settings, users or ACLs than the restored file.
+	NewerPoint string
 	// NodeUsers are the SCRAM users of this node's configuration that the backup lacked, or had with another password.
 	NodeUsers []string
 }
@@ -92,14 +94,14 @@ func restore(ctx context.Context, v *config.Values, brokers []int32, from origin
 		OnlyCopy: q.external || len(q.members)+len(q.contacts) <= 1, Unlisted: q.broker && !slices.Contains(r.Brokers, v.NodeID()),
 	}
 	if from.source.Point == "" {
-		if done.OnlyInBucket, err = notLoaded(ctx, v, s, r.Brokers); err != nil {
+		if done.OnlyInBucket, done.NewerPoint, err = notLoaded(ctx, v, s, r.Brokers); err != nil {
 			return Restored{}, err
 		}
 	}
 	if q.external {
 		return done, withStore(ctx, v, q, func(store metadata.Store) error { return restoreExternal(ctx, store, ops) })
 	}
-	if err := checkStopped(ctx, v, q); err != nil {
+	if err := checkStopped(ctx, v, q, from.drill); err != nil {
 		return done, err
 	}
 	done.SetAside, err = etcd.Restore(ctx, etcd.ServerOptions{
@@ -196,11 +198,15 @@ func checkBackup(v *config.Values, s backup.Snapshot, path string) error {
 }
 
 // checkStopped refuses to make a second quorum beside controllers that run.
-func checkStopped(ctx context.Context, v *config.Values, q *quorum) error {
+func checkStopped(ctx context.Context, v *config.Values, q *quorum, drill bool) error {
 	if len(q.members)+len(q.contacts) <= 1 {
 		return nil
 	}
-	err := withStore(ctx, v, q, func(metadata.Store) error { return errors.New("another controller runs: stop all nodes first") })
+	running := errors.New("another controller runs: stop all nodes first")
+	if drill {
+		running = fmt.Errorf("another controller runs: if %s names the real cluster, give the drill its own addresses, and otherwise stop the drill", v.VotersKey())
+	}
+	err := withStore(ctx, v, q, func(metadata.Store) error { return running })
 	if errors.Is(err, errNoController) {
 		return ctx.Err()
 	}

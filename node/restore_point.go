@@ -89,21 +89,21 @@ func withTieredSince(ctx context.Context, v *config.Values, s snapshot.Snapshot)
 	return s, topics, err
 }
 
-// notLoaded returns Restored.OnlyInBucket.
-func notLoaded(ctx context.Context, v *config.Values, s snapshot.Snapshot, brokers []int32) ([]string, error) {
+// notLoaded returns Restored.OnlyInBucket and Restored.NewerPoint.
+func notLoaded(ctx context.Context, v *config.Values, s snapshot.Snapshot, brokers []int32) (topics []string, newerPoint string, _ error) {
 	offline, err := onlyInBucket(s, brokers)
 	if err != nil || !v.HasBucket() {
-		return offline, err
+		return offline, "", err
 	}
-	var missed []string
+	var missed backup.Missed
 	bucket, err := bucketOfRestore(v)
 	if err == nil {
 		missed, err = backup.MissedBy(ctx, bucket, s, brokers)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot compare the brokers with the newest restore point; to restore without that, add "+withoutBucket+": %w", err)
+		return nil, "", fmt.Errorf("cannot compare the brokers with the newest restore point; to restore without that, add "+withoutBucket+": %w", err)
 	}
-	return slices.Compact(slices.Sorted(slices.Values(append(offline, missed...)))), nil
+	return slices.Compact(slices.Sorted(slices.Values(append(offline, missed.Topics...)))), missed.Changes, nil
 }
 
 const withoutBucket = "--override remote.storage.url= --override remote.backup.enable=false"

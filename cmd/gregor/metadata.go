@@ -183,6 +183,10 @@ To load the records from the backup, run this command before you start a node. I
   gregor metadata restore SERVER.PROPERTIES --from BUCKET_URL --take-over
 `
 
+const newerPoint = `warning: the restore point %s has later changes of topics, settings, users or ACLs than this metadata.
+To keep them, restore with --from BUCKET_URL before you start a node.
+`
+
 const storedNodeUsers = `Stored the SCRAM users %q with the password of this node's configuration, which the restored metadata lacked.
 The nodes authenticate with these users, which must be in super.users unless the restored ACLs cover them.
 `
@@ -195,7 +199,8 @@ func startControllers(done node.Restored) string {
 	if done.AnyOrder {
 		return "Start this node, and " + join + ", in any order."
 	}
-	return "Start this node first, and then " + join + "."
+	// No order is safe by itself, because nothing shows when this node responds to the others.
+	return "Start this node first, and then " + join + "\n     and metadata.etcd.form.with.all.voters=true, without which they could form a second cluster."
 }
 
 func restoringCommand(use, short string, restore func(*cobra.Command, *config.Values, []int32) (node.Restored, error)) *cobra.Command {
@@ -224,6 +229,12 @@ func restoringCommand(use, short string, restore func(*cobra.Command, *config.Va
 			if len(done.OnlyInBucket) > 0 {
 				fmt.Fprintf(cmd.ErrOrStderr(), onlyInBucket, done.Brokers, done.OnlyInBucket)
 			}
+			if done.NewerPoint != "" {
+				fmt.Fprintf(cmd.ErrOrStderr(), newerPoint, done.NewerPoint)
+			}
+		}
+		if warning := ownerWarning(v.LogDirs()[0]); err == nil && warning != "" {
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
 		}
 		return err
 	})

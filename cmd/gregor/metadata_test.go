@@ -50,6 +50,13 @@ func TestMetadataCommands(t *testing.T) {
 	}
 }
 
+// Controllers on empty disks would otherwise form a cluster of their own if the restored controller is slow to start.
+func TestStepsAfterARestorePreventASecondCluster(t *testing.T) {
+	if step := startControllers(node.Restored{}); !strings.Contains(step, "metadata.etcd.form.with.all.voters=true") {
+		t.Error(step)
+	}
+}
+
 func TestStepsAfterARestoreNameTheTakeOver(t *testing.T) {
 	for _, hasBucket := range []bool{false, true} {
 		var out strings.Builder

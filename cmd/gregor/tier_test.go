@@ -19,7 +19,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 // runBucketCommand returns the output of a command of `gregor tier` or `gregor metadata`, followed by its error.
@@ -127,6 +129,34 @@ func TestCommandsThatReadABucket(t *testing.T) {
 	restore = append(restore, "--drill", "--cluster="+filepath.Base(clusterDir), "--override", "log.dirs="+t.TempDir(), "--skip-missing")
 	wantOfBucketCommand(t, true, `has no topic "other"`, append(restore, "other")...)
 	wantOfBucketCommand(t, false, "missing: orders-0: no bundle has the offsets 0 to 1", append(restore, "*")...)
+}
+
+func TestARestoreFromAFileNamesANewerRestorePoint(t *testing.T) {
+	t.Parallel()
+	url := "file://" + backedUpCluster(t)
+	bucket, err := remote.Open(url, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	point, err := node.ChooseRestorePoint(t.Context(), bucket, "", time.Time{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	older := point.Metadata
+	older.Revision--
+	for _, changed := range []bool{false, true} {
+		if changed {
+			older.KVs = append(older.KVs, metadata.KV{Key: "scram/SCRAM-SHA-256/deleted-since", Value: []byte(`{"v":1}`)})
+		}
+		file := filepath.Join(t.TempDir(), "backup")
+		if err := saveBackup(older, file); err != nil {
+			t.Fatal(err)
+		}
+		out, err := runBucketCommand(t, "metadata", "restore", "--from", file, "--override", "log.dirs="+t.TempDir(), "--override", "remote.storage.url="+url)
+		if err != nil || strings.Contains(out, "warning: the restore point "+point.Name) != changed {
+			t.Errorf("changed %t: %v\n%s", changed, err, out)
+		}
+	}
 }
 
 func TestTierTakeOver(t *testing.T) {

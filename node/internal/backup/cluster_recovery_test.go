@@ -101,8 +101,10 @@ func TestReadinessNamesPartitionsThatCannotBeRestored(t *testing.T) {
 		c = restoredFrom(t, c.bucket, node.DrillFromBucket)
 		clustertest.Eventually(c.t, "a ready node with a warning", func() error {
 			text, err := c.admin(2, http.MethodGet, "/readyz?verbose", "")
-			if err == nil && !strings.Contains(text, "[!]partitions ok, but partitions that could not be restored") {
-				err = fmt.Errorf("got %q", text)
+			for _, want := range []string{"[!]partitions ok, but partitions that could not be restored", "--skip-missing"} {
+				if err == nil && !strings.Contains(text, want) {
+					err = fmt.Errorf("got %q", text)
+				}
 			}
 			return err
 		})

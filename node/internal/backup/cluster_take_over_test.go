@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
@@ -117,5 +118,25 @@ func TestAnOutdatedCopyOfTheBucketIsNamed(t *testing.T) {
 			return fmt.Errorf("got %w", err)
 		})
 		c.wantOfTakeOver("warnings=true", "copy the missing objects")
+	})
+}
+
+func TestADrillThatIsInUseWarnsThatItHasNoBackup(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		c.awaitPoint("a restore point", func(map[string]backup.Content) bool { return true })
+		c.stop()
+		drill := restoredFrom(t, c.bucket, node.DrillFromBucket)
+		_, err := kadm.NewClient(drill.client()).AlterBrokerConfigs(drill.deadline(), []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "log.deletion.paused"}})
+		must(t, err)
+		clustertest.Eventually(t, "a ready node with a warning", func() error {
+			text, err := drill.admin(2, http.MethodGet, "/readyz?verbose", "")
+			if err == nil && !strings.Contains(text, "this cluster is a drill") {
+				err = fmt.Errorf("got %q", text)
+			}
+			return err
+		})
 	})
 }

@@ -176,6 +176,7 @@ func (t *term) writePoint(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	background.Run(func() { t.warnOfShorterLogs(t.previous, p) })
 	t.previous = p
 	if state.Records && !p.Records {
 		t.o.Log.Error().Msg("the backup of records has ended, because all brokers have remote.backup.enable=false; " +

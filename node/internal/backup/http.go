@@ -41,8 +41,11 @@ func (s *Service) Offer() service.Offer {
 }
 
 func (s *Service) ownsBucket() error {
-	if s.o.Cluster.Image().Backup().Other != "" {
+	switch state := s.o.Cluster.Image().Backup(); {
+	case state.Other != "":
 		return service.Warning("another cluster writes to the bucket, so this cluster has stopped copying to it")
+	case state.Drill: // which has no metrics of the backup, and so raises no alert
+		return service.Warning("this cluster is a drill, and has no backup until you run gregor tier take-over")
 	}
 	return nil
 }

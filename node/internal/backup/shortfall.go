@@ -73,32 +73,47 @@ func newestOf(ctx context.Context, store remote.Store, cluster string, listed []
 	return p, err
 }
 
-// MissedBy is for a restore of only the metadata. It returns the topics of which the newest restore point has records that the brokers
-// may lack. Their logs are on other machines, so it goes by the ISRs.
-func MissedBy(ctx context.Context, store remote.Store, file snapshot.Snapshot, brokers []int32) ([]string, error) {
+// Missed is what a restore of only the metadata gives up of the newest restore point.
+type Missed struct {
+	// Topics have records in the restore point that the brokers may lack.
+	Topics []string
+	// Changes is the name of the restore point if that has later changes of topics, settings, users or ACLs.
+	Changes string
+}
+
+// MissedBy compares a file of metadata and some brokers with the newest restore point. The logs are on other machines, so it goes by the ISRs.
+func MissedBy(ctx context.Context, store remote.Store, file snapshot.Snapshot, brokers []int32) (m Missed, _ error) {
 	img, err := metadata.FromKVs(file.KVs, file.Revision)
 	if err != nil || img.BucketReadOnly() { // the later restore points are those of another cluster
-		return nil, err
+		return m, err
 	}
 	listed, err := listPoints(ctx, store, img.ClusterID, numberOf(img.Backup().Newest))
 	if err != nil {
-		return nil, err
+		return m, err
 	}
 	p, err := newestOf(ctx, store, img.ClusterID, listed)
-	if p == nil || !p.Records {
-		return nil, err
+	if p == nil {
+		return m, err
+	}
+	public, _, err := withoutSecrets(file.KVs)
+	if err != nil {
+		return m, err
+	}
+	if file.Revision < p.Metadata.Revision && !metadata.SameDefinitions(public, p.Metadata.KVs) {
+		m.Changes = p.Name
 	}
 	// The restore finds the topics that are newer than the file in the logs. A newer file knows of deletions and of replicas that have caught up.
 	newer := p.image
 	if file.Revision > p.Metadata.Revision {
 		newer = img
 	}
-	return p.shortfallOf(func(id metadata.ID) bool { return newer.TopicByID(id) != nil }, func(c Cut) int64 {
+	m.Topics = p.shortfallOf(func(id metadata.ID) bool { return newer.TopicByID(id) != nil }, func(c Cut) int64 {
 		if isCompleteOn(p.image, c.PartitionID, brokers) || isCompleteOn(newer, c.PartitionID, brokers) {
 			return c.End
 		}
 		return 0
-	}).shorter, nil
+	}).shorter
+	return m, nil
 }
 
 // isCompleteOn says that some brokers have all committed records of a partition that any replica has.
@@ -110,6 +125,25 @@ func isCompleteOn(img *metadata.Image, id metadata.PartitionID, brokers []int32)
 	p, survived := partitions[id.Partition], func(id int32) bool { return slices.Contains(brokers, id) }
 	return slices.ContainsFunc(p.ISR, survived) || slices.ContainsFunc(p.ELR, survived) ||
 		!slices.ContainsFunc(p.Replicas, func(id int32) bool { return !survived(id) })
+}
+
+// warnOfShorterLogs reports the records that the cluster has lost since the previous restore point, as by an unclean election. Nothing
+// else would show that the new restore point is worse than the previous one.
+func (s *Service) warnOfShorterLogs(previous, p *Point) {
+	if previous == nil || !previous.Records || !p.Records {
+		return
+	}
+	cuts := p.cutsByID()
+	lost := previous.shortfallOf(func(metadata.ID) bool { return true }, func(c Cut) int64 {
+		if now, found := cuts[c.PartitionID]; found && now.Behind == "" && !disablesCopy(p.image.TopicByID(c.Topic)) {
+			return now.End
+		}
+		return c.End // the topic was deleted, or the cut is not at the log end
+	})
+	if lost.records > 0 {
+		s.o.Log.Warn().Msgf("compared with the previous restore point, this cluster lacks %s. To get them back, run gregor topic undelete "+
+			"with --as, or gregor metadata restore, with --point %s %s", lost, previous.Name, s.deadlineFor(previous))
+	}
 }
 
 // afterMove is the remedy for a bucket that lacks the cluster's newest restore point because it is an outdated copy.
@@ -146,7 +180,7 @@ func (s *Service) checkTakeOver(ctx context.Context, newBucket, force bool) (war
 	return append(warnings, fmt.Sprintf("%s To get them back, run gregor metadata restore with --point %s %s", text, p.Name, s.deadlineFor(p))), nil
 }
 
-// deadlineFor says how long a restore point stays after a take-over.
+// deadlineFor says how long a restore point stays, once the cluster writes later ones.
 func (s *Service) deadlineFor(p *Point) string {
 	if until := p.taken().Add(s.keep()); until.After(s.o.Now()) {
 		return "(the restore point is kept until " + formatTime(until) + ")"

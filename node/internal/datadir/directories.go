@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path/filepath"
 	"slices"
 
@@ -120,6 +121,9 @@ func Judge(s Survey) (*Directories, error) {
 		}
 	} else if s.around.Kafka != "" {
 		return nil, kafkasError(s.around.Dir, s.around.Kafka)
+	}
+	if errors.Is(s.damage, fs.ErrPermission) {
+		return nil, &Error{Dir: s.metadata, Cause: fmt.Sprintf("holds metadata that cannot be read (%v)", s.damage), Way: "give it to the node's user", Err: s.damage}
 	}
 	if s.damage != nil {
 		return nil, &Error{Dir: s.metadata, Cause: fmt.Sprintf("holds metadata that is damaged (%v)", s.damage), Way: damagedMetadata, Err: s.damage}

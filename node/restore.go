@@ -132,21 +132,6 @@ func nodeLogins(v *config.Values, q *quorum) (logins []users.Login) {
 	return logins
 }
 
-// onlyInBucket returns the topics with a partition that none of the brokers has, if the cluster backs up records. It needs no bucket.
-func onlyInBucket(s backup.Snapshot, brokers []int32) (topics []string, _ error) {
-	img, err := metadata.FromKVs(s.KVs, s.Revision)
-	if err != nil || !img.Backup().Records {
-		return nil, err
-	}
-	survived := func(id int32) bool { return slices.Contains(brokers, id) }
-	for _, t := range img.Topics() {
-		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return !slices.ContainsFunc(p.Replicas, survived) }) {
-			topics = append(topics, t.Name)
-		}
-	}
-	return topics, nil
-}
-
 // SetMetadataAside moves a stopped controller's copy of the metadata to another directory, so that the
 // controller can join the quorum as a new member. It returns that directory, or "" if the controller had no
 // metadata.

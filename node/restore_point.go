@@ -91,7 +91,7 @@ func withTieredSince(ctx context.Context, v *config.Values, s snapshot.Snapshot)
 
 // notLoaded returns Restored.OnlyInBucket and Restored.NewerPoint.
 func notLoaded(ctx context.Context, v *config.Values, s snapshot.Snapshot, brokers []int32) (topics []string, newerPoint string, _ error) {
-	offline, err := onlyInBucket(s, brokers)
+	offline, err := backup.WithoutReplica(s, brokers)
 	if err != nil || !v.HasBucket() {
 		return offline, "", err
 	}

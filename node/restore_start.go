@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/node/internal/backup"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
 	"github.com/gregor-broker/gregor/node/internal/retry"
+	"github.com/gregor-broker/gregor/node/internal/shardkeys"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/web/registry/rest"
 )
@@ -124,7 +125,7 @@ func (n *Node) reportLogs(ctx context.Context, r metadata.Restore, restored *met
 		}
 		if metadata.IsInternal(tp.Topic) && restored.TopicByID(report.Topic) == nil {
 			var err error
-			if report.Keys, err = shardKeys(l); err != nil {
+			if report.Keys, err = shardkeys.Of(l); err != nil {
 				n.log.Warn().Err(err).Str("log", tp.String()).Msg("the restore of the metadata continues with some of this log's keys")
 			}
 		}

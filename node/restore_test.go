@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/backup"
+	points "github.com/gregor-broker/gregor/node/internal/backup"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -286,8 +287,8 @@ func TestARestoreNamesWhatOnlyTheBucketHas(t *testing.T) {
 		createOn(t, n, "t", n.ID())
 		err1 := n.controller.Await(t.Context(), func(img *metadata.Image) bool { return img.Backup().Records })
 		kvs, _, err2 := n.store.Get(t.Context(), "")
-		with, err3 := onlyInBucket(backup.Snapshot{KVs: kvs}, []int32{n.ID()})
-		without, err4 := onlyInBucket(backup.Snapshot{KVs: kvs}, []int32{n.ID() + 1})
+		with, err3 := points.WithoutReplica(backup.Snapshot{KVs: kvs}, []int32{n.ID()})
+		without, err4 := points.WithoutReplica(backup.Snapshot{KVs: kvs}, []int32{n.ID() + 1})
 		if err := errors.Join(err1, err2, err3, err4); err != nil || len(with) > 0 || !slices.Equal(without, []string{"t"}) {
 			t.Errorf("with the broker %q, without it %q, %v", with, without, err)
 		}

@@ -183,6 +183,7 @@ var layers = map[string]layer{
 	"node/internal/refresh":   {ours: []string{"metadata", "node/internal/neterr"}, third: []string{zerolog}},
 	"node/internal/users":     {ours: []string{"auth", "metadata", "metadata/controller", "node/internal/retry", "storage/vfs"}, third: []string{zerolog}},
 	"node/internal/firstacls": {ours: []string{"auth", "metadata"}, third: []string{kmsg}},
+	"node/internal/shardkeys": {ours: []string{"coordinator/records", "coordinator/share", "metadata", "protocol", "storage"}, third: []string{kbin}},
 	"node/internal/topiclist": {},
 	"node/internal/balancer": {
 		ours: []string{"auth", "node/internal/adminhttp", "node/internal/service", "replication", "config", "metadata", "metadata/balance", "storage"}, third: []string{prometheus, kerr, zerolog},

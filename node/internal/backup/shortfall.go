@@ -73,6 +73,21 @@ func newestOf(ctx context.Context, store remote.Store, cluster string, listed []
 	return p, err
 }
 
+// WithoutReplica returns the topics with a partition that none of the brokers has, if the cluster backs up records. It needs no bucket.
+func WithoutReplica(s snapshot.Snapshot, brokers []int32) (topics []string, _ error) {
+	img, err := metadata.FromKVs(s.KVs, s.Revision)
+	if err != nil || !img.Backup().Records {
+		return nil, err
+	}
+	survived := func(id int32) bool { return slices.Contains(brokers, id) }
+	for _, t := range img.Topics() {
+		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return !slices.ContainsFunc(p.Replicas, survived) }) {
+			topics = append(topics, t.Name)
+		}
+	}
+	return topics, nil
+}
+
 // Missed is what a restore of only the metadata gives up of the newest restore point.
 type Missed struct {
 	// Topics have records in the restore point that the brokers may lack.

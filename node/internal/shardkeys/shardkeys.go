@@ -1,4 +1,6 @@
-package node
+// Package shardkeys reads the keys of a coordinator's log, by which a restore of the metadata finds the rule that gave them their
+// partitions. It has no state.
+package shardkeys
 
 import (
 	"fmt"
@@ -22,9 +24,9 @@ const (
 	keysReadBytes, keysInflatedBytes = 1 << 20, 256 << 20
 )
 
-// shardKeys returns the hashes of the first keys in a coordinator's log; see metadata.ReportedLog.Keys.
+// Of returns the hashes of the first keys in a coordinator's log; see metadata.ReportedLog.Keys.
 // After an error it returns those that it has.
-func shardKeys(l *storage.Log) (hashes []int32, err error) {
+func Of(l *storage.Log) (hashes []int32, err error) {
 	topic, byNegative := l.TopicPartition().Topic, map[bool]int{}
 	note := func(recordKey []byte) {
 		key, known := coordinatorKey(topic, recordKey)

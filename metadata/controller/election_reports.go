@@ -69,7 +69,8 @@ func (c *Controller) reportElections(delta *metadata.Delta, old, img *metadata.I
 				return b == nil || b.Fenced && p.Leader == metadata.NoLeader && isStarting(img, b)
 			})
 			elected := p.Recovering && p.Leader != metadata.NoLeader && d.Old.Partitions[n].LeaderEpoch != p.LeaderEpoch
-			if elected && img.Backup().Records {
+			// A restore elects all leaders in this way, and has made its own comparison with the restore point.
+			if elected && img.Backup().Records && !img.DeletionPaused() {
 				backedUp.add(d.New.Name, n, nil)
 			}
 			switch {

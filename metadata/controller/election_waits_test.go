@@ -112,10 +112,14 @@ func TestRecoveryTimeout(t *testing.T) {
 }
 
 func TestAnUncleanElectionNamesTheRestorePoint(t *testing.T) {
-	for _, records := range []bool{false, true} {
+	for _, c := range []struct{ records, restored bool }{{false, false}, {true, false}, {true, true}} {
 		synctest.Test(t, func(t *testing.T) {
 			o := newOutage(t, time.Hour)
-			if _, err := o.store.Txn(testContext(t), metadata.BackupState{Newest: "7-a", Records: records}.Put()); err != nil {
+			txn := metadata.BackupState{Newest: "7-a", Records: c.records}.Put()
+			if c.restored {
+				txn.Then = append(txn.Then, metadata.Op{Key: "configs/brokers/", Value: []byte(`{"v":1,"configs":{"log.deletion.paused":"true"}}`)})
+			}
+			if _, err := o.store.Txn(testContext(t), txn); err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()
@@ -126,8 +130,8 @@ func TestAnUncleanElectionNamesTheRestorePoint(t *testing.T) {
 			img := o.controller.Image()
 			reporter := &Controller{opts: Options{NodeID: 9}, log: zerolog.New(&log)}
 			reporter.reportElections(&metadata.Delta{Topics: []metadata.TopicDelta{{Old: old.Topic("t"), New: img.Topic("t"), Partitions: []int32{0}}}}, old, img)
-			if strings.Contains(log.String(), "restore point 7-a") != records {
-				t.Errorf("records %t: %s", records, &log)
+			if strings.Contains(log.String(), "restore point 7-a") != (c.records && !c.restored) || img.DeletionPaused() != c.restored {
+				t.Errorf("%+v: %s", c, &log)
 			}
 		})
 	}

@@ -156,8 +156,7 @@ func (s *Service) warnOfShorterLogs(previous, p *Point) {
 		return c.End // the topic was deleted, or the cut is not at the log end
 	})
 	if lost.records > 0 {
-		s.o.Log.Warn().Msgf("compared with the previous restore point, this cluster lacks %s. To get them back, run gregor topic undelete "+
-			"with --as, or gregor metadata restore, with --point %s %s", lost, previous.Name, s.deadlineFor(previous))
+		s.o.Log.Warn().Msgf("compared with the previous restore point, this cluster lacks %s. %s", lost, s.wayBackTo(previous))
 	}
 }
 
@@ -192,15 +191,16 @@ func (s *Service) checkTakeOver(ctx context.Context, newBucket, force bool) (war
 		return nil, fmt.Errorf("%s It has none of the restore point's topics, so nothing was changed. To get them back, stop all nodes, "+
 			"empty their directories and run gregor metadata restore. To let the backup expire instead, add --force", text)
 	}
-	return append(warnings, fmt.Sprintf("%s To get them back, run gregor metadata restore with --point %s %s", text, p.Name, s.deadlineFor(p))), nil
+	return append(warnings, text+" "+s.wayBackTo(p)), nil
 }
 
-// deadlineFor says how long a restore point stays, once the cluster writes later ones.
-func (s *Service) deadlineFor(p *Point) string {
-	if until := p.taken().Add(s.keep()); until.After(s.o.Now()) {
-		return "(the restore point is kept until " + formatTime(until) + ")"
+// wayBackTo says how long a restore point stays, once the cluster writes later ones.
+func (s *Service) wayBackTo(p *Point) string {
+	until := "the next cleanup of the bucket"
+	if expiry := p.taken().Add(s.keep()); expiry.After(s.o.Now()) {
+		until = formatTime(expiry)
 	}
-	return "now (the restore point is older than remote.storage.keep.ms, and goes with the next cleanup)"
+	return fmt.Sprintf(`--point %s has them until %s; see "Go back in time" in docs/backup.md`, p.Name, until)
 }
 
 // endIn returns the offset up to which a running cluster has the records of a cut. A restored log is longer than its records, so it ends

@@ -195,6 +195,9 @@ func TestLoneBrokerSendsProducersElsewhereForMetadata(t *testing.T) {
 	}
 	producer.send(producer.frame(leaders))
 	producer.expectClosed()
+	withoutAcks := b.dial() // it could not tell that the records behind its Metadata request are lost
+	withoutAcks.send(withoutAcks.frame(addRecords(produceRequest(10, 0), "t", topic, 0, batch)))
+	withoutAcks.ask(leaders)
 	consumer.ask(fetchRequest(16))
 	consumer.ask(leaders)
 	b.dial().ask(leaders)

@@ -115,6 +115,15 @@ func (m *Manager) healthOf(dir string) *dirHealth {
 	return nil
 }
 
+// BulkInDir runs one step of bulk work that writes to a log directory, and does not use the network. A step that hangs counts as a stall,
+// also if no client uses the directory.
+func (m *Manager) BulkInDir(dir string, step func() error) error {
+	if h := m.healthOf(dir); h != nil {
+		defer h.beginIn(&h.bulkCalls).end()
+	}
+	return step()
+}
+
 // Stalled says whether a log directory hangs now.
 func (m *Manager) Stalled() bool {
 	return slices.ContainsFunc(m.lanes, func(l *lane) bool { return l.health.isStalled() })

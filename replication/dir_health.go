@@ -16,6 +16,8 @@ const (
 	firstProbation   = 30 * time.Second
 	longestProbation = 30 * time.Minute
 	relapseWithin    = time.Hour
+	// bulkPatience multiplies the timeout for a bulk call, which may sync tens of megabytes beside other such calls.
+	bulkPatience = 6
 )
 
 // dirHealth watches one log directory for stalls. It counts the calls that somebody waits for: appends, reads, the steps of the
@@ -28,6 +30,8 @@ type dirHealth struct {
 	// longCalls are those of beginLongCall. The observer has seen lastProgress in quietLooks further looks.
 	longCalls                calls
 	lastProgress, quietLooks int64
+	// bulkCalls are those of Manager.BulkInDir.
+	bulkCalls calls
 	// watching says that the timer is set, or that look runs.
 	watching atomic.Bool
 	// rejects says that requests for the replicas are rejected, because they would hang.
@@ -94,7 +98,7 @@ func (p *Partition) beginLongCall() call {
 	return h.beginIn(&h.longCalls)
 }
 
-func (h *dirHealth) idle() bool { return h.calls.idle() && h.longCalls.idle() }
+func (h *dirHealth) idle() bool { return h.calls.idle() && h.longCalls.idle() && h.bulkCalls.idle() }
 
 func (h *dirHealth) beginIn(counted *calls) call {
 	c := counted.begin()
@@ -116,7 +120,7 @@ func (h *dirHealth) look() {
 	if now := h.progress(); now != h.lastProgress {
 		h.lastProgress, h.quietLooks = now, 0
 	}
-	looks := max(h.calls.look(), min(h.longCalls.look(), h.quietLooks))
+	looks := max(h.calls.look(), min(h.longCalls.look(), h.quietLooks), h.bulkCalls.look()/bulkPatience)
 	age, timeout := time.Duration(looks)*lookEvery, h.timeout()
 	stalled := timeout > 0 && age >= timeout
 	h.mu.Lock()

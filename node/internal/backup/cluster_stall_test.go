@@ -56,3 +56,31 @@ func TestAHungLogDirectoryStopsNoBackupOfAnother(t *testing.T) {
 		awaitBackup("hung")
 	})
 }
+
+// No client writes to the disk of broker 3, so only the undelete can notice that it hangs.
+func TestAnUndeleteLeavesOutADiskThatOnlyItFindsHung(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		client := c.client()
+		c.Eventually("the topic", func() error {
+			_, err := kadm.NewClient(client).CreateTopic(c.deadline(), 1, 3, nil, "orders")
+			return err
+		})
+		must(t, client.ProduceSync(c.deadline(), &kgo.Record{Topic: "orders", Value: []byte("v")}).FirstErr())
+		_, err := c.admin(1, http.MethodPost, "/tier/backup", "")
+		must(t, err)
+		repaired := make(chan struct{})
+		defer close(repaired)
+		c.Disk(3).SetRule(func(op vfs.Op) *vfs.Fault {
+			if strings.Contains(op.Name, "/copy-0") {
+				return &vfs.Fault{Until: repaired}
+			}
+			return nil
+		})
+		_, err = c.admin(1, http.MethodPost, "/tier/undelete", `{"topic":"orders","as":"copy","at":"2999-01-01T00:00:00Z"}`)
+		if must(t, err); len(c.readAll("copy", 1)) != 1 {
+			t.Error("the undeleted topic lacks its record")
+		}
+	})
+}

@@ -178,7 +178,9 @@ func (s *Service) buildUndeleted(ctx context.Context, order buildOrder) (map[*re
 		}
 		if slices.Contains(a.Replicas, s.o.NodeID) {
 			b := p.newBuild(c, s.o.Logs, s.o.Config, "")
-			b.take = func(batches []byte) error { return s.space.append(b, batches) }
+			b.take = func(batches []byte) error {
+				return s.o.Partitions.BulkInDir(b.dir, func() error { return s.space.append(b, batches) })
+			}
 			b.tp.Topic, b.id = order.Topic.Name, storage.TopicID(order.Topic.ID)
 			b.missing, builds[b.reading] = missing[c.PartitionID], b
 		}
@@ -197,7 +199,7 @@ func (s *Service) buildUndeleted(ctx context.Context, order buildOrder) (map[*re
 		if b.damage != nil {
 			return fmt.Errorf("%s cannot be restored: %w; --skip-missing brings back the intact records", p.partitionName(b.PartitionID), b.damage)
 		}
-		return b.offer(order)
+		return s.o.Partitions.BulkInDir(b.dir, func() error { return b.offer(order) })
 	})
 }
 

@@ -5,12 +5,14 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/follow"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/storage"
 )
 
 // stored returns the keys in a broker's replica of a topic's first partition, and how many markers it has.
@@ -44,9 +46,13 @@ func (f *following) stored(n *Node, topic string) (keys []string, markers int) {
 }
 
 // While the link is paused, the source aborts a transaction, deletes a key, and compacts the marker and the tombstone away.
-func TestPauseBeyondDeleteRetention(t *testing.T) { simulated(t, testPauseBeyondDeleteRetention) }
+func TestPauseBeyondDeleteRetention(t *testing.T) {
+	t.Parallel()
+	runSimulated(t, "short from the start", func(t *testing.T) { testPauseBeyondDeleteRetention(t, "100") })
+	runSimulated(t, "lowered during the pause", func(t *testing.T) { testPauseBeyondDeleteRetention(t, "86400000") })
+}
 
-func testPauseBeyondDeleteRetention(t *testing.T) {
+func testPauseBeyondDeleteRetention(t *testing.T, firstRetention string) {
 	f := newFollowing(t, "log.cleaner.backoff.ms=20")
 	c := newCluster(t, 1, append([]string{"default.replication.factor=2"}, fewShards...)...)
 	c.start(bothRoles, 1)
@@ -54,7 +60,7 @@ func testPauseBeyondDeleteRetention(t *testing.T) {
 	c.await(1, "all serve", serving(2))
 	f.here = c.nodes[1]
 	f.create(f.source, "state", map[string]*string{
-		"cleanup.policy": new("compact"), "delete.retention.ms": new("100"), "segment.ms": new("50"), "min.cleanable.dirty.ratio": new("0.001"),
+		"cleanup.policy": new("compact"), "delete.retention.ms": &firstRetention, "segment.ms": new("50"), "min.cleanable.dirty.ratio": new("0.001"),
 	})
 	uncompressed := kgo.ProducerBatchCompression(kgo.NoCompression())
 	plain, job := f.client(f.source, uncompressed), f.client(f.source, uncompressed, kgo.TransactionalID("job"))
@@ -70,6 +76,8 @@ func testPauseBeyondDeleteRetention(t *testing.T) {
 	f.must(f.here.Follow().Change(f.ctx, "old", follow.Change{Paused: new(true)}))
 	f.until("all brokers have paused", func(*follow.Status) bool { return true }) // Status waits until they have applied the metadata
 
+	_, err := f.admin(f.source).AlterTopicConfigs(f.ctx, []kadm.AlterConfig{{Name: "delete.retention.ms", Value: new("100")}}, "state")
+	f.must(err)
 	f.must(job.EndTransaction(f.ctx, kgo.TryAbort))
 	send(plain, "deleted", nil)
 	f.must(job.BeginTransaction())
@@ -92,4 +100,42 @@ func testPauseBeyondDeleteRetention(t *testing.T) {
 			t.Errorf("broker %d has the keys %q", id, keys)
 		}
 	}
+}
+
+// Kafka 3 accepts any timestamp by default, which must not make every mirror partition count as older than delete.retention.ms.
+func TestShortPauseCopiesNothingAgain(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f := newFollowing(t, "log.cleaner.backoff.ms=20")
+		f.create(f.source, "state", map[string]*string{
+			"cleanup.policy": new("compact"), "segment.ms": new("50"), "min.cleanable.dirty.ratio": new("0.001"),
+			"delete.retention.ms": new("600000"), "message.timestamp.after.max.ms": new("9223372036854775807"),
+		})
+		f.write(f.source, "state", "kept")
+		f.add(follow.AddRequest{})
+		f.reaches("state", 1)
+		f.must(f.here.Follow().Change(f.ctx, "old", follow.Change{Paused: new(true)}))
+		f.until("the source has compacted", func(*follow.Status) bool {
+			f.write(f.source, "state", "replaced")
+			got, err := f.source.partitions.Partition("state", 0)
+			f.must(err)
+			res, err := got.Read(replication.ReadOptions{Offset: 1, MaxBytes: 1, MinOneBatch: true, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1, ReplicaID: -1})
+			f.must(err)
+			defer res.Slice.Release()
+			data, err := res.Slice.AppendTo(nil)
+			f.must(err)
+			_, hasGap := storage.FirstGap(data, 1)
+			return hasGap
+		})
+		f.must(f.here.Follow().Change(f.ctx, "old", follow.Change{Paused: new(false)}))
+		f.until("the link has caught up", func(st *follow.Status) bool {
+			keys, _ := f.stored(f.here, "state")
+			return len(keys) == 2 && st.RecordsBehind == 0
+		})
+		f.until("a report", func(st *follow.Status) bool {
+			if len(st.Troubles) > 0 {
+				t.Errorf("the link reports %v", st.Troubles)
+			}
+			return true
+		})
+	})
 }

@@ -136,10 +136,14 @@ func (p *Partition) missesRemoval(log *storage.Log, f *Fetched) bool {
 		return false
 	}
 	// The records that an old log has copied since do not make it young: their timestamps may lie in the future.
-	old := p.catchUp.wasOld.Load() && log.LogStartOffset() < end || log.OlderThanDeleteRetention(p.env.now())
+	age, hasRecords := log.AgeOfEndMs(p.env.now(), p.timestampsAheadMs(log))
+	old := hasRecords && (p.catchUp.wasOld.Load() || age >= deleteRetentionMs(log, f))
 	if p.catchUp.wasOld.Store(old); !old {
-		c := &unbrokenCopy{leader: leader, brokerEpoch: brokerEpoch, leaderEpoch: p.state.leaderEpoch}
-		c.heardMs.Store(p.env.clockMs())
+		var c *unbrokenCopy
+		if !hasRecords || !p.isLeader() { // a source keeps nothing for a shadow, whose age therefore counts throughout, except in a first copy
+			c = &unbrokenCopy{leader: leader, brokerEpoch: brokerEpoch, leaderEpoch: p.state.leaderEpoch}
+			c.heardMs.Store(p.env.clockMs())
+		}
 		p.catchUp.unbroken.Store(c)
 		return false
 	}
@@ -148,12 +152,12 @@ func (p *Partition) missesRemoval(log *storage.Log, f *Fetched) bool {
 	return found && gap < cleanable
 }
 
-// firstRemoval returns the first gap in fetched batches that a cleaner may have made. A restore leaves a gap in every log, which ends
-// with a batch that has never had records. Other gaps count whatever the cleanup policy is, because the policy may have changed.
+// firstRemoval returns the first gap in fetched batches that a cleaner may have made. A restore leaves a gap in every log.
+// Other gaps count whatever the cleanup policy is, because the policy may have changed.
 func firstRemoval(log *storage.Log, records []byte) (offset int64, found bool) {
 	next, compacts := log.LogEndOffset(), log.Config().Compact
 	for b, rest, err := protocol.NextBatch(records); err == nil; b, rest, err = protocol.NextBatch(rest) {
-		ofRestore := !compacts && b.Count() == 0 && b.ProducerID() < 0 && b.MaxTimestamp() < 0
+		ofRestore := !compacts && storage.EndsGapOfRestore(b)
 		if gap, found := storage.FirstGap(b, next); found && !ofRestore {
 			return gap, true
 		}

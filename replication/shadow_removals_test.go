@@ -53,6 +53,32 @@ func TestShadowThatLagsPastARemovalStartsOver(t *testing.T) {
 	}
 }
 
+// After a restart, the leader has not seen the shadow complete. The copy is never interrupted, but the source keeps nothing for it.
+func TestShadowThatResumesAndLagsPastARemovalStartsOver(t *testing.T) {
+	s := newShadow(t, 1)
+	written := time.Now()
+	now := written
+	s.env.now = func() time.Time { return now }
+	cfg := storage.DefaultLogConfig()
+	cfg.Compact, cfg.DeleteRetentionMs, cfg.TimestampAfterMaxMs = true, time.Minute.Milliseconds(), 0
+	s.setConfig(cfg)
+	getsAt := func(offset int64) error {
+		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseOffset: offset, LeaderEpoch: 5, BaseTimestamp: written.UnixMilli()}, []protocol.Record{{Key: []byte("k")}})
+		return s.take(s.LeaderEpoch(), s.Snapshot().LogEnd, &Fetched{Records: b, HighWatermark: 100})
+	}
+	if err := getsAt(0); err != nil {
+		t.Fatal(err)
+	}
+	s.catchUp.unbroken.Store(nil) // as a restart does
+	if err := getsAt(10); err != nil {
+		t.Fatalf("a gap within delete.retention.ms: %v", err)
+	}
+	now = now.Add(time.Minute)
+	if err := getsAt(20); !errors.Is(err, mustStartOver{compaction.Lag}) {
+		t.Fatalf("a gap after delete.retention.ms: %v", err)
+	}
+}
+
 // A follower that was away may have records of an earlier copy, whose tombstones the source has removed since.
 func TestShadowThatCopiesIntoAnEmptyLogBeginsAnOrigin(t *testing.T) {
 	s := newShadow(t, 1)

@@ -95,6 +95,9 @@ type Fetched struct {
 	Compaction compaction.State
 	// StartOver is set when the follower's log cannot be continued. Nothing else in the response counts then.
 	StartOver compaction.Reason
+	// SourceDeleteRetentionMs is the delete.retention.ms that the source of a mirror topic had when it sent Records with a gap.
+	// It is nil if that is unknown, and then the mirror topic's own setting counts.
+	SourceDeleteRetentionMs *int64
 }
 
 // BoundsRequest asks for the ends of the log of a partition.

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -14,20 +15,30 @@ import (
 // ago. Only then can another replica's cleaner have removed a tombstone or a marker that follows this log's end and cancels one of
 // its records.
 func (l *Log) OlderThanDeleteRetention(now time.Time) bool {
+	cfg := l.cfg.Load()
+	age, hasRecords := l.AgeOfEndMs(now, cfg.TimestampAfterMaxMs)
+	return hasRecords && age >= cfg.DeleteRetentionMs
+}
+
+// AgeOfEndMs is the longest time that may have passed since the leader got the log's newest record, if its timestamp was at most
+// aheadMs ahead of the leader's clock.
+func (l *Log) AgeOfEndMs(now time.Time, aheadMs int64) (age int64, hasRecords bool) {
 	if l.start.Load() >= l.LogEndOffset() {
-		return false
+		return 0, false
 	}
 	for _, s := range slices.Backward(*l.segs.Load()) {
 		if s.size.Load() == 0 {
 			continue
 		}
-		// The timestamps tell when the leader got the records, also if this replica copied or recovered them much later. A leader
-		// accepts timestamps up to message.timestamp.after.max.ms ahead. The time of the last append bounds those of another cluster.
+		// The timestamps tell when the leader got the records, also if this replica copied or recovered them much later.
+		// The time of the last append bounds the timestamps of another cluster.
 		newest, _, err := s.maxTimestamp()
-		cfg := l.cfg.Load()
-		return err != nil || now.UnixMilli()-min(newest, s.lastAppend()) >= cfg.DeleteRetentionMs-cfg.TimestampAfterMaxMs
+		if age = now.UnixMilli() - min(newest, s.lastAppend()); err != nil || age > math.MaxInt64-aheadMs {
+			return math.MaxInt64, true
+		}
+		return age + aheadMs, true
 	}
-	return false
+	return 0, false
 }
 
 // FirstGap returns the first offset from an offset on that some fetched batches have no record for, because compaction has
@@ -40,4 +51,9 @@ func FirstGap(records []byte, from int64) (offset int64, found bool) {
 		from = b.LastOffset() + 1
 	}
 	return 0, false
+}
+
+// EndsGapOfRestore says that a batch has never had records. Such a batch ends the offsets that a restore has skipped.
+func EndsGapOfRestore(b protocol.Batch) bool {
+	return b.Count() == 0 && b.ProducerID() < 0 && b.MaxTimestamp() < 0
 }

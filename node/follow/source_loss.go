@@ -120,7 +120,7 @@ type guardedLeader struct {
 }
 
 func (n *session) connectLeader(broker int32, clientID string) replication.Leader {
-	return guardedLeader{n.source.Leader(broker, clientID), n}
+	return guardedLeader{&retentionLeader{Leader: n.source.Leader(broker, clientID), n: n}, n}
 }
 
 func (g guardedLeader) Fetch(ctx context.Context, req *replication.FetchRequest, resp *replication.FetchResponse) error {

@@ -42,6 +42,7 @@
 //	follow_count            counts links
 //	follow_cuts/<n>         where the logs ended at the switch (cutover)
 //	follow_copied           which ACLs and quotas came from the source
+//	follow_left             which ACLs came from the source of the links that were removed after their cutovers
 //	backup                  the restore points in the bucket (backup_state.go)
 //	balancer                the times of outages and reassignments (balancer_memory.go)
 //	restore/...             the last restore from a backup (restore.go)

@@ -148,6 +148,7 @@ type followState struct {
 	linksEver int32
 	cuts      [cutBuckets]cutsRecord
 	copied    copiedRecord
+	left      copiedRecord
 }
 
 // Link returns the cluster's link, nil if it has none. It must not be written.
@@ -215,6 +216,8 @@ func (e *editor) putFollow(kv KV) (err error) {
 		}
 	case kv.Key == keyCopied:
 		f.copied, err = decode[copiedRecord](kv)
+	case kv.Key == keyLeft:
+		f.left, err = decode[copiedRecord](kv)
 	case kv.Key == keyLinksEver:
 		var r linksEverRecord
 		r, err = decode[linksEverRecord](kv)
@@ -232,6 +235,8 @@ func (e *editor) delFollow(key string) {
 		f.cuts[n] = cutsRecord{}
 	case key == keyCopied:
 		f.copied = copiedRecord{}
+	case key == keyLeft:
+		f.left = copiedRecord{}
 	}
 }
 
@@ -397,6 +402,8 @@ func RemoveLink(img *Image, id string, state LinkState) (Outcome, []Plan) {
 	if l.State != LinkOwn {
 		_, undo := accessPlans(img, SourceAccess{ACLs: []ACL{}, Quotas: []QuotaAlteration{}, Groups: map[string]map[string]string{}})
 		plans = append(plans, undo...)
+	} else if len(img.follow.copied.Digests) > 0 {
+		plans = append(plans, Plan{Commit: []Change{rememberCopied(img)}})
 	}
 	last := append(putCuts(img, nil), Change{Op: Op{Kind: OpDelete, Key: keyCopied}, Expect: Unchecked},
 		Change{Op: Op{Kind: OpDelete, Key: prefixLinks + l.Name}, Expect: l.Revision})

@@ -14,6 +14,9 @@ import (
 const (
 	// keyCopied remembers which ACLs, quotas and settings of groups came from the source. Only those go when they go there.
 	keyCopied = "follow_copied"
+	// keyLeft is what keyCopied was when links were removed after their cutovers. It shows a later link from the same source
+	// in which of the two clusters an ACL was removed meanwhile.
+	keyLeft = "follow_left"
 	// MaxCopiedAccess bounds the ACLs and quotas of a source, so that one value can list them.
 	MaxCopiedAccess = 30_000
 )
@@ -22,6 +25,8 @@ const (
 type copiedRecord struct {
 	V       int      `json:"v"`
 	Digests []string `json:"digests"`
+	// Cluster is the id of the source, in keyLeft.
+	Cluster string `json:"cluster,omitempty"`
 }
 
 func (r copiedRecord) version() int { return r.V }
@@ -39,6 +44,23 @@ func (i *Image) HasCopiedACLs() bool {
 // IsCopiedACL says whether the link has added an ACL.
 func (i *Image) IsCopiedACL(a ACL) bool { return i.follow.copied.has(digestOf(a)) }
 
+// IsACLOfEarlierLink says whether a link from a source had copied an ACL, and was removed after its cutover.
+func (i *Image) IsACLOfEarlierLink(a ACL, source string) bool {
+	left := i.follow.left
+	return len(left.Digests) > 0 && left.Cluster == source && left.has(digestOf(a))
+}
+
+// rememberCopied adds what the link has copied to keyLeft. Another source's list, or one that would grow too long, is replaced.
+func rememberCopied(img *Image) Change {
+	next := copiedRecord{V: 1, Digests: img.follow.copied.Digests, Cluster: img.Link().Cluster}
+	if left := img.follow.left; left.Cluster == next.Cluster {
+		if all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(left.Digests, next.Digests)))); len(all) <= MaxCopiedAccess {
+			next.Digests = all
+		}
+	}
+	return Change{Op: Op{Kind: OpPut, Key: keyLeft, Value: encode(next)}, Expect: Unchecked}
+}
+
 func digestOf(aclOrEntity any) string {
 	sum := sha256.Sum256(encode(aclOrEntity))
 	return base64.RawURLEncoding.EncodeToString(sum[:9])
@@ -46,8 +68,10 @@ func digestOf(aclOrEntity any) string {
 
 // SourceAccess is all ACLs, quotas and settings of groups of the source. What is nil was not to be had, and changes nothing.
 type SourceAccess struct {
-	ACLs   []ACL
-	Quotas []QuotaAlteration
+	ACLs []ACL
+	// Revoked are ACLs of an earlier link that are to be removed, because the source no longer has them.
+	Revoked []ACL `json:",omitempty"`
+	Quotas  []QuotaAlteration
 	// Groups has the settings by group. The caller has validated them.
 	Groups map[string]map[string]string
 }
@@ -80,7 +104,7 @@ type accessSync struct {
 
 func accessPlans(img *Image, source SourceAccess) (*accessSync, []Plan) {
 	s := &accessSync{img: img, copied: map[string]bool{}}
-	return s, slices.Concat(s.acls(source.ACLs), s.quotas(source.Quotas), s.groups(source.Groups))
+	return s, slices.Concat(s.acls(source.ACLs, source.Revoked), s.quotas(source.Quotas), s.groups(source.Groups))
 }
 
 // cameFromSource says so of something that is here, and keeps it in the list.
@@ -98,15 +122,18 @@ func (s *accessSync) refuse(err *kerr.Error, message string) {
 	}
 }
 
-func (s *accessSync) acls(source []ACL) []Plan {
+func (s *accessSync) acls(source, revoked []ACL) []Plan {
 	change := aclChange{img: s.img}
-	missing := map[ACL]bool{}
+	missing, isRevoked := map[ACL]bool{}, map[ACL]bool{}
 	for _, a := range source {
 		missing[a] = true
 	}
+	for _, a := range revoked {
+		isRevoked[a] = true
+	}
 	var removed []ACL
 	for _, a := range s.img.acls.All() {
-		if s.cameFromSource(a) && source != nil && !missing[a] {
+		if (s.cameFromSource(a) || isRevoked[a]) && source != nil && !missing[a] {
 			removed = append(removed, a)
 		}
 		delete(missing, a)

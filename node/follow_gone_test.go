@@ -84,6 +84,63 @@ func TestGoneMirrorKeepsItsReadersAndGainsNone(t *testing.T) {
 	})
 }
 
+func TestNewACLOnAllTopicsOpensNoGoneMirror(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f := newFollowing(t, openByDefault...)
+		f.here = inMemory(t, openByDefault...)
+		f.create(f.source, "sales", nil)
+		f.create(f.source, "salaries", nil)
+		f.addACLs(f.source, allowing("User:ANONYMOUS", kadm.OpAll).Topics("*"))
+		f.add(follow.AddRequest{})
+		f.reaches("salaries", 0)
+		_, err := f.admin(f.source).DeleteTopic(f.ctx, "salaries")
+		f.must(err)
+		f.addACLs(f.source, allowing("User:analyst", kadm.OpRead).Topics("*"))
+		f.until("the ACL is copied", func(*follow.Status) bool { return f.mayRead("analyst", "sales") })
+		if f.mayRead("analyst", "salaries") {
+			t.Error("the analyst may read records that the source had deleted before")
+		}
+	})
+}
+
+// mayRead reports whether an ACL of the following cluster allows a user to read a topic.
+func (f *following) mayRead(user, topic string) bool {
+	question := metadata.ACLQuestion{Principal: "User:" + user, Operation: metadata.ACLRead, Type: metadata.ACLTopic, Name: topic}
+	return f.here.controller.Image().ACLs().Decide(question).Allowed()
+}
+
+func TestGoneMirrorKeepsItsCommittedOffsets(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f := newFollowing(t)
+		for _, topic := range []string{"orders", "other"} {
+			f.create(f.source, topic, nil)
+			f.write(f.source, topic, "a", "b", "c")
+		}
+		f.commit(f.source, "billing", "orders", 1)
+		f.commit(f.source, "both", "orders", 2)
+		f.commit(f.source, "both", "other", 2)
+		f.commit(f.source, "deleted", "other", 1)
+		f.add(follow.AddRequest{Groups: metadata.GroupsByOffsets})
+		f.reaches("orders", 3)
+		has := func(group, topic string) bool {
+			offsets, err := f.admin(f.here).FetchOffsets(f.ctx, group)
+			return err == nil && len(offsets[topic]) > 0
+		}
+		f.until("the offsets are copied", func(*follow.Status) bool {
+			return has("billing", "orders") && has("both", "other") && has("deleted", "other")
+		})
+		_, err := f.admin(f.source).DeleteTopic(f.ctx, "orders")
+		f.must(err)
+		_, err = f.admin(f.source).DeleteGroups(f.ctx, "both", "deleted")
+		f.must(err)
+		f.until("the deletions are copied", func(*follow.Status) bool { return !has("both", "other") && !has("deleted", "other") })
+		f.switchNow(0, 0)
+		if !has("billing", "orders") || f.committedAt("billing", "orders") != 1 || f.committedAt("both", "orders") != 2 {
+			t.Error("the gone mirror topic has lost committed offsets")
+		}
+	})
+}
+
 func TestFailoverRaisesOffsetsToTheLogStart(t *testing.T) {
 	simulated(t, func(t *testing.T) {
 		f := newFollowing(t)

@@ -160,7 +160,8 @@ func testStraysDoNotOverwriteState(t *testing.T) {
 		f.write(f.source, topic, "stray")
 	}
 	s := f.strays(follow.StraysRequest{Allowed: func(topic string) bool { return topic != "clicks" }})
-	if len(s.Records) != 3 || !mentions(s.Warnings, "balances: It is compacted") || !mentions(s.Warnings, "schema id") || !mentions(s.Warnings, "not searched") {
+	if len(s.Records) != 3 || !mentions(s.Warnings, "balances: It is compacted") || !mentions(s.Warnings, "schema id") ||
+		len(s.Troubles) != 1 || !strings.Contains(s.Troubles[0].What, "not searched") {
 		t.Errorf("the list: %+v", s)
 	}
 	for _, c := range []struct {

@@ -117,6 +117,27 @@ func (s *Shard) ShareGroups() (ids []string) {
 	return ids
 }
 
+// GroupsInGoneTopics lists the groups that have offsets or share states in a shadow that is gone at the source.
+func (s *Shard) GroupsInGoneTopics() []string {
+	img, found := s.image(), map[string]bool{}
+	note := func(id string, t *metadata.Topic) {
+		if img.IsShadow(t) && t.Gone {
+			found[id] = true
+		}
+	}
+	for id, offsets := range s.offsets {
+		for tp := range offsets.byPartition {
+			note(id, img.Topic(tp.Topic))
+		}
+	}
+	for _, id := range s.ShareGroups() {
+		for topic := range s.share(id).partitions.made {
+			note(id, img.TopicByID(topic))
+		}
+	}
+	return sortedKeys(found)
+}
+
 // AbsentTopics lists the topics in which groups have offsets, and which this cluster does not have.
 func (s *Shard) AbsentTopics() []string {
 	img, absent := s.image(), map[string]bool{}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
+	"strings"
 
 	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/metadata"
@@ -21,35 +21,54 @@ func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source
 	img := s.o.Cluster.Image()
 	switch {
 	case !link.Access:
-		return Part{Name: "ACLs"}, nil
+		return Part{Name: aclsPart}, nil
 	case errors.Is(in.aclsErr, source.ErrNoAuthorizer):
-		return Part{Name: "ACLs", Note: "the source has none"}, nil
+		return Part{Name: aclsPart, Note: noACLsNote}, nil
 	case in.aclsErr != nil:
-		part, err := unanswered("ACLs", "DESCRIBE on the cluster", in.aclsErr)
+		part, err := unanswered(aclsPart, "DESCRIBE on the cluster", in.aclsErr)
 		if err == nil && img.HasCopiedACLs() { // one that was revoked there would let somebody in here
 			err = errors.New("Copied ACLs may be out of date: the link has lost DESCRIBE on the cluster.")
 		}
+		in.aclsUnknown = err != nil
 		return part, err
 	}
 	var left []metadata.ACL
 	in.access.ACLs, left = aclsToCopy(in.acls, img.ACLs().Select(clusterAllows), s.opensByDefault())
-	part := Part{Name: "ACLs", Followed: true}
+	notes := mergeEarlierLinks(img, link, in)
+	part := Part{Name: aclsPart, Followed: true}
 	if !link.Deletes {
 		if err := s.closeGoneTopics(ctx, img, from, in); err != nil {
-			in.access.ACLs = nil
+			in.access.ACLs, in.aclsUnknown = nil, true
 			return part, fmt.Errorf("Copied ACLs may be out of date: the source does not say which topics it has deleted: %w", err)
 		}
 	}
-	if !s.o.Authorizes {
+	if len(left) > 0 {
+		notes = slices.Insert(notes, 0, fmt.Sprintf("except %d on the cluster resource, for %s", len(left), principalsOf(left)))
+	}
+	if part.Note = strings.Join(notes, "; "); !s.o.Authorizes {
 		part.Note = "stored but NOT enforced: this cluster has no authorizer.class.name"
-	} else if len(left) > 0 {
-		whose := map[string]bool{}
-		for _, a := range left {
-			whose[a.Principal] = true
-		}
-		part.Note = fmt.Sprintf("except %d on the cluster resource, for %s", len(left), some(slices.Collect(maps.Keys(whose))))
 	}
 	return part, nil
+}
+
+// lacksACLs says that a new mirror topic must wait, because it could be open to users who may not read it at the source.
+func (s *Service) lacksACLs(in *inspection, topic string) bool {
+	return s.o.Authorizes && !metadata.IsInternal(topic) && (in.aclsUnknown || len(in.uncopied) > 0 && hasACL(in.uncopied, topic))
+}
+
+// differingResources lists the resources whose ACLs here are not yet what the link is to make of them.
+func differingResources(img *metadata.Image, wanted metadata.SourceAccess) map[metadata.ACLResource]bool {
+	differing, missing, revoked := map[metadata.ACLResource]bool{}, setOf(wanted.ACLs), setOf(wanted.Revoked)
+	for _, a := range img.ACLs().All() {
+		if !missing[a] && wanted.ACLs != nil && (img.IsCopiedACL(a) || revoked[a]) {
+			differing[a.ACLResource] = true
+		}
+		delete(missing, a)
+	}
+	for a := range missing {
+		differing[a.ACLResource] = true
+	}
+	return differing
 }
 
 // denyReading closes a mirror topic that is gone at the source, when the source's ACLs no longer protect its records: they were
@@ -63,7 +82,7 @@ func (s *Service) closeGoneTopics(ctx context.Context, img *metadata.Image, from
 		in.access.ACLs = append(in.access.ACLs, metadata.ACL{ACLResource: topicResource(metadata.ACLPatternLiteral, t.Name), ACLEntry: denyReading})
 	}
 	var doubtful []metadata.ID
-	opens := s.opensTopic(img, in.access.ACLs)
+	opens := s.opensTopic(img, in.access)
 	for _, t := range img.Topics() {
 		switch {
 		case !img.IsShadow(t) || t.Internal || !opens(t.Name):
@@ -81,17 +100,17 @@ func (s *Service) closeGoneTopics(ctx context.Context, img *metadata.Image, from
 }
 
 // opensTopic returns a function that reports whether copying the source's ACLs could let more users read a topic. That is also so for a
-// topic with denyReading, which therefore stays closed. A new ALLOW on all topics is meant for any records, and does not count.
-func (s *Service) opensTopic(img *metadata.Image, ofSource []metadata.ACL) func(topic string) bool {
+// topic with denyReading, which therefore stays closed.
+func (s *Service) opensTopic(img *metadata.Image, ofSource metadata.SourceAccess) func(topic string) bool {
 	reads := func(a metadata.ACL) bool { return a.Operation == metadata.ACLRead || a.Operation == metadata.ACLAll }
-	added := map[metadata.ACL]bool{}
+	added, revoked := map[metadata.ACL]bool{}, setOf(ofSource.Revoked)
 	covered, removed, widened := map[metadata.ACLResource]bool{}, map[metadata.ACLResource]bool{}, map[metadata.ACLResource]bool{}
-	for _, a := range ofSource {
+	for _, a := range ofSource.ACLs {
 		added[a], covered[a.ACLResource] = true, true
 	}
 	for _, a := range img.ACLs().All() {
 		switch {
-		case added[a] || !img.IsCopiedACL(a):
+		case added[a] || !img.IsCopiedACL(a) && !revoked[a]:
 			covered[a.ACLResource] = true
 			delete(added, a)
 		case a.Permission == metadata.ACLDeny && reads(a):
@@ -101,7 +120,7 @@ func (s *Service) opensTopic(img *metadata.Image, ofSource []metadata.ACL) func(
 		}
 	}
 	for a := range added {
-		if a.Permission == metadata.ACLAllow && reads(a) && a.Name != "*" {
+		if a.Permission == metadata.ACLAllow && reads(a) {
 			widened[a.ACLResource] = true
 		}
 	}

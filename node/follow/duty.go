@@ -65,8 +65,8 @@ type duty struct {
 	acceptedAt time.Time
 	// mirroredAt is when every record of the source last had a shadow to be copied to.
 	mirroredAt time.Time
-	// ofTopics are the obstacles of single topics in the last complete look. A failover must still name them when the source is down.
-	ofTopics []Trouble
+	// ofLastSync are the obstacles of the last complete sync. A failover must still name them when the source is down.
+	ofLastSync []Trouble
 }
 
 func (n *session) awaitDuty(ctx context.Context) {
@@ -126,43 +126,51 @@ func (d *duty) publish(f Findings) {
 }
 
 // look makes this cluster what the source is, but for the records. A paused link only looks.
-func (d *duty) look(ctx context.Context, link *metadata.Link) (f Findings) {
-	f = Findings{Looked: true, Parts: d.found.Parts, Ends: d.found.Ends, Unmirrored: d.found.Unmirrored, UnmirroredTopics: d.found.UnmirroredTopics}
-	synced := false
-	defer func() {
-		if synced {
-			d.ofTopics = slices.DeleteFunc(slices.Clone(f.Obstacles), func(t Trouble) bool { return t.Topic == "" })
-		} else {
-			f.Obstacles = append(f.Obstacles, d.ofTopics...)
-		}
-		f.reportRestored(d.o.Cluster.Image())
-	}()
+func (d *duty) look(ctx context.Context, link *metadata.Link) Findings {
+	f := Findings{Looked: true, Parts: d.found.Parts, Ends: d.found.Ends, Unmirrored: d.found.Unmirrored, UnmirroredTopics: d.found.UnmirroredTopics}
 	f.reportLoss(link)
+	if err := d.lookAtSource(ctx, link, &f); err != nil {
+		f.obstacle("", "%v", err)
+	}
+	f.Obstacles = append(f.Obstacles, d.ofLastSync...)
+	f.reportRestored(d.o.Cluster.Image())
+	return f
+}
+
+func (d *duty) lookAtSource(ctx context.Context, link *metadata.Link, f *Findings) error {
 	view, err := d.source.Refresh(ctx)
 	if err != nil {
-		f.obstacle("", "The source does not respond: %v", err)
-		return f
+		return fmt.Errorf("The source does not respond: %w", err)
 	}
 	token(d.reroute)
 	if link.Copies() {
 		if err := d.checkSource(ctx, view); err != nil {
-			f.obstacle("", "%v", err)
-			return f
+			return err
 		}
-		s := d.inspect(ctx, link, d.source, view)
-		f.Parts = s.parts
-		d.syncAccess(ctx, link, s, &f) // first: a topic may be open to all until its ACLs are here
-		d.syncTopics(ctx, link, s, &f)
-		s.checkClosed(d.o.Cluster.Image())
-		f.Obstacles, synced = append(f.Obstacles, s.obstacles...), ctx.Err() == nil
-		if link.Groups == metadata.GroupsByOffsets && !link.Switching() {
-			if err := d.copyOffsets(ctx); err != nil {
-				f.obstacle("", "%v", err)
-			}
+		synced := d.sync(ctx, link, view)
+		if f.Parts, f.Troubles = synced.Parts, append(f.Troubles, synced.Troubles...); ctx.Err() != nil {
+			return fmt.Errorf("The source does not respond: %w", ctx.Err())
 		}
+		d.ofLastSync = synced.Obstacles
 	}
 	if !link.Switching() {
-		d.measureLag(ctx, view, &f)
+		d.measureLag(ctx, view, f)
+	}
+	return nil
+}
+
+// sync copies the source's ACLs, topics, settings and offsets.
+func (d *duty) sync(ctx context.Context, link *metadata.Link, view *source.View) (f Findings) {
+	in := d.inspect(ctx, link, d.source, view)
+	f.Parts = in.parts
+	d.syncAccess(ctx, link, in, &f) // first: a topic may be open to all until its ACLs are here
+	d.syncTopics(ctx, link, in, &f)
+	in.checkClosed(d.o.Cluster.Image())
+	f.Obstacles = append(f.Obstacles, in.obstacles...)
+	if link.Groups == metadata.GroupsByOffsets && !link.Switching() {
+		if err := d.copyOffsets(ctx, view); err != nil {
+			f.obstacle("", "%v", err)
+		}
 	}
 	return f
 }

@@ -30,6 +30,9 @@ type inspection struct {
 	// acls are all of the source's ACLs, also those that are not copied, or aclsErr says why they are not known.
 	acls    []metadata.ACL
 	aclsErr error
+	// aclsUnknown says that the link is to copy ACLs, and could not learn them in this look. uncopied has the resources whose ACLs could not be stored.
+	aclsUnknown bool
+	uncopied    map[metadata.ACLResource]bool
 	// closed are the mirror topics for which access has denyReading.
 	closed []*metadata.Topic
 	// obstacles are what the source's access control puts in the way of a switch.
@@ -154,20 +157,23 @@ func (s *Service) askGroupSettings(ctx context.Context, link *metadata.Link, fro
 
 func (s *Service) askQuotas(ctx context.Context, link *metadata.Link, from *source.Source, in *inspection) (Part, error) {
 	if !link.Access {
-		return Part{Name: "quotas"}, nil
+		return Part{Name: quotasPart}, nil
 	}
 	quotas, err := from.Quotas(ctx)
 	if err != nil {
-		part, _ := unanswered("quotas", "DESCRIBE_CONFIGS on the cluster", err)
+		part, _ := unanswered(quotasPart, "DESCRIBE_CONFIGS on the cluster", err)
 		return part, nil // no switch is held up for them
 	}
 	in.access.Quotas = append([]metadata.QuotaAlteration{}, quotas...)
-	return Part{Name: "quotas", Followed: true}, nil
+	return Part{Name: quotasPart, Followed: true}, nil
 }
 
 const (
 	recordsPart   = "records"
 	passwordsPart = "passwords"
+	aclsPart      = "ACLs"
+	quotasPart    = "quotas"
+	noACLsNote    = "the source has none"
 )
 
 // maxNamedUsers bounds the users that are named for one mechanism. An operator has to see each of them before the cutover.
@@ -227,5 +233,6 @@ func (d *duty) syncAccess(ctx context.Context, link *metadata.Link, in *inspecti
 	}
 	if err := decided(outcome, err); err != nil {
 		f.obstacle("", "Not all ACLs and quotas are copied. %v", err)
+		in.uncopied = differingResources(d.o.Cluster.Image(), in.access)
 	}
 }

@@ -7,12 +7,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
 // copyOffsets commits here what the source's groups have committed there, and deletes the groups that the source has deleted.
-func (d *duty) copyOffsets(ctx context.Context) error {
+// synced is the source's metadata to which the mirror topics were last adapted.
+func (d *duty) copyOffsets(ctx context.Context, synced *source.View) error {
 	there, unread := d.source.Offsets(ctx)
+	if err := d.checkNoTopicVanished(ctx, synced); err != nil {
+		return err
+	}
 	groups := make([]GroupOffsets, 0, len(there))
 	for _, g := range there {
 		if len(g.Offsets) == 0 {
@@ -35,6 +40,22 @@ func (d *duty) copyOffsets(ctx context.Context) error {
 		return fmt.Errorf("The offsets of groups cannot be stored: %w", err)
 	}
 	return cmp.Or(unknown, d.checkReservedNames(groups))
+}
+
+// checkNoTopicVanished fails if the source may have deleted a topic, and so its offsets, just before it listed the offsets.
+// The mirror topic keeps its offsets only after it is marked as gone.
+func (d *duty) checkNoTopicVanished(ctx context.Context, synced *source.View) error {
+	now, err := d.source.Refresh(ctx)
+	if err != nil {
+		return fmt.Errorf("The source does not respond: %w", err)
+	}
+	img := d.o.Cluster.Image()
+	for id, t := range synced.ByID {
+		if now.ByID[id] == nil && img.IsShadow(img.TopicByID(id)) {
+			return fmt.Errorf("The offsets of groups are not up to date yet, because the topic %s has just vanished at the source.", t.Name)
+		}
+	}
+	return nil
 }
 
 // checkReservedNames fails if a group of the source has offsets that cannot be copied because of its name.

@@ -171,7 +171,7 @@ func (s *search) read(ctx context.Context, from *source.Source, topic string, id
 		began, aborts := at, newAborts(got.Aborted)
 		for b, rest, err := protocol.NextBatch(got.Bytes); err == nil && !s.full(); b, rest, err = protocol.NextBatch(rest) {
 			if aborted := aborts.cover(b); b.LastOffset() >= at {
-				if p.compacted && p.gapEpoch == nil && (b.BaseOffset() > at || b.Count() == 0) {
+				if p.compacted && p.gapEpoch == nil && (b.BaseOffset() > at || b.Count() == 0) && !storage.EndsGapOfRestore(b) {
 					p.gapEpoch = new(b.LeaderEpoch())
 				}
 				if err := p.visit(ctx, b, aborted, stable); err != nil {
@@ -363,7 +363,8 @@ func (s *Service) Strays(ctx context.Context, name string, r StraysRequest) (*St
 		more = r.Write && found.full()
 	}
 	if len(forbidden) > 0 {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("Topics that were not searched because you lack READ on them, or WRITE for --write: %d.", len(forbidden)))
+		out.Troubles = append(out.Troubles, Trouble{Partition: -1, What: fmt.Sprintf(
+			"Topics that were not searched because you lack READ on them, or WRITE for --write: %d. Get the permission, or leave them out with --topics.", len(forbidden))})
 	}
 	return out, nil
 }

@@ -336,7 +336,7 @@ func (d *duty) cutExactly(ctx context.Context, img *metadata.Image, quiet stands
 	link := img.Link()
 	r := d.gather(ctx, img, true)
 	if link.Groups == metadata.GroupsByOffsets {
-		if err := d.copyOffsets(ctx); err != nil {
+		if err := d.copyOffsets(ctx, cmp.Or(d.source.View(), &source.View{})); err != nil {
 			return err
 		}
 	}

@@ -164,6 +164,9 @@ func addLosses(img *metadata.Image, r *reports) {
 	}
 	if len(gone) > 0 {
 		losses = append(losses, Trouble{Partition: -1, What: "These topics were gone at the source, and lack the records and committed offsets of any later topic with their name: " + some(gone) + "."})
+		if img.Link().Groups == metadata.GroupsByLog {
+			losses = append(losses, Trouble{Partition: -1, What: "The source has deleted the committed offsets in the gone topics. Reset these before the consumers start."})
+		}
 	}
 	losses = append(losses, folded(pruned)...)
 	others := slices.DeleteFunc(slices.Clone(r.findings.Obstacles), func(t Trouble) bool { return slices.Contains(losses, t) })
@@ -180,6 +183,8 @@ func leftBehind(f *Findings, ignoredObstacles bool) (warnings []string) {
 			warnings = append(warnings, "Users of the source cannot authenticate here until they have a password: "+p.Note+".")
 		case p.Name == recordsPart:
 			warnings = append(warnings, "Topics may have been left behind: "+p.Note+".")
+		case (p.Name == aclsPart || p.Name == quotasPart) && !p.Followed && p.Note != noACLsNote:
+			warnings = append(warnings, fmt.Sprintf("The source's %s were NOT copied (%s). Add them here before you give up the source.", p.Name, p.Note))
 		}
 	}
 	if ignoredObstacles {

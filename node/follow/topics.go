@@ -42,6 +42,10 @@ func (d *duty) syncTopics(ctx context.Context, link *metadata.Link, in *inspecti
 	current := map[string]bool{}
 	for _, t := range in.topics {
 		here := img.TopicByID(t.ID)
+		if here == nil && d.lacksACLs(in, t.Name) {
+			f.obstacle(t.Name, "It is not copied until the link can copy its ACLs.")
+			continue
+		}
 		want := d.wanted(t, here, in, f)
 		want.Unsigned = unsigned[t.Name]
 		if img.IsShadow(here) && here.Configs[tieredKey] == "true" && want.Configs[tieredKey] != "true" && d.o.Config.AllowsTieredTopics() {

@@ -62,16 +62,11 @@ func (c *Coordinators) copyOffsets(ctx context.Context, q copyQuestion) (done bo
 	if err != nil || topic == nil {
 		return false, errNotHeld
 	}
-	var errs []error
-	if err := c.deleteOutdated(ctx, q, img, topic); err != nil {
-		errs = append(errs, err)
-	}
+	kept, err := c.deleteOutdated(ctx, q, img, topic)
+	errs := []error{err}
 	byShard := map[int32]map[string][]group.Copied{}
-	for _, g := range q.Groups {
+	for _, g := range kept {
 		shard := img.ShardIn(topic, g.Group)
-		if g.Deleted {
-			continue
-		}
 		if g.Share {
 			errs = append(errs, c.deleteUnlistedShares(ctx, q.linkAt, shard, g), c.copyShareOffsets(ctx, q.linkAt, shard, g))
 			continue

@@ -20,30 +20,60 @@ import (
 
 // A group or an offset is deleted at the source to read records again. A copy that stayed here would skip those records.
 
-// deleteOutdated deletes the copies of groups that the source has deleted, or has created again with another type.
-func (c *Coordinators) deleteOutdated(ctx context.Context, q copyQuestion, img *metadata.Image, topic *metadata.Topic) error {
+// groupsHere is what the shards know of the groups in a request.
+type groupsHere struct {
+	isShare, inGoneTopic map[string]bool
+}
+
+func (c *Coordinators) describeGroups(ctx context.Context, q copyQuestion, img *metadata.Image, topic *metadata.Topic) (groupsHere, error) {
+	type lists struct{ shares, inGoneTopics []string }
 	shards := map[int32]bool{}
 	for _, g := range q.Groups {
 		shards[img.ShardIn(topic, g.Group)] = true
 	}
-	lists, err := changeShards(ctx, c, q.linkAt, c.Groups, slices.Sorted(maps.Keys(shards)), func(int32) runtime.Handler[*group.Shard] {
+	responses, err := changeShards(ctx, c, q.linkAt, c.Groups, slices.Sorted(maps.Keys(shards)), func(int32) runtime.Handler[*group.Shard] {
 		return func(s *group.Shard, _ time.Time, t runtime.Ticket) runtime.Result {
-			return runtime.Result{Replies: []runtime.Reply{{Ticket: t, Response: s.ShareGroups()}}}
+			return runtime.Result{Replies: []runtime.Reply{{Ticket: t, Response: lists{s.ShareGroups(), s.GroupsInGoneTopics()}}}}
 		}
 	})
+	here := groupsHere{map[string]bool{}, map[string]bool{}}
 	if err != nil {
-		return err
+		return here, err
 	}
-	isShare := map[string]bool{}
-	for _, list := range lists {
-		for _, id := range list.([]string) {
-			isShare[id] = true
+	for _, r := range responses {
+		for _, id := range r.(lists).shares {
+			here.isShare[id] = true
+		}
+		for _, id := range r.(lists).inGoneTopics {
+			here.inGoneTopic[id] = true
 		}
 	}
-	outdated := slices.DeleteFunc(slices.Clone(q.Groups), func(g follow.GroupOffsets) bool { return !g.Deleted && g.Share == isShare[g.Group] })
-	return reconcile.SideBySide(len(outdated), func(i int) error {
+	return here, nil
+}
+
+// deleteOutdated deletes the copies of groups that the source has deleted, or has created again with another type. It returns the groups
+// whose offsets are to be copied. A gone mirror topic keeps its offsets as it keeps its records, although the source deletes both.
+// So a deleted group with such offsets is returned as a group without offsets in the other topics.
+func (c *Coordinators) deleteOutdated(ctx context.Context, q copyQuestion, img *metadata.Image, topic *metadata.Topic) (kept []follow.GroupOffsets, _ error) {
+	here, err := c.describeGroups(ctx, q, img, topic)
+	var outdated []follow.GroupOffsets
+	for _, g := range q.Groups {
+		if g.Deleted && here.inGoneTopic[g.Group] {
+			g = follow.GroupOffsets{Group: g.Group, Share: here.isShare[g.Group]}
+		}
+		if g.Deleted || g.Share != here.isShare[g.Group] {
+			outdated = append(outdated, g)
+		}
+		if !g.Deleted {
+			kept = append(kept, g)
+		}
+	}
+	if err != nil {
+		return kept, err
+	}
+	return kept, reconcile.SideBySide(len(outdated), func(i int) error {
 		id := outdated[i].Group
-		if err := c.deleteGroup(ctx, q.linkAt, img.ShardIn(topic, id), id, isShare[id]); err != nil {
+		if err := c.deleteGroup(ctx, q.linkAt, img.ShardIn(topic, id), id, here.isShare[id]); err != nil {
 			return fmt.Errorf("deleting the group %q: %w", id, err)
 		}
 		return nil

@@ -5,10 +5,8 @@ import (
 	"crypto/rand"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -18,9 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/shardlog"
 	"github.com/gregor-broker/gregor/protocol"
-	"github.com/gregor-broker/gregor/replication"
 )
 
 // groupConfig takes the coordinator's settings from the broker's.
@@ -113,31 +109,6 @@ func newUUID() string {
 	b[6] = b[6]&0x0f | 0x40
 	b[8] = b[8]&0x3f | 0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
-}
-
-// leads starts and stops the shards of a coordinator with the leadership of its
-// topic's partitions. It is called on the goroutine that applies metadata.
-func leads[S runtime.Shard](r *runtime.Runtime[S], topic string) func(replication.LeadershipChange) {
-	var mu sync.Mutex
-	// The topic may be deleted and made again. The epochs of two replicas say nothing about their order then.
-	led := map[int32]*replication.Partition{}
-	return func(c replication.LeadershipChange) {
-		if c.Partition.Topic() != topic {
-			return
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		switch index := c.Partition.Index(); {
-		case c.Leader:
-			if led[index] != c.Partition {
-				r.Resigned(index, math.MaxInt32)
-			}
-			led[index] = c.Partition
-			r.Elected(index, c.Epoch, shardlog.Of(c.Partition))
-		case led[index] == c.Partition:
-			r.Resigned(index, c.Epoch)
-		}
-	}
 }
 
 // forgetDeleted drops the offsets of topics that were deleted, as their ids

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/metadata"
@@ -91,4 +92,43 @@ func TestNothingWaitsForAHungLogDirectory(t *testing.T) {
 	// The sweep finds a transaction without a coordinator, and the repair asks all partitions.
 	succeeds(func(s *scribe) { s.produce(11, new("none"), producerID{id: 1 << 40}, 0, true, "a:0") })
 	poll.holds("a:0", "a")
+}
+
+// The write that hangs is the shard's own, so the replica cannot resign.
+func TestShardOnAHungDiskHoldsUpNoListing(t *testing.T) {
+	t.Parallel()
+	inMemoryOnRealClock(t)
+	c := newCluster(t, 3, "log.dir.stall.timeout.ms=0", "failure.detector.timeout.ms=0")
+	disk := vfs.NewFaulty(vfs.NewMem(), nil)
+	c.files[1] = disk
+	c.start("broker,controller", 1, 2, 3)
+	c.await(1, "three brokers", serving(3))
+	topic := metadata.NewTopic{
+		Name: metadata.TransactionsTopic, Partitions: -1, ReplicationFactor: -1, Assignment: []metadata.PartitionAssignment{{Replicas: []int32{1, 2, 3}}},
+	}
+	if r := c.nodes[1].controller.CreateTopics(t.Context(), []metadata.NewTopic{topic}, false); r[0].Err != nil {
+		t.Fatal(r)
+	}
+	poll := &cutCluster{t: t, scribe: map[int32]*scribe{coordinatorBroker: newScribe(t, c.nodes[1].Addr(""), "")}}
+	poll.eventually(coordinatorBroker, func(s *scribe) { s.init(5, "first", 600_000, nobody) }, "NONE")
+
+	c.alterConfigs(metadata.ConfigResource{Type: metadata.ConfigBroker, Name: "1"}, map[string]string{"log.dir.stall.timeout.ms": "500"})
+	until := make(chan struct{})
+	t.Cleanup(sync.OnceFunc(func() { close(until) }))
+	disk.SetRule(func(op vfs.Op) *vfs.Fault {
+		if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, ".log") {
+			return &vfs.Fault{Until: until}
+		}
+		return nil
+	})
+	second := newClient(t, kgo.SeedBrokers(c.nodes[2].Addr("")), kgo.TransactionalID("second"))
+	_, _, _ = second.ProducerID(t.Context()) // its record is the write that hangs, until the stall closes the connection
+	c.await(1, "another leader", func(img *metadata.Image) bool { return img.Topic(metadata.TransactionsTopic).Partitions[0].Leader > 1 })
+	if left := c.nodes[1].txns.Partitions(); len(left) > 0 {
+		t.Fatalf("the broker still has the shards %v", left)
+	}
+	listed := newScribe(t, c.nodes[1].Addr(""), "").ask(kmsg.NewPtrListTransactionsRequest(), 0).(*kmsg.ListTransactionsResponse)
+	if listed.ErrorCode != 0 || len(listed.TransactionStates) > 0 {
+		t.Errorf("the list is %+v", listed)
+	}
 }

@@ -154,6 +154,8 @@ type Node struct {
 	markers    *driver.Markers
 	reconciler *reconcile.Reconciler
 	shares     *handler.Shares
+	// shardResigners has a function for each coordinator; see resignShards.
+	shardResigners []func(*metadata.Image)
 	// deadLetters writes what share groups give up.
 	deadLetters *deadletter.Writer
 	schemas     *runtime.Runtime[*rest.Shard]
@@ -527,7 +529,7 @@ func (n *Node) join(ctx context.Context, o Options) error {
 	}
 	n.groups = groups
 	n.onClose(closeGroups, groups.Close)
-	n.partitions.OnLeadership(leads(groups, metadata.OffsetsTopic))
+	runShards(n, groups, metadata.OffsetsTopic)
 	if err := n.newTransactions(o); err != nil {
 		return err
 	}
@@ -560,6 +562,7 @@ func (n *Node) join(ctx context.Context, o Options) error {
 	c.Subscribe(n.followCleaner(o.Config))
 	c.Subscribe(n.followLimits(o.Config))
 	c.Subscribe(n.partitions.Apply)
+	c.Subscribe(n.resignShards)
 	c.Subscribe(n.forgetDeleted)
 	n.followClientMetrics(o, c)
 	if err := c.Start(ctx); err != nil {

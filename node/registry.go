@@ -45,7 +45,7 @@ func (n *Node) newRegistry(o Options) error {
 		return err
 	}
 	n.schemas = shards
-	n.partitions.OnLeadership(leads(shards, rest.Topic))
+	runShards(n, shards, rest.Topic)
 	n.registry = rest.New(rest.Options{
 		Cluster: rest.Cluster{
 			NodeID: n.id, Image: image, Shards: shards,

@@ -136,7 +136,7 @@ func (n *Node) newShares(o Options) error {
 	})
 	n.onClose(closeShareLeader, n.shares.Leader.Close)
 	n.partitions.OnLeadership(n.shares.Leader.Leadership)
-	n.partitions.OnLeadership(leads(states, metadata.ShareStateTopic))
+	runShards(n, states, metadata.ShareStateTopic)
 	return nil
 }
 

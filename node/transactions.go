@@ -80,6 +80,6 @@ func (n *Node) newTransactions(o Options) error {
 	})
 	n.partitions.OnLeadership(n.reconciler.Leadership)
 	n.partitions.OnLeadership(n.markers.Leadership)
-	n.partitions.OnLeadership(leads(txns, metadata.TransactionsTopic))
+	runShards(n, txns, metadata.TransactionsTopic)
 	return nil
 }

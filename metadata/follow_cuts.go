@@ -46,6 +46,11 @@ func (i *Image) Cut(id PartitionID) int64 {
 	return i.follow.cuts[cutBucket(id)].Cuts[textID(id.Topic)][id.Partition]
 }
 
+// EpochAtCut returns the leader epoch of the last record before a partition's cut, or -1 if that is unknown.
+func (i *Image) EpochAtCut(id PartitionID) int32 {
+	return i.follow.cuts[cutBucket(id)].EpochsBelow[textID(id.Topic)][id.Partition] - 1
+}
+
 // Cuts returns all cuts above 0, in no order.
 func (i *Image) Cuts() []Cut {
 	cuts := []Cut{}

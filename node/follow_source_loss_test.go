@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata/memstore"
 	"github.com/gregor-broker/gregor/node/follow"
 	"github.com/gregor-broker/gregor/node/internal/retry"
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -210,5 +211,29 @@ func TestRestorePointThatIsOlderThanAllMirrors(t *testing.T) {
 		restore()
 		f.pausesFor("was restored")
 		f.reads("bills", "only")
+	})
+}
+
+func TestGapOfARestoreIsNoSignOfCompactionAmongStrays(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f, restore := withRestorePoint(t)
+		f.must(f.configure(f.source, "orders", "cleanup.policy=compact"))
+		f.until("the mirror is compacted", func(*follow.Status) bool {
+			return f.here.controller.Image().Topic("orders").Configs["cleanup.policy"] == "compact"
+		})
+		restore()
+		f.pausesFor("was restored")
+		p, err := f.source.partitions.Partition("orders", 0)
+		f.must(err)
+		led, _ := p.Led()
+		gap := protocol.Batch(protocol.AppendBatch(nil, protocol.BatchParams{LeaderEpoch: led.Epoch, BaseTimestamp: -1}, nil))
+		gap.SetBaseOffset(1_000_000) // as after a restore from a bucket
+		_, err = led.Log.AppendAsFollower(gap, led.Epoch)
+		f.must(err)
+		f.write(f.source, "orders", "late")
+		f.switchOver(follow.SwitchRequest{Now: true})
+		if s := f.strays(follow.StraysRequest{}); len(s.Records) != 1 || len(s.Troubles) > 0 {
+			t.Errorf("%+v", s)
+		}
 	})
 }

@@ -212,6 +212,26 @@ func TestStaleMetadataTakesNothingBack(t *testing.T) {
 	})
 }
 
+func TestRestoreThatLosesAPartitionIsNoStaleMetadata(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, s := threeBrokers(t)
+		show := func(topics []source.Topic) *source.View {
+			n.change(func() {
+				for _, b := range n.at {
+					b.topics = topics
+				}
+			})
+			return must(s.Refresh(t.Context()))
+		}
+		later := append(orders(ordersID, 2, 6), source.Topic{Name: "late", ID: metadata.ID{2}, Partitions: make([]source.Partition, 1)})
+		later[0].Partitions = append(later[0].Partitions, source.Partition{Leader: 2})
+		show(later)
+		if v := show(orders(ordersID, 2, 1_000_000)); len(v.ByID[ordersID].Partitions) != 1 || v.Topics["late"] != nil {
+			t.Errorf("orders is %v among %v", v.ByID[ordersID], v.Topics)
+		}
+	})
+}
+
 func TestMovedLeaderIsLearntFromAFetch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, s := threeBrokers(t)

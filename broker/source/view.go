@@ -71,7 +71,7 @@ func (s *Source) known(ctx context.Context) (*View, error) {
 }
 
 // Refresh asks for all metadata, each time beginning with another broker. Within a topic id no leader
-// epoch goes back and no partition goes away, whatever a broker with stale metadata says.
+// epoch goes back and no partition goes away, whatever a broker with stale metadata says, unless the source was restored.
 func (s *Source) Refresh(ctx context.Context) (*View, error) {
 	s.mu.Lock()
 	turn := s.refreshes
@@ -154,9 +154,10 @@ func (s *Source) merge(m *described, now time.Time) *View {
 	return v
 }
 
-// catchUp brings into t what was known of it before and is newer. It reports whether there was any.
+// catchUp brings into t what was known of it before and is newer. It reports whether there was any. What was known before a restore of the
+// source is not newer, because a restore may lose partitions.
 func catchUp(t, before *Topic) (behind bool) {
-	if before == nil {
+	if before == nil || metadata.RestoredSince(before.Partitions[0].LeaderEpoch, t.Partitions[0].LeaderEpoch) {
 		return false
 	}
 	for i, p := range before.Partitions {
@@ -180,6 +181,9 @@ func (s *Source) move(moves []peer.Move) {
 		t, p, ok := v.partition(m.PartitionID)
 		if _, reachable := s.addresses[m.Leader]; !ok || !reachable || m.LeaderEpoch <= p.LeaderEpoch {
 			continue
+		}
+		if metadata.RestoredSince(p.LeaderEpoch, m.LeaderEpoch) {
+			continue // catchUp must see this step, with all partitions
 		}
 		if v == old {
 			v = &View{Cluster: old.Cluster, Brokers: old.Brokers, Topics: maps.Clone(old.Topics), ByID: maps.Clone(old.ByID)}

@@ -38,9 +38,13 @@ func (s *Service) findSplit(ctx context.Context, q *splitQuestion) (*splitTransa
 	if err != nil {
 		return nil, err
 	}
+	epoch := q.SourceEpoch
+	if epoch > led.Epoch { // a restore of the source has raised its epochs above this cluster's
+		epoch = s.o.Cluster.Image().EpochAtCut(q.PartitionID)
+	}
 	var end replication.EpochEnd
 	if err := replication.Await(ctx, func() (err error) {
-		end, err = part.EpochEnd(led.Epoch, q.SourceEpoch)
+		end, err = part.EpochEnd(led.Epoch, epoch)
 		return err
 	}); err != nil {
 		return nil, err

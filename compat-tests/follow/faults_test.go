@@ -63,7 +63,7 @@ func TestFaultsAtTheSource(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	var busy sync.WaitGroup
-	defer busy.Wait()
+	t.Cleanup(busy.Wait) // after a failure, a write that Kafka cannot take ends only with the test's context
 	defer cancel()
 	for _, f := range []func(context.Context){s.produce, s.transact, s.churn, s.compare} {
 		busy.Go(func() { f(ctx) })

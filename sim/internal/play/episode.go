@@ -103,7 +103,9 @@ func (s *simulation) playAlone(f fault) {
 		return
 	}
 	world.Sleep(sessionTimeout + faultLength())
-	if f.service == elsewhere || f.service == everywhereIfDegraded && (s.image().LegacyElections() || !s.upgraded()) {
+	// Only heartbeats show a broken link, whereas a broker reports its own disk.
+	unseen := f.name == "cut-from-brokers" && s.Tiny["failure.detector.timeout.ms"] == "0"
+	if f.service == elsewhere || f.service == everywhereIfDegraded && (s.image().LegacyElections() || !s.upgraded() || unseen) {
 		s.judgeService(m)
 	} else {
 		s.judgeService(nil)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.etcd.io/etcd/server/v3/embed"
@@ -103,7 +104,12 @@ func (e *sharedEtcd) start() {
 		}
 	}
 	var err error
-	e.root, err = clientv3.New(clientv3.Config{Endpoints: e.endpoints(), Username: "root", Password: "root", Logger: zap.NewNop()})
+	for range 10 { // the login is not repeated after an election, which the short timeouts cause on a busy machine
+		e.root, err = clientv3.New(clientv3.Config{Endpoints: e.endpoints(), Username: "root", Password: "root", Logger: zap.NewNop()})
+		if !errors.Is(err, rpctypes.ErrLeaderChanged) {
+			break
+		}
+	}
 	e.must(nil, err)
 }
 

@@ -69,6 +69,7 @@ type Broker struct {
 type cluster struct {
 	store  *memstore.Store
 	faults faults.Set
+	ports  ports
 	shared bool
 	// security is set by the first broker's start.
 	security *security
@@ -176,7 +177,9 @@ func (c *cluster) close() error {
 }
 
 // remove deletes the metadata and the logs of brokers that have stopped.
-func (c *cluster) remove() error { return errors.Join(c.store.Close(), os.RemoveAll(c.dir)) }
+func (c *cluster) remove() error {
+	return errors.Join(c.store.Close(), os.RemoveAll(c.dir), c.ports.release())
+}
 
 // start runs the broker with an id, or the only one.
 func (c *cluster) start(ctx context.Context, id int, out io.Writer, opts []Option) error {
@@ -209,13 +212,14 @@ func (b *Broker) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.node, err = node.Start(ctx, node.Options{
+	started, err := node.Start(ctx, node.Options{
 		Config: values, Log: b.log, Store: b.cluster.store, Shared: b.cluster.shared, Faults: &b.cluster.faults, Version: "brokertest",
-		FS: vfs.Volatile{FS: vfs.OS{}}, FirstUsers: b.cluster.security.credentials,
+		FS: vfs.Volatile{FS: vfs.OS{}}, FirstUsers: b.cluster.security.credentials, Network: &b.cluster.ports, ListenHTTP: b.cluster.ports.Listen,
 	})
 	if err != nil {
-		return err
+		return err // after a failed restart, the clean-up still needs the stopped node
 	}
+	b.node = started
 	// Clients know the broker by these ports when it is started again.
 	listeners, err := values.Listeners()
 	if err != nil {

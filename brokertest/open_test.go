@@ -1,7 +1,10 @@
 package brokertest_test
 
 import (
+	"net"
+	"net/netip"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -55,4 +58,42 @@ func BenchmarkProduce(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+}
+
+func TestStoppedBrokerKeepsItsPorts(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	b.Stop()
+	for _, address := range []string{b.Addr(), strings.TrimPrefix(b.SchemaRegistryURL(), "http://")} {
+		const firstOfTheSystem = 32768
+		if netip.MustParseAddrPort(address).Port() >= firstOfTheSystem {
+			t.Errorf("any connection may get the port of %s", address)
+		}
+		if claim, err := net.ListenPacket("udp", address); err == nil {
+			t.Errorf("another broker may choose %s (%v)", address, claim.Close())
+		}
+	}
+}
+
+func TestCloseAfterAFailedRestart(t *testing.T) {
+	t.Parallel()
+	b, err := brokertest.Open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.Stop()
+	taken, err := net.Listen("tcp", b.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	defer func() {
+		if failure := recover(); failure == nil {
+			t.Error("the broker has started on a port that is taken")
+		}
+		if err := b.Close(); err != nil {
+			t.Error(err)
+		}
+	}()
+	b.Restart()
 }

@@ -159,6 +159,7 @@ var layers = map[string]layer{
 	"internal/compaction":    {},
 	"internal/aclcheck":      {third: []string{kmsg}},
 	"internal/admincall":     {},
+	"internal/keptport":      {},
 	"internal/overlap":       {},
 	"internal/background":    {},
 	"internal/backoff":       {},

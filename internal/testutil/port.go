@@ -1,12 +1,12 @@
 package testutil
 
 import (
-	"errors"
-	"fmt"
-	"math/rand/v2"
+	"context"
 	"net"
 	"sync"
 	"testing"
+
+	"github.com/gregor-broker/gregor/internal/keptport"
 )
 
 // claims holds a UDP socket for each port that ListenKept gave out, until the process ends. The
@@ -17,23 +17,11 @@ var claims sync.Map
 // out ports of this range by themselves, so no other test gets it meanwhile, as those that ask for
 // any port would.
 func ListenKept() (net.Listener, error) {
-	const first, count, attempts = 20_000, 12_000, 100
-	var failed error
-	for range attempts {
-		address := fmt.Sprint("127.0.0.1:", first+rand.IntN(count))
-		claim, err := net.ListenPacket("udp", address)
-		if err != nil {
-			failed = err
-			continue
-		}
-		l, err := net.Listen("tcp", address)
-		if err == nil {
-			claims.Store(address, claim)
-			return l, nil
-		}
-		failed = errors.Join(err, claim.Close())
+	l, claim, err := keptport.Listen(context.Background(), "127.0.0.1")
+	if err == nil {
+		claims.Store(l.Addr().String(), claim)
 	}
-	return nil, errors.Join(errors.New("no port is free"), failed)
+	return l, err
 }
 
 // ClosedPort returns an address at which nothing listens, and which no other test gets.

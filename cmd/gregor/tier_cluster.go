@@ -78,7 +78,7 @@ wait meanwhile. The command does not wait for the repair.`,
 
 func newTierTakeOver() *cobra.Command {
 	var post func(path string, result any) error
-	var newBucket, force bool
+	var newBucket bool
 	cmd := &cobra.Command{
 		Use: "take-over", Short: "Make a running cluster the one that writes to its bucket", Args: cobra.NoArgs,
 		Long: `The cluster continues after the newest restore point in the bucket, whichever
@@ -87,17 +87,13 @@ becomes an ordinary cluster. The cluster first verifies its objects, and copies
 each backed-up partition again of which the bucket lacks one.
 
 The command loads no records, and warns of those that the newest restore point
-has and the cluster lacks. A cluster that has none of that restore point's
-topics needs --force.
+has and the cluster lacks.
 
 After the loss of the bucket, --new-bucket starts the backup in an empty one.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			path := "/tier/take-over?warnings=true"
 			if newBucket {
 				path += "&new-bucket=true"
-			}
-			if force {
-				path += "&force=true"
 			}
 			var done struct {
 				Warnings []string `json:"warnings"`
@@ -116,6 +112,5 @@ After the loss of the bucket, --new-bucket starts the backup in an empty one.`,
 	}
 	post = short.Poster(newSession(), cmd, cli.LocalCommand, takeOverTimeout)
 	cmd.Flags().BoolVar(&newBucket, "new-bucket", false, "accept a bucket that the cluster has never written to, because the former one is lost")
-	cmd.Flags().BoolVar(&force, "force", false, "take over although the cluster has none of the newest restore point's topics, which then expire")
 	return cmd
 }

@@ -165,16 +165,16 @@ func TestTierTakeOver(t *testing.T) {
 		switch r.Method + " " + r.URL.String() {
 		case "POST /tier/take-over?warnings=true&new-bucket=true": // as a broker of an older release responds
 			w.WriteHeader(http.StatusNoContent)
-		case "POST /tier/take-over?warnings=true&force=true":
-			fmt.Fprint(w, `{"warnings":["records are missing"]}`)
 		default:
 			http.Error(w, `{"error":"refused `+r.URL.Path+`"}`, http.StatusServiceUnavailable)
 		}
 	}))
 	defer server.Close()
+	warning := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"warnings":["records are missing"]}`) }))
+	defer warning.Close()
 	wantOfBucketCommand(t, true, "refused /tier/take-over\n", "tier", "take-over", "--http", server.URL)
 	wantOfBucketCommand(t, false, "takes the bucket over", "tier", "take-over", "--http", server.URL, "--new-bucket")
-	wantOfBucketCommand(t, false, "takes the bucket over.*\nwarning: records are missing\n", "tier", "take-over", "--http", server.URL, "--force")
+	wantOfBucketCommand(t, false, "takes the bucket over.*\nwarning: records are missing\n", "tier", "take-over", "--http", warning.URL)
 	wantOfBucketCommand(t, true, "--config: ", "tier", "take-over", "--http", server.URL, "--config", filepath.Join(t.TempDir(), "missing"))
 }
 

@@ -53,7 +53,7 @@ func TestATakeOverSaysWhatTheClusterLacks(t *testing.T) {
 		c.backUpRecords("same", 1, 1)
 		c.backUpRecords("longer", 2, 2)
 		c.wantOfTakeOver("warnings=true", `^\{\}`)
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // simulated time, so that the drill is younger than its restore point
 		drill := restoredFrom(t, c.bucket, node.DrillFromBucket)
 		c.createTopic("later", nil)
 		c.backUpRecords("later", 1, 1)
@@ -64,7 +64,7 @@ func TestATakeOverSaysWhatTheClusterLacks(t *testing.T) {
 	})
 }
 
-func TestAnEmptyClusterTakesOverOnlyByForce(t *testing.T) {
+func TestAnEmptyClusterTakesOverWithAWarning(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, remote.NewMemory())
@@ -82,15 +82,12 @@ func TestAnEmptyClusterTakesOverOnlyByForce(t *testing.T) {
 		}
 		empty.start()
 		empty.createTopic("t", nil)
-		for _, query := range []string{"", "new-bucket=true"} {
-			if _, err := empty.admin(2, http.MethodPost, "/tier/take-over?"+query, ""); err == nil || !strings.Contains(err.Error(), "--force") {
-				t.Fatalf("%q: %v", query, err)
-			}
-		}
+		// Simulated time, because no event shows that a restore point is not written.
 		if time.Sleep(time.Minute); empty.newestPoint() != newest {
 			t.Error("the empty cluster has written a restore point")
 		}
-		empty.wantOfTakeOver("force=true", `^$`) // the command of an older release accepts no body
+		empty.wantOfTakeOver("warnings=true", `lacks the topics .*--point `+newest)
+		empty.wantOfTakeOver("", `^$`) // the command of an older release accepts no body
 		empty.awaitPoint("the empty topic", func(contents map[string]backup.Content) bool { return contents["t-0"].End == 0 })
 	})
 }

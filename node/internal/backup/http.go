@@ -53,7 +53,7 @@ func (s *Service) ownsBucket() error {
 // serveTakeOver sends its warnings only on request, because the commands of earlier releases take any body for an error.
 func (s *Service) serveTakeOver(r *http.Request) (any, error) {
 	query := r.URL.Query()
-	warnings, err := s.checkedTakeOver(r.Context(), query.Get("new-bucket") == "true", query.Get("force") == "true")
+	warnings, err := s.checkedTakeOver(r.Context(), query.Get("new-bucket") == "true")
 	if err != nil {
 		return nil, rpc.Errorf(kerr.BrokerNotAvailable, "%v", err) // the status is 503, whatever the cause
 	}

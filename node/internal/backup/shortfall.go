@@ -163,9 +163,9 @@ func (s *Service) warnOfShorterLogs(previous, p *Point) {
 // afterMove is the remedy for a bucket that lacks the cluster's newest restore point because it is an outdated copy.
 const afterMove = "after a move to another bucket, copy the missing objects from the old bucket, which may have the only copy of tiered records"
 
-// checkTakeOver returns the warnings for a take-over. Unless force is set, it rejects a cluster that has none of the newest restore point's
-// topics: such a cluster was formed on empty disks, and would only replace the backup with its own.
-func (s *Service) checkTakeOver(ctx context.Context, newBucket, force bool) (warnings []string, _ error) {
+// checkTakeOver returns the warnings for a take-over. It rejects none for what the cluster lacks, because an operator may begin anew on
+// purpose, and the earlier restore points stay for the keep time.
+func (s *Service) checkTakeOver(ctx context.Context, newBucket bool) (warnings []string, _ error) {
 	img := s.o.Cluster.Image()
 	state := img.Backup()
 	listed, err := listPoints(ctx, s.o.Bucket, img.ClusterID, numberOf(state.Newest))
@@ -187,10 +187,6 @@ func (s *Service) checkTakeOver(ctx context.Context, newBucket, force bool) (war
 		return warnings, nil
 	}
 	text := fmt.Sprintf("compared with the restore point of %s, this cluster lacks %s.", formatTime(p.taken()), lacks)
-	if !force && len(lacks.unknown) == len(p.image.Topics()) && slices.ContainsFunc(p.image.Topics(), func(t *metadata.Topic) bool { return !t.Internal }) {
-		return nil, fmt.Errorf("%s It has none of the restore point's topics, so nothing was changed. To get them back, stop all nodes, "+
-			"empty their directories and run gregor metadata restore. To let the backup expire instead, add --force", text)
-	}
 	return append(warnings, text+" "+s.wayBackTo(p)), nil
 }
 
@@ -219,8 +215,8 @@ func (p *Point) endIn(img *metadata.Image, c Cut, logEnd int64) int64 {
 }
 
 // checkedTakeOver is TakeOver for an operator, who is told what the cluster gives up.
-func (s *Service) checkedTakeOver(ctx context.Context, newBucket, force bool) ([]string, error) {
-	warnings, err := s.checkTakeOver(ctx, newBucket, force)
+func (s *Service) checkedTakeOver(ctx context.Context, newBucket bool) ([]string, error) {
+	warnings, err := s.checkTakeOver(ctx, newBucket)
 	if err == nil {
 		err = s.TakeOver(ctx, newBucket)
 	}

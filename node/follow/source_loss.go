@@ -23,14 +23,18 @@ const (
 	sourceEmptied  = "The source has none of its former topics."
 )
 
-// pauseFor pauses the link and returns the loss as an error, unless the operator has accepted losses. It is the error that protects
-// the data. If the pause fails, the caller finds the loss again.
+// pauseFor is pause, unless the operator has accepted losses.
 func (n *session) pauseFor(ctx context.Context, loss string) error {
-	_, link := n.link()
-	if link.Copies() && link.AcceptsLoss {
+	if _, link := n.link(); link.Copies() && link.AcceptsLoss {
 		return nil
 	}
-	if link.Copies() {
+	return n.pause(ctx, loss)
+}
+
+// pause pauses the link and returns the loss as an error. It is the error that protects the data. If the pause fails, the caller finds
+// the loss again.
+func (n *session) pause(ctx context.Context, loss string) error {
+	if _, link := n.link(); link.Copies() {
 		ctx, cancel := context.WithTimeout(ctx, askTimeout)
 		defer cancel()
 		next := *link
@@ -44,11 +48,16 @@ func (n *session) pauseFor(ctx context.Context, loss string) error {
 
 // reportLoss says why the link has paused itself.
 func (f *Findings) reportLoss(link *metadata.Link) {
-	if link.SourceLoss != "" {
-		f.obstacle("", "%s", link.SourceLoss)
-		f.trouble("", "The link has paused itself. To keep this cluster's data, fail over with `gregor follow switch %s --now`. "+
-			"To discard what the source has lost, run `gregor follow resume %[1]s`.", link.Name)
+	if link.SourceLoss == "" {
+		return
 	}
+	discard := fmt.Sprintf("run `gregor follow resume %s`", link.Name)
+	if link.SourceLoss == sourceReusesEpochs {
+		discard = "remove the link with --force and add it again"
+	}
+	f.obstacle("", "%s", link.SourceLoss)
+	f.trouble("", "The link has paused itself. To keep this cluster's data, fail over with `gregor follow switch %s --now`. "+
+		"To discard what the source has lost, %s.", link.Name, discard)
 }
 
 // expireAcceptance ends metadata.Link.AcceptsLoss after acceptFor. The time is measured here, because the asker's clock may differ.
@@ -120,7 +129,7 @@ type guardedLeader struct {
 }
 
 func (n *session) connectLeader(broker int32, clientID string) replication.Leader {
-	return guardedLeader{&retentionLeader{Leader: n.source.Leader(broker, clientID), n: n}, n}
+	return guardedLeader{&retentionLeader{Leader: n.newComparingLeader(broker, clientID), n: n}, n}
 }
 
 func (g guardedLeader) Fetch(ctx context.Context, req *replication.FetchRequest, resp *replication.FetchResponse) error {

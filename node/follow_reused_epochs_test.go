@@ -1,0 +1,126 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/memstore"
+	"github.com/gregor-broker/gregor/node/follow"
+	"github.com/gregor-broker/gregor/node/internal/retry"
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// snapshotOf copies the metadata and the disk of a source. Each result of the returned function is a new copy of that snapshot.
+func (f *following) snapshotOf(from *memstore.Store, disk *vfs.Mem) func() Options {
+	kvs, _, err := retry.List(f.ctx, from, "")
+	f.must(err)
+	files := disk.KillClone()
+	return func() Options {
+		store := memstore.New()
+		for _, kv := range kvs {
+			if kv.Lease == 0 {
+				_, err := store.Txn(f.ctx, metadata.Txn{Then: []metadata.Op{{Key: kv.Key, Value: kv.Value}}})
+				f.must(err)
+			}
+		}
+		return Options{Store: store, FS: files.KillClone()}
+	}
+}
+
+func TestSourceFromADiskSnapshot(t *testing.T) {
+	for _, tc := range []struct {
+		written []string
+		// restartsBefore and restartsAfter raise the source's leader epoch before the lost records and after the new records.
+		restartsBefore, restartsAfter bool
+	}{
+		{written: nil},
+		{written: []string{"x"}},
+		{written: []string{"x", "y"}},
+		{written: []string{"x", "y", "z"}},
+		{written: []string{"x"}, restartsAfter: true},
+		{written: []string{"x", "y", "z"}, restartsAfter: true},
+		{written: []string{"x", "y"}, restartsBefore: true},
+	} {
+		runSimulated(t, fmt.Sprintf("%+v", tc), func(t *testing.T) {
+			f := newFollowing(t)
+			restart, store, disk := f.replaceableSource(), memstore.New(), vfs.NewMem()
+			restart(Options{Store: store, FS: disk})
+			f.create(f.source, "orders", nil)
+			f.write(f.source, "orders", "a")
+			snapshot := f.snapshotOf(store, disk)
+			source := snapshot()
+			if restart(source); tc.restartsBefore {
+				restart(source)
+			}
+			f.write(f.source, "orders", "b", "c")
+			f.add(follow.AddRequest{})
+			f.reaches("orders", 3)
+			f.must(f.here.Follow().Change(f.ctx, "old", follow.Change{Paused: new(true)}))
+			source = snapshot()
+			restart(source)
+			if f.write(f.source, "orders", tc.written...); tc.restartsAfter {
+				restart(source)
+			}
+			for range 2 { // to resume the link does not accept this loss
+				f.resume()
+				if r := f.switchOver(follow.SwitchRequest{Wait: true, PatienceMs: 5000}); r.Switched {
+					t.Fatal("the cutover succeeds with other records than the source's")
+				}
+				if !tc.restartsBefore { // a source with a lower epoch than the mirror's records serves no fetch
+					f.pausesFor("disk snapshot")
+				}
+			}
+			if len(tc.written) > 1 || !tc.restartsAfter {
+				f.reads("orders", "a", "b", "c")
+			}
+			f.must(f.here.Follow().Remove(f.ctx, "old", true))
+			f.add(follow.AddRequest{})
+			f.mustSwitch()
+			f.reads("orders", append([]string{"a"}, tc.written...)...)
+		})
+	}
+}
+
+// The last batches take several fetches, because the source's are larger than the mirror's, and because together they exceed a response.
+func TestEveryPartitionIsComparedWithItsSource(t *testing.T) {
+	const partitions = 6
+	for differing := range int32(partitions) {
+		runSimulated(t, fmt.Sprint(differing), func(t *testing.T) {
+			f := newFollowing(t)
+			f.here = inMemory(t, "replica.fetch.response.max.bytes=5000")
+			restart, store, disk := f.replaceableSource(), memstore.New(), vfs.NewMem()
+			write := func(partition int32, size int) {
+				c := f.client(f.source, kgo.ProducerBatchCompression(kgo.NoCompression()))
+				f.must(c.ProduceSync(f.ctx, &kgo.Record{Topic: "orders", Partition: partition, Value: []byte(strings.Repeat("v", size))}).FirstErr())
+			}
+			restart(Options{Store: store, FS: disk})
+			_, err := f.admin(f.source).CreateTopic(f.ctx, partitions, 1, nil, "orders")
+			f.must(err)
+			for n := range int32(partitions) {
+				write(n, 2000)
+			}
+			snapshot := f.snapshotOf(store, disk)
+			restart(snapshot())
+			write(differing, 10)
+			f.add(follow.AddRequest{})
+			f.until("all is copied", func(*follow.Status) bool {
+				var records int64
+				for n := range int32(partitions) {
+					if p, err := f.here.partitions.Partition("orders", n); err == nil {
+						records += p.Snapshot().HighWatermark
+					}
+				}
+				return records == partitions+1
+			})
+			f.must(f.here.Follow().Change(f.ctx, "old", follow.Change{Paused: new(true)}))
+			restart(snapshot())
+			write(differing, 3000)
+			f.resume()
+			f.pausesFor("disk snapshot")
+		})
+	}
+}

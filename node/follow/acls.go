@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -56,19 +57,32 @@ func (s *Service) lacksACLs(in *inspection, topic string) bool {
 	return s.o.Authorizes && !metadata.IsInternal(topic) && (in.aclsUnknown || len(in.uncopied) > 0 && hasACL(in.uncopied, topic))
 }
 
-// differingResources lists the resources whose ACLs here are not yet what the link is to make of them.
-func differingResources(img *metadata.Image, wanted metadata.SourceAccess) map[metadata.ACLResource]bool {
-	differing, missing, revoked := map[metadata.ACLResource]bool{}, setOf(wanted.ACLs), setOf(wanted.Revoked)
+// aclChanges says what a sync would do with this cluster's ACLs. If the source's ACLs are unknown, all are kept.
+func aclChanges(img *metadata.Image, wanted metadata.SourceAccess) (added, kept, removed []metadata.ACL) {
+	missing, revoked := setOf(wanted.ACLs), setOf(wanted.Revoked)
 	for _, a := range img.ACLs().All() {
 		if !missing[a] && wanted.ACLs != nil && (img.IsCopiedACL(a) || revoked[a]) {
-			differing[a.ACLResource] = true
+			removed = append(removed, a)
+		} else {
+			kept = append(kept, a)
 		}
 		delete(missing, a)
 	}
-	for a := range missing {
-		differing[a.ACLResource] = true
+	return slices.Collect(maps.Keys(missing)), kept, removed
+}
+
+func resourcesWith(acls ...[]metadata.ACL) map[metadata.ACLResource]bool {
+	resources := map[metadata.ACLResource]bool{}
+	for _, a := range slices.Concat(acls...) {
+		resources[a.ACLResource] = true
 	}
-	return differing
+	return resources
+}
+
+// differingResources lists the resources whose ACLs here are not yet what the link is to make of them.
+func differingResources(img *metadata.Image, wanted metadata.SourceAccess) map[metadata.ACLResource]bool {
+	added, _, removed := aclChanges(img, wanted)
+	return resourcesWith(added, removed)
 }
 
 // denyReading closes a mirror topic that is gone at the source, when the source's ACLs no longer protect its records: they were
@@ -102,30 +116,16 @@ func (s *Service) closeGoneTopics(ctx context.Context, img *metadata.Image, from
 // opensTopic returns a function that reports whether copying the source's ACLs could let more users read a topic. That is also so for a
 // topic with denyReading, which therefore stays closed.
 func (s *Service) opensTopic(img *metadata.Image, ofSource metadata.SourceAccess) func(topic string) bool {
-	reads := func(a metadata.ACL) bool { return a.Operation == metadata.ACLRead || a.Operation == metadata.ACLAll }
-	added, revoked := map[metadata.ACL]bool{}, setOf(ofSource.Revoked)
-	covered, removed, widened := map[metadata.ACLResource]bool{}, map[metadata.ACLResource]bool{}, map[metadata.ACLResource]bool{}
-	for _, a := range ofSource.ACLs {
-		added[a], covered[a.ACLResource] = true, true
+	onReading := func(acls []metadata.ACL, permission metadata.ACLPermission) []metadata.ACL {
+		return slices.DeleteFunc(slices.Clone(acls), func(a metadata.ACL) bool {
+			return a.Permission != permission || a.Operation != metadata.ACLRead && a.Operation != metadata.ACLAll
+		})
 	}
-	for _, a := range img.ACLs().All() {
-		switch {
-		case added[a] || !img.IsCopiedACL(a) && !revoked[a]:
-			covered[a.ACLResource] = true
-			delete(added, a)
-		case a.Permission == metadata.ACLDeny && reads(a):
-			widened[a.ACLResource] = true
-		default:
-			removed[a.ACLResource] = true
-		}
-	}
-	for a := range added {
-		if a.Permission == metadata.ACLAllow && reads(a) {
-			widened[a.ACLResource] = true
-		}
-	}
+	added, kept, removed := aclChanges(img, ofSource)
+	widened := resourcesWith(onReading(added, metadata.ACLAllow), onReading(removed, metadata.ACLDeny))
+	reduced, covered := resourcesWith(removed), resourcesWith(added, kept)
 	return func(topic string) bool {
-		return len(widened)+len(removed) > 0 && (hasACL(widened, topic) || s.opensByDefault() && hasACL(removed, topic) && !hasACL(covered, topic))
+		return len(widened)+len(reduced) > 0 && (hasACL(widened, topic) || s.opensByDefault() && hasACL(reduced, topic) && !hasACL(covered, topic))
 	}
 }
 
@@ -201,10 +201,7 @@ func (s *Service) accessWarnings(link *metadata.Link, in *inspection) (all []str
 		return all
 	}
 	var bare []string
-	covered := map[metadata.ACLResource]bool{}
-	for _, a := range slices.Concat(in.acls, s.o.Cluster.Image().ACLs().All()) {
-		covered[a.ACLResource] = true
-	}
+	covered := resourcesWith(in.acls, s.o.Cluster.Image().ACLs().All())
 	for _, t := range in.topics {
 		if !metadata.IsInternal(t.Name) && !hasACL(covered, t.Name) {
 			bare = append(bare, t.Name)

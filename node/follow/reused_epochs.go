@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -109,6 +110,7 @@ func (c *comparingLeader) compare(ctx context.Context, due map[replication.Parti
 				PartitionID: id, Offset: d.last.lastOffset, LastEpoch: d.last.epoch, MaxBytes: max(d.last.size, least),
 			})
 		}
+		slices.SortFunc(req.Partitions, func(a, b replication.FetchPosition) int { return bytes.Compare(a.Topic[:], b.Topic[:]) })
 		if err := c.Leader.Fetch(ctx, &req, &resp); err != nil || resp.Err != nil {
 			return fmt.Errorf("comparing the mirror's last records with the source's: %w", cmp.Or(err, resp.Err))
 		}

@@ -1,9 +1,12 @@
 package handler
 
 import (
+	"errors"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/broker/internal/sharestate"
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -45,7 +48,11 @@ func alterShareGroupOffsets(b *Broker, r *Request) (kmsg.Response, error) {
 	}
 	errs, err := b.resetShareStates(r, req.GroupID, states)
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = failure(err, group.Message(err))
+		text := group.Message(err)
+		if errors.Is(err, sharestate.ErrResetInterrupted) {
+			text = "A member joined the group during the reset, and the offsets may have changed. Stop the members, and repeat the reset."
+		}
+		resp.ErrorCode, resp.ErrorMessage = failure(err, text)
 		resp.Topics = nil
 		return resp, nil
 	}

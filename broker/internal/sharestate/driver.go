@@ -88,13 +88,20 @@ func (d *Driver) statesExist(r group.ShareRound, states []group.ShareState) (boo
 
 var errContended = fmt.Errorf("%w: other requests are changing the group's offsets", kerr.CoordinatorNotAvailable)
 
+// ErrResetInterrupted takes the place of a rejection once a reset has written states, because a rejection says that nothing has changed.
+// Admin clients do not repeat a request after this code, which would only earn them the rejection.
+var ErrResetInterrupted = fmt.Errorf("%w: a member joined during the reset", kerr.RequestTimedOut)
+
 // Reset sets the start offsets of a group without members, and creates the group if it does not exist.
 // It returns an error for each state, or one for the whole group.
 func (d *Driver) Reset(ctx context.Context, states []group.ShareState) ([]error, error) {
-	for ctx.Err() == nil {
+	for wrote := false; ctx.Err() == nil; {
 		v, err := d.CallGroup(func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
 			return s.BeginShareReset(now, t, d.Group, states)
 		})
+		if wrote && (errors.Is(err, kerr.NonEmptyGroup) || errors.Is(err, kerr.GroupIDNotFound)) {
+			return nil, ErrResetInterrupted
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -115,6 +122,7 @@ func (d *Driver) Reset(ctx context.Context, states []group.ShareState) ([]error,
 		if recorded, err := d.statesExist(round, reset); recorded || err != nil {
 			return errs, err
 		}
+		wrote = true
 	}
 	return nil, errContended
 }

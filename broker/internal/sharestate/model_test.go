@@ -16,6 +16,7 @@ import (
 // loses messages. It checks that
 //
 //   - no state epoch is used twice, and no state is deleted that the group uses (world.judgeRecord);
+//   - a reset that is rejected has changed nothing (world.reset);
 //   - afterwards every partition delivers, and no record is skipped, without an operator;
 //   - a change of leader repeats nothing;
 //   - a reset or a deletion takes effect at once, although the leader had a copy of the state.

@@ -2,6 +2,7 @@ package sharestate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"slices"
@@ -310,10 +311,31 @@ func (w *world) heartbeat(member string, epoch int32) (assigned []int32) {
 	return assigned
 }
 
+// watchedCaller notes whether one request has written a state. wrote is under the world's mu.
+type watchedCaller struct {
+	*world
+	wrote bool
+}
+
+func (c *watchedCaller) Call(ctx context.Context, partition int32, h runtime.Handler[*share.Shard]) (any, error) {
+	return c.world.Call(ctx, partition, func(s *share.Shard, now time.Time, t runtime.Ticket) runtime.Result {
+		r := h(s, now, t)
+		c.wrote = c.wrote || len(r.Records) > 0 && r.Records[0].Value != nil
+		return r
+	})
+}
+
 func (w *world) reset(partition int32, start int64) error {
 	ctx, cancel := w.timeout()
 	defer cancel()
-	errs, err := w.driver().Reset(ctx, []group.ShareState{{Topic: topicID, Partition: partition, Start: start}})
+	d, caller := w.driver(), &watchedCaller{world: w}
+	d.Persister = persister.New(persister.Options{NodeID: 1, Image: w.image, Local: caller, Patience: time.Minute})
+	errs, err := d.Reset(ctx, []group.ShareState{{Topic: topicID, Partition: partition, Start: start}})
+	w.locked(func() {
+		if errors.Is(err, kerr.NonEmptyGroup) && caller.wrote {
+			w.t.Errorf("the reset of partition %d was rejected, and has changed the state", partition)
+		}
+	})
 	if err != nil {
 		return err
 	}

@@ -88,6 +88,8 @@ type Link struct {
 	SourceLoss string `json:"sourceLoss,omitempty"`
 	// AcceptsLoss is set for a while after such a link is resumed. The link then repeats the source's losses.
 	AcceptsLoss bool `json:"acceptsLoss,omitempty"`
+	// Diverged names a partition in which the source has used a leader epoch twice. It stays until the link is removed.
+	Diverged string `json:"diverged,omitempty"`
 	// Rate is how many bytes each broker copies in a second; 0 is no limit.
 	Rate int64 `json:"rate,omitempty"`
 	// AcceptedHidden is a regular expression for the whole names of topics and groups that the source hides

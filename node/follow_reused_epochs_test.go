@@ -65,19 +65,14 @@ func TestSourceFromADiskSnapshot(t *testing.T) {
 			if f.write(f.source, "orders", tc.written...); tc.restartsAfter {
 				restart(source)
 			}
-			for range 2 { // to resume the link does not accept this loss
-				f.resume()
-				if r := f.switchOver(follow.SwitchRequest{Wait: true, PatienceMs: 5000}); r.Switched {
-					t.Fatal("the cutover succeeds with other records than the source's")
-				}
-				if !tc.restartsBefore { // a source with a lower epoch than the mirror's records serves no fetch
-					f.pausesFor("disk snapshot")
-				}
+			f.resume()
+			if tc.restartsBefore { // a source with a lower epoch than the mirror's records serves no fetch
+				f.switchExpires("UNKNOWN_LEADER_EPOCH")
+			} else {
+				f.switchExpires("used a leader epoch of orders-0 twice")
+				f.troubled("", "add it again")
 			}
-			if len(tc.written) > 1 || !tc.restartsAfter {
-				f.reads("orders", "a", "b", "c")
-			}
-			f.must(f.here.Follow().Remove(f.ctx, "old", true))
+			f.must(f.here.Follow().Remove(f.ctx, "old", false))
 			f.add(follow.AddRequest{})
 			f.mustSwitch()
 			f.reads("orders", append([]string{"a"}, tc.written...)...)
@@ -85,13 +80,12 @@ func TestSourceFromADiskSnapshot(t *testing.T) {
 	}
 }
 
-// The last batches take several fetches, because the source's are larger than the mirror's, and because together they exceed a response.
+// The source's batch is larger than the mirror's, so it fits only into a response that has no other batch before it.
 func TestEveryPartitionIsComparedWithItsSource(t *testing.T) {
 	const partitions = 6
 	for differing := range int32(partitions) {
 		runSimulated(t, fmt.Sprint(differing), func(t *testing.T) {
 			f := newFollowing(t)
-			f.here = inMemory(t, "replica.fetch.response.max.bytes=5000")
 			restart, store, disk := f.replaceableSource(), memstore.New(), vfs.NewMem()
 			write := func(partition int32, size int) {
 				c := f.client(f.source, kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -120,7 +114,31 @@ func TestEveryPartitionIsComparedWithItsSource(t *testing.T) {
 			restart(snapshot())
 			write(differing, 3000)
 			f.resume()
-			f.pausesFor("disk snapshot")
+			f.troubled("", fmt.Sprintf("orders-%d twice", differing))
+			f.switchOver(follow.SwitchRequest{Now: true})
+			if s := f.strays(follow.StraysRequest{}); len(s.Troubles) == 0 {
+				t.Errorf("the search for strays claims to be complete: %+v", s)
+			}
 		})
 	}
+}
+
+func TestComparisonIsNotRepeatedForANewTopic(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		const size = 500_000
+		f := newFollowing(t)
+		f.create(f.source, "orders", nil)
+		c := f.client(f.source, kgo.ProducerBatchCompression(kgo.NoCompression()))
+		f.must(c.ProduceSync(f.ctx, &kgo.Record{Topic: "orders", Value: make([]byte, size)}).FirstErr())
+		f.add(follow.AddRequest{})
+		f.reaches("orders", 1)
+		f.create(f.source, "bills", nil)
+		f.write(f.source, "bills", "a")
+		f.reaches("bills", 1)
+		f.mustSwitch()
+		volumes, _ := f.source.partitions.Volumes()
+		if sent := volumes["orders"].BytesOut.Load(); sent < size || sent >= 2*size {
+			t.Errorf("the source has sent %d bytes for a batch of %d", sent, size)
+		}
+	})
 }

@@ -24,20 +24,12 @@ type leader struct {
 	consumer peer.Consumer
 	// throttledUntil outlasts the connection: the quota is the user's.
 	throttledUntil time.Time
-	// connected is called for each new connection. It may be nil.
-	connected func()
 }
 
 // Leader returns the connection of one fetcher to a broker of the source, as a consumer that reads
 // uncommitted. The leader epochs in its requests are not sent: the View's go instead.
 func (s *Source) Leader(broker int32, clientID string) replication.Leader {
-	return s.ObservedLeader(broker, clientID, nil)
-}
-
-// ObservedLeader is Leader for a caller that keeps what it knows about one process of the broker. It calls connected before the first
-// request on each new connection.
-func (s *Source) ObservedLeader(broker int32, clientID string, connected func()) replication.Leader {
-	return &leader{source: s, broker: broker, clientID: clientID, consumer: peer.Consumer{LeaderEpoch: s.leaderEpoch}, connected: connected}
+	return &leader{source: s, broker: broker, clientID: clientID, consumer: peer.Consumer{LeaderEpoch: s.leaderEpoch}}
 }
 
 // leaderEpoch is the epoch that a leader has to have. It is never below that of the last record
@@ -77,9 +69,7 @@ func (l *leader) ready(ctx context.Context) error {
 		return nil
 	}
 	l.Close()
-	if l.conn, err = l.source.connect(ctx, to, l.clientID); err == nil && l.connected != nil {
-		l.connected()
-	}
+	l.conn, err = l.source.connect(ctx, to, l.clientID)
 	return err
 }
 

@@ -129,6 +129,7 @@ func (d *duty) publish(f Findings) {
 func (d *duty) look(ctx context.Context, link *metadata.Link) Findings {
 	f := Findings{Looked: true, Parts: d.found.Parts, Ends: d.found.Ends, Unmirrored: d.found.Unmirrored, UnmirroredTopics: d.found.UnmirroredTopics}
 	f.reportLoss(link)
+	f.reportDivergence(link)
 	if err := d.lookAtSource(ctx, link, &f); err != nil {
 		f.obstacle("", "%v", err)
 	}

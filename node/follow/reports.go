@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -33,6 +34,8 @@ type Answer struct {
 	Shadows        []replication.Shadow
 	Sleepers       []Sleeper
 	BytesPerSecond int64
+	// Unverified says why the broker holds a cutover up; see resumptions.
+	Unverified string `json:",omitempty"`
 	// Findings come from the broker that has the duty.
 	Findings *Findings          `json:",omitempty"`
 	Split    *splitTransactions `json:",omitempty"`
@@ -67,6 +70,7 @@ func (s *Service) Answer(ctx context.Context, q Question) Answer {
 		return Answer{Err: "it has not taken up the link; its log may say why"}
 	}
 	a := Answer{Shadows: n.copier.Shadows(), BytesPerSecond: n.led.Load().bytesPerSecond, Findings: n.findings.Load()}
+	a.Unverified = n.resumed.unverified(s.o.Cluster.Image())
 	if q.Sleepers {
 		a.Sleepers = s.o.Coordinators.Sleepers(ctx)
 	}
@@ -109,6 +113,7 @@ type reports struct {
 	bytesPerSecond int64
 	findings       Findings
 	silent         []error
+	unverified     string
 }
 
 // gather asks all brokers that are up, once they have applied an image.
@@ -137,6 +142,7 @@ func (s *Service) gather(ctx context.Context, img *metadata.Image, sleepers bool
 
 func (r *reports) add(img *metadata.Image, broker int32, a *Answer) {
 	r.bytesPerSecond += a.BytesPerSecond
+	r.unverified = cmp.Or(r.unverified, a.Unverified)
 	if a.Findings != nil && broker == dutyHolder(img) {
 		r.findings = *a.Findings
 	}

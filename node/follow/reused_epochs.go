@@ -1,220 +1,159 @@
 package follow
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"slices"
+	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 )
 
 // A fetch compares two logs by offset and leader epoch. A source that was started from disk snapshots uses both again, for other records.
-// Such a start ends all connections. So a mirror partition continues on a connection only after the source has sent, on that connection,
-// the batch with which the mirror ends (rule F7 of docs/guarantees.md).
+// Such a start interrupts the copy. So wherever a copy continues after an interruption or a truncation, the batch before that offset is
+// compared with the source's (rule F7 of docs/guarantees.md). The copy never waits for a comparison; only the cutover does.
 
-const sourceReusesEpochs = "The source has used a leader epoch twice, as after a start from a disk snapshot, so its records differ from this cluster's."
+// longestPause is the longest time between two fetches that is no interruption. A connection that rests may be replaced without an error.
+const longestPause = 10 * time.Second
 
-const (
-	// lastBatchWait is how long the source may take to load a batch from its remote storage.
-	lastBatchWait = time.Second
-	// largerBatchBytes is asked for once the size of the mirror's batch was too little.
-	largerBatchBytes = 1 << 20
-	noSession        = -1
-)
-
-var errSourceMovedOn = errors.New("the source's log has changed while it was compared with the mirror's")
-
-// comparingLeader is a broker of the source. It fails a fetch, and pauses the link, if the source contradicts a mirror's log.
-// One fetcher uses it.
-type comparingLeader struct {
-	replication.Leader
-	n *session
-	// agreed are the partitions that were compared on the present connection, and have not been truncated since.
-	agreed map[replication.PartitionID]bool
+// resumption is where the copy of a partition has continued.
+type resumption struct {
+	metadata.PartitionID
+	// offset is the mirror's log end at that time, and epoch that of its last batch.
+	offset int64
+	epoch  int32
 }
 
-func (n *session) newComparingLeader(broker int32, clientID string) *comparingLeader {
-	c := &comparingLeader{n: n}
-	c.Leader = n.source.ObservedLeader(broker, clientID, func() { c.agreed = map[replication.PartitionID]bool{} })
-	return c
+// resumptions are the comparisons that a broker still has to make. Its methods may be called from any goroutine.
+type resumptions struct {
+	mu sync.Mutex
+	// open has the reason why each resumption is not compared yet.
+	open map[resumption]error
+	// diverged is the partition of a finding that the link does not show yet.
+	diverged string
+	// news holds a token when there is work.
+	news chan struct{}
 }
 
-// comparison is a partition of a response that waits for the source's version of the mirror's last batch.
-type comparison struct {
-	got  *replication.Fetched
-	last batchSummary
-}
+var errNotAskedYet = errors.New("the source has not responded yet")
 
-func (c *comparingLeader) Fetch(ctx context.Context, req *replication.FetchRequest, resp *replication.FetchResponse) error {
-	if err := c.Leader.Fetch(ctx, req, resp); err != nil {
-		return err
+func (r *resumptions) add(at resumption) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.open[at] == nil {
+		r.open[at] = errNotAskedYet
+		token(r.news)
 	}
-	due := map[replication.PartitionID]comparison{}
-	for i := range resp.Partitions {
-		switch got := &resp.Partitions[i]; {
-		case got.Diverging != nil && c.endsPresentEpoch(got):
-			return c.contradicts(ctx, got.PartitionID)
-		case got.Diverging != nil || errors.Is(got.Err, kerr.OffsetOutOfRange):
-			delete(c.agreed, got.PartitionID)
-		case got.Err == nil && !c.agreed[got.PartitionID]:
-			switch last, err := c.lastBatch(got.PartitionID); {
-			case err != nil:
-				got.Records, got.Err = nil, err
-			case !last.hasRecords || c.knownToReuseEpochs(got.PartitionID):
-				c.agreed[got.PartitionID] = true
-			case got.HighWatermark > last.lastOffset: // a new leader serves the batch only later, and until then no records either
-				due[got.PartitionID] = comparison{got, last}
-			}
+}
+
+// update removes a resumption if why is nil.
+func (r *resumptions) update(at resumption, why error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.open[at] = why; why == nil {
+		delete(r.open, at)
+	}
+}
+
+func (r *resumptions) noteDivergence(img *metadata.Image, id metadata.PartitionID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if t := img.TopicByID(id.Topic); t != nil && r.diverged == "" {
+		r.diverged = fmt.Sprintf("%s-%d", t.Name, id.Partition)
+		token(r.news)
+	}
+}
+
+// unverified says why this broker holds a cutover up, and is empty if it does not.
+func (r *resumptions) unverified(img *metadata.Image) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.diverged != "" {
+		return divergence(r.diverged)
+	}
+	for at, why := range r.open {
+		if t := img.TopicByID(at.Topic); img.IsShadow(t) && !t.Gone {
+			return fmt.Sprintf("%s-%d is not compared with the source yet: %v", t.Name, at.Partition, why)
 		}
 	}
-	if len(due) == 0 {
+	return ""
+}
+
+func divergence(partition string) string {
+	return fmt.Sprintf("The source has used a leader epoch of %s twice, as after a start from disk snapshots. Its records in any topic may differ "+
+		"from this cluster's.", partition)
+}
+
+// reportDivergence needs only the metadata, so that a failover prints this obstacle too.
+func (f *Findings) reportDivergence(link *metadata.Link) {
+	if link.Diverged != "" {
+		f.obstacle("", "%s To copy the source again, remove the link and add it again.", divergence(link.Diverged))
+	}
+}
+
+// unseenStrays is the error of a search for strays, which finds the end of the common records by their leader epochs.
+func unseenStrays(link *metadata.Link) []Trouble {
+	if link.Diverged == "" {
 		return nil
 	}
-	for i := range resp.Partitions { // the next fetch reuses the connection's buffer
-		resp.Partitions[i].Records = bytes.Clone(resp.Partitions[i].Records)
+	return []Trouble{{Partition: -1, What: divergence(link.Diverged) + " The search misses such records, so keep the source."}}
+}
+
+// storeDivergence reports whether the link shows the finding of this broker, if there is one.
+func (n *session) storeDivergence(ctx context.Context) bool {
+	n.resumed.mu.Lock()
+	partition := n.resumed.diverged
+	n.resumed.mu.Unlock()
+	_, link := n.link()
+	if partition == "" || link == nil || link.Diverged != "" {
+		return true
 	}
-	return c.compare(ctx, due, req.MaxBytes)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	next := *link
+	next.Diverged = partition
+	if err := decided(n.o.Cluster.ChangeLink(ctx, next, nil)); err != nil {
+		n.log.Debug().Err(err).Msg("the link does not show the divergence yet")
+	}
+	return false
 }
 
-// endsPresentEpoch reports whether the source takes back records of the epoch in which it still leads. After an unclean election, the
-// source leads in a later epoch than that of the records.
-func (c *comparingLeader) endsPresentEpoch(got *replication.Fetched) bool {
-	there, known := partitionIn(c.n.source.View(), got.PartitionID)
-	return known && there.LeaderEpoch <= got.Diverging.Epoch && !c.knownToReuseEpochs(got.PartitionID)
+// watchedLeader is a broker of the source. It notes the resumptions, and changes neither requests nor responses. One fetcher uses it.
+type watchedLeader struct {
+	replication.Leader
+	n *session
+	// ends are the offsets that were asked for since the last interruption.
+	ends map[metadata.PartitionID]int64
+	// lastEnded is when the last fetch ended, and zero if that fetch has failed.
+	lastEnded time.Time
 }
 
-// knownToReuseEpochs reports whether a restore of the source may have lost the partition. Rules F5 and F6 cover that case.
-func (c *comparingLeader) knownToReuseEpochs(id replication.PartitionID) bool {
-	img := c.n.o.Cluster.Image()
-	t := img.TopicByID(id.Topic)
-	return t != nil && (t.Source.LostPartitions || id.Partition > 0 && wasRestored(img, c.n.source.View(), metadata.PartitionID{Topic: id.Topic}))
-}
-
-// compare asks the source for the last batches of all due partitions. It takes several fetches if the batches exceed maxBytes.
-func (c *comparingLeader) compare(ctx context.Context, due map[replication.PartitionID]comparison, maxBytes int32) error {
-	agreed := c.agreed // a new connection must not inherit the results
-	var resp replication.FetchResponse
-	for least := int32(0); len(due) > 0; least = largerBatchBytes {
-		req := replication.FetchRequest{SessionEpoch: noSession, MaxWait: lastBatchWait, MinBytes: 1, MaxBytes: maxBytes}
-		for id, d := range due {
-			req.Partitions = append(req.Partitions, replication.FetchPosition{
-				PartitionID: id, Offset: d.last.lastOffset, LastEpoch: d.last.epoch, MaxBytes: max(d.last.size, least),
-			})
+func (w *watchedLeader) Fetch(ctx context.Context, req *replication.FetchRequest, resp *replication.FetchResponse) error {
+	if time.Since(w.lastEnded) > longestPause {
+		w.ends = map[metadata.PartitionID]int64{}
+	}
+	for _, p := range req.Partitions {
+		if end, known := w.ends[p.PartitionID]; (!known || p.Offset < end) && p.LastEpoch != replication.NoEpoch {
+			w.n.resumed.add(resumption{p.PartitionID, p.Offset, p.LastEpoch})
 		}
-		slices.SortFunc(req.Partitions, func(a, b replication.FetchPosition) int { return bytes.Compare(a.Topic[:], b.Topic[:]) })
-		if err := c.Leader.Fetch(ctx, &req, &resp); err != nil || resp.Err != nil {
-			return fmt.Errorf("comparing the mirror's last records with the source's: %w", cmp.Or(err, resp.Err))
+		w.ends[p.PartitionID] = p.Offset
+	}
+	err := w.Leader.Fetch(ctx, req, resp)
+	if w.lastEnded = time.Now(); err != nil {
+		if !errors.Is(ctx.Err(), context.Canceled) { // the fetcher itself ends a long poll for each new partition
+			w.lastEnded = time.Time{}
 		}
-		waiting := len(due)
-		for i := range resp.Partitions {
-			there := &resp.Partitions[i]
-			d, asked := due[there.PartitionID]
-			first, _, err := protocol.NextBatch(there.Records)
-			switch {
-			case !asked, there.Err == nil && there.Diverging == nil && err != nil:
-				continue
-			case errors.Is(there.Err, kerr.OffsetOutOfRange): // the source has deleted the batch, or the next fetch truncates the mirror
-				agreed[there.PartitionID] = true
-			case there.Err != nil || there.Diverging != nil || first.BaseOffset() <= d.last.lastOffset && first.LeaderEpoch() > d.last.epoch:
-				d.got.Records, d.got.Err = nil, cmp.Or(there.Err, errSourceMovedOn)
-			case d.last.contradicts(summarize(first)):
-				return c.contradicts(ctx, there.PartitionID)
-			default:
-				agreed[there.PartitionID] = true
+		return err
+	}
+	for i := range resp.Partitions {
+		// After an unclean election, the source leads in a later epoch than that of the records which it takes back.
+		if got := &resp.Partitions[i]; got.Diverging != nil {
+			if there, known := partitionIn(w.n.source.View(), got.PartitionID); known && there.LeaderEpoch <= got.Diverging.Epoch {
+				w.n.resumed.noteDivergence(w.n.o.Cluster.Image(), got.PartitionID)
 			}
-			delete(due, there.PartitionID)
-		}
-		if len(due) == waiting && !resp.Withheld { // compaction has removed all batches from these offsets on
-			for id := range due {
-				agreed[id] = true
-			}
-			return nil
 		}
 	}
 	return nil
-}
-
-// contradicts pauses the link even if the operator has accepted losses: the mirror's replicas compare their logs by the same epochs, so
-// no truncation could make them follow such a source.
-func (c *comparingLeader) contradicts(ctx context.Context, id replication.PartitionID) error {
-	if t := c.n.o.Cluster.Image().TopicByID(id.Topic); t != nil {
-		c.n.log.Error().Str("topic", t.Name).Int32("partition", id.Partition).Msg("the source has used a leader epoch of this partition twice")
-	}
-	return c.n.pause(ctx, sourceReusesEpochs)
-}
-
-// lastBatch returns the zero summary if the mirror partition has no record on its disk.
-func (c *comparingLeader) lastBatch(id replication.PartitionID) (batchSummary, error) {
-	_, led, err := c.n.ledPartition(id)
-	if err != nil {
-		return batchSummary{}, err
-	}
-	end := led.Log.LogEndOffset()
-	if end <= led.Log.LogStartOffset() {
-		return batchSummary{}, nil
-	}
-	slice, err := led.Log.Read(end-1, 1, end, true)
-	if err != nil {
-		return batchSummary{}, err
-	}
-	defer slice.Release()
-	records, err := slice.AppendTo(nil)
-	if err != nil || len(records) == 0 {
-		return batchSummary{}, err
-	}
-	batch, _, err := protocol.NextBatch(records)
-	if err != nil {
-		return batchSummary{}, err
-	}
-	return summarize(batch), nil
-}
-
-// batchSummary is what two copies of a batch are compared by.
-type batchSummary struct {
-	batchIdentity
-	size       int32
-	hasRecords bool
-	// content is the zero value if compaction has rewritten the batch.
-	content batchContent
-}
-
-// batchIdentity is what compaction keeps of a batch that still has records.
-type batchIdentity struct {
-	baseOffset, lastOffset, producerID int64
-	epoch, baseSequence                int32
-}
-
-type batchContent struct {
-	known        bool
-	maxTimestamp int64
-	// checksum is not the batch's CRC, which changes when gregor's compaction clears the transactional flag.
-	checksum uint32
-}
-
-func summarize(b protocol.Batch) batchSummary {
-	s := batchSummary{
-		batchIdentity: batchIdentity{b.BaseOffset(), b.LastOffset(), b.ProducerID(), b.LeaderEpoch(), b.BaseSequence()},
-		size:          int32(min(len(b), largerBatchBytes)), hasRecords: b.Count() > 0,
-	}
-	if b.Count() == b.LastOffsetDelta()+1 && !b.HasDeleteHorizon() {
-		s.content = batchContent{true, b.MaxTimestamp(), crc32.ChecksumIEEE(b.Payload())}
-	}
-	return s
-}
-
-// contradicts reports whether both batches have a common offset, and cannot be copies of one batch.
-func (s batchSummary) contradicts(other batchSummary) bool {
-	if !s.hasRecords || !other.hasRecords || other.baseOffset > s.lastOffset || s.baseOffset > other.lastOffset {
-		return false
-	}
-	return s.batchIdentity != other.batchIdentity || s.content.known && other.content.known && s.content != other.content
 }

@@ -99,6 +99,7 @@ type session struct {
 	// led is what the copier saw last. findings are nil unless this broker has the duty.
 	led      atomic.Pointer[led]
 	findings atomic.Pointer[Findings]
+	resumed  resumptions
 }
 
 func (s *Service) connect(link *metadata.Link) (*source.Source, error) {
@@ -121,6 +122,7 @@ func unreachable(link *metadata.Link, cause error) (*source.Source, error) {
 // follow runs a session until ctx ends.
 func (s *Service) follow(ctx context.Context, link *metadata.Link) {
 	n := &session{Service: s, id: link.ID, log: s.o.Log.With().Str("link", link.Name).Logger(), reroute: make(chan struct{}, 1), unknown: make(chan struct{}, 1)}
+	n.resumed.open, n.resumed.news = map[resumption]error{}, make(chan struct{}, 1)
 	var err error
 	if n.follows, err = link.Matcher(); err == nil {
 		if n.source, err = s.connect(link); err != nil {
@@ -140,7 +142,7 @@ func (s *Service) follow(ctx context.Context, link *metadata.Link) {
 	s.session.Store(n)
 	defer s.session.Store(nil)
 	var running sync.WaitGroup
-	for _, loop := range []func(context.Context){n.watchImage, n.watchSource, n.copy, n.awaitDuty, n.announceClients} {
+	for _, loop := range []func(context.Context){n.watchImage, n.watchSource, n.copy, n.compareResumptions, n.awaitDuty, n.announceClients} {
 		running.Go(func() { loop(ctx) })
 	}
 	running.Wait()

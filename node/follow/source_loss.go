@@ -23,18 +23,14 @@ const (
 	sourceEmptied  = "The source has none of its former topics."
 )
 
-// pauseFor is pause, unless the operator has accepted losses.
+// pauseFor pauses the link and returns the loss as an error, unless the operator has accepted losses. It is the error that protects
+// the data. If the pause fails, the caller finds the loss again.
 func (n *session) pauseFor(ctx context.Context, loss string) error {
-	if _, link := n.link(); link.Copies() && link.AcceptsLoss {
+	_, link := n.link()
+	if link.Copies() && link.AcceptsLoss {
 		return nil
 	}
-	return n.pause(ctx, loss)
-}
-
-// pause pauses the link and returns the loss as an error. It is the error that protects the data. If the pause fails, the caller finds
-// the loss again.
-func (n *session) pause(ctx context.Context, loss string) error {
-	if _, link := n.link(); link.Copies() {
+	if link.Copies() {
 		ctx, cancel := context.WithTimeout(ctx, askTimeout)
 		defer cancel()
 		next := *link
@@ -48,16 +44,11 @@ func (n *session) pause(ctx context.Context, loss string) error {
 
 // reportLoss says why the link has paused itself.
 func (f *Findings) reportLoss(link *metadata.Link) {
-	if link.SourceLoss == "" {
-		return
+	if link.SourceLoss != "" {
+		f.obstacle("", "%s", link.SourceLoss)
+		f.trouble("", "The link has paused itself. To keep this cluster's data, fail over with `gregor follow switch %s --now`. "+
+			"To discard what the source has lost, run `gregor follow resume %[1]s`.", link.Name)
 	}
-	discard := fmt.Sprintf("run `gregor follow resume %s`", link.Name)
-	if link.SourceLoss == sourceReusesEpochs {
-		discard = "remove the link with --force and add it again"
-	}
-	f.obstacle("", "%s", link.SourceLoss)
-	f.trouble("", "The link has paused itself. To keep this cluster's data, fail over with `gregor follow switch %s --now`. "+
-		"To discard what the source has lost, %s.", link.Name, discard)
 }
 
 // expireAcceptance ends metadata.Link.AcceptsLoss after acceptFor. The time is measured here, because the asker's clock may differ.
@@ -129,7 +120,7 @@ type guardedLeader struct {
 }
 
 func (n *session) connectLeader(broker int32, clientID string) replication.Leader {
-	return guardedLeader{&retentionLeader{Leader: n.newComparingLeader(broker, clientID), n: n}, n}
+	return guardedLeader{&retentionLeader{Leader: &watchedLeader{Leader: n.source.Leader(broker, clientID), n: n}, n: n}, n}
 }
 
 func (g guardedLeader) Fetch(ctx context.Context, req *replication.FetchRequest, resp *replication.FetchResponse) error {

@@ -299,7 +299,7 @@ func (d *duty) watchStrays(ctx context.Context, link *metadata.Link) {
 	case err != nil:
 		f.StraysUnknown = err.Error()
 	default:
-		if f = (Findings{Looked: true, Strays: s.records, MoreStrays: s.full(), Troubles: s.troubles}); s.records > 0 {
+		if f = (Findings{Looked: true, Strays: s.records, MoreStrays: s.full(), Troubles: append(unseenStrays(link), s.troubles...)}); s.records > 0 {
 			f.trouble("", "The source has got records after the cutover. See `gregor follow strays %s`.", link.Name)
 		}
 	}
@@ -347,7 +347,7 @@ func (s *Service) Strays(ctx context.Context, name string, r StraysRequest) (*St
 		}
 		return !forbidden[topic]
 	}
-	out := &Strays{Records: []Stray{}}
+	out := &Strays{Records: []Stray{}, Troubles: unseenStrays(link)}
 	for more := true; more; {
 		found := &search{clean: map[metadata.PartitionID]metadata.Cut{}, skipped: blocked, service: s}
 		if err := found.run(ctx, from, img, chosen); err != nil {

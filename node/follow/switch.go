@@ -287,8 +287,6 @@ func matches(img *metadata.Image, view *source.View, ends map[metadata.Partition
 			err = errLooks
 		case s.End != end:
 			err = fmt.Errorf("it ends at %d here and at %d at the source. %s", s.End, end, s.Trouble)
-		case s.Trouble != "": // only a fetch shows that logs with the same end have the same records
-			err = fmt.Errorf("it is not copied: %s", s.Trouble)
 		case r.sleepers[id].Loss != "":
 			err = errors.New(r.sleepers[id].Loss)
 		case t.Internal:
@@ -301,6 +299,9 @@ func matches(img *metadata.Image, view *source.View, ends map[metadata.Partition
 		if err != nil {
 			return fmt.Errorf("%s-%d: %w", t.Name, id.Partition, err)
 		}
+	}
+	if r.unverified != "" {
+		return errors.New(r.unverified)
 	}
 	return open
 }

@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/gregor-broker/gregor/protocol"
@@ -34,5 +35,22 @@ func TestOnlyAnotherBatchContradicts(t *testing.T) {
 		if other := summary(tc.change); original.contradicts(other) != tc.contradicts || other.contradicts(original) != tc.contradicts {
 			t.Errorf("%s: want %v for %+v and %+v", name, tc.contradicts, original, other)
 		}
+	}
+}
+
+// Some clients write the base sequence 0 without a producer id, and gregor's cleaner writes -1.
+func TestSequenceWithoutAProducerContradictsNothing(t *testing.T) {
+	records := []protocol.Record{{Value: []byte("a")}, {OffsetDelta: 1, Value: []byte("b")}}
+	written := protocol.AppendBatch(nil, protocol.BatchParams{Producer: &protocol.Producer{ID: -1}}, records)
+	if compacted := protocol.AppendBatch(nil, protocol.BatchParams{}, records[1:]); summarize(written).contradicts(summarize(compacted)) {
+		t.Error("the compacted batch counts as another batch")
+	}
+}
+
+func TestDamagedBatchContradictsNothing(t *testing.T) {
+	whole := protocol.AppendBatch(nil, protocol.BatchParams{}, []protocol.Record{{Value: []byte("a")}})
+	damaged := slices.Clone(whole)
+	if damaged[len(damaged)-2] ^= 1; summarize(whole).contradicts(summarize(damaged)) {
+		t.Error("the damaged batch counts as another batch")
 	}
 }

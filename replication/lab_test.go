@@ -198,7 +198,7 @@ func (w *world) set(topics ...testTopic) {
 		id := metadata.FormatID(t.id())
 		for n := range t.partitions {
 			put(fmt.Sprintf("parts/%s/%d", id, n), map[string]any{
-				"leader": t.replicas[0], "leaderEpoch": t.leaderEpoch(), "partitionEpoch": t.epoch, "replicas": t.replicas, "isr": t.inSync(),
+				"leader": t.leader(), "leaderEpoch": t.leaderEpoch(), "partitionEpoch": t.epoch, "replicas": t.replicas, "isr": t.inSync(),
 				"bypassed": t.bypassed, "adding": t.adding, "removing": t.removing,
 			})
 		}
@@ -240,6 +240,14 @@ type testTopic struct {
 	adding, removing []int32
 	// sameLeader makes epoch that of the partition alone; the leader's is 0.
 	sameLeader bool
+	leaderless bool
+}
+
+func (t testTopic) leader() int32 {
+	if t.leaderless {
+		return metadata.NoLeader
+	}
+	return t.replicas[0]
 }
 
 func (t testTopic) leaderEpoch() int {

@@ -476,6 +476,12 @@ func othersHave(part *metadata.Partition, node int32) bool {
 	return part.Leader >= 0 && part.Leader != node && !slices.Contains(part.ISR, node) && !slices.Contains(part.ELR, node)
 }
 
+// isBeingAdded reports whether a reassignment has given the broker its replica, and no election counts on the replica yet. The broker may
+// have been down since, so a stray of the partition is from an earlier assignment.
+func isBeingAdded(part *metadata.Partition, node int32) bool {
+	return slices.Contains(part.Adding, node) && !slices.Contains(slices.Concat(part.ISR, part.ELR, part.LastKnownELR), node)
+}
+
 // mayStartEmpty says why a replica whose log ought to exist, and was not found, must not get an empty one.
 func (m *Manager) mayStartEmpty(tp storage.TopicPartition, id storage.TopicID, part *metadata.Partition) error {
 	switch logs := m.opts.Logs; {
@@ -485,7 +491,7 @@ func (m *Manager) mayStartEmpty(tp storage.TopicPartition, id storage.TopicID, p
 		return nil
 	case logs.DirsMissing():
 		return fmt.Errorf("%w, and a log directory of this broker is missing or was replaced", errMissing)
-	case logs.SetAside(tp, id) != "":
+	case logs.SetAside(tp, id) != "" && !isBeingAdded(part, m.opts.NodeID):
 		return fmt.Errorf("%w, and %s has a -stray directory of the partition: stop the broker, and rename that to %s or remove it (docs/recovery.md)",
 			errMissing, logs.SetAside(tp, id), tp)
 	}

@@ -75,6 +75,19 @@ func TestReplicaThatReturnsBeginsEmpty(t *testing.T) {
 	}
 }
 
+// The partition has no leader at the start, and the stray is from an earlier assignment.
+func TestStrayDoesNotKeepANewReplicaOffline(t *testing.T) {
+	for _, adding := range [][]int32{{1}, nil} {
+		d := newDisk(t)
+		withStray(t, d)
+		w := newWorld(t, reopened(t, d))
+		w.set(testTopic{name: "t", n: 1, epoch: 2, partitions: 1, replicas: []int32{2, 1}, isr: []int32{}, adding: adding, leaderless: true})
+		if s := w.find("t", 0).Snapshot(); (s.Err == nil) != (adding != nil) || len(strays(t, d)) != 1 {
+			t.Errorf("adding %v: %+v, strays %q", adding, s, strays(t, d))
+		}
+	}
+}
+
 // The broker has a stray on one disk and the only replica on another, and starts once without that disk.
 func TestStrayDoesNotStandInForAMissingDisk(t *testing.T) {
 	d := newDisk(t)

@@ -56,12 +56,13 @@ func junit(e env, tests []entry, options ...string) error {
 		if err := harness.Run(dir, javac, append([]string{"-nowarn", "-d", dir, "-cp", libs + "/*"}, sources...)...); err != nil {
 			return err
 		}
-		// How JUnit finds the listener.
+		// How JUnit finds the listeners.
 		services := filepath.Join(dir, "META-INF", "services")
 		if err := os.MkdirAll(services, 0o755); err != nil {
 			return err
 		}
-		return os.WriteFile(filepath.Join(services, "org.junit.platform.launcher.LauncherSessionListener"), []byte("gregor.OneReplica\n"), 0o644)
+		const listeners = "gregor.OneReplica\ngregor.NoBrokerMetrics\n"
+		return os.WriteFile(filepath.Join(services, "org.junit.platform.launcher.LauncherSessionListener"), []byte(listeners), 0o644)
 	})
 	if err != nil {
 		return err

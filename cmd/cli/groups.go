@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -82,6 +83,27 @@ func (a *Admin) Coordinators(ctx context.Context, ids []string) kadm.FindCoordin
 		maps.Copy(out, a.FindGroupCoordinators(ctx, chunk...))
 	}
 	return out
+}
+
+// AwaitCoordinators waits until all groups have a coordinator, at most for the request timeout. Kafka's admin client does that in each
+// request, whereas franz-go fails at once. The requests that follow report what is still wrong.
+func (a *Admin) AwaitCoordinators(ctx context.Context, ids []string) {
+	ctx, cancel := a.RequestContext(ctx)
+	defer cancel()
+	for left := slices.Clone(ids); len(left) > 0; {
+		found := a.Coordinators(ctx, left)
+		left = slices.DeleteFunc(left, func(id string) bool { return !coordinatorIsAway(found[id].Err) })
+		if len(left) > 0 && !Pause(ctx, coordinatorPause) {
+			return
+		}
+	}
+}
+
+// coordinatorPause is the time between two questions about a coordinator that is away.
+const coordinatorPause = 100 * time.Millisecond
+
+func coordinatorIsAway(err error) bool {
+	return errors.Is(err, kerr.NotCoordinator) || errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.CoordinatorNotAvailable)
 }
 
 // ConsumerGroup describes a group.

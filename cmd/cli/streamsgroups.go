@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -74,15 +73,12 @@ func (a *Admin) DescribeStreamsGroup(ctx context.Context, id string, withTopolog
 // DescribeStreamsGroups has a result for each id. It waits for coordinators that are moving or loading.
 func (a *Admin) DescribeStreamsGroups(ctx context.Context, ids []string, withTopology bool) map[string]Result[*StreamsGroup] {
 	out := map[string]Result[*StreamsGroup]{}
-	settled := func(id string) bool {
-		err := out[id].Err
-		return !errors.Is(err, kerr.NotCoordinator) && !errors.Is(err, kerr.CoordinatorLoadInProgress) && !errors.Is(err, kerr.CoordinatorNotAvailable)
-	}
+	settled := func(id string) bool { return !coordinatorIsAway(out[id].Err) }
 	for left := range inChunks(ids, groupsPerRequest) {
 		retrying, cancel := a.RequestContext(ctx)
 		for {
 			a.askStreamsCoordinators(retrying, left, withTopology, out)
-			if left = slices.DeleteFunc(left, settled); len(left) == 0 || !Pause(retrying, 100*time.Millisecond) {
+			if left = slices.DeleteFunc(left, settled); len(left) == 0 || !Pause(retrying, coordinatorPause) {
 				break
 			}
 		}

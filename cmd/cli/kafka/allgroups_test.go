@@ -113,3 +113,19 @@ func TestResetSaysWhichGroupsWereReset(t *testing.T) {
 	b.Inject(brokertest.Fault{API: "OffsetCommit", Group: "g002", Silent: true})
 	sh.expect(1, reset+"--to-earliest --execute --timeout 3000", "Group 'g002' may or may not have been reset")
 }
+
+// A new Kafka cluster has no coordinator until it has created __consumer_offsets, and neither has a group during an election.
+func TestToolsWaitForTheCoordinator(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	b.CreateTopic("orders", 1)
+	sh := newShell(t, b)
+	for _, tool := range []string{"kafka-consumer-groups", "kafka-share-groups"} {
+		group := " SERVER --group of-" + tool
+		sh.expect(0, tool+group+" --topic orders --reset-offsets --to-earliest --execute")
+		for _, action := range []string{" --describe", " --delete"} {
+			b.Inject(brokertest.Fault{API: "FindCoordinator", Error: "COORDINATOR_NOT_AVAILABLE", Times: 2})
+			sh.expect(0, tool+group+action, "of-"+tool)
+		}
+	}
+}

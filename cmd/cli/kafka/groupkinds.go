@@ -51,6 +51,7 @@ func (c *call) runGroupAction(ctx context.Context, actions map[string]groupActio
 		return err
 	}
 	defer end()
+	admin.AwaitCoordinators(ctx, c.values["group"])
 	return actions[groupActions[slices.IndexFunc(groupActions, c.has)]](ctx, c, admin)
 }
 

@@ -9,10 +9,11 @@ import (
 // three racks need 167%. A rack that needs more is probably mistyped, or only the first of its brokers has started.
 const maxRackLoadPercent = 175
 
-// whyRacksAreUnknown is a sentence if only some brokers have a rack, and otherwise empty.
+// whyRacksAreUnknown is a sentence if only some brokers have a rack, and otherwise empty. A full broker counts, because the cluster is
+// evened out while a broker is full.
 func whyRacksAreUnknown(brokers []Broker) string {
 	find := func(hasRack bool) int {
-		return slices.IndexFunc(brokers, func(b Broker) bool { return !b.Down && !b.Draining && !b.Lost && b.Rack != "" == hasRack })
+		return slices.IndexFunc(brokers, func(b Broker) bool { return (!b.Down || b.Full) && !b.Draining && !b.Lost && b.Rack != "" == hasRack })
 	}
 	with, without := find(true), find(false)
 	if with < 0 || without < 0 {

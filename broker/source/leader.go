@@ -24,12 +24,38 @@ type leader struct {
 	consumer peer.Consumer
 	// throttledUntil outlasts the connection: the quota is the user's.
 	throttledUntil time.Time
+	// mayFollow are the partitions that the broker was not known to lead when it was last asked for them.
+	mayFollow map[metadata.PartitionID]bool
 }
 
 // Leader returns the connection of one fetcher to a broker of the source, as a consumer that reads
 // uncommitted. The leader epochs in its requests are not sent: the View's go instead.
 func (s *Source) Leader(broker int32, clientID string) replication.Leader {
-	return &leader{source: s, broker: broker, clientID: clientID, consumer: peer.Consumer{LeaderEpoch: s.leaderEpoch}}
+	l := &leader{source: s, broker: broker, clientID: clientID}
+	l.consumer.LeaderEpoch = l.askEpoch
+	return l
+}
+
+// askEpoch returns the leader epoch for a request. The broker is known to lead only by a View that is as recent as the mirror's last record.
+func (l *leader) askEpoch(id metadata.PartitionID, lastEpoch int32) int32 {
+	_, p, known := l.source.View().partition(id)
+	if known && p.Leader == l.broker && p.LeaderEpoch >= lastEpoch {
+		delete(l.mayFollow, id)
+		return p.LeaderEpoch
+	}
+	if l.mayFollow == nil {
+		l.mayFollow = map[metadata.PartitionID]bool{}
+	}
+	l.mayFollow[id] = true
+	return l.source.leaderEpoch(id, lastEpoch)
+}
+
+// distrustFollower replaces the response of a broker that may be a follower. Kafka's followers also serve a consumer that names the present
+// epoch. One that lags says that the mirror diverges, and committed records would be cut.
+func (l *leader) distrustFollower(f *replication.Fetched) {
+	if l.mayFollow[f.PartitionID] && (f.Err == nil || errors.Is(f.Err, kerr.OffsetOutOfRange)) {
+		f.Records, f.Diverging, f.Err = nil, nil, kerr.NotLeaderForPartition
+	}
 }
 
 // leaderEpoch is the epoch that a leader has to have. It is never below that of the last record
@@ -98,7 +124,8 @@ func (l *leader) Fetch(ctx context.Context, req *replication.FetchRequest, resp 
 		return l.failed(ctx, fmt.Errorf("broker %d refuses a full fetch: %s", l.broker, resp.Err.Error()))
 	}
 	for i := range resp.Partitions {
-		switch f := &resp.Partitions[i]; {
+		f := &resp.Partitions[i]
+		switch l.distrustFollower(f); {
 		case f.Err == nil:
 		case errors.Is(f.Err, kerr.OffsetOutOfRange):
 			l.source.noteOutOfRange(f.PartitionID)

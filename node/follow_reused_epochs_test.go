@@ -142,3 +142,28 @@ func TestComparisonIsNotRepeatedForANewTopic(t *testing.T) {
 		}
 	})
 }
+
+// The source is started from a snapshot in order to get a deleted topic back.
+func TestTopicThatReturnsFromASnapshotIsCompared(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f := newFollowing(t)
+		restart, store, disk := f.replaceableSource(), memstore.New(), vfs.NewMem()
+		restart(Options{Store: store, FS: disk})
+		f.create(f.source, "bills", nil)
+		f.create(f.source, "orders", nil)
+		f.write(f.source, "orders", "a")
+		snapshot := f.snapshotOf(store, disk)
+		restart(snapshot())
+		f.write(f.source, "orders", "b")
+		f.add(follow.AddRequest{})
+		f.reaches("orders", 2)
+		_, err := f.admin(f.source).DeleteTopic(f.ctx, "orders")
+		f.must(err)
+		f.troubled("orders", "gone at the source")
+		f.must(f.here.Follow().Change(f.ctx, "old", follow.Change{Paused: new(true)}))
+		restart(snapshot())
+		f.write(f.source, "orders", "x", "y")
+		f.resume()
+		f.troubled("", "orders-0 twice")
+	})
+}

@@ -80,7 +80,8 @@ import (
 //   - F4: [metadata.TestNoWayBackFromOwn], [node.TestNoSwitchWhileTheSourceIsWritten], [node.TestSwitchOutlivesTheDuty].
 //   - F5: [node.TestStandbyOutlivesAnEmptySource], [node.TestStandbyOutlivesARestoredSource], [node.TestStandbyWithHighEpochsNoticesARestore].
 //   - F6: [node.TestNoCutoverWithoutWhatARestoreBringsBack], [node.TestRestoredSourceDeletesTheRecordsAgain].
-//   - F7: [node.TestSourceFromADiskSnapshot], [node.TestEveryPartitionIsComparedWithItsSource].
+//   - F7: [node.TestSourceFromADiskSnapshot], [node.TestEveryPartitionIsComparedWithItsSource],
+//     [node.TestTopicThatReturnsFromASnapshotIsCompared].
 //
 // [replication.TestSimulation] checks after each of its steps that the rules held, and [replication.TestSimulationFinds]
 // breaks some on purpose.

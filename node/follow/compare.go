@@ -15,7 +15,9 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/service"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
@@ -27,9 +29,10 @@ import (
 const (
 	// compareAgainAfter is the pause while comparisons stay open.
 	compareAgainAfter = 500 * time.Millisecond
-	// compareBytes bounds a response, and compareWait is how long the source may take to load a batch from its remote storage.
-	compareBytes = 4 << 20
-	compareWait  = 2 * time.Second
+	// compareBytes bounds a response, except for its first batch. A response has to fit a slow line, and a quota that the copy uses too.
+	compareBytes = 256 << 10
+	// compareWait is how long the source may take to load a batch from its remote storage, from the second attempt on.
+	compareWait = 2 * time.Second
 	// mostFailedReads is how often a batch is found unreadable before its comparison is given up.
 	mostFailedReads = 3
 	noSession       = -1
@@ -75,7 +78,7 @@ func (n *session) openComparisons(before map[resumption]*comparison) map[resumpt
 	n.resumed.mu.Lock()
 	defer n.resumed.mu.Unlock()
 	for at := range n.resumed.open {
-		if t := img.TopicByID(at.Topic); link == nil || link.Diverged != "" || !img.IsShadow(t) || t.Gone {
+		if t := img.TopicByID(at.Topic); link == nil || link.Diverged != "" || !img.IsShadow(t) {
 			delete(n.resumed.open, at)
 		} else {
 			open[at] = cmp.Or(before[at], &comparison{resumption: at})
@@ -89,15 +92,22 @@ type dueComparisons map[metadata.PartitionID]*comparison
 
 // readMirrors reads the mirrors' batches, and returns the comparisons by the source's leader.
 func (n *session) readMirrors(ctx context.Context, open map[resumption]*comparison) map[int32]dueComparisons {
-	due, view := map[int32]dueComparisons{}, n.source.View()
-	for _, c := range open {
-		if c.here == nil {
-			here, err := n.batchBefore(ctx, c.resumption)
-			if err != nil || !here.comparable || here.epoch != c.epoch { // after a truncation, another resumption is open
-				n.conclude(c, err)
-				continue
-			}
+	img := n.o.Cluster.Image()
+	wanted := slices.DeleteFunc(slices.Collect(maps.Values(open)), func(c *comparison) bool {
+		t := img.TopicByID(c.Topic)
+		return t == nil || t.Gone // a start from disk snapshots may bring the topic back
+	})
+	overlap.Each(slices.DeleteFunc(slices.Clone(wanted), func(c *comparison) bool { return c.here != nil }), func(c *comparison) {
+		if here, err := n.batchBefore(ctx, c.resumption); err == nil && here.comparable && here.epoch == c.epoch {
 			c.here = &here
+		} else if ctx.Err() == nil {
+			n.conclude(c, err) // after a truncation, another resumption is open
+		}
+	})
+	due, view := map[int32]dueComparisons{}, n.source.View()
+	for _, c := range wanted {
+		if c.here == nil {
+			continue
 		}
 		there, known := partitionIn(view, c.PartitionID)
 		if !known || there.Leader < 0 {
@@ -198,15 +208,20 @@ func (n *session) compareAt(ctx context.Context, broker int32, due dueComparison
 			return
 		}
 		if _, link := n.link(); link != nil && link.Rate > 0 && !link.Switching() {
-			_ = backoff.Sleep(ctx, time.Duration(received)*time.Second/time.Duration(link.Rate))
+			throttled, cancel := service.While(ctx, n.o.Cluster, func(img *metadata.Image) bool { return !img.Link().Switching() })
+			_ = backoff.Sleep(throttled, time.Duration(received)*time.Second/time.Duration(link.Rate))
+			cancel()
 		}
 	}
 }
 
 func (due dueComparisons) request() *replication.FetchRequest {
-	req := &replication.FetchRequest{SessionEpoch: noSession, MaxWait: compareWait, MinBytes: 1, MaxBytes: compareBytes}
+	req := &replication.FetchRequest{SessionEpoch: noSession, MaxBytes: compareBytes}
 	for _, id := range slices.SortedFunc(maps.Keys(due), func(a, b metadata.PartitionID) int { return bytes.Compare(a.Topic[:], b.Topic[:]) }) {
 		c := due[id]
+		if c.failedReads > 0 {
+			req.MaxWait, req.MinBytes = compareWait, 1
+		}
 		req.Partitions = append(req.Partitions, replication.FetchPosition{
 			PartitionID: id, Offset: c.offset - 1, LastEpoch: c.epoch, MaxBytes: int32(min(c.here.size, compareBytes)),
 		})
@@ -219,12 +234,16 @@ func (n *session) judge(c *comparison, got *replication.Fetched) (answered bool)
 	there, _, noBatch := protocol.NextBatch(got.Records)
 	var why error
 	switch {
-	case got.Diverging != nil, errors.Is(got.Err, kerr.OffsetOutOfRange): // the source has deleted the batch, or the mirror is truncated
+	case got.Diverging != nil:
+		n.judgeTruncation(got)
+	case errors.Is(got.Err, kerr.OffsetOutOfRange): // the source has deleted the batch
 	case errors.Is(got.Err, kerr.KafkaStorageError), errors.Is(got.Err, kerr.UnknownServerError), errors.Is(got.Err, kerr.CorruptMessage),
 		errors.Is(got.Err, source.ErrOldFormat):
 		why = fmt.Errorf("%w at the source: %w", errUnreadable, got.Err)
 	case got.Err != nil:
 		why = got.Err
+	case got.HighWatermark < c.offset: // a new leader has to commit the batch first, or the mirror is about to be truncated
+		c.here, why = nil, kerr.OffsetNotAvailable
 	case noBatch != nil:
 		return false
 	case there.LeaderEpoch() <= c.epoch && c.here.contradicts(summarize(there)): // a later epoch is that of an unclean election

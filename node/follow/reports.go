@@ -34,8 +34,9 @@ type Answer struct {
 	Shadows        []replication.Shadow
 	Sleepers       []Sleeper
 	BytesPerSecond int64
-	// Unverified says why the broker holds a cutover up; see resumptions.
-	Unverified string `json:",omitempty"`
+	// Unverified says why the broker holds a cutover up; see resumptions. SlowToVerify says that this has lasted.
+	Unverified   string `json:",omitempty"`
+	SlowToVerify bool   `json:",omitempty"`
 	// Findings come from the broker that has the duty.
 	Findings *Findings          `json:",omitempty"`
 	Split    *splitTransactions `json:",omitempty"`
@@ -70,7 +71,7 @@ func (s *Service) Answer(ctx context.Context, q Question) Answer {
 		return Answer{Err: "it has not taken up the link; its log may say why"}
 	}
 	a := Answer{Shadows: n.copier.Shadows(), BytesPerSecond: n.led.Load().bytesPerSecond, Findings: n.findings.Load()}
-	a.Unverified = n.resumed.unverified(s.o.Cluster.Image())
+	a.Unverified, a.SlowToVerify = n.resumed.unverified(s.o.Cluster.Image())
 	if q.Sleepers {
 		a.Sleepers = s.o.Coordinators.Sleepers(ctx)
 	}
@@ -113,7 +114,8 @@ type reports struct {
 	bytesPerSecond int64
 	findings       Findings
 	silent         []error
-	unverified     string
+	// unverified is any broker's Answer.Unverified, and slowToVerify one that has lasted.
+	unverified, slowToVerify string
 }
 
 // gather asks all brokers that are up, once they have applied an image.
@@ -142,7 +144,9 @@ func (s *Service) gather(ctx context.Context, img *metadata.Image, sleepers bool
 
 func (r *reports) add(img *metadata.Image, broker int32, a *Answer) {
 	r.bytesPerSecond += a.BytesPerSecond
-	r.unverified = cmp.Or(r.unverified, a.Unverified)
+	if r.unverified = cmp.Or(r.unverified, a.Unverified); a.SlowToVerify {
+		r.slowToVerify = a.Unverified
+	}
 	if a.Findings != nil && broker == dutyHolder(img) {
 		r.findings = *a.Findings
 	}

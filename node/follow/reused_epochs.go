@@ -26,22 +26,33 @@ type resumption struct {
 	epoch  int32
 }
 
-// resumptions are the comparisons that a broker still has to make. Its methods may be called from any goroutine.
+// resumptions are the comparisons that a broker still has to make for a link. They outlast the link's sessions. The methods may be called
+// from any goroutine.
 type resumptions struct {
+	linkID string
+
 	mu sync.Mutex
-	// open has the reason why each resumption is not compared yet.
-	open map[resumption]error
+	// open has the reason why each resumption is not compared yet, and openSince is when it last stopped being empty.
+	open      map[resumption]error
+	openSince time.Time
 	// diverged is the partition of a finding that the link does not show yet.
 	diverged string
 	// news holds a token when there is work.
 	news chan struct{}
 }
 
-var errNotAskedYet = errors.New("the source has not responded yet")
+func newResumptions(linkID string) *resumptions {
+	return &resumptions{linkID: linkID, open: map[resumption]error{}, news: make(chan struct{}, 1)}
+}
+
+var errNotAskedYet = errors.New("its last batch is still to be read in both clusters")
 
 func (r *resumptions) add(at resumption) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if len(r.open) == 0 {
+		r.openSince = time.Now()
+	}
 	if r.open[at] == nil {
 		r.open[at] = errNotAskedYet
 		token(r.news)
@@ -66,19 +77,28 @@ func (r *resumptions) noteDivergence(img *metadata.Image, id metadata.PartitionI
 	}
 }
 
+// slowComparison is how long comparisons may be open before the operator is told.
+const slowComparison = 2 * time.Second
+
 // unverified says why this broker holds a cutover up, and is empty if it does not.
-func (r *resumptions) unverified(img *metadata.Image) string {
+func (r *resumptions) unverified(img *metadata.Image) (why string, slow bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.diverged != "" {
-		return divergence(r.diverged)
+		return divergence(r.diverged), false // the link shows it in a moment
 	}
-	for at, why := range r.open {
+	open := 0
+	for at, reason := range r.open {
 		if t := img.TopicByID(at.Topic); img.IsShadow(t) && !t.Gone {
-			return fmt.Sprintf("%s-%d is not compared with the source yet: %v", t.Name, at.Partition, why)
+			if open++; open == 1 {
+				why = fmt.Sprintf("%s-%d is not compared with the source yet: %v.", t.Name, at.Partition, reason)
+			}
 		}
 	}
-	return ""
+	if open > 1 {
+		why += fmt.Sprintf(" The cutover waits for %d more comparisons of that broker.", open-1)
+	}
+	return why, open > 0 && time.Since(r.openSince) >= slowComparison
 }
 
 func divergence(partition string) string {
@@ -148,12 +168,18 @@ func (w *watchedLeader) Fetch(ctx context.Context, req *replication.FetchRequest
 		return err
 	}
 	for i := range resp.Partitions {
-		// After an unclean election, the source leads in a later epoch than that of the records which it takes back.
-		if got := &resp.Partitions[i]; got.Diverging != nil {
-			if there, known := partitionIn(w.n.source.View(), got.PartitionID); known && there.LeaderEpoch <= got.Diverging.Epoch {
-				w.n.resumed.noteDivergence(w.n.o.Cluster.Image(), got.PartitionID)
-			}
-		}
+		w.n.judgeTruncation(&resp.Partitions[i])
 	}
 	return nil
+}
+
+// judgeTruncation notes a source that takes back records of its present epoch. After an unclean election, the source leads in a later
+// epoch than that of the records.
+func (n *session) judgeTruncation(got *replication.Fetched) {
+	if got.Diverging == nil {
+		return
+	}
+	if there, known := partitionIn(n.source.View(), got.PartitionID); known && there.LeaderEpoch <= got.Diverging.Epoch {
+		n.resumed.noteDivergence(n.o.Cluster.Image(), got.PartitionID)
+	}
 }

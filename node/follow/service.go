@@ -71,10 +71,14 @@ func New(o Options) *Service {
 
 // Run follows the cluster's link, whenever it has one, until ctx ends.
 func (s *Service) Run(ctx context.Context) {
+	var resumed *resumptions
 	for s.o.Cluster.Await(ctx, func(img *metadata.Image) bool { return img.Link() != nil }) == nil && ctx.Err() == nil {
 		if link := s.o.Cluster.Image().Link(); link != nil {
 			same, cancel := service.While(ctx, s.o.Cluster, func(img *metadata.Image) bool { return sameSource(img.Link(), link) })
-			s.follow(same, link)
+			if resumed == nil || resumed.linkID != link.ID {
+				resumed = newResumptions(link.ID)
+			}
+			s.follow(same, link, resumed)
 			cancel()
 		}
 	}
@@ -99,7 +103,7 @@ type session struct {
 	// led is what the copier saw last. findings are nil unless this broker has the duty.
 	led      atomic.Pointer[led]
 	findings atomic.Pointer[Findings]
-	resumed  resumptions
+	resumed  *resumptions
 }
 
 func (s *Service) connect(link *metadata.Link) (*source.Source, error) {
@@ -120,9 +124,9 @@ func unreachable(link *metadata.Link, cause error) (*source.Source, error) {
 }
 
 // follow runs a session until ctx ends.
-func (s *Service) follow(ctx context.Context, link *metadata.Link) {
+func (s *Service) follow(ctx context.Context, link *metadata.Link, resumed *resumptions) {
 	n := &session{Service: s, id: link.ID, log: s.o.Log.With().Str("link", link.Name).Logger(), reroute: make(chan struct{}, 1), unknown: make(chan struct{}, 1)}
-	n.resumed.open, n.resumed.news = map[resumption]error{}, make(chan struct{}, 1)
+	n.resumed = resumed
 	var err error
 	if n.follows, err = link.Matcher(); err == nil {
 		if n.source, err = s.connect(link); err != nil {

@@ -61,6 +61,9 @@ func statusOf(img *metadata.Image, r *reports) *Status {
 	} else if !r.findings.Looked {
 		st.Troubles = append(st.Troubles, Trouble{Partition: -1, What: notInspectedYet})
 	}
+	if r.slowToVerify != "" {
+		st.Troubles = append(st.Troubles, Trouble{Partition: -1, What: r.slowToVerify})
+	}
 	for _, err := range r.silent {
 		st.Troubles = append(st.Troubles, Trouble{Partition: -1, What: err.Error()})
 	}

@@ -213,6 +213,8 @@ func reasonAgainst(img *metadata.Image, r *reports, request SwitchRequest) *Swit
 		return &SwitchResult{Refusal: r.findings.Obstacles[0].String()}
 	case !r.findings.Looked:
 		return &SwitchResult{Refusal: notInspectedYet}
+	case r.slowToVerify != "":
+		return &SwitchResult{Refusal: r.slowToVerify}
 	}
 	var writers []Writer
 	var unwatched *SwitchResult

@@ -24,7 +24,7 @@ const librdkafkaPackage = "@confluentinc/kafka-javascript@1.10.1"
 
 // buildLibrdkafka builds librdkafka and its test runner.
 func buildLibrdkafka() (string, error) {
-	return harness.Installed("suite-librdkafka", []string{librdkafkaPackage, "3"}, func(dir string) error {
+	return harness.Installed("suite-librdkafka", []string{librdkafkaPackage, "4"}, func(dir string) error {
 		npm, err := harness.Need("npm", "librdkafka's sources")
 		if err != nil {
 			return err
@@ -87,14 +87,20 @@ func librdkafkaHeaders(dir string) (string, error) {
 var (
 	threeReplicas = regexp.MustCompile(`(test_create_topic_wait_exists\([^;]*), 3, 5000\);`)
 	aclCase       = regexp.MustCompile(`(?m)^( *)(do_test_[A-Za-z]*Acls\(rk, mainq)`)
+	// spreadCase calls a case that fails if one response has the records of all partitions, as that of a single broker may.
+	spreadCase = regexp.MustCompile(`(?m)^ +do_test_(mixed_ack_mode_same_group|destroy_with_explicit_ack)\([^;]*;`)
 )
 
 // adaptLibrdkafka changes what would need a cluster or an authorizer: topics
-// with three replicas get the broker's default, ACL cases run only if asked for.
+// with three replicas get the broker's default, ACL cases run only if asked for,
+// and cases that need partitions on several brokers do not run.
 func adaptLibrdkafka(src string) error {
+	withoutSpreadCases := func(s string) string { return spreadCase.ReplaceAllString(s, "if (0) $0") }
 	for file, edit := range map[string]func(string) string{
-		"0103-transactions.c": func(s string) string { return threeReplicas.ReplaceAllString(s, "$1, -1, 5000);") },
-		"0081-admin.c":        func(s string) string { return aclCase.ReplaceAllString(s, `${1}if (test_getenv("ACLS", NULL)) $2`) },
+		"0103-transactions.c":               func(s string) string { return threeReplicas.ReplaceAllString(s, "$1, -1, 5000);") },
+		"0172-share_consumer_acknowledge.c": withoutSpreadCases,
+		"0179-share_consumer_destroy.c":     withoutSpreadCases,
+		"0081-admin.c":                      func(s string) string { return aclCase.ReplaceAllString(s, `${1}if (test_getenv("ACLS", NULL)) $2`) },
 	} {
 		path := filepath.Join(src, "tests", file)
 		b, err := os.ReadFile(path)
@@ -161,8 +167,9 @@ func runLibrdkafka(e env, tests []entry, protocol string) error {
 // patience is how long a test may take. That of the admin client calls
 // everything twice, with a producer and with a consumer, and takes five minutes
 // on an idle machine, nearly all of which it sleeps or waits for sessions to end.
+// Two tests of share consumers take as long, also with Apache Kafka.
 func patience(test string) time.Duration {
-	if test == "0081" {
+	if test == "0081" || test == "0172" || test == "0174" {
 		return 15 * time.Minute
 	}
 	return 5 * time.Minute

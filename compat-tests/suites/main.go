@@ -81,6 +81,9 @@ type entry struct {
 	needs        []string
 }
 
+// librdkafka's tests write to several partitions of topics that they do not create, and give share groups short locks.
+var librdkafkaProperties = []string{"num.partitions=4", "group.share.min.record.lock.duration.ms=1000"}
+
 var suites = []suite{
 	{name: "franz-go", run: franzGo},
 	{name: "kafka-junit", run: kafkaJUnit, properties: []string{
@@ -101,10 +104,9 @@ var suites = []suite{
 		"group.streams.min.heartbeat.interval.ms=500", "group.streams.heartbeat.interval.ms=500",
 		"group.streams.min.session.timeout.ms=501", "group.streams.session.timeout.ms=501",
 	}},
-	// Their tests write to several partitions of topics that they do not create.
-	{name: "librdkafka", run: librdkafka("classic"), gives: []string{"classic"}, properties: []string{"num.partitions=4"}, waits: true},
+	{name: "librdkafka", run: librdkafka("classic"), gives: []string{"classic"}, properties: librdkafkaProperties, waits: true},
 	// The same tests with groups of KIP-848.
-	{name: "librdkafka-consumer", list: "librdkafka", run: librdkafka("consumer"), gives: []string{"kip848"}, properties: []string{"num.partitions=4"}, waits: true},
+	{name: "librdkafka-consumer", list: "librdkafka", run: librdkafka("consumer"), gives: []string{"kip848"}, properties: librdkafkaProperties, waits: true},
 }
 
 func main() {

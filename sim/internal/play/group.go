@@ -88,6 +88,8 @@ type member struct {
 	deployment
 	// writer is nil unless the member is a part of a pipeline.
 	writer *transactor
+	// stoppedAs is what the member was when it last stopped. The coordinator may still know it so.
+	stoppedAs *member
 }
 
 func (s *simulation) startGroup(name string) {
@@ -210,6 +212,9 @@ func (m *member) run() {
 
 // stop leaves the group, or dies without a word.
 func (m *member) stop() {
+	if m.id != "" {
+		m.stoppedAs = &member{id: m.id, epoch: m.epoch, owned: m.owned}
+	}
 	m.owned, m.heardAt = nil, time.Time{}
 	if m.id != "" && !oneIn(3) {
 		m.protocol.leave(m)
@@ -355,10 +360,13 @@ func (m *member) commit(p *partition) error {
 func (m *member) judgeOwnership(p *partition) (succeeded func()) {
 	latest := m.group.grants[p.index]
 	replaced := latest.to != m.id && latest.epoch > m.epoch && latest.asked.After(m.owned[p.index].told)
-	// A member of a consumer group keeps its epoch while it has more to revoke.
-	revoking := slices.ContainsFunc(m.group.members, func(now *member) bool {
+	// A member of a consumer group keeps its epoch while it has more to revoke, also if it has died meanwhile.
+	hasRevoked := func(now *member) bool {
 		_, owns := now.owned[p.index]
 		return now != m && now.id == m.id && now.epoch == m.epoch && !owns
+	}
+	revoking := slices.ContainsFunc(m.group.members, func(now *member) bool {
+		return hasRevoked(now) || now.stoppedAs != nil && hasRevoked(now.stoppedAs)
 	})
 	return func() {
 		if replaced && !revoking {

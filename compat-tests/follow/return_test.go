@@ -154,12 +154,13 @@ func (m *migration) failedSwitch(when string, attempt func()) {
 	})
 	var mu sync.Mutex
 	bootstrapped := map[string]bool{}
-	m.moveClients()
+	// The rule comes first, because a client may bootstrap at once after the move, and then never again.
 	m.bootstrap.Use(&proxy.Rule{Match: func(*proxy.Request) bool { return true }, Did: func(r *proxy.Request) {
 		mu.Lock()
 		defer mu.Unlock()
 		bootstrapped[r.ClientID] = true
 	}})
+	m.moveClients()
 	arrived := m.send(when)
 	await(m.T, "all clients at gregor", func(context.Context) error {
 		mu.Lock()

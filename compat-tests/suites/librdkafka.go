@@ -88,7 +88,7 @@ var (
 	threeReplicas = regexp.MustCompile(`(test_create_topic_wait_exists\([^;]*), 3, 5000\);`)
 	aclCase       = regexp.MustCompile(`(?m)^( *)(do_test_[A-Za-z]*Acls\(rk, mainq)`)
 	// spreadCase calls a case that fails if one response has the records of all partitions, as that of a single broker may.
-	spreadCase = regexp.MustCompile(`(?m)^ +do_test_(mixed_ack_mode_same_group|destroy_with_explicit_ack)\([^;]*;`)
+	spreadCase = regexp.MustCompile(`(?m)^ +do_test_(mixed_ack_mode_same_group|destroy_with_(ex|im)plicit_ack)\([^;]*;`)
 )
 
 // adaptLibrdkafka changes what would need a cluster or an authorizer: topics

@@ -140,12 +140,16 @@ func Sorted(ops []Op) []Op {
 }
 
 // Regrouped is for a history in which all groups began anew at a time, with generation 1. It puts the generations
-// of what ended later above all earlier ones.
+// of what ended later above all earlier ones. It forgets the earlier leaders of GroupTopic, because that was another topic, with
+// leader epochs of its own.
 func Regrouped(ops []Op, at int64) {
 	const aboveAll = 1 << 20
 	for i := range ops {
 		if ops[i].Returned > at && ops[i].Generation > 0 {
 			ops[i].Generation += aboveAll
+		}
+		if ops[i].Returned <= at {
+			ops[i].Leaders = slices.DeleteFunc(slices.Clone(ops[i].Leaders), func(l Leader) bool { return l.Key.Topic == GroupTopic })
 		}
 	}
 }

@@ -93,7 +93,7 @@ var (
 
 // adaptLibrdkafka changes what would need a cluster or an authorizer: topics
 // with three replicas get the broker's default, ACL cases run only if asked for,
-// and cases that need partitions on several brokers do not run.
+// and cases that expect each partition in a response of its own do not run.
 func adaptLibrdkafka(src string) error {
 	withoutSpreadCases := func(s string) string { return spreadCase.ReplaceAllString(s, "if (0) $0") }
 	for file, edit := range map[string]func(string) string{

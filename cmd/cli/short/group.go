@@ -83,6 +83,7 @@ func lags(ctx context.Context, admin *cli.Admin, g *cli.Group, fetched cli.Resul
 
 // groups describes those that are named, or all.
 func groups(ctx context.Context, admin *cli.Admin, names []string) ([]*cli.Group, error) {
+	admin.AwaitCoordinators(ctx, names)
 	if len(names) == 0 {
 		listed, err := admin.ReadingGroups(ctx)
 		if len(listed) == 0 {

@@ -73,3 +73,14 @@ func TestGroupCommandsNameTheToolForShareGroups(t *testing.T) {
 		t.Errorf("a group that does not exist: %v", err)
 	}
 }
+
+func TestGroupCommandsWaitForTheCoordinator(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	b.CreateTopic("orders", 1)
+	must(t, b.Addr(), "", "group reset billing --to start -t orders")
+	for _, line := range []string{"group describe billing", "group lag billing", "group reset billing --to end"} {
+		b.Inject(brokertest.Fault{API: "FindCoordinator", Error: "COORDINATOR_NOT_AVAILABLE", Times: 2})
+		must(t, b.Addr(), "", line)
+	}
+}

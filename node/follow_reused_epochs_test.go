@@ -167,3 +167,79 @@ func TestTopicThatReturnsFromASnapshotIsCompared(t *testing.T) {
 		f.troubled("", "orders-0 twice")
 	})
 }
+
+// The link is paused, or the source is down, from before the start from snapshots until the failover.
+func TestStraysOfASourceFromADiskSnapshot(t *testing.T) {
+	for _, written := range [][]string{nil, {"x"}, {"x", "y"}, {"x", "y", "z"}, {"b", "c"}} {
+		runSimulated(t, fmt.Sprint(written), func(t *testing.T) {
+			f := newFollowing(t)
+			restart, store, disk := f.replaceableSource(), memstore.New(), vfs.NewMem()
+			restart(Options{Store: store, FS: disk})
+			f.create(f.source, "orders", nil)
+			f.write(f.source, "orders", "a")
+			snapshot := f.snapshotOf(store, disk)
+			restart(snapshot())
+			f.write(f.source, "orders", "b", "c")
+			f.add(follow.AddRequest{})
+			f.reaches("orders", 3)
+			f.must(f.here.Follow().Change(f.ctx, "old", follow.Change{Paused: new(true)}))
+			f.switchOver(follow.SwitchRequest{Now: true})
+			f.writesStrays("", 0, 0)
+			restart(snapshot())
+			f.write(f.source, "orders", written...)
+			for range 2 { // the first call may move the cut
+				if s := f.strays(follow.StraysRequest{Write: true}); len(s.Troubles) != 1 || !strings.Contains(s.Troubles[0].What, "orders-0 twice") {
+					t.Fatalf("the search for strays claims to be complete: %+v", s)
+				}
+			}
+			f.troubled("", "keep the source")
+		})
+	}
+}
+
+// A source that has lost its last records in a crash leads in a new epoch, so the search finds its late writes.
+func TestStraysOfASourceThatHasLostItsLastRecord(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f := newFollowing(t)
+		restart, store, disk := f.replaceableSource(), memstore.New(), vfs.NewMem()
+		restart(Options{Store: store, FS: disk})
+		f.create(f.source, "orders", nil)
+		f.write(f.source, "orders", "a")
+		snapshot := f.snapshotOf(store, disk)
+		f.write(f.source, "orders", "b")
+		f.add(follow.AddRequest{})
+		f.reaches("orders", 2)
+		f.switchOver(follow.SwitchRequest{Now: true})
+		restart(snapshot())
+		f.writesStrays("", 0, 0)
+		f.write(f.source, "orders", "x")
+		f.writesStrays("", 1, 0)
+		f.reads("orders", "a", "b", "x")
+	})
+}
+
+func TestRecordsThatASnapshotBringsBackStopTheCutover(t *testing.T) {
+	for _, then := range []string{"acknowledged", "deleted again"} {
+		runSimulated(t, then, func(t *testing.T) {
+			f := newFollowing(t)
+			restart, store, disk := f.replaceableSource(), memstore.New(), vfs.NewMem()
+			restart(Options{Store: store, FS: disk})
+			f.create(f.source, "orders", nil)
+			f.write(f.source, "orders", "a", "b", "c")
+			snapshot := f.snapshotOf(store, disk)
+			f.add(follow.AddRequest{})
+			f.reaches("orders", 3)
+			f.deleteAtSource("orders", 2)
+			restart(snapshot())
+			f.troubled("orders", "has older records again")
+			f.switchExpires("has older records again")
+			if then == "acknowledged" {
+				f.must(f.here.Follow().Change(f.ctx, "old", follow.Change{Acknowledge: true}))
+			} else {
+				f.deleteAtSource("orders", 2)
+			}
+			f.mustSwitch()
+			f.reads("orders", "c")
+		})
+	}
+}

@@ -81,7 +81,8 @@ import (
 //   - F5: [node.TestStandbyOutlivesAnEmptySource], [node.TestStandbyOutlivesARestoredSource], [node.TestStandbyWithHighEpochsNoticesARestore].
 //   - F6: [node.TestNoCutoverWithoutWhatARestoreBringsBack], [node.TestRestoredSourceDeletesTheRecordsAgain].
 //   - F7: [node.TestSourceFromADiskSnapshot], [node.TestEveryPartitionIsComparedWithItsSource],
-//     [node.TestTopicThatReturnsFromASnapshotIsCompared].
+//     [node.TestTopicThatReturnsFromASnapshotIsCompared], [node.TestStraysOfASourceFromADiskSnapshot],
+//     [node.TestRecordsThatASnapshotBringsBackStopTheCutover].
 //
 // [replication.TestSimulation] checks after each of its steps that the rules held, and [replication.TestSimulationFinds]
 // breaks some on purpose.

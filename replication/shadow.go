@@ -45,13 +45,15 @@ type copying struct {
 	cutAt int64
 	// cutBack counts the records that the source took back, missed those that it deleted before they were copied.
 	cutBack, missed int64
+	// returned counts the records below the log start that the source had deleted, and has again.
+	returned int64
 	// recopies counts how often the log started empty again; see shadow_removals.go.
 	recopies int
 	// startsOver is set while the log is emptied for that purpose.
 	startsOver bool
 	// wasWhole says that the log has caught up with the source since it was last empty.
 	wasWhole bool
-	// acknowledgements is that of the link. The three counts start again when it changes.
+	// acknowledgements is that of the link. The counts start again when it changes.
 	acknowledgements int
 }
 
@@ -80,7 +82,7 @@ func (l *leadership) followLink() {
 		l.copying = &copying{sourceEnd: Unknown, firstEnd: Unknown, written: Unknown, cutAt: Unknown, caughtUp: l.env.elapsed()}
 	}
 	if c := l.copying; c.acknowledgements != link.Acknowledgements {
-		c.acknowledgements, c.cutBack, c.missed, c.recopies = link.Acknowledgements, 0, 0, 0
+		c.acknowledgements, c.cutBack, c.missed, c.returned, c.recopies = link.Acknowledgements, 0, 0, 0, 0
 	}
 }
 
@@ -160,6 +162,7 @@ func (l *leadership) takeFromSource(log *storage.Log, f *Fetched, realigned bool
 		l.appended(res.LastOffset+1, int64(len(f.Records)))
 		l.mu.Unlock()
 	}
+	start := l.tierStart(log)
 	l.mu.Lock()
 	if synced := log.RecoveryPoint(); synced > l.logEnd { // an earlier append failed between its write and its sync
 		l.appended(synced, 0)
@@ -167,6 +170,9 @@ func (l *leadership) takeFromSource(log *storage.Log, f *Fetched, realigned bool
 	c := l.copying
 	if f.LogStart != c.sourceStart {
 		c.endAtStart = f.HighWatermark
+	}
+	if f.LogStart >= 0 && (f.LogStart != c.sourceStart || c.sourceEnd == Unknown) {
+		c.returned = max(0, start-f.LogStart)
 	}
 	c.sourceStart, c.sourceEnd = f.LogStart, f.HighWatermark
 	if c.firstEnd == Unknown {

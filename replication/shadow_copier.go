@@ -188,6 +188,8 @@ type Shadow struct {
 	CutBack, Missed int64
 	// Recopies counts, over the same time, how often the log started empty because it may have missed a tombstone or a marker.
 	Recopies int
+	// Returned counts the records that the source had deleted and has again, unless the operator has acknowledged them.
+	Returned int64 `json:",omitempty"`
 	// Trouble is the error of the last fetches; it is empty if they did not fail.
 	Trouble string
 }
@@ -259,7 +261,7 @@ func (p *Partition) shadow(heard time.Time, trouble error) (_ Shadow, ok bool) {
 		Replicated: s.enoughInSync() == nil && p.watermark.Load() == p.logEnd && !slices.ContainsFunc(l.followers, lacks),
 		SourceEnd:  c.sourceEnd, SinceCaughtUp: now - c.caughtUp, SinceWritten: Unknown, Writer: c.writer,
 		WantsEpoch: c.wantsEpoch, CutBack: c.cutBack, Missed: c.missed, Recopies: c.recopies, NeverCaughtUp: !c.wasWhole,
-		CleanedBelow: log.CleanedBelow(), EpochsBelow: lastEpoch + 1,
+		CleanedBelow: log.CleanedBelow(), EpochsBelow: lastEpoch + 1, Returned: c.returned,
 	}
 	if c.written != Unknown {
 		shadow.SinceWritten = now - c.written

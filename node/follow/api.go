@@ -58,7 +58,7 @@ type Change struct {
 	// Servers and Properties must lead to the same cluster.
 	Servers    []string           `json:"servers,omitempty"`
 	Properties *map[string]string `json:"properties,omitempty"`
-	// Acknowledge clears the reports of records that were missed or truncated so far.
+	// Acknowledge clears the reports of records that were missed or truncated so far, or that the source has brought back.
 	Acknowledge bool `json:"acknowledge,omitempty"`
 	// AcceptedHidden replaces that of metadata.Link.
 	AcceptedHidden *string `json:"acceptedHidden,omitempty"`

@@ -36,6 +36,7 @@ func (n *session) watchImage(ctx context.Context) {
 	for n.o.Cluster.Await(ctx, func(img *metadata.Image) bool { return img != seen }) == nil && ctx.Err() == nil {
 		seen = n.o.Cluster.Image()
 		token(n.reroute)
+		token(n.resumed.news)
 	}
 }
 

@@ -24,6 +24,8 @@ type Question struct {
 	Write *StrayWrite `json:",omitempty"`
 	// Split asks only for the transactions that the cutover has split.
 	Split *splitQuestion `json:",omitempty"`
+	// BatchBefore asks only for the batch before a resumption.
+	BatchBefore *resumption `json:",omitempty"`
 	// Clients only announces the digests of clients that are to be sent back to the source.
 	Clients []uint64 `json:",omitempty"`
 }
@@ -40,6 +42,7 @@ type Answer struct {
 	// Findings come from the broker that has the duty.
 	Findings *Findings          `json:",omitempty"`
 	Split    *splitTransactions `json:",omitempty"`
+	Batch    batchAnswer        `json:",omitzero"`
 }
 
 // Answer handles a request that another broker sent with Options.Ask.
@@ -65,6 +68,13 @@ func (s *Service) Answer(ctx context.Context, q Question) Answer {
 			return Answer{Err: err.Error()}
 		}
 		return Answer{Split: split}
+	}
+	if q.BatchBefore != nil {
+		batch, err := s.batchBefore(ctx, q.BatchBefore)
+		if err != nil {
+			return Answer{Err: err.Error()}
+		}
+		return Answer{Batch: batch}
 	}
 	n := s.session.Load()
 	if n == nil {

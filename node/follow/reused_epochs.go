@@ -1,12 +1,14 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
+	"github.com/gregor-broker/gregor/broker/source"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 )
@@ -14,92 +16,10 @@ import (
 // A fetch compares two logs by offset and leader epoch. A source that was started from disk snapshots uses both again, for other records.
 // Such a start interrupts the copy. So wherever a copy continues after an interruption or a truncation, the batch before that offset is
 // compared with the source's (rule F7 of docs/guarantees.md). The copy never waits for a comparison; only the cutover does.
+// After a failover, the search for strays continues at the cuts, and compares the batches before those.
 
 // longestPause is the longest time between two fetches that is no interruption. A connection that rests may be replaced without an error.
 const longestPause = 10 * time.Second
-
-// resumption is where the copy of a partition has continued.
-type resumption struct {
-	metadata.PartitionID
-	// offset is the mirror's log end at that time, and epoch that of its last batch.
-	offset int64
-	epoch  int32
-}
-
-// resumptions are the comparisons that a broker still has to make for a link. They outlast the link's sessions. The methods may be called
-// from any goroutine.
-type resumptions struct {
-	linkID string
-
-	mu sync.Mutex
-	// open has the reason why each resumption is not compared yet, and openSince is when it last stopped being empty.
-	open      map[resumption]error
-	openSince time.Time
-	// diverged is the partition of a finding that the link does not show yet.
-	diverged string
-	// news holds a token when there is work.
-	news chan struct{}
-}
-
-func newResumptions(linkID string) *resumptions {
-	return &resumptions{linkID: linkID, open: map[resumption]error{}, news: make(chan struct{}, 1)}
-}
-
-var errNotAskedYet = errors.New("its last batch is still to be read in both clusters")
-
-func (r *resumptions) add(at resumption) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.open) == 0 {
-		r.openSince = time.Now()
-	}
-	if r.open[at] == nil {
-		r.open[at] = errNotAskedYet
-		token(r.news)
-	}
-}
-
-// update removes a resumption if why is nil.
-func (r *resumptions) update(at resumption, why error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.open[at] = why; why == nil {
-		delete(r.open, at)
-	}
-}
-
-func (r *resumptions) noteDivergence(img *metadata.Image, id metadata.PartitionID) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if t := img.TopicByID(id.Topic); t != nil && r.diverged == "" {
-		r.diverged = fmt.Sprintf("%s-%d", t.Name, id.Partition)
-		token(r.news)
-	}
-}
-
-// slowComparison is how long comparisons may be open before the operator is told.
-const slowComparison = 2 * time.Second
-
-// unverified says why this broker holds a cutover up, and is empty if it does not.
-func (r *resumptions) unverified(img *metadata.Image) (why string, slow bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.diverged != "" {
-		return divergence(r.diverged), false // the link shows it in a moment
-	}
-	open := 0
-	for at, reason := range r.open {
-		if t := img.TopicByID(at.Topic); img.IsShadow(t) && !t.Gone {
-			if open++; open == 1 {
-				why = fmt.Sprintf("%s-%d is not compared with the source yet: %v.", t.Name, at.Partition, reason)
-			}
-		}
-	}
-	if open > 1 {
-		why += fmt.Sprintf(" The cutover waits for %d more comparisons of that broker.", open-1)
-	}
-	return why, open > 0 && time.Since(r.openSince) >= slowComparison
-}
 
 func divergence(partition string) string {
 	return fmt.Sprintf("The source has used a leader epoch of %s twice, as after a start from disk snapshots. Its records in any topic may differ "+
@@ -114,30 +34,95 @@ func (f *Findings) reportDivergence(link *metadata.Link) {
 }
 
 // unseenStrays is the error of a search for strays, which finds the end of the common records by their leader epochs.
-func unseenStrays(link *metadata.Link) []Trouble {
-	if link.Diverged == "" {
-		return nil
-	}
-	return []Trouble{{Partition: -1, What: divergence(link.Diverged) + " The search misses such records, so keep the source."}}
+func unseenStrays(partition string) Trouble {
+	return Trouble{Partition: -1, What: divergence(partition) + " The search misses such records, so keep the source."}
 }
 
-// storeDivergence reports whether the link shows the finding of this broker, if there is one.
-func (n *session) storeDivergence(ctx context.Context) bool {
-	n.resumed.mu.Lock()
-	partition := n.resumed.diverged
-	n.resumed.mu.Unlock()
-	_, link := n.link()
+// storeDivergence puts a finding into the link, unless partition is empty or the link has one.
+func (s *Service) storeDivergence(ctx context.Context, link *metadata.Link, partition string) error {
 	if partition == "" || link == nil || link.Diverged != "" {
-		return true
+		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	next := *link
-	next.Diverged = partition
-	if err := decided(n.o.Cluster.ChangeLink(ctx, next, nil)); err != nil {
-		n.log.Debug().Err(err).Msg("the link does not show the divergence yet")
+	_, err := s.amend(ctx, link.ID, nil, func(_ *metadata.Image, l *metadata.Link) error {
+		l.Diverged = cmp.Or(l.Diverged, partition)
+		return nil
+	})
+	return err
+}
+
+// compareResumptions runs until ctx ends.
+func (n *session) compareResumptions(ctx context.Context) {
+	for ctx.Err() == nil {
+		_, link := n.link()
+		err := n.storeDivergence(ctx, link, n.resumed.finding())
+		if err != nil {
+			n.log.Debug().Err(err).Msg("the link does not show the divergence yet")
+		}
+		if due := n.dueComparisons(); len(due) > 0 || err != nil {
+			n.comparer().attempt(ctx, due)
+			_ = backoff.Sleep(ctx, compareAgainAfter)
+			continue
+		}
+		select {
+		case <-n.resumed.news:
+		case <-ctx.Done():
+		}
 	}
-	return false
+}
+
+func (n *session) comparer() comparer { return comparer{n.Service, n.source, n.resumed} }
+
+// dueComparisons drops the comparisons that no longer matter, and returns those that can be made now.
+func (n *session) dueComparisons() (due []*comparison) {
+	all := n.resumed.all() // before the image, which then has all of their topics
+	img, link := n.link()
+	for _, c := range all {
+		switch t := img.TopicByID(c.Topic); {
+		case link == nil || link.Diverged != "" || !img.IsShadow(t):
+			n.resumed.update(c, nil)
+		case !link.Paused && !t.Gone: // a start from disk snapshots may bring a topic back
+			due = append(due, c)
+		}
+	}
+	return due
+}
+
+// compareCuts checks that the source still has the batches before the cuts of a failover. A cut that has moved behind written strays has
+// no such batch here, and is not compared.
+func (s *search) compareCuts(ctx context.Context, from *source.Source, img *metadata.Image, view *source.View, ids []metadata.PartitionID) {
+	link, cuts := img.Link(), newResumptions()
+	if link != nil && link.Diverged != "" {
+		s.troubles = append(s.troubles, unseenStrays(link.Diverged))
+	}
+	if link == nil || link.Diverged != "" || !link.Switch.Now {
+		return
+	}
+	for _, id := range ids {
+		if epoch := img.EpochAtCut(id); epoch >= 0 && !s.compared[id] && img.TopicByID(id.Topic) != nil {
+			cuts.add(resumption{id, img.Cut(id), epoch})
+			s.compared[id] = true
+		}
+	}
+	for attempt := 0; attempt < mostFailedReads && len(cuts.all()) > 0 && cuts.finding() == ""; attempt++ {
+		if attempt > 0 {
+			_ = backoff.Sleep(ctx, compareAgainAfter)
+			_, _ = from.Refresh(ctx) // a failure shows in the comparisons
+		}
+		comparer{s.service, from, cuts}.attempt(ctx, cuts.all())
+	}
+	if partition := cuts.finding(); partition != "" {
+		s.troubles = append(s.troubles, unseenStrays(partition))
+		if err := s.service.storeDivergence(ctx, link, partition); err != nil {
+			s.service.o.Log.Debug().Err(err).Msg("the link does not show the divergence")
+			clear(s.compared)
+		}
+		return
+	}
+	for _, c := range cuts.all() {
+		delete(s.compared, c.PartitionID)
+		s.trouble(view.ByID[c.Topic].Name, c.Partition, "Its last batch from before the failover cannot be compared with the source's: %v. "+
+			"If the source was started from disk snapshots, the search may miss records.", c.why)
+	}
 }
 
 // watchedLeader is a broker of the source. It notes the resumptions, and changes neither requests nor responses. One fetcher uses it.
@@ -168,18 +153,7 @@ func (w *watchedLeader) Fetch(ctx context.Context, req *replication.FetchRequest
 		return err
 	}
 	for i := range resp.Partitions {
-		w.n.judgeTruncation(&resp.Partitions[i])
+		w.n.comparer().judgeTruncation(&resp.Partitions[i])
 	}
 	return nil
-}
-
-// judgeTruncation notes a source that takes back records of its present epoch. After an unclean election, the source leads in a later
-// epoch than that of the records.
-func (n *session) judgeTruncation(got *replication.Fetched) {
-	if got.Diverging == nil {
-		return
-	}
-	if there, known := partitionIn(n.source.View(), got.PartitionID); known && there.LeaderEpoch <= got.Diverging.Epoch {
-		n.resumed.noteDivergence(n.o.Cluster.Image(), got.PartitionID)
-	}
 }

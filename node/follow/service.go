@@ -71,12 +71,14 @@ func New(o Options) *Service {
 
 // Run follows the cluster's link, whenever it has one, until ctx ends.
 func (s *Service) Run(ctx context.Context) {
+	// The open comparisons outlast the sessions of a link.
 	var resumed *resumptions
+	var lastLink string
 	for s.o.Cluster.Await(ctx, func(img *metadata.Image) bool { return img.Link() != nil }) == nil && ctx.Err() == nil {
 		if link := s.o.Cluster.Image().Link(); link != nil {
 			same, cancel := service.While(ctx, s.o.Cluster, func(img *metadata.Image) bool { return sameSource(img.Link(), link) })
-			if resumed == nil || resumed.linkID != link.ID {
-				resumed = newResumptions(link.ID)
+			if resumed == nil || lastLink != link.ID {
+				resumed, lastLink = newResumptions(), link.ID
 			}
 			s.follow(same, link, resumed)
 			cancel()

@@ -6,18 +6,27 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/replication"
 )
 
 // A fetch compares only the ends of two logs, but a restore of the source also brings back records that were deleted or compacted. So a
 // mirror topic stops the cutover from a restore on, until it is verified (rule F6 of docs/guarantees.md). Nothing is copied again unasked:
 // most restores lower log starts only until retention runs, and a new copy would leave the standby without records for that time.
-// Log starts are not compared without a restore, because they also go back when the source's leader changes.
+// Without a restore, the operator can acknowledge a lower log start, because it also goes back when a broker of the source crashes.
 
 // epochDrift is how far elections may raise an epoch of the source before it is stored again. They must never add up to a restore.
 const epochDrift = 1000
 
 const lostPartitions = "It has partitions that the restore of the source has lost, so their records may differ from the source's. " +
 	"To copy the topic again, remove the link and add it again."
+
+const returnedRecords = "The source has older records again that it had deleted, as after a start from disk snapshots. To copy them, remove the link and " +
+	"add it again. To cut over without them, run `gregor follow acknowledge`."
+
+// lacksReturned reports whether the source's log start has gone back without a restore. The coordinators need no deleted records.
+func lacksReturned(t *metadata.Topic, s replication.Shadow) bool {
+	return s.Returned > 0 && !t.Internal && !t.Source.Unverified
+}
 
 // noteEpochs stores the source's leader epochs. A restore that it finds is one that the operator has accepted.
 func (d *duty) noteEpochs(ctx context.Context, link *metadata.Link, view *source.View, f *Findings) {

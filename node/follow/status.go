@@ -82,7 +82,7 @@ func statusOf(img *metadata.Image, r *reports) *Status {
 			shadow, told := r.shadows[id]
 			if told {
 				topic.add(lagOf(shadow, ends[id]))
-				st.Troubles = append(st.Troubles, troublesOf(t.Name, shadow)...)
+				st.Troubles = append(st.Troubles, troublesOf(t, shadow)...)
 			} else if t.Partitions[n].Leader == metadata.NoLeader {
 				st.Troubles = append(st.Troubles, Trouble{Topic: t.Name, Partition: n, What: "It has no leader here. " + howToElect})
 			} else {
@@ -142,12 +142,15 @@ func lagOf(s replication.Shadow, sourceEnd int64) Lag {
 	return lag
 }
 
-func troublesOf(topic string, s replication.Shadow) (troubles []Trouble) {
+func troublesOf(t *metadata.Topic, s replication.Shadow) (troubles []Trouble) {
 	add := func(format string, args ...any) {
-		troubles = append(troubles, Trouble{Topic: topic, Partition: s.Partition, What: fmt.Sprintf(format, args...)})
+		troubles = append(troubles, Trouble{Topic: t.Name, Partition: s.Partition, What: fmt.Sprintf(format, args...)})
 	}
 	if s.Trouble != "" {
 		add("It is not copied: %s", s.Trouble)
+	}
+	if lacksReturned(t, s) {
+		add("%s", returnedRecords)
 	}
 	if s.CutBack > 0 {
 		add("It was cut back by %d records that the source has lost, as in an unclean election. %s", s.CutBack, howToClear)
@@ -173,7 +176,7 @@ func (s *Service) Figures() (f Figures) {
 		if t := img.TopicByID(shadow.Topic); img.IsShadow(t) && !t.Gone {
 			f.add(lagOf(shadow, replication.Unknown))
 			f.Partitions++
-			f.Troubles += len(troublesOf(t.Name, shadow))
+			f.Troubles += len(troublesOf(t, shadow))
 		}
 	}
 	found := cmp.Or(n.findings.Load(), &Findings{})

@@ -49,6 +49,8 @@ type search struct {
 	troubles       []Trouble
 	// clean is up to where partitions have no strays. The search begins there, and moves it on.
 	clean map[metadata.PartitionID]metadata.Cut
+	// compared are the partitions whose cuts were compared with the source since it last failed to respond. The search adds to them.
+	compared map[metadata.PartitionID]bool
 	// skipped are partitions that are not searched.
 	skipped map[metadata.PartitionID]bool
 	service *Service
@@ -67,10 +69,12 @@ func (s *search) trouble(topic string, partition int32, format string, args ...a
 func (s *search) run(ctx context.Context, from *source.Source, img *metadata.Image, chosen func(topic string) bool) error {
 	view, err := from.Refresh(ctx)
 	if err != nil {
+		clear(s.compared)
 		return fmt.Errorf("The source does not respond: %w", err)
 	}
 	ids := partitionsOf(view, func(topic string) bool { return !metadata.IsInternal(topic) && chosen(topic) })
 	ids = slices.DeleteFunc(ids, func(id metadata.PartitionID) bool { return s.skipped[id] })
+	s.compareCuts(ctx, from, img, view, ids)
 	s.noteHidden(ctx, from, img, view, chosen)
 	ends, known := from.Ends(ctx, ids), s.knownEnds(ctx, from, img, view, ids)
 	for _, id := range ids {
@@ -289,17 +293,18 @@ func (d *duty) watchStrays(ctx context.Context, link *metadata.Link) {
 	if link.Paused || d.o.Now().Sub(time.UnixMilli(link.Switch.OwnMs)) > straysFor {
 		f.StraysUnknown = fmt.Sprintf("The source is not watched while the link is paused, or later than a day after the cutover. Run `gregor follow strays %s`.", link.Name)
 		d.publish(f)
+		clear(d.compared)
 		<-ctx.Done()
 		return
 	}
-	s := &search{clean: d.clean, service: d.Service}
+	s := &search{clean: d.clean, compared: d.compared, service: d.Service}
 	switch err := s.run(ctx, d.source, d.o.Cluster.Image(), d.follows); {
 	case ctx.Err() != nil:
 		return
 	case err != nil:
 		f.StraysUnknown = err.Error()
 	default:
-		if f = (Findings{Looked: true, Strays: s.records, MoreStrays: s.full(), Troubles: append(unseenStrays(link), s.troubles...)}); s.records > 0 {
+		if f = (Findings{Looked: true, Strays: s.records, MoreStrays: s.full(), Troubles: s.troubles}); s.records > 0 {
 			f.trouble("", "The source has got records after the cutover. See `gregor follow strays %s`.", link.Name)
 		}
 	}
@@ -347,9 +352,9 @@ func (s *Service) Strays(ctx context.Context, name string, r StraysRequest) (*St
 		}
 		return !forbidden[topic]
 	}
-	out := &Strays{Records: []Stray{}, Troubles: unseenStrays(link)}
+	out, compared := &Strays{Records: []Stray{}}, map[metadata.PartitionID]bool{}
 	for more := true; more; {
-		found := &search{clean: map[metadata.PartitionID]metadata.Cut{}, skipped: blocked, service: s}
+		found := &search{clean: map[metadata.PartitionID]metadata.Cut{}, compared: compared, skipped: blocked, service: s}
 		if err := found.run(ctx, from, img, chosen); err != nil {
 			return nil, err
 		}

@@ -225,8 +225,8 @@ func reasonAgainst(img *metadata.Image, r *reports, request SwitchRequest) *Swit
 		case !told:
 			return &SwitchResult{Refusal: fmt.Sprintf("%s-%d has no leader here that responds.", t.Name, id.Partition)}
 		case t.Gone:
-		case s.Trouble != "":
-			return &SwitchResult{Refusal: troublesOf(t.Name, s)[0].String()}
+		case s.Trouble != "" || lacksReturned(t, s):
+			return &SwitchResult{Refusal: troublesOf(t, s)[0].String()}
 		case lag.SecondsBehind > mostLag.Seconds():
 			return &SwitchResult{Refusal: fmt.Sprintf("%s-%d is %.0f s behind. Let the link catch up.", t.Name, id.Partition, lag.SecondsBehind)}
 		case activityOf(s) == activityUnknown:

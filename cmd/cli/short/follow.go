@@ -240,7 +240,7 @@ func (f *following) newAcknowledge() *cobra.Command {
 	var hidden string
 	cmd := &cobra.Command{
 		Use: "acknowledge NAME", SuggestFor: []string{"ack", "accept"}, Args: linkName(0),
-		Short:   "Clear the reports of missed and truncated records, and accept hidden topics",
+		Short:   "Clear the reports of missed, truncated and returned records, and accept hidden topics",
 		Example: "  gregor follow acknowledge old\n  gregor follow acknowledge old --hidden 'salaries|audit.*'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			change, done := follow.Change{Acknowledge: true}, "no longer reports the records that were missed or truncated so far"

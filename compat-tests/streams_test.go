@@ -129,7 +129,8 @@ func runShopOn(t *testing.T, addrs []string, kind shopKind, trouble func(*shop),
 	if _, _, err := harness.StreamsApp(kind.version); err != nil {
 		missing(t, err)
 	}
-	cl, err := login.NewClient(kgo.SeedBrokers(addrs...), kgo.ProducerLinger(0), kgo.UnknownTopicRetries(-1))
+	// A broker that is shutting down closes new connections, which franz-go would take for a wrong TLS setting.
+	cl, err := login.NewClient(kgo.SeedBrokers(addrs...), kgo.ProducerLinger(0), kgo.UnknownTopicRetries(-1), kgo.AlwaysRetryEOF())
 	if err != nil {
 		t.Fatal(err)
 	}

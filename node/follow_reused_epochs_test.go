@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/metadata"
@@ -168,32 +169,49 @@ func TestTopicThatReturnsFromASnapshotIsCompared(t *testing.T) {
 	})
 }
 
-// The link is paused, or the source is down, from before the start from snapshots until the failover.
+// The source is down from before the failover until its start from snapshots. The search either finds all late writes, or fails each time.
 func TestStraysOfASourceFromADiskSnapshot(t *testing.T) {
-	for _, written := range [][]string{nil, {"x"}, {"x", "y"}, {"x", "y", "z"}, {"b", "c"}} {
-		runSimulated(t, fmt.Sprint(written), func(t *testing.T) {
-			f := newFollowing(t)
-			restart, store, disk := f.replaceableSource(), memstore.New(), vfs.NewMem()
-			restart(Options{Store: store, FS: disk})
-			f.create(f.source, "orders", nil)
-			f.write(f.source, "orders", "a")
-			snapshot := f.snapshotOf(store, disk)
-			restart(snapshot())
-			f.write(f.source, "orders", "b", "c")
-			f.add(follow.AddRequest{})
-			f.reaches("orders", 3)
-			f.must(f.here.Follow().Change(f.ctx, "old", follow.Change{Paused: new(true)}))
-			f.switchOver(follow.SwitchRequest{Now: true})
-			f.writesStrays("", 0, 0)
-			restart(snapshot())
-			f.write(f.source, "orders", written...)
-			for range 2 { // the first call may move the cut
-				if s := f.strays(follow.StraysRequest{Write: true}); len(s.Troubles) != 1 || !strings.Contains(s.Troubles[0].What, "orders-0 twice") {
-					t.Fatalf("the search for strays claims to be complete: %+v", s)
+	for _, written := range [][]string{nil, {"x"}, {"x", "y"}, {"x", "y", "z"}} {
+		// The restarts raise the source's leader epoch before the lost records, and after the late writes.
+		for _, restarts := range []struct{ before, after int }{{1, 0}, {1, 1}, {3, 0}, {3, 4}} {
+			runSimulated(t, fmt.Sprint(written, restarts), func(t *testing.T) {
+				f := newFollowing(t)
+				restart, store, disk := f.replaceableSource(), memstore.New(), vfs.NewMem()
+				source := Options{Store: store, FS: disk}
+				restart(source)
+				f.create(f.source, "orders", nil)
+				f.write(f.source, "orders", "a")
+				snapshot := f.snapshotOf(store, disk)
+				f.write(f.source, "orders", "b", "c")
+				source = f.snapshotOf(store, disk)()
+				for range restarts.before {
+					restart(source)
 				}
-			}
-			f.troubled("", "keep the source")
-		})
+				f.write(f.source, "orders", "d", "e")
+				f.add(follow.AddRequest{})
+				f.reaches("orders", 5)
+				f.must(f.here.Follow().Change(f.ctx, "old", follow.Change{Paused: new(true)}))
+				f.switchOver(follow.SwitchRequest{Now: true})
+				f.must(f.here.Follow().Change(f.ctx, "old", follow.Change{Paused: new(true)}))
+				f.writesStrays("", 0, 0)
+				source = snapshot()
+				restart(source)
+				f.write(f.source, "orders", written...)
+				for range restarts.after {
+					restart(source)
+				}
+				reusesEpoch := restarts.before == 1 && len(written) > 0
+				for range 2 { // the first call may move the cut
+					s := f.strays(follow.StraysRequest{Write: true})
+					if told := len(s.Troubles) > 0 && strings.Contains(s.Troubles[0].What, "orders-0 twice"); told != reusesEpoch || !told && len(s.Troubles) > 0 {
+						t.Fatalf("epoch used twice: %v; the search says %+v", reusesEpoch, s)
+					}
+				}
+				if !reusesEpoch {
+					f.reads("orders", append([]string{"a", "b", "c", "d", "e"}, written...)...)
+				}
+			})
+		}
 	}
 }
 
@@ -235,6 +253,8 @@ func TestRecordsThatASnapshotBringsBackStopTheCutover(t *testing.T) {
 			f.switchExpires("has older records again")
 			if then == "acknowledged" {
 				f.must(f.here.Follow().Change(f.ctx, "old", follow.Change{Acknowledge: true}))
+				_, err := f.admin(f.source).DeleteRecords(f.ctx, kadm.Offsets{"orders": {0: {Topic: "orders", At: 1}}})
+				f.must(err)
 			} else {
 				f.deleteAtSource("orders", 2)
 			}

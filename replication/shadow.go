@@ -171,8 +171,9 @@ func (l *leadership) takeFromSource(log *storage.Log, f *Fetched, realigned bool
 	if f.LogStart != c.sourceStart {
 		c.endAtStart = f.HighWatermark
 	}
-	if f.LogStart >= 0 && (f.LogStart != c.sourceStart || c.sourceEnd == Unknown) {
-		c.returned = max(0, start-f.LogStart)
+	// A start that only rises must not undo an acknowledgement.
+	if returned := max(0, start-f.LogStart); f.LogStart >= 0 && (f.LogStart < c.sourceStart || c.sourceEnd == Unknown || returned < c.returned) {
+		c.returned = returned
 	}
 	c.sourceStart, c.sourceEnd = f.LogStart, f.HighWatermark
 	if c.firstEnd == Unknown {

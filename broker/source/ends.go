@@ -18,7 +18,9 @@ import (
 // End is the log start and the high watermark of a partition, or why they are not known.
 type End struct {
 	Start, End int64
-	Err        error
+	// Epoch is set only by EpochEnds: the last leader epoch of the log up to the one that was asked for.
+	Epoch int32
+	Err   error
 }
 
 // Ends asks the leaders of the View, side by side. The result has every partition that was asked for.

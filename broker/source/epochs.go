@@ -57,7 +57,7 @@ func (s *Source) EpochEnds(ctx context.Context, epochs map[metadata.PartitionID]
 			})
 			ends[id] = End{Err: errLeftOut}
 		}
-		return ends, c.askEpochEnds(ctx, req, func(topic string, partition, _ int32, end End) {
+		return ends, c.askEpochEnds(ctx, req, func(topic string, partition int32, end End) {
 			if t := v.Topics[topic]; t != nil {
 				ends[metadata.PartitionID{Topic: t.ID, Partition: partition}] = end
 			}
@@ -71,7 +71,7 @@ func (c *conn) epochEnd(ctx context.Context, topic string, p kmsg.OffsetForLeade
 	req.ReplicaID = consumerID
 	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{p}}}
 	refused := errLeftOut
-	err := c.askEpochEnds(ctx, req, func(_ string, _, found int32, at End) { epoch, end, refused = found, at.End, at.Err })
+	err := c.askEpochEnds(ctx, req, func(_ string, _ int32, at End) { epoch, end, refused = at.Epoch, at.End, at.Err })
 	if err != nil {
 		return 0, 0, err
 	}
@@ -79,13 +79,13 @@ func (c *conn) epochEnd(ctx context.Context, topic string, p kmsg.OffsetForLeade
 }
 
 // askEpochEnds sends a request, and calls take for each partition of the response.
-func (c *conn) askEpochEnds(ctx context.Context, req *kmsg.OffsetForLeaderEpochRequest, take func(topic string, partition, epoch int32, end End)) error {
+func (c *conn) askEpochEnds(ctx context.Context, req *kmsg.OffsetForLeaderEpochRequest, take func(topic string, partition int32, end End)) error {
 	return c.ask(ctx, req, func(w *protocol.WireReader) {
 		each(w, 3, func() {
 			topic := text(w)
 			each(w, 19, func() {
 				err, partition, epoch := code(w), w.Int32(), w.Int32()
-				take(topic, partition, epoch, End{End: w.Int64(), Err: err})
+				take(topic, partition, End{End: w.Int64(), Epoch: epoch, Err: err})
 			})
 		})
 	})

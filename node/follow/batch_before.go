@@ -1,9 +1,9 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -12,56 +12,79 @@ import (
 	"github.com/gregor-broker/gregor/storage"
 )
 
-// batchAnswer is this cluster's batch before a resumption. Summary is the zero value if the log no longer has the batch.
+// batchAnswer is what this cluster has before a resumption.
 type batchAnswer struct {
+	// End is this log's last leader epoch up to the resumption's, and where that epoch ends.
+	End replication.EpochEnd
+	// Summary is that of the batch before the resumption, or before End if that is lower. It is zero if the log no longer has the batch.
 	Summary batchSummary
 	// Unreadable is the error of the disk or the bucket.
 	Unreadable string `json:",omitempty"`
 }
 
-// askBatchBefore asks the partition's present leader. A leader of version 0.4 does not know the question, and gives the zero summary.
-func (s *Service) askBatchBefore(ctx context.Context, at resumption) (batchSummary, error) {
+// askBatchBefore asks the partition's present leader.
+func (s *Service) askBatchBefore(ctx context.Context, at resumption) (batchAnswer, error) {
 	img := s.o.Cluster.Image()
 	leader, _ := img.TopicByID(at.Topic).LeaderOf(at.Partition)
 	if leader < 0 {
-		return batchSummary{}, errors.New("it has no leader here")
+		return batchAnswer{}, errors.New("it has no leader here")
 	}
 	a, err := s.ask(ctx, leader, Question{Revision: img.ChangedAt(), BatchBefore: &at})
-	if err == nil && a.Batch.Unreadable != "" {
-		err = fmt.Errorf("%w here: %s", errUnreadable, a.Batch.Unreadable)
+	if a.Batch == nil { // also from a leader of version 0.4, which does not know the question
+		return batchAnswer{End: unknownEnd}, err
 	}
-	return a.Batch.Summary, err
+	return *a.Batch, err
 }
+
+var unknownEnd = replication.EpochEnd{Epoch: replication.NoEpoch, EndOffset: replication.Unknown}
 
 // batchBefore fails if this broker does not lead the partition.
-func (s *Service) batchBefore(ctx context.Context, at *resumption) (batchAnswer, error) {
+func (s *Service) batchBefore(ctx context.Context, at *resumption) (*batchAnswer, error) {
 	part, err := s.o.Partitions.PartitionByID(at.Topic, at.Partition)
 	if err != nil {
-		return batchAnswer{}, err
+		return nil, err
 	}
 	// A stalled disk must not hold up the other comparisons.
-	read := replication.InEachDir(ctx, []*replication.Partition{part}, func(ctx context.Context, _ []int) []replication.Outcome[[]byte] {
-		batch, err := readMirror(ctx, part, at.Offset-1)
-		return []replication.Outcome[[]byte]{{Value: batch, Err: err}}
+	read := replication.InEachDir(ctx, []*replication.Partition{part}, func(ctx context.Context, _ []int) []replication.Outcome[*batchAnswer] {
+		a, err := readBefore(ctx, part, at)
+		return []replication.Outcome[*batchAnswer]{{Value: a, Err: err}}
 	})[0]
-	switch {
-	case errors.Is(read.Err, kerr.NotLeaderForPartition):
-		return batchAnswer{}, read.Err
-	case read.Err != nil && !errors.Is(read.Err, kerr.OffsetOutOfRange):
-		return batchAnswer{Unreadable: read.Err.Error()}, nil
+	if errors.Is(read.Err, kerr.NotLeaderForPartition) {
+		return nil, read.Err
 	}
-	if batch, _, err := protocol.NextBatch(read.Value); err == nil && batch.BaseOffset() < at.Offset {
-		return batchAnswer{Summary: summarize(batch)}, nil
+	a := cmp.Or(read.Value, &batchAnswer{End: unknownEnd})
+	if read.Err != nil && !errors.Is(read.Err, kerr.OffsetOutOfRange) {
+		a.Unreadable = read.Err.Error()
 	}
-	return batchAnswer{}, nil
+	return a, nil
 }
 
-// readMirror reads one batch, also if it is not committed here yet, or only in the bucket.
-func readMirror(ctx context.Context, part *replication.Partition, offset int64) (_ []byte, err error) {
+// readBefore returns the epoch's end even if the batch cannot be read.
+func readBefore(ctx context.Context, part *replication.Partition, at *resumption) (*batchAnswer, error) {
 	led, leads := part.Led()
 	if !leads {
 		return nil, kerr.NotLeaderForPartition
 	}
+	a := &batchAnswer{}
+	if err := replication.Await(ctx, func() (err error) {
+		a.End, err = part.EpochEnd(led.Epoch, at.Epoch)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	offset := min(at.Offset, a.End.EndOffset)
+	if offset <= 0 {
+		return a, nil
+	}
+	records, err := readMirror(ctx, part, led, offset-1)
+	if batch, _, damage := protocol.NextBatch(records); damage == nil && batch.BaseOffset() < offset {
+		a.Summary = summarize(batch)
+	}
+	return a, err
+}
+
+// readMirror reads one batch, also if it is not committed here yet, or only in the bucket.
+func readMirror(ctx context.Context, part *replication.Partition, led replication.Led, offset int64) (_ []byte, err error) {
 	var slice storage.Slice
 	if offset >= led.Start {
 		slice, err = led.Log.Read(offset, 1, led.Log.LogEndOffset(), true)

@@ -52,10 +52,14 @@ type dueComparisons map[metadata.PartitionID]*comparison
 // attempt leaves the comparisons open that have no result.
 func (n comparer) attempt(ctx context.Context, open []*comparison) {
 	overlap.Each(slices.DeleteFunc(slices.Clone(open), func(c *comparison) bool { return c.here != nil }), func(c *comparison) {
-		if here, err := n.askBatchBefore(ctx, c.resumption); err == nil && here.Comparable && here.Epoch == c.Epoch {
-			c.here = &here
-		} else if ctx.Err() == nil {
-			n.conclude(c, err) // after a truncation, another resumption is open
+		switch a, err := n.askBatchBefore(ctx, c.resumption); {
+		case ctx.Err() != nil:
+		case a.Unreadable != "":
+			n.conclude(c, fmt.Errorf("%w here: %s", errUnreadable, a.Unreadable))
+		case a.Summary.Comparable && a.Summary.Epoch <= a.End.Epoch:
+			c.here, c.sharedEpoch = &a.Summary, a.End.Epoch
+		default:
+			n.conclude(c, err)
 		}
 	})
 	byLeader, view := map[int32]dueComparisons{}, n.source.View()
@@ -131,11 +135,9 @@ func (due dueComparisons) request() *replication.FetchRequest {
 		if c.failedReads > 0 {
 			req.MaxWait, req.MinBytes = compareWait, 1
 		}
-		at := replication.FetchPosition{PartitionID: id, Offset: c.Offset - 1, LastEpoch: c.Epoch, MaxBytes: int32(min(c.here.Size, compareBytes))}
-		if c.asksBehind {
-			at.Offset = c.Offset
-		}
-		req.Partitions = append(req.Partitions, at)
+		req.Partitions = append(req.Partitions, replication.FetchPosition{
+			PartitionID: id, Offset: c.lastOffset(), LastEpoch: c.sharedEpoch, MaxBytes: int32(min(c.here.Size, compareBytes)),
+		})
 	}
 	return req
 }
@@ -153,11 +155,11 @@ func (n comparer) judge(c *comparison, got *replication.Fetched) (answered bool)
 		why = fmt.Errorf("%w at the source: %w", errUnreadable, got.Err)
 	case got.Err != nil:
 		why = got.Err
-	case got.HighWatermark < c.Offset || c.asksBehind: // a new leader has to commit the batch first, or the source has lost the batch
-		c.here, c.asksBehind, why = nil, !c.asksBehind, kerr.OffsetNotAvailable
+	case got.HighWatermark <= c.lastOffset(): // a new leader has to commit the batch first, or the mirror is about to be truncated
+		c.here, why = nil, kerr.OffsetNotAvailable
 	case noBatch != nil:
 		return false
-	case there.LeaderEpoch() <= c.Epoch && c.here.contradicts(summarize(there)): // a later epoch is that of an unclean election
+	case there.LeaderEpoch() <= c.sharedEpoch && c.here.contradicts(summarize(there)): // a later epoch is that of an unclean election
 		n.resumed.noteDivergence(n.o.Cluster.Image(), c.PartitionID)
 	}
 	n.conclude(c, why)

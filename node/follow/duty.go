@@ -60,7 +60,7 @@ type duty struct {
 	// clean is up to where the source's partitions are known to have no strays.
 	clean map[metadata.PartitionID]metadata.Cut
 	// compared is as in search.
-	compared map[metadata.PartitionID]bool
+	compared map[metadata.PartitionID]resumption
 	// sourceTopics are all topics that the source showed last, including those that the link does not copy.
 	sourceTopics map[metadata.ID]*source.Topic
 	// acceptedAt is when the duty first saw metadata.Link.AcceptsLoss.
@@ -74,7 +74,7 @@ type duty struct {
 func (n *session) awaitDuty(ctx context.Context) {
 	mine := func(img *metadata.Image) bool { return dutyHolder(img) == n.o.NodeID }
 	service.RunWhile(ctx, n.o.Cluster, mine, func(held context.Context) {
-		d := &duty{session: n, mirroredAt: time.Now(), clean: map[metadata.PartitionID]metadata.Cut{}, compared: map[metadata.PartitionID]bool{}}
+		d := &duty{session: n, mirroredAt: time.Now(), clean: map[metadata.PartitionID]metadata.Cut{}, compared: map[metadata.PartitionID]resumption{}}
 		d.publish(Findings{})
 		for held.Err() == nil {
 			d.turn(held)

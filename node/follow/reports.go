@@ -42,7 +42,7 @@ type Answer struct {
 	// Findings come from the broker that has the duty.
 	Findings *Findings          `json:",omitempty"`
 	Split    *splitTransactions `json:",omitempty"`
-	Batch    batchAnswer        `json:",omitzero"`
+	Batch    *batchAnswer       `json:",omitempty"`
 }
 
 // Answer handles a request that another broker sent with Options.Ask.

@@ -27,11 +27,14 @@ type comparison struct {
 	why error
 
 	// The other fields belong to the comparer. here is this cluster's batch, and nil until it was read.
-	here        *batchSummary
+	here *batchSummary
+	// sharedEpoch is this cluster's last leader epoch up to Epoch. Two logs that have an epoch are equal up to its first end.
+	sharedEpoch int32
 	failedReads int
-	// asksBehind makes the next fetch begin behind the batch. Only then does a source that has lost just that batch report the truncation.
-	asksBehind bool
 }
+
+// lastOffset is the offset at which the source is asked for its copy of here.
+func (c *comparison) lastOffset() int64 { return min(c.Offset-1, c.here.LastOffset) }
 
 // resumptions are comparisons that are still to be made. The methods may be called from any goroutine.
 type resumptions struct {

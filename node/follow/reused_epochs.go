@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
@@ -16,7 +15,7 @@ import (
 // A fetch compares two logs by offset and leader epoch. A source that was started from disk snapshots uses both again, for other records.
 // Such a start interrupts the copy. So wherever a copy continues after an interruption or a truncation, the batch before that offset is
 // compared with the source's (rule F7 of docs/guarantees.md). The copy never waits for a comparison; only the cutover does.
-// After a failover, the search for strays continues at the cuts, and compares the batches before those.
+// After a failover, the search for strays makes the same comparison where it begins (strays_start.go).
 
 // longestPause is the longest time between two fetches that is no interruption. A connection that rests may be replaced without an error.
 const longestPause = 10 * time.Second
@@ -31,11 +30,6 @@ func (f *Findings) reportDivergence(link *metadata.Link) {
 	if link.Diverged != "" {
 		f.obstacle("", "%s To copy the source again, remove the link and add it again.", divergence(link.Diverged))
 	}
-}
-
-// unseenStrays is the error of a search for strays, which finds the end of the common records by their leader epochs.
-func unseenStrays(partition string) Trouble {
-	return Trouble{Partition: -1, What: divergence(partition) + " The search misses such records, so keep the source."}
 }
 
 // storeDivergence puts a finding into the link, unless partition is empty or the link has one.
@@ -85,44 +79,6 @@ func (n *session) dueComparisons() (due []*comparison) {
 		}
 	}
 	return due
-}
-
-// compareCuts checks that the source still has the batches before the cuts of a failover. A cut that has moved behind written strays has
-// no such batch here, and is not compared.
-func (s *search) compareCuts(ctx context.Context, from *source.Source, img *metadata.Image, view *source.View, ids []metadata.PartitionID) {
-	link, cuts := img.Link(), newResumptions()
-	if link != nil && link.Diverged != "" {
-		s.troubles = append(s.troubles, unseenStrays(link.Diverged))
-	}
-	if link == nil || link.Diverged != "" || !link.Switch.Now {
-		return
-	}
-	for _, id := range ids {
-		if epoch := img.EpochAtCut(id); epoch >= 0 && !s.compared[id] && img.TopicByID(id.Topic) != nil {
-			cuts.add(resumption{id, img.Cut(id), epoch})
-			s.compared[id] = true
-		}
-	}
-	for attempt := 0; attempt < mostFailedReads && len(cuts.all()) > 0 && cuts.finding() == ""; attempt++ {
-		if attempt > 0 {
-			_ = backoff.Sleep(ctx, compareAgainAfter)
-			_, _ = from.Refresh(ctx) // a failure shows in the comparisons
-		}
-		comparer{s.service, from, cuts}.attempt(ctx, cuts.all())
-	}
-	if partition := cuts.finding(); partition != "" {
-		s.troubles = append(s.troubles, unseenStrays(partition))
-		if err := s.service.storeDivergence(ctx, link, partition); err != nil {
-			s.service.o.Log.Debug().Err(err).Msg("the link does not show the divergence")
-			clear(s.compared)
-		}
-		return
-	}
-	for _, c := range cuts.all() {
-		delete(s.compared, c.PartitionID)
-		s.trouble(view.ByID[c.Topic].Name, c.Partition, "Its last batch from before the failover cannot be compared with the source's: %v. "+
-			"If the source was started from disk snapshots, the search may miss records.", c.why)
-	}
 }
 
 // watchedLeader is a broker of the source. It notes the resumptions, and changes neither requests nor responses. One fetcher uses it.

@@ -20,8 +20,10 @@ const epochDrift = 1000
 const lostPartitions = "It has partitions that the restore of the source has lost, so their records may differ from the source's. " +
 	"To copy the topic again, remove the link and add it again."
 
-const returnedRecords = "The source has older records again that it had deleted, as after a start from disk snapshots. To copy them, remove the link and " +
-	"add it again. To cut over without them, run `gregor follow acknowledge`."
+func returnedRecords(t *metadata.Topic) string {
+	return "The source has older records again that it had deleted, as after a crash or a start from disk snapshots. To copy them, remove the link and " +
+		"add it again. To cut over without them, run `gregor follow acknowledge " + t.Link + "`."
+}
 
 // lacksReturned reports whether the source's log start has gone back without a restore. The coordinators need no deleted records.
 func lacksReturned(t *metadata.Topic, s replication.Shadow) bool {

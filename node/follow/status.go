@@ -150,7 +150,7 @@ func troublesOf(t *metadata.Topic, s replication.Shadow) (troubles []Trouble) {
 		add("It is not copied: %s", s.Trouble)
 	}
 	if lacksReturned(t, s) {
-		add("%s", returnedRecords)
+		add("%s", returnedRecords(t))
 	}
 	if s.CutBack > 0 {
 		add("It was cut back by %d records that the source has lost, as in an unclean election. %s", s.CutBack, howToClear)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -49,8 +48,8 @@ type search struct {
 	troubles       []Trouble
 	// clean is up to where partitions have no strays. The search begins there, and moves it on.
 	clean map[metadata.PartitionID]metadata.Cut
-	// compared are the partitions whose cuts were compared with the source since it last failed to respond. The search adds to them.
-	compared map[metadata.PartitionID]bool
+	// compared is where each partition was compared with the source since the source last failed to respond. The search adds to it.
+	compared map[metadata.PartitionID]resumption
 	// skipped are partitions that are not searched.
 	skipped map[metadata.PartitionID]bool
 	service *Service
@@ -74,12 +73,12 @@ func (s *search) run(ctx context.Context, from *source.Source, img *metadata.Ima
 	}
 	ids := partitionsOf(view, func(topic string) bool { return !metadata.IsInternal(topic) && chosen(topic) })
 	ids = slices.DeleteFunc(ids, func(id metadata.PartitionID) bool { return s.skipped[id] })
-	s.compareCuts(ctx, from, img, view, ids)
 	s.noteHidden(ctx, from, img, view, chosen)
-	ends, known := from.Ends(ctx, ids), s.knownEnds(ctx, from, img, view, ids)
+	ends, starts := from.Ends(ctx, ids), s.findStarts(ctx, from, img, view, ids)
+	s.compareStarts(ctx, from, img, starts, ends)
 	for _, id := range ids {
-		name, end, at := view.ByID[id.Topic].Name, ends[id], known[id].End
-		if err = cmp.Or(end.Err, known[id].Err); err == nil && end.Start > at {
+		name, end, at := view.ByID[id.Topic].Name, ends[id], starts[id].Offset
+		if err = cmp.Or(end.Err, starts[id].err); err == nil && end.Start > at {
 			s.trouble(name, id.Partition, "The source has deleted its offsets %d to %d, which came after the cutover.", at, end.Start-1)
 			at = end.Start
 		}
@@ -91,30 +90,6 @@ func (s *search) run(ctx context.Context, from *source.Source, img *metadata.Ima
 		}
 	}
 	return ctx.Err()
-}
-
-// knownEnds returns the offset at which the search of each partition begins: its cut, or the end of the cut's leader epoch if that is lower.
-func (s *search) knownEnds(ctx context.Context, from *source.Source, img *metadata.Image, view *source.View, ids []metadata.PartitionID) map[metadata.PartitionID]source.End {
-	cuts := maps.Clone(s.clean)
-	for _, cut := range img.Cuts() {
-		if clean := cuts[cut.PartitionID]; cut.EpochsBelow > clean.EpochsBelow || cut.Offset > clean.Offset {
-			cuts[cut.PartitionID] = cut
-		}
-	}
-	known, ended := map[metadata.PartitionID]source.End{}, map[metadata.PartitionID]int32{}
-	for _, id := range ids {
-		cut := cuts[id]
-		known[id] = source.End{End: cut.Offset}
-		if there, _ := partitionIn(view, id); cut.EpochsBelow > 0 && there.LeaderEpoch >= cut.EpochsBelow {
-			ended[id] = cut.EpochsBelow - 1
-		}
-	}
-	for id, end := range from.EpochEnds(ctx, ended) {
-		if end.Err != nil || end.End >= 0 && end.End < known[id].End {
-			known[id] = end
-		}
-	}
-	return known
 }
 
 func cutAfter(id metadata.PartitionID, b protocol.Batch) metadata.Cut {
@@ -352,7 +327,7 @@ func (s *Service) Strays(ctx context.Context, name string, r StraysRequest) (*St
 		}
 		return !forbidden[topic]
 	}
-	out, compared := &Strays{Records: []Stray{}}, map[metadata.PartitionID]bool{}
+	out, compared := &Strays{Records: []Stray{}}, map[metadata.PartitionID]resumption{}
 	for more := true; more; {
 		found := &search{clean: map[metadata.PartitionID]metadata.Cut{}, compared: compared, skipped: blocked, service: s}
 		if err := found.run(ctx, from, img, chosen); err != nil {

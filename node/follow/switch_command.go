@@ -146,7 +146,7 @@ func (s *Service) glance(ctx context.Context, img *metadata.Image, r SwitchReque
 	return s.gather(ctx, img, r.Now)
 }
 
-// addLosses puts what the coordinators lose, and the gone topics, first among the obstacles. The findings lack it while the source is down.
+// addLosses puts what the brokers report, and the gone topics, first among the obstacles. The findings lack it while the source is down.
 func addLosses(img *metadata.Image, r *reports) {
 	_, losses := hashRules(img, r, &Findings{})
 	var pruned []Trouble
@@ -155,7 +155,12 @@ func addLosses(img *metadata.Image, r *reports) {
 		if s := r.shadows[id]; t.Name == metadata.ShareStateTopic && s.Start > 0 && s.NeverCaughtUp {
 			pruned = append(pruned, Trouble{Topic: t.Name, Partition: id.Partition, What: "Its copy is not known to be complete, so share groups may have lost " +
 				"their start offsets. Check these with `gregor kafka-share-groups --describe` before the consumers start."})
+		} else if lacksReturned(t, s) {
+			pruned = append(pruned, Trouble{Topic: t.Name, Partition: id.Partition, What: "It lacks older records that the source had deleted, and has again."})
 		}
+	}
+	if r.unverified != "" && img.Link().Diverged == "" {
+		losses = append(losses, Trouble{Partition: -1, What: r.unverified + " If the source was started from disk snapshots, `strays` may miss records."})
 	}
 	for _, t := range img.Topics() {
 		if img.IsShadow(t) && t.Gone {

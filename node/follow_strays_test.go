@@ -3,11 +3,14 @@ package node
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/metadata/memstore"
 	"github.com/gregor-broker/gregor/node/follow"
+	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -153,4 +156,54 @@ func TestSplitTransactionAfterCompaction(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A search ends after 1,000 strays. The next one then begins within the transaction, at an offset that is also within the aborted one here.
+func TestTransactionAtLostOffsetsIsWrittenOnce(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f := newFollowing(t)
+		restart, store, disk := f.replaceableSource(), memstore.New(), vfs.NewMem()
+		restart(Options{Store: store, FS: disk})
+		f.create(f.source, "orders", nil)
+		send := func(c *kgo.Client, batches int) {
+			for range batches {
+				var batch []*kgo.Record
+				for range 100 {
+					batch = append(batch, &kgo.Record{Topic: "orders"})
+				}
+				f.must(c.ProduceSync(f.ctx, batch...).FirstErr())
+			}
+		}
+		f.must(f.begins(f.source, "till", "orders", "kept").EndTransaction(f.ctx, kgo.TryCommit))
+		f.add(follow.AddRequest{})
+		f.reaches("orders", 2)
+		synced := disk.KillClone()
+		send(f.begins(f.source, "till", "orders", "open"), 15)
+		f.reaches("orders", 1503)
+		f.switchNow(1, 0)
+		restart(Options{Store: store, FS: synced})
+		late := f.begins(f.source, "till", "orders", "late")
+		send(late, 12)
+		f.must(late.EndTransaction(f.ctx, kgo.TryCommit))
+		f.until("the transaction is committed", func(st *follow.Status) bool { return st.MoreStrays })
+		f.writesStrays("", 1201, 0)
+	})
+}
+
+// With acks=1, a source acknowledges records that no consumer can read yet.
+func TestUncommittedLateWritesAreReported(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		f := newFollowing(t)
+		f.create(f.source, "orders", nil)
+		f.add(follow.AddRequest{})
+		f.mustSwitch()
+		hold := f.source.partitions.Hold(time.Minute) // keeps the high watermark where it is
+		p, err := f.source.partitions.Partition("orders", 0)
+		f.must(err)
+		_, err = p.Append(records(false), replication.AppendOptions{Acks: 1, Version: 13, Origin: storage.Client, Now: time.Now()})
+		f.must(err)
+		f.writesStrays("", 0, 1)
+		hold.Release()
+		f.writesStrays("", 1, 0)
+	})
 }

@@ -201,7 +201,7 @@ func (p *partitionSearch) warnOfSplit(b protocol.Batch) {
 }
 
 // readFirstPart reads what the producer of next wrote from an offset up to the cutover. It returns nothing unless next is the producer's
-// first batch after the cutover: an earlier search has then dealt with the transaction. whole is false if the part is deleted or too large.
+// first batch that was not copied: an earlier search has then dealt with the transaction. whole is false if the part is deleted or too large.
 func (p *partitionSearch) readFirstPart(ctx context.Context, at int64, next protocol.Batch) (part search, whole bool, _ error) {
 	if at < p.sourceStart {
 		return search{}, false, nil
@@ -220,6 +220,9 @@ func (p *partitionSearch) readFirstPart(ctx context.Context, at int64, next prot
 			case part.bytes > maxStrayBatch:
 				return search{}, false, nil
 			default:
+				if copied, err := p.wasCopied(ctx, b); !copied {
+					return search{}, true, err
+				}
 				if err := part.take(p.topic, p.id, b); err != nil {
 					return search{}, false, err
 				}
@@ -231,4 +234,17 @@ func (p *partitionSearch) readFirstPart(ctx context.Context, at int64, next prot
 		}
 	}
 	return part, true, nil
+}
+
+// wasCopied is for a batch below the cutover. If the source has lost records, it has such batches in leader epochs that this log lacks.
+func (p *partitionSearch) wasCopied(ctx context.Context, b protocol.Batch) (bool, error) {
+	end, asked := p.epochEnds[b.LeaderEpoch()]
+	if !asked {
+		here, err := p.service.askBatchBefore(ctx, resumption{PartitionID: p.id, Epoch: b.LeaderEpoch()})
+		if err != nil {
+			return false, err
+		}
+		end, p.epochEnds[b.LeaderEpoch()] = here.End, here.End
+	}
+	return end == unknownEnd || b.BaseOffset() < end.EndOffset && end.Epoch == b.LeaderEpoch(), nil
 }

@@ -74,13 +74,21 @@ func (s *search) run(ctx context.Context, from *source.Source, img *metadata.Ima
 	ids := partitionsOf(view, func(topic string) bool { return !metadata.IsInternal(topic) && chosen(topic) })
 	ids = slices.DeleteFunc(ids, func(id metadata.PartitionID) bool { return s.skipped[id] })
 	s.noteHidden(ctx, from, img, view, chosen)
+	written := from.WrittenEnds(ctx, ids) // first, so that a record which is committed meanwhile counts as committed
 	ends, starts := from.Ends(ctx, ids), s.findStarts(ctx, from, img, view, ids)
 	s.compareStarts(ctx, from, img, starts, ends)
 	for _, id := range ids {
 		name, end, at := view.ByID[id.Topic].Name, ends[id], starts[id].Offset
-		if err = cmp.Or(end.Err, starts[id].err); err == nil && end.Start > at {
+		if err = cmp.Or(end.Err, written[id].Err, starts[id].err); err == nil && end.Start > at {
 			s.trouble(name, id.Partition, "The source has deleted its offsets %d to %d, which came after the cutover.", at, end.Start-1)
 			at = end.Start
+		}
+		if uncommitted := written[id].End - max(at, end.End); err == nil && uncommitted > 0 {
+			s.trouble(name, id.Partition, "The source has %d records that cannot be read yet. Try again when enough of its replicas are in sync.", uncommitted)
+		}
+		if err == nil && starts[id].mayBeLate {
+			s.trouble(name, id.Partition, "Its leader epoch at the source has gone back, and it is unknown where the two logs begin to differ. "+
+				"The search may miss records, so keep the source.")
 		}
 		if err == nil && at < end.End {
 			err = s.read(ctx, from, name, id, at, end)
@@ -131,6 +139,8 @@ type partitionSearch struct {
 	// met has the producers of the batches so far that may be transactional.
 	met   map[int64]bool
 	split *splitTransactions
+	// epochEnds are the ends of the source's leader epochs in this cluster's log, as far as they were asked for.
+	epochEnds map[int32]replication.EpochEnd
 	// dirty says that something was reported, and blocked that an undecided transaction was met.
 	dirty, blocked bool
 	// warned says that warnOfCompaction has reported the partition.
@@ -141,7 +151,7 @@ type partitionSearch struct {
 // out, and hides all later records from read_committed. So the rest is read uncommitted.
 func (s *search) read(ctx context.Context, from *source.Source, topic string, id metadata.PartitionID, at int64, there source.End) error {
 	p := partitionSearch{search: s, topic: topic, id: id, earlier: len(s.batches), from: from, sourceStart: there.Start, met: map[int64]bool{}}
-	p.compacted = s.service.isCompacted(id.Topic)
+	p.compacted, p.epochEnds = s.service.isCompacted(id.Topic), map[int32]replication.EpochEnd{}
 	for stable := true; at < there.End && !s.full(); {
 		got, err := from.ReadTiered(ctx, id, at, strayReadBytes, stable)
 		if err != nil {
@@ -429,7 +439,11 @@ func (s *Service) writeStrays(ctx context.Context, img *metadata.Image, found *s
 		if refused[b.topic] || b.blocked {
 			continue
 		}
-		if err := s.sendStrays(ctx, img, b); err != nil {
+		if ctx.Err() != nil {
+			break
+		}
+		// A batch is not given up on its way, because the cut would stay before records that are written.
+		if err := s.sendStrays(context.WithoutCancel(ctx), img, b); err != nil {
 			refused[b.topic] = true
 			out.Troubles = append(out.Troubles, Trouble{Topic: b.topic, Partition: b.id.Partition, What: "Its strays are not written: " + err.Error()})
 			continue
@@ -445,7 +459,7 @@ func (s *Service) writeStrays(ctx context.Context, img *metadata.Image, found *s
 	if err != nil {
 		return nil, fmt.Errorf("%d strays are written, and some of them still count as strays: %w", out.Written, err)
 	}
-	return now, nil
+	return now, ctx.Err()
 }
 
 // sendStrays writes records anew, without their producer: that may have gone on here with the same sequence numbers.

@@ -21,7 +21,9 @@ type searchStart struct {
 	resumption
 	// cut is the partition's cut. It moves behind the strays that are written.
 	cut resumption
-	err error
+	// mayBeLate says that the source's leader epoch is below the cut's, and that this log does not tell where their common records end.
+	mayBeLate bool
+	err       error
 }
 
 // findStarts has a result for each id.
@@ -37,7 +39,7 @@ func (s *search) findStarts(ctx context.Context, from *source.Source, img *metad
 		cut := resumption{id, cuts[id].Offset, cuts[id].EpochsBelow - 1}
 		starts[id] = &searchStart{resumption: cut, cut: cut}
 		if there, _ := partitionIn(view, id); cut.Epoch >= 0 && there.LeaderEpoch >= 0 && there.LeaderEpoch != cut.Epoch {
-			asked[id] = min(cut.Epoch, there.LeaderEpoch)
+			asked[id], starts[id].mayBeLate = min(cut.Epoch, there.LeaderEpoch), there.LeaderEpoch < cut.Epoch && img.TopicByID(id.Topic) != nil
 		}
 	}
 	for len(asked) > 0 {
@@ -73,6 +75,7 @@ func (s *search) lowerToEpochEnd(ctx context.Context, start *searchStart) error 
 	}
 	if here, err = s.service.askBatchBefore(ctx, start.resumption); here.End.Epoch >= 0 && here.End.EndOffset >= 0 {
 		start.Offset, start.Epoch = min(start.Offset, here.End.EndOffset), min(start.Epoch, here.End.Epoch)
+		start.mayBeLate = false
 	}
 	return err
 }

@@ -159,6 +159,17 @@ func (q *Queue) Waits(offset int64) (waits, fresh bool) {
 	return count+q.unanswered < int(q.Deliveries), len(since) == 0
 }
 
+// OldestLocked is the lowest offset that a member may still hold at a time, or Unknown.
+func (q *Queue) OldestLocked(at time.Time) int64 {
+	oldest := int64(Unknown)
+	for offset, all := range q.deliveries {
+		if d := all[len(all)-1]; d.Verdict == Gap && (at.Before(d.Got.Add(q.Lock)) || at.Before(d.LockedSince.Add(q.Lock))) {
+			oldest = min(oldest, offset)
+		}
+	}
+	return oldest
+}
+
 // Waiting is the first record that must still be delivered, or nil.
 func (q *Queue) Waiting() *Record {
 	for offset := q.start.Most; offset < q.Log.End(); offset++ {

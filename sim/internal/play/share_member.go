@@ -336,11 +336,13 @@ func (s *shareSession) acknowledge() error {
 }
 
 // backlog counts the bytes that were free when a request was sent. Records from before the calm may be locked for an
-// answer that was lost.
+// answer that was lost. The limit of records in flight counts offsets, so a locked record before the gap of a restore uses it up.
 func (s *shareSession) backlog(p *partition, asked time.Time) (bytes int) {
+	const maxRecordLocks = 2000
+	locked := s.member.group.queue(p).OldestLocked(asked)
 	for offset := p.End() - 1; offset >= 0; offset-- {
 		r := p.At(offset)
-		if r == nil || !r.Known.Before(asked) {
+		if r == nil || offset-locked >= maxRecordLocks || !r.Known.Before(asked) {
 			continue
 		}
 		waits, fresh := s.member.group.queue(p).Waits(offset)

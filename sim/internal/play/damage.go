@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"math"
 	"path"
 	"slices"
@@ -26,8 +27,10 @@ type diskHistory struct {
 	// grantedEpoch is the broker's last epoch, servedEpoch the last one in which it was not fenced.
 	grantedEpoch, servedEpoch int64
 	// torn has the first offset that a power cut took from each log, until a node has recovered the logs.
-	torn     map[*history]int64
-	snapshot *snapshot
+	torn map[*history]int64
+	// unrecovered is the part of torn that a start has left as it was, because its log directory went offline.
+	unrecovered map[*history]int64
+	snapshot    *snapshot
 	// hadOtherDisk says that a disk was replaced, restored or not mounted at some time, or has lost whole logs.
 	hadOtherDisk bool
 	// wasUnregistered says that an operator has asked to unregister the broker at some time.
@@ -173,6 +176,9 @@ func (m *machine) losePower(recoveryPoints map[*history]int64) {
 	if m.torn == nil {
 		m.torn = map[*history]int64{}
 	}
+	if m.unrecovered == nil {
+		m.unrecovered = map[*history]int64{}
+	}
 	for h := range m.cluster.eachPartition {
 		left := map[judge.Span]bool{} // a torn sector may have changed a base offset, which no CRC covers
 		for _, b := range h.filesAt(m).wholeBatches() {
@@ -195,6 +201,20 @@ func (m *machine) losePower(recoveryPoints map[*history]int64) {
 	}
 }
 
+// forgetTorn is called when a node has recovered its logs.
+func (m *machine) forgetTorn() {
+	for h, intact := range m.torn {
+		if earlier, left := m.unrecovered[h]; !left || intact < earlier {
+			m.unrecovered[h] = intact
+		}
+	}
+	maps.DeleteFunc(m.unrecovered, func(h *history, _ int64) bool {
+		names := h.filesAt(m).segments()
+		return len(names) == 0 || !slices.Contains(m.life.offlineDirs, path.Dir(path.Dir(names[0])))
+	})
+	m.torn = nil
+}
+
 // noteStoredLogs is called before a node starts. It returns the judge of the start, which must keep all committed records that
 // the disks had. It leaves out a log that was set aside meanwhile, and one that a follower empties because its leader starts later.
 func (m *machine) noteStoredLogs() (judgeRecovery func()) {
@@ -206,7 +226,11 @@ func (m *machine) noteStoredLogs() (judgeRecovery func()) {
 	var had []storedLog
 	for h, state := range m.cluster.eachPartition {
 		if slices.Contains(state.Replicas, m.id) {
-			had = append(had, storedLog{h, h.filesAt(m).agreed(math.MaxInt64), h.losses, h.dropped})
+			intact, torn := m.unrecovered[h]
+			if !torn {
+				intact = math.MaxInt64
+			}
+			had = append(had, storedLog{h, h.filesAt(m).agreed(intact), h.losses, h.dropped})
 		}
 	}
 	strays := m.strays()

@@ -102,7 +102,7 @@ func (c *cluster) judgeBroker(m *machine, old *metadata.Broker, by *world.Proces
 		m.servedEpoch = b.Epoch
 	}
 	if b.Active() && m.life != nil && m.life.process == m.registered {
-		m.torn = nil // the broker may replicate before its start has returned
+		m.forgetTorn() // the broker may replicate before its start has returned
 	}
 	if b.Epoch <= m.grantedEpoch || img.Standing(m.id, b.Incarnation) == metadata.Pending {
 		if old != nil && b.Epoch < old.Epoch {

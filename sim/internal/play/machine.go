@@ -51,6 +51,8 @@ type life struct {
 	node server
 	// broken says that it met a disk error, which may end it.
 	broken bool
+	// offlineDirs are the log directories that it has given up.
+	offlineDirs []string
 	// settings are the lines of its configuration file.
 	settings []string
 	// interrupt is SIGTERM for a node that is still starting. started is closed when the start has ended, either way.
@@ -92,7 +94,7 @@ func (m *machine) run(ctx context.Context, l *life) {
 	}
 	close(l.started)
 	if err == nil && m.life == l {
-		m.torn = nil
+		m.forgetTorn()
 		judgeRecovery()
 		go m.watchReplicas(l)
 		<-n.Failed()

@@ -17,6 +17,11 @@ func (m *machine) Write(line []byte) (int, error) {
 	if says("the replica copies the partition again") {
 		m.judgeStartOver(line)
 	}
+	for _, dir := range s.LogDirs {
+		if m.life != nil && says(`"dir":"`+dir+`","message":"log directory is offline"`) {
+			m.life.offlineDirs = append(m.life.offlineDirs, dir)
+		}
+	}
 	sound := !m.hadDiskErrors && len(m.damages) == 0
 	if s.bucket != nil && s.bucket.hadFaults && says("bucket", "restore point") {
 		return size, nil

@@ -65,10 +65,20 @@ func downInTransactions(t *testing.T, b *harness.Broker) {
 	}
 }
 
-// bounceInTransactions is downInTransactions, and starts the broker again.
-func bounceInTransactions(t *testing.T, b *harness.Broker) {
+// bounceInTransactions kills a single gregor broker, calls meanwhile, and starts the broker again. A single Apache Kafka 4.4.0 keeps
+// running, because even after SIGTERM it sometimes has hanging transactions, which stop read_committed consumers for good.
+func bounceInTransactions(t *testing.T, b *harness.Broker, meanwhile ...func()) {
 	t.Helper()
-	downInTransactions(t, b)
+	if b.Name != "kafka" {
+		b.Kill()
+	}
+	for _, step := range meanwhile {
+		step()
+	}
+	if b.Name == "kafka" {
+		t.Log("Apache Kafka is not restarted, because that can leave hanging transactions")
+		return
+	}
 	if err := b.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -214,11 +214,7 @@ func (s *shop) trouble(broker *harness.Broker) {
 	s.await("the state is restored", s.upToDate(100))
 	s.await("both run", func() bool { return s.state[a.m] == "RUNNING" && s.state[b.m] == "RUNNING" })
 
-	downInTransactions(s.t, broker)
-	s.end(b, syscall.SIGKILL)
-	if err := broker.Start(); err != nil {
-		s.t.Fatal(err)
-	}
+	bounceInTransactions(s.t, broker, func() { s.end(b, syscall.SIGKILL) })
 	s.await("one goes on alone", s.upToDate(100))
 	b = s.start("b")
 	s.await("two run", func() bool { return s.state[a.m] == "RUNNING" && s.state[b.m] == "RUNNING" })

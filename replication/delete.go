@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/storage"
 )
 
 // DeleteToHighWatermark asks DeleteRecords to delete all that is committed.
@@ -30,7 +32,7 @@ func (p *Partition) DeleteRecords(before int64) (*LowWatermarkWait, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.deleteRecords(before)
+	return l.deleteRecords(before, storage.Client)
 }
 
 // Prune is DeleteRecords for the coordinator of an internal topic, which knows the log as it is in the given leader epoch.
@@ -45,7 +47,7 @@ func (p *Partition) Prune(epoch int32, before int64) error {
 	if p.state.leaderEpoch != epoch {
 		return kerr.NotLeaderForPartition
 	}
-	w, err := l.deleteRecords(before)
+	w, err := l.deleteRecords(before, storage.Coordinator)
 	if err == nil {
 		l.dropLow(w)
 	}
@@ -53,9 +55,10 @@ func (p *Partition) Prune(epoch int32, before int64) error {
 }
 
 // deleteRecords raises the log start, and tells the followers. The caller holds role.
-func (l *leadership) deleteRecords(before int64) (*LowWatermarkWait, error) {
+func (l *leadership) deleteRecords(before int64, origin storage.Origin) (*LowWatermarkWait, error) {
 	p, log := l.Partition, l.log.Load()
-	if link := p.state.link; link != nil {
+	// As with appends, coordinators are let in before clients.
+	if link := p.state.link; link != nil && (p.state.ofSource() || origin == storage.Client) {
 		return nil, fmt.Errorf("%w: %s follows the link %s", kerr.PolicyViolation, p.topic, link.Name)
 	}
 	if cfg := log.Config(); cfg.Compact && !cfg.Delete {

@@ -97,6 +97,12 @@ func TestShadowTakesOnlyTheSourcesRecords(t *testing.T) {
 		if err := s.gets(5, 1); (err == nil) != c.source {
 			t.Errorf("%s, from the source: %v", c.state, err)
 		}
+		if _, err := s.DeleteRecords(0); (err == nil) != c.client {
+			t.Errorf("%s, DeleteRecords: %v", c.state, err)
+		}
+		if err := s.Prune(1000, 0); (err == nil) != c.coordinator {
+			t.Errorf("%s, Prune: %v", c.state, err)
+		}
 		for origin, takes := range map[storage.Origin]bool{storage.Coordinator: c.coordinator, storage.Client: c.client} {
 			_, err := s.Append(batchOf(1, "v"), AppendOptions{Acks: 1, Version: 9, Origin: origin})
 			if takes && err != nil || !takes && (!errors.Is(err, ErrShadow) || !errors.Is(err, kerr.NotEnoughReplicas)) {

@@ -236,8 +236,8 @@ func TestStraysOfASourceThatHasLostItsLastRecord(t *testing.T) {
 	})
 }
 
-func TestRecordsThatASnapshotBringsBackStopTheCutover(t *testing.T) {
-	for _, then := range []string{"acknowledged", "deleted again"} {
+func TestRecordsThatASnapshotBringsBackAreReported(t *testing.T) {
+	for _, then := range []string{"left", "acknowledged", "deleted again"} {
 		runSimulated(t, then, func(t *testing.T) {
 			f := newFollowing(t)
 			restart, store, disk := f.replaceableSource(), memstore.New(), vfs.NewMem()
@@ -250,15 +250,21 @@ func TestRecordsThatASnapshotBringsBackStopTheCutover(t *testing.T) {
 			f.deleteAtSource("orders", 2)
 			restart(snapshot())
 			f.troubled("orders", "has older records again")
-			f.switchExpires("has older records again")
-			if then == "acknowledged" {
+			switch then {
+			case "acknowledged":
 				f.must(f.here.Follow().Change(f.ctx, "old", follow.Change{Acknowledge: true}))
 				_, err := f.admin(f.source).DeleteRecords(f.ctx, kadm.Offsets{"orders": {0: {Topic: "orders", At: 1}}})
 				f.must(err)
-			} else {
+			case "deleted again":
 				f.deleteAtSource("orders", 2)
 			}
-			f.mustSwitch()
+			if then != "left" {
+				f.until("the report ends", func(st *follow.Status) bool { return !strings.Contains(fmt.Sprint(st.Troubles), "older records") })
+			}
+			r := f.switchOver(follow.SwitchRequest{Wait: true})
+			if warned := strings.Contains(fmt.Sprint(r.Warnings), "orders-0: It lacks older records"); !r.Switched || warned != (then == "left") {
+				t.Fatalf("%+v", r)
+			}
 			f.reads("orders", "c")
 		})
 	}

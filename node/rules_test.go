@@ -82,7 +82,7 @@ import (
 //   - F6: [node.TestNoCutoverWithoutWhatARestoreBringsBack], [node.TestRestoredSourceDeletesTheRecordsAgain].
 //   - F7: [node.TestSourceFromADiskSnapshot], [node.TestEveryPartitionIsComparedWithItsSource],
 //     [node.TestTopicThatReturnsFromASnapshotIsCompared], [node.TestStraysOfASourceFromADiskSnapshot],
-//     [node.TestRecordsThatASnapshotBringsBackStopTheCutover].
+//     [node.TestRecordsThatASnapshotBringsBackAreReported].
 //
 // [replication.TestSimulation] checks after each of its steps that the rules held, and [replication.TestSimulationFinds]
 // breaks some on purpose.

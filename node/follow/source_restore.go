@@ -12,7 +12,7 @@ import (
 // A fetch compares only the ends of two logs, but a restore of the source also brings back records that were deleted or compacted. So a
 // mirror topic stops the cutover from a restore on, until it is verified (rule F6 of docs/guarantees.md). Nothing is copied again unasked:
 // most restores lower log starts only until retention runs, and a new copy would leave the standby without records for that time.
-// Without a restore, the operator can acknowledge a lower log start, because it also goes back when a broker of the source crashes.
+// Without a restore, a lower log start is only a warning, because it also goes back when a broker of the source crashes.
 
 // epochDrift is how far elections may raise an epoch of the source before it is stored again. They must never add up to a restore.
 const epochDrift = 1000
@@ -22,7 +22,21 @@ const lostPartitions = "It has partitions that the restore of the source has los
 
 func returnedRecords(t *metadata.Topic) string {
 	return "The source has older records again that it had deleted, as after a crash or a start from disk snapshots. To copy them, remove the link and " +
-		"add it again. To cut over without them, run `gregor follow acknowledge " + t.Link + "`."
+		"add it again. To clear this report, run `gregor follow acknowledge " + t.Link + "`."
+}
+
+// returnedWarnings names the partitions that a cutover has left without such records.
+func returnedWarnings(img *metadata.Image, r *reports) (warnings []string) {
+	var lacking []Trouble
+	for t, id := range eachShadow(img) {
+		if lacksReturned(t, r.shadows[id]) {
+			lacking = append(lacking, Trouble{Topic: t.Name, Partition: id.Partition, What: "It lacks older records that the source had deleted, and has again."})
+		}
+	}
+	for _, t := range folded(lacking) {
+		warnings = append(warnings, t.String())
+	}
+	return warnings
 }
 
 // lacksReturned reports whether the source's log start has gone back without a restore. The coordinators need no deleted records.

@@ -287,8 +287,6 @@ func matches(img *metadata.Image, view *source.View, ends map[metadata.Partition
 			err = errLooks
 		case s.End != end:
 			err = fmt.Errorf("it ends at %d here and at %d at the source. %s", s.End, end, s.Trouble)
-		case lacksReturned(t, s):
-			err = errors.New(returnedRecords(t))
 		case r.sleepers[id].Loss != "":
 			err = errors.New(r.sleepers[id].Loss)
 		case t.Internal:

@@ -81,7 +81,7 @@ func (s *Service) Switch(ctx context.Context, name string, r SwitchRequest) (*Sw
 		addLosses(img, before)
 	}
 	if result.Switched && before != nil {
-		result.Warnings = leftBehind(&before.findings, r.Now)
+		result.Warnings = append(leftBehind(&before.findings, r.Now), returnedWarnings(img, before)...)
 	}
 	if result.Switched && s.o.Authorizes {
 		result.Warnings = append(result.Warnings, closedWarnings(end)...)
@@ -155,8 +155,6 @@ func addLosses(img *metadata.Image, r *reports) {
 		if s := r.shadows[id]; t.Name == metadata.ShareStateTopic && s.Start > 0 && s.NeverCaughtUp {
 			pruned = append(pruned, Trouble{Topic: t.Name, Partition: id.Partition, What: "Its copy is not known to be complete, so share groups may have lost " +
 				"their start offsets. Check these with `gregor kafka-share-groups --describe` before the consumers start."})
-		} else if lacksReturned(t, s) {
-			pruned = append(pruned, Trouble{Topic: t.Name, Partition: id.Partition, What: "It lacks older records that the source had deleted, and has again."})
 		}
 	}
 	if r.unverified != "" && img.Link().Diverged == "" {
@@ -230,7 +228,7 @@ func reasonAgainst(img *metadata.Image, r *reports, request SwitchRequest) *Swit
 		case !told:
 			return &SwitchResult{Refusal: fmt.Sprintf("%s-%d has no leader here that responds.", t.Name, id.Partition)}
 		case t.Gone:
-		case s.Trouble != "" || lacksReturned(t, s):
+		case s.Trouble != "":
 			return &SwitchResult{Refusal: troublesOf(t, s)[0].String()}
 		case lag.SecondsBehind > mostLag.Seconds():
 			return &SwitchResult{Refusal: fmt.Sprintf("%s-%d is %.0f s behind. Let the link catch up.", t.Name, id.Partition, lag.SecondsBehind)}

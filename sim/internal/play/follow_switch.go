@@ -142,41 +142,9 @@ func (m *migration) switchAmidStrikes(request follow.SwitchRequest) {
 		}
 		if !request.Now {
 			_ = m.deleteGoneShadows() // the switch says what is in its way
-			m.acknowledgeReturnedRecords()
 		}
 		return fmt.Errorf("there is no switch: %+v", m.askSwitch(request))
 	})
-}
-
-// acknowledgeReturnedRecords gives up the records that a crash of the source has brought back after their deletion. Without such records
-// it does nothing, so that a false report of them is a finding.
-func (m *migration) acknowledgeReturnedRecords() {
-	here := m.follower.leaderStarts()
-	for id, start := range m.source.leaderStarts() {
-		if start < here[id] {
-			_, err := command(m, func(ctx context.Context, f *follow.Service) (struct{}, error) {
-				return struct{}{}, f.Change(ctx, linkName, follow.Change{Acknowledge: true})
-			})
-			m.s.tracef("SWITCH acknowledging that the source starts at %d and the follower at %d: error %v", start, here[id], err)
-			return
-		}
-	}
-}
-
-// leaderStarts are the log start offsets on the disks of the leaders.
-func (c *cluster) leaderStarts() map[metadata.PartitionID]int64 {
-	starts := map[metadata.PartitionID]int64{}
-	for _, m := range c.machines {
-		if m.life == nil {
-			continue
-		}
-		for _, r := range m.life.replicas {
-			if log := r.log.Load(); log != nil && r.isPresent() && *r.leader == m.id {
-				starts[r.id] = log.LogStartOffset()
-			}
-		}
-	}
-	return starts
 }
 
 // awaitOutcome wants a switch to complete, or to leave the link as it was.

@@ -176,6 +176,7 @@ func TestVerdictsOnQueues(t *testing.T) {
 		{"released", Release, delivery(2, 3), "", true},
 		{"released and not counted", Release, delivery(1, 3), "P29 delivered", true},
 		{"locked", Gap, delivery(2, 3), "P29 two", true},
+		{"locked by the next leader", Gap, &Delivery{Count: 1, Got: second(3), Asked: second(1), Replaced: true}, "", true},
 		{"lock expired", Gap, delivery(2, 20), "", true},
 		{"beyond the limit", Gap, delivery(4, 20), "P29 delivered", true},
 	} {

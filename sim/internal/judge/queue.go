@@ -34,6 +34,8 @@ type Delivery struct {
 	// Locked tells whether the member's session and the leader still last. The lock began after LockedSince.
 	Locked      func() bool
 	LockedSince time.Time
+	// Replaced says that the leader was replaced before its response came. It cannot know its successor's locks.
+	Replaced bool
 	// Verdict is set before the member sends it, and is Gap again if the broker rejects it. Confirmed is when the broker accepted it.
 	Verdict   Verdict
 	Confirmed time.Time
@@ -136,7 +138,7 @@ func (q *Queue) Deliver(d *Delivery, asOf time.Time) error {
 			return fmt.Errorf("P29 acknowledged record: %v came again, and was finished at %s", r, e.Confirmed.Format(time.TimeOnly))
 		case confirmed && d.Count <= e.Count:
 			return fmt.Errorf("P29 delivered too often: delivery %d of %v came after delivery %d was released", d.Count, r, e.Count)
-		case e.Verdict == Gap && d.Got.Before(e.LockedSince.Add(q.Lock)) && e.Locked():
+		case e.Verdict == Gap && !d.Replaced && d.Got.Before(e.LockedSince.Add(q.Lock)) && e.Locked():
 			return fmt.Errorf("P29 two holders: %v came again, and is locked since %s", r, e.LockedSince.Format(time.TimeOnly))
 		}
 	}

@@ -69,9 +69,9 @@ func (c *client) setShareOffsets(g *shareGroup) error {
 	for _, p := range some(g.topic.partitions) {
 		offset := max(0, p.End()-rand.N[int64](50))
 		starts[p] = judge.Start{Least: offset, Most: offset}
+		c.s.tracef("CHORE resetting %s to offset %d of %v", g.name, offset, p)
 		wanted.Partitions = append(wanted.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: p.index, StartOffset: offset})
 	}
-	c.s.tracef("CHORE resetting %s to %v", g.name, starts)
 	return g.change(c, starts, func() error {
 		resp, err := askCoordinator[*kmsg.AlterShareGroupOffsetsResponse](c, coordinatorKey{ofGroup, g.name}, &kmsg.AlterShareGroupOffsetsRequest{
 			GroupID: g.name, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{wanted},

@@ -208,14 +208,14 @@ func (s *shareSession) take(p *partition, rp *kmsg.ShareFetchResponseTopicPartit
 		return
 	}
 	m, lives := s.member, s.member.lives
-	m.s.tracef("    %s: acquired %v of %v", m, rp.AcquiredRecords, p)
+	m.s.tracef("    %s: acquired %v of %v from broker %d", m, rp.AcquiredRecords, p, s.broker)
 	reading := judge.Reading{Sparse: true, Now: time.Now()}
 	m.s.check(p, p.Read(&reading, rp.Records))
 	locked := func() bool {
 		return !s.over && m.lives == lives && s.calmSince(asked) && s.cluster().stillLeads(p, s.led[p])
 	}
-	trustedUntil := m.s.trustedUntil(asked)
-	if m.s.Link == nil && s.cluster().stillLeads(p, s.led[p]) {
+	trustedUntil, replaced := m.s.trustedUntil(asked), !s.cluster().stillLeads(p, s.led[p])
+	if m.s.Link == nil && !replaced {
 		trustedUntil = asked
 	}
 	for _, a := range rp.AcquiredRecords {
@@ -228,7 +228,7 @@ func (s *shareSession) take(p *partition, rp *kmsg.ShareFetchResponseTopicPartit
 			if !slices.Contains(reading.Got, r) {
 				m.s.failf("P29 left out: %s acquired %v of %v, which the answer lacks", m, r, p)
 			}
-			d := &judge.Delivery{Offset: offset, Count: a.DeliveryCount, Asked: asked, Got: time.Now(), Locked: locked, LockedSince: asked}
+			d := &judge.Delivery{Offset: offset, Count: a.DeliveryCount, Asked: asked, Got: time.Now(), Locked: locked, LockedSince: asked, Replaced: replaced}
 			m.s.check(m.name+" of "+p.String(), m.group.queue(p).Deliver(d, trustedUntil))
 			s.held[p] = append(s.held[p], d)
 		}

@@ -116,6 +116,39 @@ func TestDeleteRecordsWithoutTime(t *testing.T) {
 	}
 }
 
+func TestEmptyFollowerWithoutAnEpochBeginsAtTheLeadersStart(t *testing.T) {
+	leader := ledBy1(t, 1)
+	produce(t, leader, 8)
+	if _, err := leader.DeleteRecords(2); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := leader.assign(assignment{leader: 1, leaderEpoch: 2, partitionEpoch: 2, replicas: []int32{1, 2}, isr: []int32{1}}); err != nil {
+		t.Fatal(err)
+	}
+	follower := ledBy1(t, 1, 2)
+	mustAssign(t, follower, 2, 2, 1, 2)
+	if err := follower.log.Load().TruncateFullyAndStartAt(5); err != nil {
+		t.Fatal(err)
+	}
+	for _, wantDiverging := range []bool{true, false} {
+		at, err := follower.position(2)
+		if err != nil {
+			t.Fatal(err)
+		}
+		o := from(at.Offset)
+		o.ReplicaID, o.LogStart, o.LastFetchedEpoch = 2, at.LogStart, at.LastEpoch
+		res, err := leader.Read(o)
+		if res.Slice.Release(); err != nil || wantDiverging != (res.Diverging != nil) {
+			t.Fatalf("a fetch from %d: %+v, %v", at.Offset, res, err)
+		}
+		if wantDiverging {
+			if to, err := follower.truncate(2, *res.Diverging); to != 2 || err != nil {
+				t.Fatal(to, err)
+			}
+		}
+	}
+}
+
 // TestDeletedPastDiverges: DeleteRecords lets the leader's log begin within a batch, and a
 // follower whose log ends right there has another past. It must not go on from the middle
 // of the batch, nor stand still.

@@ -245,7 +245,7 @@ func (r *ReadResult) end(b Bound) int64 {
 // diverging compares the reader's last epoch with the log, see Diverges.
 func (p *Partition) diverging(log *storage.Log, o *ReadOptions) (*EpochEnd, error) {
 	if o.LastFetchedEpoch == NoEpoch {
-		return nil, nil
+		return p.divergingWithoutEpoch(log, o), nil
 	}
 	var (
 		ends EpochEnd
@@ -267,6 +267,16 @@ func (p *Partition) diverging(log *storage.Log, o *ReadOptions) (*EpochEnd, erro
 		return &ends, nil
 	}
 	return nil, nil
+}
+
+// divergingWithoutEpoch sends an empty follower back to the leader's log start. A power cut can leave a follower with a higher log
+// start and nothing else. A later leader may have used the offsets in between again, and the follower would hide those records.
+func (p *Partition) divergingWithoutEpoch(log *storage.Log, o *ReadOptions) *EpochEnd {
+	start := log.LogStartOffset()
+	if o.ReplicaID < 0 || o.LogStart < o.Offset || o.Offset <= start || slices.Contains(p.state.isr, o.ReplicaID) {
+		return nil
+	}
+	return &EpochEnd{Epoch: max(log.EpochAt(start), 0), EndOffset: start}
 }
 
 // progressed notes a follower's fetch, unless it is late, and completes the response. The caller holds role.

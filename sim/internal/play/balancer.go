@@ -43,6 +43,7 @@ func (sc *scenario) balancerSettings() []string {
 func (c *cluster) judgeMove(name string, before *metadata.Image, old, next *metadata.Partition) {
 	target := except(next.Replicas, next.Removing)
 	if slices.Equal(except(old.Replicas, old.Removing), target) {
+		c.operatorMoved = c.operatorMoved || next.Pinned() && !old.Pinned() // a reassignment to the present replicas
 		return
 	}
 	if next.MoveReason == "" {

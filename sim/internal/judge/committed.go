@@ -64,6 +64,13 @@ func (c *Committed) Agreed(replica Stored, limit int64) int64 {
 	return agreed
 }
 
+// AgreedBelowStart is Agreed for a new leader that has lost records. Such a leader serves its batches below Start again, so they count too.
+func (c *Committed) AgreedBelowStart(replica Stored, limit int64) int64 {
+	whole := *c
+	whole.Start = 0
+	return whole.Agreed(replica, limit)
+}
+
 // EpochsBegin wants a replica to show where each leader epoch began, also after compaction. As leader the replica tells others to
 // truncate there. Epoch 0 ends no other epoch.
 func (c *Committed) EpochsBegin(replica Stored, logStart int64) error {

@@ -38,6 +38,16 @@ func TestOffsetsAreCommittedAgainAfterALoss(t *testing.T) {
 	}
 }
 
+func TestLossBeginsWhereAnElectedLogDiffersBelowTheStart(t *testing.T) {
+	var c Committed
+	c.Extend(stored(10, Span{0, 4, 0}, Span{4, 10, 1}), 10)
+	c.Start = 8
+	elected := stored(6, Span{0, 4, 0}, Span{4, 6, 0})
+	if asFollower, asLeader := c.Agreed(elected, 100), c.AgreedBelowStart(elected, 100); asFollower != 6 || asLeader != 4 {
+		t.Errorf("the log agrees up to %d as a follower, and up to %d as the leader", asFollower, asLeader)
+	}
+}
+
 func TestOnlyLostOffsetsMayGetOtherRecords(t *testing.T) {
 	var l Log
 	records := []*Record{{}, {}, {}}

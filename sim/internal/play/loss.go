@@ -37,6 +37,7 @@ func (c *cluster) judgeComparison(h *history, t *metadata.Topic, old, next *meta
 			c.sim.failf("%s, though %s: %+v", finding, where, *old)
 		}
 	}
+	kept = max(h.AgreedBelowStart(h.filesAt(leader).read(), kept), min(kept, h.inBucket))
 	h.Lose(kept)
 	c.permitLoss(h, t, kept)
 }

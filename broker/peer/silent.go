@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -28,6 +29,13 @@ func (o *owed) lapsed(now time.Duration) bool {
 	return failedAt != 0 && now-time.Duration(failedAt) > debtLapse
 }
 
+// isAtLeast says whether the leader has been silent for d. The time after the last failed attempt does not count, because nobody is
+// asking: a connection that is needed only now and then would turn one reset into a broken link.
+func (o *owed) isAtLeast(d, now time.Duration) bool {
+	since, until := o.since.Load(), cmp.Or(o.failedAt.Load(), int64(now))
+	return since != 0 && since <= until-int64(d) && !o.lapsed(now)
+}
+
 func (p *Peers) clock() time.Duration { return time.Since(p.created) + 1 }
 
 // SilentLeaders lists the brokers that have owed a fetcher the next byte for at least d, beyond the wait that the
@@ -37,7 +45,7 @@ func (p *Peers) SilentLeaders(d time.Duration) (ids []int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for c := range p.fetching {
-		if since := c.owed.since.Load(); since != 0 && since <= int64(now-d) && !c.owed.lapsed(now) {
+		if c.owed.isAtLeast(d, now) {
 			ids = append(ids, c.id)
 		}
 	}

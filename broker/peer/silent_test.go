@@ -60,7 +60,7 @@ func TestSilentLeaders(t *testing.T) {
 	})
 }
 
-// A connection that failed once, and is not needed again, must not keep its leader marked as unreachable.
+// A connection that failed once, and is not needed again, must not get its leader marked as unreachable.
 func TestAnUnusedConnectionAccusesNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(Options{
@@ -69,13 +69,21 @@ func TestAnUnusedConnectionAccusesNobody(t *testing.T) {
 		})
 		l := p.Leader(7, "fetcher")
 		defer l.Close()
-		if l.Connect(t.Context()) == nil {
-			t.Fatal("connected")
-		}
-		for _, want := range [][]int32{{7}, nil} {
+		for _, step := range []struct {
+			name    string
+			attempt bool
+			want    []int32
+		}{
+			{"after one failure", true, nil},
+			{"after the second failure", true, []int32{7}},
+			{"long after the last attempt", false, nil},
+		} {
+			if step.attempt && l.Connect(t.Context()) == nil {
+				t.Fatal("connected")
+			}
 			time.Sleep(debtLapse * 2 / 3)
-			if got := p.SilentLeaders(time.Second); !slices.Equal(got, want) {
-				t.Errorf("%v, want %v", got, want)
+			if got := p.SilentLeaders(time.Second); !slices.Equal(got, step.want) {
+				t.Errorf("%s: %v, want %v", step.name, got, step.want)
 			}
 		}
 	})

@@ -254,15 +254,10 @@ func sameOffsets(a, b map[TopicPartition]int64) bool {
 	return true
 }
 
-// lower makes sure that no checkpoint of a log says more than off, now and durably.
+// lower makes sure that no checkpoint of a log says more than off, now and durably. After an error the log is unchanged.
 func (d *logDir) lower(l *Log, off int64) error {
 	d.ckptMu.Lock()
 	defer d.ckptMu.Unlock()
-	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), off))
-	l.start.Store(min(l.start.Load(), off))
-	l.cleaned.Store(min(l.cleaned.Load(), off))
-	l.cuts++
-	l.lowestCut = min(l.lowestCut, off)
 	for _, file := range []string{recoveryPointFile, logStartFile, cleanerFile} {
 		if old, ok := d.written[file][l.tp]; !ok || old <= off {
 			continue
@@ -273,6 +268,11 @@ func (d *logDir) lower(l *Log, off int64) error {
 			return err
 		}
 	}
+	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), off))
+	l.start.Store(min(l.start.Load(), off))
+	l.cleaned.Store(min(l.cleaned.Load(), off))
+	l.cuts++
+	l.lowestCut = min(l.lowestCut, off)
 	return nil
 }
 

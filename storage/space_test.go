@@ -280,6 +280,33 @@ func TestTruncationWaitsForReadersIfNoCopyFits(t *testing.T) {
 	v.readsAll()
 }
 
+func TestTruncationWaitsForSpaceForItsCheckpoints(t *testing.T) {
+	for name, cut := range map[string]func(*Log) error{
+		"the tail":   func(l *Log) error { return l.TruncateTo(l.HighWatermark()) },
+		"everything": func(l *Log) error { return l.TruncateFullyAndStartAt(0) },
+	} {
+		r := newCrashRig(1)
+		r.cfg.RetentionMs, r.cfg.RetentionBytes = -1, -1
+		must(t, r.open(r.faulty))
+		must(t, r.replicate())
+		r.l.SetHighWatermark(r.l.LogEndOffset())
+		must(t, r.deleteRecords())
+		must(t, r.replicate())
+		must(t, r.l.Flush())
+		must(t, r.m.checkpoint(r.l.dir, recoveryPointFile))
+		start, end := r.l.LogStartOffset(), r.l.LogEndOffset()
+		r.faulty.SetRule(vfs.FailNth(0, vfs.Fault{Err: syscall.ENOSPC}, vfs.OpWrite))
+		err := cut(r.l)
+		if !errors.Is(err, kerr.KafkaStorageError) || r.l.Err() != nil || start == 0 || r.l.LogStartOffset() != start || r.l.LogEndOffset() != end {
+			t.Fatalf("%s: %v; the directory: %v; the log has %d to %d, and had %d to %d",
+				name, err, r.l.Err(), r.l.LogStartOffset(), r.l.LogEndOffset(), start, end)
+		}
+		if must(t, cut(r.l)); r.l.LogEndOffset() >= end {
+			t.Errorf("%s: the log still ends at %d", name, end)
+		}
+	}
+}
+
 func TestDefaultReserve(t *testing.T) {
 	for total, want := range map[int64]int64{32 << 20: 8 << 20, 64 << 20: 16 << 20, 2000 << 20: 100 << 20, 1 << 40: 256 << 20} {
 		if got := (SpaceLimits{MinFreeBytes: DefaultReserve}).reserve(total); got != want {

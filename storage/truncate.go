@@ -151,7 +151,7 @@ func (l *Log) emptyAt(off int64) error {
 // lowerTo makes durable that nothing from off on is flushed, nor the log start above it. Under hk.
 func (l *Log) lowerTo(off int64) error {
 	if err := l.lowerCheckpoints(l, off); err != nil {
-		return l.dir.fail(err)
+		return err // a lack of space leaves the directory online, and the truncation is tried again
 	}
 	l.mayBeCommitted = min(l.mayBeCommitted, off)
 	return nil

@@ -40,10 +40,21 @@ func (l *Ledger) Completed(producerID int64) bool {
 	return state != nil && len(state.TransactionPartitions) == 0
 }
 
-// Stable judges a last stable offset.
+// isDecided tells whether the coordinator has committed its decision on a producer's transaction, and is writing the markers.
+func (l *Ledger) isDecided(producerID int64) bool {
+	state := l.states[producerID]
+	if state == nil {
+		return false
+	}
+	status := kmsg.TransactionState(state.TransactionStatus)
+	return status == kmsg.TransactionStatePrepareCommit || status == kmsg.TransactionStatePrepareAbort
+}
+
+// Stable judges a last stable offset. It may pass a decided transaction whose marker is not committed yet, because a producer
+// snapshot does not say which markers were committed. Log.Read still checks that readers get the decided outcome.
 func (l *Ledger) Stable(p protocol.TopicPartition, offset int64) error {
 	for key, first := range l.open {
-		if key.partition == p && first < offset {
+		if key.partition == p && first < offset && !l.isDecided(key.producer) {
 			return fmt.Errorf("P17 watermark order: the last stable offset is %d, and a transaction of producer %d is open since %d", offset, key.producer, first)
 		}
 	}

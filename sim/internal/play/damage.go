@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/sim/internal/judge"
 	"github.com/gregor-broker/gregor/sim/internal/world"
@@ -28,6 +29,8 @@ type diskHistory struct {
 	grantedEpoch, servedEpoch int64
 	// torn has the first offset that a power cut took from each log, until a node has recovered the logs.
 	torn map[*history]int64
+	// tornMirrors says that the power cut came before a cutover. Mirror partitions have no history then, so torn lacks them.
+	tornMirrors bool
 	// unrecovered is the part of torn that a start has left as it was, because its log directory went offline.
 	unrecovered map[*history]int64
 	snapshot    *snapshot
@@ -176,6 +179,9 @@ func (m *machine) losePower(recoveryPoints map[*history]int64) {
 	if m.torn == nil {
 		m.torn = map[*history]int64{}
 	}
+	if link := m.cluster.image().Link(); link != nil && link.State != metadata.LinkOwn {
+		m.tornMirrors = true
+	}
 	if m.unrecovered == nil {
 		m.unrecovered = map[*history]int64{}
 	}
@@ -212,7 +218,7 @@ func (m *machine) forgetTorn() {
 		names := h.filesAt(m).segments()
 		return len(names) == 0 || !slices.Contains(m.life.offlineDirs, path.Dir(path.Dir(names[0])))
 	})
-	m.torn = nil
+	m.torn, m.tornMirrors = nil, false
 }
 
 // noteStoredLogs is called before a node starts. It returns the judge of the start, which must keep all committed records that
@@ -225,7 +231,7 @@ func (m *machine) noteStoredLogs() (judgeRecovery func()) {
 	}
 	var had []storedLog
 	for h, state := range m.cluster.eachPartition {
-		if slices.Contains(state.Replicas, m.id) {
+		if slices.Contains(state.Replicas, m.id) && !m.tornMirrors {
 			intact, torn := m.unrecovered[h]
 			if !torn {
 				intact = math.MaxInt64

@@ -58,7 +58,7 @@ func (m *Manager) assignDuties(now time.Time) {
 	add(o.ProducerIDExpirationCheck, m.expireProducers)
 	add(o.RecoveryCheckpointInterval, m.writeEpochs)
 	add(o.RecoveryCheckpointInterval, m.checkpointing(recoveryPointFile))
-	add(o.StartCheckpointInterval, m.checkpointing(logStartFile))
+	add(o.StartCheckpointInterval, func(d *logDir, _ time.Time) { _ = m.checkpointStarts(d) })
 	add(o.HighWatermarkInterval, m.checkpointing(highWatermarkFile))
 	add(0, m.removeDue)
 	add(0, m.watchSpace)
@@ -255,14 +255,6 @@ func (m *Manager) checkpointing(file string) func(*logDir, time.Time) {
 	}
 }
 
-// CheckpointLogStarts makes the log start offsets of all logs durable.
-func (m *Manager) CheckpointLogStarts() (err error) {
-	for _, d := range m.dirs {
-		err = errors.Join(err, m.checkpoint(d, logStartFile))
-	}
-	return err
-}
-
 // checkpoint writes one checkpoint file of a directory.
 func (m *Manager) checkpoint(d *logDir, file string) error {
 	return d.writeCheckpoint(file, func() map[TopicPartition]int64 { return m.offsetsOf(d, file) })
@@ -290,8 +282,7 @@ func (m *Manager) offsetsOf(d *logDir, file string) map[TopicPartition]int64 {
 		case highWatermarkFile:
 			offsets[l.tp] = l.hw.Load()
 		case logStartFile:
-			// Where the first segment begins there is nothing to remember.
-			if start := l.start.Load(); start > (*l.segs.Load())[0].base && l.startMayLast() {
+			if start := l.start.Load(); l.hasFilesBelow(start) && l.startMayLast() {
 				offsets[l.tp] = start
 			}
 		}

@@ -29,6 +29,7 @@ type survivor struct {
 	before, after *model
 	floor         int64 // everything below was durable
 	kill          bool  // only the process ended: all whole batches must be there
+	lostID        bool  // the log was never flushed and has lost its topic id, so a broker would set it aside
 }
 
 // judge compares a recovered log with what it must be, and returns the model cut to it.
@@ -64,9 +65,18 @@ func (s *survivor) judgeOne(m *model, l *Log) (*model, error) {
 	if start > m.start {
 		return nil, fmt.Errorf("log starts at %d, was %d", start, m.start)
 	}
+	if saved := min(s.before.saved, s.after.saved); start < saved {
+		return nil, fmt.Errorf("log starts at %d, and %d was saved", start, saved)
+	}
+	if s.kill && start < min(s.before.deleted, s.after.deleted) {
+		return nil, fmt.Errorf("log starts at %d after a kill, and was deleted up to %d", start, s.before.deleted)
+	}
+	if want := m.epochAt(end - 1); want >= 0 && !s.lostID && l.EpochAt(end-1) != want {
+		return nil, fmt.Errorf("log has %d to %d and ends in leader epoch %d, want %d", start, end, l.EpochAt(end-1), want)
+	}
 	// Records below the start may be there again: that was not checkpointed yet.
 	cut := m.clone()
-	cut.start = start
+	cut.start, cut.saved, cut.deleted = start, min(m.saved, start), min(m.deleted, start)
 	n := len(cut.batches)
 	for n > 0 && cut.batches[n-1].LastOffset() >= end {
 		n--
@@ -185,6 +195,9 @@ func (r *crashRig) picture(kill bool, seed uint64) *vfs.Mem {
 func (r *crashRig) recoverFrom(picture *vfs.Mem, s *survivor) error {
 	for {
 		r.mem, r.faulty = picture, vfs.NewFaulty(picture, nil)
+		data, _ := readFile(picture, "data/"+rigPartition.String()+"/"+partitionMetaFile, smallFileLimit) // a missing file has no id
+		_, err := parsePartitionMeta(partitionMetaFile, data)
+		s.lostID = s.lostID || err != nil
 		picture = nil
 		if r.rng.IntN(3) == 0 {
 			at, seed := r.rng.IntN(60), r.rng.Uint64()

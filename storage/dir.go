@@ -48,7 +48,8 @@ type logDir struct {
 	// wasInUse says that a broker has started with the directory before. A directory that was only formatted is new.
 	wasInUse bool
 
-	stamp dirStamp
+	stamp      dirStamp
+	startNotes startNotes
 
 	ckptMu sync.Mutex
 	// Offsets in the checkpoint files as written last. Guarded by ckptMu.
@@ -107,6 +108,7 @@ func openDir(o *Options, dir string, space *dirSpace) (*logDir, error) {
 		fs: o.FS, path: dir, space: space, onFail: o.OnDirFailure, epoch: -1, written: map[string]map[TopicPartition]int64{},
 		lock: o.Locks[dir],
 	}
+	d.startNotes.dir, d.startNotes.used = d, map[TopicPartition]usedSlot{}
 	delete(o.Locks, dir)
 	if err := d.open(o); err != nil {
 		if d.lock != nil {
@@ -228,6 +230,11 @@ func (d *logDir) writeCheckpointLocked(file string, offsets map[TopicPartition]i
 	if old, ok := d.written[file]; ok && sameOffsets(old, offsets) {
 		return nil
 	}
+	if file == logStartFile {
+		if err := d.startNotes.sync(); err != nil {
+			return err
+		}
+	}
 	if err := writeFileAtomic(d.fs, path.Join(d.path, file), formatOffsets(offsets)); err != nil {
 		return d.failOpen(err) // not in written: the next checkpoint tries again
 	}
@@ -268,6 +275,7 @@ func (d *logDir) lower(l *Log, off int64) error {
 			return err
 		}
 	}
+	d.startNotes.lower(l.tp, off)
 	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), off))
 	l.start.Store(min(l.start.Load(), off))
 	l.cleaned.Store(min(l.cleaned.Load(), off))
@@ -281,6 +289,7 @@ func (d *logDir) lower(l *Log, off int64) error {
 func (m *Manager) forget(d *logDir, tp TopicPartition) error {
 	d.ckptMu.Lock()
 	defer d.ckptMu.Unlock()
+	d.startNotes.lower(tp, 0)
 	for _, file := range []string{recoveryPointFile, logStartFile, highWatermarkFile, cleanerFile} {
 		if d.written[file][tp] == 0 {
 			continue // true of a new log as well

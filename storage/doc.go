@@ -18,6 +18,8 @@
 //	  recovery-point-offset-checkpoint          per log: everything below is durable, and
 //	                                            recovery need not read it
 //	  log-start-offset-checkpoint               per log, where it is not the first segment's base
+//	  gregor.log-starts                         log starts that DeleteRecords has raised, with their
+//	                                            leader epochs (startnotes.go)
 //	  replication-offset-checkpoint             per log: the high watermark
 //	  cleaner-offset-checkpoint                 per compacted log: everything below was cleaned
 //	  orders-0/                                 <topic>-<partition>
@@ -115,8 +117,10 @@
 //     after a truncation would count as flushed. Committed records are durable in a -stray
 //     directory before they leave the log (truncatecopy.go).
 //   - Retention was cut short: segments are removed from the oldest on. The snapshot of the first
-//     one that stays is made durable first. The log start may be older after a crash than it was
-//     (its checkpoint is written once a minute); then records that were deleted are there again.
+//     one that stays is made durable first. The log start may be older after a power cut than it
+//     was (its checkpoint is written once a minute); then records that were deleted are there again.
+//   - The log start was checkpointed, and records below it were lost: the log is left empty at that
+//     start, with the leader epoch that its last record had (startnotes.go).
 //   - The log was emptied to start at another offset: snapshots are removed durably before the new
 //     segment is created, or the new log would have the old one's producers.
 //   - A replacement was cut short: .cleaned is removed, with each .swap that follows it. Any other
@@ -157,7 +161,7 @@
 //	cleaner.resizing > cleaner.mu > segment.mu
 //	duty.mu > logDir.changeMu > Log.hk > Log.spareMu > Log.mu > segment.mu
 //	segment.mu > index.mu, txnIndex.mu, metaTimestamp.mu
-//	Log.hk > logDir.ckptMu > Manager.mu
+//	Log.hk > logDir.ckptMu > startNotes.mu, Manager.mu
 //	innermost, holding nothing else: Manager.mu, the pacers' locks, Log.tailMu,
 //	  Log.epochMu, background.mu, segmentCache.mu
 //

@@ -94,6 +94,8 @@ type Log struct {
 	txnsKnownFrom atomic.Int64 // producers.snapshotOffset; written under mu
 	txnsEnded     atomic.Bool  // producers.ended is not empty; written under mu
 
+	deletingOldest atomic.Bool // segs lacks segments whose files still exist
+
 	tailMu sync.RWMutex // innermost; guards tail, held for a few instructions
 	tail   tail
 

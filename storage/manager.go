@@ -204,6 +204,7 @@ func (e *fatalError) Unwrap() error { return e.error }
 func (m *Manager) unlock() {
 	m.patient.Close()
 	for _, d := range m.dirs {
+		d.startNotes.close()
 		if d.lock != nil {
 			d.lock.Close()
 		}
@@ -220,6 +221,14 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 			m.opts.Log.Warn().Err(err).Msg("cannot read a checkpoint")
 		}
 		ckpt[file], d.written[file] = offsets, offsets
+	}
+	slots, err := d.startNotes.read()
+	if err != nil {
+		m.opts.Log.Warn().Err(err).Msg("cannot read the latest log starts; deleted records may be readable again")
+	}
+	noted := map[noteKey]startNote{}
+	for _, n := range slots {
+		noted[n.noteKey] = n
 	}
 	started := m.opts.Now()
 	var load []*Log
@@ -250,7 +259,7 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 	}
 	progress := reportLoading(m.opts.Log, d, len(load))
 	defer progress.stop()
-	err := parallel(m.opts.RecoveryThreads, load, func(l *Log) error {
+	err = parallel(m.opts.RecoveryThreads, load, func(l *Log) error {
 		progress.begin(l)
 		defer progress.end(l)
 		if err := l.readID(); err != nil {
@@ -267,7 +276,7 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 		err := l.load(loadState{
 			clean: d.clean, recoveryPoint: ckpt[recoveryPointFile][l.tp],
 			logStart: ckpt[logStartFile][l.tp], highWatermark: hw,
-			cleaned: l.cleaned.Load(),
+			cleaned: l.cleaned.Load(), noted: noted[l.noteKey()],
 		})
 		if errors.Is(err, errNoLog) {
 			m.passOver(l)
@@ -287,6 +296,7 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 	if err != nil {
 		return err
 	}
+	d.startNotes.resume(slots, load)
 	if len(load) > 0 {
 		m.opts.Log.Info().Str("dir", d.path).Int("logs", len(load)).Bool("clean", d.clean).
 			Dur("took", m.opts.Now().Sub(started)).Msg("loaded logs")

@@ -20,10 +20,22 @@ type model struct {
 	origin  int64            // where that began
 	start   int64
 	end     int64
+	saved   int64 // no crash moves the start below this offset
+	deleted int64 // no kill does
 }
 
 func (m *model) clone() *model {
-	return &model{slices.Clone(m.batches), m.origin, m.start, m.end}
+	return &model{slices.Clone(m.batches), m.origin, m.start, m.end, m.saved, m.deleted}
+}
+
+// epochAt returns the leader epoch of the last batch that begins at or before an offset, or -1.
+func (m *model) epochAt(offset int64) int32 {
+	for _, b := range slices.Backward(m.batches) {
+		if b.BaseOffset() <= offset {
+			return b.LeaderEpoch()
+		}
+	}
+	return -1
 }
 
 func (m *model) append(stored []byte) {
@@ -435,6 +447,14 @@ func (r *rig) deleteRecords() error {
 		return err
 	}
 	r.model.start = max(r.model.start, off)
+	r.model.deleted = r.model.start
+	if off%2 == 0 {
+		return nil
+	}
+	if err := r.m.CheckpointLogStarts(); err != nil {
+		return err
+	}
+	r.model.saved = r.model.start
 	return nil
 }
 

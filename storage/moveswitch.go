@@ -77,7 +77,17 @@ func (mv *Move) catchUp() error {
 	if err := mv.syncCopy(); err != nil {
 		return err
 	}
-	return mv.syncNames()
+	if err := mv.syncNames(); err != nil {
+		return err
+	}
+	if start := mv.log.start.Load(); mv.made.start.Swap(start) < start {
+		// DeleteRecords came after announce, and only the old directory has saved its log start.
+		if err := mv.m.checkpoint(mv.to, logStartFile); err != nil {
+			mv.announced = false
+			return err
+		}
+	}
+	return nil
 }
 
 // handOver gives the new log what the old one knows of its active segment, and all else that is not on disk or would be
@@ -102,7 +112,6 @@ func (mv *Move) handOver() error {
 	n.setTail(last.made, l.tail.size, l.tail.end)
 	n.cfg.Store(l.cfg.Load())
 	n.jitterMs, n.spareSeq, n.touched, n.lastFlush = l.jitterMs, l.spareSeq, true, l.now()
-	n.start.Store(l.start.Load())
 	n.hw.Store(l.hw.Load())
 	n.mayBeCommitted = l.mayBeCommitted
 	n.keepRemovalsFrom.Store(l.keepRemovalsFrom.Load())

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"slices"
 
 	"github.com/gregor-broker/gregor/protocol"
@@ -18,7 +19,8 @@ type loadState struct {
 	recoveryPoint int64
 	logStart      int64
 	highWatermark int64
-	cleaned       int64 // the cleaner's checkpoint
+	cleaned       int64     // the cleaner's checkpoint
+	noted         startNote // may be later than logStart
 	// fromLast says that there is no checkpoint, and that all but the last segment is in order.
 	fromLast bool
 }
@@ -61,11 +63,8 @@ func (l *Log) load(st loadState) error {
 	}
 	if len(segs) == 0 {
 		l.segs.Store(&segs)
-		if err := l.discardAll(); err != nil {
-			return err
-		}
 		l.noteLoss(st, st.logStart)
-		return l.startAt(st.logStart)
+		return l.loadEmpty(st.logStart, st.noted)
 	}
 	if !haveEpochs {
 		l.rebuildEpochs(segs)
@@ -93,6 +92,32 @@ func (l *Log) load(st loadState) error {
 	return l.finishLoad(st)
 }
 
+// loadEmpty leaves a log empty that has lost the records up to its checkpointed start. Only a note knows the leader epoch of the
+// last of them: the leader-epoch file may be older, and a wrong epoch would make complete replicas lose an election.
+func (l *Log) loadEmpty(start int64, noted startNote) error {
+	if err := l.discardAll(); err != nil {
+		return err
+	}
+	if start == 0 {
+		return l.startAt(0)
+	}
+	var epochs epochCache
+	if noted.start >= start {
+		start = noted.start
+		epochs.assign(noted.epoch, start-1)
+	}
+	// This comes before the segment, with which the next start would trust the file.
+	if err := writeFileAtomic(l.fs, path.Join(l.path, epochFile), formatEpochs(epochs.entries)); err != nil {
+		return err
+	}
+	if err := l.startAt(start); err != nil {
+		return err
+	}
+	l.epochs = epochs
+	l.epochs.lost()
+	return l.fs.SyncDir(l.path) // the next checkpoint leaves the log start to the segment's name
+}
+
 // finishLoad puts the offsets in order once the segments are known.
 func (l *Log) finishLoad(st loadState) error {
 	end := l.tail.end
@@ -102,14 +127,13 @@ func (l *Log) finishLoad(st loadState) error {
 		l.start.Store((*l.segs.Load())[0].base)
 	}
 	if end < l.start.Load() {
-		// The records that the log start stands for are gone.
-		if err := l.discardAll(); err != nil {
-			return err
-		}
-		return l.startAt(l.start.Load())
+		return l.loadEmpty(l.start.Load(), st.noted)
 	}
 	l.epochs.truncateFromEnd(end)
 	l.epochs.truncateFromStart((*l.segs.Load())[0].base)
+	if n := st.noted; l.start.Load() < n.start && n.start <= end && l.epochs.at(n.start-1) == n.epoch {
+		l.start.Store(n.start)
+	}
 	l.hw.Store(min(max(st.highWatermark, l.start.Load()), end))
 	l.producers.seenFrom = end
 	l.producers.begun = l.now()

@@ -5,47 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 )
-
-// SetLogStartOffset makes all records below off unreadable (DeleteRecords); segments that lie below it wholly are deleted
-// by the next retention. An offset above the high watermark is kerr.OffsetOutOfRange; one that is not above the log start
-// does nothing.
-func (l *Log) SetLogStartOffset(off int64) error {
-	if cfg := l.cfg.Load(); cfg.Internal && !cfg.Compact && off > l.start.Load() {
-		l.startNeeds.Store(l.LogEndOffset())
-		l.FlushSoon()
-	}
-	l.hk.Lock()
-	defer l.hk.Unlock()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.usable(); err != nil {
-		return err
-	}
-	if hw := l.hw.Load(); off > hw {
-		return clientErrorf(kerr.OffsetOutOfRange, "log start %d above the high watermark %d", off, hw)
-	}
-	l.raiseStart(off)
-	return nil
-}
-
-// startMayLast reports whether the log start may take effect on disk. A coordinator deletes only records that later ones replace, so
-// those must be durable first, or a power cut would take both.
-func (l *Log) startMayLast() bool {
-	return l.recoveryPoint.Load() >= min(l.startNeeds.Load(), l.LogEndOffset())
-}
-
-// raiseStart moves the log start up. Under mu.
-func (l *Log) raiseStart(off int64) {
-	if off <= l.start.Load() {
-		return
-	}
-	l.start.Store(off)
-	l.producers.forgetBelow(off)
-	l.publishTxns()
-}
 
 // applyRetention deletes the oldest segments that have to go at now: below the log start always; by time and size if the
 // cleanup policy says delete. Nothing at or above the high watermark goes. It returns how many went.
@@ -176,6 +136,8 @@ func (l *Log) deleteOldest(n int) error {
 			return l.lookupError(err)
 		}
 	}
+	l.deletingOldest.Store(true)
+	defer l.deletingOldest.Store(false)
 	l.mu.Lock()
 	segs := *l.segs.Load()
 	gone := slices.Clone(segs[:n])

@@ -16,8 +16,8 @@ const (
 	snapshotEntrySize = 8 + 2 + 4 + 8 + 4 + 8 + 4 + 8
 )
 
-// snapshotTable is a read-only table.
-var snapshotTable = crc32.MakeTable(crc32.Castagnoli)
+// castagnoli is a read-only table.
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // snapshot writes the producers down, with an entry for each remembered batch: any of them may be sent again after a
 // restart. Kafka writes only the last one. Of several entries it keeps the last, so that one alone has the open transaction.
@@ -43,7 +43,7 @@ func (ps *producers) snapshot() []byte {
 		b = p.appendEntry(b, last, p.txnFirst)
 	}
 	be.PutUint32(b[6:], uint32((len(b)-snapshotHeader)/snapshotEntrySize))
-	be.PutUint32(b[2:], crc32.Checksum(b[6:], snapshotTable))
+	be.PutUint32(b[2:], crc32.Checksum(b[6:], castagnoli))
 	return b
 }
 
@@ -68,7 +68,7 @@ func (ps *producers) restore(name string, data []byte) error {
 	if v := be.Uint16(data); v != snapshotVersion {
 		return &CorruptError{File: name, Reason: fmt.Sprintf("version %d", v)}
 	}
-	if crc32.Checksum(data[6:], snapshotTable) != be.Uint32(data[2:]) {
+	if crc32.Checksum(data[6:], castagnoli) != be.Uint32(data[2:]) {
 		return &CorruptError{File: name, Pos: 2, Reason: "CRC does not match"}
 	}
 	n := int64(int32(be.Uint32(data[6:])))

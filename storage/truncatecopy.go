@@ -84,7 +84,12 @@ func (l *Log) setTailAside(tail removedTail, truncate func() error) (stray strin
 		}
 		return "", l.dir.fail(err)
 	}
-	return stray, truncate()
+	before := l.segs.Load()
+	err := truncate()
+	if err != nil && l.dir.err() == nil && l.segs.Load() == before {
+		_ = l.fs.RemoveAll(stray) // the log is unchanged, and the next try makes another stray
+	}
+	return stray, err
 }
 
 // prepareStray makes the directory of a stray, copies there what cannot be renamed, and marks the other segments to be renamed

@@ -1,0 +1,78 @@
+package storage
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// SetLogStartOffset makes all records below off unreadable (DeleteRecords); segments that lie below it wholly are deleted
+// by the next retention. An offset above the high watermark is kerr.OffsetOutOfRange; one that is not above the log start
+// does nothing. The new log start survives the end of the process (startnotes.go), and is durable after the next checkpoint.
+func (l *Log) SetLogStartOffset(off int64) error {
+	if cfg := l.cfg.Load(); cfg.Internal && !cfg.Compact && off > l.start.Load() {
+		l.startNeeds.Store(l.LogEndOffset())
+		l.FlushSoon()
+	}
+	l.hk.Lock()
+	defer l.hk.Unlock()
+	if err := l.inService(); err != nil {
+		return err
+	}
+	if hw := l.hw.Load(); off > hw {
+		return clientErrorf(kerr.OffsetOutOfRange, "log start %d above the high watermark %d", off, hw)
+	}
+	l.noteStart(max(off, l.start.Load()))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.usable(); err != nil {
+		return err
+	}
+	l.raiseStart(off)
+	return nil
+}
+
+// noteStart lets a log start survive the end of the process. An internal topic has to wait for startMayLast, and the tier key
+// has the start of a tiered log. Under hk.
+func (l *Log) noteStart(start int64) {
+	cfg, copied := l.cfg.Load(), l.copied.Load()
+	if l.ID() != (TopicID{}) && !cfg.Internal && !cfg.Remote.Tiered && (copied == nil || !copied.Tiered) && l.hasFilesBelow(start) {
+		l.dir.startNotes.note(l, startNote{l.noteKey(), l.EpochAt(start - 1), start})
+	}
+}
+
+func (l *Log) noteKey() noteKey { return noteKey{l.ID(), l.tp.Partition} }
+
+// raiseStart moves the log start up. Under mu.
+func (l *Log) raiseStart(off int64) {
+	if off <= l.start.Load() {
+		return
+	}
+	l.start.Store(off)
+	l.producers.forgetBelow(off)
+	l.publishTxns()
+}
+
+// startMayLast reports whether the log start may take effect on disk. A coordinator deletes only records that later ones replace, so
+// those must be durable first, or a power cut would take both.
+func (l *Log) startMayLast() bool {
+	return l.recoveryPoint.Load() >= min(l.startNeeds.Load(), l.LogEndOffset())
+}
+
+// hasFilesBelow says whether a crash may leave a segment that begins below a log start. Otherwise there is nothing to remember.
+func (l *Log) hasFilesBelow(start int64) bool {
+	return start > (*l.segs.Load())[0].base || l.deletingOldest.Load() // in this order, which is the reverse of deleteOldest's
+}
+
+// CheckpointLogStarts makes the log start offsets of all logs durable.
+func (m *Manager) CheckpointLogStarts() (err error) {
+	for _, d := range m.dirs {
+		err = errors.Join(err, m.checkpointStarts(d))
+	}
+	return err
+}
+
+func (m *Manager) checkpointStarts(d *logDir) error {
+	d.startNotes.eraseObsolete()
+	return m.checkpoint(d, logStartFile)
+}

@@ -1,0 +1,139 @@
+package storage
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// committedRig has a log of several segments whose records are all committed.
+func committedRig(t *testing.T) *crashRig {
+	t.Helper()
+	r := newCrashRig(1)
+	r.cfg.RetentionBytes, r.cfg.SegmentBytes = -1, 600
+	must(t, r.open(r.faulty))
+	for range 40 {
+		must(t, r.append())
+	}
+	r.l.SetHighWatermark(r.model.end)
+	r.m.AwaitIdle()
+	return r
+}
+
+func TestLogStartStaysSavedWhileRetentionDeletesItsSegments(t *testing.T) {
+	r := committedRig(t)
+	start := r.l.active.base
+	must(t, r.l.SetLogStartOffset(start))
+	must(t, r.m.CheckpointLogStarts())
+
+	var killed *vfs.Mem
+	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
+		if killed == nil && op.Kind == vfs.OpRename && strings.Contains(op.Name, logSuffix) {
+			if !r.l.hasFilesBelow(start) {
+				t.Error("a checkpoint would leave out the log start, and the segments below it still exist")
+			}
+			killed = r.mem.KillClone()
+		}
+		return nil
+	})
+	_, err := r.l.applyRetention(r.now)
+	must(t, err)
+	if r.l.hasFilesBelow(start) {
+		t.Error("the checkpoint keeps a log start at which the first segment begins")
+	}
+	must(t, r.open(killed))
+	if got := r.l.LogStartOffset(); got != start {
+		t.Errorf("the log starts at %d after the kill, want %d", got, start)
+	}
+}
+
+func TestRaisingTheLogStartIsOneWriteAndNoFsync(t *testing.T) {
+	r := committedRig(t)
+	must(t, r.l.SetLogStartOffset(1))
+	var ops []vfs.OpKind
+	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
+		ops = append(ops, op.Kind)
+		return nil
+	})
+	must(t, r.l.SetLogStartOffset(2))
+	must(t, r.l.SetLogStartOffset(2))
+	if !slices.Equal(ops, []vfs.OpKind{vfs.OpWrite}) {
+		t.Errorf("the file operations were %v", ops)
+	}
+}
+
+func TestOutdatedNoteOfALogStartHidesNothing(t *testing.T) {
+	for name, change := range map[string]func(*startNote){
+		"another topic":        func(n *startNote) { n.topic[1]++ },
+		"another leader epoch": func(n *startNote) { n.epoch++ },
+		"beyond the log end":   func(n *startNote) { n.start += 1000 },
+	} {
+		r := committedRig(t)
+		end := r.l.LogEndOffset()
+		note := startNote{r.l.noteKey(), r.l.EpochAt(end - 1), end}
+		change(&note)
+		r.l.dir.startNotes.note(r.l, note)
+		disk := r.mem.KillClone()
+		must(t, r.open(disk))
+		if start := r.l.LogStartOffset(); start != 0 {
+			t.Errorf("%s: the log starts at %d", name, start)
+		}
+		data, err := readFile(disk, "data/"+startNotesFile, smallFileLimit)
+		must(t, err)
+		if left := parseStartNotes(data); !slices.Equal(left, []startNote{{}}) {
+			t.Errorf("%s: the file still has %v", name, left)
+		}
+	}
+}
+
+func TestLogThatIsCreatedAgainInheritsNoNote(t *testing.T) {
+	r := committedRig(t)
+	batches := r.model.batches
+	must(t, r.l.SetLogStartOffset(r.model.end))
+	must(t, r.m.DeleteLog(rigPartition))
+	again, err := r.m.CreateLog(rigPartition, r.l.ID(), r.cfg) // as a restore does, with the same records
+	must(t, err)
+	for _, b := range batches {
+		_, err := again.AppendAsFollower(b, math.MaxInt32)
+		must(t, err)
+	}
+	must(t, r.open(r.mem.KillClone()))
+	if start := r.l.LogStartOffset(); start != 0 {
+		t.Errorf("the log starts at %d", start)
+	}
+}
+
+func TestTruncationThatWaitsForSpaceLeavesNoStray(t *testing.T) {
+	r := committedRig(t)
+	must(t, r.l.SetLogStartOffset(r.model.end-1))
+	must(t, r.m.CheckpointLogStarts())
+	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
+		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, logStartFile) {
+			return &vfs.Fault{Err: syscall.ENOSPC}
+		}
+		return nil
+	})
+	if err := r.l.TruncateTo(1); !vfs.NoSpace(err) || r.l.Err() != nil {
+		t.Fatalf("the truncation ended with %v, and the log with %v", err, r.l.Err())
+	}
+	entries, err := r.mem.List("data")
+	must(t, err)
+	if slices.ContainsFunc(entries, isStray) {
+		t.Errorf("the directory has %v", entries)
+	}
+}
+
+func FuzzStartNotes(f *testing.F) {
+	f.Add(slices.Concat(make([]byte, startSlotSize), startNote{noteKey{TopicID{9}, 3}, 7, 100}.encode(), []byte("torn")))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		for _, n := range parseStartNotes(data) {
+			if again := parseStartNotes(n.encode()); n.start < 0 || !slices.Equal(again, []startNote{n}) {
+				t.Fatalf("%v became %v", n, again)
+			}
+		}
+	})
+}

@@ -1,0 +1,248 @@
+package storage
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"path"
+	"sync"
+
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// A log start that DeleteRecords has raised is noted in a file of the log directory, with one write and no fsync. So the log start
+// survives the end of the process, as an appended batch does, and no request waits for the disk. It must not become durable any
+// sooner: Kafka Streams deletes its input once it has committed its output, and a power cut would take both.
+//
+// A note has the leader epoch of the last deleted record, which serves two purposes:
+//   - After a crash, a note counts only if the log has that record in that epoch. So an outdated note hides no other records.
+//   - A power cut can take the records below a checkpointed log start. The log is then left empty with the note's epoch, and an
+//     election compares it like a log whose records have expired. So the notes are synced before the checkpoint is written.
+
+const (
+	startNotesFile = "gregor.log-starts"
+	// The file is an array of slots, which are overwritten in place and lie within one sector each. A slot has the topic id, the
+	// partition (int32), the leader epoch (int32), the log start (int64) and a CRC-32C of these, and is padded with zeros.
+	startSlotSize   = 64
+	startNoteLength = 32
+)
+
+// noteKey names a log in the file.
+type noteKey struct {
+	topic     TopicID
+	partition int32
+}
+
+// startNote says that the records below start were deleted, the last of them in epoch. A start of 0 says nothing.
+type startNote struct {
+	noteKey
+	epoch int32
+	start int64
+}
+
+func (n startNote) encode() []byte {
+	slot := make([]byte, startSlotSize)
+	copy(slot, n.topic[:])
+	binary.BigEndian.PutUint32(slot[16:], uint32(n.partition))
+	binary.BigEndian.PutUint32(slot[20:], uint32(n.epoch))
+	binary.BigEndian.PutUint64(slot[24:], uint64(n.start))
+	binary.BigEndian.PutUint32(slot[startNoteLength:], crc32.Checksum(slot[:startNoteLength], castagnoli))
+	return slot
+}
+
+// parseStartNotes returns a note for each slot. That of a free or damaged slot is zero.
+func parseStartNotes(data []byte) []startNote {
+	notes := make([]startNote, len(data)/startSlotSize)
+	for i := range notes {
+		slot := data[i*startSlotSize:]
+		start := int64(binary.BigEndian.Uint64(slot[24:]))
+		if start > 0 && binary.BigEndian.Uint32(slot[startNoteLength:]) == crc32.Checksum(slot[:startNoteLength], castagnoli) {
+			key := noteKey{TopicID(slot[:16]), int32(binary.BigEndian.Uint32(slot[16:]))}
+			notes[i] = startNote{key, int32(binary.BigEndian.Uint32(slot[20:])), start}
+		}
+	}
+	return notes
+}
+
+// startNotes is the file of one log directory. A note that finds no space or no file descriptor is left out, and its log start
+// has to wait for the checkpoint.
+type startNotes struct {
+	dir *logDir
+
+	mu       sync.Mutex // never held over an fsync
+	file     vfs.File   // nil until the first write
+	closed   bool
+	slots    int // how many the file has
+	free     []int
+	used     map[TopicPartition]usedSlot
+	unsynced bool
+
+	nameSynced bool // logDir.ckptMu
+}
+
+type usedSlot struct {
+	index int
+	log   *Log
+	start int64
+}
+
+func (s *startNotes) name() string { return path.Join(s.dir.path, startNotesFile) }
+
+// read returns the slots that a crash has left. After a clean shutdown the checkpoint has all log starts.
+func (s *startNotes) read() ([]startNote, error) {
+	data, err := readFile(s.dir.fs, s.name(), smallFileLimit)
+	switch {
+	case errors.Is(err, errNotExist):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case s.dir.clean:
+		return nil, removeDurably(s.dir.fs, s.name())
+	}
+	return parseStartNotes(data), nil
+}
+
+// resume takes over the slots that read has returned. A note that its log did not accept is erased durably, because the log
+// may grow to match it.
+func (s *startNotes) resume(slots []startNote, logs []*Log) {
+	loaded := map[noteKey]*Log{}
+	for _, l := range logs {
+		loaded[l.noteKey()] = l
+	}
+	s.mu.Lock()
+	s.slots, s.unsynced = len(slots), len(slots) > 0
+	erased := false
+	for i, n := range slots {
+		switch l := loaded[n.noteKey]; {
+		case n.start == 0:
+			s.free = append(s.free, i)
+		case l != nil && n.start == l.start.Load() && s.used[l.tp].log == nil:
+			s.used[l.tp] = usedSlot{i, l, n.start}
+		default:
+			erased = s.clearSlot(i) || erased
+		}
+	}
+	s.mu.Unlock()
+	if erased {
+		_ = s.sync() // an error has taken the directory offline
+	}
+}
+
+// note records a log start, before the log takes it. Under the log's hk.
+func (s *startNotes) note(l *Log, n startNote) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	slot, has := s.used[l.tp]
+	switch {
+	case has && slot.log == l && slot.start == n.start:
+		return
+	case has:
+	case len(s.free) > 0:
+		slot.index, s.free = s.free[len(s.free)-1], s.free[:len(s.free)-1]
+	default:
+		slot.index = s.slots
+		s.slots++
+	}
+	if s.writeSlot(slot.index, n.encode()) {
+		s.used[l.tp] = usedSlot{slot.index, l, n.start}
+	} else if !has {
+		s.free = append(s.free, slot.index)
+	}
+}
+
+// lower durably erases the note of a log if that is above off. Under logDir.ckptMu.
+func (s *startNotes) lower(tp TopicPartition, off int64) {
+	s.mu.Lock()
+	above := s.used[tp].start > off
+	if above {
+		s.erase(tp)
+	}
+	s.mu.Unlock()
+	if above {
+		s.eraseObsolete() // so that one fsync serves all partitions of a topic that is created again
+		_ = s.sync()      // an error has taken the directory offline
+	}
+}
+
+// eraseObsolete erases the notes that no file needs any more. They would hide segments that an operator puts back.
+func (s *startNotes) eraseObsolete() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for tp, slot := range s.used {
+		if slot.log.removed.Load() || !slot.log.hasFilesBelow(slot.start) {
+			s.erase(tp)
+		}
+	}
+}
+
+// erase is called under mu.
+func (s *startNotes) erase(tp TopicPartition) {
+	if s.clearSlot(s.used[tp].index) {
+		delete(s.used, tp)
+	}
+}
+
+// clearSlot is called under mu.
+func (s *startNotes) clearSlot(index int) (cleared bool) {
+	if cleared = s.writeSlot(index, make([]byte, startSlotSize)); cleared {
+		s.free = append(s.free, index)
+	}
+	return cleared
+}
+
+// writeSlot is called under mu.
+func (s *startNotes) writeSlot(index int, slot []byte) (written bool) {
+	if s.closed || s.dir.err() != nil {
+		return false
+	}
+	if s.file == nil {
+		file, err := s.dir.fs.OpenOrCreate(s.name())
+		if err != nil {
+			_ = s.dir.failOpen(err) // a fault of the disk takes the directory offline
+			return false
+		}
+		s.file = file
+	}
+	s.unsynced = true
+	if err := writeFull(s.file, slot, int64(index)*startSlotSize); err != nil {
+		_ = s.dir.failOpen(err)
+		return false
+	}
+	return true
+}
+
+// sync makes the notes durable. Under logDir.ckptMu, or while the directory is loaded.
+func (s *startNotes) sync() error {
+	s.mu.Lock()
+	file, needed := s.file, s.unsynced
+	s.unsynced = false
+	s.mu.Unlock()
+	if !needed {
+		return nil
+	}
+	var err error
+	if file != nil {
+		err = file.Sync()
+	} else {
+		err = syncPath(s.dir.fs, s.name()) // a killed process has written it
+	}
+	if err == nil && !s.nameSynced {
+		err = s.dir.fs.SyncDir(s.dir.path)
+		s.nameSynced = err == nil
+	}
+	if err == nil {
+		return nil
+	}
+	s.mu.Lock()
+	s.unsynced = true
+	s.mu.Unlock()
+	return s.dir.failOpen(err)
+}
+
+func (s *startNotes) close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed = true; s.file != nil {
+		s.file.Close()
+	}
+}

@@ -100,6 +100,9 @@ func (m *Manager) markClean(d *logDir, marker cleanShutdown) error {
 			return err
 		}
 	}
+	if err := d.startNotes.remove(); err != nil {
+		return err
+	}
 	return writeFileAtomic(d.fs, path.Join(d.path, cleanShutdownFile), formatCleanShutdown(marker))
 }
 

@@ -19,7 +19,7 @@
 //	                                            recovery need not read it
 //	  log-start-offset-checkpoint               per log, where it is not the first segment's base
 //	  gregor.log-starts                         log starts that DeleteRecords has raised, with their
-//	                                            leader epochs (startnotes.go)
+//	                                            leader epochs; until a clean shutdown (startnotes.go)
 //	  replication-offset-checkpoint             per log: the high watermark
 //	  cleaner-offset-checkpoint                 per compacted log: everything below was cleaned
 //	  orders-0/                                 <topic>-<partition>

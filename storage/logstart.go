@@ -32,12 +32,27 @@ func (l *Log) SetLogStartOffset(off int64) error {
 	return nil
 }
 
-// noteStart lets a log start survive the end of the process. An internal topic has to wait for startMayLast, and the tier key
-// has the start of a tiered log. Under hk.
+// needsNote says whether a log start belongs in the directory's startNotes. That of an internal topic has to wait for startMayLast.
+func (l *Log) needsNote(start int64) bool {
+	return l.hasFilesBelow(start) && l.ID() != (TopicID{}) && !l.cfg.Load().Internal
+}
+
+// noteStart lets a log start survive the end of the process. Under hk.
 func (l *Log) noteStart(start int64) {
-	cfg, copied := l.cfg.Load(), l.copied.Load()
-	if l.ID() != (TopicID{}) && !cfg.Internal && !cfg.Remote.Tiered && (copied == nil || !copied.Tiered) && l.hasFilesBelow(start) {
-		l.dir.startNotes.note(l, startNote{l.noteKey(), l.EpochAt(start - 1), start})
+	if l.needsNote(start) {
+		l.dir.startNotes.note(l, startNote{l.noteKey(), l.EpochAt(start - 1), start, machineBoot()})
+	}
+}
+
+// noteStartAgain makes up for a note that found no space or no file descriptor.
+func (l *Log) noteStartAgain() {
+	if start := l.start.Load(); !l.needsNote(start) || l.dir.startNotes.has(l.tp, start) || l.dir.hasCheckpointed(logStartFile, l.tp, start) {
+		return
+	}
+	l.hk.Lock()
+	defer l.hk.Unlock()
+	if l.inService() == nil {
+		l.noteStart(l.start.Load())
 	}
 }
 
@@ -74,5 +89,6 @@ func (m *Manager) CheckpointLogStarts() (err error) {
 
 func (m *Manager) checkpointStarts(d *logDir) error {
 	d.startNotes.eraseObsolete()
+	m.eachLog(d, (*Log).noteStartAgain)
 	return m.checkpoint(d, logStartFile)
 }

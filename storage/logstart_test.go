@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"math"
 	"slices"
 	"strings"
@@ -70,11 +71,12 @@ func TestOutdatedNoteOfALogStartHidesNothing(t *testing.T) {
 	for name, change := range map[string]func(*startNote){
 		"another topic":        func(n *startNote) { n.topic[1]++ },
 		"another leader epoch": func(n *startNote) { n.epoch++ },
+		"an earlier boot":      func(n *startNote) { n.boot++ },
 		"beyond the log end":   func(n *startNote) { n.start += 1000 },
 	} {
 		r := committedRig(t)
 		end := r.l.LogEndOffset()
-		note := startNote{r.l.noteKey(), r.l.EpochAt(end - 1), end}
+		note := startNote{r.l.noteKey(), r.l.EpochAt(end - 1), end, machineBoot()}
 		change(&note)
 		r.l.dir.startNotes.note(r.l, note)
 		disk := r.mem.KillClone()
@@ -127,8 +129,59 @@ func TestTruncationThatWaitsForSpaceLeavesNoStray(t *testing.T) {
 	}
 }
 
+func TestRepeatedTruncationOfAnOperatorsLogSetsItsRecordsAside(t *testing.T) {
+	r := committedRig(t)
+	must(t, r.m.Close(t.Context()))
+	must(t, r.mem.Remove("data/"+highWatermarkFile))
+	must(t, r.open(r.faulty))
+	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
+		if op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, txnSuffix) {
+			return &vfs.Fault{Err: syscall.EMFILE}
+		}
+		return nil
+	})
+	if err := r.l.TruncateTo(30); !vfs.TooManyOpen(err) {
+		t.Fatalf("the truncation ended with %v", err)
+	}
+	r.faulty.SetRule(nil)
+	must(t, r.l.TruncateTo(30))
+	entries, err := r.mem.List("data")
+	must(t, err)
+	if !slices.ContainsFunc(entries, isStray) {
+		t.Errorf("the directory has no stray: %v", entries)
+	}
+}
+
+func TestCheckpointMakesUpForAMissingNote(t *testing.T) {
+	r := committedRig(t)
+	r.faulty.SetRule(vfs.FailNth(0, vfs.Fault{Err: syscall.ENOSPC}, vfs.OpWrite))
+	must(t, r.l.SetLogStartOffset(5))
+	if r.l.dir.startNotes.has(rigPartition, 5) {
+		t.Fatal("the note was written")
+	}
+	must(t, r.m.CheckpointLogStarts())
+	data, err := readFile(r.mem.CrashClone(1), "data/"+startNotesFile, smallFileLimit)
+	must(t, err)
+	if got, want := parseStartNotes(data), (startNote{r.l.noteKey(), r.l.EpochAt(4), 5, machineBoot()}); !slices.Equal(got, []startNote{want}) {
+		t.Errorf("the notes are %v, want %v", got, want)
+	}
+}
+
+func TestCleanShutdownLeavesLogStartsToTheCheckpoint(t *testing.T) {
+	r := committedRig(t)
+	must(t, r.l.SetLogStartOffset(5))
+	must(t, r.m.Close(t.Context()))
+	if _, err := r.mem.Stat("data/" + startNotesFile); !errors.Is(err, errNotExist) {
+		t.Errorf("the notes are left: %v", err)
+	}
+	must(t, r.open(r.mem.CrashClone(1)))
+	if start := r.l.LogStartOffset(); start != 5 {
+		t.Errorf("the log starts at %d", start)
+	}
+}
+
 func FuzzStartNotes(f *testing.F) {
-	f.Add(slices.Concat(make([]byte, startSlotSize), startNote{noteKey{TopicID{9}, 3}, 7, 100}.encode(), []byte("torn")))
+	f.Add(slices.Concat(make([]byte, startSlotSize), startNote{noteKey{TopicID{9}, 3}, 7, 100, 5}.encode(), []byte("torn")))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, n := range parseStartNotes(data) {
 			if again := parseStartNotes(n.encode()); n.start < 0 || !slices.Equal(again, []startNote{n}) {

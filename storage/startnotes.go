@@ -4,15 +4,17 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"os"
 	"path"
 	"sync"
 
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
-// A log start that DeleteRecords has raised is noted in a file of the log directory, with one write and no fsync. So the log start
-// survives the end of the process, as an appended batch does, and no request waits for the disk. It must not become durable any
-// sooner: Kafka Streams deletes its input once it has committed its output, and a power cut would take both.
+// A log start that lies within the log's files is noted in a file of the log directory, with one write and no fsync. So the log start
+// survives the end of the process, as an appended batch does, and no request waits for the disk. After the machine has restarted,
+// only the checkpoint raises a log start. Kafka Streams deletes its input once it has committed its output, and a note that reached the
+// disk before that output would let a power cut take both.
 //
 // A note has the leader epoch of the last deleted record, which serves two purposes:
 //   - After a crash, a note counts only if the log has that record in that epoch. So an outdated note hides no other records.
@@ -22,9 +24,10 @@ import (
 const (
 	startNotesFile = "gregor.log-starts"
 	// The file is an array of slots, which are overwritten in place and lie within one sector each. A slot has the topic id, the
-	// partition (int32), the leader epoch (int32), the log start (int64) and a CRC-32C of these, and is padded with zeros.
+	// partition (int32), the leader epoch (int32), the log start (int64), a hash of the boot id (uint32) and a CRC-32C of these.
+	// Zeros follow.
 	startSlotSize   = 64
-	startNoteLength = 32
+	startNoteLength = 36
 )
 
 // noteKey names a log in the file.
@@ -38,7 +41,14 @@ type startNote struct {
 	noteKey
 	epoch int32
 	start int64
+	boot  uint32
 }
+
+// machineBoot is a hash of Linux's id for this boot of the machine. Other systems get the same value after each boot.
+var machineBoot = sync.OnceValue(func() uint32 {
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	return crc32.Checksum(id, castagnoli)
+})
 
 func (n startNote) encode() []byte {
 	slot := make([]byte, startSlotSize)
@@ -46,6 +56,7 @@ func (n startNote) encode() []byte {
 	binary.BigEndian.PutUint32(slot[16:], uint32(n.partition))
 	binary.BigEndian.PutUint32(slot[20:], uint32(n.epoch))
 	binary.BigEndian.PutUint64(slot[24:], uint64(n.start))
+	binary.BigEndian.PutUint32(slot[32:], n.boot)
 	binary.BigEndian.PutUint32(slot[startNoteLength:], crc32.Checksum(slot[:startNoteLength], castagnoli))
 	return slot
 }
@@ -58,14 +69,14 @@ func parseStartNotes(data []byte) []startNote {
 		start := int64(binary.BigEndian.Uint64(slot[24:]))
 		if start > 0 && binary.BigEndian.Uint32(slot[startNoteLength:]) == crc32.Checksum(slot[:startNoteLength], castagnoli) {
 			key := noteKey{TopicID(slot[:16]), int32(binary.BigEndian.Uint32(slot[16:]))}
-			notes[i] = startNote{key, int32(binary.BigEndian.Uint32(slot[20:])), start}
+			notes[i] = startNote{key, int32(binary.BigEndian.Uint32(slot[20:])), start, binary.BigEndian.Uint32(slot[32:])}
 		}
 	}
 	return notes
 }
 
-// startNotes is the file of one log directory. A note that finds no space or no file descriptor is left out, and its log start
-// has to wait for the checkpoint.
+// startNotes is the file of one log directory. A note that finds no space or no file descriptor is written before the
+// next periodic checkpoint.
 type startNotes struct {
 	dir *logDir
 
@@ -88,16 +99,15 @@ type usedSlot struct {
 
 func (s *startNotes) name() string { return path.Join(s.dir.path, startNotesFile) }
 
-// read returns the slots that a crash has left. After a clean shutdown the checkpoint has all log starts.
+// read returns the slots that a crash has left. It removes a file that cannot be used, or that has outlasted an older release's
+// clean shutdown.
 func (s *startNotes) read() ([]startNote, error) {
 	data, err := readFile(s.dir.fs, s.name(), smallFileLimit)
 	switch {
 	case errors.Is(err, errNotExist):
 		return nil, nil
-	case err != nil:
-		return nil, err
-	case s.dir.clean:
-		return nil, removeDurably(s.dir.fs, s.name())
+	case err != nil || s.dir.clean:
+		return nil, errors.Join(err, removeDurably(s.dir.fs, s.name()))
 	}
 	return parseStartNotes(data), nil
 }
@@ -148,6 +158,12 @@ func (s *startNotes) note(l *Log, n startNote) {
 	} else if !has {
 		s.free = append(s.free, slot.index)
 	}
+}
+
+func (s *startNotes) has(tp TopicPartition, start int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.used[tp].start >= start
 }
 
 // lower durably erases the note of a log if that is above off. Under logDir.ckptMu.
@@ -242,7 +258,21 @@ func (s *startNotes) sync() error {
 func (s *startNotes) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed = true; s.file != nil {
+	if s.file != nil && !s.closed {
 		s.file.Close()
 	}
+	s.closed = true
+}
+
+// remove ends the notes at a clean shutdown, when the checkpoint has all log starts. Otherwise they would apply to an older copy of
+// the directory that an operator unpacks here. The caller syncs the directory.
+func (s *startNotes) remove() error {
+	s.close()
+	if s.slots == 0 {
+		return nil
+	}
+	if err := s.dir.fs.Remove(s.name()); !errors.Is(err, errNotExist) {
+		return err
+	}
+	return nil
 }

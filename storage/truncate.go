@@ -148,14 +148,9 @@ func (l *Log) emptyAt(off int64) error {
 	return l.truncateFully(off)
 }
 
-// lowerTo makes durable that nothing from off on is flushed, nor the log start above it. Under hk.
-func (l *Log) lowerTo(off int64) error {
-	if err := l.lowerCheckpoints(l, off); err != nil {
-		return err // a lack of space leaves the directory online, and the truncation is tried again
-	}
-	l.mayBeCommitted = min(l.mayBeCommitted, off)
-	return nil
-}
+// lowerTo makes durable that nothing from off on is flushed, nor the log start above it. A lack of space leaves the directory
+// online, and the truncation is tried again. Under hk.
+func (l *Log) lowerTo(off int64) error { return l.lowerCheckpoints(l, off) }
 
 // truncateFully removes all records. The compaction state describes those records, so it changes after they are gone. Under hk.
 func (l *Log) truncateFully(off int64) error {
@@ -193,6 +188,7 @@ func (l *Log) replaceByEmpty(off int64) error {
 	l.recoveryPoint.Store(off)
 	l.start.Store(off)
 	l.hw.Store(off)
+	l.mayBeCommitted = min(l.mayBeCommitted, off)
 	l.setTail(s, 0, off)
 	l.producers.reset()
 	l.publishTxns()
@@ -307,6 +303,7 @@ func (l *Log) truncateWithin(i int, pos, end int64) error {
 	l.publishSegments(kept)
 	l.setTail(s, pos, end)
 	l.hw.Store(min(l.hw.Load(), end))
+	l.mayBeCommitted = min(l.mayBeCommitted, end)
 	l.epochMu.Lock()
 	l.epochs.truncateFromEnd(end)
 	l.epochMu.Unlock()

@@ -26,6 +26,8 @@ type cluster struct {
 	triggers
 	// disaster is nil unless faults may go beyond what the cluster has to survive without a loss.
 	disaster *disaster
+	// electedUnproven says that a leader was elected without proof of a complete log, which a lost clean-shutdown marker can cause.
+	electedUnproven bool
 	// lastBurst is when a change of a partition last met a burst of writes by chance.
 	lastBurst time.Time
 	// machines are the brokers, and behind them the controllers that are no brokers.

@@ -29,6 +29,10 @@ func (m *machine) Write(line []byte) (int, error) {
 	if m.cluster.disaster != nil && says("has a -stray directory of the partition") {
 		return size, nil // a power cut has taken the empty log of a new replica, which is created again when the partition has a leader
 	}
+	m.cluster.electedUnproven = m.cluster.electedUnproven || says("elected leaders after an unclean shutdown")
+	if s.OldFeatures && m.cluster.electedUnproven && says("has lost its newest records") {
+		return size, nil // transaction.version 0 stores no positions of markers, so such a leader aborts what it cannot place
+	}
 	unharmed := s.Link == nil && s.era == 0 && formerRelease == nil
 	if (says(`"stack":`) || says("cannot prune") && says("INVALID_", "POLICY_")) && m.release == today ||
 		unharmed && sound && says(`"level":"error"`) && !says(`"message":"metadata store"`, "too small for the keys of one batch") ||

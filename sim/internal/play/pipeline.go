@@ -65,7 +65,8 @@ func (pl *pipeline) process(m *member) (err error) {
 
 func (pl *pipeline) transact(m *member) error {
 	t := m.writer
-	if t.id < 0 || t.stale { // a new epoch ends the last transaction, on whose outcome the offsets depend
+	restarts := t.id < 0 || t.stale
+	if restarts { // a new epoch ends the last transaction, on whose outcome the offsets depend
 		t.chooseVersion()
 		t.restart()
 		clear(m.committed)
@@ -79,6 +80,9 @@ func (pl *pipeline) transact(m *member) error {
 	}
 	if len(inputs) == 0 {
 		return nil
+	}
+	if restarts && pl.draining {
+		t.restart() // with a tiny transactional.id.expiration.ms, the id would expire during every slow read
 	}
 	t.begin()
 	err := pl.fill(m, inputs)

@@ -193,7 +193,7 @@ func (l *lane) applyTier(p *Partition, img *metadata.Image) {
 			Msg("the partition is tiered, but this broker has no remote.storage.url: as leader it can neither read old records nor free its disk")
 	}
 	old := p.Tier()
-	if err := p.setTier(key); err != nil {
+	if err := p.setTier(key); err != nil && !errors.Is(err, kerr.NotLeaderForPartition) { // a shutdown may have closed the log
 		l.m.opts.Log.Error().Err(err).Stringer("partition", p.TopicPartition()).Msg("cannot raise the log start to that of the tier key")
 	}
 	if f := p.following.Load(); f != nil && old.IsTiered() && (!key.IsTiered() || key.Start != old.Start) {

@@ -40,11 +40,11 @@ func (l *Log) needsNote(start int64) bool {
 // noteStart lets a log start survive the end of the process. Under hk.
 func (l *Log) noteStart(start int64) {
 	if l.needsNote(start) {
-		l.dir.startNotes.note(l, startNote{l.noteKey(), l.EpochAt(start - 1), start, machineBoot()})
+		l.dir.startNotes.note(l, startNote{l.noteKey(), l.EpochAt(start - 1), start, l.dir.startNotes.boot})
 	}
 }
 
-// noteStartAgain makes up for a note that found no space or no file descriptor.
+// noteStartAgain makes up for a note that found no space.
 func (l *Log) noteStartAgain() {
 	if start := l.start.Load(); !l.needsNote(start) || l.dir.startNotes.has(l.tp, start) || l.dir.hasCheckpointed(logStartFile, l.tp, start) {
 		return

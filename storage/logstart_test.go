@@ -54,7 +54,6 @@ func TestLogStartStaysSavedWhileRetentionDeletesItsSegments(t *testing.T) {
 
 func TestRaisingTheLogStartIsOneWriteAndNoFsync(t *testing.T) {
 	r := committedRig(t)
-	must(t, r.l.SetLogStartOffset(1))
 	var ops []vfs.OpKind
 	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
 		ops = append(ops, op.Kind)

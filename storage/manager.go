@@ -222,7 +222,7 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 		}
 		ckpt[file], d.written[file] = offsets, offsets
 	}
-	slots, err := d.startNotes.read()
+	slots, err := d.startNotes.open(m.files)
 	if err != nil {
 		m.opts.Log.Warn().Err(err).Msg("cannot read the latest log starts; deleted records may be readable again")
 	}

@@ -131,7 +131,7 @@ func (l *Log) finishLoad(st loadState) error {
 	}
 	l.epochs.truncateFromEnd(end)
 	l.epochs.truncateFromStart((*l.segs.Load())[0].base)
-	if n := st.noted; n.boot == machineBoot() && l.start.Load() < n.start && n.start <= end && l.epochs.at(n.start-1) == n.epoch {
+	if n := st.noted; n.boot == l.dir.startNotes.boot && l.start.Load() < n.start && n.start <= end && l.epochs.at(n.start-1) == n.epoch {
 		l.start.Store(n.start)
 	}
 	l.hw.Store(min(max(st.highWatermark, l.start.Load()), end))

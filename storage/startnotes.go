@@ -12,14 +12,14 @@ import (
 )
 
 // A log start that lies within the log's files is noted in a file of the log directory, with one write and no fsync. So the log start
-// survives the end of the process, as an appended batch does, and no request waits for the disk. After the machine has restarted,
-// only the checkpoint raises a log start. Kafka Streams deletes its input once it has committed its output, and a note that reached the
+// survives the end of the process, as an appended batch does, and no request waits for the disk. After the machine has restarted, a
+// note hides none of a log's records. Kafka Streams deletes its input once it has committed its output, and a note that reached the
 // disk before that output would let a power cut take both.
 //
 // A note has the leader epoch of the last deleted record, which serves two purposes:
 //   - After a crash, a note counts only if the log has that record in that epoch. So an outdated note hides no other records.
-//   - A power cut can take the records below a checkpointed log start. The log is then left empty with the note's epoch, and an
-//     election compares it like a log whose records have expired. So the notes are synced before the checkpoint is written.
+//   - A power cut can take the records below a checkpointed log start. The log is then left empty with the note's start and epoch,
+//     and an election compares it like a log whose records have expired. So the notes are synced before the checkpoint is written.
 
 const (
 	startNotesFile = "gregor.log-starts"
@@ -45,10 +45,10 @@ type startNote struct {
 }
 
 // machineBoot is a hash of Linux's id for this boot of the machine. Other systems get the same value after each boot.
-var machineBoot = sync.OnceValue(func() uint32 {
+func machineBoot() uint32 {
 	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	return crc32.Checksum(id, castagnoli)
-})
+}
 
 func (n startNote) encode() []byte {
 	slot := make([]byte, startSlotSize)
@@ -75,13 +75,14 @@ func parseStartNotes(data []byte) []startNote {
 	return notes
 }
 
-// startNotes is the file of one log directory. A note that finds no space or no file descriptor is written before the
-// next periodic checkpoint.
+// startNotes is the file of one log directory. A note that finds no space is written before the next periodic checkpoint.
 type startNotes struct {
-	dir *logDir
+	dir  *logDir
+	fs   vfs.FS // does not wait for a free descriptor, because requests write notes
+	boot uint32
 
 	mu       sync.Mutex // never held over an fsync
-	file     vfs.File   // nil until the first write
+	file     vfs.File   // nil while there is no space to create it
 	closed   bool
 	slots    int // how many the file has
 	free     []int
@@ -99,20 +100,24 @@ type usedSlot struct {
 
 func (s *startNotes) name() string { return path.Join(s.dir.path, startNotesFile) }
 
-// read returns the slots that a crash has left. It removes a file that cannot be used, or that has outlasted an older release's
-// clean shutdown.
-func (s *startNotes) read() ([]startNote, error) {
+// open returns the slots that a crash has left, and keeps the file open so that no request needs a descriptor. It starts afresh if
+// the file cannot be read, or has outlasted an older release's clean shutdown.
+func (s *startNotes) open(files vfs.FS) (slots []startNote, err error) {
+	s.fs, s.boot = files, machineBoot()
 	data, err := readFile(s.dir.fs, s.name(), smallFileLimit)
 	switch {
 	case errors.Is(err, errNotExist):
-		return nil, nil
+		err = nil
 	case err != nil || s.dir.clean:
-		return nil, errors.Join(err, removeDurably(s.dir.fs, s.name()))
+		data, err = nil, errors.Join(err, removeDurably(s.dir.fs, s.name()))
 	}
-	return parseStartNotes(data), nil
+	if file, err := files.OpenOrCreate(s.name()); err == nil { // otherwise the first note tries again
+		s.file = file
+	}
+	return parseStartNotes(data), err
 }
 
-// resume takes over the slots that read has returned. A note that its log did not accept is erased durably, because the log
+// resume takes over the slots that open has returned. A note that its log did not accept is erased durably, because the log
 // may grow to match it.
 func (s *startNotes) resume(slots []startNote, logs []*Log) {
 	loaded := map[noteKey]*Log{}
@@ -212,7 +217,7 @@ func (s *startNotes) writeSlot(index int, slot []byte) (written bool) {
 		return false
 	}
 	if s.file == nil {
-		file, err := s.dir.fs.OpenOrCreate(s.name())
+		file, err := s.fs.OpenOrCreate(s.name())
 		if err != nil {
 			_ = s.dir.failOpen(err) // a fault of the disk takes the directory offline
 			return false
@@ -230,18 +235,13 @@ func (s *startNotes) writeSlot(index int, slot []byte) (written bool) {
 // sync makes the notes durable. Under logDir.ckptMu, or while the directory is loaded.
 func (s *startNotes) sync() error {
 	s.mu.Lock()
-	file, needed := s.file, s.unsynced
+	file, needed := s.file, s.unsynced && s.file != nil
 	s.unsynced = false
 	s.mu.Unlock()
 	if !needed {
 		return nil
 	}
-	var err error
-	if file != nil {
-		err = file.Sync()
-	} else {
-		err = syncPath(s.dir.fs, s.name()) // a killed process has written it
-	}
+	err := file.Sync()
 	if err == nil && !s.nameSynced {
 		err = s.dir.fs.SyncDir(s.dir.path)
 		s.nameSynced = err == nil
@@ -268,9 +268,6 @@ func (s *startNotes) close() {
 // the directory that an operator unpacks here. The caller syncs the directory.
 func (s *startNotes) remove() error {
 	s.close()
-	if s.slots == 0 {
-		return nil
-	}
 	if err := s.dir.fs.Remove(s.name()); !errors.Is(err, errNotExist) {
 		return err
 	}

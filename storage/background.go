@@ -267,6 +267,11 @@ func (m *Manager) offsetsOf(d *logDir, file string) map[TopicPartition]int64 {
 	if d.installing != nil && file == logStartFile {
 		offsets[d.installing.log.tp] = d.installing.start
 	}
+	for _, tp := range d.unmounted {
+		if start, ok := d.written[file][tp]; ok && file == logStartFile {
+			offsets[tp] = start
+		}
+	}
 	for _, l := range slices.AppendSeq(m.all(), maps.Values(d.incoming)) {
 		// A log removed since must not be written: a new one of its name may be there by now.
 		if l.dir != d || l.removed.Load() {

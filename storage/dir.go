@@ -45,6 +45,8 @@ type logDir struct {
 	digest digest // of their logs
 	// deleted names the logs that the start found deleted or set aside. After a crash the checkpoints may still have them.
 	deleted map[string]bool
+	// unmounted are the logs whose links led nowhere at the start. The checkpoint keeps their log starts.
+	unmounted []TopicPartition
 	// wasInUse says that a broker has started with the directory before. A directory that was only formatted is new.
 	wasInUse bool
 

@@ -3,6 +3,8 @@ package storage
 import (
 	"errors"
 	"math"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -175,6 +177,25 @@ func TestCleanShutdownLeavesLogStartsToTheCheckpoint(t *testing.T) {
 	}
 	must(t, r.open(r.mem.CrashClone(1)))
 	if start := r.l.LogStartOffset(); start != 5 {
+		t.Errorf("the log starts at %d", start)
+	}
+}
+
+func TestLogStartOutlastsAStartWithoutTheLinkedDisk(t *testing.T) {
+	s := newSite(t, vfs.OS{})
+	defer s.stop()
+	l := s.written(siteLog)
+	l.SetHighWatermark(1)
+	must(t, l.SetLogStartOffset(1))
+	s.stop()
+	s.Manager = nil
+	mounted, unmounted := filepath.Join(t.TempDir(), "t-0"), filepath.Join(t.TempDir(), "t-0")
+	must(t, os.Rename(l.path, unmounted))
+	must(t, os.Symlink(mounted, l.path))
+	s.restart()
+	must(t, os.Rename(unmounted, mounted))
+	s.restart()
+	if start := s.Logs()[0].LogStartOffset(); start != 1 {
 		t.Errorf("the log starts at %d", start)
 	}
 }

@@ -64,6 +64,7 @@ func (m *Manager) leadsNowhere(d *logDir, e vfs.Info) bool {
 	m.opts.Log.Error().Stringer("log", tp).Str("link", path.Join(d.path, e.Name)).
 		Msg("the directory of a log is a link that leads nowhere: mount its disk, or remove the link if it is lost, and start again")
 	m.changing[tp] = true
+	d.unmounted = append(d.unmounted, tp)
 	return true
 }
 

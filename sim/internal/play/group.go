@@ -72,6 +72,9 @@ type member struct {
 	instance *string
 	// mayBeReplaced says that one of its own joins may yet arrive, or has, and take its place.
 	mayBeReplaced bool
+	// mayHaveExpired says that a classic member was silent for its session, and has not joined or committed since. A heartbeat
+	// proves nothing then, because a coordinator that is loading accepts all of them, as Kafka's does.
+	mayHaveExpired bool
 	// committed has the offsets of the owned partitions, once they are fetched.
 	committed map[int32]int64
 	// heardAt is before the last heartbeat that the coordinator has accepted, and joinedAt behind the first one.
@@ -229,13 +232,14 @@ func (m *member) forget() {
 
 // loseAll gives up the member's place in the group.
 func (m *member) loseAll() {
-	m.revocation = nil
+	m.revocation, m.mayHaveExpired = nil, false
 	m.epoch, m.owned, m.standby, m.others, m.heardAt, m.joinedAt = 0, nil, nil, nil, time.Time{}, time.Time{}
 }
 
 // isSafe tells whether the coordinator can have had no reason to remove the member.
 func (m *member) isSafe() bool {
-	return m.owned != nil && !m.mayBeReplaced && time.Since(m.heardAt) < memberSession && m.s.calmSince(m.heardAt.Add(-rebalanceTimeout))
+	return m.owned != nil && !m.mayBeReplaced && !m.mayHaveExpired && time.Since(m.heardAt) < memberSession &&
+		m.s.calmSince(m.heardAt.Add(-rebalanceTimeout))
 }
 
 // process does what the member does with its partitions.
@@ -352,6 +356,7 @@ func (m *member) commit(p *partition) error {
 		return err
 	}
 	judgeSuccess()
+	m.mayHaveExpired = false
 	commit.Acked, m.committed[p.index] = time.Now(), commit.Offset
 	return nil
 }

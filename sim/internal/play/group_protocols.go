@@ -24,7 +24,9 @@ func (c classicProtocol) heartbeat(m *member) (err error) {
 	}
 	if m.owned == nil || m.mustJoin {
 		err = c.join(m)
+		m.mayHaveExpired = m.mayHaveExpired && err != nil
 	} else {
+		m.mayHaveExpired = m.mayHaveExpired || time.Since(m.heardAt) >= memberSession
 		err = c.stay(m)
 	}
 	if errors.Is(err, kerr.UnknownMemberID) {

@@ -301,6 +301,7 @@ func runFault(seed uint64, n int, fault vfs.Fault, kinds []vfs.OpKind) (hit bool
 	if b, _, err := protocol.NextBatch(r.tried); stepErr != nil && err == nil && b.BaseOffset() >= after.end {
 		after.append(r.tried) // what was answered with an error may be there all the same
 	}
+	after.start = max(after.start, r.failedStart) // a failed DeleteRecords request may also have taken effect
 	s := &survivor{before: before, after: after, floor: min(floor, r.l.RecoveryPoint())}
 	r.m.unlock()
 	return true, r.recoverFrom(r.mem.CrashClone(uint64(n)), s)

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -65,6 +67,23 @@ func TestRaisingTheLogStartIsOneWriteAndNoFsync(t *testing.T) {
 	must(t, r.l.SetLogStartOffset(2))
 	if !slices.Equal(ops, []vfs.OpKind{vfs.OpWrite}) {
 		t.Errorf("the file operations were %v", ops)
+	}
+}
+
+func TestShortWriteOfANoteLeavesTheOldOrTheRequestedLogStart(t *testing.T) {
+	const requested, withChecksum = 5, startNoteLength + 4
+	for written := range startSlotSize {
+		r := committedRig(t)
+		must(t, r.l.SetLogStartOffset(2))
+		must(t, r.m.CheckpointLogStarts())
+		r.faulty.SetRule(vfs.FailNth(0, vfs.Fault{Short: written}, vfs.OpWrite))
+		if err := r.l.SetLogStartOffset(requested); !errors.Is(err, kerr.KafkaStorageError) {
+			t.Fatalf("%d bytes written: the request ended with %v", written, err)
+		}
+		must(t, r.open(r.mem.KillClone()))
+		if start := r.l.LogStartOffset(); start != requested && (start != 2 || written >= withChecksum) {
+			t.Errorf("%d bytes written: the log starts at %d", written, start)
+		}
 	}
 }
 

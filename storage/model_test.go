@@ -292,6 +292,8 @@ type rig struct {
 	epoch int32
 	cfg   LogConfig
 	tried []byte // what the last append wrote or tried to
+
+	failedStart int64 // the log start that a failed SetLogStartOffset asked for
 }
 
 var rigPartition = TopicPartition{Topic: "crash", Partition: 0}
@@ -444,6 +446,7 @@ func (r *rig) deleteRecords() error {
 	}
 	off := r.model.start + r.rng.Int64N(hw-r.model.start+1)
 	if err := r.l.SetLogStartOffset(off); err != nil {
+		r.failedStart = off
 		return err
 	}
 	r.model.start = max(r.model.start, off)

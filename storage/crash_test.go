@@ -34,7 +34,7 @@ type survivor struct {
 
 // judge compares a recovered log with what it must be, and returns the model cut to it.
 func (s *survivor) judge(l *Log) (*model, error) {
-	if end := l.LogEndOffset(); s.before.origin != s.after.origin && l.LogStartOffset() == end {
+	if end := l.LogEndOffset(); s.before.origin != s.after.origin && l.LogStartOffset() == end && l.Size() == 0 {
 		m := &model{origin: end, start: end, end: end} // in the middle of throwing everything away
 		return m, m.compare(l)
 	} else if s.before.origin != s.after.origin {
@@ -65,7 +65,9 @@ func (s *survivor) judgeOne(m *model, l *Log) (*model, error) {
 	if start > m.start {
 		return nil, fmt.Errorf("log starts at %d, was %d", start, m.start)
 	}
-	if saved := min(s.before.saved, s.after.saved); start < saved {
+	saved := min(s.before.saved, s.after.saved) // an interrupted checkpoint promises nothing, also for a later crash
+	lostAllFiles := s.lostID && end == 0        // so the log was created anew
+	if start < saved && !lostAllFiles {
 		return nil, fmt.Errorf("log starts at %d, and %d was saved", start, saved)
 	}
 	if s.kill && start < min(s.before.deleted, s.after.deleted) {
@@ -76,7 +78,7 @@ func (s *survivor) judgeOne(m *model, l *Log) (*model, error) {
 	}
 	// Records below the start may be there again: that was not checkpointed yet.
 	cut := m.clone()
-	cut.start, cut.saved, cut.deleted = start, min(m.saved, start), min(m.deleted, start)
+	cut.start, cut.saved, cut.deleted = start, min(saved, start), min(m.deleted, start)
 	n := len(cut.batches)
 	for n > 0 && cut.batches[n-1].LastOffset() >= end {
 		n--
@@ -86,6 +88,9 @@ func (s *survivor) judgeOne(m *model, l *Log) (*model, error) {
 		err = fmt.Errorf("log ends at %d, within the batch at %d", end, cut.batches[n].BaseOffset())
 	}
 	cut.batches, cut.end = cut.batches[:n], end
+	if n == 0 {
+		cut.origin = end
+	}
 	if err == nil {
 		err = cut.compare(l)
 	}
@@ -187,7 +192,32 @@ func (r *crashRig) picture(kill bool, seed uint64) *vfs.Mem {
 	if kill {
 		return r.mem.KillClone()
 	}
-	return r.mem.CrashClone(seed)
+	disk := r.mem.CrashClone(seed)
+	if seed%2 == 0 { // only Linux tells one boot from the next
+		reboot(disk)
+	}
+	return disk
+}
+
+// reboot makes the notes of log starts look like those of an earlier boot of the machine.
+func reboot(disk *vfs.Mem) {
+	name := "data/" + startNotesFile
+	data, err := readFile(disk, name, smallFileLimit)
+	if err != nil {
+		return // the power cut took the file
+	}
+	f, err := disk.Open(name)
+	if err != nil {
+		panic(err)
+	}
+	defer f.Close()
+	for i, note := range parseStartNotes(data) {
+		if note.start > 0 {
+			note.boot++
+			f.WriteAt(note.encode(), int64(i)*startSlotSize)
+		}
+	}
+	f.Sync()
 }
 
 // recoverFrom opens the log on what a crash left, judges it, and takes it for the next life. Sometimes recovery itself is
@@ -272,7 +302,6 @@ func runFault(seed uint64, n int, fault vfs.Fault, kinds []vfs.OpKind) (hit bool
 	floor := int64(0)
 	for range 60 {
 		before, floor = r.model.clone(), r.l.RecoveryPoint()
-		r.tried = nil
 		if stepErr = r.step(); errors.Is(stepErr, ErrNoCopy) {
 			stepErr = r.model.compare(r.l) // the one failure after which the log goes on, unchanged
 		}
@@ -298,13 +327,12 @@ func runFault(seed uint64, n int, fault vfs.Fault, kinds []vfs.OpKind) (hit bool
 	}
 	// The machine is switched off and gets a new disk with what was on the old one.
 	after := r.model.clone()
-	if b, _, err := protocol.NextBatch(r.tried); stepErr != nil && err == nil && b.BaseOffset() >= after.end {
-		after.append(r.tried) // what was answered with an error may be there all the same
+	if stepErr != nil && r.failed != nil {
+		r.failed(after)
 	}
-	after.start = max(after.start, r.failedStart) // a failed DeleteRecords request may also have taken effect
 	s := &survivor{before: before, after: after, floor: min(floor, r.l.RecoveryPoint())}
 	r.m.unlock()
-	return true, r.recoverFrom(r.mem.CrashClone(uint64(n)), s)
+	return true, r.recoverFrom(r.picture(false, uint64(n)), s)
 }
 
 // mustBeOffline checks that nothing is done any more in a directory that has failed.

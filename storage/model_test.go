@@ -291,9 +291,18 @@ type rig struct {
 	now   time.Time
 	epoch int32
 	cfg   LogConfig
-	tried []byte // what the last append wrote or tried to
 
-	failedStart int64 // the log start that a failed SetLogStartOffset asked for
+	failed func(*model) // what the last step would have changed, if it ended with an error
+}
+
+// apply changes the model if the operation has succeeded. An operation that has failed may still take effect after a restart.
+func (r *rig) apply(err error, change func(*model)) error {
+	if err != nil {
+		r.failed = change
+		return err
+	}
+	change(r.model)
+	return nil
 }
 
 var rigPartition = TopicPartition{Topic: "crash", Partition: 0}
@@ -373,6 +382,7 @@ func (r *rig) batch() ([]byte, Origin) {
 
 // step does one random thing to log and model. An error means that the disk failed.
 func (r *rig) step() error {
+	r.failed = nil
 	r.now = r.now.Add(time.Duration(r.rng.IntN(1000)) * time.Millisecond)
 	switch k := r.rng.IntN(100); {
 	case k < 70:
@@ -393,10 +403,7 @@ func (r *rig) step() error {
 		return r.truncate()
 	case r.rng.IntN(4) == 0:
 		off := r.model.end + int64(r.rng.IntN(100))
-		if err := r.l.TruncateFullyAndStartAt(off); err != nil {
-			return err
-		}
-		*r.model = model{origin: off, start: off, end: off}
+		return r.apply(r.l.TruncateFullyAndStartAt(off), func(m *model) { *m = model{origin: off, start: off, end: off} })
 	}
 	return r.l.Err()
 }
@@ -406,15 +413,16 @@ func (r *rig) append() error {
 	if r.rng.IntN(12) == 0 {
 		r.epoch++
 	}
-	r.tried = b
 	res, err := r.l.AppendAsLeader(b, AppendOptions{LeaderEpoch: r.epoch, Origin: origin, Version: 9, Now: r.now})
-	if err != nil {
-		return err
-	}
-	if res.FirstOffset != r.model.end || res.Duplicate {
+	if err == nil && (res.FirstOffset != r.model.end || res.Duplicate) {
 		return fmt.Errorf("appended at %d, model ends at %d: %+v", res.FirstOffset, r.model.end, res)
 	}
-	r.model.append(b)
+	if protocol.Batch(b).BaseOffset() < r.model.end && err != nil {
+		return err // the append failed before the batch got its offsets, so nothing was written
+	}
+	if err := r.apply(err, func(m *model) { m.append(b) }); err != nil {
+		return err
+	}
 	if r.rng.IntN(4) > 0 {
 		r.l.SetHighWatermark(r.model.end)
 	}
@@ -431,12 +439,8 @@ func (r *rig) replicate() error {
 		off = b.LastOffset() + 1
 		all = append(all, b...)
 	}
-	r.tried = all
-	if _, err := r.l.AppendAsFollower(all, math.MaxInt32); err != nil {
-		return err
-	}
-	r.model.append(all)
-	return nil
+	_, err := r.l.AppendAsFollower(all, math.MaxInt32)
+	return r.apply(err, func(m *model) { m.append(all) })
 }
 
 func (r *rig) deleteRecords() error {
@@ -445,20 +449,10 @@ func (r *rig) deleteRecords() error {
 		return nil
 	}
 	off := r.model.start + r.rng.Int64N(hw-r.model.start+1)
-	if err := r.l.SetLogStartOffset(off); err != nil {
-		r.failedStart = off
+	if err := r.apply(r.l.SetLogStartOffset(off), func(m *model) { m.start, m.deleted = off, off }); err != nil || off%2 == 0 {
 		return err
 	}
-	r.model.start = max(r.model.start, off)
-	r.model.deleted = r.model.start
-	if off%2 == 0 {
-		return nil
-	}
-	if err := r.m.CheckpointLogStarts(); err != nil {
-		return err
-	}
-	r.model.saved = r.model.start
-	return nil
+	return r.apply(r.m.CheckpointLogStarts(), func(m *model) { m.saved = off })
 }
 
 func (r *rig) truncate() error {
@@ -467,11 +461,7 @@ func (r *rig) truncate() error {
 		return nil
 	}
 	off := r.model.end - r.rng.Int64N(span)
-	if err := r.l.TruncateTo(off); err != nil {
-		return err
-	}
-	r.model.truncate(off)
-	return nil
+	return r.apply(r.l.TruncateTo(off), func(m *model) { m.truncate(off) })
 }
 
 func TestModel(t *testing.T) {

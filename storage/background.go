@@ -267,9 +267,9 @@ func (m *Manager) offsetsOf(d *logDir, file string) map[TopicPartition]int64 {
 	if d.installing != nil && file == logStartFile {
 		offsets[d.installing.log.tp] = d.installing.start
 	}
-	for _, tp := range d.unmounted {
-		if start, ok := d.written[file][tp]; ok && file == logStartFile {
-			offsets[tp] = start
+	for tp := range d.unmounted {
+		if off, ok := d.written[file][tp]; ok {
+			offsets[tp] = off
 		}
 	}
 	for _, l := range slices.AppendSeq(m.all(), maps.Values(d.incoming)) {

@@ -100,6 +100,9 @@ func (m *Manager) markClean(d *logDir, marker cleanShutdown) error {
 			return err
 		}
 	}
+	if len(d.unmounted) > 0 && !d.clean {
+		return nil // those logs have not been recovered
+	}
 	if err := d.startNotes.remove(); err != nil {
 		return err
 	}

@@ -45,8 +45,8 @@ type logDir struct {
 	digest digest // of their logs
 	// deleted names the logs that the start found deleted or set aside. After a crash the checkpoints may still have them.
 	deleted map[string]bool
-	// unmounted are the logs whose links led nowhere at the start. The checkpoint keeps their log starts.
-	unmounted []TopicPartition
+	// unmounted are the logs that the checkpoints have, and whose links led to no log at the start (unmounted.go).
+	unmounted map[TopicPartition]bool
 	// wasInUse says that a broker has started with the directory before. A directory that was only formatted is new.
 	wasInUse bool
 
@@ -277,7 +277,9 @@ func (d *logDir) lower(l *Log, off int64) error {
 			return err
 		}
 	}
-	d.startNotes.lower(l.tp, off)
+	if err := d.startNotes.lower(l.tp, l.noteKey(), off); err != nil {
+		return err
+	}
 	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), off))
 	l.start.Store(min(l.start.Load(), off))
 	l.cleaned.Store(min(l.cleaned.Load(), off))
@@ -288,10 +290,12 @@ func (d *logDir) lower(l *Log, off int64) error {
 
 // forget makes sure that a new log inherits no offset from an old one of its name. One write leaves out all logs that
 // were deleted, so the other partitions of a topic that is created again need none.
-func (m *Manager) forget(d *logDir, tp TopicPartition) error {
+func (m *Manager) forget(d *logDir, tp TopicPartition, id TopicID) error {
 	d.ckptMu.Lock()
 	defer d.ckptMu.Unlock()
-	d.startNotes.lower(tp, 0)
+	if err := d.startNotes.lower(tp, noteKey{id, tp.Partition}, 0); err != nil {
+		return err
+	}
 	for _, file := range []string{recoveryPointFile, logStartFile, highWatermarkFile, cleanerFile} {
 		if d.written[file][tp] == 0 {
 			continue // true of a new log as well

@@ -21,9 +21,12 @@ const (
 	logWithRecords
 )
 
-// occupantOf looks at the place of a log. Files that belong to no log are an error.
+// occupantOf looks at the place of a log. Files that belong to no log, and a link to nothing, are an error.
 func (d *logDir) occupantOf(fsys vfs.FS, name string) (occupant, error) {
 	in, err := fsys.Stat(name)
+	if errors.Is(err, vfs.ErrBrokenLink) {
+		return noOccupant, clientErrorf(kerr.KafkaStorageError, "%s is a link that leads nowhere: mount its disk, or remove the link", name)
+	}
 	if errors.Is(err, errNotExist) {
 		return noOccupant, nil
 	}

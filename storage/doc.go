@@ -88,9 +88,10 @@
 //
 // After a clean shutdown the marker is present. It is removed, durably, before anything else is
 // written. The logs are then trusted: only the epoch file, the latest snapshot and the end of the
-// active segment, from its last index entry on, are read. Otherwise every log is recovered: all
-// batches from the segment of the recovery point on are read and checked. Recovery handles these
-// cases:
+// active segment, from its last index entry on, are read. A log without a snapshot at its end was
+// not closed by a shutdown, so its last segment is recovered. Without the marker every log is
+// recovered: all batches from the segment of the recovery point on are read and checked. Recovery
+// handles these cases:
 //
 //   - A write was torn, or reached the disk in part or out of order: the log is cut at the first
 //     batch whose length, offsets or CRC are wrong. All earlier batches stay, even if they were
@@ -115,7 +116,8 @@
 //   - A truncation was cut short: segments are removed from the newest to the oldest, each durably,
 //     so that a prefix is left. The recovery point is lowered durably first, or records appended
 //     after a truncation would count as flushed. Committed records are durable in a -stray
-//     directory before they leave the log (truncatecopy.go).
+//     directory before they leave the log (truncatecopy.go). A truncation below the log start
+//     lowers that first too, so deleted records of the prefix are readable until it is repeated.
 //   - Retention was cut short: segments are removed from the oldest on. The snapshot of the first
 //     one that stays is made durable first. The log start may be older after a power cut than it
 //     was (its checkpoint is written once a minute); then records that were deleted are there again.
@@ -127,6 +129,8 @@
 //     .swap is put in the place of the segments that it covers. It does not cover a segment if all
 //     records that were kept lie before that segment. Such a segment comes back unchanged, and is
 //     cleaned again.
+//   - A log is behind a link to a disk that is not mounted: its checkpoint entries stay, and it is
+//     recovered at the first start that finds it (unmounted.go).
 //   - A log was being moved to another directory: its copy is started again or removed. If the copy
 //     had taken its place, both may be there, and the files moved-to and moved-from say which one
 //     counts (move.go, startup_moves.go).

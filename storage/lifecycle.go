@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"path"
 	"time"
@@ -89,7 +88,7 @@ func (m *Manager) addLog(d *logDir, tp TopicPartition, id TopicID, cfg LogConfig
 		return l, l.adopt(id, cfg)
 	}
 	defer d.setInstalling(nil) // after the log is in m.logs, so that no checkpoint lacks it
-	if err = m.forget(d, tp); err == nil {
+	if err = m.forget(d, tp, id); err == nil {
 		l, err = open()
 	}
 	m.mu.Lock()
@@ -140,9 +139,7 @@ func (m *Manager) makeLog(d *logDir, tp TopicPartition, id TopicID, cfg LogConfi
 			return l, err
 		}
 	}
-	if err := l.create(id); errors.Is(err, fs.ErrExist) {
-		return nil, clientErrorf(kerr.KafkaStorageError, "%v", err) // a link that leads nowhere
-	} else if err != nil {
+	if err := l.create(id); err != nil {
 		// What was made of it holds no record: a later attempt, or the next start, goes on from there.
 		return nil, d.failOpen(err)
 	}

@@ -31,6 +31,7 @@ type env struct {
 	// remove asks for a file to be removed at a time.
 	remove func(name string, at time.Time)
 	// lowerCheckpoints makes durable that the log neither begins nor is flushed beyond off, before it is truncated there.
+	// A lack of space leaves the directory online, and the truncation is tried again.
 	lowerCheckpoints func(l *Log, off int64) error
 	// checkpointRecovery makes the recovery point durable.
 	checkpointRecovery func() error

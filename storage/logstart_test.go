@@ -3,8 +3,6 @@ package storage
 import (
 	"errors"
 	"math"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -200,22 +198,22 @@ func TestCleanShutdownLeavesLogStartsToTheCheckpoint(t *testing.T) {
 	}
 }
 
-func TestLogStartOutlastsAStartWithoutTheLinkedDisk(t *testing.T) {
-	s := newSite(t, vfs.OS{})
-	defer s.stop()
-	l := s.written(siteLog)
-	l.SetHighWatermark(1)
-	must(t, l.SetLogStartOffset(1))
-	s.stop()
-	s.Manager = nil
-	mounted, unmounted := filepath.Join(t.TempDir(), "t-0"), filepath.Join(t.TempDir(), "t-0")
-	must(t, os.Rename(l.path, unmounted))
-	must(t, os.Symlink(mounted, l.path))
-	s.restart()
-	must(t, os.Rename(unmounted, mounted))
-	s.restart()
-	if start := s.Logs()[0].LogStartOffset(); start != 1 {
-		t.Errorf("the log starts at %d", start)
+func TestTruncationWaitsUntilTheNoteIsErased(t *testing.T) {
+	r := committedRig(t)
+	must(t, r.l.SetLogStartOffset(5))
+	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
+		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, startNotesFile) {
+			return &vfs.Fault{Err: syscall.ENOSPC}
+		}
+		return nil
+	})
+	if err := r.l.TruncateTo(0); !vfs.NoSpace(err) || r.l.Err() != nil || r.l.LogStartOffset() != 5 {
+		t.Fatalf("the truncation ended with %v, and the log with %v at %d", err, r.l.Err(), r.l.LogStartOffset())
+	}
+	r.faulty.SetRule(nil)
+	must(t, r.l.TruncateTo(0))
+	if r.l.dir.startNotes.has(rigPartition, 5) {
+		t.Error("the note is still there")
 	}
 }
 

@@ -138,8 +138,11 @@ func (m *Manager) openDirs(spaces []*dirSpace) error {
 		var err error
 		if entries[d], err = d.fs.List(d.path); err != nil {
 			_ = d.fail(err) // told below
+			continue
 		}
+		m.readCheckpoints(d)
 	}
+	m.findUnmounted(entries)
 	var fatal *fatalError
 	if err := m.settleMoves(entries); errors.As(err, &fatal) {
 		return err
@@ -147,6 +150,7 @@ func (m *Manager) openDirs(spaces []*dirSpace) error {
 	m.prepareDirs(func(d *logDir) error { return m.loadDir(d, entries[d]) })
 	lowest := m.Stamp().BrokerEpoch
 	m.prepareDirs(func(d *logDir) error { return m.inheritLowestStamp(d, lowest) })
+	m.restoreMovedStarts()
 	m.prepareDirs(m.correctCheckpoints)
 	var errs []error
 	for _, d := range m.dirs {
@@ -182,12 +186,13 @@ func (m *Manager) dropLogs(d *logDir) {
 }
 
 // noteMissing looks for logs that were there when the broker stopped and are not any more, which have become as short as a
-// log can be. One that was moved to another directory is there, if it has all that it had.
+// log can be. One that was moved to another directory is there, if it has all that it had. After a clean shutdown, compareDigest
+// reports an unmounted log, and does so only once.
 func (m *Manager) noteMissing() {
 	for _, d := range m.dirs {
 		for tp, hw := range d.written[highWatermarkFile] {
 			l := m.logs[tp]
-			if hw == 0 || !d.clean && d.deleted[tp.String()] || l != nil && (l.dir == d || l.LogEndOffset() >= hw) {
+			if hw == 0 || !d.clean && d.deleted[tp.String()] || d.clean && d.unmounted[tp] || l != nil && (l.dir == d || l.LogEndOffset() >= hw) {
 				continue
 			}
 			m.opts.Log.Warn().Str("dir", d.path).Stringer("log", tp).Int64("high_watermark", hw).Msg("a log is missing or has lost records")
@@ -211,17 +216,20 @@ func (m *Manager) unlock() {
 	}
 }
 
-// loadDir loads the logs that were found in a directory, several at a time.
-func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
-	ckpt := map[string]map[TopicPartition]int64{}
+func (m *Manager) readCheckpoints(d *logDir) {
 	for _, file := range []string{recoveryPointFile, logStartFile, highWatermarkFile, cleanerFile} {
 		offsets, err := readOffsets(d.fs, path.Join(d.path, file))
 		if err != nil {
 			// Without it recovery reads more, or records deleted before are there again; nothing is lost.
 			m.opts.Log.Warn().Err(err).Msg("cannot read a checkpoint")
 		}
-		ckpt[file], d.written[file] = offsets, offsets
+		d.written[file] = offsets
 	}
+}
+
+// loadDir loads the logs that were found in a directory, several at a time.
+func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
+	ckpt := maps.Clone(d.written)
 	slots, err := d.startNotes.open(m.files)
 	if err != nil {
 		m.opts.Log.Warn().Err(err).Msg("cannot read the latest log starts; deleted records may be readable again")

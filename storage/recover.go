@@ -69,20 +69,20 @@ func (l *Log) load(st loadState) error {
 	if !haveEpochs {
 		l.rebuildEpochs(segs)
 	}
-	if st.fromLast {
-		st.recoveryPoint = segs[len(segs)-1].base
-	}
 	l.start.Store(max(st.logStart, segs[0].base))
 	// Transactions that ended below the high watermark are forgotten while they are read. finishLoad bounds the value.
 	l.hw.Store(st.highWatermark)
-	if st.clean {
-		err = l.loadClean(segs)
+	switch {
+	case st.fromLast:
+		err = l.recoverLast(segs, st)
+	case st.clean:
+		err = l.loadClean(segs, st)
 		var corrupt *CorruptError
 		if errors.As(err, &corrupt) {
 			l.log.Warn().Err(err).Str("log", l.tp.String()).Msg("the log was not shut down cleanly; recovering it")
 			err = l.recover(segs, len(segs)-1, st)
 		}
-	} else {
+	default:
 		err = l.recover(segs, l.firstToRecover(segs, st.recoveryPoint), st)
 	}
 	if err != nil {
@@ -154,21 +154,33 @@ func (l *Log) noteLoss(st loadState, end int64) {
 		Msg("the log lost records that it had")
 }
 
-// loadClean takes the segments as they are and finds the end of the last one through its index.
-func (l *Log) loadClean(segs []*segment) error {
+// loadClean takes the segments as they are and finds the end of the last one through its index. A clean shutdown vouches only for the
+// logs that it has closed, and those have a producer snapshot at their end. Any other log may have outdated indexes or a torn batch.
+func (l *Log) loadClean(segs []*segment, st loadState) error {
+	s := segs[len(segs)-1]
+	end, err := s.lastOffsetFromIndex()
+	if err != nil {
+		return err
+	}
+	if hasRecords := end > segs[0].base; hasRecords {
+		if _, err := l.fs.Stat(path.Join(l.path, fileName(end, snapshotSuffix))); err != nil {
+			return l.recoverLast(segs, st)
+		}
+	}
 	for _, s := range segs[:len(segs)-1] {
 		s.sealed.Store(true)
 		s.durable.Store(true)
 	}
 	l.publishSegments(segs)
-	s := l.active
-	end, err := s.lastOffsetFromIndex()
-	if err != nil {
-		return err
-	}
 	l.setTail(s, s.size.Load(), end)
 	l.recoveryPoint.Store(end)
 	return l.rebuildProducers(end)
+}
+
+// recoverLast recovers a log that the checkpoints do not describe. It takes all that was rolled completely to be in order.
+func (l *Log) recoverLast(segs []*segment, st loadState) error {
+	st.recoveryPoint = segs[len(segs)-1].base
+	return l.recover(segs, l.firstToRecover(segs, st.recoveryPoint), st)
 }
 
 // firstToRecover finds the segment of the recovery point.

@@ -8,6 +8,8 @@ import (
 	"path"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -87,6 +89,7 @@ type startNotes struct {
 	slots    int // how many the file has
 	free     []int
 	used     map[TopicPartition]usedSlot
+	held     map[noteKey]int // the slots of notes that may be those of unmounted logs
 	unsynced bool
 
 	nameSynced bool // logDir.ckptMu
@@ -126,6 +129,7 @@ func (s *startNotes) resume(slots []startNote, logs []*Log) {
 	}
 	s.mu.Lock()
 	s.slots, s.unsynced = len(slots), len(slots) > 0
+	s.held = map[noteKey]int{}
 	erased := false
 	for i, n := range slots {
 		switch l := loaded[n.noteKey]; {
@@ -133,8 +137,10 @@ func (s *startNotes) resume(slots []startNote, logs []*Log) {
 			s.free = append(s.free, i)
 		case l != nil && n.start == l.start.Load() && s.used[l.tp].log == nil:
 			s.used[l.tp] = usedSlot{i, l, n.start}
+		case l == nil && len(s.dir.unmounted) > 0: // their topic ids cannot be read
+			s.held[n.noteKey] = i
 		default:
-			erased = s.clearSlot(i) || erased
+			erased = s.clearSlot(i) == nil || erased
 		}
 	}
 	s.mu.Unlock()
@@ -147,6 +153,9 @@ func (s *startNotes) resume(slots []startNote, logs []*Log) {
 func (s *startNotes) note(l *Log, n startNote) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.eraseHeld(n.noteKey) != nil {
+		return
+	}
 	slot, has := s.used[l.tp]
 	switch {
 	case has && slot.log == l && slot.start == n.start:
@@ -158,7 +167,7 @@ func (s *startNotes) note(l *Log, n startNote) {
 		slot.index = s.slots
 		s.slots++
 	}
-	if s.writeSlot(slot.index, n.encode()) {
+	if s.writeSlot(slot.index, n.encode()) == nil {
 		s.used[l.tp] = usedSlot{slot.index, l, n.start}
 	} else if !has {
 		s.free = append(s.free, slot.index)
@@ -172,17 +181,19 @@ func (s *startNotes) has(tp TopicPartition, start int64) bool {
 }
 
 // lower durably erases the note of a log if that is above off. Under logDir.ckptMu.
-func (s *startNotes) lower(tp TopicPartition, off int64) {
+func (s *startNotes) lower(tp TopicPartition, key noteKey, off int64) (err error) {
 	s.mu.Lock()
+	_, held := s.held[key]
 	above := s.used[tp].start > off
-	if above {
-		s.erase(tp)
+	if err = s.eraseHeld(key); err == nil && above {
+		err = s.erase(tp)
 	}
 	s.mu.Unlock()
-	if above {
-		s.eraseObsolete() // so that one fsync serves all partitions of a topic that is created again
-		_ = s.sync()      // an error has taken the directory offline
+	if err != nil || !above && !held {
+		return err
 	}
+	s.eraseObsolete() // so that one fsync serves all partitions of a topic that is created again
+	return s.sync()
 }
 
 // eraseObsolete erases the notes that no file needs any more. They would hide segments that an operator puts back.
@@ -191,45 +202,59 @@ func (s *startNotes) eraseObsolete() {
 	defer s.mu.Unlock()
 	for tp, slot := range s.used {
 		if slot.log.removed.Load() || !slot.log.hasFilesBelow(slot.start) {
-			s.erase(tp)
+			_ = s.erase(tp) // the next call tries again
 		}
 	}
 }
 
 // erase is called under mu.
-func (s *startNotes) erase(tp TopicPartition) {
-	if s.clearSlot(s.used[tp].index) {
+func (s *startNotes) erase(tp TopicPartition) error {
+	err := s.clearSlot(s.used[tp].index)
+	if err == nil {
 		delete(s.used, tp)
 	}
+	return err
+}
+
+// eraseHeld erases a held note that turns out to be that of a log in service. Under mu.
+func (s *startNotes) eraseHeld(key noteKey) (err error) {
+	if index, held := s.held[key]; held {
+		if err = s.clearSlot(index); err == nil {
+			delete(s.held, key)
+		}
+	}
+	return err
 }
 
 // clearSlot is called under mu.
-func (s *startNotes) clearSlot(index int) (cleared bool) {
-	if cleared = s.writeSlot(index, make([]byte, startSlotSize)); cleared {
+func (s *startNotes) clearSlot(index int) error {
+	err := s.writeSlot(index, make([]byte, startSlotSize))
+	if err == nil {
 		s.free = append(s.free, index)
 	}
-	return cleared
+	return err
 }
 
-// writeSlot is called under mu.
-func (s *startNotes) writeSlot(index int, slot []byte) (written bool) {
-	if s.closed || s.dir.err() != nil {
-		return false
+// writeSlot is called under mu. A fault of the disk takes the directory offline.
+func (s *startNotes) writeSlot(index int, slot []byte) error {
+	if err := s.dir.err(); err != nil {
+		return err
+	}
+	if s.closed {
+		return clientErrorf(kerr.KafkaStorageError, "storage is closed")
 	}
 	if s.file == nil {
 		file, err := s.fs.OpenOrCreate(s.name())
 		if err != nil {
-			_ = s.dir.failOpen(err) // a fault of the disk takes the directory offline
-			return false
+			return s.dir.failOpen(err)
 		}
 		s.file = file
 	}
 	s.unsynced = true
 	if err := writeFull(s.file, slot, int64(index)*startSlotSize); err != nil {
-		_ = s.dir.failOpen(err)
-		return false
+		return s.dir.failOpen(err)
 	}
-	return true
+	return nil
 }
 
 // sync makes the notes durable. Under logDir.ckptMu, or while the directory is loaded.

@@ -25,7 +25,6 @@ type logHome struct {
 func (m *Manager) settleMoves(entries map[*logDir][]vfs.Info) error {
 	homes := map[TopicPartition][]logHome{}
 	for _, d := range m.dirs {
-		entries[d] = slices.DeleteFunc(entries[d], func(e vfs.Info) bool { return m.leadsNowhere(d, e) })
 		for _, e := range entries[d] {
 			if tp, ok := parseFutureDir(e.Name); ok && e.Dir {
 				if name := path.Join(d.path, e.Name); strings.HasPrefix(path.Ext(name), automaticPrefix) {
@@ -52,20 +51,6 @@ func (m *Manager) settleMoves(entries map[*logDir][]vfs.Info) error {
 		}
 	}
 	return nil
-}
-
-// leadsNowhere says whether an entry is a log's link to a directory that is not there: on a disk that is not mounted, say. No
-// log gets its name until that is settled.
-func (m *Manager) leadsNowhere(d *logDir, e vfs.Info) bool {
-	tp, ok := parseLogDir(e.Name)
-	if !ok || !e.Link || e.Dir {
-		return false
-	}
-	m.opts.Log.Error().Stringer("log", tp).Str("link", path.Join(d.path, e.Name)).
-		Msg("the directory of a log is a link that leads nowhere: mount its disk, or remove the link if it is lost, and start again")
-	m.changing[tp] = true
-	d.unmounted = append(d.unmounted, tp)
-	return true
 }
 
 // onceEach leaves out links to logs that are found under another name too: a log was moved to another log directory, and a link

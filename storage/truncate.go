@@ -44,7 +44,7 @@ func (l *Log) TruncateTo(off int64) error {
 		return err
 	}
 	truncate := func() error {
-		if err := l.lowerTo(tail.from); err != nil {
+		if err := l.lowerCheckpoints(l, tail.from); err != nil {
 			return err
 		}
 		if tail.cut == nil {
@@ -142,15 +142,11 @@ func (l *Log) TruncateFullyAndStartAt(off int64) error {
 
 // emptyAt is TruncateFullyAndStartAt under hk.
 func (l *Log) emptyAt(off int64) error {
-	if err := l.lowerTo(off); err != nil {
+	if err := l.lowerCheckpoints(l, off); err != nil {
 		return err
 	}
 	return l.truncateFully(off)
 }
-
-// lowerTo makes durable that nothing from off on is flushed, nor the log start above it. A lack of space leaves the directory
-// online, and the truncation is tried again. Under hk.
-func (l *Log) lowerTo(off int64) error { return l.lowerCheckpoints(l, off) }
 
 // truncateFully removes all records. The compaction state describes those records, so it changes after they are gone. Under hk.
 func (l *Log) truncateFully(off int64) error {

@@ -74,7 +74,12 @@ func followed(name string) Info {
 
 // Stat implements FS.
 func (OS) Stat(name string) (Info, error) {
-	fi, err := os.Stat(name)
+	fi, err := os.Lstat(name)
+	if err == nil && fi.Mode()&(fs.ModeSymlink|fs.ModeIrregular) != 0 { // a junction on Windows is irregular
+		if fi, err = os.Stat(name); errors.Is(err, fs.ErrNotExist) {
+			err = &fs.PathError{Op: "stat", Path: name, Err: ErrBrokenLink}
+		}
+	}
 	if err != nil {
 		return Info{}, err
 	}

@@ -11,11 +11,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"time"
 )
 
 // ErrLocked says that another process (or another opener in this one) holds the lock.
 var ErrLocked = errors.New("vfs: locked by another process")
+
+// ErrBrokenLink is the fs.ErrNotExist of a Stat that finds a symbolic link to nothing. The link occupies the name.
+var ErrBrokenLink = fmt.Errorf("a symbolic link leads nowhere: %w", fs.ErrNotExist)
 
 // LockedError is an ErrLocked that names the file.
 type LockedError struct {

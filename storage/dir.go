@@ -110,7 +110,7 @@ func openDir(o *Options, dir string, space *dirSpace) (*logDir, error) {
 		fs: o.FS, path: dir, space: space, onFail: o.OnDirFailure, epoch: -1, written: map[string]map[TopicPartition]int64{},
 		lock: o.Locks[dir],
 	}
-	d.startNotes.dir, d.startNotes.used = d, map[TopicPartition]usedSlot{}
+	d.startNotes.dir, d.startNotes.used = d, map[noteKey]usedSlot{}
 	delete(o.Locks, dir)
 	if err := d.open(o); err != nil {
 		if d.lock != nil {
@@ -277,7 +277,7 @@ func (d *logDir) lower(l *Log, off int64) error {
 			return err
 		}
 	}
-	if err := d.startNotes.lower(l.tp, l.noteKey(), off); err != nil {
+	if err := d.startNotes.lower(l.noteKey(), off); err != nil {
 		return err
 	}
 	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), off))
@@ -293,7 +293,7 @@ func (d *logDir) lower(l *Log, off int64) error {
 func (m *Manager) forget(d *logDir, tp TopicPartition, id TopicID) error {
 	d.ckptMu.Lock()
 	defer d.ckptMu.Unlock()
-	if err := d.startNotes.lower(tp, noteKey{id, tp.Partition}, 0); err != nil {
+	if err := d.startNotes.lower(noteKey{id, tp.Partition}, 0); err != nil {
 		return err
 	}
 	for _, file := range []string{recoveryPointFile, logStartFile, highWatermarkFile, cleanerFile} {

@@ -47,7 +47,7 @@ func (l *Log) noteStart(start int64) {
 
 // noteStartAgain makes up for a note that found no space.
 func (l *Log) noteStartAgain() {
-	if start := l.start.Load(); !l.needsNote(start) || l.dir.startNotes.has(l.tp, start) || l.dir.hasCheckpointed(logStartFile, l.tp, start) {
+	if start := l.start.Load(); !l.needsNote(start) || l.dir.startNotes.has(l, start) || l.dir.hasCheckpointed(logStartFile, l.tp, start) {
 		return
 	}
 	l.hk.Lock()

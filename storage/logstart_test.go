@@ -174,7 +174,7 @@ func TestCheckpointMakesUpForAMissingNote(t *testing.T) {
 	r := committedRig(t)
 	r.faulty.SetRule(vfs.FailNth(0, vfs.Fault{Err: syscall.ENOSPC}, vfs.OpWrite))
 	must(t, r.l.SetLogStartOffset(5))
-	if r.l.dir.startNotes.has(rigPartition, 5) {
+	if r.l.dir.startNotes.has(r.l, 5) {
 		t.Fatal("the note was written")
 	}
 	must(t, r.m.CheckpointLogStarts())
@@ -212,7 +212,7 @@ func TestTruncationWaitsUntilTheNoteIsErased(t *testing.T) {
 	}
 	r.faulty.SetRule(nil)
 	must(t, r.l.TruncateTo(0))
-	if r.l.dir.startNotes.has(rigPartition, 5) {
+	if r.l.dir.startNotes.has(r.l, 5) {
 		t.Error("the note is still there")
 	}
 }

@@ -76,7 +76,7 @@ func (l *Log) load(st loadState) error {
 	case st.fromLast:
 		err = l.recoverLast(segs, st)
 	case st.clean:
-		err = l.loadClean(segs, st)
+		err = l.loadClean(segs, files, st)
 		var corrupt *CorruptError
 		if errors.As(err, &corrupt) {
 			l.log.Warn().Err(err).Str("log", l.tp.String()).Msg("the log was not shut down cleanly; recovering it")
@@ -156,16 +156,14 @@ func (l *Log) noteLoss(st loadState, end int64) {
 
 // loadClean takes the segments as they are and finds the end of the last one through its index. A clean shutdown vouches only for the
 // logs that it has closed, and those have a producer snapshot at their end. Any other log may have outdated indexes or a torn batch.
-func (l *Log) loadClean(segs []*segment, st loadState) error {
+func (l *Log) loadClean(segs []*segment, files []vfs.Info, st loadState) error {
 	s := segs[len(segs)-1]
 	end, err := s.lastOffsetFromIndex()
 	if err != nil {
 		return err
 	}
-	if hasRecords := end > segs[0].base; hasRecords {
-		if _, err := l.fs.Stat(path.Join(l.path, fileName(end, snapshotSuffix))); err != nil {
-			return l.recoverLast(segs, st)
-		}
+	if hasRecords := end > segs[0].base; hasRecords && lastSnapshotIn(files) != end {
+		return l.recoverLast(segs, st)
 	}
 	for _, s := range segs[:len(segs)-1] {
 		s.sealed.Store(true)

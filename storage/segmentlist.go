@@ -86,12 +86,9 @@ func (s *segment) trim() error {
 func (l *Log) listSegments(files []vfs.Info) ([]*segment, error) {
 	var segs []*segment
 	bases, there := map[int64]bool{}, map[string]bool{}
-	lastSnapshot := int64(-1)
+	lastSnapshot := lastSnapshotIn(files)
 	for _, f := range files {
 		there[f.Name] = true
-		if off, suffix, ok := parseFileName(f.Name); ok && suffix == snapshotSuffix {
-			lastSnapshot = max(lastSnapshot, off)
-		}
 		if base, suffix, ok := parseFileName(f.Name); ok && suffix == logSuffix && !f.Dir {
 			s := newSegment(l, base)
 			s.size.Store(f.Size)
@@ -116,6 +113,16 @@ func (l *Log) listSegments(files []vfs.Info) ([]*segment, error) {
 	}
 	slices.SortFunc(segs, func(a, b *segment) int { return cmp.Compare(a.base, b.base) })
 	return segs, nil
+}
+
+// lastSnapshotIn returns the offset of the latest producer snapshot among a log's files, or -1.
+func lastSnapshotIn(files []vfs.Info) int64 {
+	for _, f := range slices.Backward(files) { // sorted by name, and so by offset
+		if off, suffix, ok := parseFileName(f.Name); ok && suffix == snapshotSuffix {
+			return off
+		}
+	}
+	return -1
 }
 
 // lastOffsetFromIndex finds the offset after the segment's last batch by reading from its last index entry on, or from its

@@ -88,8 +88,7 @@ type startNotes struct {
 	closed   bool
 	slots    int // how many the file has
 	free     []int
-	used     map[TopicPartition]usedSlot
-	held     map[noteKey]int // the slots of notes that may be those of unmounted logs
+	used     map[noteKey]usedSlot
 	unsynced bool
 
 	nameSynced bool // logDir.ckptMu
@@ -97,7 +96,7 @@ type startNotes struct {
 
 type usedSlot struct {
 	index int
-	log   *Log
+	log   *Log // nil if the note may be that of an unmounted log
 	start int64
 }
 
@@ -129,16 +128,17 @@ func (s *startNotes) resume(slots []startNote, logs []*Log) {
 	}
 	s.mu.Lock()
 	s.slots, s.unsynced = len(slots), len(slots) > 0
-	s.held = map[noteKey]int{}
 	erased := false
 	for i, n := range slots {
-		switch l := loaded[n.noteKey]; {
+		l := loaded[n.noteKey]
+		_, repeated := s.used[n.noteKey]
+		accepted := l != nil && n.start == l.start.Load()
+		mayBeUnmounted := l == nil && len(s.dir.unmounted) > 0 // the topic ids of those logs cannot be read
+		switch {
 		case n.start == 0:
 			s.free = append(s.free, i)
-		case l != nil && n.start == l.start.Load() && s.used[l.tp].log == nil:
-			s.used[l.tp] = usedSlot{i, l, n.start}
-		case l == nil && len(s.dir.unmounted) > 0: // their topic ids cannot be read
-			s.held[n.noteKey] = i
+		case !repeated && (accepted || mayBeUnmounted):
+			s.used[n.noteKey] = usedSlot{i, l, n.start}
 		default:
 			erased = s.clearSlot(i) == nil || erased
 		}
@@ -153,10 +153,7 @@ func (s *startNotes) resume(slots []startNote, logs []*Log) {
 func (s *startNotes) note(l *Log, n startNote) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.eraseHeld(n.noteKey) != nil {
-		return
-	}
-	slot, has := s.used[l.tp]
+	slot, has := s.used[n.noteKey]
 	switch {
 	case has && slot.log == l && slot.start == n.start:
 		return
@@ -168,31 +165,31 @@ func (s *startNotes) note(l *Log, n startNote) {
 		s.slots++
 	}
 	if s.writeSlot(slot.index, n.encode()) == nil {
-		s.used[l.tp] = usedSlot{slot.index, l, n.start}
+		s.used[n.noteKey] = usedSlot{slot.index, l, n.start}
 	} else if !has {
 		s.free = append(s.free, slot.index)
 	}
 }
 
-func (s *startNotes) has(tp TopicPartition, start int64) bool {
+func (s *startNotes) has(l *Log, start int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.used[tp].start >= start
+	slot := s.used[l.noteKey()]
+	return slot.log == l && slot.start >= start
 }
 
 // lower durably erases the note of a log if that is above off. Under logDir.ckptMu.
-func (s *startNotes) lower(tp TopicPartition, key noteKey, off int64) (err error) {
+func (s *startNotes) lower(key noteKey, off int64) (err error) {
 	s.mu.Lock()
-	_, held := s.held[key]
-	above := s.used[tp].start > off
-	if err = s.eraseHeld(key); err == nil && above {
-		err = s.erase(tp)
+	above := s.used[key].start > off
+	if above {
+		err = s.erase(key)
 	}
 	s.mu.Unlock()
-	if err != nil || !above && !held {
+	if err != nil || !above {
 		return err
 	}
-	s.eraseObsolete() // so that one fsync serves all partitions of a topic that is created again
+	s.eraseObsolete() // so that one fsync serves all partitions of a topic that is restored
 	return s.sync()
 }
 
@@ -200,28 +197,18 @@ func (s *startNotes) lower(tp TopicPartition, key noteKey, off int64) (err error
 func (s *startNotes) eraseObsolete() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for tp, slot := range s.used {
-		if slot.log.removed.Load() || !slot.log.hasFilesBelow(slot.start) {
-			_ = s.erase(tp) // the next call tries again
+	for key, slot := range s.used {
+		if slot.log != nil && (slot.log.removed.Load() || !slot.log.hasFilesBelow(slot.start)) {
+			_ = s.erase(key) // the next call tries again
 		}
 	}
 }
 
 // erase is called under mu.
-func (s *startNotes) erase(tp TopicPartition) error {
-	err := s.clearSlot(s.used[tp].index)
+func (s *startNotes) erase(key noteKey) error {
+	err := s.clearSlot(s.used[key].index)
 	if err == nil {
-		delete(s.used, tp)
-	}
-	return err
-}
-
-// eraseHeld erases a held note that turns out to be that of a log in service. Under mu.
-func (s *startNotes) eraseHeld(key noteKey) (err error) {
-	if index, held := s.held[key]; held {
-		if err = s.clearSlot(index); err == nil {
-			delete(s.held, key)
-		}
+		delete(s.used, key)
 	}
 	return err
 }

@@ -38,7 +38,7 @@ func (m *Manager) findUnmounted(entries map[*logDir][]vfs.Info) {
 	}
 }
 
-// anyDirHasLog looks for the files of a log in the usable directories.
+// anyDirHasLog looks for the files of a log in the usable directories. A log that cannot be reached is not found, so its replica stays offline.
 func (m *Manager) anyDirHasLog(tp TopicPartition) bool {
 	return slices.ContainsFunc(m.dirs, func(d *logDir) bool {
 		if d.err() != nil {

@@ -38,7 +38,7 @@ func isLogFile(name string) bool {
 	for _, suffix := range []string{deletedSuffix, cleanedSuffix, swapSuffix, tmpSuffix} {
 		name = strings.TrimSuffix(name, suffix)
 	}
-	if slices.Contains([]string{partitionMetaFile, epochFile, compactionFile, movedToFile, movedFromFile}, name) {
+	if slices.Contains([]string{partitionMetaFile, epochFile, compactionFile, strayStartFile, movedToFile, movedFromFile}, name) {
 		return true
 	}
 	_, suffix, ok := parseFileName(name)

@@ -26,6 +26,7 @@
 //	    partition.metadata                      version: 0, topic_id
 //	    leader-epoch-checkpoint                 where each leader epoch began
 //	    gregor.compaction                       what compaction has done to the log (compactstate.go)
+//	    gregor.log-start                        the log start that the log had as a stray (straystart.go)
 //	    00000000000000000000.log                batches, in order, with offsets from 0 on
 //	    00000000000000000000.index              offset -> position in the .log
 //	    00000000000000000000.timeindex          timestamp -> offset
@@ -59,9 +60,10 @@
 // has entries of 34 bytes (txnindex.go), the .snapshot has a checksum and entries of 50 bytes
 // (snapshot.go). The checkpoints are text: a version (0), the number of entries, an entry per line.
 //
-// All other files can be rebuilt from the .log files, with two exceptions. Only the oldest segment's
-// .snapshot knows the producers of deleted segments. Without gregor.compaction, followers that meet
-// one of the log's gaps may have to copy the log again.
+// A log's other files can be rebuilt from the .log files, with three exceptions. Only the oldest
+// segment's .snapshot knows the producers of deleted segments. Without gregor.compaction, followers
+// that meet one of the log's gaps may have to copy the log again. Without gregor.log-start, a stray
+// that is put back serves its deleted records.
 //
 // # A segment's life
 //

@@ -257,6 +257,9 @@ func (m *Manager) takeOut(tp TopicPartition, suffix string, renamed func(l *Log,
 	finish := func() error {
 		<-shut
 		defer m.freeName(tp)
+		if suffix == strayDirSuffix && l.dir.err() == nil {
+			m.warnOfLostStart(l.dir, tp, l.saveStrayStart(l.path))
+		}
 		if l.dir.err() != nil {
 			return nil // nothing may be changed there; the next start finds a log that nobody knows
 		}

@@ -21,6 +21,7 @@ type loadState struct {
 	highWatermark int64
 	cleaned       int64     // the cleaner's checkpoint
 	noted         startNote // may be later than logStart
+	asStray       startNote // from the log's own directory
 	// fromLast says that there is no checkpoint, and that all but the last segment is in order.
 	fromLast bool
 }
@@ -50,6 +51,9 @@ func (l *Log) load(st loadState) error {
 		return err
 	}
 	if err := l.readCompaction(); err != nil {
+		return err
+	}
+	if st.asStray, err = l.readStrayStart(files); err != nil {
 		return err
 	}
 	haveEpochs := l.readEpochs()
@@ -131,9 +135,10 @@ func (l *Log) finishLoad(st loadState) error {
 	}
 	l.epochs.truncateFromEnd(end)
 	l.epochs.truncateFromStart((*l.segs.Load())[0].base)
-	if n := st.noted; n.boot == l.dir.startNotes.boot && l.start.Load() < n.start && n.start <= end && l.epochs.at(n.start-1) == n.epoch {
-		l.start.Store(n.start)
+	if st.noted.boot == l.dir.startNotes.boot {
+		l.acceptStart(st.noted)
 	}
+	l.acceptStart(st.asStray)
 	l.hw.Store(min(max(st.highWatermark, l.start.Load()), end))
 	l.producers.seenFrom = end
 	l.producers.begun = l.now()
@@ -142,6 +147,13 @@ func (l *Log) finishLoad(st loadState) error {
 	l.jitterMs = rollJitter(l.cfg.Load())
 	l.lastFlush = l.now()
 	return l.distrustOutdatedCompaction()
+}
+
+// acceptStart raises the log start to that of a note, if the log has the last deleted record in the note's leader epoch.
+func (l *Log) acceptStart(n startNote) {
+	if l.start.Load() < n.start && n.start <= l.tail.end && l.epochs.at(n.start-1) == n.epoch {
+		l.start.Store(n.start)
+	}
 }
 
 // noteLoss tells of a log that ends before it should.

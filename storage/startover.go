@@ -62,5 +62,8 @@ func (l *Log) copyStateTo(stray string) error {
 			return err
 		}
 	}
+	if err := l.saveStrayStart(stray); err != nil {
+		return err
+	}
 	return writeFileAtomic(l.files, path.Join(stray, partitionMetaFile+tmpSuffix), formatPartitionMeta(l.ID()))
 }

@@ -161,6 +161,9 @@ func (m *Manager) setAside(tp TopicPartition, d *logDir, entries map[*logDir][]v
 
 // setAsideStray renames a log's directory as StrayLog does. Where that fails the directory goes offline.
 func (m *Manager) setAsideStray(tp TopicPartition, d *logDir, entries map[*logDir][]vfs.Info) {
+	if m.warnOfLostStart(d, tp, d.saveUnloadedStrayStart(tp)); d.err() != nil {
+		return
+	}
 	to := m.strayName(d, tp)
 	if err := renameDurably(d.fs, path.Join(d.path, tp.String()), to); err != nil {
 		_ = d.fail(err) // the caller loads nothing from it then
@@ -182,11 +185,8 @@ func lessComplete(tp TopicPartition, a, b *logDir) bool {
 func lastOf(d *logDir, tp TopicPartition) [3]int64 {
 	last := [3]int64{-1, -1, -1}
 	dir := path.Join(d.path, tp.String())
-	name := path.Join(dir, epochFile)
-	if data, err := readFile(d.fs, name, smallFileLimit); err == nil {
-		if epochs, err := parseEpochs(name, data); err == nil && len(epochs) > 0 {
-			last[0] = int64(epochs[len(epochs)-1].Epoch)
-		}
+	if epochs := storedEpochs(d.fs, dir); len(epochs) > 0 {
+		last[0] = int64(epochs[len(epochs)-1].Epoch)
 	}
 	files, _ := d.fs.List(dir) // what cannot be listed loses
 	for _, f := range files {
@@ -195,6 +195,17 @@ func lastOf(d *logDir, tp TopicPartition) [3]int64 {
 		}
 	}
 	return last
+}
+
+// storedEpochs returns the leader epochs of a log that is not loaded, or none if the file cannot be read.
+func storedEpochs(fsys vfs.FS, dir string) []EpochStart {
+	name := path.Join(dir, epochFile)
+	data, err := readFile(fsys, name, smallFileLimit)
+	if err != nil {
+		return nil
+	}
+	epochs, _ := parseEpochs(name, data)
+	return epochs
 }
 
 func leaveOut(tp TopicPartition, d *logDir, entries map[*logDir][]vfs.Info) {

@@ -1,0 +1,114 @@
+package storage
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// putBack does what docs/recovery.md tells an operator to do with the only stray, and starts the manager.
+func (s *site) putBack(home string) {
+	s.t.Helper()
+	s.end(false)
+	strays, err := filepath.Glob(home + ".*-stray")
+	if len(strays) != 1 {
+		s.t.Fatalf("the strays are %v: %v", strays, err)
+	}
+	s.must(errors.Join(os.RemoveAll(filepath.Join(s.b, siteLog.String())), os.RemoveAll(home), os.Rename(strays[0], home)))
+	s.restart()
+}
+
+func TestStrayThatIsPutBackKeepsItsLogStart(t *testing.T) {
+	for name, setAside := range map[string]func(s *site, home string) error{
+		"without a replica": func(s *site, _ string) error { s.restart(); return s.StrayLog(siteLog) },
+		"obsolete":          func(s *site, _ string) error { s.restart(); return s.StrayObsoleteLog(siteLog) },
+		"started over":      func(s *site, _ string) error { s.restart(); return s.Log(siteLog).StartOver("a test", true) },
+		"in two log directories": func(s *site, home string) error {
+			longer := filepath.Join(s.b, siteLog.String())
+			err := errors.Join(os.CopyFS(longer, os.DirFS(home)), os.WriteFile(filepath.Join(longer, fileName(2, logSuffix)), nil, 0o600))
+			s.restart()
+			s.written(siteLog)
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, home := purgedSite(t)
+			defer s.stop()
+			must(t, setAside(s, home))
+			s.putBack(home)
+			for range 2 {
+				if l := s.Log(siteLog); l.LogStartOffset() != 1 || l.LogEndOffset() != 2 || l.HighWatermark() < 1 {
+					t.Errorf("the log has %s", describeLog(t, l))
+				}
+				s.kill()
+				s.restart()
+			}
+		})
+	}
+}
+
+func TestStrayThatIsRecalledKeepsItsLogStart(t *testing.T) {
+	r := committedRig(t)
+	must(t, errors.Join(r.l.SetLogStartOffset(5), r.l.Flush(), r.m.StrayLog(rigPartition), r.m.CheckpointLogStarts(), r.mem.SyncDir("data")))
+	r.m.unlock()
+	m, err := Open(Options{FS: r.mem.CrashClone(1), Dirs: []string{"data"}, NodeID: 1})
+	must(t, err)
+	must(t, m.RecallStrays(func(TopicPartition, TopicID) bool { return true }))
+	if start := m.Log(rigPartition).LogStartOffset(); start != 5 {
+		t.Errorf("the log starts at %d", start)
+	}
+	must(t, m.Close(t.Context()))
+}
+
+func TestLogStartOfAStrayEndsWithItsRecords(t *testing.T) {
+	s, home := purgedSite(t)
+	defer s.stop()
+	s.restart()
+	must(t, s.StrayLog(siteLog))
+	s.putBack(home)
+	must(t, s.Log(siteLog).TruncateTo(0))
+	s.written(siteLog)
+	s.written(siteLog) // the same offsets in the same leader epoch
+	s.restart()
+	if l := s.Log(siteLog); l.LogStartOffset() != 0 {
+		t.Errorf("the log has %s", describeLog(t, l))
+	}
+}
+
+// An older release does not remove the file when it empties the log.
+func TestOutdatedLogStartOfAStrayHidesNothing(t *testing.T) {
+	for name, content := range map[string][]byte{
+		"another leader epoch": startNote{epoch: 99, start: 1}.encode(),
+		"beyond the log end":   startNote{start: 3}.encode(),
+		"damaged":              startNote{start: 1}.encode()[1:],
+	} {
+		s := newSite(t, vfs.Volatile{FS: vfs.OS{}})
+		s.written(siteLog)
+		must(t, os.WriteFile(filepath.Join(s.written(siteLog).path, strayStartFile), content, 0o600))
+		s.restart()
+		if l := s.Log(siteLog); l.LogStartOffset() != 0 {
+			t.Errorf("%s: the log has %s", name, describeLog(t, l))
+		}
+		s.stop()
+	}
+}
+
+func TestLogIsSetAsideOnAFullDisk(t *testing.T) {
+	r := committedRig(t)
+	must(t, r.l.SetLogStartOffset(5))
+	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
+		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, strayStartFile+tmpSuffix) {
+			return &vfs.Fault{Err: syscall.ENOSPC}
+		}
+		return nil
+	})
+	must(t, r.m.StrayLog(rigPartition))
+	if dir := r.m.SetAside(rigPartition, r.l.ID()); dir != "data" {
+		t.Errorf("the stray is in %q, and the log directory has the error %v", dir, r.m.DirErr("data"))
+	}
+}

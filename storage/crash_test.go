@@ -10,6 +10,7 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -151,8 +152,34 @@ func runCrashes(seed uint64, kill func(*rand.Rand) bool) error {
 		if err := r.crashOnce(kill(r.rng)); err != nil {
 			return fmt.Errorf("life %d: %w", life, err)
 		}
+		if r.rng.IntN(4) > 0 {
+			continue
+		}
+		if err := r.strayAndRecall(); err != nil {
+			return fmt.Errorf("stray after life %d: %w", life, err)
+		}
 	}
 	return nil
+}
+
+// strayAndRecall sets the flushed log aside and takes it back, which must change nothing and save the log start.
+func (r *crashRig) strayAndRecall() error {
+	r.now = r.now.Add(time.Second) // the time makes the name of a stray unique
+	id, hw := r.l.ID(), r.l.HighWatermark()
+	if err := errors.Join(r.l.Flush(), r.m.StrayLog(rigPartition)); err != nil {
+		return err
+	}
+	r.m.takingOut.Wait()
+	err := r.m.RecallStrays(func(TopicPartition, TopicID) bool { return true })
+	if err == nil {
+		r.l, err = r.m.CreateLog(rigPartition, id, r.cfg)
+	}
+	if err != nil {
+		return err
+	}
+	r.l.SetHighWatermark(hw)
+	r.model.saved, r.model.deleted = r.model.start, r.model.start
+	return r.model.compare(r.l)
 }
 
 // crashOnce works for a while, takes a picture in the middle of something, and goes on from that.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // moveDir moves a directory away, as a disk that is not mounted, and returns what brings
@@ -91,6 +93,27 @@ func TestSingleNodeWithoutADisk(t *testing.T) {
 	n = startNode(t, Options{}, lines...)
 	consume(t, n.Addr(""), "t", written)
 	stopNode(t, n)
+}
+
+func TestSingleNodeStartsWithoutItsFirstLogDirectory(t *testing.T) {
+	t.Parallel()
+	one := filepath.Join(t.TempDir(), "one")
+	lines := []string{"log.dirs=" + one + "," + t.TempDir(), "metadata.log.dir=" + t.TempDir(), "listeners=PLAINTEXT://127.0.0.1:0", "http.address="}
+	stopNode(t, startNode(t, Options{}, lines...))
+	broken := vfs.NewFaulty(vfs.OS{}, func(op vfs.Op) *vfs.Fault {
+		if strings.HasPrefix(op.Name, one) {
+			return &vfs.Fault{Err: syscall.EIO}
+		}
+		return nil
+	})
+	n, err := tryStartNode(t, Options{FS: broken, Config: values(t, lines...), Log: zerolog.Nop()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n.logs.DirErr(one) == nil {
+		t.Error("the directory is online")
+	}
+	_ = n.Close(t.Context()) // reports the directory
 }
 
 // TestClusterMemberWithoutADisk: a node of three has its log directories and its metadata

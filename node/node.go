@@ -454,7 +454,8 @@ func (n *Node) openStores(ctx context.Context, o Options) error {
 	n.clusterID = d.Cluster
 	d.Mark(n.id, n.log)
 	if n.quorum.controller {
-		if err := users.TakeFirst(ctx, o.FS, o.Config.LogDirs()[0], n.store); err != nil {
+		first := o.Config.LogDirs()[0] // a node starts without a directory that is offline
+		if err := users.TakeFirst(ctx, o.FS, first, n.store); err != nil && n.logs.DirErr(first) == nil {
 			return err
 		}
 		if err := users.AddFirst(ctx, n.store, o.FirstUsers); err != nil {

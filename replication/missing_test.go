@@ -2,13 +2,17 @@ package replication
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // TestMissingDirectory: of the replicas in a log directory that is not there, which is
@@ -138,5 +142,47 @@ func testMissingReplicaIsMadeAnew(t *testing.T) {
 	synctest.Wait() // the lane forgets the directory after it has reported the turn as finished
 	if logs.DirsMissing() {
 		t.Error("a directory is missed though no replica is")
+	}
+}
+
+// linkedWorld starts a broker whose log t-0 is a link to an empty directory, which may be an unmounted disk or a new one.
+func linkedWorld(t *testing.T) (w *world, logs *storage.Manager, target string) {
+	t.Helper()
+	d, target := disk{fs: vfs.Volatile{FS: vfs.OS{}}, dirs: []string{t.TempDir(), t.TempDir()}}, t.TempDir()
+	if err := os.Symlink(target, filepath.Join(d.dirs[1], "t-0")); err != nil {
+		t.Fatal(err)
+	}
+	logs = d.open(t)
+	t.Cleanup(func() { closeLogs(t, logs) })
+	return newWorld(t, logs), logs, target
+}
+
+func TestLinkWithoutALogGetsOneOnlyIfNoRecordIsLost(t *testing.T) {
+	tp := storage.TopicPartition{Topic: "t"}
+	for name, allow := range map[string]func(*world){
+		"another broker has the records": func(w *world) {
+			topic := topicT
+			topic.epoch, topic.replicas, topic.isr = 1, []int32{2, 1}, []int32{2}
+			w.set(topic)
+			time.Sleep(lastReopen) // in the bubble's time
+		},
+		"the topic is created again": func(w *world) {
+			w.set()
+			w.set(topicT)
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, logs, target := linkedWorld(t)
+			w.set(topicT)
+			time.Sleep(lastReopen)
+			if _, err := w.find("t", 0).Append(batchOf(1, "v"), AppendOptions{}); !errors.Is(err, kerr.KafkaStorageError) || logs.Log(tp) != nil {
+				t.Fatalf("the only replica is served as empty: %v", err)
+			}
+			allow(w)
+			synctest.Wait()
+			if files, err := os.ReadDir(target); logs.Log(tp) == nil || len(files) == 0 {
+				t.Errorf("%s, and no log is made behind the link: %v", name, err)
+			}
+		})
 	}
 }

@@ -263,14 +263,9 @@ func (m *Manager) checkpoint(d *logDir, file string) error {
 // offsetsOf gathers what a checkpoint file of a directory says. Under the directory's ckptMu: who looked at the logs before
 // would leave out one that came since.
 func (m *Manager) offsetsOf(d *logDir, file string) map[TopicPartition]int64 {
-	offsets := map[TopicPartition]int64{}
+	offsets := m.unmountedEntries(d, file)
 	if d.installing != nil && file == logStartFile {
 		offsets[d.installing.log.tp] = d.installing.start
-	}
-	for tp := range d.unmounted {
-		if off, ok := d.written[file][tp]; ok {
-			offsets[tp] = off
-		}
 	}
 	for _, l := range slices.AppendSeq(m.all(), maps.Values(d.incoming)) {
 		// A log removed since must not be written: a new one of its name may be there by now.
@@ -342,6 +337,10 @@ func (m *Manager) removeDue(d *logDir, now time.Time) {
 // removeNow removes a file of a log, or the whole directory of one.
 func (m *Manager) removeNow(name string) error {
 	if strings.HasSuffix(name, deletedSuffix) {
+		return m.opts.FS.Remove(name)
+	}
+	if l := m.logBehindLink(name); l != nil {
+		m.opts.Log.Info().Str("link", name).Stringer("log", l.tp).Msg("removing only the link of a deleted log, because it now leads to a log in service")
 		return m.opts.FS.Remove(name)
 	}
 	whole, err := removeLog(m.opts.FS, name)

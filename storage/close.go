@@ -100,8 +100,8 @@ func (m *Manager) markClean(d *logDir, marker cleanShutdown) error {
 			return err
 		}
 	}
-	if len(d.unmounted) > 0 && !d.clean {
-		return nil // those logs have not been recovered
+	if m.awaitsRecovery(d) {
+		return nil
 	}
 	if err := d.startNotes.remove(); err != nil {
 		return err
@@ -151,7 +151,10 @@ func (l *Log) close() error {
 		}
 		l.snapshots = append(l.snapshots, pendingSnapshot{end, snapshot})
 	}
-	return l.flush(true)
+	if err := l.flush(true); err != nil {
+		return err
+	}
+	return l.saveOffsets()
 }
 
 // trimActive cuts the active segment's file to what was appended, durably: a clean start takes its length for that. Under

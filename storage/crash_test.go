@@ -152,14 +152,38 @@ func runCrashes(seed uint64, kill func(*rand.Rand) bool) error {
 		if err := r.crashOnce(kill(r.rng)); err != nil {
 			return fmt.Errorf("life %d: %w", life, err)
 		}
-		if r.rng.IntN(4) > 0 {
-			continue
+		var err error
+		switch r.rng.IntN(6) {
+		case 0:
+			err = r.strayAndRecall()
+		case 1:
+			err = r.moveByHand()
 		}
-		if err := r.strayAndRecall(); err != nil {
-			return fmt.Errorf("stray after life %d: %w", life, err)
+		if err != nil {
+			return fmt.Errorf("after life %d: %w", life, err)
 		}
 	}
 	return nil
+}
+
+// moveByHand shuts the log down and starts it without the checkpoints, which must change nothing.
+func (r *crashRig) moveByHand() error {
+	hw := r.l.HighWatermark()
+	if err := r.m.Close(context.Background()); err != nil {
+		return err
+	}
+	for _, file := range []string{recoveryPointFile, logStartFile, highWatermarkFile} {
+		if err := removeDurably(r.mem, "data/"+file); err != nil {
+			return err
+		}
+	}
+	if err := r.open(r.faulty); err != nil {
+		return err
+	}
+	if got := r.l.HighWatermark(); got != hw {
+		return fmt.Errorf("the high watermark is %d, and was %d", got, hw)
+	}
+	return errors.Join(r.model.compare(r.l), r.m.CheckpointLogStarts()) // the log's own file was not synced
 }
 
 // strayAndRecall sets the flushed log aside and takes it back, which must change nothing and save the log start.

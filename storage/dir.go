@@ -45,7 +45,7 @@ type logDir struct {
 	digest digest // of their logs
 	// deleted names the logs that the start found deleted or set aside. After a crash the checkpoints may still have them.
 	deleted map[string]bool
-	// unmounted are the logs that the checkpoints have, and whose links led to no log at the start (unmounted.go).
+	// unmounted are the partitions whose links led to no log at the start (unmounted.go). Guarded by Manager.mu.
 	unmounted map[TopicPartition]bool
 	// wasInUse says that a broker has started with the directory before. A directory that was only formatted is new.
 	wasInUse bool
@@ -265,6 +265,9 @@ func sameOffsets(a, b map[TopicPartition]int64) bool {
 
 // lower makes sure that no checkpoint of a log says more than off, now and durably. After an error the log is unchanged.
 func (d *logDir) lower(l *Log, off int64) error {
+	if err := l.lowerSavedOffsets(off); err != nil {
+		return err
+	}
 	d.ckptMu.Lock()
 	defer d.ckptMu.Unlock()
 	for _, file := range []string{recoveryPointFile, logStartFile, cleanerFile} {

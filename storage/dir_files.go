@@ -38,7 +38,7 @@ func isLogFile(name string) bool {
 	for _, suffix := range []string{deletedSuffix, cleanedSuffix, swapSuffix, tmpSuffix} {
 		name = strings.TrimSuffix(name, suffix)
 	}
-	if slices.Contains([]string{partitionMetaFile, epochFile, compactionFile, strayStartFile, movedToFile, movedFromFile}, name) {
+	if slices.Contains([]string{partitionMetaFile, epochFile, compactionFile, savedOffsetsFile, movedToFile, movedFromFile}, name) {
 		return true
 	}
 	_, suffix, ok := parseFileName(name)
@@ -57,6 +57,36 @@ func areLogs(files []vfs.Info) bool {
 func isLog(fsys vfs.FS, dir string) bool {
 	files, err := fsys.List(dir)
 	return err != nil || areLogs(files)
+}
+
+// storedID returns the topic id of a log that is not loaded, or zero if that cannot be read.
+func storedID(fsys vfs.FS, dir string) TopicID {
+	name := path.Join(dir, partitionMetaFile)
+	data, err := readFile(fsys, name, smallFileLimit)
+	if err != nil {
+		return TopicID{}
+	}
+	id, _ := parsePartitionMeta(name, data)
+	return id
+}
+
+// logBehindLink returns the log in service to whose directory a symbolic link leads, or nil. An operator may put another log in the
+// place of a deleted one before the deleted one's link is removed.
+func (m *Manager) logBehindLink(name string) *Log {
+	link, err := m.opts.FS.Stat(name)
+	if err != nil || !link.Link || link.File == (vfs.FileID{}) {
+		return nil
+	}
+	id := storedID(m.opts.FS, name) // so that the disks of other topics are not asked
+	for _, l := range m.all() {
+		if l.ID() != id {
+			continue
+		}
+		if in, err := m.opts.FS.Stat(l.path); err == nil && in.File == link.File {
+			return l
+		}
+	}
+	return nil
 }
 
 // removeLog removes the directory of a log. Files in it that are no log's stay, and the directory with them: whole is false.

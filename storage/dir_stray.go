@@ -56,13 +56,8 @@ func (m *Manager) noteStray(d *logDir, name string) {
 	if !ok {
 		return // a long name was cut
 	}
-	file := path.Join(d.path, name, partitionMetaFile)
-	data, err := readFile(d.fs, file, smallFileLimit)
-	if err != nil {
-		return
-	}
-	id, err := parsePartitionMeta(file, data)
-	if err != nil || id == (TopicID{}) {
+	id := storedID(d.fs, path.Join(d.path, name))
+	if id == (TopicID{}) {
 		return
 	}
 	s := strayLog{dir: d, name: name, tp: tp, id: id}

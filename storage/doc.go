@@ -26,7 +26,8 @@
 //	    partition.metadata                      version: 0, topic_id
 //	    leader-epoch-checkpoint                 where each leader epoch began
 //	    gregor.compaction                       what compaction has done to the log (compactstate.go)
-//	    gregor.log-start                        the log start that the log had as a stray (straystart.go)
+//	    gregor.offsets                          log start, high watermark and recovery point, for a
+//	                                            log that leaves the directory (savedoffsets.go)
 //	    00000000000000000000.log                batches, in order, with offsets from 0 on
 //	    00000000000000000000.index              offset -> position in the .log
 //	    00000000000000000000.timeindex          timestamp -> offset
@@ -62,8 +63,8 @@
 //
 // A log's other files can be rebuilt from the .log files, with three exceptions. Only the oldest
 // segment's .snapshot knows the producers of deleted segments. Without gregor.compaction, followers
-// that meet one of the log's gaps may have to copy the log again. Without gregor.log-start, a stray
-// that is put back serves its deleted records.
+// that meet one of the log's gaps may have to copy the log again. Without gregor.offsets, a log
+// that is moved by hand, or a stray that is put back, serves its deleted records.
 //
 // # A segment's life
 //
@@ -91,13 +92,13 @@
 // After a clean shutdown the marker is present. It is removed, durably, before anything else is
 // written. The logs are then trusted: only the epoch file, the latest snapshot and the end of the
 // active segment, from its last index entry on, are read. A log without a snapshot at its end was
-// not closed by a shutdown, so its last segment is recovered. Without the marker every log is
+// not closed by a shutdown, and is recovered (recoverUnclosed). Without the marker every log is
 // recovered: all batches from the segment of the recovery point on are read and checked. Recovery
 // handles these cases:
 //
 //   - A write was torn, or reached the disk in part or out of order: the log is cut at the first
 //     batch whose length, offsets or CRC are wrong. All earlier batches stay, even if they were
-//     never synced.
+//     never synced. Below the recovery point no write is torn, so a batch whose CRC is wrong stays.
 //   - A segment was preallocated and not filled: zeros follow its last batch, and nothing was lost.
 //   - A segment lost its end, but its successor is there: the successor does not begin where the
 //     log ends, so it is removed with all later segments. Gaps below the recovery point come from

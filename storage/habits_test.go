@@ -26,6 +26,8 @@ type habit struct {
 	gone bool
 	// unmounted: it is on a disk that may come back.
 	unmounted bool
+	// clean: it is safe only after a clean shutdown.
+	clean bool
 }
 
 // habits is a broker with two log directories and a log in the first of them.
@@ -103,6 +105,9 @@ var kafkaHabits = []habit{
 	{name: "remove the checkpoints", do: func(h *habits) error {
 		return h.checkpoints(func(name string) error { return removeIfThere(h.path("a", name)) })
 	}},
+	{name: "remove the checkpoints and the producer snapshots", clean: true, do: func(h *habits) error {
+		return errors.Join(h.each(os.Remove, snapshotSuffix), h.checkpoints(func(name string) error { return removeIfThere(h.path("a", name)) }))
+	}},
 	{name: "restore old checkpoints", do: func(h *habits) error {
 		return h.checkpoints(func(name string) error {
 			data, err := os.ReadFile(filepath.Join(h.old, "a", name))
@@ -164,6 +169,9 @@ func TestHabitsOfKafka(t *testing.T) {
 	for _, c := range kafkaHabits {
 		for _, compacted := range []bool{false, true} {
 			for _, killed := range []bool{false, true} {
+				if killed && c.clean {
+					continue
+				}
 				t.Run(fmt.Sprintf("%s, compacted %v, killed %v", c.name, compacted, killed), func(t *testing.T) {
 					t.Parallel()
 					tryHabit(t, c, compacted, killed)

@@ -88,7 +88,10 @@ func (m *Manager) addLog(d *logDir, tp TopicPartition, id TopicID, cfg LogConfig
 		return l, l.adopt(id, cfg)
 	}
 	defer d.setInstalling(nil) // after the log is in m.logs, so that no checkpoint lacks it
-	if err = m.forget(d, tp, id); err == nil {
+	if err = m.giveUpUnmounted(d, tp); err == nil {
+		err = m.forget(d, tp, id)
+	}
+	if err == nil {
 		l, err = open()
 	}
 	m.mu.Lock()
@@ -258,7 +261,7 @@ func (m *Manager) takeOut(tp TopicPartition, suffix string, renamed func(l *Log,
 		<-shut
 		defer m.freeName(tp)
 		if suffix == strayDirSuffix && l.dir.err() == nil {
-			m.warnOfLostStart(l.dir, tp, l.saveStrayStart(l.path))
+			m.warnOfLostStart(l.dir, tp, saveStrayStart(l.files, l.path, l.offsetsToSave()))
 		}
 		if l.dir.err() != nil {
 			return nil // nothing may be changed there; the next start finds a log that nobody knows

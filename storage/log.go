@@ -63,6 +63,8 @@ type Log struct {
 	mayBeCommitted int64
 	// hasCompactionFile says that compactionFile may exist. hk
 	hasCompactionFile bool
+	// saved is what the log's savedOffsetsFile has while the log is in service. hk
+	saved savedOffsets
 
 	lostID      bool         // set while the log is loaded
 	recoveredTo atomic.Int64 // how far recovery has read, for loadProgress

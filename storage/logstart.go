@@ -93,25 +93,3 @@ func (m *Manager) checkpointStarts(d *logDir) error {
 	m.eachLog(d, (*Log).noteStartAgain)
 	return m.checkpoint(d, logStartFile)
 }
-
-// restoreMovedStarts gives each log that an operator has moved after a clean shutdown the log start that its old directory has saved.
-// The checkpoints have no topic ids, so the log has to end where it was closed.
-func (m *Manager) restoreMovedStarts() {
-	raised := map[*logDir]bool{}
-	for _, from := range m.dirs {
-		for tp, start := range from.written[logStartFile] {
-			l := m.logs[tp]
-			if !from.clean || l == nil || l.dir == from || l.LogEndOffset() != from.written[recoveryPointFile][tp] || start > l.LogEndOffset() {
-				continue
-			}
-			l.mu.Lock()
-			l.raiseStart(start)
-			l.mu.Unlock()
-			l.SetHighWatermark(l.HighWatermark()) // raises it to the log start
-			raised[l.dir] = true
-		}
-	}
-	for d := range raised {
-		_ = m.checkpoint(d, logStartFile) // an error has taken the directory offline, or the next checkpoint tries again
-	}
-}

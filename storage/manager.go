@@ -150,7 +150,6 @@ func (m *Manager) openDirs(spaces []*dirSpace) error {
 	m.prepareDirs(func(d *logDir) error { return m.loadDir(d, entries[d]) })
 	lowest := m.Stamp().BrokerEpoch
 	m.prepareDirs(func(d *logDir) error { return m.inheritLowestStamp(d, lowest) })
-	m.restoreMovedStarts()
 	m.prepareDirs(m.correctCheckpoints)
 	var errs []error
 	for _, d := range m.dirs {
@@ -281,8 +280,9 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 		if cleaned, ok := ckpt[cleanerFile][l.tp]; ok {
 			l.cleaned.Store(cleaned)
 		}
+		recoveryPoint, checkpointed := ckpt[recoveryPointFile][l.tp]
 		err := l.load(loadState{
-			clean: d.clean, recoveryPoint: ckpt[recoveryPointFile][l.tp],
+			clean: d.clean, checkpointed: checkpointed, recoveryPoint: recoveryPoint,
 			logStart: ckpt[logStartFile][l.tp], highWatermark: hw,
 			cleaned: l.cleaned.Load(), noted: noted[l.noteKey()],
 		})

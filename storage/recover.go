@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"path"
 	"slices"
 
@@ -16,14 +17,16 @@ var errNotExist = fs.ErrNotExist
 // loadState is what the directory's checkpoints say about a log.
 type loadState struct {
 	clean         bool // the broker was shut down cleanly
+	checkpointed  bool // the directory has a recovery point for a log of this name
 	recoveryPoint int64
 	logStart      int64
 	highWatermark int64
 	cleaned       int64     // the cleaner's checkpoint
 	noted         startNote // may be later than logStart
-	asStray       startNote // from the log's own directory
 	// fromLast says that there is no checkpoint, and that all but the last segment is in order.
 	fromLast bool
+	// whole is the offset below which no write was torn, so that a wrong CRC is damage that came later. Set by load.
+	whole int64
 }
 
 // connected is the offset below which all was durable once: a gap between segments there is the cleaner's work, not a loss.
@@ -53,7 +56,7 @@ func (l *Log) load(st loadState) error {
 	if err := l.readCompaction(); err != nil {
 		return err
 	}
-	if st.asStray, err = l.readStrayStart(files); err != nil {
+	if err := l.readSavedOffsets(files); err != nil {
 		return err
 	}
 	haveEpochs := l.readEpochs()
@@ -76,6 +79,7 @@ func (l *Log) load(st loadState) error {
 	l.start.Store(max(st.logStart, segs[0].base))
 	// Transactions that ended below the high watermark are forgotten while they are read. finishLoad bounds the value.
 	l.hw.Store(st.highWatermark)
+	st.whole = st.recoveryPoint
 	switch {
 	case st.fromLast:
 		err = l.recoverLast(segs, st)
@@ -135,11 +139,12 @@ func (l *Log) finishLoad(st loadState) error {
 	}
 	l.epochs.truncateFromEnd(end)
 	l.epochs.truncateFromStart((*l.segs.Load())[0].base)
-	if st.noted.boot == l.dir.startNotes.boot {
-		l.acceptStart(st.noted)
+	start := max(l.start.Load(), l.saved.LogStart.offsetIn(&l.epochs, end))
+	if n := st.noted; n.boot == l.dir.startNotes.boot {
+		start = max(start, boundary{n.start, n.epoch}.offsetIn(&l.epochs, end))
 	}
-	l.acceptStart(st.asStray)
-	l.hw.Store(min(max(st.highWatermark, l.start.Load()), end))
+	l.start.Store(start)
+	l.hw.Store(min(max(st.highWatermark, l.saved.HighWatermark.offsetIn(&l.epochs, end), start), end))
 	l.producers.seenFrom = end
 	l.producers.begun = l.now()
 	l.producers.passWatermark(l.hw.Load())
@@ -147,13 +152,6 @@ func (l *Log) finishLoad(st loadState) error {
 	l.jitterMs = rollJitter(l.cfg.Load())
 	l.lastFlush = l.now()
 	return l.distrustOutdatedCompaction()
-}
-
-// acceptStart raises the log start to that of a note, if the log has the last deleted record in the note's leader epoch.
-func (l *Log) acceptStart(n startNote) {
-	if l.start.Load() < n.start && n.start <= l.tail.end && l.epochs.at(n.start-1) == n.epoch {
-		l.start.Store(n.start)
-	}
 }
 
 // noteLoss tells of a log that ends before it should.
@@ -175,7 +173,7 @@ func (l *Log) loadClean(segs []*segment, files []vfs.Info, st loadState) error {
 		return err
 	}
 	if hasRecords := end > segs[0].base; hasRecords && lastSnapshotIn(files) != end {
-		return l.recoverLast(segs, st)
+		return l.recoverUnclosed(segs, end, st)
 	}
 	for _, s := range segs[:len(segs)-1] {
 		s.sealed.Store(true)
@@ -185,6 +183,17 @@ func (l *Log) loadClean(segs []*segment, files []vfs.Info, st loadState) error {
 	l.setTail(s, s.size.Load(), end)
 	l.recoveryPoint.Store(end)
 	return l.rebuildProducers(end)
+}
+
+// recoverUnclosed recovers a log without a producer snapshot at its end, in a directory that was shut down cleanly. If the log was in
+// service there, or was flushed up to its end, an operator has removed or replaced files, and no record is cut for a gap or a CRC.
+// Any other log may come from a directory that has crashed.
+func (l *Log) recoverUnclosed(segs []*segment, end int64, st loadState) error {
+	if !st.checkpointed && l.saved.Flushed.offsetIn(&l.epochs, end) != end {
+		return l.recover(segs, 0, st)
+	}
+	st.whole = math.MaxInt64
+	return l.recoverLast(segs, st)
 }
 
 // recoverLast recovers a log that the checkpoints do not describe. It takes all that was rolled completely to be in order.
@@ -259,7 +268,10 @@ func (l *Log) recover(segs []*segment, first int, st loadState) error {
 		kept = first + i
 		var whole, cut bool
 		var err error
-		durable := kept+1 < len(segs) && vouched[segs[kept+1].base]
+		durable := st.whole
+		if kept+1 < len(segs) && vouched[segs[kept+1].base] {
+			durable = math.MaxInt64
+		}
 		if end, whole, cut, err = l.recoverSegment(s, durable); err != nil {
 			return err
 		}
@@ -291,9 +303,9 @@ func (l *Log) recover(segs []*segment, first int, st loadState) error {
 
 // recoverSegment checks every batch, makes the indexes anew, takes producers and epochs in, and cuts the file where it is
 // no longer whole. It is whole where only zeros were cut off: a segment that was preallocated and not filled. (Had a batch
-// been lost there, the next segment would not begin where this one ends.) Where the segment was durable, no write was torn: a
+// been lost there, the next segment would not begin where this one ends.) Below the offset durable, no write was torn: a
 // batch whose CRC is wrong has rotted since. It stays, as it would without a recovery, and so does what follows it.
-func (l *Log) recoverSegment(s *segment, durable bool) (end int64, whole, cut bool, err error) {
+func (l *Log) recoverSegment(s *segment, durable int64) (end int64, whole, cut bool, err error) {
 	s.offsets.startEmpty()
 	s.times.startEmpty()
 	s.txns.replace(nil)
@@ -314,7 +326,7 @@ func (l *Log) recoverSegment(s *segment, durable bool) (end int64, whole, cut bo
 		reason := whyBroken(b, s.base, end)
 		if reason == "" && !b.ValidCRC() {
 			reason = "CRC does not match"
-			if durable {
+			if b.LastOffset() < durable {
 				l.log.Warn().Str("log", l.tp.String()).Int64("offset", b.BaseOffset()).Msg("recovery keeps a batch whose CRC does not match: it was whole once")
 				reason = ""
 			}

@@ -62,7 +62,7 @@ func (l *Log) copyStateTo(stray string) error {
 			return err
 		}
 	}
-	if err := l.saveStrayStart(stray); err != nil {
+	if err := saveStrayStart(l.files, stray, l.offsetsToSave()); err != nil {
 		return err
 	}
 	return writeFileAtomic(l.files, path.Join(stray, partitionMetaFile+tmpSuffix), formatPartitionMeta(l.ID()))

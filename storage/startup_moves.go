@@ -113,11 +113,11 @@ func (m *Manager) oneHome(tp TopicPartition, found []logHome, entries map[*logDi
 			loser = 1
 		default:
 			// One of the directories was missing for a while, and the replica was made anew in the other.
-			if !lessComplete(tp, a.dir, b.dir) {
+			if !isOutdated(tp, a.dir, b.dir) {
 				loser = 1
 			}
 			m.opts.Log.Warn().Stringer("log", tp).Str("set_aside", found[loser].dir.path).Str("used", found[1-loser].dir.path).
-				Msg("a log is in two log directories: the one that has less is set aside as -stray")
+				Msg("a log is in two log directories: the one that has less, or is of an earlier topic, is set aside as -stray")
 			m.shortened.Store(true) // nobody knows whether the one that stays has all that was committed
 			m.setAsideStray(tp, found[loser].dir, entries)
 			found = slices.Delete(found, loser, loser+1)
@@ -171,6 +171,17 @@ func (m *Manager) setAsideStray(tp TopicPartition, d *logDir, entries map[*logDi
 	}
 	m.noteStray(d, path.Base(to))
 	leaveOut(tp, d, entries)
+}
+
+// isOutdated says whether the log in a gives way to the partition's log in b. Logs of two topics cannot be compared. The topic was then
+// created again while one directory was missing, which is the one with the older stamp.
+func isOutdated(tp TopicPartition, a, b *logDir) bool {
+	x, y := storedID(a.fs, path.Join(a.path, tp.String())), storedID(b.fs, path.Join(b.path, tp.String()))
+	aStamp, bStamp := a.stamp.get().BrokerEpoch, b.stamp.get().BrokerEpoch
+	if twoTopics := x != y && x != (TopicID{}) && y != (TopicID{}); twoTopics && aStamp != bStamp {
+		return aStamp < bStamp
+	}
+	return lessComplete(tp, a, b)
 }
 
 // lessComplete says whether of two logs of a partition the one in a ends before the one in b: in an older leader epoch, or in

@@ -200,9 +200,6 @@ func (l *Log) discardAll() error {
 	if err := l.removeSnapshots(func(int64) bool { return true }); err != nil {
 		return err
 	}
-	if err := l.removeStrayStart(); err != nil {
-		return err
-	}
 	return l.fs.SyncDir(l.path)
 }
 

@@ -112,8 +112,13 @@ func TestRunsWithoutTheLinkedDiskChangeNothing(t *testing.T) {
 			disk.unmount()
 			for _, killed := range kills[1:] {
 				s.restart()
-				if _, err := s.CreateLogIn(s.a, siteLog, TopicID{1}, DefaultLogConfig()); !errors.Is(err, kerr.KafkaStorageError) {
-					t.Fatalf("a new log in the place of the unmounted one: %v", err)
+				if link := s.UnmountedLink(siteLog); link != home {
+					t.Fatalf("the unmounted link is %q", link)
+				}
+				if !top { // behind a link to an empty directory, the caller may make a log
+					if _, err := s.CreateLogIn(s.a, siteLog, TopicID{1}, DefaultLogConfig()); !errors.Is(err, kerr.KafkaStorageError) {
+						t.Fatalf("a new log in the place of the unmounted one: %v", err)
+					}
 				}
 				other := s.create(TopicPartition{Topic: "other"}, 2)
 				appendKeyed(t, other, []byte("k"), []byte("v"))
@@ -140,20 +145,6 @@ func purgedSite(t *testing.T) (s *site, home string) {
 	must(t, l.SetLogStartOffset(1))
 	s.end(false)
 	return s, l.path
-}
-
-func TestLogThatIsMovedByHandKeepsItsLogStart(t *testing.T) {
-	s, home := purgedSite(t)
-	defer s.stop()
-	must(t, os.Rename(home, filepath.Join(s.b, "t-0")))
-	for range 2 {
-		s.restart()
-		if l := s.Log(siteLog); l.LogStartOffset() != 1 || l.HighWatermark() < 1 {
-			t.Errorf("the log has %s", describeLog(t, l))
-		}
-		must(t, s.CheckpointLogStarts())
-		s.kill()
-	}
 }
 
 func TestLinkThatWasLeftBehindHarmsNoLaterLog(t *testing.T) {

@@ -75,7 +75,8 @@ func followed(name string) Info {
 // Stat implements FS.
 func (OS) Stat(name string) (Info, error) {
 	fi, err := os.Lstat(name)
-	if err == nil && fi.Mode()&(fs.ModeSymlink|fs.ModeIrregular) != 0 { // a junction on Windows is irregular
+	isLink := err == nil && fi.Mode()&(fs.ModeSymlink|fs.ModeIrregular) != 0 // a junction on Windows is irregular
+	if isLink {
 		if fi, err = os.Stat(name); errors.Is(err, fs.ErrNotExist) {
 			err = &fs.PathError{Op: "stat", Path: name, Err: ErrBrokenLink}
 		}
@@ -83,7 +84,9 @@ func (OS) Stat(name string) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	return infoOf(fi), nil
+	in := infoOf(fi)
+	in.Link = isLink
+	return in, nil
 }
 
 // SyncDir implements FS.
@@ -131,7 +134,7 @@ func (OS) Usage(dir string) (total, usable int64, err error) {
 }
 
 func infoOf(fi fs.FileInfo) Info {
-	return Info{Name: fi.Name(), Size: fi.Size(), Dir: fi.IsDir(), ModTime: fi.ModTime(), Links: links(fi)}
+	return Info{Name: fi.Name(), Size: fi.Size(), Dir: fi.IsDir(), ModTime: fi.ModTime(), Links: links(fi), File: fileID(fi)}
 }
 
 // osFile keeps the descriptor beside the file, because os.File.Fd is a call that may change the file's mode.

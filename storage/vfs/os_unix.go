@@ -59,6 +59,13 @@ func sizes(st *unix.Statfs_t) (total, usable int64) {
 	return int64(st.Blocks) * blockSize(st), int64(st.Bavail) * blockSize(st)
 }
 
+func fileID(fi fs.FileInfo) FileID {
+	if st, ok := fi.Sys().(*syscall.Stat_t); ok {
+		return FileID{Device: uint64(st.Dev), Inode: st.Ino} //nolint:unconvert // of another type on other systems
+	}
+	return FileID{}
+}
+
 func links(fi fs.FileInfo) uint64 {
 	if st, ok := fi.Sys().(*syscall.Stat_t); ok {
 		return uint64(st.Nlink) //nolint:unconvert // of another type on other systems

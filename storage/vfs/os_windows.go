@@ -127,6 +127,9 @@ func usage(dir string) (total, usable int64, err error) {
 	return int64(all), int64(free), err
 }
 
+// fileID is zero for the same reason as links.
+func fileID(fs.FileInfo) FileID { return FileID{} }
+
 // links is 0: Windows does not tell it with a file's other properties.
 func links(fs.FileInfo) uint64 { return 0 }
 

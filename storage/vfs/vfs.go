@@ -84,7 +84,12 @@ type Info struct {
 	Link bool
 	// Links is how many names the file has, 0 where the file system does not tell.
 	Links uint64
+	// File is the same for all paths that lead to one file or directory, and zero where the file system does not tell.
+	File FileID
 }
+
+// FileID identifies a file or a directory on the machine.
+type FileID struct{ Device, Inode uint64 }
 
 // DropCache makes later reads of a file return what the disk holds, or what is still going to be written to it. After a failed
 // fsync Linux marks the unwritten pages as clean: reads still see them, also in the next process, and the next fsync succeeds

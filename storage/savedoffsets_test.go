@@ -11,6 +11,23 @@ import (
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
+func TestLogThatIsMovedByHandKeepsItsOffsets(t *testing.T) {
+	for _, oldDiskStays := range []bool{true, false} {
+		s, home := purgedSite(t)
+		must(t, os.Rename(home, filepath.Join(s.b, "t-0")))
+		if !oldDiskStays {
+			must(t, os.RemoveAll(s.a))
+		}
+		for range 2 {
+			s.restart()
+			if l := s.Log(siteLog); l.LogStartOffset() != 1 || l.HighWatermark() != 2 {
+				t.Errorf("the old disk stays: %v; the log has %s", oldDiskStays, describeLog(t, l))
+			}
+			s.kill()
+		}
+	}
+}
+
 // putBack does what docs/recovery.md tells an operator to do with the only stray, and starts the manager.
 func (s *site) putBack(home string) {
 	s.t.Helper()
@@ -65,33 +82,37 @@ func TestStrayThatIsRecalledKeepsItsLogStart(t *testing.T) {
 	must(t, m.Close(t.Context()))
 }
 
-func TestLogStartOfAStrayEndsWithItsRecords(t *testing.T) {
-	s, home := purgedSite(t)
-	defer s.stop()
-	s.restart()
-	must(t, s.StrayLog(siteLog))
-	s.putBack(home)
-	must(t, s.Log(siteLog).TruncateTo(0))
-	s.written(siteLog)
-	s.written(siteLog) // the same offsets in the same leader epoch
-	s.restart()
-	if l := s.Log(siteLog); l.LogStartOffset() != 0 {
-		t.Errorf("the log has %s", describeLog(t, l))
+func TestTruncationLowersTheSavedOffsets(t *testing.T) {
+	for off := range int64(2) { // below and at the log start
+		s, home := purgedSite(t)
+		s.restart()
+		must(t, s.Log(siteLog).TruncateTo(off))
+		for s.Log(siteLog).LogEndOffset() < 2 {
+			s.written(siteLog) // the same offsets in the same leader epoch
+		}
+		s.kill()
+		must(t, errors.Join(os.Rename(home, filepath.Join(s.b, "t-0")), os.RemoveAll(s.a)))
+		s.restart()
+		if l := s.Log(siteLog); l.LogStartOffset() != off || l.HighWatermark() != off {
+			t.Errorf("after a truncation at %d, the log has %s", off, describeLog(t, l))
+		}
+		s.stop()
 	}
 }
 
-// An older release does not remove the file when it empties the log.
-func TestOutdatedLogStartOfAStrayHidesNothing(t *testing.T) {
+// An older release does not remove the file when it truncates the log.
+func TestOutdatedOffsetsAreIgnored(t *testing.T) {
 	for name, content := range map[string][]byte{
-		"another leader epoch": startNote{epoch: 99, start: 1}.encode(),
-		"beyond the log end":   startNote{start: 3}.encode(),
-		"damaged":              startNote{start: 1}.encode()[1:],
+		"another leader epoch": savedOffsets{LogStart: boundary{1, 99}, HighWatermark: boundary{2, 99}}.format(),
+		"beyond the log end":   savedOffsets{LogStart: boundary{3, 0}, HighWatermark: boundary{3, 0}}.format(),
+		"torn":                 savedOffsets{LogStart: boundary{1, 0}}.format()[:45],
 	} {
 		s := newSite(t, vfs.Volatile{FS: vfs.OS{}})
 		s.written(siteLog)
-		must(t, os.WriteFile(filepath.Join(s.written(siteLog).path, strayStartFile), content, 0o600))
+		must(t, os.WriteFile(filepath.Join(s.written(siteLog).path, savedOffsetsFile), content, 0o600))
+		s.kill()
 		s.restart()
-		if l := s.Log(siteLog); l.LogStartOffset() != 0 {
+		if l := s.Log(siteLog); l.LogStartOffset() != 0 || l.HighWatermark() != 0 {
 			t.Errorf("%s: the log has %s", name, describeLog(t, l))
 		}
 		s.stop()
@@ -102,7 +123,7 @@ func TestLogIsSetAsideOnAFullDisk(t *testing.T) {
 	r := committedRig(t)
 	must(t, r.l.SetLogStartOffset(5))
 	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
-		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, strayStartFile+tmpSuffix) {
+		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, savedOffsetsFile+tmpSuffix) {
 			return &vfs.Fault{Err: syscall.ENOSPC}
 		}
 		return nil
@@ -111,4 +132,17 @@ func TestLogIsSetAsideOnAFullDisk(t *testing.T) {
 	if dir := r.m.SetAside(rigPartition, r.l.ID()); dir != "data" {
 		t.Errorf("the stray is in %q, and the log directory has the error %v", dir, r.m.DirErr("data"))
 	}
+}
+
+func FuzzSavedOffsets(f *testing.F) {
+	f.Add(savedOffsets{boundary{1, 0}, boundary{5, 2}, boundary{9, -1}}.format())
+	f.Fuzz(func(t *testing.T, data []byte) {
+		o, epochs := parseSavedOffsets(data), epochCache{entries: []EpochStart{{0, 0}, {2, 4}}}
+		if again := parseSavedOffsets(o.format()); again != o {
+			t.Fatalf("%v became %v", o, again)
+		}
+		if start := o.LogStart.offsetIn(&epochs, 9); start < 0 || start > 9 {
+			t.Fatalf("%v gives the log start %d", o, start)
+		}
+	})
 }

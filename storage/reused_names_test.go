@@ -1,0 +1,82 @@
+package storage
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// A log directory is missing for one run, in which the topic is deleted and created again.
+func TestLogOfADeletedTopicDoesNotHarmItsSuccessor(t *testing.T) {
+	for _, newRecords := range []int64{1, 2, 3} { // the old log has two
+		s, _ := purgedSite(t)
+		s.restart()
+		must(t, s.StampBrokerEpoch(8))
+		s.end(false)
+		away := filepath.Join(t.TempDir(), "away")
+		must(t, os.Rename(s.a, away))
+		s.restart()
+		l, err := s.CreateLogIn(s.b, siteLog, TopicID{2}, DefaultLogConfig())
+		must(t, errors.Join(err, s.StampBrokerEpoch(9)))
+		for range newRecords {
+			appendKeyed(t, l, []byte("k"), []byte("v"))
+		}
+		s.end(false)
+		must(t, errors.Join(os.RemoveAll(s.a), os.Rename(away, s.a)))
+		s.restart()
+		if l := s.Log(siteLog); l.ID() != (TopicID{2}) || l.LogStartOffset() != 0 || l.LogEndOffset() != newRecords {
+			t.Errorf("%d new records: the log of topic %s has %s", newRecords, l.ID(), describeLog(t, l))
+		}
+		s.stop()
+	}
+}
+
+func TestDeletionDoesNotFollowALinkToALogInService(t *testing.T) {
+	for _, successor := range []TopicPartition{siteLog, {Topic: "other"}} {
+		s := newSite(t, vfs.Volatile{FS: vfs.OS{}})
+		home := s.written(siteLog).path
+		s.end(false)
+		disk := linkToDisk(t, home, true)
+		s.restart()
+		must(t, s.DeleteLog(siteLog))
+		l := s.create(successor, 2)
+		appendKeyed(t, l, []byte("k"), []byte("v"))
+		s.end(false)
+		must(t, errors.Join(os.RemoveAll(disk.mount), os.Rename(l.path, disk.mount), os.Symlink(disk.mount, l.path)))
+		s.restart()
+		s.Tick(time.Now().Add(time.Hour))
+		if left, err := filepath.Glob(home + ".*-delete"); len(left) > 0 || err != nil {
+			t.Errorf("the links %v are left: %v", left, err)
+		}
+		s.restart()
+		if l := s.Log(successor); l == nil || l.LogEndOffset() != 1 {
+			t.Errorf("the log %s was deleted", successor)
+		}
+		s.stop()
+	}
+}
+
+func TestLinkedDiskThatCannotBeReadCostsOnlyItsLog(t *testing.T) {
+	disk := vfs.NewFaulty(vfs.Volatile{FS: vfs.OS{}}, nil)
+	s := newSite(t, disk)
+	defer s.stop()
+	home := s.written(siteLog).path
+	s.end(false)
+	linkToDisk(t, home, true)
+	disk.SetRule(func(op vfs.Op) *vfs.Fault {
+		if strings.HasPrefix(op.Name, home) && (op.Kind != vfs.OpStat || op.Name != home) {
+			return &vfs.Fault{Err: syscall.EACCES}
+		}
+		return nil
+	})
+	s.restart()
+	if _, err := s.CreateLogIn(s.a, siteLog, TopicID{1}, DefaultLogConfig()); err == nil || s.DirErr(s.a) != nil {
+		t.Errorf("a new log behind the link: %v; the log directory: %v", err, s.DirErr(s.a))
+	}
+}

@@ -487,12 +487,12 @@ func (m *Manager) mayStartEmpty(tp storage.TopicPartition, id storage.TopicID, p
 	switch logs := m.opts.Logs; {
 	case m.anyDirOffline():
 		return errOffline
-	case othersHave(part, m.opts.NodeID):
-		return nil
 	case logs.UnmountedLink(tp) != "" && !isBeingAdded(part, m.opts.NodeID):
 		// This is not errMissing, with which an election would take the replica for lost.
 		return fmt.Errorf("%w: %s is a link that leads to no log: mount its disk, or remove the link if the log is lost, and restart the broker",
 			kerr.KafkaStorageError, logs.UnmountedLink(tp))
+	case othersHave(part, m.opts.NodeID):
+		return nil
 	case logs.DirsMissing():
 		return fmt.Errorf("%w, and a log directory of this broker is missing or was replaced", errMissing)
 	case logs.SetAside(tp, id) != "" && !isBeingAdded(part, m.opts.NodeID):

@@ -157,32 +157,25 @@ func linkedWorld(t *testing.T) (w *world, logs *storage.Manager, target string) 
 	return newWorld(t, logs), logs, target
 }
 
-func TestLinkWithoutALogGetsOneOnlyIfNoRecordIsLost(t *testing.T) {
-	tp := storage.TopicPartition{Topic: "t"}
-	for name, allow := range map[string]func(*world){
-		"another broker has the records": func(w *world) {
-			topic := topicT
-			topic.epoch, topic.replicas, topic.isr = 1, []int32{2, 1}, []int32{2}
-			w.set(topic)
-			time.Sleep(lastReopen) // in the bubble's time
-		},
-		"the topic is created again": func(w *world) {
-			w.set()
-			w.set(topicT)
-		},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			w, logs, target := linkedWorld(t)
-			w.set(topicT)
-			time.Sleep(lastReopen)
-			if _, err := w.find("t", 0).Append(batchOf(1, "v"), AppendOptions{}); !errors.Is(err, kerr.KafkaStorageError) || logs.Log(tp) != nil {
-				t.Fatalf("the only replica is served as empty: %v", err)
-			}
-			allow(w)
-			synctest.Wait()
-			if files, err := os.ReadDir(target); logs.Log(tp) == nil || len(files) == 0 {
-				t.Errorf("%s, and no log is made behind the link: %v", name, err)
-			}
-		})
-	}
+// A copy onto a bare mount point would mix with the old log when the disk is mounted, so another leader is no reason to make a log.
+func TestLinkWithoutALogGetsOneOnlyForANewReplica(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, logs, target := linkedWorld(t)
+		tp, followed := storage.TopicPartition{Topic: "t"}, topicT
+		w.set(topicT)
+		if _, err := w.find("t", 0).Append(batchOf(1, "v"), AppendOptions{}); !errors.Is(err, kerr.KafkaStorageError) {
+			t.Fatalf("the only replica is served as empty: %v", err)
+		}
+		followed.epoch, followed.replicas, followed.isr = 1, []int32{2, 1}, []int32{2}
+		w.set(followed)
+		time.Sleep(2 * lastReopen) // in the bubble's time
+		if logs.Log(tp) != nil {
+			t.Fatal("the follower is copied onto what may be a bare mount point")
+		}
+		w.set()
+		w.set(topicT)
+		if files, err := os.ReadDir(target); logs.Log(tp) == nil || len(files) == 0 {
+			t.Errorf("the new topic gets no log behind the link: %v", err)
+		}
+	})
 }

@@ -339,8 +339,8 @@ func (m *Manager) removeNow(name string) error {
 	if strings.HasSuffix(name, deletedSuffix) {
 		return m.opts.FS.Remove(name)
 	}
-	if l := m.logBehindLink(name); l != nil {
-		m.opts.Log.Info().Str("link", name).Stringer("log", l.tp).Msg("removing only the link of a deleted log, because it now leads to a log in service")
+	if log := m.logBehindLink(name); log != "" {
+		m.opts.Log.Info().Str("link", name).Str("log", log).Msg("removing only the link of a deleted log, because it now leads to another log")
 		return m.opts.FS.Remove(name)
 	}
 	whole, err := removeLog(m.opts.FS, name)

@@ -100,7 +100,8 @@ func (m *Manager) markClean(d *logDir, marker cleanShutdown) error {
 			return err
 		}
 	}
-	if m.awaitsRecovery(d) {
+	if logs := m.awaitsRecovery(d); len(logs) > 0 {
+		m.opts.Log.Warn().Str("dir", d.path).Strs("logs", logs).Msg("each shutdown counts as unclean until the linked disks of these logs are mounted, or their links are removed")
 		return nil
 	}
 	if err := d.startNotes.remove(); err != nil {

@@ -70,23 +70,25 @@ func storedID(fsys vfs.FS, dir string) TopicID {
 	return id
 }
 
-// logBehindLink returns the log in service to whose directory a symbolic link leads, or nil. An operator may put another log in the
-// place of a deleted one before the deleted one's link is removed.
-func (m *Manager) logBehindLink(name string) *Log {
+// logBehindLink returns the path of a log, in service or unmounted, to whose directory a symbolic link leads, or "". An operator may put
+// another log in the place of a deleted one before the deleted one's link is removed.
+func (m *Manager) logBehindLink(name string) string {
 	link, err := m.opts.FS.Stat(name)
 	if err != nil || !link.Link || link.File == (vfs.FileID{}) {
-		return nil
+		return ""
 	}
-	id := storedID(m.opts.FS, name) // so that the disks of other topics are not asked
+	logs, id := m.unmountedLinks(), storedID(m.opts.FS, name)
 	for _, l := range m.all() {
-		if l.ID() != id {
-			continue
-		}
-		if in, err := m.opts.FS.Stat(l.path); err == nil && in.File == link.File {
-			return l
+		if l.ID() == id { // so that the disks of other topics are not asked
+			logs = append(logs, l.path)
 		}
 	}
-	return nil
+	for _, log := range logs {
+		if in, err := m.opts.FS.Stat(log); err == nil && in.File == link.File {
+			return log
+		}
+	}
+	return ""
 }
 
 // removeLog removes the directory of a log. Files in it that are no log's stay, and the directory with them: whole is false.

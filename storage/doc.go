@@ -26,8 +26,8 @@
 //	    partition.metadata                      version: 0, topic_id
 //	    leader-epoch-checkpoint                 where each leader epoch began
 //	    gregor.compaction                       what compaction has done to the log (compactstate.go)
-//	    gregor.offsets                          log start, high watermark and recovery point, for a
-//	                                            log that leaves the directory (savedoffsets.go)
+//	    gregor.offsets                          log start and high watermark, for a log that leaves
+//	                                            the directory (savedoffsets.go)
 //	    00000000000000000000.log                batches, in order, with offsets from 0 on
 //	    00000000000000000000.index              offset -> position in the .log
 //	    00000000000000000000.timeindex          timestamp -> offset
@@ -98,7 +98,7 @@
 //
 //   - A write was torn, or reached the disk in part or out of order: the log is cut at the first
 //     batch whose length, offsets or CRC are wrong. All earlier batches stay, even if they were
-//     never synced. Below the recovery point no write is torn, so a batch whose CRC is wrong stays.
+//     never synced.
 //   - A segment was preallocated and not filled: zeros follow its last batch, and nothing was lost.
 //   - A segment lost its end, but its successor is there: the successor does not begin where the
 //     log ends, so it is removed with all later segments. Gaps below the recovery point come from

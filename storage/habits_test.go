@@ -105,8 +105,8 @@ var kafkaHabits = []habit{
 	{name: "remove the checkpoints", do: func(h *habits) error {
 		return h.checkpoints(func(name string) error { return removeIfThere(h.path("a", name)) })
 	}},
-	{name: "remove the checkpoints and the producer snapshots", clean: true, do: func(h *habits) error {
-		return errors.Join(h.each(os.Remove, snapshotSuffix), h.checkpoints(func(name string) error { return removeIfThere(h.path("a", name)) }))
+	{name: "remove the checkpoints, the saved offsets and the producer snapshots", clean: true, do: func(h *habits) error {
+		return errors.Join(h.each(os.Remove, snapshotSuffix, savedOffsetsFile), h.checkpoints(func(name string) error { return removeIfThere(h.path("a", name)) }))
 	}},
 	{name: "restore old checkpoints", do: func(h *habits) error {
 		return h.checkpoints(func(name string) error {

@@ -261,7 +261,7 @@ func (m *Manager) takeOut(tp TopicPartition, suffix string, renamed func(l *Log,
 		<-shut
 		defer m.freeName(tp)
 		if suffix == strayDirSuffix && l.dir.err() == nil {
-			m.warnOfLostStart(l.dir, tp, saveStrayStart(l.files, l.path, l.offsetsToSave()))
+			l.dir.warnOfUnsavedOffsets(l.log, tp, l.offsetsToSave().writeToStray(l.files, l.path))
 		}
 		if l.dir.err() != nil {
 			return nil // nothing may be changed there; the next start finds a log that nobody knows

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"path"
 	"slices"
 
@@ -25,8 +24,8 @@ type loadState struct {
 	noted         startNote // may be later than logStart
 	// fromLast says that there is no checkpoint, and that all but the last segment is in order.
 	fromLast bool
-	// whole is the offset below which no write was torn, so that a wrong CRC is damage that came later. Set by load.
-	whole int64
+	// untorn says that a batch with a wrong CRC is no torn write, and stays. Set by load.
+	untorn bool
 }
 
 // connected is the offset below which all was durable once: a gap between segments there is the cleaner's work, not a loss.
@@ -79,7 +78,6 @@ func (l *Log) load(st loadState) error {
 	l.start.Store(max(st.logStart, segs[0].base))
 	// Transactions that ended below the high watermark are forgotten while they are read. finishLoad bounds the value.
 	l.hw.Store(st.highWatermark)
-	st.whole = st.recoveryPoint
 	switch {
 	case st.fromLast:
 		err = l.recoverLast(segs, st)
@@ -173,7 +171,7 @@ func (l *Log) loadClean(segs []*segment, files []vfs.Info, st loadState) error {
 		return err
 	}
 	if hasRecords := end > segs[0].base; hasRecords && lastSnapshotIn(files) != end {
-		return l.recoverUnclosed(segs, end, st)
+		return l.recoverUnclosed(segs, lastSnapshotIn(files), st)
 	}
 	for _, s := range segs[:len(segs)-1] {
 		s.sealed.Store(true)
@@ -185,14 +183,15 @@ func (l *Log) loadClean(segs []*segment, files []vfs.Info, st loadState) error {
 	return l.rebuildProducers(end)
 }
 
-// recoverUnclosed recovers a log without a producer snapshot at its end, in a directory that was shut down cleanly. If the log was in
-// service there, or was flushed up to its end, an operator has removed or replaced files, and no record is cut for a gap or a CRC.
-// Any other log may come from a directory that has crashed.
-func (l *Log) recoverUnclosed(segs []*segment, end int64, st loadState) error {
-	if !st.checkpointed && l.saved.Flushed.offsetIn(&l.epochs, end) != end {
-		return l.recover(segs, 0, st)
+// recoverUnclosed recovers a log without a producer snapshot at its end, in a directory that was shut down cleanly. A log that is new
+// here may come from a directory that has crashed, and is durable only below its last snapshot. In any other case an operator has
+// removed or replaced files. Recovery then rebuilds the indexes, and cuts nothing that a clean start would keep.
+func (l *Log) recoverUnclosed(segs []*segment, lastSnapshot int64, st loadState) error {
+	if !st.checkpointed && lastSnapshot >= 0 {
+		st.recoveryPoint = lastSnapshot
+		return l.recover(segs, l.firstToRecover(segs, lastSnapshot), st)
 	}
-	st.whole = math.MaxInt64
+	st.untorn = true
 	return l.recoverLast(segs, st)
 }
 
@@ -268,10 +267,7 @@ func (l *Log) recover(segs []*segment, first int, st loadState) error {
 		kept = first + i
 		var whole, cut bool
 		var err error
-		durable := st.whole
-		if kept+1 < len(segs) && vouched[segs[kept+1].base] {
-			durable = math.MaxInt64
-		}
+		durable := st.untorn || kept+1 < len(segs) && vouched[segs[kept+1].base]
 		if end, whole, cut, err = l.recoverSegment(s, durable); err != nil {
 			return err
 		}
@@ -303,9 +299,9 @@ func (l *Log) recover(segs []*segment, first int, st loadState) error {
 
 // recoverSegment checks every batch, makes the indexes anew, takes producers and epochs in, and cuts the file where it is
 // no longer whole. It is whole where only zeros were cut off: a segment that was preallocated and not filled. (Had a batch
-// been lost there, the next segment would not begin where this one ends.) Below the offset durable, no write was torn: a
+// been lost there, the next segment would not begin where this one ends.) Where the segment was durable, no write was torn: a
 // batch whose CRC is wrong has rotted since. It stays, as it would without a recovery, and so does what follows it.
-func (l *Log) recoverSegment(s *segment, durable int64) (end int64, whole, cut bool, err error) {
+func (l *Log) recoverSegment(s *segment, durable bool) (end int64, whole, cut bool, err error) {
 	s.offsets.startEmpty()
 	s.times.startEmpty()
 	s.txns.replace(nil)
@@ -326,7 +322,7 @@ func (l *Log) recoverSegment(s *segment, durable int64) (end int64, whole, cut b
 		reason := whyBroken(b, s.base, end)
 		if reason == "" && !b.ValidCRC() {
 			reason = "CRC does not match"
-			if b.LastOffset() < durable {
+			if durable {
 				l.log.Warn().Str("log", l.tp.String()).Int64("offset", b.BaseOffset()).Msg("recovery keeps a batch whose CRC does not match: it was whole once")
 				reason = ""
 			}

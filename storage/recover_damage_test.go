@@ -8,20 +8,25 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 )
 
-func TestRecoveryKeepsARottedBatchThatWasFlushed(t *testing.T) {
-	for name, change := range map[string]func(*crashRig) error{
-		"a later run was killed":     func(r *crashRig) error { return r.mem.Remove("data/" + cleanShutdownFile) },
-		"the snapshots were removed": func(r *crashRig) error { return r.l.removeSnapshots(func(int64) bool { return true }) },
-	} {
+// After a crash a follower must copy a damaged batch again. After a clean shutdown no start looks for damage, so none may cut the log.
+func TestDamagedBatchIsCutOnlyAfterACrash(t *testing.T) {
+	for _, crashed := range []bool{false, true} {
 		r := committedRig(t)
 		must(t, r.m.Close(t.Context()))
 		f, err := r.mem.Open(r.l.active.name(logSuffix))
 		must(t, err)
 		first := make([]byte, 1)
 		must(t, readFull(f, first, protocol.BatchHeaderLen))
-		must(t, errors.Join(writeFull(f, []byte{^first[0]}, protocol.BatchHeaderLen), f.Close(), change(r), r.open(r.mem)))
-		if end := r.l.LogEndOffset(); end != r.model.end {
-			t.Errorf("%s: the log ends at %d, want %d", name, end, r.model.end)
+		must(t, errors.Join(writeFull(f, []byte{^first[0]}, protocol.BatchHeaderLen), f.Close()))
+		want := r.model.end
+		if crashed {
+			want, err = r.l.active.base, r.mem.Remove("data/"+cleanShutdownFile)
+		} else {
+			err = r.l.removeSnapshots(func(int64) bool { return true })
+		}
+		must(t, errors.Join(err, r.open(r.mem)))
+		if end := r.l.LogEndOffset(); end != want {
+			t.Errorf("crashed %v: the log ends at %d, want %d", crashed, end, want)
 		}
 	}
 }

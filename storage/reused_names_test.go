@@ -37,8 +37,35 @@ func TestLogOfADeletedTopicDoesNotHarmItsSuccessor(t *testing.T) {
 	}
 }
 
+// The deleted topic's log is out of reach while the broker runs, so both directories have the same broker epoch.
+func TestLogThatWasInServiceLastBeatsThatOfADeletedTopic(t *testing.T) {
+	for _, linked := range []bool{false, true} {
+		s, home := purgedSite(t)
+		back := func() {}
+		if linked {
+			disk := linkToDisk(t, home, false)
+			disk.unmount()
+			back = disk.remount
+		}
+		s.restart()
+		if !linked {
+			_ = s.dirs[0].fail(syscall.EIO)
+			must(t, errors.Join(s.DeleteLog(siteLog), s.dirs[1].writeStamp(func(s *Stamp) { s.MetadataWrite++ })))
+		}
+		_, err := s.CreateLogIn(s.b, siteLog, TopicID{2}, DefaultLogConfig())
+		must(t, err)
+		_ = s.Close(t.Context()) // reports a directory that has failed
+		back()
+		s.restart()
+		if id := s.Log(siteLog).ID(); id != (TopicID{2}) {
+			t.Errorf("linked %v: the log is of topic %s", linked, id)
+		}
+		s.stop()
+	}
+}
+
 func TestDeletionDoesNotFollowALinkToALogInService(t *testing.T) {
-	for _, successor := range []TopicPartition{siteLog, {Topic: "other"}} {
+	for successor, mountedLate := range map[TopicPartition]bool{siteLog: false, {Topic: "other"}: false, {Topic: "late"}: true} {
 		s := newSite(t, vfs.Volatile{FS: vfs.OS{}})
 		home := s.written(siteLog).path
 		s.end(false)
@@ -49,7 +76,13 @@ func TestDeletionDoesNotFollowALinkToALogInService(t *testing.T) {
 		appendKeyed(t, l, []byte("k"), []byte("v"))
 		s.end(false)
 		must(t, errors.Join(os.RemoveAll(disk.mount), os.Rename(l.path, disk.mount), os.Symlink(disk.mount, l.path)))
+		if mountedLate {
+			disk.unmount()
+		}
 		s.restart()
+		if mountedLate {
+			disk.remount()
+		}
 		s.Tick(time.Now().Add(time.Hour))
 		if left, err := filepath.Glob(home + ".*-delete"); len(left) > 0 || err != nil {
 			t.Errorf("the links %v are left: %v", left, err)

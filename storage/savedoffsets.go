@@ -6,6 +6,8 @@ import (
 	"path"
 	"slices"
 
+	"github.com/rs/zerolog"
+
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -19,7 +21,6 @@ const savedOffsetsFile = "gregor.offsets"
 type savedOffsets struct {
 	LogStart      boundary `json:"logStart"`
 	HighWatermark boundary `json:"highWatermark"`
-	Flushed       boundary `json:"flushed"`
 }
 
 // boundary is an offset, with the leader epoch of the record before it. It applies only to a log that has that record in that epoch,
@@ -65,33 +66,37 @@ func (l *Log) readSavedOffsets(files []vfs.Info) error {
 
 func (l *Log) offsetsToSave() savedOffsets {
 	at := func(off int64) boundary { return boundary{off, l.EpochAt(off - 1)} }
-	o := savedOffsets{HighWatermark: at(l.hw.Load()), Flushed: at(l.recoveryPoint.Load())}
+	o := savedOffsets{HighWatermark: at(l.hw.Load())}
 	if start := l.start.Load(); l.hasFilesBelow(start) && l.startMayLast() {
 		o.LogStart = at(start)
 	}
 	return o
 }
 
-// saveOffsets is called for a log that is closed and flushed. It adds no fsync to the shutdown, and needs no free space, because the
-// checkpoints have the same offsets. Under hk.
+// saveOffsets is called for a log that is closed and flushed. It adds no fsync to the shutdown, because the checkpoints have the same
+// offsets. Under hk.
 func (l *Log) saveOffsets() error {
-	o := l.offsetsToSave()
-	if o == l.saved || l.LogEndOffset() == 0 {
-		return nil
-	}
-	f, err := l.fs.Create(path.Join(l.path, savedOffsetsFile))
-	if err == nil {
-		err = errors.Join(writeFull(f, o.format(), 0), f.Close())
-	}
-	if err != nil {
-		_ = l.dir.failOpen(err) // only a fault of the disk counts
+	if o := l.offsetsToSave(); o != l.saved {
+		l.dir.warnOfUnsavedOffsets(l.log, l.tp, o.write(l.fs, l.path))
 	}
 	return l.dir.err()
 }
 
+// write puts the file into a log's directory, unless no record is committed. It does not sync.
+func (o savedOffsets) write(fsys vfs.FS, dir string) error {
+	if o.HighWatermark.Offset == 0 {
+		return nil
+	}
+	f, err := fsys.Create(path.Join(dir, savedOffsetsFile))
+	if err != nil {
+		return err
+	}
+	return errors.Join(writeFull(f, o.format(), 0), f.Close())
+}
+
 // lowerSavedOffsets comes before a truncation at off. A log start below off stays, because no checkpoint may have it yet. Under hk.
 func (l *Log) lowerSavedOffsets(off int64) (err error) {
-	if max(l.saved.HighWatermark.Offset, l.saved.Flushed.Offset) <= off {
+	if l.saved.HighWatermark.Offset <= off {
 		return nil
 	}
 	name, kept := path.Join(l.path, savedOffsetsFile), savedOffsets{}
@@ -113,25 +118,26 @@ func onlyLogStart(start boundary) savedOffsets {
 	return savedOffsets{LogStart: start, HighWatermark: start}
 }
 
-// saveStrayStart makes the log start durable in a directory that is about to be a stray, because the checkpoint will forget it.
-func saveStrayStart(fsys vfs.FS, dir string, o savedOffsets) error {
+// writeToStray is write for a directory that is about to be a stray. It makes a log start durable, because the checkpoint forgets it.
+func (o savedOffsets) writeToStray(fsys vfs.FS, dir string) error {
 	if o.LogStart.Offset == 0 {
-		return nil
+		return o.write(fsys, dir)
 	}
 	return writeFileAtomic(fsys, path.Join(dir, savedOffsetsFile), o.format())
 }
 
-// saveUnloadedStrayStart is saveStrayStart for a log that the start sets aside without loading it.
+// saveUnloadedStrayStart saves the log start of a log that the start sets aside without loading it.
 func (d *logDir) saveUnloadedStrayStart(tp TopicPartition) error {
 	dir, start := path.Join(d.path, tp.String()), d.written[logStartFile][tp]
 	epochs := epochCache{entries: storedEpochs(d.fs, dir)}
-	return saveStrayStart(d.fs, dir, onlyLogStart(boundary{start, epochs.at(start - 1)}))
+	return onlyLogStart(boundary{start, epochs.at(start - 1)}).writeToStray(d.fs, dir)
 }
 
-// warnOfLostStart lets a log be set aside without its log start, because a full disk must not keep the log's name in use.
-func (m *Manager) warnOfLostStart(d *logDir, tp TopicPartition, err error) {
+// warnOfUnsavedOffsets handles the error of a write, if there is one. A fault of the disk takes the directory offline. A lack of space
+// must neither fail a shutdown nor keep the name of a stray in use.
+func (d *logDir) warnOfUnsavedOffsets(log zerolog.Logger, tp TopicPartition, err error) {
 	if err != nil {
-		m.opts.Log.Warn().Err(d.failOpen(err)).Stringer("log", tp).
-			Msg("cannot save the log start of a stray log: if you put the stray back, repeat the partition's last purge")
+		log.Warn().Err(d.failOpen(err)).Stringer("log", tp).
+			Msg("cannot write " + savedOffsetsFile + ": if you move this log by hand, or put it back as a stray, repeat the partition's last purge")
 	}
 }

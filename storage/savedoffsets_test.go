@@ -69,6 +69,18 @@ func TestStrayThatIsPutBackKeepsItsLogStart(t *testing.T) {
 	}
 }
 
+func TestStrayWithoutAPurgeKeepsItsHighWatermark(t *testing.T) {
+	s := newSite(t, vfs.Volatile{FS: vfs.OS{}})
+	defer s.stop()
+	l := s.written(siteLog)
+	l.SetHighWatermark(1)
+	must(t, s.StrayLog(siteLog))
+	s.putBack(l.path)
+	if l := s.Log(siteLog); l.HighWatermark() != 1 {
+		t.Errorf("the log has %s", describeLog(t, l))
+	}
+}
+
 func TestStrayThatIsRecalledKeepsItsLogStart(t *testing.T) {
 	r := committedRig(t)
 	must(t, errors.Join(r.l.SetLogStartOffset(5), r.l.Flush(), r.m.StrayLog(rigPartition), r.m.CheckpointLogStarts(), r.mem.SyncDir("data")))
@@ -135,7 +147,7 @@ func TestLogIsSetAsideOnAFullDisk(t *testing.T) {
 }
 
 func FuzzSavedOffsets(f *testing.F) {
-	f.Add(savedOffsets{boundary{1, 0}, boundary{5, 2}, boundary{9, -1}}.format())
+	f.Add(savedOffsets{boundary{1, -1}, boundary{5, 2}}.format())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		o, epochs := parseSavedOffsets(data), epochCache{entries: []EpochStart{{0, 0}, {2, 4}}}
 		if again := parseSavedOffsets(o.format()); again != o {

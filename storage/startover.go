@@ -62,7 +62,7 @@ func (l *Log) copyStateTo(stray string) error {
 			return err
 		}
 	}
-	if err := saveStrayStart(l.files, stray, l.offsetsToSave()); err != nil {
+	if err := l.offsetsToSave().writeToStray(l.files, stray); err != nil {
 		return err
 	}
 	return writeFileAtomic(l.files, path.Join(stray, partitionMetaFile+tmpSuffix), formatPartitionMeta(l.ID()))

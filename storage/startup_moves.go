@@ -161,7 +161,7 @@ func (m *Manager) setAside(tp TopicPartition, d *logDir, entries map[*logDir][]v
 
 // setAsideStray renames a log's directory as StrayLog does. Where that fails the directory goes offline.
 func (m *Manager) setAsideStray(tp TopicPartition, d *logDir, entries map[*logDir][]vfs.Info) {
-	if m.warnOfLostStart(d, tp, d.saveUnloadedStrayStart(tp)); d.err() != nil {
+	if d.warnOfUnsavedOffsets(m.opts.Log, tp, d.saveUnloadedStrayStart(tp)); d.err() != nil {
 		return
 	}
 	to := m.strayName(d, tp)
@@ -174,14 +174,23 @@ func (m *Manager) setAsideStray(tp TopicPartition, d *logDir, entries map[*logDi
 }
 
 // isOutdated says whether the log in a gives way to the partition's log in b. Logs of two topics cannot be compared. The topic was then
-// created again while one directory was missing, which is the one with the older stamp.
+// created again while one log was out of reach, so the log that was in service last stays.
 func isOutdated(tp TopicPartition, a, b *logDir) bool {
 	x, y := storedID(a.fs, path.Join(a.path, tp.String())), storedID(b.fs, path.Join(b.path, tp.String()))
-	aStamp, bStamp := a.stamp.get().BrokerEpoch, b.stamp.get().BrokerEpoch
-	if twoTopics := x != y && x != (TopicID{}) && y != (TopicID{}); twoTopics && aStamp != bStamp {
-		return aStamp < bStamp
+	order := slices.Compare(lastInService(a, tp), lastInService(b, tp))
+	if twoTopics := x != y && x != (TopicID{}) && y != (TopicID{}); twoTopics && order != 0 {
+		return order < 0
 	}
 	return lessComplete(tp, a, b)
+}
+
+// lastInService orders logs by the stamps of their directories, and then by whether the directory's checkpoint still has the log.
+func lastInService(d *logDir, tp TopicPartition) []int64 {
+	stamp, checkpointed := d.stamp.get(), int64(0)
+	if _, ok := d.written[recoveryPointFile][tp]; ok {
+		checkpointed = 1
+	}
+	return []int64{stamp.BrokerEpoch, stamp.MetadataWrite, checkpointed}
 }
 
 // lessComplete says whether of two logs of a partition the one in a ends before the one in b: in an older leader epoch, or in

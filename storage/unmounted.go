@@ -11,8 +11,8 @@ import (
 )
 
 // A log is unmounted if its directory is a symbolic link behind which the start can read no log, and no other log directory has the
-// log. The disk may also have been replaced, or the link made in advance. Only the metadata tells, so the caller of CreateLogIn decides
-// whether the partition gets a new log (UnmountedLink). Until then, the log later loads as if this run had not happened:
+// log. The link may also have been made in advance. Only the metadata tells, so the caller of CreateLogIn makes a log only for a new
+// replica (UnmountedLink). Until then, the log later loads as if this run had not happened:
 //   - Every checkpoint keeps its entry (offsetsOf), and the note of its log start stays (startNotes.resume).
 //   - If the log still needs recovery, a shutdown writes no clean-shutdown marker (markClean).
 
@@ -35,12 +35,16 @@ func (m *Manager) findUnmounted(entries map[*logDir][]vfs.Info) {
 	}
 }
 
+// hasReadableLog needs a topic id or a segment. A broker can leave other files on a mount point whose disk is unmounted while it runs.
 func (d *logDir) hasReadableLog(tp TopicPartition) bool {
 	if d.err() != nil {
 		return false
 	}
 	files, err := d.fs.List(path.Join(d.path, tp.String()))
-	return err == nil && areLogs(files)
+	return err == nil && slices.ContainsFunc(files, func(f vfs.Info) bool {
+		_, suffix, _ := parseFileName(f.Name)
+		return f.Name == partitionMetaFile || suffix == logSuffix
+	})
 }
 
 // UnmountedLink returns the path of the symbolic link behind which a partition's log may be, or "". It asks no disk.
@@ -72,23 +76,36 @@ func (m *Manager) unmountedEntries(d *logDir, file string) map[TopicPartition]in
 	return offsets
 }
 
-// awaitsRecovery says that a clean-shutdown marker would vouch for an unmounted log that no shutdown has closed.
-func (m *Manager) awaitsRecovery(d *logDir) bool {
+// awaitsRecovery returns the unmounted logs that no shutdown has closed, and for which a clean-shutdown marker must not vouch.
+func (m *Manager) awaitsRecovery(d *logDir) (logs []string) {
 	d.ckptMu.Lock()
 	defer d.ckptMu.Unlock()
-	return !d.clean && len(m.unmountedEntries(d, recoveryPointFile)) > 0
+	for tp := range m.unmountedEntries(d, recoveryPointFile) {
+		if !d.clean {
+			logs = append(logs, tp.String())
+		}
+	}
+	slices.Sort(logs)
+	return logs
 }
 
-// giveUpUnmounted comes before a partition gets a new log in a directory. If the link is there, it must be gone or lead to an empty
-// directory. A disk that was mounted since the start needs a restart, which loads its log with the checkpoints.
-func (m *Manager) giveUpUnmounted(d *logDir, tp TopicPartition) error {
-	if name := path.Join(d.path, tp.String()); m.isUnmounted(d, tp) {
-		_, err := d.fs.Stat(name)
-		if removed := errors.Is(err, errNotExist) && !errors.Is(err, vfs.ErrBrokenLink); !removed {
-			if files, err := d.fs.List(name); err != nil || len(files) > 0 {
-				return clientErrorf(kerr.KafkaStorageError, "%s is a link that leads to no empty directory: mount its disk and restart the broker, or remove the link", name)
-			}
+// unmountedLinks returns the paths of all unmounted logs.
+func (m *Manager) unmountedLinks() (links []string) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for _, d := range m.dirs {
+		for tp := range d.unmounted {
+			links = append(links, path.Join(d.path, tp.String()))
 		}
+	}
+	return links
+}
+
+// giveUpUnmounted comes before a partition gets a new log in a directory.
+func (m *Manager) giveUpUnmounted(d *logDir, tp TopicPartition) error {
+	if m.isUnmounted(d, tp) && !d.mayUseLink(tp) {
+		return clientErrorf(kerr.KafkaStorageError, "%s is a link that may lead to an older log: remove the link, or mount its disk and restart the broker",
+			path.Join(d.path, tp.String()))
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -96,4 +113,18 @@ func (m *Manager) giveUpUnmounted(d *logDir, tp TopicPartition) error {
 		delete(d.unmounted, tp)
 	}
 	return nil
+}
+
+// mayUseLink says that the link of an unmounted log is gone, or leads to an empty directory that has had no log. Otherwise the
+// directory may be a bare mount point, and a later mount would hide the new records.
+func (d *logDir) mayUseLink(tp TopicPartition) bool {
+	name := path.Join(d.path, tp.String())
+	if _, err := d.fs.Stat(name); err != nil {
+		return errors.Is(err, errNotExist) && !errors.Is(err, vfs.ErrBrokenLink)
+	}
+	files, err := d.fs.List(name)
+	d.ckptMu.Lock()
+	defer d.ckptMu.Unlock()
+	_, hadLog := d.written[recoveryPointFile][tp]
+	return err == nil && len(files) == 0 && !hadLog
 }

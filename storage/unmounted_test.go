@@ -115,10 +115,8 @@ func TestRunsWithoutTheLinkedDiskChangeNothing(t *testing.T) {
 				if link := s.UnmountedLink(siteLog); link != home {
 					t.Fatalf("the unmounted link is %q", link)
 				}
-				if !top { // behind a link to an empty directory, the caller may make a log
-					if _, err := s.CreateLogIn(s.a, siteLog, TopicID{1}, DefaultLogConfig()); !errors.Is(err, kerr.KafkaStorageError) {
-						t.Fatalf("a new log in the place of the unmounted one: %v", err)
-					}
+				if _, err := s.CreateLogIn(s.a, siteLog, TopicID{1}, DefaultLogConfig()); !errors.Is(err, kerr.KafkaStorageError) {
+					t.Fatalf("a new log in the place of the unmounted one: %v", err)
 				}
 				other := s.create(TopicPartition{Topic: "other"}, 2)
 				appendKeyed(t, other, []byte("k"), []byte("v"))
@@ -132,6 +130,32 @@ func TestRunsWithoutTheLinkedDiskChangeNothing(t *testing.T) {
 				t.Errorf("the log has %s, and had %s", got, want)
 			}
 		})
+	}
+}
+
+func TestFilesThatAShutdownLeavesOnABareMountPointAreNoLog(t *testing.T) {
+	s := newSite(t, vfs.Volatile{FS: vfs.OS{}})
+	defer s.stop()
+	home := s.written(siteLog).path
+	s.end(false)
+	disk := linkToDisk(t, home, true)
+	must(t, os.Remove(filepath.Join(home, savedOffsetsFile))) // as after an upgrade
+	s.restart()
+	disk.unmount()
+	s.restart()
+	if s.Log(siteLog) != nil || s.UnmountedLink(siteLog) != home {
+		t.Error("the mount point is taken for an empty log")
+	}
+}
+
+func TestReplacedDiskIsUsedOnceItHasTheTopicID(t *testing.T) {
+	s, home := purgedSite(t)
+	defer s.stop()
+	linkToDisk(t, home, true).unmount()
+	must(t, os.WriteFile(filepath.Join(home, partitionMetaFile), formatPartitionMeta(TopicID{1}), 0o600))
+	s.restart()
+	if l := s.Log(siteLog); l == nil || l.Size() != 0 || !s.LostRecords() {
+		t.Error("the replica is not loaded as one that has lost its records")
 	}
 }
 

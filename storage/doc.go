@@ -98,7 +98,7 @@
 //
 //   - A write was torn, or reached the disk in part or out of order: the log is cut at the first
 //     batch whose length, offsets or CRC are wrong. All earlier batches stay, even if they were
-//     never synced.
+//     never synced. A cut below the recovery point keeps the rest of the log as a stray.
 //   - A segment was preallocated and not filled: zeros follow its last batch, and nothing was lost.
 //   - A segment lost its end, but its successor is there: the successor does not begin where the
 //     log ends, so it is removed with all later segments. Gaps below the recovery point come from

@@ -268,7 +268,7 @@ func (l *Log) recover(segs []*segment, first int, st loadState) error {
 		var whole, cut bool
 		var err error
 		durable := st.untorn || kept+1 < len(segs) && vouched[segs[kept+1].base]
-		if end, whole, cut, err = l.recoverSegment(s, durable); err != nil {
+		if end, whole, cut, err = l.recoverSegment(segs[kept:], durable, st.recoveryPoint); err != nil {
 			return err
 		}
 		anyCut = anyCut || cut
@@ -300,8 +300,10 @@ func (l *Log) recover(segs []*segment, first int, st loadState) error {
 // recoverSegment checks every batch, makes the indexes anew, takes producers and epochs in, and cuts the file where it is
 // no longer whole. It is whole where only zeros were cut off: a segment that was preallocated and not filled. (Had a batch
 // been lost there, the next segment would not begin where this one ends.) Where the segment was durable, no write was torn: a
-// batch whose CRC is wrong has rotted since. It stays, as it would without a recovery, and so does what follows it.
-func (l *Log) recoverSegment(s *segment, durable bool) (end int64, whole, cut bool, err error) {
+// batch whose CRC is wrong has rotted since. It stays, as it would without a recovery, and so does what follows it. The
+// segment is the first of rest.
+func (l *Log) recoverSegment(rest []*segment, durable bool, recoveryPoint int64) (end int64, whole, cut bool, err error) {
+	s := rest[0]
 	s.offsets.startEmpty()
 	s.times.startEmpty()
 	s.txns.replace(nil)
@@ -347,6 +349,11 @@ func (l *Log) recoverSegment(s *segment, durable bool) (end int64, whole, cut bo
 		}
 		if !whole {
 			l.log.Warn().Err(corrupt).Str("log", l.tp.String()).Int64("bytes_lost", size-valid).Int64("end", end).Msg("recovery cuts the log at the first batch that is not whole")
+		}
+		if !whole && end < recoveryPoint {
+			if err := l.setDamagedTailAside(removedTail{cut: s, pos: valid, whole: rest[1:], from: end}); err != nil {
+				return 0, false, false, err
+			}
 		}
 		if own, err := l.unshare(s, valid); err != nil {
 			return 0, false, false, err

@@ -92,6 +92,28 @@ func (l *Log) setTailAside(tail removedTail, truncate func() error) (stray strin
 	return stray, err
 }
 
+// setDamagedTailAside comes before recovery cuts a log below its recovery point. No crash causes such damage, and the flushed records
+// that follow it may exist nowhere else. Without room for the copy the log is cut all the same, or the broker could not start.
+func (l *Log) setDamagedTailAside(tail removedTail) error {
+	stray := l.strayName()
+	err := l.prepareStray(stray, tail)
+	if err == nil {
+		l.dir.strayCount.stale.Store(true)
+		l.log.Warn().Stringer("log", l.tp).Str("dir", stray).Int64("from", tail.from).
+			Msg("a flushed batch is damaged: the log's records from there on are set aside as -stray (docs/recovery.md)")
+		return nil
+	}
+	for _, s := range tail.whole {
+		s.keepIn = ""
+	}
+	_ = l.fs.RemoveAll(stray) // it holds only copies
+	if !errors.Is(err, errNoRoom) && !vfs.NoSpace(err) {
+		return err
+	}
+	l.log.Error().Err(err).Stringer("log", l.tp).Int64("from", tail.from).Msg("a flushed batch is damaged, and there is no room to set the records after it aside")
+	return nil
+}
+
 // prepareStray makes the directory of a stray, copies there what cannot be renamed, and marks the other segments to be renamed
 // when they are discarded. The log does not change.
 func (l *Log) prepareStray(stray string, tail removedTail) error {

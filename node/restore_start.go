@@ -97,6 +97,9 @@ func (n *Node) reportLogs(ctx context.Context, r metadata.Restore, restored *met
 			return &datadir.Error{Dir: dir, Cause: "is offline during a restore of the metadata", Way: "repair it, or remove it from log.dirs", Err: err}
 		}
 	}
+	if links := n.logs.UnmountedLinks(); len(links) > 0 {
+		return &datadir.Error{Dir: links[0], Cause: "is a link to no log during a restore of the metadata", Way: "mount its disk, or remove the link"}
+	}
 	// Outdated metadata, as in an etcd that was restored from its own snapshot, has made strays of the logs that it did not know.
 	// A stray of a topic that a restore point lacks may as well be of a deleted topic, so it stays where it is.
 	if err := n.logs.RecallStrays(func(tp storage.TopicPartition, id storage.TopicID) bool {

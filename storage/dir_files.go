@@ -77,7 +77,7 @@ func (m *Manager) logBehindLink(name string) string {
 	if err != nil || !link.Link || link.File == (vfs.FileID{}) {
 		return ""
 	}
-	logs, id := m.unmountedLinks(), storedID(m.opts.FS, name)
+	logs, id := m.UnmountedLinks(), storedID(m.opts.FS, name)
 	for _, l := range m.all() {
 		if l.ID() == id { // so that the disks of other topics are not asked
 			logs = append(logs, l.path)

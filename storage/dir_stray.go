@@ -32,10 +32,13 @@ type strayLog struct {
 // unique is the part of the name that orders strays by the time at which they were set aside.
 func (s strayLog) unique() string { return s.name[strings.LastIndexByte(s.name, '.'):] }
 
-// StrayLog takes a log out of service and makes its directory a stray. Later starts do not load it.
+// StrayLog takes a log out of service and makes its directory a stray. Later starts do not load it, also after a power cut.
 func (m *Manager) StrayLog(tp TopicPartition) error {
 	return m.takeOut(tp, strayDirSuffix, func(l *Log, to string) error {
 		m.noteStray(l.dir, path.Base(to))
+		if err := l.fs.SyncDir(l.dir.path); err != nil {
+			return l.dir.failOpen(err)
+		}
 		return nil
 	})
 }

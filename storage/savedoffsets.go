@@ -133,11 +133,15 @@ func (d *logDir) saveUnloadedStrayStart(tp TopicPartition) error {
 	return onlyLogStart(boundary{start, epochs.at(start - 1)}).writeToStray(d.fs, dir)
 }
 
-// warnOfUnsavedOffsets handles the error of a write, if there is one. A fault of the disk takes the directory offline. A lack of space
-// must neither fail a shutdown nor keep the name of a stray in use.
+// warnOfUnsavedOffsets handles the error of a write, if there is one. A fault of the disk takes the directory offline. A lack of space, or a
+// linked disk that is no longer mounted, must neither fail a shutdown nor keep the name of a stray in use.
 func (d *logDir) warnOfUnsavedOffsets(log zerolog.Logger, tp TopicPartition, err error) {
-	if err != nil {
-		log.Warn().Err(d.failOpen(err)).Stringer("log", tp).
-			Msg("cannot write " + savedOffsetsFile + ": if you move this log by hand, or put it back as a stray, repeat the partition's last purge")
+	if err == nil {
+		return
 	}
+	if !errors.Is(err, errNotExist) {
+		err = d.failOpen(err)
+	}
+	log.Warn().Err(err).Stringer("log", tp).
+		Msg("cannot write " + savedOffsetsFile + ": if you move this log by hand, or put it back as a stray, repeat the partition's last purge")
 }

@@ -81,9 +81,20 @@ func TestStrayWithoutAPurgeKeepsItsHighWatermark(t *testing.T) {
 	}
 }
 
+func TestStrayOutlastsAPowerCut(t *testing.T) {
+	r := committedRig(t)
+	must(t, errors.Join(r.l.Flush(), r.m.StrayLog(rigPartition)))
+	r.m.takingOut.Wait()
+	for seed := range uint64(20) {
+		if _, err := r.mem.CrashClone(seed).Stat(r.l.path); !errors.Is(err, errNotExist) {
+			t.Errorf("seed %d: the log is back: %v", seed, err)
+		}
+	}
+}
+
 func TestStrayThatIsRecalledKeepsItsLogStart(t *testing.T) {
 	r := committedRig(t)
-	must(t, errors.Join(r.l.SetLogStartOffset(5), r.l.Flush(), r.m.StrayLog(rigPartition), r.m.CheckpointLogStarts(), r.mem.SyncDir("data")))
+	must(t, errors.Join(r.l.SetLogStartOffset(5), r.l.Flush(), r.m.StrayLog(rigPartition), r.m.CheckpointLogStarts()))
 	r.m.unlock()
 	m, err := Open(Options{FS: r.mem.CrashClone(1), Dirs: []string{"data"}, NodeID: 1})
 	must(t, err)

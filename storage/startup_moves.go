@@ -178,7 +178,8 @@ func (m *Manager) setAsideStray(tp TopicPartition, d *logDir, entries map[*logDi
 func isOutdated(tp TopicPartition, a, b *logDir) bool {
 	x, y := storedID(a.fs, path.Join(a.path, tp.String())), storedID(b.fs, path.Join(b.path, tp.String()))
 	order := slices.Compare(lastInService(a, tp), lastInService(b, tp))
-	if twoTopics := x != y && x != (TopicID{}) && y != (TopicID{}); twoTopics && order != 0 {
+	lostStamp := (a.stamp.get().BrokerEpoch == 0) != (b.stamp.get().BrokerEpoch == 0) // an operator has removed one
+	if twoTopics := x != y && x != (TopicID{}) && y != (TopicID{}); twoTopics && order != 0 && !lostStamp {
 		return order < 0
 	}
 	return lessComplete(tp, a, b)

@@ -89,8 +89,8 @@ func (m *Manager) awaitsRecovery(d *logDir) (logs []string) {
 	return logs
 }
 
-// unmountedLinks returns the paths of all unmounted logs.
-func (m *Manager) unmountedLinks() (links []string) {
+// UnmountedLinks returns the paths of all unmounted logs.
+func (m *Manager) UnmountedLinks() (links []string) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for _, d := range m.dirs {
@@ -98,6 +98,7 @@ func (m *Manager) unmountedLinks() (links []string) {
 			links = append(links, path.Join(d.path, tp.String()))
 		}
 	}
+	slices.Sort(links)
 	return links
 }
 

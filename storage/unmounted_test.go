@@ -133,18 +133,20 @@ func TestRunsWithoutTheLinkedDiskChangeNothing(t *testing.T) {
 	}
 }
 
-func TestFilesThatAShutdownLeavesOnABareMountPointAreNoLog(t *testing.T) {
-	s := newSite(t, vfs.Volatile{FS: vfs.OS{}})
-	defer s.stop()
-	home := s.written(siteLog).path
-	s.end(false)
-	disk := linkToDisk(t, home, true)
-	must(t, os.Remove(filepath.Join(home, savedOffsetsFile))) // as after an upgrade
-	s.restart()
-	disk.unmount()
-	s.restart()
-	if s.Log(siteLog) != nil || s.UnmountedLink(siteLog) != home {
-		t.Error("the mount point is taken for an empty log")
+func TestDiskOfAnIdleLogIsUnmountedBeforeTheShutdown(t *testing.T) {
+	for _, top := range []bool{false, true} {
+		s := newSite(t, vfs.Volatile{FS: vfs.OS{}})
+		home := s.written(siteLog).path
+		s.end(false)
+		disk := linkToDisk(t, home, top)
+		must(t, os.Remove(filepath.Join(home, savedOffsetsFile))) // as after an upgrade
+		s.restart()
+		disk.unmount()
+		s.restart()
+		if s.Log(siteLog) != nil || !slices.Equal(s.UnmountedLinks(), []string{home}) {
+			t.Errorf("top directory %v: the mount point is taken for an empty log", top)
+		}
+		s.stop()
 	}
 }
 

@@ -122,7 +122,7 @@ func (l *Log) close() error {
 	defer l.hk.Unlock()
 	l.mu.Lock()
 	l.closed = true
-	if l.neverUsed() {
+	if l.neverUsed() && !l.besideStray.Load() {
 		l.mu.Unlock()
 		return l.dir.err()
 	}

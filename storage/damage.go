@@ -63,15 +63,9 @@ func (d *damageJudge) judge(b protocol.Batch, pos, end int64) (reason string, ro
 // wholeBatchWithin returns the batch at pos if it is whole and its base offset is from first to last, and otherwise nil. Bytes that only
 // look like a header must not cost the log the batch before them.
 func (d *damageJudge) wholeBatchWithin(pos, first, last int64) (protocol.Batch, error) {
-	if pos+protocol.BatchHeaderLen > d.size {
-		return nil, nil
-	}
-	header, size, err := d.headers.peek(pos)
-	if err != nil {
-		return nil, err
-	}
-	if !isHeader(header, size) || pos+size > d.size || header.BaseOffset() < first || header.BaseOffset() > last {
-		return nil, nil
+	header, _, err := d.headers.header(pos)
+	if err != nil || header.BaseOffset() < first || header.BaseOffset() > last {
+		return nil, onlyIOError(err)
 	}
 	batch, err := readBatch(d.file, pos, header)
 	if err != nil || !batch.ValidCRC() {
@@ -97,10 +91,15 @@ func endOfChain(file vfs.File, pos, limit int64) (int64, error) {
 		pos = at + sizeOfBatch(b)
 		return nil
 	})
+	return pos, onlyIOError(err)
+}
+
+// onlyIOError drops the errors that say that no batch is at a position.
+func onlyIOError(err error) error {
 	if errors.Is(err, io.EOF) || errors.As(err, new(*CorruptError)) {
-		err = nil
+		return nil
 	}
-	return pos, err
+	return err
 }
 
 // endOfNonZeros returns the position from which a file has only zeros up to limit, and at least pos.

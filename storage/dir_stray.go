@@ -43,9 +43,16 @@ func (m *Manager) StrayLog(tp TopicPartition) error {
 // SyncStrays makes the strays durable that have been made so far. A caller needs that if the metadata would take the logs back.
 func (m *Manager) SyncStrays() error {
 	for _, d := range m.dirs {
-		if d.err() != nil {
-			continue
+		if err := d.syncNames(); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+// syncNames makes the renames in a log directory durable, unless the directory is offline.
+func (d *logDir) syncNames() error {
+	if d.err() == nil {
 		if err := d.fs.SyncDir(d.path); err != nil {
 			return d.failOpen(err)
 		}

@@ -108,3 +108,25 @@ func TestKeepObsoleteLogs(t *testing.T) {
 		s.restart()
 	}
 }
+
+// A broker that finds only a stray cannot know that the lost log was empty, and keeps the replica offline.
+func TestEmptyLogBesideAStrayOutlastsAPowerCut(t *testing.T) {
+	for name, then := range map[string]func(*Manager){
+		"running": (*Manager).AwaitIdle,
+		"stopped": func(m *Manager) { must(t, m.Close(t.Context())) },
+	} {
+		r := committedRig(t)
+		must(t, errors.Join(r.l.Flush(), r.m.StrayLog(rigPartition)))
+		r.m.takingOut.Wait()
+		must(t, r.m.SyncStrays())
+		l, err := r.m.CreateLogIn(r.l.Dir(), rigPartition, r.l.ID(), r.cfg)
+		must(t, err)
+		then(r.m)
+		for seed := range uint64(20) {
+			if id := storedID(r.mem.CrashClone(seed), l.path); id != l.ID() {
+				t.Errorf("%s, seed %d: the log has the topic id %s", name, seed, id)
+				break
+			}
+		}
+	}
+}

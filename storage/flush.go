@@ -3,7 +3,6 @@ package storage
 import (
 	"math"
 	"path"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -80,11 +79,6 @@ func (l *Log) flushBelow(limit int64, active bool) error {
 	if err := l.finishRolls(); err != nil {
 		return err
 	}
-	if n := slices.IndexFunc(l.snapshots, func(s pendingSnapshot) bool { return s.offset > limit }); n >= 0 {
-		later := l.snapshots[n:] // a snapshot says that all below it is durable
-		l.snapshots = l.snapshots[:n:n]
-		defer func() { l.snapshots = append(l.snapshots, later...) }()
-	}
 	l.mu.Lock()
 	end := min(l.tail.end, limit)
 	if !active {
@@ -111,7 +105,7 @@ func (l *Log) flushBelow(limit int64, active bool) error {
 		}
 	}
 	l.mu.Unlock()
-	if err := l.syncAll(dirty); err != nil {
+	if err := l.syncAll(dirty, limit); err != nil {
 		l.mu.Lock()
 		for _, s := range dirty {
 			s.unsynced = true // the next flush tries again, if the directory lives
@@ -126,7 +120,7 @@ func (l *Log) flushBelow(limit int64, active bool) error {
 	return nil
 }
 
-func (l *Log) syncAll(dirty []*segment) error {
+func (l *Log) syncAll(dirty []*segment, limit int64) error {
 	if err := l.writeEpochs(); err != nil {
 		return err
 	}
@@ -141,7 +135,7 @@ func (l *Log) syncAll(dirty []*segment) error {
 		}
 		l.idUnsynced = false
 	}
-	if err := l.writeSnapshots(); err != nil {
+	if err := l.writeSnapshots(limit); err != nil {
 		return err
 	}
 	if l.dirUnsynced {

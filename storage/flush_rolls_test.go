@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/gregor-broker/gregor/protocol"
@@ -163,5 +164,39 @@ func TestCleanupHoldsNoLockWhileItSyncsABacklog(t *testing.T) {
 		if err := cleanup(r); err != nil || unlocked != 3 {
 			t.Errorf("%s has synced %d of 3 segments without the lock: %v", name, unlocked, err)
 		}
+	}
+}
+
+// A full directory applies retention to one log after the other, so a needless fsync delays the space of the next log.
+func TestRetentionSyncsNothingIfItDeletesNothing(t *testing.T) {
+	r := newCrashRig(1)
+	r.cfg.RetentionBytes, r.cfg.RetentionMs, r.cfg.SegmentBytes, r.cfg.FlushMessages = -1, -1, 600, math.MaxInt64
+	must(t, r.open(r.faulty))
+	must(t, followUntil(r.l, 4, 0))
+	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
+		if op.Kind == vfs.OpSync {
+			t.Errorf("%s is synced", op.Name)
+		}
+		return nil
+	})
+	_, err := r.l.applyRetention(r.now)
+	must(t, err)
+}
+
+func TestRolledSegmentIsFlushedAlthoughTheNextFileCannotBeCreated(t *testing.T) {
+	r := newCrashRig(1)
+	r.cfg.SegmentBytes, r.cfg.FlushMessages = 600, math.MaxInt64
+	must(t, r.open(r.faulty))
+	must(t, followUntil(r.l, 2, 0))
+	r.cfg.SegmentBytes = r.l.tail.size // so that the log wants a spare
+	r.l.SetConfig(r.cfg)
+	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
+		if op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, nextSuffix) {
+			return &vfs.Fault{Err: syscall.EMFILE}
+		}
+		return nil
+	})
+	if err := r.l.housekeep(); err == nil || r.l.RecoveryPoint() != r.l.active.base {
+		t.Errorf("flushed up to %d of %d: %v", r.l.RecoveryPoint(), r.l.active.base, err)
 	}
 }

@@ -44,11 +44,7 @@ func (f *freedNames) claim() bool {
 
 func (m *Manager) syncRenames(f *freedNames) {
 	defer close(f.synced)
-	if d := f.dir; d.err() == nil {
-		if err := d.fs.SyncDir(d.path); err != nil {
-			_ = d.failOpen(err) // the next start chooses between the two logs, as for any directory that was offline
-		}
-	}
+	_ = f.dir.syncNames() // after an error, the next start chooses between the two logs, as for any directory that was offline
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, tp := range f.logs {

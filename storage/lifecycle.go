@@ -73,7 +73,12 @@ func (m *Manager) CreateLogIn(dir string, tp TopicPartition, id TopicID, cfg Log
 }
 
 func (m *Manager) createIn(d *logDir, tp TopicPartition, id TopicID, cfg LogConfig) (*Log, error) {
-	return m.addLog(d, tp, id, cfg, func() (*Log, error) { return m.makeLog(d, tp, id, cfg) })
+	l, err := m.addLog(d, tp, id, cfg, func() (*Log, error) { return m.makeLog(d, tp, id, cfg) })
+	if err == nil && l.LogEndOffset() == 0 && m.SetAside(tp, id) != "" {
+		l.besideStray.Store(true)
+		l.FlushSoon()
+	}
+	return l, err
 }
 
 // addLog takes the log into service that open returns, unless the partition has a log already.

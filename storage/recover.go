@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"io/fs"
+	"math"
 	"path"
 	"slices"
 
@@ -408,7 +409,7 @@ func (l *Log) syncRecovered(end int64) error {
 		return err
 	}
 	l.epochs.lost()
-	if err := l.syncAll(nil); err != nil {
+	if err := l.syncAll(nil, math.MaxInt64); err != nil {
 		return err
 	}
 	l.recoveryPoint.Store(end)

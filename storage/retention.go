@@ -35,37 +35,22 @@ func (l *Log) applyRetention(now time.Time) (deleted int, err error) {
 func (l *Log) deleteExpired(now time.Time) (n int, doubt *segment, err error) {
 	l.hk.Lock()
 	defer l.hk.Unlock()
-	if _, err := l.writeBackRolled(); err != nil {
-		return 0, nil, err // perhaps deleted since the caller took hold of it
-	}
-	if err := l.finishRolls(); err != nil {
-		return 0, nil, err
-	}
-	if !l.startMayLast() && l.Full() == nil { // a full disk may have no room for the flush
-		l.FlushSoon()
-		return 0, nil, nil
-	}
-	l.mu.Lock() // so that all is noted of what was appended below end
-	segs, end := *l.segs.Load(), l.tail.end
-	l.mu.Unlock()
-	var reason string
-	if l.cfg.Load().Remote.Tiered {
-		n, reason, err = l.expiredLocally(segs, end, now)
-	} else {
-		n, reason, doubt, err = l.expired(segs, end, now)
-		if err == nil && n > 0 && segmentEnd(segs, n-1, end) > l.start.Load() {
-			l.expiredTo.Store(segmentEnd(segs, n-1, end))
+	due, err := l.findExpired(now)
+	if err == nil && due.n > 0 && due.to > l.recoveryPoint.Load() {
+		// deleteOldest would sync these segments without releasing hk. The log may change while hk is released.
+		if _, err = l.writeBackRolled(); err == nil {
+			due, err = l.findExpired(now)
 		}
 	}
-	if err != nil {
-		return 0, nil, l.lookupError(err)
+	if n = due.n; err != nil || n == 0 {
+		return 0, due.doubt, err
 	}
-	if n == 0 {
-		return 0, doubt, nil
+	if !due.locally && due.to > l.start.Load() {
+		l.expiredTo.Store(due.to)
 	}
-	if n == len(segs) {
-		// The active one goes too: an empty one takes its place first. It stays if an append came since it was judged.
-		rolled, err := l.forceRoll(end, now)
+	if due.active {
+		// An empty segment takes the place of the active one first. The active one stays if an append came since it was judged.
+		rolled, err := l.forceRoll(due.to, now)
 		if err != nil {
 			return 0, nil, err
 		}
@@ -77,9 +62,48 @@ func (l *Log) deleteExpired(now time.Time) (n int, doubt *segment, err error) {
 		return 0, nil, err
 	}
 	if n > 0 {
-		l.log.Info().Str("log", l.tp.String()).Int("segments", n).Str("reason", reason).Int64("log_start", l.start.Load()).Msg("deleted old segments")
+		l.log.Info().Str("log", l.tp.String()).Int("segments", n).Str("reason", due.reason).Int64("log_start", l.start.Load()).Msg("deleted old segments")
 	}
-	return n, doubt, nil
+	return n, due.doubt, nil
+}
+
+// expiry says that the oldest n segments, which end at the offset to, have to go.
+type expiry struct {
+	n      int
+	to     int64
+	reason string
+	doubt  *segment // see expired
+	// active says that the active segment is one of them, and locally that the log is tiered.
+	active, locally bool
+}
+
+// findExpired judges the segments. The result holds as long as the caller keeps hk.
+func (l *Log) findExpired(now time.Time) (due expiry, err error) {
+	if err := l.inService(); err != nil {
+		return due, err // perhaps deleted since the caller took hold of it
+	}
+	if err := l.finishRolls(); err != nil {
+		return due, err
+	}
+	if !l.startMayLast() && l.Full() == nil { // a full disk may have no room for the flush
+		l.FlushSoon()
+		return due, nil
+	}
+	l.mu.Lock() // so that all is noted of what was appended below end
+	segs, end := *l.segs.Load(), l.tail.end
+	l.mu.Unlock()
+	if due.locally = l.cfg.Load().Remote.Tiered; due.locally {
+		due.n, due.reason, err = l.expiredLocally(segs, end, now)
+	} else {
+		due.n, due.reason, due.doubt, err = l.expired(segs, end, now)
+	}
+	if err != nil {
+		return expiry{}, l.lookupError(err)
+	}
+	if due.n > 0 {
+		due.to, due.active = segmentEnd(segs, due.n-1, end), due.n == len(segs)
+	}
+	return due, nil
 }
 
 // expired counts the oldest segments of a log that ends at logEnd that have to go, and says why. doubt is the one behind

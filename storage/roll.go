@@ -214,15 +214,18 @@ type pendingSnapshot struct {
 	data   []byte
 }
 
-// writeSnapshots writes the producer snapshots of rolled segments and syncs them. It happens after everything below was
+// writeSnapshots writes the producer snapshots of rolled segments up to limit, and syncs them. It happens after everything below was
 // synced, indexes included, so that a snapshot at a segment's base says just that to recovery. Under hk.
-func (l *Log) writeSnapshots() error {
+func (l *Log) writeSnapshots(limit int64) error {
+	var later []pendingSnapshot
 	for _, s := range l.snapshots {
-		if err := l.writeSnapshot(s.offset, s.data); err != nil {
+		if s.offset > limit {
+			later = append(later, s)
+		} else if err := l.writeSnapshot(s.offset, s.data); err != nil {
 			return err
 		}
 	}
-	l.snapshots = nil
+	l.snapshots = later
 	return nil
 }
 
@@ -247,31 +250,36 @@ func (l *Log) housekeep() error {
 	l.mu.Lock()
 	l.queued = false
 	rolled := l.rolled || len(l.seals) > 0
-	whole := l.flushDue && !l.closed && l.tail.end > l.recoveryPoint.Load()
+	whole := l.flushDue && !l.closed && (l.tail.end > l.recoveryPoint.Load() || l.besideStray.Load())
 	l.rolled, l.flushDue = false, false
 	wants := l.ready && !l.closed && l.wantsSpare(l.cfg.Load())
 	l.mu.Unlock()
+	var err error
 	if wants {
-		if err := l.makeSpare(); err != nil {
-			return err
-		}
+		err = l.makeSpare()
 	}
-	if !rolled && !whole {
-		return nil
+	if rolled || whole {
+		err = errors.Join(err, l.flushInBackground(whole))
 	}
+	return err
+}
+
+// flushInBackground flushes the sealed segments and, if asked, the active one. A segment that is sealed meanwhile is left to the
+// housekeep that its roll has asked for.
+func (l *Log) flushInBackground(active bool) error {
 	l.hk.Lock()
 	defer l.hk.Unlock()
-	if !rolled {
-		return l.flush(true)
-	}
 	end, err := l.writeBackRolled()
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case whole:
+	}
+	l.mu.Lock()
+	rolled := l.rolled
+	l.mu.Unlock()
+	if active && !rolled {
 		return l.flush(true)
 	}
-	return l.flushBelow(end, false) // a later roll has asked for another housekeep
+	return l.flushBelow(end, false)
 }
 
 // writeBackRolled syncs the records of the sealed segments, and returns where those segments end. That takes seconds for each segment, so

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"io"
+	"math"
 	"slices"
 	"time"
 
@@ -175,7 +176,7 @@ func (l *Log) replaceByEmpty(off int64) error {
 	err := l.fs.Insist(func() error { return s.createFile(l.cfg.Load()) })
 	if err == nil {
 		l.dirUnsynced = true
-		err = l.syncAll(nil) // else a crash would have the log begin at 0 again
+		err = l.syncAll(nil, math.MaxInt64) // else a crash would have the log begin at 0 again
 	}
 	if err != nil {
 		return l.dir.fail(err)

@@ -27,7 +27,7 @@ func (m *machine) Write(line []byte) (int, error) {
 		return size, nil
 	}
 	if (m.cluster.disaster != nil || m.lostPower) && says("has a -stray directory of the partition") {
-		return size, nil // a power cut has taken the empty log of a new replica, which is created again when the partition has a leader
+		return size, nil // a power cut has come before the first flush of a new replica, which is created again when the partition has a leader
 	}
 	m.cluster.electedUnproven = m.cluster.electedUnproven || says("elected leaders after an unclean shutdown")
 	if s.OldFeatures && m.cluster.electedUnproven && says("has lost its newest records") {

@@ -110,7 +110,7 @@ func (c *conn) heed(notices uint64, api *handler.API, body []byte) error {
 	return nil
 }
 
-// mustAskElsewhere reports whether a producer asks a broker that hears no other node for metadata. The broker rejects the writes, but
+// mustAskElsewhere reports whether a producer asks a broker that is cut off (Options.Alone) for metadata. The broker rejects the writes, but
 // would name itself as the leader, and Java and librdkafka ask no other broker while they have a connection. A new connection
 // gets a response, because this broker may be the last one that runs. So does a producer with acks=0, which would lose the records behind
 // its request. The first write that is rejected closes that producer's connection.

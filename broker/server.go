@@ -33,7 +33,7 @@ type Options struct {
 	Secured map[string]*secure.Listener
 	// Metrics counts what happens; nil for none.
 	Metrics *Metrics
-	// Alone reports whether this broker has lost contact with all other nodes of its cluster. It may be nil.
+	// Alone reports whether this broker has lost contact with all other nodes of its cluster, or with too many to commit anything. It may be nil.
 	Alone func() bool
 
 	// MaxRequestBytes is socket.request.max.bytes: the largest frame.

@@ -41,9 +41,16 @@ func (n *Node) newMonitor(o Options) {
 		SessionTimeout: v.Duration("broker.session.timeout.ms"),
 		Stalled:        func() bool { return n.controller.WriteStalls(v.Duration("log.dir.stall.timeout.ms")) },
 		DiskStalled:    func() bool { return n.partitions != nil && n.partitions.Stalled() },
-		SilentLeaders:  silentLeaders, Gone: n.memberGone, Changed: n.conditionChanged,
+		SilentLeaders:  silentLeaders, Commits: n.commits, Gone: n.memberGone, Changed: n.conditionChanged,
 	})
 	n.monitor.Register(n.calls)
+}
+
+func (n *Node) commits() (committed int64, waiting bool) {
+	if n.partitions == nil {
+		return 0, false
+	}
+	return n.partitions.Commits()
 }
 
 // guard starts both parts of the failure detector.
@@ -62,6 +69,7 @@ func (n *Node) guard(v *config.Values) {
 func (n *Node) conditionChanged(c liveness.Condition) {
 	n.turnAway(c.Replaced || c.Outdated)
 	n.alone.Store(c.Alone)
+	n.replaced.Store(c.Replaced)
 }
 
 // memberGone lets the store elect another leader, if it keeps members in nodes and

@@ -132,8 +132,8 @@ type Node struct {
 	calls *rpc.Router
 	// monitor exchanges heartbeats with other nodes; nil in a cluster of one node.
 	monitor *liveness.Monitor
-	// alone is that of liveness.Condition.
-	alone atomic.Bool
+	// alone and replaced are those of liveness.Condition.
+	alone, replaced atomic.Bool
 	// security is set before anything listens.
 	security *security
 	network  Network

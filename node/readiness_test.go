@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/memstore"
+	"github.com/gregor-broker/gregor/node/internal/liveness"
 )
 
 func TestWhichReplicasHoldARoll(t *testing.T) {
@@ -60,6 +61,11 @@ func testReadyOnceInSync(t *testing.T) {
 		t.Errorf("ready while %v are in sync", isr)
 	}
 	probeUntil(t, first.HTTPAddr()+"/prestop", http.StatusOK)
+
+	second.conditionChanged(liveness.Condition{Replaced: true})
+	probeUntil(t, second.HTTPAddr()+"/readyz", http.StatusServiceUnavailable)
+	second.conditionChanged(liveness.Condition{})
+	probeUntil(t, second.HTTPAddr()+"/readyz", http.StatusOK)
 
 	second.HandOver(t.Context()) // takes it out of the in-sync set
 	if _, text := httpGet(t, second, "/readyz?verbose"); !strings.Contains(text, "[+]replicas ok") {

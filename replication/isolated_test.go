@@ -131,3 +131,16 @@ func TestAbandonedLeader(t *testing.T) {
 		})
 	}
 }
+
+func TestCommits(t *testing.T) {
+	logs := newDisk(t).open(t)
+	defer closeLogs(t, logs)
+	w := newWorld(t, logs)
+	w.set(topicT, testTopic{name: "replicated", n: 2, partitions: 1, replicas: []int32{1, 2}})
+	for _, topic := range []string{"t", "replicated"} {
+		produce(t, w.find(topic, 0), 5)
+		if committed, waiting := w.m.Commits(); committed != 5 || waiting != (topic == "replicated") {
+			t.Errorf("after a write to %s, %d records are committed; waiting: %v", topic, committed, waiting)
+		}
+	}
+}

@@ -38,7 +38,7 @@ type Options struct {
 	// another one: it may have been replaced as leader without knowing. Nil if
 	// that cannot be. It is called for every append. A node sets it to Controller.Isolated.
 	Isolated func() bool
-	// Alone says that this broker hears no other node; nil if that cannot be. It is called for every append.
+	// Alone says that this broker hears no other node, or too few to commit anything; nil if that cannot be. It is called for every append.
 	Alone func() bool
 	// Connect makes the connection of one fetcher to a leader. Without it
 	// nothing is copied from other brokers.
@@ -635,4 +635,16 @@ func (m *Manager) Stats() Stats {
 		}
 	}
 	return st
+}
+
+// Commits returns the sum of the high watermarks that this broker has as leader, and whether records lie above one of them. Internal
+// topics do not count. Commits waits for no disk.
+func (m *Manager) Commits() (committed int64, waiting bool) {
+	for _, p := range m.all() {
+		if log := p.log.Load(); log != nil && !p.internal && p.leadership.Load() != nil {
+			watermark := log.HighWatermark()
+			committed, waiting = committed+watermark, waiting || log.LogEndOffset() > watermark
+		}
+	}
+	return committed, waiting
 }

@@ -312,7 +312,7 @@ var errUnconfirmed = fmt.Errorf("%w: neither this broker nor its followers can c
 
 func (e *environment) isAlone() bool { return e.alone != nil && e.alone() }
 
-// abandoned reports that neither the followers nor any other node are in touch with this leader. A producer with
+// abandoned reports that the followers confirm nothing to a leader that is alone (Options.Alone). A producer with
 // acks=all then finds the next leader sooner if it is sent away than if it waits for its timeout.
 func (p *Partition) abandoned() bool {
 	if !p.env.isAlone() {

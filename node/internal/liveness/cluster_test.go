@@ -46,6 +46,8 @@ type testNode struct {
 	old, writesHang, readsHang, watchHangs bool
 	diskStalled                            bool
 	silentLeaders                          []int32
+	committed                              int64
+	recordsWait                            bool
 	condition                              Condition
 	reopened, sent                         int
 	frozenUntil                            time.Time
@@ -87,6 +89,7 @@ func (c *cluster) start(id int32, o controller.Options) {
 		Stalled:       func() bool { return n.c.WriteStalls(stallLimit) },
 		DiskStalled:   func() bool { return locked(c, &n.diskStalled) },
 		SilentLeaders: func(time.Duration) []int32 { return locked(c, &n.silentLeaders) },
+		Commits:       func() (int64, bool) { return locked(c, &n.committed), locked(c, &n.recordsWait) },
 		MinISR:        func(*metadata.Topic) int { return 2 },
 		Gone:          func(context.Context, int32) {},
 		Changed:       func(now Condition) { c.set(func() { n.condition = now }) },

@@ -13,6 +13,7 @@
 //	links.go      which end of a broken link is marked, and when the controller resigns (pure); link_reports.go finds those links
 //	carry_out.go  writes a decision to the metadata
 //	self.go       what a node concludes about itself: the acks=1 rule, and a watch that lags
+//	standstill.go when a broker that still hears some nodes sends its producers away (pure)
 //
 // Heartbeats go out every 100 ms, or every 250 ms in a cluster of more than 100 brokers. They are requests between nodes like
 // any other, and touch neither a disk nor etcd. When a node has been silent for half of its limit, two second observers try to

@@ -13,6 +13,8 @@ type fetchLink struct {
 	// dropsHeartbeats says that a heartbeat has failed too. Only then does a heartbeat that passes prove a repair: with a wrong MTU,
 	// a link passes heartbeats but no records.
 	dropsHeartbeats bool
+	// droppedLast says that the last heartbeat has failed.
+	droppedLast bool
 }
 
 // noteFetchLink keeps a link longer with each relapse, because a link that loses packets passes a heartbeat now and then.
@@ -53,11 +55,11 @@ func (m *Monitor) brokenLinks(v *view, img *metadata.Image, d time.Duration) (li
 
 // rememberedLinks lists the links of marked brokers that brokenLinks has listed before, but not in this beat.
 func (m *Monitor) rememberedLinks(v *view) (links []link) {
-	for pair := range m.fetchLinks {
+	for pair, known := range m.fetchLinks {
 		switch from, to := v.member(pair[0]), v.member(pair[1]); {
 		case m.links[pair] > 0:
 		case from != nil && to != nil && to.broker && (from.degraded || to.degraded):
-			links = append(links, link{from: from.id, to: to.id, remembered: true})
+			links = append(links, link{from: from.id, to: to.id, remembered: true, mayWork: !known.droppedLast})
 		default:
 			delete(m.fetchLinks, pair)
 		}
@@ -86,7 +88,7 @@ func (m *Monitor) retestLinks(ctx context.Context, img *metadata.Image, v *view)
 			}
 			m.mu.Lock()
 			defer m.mu.Unlock()
-			known.dropsHeartbeats = known.dropsHeartbeats || r.Missed
+			known.dropsHeartbeats, known.droppedLast = known.dropsHeartbeats || r.Missed, r.Missed
 			if r.Heard && l.remembered && m.clock() >= known.keepUntil && m.fetchLinks[pair] == known {
 				delete(m.fetchLinks, pair)
 			}

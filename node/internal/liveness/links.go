@@ -6,7 +6,8 @@ import (
 )
 
 // This file decides about broken links. A link is explained if one of its ends is marked as degraded. A mark is added only for a link that
-// is not explained, and ends early only if all links stay explained. So marks cannot move back and forth while the network stays the same.
+// is not explained, and ends early only if all links stay explained. So marks do not move back and forth while the network stays the same.
+// A mark whose links pass heartbeats but no records does expire, less often each time, because only leading again can show their repair.
 
 // link is a pair of nodes of which one gets nothing from the other, although both are running.
 type link struct {
@@ -15,6 +16,8 @@ type link struct {
 	age time.Duration
 	// remembered says that the link is no longer reported. That proves no repair, because nobody fetches from a marked broker.
 	remembered bool
+	// mayWork says of a remembered link that the last heartbeat over it has not failed.
+	mayWork bool
 }
 
 func (l link) touches(id int32) bool { return l.from == id || l.to == id }

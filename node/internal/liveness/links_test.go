@@ -45,6 +45,18 @@ func TestMarkMovesOnlyAfterItsLinksWork(t *testing.T) {
 	})
 }
 
+func TestMarkStaysWhileItsLinkDropsHeartbeats(t *testing.T) {
+	inCluster(t, 3, func(_ *testing.T, c *cluster) {
+		c.cut(2, 3)
+		c.set(func() { c.nodes[2].silentLeaders = []int32{3} })
+		c.between(0, 1500*ms, "the mark", c.degraded(3))
+		c.set(func() { c.nodes[2].silentLeaders = nil })
+		c.never(2*firstHold, "another change", c.changed())
+		c.heal()
+		c.between(firstHold-time.Second, firstHold+3*time.Second, "the end of the mark", not(c.degraded(3)))
+	})
+}
+
 // With a wrong MTU, heartbeats pass and records do not.
 func TestHeartbeatThatNeverFailedProvesNoRepair(t *testing.T) {
 	inCluster(t, 3, func(_ *testing.T, c *cluster) {
@@ -142,6 +154,31 @@ func TestBrokerIsCutOffTogetherWithTheController(t *testing.T) {
 		c.never(3*time.Second, "it disconnects producers", func() bool { return locked(c, &c.nodes[4].condition).Alone })
 		c.heal()
 		c.between(0, 3*time.Second, "in touch again", not(c.anyCutOff(1, 4)))
+	})
+}
+
+func TestCutOffBrokerSendsProducersAwayOnlyIfItCommitsNothing(t *testing.T) {
+	inCluster(t, 5, func(_ *testing.T, c *cluster) {
+		n := c.nodes[4]
+		alone := func() bool { return locked(c, &n.condition).Alone }
+		c.set(func() { n.recordsWait = true })
+		c.never(2*session, "alone with slow followers", alone)
+		c.set(func() { n.recordsWait = false })
+		for _, id := range []int32{1, 4} {
+			c.cut(id, 2, 3, 5)
+			c.cutFromStore(id)
+		}
+		c.never(2*session, "alone without producers", alone)
+		for range 4 {
+			c.set(func() { n.recordsWait, n.committed = true, n.committed+1 })
+			c.never(session/2, "alone while a partition works", alone)
+		}
+		c.between(session/3, session, "alone", alone)
+		c.set(func() { n.committed++ })
+		c.between(0, 1100*ms, "a partition works again", not(alone))
+		c.between(session/2, session+time.Second, "alone again", alone)
+		c.heal()
+		c.between(0, 3*time.Second, "in touch again", not(alone))
 	})
 }
 

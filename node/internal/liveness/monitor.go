@@ -35,6 +35,8 @@ type Options struct {
 	DiskStalled func() bool
 	// SilentLeaders lists the brokers that have owed this broker's fetchers a byte for that long.
 	SilentLeaders func(time.Duration) []int32
+	// Commits returns a number that changes when this broker commits records of producers, and whether such records wait for followers.
+	Commits func() (committed int64, waiting bool)
 	// MinISR returns the min.insync.replicas of a topic.
 	MinISR func(*metadata.Topic) int
 	// Gone is as in PortWatch.
@@ -357,7 +359,7 @@ func (m *Monitor) look(img *metadata.Image, t timing, d time.Duration) *view {
 	for i := range v.members {
 		n := &v.members[i]
 		if x := m.targetOf(img, n.id); x != nil {
-			broken := slices.ContainsFunc(v.links, func(l link) bool { return l.touches(n.id) && !l.remembered })
+			broken := slices.ContainsFunc(v.links, func(l link) bool { return l.touches(n.id) && !l.mayWork })
 			x.failedFor, x.soundFor = grown(x.failedFor, d, n.failed), grown(x.soundFor, d, n.degraded && !broken && !n.overdue())
 			// The search takes long with many partitions, so it is repeated only once in each timeout.
 			n.holdsUp = x.failedFor >= t.session && (n.degraded || x.failedFor%t.timeout < d) && metadata.WaitsForBroker(img, n.id)

@@ -15,7 +15,7 @@ type Condition struct {
 	// Outdated says that a log directory hangs, and that this broker's metadata stays behind that of other nodes,
 	// as when its etcd member is on the same disk. The broker cannot name the leaders that replace it.
 	Outdated bool
-	// Alone says that this broker has heard no other node for its limit.
+	// Alone says that this broker has heard no other node for its limit, or is at a [standstill]. Its producers should try other brokers.
 	Alone bool
 }
 
@@ -37,11 +37,12 @@ type ownState struct {
 	// failedAt is the last revision of which another node said that it shows this node as failed or fenced.
 	failedAt int64
 	// quiet is for how long no node was heard, and behind for how many beats the metadata has lacked failedAt.
-	quiet     time.Duration
-	behind    int
-	condition Condition
-	cutOff    bool
-	lag       lag
+	quiet      time.Duration
+	behind     int
+	condition  Condition
+	cutOff     bool
+	lag        lag
+	standstill standstill
 }
 
 // heard takes note of any message of another node.
@@ -117,7 +118,7 @@ func (m *Monitor) judgeSelf(img *metadata.Image, t timing, targets []*target, d 
 		s.confirmed = max(s.confirmed, respondedSince(sent, len(observers))+s.limit)
 	}
 	m.publish(img)
-	m.noteCondition(img, d)
+	m.noteCondition(img, t, d)
 	if s.lag.beat(m.o.Controller.NewestRevision()) {
 		m.o.Controller.ReopenWatch()
 	}
@@ -133,7 +134,7 @@ func respondedSince(sent []time.Duration, needed int) time.Duration {
 }
 
 // noteCondition logs and announces the changes of this node's standing.
-func (m *Monitor) noteCondition(img *metadata.Image, d time.Duration) {
+func (m *Monitor) noteCondition(img *metadata.Image, t timing, d time.Duration) {
 	s, cutOff := &m.own, m.CutOff()
 	s.quiet += d
 	if s.behind++; s.failedAt <= img.Revision {
@@ -142,6 +143,9 @@ func (m *Monitor) noteCondition(img *metadata.Image, d time.Duration) {
 	now := Condition{Alone: cutOff && s.fence != 0 && s.quiet >= s.limit}
 	now.Replaced = s.behind >= replacedBeats && !now.Alone
 	now.Outdated = s.lag.beats >= replacedBeats && !now.Alone && m.o.DiskStalled()
+	if s.standstill.beat(d, t.timeout > 0 && (cutOff || m.o.Controller.Isolated()), m.o.Commits) >= t.session {
+		now.Alone = true
+	}
 	if now != s.condition {
 		s.condition = now
 		m.o.Changed(now)

@@ -61,6 +61,7 @@ func (m *Manager) assignDuties(now time.Time) {
 	add(o.StartCheckpointInterval, func(d *logDir, _ time.Time) { _ = m.checkpointStarts(d) })
 	add(o.HighWatermarkInterval, m.checkpointing(highWatermarkFile))
 	add(0, m.syncFreedNames)
+	add(0, m.syncLogsBesideStrays)
 	add(0, m.removeDue)
 	add(0, m.watchSpace)
 	add(0, m.freeSpace)

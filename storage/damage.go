@@ -135,6 +135,7 @@ func findIntactRest(file vfs.File, pos, size, base int64) (intactRest, error) {
 	}
 	headers := newHeaderReader(file, size)
 	defer headers.free()
+	rest := intactRest{pos: used, limit: used}
 	for tries := 0; pos < used && pos+protocol.BatchHeaderLen <= size && tries < maxFalseBatches; pos++ {
 		header, length, err := headers.peek(pos)
 		if err != nil {
@@ -154,8 +155,15 @@ func findIntactRest(file vfs.File, pos, size, base int64) (intactRest, error) {
 		// A record may have a batch as its value.
 		if next, _, _ := headers.header(pos + length); pos+length >= used || next != nil && next.BaseOffset() > batch.LastOffset() {
 			last, err := endOfChain(file, pos, size)
-			return intactRest{pos, max(last, used), batch.BaseOffset()}, err
+			if err != nil {
+				return intactRest{}, err
+			}
+			if pos < rest.pos {
+				rest.pos, rest.offset = pos, batch.BaseOffset()
+			}
+			// The search continues behind further damage, because only the last batch shows where its zeros end and the padding begins.
+			rest.limit, pos = max(last, used), max(pos, last-1)
 		}
 	}
-	return intactRest{pos: used, limit: used}, nil
+	return rest, nil
 }

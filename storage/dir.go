@@ -70,6 +70,8 @@ type logDir struct {
 	freed *freedNames
 
 	strayCount strayCount
+	// hasLogsBesideStrays says that syncLogsBesideStrays has work.
+	hasLogsBesideStrays atomic.Bool
 }
 
 func (d *logDir) err() error {

@@ -60,6 +60,31 @@ func (d *logDir) syncNames() error {
 	return nil
 }
 
+// syncLogsBesideStrays is the duty that makes the names and topic ids of such logs durable; see Log.besideStray.
+func (m *Manager) syncLogsBesideStrays(d *logDir, _ time.Time) {
+	if !d.hasLogsBesideStrays.Swap(false) {
+		return
+	}
+	var logs []*Log
+	m.eachLog(d, func(l *Log) {
+		if l.besideStray.Load() {
+			logs = append(logs, l)
+		}
+	})
+	err := parallel(flushesAtOnce, logs, func(l *Log) (err error) {
+		l.hk.Lock()
+		defer l.hk.Unlock()
+		if !l.stopped.Load() && l.inService() == nil {
+			err = l.flushBelow(0, false)
+			l.besideStray.Store(err != nil)
+		}
+		return err
+	})
+	if err != nil {
+		d.hasLogsBesideStrays.Store(true) // the disk may only be full
+	}
+}
+
 // strayName is the path of a new stray of a partition.
 func (m *Manager) strayName(d *logDir, tp TopicPartition) string {
 	m.mu.Lock()

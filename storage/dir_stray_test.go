@@ -112,7 +112,7 @@ func TestKeepObsoleteLogs(t *testing.T) {
 // A broker that finds only a stray cannot know that the lost log was empty, and keeps the replica offline.
 func TestEmptyLogBesideAStrayOutlastsAPowerCut(t *testing.T) {
 	for name, then := range map[string]func(*Manager){
-		"running": (*Manager).AwaitIdle,
+		"running": func(m *Manager) { m.Tick(m.opts.Now()) },
 		"stopped": func(m *Manager) { must(t, m.Close(t.Context())) },
 	} {
 		r := committedRig(t)
@@ -121,6 +121,9 @@ func TestEmptyLogBesideAStrayOutlastsAPowerCut(t *testing.T) {
 		must(t, r.m.SyncStrays())
 		l, err := r.m.CreateLogIn(r.l.Dir(), rigPartition, r.l.ID(), r.cfg)
 		must(t, err)
+		if l.queued {
+			t.Error("thousands of such logs would delay the flushes that reassignments wait for")
+		}
 		then(r.m)
 		for seed := range uint64(20) {
 			if id := storedID(r.mem.CrashClone(seed), l.path); id != l.ID() {

@@ -76,7 +76,7 @@ func (m *Manager) createIn(d *logDir, tp TopicPartition, id TopicID, cfg LogConf
 	l, err := m.addLog(d, tp, id, cfg, func() (*Log, error) { return m.makeLog(d, tp, id, cfg) })
 	if err == nil && l.LogEndOffset() == 0 && m.SetAside(tp, id) != "" {
 		l.besideStray.Store(true)
-		l.FlushSoon()
+		d.hasLogsBesideStrays.Store(true)
 	}
 	return l, err
 }

@@ -30,8 +30,7 @@ func TestTakingALogOutDoesNotWaitForAnFsync(t *testing.T) {
 				began()
 				return &vfs.Fault{Until: until}
 			})
-			v.l.FlushSoon()
-			go v.m.AwaitIdle()
+			go func() { _ = v.l.Flush() }()
 			<-syncing
 
 			must(t, takeOut(v.m, smallLog))

@@ -66,7 +66,7 @@ type Log struct {
 	// saved is what the log's savedOffsetsFile has while the log is in service. hk
 	saved savedOffsets
 
-	// besideStray says that the log is flushed even if it is empty. A start that found only the partition's stray could not know
+	// besideStray says that the log has yet to be synced, even if it is empty. A start that found only the partition's stray could not know
 	// that the lost log had no records, and would keep the replica offline.
 	besideStray atomic.Bool
 

@@ -215,6 +215,23 @@ func TestClosedLogIsNotSearchedForDamageAfterAMove(t *testing.T) {
 	}
 }
 
+// A record without headers ends with a zero, which is no padding.
+func TestIntactRestKeepsTheLastBatchBehindFurtherDamage(t *testing.T) {
+	var data []byte
+	for offset := int64(0); offset < 18; offset += 3 {
+		if offset%6 == 0 {
+			data = append(data, make([]byte, 100)...)
+		}
+		data = protocol.AppendBatch(data, protocol.BatchParams{BaseOffset: offset}, three())
+	}
+	file, err := vfs.NewMem().Create("segment")
+	must(t, err)
+	must(t, writeFull(file, slices.Concat(data, make([]byte, 500)), 0))
+	if rest, err := findIntactRest(file, 0, int64(len(data))+500, 0); err != nil || rest != (intactRest{100, int64(len(data)), 0}) {
+		t.Errorf("%+v of %d bytes: %v", rest, len(data), err)
+	}
+}
+
 // FuzzFindIntactRest puts any bytes in front of a whole batch.
 func FuzzFindIntactRest(f *testing.F) {
 	batch := protocol.AppendBatch(nil, protocol.BatchParams{}, three())

@@ -78,8 +78,9 @@ type conn struct {
 	noticed uint64
 	// closesForRefresh ends the connection after the response to the request in process.
 	closesForRefresh bool
-	// hasProduced says that the connection has sent a Produce request.
-	hasProduced bool
+	// hasProduced and hasFetched say that the connection has sent such a request. For futileSince, see isFutile.
+	hasProduced, hasFetched bool
+	futileSince             time.Time
 	// served is set once a request other than ApiVersions was handled.
 	served bool
 	// sendsWithoutAcks is set once the client has produced with acks=0.

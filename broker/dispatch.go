@@ -16,6 +16,7 @@ const (
 	keyProduce          = 0
 	keyMetadata         = 3
 	keyOffsetCommit     = 8
+	keyFindCoordinator  = 10
 	keyApiVersions      = 18
 	keyDescribeLogDirs  = 35
 	keyShareFetch       = 78
@@ -109,6 +110,7 @@ func (c *conn) answer(resp kmsg.Response, err error, start time.Time, frameBytes
 	} else if err == nil {
 		c.sendsWithoutAcks = true
 	}
+	c.closesForRefresh = c.closesForRefresh || c.isFutile(h.Key)
 	c.served = c.served || h.Key != keyApiVersions
 	c.request = nil
 	r.Release()

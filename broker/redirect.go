@@ -110,15 +110,6 @@ func (c *conn) heed(notices uint64, api *handler.API, body []byte) error {
 	return nil
 }
 
-// mustAskElsewhere reports whether a producer asks a broker that is cut off (Options.Alone) for metadata. The broker rejects the writes, but
-// would name itself as the leader, and Java and librdkafka ask no other broker while they have a connection. A new connection
-// gets a response, because this broker may be the last one that runs. So does a producer with acks=0, which would lose the records behind
-// its request. The first write that is rejected closes that producer's connection.
-func (c *conn) mustAskElsewhere(key int16) bool {
-	c.hasProduced = c.hasProduced || key == keyProduce
-	return key == keyMetadata && c.hasProduced && !c.sendsWithoutAcks && c.s.o.Alone != nil && c.s.o.Alone()
-}
-
 // isAdminRequest reports whether the request in process is one that an operator needs to examine this broker, or to
 // reach the cluster through it.
 func (c *conn) isAdminRequest(api *handler.API, body []byte) bool {

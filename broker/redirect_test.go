@@ -3,7 +3,6 @@ package broker
 import (
 	"errors"
 	"io"
-	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -178,31 +177,6 @@ func TestTurnAwaySparesNodesAndAdminTools(t *testing.T) {
 	if p := tool.ask(write).(*kmsg.ProduceResponse).Topics[0].Partitions[0]; p.ErrorCode != 0 || p.BaseOffset != 0 {
 		t.Errorf("afterwards: %+v", p)
 	}
-}
-
-func TestLoneBrokerSendsProducersElsewhereForMetadata(t *testing.T) {
-	t.Parallel()
-	var alone atomic.Bool
-	b := startBroker(t, func(o *Options) { o.Alone = alone.Load })
-	topic, batch := b.createTopic("t", 1, nil), records(protocol.BatchParams{}, 1, 10)
-	leaders := kmsg.NewPtrMetadataRequest()
-	leaders.Version, leaders.Topics = 12, []kmsg.MetadataRequestTopic{{Topic: new("t")}}
-	producer, consumer := b.dial(), b.dial()
-	producer.produce(10, 1, "t", topic, 0, batch)
-	producer.ask(leaders)
-
-	alone.Store(true)
-	if p := producer.produce(10, 1, "t", topic, 0, batch); p.ErrorCode != 0 {
-		t.Errorf("a partition with one replica: %+v", p)
-	}
-	producer.send(producer.frame(leaders))
-	producer.expectClosed()
-	withoutAcks := b.dial() // it could not tell that the records behind its Metadata request are lost
-	withoutAcks.send(withoutAcks.frame(addRecords(produceRequest(10, 0), "t", topic, 0, batch)))
-	withoutAcks.ask(leaders)
-	consumer.ask(fetchRequest(16))
-	consumer.ask(leaders)
-	b.dial().ask(leaders)
 }
 
 func TestCloseHangingSparesIdleConnectionsAndNodes(t *testing.T) {

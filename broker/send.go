@@ -60,6 +60,8 @@ type sender struct {
 	left  int
 	err   error
 	armed bool // a write deadline is set
+	// sentRecords says that the last response to a fetch had records.
+	sentRecords bool
 }
 
 func (s *sender) init(c *conn, raw syscall.RawConn) {
@@ -108,6 +110,7 @@ func (s *sender) sendRecords(correlationID int32, resp handler.RecordsResponse) 
 	s.begin(resp.SizeHint())
 	defer s.end()
 	frame, splices := resp.AppendFrame(s.out.b[:0], correlationID)
+	s.sentRecords = len(splices) > 0
 	total := len(frame)
 	for i := range splices {
 		total += splices[i].Slice.Len

@@ -35,6 +35,8 @@ type Options struct {
 	Metrics *Metrics
 	// Alone reports whether this broker has lost contact with all other nodes of its cluster, or with too many to commit anything. It may be nil.
 	Alone func() bool
+	// OutOfTouch reports whether this broker reaches neither the metadata store nor a working controller. It may be nil.
+	OutOfTouch func() bool
 
 	// MaxRequestBytes is socket.request.max.bytes: the largest frame.
 	MaxRequestBytes int

@@ -69,6 +69,8 @@ func (n *Node) guard(v *config.Values) {
 func (n *Node) conditionChanged(c liveness.Condition) {
 	n.turnAway(c.Replaced || c.Outdated)
 	n.alone.Store(c.Alone)
+	n.stuck.Store(c.Stuck)
+	n.outOfTouch.Store(c.OutOfTouch)
 	n.replaced.Store(c.Replaced)
 }
 

@@ -132,8 +132,8 @@ type Node struct {
 	calls *rpc.Router
 	// monitor exchanges heartbeats with other nodes; nil in a cluster of one node.
 	monitor *liveness.Monitor
-	// alone and replaced are those of liveness.Condition.
-	alone, replaced atomic.Bool
+	// These are the fields of liveness.Condition.
+	alone, stuck, outOfTouch, replaced atomic.Bool
 	// security is set before anything listens.
 	security *security
 	network  Network
@@ -359,7 +359,7 @@ func (n *Node) serve(ctx context.Context, o Options) error {
 	n.handler = h
 	n.routeAdminCalls(o.Config)
 	serving := serverOptions(&o, h, n.log, metrics)
-	serving.Secured, serving.Alone = n.security.listeners, n.alone.Load
+	serving.Secured, serving.Alone, serving.OutOfTouch = n.security.listeners, n.alone.Load, n.outOfTouch.Load
 	if n.server, err = broker.New(serving); err != nil {
 		return err
 	}

@@ -53,7 +53,7 @@ func (n *Node) replicationOptions(o Options) replication.Options {
 		isolated = func() bool { return n.controller.Isolated() || n.monitor.CutOff() }
 	}
 	return replication.Options{
-		Isolated: isolated, Alone: n.alone.Load, Logs: n.logs, NodeID: n.id, Config: o.Config, Now: o.Now, Log: n.log, Incarnation: n.incarnation,
+		Isolated: isolated, Alone: n.stuck.Load, Logs: n.logs, NodeID: n.id, Config: o.Config, Now: o.Now, Log: n.log, Incarnation: n.incarnation,
 		Cores:   runtime.GOMAXPROCS(0),
 		Stalled: n.closeHanging,
 		Connect: func(leader int32, clientID string) replication.Leader { return n.peers.Leader(leader, clientID) },

@@ -38,7 +38,7 @@ type Options struct {
 	// another one: it may have been replaced as leader without knowing. Nil if
 	// that cannot be. It is called for every append. A node sets it to Controller.Isolated.
 	Isolated func() bool
-	// Alone says that this broker hears no other node, or too few to commit anything; nil if that cannot be. It is called for every append.
+	// Alone says that this broker hears no other node, or has long waited for followers in vain; nil if that cannot be. It is called for every append.
 	Alone func() bool
 	// Connect makes the connection of one fetcher to a leader. Without it
 	// nothing is copied from other brokers.

@@ -63,7 +63,7 @@ type ConnInfo struct {
 	Principal string
 	// SoftwareName and SoftwareVersion are what ApiVersions v3 told (KIP-511).
 	SoftwareName, SoftwareVersion string
-	// Misdirected closes the connection after the response, because the client meant to reach another broker.
+	// Misdirected closes the connection after the response, because the client should try another broker.
 	Misdirected bool
 	// StaleMetadata means that another broker was lost, and that this client has not been told to refresh its metadata yet.
 	StaleMetadata bool
@@ -73,6 +73,8 @@ type ConnInfo struct {
 	retries  awaitedRetries
 	// waitedInVain is when a Produce request last waited for a leadership that did not come.
 	waitedInVain time.Time
+	// unverifiedSince belongs to noteUnverified.
+	unverifiedSince time.Time
 	// catchesUpUntil belongs to Stall.
 	catchesUpUntil time.Time
 	// shareSessions were opened on this connection.

@@ -153,13 +153,17 @@ func ask[R kmsg.Response](l *lab, req kmsg.Request, version int16) R {
 }
 
 func (l *lab) answer(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return l.answerOn(ctx, &handler.ConnInfo{Listener: "PLAINTEXT", FromNodes: true}, req)
+}
+
+func (l *lab) answerOn(ctx context.Context, conn *handler.ConnInfo, req kmsg.Request) (kmsg.Response, error) {
 	api := l.API(req.Key())
 	if api == nil || !api.Serves(req.GetVersion()) {
 		return nil, fmt.Errorf("%s v%d is not served", kmsg.NameForKey(req.Key()), req.GetVersion())
 	}
 	r := l.NewRequest()
 	r.Header = protocol.Header{Key: req.Key(), Version: req.GetVersion(), ClientID: l.clientID}
-	r.Conn, r.Ctx = &handler.ConnInfo{Listener: "PLAINTEXT", FromNodes: true}, ctx
+	r.Conn, r.Ctx = conn, ctx
 	if err := api.Decode(r, req.AppendTo(nil)); err != nil {
 		return nil, err
 	}

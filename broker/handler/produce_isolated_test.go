@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/broker/handler"
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 )
 
@@ -55,6 +57,28 @@ func TestWritesWithoutController(t *testing.T) {
 		}
 		if now := p.first.partition("t", 0).Snapshot().LogEnd; now != end {
 			t.Errorf("what is refused was written: the log ends at %d, before at %d", now, end)
+		}
+	})
+}
+
+func TestIsolatedLeaderDisconnectsAProducerThatItCannotVerify(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		p.createBoth("t", 1, nil)
+		conn, req := &handler.ConnInfo{Listener: "PLAINTEXT"}, p.writeTo("t", -1, 0)
+		req.Version, req.TransactionID = 13, new("id")
+		params := protocol.BatchParams{Transactional: true, Producer: &protocol.Producer{ID: 7}}
+		req.Topics[0].Partitions[0].Records = protocol.AppendBatch(nil, params, []protocol.Record{{}})
+		for i, isolated := range []bool{false, false, true, false, true, true} {
+			p.first.isolated.Store(isolated)
+			resp, err := p.first.answerOn(t.Context(), conn, req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if code := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode; code != kerr.NotEnoughReplicas.Code || conn.Misdirected != (i == 5) {
+				t.Errorf("write %d: error %d, disconnected: %v", i, code, conn.Misdirected)
+			}
+			time.Sleep(10 * time.Second)
 		}
 	})
 }

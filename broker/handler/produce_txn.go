@@ -3,6 +3,7 @@ package handler
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,6 +28,7 @@ func (c *produceCall) enterTransaction(b *Broker, r *Request) error {
 	if c.req.TransactionID == nil {
 		return kerr.TransactionalIDAuthorizationFailed
 	}
+	defer c.noteUnverified(r.Conn, time.Now())
 	bumps := c.req.Version >= 12
 	verify := bumps || b.Config.Bool("transaction.partition.verification.enable")
 	add := txn.AddPartitions{TransactionalID: *c.req.TransactionID, ProducerID: -1, VerifyOnly: !bumps}
@@ -64,6 +66,25 @@ func (c *produceCall) enterTransaction(b *Broker, r *Request) error {
 		asked[i].err = produceEntryError(err, c.req.Version)
 	}
 	return nil
+}
+
+// unverifiedPatience is far longer than the end of a transaction or the load of a coordinator usually takes.
+const unverifiedPatience = 9 * time.Second
+
+// noteUnverified closes the connection if a leader that may have been replaced keeps failing to verify its writes. The producer would
+// retry them here for ever, because these errors make no client ask for metadata.
+func (c *produceCall) noteUnverified(conn *ConnInfo, began time.Time) {
+	for i := range c.plan {
+		w := &c.plan[i]
+		if w.p != nil && (errors.Is(w.err, kerr.NotEnoughReplicas) || errors.Is(w.err, kerr.ConcurrentTransactions)) && w.p.NeedsConfirmation() {
+			if conn.unverifiedSince.IsZero() {
+				conn.unverifiedSince = began
+			}
+			conn.Misdirected = conn.Misdirected || time.Since(conn.unverifiedSince) >= unverifiedPatience
+			return
+		}
+	}
+	conn.unverifiedSince = time.Time{}
 }
 
 // startVerification gives the partition a guard if the batch begins a transaction there.

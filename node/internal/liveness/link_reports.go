@@ -59,7 +59,7 @@ func (m *Monitor) rememberedLinks(v *view) (links []link) {
 		switch from, to := v.member(pair[0]), v.member(pair[1]); {
 		case m.links[pair] > 0:
 		case from != nil && to != nil && to.broker && (from.degraded || to.degraded):
-			links = append(links, link{from: from.id, to: to.id, remembered: true, mayWork: !known.droppedLast})
+			links = append(links, link{from: from.id, to: to.id, remembered: true, mayWork: !known.droppedLast || from.failed || to.failed})
 		default:
 			delete(m.fetchLinks, pair)
 		}

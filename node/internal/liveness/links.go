@@ -16,7 +16,7 @@ type link struct {
 	age time.Duration
 	// remembered says that the link is no longer reported. That proves no repair, because nobody fetches from a marked broker.
 	remembered bool
-	// mayWork says of a remembered link that the last heartbeat over it has not failed.
+	// mayWork says of a remembered link that the last heartbeat over it has not failed, or that a failed broker explains that.
 	mayWork bool
 }
 
@@ -136,11 +136,11 @@ func nextResignation(v *view) decision {
 }
 
 // missesSeveralBrokers says that the controller does not hear several brokers that run, and that no mark explains all of that. If it misses
-// all brokers, no second observer can say that they run, but their sessions do. A controller that is a broker is then declared failed.
+// all brokers, no second observer can say that they run, but their sessions do. Of only two brokers, the other one would do no better.
 func (v *view) missesSeveralBrokers() bool {
 	missed := v.count(func(m *member) bool { return !m.failed && m.onlyMissedHere(v.timing) })
 	silent := v.count(func(m *member) bool { return m.silence >= v.session+v.link() })
-	return missed > 1 && v.unexplainedLinks()[v.self] > 0 || !v.member(v.self).broker && silent > 0 && silent == len(v.members)-1
+	return missed > 1 && v.unexplainedLinks()[v.self] > 0 || silent == len(v.members)-1 && (silent > 1 || silent == 1 && !v.member(v.self).broker)
 }
 
 // leadsOverOneWayLink says that a broker cannot fetch from another broker which does fetch from it. Their partitions work only

@@ -176,9 +176,54 @@ func TestCutOffBrokerSendsProducersAwayOnlyIfItCommitsNothing(t *testing.T) {
 		c.between(session/3, session, "alone", alone)
 		c.set(func() { n.committed++ })
 		c.between(0, 1100*ms, "a partition works again", not(alone))
+		stuck := func() bool { return locked(c, &n.condition).Stuck }
+		c.never(2*time.Second, "the other partitions append records again, which the next standstill would duplicate", not(stuck))
 		c.between(session/2, session+time.Second, "alone again", alone)
 		c.heal()
-		c.between(0, 3*time.Second, "in touch again", not(alone))
+		c.between(0, 3*time.Second, "in touch again", not(stuck))
+	})
+}
+
+func TestOutOfTouchNeedsBothLosses(t *testing.T) {
+	inCluster(t, 5, func(_ *testing.T, c *cluster) {
+		outOfTouch := func(id int32) func() bool {
+			return func() bool { return locked(c, &c.nodes[id].condition).OutOfTouch }
+		}
+		for id := range c.nodes {
+			c.cutFromStore(id)
+		}
+		for id := range c.nodes {
+			c.expireSession(id)
+		}
+		for _, id := range []int32{1, 2} {
+			c.never(2*session, "out of touch in an outage of the store", outOfTouch(id))
+		}
+		for _, id := range []int32{2, 3, 4} { // 3 and 4 are the second observers of 2
+			c.cut(id, 1, 5)
+		}
+		c.between(0, 2*time.Second, "out of touch", outOfTouch(2))
+		c.heal()
+		c.between(0, session, "in touch again", not(outOfTouch(2)))
+	})
+}
+
+// The others reach the controller, so nobody declares it failed.
+func TestControllerThatCannotConnectOutResigns(t *testing.T) {
+	inCluster(t, 3, func(_ *testing.T, c *cluster) {
+		c.set(func() { c.cuts[[2]int32{1, 2}], c.cuts[[2]int32{1, 3}] = true, true })
+		c.between(session, session+5*time.Second, "another controller", func() bool { return c.image().ControllerID() > 1 })
+	})
+}
+
+func TestMarkEndsWhenTheOtherEndHasFailed(t *testing.T) {
+	inCluster(t, 3, func(_ *testing.T, c *cluster) {
+		c.cut(2, 3)
+		c.set(func() { c.nodes[2].silentLeaders = []int32{3} })
+		c.between(0, 1500*ms, "the mark", c.degraded(3))
+		c.set(func() { c.nodes[2].silentLeaders, c.nodes[3].silentLeaders = nil, []int32{2} })
+		c.never(3*time.Second, "another change", c.changed())
+		c.cut(2)
+		c.between(0, firstHold+5*time.Second, "the end of the mark", not(c.degraded(3)))
 	})
 }
 

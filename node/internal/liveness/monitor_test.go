@@ -23,7 +23,7 @@ func TestLostBroker(t *testing.T) {
 				t.Fatalf("broker 2 leads: %v, broker 3 knows that it is cut off: %v", c.leads(2)(), c.anyCutOff(3)())
 			}
 			c.never(session, "a healthy broker is cut off", c.anyCutOff(1, 2))
-			if got := locked(c, &c.nodes[3].condition); got != (Condition{Alone: true}) {
+			if got := locked(c, &c.nodes[3].condition); got != (Condition{Alone: true, Stuck: true}) {
 				t.Errorf("broker 3 is %+v", got)
 			}
 			c.heal()

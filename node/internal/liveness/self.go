@@ -17,6 +17,10 @@ type Condition struct {
 	Outdated bool
 	// Alone says that this broker has heard no other node for its limit, or is at a [standstill]. Its producers should try other brokers.
 	Alone bool
+	// Stuck says that this broker is Alone, or still has records waiting after a standstill. It rejects writes that no follower would confirm.
+	Stuck bool
+	// OutOfTouch says that this broker has lost its session, and that no controller vouches for it. Its metadata may be outdated for good.
+	OutOfTouch bool
 }
 
 // replacedBeats is how long a node's own watch gets to catch up before the node counts as Replaced.
@@ -143,9 +147,11 @@ func (m *Monitor) noteCondition(img *metadata.Image, t timing, d time.Duration) 
 	now := Condition{Alone: cutOff && s.fence != 0 && s.quiet >= s.limit}
 	now.Replaced = s.behind >= replacedBeats && !now.Alone
 	now.Outdated = s.lag.beats >= replacedBeats && !now.Alone && m.o.DiskStalled()
-	if s.standstill.beat(d, t.timeout > 0 && (cutOff || m.o.Controller.Isolated()), m.o.Commits) >= t.session {
-		now.Alone = true
-	}
+	isolated := t.timeout > 0 && m.o.Controller.Isolated()
+	s.standstill.beat(d, cutOff || isolated, m.o.Commits)
+	now.Alone = now.Alone || s.standstill.length >= t.session
+	now.Stuck = now.Alone || s.standstill.longest >= t.session
+	now.OutOfTouch = isolated && (cutOff || controllerOf(img) != m.self && s.overdue(m.clock()))
 	if now != s.condition {
 		s.condition = now
 		m.o.Changed(now)

@@ -9,18 +9,24 @@ import "time"
 type standstill struct {
 	length, sinceCount time.Duration
 	committed          int64
+	// longest is the greatest length since records began to wait. The partitions that do not work keep rejecting writes when another
+	// one commits, because each new standstill would fail the writes that they have appended meanwhile, and retries would duplicate those.
+	longest time.Duration
 }
 
 // countCommitsEvery is longer than a beat, because a count passes over all partitions.
 const countCommitsEvery = time.Second
 
-// beat returns the length of the standstill, one beat later.
-func (s *standstill) beat(d time.Duration, mayBeReplaced bool, commits func() (committed int64, waiting bool)) time.Duration {
+func (s *standstill) beat(d time.Duration, mayBeReplaced bool, commits func() (committed int64, waiting bool)) {
 	if !mayBeReplaced {
 		*s = standstill{}
 	} else if s.sinceCount += d; s.sinceCount >= countCommitsEvery {
 		committed, waiting := commits()
-		*s = standstill{length: grown(s.length, s.sinceCount, waiting && committed == s.committed), committed: committed}
+		next := standstill{committed: committed}
+		if waiting {
+			next.length = grown(s.length, s.sinceCount, committed == s.committed)
+			next.longest = max(s.longest, next.length)
+		}
+		*s = next
 	}
-	return s.length
 }

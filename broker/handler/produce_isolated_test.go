@@ -1,6 +1,7 @@
 package handler_test
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,6 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/broker/handler"
+	"github.com/gregor-broker/gregor/coordinator/runtime"
+	"github.com/gregor-broker/gregor/coordinator/txn"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 )
@@ -79,6 +83,30 @@ func TestIsolatedLeaderDisconnectsAProducerThatItCannotVerify(t *testing.T) {
 				t.Errorf("write %d: error %d, disconnected: %v", i, code, conn.Misdirected)
 			}
 			time.Sleep(10 * time.Second)
+		}
+	})
+}
+
+// stuckTransactions is a coordinator whose records are not committed.
+type stuckTransactions struct{ runtime.Caller[*txn.Shard] }
+
+func (stuckTransactions) Call(ctx context.Context, _ int32, _ runtime.Handler[*txn.Shard]) (any, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestIsolatedTransactionCoordinatorRespondsSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		p.createBoth(metadata.TransactionsTopic, 1, nil)
+		p.first.Transactions = stuckTransactions{}
+		for isolated, want := range map[bool]time.Duration{false: 30 * time.Second, true: 5 * time.Second} {
+			p.first.isolated.Store(isolated)
+			began := time.Now()
+			resp := ask[*kmsg.EndTxnResponse](p.first, &kmsg.EndTxnRequest{TransactionalID: "id"}, 4)
+			if resp.ErrorCode != kerr.CoordinatorNotAvailable.Code || time.Since(began) != want {
+				t.Errorf("isolated %v: error %d after %v", isolated, resp.ErrorCode, time.Since(began))
+			}
 		}
 	})
 }

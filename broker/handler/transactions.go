@@ -51,16 +51,25 @@ func changing[S runtime.Shard](ctx context.Context, c runtime.Caller[S], partiti
 	return c.Call(ctx, partition, h)
 }
 
+// txnWriteTimeout is how long a request waits for the coordinator's write, which may be committed later all the same. A coordinator that may
+// have been replaced waits only as long as a group coordinator, so that the producer finds its successor before the transaction times out.
+func (b *Broker) txnWriteTimeout(partition int32) time.Duration {
+	timeout := b.Config.Duration("request.timeout.ms")
+	if p, err := b.Partitions.Partition(metadata.TransactionsTopic, partition); err == nil && p.NeedsConfirmation() {
+		return min(timeout, b.Config.Duration("offsets.commit.timeout.ms"))
+	}
+	return timeout
+}
+
 func askTxn[T any](ctx context.Context, b *Broker, id string, h runtime.Handler[*txn.Shard], ask way[*txn.Shard]) (T, error) {
 	var none T
 	if b.Transactions == nil {
 		return none, kerr.CoordinatorNotAvailable
 	}
-	// What cannot be committed is not waited for longer than for other brokers; it may
-	// be committed later all the same.
-	ctx, cancel := context.WithTimeoutCause(ctx, b.Config.Duration("request.timeout.ms"), kerr.RequestTimedOut)
+	partition := b.txnPartition(b.Cluster.Image(), id)
+	ctx, cancel := context.WithTimeoutCause(ctx, b.txnWriteTimeout(partition), kerr.RequestTimedOut)
 	defer cancel()
-	v, err := ask(ctx, b.Transactions, b.txnPartition(b.Cluster.Image(), id), runtime.About(id, h))
+	v, err := ask(ctx, b.Transactions, partition, runtime.About(id, h))
 	if err = runtime.InTime(ctx, err); err != nil {
 		return none, coordinatorError(err)
 	}

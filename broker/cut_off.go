@@ -1,6 +1,10 @@
 package broker
 
-import "time"
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // A broker that is cut off from its cluster does not learn of new leaders, and most clients ask no other broker while they have a
 // connection. So this file closes connections. The rest of the cluster may also be dead, so new connections are always served.
@@ -16,22 +20,24 @@ func (c *conn) mustAskElsewhere(key int16) bool {
 // futileAfter is longer than librdkafka's reconnect.backoff.max.ms, so that its pause before a new connection does not grow.
 const futileAfter = 11 * time.Second
 
-// isFutile is called after each response. It reports whether the client has got nothing for futileAfter but empty fetches from a broker that
+// isFutile is called for each request. It reports whether the client has got nothing for futileAfter but empty fetches from a broker that
 // commits nothing, or leaders and coordinators from a broker that may not know them. Closing such a connection interrupts no records.
 func (c *conn) isFutile(key int16) bool {
-	if c.hasProduced || c.ofNode.Load() {
-		return false
-	}
 	var cutOff func() bool
-	switch {
-	case key == keyFetch || key == keyShareFetch:
-		if key == keyFetch && !c.sender.sentRecords {
+	switch key := kmsg.Key(key); {
+	case key == kmsg.Produce || c.ofNode.Load():
+	case key == kmsg.Fetch || key == kmsg.ShareFetch:
+		if key == kmsg.Fetch && !c.sender.sentRecords && !c.hasProduced {
 			cutOff = c.s.o.Alone
 		}
 		c.hasFetched = true
-	case c.hasFetched:
-		return false // only the fetches of a consumer count
-	case key == keyMetadata || key == keyFindCoordinator:
+	case key == kmsg.FindCoordinator && !c.hasFetched:
+		cutOff = c.s.o.OutOfTouch
+	case c.hasProduced || c.hasFetched:
+		return false // a client that misses another leader keeps asking for metadata, while its records flow here
+	case key == kmsg.InitProducerID || key == kmsg.AddPartitionsToTxn || key == kmsg.AddOffsetsToTxn || key == kmsg.EndTxn:
+		return false // if these fail, FindCoordinator follows
+	case key == kmsg.Metadata:
 		cutOff = c.s.o.OutOfTouch
 	}
 	if cutOff == nil || !cutOff() {

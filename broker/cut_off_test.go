@@ -50,8 +50,11 @@ func TestCutOffBrokerClosesOnlyConnectionsThatGetNowhere(t *testing.T) {
 	coordinator.Version = 4
 	seeksLeader, seeksCoordinator, waiting, reading, producer, tool, node := b.dial(), b.dial(), b.dial(), b.dial(), b.dial(), b.dial(), b.dial()
 	producer.produce(10, 1, "t", topic, 0, batch)
+	transactional := b.dial()
+	transactional.produce(10, 1, "t", topic, 0, batch)
 	requests := map[*client][]kmsg.Request{
-		seeksLeader: {leaders}, seeksCoordinator: {coordinator}, waiting: {nothing, leaders}, reading: {backlog, nothing, leaders},
+		seeksLeader: {leaders}, seeksCoordinator: {kmsg.NewPtrEndTxnRequest(), coordinator}, transactional: {leaders, coordinator},
+		waiting: {nothing, leaders}, reading: {backlog, nothing, leaders},
 		producer: {leaders}, tool: {leaders, apiVersionsRequest(3)},
 	}
 	askTwice := func(closed ...*client) {
@@ -71,7 +74,7 @@ func TestCutOffBrokerClosesOnlyConnectionsThatGetNowhere(t *testing.T) {
 	}
 	askTwice()
 	outOfTouch.Store(true)
-	askTwice(seeksLeader, seeksCoordinator)
+	askTwice(seeksLeader, seeksCoordinator, transactional)
 	alone.Store(true)
 	requests[producer], requests[waiting] = []kmsg.Request{nothing}, []kmsg.Request{leaders, nothing}
 	askTwice(waiting)

@@ -16,7 +16,6 @@ const (
 	keyProduce          = 0
 	keyMetadata         = 3
 	keyOffsetCommit     = 8
-	keyFindCoordinator  = 10
 	keyApiVersions      = 18
 	keyDescribeLogDirs  = 35
 	keyShareFetch       = 78
@@ -67,6 +66,7 @@ func (c *conn) handle(frame []byte) error {
 			return err
 		}
 	}
+	c.closesForRefresh = c.closesForRefresh || c.isFutile(key)
 	if l := c.limits(); l != nil {
 		return c.handleMetered(api, l, body, len(frame), start)
 	}
@@ -110,7 +110,6 @@ func (c *conn) answer(resp kmsg.Response, err error, start time.Time, frameBytes
 	} else if err == nil {
 		c.sendsWithoutAcks = true
 	}
-	c.closesForRefresh = c.closesForRefresh || c.isFutile(h.Key)
 	c.served = c.served || h.Key != keyApiVersions
 	c.request = nil
 	r.Release()

@@ -56,6 +56,9 @@ type fetchSession struct {
 type passedOver struct {
 	responses int
 	since     time.Time
+	// loadTime is how long the broker has had to load records from the bucket, up to the last response.
+	loadTime time.Duration
+	last     time.Time
 }
 
 type fetchPosition struct {

@@ -104,7 +104,7 @@ func (c *consumer) judgeTurns(session *fetchSession, served map[*partition]porti
 			continue
 		}
 		w := cmp.Or(session.passedOver[p], passedOver{since: asked})
-		w.responses++
+		w.count(len(session.told))
 		if waiting[p] = w; w.tooLong(p, len(session.told)) {
 			c.s.failf("held back: %s got %d answers in a row without the backlog of %v, in %v", c, w.responses, p, time.Since(w.since))
 		}
@@ -112,7 +112,16 @@ func (c *consumer) judgeTurns(session *fetchSession, served map[*partition]porti
 	session.passedOver = waiting
 }
 
+func mostMissedTurns(inSession int) int { return 2*inSession + 2 }
+
+// count notes one more response. A request with a small limit starts only one load, so a long pause of the consumer is worth only one turn.
+func (w *passedOver) count(inSession int) {
+	w.responses++
+	w.loadTime += min(time.Since(cmp.Or(w.last, w.since)), bucketReadTime/time.Duration(mostMissedTurns(inSession)))
+	w.last = time.Now()
+}
+
 // tooLong tells whether a partition has missed its turn in a session. Other partitions are served while its records come from the bucket.
-func (w passedOver) tooLong(p *partition, inSession int) bool {
-	return w.responses > 2*inSession+2 && (!p.topic.tiered || time.Since(w.since) > bucketReadTime)
+func (w *passedOver) tooLong(p *partition, inSession int) bool {
+	return w.responses > mostMissedTurns(inSession) && (!p.topic.tiered || w.loadTime > bucketReadTime)
 }

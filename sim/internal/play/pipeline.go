@@ -82,6 +82,9 @@ func (pl *pipeline) transact(m *member) error {
 		return nil
 	}
 	if restarts && pl.draining {
+		if pl.s.Zones != nil {
+			t.patience = transactionTimeout // fill waits for each write, which can take a second through the bucket
+		}
 		t.restart() // with a tiny transactional.id.expiration.ms, the id would expire during every slow read
 	}
 	t.begin()

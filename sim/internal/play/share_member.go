@@ -387,7 +387,7 @@ func (s *shareSession) judgeService(asked time.Time, waited bool) {
 			continue
 		}
 		w := cmp.Or(s.passedOver[p], passedOver{since: asked})
-		w.responses++
+		w.count(len(s.led))
 		if s.passedOver[p] = w; w.tooLong(p, len(s.led)) {
 			m.s.failf("held back: %s got %d answers in a row without the backlog of %v", m, w.responses, p)
 		}

@@ -250,6 +250,9 @@ func (l *load) heardProducer(line string) {
 		}
 		l.note(func() { l.acks = append(l.acks, ack{n, e.Partition, e.Offset, time.UnixMilli(e.Timestamp)}) })
 	case "producer_send_error":
+		if e.Message == "Cannot perform operation after producer has been closed" {
+			return // at SIGTERM, the tool closes its producer without waiting for its own loop, and the record was never sent
+		}
 		l.failed("write %s: %s %s", e.Value, e.Exception, e.Message)
 	}
 }

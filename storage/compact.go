@@ -114,7 +114,7 @@ func (c *compaction) run() error {
 func (c *compaction) makeDurable() error {
 	l := c.l
 	l.hk.Lock()
-	sealed, err := l.writeBack(false)
+	sealed, err := l.writeBackRolled()
 	if err = cmp.Or(c.current(), err); err == nil && l.decidedBelow() < c.job.upTo {
 		err = errSuperseded
 	}

@@ -200,22 +200,3 @@ func TestRolledSegmentIsFlushedAlthoughTheNextFileCannotBeCreated(t *testing.T) 
 		t.Errorf("flushed up to %d of %d: %v", r.l.RecoveryPoint(), r.l.active.base, err)
 	}
 }
-
-func TestFlushSoonHoldsNoLockWhileItSyncsTheActiveSegment(t *testing.T) {
-	r := newCrashRig(1)
-	r.cfg.FlushMessages = math.MaxInt64
-	must(t, r.open(r.faulty))
-	must(t, r.append())
-	unlocked := false
-	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
-		if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, logSuffix) && r.l.hk.TryLock() {
-			r.l.hk.Unlock()
-			unlocked = true
-		}
-		return nil
-	})
-	r.l.FlushSoon()
-	if r.m.AwaitIdle(); !unlocked || r.l.RecoveryPoint() != r.l.LogEndOffset() {
-		t.Errorf("flushed up to %d of %d; without the lock: %v", r.l.RecoveryPoint(), r.l.LogEndOffset(), unlocked)
-	}
-}

@@ -30,7 +30,8 @@ func TestTakingALogOutDoesNotWaitForAnFsync(t *testing.T) {
 				began()
 				return &vfs.Fault{Until: until}
 			})
-			go func() { _ = v.l.Flush() }()
+			v.l.FlushSoon()
+			go v.m.AwaitIdle()
 			<-syncing
 
 			must(t, takeOut(v.m, smallLog))

@@ -38,7 +38,7 @@ func (l *Log) deleteExpired(now time.Time) (n int, doubt *segment, err error) {
 	due, err := l.findExpired(now)
 	if err == nil && due.n > 0 && due.to > l.recoveryPoint.Load() {
 		// deleteOldest would sync these segments without releasing hk. The log may change while hk is released.
-		if _, err = l.writeBack(false); err == nil {
+		if _, err = l.writeBackRolled(); err == nil {
 			due, err = l.findExpired(now)
 		}
 	}

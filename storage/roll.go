@@ -269,7 +269,7 @@ func (l *Log) housekeep() error {
 func (l *Log) flushInBackground(active bool) error {
 	l.hk.Lock()
 	defer l.hk.Unlock()
-	end, err := l.writeBack(active)
+	end, err := l.writeBackRolled()
 	if err != nil {
 		return err
 	}
@@ -282,21 +282,18 @@ func (l *Log) flushInBackground(active bool) error {
 	return l.flushBelow(end, false)
 }
 
-// writeBack syncs the records of the sealed segments and, if asked, of the active one. It returns where the sealed segments end.
-//
-// Each fsync can take seconds, so writeBack releases hk meanwhile, which a follower needs for a roll or a new log start. It records
-// nothing, because the log may be truncated in that time: the flush that follows syncs again, and finds little to write. Under hk.
-func (l *Log) writeBack(active bool) (end int64, err error) {
+// writeBackRolled syncs the records of the sealed segments, and returns where those segments end. That takes seconds for each segment, so
+// it releases hk meanwhile, which a follower needs for a roll or a new log start. It records nothing, because the log may be truncated
+// in that time: the flush that follows syncs again, and finds little to write. Under hk.
+func (l *Log) writeBackRolled() (end int64, err error) {
 	if err := l.inService(); err != nil {
 		return 0, err
 	}
 	l.mu.Lock()
 	segs := *l.segs.Load()
 	var names []string
-	for _, s := range segs[max(floorSegment(segs, l.recoveryPoint.Load()), 0):] {
-		if active || s != l.active {
-			names = append(names, s.name(logSuffix))
-		}
+	for _, s := range segs[max(floorSegment(segs, l.recoveryPoint.Load()), 0) : len(segs)-1] {
+		names = append(names, s.name(logSuffix))
 	}
 	l.mu.Unlock()
 	if err := l.finishRolls(); err != nil {

@@ -168,11 +168,13 @@ func (g *shareGroup) lettersWritten() error {
 	return nil
 }
 
-// noteRejection expects a dead letter, if nothing fails while the leader writes it.
-func (g *shareGroup) noteRejection(p *partition, r *judge.Record, fetched time.Time) {
+// noteRejection expects a dead letter, if nothing fails while the leader writes it. After the end of the lock, another member may have
+// accepted the record, and the acknowledgement of a finished record succeeds without an effect.
+func (g *shareGroup) noteRejection(p *partition, d *judge.Delivery) {
+	r, fetched, inTime := p.At(d.Offset), d.Asked, time.Since(d.LockedSince) < g.Lock
 	if g.deadLetters != nil {
 		time.AfterFunc(10*time.Second, func() {
-			if g.s.calmSince(fetched) && g.queue(p).Changed().Before(fetched) {
+			if inTime && g.s.calmSince(fetched) && g.queue(p).Changed().Before(fetched) {
 				g.buried = append(g.buried, burial{p.Fingerprint(r), fetched})
 			}
 		})

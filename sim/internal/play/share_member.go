@@ -285,7 +285,7 @@ func (s *shareSession) confirm(p *partition, sent []*judge.Delivery, prompt bool
 				s.cluster().judgeByLedger(p, s.cluster().ledger.Finished(g.name, metadata.PartitionID{Topic: p.topic.id, Partition: p.index}, d.Offset))
 			}
 			if d.Confirmed = time.Now(); d.Verdict == judge.Reject {
-				g.noteRejection(p, p.At(d.Offset), d.Asked)
+				g.noteRejection(p, d)
 			}
 		}
 	}

@@ -173,13 +173,7 @@ func TestUncleanableLog(t *testing.T) {
 		appendKeyed(t, other, []byte{1}, []byte(fmt.Sprint(i, " of very many")))
 	}
 	m.AwaitIdle()
-	f, err := fs.Open("/data/__consumer_offsets-7/" + fileName(0, logSuffix))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.WriteAt([]byte{0xff}, 200); err != nil {
-		t.Fatal(err)
-	}
+	spoilByte(t, fs, "/data/__consumer_offsets-7/"+fileName(0, logSuffix), 200)
 	before, segments := l.Size(), l.Segments()
 	if n := m.Clean(time.Now()); n != 1 {
 		t.Fatalf("%d logs cleaned", n)

@@ -44,6 +44,9 @@ func (next *Partition) settle(old *Partition, r rules) *Partition {
 	// A leader epoch also begins when a replica is dropped, so that the replica stops fetching.
 	if next.Leader != old.Leader || len(without(old.Replicas, next.Replicas)) > 0 {
 		next.LeaderEpoch++
+		if next.Recovering && r.remembersRecovery {
+			next.RecoveryEpoch = next.LeaderEpoch
+		}
 	}
 	next.PartitionEpoch++
 	return next

@@ -62,6 +62,8 @@ type rules struct {
 	// These two are set for SchemasTopic only.
 	nextSchemaIDFloor func() int32
 	startedWithLoss   func(id int32) bool
+	// remembersRecovery says that the topic has Partition.RecoveryEpoch.
+	remembersRecovery bool
 	// drained says that the leader has asked to be replaced; see ISRChange.Drained.
 	drained bool
 
@@ -96,6 +98,7 @@ func (i *Image) rulesOf(env *Env, t *Topic) rules {
 		now := env.Now
 		r.startedWithLoss, r.nextSchemaIDFloor = i.startedWithLoss, func() int32 { return i.nextSchemaIDFloor(now.read()) }
 	}
+	r.remembersRecovery = t.Name == TransactionsTopic
 	r.unclean = i.boolConfig(t, uncleanKey, env.UncleanLeaderElection) && !i.DeletionPaused()
 	r.recoveryWait, r.patience, r.anyDegraded = env.RecoveryWait, env.Patience, i.AnyDegraded()
 	return r

@@ -63,6 +63,7 @@ type partitionRecord struct {
 	Removing       []int32 `json:"removing,omitempty"`
 	Recovering     bool    `json:"recovering,omitempty"`
 	SchemaIDFloor  int32   `json:"schemaIdFloor,omitempty"`
+	RecoveryEpoch  int32   `json:"recoveryEpoch,omitempty"`
 	Reassigned     bool    `json:"reassigned,omitempty"`
 	LogsLost       bool    `json:"logsLost,omitempty"`
 	MoveReason     string  `json:"move,omitempty"`
@@ -260,7 +261,7 @@ func (p *Partition) record() partitionRecord {
 		Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, LastKnownELR: p.LastKnownELR,
 		Adding: p.Adding, Removing: p.Removing, Recovering: p.Recovering, SchemaIDFloor: p.SchemaIDFloor, Reassigned: p.Reassigned, LogsLost: p.LogsLost,
 		GivingBack: p.GivingBack, MoveReason: reason, Vacated: without(p.Vacated, p.Replicas), Bypassed: without(p.Bypassed, p.ISR),
-		StandIns: p.presentStandIns(), MovedFrom: movedFrom,
+		StandIns: p.presentStandIns(), MovedFrom: movedFrom, RecoveryEpoch: p.RecoveryEpoch,
 	}
 }
 
@@ -270,6 +271,6 @@ func (r partitionRecord) partition(revision int64) *Partition {
 		Replicas: r.Replicas, ISR: r.ISR, ELR: r.ELR, LastKnownELR: r.LastKnownELR,
 		Adding: r.Adding, Removing: r.Removing, Recovering: r.Recovering, SchemaIDFloor: r.SchemaIDFloor, Reassigned: r.Reassigned,
 		LogsLost: r.LogsLost, GivingBack: r.GivingBack, MoveReason: r.MoveReason, Vacated: r.Vacated, Bypassed: r.Bypassed, Revision: revision,
-		StandIns: r.StandIns, MovedFrom: r.MovedFrom,
+		StandIns: r.StandIns, MovedFrom: r.MovedFrom, RecoveryEpoch: r.RecoveryEpoch,
 	}
 }

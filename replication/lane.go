@@ -558,7 +558,8 @@ func (l *lane) assign(p *Partition, part *metadata.Partition, t *turn) {
 		l.inSync.mayGrow(p) // to say that it recovered
 	}
 	if changed && leads {
-		m.tell(LeadershipChange{Partition: p, Epoch: part.LeaderEpoch, Leader: true, Recovering: part.Recovering})
+		resumes := part.RecoveryEpoch > 0 && p.lastRecordEpoch() < part.RecoveryEpoch
+		m.tell(LeadershipChange{Partition: p, Epoch: part.LeaderEpoch, Leader: true, Recovering: part.Recovering, ResumesRecovery: resumes})
 	}
 }
 

@@ -166,6 +166,8 @@ type LeadershipChange struct {
 	Deleted bool
 	// Recovering tells that this broker was elected without proof that it has all committed records.
 	Recovering bool
+	// ResumesRecovery tells that the log has no record since metadata.Partition.RecoveryEpoch began.
+	ResumesRecovery bool
 }
 
 // New returns a manager without partitions; Apply brings them. Close ends what

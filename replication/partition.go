@@ -797,6 +797,15 @@ func (p *Partition) LogEnd() (epoch int32, offset int64, err error) {
 	return log.LatestEpoch(), log.LogEndOffset(), nil
 }
 
+// lastRecordEpoch returns the leader epoch of the log's last record, or -1.
+func (p *Partition) lastRecordEpoch() int32 {
+	log := p.log.Load()
+	if log == nil {
+		return -1
+	}
+	return log.EpochAt(log.LogEndOffset() - 1)
+}
+
 // endsInEpoch says whether epoch is still the last one that the log knows of. An epoch without
 // records can be truncated away although no record is.
 func (p *Partition) endsInEpoch(epoch int32) bool {

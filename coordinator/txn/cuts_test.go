@@ -22,6 +22,7 @@ import (
 // partitions and the order of a repair's steps are modelled after package reconcile. It checks that
 //
 //   - no record is committed unless its producer asked to commit that very transaction;
+//   - after a loss, every new coordinator that has producers surveys the partitions, until one survey is complete;
 //   - in the end nothing is open, and a new producer commits in all partitions;
 //   - where only partitions lost records, or with version 2 only the coordinator, all remaining records of a
 //     transaction end alike, except that a transaction may be aborted once compaction has removed its completion;
@@ -92,6 +93,10 @@ type cuts struct {
 	got     []Receipt
 	nextID  int64
 	unsound bool // the coordinator's log lost records, and no complete survey has followed
+	exposed bool // the shard has producers from before a recovering election, and no complete survey has followed
+	held    bool // the shard could not write when it had loaded, and waits for its timer
+	// recoveryEpoch is the epoch of the last coordinator that was elected without proof of a complete log.
+	recoveryEpoch int32
 
 	parts []*cutPartition
 	// steps are what is left of the repairs under way.
@@ -293,14 +298,27 @@ func (c *cuts) cutCoordinator() {
 func (c *cuts) elect(recovering bool) {
 	c.note("new coordinator with %d records, recovering %v", len(c.log), recovering)
 	c.epoch++
-	c.shard, c.job, c.survey = NewShard(c.cfg, func() error { return nil }), nil, nil
+	var smallISR error
+	c.shard, c.job, c.survey = NewShard(c.cfg, func() error { return smallISR }), nil, nil
 	if recovering {
+		c.recoveryEpoch = c.epoch
 		c.shard.Recover()
+	} else if len(c.log) > 0 && c.log[len(c.log)-1].epoch < c.recoveryEpoch {
+		c.shard.ResumeRecovery()
 	}
 	for _, r := range c.log {
 		c.replay(r.Record)
 	}
-	c.apply(c.shard.Loaded(c.now))
+	if c.rand.IntN(2) == 0 {
+		smallISR = kerr.NotEnoughReplicas
+	}
+	loaded := c.shard.Loaded(c.now)
+	c.held, smallISR = slices.ContainsFunc(loaded.Timers, func(t runtime.Timer) bool { return t.Key == timerHeld }), nil
+	c.apply(loaded)
+	c.exposed = len(c.shard.ids) > 0 && (c.exposed || recovering)
+	if c.exposed && !c.shard.recovering {
+		c.fail("the coordinator serves producers, but no survey has followed the loss")
+	}
 }
 
 func (c *cuts) replay(r runtime.Record) {
@@ -572,6 +590,10 @@ func (c *cuts) step() {
 		}
 		return
 	}
+	if c.held {
+		c.held = false
+		c.apply(c.shard.Timeout(c.now, timerHeld))
+	}
 	if c.survey == nil {
 		return
 	}
@@ -580,7 +602,7 @@ func (c *cuts) step() {
 	c.repair(c.shard.Examine(ByProducer(e.Open), e.Epochs, true).Disputed, nil, nil, func() {
 		if c.shard == asked.Shard {
 			c.note("the survey ends, complete %v", complete)
-			c.survey, c.unsound = nil, c.unsound && !complete
+			c.survey, c.unsound, c.exposed = nil, c.unsound && !complete, c.exposed && !complete
 		}
 		c.apply(c.shard.Release(c.now, 1, asked, complete))
 	})
@@ -699,7 +721,7 @@ func (c *cuts) writeEnding(e *Ending) (written, ok bool) {
 func (c *cuts) rest() {
 	for range 4 {
 		for _, p := range c.parts {
-			for n := 0; len(c.steps) > 0 || c.survey != nil; n++ {
+			for n := 0; len(c.steps) > 0 || c.held || c.survey != nil; n++ {
 				if c.step(); n > 100 {
 					c.fail("the survey does not end")
 				}

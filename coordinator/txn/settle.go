@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 )
 
@@ -23,6 +25,10 @@ var errKnown = errors.New("the coordinator knows a producer that was judged as u
 // The response lists the producers ([]int64) that were settled. In a running cluster the state of
 // the other producers has changed since, and they have to be evaluated again.
 func (s *Shard) Settle(now time.Time, t runtime.Ticket, v *Verdict) runtime.Result {
+	if v.Running && s.recovering && !s.surveyDue {
+		// surveyDueID must be the first record, because any record tells the next leader not to resume the recovery.
+		return runtime.Result{Refused: kerr.CoordinatorLoadInProgress}
+	}
 	st := &step{now: now, Result: runtime.Result{Refusable: true, Divisible: true}}
 	unknown := func(id int64) bool { return v.Unknown[id] }
 	if len(s.which(func(tx *transaction) bool {

@@ -54,6 +54,8 @@ type Shard struct {
 	recovering, unsurveyed bool
 	// surveyDue says that the log asks for a survey, and has no record of a complete one since.
 	surveyDue bool
+	// resumesRecovery is set by ResumeRecovery.
+	resumesRecovery bool
 }
 
 type waiter struct {

@@ -17,6 +17,10 @@ const (
 // [Shard.Release] it serves no producer and sends no marker, which might end a later transaction.
 func (s *Shard) Recover() { s.recovering = true }
 
+// ResumeRecovery tells a new shard that an earlier leader had to recover, and that the log has no record since that leader's
+// election. A leader with a small ISR cannot write surveyDueID, for example.
+func (s *Shard) ResumeRecovery() { s.resumesRecovery = true }
+
 // Survey is the effect of a shard that recovers: all partitions are to be compared with it.
 type Survey struct {
 	// Shard only identifies the shard for Release.
@@ -32,7 +36,8 @@ func (s *Shard) replaySurvey(id string) {
 
 // askForSurvey does so if one is needed, and tells whether the shard has to wait for it.
 func (s *Shard) askForSurvey(st *step) (waits bool) {
-	if !s.recovering && !s.surveyDue {
+	// A shard without producers may never write a record, and must not cause a survey at each election.
+	if resumes := s.resumesRecovery && len(s.ids) > 0; !s.recovering && !s.surveyDue && !resumes {
 		return false
 	}
 	// A shard that has lost all its producers cannot do harm, but their transactions have to end.

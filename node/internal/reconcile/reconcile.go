@@ -9,7 +9,7 @@
 //     doubts every transaction that it inherited from an earlier leadership, that stays open for long, or
 //     that a batch or marker does not fit. Meanwhile the [Gate] holds back writes to these transactions.
 //   - A coordinator was elected without proof that its log is complete, and surveys all partitions
-//     before it serves requests (survey.go).
+//     before it serves requests (survey.go). So do its successors, until a survey is complete.
 //
 // Nothing is stored, so a broker may stop at any step: the partition's next leader doubts the transaction again.
 // One goroutine runs the inquiries, and one runs the surveys. Their locks are leaves in the lock order.
@@ -73,16 +73,16 @@ type Reconciler struct {
 	releases           sync.WaitGroup
 
 	mu sync.Mutex
-	// recovering has the shards that this broker leads without proof that their logs are complete.
-	recovering map[int32]bool
-	surveys    map[int32]surveyRequest
+	// elections has this broker's last election for each shard.
+	elections map[int32]replication.LeadershipChange
+	surveys   map[int32]surveyRequest
 	// missingSince and missingLast bound the period in which partitions could not be asked.
 	missingSince, missingLast time.Time
 }
 
 // New registers the calls with which the brokers work together.
 func New(o Options) *Reconciler {
-	r := &Reconciler{o: o, surveyWanted: make(chan struct{}, 1), recovering: map[int32]bool{}, surveys: map[int32]surveyRequest{}}
+	r := &Reconciler{o: o, surveyWanted: make(chan struct{}, 1), elections: map[int32]replication.LeadershipChange{}, surveys: map[int32]surveyRequest{}}
 	openCall.Handle(o.Calls, r.openHere)
 	historyCall.Handle(o.Calls, r.historyHere)
 	trailsCall.Handle(o.Calls, r.trailsHere)
@@ -109,7 +109,7 @@ func (r *Reconciler) Leadership(c replication.LeadershipChange) {
 	case c.Partition.Topic() == metadata.TransactionsTopic:
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.recovering[c.Partition.Index()] = c.Recovering
+		r.elections[c.Partition.Index()] = c
 	default:
 		r.o.Gate.doubt(c.Partition)
 	}

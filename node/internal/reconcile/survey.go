@@ -26,8 +26,11 @@ type surveyRequest struct {
 func (r *Reconciler) Prepare(partition int32, s *txn.Shard) *txn.Shard {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.recovering[partition] {
+	switch election := r.elections[partition]; {
+	case election.Recovering:
 		s.Recover()
+	case election.ResumesRecovery:
+		s.ResumeRecovery()
 	}
 	return s
 }

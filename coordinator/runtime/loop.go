@@ -199,13 +199,17 @@ func (l *loop[S]) run() {
 		if l.isStopped() {
 			return
 		}
-		err := l.serve()
+		loaded := l.shard.Loaded(l.o.Now())
+		err := l.serve(loaded)
 		if err == nil {
 			return
 		}
 		l.o.Log.Warn().Err(err).Str("coordinator", l.o.Name).Int32("partition", l.partition).
 			Msg("append failed: loading the coordinator's state again")
 		l.appendFailed(err)
+		if len(loaded.Records) > 0 { // the next load may append them again, and fail at once
+			l.rest(loadPause)
+		}
 	}
 }
 
@@ -289,10 +293,10 @@ func (l *loop[S]) appendFailed(err error) {
 }
 
 // serve handles what comes in until the shard stops (nil) or an append fails.
-func (l *loop[S]) serve() error {
+func (l *loop[S]) serve(loaded Result) error {
 	alarm := time.NewTimer(time.Hour)
 	defer alarm.Stop()
-	if err := l.apply(l.shard.Loaded(l.o.Now()), 0); err != nil {
+	if err := l.apply(loaded, 0); err != nil {
 		return err
 	}
 	for {

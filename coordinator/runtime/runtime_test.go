@@ -792,6 +792,32 @@ func TestFailedLoadIsTriedAgain(t *testing.T) {
 	})
 }
 
+// A shard that writes when it has loaded needs no request to fail again.
+func TestShardThatCannotWriteAfterItsLoadPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const failures = 5
+		log, began, loads := newMemLog(true), time.Now(), 0
+		log.setFail(errors.New("no space left on device"))
+		repaired := make(chan struct{})
+		r := newRuntime(t, func(p int32) *register {
+			if loads++; loads > failures {
+				log.setFail(nil)
+				close(repaired)
+			}
+			s := newRegister(p)
+			s.onLoaded = func(time.Time) Result { return Result{Records: []Record{{[]byte("a"), []byte("loaded")}}} }
+			return s
+		})
+		defer r.Close()
+		r.Elected(0, 1, log)
+		if <-repaired; time.Since(began) != failures*loadPause {
+			t.Errorf("%d loads in %v", failures, time.Since(began))
+		}
+		synctest.Wait()
+		wantAnswer(t, goCall(r, 0, get("a")), "loaded")
+	})
+}
+
 // A shard that waits to be loaded again ends with its leadership.
 func TestFailedLoadEndsWithLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

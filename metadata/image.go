@@ -116,8 +116,8 @@ type Partition struct {
 	LogsLost bool
 	// SchemaIDFloor raises SchemaIDs.Floor in the write that elects a leader that may lack committed records of SchemasTopic.
 	SchemaIDFloor int32
-	// RecoveryEpoch is the last leader epoch that began with Recovering, or 0. Only TransactionsTopic has it: a coordinator whose
-	// log has no record since must finish that recovery.
+	// RecoveryEpoch is the last leader epoch that began with Recovering, or 0. Only TransactionsTopic has it: its coordinator
+	// may have lost records of the producers from before that epoch.
 	RecoveryEpoch int32
 	// GivingBack asks the leader to hand the partition over to the preferred leader; see GiveBack.
 	GivingBack bool

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -354,53 +353,6 @@ func TestTransactionsAgreeAfterAPowerCut(t *testing.T) {
 			})
 		}
 	}
-}
-
-// The coordinator that was elected with a shortened log cannot write, because its ISR is too small. The next election is clean.
-func TestSuccessorOfARecoveringCoordinatorReusesNoEpoch(t *testing.T) {
-	simulated(t, func(t *testing.T) {
-		const follower int32 = 3
-		c := newCutCluster(t, false)
-		awaitISR := func(size int) {
-			if err := c.nodes[coordinatorBroker].controller.Await(t.Context(), func(img *metadata.Image) bool {
-				return len(img.Topic(metadata.TransactionsTopic).Partitions[0].ISR) == size
-			}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		c.disks[follower] = vfs.NewMem()
-		c.start(follower)
-		widen := []metadata.Reassignment{{Topic: metadata.TransactionsTopic, Replicas: []int32{coordinatorBroker, follower}}}
-		if r, err := c.nodes[follower].controller.Reassign(t.Context(), widen, true); err != nil || r[0].Err != nil {
-			t.Fatal(r, err)
-		}
-		awaitISR(2)
-		c.startProducer()
-		stopNode(t, c.nodes[follower])
-		delete(c.nodes, follower)
-		awaitISR(1)
-		c.sync(coordinatorBroker)
-		c.startProducer()
-		c.write("a:0")
-		c.end(true)
-		if r := c.nodes[coordinatorBroker].controller.AlterConfigs(t.Context(), []metadata.ConfigAlteration{{
-			Resource: metadata.ConfigResource{Type: metadata.ConfigTopic, Name: metadata.TransactionsTopic},
-			Ops:      []metadata.ConfigOp{{Key: "min.insync.replicas", Value: new("2")}},
-		}}, false); r[0].Err != nil {
-			t.Fatal(r[0].Err)
-		}
-		c.cutPower(coordinatorBroker)
-		synctest.Wait()
-		stopNode(t, c.nodes[coordinatorBroker])
-		c.start(coordinatorBroker)
-		c.start(follower)
-		awaitISR(2)
-
-		c.startProducer()
-		c.write("a:0") // in the previous producer's epoch, the partition would drop this batch as a duplicate
-		c.end(true)
-		c.holds("a:0", "cc")
-	})
 }
 
 // A partition loses an abort marker after compaction has removed the transaction from the coordinator's log.

@@ -558,8 +558,10 @@ func (l *lane) assign(p *Partition, part *metadata.Partition, t *turn) {
 		l.inSync.mayGrow(p) // to say that it recovered
 	}
 	if changed && leads {
-		resumes := part.RecoveryEpoch > 0 && p.lastRecordEpoch() < part.RecoveryEpoch
-		m.tell(LeadershipChange{Partition: p, Epoch: part.LeaderEpoch, Leader: true, Recovering: part.Recovering, ResumesRecovery: resumes})
+		m.tell(LeadershipChange{
+			Partition: p, Epoch: part.LeaderEpoch, Leader: true, Recovering: part.Recovering,
+			RecoveryEpoch: part.RecoveryEpoch, ResumesRecovery: part.RecoveryEpoch > 0 && p.lastRecordEpoch() < part.RecoveryEpoch,
+		})
 	}
 }
 

@@ -166,7 +166,8 @@ type LeadershipChange struct {
 	Deleted bool
 	// Recovering tells that this broker was elected without proof that it has all committed records.
 	Recovering bool
-	// ResumesRecovery tells that the log has no record since metadata.Partition.RecoveryEpoch began.
+	// RecoveryEpoch is metadata.Partition.RecoveryEpoch, and ResumesRecovery tells that the log has no record since that epoch began.
+	RecoveryEpoch   int32
 	ResumesRecovery bool
 }
 

@@ -23,9 +23,11 @@ import (
 //
 //   - no record is committed unless its producer asked to commit that very transaction;
 //   - after a loss, every new coordinator that has producers surveys the partitions, until one survey is complete;
+//   - InitProducerId never returns a producer id and epoch that a producer has had;
+//   - a commit that the coordinator decides includes all partitions in which the transaction is open;
 //   - in the end nothing is open, and a new producer commits in all partitions;
-//   - where only partitions lost records, or with version 2 only the coordinator, all remaining records of a
-//     transaction end alike, except that a transaction may be aborted once compaction has removed its completion;
+//   - where only partitions lost records, or with version 2 only the coordinator while all partitions had leaders, all
+//     remaining records of a transaction end alike, except that it may be aborted once compaction has removed its completion;
 //   - where nothing was lost, no repair changes anything, even if the producer bumps its own epoch and
 //     compaction leaves gaps in the coordinator's log.
 func TestLogsAreCutAtRandom(t *testing.T) {
@@ -34,6 +36,7 @@ func TestLogsAreCutAtRandom(t *testing.T) {
 			"nothing lost":         {offline: true, compaction: true},
 			"partitions":           {partitions: true, offline: true},
 			"coordinator":          {coordinator: true},
+			"coordinator, offline": {coordinator: true, offline: true},
 			"both":                 {partitions: true, coordinator: true},
 			"both, offline leader": {partitions: true, coordinator: true, offline: true},
 
@@ -94,7 +97,8 @@ type cuts struct {
 	nextID  int64
 	unsound bool // the coordinator's log lost records, and no complete survey has followed
 	exposed bool // the shard has producers from before a recovering election, and no complete survey has followed
-	held    bool // the shard could not write when it had loaded, and waits for its timer
+	// timer is timerHeld or timerSurvey while the shard waits for one of them.
+	timer string
 	// recoveryEpoch is the epoch of the last coordinator that was elected without proof of a complete log.
 	recoveryEpoch int32
 
@@ -112,6 +116,7 @@ type cuts struct {
 	bumping bool         // the producer has asked for a new epoch, and has no response yet
 	asked   map[int]bool // the transactions that it asked to commit
 	decided map[int]bool // and those whose end was acknowledged
+	issued  map[producer]bool
 	// begun is the transaction that the coordinator has begun last.
 	begun int
 	// forgotten are the transactions whose completion compaction has removed.
@@ -148,7 +153,7 @@ type entry struct {
 func newCuts(t *testing.T, seed uint64, version int16, f faults) *cuts {
 	c := &cuts{
 		faults: f, t: t, seed: seed, rand: rand.New(rand.NewPCG(seed, 1)), now: time.UnixMilli(1e12),
-		version: version, producer: newProducer, asked: map[int]bool{}, decided: map[int]bool{}, forgotten: map[int]bool{},
+		version: version, producer: newProducer, asked: map[int]bool{}, decided: map[int]bool{}, forgotten: map[int]bool{}, issued: map[producer]bool{},
 		cfg: &Config{MaxTimeout: time.Hour, MaxRecordBytes: 1 << 20, Version: func() int16 { return V2 }},
 	}
 	for _, tp := range []TopicPartition{a0, a1, b0} {
@@ -306,6 +311,7 @@ func (c *cuts) elect(recovering bool) {
 	} else if len(c.log) > 0 && c.log[len(c.log)-1].epoch < c.recoveryEpoch {
 		c.shard.ResumeRecovery()
 	}
+	c.shard.SetRecoveryEpoch(c.recoveryEpoch)
 	for _, r := range c.log {
 		c.replay(r.Record)
 	}
@@ -313,7 +319,7 @@ func (c *cuts) elect(recovering bool) {
 		smallISR = kerr.NotEnoughReplicas
 	}
 	loaded := c.shard.Loaded(c.now)
-	c.held, smallISR = slices.ContainsFunc(loaded.Timers, func(t runtime.Timer) bool { return t.Key == timerHeld }), nil
+	c.timer, smallISR = "", nil
 	c.apply(loaded)
 	c.exposed = len(c.shard.ids) > 0 && (c.exposed || recovering)
 	if c.exposed && !c.shard.recovering {
@@ -346,6 +352,11 @@ func (c *cuts) apply(r runtime.Result) any {
 			if c.keeping {
 				c.kept, c.keeping = len(c.log), tx.unfinished()
 			}
+		}
+	}
+	for _, t := range r.Timers {
+		if t.Key == timerHeld || t.Key == timerSurvey {
+			c.timer = t.Key
 		}
 	}
 	for _, e := range r.Effects {
@@ -453,7 +464,15 @@ func (c *cuts) produce(p *cutPartition, end, commit bool) {
 	}
 }
 
+func (c *cuts) initialized(p producer) {
+	if c.issued[p] {
+		c.fail("%v is given out twice", p)
+	}
+	c.begin(p)
+}
+
 func (c *cuts) begin(p producer) {
+	c.issued[p] = true
 	c.producer, c.serial, c.wrote, c.ending, c.bumping = p, c.serial+1, false, nil, false
 }
 
@@ -467,7 +486,7 @@ func (c *cuts) bump() error {
 		return kerr.CoordinatorLoadInProgress
 	}
 	if resp.ErrorCode == 0 {
-		c.begin(producer{resp.ProducerID, resp.ProducerEpoch})
+		c.initialized(producer{resp.ProducerID, resp.ProducerEpoch})
 	}
 	return kerr.ErrorForCode(resp.ErrorCode)
 }
@@ -479,7 +498,7 @@ func (c *cuts) start() error {
 	if !ok || resp.ErrorCode != 0 {
 		return kerr.ConcurrentTransactions
 	}
-	c.begin(producer{resp.ProducerID, resp.ProducerEpoch})
+	c.initialized(producer{resp.ProducerID, resp.ProducerEpoch})
 	return nil
 }
 
@@ -536,11 +555,22 @@ func (c *cuts) end(commit bool) error {
 		return kerr.ErrorForCode(resp.ErrorCode)
 	}
 	c.decided[c.serial] = commit
+	c.checkCommitIsWhole()
 	if c.version == V2 {
 		c.producer = producer{resp.ProducerID, resp.ProducerEpoch}
 	}
 	c.begin(c.producer)
 	return nil
+}
+
+func (c *cuts) checkCommitIsWhole() {
+	tx := c.shard.ids["x"]
+	for _, p := range c.parts {
+		_, _, open := p.state(c.id)
+		if tx.state == PrepareCommit && open != nil && p.entries[open.FirstOffset].serial == c.serial && !tx.taking()[p.TopicPartition] {
+			c.fail("the commit of transaction %d leaves out %v", c.serial, p.TopicPartition)
+		}
+	}
 }
 
 // observe lists what is open in the partitions that have a leader.
@@ -590,16 +620,17 @@ func (c *cuts) step() {
 		}
 		return
 	}
-	if c.held {
-		c.held = false
-		c.apply(c.shard.Timeout(c.now, timerHeld))
+	if key := c.timer; key != "" {
+		c.timer = ""
+		c.apply(c.shard.Timeout(c.now, key))
 	}
 	if c.survey == nil {
 		return
 	}
 	asked := *c.survey
 	e, complete := observe(c.parts, nil)
-	c.repair(c.shard.Examine(ByProducer(e.Open), e.Epochs, true).Disputed, nil, nil, func() {
+	c.repair(c.shard.Examine(ByProducer(e.Open), e.Epochs, true).Disputed, nil, nil, func(sawAll bool) {
+		complete = complete && sawAll
 		if c.shard == asked.Shard {
 			c.note("the survey ends, complete %v", complete)
 			c.survey, c.unsound, c.exposed = nil, c.unsound && !complete, c.exposed && !complete
@@ -627,21 +658,22 @@ func (c *cuts) inquire(p *cutPartition) {
 	confirm(f.Agreed)
 	unknown := slices.DeleteFunc(slices.Sorted(maps.Keys(ByProducer(e.Open))), func(id int64) bool { return slices.Contains(f.Known, id) })
 	if len(f.Disputed)+len(unknown) > 0 && len(c.steps) < 2 {
-		c.repair(f.Disputed, unknown, confirm, func() {})
+		c.repair(f.Disputed, unknown, confirm, func(bool) {})
 	}
 }
 
-// repair queues the steps of package reconcile. done is called if they all succeed.
-func (c *cuts) repair(disputed, unknown []int64, confirm func(Agreed), done func()) {
+// repair queues the steps of package reconcile. done is called if the coordinator has taken the verdict.
+func (c *cuts) repair(disputed, unknown []int64, confirm func(Agreed), done func(sawAll bool)) {
 	producers := append(append([]int64{}, disputed...), unknown...)
 	var e *Evidence
 	var r Repair
-	whole := true
+	whole, sawAll := true, false
 	steps := []func(){
-		func() { e, _ = observe(c.parts, producers) },
+		func() { e, sawAll = observe(c.parts, producers) },
 		func() { whole = c.readHistory(e, producers, disputed) },
 		func() {
-			after, _ := observe(c.parts, producers)
+			after, complete := observe(c.parts, producers)
+			sawAll = sawAll && complete
 			e.Open = slices.DeleteFunc(e.Open, func(o Open) bool { return !slices.Contains(after.Open, o) })
 		},
 		func() {
@@ -668,13 +700,16 @@ func (c *cuts) repair(disputed, unknown []int64, confirm func(Agreed), done func
 			steps[0]()
 			steps = steps[1:]
 		case len(r.Endings) > 0:
-			whole, r.Endings = c.endOpen(&r.Endings[0]) && whole, r.Endings[1:]
+			if c.writeEnding(&r.Endings[0]) {
+				c.repaired++
+			}
+			r.Endings = r.Endings[1:]
 		default:
 			if confirm != nil {
 				confirm(r.Agreed)
 			}
 			if whole {
-				done()
+				done(sawAll)
 			}
 			return false
 		}
@@ -701,27 +736,19 @@ func (c *cuts) readHistory(e *Evidence, producers, disputed []int64) (whole bool
 	return !slices.ContainsFunc(disputed, func(id int64) bool { return len(e.History[id]) == 0 && e.Forget(id) })
 }
 
-func (c *cuts) endOpen(e *Ending) (ok bool) {
-	written, ok := c.writeEnding(e)
-	if written {
-		c.repaired++
-	}
-	return ok
-}
-
-func (c *cuts) writeEnding(e *Ending) (written, ok bool) {
+func (c *cuts) writeEnding(e *Ending) (written bool) {
 	p := c.parts[slices.IndexFunc(c.parts, func(p *cutPartition) bool { return p.TopicPartition == e.Partition })]
 	if _, coordinatorEpoch, open := p.state(e.ProducerID); !p.offline && open != nil && *open == e.Open {
 		written = c.mark(p, runtime.Marker{Producer: runtime.Producer{ID: e.ProducerID, Epoch: e.MarkerEpoch}, Commit: e.Commit, CoordinatorEpoch: coordinatorEpoch})
 	}
-	return written, !p.offline
+	return written
 }
 
 // rest lets all that is under way finish.
 func (c *cuts) rest() {
 	for range 4 {
 		for _, p := range c.parts {
-			for n := 0; len(c.steps) > 0 || c.held || c.survey != nil; n++ {
+			for n := 0; len(c.steps) > 0 || c.timer != "" || c.survey != nil; n++ {
 				if c.step(); n > 100 {
 					c.fail("the survey does not end")
 				}
@@ -746,7 +773,7 @@ func (c *cuts) finish() {
 	if e, _ := observe(c.parts, nil); len(e.Open) > 0 {
 		c.fail("open for good: %+v", e.Open)
 	}
-	if !c.coordinator || !c.partitions && c.version == V2 {
+	if !c.coordinator || !c.partitions && !c.offline && c.version == V2 {
 		c.checkAtomic()
 	}
 	err := c.start()

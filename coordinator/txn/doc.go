@@ -39,11 +39,11 @@
 // After a power failure, an unclean election or a cluster link's switch (cutover), the coordinator's
 // log and the partitions end at different points in time. [Evidence] collects what both sides know,
 // [Shard.Settle] applies the verdict, and repair.go has the rules for a cluster that serves clients
-// in the meantime.
+// in the meantime. recovery.go has the rules for producers of which the log may have lost something.
 //
 // # Records
 //
 // The records are TxnMetadataKey v0 and TxnMetadataValue v0, or v1 where transaction.version is
 // finalized. They are Kafka's own, and Kafka's tools read them. Before transaction version 2 a record may
-// have two tagged fields that Kafka skips; see [Receipt].
+// have two tagged fields that Kafka skips; see [Receipt]. After a recovery a record may have recoveryEpochTag.
 package txn

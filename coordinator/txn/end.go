@@ -21,15 +21,17 @@ func (s *Shard) EndTxn(now time.Time, t runtime.Ticket, req *kmsg.EndTxnRequest,
 func (s *Shard) endTxn(now time.Time, t runtime.Ticket, req *kmsg.EndTxnRequest, newID int64) runtime.Result {
 	st := &step{now: now}
 	resp := req.ResponseKind().(*kmsg.EndTxnResponse)
-	var tx *transaction
-	var err error
-	if req.TransactionalID == "" {
+	tx := s.ids[req.TransactionalID]
+	err := s.checkSurveyed(tx, now)
+	switch {
+	case err != nil:
+	case req.TransactionalID == "":
 		err = kerr.InvalidRequest
-	} else if tx = s.ids[req.TransactionalID]; tx == nil {
+	case tx == nil:
 		err = kerr.InvalidProducerIDMapping
-	} else if req.Version >= 5 {
+	case req.Version >= 5:
 		tx, err = s.endV2(st, tx, req, newID)
-	} else {
+	default:
 		tx, err = s.endV1(st, tx, req)
 	}
 	if errors.Is(err, errNeedProducerID) {
@@ -60,7 +62,7 @@ func decision(commit bool) (prepare, complete State) {
 func (s *Shard) endV1(st *step, tx *transaction, req *kmsg.EndTxnRequest) (*transaction, error) {
 	switch {
 	case tx.producerID != req.ProducerID:
-		return nil, kerr.InvalidProducerIDMapping
+		return nil, tx.wrongProducerID(req.ProducerID)
 	case tx.epoch != req.ProducerEpoch:
 		return nil, kerr.ProducerFenced
 	}
@@ -89,7 +91,7 @@ func (s *Shard) endV2(st *step, tx *transaction, req *kmsg.EndTxnRequest, newID 
 		return nil, kerr.ConcurrentTransactions
 	}
 	if tx.producerID != req.ProducerID && !overflown {
-		return nil, kerr.InvalidProducerIDMapping
+		return nil, tx.wrongProducerID(req.ProducerID)
 	}
 	prepare, complete := decision(req.Commit)
 	current := tx.producerID == req.ProducerID && tx.epoch == req.ProducerEpoch

@@ -87,9 +87,6 @@ func (s *Shard) initProducer(st *step, req *kmsg.InitProducerIDRequest, newID in
 		if known {
 			last = req.ProducerEpoch
 		}
-	case !known && s.unsurveyed:
-		// A partition that the survey missed may have open records of the next epoch.
-		next.epoch = min(tx.epoch, maxEpoch-1-epochJump) + epochJump
 	case !known:
 		next.epoch++
 	case req.ProducerEpoch == tx.epoch:
@@ -99,6 +96,13 @@ func (s *Shard) initProducer(st *step, req *kmsg.InitProducerIDRequest, newID in
 		last = tx.lastEpoch // a retry of what was done
 	default:
 		return nil, kerr.ProducerFenced
+	}
+	if s.predatesRecovery(tx) {
+		if newID < 0 {
+			return nil, errNeedProducerID
+		}
+		// The epochs go on, because an application may take epoch 0 for a transactional id that was never used.
+		next.producerID, next.recoveryEpoch = newID, s.recoveryEpoch
 	}
 	tx.lastEpoch = last
 	next.earlier, next.receipts = noEarlierTransaction, nil
@@ -118,6 +122,7 @@ func (s *Shard) initNew(st *step, req *kmsg.InitProducerIDRequest, newID int64) 
 	next := &transaction{
 		id: *req.TransactionalID, producerID: newID, prevProducerID: noProducerID, nextProducerID: noProducerID,
 		timeoutMs: req.TransactionTimeoutMillis, startMs: -1, updatedMs: st.nowMs(), lastEpoch: noEpoch, earlier: noEarlierTransaction,
+		recoveryEpoch: s.recoveryEpoch,
 	}
 	s.put(st, next)
 	return next, nil
@@ -126,5 +131,5 @@ func (s *Shard) initNew(st *step, req *kmsg.InitProducerIDRequest, newID int64) 
 // knows tells whether a producer that names its id may be the present one: its
 // epoch is looked at later.
 func (tx *transaction) knows(producerID int64, epoch int16) bool {
-	return producerID == tx.producerID || (producerID == tx.prevProducerID && exhausted(epoch))
+	return producerID == tx.producerID || producerID == tx.prevProducerID && (exhausted(epoch) || epoch >= 0 && epoch == tx.lastEpoch)
 }

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -39,7 +40,7 @@ func (s *Shard) AddPartitions(now time.Time, t runtime.Ticket, req AddPartitions
 
 func (s *Shard) addPartitions(st *step, w waiter, tx *transaction) (added *transaction) {
 	req := w.req
-	err := checkProducer(tx, req.TransactionalID, req.ProducerID, req.Epoch)
+	err := cmp.Or(s.checkSurveyed(tx, st.now), checkProducer(tx, req.TransactionalID, req.ProducerID, req.Epoch))
 	if errors.Is(err, kerr.ConcurrentTransactions) && !req.VerifyOnly && w.until.After(st.now) {
 		s.wait(st, w)
 		return tx
@@ -89,10 +90,12 @@ func checkProducer(tx *transaction, id string, producerID int64, epoch int16) er
 	switch {
 	case id == "":
 		return kerr.InvalidRequest
-	case tx != nil && tx.becomes(producerID, epoch):
-		return kerr.ConcurrentTransactions
-	case tx == nil || tx.producerID != producerID:
+	case tx == nil:
 		return kerr.InvalidProducerIDMapping
+	case tx.becomes(producerID, epoch):
+		return kerr.ConcurrentTransactions
+	case tx.producerID != producerID:
+		return tx.wrongProducerID(producerID)
 	case tx.epoch != epoch:
 		return kerr.ProducerFenced
 	case tx.ending():

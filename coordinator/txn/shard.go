@@ -50,8 +50,12 @@ type Shard struct {
 	writable func() error
 	// unknown is the last version of keys that was skipped, nil if none was.
 	unknown *int16
-	// recovering says that the shard waits for a survey, and unsurveyed that the survey missed partitions.
-	recovering, unsurveyed bool
+	// recovering says that the shard waits for a survey.
+	recovering bool
+	// unsurveyedSince is when the shard began to serve although its survey had missed partitions. A complete survey clears it.
+	unsurveyedSince time.Time
+	// recoveryEpoch is set by SetRecoveryEpoch.
+	recoveryEpoch int32
 	// surveyDue says that the log asks for a survey, and has no record of a complete one since.
 	surveyDue bool
 	// resumesRecovery is set by ResumeRecovery.
@@ -96,6 +100,7 @@ const (
 	timerTimeouts    = "timeouts"
 	timerExpiration  = "expiration"
 	timerHeld        = "held"
+	timerSurvey      = "survey"
 	timerWaiterStart = "w" // followed by a transactional id
 )
 
@@ -120,8 +125,8 @@ func (s *Shard) put(st *step, next *transaction) {
 }
 
 func (s *Shard) valueVersion(tx *transaction) int16 {
-	if s.cfg.Version() > 0 || tx.version >= V2 {
-		return 1 // flexible: the only one that holds what version 2 needs
+	if s.cfg.Version() > 0 || tx.version >= V2 || tx.recoveryEpoch > 0 {
+		return 1 // only this version has tagged fields
 	}
 	return 0
 }
@@ -206,6 +211,8 @@ func (s *Shard) Timeout(now time.Time, key string) runtime.Result {
 	switch key {
 	case timerHeld:
 		return s.Loaded(now)
+	case timerSurvey:
+		st.Effects = append(st.Effects, Survey{Shard: s, Repeated: true})
 	case timerTimeouts:
 		if s.writable() == nil { // else the next time
 			s.abortTimedOut(st)

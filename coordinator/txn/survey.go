@@ -25,6 +25,8 @@ func (s *Shard) ResumeRecovery() { s.resumesRecovery = true }
 type Survey struct {
 	// Shard only identifies the shard for Release.
 	Shard *Shard
+	// Repeated says that the shard already serves new producers, and asks again until a survey is complete.
+	Repeated bool
 }
 
 // replaySurvey takes the id of a tombstone.
@@ -37,7 +39,7 @@ func (s *Shard) replaySurvey(id string) {
 // askForSurvey does so if one is needed, and tells whether the shard has to wait for it.
 func (s *Shard) askForSurvey(st *step) (waits bool) {
 	// A shard without producers may never write a record, and must not cause a survey at each election.
-	if resumes := s.resumesRecovery && len(s.ids) > 0; !s.recovering && !s.surveyDue && !resumes {
+	if resumes := s.resumesRecovery && len(s.which(s.predatesRecovery)) > 0; !s.recovering && !s.surveyDue && !resumes {
 		return false
 	}
 	// A shard that has lost all its producers cannot do harm, but their transactions have to end.
@@ -52,12 +54,12 @@ func (s *Shard) askForSurvey(st *step) (waits bool) {
 	for _, tx := range s.ids {
 		tx.suspect = tx.unfinished()
 	}
-	st.Effects = append(st.Effects, Survey{s})
+	st.Effects = append(st.Effects, Survey{Shard: s})
 	return s.recovering
 }
 
-// epochJump is how many epochs a new producer skips where its coordinator may have lost some.
-const epochJump = 100
+// surveyPause is the time between an incomplete survey and the next one.
+const surveyPause = time.Second
 
 // Release ends the wait for a survey. complete says that all partitions were compared.
 func (s *Shard) Release(now time.Time, t runtime.Ticket, asked Survey, complete bool) runtime.Result {
@@ -70,8 +72,13 @@ func (s *Shard) Release(now time.Time, t runtime.Ticket, asked Survey, complete 
 		st.Records = append(st.Records, runtime.Record{Key: recordKey(surveyDoneID)})
 	}
 	if s.recovering {
-		s.recovering, s.unsurveyed = false, !complete
+		s.recovering, s.unsurveyedSince = false, now
 		s.begin(st)
+	}
+	if complete {
+		s.unsurveyedSince = time.Time{}
+	} else if !s.unsurveyedSince.IsZero() {
+		s.setTimer(st, timerSurvey, surveyPause)
 	}
 	return st.Result
 }

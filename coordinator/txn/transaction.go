@@ -67,6 +67,8 @@ type transaction struct {
 	updatedMs      int64
 	// version is the transaction version that the client spoke last.
 	version int16
+	// recoveryEpoch is what Shard.recoveryEpoch was at the last InitProducerId.
+	recoveryEpoch int32
 
 	// lastEpoch is the epoch before the last bump, -1 if a retry from there is
 	// not welcome. As in Kafka it is not in the log: after a change of
@@ -182,6 +184,7 @@ func (tx *transaction) recordWith(valueVersion int16, receipts string) runtime.R
 	v := kmsg.NewTxnMetadataValue()
 	TagReceipts(&v.UnknownTags, receipts)
 	tx.tagEarlier(&v.UnknownTags)
+	tx.tagRecoveryEpoch(&v.UnknownTags)
 	v.Version = valueVersion
 	v.ProducerID, v.PreviousProducerID, v.NextProducerID = tx.producerID, tx.prevProducerID, tx.nextProducerID
 	v.ProducerEpoch = tx.epoch
@@ -221,5 +224,6 @@ func parse(id string, value []byte) (*transaction, error) {
 		lastEpoch: noEpoch, receipts: TaggedReceipts(&v.UnknownTags),
 	}
 	tx.readEarlier(&v.UnknownTags)
+	tx.readRecoveryEpoch(&v.UnknownTags)
 	return tx, nil
 }

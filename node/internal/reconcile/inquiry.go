@@ -188,9 +188,9 @@ func (r *Reconciler) resolve(ctx context.Context, img *metadata.Image, q *inquir
 	if left = slices.Concat(left, finding.Deferred, r.accept(ctx, q, finding.Agreed)); len(finding.Disputed)+len(unknown) == 0 {
 		return left
 	}
-	agreed, err := r.repair(ctx, finding.Disputed, unknown)
-	left = append(left, r.accept(ctx, q, agreed)...)
-	if err != nil {
+	done, err := r.repair(ctx, finding.Disputed, unknown)
+	left = append(left, r.accept(ctx, q, done.agreed)...)
+	if err := errors.Join(err, done.markersErr); err != nil {
 		r.o.Log.Debug().Err(err).Msg("transactions are not reconciled yet")
 		return slices.Concat(left, finding.Disputed, unknown)
 	}

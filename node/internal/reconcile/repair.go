@@ -31,11 +31,16 @@ var (
 	errUnfinished = errors.New("a coordinator is unavailable, or its producer has moved on")
 )
 
+// hasOwnTransactions tells whether a topic can have transactions of this cluster's coordinators.
+func hasOwnTransactions(img *metadata.Image, t *metadata.Topic) bool {
+	return t.Name != metadata.TransactionsTopic && !img.IsShadow(t)
+}
+
 // ownPartitions asks about all partitions that can have transactions of this cluster's coordinators.
 func ownPartitions(img *metadata.Image) map[int32]partitionsQuestion {
 	all := Cuts{}
 	for _, t := range img.Topics() {
-		if t.Name != metadata.TransactionsTopic && !img.IsShadow(t) {
+		if hasOwnTransactions(img, t) {
 			all[t.Name] = slices.Repeat([]int64{noCut}, len(t.Partitions))
 		}
 	}
@@ -65,9 +70,19 @@ func (r *Reconciler) observe(ctx context.Context, questions map[int32]partitions
 	return found, nil
 }
 
+// repaired is the result of a repair.
+type repaired struct {
+	// agreed needs no repair.
+	agreed txn.Agreed
+	// missedPartitions says that the verdict was reached without some partitions.
+	missedPartitions bool
+	// markersErr says why some markers were not written.
+	markersErr error
+}
+
 // repair makes the coordinators and all partitions agree on some producers, of which no coordinator knows
-// those in unknown. It returns what needs no repair.
-func (r *Reconciler) repair(ctx context.Context, disputed, unknown []int64) (none txn.Agreed, _ error) {
+// those in unknown. It fails unless the coordinators have taken the whole verdict.
+func (r *Reconciler) repair(ctx context.Context, disputed, unknown []int64) (none repaired, _ error) {
 	img := r.o.Image()
 	e, err := r.collect(ctx, img, slices.Concat(disputed, unknown))
 	if err != nil {
@@ -86,11 +101,11 @@ func (r *Reconciler) repair(ctx context.Context, disputed, unknown []int64) (non
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return repair.Agreed, errors.Join(err, r.EndAll(ctx, ofCluster(img), img, endings))
+	return repaired{repair.Agreed, e.Incomplete, r.EndAll(ctx, ofCluster(img), img, endings)}, err
 }
 
 // collect is CollectEvidence for a running cluster, where transactions end meanwhile.
-func (r *Reconciler) collect(ctx context.Context, img *metadata.Image, producers []int64) (*txn.Evidence, error) {
+func (r *Reconciler) collect(ctx context.Context, img *metadata.Image, producers []int64) (*observed, error) {
 	questions := changed(ownPartitions(img), func(q *partitionsQuestion) { q.Only = producers })
 	before, err := r.observe(ctx, questions)
 	if err != nil {
@@ -116,7 +131,8 @@ func (r *Reconciler) collect(ctx context.Context, img *metadata.Image, producers
 	if err != nil && !after.Incomplete {
 		return nil, err
 	}
-	return e, nil
+	before.Incomplete = before.Incomplete || after.Incomplete
+	return &before, nil
 }
 
 func runningHorizons(e *txn.Evidence) map[int64]horizon {

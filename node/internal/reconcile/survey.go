@@ -13,8 +13,8 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// surveyTimeout bounds how long a survey that keeps failing holds up a coordinator. The leaders of the
-// partitions repair what is left.
+// surveyTimeout bounds how long a survey that keeps failing holds up a coordinator. The coordinator then serves
+// new producers, and asks again.
 const surveyTimeout = 4 * missingTimeout
 
 type surveyRequest struct {
@@ -26,7 +26,9 @@ type surveyRequest struct {
 func (r *Reconciler) Prepare(partition int32, s *txn.Shard) *txn.Shard {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch election := r.elections[partition]; {
+	election := r.elections[partition]
+	s.SetRecoveryEpoch(election.RecoveryEpoch)
+	switch {
 	case election.Recovering:
 		s.Recover()
 	case election.ResumesRecovery:
@@ -69,20 +71,36 @@ func (r *Reconciler) runSurveys(ctx context.Context) {
 
 // surveyPatiently tells whether all partitions were compared.
 func (r *Reconciler) surveyPatiently(ctx context.Context, shards map[int32]surveyRequest) (complete bool) {
+	if !slices.ContainsFunc(slices.Collect(maps.Values(shards)), func(s surveyRequest) bool { return !s.Repeated }) {
+		return r.surveyAgain(ctx, shards)
+	}
 	began := time.Now()
 	pause := backoff.Backoff{First: firstPause, Longest: longestPause / 4}
 	for {
 		complete, err := r.survey(ctx, shards)
 		switch {
-		case err == nil:
-			return complete
-		case time.Since(began) > surveyTimeout:
-			r.o.Log.Warn().Err(err).Int("shards", len(shards)).Msg("the transaction coordinator starts before it was compared with all partitions")
+		case err == nil && complete:
+			return true
+		case err == nil || time.Since(began) > surveyTimeout:
+			r.o.Log.Warn().Err(err).Int("shards", len(shards)).
+				Msg("the transaction coordinator starts before it was compared with all partitions; running transactional producers wait for that")
 			return false
 		case pause.Wait(ctx) != nil:
 			return false
 		}
 	}
+}
+
+// surveyAgain makes one attempt, and none while a partition is offline, which may last for days.
+func (r *Reconciler) surveyAgain(ctx context.Context, shards map[int32]surveyRequest) (complete bool) {
+	img := r.o.Image()
+	for _, t := range img.Topics() {
+		if hasOwnTransactions(img, t) && slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.Leader == metadata.NoLeader }) {
+			return false
+		}
+	}
+	complete, err := r.survey(ctx, shards)
+	return complete && err == nil
 }
 
 var errBehind = errors.New("the metadata does not have this broker's election yet")
@@ -100,10 +118,12 @@ func (r *Reconciler) survey(ctx context.Context, shards map[int32]surveyRequest)
 	}
 	// A shard that does not answer has gone, or waits for its own survey.
 	finding := r.examine(ctx, slices.Sorted(maps.Keys(shards)), &found.Evidence, true, ShardTimeout)
+	var done repaired
 	if len(finding.Disputed) > 0 {
-		_, err = r.repair(ctx, finding.Disputed, nil)
+		// The survey needs only the verdict. The partitions' leaders doubt their transactions, and write the markers that fail here.
+		done, err = r.repair(ctx, finding.Disputed, nil)
 	}
-	return finding.Complete && !found.Incomplete, err
+	return finding.Complete && !found.Incomplete && !done.missedPartitions, err
 }
 
 // knows tells whether an image has a partition with at least that leader epoch.
@@ -116,9 +136,22 @@ func (r *Reconciler) release(ctx context.Context, shards map[int32]surveyRequest
 	for shard, asked := range shards {
 		r.releases.Go(func() {
 			// After an error the shard has gone, or it loads again and asks for another survey.
-			_, _ = r.o.Transactions.Call(ctx, shard, func(s *txn.Shard, now time.Time, t runtime.Ticket) runtime.Result {
+			_, err := r.o.Transactions.Call(ctx, shard, func(s *txn.Shard, now time.Time, t runtime.Ticket) runtime.Result {
 				return s.Release(now, t, asked.Survey, complete)
 			})
+			if complete && err == nil {
+				r.noteSurveyed(shard, asked.leaderEpoch)
+			}
 		})
+	}
+}
+
+// noteSurveyed spares a shard another survey if it loads again in the same leader epoch, as after a failed append.
+func (r *Reconciler) noteSurveyed(shard, leaderEpoch int32) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if election := r.elections[shard]; election.Epoch == leaderEpoch {
+		election.Recovering, election.ResumesRecovery = false, false
+		r.elections[shard] = election
 	}
 }

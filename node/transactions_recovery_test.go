@@ -1,0 +1,189 @@
+package node
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// followerBroker is the third broker of a cutCluster.
+const followerBroker int32 = 3
+
+func (c *cutCluster) stop(id int32) {
+	stopNode(c.t, c.nodes[id])
+	delete(c.nodes, id)
+}
+
+// addFollower gives a topic's first partition a replica on followerBroker.
+func (c *cutCluster) addFollower(topic string, leader int32) {
+	c.t.Helper()
+	c.disks[followerBroker] = vfs.NewMem()
+	c.start(followerBroker)
+	widen := []metadata.Reassignment{{Topic: topic, Replicas: []int32{leader, followerBroker}}}
+	if r, err := c.nodes[followerBroker].controller.Reassign(c.t.Context(), widen, true); err != nil || r[0].Err != nil {
+		c.t.Fatal(r, err)
+	}
+	c.awaitISR(topic, 2)
+}
+
+func (c *cutCluster) awaitISR(topic string, size int) {
+	c.t.Helper()
+	reached := func(img *metadata.Image) bool { return len(img.Topic(topic).Partitions[0].ISR) == size }
+	if err := c.nodes[coordinatorBroker].controller.Await(c.t.Context(), reached); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *cutCluster) requireTwoInSync(topic string) {
+	c.t.Helper()
+	if r := c.nodes[coordinatorBroker].controller.AlterConfigs(c.t.Context(), []metadata.ConfigAlteration{{
+		Resource: metadata.ConfigResource{Type: metadata.ConfigTopic, Name: topic},
+		Ops:      []metadata.ConfigOp{{Key: "min.insync.replicas", Value: new("2")}},
+	}}, false); r[0].Err != nil {
+		c.t.Fatal(r[0].Err)
+	}
+}
+
+// recoverWithoutPartitions cuts the coordinator's power while partitionBroker is down, and returns when new producers are served.
+func (c *cutCluster) recoverWithoutPartitions() {
+	c.t.Helper()
+	c.stop(partitionBroker)
+	c.stop(coordinatorBroker)
+	c.disks[coordinatorBroker] = c.saved[coordinatorBroker]
+	c.start(coordinatorBroker)
+	c.startOtherProducer()
+}
+
+func (c *cutCluster) startOtherProducer() {
+	c.t.Helper()
+	c.eventually(coordinatorBroker, func(s *scribe) { s.init(5, "other", 600_000, nobody) }, "NONE")
+}
+
+func (c *cutCluster) commitGets(want string) {
+	c.t.Helper()
+	c.eventually(coordinatorBroker, func(s *scribe) { s.end(c.version(3, 5), "x", c.producer, true) }, want)
+}
+
+// commitAsNewProducer loses its record if its epoch was used before, because the partition takes the batch for a duplicate.
+func (c *cutCluster) commitAsNewProducer() {
+	c.t.Helper()
+	c.startProducer()
+	c.write("a:0")
+	c.end(true)
+}
+
+func TestCoordinatorWithAShortenedLog(t *testing.T) {
+	t.Parallel()
+	for name, play := range map[string]func(c *cutCluster){
+		"is replaced before it can write": func(c *cutCluster) {
+			c.addFollower(metadata.TransactionsTopic, coordinatorBroker)
+			c.startProducer()
+			replaced := c.producer
+			c.stop(followerBroker)
+			c.awaitISR(metadata.TransactionsTopic, 1)
+			c.sync(coordinatorBroker)
+			c.commitAsNewProducer()
+			c.requireTwoInSync(metadata.TransactionsTopic)
+			c.cutPower(coordinatorBroker)
+			synctest.Wait()
+			c.stop(coordinatorBroker)
+			c.start(coordinatorBroker)
+			c.start(followerBroker)
+			c.awaitISR(metadata.TransactionsTopic, 2)
+			c.producer = replaced
+			c.commitGets("PRODUCER_FENCED")
+			c.commitAsNewProducer()
+			c.holds("a:0", "cc")
+		},
+		"has lost an epoch without records": func(c *cutCluster) {
+			c.startProducer()
+			c.sync(coordinatorBroker)
+			c.startProducer()
+			lost := c.producer
+			c.cutPower(coordinatorBroker)
+			c.startProducer()
+			c.producer = lost
+			c.commitGets("PRODUCER_FENCED")
+		},
+		"replaces a producer id only once": func(c *cutCluster) {
+			c.startProducer()
+			old := c.producer
+			c.sync(coordinatorBroker)
+			c.cutPower(coordinatorBroker)
+			c.write("a:0")
+			c.compactCoordinator()
+			var first, retried producerID
+			c.eventually(coordinatorBroker, func(s *scribe) { first = s.init(5, "x", 600_000, old) }, "NONE")
+			c.eventually(coordinatorBroker, func(s *scribe) { retried = s.init(5, "x", 600_000, old) }, "NONE")
+			c.compactCoordinator()
+			if c.startProducer(); first.id == old.id || retried != first || c.producer != first.plus(1) {
+				c.t.Errorf("%v became %v, at a retry %v, and then %v", old, first, retried, c.producer)
+			}
+		},
+		"misses the partitions twice": func(c *cutCluster) {
+			c.startProducer()
+			c.sync(coordinatorBroker)
+			for range 2 {
+				c.recoverWithoutPartitions()
+				c.sync(coordinatorBroker)
+				c.startProducer()
+				c.start(partitionBroker)
+				c.write("a:0")
+				c.end(true)
+			}
+			c.holds("a:0", "cc")
+		},
+		"has lost a partition that is offline": func(c *cutCluster) {
+			c.startProducer()
+			c.write("a:0")
+			c.sync(coordinatorBroker)
+			c.write("a:1")
+			c.recoverWithoutPartitions()
+			c.commitGets("COORDINATOR_LOAD_IN_PROGRESS")
+			c.start(partitionBroker)
+			c.commitGets("PRODUCER_FENCED")
+			c.holds("a:0", "a")
+			c.holds("a:1", "a")
+		},
+		"has lost nothing, and the partitions return late": func(c *cutCluster) {
+			c.startProducer()
+			c.write("a:0", "a:1")
+			c.sync(coordinatorBroker)
+			c.recoverWithoutPartitions()
+			c.start(partitionBroker)
+			c.end(true)
+			c.holds("a:1", "c")
+		},
+		"lets a producer wait only for its transaction timeout": func(c *cutCluster) {
+			c.eventually(coordinatorBroker, func(s *scribe) { c.producer = s.init(5, "x", 20_000, nobody) }, "NONE")
+			c.sync(coordinatorBroker)
+			c.recoverWithoutPartitions()
+			c.commitGets("PRODUCER_FENCED")
+			c.startProducer()
+			c.eventually(coordinatorBroker, func(s *scribe) { s.add(3, "x", c.producer, "a:0") }, "NONE")
+		},
+		"does not wait for a partition that takes no marker": func(c *cutCluster) {
+			c.addFollower("a", partitionBroker)
+			c.requireTwoInSync("a")
+			c.startProducer()
+			c.sync(coordinatorBroker)
+			c.write("a:0")
+			c.stop(followerBroker)
+			c.cutPower(coordinatorBroker)
+			began := time.Now()
+			if c.startOtherProducer(); time.Since(began) > 6*time.Second {
+				c.t.Errorf("another producer waited for %v of simulated time", time.Since(began))
+			}
+			c.start(followerBroker)
+			c.holds("a:0", "a")
+		},
+	} {
+		for _, bumps := range []bool{false, true} {
+			runSimulated(t, fmt.Sprintf("%s, version 2: %v", name, bumps), func(t *testing.T) { play(newCutCluster(t, bumps)) })
+		}
+	}
+}

@@ -31,11 +31,11 @@ func TestFailedInstallIsCorrected(t *testing.T) {
 	r.run(upgrade + "nodeSelector.disk=none")
 	r.await("three pending pods", func() bool { return len(r.pods()) == 3 })
 	notes := r.run(upgrade + "nodeSelector=null")
-	_, advice, ok := strings.Cut(notes, "delete pods -l ")
+	_, advice, ok := strings.Cut(notes, "delete pods --wait=false -l ")
 	if !ok {
 		t.Fatalf("the notes name no way out: %s", notes)
 	}
-	r.run("kubectl delete pods -l " + strings.Fields(advice)[0])
+	r.run("kubectl delete pods --wait=false -l " + strings.Fields(advice)[0])
 	r.awaitRoll()
 }
 

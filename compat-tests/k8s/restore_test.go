@@ -87,7 +87,7 @@ func TestRestore(t *testing.T) {
 	r.awaitRestoreLog("kafka-0", "was already restored")
 
 	r.run(upgrade + values + restoreNow())
-	r.run("kubectl delete pods -l app.kubernetes.io/name=gregor,app.kubernetes.io/instance=kafka")
+	r.run("kubectl delete pods --wait=false -l app.kubernetes.io/name=gregor,app.kubernetes.io/instance=kafka")
 	r.awaitRoll()
 	if out := r.gregor("consume hello"+asClient, ""); out != "world\nagain\n" {
 		t.Errorf("after the second restore: %q", out)

@@ -39,7 +39,9 @@ type cutCluster struct {
 	sequences map[string]int32
 }
 
-func newCutCluster(t *testing.T, bumps bool) *cutCluster {
+func newCutCluster(t *testing.T, bumps bool) *cutCluster { return newShardedCutCluster(t, bumps, 1) }
+
+func newShardedCutCluster(t *testing.T, bumps bool, shards int32) *cutCluster {
 	c := &cutCluster{
 		t: t, store: memstore.New(), bumps: bumps, nodes: map[int32]*Node{}, scribe: map[int32]*scribe{},
 		disks: map[int32]*vfs.Mem{coordinatorBroker: vfs.NewMem(), partitionBroker: vfs.NewMem()}, saved: map[int32]*vfs.Mem{},
@@ -53,7 +55,7 @@ func newCutCluster(t *testing.T, bumps bool) *cutCluster {
 		}
 		return topic
 	}
-	topics := []metadata.NewTopic{on(metadata.TransactionsTopic, coordinatorBroker, 1), on(metadata.OffsetsTopic, partitionBroker, 1), on("a", partitionBroker, 2)}
+	topics := []metadata.NewTopic{on(metadata.TransactionsTopic, coordinatorBroker, shards), on(metadata.OffsetsTopic, partitionBroker, 1), on("a", partitionBroker, 2)}
 	for _, r := range c.nodes[coordinatorBroker].controller.CreateTopics(t.Context(), topics, false) {
 		if r.Err != nil {
 			t.Fatal(r.Err, r.Message)

@@ -76,6 +76,19 @@ func (c *cutCluster) commitAsNewProducer() {
 	c.end(true)
 }
 
+// bumpWithRetries asks for a new epoch (KIP-360) as a producer does whose first two responses are lost.
+func (c *cutCluster) bumpWithRetries() producerID {
+	c.t.Helper()
+	var got [3]producerID
+	for i := range got {
+		c.eventually(coordinatorBroker, func(s *scribe) { got[i] = s.init(5, "x", 600_000, c.producer) }, "NONE")
+		if got[i] != got[0] {
+			c.t.Fatalf("the responses differ: %v", got)
+		}
+	}
+	return got[0]
+}
+
 func TestCoordinatorWithAShortenedLog(t *testing.T) {
 	t.Parallel()
 	for name, play := range map[string]func(c *cutCluster){
@@ -109,20 +122,66 @@ func TestCoordinatorWithAShortenedLog(t *testing.T) {
 			c.producer = lost
 			c.commitGets("PRODUCER_FENCED")
 		},
-		"replaces a producer id only once": func(c *cutCluster) {
+		"loses the first new producer after an earlier recovery": func(c *cutCluster) {
+			c.startProducer()
+			zombie := c.producer
+			c.sync(coordinatorBroker)
+			c.cutPower(coordinatorBroker)
+			c.sync(coordinatorBroker)
+			c.commitAsNewProducer()
+			c.cutPower(coordinatorBroker)
+			c.producer = zombie
+			c.commitGets("PRODUCER_FENCED")
+		},
+		"skips epochs only once": func(c *cutCluster) {
 			c.startProducer()
 			old := c.producer
 			c.sync(coordinatorBroker)
 			c.cutPower(coordinatorBroker)
 			c.write("a:0")
 			c.compactCoordinator()
-			var first, retried producerID
-			c.eventually(coordinatorBroker, func(s *scribe) { first = s.init(5, "x", 600_000, old) }, "NONE")
-			c.eventually(coordinatorBroker, func(s *scribe) { retried = s.init(5, "x", 600_000, old) }, "NONE")
+			bumped := c.bumpWithRetries()
 			c.compactCoordinator()
-			if c.startProducer(); first.id == old.id || retried != first || c.producer != first.plus(1) {
-				c.t.Errorf("%v became %v, at a retry %v, and then %v", old, first, retried, c.producer)
+			if c.startProducer(); bumped.id != old.id || bumped.epoch < old.epoch+100 || c.producer != bumped.plus(1) {
+				c.t.Errorf("%v became %v, and then %v", old, bumped, c.producer)
 			}
+		},
+		"replaces a producer id while partitions are offline": func(c *cutCluster) {
+			c.startProducer()
+			c.sync(coordinatorBroker)
+			c.recoverWithoutPartitions()
+			if bumped := c.bumpWithRetries(); bumped.id == c.producer.id {
+				c.t.Errorf("%v became %v", c.producer, bumped)
+			}
+			c.commitGets("PRODUCER_FENCED")
+		},
+		"confirms a commit only if the epoch proves it": func(c *cutCluster) {
+			c.startProducer()
+			c.write("a:0")
+			committer := c.producer
+			c.end(true)
+			c.sync(coordinatorBroker)
+			c.recoverWithoutPartitions()
+			if c.producer = committer; c.bumps {
+				c.commitGets("NONE")
+			} else {
+				c.commitGets("COORDINATOR_LOAD_IN_PROGRESS")
+			}
+		},
+		"has lost a commit that a partition cannot take yet": func(c *cutCluster) {
+			c.addFollower("a", partitionBroker)
+			c.requireTwoInSync("a")
+			c.startProducer()
+			c.write("a:0", "a:1")
+			c.sync(coordinatorBroker)
+			c.stop(followerBroker)
+			c.awaitISR("a", 1)
+			c.commitGets("NONE")
+			c.holds("a:1", "c")
+			c.cutPower(coordinatorBroker)
+			c.startOtherProducer()
+			c.start(followerBroker)
+			c.holds("a:0", "c")
 		},
 		"misses the partitions twice": func(c *cutCluster) {
 			c.startProducer()
@@ -186,4 +245,22 @@ func TestCoordinatorWithAShortenedLog(t *testing.T) {
 			runSimulated(t, fmt.Sprintf("%s, version 2: %v", name, bumps), func(t *testing.T) { play(newCutCluster(t, bumps)) })
 		}
 	}
+}
+
+// Shard 0, which has the id x, cannot take its verdict. Shard 1, which has the id y, shares its surveys.
+func TestShardBelowMinISRHoldsUpNoOtherShard(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		c := newShardedCutCluster(t, false, 2)
+		healthy := c.scribe[coordinatorBroker].init(5, "y", 600_000, nobody)
+		c.startProducer()
+		c.sync(coordinatorBroker)
+		c.write("a:0")
+		c.recoverWithoutPartitions()
+		c.addFollower(metadata.TransactionsTopic, coordinatorBroker)
+		c.requireTwoInSync(metadata.TransactionsTopic)
+		c.stop(followerBroker)
+		c.awaitISR(metadata.TransactionsTopic, 1)
+		c.start(partitionBroker)
+		c.eventually(coordinatorBroker, func(s *scribe) { s.add(3, "y", healthy, "a:1") }, "NONE")
+	})
 }

@@ -311,7 +311,7 @@ func (c *cuts) elect(recovering bool) {
 	} else if len(c.log) > 0 && c.log[len(c.log)-1].epoch < c.recoveryEpoch {
 		c.shard.ResumeRecovery()
 	}
-	c.shard.SetRecoveryEpoch(c.recoveryEpoch)
+	c.shard.SetEpochs(c.epoch, c.recoveryEpoch)
 	for _, r := range c.log {
 		c.replay(r.Record)
 	}
@@ -347,6 +347,7 @@ func (c *cuts) apply(r runtime.Result) any {
 				c.begun = c.serial
 			} else if before != nil && before.unfinished() && !tx.unfinished() {
 				c.log[len(c.log)-1].completes = c.begun
+				c.checkCompletion(before, tx)
 			}
 			c.note("  record %d: %s %d/%d %v", len(c.log), tx.state, tx.producerID, tx.epoch, tx.partitions())
 			if c.keeping {
@@ -569,6 +570,18 @@ func (c *cuts) checkCommitIsWhole() {
 		_, _, open := p.state(c.id)
 		if tx.state == PrepareCommit && open != nil && p.entries[open.FirstOffset].serial == c.serial && !tx.taking()[p.TopicPartition] {
 			c.fail("the commit of transaction %d leaves out %v", c.serial, p.TopicPartition)
+		}
+	}
+}
+
+// checkCompletion wants all markers of a commit of version 1, because no later repair can prove that commit without receipts.
+func (c *cuts) checkCompletion(before, tx *transaction) {
+	if c.partitions || c.version == V2 || tx.state != CompleteCommit {
+		return
+	}
+	for _, p := range c.parts {
+		if _, _, open := p.state(before.producerID); open != nil && open.Epoch == before.epoch && before.taking()[p.TopicPartition] {
+			c.fail("the commit is complete before %v has its marker", p.TopicPartition)
 		}
 	}
 }

@@ -22,9 +22,8 @@ func (s *Shard) endTxn(now time.Time, t runtime.Ticket, req *kmsg.EndTxnRequest,
 	st := &step{now: now}
 	resp := req.ResponseKind().(*kmsg.EndTxnResponse)
 	tx := s.ids[req.TransactionalID]
-	err := s.checkSurveyed(tx, now)
+	var err error
 	switch {
-	case err != nil:
 	case req.TransactionalID == "":
 		err = kerr.InvalidRequest
 	case tx == nil:
@@ -66,6 +65,9 @@ func (s *Shard) endV1(st *step, tx *transaction, req *kmsg.EndTxnRequest) (*tran
 	case tx.epoch != req.ProducerEpoch:
 		return nil, kerr.ProducerFenced
 	}
+	if err := s.checkSurveyed(tx, st.now); err != nil {
+		return nil, err // what looks like a retry may be the end of a lost transaction
+	}
 	prepare, complete := decision(req.Commit)
 	switch tx.state {
 	case Ongoing:
@@ -95,6 +97,9 @@ func (s *Shard) endV2(st *step, tx *transaction, req *kmsg.EndTxnRequest, newID 
 	}
 	prepare, complete := decision(req.Commit)
 	current := tx.producerID == req.ProducerID && tx.epoch == req.ProducerEpoch
+	if err := s.checkSurveyed(tx, st.now); err != nil && !retry {
+		return nil, err
+	}
 	switch tx.state {
 	case Empty, Ongoing:
 		if !current {

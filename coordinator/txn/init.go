@@ -98,18 +98,19 @@ func (s *Shard) initProducer(st *step, req *kmsg.InitProducerIDRequest, newID in
 		return nil, kerr.ProducerFenced
 	}
 	if s.predatesRecovery(tx) {
-		if newID < 0 {
-			return nil, errNeedProducerID
+		if err := s.avoidLostEpochs(&next, newID); err != nil {
+			return nil, err
 		}
-		// The epochs go on, because an application may take epoch 0 for a transactional id that was never used.
-		next.producerID, next.recoveryEpoch = newID, s.recoveryEpoch
 	}
 	tx.lastEpoch = last
 	next.earlier, next.receipts = noEarlierTransaction, nil
 	if next.producerID == tx.producerID && next.epoch == tx.epoch {
 		next.earlier = tx.earlier.with(tx.receipts)
+		// Unlike put, this keeps prevProducerID for a further retry.
+		st.Records = append(st.Records, next.record(s.valueVersion(&next)))
+	} else {
+		s.put(st, &next)
 	}
-	s.put(st, &next)
 	return &next, nil
 }
 

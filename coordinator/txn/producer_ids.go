@@ -2,7 +2,7 @@ package txn
 
 import "slices"
 
-// A transactional id gets a new producer id when the epochs of the present one are used up, and after a recovery. Partitions may
+// A transactional id gets a new producer id when the epochs of the present one are used up, and after some recoveries. Partitions may
 // still have open records of a former id, if they have lost a marker, and of the next id, if the coordinator has lost the change.
 
 // mostFormerIDs bounds the former ids of a transactional id. The records of older ids are further back in the log

@@ -12,19 +12,42 @@ import (
 // A log that has lost its end may lack epochs and partitions of any producer id from before the recovery. So two rules
 // hold for such an id:
 //
-//   - InitProducerId replaces the id. No survey finds an epoch that has no records yet, and partitions would
-//     drop the batches of that epoch's second producer as duplicates.
+//   - InitProducerId skips epochs, or replaces the id; see avoidLostEpochs. Partitions would drop the batches of an
+//     epoch's second producer as duplicates.
 //   - The id neither extends nor ends a transaction until a survey is complete. A partition that the survey missed
 //     may have records of the transaction, and would not get the marker.
 
 // recoveryEpochTag is the tagged field of TxnMetadataValue that holds transaction.recoveryEpoch as an int32. Kafka and older
-// releases leave the field out of the records that they write, so the producer id is replaced once more.
+// releases leave the field out of the records that they write, so epochs are skipped once more.
 const recoveryEpochTag = 29_554
 
-// SetRecoveryEpoch tells a new shard the last leader epoch whose coordinator had to [Shard.Recover], or 0.
-func (s *Shard) SetRecoveryEpoch(epoch int32) { s.recoveryEpoch = epoch }
+// SetEpochs tells a new shard its leader epoch, and the last leader epoch whose coordinator had to [Shard.Recover], or 0.
+func (s *Shard) SetEpochs(leader, recovery int32) { s.leaderEpoch, s.recoveryEpoch = leader, recovery }
 
 func (s *Shard) predatesRecovery(tx *transaction) bool { return tx.recoveryEpoch < s.recoveryEpoch }
+
+// epochsPerElection bounds the epochs that a producer id is taken to lose in a row without a record in any partition.
+const epochsPerElection = 100
+
+// avoidLostEpochs changes the result of the first InitProducerId after a recovery.
+//
+// A complete survey has seen all epochs that have records, so the id stays and skips those that may have none. If that step is lost
+// too, the next recovery skips further, and its survey recognizes the records by the id. Otherwise only a new id is safe. Its epochs go
+// on, because an application may take epoch 0 for a transactional id that was never used.
+func (s *Shard) avoidLostEpochs(next *transaction, newID int64) error {
+	skipTo := int64(next.epoch) + epochsPerElection*int64(s.recoveryEpoch-next.recoveryEpoch)
+	switch {
+	case next.producerID == newID:
+	case s.unsurveyedSince.IsZero() && skipTo < maxEpoch:
+		next.epoch = int16(skipTo)
+	case newID < 0:
+		return errNeedProducerID
+	default:
+		next.producerID = newID
+	}
+	next.recoveryEpoch = s.recoveryEpoch
+	return nil
+}
 
 // checkSurveyed rejects a producer that has to wait for a complete survey. tx may be nil. A partition can stay offline
 // for good, so after its transaction timeout the producer is told to start again, which gives it a new id.

@@ -14,9 +14,8 @@ import (
 
 var errKnown = errors.New("the coordinator knows a producer that was judged as unknown")
 
-// Settle completes the transactions of a verdict without sending markers: the partitions get their
-// markers from the component that reached the verdict. Settle is for a log that was truncated at a
-// different point in time than the partitions.
+// Settle ends the transactions of a verdict. The available partitions get their markers from the component
+// that reached the verdict. Settle is for a log that was truncated at a different point in time than the partitions.
 //
 // A producer is fenced permanently if its ongoing transaction is not committed, or if a partition
 // knows of a later epoch. Bumping the epoch by one would not be enough: the producer may have
@@ -68,6 +67,12 @@ func (s *Shard) settle(st *step, tx *transaction, v *Verdict, committed bool) {
 	switch {
 	case tx.ending():
 		next = tx.completed(st.nowMs())
+	case tx.state == Ongoing && committed && v.Running && tx.version < V2 && v.Epochs[tx.producerID] <= tx.epoch:
+		// A completion without receipts would prove nothing to a partition that cannot take its marker now.
+		next.state, next.updatedMs = PrepareCommit, st.nowMs()
+		if !s.recovering { // else Release does
+			s.sendMarkers(st, &next)
+		}
 	case tx.state == Ongoing && committed:
 		next.state = PrepareCommit
 		if next.version >= V2 && next.epoch < maxEpoch {

@@ -54,8 +54,8 @@ type Shard struct {
 	recovering bool
 	// unsurveyedSince is when the shard began to serve although its survey had missed partitions. A complete survey clears it.
 	unsurveyedSince time.Time
-	// recoveryEpoch is set by SetRecoveryEpoch.
-	recoveryEpoch int32
+	// These two are set by SetEpochs.
+	leaderEpoch, recoveryEpoch int32
 	// surveyDue says that the log asks for a survey, and has no record of a complete one since.
 	surveyDue bool
 	// resumesRecovery is set by ResumeRecovery.

@@ -42,6 +42,9 @@ func (s *Shard) askForSurvey(st *step) (waits bool) {
 	if resumes := s.resumesRecovery && len(s.which(s.predatesRecovery)) > 0; !s.recovering && !s.surveyDue && !resumes {
 		return false
 	}
+	if s.recoveryEpoch == 0 { // a controller of an older release does not store it
+		s.recoveryEpoch = s.leaderEpoch
+	}
 	// A shard that has lost all its producers cannot do harm, but their transactions have to end.
 	s.recovering = len(s.ids) > 0
 	if s.recovering && !s.surveyDue {

@@ -190,7 +190,7 @@ func (r *Reconciler) resolve(ctx context.Context, img *metadata.Image, q *inquir
 	}
 	done, err := r.repair(ctx, finding.Disputed, unknown)
 	left = append(left, r.accept(ctx, q, done.agreed)...)
-	if err := errors.Join(err, done.markersErr); err != nil {
+	if err := errors.Join(err, done.unfinished); err != nil {
 		r.o.Log.Debug().Err(err).Msg("transactions are not reconciled yet")
 		return slices.Concat(left, finding.Disputed, unknown)
 	}
@@ -238,6 +238,8 @@ type examined struct {
 	txn.Finding
 	// Complete says that all shards have answered.
 	Complete bool
+	// disputedBy has Disputed for each shard of this broker that has answered.
+	disputedBy map[int32][]int64
 }
 
 var errDeposed = errors.New("a partition has another leader by now")
@@ -259,12 +261,15 @@ func (r *Reconciler) examineHere(ctx context.Context, q examineQuestion) (examin
 func (r *Reconciler) examine(ctx context.Context, shards []int32, e *txn.Evidence, survey bool, timeout time.Duration) (all examined) {
 	open := txn.ByProducer(e.Open)
 	var mu sync.Mutex
+	all.disputedBy = map[int32][]int64{}
 	all.Complete = tryShards(ctx, shards, timeout, func(ctx context.Context, shard int32) error {
 		f, err := Look(ctx, r.o.Transactions, shard, func(s *txn.Shard) txn.Finding { return s.Examine(open, e.Epochs, survey) })
 		f.Dispute(e.Truncated)
 		mu.Lock()
 		defer mu.Unlock()
-		all.Add(f)
+		if all.Add(f); err == nil {
+			all.disputedBy[shard] = f.Disputed
+		}
 		return err
 	})
 	return all

@@ -109,9 +109,6 @@ func (r *Reconciler) Leadership(c replication.LeadershipChange) {
 	case c.Partition.Topic() == metadata.TransactionsTopic:
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if c.Recovering {
-			c.RecoveryEpoch = c.Epoch // a controller of an older release does not store it
-		}
 		r.elections[c.Partition.Index()] = c
 	default:
 		r.o.Gate.doubt(c.Partition)

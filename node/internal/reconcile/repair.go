@@ -76,32 +76,41 @@ type repaired struct {
 	agreed txn.Agreed
 	// missedPartitions says that the verdict was reached without some partitions.
 	missedPartitions bool
-	// markersErr says why some markers were not written.
-	markersErr error
+	// unsettled has the disputed producers whose coordinators have not taken the verdict.
+	unsettled map[int64]bool
+	// unfinished says why a verdict was not taken, or a marker was not written.
+	unfinished error
 }
 
 // repair makes the coordinators and all partitions agree on some producers, of which no coordinator knows
-// those in unknown. It fails unless the coordinators have taken the whole verdict.
+// those in unknown. It fails only if it reaches no verdict.
 func (r *Reconciler) repair(ctx context.Context, disputed, unknown []int64) (none repaired, _ error) {
 	img := r.o.Image()
 	e, err := r.collect(ctx, img, slices.Concat(disputed, unknown))
 	if err != nil {
 		return none, err
 	}
+	unsettled := map[int64]bool{}
 	for _, id := range disputed {
 		if len(e.History[id]) == 0 && e.Forget(id) {
-			err = errUnfinished
+			unsettled[id] = true
 		}
 	}
 	repair := e.Repair()
 	done := r.sendRepair(ctx, img, &repair.Verdict)
 	endings := repair.Allowed(done.Producers, done.Complete)
-	if len(endings) < len(repair.Endings) || len(done.Producers) < len(repair.Verdict.Seen) {
+	taken := setOf(done.Producers)
+	for id := range repair.Verdict.Seen {
+		if !taken[id] {
+			unsettled[id] = true
+		}
+	}
+	if len(endings) < len(repair.Endings) || len(unsettled) > 0 {
 		err = errUnfinished
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return repaired{repair.Agreed, e.Incomplete, r.EndAll(ctx, ofCluster(img), img, endings)}, err
+	return repaired{repair.Agreed, e.Incomplete, unsettled, errors.Join(err, r.EndAll(ctx, ofCluster(img), img, endings))}, nil
 }
 
 // collect is CollectEvidence for a running cluster, where transactions end meanwhile.

@@ -27,7 +27,7 @@ func (r *Reconciler) Prepare(partition int32, s *txn.Shard) *txn.Shard {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	election := r.elections[partition]
-	s.SetRecoveryEpoch(election.RecoveryEpoch)
+	s.SetEpochs(election.Epoch, election.RecoveryEpoch)
 	switch {
 	case election.Recovering:
 		s.Recover()
@@ -64,66 +64,79 @@ func (r *Reconciler) runSurveys(ctx context.Context) {
 		r.surveys = map[int32]surveyRequest{}
 		r.mu.Unlock()
 		if len(shards) > 0 {
-			r.release(ctx, shards, r.surveyPatiently(ctx, shards))
+			r.surveyPatiently(ctx, shards)
 		}
 	}
 }
 
-// surveyPatiently tells whether all partitions were compared.
-func (r *Reconciler) surveyPatiently(ctx context.Context, shards map[int32]surveyRequest) (complete bool) {
-	if !slices.ContainsFunc(slices.Collect(maps.Values(shards)), func(s surveyRequest) bool { return !s.Repeated }) {
-		return r.surveyAgain(ctx, shards)
-	}
+// surveyPatiently releases each shard as soon as it has a result. A shard that repeats its survey gets one attempt.
+func (r *Reconciler) surveyPatiently(ctx context.Context, shards map[int32]surveyRequest) {
 	began := time.Now()
 	pause := backoff.Backoff{First: firstPause, Longest: longestPause / 4}
 	for {
-		complete, err := r.survey(ctx, shards)
-		switch {
-		case err == nil && complete:
-			return true
-		case err == nil || time.Since(began) > surveyTimeout:
-			r.o.Log.Warn().Err(err).Int("shards", len(shards)).
+		results, err := r.survey(ctx, shards)
+		early := 0
+		for shard, asked := range shards {
+			complete, ended := results[shard]
+			if !ended && !asked.Repeated && time.Since(began) <= surveyTimeout {
+				continue
+			}
+			if !complete && !asked.Repeated {
+				early++
+			}
+			r.release(ctx, shard, asked, complete)
+			delete(shards, shard)
+		}
+		if early > 0 {
+			r.o.Log.Warn().Err(err).Int("shards", early).
 				Msg("the transaction coordinator starts before it was compared with all partitions; running transactional producers wait for that")
-			return false
-		case pause.Wait(ctx) != nil:
-			return false
+		}
+		if len(shards) == 0 || pause.Wait(ctx) != nil {
+			return
 		}
 	}
-}
-
-// surveyAgain makes one attempt, and none while a partition is offline, which may last for days.
-func (r *Reconciler) surveyAgain(ctx context.Context, shards map[int32]surveyRequest) (complete bool) {
-	img := r.o.Image()
-	for _, t := range img.Topics() {
-		if hasOwnTransactions(img, t) && slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.Leader == metadata.NoLeader }) {
-			return false
-		}
-	}
-	complete, err := r.survey(ctx, shards)
-	return complete && err == nil
 }
 
 var errBehind = errors.New("the metadata does not have this broker's election yet")
 
-func (r *Reconciler) survey(ctx context.Context, shards map[int32]surveyRequest) (complete bool, _ error) {
-	img := r.o.Image()
+// survey tells for each shard whether all partitions were compared. It leaves out the shards that need another attempt.
+func (r *Reconciler) survey(ctx context.Context, shards map[int32]surveyRequest) (complete map[int32]bool, _ error) {
+	img, repeated := r.o.Image(), true
 	for shard, s := range shards {
-		if !knows(img, metadata.TransactionsTopic, shard, s.leaderEpoch) {
-			return false, errBehind
+		if repeated = repeated && s.Repeated; !knows(img, metadata.TransactionsTopic, shard, s.leaderEpoch) {
+			return nil, errBehind
 		}
+	}
+	if repeated && anyOffline(img) { // that may last for days
+		return nil, errMissing
 	}
 	found, err := r.observe(ctx, changed(ownPartitions(img), func(q *partitionsQuestion) { q.Doubt = true }))
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	// A shard that does not answer has gone, or waits for its own survey.
 	finding := r.examine(ctx, slices.Sorted(maps.Keys(shards)), &found.Evidence, true, ShardTimeout)
 	var done repaired
 	if len(finding.Disputed) > 0 {
-		// The survey needs only the verdict. The partitions' leaders doubt their transactions, and write the markers that fail here.
-		done, err = r.repair(ctx, finding.Disputed, nil)
+		if done, err = r.repair(ctx, finding.Disputed, nil); err != nil {
+			return nil, err
+		}
 	}
-	return finding.Complete && !found.Incomplete && !done.missedPartitions, err
+	// A shard needs only its verdict. The partitions' leaders doubt their transactions, and write the markers that have failed.
+	complete = map[int32]bool{}
+	for shard := range shards {
+		disputed, answered := finding.disputedBy[shard]
+		if !slices.ContainsFunc(disputed, func(id int64) bool { return done.unsettled[id] }) {
+			complete[shard] = answered && !found.Incomplete && !done.missedPartitions
+		}
+	}
+	return complete, done.unfinished
+}
+
+// anyOffline tells whether a partition that a survey needs has no leader.
+func anyOffline(img *metadata.Image) bool {
+	return slices.ContainsFunc(img.Topics(), func(t *metadata.Topic) bool {
+		return hasOwnTransactions(img, t) && slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.Leader == metadata.NoLeader })
+	})
 }
 
 // knows tells whether an image has a partition with at least that leader epoch.
@@ -132,18 +145,16 @@ func knows(img *metadata.Image, topic string, partition, leaderEpoch int32) bool
 }
 
 // release has no timeout, because a shard that missed it would wait for good.
-func (r *Reconciler) release(ctx context.Context, shards map[int32]surveyRequest, complete bool) {
-	for shard, asked := range shards {
-		r.releases.Go(func() {
-			// After an error the shard has gone, or it loads again and asks for another survey.
-			_, err := r.o.Transactions.Call(ctx, shard, func(s *txn.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-				return s.Release(now, t, asked.Survey, complete)
-			})
-			if complete && err == nil {
-				r.noteSurveyed(shard, asked.leaderEpoch)
-			}
+func (r *Reconciler) release(ctx context.Context, shard int32, asked surveyRequest, complete bool) {
+	r.releases.Go(func() {
+		// After an error the shard has gone, or it loads again and asks for another survey.
+		_, err := r.o.Transactions.Call(ctx, shard, func(s *txn.Shard, now time.Time, t runtime.Ticket) runtime.Result {
+			return s.Release(now, t, asked.Survey, complete)
 		})
-	}
+		if complete && err == nil {
+			r.noteSurveyed(shard, asked.leaderEpoch)
+		}
+	})
 }
 
 // noteSurveyed spares a shard another survey if it loads again in the same leader epoch, as after a failed append.

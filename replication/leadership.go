@@ -16,7 +16,9 @@ type leadership struct {
 
 	// epochStart is the log end when the leader epoch began. It is under role.
 	epochStart int64
-	followers  []Replica
+	// stableIsStale says that the high watermark may have reached epochStart, and that the last stable offset has yet to follow.
+	stableIsStale atomic.Bool
+	followers     []Replica
 	// pending is the ISR change in flight, or nil. It is under role.
 	pending *pendingChange
 	// handover is under role.

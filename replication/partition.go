@@ -550,9 +550,17 @@ func (p *Partition) adoptLogEnd() {
 func (p *Partition) moved(mark int64) {
 	from := p.watermark.Load()
 	if mark != from {
+		l := p.leadership.Load()
+		lagged := l != nil && from < l.epochStart
+		if lagged {
+			l.stableIsStale.Store(true)
+		}
 		p.watermark.Store(mark)
 		p.log.Load().SetHighWatermark(mark)
-		if l := p.leadership.Load(); l != nil {
+		if lagged {
+			l.stableIsStale.Store(false)
+		}
+		if l != nil {
 			l.acks.reached(mark, l.ackError())
 		}
 		for _, l := range p.listeners {

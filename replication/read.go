@@ -377,6 +377,11 @@ type ListedOffset struct {
 
 var notListed = ListedOffset{Timestamp: Unknown, Offset: Unknown, LeaderEpoch: NoEpoch}
 
+// lagsBehindEpochStart says that the previous leader may have reported higher offsets than this one would. The caller holds role.
+func (l *leadership) lagsBehindEpochStart(log *storage.Log) bool {
+	return max(l.highWatermark(), log.LastStableOffset()) < l.epochStart || l.stableIsStale.Load()
+}
+
 // ListOffset finds the first offset with a timestamp of at least ts, or the offset that one of the
 // special timestamps stands for.
 //
@@ -392,11 +397,11 @@ func (p *Partition) ListOffset(ts int64, o ListOptions) (ListedOffset, error) {
 	if err != nil {
 		return notListed, err
 	}
-	at := p.offsets(log, o.ReplicaID)
 	var lagging error
-	if l := p.leadership.Load(); o.ReplicaID < 0 && l != nil && (at.HighWatermark < l.epochStart || p.isIsolated()) {
+	if l := p.leadership.Load(); o.ReplicaID < 0 && l != nil && (l.lagsBehindEpochStart(log) || p.isIsolated()) {
 		lagging = kerr.OffsetNotAvailable
 	}
+	at := p.offsets(log, o.ReplicaID) // after the check, so that the offsets are not older than what was checked
 	upTo := at.end(BoundOf(o.ReplicaID, o.Isolation))
 	if o.ReplicaID == debuggingReplica {
 		upTo = at.LogEndOffset // as in Kafka

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -182,6 +184,40 @@ func TestCoordinatorWithAShortenedLog(t *testing.T) {
 			c.startOtherProducer()
 			c.start(followerBroker)
 			c.holds("a:0", "c")
+		},
+		"fences a producer whose commit a late partition lacks": func(c *cutCluster) {
+			c.addFollower("a", partitionBroker)
+			c.requireTwoInSync("a")
+			c.startProducer()
+			c.write("a:0", "a:1")
+			c.sync(coordinatorBroker)
+			c.stop(followerBroker)
+			c.awaitISR("a", 1)
+			c.commitGets("NONE")
+			c.holds("a:1", "c")
+			c.scribe[partitionBroker].markers(2, c.producer.plus(2), false, 0, 0, "a:1") // the trace of a later epoch
+			c.cutPower(coordinatorBroker)
+			c.commitGets("PRODUCER_FENCED")
+			c.startProducer()
+			c.start(followerBroker)
+			c.holds("a:0", "c")
+		},
+		"finds a marker behind other producers' records": func(c *cutCluster) {
+			c.startProducer()
+			c.write("a:0")
+			c.sync(coordinatorBroker)
+			c.end(true)
+			c.write("a:0")
+			p, err := c.nodes[partitionBroker].partitions.Partition("a", 0)
+			for i := 0; i < 70 && err == nil; i++ { // more than one piece of evidence has
+				batch := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, []protocol.Record{{Value: make([]byte, 520<<10)}})
+				_, err = p.Append(batch, replication.AppendOptions{Acks: 1, Version: 13})
+			}
+			if err != nil {
+				c.t.Fatal(err)
+			}
+			c.cutPower(coordinatorBroker)
+			c.commitGets("PRODUCER_FENCED")
 		},
 		"misses the partitions twice": func(c *cutCluster) {
 			c.startProducer()

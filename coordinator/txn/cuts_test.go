@@ -44,6 +44,7 @@ func TestLogsAreCutAtRandom(t *testing.T) {
 			"partitions, compaction":       {partitions: true, offline: true, compaction: true},
 			"partitions, few epochs":       {partitions: true, offline: true, fewEpochs: true},
 			"coordinator, few epochs":      {coordinator: true, fewEpochs: true},
+			"both, offline, compaction":    {partitions: true, coordinator: true, offline: true, compaction: true},
 			"both, compaction, few epochs": {partitions: true, coordinator: true, compaction: true, fewEpochs: true},
 
 			"nothing lost, short history":           {offline: true, compaction: true, shortHistory: true},

@@ -61,7 +61,7 @@ func decision(commit bool) (prepare, complete State) {
 func (s *Shard) endV1(st *step, tx *transaction, req *kmsg.EndTxnRequest) (*transaction, error) {
 	switch {
 	case tx.producerID != req.ProducerID:
-		return nil, tx.wrongProducerID(req.ProducerID)
+		return nil, tx.wrongProducerID()
 	case tx.epoch != req.ProducerEpoch:
 		return nil, kerr.ProducerFenced
 	}
@@ -93,7 +93,7 @@ func (s *Shard) endV2(st *step, tx *transaction, req *kmsg.EndTxnRequest, newID 
 		return nil, kerr.ConcurrentTransactions
 	}
 	if tx.producerID != req.ProducerID && !overflown {
-		return nil, tx.wrongProducerID(req.ProducerID)
+		return nil, tx.wrongProducerID()
 	}
 	prepare, complete := decision(req.Commit)
 	current := tx.producerID == req.ProducerID && tx.epoch == req.ProducerEpoch

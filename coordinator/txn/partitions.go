@@ -95,7 +95,7 @@ func checkProducer(tx *transaction, id string, producerID int64, epoch int16) er
 	case tx.becomes(producerID, epoch):
 		return kerr.ConcurrentTransactions
 	case tx.producerID != producerID:
-		return tx.wrongProducerID(producerID)
+		return tx.wrongProducerID()
 	case tx.epoch != epoch:
 		return kerr.ProducerFenced
 	case tx.ending():

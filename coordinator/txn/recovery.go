@@ -2,7 +2,6 @@ package txn
 
 import (
 	"encoding/binary"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,9 +16,13 @@ import (
 //   - The id neither extends nor ends a transaction until a survey is complete. A partition that the survey missed
 //     may have records of the transaction, and would not get the marker.
 
-// recoveryEpochTag is the tagged field of TxnMetadataValue that holds transaction.recoveryEpoch as an int32. Kafka and older
-// releases leave the field out of the records that they write, so epochs are skipped once more.
-const recoveryEpochTag = 29_554
+// These tagged fields of TxnMetadataValue hold an int32 each. Kafka and older releases leave them out of the records that they write.
+const (
+	// recoveryEpochTag has transaction.recoveryEpoch. Without the field, epochs are skipped once more.
+	recoveryEpochTag = 29_554
+	// restoredFromTag has transaction.restoredFrom.
+	restoredFromTag = 29_555
+)
 
 // SetEpochs tells a new shard its leader epoch, and the last leader epoch whose coordinator had to [Shard.Recover], or 0.
 func (s *Shard) SetEpochs(leader, recovery int32) { s.leaderEpoch, s.recoveryEpoch = leader, recovery }
@@ -61,25 +64,34 @@ func (s *Shard) checkSurveyed(tx *transaction, now time.Time) error {
 	return kerr.CoordinatorLoadInProgress
 }
 
-// wrongProducerID is the error for a producer id that is not the transaction's. A producer whose id was replaced because of
-// a recovery gets the error that a new epoch would have caused.
-func (tx *transaction) wrongProducerID(id int64) error {
-	if tx.recoveryEpoch > 0 && slices.Contains(tx.formerIDs, id) {
+// wrongProducerID is the error for a producer id that is not the transaction's. After a recovery, which may have replaced
+// the id, it is the error that a new epoch would have caused.
+func (tx *transaction) wrongProducerID() error {
+	if tx.recoveryEpoch > 0 {
 		return kerr.ProducerFenced
 	}
 	return kerr.InvalidProducerIDMapping
 }
 
-func (tx *transaction) tagRecoveryEpoch(tags *kmsg.Tags) {
+func (tx *transaction) tagRecovery(tags *kmsg.Tags) {
 	if tx.recoveryEpoch > 0 {
 		tags.Set(recoveryEpochTag, binary.BigEndian.AppendUint32(nil, uint32(tx.recoveryEpoch)))
 	}
+	if tx.restoredFrom != nil {
+		tags.Set(restoredFromTag, binary.BigEndian.AppendUint32(nil, uint32(*tx.restoredFrom)))
+	}
 }
 
-func (tx *transaction) readRecoveryEpoch(tags *kmsg.Tags) {
+func (tx *transaction) readRecovery(tags *kmsg.Tags) {
 	tags.Each(func(tag uint32, value []byte) {
-		if tag == recoveryEpochTag && len(value) == 4 {
-			tx.recoveryEpoch = max(0, int32(binary.BigEndian.Uint32(value)))
+		if len(value) != 4 {
+			return
+		}
+		switch epoch := max(0, int32(binary.BigEndian.Uint32(value))); tag {
+		case recoveryEpochTag:
+			tx.recoveryEpoch = epoch
+		case restoredFromTag:
+			tx.restoredFrom = new(epoch)
 		}
 	})
 }

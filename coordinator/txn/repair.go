@@ -91,6 +91,9 @@ func (s *Shard) Examine(open map[int64][]Open, epochs map[int64]int16, survey bo
 		return true
 	}
 	for _, tx := range s.ids {
+		if survey && !s.recovering && !s.predatesRecovery(tx) {
+			continue // a producer that does not wait for the survey would move on before each verdict
+		}
 		for _, id := range tx.otherIDs() {
 			// A former id has completed all its transactions, and the next id has begun none.
 			if decides(id) && (len(open[id]) > 0 || id == tx.nextProducerID) {
@@ -264,8 +267,8 @@ func (o *Open) place(past []Past, trails []Trail) (_ *Past, proven bool) {
 		switch {
 		case p.Epoch < o.Epoch || p.State == Empty:
 			earlierEnded = p.Epoch <= o.Epoch
-		case p.ends(o) && i == len(past)-1:
-			if slices.ContainsFunc(trails, func(t Trail) bool { return t.Partition == o.Partition && t.endsLastBefore(past, o.At()) }) {
+		case p.ends(o) && (i == len(past)-1 || !p.BeforeGap && past[i+1].Epoch == maxEpoch): // a verdict may have fenced the producer
+			if slices.ContainsFunc(trails, func(t Trail) bool { return t.Partition == o.Partition && t.endsLastBefore(past[:i+1], o.At()) }) {
 				return nil, false
 			}
 			return p, p.Bumps || p.AllEarlier || earlierEnded

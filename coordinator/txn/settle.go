@@ -67,18 +67,11 @@ func (s *Shard) settle(st *step, tx *transaction, v *Verdict, committed bool) {
 	switch {
 	case tx.ending():
 		next = tx.completed(st.nowMs())
-	case tx.state == Ongoing && committed && v.Running && tx.version < V2 && v.Epochs[tx.producerID] <= tx.epoch:
-		// A completion without receipts would prove nothing to a partition that cannot take its marker now.
-		next.state, next.updatedMs = PrepareCommit, st.nowMs()
-		if !s.recovering { // else Release does
-			s.sendMarkers(st, &next)
-		}
+	case tx.state == Ongoing && committed && v.Running:
+		s.restoreCommit(st, tx, v)
+		return
 	case tx.state == Ongoing && committed:
-		next.state = PrepareCommit
-		if next.version >= V2 && next.epoch < maxEpoch {
-			next.epoch++
-		}
-		next = next.completed(st.nowMs())
+		next = tx.committed(st.nowMs())
 	case tx.state == Ongoing && v.Running:
 		// Markers also reach partitions that are offline now, or led by an older release.
 		next.epoch = maxEpoch
@@ -92,6 +85,32 @@ func (s *Shard) settle(st *step, tx *transaction, v *Verdict, committed bool) {
 	} else if next.state != tx.state {
 		s.put(st, &next)
 	}
+}
+
+// restoreCommit writes a lost commit for the partitions that cannot take their markers now, also if a fence follows. With version 2, the
+// completion proves the commit by its epoch. Before, a completion proves nothing without receipts, so the transaction stays prepared.
+func (s *Shard) restoreCommit(st *step, tx *transaction, v *Verdict) {
+	done := tx.committed(st.nowMs())
+	proof := done
+	if tx.version < V2 {
+		proof = *tx
+		proof.state, proof.updatedMs, proof.restoredFrom = PrepareCommit, st.nowMs(), new(v.Seen[tx.producerID].CoordinatorEpoch)
+	}
+	s.put(st, &proof)
+	if v.Epochs[done.producerID] > done.epoch {
+		s.put(st, done.fenced(st.nowMs()))
+	} else if proof.ending() && !s.recovering { // else Release asks for the markers
+		s.sendMarkers(st, &proof)
+	}
+}
+
+// committed is how an ongoing transaction looks after its commit.
+func (tx *transaction) committed(nowMs int64) transaction {
+	next := *tx
+	if next.state = PrepareCommit; next.version >= V2 {
+		next.epoch = nextEpoch(next.epoch)
+	}
+	return next.completed(nowMs)
 }
 
 // fenced is the state in which no epoch of the producer id is valid.

@@ -125,7 +125,7 @@ func (s *Shard) put(st *step, next *transaction) {
 }
 
 func (s *Shard) valueVersion(tx *transaction) int16 {
-	if s.cfg.Version() > 0 || tx.version >= V2 || tx.recoveryEpoch > 0 {
+	if s.cfg.Version() > 0 || tx.version >= V2 || tx.recoveryEpoch > 0 || tx.restoredFrom != nil {
 		return 1 // only this version has tagged fields
 	}
 	return 0
@@ -212,7 +212,7 @@ func (s *Shard) Timeout(now time.Time, key string) runtime.Result {
 	case timerHeld:
 		return s.Loaded(now)
 	case timerSurvey:
-		st.Effects = append(st.Effects, Survey{Shard: s, Repeated: true})
+		s.continueSurvey(st)
 	case timerTimeouts:
 		if s.writable() == nil { // else the next time
 			s.abortTimedOut(st)

@@ -71,17 +71,28 @@ func (s *Shard) Release(now time.Time, t runtime.Ticket, asked Survey, complete 
 	if asked.Shard != s {
 		return st.Result
 	}
-	if complete && s.surveyDue && s.writable() == nil {
-		st.Records = append(st.Records, runtime.Record{Key: recordKey(surveyDoneID)})
-	}
 	if s.recovering {
 		s.recovering, s.unsurveyedSince = false, now
 		s.begin(st)
 	}
 	if complete {
 		s.unsurveyedSince = time.Time{}
+		s.continueSurvey(st)
 	} else if !s.unsurveyedSince.IsZero() {
 		s.setTimer(st, timerSurvey, surveyPause)
 	}
 	return st.Result
+}
+
+// continueSurvey repeats an incomplete survey, or notes a complete one in the log.
+func (s *Shard) continueSurvey(st *step) {
+	switch {
+	case !s.unsurveyedSince.IsZero():
+		st.Effects = append(st.Effects, Survey{Shard: s, Repeated: true})
+	case !s.surveyDue:
+	case s.writable() != nil:
+		s.setTimer(st, timerSurvey, surveyPause)
+	default:
+		st.Records = append(st.Records, runtime.Record{Key: recordKey(surveyDoneID)})
+	}
 }

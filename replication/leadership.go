@@ -16,9 +16,7 @@ type leadership struct {
 
 	// epochStart is the log end when the leader epoch began. It is under role.
 	epochStart int64
-	// stableIsStale says that the high watermark may have reached epochStart, and that the last stable offset has yet to follow.
-	stableIsStale atomic.Bool
-	followers     []Replica
+	followers  []Replica
 	// pending is the ISR change in flight, or nil. It is under role.
 	pending *pendingChange
 	// handover is under role.
@@ -46,6 +44,8 @@ type tenure struct {
 	recoveredEnd int64
 	// directTo is the log end at the last CommitDirectly.
 	directTo atomic.Int64
+	// stableIsStale says that the high watermark may have reached epochStart, and that the last stable offset has yet to follow.
+	stableIsStale atomic.Bool
 }
 
 // lead is the part of assign for a leader. It moves the high watermark as far as the new assignment allows. The caller holds role

@@ -91,6 +91,19 @@ func (c *cutCluster) bumpWithRetries() producerID {
 	return got[0]
 }
 
+// fill appends more records of another producer than one search for markers reads.
+func (c *cutCluster) fill(tp string) {
+	c.t.Helper()
+	p, err := c.nodes[partitionBroker].partitions.Partition("a", partitionOf(tp))
+	for i := 0; i < 200 && err == nil; i++ {
+		batch := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().Add(-time.Minute).UnixMilli()}, []protocol.Record{{Value: make([]byte, 180<<10)}})
+		_, err = p.Append(batch, replication.AppendOptions{Acks: 1, Version: 13})
+	}
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
 func TestCoordinatorWithAShortenedLog(t *testing.T) {
 	t.Parallel()
 	for name, play := range map[string]func(c *cutCluster){
@@ -173,7 +186,7 @@ func TestCoordinatorWithAShortenedLog(t *testing.T) {
 		"has lost a commit that a partition cannot take yet": func(c *cutCluster) {
 			c.addFollower("a", partitionBroker)
 			c.requireTwoInSync("a")
-			c.startProducer()
+			c.commitAsNewProducer()
 			c.write("a:0", "a:1")
 			c.sync(coordinatorBroker)
 			c.stop(followerBroker)
@@ -183,12 +196,12 @@ func TestCoordinatorWithAShortenedLog(t *testing.T) {
 			c.cutPower(coordinatorBroker)
 			c.startOtherProducer()
 			c.start(followerBroker)
-			c.holds("a:0", "c")
+			c.holds("a:0", "cc")
 		},
 		"fences a producer whose commit a late partition lacks": func(c *cutCluster) {
 			c.addFollower("a", partitionBroker)
 			c.requireTwoInSync("a")
-			c.startProducer()
+			c.commitAsNewProducer()
 			c.write("a:0", "a:1")
 			c.sync(coordinatorBroker)
 			c.stop(followerBroker)
@@ -200,7 +213,7 @@ func TestCoordinatorWithAShortenedLog(t *testing.T) {
 			c.commitGets("PRODUCER_FENCED")
 			c.startProducer()
 			c.start(followerBroker)
-			c.holds("a:0", "c")
+			c.holds("a:0", "cc")
 		},
 		"finds a marker behind other producers' records": func(c *cutCluster) {
 			c.startProducer()
@@ -208,16 +221,18 @@ func TestCoordinatorWithAShortenedLog(t *testing.T) {
 			c.sync(coordinatorBroker)
 			c.end(true)
 			c.write("a:0")
-			p, err := c.nodes[partitionBroker].partitions.Partition("a", 0)
-			for i := 0; i < 70 && err == nil; i++ { // more than one piece of evidence has
-				batch := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, []protocol.Record{{Value: make([]byte, 520<<10)}})
-				_, err = p.Append(batch, replication.AppendOptions{Acks: 1, Version: 13})
-			}
-			if err != nil {
-				c.t.Fatal(err)
-			}
+			c.fill("a:0")
 			c.cutPower(coordinatorBroker)
 			c.commitGets("PRODUCER_FENCED")
+		},
+		"finds a commit in a large partition": func(c *cutCluster) {
+			c.fill("a:1")
+			c.startProducer()
+			c.write("a:0", "a:1")
+			c.sync(coordinatorBroker)
+			c.scribe[partitionBroker].markers(2, c.producer.plus(c.version(0, 1)), true, 0, int8(c.version(0, 2)), "a:1")
+			c.cutPower(coordinatorBroker)
+			c.holds("a:0", "c")
 		},
 		"misses the partitions twice": func(c *cutCluster) {
 			c.startProducer()

@@ -581,7 +581,8 @@ func (c *cuts) checkCompletion(before, tx *transaction) {
 		return
 	}
 	for _, p := range c.parts {
-		if _, _, open := p.state(before.producerID); open != nil && open.Epoch == before.epoch && before.taking()[p.TopicPartition] {
+		marked := slices.ContainsFunc(p.entries, func(e entry) bool { return e.id == before.producerID && e.marker != nil && e.ms >= before.startMs })
+		if _, _, open := p.state(before.producerID); !marked && open != nil && open.Epoch == before.epoch && before.taking()[p.TopicPartition] {
 			c.fail("the commit is complete before %v has its marker", p.TopicPartition)
 		}
 	}

@@ -45,5 +45,5 @@
 //
 // The records are TxnMetadataKey v0 and TxnMetadataValue v0, or v1 where transaction.version is
 // finalized. They are Kafka's own, and Kafka's tools read them. Before transaction version 2 a record may
-// have two tagged fields that Kafka skips; see [Receipt]. recovery.go has two more.
+// have two tagged fields that Kafka skips; see [Receipt]. After a recovery a record may have recoveryEpochTag.
 package txn

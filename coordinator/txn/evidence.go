@@ -49,6 +49,8 @@ type Trail struct {
 	// Whole says that no marker was before these.
 	Whole bool
 	Ends  []End
+	// CoversStart says that all earlier batches are older than the start of the producer's unfinished transaction.
+	CoversStart bool `json:",omitempty"`
 	// TopicID is the id of the partition's topic.
 	TopicID [16]byte `json:",omitzero"`
 }

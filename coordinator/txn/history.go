@@ -92,9 +92,6 @@ func (h History) AddWrittenIn(leaderEpoch int32, value []byte) {
 	if err != nil { // a tombstone
 		return
 	}
-	if tx.restoredFrom != nil {
-		leaderEpoch = *tx.restoredFrom
-	}
 	if _, wanted := h[tx.producerID]; wanted {
 		next := tx.past()
 		next.CoordinatorEpoch = leaderEpoch

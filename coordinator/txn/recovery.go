@@ -16,13 +16,9 @@ import (
 //   - The id neither extends nor ends a transaction until a survey is complete. A partition that the survey missed
 //     may have records of the transaction, and would not get the marker.
 
-// These tagged fields of TxnMetadataValue hold an int32 each. Kafka and older releases leave them out of the records that they write.
-const (
-	// recoveryEpochTag has transaction.recoveryEpoch. Without the field, epochs are skipped once more.
-	recoveryEpochTag = 29_554
-	// restoredFromTag has transaction.restoredFrom.
-	restoredFromTag = 29_555
-)
+// recoveryEpochTag is the tagged field of TxnMetadataValue that holds transaction.recoveryEpoch as an int32. Kafka and older
+// releases leave the field out of the records that they write, so epochs are skipped once more.
+const recoveryEpochTag = 29_554
 
 // SetEpochs tells a new shard its leader epoch, and the last leader epoch whose coordinator had to [Shard.Recover], or 0.
 func (s *Shard) SetEpochs(leader, recovery int32) { s.leaderEpoch, s.recoveryEpoch = leader, recovery }
@@ -73,25 +69,16 @@ func (tx *transaction) wrongProducerID() error {
 	return kerr.InvalidProducerIDMapping
 }
 
-func (tx *transaction) tagRecovery(tags *kmsg.Tags) {
+func (tx *transaction) tagRecoveryEpoch(tags *kmsg.Tags) {
 	if tx.recoveryEpoch > 0 {
 		tags.Set(recoveryEpochTag, binary.BigEndian.AppendUint32(nil, uint32(tx.recoveryEpoch)))
 	}
-	if tx.restoredFrom != nil {
-		tags.Set(restoredFromTag, binary.BigEndian.AppendUint32(nil, uint32(*tx.restoredFrom)))
-	}
 }
 
-func (tx *transaction) readRecovery(tags *kmsg.Tags) {
+func (tx *transaction) readRecoveryEpoch(tags *kmsg.Tags) {
 	tags.Each(func(tag uint32, value []byte) {
-		if len(value) != 4 {
-			return
-		}
-		switch epoch := max(0, int32(binary.BigEndian.Uint32(value))); tag {
-		case recoveryEpochTag:
-			tx.recoveryEpoch = epoch
-		case restoredFromTag:
-			tx.restoredFrom = new(epoch)
+		if tag == recoveryEpochTag && len(value) == 4 {
+			tx.recoveryEpoch = max(0, int32(binary.BigEndian.Uint32(value)))
 		}
 	})
 }

@@ -51,18 +51,49 @@ func TestCompleteSurveyIsNotedOnceTheISRHasGrown(t *testing.T) {
 	}
 }
 
-// The markers of a restored commit are those of an earlier coordinator. If they did not count, a partition's next transaction
-// would be taken for this one.
-func TestRestoredCommitKeepsItsCoordinatorEpochThroughCompaction(t *testing.T) {
+// A verdict has restored a commit of version 1 and fenced its producer. Open records may also be those of a later transaction.
+func TestLatePartitionCommitsOnlyWithProof(t *testing.T) {
+	open := Open{Partition: a0, ProducerID: 7, Epoch: 1, FirstOffset: 50}
+	marker := func(offset int64) End {
+		return End{Epoch: 1, At: Position{Offset: offset}, Began: Position{Offset: offset}}
+	}
+	for name, c := range map[string]struct {
+		ends                    []End
+		receiptsMissing, commit bool
+	}{
+		"the previous transaction has the last marker": {ends: []End{marker(9)}, commit: true},
+		"the previous epoch has the last marker":       {ends: []End{{At: Position{Offset: 20}}}, commit: true},
+		"receipts are missing":                         {ends: []End{marker(9)}, receiptsMissing: true},
+		"a later marker follows":                       {ends: []End{marker(9), marker(30)}},
+		"no marker is in reach":                        {},
+	} {
+		e := Evidence{Open: []Open{open}, Epochs: map[int64]int16{7: 1}, Trails: []Trail{{Partition: a0, ProducerID: 7, Ends: c.ends}}, History: History{7: {
+			{Epoch: 1, State: Empty, Completed: true},
+			{Epoch: 1, State: PrepareCommit, Earlier: []Receipt{{open.Log(), Position{Offset: 10}}}, AllEarlier: !c.receiptsMissing},
+			{Epoch: maxEpoch, State: PrepareAbort, Completed: true},
+		}}}
+		e.History.shortenTo(2, e.Open)
+		if got := e.Repair().Endings; len(got) != 1 || got[0].Commit != c.commit {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+// A leader that the survey did not reach doubts nothing, so a marker would end whichever transaction is open there.
+func TestMarkersOfVersion1WaitForUnreachedLeaders(t *testing.T) {
 	w := newWorld(t)
 	p := w.mustInit("x")
 	want(t, w.add("x", p, 0, a0), nil)
-	seen := w.s.ids["x"].past()
-	seen.CoordinatorEpoch = 2
-	restored := w.s.Settle(w.now, 1, &Verdict{Running: true, Seen: map[int64]Past{p.id: seen}, Committed: map[int64]bool{p.id: true}})
-	h := History{p.id: nil}
-	h.AddWrittenIn(5, restored.Records[0].Value)
-	if got := h[p.id][0]; got.State != PrepareCommit || got.CoordinatorEpoch != 2 {
-		t.Errorf("%+v", got)
+	_, err := w.end("x", p, 0, false)
+	want(t, err, nil)
+	w.takeEffects()
+	w.s.Recover()
+	asked := w.s.Loaded(w.now).Effects[0].(Survey)
+	for i, markers := range []int{0, 0, 1, 0} {
+		asked.Unreached = i < 2
+		w.call(func(t runtime.Ticket) runtime.Result { return w.s.Release(w.now, t, asked, false) })
+		if got := w.takeEffects(); len(got) != markers {
+			t.Errorf("after survey %d: %+v", i+1, got)
+		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 // How a running cluster finds and repairs a transaction on which a coordinator and a partition disagree,
 // because one of their logs lost its end. No step changes anything where nothing was lost. Clocks only rule out
-// markers where compaction has left a gap in the history. So the steps may run at any time, and may stop at any point:
+// markers where compaction has left a gap in the history, or where a log is too long to read. So the steps may run at any time, and may stop at any point:
 //
 //  1. Observe the open transactions and the producers' epochs in the partitions.
 //  2. [Shard.Examine] compares them with the coordinator's memory. Usually all agree.
@@ -223,6 +223,9 @@ func (r *Repair) add(id int64, highest int16, open []Open, past []Past, trails [
 		}
 		return
 	}
+	if committed && !last.Bumps && !endedEverywhere(trails, past) {
+		highest = maxEpoch // the producer's next transaction could not be told from this one where the marker is missing
+	}
 	r.Verdict.Seen[id], r.Verdict.Epochs[id], r.Verdict.Committed[id] = *last, highest, committed
 	for _, o := range current {
 		r.Endings = append(r.Endings, o.endedAs(last, committed || last.State == PrepareCommit))
@@ -267,13 +270,13 @@ func (o *Open) place(past []Past, trails []Trail) (_ *Past, proven bool) {
 		switch {
 		case p.Epoch < o.Epoch || p.State == Empty:
 			earlierEnded = p.Epoch <= o.Epoch
-		case p.ends(o) && (i == len(past)-1 || !p.BeforeGap && past[i+1].Epoch == maxEpoch): // a verdict may have fenced the producer
-			if slices.ContainsFunc(trails, func(t Trail) bool { return t.Partition == o.Partition && t.endsLastBefore(past[:i+1], o.At()) }) {
+		case p.ends(o) && i == len(past)-1:
+			if slices.ContainsFunc(trails, func(t Trail) bool { return t.Partition == o.Partition && t.endsLastBefore(past, o.At()) }) {
 				return nil, false
 			}
 			return p, p.Bumps || p.AllEarlier || earlierEnded
 		case p.Epoch > o.Epoch || !p.mayHave(o.Partition):
-		case p.Bumps:
+		case p.Bumps, p.State == PrepareCommit && !p.Completed && o.isFirstSince(p, trails):
 			return p, true
 		case hasReceipt && o.At().Before(end):
 			if p.AllEarlier || earlierEnded {
@@ -286,6 +289,19 @@ func (o *Open) place(past []Past, trails []Trail) (_ *Past, proven bool) {
 		earlierEnded = earlierEnded && !p.BeforeGap
 	}
 	return nil, false
+}
+
+// isFirstSince tells whether the last marker before open records provably belongs to a transaction before p. No later transaction
+// than p can then have written the records, because it would have begun after p's marker.
+func (o *Open) isFirstSince(p *Past, trails []Trail) bool {
+	earlierEnd, _ := receiptFor(p.Earlier, o.Log())
+	return p.AllEarlier && !p.BeforeGap && slices.ContainsFunc(trails, func(t Trail) bool {
+		if t.Partition != o.Partition || len(t.Ends) == 0 {
+			return false
+		}
+		last := t.Ends[len(t.Ends)-1]
+		return last.Epoch < p.Epoch || last.At.Before(earlierEnd)
+	})
 }
 
 func (p *Past) receipt(log LogID) (Position, bool) { return receiptFor(p.Receipts, log) }
@@ -315,6 +331,17 @@ func endedIn(trails []Trail, past []Past) (ended, committed bool) {
 	return ended, committed
 }
 
+// endedEverywhere tells whether all partitions of the last transaction of a history show its marker.
+func endedEverywhere(trails []Trail, past []Past) bool {
+	missing := setOf(past[len(past)-1].Partitions)
+	for _, t := range trails {
+		if ends, _ := t.since(past); len(ends) > 0 {
+			delete(missing, t.Partition)
+		}
+	}
+	return len(missing) == 0
+}
+
 func (t *Trail) endsLastBefore(past []Past, at Position) bool {
 	ends, _ := t.since(past)
 	return len(ends) > 0 && ends[0].At.Before(at)
@@ -331,7 +358,7 @@ func (t *Trail) since(past []Past) (ends []End, all bool) {
 			ends = append(ends, e)
 		}
 	}
-	return ends, t.Whole || len(t.Ends) > 0 && (t.Ends[0].Epoch < last.Epoch || t.Ends[0].At.Before(f.at) || t.Ends[0].Epoch == last.Epoch && t.Ends[0].Bumped)
+	return ends, t.Whole || t.CoversStart || len(t.Ends) > 0 && (t.Ends[0].Epoch < last.Epoch || t.Ends[0].At.Before(f.at) || t.Ends[0].Epoch == last.Epoch && t.Ends[0].Bumped)
 }
 
 // floor is where the markers end that have the epoch of a history's last transaction, but belong to earlier ones.

@@ -5,9 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 )
@@ -87,20 +86,17 @@ func (s *Shard) settle(st *step, tx *transaction, v *Verdict, committed bool) {
 	}
 }
 
-// restoreCommit writes a lost commit for the partitions that cannot take their markers now, also if a fence follows. With version 2, the
-// completion proves the commit by its epoch. Before, a completion proves nothing without receipts, so the transaction stays prepared.
+// restoreCommit leaves a record of a lost commit for the partitions that cannot take their markers now. It sends no markers, which
+// could end a later transaction. With version 2, the epoch of the completion proves the commit. For version 1, see Open.isFirstSince.
 func (s *Shard) restoreCommit(st *step, tx *transaction, v *Verdict) {
 	done := tx.committed(st.nowMs())
-	proof := done
-	if tx.version < V2 {
+	proof, fences := done, v.Epochs[done.producerID] > done.epoch
+	if fences && tx.version < V2 {
 		proof = *tx
-		proof.state, proof.updatedMs, proof.restoredFrom = PrepareCommit, st.nowMs(), new(v.Seen[tx.producerID].CoordinatorEpoch)
+		proof.state, proof.updatedMs = PrepareCommit, st.nowMs()
 	}
-	s.put(st, &proof)
-	if v.Epochs[done.producerID] > done.epoch {
+	if s.put(st, &proof); fences {
 		s.put(st, done.fenced(st.nowMs()))
-	} else if proof.ending() && !s.recovering { // else Release asks for the markers
-		s.sendMarkers(st, &proof)
 	}
 }
 

@@ -54,6 +54,8 @@ type Shard struct {
 	recovering bool
 	// unsurveyedSince is when the shard began to serve although its survey had missed partitions. A complete survey clears it.
 	unsurveyedSince time.Time
+	// withheld are the sorted ids whose markers wait until a survey has reached all leaders.
+	withheld []string
 	// These two are set by SetEpochs.
 	leaderEpoch, recoveryEpoch int32
 	// surveyDue says that the log asks for a survey, and has no record of a complete one since.
@@ -125,7 +127,7 @@ func (s *Shard) put(st *step, next *transaction) {
 }
 
 func (s *Shard) valueVersion(tx *transaction) int16 {
-	if s.cfg.Version() > 0 || tx.version >= V2 || tx.recoveryEpoch > 0 || tx.restoredFrom != nil {
+	if s.cfg.Version() > 0 || tx.version >= V2 || tx.recoveryEpoch > 0 {
 		return 1 // only this version has tagged fields
 	}
 	return 0
@@ -192,7 +194,9 @@ func (s *Shard) Loaded(now time.Time) runtime.Result {
 
 func (s *Shard) begin(st *step) {
 	for _, id := range s.which((*transaction).ending) {
-		s.sendMarkers(st, s.ids[id])
+		if _, waits := slices.BinarySearch(s.withheld, id); !waits {
+			s.sendMarkers(st, s.ids[id])
+		}
 	}
 	s.setTimer(st, timerTimeouts, s.cfg.TimeoutInterval)
 	s.setTimer(st, timerExpiration, s.cfg.ExpirationInterval)

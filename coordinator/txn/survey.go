@@ -27,6 +27,8 @@ type Survey struct {
 	Shard *Shard
 	// Repeated says that the shard already serves new producers, and asks again until a survey is complete.
 	Repeated bool
+	// Unreached tells Release that the survey has missed a partition that has a leader. In a request it says that markers wait for that reason.
+	Unreached bool
 }
 
 // replaySurvey takes the id of a tombstone.
@@ -64,6 +66,10 @@ func (s *Shard) askForSurvey(st *step) (waits bool) {
 // surveyPause is the time between an incomplete survey and the next one.
 const surveyPause = time.Second
 
+// isAmbiguous tells whether a transaction's markers could end a later transaction that the log has lost. A partition without a
+// leader is safe from that, because its next leader admits no marker before an inquiry.
+func isAmbiguous(tx *transaction) bool { return tx.ending() && tx.suspect && tx.version < V2 }
+
 // Release ends the wait for a survey. complete says that all partitions were compared.
 func (s *Shard) Release(now time.Time, t runtime.Ticket, asked Survey, complete bool) runtime.Result {
 	st := &step{now: now}
@@ -73,10 +79,22 @@ func (s *Shard) Release(now time.Time, t runtime.Ticket, asked Survey, complete 
 	}
 	if s.recovering {
 		s.recovering, s.unsurveyedSince = false, now
+		s.withheld = s.which(isAmbiguous)
 		s.begin(st)
+	}
+	if !asked.Unreached {
+		for _, id := range s.withheld {
+			if tx := s.ids[id]; tx != nil && isAmbiguous(tx) {
+				s.sendMarkers(st, tx)
+			}
+		}
+		s.withheld = nil
 	}
 	if complete {
 		s.unsurveyedSince = time.Time{}
+		for _, tx := range s.ids {
+			tx.suspect = false // or each inquiry would read the partitions again
+		}
 		s.continueSurvey(st)
 	} else if !s.unsurveyedSince.IsZero() {
 		s.setTimer(st, timerSurvey, surveyPause)
@@ -88,7 +106,7 @@ func (s *Shard) Release(now time.Time, t runtime.Ticket, asked Survey, complete 
 func (s *Shard) continueSurvey(st *step) {
 	switch {
 	case !s.unsurveyedSince.IsZero():
-		st.Effects = append(st.Effects, Survey{Shard: s, Repeated: true})
+		st.Effects = append(st.Effects, Survey{Shard: s, Repeated: true, Unreached: len(s.withheld) > 0})
 	case !s.surveyDue:
 	case s.writable() != nil:
 		s.setTimer(st, timerSurvey, surveyPause)

@@ -69,12 +69,9 @@ type transaction struct {
 	version int16
 	// recoveryEpoch is what Shard.recoveryEpoch was at the last InitProducerId.
 	recoveryEpoch int32
-	// restoredFrom is Past.CoordinatorEpoch of a PrepareCommit that a verdict has restored, and otherwise nil. That record is
-	// newer than its markers, and compaction may remove the transaction's earlier records.
-	restoredFrom *int32
 
 	// lastEpoch is the epoch before the last bump, -1 if a retry from there is
-	// not welcome. As in Kafka it is not in the log: after a change of
+	// not welcome. It is not in the log: after a change of
 	// coordinators such a retry is fenced.
 	lastEpoch int16
 	// began is since when the timeout counts, by a clock that nobody sets. It is not in the
@@ -157,7 +154,7 @@ func (tx *transaction) becomes(producerID int64, epoch int16) bool {
 // completed is how the transaction looks when all markers are written.
 func (tx *transaction) completed(nowMs int64, receipts ...Receipt) transaction {
 	done := *tx
-	done.receipts, done.restoredFrom = receipts, nil
+	done.receipts = receipts
 	if tx.version >= V2 {
 		done.earlier = noEarlierTransaction
 	} else if len(receipts) < len(tx.partitions()) {
@@ -187,7 +184,7 @@ func (tx *transaction) recordWith(valueVersion int16, receipts string) runtime.R
 	v := kmsg.NewTxnMetadataValue()
 	TagReceipts(&v.UnknownTags, receipts)
 	tx.tagEarlier(&v.UnknownTags)
-	tx.tagRecovery(&v.UnknownTags)
+	tx.tagRecoveryEpoch(&v.UnknownTags)
 	v.Version = valueVersion
 	v.ProducerID, v.PreviousProducerID, v.NextProducerID = tx.producerID, tx.prevProducerID, tx.nextProducerID
 	v.ProducerEpoch = tx.epoch
@@ -227,6 +224,6 @@ func parse(id string, value []byte) (*transaction, error) {
 		lastEpoch: noEpoch, receipts: TaggedReceipts(&v.UnknownTags),
 	}
 	tx.readEarlier(&v.UnknownTags)
-	tx.readRecovery(&v.UnknownTags)
+	tx.readRecoveryEpoch(&v.UnknownTags)
 	return tx, nil
 }

@@ -43,6 +43,23 @@ func changed(questions map[int32]partitionsQuestion, change func(*partitionsQues
 	return out
 }
 
+// narrowed returns the questions about some of the partitions, and none for a broker that leads none of them.
+func narrowed(questions map[int32]partitionsQuestion, keep func(txn.TopicPartition) bool) map[int32]partitionsQuestion {
+	out := changed(questions, func(q *partitionsQuestion) {
+		kept := map[string]map[int32]int64{}
+		for topic, cuts := range q.Cuts {
+			cuts = maps.Clone(cuts)
+			maps.DeleteFunc(cuts, func(i int32, _ int64) bool { return !keep(txn.TopicPartition{Topic: topic, Partition: i}) })
+			if len(cuts) > 0 {
+				kept[topic] = cuts
+			}
+		}
+		q.Cuts = kept
+	})
+	maps.DeleteFunc(out, func(_ int32, q partitionsQuestion) bool { return len(q.Cuts) == 0 })
+	return out
+}
+
 // askOpen fills in Open and Epochs. With an error the result has what the other brokers said.
 func (r *Reconciler) askOpen(ctx context.Context, questions map[int32]partitionsQuestion) (all observed, _ error) {
 	found, err := openCall.AskEach(ctx, r.o.Calls, questions)
@@ -70,10 +87,10 @@ func (r *Reconciler) askHistory(ctx context.Context, scope Scope, img *metadata.
 	return err
 }
 
-// askTrails fills in Trails.
+// askTrails adds to Trails.
 func (r *Reconciler) askTrails(ctx context.Context, questions map[int32]partitionsQuestion, e *txn.Evidence, wanted map[int64]horizon) error {
 	trails, err := trailsCall.AskEach(ctx, r.o.Calls, changed(questions, func(q *partitionsQuestion) { q.Producers = wanted }))
-	e.Trails = slices.Concat(trails...)
+	e.Trails = append(e.Trails, slices.Concat(trails...)...)
 	return err
 }
 

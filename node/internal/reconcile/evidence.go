@@ -36,6 +36,8 @@ type partitionsQuestion struct {
 	Only []int64 `json:",omitempty"`
 	// Doubt has the leader make an inquiry about each open transaction, whose producer a coordinator may have lost.
 	Doubt bool `json:",omitempty"`
+	// Strict makes the call fail if a partition cannot be asked, also in a running cluster.
+	Strict bool `json:",omitempty"`
 }
 
 // horizon says how far back a producer's markers matter: to one that is older than both.
@@ -110,7 +112,7 @@ func eachPartition[T any](ctx context.Context, r *Reconciler, q partitionsQuesti
 		return nil, false, err
 	}
 	fail := func(topic string, partition int32, err error) {
-		if q.running() {
+		if q.running() && !q.Strict {
 			incomplete = true
 		} else if failure == nil {
 			failure = fmt.Errorf("%s-%d: %w", topic, partition, err)
@@ -150,6 +152,8 @@ type observed struct {
 	txn.Evidence
 	// Incomplete says that some partitions could not be asked.
 	Incomplete bool `json:",omitempty"`
+	// unreached says that some of those have a leader.
+	unreached bool
 }
 
 // add merges what was observed elsewhere.
@@ -176,7 +180,7 @@ func (r *Reconciler) openHere(ctx context.Context, q partitionsQuestion) (observ
 		}
 		return observed{Evidence: found}, err
 	})
-	all := observed{txn.Evidence{Epochs: map[int64]int16{}}, incomplete}
+	all := observed{Evidence: txn.Evidence{Epochs: map[int64]int16{}}, Incomplete: incomplete}
 	for _, found := range results {
 		all.add(found)
 	}

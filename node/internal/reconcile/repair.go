@@ -52,12 +52,15 @@ func (r *Reconciler) observe(ctx context.Context, questions map[int32]partitions
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	began := time.Now()
-	found, err := r.askOpen(ctx, questions)
-	mayCome := found.Incomplete || err != nil && !fromOlderRelease(err)
-	found.Incomplete = found.Incomplete || err != nil
+	led := maps.Clone(questions)
+	delete(led, metadata.NoLeader)
+	found, err := r.askOpen(ctx, led)
+	// A broker that is too old will never answer, so no producer may wait for it.
+	found.unreached = found.Incomplete || err != nil && !fromOlderRelease(err)
+	found.Incomplete = found.unreached || len(led) < len(questions)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !mayCome {
+	if !found.Incomplete {
 		r.missingLast = time.Time{}
 		return found, nil
 	}
@@ -74,8 +77,8 @@ func (r *Reconciler) observe(ctx context.Context, questions map[int32]partitions
 type repaired struct {
 	// agreed needs no repair.
 	agreed txn.Agreed
-	// missedPartitions says that the verdict was reached without some partitions.
-	missedPartitions bool
+	// missedPartitions says that the verdict was reached without some partitions, and missedLeaders that some of those have a leader.
+	missedPartitions, missedLeaders bool
 	// unsettled has the disputed producers whose coordinators have not taken the verdict.
 	unsettled map[int64]bool
 	// unfinished says why a verdict was not taken, or a marker was not written.
@@ -110,7 +113,7 @@ func (r *Reconciler) repair(ctx context.Context, disputed, unknown []int64) (non
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return repaired{repair.Agreed, e.Incomplete, unsettled, errors.Join(err, r.EndAll(ctx, ofCluster(img), img, endings))}, nil
+	return repaired{repair.Agreed, e.Incomplete, e.unreached, unsettled, errors.Join(err, r.EndAll(ctx, ofCluster(img), img, endings))}, nil
 }
 
 // collect is CollectEvidence for a running cluster, where transactions end meanwhile.
@@ -121,27 +124,41 @@ func (r *Reconciler) collect(ctx context.Context, img *metadata.Image, producers
 		return nil, err
 	}
 	e := &before.Evidence
-	within := func(ask func(context.Context) error) error {
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
-		defer cancel()
-		return ask(ctx)
-	}
+	historyCtx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
 	// Producers of unavailable coordinators have no history, and stay as they are.
-	_ = within(func(ctx context.Context) error {
-		return r.askHistory(ctx, ofCluster(img), img, e, producers)
-	})
+	_ = r.askHistory(historyCtx, ofCluster(img), img, e, producers)
 	after, err := r.observe(ctx, questions)
 	if err != nil {
 		return nil, err
 	}
 	still := setOf(after.Open)
 	e.Open = slices.DeleteFunc(e.Open, func(o txn.Open) bool { return !still[o] })
-	err = within(func(ctx context.Context) error { return r.askTrails(ctx, questions, e, runningHorizons(e)) })
-	if err != nil && !after.Incomplete {
+	if err := r.collectTrails(ctx, questions, e, after.Incomplete); err != nil {
 		return nil, err
 	}
-	before.Incomplete = before.Incomplete || after.Incomplete
+	before.Incomplete, before.unreached = before.Incomplete || after.Incomplete, before.unreached || after.unreached
 	return &before, nil
+}
+
+// collectTrails fails if a partition does not answer, which would look as if it had no markers. If partitions are missing
+// anyway, only those with open transactions must answer.
+func (r *Reconciler) collectTrails(ctx context.Context, questions map[int32]partitionsQuestion, e *txn.Evidence, someMissing bool) error {
+	isOpen := map[txn.TopicPartition]bool{}
+	for _, o := range e.Open {
+		isOpen[o.Partition] = true
+	}
+	required := func(tp txn.TopicPartition) bool { return !someMissing || isOpen[tp] }
+	for _, strict := range []bool{true, false} {
+		some := narrowed(questions, func(tp txn.TopicPartition) bool { return required(tp) == strict })
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		err := r.askTrails(ctx, changed(some, func(q *partitionsQuestion) { q.Strict = strict }), e, runningHorizons(e))
+		cancel()
+		if strict && err != nil && !fromOlderRelease(err) {
+			return err
+		}
+	}
+	return nil
 }
 
 func runningHorizons(e *txn.Evidence) map[int64]horizon {

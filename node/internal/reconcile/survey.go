@@ -77,14 +77,15 @@ func (r *Reconciler) surveyPatiently(ctx context.Context, shards map[int32]surve
 		results, err := r.survey(ctx, shards)
 		early := 0
 		for shard, asked := range shards {
-			complete, ended := results[shard]
+			result, ended := results[shard]
 			if !ended && !asked.Repeated && time.Since(began) <= surveyTimeout {
 				continue
 			}
-			if !complete && !asked.Repeated {
+			if !result.complete && !asked.Repeated {
 				early++
 			}
-			r.release(ctx, shard, asked, complete)
+			asked.Unreached = !result.reachedLeaders
+			r.release(ctx, shard, asked, result.complete)
 			delete(shards, shard)
 		}
 		if early > 0 {
@@ -99,15 +100,18 @@ func (r *Reconciler) surveyPatiently(ctx context.Context, shards map[int32]surve
 
 var errBehind = errors.New("the metadata does not have this broker's election yet")
 
-// survey tells for each shard whether all partitions were compared. It leaves out the shards that need another attempt.
-func (r *Reconciler) survey(ctx context.Context, shards map[int32]surveyRequest) (complete map[int32]bool, _ error) {
-	img, repeated := r.o.Image(), true
+// surveyed says whether a shard was compared with all partitions, and whether with all that have a leader.
+type surveyed struct{ complete, reachedLeaders bool }
+
+// survey returns a result for each shard. It leaves out the shards that need another attempt.
+func (r *Reconciler) survey(ctx context.Context, shards map[int32]surveyRequest) (map[int32]surveyed, error) {
+	img, needsAll := r.o.Image(), true
 	for shard, s := range shards {
-		if repeated = repeated && s.Repeated; !knows(img, metadata.TransactionsTopic, shard, s.leaderEpoch) {
+		if needsAll = needsAll && s.Repeated && !s.Unreached; !knows(img, metadata.TransactionsTopic, shard, s.leaderEpoch) {
 			return nil, errBehind
 		}
 	}
-	if repeated && anyOffline(img) { // that may last for days
+	if needsAll && anyOffline(img) { // that may last for days
 		return nil, errMissing
 	}
 	found, err := r.observe(ctx, changed(ownPartitions(img), func(q *partitionsQuestion) { q.Doubt = true }))
@@ -122,14 +126,17 @@ func (r *Reconciler) survey(ctx context.Context, shards map[int32]surveyRequest)
 		}
 	}
 	// A shard needs only its verdict. The partitions' leaders doubt their transactions, and write the markers that have failed.
-	complete = map[int32]bool{}
+	results := map[int32]surveyed{}
 	for shard := range shards {
 		disputed, answered := finding.disputedBy[shard]
 		if !slices.ContainsFunc(disputed, func(id int64) bool { return done.unsettled[id] }) {
-			complete[shard] = answered && !found.Incomplete && !done.missedPartitions
+			results[shard] = surveyed{
+				complete:       answered && !found.Incomplete && !done.missedPartitions,
+				reachedLeaders: answered && !found.unreached && !done.missedLeaders,
+			}
 		}
 	}
-	return complete, done.unfinished
+	return results, done.unfinished
 }
 
 // anyOffline tells whether a partition that a survey needs has no leader.

@@ -74,17 +74,26 @@ func takeTrails(p *replication.Partition, ends map[int64]int64, wanted map[int64
 		return len(reached) == len(wanted)
 	})
 	var trails []txn.Trail
-	for id := range wanted {
+	for id, h := range wanted {
 		if !whole && !reached[id] && ends[id] < lowest+(end-lowest)/2 {
 			continue
 		}
 		if len(all[id]) > 0 {
-			trails = append(trails, trailOf(p, id, all[id], whole))
+			t := trailOf(p, id, all[id], whole)
+			t.CoversStart = !whole && !reached[id] && len(t.Ends) < longestTrail && isOlderBelow(p, lowest, h.Ms)
+			trails = append(trails, t)
 		}
 		delete(wanted, id)
 		delete(ends, id)
 	}
 	return trails, err
+}
+
+// isOlderBelow tells whether all batches below an offset are older than a time that some later batch has reached.
+func isOlderBelow(p *replication.Partition, offset, ms int64) bool {
+	const upToLogEnd = -2
+	first, err := p.ListOffset(max(ms, 0), replication.ListOptions{ReplicaID: upToLogEnd, CurrentLeaderEpoch: replication.NoEpoch})
+	return err == nil && first.Offset >= offset
 }
 
 // trailOf takes a producer's batches in the order of the log. whole says that the log has no earlier ones.

@@ -48,6 +48,7 @@ func TestLogsAreCutAtRandom(t *testing.T) {
 			"both, compaction, few epochs": {partitions: true, coordinator: true, compaction: true, fewEpochs: true},
 
 			"nothing lost, short history":           {offline: true, compaction: true, shortHistory: true},
+			"both, offline, short history":          {partitions: true, coordinator: true, offline: true, shortHistory: true},
 			"partitions, short history":             {partitions: true, offline: true, shortHistory: true},
 			"partitions, compaction, short history": {partitions: true, offline: true, compaction: true, shortHistory: true},
 		} {

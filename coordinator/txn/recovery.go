@@ -60,6 +60,15 @@ func (s *Shard) checkSurveyed(tx *transaction, now time.Time) error {
 	return kerr.CoordinatorLoadInProgress
 }
 
+// restartTimeouts keeps the transactions of waiting producers for as long as these producers wait.
+func (s *Shard) restartTimeouts(now time.Time) {
+	for _, tx := range s.ids {
+		if tx.state == Ongoing && s.predatesRecovery(tx) {
+			tx.began = now
+		}
+	}
+}
+
 // wrongProducerID is the error for a producer id that is not the transaction's. After a recovery, which may have replaced
 // the id, it is the error that a new epoch would have caused.
 func (tx *transaction) wrongProducerID() error {

@@ -3,6 +3,7 @@ package txn
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -95,5 +96,16 @@ func TestMarkersOfVersion1WaitForUnreachedLeaders(t *testing.T) {
 		if got := w.takeEffects(); len(got) != markers {
 			t.Errorf("after survey %d: %+v", i+1, got)
 		}
+	}
+}
+
+func TestTimeoutBeginsAgainWhenAProducerMustWait(t *testing.T) {
+	w := newWorld(t)
+	want(t, w.add("x", w.mustInit("x"), 0, a0), nil)
+	timeout := time.Duration(w.s.ids["x"].timeoutMs) * time.Millisecond
+	w.advance(timeout / 2)
+	w.missPartitions()
+	if tx := w.s.ids["x"]; tx.timedOut(w.now.Add(timeout)) || !tx.timedOut(w.now.Add(timeout+time.Second)) {
+		t.Errorf("the timeout counts from %v before the wait", w.now.Sub(tx.began))
 	}
 }

@@ -81,6 +81,9 @@ func (s *Shard) Release(now time.Time, t runtime.Ticket, asked Survey, complete 
 		s.recovering, s.unsurveyedSince = false, now
 		s.withheld = s.which(isAmbiguous)
 		s.begin(st)
+		if !complete {
+			s.restartTimeouts(now)
+		}
 	}
 	if !asked.Unreached {
 		for _, id := range s.withheld {

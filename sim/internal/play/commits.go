@@ -216,13 +216,18 @@ func (c *cluster) judgeRanks(h *history, t *metadata.Topic) {
 	}
 	for _, id := range complete {
 		if m := c.machine(id); m.accountedFor() {
-			// A truncation to the log start replaces all segments, and the replica has none for a moment.
-			emptied := func() bool { return h.Start == h.End && !h.filesAt(m).exists() }
-			if agreed := h.filesAt(m).agreed(h.End); agreed < h.End && !emptied() {
+			if agreed := h.filesAt(m).agreed(h.End); agreed < h.End && !m.isEmptying(h) {
 				c.sim.failf("P20 lost on disk: %v is committed up to offset %d, and %v has it up to %d%s: %+v", h, h.End, m, agreed, m.lastDamage(), *state)
 			}
 		}
 	}
+}
+
+// isEmptying tells whether a replica has no segments while all committed records have expired. A truncation to the log start replaces
+// all segments, and the replica has none for a moment. A follower's retention may run before its leader's.
+func (m *machine) isEmptying(h *history) bool {
+	r := m.replicaOf(h)
+	return (h.Start == h.End || r != nil && r.log.Load().LogStartOffset() == h.End) && !h.filesAt(m).exists()
 }
 
 // minISR is min.insync.replicas as the metadata has it, or 1 if each broker has its own.

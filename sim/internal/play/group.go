@@ -84,6 +84,8 @@ type member struct {
 	mustJoin bool
 	// revocation is nil unless the member is slow to give up partitions.
 	revocation *revocation
+	// revokingSince is before the coordinator asked for the last slow revocation, and zero once a heartbeat has reported its end.
+	revokingSince time.Time
 	// standby and others are the tasks of a Streams member that are not active tasks of the group's topic.
 	standby, others []kmsg.TaskIDs
 	// wanted is the protocol of its next start.
@@ -232,14 +234,14 @@ func (m *member) forget() {
 
 // loseAll gives up the member's place in the group.
 func (m *member) loseAll() {
-	m.revocation, m.mayHaveExpired = nil, false
+	m.revocation, m.revokingSince, m.mayHaveExpired = nil, time.Time{}, false
 	m.epoch, m.owned, m.standby, m.others, m.heardAt, m.joinedAt = 0, nil, nil, nil, time.Time{}, time.Time{}
 }
 
 // isSafe tells whether the coordinator can have had no reason to remove the member.
 func (m *member) isSafe() bool {
 	return m.owned != nil && !m.mayBeReplaced && !m.mayHaveExpired && time.Since(m.heardAt) < memberSession &&
-		m.s.calmSince(m.heardAt.Add(-rebalanceTimeout))
+		m.s.calmSince(m.heardAt.Add(-rebalanceTimeout)) && (m.revokingSince.IsZero() || time.Since(m.revokingSince) < rebalanceTimeout)
 }
 
 // process does what the member does with its partitions.
@@ -252,13 +254,16 @@ func (m *member) process() error {
 }
 
 func (m *member) poll() error {
-	asked := time.Now()
+	asked, revoked := time.Now(), m.revocation == nil
 	if err := m.protocol.heartbeat(m); err != nil {
 		m.judgeFencing(asked, err)
 		if isAny(err, kerr.GroupMaxSizeReached) {
 			m.forget()
 		}
 		return err
+	}
+	if revoked && m.revocation == nil {
+		m.revokingSince = time.Time{}
 	}
 	m.mayBeReplaced = m.mayBeReplaced && !m.s.calmSince(asked)
 	m.group.noteAbsence()

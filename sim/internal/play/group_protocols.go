@@ -215,7 +215,7 @@ func (m *member) reconcile(assigned []int32, asked time.Time) {
 	case loses && m.revocation != nil:
 		m.revocation.assigned, m.revocation.asked = assigned, asked
 	case loses && oneIn(2):
-		m.revocation = &revocation{assigned, asked, time.Now().Add(rebalanceTimeout / 3)}
+		m.revocation, m.revokingSince = &revocation{assigned, asked, time.Now().Add(rebalanceTimeout / 3)}, asked
 	default:
 		m.revocation = nil
 		m.own(assigned, asked)

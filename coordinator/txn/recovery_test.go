@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 )
@@ -108,4 +109,19 @@ func TestTimeoutBeginsAgainWhenAProducerMustWait(t *testing.T) {
 	if tx := w.s.ids["x"]; tx.timedOut(w.now.Add(timeout)) || !tx.timedOut(w.now.Add(timeout+time.Second)) {
 		t.Errorf("the timeout counts from %v before the wait", w.now.Sub(tx.began))
 	}
+}
+
+func FuzzRecoveryEpoch(f *testing.F) {
+	f.Add([]byte{0, 0, 1, 2})
+	f.Add([]byte{0xff, 0, 0, 0})
+	f.Add([]byte{1})
+	f.Fuzz(func(t *testing.T, field []byte) {
+		var tags kmsg.Tags
+		tags.Set(recoveryEpochTag, field)
+		var tx transaction
+		tx.readRecoveryEpoch(&tags)
+		if again, err := parse("x", tx.record(1).Value); err != nil || tx.recoveryEpoch < 0 || again.recoveryEpoch != tx.recoveryEpoch {
+			t.Errorf("%d became %+v: %v", tx.recoveryEpoch, again, err)
+		}
+	})
 }

@@ -23,6 +23,19 @@ const recoveryEpochTag = 29_554
 // SetEpochs tells a new shard its leader epoch, and the last leader epoch whose coordinator had to [Shard.Recover], or 0.
 func (s *Shard) SetEpochs(leader, recovery int32) { s.leaderEpoch, s.recoveryEpoch = leader, recovery }
 
+// assumeRecoveryEpoch is for a shard that needs a survey, and was not told of the recovery that caused it.
+func (s *Shard) assumeRecoveryEpoch() {
+	switch {
+	case s.recoveryEpoch > 0:
+	case s.leaderEpoch != noEpoch: // a controller of an older release does not store the recovery epoch
+		s.recoveryEpoch = s.leaderEpoch
+	default: // SetEpochs is optional
+		for _, tx := range s.ids {
+			s.recoveryEpoch = max(s.recoveryEpoch, tx.recoveryEpoch+1)
+		}
+	}
+}
+
 func (s *Shard) predatesRecovery(tx *transaction) bool { return tx.recoveryEpoch < s.recoveryEpoch }
 
 // epochsPerElection bounds the epochs that a producer id is taken to lose in a row without a record in any partition.

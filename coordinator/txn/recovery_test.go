@@ -29,6 +29,46 @@ func TestSurveyThatOnlyTheLogAsksForProtectsEpochs(t *testing.T) {
 	}
 }
 
+func TestRecoverProtectsEpochsWithoutSetEpochs(t *testing.T) {
+	w := newWorld(t)
+	old := w.mustInit("x")
+	for range 2 {
+		ids := w.s.ids
+		w.s = NewShard(w.cfg, w.writable)
+		w.s.ids = ids
+		w.s.Recover()
+		asked := w.s.Loaded(w.now).Effects[0].(Survey)
+		w.call(func(t runtime.Ticket) runtime.Result { return w.s.Release(w.now, t, asked, false) })
+		next := w.mustInit("x")
+		if next.id == old.id {
+			t.Errorf("%v follows %v, although partitions may have any epoch", next, old)
+		}
+		old = next
+	}
+}
+
+// Compaction removes a tombstone after delete.retention.ms, and a partition may be offline for longer.
+func TestDueSurveyIsNotedAgain(t *testing.T) {
+	w := newWorld(t)
+	w.mustInit("x")
+	w.missPartitions()
+	notesAfter := func(d time.Duration) int {
+		w.now = w.now.Add(d)
+		r := w.s.Timeout(w.now, timerSurvey)
+		if len(r.Effects) != 1 || len(r.Records) > 0 && !slices.Equal(r.Records[0].Key, recordKey(surveyDueID)) {
+			t.Fatalf("%+v", r)
+		}
+		return len(r.Records)
+	}
+	if first, second := notesAfter(time.Hour), notesAfter(surveyPause); first != 1 || second != 0 {
+		t.Errorf("%d records after an hour, and %d right afterwards", first, second)
+	}
+	w.s.writable = func() error { return kerr.NotEnoughReplicas }
+	if notesAfter(time.Hour) > 0 {
+		t.Error("a record is written although the ISR is too small")
+	}
+}
+
 // New producers move on while a survey runs, so that no verdict about them would be taken.
 func TestRepeatedSurveyJudgesOnlyWaitingProducers(t *testing.T) {
 	w := newWorld(t)

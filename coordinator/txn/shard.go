@@ -60,6 +60,8 @@ type Shard struct {
 	leaderEpoch, recoveryEpoch int32
 	// surveyDue says that the log asks for a survey, and has no record of a complete one since.
 	surveyDue bool
+	// surveyDueAt is when this shard last wrote that request.
+	surveyDueAt time.Time
 	// resumesRecovery is set by ResumeRecovery.
 	resumesRecovery bool
 }
@@ -74,7 +76,7 @@ type waiter struct {
 // the shard's records would currently be rejected because the ISR is too small; see
 // runtime.PartitionLog.
 func NewShard(cfg *Config, writable func() error) *Shard {
-	return &Shard{cfg: cfg, ids: make(map[string]*transaction), waiting: make(map[string][]waiter), writable: writable}
+	return &Shard{cfg: cfg, ids: make(map[string]*transaction), waiting: make(map[string][]waiter), writable: writable, leaderEpoch: noEpoch}
 }
 
 // SendMarkers is the effect of a decision that is committed: markers are to be

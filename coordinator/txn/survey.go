@@ -38,15 +38,17 @@ func (s *Shard) replaySurvey(id string) {
 	}
 }
 
+func (s *Shard) noteSurveyDue(st *step) {
+	st.Records, s.surveyDueAt = append(st.Records, runtime.Record{Key: recordKey(surveyDueID)}), st.now
+}
+
 // askForSurvey does so if one is needed, and tells whether the shard has to wait for it.
 func (s *Shard) askForSurvey(st *step) (waits bool) {
 	// A shard without producers may never write a record, and must not cause a survey at each election.
 	if resumes := s.resumesRecovery && len(s.which(s.predatesRecovery)) > 0; !s.recovering && !s.surveyDue && !resumes {
 		return false
 	}
-	if s.recoveryEpoch == 0 { // a controller of an older release does not store it
-		s.recoveryEpoch = s.leaderEpoch
-	}
+	s.assumeRecoveryEpoch()
 	// A shard that has lost all its producers cannot do harm, but their transactions have to end.
 	s.recovering = len(s.ids) > 0
 	if s.recovering && !s.surveyDue {
@@ -54,7 +56,7 @@ func (s *Shard) askForSurvey(st *step) (waits bool) {
 			s.setTimer(st, timerHeld, heldFor)
 			return true
 		}
-		st.Records = append(st.Records, runtime.Record{Key: recordKey(surveyDueID)})
+		s.noteSurveyDue(st)
 	}
 	for _, tx := range s.ids {
 		tx.suspect = tx.unfinished()
@@ -63,8 +65,12 @@ func (s *Shard) askForSurvey(st *step) (waits bool) {
 	return s.recovering
 }
 
-// surveyPause is the time between an incomplete survey and the next one.
-const surveyPause = time.Second
+const (
+	// surveyPause is the time between an incomplete survey and the next one.
+	surveyPause = time.Second
+	// surveyDueInterval is how often the tombstone of surveyDueID is renewed, because compaction removes old tombstones.
+	surveyDueInterval = time.Minute
+)
 
 // isAmbiguous tells whether a transaction's markers could end a later transaction that the log has lost. A partition without a
 // leader is safe from that, because its next leader admits no marker before an inquiry.
@@ -109,6 +115,9 @@ func (s *Shard) Release(now time.Time, t runtime.Ticket, asked Survey, complete 
 func (s *Shard) continueSurvey(st *step) {
 	switch {
 	case !s.unsurveyedSince.IsZero():
+		if st.now.Sub(s.surveyDueAt) >= surveyDueInterval && s.writable() == nil {
+			s.noteSurveyDue(st)
+		}
 		st.Effects = append(st.Effects, Survey{Shard: s, Repeated: true, Unreached: len(s.withheld) > 0})
 	case !s.surveyDue:
 	case s.writable() != nil:

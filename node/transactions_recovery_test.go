@@ -91,17 +91,26 @@ func (c *cutCluster) bumpWithRetries() producerID {
 	return got[0]
 }
 
-// fill appends more records of another producer than one search for markers reads.
-func (c *cutCluster) fill(tp string) {
+// fill appends more records of another producer than one read for markers covers.
+func (c *cutCluster) fill(tp string, age time.Duration) {
 	c.t.Helper()
 	p, err := c.nodes[partitionBroker].partitions.Partition("a", partitionOf(tp))
 	for i := 0; i < 200 && err == nil; i++ {
-		batch := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().Add(-time.Minute).UnixMilli()}, []protocol.Record{{Value: make([]byte, 180<<10)}})
+		batch := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().Add(-age).UnixMilli()}, []protocol.Record{{Value: make([]byte, 180<<10)}})
 		_, err = p.Append(batch, replication.AppendOptions{Acks: 1, Version: 13})
 	}
 	if err != nil {
 		c.t.Fatal(err)
 	}
+}
+
+// commitInOnePartition leaves a new producer's transaction committed in a:1, open in a:0, and ongoing on the coordinator's disk.
+func (c *cutCluster) commitInOnePartition() {
+	c.t.Helper()
+	c.startProducer()
+	c.write("a:0", "a:1")
+	c.sync(coordinatorBroker)
+	c.scribe[partitionBroker].markers(2, c.producer.plus(c.version(0, 1)), true, 0, int8(c.version(0, 2)), "a:1")
 }
 
 func TestCoordinatorWithAShortenedLog(t *testing.T) {
@@ -221,17 +230,32 @@ func TestCoordinatorWithAShortenedLog(t *testing.T) {
 			c.sync(coordinatorBroker)
 			c.end(true)
 			c.write("a:0")
-			c.fill("a:0")
+			c.fill("a:0", time.Minute)
 			c.cutPower(coordinatorBroker)
 			c.commitGets("PRODUCER_FENCED")
 		},
 		"finds a commit in a large partition": func(c *cutCluster) {
-			c.fill("a:1")
-			c.startProducer()
-			c.write("a:0", "a:1")
-			c.sync(coordinatorBroker)
-			c.scribe[partitionBroker].markers(2, c.producer.plus(c.version(0, 1)), true, 0, int8(c.version(0, 2)), "a:1")
+			c.fill("a:1", time.Minute)
+			c.commitInOnePartition()
 			c.cutPower(coordinatorBroker)
+			c.holds("a:0", "c")
+		},
+		"finds a commit in a busy partition": func(c *cutCluster) {
+			c.fill("a:1", 0)
+			c.commitInOnePartition()
+			c.fill("a:1", 0)
+			c.cutPower(coordinatorBroker)
+			c.holds("a:0", "c")
+		},
+		"has lost a producer's first commit, which a partition cannot take yet": func(c *cutCluster) {
+			c.addFollower("a", partitionBroker)
+			c.requireTwoInSync("a")
+			c.commitInOnePartition()
+			c.stop(followerBroker)
+			c.awaitISR("a", 1)
+			c.cutPower(coordinatorBroker)
+			c.startOtherProducer()
+			c.start(followerBroker)
 			c.holds("a:0", "c")
 		},
 		"misses the partitions twice": func(c *cutCluster) {

@@ -625,6 +625,7 @@ func (p *cutPartition) trail(id int64) Trail {
 			first = nil
 		}
 	}
+	t.Unmarked = len(t.Ends) == 0
 	return t
 }
 

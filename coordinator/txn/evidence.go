@@ -51,6 +51,8 @@ type Trail struct {
 	Ends  []End
 	// CoversStart says that all earlier batches are older than the start of the producer's unfinished transaction.
 	CoversStart bool `json:",omitempty"`
+	// Unmarked says that the producer has no marker here since the start of the commit that a verdict has restored.
+	Unmarked bool `json:",omitempty"`
 	// TopicID is the id of the partition's topic.
 	TopicID [16]byte `json:",omitzero"`
 }

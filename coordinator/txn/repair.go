@@ -291,13 +291,16 @@ func (o *Open) place(past []Past, trails []Trail) (_ *Past, proven bool) {
 	return nil, false
 }
 
-// isFirstSince tells whether the last marker before open records provably belongs to a transaction before p. No later transaction
+// isFirstSince tells whether all markers before open records provably belong to transactions before p. No later transaction
 // than p can then have written the records, because it would have begun after p's marker.
 func (o *Open) isFirstSince(p *Past, trails []Trail) bool {
-	earlierEnd, _ := receiptFor(p.Earlier, o.Log())
+	earlierEnd, hadMarker := receiptFor(p.Earlier, o.Log())
 	return p.AllEarlier && !p.BeforeGap && slices.ContainsFunc(trails, func(t Trail) bool {
-		if t.Partition != o.Partition || len(t.Ends) == 0 {
+		if t.Partition != o.Partition {
 			return false
+		}
+		if len(t.Ends) == 0 {
+			return t.Unmarked && !hadMarker
 		}
 		last := t.Ends[len(t.Ends)-1]
 		return last.Epoch < p.Epoch || last.At.Before(earlierEnd)

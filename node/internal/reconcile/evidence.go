@@ -17,7 +17,7 @@ import (
 // What a broker reads in its logs for txn.Evidence.
 
 const (
-	// evidenceBytes is about how much of a log is read for one question.
+	// evidenceBytes is about how much of a log one call of readBack reads.
 	evidenceBytes = 32 << 20
 	// longestTrail bounds the markers of one producer in one partition.
 	longestTrail = 1024
@@ -46,6 +46,8 @@ type horizon struct {
 	Ms    int64
 	// QuietMs spares the partitions where nothing is open and the producer's last marker is older.
 	QuietMs int64 `json:",omitempty"`
+	// RestoredMs is a time before the start of a commit that a verdict has restored, or 0; see txn.Trail.Unmarked.
+	RestoredMs int64 `json:",omitempty"`
 }
 
 func widen(all map[int64]horizon, producer int64, h horizon) {

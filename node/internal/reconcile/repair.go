@@ -149,10 +149,11 @@ func (r *Reconciler) collectTrails(ctx context.Context, questions map[int32]part
 		isOpen[o.Partition] = true
 	}
 	required := func(tp txn.TopicPartition) bool { return !someMissing || isOpen[tp] }
+	wanted := runningHorizons(e)
 	for _, strict := range []bool{true, false} {
 		some := narrowed(questions, func(tp txn.TopicPartition) bool { return required(tp) == strict })
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
-		err := r.askTrails(ctx, changed(some, func(q *partitionsQuestion) { q.Strict = strict }), e, runningHorizons(e))
+		err := r.askTrails(ctx, changed(some, func(q *partitionsQuestion) { q.Strict = strict }), e, wanted)
 		cancel()
 		if strict && err != nil && !fromOlderRelease(err) {
 			return err
@@ -166,6 +167,11 @@ func runningHorizons(e *txn.Evidence) map[int64]horizon {
 	for id, past := range e.History {
 		last := past[len(past)-1]
 		if last.Completed {
+			restored := slices.IndexFunc(past, func(p txn.Past) bool { return p.State == txn.PrepareCommit && !p.Completed && !p.BeforeGap })
+			if h, isOpen := wanted[id]; isOpen && restored >= 0 {
+				h.RestoredMs = past[restored].StartMs - clockMargin.Milliseconds()
+				wanted[id] = h
+			}
 			continue
 		}
 		widen(wanted, id, horizon{Epoch: last.Epoch, Ms: last.StartMs - clockMargin.Milliseconds()})

@@ -135,9 +135,9 @@ func (p *progress) releaseWork() {
 }
 
 // judgeService wants replicated partitions to take writes while one fault lasts. It leaves out those that excused leads.
-func (s *simulation) judgeService(excused *machine) {
+func (s *simulation) judgeService(partitions []*partition, excused *machine) {
 	writer := &producer{client: s.inspector, version: produceByID, id: -1}
-	for _, p := range s.partitions(plain, compacted) {
+	for _, p := range partitions {
 		s.within(serviceBound, "P16 service", func() error {
 			img := s.image()
 			state := img.TopicByID(p.topic.id).Partitions[p.index]

@@ -104,13 +104,30 @@ func (c *cutCluster) fill(tp string, age time.Duration) {
 	}
 }
 
+// purge deletes all records of a partition of topic a.
+func (c *cutCluster) purge(tp string) {
+	c.t.Helper()
+	p, err := c.nodes[partitionBroker].partitions.Partition("a", partitionOf(tp))
+	if err == nil {
+		_, err = p.DeleteRecords(p.Snapshot().LogEnd)
+	}
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
 // commitInOnePartition leaves a new producer's transaction committed in a:1, open in a:0, and ongoing on the coordinator's disk.
 func (c *cutCluster) commitInOnePartition() {
 	c.t.Helper()
 	c.startProducer()
 	c.write("a:0", "a:1")
 	c.sync(coordinatorBroker)
-	c.scribe[partitionBroker].markers(2, c.producer.plus(c.version(0, 1)), true, 0, int8(c.version(0, 2)), "a:1")
+	c.markOnly("a:1", true)
+}
+
+// markOnly ends the transaction in one partition, without the coordinator.
+func (c *cutCluster) markOnly(tp string, commit bool) {
+	c.scribe[partitionBroker].markers(2, c.producer.plus(c.version(0, 1)), commit, 0, int8(c.version(0, 2)), tp)
 }
 
 func TestCoordinatorWithAShortenedLog(t *testing.T) {
@@ -257,6 +274,20 @@ func TestCoordinatorWithAShortenedLog(t *testing.T) {
 			c.startOtherProducer()
 			c.start(followerBroker)
 			c.holds("a:0", "c")
+		},
+		"does not take the next transaction's commit for a purged abort": func(c *cutCluster) {
+			c.startProducer()
+			c.write("a:0", "a:1")
+			c.sync(coordinatorBroker)
+			c.markOnly("a:1", false)
+			c.purge("a:1")
+			if !c.bumps { // with version 2, the coordinator would have to know the next epoch
+				c.write("a:1")
+				c.markOnly("a:1", true)
+			}
+			c.cutPower(coordinatorBroker)
+			c.startProducer()
+			c.holds("a:0", "a")
 		},
 		"misses the partitions twice": func(c *cutCluster) {
 			c.startProducer()

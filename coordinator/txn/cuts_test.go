@@ -51,6 +51,9 @@ func TestLogsAreCutAtRandom(t *testing.T) {
 			"both, offline, short history":          {partitions: true, coordinator: true, offline: true, shortHistory: true},
 			"partitions, short history":             {partitions: true, offline: true, shortHistory: true},
 			"partitions, compaction, short history": {partitions: true, offline: true, compaction: true, shortHistory: true},
+
+			"nothing lost, short trails": {offline: true, shortTrails: true},
+			"coordinator, short trails":  {coordinator: true, shortTrails: true},
 		} {
 			t.Run(fmt.Sprintf("version %d, %s", version, name), func(t *testing.T) {
 				t.Parallel()
@@ -77,6 +80,8 @@ type faults struct {
 	fewEpochs bool
 	// shortHistory leaves a repair only the last two transactions of a producer.
 	shortHistory bool
+	// shortTrails hides the start of a partition from a repair, as DeleteRecords or the end of a search does.
+	shortTrails bool
 }
 
 type cuts struct {
@@ -294,7 +299,7 @@ func (c *cuts) cutCoordinator() {
 	// A producer of version 1 keeps its epoch. If it continues although no partition shows that its last
 	// transaction has ended, nothing can tell the next one from it. So here it starts again.
 	tx := c.shard.ids["x"]
-	if traceless := c.partitions || c.offline || tx != nil && tx.ending() || c.unsound; end < len(c.log) && c.version < V2 && traceless {
+	if traceless := c.partitions || c.offline || c.shortTrails || tx != nil && tx.ending() || c.unsound; end < len(c.log) && c.version < V2 && traceless {
 		c.producer = newProducer
 	}
 	c.unsound = c.unsound || end < len(c.log)
@@ -608,12 +613,32 @@ func observe(parts []*cutPartition, only []int64) (e *Evidence, complete bool) {
 	return e, complete
 }
 
-func (p *cutPartition) trail(id int64) Trail {
-	t := Trail{Partition: p.TopicPartition, TopicID: p.log().Topic, ProducerID: id, Whole: true}
+// search reads a producer's markers, at most back to its receipt.
+func (c *cuts) search(p *cutPartition, id int64, h History) Trail {
+	wanted, receipts := h.LacksMarkers(id)
+	receipt, bounded := receiptFor(receipts, p.log())
+	needed := 0
+	for i, e := range p.entries {
+		if bounded && !receipt.Before(Position{e.leaderEpoch, int64(i)}) {
+			needed = i
+		}
+	}
+	from := needed
+	// A decided commit takes open records without proof, which is a limit in docs/guarantees.md.
+	if decided := isUnfinished(wanted, h[id]) && wanted.State == PrepareCommit; c.shortTrails && !decided && c.rand.IntN(2) == 0 {
+		from = max(needed, len(p.entries)-c.rand.IntN(3))
+	}
+	t := p.trail(id, from)
+	t.CoversStart = from == needed
+	return t
+}
+
+func (p *cutPartition) trail(id int64, from int) Trail {
+	t := Trail{Partition: p.TopicPartition, TopicID: p.log().Topic, ProducerID: id, Whole: from == 0}
 	var first *Position
 	var epoch int16
 	for i, e := range p.entries {
-		if e.id != id {
+		if e.id != id || i < from {
 			continue
 		}
 		at := Position{e.leaderEpoch, int64(i)}
@@ -625,7 +650,6 @@ func (p *cutPartition) trail(id int64) Trail {
 			first = nil
 		}
 	}
-	t.Unmarked = len(t.Ends) == 0
 	return t
 }
 
@@ -673,6 +697,9 @@ func (c *cuts) inquire(p *cutPartition) {
 		}
 	}
 	confirm(f.Agreed)
+	if len(f.Deferred) == 0 && c.rand.IntN(4) == 0 {
+		f.Disputed = f.Known // as if a transaction had ended between the observation and the coordinator's response
+	}
 	unknown := slices.DeleteFunc(slices.Sorted(maps.Keys(ByProducer(e.Open))), func(id int64) bool { return slices.Contains(f.Known, id) })
 	if len(f.Disputed)+len(unknown) > 0 && len(c.steps) < 2 {
 		c.repair(f.Disputed, unknown, confirm, func(bool) {})
@@ -697,7 +724,7 @@ func (c *cuts) repair(disputed, unknown []int64, confirm func(Agreed), done func
 			for _, p := range c.parts {
 				for _, id := range producers {
 					if !p.offline {
-						e.Trails = append(e.Trails, p.trail(id))
+						e.Trails = append(e.Trails, c.search(p, id, e.History))
 					}
 				}
 			}
@@ -705,8 +732,11 @@ func (c *cuts) repair(disputed, unknown []int64, confirm func(Agreed), done func
 		func() {
 			r = e.Repair()
 			c.note("verdict %+v, endings %+v", r.Verdict, r.Endings)
+			before := c.shard.ids["x"]
 			settled, ok := c.apply(c.shard.Settle(c.now, 1, &r.Verdict)).([]int64)
-			c.repaired += len(settled)
+			if len(settled) > 0 || c.shard.ids["x"] != before {
+				c.repaired++
+			}
 			whole = whole && ok && len(settled) == len(r.Verdict.Seen)
 			r.Endings = r.Allowed(settled, ok)
 		},
@@ -790,7 +820,7 @@ func (c *cuts) finish() {
 	if e, _ := observe(c.parts, nil); len(e.Open) > 0 {
 		c.fail("open for good: %+v", e.Open)
 	}
-	if !c.coordinator || !c.partitions && !c.offline && c.version == V2 {
+	if !c.coordinator || !c.partitions && !c.offline && !c.shortTrails && c.version == V2 {
 		c.checkAtomic()
 	}
 	err := c.start()

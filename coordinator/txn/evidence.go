@@ -49,10 +49,8 @@ type Trail struct {
 	// Whole says that no marker was before these.
 	Whole bool
 	Ends  []End
-	// CoversStart says that all earlier batches are older than the start of the producer's unfinished transaction.
+	// CoversStart says that all markers before these belong to transactions before that of [History.LacksMarkers].
 	CoversStart bool `json:",omitempty"`
-	// Unmarked says that the producer has no marker here since the start of the commit that a verdict has restored.
-	Unmarked bool `json:",omitempty"`
 	// TopicID is the id of the partition's topic.
 	TopicID [16]byte `json:",omitzero"`
 }
@@ -87,6 +85,8 @@ type Verdict struct {
 	// which has the transaction that each was judged by.
 	Running bool           `json:",omitempty"`
 	Seen    map[int64]Past `json:",omitempty"`
+	// Fenced has the producers that must not continue after their commit. Like Committed, and unlike Epochs, it holds only for Seen.
+	Fenced map[int64]bool `json:",omitempty"`
 	// Unknown has the producers whose transactions are to end because no coordinator knows them.
 	Unknown map[int64]bool `json:",omitempty"`
 }

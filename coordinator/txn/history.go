@@ -73,6 +73,32 @@ func isUnfinished(p *Past, past []Past) bool {
 	return p != nil && !p.Completed && p == &past[len(past)-1]
 }
 
+// LacksMarkers returns the transaction of a producer that partitions may still have open, or nil: the unfinished one, or a commit that
+// a verdict has restored. before has the last receipt of an earlier transaction for each partition, so no marker that matters lies before it.
+func (h History) LacksMarkers(producer int64) (_ *Past, before []Receipt) {
+	past := h[producer]
+	for i := range past {
+		p := &past[i]
+		if restored := p.State == PrepareCommit && !p.Completed && !p.BeforeGap; !restored && !isUnfinished(p, past) {
+			continue
+		}
+		seen := map[LogID]bool{}
+		add := func(receipts []Receipt) {
+			for _, r := range receipts {
+				if !seen[r.Log] {
+					before, seen[r.Log] = append(before, r), true
+				}
+			}
+		}
+		add(p.Earlier)
+		for j := i - 1; j >= 0; j-- {
+			add(past[j].Receipts)
+		}
+		return p, before
+	}
+	return nil, nil
+}
+
 // endedBefore returns the ending that [History.Shorten] has found for open records.
 func (o *Open) endedBefore(past []Past) (_ Ending, ok bool) {
 	if len(past) > 0 {

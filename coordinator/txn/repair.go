@@ -146,7 +146,9 @@ type Repair struct {
 // Repair is Judge for a running cluster: it leaves alone all that agrees. Open must have only
 // transactions that were open both before and after History was read, and Epochs must be from before.
 func (e *Evidence) Repair() Repair {
-	r := Repair{Verdict: Verdict{Running: true, Committed: map[int64]bool{}, Epochs: map[int64]int16{}, Seen: map[int64]Past{}, Unknown: map[int64]bool{}}}
+	r := Repair{Verdict: Verdict{
+		Running: true, Committed: map[int64]bool{}, Fenced: map[int64]bool{}, Epochs: map[int64]int16{}, Seen: map[int64]Past{}, Unknown: map[int64]bool{},
+	}}
 	open, trails := ByProducer(e.Open), map[int64][]Trail{}
 	for _, t := range e.Trails {
 		trails[t.ProducerID] = append(trails[t.ProducerID], t)
@@ -224,12 +226,22 @@ func (r *Repair) add(id int64, highest int16, open []Open, past []Past, trails [
 		return
 	}
 	if committed && !last.Bumps && !endedEverywhere(trails, past) {
-		highest = maxEpoch // the producer's next transaction could not be told from this one where the marker is missing
+		r.Verdict.Fenced[id] = true // the producer's next transaction could not be told from this one where the marker is missing
 	}
 	r.Verdict.Seen[id], r.Verdict.Epochs[id], r.Verdict.Committed[id] = *last, highest, committed
 	for _, o := range current {
-		r.Endings = append(r.Endings, o.endedAs(last, committed || last.State == PrepareCommit))
+		r.Endings = append(r.Endings, o.endedAs(last, committed && !o.mayFollow(past, trails) || last.State == PrepareCommit))
 	}
+}
+
+// mayFollow tells whether the last transaction of a history may have a marker before open records, where the search has not looked.
+func (o *Open) mayFollow(past []Past, trails []Trail) bool {
+	i := slices.IndexFunc(trails, func(t Trail) bool { return t.Partition == o.Partition })
+	if i < 0 || past[len(past)-1].Bumps {
+		return false
+	}
+	_, all := trails[i].since(past)
+	return !all
 }
 
 // coordinatorsEpoch is the producer's epoch at the coordinator after this record.
@@ -294,13 +306,13 @@ func (o *Open) place(past []Past, trails []Trail) (_ *Past, proven bool) {
 // isFirstSince tells whether all markers before open records provably belong to transactions before p. No later transaction
 // than p can then have written the records, because it would have begun after p's marker.
 func (o *Open) isFirstSince(p *Past, trails []Trail) bool {
-	earlierEnd, hadMarker := receiptFor(p.Earlier, o.Log())
+	earlierEnd, _ := receiptFor(p.Earlier, o.Log())
 	return p.AllEarlier && !p.BeforeGap && slices.ContainsFunc(trails, func(t Trail) bool {
 		if t.Partition != o.Partition {
 			return false
 		}
 		if len(t.Ends) == 0 {
-			return t.Unmarked && !hadMarker
+			return t.CoversStart
 		}
 		last := t.Ends[len(t.Ends)-1]
 		return last.Epoch < p.Epoch || last.At.Before(earlierEnd)

@@ -90,7 +90,7 @@ func (s *Shard) settle(st *step, tx *transaction, v *Verdict, committed bool) {
 // could end a later transaction. With version 2, the epoch of the completion proves the commit. For version 1, see Open.isFirstSince.
 func (s *Shard) restoreCommit(st *step, tx *transaction, v *Verdict) {
 	done := tx.committed(st.nowMs())
-	proof, fences := done, v.Epochs[done.producerID] > done.epoch
+	proof, fences := done, v.Fenced[done.producerID] || v.Epochs[done.producerID] > done.epoch
 	if fences && tx.version < V2 {
 		proof = *tx
 		proof.state, proof.updatedMs = PrepareCommit, st.nowMs()

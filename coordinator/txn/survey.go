@@ -14,7 +14,8 @@ const (
 )
 
 // Recover tells a new shard that its log may have lost its end. Once loaded, the shard asks for a [Survey]. Until
-// [Shard.Release] it serves no producer and sends no marker, which might end a later transaction.
+// [Shard.Release] it serves no producer and sends no marker, which might end a later transaction. For later shards of the
+// partition to avoid the lost epochs too, call [Shard.SetEpochs] on each.
 func (s *Shard) Recover() { s.recovering = true }
 
 // ResumeRecovery tells a new shard that an earlier leader had to recover, and that the log has no record since that leader's

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/metadata"
@@ -43,6 +44,15 @@ func changed(questions map[int32]partitionsQuestion, change func(*partitionsQues
 	return out
 }
 
+// without returns the questions for all but some brokers.
+func without(questions map[int32]partitionsQuestion, brokers ...int32) map[int32]partitionsQuestion {
+	out := maps.Clone(questions)
+	for _, id := range brokers {
+		delete(out, id)
+	}
+	return out
+}
+
 // narrowed returns the questions about some of the partitions, and none for a broker that leads none of them.
 func narrowed(questions map[int32]partitionsQuestion, keep func(txn.TopicPartition) bool) map[int32]partitionsQuestion {
 	out := changed(questions, func(q *partitionsQuestion) {
@@ -64,10 +74,18 @@ func narrowed(questions map[int32]partitionsQuestion, keep func(txn.TopicPartiti
 func (r *Reconciler) askOpen(ctx context.Context, questions map[int32]partitionsQuestion) (all observed, _ error) {
 	found, err := openCall.AskEach(ctx, r.o.Calls, questions)
 	all.Evidence = txn.Evidence{History: txn.History{}, Epochs: map[int64]int16{}}
-	for _, f := range found {
-		all.add(f)
+	for i, broker := range slices.Sorted(maps.Keys(questions)) {
+		if all.add(found[i]); found[i].Epochs == nil && isPastDeadline(ctx) {
+			all.silent = append(all.silent, broker)
+		}
 	}
 	return all, err
+}
+
+// isPastDeadline does not use ctx.Err, because a connection may notice the deadline before the context does.
+func isPastDeadline(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ok && !time.Now().Before(deadline)
 }
 
 // askHistory fills in History.

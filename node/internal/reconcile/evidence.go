@@ -46,8 +46,10 @@ type horizon struct {
 	Ms    int64
 	// QuietMs spares the partitions where nothing is open and the producer's last marker is older.
 	QuietMs int64 `json:",omitempty"`
-	// RestoredMs is a time before the start of a commit that a verdict has restored, or 0; see txn.Trail.Unmarked.
-	RestoredMs int64 `json:",omitempty"`
+	// LaterEpochs says that only markers of epochs above Epoch matter.
+	LaterEpochs bool `json:",omitempty"`
+	// Receipts are positions before which no marker matters.
+	Receipts []txn.Receipt `json:",omitempty"`
 }
 
 func widen(all map[int64]horizon, producer int64, h horizon) {
@@ -156,6 +158,8 @@ type observed struct {
 	Incomplete bool `json:",omitempty"`
 	// unreached says that some of those have a leader.
 	unreached bool
+	// silent are the brokers that have not responded in time.
+	silent []int32
 }
 
 // add merges what was observed elsewhere.
@@ -238,8 +242,8 @@ func addTimes(p *replication.Partition, s storage.ProducerState, o *txn.Open) er
 func readBack(p *replication.Partition, end int64, visit func(protocol.Batch), enough func() bool) (whole bool, _ error) {
 	start := p.Snapshot().LocalStart
 	var buf []byte
-	for step, read := int64(64), 0; end > start && read < evidenceBytes; step *= 2 {
-		from := max(start, end-step)
+	for step, read := int64(4), 0; end > start && read < evidenceBytes; {
+		from, readBefore := max(start, end-step), read
 		for at := from; at < end; {
 			var err error
 			if buf, at, err = p.ReadBytes(buf[:0], at, 256<<10); err != nil {
@@ -248,14 +252,16 @@ func readBack(p *replication.Partition, end int64, visit func(protocol.Batch), e
 			if len(buf) == 0 {
 				break
 			}
-			read += len(buf)
 			for b, rest, err := protocol.NextBatch(buf); err == nil && b.BaseOffset() < end; b, rest, err = protocol.NextBatch(rest) {
-				from = min(from, b.BaseOffset())
+				from, read = min(from, b.BaseOffset()), read+len(b)
 				visit(b)
 			}
 		}
 		if end = from; enough() {
 			break
+		}
+		if read-readBefore < evidenceBytes/8 {
+			step *= 2
 		}
 	}
 	return end <= start, nil

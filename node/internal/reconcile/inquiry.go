@@ -188,7 +188,7 @@ func (r *Reconciler) resolve(ctx context.Context, img *metadata.Image, q *inquir
 	if left = slices.Concat(left, finding.Deferred, r.accept(ctx, q, finding.Agreed)); len(finding.Disputed)+len(unknown) == 0 {
 		return left
 	}
-	done, err := r.repair(ctx, finding.Disputed, unknown)
+	done, err := r.repair(ctx, finding.Disputed, unknown, nil)
 	left = append(left, r.accept(ctx, q, done.agreed)...)
 	if err := errors.Join(err, done.unfinished); err != nil {
 		r.o.Log.Debug().Err(err).Msg("transactions are not reconciled yet")

@@ -48,13 +48,17 @@ func ownPartitions(img *metadata.Image) map[int32]partitionsQuestion {
 }
 
 // observe asks what is open. It fails while partitions are missing, but not for longer than missingTimeout.
-func (r *Reconciler) observe(ctx context.Context, questions map[int32]partitionsQuestion) (observed, error) {
+// It does not wait again for the brokers that were silent in an earlier step.
+func (r *Reconciler) observe(ctx context.Context, questions map[int32]partitionsQuestion, silent []int32) (observed, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	began := time.Now()
-	led := maps.Clone(questions)
-	delete(led, metadata.NoLeader)
-	found, err := r.askOpen(ctx, led)
+	led := without(questions, metadata.NoLeader)
+	found, err := r.askOpen(ctx, without(led, silent...))
+	if len(silent) > 0 {
+		found.Incomplete, found.unreached, found.silent = true, true, append(found.silent, silent...)
+		return found, nil
+	}
 	// A broker that is too old will never answer, so no producer may wait for it.
 	found.unreached = found.Incomplete || err != nil && !fromOlderRelease(err)
 	found.Incomplete = found.unreached || len(led) < len(questions)
@@ -87,9 +91,9 @@ type repaired struct {
 
 // repair makes the coordinators and all partitions agree on some producers, of which no coordinator knows
 // those in unknown. It fails only if it reaches no verdict.
-func (r *Reconciler) repair(ctx context.Context, disputed, unknown []int64) (none repaired, _ error) {
+func (r *Reconciler) repair(ctx context.Context, disputed, unknown []int64, silent []int32) (none repaired, _ error) {
 	img := r.o.Image()
-	e, err := r.collect(ctx, img, slices.Concat(disputed, unknown))
+	e, err := r.collect(ctx, img, slices.Concat(disputed, unknown), silent)
 	if err != nil {
 		return none, err
 	}
@@ -117,9 +121,9 @@ func (r *Reconciler) repair(ctx context.Context, disputed, unknown []int64) (non
 }
 
 // collect is CollectEvidence for a running cluster, where transactions end meanwhile.
-func (r *Reconciler) collect(ctx context.Context, img *metadata.Image, producers []int64) (*observed, error) {
+func (r *Reconciler) collect(ctx context.Context, img *metadata.Image, producers []int64, silent []int32) (*observed, error) {
 	questions := changed(ownPartitions(img), func(q *partitionsQuestion) { q.Only = producers })
-	before, err := r.observe(ctx, questions)
+	before, err := r.observe(ctx, questions, silent)
 	if err != nil {
 		return nil, err
 	}
@@ -128,13 +132,13 @@ func (r *Reconciler) collect(ctx context.Context, img *metadata.Image, producers
 	defer cancel()
 	// Producers of unavailable coordinators have no history, and stay as they are.
 	_ = r.askHistory(historyCtx, ofCluster(img), img, e, producers)
-	after, err := r.observe(ctx, questions)
+	after, err := r.observe(ctx, questions, before.silent)
 	if err != nil {
 		return nil, err
 	}
 	still := setOf(after.Open)
 	e.Open = slices.DeleteFunc(e.Open, func(o txn.Open) bool { return !still[o] })
-	if err := r.collectTrails(ctx, questions, e, after.Incomplete); err != nil {
+	if err := r.collectTrails(ctx, without(questions, after.silent...), e, after.Incomplete); err != nil {
 		return nil, err
 	}
 	before.Incomplete, before.unreached = before.Incomplete || after.Incomplete, before.unreached || after.unreached
@@ -165,20 +169,16 @@ func (r *Reconciler) collectTrails(ctx context.Context, questions map[int32]part
 func runningHorizons(e *txn.Evidence) map[int64]horizon {
 	wanted := horizonsOf(e.Open)
 	for id, past := range e.History {
-		last := past[len(past)-1]
-		if last.Completed {
-			restored := slices.IndexFunc(past, func(p txn.Past) bool { return p.State == txn.PrepareCommit && !p.Completed && !p.BeforeGap })
-			if h, isOpen := wanted[id]; isOpen && restored >= 0 {
-				h.RestoredMs = past[restored].StartMs - clockMargin.Milliseconds()
-				wanted[id] = h
-			}
+		p, receipts := e.History.LacksMarkers(id)
+		if _, isOpen := wanted[id]; p == nil || !isOpen && past[len(past)-1].Completed {
 			continue
 		}
-		widen(wanted, id, horizon{Epoch: last.Epoch, Ms: last.StartMs - clockMargin.Milliseconds()})
-		if h := wanted[id]; h.Epoch == last.Epoch {
-			h.QuietMs = last.StartMs - quietMargin.Milliseconds()
-			wanted[id] = h
+		widen(wanted, id, horizon{Epoch: p.Epoch, Ms: p.StartMs - clockMargin.Milliseconds()})
+		h := wanted[id]
+		if h.LaterEpochs = p.Bumps; h.Epoch == p.Epoch {
+			h.QuietMs, h.Receipts = p.StartMs-quietMargin.Milliseconds(), receipts
 		}
+		wanted[id] = h
 	}
 	return wanted
 }

@@ -3,6 +3,8 @@ package reconcile
 import (
 	"context"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/internal/rpc"
@@ -27,4 +29,19 @@ func TestMissingTrailIsNotAnEmptyOne(t *testing.T) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
+}
+
+// The partition's leader is broker 1, which never responds.
+func TestRepairWaitsOnceForASilentBroker(t *testing.T) {
+	img := tiertest.New(t, tiertest.Options{}).Image()
+	synctest.Test(t, func(t *testing.T) {
+		r := New(Options{Calls: rpc.New(2, func(ctx context.Context, _ int32, _ []byte) ([]byte, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		})})
+		began := time.Now()
+		if e, err := r.collect(t.Context(), img, []int64{7}, nil); err != nil || !e.unreached || time.Since(began) != callTimeout {
+			t.Errorf("after %v of simulated time: %+v, %v", time.Since(began), e, err)
+		}
+	})
 }

@@ -114,14 +114,14 @@ func (r *Reconciler) survey(ctx context.Context, shards map[int32]surveyRequest)
 	if needsAll && anyOffline(img) { // that may last for days
 		return nil, errMissing
 	}
-	found, err := r.observe(ctx, changed(ownPartitions(img), func(q *partitionsQuestion) { q.Doubt = true }))
+	found, err := r.observe(ctx, changed(ownPartitions(img), func(q *partitionsQuestion) { q.Doubt = true }), nil)
 	if err != nil {
 		return nil, err
 	}
 	finding := r.examine(ctx, slices.Sorted(maps.Keys(shards)), &found.Evidence, true, ShardTimeout)
 	var done repaired
 	if len(finding.Disputed) > 0 {
-		if done, err = r.repair(ctx, finding.Disputed, nil); err != nil {
+		if done, err = r.repair(ctx, finding.Disputed, nil, found.silent); err != nil {
 			return nil, err
 		}
 	}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/internal/tests/tiertest"
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/replication"
 )
 
 func searchAll(t *testing.T, p *tiertest.Partition, q partitionsQuestion, timeLeft time.Duration) []txn.Trail {
@@ -44,15 +46,34 @@ func TestSearchGoesFarOnlyWithTimeAndNeed(t *testing.T) {
 	}
 }
 
-func TestUnreadRecordsMayHaveAMarker(t *testing.T) {
+func TestSearchIsCompleteOnlyWithProof(t *testing.T) {
 	p := tiertest.New(t, tiertest.Options{}).Partition(0)
 	p.Fill(30, 10)
-	p.Begin(7)
-	p.Offload(20) // the disk begins at the time 1020
-	for restoredMs, want := range map[int64]bool{1010: false, 1020: false, 1021: true} {
-		q := partitionsQuestion{Producers: map[int64]horizon{7: {Ms: endOfTime, RestoredMs: restoredMs}}}
-		if got := searchAll(t, p, q, time.Hour); want != (len(got) == 1 && got[0].Unmarked) {
-			t.Errorf("a commit that began at %d: %+v", restoredMs, got)
+	p.Begin(7) // with sequence number 0
+	params := protocol.BatchParams{BaseTimestamp: 1031, Transactional: true, Producer: &protocol.Producer{ID: 8, BaseSequence: 5}}
+	if _, err := p.Append(protocol.AppendBatch(nil, params, []protocol.Record{{}}), replication.AppendOptions{Acks: 1, Version: 11}); err != nil {
+		t.Fatal(err)
+	}
+	p.Offload(20)
+	for name, c := range map[string]struct {
+		producer, receipt int64
+		timeLeft          time.Duration
+		complete          bool
+	}{
+		"the epoch's first batch needs no time": {producer: 7, complete: true},
+		"a receipt nearby needs no time":        {producer: 8, receipt: 30, complete: true},
+		"the receipt is on the disk":            {producer: 8, receipt: 20, timeLeft: time.Hour, complete: true},
+		"the time is up":                        {producer: 8, receipt: 20},
+		"the receipt has left the disk":         {producer: 8, receipt: 19, timeLeft: time.Hour},
+		"the first batch has left the disk":     {producer: 8, timeLeft: time.Hour},
+	} {
+		h := horizon{Ms: 1025}
+		if c.receipt > 0 {
+			h.Receipts = []txn.Receipt{{Log: txn.LogID{Topic: p.TopicID()}, End: txn.Position{LeaderEpoch: p.Snapshot().LeaderEpoch, Offset: c.receipt}}}
+		}
+		got := searchAll(t, p, partitionsQuestion{Producers: map[int64]horizon{c.producer: h}}, c.timeLeft)
+		if len(got) != 1 || got[0].Whole || got[0].CoversStart != c.complete {
+			t.Errorf("%s: %+v", name, got)
 		}
 	}
 }

@@ -1,0 +1,152 @@
+package reconcile
+
+import (
+	"slices"
+
+	"github.com/gregor-broker/gregor/coordinator/txn"
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/storage"
+)
+
+// search looks backwards for one producer's markers in one partition. A marker that it has not found is unknown, not absent,
+// unless the search is complete: it has come to the receipt of an earlier transaction, or to the start of the producer's epoch.
+type search struct {
+	horizon
+	partition *replication.Partition
+	producer  storage.ProducerState
+	// forLink says that the search ends by the markers' timestamps, because another cluster's coordinator has no receipts.
+	forLink bool
+	// receipt is the partition's among Receipts, or the position of its very first record.
+	receipt txn.Position
+
+	// end is the offset before which the search continues.
+	end int64
+	// found has the producer's batches in the order of the log, and piece those of the piece that readBack is visiting.
+	found, piece []written
+	markers      int
+	// hasFirstBatch says that found has the epoch's sequence number 0. Only the marker of a transaction without records can precede that.
+	hasFirstBatch   bool
+	begun, complete bool
+}
+
+// written is a transactional batch: a marker, or records of an epoch.
+type written struct {
+	txn.End
+	marker bool
+}
+
+// searchFor returns nil if the producer's state shows that the partition has nothing of interest.
+func (q *partitionsQuestion) searchFor(p *replication.Partition, producer storage.ProducerState, cut int64) *search {
+	h, wanted := q.Producers[producer.ProducerID]
+	s := &search{horizon: h, partition: p, producer: producer, forLink: !q.running(), end: cut}
+	switch {
+	case s.forLink:
+		wanted = wanted && s.hasMarker()
+	case !s.isOpen() && h.QuietMs != 0 && producer.LastTimestamp < h.QuietMs:
+		wanted = false
+	case s.wantsOnlyLaterEpochs():
+		wanted = wanted && s.hasMarker() && producer.ProducerEpoch > h.Epoch
+	}
+	if !wanted {
+		return nil
+	}
+	if s.isOpen() && !s.forLink { // a link's earlier attempt may have ended the transaction
+		s.end = min(cut, producer.TxnStartOffset+1)
+	}
+	log := txn.LogID{Topic: p.TopicID(), Partition: p.Index()}
+	if i := slices.IndexFunc(h.Receipts, func(r txn.Receipt) bool { return r.Log == log }); i >= 0 {
+		s.receipt = h.Receipts[i].End
+	}
+	return s
+}
+
+func (s *search) isOpen() bool    { return s.producer.TxnStartOffset >= 0 }
+func (s *search) hasMarker() bool { return s.producer.CoordinatorEpoch >= 0 }
+
+// wantsOnlyLaterEpochs also holds if the coordinator knows no unfinished transaction, because only an epoch can then prove a commit.
+func (s *search) wantsOnlyLaterEpochs() bool { return s.LaterEpochs || s.Ms == endOfTime }
+
+func positionOf(b protocol.Batch) txn.Position {
+	return txn.Position{LeaderEpoch: b.LeaderEpoch(), Offset: b.BaseOffset()}
+}
+
+// add takes the producer's next batch in a piece.
+func (s *search) add(b protocol.Batch) {
+	w := written{End: txn.End{Ms: b.MaxTimestamp(), Epoch: b.ProducerEpoch(), At: positionOf(b)}, marker: b.IsControl()}
+	s.hasFirstBatch = s.hasFirstBatch || !w.marker && w.Epoch == s.Epoch && b.BaseSequence() == 0
+	s.complete = s.complete || s.endsAt(&w)
+	if w.marker {
+		kind, coordinatorEpoch, err := protocol.ParseControlBatch(b)
+		if err != nil { // compaction has emptied it
+			coordinatorEpoch = -1
+		}
+		w.Commit, w.CoordinatorEpoch = err == nil && kind == protocol.ControlCommit, coordinatorEpoch
+		s.markers++
+	} else if n := len(s.piece); n > 0 && !s.piece[n-1].marker && s.piece[n-1].Epoch == w.Epoch {
+		return // a trail needs only the first batch of a transaction
+	}
+	s.piece = append(s.piece, w)
+}
+
+// endsAt tells whether nothing before one of the producer's batches matters.
+func (s *search) endsAt(w *written) bool {
+	switch {
+	case s.forLink:
+		return w.marker && w.Epoch <= s.Epoch && w.Ms < s.Ms
+	case s.wantsOnlyLaterEpochs():
+		return w.Epoch <= s.Epoch
+	}
+	return w.Epoch < s.Epoch || s.hasFirstBatch && !s.hasMarker()
+}
+
+// advance ends a piece, whose first batch is at from.
+func (s *search) advance(from txn.Position) {
+	s.found, s.piece = slices.Insert(s.found, 0, s.piece...), nil
+	s.end, s.begun = from.Offset, true
+	s.complete = s.complete || !s.forLink && !s.receipt.Before(from)
+}
+
+// needsMore tells whether another read is worthwhile. It is not if the batches on the disk that remain are older than the
+// transaction. That completes the search, unless a marker may have left the disk.
+func (s *search) needsMore(atLogStart bool) bool {
+	switch {
+	case s.complete || s.markers > longestTrail:
+		return false
+	case atLogStart:
+	case !s.isOpen() && !s.wantsOnlyLaterEpochs() && s.producer.LastTimestamp < s.Ms:
+		return false
+	case len(s.found) > 0 && s.found[0].marker && s.found[0].Ms >= s.Ms: // a marker counts only with the records that it ends
+		return true
+	case !isOlderBelow(s.partition, s.end, s.Ms):
+		return true
+	}
+	s.complete = s.hasFirstBatch || s.partition.Snapshot().LocalStart <= s.receipt.Offset
+	return false
+}
+
+// isOlderBelow tells whether all batches below an offset are older than a time that some later batch has reached.
+func isOlderBelow(p *replication.Partition, offset, ms int64) bool {
+	const upToLogEnd = -2
+	first, err := p.ListOffset(max(ms, 0), replication.ListOptions{ReplicaID: upToLogEnd, CurrentLeaderEpoch: replication.NoEpoch})
+	return err == nil && first.Offset >= offset
+}
+
+// trail is the result of a search. whole says that the partition has had no earlier batches.
+func (s *search) trail(whole bool) txn.Trail {
+	p := s.partition
+	t := txn.Trail{Partition: txn.TopicPartition{Topic: p.Topic(), Partition: p.Index()}, TopicID: p.TopicID(), ProducerID: s.producer.ProducerID}
+	first := 0 // of the batches since the last marker
+	for i, w := range s.found {
+		if w.marker {
+			w.Began, first = s.found[first].At, i+1
+			w.Bumped = i > 0 && !s.found[i-1].marker && s.found[i-1].Epoch == w.Epoch-1
+			t.Ends = append(t.Ends, w.End)
+		}
+	}
+	if len(t.Ends) <= longestTrail {
+		t.Whole, t.CoversStart = whole, s.complete && !s.forLink && !s.wantsOnlyLaterEpochs()
+	}
+	t.Ends = t.Ends[max(0, len(t.Ends)-longestTrail):]
+	return t
+}

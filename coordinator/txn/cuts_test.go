@@ -619,8 +619,8 @@ func (c *cuts) search(p *cutPartition, id int64, h History) Trail {
 	receipt, bounded := receiptFor(receipts, p.log())
 	needed := 0
 	for i, e := range p.entries {
-		if bounded && !receipt.Before(Position{e.leaderEpoch, int64(i)}) {
-			needed = i
+		if bounded && (Position{e.leaderEpoch, int64(i)}).Before(receipt) {
+			needed = i + 1
 		}
 	}
 	from := needed

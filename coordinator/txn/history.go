@@ -38,6 +38,9 @@ func (p *Past) mayHave(tp TopicPartition) bool {
 	return p.State != Empty && (p.Partitions == nil || slices.Contains(p.Partitions, tp))
 }
 
+// mayBeRestored tells whether the log has a commit without its completion, as Shard.restoreCommit leaves it.
+func (p *Past) mayBeRestored() bool { return p.State == PrepareCommit && !p.Completed && !p.BeforeGap }
+
 // History has the last transactions of some producers, the oldest first. See [History.Gap].
 type History map[int64][]Past
 
@@ -79,7 +82,7 @@ func (h History) LacksMarkers(producer int64) (_ *Past, before []Receipt) {
 	past := h[producer]
 	for i := range past {
 		p := &past[i]
-		if restored := p.State == PrepareCommit && !p.Completed && !p.BeforeGap; !restored && !isUnfinished(p, past) {
+		if !p.mayBeRestored() && !isUnfinished(p, past) {
 			continue
 		}
 		seen := map[LogID]bool{}

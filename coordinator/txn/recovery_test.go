@@ -100,11 +100,12 @@ func TestLatePartitionCommitsOnlyWithProof(t *testing.T) {
 		return End{Epoch: 1, At: Position{Offset: offset}, Began: Position{Offset: offset}}
 	}
 	for name, c := range map[string]struct {
-		ends                    []End
-		receiptsMissing, commit bool
+		ends                             []End
+		receiptsMissing, history, commit bool
 	}{
 		"the previous transaction has the last marker": {ends: []End{marker(9)}, commit: true},
 		"the previous epoch has the last marker":       {ends: []End{{At: Position{Offset: 20}}}, commit: true},
+		"only the history has the receipt":             {ends: []End{marker(9)}, receiptsMissing: true, history: true, commit: true},
 		"receipts are missing":                         {ends: []End{marker(9)}, receiptsMissing: true},
 		"a later marker follows":                       {ends: []End{marker(9), marker(30)}},
 		"no marker is in reach":                        {},
@@ -114,10 +115,43 @@ func TestLatePartitionCommitsOnlyWithProof(t *testing.T) {
 			{Epoch: 1, State: PrepareCommit, Earlier: []Receipt{{open.Log(), Position{Offset: 10}}}, AllEarlier: !c.receiptsMissing},
 			{Epoch: maxEpoch, State: PrepareAbort, Completed: true},
 		}}}
-		e.History.shortenTo(2, e.Open)
+		if past := e.History[7]; c.history {
+			past[0].State, past[0].Receipts = PrepareCommit, past[1].Earlier
+		} else {
+			e.History.shortenTo(2, e.Open)
+		}
 		if got := e.Repair().Endings; len(got) != 1 || got[0].Commit != c.commit {
 			t.Errorf("%s: %+v", name, got)
 		}
+	}
+}
+
+// Partition a1 shows the commit. The coordinator has no receipt for a0, which has a marker before its open records.
+func TestMarkerThatCannotBePlacedIsNoProof(t *testing.T) {
+	commit := End{Ms: 101, Epoch: 1, Commit: true, Began: Position{Offset: 20}, At: Position{Offset: 21}}
+	e := Evidence{
+		Open: []Open{{Partition: a0, ProducerID: 7, Epoch: 1, FirstOffset: 50}}, Epochs: map[int64]int16{7: 1},
+		Trails: []Trail{{Partition: a0, ProducerID: 7, Whole: true, Ends: []End{commit}}, {Partition: a1, ProducerID: 7, Whole: true, Ends: []End{commit}}},
+		History: History{7: {
+			{Epoch: 1, State: PrepareCommit, Completed: true, Receipts: []Receipt{{LogID{Partition: 1}, Position{Offset: 10}}}},
+			{Epoch: 1, State: Ongoing, StartMs: 100, Partitions: []TopicPartition{a0, a1}},
+		}},
+	}
+	if r := e.Repair(); !r.Verdict.Committed[7] || len(r.Endings) != 1 || r.Endings[0].Commit {
+		t.Errorf("%+v", r)
+	}
+}
+
+// The search has not come to the marker's records, which are those of the previous transaction.
+func TestRepairedMarkerEndsNoLaterTransaction(t *testing.T) {
+	at := Position{LeaderEpoch: 1, Offset: 9}
+	e := Evidence{
+		Open: []Open{{Partition: a0, ProducerID: 7, LeaderEpoch: 1, FirstOffset: 50}}, Epochs: map[int64]int16{7: 0},
+		Trails:  []Trail{{Partition: a0, ProducerID: 7, Ends: []End{{Commit: true, Began: at, At: at}}}},
+		History: History{7: {{State: Ongoing, Partitions: []TopicPartition{a0}, Earlier: []Receipt{{End: Position{Offset: 10}}}, AllEarlier: true}}},
+	}
+	if r := e.Repair(); len(r.Verdict.Seen) > 0 || len(r.Current) != 1 {
+		t.Errorf("%+v", r)
 	}
 }
 

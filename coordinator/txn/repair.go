@@ -230,18 +230,10 @@ func (r *Repair) add(id int64, highest int16, open []Open, past []Past, trails [
 	}
 	r.Verdict.Seen[id], r.Verdict.Epochs[id], r.Verdict.Committed[id] = *last, highest, committed
 	for _, o := range current {
-		r.Endings = append(r.Endings, o.endedAs(last, committed && !o.mayFollow(past, trails) || last.State == PrepareCommit))
+		// An older release sends no trail for a partition without markers.
+		belongs := last.Bumps || !slices.ContainsFunc(trails, o.hasTrail) || o.isFirstSince(past, trails)
+		r.Endings = append(r.Endings, o.endedAs(last, committed && belongs || last.State == PrepareCommit))
 	}
-}
-
-// mayFollow tells whether the last transaction of a history may have a marker before open records, where the search has not looked.
-func (o *Open) mayFollow(past []Past, trails []Trail) bool {
-	i := slices.IndexFunc(trails, func(t Trail) bool { return t.Partition == o.Partition })
-	if i < 0 || past[len(past)-1].Bumps {
-		return false
-	}
-	_, all := trails[i].since(past)
-	return !all
 }
 
 // coordinatorsEpoch is the producer's epoch at the coordinator after this record.
@@ -288,7 +280,7 @@ func (o *Open) place(past []Past, trails []Trail) (_ *Past, proven bool) {
 			}
 			return p, p.Bumps || p.AllEarlier || earlierEnded
 		case p.Epoch > o.Epoch || !p.mayHave(o.Partition):
-		case p.Bumps, p.State == PrepareCommit && !p.Completed && o.isFirstSince(p, trails):
+		case p.Bumps, p.mayBeRestored() && (p.AllEarlier || earlierEnded) && o.isFirstSince(past[:i+1], trails):
 			return p, true
 		case hasReceipt && o.At().Before(end):
 			if p.AllEarlier || earlierEnded {
@@ -303,21 +295,18 @@ func (o *Open) place(past []Past, trails []Trail) (_ *Past, proven bool) {
 	return nil, false
 }
 
-// isFirstSince tells whether all markers before open records provably belong to transactions before p. No later transaction
-// than p can then have written the records, because it would have begun after p's marker.
-func (o *Open) isFirstSince(p *Past, trails []Trail) bool {
-	earlierEnd, _ := receiptFor(p.Earlier, o.Log())
-	return p.AllEarlier && !p.BeforeGap && slices.ContainsFunc(trails, func(t Trail) bool {
-		if t.Partition != o.Partition {
-			return false
-		}
-		if len(t.Ends) == 0 {
-			return t.CoversStart
-		}
-		last := t.Ends[len(t.Ends)-1]
-		return last.Epoch < p.Epoch || last.At.Before(earlierEnd)
-	})
+// isFirstSince tells whether all markers before open records provably belong to transactions before the last one of a history.
+// No later transaction can then have written the records, because it would have begun after that one's marker.
+func (o *Open) isFirstSince(past []Past, trails []Trail) bool {
+	i := slices.IndexFunc(trails, o.hasTrail)
+	if i < 0 {
+		return false
+	}
+	ends, all := trails[i].since(past)
+	return all && (len(ends) == 0 || o.At().Before(ends[0].At))
 }
+
+func (o *Open) hasTrail(t Trail) bool { return t.Partition == o.Partition }
 
 func (p *Past) receipt(log LogID) (Position, bool) { return receiptFor(p.Receipts, log) }
 
@@ -367,13 +356,26 @@ func (t *Trail) endsLastBefore(past []Past, at Position) bool {
 func (t *Trail) since(past []Past) (ends []End, all bool) {
 	last := &past[len(past)-1]
 	f := t.floorOf(past)
-	for _, e := range t.Ends {
-		// A marker of an earlier coordinator is left from an earlier loss.
-		if e.CoordinatorEpoch >= last.CoordinatorEpoch && (e.Epoch > last.Epoch || e.Epoch == last.Epoch && !last.Bumps && f.isBelow(&e, last)) {
+	all = t.Whole || t.CoversStart || len(t.Ends) > 0 && (t.Ends[0].Epoch < last.Epoch || t.Ends[0].At.Before(f.at) || t.Ends[0].Epoch == last.Epoch && t.Ends[0].Bumped)
+	for i, e := range t.Ends {
+		switch {
+		case e.CoordinatorEpoch < last.CoordinatorEpoch: // left from an earlier loss
+		case e.Epoch > last.Epoch:
+			ends = append(ends, e)
+		case e.Epoch < last.Epoch || last.Bumps:
+		case i == 0 && e.Began == e.At && e.MayReplace(f.at), !f.known && !e.Bumped && e.Ms > last.StartMs:
+			all = false // the marker may be this transaction's or an earlier one's
+		case f.isBelow(&e, last):
 			ends = append(ends, e)
 		}
 	}
-	return ends, t.Whole || t.CoversStart || len(t.Ends) > 0 && (t.Ends[0].Epoch < last.Epoch || t.Ends[0].At.Before(f.at) || t.Ends[0].Epoch == last.Epoch && t.Ends[0].Bumped)
+	return ends, all
+}
+
+// MayReplace tells whether a repair may have written the marker in place of the lost one that a receipt is for. Only
+// the records that the marker ends can decide that. The zero Position stands for no receipt.
+func (e *End) MayReplace(receipt Position) bool {
+	return receipt != Position{} && e.At.LeaderEpoch > receipt.LeaderEpoch
 }
 
 // floor is where the markers end that have the epoch of a history's last transaction, but belong to earlier ones.

@@ -104,32 +104,49 @@ func (s *search) endsAt(w *written) bool {
 func (s *search) advance(from txn.Position) {
 	s.found, s.piece = slices.Insert(s.found, 0, s.piece...), nil
 	s.end, s.begun = from.Offset, true
-	s.complete = s.complete || !s.forLink && !s.receipt.Before(from)
+	s.complete = s.complete || !s.forLink && !s.receipt.Before(from) && !s.lacksRecords()
 }
 
-// needsMore tells whether another read is worthwhile. It is not if the batches on the disk that remain are older than the
-// transaction. That completes the search, unless a marker may have left the disk.
+// lacksRecords tells whether the oldest batch so far is a marker that may be the previous transaction's, although it follows the receipt.
+func (s *search) lacksRecords() bool {
+	return len(s.found) > 0 && s.found[0].marker && s.found[0].MayReplace(s.receipt)
+}
+
+// needsMore tells whether another read is worthwhile. It is not if the remaining batches are older than the
+// transaction. That completes the search, unless a marker may have been deleted.
 func (s *search) needsMore(atLogStart bool) bool {
-	switch {
-	case s.complete || s.markers > longestTrail:
+	if s.complete || s.markers > longestTrail {
 		return false
+	}
+	switch {
 	case atLogStart:
 	case !s.isOpen() && !s.wantsOnlyLaterEpochs() && s.producer.LastTimestamp < s.Ms:
 		return false
-	case len(s.found) > 0 && s.found[0].marker && s.found[0].Ms >= s.Ms: // a marker counts only with the records that it ends
-		return true
-	case !isOlderBelow(s.partition, s.end, s.Ms):
+	case s.lacksRecords(), len(s.found) > 0 && s.found[0].marker && s.found[0].Ms >= s.Ms: // a marker counts only with its records
 		return true
 	}
-	s.complete = s.hasFirstBatch || s.partition.Snapshot().LocalStart <= s.receipt.Offset
-	return false
+	if !isOlderBelow(s.partition, s.end, s.Ms) {
+		s.complete = atLogStart && s.hasFirstBatch
+		return !atLogStart
+	}
+	s.complete = s.hasFirstBatch || isKept(s.partition, s.receipt)
+	mayFindFirstBatch := !atLogStart && !s.wantsOnlyLaterEpochs() && s.receipt == txn.Position{}
+	return !s.complete && mayFindFirstBatch
 }
 
-// isOlderBelow tells whether all batches below an offset are older than a time that some later batch has reached.
+// upToLogEnd lists offsets as Kafka's debugging replica does, which sees records above the high watermark.
+var upToLogEnd = replication.ListOptions{ReplicaID: -2, CurrentLeaderEpoch: replication.NoEpoch}
+
+// isKept tells whether a partition has all batches from a position on.
+func isKept(p *replication.Partition, from txn.Position) bool {
+	start, err := p.ListOffset(replication.TimestampEarliest, upToLogEnd)
+	return err == nil && (start.Offset == 0 || start.Offset <= from.Offset && start.LeaderEpoch <= from.LeaderEpoch)
+}
+
+// isOlderBelow tells whether all batches below an offset are older than a time. It does not wait for the bucket.
 func isOlderBelow(p *replication.Partition, offset, ms int64) bool {
-	const upToLogEnd = -2
-	first, err := p.ListOffset(max(ms, 0), replication.ListOptions{ReplicaID: upToLogEnd, CurrentLeaderEpoch: replication.NoEpoch})
-	return err == nil && first.Offset >= offset
+	first, err := p.ListOffset(max(ms, 0), upToLogEnd)
+	return err == nil && ms != endOfTime && (first.Offset == replication.Unknown || first.Offset >= offset)
 }
 
 // trail is the result of a search. whole says that the partition has had no earlier batches.

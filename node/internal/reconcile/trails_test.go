@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"testing"
 	"time"
 
@@ -21,6 +22,14 @@ func searchAll(t *testing.T, p *tiertest.Partition, q partitionsQuestion, timeLe
 		t.Fatal(err)
 	}
 	return trails
+}
+
+func continueTransaction(t *testing.T, p *tiertest.Partition, producer int64, sequence int32) {
+	t.Helper()
+	params := protocol.BatchParams{BaseTimestamp: 1000 + p.End(), Transactional: true, Producer: &protocol.Producer{ID: producer, BaseSequence: sequence}}
+	if _, err := p.Append(protocol.AppendBatch(nil, params, []protocol.Record{{}}), replication.AppendOptions{Acks: 1, Version: 11}); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func TestSearchGoesFarOnlyWithTimeAndNeed(t *testing.T) {
@@ -50,24 +59,25 @@ func TestSearchIsCompleteOnlyWithProof(t *testing.T) {
 	p := tiertest.New(t, tiertest.Options{}).Partition(0)
 	p.Fill(30, 10)
 	p.Begin(7) // with sequence number 0
-	params := protocol.BatchParams{BaseTimestamp: 1031, Transactional: true, Producer: &protocol.Producer{ID: 8, BaseSequence: 5}}
-	if _, err := p.Append(protocol.AppendBatch(nil, params, []protocol.Record{{}}), replication.AppendOptions{Acks: 1, Version: 11}); err != nil {
-		t.Fatal(err)
-	}
+	continueTransaction(t, p, 8, 5)
 	p.Offload(20)
+	p.SetStart(10)
 	for name, c := range map[string]struct {
-		producer, receipt int64
-		timeLeft          time.Duration
-		complete          bool
+		producer, receipt, sinceMs int64
+		timeLeft                   time.Duration
+		complete                   bool
 	}{
 		"the epoch's first batch needs no time": {producer: 7, complete: true},
 		"a receipt nearby needs no time":        {producer: 8, receipt: 30, complete: true},
 		"the receipt is on the disk":            {producer: 8, receipt: 20, timeLeft: time.Hour, complete: true},
 		"the time is up":                        {producer: 8, receipt: 20},
 		"the receipt has left the disk":         {producer: 8, receipt: 19, timeLeft: time.Hour},
+		"the bucket has only older records":     {producer: 8, receipt: 19, sinceMs: 1025, timeLeft: time.Hour, complete: true},
+		"all records are older":                 {producer: 8, receipt: 20, sinceMs: 2000, complete: true},
+		"deleted records may have been newer":   {producer: 8, receipt: 9, sinceMs: 1025, timeLeft: time.Hour},
 		"the first batch has left the disk":     {producer: 8, timeLeft: time.Hour},
 	} {
-		h := horizon{Ms: 1025}
+		h := horizon{Ms: cmp.Or(c.sinceMs, 1015)}
 		if c.receipt > 0 {
 			h.Receipts = []txn.Receipt{{Log: txn.LogID{Topic: p.TopicID()}, End: txn.Position{LeaderEpoch: p.Snapshot().LeaderEpoch, Offset: c.receipt}}}
 		}
@@ -75,5 +85,39 @@ func TestSearchIsCompleteOnlyWithProof(t *testing.T) {
 		if len(got) != 1 || got[0].Whole || got[0].CoversStart != c.complete {
 			t.Errorf("%s: %+v", name, got)
 		}
+	}
+}
+
+// The log has lost the marker that the receipt is for, and a repair has written the marker again.
+func TestSearchFindsTheRecordsOfARepairedMarker(t *testing.T) {
+	p := tiertest.New(t, tiertest.Options{}).Partition(0)
+	p.Begin(7)
+	p.Fill(30, 10)
+	lost := txn.Position{LeaderEpoch: p.LeaderEpoch(), Offset: 100}
+	p.Elect(lost.LeaderEpoch + 1)
+	p.Abort(7)
+	p.Fill(1, 10)
+	p.Abort(7)
+	q := partitionsQuestion{Producers: map[int64]horizon{7: {Ms: 1000, Receipts: []txn.Receipt{{Log: txn.LogID{Topic: p.TopicID()}, End: lost}}}}}
+	if got := searchAll(t, p, q, time.Hour); len(got) != 1 || got[0].Ends[0].Began.Offset != 0 {
+		t.Errorf("%+v", got)
+	}
+	p.Offload(32)
+	if got := searchAll(t, p, q, time.Hour); len(got) != 1 || got[0].CoversStart {
+		t.Errorf("a marker after the receipt has left the disk: %+v", got)
+	}
+}
+
+func TestOldTimestampsEndNoSearchThatLacksItsProof(t *testing.T) {
+	p := tiertest.New(t, tiertest.Options{}).Partition(0)
+	p.Fill(1, 10)
+	p.Offload(1)
+	p.Begin(7)
+	p.Fill(220, 180<<10)
+	continueTransaction(t, p, 7, 1)
+	p.Abort(7)
+	q := partitionsQuestion{Producers: map[int64]horizon{7: {Ms: 1220}}}
+	if got := searchAll(t, p, q, time.Hour); len(got) != 1 || !got[0].CoversStart {
+		t.Errorf("%+v", got)
 	}
 }

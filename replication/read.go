@@ -352,6 +352,22 @@ func (p *Partition) ReadBytes(dst []byte, offset int64, maxBytes int) (batches [
 	return appendWhole(dst, &slice, offset)
 }
 
+// BytesBetween estimates the size of the batches on the disk between two offsets, without reading them.
+func (p *Partition) BytesBetween(from, to int64) (int64, error) {
+	p.role.RLock()
+	defer p.role.RUnlock()
+	log, err := p.usable()
+	if err != nil {
+		return 0, err
+	}
+	after, err := log.BytesFrom(to)
+	if err != nil {
+		return 0, err
+	}
+	all, err := log.BytesFrom(from)
+	return all - after, err
+}
+
 // Special timestamps of ListOffsets.
 const (
 	TimestampLatest                = -1

@@ -242,8 +242,9 @@ func addTimes(p *replication.Partition, s storage.ProducerState, o *txn.Open) er
 func readBack(p *replication.Partition, end int64, visit func(protocol.Batch), enough func() bool) (whole bool, _ error) {
 	start := p.Snapshot().LocalStart
 	var buf []byte
-	for step, read := int64(4), 0; end > start && read < evidenceBytes; {
-		from, readBefore := max(start, end-step), read
+	for step, read := int64(4), 0; end > start && read < evidenceBytes; step *= 2 {
+		step = fittingStep(p, end, min(step, end-start))
+		from := end - step
 		for at := from; at < end; {
 			var err error
 			if buf, at, err = p.ReadBytes(buf[:0], at, 256<<10); err != nil {
@@ -260,11 +261,19 @@ func readBack(p *replication.Partition, end int64, visit func(protocol.Batch), e
 		if end = from; enough() {
 			break
 		}
-		if read-readBefore < evidenceBytes/8 {
-			step *= 2
-		}
 	}
 	return end <= start, nil
+}
+
+// fittingStep halves a number of offsets before end until their batches are small enough for one piece.
+func fittingStep(p *replication.Partition, end, step int64) int64 {
+	const pieceBytes, fewOffsets = 4 << 20, 16
+	for ; step > fewOffsets; step /= 2 {
+		if size, err := p.BytesBetween(end-step, end); err != nil || size <= pieceBytes { // the read reports the error
+			break
+		}
+	}
+	return step
 }
 
 type historyQuestion struct {

@@ -67,6 +67,17 @@ func (s *search) hasMarker() bool { return s.producer.CoordinatorEpoch >= 0 }
 // wantsOnlyLaterEpochs also holds if the coordinator knows no unfinished transaction, because only an epoch can then prove a commit.
 func (s *search) wantsOnlyLaterEpochs() bool { return s.LaterEpochs || s.Ms == endOfTime }
 
+// expectsNothing tells whether the producer's last marker is older than the transaction, unless the brokers' clocks differ.
+func (s *search) expectsNothing() bool {
+	return !s.forLink && !s.isOpen() && !s.wantsOnlyLaterEpochs() && s.producer.LastTimestamp < s.Ms
+}
+
+// continues tells whether two batches of records belong to one transaction if no marker separates them. Compaction may
+// have removed the marker at the receipt.
+func (s *search) continues(earlier, later *written) bool {
+	return earlier.At.Before(s.receipt) == later.At.Before(s.receipt)
+}
+
 func positionOf(b protocol.Batch) txn.Position {
 	return txn.Position{LeaderEpoch: b.LeaderEpoch(), Offset: b.BaseOffset()}
 }
@@ -83,7 +94,7 @@ func (s *search) add(b protocol.Batch) {
 		}
 		w.Commit, w.CoordinatorEpoch = err == nil && kind == protocol.ControlCommit, coordinatorEpoch
 		s.markers++
-	} else if n := len(s.piece); n > 0 && !s.piece[n-1].marker && s.piece[n-1].Epoch == w.Epoch {
+	} else if n := len(s.piece); n > 0 && !s.piece[n-1].marker && s.piece[n-1].Epoch == w.Epoch && s.continues(&s.piece[n-1], &w) {
 		return // a trail needs only the first batch of a transaction
 	}
 	s.piece = append(s.piece, w)
@@ -120,7 +131,7 @@ func (s *search) needsMore(atLogStart bool) bool {
 	}
 	switch {
 	case atLogStart:
-	case !s.isOpen() && !s.wantsOnlyLaterEpochs() && s.producer.LastTimestamp < s.Ms:
+	case s.expectsNothing():
 		return false
 	case s.lacksRecords(), len(s.found) > 0 && s.found[0].marker && s.found[0].Ms >= s.Ms: // a marker counts only with its records
 		return true
@@ -159,6 +170,8 @@ func (s *search) trail(whole bool) txn.Trail {
 			w.Began, first = s.found[first].At, i+1
 			w.Bumped = i > 0 && !s.found[i-1].marker && s.found[i-1].Epoch == w.Epoch-1
 			t.Ends = append(t.Ends, w.End)
+		} else if !s.continues(&s.found[first], &w) {
+			first = i
 		}
 	}
 	if len(t.Ends) <= longestTrail {

@@ -11,9 +11,12 @@ import (
 	"github.com/gregor-broker/gregor/storage"
 )
 
-// searchTime is how long a broker of a running cluster searches for markers. Clients wait meanwhile. A search that
-// begins later still reads a few batches.
-const searchTime = 3 * time.Second
+const (
+	// searchTime is how long a broker of a running cluster searches for markers. Clients wait meanwhile.
+	searchTime = 3 * time.Second
+	// leastSearchBytes are read even after that time, so that large partitions cannot crowd out small ones.
+	leastSearchBytes = 256 << 10
+)
 
 func (r *Reconciler) trailsHere(ctx context.Context, q partitionsQuestion) ([]txn.Trail, error) {
 	deadline := time.Now().Add(searchTime)
@@ -59,9 +62,9 @@ func readFor(p *replication.Partition, searches map[int64]*search, isLate func()
 	for _, s := range searches {
 		from.Offset = max(from.Offset, s.end)
 	}
-	to := from.Offset
+	to, read := from.Offset, 0
 	return readBack(p, to, func(b protocol.Batch) {
-		if b.BaseOffset() < from.Offset {
+		if read += len(b); b.BaseOffset() < from.Offset {
 			from = positionOf(b)
 		}
 		// The producer's batches count without their transactional flag too, which compaction clears.
@@ -72,13 +75,13 @@ func readFor(p *replication.Partition, searches map[int64]*search, isLate func()
 		if from.Offset == to { // compaction has left no batch so far
 			return false
 		}
-		complete := true
+		complete, mayGiveUp := true, read >= leastSearchBytes
 		for _, s := range searches {
 			if from.Offset < s.end {
 				s.advance(from)
 			}
-			complete = complete && (s.complete || !s.begun)
+			complete = complete && (s.complete || !s.begun || mayGiveUp && s.expectsNothing())
 		}
-		return complete || isLate()
+		return complete || mayGiveUp && isLate()
 	})
 }

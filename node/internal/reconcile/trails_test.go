@@ -57,7 +57,7 @@ func TestSearchGoesFarOnlyWithTimeAndNeed(t *testing.T) {
 
 func TestSearchIsCompleteOnlyWithProof(t *testing.T) {
 	p := tiertest.New(t, tiertest.Options{}).Partition(0)
-	p.Fill(30, 10)
+	p.Fill(30, 180<<10)
 	p.Begin(7) // with sequence number 0
 	continueTransaction(t, p, 8, 5)
 	p.Offload(20)
@@ -119,5 +119,21 @@ func TestOldTimestampsEndNoSearchThatLacksItsProof(t *testing.T) {
 	q := partitionsQuestion{Producers: map[int64]horizon{7: {Ms: 1220}}}
 	if got := searchAll(t, p, q, time.Hour); len(got) != 1 || !got[0].CoversStart {
 		t.Errorf("%+v", got)
+	}
+}
+
+// Compaction has removed the marker at the receipt, and has kept the record before it.
+func TestTransactionBeginsAfterTheReceipt(t *testing.T) {
+	p := tiertest.New(t, tiertest.Options{}).Partition(0)
+	p.Begin(7)
+	continueTransaction(t, p, 7, 1)
+	p.Abort(7)
+	p.Fill(30, 10) // a search reads this much even when the time is up
+	receipt := txn.Receipt{Log: txn.LogID{Topic: p.TopicID()}, End: txn.Position{LeaderEpoch: p.LeaderEpoch(), Offset: 1}}
+	q := partitionsQuestion{Producers: map[int64]horizon{7: {Ms: 1000, Receipts: []txn.Receipt{receipt}}}}
+	for _, timeLeft := range []time.Duration{0, time.Hour} {
+		if got := searchAll(t, p, q, timeLeft); len(got) != 1 || got[0].Ends[0].Began != receipt.End {
+			t.Errorf("with %v left: %+v", timeLeft, got)
+		}
 	}
 }

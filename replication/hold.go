@@ -85,7 +85,7 @@ func (m *Manager) Hold(limit time.Duration) *Hold {
 // LastHold is the length of the last hold that has ended, or 0 if there was none.
 func (m *Manager) LastHold() time.Duration { return time.Duration(m.env.holds.lasted.Load()) }
 
-// Image is the metadata that the broker had applied when the hold began.
+// Image is the metadata that the broker had applied when the hold began, or nil if the broker had applied none.
 func (h *Hold) Image() *metadata.Image { return h.image }
 
 // Release lets the high watermarks advance again. It returns false if the hold had already ended.

@@ -74,6 +74,9 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 	if !ok {
 		return a, errNotHeld
 	}
+	if img == nil { // the broker was starting, so it led no partition
+		return a, nil
+	}
 	if err := b.forgetLost(ctx, img.ClusterID); err != nil {
 		return a, err
 	}

@@ -4,8 +4,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -43,5 +45,15 @@ func TestCompactionOfATransactionThatWasOpenAtTheCutIsNoticed(t *testing.T) {
 		if cut.Offset = offset; b.mayBeCompacted(cut, 0, false) != want {
 			t.Errorf("with a cut at %d: %v", offset, !want)
 		}
+	}
+}
+
+// A starting broker responds to the coordinator before it has applied any metadata to its partitions.
+func TestStartingBrokerReportsNoPartitions(t *testing.T) {
+	partitions := replication.New(replication.Options{Config: config.Defaults(), Now: time.Now, NodeID: 1, Logs: openLogs(t, vfs.NewMem(), 1)})
+	defer partitions.Close()
+	b := &bundler{o: &Options{Cluster: emptyCluster{}}}
+	if a, err := b.write(t.Context(), &bundleJob{hold: partitions.Hold(time.Minute)}); err != nil || len(a.Reports) > 0 {
+		t.Errorf("%+v, %v", a, err)
 	}
 }

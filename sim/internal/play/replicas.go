@@ -81,7 +81,9 @@ func (m *machine) replicaState(h *history) (r replicaState, err error) {
 	if err := h.EpochsBegin(stored, r.start); err != nil && m.cluster.compactsByRules() {
 		return r, err
 	}
-	if log.LastStableOffset() != r.end || len(r.Open) > 0 {
+	// Without rules C1 to C6, the leader may have compacted a transaction whose marker was then lost; see docs/upgrading.md.
+	onlyFollowerKnows := h.compacted && *r.live.leader != m.id && log.LastStableOffset() < min(h.lostBelow, r.end)
+	if !onlyFollowerKnows && (log.LastStableOffset() != r.end || len(r.Open) > 0) {
 		return r, fmt.Errorf("a transaction does not end: the last stable offset is %d of %d, and the files have no marker for %v", log.LastStableOffset(), r.end, r.Open)
 	}
 	for _, b := range r.Batches {

@@ -51,13 +51,24 @@ func (c *cluster) judgeWait(h *history, t *metadata.Topic, old *metadata.Partiti
 	}
 	for _, id := range old.Replicas {
 		m, b := c.machine(id), c.image().Broker(id)
-		if b == nil || b.Active() || m.hadOtherDisk || !h.filesAt(m).exists() {
+		if b == nil || b.Active() || c.isRejoining(m) || m.hadOtherDisk || !h.filesAt(m).exists() {
 			continue
 		}
 		if slices.Contains(slices.Concat(old.ELR, old.LastKnownELR), id) || time.Since(s.calmChanged) < c.recoveryTimeout {
 			s.failf("rule 9: %v was elected for %v by a log comparison without %v, which is down: %+v", leader, h, m, *old)
 		}
 	}
+}
+
+// isRejoining says that a broker has not been active since it was unregistered. The controller may have planned an election before
+// the new registration.
+func (c *cluster) isRejoining(m *machine) bool {
+	for _, img := range slices.Backward(c.images) {
+		if b := img.Broker(m.id); b == nil || b.Active() {
+			return b == nil && m.wasUnregistered
+		}
+	}
+	return false
 }
 
 func (c *cluster) mayBeUnclean(t *metadata.Topic) bool {

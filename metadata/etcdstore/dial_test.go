@@ -122,13 +122,14 @@ func TestReconnectsEverySecondDuringAnOutage(t *testing.T) {
 func TestDialChecksTheServerNameAndNamesWhatTLSRefused(t *testing.T) {
 	t.Parallel()
 	ca, dir := testutil.NewAuthority(t), t.TempDir()
+	trusted := ca.File(dir, "ca.pem", ca.PEM) // only once, or the first server may read the file while it is empty
 	serve := func(name string) string {
 		key, cert := ca.Issue(pkix.Name{CommonName: "etcd"}, name)
 		return "https://" + startServer(t, func(c *embed.Config) {
 			c.ListenClientUrls, c.EnableGRPCGateway = []url.URL{{Scheme: "https", Host: "127.0.0.1:0"}}, false
 			c.ClientTLSInfo = transport.TLSInfo{
 				KeyFile: ca.File(dir, name+".key", key), CertFile: ca.File(dir, name+".pem", cert),
-				TrustedCAFile: ca.File(dir, "ca.pem", ca.PEM), ClientCertAuth: true,
+				TrustedCAFile: trusted, ClientCertAuth: true,
 			}
 		})
 	}

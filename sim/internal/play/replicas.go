@@ -81,10 +81,8 @@ func (m *machine) replicaState(h *history) (r replicaState, err error) {
 	if err := h.EpochsBegin(stored, r.start); err != nil && m.cluster.compactsByRules() {
 		return r, err
 	}
-	// Without rules C1 to C6, the leader may have compacted a transaction whose marker was then lost; see docs/upgrading.md.
-	onlyFollowerKnows := h.compacted && *r.live.leader != m.id && log.LastStableOffset() < min(h.lostBelow, r.end)
-	if !onlyFollowerKnows && (log.LastStableOffset() != r.end || len(r.Open) > 0) {
-		return r, fmt.Errorf("a transaction does not end: the last stable offset is %d of %d, and the files have no marker for %v", log.LastStableOffset(), r.end, r.Open)
+	if err := r.judgeOpenTransactions(h, log.LastStableOffset()); err != nil {
+		return r, err
 	}
 	for _, b := range r.Batches {
 		if epoch := log.EpochAt(b.LastOffset()); epoch != b.LeaderEpoch() {
@@ -92,6 +90,18 @@ func (m *machine) replicaState(h *history) (r replicaState, err error) {
 		}
 	}
 	return r, r.judgeProducers(log, h.compacted)
+}
+
+// judgeOpenTransactions wants every transaction to have ended, both in the files and for the broker.
+func (r replicaState) judgeOpenTransactions(h *history, lastStable int64) error {
+	// Without rules C1 to C6, the leader may have compacted a transaction whose marker was then lost; see docs/upgrading.md.
+	mustHaveEnded := func(firstOffset int64) bool {
+		return !h.compacted || *r.live.leader == r.m.id || firstOffset >= min(h.lostBelow, r.end)
+	}
+	if lastStable != r.end && mustHaveEnded(lastStable) || slices.ContainsFunc(slices.Collect(maps.Values(r.Open)), mustHaveEnded) {
+		return fmt.Errorf("a transaction does not end: the last stable offset is %d of %d, and the files have no marker for %v", lastStable, r.end, r.Open)
+	}
+	return nil
 }
 
 // judgeView wants the broker to have applied the partition's metadata and its topic's settings (rule 10).

@@ -53,7 +53,7 @@ func (k recipeRun) inject(rule string, then func()) {
 	k.call("POST", "/test/faults", rule)
 	then()
 	var rules []struct{ Hit int }
-	if err := json.Unmarshal(k.call("GET", "/test/faults", ""), &rules); err != nil || len(rules) != 1 || rules[0].Hit == 0 {
+	if err := json.Unmarshal(k.call("GET", "/test/faults", ""), &rules); err != nil || len(rules) == 0 || rules[len(rules)-1].Hit == 0 {
 		k.Errorf("the rule has affected no request: %v, %v", rules, err)
 	}
 }
@@ -89,6 +89,8 @@ var recipes = []struct {
 		if k.app.Name() == "kafkajs" { // its consumer crashes, with all partitions
 			want = "corrupt"
 		}
+		// After a reset, a consumer sometimes joins before the coordinator has loaded. This rule makes that happen in every run.
+		k.call("POST", "/test/faults", `{"api": "JoinGroup", "error": "COORDINATOR_LOAD_IN_PROGRESS", "times": 1}`)
 		k.inject(rule, func() { k.expect(want, "read") })
 	}},
 	{"response is lost", func(k recipeRun, rule string) {

@@ -6,6 +6,7 @@ const { Kafka, Partitioners, logLevel } = require('kafkajs')
 const { code } = require('./lib.js')
 
 const CORRUPT_MESSAGE = 2
+const COORDINATOR_LOAD_IN_PROGRESS = 14
 const INVALID_PRODUCER_EPOCH = 47
 
 const kafka = new Kafka({ brokers: process.argv[3].split(','), logLevel: logLevel.NOTHING })
@@ -26,6 +27,9 @@ async function consuming(settings, begin) {
   await consumer.disconnect()
   return result
 }
+
+// KafkaJS does not retry a JoinGroup request while the coordinator loads. The consumer crashes, and must restart.
+const restartOnFailure = async error => code(error) === COORDINATOR_LOAD_IN_PROGRESS
 
 const commands = {
   restart: async () => {
@@ -50,8 +54,10 @@ const commands = {
     await cashier.disconnect()
     return result
   },
-  read: () => consuming({ retry: { retries: 1, restartOnFailure: async () => false } }, (consumer, resolve) => {
-    consumer.on(consumer.events.CRASH, ({ payload }) => resolve(code(payload.error) === CORRUPT_MESSAGE ? 'corrupt' : payload.error.message))
+  read: () => consuming({ retry: { retries: 1, restartOnFailure } }, (consumer, resolve) => {
+    consumer.on(consumer.events.CRASH, ({ payload }) => {
+      if (!payload.restart) resolve(code(payload.error) === CORRUPT_MESSAGE ? 'corrupt' : payload.error.message)
+    })
     return consumer.run({ eachMessage: async () => {} })
   }),
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/xml"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -91,10 +92,14 @@ func junit(e env, tests []entry, options ...string) error {
 	if err != nil {
 		return fmt.Errorf("no report: %w, %w\n%.2000s", err, runErr, out)
 	}
-	return junitResults(raw, e.report)
+	if err := junitResults(raw, tests, e.report); err != nil {
+		return fmt.Errorf("%w\n%.2000s", err, out)
+	}
+	return nil
 }
 
-func junitResults(raw []byte, report func(result)) error {
+// junitResults reports each result. JUnit omits a method that it cannot run, so a listed method without a result is an error.
+func junitResults(raw []byte, tests []entry, report func(result)) error {
 	type outcome struct {
 		Message string `xml:"message,attr"`
 		Text    string `xml:",chardata"`
@@ -111,7 +116,12 @@ func junitResults(raw []byte, report func(result)) error {
 	if err := xml.Unmarshal(raw, &suite); err != nil {
 		return fmt.Errorf("report: %w", err)
 	}
+	absent := map[string]bool{}
+	for _, t := range tests {
+		absent[withoutParameters(t.name)] = true
+	}
 	for _, c := range suite.Cases {
+		delete(absent, c.Class+"#"+withoutParameters(c.Name))
 		r := result{name: c.Class[strings.LastIndexByte(c.Class, '.')+1:] + "#" + c.Name}
 		switch {
 		case c.Failure != nil || c.Error != nil:
@@ -125,5 +135,13 @@ func junitResults(raw []byte, report func(result)) error {
 		}
 		report(r)
 	}
+	if len(absent) > 0 {
+		return fmt.Errorf("JUnit did not run %s", strings.Join(slices.Sorted(maps.Keys(absent)), ", "))
+	}
 	return nil
+}
+
+func withoutParameters(method string) string {
+	name, _, _ := strings.Cut(method, "(")
+	return name
 }

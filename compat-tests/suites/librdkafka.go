@@ -143,33 +143,45 @@ func runLibrdkafka(e env, tests []entry, protocol string) error {
 		"LD_LIBRARY_PATH="+filepath.Join(lib, "src")+":"+filepath.Join(lib, "src-cpp"))
 	// The longest first, so that the others run beside it.
 	slices.SortStableFunc(tests, func(a, b entry) int { return cmp.Compare(patience(b.name), patience(a.name)) })
+	run := func(test string) {
+		r, crashed := librdkafkaTest(work, env, test)
+		if crashed {
+			// The client's own fault, whatever it was told. 0018 does so in one
+			// of twenty runs, where unsubscribe and close overtake each other.
+			first, _, _ := strings.Cut(r.detail, "\n")
+			r, _ = librdkafkaTest(work, env, test)
+			r.note = "its first run crashed: " + first
+		}
+		e.report(r)
+	}
 	slots := make(chan struct{}, e.jobs)
 	var wg sync.WaitGroup
 	for _, t := range tests {
+		if t.name == adminTest {
+			wg.Wait()
+			run(t.name)
+			continue
+		}
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			r, crashed := librdkafkaTest(work, env, t.name)
-			if crashed {
-				// The client's own fault, whatever it was told. 0018 does so in one
-				// of twenty runs, where unsubscribe and close overtake each other.
-				first, _, _ := strings.Cut(r.detail, "\n")
-				r, _ = librdkafkaTest(work, env, t.name)
-				r.note = "its first run crashed: " + first
-			}
-			e.report(r)
+			run(t.name)
 		})
 	}
 	wg.Wait()
 	return nil
 }
 
+// adminTest runs alone. It briefly adds compact to the broker's log.cleanup.policy, so the broker
+// would reject other tests' records without keys.
+const adminTest = "0081"
+
 // patience is how long a test may take. That of the admin client calls
 // everything twice, with a producer and with a consumer, and takes five minutes
 // on an idle machine, nearly all of which it sleeps or waits for sessions to end.
 // Two tests of share consumers take as long, also with Apache Kafka.
 func patience(test string) time.Duration {
-	if test == "0081" || test == "0172" || test == "0174" {
+	if test == adminTest || test == "0172" || test == "0174" {
 		return 15 * time.Minute
 	}
 	return 5 * time.Minute
@@ -193,7 +205,7 @@ func kafkaPath(dir string) (string, error) {
 var (
 	colours  = regexp.MustCompile(`\x1b(\[[0-9;]*m|\(B)`)
 	verdicts = regexp.MustCompile(`=+ Test (\S+) (PASSED|SKIPPED|FAILED) =+`)
-	reasons  = regexp.MustCompile(`(?m)^.*(### Test|TEST FAILURE|_FAIL|assert|failed:).*$`)
+	reasons  = regexp.MustCompile(`(?m)^.*(### Test.*\n|TEST FAILURE|_FAIL|assert|failed:).*$`)
 )
 
 // librdkafkaTest runs a test by its number, or a part of it: number:part. It reports

@@ -47,13 +47,15 @@ func (k recipeRun) expect(want, command string, args ...string) {
 	}
 }
 
-// inject adds a rule, runs then, and fails the test if the rule has affected no request.
-func (k recipeRun) inject(rule string, then func()) {
+// inject adds a rule, runs then, and fails the test if the rule has affected no request. The other rules need not affect any.
+func (k recipeRun) inject(rule string, then func(), others ...string) {
 	k.Helper()
-	k.call("POST", "/test/faults", rule)
+	for _, r := range append([]string{rule}, others...) {
+		k.call("POST", "/test/faults", r)
+	}
 	then()
 	var rules []struct{ Hit int }
-	if err := json.Unmarshal(k.call("GET", "/test/faults", ""), &rules); err != nil || len(rules) == 0 || rules[len(rules)-1].Hit == 0 {
+	if err := json.Unmarshal(k.call("GET", "/test/faults", ""), &rules); err != nil || len(rules) != 1+len(others) || rules[0].Hit == 0 {
 		k.Errorf("the rule has affected no request: %v, %v", rules, err)
 	}
 }
@@ -90,8 +92,8 @@ var recipes = []struct {
 			want = "corrupt"
 		}
 		// After a reset, a consumer sometimes joins before the coordinator has loaded. This rule makes that happen in every run.
-		k.call("POST", "/test/faults", `{"api": "JoinGroup", "error": "COORDINATOR_LOAD_IN_PROGRESS", "times": 1}`)
-		k.inject(rule, func() { k.expect(want, "read") })
+		const loading = `{"api": "JoinGroup", "error": "COORDINATOR_LOAD_IN_PROGRESS", "times": 1}`
+		k.inject(rule, func() { k.expect(want, "read") }, loading)
 	}},
 	{"response is lost", func(k recipeRun, rule string) {
 		k.inject(rule, func() {

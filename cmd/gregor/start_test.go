@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/internal/testutil"
 )
 
 // asGregor makes the test binary behave as the command, so that the tests can
@@ -36,6 +38,7 @@ func TestMain(m *testing.M) {
 			os.Unsetenv(name)
 		}
 	}
+	testutil.IgnoreUsersClusters()
 	os.Exit(m.Run())
 }
 

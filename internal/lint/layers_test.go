@@ -117,7 +117,7 @@ var layers = map[string]layer{
 		third: []string{kgo, kadm, kmsg, kerr, "golang.org/x/text"},
 	},
 	"cmd/cli/short": {
-		ours:  []string{"cmd/cli", "cmd/cli/internal/reason", "cmd/cli/internal/reset", "broker/source", "coordinator/records", "metadata", "metadata/balance", "node/follow", "protocol"},
+		ours:  []string{"cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "cmd/cli/internal/reset", "broker/source", "coordinator/records", "metadata", "metadata/balance", "node/follow", "protocol"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra},
 	},
 	"cmd/cli/...": {

@@ -1,15 +1,11 @@
 package short
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/clusters"
 )
 
 // BrokersVariable is the environment variable that replaces the default of --brokers.
@@ -35,6 +32,9 @@ type flags struct {
 	// loaded has the properties once they are read, because --config may be a pipe.
 	loaded        cli.Properties
 	serversSource cli.ServersSource
+	// clusterName and cluster are the named cluster that properties has chosen. They are empty if it has chosen none.
+	clusterName string
+	cluster     clusters.Cluster
 	// given says whether a flag is on the command line.
 	given func(name string) bool
 	// httpGiven says the same of --http, which may belong to a subcommand.
@@ -43,7 +43,7 @@ type flags struct {
 	owner *cobra.Command
 }
 
-// Commands are topic, produce, consume, group, broker, balance and follow.
+// Commands are topic, produce, consume, group, broker, balance, follow and cluster.
 func Commands(s *cli.Session) []*cobra.Command {
 	s.Unreachable = func(node int32, address string) {
 		if node >= 0 {
@@ -65,14 +65,15 @@ func Commands(s *cli.Session) []*cobra.Command {
 		cmd.SetFlagErrorFunc(withHint)
 		all = append(all, cmd)
 	}
-	return append(all, newFollow(s))
+	return append(all, newFollow(s), newCluster(s))
 }
 
 func (f *flags) addConnectionFlags(cmd *cobra.Command) {
 	p := cmd.PersistentFlags()
 	f.owner, f.given = cmd, p.Changed
-	p.StringVarP(&f.brokers, "brokers", "b", "localhost:9092", "the bootstrap servers, host:port,...; $"+BrokersVariable+" replaces the default")
+	p.StringVarP(&f.brokers, "brokers", "b", defaultServers, "the bootstrap servers, host:port,...; $"+BrokersVariable+" replaces the default")
 	p.StringVar(&f.config, "config", "", "a file with Kafka client properties, for TLS and SASL")
+	p.StringVar(&f.clusterName, "cluster", "", "a name from gregor cluster list, in place of -b and --config; $"+clusters.NameVariable+" sets the default")
 	p.StringArrayVarP(&f.set, "set", "X", nil, "a Kafka client property, as key=value; may be repeated")
 }
 
@@ -93,57 +94,11 @@ func withHint(_ *cobra.Command, err error) error {
 	return fmt.Errorf("%w; here it is %s", err, hint)
 }
 
-func (f *flags) properties() (cli.Properties, error) {
+func (f *flags) checkOutput() error {
 	if f.output != "table" && f.output != "json" {
-		return nil, fmt.Errorf("-o %s: it is table or json", f.output)
+		return fmt.Errorf("-o %s: it is table or json", f.output)
 	}
-	if f.loaded != nil {
-		return maps.Clone(f.loaded), nil
-	}
-	props, err := f.session.Load(f.config)
-	if err != nil {
-		return nil, fmt.Errorf("--config: %w", err)
-	}
-	switch {
-	case f.given("brokers"):
-		f.serversSource, props["bootstrap.servers"] = cli.TypedServers, f.brokers
-	case props["bootstrap.servers"] != "":
-		f.serversSource = cli.ServersFromFile
-	case os.Getenv(BrokersVariable) != "":
-		f.serversSource, props["bootstrap.servers"] = cli.ServersFromEnvironment, os.Getenv(BrokersVariable)
-	default:
-		f.serversSource, props["bootstrap.servers"] = cli.DefaultServers, f.brokers
-	}
-	props["client.id"] = cmp.Or(props["client.id"], "gregor-cli")
-	for _, pair := range f.set {
-		key, value, ok := strings.Cut(pair, "=")
-		if !ok {
-			return nil, fmt.Errorf("-X %s is not of the form key=value", pair)
-		}
-		if !cli.HasEffect(key) {
-			fmt.Fprintf(f.session.Err, "warning: -X %s has no effect: it is misspelt, or not a property that gregor's commands read\n", key)
-		}
-		props[key] = value
-		if key == "bootstrap.servers" {
-			f.serversSource = cli.TypedServers
-		}
-	}
-	if f.config == "" && f.given("config") && f.serversSource == cli.DefaultServers && f.httpAddress == "" { // the missing file may have named another cluster
-		if !onlyReads(f.owner) {
-			return nil, errors.New("--config is empty; name a file, or name the cluster with -b")
-		}
-		fmt.Fprintln(f.session.Err, "warning: --config is empty, so the command asks the broker on this machine")
-	}
-	f.loaded = maps.Clone(props)
-	return props, nil
-}
-
-// onlyReads says that the running command, which is cmd or below it, changes nothing.
-func onlyReads(cmd *cobra.Command) bool {
-	if cmd.CalledAs() == "" {
-		return slices.ContainsFunc(cmd.Commands(), onlyReads)
-	}
-	return slices.Contains([]string{"list", "describe", "lag", "status", "plan"}, cmd.Name()) || cmd.Name() == "consume" && !cmd.Flags().Changed("group")
+	return nil
 }
 
 // connect waits for a broker no longer than --timeout.
@@ -151,7 +106,10 @@ func (f *flags) connect(ctx context.Context, props cli.Properties, opts ...kgo.O
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	client, err := f.session.Connect(ctx, props, opts...)
-	if errors.Is(err, cli.ErrNoAnswer) {
+	switch {
+	case errors.Is(err, cli.ErrNoAnswer) && f.clusterName != "":
+		return nil, fmt.Errorf("no broker of the cluster %s responds at %s (gregor cluster list shows its options)", f.clusterName, props["bootstrap.servers"])
+	case errors.Is(err, cli.ErrNoAnswer):
 		return nil, fmt.Errorf("no broker responds at %s (-b says where it is, and --config whether it needs TLS or SASL)", props["bootstrap.servers"])
 	}
 	return client, err

@@ -217,7 +217,7 @@ func TestSecretsInTheClearAreWarnedOf(t *testing.T) {
 	t.Parallel()
 	for address, warned := range map[string]bool{"gregor.example:9644": true, "192.0.2.1:9644": true, "https://gregor.example": false, "localhost:9644": false, "[::1]:9644": false} {
 		var errOut bytes.Buffer
-		f := &following{webClient{flags: &flags{httpAddress: address, output: "table", given: func(string) bool { return true }, session: &cli.Session{Err: &errOut, Properties: func(string) (map[string]string, error) {
+		f := &following{webClient{flags: &flags{httpAddress: address, output: "table", given: func(name string) bool { return name != "cluster" }, session: &cli.Session{Err: &errOut, Properties: func(string) (map[string]string, error) {
 			return map[string]string{"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.jaas.config": loginOfAnn}, nil
 		}}}}}
 		if err := f.open(t.Context()); err != nil {

@@ -1,0 +1,125 @@
+package short
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/clusters"
+)
+
+const defaultServers = "localhost:9092"
+
+// properties decides which cluster the command is for, and returns the client properties for that cluster.
+func (f *flags) properties() (cli.Properties, error) {
+	if err := f.checkOutput(); err != nil {
+		return nil, err
+	}
+	if f.loaded != nil {
+		return maps.Clone(f.loaded), nil
+	}
+	props, err := f.session.Load(f.config)
+	if err != nil {
+		return nil, fmt.Errorf("--config: %w", err)
+	}
+	typed, err := f.typedProperties()
+	if err != nil {
+		return nil, err
+	}
+	switch _, hasServers := typed["bootstrap.servers"]; {
+	case hasServers:
+		f.serversSource = cli.TypedServers
+	case props["bootstrap.servers"] != "":
+		f.serversSource = cli.ServersFromFile
+	case os.Getenv(BrokersVariable) != "":
+		f.serversSource, props["bootstrap.servers"] = cli.ServersFromEnvironment, os.Getenv(BrokersVariable)
+	default:
+		f.serversSource, props["bootstrap.servers"] = cli.DefaultServers, defaultServers
+	}
+	// Any other address sets the whole current cluster aside, so that its credentials go nowhere else.
+	if f.given("cluster") || f.usesDefaultAddress() {
+		if props, err = f.withNamedCluster(props); err != nil {
+			return nil, err
+		}
+	}
+	props["client.id"] = cmp.Or(props["client.id"], "gregor-cli")
+	maps.Copy(props, typed)
+	if f.config == "" && f.given("config") && f.usesDefaultAddress() { // the missing file may have named another cluster
+		if !onlyReads(f.owner) {
+			return nil, errors.New("--config is empty; name a file, or name the cluster with -b")
+		}
+		fmt.Fprintln(f.session.Err, "warning: --config is empty, so the command asks the broker on this machine")
+	}
+	if f.clusterName != "" && !onlyReads(f.owner) {
+		fmt.Fprintf(f.session.Err, "cluster: %s (%s)\n", f.clusterName, props["bootstrap.servers"])
+	}
+	f.loaded = maps.Clone(props)
+	return props, nil
+}
+
+func (f *flags) usesDefaultAddress() bool {
+	return f.serversSource == cli.DefaultServers && f.httpAddress == ""
+}
+
+// typedProperties are those of -b and -X.
+func (f *flags) typedProperties() (cli.Properties, error) {
+	props := cli.Properties{}
+	if f.given("brokers") {
+		props["bootstrap.servers"] = f.brokers
+	}
+	for _, pair := range f.set {
+		key, value, ok := strings.Cut(pair, "=")
+		if !ok {
+			return nil, fmt.Errorf("-X %s is not of the form key=value", pair)
+		}
+		if !cli.HasEffect(key) {
+			fmt.Fprintf(f.session.Err, "warning: -X %s has no effect: it is misspelt, or not a property that gregor's commands read\n", key)
+		}
+		props[key] = value
+	}
+	return props, nil
+}
+
+// withNamedCluster applies the cluster of --cluster, or else the current cluster, if there is one. --config replaces its client file.
+func (f *flags) withNamedCluster(props cli.Properties) (cli.Properties, error) {
+	if f.given("cluster") && f.clusterName == "" {
+		return nil, errors.New("--cluster is empty; name a cluster, or leave the option out")
+	}
+	file, err := clusters.Load()
+	if err != nil {
+		return nil, err
+	}
+	if f.clusterName = cmp.Or(f.clusterName, os.Getenv(clusters.NameVariable), file.Current); f.clusterName == "" {
+		return props, nil
+	}
+	if f.cluster, err = file.Find(f.clusterName); err != nil {
+		return nil, err
+	}
+	var saved cli.Properties
+	if f.config == "" || f.cluster.Brokers == "" {
+		if saved, err = f.session.Load(f.cluster.Config); err != nil {
+			return nil, fmt.Errorf("the client file of the cluster %s: %w", f.clusterName, err)
+		}
+	}
+	if f.config == "" {
+		props = saved
+	}
+	// Like -b, a name never means the HTTP port on this machine.
+	f.serversSource, props["bootstrap.servers"] = cli.TypedServers, cmp.Or(f.cluster.Brokers, saved["bootstrap.servers"])
+	return props, nil
+}
+
+// onlyReads says that the running command, which is cmd or below it, changes nothing.
+func onlyReads(cmd *cobra.Command) bool {
+	if cmd.CalledAs() == "" {
+		return slices.ContainsFunc(cmd.Commands(), onlyReads)
+	}
+	return slices.Contains([]string{"list", "describe", "lag", "status", "plan"}, cmd.Name()) || cmd.Name() == "consume" && !cmd.Flags().Changed("group")
+}

@@ -17,17 +17,17 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// All commands of gregor broker set a state and then watch the cluster, so that repeating or interrupting them is harmless.
+// The commands that change a broker set a state and then watch the cluster, so that repeating or interrupting them is harmless.
 
 func newBroker(f *flags) *cobra.Command {
 	b := &balancing{flags: f, command: cli.BrokerCommand}
 	cmd := &cobra.Command{
-		Use: "broker", Short: "Drain or remove a broker, or put it into maintenance", Args: oneOf, RunE: help,
-		Long: "These commands set broker.mode, also while the broker is down. You can repeat or interrupt each of them.\n" +
+		Use: "broker", Short: "List brokers, drain or remove a broker, or put it into maintenance", Args: oneOf, RunE: help,
+		Long: "Except for list, these commands set broker.mode, also while the broker is down. You can repeat or interrupt each of them.\n" +
 			"gregor balance status lists the brokers and their modes.",
 	}
 	b.addHTTPFlag(cmd)
-	cmd.AddCommand(b.newDrain(), b.newRemove(),
+	cmd.AddCommand(newBrokerList(f), b.newDrain(), b.newRemove(),
 		b.newMode("maintain", metadata.ModeMaintenance, "Move a broker's leaderships away, and keep its replicas while it is down",
 			"is in maintenance, and hands over the leaderships that another broker can take"),
 		b.newMode("resume", metadata.ModeNormal, "End the maintenance or the drain of a broker", "is in normal service"))
@@ -122,13 +122,7 @@ func errUnknownBrokers(ids []int32) error {
 }
 
 func (t *brokerTask) describeCluster() ([]kmsg.DescribeClusterResponseBroker, error) {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeFencedBrokers = true
-	resp, err := req.RequestWith(t.cmd.Context(), t.admin)
-	if err != nil {
-		return nil, err
-	}
-	return resp.Brokers, cli.Refusal(resp.ErrorCode, resp.ErrorMessage)
+	return registeredBrokers(t.cmd.Context(), t.admin)
 }
 
 // registered splits the task's brokers into those that the cluster knows, up or down, and the others.

@@ -124,6 +124,7 @@ func newClusterUse(s *cli.Session) *cobra.Command {
 	var none bool
 	cmd := &cobra.Command{
 		Use: "use NAME|--none", SuggestFor: []string{"switch", "select"}, Short: "Choose the cluster for commands that name none", Args: cobra.MaximumNArgs(1),
+		ValidArgsFunction: nameSource(clusterNames).arguments(false),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if none == (len(args) == 1) {
 				return fmt.Errorf("usage: %s", cmd.UseLine())
@@ -159,6 +160,7 @@ func warnOfClusterVariables(s *cli.Session) {
 func newClusterRemove() *cobra.Command {
 	return &cobra.Command{
 		Use: "remove NAME", SuggestFor: []string{"delete", "rm"}, Short: "Forget a name; the cluster and the client file stay", Args: cobra.ExactArgs(1),
+		ValidArgsFunction: nameSource(clusterNames).arguments(false),
 		RunE: func(_ *cobra.Command, args []string) error {
 			return clusters.Update(func(file *clusters.File) error {
 				_, err := file.Find(args[0])

@@ -63,6 +63,7 @@ func Commands(s *cli.Session) []*cobra.Command {
 		p.DurationVar(&f.timeout, "timeout", 10*time.Second, "how long to wait for each response")
 		cmd.SetOut(s.Out)
 		cmd.SetFlagErrorFunc(withHint)
+		f.addCompletions(cmd)
 		all = append(all, cmd)
 	}
 	return append(all, newFollow(s), newCluster(s))
@@ -74,6 +75,7 @@ func (f *flags) addConnectionFlags(cmd *cobra.Command) {
 	p.StringVarP(&f.brokers, "brokers", "b", defaultServers, "the bootstrap servers, host:port,...; $"+BrokersVariable+" replaces the default")
 	p.StringVar(&f.config, "config", "", "a file with Kafka client properties, for TLS and SASL")
 	p.StringVar(&f.clusterName, "cluster", "", "a name from gregor cluster list, in place of -b and --config; $"+clusters.NameVariable+" sets the default")
+	_ = cmd.RegisterFlagCompletionFunc("cluster", nameSource(clusterNames).complete) // the option exists
 	p.StringArrayVarP(&f.set, "set", "X", nil, "a Kafka client property, as key=value; may be repeated")
 }
 

@@ -22,8 +22,8 @@ import (
 )
 
 func newGroup(f *flags) *cobra.Command {
-	cmd := &cobra.Command{Use: "group", Short: "List and describe consumer groups, show their lag, and reset their offsets", Args: oneOf, RunE: help}
-	cmd.AddCommand(newGroupList(f), newGroupDescribe(f), newGroupLag(f), newGroupReset(f))
+	cmd := &cobra.Command{Use: "group", Short: "List, describe and delete consumer groups, show their lag, and reset their offsets", Args: oneOf, RunE: help}
+	cmd.AddCommand(newGroupList(f), newGroupDescribe(f), newGroupLag(f), newGroupReset(f), newGroupDelete(f))
 	return cmd
 }
 

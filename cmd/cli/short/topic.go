@@ -17,8 +17,8 @@ import (
 )
 
 func newTopic(f *flags) *cobra.Command {
-	cmd := &cobra.Command{Use: "topic", Short: "Create, list, describe and delete topics", Args: oneOf, RunE: help}
-	cmd.AddCommand(newTopicCreate(f), newTopicList(f), newTopicDescribe(f), newTopicDelete(f), newTopicUndelete(f))
+	cmd := &cobra.Command{Use: "topic", Short: "Create, list, describe, alter and delete topics", Args: oneOf, RunE: help}
+	cmd.AddCommand(newTopicCreate(f), newTopicList(f), newTopicDescribe(f), newTopicAlter(f), newTopicDelete(f), newTopicUndelete(f))
 	return cmd
 }
 
@@ -28,10 +28,11 @@ func newTopicCreate(f *flags) *cobra.Command {
 	var configs []string
 	var exists bool
 	cmd := &cobra.Command{
-		Use:     "create TOPIC...",
-		Short:   "Create topics",
-		Example: "  gregor topic create orders -p 3 -c retention.ms=3600000",
-		Args:    cobra.MinimumNArgs(1),
+		Use:               "create TOPIC...",
+		Short:             "Create topics",
+		Example:           "  gregor topic create orders -p 3 -c retention.ms=3600000",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			req := kmsg.NewPtrCreateTopicsRequest()
 			req.TimeoutMillis = int32(f.timeout.Milliseconds())

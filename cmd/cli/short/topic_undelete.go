@@ -19,8 +19,9 @@ func newTopicUndelete(f *flags) *cobra.Command {
 		Short: "Bring a deleted topic back from the backup",
 		Long: "Creates a topic with the settings and records of the last restore point that has the deleted topic.\n" +
 			"The command waits until the brokers have loaded the records.",
-		Example: "  gregor topic undelete orders\n  gregor topic undelete orders --at 2026-12-24T17:30:00Z --as orders-before",
-		Args:    cobra.ExactArgs(1),
+		Example:           "  gregor topic undelete orders\n  gregor topic undelete orders --at 2026-12-24T17:30:00Z --as orders-before",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := map[string]any{"topic": args[0], "as": as}
 			if at != "" {

@@ -1,0 +1,44 @@
+package short
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+)
+
+func newGroupDelete(f *flags) *cobra.Command {
+	return &cobra.Command{
+		Use:        "delete GROUP...",
+		SuggestFor: []string{"remove", "rm"},
+		Short:      "Delete inactive groups with their offsets",
+		Args:       cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, names []string) error {
+			names = slices.Compact(slices.Sorted(slices.Values(names)))
+			var failed []error
+			err := f.admin(cmd, func(ctx context.Context, admin *cli.Admin) error {
+				admin.AwaitCoordinators(ctx, names)
+				results, err := admin.DeleteGroups(ctx, names...)
+				for _, name := range names {
+					switch result, responded := results[name]; {
+					case !responded:
+						failed = append(failed, fmt.Errorf("%s: the deletion was not confirmed", name))
+					case errors.Is(result.Err, kerr.GroupIDNotFound):
+						failed = append(failed, fmt.Errorf("there is no group %s", name))
+					case errors.Is(result.Err, kerr.NonEmptyGroup):
+						failed = append(failed, fmt.Errorf("%s has members: stop them first", name))
+					case result.Err != nil:
+						failed = append(failed, fmt.Errorf("%s: %w", name, cli.Refused(result.Err)))
+					}
+				}
+				return err
+			})
+			return errors.Join(append(failed, err)...)
+		},
+	}
+}

@@ -1,0 +1,204 @@
+package short
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+)
+
+// alteration is what gregor topic alter does to each topic.
+type alteration struct {
+	// partitions is 0 to keep their number.
+	partitions int32
+	configs    []kmsg.IncrementalAlterConfigsRequestResourceConfig
+	timeout    time.Duration
+}
+
+// alterStep is one request for one topic, with the changes that the request makes.
+type alterStep struct {
+	topic   string
+	changes []topicChange
+	send    func(validateOnly bool) error
+}
+
+type topicChange struct {
+	Topic   string `json:"topic"`
+	Setting string `json:"setting"`
+	Old     string `json:"old"`
+	// New is nil for the broker's default.
+	New *string `json:"new"`
+}
+
+func newTopicAlter(f *flags) *cobra.Command {
+	var a alteration
+	var set, remove []string
+	var dry bool
+	cmd := &cobra.Command{
+		Use:        "alter TOPIC...",
+		SuggestFor: []string{"update", "edit", "set", "config"},
+		Short:      "Change the settings of topics, or add partitions",
+		Example: `  gregor topic alter orders -c retention.ms=86400000 --delete-config max.message.bytes
+  gregor topic alter orders -p 6 --dry-run`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, names []string) (err error) {
+			a.timeout = f.timeout
+			switch a.configs, err = configChanges(set, remove); {
+			case err != nil:
+				return err
+			case cmd.Flags().Changed("partitions") && a.partitions < 1:
+				return fmt.Errorf("-p %d: a topic has at least one partition", a.partitions)
+			case a.partitions == 0 && len(a.configs) == 0:
+				return errors.New("name a change with -c key=value, --delete-config key or -p PARTITIONS")
+			}
+			return f.admin(cmd, func(ctx context.Context, admin *cli.Admin) error {
+				steps, err := a.plan(ctx, admin, slices.Compact(slices.Sorted(slices.Values(names))))
+				if err != nil {
+					return err
+				}
+				// The broker validates all steps first, because added partitions cannot be removed again.
+				changes, err := sendSteps(steps, true)
+				if err != nil {
+					return err
+				}
+				if !dry {
+					changes, err = sendSteps(steps, false)
+				}
+				if err != nil && len(changes) == 0 {
+					return err
+				}
+				return errors.Join(err, f.print(cmd.OutOrStdout(), changes, changesTable(changes)))
+			})
+		},
+	}
+	cmd.Flags().Int32VarP(&a.partitions, "partitions", "p", 0, "the new total number of partitions; most keys then go to another partition")
+	cmd.Flags().StringArrayVarP(&set, "topic-config", "c", nil, "a setting of the topic, as key=value; may be repeated")
+	cmd.Flags().StringSliceVar(&remove, "delete-config", nil, "a setting that returns to the broker's default; may be repeated")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "only validate and show the changes")
+	return cmd
+}
+
+func configChanges(set, remove []string) (changes []kmsg.IncrementalAlterConfigsRequestResourceConfig, _ error) {
+	for _, pair := range set {
+		key, value, ok := strings.Cut(pair, "=")
+		if !ok {
+			return nil, fmt.Errorf("-c %s is not of the form key=value", pair)
+		}
+		changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: strings.TrimSpace(key), Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
+	}
+	for _, key := range remove {
+		changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: strings.TrimSpace(key), Op: kmsg.IncrementalAlterConfigOpDelete})
+	}
+	return changes, nil
+}
+
+func (a *alteration) plan(ctx context.Context, admin *cli.Admin, names []string) (steps []alterStep, _ error) {
+	topics, err := admin.ListTopicsWithInternal(ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range topics.Sorted() {
+		if t.Err != nil {
+			return nil, of(t.Topic, t.Err)
+		}
+		if len(a.configs) > 0 {
+			step, err := a.configStep(ctx, admin, t.Topic)
+			if err != nil {
+				return nil, of(t.Topic, err)
+			}
+			steps = append(steps, step)
+		}
+		if a.partitions != 0 && int(a.partitions) < len(t.Partitions) {
+			return nil, fmt.Errorf("%s has %d partitions, and partitions cannot be removed; -p is the new total", t.Topic, len(t.Partitions))
+		}
+		if int(a.partitions) > len(t.Partitions) {
+			steps = append(steps, a.partitionStep(ctx, admin, t))
+		}
+	}
+	return steps, nil
+}
+
+func (a *alteration) configStep(ctx context.Context, admin *cli.Admin, topic string) (alterStep, error) {
+	step := alterStep{topic: topic}
+	described, err := admin.DescribeTopicConfigs(ctx, topic)
+	if err != nil {
+		return step, err
+	}
+	current, err := described.On(topic, func(c *kadm.ResourceConfig) error { return c.Err })
+	if err != nil {
+		return step, err
+	}
+	for _, c := range a.configs {
+		change := topicChange{Topic: topic, Setting: c.Name, New: c.Value}
+		if i := slices.IndexFunc(current.Configs, func(old kadm.Config) bool { return old.Key == c.Name }); i >= 0 {
+			change.Old = current.Configs[i].MaybeValue()
+		} else if c.Op == kmsg.IncrementalAlterConfigOpDelete { // a misspelt key must not look like a success
+			return step, fmt.Errorf("the topic has no setting %s", c.Name)
+		}
+		step.changes = append(step.changes, change)
+	}
+	step.send = func(validateOnly bool) error {
+		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+		req.ValidateOnly = validateOnly
+		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, Configs: a.configs}}
+		resp, err := req.RequestWith(ctx, admin)
+		if err != nil {
+			return err
+		}
+		if len(resp.Resources) != 1 {
+			return cli.ErrUnanswered
+		}
+		return cli.Refusal(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
+	}
+	return step, nil
+}
+
+func (a *alteration) partitionStep(ctx context.Context, admin *cli.Admin, t kadm.TopicDetail) alterStep {
+	change := topicChange{Topic: t.Topic, Setting: "partitions", Old: strconv.Itoa(len(t.Partitions)), New: new(strconv.Itoa(int(a.partitions)))}
+	return alterStep{topic: t.Topic, changes: []topicChange{change}, send: func(validateOnly bool) error {
+		req := kmsg.NewPtrCreatePartitionsRequest()
+		req.ValidateOnly, req.TimeoutMillis = validateOnly, int32(a.timeout.Milliseconds())
+		req.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: t.Topic, Count: a.partitions}}
+		resp, err := req.RequestWith(ctx, admin)
+		if err != nil {
+			return err
+		}
+		if len(resp.Topics) != 1 {
+			return cli.ErrUnanswered
+		}
+		return cli.Refusal(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
+	}}
+}
+
+// sendSteps stops at the first error, and returns the changes that the broker has accepted until then.
+func sendSteps(steps []alterStep, validateOnly bool) ([]topicChange, error) {
+	accepted := []topicChange{}
+	for _, step := range steps {
+		if err := step.send(validateOnly); err != nil {
+			return accepted, of(step.topic, err)
+		}
+		accepted = append(accepted, step.changes...)
+	}
+	return accepted, nil
+}
+
+func changesTable(changes []topicChange) *table {
+	lines := &table{head: []string{"TOPIC", "SETTING", "OLD", "NEW"}, empty: "nothing to change"}
+	for _, c := range changes {
+		value := "(default)"
+		if c.New != nil {
+			value = *c.New
+		}
+		lines.add(c.Topic, c.Setting, c.Old, value)
+	}
+	return lines
+}

@@ -28,6 +28,7 @@ FORMAT1  := 5c97413
 FORMAT2  := 1623d9d
 FORMAT3  := 56b44b0
 FORMAT4  := 6dffaef0
+FORMAT5  := 9af01576
 # The version of a tagged commit. Other builds call themselves by nextVersion in cmd/gregor/version.go.
 VERSION  ?= $(patsubst v%,%,$(shell git describe --tags --exact-match --match 'v[0-9]*' --dirty 2>/dev/null))
 # What dist and release build for, such as "linux/amd64 darwin/arm64". Empty means all platforms.
@@ -222,6 +223,7 @@ compat: build
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT2) || failed=1; \
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT3) || failed=1; \
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT4) || failed=1; \
+	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT5) || failed=1; \
 	$(GO) run ./chaos -for 1m -faults kill,storm,term -period 2s || failed=1; \
 	exit $$failed
 

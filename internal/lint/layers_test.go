@@ -165,6 +165,7 @@ var layers = map[string]layer{
 	"internal/backoff":       {},
 	"internal/outcome":       {third: []string{kerr}},
 	"internal/offsetreset":   {third: []string{kerr, kmsg}},
+	"internal/recordjson":    {third: []string{"github.com/go-json-experiment/json"}},
 	"internal/pace":          {},
 	"node/internal/nodeauth": {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}, third: []string{zerolog}},
 

@@ -1,0 +1,67 @@
+// Package recordjson writes and reads Kafka records as JSON. It is the format of `gregor consume -o json`, of the
+// console's download and of `gregor produce --input json`. docs/records.md lists the fields.
+//
+// Reading what was written gives the same bytes, and keeps null apart from empty.
+package recordjson
+
+import (
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"time"
+)
+
+// Record is one JSON object.
+type Record struct {
+	Topic string
+	// Partition and Offset are -1, and Time is zero, if the input does not have them.
+	Partition  int32
+	Offset     int64
+	Time       time.Time
+	Key, Value Data
+	// Headers are left out of the JSON if they are nil.
+	Headers     []Header
+	Transaction Transaction
+}
+
+// Header is a header of a record. A nil Value is null.
+type Header struct {
+	Key   string
+	Value []byte
+	// Binary writes Value in base64 even if it is valid UTF-8.
+	Binary bool
+}
+
+// Data is a key or a value. It is null if Bytes and Decoded are nil.
+type Data struct {
+	// Bytes are what the log holds. A Reader leaves them nil if Decoded was edited, or came without them.
+	Bytes []byte
+	// Binary writes Bytes in base64 even if they are valid UTF-8.
+	Binary bool
+	// Decoded is the JSON that Schema makes of Bytes, or nil.
+	Decoded []byte
+	// Schema is an id in the registry, or the name of a .proto file.
+	Schema string
+	// Type names the Protobuf message, or the branch of an Avro schema that is a union.
+	Type string
+}
+
+// Transaction marks a record that a consumer with read_committed may never get. It is empty for all other records.
+type Transaction string
+
+const (
+	// Aborted is a record of an aborted transaction.
+	Aborted Transaction = "aborted"
+	// Unknown is a record of a transaction whose outcome the exporting program did not know.
+	Unknown Transaction = "unknown"
+)
+
+// checksum lets a Reader notice that decoded JSON was edited, so that the original bytes never silently replace the edit.
+// It ignores what jq changes in passing: spaces, escapes, the order of members, and digits beyond a float64.
+func checksum(decoded []byte) string {
+	var value any
+	if json.Unmarshal(decoded, &value) == nil { // fails for a number beyond the range of a float64
+		decoded, _ = json.Marshal(value)
+	}
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(decoded))
+}

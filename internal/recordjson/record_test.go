@@ -1,0 +1,122 @@
+package recordjson
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+	"reflect"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"time"
+)
+
+func readAll(in io.Reader) (records []Record, _ error) {
+	for r := NewReader(in, 1<<20); ; {
+		record, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			return records, nil
+		} else if err != nil {
+			return records, err
+		}
+		records = append(records, record)
+	}
+}
+
+func TestLayoutsGiveTheSameRecords(t *testing.T) {
+	const first, second = `{"key":"a","value":{"n":1.50},"headers":[{"key":"h","value":"1"}]}`, `{"valueBase64":"/w=="}`
+	want := []Record{
+		{Partition: -1, Offset: -1, Key: Data{Bytes: []byte("a")}, Value: Data{Bytes: []byte(`{"n":1.50}`)}, Headers: []Header{{Key: "h", Value: []byte("1")}}},
+		{Partition: -1, Offset: -1, Value: Data{Bytes: []byte{0xff}}},
+	}
+	var indented bytes.Buffer
+	json.Indent(&indented, []byte("["+first+","+second+"]"), "", "\t")
+	for _, text := range []string{
+		first + "\n" + second + "\n",
+		"\r\n" + first + "\r\n\r\n  " + second,
+		indented.String(),
+		"[" + first + "]\n[]\n[" + second + "]",
+		`{"headers":{"h":1},"value":"{\"n\":1.50}","k\u0065y":"a","time":null} {"value":null,"valueBase64":"\/w"}`,
+	} {
+		if got, err := readAll(iotest.OneByteReader(strings.NewReader(text))); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v, %v", text, got, err)
+		}
+	}
+}
+
+func TestErrorsNameLineAndField(t *testing.T) {
+	for text, want := range map[string]string{
+		`{"vlaue":1}`: "line 3: vlaue: unknown field",
+		`{"key":"a"}`: "line 3: value: the field is missing",
+		"{\n\"value\":1,\n\"time\":\"2026-01-31\"}": "line 5: time: expected a time with its zone",
+		`{"partition":1.5}`:                         "line 3: partition: expected a whole number",
+		`{"valueBase64":"?"}`:                       "line 3: valueBase64: illegal base64",
+		`{"value":"a","valueBase64":"YQ=="}`:        "line 3: value and valueBase64 are both set",
+		`{"headers":[{"key":"a"},{"value":"b"}]}`:   "line 3: headers[1]: the header has no key",
+		`{"value":1,"value":2}`:                     "line 3: value: invalid JSON: duplicate",
+		"{\"value\":\"K\xf6ln\"}":                   "line 3: value: invalid JSON: invalid UTF-8",
+		`{"value":"a`:                               "line 3: value: the input ends in the middle",
+		`[`:                                         "line 3: the input ends in the middle",
+		`"text"`:                                    "line 3: expected a record",
+		`hello`:                                     "line 3: invalid JSON",
+		`{"transaction":"abort"}`:                   "line 3: transaction: expected",
+		`{"incomplete":true}`:                       "line 3: incomplete: the console's download ends here",
+		`{"value":"` + strings.Repeat("x", 1<<20):   "line 3: value: the JSON of the record is too long",
+	} {
+		got, err := readAll(strings.NewReader("{\"value\":null}\r\n\n" + text))
+		if len(got) != 1 || err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("%.50s: %d records and %v, want %s", text, len(got), err, want)
+		}
+	}
+}
+
+func TestOriginalBytesNeverReplaceAnEdit(t *testing.T) {
+	const decoded = `{"sum":12.50,"to":"ä"}`
+	line := string(Append(nil, &Record{Value: Data{Bytes: []byte("raw"), Decoded: []byte(decoded), Schema: "1"}}))
+	for edit, want := range map[string]string{decoded: "raw", `{ "to": "\u00e4", "sum": 12.5 }`: "raw", `{"sum":13,"to":"ä"}`: "", "null": ""} {
+		got, err := readAll(strings.NewReader(strings.Replace(line, decoded, edit, 1)))
+		if err != nil || string(got[0].Value.Bytes) != want || (got[0].Value.Decoded == nil) != (edit == "null") {
+			t.Errorf("%s: got %+v, %v", edit, got, err)
+		}
+	}
+}
+
+// FuzzReader wants a line in every error, and that what was read survives another round trip.
+func FuzzReader(f *testing.F) {
+	f.Add(`[{"key":"a","value":{"n":1},"headers":{"h":null},"time":5,"transaction":"aborted"}]`)
+	f.Add(`{"valueBase64":"/w==","headers":[{"keyBase64":"/w==","value":""}],"partition":1,"time":"2026-01-31T13:45:00+01:00"}`)
+	f.Add(string(Append(nil, &Record{Value: Data{Bytes: []byte{}, Decoded: []byte(`"a"`), Schema: "1", Type: "A"}})))
+	f.Fuzz(func(t *testing.T, text string) {
+		records, err := readAll(strings.NewReader(text))
+		if err != nil && !strings.HasPrefix(err.Error(), "line ") {
+			t.Errorf("no line in %v", err)
+		}
+		for _, r := range records {
+			r.Time = time.Time{} // milliseconds reach beyond the year 9999
+			line := Append(nil, &r)
+			if again, err := readAll(bytes.NewReader(line)); err != nil || !bytes.Equal(Append(nil, &again[0]), line) {
+				t.Errorf("%s was read as %+v, %v", line, again, err)
+			}
+		}
+	})
+}
+
+// FuzzAppend wants any bytes back, and strings quoted as encoding/json quotes them.
+func FuzzAppend(f *testing.F) {
+	f.Add("a long <text> with \"quotes\", \\ \x00\b\f\n\r\t\x1f\x7f ä\u2028\u2029\ufffd😀 and a plain end")
+	f.Add("\xff\xe2\x80")
+	f.Fuzz(func(t *testing.T, text string) {
+		var want bytes.Buffer
+		standard := json.NewEncoder(&want)
+		standard.SetEscapeHTML(false)
+		standard.Encode(text)
+		if got := string(appendString(nil, []byte(text))) + "\n"; got != want.String() {
+			t.Errorf("got %s, want %s", got, &want)
+		}
+		r := Record{Value: Data{Bytes: []byte(text)}, Headers: []Header{{Key: text, Value: []byte(text)}}}
+		if got, err := readAll(bytes.NewReader(Append(nil, &r))); err != nil || !reflect.DeepEqual(got, []Record{r}) {
+			t.Errorf("got %+v, %v", got, err)
+		}
+	})
+}

@@ -60,16 +60,7 @@ func (v *visit) decoded(r *record, data []byte, header string) decoded {
 	return d
 }
 
-// typeName is empty unless the schema can have several types of records. Their JSON may look alike.
-func (d decoded) typeName() string {
-	switch s := d.by.(type) {
-	case registry.MessageSet:
-		return s.MessageOf(d.payload)
-	case registry.Union:
-		return s.BranchOf(d.payload)
-	}
-	return ""
-}
+func (d decoded) typeName() string { return decode.TypeName(d.by, d.payload) }
 
 // show is read for bytes that may have a schema.
 func (d decoded) show(data []byte, most int) content {

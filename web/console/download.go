@@ -6,7 +6,8 @@ import (
 	"math"
 	"net/http"
 	"time"
-	"unicode/utf8"
+
+	"github.com/gregor-broker/gregor/internal/recordjson"
 )
 
 // downloadTime is how long a download may hold one of the places for searches.
@@ -49,7 +50,7 @@ func (v *visit) download() (*download, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.until, s.mostBytes = v.site.o.Now().Add(downloadTime), math.MaxInt64
+	s.until, s.mostBytes, s.marksAborted = v.site.o.Now().Add(downloadTime), math.MaxInt64, true
 	return &download{s, wanted}, nil
 }
 
@@ -66,11 +67,12 @@ func (d *download) send(w http.ResponseWriter) error {
 	deadline, _ := v.Context().Deadline()
 	_ = http.NewResponseController(w).SetWriteDeadline(deadline) // not every writer has one
 	attach(w, v.PathValue("topic")+".jsonl")
-	out := json.NewEncoder(w)
-	out.SetEscapeHTML(false)
+	var line []byte
 	for connected := true; r != nil && connected; r, more, err = d.scan.next() {
 		if v.decode(r); r.Marker == "" && (d.wanted == nil || d.wanted(r)) {
-			connected = out.Encode(recordLine(r)) == nil
+			line = recordjson.Append(line[:0], exported(r))
+			_, failed := w.Write(line)
+			connected = failed == nil
 		}
 		if err != nil {
 			v.notice("%s.", err)
@@ -78,33 +80,24 @@ func (d *download) send(w http.ResponseWriter) error {
 		}
 	}
 	if more || len(v.notices) > 0 || d.scan.streamError() != nil {
+		out := json.NewEncoder(w)
+		out.SetEscapeHTML(false)
 		_ = out.Encode(map[string]any{"incomplete": true, "notices": v.notices, "next": v.with("c", d.scan.cursor())}) // the viewer may be gone
 	}
 	return nil
 }
 
-type jsonLine map[string]any
-
-func recordLine(r *record) jsonLine {
-	headers := []jsonLine{}
+func exported(r *record) *recordjson.Record {
+	headers := []recordjson.Header{}
 	for _, h := range r.Headers {
-		headers = append(headers, jsonLine{"key": string(h.Key)}.with("value", h.Value, decoded{}))
+		headers = append(headers, recordjson.Header{Key: string(h.Key), Value: h.Value, Binary: !readable(h.Value)})
 	}
-	line := jsonLine{"topic": r.Topic, "partition": r.ID, "offset": r.Offset, "time": stamp(r.Time), "headers": headers}
-	return line.with("key", r.Key, r.decodedKey).with("value", r.Value, r.decodedValue)
+	return &recordjson.Record{
+		Topic: r.Topic, Partition: r.ID, Offset: r.Offset, Time: r.Time, Headers: headers, Transaction: r.transaction,
+		Key: r.decodedKey.exported(r.Key), Value: r.decodedValue.exported(r.Value),
+	}
 }
 
-// with adds bytes as the JSON of their schema, as text, or else in base64.
-func (l jsonLine) with(name string, data []byte, d decoded) jsonLine {
-	switch {
-	case data == nil:
-		l[name] = nil
-	case d.json != nil && utf8.Valid(d.json):
-		l[name], l[name+"Schema"] = json.RawMessage(d.json), d.schema
-	case readable(data):
-		l[name] = string(data)
-	default:
-		l[name+"Base64"] = data
-	}
-	return l
+func (d decoded) exported(data []byte) recordjson.Data {
+	return recordjson.Data{Bytes: data, Binary: !readable(data), Decoded: d.json, Schema: d.schema, Type: d.typeName()}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/recordjson"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -27,6 +28,8 @@ type record struct {
 	decodedKey, decodedValue decoded
 	// Marker is "commit" or "abort" for what ends a transaction.
 	Marker string
+	// transaction is set only by a scan that marks aborted records.
+	transaction recordjson.Transaction
 }
 
 // value is the value as people look for it.
@@ -46,6 +49,8 @@ type scan struct {
 	// until is when it stops, mostBytes how many it may read.
 	until     time.Time
 	mostBytes int64
+	// marksAborted costs a second fetch of transactional batches.
+	marksAborted bool
 
 	streams []*stream
 	ready   byTime
@@ -72,6 +77,7 @@ type stream struct {
 	window int64
 	// tooLarge are the offsets of the batches that were left out, because they decompress to too much.
 	tooLarge []span
+	outcomes outcomes
 	err      error
 }
 
@@ -86,6 +92,9 @@ const (
 	// bucketWait is how long one fetch waits for records that are in the bucket.
 	bucketWait = 250 * time.Millisecond
 )
+
+// The isolation levels of a fetch.
+const readUncommitted, readCommitted = 0, 1
 
 var errHeld = errors.New("the records of all partitions together take too much memory; choose one partition")
 
@@ -311,9 +320,16 @@ func (s *scan) window(t *stream, least, from, to int64, most int) (records []rec
 				return records, reached, size, err
 			}
 			batches, size = rest, size+len(batch)
-			var held int
+			outcome, err := s.outcomeOf(t, batch)
+			if err != nil {
+				return records, reached, size, err
+			}
+			held, first := 0, len(records)
 			mostUnpacked := int(memory / 2)
 			records, held, err = unpack(records, t.partition, batch, least, to, mostUnpacked)
+			for i := first; i < len(records); i++ {
+				records[i].transaction = outcome
+			}
 			if errors.Is(err, protocol.ErrTooLarge) {
 				s.v.notice("Offsets %d to %d of %s-%d are left out: together they decompress to more than %s. Read them with gregor consume.", batch.BaseOffset(), batch.LastOffset(), t.Topic, t.ID, byteSize(int64(mostUnpacked)))
 				t.tooLarge = append(t.tooLarge, span{batch.BaseOffset(), batch.LastOffset() + 1})
@@ -351,13 +367,21 @@ func (s *scan) fetch(of partition, offset int64, most int) ([]byte, error) {
 
 // fetchOnce asks the leader for records from an offset on. It also returns the high watermark.
 func (s *scan) fetchOnce(of partition, offset int64, most int, wait time.Duration) (batches []byte, end int64, _ error) {
+	resp, err := s.fetchPartition(of, offset, most, wait, readUncommitted)
+	if err != nil {
+		return nil, 0, err
+	}
+	return resp.RecordBatches, resp.HighWatermark, nil
+}
+
+func (s *scan) fetchPartition(of partition, offset int64, most int, wait time.Duration, isolation int8) (*kmsg.FetchResponseTopicPartition, error) {
 	leader, _ := s.v.img.Topic(of.Topic).LeaderOf(of.ID)
 	if leader < 0 {
-		return nil, 0, errors.New("it has no leader")
+		return nil, errors.New("it has no leader")
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.MaxBytes, req.SessionEpoch = fetchVersion, int32(most), -1
-	req.MinBytes, req.MaxWaitMillis = 1, int32(wait.Milliseconds())
+	req.MinBytes, req.MaxWaitMillis, req.IsolationLevel = 1, int32(wait.Milliseconds()), isolation
 	topic, part := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
 	topic.Topic = of.Topic
 	part.Partition, part.FetchOffset, part.PartitionMaxBytes = of.ID, offset, int32(most)
@@ -365,20 +389,20 @@ func (s *scan) fetchOnce(of partition, offset int64, most int, wait time.Duratio
 	req.Topics = append(req.Topics, topic)
 	resp, err := ask[*kmsg.FetchResponse](s.v, leader, req)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	if err := failed(resp.ErrorCode, nil); err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			s.mu.Lock()
 			s.bytes += int64(len(p.RecordBatches))
 			s.mu.Unlock()
-			return p.RecordBatches, p.HighWatermark, failed(p.ErrorCode, nil)
+			return &p, failed(p.ErrorCode, nil)
 		}
 	}
-	return nil, 0, errors.New("the response has no records")
+	return nil, errors.New("the response has no records")
 }
 
 // unpack appends the records of a batch that are within [from, to), and says how much memory

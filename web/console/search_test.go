@@ -43,7 +43,7 @@ func TestNewestFirstBeginsAtTheOffset(t *testing.T) {
 
 func TestDownload(t *testing.T) {
 	s := numbered(t, 300).site()
-	const want = `{"headers":[],"keyBase64":"/w==","offset":7,"partition":0,"time":"1970-01-01T00:00:00.007Z","topic":"t","value":"value-7."}` + "\n"
+	const want = `{"topic":"t","partition":0,"offset":7,"time":"1970-01-01T00:00:00.007Z","key":null,"keyBase64":"/w==","value":"value-7.","headers":[]}` + "\n"
 	if got := get(t, s, "/ui/topics/t/download?q=-7.").Body.String(); got != want {
 		t.Errorf("got %s", got)
 	}

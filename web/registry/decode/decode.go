@@ -103,6 +103,18 @@ func JSON(data, header []byte, find func(ID) registry.Schema) (text []byte, id I
 	return text, id, true, err
 }
 
+// TypeName names the type that a payload holds. It is empty unless the schema can have several types of records, whose JSON
+// may look alike.
+func TypeName(schema registry.Schema, payload []byte) string {
+	switch s := schema.(type) {
+	case registry.MessageSet:
+		return s.MessageOf(payload)
+	case registry.Union:
+		return s.BranchOf(payload)
+	}
+	return ""
+}
+
 // Join puts a schema's id before a payload, as serializers do by default.
 func Join(id int32, payload []byte) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{byNumber}, uint32(id)), payload...)

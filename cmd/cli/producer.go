@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"sync"
@@ -21,25 +22,37 @@ type Producer struct {
 	topic string
 	// client writes batches, and alone the records that are too large for one.
 	client, alone *kgo.Client
-	// batch is the size of a batch. The first Send lowers it to what the topic takes.
-	batch atomic.Int32
-	sized sync.Once
+	// batch is the size of a batch. The first Send sets it to what the topic takes, up to largestBatch.
+	batch        atomic.Int32
+	largestBatch int32
+	sized        sync.Once
+	deadlines    deadlines
 }
 
-// smallestBatch is the lowest limit that the client takes.
-const smallestBatch = 512
+const (
+	// smallestBatch is the lowest limit that the client takes.
+	smallestBatch = 512
+	// bulkBatch replaces the default of batch.size if the topic is known to accept it.
+	bulkBatch = 512 << 10
+	// bufferedBytes limits the records that wait for their acknowledgment.
+	bufferedBytes = 8 << 20
+)
 
 // NewProducer makes a producer from the properties of Kafka's, with clients that dial makes.
 func NewProducer(props Properties, topic string, dial func(opts ...kgo.Opt) (*kgo.Client, error)) (*Producer, error) {
 	opts, err := props.ProducerOptions()
 	whole, badLimit := props.MaxRequestSize()
 	batch, badBatch := props.Number("batch.size", 16<<10)
-	if err := cmp.Or(err, badLimit, badBatch); err != nil {
+	timeout, badTimeout := props.deliveryTimeout()
+	if err := cmp.Or(err, badLimit, badBatch, badTimeout); err != nil {
 		return nil, err
 	}
-	p := &Producer{topic: topic}
+	p := &Producer{topic: topic, deadlines: deadlines{timeout: timeout}}
 	p.batch.Store(int32(min(max(batch, smallestBatch), int64(whole))))
-	opts = slices.Clip(append(opts, kgo.DefaultProduceTopic(topic)))
+	if p.largestBatch = p.batch.Load(); props["batch.size"] == "" {
+		p.largestBatch = min(bulkBatch, whole)
+	}
+	opts = slices.Clip(append(opts, kgo.DefaultProduceTopic(topic), kgo.RecordDeliveryTimeout(0), kgo.MaxBufferedBytes(max(bufferedBytes, int(whole)))))
 	if p.alone, err = dial(append(opts, kgo.ProducerBatchMaxBytes(whole))...); err != nil {
 		return nil, err
 	}
@@ -71,7 +84,7 @@ func (p *Producer) fitBatches(ctx context.Context) {
 	for _, topic := range topics {
 		for _, c := range topic.Configs {
 			if limit, err := strconv.ParseInt(c.MaybeValue(), 10, 32); c.Key == "max.message.bytes" && err == nil {
-				p.batch.Store(min(p.batch.Load(), int32(limit)))
+				p.batch.Store(min(p.largestBatch, int32(limit)))
 			}
 		}
 	}
@@ -92,7 +105,8 @@ func sizeOf(r *kgo.Record) int {
 func (p *Producer) Send(ctx context.Context, r *kgo.Record, done func(*kgo.Record, error)) {
 	p.sized.Do(func() { p.fitBatches(ctx) })
 	if batch := int(p.batch.Load()); sizeOf(r) <= batch && batch >= smallestBatch {
-		p.client.Produce(context.WithoutCancel(ctx), r, done)
+		r.Context = p.deadlines.next()
+		p.client.Produce(context.WithoutCancel(ctx), r, func(r *kgo.Record, err error) { done(r, timedOut(r, err)) })
 		return
 	}
 	// Records keep their order.
@@ -100,7 +114,16 @@ func (p *Producer) Send(ctx context.Context, r *kgo.Record, done func(*kgo.Recor
 		done(r, err)
 		return
 	}
-	done(r, p.alone.ProduceSync(ctx, r).FirstErr())
+	r.Context = p.deadlines.next()
+	done(r, timedOut(r, p.alone.ProduceSync(ctx, r).FirstErr()))
+}
+
+// timedOut names the error of a record whose deadline has passed.
+func timedOut(r *kgo.Record, err error) error {
+	if errors.Is(err, context.Canceled) && r.Context.Err() != nil {
+		return kgo.ErrRecordTimeout
+	}
+	return err
 }
 
 // SendSync writes a record and waits for the response.

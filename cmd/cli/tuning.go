@@ -45,7 +45,7 @@ func (p Properties) ProducerOptions() ([]kgo.Opt, error) {
 	if err != nil {
 		return nil, err
 	}
-	delivery, err := p.Millis("delivery.timeout.ms", 2*time.Minute)
+	delivery, err := p.deliveryTimeout()
 	if err != nil {
 		return nil, err
 	}
@@ -56,8 +56,13 @@ func (p Properties) ProducerOptions() ([]kgo.Opt, error) {
 		kgo.AllowAutoTopicCreation(),
 		kgo.BrokerMaxWriteBytes(max(size, 100<<20)),
 		kgo.ProducerLinger(linger),
-		kgo.RecordDeliveryTimeout(max(delivery, time.Second)),
+		kgo.RecordDeliveryTimeout(delivery),
 	), nil
+}
+
+func (p Properties) deliveryTimeout() (time.Duration, error) {
+	timeout, err := p.Millis("delivery.timeout.ms", 2*time.Minute)
+	return max(timeout, time.Second), err
 }
 
 // MaxRequestSize is max.request.size, which no record may exceed.

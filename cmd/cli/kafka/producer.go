@@ -164,6 +164,7 @@ func (c *call) producerProperties() (cli.Properties, error) {
 			}
 		}
 	}
+	props["batch.size"] = cmp.Or(props["batch.size"], "16384")
 	props["client.id"] = cmp.Or(props["client.id"], "console-producer")
 	return props, nil
 }

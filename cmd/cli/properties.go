@@ -55,8 +55,9 @@ var (
 		acks batch.size compression.type delivery.timeout.ms enable.idempotence linger.ms max.request.size partitioner.class
 		auto.commit.interval.ms auto.offset.reset enable.auto.commit fetch.max.bytes fetch.max.wait.ms fetch.min.bytes
 		group.id group.instance.id group.protocol group.remote.assignor heartbeat.interval.ms isolation.level
-		max.partition.fetch.bytes partition.assignment.strategy session.timeout.ms`)
-	effectivePrefixes = []string{"ssl.", "sasl."}
+		max.partition.fetch.bytes partition.assignment.strategy session.timeout.ms
+		schema.registry.url basic.auth.credentials.source basic.auth.user.info bearer.auth.token`)
+	effectivePrefixes = []string{"ssl.", "sasl.", "schema.registry.ssl.", "schema.registry.basic.auth."}
 )
 
 // HasEffect says whether connections, producers or readers look at a property.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 )
@@ -13,6 +14,10 @@ import (
 // commands. A pipe gets every byte as it is.
 type terminal struct {
 	out io.Writer
+
+	mu sync.Mutex
+	// status is the length of the status line on the screen.
+	status int
 	// rest is the beginning of a character whose end comes with the next Write.
 	rest []byte
 }
@@ -26,10 +31,28 @@ func forTerminal(f *os.File) io.Writer {
 
 func isTerminal(f *os.File) bool {
 	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0 && f.Name() != os.DevNull
+	null, _ := os.Stat(os.DevNull) // without that device, no file is the same
+	return err == nil && info.Mode()&os.ModeCharDevice != 0 && !os.SameFile(info, null)
+}
+
+// SetStatus shows a line of the program's own text, which the next status or Write erases.
+func (t *terminal) SetStatus(line string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.setStatus(line)
+}
+
+func (t *terminal) setStatus(line string) {
+	if t.status > 0 || line != "" {
+		fmt.Fprintf(t.out, "\r%-*s\r", t.status, line)
+		t.status = len(line)
+	}
 }
 
 func (t *terminal) Write(p []byte) (int, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.setStatus("")
 	text := append(t.rest, p...)
 	t.rest = nil
 	shown := make([]byte, 0, len(text))

@@ -117,8 +117,12 @@ var layers = map[string]layer{
 		third: []string{kgo, kadm, kmsg, kerr, "golang.org/x/text"},
 	},
 	"cmd/cli/short": {
-		ours:  []string{"cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "cmd/cli/internal/reset", "broker/source", "coordinator/records", "metadata", "metadata/balance", "node/follow", "protocol"},
-		third: []string{kgo, kadm, kmsg, kerr, cobra},
+		ours:  []string{"cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/source", "coordinator/records", "metadata", "metadata/balance", "node/follow", "protocol"},
+		third: []string{kgo, kadm, kmsg, kerr, cobra, sr, xtext},
+	},
+	"cmd/cli/internal/schemas": {
+		ours:  []string{"auth", "broker/secure", "cmd/cli", "web/registry", "web/registry/avro", "web/registry/decode", "web/registry/jsonschema", "web/registry/protobuf"},
+		third: []string{sr, protocompile},
 	},
 	"cmd/cli/...": {
 		ours:  []string{"auth", "cmd/cli", "cmd/cli/internal/reset", "coordinator/records", "metadata", "protocol"},
@@ -266,6 +270,7 @@ var notLinked = []string{"github.com/twmb/franz-go/pkg/kfake"}
 const (
 	kmsg       = "github.com/twmb/franz-go/pkg/kmsg"
 	kerr       = "github.com/twmb/franz-go/pkg/kerr"
+	sr         = "github.com/twmb/franz-go/pkg/sr"
 	kbin       = "github.com/twmb/franz-go/pkg/kbin"
 	klauspost  = "github.com/klauspost/compress"
 	lz4        = "github.com/pierrec/lz4/v4"

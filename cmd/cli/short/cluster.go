@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/clusters"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/schemas"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -19,7 +20,7 @@ func newCluster(s *cli.Session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "cluster", Short: "Save clusters under names, and choose one", Args: oneOf, RunE: help,
 		SuggestFor: []string{"context", "profile"},
-		Long: "A name stands for the options -b and --config. Choose a cluster with --cluster NAME, with $" + clusters.NameVariable + ", or with\n" +
+		Long: "A name stands for the options -b, --config and --registry. Choose a cluster with --cluster NAME, with $" + clusters.NameVariable + ", or with\n" +
 			"gregor cluster use. Kafka's tools, such as gregor kafka-topics, ignore the names.",
 	}
 	cmd.AddCommand(newClusterAdd(s), newClusterList(s), newClusterUse(s), newClusterRemove())
@@ -32,7 +33,7 @@ func newClusterAdd(s *cli.Session) *cobra.Command {
 	var cluster clusters.Cluster
 	var replace bool
 	cmd := &cobra.Command{
-		Use:        "add NAME -b HOST:PORT [--config FILE]",
+		Use:        "add NAME -b HOST:PORT [--config FILE] [--registry URL]",
 		SuggestFor: []string{"create", "save", "set"},
 		Short:      "Save an address and the path of a client file under a name",
 		Example:    "  gregor cluster add prod -b kafka1:9093,kafka2:9093 --config prod.properties",
@@ -61,12 +62,19 @@ func newClusterAdd(s *cli.Session) *cobra.Command {
 	}
 	cmd.Flags().StringVarP(&cluster.Brokers, "brokers", "b", "", "the bootstrap servers, host:port,...; by default those in the client file")
 	cmd.Flags().StringVar(&cluster.Config, "config", "", "a file with Kafka client properties, for TLS and SASL; only its path is saved")
+	cmd.Flags().StringVar(&cluster.Registry, "registry", "", "the URL of the schema registry; by default "+schemas.URLProperty+" in the client file")
 	cmd.Flags().BoolVar(&replace, "replace", false, "overwrite a cluster with the same name")
 	return cmd
 }
 
 // prepareCluster checks a cluster's options, and makes them independent of the working directory.
 func prepareCluster(s *cli.Session, cluster *clusters.Cluster) error {
+	if _, err := schemas.ParseURLs(cluster.Registry); err != nil && cluster.Registry != "" {
+		return fmt.Errorf("--registry: %w", err)
+	}
+	if strings.Contains(cluster.Registry, "@") {
+		return errors.New("--registry: passwords are not saved; set basic.auth.user.info in the client file")
+	}
 	if info, err := os.Stat(cluster.Config); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("--config: %s is not a regular file, so later commands could not read it", cluster.Config)
 	}
@@ -103,14 +111,14 @@ func newClusterList(s *cli.Session) *cobra.Command {
 				Current bool   `json:"current"`
 				clusters.Cluster
 			}
-			rows, lines := []row{}, &table{head: []string{"CURRENT", "NAME", "BROKERS", "CONFIG"}, empty: "no clusters; gregor cluster add saves one"}
+			rows, lines := []row{}, &table{head: []string{"CURRENT", "NAME", "BROKERS", "REGISTRY", "CONFIG"}, empty: "no clusters; gregor cluster add saves one"}
 			for _, name := range file.Names() {
 				r, mark := row{name, name == file.Current, file.Clusters[name]}, ""
 				if r.Current {
 					mark = "*"
 				}
 				rows = append(rows, r)
-				lines.add(mark, name, cmp.Or(r.Brokers, "-"), cmp.Or(r.Config, "-"))
+				lines.add(mark, name, cmp.Or(r.Brokers, "-"), cmp.Or(r.Registry, "-"), cmp.Or(r.Config, "-"))
 			}
 			warnOfClusterVariables(s)
 			return f.print(cmd.OutOrStdout(), rows, lines)

@@ -75,12 +75,13 @@ func TestChoiceOfACluster(t *testing.T) {
 		{line: "cluster add x", want: "error: name the bootstrap servers"},
 		{line: "cluster add x -b host", want: "error: Invalid url"},
 		{line: "cluster add x -b x:1 --config missing", want: "error: --config: file does not exist"},
+		{line: "cluster add x -b x:1 --registry https://a:b@x", want: "error: --registry: passwords are not saved"},
 		{line: "cluster add a/b -b x:1", want: `error: "a/b" is not a valid name`},
 		{line: "status", want: "localhost:9092 gregor-cli"},
 		{line: "cluster use prod", want: "Commands that name no cluster now go to prod"},
 		{line: "cluster use x", want: `error: there is no cluster named "x"`},
 		{line: "cluster use", want: "error: usage"},
-		{line: "cluster list", want: "CURRENT NAME BROKERS CONFIG full - " + filepath.Join(dir, "full") + " * prod prod:1 " + filepath.Join(dir, "prod")},
+		{line: "cluster list", want: "CURRENT NAME BROKERS REGISTRY CONFIG full - - " + filepath.Join(dir, "full") + " * prod prod:1 - " + filepath.Join(dir, "prod")},
 		{line: "cluster list -o json", want: `[ { "name": "full", "current": false, "config":`},
 		{line: "cluster list", brokers: "env:1", want: "warning: GREGOR_BROKERS=env:1 overrides"},
 		{line: "status", want: "prod:1 prod"},
@@ -117,7 +118,7 @@ func TestChoiceOfACluster(t *testing.T) {
 func TestChangesPrintTheClustersName(t *testing.T) {
 	temporaryClusters(t)
 	b := brokertest.Start(t)
-	transcript(t, "cluster add prod -b "+b.Addr())
+	transcript(t, "cluster add prod -b "+b.Addr()+" --registry "+b.SchemaRegistryURL())
 	for _, step := range []struct {
 		line    string
 		notices int
@@ -127,6 +128,10 @@ func TestChangesPrintTheClustersName(t *testing.T) {
 		{"consume orders -g clerks", 1},
 		{"broker resume 1", 1},
 		{"balance pause", 1},
+		{"schema register orders-value testdata/schemas/order.avsc", 1},
+		{"schema check orders-value testdata/schemas/order.avsc", 0},
+		{"schema get orders-value", 0},
+		{`produce orders --encode {"id":1}`, 1},
 		{"consume orders", 0},
 		{"topic list", 0},
 		{"follow status", 0},

@@ -61,15 +61,20 @@ func isShellWord(name string) bool {
 	})
 }
 
-// fromCluster asks the cluster that the command line names so far. It prints nothing, because the user is still typing.
+// forCompletion returns flags with a short timeout that print nothing, because the user is still typing.
+func (f *flags) forCompletion() *flags {
+	quiet := *f
+	quiet.session = &cli.Session{Out: io.Discard, Err: io.Discard, Properties: f.session.Properties, Login: f.session.Login}
+	if !f.given("timeout") {
+		quiet.timeout = completionTimeout
+	}
+	return &quiet
+}
+
+// fromCluster asks the cluster that the command line names so far.
 func (f *flags) fromCluster(list func(context.Context, *cli.Admin) ([]string, error)) nameSource {
 	return func(cmd *cobra.Command) (names []string) {
-		quiet := *f
-		quiet.session = &cli.Session{Out: io.Discard, Err: io.Discard, Properties: f.session.Properties, Login: f.session.Login}
-		if !f.given("timeout") {
-			quiet.timeout = completionTimeout
-		}
-		err := quiet.admin(cmd, func(ctx context.Context, admin *cli.Admin) (err error) {
+		err := f.forCompletion().admin(cmd, func(ctx context.Context, admin *cli.Admin) (err error) {
 			names, err = list(ctx, admin)
 			return err
 		})

@@ -18,55 +18,102 @@ import (
 
 func newConsume(f *flags) *cobra.Command {
 	c := &consumer{flags: f}
-	var from, group string
+	var group string
 	cmd := &cobra.Command{
 		Use:   "consume TOPIC...",
 		Short: "Print the records of topics; with -f, keep waiting for new records",
 		Example: `  gregor consume orders                  # all existing records
   gregor consume orders --from -10 -f    # the last ten of each partition, then new ones
+  gregor consume orders -p 0 --from 2h --to 1h
   gregor consume orders -g clerks -f     # in a consumer group, which commits its offsets
-  gregor consume orders -o json | jq .value`,
+  gregor consume orders -o json | jq .value
+  gregor consume payments --decode       # Avro, Protobuf or JSON Schema as JSON`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			props, err := f.properties()
 			if err != nil {
 				return err
 			}
-			c.out = bufio.NewWriterSize(cmd.OutOrStdout(), 64<<10)
 			props["isolation.level"] = cmp.Or(props["isolation.level"], "read_committed")
-			if props["group.id"] = cmp.Or(group, props["group.id"]); props["group.id"] != "" {
-				return c.asMember(cmd.Context(), props, topics, from)
-			}
-			at, err := parsePlace(cmp.Or(from, "start"), time.Now())
-			if err != nil {
+			props["fetch.max.bytes"] = cmp.Or(props["fetch.max.bytes"], fetchBytes)
+			props["group.id"] = cmp.Or(group, props["group.id"])
+			if err := c.preparePrinter(cmd, props); err != nil {
 				return err
 			}
-			return c.alone(cmd.Context(), props, topics, at)
+			defer c.printer.summarize()
+			if c.showProgress || !cmd.Flags().Changed("progress") && isFile(cmd.OutOrStdout()) {
+				defer c.progress.show(f.session.Err, "read")()
+			}
+			if props["group.id"] != "" {
+				return c.asMember(cmd.Context(), props, topics)
+			}
+			return c.alone(cmd.Context(), props, topics)
 		},
 	}
-	cmd.Flags().StringVar(&from, "from", "", "where to begin: "+places)
+	cmd.Flags().StringVar(&c.from, "from", "", "where to begin: "+places)
+	cmd.Flags().StringVar(&c.to, "to", "", "stop before this offset or time, in any form of --from")
+	cmd.Flags().Int32SliceVarP(&c.only, "partition", "p", nil, "read only these partitions, such as 0 or 0,3")
+	cmd.Flags().Lookup("partition").DefValue = "" // the help would show []
 	cmd.Flags().BoolVarP(&c.follow, "follow", "f", false, "wait for new records")
 	cmd.Flags().Int64VarP(&c.most, "count", "n", -1, "exit after this many records")
-	cmd.Flags().BoolVarP(&c.keys, "keys", "k", false, "print keys, too, before a tab")
+	cmd.Flags().BoolVarP(&c.printer.keys, "keys", "k", false, "print keys, too, before a tab")
 	cmd.Flags().StringVarP(&group, "group", "g", "", "join this consumer group; --from start or end says where a new group begins")
+	cmd.Flags().BoolVarP(&c.decode, "decode", "d", false, "print keys and values that have a schema as JSON; the default on a terminal and with --registry")
+	cmd.Flags().BoolVar(&c.showProgress, "progress", false, "show progress on the terminal; the default if the output is a file")
+	c.schemas = addSchemaFlags(f, cmd)
 	return cmd
 }
 
+// fetchBytes is the default of fetch.max.bytes. The client holds a decompressed response of each broker.
+const fetchBytes = "4194304"
+
 type consumer struct {
 	*flags
-	out          *bufio.Writer
-	follow, keys bool
-	most         int64
+	from, to                     string
+	only                         []int32
+	most                         int64
+	follow, decode, showProgress bool
+	schemas                      *schemaFlags
+
+	printer  printer
+	progress recordProgress
+	// client is that of the reader.
+	client *kgo.Client
 	// joining ends when the group has said which partitions are this member's. It is nil without a group.
 	joining context.Context
 }
 
-func (c *consumer) dial(ctx context.Context, props cli.Properties) func(...kgo.Opt) (*kgo.Client, error) {
-	return func(opts ...kgo.Opt) (*kgo.Client, error) { return c.connect(ctx, props, opts...) }
+// preparePrinter decodes by default only for a person: scripts rely on getting the bytes.
+func (c *consumer) preparePrinter(cmd *cobra.Command, props cli.Properties) (err error) {
+	p, out := &c.printer, cmd.OutOrStdout()
+	p.out, p.warnings = bufio.NewWriterSize(out, 64<<10), c.session.Err
+	p.json, p.uncommitted = c.output == "json", props["isolation.level"] != "read_committed"
+	if !cmd.Flags().Changed("decode") {
+		c.decode = c.schemas.registry.address != ""
+		p.optional = !c.decode && !p.json && len(c.schemas.protoFiles) == 0 && isTerminal(out)
+	}
+	if p.decoder, err = c.schemas.decoder(cmd.Context(), c.decode || p.optional); p.decoder != nil {
+		p.decoder.Undecoded = p.warnUndecoded
+	}
+	return err
 }
 
-// alone reads partitions from a place, up to where they end now unless it follows.
-func (c *consumer) alone(ctx context.Context, props cli.Properties, topics []string, from place) error {
+func (c *consumer) dial(ctx context.Context, props cli.Properties) func(...kgo.Opt) (*kgo.Client, error) {
+	return func(opts ...kgo.Opt) (_ *kgo.Client, err error) {
+		c.client, err = c.connect(ctx, props, opts...)
+		return c.client, err
+	}
+}
+
+// alone reads the selected partitions, at most up to where they end now unless it follows.
+func (c *consumer) alone(ctx context.Context, props cli.Properties, topics []string) error {
+	if c.follow && c.to != "" {
+		return errors.New("choose either -f or --to; with -f, -n limits the records")
+	}
+	selected, err := parseSelection(c.only, c.from, c.to, time.Now())
+	if err != nil {
+		return err
+	}
 	client, err := c.connect(ctx, props)
 	if err != nil {
 		return err
@@ -75,7 +122,9 @@ func (c *consumer) alone(ctx context.Context, props cli.Properties, topics []str
 	if props["isolation.level"] != "read_committed" {
 		end = cli.Latest
 	}
-	starts, ends, err := c.span(ctx, admin, topics, from, end)
+	asking, cancel := context.WithTimeout(ctx, c.timeout)
+	starts, ends, err := selected.offsets(asking, admin, topics, end)
+	cancel()
 	client.Close()
 	if err != nil {
 		return cli.Refused(err)
@@ -96,6 +145,9 @@ func (c *consumer) between(ctx context.Context, props cli.Properties, starts, en
 			delete(ends, tp)
 			continue
 		}
+		if !c.follow && c.most < 0 {
+			c.progress.expected.Add(ends[tp] - at)
+		}
 		if assigned[tp.Topic] == nil {
 			assigned[tp.Topic] = map[int32]kgo.Offset{}
 		}
@@ -105,7 +157,7 @@ func (c *consumer) between(ctx context.Context, props cli.Properties, starts, en
 		return nil
 	}
 	// Markers of transactions are at the end of a partition, too: they have to be seen.
-	r, err := cli.NewReader(props, c.dial(ctx, props), nil, kgo.ConsumePartitions(assigned), kgo.KeepControlRecords())
+	r, err := cli.NewReader(props, c.dial(ctx, props), c.only, kgo.ConsumePartitions(assigned), kgo.KeepControlRecords())
 	if err != nil {
 		return err
 	}
@@ -115,22 +167,6 @@ func (c *consumer) between(ctx context.Context, props cli.Properties, starts, en
 		ends = nil
 	}
 	return c.read(ctx, r, ends)
-}
-
-// span is from where to where partitions are read.
-func (c *consumer) span(ctx context.Context, admin *cli.Admin, topics []string, from place, end int64) (starts, ends map[cli.TopicPartition]int64, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
-	defer cancel()
-	all, err := partitions(ctx, admin, topics)
-	if err != nil {
-		return nil, nil, err
-	}
-	if starts, err = from.find(ctx, admin, all); err != nil {
-		return nil, nil, err
-	}
-	ends, err = admin.OffsetsAt(ctx, all, end)
-	maps.DeleteFunc(starts, func(tp cli.TopicPartition, _ int64) bool { return admin.Missed(tp) })
-	return starts, ends, err
 }
 
 // partitions are those of the topics, all of which have to exist.
@@ -165,14 +201,17 @@ func (c *consumer) exist(ctx context.Context, props cli.Properties, topics []str
 }
 
 // asMember reads as one of a group. It ends, unless it follows, when nothing comes.
-func (c *consumer) asMember(ctx context.Context, props cli.Properties, topics []string, from string) error {
-	switch from {
+func (c *consumer) asMember(ctx context.Context, props cli.Properties, topics []string) error {
+	if c.only != nil || c.to != "" {
+		return fmt.Errorf("-p and --to do not work in the consumer group %s, which assigns the partitions", props["group.id"])
+	}
+	switch c.from {
 	case "", "start":
 		props["auto.offset.reset"] = cmp.Or(props["auto.offset.reset"], "earliest")
 	case "end":
 		props["auto.offset.reset"] = "latest"
 	default:
-		return fmt.Errorf("--from %s: a new group begins at start or end; gregor group reset moves one", from)
+		return fmt.Errorf("--from %s: a new group begins at start or end; gregor group reset moves one", c.from)
 	}
 	if err := c.exist(ctx, props, topics); err != nil {
 		return err
@@ -200,7 +239,7 @@ func (c *consumer) read(ctx context.Context, r *cli.Reader, ends map[cli.TopicPa
 		over := done(waiting)
 		cancel()
 		if err != nil {
-			return errors.Join(c.deliver(r, records, ends), unread(err))
+			return errors.Join(c.deliver(ctx, r, records, ends), unread(err))
 		}
 		switch {
 		case len(records) > 0 || joining && c.joining.Err() != nil:
@@ -222,7 +261,7 @@ func (c *consumer) read(ctx context.Context, r *cli.Reader, ends map[cli.TopicPa
 				return fmt.Errorf("nothing came from %s within %v (--timeout): there may be more", cli.Names(silent), c.timeout)
 			}
 		}
-		if err := c.deliver(r, records, ends); err != nil {
+		if err := c.deliver(ctx, r, records, ends); err != nil {
 			return err
 		}
 		if len(records) > 0 {
@@ -233,8 +272,8 @@ func (c *consumer) read(ctx context.Context, r *cli.Reader, ends map[cli.TopicPa
 }
 
 // deliver prints records, and then lets them count as read.
-func (c *consumer) deliver(r *cli.Reader, records []*kgo.Record, ends map[cli.TopicPartition]int64) error {
-	err := c.show(records, ends)
+func (c *consumer) deliver(ctx context.Context, r *cli.Reader, records []*kgo.Record, ends map[cli.TopicPartition]int64) error {
+	err := c.show(ctx, records, ends)
 	if err == nil {
 		r.MarkRead(records...)
 	}
@@ -250,23 +289,25 @@ func (c *consumer) expected(r *cli.Reader, ends map[cli.TopicPartition]int64) []
 }
 
 // show prints records, and takes partitions out of ends that are there.
-func (c *consumer) show(records []*kgo.Record, ends map[cli.TopicPartition]int64) error {
+func (c *consumer) show(ctx context.Context, records []*kgo.Record, ends map[cli.TopicPartition]int64) error {
 	for _, r := range records {
 		tp := cli.TopicPartition{Topic: r.Topic, Partition: r.Partition}
 		end, bounded := ends[tp]
 		if !r.Attrs.IsControl() && (ends == nil || bounded && r.Offset < end) {
-			if err := c.print(r); err != nil {
-				return err
+			if err := c.printer.print(ctx, r); err != nil {
+				return cmp.Or(c.printer.out.Flush(), err)
 			}
+			c.progress.add(r)
 			if c.most--; c.most == 0 {
 				break
 			}
 		}
 		if bounded && r.Offset+1 >= end {
 			delete(ends, tp)
+			c.client.PauseFetchPartitions(map[string][]int32{r.Topic: {r.Partition}}) // much may follow --to
 		}
 	}
-	return c.out.Flush()
+	return c.printer.out.Flush()
 }
 
 // patience is how long a poll may take. The silence of a reader in a group
@@ -291,22 +332,6 @@ func batch(most int64) int {
 		return usual
 	}
 	return int(min(most, usual))
-}
-
-func (c *consumer) print(r *kgo.Record) error {
-	if c.output == "json" {
-		return writeRecord(c.out, r)
-	}
-	parts := [][]byte{r.Value}
-	if c.keys {
-		parts = slices.Insert(parts, 0, r.Key, []byte("\t"))
-	}
-	for _, p := range parts {
-		if _, err := c.out.Write(p); err != nil {
-			return err
-		}
-	}
-	return c.out.WriteByte('\n')
 }
 
 // unread names the topic that cannot be read.

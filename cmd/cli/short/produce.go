@@ -8,26 +8,32 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"sync"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/internal/outcome"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/schemas"
+	"github.com/gregor-broker/gregor/internal/recordjson"
 )
 
 func newProduce(f *flags) *cobra.Command {
-	var separator, compression string
+	p := &producer{flags: f}
+	var compression string
 	var headers []string
-	var partition int32
 	cmd := &cobra.Command{
 		Use:   "produce TOPIC [VALUE...]",
-		Short: "Produce records from the arguments, or from each line of standard input",
+		Short: "Produce records from the arguments, or from standard input",
 		Example: `  gregor produce orders 'one coffee' 'two teas'
-  gregor produce orders -k : < orders.txt       # lines are KEY:VALUE`,
+  gregor produce orders -k : < orders.txt             # lines are KEY:VALUE
+  gregor produce orders --input json < orders.jsonl   # what consume -o json prints
+  gregor produce payments --encode '{"total":12.5}'   # with the schema of payments-value`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			p.topic = args[0]
+			if err := cmp.Or(p.checkFlags(), p.parseHeaders(headers)); err != nil {
+				return err
+			}
 			props, err := f.properties()
 			if err != nil {
 				return err
@@ -36,143 +42,167 @@ func newProduce(f *flags) *cobra.Command {
 			if f.given("timeout") { // otherwise records outlast the restart of a broker
 				props["delivery.timeout.ms"] = strconv.FormatInt(f.timeout.Milliseconds(), 10)
 			}
-			p := &producer{flags: f, out: cmd.OutOrStdout(), topic: args[0], separator: separator, partition: partition}
-			for _, pair := range headers {
-				key, value, ok := strings.Cut(pair, "=")
-				if !ok {
-					return fmt.Errorf("-H %s is not of the form key=value", pair)
-				}
-				p.headers = append(p.headers, kgo.RecordHeader{Key: key, Value: []byte(value)})
+			if p.encoders, err = p.schemas.encoders(cmd.Context(), p.topic, p.readsRecords() || p.separator != ""); err != nil {
+				return err
 			}
-			return p.run(cmd.Context(), props, args[1:])
+			return p.run(cmd.Context(), props, args[1:], cmd.OutOrStdout())
 		},
 	}
-	cmd.Flags().StringVarP(&separator, "key", "k", "", "what stands between key and value; without it there is no key")
+	cmd.Flags().StringVarP(&p.separator, "key", "k", "", "what stands between key and value; without it there is no key")
 	cmd.Flags().StringArrayVarP(&headers, "header", "H", nil, "a header of all records, as key=value; may be repeated")
-	cmd.Flags().Int32VarP(&partition, "partition", "p", -1, "the partition; -1 lets the key decide")
+	cmd.Flags().Int32VarP(&p.partition, "partition", "p", -1, "the partition; -1 lets the key decide")
 	cmd.Flags().StringVarP(&compression, "compression", "z", "", "gzip, snappy, lz4 or zstd")
+	cmd.Flags().StringVarP(&p.format, "input", "i", "lines", "lines for values, or json for whole records as consume -o json prints them")
+	cmd.Flags().BoolVar(&p.keepPartitions, "keep-partitions", false, "with --input json, write each record to the partition that it names")
+	cmd.Flags().BoolVar(&p.includeAborted, "include-aborted", false, "with --input json, also write records that were aborted, or may have been")
+	cmd.Flags().BoolVar(&p.dryRun, "dry-run", false, "read and encode the input, but write nothing")
+	p.schemas = addSchemaFlags(f, cmd)
+	p.schemas.addEncodingFlags(cmd)
 	return cmd
 }
 
+// producer takes records from an input, prepares them as the flags say, and passes them to a delivery.
 type producer struct {
 	*flags
-	out       io.Writer
-	topic     string
-	separator string
-	partition int32
-	headers   []kgo.RecordHeader
+	topic, format, separator               string
+	partition                              int32
+	keepPartitions, includeAborted, dryRun bool
+	headers                                []recordjson.Header
+	schemas                                *schemaFlags
+	encoders                               map[schemas.Part]*schemas.Encoder
 
-	mu     sync.Mutex
-	count  int64
-	failed error
-	// unconfirmed counts the records that failed without a refusal.
-	unconfirmed int64
+	order orderCheck
+	// aborted counts the skipped records. After an interrupt, the summary reads it while the input may still be read.
+	aborted atomic.Int64
 }
 
-func (p *producer) run(ctx context.Context, props cli.Properties, values []string) error {
+func (p *producer) readsRecords() bool { return p.format == "json" }
+
+func (p *producer) checkFlags() error {
+	switch {
+	case p.format != "lines" && !p.readsRecords():
+		return fmt.Errorf("--input %s: the format is lines or json; to read a file, add < FILE", p.format)
+	case p.readsRecords() && p.separator != "":
+		return errors.New("-k does not go with --input json, whose records have the field key")
+	case !p.readsRecords() && (p.keepPartitions || p.includeAborted):
+		return errors.New("--keep-partitions and --include-aborted need --input json")
+	case p.keepPartitions && p.partition >= 0:
+		return errors.New("choose either -p or --keep-partitions")
+	}
+	return nil
+}
+
+func (p *producer) parseHeaders(pairs []string) error {
+	for _, pair := range pairs {
+		key, value, ok := strings.Cut(pair, "=")
+		if !ok {
+			return fmt.Errorf("-H %s is not of the form key=value", pair)
+		}
+		p.headers = append(p.headers, recordjson.Header{Key: key, Value: []byte(value)})
+	}
+	return nil
+}
+
+func (p *producer) run(ctx context.Context, props cli.Properties, values []string, out io.Writer) error {
 	limit, err := props.MaxRequestSize()
 	if err != nil {
 		return err
 	}
-	to, err := cli.NewProducer(props, p.topic, func(opts ...kgo.Opt) (*kgo.Client, error) {
-		if p.partition >= 0 {
-			opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
-		}
-		return p.connect(ctx, props, opts...)
-	})
-	if err != nil {
-		return err
+	to := &delivery{topic: p.topic, namesLines: p.readsRecords()}
+	if p.output == "json" {
+		to.echo = out
 	}
-	defer to.Close()
-	for _, value := range values {
-		if err = p.send(ctx, to, []byte(value)); err != nil {
-			break
+	if !p.dryRun {
+		if err := to.open(ctx, p.flags, props, p.partition >= 0 || p.keepPartitions); err != nil {
+			return err
 		}
+		defer to.producer.Close()
 	}
-	if len(values) == 0 {
-		err = cli.Until(ctx, func() error { return p.sendLines(ctx, to, cli.NewLines(p.session.In, int(limit))) })
-		if ctx.Err() != nil {
-			err = errors.New("interrupted before the end of the input")
-			if p.session.Interactive() {
-				err = nil // that is how one ends it
-			}
+	typed, stopProgress := len(values) == 0 && p.session.Interactive(), func() {}
+	if typed {
+		p.prompt()
+	} else if to.echo == nil || isFile(out) {
+		stopProgress = to.progress.show(p.session.Err, to.verb())
+	}
+	err = cli.Until(ctx, func() error { return p.sendAll(ctx, p.openInput(values, int(limit)), to) })
+	if ctx.Err() != nil {
+		if err = errors.New("interrupted before the end of the input"); typed {
+			err = nil // that is how one ends it
 		}
 	}
 	// What was read before an error is written all the same.
-	err = cmp.Or(to.Flush(ctx), err)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.output != "json" {
-		noun := "records"
-		if p.count == 1 {
-			noun = "record"
-		}
-		fmt.Fprintf(p.session.Err, "%d %s written to %s\n", p.count, noun, p.topic)
+	err = cmp.Or(to.flush(ctx), err)
+	stopProgress()
+	if skipped := p.aborted.Load(); skipped > 0 {
+		fmt.Fprintf(p.session.Err, "%s of aborted transactions skipped; --include-aborted writes such records\n", recordCount(skipped))
 	}
-	if p.unconfirmed > 0 {
-		fmt.Fprintf(p.session.Err, "%d more got no acknowledgment, and may have been written\n", p.unconfirmed)
-	}
-	if errors.Is(p.failed, kgo.ErrRecordTimeout) { // the client does not pass the broker's message on
-		p.failed = fmt.Errorf("%w\nA topic accepts no records while too few replicas are in sync, while a disk is full, or while it is a mirror topic: "+
-			"see `gregor topic describe`, `gregor health` and `gregor follow status`", p.failed)
-	}
-	return errors.Join(p.failed, err)
+	return to.summarize(p.session.Err, err)
 }
 
-func (p *producer) sendLines(ctx context.Context, to *cli.Producer, lines *cli.Lines) error {
-	if p.session.Interactive() {
-		fmt.Fprintf(p.session.Err, "Each line becomes a record of %s. Ctrl-D ends.\n", p.topic)
+func (p *producer) prompt() {
+	fmt.Fprintf(p.session.Err, "Each line becomes a record of %s. Ctrl-D ends.\n", p.topic)
+	if encoder := p.encoders[schemas.Value]; encoder != nil {
+		fmt.Fprintf(p.session.Err, "A value of %s looks like this: %s\n", encoder.Name, encoder.Example())
 	}
-	for number := 1; ctx.Err() == nil; number++ {
-		line, err := lines.Next()
-		if errors.Is(err, io.EOF) {
+}
+
+func (p *producer) sendAll(ctx context.Context, in input, to *delivery) error {
+	var r recordjson.Record
+	// A copy stops at the first rejected record. Lines are independent of each other, as in Kafka's console producer.
+	for ctx.Err() == nil && !(p.readsRecords() && to.hasFailed()) {
+		var err error
+		r, err = in.Next()
+		switch _, long := errors.AsType[*cli.LongLineError](err); {
+		case errors.Is(err, io.EOF):
 			return nil
-		}
-		var long *cli.LongLineError
-		if errors.As(err, &long) {
-			p.fail(fmt.Errorf("line %d: %w", number, err))
-			continue
-		}
-		if err == nil {
-			err = p.send(ctx, to, line)
-		}
-		if err != nil {
-			return fmt.Errorf("line %d: %w", number, err)
+		case long:
+			to.fail(err)
+		case errors.Is(err, recordjson.ErrTooLong):
+			return fmt.Errorf("%w; -X max.request.size raises the limit", err)
+		case err != nil:
+			return err
+		case r.Transaction == recordjson.Aborted && !p.includeAborted:
+			p.aborted.Add(1)
+		default:
+			if err = p.prepare(&r); err == nil {
+				err = to.send(ctx, toKafka(&r), in.Line())
+			}
+			if err != nil {
+				return atLine(in.Line(), err)
+			}
 		}
 	}
 	return ctx.Err()
 }
 
-// fail keeps the first error: most often the rest fails alike.
-func (p *producer) fail(err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.failed = cmp.Or(p.failed, err)
-}
+// The client counts time in nanoseconds, which limits the years of timestamps.
+const firstYear, lastYear = 1678, 2261
 
-func (p *producer) send(ctx context.Context, to *cli.Producer, line []byte) error {
-	r := &kgo.Record{Value: line, Headers: p.headers, Partition: max(p.partition, 0)}
-	if p.separator != "" {
-		key, value, ok := strings.Cut(string(line), p.separator)
-		if !ok {
-			return fmt.Errorf("no key: there is no %q in it", p.separator)
-		}
-		r.Key, r.Value = []byte(key), []byte(value)
+// prepare checks a record, and applies the flags to it.
+func (p *producer) prepare(r *recordjson.Record) error {
+	switch year := r.Time.Year(); {
+	case r.Transaction == recordjson.Unknown && !p.includeAborted:
+		return errors.New("transaction: the record may have been aborted; export it with gregor consume and isolation.level=read_committed, or add --include-aborted")
+	case p.keepPartitions && r.Partition < 0:
+		return errors.New("partition: the field is missing, and --keep-partitions needs it")
+	case !r.Time.IsZero() && (year < firstYear || year > lastYear):
+		return fmt.Errorf("time: the year %d is not between %d and %d; a number counts milliseconds", year, firstYear, lastYear)
+	case p.readsRecords() && p.order.firstDescent(r):
+		fmt.Fprintln(p.session.Err, "warning: the input has newer records before older ones, and they are written in that order; in the console, download the oldest first")
 	}
-	to.Send(ctx, r, func(r *kgo.Record, err error) {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		if err != nil {
-			p.failed = cmp.Or(p.failed, cli.Refused(err))
-			if errors.Is(err, kgo.ErrRecordTimeout) || outcome.Of(err) == outcome.Unknown {
-				p.unconfirmed++
+	if !p.keepPartitions {
+		r.Partition = p.partition
+	}
+	for _, part := range []schemas.Part{schemas.Key, schemas.Value} {
+		if encoder, data := p.encoders[part], part.Of(r); encoder != nil {
+			if err := encoder.Encode(r, part); err != nil {
+				return fmt.Errorf("%s: %w", part, err)
 			}
-			return
+		} else if data.Decoded != nil && data.Bytes == nil {
+			return fmt.Errorf("%[1]s: the decoded %[1]s was edited, or lacks its original bytes; encode it with --encode, --%[1]s-subject or --proto, "+
+				"or remove %[1]sSchema and %[1]sBase64 to write plain JSON", part)
 		}
-		p.count++
-		if p.output == "json" {
-			p.failed = cmp.Or(p.failed, writeRecord(p.out, r))
-		}
-	})
+	}
+	r.Headers = append(r.Headers, p.headers...)
 	return nil
 }

@@ -1,55 +1,27 @@
 package short
 
 import (
-	"encoding/json"
-	"io"
-	"time"
-	"unicode/utf8"
-
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/internal/recordjson"
 )
 
-// recordJSON is a record as -o json prints it, one a line. What is no text stands in the
-// field whose name ends in Base64.
-type recordJSON struct {
-	Topic       string       `json:"topic"`
-	Partition   int32        `json:"partition"`
-	Offset      int64        `json:"offset"`
-	Time        time.Time    `json:"time"`
-	Key         *string      `json:"key"`
-	KeyBase64   []byte       `json:"keyBase64,omitempty"`
-	Value       *string      `json:"value"`
-	ValueBase64 []byte       `json:"valueBase64,omitempty"`
-	Headers     []headerJSON `json:"headers,omitempty"`
-}
-
-type headerJSON struct {
-	Key         string  `json:"key"`
-	Value       *string `json:"value"`
-	ValueBase64 []byte  `json:"valueBase64,omitempty"`
-}
-
-func writeRecord(out io.Writer, r *kgo.Record) error {
-	j := recordJSON{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC()}
-	j.Key, j.KeyBase64 = textOrBytes(r.Key)
-	j.Value, j.ValueBase64 = textOrBytes(r.Value)
+func fromKafka(r *kgo.Record) recordjson.Record {
+	record := recordjson.Record{
+		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp,
+		Key: recordjson.Data{Bytes: r.Key}, Value: recordjson.Data{Bytes: r.Value},
+	}
 	for _, h := range r.Headers {
-		one := headerJSON{Key: h.Key}
-		one.Value, one.ValueBase64 = textOrBytes(h.Value)
-		j.Headers = append(j.Headers, one)
+		record.Headers = append(record.Headers, recordjson.Header{Key: h.Key, Value: h.Value})
 	}
-	enc := json.NewEncoder(out)
-	enc.SetEscapeHTML(false)
-	return enc.Encode(j)
+	return record
 }
 
-func textOrBytes(b []byte) (*string, []byte) {
-	switch {
-	case b == nil:
-		return nil, nil
-	case utf8.Valid(b):
-		s := string(b)
-		return &s, nil
+// toKafka leaves the topic out, because records go only to the topic on the command line.
+func toKafka(r *recordjson.Record) *kgo.Record {
+	record := &kgo.Record{Partition: r.Partition, Timestamp: r.Time, Key: r.Key.Bytes, Value: r.Value.Bytes}
+	for _, h := range r.Headers {
+		record.Headers = append(record.Headers, kgo.RecordHeader{Key: h.Key, Value: h.Value})
 	}
-	return nil, b
+	return record
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/clusters"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/schemas"
 )
 
 const defaultServers = "localhost:9092"
@@ -65,7 +66,8 @@ func (f *flags) properties() (cli.Properties, error) {
 }
 
 func (f *flags) usesDefaultAddress() bool {
-	return f.serversSource == cli.DefaultServers && f.httpAddress == ""
+	onlyRegistry := f.owner.Name() == "schema" && f.given("registry")
+	return f.serversSource == cli.DefaultServers && f.httpAddress == "" && !onlyRegistry
 }
 
 // typedProperties are those of -b and -X.
@@ -111,6 +113,9 @@ func (f *flags) withNamedCluster(props cli.Properties) (cli.Properties, error) {
 	if f.config == "" {
 		props = saved
 	}
+	if f.config == "" || props[schemas.URLProperty] == "" { // the credentials in --config are for the registry that it names
+		props[schemas.URLProperty] = cmp.Or(f.cluster.Registry, saved[schemas.URLProperty])
+	}
 	// Like -b, a name never means the HTTP port on this machine.
 	f.serversSource, props["bootstrap.servers"] = cli.TypedServers, cmp.Or(f.cluster.Brokers, saved["bootstrap.servers"])
 	return props, nil
@@ -121,5 +126,5 @@ func onlyReads(cmd *cobra.Command) bool {
 	if cmd.CalledAs() == "" {
 		return slices.ContainsFunc(cmd.Commands(), onlyReads)
 	}
-	return slices.Contains([]string{"list", "describe", "lag", "status", "plan"}, cmd.Name()) || cmd.Name() == "consume" && !cmd.Flags().Changed("group")
+	return slices.Contains([]string{"list", "describe", "lag", "status", "plan", "get", "check"}, cmd.Name()) || cmd.Name() == "consume" && !cmd.Flags().Changed("group")
 }

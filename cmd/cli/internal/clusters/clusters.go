@@ -29,6 +29,8 @@ type Cluster struct {
 	Brokers string `json:"brokers,omitempty"`
 	// Config is the absolute path of a file with client properties.
 	Config string `json:"config,omitempty"`
+	// Registry is the address of the schema registry, or empty.
+	Registry string `json:"registry,omitempty"`
 }
 
 // File is the content of the user's file.

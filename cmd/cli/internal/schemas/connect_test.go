@@ -1,0 +1,73 @@
+package schemas
+
+import (
+	"encoding/pem"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+)
+
+func fetchSchema(t *testing.T, props cli.Properties) (string, error) {
+	t.Helper()
+	r, err := Open(props, time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := r.ByID(t.Context(), 1)
+	return s.Schema.Schema, err
+}
+
+func TestCredentialsAndTLS(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, `{"schema":%q}`, r.Header.Get("Authorization"))
+	}))
+	defer server.Close()
+	withUser := strings.Replace(server.URL, "//", "//a:secret@", 1)
+	for _, c := range []struct{ key, value, want string }{
+		{"client.id", "only-the-password-for-kafka", ""},
+		{"basic.auth.credentials.source", "SASL_INHERIT", "Basic azpw"},
+		{"basic.auth.user.info", "a:b", "Basic YTpi"},
+		{"bearer.auth.token", "t", "Bearer t"},
+		{URLProperty, withUser, "Basic YTpzZWNyZXQ="},
+	} {
+		props := cli.Properties{
+			URLProperty: server.URL, "schema.registry.ssl.truststore.type": "PEM",
+			"schema.registry.ssl.truststore.certificates": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})),
+			"sasl.jaas.config":                            `org.apache.kafka.common.security.plain.PlainLoginModule required username="k" password="p";`,
+		}
+		props[c.key] = c.value
+		if got, err := fetchSchema(t, props); err != nil || got != c.want {
+			t.Errorf("%s: sent %q, %v", c.key, got, err)
+		}
+	}
+	if _, err := fetchSchema(t, cli.Properties{URLProperty: withUser}); !strings.Contains(fmt.Sprint(err), "schema.registry.ssl") || strings.Contains(err.Error(), "secret") {
+		t.Errorf("with an unknown CA: %v", err)
+	}
+}
+
+func TestRedirectIsNotFollowed(t *testing.T) {
+	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the other server got a request") }))
+	defer other.Close()
+	named := httptest.NewServer(http.RedirectHandler(other.URL, http.StatusTemporaryRedirect))
+	defer named.Close()
+	if _, err := fetchSchema(t, cli.Properties{URLProperty: named.URL, "basic.auth.user.info": "a:b"}); !strings.Contains(fmt.Sprint(err), "307") {
+		t.Error(err)
+	}
+}
+
+func TestDiscoverWantsTheRegistryOfTheCluster(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"scope":{"clusters":{"kafka-cluster":"one"}}}`)
+	}))
+	defer server.Close()
+	for cluster, want := range map[string]string{"one": "<nil>", "two": "belongs to another cluster"} {
+		if _, err := Discover(t.Context(), server.URL, cluster, time.Minute); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v", cluster, err)
+		}
+	}
+}

@@ -1,0 +1,51 @@
+package schemas
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+)
+
+// ReadFile reads a schema. If typeName is empty, the file's extension or content decides.
+func ReadFile(path, typeName string) (sr.Schema, error) {
+	text, err := cli.ReadText(path)
+	s := sr.Schema{Schema: string(text)}
+	switch {
+	case err != nil:
+		return s, err
+	case strings.TrimSpace(s.Schema) == "": // a registry takes an empty schema to mean the latest version
+		return s, fmt.Errorf("%s is empty", path)
+	case !utf8.Valid(text):
+		return s, fmt.Errorf("%s is not valid UTF-8; save the file in that encoding", path)
+	case typeName == "":
+		typeName = typeOf(path, text)
+	}
+	var known bool
+	if s.Type, known = typeNames[strings.ToLower(typeName)]; !known {
+		return s, fmt.Errorf("name the type of %s with --type avro, --type protobuf or --type json", path)
+	}
+	return s, nil
+}
+
+var typeNames = map[string]sr.SchemaType{"avro": sr.TypeAvro, "avsc": sr.TypeAvro, "protobuf": sr.TypeProtobuf, "proto": sr.TypeProtobuf, "json": sr.TypeJSON}
+
+// typeOf does not trust the extension .json, which Avro schemas have too. {"type":"string"} is valid in both languages.
+func typeOf(path string, text []byte) string {
+	var top map[string]any
+	_ = json.Unmarshal(text, &top) // other texts have no members
+	switch extension := strings.ToLower(filepath.Ext(path)); {
+	case extension == ".avsc" || extension == ".avro" || extension == ".proto":
+		return extension[1:]
+	case top["type"] == "record" || top["type"] == "enum":
+		return "avro"
+	case top["$schema"] != nil || top["properties"] != nil || top["type"] == "object":
+		return "json"
+	}
+	return ""
+}

@@ -1,0 +1,99 @@
+package short
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/cmd/cli/internal/schemas"
+	"github.com/gregor-broker/gregor/internal/recordjson"
+)
+
+// printer writes the records of consume.
+type printer struct {
+	out        *bufio.Writer
+	warnings   io.Writer
+	json, keys bool
+	// uncommitted says that transactional records may have been aborted.
+	uncommitted bool
+	// decoder may be nil. If it is optional, the user has not asked for it, and its failure is only a warning.
+	decoder   *schemas.Decoder
+	optional  bool
+	undecoded int64
+
+	// record and line are reused for each record.
+	record recordjson.Record
+	line   []byte
+}
+
+func (p *printer) print(ctx context.Context, from *kgo.Record) error {
+	p.record = fromKafka(from)
+	r := &p.record
+	if !p.json && !p.keys {
+		r.Key.Bytes = nil // a key that is not printed needs no schema
+	}
+	if p.uncommitted && from.Attrs.IsTransactional() {
+		r.Transaction = recordjson.Unknown
+	}
+	if err := p.decode(ctx, r); err != nil {
+		return err
+	}
+	if p.line = p.line[:0]; p.json {
+		p.line = recordjson.Append(p.line, r)
+	} else {
+		if p.keys {
+			p.line = append(append(p.line, shown(r.Key)...), '\t')
+		}
+		p.line = append(append(p.line, shown(r.Value)...), '\n')
+	}
+	_, err := p.out.Write(p.line)
+	return err
+}
+
+func shown(d recordjson.Data) []byte {
+	if d.Decoded != nil {
+		return d.Decoded
+	}
+	return d.Bytes
+}
+
+func (p *printer) decode(ctx context.Context, r *recordjson.Record) error {
+	if p.decoder == nil {
+		return nil
+	}
+	err := p.decoder.Decode(ctx, r)
+	if err != nil && p.optional {
+		fmt.Fprintf(p.warnings, "warning: records seem to have a schema, but are not decoded: %v\n", err)
+		p.decoder, err = nil, nil
+	}
+	return err
+}
+
+// maxWarnings is how many keys and values that cannot be decoded get a warning of their own.
+const maxWarnings = 5
+
+func (p *printer) warnUndecoded(r *recordjson.Record, part schemas.Part, why error) {
+	if p.undecoded++; p.undecoded <= maxWarnings {
+		fmt.Fprintf(p.warnings, "warning: the %s at offset %d of %s-%d is not decoded: %v\n", part, r.Offset, r.Topic, r.Partition, why)
+	}
+}
+
+func (p *printer) summarize() {
+	if p.undecoded > maxWarnings {
+		fmt.Fprintf(p.warnings, "warning: in total, %d keys and values are not decoded\n", p.undecoded)
+	}
+}
+
+// isFile is false for a pipe, whose reader may print to the terminal that would show the progress.
+func isFile(out io.Writer) bool {
+	file, ok := out.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := file.Stat()
+	return err == nil && info.Mode()&(os.ModeNamedPipe|os.ModeSocket) == 0
+}

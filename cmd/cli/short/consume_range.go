@@ -1,0 +1,77 @@
+package short
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/offsetreset"
+)
+
+// selection is the part of its topics that a consumer without a group reads.
+type selection struct {
+	// partitions is nil for all partitions.
+	partitions []int32
+	from, to   place
+}
+
+func parseSelection(partitions []int32, from, to string, now time.Time) (s selection, err error) {
+	s.partitions = partitions
+	if s.from, err = parsePlace(cmp.Or(from, "start"), now); err != nil {
+		return s, err
+	}
+	if s.to, err = parsePlace(cmp.Or(to, "end"), now); err != nil {
+		return s, fmt.Errorf("--to: %w", err)
+	}
+	order := cmp.Or(s.from.At.Compare(s.to.At), cmp.Compare(s.from.N, s.to.N))
+	if s.to.Kind == offsetreset.BeforeEnd {
+		order = -order
+	}
+	if s.from.Kind == s.to.Kind && order > 0 {
+		return s, fmt.Errorf("--from %s is after --to %s", from, to)
+	}
+	return s, nil
+}
+
+// offsets returns the first offset to read in each partition, and the offset to stop before. logEnd is cli.Latest or cli.LastStable.
+func (s selection) offsets(ctx context.Context, admin *cli.Admin, topics []string, logEnd int64) (starts, ends map[cli.TopicPartition]int64, _ error) {
+	chosen, err := s.partitionsOf(ctx, admin, topics)
+	if err != nil {
+		return nil, nil, err
+	}
+	if starts, err = s.from.find(ctx, admin, chosen); err != nil {
+		return nil, nil, err
+	}
+	ends, err = admin.OffsetsAt(ctx, chosen, logEnd)
+	if err == nil && s.to.Kind != offsetreset.Latest {
+		var stops map[cli.TopicPartition]int64
+		stops, err = s.to.find(ctx, admin, chosen)
+		for tp := range ends {
+			ends[tp] = min(ends[tp], stops[tp])
+		}
+	}
+	missed := func(tp cli.TopicPartition, _ int64) bool { return admin.Missed(tp) }
+	maps.DeleteFunc(starts, missed)
+	maps.DeleteFunc(ends, missed)
+	return starts, ends, err
+}
+
+func (s selection) partitionsOf(ctx context.Context, admin *cli.Admin, topics []string) ([]cli.TopicPartition, error) {
+	all, err := partitions(ctx, admin, topics)
+	if err != nil || s.partitions == nil {
+		return all, err
+	}
+	for _, topic := range topics {
+		for _, id := range s.partitions {
+			if !slices.Contains(all, cli.TopicPartition{Topic: topic, Partition: id}) {
+				err = errors.Join(err, fmt.Errorf("%s has no partition %d", topic, id))
+			}
+		}
+	}
+	return slices.DeleteFunc(all, func(tp cli.TopicPartition) bool { return !slices.Contains(s.partitions, tp.Partition) }), err
+}

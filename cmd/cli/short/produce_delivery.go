@@ -1,0 +1,129 @@
+package short
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/outcome"
+	"github.com/gregor-broker/gregor/internal/recordjson"
+)
+
+// delivery writes the records of produce, and counts what became of them.
+type delivery struct {
+	topic string
+	// producer is nil in a dry run.
+	producer *cli.Producer
+	// echo gets each written record as JSON. It may be nil.
+	echo io.Writer
+	// namesLines adds the line of the input to a broker's error.
+	namesLines bool
+	// partitions is how many the topic has, or 0 if that is unknown or does not matter.
+	partitions int32
+	progress   recordProgress
+
+	mu     sync.Mutex
+	failed error
+	// unconfirmed counts the records that failed without a refusal.
+	unconfirmed int64
+}
+
+// open connects. With manual, records go to the partitions that they name.
+func (d *delivery) open(ctx context.Context, f *flags, props cli.Properties, manual bool) (err error) {
+	var client *kgo.Client
+	d.producer, err = cli.NewProducer(props, d.topic, func(opts ...kgo.Opt) (_ *kgo.Client, err error) {
+		if manual {
+			opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		}
+		client, err = f.connect(ctx, props, opts...)
+		return client, err
+	})
+	if err == nil && manual {
+		ctx, cancel := context.WithTimeout(ctx, f.timeout)
+		defer cancel()
+		all, _ := partitions(ctx, cli.NewAdmin(client), []string{d.topic}) // the first record creates the topic, or gets the error
+		d.partitions = int32(len(all))
+	}
+	return err
+}
+
+func (d *delivery) send(ctx context.Context, r *kgo.Record, line int) error {
+	switch {
+	case d.producer == nil:
+		r.Topic, r.Offset = d.topic, -1
+		d.finish(r, line, nil)
+	case d.partitions > 0 && r.Partition >= d.partitions:
+		return fmt.Errorf("partition: %s has no partition %d; its last partition is %d", d.topic, r.Partition, d.partitions-1)
+	default:
+		d.producer.Send(ctx, r, func(r *kgo.Record, err error) { d.finish(r, line, err) })
+	}
+	return nil
+}
+
+func (d *delivery) finish(r *kgo.Record, line int, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err != nil {
+		if errors.Is(err, kgo.ErrRecordTimeout) || outcome.Of(err) == outcome.Unknown {
+			d.unconfirmed++
+		}
+		if err = cli.Refused(err); d.namesLines {
+			err = atLine(line, err)
+		}
+	} else if d.progress.add(r); d.echo != nil {
+		written := fromKafka(r)
+		_, err = d.echo.Write(recordjson.Append(nil, &written))
+	}
+	d.failed = cmp.Or(d.failed, err)
+}
+
+// fail keeps the first error: most often the rest fails alike.
+func (d *delivery) fail(err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.failed = cmp.Or(d.failed, err)
+}
+
+// hasFailed ignores a reader of the echo that has seen enough, because the command then exits with 0.
+func (d *delivery) hasFailed() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.failed != nil && !cli.OutputClosed(d.failed)
+}
+
+func (d *delivery) flush(ctx context.Context) error {
+	if d.producer == nil {
+		return nil
+	}
+	return d.producer.Flush(ctx)
+}
+
+func (d *delivery) verb() string {
+	if d.producer == nil {
+		return "would be written"
+	}
+	return "written"
+}
+
+// summarize prints the counts, and adds the delivery's error to that of the input.
+func (d *delivery) summarize(out io.Writer, err error) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.echo == nil || cmp.Or(d.failed, err) != nil {
+		fmt.Fprintf(out, "%s %s to %s\n", recordCount(d.progress.records.Load()), d.verb(), d.topic)
+	}
+	if d.unconfirmed > 0 {
+		fmt.Fprintf(out, "%d more got no acknowledgment, and may have been written\n", d.unconfirmed)
+	}
+	if errors.Is(d.failed, kgo.ErrRecordTimeout) { // the client does not pass the broker's message on
+		d.failed = fmt.Errorf("%w\nA topic accepts no records while too few replicas are in sync, while a disk is full, or while it is a mirror topic: "+
+			"see `gregor topic describe`, `gregor health` and `gregor follow status`", d.failed)
+	}
+	return errors.Join(d.failed, err)
+}

@@ -1,0 +1,145 @@
+package short
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/schemas"
+	"github.com/gregor-broker/gregor/internal/recordjson"
+)
+
+// input is where produce takes its records from.
+type input interface {
+	// Next returns io.EOF after the last record. Other errors name their line.
+	Next() (recordjson.Record, error)
+	// Line is where the latest record begins, or 0 for an argument.
+	Line() int
+}
+
+// jsonExpansion is how much longer than a record its JSON may be. An escape has six bytes.
+const jsonExpansion = 8
+
+// openInput reads the arguments, or standard input if there are none. limit is the size of the largest record.
+func (p *producer) openInput(arguments []string, limit int) input {
+	var in io.Reader = strings.NewReader(strings.Join(arguments, "\n"))
+	if len(arguments) == 0 {
+		in = withoutBOM(p.session.In)
+	}
+	switch encoder := p.encoders[schemas.Value]; {
+	case p.readsRecords():
+		return recordjson.NewReader(in, jsonExpansion*limit)
+	case encoder != nil && p.separator == "":
+		return valueInput{recordjson.NewReader(in, jsonExpansion*limit), encoder.TakesArrays()}
+	case len(arguments) > 0:
+		return &argumentInput{arguments, p.separator}
+	}
+	return &lineInput{lines: cli.NewLines(in, limit), separator: p.separator}
+}
+
+// withoutBOM drops a byte order mark, and converts UTF-16 that has such a mark, as Windows PowerShell writes it.
+func withoutBOM(in io.Reader) io.Reader {
+	buffered := bufio.NewReaderSize(in, 64<<10)
+	// The transformer waits for three bytes, which a short first line at a terminal does not have.
+	switch first, err := buffered.Peek(1); {
+	case err == io.EOF: // a terminal reports Ctrl-D only once
+		return strings.NewReader("")
+	case err == nil && first[0] >= 0xef:
+		return transform.NewReader(buffered, unicode.BOMOverride(transform.Nop))
+	}
+	return buffered
+}
+
+func atLine(line int, err error) error {
+	if line == 0 || err == nil {
+		return err
+	}
+	return fmt.Errorf("line %d: %w", line, err)
+}
+
+// valueInput has JSON values for a schema.
+type valueInput struct {
+	*recordjson.Reader
+	arrays bool
+}
+
+func (v valueInput) Next() (r recordjson.Record, err error) {
+	r.Value.Decoded, err = v.NextValue(v.arrays)
+	return r, err
+}
+
+// lineInput has a record on each line. An empty line is an empty value, unless lines have keys.
+type lineInput struct {
+	lines     *cli.Lines
+	separator string
+	number    int
+}
+
+func (l *lineInput) Line() int { return l.number }
+
+func (l *lineInput) Next() (recordjson.Record, error) {
+	for {
+		l.number++
+		line, err := l.lines.Next()
+		if err != nil {
+			return recordjson.Record{}, atLine(l.number, err)
+		}
+		if len(line) > 0 || l.separator == "" {
+			r, err := splitKey(line, l.separator)
+			return r, atLine(l.number, err)
+		}
+	}
+}
+
+// argumentInput has a record in each argument.
+type argumentInput struct {
+	rest      []string
+	separator string
+}
+
+func (*argumentInput) Line() int { return 0 }
+
+func (a *argumentInput) Next() (recordjson.Record, error) {
+	if len(a.rest) == 0 {
+		return recordjson.Record{}, io.EOF
+	}
+	argument := a.rest[0]
+	a.rest = a.rest[1:]
+	return splitKey([]byte(argument), a.separator)
+}
+
+func splitKey(text []byte, separator string) (r recordjson.Record, _ error) {
+	if r.Value.Bytes = text; separator != "" {
+		var ok bool
+		if r.Key.Bytes, r.Value.Bytes, ok = bytes.Cut(text, []byte(separator)); !ok {
+			return r, fmt.Errorf("no key: there is no %q in it", separator)
+		}
+	}
+	return r, nil
+}
+
+// orderCheck notices input that runs backwards, as the console's downloads do by default.
+type orderCheck struct {
+	latest map[cli.TopicPartition]int64
+	found  bool
+}
+
+// firstDescent is true once, for a record whose offset is lower than that of an earlier record of its partition.
+func (o *orderCheck) firstDescent(r *recordjson.Record) bool {
+	const maxPartitions = 10_000
+	if o.found || r.Offset < 0 {
+		return false
+	}
+	if o.latest == nil || len(o.latest) > maxPartitions {
+		o.latest = map[cli.TopicPartition]int64{}
+	}
+	tp := cli.TopicPartition{Topic: r.Topic, Partition: r.Partition}
+	o.found, o.latest[tp] = r.Offset < o.latest[tp], r.Offset
+	return o.found
+}

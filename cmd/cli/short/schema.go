@@ -1,0 +1,216 @@
+package short
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/gregor-broker/gregor/cmd/cli/internal/schemas"
+)
+
+func newSchema(f *flags) *cobra.Command {
+	cmd := &cobra.Command{Use: "schema", Short: "List, print, check and register schemas", SuggestFor: []string{"registry", "subject"}, Args: oneOf, RunE: help}
+	r := addRegistryFlag(f, cmd)
+	cmd.AddCommand(newSchemaList(r), newSchemaGet(r), newSchemaCheck(r), newSchemaRegister(r))
+	for _, sub := range cmd.Commands() {
+		sub.ValidArgsFunction = r.completeSubject
+	}
+	return cmd
+}
+
+// completeSubject offers subjects for the first argument, and leaves the file after it to the shell.
+func (r *registryFlag) completeSubject(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	if len(args) > 0 {
+		return nil, cobra.ShellCompDirectiveDefault
+	}
+	return nameSource(func(cmd *cobra.Command) (names []string) {
+		if registry, err := (&registryFlag{r.forCompletion(), r.address}).open(cmd.Context()); err == nil {
+			names, _ = registry.SubjectNames(cmd.Context()) // the user is still typing
+		}
+		return names
+	}).complete(cmd, args, prefix)
+}
+
+// run makes the RunE of a command that works with the registry.
+func (r *registryFlag) run(do func(ctx context.Context, registry *schemas.Registry, out io.Writer, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		registry, err := r.open(cmd.Context())
+		if err != nil {
+			return err
+		}
+		return do(cmd.Context(), registry, cmd.OutOrStdout(), args)
+	}
+}
+
+// schemaRow is a schema as -o json prints it. Only schema get adds the text and the references.
+type schemaRow struct {
+	Subject    string               `json:"subject,omitempty"`
+	Version    int                  `json:"version,omitempty"`
+	ID         int                  `json:"id"`
+	Type       string               `json:"type"`
+	Schema     string               `json:"schema,omitempty"`
+	References []sr.SchemaReference `json:"references,omitempty"`
+}
+
+func schemaRows(all ...sr.SubjectSchema) ([]schemaRow, *table) {
+	rows, lines := []schemaRow{}, &table{head: []string{"SUBJECT", "VERSION", "ID", "TYPE"}, empty: "no schemas"}
+	for _, s := range all {
+		rows = append(rows, schemaRow{Subject: s.Subject, Version: s.Version, ID: s.ID, Type: s.Type.String()})
+		lines.add(s.Subject, int64(s.Version), int64(s.ID), s.Type.String())
+	}
+	return rows, lines
+}
+
+func newSchemaList(r *registryFlag) *cobra.Command {
+	return &cobra.Command{
+		Use: "list [SUBJECT]", SuggestFor: []string{"ls", "versions"}, Args: cobra.MaximumNArgs(1),
+		Short: "List the latest version of each subject, or all versions of one subject",
+		RunE: r.run(func(ctx context.Context, registry *schemas.Registry, out io.Writer, args []string) (err error) {
+			var all []sr.SubjectSchema
+			if len(args) == 0 {
+				all, err = registry.Subjects(ctx)
+			} else {
+				all, err = registry.Versions(ctx, args[0])
+			}
+			if err != nil {
+				return err
+			}
+			rows, lines := schemaRows(all...)
+			return r.print(out, rows, lines)
+		}),
+	}
+}
+
+func newSchemaGet(r *registryFlag) *cobra.Command {
+	var versionText string
+	var version, id int
+	cmd := &cobra.Command{
+		Use: "get SUBJECT|--id ID", SuggestFor: []string{"describe", "print", "show"}, Short: "Print a schema", Args: cobra.MaximumNArgs(1),
+		Example: "  gregor schema get orders-value --version 1 > order.avsc",
+		PreRunE: func(cmd *cobra.Command, args []string) (err error) {
+			if cmd.Flags().Changed("id") == (len(args) == 1) {
+				return fmt.Errorf("usage: %s", cmd.UseLine())
+			}
+			version, err = parseVersion(versionText)
+			return err
+		},
+		RunE: r.run(func(ctx context.Context, registry *schemas.Registry, out io.Writer, args []string) (err error) {
+			var s sr.SubjectSchema
+			if len(args) == 0 {
+				s, err = registry.ByID(ctx, id)
+			} else {
+				s, err = registry.Version(ctx, args[0], version)
+			}
+			if err != nil {
+				return err
+			}
+			text := s.Schema.Schema
+			if r.output == "json" {
+				return r.print(out, schemaRow{s.Subject, s.Version, s.ID, s.Type.String(), text, s.References}, nil)
+			}
+			if indented := new(bytes.Buffer); json.Indent(indented, []byte(text), "", "  ") == nil {
+				text = indented.String()
+			}
+			_, err = fmt.Fprintln(out, strings.TrimSpace(text))
+			return err
+		}),
+	}
+	cmd.Flags().StringVar(&versionText, "version", "latest", "the version of the subject")
+	cmd.Flags().IntVar(&id, "id", 0, "the id of the schema, in place of a subject")
+	cmd.MarkFlagsMutuallyExclusive("version", "id")
+	return cmd
+}
+
+func newSchemaCheck(r *registryFlag) *cobra.Command {
+	var file schemaFile
+	return file.addFlags(&cobra.Command{
+		Use: "check SUBJECT FILE", SuggestFor: []string{"test", "validate"}, Args: cobra.ExactArgs(2),
+		Short:   "Check that a schema is valid and compatible with a subject; exit with 1 if it is not",
+		Example: "  gregor schema check orders-value order.avsc",
+		RunE: r.run(func(ctx context.Context, registry *schemas.Registry, out io.Writer, args []string) error {
+			subject, path := args[0], args[1]
+			s, err := file.read(ctx, registry, path)
+			if err != nil {
+				return err
+			}
+			result, isNew, err := registry.Check(ctx, subject, s)
+			if err != nil {
+				return fmt.Errorf("%s: %w", path, err)
+			}
+			switch {
+			case r.output == "json":
+				err = r.print(out, map[string]any{"compatible": result.Is, "newSubject": isNew, "reasons": append([]string{}, result.Messages...)}, nil)
+			case isNew:
+				_, err = fmt.Fprintf(out, "%s is valid, and %s has no versions yet\n", path, subject)
+			case result.Is:
+				_, err = fmt.Fprintf(out, "%s is compatible with %s\n", path, subject)
+			}
+			if !result.Is {
+				return errors.New(strings.Join(append([]string{path + " is not compatible with " + subject}, result.Messages...), "\n  "))
+			}
+			return err
+		}),
+	})
+}
+
+func newSchemaRegister(r *registryFlag) *cobra.Command {
+	var file schemaFile
+	return file.addFlags(&cobra.Command{
+		Use: "register SUBJECT FILE", SuggestFor: []string{"add", "create"}, Args: cobra.ExactArgs(2),
+		Short: "Register a schema as the next version of a subject, unless the subject has it already",
+		Example: `  gregor schema register orders-value order.avsc
+  gregor schema register payments-value payment.proto --reference shop/money.proto=money`,
+		RunE: r.run(func(ctx context.Context, registry *schemas.Registry, out io.Writer, args []string) error {
+			s, err := file.read(ctx, registry, args[1])
+			if err != nil {
+				return err
+			}
+			registered, err := registry.Register(ctx, args[0], s)
+			if err != nil {
+				return fmt.Errorf("%s: %w", args[1], err)
+			}
+			rows, lines := schemaRows(registered)
+			return r.print(out, rows[0], lines)
+		}),
+	})
+}
+
+// schemaFile has the flags that go with the file of a schema.
+type schemaFile struct {
+	typeName   string
+	references []string
+}
+
+func (f *schemaFile) addFlags(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().StringVar(&f.typeName, "type", "", "avro, protobuf or json; by default the file's extension or content decides")
+	cmd.Flags().StringArrayVar(&f.references, "reference", nil, "a schema that the file refers to, as NAME=SUBJECT or NAME=SUBJECT@VERSION; may be repeated")
+	return cmd
+}
+
+func (f *schemaFile) read(ctx context.Context, registry *schemas.Registry, path string) (sr.Schema, error) {
+	s, err := schemas.ReadFile(path, f.typeName)
+	if err != nil {
+		return s, err
+	}
+	for _, text := range f.references {
+		name, target, ok := strings.Cut(text, "=")
+		subject, versionText, _ := strings.Cut(target, "@")
+		version, err := parseVersion(versionText)
+		if !ok || err != nil {
+			return s, fmt.Errorf("--reference %s is not of the form NAME=SUBJECT or NAME=SUBJECT@VERSION", text)
+		}
+		referred, err := registry.Version(ctx, subject, version)
+		if err != nil {
+			return s, fmt.Errorf("--reference %s: %w", text, err)
+		}
+		s.References = append(s.References, sr.SchemaReference{Name: name, Subject: subject, Version: referred.Version})
+	}
+	return s, nil
+}

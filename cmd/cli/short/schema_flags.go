@@ -1,0 +1,195 @@
+package short
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/schemas"
+)
+
+const defaultRegistryPort = "8081"
+
+// registryFlag finds the schema registry for a command.
+type registryFlag struct {
+	*flags
+	address string
+}
+
+func addRegistryFlag(f *flags, cmd *cobra.Command) *registryFlag {
+	r := &registryFlag{flags: f}
+	cmd.PersistentFlags().StringVar(&r.address, "registry", "",
+		"the URL of the schema registry; by default "+schemas.URLProperty+", or port "+defaultRegistryPort+" of the first bootstrap server")
+	return r
+}
+
+func (r *registryFlag) open(ctx context.Context) (*schemas.Registry, error) {
+	props, err := r.properties()
+	if err != nil {
+		return nil, err
+	}
+	if props[schemas.URLProperty] = cmp.Or(r.address, props[schemas.URLProperty]); props[schemas.URLProperty] != "" {
+		return schemas.Open(props, r.timeout)
+	}
+	client, err := r.connect(ctx, props)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	cluster, err := cli.NewAdmin(client).BrokerMetadata(ctx)
+	if err != nil {
+		return nil, cli.Refused(err)
+	}
+	first, _, _ := strings.Cut(props["bootstrap.servers"], ",")
+	host, _, _ := net.SplitHostPort(strings.TrimSpace(first[strings.LastIndexByte(first, '/')+1:])) // after PLAINTEXT://
+	return schemas.Discover(ctx, net.JoinHostPort(host, defaultRegistryPort), cluster.Cluster, r.timeout)
+}
+
+func parseVersion(text string) (int, error) {
+	if text == "" || text == "latest" {
+		return schemas.Latest, nil
+	}
+	version, err := strconv.Atoi(text)
+	if err != nil || version < 1 {
+		return 0, fmt.Errorf("a version is a number from 1 on, or latest, not %q", text)
+	}
+	return version, nil
+}
+
+// schemaFlags say how consume decodes records, and how produce encodes them.
+type schemaFlags struct {
+	registry                *registryFlag
+	protoFiles, importPaths []string
+	key, value              partFlags
+	encode, ignoreRules     bool
+}
+
+// partFlags choose the schema of keys or of values.
+type partFlags struct {
+	part                      schemas.Part
+	subject, version, message string
+}
+
+func (s *schemaFlags) parts() []*partFlags { return []*partFlags{&s.key, &s.value} }
+
+func addSchemaFlags(f *flags, cmd *cobra.Command) *schemaFlags {
+	s := &schemaFlags{registry: addRegistryFlag(f, cmd), key: partFlags{part: schemas.Key}, value: partFlags{part: schemas.Value}}
+	cmd.Flags().StringArrayVar(&s.protoFiles, "proto", nil, "a .proto file, for Protobuf without a registry; may be repeated")
+	cmd.Flags().StringArrayVarP(&s.importPaths, "proto-path", "I", nil, "a directory with the imports of --proto; may be repeated")
+	for _, p := range s.parts() {
+		cmd.Flags().StringVar(&p.message, string(p.part)+"-message", "", fmt.Sprintf("the Protobuf message of the %ss", p.part))
+	}
+	return s
+}
+
+func (s *schemaFlags) addEncodingFlags(cmd *cobra.Command) {
+	cmd.Flags().BoolVarP(&s.encode, "encode", "e", false, "encode JSON with the schema of the subject TOPIC-value, and of TOPIC-key if that exists")
+	cmd.Flags().BoolVar(&s.ignoreRules, "ignore-rules", false, "encode although the schema has rules, such as encryption, which this command does not run")
+	for _, p := range s.parts() {
+		cmd.Flags().StringVar(&p.subject, string(p.part)+"-subject", "", fmt.Sprintf("encode the %ss with this subject", p.part))
+		cmd.Flags().StringVar(&p.version, string(p.part)+"-version", "", fmt.Sprintf("encode the %ss with this version instead of the latest", p.part))
+	}
+}
+
+// messages are those of --proto. The files are for the values, unless only the keys have a message.
+func (s *schemaFlags) messages() (map[schemas.Part]*schemas.Message, error) {
+	if len(s.protoFiles) == 0 {
+		if len(s.importPaths) > 0 {
+			return nil, errors.New("-I needs --proto")
+		}
+		return nil, nil
+	}
+	all, err := schemas.LoadProto(s.protoFiles, s.importPaths)
+	if err != nil {
+		return nil, err
+	}
+	chosen := map[schemas.Part]*schemas.Message{}
+	for _, p := range s.parts() {
+		if p.message != "" || p.part == schemas.Value && s.key.message == "" {
+			if chosen[p.part], err = all.Find(p.message); err != nil {
+				return nil, fmt.Errorf("--%s-message: %w", p.part, err)
+			}
+		}
+	}
+	return chosen, nil
+}
+
+// decoder returns nil if nothing is to be decoded.
+func (s *schemaFlags) decoder(ctx context.Context, byRegistry bool) (*schemas.Decoder, error) {
+	messages, err := s.messages()
+	if err == nil && messages == nil && s.key.message+s.value.message != "" {
+		err = errors.New("--key-message and --value-message need --proto; with a registry, each record names its message")
+	}
+	if err != nil || messages == nil && !byRegistry {
+		return nil, err
+	}
+	d := &schemas.Decoder{Messages: messages}
+	if byRegistry {
+		d.Registry = s.lazyRegistry(ctx)
+	}
+	return d, nil
+}
+
+func (s *schemaFlags) lazyRegistry(ctx context.Context) func() (*schemas.Registry, error) {
+	return sync.OnceValues(func() (*schemas.Registry, error) { return s.registry.open(ctx) })
+}
+
+// encoders has an entry for each part that is to be encoded.
+func (s *schemaFlags) encoders(ctx context.Context, topic string, hasKeys bool) (map[schemas.Part]*schemas.Encoder, error) {
+	messages, err := s.messages()
+	if err != nil {
+		return nil, err
+	}
+	encoders, registry := map[schemas.Part]*schemas.Encoder{}, s.lazyRegistry(ctx)
+	for _, p := range s.parts() {
+		named, isKey := p.subject+p.version+p.message != "", p.part == schemas.Key
+		switch {
+		case isKey && !hasKeys && named:
+			return nil, errors.New("the records have no keys to encode; add -k or --input json")
+		case isKey && !hasKeys:
+		case messages[p.part] != nil && p.subject+p.version != "":
+			return nil, fmt.Errorf("the %ss are encoded either with --proto or with a subject", p.part)
+		case messages[p.part] != nil:
+			encoders[p.part] = messages[p.part].Encoder()
+		case named || s.encode:
+			if encoder, err := s.registryEncoder(ctx, registry, p, topic); err == nil {
+				encoders[p.part] = encoder
+			} else if plainKeys := isKey && !named && schemas.IsNotFound(err); !plainKeys {
+				return nil, err
+			}
+		}
+	}
+	if len(encoders) == 0 && s.registry.address != "" {
+		return nil, errors.New("--registry has no effect without --encode")
+	}
+	return encoders, nil
+}
+
+func (s *schemaFlags) registryEncoder(ctx context.Context, open func() (*schemas.Registry, error), p *partFlags, topic string) (*schemas.Encoder, error) {
+	version, err := parseVersion(p.version)
+	if err != nil {
+		return nil, fmt.Errorf("--%s-version: %w", p.part, err)
+	}
+	registry, err := open()
+	if err != nil {
+		return nil, err
+	}
+	encoder, err := registry.Encoder(ctx, cmp.Or(p.subject, p.part.Subject(topic)), version, p.message)
+	switch {
+	case schemas.IsNotFound(err):
+		return nil, fmt.Errorf("%w\nAdd a schema with gregor schema register, or choose one of gregor schema list with --%s-subject", err, p.part)
+	case err == nil && encoder.HasRules && !s.ignoreRules:
+		return nil, fmt.Errorf("%s has rules, which this command does not run; --ignore-rules writes the records unchecked and unencrypted", encoder.Name)
+	}
+	return encoder, err
+}

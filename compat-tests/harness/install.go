@@ -220,6 +220,11 @@ func ContractsPython(url string) (program string, args []string, err error) {
 	return registryPython("contracts.py", url)
 }
 
+// RecordsPython is that of a program that produces or consumes a record with librdkafka's serializers.
+func RecordsPython(url string) (program string, args []string, err error) {
+	return registryPython("records.py", url)
+}
+
 func registryPython(script, url string) (program string, args []string, err error) {
 	python, err := pythonWith("python-registry", "registry-requirements.txt")
 	return python, pythonArgs(script, url), err

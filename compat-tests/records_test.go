@@ -1,0 +1,90 @@
+package compat
+
+import (
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/gregor-broker/gregor/compat-tests/harness"
+)
+
+func needPlaintext(t *testing.T) {
+	t.Helper()
+	if *securedFlag {
+		skip(t, t.Name(), "its command lines have no client file for TLS and SASL")
+	}
+}
+
+// TestRecordsPage runs the commands of docs/records.md. The cluster dev is the broker under test, and the cluster staging is
+// a gregor. Each has a registry of its own.
+func TestRecordsPage(t *testing.T) {
+	needAll(t)
+	needPlaintext(t)
+	if _, err := harness.Need("jq", "the pipes of the manual"); err != nil {
+		missing(t, err)
+	}
+	bin := gregorDirectory(t)
+	onOwn(t, nil, func(t *testing.T, dev *harness.Broker) {
+		_, devRegistry := withRegistry(t)
+		staging, stagingRegistry := withRegistry(t)
+		dir := t.TempDir()
+		shell := func(script string) string {
+			t.Helper()
+			return runPage(t, dir, bin, "export GREGOR_CLUSTERS_FILE=$PWD/clusters.json; unset GREGOR_BROKERS GREGOR_CLUSTER\n"+script)
+		}
+		// The two registries give the page's schema different ids.
+		shell(`echo '"int"' > other.avsc; gregor schema register other other.avsc --registry ` + stagingRegistry)
+		out := shell(strings.NewReplacer(
+			"localhost:9092", dev.Addr, "http://localhost:8081", devRegistry,
+			"staging.example.com:9092", staging.Addr, "http://staging.example.com:8081", stagingRegistry,
+		).Replace(strings.Join(fencedBlocks(t, "records.md", "sh"), "")))
+		for _, want := range []string{"orders\ntwo teas\ncluster: dev", "4 records written to orders-restored", "cluster: staging", `{"total":12.5}`, `{"total":25}`, `{"page":"/cart"}`} {
+			if !strings.Contains(out, want) {
+				t.Errorf("%q is not in:\n%s", want, out)
+			}
+		}
+		if copied, original := shell("gregor consume orders -o json --cluster staging | sort"), shell("sort orders.jsonl"); copied != original {
+			t.Errorf("the copy is\n%swant\n%s", copied, original)
+		}
+		const replayed = `["one juice",[{"key":"replayed","value":"true"}]]` + "\n"
+		if got := shell("gregor consume orders --from 2 -o json | jq -c '[.value, .headers]'"); got != replayed {
+			t.Errorf("replayed %s", got)
+		}
+	})
+}
+
+// TestRecordsWithConfluentSerializers passes keys and values from Confluent's Python serializers to gregor consume, and from
+// gregor produce to the deserializers.
+func TestRecordsWithConfluentSerializers(t *testing.T) {
+	needAll(t)
+	needPlaintext(t)
+	_, registry := withRegistry(t)
+	program, args, err := harness.RecordsPython(registry)
+	if err != nil {
+		missing(t, err)
+	}
+	bin := gregorDirectory(t)
+	const fromPython, fromGregor = `{"id":-7,"city":"Bonn","prices":[1.5,2.25]}`, `{"id":300,"city":"Köln","prices":[0.1]}`
+	onAll(t, func(t *testing.T, b *harness.Broker) {
+		for language, flags := range map[string]string{"avro": "", "json": "", "protobuf": "--key-message Order --value-message Order"} {
+			t.Run(language, func(t *testing.T) {
+				topic := createTopic(t, b, 1)
+				python := func(action, record string) {
+					line := slices.Concat(args, []string{b.Addr, topic, language, action, record})
+					if out, err := exec.CommandContext(t.Context(), program, line...).CombinedOutput(); err != nil {
+						t.Fatalf("%s: %v\n%s", action, err, out)
+					}
+				}
+				target := fmt.Sprintf("%s -b %s --registry %s", topic, b.Addr, registry)
+				python("write", fromPython)
+				if got, want := runPage(t, t.TempDir(), bin, "gregor consume -k "+target), strings.Repeat(fromPython+"\t"+fromPython+"\n", 2); got != want {
+					t.Errorf("got\n%swant\n%s", got, want)
+				}
+				runPage(t, t.TempDir(), bin, fmt.Sprintf("gregor produce %s --encode %s -k '|' '%s|%[3]s'", target, flags, fromGregor))
+				python("read", fromGregor)
+			})
+		}
+	})
+}

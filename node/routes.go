@@ -126,7 +126,7 @@ func (n *Node) brokerOffer(o *Options, server *broker.Metrics) service.Offer {
 	n.admin.OnShutdown(pages.Stop)
 	return service.Offer{
 		Routes: map[string]http.Handler{
-			"/ui": pages, "/ui/": pages, "GET /{$}": http.RedirectHandler("/ui/", http.StatusFound), "GET /metrics/kafka": n.kafkaMetrics(o, server),
+			"/ui": pages, "/ui/": pages, "GET /{$}": pages, "GET /metrics/kafka": n.kafkaMetrics(o, server),
 		},
 		Metrics: []prometheus.Collector{
 			&metrics.Coordinators{

@@ -4,6 +4,7 @@
 //     node browser.js http://127.0.0.1:9644/ui DIRECTORY     takes pictures of the main pages instead
 //     FOLLOWING=Copying node browser.js ...                  looks only at the page of a link, which must match
 //     BUCKET=DIRECTORY node browser.js ...                   only drains a broker and takes the bucket away
+//     PROXIED=1 node browser.js ...                          only logs in and works below the path prefix of a proxy
 "use strict";
 const assert = require("node:assert/strict");
 const fs = require("node:fs");
@@ -229,10 +230,53 @@ async function pictures(open) {
   console.log("ok: pictures in", shots);
 }
 
+async function behindProxy(open) {
+  const page = await open();
+  const strays = [];
+  page.context().on("request", (r) => r.url().startsWith(site) || strays.push(r.url()));
+  const checkLinks = async (p) => {
+    const links = await p.$$eval("a[href], form, [formaction]", (all) => all.map((e) => e.href || e.formAction || e.action));
+    assert.deepEqual(links.filter((url) => !url.startsWith(site + "/")), [], p.url());
+  };
+  await page.goto(site + "/topics/orders");
+  await page.fill("#user", "ada");
+  await page.fill("#password", "secret");
+  await Promise.all([page.waitForEvent("load"), page.keyboard.press("Enter")]);
+  assert.equal(page.url(), site + "/topics/orders", await page.innerText("body"));
+  await page.locator("a[data-record]").first().click();
+  await page.locator("tr.open pre").last().waitFor();
+  await checkLinks(page);
+  const [download] = await Promise.all([page.waitForEvent("download"), page.click("a[href*='/download']")]);
+  assert.match(fs.readFileSync(await download.path(), "utf8"), /"topic":"orders"/);
+  done("the login leads back to the page, a record opens, and records are downloaded");
+
+  for (const at of ["", "/brokers/1", ...pages.filter((at) => !/invoices|refunds/.test(at))]) {
+    assert.equal((await page.goto(site + at)).status(), 200, at);
+    await checkLinks(page);
+  }
+  done("links, forms and redirects stay below the prefix");
+
+  const live = await page.context().newPage();
+  await live.goto(site + "/live");
+  await live.locator("#pause:visible").waitFor();
+  await submit(page, "/topics/orders/write", { "#value": '<a href="/ui/4711">' }, "Write", /<a href="\/ui\/4711">/);
+  await live.locator("tr", { hasText: '<a href="/ui/4711">' }).first().waitFor();
+  await checkLinks(live);
+  done("a written record appears unchanged in the live list");
+
+  await page.click("text=Log out");
+  await page.waitForURL(site + "/login");
+  assert.deepEqual(await page.context().cookies(), []);
+  assert.deepEqual(strays, []);
+  // Without HTTPS, the browser reports that it ignores this header.
+  assert.deepEqual(page.faults.filter((text) => !text.includes("Cross-Origin-Opener-Policy")), []);
+}
+
 async function main() {
   const browser = await chromium.launch({
     executablePath: process.env.CHROMIUM,
-    args: ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
+    args: ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync",
+      "--no-proxy-server", "--host-resolver-rules=MAP proxy.test 127.0.0.1"],
   });
   const open = async (options) => {
     const page = await (await browser.newContext({ viewport: { width: 1280, height: 800 }, ...options })).newPage();
@@ -249,6 +293,7 @@ async function main() {
   };
   try {
     if (process.env.FOLLOWING) return await following(open, new RegExp(process.env.FOLLOWING, "s"));
+    if (process.env.PROXIED) return await behindProxy(open);
     if (process.env.BUCKET) return await operate(open, process.env.BUCKET);
     const page = await open({ permissions: ["clipboard-read", "clipboard-write"] });
     await useSchemas(page);

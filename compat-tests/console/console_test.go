@@ -22,7 +22,7 @@ import (
 )
 
 var (
-	browserFlag = flag.Bool("browser", false, "have Chromium (on the PATH, or in $CHROMIUM) use the pages; needs Node")
+	browserFlag = flag.Bool("browser", false, "have Chromium (on the PATH, or in $CHROMIUM) use the pages; needs Node and nginx")
 	shotsFlag   = flag.String("screenshots", "", "write pictures of the main pages to this directory")
 )
 
@@ -109,20 +109,11 @@ func browser(t *testing.T) func(site string, env ...string) {
 // tools finds Node and a browser, and installs what drives it.
 func tools(t *testing.T) (node, modules, chromium string) {
 	t.Helper()
-	lacks := func(err error) {
-		if err == nil {
-			return
-		}
-		if harness.IsMissing(err) && os.Getenv("CI") != "true" {
-			t.Skip(err)
-		}
-		t.Fatal(err)
-	}
 	node, err := harness.Need("node", "what drives the browser")
-	lacks(err)
+	harness.Must(t, err)
 	if chromium = os.Getenv("CHROMIUM"); chromium == "" {
 		chromium, err = harness.Need("chromium", "the browser")
-		lacks(err)
+		harness.Must(t, err)
 	}
 	name, version, _ := strings.Cut(playwright, " ")
 	manifest := fmt.Sprintf(`{"name": "gregor-compat-browser", "private": true, "dependencies": {%q: %q}}`, name, version)
@@ -136,7 +127,7 @@ func tools(t *testing.T) (node, modules, chromium string) {
 		}
 		return harness.Run(dir, npm, "install", "--silent", "--no-audit", "--no-fund", "--prefix", dir)
 	})
-	lacks(err)
+	harness.Must(t, err)
 	return node, filepath.Join(dir, "node_modules"), chromium
 }
 

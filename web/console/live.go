@@ -395,6 +395,7 @@ func (s *Site) serveEvents(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Accel-Buffering", "no") // nginx would hold events back until its buffer is full
 	t.write(w)
 }
 
@@ -445,6 +446,6 @@ func (t *tail) write(w http.ResponseWriter) {
 		skipped := t.skipped
 		t.skipped = 0
 		t.mu.Unlock()
-		ok = send("rows", map[string]any{"html": lines.String(), "skipped": skipped})
+		ok = send("rows", map[string]any{"html": prefixLinks(t.v.Request, lines.String()), "skipped": skipped})
 	}
 }

@@ -104,7 +104,7 @@ func (s *sessions) end(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *sessions) setCookie(w http.ResponseWriter, r *http.Request, value string, age int) {
-	http.SetCookie(w, &http.Cookie{Name: cookieName(r), Value: value, Path: "/ui", MaxAge: age, HttpOnly: true, Secure: overHTTPS(r), SameSite: http.SameSiteLaxMode})
+	http.SetCookie(w, &http.Cookie{Name: cookieName(r), Value: value, Path: pathPrefix(r) + "/ui", MaxAge: age, HttpOnly: true, Secure: overHTTPS(r), SameSite: http.SameSiteLaxMode})
 }
 
 // newLink makes the secret of a link; empty if there was one just now.

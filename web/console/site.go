@@ -1,7 +1,6 @@
 package console
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"embed"
@@ -9,6 +8,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"html/template"
+	"io"
 	"io/fs"
 	"net/http"
 	"net/url"
@@ -87,7 +87,7 @@ type Site struct {
 	stop     context.CancelFunc
 }
 
-// New returns the pages, to be served at /ui and below.
+// New returns the pages, to be served at /ui and below. The path / redirects there.
 func New(o Options) *Site {
 	if o.Policy == nil {
 		o.Policy, o.Logins = splitDoor(o.Door)
@@ -99,12 +99,13 @@ func New(o Options) *Site {
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	mux := http.NewServeMux()
 	// A page of another site must not change anything through somebody's browser.
-	s.handler = http.NewCrossOriginProtection().Handler(mux)
+	s.handler = http.NewCrossOriginProtection().Handler(belowPrefix(mux))
 	mux.HandleFunc("GET /ui/assets/{file}", serveAsset)
 	mux.HandleFunc("GET /ui/live/events", s.serveEvents)
 	for _, path := range []string{"GET /ui/login", "POST /ui/login", "POST /ui/login/link", "POST /ui/logout"} {
 		mux.HandleFunc(path, s.serveLogin)
 	}
+	mux.Handle("GET /{$}", http.RedirectHandler("/ui/", http.StatusFound))
 	mux.Handle("GET /ui", http.RedirectHandler("/ui/", http.StatusMovedPermanently))
 	mux.HandleFunc("GET /ui/topics/{topic}/download", s.serveDownload)
 	for pattern, p := range routes {
@@ -181,7 +182,7 @@ func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Content-Security-Policy", contentPolicy)
 	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Referrer-Policy", "no-referrer")
+	h.Set("Referrer-Policy", "same-origin") // with no-referrer, forms send "Origin: null", and are rejected unless the site has HTTPS or is localhost
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	s.handler.ServeHTTP(w, r)
@@ -277,7 +278,7 @@ type siteInfo struct {
 }
 
 func (s *Site) render(w http.ResponseWriter, v *visit, status int, shown *view) {
-	var out bytes.Buffer
+	var out strings.Builder
 	_, loggedIn := s.session(v.Request)
 	err := templates()[shown.template].ExecuteTemplate(&out, "layout", frame{
 		view: shown, Notices: v.notices, Done: done[v.URL.Query().Get("done")], Who: v.who.Principal.Name, ReadOnly: s.o.ReadOnly, LoggedIn: loggedIn, Stranger: !loggedIn && s.o.Policy().offersLogin(),
@@ -290,7 +291,7 @@ func (s *Site) render(w http.ResponseWriter, v *visit, status int, shown *view) 
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = out.WriteTo(w) // the viewer may be gone
+	_, _ = io.WriteString(w, prefixLinks(v.Request, out.String())) // the viewer may be gone
 }
 
 // templates are the pages by name. They are read when the first one is asked for: a broker

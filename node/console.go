@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
+	"github.com/gregor-broker/gregor/node/internal/adminhttp"
 	"github.com/gregor-broker/gregor/web/console"
 )
 
@@ -79,12 +80,8 @@ func (n *Node) ConsoleURL() string {
 // operator is who comes into the console by a link from the log: a super user, if there is
 // access control.
 func (n *Node) operator(v *config.Values) auth.Principal {
-	if n.access != nil {
-		for user := range strings.SplitSeq(v.String("super.users"), ";") {
-			if p, err := auth.ParsePrincipal(strings.TrimSpace(user)); err == nil {
-				return p
-			}
-		}
+	if users := adminhttp.SuperUsers(v.String("super.users")); n.access != nil && len(users) > 0 {
+		return users[0]
 	}
 	return auth.Anonymous
 }

@@ -57,7 +57,7 @@ func (n *Node) guards(v *config.Values) adminhttp.Guards {
 	return adminhttp.Guards{
 		Gate: n.gate, ClusterID: func() string { return cmp.Or(n.image().ClusterID, n.clusterID) }, TLSRequired: v.Bool(httpTLSRequired), Log: n.log,
 		Identity:             &adminhttp.Identity{Image: n.image, Incarnation: n.incarnation, Broker: n.quorum.broker, Bound: bound},
-		MetricsLoginRequired: v.Bool(metricsLoginRequired),
+		MetricsLoginRequired: v.Bool(metricsLoginRequired), SuperUsers: adminhttp.SuperUsers(v.String("super.users")),
 	}
 }
 

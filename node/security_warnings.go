@@ -42,7 +42,10 @@ func (n *Node) warnOfOpenDoors(v *config.Values, listeners []config.Listener) {
 		if v.Bool(anonymousChanges) {
 			warn(anonymousChanges, "any client that reaches the schema registry may change and delete schemas")
 		}
-		for _, key := range []string{"super.users", "allow.everyone.if.no.acl.found", "create.acls"} {
+		if v.IsSet("super.users") {
+			warn("super.users", "only decides who may run gregor follow, tier and topic undelete from another machine: all other requests are allowed, as authorizer.class.name is not set")
+		}
+		for _, key := range []string{"allow.everyone.if.no.acl.found", "create.acls"} {
 			if v.IsSet(key) {
 				warn(key, "has no effect: all requests are allowed, as authorizer.class.name is not set")
 			}

@@ -19,6 +19,8 @@ import (
 // Guards enforce the rows of routes.go.
 type Guards struct {
 	Gate *webaccess.Gate
+	// SuperUsers is super.users. It matters only without an authorizer, which has its own list.
+	SuperUsers []auth.Principal
 	// ClusterID and Identity are nil while the node starts.
 	ClusterID func() string
 	Identity  *Identity
@@ -83,6 +85,9 @@ func (g Guards) authorized(row *route, next http.Handler) http.Handler {
 		switch {
 		case err != nil:
 			Refuse(w, webaccess.Refuse(w.Header(), err), err)
+		case g.needsSuperUser(r, row):
+			Refuse(w, http.StatusForbidden, fmt.Errorf("without an authorizer, this change needs a loopback client or a super user: "+
+				"run the command on a broker's machine with -b localhost:PORT or with --http, or add %s to super.users on all brokers", who.Principal))
 		case g.Gate.Allows(who, row.audit, row.needs, metadata.ACLCluster, metadata.ACLClusterName):
 			if row.logs != "" {
 				g.Log.Info().Stringer("principal", who.Principal).Stringer("from", who.Address).Str("request", r.Pattern).Msg(row.logs)

@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/webaccess"
@@ -48,6 +50,26 @@ func (g Guards) authenticate(r *http.Request, row *route) (auth.Requester, error
 		return who, webaccess.ErrLogin
 	}
 	return who, nil
+}
+
+// SuperUsers returns the valid principals in a value of super.users.
+func SuperUsers(list string) (all []auth.Principal) {
+	for user := range strings.SplitSeq(list, ";") {
+		if p, err := auth.ParsePrincipal(strings.TrimSpace(user)); err == nil {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// needsSuperUser says that a client of a Kafka listener may not make a change that goes beyond Kafka's APIs, such as undeleting a topic.
+// Without an authorizer every permission is granted, and unlike http.address, these listeners are open to all applications.
+func (g Guards) needsSuperUser(r *http.Request, row *route) bool {
+	who, overKafka := r.Context().Value(kafkaClientKey{}).(auth.Requester)
+	if !overKafka || row.likeKafkaAPI || row.action == auth.ReadLink || g.Gate.Policy().Authorizes {
+		return false
+	}
+	return !who.Address.IsLoopback() && !slices.ContainsFunc(g.SuperUsers, who.Principal.Is)
 }
 
 // Answer serves an encoded admincall.Request, and returns the encoded admincall.Response.

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -36,6 +37,38 @@ func TestAnonymousCallsOverKafka(t *testing.T) {
 		got, err := served.Answer(t.Context(), who, fmt.Appendf(nil, `{"clusterId":%q,"method":"POST","path":%q}`, c.cluster, c.path))
 		if err != nil || !strings.HasPrefix(string(got), fmt.Sprint(`{"status":`, c.want)) {
 			t.Errorf("%.30s from %s: %s, %v", c.path, c.from, got, err)
+		}
+	}
+}
+
+func TestChangesOverKafkaWithoutAnAuthorizer(t *testing.T) {
+	guards := Guards{
+		Gate:       webaccess.New(webaccess.Options{Welcome: func() webaccess.Welcome { return webaccess.Welcome{Logins: true} }}),
+		SuperUsers: SuperUsers("app; User:admin;"),
+	}
+	done := Command(func(*http.Request, auth.Requester) (any, error) { return nil, nil })
+	for _, row := range routes {
+		if row.guard != command {
+			continue
+		}
+		for _, pattern := range row.patterns {
+			method, path, _ := strings.Cut(pattern, " ")
+			for _, c := range []struct {
+				user, from string
+				allowed    bool
+			}{
+				{"app", "192.0.2.1", method == http.MethodGet || strings.HasPrefix(path, "/balance/")},
+				{"admin", "192.0.2.1", true},
+				{"app", "127.0.0.1", true},
+				{"app", "::1", true},
+			} {
+				who := auth.Requester{Principal: auth.User(c.user), Address: netip.MustParseAddr(c.from)}
+				got, err := guards.OverKafka(map[string]http.Handler{pattern: done}).Answer(t.Context(), who, fmt.Appendf(nil, `{"method":%q,"path":%q}`, method, path))
+				want := map[bool]string{true: `"status":204`, false: `"status":403.*loopback.*User:app to super.users`}[c.allowed]
+				if err != nil || !regexp.MustCompile(want).Match(got) {
+					t.Errorf("%s, %+v: %s, %v", pattern, c, got, err)
+				}
+			}
 		}
 	}
 }

@@ -78,6 +78,8 @@ type Partition struct {
 	Avoid []int32
 	// Returns are the replicas that healing has moved, and whose former brokers are back.
 	Returns []Return
+	// TopicConfigs are the topic's own settings. The map is not written.
+	TopicConfigs map[string]string
 }
 
 // Return undoes healing: the replica on broker From belongs on broker To.

@@ -10,7 +10,7 @@ import (
 
 // Likeness compares the listeners, the topic defaults and the common settings of brokers. A leader applies its own defaults to all
 // replicas, only clients of its own listeners reach it, and it serves them with its own authorizer and its own bucket. So a broker
-// gets a replica or a leadership only if it is like the partition's brokers.
+// gets a replica or a leadership only if it is like the partition's brokers. MayReplaceInTopic has the exceptions.
 //
 // If those differ among themselves, the standard is the one that is closest to the last Agreement. Brokers that were started with the
 // wrong file thus set no standard, however many they are, and however many replicas they get. Only among equally close ones, the
@@ -163,12 +163,31 @@ func (l *Likeness) Suits(broker int32, replicas []int32) bool {
 	return true
 }
 
-// MayReplace says whether a broker may take over a replica that has to leave, although a listener is being added to the cluster: both
-// brokers still have the agreed listeners, so no client loses a replica that it could reach.
-func (l *Likeness) MayReplace(broker, leaving int32, replicas []int32) bool {
+// tuningDefaults are the topic settings that can neither lose records nor shut clients out. Any other setting might.
+var tuningDefaults = []string{
+	"segment.bytes", "segment.ms", "segment.jitter.ms", "segment.index.bytes", "index.interval.bytes", "preallocate", "file.delete.delay.ms",
+	"min.cleanable.dirty.ratio", "compression.gzip.level", "compression.lz4.level", "compression.zstd.level",
+}
+
+// MayReplaceInTopic says whether a broker may take over a replica that has to leave, because its differences do the topic no harm.
+// topicConfigs are the topic's own settings, for which no default matters. A listener may be missing while it is being added to the
+// cluster: if both brokers still have the agreed listeners, no client loses a replica that it could reach.
+func (l *Likeness) MayReplaceInTopic(broker, leaving int32, replicas []int32, topicConfigs map[string]string) bool {
 	own, former := l.brokers[broker], l.brokers[leaving]
-	return own != nil && former != nil && own[listeners] != nil && own[listeners].agreed && own[listeners] == former[listeners] &&
-		l.lacks(broker, replicas, topicDefaults) == nil && l.lacks(broker, replicas, commonSettings) == nil
+	if own == nil {
+		return false
+	}
+	keepsClients := l.lacks(broker, replicas, listeners) == nil || former != nil && own[listeners].agreed && own[listeners] == former[listeners]
+	matters := func(name string) bool {
+		_, overridden := topicConfigs[name]
+		return !overridden && !slices.Contains(tuningDefaults, name)
+	}
+	return keepsClients && l.lacks(broker, replicas, commonSettings) == nil && !slices.ContainsFunc(l.lacks(broker, replicas, topicDefaults), matters)
+}
+
+// MayReplace is MayReplaceInTopic for a topic without settings of its own.
+func (l *Likeness) MayReplace(broker, leaving int32, replicas []int32) bool {
+	return l.MayReplaceInTopic(broker, leaving, replicas, nil)
 }
 
 // Mixed says whether the brokers of a partition differ among themselves.
@@ -223,7 +242,7 @@ func (l *Likeness) Differences() (all []Difference) {
 		if !l.Suits(id, l.ids) {
 			all = append(all, Difference{
 				Broker: id, Listeners: l.lacks(id, l.ids, listeners), TopicDefaults: l.lacks(id, l.ids, topicDefaults), Settings: l.lacks(id, l.ids, commonSettings),
-				Message: l.describe(id, l.ids) + " The balancer gives the broker no replicas and no leaderships of the others, but a failover can. " +
+				Message: l.describe(id, l.ids) + " The balancer avoids the broker, but a failover can make it a leader. " +
 					"Give all brokers the same settings.",
 			})
 		}

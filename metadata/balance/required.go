@@ -40,7 +40,9 @@ func (p *planner) replace(r replica, reason Reason) {
 	}
 	to := find(func(b *broker) bool { return p.mayGoTo(r, b) })
 	if to == nil {
-		to = find(func(b *broker) bool { return r.isOpenTo(b) && p.likeness.MayReplace(b.ID, r.on[r.at].ID, r.Replicas) })
+		to = find(func(b *broker) bool {
+			return r.isOpenTo(b) && p.likeness.MayReplaceInTopic(b.ID, r.on[r.at].ID, r.Replicas, r.TopicConfigs)
+		})
 	}
 	if to != nil {
 		p.moveInTopic(r, to, reason)

@@ -55,7 +55,7 @@ func movesToCancel(h *history, s *survey, p permits, now time.Time) (cancels []d
 		}
 		if c := in.whyCancel(id, t, part); c.why != "" {
 			unlike := slices.ContainsFunc(part.Joining(), func(broker int32) bool {
-				return slices.Contains(part.ISR, broker) && !p.suits(broker, without(part.Replicas, part.Adding), h.moves[id].reason)
+				return slices.Contains(part.ISR, broker) && !p.suits(broker, t, without(part.Replicas, part.Adding), h.moves[id].reason)
 			})
 			move := metadata.Move{PartitionID: id, PartitionEpoch: part.PartitionEpoch, KeepsSpares: !unlike}
 			cancels = append(cancels, decision{Move: move, planned: balance.Move{Topic: t.Name}, cancellation: c})
@@ -72,7 +72,7 @@ func (in *inspection) whyCancel(id metadata.PartitionID, t *metadata.Topic, part
 	}
 	flaws := make([]flaw, len(move.joining))
 	for i, broker := range move.joining {
-		flaws[i] = in.flawOfTarget(id, part, broker)
+		flaws[i] = in.flawOfTarget(id, t, part, broker)
 	}
 	move.unfit = since(move.unfit, slices.ContainsFunc(flaws, func(f flaw) bool { return f.text != "" }), in.now)
 	for i, f := range flaws {
@@ -84,7 +84,7 @@ func (in *inspection) whyCancel(id metadata.PartitionID, t *metadata.Topic, part
 	if in.overloads.yields(move, in.permits.urgencyOf(move.reason, t, part), part.Leader, copying) {
 		return cancellation{why: "a follower at its brokers has fallen out of an ISR", yields: copying}
 	}
-	if at := slices.IndexFunc(copying, func(broker int32) bool { return in.getsNothing(id, part, broker) }); at >= 0 {
+	if at := slices.IndexFunc(copying, func(broker int32) bool { return in.getsNothing(id, t, part, broker) }); at >= 0 {
 		return cancellation{why: fmt.Sprintf("broker %d copies nothing from broker %d", copying[at], part.Leader), blamed: copying[at : at+1], blamedFor: stuckAfter}
 	}
 	if in.now.Sub(move.advanced) >= stuckAfter && !part.MoveWaits() { // no other target could end that wait
@@ -93,13 +93,13 @@ func (in *inspection) whyCancel(id metadata.PartitionID, t *metadata.Topic, part
 	return cancellation{}
 }
 
-func (in *inspection) flawOfTarget(id metadata.PartitionID, part *metadata.Partition, broker int32) flaw {
+func (in *inspection) flawOfTarget(id metadata.PartitionID, t *metadata.Topic, part *metadata.Partition, broker int32) flaw {
 	b := in.img.Broker(broker)
 	f := flawOf(b, in.img.Condition(broker, id.Topic, id.Partition))
 	switch {
 	case in.over[replicaID{id, broker}] && isUp(b):
 		return noRoom
-	case !in.permits.suits(broker, without(part.Replicas, part.Adding), in.moves[id].reason):
+	case !in.permits.suits(broker, t, without(part.Replicas, part.Adding), in.moves[id].reason):
 		// Brokers apply a dynamic setting one after the other. But one that has just started has another file, and the move might end soon.
 		if f = (flaw{text: "is unlike the brokers that have the partition"}); in.now.Sub(in.broker(broker).since) >= targetPatience {
 			f.patience = targetPatience
@@ -114,7 +114,7 @@ func (in *inspection) flawOfTarget(id metadata.PartitionID, part *metadata.Parti
 
 // getsNothing says that a target should give way to another broker long before stuckAfter: no move has advanced on its link, for
 // longer than the throttles can explain. Without another broker, or with a stalled leader, the partial copy is worth waiting for.
-func (in *inspection) getsNothing(id metadata.PartitionID, part *metadata.Partition, target int32) bool {
+func (in *inspection) getsNothing(id metadata.PartitionID, t *metadata.Topic, part *metadata.Partition, target int32) bool {
 	move, throttle := in.moves[id], in.permits.settings.throttle
 	throttle = min(cmp.Or(in.survey.reports[part.Leader].Throttle, throttle), cmp.Or(in.survey.reports[target].Throttle, throttle))
 	patience := targetPatience + time.Duration(smallMoves/max(throttle, 1))*time.Second
@@ -124,7 +124,7 @@ func (in *inspection) getsNothing(id metadata.PartitionID, part *metadata.Partit
 	}
 	taken := slices.Concat(part.Replicas, in.avoids(id, in.now))
 	return slices.ContainsFunc(in.img.Brokers(), func(b *metadata.Broker) bool {
-		return takesReplicas(b) && !slices.Contains(taken, b.ID) && in.permits.suits(b.ID, without(part.Replicas, part.Adding), move.reason)
+		return takesReplicas(b) && !slices.Contains(taken, b.ID) && in.permits.suits(b.ID, t, without(part.Replicas, part.Adding), move.reason)
 	})
 }
 

@@ -133,7 +133,7 @@ func movesToStart(h *history, s *survey, p permits, queue []balance.Move, now ti
 func fits(img *metadata.Image, p permits, t *metadata.Topic, m balance.Move) bool {
 	part, leaving := t.Partitions[m.Partition], without(m.From, m.To)
 	if part.Reassigning() && !part.MoveWaits() || part.Leader == metadata.NoLeader || !slices.Equal(without(part.Replicas, part.Removing), m.From) ||
-		slices.ContainsFunc(without(m.To, m.From), func(id int32) bool { return !takesReplicas(img.Broker(id)) || !p.suits(id, m.From, m.Reason) }) {
+		slices.ContainsFunc(without(m.To, m.From), func(id int32) bool { return !takesReplicas(img.Broker(id)) || !p.suits(id, t, m.From, m.Reason) }) {
 		return false
 	}
 	at := metadata.PartitionID{Topic: t.ID, Partition: m.Partition}
@@ -153,9 +153,9 @@ func fits(img *metadata.Image, p permits, t *metadata.Topic, m balance.Move) boo
 }
 
 // suits says whether a broker is like those that have a partition, or need not be.
-func (p *permits) suits(broker int32, replicas []int32, reason balance.Reason) bool {
+func (p *permits) suits(broker int32, t *metadata.Topic, replicas []int32, reason balance.Reason) bool {
 	return p.likeness.Suits(broker, replicas) || (reason == balance.ForDrain || reason == balance.ForHealing) &&
-		(p.IgnoreDifferences || slices.ContainsFunc(replicas, func(id int32) bool { return p.likeness.MayReplace(broker, id, replicas) }))
+		(p.IgnoreDifferences || slices.ContainsFunc(replicas, func(id int32) bool { return p.likeness.MayReplaceInTopic(broker, id, replicas, t.Configs) }))
 }
 
 func isDraining(img *metadata.Image, broker int32) bool {

@@ -72,6 +72,7 @@ func (b *Balancer) partitionView(allowed permits, t *metadata.Topic, id metadata
 	p := balance.Partition{
 		Topic: t.Name, Number: id.Partition, Size: b.survey.sizes[id], Replicas: from.Replicas, Pinned: from.Pinned(), Moving: from.MoveReason != "",
 		UnderReplicated: len(from.ISR) < len(from.Replicas), Resting: now.Before(h.moved[id].Add(restAfterMove)), Avoid: h.avoids(id, now),
+		TopicConfigs: t.Configs,
 	}
 	for _, broker := range from.Replicas {
 		if allowed.isLostReplica(h.img, id, from, broker) {

@@ -63,7 +63,7 @@ type world struct {
 
 // machine is how a broker differs from the usual one.
 type machine struct {
-	rack, retention                string
+	rack, retention, segmentBytes  string
 	lacksListener, lacksAuthorizer bool
 	degraded                       metadata.DegradedReplicas
 	offline                        metadata.Replicas
@@ -253,7 +253,8 @@ func (w *world) Move(_ context.Context, moves []metadata.Move) (results []metada
 func (w *world) checkTargets(m metadata.Move, targets []int32) {
 	for _, id := range targets {
 		to := w.machine(id)
-		if odd := to.retention != "" || to.lacksListener || to.lacksAuthorizer; odd && !w.values.Bool("balancer.ignore.differences") || to.degraded.All != metadata.Healthy {
+		topic, _ := partitionOf(w.img, m.PartitionID)
+		if odd := to.retention != "" && topic.Configs["retention.ms"] == "" || to.lacksListener || to.lacksAuthorizer; odd && !w.values.Bool("balancer.ignore.differences") || to.degraded.All != metadata.Healthy {
 			w.t.Errorf("%+v goes to %+v", m, to)
 		}
 	}
@@ -455,7 +456,7 @@ func (w *world) sayAlive(id int32) {
 	m := w.machine(id)
 	w.commit([]metadata.Change{metadata.Live(w.img, id, metadata.Liveness{
 		Incarnation: w.img.Broker(id).Incarnation, Ready: true, Serves: served, Degraded: m.degraded, Offline: m.offline,
-		TopicDefaults:  map[string]string{"retention.ms": cmp.Or(m.retention, "-1")},
+		TopicDefaults:  map[string]string{"retention.ms": cmp.Or(m.retention, "-1"), "segment.bytes": cmp.Or(m.segmentBytes, "1073741824")},
 		CommonSettings: map[string]string{"authorizer.class.name": map[bool]string{false: "set", true: "unset"}[m.lacksAuthorizer]},
 	}, 0)})
 }

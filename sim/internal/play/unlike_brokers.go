@@ -9,7 +9,8 @@ import (
 )
 
 // wrongLine is a topic default that no other broker has. No client depends on it, so the broker may lead after an election.
-const wrongLine = "log.roll.jitter.ms=43"
+// The setting could reject records, here those that are a century old, so it also blocks drains and healing.
+const wrongLine = "log.message.timestamp.before.max.ms=3153600000000"
 
 // drawRacks returns the rack of each broker: none, two or three racks, or racks on only some brokers.
 func drawRacks(brokers int) []string {

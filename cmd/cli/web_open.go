@@ -73,6 +73,9 @@ func (s *Session) OpenWeb(ctx context.Context, target WebTarget) (*Web, error) {
 		if servers.err != nil && facts.source != DefaultServers {
 			fmt.Fprintf(s.Err, "warning: using the node at %s, because the bootstrap servers cannot be used: %q\n", port.Host(), servers.err)
 		}
+		if facts.portIsOtherCluster() {
+			fmt.Fprintf(s.Err, "warning: using the node at %s, although the environment names another cluster; -b %s chooses that cluster\n", port.Host(), named)
+		}
 		return s.guessedWeb(ctx, target.LocalHTTPAddress, props, portCluster)
 	case toServers:
 		return s.serversWeb(ctx, servers)

@@ -87,7 +87,15 @@ func (f routeFacts) localPortMayStandIn() bool {
 
 // serversMayBeSource says that the servers are probably the source of a link, which may have failed.
 func (f routeFacts) serversMayBeSource() bool {
-	return f.servers == serversNotGregor || f.servers == serversUnknown && f.command == FollowCommand && f.source == ServersFromEnvironment
+	return f.servers == serversNotGregor || f.servers == serversUnknown && f.environmentMayNameSource()
+}
+
+func (f routeFacts) environmentMayNameSource() bool {
+	return f.command == FollowCommand && f.source == ServersFromEnvironment
+}
+
+func (f routeFacts) portIsOtherCluster() bool {
+	return f.port == copiedCluster || f.port == foreignCluster
 }
 
 // portMatters says whether choose looks at port.
@@ -111,7 +119,10 @@ func (f routeFacts) choose() route {
 			return failAmbiguous
 		}
 		return toTypedHTTP
-	case f.port == copiedCluster || f.port == foreignCluster:
+	case f.portIsOtherCluster():
+		if f.environmentMayNameSource() && !f.kafkaOnlyLogin { // a standby, in a shell for the primary
+			return toLocalHTTP
+		}
 		return failAmbiguous
 	// The default names no cluster.
 	case f.port == sameCluster || f.port == unproven && (f.source == DefaultServers || f.serversMayBeSource()):

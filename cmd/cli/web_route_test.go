@@ -28,13 +28,14 @@ func TestEveryRouteKeepsTheRules(t *testing.T) {
 		implicit := f.source == ServersFromEnvironment || f.source == ServersFromFile
 		oldLine := !f.typedHTTP && f.command <= BalanceCommand
 		deadSource := f.command == FollowCommand && f.source == ServersFromEnvironment && f.servers == serversUnknown
+		onStandby := oldLine && f.command == FollowCommand && f.source == ServersFromEnvironment && differs && !f.kafkaOnlyLogin
 
 		rule("--http is never replaced", !fails, f.typedHTTP == (got == toTypedHTTP))
 		rule("--http wins", f.typedHTTP && f.command != BrokerCommand && (!respond || !differs || f.source < ServersFromFile), !fails)
 		rule("-b wins", !f.typedHTTP && f.source == TypedServers && respond, got == toServers)
 		rule("two typed addresses agree", f.typedHTTP && f.source == TypedServers && respond && differs, fails)
 		rule("two implicit addresses are proven to agree",
-			oldLine && f.command != BalanceCommand && !deadSource && implicit && f.servers != serversNotGregor && f.port != noBroker && f.port != sameCluster, fails)
+			oldLine && f.command != BalanceCommand && !deadSource && !onStandby && implicit && f.servers != serversNotGregor && f.port != noBroker && f.port != sameCluster, fails)
 		rule("gregor broker uses one cluster", f.command == BrokerCommand && (differs || !respond), fails || got == toServers)
 		rule("a new command has no default port", f.command == ServersCommand && !f.typedHTTP, got != toLocalHTTP && fails != respond)
 		rule("only servers that respond are used", got == toServers, respond)
@@ -43,7 +44,8 @@ func TestEveryRouteKeepsTheRules(t *testing.T) {
 			oldLine && f.port == sameCluster && f.servers != serversNotGregor, !fails)
 		rule("a line of 0.4 without addresses works", oldLine && f.source == DefaultServers && f.port == unproven, !fails)
 		rule("no password goes to a guess",
-			got == toLocalHTTP, f.port == sameCluster || f.port == unproven && (f.source == DefaultServers || f.servers == serversNotGregor || deadSource))
+			got == toLocalHTTP, onStandby || f.port == sameCluster || f.port == unproven && (f.source == DefaultServers || f.servers == serversNotGregor || deadSource))
+		rule("follow works on a standby whose environment names the primary", onStandby, got == toLocalHTTP)
 		rule("follow works without its source", deadSource && f.port == unproven, !fails)
 		rule("no file's password goes to another cluster", f.source == ServersFromFile && respond && f.port == foreignCluster, fails || got == toServers)
 		rule("a certificate or a token stays in use", f.kafkaOnlyLogin && f.servers == serversWithCalls, got != toLocalHTTP)

@@ -15,10 +15,9 @@ import (
 )
 
 var apiVersionsTool = tool{
-	name:      "kafka-broker-api-versions",
-	onlyReads: true,
-	does:      "Show which versions of the APIs brokers serve",
-	about:     "This tool helps to retrieve broker version information.",
+	name:  "kafka-broker-api-versions",
+	does:  "Show which versions of the APIs brokers serve",
+	about: "This tool helps to retrieve broker version information.",
 	options: []option{
 		{name: "bootstrap-server", value: "host:port", about: "REQUIRED: the bootstrap servers."},
 		{name: "command-config", value: "file", about: "Properties of the client."},

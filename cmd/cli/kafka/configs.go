@@ -303,6 +303,19 @@ func outside(text string, separator byte) []string {
 	return append(parts, text[from:])
 }
 
+// checkBrokerKeys warns of topic settings, and fails if nothing else is added. Brokers store any key, as it may be a plug-in's.
+func (c *call) checkBrokerKeys(add map[string]string) error {
+	const problem = "%s is a topic setting, and has no effect on a broker. Use the broker's name for it, such as log.retention.ms for retention.ms."
+	useless := slices.DeleteFunc(slices.Sorted(maps.Keys(add)), func(key string) bool { return !cli.IsOnlyTopicSetting(key) })
+	if len(useless) > 0 && len(useless) == len(add) {
+		return wrongArgument(problem, useless[0])
+	}
+	for _, key := range useless {
+		fmt.Fprintf(c.Err, "warning: "+problem+"\n", key)
+	}
+	return nil
+}
+
 func alterConfigs(ctx context.Context, c *call, admin *cli.Admin, t *target) error {
 	add, err := c.added()
 	if err != nil {
@@ -318,10 +331,8 @@ func alterConfigs(ctx context.Context, c *call, admin *cli.Admin, t *target) err
 		c.warnOfUserMistakes(t, add)
 		return alterQuotas(ctx, admin, t, add, remove)
 	case "brokers":
-		for _, key := range slices.Sorted(maps.Keys(add)) {
-			if cli.IsOnlyTopicSetting(key) { // brokers store any key, as it may be a plug-in's
-				return wrongArgument("%s is a topic setting, and has no effect on a broker. Use the broker's name for it, such as log.retention.ms for retention.ms.", key)
-			}
+		if err := c.checkBrokerKeys(add); err != nil {
+			return err
 		}
 	case "broker-loggers":
 		found, err := entityConfigs(ctx, admin, []entity{e})

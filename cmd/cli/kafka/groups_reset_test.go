@@ -38,10 +38,11 @@ func TestOddOptionsChangeNothing(t *testing.T) {
 	sh.expect(0, tool+"--reset-offsets --execute --topic orders --to-latest")
 	sh.file("negative.csv", "orders,0,-1\n")
 	sh.expect(1, tool+"--reset-offsets --execute --from-file DIR/negative.csv", "row 1")
-	for _, odd := range []string{"--dry-run", "--to-offset=", "--command-config="} {
+	for _, odd := range []string{"--dry-run", "--to-offset="} {
 		sh.expect(1, tool+"--delete "+odd)
 	}
 	sh.expect(0, tool+"--describe --command-config=", "\ng ", "warning: --command-config is empty")
+	sh.expect(0, "kafka-topics SERVER --command-config= --create --topic new", "Created", "warning: --command-config is empty")
 	sh.expect(0, "kafka-broker-api-versions SERVER --command-config=")
 	sh.expect(0, "kafka-console-producer SERVER --topic orders\na")
 	sh.file("earliest.csv", "orders,0,-2\norders,1,-2\n")
@@ -69,6 +70,8 @@ func TestChangeUsesAllOfItsCommandLine(t *testing.T) {
 	sh.expect(0, "kafka-topics SERVER --describe --topic t u", "ignored")
 	sh.expect(1, "kafka-configs SERVER --alter --topic t --add-config retention.bytes=-1, retention.ms=-1", "another word")
 	sh.expect(1, "kafka-configs SERVER --alter --broker-defaults --add-config retention.ms=-1", "is a topic setting")
+	sh.expect(0, "kafka-configs SERVER --alter --broker-defaults --add-config retention.ms=9000,log.retention.ms=9000", "warning: retention.ms is a topic setting")
+	sh.expect(0, "kafka-configs SERVER --describe --broker-defaults", "log.retention.ms=9000")
 	const reset = "kafka-consumer-groups SERVER --group g --reset-offsets --topic t --to-latest --execute"
 	for _, odd := range []string{"=false", "=", " false", " --all-topics"} {
 		sh.expect(1, reset+odd, "eave")

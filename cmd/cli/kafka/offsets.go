@@ -13,10 +13,9 @@ import (
 )
 
 var offsetsTool = tool{
-	name:      "kafka-get-offsets",
-	onlyReads: true,
-	does:      "Print the offsets of partitions",
-	about:     "An interactive shell for getting topic-partition offsets.",
+	name:  "kafka-get-offsets",
+	does:  "Print the offsets of partitions",
+	about: "An interactive shell for getting topic-partition offsets.",
 	options: []option{
 		{name: "bootstrap-server", value: "host:port", about: "REQUIRED: the bootstrap servers."},
 		{name: "command-config", value: "file", about: "Properties of the client."},

@@ -37,8 +37,6 @@ type tool struct {
 	argparse bool
 	// writes says that every call changes the cluster, also without one of changingOptions.
 	writes bool
-	// onlyReads says that no option makes the tool change anything.
-	onlyReads bool
 }
 
 // call is one call of a tool.
@@ -234,10 +232,7 @@ func (c *call) admin(ctx context.Context, wait time.Duration) (_ *cli.Admin, end
 	if err != nil {
 		return nil, nil, err
 	}
-	if file == "" && len(c.values["command-config"]) > 0 { // An unset shell variable must not turn off TLS and the login.
-		if c.given("list", "describe") == 0 && !c.tool.onlyReads || c.given(changingOptions...) > 0 {
-			return nil, nil, wrongArgument("The file name of --command-config is empty.")
-		}
+	if file == "" && len(c.values["command-config"]) > 0 { // scripts pass a variable that is empty in development
 		fmt.Fprintln(c.Err, "warning: --command-config is empty, so the tool connects without TLS and SASL")
 	}
 	props, err := c.Load(file)

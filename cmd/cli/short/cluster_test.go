@@ -183,3 +183,16 @@ func TestDefaultFileOfClusters(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestEmptyConfigIsOnlyAWarning(t *testing.T) {
+	t.Parallel()
+	var warnings strings.Builder
+	f, change := &flags{session: &cli.Session{Err: &warnings}, output: "table"}, &cobra.Command{Use: "produce"}
+	f.addConnectionFlags(change)
+	if err := change.ParseFlags([]string{"--config="}); err != nil {
+		t.Fatal(err)
+	}
+	if props, err := f.properties(); err != nil || props["bootstrap.servers"] != defaultServers || !strings.Contains(warnings.String(), "--config is empty") {
+		t.Error(props, err, warnings.String())
+	}
+}

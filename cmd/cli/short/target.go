@@ -53,10 +53,7 @@ func (f *flags) properties() (cli.Properties, error) {
 	props["client.id"] = cmp.Or(props["client.id"], "gregor-cli")
 	maps.Copy(props, typed)
 	if f.config == "" && f.given("config") && f.usesDefaultAddress() { // the missing file may have named another cluster
-		if !onlyReads(f.owner) {
-			return nil, errors.New("--config is empty; name a file, or name the cluster with -b")
-		}
-		fmt.Fprintln(f.session.Err, "warning: --config is empty, so the command asks the broker on this machine")
+		fmt.Fprintln(f.session.Err, "warning: --config is empty, so the command uses the broker on this machine")
 	}
 	if f.clusterName != "" && !onlyReads(f.owner) {
 		fmt.Fprintf(f.session.Err, "cluster: %s (%s)\n", f.clusterName, props["bootstrap.servers"])

@@ -148,13 +148,3 @@ func TestHangingBootstrapServerIsSkipped(t *testing.T) {
 		t.Error(got)
 	}
 }
-
-func TestEmptyConfigDoesNotMeanTheLocalCluster(t *testing.T) {
-	t.Setenv(short.BrokersVariable, "")
-	const fails, warns = "--config is empty; name a file", "warning: --config is empty"
-	for line, want := range map[string]string{"topic delete t": fails, "consume t --group g": fails, "topic list": warns, "consume t": warns} {
-		if got := outputOf(t, line+" --timeout 0s --config="); !strings.Contains(got, want) {
-			t.Errorf("%s: %s", line, got)
-		}
-	}
-}

@@ -82,6 +82,8 @@ type term struct {
 	otherKeep []int32
 	// ends has keepAnswer.Ends of each broker at the last attempt.
 	ends map[int32]bool
+	// warnedOfMissingSetting says that the log has told that no broker enables the backup.
+	warnedOfMissingSetting bool
 }
 
 var (
@@ -325,6 +327,10 @@ func (t *term) prepareAll(ctx context.Context, name string, hadRecords bool) (re
 	}
 	if len(ending) > 0 {
 		t.o.Log.Warn().Ints32("brokers", ending).Msg("some brokers have remote.backup.enable=false; records are backed up until all registered brokers run with that value")
+	} else if !records && err == nil && !t.warnedOfMissingSetting {
+		t.warnedOfMissingSetting = true
+		t.o.Log.Warn().Msg("records are still backed up, although no running broker sets remote.backup.enable; " +
+			"set remote.backup.enable=false on all brokers to end the backup, or true to keep it")
 	}
 	if errors.Is(err, rpc.ErrUnknownCall) {
 		err = fmt.Errorf("a broker has no remote.storage.url, or runs an older version: %w", err)

@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -352,6 +354,22 @@ func TestOnlyAnExplicitFalseOnAllBrokersEndsTheBackupOfRecords(t *testing.T) {
 			}
 			if step.records {
 				l.wantRestored(p, "a|x")
+			}
+		}
+	})
+}
+
+func TestABackupThatNoBrokerEnablesIsLoggedOnce(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		var logged strings.Builder
+		l.brokers[1].o.Log = zerolog.New(zerolog.SyncWriter(&logged))
+		l.brokers[1].o.Config = Values(t, "remote.storage.url=memory://lab")
+		for warnings, second := range []string{"remote.backup.enable=true", "log.retention.hours=1"} {
+			l.brokers[2].o.Config = Values(t, "remote.storage.url=memory://lab", second)
+			l.point()
+			l.point()
+			if strings.Count(logged.String(), "set remote.backup.enable=false") != warnings {
+				t.Errorf("with %s on broker 2: %s", second, logged.String())
 			}
 		}
 	})

@@ -18,7 +18,7 @@ func TestAdministrativeCommands(t *testing.T) {
 	if *securedFlag {
 		skip(t, t.Name(), "its named cluster has no client file")
 	}
-	bin, err := harness.BuildGregor(t.TempDir())
+	bin, err := harness.BuildGregor(world.dir)
 	harness.Must(t, err)
 	onAll(t, func(t *testing.T, b *harness.Broker) {
 		topic, file := createTopic(t, b, 1, "retention.ms", "3600000"), filepath.Join(t.TempDir(), "clusters.json")

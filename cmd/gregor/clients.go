@@ -43,6 +43,9 @@ func addClients(root *cobra.Command) {
 			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
 			context.AfterFunc(ctx, stop) // a second signal ends the process
 			cmd.SetContext(ctx)
+			if cmd.Name() == "produce" {
+				collectLessOften()
+			}
 		}
 		root.AddCommand(cmd)
 	}

@@ -42,6 +42,15 @@ func limitMemory(root string) memoryLimits {
 	return memoryLimits{process: limit, collector: collector}
 }
 
+// collectLessOften is for a command that passes gigabytes through a heap of a few megabytes, which Go would collect
+// every few thousand records. An explicit GOGC or GOMEMLIMIT wins.
+func collectLessOften() {
+	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetGCPercent(800)
+		debug.SetMemoryLimit(80 << 20)
+	}
+}
+
 // cgroupLimit is the smallest memory limit of the control groups that the process is in,
 // of version 2 or 1, as seen from inside a container or not. 0 means none.
 func cgroupLimit(root string) int64 {

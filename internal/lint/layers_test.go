@@ -118,7 +118,7 @@ var layers = map[string]layer{
 	},
 	"cmd/cli/short": {
 		ours:  []string{"cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/source", "coordinator/records", "metadata", "metadata/balance", "node/follow", "protocol"},
-		third: []string{kgo, kadm, kmsg, kerr, cobra, sr, xtext},
+		third: []string{kgo, kadm, kmsg, kerr, cobra, sr, xsys, xtext},
 	},
 	"cmd/cli/internal/schemas": {
 		ours:  []string{"auth", "broker/secure", "cmd/cli", "web/registry", "web/registry/avro", "web/registry/decode", "web/registry/jsonschema", "web/registry/protobuf"},

@@ -133,7 +133,7 @@ func (r *Reader) time() (time.Time, error) {
 		return time.Time{}, err
 	}
 	if value.Kind() == '"' {
-		if t, err := time.Parse(time.RFC3339, strings.Replace(string(unquote(value)), " ", "T", 1)); err == nil {
+		if t, err := time.Parse(time.RFC3339, strings.Replace(string(value[1:len(value)-1]), " ", "T", 1)); err == nil {
 			return t, nil
 		}
 	} else if millis, err := strconv.ParseInt(string(value), 10, 64); err == nil {

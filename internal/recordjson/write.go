@@ -2,6 +2,8 @@ package recordjson
 
 import (
 	"encoding/base64"
+	"encoding/binary"
+	"math/bits"
 	"slices"
 	"strconv"
 	"time"
@@ -94,11 +96,8 @@ func appendString(b, text []byte) []byte {
 	const hex = "0123456789abcdef"
 	b = append(slices.Grow(b, len(text)+2), '"')
 	start := 0
-	for i := 0; i < len(text); i++ {
+	for i := skipPlain(text, 0); i < len(text); i = skipPlain(text, i+1) {
 		escape := escapes[text[i]]
-		if escape == 0 {
-			continue
-		}
 		if escape != 'u' && escape != multibyte {
 			b, start = append(append(b, text[start:i]...), '\\', escape), i+1
 			continue
@@ -111,4 +110,21 @@ func appendString(b, text []byte) []byte {
 		i += size - 1
 	}
 	return append(append(b, text[start:]...), '"')
+}
+
+// skipPlain returns the index of the first byte from i on that has an entry in escapes, or the length of text.
+func skipPlain(text []byte, i int) int {
+	const ones = 0x0101010101010101
+	for ; i+8 <= len(text); i += 8 {
+		// A subtraction sets the high bit of a byte that is too small. Its borrow can only mark later bytes as well.
+		word := binary.LittleEndian.Uint64(text[i:])
+		control, quote, backslash := word-' '*ones, (word^'"'*ones)-ones, (word^'\\'*ones)-ones
+		if marks := (word | control | quote | backslash) & (0x80 * ones); marks != 0 {
+			return i + bits.TrailingZeros64(marks)/8
+		}
+	}
+	for i < len(text) && escapes[text[i]] == 0 {
+		i++
+	}
+	return i
 }

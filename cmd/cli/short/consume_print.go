@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli/internal/schemas"
 	"github.com/gregor-broker/gregor/internal/recordjson"
+	"github.com/gregor-broker/gregor/metadata"
 )
 
 // printer writes the records of consume.
@@ -62,7 +63,7 @@ func shown(d recordjson.Data) []byte {
 }
 
 func (p *printer) decode(ctx context.Context, r *recordjson.Record) error {
-	if p.decoder == nil {
+	if p.decoder == nil || metadata.IsInternal(r.Topic) { // the coordinators' records begin like the id of a schema
 		return nil
 	}
 	err := p.decoder.Decode(ctx, r)

@@ -39,6 +39,9 @@ func newProduce(f *flags) *cobra.Command {
 				return err
 			}
 			props["compression.type"] = cmp.Or(compression, props["compression.type"])
+			if p.readsRecords() { // an import gains more from full batches than from a low latency
+				props["linger.ms"] = cmp.Or(props["linger.ms"], "50")
+			}
 			if f.given("timeout") { // otherwise records outlast the restart of a broker
 				props["delivery.timeout.ms"] = strconv.FormatInt(f.timeout.Milliseconds(), 10)
 			}

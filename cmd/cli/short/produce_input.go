@@ -30,6 +30,7 @@ const jsonExpansion = 8
 func (p *producer) openInput(arguments []string, limit int) input {
 	var in io.Reader = strings.NewReader(strings.Join(arguments, "\n"))
 	if len(arguments) == 0 {
+		widenPipe(p.session.In)
 		in = withoutBOM(p.session.In)
 	}
 	switch encoder := p.encoders[schemas.Value]; {

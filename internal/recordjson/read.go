@@ -120,11 +120,16 @@ func (r *Reader) position(bits int) (int64, error) {
 	if err != nil || value.Kind() == 'n' {
 		return -1, err
 	}
-	n, err := strconv.ParseInt(string(bytes.Trim(value, `"`)), 10, bits)
+	n, err := wholeNumber(bytes.Trim(value, `"`), bits)
 	if err != nil || n < -1 {
 		return 0, fmt.Errorf("expected a whole number from 0 on, not %.40s", value)
 	}
 	return n, nil
+}
+
+// wholeNumber also takes 3.0, as data frames write the numbers of a column with gaps.
+func wholeNumber(text []byte, bits int) (int64, error) {
+	return strconv.ParseInt(string(bytes.TrimSuffix(text, []byte(".0"))), 10, bits)
 }
 
 func (r *Reader) time() (time.Time, error) {
@@ -133,10 +138,13 @@ func (r *Reader) time() (time.Time, error) {
 		return time.Time{}, err
 	}
 	if value.Kind() == '"' {
-		if t, err := time.Parse(time.RFC3339, strings.Replace(string(value[1:len(value)-1]), " ", "T", 1)); err == nil {
-			return t, nil
+		text := strings.Replace(string(value[1:len(value)-1]), " ", "T", 1)
+		for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05Z0700"} {
+			if t, err := time.Parse(layout, text); err == nil {
+				return t, nil
+			}
 		}
-	} else if millis, err := strconv.ParseInt(string(value), 10, 64); err == nil {
+	} else if millis, err := wholeNumber(value, 64); err == nil {
 		return time.UnixMilli(millis), nil
 	}
 	return time.Time{}, fmt.Errorf(`expected a time with its zone, such as "2026-01-31T13:45:00Z", or milliseconds since 1970, not %.40s`, value)

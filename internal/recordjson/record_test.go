@@ -45,6 +45,14 @@ func TestLayoutsGiveTheSameRecords(t *testing.T) {
 	}
 }
 
+func TestSpellingsOfATime(t *testing.T) {
+	for _, text := range []string{`1500`, `1500.0`, `"1970-01-01T00:00:01.5Z"`, `"1970-01-01 01:00:01.500+01:00"`, `"1970-01-01T01:00:01.5+0100"`} {
+		if got, err := readAll(strings.NewReader(`{"value":1,"time":` + text + "}")); err != nil || got[0].Time.UnixMilli() != 1500 {
+			t.Errorf("%s: got %+v, %v", text, got, err)
+		}
+	}
+}
+
 func TestErrorsNameLineAndField(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"vlaue":1}`: "line 3: vlaue: unknown field",

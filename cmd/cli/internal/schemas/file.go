@@ -1,7 +1,9 @@
 package schemas
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -24,7 +26,9 @@ func ReadFile(path, typeName string) (sr.Schema, error) {
 	case !utf8.Valid(text):
 		return s, fmt.Errorf("%s is not valid UTF-8; save the file in that encoding", path)
 	case typeName == "":
-		typeName = typeOf(path, text)
+		if typeName, err = typeOf(path, text); err != nil {
+			return s, err
+		}
 	}
 	var known bool
 	if s.Type, known = typeNames[strings.ToLower(typeName)]; !known {
@@ -36,16 +40,18 @@ func ReadFile(path, typeName string) (sr.Schema, error) {
 var typeNames = map[string]sr.SchemaType{"avro": sr.TypeAvro, "avsc": sr.TypeAvro, "protobuf": sr.TypeProtobuf, "proto": sr.TypeProtobuf, "json": sr.TypeJSON}
 
 // typeOf does not trust the extension .json, which Avro schemas have too. {"type":"string"} is valid in both languages.
-func typeOf(path string, text []byte) string {
+func typeOf(path string, text []byte) (string, error) {
 	var top map[string]any
-	_ = json.Unmarshal(text, &top) // other texts have no members
+	syntax, invalid := errors.AsType[*json.SyntaxError](json.Unmarshal(text, &top))
 	switch extension := strings.ToLower(filepath.Ext(path)); {
 	case extension == ".avsc" || extension == ".avro" || extension == ".proto":
-		return extension[1:]
+		return extension[1:], nil
+	case extension == ".json" && invalid:
+		return "", fmt.Errorf("%s: line %d: %w", path, 1+bytes.Count(text[:syntax.Offset], []byte("\n")), syntax)
 	case top["type"] == "record" || top["type"] == "enum":
-		return "avro"
+		return "avro", nil
 	case top["$schema"] != nil || top["properties"] != nil || top["type"] == "object":
-		return "json"
+		return "json", nil
 	}
-	return ""
+	return "", nil
 }

@@ -196,3 +196,13 @@ func TestEmptyConfigIsOnlyAWarning(t *testing.T) {
 		t.Error(props, err, warnings.String())
 	}
 }
+
+func TestAnotherRegistrySetsTheCurrentClusterAside(t *testing.T) {
+	temporaryClusters(t)
+	b := brokertest.Start(t)
+	transcript(t, "cluster add prod -b "+b.Addr())
+	transcript(t, "cluster use prod")
+	if got := transcript(t, "schema register s testdata/schemas/order.avsc --registry "+b.SchemaRegistryURL()); !strings.HasPrefix(got, "SUBJECT") {
+		t.Error(got)
+	}
+}

@@ -36,6 +36,8 @@ type flags struct {
 	// clusterName and cluster are the named cluster that properties has chosen. They are empty if it has chosen none.
 	clusterName string
 	cluster     clusters.Cluster
+	// needsOnlyRegistry says that --registry alone names the target of the command.
+	needsOnlyRegistry bool
 	// given says whether a flag is on the command line.
 	given func(name string) bool
 	// httpGiven says the same of --http, which may belong to a subcommand.

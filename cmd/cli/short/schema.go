@@ -17,6 +17,7 @@ import (
 
 func newSchema(f *flags) *cobra.Command {
 	cmd := &cobra.Command{Use: "schema", Short: "List, print, check and register schemas", SuggestFor: []string{"registry", "subject"}, Args: oneOf, RunE: help}
+	f.needsOnlyRegistry = true
 	r := addRegistryFlag(f, cmd)
 	cmd.AddCommand(newSchemaList(r), newSchemaGet(r), newSchemaCheck(r), newSchemaRegister(r))
 	for _, sub := range cmd.Commands() {

@@ -63,8 +63,7 @@ func (f *flags) properties() (cli.Properties, error) {
 }
 
 func (f *flags) usesDefaultAddress() bool {
-	onlyRegistry := f.owner.Name() == "schema" && f.given("registry")
-	return f.serversSource == cli.DefaultServers && f.httpAddress == "" && !onlyRegistry
+	return f.serversSource == cli.DefaultServers && f.httpAddress == "" && !(f.needsOnlyRegistry && f.given("registry"))
 }
 
 // typedProperties are those of -b and -X.

@@ -46,7 +46,7 @@ func limitMemory(root string) memoryLimits {
 // every few thousand records. An explicit GOGC or GOMEMLIMIT wins.
 func collectLessOften() {
 	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetGCPercent(800)
+		debug.SetGCPercent(400)
 		debug.SetMemoryLimit(80 << 20)
 	}
 }

@@ -38,7 +38,8 @@ func TestCredentialsAndTLS(t *testing.T) {
 		props := cli.Properties{
 			URLProperty: server.URL, "schema.registry.ssl.truststore.type": "PEM",
 			"schema.registry.ssl.truststore.certificates": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})),
-			"sasl.jaas.config":                            `org.apache.kafka.common.security.plain.PlainLoginModule required username="k" password="p";`,
+
+			"sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required username="k" password="p";`,
 		}
 		props[c.key] = c.value
 		if got, err := fetchSchema(t, props); err != nil || got != c.want {

@@ -141,8 +141,10 @@ func (l *Log) appendLocked(records []byte, cfg *LogConfig, opts AppendOptions) (
 	if err := l.write(records); err != nil {
 		return AppendResult{}, work, err
 	}
+	indexed := l.active.offsets.size()
 	res = l.takeIn(records, cfg, &opts)
-	work = (work || l.wantsSpare(cfg)) && !l.queued
+	l.spillDue = l.spillDue || passesMultiple(indexed, l.active.offsets.size(), l.thresholds.spillEntries*offsetEntrySize)
+	work = (work || l.spillDue || l.wantsSpare(cfg)) && !l.queued
 	l.queued = l.queued || work
 	return res, work, nil
 }

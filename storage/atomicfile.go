@@ -89,3 +89,11 @@ func readFull(f io.ReaderAt, p []byte, off int64) error {
 	}
 	return err
 }
+
+func syncPath(fsys vfs.FS, name string) error {
+	f, err := fsys.Open(name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}

@@ -237,13 +237,11 @@ func (c *compaction) openAt(s *segment, offset int64) (h *handle, pos int64, err
 	if err != nil {
 		return nil, 0, err
 	}
-	if offset > s.base {
-		if err = s.load(); err == nil {
-			_, pos, _ = s.offsets.searchOffset(offset - 1 - s.base)
-			pos = min(pos, s.size.Load())
-		} else {
-			h.release()
-		}
+	if pos, err = s.seek(h.file, offset-1, s.size.Load()); err != nil {
+		h.release()
+	}
+	if errors.Is(err, errGone) {
+		err = errSuperseded
 	}
 	return h, pos, err
 }

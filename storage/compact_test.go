@@ -83,7 +83,8 @@ func (r *compactRig) openOn(fs vfs.FS) error {
 		dirs = []string{"/data"}
 	}
 	m, err := Open(Options{
-		FS: fs, Dirs: dirs, Log: zerolog.Nop(), Now: func() time.Time { return r.now }, Defaults: r.cfg,
+		thresholds: tinyThresholds(uint64(r.cfg.SegmentBytes)),
+		FS:         fs, Dirs: dirs, Log: zerolog.Nop(), Now: func() time.Time { return r.now }, Defaults: r.cfg,
 		NodeID: 1, Cleaner: r.opts,
 	})
 	if err != nil {

@@ -413,8 +413,8 @@ func TestCleanBeforeRollIsSealed(t *testing.T) {
 	if err := s.load(); err != nil {
 		t.Fatal(err)
 	}
-	if _, pos, n := s.offsets.searchOffset(2); n != 1 || pos != 89 {
-		t.Errorf("%d index entries, the last for position %d of %d", n, pos, s.size.Load())
+	if at, err := s.offsets.search(byOffset, 2); err != nil || at.count != 1 || at.floor.value != 89 {
+		t.Errorf("%d index entries, the last for position %d of %d: %v", at.count, at.floor.value, s.size.Load(), err)
 	}
 	if got, err := readCommitted(l, 1); err != nil || len(got) != 3 {
 		t.Errorf("%d records: %v", len(got), err)

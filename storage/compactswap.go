@@ -156,11 +156,11 @@ func (c *compaction) replaceSegments(old, cleaned []*segment) error {
 		return errSuperseded
 	}
 	for i, o := range old {
-		// Readers that have an old segment go on with its own indexes. errGone does not happen under hk.
+		// Readers that have an old segment must not read these from the new segment's files. errGone does not happen under hk.
 		if _, err := l.abortedIn(*l.segs.Load(), at+i); err != nil {
 			return err
 		}
-		if err := o.load(); err != nil {
+		if _, _, err := o.maxTimestamp(); err != nil {
 			return err
 		}
 	}

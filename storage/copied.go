@@ -171,7 +171,7 @@ func (l *Log) ExpiredTo() int64 { return l.expiredTo.Load() }
 
 // Backlog describes the part of a log from some offset on.
 type Backlog struct {
-	// Bytes may be too high by up to one segment. SealedBytes leaves the active segment out.
+	// Bytes is an estimate for the first segment, and exact for the others. SealedBytes leaves the active segment out.
 	Bytes, SealedBytes int64
 	// Sealed counts the segments that take no more appends, and FirstEnd is where the first of them ends. FirstEnd is math.MaxInt64
 	// if there is no such segment.
@@ -187,7 +187,7 @@ func (l *Log) BacklogFrom(offset int64) Backlog {
 	}
 	segs := *l.segs.Load()
 	segs = segs[max(floorSegment(segs, offset), 0):]
-	_, position, _ := segs[0].offsets.searchOffset(offset - segs[0].base)
+	position := segs[0].offsets.estimate(byOffset, offset-segs[0].base).value
 	b.Bytes, b.Sealed = sizeOfSegments(segs)-position, len(segs)-1
 	if b.Sealed > 0 {
 		b.FirstEnd, b.SealedBytes = segs[1].base, sizeOfSegments(segs[:b.Sealed])-position

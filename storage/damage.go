@@ -96,7 +96,7 @@ func endOfChain(file vfs.File, pos, limit int64) (int64, error) {
 
 // onlyIOError drops the errors that say that no batch is at a position.
 func onlyIOError(err error) error {
-	if errors.Is(err, io.EOF) || errors.As(err, new(*CorruptError)) {
+	if errors.Is(err, io.EOF) || isCorrupt(err) {
 		return nil
 	}
 	return err

@@ -97,7 +97,7 @@ func (d *Draft) Append(batches []byte) error {
 		return nil
 	}
 	d.unsynced = 0
-	return d.log.Flush()
+	return errors.Join(d.log.Flush(), d.log.spillIndexes())
 }
 
 const (

@@ -46,3 +46,5 @@ func (e *storageError) Error() string {
 }
 
 func (e *storageError) Unwrap() []error { return []error{kerr.KafkaStorageError, e.cause} }
+
+func isCorrupt(err error) bool { return err != nil && errors.As(err, new(*CorruptError)) }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -120,16 +121,10 @@ func FuzzIndex(f *testing.F) {
 		if err := r.open(fs); err != nil {
 			t.Fatal(err)
 		}
-		// An index that is well formed but lies can hide records from a search by offset or time, in Kafka too. It must
-		// not crash, hang, or bring the directory down.
-		for off := int64(0); off < r.model.end; off += 3 {
-			s, err := r.l.Read(off, 1000, math.MaxInt64, true)
-			if err == nil {
-				if _, err := s.AppendTo(nil); err != nil {
-					t.Fatal(err)
-				}
-				s.Release()
-			}
+		// No offset index may change what a read returns. A time index that lacks entries can hide records from a search by time, in
+		// Kafka too, but must not bring the directory down.
+		if got, err := readAll(r.l, 300); err != nil || !reflect.DeepEqual(got, r.model.batches) {
+			t.Fatalf("read %d of %d batches: %v", len(got), len(r.model.batches), err)
 		}
 		r.l.OffsetForTimestamp(r.now.UnixMilli()-100, math.MaxInt64)
 		if err := r.l.Err(); err != nil {

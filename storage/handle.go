@@ -28,24 +28,19 @@ func (h *handle) release() {
 	}
 }
 
-// segmentCache bounds what sealed segments hold open: descriptors and index memory. It closes those that were used
-// longest ago. Segments that are not yet flushed are not in it: a descriptor that is closed between write and fsync can
-// lose the error of the write-back.
+// segmentCache bounds the descriptors that segments hold: the log file of a sealed segment, and the offset index of any segment. It
+// closes those that were used longest ago. It closes no log file that is not yet flushed: a descriptor that is closed between write and
+// fsync can lose the error of the write-back.
 //
 // Lock order: segmentCache.mu is taken with no other lock held; closing victims happens after it is released.
 type segmentCache struct {
-	maxOpen  int
-	maxBytes int
+	maxOpen int
 
 	mu    sync.Mutex
 	order list.List // of *segment; front: used last
-	bytes int
 }
 
-const (
-	defaultOpenSegments = 1024
-	defaultIndexBytes   = 32 << 20
-)
+const defaultOpenSegments = 1024
 
 // openSegments is how many sealed segments may be open where the process may have limit descriptors (0: not known). Most of
 // them belong to connections, and each log that is written to needs one.
@@ -56,18 +51,16 @@ func openSegments(limit uint64) int {
 	return int(min(max(limit/16, 16), defaultOpenSegments))
 }
 
-// use notes that a sealed segment was used and closes those that are too many.
+// use notes that a segment was used and closes those that are too many.
 func (c *segmentCache) use(s *segment) {
 	c.mu.Lock()
 	if s.cacheElem != nil {
 		c.order.MoveToFront(s.cacheElem)
 	} else {
 		s.cacheElem = c.order.PushFront(s)
-		s.cacheBytes = s.offsets.resident() + s.times.resident()
-		c.bytes += s.cacheBytes
 	}
 	var victims []*segment
-	for c.order.Len() > 1 && (c.order.Len() > c.maxOpen || c.bytes > c.maxBytes) {
+	for c.order.Len() > c.maxOpen {
 		v := c.order.Back().Value.(*segment)
 		c.removeLocked(v)
 		victims = append(victims, v)
@@ -89,6 +82,5 @@ func (c *segmentCache) forget(s *segment) {
 
 func (c *segmentCache) removeLocked(s *segment) {
 	c.order.Remove(s.cacheElem)
-	c.bytes -= s.cacheBytes
-	s.cacheElem, s.cacheBytes = nil, 0
+	s.cacheElem = nil
 }

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -180,8 +179,8 @@ func (s *segment) holdsOldFormat() (bool, error) {
 	}
 	defer f.Close()
 	positions := []int64{0}
-	if last, err := s.offsets.last(); err == nil && len(last) > 0 {
-		positions = append(positions, int64(binary.BigEndian.Uint32(last[4:])))
+	if last, err := s.offsets.last(); err == nil && last != noEntry {
+		positions = append(positions, last.value)
 	}
 	for _, pos := range positions {
 		var head [protocol.BatchHeaderLen]byte

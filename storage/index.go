@@ -2,13 +2,9 @@ package storage
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"io/fs"
-	"sort"
+	"slices"
 	"sync"
-
-	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 const (
@@ -16,321 +12,150 @@ const (
 	timeEntrySize   = 12 // timestamp int64, relative offset int32
 )
 
-// index is a sparse index of a segment, kept in its file form: entries of a fixed size with ascending keys. The active
-// segment's index lives in memory and is written out when the segment is sealed, flushed or closed; a sealed one is read
-// whole on first use and dropped again by the segment cache. It can always be rebuilt from the log.
+// index is a sparse index of a segment: entries of a fixed size, in which both columns ascend. Only the newest entries are in memory.
+// The others are searched in the file (index_search.go), so the page cache is their cache. An index can always be rebuilt from the log.
 type index struct {
-	fs        vfs.FS // Log.fs, to write
-	files     vfs.FS // Log.files, to read
+	env       *env
 	path      string
 	entrySize int
 
-	mu     sync.RWMutex
-	buf    []byte // all entries, if loaded
-	loaded bool
-	onDisk int // how much of buf the file holds
+	mu sync.RWMutex // never held over file access, because appends take it
+	indexState
+	file *handle // opened by a search, closed by the segment cache
+}
+
+// indexState can be copied and then used without the lock: the bytes of buf never change, and the file's spilled entries change only
+// after the version has.
+type indexState struct {
+	loaded  bool
+	retired bool   // the path may belong to another segment by now
+	version int    // counts the changes other than appends
+	spilled int    // bytes of entries that are only in the file
+	buf     []byte // the entries after those, in their file form; at least the last entry
+	written int    // bytes of entries that the file has
+	ownFrom int    // the entries from this byte on were computed from batches, and not read from the file
+}
+
+// entry is an entry of an offset index or a time index.
+type entry struct {
+	rel   int64 // an offset, relative to the segment's base
+	value int64 // a position or a timestamp
 }
 
 func newIndex(l *Log, path string, entrySize int) *index {
-	return &index{fs: l.fs, files: l.files, path: path, entrySize: entrySize}
+	return &index{env: &l.env, path: path, entrySize: entrySize}
 }
 
-// startEmpty begins an index that has no file yet.
-func (ix *index) startEmpty() {
-	ix.mu.Lock()
-	ix.buf, ix.loaded, ix.onDisk = ix.buf[:0], true, 0
-	ix.mu.Unlock()
-}
-
-// load makes the entries resident. A file that is missing or cannot be the index of a log of logSize bytes is a
-// *CorruptError. blank: it was read now, and holds nothing.
-func (ix *index) load(logSize int64) (blank bool, err error) {
-	ix.mu.RLock()
-	loaded := ix.loaded
-	ix.mu.RUnlock()
-	if loaded {
-		return false, nil
-	}
-	ix.mu.Lock()
-	defer ix.mu.Unlock()
-	if ix.loaded {
-		return false, nil
-	}
-	data, err := readFile(ix.files, ix.path, 1<<31)
-	if errors.Is(err, fs.ErrNotExist) {
-		if logSize > 0 {
-			return false, &CorruptError{File: ix.path, Reason: "is missing"}
-		}
-		data, err = nil, nil
-	}
-	if err != nil {
-		return false, err
-	}
+func (ix *index) entryAt(entries []byte, i int) entry {
+	b, be := entries[i*ix.entrySize:], binary.BigEndian
 	if ix.entrySize == offsetEntrySize {
-		err = checkOffsetEntries(ix.path, data, logSize)
-	} else {
-		err = checkTimeEntries(ix.path, data)
+		return entry{rel: int64(int32(be.Uint32(b))), value: int64(int32(be.Uint32(b[4:])))}
 	}
-	if err != nil {
-		return false, err
-	}
-	ix.buf, ix.loaded, ix.onDisk = data, true, len(data)
-	return len(data) == 0, nil
+	return entry{rel: int64(int32(be.Uint32(b[8:]))), value: int64(be.Uint64(b))}
 }
 
-// last returns the last entry without making the index resident; nil if there is none.
-func (ix *index) last() ([]byte, error) {
+func (ix *index) appendEntry(entries []byte, e entry) []byte {
+	be := binary.BigEndian
+	if ix.entrySize == offsetEntrySize {
+		return be.AppendUint32(be.AppendUint32(entries, uint32(e.rel)), uint32(e.value))
+	}
+	return be.AppendUint32(be.AppendUint64(entries, uint64(e.value)), uint32(e.rel))
+}
+
+// noEntry comes before all entries.
+var noEntry = entry{-1, -1}
+
+func (e entry) follows(earlier entry) bool { return e.rel > earlier.rel && e.value > earlier.value }
+
+// lastOf returns the last of some entries, or noEntry.
+func (ix *index) lastOf(entries []byte) entry {
+	if len(entries) == 0 {
+		return noEntry
+	}
+	return ix.entryAt(entries, len(entries)/ix.entrySize-1)
+}
+
+func (ix *index) damaged(format string, args ...any) error {
+	return &CorruptError{File: ix.path, Reason: fmt.Sprintf(format, args...)}
+}
+
+func (ix *index) state() indexState {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
-	if ix.loaded {
-		return ix.buf[max(len(ix.buf)-ix.entrySize, 0):], nil
-	}
-	f, err := ix.files.Open(ix.path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, &CorruptError{File: ix.path, Reason: "is missing"}
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
-	}
-	if size == 0 {
-		return nil, nil
-	}
-	if size%int64(ix.entrySize) != 0 {
-		return nil, &CorruptError{File: ix.path, Pos: size, Reason: "size is not a multiple of the entry size"}
-	}
-	entry := make([]byte, ix.entrySize)
-	return entry, readFull(f, entry, size-int64(ix.entrySize))
+	return ix.indexState
 }
 
-// drop frees the memory of a sealed index whose file is complete.
-func (ix *index) drop() {
-	ix.mu.Lock()
-	if ix.loaded && ix.onDisk == len(ix.buf) {
-		ix.buf, ix.loaded, ix.onDisk = nil, false, 0
-	}
-	ix.mu.Unlock()
-}
-
-// resident is the memory held, in bytes.
-func (ix *index) resident() int {
-	ix.mu.RLock()
-	defer ix.mu.RUnlock()
-	return cap(ix.buf)
-}
-
-// entries returns a copy of a loaded index.
-func (ix *index) entries() []byte {
-	ix.mu.RLock()
-	defer ix.mu.RUnlock()
-	return append([]byte(nil), ix.buf...)
-}
+// newest is the last entry of a loaded index, or noEntry.
+func (ix *index) newest() entry { return ix.lastOf(ix.state().buf) }
 
 // size is the length in bytes of a loaded index.
 func (ix *index) size() int {
-	ix.mu.RLock()
-	defer ix.mu.RUnlock()
-	return len(ix.buf)
+	st := ix.state()
+	return st.spilled + len(st.buf)
 }
 
-// write brings the file up to date. It does not sync.
-func (ix *index) write() error {
+// unwritten is the number of bytes that the file lacks.
+func (ix *index) unwritten() int {
+	st := ix.state()
+	return st.spilled + len(st.buf) - st.written
+}
+
+// append adds an entry. It leaves out a time entry whose timestamp is not later than the last one.
+func (ix *index) append(e entry) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	if !ix.loaded {
-		return nil
+	if e.value > ix.lastOf(ix.buf).value {
+		ix.buf = ix.appendEntry(ix.buf, e)
 	}
-	f, err := ix.fs.OpenOrCreate(ix.path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := writeFull(f, ix.buf[ix.onDisk:], int64(ix.onDisk)); err != nil {
-		return err
-	}
-	size, err := f.Size()
-	if err != nil {
-		return err
-	}
-	if size > int64(len(ix.buf)) {
-		if err := f.Truncate(int64(len(ix.buf))); err != nil {
+}
+
+// replace sets all entries. The file follows with the next write.
+func (ix *index) replace(entries []byte) {
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	ix.set(0, entries, 0)
+}
+
+// set changes the entries. Under mu.
+func (ix *index) set(spilled int, buf []byte, written int) {
+	ix.loaded, ix.spilled, ix.buf, ix.written = true, spilled, buf, written
+	ix.ownFrom = min(ix.ownFrom, written)
+	ix.version++
+}
+
+// truncate drops the entries from a relative offset on. The file follows with the next write.
+func (ix *index) truncate(rel int64) error {
+	for {
+		version := ix.state().version
+		at, err := ix.search(byOffset, rel-1)
+		if err != nil {
 			return err
 		}
+		ix.mu.Lock()
+		unchanged, keep := ix.version == version, at.count*ix.entrySize
+		switch {
+		case !unchanged: // a reader has rebuilt the index
+		case keep == 0:
+			ix.set(0, nil, 0)
+		case keep > ix.spilled:
+			ix.set(ix.spilled, slices.Clip(ix.buf[:keep-ix.spilled]), min(ix.written, keep))
+		default:
+			ix.set(keep-ix.entrySize, ix.appendEntry(nil, at.floor), keep)
+			ix.ownFrom = keep
+		}
+		ix.mu.Unlock()
+		if unchanged {
+			return nil
+		}
 	}
-	ix.onDisk = len(ix.buf)
-	return nil
 }
 
-// sync writes the file and makes it durable.
-func (ix *index) sync() error {
-	if err := ix.write(); err != nil {
-		return err
-	}
-	return syncPath(ix.fs, ix.path)
-}
-
-func syncPath(fsys vfs.FS, name string) error {
-	f, err := fsys.Open(name)
-	if err != nil {
-		return err
-	}
-	err = f.Sync()
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	return err
-}
-
-// truncate keeps the first n entries; the file follows with the next write.
-func (ix *index) truncate(n int) {
+// spill frees the memory of the entries that the file has, except for the last keep of them.
+func (ix *index) spill(keep int) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	if keep := n * ix.entrySize; keep < len(ix.buf) {
-		ix.buf = ix.buf[:keep]
-		// What the file holds beyond is cut by write; what it holds below is still right.
-		ix.onDisk = min(ix.onDisk, keep)
+	if n := ix.written - ix.spilled - keep*ix.entrySize; n > 0 {
+		ix.buf, ix.spilled = slices.Clone(ix.buf[n:]), ix.spilled+n
+		ix.ownFrom = max(ix.ownFrom, ix.spilled)
 	}
-}
-
-// appendOffset adds an entry to an offset index.
-func (ix *index) appendOffset(rel int32, pos int64) {
-	ix.mu.Lock()
-	ix.buf = binary.BigEndian.AppendUint32(ix.buf, uint32(rel))
-	ix.buf = binary.BigEndian.AppendUint32(ix.buf, uint32(pos))
-	ix.mu.Unlock()
-}
-
-// appendTime adds an entry to a time index. An entry that is not later than the last one is left out: the index is only
-// good while it ascends.
-func (ix *index) appendTime(ts int64, rel int32) {
-	ix.mu.Lock()
-	defer ix.mu.Unlock()
-	if n := len(ix.buf); n > 0 && int64(binary.BigEndian.Uint64(ix.buf[n-timeEntrySize:])) >= ts {
-		return
-	}
-	ix.buf = binary.BigEndian.AppendUint64(ix.buf, uint64(ts))
-	ix.buf = binary.BigEndian.AppendUint32(ix.buf, uint32(rel))
-}
-
-// searchOffset returns the last entry whose offset is at most rel, and the number of entries up to and with it.
-func (ix *index) searchOffset(rel int64) (foundRel int32, pos int64, n int) {
-	ix.mu.RLock()
-	defer ix.mu.RUnlock()
-	n = sort.Search(len(ix.buf)/offsetEntrySize, func(i int) bool {
-		return int64(int32(binary.BigEndian.Uint32(ix.buf[i*offsetEntrySize:]))) > rel
-	})
-	if n == 0 {
-		return 0, 0, 0
-	}
-	e := ix.buf[(n-1)*offsetEntrySize:]
-	return int32(binary.BigEndian.Uint32(e)), int64(binary.BigEndian.Uint32(e[4:])), n
-}
-
-// searchPosition returns the last entry of an offset index whose position is at most pos.
-func (ix *index) searchPosition(pos int64) (rel int32, at int64, ok bool) {
-	ix.mu.RLock()
-	defer ix.mu.RUnlock()
-	n := sort.Search(len(ix.buf)/offsetEntrySize, func(i int) bool {
-		return int64(binary.BigEndian.Uint32(ix.buf[i*offsetEntrySize+4:])) > pos
-	})
-	if n == 0 {
-		return 0, 0, false
-	}
-	e := ix.buf[(n-1)*offsetEntrySize:]
-	return int32(binary.BigEndian.Uint32(e)), int64(binary.BigEndian.Uint32(e[4:])), true
-}
-
-// entryAtOrAfter returns the first entry of an offset index at position pos or later.
-func (ix *index) entryAtOrAfter(pos int64) (rel int32, ok bool) {
-	ix.mu.RLock()
-	defer ix.mu.RUnlock()
-	count := len(ix.buf) / offsetEntrySize
-	n := sort.Search(count, func(i int) bool {
-		return int64(binary.BigEndian.Uint32(ix.buf[i*offsetEntrySize+4:])) >= pos
-	})
-	if n == count {
-		return 0, false
-	}
-	return int32(binary.BigEndian.Uint32(ix.buf[n*offsetEntrySize:])), true
-}
-
-// searchTime returns the last entry of a time index that is earlier than ts.
-func (ix *index) searchTime(ts int64) (rel int32, ok bool) {
-	ix.mu.RLock()
-	defer ix.mu.RUnlock()
-	n := sort.Search(len(ix.buf)/timeEntrySize, func(i int) bool {
-		return int64(binary.BigEndian.Uint64(ix.buf[i*timeEntrySize:])) >= ts
-	})
-	if n == 0 {
-		return 0, false
-	}
-	return int32(binary.BigEndian.Uint32(ix.buf[(n-1)*timeEntrySize+8:])), true
-}
-
-// lastTime returns the last entry of a time index.
-func (ix *index) lastTime() (ts int64, rel int32, ok bool) {
-	ix.mu.RLock()
-	defer ix.mu.RUnlock()
-	n := len(ix.buf)
-	if n == 0 {
-		return 0, 0, false
-	}
-	e := ix.buf[n-timeEntrySize:]
-	return int64(binary.BigEndian.Uint64(e)), int32(binary.BigEndian.Uint32(e[8:])), true
-}
-
-// truncateTimes drops the entries of a time index from rel on.
-func (ix *index) truncateTimes(rel int64) {
-	ix.mu.RLock()
-	n := sort.Search(len(ix.buf)/timeEntrySize, func(i int) bool {
-		return int64(int32(binary.BigEndian.Uint32(ix.buf[i*timeEntrySize+8:]))) >= rel
-	})
-	ix.mu.RUnlock()
-	ix.truncate(n)
-}
-
-// replace takes entries that were made anew; the file follows with the next write.
-func (ix *index) replace(buf []byte) {
-	ix.mu.Lock()
-	ix.buf, ix.loaded, ix.onDisk = buf, true, 0
-	ix.mu.Unlock()
-}
-
-// checkOffsetEntries says whether data can be the offset index of a log of logSize bytes: both columns ascend and stay
-// inside.
-func checkOffsetEntries(name string, data []byte, logSize int64) error {
-	if len(data)%offsetEntrySize != 0 {
-		return &CorruptError{File: name, Pos: int64(len(data)), Reason: "size is not a multiple of the entry size"}
-	}
-	lastRel, lastPos := int64(-1), int64(-1)
-	for i := 0; i < len(data); i += offsetEntrySize {
-		rel := int64(int32(binary.BigEndian.Uint32(data[i:])))
-		pos := int64(int32(binary.BigEndian.Uint32(data[i+4:])))
-		if rel <= lastRel || pos <= lastPos || pos >= logSize {
-			return &CorruptError{File: name, Pos: int64(i), Reason: fmt.Sprintf("entry (%d, %d) after (%d, %d) in a log of %d bytes", rel, pos, lastRel, lastPos, logSize)}
-		}
-		lastRel, lastPos = rel, pos
-	}
-	return nil
-}
-
-// checkTimeEntries says whether data can be a time index: both columns ascend.
-func checkTimeEntries(name string, data []byte) error {
-	if len(data)%timeEntrySize != 0 {
-		return &CorruptError{File: name, Pos: int64(len(data)), Reason: "size is not a multiple of the entry size"}
-	}
-	lastTs, lastRel := int64(-1), int64(-1)
-	for i := 0; i < len(data); i += timeEntrySize {
-		ts := int64(binary.BigEndian.Uint64(data[i:]))
-		rel := int64(int32(binary.BigEndian.Uint32(data[i+8:])))
-		if ts <= lastTs || rel < 0 || rel < lastRel {
-			return &CorruptError{File: name, Pos: int64(i), Reason: fmt.Sprintf("entry (%d, %d) after (%d, %d)", ts, rel, lastTs, lastRel)}
-		}
-		lastTs, lastRel = ts, rel
-	}
-	return nil
 }

@@ -1,6 +1,92 @@
 package storage
 
-// Recovery rebuilds the indexes only from the recovery point on, and a torn index file looks like the index of a shorter segment. So
+import (
+	"errors"
+	"io"
+
+	"github.com/gregor-broker/gregor/protocol"
+)
+
+const (
+	defaultIndexInterval = 4096
+	// shortLog is a log that can be searched without an offset index.
+	shortLog = 8 << 20
+)
+
+// checkBlankIndexes returns a *CorruptError if an index that is empty should not be. A log of one large batch has nothing in its offset
+// index, and a log of records without timestamps has nothing in its time index.
+func (s *segment) checkBlankIndexes(noOffsets, noTimes bool) error {
+	h, err := s.acquire()
+	if err != nil {
+		return err
+	}
+	defer h.release()
+	err = eachHeader(h.file, 0, s.size.Load(), func(b protocol.Batch, pos int64) error {
+		switch {
+		case noTimes && b.MaxTimestamp() >= 0:
+			return s.times.damaged("is empty")
+		case pos <= defaultIndexInterval:
+			return nil
+		case noOffsets:
+			return s.offsets.damaged("is empty")
+		}
+		return io.EOF
+	})
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
+
+// rebuildIndexes makes the offset index and the time index anew from the log's batches, while appends go on. rebuilds is the value
+// of s.rebuilds before the caller met the damage, so that many readers cause one rebuild.
+func (s *segment) rebuildIndexes(rebuilds int32, cause error) error {
+	s.rebuilding.Lock()
+	defer s.rebuilding.Unlock()
+	if s.rebuilds.Load() != rebuilds {
+		return nil
+	}
+	h, err := s.acquire()
+	if err != nil {
+		return err
+	}
+	defer h.release()
+	made, end := &segment{base: s.base, offsets: &index{entrySize: offsetEntrySize}, times: &index{entrySize: timeEntrySize}}, s.base
+	_, err = scanBatches(h.file, 0, s.size.Load(), func(b protocol.Batch, pos int64) error {
+		made.noteAppended(b, pos, defaultIndexInterval)
+		end = b.LastOffset() + 1
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	made.finishTimes()
+	if ts, offset, ok := made.maxTs.get(); ok {
+		s.maxTs.note(ts, offset)
+	}
+	s.offsets.replaceBelow(end-s.base, made.offsets.buf)
+	s.times.replaceBelow(end-s.base, made.times.buf)
+	s.markRemade()
+	s.rebuilds.Add(1)
+	s.log.Warn().Err(cause).Str("segment", s.name(logSuffix)).Msg("rebuilt the indexes of a segment")
+	return nil
+}
+
+// replaceBelow replaces the entries below a relative offset, and keeps those that were appended during the rebuild. Any of these that
+// were spilled meanwhile are lost, which only makes the index sparser.
+func (ix *index) replaceBelow(limit int64, entries []byte) {
+	ix.mu.Lock()
+	for i := (ix.ownFrom - ix.spilled) / ix.entrySize; i < len(ix.buf)/ix.entrySize; i++ {
+		if e := ix.entryAt(ix.buf, i); e.rel >= limit && e.follows(ix.lastOf(entries)) {
+			entries = ix.appendEntry(entries, e)
+		}
+	}
+	ix.set(0, entries, 0)
+	ix.mu.Unlock()
+	ix.closeFile()
+}
+
+// Recovery rebuilds the indexes only from the last producer snapshot on, and a torn index file looks like the index of a shorter segment. So
 // index files that are written for older records, after a rebuild or a compaction, must appear whole or not at all.
 
 // markRemade makes the next write of the segment's indexes replace their files.
@@ -26,15 +112,15 @@ func (s *segment) replaceIndexFiles() error {
 }
 
 func (ix *index) replaceFile() error {
-	ix.mu.Lock()
-	defer ix.mu.Unlock()
-	if !ix.loaded {
-		return nil
+	st := ix.state()
+	if !st.loaded || st.spilled > 0 { // only the transaction index was rebuilt
+		return ix.write(true)
 	}
-	if err := writeFileAtomic(ix.fs, ix.path, ix.buf); err != nil {
+	if err := writeFileAtomic(ix.env.fs, ix.path, st.buf); err != nil {
 		return err
 	}
-	ix.onDisk = len(ix.buf)
+	ix.closeFile()
+	ix.noteWritten(st.version, len(st.buf))
 	return nil
 }
 

@@ -90,7 +90,8 @@ func TestSlicesOutliveTheirLog(t *testing.T) {
 // what they get is whole and in order. It is for the race detector.
 func TestConcurrentUse(t *testing.T) {
 	m, err := Open(Options{
-		Dirs: []string{t.TempDir()}, NodeID: 1, FlushCheckInterval: time.Millisecond, RetentionCheckInterval: 2 * time.Millisecond,
+		thresholds: tinyThresholds(1),
+		Dirs:       []string{t.TempDir()}, NodeID: 1, FlushCheckInterval: time.Millisecond, RetentionCheckInterval: 2 * time.Millisecond,
 		HighWatermarkInterval: 3 * time.Millisecond, RecoveryCheckpointInterval: 5 * time.Millisecond,
 	})
 	if err != nil {

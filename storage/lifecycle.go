@@ -16,6 +16,7 @@ func (m *Manager) newLog(d *logDir, tp TopicPartition, cfg LogConfig) *Log {
 	l := &Log{
 		env: env{
 			fs: m.patient, files: m.files, cache: m.cache, log: m.opts.Log, now: m.opts.Now, inflater: m.inflater, stopped: &m.background.stopped,
+			thresholds:         m.opts.thresholds,
 			nudge:              m.background.nudge,
 			remove:             func(name string, at time.Time) { m.removeLater(d, name, at) },
 			lowerCheckpoints:   d.lower,

@@ -20,6 +20,8 @@ type env struct {
 	cache *segmentCache
 	log   zerolog.Logger
 	now   func() time.Time
+	// thresholds are those of Options.
+	thresholds thresholds
 	// inflater is shared by all logs.
 	inflater *inflater
 	// stopped says that the Manager is being closed: what can be done later is left.
@@ -88,6 +90,7 @@ type Log struct {
 	queued    bool   // housekeep is under way or asked for
 	rolled    bool   // an append has rolled since the last housekeep
 	flushDue  bool   // FlushSoon was called since the last housekeep
+	spillDue  bool   // housekeep has to write the indexes of the active segment
 
 	spareMu sync.Mutex // one maker of a spare at a time; before mu
 

@@ -74,15 +74,22 @@ func (l *Log) searchTimeIn(s *segment, ts, start, upTo int64) (found TimestampOf
 		return found, false, err
 	}
 	defer h.release()
-	if err := s.load(); err != nil {
+	s.touch()
+	v := l.view(s, 0, 0)
+	if v.limit < 0 {
+		v.limit, v.segEnd = s.size.Load(), math.MaxInt64
+	}
+	r := newHeaderReader(h.file, v.limit)
+	defer r.free()
+	pos, err := s.seekTime(r, ts, v.segEnd)
+	if err != nil {
 		return found, false, err
 	}
-	s.touch()
-	// All records up to the last earlier entry's offset are earlier than ts.
-	pos := int64(0)
-	if rel, ok := s.times.searchTime(ts); ok {
-		_, pos, _ = s.offsets.searchOffset(int64(rel))
+	startPos, err := s.seekWith(r, start)
+	if err != nil {
+		return found, false, err
 	}
+	pos = max(pos, startPos)
 	return scanTime(l, h, s, pos, ts, start, upTo)
 }
 

@@ -89,7 +89,7 @@ func Open(opts Options) (*Manager, error) {
 	m.patient = vfs.NewPatient(m.files)
 	m.opts.FS = m.patient
 	m.movePace = newDiskPacer()
-	m.cache = &segmentCache{maxOpen: openSegments(vfs.MaxOpen()), maxBytes: defaultIndexBytes}
+	m.cache = &segmentCache{maxOpen: openSegments(vfs.MaxOpen())}
 	m.brokerEpoch.Store(opts.BrokerEpoch)
 	m.producerExpirationMs.Store(opts.ProducerIDExpirationMs)
 	m.background.init()

@@ -292,6 +292,8 @@ type rig struct {
 	epoch int32
 	cfg   LogConfig
 
+	thresholds thresholds
+
 	failed func(*model) // what the last step would have changed, if it ended with an error
 }
 
@@ -327,7 +329,7 @@ func rigConfig(rng *rand.Rand) LogConfig {
 func (r *rig) open(fs vfs.FS) error { return r.openDirs(fs, "data") }
 
 func (r *rig) openDirs(fs vfs.FS, dirs ...string) error {
-	m, err := Open(Options{FS: fs, Dirs: dirs, NodeID: 1, Defaults: r.cfg, Now: func() time.Time { return r.now }, RecoveryThreads: 1})
+	m, err := Open(Options{FS: fs, Dirs: dirs, NodeID: 1, Defaults: r.cfg, Now: func() time.Time { return r.now }, RecoveryThreads: 1, thresholds: r.thresholds})
 	if err != nil {
 		return err
 	}
@@ -341,7 +343,13 @@ func (r *rig) openDirs(fs vfs.FS, dirs ...string) error {
 
 func newRig(seed uint64) *rig {
 	rng := rand.New(rand.NewPCG(seed, 1))
-	return &rig{rng: rng, model: &model{}, now: time.UnixMilli(1_700_000_000_000), cfg: rigConfig(rng)}
+	return &rig{rng: rng, model: &model{}, now: time.UnixMilli(1_700_000_000_000), cfg: rigConfig(rng), thresholds: tinyThresholds(seed)}
+}
+
+// tinyThresholds are reached by segments of a few batches.
+func tinyThresholds(seed uint64) thresholds {
+	rng := rand.New(rand.NewPCG(seed, 2))
+	return thresholds{keptEntries: 1 + rng.IntN(2), spillEntries: 1 + rng.IntN(3), blockEntries: 1 + rng.IntN(3)}
 }
 
 // batch makes a batch that the log must take.

@@ -626,7 +626,8 @@ func TestMoveBesideAll(t *testing.T) {
 	cfg := DefaultLogConfig()
 	cfg.SegmentBytes, cfg.RetentionBytes, cfg.FileDeleteDelayMs = 20_000, 200_000, 0
 	m, err := Open(Options{
-		FS: vfs.NewMem(), Dirs: []string{"a", "b"}, NodeID: 1, Defaults: cfg, RetentionCheckInterval: 5 * time.Millisecond,
+		thresholds: tinyThresholds(1),
+		FS:         vfs.NewMem(), Dirs: []string{"a", "b"}, NodeID: 1, Defaults: cfg, RetentionCheckInterval: 5 * time.Millisecond,
 		FlushCheckInterval: 5 * time.Millisecond, HighWatermarkInterval: 5 * time.Millisecond, RecoveryCheckpointInterval: 5 * time.Millisecond,
 		Cleaner: CleanerConfig{Backoff: 5 * time.Millisecond},
 	})

@@ -279,9 +279,7 @@ func (mv *Move) copySegment(c *copiedSegment, size int64, pace func(n int) error
 		c.dirty = true
 		mv.size.Add(int64(n))
 		mv.m.movedBytes.Add(int64(n))
-		if rel, _, ok := c.from.offsets.searchPosition(c.bytes); ok {
-			mv.end.Store(max(mv.end.Load(), c.from.base+int64(rel)))
-		}
+		mv.end.Store(max(mv.end.Load(), c.from.base+c.from.offsets.estimate(byValue, c.bytes).rel))
 	}
 	return nil
 }
@@ -340,7 +338,7 @@ func (mv *Move) complete(c *copiedSegment, segs []*segment, i int) error {
 // copyIndexes gives the copy of a segment what the log knows of that one.
 func (mv *Move) copyIndexes(c *copiedSegment, segs []*segment, i int) error {
 	from, made := c.from, c.made
-	if err := from.load(); err != nil {
+	if err := made.copyIndexes(from); err != nil {
 		return mv.source(err)
 	}
 	from.touch()
@@ -352,8 +350,6 @@ func (mv *Move) copyIndexes(c *copiedSegment, segs []*segment, i int) error {
 	if err != nil {
 		return mv.source(err)
 	}
-	made.offsets.replace(from.offsets.entries())
-	made.times.replace(from.times.entries())
 	made.txns.startEmpty()
 	for _, e := range aborted {
 		if err := made.txns.append(e); err != nil {

@@ -49,6 +49,8 @@ type Options struct {
 
 	// OnDirFailure is told once for each directory that goes offline, on a goroutine of its own.
 	OnDirFailure func(dir string, err error)
+
+	thresholds thresholds // set only by tests
 }
 
 func (o *Options) setDefaults() {
@@ -61,6 +63,9 @@ func (o *Options) setDefaults() {
 	if o.Defaults == (LogConfig{}) {
 		o.Defaults = DefaultLogConfig()
 		o.Defaults.Delete, o.Defaults.Compact = false, false
+	}
+	if o.thresholds == (thresholds{}) {
+		o.thresholds = defaultThresholds()
 	}
 	o.RecoveryThreads = cmpOr(o.RecoveryThreads, 2)
 	o.RetentionCheckInterval = cmpOr(o.RetentionCheckInterval, 5*time.Minute)

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -165,19 +164,17 @@ func (s *segment) cut(h *handle, out Slice, firstSize, maxBytes, limit int64, mi
 		maxBytes = firstSize
 	}
 	out.Len = int(maxBytes)
-	if err := s.load(); err != nil {
-		return Slice{}, err
-	}
 	end := out.Off + maxBytes
-	if rel, at, ok := s.offsets.searchPosition(end); ok && at > out.Off {
+	e, err := s.boundaryNear(h.file, out.Off, end, limit)
+	switch {
+	case err != nil:
+		return Slice{}, err
+	case e.value > end:
+		out.UpTo = min(out.UpTo, s.base+e.rel+1)
+	case e != noEntry:
 		// The entry's offset is the last of the batch at its position, so it bounds all batches
 		// before that.
-		out.Len = int(at - out.Off)
-		out.UpTo = min(out.UpTo, s.base+int64(rel))
-		return out, nil
-	}
-	if rel, ok := s.offsets.entryAtOrAfter(end); ok {
-		out.UpTo = min(out.UpTo, s.base+int64(rel)+1)
+		out.Len, out.UpTo = int(e.value-out.Off), min(out.UpTo, s.base+e.rel)
 	}
 	return out, nil
 }
@@ -207,44 +204,4 @@ func (l *Log) view(seg *segment, offset, upTo int64) tailView {
 		}
 	}
 	return v
-}
-
-// find returns position and size of the first batch whose last offset is at least offset. It
-// returns io.EOF if there is none below limit.
-func (s *segment) find(h *handle, offset, limit int64) (pos, size int64, err error) {
-	if err := s.load(); err != nil {
-		return 0, 0, err
-	}
-	if pos, size, err = s.findFrom(h, offset, limit); err == nil {
-		return pos, size, nil
-	}
-	var corrupt *CorruptError
-	if errors.As(err, &corrupt) && s.sealed.Load() {
-		// The index may point between batches. If the log itself is intact, a new index repairs
-		// that.
-		if err := s.rebuildIndexes(defaultIndexInterval); err != nil {
-			return 0, 0, err
-		}
-		return s.findFrom(h, offset, limit)
-	}
-	return pos, size, err
-}
-
-func (s *segment) findFrom(h *handle, offset, limit int64) (pos, size int64, err error) {
-	rel, pos, n := s.offsets.searchOffset(offset - s.base)
-	r := newHeaderReader(h.file, limit)
-	defer r.free()
-	for first := n > 0; ; first = false {
-		b, size, err := r.header(pos)
-		if err != nil {
-			return 0, 0, err
-		}
-		if first && b.LastOffset() > s.base+int64(rel) {
-			return 0, 0, &CorruptError{File: s.offsets.path, Pos: pos, Reason: fmt.Sprintf("entry for offset %d points at a batch up to %d", s.base+int64(rel), b.LastOffset())}
-		}
-		if b.LastOffset() >= offset {
-			return pos, size, nil
-		}
-		pos += size
-	}
 }

@@ -104,6 +104,12 @@ func (l *Log) load(st loadState) error {
 	if err != nil {
 		return err
 	}
+	if l.active.offsets.unwritten() >= l.thresholds.spillEntries*offsetEntrySize {
+		if err := l.active.writeIndexes(false); err != nil && !lacksSpace(err) {
+			return err
+		}
+	}
+	l.active.offsets.closeFile()
 	l.active.closeFile() // only what is used holds a descriptor: there may be more logs than a process may have
 	return l.finishLoad(st)
 }
@@ -311,8 +317,8 @@ func (l *Log) recover(segs []*segment, first int, st loadState) error {
 // preallocated and not filled. The segment is the first of rest.
 func (l *Log) recoverSegment(rest []*segment, durable bool, st loadState) (end int64, whole, cut bool, err error) {
 	s := rest[0]
-	s.offsets.startEmpty()
-	s.times.startEmpty()
+	s.offsets.replace(nil)
+	s.times.replace(nil)
 	s.txns.replace(nil)
 	s.maxTs.loaded, s.maxTs.ts, s.maxTs.offset = true, -1, -1
 	h, err := s.acquire()

@@ -173,14 +173,12 @@ func (l *Log) replaySegment(ps *producers, s *segment, from, end int64, onAbort 
 	}
 	defer s.touch()
 	defer h.release()
-	pos := int64(0)
-	if from > s.base {
-		if err := s.load(); err != nil {
-			return err
-		}
-		_, pos, _ = s.offsets.searchOffset(from - s.base)
+	size := s.size.Load()
+	pos, err := s.seek(h.file, from, size)
+	if err != nil {
+		return err
 	}
-	return eachHeader(h.file, pos, s.size.Load(), func(b protocol.Batch, pos int64) error {
+	return eachHeader(h.file, pos, size, func(b protocol.Batch, pos int64) error {
 		l.dir.progress.Add(1)
 		if b.ProducerID() < 0 || b.LastOffset() < from || b.BaseOffset() >= end {
 			return nil

@@ -251,7 +251,8 @@ func (l *Log) housekeep() error {
 	l.queued = false
 	rolled := l.rolled || len(l.seals) > 0
 	whole := l.flushDue && !l.closed && l.tail.end > l.recoveryPoint.Load()
-	l.rolled, l.flushDue = false, false
+	spill := l.spillDue
+	l.rolled, l.flushDue, l.spillDue = false, false, false
 	wants := l.ready && !l.closed && l.wantsSpare(l.cfg.Load())
 	l.mu.Unlock()
 	var err error
@@ -261,7 +262,27 @@ func (l *Log) housekeep() error {
 	if rolled || whole {
 		err = errors.Join(err, l.flushInBackground(whole))
 	}
+	if spill {
+		err = errors.Join(err, l.spillIndexes())
+	}
 	return err
+}
+
+// spillIndexes moves the index entries of the active segment to their files. It needs no fsync, because recovery trusts no entry
+// above the last producer snapshot.
+func (l *Log) spillIndexes() error {
+	l.hk.Lock()
+	defer l.hk.Unlock()
+	l.mu.Lock()
+	s, err := l.active, l.usable()
+	l.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	if err := s.writeIndexes(false); err != nil {
+		return l.dir.failOpen(err)
+	}
+	return nil
 }
 
 // flushInBackground flushes the sealed segments and, if asked, the active one. A segment that is sealed meanwhile is left to the

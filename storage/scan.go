@@ -13,11 +13,12 @@ import (
 // headerReader walks batch headers of a log file through a small window, for finding a position from an index entry.
 // It comes from a pool: on a stack the window would make every connection's stack large for good.
 type headerReader struct {
-	file  vfs.File
-	limit int64 // nothing from here on is looked at
-	win   [headerWindow]byte
-	at    int64 // position of win
-	have  int
+	file   vfs.File
+	limit  int64 // nothing from here on is looked at
+	win    [headerWindow]byte
+	window int   // how much of win a read fills
+	at     int64 // position of win
+	have   int
 }
 
 var headerReaders = sync.Pool{New: func() any { return new(headerReader) }}
@@ -25,7 +26,7 @@ var headerReaders = sync.Pool{New: func() any { return new(headerReader) }}
 // newHeaderReader returns a reader of the batches below limit; free gives it back.
 func newHeaderReader(file vfs.File, limit int64) *headerReader {
 	r := headerReaders.Get().(*headerReader)
-	r.file, r.limit, r.at, r.have = file, limit, 0, 0
+	r.file, r.limit, r.window, r.at, r.have = file, limit, headerWindow, 0, 0
 	return r
 }
 
@@ -56,10 +57,21 @@ func (r *headerReader) header(pos int64) (protocol.Batch, int64, error) {
 	return b, size, nil
 }
 
+// walkTo returns the header and the position of the first batch from pos on whose last offset is at least offset, or io.EOF.
+func (r *headerReader) walkTo(pos, offset int64) (protocol.Batch, int64, error) {
+	for {
+		b, size, err := r.header(pos)
+		if err != nil || b.LastOffset() >= offset {
+			return b, pos, err
+		}
+		pos += size
+	}
+}
+
 // peek returns the 61 bytes at pos, which must end before the limit, and the size that they state if they are a header.
 func (r *headerReader) peek(pos int64) (protocol.Batch, int64, error) {
 	if pos < r.at || pos+protocol.BatchHeaderLen > r.at+int64(r.have) {
-		n := int(min(int64(len(r.win)), r.limit-pos))
+		n := int(min(int64(r.window), r.limit-pos))
 		if err := readFull(r.file, r.win[:n], pos); err != nil {
 			return nil, 0, err
 		}

@@ -2,16 +2,15 @@ package storage
 
 import (
 	"container/list"
-	"encoding/binary"
-	"errors"
 	"fmt"
-	"io"
 	"path"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -58,12 +57,16 @@ type segment struct {
 	fs    vfs.FS // Log.files
 	dir   string
 	cache *segmentCache
+	log   *zerolog.Logger
 	// anyRemade is Log.indexRemade.
 	anyRemade *atomic.Bool
 
 	offsets *index
 	times   *index
 	txns    *txnIndex
+
+	rebuilding sync.Mutex // held by rebuildIndexes
+	rebuilds   atomic.Int32
 
 	size    atomic.Int64
 	sealed  atomic.Bool
@@ -79,8 +82,7 @@ type segment struct {
 	gone bool
 
 	// Guarded by segmentCache.mu.
-	cacheElem  *list.Element
-	cacheBytes int
+	cacheElem *list.Element
 
 	// Guarded by Log.mu (append lock).
 	sinceIndex   int64  // bytes appended since the last index entry
@@ -107,7 +109,7 @@ type metaTimestamp struct {
 }
 
 func newSegment(l *Log, base int64) *segment {
-	s := &segment{base: base, fs: l.files, dir: l.path, cache: l.cache, anyRemade: &l.indexRemade, firstBatchTs: -1, age: &segmentAge{}}
+	s := &segment{base: base, fs: l.files, dir: l.path, cache: l.cache, log: &l.log, anyRemade: &l.indexRemade, firstBatchTs: -1, age: &segmentAge{}}
 	s.offsets = newIndex(l, s.name(offsetsSuffix), offsetEntrySize)
 	s.times = newIndex(l, s.name(timesSuffix), timeEntrySize)
 	s.txns = newTxnIndex(l, s.name(txnSuffix))
@@ -125,8 +127,8 @@ func (s *segment) rebase(dir string) {
 
 // startEmpty makes the segment one without records.
 func (s *segment) startEmpty(now time.Time) {
-	s.offsets.startEmpty()
-	s.times.startEmpty()
+	s.offsets.replace(nil)
+	s.times.replace(nil)
 	s.txns.startEmpty()
 	s.created = now
 	s.age.checked = true
@@ -186,79 +188,28 @@ func (s *segment) closeFile() {
 	}
 }
 
-// load makes the indexes resident, and rebuilds them from the log if they are not what they should be.
+// load reads the newest entries of the indexes, and rebuilds the indexes if those entries are wrong.
 func (s *segment) load() error {
-	size := s.size.Load()
-	noOffsets, err := s.offsets.load(size)
-	noTimes := false
-	if err == nil {
-		noTimes, err = s.times.load(size)
-	}
-	lost := false
-	if err == nil && (noTimes || noOffsets && size > shortLog) {
-		lost, err = s.lacksEntries(noOffsets, noTimes)
-	}
-	if err == nil && !lost {
-		return nil
-	}
-	var corrupt *CorruptError
-	if lost || errors.As(err, &corrupt) {
-		return s.rebuildIndexes(defaultIndexInterval)
+	rebuilds := s.rebuilds.Load()
+	err := s.loadBelow(wholeFile)
+	if isCorrupt(err) {
+		return s.rebuildIndexes(rebuilds, err)
 	}
 	return err
 }
 
-const (
-	defaultIndexInterval = 4096
-	// shortLog is a log that can be searched without an offset index.
-	shortLog = 8 << 20
-)
-
-// lacksEntries says whether indexes that are empty should not be. A log of one large batch has nothing in its offset index, and
-// one of records without timestamps nothing in its time index.
-func (s *segment) lacksEntries(noOffsets, noTimes bool) (lost bool, err error) {
-	h, err := s.acquire()
-	if err != nil {
-		return false, err
-	}
-	defer h.release()
-	err = eachHeader(h.file, 0, s.size.Load(), func(b protocol.Batch, pos int64) error {
-		lost = noTimes && b.MaxTimestamp() >= 0 || noOffsets && pos > defaultIndexInterval
-		if lost || pos > defaultIndexInterval {
-			return io.EOF
-		}
-		return nil
-	})
-	if errors.Is(err, io.EOF) {
-		err = nil
-	}
-	return lost, err
-}
-
-// rebuildIndexes makes offset and time index anew by reading the log's batches.
-func (s *segment) rebuildIndexes(intervalBytes int32) error {
-	h, err := s.acquire()
+// loadBelow is load for the entries below a relative offset. It repairs nothing.
+func (s *segment) loadBelow(limit int64) error {
+	size := s.size.Load()
+	noOffsets, err := s.offsets.load(size, limit)
 	if err != nil {
 		return err
 	}
-	defer h.release()
-	offsets, times := &index{entrySize: offsetEntrySize}, &index{entrySize: timeEntrySize}
-	offsets.startEmpty()
-	times.startEmpty()
-	tmp := &segment{base: s.base, offsets: offsets, times: times}
-	tmp.maxTs.loaded, tmp.maxTs.ts = true, -1
-	_, err = scanBatches(h.file, 0, s.size.Load(), func(b protocol.Batch, pos int64) error {
-		tmp.noteAppended(b, pos, intervalBytes)
-		return nil
-	})
-	if err != nil {
-		return err
+	noTimes, err := s.times.load(size, limit)
+	if err == nil && (noTimes || noOffsets && size > shortLog) {
+		return s.checkBlankIndexes(noOffsets, noTimes)
 	}
-	tmp.finishTimes()
-	s.offsets.replace(offsets.buf)
-	s.times.replace(times.buf)
-	s.markRemade()
-	return nil
+	return err
 }
 
 // touch tells the cache about a sealed segment that was used.
@@ -271,13 +222,18 @@ func (s *segment) touch() {
 // unload closes what a sealed, flushed segment holds open.
 func (s *segment) unload() {
 	s.closeFile()
-	s.offsets.drop()
-	s.times.drop()
+	s.unloadIndexes()
 }
 
-// evict is unload for who chose the segment a moment ago. By now a truncation may have made it the active one, whose indexes are
-// nowhere else.
+func (s *segment) unloadIndexes() {
+	s.offsets.closeFile()
+	s.offsets.spill(1)
+	s.times.spill(1)
+}
+
+// evict is unload for the segment cache. It leaves the log file of a segment open that is not sealed and flushed.
 func (s *segment) evict() {
+	s.unloadIndexes()
 	s.mu.Lock()
 	if !s.durable.Load() {
 		s.mu.Unlock()
@@ -285,8 +241,6 @@ func (s *segment) evict() {
 	}
 	h := s.h
 	s.h = nil
-	s.offsets.drop()
-	s.times.drop()
 	s.mu.Unlock()
 	if h != nil {
 		h.release()
@@ -305,6 +259,8 @@ func (s *segment) hold() {
 func (s *segment) retire() {
 	s.cache.forget(s)
 	s.noAbortsUntil.Store(nil)
+	s.offsets.retire()
+	s.times.retire()
 	s.mu.Lock()
 	h := s.h
 	s.h, s.gone = nil, true
@@ -314,9 +270,6 @@ func (s *segment) retire() {
 	}
 }
 
-// rel is an offset relative to the segment's base, as the indexes keep it.
-func (s *segment) rel(offset int64) int32 { return int32(offset - s.base) }
-
 // noteAppended updates indexes and timestamps for a batch that was written at pos. Under the append lock.
 func (s *segment) noteAppended(b protocol.Batch, pos int64, intervalBytes int32) {
 	last := b.LastOffset()
@@ -325,10 +278,8 @@ func (s *segment) noteAppended(b protocol.Batch, pos int64, intervalBytes int32)
 		s.firstBatchTs = b.MaxTimestamp()
 	}
 	if s.sinceIndex > int64(intervalBytes) {
-		s.offsets.appendOffset(s.rel(last), pos)
-		if ts, off, ok := s.maxTs.get(); ok {
-			s.times.appendTime(ts, s.rel(off))
-		}
+		s.offsets.append(entry{last - s.base, pos})
+		s.finishTimes()
 		s.sinceIndex = 0
 	}
 	s.sinceIndex += int64(len(b))
@@ -364,39 +315,52 @@ func (s *segment) maxTimestamp() (ts, offset int64, err error) {
 	return ts, offset, nil
 }
 
-func (s *segment) loadMaxTimestamp() error {
-	last, err := s.times.last()
-	lost := false
-	if err == nil && len(last) == 0 && s.size.Load() > 0 {
-		lost, err = s.lacksEntries(false, true)
-	}
-	var corrupt *CorruptError
-	if lost || errors.As(err, &corrupt) && s.size.Load() > 0 {
-		if err := s.rebuildIndexes(defaultIndexInterval); err != nil {
-			return err
+func (s *segment) loadMaxTimestamp() (err error) {
+	last, rebuilds := noEntry, s.rebuilds.Load()
+	if s.size.Load() > 0 {
+		if last, err = s.times.last(); err == nil && last == noEntry {
+			err = s.checkBlankIndexes(false, true)
 		}
-		last, err = s.times.last()
 	}
-	if err != nil && !errors.As(err, &corrupt) {
-		return err
+	if isCorrupt(err) {
+		if err = s.rebuildIndexes(rebuilds, err); err == nil {
+			last, err = s.times.last()
+		}
 	}
-	s.maxTs.mu.Lock()
-	defer s.maxTs.mu.Unlock()
-	if s.maxTs.loaded {
-		return nil
+	if err == nil {
+		s.maxTs.note(last.value, s.base+last.rel)
 	}
-	s.maxTs.ts, s.maxTs.offset, s.maxTs.loaded = -1, -1, true
-	if len(last) > 0 {
-		s.maxTs.ts = int64(binary.BigEndian.Uint64(last))
-		s.maxTs.offset = s.base + int64(int32(binary.BigEndian.Uint32(last[8:])))
-	}
-	return nil
+	return err
 }
 
-// finishTimes appends the last entry of the time index, so that it ends with the segment's greatest timestamp.
+// resetMaxTimestamp makes an entry of the time index the segment's greatest timestamp.
+func (s *segment) resetMaxTimestamp(e entry) {
+	s.maxTs.mu.Lock()
+	defer s.maxTs.mu.Unlock()
+	s.maxTs.loaded, s.maxTs.ts, s.maxTs.offset = true, e.value, s.base+e.rel
+}
+
+// copyIndexes takes all offset and time entries of another segment into memory.
+func (s *segment) copyIndexes(from *segment) error {
+	return from.withIndexes(func() error {
+		offsets, err := from.offsets.all()
+		if err != nil {
+			return err
+		}
+		times, err := from.times.all()
+		if err != nil {
+			return err
+		}
+		s.offsets.replace(offsets)
+		s.times.replace(times)
+		return nil
+	})
+}
+
+// finishTimes makes the time index end with the segment's greatest timestamp so far.
 func (s *segment) finishTimes() {
 	if ts, off, ok := s.maxTs.get(); ok {
-		s.times.appendTime(ts, s.rel(off))
+		s.times.append(entry{off - s.base, ts})
 	}
 }
 
@@ -405,20 +369,11 @@ func (s *segment) writeIndexes(sync bool) error {
 	if s.remade.Load() {
 		return s.replaceIndexFiles()
 	}
-	if sync {
-		if err := s.offsets.sync(); err != nil {
-			return err
-		}
-		if err := s.times.sync(); err != nil {
-			return err
-		}
-	} else {
-		if err := s.offsets.write(); err != nil {
-			return err
-		}
-		if err := s.times.write(); err != nil {
-			return err
-		}
+	if err := s.offsets.write(sync); err != nil {
+		return err
+	}
+	if err := s.times.write(sync); err != nil {
+		return err
 	}
 	return s.txns.write(sync)
 }

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -144,11 +143,9 @@ func (s *segment) lastOffsetFromIndex() (int64, error) {
 	if err != nil && !errors.As(err, &corrupt) {
 		return 0, err
 	}
-	if len(last) > 0 {
-		if pos := int64(binary.BigEndian.Uint32(last[4:])); pos < size {
-			if end, err := s.lastOffset(f, pos); !errors.As(err, &corrupt) {
-				return end, err
-			}
+	if last != noEntry && last.value < size {
+		if end, err := s.lastOffset(f, last.value); !errors.As(err, &corrupt) {
+			return end, err
 		}
 	}
 	return s.lastOffset(f, 0)
@@ -166,7 +163,7 @@ func (s *segment) isIndexedBeyond(end int64, files []vfs.Info, moved bool) bool 
 		return false
 	}
 	last, _ := s.times.last()
-	return len(last) > 0 && s.base+int64(binary.BigEndian.Uint32(last[8:])) >= end
+	return s.base+last.rel >= end
 }
 
 // lastOffset is the offset after the last of the batches from pos on. These must be whole.

@@ -16,12 +16,13 @@ import (
 // rollOverhead estimates the blocks of the small files that a roll adds.
 const rollOverhead = 16 << 10
 
-// sealBytes estimates what a roll of the active segment writes, whose indexes are only in memory. Under mu.
-func (s *segment) sealBytes() int64 { return int64(s.offsets.size()+s.times.size()) + rollOverhead }
+// sealBytes estimates what a roll of the active segment writes. Under mu.
+func (s *segment) sealBytes() int64 {
+	return int64(s.offsets.unwritten()+s.times.unwritten()) + rollOverhead
+}
 
 // rollsBeforeMarker says whether records begin with a marker that belongs in a new segment because the directory is full. Such
-// rolls share a sixteenth of the reserve, which covers segments of 200 times that size, so that thousands of partitions cannot
-// use up the reserve with their indexes. Under mu.
+// rolls share a sixteenth of the reserve, so that thousands of partitions cannot use up the reserve with their small files. Under mu.
 func (l *Log) rollsBeforeMarker(records []byte, cfg *LogConfig) bool {
 	s := l.dir.space.last.Load()
 	if !s.Full || cfg.Internal || l.tail.size < 8*rollOverhead {

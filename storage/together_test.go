@@ -62,7 +62,7 @@ func everythingAtOnce(t *testing.T, seed uint64) {
 	mem := vfs.NewMem()
 	for life := range 5 {
 		disk := vfs.NewFaulty(mem, nil)
-		m, err := Open(Options{FS: disk, Dirs: []string{"d"}, NodeID: 1, Defaults: cfg, Now: led.time})
+		m, err := Open(Options{FS: disk, Dirs: []string{"d"}, NodeID: 1, Defaults: cfg, Now: led.time, thresholds: tinyThresholds(1)})
 		if err != nil {
 			t.Fatalf("seed %d, life %d: %v", seed, life, err)
 		}

@@ -289,7 +289,6 @@ func (l *Log) truncateWithin(i int, pos, end int64) error {
 		return l.dir.fail(err)
 	}
 	// From here on readers that come see the new end; those that came before hold the file.
-	s.cache.forget(s)
 	l.setTail(s, pos, end)
 	kept := slices.Clone(segs[:i+1])
 	s, err := l.shorten(s, pos)
@@ -304,7 +303,7 @@ func (l *Log) truncateWithin(i int, pos, end int64) error {
 	l.epochMu.Lock()
 	l.epochs.truncateFromEnd(end)
 	l.epochMu.Unlock()
-	if err := l.cutIndexes(s, pos, end); err != nil {
+	if err := l.fs.Insist(func() error { return s.cutIndexes(pos, end) }); err != nil {
 		return l.dir.fail(err)
 	}
 	if err := l.fs.Insist(func() error { return l.rebuildProducers(end) }); err != nil {
@@ -316,18 +315,16 @@ func (l *Log) truncateWithin(i int, pos, end int64) error {
 // cutPoint returns the position of the first batch that reaches off, and the offset after the batch before it: where the
 // log ends without what is from off on, also when the leader's compaction left a gap there.
 func (l *Log) cutPoint(s *segment, off int64) (pos, end int64, err error) {
-	if err := s.load(); err != nil {
-		return 0, 0, err
-	}
 	h, err := s.acquire()
 	if err != nil {
 		return 0, 0, err
 	}
 	defer h.release()
 	end = s.base
-	_, from, _ := s.offsets.searchOffset(off - 1 - s.base)
-	pos = from
-	err = eachHeader(h.file, from, s.size.Load(), func(b protocol.Batch, at int64) error {
+	if pos, err = s.seek(h.file, off-1, s.size.Load()); err != nil {
+		return 0, 0, err
+	}
+	err = eachHeader(h.file, pos, s.size.Load(), func(b protocol.Batch, at int64) error {
 		pos = at
 		if b.LastOffset() >= off {
 			return io.EOF
@@ -396,8 +393,11 @@ func (l *Log) replaceByCopy(s *segment, from vfs.File, size int64) (*segment, er
 	n := newSegment(l, s.base)
 	n.created, n.firstBatchTs, n.age = s.created, s.firstBatchTs, s.age
 	n.size.Store(size)
-	n.offsets.replace(slices.Clone(s.offsets.buf))
-	n.times.replace(slices.Clone(s.times.buf))
+	if err := l.fs.Insist(func() error { return n.copyIndexes(s) }); err != nil {
+		f.Close()
+		return nil, err
+	}
+	n.remade.Store(s.remade.Load())
 	n.txns = s.txns
 	n.h = newHandle(f)
 	n.unsynced = true
@@ -426,31 +426,34 @@ func (l *Log) copyFile(dst io.WriterAt, src io.ReaderAt, size int64) error {
 
 // cutIndexes makes the indexes of a shortened segment end with it, and finds its greatest timestamp anew: that of the last
 // time entry, or of a batch after the last offset entry.
-func (l *Log) cutIndexes(s *segment, size, end int64) error {
-	_, _, n := s.offsets.searchOffset(end - 1 - s.base)
-	s.offsets.truncate(n)
-	s.times.truncateTimes(end - s.base)
-	if err := s.txns.truncateTo(end); err != nil {
-		return err
-	}
-	s.maxTs.mu.Lock()
-	s.maxTs.loaded, s.maxTs.ts, s.maxTs.offset = true, -1, -1
-	if ts, rel, ok := s.times.lastTime(); ok {
-		s.maxTs.ts, s.maxTs.offset = ts, s.base+int64(rel)
-	}
-	s.maxTs.mu.Unlock()
-	s.age.cut(size)
-	s.sinceIndex = 0
-	if size == 0 {
-		s.firstBatchTs = -1
-		return nil
-	}
+func (s *segment) cutIndexes(size, end int64) error {
 	h, err := s.acquire()
 	if err != nil {
 		return err
 	}
 	defer h.release()
-	_, from, _ := s.offsets.searchOffset(1 << 31)
+	r := newHeaderReader(h.file, size)
+	defer r.free()
+	var from int64
+	err = s.withIndexes(func() (err error) {
+		if err := errors.Join(s.offsets.truncate(end-s.base), s.times.truncate(end-s.base)); err != nil {
+			return err
+		}
+		from, err = s.checkLastEntries(r)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := s.txns.truncateTo(end); err != nil {
+		return err
+	}
+	s.resetMaxTimestamp(s.times.newest())
+	s.age.cut(size)
+	s.sinceIndex = 0
+	if size == 0 {
+		s.firstBatchTs = -1
+	}
 	return eachHeader(h.file, from, size, func(b protocol.Batch, _ int64) error {
 		s.maxTs.note(b.MaxTimestamp(), b.LastOffset())
 		return nil

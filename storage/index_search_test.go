@@ -1,0 +1,100 @@
+package storage
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"sort"
+	"testing"
+	"time"
+
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+func TestSearchInFileFindsEveryKey(t *testing.T) {
+	for seed := range uint64(40) {
+		rng, disk := rand.New(rand.NewPCG(seed, 3)), vfs.NewMem()
+		l := &Log{env: env{fs: &vfs.Patient{FS: disk}, files: disk, thresholds: tinyThresholds(seed)}}
+		ix := newIndex(l, "index", []int{offsetEntrySize, timeEntrySize}[seed%2])
+		ix.replace(nil)
+		entries := []entry{noEntry}
+		for range 400 {
+			switch last := entries[len(entries)-1]; rng.IntN(40) {
+			case 0, 1, 2:
+				must(t, ix.write(false))
+			case 3:
+				entries = entries[:max(1, len(entries)-rng.IntN(30))]
+				must(t, ix.truncate(entries[len(entries)-1].rel+1))
+			default: // the steps are far from even
+				entries = append(entries, entry{last.rel + 1<<rng.IntN(20), last.value + 1<<rng.IntN(20)})
+				ix.append(entries[len(entries)-1])
+			}
+		}
+		count := len(entries) - 1
+		entries = append(entries, noEntry)
+		for _, by := range []column{byOffset, byValue} {
+			for _, e := range entries {
+				for _, key := range []int64{by.of(e) - 1, by.of(e), math.MaxInt64} {
+					n := sort.Search(count, func(i int) bool { return by.of(entries[i+1]) > key })
+					if got, err := ix.search(by, key); err != nil || got != (place{n, entries[n], entries[n+1]}) {
+						t.Fatalf("seed %d, key %d: %+v, %v, want %d entries up to %v", seed, key, got, err, n, entries[n])
+					}
+				}
+			}
+		}
+	}
+}
+
+// The damage comes while the broker runs, so no check at a start or at the first use can have seen it.
+func TestDamagedIndexGivesNoWrongRecord(t *testing.T) {
+	for _, how := range []string{"flip", "empty"} {
+		for _, suffix := range []string{offsetsSuffix, timesSuffix} {
+			for i, which := range []string{"sealed", "active"} {
+				t.Run(fmt.Sprint(how, " ", which, suffix), func(t *testing.T) {
+					rebuilds := int32(0)
+					for seed := range uint64(20) {
+						r, disk := newRig(seed), vfs.NewMem()
+						r.cfg.SegmentBytes, r.cfg.RetentionBytes = 8000, -1
+						must(t, r.open(disk))
+						for r.l.Size() < 14_000 {
+							r.now = r.now.Add(time.Second)
+							must(t, r.append())
+						}
+						r.m.AwaitIdle()
+						s := (*r.l.segs.Load())[i]
+						spoilFile(disk, s.name(suffix), how, r.rng)
+						must(t, r.model.compare(r.l))
+						must(t, r.truncate())
+						must(t, r.append())
+						must(t, r.model.compare(r.l))
+						r.m.Tick(r.now.Add(time.Minute))
+						if s.remade.Load() {
+							t.Errorf("seed %d: the rebuilt indexes are still only in memory", seed)
+						}
+						rebuilds += s.rebuilds.Load()
+					}
+					if rebuilds == 0 {
+						t.Error("no damage was noticed")
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestIndexesOfTheActiveSegmentLeaveTheHeap(t *testing.T) {
+	cfg := DefaultLogConfig()
+	cfg.IndexIntervalBytes = 1
+	disk := vfs.NewMem()
+	m, l := openCompact(t, disk, "d", cfg, CleanerConfig{})
+	for ts := range int64(20_000) {
+		must(t, second(l.AppendAsLeader(oneRecord("k", "v", ts), AppendOptions{Version: 9})))
+		m.AwaitIdle()
+	}
+	_, recovered := openCompact(t, disk.KillClone(), "d", cfg, CleanerConfig{})
+	for _, s := range []*segment{l.active, recovered.active} {
+		if held, all := cap(s.offsets.buf)+cap(s.times.buf), s.offsets.size()+s.times.size(); held > 20_000 || all < 390_000 {
+			t.Errorf("%d of %d bytes are in memory", held, all)
+		}
+	}
+}

@@ -1,0 +1,20 @@
+package storage
+
+// thresholds bound the memory of indexes and the work of a recovery. They are no settings. The crash tests and the simulator make them
+// tiny, so that small logs reach them.
+type thresholds struct {
+	// keptEntries of an index stay in memory when the file has them, for readers near the end of the log.
+	keptEntries int
+	// The indexes of the active segment are written after every spillEntries entries.
+	spillEntries int
+	// A search reads blockEntries of an index file at once. They must fit into headerWindow.
+	blockEntries int
+}
+
+func defaultThresholds() thresholds {
+	return thresholds{keptEntries: 64, spillEntries: 512, blockEntries: 128}
+}
+
+// passesMultiple says whether a growing size has reached another multiple of step. Work that is due then, and fails on a full disk, is
+// not tried again with each append.
+func passesMultiple[T int | int64](before, after, step T) bool { return before/step != after/step }

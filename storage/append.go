@@ -141,10 +141,11 @@ func (l *Log) appendLocked(records []byte, cfg *LogConfig, opts AppendOptions) (
 	if err := l.write(records); err != nil {
 		return AppendResult{}, work, err
 	}
-	indexed := l.active.offsets.size()
+	size, indexed := l.tail.size, l.active.offsets.size()
 	res = l.takeIn(records, cfg, &opts)
 	l.spillDue = l.spillDue || passesMultiple(indexed, l.active.offsets.size(), l.thresholds.spillEntries*offsetEntrySize)
-	work = (work || l.spillDue || l.wantsSpare(cfg)) && !l.queued
+	l.snapshotDue = l.snapshotDue || passesMultiple(size, l.tail.size, l.thresholds.snapshotBytes)
+	work = (work || l.spillDue || l.snapshotDue || l.wantsSpare(cfg)) && !l.queued
 	l.queued = l.queued || work
 	return res, work, nil
 }

@@ -146,11 +146,14 @@ func (l *Log) close() error {
 	if err := l.trimActive(); err != nil {
 		return l.dir.fail(err)
 	}
-	if touched { // else the files are as they should be
+	if touched || l.active.remade.Load() { // else the files are as they should be
 		if err := l.active.writeIndexes(true); err != nil {
 			return l.dir.fail(err)
 		}
+	}
+	if touched {
 		l.snapshots = append(l.snapshots, pendingSnapshot{end, snapshot})
+		l.innerSnapshots = append(l.innerSnapshots, end)
 	}
 	if err := l.flush(true); err != nil {
 		return err

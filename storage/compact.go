@@ -156,9 +156,7 @@ func (l *Log) unchangedSince(cuts int64) error {
 	if err := l.alive(); err != nil {
 		return err
 	}
-	l.dir.ckptMu.Lock()
-	defer l.dir.ckptMu.Unlock()
-	if l.cuts != cuts || !l.cfg.Load().Compact {
+	if l.cutCount() != cuts || !l.cfg.Load().Compact {
 		return errSuperseded
 	}
 	return nil

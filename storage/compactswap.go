@@ -164,6 +164,9 @@ func (c *compaction) replaceSegments(old, cleaned []*segment) error {
 			return err
 		}
 	}
+	if err := l.pruneSnapshots(); err != nil { // no snapshot stays inside a segment that is replaced
+		return err
+	}
 	if c.job.state != nil {
 		if err := l.closeSnapshotTxns(old[0].base); err != nil {
 			return err

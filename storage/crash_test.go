@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"syscall"
@@ -458,8 +459,13 @@ func (r *crashRig) mutations() []string {
 // TestGarbageFiles spoils or removes each file of a log that was shut down cleanly or not: indexes, snapshots and
 // checkpoints are rebuilt; a spoilt log is cut, never served.
 func TestGarbageFiles(t *testing.T) {
-	for seed := range seedCount(40) {
+	for seed := range seedCount(60) {
 		r := newCrashRig(seed)
+		// A start trusts the files after a clean shutdown, and below a snapshot of a log that the checkpoint knows.
+		clean, trusted := seed%3 == 0, seed%3 < 2
+		if !trusted {
+			r.thresholds.snapshotBytes = math.MaxInt64
+		}
 		r.cfg.RetentionBytes = -1
 		if err := r.open(r.faulty); err != nil {
 			t.Fatal(err)
@@ -469,7 +475,6 @@ func TestGarbageFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		clean := seed%2 == 0
 		if clean {
 			if err := r.m.Close(t.Context()); err != nil {
 				t.Fatal(err)
@@ -492,15 +497,15 @@ func TestGarbageFiles(t *testing.T) {
 				}
 				fs := r.mem.KillClone()
 				spoilFile(fs, "data/"+rigPartition.String()+"/"+in.Name, how, r.rng)
-				again := &rig{rng: r.rng, model: r.model.clone(), now: r.now, cfg: r.cfg}
+				again := &rig{rng: r.rng, model: r.model.clone(), now: r.now, cfg: r.cfg, thresholds: r.thresholds}
 				if err := again.open(fs); err != nil {
 					t.Fatalf("seed %d, clean %v, %s %s: %v", seed, clean, how, in.Name, err)
 				}
 				_, suffix, _ := parseFileName(in.Name)
-				if clean && suffix == txnSuffix && how != "cut" {
+				if trusted && suffix == txnSuffix && how != "cut" {
 					continue // without a checksum and outside recovery there is no telling
 				}
-				if clean && how == "flip" && (suffix == timesSuffix || suffix == offsetsSuffix || in.Name == epochFile) {
+				if trusted && how == "flip" && (suffix == timesSuffix || suffix == offsetsSuffix || in.Name == epochFile) {
 					continue // may be a valid entry by chance
 				}
 				if err := again.model.compare(again.l); err != nil {

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"math"
 	"path"
 
@@ -117,7 +118,7 @@ func (l *Log) flushBelow(limit int64, active bool) error {
 		l.recoveryPoint.Store(end)
 	}
 	l.lastFlush = l.now()
-	return nil
+	return l.pruneSnapshots()
 }
 
 func (l *Log) syncAll(dirty []*segment, limit int64) error {
@@ -172,6 +173,24 @@ func (l *Log) syncSegment(s *segment) error {
 	s.durable.Store(true)
 	s.touch()
 	return nil
+}
+
+// syncUnlocked syncs a file of the log, if the file exists, and releases hk meanwhile. With a descriptor of its own, this fsync takes no
+// error away from another flush, and a truncation sees no reader. Under hk.
+func (l *Log) syncUnlocked(name string) error {
+	f, err := l.files.Open(name)
+	if errors.Is(err, errNotExist) {
+		return nil
+	}
+	if err != nil {
+		return l.dir.failOpen(err)
+	}
+	l.hk.Unlock()
+	if err = errors.Join(f.Sync(), f.Close()); err != nil {
+		err = l.dir.fail(err)
+	}
+	l.hk.Lock()
+	return errors.Join(err, l.inService())
 }
 
 // writeEpochs brings the leader-epoch file up to date. What an error means for the directory is the caller's to say.

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"container/list"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -13,6 +14,10 @@ import (
 type handle struct {
 	file vfs.File
 	refs atomic.Int32
+
+	mu sync.Mutex // innermost
+	// sliceEnds has the end position of each user that is a Slice. Other users may read anywhere.
+	sliceEnds []int64
 }
 
 func newHandle(f vfs.File) *handle {
@@ -26,6 +31,39 @@ func (h *handle) release() {
 	if h.refs.Add(-1) == 0 {
 		h.file.Close()
 	}
+}
+
+// limitToSlice says that the caller reads only below a position, until it calls releaseSlice.
+func (h *handle) limitToSlice(end int64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.sliceEnds = append(h.sliceEnds, end)
+}
+
+func (h *handle) releaseSlice(end int64) {
+	h.mu.Lock()
+	if i, last := slices.Index(h.sliceEnds, end), len(h.sliceEnds)-1; i >= 0 {
+		h.sliceEnds[i] = h.sliceEnds[last]
+		h.sliceEnds = h.sliceEnds[:last]
+	}
+	unused := h.refs.Add(-1) == 0 // under mu, so that usersBeyond sees both changes or none
+	h.mu.Unlock()
+	if unused {
+		h.file.Close()
+	}
+}
+
+// usersBeyond counts the users that may read at a position or later. The segment is one of them.
+func (h *handle) usersBeyond(pos int64) int32 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	users := h.refs.Load()
+	for _, end := range h.sliceEnds {
+		if end <= pos {
+			users--
+		}
+	}
+	return users
 }
 
 // segmentCache bounds the descriptors that segments hold: the log file of a sealed segment, and the offset index of any segment. It

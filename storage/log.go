@@ -61,6 +61,9 @@ type Log struct {
 	idUnsynced     bool              // partition.metadata was written since. hk
 	snapshots      []pendingSnapshot // hk
 	lastFlush      time.Time         // hk
+	// innerSnapshots are the offsets of the snapshots that were written inside segments, ascending. hk
+	innerSnapshots []int64
+	snapshotting   atomic.Bool // snapshotActive is running
 	// mayBeCommitted is the end of a log that was loaded without a high watermark: a truncation below it keeps a copy. hk
 	mayBeCommitted int64
 	// hasCompactionFile says that compactionFile may exist. hk
@@ -76,21 +79,22 @@ type Log struct {
 	recoveredTo atomic.Int64 // how far recovery has read, for loadProgress
 
 	// mu is the append lock. Under it: no fsync, no rename, no create.
-	mu        sync.Mutex
-	closed    bool
-	active    *segment
-	out       *handle // of active, once it was written to
-	ready     bool    // active's indexes are loaded for appending
-	touched   bool    // something changed since the last clean shut-down
-	producers *producers
-	spare     *spare
-	spareSeq  int64
-	seals     []seal // rolled, not yet renamed and sealed
-	jitterMs  int64  // of the active segment
-	queued    bool   // housekeep is under way or asked for
-	rolled    bool   // an append has rolled since the last housekeep
-	flushDue  bool   // FlushSoon was called since the last housekeep
-	spillDue  bool   // housekeep has to write the indexes of the active segment
+	mu          sync.Mutex
+	closed      bool
+	active      *segment
+	out         *handle // of active, once it was written to
+	ready       bool    // active's indexes are loaded for appending
+	touched     bool    // something changed since the last clean shut-down
+	producers   *producers
+	spare       *spare
+	spareSeq    int64
+	seals       []seal // rolled, not yet renamed and sealed
+	jitterMs    int64  // of the active segment
+	queued      bool   // housekeep is under way or asked for
+	rolled      bool   // an append has rolled since the last housekeep
+	flushDue    bool   // FlushSoon was called since the last housekeep
+	spillDue    bool   // housekeep has to write the indexes of the active segment
+	snapshotDue bool   // housekeep has to call snapshotActive
 
 	spareMu sync.Mutex // one maker of a spare at a time; before mu
 

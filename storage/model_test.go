@@ -312,6 +312,9 @@ var rigPartition = TopicPartition{Topic: "crash", Partition: 0}
 func rigConfig(rng *rand.Rand) LogConfig {
 	cfg := DefaultLogConfig()
 	cfg.SegmentBytes = int64(600 + rng.IntN(3000))
+	if cfg.SegmentBytes%3 == 0 {
+		cfg.SegmentBytes *= 10 // room for several snapshots
+	}
 	cfg.IndexIntervalBytes = int32(100 + rng.IntN(400))
 	cfg.RetentionBytes = -1
 	cfg.RetentionMs = -1
@@ -349,7 +352,10 @@ func newRig(seed uint64) *rig {
 // tinyThresholds are reached by segments of a few batches.
 func tinyThresholds(seed uint64) thresholds {
 	rng := rand.New(rand.NewPCG(seed, 2))
-	return thresholds{keptEntries: 1 + rng.IntN(2), spillEntries: 1 + rng.IntN(3), blockEntries: 1 + rng.IntN(3)}
+	return thresholds{
+		keptEntries: 1 + rng.IntN(2), spillEntries: 1 + rng.IntN(3), blockEntries: 1 + rng.IntN(3),
+		snapshotBytes: 100 + rng.Int64N(1500), leastTailBytes: 1 + rng.Int64N(200),
+	}
 }
 
 // batch makes a batch that the log must take.

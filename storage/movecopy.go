@@ -396,14 +396,17 @@ func (mv *Move) copySnapshots() error {
 	return nil
 }
 
+// listSnapshots finds the snapshots at the bases of segments. A snapshot inside the active segment would vouch for index files that the
+// copy does not have yet.
 func (mv *Move) listSnapshots() (map[int64]bool, error) {
 	infos, err := mv.log.fs.List(mv.log.path)
 	if err != nil {
 		return nil, mv.source(err)
 	}
-	there := map[int64]bool{}
+	there, segs := map[int64]bool{}, mv.segments()
 	for _, in := range infos {
-		if off, suffix, ok := parseFileName(in.Name); ok && suffix == snapshotSuffix {
+		off, suffix, _ := parseFileName(in.Name)
+		if i := floorSegment(segs, off); suffix == snapshotSuffix && i >= 0 && segs[i].base == off {
 			there[off] = true
 		}
 	}

@@ -112,7 +112,7 @@ func (mv *Move) handOver() error {
 	n.setTail(last.made, l.tail.size, l.tail.end)
 	n.cfg.Store(l.cfg.Load())
 	n.jitterMs, n.spareSeq, n.touched, n.lastFlush = l.jitterMs, l.spareSeq, true, l.now()
-	n.spillDue = true
+	n.spillDue, n.snapshotDue = true, true
 	n.hw.Store(l.hw.Load())
 	n.mayBeCommitted = l.mayBeCommitted
 	n.keepRemovalsFrom.Store(l.keepRemovalsFrom.Load())

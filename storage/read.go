@@ -102,7 +102,8 @@ func (l *Log) readSegment(segs []*segment, i int, offset int64, maxBytes int, up
 		h.release()
 		return s, err
 	}
-	s.h, s.log, s.segs = h, l, segs
+	s.h, s.end, s.log, s.segs = h, s.Off+int64(s.Len), l, segs
+	h.limitToSlice(s.end)
 	seg.touch()
 	return s, nil
 }

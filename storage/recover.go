@@ -46,7 +46,7 @@ func (st loadState) lacks(end int64) bool {
 }
 
 // load reads a log's directory and leaves the log ready for use. After a clean shut-down it reads no records but the last
-// few of the active segment, to find the end. Otherwise it reads every batch from the segment of the recovery point on. Where
+// few of the active segment, to find the end. Otherwise it reads every batch from the last producer snapshot on. Where
 // there is no log at all it changes nothing: errNoLog.
 func (l *Log) load(st loadState) error {
 	files, err := l.fs.List(l.path)
@@ -99,7 +99,9 @@ func (l *Log) load(st loadState) error {
 			err = l.recoverUnclosed(segs, st)
 		}
 	default:
-		err = l.recover(segs, l.firstToRecover(segs, st.recoveryPoint), st)
+		start := l.startAtSnapshot(segs, files, st.recoveryPoint)
+		st.recoveryPoint = max(st.recoveryPoint, start.offset)
+		err = l.recover(segs, start, st)
 	}
 	if err != nil {
 		return err
@@ -200,6 +202,7 @@ func (l *Log) loadClean(segs []*segment, files []vfs.Info, st loadState) error {
 	}
 	l.publishSegments(segs)
 	l.setTail(s, s.size.Load(), end)
+	s.snapshotPos = s.size.Load()
 	l.recoveryPoint.Store(end)
 	return l.rebuildProducers(end)
 }
@@ -211,23 +214,13 @@ func (l *Log) recoverUnclosed(segs []*segment, st loadState) error {
 		return l.recoverLast(segs, st)
 	}
 	st.recoveryPoint = st.snapshot
-	return l.recover(segs, l.firstToRecover(segs, st.snapshot), st)
+	return l.recover(segs, l.startOfSegment(segs, st.snapshot), st)
 }
 
 // recoverLast recovers a log that the checkpoints do not describe. It takes all that was rolled completely to be in order.
 func (l *Log) recoverLast(segs []*segment, st loadState) error {
 	st.recoveryPoint = segs[len(segs)-1].base
-	return l.recover(segs, l.firstToRecover(segs, st.recoveryPoint), st)
-}
-
-// firstToRecover finds the segment of the recovery point.
-func (l *Log) firstToRecover(segs []*segment, recoveryPoint int64) int {
-	first := max(floorSegment(segs, recoveryPoint), 0)
-	if first > 0 && segs[first].base == recoveryPoint && !l.hasSnapshot(recoveryPoint) {
-		// The segment before was flushed and then rolled, but the roll not made durable: its indexes may be torn.
-		first--
-	}
-	return first
+	return l.recover(segs, l.startOfSegment(segs, st.recoveryPoint), st)
 }
 
 // vouched finds the segments that have a producer snapshot at their base, and the last such base. A snapshot is written when all
@@ -243,51 +236,50 @@ func (l *Log) vouched(segs []*segment) (bases map[int64]bool, last int64) {
 	return bases, last
 }
 
-// recover scans the segments from one on and keeps the longest prefix of whole batches, in which segments above what was
+// recover scans the segments from a start on and keeps the longest prefix of whole batches, in which segments above what was
 // connected follow each other without gaps.
-func (l *Log) recover(segs []*segment, first int, st loadState) error {
+func (l *Log) recover(segs []*segment, start recoveryStart, st loadState) error {
+	first := start.first
 	vouched, durableBelow := l.vouched(segs[first+1:])
 	// Those stay that vouch: this recovery may be cut short too.
-	if err := l.removeSnapshots(func(off int64) bool { return off > segs[first].base && !vouched[off] }); err != nil {
+	if err := l.removeSnapshots(func(off int64) bool { return off > start.offset && !vouched[off] }); err != nil {
 		return err
+	}
+	if st.snapshot > start.offset { // as in dropSnapshotsAbove
+		if err := l.fs.SyncDir(l.path); err != nil {
+			return err
+		}
 	}
 	for _, s := range segs[:first] {
 		s.sealed.Store(true)
 		s.durable.Store(true)
 	}
 	l.publishSegments(segs[:first+1])
-	if err := l.rebuildProducers(segs[first].base); err != nil {
+	if err := l.rebuildProducers(start.offset); err != nil {
 		return err
 	}
-	if first > 0 && !l.hasSnapshot(segs[first].base) {
-		if err := l.writeSnapshot(segs[first].base, l.producers.snapshot()); err != nil {
+	if first > 0 && start.pos == 0 && !l.hasSnapshot(start.offset) {
+		if err := l.writeSnapshot(start.offset, l.producers.snapshot()); err != nil {
 			return err
 		}
 	}
-	l.epochs.truncateFromEnd(segs[first].base)
-	end, kept, whole, anyCut := segs[first].base, first, true, false
+	l.epochs.truncateFromEnd(start.offset)
+	end, kept, whole, anyCut := start.offset, first, true, false
 	for i, s := range segs[first:] {
 		if i > 0 && s.base != end && (s.base < end || s.base > max(st.connected(), durableBelow)) {
 			break // the segment before lost its end: what follows does not connect
 		}
 		if i > 0 {
-			if err := segs[kept].syncRecovered(); err != nil {
+			if err := l.sealRecovered(segs[kept], s.base, vouched[s.base]); err != nil {
 				return err
 			}
-			segs[kept].sealed.Store(true)
-			segs[kept].durable.Store(true)
-			segs[kept].unload()
-			if !vouched[s.base] {
-				if err := l.writeSnapshot(s.base, l.producers.snapshot()); err != nil {
-					return err
-				}
-			}
+			start = recoveryStart{offset: s.base}
 		}
 		kept = first + i
 		var cut bool
 		var err error
 		durable := st.untorn || s.base < durableBelow
-		if end, whole, cut, err = l.recoverSegment(segs[kept:], durable, st); err != nil {
+		if end, whole, cut, err = l.recoverSegment(segs[kept:], start, durable, st); err != nil {
 			return err
 		}
 		anyCut = anyCut || cut
@@ -312,25 +304,43 @@ func (l *Log) recover(segs []*segment, first int, st loadState) error {
 	return l.syncRecovered(end)
 }
 
-// recoverSegment checks every batch, makes the indexes anew, takes producers and epochs in, and cuts the file where it is
+// sealRecovered makes a recovered segment durable, and notes the snapshot at the base of the next segment unless that exists.
+// syncRecovered writes the snapshot, after the leader epochs.
+func (l *Log) sealRecovered(s *segment, next int64, hasSnapshot bool) error {
+	s.remade.Store(hasSnapshot) // if this recovery is cut short, the next one trusts the index files
+	if err := s.syncRecovered(); err != nil {
+		return err
+	}
+	s.sealed.Store(true)
+	s.durable.Store(true)
+	s.unload()
+	if !hasSnapshot {
+		l.snapshots = append(l.snapshots, pendingSnapshot{next, l.producers.snapshot()})
+	}
+	return nil
+}
+
+// recoverSegment checks every batch from a start on, indexes it, takes producers and epochs in, and cuts the file where it is
 // no longer whole. It is whole if only zeros were cut off, and any next segment begins where this one ends: it was
 // preallocated and not filled. The segment is the first of rest.
-func (l *Log) recoverSegment(rest []*segment, durable bool, st loadState) (end int64, whole, cut bool, err error) {
+func (l *Log) recoverSegment(rest []*segment, start recoveryStart, durable bool, st loadState) (end int64, whole, cut bool, err error) {
 	s := rest[0]
-	s.offsets.replace(nil)
-	s.times.replace(nil)
-	s.txns.replace(nil)
-	s.maxTs.loaded, s.maxTs.ts, s.maxTs.offset = true, -1, -1
+	if start.pos == 0 {
+		s.offsets.replace(nil)
+		s.times.replace(nil)
+		s.txns.replace(nil)
+		s.resetMaxTimestamp(noEntry)
+	}
 	h, err := s.acquire()
 	if err != nil {
 		return 0, false, false, err
 	}
 	defer h.release()
 	// Batches whose fsync has failed may be in the page cache only, and no later fsync would write them.
-	if err := vfs.DropCache(h.file); err != nil {
+	if err := vfs.DropCacheFrom(h.file, start.pos); err != nil {
 		l.log.Warn().Err(err).Str("log", l.tp.String()).Msg("cannot drop a segment from the page cache; if an fsync has failed, restart the machine")
 	}
-	end = s.base
+	end = start.offset
 	size := s.size.Load()
 	interval := l.cfg.Load().IndexIntervalBytes
 	damage := damageJudge{file: h.file, headers: newHeaderReader(h.file, size), base: s.base, size: size, durable: durable}
@@ -338,7 +348,7 @@ func (l *Log) recoverSegment(rest []*segment, durable bool, st loadState) (end i
 	if len(rest) > 1 {
 		damage.nextBase = rest[1].base
 	}
-	valid, err := scanBatches(h.file, 0, size, func(b protocol.Batch, pos int64) error {
+	valid, err := scanBatches(h.file, start.pos, size, func(b protocol.Batch, pos int64) error {
 		reason, rotten, err := damage.judge(b, pos, end)
 		if err != nil {
 			return err

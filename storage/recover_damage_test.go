@@ -13,9 +13,10 @@ import (
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
-// After a crash a follower must copy a damaged batch again. After a clean shutdown no start looks for damage, so none may cut the log.
+// A follower must copy a damaged batch again if recovery reads that batch. No start looks for damage after a clean shutdown or below
+// the last snapshot, so none may cut the log there.
 func TestDamagedBatchIsCutOnlyAfterACrash(t *testing.T) {
-	for _, crashed := range []bool{false, true} {
+	for _, c := range []struct{ crashed, noSnapshots, noCheckpoint bool }{{false, true, false}, {true, false, false}, {true, true, false}, {true, false, true}} {
 		r := committedRig(t)
 		must(t, r.m.Close(t.Context()))
 		f, err := r.mem.Open(r.l.active.name(logSuffix))
@@ -24,14 +25,18 @@ func TestDamagedBatchIsCutOnlyAfterACrash(t *testing.T) {
 		must(t, readFull(f, first, protocol.BatchHeaderLen))
 		must(t, errors.Join(writeFull(f, []byte{^first[0]}, protocol.BatchHeaderLen), f.Close()))
 		want := r.model.end
-		if crashed {
-			want, err = r.l.active.base, r.mem.Remove("data/"+cleanShutdownFile)
-		} else {
-			err = r.l.removeSnapshots(func(int64) bool { return true })
+		if c.crashed && (c.noSnapshots || c.noCheckpoint) {
+			want = r.l.active.base
 		}
-		must(t, errors.Join(err, r.open(r.mem)))
+		if c.crashed {
+			must(t, r.mem.Remove("data/"+cleanShutdownFile))
+		}
+		if c.noCheckpoint {
+			must(t, r.mem.Remove("data/"+recoveryPointFile))
+		}
+		must(t, errors.Join(r.l.removeSnapshots(func(int64) bool { return c.noSnapshots }), r.open(r.mem)))
 		if end := r.l.LogEndOffset(); end != want {
-			t.Errorf("crashed %v: the log ends at %d, want %d", crashed, end, want)
+			t.Errorf("%+v: the log ends at %d, want %d", c, end, want)
 		}
 	}
 }

@@ -210,6 +210,7 @@ func (l *Log) removeSnapshots(match func(offset int64) bool) error {
 		}
 		l.dirUnsynced = true
 	}
+	l.innerSnapshots = slices.DeleteFunc(l.innerSnapshots, match)
 	l.snapshots = slices.DeleteFunc(l.snapshots, func(s pendingSnapshot) bool { return match(s.offset) })
 	return nil
 }

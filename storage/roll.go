@@ -215,8 +215,13 @@ type pendingSnapshot struct {
 }
 
 // writeSnapshots writes the producer snapshots of rolled segments up to limit, and syncs them. It happens after everything below was
-// synced, indexes included, so that a snapshot at a segment's base says just that to recovery. Under hk.
+// synced, indexes included, because a snapshot says just that to recovery. Under hk.
 func (l *Log) writeSnapshots(limit int64) error {
+	if len(l.snapshots) > 0 && l.snapshots[0].offset <= limit {
+		if err := l.fs.SyncDir(l.path); err != nil { // no snapshot may outlive the name of an index
+			return err
+		}
+	}
 	var later []pendingSnapshot
 	for _, s := range l.snapshots {
 		if s.offset > limit {
@@ -251,8 +256,8 @@ func (l *Log) housekeep() error {
 	l.queued = false
 	rolled := l.rolled || len(l.seals) > 0
 	whole := l.flushDue && !l.closed && l.tail.end > l.recoveryPoint.Load()
-	spill := l.spillDue
-	l.rolled, l.flushDue, l.spillDue = false, false, false
+	spill, snapshot := l.spillDue, l.snapshotDue
+	l.rolled, l.flushDue, l.spillDue, l.snapshotDue = false, false, false, false
 	wants := l.ready && !l.closed && l.wantsSpare(l.cfg.Load())
 	l.mu.Unlock()
 	var err error
@@ -264,6 +269,9 @@ func (l *Log) housekeep() error {
 	}
 	if spill {
 		err = errors.Join(err, l.spillIndexes())
+	}
+	if snapshot {
+		err = errors.Join(err, l.snapshotAfterAppends())
 	}
 	return err
 }
@@ -321,17 +329,7 @@ func (l *Log) writeBackRolled() (end int64, err error) {
 		return 0, err
 	}
 	for _, name := range names {
-		// With a descriptor of its own, this fsync takes no error away from another flush, and a truncation sees no reader.
-		f, err := l.files.Open(name)
-		if err != nil {
-			continue // the segment is gone, or the flush meets the same error
-		}
-		l.hk.Unlock()
-		if err = errors.Join(f.Sync(), f.Close()); err != nil {
-			err = l.dir.fail(err)
-		}
-		l.hk.Lock()
-		if err := errors.Join(err, l.inService()); err != nil {
+		if err := l.syncUnlocked(name); err != nil && !vfs.TooManyOpen(err) { // the flush may find a descriptor
 			return 0, err
 		}
 	}

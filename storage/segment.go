@@ -86,6 +86,7 @@ type segment struct {
 
 	// Guarded by Log.mu (append lock).
 	sinceIndex   int64  // bytes appended since the last index entry
+	snapshotPos  int64  // position of the last producer snapshot in the segment, or 0
 	firstBatchTs int64  // max timestamp of the first batch; -1: unknown or none
 	pendingName  string // not "": the log file still has this name instead of its own
 	unsynced     bool   // appended to since the last fsync

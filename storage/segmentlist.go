@@ -80,8 +80,8 @@ func (s *segment) trim() error {
 	return nil
 }
 
-// listSegments makes segments of the log files, and removes index files that belong to none. Of the producer snapshots that
-// stops left within segments the latest stays, as in Kafka.
+// listSegments makes segments of the log files, and removes index files that belong to none. Of the producer snapshots inside
+// segments, the latest one and those of the last segment stay.
 func (l *Log) listSegments(files []vfs.Info) ([]*segment, error) {
 	var segs []*segment
 	bases, there := map[int64]bool{}, map[string]bool{}
@@ -97,10 +97,14 @@ func (l *Log) listSegments(files []vfs.Info) ([]*segment, error) {
 			bases[base] = true
 		}
 	}
+	slices.SortFunc(segs, func(a, b *segment) int { return cmp.Compare(a.base, b.base) })
 	for _, f := range files {
 		base, suffix, ok := parseFileName(f.Name)
-		stray := suffix == offsetsSuffix || suffix == timesSuffix || suffix == txnSuffix || suffix == snapshotSuffix && base != lastSnapshot
-		if !ok || bases[base] || !stray {
+		if !ok || bases[base] || !slices.Contains([]string{offsetsSuffix, timesSuffix, txnSuffix, snapshotSuffix}, suffix) {
+			continue
+		}
+		if suffix == snapshotSuffix && (base == lastSnapshot || len(segs) > 0 && base > segs[len(segs)-1].base) {
+			l.innerSnapshots = append(l.innerSnapshots, base)
 			continue
 		}
 		if err := l.fs.Remove(path.Join(l.path, f.Name)); err != nil {
@@ -110,7 +114,6 @@ func (l *Log) listSegments(files []vfs.Info) ([]*segment, error) {
 	for _, s := range segs {
 		s.txns.lost = s.txns.lost && !there[fileName(s.base, offsetsSuffix)] && !there[fileName(s.base, txnSuffix)]
 	}
-	slices.SortFunc(segs, func(a, b *segment) int { return cmp.Compare(a.base, b.base) })
 	return segs, nil
 }
 

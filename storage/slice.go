@@ -9,8 +9,8 @@ import (
 // Slice is a run of record batches as they stand in one segment: either bytes in memory (Mem) or a range of a file. A
 // read never crosses a segment, as in Kafka.
 //
-// While a Slice is held its bytes stay what they are, whatever happens to the log: its file is not closed, truncated or
-// overwritten. Release must be called once the bytes have been sent.
+// While a Slice is held its bytes stay what they are, whatever happens to the log: its file is not closed, and its range is not
+// truncated or overwritten. Release must be called once the bytes have been sent.
 type Slice struct {
 	// Mem holds the bytes if they are in memory; it must not be changed nor used after Release. Else File, Off and Len
 	// say where they are.
@@ -29,6 +29,7 @@ type Slice struct {
 	More  bool
 
 	h   *handle
+	end int64 // Off+Len at the time of the read
 	log *Log
 	// segs are the log's segments as they were when it was read.
 	segs []*segment
@@ -90,7 +91,7 @@ func (s *Slice) Aborted() ([]AbortedTxn, error) {
 // Release lets go of the file. Calling it again, or on the zero Slice, does nothing.
 func (s *Slice) Release() {
 	if s.h != nil {
-		s.h.release()
+		s.h.releaseSlice(s.end)
 		s.h = nil
 	}
 	if s.released != nil {

@@ -94,4 +94,4 @@ func (f *spaceFile) WriteAt(p []byte, off int64) (n int, err error) {
 	return n, err
 }
 
-func (f *spaceFile) DropCache() error { return vfs.DropCache(f.File) }
+func (f *spaceFile) DropCacheFrom(pos int64) error { return vfs.DropCacheFrom(f.File, pos) }

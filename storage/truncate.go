@@ -72,7 +72,7 @@ func (l *Log) roomToShorten(tail removedTail) error {
 		return nil
 	}
 	noRoom := l.roomForCopy(tail.pos)
-	if noRoom == nil || l.isBeingRead(tail.cut) {
+	if noRoom == nil || l.isBeingRead(tail.cut, tail.pos) {
 		return noRoom
 	}
 	if isShared, err := l.shared(tail.cut); err != nil || !isShared {
@@ -81,8 +81,8 @@ func (l *Log) roomToShorten(tail removedTail) error {
 	return noRoom
 }
 
-// isBeingRead says whether a segment's file has a user other than the segment itself and the appends.
-func (l *Log) isBeingRead(s *segment) bool {
+// isBeingRead says whether somebody may read a segment's file from a position on.
+func (l *Log) isBeingRead(s *segment, pos int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s.mu.Lock()
@@ -90,7 +90,7 @@ func (l *Log) isBeingRead(s *segment) bool {
 	if s.h == nil {
 		return false
 	}
-	users := s.h.refs.Load() - 1
+	users := s.h.usersBeyond(pos) - 1
 	if l.out == s.h {
 		users--
 	}
@@ -281,8 +281,7 @@ func (l *Log) truncateWithin(i int, pos, end int64) error {
 		return l.lookupError(err)
 	}
 	l.closeActive()
-	// Snapshots go first: the discard makes that durable, and a later segment with the base of an old one gets no old past.
-	if err := l.removeSnapshots(func(o int64) bool { return o > end }); err != nil {
+	if err := l.dropSnapshotsAbove(end); err != nil {
 		return l.dir.fail(err)
 	}
 	if err := l.discard(segs[i+1:]); err != nil {
@@ -339,7 +338,7 @@ func (l *Log) cutPoint(s *segment, off int64) (pos, end int64, err error) {
 	return pos, end, err
 }
 
-// shorten cuts a segment's file, or, while a slice of it is in flight or the file has another name, replaces it by a copy of
+// shorten cuts a segment's file, or, while a reader may go beyond the cut or the file has another name, replaces it by a copy of
 // what stays, so that the bytes there stay what they are. Under hk and mu.
 func (l *Log) shorten(s *segment, pos int64) (*segment, error) {
 	isShared, err := l.shared(s)
@@ -355,7 +354,7 @@ func (l *Log) shorten(s *segment, pos int64) (*segment, error) {
 		}
 		s.h = newHandle(f)
 	}
-	if s.h.refs.Load() == 1 && !isShared {
+	if s.h.usersBeyond(pos) == 1 && !isShared {
 		err := s.h.file.Truncate(pos)
 		if err == nil {
 			err = s.h.file.Sync()
@@ -451,6 +450,9 @@ func (s *segment) cutIndexes(size, end int64) error {
 	s.resetMaxTimestamp(s.times.newest())
 	s.age.cut(size)
 	s.sinceIndex = 0
+	if s.snapshotPos > size {
+		s.snapshotPos = 0
+	}
 	if size == 0 {
 		s.firstBatchTs = -1
 	}

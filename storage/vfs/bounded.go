@@ -187,7 +187,11 @@ func (f *boundedFile) Sync() error {
 	return f.File.Sync()
 }
 
-func (f *boundedFile) DropCache() error { return within(f.disk.changes, DropCache, f.File) }
+func (f *boundedFile) DropCacheFrom(pos int64) error {
+	f.disk.changes.Enter()
+	defer f.disk.changes.Leave()
+	return DropCacheFrom(f.File, pos)
+}
 
 func (f *boundedFile) Close() error {
 	f.disk.changes.Enter()

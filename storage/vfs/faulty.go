@@ -266,7 +266,7 @@ func (f *faultyFile) Sync() error {
 	return memError(string(OpSync), f.Name(), fault.Err)
 }
 
-func (f *faultyFile) DropCache() error { return DropCache(f.File) }
+func (f *faultyFile) DropCacheFrom(pos int64) error { return DropCacheFrom(f.File, pos) }
 
 func (f *faultyFile) Size() (int64, error) {
 	if err := f.fs.err(OpSize, f.Name()); err != nil {

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"bytes"
 	"io"
 	"io/fs"
 	"slices"
@@ -149,15 +150,18 @@ func (f *memFile) loseWrites() {
 	f.n.ops, f.n.lostWrites = append(truncations, fileOp{off: int64(len(f.n.data))}), true
 }
 
-// DropCache is for the function of that name.
-func (f *memFile) DropCache() error {
+// DropCacheFrom is for the function of that name.
+func (f *memFile) DropCacheFrom(pos int64) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 	if err := f.check("fadvise"); err != nil {
 		return err
 	}
 	if f.n.lostWrites {
-		f.n.data, f.n.lostWrites = f.n.durableAfterSync(), false
+		data, cached := f.n.durableAfterSync(), f.n.data[:min(pos, int64(len(f.n.data)))]
+		f.n.lostWrites = !bytes.HasPrefix(data, cached)
+		copy(data, cached)
+		f.n.data = data
 	}
 	return nil
 }

@@ -29,7 +29,10 @@ func preallocate(f *osFile, size int64) error {
 	}
 }
 
-// DropCache evicts the file's clean pages. Dirty pages stay, and their writeback begins.
-func (f *osFile) DropCache() error {
-	return os.NewSyscallError("fadvise", unix.Fadvise(int(f.fd), 0, 0, unix.FADV_DONTNEED))
+// largestFolio is the largest unit of the page cache. Linux evicts no unit that begins before the range.
+const largestFolio = 2 << 20
+
+// DropCacheFrom evicts the file's clean pages. Dirty pages stay, and their writeback begins.
+func (f *osFile) DropCacheFrom(pos int64) error {
+	return os.NewSyscallError("fadvise", unix.Fadvise(int(f.fd), pos-pos%largestFolio, 0, unix.FADV_DONTNEED))
 }

@@ -1,0 +1,134 @@
+package storage
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// This file decides where a recovery begins to read.
+
+// recoveryStart is a place in the segment with the number first. All before that place is durable.
+type recoveryStart struct {
+	first       int
+	offset, pos int64
+}
+
+// startOfSegment begins with the segment of a recovery point.
+func (l *Log) startOfSegment(segs []*segment, recoveryPoint int64) recoveryStart {
+	first := max(floorSegment(segs, recoveryPoint), 0)
+	if first > 0 && segs[first].base == recoveryPoint && !(l.hasSnapshot(recoveryPoint) && l.wasSealed(segs[first-1], recoveryPoint)) {
+		// The segment before was flushed and then rolled, but the roll not made durable: its indexes may be torn.
+		first--
+	}
+	return recoveryStart{first: first, offset: segs[first].base}
+}
+
+// startAtSnapshot begins at the last snapshot that fits the log, or else with the segment of the checkpointed recovery point. It trusts
+// no snapshot of a log that the checkpoint does not know. Apache Kafka may have written such a log, and Kafka writes a snapshot before
+// the records are durable. Or an operator has removed the checkpoint in order to have all records checked.
+func (l *Log) startAtSnapshot(segs []*segment, files []vfs.Info, recoveryPoint int64) recoveryStart {
+	start := l.startOfSegment(segs, recoveryPoint)
+	for _, f := range slices.Backward(files) {
+		offset, suffix, _ := parseFileName(f.Name)
+		if recoveryPoint == 0 || suffix != snapshotSuffix || offset <= start.offset || !l.hasSnapshot(offset) {
+			continue
+		}
+		i := floorSegment(segs, offset)
+		if offset == segs[i].base {
+			if l.wasSealed(segs[i-1], offset) {
+				return recoveryStart{first: i, offset: offset}
+			}
+			continue
+		}
+		s := l.unreadCopy(segs[i])
+		pos, err := s.resumeAt(offset)
+		if s.unload(); err == nil {
+			segs[i] = s
+			return recoveryStart{i, offset, pos}
+		}
+		l.log.Warn().Err(err).Stringer("log", l.tp).Int64("snapshot", offset).Msg("recovery cannot begin at a producer snapshot, and reads more of the log")
+	}
+	return start
+}
+
+// unreadCopy returns a segment with the same files, so that a check that fails leaves nothing behind.
+func (l *Log) unreadCopy(s *segment) *segment {
+	c := newSegment(l, s.base)
+	c.size.Store(s.size.Load())
+	c.created, c.txns.lost = s.created, !s.txns.known()
+	return c
+}
+
+// wasSealed says whether the files of a segment have nothing from the offset end on. The snapshot at end does not prove that, because it
+// may be from before the roll, when the files still had preallocated room or the index entries of truncated records.
+func (l *Log) wasSealed(s *segment, end int64) bool {
+	s = l.unreadCopy(s)
+	defer s.unload()
+	if s.loadBelow(wholeFile) != nil {
+		return false
+	}
+	pos, _, err := s.checkEnd(end)
+	return err == nil && pos == s.size.Load()
+}
+
+// resumeAt gives the indexes the state that they had when the segment ended at an offset, and returns the position of that offset.
+func (s *segment) resumeAt(end int64) (int64, error) {
+	if err := s.loadBelow(end - s.base); err != nil {
+		return 0, err
+	}
+	if err := s.txns.truncateTo(end); err != nil {
+		return 0, err
+	}
+	pos, reached, err := s.checkEnd(end)
+	if err == nil && reached != end {
+		err = &CorruptError{File: s.name(logSuffix), Pos: pos, Reason: fmt.Sprintf("no batch ends before offset %d", end)}
+	}
+	s.resetMaxTimestamp(s.times.newest())
+	s.sinceIndex, s.snapshotPos = pos-max(s.offsets.newest().value, 0), pos
+	return pos, err
+}
+
+// checkEnd compares the last entry of each index with the log, and follows the batches from there up to the offset end. It returns the
+// position and the offset that it has reached.
+func (s *segment) checkEnd(end int64) (pos, reached int64, err error) {
+	h, err := s.acquire()
+	if err != nil {
+		return 0, 0, err
+	}
+	defer h.release()
+	r := newHeaderReader(h.file, s.size.Load())
+	defer r.free()
+	if err := s.checkLastAbort(r); err != nil {
+		return 0, 0, err
+	}
+	if pos, err = s.checkLastEntries(r); err != nil {
+		return 0, 0, err
+	}
+	for reached = s.base; reached < end && pos < r.limit; {
+		b, size, err := r.header(pos)
+		if err != nil {
+			return 0, 0, err
+		}
+		if b.MaxTimestamp() > s.times.newest().value {
+			return 0, 0, s.times.damaged("lacks the timestamp of offset %d", b.LastOffset())
+		}
+		pos, reached = pos+size, b.LastOffset()+1
+	}
+	return pos, reached, nil
+}
+
+// checkLastAbort tells the last entry of the transaction index from one that a power cut has torn.
+func (s *segment) checkLastAbort(r *headerReader) error {
+	aborted, err := s.txns.all()
+	if err != nil || len(aborted) == 0 {
+		return err
+	}
+	last := aborted[len(aborted)-1]
+	b, _, err := s.batchWith(r, last.lastOffset)
+	if err == nil && (!b.IsControl() || b.ProducerID() != last.producerID) {
+		return &CorruptError{File: s.txns.path, Reason: fmt.Sprintf("offset %d is no marker of producer %d", last.lastOffset, last.producerID)}
+	}
+	return err
+}

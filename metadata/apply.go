@@ -419,7 +419,7 @@ func (e *editor) putTopic(kv KV) error {
 	if t.Partitions, err = e.takeStaged(id, t.Partitions, int(r.Partitions)); err != nil {
 		return &ValueError{Key: kv.Key, Revision: kv.ModRevision, Err: err}
 	}
-	t.Configs = r.Configs
+	t.Configs, t.StrictSinceMs = r.Configs, r.StrictSinceMs
 	t.Revision, t.Created = kv.ModRevision, kv.CreateRevision
 	e.setTopic(t)
 	return nil
@@ -681,7 +681,7 @@ type TopicDelta struct {
 	// Partitions are the numbers of the new and changed partitions,
 	// ascending. Empty for a deleted topic.
 	Partitions []int32
-	// ConfigsChanged is true for a new topic too.
+	// ConfigsChanged is true for a new topic too, and if StrictSinceMs has changed.
 	ConfigsChanged bool
 }
 
@@ -725,7 +725,7 @@ func diffTopic(a, b *Topic) (TopicDelta, bool) {
 		}
 		d.Partitions = append(d.Partitions, int32(n))
 	}
-	d.ConfigsChanged = a == nil || a.Revision != b.Revision && !maps.Equal(a.Configs, b.Configs)
+	d.ConfigsChanged = a == nil || a.Revision != b.Revision && !maps.Equal(a.Configs, b.Configs) || a.StrictSinceMs != b.StrictSinceMs
 	return d, a == nil || d.ConfigsChanged || len(d.Partitions) > 0
 }
 

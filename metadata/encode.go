@@ -45,6 +45,8 @@ type topicRecord struct {
 	Unsigned bool   `json:"unsigned,omitempty"`
 	// Source may be ignored by older readers.
 	Source SourceHistory `json:"source,omitzero"`
+	// A controller of version 0.5 drops StrictSinceMs when it changes the topic, which only makes retention more careful.
+	StrictSinceMs int64 `json:"strictSinceMs,omitempty"`
 }
 
 // fromSource says whether the record has what older readers must not ignore.

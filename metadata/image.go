@@ -68,6 +68,8 @@ type Topic struct {
 	Unsigned bool
 	// Source is empty unless a link made the topic.
 	Source SourceHistory
+	// StrictSinceMs is a Unix time since which all new batches have had strict validation, or 0 if there is no such time.
+	StrictSinceMs int64
 }
 
 // NoLeader is the leader of a partition that has none.

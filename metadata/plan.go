@@ -100,7 +100,7 @@ type Rand interface {
 
 // Env is what decisions need to know besides the image and the request.
 type Env struct {
-	// Now is read only to skip schema ids.
+	// Now is read only to skip schema ids, and for Topic.StrictSinceMs.
 	Now Clock
 	// DefaultPartitions and DefaultReplicationFactor serve requests that
 	// leave them open.
@@ -193,6 +193,9 @@ func putTopic(t *Topic, partitions int32, configs map[string]string, expect int6
 	}
 	if t.Link != "" {
 		r.Source = t.Source
+	}
+	if !(validation{}).with(configs).relaxed {
+		r.StrictSinceMs = t.StrictSinceMs
 	}
 	if r.fromSource() {
 		r.V = 2

@@ -92,6 +92,9 @@ func createTopic(img *Image, env *Env, t NewTopic, d *TopicDecision) {
 		return
 	}
 	topic := &Topic{Name: t.Name, ID: t.ID, Configs: configs}
+	if !t.built && !img.defaultValidation().with(configs).relaxed {
+		topic.StrictSinceMs = strictFromCreation
+	}
 	for n, ids := range replicas {
 		p := newPartition(img, ids)
 		p.Reassigned = len(t.Assignment) > 0

@@ -328,7 +328,7 @@ func (fs *fetchers) lastHeard(id PartitionID) (heard time.Time, trouble error) {
 // withTopicRules gives a shadow no retention of its own: it deletes what the source deletes. It also marks internal topics, which
 // a full directory compacts early.
 func withTopicRules(img *metadata.Image, t *metadata.Topic, cfg storage.LogConfig) storage.LogConfig {
-	cfg.Internal = t.Internal
+	cfg.Internal, cfg.StrictSinceMs = t.Internal, t.StrictSinceMs
 	if t.Name == metadata.SchemasTopic {
 		cfg.FlushMessages = 1 // Clients keep using an id or a key that a power cut would take from the log.
 	}

@@ -8,11 +8,10 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 )
 
-// segmentAge knows how young the records of a segment may be, whatever the headers of their batches say. The maximum
-// timestamp there is what a producer wrote, unless somebody compared it with the records: a relaxed topic does not, nor
-// does a follower, and of a segment from before the start nobody knows. So a header alone is no reason to delete anything.
-// A record also counts as young for as long as it was not in the log for that time, which decides nearly always: only
-// records that came late, as in a copy or a replay of old ones, and those under a wrong header have to be looked at.
+// segmentAge knows how young the records of a segment may be, whatever the headers of their batches say. In a relaxed topic, the
+// maximum timestamp of a header is only the producer's claim, and so no reason to delete anything. A segment is old if its last
+// batch came long enough ago, which nearly always decides. Records have to be read only if they came late, as on a new replica, and
+// only if the topic may have had relaxed validation within the retention time (LogConfig.StrictSinceMs).
 //
 // A copy of a segment shares the age of the original.
 type segmentAge struct {
@@ -65,7 +64,7 @@ const (
 )
 
 // olderThan says whether all records of the segment are from before ms. Records without timestamps are from when they came.
-func (s *segment) olderThan(ms int64) (judgement, error) {
+func (s *segment) olderThan(ms int64, cfg *LogConfig) (judgement, error) {
 	claimed, _, err := s.maxTimestamp()
 	var corrupt *CorruptError
 	if errors.As(err, &corrupt) {
@@ -84,6 +83,8 @@ func (s *segment) olderThan(ms int64) (judgement, error) {
 		return old, nil
 	case claimed < 0:
 		return young, nil
+	case cfg.Validation == Strict && 0 < cfg.StrictSinceMs && cfg.StrictSinceMs < ms:
+		return old, nil // a batch with a wrong header has been in the topic since before ms
 	case s.age.checked || s.age.pos >= s.size.Load():
 		return old, nil
 	}

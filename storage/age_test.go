@@ -14,7 +14,7 @@ import (
 // follower, or in a log that a former process wrote, records live for retention.ms by their own time.
 func TestUncheckedTimestampsDeleteNothing(t *testing.T) {
 	const retention = 60 * time.Second
-	for _, how := range []string{"relaxed topic", "follower", "after a restart"} {
+	for _, how := range []string{"relaxed topic", "follower", "after a restart", "after a switch"} {
 		for codec := protocol.Gzip; codec <= protocol.Zstd; codec++ {
 			for name, claim := range claims(time.Now()) {
 				t.Run(fmt.Sprint(how, " ", codec, " ", name), func(t *testing.T) {
@@ -40,6 +40,10 @@ func TestUncheckedTimestampsDeleteNothing(t *testing.T) {
 							t.Fatal(err)
 						}
 						_, l = openCompact(t, fsys, "/d", cfg, CleanerConfig{})
+					}
+					if how == "after a switch" {
+						cfg.Validation, cfg.StrictSinceMs = Strict, now.UnixMilli()+1
+						l.SetConfig(cfg)
 					}
 					retain(t, l, now.Add(retention/2))
 					if start := l.LogStartOffset(); start != 0 {

@@ -119,7 +119,7 @@ func (l *Log) oldEnough(segs []*segment, first int, now time.Time) (int, error) 
 	}
 	for i := first; i < len(segs); i++ {
 		// A doubtful one can wait until all of it was in the log for so long.
-		if age, err := segs[i].olderThan(now.UnixMilli() - lag + 1); err != nil || age != old {
+		if age, err := segs[i].olderThan(now.UnixMilli()-lag+1, l.cfg.Load()); err != nil || age != old {
 			return i, err
 		}
 	}

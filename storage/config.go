@@ -46,6 +46,8 @@ type LogConfig struct {
 	Remote               RemoteConfig
 	// Internal marks a topic of the coordinators, which keep writing while the directory is full.
 	Internal bool
+	// StrictSinceMs is a Unix time since which no leader of the partition has accepted a batch as Relaxed, or 0 if none is known.
+	StrictSinceMs int64
 }
 
 // DefaultLogConfig returns Kafka's defaults.

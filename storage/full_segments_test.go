@@ -104,6 +104,13 @@ func bytesOfOperations(t *testing.T, n int64) map[string]int64 {
 		"lookup after a purge":         func() { must(t, r.l.SetLogStartOffset(n/2)); lookUp(0, n/2) },
 		"greatest timestamp":           func() { must(t, third(r.l.MaxTimestampOffset())) },
 		"truncation":                   func() { must(t, r.l.TruncateTo(end-3)) },
+		"retention": func() {
+			cfg := r.cfg
+			cfg.RetentionMs, cfg.StrictSinceMs = time.Hour.Milliseconds(), 1
+			r.l.SetConfig(cfg)
+			retain(t, r.l, now)
+			expect(r.l.LogStartOffset(), n)
+		},
 		"truncation beside readers": func() {
 			far, near := read(n+n/2), read(end-1)
 			defer far.Release()

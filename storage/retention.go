@@ -126,7 +126,7 @@ func (l *Log) expired(segs []*segment, logEnd int64, now time.Time) (n int, reas
 		case cfg.RetentionMs < 0:
 			return n, reason, nil, nil
 		default:
-			age, err := s.olderThan(now.UnixMilli() - cfg.RetentionMs)
+			age, err := s.olderThan(now.UnixMilli()-cfg.RetentionMs, cfg)
 			if age == doubtful {
 				return n, reason, s, nil
 			}

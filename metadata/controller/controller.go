@@ -180,6 +180,8 @@ type Controller struct {
 	// last write.
 	session session
 	swept   sweepState
+	// validationTracked is the last image for which metadata.TrackValidation was carried out.
+	validationTracked *metadata.Image
 	// absent are the brokers that should be up and give no sign of life.
 	absent map[int32]*absence
 	// tooOld are the processes that reportTooOld has logged, by broker.

@@ -203,6 +203,7 @@ func (c *Controller) turn() error {
 	}
 	if !active {
 		c.inquiry.forget()
+		c.validationTracked = nil
 		if c.rebalance {
 			c.rebalance, c.rebalanceIn = false, c.opts.RebalanceInterval
 		}
@@ -226,6 +227,11 @@ func (c *Controller) turn() error {
 			return err
 		}
 	}
+	tracked := img
+	if img, err = c.carryOut(img, metadata.TrackValidation(c.validationTracked, img, &c.env), c.brokersNeedTending); err != nil {
+		return err
+	}
+	c.validationTracked = tracked
 	return c.serveQueue(img)
 }
 

@@ -22,6 +22,13 @@ var Rules = []Fault{
 		after("metadata/balance", "func whyRacksAreUnknown(brokers []Broker) string {", `return ""`),
 	}},
 
+	{"snapshot-before-its-records-are-synced", "storage/doc.go", "^P20 lost on disk", []edit{
+		after("storage", "s.times.path, s.txns.path, tmp} {", "if name == s.name(logSuffix) { continue }"),
+	}},
+	{"snapshot-survives-a-truncation", "storage/doc.go", "^P20 snapshot", []edit{
+		after("storage", "func (l *Log) dropSnapshotsAbove(end int64) error {", "return l.removeSnapshots(func(o int64) bool { return o > end && !slices.Contains(l.innerSnapshots, o) })"),
+	}},
+
 	{"response-before-commit", "rule Q1", lost + "|OUT_OF_ORDER|^P17 ", []edit{without("broker/handler", "r.deferred.await(r, nil)")}},
 	{"responses-out-of-order", "rule Q2", "^rule Q2", []edit{after("broker", "waiting := p.queue", "waiting[0], waiting[len(waiting)-1] = waiting[len(waiting)-1], waiting[0]")}},
 	{"batch-overtakes-deferred-one", "rule Q5", "OUT_OF_ORDER", []edit{

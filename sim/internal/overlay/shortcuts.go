@@ -14,6 +14,12 @@ var shortcuts = []edit{
 	{"node/internal/backup/cleanup.go", "cleanupInterval = 6 * time.Hour", "cleanupInterval = time.Minute"},
 	// Most responses with records go through the bucket, and the smallest still go directly.
 	{"broker/internal/relay/transfer.go", "leastBytes = 256 << 10", "leastBytes = 100"},
+	// Segments of a few KB have indexes in their files, and producer snapshots inside. Each process draws its own thresholds.
+	{"storage/thresholds.go", "package storage", `package storage; import "math/rand/v2"`},
+	{
+		"storage/thresholds.go", "keptEntries: 64, spillEntries: 512, blockEntries: 128, snapshotBytes: 64 << 20, leastTailBytes: 4 << 20",
+		"keptEntries: 1 + rand.N(2), spillEntries: 1 + rand.N(8), blockEntries: 2 + rand.N(4), snapshotBytes: 500 << rand.N(5), leastTailBytes: 1",
+	},
 	// The judges keep a slot for each offset.
 	{"node/internal/backup/skip.go", "skipMargin = 1_000_000", "skipMargin = 20_000"},
 }

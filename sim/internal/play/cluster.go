@@ -49,6 +49,7 @@ func (s *simulation) newCluster(noun string) *cluster {
 		m.damagesAtStart = map[*world.Process]int{}
 		c.machines = append(c.machines, m)
 		m.watchSteps()
+		disk.Inject(m.watchTruncations())
 	}
 	c.inspector = c.newClient(noun + "-inspector")
 	c.inspector.timeout = 10 * time.Second

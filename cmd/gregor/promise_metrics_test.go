@@ -63,6 +63,7 @@ func startNodesWithAllMetrics(t *testing.T) []*process {
 		"offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
 		"remote.storage.url=file://" + t.TempDir(), "remote.backup.enable=true", "remote.backup.interval.ms=500", "remote.storage.keep.ms=1000",
+		"bucket.replication.url=file://" + t.TempDir(), "broker.rack=a",
 		"log.cleaner.backoff.ms=200", "log.initial.task.delay.ms=0", "log.retention.check.interval.ms=200", "remote.log.manager.task.interval.ms=200",
 	})
 	keys := testutil.NewAuthority(t).Store(t.TempDir(), "node.pem", pkix.Name{CommonName: "node"}, "127.0.0.1")

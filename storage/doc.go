@@ -35,6 +35,7 @@
 //	                                            only if there are any
 //	    00000000000000368769.log                the next segment, named after its first offset
 //	    00000000000000368769.snapshot           the producers as of offset 368769
+//	    00000000000000401523.snapshot           the same inside a segment (snapshot_active.go)
 //	    00000000000000000002.next               an empty file that will be a segment; see below
 //	    00000000000000000000.log.deleted        out of service, kept for file.delete.delay.ms
 //	    moved-to, moved-from                    the directory that the log moves to, or came from;
@@ -57,7 +58,8 @@
 // position of that batch, int32. There is one for the first batch after each index.interval.bytes.
 // The .timeindex has entries of 12 bytes: the greatest timestamp of the segment so far, int64; the
 // relative last offset of the batch that has it, int32. An entry is added together with one in the
-// .index, if it is greater than the last, and a last one when the segment is sealed. The .txnindex
+// .index, if it is greater than the last, with each snapshot, and when the segment is sealed. Both
+// indexes are searched in their files, and each entry is compared with the .log (seek.go). The .txnindex
 // has entries of 34 bytes (txnindex.go), the .snapshot has a checksum and entries of 50 bytes
 // (snapshot.go). The checkpoints are text: a version (0), the number of entries, an entry per line.
 //
@@ -68,8 +70,9 @@
 //
 // # A segment's life
 //
-// The active segment is the last one. Appends go to its end with one positional write each; its
-// indexes are in memory. When it is full, its successor takes over. That file was made beforehand,
+// The active segment is the last one. Appends go to its end with one positional write each.
+// Housekeeping writes the new index entries, and now and then syncs the segment and writes a producer
+// snapshot. When the segment is full, its successor takes over. That file was made beforehand,
 // under a provisional name (<n>.next), so that the roll itself touches no directory. Housekeeping
 // then gives the file its name, writes the old segment's indexes, syncs the old segment, writes and
 // syncs the producer snapshot at the new base, and moves the recovery point. From then on the old
@@ -82,7 +85,7 @@
 // Retention, truncation and compaction take segments out of service by renaming (.deleted) or
 // replacing them (.cleaned while it is written, .swap when it is complete; compact.go says what
 // stays, compactswap.go in which steps). Slices in flight keep their file. It is closed when the
-// last slice is released, and is never cut or overwritten (truncate.go copies instead).
+// last slice is released, and is never cut below the end of a slice (truncate.go copies instead).
 //
 // A log file may have a second name outside of the log directory (a hard link). Before it is cut or
 // appended to, the log takes a copy of its own (hardlink.go).
@@ -93,12 +96,16 @@
 // written. The logs are then trusted: only the epoch file, the latest snapshot, and of the active
 // segment its transaction index and its batches from the last index entry on, are read. A log that
 // does not end at a snapshot, or whose indexes go further, was not closed by a shutdown, and is
-// recovered (loadClean). Without the marker every log is recovered: all batches from the segment of
-// the recovery point on are read and checked. Recovery handles these cases:
+// recovered (loadClean). Without the marker every log is recovered: all batches from the last
+// snapshot on are read and checked (recover_start.go). Two rules make that safe: a snapshot gets its
+// name only when the records, index entries and leader epochs below it are durable, and it is removed
+// durably before any of these change. Recovery handles these cases:
 //
 //   - A write was torn, or reached the disk in part or out of order: the log is cut at the first
 //     batch whose length, offsets or CRC are wrong. All earlier batches stay, even if they were
 //     never synced. What a crash does not explain goes to a stray (loadState.needsStray).
+//   - Index entries above the snapshot are torn: they are dropped. If the remaining entries do not
+//     lead to a batch that ends at the snapshot, recovery begins earlier.
 //   - A segment was preallocated and not filled: zeros follow its last batch, and nothing was lost.
 //   - A segment lost its end, but its successor is there: the successor does not begin where the
 //     log ends, so it is removed with all later segments. Gaps below the recovery point come from
@@ -113,9 +120,8 @@
 //     after a gap waits for the name. The name .next is durable before the file is used, so that no
 //     segment survives its predecessor.
 //   - A segment was flushed and rolled at just that offset, but the roll not flushed: its indexes
-//     may be torn although it lies below the recovery point. It is the one case where the snapshot
-//     at the recovery point is missing, because that is written last; then the segment is scanned
-//     as well.
+//     may be torn although it lies below the recovery point. Then the snapshot at that offset is
+//     missing, or the segment's files go beyond that offset, and the segment is recovered as well.
 //   - A truncation was cut short: segments are removed from the newest to the oldest, each durably,
 //     so that a prefix is left. The recovery point is lowered durably first, or records appended
 //     after a truncation would count as flushed. Committed records are durable in a -stray
@@ -144,7 +150,7 @@
 //     disk lets us, the directory goes offline for the life of the process, every request to a log
 //     in it gets KAFKA_STORAGE_ERROR, and it gets no clean marker. Nothing is tried again: after a
 //     failed fsync Linux marks the dirty pages as clean, and a second fsync succeeds. Reads still
-//     see such pages, so recovery drops each segment from the page cache before it reads it.
+//     see such pages, so recovery drops what it is going to check from the page cache.
 //   - Anything but an fsync finds no space: the directory is full, not offline (space.go). Only an
 //     operation that cannot be repeated, such as a truncation, still takes the directory offline
 //     when the reserve is used up.
@@ -166,11 +172,11 @@
 // Lock order; a lock may be taken while those left of it are held:
 //
 //	cleaner.resizing > cleaner.mu > segment.mu
-//	duty.mu > logDir.changeMu > Log.hk > Log.spareMu > Log.mu > segment.mu
+//	duty.mu > logDir.changeMu > Log.hk > Log.spareMu > Log.mu > segment.rebuilding > segment.mu
 //	segment.mu > index.mu, txnIndex.mu, metaTimestamp.mu
 //	Log.hk > logDir.ckptMu > startNotes.mu, Manager.mu
 //	innermost, holding nothing else: Manager.mu, the pacers' locks, Log.tailMu,
-//	  Log.epochMu, background.mu, segmentCache.mu
+//	  Log.epochMu, background.mu, segmentCache.mu, handle.mu
 //
 // Readers work on immutable lists: Log.segs is replaced as a whole, and the end of the log (tail)
 // changes in one step. A reader first opens the segment, then looks at the end of the log. A

@@ -14,8 +14,8 @@ type bench struct {
 	// dir is on the disk, and memoryDir in memory.
 	dir, memoryDir string
 	tools          tools
-	// gregor, kafka (nil without) and floor run all the time.
-	gregor, kafka, floor *subject
+	// These subjects run all the time. baseline and kafka can be nil.
+	gregor, baseline, kafka, floor *subject
 	// clusters run during the scenarios that use sharedClusters or distantClusters.
 	clusters []*cluster
 	// unpinned run during the scenarios that use unpinnedBrokers.
@@ -91,8 +91,8 @@ func (b *bench) start() (err error) {
 	for _, s := range []struct {
 		name string
 		at   **subject
-	}{{"gregor", &b.gregor}, {"kafka", &b.kafka}, {"floor", &b.floor}} {
-		if s.name == "kafka" && b.noKafka {
+	}{{"gregor", &b.gregor}, {"baseline", &b.baseline}, {"kafka", &b.kafka}, {"floor", &b.floor}} {
+		if s.name == "kafka" && b.noKafka || s.name == "baseline" && b.tools.baseline == "" {
 			continue
 		}
 		if *s.at, err = b.tools.prepare(s.name, b.dir); err != nil {
@@ -108,7 +108,7 @@ func (b *bench) start() (err error) {
 func (b *bench) stop() {
 	b.stopClusters()
 	b.stopUnpinned()
-	for _, s := range []*subject{b.gregor, b.kafka, b.floor} {
+	for _, s := range b.subjects() {
 		s.stop()
 	}
 }
@@ -158,10 +158,7 @@ func (b *bench) warmMemory(size int64) error {
 
 // subjects are in the order in which they take turns.
 func (b *bench) subjects() []*subject {
-	if b.kafka == nil {
-		return []*subject{b.gregor, b.floor}
-	}
-	return []*subject{b.gregor, b.kafka, b.floor}
+	return slices.DeleteFunc([]*subject{b.gregor, b.baseline, b.kafka, b.floor}, func(s *subject) bool { return s == nil })
 }
 
 // brokers are the subjects without the floor.

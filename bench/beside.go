@@ -137,7 +137,7 @@ func (r *report) smallWrites(number, what, unit string, rows []*besideRow) {
 	gregor := rows[0]
 	r.aim("p90 beside "+what+" against p90 alone", gregor.beside.tail(0.9)/gregor.alone.tail(0.9), 2)
 	r.tailAim("p99 beside "+what, &gregor.beside, &gregor.alone)
-	for _, kafka := range rows[1:] {
+	if kafka := rows[len(rows)-1]; kafka.s.name == "kafka" {
 		r.aim("p99 beside "+what+" against Kafka's", gregor.beside.tail(0.99)/kafka.beside.tail(0.99), 1)
 	}
 }

@@ -63,7 +63,7 @@ func (t tools) newCluster(name, dir string, setups ...func(*cluster) error) (*cl
 	}
 	c := &cluster{name: name, dir: dir, http: make([]string, clusterNodes)}
 	err = onAnyCPU(func() error {
-		if err := c.prepare(t); err != nil {
+		if err := c.prepare(t.of(name)); err != nil {
 			return err
 		}
 		for _, setup := range setups {

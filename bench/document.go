@@ -112,6 +112,9 @@ func (b *bench) describe(c conditions, title string) string {
 			c.load, loadAverage(), 100*float64(steal-c.steal)/float64(max(ticks-c.ticks, 1))),
 		"gregor " + c.revision + ", static and stripped, " + b.configuration() + ", embedded etcd.",
 	}
+	if b.tools.baseline != "" {
+		items = append(items, "The baseline is gregor from "+filepath.Base(b.tools.baseline)+", with the same configuration.")
+	}
 	if !b.noKafka {
 		items = append(items,
 			fmt.Sprintf("Apache Kafka %s, KRaft, default configuration, %s, JVM flags of its own start script (`%s`).",

@@ -35,6 +35,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
@@ -87,6 +88,10 @@ func parseFlags() (b *bench, opts options, err error) {
 	flag.DurationVar(&opts.limit, "limit", 0, "time limit of the whole run; scenarios that it cuts off count as failed (none)")
 	flag.Float64Var(&opts.patience, "patience", 1, "factor for the time limit of each scenario; raise it for larger sizes or a slow machine")
 	flag.BoolVar(&b.noKafka, "no-kafka", false, "leave Apache Kafka out")
+	flag.Func("baseline", "another binary of gregor, such as the last release, that takes turns with gregor and Kafka", func(path string) (err error) {
+		b.tools.baseline, err = filepath.Abs(path)
+		return err
+	})
 	flag.DurationVar(&b.warmup, "warmup", 20*time.Second, "usual time limit for warming Kafka up; a scenario takes a part or a multiple of it")
 	flag.IntVar(&b.reps, "reps", 5, "repetitions; slow scenarios do fewer")
 	flag.DurationVar(&b.latencyTime, "latency", 3*time.Second, "length of a repetition in the scenarios that run for a time")

@@ -53,6 +53,8 @@ type subject struct {
 // tools are the programs that are measured, built from this tree.
 type tools struct {
 	gregor, floor string
+	// baseline is another binary of gregor, such as the last release, or "".
+	baseline string
 	// both are settings beyond the common ones.
 	both []string
 	// settings are for gregor only.
@@ -62,6 +64,14 @@ type tools struct {
 	servesHTTP bool
 	// anyCPU is passed on to the subjects.
 	anyCPU bool
+}
+
+// of returns the tools that start the subject with a name.
+func (t tools) of(name string) tools {
+	if name == "baseline" {
+		t.gregor, t.profiler = t.baseline, nil
+	}
+	return t
 }
 
 func (t tools) onBothCPUs() tools {
@@ -111,7 +121,8 @@ func (t tools) prepare(name, dir string) (*subject, error) {
 	}
 	s := &subject{name: name, dir: dir, anyCPU: t.anyCPU}
 	switch name {
-	case "gregor":
+	case "gregor", "baseline":
+		t = t.of(name)
 		s.profiler = t.profiler
 		settings := slices.Concat(common, t.both, t.settings)
 		if s.http, err = t.httpAddress(); s.http != "" {

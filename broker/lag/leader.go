@@ -3,6 +3,7 @@ package lag
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
@@ -21,8 +22,14 @@ const (
 )
 
 // Answer looks up positions in the partitions that this broker leads. The results for other
-// partitions are nil, and so are those for a log directory that hangs.
+// partitions are nil, and so are those for a log directory that hangs. Answer returns what it has found
+// when a fifth of the time until the deadline of ctx is left, so that the response arrives in time.
 func (m Meter) Answer(ctx context.Context, positions []Position) []*Unread {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/5*4)
+		defer cancel()
+	}
 	var partitions []*replication.Partition
 	var places []int // in positions
 	for i, at := range positions {
@@ -30,20 +37,30 @@ func (m Meter) Answer(ctx context.Context, positions []Position) []*Unread {
 			partitions, places = append(partitions, p), append(places, i)
 		}
 	}
-	found := make([]*Unread, len(positions))
-	for i, o := range replication.InEachDir(ctx, partitions, func(ctx context.Context, indexes []int) []replication.Outcome[*Unread] {
-		outcomes, r := make([]replication.Outcome[*Unread], len(indexes)), &timeReader{budget: recordBytes}
-		looks := make([]func() error, len(indexes))
-		for n, i := range indexes {
-			looks[n] = func() (err error) {
-				outcomes[n].Value, err = r.unreadWithCold(partitions[i], positions[places[i]].Offset)
+	// Each result is published at once, because InEachDir drops the outcomes of a directory that is late.
+	results := make([]atomic.Pointer[Unread], len(positions))
+	replication.InEachDir(ctx, partitions, func(ctx context.Context, indexes []int) []replication.Outcome[struct{}] {
+		r := &timeReader{budget: recordBytes}
+		var caughtUp, behind []func() error
+		for _, i := range indexes {
+			offset := positions[places[i]].Offset
+			look := func() error {
+				unread, err := r.unreadWithCold(partitions[i], offset)
+				results[places[i]].Store(unread)
 				return err
 			}
+			if offset < partitions[i].Snapshot().HighWatermark {
+				behind = append(behind, look)
+			} else {
+				caughtUp = append(caughtUp, look)
+			}
 		}
-		lookUp(ctx, looks)
-		return outcomes
-	}) {
-		found[places[i]] = o.Value
+		lookUp(ctx, append(caughtUp, behind...)) // a position that needs no read does not wait for a slow disk
+		return make([]replication.Outcome[struct{}], len(indexes))
+	})
+	found := make([]*Unread, len(positions))
+	for i := range found {
+		found[i] = results[i].Load()
 	}
 	return found
 }

@@ -52,6 +52,8 @@ type Broker struct {
 	// Bucket is what the reader sees, and Objects the same store without faults and counts.
 	Bucket  *flakystore.Store
 	Objects *remote.Memory
+	// Disk holds the logs.
+	Disk *vfs.Faulty
 
 	t     testing.TB
 	logs  *storage.Manager
@@ -82,7 +84,7 @@ func New(t testing.TB, o Options) *Broker {
 	if o.BytesPerSecond == nil {
 		o.BytesPerSecond = func() int64 { return math.MaxInt64 }
 	}
-	b := &Broker{t: t, Objects: remote.NewMemory(), image: metadata.Empty()}
+	b := &Broker{t: t, Objects: remote.NewMemory(), Disk: vfs.NewFaulty(vfs.NewMem(), nil), image: metadata.Empty()}
 	b.Bucket = flakystore.Retried(t, b.Objects)
 	b.check(b.Objects.Put(t.Context(), IDObject, strings.NewReader("test\n"), 5))
 	log := zerolog.Nop()
@@ -94,7 +96,7 @@ func New(t testing.TB, o Options) *Broker {
 		Log: log,
 	})
 	var err error
-	b.logs, err = storage.Open(storage.Options{FS: vfs.NewMem(), Dirs: []string{"/logs"}, NodeID: 1, Log: zerolog.Nop()})
+	b.logs, err = storage.Open(storage.Options{FS: b.Disk, Dirs: []string{"/logs"}, NodeID: 1, Log: zerolog.Nop()})
 	b.check(err)
 	b.Partitions = replication.New(replication.Options{Logs: b.logs, NodeID: 1, Config: config.Defaults(), Now: time.Now, Log: zerolog.Nop(), Cold: b.Reader})
 	t.Cleanup(func() {

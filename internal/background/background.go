@@ -35,6 +35,9 @@ const (
 type scheduler struct {
 	// gate is for the short steps of a Job, and own for Run. So a producer never waits for a scrape or a restore point.
 	gate, own *gate
+	// jobs is shared by all jobs. A request ends before its pause does, so with a pause of its own each request would give a time slice away.
+	jobs        threadYield
+	yieldThread func()
 
 	mu   sync.Mutex
 	poll func()
@@ -48,7 +51,7 @@ var enabled atomic.Pointer[scheduler]
 var Enable = sync.OnceValue(func() error {
 	poll, err := newPoll()
 	if poll != nil {
-		enabled.Store(&scheduler{gate: newGate(setSpare), own: newGate(func(bool) {}), poll: poll})
+		enabled.Store(&scheduler{gate: newGate(setSpare), own: newGate(func(bool) {}), yieldThread: yieldThread, poll: poll})
 	}
 	return err
 })

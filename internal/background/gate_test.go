@@ -141,7 +141,7 @@ func TestAJobWithSmallStepsBesideAnotherJob(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g := &gate{processors: func() int { return 2 }, setSpare: func(bool) {}}
-			defer enabled.Store(enabled.Swap(&scheduler{gate: g}))
+			defer enabled.Store(enabled.Swap(&scheduler{gate: g, yieldThread: func() {}}))
 			end, steps, longest := time.Now().Add(time.Second), 0, time.Duration(0)
 			var cleaner sync.WaitGroup
 			cleaner.Go(func() {

@@ -48,7 +48,7 @@ func (j *Job) Step() {
 	}
 	continues := j.turn != 0
 	if continues {
-		j.work.YieldThread()
+		s.jobs.offer(s.yieldThread)
 	}
 	began := time.Now()
 	if began.Before(j.until) && s.gate.keep(j.turn, longestTurn) {

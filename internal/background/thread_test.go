@@ -32,3 +32,27 @@ func TestWorkOffersItsCPUWithoutStarving(t *testing.T) {
 		})
 	}
 }
+
+func TestShortJobsGiveAwayNoMoreTimeThanOneLongJob(t *testing.T) {
+	const allSteps = 2400
+	for _, steps := range []int{2, 4, allSteps} {
+		synctest.Test(t, func(t *testing.T) {
+			offers := 0
+			defer enabled.Store(enabled.Swap(&scheduler{gate: gateOf(2), yieldThread: func() {
+				offers++
+				time.Sleep(3 * time.Millisecond) // a busy machine, in simulated time
+			}}))
+			for range allSteps / steps {
+				var j Job
+				for range steps {
+					j.Step()
+					time.Sleep(50 * time.Microsecond)
+				}
+				j.End()
+			}
+			if offers != 10 {
+				t.Errorf("jobs of %d steps: %d offers, want 10", steps, offers)
+			}
+		})
+	}
+}

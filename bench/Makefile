@@ -1,7 +1,7 @@
 GO  ?= go
 OUT ?= latest.md
 
-.PHONY: bench bucket zones latency quick test
+.PHONY: bench bucket zones production latency quick test
 
 ## bench: the whole run, about 45 minutes on two CPUs
 bench:
@@ -14,6 +14,10 @@ bucket:
 ## zones: replication through a bucket, about six minutes
 zones:
 	$(GO) run . -only 29 -no-kafka -out $(OUT) $(BENCHFLAGS)
+
+## production: compressed batches over TLS, and full segments
+production:
+	$(GO) run . -only 30,31 -out $(OUT) $(BENCHFLAGS)
 
 ## latency: small writes beside bulk work, distant brokers, small batches, lz4 and idle wake-ups
 latency:

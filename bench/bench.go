@@ -16,7 +16,7 @@ type bench struct {
 	tools          tools
 	// These subjects run all the time. baseline and kafka can be nil.
 	gregor, baseline, kafka, floor *subject
-	// clusters run during the scenarios that use sharedClusters or distantClusters.
+	// clusters run during the scenarios that use sharedClusters, distantClusters or encryptedClusters.
 	clusters []*cluster
 	// unpinned run during the scenarios that use unpinnedBrokers.
 	unpinned []unpinnedBroker
@@ -37,9 +37,12 @@ type bench struct {
 	consumers, backlog, keys, partitions int
 	// buckets are the sizes of the scenarios with a bucket.
 	buckets bucketSizes
+	// full are the sizes of the scenarios with full segments, and template is their log once it is written.
+	full     fullSizes
+	template *logTemplate
 	// producers replace zonesProducers.
 	producers []string
-	// tiny is set by tests. Scenario 29 then needs only Go, and does not depend on the machine's speed.
+	// tiny is set by tests. Scenarios 29 to 31 then need only Go, and do not depend on the machine's speed.
 	tiny bool
 	// rates are the requests per second of the sweep.
 	rates []int

@@ -147,6 +147,8 @@ type shape struct {
 	// requests is how many different requests the load repeats, or 0 for the usual number.
 	requests int
 	codec    protocol.Codec
+	// recorded are batches of a real client. If set, they replace records, valueBytes and codec.
+	recorded []protocol.Batch
 	// transactional is the producer's transactional id, "" for none.
 	transactional string
 }
@@ -201,14 +203,7 @@ func newLoad(topic string, sh shape) (*load, error) {
 		f := frame{}
 		var batches [][]byte
 		for range sh.batches {
-			records := make([]protocol.Record, sh.records)
-			for k := range records {
-				records[k] = protocol.Record{OffsetDelta: int32(k), Value: payload(sh.valueBytes, rng)}
-			}
-			b := protocol.AppendBatch(nil, protocol.BatchParams{
-				BaseTimestamp: now, Codec: sh.codec, LeaderEpoch: -1, Transactional: sh.transactional != "",
-				Producer: &protocol.Producer{ID: 0, Epoch: 0, BaseSequence: 0},
-			}, records)
+			b := sh.batch(next, now, rng)
 			batches = append(batches, b)
 			l.wireBytes += int64(len(b))
 			p := kmsg.NewProduceRequestTopicPartition()
@@ -234,6 +229,21 @@ func newLoad(topic string, sh shape) (*load, error) {
 	l.wireBytes /= int64(requests)
 	l.plainBytes = int64(sh.batches) * int64(sh.records) * int64(sh.valueBytes)
 	return l, nil
+}
+
+// batch returns batch number i of a load.
+func (sh shape) batch(i int, now int64, rng *rand.Rand) []byte {
+	if sh.recorded != nil {
+		return sh.recorded[i%len(sh.recorded)]
+	}
+	records := make([]protocol.Record, sh.records)
+	for k := range records {
+		records[k] = protocol.Record{OffsetDelta: int32(k), Value: payload(sh.valueBytes, rng)}
+	}
+	return protocol.AppendBatch(nil, protocol.BatchParams{
+		BaseTimestamp: now, Codec: sh.codec, LeaderEpoch: -1, Transactional: sh.transactional != "",
+		Producer: &protocol.Producer{ID: 0, Epoch: 0, BaseSequence: 0},
+	}, records)
 }
 
 func indexFrom(p, sub []byte, at int) int {
@@ -282,7 +292,7 @@ func (p *producer) stamp(f *frame) {
 		binary.BigEndian.PutUint64(b[43:], uint64(p.id))
 		binary.BigEndian.PutUint16(b[51:], uint16(p.epoch))
 		binary.BigEndian.PutUint32(b[53:], uint32(p.seq[f.parts[i]]))
-		p.seq[f.parts[i]] += int32(p.l.records)
+		p.seq[f.parts[i]] += b.Count()
 		b.ResetCRC()
 	}
 }
@@ -343,6 +353,7 @@ type consumer struct {
 	frame   []byte
 	at      []int // where in the frame the offset of each partition stands
 	offsets []int64
+	first   int // the partition of offsets[0]
 	end     int64
 	batch   int // bytes of each batch
 	records int
@@ -352,7 +363,7 @@ type consumer struct {
 const fetchMaxBytes = 57671680 // fetch.max.bytes of the Java consumer, 50 MiB + 5 MiB
 
 func newConsumer(s *subject, l *load, end int64, partitionMax int) (*consumer, error) {
-	c := &consumer{offsets: make([]int64, l.partitions), end: end, batch: l.batchBytes, records: l.records}
+	c := &consumer{offsets: make([]int64, l.partitions), first: l.firstPartition, end: end, batch: l.batchBytes, records: l.records}
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = 12
 	req.ReplicaID = -1
@@ -363,7 +374,7 @@ func newConsumer(s *subject, l *load, end int64, partitionMax int) (*consumer, e
 	const mark = 0x1122334455667700
 	for i := range l.partitions {
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.LastFetchedEpoch, p.LogStartOffset = int32(i), -1, -1, -1
+		p.Partition, p.CurrentLeaderEpoch, p.LastFetchedEpoch, p.LogStartOffset = int32(c.first+i), -1, -1, -1
 		p.FetchOffset, p.PartitionMaxBytes = mark+int64(i), int32(partitionMax)
 		t.Partitions = append(t.Partitions, p)
 	}
@@ -442,7 +453,7 @@ func (c *consumer) response() error {
 				return err
 			}
 			c.bytes += int64(size)
-			c.offsets[part] += int64(size / c.batch * c.records) // a part of a batch at the end is read again
+			c.offsets[part-c.first] += int64(size / c.batch * c.records) // a part of a batch at the end is read again
 			progress = progress || size >= c.batch
 			r.tags()
 		}

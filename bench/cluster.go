@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"slices"
 	"time"
@@ -28,9 +29,11 @@ type cluster struct {
 	// http is where each node of gregor serves profiles and metrics.
 	http     []string
 	profiler *profiler
-	// proxy is between the brokers of distantClusters, and warm tells that such a cluster has been warmed up.
+	// proxy is between the brokers of distantClusters. warm tells that a distant or encrypted cluster has been warmed up.
 	proxy delayProxy
 	warm  bool
+	// dialTLS connects to each node of encryptedClusters.
+	dialTLS []func() (net.Conn, error)
 }
 
 // rotations are lists of replicas in which each node comes first once.

@@ -130,6 +130,8 @@ func (b *bench) describe(c conditions, title string) string {
 		items = append(items, b.bucketMethod()...)
 	case zonesReport:
 		items = append(items, b.zonesMethod()...)
+	case productionReport:
+		items = append(items, b.productionMethod()...)
 	default:
 		items = append(items, b.method()...)
 	}
@@ -166,6 +168,16 @@ func (b *bench) bucketMethod() []string {
 		fmt.Sprintf("A single broker runs on CPU %d, and the client and the bucket on CPU %d. Median (least–most). CPU is the broker process's "+
 			"own clock. Replication factor 1, unless a scenario says otherwise.", brokerCPU, clientCPU),
 		fmt.Sprintf("Brokers with tiered topics copy and delete sooner than by default, so that the run need not wait: `%s`.", strings.Join(eagerTiering, " ")),
+	}
+}
+
+func (b *bench) productionMethod() []string {
+	return []string{
+		"Brokers and clients share both CPUs. Median (least–most). CPU is the broker process's own clock. Private memory is `Pss_Anon`. " +
+			"Bytes read are `rchar` in `/proc/PID/io`, which includes the page cache and sockets, but not Kafka's mapped indexes.",
+		fmt.Sprintf("A full partition has a sealed segment of %d MiB and a half-full active segment, in batches of 4.2 KB with rising timestamps. "+
+			"gregor writes one such partition. The others have hard links to its sealed segment, so they share its page cache, and a sparse "+
+			"copy of its active segment with complete indexes.", b.full.segment/megabyte),
 	}
 }
 

@@ -113,6 +113,15 @@ func memory(pid int) (resident, anonymous int64, err error) {
 	return resident, anonymous, nil
 }
 
+// bytesRead is what the read calls of a process have returned, from the disk, the page cache or sockets.
+func bytesRead(pid int) (n int64, err error) {
+	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	if err == nil {
+		_, err = fmt.Sscanf(string(data), "rchar: %d", &n)
+	}
+	return n, err
+}
+
 // stolen is how much CPU time the machine below took, and all there was, in
 // ticks.
 func stolen() (steal, total int64) {

@@ -24,6 +24,7 @@
 //	beside.go     small writes (writer.go) beside bulk loads (beside_*.go)
 //	proxy.go      delays between brokers; realproducer.go: real clients
 //	zones.go      replication through a bucket; zones_cluster.go: its brokers
+//	full.go       a broker with full segments, for the scenarios in full_*.go
 //	machine.go    CPU, memory, load; profile.go: CPU profiles of gregor
 //	report.go     a scenario's Markdown; document.go: the whole report; plot.go: SVG
 package main
@@ -82,7 +83,7 @@ func parseFlags() (b *bench, opts options, err error) {
 	var profiles profiler
 	quick := flag.Bool("quick", false, "small sizes: numbers that only show what broke")
 	size := flag.Int64("size", 384, "MiB per repetition")
-	flag.StringVar(&opts.only, "only", "", "scenarios to run, such as 1,4 (all but 25 and 29)")
+	flag.StringVar(&opts.only, "only", "", "scenarios to run, such as 1,4 (all but 25 and 29 to 31)")
 	flag.StringVar(&opts.out, "out", "", "report to write, with the plot beside it (standard output, no plot)")
 	flag.StringVar(&opts.scratch, "dir", "", "where the brokers keep their data, the same file system for all (a temporary directory)")
 	flag.DurationVar(&opts.limit, "limit", 0, "time limit of the whole run; scenarios that it cuts off count as failed (none)")
@@ -107,6 +108,8 @@ func parseFlags() (b *bench, opts options, err error) {
 	flag.IntVar(&b.buckets.coldPartitions, "cold-partitions", 1000, "partitions that one fetch reads from the bucket, with 2 MiB each")
 	flag.IntVar(&b.buckets.objects, "cold-objects", 520, "objects of the partition whose first record is read; above 512 that takes one more GET")
 	flag.DurationVar(&b.buckets.interval, "backup-interval", time.Minute, "time between two restore points; scenario 25.4 takes three times as long")
+	flag.IntVar(&b.full.partitions, "full-partitions", 500, "partitions of the full broker; scenario 31.1 has 0.4 and 4 times as many")
+	segment := flag.Int64("segment", 1024, "MiB in a segment of the full broker")
 	flag.BoolVar(&b.exclusive, "exclusive", true, "pause the brokers that are not measured, and raise the priority of latency measurements")
 	flag.Func("producer", "a row of scenario 29.4 in place of the usual rows, such as 'Java linger.ms=20'; may be repeated", func(v string) error {
 		b.producers = append(b.producers, v)
@@ -124,7 +127,7 @@ func parseFlags() (b *bench, opts options, err error) {
 	if *quick {
 		err = quicken()
 	}
-	b.size = *size * megabyte
+	b.size, b.full.segment = *size*megabyte, *segment*megabyte
 	if profiles.dir != "" {
 		b.tools.profiler = &profiles
 	}
@@ -140,6 +143,7 @@ func quicken() error {
 		"groups": "100", "members": "50", "offsets": "50000",
 		"consumers": "1000", "backlog": "30000", "keys": "500000", "partitions": "5000",
 		"backup-partitions": "1000", "cold-partitions": "300", "cold-objects": "20", "backup-interval": "5s",
+		"full-partitions": "50", "segment": "64",
 	} {
 		if given[name] {
 			continue

@@ -31,6 +31,8 @@ const (
 	sharedClusters
 	// distantClusters are like sharedClusters, with a delaying proxy between the brokers.
 	distantClusters
+	// encryptedClusters are like sharedClusters, with TLS for producers and replication.
+	encryptedClusters
 	// unpinnedBrokers are bench.unpinned. They too run until a scenario comes that does not use them.
 	unpinnedBrokers
 	// ownBrokers are started by the scenario.
@@ -89,12 +91,22 @@ var scenarios = []scenario{
 	{number: "29.2", run: (*bench).zonesHang, uses: ownBrokers, limit: 3 * time.Minute},
 	{number: "29.3", run: (*bench).zonesBeside, uses: ownBrokers, limit: 3 * time.Minute},
 	{number: "29.4", run: (*bench).zonesClients, uses: ownBrokers, limit: 8 * time.Minute},
+	realBatchesScenario("30.1", "librdkafka", protocol.LZ4),
+	realBatchesScenario("30.2", "librdkafka", protocol.Zstd),
+	realBatchesScenario("30.3", "Java", protocol.LZ4),
+	realBatchesScenario("30.4", "Java", protocol.Zstd),
+	{number: "31.1", run: (*bench).fullMemory, uses: ownBrokers, limit: 10 * time.Minute},
+	{number: "31.2", run: (*bench).fullReads, uses: ownBrokers, limit: 6 * time.Minute},
+	{number: "31.3", run: (*bench).startAfterKill, uses: ownBrokers, limit: 6 * time.Minute},
+	{number: "31.4", run: (*bench).followerTruncation, uses: ownBrokers, limit: 8 * time.Minute},
+	{number: "31.5", run: (*bench).fullUnderLoad, uses: ownBrokers, limit: 6 * time.Minute},
 }
 
 const (
-	mainReport   = "gregor beside Apache Kafka and the machine's floor"
-	bucketReport = "Backup and tiered storage"
-	zonesReport  = "Replication through a bucket"
+	mainReport       = "gregor beside Apache Kafka and the machine's floor"
+	bucketReport     = "Backup and tiered storage"
+	zonesReport      = "Replication through a bucket"
+	productionReport = "Compressed batches over TLS, and full segments"
 )
 
 // reportOf returns the title of a scenario's report. Scenarios outside the main report run only if they are asked for.
@@ -104,6 +116,8 @@ func reportOf(number string) string {
 		return bucketReport
 	case "29":
 		return zonesReport
+	case "30", "31":
+		return productionReport
 	}
 	return mainReport
 }
@@ -134,6 +148,8 @@ func (b *bench) runScenario(sc scenario) error {
 	case distantClusters:
 		defer manyThreads(proxyThreads)()
 		err = b.startClusters((*cluster).useProxy)
+	case encryptedClusters:
+		err = b.startClusters((*cluster).useTLS)
 	case unpinnedBrokers:
 		err = b.startUnpinned()
 	}

@@ -66,8 +66,10 @@ func (t tools) with(settings ...string) tools {
 }
 
 // startGregor starts a broker of a scenario's own.
-func (t tools) startGregor(dir string) (*subject, error) {
-	s, err := t.prepare("gregor", dir)
+func (t tools) startGregor(dir string) (*subject, error) { return t.start("gregor", dir) }
+
+func (t tools) start(name, dir string) (*subject, error) {
+	s, err := t.prepare(name, dir)
 	if err != nil {
 		return nil, err
 	}

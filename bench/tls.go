@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os/exec"
+	"slices"
 	"time"
 
 	"github.com/gregor-broker/gregor/compat-tests/harness"
@@ -102,17 +103,8 @@ func (t tools) encrypted(name, dir, ca, pair, protocol string, more ...string) (
 		return nil, "", err
 	}
 	at := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", ports[i]) }
-	t.both = append([]string{
-		"listeners=PLAINTEXT://" + at(0) + ",TLS://" + at(1) + ",CONTROLLER://" + at(2), "advertised.listeners=PLAINTEXT://" + at(0) + ",TLS://" + at(1),
-		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,TLS:" + protocol + ",CONTROLLER:PLAINTEXT", "inter.broker.listener.name=PLAINTEXT",
-		"controller.quorum.voters=1@" + at(2), "ssl.enabled.protocols=TLSv1.3",
-		"ssl.keystore.type=PEM", "ssl.keystore.location=" + pair, "ssl.truststore.type=PEM", "ssl.truststore.location=" + ca,
-	}, more...)
-	if name == "kafka" {
-		// Java prefers AES-256. Go prefers AES-128 on a CPU with AES instructions, and has no setting
-		// for the suites of TLS 1.3, so gregor rejects this list.
-		t.both = append(t.both, "ssl.cipher.suites=TLS_AES_128_GCM_SHA256")
-	}
+	t.both = slices.Concat(tlsListener{name, ca, pair, protocol}.settings(at(0), at(1), at(2)),
+		[]string{"inter.broker.listener.name=PLAINTEXT", "controller.quorum.voters=1@" + at(2)}, more)
 	s, err := t.prepare(name, dir)
 	if err != nil {
 		return nil, "", err
@@ -124,6 +116,51 @@ func (t tools) encrypted(name, dir, ca, pair, protocol string, more ...string) (
 		s.addr, s.broker.Addr = at(0), at(0)
 	}
 	return s, at(1), nil
+}
+
+// tlsListener is a listener with the name TLS, for gregor or Kafka.
+type tlsListener struct{ broker, ca, pair, protocol string }
+
+// settings take the addresses of a node's three listeners.
+func (l tlsListener) settings(plain, encrypted, controller string) []string {
+	advertised := "PLAINTEXT://" + plain + ",TLS://" + encrypted
+	settings := []string{
+		"listeners=" + advertised + ",CONTROLLER://" + controller, "advertised.listeners=" + advertised,
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,TLS:" + l.protocol + ",CONTROLLER:PLAINTEXT", "ssl.enabled.protocols=TLSv1.3",
+		"ssl.keystore.type=PEM", "ssl.keystore.location=" + l.pair, "ssl.truststore.type=PEM", "ssl.truststore.location=" + l.ca,
+	}
+	if l.broker == "kafka" {
+		// Java prefers AES-256. Go prefers AES-128 on a CPU with AES instructions, and has no setting
+		// for the suites of TLS 1.3, so gregor rejects this list.
+		settings = append(settings, "ssl.cipher.suites=TLS_AES_128_GCM_SHA256")
+	}
+	return settings
+}
+
+// useTLS gives each node a TLS listener, which replication uses too.
+func (c *cluster) useTLS() error {
+	authority, err := harness.NewAuthority(c.dir)
+	if err != nil {
+		return err
+	}
+	pair, err := authority.Issue(pkix.Name{CommonName: "node"})
+	if err != nil {
+		return err
+	}
+	trust, err := authority.Client("")
+	if err != nil {
+		return err
+	}
+	ports, err := harness.FreePorts(len(c.nodes))
+	if err != nil {
+		return err
+	}
+	return forEach(0, len(c.nodes), 1, func(i int) error {
+		node, addr := c.nodes[i], fmt.Sprintf("127.0.0.1:%d", ports[i])
+		c.dialTLS = append(c.dialTLS, func() (net.Conn, error) { return tls.Dial("tcp", addr, trust) })
+		settings := tlsListener{c.name, authority.CA, pair, "SSL"}.settings(node.Addr, addr, node.Controller)
+		return node.Configure(append(settings, "inter.broker.listener.name=TLS")...)
+	})
 }
 
 // decrypt listens for clients without TLS, on behalf of a subject that speaks it. What that

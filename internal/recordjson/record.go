@@ -28,7 +28,7 @@ type Record struct {
 type Header struct {
 	Key   string
 	Value []byte
-	// Binary writes Value in base64 even if it is valid UTF-8.
+	// Binary is as in Data.
 	Binary bool
 }
 
@@ -36,7 +36,8 @@ type Header struct {
 type Data struct {
 	// Bytes are what the log holds. A Reader leaves them nil if Decoded was edited, or came without them.
 	Bytes []byte
-	// Binary writes Bytes in base64 even if they are valid UTF-8.
+	// Binary writes undecoded Bytes in base64 even if they are valid UTF-8, and without a null beside them. Scripts that read
+	// the console's downloads take a null value for a tombstone.
 	Binary bool
 	// Decoded is the JSON that Schema makes of Bytes, or nil.
 	Decoded []byte

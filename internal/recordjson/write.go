@@ -45,6 +45,7 @@ func appendHeaders(b []byte, headers []Header) []byte {
 }
 
 func appendData(b []byte, name string, d Data) []byte {
+	start := len(b)
 	b = appendName(b, name, "")
 	switch {
 	case d.Bytes == nil:
@@ -56,7 +57,9 @@ func appendData(b []byte, name string, d Data) []byte {
 			b = appendString(appendName(b, name, "Type"), []byte(d.Type))
 		}
 		b = appendString(appendName(b, name, "Checksum"), []byte(checksum(d.Decoded)))
-	case !d.Binary && utf8.Valid(d.Bytes):
+	case d.Binary:
+		b = b[:start]
+	case utf8.Valid(d.Bytes):
 		return appendString(b, d.Bytes)
 	default:
 		b = append(b, "null"...)

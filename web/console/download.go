@@ -82,7 +82,8 @@ func (d *download) send(w http.ResponseWriter) error {
 	if more || len(v.notices) > 0 || d.scan.streamError() != nil {
 		out := json.NewEncoder(w)
 		out.SetEscapeHTML(false)
-		_ = out.Encode(map[string]any{"incomplete": true, "notices": v.notices, "next": v.with("c", d.scan.cursor())}) // the viewer may be gone
+		next := pathPrefix(v.Request) + v.with("c", d.scan.cursor())
+		_ = out.Encode(map[string]any{"incomplete": true, "notices": v.notices, "next": next}) // the viewer may be gone
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ func TestNewestFirstBeginsAtTheOffset(t *testing.T) {
 
 func TestDownload(t *testing.T) {
 	s := numbered(t, 300).site()
-	const want = `{"topic":"t","partition":0,"offset":7,"time":"1970-01-01T00:00:00.007Z","key":null,"keyBase64":"/w==","value":"value-7.","headers":[]}` + "\n"
+	const want = `{"topic":"t","partition":0,"offset":7,"time":"1970-01-01T00:00:00.007Z","keyBase64":"/w==","value":"value-7.","headers":[]}` + "\n"
 	if got := get(t, s, "/ui/topics/t/download?q=-7.").Body.String(); got != want {
 		t.Errorf("got %s", got)
 	}
@@ -68,6 +68,9 @@ func TestDownload(t *testing.T) {
 	}
 	if files < 2 || offset != 300 {
 		t.Errorf("%d records in %d files", offset, files)
+	}
+	if got := get(t, s, "/ui/topics/t/download?order=oldest", prefixHeader, "/k").Body.String(); !strings.Contains(got, `"next":"/k/ui/topics/t/download?`) {
+		t.Errorf("next lacks the prefix:\n%s", got)
 	}
 }
 

@@ -86,6 +86,17 @@ func TestRecordsWithSchemas(t *testing.T) {
 	}...)
 }
 
+func TestEncodingAgainKeepsTheBranchesOfUnions(t *testing.T) {
+	t.Parallel()
+	b := startWithSchemas(t, "t-value events.avsc")
+	const events = `[null,1,{"long":1},5000000000,"OPEN",{"State":"OPEN"},{"id":1,"note":"a"},{"shop.Deleted":{"id":1}}]` + "\n"
+	runRecordSteps(t, b, recordStep{line: "produce t -e", in: events}, recordStep{line: "consume t -d", out: events})
+	runRecordSteps(t, b, []recordStep{
+		{line: "produce copy -i json --value-subject t-value", in: must(t, b.Addr(), "", "consume t -o json --registry "+b.SchemaRegistryURL())},
+		{line: "consume copy", out: must(t, b.Addr(), "", "consume t")},
+	}...)
+}
+
 func TestProtobufWithoutARegistry(t *testing.T) {
 	t.Parallel()
 	const file, imports, messages = " --proto " + schemaFiles + "payment.proto", " -I " + schemaFiles + "imports", " --key-message Key --value-message shop.Payment"

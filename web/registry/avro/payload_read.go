@@ -26,8 +26,16 @@ var (
 
 // JSON shows a value that was written with the schema. Decimals are numbers, times are in ISO 8601, and
 // a union is its value without the name of the branch.
-func (s *Schema) JSON(payload []byte) ([]byte, error) {
-	r := &payloadReader{in: payload}
+func (s *Schema) JSON(payload []byte) ([]byte, error) { return s.readPayload(payload, nil) }
+
+// UnambiguousJSON is JSON, but names the branch of a nested union where Payload would choose another branch.
+// BranchOf names the branch at the top level.
+func (s *Schema) UnambiguousJSON(payload []byte) ([]byte, error) {
+	return s.readPayload(payload, &payloadWriter{})
+}
+
+func (s *Schema) readPayload(payload []byte, trial *payloadWriter) ([]byte, error) {
+	r := &payloadReader{in: payload, trial: trial}
 	l := s.layout()
 	if l.kind == "bytes" { // Serializers write no length where bytes are all there is, although Avro has one.
 		r.in = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
@@ -56,6 +64,8 @@ func (s *Schema) BranchOf(payload []byte) string {
 type payloadReader struct {
 	in, out []byte
 	err     error
+	// trial finds the unions whose branch needs its name. If it is nil, no branch is named.
+	trial *payloadWriter
 }
 
 func (r *payloadReader) fail(err error)    { r.err = cmp.Or(r.err, err) }
@@ -109,14 +119,27 @@ func (r *payloadReader) value(l *layout, depth int) {
 		r.blocks(l, depth)
 		r.write("}")
 	case "union":
-		if i, ok := r.choice(l, len(l.branches)); ok {
-			r.value(l.branches[i], depth+1)
-		}
+		r.union(l, depth)
 	default:
 		r.scalar(l)
 	}
 	if len(r.out) > maxJSON {
 		r.fail(errLarge)
+	}
+}
+
+func (r *payloadReader) union(l *layout, depth int) {
+	i, ok := r.choice(l, len(l.branches))
+	if !ok {
+		return
+	}
+	start := len(r.out)
+	r.value(l.branches[i], depth+1)
+	if r.trial != nil && depth > 0 && r.err == nil && r.trial.mayFitAny(l.branches[:i], r.out[start:]) {
+		text := string(r.out[start:])
+		r.out = append(r.out[:start], '{')
+		r.quote(l.branches[i].name)
+		r.write(":" + text + "}")
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-broker/gregor/internal/recordjson"
 	"github.com/gregor-broker/gregor/web/registry"
+	"github.com/gregor-broker/gregor/web/registry/avro"
 	"github.com/gregor-broker/gregor/web/registry/decode"
 )
 
@@ -95,7 +96,7 @@ func (d *Decoder) byRegistry(ctx context.Context, r *recordjson.Record, part Par
 	id.Subject = part.Subject(r.Topic)
 	schema, err := d.find(ctx, id)
 	if err == nil {
-		data.Decoded, err = schema.(registry.Decoder).JSON(payload)
+		data.Decoded, err = toJSON(schema, payload)
 	} else if !IsNotFound(err) && !hasStatus(err, http.StatusForbidden) {
 		return err
 	}
@@ -107,6 +108,14 @@ func (d *Decoder) byRegistry(ctx context.Context, r *recordjson.Record, part Par
 	}
 	data.Schema, data.Type = id.String(), decode.TypeName(schema, payload)
 	return nil
+}
+
+// toJSON returns JSON that an Encoder turns into the same data again.
+func toJSON(schema registry.Schema, payload []byte) ([]byte, error) {
+	if s, ok := schema.(*avro.Schema); ok {
+		return s.UnambiguousJSON(payload)
+	}
+	return schema.(registry.Decoder).JSON(payload)
 }
 
 func (d *Decoder) find(ctx context.Context, id decode.ID) (registry.Schema, error) {

@@ -114,6 +114,8 @@ func (c *consumer) alone(ctx context.Context, props cli.Properties, topics []str
 	if err != nil {
 		return err
 	}
+	selected.from.warnIfTimestamp(c.session.Err, "--from")
+	selected.to.warnIfTimestamp(c.session.Err, "--to")
 	client, err := c.connect(ctx, props)
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"time"
@@ -36,6 +37,13 @@ func parseSelection(partitions []int32, from, to string, now time.Time) (s selec
 		return s, fmt.Errorf("--from %s is after --to %s", from, to)
 	}
 	return s, nil
+}
+
+// warnIfTimestamp notices milliseconds since 1970, as kcat and rpk take times. As an offset, they mean the end of the log.
+func (p place) warnIfTimestamp(warnings io.Writer, flag string) {
+	if t := time.UnixMilli(p.N).UTC(); p.Kind == offsetreset.Offset && t.Year() > 2000 && t.Year() < 2100 {
+		fmt.Fprintf(warnings, "warning: %s %d is an offset; if you mean a time, write %s\n", flag, p.N, t.Format(time.RFC3339Nano))
+	}
 }
 
 // offsets returns the first offset to read in each partition, and the offset to stop before. logEnd is cli.Latest or cli.LastStable.

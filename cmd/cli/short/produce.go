@@ -128,6 +128,7 @@ func (p *producer) run(ctx context.Context, props cli.Properties, values []strin
 		stopProgress = to.progress.show(p.session.Err, to.verb())
 	}
 	err = cli.Until(ctx, func() error { return p.sendAll(ctx, p.openInput(values, int(limit)), to) })
+	err = withFileHint(err, values)
 	if ctx.Err() != nil {
 		if err = errors.New("interrupted before the end of the input"); typed {
 			err = nil // that is how one ends it

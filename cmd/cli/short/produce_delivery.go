@@ -8,6 +8,7 @@ import (
 	"io"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
@@ -32,6 +33,8 @@ type delivery struct {
 	failed error
 	// unconfirmed counts the records that failed without a refusal.
 	unconfirmed int64
+	// tombstones are reported because a filter that drops valueBase64 turns binary values into null.
+	tombstones int64
 }
 
 // open connects. With manual, records go to the partitions that they name.
@@ -69,12 +72,19 @@ func (d *delivery) send(ctx context.Context, r *kgo.Record, line int) error {
 func (d *delivery) finish(r *kgo.Record, line int, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if err == nil && r.Value == nil {
+		d.tombstones++
+	}
 	if err != nil {
+		tooLarge := errors.Is(err, kerr.MessageTooLarge)
 		if errors.Is(err, kgo.ErrRecordTimeout) || outcome.Of(err) == outcome.Unknown {
 			d.unconfirmed++
 		}
 		if err = cli.Refused(err); d.namesLines {
 			err = atLine(line, err)
+		}
+		if tooLarge { // the client reports its own limit with the broker's error
+			err = fmt.Errorf("%w\nThe limits are -X max.request.size before compression (-z), and the topic's max.message.bytes after compression", err)
 		}
 	} else if d.progress.add(r); d.echo != nil {
 		written := fromKafka(r)
@@ -116,7 +126,11 @@ func (d *delivery) summarize(out io.Writer, err error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.echo == nil || cmp.Or(d.failed, err) != nil {
-		fmt.Fprintf(out, "%s %s to %s\n", recordCount(d.progress.records.Load()), d.verb(), d.topic)
+		summary := fmt.Sprintf("%s %s to %s", recordCount(d.progress.records.Load()), d.verb(), d.topic)
+		if d.tombstones > 0 {
+			summary += fmt.Sprintf(", including %d with a null value (tombstones)", d.tombstones)
+		}
+		fmt.Fprintln(out, summary)
 	}
 	if d.unconfirmed > 0 {
 		fmt.Fprintf(out, "%d more got no acknowledgment, and may have been written\n", d.unconfirmed)

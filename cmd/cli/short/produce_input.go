@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"golang.org/x/text/encoding/unicode"
@@ -55,6 +56,16 @@ func withoutBOM(in io.Reader) io.Reader {
 		return transform.NewReader(buffered, unicode.BOMOverride(transform.Nop))
 	}
 	return buffered
+}
+
+// withFileHint explains the error of an argument that is a file's name in place of a value.
+func withFileHint(err error, arguments []string) error {
+	if err != nil && len(arguments) > 0 {
+		if _, missing := os.Stat(arguments[0]); missing == nil {
+			return fmt.Errorf("%w\nAn argument is the data itself; to read the file, write < %s", err, arguments[0])
+		}
+	}
+	return err
 }
 
 func atLine(line int, err error) error {

@@ -145,6 +145,21 @@ func TestProduceStopsAtBadInput(t *testing.T) {
 	runRecordSteps(t, b, recordStep{line: "produce t -i json", in: good + strings.Replace(good, "5", "4", 1), says: "newer records before older ones"})
 }
 
+func TestLikelyMistakesAreNamed(t *testing.T) {
+	t.Parallel()
+	const oneTombstone = `{"value":null} {"value":null,"valueBase64":"/w=="} {"value":""}`
+	large := `{"value":"` + strings.Repeat("x", 2<<20) + `"}`
+	runRecordSteps(t, brokertest.Start(t), []recordStep{
+		{line: "produce t -i json --dry-run", in: oneTombstone, says: "3 records would be written to t, including 1 with a null value"},
+		{line: "produce t -i json", in: oneTombstone, says: "3 records written to t, including 1 with a null value"},
+		{line: "consume t --from 1700000000000", says: "--from 1700000000000 is an offset; if you mean a time, write 2023-11-14T22:13:20Z"},
+		{line: "consume t --from end --to 1700000000001", says: "write 2023-11-14T22:13:20.001Z"},
+		{line: "produce t -i json " + schemaFiles + "person.json", err: "to read the file, write < " + schemaFiles},
+		{line: "produce t -i json", in: large, err: "-X max.request.size"},
+		{line: "produce t -i json -z gzip -X max.request.size=3000000", in: large, says: "1 record written to t\n"},
+	}...)
+}
+
 func TestAbortedRecordsAreNotReplayedSilently(t *testing.T) {
 	t.Parallel()
 	b := brokertest.Start(t)

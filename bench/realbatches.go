@@ -13,7 +13,7 @@ import (
 
 // The load of scenario 30.
 const (
-	realBatchRate       = 500 // requests per second
+	realBatchRate       = 250 // requests per second; at twice this rate, zstd saturates two slow CPUs
 	realBatchProducers  = 8
 	realBatchesTogether = 4 // in a request
 	realBatchPartitions = 8 // of each leader

@@ -99,7 +99,7 @@ var scenarios = []scenario{
 	{number: "31.2", run: (*bench).fullReads, uses: ownBrokers, limit: 6 * time.Minute},
 	{number: "31.3", run: (*bench).startAfterKill, uses: ownBrokers, limit: 6 * time.Minute},
 	{number: "31.4", run: (*bench).followerTruncation, uses: ownBrokers, limit: 8 * time.Minute},
-	{number: "31.5", run: (*bench).fullUnderLoad, uses: ownBrokers, limit: 6 * time.Minute},
+	{number: "31.5", run: (*bench).fullUnderLoad, uses: ownBrokers, limit: 8 * time.Minute},
 }
 
 const (

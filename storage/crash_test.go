@@ -146,6 +146,7 @@ func TestKillsAndPowerCuts(t *testing.T) {
 
 func runCrashes(seed uint64, kill func(*rand.Rand) bool) error {
 	r := newCrashRig(seed)
+	r.cfg.Compact = seed%4 == 0 // no cleaner runs, but a replay then checks the open transactions
 	if err := r.open(r.faulty); err != nil {
 		return err
 	}

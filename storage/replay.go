@@ -121,7 +121,7 @@ func (l *Log) rebuildTxns(segs []*segment, i int) error {
 	if err != nil {
 		return err
 	}
-	s.txns.replace(entries)
+	s.txns.replaceUnloaded(entries)
 	s.markRemade()
 	return nil
 }
@@ -178,25 +178,30 @@ func (l *Log) replaySegment(ps *producers, s *segment, from, end int64, onAbort 
 	if err != nil {
 		return err
 	}
-	return eachHeader(h.file, pos, size, func(b protocol.Batch, pos int64) error {
+	r := newHeaderReader(h.file, size)
+	defer r.free()
+	// Nothing is read after the batch that reaches end, because a recovery has yet to cut a torn tail there.
+	for reached := from; reached < end && pos < size; {
+		b, length, err := r.header(pos)
+		if err != nil {
+			return err
+		}
 		l.dir.progress.Add(1)
-		if b.ProducerID() < 0 || b.LastOffset() < from || b.BaseOffset() >= end {
-			return nil
+		if reached, pos = b.LastOffset()+1, pos+length; b.ProducerID() < 0 || reached <= from || b.BaseOffset() >= end {
+			continue
 		}
 		if b.IsControl() {
-			whole, err := readBatch(h.file, pos, b)
-			if err != nil {
+			if b, err = readBatch(h.file, pos-length, b); err != nil {
 				return err
 			}
-			b = whole
 		}
 		done, ended := ps.apply(b)
 		ps.passWatermark(l.hw.Load())
 		if ended && done.aborted && onAbort != nil {
 			onAbort(s, abortedTxn{done.producerID, done.firstOffset, done.lastOffset, ps.stableAfter(done)})
 		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // readBatch reads the whole batch at pos, whose header was read before.

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -152,4 +153,17 @@ func TestSnapshotsStayUntilTheHighWatermarkPassesALaterOne(t *testing.T) {
 	must(t, r.open(r.mem))
 	expect(committed, ahead)
 	expect(ahead, snapshotWith(ahead))
+}
+
+// In a compacted log, recovery reads the transactions that were open at the snapshot. That must not lead it into the torn tail.
+func TestRecoveryOfACompactedLogWithAnOpenTransaction(t *testing.T) {
+	for seed := range uint64(6) {
+		r := snapshotRig(t, seed, func(cfg *LogConfig) { cfg.Compact = true })
+		for r.model.facts().unstable < 0 {
+			r.appendSome(t, 1)
+		}
+		must(t, errors.Join(r.l.snapshotActive(), r.mem.SyncDir(r.l.path)))
+		r.appendSome(t, 3)
+		r.survivesPowerCuts(t)
+	}
 }

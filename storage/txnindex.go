@@ -52,6 +52,15 @@ func (t *txnIndex) replace(entries []abortedTxn) {
 	t.mu.Unlock()
 }
 
+// replaceUnloaded is replace for a rebuild. If another rebuild was faster, appends may have added entries since.
+func (t *txnIndex) replaceUnloaded(entries []abortedTxn) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.loaded {
+		t.entries, t.loaded, t.onDisk, t.lost = entries, true, -1, false
+	}
+}
+
 // known says whether the entries can be had without the log.
 func (t *txnIndex) known() bool {
 	t.mu.Lock()

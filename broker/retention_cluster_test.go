@@ -63,6 +63,8 @@ func testRetentionReads(t *testing.T, relaxedBy string) {
 	c.Stop(1)
 	c.Start(1)
 
+	check(admin.ListMaxTimestampOffsets(t.Context(), "t")) // the first use of a time index reads the last header of its segment
+
 	var reads atomic.Int32
 	var deleted atomic.Bool
 	c.Disk(1).SetRule(func(op vfs.Op) *vfs.Fault {

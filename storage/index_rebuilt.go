@@ -38,6 +38,34 @@ func (s *segment) checkBlankIndexes(noOffsets, noTimes bool) error {
 	return err
 }
 
+// checkGreatestTimestamp returns a *CorruptError if one of the segment's last batches is later than the time index says. Retention relies
+// on that timestamp, and an index that has lost its end looks like the index of an older segment. The check keeps no file open, because
+// retention makes it for every log.
+func (s *segment) checkGreatestTimestamp(ts int64) error {
+	from, err := s.offsets.last()
+	if onlyIOError(err) != nil {
+		return err
+	}
+	f, err := s.fs.Open(s.name(logSuffix))
+	if errors.Is(err, errNotExist) {
+		return nil // the segment was deleted a moment ago
+	} else if err != nil {
+		return err
+	}
+	defer f.Close()
+	latest := ts
+	err = eachHeader(f, max(from.value, 0), s.size.Load(), func(b protocol.Batch, _ int64) error {
+		if latest = b.MaxTimestamp(); latest > ts {
+			return io.EOF
+		}
+		return nil
+	})
+	if latest > ts {
+		return s.times.damaged("ends with timestamp %d, and a batch has %d", ts, latest)
+	}
+	return onlyIOError(err)
+}
+
 // rebuildIndexes makes the offset index and the time index anew from the log's batches, while appends go on. rebuilds is the value
 // of s.rebuilds before the caller met the damage, so that many readers cause one rebuild.
 func (s *segment) rebuildIndexes(rebuilds int32, cause error) error {
@@ -45,6 +73,9 @@ func (s *segment) rebuildIndexes(rebuilds int32, cause error) error {
 	defer s.rebuilding.Unlock()
 	if s.rebuilds.Load() != rebuilds {
 		return nil
+	}
+	if damage := s.unreadable.Load(); damage != nil {
+		return damage // a consumer that is stuck there must not cause a scan with each fetch
 	}
 	h, err := s.acquire()
 	if err != nil {
@@ -57,6 +88,10 @@ func (s *segment) rebuildIndexes(rebuilds int32, cause error) error {
 		end = b.LastOffset() + 1
 		return nil
 	})
+	if damage, ok := errors.AsType[*CorruptError](err); ok {
+		s.unreadable.Store(damage)
+		s.log.Warn().Err(err).Msg("a segment is damaged, and fetches fail at that place")
+	}
 	if err != nil {
 		return err
 	}
@@ -93,6 +128,20 @@ func (ix *index) replaceBelow(limit int64, entries []byte) {
 func (s *segment) markRemade() {
 	s.remade.Store(true)
 	s.anyRemade.Store(true)
+}
+
+// writeRebuiltIndexes frees the memory of the indexes that readers have rebuilt, also in a log that nobody writes to.
+func (l *Log) writeRebuiltIndexes() error {
+	if !l.indexRemade.Load() {
+		return nil
+	}
+	segs := *l.segs.Load()
+	for i, s := range segs {
+		if s.remade.Load() && !l.stopped.Load() {
+			_, _ = l.abortedIn(segs, i) // rebuilds a lost transaction index; after an error, the other indexes stay in memory
+		}
+	}
+	return errors.Join(l.flushInBackground(false), l.spillIndexes())
 }
 
 // replaceIndexFiles replaces each index file atomically. The transaction index comes first, because a missing transaction index counts

@@ -1,12 +1,15 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
 	"sort"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -96,5 +99,57 @@ func TestIndexesOfTheActiveSegmentLeaveTheHeap(t *testing.T) {
 		if held, all := cap(s.offsets.buf)+cap(s.times.buf), s.offsets.size()+s.times.size(); held > 20_000 || all < 390_000 {
 			t.Errorf("%d of %d bytes are in memory", held, all)
 		}
+	}
+}
+
+// stoppedWithSealedSegment leaves a strict log whose first segment has a record for each of 1,000 milliseconds, a day before r.now.
+func stoppedWithSealedSegment(t *testing.T) (r *crashRig, sealed *segment, firstMs int64) {
+	t.Helper()
+	r = newCrashRig(1)
+	r.cfg, firstMs = DefaultLogConfig(), r.now.AddDate(0, 0, -1).UnixMilli()
+	r.cfg.IndexIntervalBytes, r.cfg.SegmentMs, r.cfg.StrictSinceMs = 1, 999, 1
+	must(t, r.open(r.faulty))
+	for i := range int64(1001) {
+		must(t, second(r.l.AppendAsLeader(oneRecord("k", "v", firstMs+i), AppendOptions{Version: 9})))
+	}
+	r.l.SetHighWatermark(1001)
+	must(t, r.m.Close(t.Context()))
+	return r, (*r.l.segs.Load())[0], firstMs
+}
+
+func TestShortenedTimeIndexHidesAndDeletesNoRecord(t *testing.T) {
+	r, sealed, firstMs := stoppedWithSealedSegment(t)
+	f, err := r.mem.Open(sealed.times.path)
+	must(t, err)
+	must(t, errors.Join(f.Truncate(100*timeEntrySize), f.Close(), r.open(r.faulty)))
+	retain(t, r.l, time.UnixMilli(firstMs+500+r.cfg.RetentionMs))
+	if found, _, err := r.l.OffsetForTimestamp(firstMs+500, 1001); err != nil || found.Offset != 500 || r.l.LogStartOffset() != 0 {
+		t.Errorf("the log starts at %d, and the lookup gives %+v, %v", r.l.LogStartOffset(), found, err)
+	}
+}
+
+func TestRemovedIndexesAreWrittenAgainWithoutReadCommitted(t *testing.T) {
+	r, sealed, firstMs := stoppedWithSealedSegment(t)
+	removeIndexes(t, r.mem, r.l.path)
+	must(t, r.open(r.faulty))
+	must(t, third(r.l.OffsetForTimestamp(firstMs+500, 1001)))
+	r.m.Tick(r.now.Add(time.Minute))
+	must(t, errors.Join(second(r.mem.Stat(sealed.offsets.path)), second(r.mem.Stat(sealed.times.path))))
+}
+
+func TestDamagedSegmentIsScannedOnce(t *testing.T) {
+	r, sealed, _ := stoppedWithSealedSegment(t)
+	const magicAt = 16
+	spoilByte(t, r.mem, sealed.name(logSuffix), sealed.size.Load()/2+magicAt)
+	disk := &meteredDisk{FS: r.mem}
+	must(t, r.open(disk))
+	for range 2 {
+		disk.bytes.Store(0)
+		if _, err := r.l.Read(500, 1000, 1001, true); !errors.Is(err, kerr.CorruptMessage) {
+			t.Fatal(err)
+		}
+	}
+	if n := disk.bytes.Load(); n > 2*headerWindow {
+		t.Errorf("the second fetch reads %d bytes", n)
 	}
 }

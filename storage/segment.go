@@ -67,6 +67,8 @@ type segment struct {
 
 	rebuilding sync.Mutex // held by rebuildIndexes
 	rebuilds   atomic.Int32
+	// unreadable is the damage in the log file at which a rebuild has failed.
+	unreadable atomic.Pointer[CorruptError]
 
 	size    atomic.Int64
 	sealed  atomic.Bool
@@ -294,6 +296,12 @@ func (m *metaTimestamp) note(ts, offset int64) {
 	m.mu.Unlock()
 }
 
+func (m *metaTimestamp) isLoaded() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.loaded
+}
+
 // get returns the greatest timestamp; not ok if there is none.
 func (m *metaTimestamp) get() (ts, offset int64, ok bool) {
 	m.mu.Lock()
@@ -304,10 +312,7 @@ func (m *metaTimestamp) get() (ts, offset int64, ok bool) {
 // maxTimestamp returns the greatest timestamp in the segment and the last offset of its batch, from the time index if the
 // segment was not read or written yet. -1 if there is none.
 func (s *segment) maxTimestamp() (ts, offset int64, err error) {
-	s.maxTs.mu.Lock()
-	loaded := s.maxTs.loaded
-	s.maxTs.mu.Unlock()
-	if !loaded {
+	if !s.maxTs.isLoaded() {
 		if err := s.loadMaxTimestamp(); err != nil {
 			return 0, 0, err
 		}
@@ -321,7 +326,12 @@ func (s *segment) loadMaxTimestamp() (err error) {
 	if s.size.Load() > 0 {
 		if last, err = s.times.last(); err == nil && last == noEntry {
 			err = s.checkBlankIndexes(false, true)
+		} else if err == nil {
+			err = s.checkGreatestTimestamp(last.value)
 		}
+	}
+	if s.maxTs.isLoaded() {
+		return nil // an append or a truncation came between, so the check may have seen other batches than the index
 	}
 	if isCorrupt(err) {
 		if err = s.rebuildIndexes(rebuilds, err); err == nil {

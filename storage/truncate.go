@@ -433,6 +433,7 @@ func (s *segment) cutIndexes(size, end int64) error {
 	defer h.release()
 	r := newHeaderReader(h.file, size)
 	defer r.free()
+	s.unreadable.Store(nil) // the damage may be gone
 	var from int64
 	err = s.withIndexes(func() (err error) {
 		if err := errors.Join(s.offsets.truncate(end-s.base), s.times.truncate(end-s.base)); err != nil {

@@ -88,8 +88,13 @@ func TestRecordsWithSchemas(t *testing.T) {
 
 func TestEncodingAgainKeepsTheBranchesOfUnions(t *testing.T) {
 	t.Parallel()
-	b := startWithSchemas(t, "t-value events.avsc")
-	const events = `[null,1,{"long":1},5000000000,"OPEN",{"State":"OPEN"},{"id":1,"note":"a"},{"shop.Deleted":{"id":1}}]` + "\n"
+	b := startWithSchemas(t, "t-value events.avsc", "top-value union.avsc")
+	runRecordSteps(t, b, []recordStep{
+		{line: "produce top -e", in: `{"long":1}`},
+		{line: "produce top -e -i json", in: `{"value":2,"valueType":"long"} {"value":{"long":3},"valueType":"long"}`},
+		{line: "consume top -d", out: `{"long":1}` + "\n" + `{"long":2}` + "\n" + `{"long":3}` + "\n"},
+	}...)
+	const events = `[null,{"int":1},{"long":1},{"long":5000000000},{"string":"OPEN"},{"State":"OPEN"},{"shop.Created":{"id":1,"note":"a"}},{"shop.Deleted":{"id":1}}]` + "\n"
 	runRecordSteps(t, b, recordStep{line: "produce t -e", in: events}, recordStep{line: "consume t -d", out: events})
 	runRecordSteps(t, b, []recordStep{
 		{line: "produce copy -i json --value-subject t-value", in: must(t, b.Addr(), "", "consume t -o json --registry "+b.SchemaRegistryURL())},

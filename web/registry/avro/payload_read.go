@@ -26,16 +26,14 @@ var (
 
 // JSON shows a value that was written with the schema. Decimals are numbers, times are in ISO 8601, and
 // a union is its value without the name of the branch.
-func (s *Schema) JSON(payload []byte) ([]byte, error) { return s.readPayload(payload, nil) }
+func (s *Schema) JSON(payload []byte) ([]byte, error) { return s.readPayload(payload, false) }
 
-// UnambiguousJSON is JSON, but names the branch of a nested union where Payload would choose another branch.
-// BranchOf names the branch at the top level.
-func (s *Schema) UnambiguousJSON(payload []byte) ([]byte, error) {
-	return s.readPayload(payload, &payloadWriter{})
-}
+// UnambiguousJSON is JSON, but names the branch of each union that has several branches besides null. Payload then chooses the same
+// branch, even after the value was edited.
+func (s *Schema) UnambiguousJSON(payload []byte) ([]byte, error) { return s.readPayload(payload, true) }
 
-func (s *Schema) readPayload(payload []byte, trial *payloadWriter) ([]byte, error) {
-	r := &payloadReader{in: payload, trial: trial}
+func (s *Schema) readPayload(payload []byte, namesBranches bool) ([]byte, error) {
+	r := &payloadReader{in: payload, namesBranches: namesBranches}
 	l := s.layout()
 	if l.kind == "bytes" { // Serializers write no length where bytes are all there is, although Avro has one.
 		r.in = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
@@ -62,10 +60,9 @@ func (s *Schema) BranchOf(payload []byte) string {
 
 // payloadReader turns a payload into JSON. It keeps the first error.
 type payloadReader struct {
-	in, out []byte
-	err     error
-	// trial finds the unions whose branch needs its name. If it is nil, no branch is named.
-	trial *payloadWriter
+	in, out       []byte
+	err           error
+	namesBranches bool
 }
 
 func (r *payloadReader) fail(err error)    { r.err = cmp.Or(r.err, err) }
@@ -133,14 +130,17 @@ func (r *payloadReader) union(l *layout, depth int) {
 	if !ok {
 		return
 	}
-	start := len(r.out)
-	r.value(l.branches[i], depth+1)
-	if r.trial != nil && depth > 0 && r.err == nil && r.trial.mayFitAny(l.branches[:i], r.out[start:]) {
-		text := string(r.out[start:])
-		r.out = append(r.out[:start], '{')
-		r.quote(l.branches[i].name)
-		r.write(":" + text + "}")
+	branch := l.branches[i]
+	isOnlyChoice := len(l.branches) == 1 || len(l.branches) == 2 && l.branches[1-i].kind == "null"
+	if !r.namesBranches || isOnlyChoice || branch.kind == "null" {
+		r.value(branch, depth+1)
+		return
 	}
+	r.write("{")
+	r.quote(branch.name)
+	r.write(":")
+	r.value(branch, depth+1)
+	r.write("}")
 }
 
 func (r *payloadReader) scalar(l *layout) {

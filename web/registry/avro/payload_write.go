@@ -325,18 +325,3 @@ func (w *payloadWriter) union(l *layout, v *value) error {
 	}
 	return cmp.Or(first, l.expected())
 }
-
-// mayFitAny says that JSON other than null fits one of the branches, or that finding out has become too costly.
-func (w *payloadWriter) mayFitAny(branches []*layout, text []byte) bool {
-	if string(text) == "null" || len(branches) == 0 || len(branches) == 1 && branches[0].kind == "null" {
-		return false
-	}
-	if w.steps += len(text); w.steps > maxSteps { // nested unions parse the same text again
-		return true
-	}
-	v, err := parseJSON(string(text))
-	return err != nil || slices.ContainsFunc(branches, func(branch *layout) bool {
-		w.out = w.out[:0]
-		return w.value(branch, v) == nil || w.limit != nil
-	})
-}

@@ -100,12 +100,18 @@ func (e *Encoder) Encode(r *recordjson.Record, part Part) error {
 	return err
 }
 
+// namesBranch says whether JSON is an object whose only member is a branch of a union.
+func namesBranch(text []byte, branch string) bool {
+	var members map[string]json.RawMessage
+	return json.Unmarshal(text, &members) == nil && len(members) == 1 && members[branch] != nil
+}
+
 func (e *Encoder) payload(data *recordjson.Data) ([]byte, error) {
 	text, message := data.Decoded, cmp.Or(e.message, data.Type)
 	if text == nil {
 		text = data.Bytes
 	}
-	if union, ok := e.schema.(registry.Union); ok && data.Type != "" { // the same JSON may fit an earlier branch
+	if union, ok := e.schema.(registry.Union); ok && data.Type != "" && !namesBranch(text, data.Type) { // as in the console's download
 		named := fmt.Appendf(nil, "{%s:%s}", registry.AppendText(nil, data.Type), text)
 		if payload, err := e.schema.Payload(named, ""); err == nil && union.BranchOf(payload) == data.Type {
 			return payload, nil

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
@@ -15,6 +16,10 @@ import (
 //
 // A copy of a segment shares the age of the original.
 type segmentAge struct {
+	// unconfirmed says that the greatest timestamp comes from the time index, and that none of the last batches has it. The index may
+	// have lost its end, so the batches after its last entry are read before the segment is deleted.
+	unconfirmed atomic.Bool
+
 	mu       sync.Mutex
 	appended int64 // ms, when the last batch came; 0: not since the start
 	checked  bool  // all headers were compared with their records
@@ -83,12 +88,15 @@ func (s *segment) olderThan(ms int64, cfg *LogConfig) (judgement, error) {
 		return old, nil
 	case claimed < 0:
 		return young, nil
-	case cfg.Validation == Strict && 0 < cfg.StrictSinceMs && cfg.StrictSinceMs < ms:
-		return old, nil // a batch with a wrong header has been in the topic since before ms
-	case s.age.checked || s.age.pos >= s.size.Load():
+	case cfg.strictBefore(ms) && !s.age.unconfirmed.Load(), s.age.checked, s.age.pos >= s.size.Load():
 		return old, nil
 	}
 	return doubtful, nil
+}
+
+// strictBefore says that any batch with a wrong header came to the topic before ms, and is therefore old.
+func (c *LogConfig) strictBefore(ms int64) bool {
+	return c.Validation == Strict && 0 < c.StrictSinceMs && c.StrictSinceMs < ms
 }
 
 // examine looks into the batches of a doubtful segment until it finds a record of ms or later. It goes on where it ended
@@ -103,6 +111,11 @@ func (l *Log) examine(s *segment, ms int64) error {
 		return err
 	}
 	defer h.release()
+	if _, offset, _ := s.maxTs.get(); pos == 0 && l.cfg.Load().strictBefore(ms) {
+		if pos, err = s.seek(h.file, offset, l.segmentLimit(s)); err != nil {
+			return err
+		}
+	}
 	errEnough := errors.New("enough")
 	youngest := int64(-1)
 	pos, err = scanBatches(h.file, pos, l.segmentLimit(s), func(b protocol.Batch, _ int64) error {

@@ -43,8 +43,9 @@ func (s *segment) checkBlankIndexes(noOffsets, noTimes bool) error {
 // retention makes it for every log.
 func (s *segment) checkGreatestTimestamp(ts int64) error {
 	from, err := s.offsets.last()
-	if onlyIOError(err) != nil {
-		return err
+	if err != nil {
+		s.age.unconfirmed.Store(true)
+		return onlyIOError(err)
 	}
 	f, err := s.fs.Open(s.name(logSuffix))
 	if errors.Is(err, errNotExist) {
@@ -53,9 +54,9 @@ func (s *segment) checkGreatestTimestamp(ts int64) error {
 		return err
 	}
 	defer f.Close()
-	latest := ts
+	latest := int64(-1)
 	err = eachHeader(f, max(from.value, 0), s.size.Load(), func(b protocol.Batch, _ int64) error {
-		if latest = b.MaxTimestamp(); latest > ts {
+		if latest = max(latest, b.MaxTimestamp()); latest > ts {
 			return io.EOF
 		}
 		return nil
@@ -63,6 +64,7 @@ func (s *segment) checkGreatestTimestamp(ts int64) error {
 	if latest > ts {
 		return s.times.damaged("ends with timestamp %d, and a batch has %d", ts, latest)
 	}
+	s.age.unconfirmed.Store(latest < ts)
 	return onlyIOError(err)
 }
 
@@ -83,9 +85,10 @@ func (s *segment) rebuildIndexes(rebuilds int32, cause error) error {
 	}
 	defer h.release()
 	made, end := &segment{base: s.base, offsets: &index{entrySize: offsetEntrySize}, times: &index{entrySize: timeEntrySize}}, s.base
+	hasMarkers := false
 	_, err = scanBatches(h.file, 0, s.size.Load(), func(b protocol.Batch, pos int64) error {
 		made.noteAppended(b, pos, defaultIndexInterval)
-		end = b.LastOffset() + 1
+		end, hasMarkers = b.LastOffset()+1, hasMarkers || b.IsControl()
 		return nil
 	})
 	if damage, ok := errors.AsType[*CorruptError](err); ok {
@@ -101,6 +104,9 @@ func (s *segment) rebuildIndexes(rebuilds int32, cause error) error {
 	}
 	s.offsets.replaceBelow(end-s.base, made.offsets.buf)
 	s.times.replaceBelow(end-s.base, made.times.buf)
+	if !hasMarkers && !s.txns.known() {
+		s.txns.replaceUnloaded(nil) // saves a replay
+	}
 	s.markRemade()
 	s.rebuilds.Add(1)
 	s.log.Warn().Err(cause).Str("segment", s.name(logSuffix)).Msg("rebuilt the indexes of a segment")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sort"
 	"testing"
 	"time"
@@ -102,14 +103,21 @@ func TestIndexesOfTheActiveSegmentLeaveTheHeap(t *testing.T) {
 	}
 }
 
+// magicAt is the position of the magic byte in a batch.
+const magicAt = 16
+
 // stoppedWithSealedSegment leaves a strict log whose first segment has a record for each of 1,000 milliseconds, a day before r.now.
-func stoppedWithSealedSegment(t *testing.T) (r *crashRig, sealed *segment, firstMs int64) {
+// The records at the offsets late have the first timestamp instead.
+func stoppedWithSealedSegment(t *testing.T, late ...int64) (r *crashRig, sealed *segment, firstMs int64) {
 	t.Helper()
 	r = newCrashRig(1)
 	r.cfg, firstMs = DefaultLogConfig(), r.now.AddDate(0, 0, -1).UnixMilli()
 	r.cfg.IndexIntervalBytes, r.cfg.SegmentMs, r.cfg.StrictSinceMs = 1, 999, 1
 	must(t, r.open(r.faulty))
 	for i := range int64(1001) {
+		if slices.Contains(late, i) {
+			i = 0
+		}
 		must(t, second(r.l.AppendAsLeader(oneRecord("k", "v", firstMs+i), AppendOptions{Version: 9})))
 	}
 	r.l.SetHighWatermark(1001)
@@ -128,18 +136,49 @@ func TestShortenedTimeIndexHidesAndDeletesNoRecord(t *testing.T) {
 	}
 }
 
+func TestShortenedTimeIndexDeletesNoRecordBeforeALateEvent(t *testing.T) {
+	r, sealed, firstMs := stoppedWithSealedSegment(t, 999)
+	f, err := r.mem.Open(sealed.times.path)
+	must(t, err)
+	must(t, errors.Join(f.Truncate(100*timeEntrySize), f.Close(), r.open(r.faulty)))
+	for _, c := range []struct{ expired, start int64 }{{500, 0}, {1000, 1000}} {
+		if retain(t, r.l, time.UnixMilli(firstMs+c.expired+r.cfg.RetentionMs)); r.l.LogStartOffset() != c.start {
+			t.Errorf("with %d expired records, the log starts at %d", c.expired, r.l.LogStartOffset())
+		}
+	}
+}
+
+func TestChecksOfTheTimeIndexReadOnlyTheTail(t *testing.T) {
+	for _, offsetIndex := range []bool{true, false} {
+		r, sealed, firstMs := stoppedWithSealedSegment(t, 999)
+		disk := &meteredDisk{FS: r.mem}
+		must(t, r.open(disk))
+		if offsetIndex {
+			retain(t, r.l, time.UnixMilli(firstMs+1000+r.cfg.RetentionMs))
+		} else {
+			must(t, errors.Join(r.mem.Remove(sealed.offsets.path), third(r.l.OffsetForTimestamp(firstMs+1000, 1001))))
+		}
+		if n := disk.bytes.Load(); n > headerWindow {
+			t.Errorf("offset index %t: %d bytes were read", offsetIndex, n)
+		}
+	}
+}
+
 func TestRemovedIndexesAreWrittenAgainWithoutReadCommitted(t *testing.T) {
 	r, sealed, firstMs := stoppedWithSealedSegment(t)
 	removeIndexes(t, r.mem, r.l.path)
 	must(t, r.open(r.faulty))
 	must(t, third(r.l.OffsetForTimestamp(firstMs+500, 1001)))
+	reads := logReads(r.faulty)
 	r.m.Tick(r.now.Add(time.Minute))
+	if n := reads(); n > 0 {
+		t.Errorf("%d more reads of a segment without markers", n)
+	}
 	must(t, errors.Join(second(r.mem.Stat(sealed.offsets.path)), second(r.mem.Stat(sealed.times.path))))
 }
 
 func TestDamagedSegmentIsScannedOnce(t *testing.T) {
 	r, sealed, _ := stoppedWithSealedSegment(t)
-	const magicAt = 16
 	spoilByte(t, r.mem, sealed.name(logSuffix), sealed.size.Load()/2+magicAt)
 	disk := &meteredDisk{FS: r.mem}
 	must(t, r.open(disk))

@@ -99,9 +99,7 @@ func (l *Log) load(st loadState) error {
 			err = l.recoverUnclosed(segs, st)
 		}
 	default:
-		start := l.startAtSnapshot(segs, files, st.recoveryPoint)
-		st.recoveryPoint = max(st.recoveryPoint, start.offset)
-		err = l.recover(segs, start, st)
+		err = l.recoverFromSnapshot(segs, files, st)
 	}
 	if err != nil {
 		return err

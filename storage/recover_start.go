@@ -15,6 +15,26 @@ type recoveryStart struct {
 	offset, pos int64
 }
 
+// recoverFromSnapshot recovers a log after a crash. A start inside a segment is only an attempt. The producers of a compacted log may
+// need records below the snapshot, and only a scan of the whole segment can deal with damage there.
+func (l *Log) recoverFromSnapshot(segs []*segment, files []vfs.Info, st loadState) error {
+	start := l.startAtSnapshot(segs, files, st.recoveryPoint)
+	st.recoveryPoint = max(st.recoveryPoint, start.offset)
+	err := l.recover(segs, start, st)
+	if start.pos == 0 || err == nil || onlyIOError(err) != nil {
+		return err
+	}
+	l.warnOfUnusableSnapshot(start.offset, err)
+	s := segs[start.first]
+	s.retire()
+	segs[start.first] = l.unreadCopy(s)
+	return l.recover(segs, recoveryStart{first: start.first, offset: s.base}, st)
+}
+
+func (l *Log) warnOfUnusableSnapshot(offset int64, err error) {
+	l.log.Warn().Err(err).Stringer("log", l.tp).Int64("snapshot", offset).Msg("recovery cannot begin at a producer snapshot, and reads more of the log")
+}
+
 // startOfSegment begins with the segment of a recovery point.
 func (l *Log) startOfSegment(segs []*segment, recoveryPoint int64) recoveryStart {
 	first := max(floorSegment(segs, recoveryPoint), 0)
@@ -48,7 +68,7 @@ func (l *Log) startAtSnapshot(segs []*segment, files []vfs.Info, recoveryPoint i
 			segs[i] = s
 			return recoveryStart{i, offset, pos}
 		}
-		l.log.Warn().Err(err).Stringer("log", l.tp).Int64("snapshot", offset).Msg("recovery cannot begin at a producer snapshot, and reads more of the log")
+		l.warnOfUnusableSnapshot(offset, err)
 	}
 	return start
 }

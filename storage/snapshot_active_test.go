@@ -167,3 +167,20 @@ func TestRecoveryOfACompactedLogWithAnOpenTransaction(t *testing.T) {
 		r.survivesPowerCuts(t)
 	}
 }
+
+func TestRecoveryBeginsEarlierIfItMeetsDamageBelowTheSnapshot(t *testing.T) {
+	r := snapshotRig(t, 1, func(cfg *LogConfig) { cfg.Compact = true })
+	for r.model.facts().unstable < 0 {
+		r.appendSome(t, 1)
+	}
+	damaged, pos := r.model.end, r.l.Size()
+	for range 50 {
+		r.now = r.now.Add(time.Second)
+		must(t, r.replicate())
+	}
+	must(t, r.l.snapshotActive())
+	spoilByte(t, r.mem, r.l.active.name(logSuffix), pos+magicAt)
+	must(t, r.open(r.mem.KillClone()))
+	r.model.truncate(damaged)
+	must(t, r.model.compare(r.l))
+}

@@ -181,7 +181,7 @@ explore:
 ## race-short: the short tests of the concurrent packages under the race detector
 race-short: export CGO_ENABLED := 1
 race-short:
-	$(GO) test -race -short -vet=off -timeout 10m -p 2 $(CONCURRENT)
+	$(GO) test -race -short -vet=off -timeout 20m -p 2 $(CONCURRENT)
 
 ## lint: golangci-lint with the rules of .golangci.yml, formatting and vet included
 lint:

@@ -176,12 +176,12 @@ rackAwareness:
 # The wait should outlast the 30 seconds for which cluster DNS may name the old address of a pod.
 terminationGracePeriodSeconds: 105
 
-# The process needs up to 256 MiB for 500 busy replicas. The rest is for the page cache, which has the indexes and the newest records, and
-# which Kubernetes counts as the pod's memory. See "Sizing" in docs/operations.md.
+# 256Mi is enough for the process with 500 busy replicas. In production, add room for the page cache, which has the indexes and the newest
+# records, and which Kubernetes counts as the pod's memory. See "Sizing" in docs/operations.md.
 resources:
   requests:
     cpu: 100m
-    memory: 512Mi
+    memory: 256Mi
 # On OpenShift, ids that are 1000 are left out, so that the platform chooses them.
 podSecurityContext:
   runAsNonRoot: true

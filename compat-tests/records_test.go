@@ -40,7 +40,10 @@ func TestRecordsPage(t *testing.T) {
 			"localhost:9092", dev.Addr, "http://localhost:8081", devRegistry,
 			"staging.example.com:9092", staging.Addr, "http://staging.example.com:8081", stagingRegistry,
 		).Replace(strings.Join(fencedBlocks(t, "records.md", "sh"), "")))
-		for _, want := range []string{"orders\ntwo teas\ncluster: dev", "4 records written to orders-restored", "cluster: staging", `{"total":12.5}`, `{"total":25}`, `{"page":"/cart"}`} {
+		for _, want := range []string{
+			"orders, including 1 with a null value (tombstones)\ntwo teas\ncluster: dev",
+			"4 records written to orders-restored", "cluster: staging", `{"total":12.5}`, `{"total":25}`, `{"page":"/cart"}`,
+		} {
 			if !strings.Contains(out, want) {
 				t.Errorf("%q is not in:\n%s", want, out)
 			}

@@ -37,11 +37,15 @@ func newRawSharer(t *testing.T, cluster *clustertest.Cluster) *rawSharer {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
 	m := &rawSharer{t: t, ctx: ctx, c: cluster.Client(), sessions: map[int32]int32{}}
-	topics, err := kadm.NewClient(m.c).ListTopics(ctx, "t")
-	if err != nil {
-		t.Fatal(err)
-	}
-	m.topic = topics["t"]
+	// Any broker may respond, also one that has not yet learned of the topic or its leaders.
+	cluster.Eventually("the topic has leaders", func() error {
+		topics, err := kadm.NewClient(cluster.Client()).ListTopics(ctx, "t")
+		m.topic = topics["t"]
+		for _, p := range m.topic.Partitions {
+			err = errors.Join(err, p.Err)
+		}
+		return errors.Join(err, m.topic.Err)
+	})
 	return m
 }
 

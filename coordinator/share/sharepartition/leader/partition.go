@@ -272,6 +272,10 @@ func (p *partition) write() {
 	for {
 		p.mu.Lock()
 		ranges, change := p.window.Unsaved()
+		// A write answers all who wait when it begins, also if their records have been deleted from the window meanwhile.
+		for _, w := range p.waiting {
+			change = max(change, w.change)
+		}
 		if change == 0 && progress(p.window) <= p.savedProgress || p.over() != nil {
 			p.writing = false
 			p.mu.Unlock()

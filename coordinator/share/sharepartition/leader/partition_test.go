@@ -1,0 +1,69 @@
+package leader
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/gregor-broker/gregor/coordinator/share"
+	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
+	"github.com/gregor-broker/gregor/internal/tests/tiertest"
+)
+
+// heldWrites is a share coordinator whose writes wait until released is closed.
+type heldWrites struct {
+	startsAt
+	released chan struct{}
+}
+
+func (h heldWrites) Write(context.Context, share.Key, *share.Update) error {
+	<-h.released
+	return nil
+}
+
+func TestAcknowledgementOfDeletedRecordsGetsAResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, coordinator := tiertest.New(t, tiertest.Options{}), heldWrites{released: make(chan struct{})}
+		p := b.Partition(0)
+		p.Fill(10, 10)
+		m := New(Options{
+			Partitions: b.Partitions, Persister: coordinator, Patience: time.Minute, Log: zerolog.Nop(), Now: time.Now,
+			Settings: func(string) Settings {
+				return Settings{Limits: sharepartition.Limits{Locks: 100, Deliveries: 5, Lock: time.Hour}}
+			},
+		})
+		defer m.Close()
+		fetch := func(first int64) {
+			got := m.fetch(t.Context(), "group", []PartitionID{{Topic: tiertest.TopicID}}, Fetch{
+				Demand: sharepartition.Demand{Member: "member", Most: 2}, MaxBytes: 1 << 20, MaxWait: time.Minute, Draining: t.Context(),
+			})
+			if len(got) != 1 || got[0].Err != nil || got[0].Deliveries[0].First != first {
+				t.Errorf("got %+v, want records from offset %d", got, first)
+				return
+			}
+			got[0].Records.Release()
+		}
+		accept := func(offset int64) Acknowledgement {
+			return m.Acknowledge(share.Key{Group: "group", Topic: tiertest.TopicID}, "member",
+				[]sharepartition.Acknowledgement{{First: offset, Last: offset, Verdicts: []int8{int8(sharepartition.Accept)}}})
+		}
+		fetch(0)
+		accept(0)
+		synctest.Wait() // the next acknowledgement has to wait for this write
+		waiting := accept(1)
+		if _, err := p.DeleteRecords(8); err != nil {
+			t.Error(err)
+		}
+		fetch(8)
+		close(coordinator.released)
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := waiting.Wait(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -21,10 +21,14 @@ type defaultCheck struct {
 
 func (c *defaultCheck) field(f *recordField) bool {
 	if text := f.defaultValue.text(); text != "" && (f.of.kind == "float" || f.of.kind == "double") {
-		// JSON has no numbers for NaN and the infinities.
-		return slices.Contains([]string{"NaN", "Infinity", "-Infinity"}, text) || isNumber(text)
+		return isNonFinite(text) || isNumber(text)
 	}
 	return c.fits(f.of, f.defaultValue)
+}
+
+// isNonFinite reports whether a string stands for NaN or an infinity, for which JSON has no numbers.
+func isNonFinite(text string) bool {
+	return slices.Contains([]string{"NaN", "Infinity", "+Infinity", "-Infinity"}, text)
 }
 
 func isNumber(text string) bool {

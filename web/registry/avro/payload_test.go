@@ -61,6 +61,7 @@ func TestPayloadOfWhatPeopleType(t *testing.T) {
 		{amountType, `12.505`, "the number would have to be rounded to 2 digits behind the point"},
 		{amountType, `12345678`, "the number has more than 9 digits"},
 		{`{"type":"record","name":"R","fields":[{"name":"a","type":` + amountType + `,"default":"1"}]}`, `{}`, "0231"},
+		{`{"type":"record","name":"R","fields":[{"name":"a","type":"double","default":"+Infinity"}]}`, `{}`, "000000000000f07f"},
 		{millisType, `"2026-01-01T01:00:00+01:00"`, "80a0d5edee66"},
 		{millisType, `"2026-01-01T00:00:00.0001Z"`, "the time cannot be written in steps of 1ms"},
 		{`["int","long"]`, `{"long":1}`, "0202"},

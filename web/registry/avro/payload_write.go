@@ -211,7 +211,7 @@ func (w *payloadWriter) text(l *layout, text string) error {
 	case "bytes", "fixed":
 		return w.textAsBytes(l, text)
 	case "float", "double":
-		if text == "NaN" || text == "Infinity" || text == "-Infinity" {
+		if isNonFinite(text) {
 			return w.number(l, text)
 		}
 	case "int", "long":

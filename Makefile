@@ -54,7 +54,7 @@ export GOFLAGS  := $(strip $(filter-out $(COMPILEFLAGS),$(shell $(GO) env GOFLAG
 # The linter and its hundreds of modules live in a module of their own.
 LINT     := $(GO) tool -modfile=internal/tools/go.mod golangci-lint
 
-.PHONY: run build size sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint fmt fuzz bench compat containers chart k8s chaos failover up down clean
+.PHONY: run build size sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint fmt fuzz bench compat containers chart k8s chaos failover days connect up down clean
 
 ## run: build gregor and start it on port 9092 with its data in ./data
 run: build
@@ -252,6 +252,14 @@ chaos: build
 ## failover: what lost machines, stalled disks and broken links cost, in figures; needs root, see compat-tests/README.md
 failover: build
 	cd compat-tests && $(GO) run ./failover $(FAILOVER) -gregor $(CURDIR)/bin/gregor
+
+## days: the scoreboard of restarts, pauses and failures on gregor and Apache Kafka; DAYSFLAGS='-days kill-* -brokers gregor' plays a part
+days: build
+	cd compat-tests && $(GO) run ./failover days -gregor $(CURDIR)/bin/gregor -upgrade-from $(FORMAT5) $(DAYSFLAGS)
+
+## connect: stop the Kafka Connect worker of an exactly-once source twenty times on a busy machine, on gregor and Apache Kafka
+connect: build
+	cd compat-tests && $(GO) run ./failover connect -gregor $(CURDIR)/bin/gregor $(CONNECTFLAGS)
 
 ## up: three brokers in containers, on ports 9092, 9192 and 9292
 up:

@@ -4,8 +4,8 @@ GO     ?= go
 GREGOR ?=
 BROKER ?= both
 export GREGOR_BIN := $(GREGOR)
-# Clusters of processes, the tests of the test programs, and sarama are left to `make test-full`.
-TESTS := $(if $(GREGOR_TEST_FULL),./...,-tags nosarama .)
+# Clusters of processes, most tests of the test programs, and sarama are left to `make test-full`.
+TESTS := $(if $(GREGOR_TEST_FULL),./...,-tags nosarama . ./failover/internal/score)
 
 .PHONY: test compat suites
 

@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [race, explore, simulate, compat, vulncheck, release]
+        target: [race, explore, simulate, compat, days, connect, vulncheck, release]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -24,7 +24,7 @@ jobs:
           go-version: "1.26"
           check-latest: true
       - uses: actions/setup-java@v5
-        if: matrix.target == 'compat' || matrix.target == 'release'
+        if: contains(fromJSON('["compat", "days", "connect", "release"]'), matrix.target)
         with:
           distribution: temurin
           java-version: "17"
@@ -44,3 +44,11 @@ jobs:
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/seaweedfs" --override-channels --channel conda-forge seaweedfs
           echo "WEED=$RUNNER_TEMP/seaweedfs/bin/weed" >> "$GITHUB_ENV"
       - run: make ${{ matrix.target }}
+      - name: Keep the logs of the nodes and the workers
+        if: failure() && (matrix.target == 'days' || matrix.target == 'connect')
+        uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.target }}-logs
+          path: |
+            /tmp/gregor-failover-*/cluster*/*.log
+            /tmp/gregor-failover-*/cluster*/*/*.log

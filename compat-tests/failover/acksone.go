@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -84,7 +85,7 @@ func (c *cluster) loseAcksOne(ctx context.Context, kind lossKind, length time.Du
 	}
 	var lost []time.Duration
 	for value, at := range times {
-		if found[value] == 0 {
+		if !slices.Contains(found.Values[0], value) {
 			lost = append(lost, at.Sub(began))
 		}
 	}

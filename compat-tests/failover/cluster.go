@@ -26,6 +26,8 @@ const voters = 3
 type lab struct {
 	gregor, dir string
 	settings    []string
+	// keep says that dir is not removed.
+	keep bool
 	// net has a network namespace for each node. It is nil if all nodes use the loopback interface.
 	net      *netns.Net
 	hosts    int
@@ -58,6 +60,8 @@ type cluster struct {
 	lab   *lab
 	dir   string
 	nodes []*harness.Broker
+	// spares are prepared, but have not joined.
+	spares []*harness.Broker
 	// http are the nodes' HTTP addresses, and firstHost is the number of the first node in the lab's net.
 	http      []string
 	firstHost int
@@ -65,6 +69,14 @@ type cluster struct {
 }
 
 func (l *lab) newCluster(size int, settings ...string) (*cluster, error) {
+	return l.newClusterOf(l.gregor, size, slices.Concat([]string{"offsets.topic.num.partitions=6"}, l.settings, settings))
+}
+
+// kafkaJVM leaves out the optimizing compiler. After each start, it would take a small machine's processors from the other nodes.
+var kafkaJVM = slices.Concat(harness.SmallJVM, []string{"-XX:TieredStopAtLevel=1"})
+
+// newClusterOf prepares nodes that run a binary of gregor, or Apache Kafka if the binary is empty.
+func (l *lab) newClusterOf(binary string, size int, settings []string) (*cluster, error) {
 	c := &cluster{lab: l, dir: filepath.Join(l.dir, fmt.Sprint("cluster", len(l.clusters)+1)), firstHost: l.hosts}
 	l.hosts += size
 	ports, err := harness.FreePorts(size)
@@ -78,14 +90,16 @@ func (l *lab) newCluster(size int, settings ...string) (*cluster, error) {
 		}
 		c.http = append(c.http, net.JoinHostPort(places[i].Host, strconv.Itoa(ports[i])))
 	}
-	if c.nodes, err = harness.NewClusterOf(l.gregor, nil, c.dir, harness.Layout{Brokers: places, Voters: voters}); err != nil {
+	if c.nodes, err = harness.NewClusterOf(binary, kafkaJVM, c.dir, harness.Layout{Brokers: places, Voters: voters}); err != nil {
 		return nil, err
 	}
 	l.clusters = append(l.clusters, c)
 	for i, n := range c.nodes {
-		own := []string{"http.address=" + c.http[i], "schema.registry.address=", "offsets.topic.num.partitions=6"}
-		if err := errors.Join(n.Configure(own...), n.Configure(slices.Concat(l.settings, settings)...)); err != nil {
-			return nil, err
+		own := []string{"http.address=" + c.http[i], "schema.registry.address="}
+		for _, line := range append(own, settings...) { // a later line replaces an earlier one
+			if err := n.Configure(line); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return c, nil
@@ -150,6 +164,33 @@ func (c *cluster) start(ctx context.Context) error {
 	return c.awaitBrokers(ctx, c.ids())
 }
 
+// brokers are the names of the brokers that a measurement can compare.
+var brokers = []string{"gregor", "kafka"}
+
+// binaryOf returns the argument of newClusterOf for one of the brokers.
+func (l *lab) binaryOf(broker string) string {
+	if broker == "kafka" {
+		return ""
+	}
+	return l.gregor
+}
+
+// startDefault ends the lab's other clusters, and starts three nodes with default timeouts.
+func (l *lab) startDefault(ctx context.Context, binary string, spares int) (*cluster, error) {
+	for _, c := range l.clusters {
+		c.kill()
+	}
+	c, err := l.newClusterOf(binary, voters+spares, append([]string{fmt.Sprint("num.partitions=", voters)}, l.settings...))
+	if err != nil {
+		return nil, err
+	}
+	c.nodes, c.spares = c.nodes[:voters:voters], c.nodes[voters:]
+	if err := harness.StartAll(c.nodes); err != nil {
+		return nil, err
+	}
+	return c, c.awaitBrokers(ctx, c.ids())
+}
+
 func (c *cluster) kill() {
 	for _, n := range c.nodes {
 		n.Kill()
@@ -161,12 +202,18 @@ func (c *cluster) awaitBrokers(ctx context.Context, ids []int32) error {
 	return c.awaitAll(ctx, ids, "all brokers", "", func(m *kmsg.MetadataResponse) bool { return len(m.Brokers) == len(ids) })
 }
 
-// awaitInSync waits until all brokers know that all replicas of a topic are in sync.
+// awaitInSync waits until all brokers know that all replicas of a topic, or of allTopics, are in sync.
 func (c *cluster) awaitInSync(ctx context.Context, topic string) error {
-	return c.awaitAll(ctx, c.ids(), "a full ISR", topic, func(m *kmsg.MetadataResponse) bool {
-		partitions := m.Topics[0].Partitions
-		return len(partitions) > 0 && !slices.ContainsFunc(partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
-			return p.Leader < 0 || len(p.ISR) < len(p.Replicas)
+	return c.awaitPartitions(ctx, "a full ISR", topic, func(p partitionState) bool { return p.Leader >= 0 && len(p.ISR) == len(p.Replicas) })
+}
+
+type partitionState = kmsg.MetadataResponseTopicPartition
+
+// awaitPartitions waits until all brokers know that a condition holds for each partition of a topic, or of allTopics.
+func (c *cluster) awaitPartitions(ctx context.Context, what, topic string, holds func(partitionState) bool) error {
+	return c.awaitAll(ctx, c.ids(), what, topic, func(m *kmsg.MetadataResponse) bool {
+		return !slices.ContainsFunc(m.Topics, func(t kmsg.MetadataResponseTopic) bool {
+			return len(t.Partitions) == 0 || slices.ContainsFunc(t.Partitions, func(p partitionState) bool { return !holds(p) })
 		})
 	})
 }
@@ -179,7 +226,7 @@ func (c *cluster) awaitAll(ctx context.Context, ids []int32, what, topic string,
 				return err
 			}
 			if !ok(resp.(*kmsg.MetadataResponse)) {
-				return fmt.Errorf("broker %d has %+v", id, resp)
+				return fmt.Errorf("broker %d has %.2000s", id, fmt.Sprintf("%+v", resp))
 			}
 		}
 		return nil

@@ -1,6 +1,6 @@
-// Command failover measures, with real processes, what lost machines, stalled disks and broken links cost
+// Command failover measures, with real processes, what restarts, lost machines, stalled disks and broken links cost
 // a cluster and its clients. It prints figures, and fails only if the cluster does not recover, declares a
-// healthy node failed, or loses or duplicates records. README.md lists the measurements.
+// healthy node failed, or breaks a promise to clients. README.md lists the measurements.
 //
 // Faults of the network and of disks need Linux and root. They hit only the network namespaces and
 // the file systems that the program has made.
@@ -27,6 +27,8 @@ var measurements = []struct {
 	name, about string
 	define      measurement
 }{
+	{"days", "the scoreboard: what restarts, pauses and failures cost default clients, on gregor and on Apache Kafka", scoreboard},
+	{"connect", "whether an exactly-once source task of Kafka Connect resumes when its worker stops", connect},
 	{"losses", "the time to a new leader and to the first write, after the loss of a node of each role", losses},
 	{"alarms", "false alarms of the failure detector in a loaded cluster", alarms},
 	{"acks1", "the records that acks=1 loses when the leader is cut off", acksOne},
@@ -60,7 +62,7 @@ func run(name string, define measurement, args []string) (err error) {
 		l.settings = append(l.settings, line)
 		return nil
 	})
-	keep := flags.Bool("keep", false, "keep the nodes' logs also if nothing fails")
+	flags.BoolVar(&l.keep, "keep", false, "keep the nodes' logs also if nothing fails")
 	measure := define(flags)
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -69,7 +71,7 @@ func run(name string, define measurement, args []string) (err error) {
 		return err
 	}
 	defer func() {
-		if err = errors.Join(err, l.close()); err != nil || *keep {
+		if err = errors.Join(err, l.close()); err != nil || l.keep {
 			fmt.Println("the nodes' logs are in", l.dir)
 		} else {
 			err = os.RemoveAll(l.dir)

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/gregor-broker/gregor/compat-tests/failover/internal/goclients"
+	"github.com/gregor-broker/gregor/compat-tests/failover/internal/score"
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
@@ -18,12 +21,22 @@ type probe interface {
 	Close() error
 }
 
+// sharedJVM is a Java probe that outlives a fleet. A new JVM takes seconds to start, and causes pauses of its own.
+type sharedJVM struct{ probe }
+
+func (j sharedJVM) Close() error {
+	_, err := j.Do(context.Background(), "", "clear")
+	return err
+}
+
 // client is a producer or a consumer in a probe.
 type client struct {
 	probe probe
 	// name is unique. library and kind are the client's row in the result.
 	name, library, kind string
 	produces            bool
+	// journal has the events up to the last call of update.
+	journal *score.Journal
 }
 
 // fleet is the clients of one trial.
@@ -37,23 +50,37 @@ func (c *cluster) newFleet(ids []int32) *fleet {
 	return &fleet{bootstrap: strings.Join(c.addresses(ids), ","), probes: map[string]probe{}}
 }
 
+func newProbe(library string) (probe, error) {
+	if library == "java" || library == "librdkafka" {
+		return harness.FailoverProbe(library)
+	}
+	if p := goclients.New(library); p != nil {
+		return p, nil
+	}
+	return nil, fmt.Errorf("%q is not one of %s", library, allLibraries)
+}
+
 // add starts a client. args are those of the command that follow the bootstrap servers.
 func (f *fleet) add(ctx context.Context, library, kind, command string, args ...string) error {
 	if f.probes[library] == nil {
-		switch library {
-		case "franz-go":
-			f.probes[library] = newFranzProbe()
-		case "java", "librdkafka":
-			p, err := harness.FailoverProbe(library)
-			if err != nil {
-				return err
-			}
-			f.probes[library] = p
-		default:
-			return fmt.Errorf("%q is not one of %s", library, allLibraries)
+		p, err := newProbe(library)
+		if err != nil {
+			return err
 		}
+		f.probes[library] = p
 	}
-	c := client{probe: f.probes[library], name: fmt.Sprint("client", len(f.clients)), library: library, kind: kind, produces: command == "produce"}
+	var partitions []int
+	for text := range strings.SplitSeq(args[1], ",") {
+		partition, err := strconv.Atoi(text)
+		if err != nil {
+			return err
+		}
+		partitions = append(partitions, partition)
+	}
+	c := client{
+		probe: f.probes[library], name: fmt.Sprint("client", len(f.clients)), library: library, kind: kind,
+		produces: command == "produce", journal: score.NewJournal(partitions...),
+	}
 	f.clients = append(f.clients, c)
 	_, err := c.probe.Do(ctx, c.name, command, append([]string{f.bootstrap}, args...)...)
 	return err
@@ -63,6 +90,7 @@ func (f *fleet) close() (err error) {
 	for _, p := range f.probes {
 		err = errors.Join(err, p.Close())
 	}
+	clear(f.probes)
 	return err
 }
 
@@ -72,20 +100,56 @@ type reading struct {
 	longest, current           time.Duration
 }
 
-func (c client) read(ctx context.Context) ([]reading, error) {
-	lines, err := c.probe.Do(ctx, c.name, "report")
-	if err != nil {
+func (c client) read(ctx context.Context) (readings []reading, err error) {
+	now := time.Now()
+	if err := c.update(ctx); err != nil {
 		return nil, err
 	}
-	readings := make([]reading, len(lines))
-	for i, line := range lines {
-		r := &readings[i]
-		if _, err := fmt.Sscan(strings.Join(line, " "), &r.partition, &r.records, &r.errors, &r.longest, &r.current); err != nil {
-			return nil, fmt.Errorf("the report %q: %w", line, err)
-		}
-		r.longest, r.current = r.longest*time.Millisecond, r.current*time.Millisecond
+	for partition, p := range c.journal.Partitions {
+		r := reading{partition: partition, records: p.Records, errors: p.Failures}
+		r.longest, r.current = p.Pauses(now)
+		readings = append(readings, r)
 	}
 	return readings, nil
+}
+
+// update adds the client's latest events to its journal.
+func (c client) update(ctx context.Context) error {
+	// The probe forgets the events that it has printed, so a caller's deadline must not drop the response.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recoveryLimit)
+	defer cancel()
+	lines, err := c.probe.Do(ctx, c.name, "events")
+	if err != nil {
+		return err
+	}
+	for _, line := range lines {
+		e, err := score.ParseEvent(line)
+		if err != nil {
+			return err
+		}
+		c.journal.Add(e)
+	}
+	return nil
+}
+
+// stop ends a producer or a copy loop, and waits until all its records have a result.
+func (c client) stop(ctx context.Context) error {
+	if _, err := c.probe.Do(ctx, c.name, "stop"); err != nil {
+		return err
+	}
+	return poll(ctx, 100*time.Millisecond, "the end of "+c.kind, func(ctx context.Context) error {
+		if err := c.update(ctx); err != nil || c.journal.Stopped {
+			return err
+		}
+		return errors.New("the client is still running")
+	})
+}
+
+func (f *fleet) update(ctx context.Context) (err error) {
+	for _, c := range f.clients {
+		err = errors.Join(err, c.update(ctx))
+	}
+	return err
 }
 
 // flowingWithin is the pause up to which a client counts as working.
@@ -107,16 +171,29 @@ func (f *fleet) flowing(ctx context.Context) error {
 	return nil
 }
 
-// warmUp waits until all clients work, and has them forget their pauses so far.
+// awaitWork waits until each of the clients has written or read a record on all its partitions after a time.
+func awaitWork(ctx context.Context, clients []client, since time.Time) error {
+	return poll(ctx, 250*time.Millisecond, "the clients", func(ctx context.Context) error {
+		for _, c := range clients {
+			if err := c.update(ctx); err != nil {
+				return err
+			}
+			if !c.journal.WorksSince(since) {
+				return fmt.Errorf("%s (%s) does not work; its errors: %v", c.kind, c.library, c.journal.Errors)
+			}
+		}
+		return nil
+	})
+}
+
+// warmUp waits until all clients work, and forgets their pauses so far.
 func (f *fleet) warmUp(ctx context.Context) error {
-	// franz-go fetches metadata at most every five seconds, and a client in production is older than that.
-	if err := errors.Join(poll(ctx, 500*time.Millisecond, "the clients", f.flowing), sleep(ctx, 5*time.Second)); err != nil {
+	// franz-go fetches metadata at most every five seconds, and consumers commit as often. A client in production is older than that.
+	if err := errors.Join(awaitWork(ctx, f.clients, time.Now()), sleep(ctx, 5*time.Second), f.update(ctx)); err != nil {
 		return err
 	}
 	for _, c := range f.clients {
-		if _, err := c.probe.Do(ctx, c.name, "reset"); err != nil {
-			return err
-		}
+		c.journal.Reset()
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func refreshes(flags *flag.FlagSet) func(context.Context, *lab) error {
 			return err
 		}
 		for n := range *count {
-			if err := c.causeRefresh(ctx, victim); err != nil {
+			if err := errors.Join(c.causeRefresh(ctx, victim), f.update(ctx)); err != nil {
 				return fmt.Errorf("refresh %d: %w", n+1, err)
 			}
 		}
@@ -106,7 +106,7 @@ func (c *cluster) checkRecords(ctx context.Context, f *fleet) (err error) {
 				continue
 			}
 			if produces {
-				if _, err := cl.probe.Do(ctx, cl.name, "stop"); err != nil {
+				if err := cl.stop(ctx); err != nil {
 					return err
 				}
 			}
@@ -125,16 +125,12 @@ func (c *cluster) checkRecords(ctx context.Context, f *fleet) (err error) {
 	fmt.Println("| client | records | errors | missing | duplicates | longest pause, s |\n|---|---|---|---|---|---|")
 	for i, cl := range f.clients {
 		var all reading
-		var missing, duplicates int
 		for _, r := range readings[i] {
 			all.records, all.errors, all.longest = all.records+r.records, all.errors+r.errors, max(all.longest, r.longest)
-			for number := 0; cl.produces && number < r.records; number++ {
-				copies := found[fmt.Sprint(cl.name, " ", r.partition, " ", number)]
-				missing, duplicates = missing+max(1-copies, 0), duplicates+max(copies-1, 0)
-			}
 		}
-		fmt.Printf("| %s %s | %d | %d | %d | %d | %.1f |\n", cl.library, cl.kind, all.records, all.errors, missing, duplicates, all.longest.Seconds())
-		if all.errors+missing+duplicates > 0 {
+		harm := cl.journal.Produced(found)
+		fmt.Printf("| %s %s | %d | %d | %d | %d | %.1f |\n", cl.library, cl.kind, all.records, all.errors, harm.Lost, harm.Duplicated, all.longest.Seconds())
+		if all.errors+harm.Lost+harm.Duplicated > 0 {
 			err = errors.New("records failed, are missing or are duplicated")
 		}
 	}

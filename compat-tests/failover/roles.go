@@ -25,15 +25,48 @@ func (r roles) plain() []int32 {
 // so clusters whose roles matter run with log.level=debug.
 var etcdElected = regexp.MustCompile(`became leader at term (\d+)`)
 
-func (c *cluster) roles(ctx context.Context) (r roles, err error) {
+func (c *cluster) controller(ctx context.Context) (int32, error) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
 	resp, err := c.ask(ctx, 1, req)
 	if err != nil {
-		return r, err
+		return 0, err
 	}
-	if topics := resp.(*kmsg.DescribeQuorumResponse).Topics; len(topics) == 1 && len(topics[0].Partitions) == 1 {
-		r.controller = topics[0].Partitions[0].LeaderID
+	topics := resp.(*kmsg.DescribeQuorumResponse).Topics
+	if len(topics) != 1 || len(topics[0].Partitions) != 1 || topics[0].Partitions[0].LeaderID <= 0 {
+		return 0, errors.New("the controller is not known")
+	}
+	return topics[0].Partitions[0].LeaderID, nil
+}
+
+// coordinatedBy returns a group id or a transactional id that begins with a prefix, and whose coordinator is a certain broker.
+func (c *cluster) coordinatedBy(ctx context.Context, id int32, coordinatorType int8, prefix string) (key string, err error) {
+	req := &kmsg.FindCoordinatorRequest{Version: 4, CoordinatorType: coordinatorType}
+	for n := range 50 {
+		req.CoordinatorKeys = append(req.CoordinatorKeys, fmt.Sprint(prefix, "-", n))
+	}
+	err = poll(ctx, 100*time.Millisecond, "a coordinator", func(ctx context.Context) error {
+		resp, err := c.ask(ctx, id, req)
+		if err != nil {
+			return err
+		}
+		for _, found := range resp.(*kmsg.FindCoordinatorResponse).Coordinators {
+			if found.ErrorCode == 0 && found.NodeID == id {
+				key = found.Key
+				return nil
+			}
+		}
+		return fmt.Errorf("broker %d coordinates none of the keys", id)
+	})
+	return key, err
+}
+
+// The coordinator types of FindCoordinator.
+const groupCoordinator, transactionCoordinator = 0, 1
+
+func (c *cluster) roles(ctx context.Context) (r roles, err error) {
+	if r.controller, err = c.controller(ctx); err != nil {
+		return r, err
 	}
 	latest := 0
 	for _, id := range c.ids()[:voters] {
@@ -47,7 +80,7 @@ func (c *cluster) roles(ctx context.Context) (r roles, err error) {
 			}
 		}
 	}
-	if r.controller <= 0 || r.etcdLeader == 0 {
+	if r.etcdLeader == 0 {
 		return r, fmt.Errorf("the roles are not known: %+v", r)
 	}
 	return r, nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/compat-tests/failover/internal/score"
 	"github.com/gregor-broker/gregor/compat-tests/wire"
 )
 
@@ -47,10 +49,14 @@ func (c *connection) close() {
 	}
 }
 
-// metadataRequest asks for a topic, or only for the brokers if the name is empty.
+const allTopics = "*"
+
+// metadataRequest asks for a topic, for allTopics, or only for the brokers if the name is empty.
 func metadataRequest(topic string) *kmsg.MetadataRequest {
 	req := &kmsg.MetadataRequest{Version: 8, Topics: []kmsg.MetadataRequestTopic{}}
-	if topic != "" {
+	if topic == allTopics {
+		req.Topics = nil
+	} else if topic != "" {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
 	}
 	return req
@@ -130,7 +136,7 @@ func (w *writer) write(ctx context.Context, value string) error {
 }
 
 // writeSteadily writes ten records a second to each partition of a topic, through some brokers, until stop is called.
-// It gives up on a response after a second.
+// It gives up on a response after a second. No two records of a partition have the same value.
 func (c *cluster) writeSteadily(ctx context.Context, topic string, partitions int, brokers []int32) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -139,7 +145,7 @@ func (c *cluster) writeSteadily(ctx context.Context, topic string, partitions in
 			w := c.newWriter(topic, partition, brokers)
 			defer w.close()
 			for w.timeout = time.Second; ctx.Err() == nil; _ = sleep(ctx, 100*time.Millisecond) {
-				_ = w.write(ctx, "steady") // the next record follows in any case
+				_ = w.write(ctx, strconv.FormatInt(time.Now().UnixNano(), 10)) // the next record follows in any case
 			}
 		})
 	}
@@ -149,36 +155,38 @@ func (c *cluster) writeSteadily(ctx context.Context, topic string, partitions in
 	}
 }
 
-// readAll counts the records of a topic by their values. It writes a last record to each partition, to know the end.
-func (c *cluster) readAll(ctx context.Context, topic string, partitions int) (map[string]int, error) {
+// readAll reads the committed records of a topic. It writes a last record to each partition, to know the end.
+func (c *cluster) readAll(ctx context.Context, topic string, partitions int) (score.Topic, error) {
+	found := score.Topic{Values: map[int][]string{}}
 	const last = "the last record"
 	for partition := range partitions {
 		w := c.newWriter(topic, partition, c.ids())
 		defer w.close()
 		if err := poll(ctx, 100*time.Millisecond, "a write", func(ctx context.Context) error { return w.write(ctx, last) }); err != nil {
-			return nil, err
+			return found, err
 		}
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.addresses(c.ids())...), kgo.ConsumeTopics(topic))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.addresses(c.ids())...), kgo.ConsumeTopics(topic),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond))
 	if err != nil {
-		return nil, err
+		return found, err
 	}
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(ctx, recoveryLimit)
 	defer cancel()
-	counts, ended := map[string]int{}, map[int32]bool{}
+	ended := map[int32]bool{}
 	for len(ended) < partitions {
 		fetches := cl.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
-			return nil, err
+			return found, err
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
 			if string(r.Value) == last {
 				ended[r.Partition] = true
 			} else {
-				counts[string(r.Value)]++
+				found.Values[int(r.Partition)] = append(found.Values[int(r.Partition)], string(r.Value))
 			}
 		})
 	}
-	return counts, nil
+	return found, nil
 }

@@ -2,17 +2,25 @@ package harness
 
 import "slices"
 
-// FailoverProbe starts a program whose clients run by themselves and measure their pauses, with "java" or "librdkafka".
+// FailoverProbe starts a program whose clients run by themselves and report what they see, with "java" or "librdkafka".
 // Clients have their library's defaults, except for the given settings. The commands are:
 //
 //	produce BOOTSTRAP TOPIC PARTITIONS EVERY_MS KEY=VALUE...  writes "CLIENT PARTITION NUMBER" to each of the partitions ("0,2")
-//	consume BOOTSTRAP TOPIC PARTITIONS GROUP                  reads the partitions from their ends; in a group unless GROUP is "-"
-//	reset                                                     forgets the pauses so far
-//	stop                                                      ends a producer once all its records have a result
-//	report                                                    for each partition: PARTITION RECORDS ERRORS LONGEST_MS CURRENT_MS
+//	consume BOOTSTRAP TOPIC PARTITIONS GROUP KEY=VALUE...     reads the partitions; in a group unless GROUP is "-"
+//	copy BOOTSTRAP TOPIC PARTITIONS GROUP KEY=VALUE...        copies TOPIC to TOPIC-copy in transactions; only Java has it
+//	stop                                                      asks a producer or a copy loop to end
+//	clear                                                     asks all clients to end, and forgets them; only Java has it
+//	events                                                    the events since the last call: UNIX_MS KIND PARTITION NUMBER TEXT
 //
-// A producer's pause is the time that a record waits for its result, and its errors are the records that failed.
-// A consumer's pause is the time between two records, and its errors are the records whose offset is not the next.
+// The kinds of events are:
+//
+//	sent      a producer passes its record NUMBER, with the value TEXT, to the library
+//	acked     that record has succeeded
+//	failed    that record has failed with the error TEXT
+//	read      a consumer has read, or a copy loop has committed, the value TEXT at the offset NUMBER
+//	assigned  a consumer got an assignment
+//	error     a consumer got the error TEXT
+//	stopped   the client has ended, and all its records have a result
 func FailoverProbe(library string) (*Driver, error) {
 	if library == "java" {
 		java, classes, err := javaProgram("java-failover", KafkaVersion, source("java", "failover", "Failover.java"))

@@ -2,12 +2,15 @@ import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.TreeMap;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
+import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -15,85 +18,127 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Producers and consumers that measure their pauses. harness/failover.go describes the commands. */
+/** Producers and consumers that report what they see. harness/failover.go describes the commands. */
 public class Failover {
-    /** The pauses of one client on one partition. */
-    static class Meter {
-        /** Since when each record is awaited, by its number. A consumer awaits one record, the next offset. */
-        private final TreeMap<Long, Long> awaited = new TreeMap<>();
-        private long records, errors, longest;
+    static final Duration POLL = Duration.ofMillis(500);
 
-        synchronized void expect(long number) {
-            awaited.put(number, now());
-        }
-
-        synchronized void produced(long number, boolean ok) {
-            longest = Math.max(longest, now() - awaited.remove(number));
-            records++;
-            errors += ok ? 0 : 1;
-        }
-
-        synchronized void consumed(long offset) {
-            if (!awaited.isEmpty()) produced(awaited.firstKey(), awaited.firstKey() == offset);
-            expect(offset + 1);
-        }
-
-        synchronized void reset() {
-            longest = 0;
-        }
-
-        synchronized String report() {
-            long current = awaited.isEmpty() ? 0 : now() - awaited.firstEntry().getValue();
-            return records + "\t" + errors + "\t" + Math.max(longest, current) + "\t" + current;
-        }
-
-        private static long now() {
-            return System.nanoTime() / 1_000_000;
-        }
-    }
-
-    static class Client {
-        final Map<Integer, Meter> meters = new TreeMap<>();
+    static class Client implements ConsumerRebalanceListener {
+        final Queue<String> events = new ConcurrentLinkedQueue<>();
         final Map<String, Object> settings = new HashMap<>();
+        final List<Integer> partitions;
         final String name, topic;
         volatile boolean stopped;
-        Thread thread;
 
         Client(String name, List<String> args) {
             this.name = name;
             topic = args.get(1);
             settings.put("bootstrap.servers", args.get(0));
-            for (String partition : args.get(2).split(",")) meters.put(Integer.parseInt(partition), new Meter());
+            partitions = Arrays.stream(args.get(2).split(",")).map(Integer::valueOf).toList();
             for (String setting : args.subList(4, args.size())) settings.put(setting.split("=")[0], setting.split("=")[1]);
         }
 
+        void note(String kind, int partition, long number, String text) {
+            events.add(System.currentTimeMillis() + "\t" + kind + "\t" + partition + "\t" + number + "\t" + text.replace('\n', ' '));
+        }
+
+        void noteResult(int partition, long number, Exception error) {
+            note(error == null ? "acked" : "failed", partition, number, error == null ? "" : error.toString());
+        }
+
+        void noteRecords(ConsumerRecords<String, String> records) {
+            for (var record : records) note("read", record.partition(), record.offset(), record.value());
+        }
+
+        void backOff(RuntimeException error) {
+            note("error", -1, 0, error.toString());
+            sleep(500);
+        }
+
+        @Override
+        public void onPartitionsAssigned(Collection<TopicPartition> assigned) {
+            note("assigned", -1, 0, "");
+        }
+
+        @Override
+        public void onPartitionsRevoked(Collection<TopicPartition> revoked) {}
+
+        KafkaProducer<String, String> newProducer() {
+            return new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
+        }
+
+        KafkaConsumer<String, String> newConsumer(String group) {
+            if (!group.equals("-")) settings.put("group.id", group);
+            var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
+            if (group.equals("-")) consumer.assign(partitions.stream().map(partition -> new TopicPartition(topic, partition)).toList());
+            else consumer.subscribe(List.of(topic), this);
+            return consumer;
+        }
+
         void produce(long every) {
-            try (var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer())) {
-                for (long next = 0; !stopped; next++) {
-                    long number = next;
-                    meters.forEach((partition, meter) -> {
-                        meter.expect(number);
-                        var record = new ProducerRecord<String, String>(topic, partition, null, name + " " + partition + " " + number);
-                        producer.send(record, (result, error) -> meter.produced(number, error == null));
-                    });
-                    Thread.sleep(every);
+            try (var producer = newProducer()) {
+                for (long number = 0; !stopped; number++) {
+                    for (int partition : partitions) send(producer, partition, number);
+                    sleep(every);
                 }
-            } catch (InterruptedException e) {
-                throw new IllegalStateException(e);
+            }
+            note("stopped", -1, 0, "");
+        }
+
+        void send(KafkaProducer<String, String> producer, int partition, long number) {
+            String value = name + " " + partition + " " + number;
+            note("sent", partition, number, value);
+            try {
+                producer.send(new ProducerRecord<>(topic, partition, null, value), (result, error) -> noteResult(partition, number, error));
+            } catch (RuntimeException error) {
+                noteResult(partition, number, error);
             }
         }
 
         void consume(String group) {
-            if (!group.equals("-")) settings.put("group.id", group);
-            try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
-                List<TopicPartition> partitions = new ArrayList<>();
-                for (int partition : meters.keySet()) partitions.add(new TopicPartition(topic, partition));
-                if (group.equals("-")) consumer.assign(partitions);
-                else consumer.subscribe(List.of(topic));
+            try (var consumer = newConsumer(group)) {
                 while (!stopped) {
-                    for (var record : consumer.poll(Duration.ofMillis(500))) meters.get(record.partition()).consumed(record.offset());
+                    try {
+                        noteRecords(consumer.poll(POLL));
+                    } catch (RuntimeException error) {
+                        backOff(error);
+                    }
                 }
             }
+        }
+
+        /** After an error, the loop starts again with new clients, as a supervised application does. */
+        void copy(String group) {
+            settings.putAll(Map.of("enable.auto.commit", "false", "isolation.level", "read_committed"));
+            while (!stopped) {
+                var producer = newProducer();
+                try (var consumer = newConsumer(group)) {
+                    producer.initTransactions();
+                    while (!stopped) copyOnce(consumer, producer);
+                } catch (RuntimeException error) {
+                    backOff(error);
+                } finally {
+                    producer.close(Duration.ZERO);
+                }
+            }
+            note("stopped", -1, 0, "");
+        }
+
+        void copyOnce(KafkaConsumer<String, String> consumer, KafkaProducer<String, String> producer) {
+            var records = consumer.poll(POLL);
+            if (records.isEmpty()) return;
+            producer.beginTransaction();
+            for (var record : records) producer.send(new ProducerRecord<>(topic + "-copy", record.partition(), null, record.value()));
+            producer.sendOffsetsToTransaction(records.nextOffsets(), consumer.groupMetadata());
+            producer.commitTransaction();
+            noteRecords(records);
+        }
+    }
+
+    static void sleep(long millis) {
+        try {
+            Thread.sleep(millis);
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
         }
     }
 
@@ -104,19 +149,23 @@ public class Failover {
             List<String> words = Arrays.asList(line.split("\t"));
             String number = words.get(0), name = words.get(1), command = words.get(2);
             List<String> args = words.subList(3, words.size());
-            Client client = clients.computeIfAbsent(name, n -> new Client(n, args));
+            Client client = args.isEmpty() ? clients.get(name) : clients.computeIfAbsent(name, n -> new Client(n, args));
+            var response = new StringBuilder();
             switch (command) {
-                case "produce" -> (client.thread = new Thread(() -> client.produce(Long.parseLong(args.get(3))))).start();
-                case "consume" -> (client.thread = new Thread(() -> client.consume(args.get(3)))).start();
-                case "reset" -> client.meters.values().forEach(Meter::reset);
-                case "report" -> client.meters.forEach((partition, meter) -> System.out.println(number + "\t" + partition + "\t" + meter.report()));
-                case "stop" -> {
-                    client.stopped = true;
-                    client.thread.join();
+                case "produce" -> new Thread(() -> client.produce(Long.parseLong(args.get(3)))).start();
+                case "consume" -> new Thread(() -> client.consume(args.get(3))).start();
+                case "copy" -> new Thread(() -> client.copy(args.get(3))).start();
+                case "stop" -> client.stopped = true;
+                case "clear" -> {
+                    clients.values().forEach(each -> each.stopped = true);
+                    clients.clear();
+                }
+                case "events" -> {
+                    for (String event; (event = client.events.poll()) != null; ) response.append(number + "\t" + event + "\n");
                 }
                 default -> throw new IllegalArgumentException("unknown command: " + command);
             }
-            System.out.println(number + "\t.");
+            System.out.println(response + number + "\t.");
         }
         Runtime.getRuntime().halt(0); // clients may be waiting for a lost broker
     }

@@ -1,0 +1,70 @@
+package goclients
+
+import (
+	"context"
+
+	"github.com/IBM/sarama"
+
+	"github.com/gregor-broker/gregor/compat-tests/failover/internal/score"
+)
+
+func produceSarama(ctx context.Context, c *client) error {
+	config := sarama.NewConfig()
+	config.Producer.Return.Successes, config.Producer.Partitioner = true, sarama.NewManualPartitioner
+	for _, setting := range c.settings {
+		if setting != "acks=all" {
+			return unknownSetting(setting)
+		}
+		config.Producer.RequiredAcks = sarama.WaitForAll
+	}
+	p, err := sarama.NewAsyncProducer(c.brokers, config)
+	if err != nil {
+		return err
+	}
+	defer p.AsyncClose()
+	go func() {
+		for m := range p.Successes() {
+			m.Metadata.(func(error))(nil)
+		}
+	}()
+	go func() {
+		for failure := range p.Errors() {
+			if done, ok := failure.Msg.Metadata.(func(error)); ok { // sarama's own control messages can fail too
+				done(failure.Err)
+			}
+		}
+	}()
+	return c.sendSteadily(ctx, func(partition int, value []byte, done func(error)) {
+		p.Input() <- &sarama.ProducerMessage{Topic: c.topic, Partition: int32(partition), Value: sarama.ByteEncoder(value), Metadata: done}
+	})
+}
+
+func consumeSarama(ctx context.Context, c *client) error {
+	group, err := sarama.NewConsumerGroup(c.brokers, c.argument, sarama.NewConfig())
+	if err != nil {
+		return err
+	}
+	for ctx.Err() == nil { // Consume returns at each rebalance
+		if err := group.Consume(ctx, []string{c.topic}, saramaHandler{c}); err != nil {
+			c.backOff(ctx, err)
+		}
+	}
+	return group.Close()
+}
+
+type saramaHandler struct{ *client }
+
+func (h saramaHandler) Setup(sarama.ConsumerGroupSession) error {
+	h.noteAssignment()
+	return nil
+}
+
+func (saramaHandler) Cleanup(sarama.ConsumerGroupSession) error { return nil }
+
+func (h saramaHandler) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
+	for m := range claim.Messages() {
+		h.note(score.Read, int(m.Partition), m.Offset, string(m.Value))
+		session.MarkMessage(m, "")
+	}
+	return nil
+}

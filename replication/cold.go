@@ -92,9 +92,12 @@ func (p *Partition) readWithCold(log *storage.Log, o *ReadOptions, upTo int64) (
 	belowDisk := func() bool { return offset < log.LogStartOffset() && offset >= p.tierStart(log) }
 	for {
 		if !belowDisk() {
-			if o.BuildsLog {
+			switch {
+			case o.BuildsLog:
 				slice, err = log.Read(offset, maxBytes, upTo, minOneBatch)
-			} else {
+			case o.OldClient:
+				slice, err = log.ReadForOldClients(offset, maxBytes, upTo, minOneBatch, o.NoEmptyPairs)
+			default:
 				slice, err = log.ReadForClients(offset, maxBytes, upTo, minOneBatch, o.NoEmptyPairs)
 			}
 			if err == nil || !errors.Is(err, kerr.OffsetOutOfRange) || !belowDisk() { // retention may just have passed the offset

@@ -44,6 +44,8 @@ type ReadOptions struct {
 	// BuildsLog gives a consumer all batches, as a follower gets them. A mirror learns the sequences of producers from the empty batches
 	// that storage.Log.ReadForClients hides.
 	BuildsLog bool
+	// OldClient is for a client that may advance only by records; see storage.Log.ReadForOldClients.
+	OldClient bool
 	// NoEmptyPairs is for a client that may be segmentio/kafka-go; see storage.Log.ReadForClients.
 	NoEmptyPairs bool
 	// AllowFollower lets a consumer read from a replica that does not lead (KIP-392).

@@ -15,13 +15,20 @@ import (
 //   - The slice has a record at or above the offset, because KafkaJS and kafka-go advance only by records. So batches are skipped
 //     if they would make a slice without such a record.
 //   - With noEmptyPairs, the slice has no two empty batches in a row, at which segmentio/kafka-go panics. That costs a copy
-//     and more fetches, so other clients do not ask for it.
+//     and more fetches, so other clients do not ask for it. kafka-go also takes markers for records, so the slice has none of the
+//     markers with which an undelete makes a log forget its producers.
 //
 // The last batch below upTo is never skipped: other clients need that batch to reach the end.
 func (l *Log) ReadForClients(offset int64, maxBytes int, upTo int64, minOneBatch, noEmptyPairs bool) (Slice, error) {
 	if !l.cfg.Load().Compact && !l.mayBeCompactedFrom(offset) {
 		return l.Read(offset, maxBytes, upTo, minOneBatch)
 	}
+	return l.ReadForOldClients(offset, maxBytes, upTo, minOneBatch, noEmptyPairs)
+}
+
+// ReadForOldClients applies the rules of ReadForClients to any log, at the cost of reading one more header. A log that was never compacted
+// may have the empty batches and markers of a restore or an undelete, which begin a leader epoch.
+func (l *Log) ReadForOldClients(offset int64, maxBytes int, upTo int64, minOneBatch, noEmptyPairs bool) (Slice, error) {
 	for from := offset; ; {
 		nextEpoch := l.nextEpochAfter(from)
 		s, err := l.Read(from, maxBytes, min(upTo, nextEpoch), minOneBatch)
@@ -30,9 +37,9 @@ func (l *Log) ReadForClients(offset int64, maxBytes int, upTo int64, minOneBatch
 		}
 		skipTo := upTo
 		switch {
-		case s.Len > 0 && l.mayBeCompactedFrom(from): // asked after the read, because a clean may have begun meanwhile
-			skipTo = l.FitForClients(&s, upTo, noEmptyPairs)
-		case s.Len == 0 && s.There == 0 && !s.More:
+		case s.Len > 0:
+			skipTo = l.fit(&s, upTo, noEmptyPairs, l.mayBeCompactedFrom(from)) // asked after the read, because a clean may have begun meanwhile
+		case s.There == 0 && !s.More:
 			skipTo = nextEpoch
 		}
 		if skipTo >= upTo {
@@ -59,6 +66,14 @@ func (l *Log) nextEpochAfter(offset int64) int64 {
 // which the caller must read again, or upTo if the slice is to be sent. It may shorten the slice. An error of the disk is left to the
 // sending of the slice.
 func (l *Log) FitForClients(s *Slice, upTo int64, noEmptyPairs bool) int64 {
+	return l.fit(s, upTo, noEmptyPairs, true)
+}
+
+// forgetsProducer reports whether a batch is a marker that ends no transaction, and only voids the sequence numbers of its producer.
+func forgetsProducer(b protocol.Batch) bool { return b.IsControl() && b.ProducerEpoch() < 0 }
+
+// fit is FitForClients. Unless anywhere is true, the batches to hide can only precede the first batch that a producer wrote.
+func (l *Log) fit(s *Slice, upTo int64, noEmptyPairs, anywhere bool) int64 {
 	s.log = l
 	skipTo, end := upTo, upTo
 	var hasRecord, afterEmpty bool
@@ -67,6 +82,12 @@ func (l *Log) FitForClients(s *Slice, upTo int64, noEmptyPairs bool) int64 {
 		switch end = b.LastOffset() + 1; {
 		case isEmpty && at == 0 && b.ProducerID() < 0:
 			return end
+		case noEmptyPairs && forgetsProducer(b):
+			if hasRecord {
+				s.endBefore(at, b.BaseOffset())
+				return upTo
+			}
+			skipTo = end
 		case isEmpty && afterEmpty && hasRecord:
 			if at >= maxCopyForClients || !s.copyWithoutEmptyBatches() {
 				s.endBefore(at, b.BaseOffset())
@@ -79,7 +100,7 @@ func (l *Log) FitForClients(s *Slice, upTo int64, noEmptyPairs bool) int64 {
 		case !isEmpty && !hasRecord: // only the first batch can have offsets below the start
 			hasRecord = int64(b.Count()) > s.Start-b.BaseOffset() || s.HasRecord(at, b.Size(), s.Start, math.MaxInt64)
 		}
-		if afterEmpty = isEmpty; hasRecord && !noEmptyPairs {
+		if afterEmpty = isEmpty; hasRecord && (!noEmptyPairs || !anywhere && !b.IsControl()) {
 			return upTo
 		}
 	}
@@ -108,7 +129,7 @@ func (s *Slice) copyWithoutEmptyBatches() (copied bool) {
 	}
 	var kept []byte
 	for b, rest, err := protocol.NextBatch(all); err == nil; b, rest, err = protocol.NextBatch(rest) {
-		if b.Count() > 0 {
+		if b.Count() > 0 && !forgetsProducer(b) {
 			kept, s.UpTo = append(kept, b...), b.LastOffset()+1
 		}
 	}

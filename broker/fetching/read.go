@@ -49,10 +49,14 @@ func (f *Call) read(e *entry, onlyNews bool) bool {
 	if f.req.IsolationLevel == 1 && res.Aborted == nil {
 		res.Aborted = []storage.AbortedTxn{} // none, but not null
 	}
+	if f.isOldClient() && res.Slice.Len == protocol.BatchHeaderLen {
+		f.holdEmptyBatch(e, res)
+	} else {
+		f.there += int(res.Slice.There)
+		f.hurry = f.hurry || res.Slice.More || res.Slice.There > int64(e.maxBytes) || res.Urgent && res.Slice.Len > 0
+		f.served = f.served || res.Slice.Len > 0
+	}
 	f.bytes += res.Slice.Len
-	f.there += int(res.Slice.There)
-	f.hurry = f.hurry || res.Slice.More || res.Slice.There > int64(e.maxBytes) || res.Urgent && res.Slice.Len > 0
-	f.served = f.served || res.Slice.Len > 0
 	e.stoodBack = res.stoodBack()
 	f.full = f.full || f.served && f.bytes >= f.maxBytes || res.noRoom() && room < int(e.maxBytes)
 	if onlyNews && !res.news() {
@@ -88,7 +92,7 @@ func (f *Call) readPartition(e *entry, res *result) error {
 		ReplicaID: f.replicaID, BrokerEpoch: f.brokerEpoch, LogStart: e.logStart, Turn: f.turn, Compaction: e.compaction,
 		OnlyLoaded: !f.cold.MayLoad(f.maxBytes - f.bytes), ColdTurn: f.from.ColdAsks.get(e.part).Turn(e.offset),
 		AllowFollower: f.req.Version >= 11, Rack: f.req.Rack, BuildsLog: f.from.IsLink, Wakeups: &f.wakeups,
-		NoEmptyPairs: f.req.Version <= 10, // the highest version of kafka-go's Reader
+		OldClient: f.isOldClient(), NoEmptyPairs: f.req.Version <= kafkaGoVersion,
 	})
 	if err != nil || f.coldErrors != nil {
 		err = f.noteCold(e, res, err)

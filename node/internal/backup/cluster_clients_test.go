@@ -1,0 +1,119 @@
+package backup_test
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+// The versions of Fetch that these clients send.
+const (
+	kafkaGo = 10
+	kafkaJS = 11
+)
+
+const fetchWait = 2 * time.Second
+
+// fetched is the response to a Fetch without a session.
+type fetched struct {
+	batches       []protocol.Batch
+	highWatermark int64
+	waited        bool
+}
+
+func (c *cluster) fetchJobs(version int16, offset int64) (f fetched) {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), version)
+	cl := c.client(kgo.MaxVersions(versions))
+	defer cl.Close()
+	asked, req := kmsg.NewFetchRequestTopicPartition(), kmsg.NewPtrFetchRequest()
+	asked.FetchOffset, asked.PartitionMaxBytes = offset, 1<<20
+	req.SessionEpoch, req.MinBytes, req.MaxWaitMillis = -1, 1, int32(fetchWait.Milliseconds())
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: "jobs", Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
+	c.Eventually("a fetch from the leader", func() error {
+		began := time.Now()
+		resp, err := req.RequestWith(c.deadline(), cl.Broker(int(c.Image().Topic("jobs").Partitions[0].Leader)))
+		if err != nil {
+			return err
+		}
+		got := resp.Topics[0].Partitions[0]
+		f = fetched{highWatermark: got.HighWatermark, waited: time.Since(began) >= fetchWait}
+		for b, rest, err := protocol.NextBatch(got.RecordBatches); err == nil; b, rest, err = protocol.NextBatch(rest) {
+			f.batches = append(f.batches, b)
+		}
+		return kerr.ErrorForCode(got.ErrorCode)
+	})
+	return f
+}
+
+// wantByRecords reads batches of one record as a client that advances only by records, until a response has none.
+func (c *cluster) wantByRecords(version int16, want []int64) {
+	c.t.Helper()
+	var got []int64
+	var last fetched
+	position := int64(0)
+	for before := int64(-1); before < position; {
+		before, last = position, c.fetchJobs(version, position)
+		for i, b := range last.batches {
+			if version == kafkaGo && (b.IsControl() || b.Count() == 0 && (i == 0 || last.batches[i-1].Count() == 0)) {
+				c.t.Errorf("kafka-go gets a marker, or an empty batch that follows no record, at offset %d", b.BaseOffset())
+			}
+			if b.Count() > 0 {
+				position = b.LastOffset() + 1
+			}
+			if b.Count() > 0 && !b.IsControl() {
+				got = append(got, b.BaseOffset())
+			}
+		}
+	}
+	if !slices.Equal(got, want) || !last.waited {
+		c.t.Errorf("Fetch v%d: got the offsets %v, want %v; the last fetch has waited: %t", version, got, want, last.waited)
+	}
+	if n := len(last.batches); n > 0 {
+		position = last.batches[n-1].LastOffset() + 1 // as other clients of this version do
+	}
+	if position != last.highWatermark {
+		c.t.Errorf("Fetch v%d ends at offset %d, with the high watermark %d", version, position, last.highWatermark)
+	}
+}
+
+func TestClientsThatAdvanceByRecordsReadAcrossAGap(t *testing.T) {
+	tiered := map[string]*string{"remote.storage.enable": new("true"), "segment.ms": new("100"), "local.retention.ms": new("100")}
+	for name, s := range map[string]struct {
+		bringBack func(*cluster, string) *cluster
+		configs   map[string]*string
+	}{
+		"restore":          {(*cluster).lostAndRestored, nil},
+		"undelete":         {(*cluster).deletedAndUndeleted, nil},
+		"restore, tiered":  {(*cluster).lostAndRestored, tiered},
+		"undelete, tiered": {(*cluster).deletedAndUndeleted, tiered},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, remote.NewMemory())
+				c.start()
+				c.createTopic("jobs", s.configs)
+				offsets := []int64{c.write("jobs"), c.write("jobs")} // each from an idempotent producer of its own
+				for range 2 {
+					c = s.bringBack(c, c.nextPoint())
+					c.awaitInSync("jobs")
+					for range 2 {
+						c.wantByRecords(kafkaGo, offsets)
+						c.wantByRecords(kafkaJS, offsets)
+						offsets = append(offsets, c.write("jobs"))
+					}
+				}
+			})
+		})
+	}
+}

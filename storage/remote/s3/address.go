@@ -1,14 +1,19 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 // bucketLookups has the values of remote.URL.Addressing. By default, minio-go uses virtual hosts only for the clouds that it knows.
@@ -42,4 +47,24 @@ func chooseAmazonHost(client *minio.Client, bucket, region string) error {
 	}
 	client.SetS3TransferAccelerate(host) // the only way to fix the host; it has no other effect
 	return nil
+}
+
+// ignoredEndpoint returns a hint for errors if AWS's tools would use another server than the URL names, or else "". Only the URL says where
+// the bucket is, so that a variable which was set for another program cannot redirect a backup.
+func ignoredEndpoint(u remote.URL) string {
+	const hint = "; the request went to AWS, because gregor ignores %s: for another server, add endpoint= to the bucket's URL"
+	if u.Scheme != "s3" || u.Endpoint != "" {
+		return ""
+	}
+	for _, variable := range []string{"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"} {
+		if os.Getenv(variable) != "" {
+			return fmt.Sprintf(hint, variable)
+		}
+	}
+	home, _ := os.UserHomeDir() // without a home, the file is not found
+	name := cmp.Or(os.Getenv("AWS_CONFIG_FILE"), filepath.Join(home, ".aws", "config"))
+	if text, err := os.ReadFile(name); err == nil && strings.Contains(string(text), "endpoint_url") {
+		return fmt.Sprintf(hint, fmt.Sprintf("endpoint_url in %q", name))
+	}
+	return ""
 }

@@ -26,6 +26,8 @@ const (
 	rereadAfter = time.Minute
 	// retryAfter is how long the old credentials are used after a renewal failed.
 	retryAfter = 10 * time.Second
+	// rejectedAfter is the least time between two renewals while the store denies requests. A missing permission may cause thousands.
+	rejectedAfter = 2 * time.Second
 )
 
 // identity is the one source of a store's credentials. It never falls back to another source or to anonymous requests, because a
@@ -39,7 +41,8 @@ type identity struct {
 
 	mu      sync.Mutex
 	current credentials.Value
-	renewAt time.Time
+	// askedAt is when the source last responded or failed.
+	askedAt, renewAt time.Time
 	// previous is kept for redact, because a response may be to a request from before the renewal.
 	previous credentials.Value
 }
@@ -125,8 +128,39 @@ func credentialsClient(useProxy bool) *http.Client {
 		transport.Proxy = http.ProxyFromEnvironment
 	}
 	return &http.Client{
-		Transport: transport, Timeout: credentialsTimeout,
+		Transport: sourceTransport{transport}, Timeout: credentialsTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+}
+
+// sourceTransport reports a source of credentials that is down or busy as errSourceDown. minio-go's errors have no status.
+type sourceTransport struct{ next http.RoundTripper }
+
+var errSourceDown = errors.New("the source is unavailable")
+
+// RoundTrip implements http.RoundTripper.
+func (t sourceTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := t.next.RoundTrip(request)
+	if err == nil && isTransientStatus(response.StatusCode) {
+		_ = response.Body.Close() // the status says all that is needed
+		return nil, fmt.Errorf("%w: HTTP %d", errSourceDown, response.StatusCode)
+	}
+	return response, err
+}
+
+// isOutage says that a source has failed to respond, or has asked for a retry. Any other error of a source is a denial.
+func isOutage(err error) bool {
+	sts, _ := errors.AsType[credentials.ErrorResponse](err)
+	return errors.Is(err, errSourceDown) || isTransientCode(sts.STSError.Code) ||
+		errors.As(err, new(*net.OpError)) || os.IsTimeout(err)
+}
+
+// rejected has the credentials renewed early, because the source may have replaced keys that were revoked.
+func (i *identity) rejected() {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if early := i.askedAt.Add(rejectedAfter); early.Before(i.renewAt) {
+		i.renewAt = early
 	}
 }
 
@@ -165,7 +199,7 @@ func (i *identity) Retrieve() (credentials.Value, error) {
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.previous, i.current = i.current, value
+	i.previous, i.current, i.askedAt = i.current, value, time.Now()
 	i.renewAt = time.Now().Add(rereadAfter)
 	if !value.Expiration.IsZero() {
 		i.renewAt = time.Now().Add(time.Until(value.Expiration) / 2)
@@ -175,7 +209,7 @@ func (i *identity) Retrieve() (credentials.Value, error) {
 
 func (i *identity) renewalFailed(cause error) (credentials.Value, error) {
 	failure := &credentialsError{kind: remote.ErrDenied, text: fmt.Sprintf("no credentials from %s: %.300q", i.source, i.redact(cause.Error()))}
-	if network := new(net.OpError); errors.As(cause, &network) || os.IsTimeout(cause) {
+	if isOutage(cause) {
 		failure.kind = remote.ErrUnavailable
 	}
 	i.mu.Lock()
@@ -183,7 +217,7 @@ func (i *identity) renewalFailed(cause error) (credentials.Value, error) {
 	if time.Until(i.current.Expiration) < retryAfter {
 		return credentials.Value{}, failure
 	}
-	i.renewAt = time.Now().Add(retryAfter)
+	i.askedAt, i.renewAt = time.Now(), time.Now().Add(retryAfter)
 	return i.current, nil
 }
 

@@ -228,3 +228,57 @@ func TestCredentialsAreRenewedBeforeTheyExpire(t *testing.T) {
 		}
 	})
 }
+
+func TestRejectedKeysAreReadAgain(t *testing.T) {
+	isolate(t)
+	dir := t.TempDir()
+	useKey := func(key string) string {
+		return writeFile(t, dir, "keys", "[default]\naws_access_key_id="+key+"\naws_secret_access_key=made-up\n")
+	}
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", useKey("REVOKED"))
+	s := openDriver(t, "s3://backups?endpoint="+serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.Header.Get("Authorization"), "REVOKED") {
+			writeError(w, http.StatusForbidden, "InvalidAccessKeyId", "")
+		}
+	}))).(*store)
+	if _, err := s.client.GetCreds(); err != nil {
+		t.Fatal(err)
+	}
+	s.identity.askedAt = s.identity.askedAt.Add(-rejectedAfter)
+	useKey("NEW")
+	if first, second := s.Delete(t.Context(), "id"), s.Delete(t.Context(), "id"); !errors.Is(first, remote.ErrDenied) || second != nil {
+		t.Errorf("got %v, and then %v", first, second)
+	}
+}
+
+func TestASourceOfCredentialsThatIsDownDeniesNothing(t *testing.T) {
+	for _, c := range []struct {
+		scheme, variable string
+		status           int
+		code             string
+	}{
+		{"s3", "AWS_ENDPOINT_URL_STS", 503, ""},
+		{"s3", "AWS_ENDPOINT_URL_STS", 400, "IDPCommunicationError"},
+		{"s3", "AWS_ENDPOINT_URL_STS", 400, "Throttling"},
+		{"s3", "AWS_CONTAINER_CREDENTIALS_FULL_URI", 429, ""},
+		{"s3", "AWS_EC2_METADATA_SERVICE_ENDPOINT", 500, ""},
+		{"gs", "GCE_METADATA_HOST", 503, ""},
+	} {
+		isolate(t)
+		source := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(c.status)
+			fmt.Fprintf(w, `<ErrorResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><Error><Code>%s</Code></Error></ErrorResponse>`, c.code)
+		}))
+		switch c.variable {
+		case "AWS_ENDPOINT_URL_STS":
+			t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", writeFile(t, t.TempDir(), "token", "made-up-jwt"))
+		case "GCE_METADATA_HOST":
+			source = strings.TrimPrefix(source, "http://")
+		}
+		t.Setenv(c.variable, source)
+		store := openDriver(t, c.scheme+"://backups?credentials=machine&endpoint="+serve(t, fakeS3(t)))
+		if _, err := store.Get(t.Context(), "id", 0, 1); !errors.Is(err, remote.ErrUnavailable) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

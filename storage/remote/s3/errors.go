@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -26,9 +27,14 @@ func (s *store) explain(ctx context.Context, call, name string, err error) error
 	case errors.As(err, &credentials):
 		err = credentials
 	case errors.As(err, &response) && response.StatusCode != 0:
-		err = s.explainResponse(response)
+		if err = s.explainResponse(response); errors.Is(err, remote.ErrDenied) {
+			s.identity.rejected()
+		}
+		if !remote.OfOneObject(err) {
+			err = fmt.Errorf("%w%s", err, s.ignored)
+		}
 	default:
-		err = fmt.Errorf("%w: %s", remote.ErrUnavailable, s.identity.redact(err.Error()))
+		err = fmt.Errorf("%w: %s%s", remote.ErrUnavailable, s.identity.redact(err.Error()), s.ignored)
 	}
 	return fmt.Errorf("%s %s: %w", call, name, err)
 }
@@ -63,9 +69,20 @@ func (s *store) explainResponse(r minio.ErrorResponse) error {
 	case r.StatusCode == http.StatusForbidden || r.StatusCode == http.StatusUnauthorized || r.Code == "ExpiredToken" || r.Code == "InvalidToken" ||
 		r.Code == minio.AuthorizationHeaderMalformed:
 		return fmt.Errorf("%w: check the credentials from %s, and their permissions for the bucket %q (%s)", remote.ErrDenied, s.identity.source, s.bucket, said)
-	case r.StatusCode >= 500 || r.StatusCode == http.StatusTooManyRequests || r.StatusCode == http.StatusRequestTimeout || r.Code == "RequestTimeout" ||
-		r.Code == "IncompleteBody" || r.Code == "OperationAborted":
+	case r.Code == "NotImplemented" && s.encryption != nil:
+		return fmt.Errorf("the server rejected the request: remove sse from the bucket's URL if the store does not support it (%s)", said)
+	case isTransientStatus(r.StatusCode) || isTransientCode(r.Code):
 		return fmt.Errorf("%w (%s)", remote.ErrUnavailable, said)
 	}
 	return fmt.Errorf("the server rejected the request (%s)", said)
+}
+
+func isTransientStatus(status int) bool {
+	return status >= 500 || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
+}
+
+// isTransientCode knows the errors of S3, STS, KMS and Cloudflare R2 that ask for a retry although their status is 400 or 409.
+func isTransientCode(code string) bool {
+	return strings.Contains(code, "Throttling") ||
+		slices.Contains([]string{"RequestTimeout", "IncompleteBody", "OperationAborted", "ClientDisconnect", "IDPCommunicationError"}, code)
 }

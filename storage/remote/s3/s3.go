@@ -37,11 +37,13 @@ type store struct {
 	region     string
 	encryption encrypt.ServerSide
 	identity   *identity
+	// ignored is the result of ignoredEndpoint.
+	ignored string
 }
 
 // Open returns the store of an s3:// or gs:// URL. It finds out where credentials come from, and sends no request.
 func Open(u remote.URL) (remote.Store, error) {
-	s := &store{bucket: u.Bucket, prefix: strings.TrimPrefix(u.Path+"/", "/")}
+	s := &store{bucket: u.Bucket, prefix: strings.TrimPrefix(u.Path+"/", "/"), ignored: ignoredEndpoint(u)}
 	endpoint := cmp.Or(u.Endpoint, "https://s3.amazonaws.com")
 	// With a region, minio-go does not ask the server for the bucket's location, which needs another permission.
 	s.region = cmp.Or(u.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), "us-east-1")
@@ -61,7 +63,7 @@ func Open(u remote.URL) (remote.Store, error) {
 	}
 	// remote.WithRetries repeats requests. minio-go would try each ten times, and hide a store that is down for that long.
 	options := &minio.Options{Secure: scheme == "https", Region: s.region, MaxRetries: 1, BucketLookup: bucketLookups[u.Addressing]}
-	options.Creds, options.Transport = s.identity.attach(checkedListings{transport})
+	options.Creds, options.Transport = s.identity.attach(checkedResponses{transport})
 	client, err := minio.New(host, options)
 	if err != nil {
 		return nil, err

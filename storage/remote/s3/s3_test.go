@@ -262,3 +262,70 @@ func TestPutHasTheRegionAndEncryptionOfTheURL(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheStoreSaysThatAnObjectIsMissing(t *testing.T) {
+	useStaticKeys(t)
+	for _, body := range []string{"404 page not found\n", "<html><body>Not Found</body></html>", ""} {
+		store := openDriver(t, "s3://backups?endpoint="+serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusNotFound)
+			fmt.Fprint(w, body)
+		})))
+		_, getErr := store.Get(t.Context(), "id", 0, 1)
+		_, listErr := store.List(t.Context(), "", "", 1)
+		for _, err := range []error{getErr, listErr, store.Put(t.Context(), "id", strings.NewReader("x"), 1), store.Delete(t.Context(), "id")} {
+			if !errors.Is(err, remote.ErrUnavailable) || !strings.Contains(err.Error(), "HTTP 404") {
+				t.Errorf("%q: %v", body, err)
+			}
+		}
+	}
+}
+
+func TestAMaintenancePageIsNoDamagedObject(t *testing.T) {
+	useStaticKeys(t)
+	store := openDriver(t, "s3://backups?endpoint="+serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Last-Modified", "Mon, 02 Jan 2006 15:04:05 GMT")
+		fmt.Fprint(w, "<html><body>Back soon</body></html>")
+	})))
+	if got, err := store.Get(t.Context(), "id", 0, 4); !errors.Is(err, remote.ErrUnavailable) {
+		t.Errorf("Get = %q, %v", got, err)
+	}
+}
+
+func TestErrorsOfOtherStores(t *testing.T) {
+	useStaticKeys(t)
+	for code, c := range map[string]struct {
+		status int
+		text   string
+	}{
+		"ClientDisconnect":        {400, remote.ErrUnavailable.Error()},
+		"KMS.ThrottlingException": {400, remote.ErrUnavailable.Error()},
+		"NotImplemented":          {501, "remove sse"},
+	} {
+		store := openDriver(t, "s3://backups?sse=AES256&endpoint="+serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			writeError(w, c.status, code, "")
+		})))
+		if err := store.Put(t.Context(), "id", strings.NewReader("x"), 1); err == nil || !strings.Contains(err.Error(), c.text) {
+			t.Errorf("%s: %v", code, err)
+		}
+	}
+}
+
+// A request would go to AWS, so the test sends none.
+func TestErrorsNameAnEndpointThatIsIgnored(t *testing.T) {
+	useStaticKeys(t)
+	want := func(url, text string) {
+		t.Helper()
+		err := openDriver(t, url).(*store).explain(t.Context(), "get", "id", io.EOF)
+		if _, got, _ := strings.Cut(err.Error(), "ignores "); !strings.HasPrefix(got, text) || text == "" && got != "" {
+			t.Errorf("%s: got %v, want %q", url, err, text)
+		}
+	}
+	want("s3://backups", "")
+	t.Setenv("AWS_CONFIG_FILE", writeFile(t, t.TempDir(), "config", "[default]\nendpoint_url = https://s3.example.com\n"))
+	want("s3://backups", "endpoint_url")
+	for _, variable := range []string{"AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"} {
+		t.Setenv(variable, "https://s3.example.com")
+		want("s3://backups", variable+":")
+	}
+	want("s3://backups?endpoint=https://s3.example.com", "")
+}

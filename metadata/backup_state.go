@@ -43,6 +43,8 @@ type BackupState struct {
 	Drill bool `json:"drill,omitempty"`
 	// Other is a restore point that another cluster has written.
 	Other string `json:"other,omitempty"`
+	// Paused says that an operator has stopped all changes of the bucket, in order to move it. Release 0.5 ignores and drops the field.
+	Paused bool `json:"paused,omitempty"`
 	// TakeOver is an operator's request to continue after the newest restore point in the bucket, whoever wrote it.
 	TakeOver bool `json:"takeOver,omitempty"`
 
@@ -60,10 +62,12 @@ func (i *Image) Backup() BackupState {
 	return *i.backup
 }
 
-// BucketReadOnly says that this cluster must neither write to the bucket nor delete from it: the cluster is a drill, or another
-// cluster writes there.
+// Foreign says that the bucket belongs to another cluster: this cluster is a drill, or another cluster writes there.
+func (s BackupState) Foreign() bool { return s.Drill || s.Other != "" }
+
+// BucketReadOnly says that this cluster must neither write to the bucket nor delete from it: the bucket is foreign or paused.
 func (i *Image) BucketReadOnly() bool {
-	return i.backup != nil && (i.backup.Drill || i.backup.Other != "")
+	return i.backup != nil && (i.backup.Foreign() || i.backup.Paused)
 }
 
 // Put returns the transaction that stores the state, unless the key has changed since the state was read.

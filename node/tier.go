@@ -55,7 +55,7 @@ func (n *Node) openTier(o Options, replicas *replication.Options) error {
 	})
 	n.tier.reader = tier.NewReader(tier.ReaderOptions{
 		Store: n.tier.store, ClusterID: func() string { return n.image().ClusterID }, CacheBytes: o.Config.Int64("remote.storage.cache.bytes"),
-		BytesPerSecond: func() int64 { return o.Config.Int64("remote.log.manager.fetch.max.bytes.per.second") }, Log: n.log,
+		BytesPerSecond: func() int64 { return o.Config.Int64("remote.log.manager.fetch.max.bytes.per.second") }, Image: n.image, Log: n.log,
 		Lost: func(topic string, partition int32, end int64) {
 			if p, err := n.partitions.Partition(topic, partition); err == nil {
 				n.tier.copier.NoteLoss(p, end)

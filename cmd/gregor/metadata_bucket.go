@@ -228,4 +228,5 @@ func printStepsAfterBucket(w io.Writer, done node.Restored) error {
 const afterDrill = `Restored the metadata for a drill, which never writes to the bucket. Leave the real cluster as it is. Next:
   1. %s
   2. Start the drill's brokers. None serves before these have started: %v
+The drill loses tiered records when the real cluster deletes their objects. For a lasting clone, restore from a copy of the bucket.
 `

@@ -67,6 +67,8 @@ func printState(w io.Writer, s backup.Snapshot) error {
 		fmt.Fprintln(w, "bucket\tnot written: this cluster is a drill")
 	case b.Other != "":
 		fmt.Fprintf(w, "bucket\tnot written: another cluster wrote the restore point %s\n", quotedIfOdd(b.Other))
+	case b.Paused:
+		fmt.Fprintln(w, "bucket\tnot written: paused until gregor tier resume")
 	case b.Newest != "":
 		fmt.Fprintf(w, "restore point\t%s (%s)\n", timeOfPoint(time.UnixMilli(b.TakenMs)), quotedIfOdd(b.Newest))
 	}

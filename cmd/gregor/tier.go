@@ -26,6 +26,7 @@ docs/backup.md.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(newTierList(), newTierCheck(), newTierBackup(), newTierRepair(), newTierTakeOver())
+	cmd.AddCommand(newTierPause(), newTierResume())
 	return cmd
 }
 

@@ -76,6 +76,39 @@ wait meanwhile. The command does not wait for the repair.`,
 	return cmd
 }
 
+func newTierPause() *cobra.Command {
+	return postingCommand("/tier/pause", "Writes to the bucket are paused. New records have no backup until you run gregor tier resume.", &cobra.Command{
+		Use: "pause", Short: "Stop a running cluster's writes to its bucket, in order to move the bucket",
+		Long: `The cluster uploads and deletes nothing until gregor tier resume, also after
+restarts. Consumers still read tiered records. A copy of the bucket that begins
+after this command has all objects that the cluster needs. See "Move to another
+bucket" in docs/backup.md.`,
+	})
+}
+
+func newTierResume() *cobra.Command {
+	return postingCommand("/tier/resume", "The cluster writes to the bucket again.", &cobra.Command{
+		Use: "resume", Short: "Let a running cluster write to its bucket again",
+		Long: `The command ends gregor tier pause. It fails, and the pause continues, if the
+bucket lacks an object that the cluster needs, or if the running brokers use
+different buckets.`,
+	})
+}
+
+// postingCommand completes a command without arguments, which calls a route and then prints a line.
+func postingCommand(path, done string, cmd *cobra.Command) *cobra.Command {
+	var post func(path string, result any) error
+	cmd.Args, cmd.RunE = cobra.NoArgs, func(cmd *cobra.Command, _ []string) error {
+		if err := post(path, nil); err != nil {
+			return err
+		}
+		_, err := fmt.Fprintln(cmd.OutOrStdout(), done)
+		return err
+	}
+	post = short.Poster(newSession(), cmd, cli.ServersCommand, backupTimeout)
+	return cmd
+}
+
 func newTierTakeOver() *cobra.Command {
 	var post func(path string, result any) error
 	var newBucket bool
@@ -89,7 +122,8 @@ each backed-up partition again of which the bucket lacks one.
 The command loads no records, and warns of those that the newest restore point
 has and the cluster lacks.
 
-After the loss of the bucket, --new-bucket starts the backup in an empty one.`,
+After the loss of the bucket, --new-bucket starts the backup in an empty one. It
+rejects a bucket to which a cluster with the same id has written.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			path := "/tier/take-over?warnings=true"
 			if newBucket {

@@ -178,6 +178,20 @@ func TestTierTakeOver(t *testing.T) {
 	wantOfBucketCommand(t, true, "--config: ", "tier", "take-over", "--http", server.URL, "--config", filepath.Join(t.TempDir(), "missing"))
 }
 
+func TestTierPauseAndResume(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method+" "+r.URL.Path == "POST /tier/pause" {
+			w.WriteHeader(http.StatusNoContent)
+		} else {
+			http.Error(w, `{"error":"refused `+r.URL.Path+`"}`, http.StatusConflict)
+		}
+	}))
+	defer server.Close()
+	wantOfBucketCommand(t, false, "until you run gregor tier resume", "tier", "pause", "--http", server.URL)
+	wantOfBucketCommand(t, true, "refused /tier/resume\n", "tier", "resume", "--http", server.URL)
+}
+
 func TestTierBackupFailsUnlessTheRestorePointIsComplete(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -37,6 +37,35 @@ func (b *Bucket) Check(ctx context.Context) error {
 	return b.Mark(ctx)
 }
 
+var errOutdatedBucket = errors.New("the bucket lacks the newest restore point, so it may be an unfinished copy")
+
+// CheckNewestPoint returns an error unless a store has the cluster's newest restore point. Call it before you take a missing object for
+// lost, because an unfinished copy of the bucket has the id object too. object.IsLost never holds for the error.
+func CheckNewestPoint(ctx context.Context, store object.Getter, img *metadata.Image) error {
+	s := img.Backup()
+	if s.Newest == "" || s.TakeOver || s.Foreign() { // a take-over accepts the bucket as it is, and another cluster lets the restore point expire
+		return nil
+	}
+	_, err := store.Get(ctx, object.Points(img.ClusterID)+s.Newest, 0, 1)
+	switch {
+	case errors.Is(err, remote.ErrNotFound):
+		return fmt.Errorf("%w: copy the missing objects, or run gregor tier take-over if they are lost", errOutdatedBucket)
+	case err == nil, remote.OfOneObject(err):
+		return nil
+	case object.IsLost(err): // the response was cut off
+		return remote.ErrUnavailable
+	}
+	return err
+}
+
+// provesLoss returns nil if an object that the store lacks is lost.
+func (b *Bucket) provesLoss(ctx context.Context) error {
+	if err := b.Check(ctx); err != nil {
+		return err
+	}
+	return CheckNewestPoint(ctx, b.store, b.image())
+}
+
 // Mark writes the id object. If the cluster has used another bucket, only an operator may ask for that.
 func (b *Bucket) Mark(ctx context.Context) error {
 	cluster := b.image().ClusterID

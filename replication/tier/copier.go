@@ -102,6 +102,9 @@ func (c *Copier) Run(ctx context.Context, partitions *replication.Manager) {
 	running.Wait()
 }
 
+// Pace waits until remote.log.manager.copy.max.bytes.per.second lets the broker upload some more bytes. The backup shares that limit.
+func (c *Copier) Pace(ctx context.Context, bytes int) error { return c.pacer.Wait(ctx, bytes) }
+
 // Wake implements replication.Tiering.
 func (c *Copier) Wake(p *replication.Partition) {
 	if d := c.dirs[p.LogDir()]; d != nil {
@@ -245,7 +248,7 @@ func (c *Copier) wholeBucketFails(ctx context.Context, err error) bool {
 	switch {
 	case err == nil, errors.As(err, new(*kerr.Error)): // the errors of logs and of the controller have Kafka's codes
 		return false
-	case errors.Is(err, remote.ErrFull), errors.Is(err, remote.ErrNoBucket), errors.Is(err, ErrWrongBucket):
+	case errors.Is(err, remote.ErrFull), errors.Is(err, remote.ErrNoBucket), errors.Is(err, ErrWrongBucket), errors.Is(err, errOutdatedBucket):
 		return true
 	}
 	return c.o.Bucket.Check(ctx) != nil

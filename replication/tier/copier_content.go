@@ -153,12 +153,6 @@ func (c *content) forPut() *remote.Content {
 	return remote.NewContent(c.sum, func() io.Reader { return background.Reader(&contentReader{content: c}) })
 }
 
-// paced returns an object that is in memory as content that passes the pacer in the same pieces as any other.
-func paced(ctx context.Context, pacer *pace.Pacer, whole []byte) *remote.Content {
-	sum, _ := remote.ChecksumOf(remote.Bytes(whole))
-	return (&content{ctx: ctx, pacer: pacer, activity: new(activity), sum: sum, rest: whole}).forPut()
-}
-
 // contentReader is one attempt to send the content.
 type contentReader struct {
 	*content

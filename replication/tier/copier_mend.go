@@ -74,7 +74,7 @@ func (c *Copier) mends(part *partition, led replication.Led) bool {
 }
 
 func (c *Copier) listFolder(ctx context.Context, chain object.Chain) (object.Listing, error) {
-	if err := c.o.Bucket.Check(ctx); err != nil {
+	if err := c.o.Bucket.provesLoss(ctx); err != nil {
 		return nil, err
 	}
 	listing, err := chain.List(ctx)

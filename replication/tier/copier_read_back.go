@@ -105,7 +105,7 @@ var errMayPass = errors.New("an object cannot be read at present")
 
 // confirmDamage returns nil if the failure of a read is a reason to copy the disk again. A store may throttle one prefix for a while.
 func (c *Copier) confirmDamage(ctx context.Context, part *partition, why error) error {
-	if err := c.o.Bucket.Check(ctx); err != nil || object.IsLost(why) {
+	if err := c.o.Bucket.provesLoss(ctx); err != nil || object.IsLost(why) {
 		return err
 	}
 	if part.failingSince.IsZero() {

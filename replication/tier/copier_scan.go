@@ -50,7 +50,7 @@ type watched struct {
 	quiet bool
 }
 
-var errReadOnly = errors.New("this cluster is a drill, or another cluster writes to the bucket")
+var errReadOnly = errors.New("this cluster is a drill, or another cluster writes to the bucket, or gregor tier pause has stopped the writes")
 
 // scanLoop looks at all partitions of a directory after each change of the broker's replicas, and when retention is checked. In
 // between it looks only at the partitions that have new records or unfinished work, so that idle partitions cost almost nothing.

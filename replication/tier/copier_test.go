@@ -358,6 +358,21 @@ func TestCopyRate(t *testing.T) {
 	})
 }
 
+func TestAnUploadThatEndsDuringAPauseEntersNoKey(t *testing.T) {
+	withCopier(t, "remote.log.manager.copy.max.bytes.per.second=100", tieredTopic, func(t *testing.T, l *copyLab) {
+		l.produce(15)
+		l.wait(10 * time.Second)
+		l.put(metadata.BackupKey, map[string]any{"paused": true})
+		l.must(l.config.SetDynamic(pairs("remote.log.manager.copy.max.bytes.per.second=1000000"), nil))
+		l.wait(5 * time.Second)
+		l.expect(0, 0, 0)
+		l.put(metadata.BackupKey, map[string]any{})
+		if l.wait(5 * time.Second); l.key().End != 15 {
+			t.Errorf("after the pause, the key is %+v", l.key())
+		}
+	})
+}
+
 func TestCopyLag(t *testing.T) {
 	const lag = tieredTopic + "remote.copy.lag.ms=120000 remote.copy.lag.bytes=20000"
 	withCopier(t, "", lag, func(t *testing.T, l *copyLab) {

@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier/object"
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 // The log start can lie within the oldest object, which then has erased records. If the start has not left that object after
@@ -56,10 +58,11 @@ func (c *Copier) trim(ctx context.Context, part *partition) (more bool, _ error)
 	lost := object.IsLost(err)
 	if lost {
 		c.NoteLoss(part.p, seen.OldestEnd)
+		if wrong := cmp.Or(object.CheckID(ctx, c.o.Store, c.folder(part.p, &seen)), CheckNewestPoint(ctx, c.o.Store, c.o.Image())); wrong != nil {
+			return false, wrong
+		}
 		c.o.Log.Error().Err(err).Stringer("partition", part.p.TopicPartition()).Msg("erased records may stay in the bucket, because an object is missing or damaged")
-		err = object.CheckID(ctx, c.o.Store, c.folder(part.p, &seen))
-	}
-	if err != nil {
+	} else if err != nil {
 		return false, err
 	}
 	err = c.alter(ctx, part.p, led.Epoch, func(now replication.Led) (metadata.Tier, bool) {
@@ -132,7 +135,7 @@ func (c *Copier) storeTrimmed(ctx context.Context, part *partition, led replicat
 		if err != nil || len(stored) == 0 && f.Self().Bytes == old.Self().Bytes {
 			return nil, err
 		}
-		if err := c.put(ctx, part, chain.Folder, f, paced(ctx, c.pacer, whole)); err != nil {
+		if err := c.put(ctx, part, chain.Folder, f, remote.Bytes(whole).Paced(func(n int) error { return c.Pace(ctx, n) })); err != nil {
 			return nil, err
 		}
 		if err := c.confirm(ctx, chain.Folder, f); err != nil {

@@ -204,7 +204,7 @@ func (c *Copier) listOf(ctx context.Context, part *partition, key *metadata.Tier
 	case !object.IsLost(err) && (!failedBefore || !chain.FailsAlone(ctx, head)):
 		return nil, err
 	}
-	if wrong := cmp.Or(c.o.Bucket.findID(ctx), object.CheckID(ctx, c.o.Store, chain.Folder)); wrong != nil {
+	if wrong := cmp.Or(c.o.Bucket.provesLoss(ctx), object.CheckID(ctx, c.o.Store, chain.Folder)); wrong != nil {
 		return nil, wrong
 	}
 	return nil, fmt.Errorf("%w: %w", errLostList, err)
@@ -237,6 +237,9 @@ func (c *Copier) put(ctx context.Context, part *partition, folder string, footer
 	e := footer.Self()
 	if err := c.o.Store.Put(ctx, folder+e.Name.String(), content, e.Size()); err != nil {
 		return err
+	}
+	if c.o.Image().BucketReadOnly() { // a copy of the paused bucket may lack the object, so no key must name it
+		return errSuperseded
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -33,6 +33,8 @@ type ReaderOptions struct {
 	Log            zerolog.Logger
 	// Lost is optional. It is told where an object ends that the store lacks or has damaged; see Copier.NoteLoss.
 	Lost func(topic string, partition int32, end int64)
+	// Image is optional. With it, an object counts as lost only after CheckNewestPoint.
+	Image func() *metadata.Image
 	// Gaps is optional. It returns object.Chain.Gaps, and does not block.
 	Gaps func(topic string, partition int32) []metadata.Gap
 }
@@ -246,6 +248,11 @@ func (r *Reader) explain(p *coldPartition, start, end int64, err error) error {
 	r.reportLoss(p, end)
 	if err := object.CheckID(r.ctx, r.store, p.folder); err != nil {
 		return err
+	}
+	if r.o.Image != nil {
+		if err := CheckNewestPoint(r.ctx, r.store, r.o.Image()); err != nil {
+			return err
+		}
 	}
 	return fmt.Errorf("the offsets %d to %d are lost: %w", start, end-1, err)
 }

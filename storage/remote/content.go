@@ -49,6 +49,21 @@ func (c *Content) Read(p []byte) (int, error) {
 	return c.reader.Read(p)
 }
 
+// Paced returns the same content, whose readers call wait with the size of each piece that they have read. The time in wait does not
+// count towards the deadline of a Put.
+func (c *Content) Paced(wait func(bytes int) error) *Content {
+	return NewContent(c.sum, func() io.Reader {
+		from := c.open()
+		return readerFunc(func(p []byte) (int, error) {
+			n, err := from.Read(p)
+			if err == nil {
+				err = wait(n)
+			}
+			return n, err
+		})
+	})
+}
+
 // ChecksumOf returns the checksum of the content of a Put, if the content is a Content. It is for the implementations of Store.
 func ChecksumOf(content io.Reader) (sum Checksum, known bool) {
 	if c, is := content.(*Content); is {

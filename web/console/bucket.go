@@ -41,7 +41,7 @@ func (v *visit) bucketUse(t *metadata.Topic) string {
 		return tieredStopped
 	case isSet("remote.storage.enable"):
 		return tiered
-	case v.img.Backup().Records && !v.img.BucketReadOnly() && !isSet("remote.log.copy.disable"):
+	case v.img.Backup().Records && !v.img.Backup().Foreign() && !isSet("remote.log.copy.disable"):
 		return backedUp
 	}
 	return ""
@@ -107,7 +107,7 @@ type backupBody struct {
 
 // Troubled says that the overview has a warning about the backup.
 func (b *backupBody) Troubled() bool {
-	return b != nil && (len(b.Problems) > 0 || !b.Drill && (b.Other != "" || b.Overdue || b.Behind > 0))
+	return b != nil && (len(b.Problems) > 0 || !b.Drill && (b.Other != "" || b.Paused || b.Overdue || b.Behind > 0))
 }
 
 // backup is nil if there is no bucket, or if the viewer may not see it.

@@ -39,7 +39,7 @@ var routes = []route{
 		guard:    command, action: auth.ChangeLink, needs: metadata.ACLAlter, audit: "Balance", likeKafkaAPI: true, logs: "received a gregor balance command",
 	},
 	{
-		patterns: []string{"POST /tier/backup", "POST /tier/repair", "POST /tier/take-over", "POST /tier/undelete"},
+		patterns: []string{"POST /tier/backup", "POST /tier/pause", "POST /tier/repair", "POST /tier/resume", "POST /tier/take-over", "POST /tier/undelete"},
 		guard:    command, action: auth.ChangeBucket, needs: metadata.ACLAlter, audit: "Tier", logs: "received a command about the bucket",
 	},
 	{

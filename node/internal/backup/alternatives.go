@@ -70,21 +70,21 @@ func (c *Chosen) PassedOver() (lines []string) {
 	return lines
 }
 
-// differenceTo compares both ends of the logs with an earlier, complete restore point. A cut that is behind has an old end and the present
-// log start, so it may lack records that are unread according to the restored offsets.
+// differenceTo compares both ends of the logs with an earlier, complete restore point. All cuts have the present log start, so any of
+// them may lack records that are unread according to a partition of __consumer_offsets that is behind.
 func (p *Point) differenceTo(complete *Point) string {
 	text := fmt.Sprintf("no partition behind, but up to %d fewer records", p.countRecords(p.Cuts, complete.cutsByID()))
-	if count := p.deletedSince(complete); count > 0 {
+	if count := p.deletedSince(complete, p.Cuts); count > 0 {
 		text += fmt.Sprintf(" at the log ends, and up to %d more records at the log starts, which restored groups may still have to read", count)
 	}
 	return text
 }
 
-// deletedSince counts the records of an earlier restore point that lie below the log starts of the partitions that are behind.
-func (p *Point) deletedSince(complete *Point) int64 {
+// deletedSince counts the records of an earlier restore point that lie below the log starts of some cuts.
+func (p *Point) deletedSince(complete *Point, cuts []Cut) int64 {
 	earlier := complete.cutsByID()
 	var deleted []Cut
-	for _, c := range p.cutsBehind() {
+	for _, c := range cuts {
 		if cut, found := earlier[c.PartitionID]; found {
 			cut.End = min(cut.End, p.firstOffset(c))
 			deleted = append(deleted, cut)
@@ -96,6 +96,6 @@ func (p *Point) deletedSince(complete *Point) int64 {
 // onlyLacksRecordsOf says that an earlier, complete restore point is the better choice in every respect: it has records that this one
 // lacks, and this one has no later records and no later change by an operator.
 func (p *Point) onlyLacksRecordsOf(complete *Point) bool {
-	return p.descendsFrom(complete) && p.deletedSince(complete) > 0 && p.countRecords(p.Cuts, complete.cutsByID()) == 0 &&
+	return p.descendsFrom(complete) && p.deletedSince(complete, p.cutsBehind()) > 0 && p.countRecords(p.Cuts, complete.cutsByID()) == 0 &&
 		metadata.SameDefinitions(p.Metadata.KVs, complete.Metadata.KVs)
 }

@@ -284,6 +284,23 @@ func TestARestoreCountsTheDeletedRecordsOfTheLastCompleteRestorePoint(t *testing
 	})
 }
 
+// t-1 stands for __consumer_offsets, whose old commits lie below the new log start of t-0.
+func TestARestoreCountsTheDeletedRecordsOfPartitionsThatAreNotBehind(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(0, "a", "b", "c")
+		l.produce(1, "0")
+		l.point()
+		l.failBundles()
+		must(t, l.log(0).SetLogStartOffset(2))
+		time.Sleep(lookBack) // simulated time, so that a restore does not prefer the complete restore point
+		l.point()
+		chosen, err := Choose(t.Context(), l.bucket, Selection{})
+		if must(t, err); !strings.Contains(fmt.Sprint(chosen.PassedOver()), "up to 2 more records at the log starts") {
+			t.Errorf("a restore passes over %q", chosen.PassedOver())
+		}
+	})
+}
+
 func TestARestoreTakesAnOldCompleteRestorePointIfThatUndoesNothing(t *testing.T) {
 	for name, meanwhile := range map[string]func(*lab){
 		"nothing":  func(*lab) {},

@@ -145,9 +145,20 @@ func (b *bundler) readPrevious(ctx context.Context, name string) previousPoint {
 }
 
 // putUntilStored stores a bundle, for as long as the cluster may write to the bucket and backs up records.
-func (b *bundler) putUntilStored(ctx context.Context, job *bundleJob, name string, parts ...[]byte) error {
+func (b *bundler) putUntilStored(ctx context.Context, job *bundleJob, name string, index, batches []byte) error {
+	// Under a low limit, one bundle takes longer than the coordinator waits. So each piece is progress, unless it is sent again.
+	var sent atomic.Int64
+	pace := func(ctx context.Context, bytes int) error {
+		if sent.Add(int64(bytes)) <= int64(len(index)+len(batches)) {
+			job.progress.Add(1)
+		}
+		return b.o.Pace(ctx, bytes)
+	}
 	for pause := (backoff.Backoff{First: firstPause, Longest: longestBundlePause}); ; {
-		err := b.putVerified(ctx, name, parts...)
+		err := b.mayPut(ctx)
+		if err == nil {
+			err = putPaced(ctx, b.o.Bucket, name, pace, index, batches)
+		}
 		if job.failure.Store(&err); err == nil {
 			job.progress.Add(1)
 		}
@@ -163,14 +174,15 @@ func (b *bundler) putUntilStored(ctx context.Context, job *bundleJob, name strin
 	}
 }
 
-// putVerified writes nothing to an empty directory in the place of a mount, which no cleanup would empty again.
-func (b *bundler) putVerified(ctx context.Context, name string, parts ...[]byte) error {
-	if b.o.Cluster.Image().Backup().Newest != "" { // before that, Verify would mark any directory as the bucket
-		if err := b.o.Verify(ctx); err != nil {
-			return err
-		}
+// mayPut keeps bundles out of a paused bucket, and out of an empty directory in the place of a mount, which no cleanup would empty again.
+func (b *bundler) mayPut(ctx context.Context) error {
+	switch s := b.o.Cluster.Image().Backup(); {
+	case s.Paused:
+		return errPaused
+	case s.Newest == "": // Verify would mark any directory as the bucket
+		return nil
 	}
-	return putChecked(ctx, b.o.Bucket, name, parts...)
+	return b.o.Verify(ctx)
 }
 
 // forgetLost drops the chains if the bucket lacks one of the bundles that were written last, as after a network file system was
@@ -231,7 +243,7 @@ func (b *bundler) extend(ctx context.Context, w *bundleWriter, job *bundleJob, p
 	case !p.continuesKey():
 		p.key = nil
 	}
-	c := p.resume(b.chains[p.id], start, job)
+	c := p.resume(ctx, b.chains[p.id], start, job)
 	if c.end < p.Offset {
 		if r.Behind = p.measure(ctx, c.end); r.Behind != "" {
 			return chain{}, nil
@@ -290,29 +302,35 @@ func (b *bundler) mayBeCompacted(p partitionCut, from int64, gaps bool) bool {
 	return gaps && p.log.Config().Compact && reach > p.Offset
 }
 
-// measure returns why the records from an offset to the cut are not bundled, or "". It reads no records.
+// measure returns why the records from an offset to the cut are not bundled, or "".
 func (p *partitionCut) measure(ctx context.Context, from int64) (behind string) {
-	if p.log.Size() <= maxUncopied {
-		return ""
+	switch tooMany, err := p.exceeds(ctx, from, p.Offset, maxUncopied); {
+	case err != nil:
+		return string(whyUnreadable(err))
+	case tooMany:
+		return behindCopier
 	}
-	for size := 0; from < p.Offset; {
+	return ""
+}
+
+// exceeds says whether the batches between two offsets have more bytes than a limit. It reads no records.
+func (p *partitionCut) exceeds(ctx context.Context, from, to, limit int64) (bool, error) {
+	if p.log.Size() <= limit {
+		return false, nil
+	}
+	var size int64
+	for from < to && size <= limit {
 		s, err := replication.ReadInDir(ctx, p.Partition, func() (storage.Slice, error) {
-			s, err := p.log.ReadOnDisk(from, math.MaxInt32, p.Offset)
+			s, err := p.log.ReadOnDisk(from, math.MaxInt32, to)
 			s.Release()
 			return s, err
 		})
-		if size += s.Len; err != nil {
-			return string(whyUnreadable(err))
+		if err != nil || s.Len == 0 {
+			return false, err
 		}
-		if size > maxUncopied {
-			return behindCopier
-		}
-		if s.Len == 0 {
-			break
-		}
-		from = s.UpTo
+		from, size = s.UpTo, size+int64(s.Len)
 	}
-	return ""
+	return size > limit, nil
 }
 
 // unreadable is an error of the log. Its text is a value of Cut.Behind.

@@ -1,9 +1,11 @@
 package backup
 
 import (
+	"context"
 	"slices"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/replication/tier/object"
 )
 
 // maxSpans bounds what a restore point says about one partition. A chain gets a span with each restart and leader change.
@@ -23,6 +25,8 @@ type chain struct {
 	// inherited counts the spans that were taken from a restore point. They are never extended, because the later bundles of their
 	// brokers may have runs of the partition that were given up.
 	inherited int
+	// The bundles up to the restore point with the number oldNumber end at the offset oldEnd. Only followKey sets both.
+	oldNumber, oldEnd int64
 	// unreadableAt is the offset at which a read of the log has ended the last chain, or 0. The next chain reads there first, so that
 	// the records before a damaged batch are not uploaded in vain for each restore point.
 	unreadableAt int64
@@ -56,7 +60,7 @@ func (c *chain) describe(cut *Cut) {
 }
 
 // resume returns the chain that the next run continues: the broker's own, that of the previous restore point, or an empty one.
-func (p *partitionCut) resume(own chain, start int64, job *bundleJob) chain {
+func (p *partitionCut) resume(ctx context.Context, own chain, start int64, job *bundleJob) chain {
 	empty := emptyChain(p.LeaderEpoch, p.key, start)
 	found := own
 	if own.leaderEpoch != p.LeaderEpoch || !own.usable(job.Floor) || own.inherited > 0 && !job.Spans {
@@ -65,11 +69,37 @@ func (p *partitionCut) resume(own chain, start int64, job *bundleJob) chain {
 		}
 		found = p.inherit(job, empty.end)
 	}
-	if len(found.spans) == 0 || found.series != empty.series || found.keyEnd != empty.keyEnd || found.end <= start || found.end > p.Offset ||
-		found.end < p.log.CleanedBelow() || found.endEpoch != p.log.EpochAt(found.end-1) {
+	switch {
+	case len(found.spans) == 0 || found.end <= start || found.end > p.Offset ||
+		found.end < p.log.CleanedBelow() || found.endEpoch != p.log.EpochAt(found.end-1):
+		return empty
+	case found.series == empty.series && found.keyEnd == empty.keyEnd:
+		return found
+	case found.series != empty.series && found.series != 0 || found.keyEnd >= empty.keyEnd:
 		return empty
 	}
+	// The key has got an object. A small rest is bundled again, so that the old bundles can expire. A backlog would be bundled again
+	// after each of its objects. A log that cannot be measured is reported when it is read.
+	if isBacklog, _ := p.exceeds(ctx, empty.end, found.end, object.MaxBytes); !isBacklog {
+		return empty
+	}
+	found.followKey(empty.series, empty.keyEnd)
 	return found
+}
+
+// followKey lets the chain continue a key that ends within the chain. It gives up the bundles that are known to lie below the key, or a
+// copier that never catches up would keep all bundles from expiring.
+func (c *chain) followKey(series, keyEnd int64) {
+	if c.series, c.keyEnd = series, keyEnd; keyEnd < c.oldEnd {
+		return
+	}
+	passed := 0
+	for passed < len(c.spans)-1 && c.spans[passed].Last <= c.oldNumber {
+		passed++
+	}
+	c.spans, c.inherited = slices.Clone(c.spans[passed:]), max(c.inherited-passed, 0)
+	c.spans[0].First = max(c.spans[0].First, c.oldNumber+1)
+	c.oldNumber, c.oldEnd = c.spans[len(c.spans)-1].Last, c.end
 }
 
 // inherit returns the partition's chain in the previous restore point, if that chain has the records from an offset on.

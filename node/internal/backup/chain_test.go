@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -122,4 +123,36 @@ func TestALostBundleIsReportedAndReplaced(t *testing.T) {
 		must(t, l.term.surveyBucket(t.Context()))
 		l.wantDamaged(0)
 	})
+}
+
+// The objects end within runs of the bundles.
+func TestABacklogIsBundledOnce(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		const recordBytes = 400 << 10
+		l.produce(1, "a")
+		l.produce(1, slices.Repeat([]string{strings.Repeat("x", recordBytes)}, object.MaxBytes/recordBytes+6)...)
+		first := l.point()
+		for _, end := range []int64{2, 4} {
+			l.copyOutTo(1, 0, end)
+			if p := l.point(); !slices.Equal(p.Bundles, first.Bundles) {
+				t.Fatalf("the bundles %v have become %v", first.Bundles, p.Bundles)
+			}
+		}
+		if got, want := len(l.restored(l.term.previous)), len("|a")+int(l.log(1).LogEndOffset()-1)*recordBytes; got != want {
+			t.Errorf("the restored values have %d bytes, want %d", got, want)
+		}
+	})
+}
+
+func TestAChainGivesUpTheBundlesThatTheCopierHasPassed(t *testing.T) {
+	const perPoint, lag = 10, 3
+	c := chain{spans: []Span{{Broker: 2, First: 1, Last: lag}}, inherited: 1}
+	for number := int64(lag + 1); number < 30; number++ {
+		c.add(1, number)
+		c.end = number * perPoint
+		c.followKey(1, c.end-lag*perPoint)
+		if first := c.spans[0].First; first > number-lag+1 || first < number-2*lag {
+			t.Fatalf("at the restore point %d, the chain has %v", number, c.spans)
+		}
+	}
 }

@@ -24,7 +24,7 @@ import (
 const (
 	// callTimeout is how long the coordinator waits for a broker's response to a step without I/O.
 	callTimeout = 5 * time.Second
-	// bundleTimeout is how long it waits for a broker's next bundle, unless the interval is longer.
+	// bundleTimeout is how long it waits for a broker's upload to advance, unless the interval is longer.
 	bundleTimeout = time.Minute
 	// maxTimeouts limits the whole wait for a broker that makes progress, because the other brokers' records wait too.
 	maxTimeouts = 10
@@ -198,10 +198,10 @@ func (t *term) putPoint(ctx context.Context, p *Point) (err error) {
 		return err
 	}
 	name := pointsFolder(p.image.ClusterID) + p.Name
-	err = putChecked(ctx, t.o.Bucket, name, data)
+	err = putPaced(ctx, t.o.Bucket, name, t.o.Pace, data)
 	for range maxPointsForRoom {
 		if errors.Is(err, remote.ErrFull) && t.deleteExpiredPoint(ctx) {
-			err = putChecked(ctx, t.o.Bucket, name, data)
+			err = putPaced(ctx, t.o.Bucket, name, t.o.Pace, data)
 		}
 	}
 	t.full = errors.Is(err, remote.ErrFull)
@@ -217,8 +217,8 @@ func (t *term) begin(ctx context.Context) (s metadata.BackupState, name string, 
 	if s, err = readState(ctx, t.o.Metadata); err != nil {
 		return s, "", err
 	}
-	if (s.Drill || s.Other != "") && !s.TakeOver {
-		return s, "", errReadOnly
+	if err := whyReadOnly(s); err != nil && !s.TakeOver {
+		return s, "", err
 	}
 	if t.full {
 		s.FullMs += time.Since(t.began).Milliseconds()
@@ -397,7 +397,7 @@ func (t *term) findBundles(ctx context.Context, bundles []Bundle) error {
 
 // askAll asks brokers in parallel, again while they have no result. It returns the answers that it got, and the other brokers' errors.
 //
-// The timeout begins again with each bundle that a broker stores. A broker that is given up misses the next restore point too, and then has
+// The timeout begins again whenever a broker reports progress. A broker that is given up misses the next restore point too, and then has
 // a larger backlog, so a fixed timeout could leave it behind for good.
 func (t *term) askAll(ctx context.Context, brokers []int32, q question, timeout time.Duration) (map[int32]answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, min(timeout, math.MaxInt64/maxTimeouts)*maxTimeouts)

@@ -27,5 +27,5 @@
 // undelete.go restores one topic in a running cluster. cleanup.go has the only code that deletes from the bucket, and
 // garbage.go decides what, by the keep time of keep.go. survey.go accounts for all bytes, and verify.go finds the objects that the bucket
 // has lost. tiered_since.go completes metadata that is restored from a file, and shortfall.go finds the records that such a restore or a
-// take-over gives up.
+// take-over gives up. pause.go stops all changes of the bucket while an operator moves it.
 package backup

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -30,6 +31,8 @@ func (s *Service) Offer() service.Offer {
 	offer := service.Offer{Routes: map[string]http.Handler{
 		"POST /tier/take-over": withBucket(s.serveTakeOver),
 		"POST /tier/backup":    withBucket(s.serveBackup),
+		"POST /tier/pause":     withBucket(withoutResult(s.Pause)),
+		"POST /tier/resume":    withBucket(withoutResult(s.Resume)),
 		"POST /tier/repair":    withBucket(s.serveRepair),
 		"POST /tier/undelete":  withBucket(s.serveUndelete),
 	}}
@@ -46,8 +49,19 @@ func (s *Service) ownsBucket() error {
 		return service.Warning("another cluster writes to the bucket, so this cluster has stopped copying to it")
 	case state.Drill: // which has no metrics of the backup, and so raises no alert
 		return service.Warning("this cluster is a drill, and has no backup until you run gregor tier take-over")
+	case state.Paused:
+		return service.Warning(errPaused.Error())
 	}
 	return nil
+}
+
+func withoutResult(command func(context.Context) error) func(*http.Request) (any, error) {
+	return func(r *http.Request) (any, error) {
+		if err := command(r.Context()); err != nil {
+			return nil, rpc.Errorf(kerr.PolicyViolation, "%v", err) // the status is 409, whatever the cause
+		}
+		return nil, nil
+	}
 }
 
 // serveTakeOver sends its warnings only on request, because the commands of earlier releases take any body for an error.

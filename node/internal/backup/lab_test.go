@@ -92,6 +92,7 @@ func newLab(t *testing.T, bucket remote.Store) *lab {
 		s := New(Options{
 			NodeID: id, Config: l.config, Bucket: l.bucket, Verify: accept, Mark: accept, Metadata: l.store, Cluster: l,
 			Logs: logs, Partitions: partitions, Copied: func() int64 { return 0 }, Calls: rpc.New(id, l.send), Now: time.Now, Log: zerolog.Nop(),
+			Pace: func(context.Context, int) error { return nil },
 		})
 		go s.writeBundles(t.Context())
 		l.brokers[id] = &labBroker{s, logs, disk}
@@ -194,13 +195,17 @@ func (l *lab) produce(partition int32, values ...string) {
 // copyOut does what the copier does: it writes one object from the key's end to the log end, and moves the key. The key then
 // starts at start.
 func (l *lab) copyOut(partition int32, start int64) (name string) {
+	return l.copyOutTo(partition, start, l.log(partition).LogEndOffset())
+}
+
+func (l *lab) copyOutTo(partition int32, start, end int64) (name string) {
 	log, ctx := l.log(partition), context.Background()
 	key := metadata.Tier{Folder: labTopic, Series: 1, Epoch: -1}
 	if old := l.Image().Tier(labTopic, partition); old != nil {
 		key = *old
 	}
 	folder := object.Folder(labCluster, labTopic, partition)
-	s, err := log.Read(key.End, 1<<20, log.LogEndOffset(), true)
+	s, err := log.Read(key.End, 1<<20, end, true)
 	must(l.t, err)
 	data, err := s.AppendTo(nil)
 	s.Release()
@@ -235,6 +240,7 @@ func (l *lab) point() *Point {
 // restorer returns the part of broker 1 in a restore that has no other broker.
 func (l *lab) restorer(p *Point, logs *storage.Manager) *Restorer {
 	l.t.Helper()
+	l.markBucket()
 	r, err := NewRestorer(l.t.Context(), RestoreOptions{
 		NodeID: 1, ClusterID: labCluster, Config: l.config, Bucket: l.bucket, Metadata: l.store, Logs: logs, Log: zerolog.Nop(),
 	}, metadata.Restore{Brokers: []int32{1}, Source: metadata.RestoreSource{Point: p.Name, Newest: p.Name}})

@@ -7,10 +7,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
-func pointsFolder(cluster string) string  { return cluster + "/points/" }
+func pointsFolder(cluster string) string  { return object.Points(cluster) }
 func bundlesFolder(cluster string) string { return cluster + "/bundles/" }
 
 const numberDigits = 12

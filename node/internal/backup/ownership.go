@@ -1,11 +1,15 @@
 package backup
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/retry"
+	"github.com/gregor-broker/gregor/replication/tier/object"
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 const (
@@ -19,7 +23,7 @@ const (
 // continuedAfter returns the state of a cluster that takes all restore points up to a number for its past.
 func continuedAfter(s metadata.BackupState, number int64) metadata.BackupState {
 	s.Number, s.CheckFrom, s.OwnFrom = number, number+1, number+1
-	s.Noted, s.Drill, s.Other, s.TakeOver = nil, false, "", false
+	s.Noted, s.Drill, s.Other, s.Paused, s.TakeOver = nil, false, "", false, false
 	return s
 }
 
@@ -93,25 +97,49 @@ func readState(ctx context.Context, store metadata.Store) (metadata.BackupState,
 	return img.Backup(), nil
 }
 
-// TakeOver makes the cluster continue after the newest restore point in the bucket. It ends a drill, and makes any other cluster
-// that writes to the bucket stop. newBucket confirms that a bucket which the cluster has never written to replaces the former one.
-func (s *Service) TakeOver(ctx context.Context, newBucket bool) error {
-	if !newBucket {
-		if err := s.o.Verify(ctx); err != nil {
-			return err
-		}
-	}
-	if err := s.o.Mark(ctx); err != nil { // this also tells the operator of credentials that may only read
-		return err
-	}
+// changeState stores what change makes of the present state, unless change fails.
+func (s *Service) changeState(ctx context.Context, change func(*metadata.BackupState) error) error {
 	for {
 		state, err := readState(ctx, s.o.Metadata)
+		if err == nil {
+			err = change(&state)
+		}
 		if err != nil {
 			return err
 		}
-		state.TakeOver = true
 		if done, err := retry.Commit(ctx, s.o.Metadata, state.Put()); done || err != nil {
 			return err
 		}
 	}
+}
+
+// TakeOver makes the cluster continue after the newest restore point in the bucket. It ends a drill or a pause, and makes any other cluster
+// that writes to the bucket stop. newBucket confirms that a bucket which the cluster has never written to replaces the former one.
+func (s *Service) TakeOver(ctx context.Context, newBucket bool) error {
+	check := s.o.Verify
+	if newBucket {
+		check = s.checkNewBucket
+	}
+	if err := check(ctx); err != nil {
+		return err
+	}
+	if err := s.o.Mark(ctx); err != nil { // this also tells the operator of credentials that may only read
+		return err
+	}
+	return s.changeState(ctx, func(state *metadata.BackupState) error {
+		state.TakeOver = true
+		return nil
+	})
+}
+
+var errUsedBucket = errors.New("the bucket is not new, because a cluster with this id has written to it: check remote.storage.url on all nodes; " +
+	"to take this bucket over, which stops the backup of any other cluster that writes there, leave out --new-bucket")
+
+// checkNewBucket keeps a drill that still has the real cluster's URL from ending that cluster's backup.
+func (s *Service) checkNewBucket(ctx context.Context) error {
+	_, err := remote.Stat(ctx, s.o.Bucket, object.IDName(s.o.Cluster.Image().ClusterID))
+	if errors.Is(err, remote.ErrNotFound) {
+		return nil
+	}
+	return cmp.Or(err, errUsedBucket)
 }

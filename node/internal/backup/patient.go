@@ -24,7 +24,7 @@ const (
 	commandPatience = 2 * time.Minute
 )
 
-// patientStore repeats reads while the bucket is unavailable, so that work of hours does not fail because of one request. An object with
+// patientStore repeats reads while the whole bucket fails, so that work of hours does not fail because of one request. An object with
 // records that cannot be read although the bucket works counts as damaged, and so costs only its own records.
 type patientStore struct {
 	remote.Store
@@ -34,6 +34,8 @@ type patientStore struct {
 	loaded atomic.Int64
 	// unreadable has the names of the objects that have used up objectPatience.
 	unreadable sync.Map
+	// denies says that one of those was denied. Further denials then count at once, because a permission may concern thousands of objects.
+	denies atomic.Bool
 }
 
 // unreadableError is the error of an object that exists, but cannot be read. isDamage holds for it, whatever its cause is.
@@ -43,24 +45,31 @@ func (e unreadableError) Error() string { return "the object cannot be read: " +
 func (e unreadableError) Unwrap() error { return object.ErrDamaged }
 
 func (s *patientStore) Get(ctx context.Context, name string, offset, length int64) (data []byte, err error) {
+	if err := remote.CheckGet(name, offset, length); err != nil {
+		return nil, err
+	}
 	var aloneSince time.Time
 	err = s.insist(ctx, func() (again bool, err error) {
 		data, err = s.Store.Get(ctx, name, offset, length)
 		switch {
-		case err == nil || isDamage(err) || !hasRecordsOfLogs(name):
-			return errors.Is(err, remote.ErrUnavailable), err
+		case err == nil || !hasRecordsOfLogs(name):
+			return err != nil && !remote.OfOneObject(err), err
 		case errors.Is(err, remote.ErrArchived):
 			return false, unreadableError{err}
 		}
 		if bucketErr := object.CheckID(ctx, s.Store, name); bucketErr != nil {
 			aloneSince = time.Time{}
-			return errors.Is(err, remote.ErrUnavailable) || errors.Is(bucketErr, remote.ErrUnavailable), err
+			return true, bucketErr
 		}
 		_, known := s.unreadable.Load(name)
-		if aloneSince.IsZero() {
+		switch denied := errors.Is(err, remote.ErrDenied); {
+		case isDamage(err):
+			return false, err
+		case aloneSince.IsZero():
 			aloneSince = time.Now() // the bucket may only just have recovered
-		} else if known || errors.Is(err, remote.ErrDenied) || time.Since(aloneSince) >= objectPatience {
+		case known || denied && s.denies.Load() || time.Since(aloneSince) >= objectPatience:
 			s.unreadable.Store(name, true)
+			s.denies.CompareAndSwap(false, denied)
 			return false, unreadableError{err}
 		}
 		return true, err
@@ -79,7 +88,7 @@ func hasRecordsOfLogs(name string) bool {
 func (s *patientStore) List(ctx context.Context, prefix, after string, limit int) (objects []remote.Object, err error) {
 	err = s.insist(ctx, func() (again bool, err error) {
 		objects, err = s.Store.List(ctx, prefix, after, limit)
-		return errors.Is(err, remote.ErrUnavailable), err
+		return err != nil, err
 	})
 	return objects, err
 }
@@ -88,7 +97,7 @@ func (s *patientStore) insist(ctx context.Context, call func() (again bool, err 
 	pause, began := backoff.Backoff{First: firstReadPause, Longest: longestReadPause}, time.Now()
 	for {
 		again, err := call()
-		if !again || s.limit > 0 && time.Since(began) > s.limit {
+		if !again || ctx.Err() != nil || s.limit > 0 && time.Since(began) > s.limit {
 			return err
 		}
 		s.log.Warn().Err(err).Msg("waiting for the bucket")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // unreadableStore fails the reads for which fail returns an error, and lists objects as older than they are.
@@ -95,6 +96,25 @@ func TestNoOffsetsAreGivenUpBecauseTheBucketFails(t *testing.T) {
 			if lines, err := chosen.SkipMissing(t.Context(), l.bucket, []string{"*"}); len(lines) > 0 || !errors.Is(err, c.wantErr) {
 				t.Errorf("%+v: got %q, %v", c, lines, err)
 			}
+		}
+	})
+}
+
+func TestARestoreWaitsForEveryFailureOfTheWholeBucket(t *testing.T) {
+	inLabWithUnreadableStore(t, func(t *testing.T, l *lab, store *unreadableStore) {
+		p, _ := l.filled()
+		for _, failure := range []error{remote.ErrDenied, remote.ErrNoBucket, remote.ErrNotFound, remote.ErrShort, errors.New("HTTP 400")} {
+			logs := openLogs(t, vfs.NewMem(), 1)
+			restorer := l.restorer(p, logs)
+			store.failFor("", 2*commandPatience, failure)
+			if err := restorer.BuildLogs(t.Context()); err != nil || describe(t, logs) != "abc|xy" {
+				t.Errorf("%v: the logs have %q, %v", failure, describe(t, logs), err)
+			}
+		}
+		// New keys may reach a store's servers one by one.
+		for _, prefix := range []string{pointsFolder(labCluster), bundlesFolder(labCluster)} {
+			store.failFor(prefix, objectPatience/2, remote.ErrDenied)
+			l.wantRestored(p, "abc|xy")
 		}
 	})
 }

@@ -259,11 +259,16 @@ func (l Listed) read(ctx context.Context, store remote.Store, cluster string) (*
 
 // putChecked stores an object and looks it up again, because a broken store may confirm what it has not stored.
 func putChecked(ctx context.Context, store remote.Store, name string, parts ...[]byte) error {
+	return putPaced(ctx, store, name, func(context.Context, int) error { return nil }, parts...)
+}
+
+// putPaced is putChecked for an upload that calls pace for each piece.
+func putPaced(ctx context.Context, store remote.Store, name string, pace func(context.Context, int) error, parts ...[]byte) error {
 	var size int64
 	for _, part := range parts {
 		size += int64(len(part))
 	}
-	if err := store.Put(ctx, name, remote.Bytes(parts...), size); err != nil {
+	if err := store.Put(ctx, name, remote.Bytes(parts...).Paced(func(n int) error { return pace(ctx, n) }), size); err != nil {
 		return err
 	}
 	stored, err := remote.Stat(ctx, store, name)

@@ -198,7 +198,7 @@ func (p *Point) bundlesOf(all []*reading) []Bundle {
 
 // wants says whether a reading needs a run of its partition. The reading may be nil.
 func (r *reading) wants(b Bundle, run run) bool {
-	return r != nil && r.needs(b) && run.to > r.from
+	return r != nil && r.needs(b) && run.to > r.position
 }
 
 func (r *reading) takeRun(run loadedRun) (err error) {

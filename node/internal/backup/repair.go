@@ -24,8 +24,8 @@ func (s *Service) serveRepair(r *http.Request) (any, error) {
 // damage, and no consumer meets it before local retention has deleted the intact copy.
 func (s *Service) repair(ctx context.Context, name string) error {
 	img := s.o.Cluster.Image()
-	if img.BucketReadOnly() {
-		return errors.New("this cluster is a drill, or another cluster writes to the bucket")
+	if err := whyReadOnly(img.Backup()); err != nil {
+		return err
 	}
 	var ids []metadata.PartitionID
 	topic := img.Topic(name)

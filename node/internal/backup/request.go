@@ -71,7 +71,7 @@ func (s *Service) WritePoint(ctx context.Context, verify bool) (Written, error) 
 		case ctx.Err() != nil:
 			return Written{}, fmt.Errorf("no restore point was written in time: %w", errors.Join(err, ctx.Err()))
 		case !wantsPoints(img):
-			return Written{}, errReadOnly
+			return Written{}, whyReadOnly(state)
 		}
 		coordinator := coordinatorOf(img)
 		during, stop := rpc.While(ctx, s.o.Cluster.Await, func(img *metadata.Image) bool { return coordinatorOf(img) == coordinator })

@@ -45,6 +45,8 @@ type Options struct {
 	Calls      *rpc.Router
 	// Copied counts the bytes of the objects that this broker has stored for its partitions.
 	Copied func() int64
+	// Pace waits until the broker's upload limit lets some more bytes pass.
+	Pace func(ctx context.Context, bytes int) error
 	// IsOwnTopic says that a topic belongs to the brokers.
 	IsOwnTopic func(topic string) bool
 	Now        func() time.Time
@@ -90,6 +92,7 @@ func New(o Options) *Service {
 		pointNow: make(chan struct{}, 1), verifyNow: make(chan struct{}, 1),
 	}
 	requestCall.Handle(o.Calls, s.answerRequest)
+	pauseCall.Handle(o.Calls, s.answerPause)
 	stepCall.Handle(o.Calls, s.answer)
 	keepCall.Handle(o.Calls, rpc.Infallible(s.answerKeep))
 	logEndsCall.Handle(o.Calls, rpc.Infallible(s.answerLogEnds))
@@ -165,7 +168,7 @@ type answer struct {
 	Stored int64 `json:"stored,omitempty"`
 	// Pending says that the bundles are still being written. The coordinator asks again.
 	Pending bool `json:"pending,omitempty"`
-	// Progress comes with Pending, and counts the bundles that the broker has stored for this restore point.
+	// Progress comes with Pending, and grows while the broker uploads the bundles of this restore point.
 	Progress int64    `json:"progress,omitempty"`
 	Reports  []report `json:"reports,omitempty"`
 	Bundles  []Bundle `json:"bundles,omitempty"`
@@ -179,7 +182,7 @@ type bundleJob struct {
 	inherited []Bundle
 	// failure is the result of the last attempt to store a bundle.
 	failure atomic.Pointer[error]
-	// progress counts the bundles that were stored.
+	// progress is answer.Progress.
 	progress atomic.Int64
 	// result and err are set before done is closed.
 	done   chan struct{}

@@ -99,7 +99,7 @@ type Missed struct {
 // MissedBy compares a file of metadata and some brokers with the newest restore point. The logs are on other machines, so it goes by the ISRs.
 func MissedBy(ctx context.Context, store remote.Store, file snapshot.Snapshot, brokers []int32) (m Missed, _ error) {
 	img, err := metadata.FromKVs(file.KVs, file.Revision)
-	if err != nil || img.BucketReadOnly() { // the later restore points are those of another cluster
+	if err != nil || img.Backup().Foreign() { // the later restore points are those of another cluster
 		return m, err
 	}
 	listed, err := listPoints(ctx, store, img.ClusterID, numberOf(img.Backup().Newest))

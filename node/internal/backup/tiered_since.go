@@ -14,7 +14,7 @@ import (
 // point has them, and returns their names. The disks lack the older records of such a topic, and nothing in the file would lead to them.
 func WithTieredSince(ctx context.Context, store remote.Store, file snapshot.Snapshot) (_ snapshot.Snapshot, topics []string, _ error) {
 	img, err := metadata.FromKVs(file.KVs, file.Revision)
-	if err != nil || img.BucketReadOnly() { // the later restore points are those of another cluster
+	if err != nil || img.Backup().Foreign() { // the later restore points are those of another cluster
 		return file, nil, err
 	}
 	if img.Backup().Newest != "" { // an empty directory may have taken the bucket's place

@@ -94,6 +94,7 @@ func withDeletedTopic(t *testing.T, test func(t *testing.T, u *undeleteLab)) {
 // withDeletedReplicas is withDeletedTopic with the given replicas of t-0.
 func withDeletedReplicas(t *testing.T, replicas []int32, test func(t *testing.T, u *undeleteLab)) {
 	inLab(t, func(t *testing.T, l *lab) {
+		l.markBucket()
 		u := &undeleteLab{lab: l, Store: l.bucket}
 		l.config = Values(t, "remote.storage.url=memory://lab", "remote.backup.enable=true", fmt.Sprint("remote.storage.keep.ms=", labKeep.Milliseconds()))
 		var running sync.WaitGroup

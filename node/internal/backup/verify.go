@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/retry"
+	"github.com/gregor-broker/gregor/replication/tier"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -30,9 +31,10 @@ type loss struct {
 // that cannot be verified although the bucket works is reported, and passed over.
 func (t *term) verifyKeys(ctx context.Context) error {
 	img := t.o.Cluster.Image()
+	outdated := tier.CheckNewestPoint(ctx, t.o.Bucket, img) // asked first, because a copy of the bucket may finish during the search
 	losses, bucketErr := findLosses(ctx, t.o.Bucket, img, t.o.Verify)
 	if bucketErr == nil && len(losses) > 0 {
-		bucketErr = t.o.Verify(ctx) // a file system that is not mounted lacks all objects
+		bucketErr = cmp.Or(t.o.Verify(ctx), outdated) // a file system that is not mounted lacks all objects
 	}
 	var damaged atomic.Int64
 	err := inParallel(ctx, losses, func(ctx context.Context, l loss) error {

@@ -24,6 +24,9 @@ func IDName(clusterID string) string { return clusterID + "/id" }
 // Topics is the prefix of the objects of all partitions.
 func Topics(clusterID string) string { return clusterID + "/topics/" }
 
+// Points is the prefix of a cluster's restore points.
+func Points(clusterID string) string { return clusterID + "/points/" }
+
 // Folder is the prefix of the objects of one partition, and ends with a slash. folder is metadata.Tier.Folder.
 func Folder(clusterID string, folder metadata.ID, partition int32) string {
 	return Topics(clusterID) + metadata.FormatID(folder) + "/" + strconv.Itoa(int(partition)) + "/"

@@ -54,9 +54,9 @@ func (f *Call) read(e *entry, onlyNews bool) bool {
 	} else {
 		f.there += int(res.Slice.There)
 		f.hurry = f.hurry || res.Slice.More || res.Slice.There > int64(e.maxBytes) || res.Urgent && res.Slice.Len > 0
-		f.served = f.served || res.Slice.Len > 0
 	}
 	f.bytes += res.Slice.Len
+	f.served = f.served || res.Slice.Len > 0
 	e.stoodBack = res.stoodBack()
 	f.full = f.full || f.served && f.bytes >= f.maxBytes || res.noRoom() && room < int(e.maxBytes)
 	if onlyNews && !res.news() {

@@ -208,6 +208,10 @@ func (e *editor) put(kv KV) error {
 		r, err := decode[BalancerMemory](kv)
 		e.img.balancer = balancerState{r, kv.ModRevision}
 		return err
+	case key == keyFirstLeaderEpoch:
+		r, err := decode[firstLeaderEpochRecord](kv)
+		e.img.firstLeaderEpoch = r.Epoch
+		return err
 	case key == keySchemaIDs:
 		r, err := decode[SchemaIDs](kv)
 		e.img.schemas = r
@@ -277,6 +281,8 @@ func (e *editor) del(key string) error {
 		e.delGaps(key)
 	case key == keyBalancer:
 		e.img.balancer = balancerState{}
+	case key == keyFirstLeaderEpoch:
+		e.img.firstLeaderEpoch = 0
 	case key == keySchemaIDs:
 		e.img.schemas = SchemaIDs{}
 	case key == keyProducerIDs:

@@ -36,6 +36,7 @@
 //	tokens/<id>              a delegation token without its password
 //	acls/<type>/<pattern>[.<part>]/<name> the ACLs of these resources
 //	producer_ids            first producer id that is not in an allocated block
+//	first_leader_epoch      the leader epoch of new partitions (first_leader_epoch.go)
 //	gaps/<restore>/<n>      the offsets that logs skipped at a restore or an undelete (restore_gaps.go)
 //	schema_ids              where schema ids continue after a restore (restore_schemas.go)
 //	follow/<name>           the link to a cluster that this cluster follows (follow.go)

@@ -44,6 +44,8 @@ type Image struct {
 	tiers    smap[PartitionID, *Tier]
 
 	controllers []ControllerNode // by id
+
+	firstLeaderEpoch int32
 }
 
 // Topic is one topic. Partition i of it is Partitions[i].

@@ -272,7 +272,7 @@ func assignmentProblem(img *Image, ids []int32, rf int, current []int32) string 
 // newPartition is the first state of a partition: every active replica is in
 // sync, since there is nothing to be behind of.
 func newPartition(img *Image, replicas []int32) *Partition {
-	p := &Partition{Leader: NoLeader, Replicas: slices.Clone(replicas)}
+	p := &Partition{Leader: NoLeader, LeaderEpoch: img.firstLeaderEpoch, Replicas: slices.Clone(replicas)}
 	for _, id := range replicas {
 		if img.active(id) {
 			p.ISR = append(p.ISR, id)
@@ -320,7 +320,7 @@ func DeleteTopics(img *Image, refs []TopicRef, maybeDone bool) []TopicDecision {
 		}
 		decisions = append(decisions, d)
 	}
-	return sameTopicOnce(decisions)
+	return raiseFirstLeaderEpoch(img, sameTopicOnce(decisions))
 }
 
 // sameTopicOnce makes errors of topics that were named both by name and by id.

@@ -50,7 +50,8 @@ func Undelete(img *Image, env *Env, u Undeletion) TopicDecision {
 			return refuse(kerr.BrokerNotAvailable, fmt.Sprintf("The brokers that built partition %d have stopped.", a.Partition))
 		}
 		p := newPartition(img, built)
-		p.Replicas, p.LeaderEpoch = slices.Clone(a.Replicas), u.LeaderEpoch
+		// Only an empty partition begins at FirstLeaderEpoch itself.
+		p.Replicas, p.LeaderEpoch = slices.Clone(a.Replicas), max(u.LeaderEpoch, img.firstLeaderEpoch+1)
 		d.Plan.Stage = append(d.Plan.Stage, putPart(id, a.Partition, p, img.partRevision(id, a.Partition)))
 	}
 	for _, op := range putGaps(FormatID(id), u.Gaps) {

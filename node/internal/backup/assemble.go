@@ -84,7 +84,7 @@ func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
 				cut.Start = max(cut.Start, old.Start) // the key follows the log start only an object at a time
 			}
 			if cut.Behind = r.Behind; !reported {
-				cut.Behind = a.whyUnreported(part, known || key != nil)
+				cut.Behind = a.whyUnreported(img, part, known || key != nil)
 			}
 			cut = a.withLogEnd(cut, old)
 			cut.Latest, cut.Rate = max(cut.Latest, r.Latest), max(cut.Rate, old.Rate, r.Rate)
@@ -169,14 +169,14 @@ func (r *report) tierKey() *metadata.Tier {
 
 // whyUnreported returns Cut.Behind for a partition that its leader has not reported. It is "" for a partition that was created
 // during the hold or after it, and so had no records.
-func (a *assembly) whyUnreported(part *metadata.Partition, existed bool) string {
+func (a *assembly) whyUnreported(img *metadata.Image, part *metadata.Partition, existed bool) string {
 	_, answered := a.answers[part.Leader]
 	switch {
 	case part.Leader == metadata.NoLeader:
 		return behindNoLeader
 	case !answered:
 		return behindNoResponse
-	case !existed && part.LeaderEpoch == 0 && part.Revision > a.began:
+	case !existed && part.LeaderEpoch == img.FirstLeaderEpoch() && part.Revision > a.began:
 		return ""
 	}
 	return behindNewLeader

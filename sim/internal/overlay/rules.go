@@ -37,7 +37,7 @@ var Rules = []Fault{
 	}},
 
 	// Only seeds with zones meet these.
-	{"bucket-is-not-used-again", "rule B7", "^rule B7", []edit{after("broker/internal/relay", "_ = pause.Wait(ctx)", "return")}},
+	{"bucket-is-not-used-again", "rule B7", "^rule B7", []edit{after("broker/internal/relay", "r.clean(ctx)", "if !r.Usable() { return }")}},
 	{"bucket-is-not-cleaned", "rule B8", "^rule B8", []edit{without("broker/internal/relay", "r.clean(ctx)")}},
 	{"acks-1-does-not-wait-for-bucket", "rule B9", lost + "|^P17 ", []edit{unless("broker/handler", "w.acks == 1 && w.p.BucketDelay() > 0")}},
 

@@ -408,6 +408,7 @@ func (a Appended) NeedsConfirmation() bool {
 }
 
 // FollowersKeepUp reports whether each follower in the ISR has had the whole log within the given time.
+// The broker does not call this method, which remains for other programs.
 func (a Appended) FollowersKeepUp(within time.Duration) bool {
 	p := a.p
 	p.role.RLock()
@@ -592,9 +593,6 @@ func (p *Partition) push(from int64) {
 			if p.logEnd <= g.offered {
 				bytes = 0 // the followers were woken for these records before the sync
 			}
-			// If consumers read from followers, followers need a new watermark at once, and not
-			// only with the next records (KIP-392).
-			urgent = markMoved && p.env.rackOf != nil
 		case BoundHighWatermark:
 			bytes, n.credited = g.visible-n.credited, g.visible
 			urgent = unmeasured

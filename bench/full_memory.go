@@ -40,7 +40,7 @@ func (b *bench) memoryOfFull(name string, partitions int) (mb memoryStages, err 
 	}
 	defer s.stop()
 	read := func(into *float64) (err error) {
-		time.Sleep(b.waits.calm)
+		time.Sleep(b.waits.calm) // the background work after a request signals no end
 		*into, err = s.privateMegabytes()
 		return err
 	}

@@ -23,7 +23,8 @@ const realRecordBytes = 1000
 //
 // The program prints an empty line when its clock starts. At the end it prints one line, with a word for each record that completed
 // between FROM and UNTIL: the time since the record was due, or the name of an error. If FLUSH is true, it also waits for the remaining
-// records, and prints them too. Times are in nanoseconds. For Java, the rate 0 means as fast as possible.
+// records, and prints them too. Times are in nanoseconds. For Java, the rate 0 means as fast as possible, and the setting
+// keys=true gives each record a key of its own.
 type realProducer struct {
 	name string
 	cmd  *exec.Cmd

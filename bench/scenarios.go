@@ -91,6 +91,7 @@ var scenarios = []scenario{
 	{number: "29.2", run: (*bench).zonesHang, uses: ownBrokers, limit: 3 * time.Minute},
 	{number: "29.3", run: (*bench).zonesBeside, uses: ownBrokers, limit: 3 * time.Minute},
 	{number: "29.4", run: (*bench).zonesClients, uses: ownBrokers, limit: 8 * time.Minute},
+	{number: "29.5", run: (*bench).zonesJavaWithKeys, uses: ownBrokers, limit: 5 * time.Minute, needs: "Kafka's Java producer"},
 	realBatchesScenario("30.1", "librdkafka", protocol.LZ4),
 	realBatchesScenario("30.2", "librdkafka", protocol.Zstd),
 	realBatchesScenario("30.3", "Java", protocol.LZ4),

@@ -14,9 +14,11 @@ import (
 // AWS's list prices, in dollars. A LIST costs as much as a PUT, and a DELETE is free.
 const pricePerByte, pricePerPut, pricePerGet = 0.02 / 1e9, 5 / 1e6, 0.4 / 1e6
 
+const largerJavaBatches = "batch.size=262144 linger.ms=50 max.request.size=4194304"
+
 // zonesProducers have each library at its default settings, and at the recommended settings.
 var zonesProducers = []string{
-	"Java", "Java batch.size=262144 linger.ms=50 max.request.size=4194304",
+	"Java", "Java " + largerJavaBatches,
 	"librdkafka", "librdkafka linger.ms=100",
 	"librdkafka enable.idempotence=true", "librdkafka enable.idempotence=true linger.ms=100 batch.size=4000000 message.max.bytes=4000000",
 	"franz-go", "franz-go ProducerLinger=100ms",
@@ -201,5 +203,34 @@ func (b *bench) zonesClients() error {
 	b.report.section("29.4 Producers", rows...)
 	b.report.note("Each row has the records that were acknowledged in one run of %s. Where a producer does not reach the offered rate, a longer "+
 		"run has a higher latency. Direct replication costs about $%.0f per TB. The topic has `%s`.", length, 2*pricePerByte*1e12, largeBatches)
+	return nil
+}
+
+func (b *bench) zonesJavaWithKeys() error {
+	b.logf("scenario 29.5: a Java producer with keys")
+	rows := [][]string{{"", "partitions", "offered MB/s", "settings", "acknowledged MB/s", "p50, ms", "dollars per TB"}}
+	for _, load := range []struct{ partitions, rate int }{{1, 1500}, {12, 8000}, {100, 8000}} {
+		err := b.inZones("Java", func(z *zones) error {
+			const topic = "keys"
+			replicas := slices.Repeat(rotations, load.partitions)[:load.partitions]
+			if err := z.createTopic(topic, replicas, "bucket.replication.enable=true"); err != nil {
+				return err
+			}
+			for _, settings := range []string{"", largerJavaBatches, largerJavaBatches + " buffer.memory=160000000"} {
+				z.usual.settings, z.usual.rate = "keys=true "+settings, load.rate
+				m, err := z.produce(topic, 3*b.latencyTime, justWait)
+				if err != nil {
+					return err
+				}
+				rows = append(rows, b.zonesRow("%d | %.1f | `%s` | %.2f | %.0f | %.1f", load.partitions, float64(load.rate)*realRecordBytes/1e6,
+					z.usual.settings, m.megabytesPerSecond(), m.p50, m.dollarsPerTB()))
+			}
+			return nil
+		}, (*cluster).useProxy)
+		if err != nil {
+			return err
+		}
+	}
+	b.report.section("29.5 A Java producer with keys", rows...)
 	return nil
 }

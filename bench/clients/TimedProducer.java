@@ -18,6 +18,7 @@ public class TimedProducer {
     static CharSequence run(String bootstrap, String topic, byte[] value, int rate, long from, long until, boolean flush, String settings) {
         var config = new HashMap<String, Object>(Map.of("bootstrap.servers", bootstrap));
         new Scanner(settings).tokens().map(setting -> setting.split("=")).forEach(pair -> config.put(pair[0], pair[1]));
+        boolean keys = config.remove("keys") != null;
         var producer = new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer());
         for (var partition : producer.partitionsFor(topic)) {
             producer.send(new ProducerRecord<>(topic, partition.partition(), null, value));
@@ -33,7 +34,7 @@ public class TimedProducer {
                 continue;
             }
             i++;
-            producer.send(new ProducerRecord<>(topic, value), (metadata, error) -> {
+            producer.send(new ProducerRecord<>(topic, keys ? Long.toString(i).getBytes() : null, value), (metadata, error) -> {
                 long done = System.nanoTime() - start;
                 if (done >= from && (flush || done < until)) {
                     results.append((error == null ? done - due : error.getClass().getSimpleName()) + " ");

@@ -25,7 +25,7 @@ docs/backup.md.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newTierList(), newTierCheck(), newTierBackup(), newTierRepair(), newTierTakeOver())
+	cmd.AddCommand(newTierTest(), newTierList(), newTierCheck(), newTierBackup(), newTierRepair(), newTierTakeOver())
 	cmd.AddCommand(newTierPause(), newTierResume())
 	return cmd
 }

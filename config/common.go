@@ -33,7 +33,7 @@ func (v *Values) CommonSettings() map[string]string {
 	// The parameters, such as the endpoint, may differ between zones. Each machine may mount a directory at another path, so only a
 	// cloud's bucket has a name that all brokers share.
 	bucket, _, _ := strings.Cut(v.String("remote.storage.url"), "?")
-	if scheme, _, _ := strings.Cut(bucket, ":"); scheme != "s3" && scheme != "gs" {
+	if scheme, _, _ := strings.Cut(bucket, ":"); scheme != "s3" && scheme != "gs" && scheme != "azblob" {
 		bucket = scheme
 	}
 	if common["remote.storage.url"] = digest(strings.TrimRight(bucket, "/")); v.HasBucket() {

@@ -59,6 +59,7 @@ bucket:
   # A second bucket, for topics with bucket.replication.enable. It needs rackAwareness.
   replicationUrl: ""
   # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and with AWS_SESSION_TOKEN for temporary keys.
+  # For an azblob:// URL, the Secret has AZURE_STORAGE_KEY instead.
   existingSecret: ""
 
 # Restores the cluster from the bucket before its nodes start. That happens only if all controllers' volumes are empty.

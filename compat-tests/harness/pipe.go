@@ -53,7 +53,9 @@ func nodeProgram(name, library string) (string, []string, error) {
 // prebuilt library where its download can be reached, and is compiled with what
 // the machine has where not.
 func nodeModules(library string) (string, error) {
-	dependency, ok := map[string]string{"kafkajs": KafkaJS, "confluent": ConfluentNode, "registry": KafkaJSRegistry, "serializers": ConfluentNodeRegistry}[library]
+	dependency, ok := map[string]string{
+		"kafkajs": KafkaJS, "confluent": ConfluentNode, "registry": KafkaJSRegistry, "serializers": ConfluentNodeRegistry, "azurite": Azurite,
+	}[library]
 	if !ok {
 		return "", fmt.Errorf("no client %q for Node", library)
 	}

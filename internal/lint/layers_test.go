@@ -149,9 +149,11 @@ var layers = map[string]layer{
 	"internal/dist": {},
 
 	// The bucket. Only cmd/gregor links the S3 driver.
-	"storage/remote":           {ours: []string{"storage/vfs"}},
-	"storage/remote/storetest": {ours: []string{"storage/remote"}},
-	"storage/remote/s3":        {ours: []string{"storage/remote"}, third: []string{minio, "gopkg.in/ini.v1"}},
+	"storage/remote":                  {ours: []string{"storage/vfs"}},
+	"storage/remote/storetest":        {ours: []string{"storage/remote"}},
+	"storage/remote/s3":               {ours: []string{"storage/remote"}, third: []string{minio, "gopkg.in/ini.v1"}},
+	"cmd/gregor/internal/azblob":      {ours: []string{"storage/remote"}, third: []string{azure}},
+	"cmd/gregor/internal/bucketcheck": {ours: []string{"storage/remote"}},
 	"replication/tier": {
 		ours:  []string{"config", "metadata", "protocol", "replication", "replication/tier/object", "storage", "storage/remote"},
 		third: []string{kerr, zerolog},
@@ -161,6 +163,7 @@ var layers = map[string]layer{
 	"internal/loglimit":      {third: []string{zerolog}},
 	"internal/rpc":           {third: []string{kerr}},
 	"internal/compaction":    {},
+	"internal/uploadbody":    {},
 	"internal/aclcheck":      {third: []string{kmsg}},
 	"internal/admincall":     {},
 	"internal/keptport":      {},
@@ -283,6 +286,7 @@ const (
 	datadriven = "github.com/cockroachdb/datadriven"
 	prometheus = "github.com/prometheus/client_golang"
 	promModel  = "github.com/prometheus/client_model"
+	azure      = "github.com/Azure/azure-sdk-for-go"
 	minio      = "github.com/minio/minio-go/v7"
 	jose       = "github.com/go-jose/go-jose/v4"
 	pkcs8      = "github.com/youmark/pkcs8"

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestBrokertestIsLean keeps etcd, gRPC and the S3 client out of other people's test binaries. They take
+// TestBrokertestIsLean keeps etcd, gRPC and the clouds' clients out of other people's test binaries. They take
 // minutes to build at first, and a project with gRPC of its own would get our version.
 func TestBrokertestIsLean(t *testing.T) {
 	cmd := exec.Command("go", "list", "-deps", "./brokertest")
@@ -20,7 +20,7 @@ func TestBrokertestIsLean(t *testing.T) {
 		t.Fatalf("go list found only %q", deps)
 	}
 	for _, dep := range deps {
-		for _, heavy := range append([]string{minio}, etcd...) {
+		for _, heavy := range append([]string{minio, azure}, etcd...) {
 			if under(dep, heavy) {
 				t.Errorf("brokertest is linked with %s", dep)
 			}

@@ -14,7 +14,7 @@ import (
 
 // URL is a parsed value of remote.storage.url. It cannot hold a secret, so it may be logged and shown.
 type URL struct {
-	// Scheme is "file", "s3", "gs" or "memory".
+	// Scheme is "file", "s3", "gs", "azblob" or "memory".
 	Scheme string
 	// Bucket is the bucket's name, or the name that a store was published under. It is empty for "file".
 	Bucket string
@@ -46,8 +46,8 @@ var (
 )
 
 var (
-	errURLForm = errors.New("expected file:///directory, s3://bucket/prefix or gs://bucket/prefix")
-	errURLKeys = errors.New("the URL must not contain credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead")
+	errURLForm = errors.New("expected file:///directory, s3://bucket/prefix, gs://bucket/prefix or azblob://container/prefix?endpoint=https://ACCOUNT.blob.core.windows.net")
+	errURLKeys = errors.New("the URL must not contain credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AZURE_STORAGE_KEY, instead")
 )
 
 // ParseURL parses a value of remote.storage.url. An error never repeats a part of the text, because somebody may have put a secret
@@ -71,7 +71,7 @@ func ParseURL(text string) (URL, error) {
 		}
 		u.Path = path.Clean(parsed.Path)
 		return u, nil
-	case "s3", "gs", "memory":
+	case "s3", "gs", "azblob", "memory":
 	default:
 		return URL{}, errURLForm
 	}
@@ -107,6 +107,10 @@ func (u *URL) setParameters(query string) error {
 		}
 	}
 	switch {
+	case u.Scheme == "azblob" && (u.Endpoint == "" || strings.ContainsAny(u.Bucket, "._")):
+		return errors.New("expected azblob://container/prefix?endpoint=https://ACCOUNT.blob.core.windows.net")
+	case u.Scheme == "azblob" && u.Region+u.Addressing+u.Encryption+u.KMSKey != "":
+		return errors.New("the only parameters of an azblob:// URL are endpoint and credentials")
 	case u.KMSKey != "" && u.Encryption != "aws:kms":
 		return errors.New("sse-kms-key-id needs sse=aws:kms")
 	case u.Scheme == "gs" && u.Encryption != "":

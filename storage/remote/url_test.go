@@ -16,6 +16,7 @@ var validURLs = map[string]URL{
 	"s3://backups/k?region=eu-west-1&endpoint=http://[::1]:9000/&sse=aws:kms&sse-kms-key-id=alias/kafka": {
 		Scheme: "s3", Bucket: "backups", Path: "k", Region: "eu-west-1", Endpoint: "http://[::1]:9000", Encryption: "aws:kms", KMSKey: "alias/kafka",
 	},
+	"azblob://backups/k?endpoint=https://a.blob.example/": {Scheme: "azblob", Bucket: "backups", Path: "k", Endpoint: "https://a.blob.example"},
 }
 
 // invalidURLs maps a URL to a part of its error.
@@ -44,6 +45,10 @@ var invalidURLs = map[string]string{
 	"gs://backups?sse=AES256":                "only to s3://",
 	"memory://test/prefix":                   "no prefix",
 	"file:///" + strings.Repeat("a", 3000):   "longer than",
+
+	"azblob://backups":                             "?endpoint=https://ACCOUNT",
+	"azblob://a.blob.example?endpoint=https://h":   "azblob://container",
+	"azblob://backups?endpoint=https://h&region=a": "the only parameters",
 }
 
 func TestParseURL(t *testing.T) {

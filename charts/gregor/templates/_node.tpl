@@ -19,8 +19,13 @@ env:
         fieldPath: metadata.labels['topology.kubernetes.io/zone']
     {{- end }}
   {{- end }}
-  {{- with $secret := (.Values.bucket).existingSecret }}
-  {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" "AWS_SESSION_TOKEN" }}
+  {{- $bucket := .Values.bucket | default dict }}
+  {{- with $secret := $bucket.existingSecret }}
+  {{- $keys := list }}
+  {{- range compact (list $bucket.url $bucket.replicationUrl) }}
+  {{- $keys = concat $keys (ternary (list "AZURE_STORAGE_KEY") (list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" "AWS_SESSION_TOKEN") (hasPrefix "azblob:" .)) }}
+  {{- end }}
+  {{- range uniq $keys }}
   - name: {{ . }}
     valueFrom:
       secretKeyRef: {name: {{ quote $secret }}, key: {{ . }}, optional: {{ eq . "AWS_SESSION_TOKEN" }}}

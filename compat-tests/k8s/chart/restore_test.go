@@ -43,6 +43,25 @@ func TestBucketValuesArrive(t *testing.T) {
 	}
 }
 
+func TestAzureCredentialsArrive(t *testing.T) {
+	const url = "--set=bucket.url=azblob://backups/kafka?endpoint=https://shop.blob.core.windows.net"
+	var keys []string
+	for _, e := range podOf(render(t, url, "--set=bucket.existingSecret=keys"), "kafka").Spec.Containers[0].Env {
+		if e.ValueFrom != nil && e.ValueFrom.SecretKeyRef != nil && e.ValueFrom.SecretKeyRef.Name == "keys" {
+			keys = append(keys, e.Name, e.ValueFrom.SecretKeyRef.Key)
+		}
+	}
+	if !reflect.DeepEqual(keys, []string{"AZURE_STORAGE_KEY", "AZURE_STORAGE_KEY"}) {
+		t.Error(keys)
+	}
+	objects := render(t, url, `--set=serviceAccount.create=true,serviceAccount.annotations.azure\.workload\.identity/client-id=id`,
+		`--set-string=podLabels.azure\.workload\.identity/use=true`)
+	pod, account := podOf(objects, "kafka"), objects["ServiceAccount/kafka"].(*core.ServiceAccount)
+	if pod.Labels["azure.workload.identity/use"] != "true" || pod.Spec.ServiceAccountName != "kafka" || account.Annotations["azure.workload.identity/client-id"] != "id" {
+		t.Error(pod, account)
+	}
+}
+
 func TestRestoreRunsAsTheFirstController(t *testing.T) {
 	const command, at = "chart-restore /etc/gregor/config/server.properties ", " --at=2026-12-24T17:30:00Z"
 	for _, c := range []struct{ values, set, args string }{

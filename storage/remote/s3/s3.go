@@ -9,18 +9,17 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"strings"
-	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/gregor-broker/gregor/internal/background"
+	"github.com/gregor-broker/gregor/internal/uploadbody"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -87,8 +86,7 @@ func (s *store) Put(ctx context.Context, name string, content io.Reader, size in
 	if err := remote.CheckPut(name, size); err != nil {
 		return err
 	}
-	body := &upload{content: content, left: size}
-	defer body.ended.Store(true)
+	body := uploadbody.New(content, size)
 	var checksum string
 	if sum, known := remote.ChecksumOf(content); known {
 		checksum = base64.StdEncoding.EncodeToString(sum[:])
@@ -97,39 +95,10 @@ func (s *store) Put(ctx context.Context, name string, content io.Reader, size in
 	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, body, size, checksum, "", minio.PutObjectOptions{
 		DisableContentSha256: true, ServerSideEncryption: s.encryption,
 	})
-	if failure := body.failure.Load(); failure != nil {
-		return fmt.Errorf("put %s: %w", name, *failure)
+	if failure := body.End(); failure != nil {
+		return fmt.Errorf("put %s: %w", name, failure)
 	}
 	return s.explain(ctx, "put", name, err)
-}
-
-// upload is the body of a PUT. It tells a failure of the content from a failure of the store, and ends with the call, because the
-// HTTP client may go on reading after an early response.
-type upload struct {
-	content io.Reader
-	left    int64
-	ended   atomic.Bool
-	failure atomic.Pointer[error]
-}
-
-func (u *upload) Read(p []byte) (int, error) {
-	switch {
-	case u.left == 0:
-		return 0, io.EOF
-	case u.ended.Load():
-		return 0, io.ErrClosedPipe
-	}
-	n, err := u.content.Read(p[:min(int64(len(p)), u.left)])
-	u.left -= int64(n)
-	if err == nil || errors.Is(err, io.EOF) && u.left == 0 {
-		return n, nil
-	}
-	failure := err
-	if errors.Is(err, io.EOF) {
-		failure = fmt.Errorf("the content lacks %d bytes: %w", u.left, io.ErrUnexpectedEOF)
-	}
-	u.failure.Store(&failure)
-	return 0, failure
 }
 
 func (s *store) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {

@@ -1,11 +1,9 @@
 package s3
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -16,6 +14,7 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
+	"github.com/gregor-broker/gregor/internal/tests/faultyhttp"
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/storage/remote/storetest"
 )
@@ -94,48 +93,14 @@ func writeError(w http.ResponseWriter, status int, code, more string) {
 	fmt.Fprintf(w, "<Error><Code>%s</Code>%s</Error>", code, more)
 }
 
-// faultyServer plays the faults of package remote in HTTP.
-type faultyServer struct {
-	next  http.Handler
-	fault atomic.Int32
-}
-
-func (s *faultyServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	body, err := io.ReadAll(r.Body)
-	if err != nil {
-		return // the client gave up
-	}
-	r.Body = io.NopCloser(bytes.NewReader(body))
-	switch fault := remote.Fault(s.fault.Load()); {
-	case fault == remote.Unavailable:
-		writeError(w, http.StatusServiceUnavailable, "SlowDown", "")
-	case fault == remote.NoAnswer:
-		<-r.Context().Done()
-	case fault == remote.Full && r.Method == http.MethodPut:
-		writeError(w, http.StatusInsufficientStorage, "XMinioStorageFull", "")
-	case fault == remote.NotStored && r.Method == http.MethodPut:
-	case fault == remote.ResponseLost:
-		s.next.ServeHTTP(httptest.NewRecorder(), r)
-		panic(http.ErrAbortHandler)
-	case fault == remote.ShortRange:
-		whole := httptest.NewRecorder()
-		s.next.ServeHTTP(whole, r)
-		maps.Copy(w.Header(), whole.Header())
-		w.WriteHeader(whole.Code)
-		w.Write(whole.Body.Bytes()[:whole.Body.Len()/2])
-	default:
-		s.next.ServeHTTP(w, r)
-	}
-}
-
 // runContract gives each part of the contract a prefix of its own in the bucket "backups".
 func runContract(t *testing.T, listed int, s3 http.Handler) {
 	parts := 0
 	storetest.Run(t, listed, func(t *testing.T) storetest.Subject {
 		parts++
-		server := &faultyServer{next: s3}
+		server := &faultyhttp.Server{Next: s3, Stored: http.StatusOK}
 		store := openDriver(t, fmt.Sprintf("s3://backups/part/%d?endpoint=%s", parts, serve(t, server)))
-		return storetest.Subject{Store: store, Fail: func(fault remote.Fault) { server.fault.Store(int32(fault)) }}
+		return storetest.Subject{Store: store, Fail: server.Fail}
 	})
 }
 

@@ -3,8 +3,11 @@ package main
 import (
 	"errors"
 	"fmt"
+	"os"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -21,7 +24,11 @@ func newTierTest() *cobra.Command {
 		return testBuckets(cmd, v.String("remote.storage.url"), v.String("bucket.replication.url"))
 	})
 	withConfiguration := cmd.RunE
+	from := cmd.Flags().String("from", "", "the URL of the bucket, as for ls and check")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *from != "" {
+			return testBuckets(cmd, *from)
+		}
 		if strings.Contains(file(args), "://") {
 			return testBuckets(cmd, args...)
 		}
@@ -39,6 +46,8 @@ func testBuckets(cmd *cobra.Command, urls ...string) (failure error) {
 	if urls = slices.DeleteFunc(urls, func(url string) bool { return url == "" }); len(urls) == 0 {
 		return errors.New("give the URL of a bucket, or a configuration that has remote.storage.url")
 	}
+	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
 	for _, text := range urls {
 		url, err := remote.ParseURL(text)
 		if err != nil {
@@ -49,10 +58,13 @@ func testBuckets(cmd *cobra.Command, urls ...string) (failure error) {
 			return err
 		}
 		fmt.Fprintln(cmd.OutOrStdout(), "Testing", url)
-		check := bucketcheck.Check{Store: store, Scheme: url.Scheme, LargeBytes: usualObjectBytes, Out: cmd.OutOrStdout()}
-		if check.Run(cmd.Context()) {
+		check := bucketcheck.Check{Store: store, URL: url, LargeBytes: usualObjectBytes, Out: cmd.OutOrStdout()}
+		switch {
+		case check.Run(ctx):
 			fmt.Fprintln(cmd.OutOrStdout(), "The bucket works.")
-		} else {
+		case ctx.Err() != nil:
+			return errors.New("the test was interrupted")
+		default:
 			failure = errors.Join(failure, fmt.Errorf("%v has failed the test", url))
 		}
 	}

@@ -231,5 +231,6 @@ func TestTierTest(t *testing.T) {
 	dir := t.TempDir()
 	wantOfBucketCommand(t, false, `^Testing file://.*\n(ok .*\n){8}The bucket works`, "tier", "test", "file://"+dir)
 	wantOfBucketCommand(t, true, `FAILED  list objects\n.*the bucket does not exist`, "tier", "test", "--override", "remote.storage.url=file://"+dir+"/none")
+	wantOfBucketCommand(t, true, "the bucket does not exist", "tier", "test", "--from", "file://"+dir+"/none")
 	wantOfBucketCommand(t, true, "give the URL of a bucket", "tier", "test")
 }

@@ -20,8 +20,8 @@ const (
 	KafkaJSRegistry = "@kafkajs/confluent-schema-registry 3.9.0"
 	// ConfluentNodeRegistry has the serializers that belong to ConfluentNode.
 	ConfluentNodeRegistry = "@confluentinc/schemaregistry 1.10.1"
-	// Azurite is the last version of the emulator that supports Node 20.
-	Azurite = "azurite 3.35.0"
+	// Azurite emulates Azure Blob Storage. Versions up to 3.35 ignore where a listing is to start.
+	Azurite = "azurite 3.37.0"
 )
 
 // JavaLines are the lines of the Java client that are tried: the newest, the

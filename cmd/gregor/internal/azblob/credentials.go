@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
@@ -17,6 +18,9 @@ import (
 
 	"github.com/gregor-broker/gregor/storage/remote"
 )
+
+// tokenTimeout leaves a call the time to continue with its old token, or to name the identity service as the cause of its failure.
+const tokenTimeout = 10 * time.Second
 
 // connect creates the client with exactly one source of credentials. The SDK's DefaultAzureCredential would fall back from source to
 // source, ask the metadata address unbidden, and run other programs.
@@ -47,8 +51,21 @@ func (s *store) connect(address, account string, machine bool, transport *http.T
 	if !strings.HasPrefix(address, "https:") {
 		return errors.New(s.source + " needs an endpoint with https")
 	}
+	options.PerRetryPolicies = []policy.Policy{withoutChallenges{}}
 	s.client, err = container.NewClient(address, explainedTokens{identity}, options)
 	return err
+}
+
+// withoutChallenges makes the SDK return a 401, and get a new token for the next request. The SDK would otherwise send the request
+// again, which an upload does not allow.
+type withoutChallenges struct{}
+
+func (withoutChallenges) Do(r *policy.Request) (*http.Response, error) {
+	response, err := r.Next()
+	if err == nil {
+		response.Header.Del("WWW-Authenticate")
+	}
+	return response, err
 }
 
 // connectWithKey reads the key for each request, so that a key in a file can be rotated without a restart.
@@ -100,13 +117,16 @@ func managedIdentity(transport *http.Transport) (azcore.TokenCredential, error) 
 type explainedTokens struct{ identity azcore.TokenCredential }
 
 func (e explainedTokens) GetToken(ctx context.Context, options policy.TokenRequestOptions) (azcore.AccessToken, error) {
+	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
+	defer cancel()
 	token, err := e.identity.GetToken(ctx, options)
 	if err == nil {
 		return token, nil
 	}
 	failed, is := errors.AsType[*azidentity.AuthenticationFailedError](err)
 	if !is || failed.RawResponse == nil {
-		return token, &credentialsError{remote.ErrUnavailable, err.Error()}
+		text, _, _ := strings.Cut(err.Error(), "raw message was") // which may have a token
+		return token, &credentialsError{remote.ErrUnavailable, text}
 	}
 	var said struct {
 		Description string `json:"error_description"`

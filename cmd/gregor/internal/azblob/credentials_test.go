@@ -1,17 +1,21 @@
 package azblob
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -102,6 +106,11 @@ func TestIdentities(t *testing.T) {
 				if got := r.Header.Get("Authorization"); got != "Bearer made-up-token" {
 					t.Errorf("the request is authorized with %q", got)
 				}
+				if io.Copy(io.Discard, r.Body); strings.HasSuffix(r.URL.Path, "/denied") {
+					w.Header().Set("WWW-Authenticate", "Bearer authorization_uri="+address+"/tenant/authorize resource_id=https://storage.azure.com")
+					w.WriteHeader(http.StatusUnauthorized)
+					return
+				}
 				w.WriteHeader(http.StatusCreated)
 			}, "", parameters)
 			put := func() error { return s.Put(t.Context(), "id", strings.NewReader("x"), 1) }
@@ -116,6 +125,28 @@ func TestIdentities(t *testing.T) {
 			if err := errors.Join(put(), put()); err != nil || service.tokens.Load() != 1 {
 				t.Errorf("%v after %d tokens", err, service.tokens.Load())
 			}
+			if err := s.Put(t.Context(), "denied", strings.NewReader("x"), 1); !errors.Is(err, remote.ErrDenied) {
+				t.Errorf("an upload that gets a challenge: %v", err)
+			}
 		})
 	}
+}
+
+type hangingIdentity struct{}
+
+func (hangingIdentity) GetToken(ctx context.Context, _ policy.TokenRequestOptions) (azcore.AccessToken, error) {
+	<-ctx.Done()
+	return azcore.AccessToken{}, fmt.Errorf("%w, raw message was: secret", ctx.Err())
+}
+
+func TestAHangingIdentityServiceIsNamed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		_, err := explainedTokens{hangingIdentity{}}.GetToken(ctx, policy.TokenRequestOptions{})
+		err = (&store{source: "the identity"}).explain(ctx, "get", "id", err)
+		if !errors.Is(err, remote.ErrUnavailable) || !strings.Contains(err.Error(), "from the identity") || strings.Contains(err.Error(), "secret") {
+			t.Error(err)
+		}
+	})
 }

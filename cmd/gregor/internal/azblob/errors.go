@@ -47,6 +47,8 @@ func (s *store) explainResponse(status int, code string) error {
 		return advise(remote.ErrNoBucket, fmt.Sprintf("create the container %q, or correct its URL", s.container))
 	case "BlobArchived", "BlobBeingRehydrated":
 		return advise(remote.ErrArchived, "rehydrate the blob, and remove the lifecycle rule that archives blobs")
+	case "KeyBasedAuthenticationNotPermitted":
+		return advise(remote.ErrDenied, "the storage account accepts no access keys; use a workload identity or a managed identity")
 	case "AuthorizationPermissionMismatch":
 		return advise(remote.ErrDenied, fmt.Sprintf("give %s the role Storage Blob Data Contributor for the container %q", s.source, s.container))
 	}

@@ -20,7 +20,7 @@ const largestPage = 5000
 type startFromKey struct{}
 
 func addStartFrom(r *http.Request) error {
-	if name, has := r.Context().Value(startFromKey{}).(string); has {
+	if name, has := r.Context().Value(startFromKey{}).(string); has && !r.URL.Query().Has("marker") {
 		r.URL.RawQuery += "&startFrom=" + url.QueryEscape(name)
 	}
 	return nil

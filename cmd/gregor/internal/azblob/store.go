@@ -11,10 +11,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/streaming"
@@ -29,7 +31,10 @@ import (
 
 func init() {
 	remote.Register("azblob", func(u remote.URL) (remote.Store, error) {
-		return open(u, http.DefaultTransport.(*http.Transport).Clone())
+		// A transport with a dialer of its own speaks only HTTP/1.1, in which a timeout also closes the connection.
+		return open(u, &http.Transport{
+			Proxy: http.ProxyFromEnvironment, DialContext: new(net.Dialer).DialContext, IdleConnTimeout: time.Minute, TLSHandshakeTimeout: 10 * time.Second,
+		})
 	})
 }
 

@@ -99,6 +99,7 @@ func TestErrorsSayWhatToCheck(t *testing.T) {
 		{404, "ContainerNotFound", `create the container "backups"`, remote.ErrNoBucket},
 		{403, "AuthenticationFailed", "credentials from AZURE_STORAGE_KEY", remote.ErrDenied},
 		{403, "AuthorizationPermissionMismatch", "Storage Blob Data Contributor", remote.ErrDenied},
+		{403, "KeyBasedAuthenticationNotPermitted", "accepts no access keys", remote.ErrDenied},
 		{409, "BlobArchived", "rehydrate", remote.ErrArchived},
 		{503, "ServerBusy", "ServerBusy", remote.ErrUnavailable},
 		// A proxy's response says nothing about the object.

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"slices"
 	"time"
 
@@ -32,8 +33,8 @@ var permissions = map[string]map[remote.Op]string{
 
 // Check is one run against one bucket.
 type Check struct {
-	Store  remote.Store
-	Scheme string
+	Store remote.Store
+	URL   remote.URL
 	// LargeBytes is the size of the largest upload.
 	LargeBytes int64
 	// Out gets one line for each step.
@@ -64,10 +65,13 @@ func (c *Check) Run(ctx context.Context) (passed bool) {
 		}
 	}
 	c.cleanUp(ctx, listErr == nil)
-	return !c.failed
+	return !c.failed && ctx.Err() == nil
 }
 
 func (c *Check) step(ctx context.Context, name string, needs remote.Op, do func(context.Context) error) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
 	began := time.Now()
 	err := do(ctx)
 	if err == nil {
@@ -75,7 +79,7 @@ func (c *Check) step(ctx context.Context, name string, needs remote.Op, do func(
 		return nil
 	}
 	c.failed = true
-	if permission := permissions[c.Scheme][needs]; permission != "" && errors.Is(err, remote.ErrDenied) {
+	if permission := permissions[c.URL.Scheme][needs]; permission != "" && errors.Is(err, remote.ErrDenied) {
 		name += ", which needs the permission " + permission
 	}
 	fmt.Fprintf(c.Out, "FAILED  %s\n        %v\n", name, err)
@@ -180,13 +184,12 @@ func (c *Check) writeWrongChecksum(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// transferLarge finds a proxy that limits the size of requests.
 func (c *Check) transferLarge(ctx context.Context) error {
 	block := make([]byte, 1<<20)
 	rand.Read(block)
 	blocks := slices.Repeat([][]byte{block}, int(c.LargeBytes)/len(block))
 	if err := c.put(ctx, "large", remote.Bytes(blocks...), len(blocks)*len(block)); err != nil {
-		return err
+		return fmt.Errorf("%w; check that no proxy limits the size or the duration of requests", err)
 	}
 	return c.wantBytes(ctx, "large", (len(blocks)-1)*len(block), block)
 }
@@ -209,6 +212,6 @@ func (c *Check) cleanUp(ctx context.Context, mayList bool) {
 		return c.wantEmpty(ctx)
 	})
 	if err != nil {
-		fmt.Fprintf(c.Out, "        Remove the objects below %s yourself.\n", c.prefix)
+		fmt.Fprintf(c.Out, "        Remove the objects below %s/ yourself.\n", path.Join(c.URL.Path, c.prefix))
 	}
 }

@@ -87,7 +87,7 @@ func TestEachFlawFailsItsOwnStep(t *testing.T) {
 		bucket, out := remote.NewMemory(), new(strings.Builder)
 		bucket.Put(t.Context(), "cluster/point", remote.Bytes(), 0)
 		ctx, interrupt := context.WithCancel(t.Context())
-		passed := (&Check{Store: flawed{bucket, flaw, interrupt}, Scheme: "s3", LargeBytes: 2 << 20, Out: out}).Run(ctx)
+		passed := (&Check{Store: flawed{bucket, flaw, interrupt}, URL: remote.URL{Scheme: "s3", Path: "kafka"}, LargeBytes: 2 << 20, Out: out}).Run(ctx)
 		var failed string
 		for line := range strings.Lines(out.String()) {
 			if name, is := strings.CutPrefix(line, "FAILED"); is {
@@ -98,7 +98,7 @@ func TestEachFlawFailsItsOwnStep(t *testing.T) {
 			t.Errorf("a store that %s passes: %v\n%s", flaw, passed, out)
 		}
 		left, _ := bucket.List(t.Context(), "", "", 100)
-		if len(left) == 0 || (len(left) > 1) != strings.Contains(out.String(), "Remove the objects") {
+		if len(left) == 0 || (len(left) > 1) != strings.Contains(out.String(), "Remove the objects below kafka/gregor-test-") {
 			t.Errorf("a store that %s is left with %v\n%s", flaw, left, out)
 		}
 	}

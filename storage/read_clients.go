@@ -27,23 +27,28 @@ func (l *Log) ReadForClients(offset int64, maxBytes int, upTo int64, minOneBatch
 }
 
 // ReadForOldClients applies the rules of ReadForClients to any log, at the cost of reading one more header. A log that was never compacted
-// may have the empty batches and markers of a restore or an undelete, which begin a leader epoch.
+// may have the empty batches and markers of a restore or an undelete, which begin a leader epoch. A slice of such a log does not end with its
+// epoch, so with noEmptyPairs, all its headers are read if it may have a later epoch.
 func (l *Log) ReadForOldClients(offset int64, maxBytes int, upTo int64, minOneBatch, noEmptyPairs bool) (Slice, error) {
 	for from := offset; ; {
-		nextEpoch := l.nextEpochAfter(from)
-		s, err := l.Read(from, maxBytes, min(upTo, nextEpoch), minOneBatch)
+		nextEpoch, end := l.nextEpochAfter(from), upTo
+		if l.cfg.Load().Compact || l.mayBeCompactedFrom(offset) {
+			end = min(upTo, nextEpoch)
+		}
+		s, err := l.Read(from, maxBytes, end, minOneBatch)
 		if err != nil {
 			return s, err
 		}
 		skipTo := upTo
 		switch {
 		case s.Len > 0:
-			skipTo = l.fit(&s, upTo, noEmptyPairs, l.mayBeCompactedFrom(from)) // asked after the read, because a clean may have begun meanwhile
+			compacted := l.mayBeCompactedFrom(from) // asked after the read, because a clean may have begun meanwhile
+			skipTo = l.fit(&s, upTo, noEmptyPairs, compacted || nextEpoch < s.UpTo)
 		case s.There == 0 && !s.More:
-			skipTo = nextEpoch
+			skipTo = end
 		}
 		if skipTo >= upTo {
-			s.Start, s.More = offset, s.More || nextEpoch < upTo
+			s.Start, s.More = offset, s.More || end < upTo
 			return s, nil
 		}
 		s.Release()

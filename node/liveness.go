@@ -41,7 +41,7 @@ func (n *Node) newMonitor(o Options) {
 		SessionTimeout: v.Duration("broker.session.timeout.ms"),
 		Stalled:        func() bool { return n.controller.WriteStalls(v.Duration("log.dir.stall.timeout.ms")) },
 		DiskStalled:    func() bool { return n.partitions != nil && n.partitions.Stalled() },
-		SilentLeaders:  silentLeaders, Commits: n.commits, Gone: n.memberGone, Changed: n.conditionChanged,
+		SilentLeaders:  silentLeaders, Commits: n.commits, Gone: n.memberGone, Changed: n.conductChanged,
 	})
 	n.monitor.Register(n.calls)
 }
@@ -65,13 +65,29 @@ func (n *Node) guard(v *config.Values) {
 	n.background.Go(func() { n.monitor.Run(n.ctx) })
 }
 
-// conditionChanged is told by the failure detector how this node stands, and must not block.
-func (n *Node) conditionChanged(c liveness.Condition) {
-	n.turnAway(c.Replaced || c.Outdated)
-	n.alone.Store(c.Alone)
-	n.stuck.Store(c.Stuck)
-	n.outOfTouch.Store(c.OutOfTouch)
-	n.replaced.Store(c.Replaced)
+func (n *Node) conduct() liveness.Conduct {
+	if n.monitor == nil {
+		return liveness.Conduct{}
+	}
+	return n.monitor.Conduct()
+}
+
+// writesAt and clientsAt adapt the broker's conduct to the callbacks of replication.Options and broker.Options.
+func (n *Node) writesAt(level liveness.Writes) func() bool {
+	return func() bool { return n.conduct().Writes >= level }
+}
+
+func (n *Node) clientsAt(level liveness.Clients) func() bool {
+	return func() bool { return n.conduct().Clients >= level }
+}
+
+// conductChanged must not block.
+func (n *Node) conductChanged(c liveness.Conduct) {
+	closeAll := c.Clients == liveness.CloseAll
+	n.turnsAway.Store(closeAll)
+	if n.serverMade.Load() {
+		n.server.TurnAway(closeAll)
+	}
 }
 
 // memberGone lets the store elect another leader, if it keeps members in nodes and

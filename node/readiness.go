@@ -20,8 +20,8 @@ func (n *Node) registered() error {
 		return errors.New("no controller is elected")
 	case n.quorum.broker && (b == nil || !b.Active()):
 		return errors.New("this broker is not registered in the cluster")
-	case n.replaced.Load():
-		return errors.New("other nodes report this broker as fenced, and its metadata is out of date; check its link to etcd")
+	case n.turnsAway.Load():
+		return errors.New("this broker is fenced or stalled, and its metadata is out of date; check its link to etcd and its disks")
 	case n.controller.Isolated(): // only a warning: records are still written and read
 		return service.Warning("this node has lost its session with the metadata store, so its metadata may be outdated")
 	}

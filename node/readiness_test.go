@@ -62,9 +62,9 @@ func testReadyOnceInSync(t *testing.T) {
 	}
 	probeUntil(t, first.HTTPAddr()+"/prestop", http.StatusOK)
 
-	second.conditionChanged(liveness.Condition{Replaced: true})
+	second.conductChanged(liveness.Conduct{Clients: liveness.CloseAll})
 	probeUntil(t, second.HTTPAddr()+"/readyz", http.StatusServiceUnavailable)
-	second.conditionChanged(liveness.Condition{})
+	second.conductChanged(liveness.Conduct{})
 	probeUntil(t, second.HTTPAddr()+"/readyz", http.StatusOK)
 
 	second.HandOver(t.Context()) // takes it out of the in-sync set

@@ -23,10 +23,3 @@ func (n *Node) closeHanging() {
 		n.server.CloseHanging()
 	}
 }
-
-// turnAway sets whether clients are sent to other brokers; see broker.Server.TurnAway.
-func (n *Node) turnAway(on bool) {
-	if n.serverMade.Load() {
-		n.server.TurnAway(on)
-	}
-}

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
+	"github.com/gregor-broker/gregor/node/internal/liveness"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
 )
@@ -48,12 +49,9 @@ func brokerAddress(img *metadata.Image, id int32, listener string) (string, bool
 // replicationOptions connects the partitions with the other brokers and the
 // controller.
 func (n *Node) replicationOptions(o Options) replication.Options {
-	var isolated func() bool
-	if !n.quorum.alone() || o.Shared {
-		isolated = func() bool { return n.controller.Isolated() || n.monitor.CutOff() }
-	}
 	return replication.Options{
-		Isolated: isolated, Alone: n.stuck.Load, Logs: n.logs, NodeID: n.id, Config: o.Config, Now: o.Now, Log: n.log, Incarnation: n.incarnation,
+		Isolated: n.writesAt(liveness.Confirm), Alone: n.writesAt(liveness.Reject),
+		Logs: n.logs, NodeID: n.id, Config: o.Config, Now: o.Now, Log: n.log, Incarnation: n.incarnation,
 		Cores:   runtime.GOMAXPROCS(0),
 		Stalled: n.closeHanging,
 		Connect: func(leader int32, clientID string) replication.Leader { return n.peers.Leader(leader, clientID) },

@@ -33,6 +33,7 @@ var soon = []string{
 	"leader.imbalance.check.interval.seconds=1",
 	"broker.session.timeout.ms=3000",
 	"broker.heartbeat.interval.ms=500",
+	"failure.detector.timeout.ms=1000", // Apache Kafka ignores it
 	"replica.lag.time.max.ms=5000",
 	"offsets.topic.num.partitions=3",
 	"group.initial.rebalance.delay.ms=0",

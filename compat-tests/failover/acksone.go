@@ -15,7 +15,7 @@ import (
 // acksOne writes with acks=1 to a leader that is replaced, and looks for the acknowledged records afterwards.
 func acksOne(flags *flag.FlagSet) func(context.Context, *lab) error {
 	trials := flags.Int("n", 3, "trials for each fault and role")
-	length := flags.Duration("for", 5*time.Second, "how long the fault lasts")
+	length := flags.Duration("for", 8*time.Second, "how long the fault lasts")
 	faultNames := flags.String("faults", "cut,sigstop", "of "+namesOf(faults))
 	roleNames := flags.String("roles", "broker,voter,both", "the leader, of "+namesOf(victims))
 	return func(ctx context.Context, l *lab) error {

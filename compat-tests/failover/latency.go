@@ -13,7 +13,7 @@ func latency(flags *flag.FlagSet) func(context.Context, *lab) error {
 	brokers := flags.Int("brokers", 6, "brokers, at least 3")
 	rate := flags.Int("rate", 1000, "records of 1 KiB a second")
 	return func(ctx context.Context, l *lab) error {
-		for _, setting := range []string{"failure.detector.timeout.ms=1000", "failure.detector.timeout.ms=0"} {
+		for _, setting := range []string{"failure.detector.timeout.ms=4000", "failure.detector.timeout.ms=0"} {
 			c, err := l.newCluster(max(*brokers, voters), setting)
 			if err != nil {
 				return err

@@ -44,9 +44,13 @@ func TestALostLeaderIsReplacedAndComesBack(t *testing.T) {
 				time.Sleep(2 * time.Second) // The failure detector suspects only a node that it has heard.
 				leader, began := c.Image().Topic("t").Partitions[0].Leader, time.Now()
 				bringBack := lose(c, leader)
-				time.Sleep(time.Until(began.Add(2 * time.Second)))
+				limit := 2 * time.Second
+				if name == "unplug" {
+					limit = 5 * time.Second // only the heartbeats notice
+				}
+				time.Sleep(time.Until(began.Add(limit)))
 				if p := c.Image().Topic("t").Partitions[0]; p.Leader == leader || p.Leader < 0 {
-					t.Fatalf("two seconds after the loss of broker %d: %+v", leader, p)
+					t.Fatalf("%v after the loss of broker %d: %+v", limit, leader, p)
 				}
 				produceWithISR(2, 1)
 				bringBack()

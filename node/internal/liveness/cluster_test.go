@@ -48,7 +48,7 @@ type testNode struct {
 	silentLeaders                          []int32
 	committed                              int64
 	recordsWait                            bool
-	condition                              Condition
+	conduct                                Conduct
 	reopened, sent                         int
 	frozenUntil                            time.Time
 	lease                                  metadata.LeaseID
@@ -92,7 +92,7 @@ func (c *cluster) start(id int32, o controller.Options) {
 		Commits:       func() (int64, bool) { return locked(c, &n.committed), locked(c, &n.recordsWait) },
 		MinISR:        func(*metadata.Topic) int { return 2 },
 		Gone:          func(context.Context, int32) {},
-		Changed:       func(now Condition) { c.set(func() { n.condition = now }) },
+		Changed:       func(now Conduct) { c.set(func() { n.conduct = now }) },
 	})
 	n.m.Register(n.calls)
 	if err := n.c.Start(c.t.Context()); err != nil {
@@ -318,7 +318,9 @@ func (c *cluster) never(span time.Duration, what string, holds func() bool) {
 }
 
 func (c *cluster) anyCutOff(ids ...int32) func() bool {
-	return func() bool { return slices.ContainsFunc(ids, func(id int32) bool { return c.nodes[id].m.CutOff() }) }
+	return func() bool {
+		return slices.ContainsFunc(ids, func(id int32) bool { return c.nodes[id].m.mayBeFailed() })
+	}
 }
 
 // changed says whether the metadata has changed since it was called.

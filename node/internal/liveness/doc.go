@@ -12,7 +12,8 @@
 //	decide.go     what follows from the observations (pure)
 //	links.go      which end of a broken link is marked, and when the controller resigns (pure); link_reports.go finds those links
 //	carry_out.go  writes a decision to the metadata
-//	self.go       what a node concludes about itself: the acks=1 rule, and a watch that lags
+//	self.go       what a node observes of itself: whether it may have been declared failed, and a watch that lags
+//	conduct.go    what a broker then does with writes and clients (pure)
 //	standstill.go when a broker that still hears some nodes sends its producers away (pure)
 //
 // Heartbeats go out every 100 ms, or every 250 ms in a cluster of more than 100 brokers. They are requests between nodes like
@@ -24,8 +25,8 @@
 // outlasts the session, does not raise the limit. Each node reports the pauses of its own process, so that a new controller
 // knows them, and an observer does not count the time in which it was paused itself.
 //
-// A broker that only the controller misses is marked as degraded after 4 s, because it cannot change its ISRs. If followers get no byte
-// from their leader, one end of the link is marked after about 4.5 s (nextDegraded). The mark ends after 30 s without a broken link, and
+// A broker that only the controller misses is marked as degraded after 10 s, because it cannot change its ISRs. If followers get no byte
+// from their leader, one end of the link is marked after about 10.5 s (nextDegraded). The mark ends after 30 s without a broken link, and
 // that time doubles with each relapse within an hour, up to 30 minutes. A failed broker that keeps its session, and that a partition
 // still waits for after the session timeout, is unfenced as degraded. A degraded controller resigns, at most every two minutes.
 //

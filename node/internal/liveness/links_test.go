@@ -151,7 +151,7 @@ func TestBrokerIsCutOffTogetherWithTheController(t *testing.T) {
 		c.between(0, 2200*ms, "the broker doubts its leadership", c.anyCutOff(4))
 		c.never(3*time.Second, "a healthy broker is cut off", c.anyCutOff(2, 3, 5))
 		// The other nodes may just as well be dead, and partitions that need none of them must go on.
-		c.never(3*time.Second, "it disconnects producers", func() bool { return locked(c, &c.nodes[4].condition).Alone })
+		c.never(3*time.Second, "it disconnects producers", func() bool { return locked(c, &c.nodes[4].conduct).Clients == CloseWaiting })
 		c.heal()
 		c.between(0, 3*time.Second, "in touch again", not(c.anyCutOff(1, 4)))
 	})
@@ -160,7 +160,7 @@ func TestBrokerIsCutOffTogetherWithTheController(t *testing.T) {
 func TestCutOffBrokerSendsProducersAwayOnlyIfItCommitsNothing(t *testing.T) {
 	inCluster(t, 5, func(_ *testing.T, c *cluster) {
 		n := c.nodes[4]
-		alone := func() bool { return locked(c, &n.condition).Alone }
+		alone := func() bool { return locked(c, &n.conduct).Clients == CloseWaiting }
 		c.set(func() { n.recordsWait = true })
 		c.never(2*session, "alone with slow followers", alone)
 		c.set(func() { n.recordsWait = false })
@@ -176,7 +176,7 @@ func TestCutOffBrokerSendsProducersAwayOnlyIfItCommitsNothing(t *testing.T) {
 		c.between(session/3, session, "alone", alone)
 		c.set(func() { n.committed++ })
 		c.between(0, 1100*ms, "a partition works again", not(alone))
-		stuck := func() bool { return locked(c, &n.condition).Stuck }
+		stuck := func() bool { return locked(c, &n.conduct).Writes == Reject }
 		c.never(2*time.Second, "the other partitions append records again, which the next standstill would duplicate", not(stuck))
 		c.between(session/2, session+time.Second, "alone again", alone)
 		c.heal()
@@ -187,7 +187,7 @@ func TestCutOffBrokerSendsProducersAwayOnlyIfItCommitsNothing(t *testing.T) {
 func TestOutOfTouchNeedsBothLosses(t *testing.T) {
 	inCluster(t, 5, func(_ *testing.T, c *cluster) {
 		outOfTouch := func(id int32) func() bool {
-			return func() bool { return locked(c, &c.nodes[id].condition).OutOfTouch }
+			return func() bool { return locked(c, &c.nodes[id].conduct).Clients >= CloseSearching }
 		}
 		for id := range c.nodes {
 			c.cutFromStore(id)
@@ -255,7 +255,7 @@ func TestLoweredTimeoutTakesEffect(t *testing.T) {
 func TestExpiredSessionWithoutASecondObserver(t *testing.T) {
 	inCluster(t, 1, func(_ *testing.T, c *cluster) {
 		c.start(2, controller.Options{BrokerOnly: true})
-		replaced := func() bool { return locked(c, &c.nodes[2].condition).Replaced }
+		replaced := func() bool { return locked(c, &c.nodes[2].conduct).Clients == CloseAll }
 		c.never(2*time.Second, "replaced during its session", replaced)
 		c.cutFromStore(2)
 		c.expireSession(2)

@@ -14,7 +14,7 @@ func (m *Monitor) Offer() service.Offer {
 }
 
 func (m *Monitor) warnIfCutOff() error {
-	if m.CutOff() {
+	if m.mayBeFailed() {
 		return service.Warning("this broker gets no heartbeats from the cluster, and may have been declared failed")
 	}
 	return nil
@@ -36,5 +36,5 @@ func (m *Monitor) collect(ch chan<- prometheus.Metric) {
 		ch <- prometheus.MustNewConstMetric(total, prometheus.CounterValue, float64(count), reason)
 	}
 	ch <- prometheus.MustNewConstMetric(service.Desc("failure_detector_cut_off", "1 while this broker may have been declared failed, and acknowledges only records that its followers confirm."),
-		prometheus.GaugeValue, service.OneIf(m.CutOff()))
+		prometheus.GaugeValue, service.OneIf(m.mayBeFailed()))
 }

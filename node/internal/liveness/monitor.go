@@ -41,8 +41,8 @@ type Options struct {
 	MinISR func(*metadata.Topic) int
 	// Gone is as in PortWatch.
 	Gone func(ctx context.Context, id int32)
-	// Changed is told each new Condition of this node.
-	Changed func(Condition)
+	// Changed is told each new Conduct of this node.
+	Changed func(Conduct)
 	Log     zerolog.Logger
 }
 
@@ -52,8 +52,10 @@ type Monitor struct {
 	o       Options
 	self    identity
 	started time.Time
-	// deadline is the reading of the clock from which CutOff is true, or 0 for never.
+	// deadline is the reading of the clock from which mayBeFailed is true, or 0 for never.
 	deadline atomic.Int64
+	// selfView is that of the last beat.
+	selfView atomic.Pointer[selfView]
 	calls    sync.WaitGroup
 
 	mu      sync.Mutex
@@ -102,10 +104,12 @@ type target struct {
 
 // NewMonitor returns a monitor that responds to heartbeats, and sends none before Run.
 func NewMonitor(o Options) *Monitor {
-	return &Monitor{
+	m := &Monitor{
 		o: o, self: identity{o.NodeID, o.Controller.Incarnation()}, started: time.Now(),
 		targets: map[identity]*target{}, declared: map[reason]int64{}, fetchLinks: map[[2]int32]*fetchLink{},
 	}
+	m.selfView.Store(&selfView{timing: timing{session: o.SessionTimeout}})
+	return m
 }
 
 func (m *Monitor) timing() timing {
@@ -237,7 +241,7 @@ func (m *Monitor) send(ctx context.Context, img *metadata.Image, t timing, x *ta
 	if x.judged {
 		h.Fence, h.LimitMs, h.Echo = img.ControllerFence(), limit.Milliseconds(), x.last.Clock
 	}
-	if m.CutOff() {
+	if m.mayBeFailed() {
 		h.Echo = 0 // a controller that may have been replaced cannot promise that a broker stays leader
 	}
 	m.calls.Go(func() {

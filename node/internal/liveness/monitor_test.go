@@ -23,15 +23,15 @@ func TestLostBroker(t *testing.T) {
 				t.Fatalf("broker 2 leads: %v, broker 3 knows that it is cut off: %v", c.leads(2)(), c.anyCutOff(3)())
 			}
 			c.never(session, "a healthy broker is cut off", c.anyCutOff(1, 2))
-			if got := locked(c, &c.nodes[3].condition); got != (Condition{Alone: true, Stuck: true}) {
+			if got := locked(c, &c.nodes[3].conduct); got != (Conduct{Reject, CloseWaiting}) {
 				t.Errorf("broker 3 is %+v", got)
 			}
 			c.heal()
 			c.between(800*ms, 1300*ms, "the return", not(c.fenced(3)))
 			c.between(0, 200*ms, "in touch again", not(c.anyCutOff(3)))
 		}
-		if _, declared := c.nodes[1].m.Figures(); declared["silent"] != 2 || locked(c, &c.nodes[3].condition) != (Condition{}) {
-			t.Errorf("declared %v, and broker 3 is %+v", declared, locked(c, &c.nodes[3].condition))
+		if _, declared := c.nodes[1].m.Figures(); declared["silent"] != 2 || locked(c, &c.nodes[3].conduct) != (Conduct{}) {
+			t.Errorf("declared %v, and broker 3 is %+v", declared, locked(c, &c.nodes[3].conduct))
 		}
 	})
 }
@@ -172,7 +172,7 @@ func TestWithoutStoreAndController(t *testing.T) {
 		c.cutFromStore(2)
 		c.cutFromStore(3)
 		c.never(8*time.Second, "a broker doubts its leadership", func() bool {
-			return c.anyCutOff(2, 3)() || locked(c, &c.nodes[2].condition) != (Condition{})
+			return c.anyCutOff(2, 3)() || locked(c, &c.nodes[2].conduct) != (Conduct{})
 		})
 		c.cut(2)
 		c.between(0, 1100*ms, "a broker that hears nobody is cut off", c.anyCutOff(2))
@@ -255,7 +255,7 @@ func TestLeaseAloneDecides(t *testing.T) {
 func TestSingleNodeSendsNothing(t *testing.T) {
 	inCluster(t, 1, func(t *testing.T, c *cluster) {
 		n := c.nodes[1]
-		if busy := n.m.beat(t.Context(), n.c.Image(), n.m.timing(), 100*ms); busy || locked(c, &n.sent) != 0 || n.m.CutOff() {
+		if busy := n.m.beat(t.Context(), n.c.Image(), n.m.timing(), 100*ms); busy || locked(c, &n.sent) != 0 || n.m.mayBeFailed() {
 			t.Errorf("busy %v, sent %d", busy, n.sent)
 		}
 	})
@@ -305,13 +305,14 @@ func TestStalledWrite(t *testing.T) {
 				c.cutFromStore(id)
 				c.nodes[id].c.SetDegraded(metadata.DegradedReplicas{All: metadata.Stalled})
 				c.between(1300*ms, 1800*ms, "the fence", c.fenced(id))
-				c.between(0, 600*ms, "replaced", func() bool { return locked(c, &c.nodes[id].condition).Replaced && c.anyCutOff(id)() })
+				c.between(0, 600*ms, "replaced", func() bool { return locked(c, &c.nodes[id].conduct).Clients == CloseAll && c.anyCutOff(id)() })
 				c.never(3*time.Second, "the return", not(c.fenced(id)))
 				c.heal()
 				c.between(0, 1300*ms, "the return", not(c.fenced(id)))
-				if got := locked(c, &c.nodes[id].condition); got != (Condition{}) {
+				if got := locked(c, &c.nodes[id].conduct); got.Clients != Serve {
 					t.Errorf("%+v", got)
 				}
+				c.between(0, 300*ms, "writes need no confirmation", func() bool { return locked(c, &c.nodes[id].conduct) == Conduct{} })
 			})
 		})
 	}
@@ -322,7 +323,7 @@ func TestExpiredSession(t *testing.T) {
 	for name, id := range map[string]int32{"controller": 1, "broker": 2} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, 3, func(_ *testing.T, c *cluster) {
-				replaced := func() bool { return locked(c, &c.nodes[id].condition).Replaced }
+				replaced := func() bool { return locked(c, &c.nodes[id].conduct).Clients == CloseAll }
 				c.cutFromStore(id)
 				c.never(3*time.Second, "replaced during its session", replaced)
 				c.expireSession(id)
@@ -341,7 +342,7 @@ func TestExpiredSession(t *testing.T) {
 func TestOutdatedNeedsBothStalls(t *testing.T) {
 	inCluster(t, 3, func(_ *testing.T, c *cluster) {
 		n := c.nodes[3]
-		outdated := func() bool { return locked(c, &n.condition).Outdated }
+		outdated := func() bool { return locked(c, &n.conduct).Clients == CloseAll }
 		c.set(func() { n.diskStalled = true })
 		c.never(time.Second, "outdated with current metadata", outdated)
 		c.set(func() { n.diskStalled = false })
@@ -394,16 +395,16 @@ func TestOldHeartbeatProvesNothing(t *testing.T) {
 		old := heartbeat{From: c.nodes[1].m.self, To: m.self, Fence: c.image().ControllerFence(), LimitMs: 1000, Echo: m.clock()}
 		c.lose(3)
 		time.Sleep(3 * time.Second)
-		if m.answerHeartbeat(t.Context(), old); !m.CutOff() {
+		if m.answerHeartbeat(t.Context(), old); !m.mayBeFailed() {
 			t.Error("the broker trusts its leadership")
 		}
 	})
 }
 
-func TestCutOffAllocatesNothing(t *testing.T) {
-	m := &Monitor{started: time.Now()}
+func TestConductAllocatesNothing(t *testing.T) {
+	m := NewMonitor(Options{Controller: new(controller.Controller)})
 	m.deadline.Store(int64(time.Hour))
-	if n := testing.AllocsPerRun(100, func() { m.CutOff() }); n != 0 {
+	if n := testing.AllocsPerRun(100, func() { m.Conduct() }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

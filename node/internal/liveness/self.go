@@ -7,25 +7,6 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// Condition is what a node knows of its own standing. The zero value is a node that is well.
-type Condition struct {
-	// Replaced says that another node knows this broker as failed or fenced, and this broker's metadata does not show
-	// that yet. Clients get outdated metadata here.
-	Replaced bool
-	// Outdated says that a log directory hangs, and that this broker's metadata stays behind that of other nodes,
-	// as when its etcd member is on the same disk. The broker cannot name the leaders that replace it.
-	Outdated bool
-	// Alone says that this broker has heard no other node for its limit, or is at a [standstill]. Its producers should try other brokers.
-	Alone bool
-	// Stuck says that this broker is Alone, or still has records waiting after a standstill. It rejects writes that no follower would confirm.
-	Stuck bool
-	// OutOfTouch says that this broker has lost its session, and that no controller vouches for it. Its metadata may be outdated for good.
-	OutOfTouch bool
-}
-
-// replacedBeats is how long a node's own watch gets to catch up before the node counts as Replaced.
-const replacedBeats = 3
-
 // ownState is what a node needs to tell whether others may have declared it failed.
 type ownState struct {
 	// fence is the election of the controller in whose time this node has responded to a heartbeat, or 0.
@@ -43,8 +24,6 @@ type ownState struct {
 	// quiet is for how long no node was heard, and behind for how many beats the metadata has lacked failedAt.
 	quiet      time.Duration
 	behind     int
-	condition  Condition
-	cutOff     bool
 	lag        lag
 	standstill standstill
 }
@@ -71,15 +50,15 @@ func (s *ownState) watchedBy(h heartbeat, now time.Duration, isController bool) 
 // overdue says that the controller's heartbeats are late, so that the node should ask its second observers.
 func (s *ownState) overdue(now time.Duration) bool { return s.fence != 0 && s.granted-now < s.limit/2 }
 
-// CutOff says that this broker may have been declared failed and replaced as leader, so that only records
+// mayBeFailed says that this broker may have been declared failed and replaced as leader, so that only records
 // which its followers confirm are safe (rule 11 of docs/guarantees.md). It goes by the clock, and so is true
 // from the moment at which a frozen process wakes. It is called for each append, and takes no lock.
-func (m *Monitor) CutOff() bool {
+func (m *Monitor) mayBeFailed() bool {
 	deadline := m.deadline.Load()
 	return deadline != 0 && int64(m.clock()) >= deadline
 }
 
-// publish sets the deadline of CutOff. The caller holds mu.
+// publish sets the deadline of mayBeFailed. The caller holds mu.
 func (m *Monitor) publish(img *metadata.Image) {
 	s := &m.own
 	switch b := img.Broker(m.self.ID); {
@@ -122,7 +101,7 @@ func (m *Monitor) judgeSelf(img *metadata.Image, t timing, targets []*target, d 
 		s.confirmed = max(s.confirmed, respondedSince(sent, len(observers))+s.limit)
 	}
 	m.publish(img)
-	m.noteCondition(img, t, d)
+	m.observeSelf(img, t, d)
 	if s.lag.beat(m.o.Controller.NewestRevision()) {
 		m.o.Controller.ReopenWatch()
 	}
@@ -137,31 +116,31 @@ func respondedSince(sent []time.Duration, needed int) time.Duration {
 	return sent[len(sent)-needed]
 }
 
-// noteCondition logs and announces the changes of this node's standing.
-func (m *Monitor) noteCondition(img *metadata.Image, t timing, d time.Duration) {
-	s, cutOff := &m.own, m.CutOff()
+// observeSelf renews the selfView, and logs and announces what has changed.
+func (m *Monitor) observeSelf(img *metadata.Image, t timing, d time.Duration) {
+	s, mayBeFailed := &m.own, m.mayBeFailed()
 	s.quiet += d
 	if s.behind++; s.failedAt <= img.Revision {
 		s.behind = 0
 	}
-	now := Condition{Alone: cutOff && s.fence != 0 && s.quiet >= s.limit}
-	now.Replaced = s.behind >= replacedBeats && !now.Alone
-	now.Outdated = s.lag.beats >= replacedBeats && !now.Alone && m.o.DiskStalled()
-	isolated := t.timeout > 0 && m.o.Controller.Isolated()
-	s.standstill.beat(d, cutOff || isolated, m.o.Commits)
-	now.Alone = now.Alone || s.standstill.length >= t.session
-	now.Stuck = now.Alone || s.standstill.longest >= t.session
-	now.OutOfTouch = isolated && (cutOff || controllerOf(img) != m.self && s.overdue(m.clock()))
-	if now != s.condition {
-		s.condition = now
+	v := &selfView{
+		timing: t, sessionLost: m.o.Controller.Isolated(), mayBeFailed: mayBeFailed, fencedBeats: s.behind,
+		missesController: controllerOf(img) != m.self && s.overdue(m.clock()), hearsNobody: s.fence != 0 && s.quiet >= s.limit,
+	}
+	if s.lag.beats > 0 && m.o.DiskStalled() {
+		v.stalledBeats = s.lag.beats
+	}
+	s.standstill.beat(d, mayBeFailed || t.timeout > 0 && v.sessionLost, m.o.Commits)
+	v.standstill, v.longestStandstill = s.standstill.length, s.standstill.longest
+	before := m.selfView.Swap(v)
+	if now := v.conduct(); now != before.conduct() {
 		m.o.Changed(now)
 	}
-	if cutOff && !s.cutOff {
+	if mayBeFailed && !before.mayBeFailed {
 		m.o.Log.Warn().Msg("this broker may have been declared failed; it acknowledges only records that its followers confirm")
-	} else if !cutOff && s.cutOff {
+	} else if !mayBeFailed && before.mayBeFailed {
 		m.o.Log.Info().Msg("this broker is in touch with the cluster again")
 	}
-	s.cutOff = cutOff
 }
 
 // firstPatience is for how many beats a node's metadata may stand behind that of another node.

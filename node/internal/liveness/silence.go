@@ -26,16 +26,17 @@ type timing struct {
 	session time.Duration
 }
 
-// beat is the time between two heartbeats. A second is the most, because a new timeout takes effect only with the next beat.
+// beat is the time between two heartbeats. It does not grow with a timeout above a second, because a pause looks up to two beats
+// longer than it is, and because a node needs some beats to recover.
 func (t timing) beat(brokers int) time.Duration {
 	if brokers > manyBrokers {
-		return min(t.timeout/slowBeatsPerTimeout, time.Second)
+		return min(t.timeout, time.Second) / slowBeatsPerTimeout
 	}
-	return min(t.timeout/beatsPerTimeout, time.Second)
+	return min(t.timeout, time.Second) / beatsPerTimeout
 }
 
 // link is how long a link between two nodes must be dead to count as broken.
-func (t timing) link() time.Duration { return 3 * t.timeout }
+func (t timing) link() time.Duration { return min(3*t.timeout, t.timeout+2*time.Second) }
 
 // silence measures for how long a process has not responded. Its time passes only in the observer's
 // own beats, so an observer that stood still accuses nobody.

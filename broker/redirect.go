@@ -38,8 +38,8 @@ var (
 // for a response.
 //
 // A consumer's fetch session gets an error, and librdkafka's connections for records are closed between two requests.
-// Other clients' producers are left alone. Whatever made Java's and franz-go's producers refresh their metadata also
-// stopped their partitions on healthy brokers, for up to 30 s.
+// Other clients' producers are left alone. Java's producer gives up a request only together with all its connections, which can
+// stop its partitions on healthy brokers for 30 s. franz-go's would need new leader epochs for healthy partitions.
 func (s *Server) RefreshMetadata() {
 	s.notices.Add(oneRefresh)
 	s.o.Metrics.refreshes.Add(1)

@@ -89,6 +89,7 @@ type TopicPartitions struct {
 // ElectLeaders decides on elections that an operator asks for (KIP-183,
 // KIP-460). Nil topics stand for all partitions, of which those that need no
 // election are left out of the results. Errors and messages are Kafka's.
+// A preferred election asks the leader for a handover, as GiveBack does.
 func ElectLeaders(img *Image, env *Env, kind ElectionType, topics []TopicPartitions) ([]PartitionResult, []Plan) {
 	edits := newPartitionEdits(img)
 	var results []PartitionResult
@@ -126,19 +127,28 @@ func GiveBack(img *Image, to func(id int32) bool) []Plan {
 			if p.Leader == p.Replicas[0] || !to(p.Replicas[0]) {
 				continue
 			}
-			switch next := p.electPreferred(img, t.ID, int32(n)); {
-			case next == p:
-			case img.LegacyElections():
-				edits.set(t, int32(n), next)
-			case !p.GivingBack:
-				asking := *p
-				asking.GivingBack = true
-				asking.PartitionEpoch++
-				edits.set(t, int32(n), &asking)
-			}
+			edits.giveBack(t, int32(n), p)
 		}
 	}
 	return edits.plans()
+}
+
+// giveBack asks the leader for a handover to the preferred leader, and reports whether the preferred leader can lead.
+func (e *partitionEdits) giveBack(t *Topic, n int32, p *Partition) bool {
+	switch next := p.electPreferred(e.img, t.ID, n); {
+	case next == p:
+		return false
+	case e.img.LegacyElections(), p.Leader == NoLeader:
+		e.set(t, n, next)
+	case !p.HandoverWaitsFor(next.Leader): // a reassignment is about to remove the preferred leader
+		return false
+	case !p.GivingBack:
+		asking := *p
+		asking.GivingBack = true
+		asking.PartitionEpoch++
+		e.set(t, n, &asking)
+	}
+	return true
 }
 
 func (e *partitionEdits) elect(env *Env, kind ElectionType, topic string, n int32) PartitionResult {
@@ -153,12 +163,9 @@ func (e *partitionEdits) elect(env *Env, kind ElectionType, topic string, n int3
 	case kind == PreferredElection && p.Leader == p.Replicas[0], kind == UncleanElection && p.Leader != NoLeader:
 		r.fail(kerr.ElectionNotNeeded, "Leader election not needed for topic partition.")
 	case kind == PreferredElection:
-		next := p.electPreferred(e.img, t.ID, n)
-		if next == p {
+		if !e.giveBack(t, n, p) {
 			r.fail(kerr.PreferredLeaderNotAvailable, "The preferred leader was not available.")
-			break
 		}
-		e.set(t, n, next)
 	default:
 		rules := e.img.rulesFor(env, t, n)
 		rules.unclean, rules.forced, rules.patience = true, true, nil

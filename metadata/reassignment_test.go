@@ -41,6 +41,7 @@ func TestRepeatedCancellationRemovesTheAddedReplicas(t *testing.T) {
 	d.mustAlter(1, 1, 2)
 	_, plans := metadata.ElectLeaders(d.img, d.env, metadata.PreferredElection, nil)
 	d.carryOut(plans...)
+	d.handOver()
 	d.expect("leader 2 ISR [1 2] ELR [] last known []")
 	d.reassign()
 	d.reassign()

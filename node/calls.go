@@ -28,6 +28,7 @@ var (
 func (n *Node) registerCalls() {
 	followCall.Handle(n.calls, rpc.Infallible(n.follow.Answer))
 	producersCall.Handle(n.calls, n.producersAtStart)
+	stopCall.Handle(n.calls, rpc.Infallible(n.prepareStop))
 	n.prober().Handle()
 	relayReportCall.Handle(n.calls, rpc.Infallible(func(context.Context, struct{}) peer.RelayReport { return n.relay.Report() }))
 	failuresCall.Handle(n.calls, rpc.Infallible(n.failuresHere))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -18,6 +19,8 @@ const (
 	handOverTimeout = 5 * time.Minute
 	// handOverLook is the time between two looks.
 	handOverLook = time.Second
+	// announceTimeout is how long a broker that stops waits for the other leaders to drain.
+	announceTimeout = time.Second
 	// farewell is how long a broker that handed over serves on, to tell its clients
 	// who leads now (KIP-951). One that finds the connection closed instead waits for
 	// its backoff, then asks for metadata, then backs off longer: with librdkafka and
@@ -43,8 +46,8 @@ func (n *Node) handOver(ctx context.Context) {
 	if !others {
 		return
 	}
-	n.partitions.EndBucketReplication(ctx)
-	n.server.EndPipelining(ctx)
+	n.announceStop(ctx)
+	n.partitions.PrepareStop(ctx, n.id, n.controller.BrokerEpoch())
 	ctx, stop := whileFewer(ctx, func() int { return ledBy(n.controller.Image(), n.id) })
 	defer stop()
 	if err := n.controller.ControlledShutdown(ctx); err != nil {
@@ -53,6 +56,33 @@ func (n *Node) handOver(ctx context.Context) {
 		return
 	}
 	_ = backoff.Sleep(ctx, farewell)
+}
+
+type stopNotice struct {
+	Broker int32
+	Epoch  int64
+}
+
+var stopCall = rpc.Define[stopNotice, struct{}]("prepareStop")
+
+// announceStop lets the other leaders drain the partitions that need this broker for min.insync.replicas.
+func (n *Node) announceStop(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
+	defer cancel()
+	notices := map[int32]stopNotice{}
+	for _, b := range n.image().Brokers() {
+		if b.ID != n.id && b.Active() {
+			notices[b.ID] = stopNotice{n.id, n.controller.BrokerEpoch()}
+		}
+	}
+	if _, err := stopCall.AskEach(ctx, n.calls, notices); err != nil { // as from an older release
+		n.log.Debug().Err(err).Msg("some brokers learn of this shutdown only from the metadata")
+	}
+}
+
+func (n *Node) prepareStop(ctx context.Context, s stopNotice) struct{} {
+	n.partitions.PrepareStop(ctx, s.Broker, s.Epoch)
+	return struct{}{}
 }
 
 // ledBy counts the partitions that a broker leads.

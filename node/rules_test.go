@@ -70,6 +70,8 @@ import (
 //  21. A degraded replica gives way only to less degraded members of the ISR: [metadata.TestModel], [metadata.TestAllDisksStall],
 //     [replication.TestDegradedFollowerLeavesWhenItHoldsUpWrites], [replication.TestLeaderWithASuccessorAsksWhenDrained],
 //     [node.TestHungDiskFreesWriters], [node.TestAllDisksStall], [node.TestMaintenanceAndResumeLoseNoRecord].
+//  22. A planned change of leader is a handover: [broker.TestPlannedLeaderChangesHarmNoRecord],
+//     [broker.TestStopBelowMinISRDuplicatesNothing], [replication.TestSealLapsesWithoutAController].
 //
 // The rules for following another cluster:
 //
@@ -90,7 +92,7 @@ func TestRulesHaveTheirTests(t *testing.T) {
 	t.Parallel()
 	dirs := map[string]string{
 		"node": ".", "controller": "../metadata/controller", "metadata": "../metadata", "replication": "../replication", "peer": "../broker/peer",
-		"storage": "../storage", "runtime": "../coordinator/runtime", "etcdstore": "../metadata/etcdstore",
+		"broker": "../broker", "storage": "../storage", "runtime": "../coordinator/runtime", "etcdstore": "../metadata/etcdstore",
 		"etcdembed": "../metadata/etcdembed", "memstore": "../metadata/memstore", "handler": "../broker/handler", "liveness": "internal/liveness",
 	}
 	testutil.NamedTestsExist(t, "rules_test.go", dirs, 60)
@@ -104,7 +106,7 @@ func TestRulesHaveTheirTests(t *testing.T) {
 		t.Fatal(err)
 	}
 	rules := regexp.MustCompile(`(?m)^(\d+)\. \*\*(.+?)\.?\*\*`).FindAllSubmatch(page, -1)
-	if len(rules) != 21 {
+	if len(rules) != 22 {
 		t.Errorf("the page has %d rules", len(rules))
 	}
 	for _, r := range rules {

@@ -21,8 +21,8 @@
 //	             its fetchers
 //	moves.go     moves replicas from one log directory to another
 //	insync.go    proposes ISR changes to the controller
-//	handover.go  lets a leader give up its partition without losing records that were
-//	             acknowledged with acks=1
+//	handover.go  lets a leader give up its partition without losing or duplicating records;
+//	             stopping.go does so for all partitions before a shutdown
 //	backlog.go   has a follower sync what it has copied before a reassignment relies on it
 //	degraded.go  what a leader does about degraded replicas; dir_health.go and calls.go find
 //	             stalled log directories, degraded_dirs.go reports their replicas

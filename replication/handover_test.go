@@ -1,9 +1,13 @@
 package replication
 
 import (
+	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -40,12 +44,16 @@ func TestAddingReplicaDoesNotStopTheHighWatermark(t *testing.T) {
 }
 
 func TestLeaderAsksToBeRemovedWhenDrained(t *testing.T) {
-	p, _ := movingTo2(t, 1, 2)
+	p, elapsed := movingTo2(t, 1, 2)
 	produce(t, p, 3) // acknowledged with acks=1
 	mustFollow(t, p, 2, 0)
 	if ch, asks := p.proposal(); asks || !p.NeedsConfirmation() {
 		t.Fatalf("while the follower lacks records: proposal %+v, acks=1 waits: %v", ch, p.NeedsConfirmation())
 	}
+	if _, err := p.Check(nil, AppendOptions{Acks: 1}); !errors.Is(err, ErrHandover) {
+		t.Fatalf("an append to a sealed leader: %v", err)
+	}
+	*elapsed = longestSeal
 	produce(t, p, 2) // not acknowledged before it is committed
 	mustFollow(t, p, 2, 3)
 	ch, asks := p.proposal()
@@ -104,5 +112,56 @@ func TestAFullLeaderWaitsForFollowersThatAreAllBeingMoved(t *testing.T) {
 	mustFollow(t, p, 2, 3)
 	if ch, _ := p.proposal(); !ch.Drained {
 		t.Errorf("%+v", ch)
+	}
+}
+
+func TestSealLapsesWithoutAController(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, _ := movingTo2(t, 1, 2)
+		began := time.Now()
+		p.env.elapsed = func() time.Duration { return time.Since(began) }
+		mustFollow(t, p, 2, 0)
+		p.proposal()
+		time.Sleep(time.Second) // simulated time
+		for acks, want := range map[int16]error{0: nil, 1: ErrHandover, -1: ErrHandover} {
+			if _, err := p.Append(batchOf(1, "v"), AppendOptions{Acks: acks, Version: 13}); !errors.Is(err, want) {
+				t.Errorf("acks %d: %v", acks, err)
+			}
+		}
+		p.AwaitHandover(t.Context())
+		if produce(t, p, 1); time.Since(began) != longestSeal || !p.NeedsConfirmation() {
+			t.Errorf("the seal lasted %v; acks=1 waits: %v", time.Since(began), p.NeedsConfirmation())
+		}
+	})
+}
+
+func TestWaitThatBeginsAfterTheSwitchKnowsWhatWasCommitted(t *testing.T) {
+	p := ledBy1(t, 1, 2)
+	in := p.leadership.Load().tenure
+	produce(t, p, 1)
+	produce(t, p, 1)
+	mustFollow(t, p, 2, 1)
+	mustAssign(t, p, 2, 2, 1, 2)
+	for end, want := range map[int64]error{1: nil, 2: kerr.NotLeaderForPartition} {
+		var w ProduceWait
+		if err := w.Err(w.AddAppended(Appended{p, in, end})); !errors.Is(err, want) {
+			t.Errorf("records below %d: %v", end, err)
+		}
+	}
+}
+
+func TestStopBelowMinISRRejectsOnlyAcksAll(t *testing.T) {
+	p := ledBy1(t, 1, 2, 3)
+	p.setMinISR(2)
+	m := &Manager{env: *p.env}
+	const epoch = 7 // of all brokers in ledBy1
+	m.PrepareStop(t.Context(), 2, epoch)
+	m.PrepareStop(t.Context(), 3, epoch-1) // has restarted since
+	produce(t, p, 1)
+	m.PrepareStop(t.Context(), 3, epoch)
+	for acks, want := range map[int16]error{0: nil, 1: nil, -1: kerr.NotEnoughReplicas} {
+		if _, err := p.Append(batchOf(1, "v"), AppendOptions{Acks: acks, Version: 13}); !errors.Is(err, want) {
+			t.Errorf("acks %d: %v", acks, err)
+		}
 	}
 }

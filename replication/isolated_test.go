@@ -144,3 +144,21 @@ func TestCommits(t *testing.T) {
 		}
 	}
 }
+
+func TestWakingLeaderDoesNotBlameItsFollowers(t *testing.T) {
+	p := ledBy1(t, 1, 2)
+	var elapsed time.Duration
+	var isolated bool
+	p.env.elapsed, p.env.isolated = func() time.Duration { return elapsed }, func() bool { return isolated }
+	for range 2 {
+		isolated = false
+		produce(t, p, 1) // is on its way to the follower when the pause begins
+		elapsed, isolated = elapsed+5*time.Second, true
+		for _, want := range []error{nil, nil, kerr.NotLeaderForPartition} {
+			if _, err := p.Append(batchOf(1, "v"), AppendOptions{Acks: 1, Version: 13}); !errors.Is(err, want) {
+				t.Fatalf("at %v: got %v, want %v", elapsed, err, want)
+			}
+			elapsed += ConfirmWithin / 2
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/fnv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -71,7 +72,11 @@ func newLog(tb testing.TB) *storage.Log {
 func ledBy1(tb testing.TB, replicas ...int32) *Partition {
 	tb.Helper()
 	began := time.Now()
-	env := &environment{nodeID: 1, now: time.Now, elapsed: func() time.Duration { return time.Since(began) }, maxLagMs: 30_000, isrChanges: new(ISRChanges), brokerState: func(int32) (int64, bool) { return 7, true }}
+	env := &environment{
+		nodeID: 1, now: time.Now, elapsed: func() time.Duration { return time.Since(began) }, maxLagMs: 30_000, isrChanges: new(ISRChanges),
+		brokerState: func(int32) (int64, bool) { return 7, true },
+		stops:       new(stops), isolatedSinceMs: new(atomic.Int64),
+	}
 	p := newPartition(env, "t", storage.TopicID{1}, 0, false, newLog(tb), nil)
 	mustAssign(tb, p, 1, 1, replicas...)
 	return p

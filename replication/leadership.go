@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -33,7 +34,9 @@ type leadership struct {
 // in between, so the requests that wait for it remain valid. Its fields are under Partition.mu.
 type tenure struct {
 	acks acks
-	lows []*LowWatermarkWait
+	// committedTo is the last high watermark of the tenure.
+	committedTo int64
+	lows        []*LowWatermarkWait
 	// copying is not nil while the partition is a shadow. It is replaced under role, too.
 	copying *copying
 	// wantedStart is the log start that DeleteRecords or the source of a mirror topic asks the tier key to have.
@@ -84,6 +87,14 @@ func (p *Partition) takeOffice(t *tenure) *leadership {
 func (l *leadership) resign() {
 	l.leadership.Store(nil)
 	l.failWaiters(kerr.NotLeaderForPartition)
+}
+
+// unlessCommitted is the outcome of a wait that begins only after the tenure has ended with err. The caller holds mu.
+func (t *tenure) unlessCommitted(end int64, err error) error {
+	if t != nil && end <= t.committedTo && errors.Is(err, kerr.NotLeaderForPartition) {
+		return nil
+	}
+	return err
 }
 
 // failWaiters ends the waits of Produce and DeleteRecords requests. The caller holds mu.
@@ -213,6 +224,23 @@ func (l *leadership) ackError() error {
 		return kerr.NotEnoughReplicasAfterAppend
 	}
 	return nil
+}
+
+// rejectsUnconfirmed reports whether an isolated leader rejects a producer's records without writing them. The followers' time to
+// confirm counts from the start of the isolation: a process that wakes from a pause is isolated for a moment, and its followers seem
+// late only because it has not yet read their fetches. The caller holds role.
+func (l *leadership) rejectsUnconfirmed(acks int16) bool {
+	since := l.env.isolatedSinceMs
+	if !l.env.isIsolated() {
+		if since.Load() != 0 {
+			since.Store(0)
+		}
+		return false
+	}
+	now := l.env.clockMs()
+	since.CompareAndSwap(0, now)
+	hadTime := now-since.Load() >= ConfirmWithin.Milliseconds() || l.state.underMinISR()
+	return (l.env.isAlone() || acks != -1 && hadTime) && l.isIsolated() && l.unconfirmed()
 }
 
 // unconfirmed reports that the followers did not confirm the existing records in time, so they will

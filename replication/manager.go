@@ -36,7 +36,7 @@ type Options struct {
 	Incarnation metadata.ID
 	// Isolated says that this broker has lost its session and cannot get
 	// another one: it may have been replaced as leader without knowing. Nil if
-	// that cannot be. It is called for every append. A node sets it to Controller.Isolated.
+	// that cannot be. It is called for every append.
 	Isolated func() bool
 	// Alone says that this broker hears no other node, or has long waited for followers in vain; nil if that cannot be. It is called for every append.
 	Alone func() bool
@@ -185,7 +185,7 @@ func New(o Options) *Manager {
 		maxLagMs:    o.Config.Int64("replica.lag.time.max.ms"),
 		brokerState: m.brokerState, registration: m.registration,
 		offline: m.replicaOffline, isrChanges: new(ISRChanges), startOvers: new(startOverCounts), degraded: new(atomic.Pointer[metadata.Image]),
-		tiering: o.Tiering, image: m.image.Load,
+		tiering: o.Tiering, image: m.image.Load, stops: new(stops), isolatedSinceMs: new(atomic.Int64),
 	}
 	m.env.cold = o.Cold
 	if o.elapsed == nil {

@@ -108,6 +108,9 @@ type environment struct {
 	isolated func() bool
 	// alone is Options.Alone.
 	alone func() bool
+	// isolatedSinceMs is when an append first met the present isolation, or 0.
+	isolatedSinceMs *atomic.Int64
+	stops           *stops
 	// brokerState is the registered epoch of a broker and whether it may be in an ISR: neither
 	// fenced nor shutting down.
 	brokerState func(id int32) (epoch int64, eligible bool)
@@ -398,7 +401,7 @@ func (c *Checked) Appended(p *Partition, res storage.AppendResult) Appended {
 }
 
 // NeedsConfirmation is Partition.NeedsConfirmation for records that were appended some time ago. If the broker has resigned
-// since, a handover may have left them behind, and the wait for them fails.
+// since, the wait for them fails unless they were committed by then.
 func (a Appended) NeedsConfirmation() bool {
 	if a.p.NeedsConfirmation() {
 		return true
@@ -530,7 +533,11 @@ func (p *Partition) takes(o *AppendOptions) (*leadership, *storage.Log, error) {
 		return nil, nil, fmt.Errorf("%w: appended in epoch %d, now %d", kerr.NotLeaderForPartition, o.LeaderEpoch, s.leaderEpoch)
 	case p.LacksProducers():
 		return nil, nil, errLacksProducers
-	case (o.Acks != -1 || p.env.isAlone()) && o.Origin == storage.Client && p.isIsolated() && l.unconfirmed():
+	case o.Origin == storage.Client && o.Acks != 0 && l.isSealed(): // a rejection would lose records with acks=0
+		return nil, nil, ErrHandover
+	case o.Origin == storage.Client && o.Acks == -1 && l.losesMinISR():
+		return nil, nil, errLosesMinISR
+	case o.Origin == storage.Client && l.rejectsUnconfirmed(o.Acks):
 		return nil, nil, errUnconfirmed
 	case o.Acks == -1:
 		return l, log, s.enoughInSync()
@@ -562,7 +569,11 @@ func (p *Partition) moved(mark int64) {
 			l.stableIsStale.Store(false)
 		}
 		if l != nil {
+			l.committedTo = mark
 			l.acks.reached(mark, l.ackError())
+			if l.handover.active.Load() {
+				l.inviteFollowers() // the end of a hold can complete a drain without a fetch
+			}
 		}
 		for _, l := range p.listeners {
 			l.fn(mark)
@@ -684,7 +695,7 @@ func (p *Partition) outcome(offset int64, in *tenure) (decided bool, err error) 
 	defer p.mu.Unlock()
 	l, err := p.leadsIn(in)
 	if err != nil {
-		return true, err
+		return true, in.unlessCommitted(offset, err)
 	}
 	if p.watermark.Load() < offset {
 		return false, nil
@@ -710,7 +721,7 @@ func (p *Partition) await(a *ack) {
 	defer p.mu.Unlock()
 	switch l, err := p.leadsIn(a.in); {
 	case err != nil:
-		a.fire(err)
+		a.fire(a.in.unlessCommitted(a.offset, err))
 	case l.syncError(a.offset) != nil:
 		a.fire(l.syncs.err)
 	case p.watermark.Load() < a.offset:

@@ -34,6 +34,7 @@ func newBusyLeader(t *testing.T) *busyLeader {
 	mustFollow(t, b.Partition, 3, 2)
 	b.change, _ = b.proposal() // adds broker 3, and begins the handover to broker 2
 	mustFollow(t, b.Partition, 4, 2)
+	b.leadership.Load().handover.sealedUntilMs = 1 // the seal has lapsed
 	b.produce.Add(b.Partition, produce(t, b.Partition, 1).LastOffset+1)
 	var err error
 	if b.deletion, err = b.DeleteRecords(1); err != nil {

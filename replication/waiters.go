@@ -134,8 +134,8 @@ func (w *ProduceWait) Add(p *Partition, offset int64) int {
 	return w.AddAppended(Appended{p: p, end: offset})
 }
 
-// AddAppended is Add for records that were appended some time ago. The part fails if the broker has resigned since, even
-// if it leads again.
+// AddAppended is Add for records that were appended some time ago. The part fails if the broker has resigned before they
+// were committed, even if it leads again.
 func (w *ProduceWait) AddAppended(records Appended) int {
 	p, offset := records.p, records.end
 	if done, err := p.outcome(offset, records.tenure); done {

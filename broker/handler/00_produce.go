@@ -30,8 +30,8 @@ import (
 //     wait as acks=all does, but not for long.
 //   - On a topic with bucket.replication.enable, acks=1 means acks=all. Otherwise each lost leader
 //     would take half a second of acknowledged records with it.
-//   - A request to a replica that does not lead yet waits a moment for the leadership. A request to
-//     the previous leader is handed on to the new one.
+//   - A request to a replica that does not lead yet waits a moment for the leadership. A request that
+//     meets a handover waits for its end, unwritten. The previous leader hands idempotent batches on.
 //   - A batch does not overtake one that failed on the same connection; see awaitedRetries.
 //   - The records alias the frame and are stamped in place. They are not copied on their way to the
 //     log. A request of a size seen before allocates next to nothing: decoded request and response
@@ -182,6 +182,8 @@ type produceCall struct {
 	wakeups replication.Wakeups
 	// waitsSince is when the timeout of waiter began.
 	waitsSince time.Time
+	// heldSince is when the request first met a handover.
+	heldSince time.Time
 	// bucketDelay is Request.BucketDelay.
 	bucketDelay time.Duration
 	// handedOn says that the request comes from the previous leader.
@@ -208,7 +210,7 @@ func (c *produceCall) reset() {
 	clear(c.plan)
 	c.plan = c.plan[:0]
 	c.waiter.Reset()
-	c.resp.failed, c.bucketDelay = nil, 0
+	c.resp.failed, c.bucketDelay, c.heldSince = nil, 0, time.Time{}
 }
 
 // gateProduce checks every batch for transactions, whatever the request claims (CVE-2018-17196). It

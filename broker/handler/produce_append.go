@@ -137,11 +137,16 @@ func (w *partitionPlan) write(group *replication.AppendGroup) {
 	w.p.CountProduced(res.LastOffset+1-res.FirstOffset, len(w.rec.Records))
 }
 
-// afterAppend repeats an append that came before the outcome of the producer's earlier batches, or just before this broker's
-// leadership. It then moves the partition to its next step.
+// afterAppend repeats an append that came during a handover, before the outcome of the producer's earlier batches, or just before
+// this broker's leadership. It then moves the partition to its next step.
 func (c *produceCall) afterAppend(b *Broker, r *Request, w *partitionPlan, opts replication.AppendOptions) {
 	if w.err != nil {
 		c.wakeups.Flush()
+	}
+	if errors.Is(w.err, replication.ErrHandover) {
+		c.awaitHandover(r, w.p)
+		w.check(b, opts)
+		w.write(nil)
 	}
 	if c.awaitLeadership(r, w.p, w.err) {
 		w.check(b, opts)
@@ -164,7 +169,7 @@ func (c *produceCall) route(b *Broker, r *Request, w *partitionPlan) {
 		c.bucketDelay = max(c.bucketDelay, w.p.BucketDelay())
 	case w.err == nil:
 		w.step = stepAnswer
-	case c.toHandOn(b, r, w.p, w.err):
+	case sequenceOf(w.rec.Records).idempotent && c.toHandOn(b, r, w.p, w.err):
 		w.step = stepHandOn
 	default:
 		w.step = stepRefuse

@@ -21,8 +21,9 @@ import (
 // goes there without having seen an error. Java and franz-go learn of leaders only from errors.
 // They get one when the moment is over, and try again at once.
 //
-// The brokers use Kafka's Produce, in the client's version. A batch that was appended here but not
-// committed is handed on too, if its producer is idempotent. The new leader recognises duplicates.
+// The brokers use Kafka's Produce, in the client's version. Only the batches of idempotent producers
+// are handed on, also if they were appended here but not committed. The new leader recognises their
+// duplicates. Any other batch would be written twice if the new leader's response came too late.
 //
 // No batch may overtake one that its producer has to send again. So the new leader takes an unknown
 // producer only from its first sequence on. And once one client was sent away, all are.

@@ -62,6 +62,13 @@ func (p *pair) writeTo(topic string, acks int16, partitions ...int32) *kmsg.Prod
 	return req
 }
 
+// idempotentBatch is a batch that may be handed on.
+func idempotentBatch(sequence int32, size int) []byte {
+	return protocol.AppendBatch(nil, protocol.BatchParams{
+		BaseTimestamp: time.Now().UnixMilli(), Producer: &protocol.Producer{ID: 7, BaseSequence: sequence},
+	}, []protocol.Record{{Value: make([]byte, size)}})
+}
+
 // sentTo checks that an answer says that node 2 leads.
 func sentTo(t *testing.T, resp *kmsg.ProduceResponse, rp *kmsg.ProduceResponseTopicPartition) {
 	t.Helper()
@@ -77,7 +84,9 @@ func TestWriteToTheLeaderOfBefore(t *testing.T) {
 	p.createBoth("t", 2, nil)
 	p.move("t", 1)
 	for v := int16(10); v <= 13; v++ {
-		resp := ask[*kmsg.ProduceResponse](p.first, p.writeTo("t", 1, 0, 1), v)
+		req := p.writeTo("t", 1, 0, 1)
+		req.Topics[0].Partitions[1].Records = idempotentBatch(int32(v-10), 1)
+		resp := ask[*kmsg.ProduceResponse](p.first, req, v)
 		offset := int64(v - 10)
 		stayed, moved := &resp.Topics[0].Partitions[0], &resp.Topics[0].Partitions[1]
 		if stayed.ErrorCode != 0 || stayed.BaseOffset != offset || stayed.CurrentLeader.LeaderID != -1 {
@@ -103,7 +112,7 @@ func TestRefusalOfTheNewLeader(t *testing.T) {
 	p.createBoth("t", 1, map[string]*string{"max.message.bytes": &size})
 	p.move("t", 0)
 	req := p.writeTo("t", 1, 0)
-	req.Topics[0].Partitions[0].Records = protocol.AppendBatch(nil, protocol.BatchParams{}, []protocol.Record{{Value: make([]byte, 100)}})
+	req.Topics[0].Partitions[0].Records = idempotentBatch(0, 100)
 	resp := ask[*kmsg.ProduceResponse](p.first, req, 13)
 	rp := &resp.Topics[0].Partitions[0]
 	if rp.ErrorCode != kerr.NotLeaderForPartition.Code {
@@ -120,9 +129,7 @@ func TestUnknownProducerIsHandedOnFromItsStart(t *testing.T) {
 		p.createBoth("t", 1, nil)
 		p.move("t", 0)
 		req := p.writeTo("t", 1, 0)
-		req.Topics[0].Partitions[0].Records = protocol.AppendBatch(nil, protocol.BatchParams{
-			BaseTimestamp: time.Now().UnixMilli(), Producer: &protocol.Producer{ID: 7, BaseSequence: sequence},
-		}, []protocol.Record{{Value: []byte("v")}})
+		req.Topics[0].Partitions[0].Records = idempotentBatch(sequence, 1)
 		resp := ask[*kmsg.ProduceResponse](p.first, req, 13)
 		rp := &resp.Topics[0].Partitions[0]
 		if (rp.ErrorCode == 0) != taken || !taken && rp.ErrorCode != kerr.NotLeaderForPartition.Code {
@@ -151,7 +158,7 @@ func TestSentAway(t *testing.T) {
 			})
 		}},
 		"too much at a time": {version: 13, told: true, when: func(_ *pair, req *kmsg.ProduceRequest) {
-			req.Topics[0].Partitions[0].Records = make([]byte, 33<<20)
+			req.Topics[0].Partitions[0].Records = idempotentBatch(0, 33<<20)
 		}},
 		"new leader cannot commit": {version: 13, told: true, when: func(p *pair, req *kmsg.ProduceRequest) {
 			req.Acks = -1
@@ -161,6 +168,7 @@ func TestSentAway(t *testing.T) {
 				return resp, nil
 			})
 		}},
+		"not idempotent":     {version: 13, told: true, when: func(p *pair, req *kmsg.ProduceRequest) { *req = *p.writeTo("t", 1, 0) }},
 		"an administrator":   {version: 13, told: true, when: func(p *pair, _ *kmsg.ProduceRequest) { p.first.clientID = "__admin_client" }},
 		"a broker by itself": {version: 13, told: true, when: func(p *pair, _ *kmsg.ProduceRequest) { p.first.Peers = nil }},
 	} {
@@ -169,6 +177,7 @@ func TestSentAway(t *testing.T) {
 			p.createBoth("t", 1, nil)
 			p.move("t", 0)
 			req := p.writeTo("t", 1, 0)
+			req.Topics[0].Partitions[0].Records = idempotentBatch(0, 1)
 			if c.when != nil {
 				c.when(p, req)
 			}
@@ -193,6 +202,7 @@ func TestWithoutAnswerNothingIsHandedOn(t *testing.T) {
 	p.createBoth("t", 1, nil)
 	p.move("t", 0)
 	req := p.writeTo("t", 0, 0)
+	req.Topics[0].Partitions[0].Records = idempotentBatch(0, 1)
 	req.Version = 13
 	if resp, err := p.first.answer(t.Context(), req); !errors.Is(err, kerr.NotLeaderForPartition) {
 		t.Errorf("%v, %v", resp, err)
@@ -246,9 +256,7 @@ func TestNothingOvertakesWhatWasSentAway(t *testing.T) {
 			write := func(sequence int32) {
 				req := p.writeTo("t", -1, 0)
 				req.Version = 13
-				req.Topics[0].Partitions[0].Records = protocol.AppendBatch(nil, protocol.BatchParams{
-					BaseTimestamp: time.Now().UnixMilli(), Producer: &protocol.Producer{ID: 7, BaseSequence: sequence},
-				}, []protocol.Record{{Value: []byte("v")}})
+				req.Topics[0].Partitions[0].Records = idempotentBatch(sequence, 1)
 				resp, err := p.first.answer(context.WithoutCancel(t.Context()), req)
 				if err != nil {
 					t.Error(err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -184,9 +185,41 @@ type electLeadersArgs struct {
 }
 
 // ElectLeaders carries out elections that an operator asks for; nil topics
-// stand for all partitions. See metadata.ElectLeaders.
+// stand for all partitions. See metadata.ElectLeaders. A preferred election
+// returns when the leaders have handed their partitions over.
 func (c *Controller) ElectLeaders(ctx context.Context, kind metadata.ElectionType, topics []metadata.TopicPartitions) ([]metadata.PartitionResult, error) {
-	return do(ctx, c, c.electLeaders(electLeadersArgs{kind, topics}))
+	ctx, cancel := rpc.WithDeadline(ctx)
+	defer cancel()
+	results, err := do(ctx, c, c.electLeaders(electLeadersArgs{kind, topics}))
+	for i := range results {
+		if r := &results[i]; r.Err == nil && kind == metadata.PreferredElection {
+			c.awaitPreferred(ctx, r)
+		}
+	}
+	return results, err
+}
+
+// awaitPreferred waits for the handover that a preferred election has asked for, and notes a failure in r.
+func (c *Controller) awaitPreferred(ctx context.Context, r *metadata.PartitionResult) {
+	partitionIn := func(img *metadata.Image) *metadata.Partition {
+		if t := img.Topic(r.Topic); t != nil && int(r.Partition) < len(t.Partitions) {
+			return t.Partitions[r.Partition]
+		}
+		return nil
+	}
+	err := c.Await(ctx, func(img *metadata.Image) bool {
+		p := partitionIn(img)
+		return p == nil || !p.GivingBack
+	})
+	switch p := partitionIn(c.Image()); {
+	case p == nil:
+		r.Err, r.Message = kerr.UnknownTopicOrPartition, "The topic was deleted during the election."
+	case p.Leader == p.Replicas[0]:
+	case err != nil:
+		r.Err, r.Message = kerr.RequestTimedOut, "The leader has not handed the partition over yet, and keeps trying."
+	default:
+		r.Err, r.Message = kerr.PreferredLeaderNotAvailable, "The preferred leader was not available."
+	}
 }
 
 func (c *Controller) electLeaders(a electLeadersArgs) operation[metadata.PartitionResult] {

@@ -1,0 +1,178 @@
+package broker_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// ledBy1 is a cluster of three brokers with one partition, which broker 1 leads at first.
+type ledBy1 struct {
+	*clustertest.Cluster
+	t     *testing.T
+	admin *kadm.Client
+}
+
+func newLedBy1(t *testing.T) *ledBy1 {
+	c := &ledBy1{t: t, Cluster: clustertest.New(t, clustertest.Options{Nodes: 3, Settings: []string{"min.insync.replicas=2"}})}
+	client := c.Client()
+	c.admin = kadm.NewClient(client)
+	c.check(client.Request(t.Context(), &kmsg.CreateTopicsRequest{TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{{
+		Topic: "t", NumPartitions: -1, ReplicationFactor: -1,
+		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2, 3}}},
+	}}}))
+	return c
+}
+
+func (c *ledBy1) check(_ any, err error) {
+	if c.t.Helper(); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *ledBy1) partition() *metadata.Partition { return c.Image().Topic("t").Partitions[0] }
+
+func (c *ledBy1) assign(replicas ...int32) {
+	c.check(c.admin.AlterPartitionAssignments(c.t.Context(), kadm.AlterPartitionAssignmentsReq{"t": {0: replicas}}))
+}
+
+// elect2 returns the partition's result.
+func (c *ledBy1) elect2() error {
+	c.assign(2, 1, 3)
+	results, err := c.admin.ElectLeaders(c.t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{"t": {0: {}}})
+	c.check(nil, err)
+	return results["t"][0].Err
+}
+
+// lag keeps the records of broker 1 from a follower, and returns when the follower lacks some.
+func (c *ledBy1) lag(follower int32, length time.Duration) {
+	time.AfterFunc(length, c.Network.Cut(clustertest.IP(1), clustertest.IP(follower)))
+	time.Sleep(100 * time.Millisecond) // simulated time, in which the producer writes
+}
+
+// writeDuring runs a producer without idempotence, and fails unless the log then has each record once, at its acknowledged offset.
+func (c *ledBy1) writeDuring(acks kgo.Acks, event func()) {
+	client := c.Client(kgo.DefaultProduceTopic("t"), kgo.DisableIdempotentWrite(), kgo.RequiredAcks(acks), kgo.ProducerLinger(0))
+	ctx, stop := context.WithCancel(c.t.Context())
+	var writing sync.WaitGroup
+	defer writing.Wait()
+	defer stop()
+	var written atomic.Int64
+	writing.Go(func() {
+		for backoff.Sleep(ctx, 20*time.Millisecond) == nil {
+			r, err := client.ProduceSync(c.t.Context(), kgo.StringRecord("v")).First()
+			if want := written.Add(1) - 1; err != nil || r.Offset != want {
+				c.t.Errorf("record %d is at offset %d: %v", want, r.Offset, err)
+				return
+			}
+		}
+	})
+	awaitWrites := func() {
+		before := written.Load()
+		c.Eventually("more records", func() error {
+			if written.Load() < before+50 && !c.t.Failed() {
+				return errors.New("the producer waits")
+			}
+			return nil
+		})
+	}
+	awaitWrites()
+	event()
+	awaitWrites()
+}
+
+func (c *ledBy1) awaitLeader2() {
+	c.Eventually("the new leader", func() error {
+		if p := c.partition(); p.Leader != 2 {
+			return fmt.Errorf("%+v", p)
+		}
+		return nil
+	})
+}
+
+// Without a handover, a lagging successor loses records with acks=1, and another lagging follower causes a retry with acks=all.
+func TestPlannedLeaderChangesHarmNoRecord(t *testing.T) {
+	for name, change := range map[string]func(*ledBy1){
+		"shutdown":     func(c *ledBy1) { c.Stop(1) },
+		"reassignment": func(c *ledBy1) { c.assign(2, 3) },
+		"election": func(c *ledBy1) {
+			if err := c.elect2(); err != nil || c.partition().Leader != 2 {
+				c.t.Errorf("after the response: %v, %+v", err, c.partition())
+			}
+		},
+		"maintenance": func(c *ledBy1) {
+			c.check(c.admin.AlterBrokerConfigs(c.t.Context(), []kadm.AlterConfig{{Name: "broker.mode", Value: new("maintenance")}}, 1))
+		},
+	} {
+		for lagging, acks := range map[int32]kgo.Acks{2: kgo.LeaderAck(), 3: kgo.AllISRAcks()} {
+			t.Run(fmt.Sprint(name, " while broker ", lagging, " lags"), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c := newLedBy1(t)
+					c.writeDuring(acks, func() {
+						c.lag(lagging, 1500*time.Millisecond)
+						change(c)
+						c.awaitLeader2()
+					})
+				})
+			})
+		}
+	}
+}
+
+func TestElectionContinuesAfterItsTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newLedBy1(t)
+		c.assign(2, 1, 3)
+		c.writeDuring(kgo.LeaderAck(), func() {
+			c.lag(2, 2*time.Second)
+			resp := ask[*kmsg.ElectLeadersResponse](dialNode(t, c.Cluster, 3), &kmsg.ElectLeadersRequest{Version: 2, TimeoutMillis: 500})
+			if got := resp.Topics[0].Partitions[0]; got.ErrorCode != kerr.RequestTimedOut.Code {
+				t.Errorf("%+v", got)
+			}
+			c.awaitLeader2()
+		})
+	})
+}
+
+func TestStopBelowMinISRDuplicatesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newLedBy1(t)
+		c.writeDuring(kgo.AllISRAcks(), func() {
+			c.Stop(3)
+			c.lag(2, 500*time.Millisecond)
+			c.Stop(2)
+			time.Sleep(15 * time.Second) // simulated time, in which a request that was appended would time out
+			c.Start(2)
+		})
+	})
+}
+
+func TestThreeSecondsOfSilenceChangeNoLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newLedBy1(t)
+		before := c.partition().PartitionEpoch
+		for _, id := range c.Running() {
+			time.Sleep(2 * time.Second) // The failure detector suspects only a node that it has heard.
+			heal := c.Unplug(id)
+			time.Sleep(3 * time.Second) // simulated time
+			heal()
+		}
+		if p := c.partition(); p.PartitionEpoch != before {
+			t.Errorf("%+v", p)
+		}
+	})
+}

@@ -15,6 +15,8 @@ var Rules = []Fault{
 		after("metadata", "next.Leader = r.health.best(inSync)", "next.Leader = inSync[0]"),
 	}},
 
+	{"handover-without-seal", "rule 22", "^P[123] ", []edit{after("replication", "func (l *leadership) isSealed() bool {", "return false")}},
+
 	{"unlike-broker-gets-replicas", "docs/balancing.md", "^balancer: .*other topic defaults", []edit{
 		after("metadata/balance", "func (l *Likeness) Suits(broker int32, replicas []int32) bool {", "return true"),
 	}},

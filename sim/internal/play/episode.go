@@ -34,6 +34,8 @@ func (s *simulation) episode() {
 		s.playAlone(packetLoss)
 	} else if s.Brokers > replicas && s.Link == nil && formerRelease == nil && oneIn(4) {
 		s.replaceMachine(slices.DeleteFunc(enabled, s.loses))
+	} else if s.Link == nil && s.upgraded() && oneIn(4) {
+		s.changeLeaderOnPurpose()
 	} else if oneIn(12) {
 		s.returnSlowly()
 	} else if f := pick(enabled...); s.loses(f) || s.Unclean || oneIn(3) {

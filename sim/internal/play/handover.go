@@ -49,7 +49,7 @@ func (c *cluster) noteHandover(h *history, old, next *metadata.Partition) {
 // givesWay tells whether a leader was replaced for a reason that permits no loss: a reassignment has removed it, or it is in maintenance.
 func givesWay(leader *metadata.Broker, old, next *metadata.Partition) bool {
 	if leader.Mode == metadata.ModeMaintenance && next.Leader != leader.ID && slices.Contains(next.ISR, leader.ID) && next.Leader != next.Replicas[0] {
-		return true // an operator's election of the preferred leader waits for nothing
+		return true // under a former release, an operator's election of the preferred leader waits for nothing
 	}
 	return !slices.Contains(next.Replicas, leader.ID) && !slices.Contains(old.Adding, leader.ID)
 }

@@ -81,7 +81,7 @@ type simulation struct {
 	migration *migration
 	// stopsAlone is the machine whose orderly stop is the only fault, if there is one.
 	stopsAlone *machine
-	// timesWrites says that a slow return is the only fault, and that a judge measures how long writes take.
+	// timesWrites says that a slow return or a planned change is the only fault, and that a judge relies on quick writes.
 	timesWrites bool
 	// era counts the times that the clients were replaced.
 	era int

@@ -36,7 +36,7 @@ var exceptions = []struct{ keys, why string }{
 // ownValues replace the values that a key's unit suggests. Most are the least with which the simulated clients can work.
 var ownValues = map[string][]string{
 	"connections.max.idle.ms":             {"20000"},
-	"failure.detector.timeout.ms":         {"0", "500", "3000"},
+	"failure.detector.timeout.ms":         {"0", "500", "1000"},
 	"log.cleaner.delete.retention.ms":     {"1000", "5000", "20000"},
 	"log.cleaner.io.buffer.load.factor":   {"0.0001", "0.0003"},
 	"log.cleaner.io.max.bytes.per.second": {"20000"},

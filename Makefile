@@ -54,7 +54,7 @@ export GOFLAGS  := $(strip $(filter-out $(COMPILEFLAGS),$(shell $(GO) env GOFLAG
 # The linter and its hundreds of modules live in a module of their own.
 LINT     := $(GO) tool -modfile=internal/tools/go.mod golangci-lint
 
-.PHONY: run build size sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint fmt fuzz bench compat containers chart k8s chaos failover days connect up down clean
+.PHONY: run build size sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint fmt fuzz bench compat containers chart k8s chaos failover days connect twin up down clean
 
 ## run: build gregor and start it on port 9092 with its data in ./data
 run: build
@@ -208,6 +208,7 @@ bench:
 compat: build
 	@cd compat-tests && GREGOR_BIN=$(CURDIR)/bin/gregor && export GREGOR_BIN && failed=0 && set -x; \
 	$(GO) test -count=1 -timeout 90m -parallel 12 -broker both -clients all $(COMPATFLAGS) || failed=1; \
+	$(GO) run ./twin -seed 1 || failed=1; \
 	$(GO) test ./cluster -count=1 -timeout 90m -long -broker gregor -clients all || failed=1; \
 	GOMEMLIMIT=512MiB $(GO) test ./cluster -count=1 -timeout 90m -long -apart || failed=1; \
 	$(GO) test ./cluster -count=1 -timeout 90m -long -broker kafka || failed=1; \
@@ -260,6 +261,10 @@ days: build
 ## connect: stop the Kafka Connect worker of an exactly-once source twenty times on a busy machine, on gregor and Apache Kafka
 connect: build
 	cd compat-tests && $(GO) run ./failover connect -gregor $(CURDIR)/bin/gregor $(CONNECTFLAGS)
+
+## twin: the same 200,000 random requests to gregor and Apache Kafka, from new seeds; TWINFLAGS='-seed N' repeats them
+twin: build
+	cd compat-tests && GREGOR_BIN=$(CURDIR)/bin/gregor $(GO) run ./twin -seed 0 -requests 200000 $(TWINFLAGS)
 
 ## up: three brokers in containers, on ports 9092, 9192 and 9292
 up:

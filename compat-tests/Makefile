@@ -17,6 +17,7 @@ test:
 compat:
 	$(GO) test -count=1 -timeout 90m -parallel 12 -broker $(BROKER) -clients all
 	$(GO) test ./cluster -count=1 -timeout 90m -long -broker $(BROKER) -clients all
+	$(GO) run ./twin -seed 1
 
 ## suites: other projects' own tests against a gregor of its own
 suites:

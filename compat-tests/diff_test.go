@@ -31,10 +31,14 @@ import (
 func TestDifferences(t *testing.T) {
 	prefix := topicPrefix()
 	answers := map[string]*script{}
-	versions := map[string]map[int16][2]int16{}
-	onAll(t, func(t *testing.T, b *harness.Broker) { versions[b.Name] = advertised(t, b) })
+	var addrs []string
+	onAll(t, func(_ *testing.T, b *harness.Broker) { addrs = append(addrs, b.Addr) })
+	versions, err := wire.CommonVersions(addrs...)
+	if err != nil {
+		t.Fatal(err)
+	}
 	onAll(t, func(t *testing.T, b *harness.Broker) {
-		s := newScript(t, b, prefix, common(versions))
+		s := newScript(t, b, prefix, versions)
 		defer s.close()
 		s.run()
 		answers[b.Name] = s
@@ -88,54 +92,6 @@ func splitVersion(label string) (what, version string) {
 }
 
 func topicPrefix() string { return fmt.Sprintf("diff-%x-", time.Now().UnixNano()&0xffffffff) }
-
-func advertised(t *testing.T, b *harness.Broker) map[int16][2]int16 {
-	t.Helper()
-	c, err := wire.Dial(b.Addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version = 3
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "gregor-compat", "1"
-	resp, err := c.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	out := map[int16][2]int16{}
-	for _, k := range resp.(*kmsg.ApiVersionsResponse).ApiKeys {
-		out[k.ApiKey] = [2]int16{k.MinVersion, k.MaxVersion}
-	}
-	return out
-}
-
-// common is, for each API, the versions that all brokers of this run serve and
-// kmsg knows. Produce 0 to 2 is advertised for librdkafka's sake and refused.
-func common(brokers map[string]map[int16][2]int16) map[int16][2]int16 {
-	out := map[int16][2]int16{}
-	first := true
-	for _, versions := range brokers {
-		if first {
-			for k, v := range versions {
-				if r := kmsg.RequestForKey(k); r != nil {
-					out[k] = [2]int16{v[0], min(v[1], r.MaxVersion())}
-				}
-			}
-			first = false
-			continue
-		}
-		for k, have := range out {
-			v, ok := versions[k]
-			if have = [2]int16{max(have[0], v[0]), min(have[1], v[1])}; !ok || have[0] > have[1] {
-				delete(out, k)
-				continue
-			}
-			out[k] = have
-		}
-	}
-	return out
-}
 
 // differ pairs the lines of two answers by their path; each pair that differs is
 // one difference.
@@ -298,14 +254,14 @@ type script struct {
 	c        *wire.Conn
 	n        *wire.Normal
 	prefix   string
-	versions map[int16][2]int16
+	versions wire.Versions
 	ids      map[string][16]byte
 	answers  map[string][]string
 	order    []string
 	base     int64
 }
 
-func newScript(t *testing.T, b *harness.Broker, prefix string, versions map[int16][2]int16) *script {
+func newScript(t *testing.T, b *harness.Broker, prefix string, versions wire.Versions) *script {
 	host, port, _ := strings.Cut(b.Addr, ":")
 	mask := []string{b.Addr, "<address>", ":" + port, ":<port>", host + ":", "<host>:", prefix, "P-"}
 	if b.DataDir != "" {

@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [race, explore, simulate, compat, days, connect, vulncheck, release]
+        target: [race, explore, simulate, compat, days, connect, twin, vulncheck, release]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -24,7 +24,7 @@ jobs:
           go-version: "1.26"
           check-latest: true
       - uses: actions/setup-java@v5
-        if: contains(fromJSON('["compat", "days", "connect", "release"]'), matrix.target)
+        if: contains(fromJSON('["compat", "days", "connect", "twin", "release"]'), matrix.target)
         with:
           distribution: temurin
           java-version: "17"

@@ -28,7 +28,7 @@ type Broker struct {
 	// DataDir holds the logs, empty for a broker that someone else runs.
 	DataDir string
 	dir     string
-	file    string // of its properties, where it may move
+	file    string // of its properties
 	program string
 	args    []string
 	format  []string // what formats its directories, for Kafka
@@ -133,6 +133,7 @@ func properties(dir string, more []string) (path string, b *Broker, err error) {
 		"share.coordinator.state.topic.min.isr=1",
 	}
 	path = filepath.Join(dir, "server.properties")
+	b.file = path
 	return path, b, os.WriteFile(path, []byte(strings.Join(override(secured(lines), more), "\n")+"\n"), 0o644)
 }
 
@@ -346,7 +347,7 @@ func (b *Broker) Move() error {
 	return os.WriteFile(b.file, []byte(moved), 0o644)
 }
 
-// Configure sets properties of a broker of a cluster, for its next start. A key without a
+// Configure sets properties of a broker, for its next start. A key without a
 // value ("key") goes.
 func (b *Broker) Configure(lines ...string) error {
 	text, err := os.ReadFile(b.file)

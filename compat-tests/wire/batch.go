@@ -11,6 +11,7 @@ import (
 type Rec struct {
 	Key, Value []byte
 	Delta      int64 // milliseconds after the batch's first timestamp
+	Headers    []kmsg.Header
 }
 
 // Batch is a record batch with every field open to mischief.
@@ -54,7 +55,7 @@ func (b *Batch) Bytes() []byte {
 }
 
 func encodeRecord(r Rec, i int) []byte {
-	rec := kmsg.Record{TimestampDelta64: r.Delta, OffsetDelta: int32(i), Key: r.Key, Value: r.Value}
+	rec := kmsg.Record{TimestampDelta64: r.Delta, OffsetDelta: int32(i), Key: r.Key, Value: r.Value, Headers: r.Headers}
 	// The length counts what follows it; measured on an encoding with length 0,
 	// whose length field takes one byte.
 	rec.Length = int32(len(rec.AppendTo(nil)) - 1)

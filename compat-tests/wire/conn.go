@@ -40,9 +40,15 @@ func (c *Conn) Close() error { return c.c.Close() }
 
 // Do sends one request at the version it carries and reads the answer.
 func (c *Conn) Do(req kmsg.Request) (kmsg.Response, error) {
-	c.correlation++
-	f := kmsg.NewRequestFormatter(kmsg.FormatterClientID("gregor-compat"))
-	body, err := c.roundTrip(f.AppendRequest(nil, req, c.correlation))
+	if err := c.Send(req); err != nil {
+		return nil, fmt.Errorf("%s v%d: %w", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
+	}
+	return c.Receive(req)
+}
+
+// Receive reads the answer to the request that Send has sent last.
+func (c *Conn) Receive(req kmsg.Request) (kmsg.Response, error) {
+	body, err := c.read()
 	if err != nil {
 		return nil, fmt.Errorf("%s v%d: %w", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
 	}
@@ -64,26 +70,31 @@ func (c *Conn) Do(req kmsg.Request) (kmsg.Response, error) {
 	return resp, nil
 }
 
-// Send sends one request and expects no answer (Produce with acks=0).
+// Send sends one request and does not wait for an answer.
 func (c *Conn) Send(req kmsg.Request) error {
 	c.correlation++
 	f := kmsg.NewRequestFormatter(kmsg.FormatterClientID("gregor-compat"))
-	_, err := c.c.Write(f.AppendRequest(nil, req, c.correlation))
-	return err
+	return c.write(f.AppendRequest(nil, req, c.correlation))
 }
 
 // DoRaw sends a frame without its length and reads the answer's frame.
 func (c *Conn) DoRaw(frame []byte) ([]byte, error) {
-	return c.roundTrip(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...))
+	if err := c.write(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...)); err != nil {
+		return nil, err
+	}
+	return c.read()
 }
 
-func (c *Conn) roundTrip(frame []byte) ([]byte, error) {
+// write also sets the deadline for the answer.
+func (c *Conn) write(frame []byte) error {
 	if err := c.c.SetDeadline(time.Now().Add(c.Timeout)); err != nil {
-		return nil, err
+		return err
 	}
-	if _, err := c.c.Write(frame); err != nil {
-		return nil, err
-	}
+	_, err := c.c.Write(frame)
+	return err
+}
+
+func (c *Conn) read() ([]byte, error) {
 	var size [4]byte
 	if _, err := io.ReadFull(c.c, size[:]); err != nil {
 		return nil, err

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// patience is how long clients may take to work again once all replicas are in sync. librdkafka gives up a request after 60 s.
-	patience = 70 * time.Second
+	// patience is how long clients may take to work again once all replicas are in sync. Java and librdkafka give up a call after 60 s.
+	patience = 80 * time.Second
 	// aftermath is how long clients are watched once they work. A consumer learns of a rebalance with its next heartbeat.
 	aftermath = 3 * time.Second
 )

@@ -56,8 +56,10 @@ func consumeFranz(ctx context.Context, c *client) error {
 	defer cl.Close()
 	for ctx.Err() == nil {
 		fetches := cl.PollFetches(ctx)
-		fetches.EachError(func(_ string, _ int32, err error) { c.noteError(err) })
 		fetches.EachRecord(func(r *kgo.Record) { c.note(score.Read, int(r.Partition), r.Offset, string(r.Value)) })
+		if err := fetches.Err(); err != nil {
+			c.backOff(ctx, err)
+		}
 	}
 	return nil
 }

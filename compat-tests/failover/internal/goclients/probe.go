@@ -109,11 +109,9 @@ func (c *client) note(kind string, partition int, number int64, text string) {
 
 func (c *client) noteAssignment() { c.note(score.Assigned, -1, 0, "") }
 
-func (c *client) noteError(err error) { c.note(score.Error, -1, 0, err.Error()) }
-
 // backOff notes an error of a consumer, and waits as an application does before it tries again.
 func (c *client) backOff(ctx context.Context, err error) {
-	c.noteError(err)
+	c.note(score.Error, -1, 0, err.Error())
 	select {
 	case <-time.After(500 * time.Millisecond):
 	case <-ctx.Done():

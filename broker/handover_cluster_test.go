@@ -153,7 +153,7 @@ func TestStopBelowMinISRDuplicatesNothing(t *testing.T) {
 		c := newLedBy1(t)
 		c.writeDuring(kgo.AllISRAcks(), func() {
 			c.Stop(3)
-			c.lag(2, 500*time.Millisecond)
+			c.lag(2, 2*time.Second)
 			c.Stop(2)
 			time.Sleep(15 * time.Second) // simulated time, in which a request that was appended would time out
 			c.Start(2)

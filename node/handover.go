@@ -20,7 +20,7 @@ const (
 	// handOverLook is the time between two looks.
 	handOverLook = time.Second
 	// announceTimeout is how long a broker that stops waits for the other leaders to drain.
-	announceTimeout = time.Second
+	announceTimeout = 5 * time.Second
 	// farewell is how long a broker that handed over serves on, to tell its clients
 	// who leads now (KIP-951). One that finds the connection closed instead waits for
 	// its backoff, then asks for metadata, then backs off longer: with librdkafka and
@@ -46,6 +46,8 @@ func (n *Node) handOver(ctx context.Context) {
 	if !others {
 		return
 	}
+	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
+	defer cancel()
 	n.announceStop(ctx)
 	n.partitions.PrepareStop(ctx, n.id, n.controller.BrokerEpoch())
 	ctx, stop := whileFewer(ctx, func() int { return ledBy(n.controller.Image(), n.id) })

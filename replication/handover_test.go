@@ -165,3 +165,38 @@ func TestStopBelowMinISRRejectsOnlyAcksAll(t *testing.T) {
 		}
 	}
 }
+
+func TestHandoverWaitsWhileASlowFollowerAdvances(t *testing.T) {
+	p, elapsed := movingTo2(t, 1, 2)
+	const records = 10
+	for range records {
+		produce(t, p, 1)
+	}
+	for offset := range int64(records + 1) {
+		mustFollow(t, p, 2, offset)
+		ch, _ := p.proposal()
+		if _, err := p.Check(nil, AppendOptions{Acks: 1}); !errors.Is(err, ErrHandover) || ch.Drained != (offset == records) {
+			t.Fatalf("after %v: proposal %+v, an append: %v", *elapsed, ch, err)
+		}
+		*elapsed += time.Second
+	}
+}
+
+func TestStopWaitsWhileASlowFollowerAdvances(t *testing.T) {
+	const records = 10
+	for fetched, want := range map[int64]time.Duration{records: 10 * time.Second, 7: 7*time.Second + longestSeal} {
+		synctest.Test(t, func(t *testing.T) {
+			p, began := ledBy1(t, 1, 2), time.Now()
+			for range records {
+				produce(t, p, 1)
+			}
+			for offset := range fetched + 1 {
+				time.AfterFunc(time.Duration(offset)*time.Second, func() { mustFollow(t, p, 2, offset) })
+			}
+			left := awaitDrained(t.Context(), map[*Partition]int64{p: records})
+			if took := time.Since(began).Round(time.Second); left != records-fetched || took != want {
+				t.Errorf("with %d fetched records, %d are left after %v", fetched, left, took)
+			}
+		})
+	}
+}

@@ -3,6 +3,8 @@ package replication
 import (
 	"context"
 	"fmt"
+	"maps"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,14 +23,12 @@ type stops struct {
 }
 
 // PrepareStop is called on every broker before the broker with the given id and epoch shuts down. It returns when the affected
-// partitions are drained, or after five seconds.
+// partitions are drained, or after five seconds without progress.
 //
 // On the stopping broker, PrepareStop seals all partitions for good, and the controlled shutdown then completes their handover. On the
 // other brokers, the partitions that are about to fall below min.insync.replicas begin to reject acks=all. Otherwise their last
 // requests would fail after the append, and the retries would be duplicates.
 func (m *Manager) PrepareStop(ctx context.Context, broker int32, epoch int64) {
-	ctx, cancel := context.WithTimeout(ctx, longestSeal)
-	defer cancel()
 	if s := m.env.stops; broker == m.env.nodeID {
 		s.own.Store(true)
 	} else {
@@ -37,12 +37,13 @@ func (m *Manager) PrepareStop(ctx context.Context, broker int32, epoch int64) {
 	}
 	all := m.all()
 	InEachDir(ctx, all, func(ctx context.Context, indexes []int) []Outcome[struct{}] {
-		ends := make([]int64, len(indexes))
-		for n, i := range indexes {
-			ends[n] = all[i].beginDrain()
+		ends := map[*Partition]int64{}
+		for _, i := range indexes {
+			ends[all[i]] = all[i].beginDrain()
 		}
-		for n, i := range indexes {
-			all[i].awaitDrained(ctx, ends[n])
+		if records := awaitDrained(ctx, ends); records > 0 {
+			m.opts.Log.Warn().Int32("stopping", broker).Int("partitions", len(ends)).Int64("records", records).
+				Msg("a broker stops before the followers have all records; producers may lose or repeat those records")
 		}
 		return make([]Outcome[struct{}], len(indexes))
 	})
@@ -85,19 +86,38 @@ func (p *Partition) beginDrain() (end int64) {
 	return end
 }
 
-// awaitDrained polls, so that fetches need not look for a waiter that exists once in the life of a process.
-func (p *Partition) awaitDrained(ctx context.Context, end int64) {
-	drained := func() bool {
-		p.role.RLock()
-		defer p.role.RUnlock()
-		l, err := p.leads()
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		return err != nil || l.isDrainedTo(end)
-	}
-	for p.watermark.Load() < end && !drained() {
-		if backoff.Sleep(ctx, time.Millisecond) != nil {
-			return
+// awaitDrained waits for as long as the followers make progress. It removes the drained partitions from ends, and returns how many
+// records the others lack. It polls, so that fetches need not look for a waiter that exists once in the life of a process.
+func awaitDrained(ctx context.Context, ends map[*Partition]int64) int64 {
+	least, since := int64(math.MaxInt64), time.Now()
+	for {
+		var records int64
+		maps.DeleteFunc(ends, func(p *Partition, end int64) bool {
+			left := p.undrained(end)
+			records += left
+			return left == 0
+		})
+		if records < least {
+			least, since = records, time.Now()
+		}
+		if records == 0 || time.Since(since) >= longestSeal || backoff.Sleep(ctx, time.Millisecond) != nil {
+			return records
 		}
 	}
+}
+
+// undrained counts the records below end that a stop still has to wait for.
+func (p *Partition) undrained(end int64) int64 {
+	if p.watermark.Load() >= end {
+		return 0
+	}
+	p.role.RLock()
+	defer p.role.RUnlock()
+	l, err := p.leads()
+	if err != nil {
+		return 0
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return max(end-l.drainedTo(), 0)
 }

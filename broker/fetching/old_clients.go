@@ -27,3 +27,13 @@ func (f *Call) holdEmptyBatch(e *entry, res *result) {
 	res.Slice.Release()
 	res.Slice, res.HighWatermark, res.LastStableOffset = storage.Slice{}, e.offset, min(res.LastStableOffset, e.offset)
 }
+
+// dropHeldBatches makes the batch of the last result the first one of the response. Only that batch may exceed the request's limits.
+func (f *Call) dropHeldBatches() {
+	for i := range len(f.resp.results) - 1 {
+		res := &f.resp.results[i]
+		res.Slice.Release()
+		res.Slice = storage.Slice{}
+	}
+	f.bytes = 0
+}

@@ -49,14 +49,20 @@ func (f *Call) read(e *entry, onlyNews bool) bool {
 	if f.req.IsolationLevel == 1 && res.Aborted == nil {
 		res.Aborted = []storage.AbortedTxn{} // none, but not null
 	}
+	exceedsLimits := res.Slice.Len > max(0, min(room, int(e.maxBytes)))
+	if exceedsLimits && !f.served && f.bytes > 0 {
+		f.dropHeldBatches()
+	}
 	if f.isOldClient() && res.Slice.Len == protocol.BatchHeaderLen {
 		f.holdEmptyBatch(e, res)
+		// KafkaJS, which uses no session, gets this batch again and again. So the batch must not keep a large one out.
+		f.served = f.served || res.Slice.Len > 0 && (exceedsLimits || f.req.SessionEpoch >= 0)
 	} else {
+		f.served = f.served || res.Slice.Len > 0
 		f.there += int(res.Slice.There)
 		f.hurry = f.hurry || res.Slice.More || res.Slice.There > int64(e.maxBytes) || res.Urgent && res.Slice.Len > 0
 	}
 	f.bytes += res.Slice.Len
-	f.served = f.served || res.Slice.Len > 0
 	e.stoodBack = res.stoodBack()
 	f.full = f.full || f.served && f.bytes >= f.maxBytes || res.noRoom() && room < int(e.maxBytes)
 	if onlyNews && !res.news() {

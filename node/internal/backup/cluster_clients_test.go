@@ -1,6 +1,7 @@
 package backup_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -30,10 +31,14 @@ type fetched struct {
 	waited        bool
 }
 
-func (c *cluster) fetchJobs(version int16, offset int64) (f fetched) {
+func fetchUpTo(version int16) kgo.Opt {
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), version)
-	cl := c.client(kgo.MaxVersions(versions))
+	return kgo.MaxVersions(versions)
+}
+
+func (c *cluster) fetchJobs(version int16, offset int64) (f fetched) {
+	cl := c.client(fetchUpTo(version))
 	defer cl.Close()
 	asked, req := kmsg.NewFetchRequestTopicPartition(), kmsg.NewPtrFetchRequest()
 	asked.FetchOffset, asked.PartitionMaxBytes = offset, 1<<20
@@ -116,4 +121,46 @@ func TestClientsThatAdvanceByRecordsReadAcrossAGap(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAnIdleRestoredPartitionKeepsNoLargeBatchOut(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, remote.NewMemory())
+		c.start()
+		topics := []string{"a", "b", "c", "d"} // so that two have the same leader
+		for _, topic := range topics {
+			c.createTopic(topic, nil)
+			c.write(topic)
+		}
+		c = c.lostAndRestored(c.nextPoint())
+		req := kmsg.NewPtrFetchRequest()
+		ask := func(topic string, offset int64, maxBytes int32) {
+			p := kmsg.NewFetchRequestTopicPartition()
+			p.FetchOffset, p.PartitionMaxBytes = offset, maxBytes
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{p}})
+		}
+		var leader int32
+		led := map[int32]string{}
+		for _, topic := range topics {
+			c.awaitInSync(topic)
+			if leader = c.Image().Topic(topic).Partitions[0].Leader; led[leader] != "" {
+				ask(led[leader], 1, 1<<20)
+				ask(topic, 0, 10)
+				break
+			}
+			led[leader] = topic
+		}
+		cl := c.client(fetchUpTo(kafkaJS))
+		c.Eventually("the large batch, as the first of its response", func() error {
+			resp, err := req.RequestWith(c.deadline(), cl.Broker(int(leader)))
+			if err != nil {
+				return err
+			}
+			if idle, busy := resp.Topics[0].Partitions[0], resp.Topics[1].Partitions[0]; idle.ErrorCode != 0 || len(idle.RecordBatches) > 0 || len(busy.RecordBatches) == 0 {
+				return fmt.Errorf("%+v", resp.Topics)
+			}
+			return nil
+		})
+	})
 }

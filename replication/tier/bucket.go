@@ -49,7 +49,7 @@ func CheckNewestPoint(ctx context.Context, store object.Getter, img *metadata.Im
 	_, err := store.Get(ctx, object.Points(img.ClusterID)+s.Newest, 0, 1)
 	switch {
 	case errors.Is(err, remote.ErrNotFound):
-		return fmt.Errorf("%w: copy the missing objects, or run gregor tier take-over if they are lost", errOutdatedBucket)
+		return fmt.Errorf("%w: copy the missing objects (points/ last), or run gregor tier take-over if they are lost", errOutdatedBucket)
 	case err == nil, remote.OfOneObject(err):
 		return nil
 	case object.IsLost(err): // the response was cut off

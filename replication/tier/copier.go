@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/internal/pace"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier/object"
@@ -44,7 +43,7 @@ type Copier struct {
 	interval time.Duration
 	// ownKeep serves until the cluster has a keep time.
 	ownKeep time.Duration
-	pacer   *pace.Pacer
+	limit   *uploadLimit
 
 	// mu guards the map, the queues of the directories, and the fields of each partition that say so. No I/O happens under it.
 	mu         sync.Mutex
@@ -76,7 +75,7 @@ func NewCopier(o CopierOptions) *Copier {
 		ownKeep: o.Config.Duration("remote.storage.keep.ms"),
 	}
 	c.interval = o.Config.Duration("remote.log.manager.task.interval.ms")
-	c.pacer = newPacer(func() int64 { return o.Config.Int64("remote.log.manager.copy.max.bytes.per.second") })
+	c.limit = newUploadLimit(func() int64 { return o.Config.Int64("remote.log.manager.copy.max.bytes.per.second") })
 	for _, path := range o.Dirs {
 		c.dirs[path] = &directory{
 			path: path, wake: make(chan struct{}, 1), putting: make(chan struct{}, max(remote.Slots/2/len(o.Dirs), 1)),
@@ -102,8 +101,8 @@ func (c *Copier) Run(ctx context.Context, partitions *replication.Manager) {
 	running.Wait()
 }
 
-// Pace waits until remote.log.manager.copy.max.bytes.per.second lets the broker upload some more bytes. The backup shares that limit.
-func (c *Copier) Pace(ctx context.Context, bytes int) error { return c.pacer.Wait(ctx, bytes) }
+// Pace waits until remote.log.manager.copy.max.bytes.per.second lets the broker upload more of a bundle or a restore point.
+func (c *Copier) Pace(ctx context.Context, bytes int) error { return c.limit.waitForBackup(ctx, bytes) }
 
 // Wake implements replication.Tiering.
 func (c *Copier) Wake(p *replication.Partition) {

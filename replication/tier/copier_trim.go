@@ -135,7 +135,7 @@ func (c *Copier) storeTrimmed(ctx context.Context, part *partition, led replicat
 		if err != nil || len(stored) == 0 && f.Self().Bytes == old.Self().Bytes {
 			return nil, err
 		}
-		if err := c.put(ctx, part, chain.Folder, f, remote.Bytes(whole).Paced(func(n int) error { return c.Pace(ctx, n) })); err != nil {
+		if err := c.put(ctx, part, chain.Folder, f, remote.Bytes(whole).Paced(func(n int) error { return c.limit.all.Wait(ctx, n) })); err != nil {
 			return nil, err
 		}
 		if err := c.confirm(ctx, chain.Folder, f); err != nil {

@@ -150,7 +150,7 @@ func (c *Copier) upload(
 				return nil, err
 			}
 		}
-		content := &content{ctx: ctx, pacer: c.pacer, activity: &part.activity}
+		content := &content{ctx: ctx, pacer: c.limit.all, activity: &part.activity}
 		defer content.close()
 		if part.stored != nil {
 			content.earlier, upTo = part.stored.footer, min(upTo, part.stored.footer.End)

@@ -161,7 +161,7 @@ func (s *Service) warnOfShorterLogs(previous, p *Point) {
 }
 
 // afterMove is the remedy for a bucket that lacks the cluster's newest restore point because it is an outdated copy.
-const afterMove = "after a move to another bucket, copy the missing objects from the old bucket, which may have the only copy of tiered records"
+const afterMove = "after a move to another bucket, copy the missing objects (points/ last) from the old bucket, which may have the only copy of tiered records"
 
 // checkTakeOver returns the warnings for a take-over. It rejects none for what the cluster lacks, because an operator may begin anew on
 // purpose, and the earlier restore points stay for the keep time.

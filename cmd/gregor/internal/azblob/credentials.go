@@ -56,8 +56,8 @@ func (s *store) connect(address, account string, machine bool, transport *http.T
 	return err
 }
 
-// withoutChallenges makes the SDK return a 401, and get a new token for the next request. The SDK would otherwise send the request
-// again, which an upload does not allow.
+// withoutChallenges makes the SDK return a 401. The SDK would otherwise send the request again,
+// which an upload does not allow.
 type withoutChallenges struct{}
 
 func (withoutChallenges) Do(r *policy.Request) (*http.Response, error) {

@@ -34,7 +34,7 @@ const (
 // waits up to three seconds for a new restore point.
 //
 // Close calls HandOver too, but allows it only ten seconds, to leave time for flushing the logs. For a broker
-// with many partitions, call HandOver before Close.
+// with many partitions or lagging followers, call HandOver before Close.
 func (n *Node) HandOver(ctx context.Context) { n.handedOverOnce.Do(func() { n.handOver(ctx) }) }
 
 func (n *Node) handOver(ctx context.Context) {

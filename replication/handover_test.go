@@ -200,3 +200,16 @@ func TestStopWaitsWhileASlowFollowerAdvances(t *testing.T) {
 		})
 	}
 }
+
+func TestAStoppingLeaderKeepsItsLastFollowerInTheISR(t *testing.T) {
+	for _, stops := range []bool{false, true} {
+		p := ledBy1(t, 1, 2)
+		produce(t, p, 3)
+		mustFollow(t, p, 2, 0)
+		p.env.stops.own.Store(stops)
+		p.env.elapsed = func() time.Duration { return time.Hour }
+		if ch, shrinks := p.proposal(); shrinks == stops {
+			t.Errorf("the leader stops: %v; proposal %+v", stops, ch)
+		}
+	}
+}

@@ -30,7 +30,8 @@ async function main() {
     autoCommitThreshold: 1,
     eachBatch: async ({ batch }) => {
       if (!batch.messages.length) return
-      say('records_consumed', [{ topic, partition: batch.partition, minOffset: +batch.firstOffset(), maxOffset: +batch.lastOffset() }])
+      // batch.lastOffset() would count transaction markers, which the application does not get.
+      say('records_consumed', [{ topic, partition: batch.partition, minOffset: +batch.messages[0].offset, maxOffset: +batch.messages.at(-1).offset }])
     },
   })
   process.on('SIGTERM', async () => {

@@ -81,20 +81,20 @@ func (b *bench) distantThroughput() error {
 	}
 	rows := [][]string{{"", "round trip", "partitions", "MB/s", "CPUs used by the brokers", "by their compiler threads"}}
 	for _, at := range distantCases {
-		var rates []float64
+		rates := map[string]float64{}
 		for _, c := range b.clusters {
 			m, err := b.produceDistant(c, java, at.roundTrip, at.partitions, 0)
 			if err != nil {
 				return err
 			}
-			rates = append(rates, m.megabytesPerSecond())
+			rates[c.name] = m.megabytesPerSecond()
 			rows = append(rows, []string{
 				c.name, at.roundTrip.String(), fmt.Sprint(at.partitions), fmt.Sprintf("%.2f", m.megabytesPerSecond()),
 				fmt.Sprintf("%.2f", m.cpu.Seconds()/m.wall.Seconds()), fmt.Sprintf("%.2f", m.compiler.Seconds()/m.wall.Seconds()),
 			})
 		}
-		if len(rates) > 1 && at.roundTrip == regionTrip {
-			b.report.leastAim(fmt.Sprintf("throughput at %s in percent of Kafka's, partitions: %d", at.roundTrip, at.partitions), 100*rates[0]/rates[1], 200)
+		if kafka, ran := rates["kafka"]; ran && at.roundTrip == regionTrip {
+			b.report.leastAim(fmt.Sprintf("throughput at %s in percent of Kafka's, partitions: %d", at.roundTrip, at.partitions), 100*rates["gregor"]/kafka, 200)
 		}
 	}
 	b.report.section("27.1 Distant brokers: throughput of a default Java producer", rows...)

@@ -100,7 +100,7 @@ func TestBrokerWithoutASessionIsFenced(t *testing.T) {
 		cutOff.none.Store(true)
 		began := time.Now()
 		store.ExpireLease(mustGet(t, store, "brokers/live/2")[0].Lease)
-		eventually(t, w.nodes[1], "fenced", func(img *metadata.Image) bool { return img.Broker(2).Fenced })
+		eventually(t, w.nodes[1], "fenced", fenced(2))
 		if took := time.Since(began); took != returnTime {
 			t.Errorf("fenced after %v", took)
 		}

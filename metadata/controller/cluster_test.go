@@ -77,6 +77,11 @@ func eventually(t testing.TB, c *Controller, what string, done func(*metadata.Im
 	}
 }
 
+// fenced is a condition for eventually. The node may not have learned of the broker yet.
+func fenced(id int32) func(*metadata.Image) bool {
+	return func(img *metadata.Image) bool { return img.Broker(id) != nil && img.Broker(id).Fenced }
+}
+
 func TestControllerFailover(t *testing.T) {
 	store := memstore.New()
 	a := start(t, Options{Store: store, NodeID: 1})
@@ -592,7 +597,10 @@ func TestSubscriberHangs(t *testing.T) {
 		for _, td := range d.Topics {
 			if td.New != nil && td.New.Name == "hangs" {
 				close(hangs)
-				<-hang
+				select {
+				case <-hang:
+				case <-t.Context().Done(): // or a failure would block Close
+				}
 			}
 		}
 	})
@@ -614,7 +622,7 @@ func TestSubscriberHangs(t *testing.T) {
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, b, "fencing", func(img *metadata.Image) bool { return img.Broker(3).Fenced })
+	eventually(t, b, "fencing", fenced(3))
 	if b.Image().Topic("hangs") == nil || a.Image().Topic("hangs") != nil {
 		t.Errorf("hangs: %v, applied where it hangs %v", b.Image().Topic("hangs"), a.Image().Topic("hangs"))
 	}
@@ -623,7 +631,7 @@ func TestSubscriberHangs(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	close(hang)
-	eventually(t, a, "all of it", func(img *metadata.Image) bool { return img.Topic("decided") != nil && img.Broker(3).Fenced })
+	eventually(t, a, "all of it", func(img *metadata.Image) bool { return img.Topic("decided") != nil && fenced(3)(img) })
 }
 
 // TestUnderFaults has many callers create, grow and delete topics through

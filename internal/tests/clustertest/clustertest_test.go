@@ -48,7 +48,7 @@ func TestALostLeaderIsReplacedAndComesBack(t *testing.T) {
 				if name == "unplug" {
 					limit = 5 * time.Second // only the heartbeats notice
 				}
-				time.Sleep(time.Until(began.Add(limit)))
+				time.Sleep(time.Until(began.Add(limit))) // simulated time
 				if p := c.Image().Topic("t").Partitions[0]; p.Leader == leader || p.Leader < 0 {
 					t.Fatalf("%v after the loss of broker %d: %+v", limit, leader, p)
 				}

@@ -6,6 +6,8 @@ import (
 	_ "embed" // for the table
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -95,17 +97,17 @@ func (c Counts) Add(line string) {
 	}
 }
 
-// Print writes a line for each check of the table. It lists the excuses that have held.
+// Print writes a line for each check that has run or is in the table. It lists the excuses that have held.
 func (c Counts) Print(w io.Writer) {
-	var checks []string
 	excuses := map[string][]Run{}
+	for r := range c {
+		excuses[r.check] = nil
+	}
 	for check, name := range rows {
-		if excuses[check] = append(excuses[check], Run{check, name}); len(excuses[check]) == 1 {
-			checks = append(checks, check)
-		}
+		excuses[check] = append(excuses[check], Run{check, name})
 	}
 	fmt.Fprintf(w, "%-32s %9s %8s  %s\n", "check", "runs", "excused", "excuses: runs (of which the check would have failed)")
-	for _, check := range checks {
+	for _, check := range slices.Sorted(maps.Keys(excuses)) {
 		excused, details := 0, []string{}
 		for _, r := range excuses[check] {
 			if t := c.of(r); t.unknown > 0 {

@@ -45,13 +45,14 @@ func TestCountsOfSeedsAddUp(t *testing.T) {
 	if !judged.Fails(true) || judged.Fails(false) || excused.Fails(false) || excused.Filter(errors.ErrUnsupported) != nil {
 		t.Error("only a violation without an excuse is a finding")
 	}
+	Check("strict").Fails(false)
 	var trace, out strings.Builder
 	Counted.Trace(&trace)
 	sum := Counts{}
 	for line := range strings.Lines(trace.String() + "settled\n" + trace.String()) {
 		sum.Add(line)
 	}
-	if sum.Print(&out); !regexp.MustCompile(`in order +8 +50.0 %  trimmed log 4 \(2\)\n`).MatchString(out.String()) {
+	if sum.Print(&out); !regexp.MustCompile(`in order +8 +50.0 %  trimmed log 4 \(2\)\n(?s:.*)strict +2 +0.0 %`).MatchString(out.String()) {
 		t.Errorf("got\n%s", &out)
 	}
 }

@@ -64,6 +64,9 @@ func (c *consumer) readToEnd(p *partition) error {
 			return err
 		}
 		if c.positions[p] == before {
+			for _, m := range c.cluster().brokers() { // no fault begins before the open transaction has timed out
+				_ = c.watchTransactionsAt(m.id, "Ongoing") // the caller comes again
+			}
 			return fmt.Errorf("P4 unseen: %v can be read to offset %d, ends at %d, and had records up to %d", p, before, end.Offset, p.End())
 		}
 	}

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -78,7 +80,7 @@ func (c *cluster) judgeMove(name string, before *metadata.Image, old, next *meta
 	case old.Pinned() && !slices.ContainsFunc(next.Removing, forced) && !slices.ContainsFunc(next.Removing, func(id int32) bool { return !serving(before, id) }):
 		broken = "has moved a pinned replica off a sound broker"
 	}
-	if broken != "" {
+	if excuse.Check("the balancer moves by the rules").Fails(broken != "") {
 		c.sim.failf("balancer: it %s: %s went from %+v to %+v", broken, name, *old, *next)
 	}
 }
@@ -94,6 +96,22 @@ func (s *simulation) judgeRest() {
 	if s.Balancer == "off" {
 		return
 	}
+	counts := s.replicasAtRest()
+	if s.Balancer != "full" || s.Brokers == replicas { // each of three brokers has most partitions anyway
+		return
+	}
+	if slices.Min(counts) == 0 && (s.operatorMoved || s.minISRsDiffer()) {
+		s.count("empty brokers for which the operator unpinned all topics")
+		s.eventually(s.releaseBalancer)
+		counts = s.replicasAtRest()
+	}
+	if excuse.Check("no broker is left empty").Unless("missing racks", s.racksArePartial()).Fails(slices.Min(counts) == 0 && slices.Max(counts) > 6) {
+		s.failf("balancer: it is at rest, and the brokers have %v replicas", counts)
+	}
+}
+
+// replicasAtRest waits for the balancer, and counts the replicas of each broker.
+func (s *simulation) replicasAtRest() (counts []int) {
 	quietSince := time.Now()
 	s.within(10*restTime, "balancer", func() error {
 		if time.Since(quietSince) < restTime || time.Since(s.lastMove) < restTime {
@@ -101,19 +119,21 @@ func (s *simulation) judgeRest() {
 		}
 		return s.healthy()
 	})
-	if s.Balancer != "full" {
-		return
+	for _, m := range s.brokers() {
+		counts = append(counts, s.image().ReplicaCount(m.id))
 	}
-	counts := make([]int, s.Brokers)
-	for _, state := range s.eachPartition {
-		for _, id := range state.Replicas {
-			counts[id-1]++
-		}
+	return counts
+}
+
+// releaseBalancer does what docs/balancing.md tells an operator whose cluster is not evened out.
+func (s *simulation) releaseBalancer() (err error) {
+	if s.minISRsDiffer() {
+		err = s.inspector.configure(kmsg.ConfigResourceTypeBroker, "", "min.insync.replicas=1")
 	}
-	if excuse.Check("no broker is left empty").Unless("operator's move", s.operatorMoved).
-		Unless("unlike brokers", s.racksArePartial() || s.minISRsDiffer()).Fails(slices.Min(counts) == 0 && slices.Max(counts) > 6) {
-		s.failf("balancer: it is at rest, and the brokers have %v replicas", counts)
+	for _, t := range s.image().Topics() {
+		err = errors.Join(err, balancerOf(s.brokers()[0].life.node).Unpin(context.Background(), t.Name))
 	}
+	return err
 }
 
 // setMode sets broker.mode through any broker.

@@ -28,8 +28,6 @@ type cluster struct {
 	disaster *disaster
 	// electedUnproven says that a leader was elected without proof of a complete log, which a lost clean-shutdown marker can cause.
 	electedUnproven bool
-	// gotOtherDisk says that a broker was unregistered, or has lost whole logs or disks, since the cluster last settled.
-	gotOtherDisk bool
 	// lastBurst is when a change of a partition last met a burst of writes by chance.
 	lastBurst time.Time
 	// machines are the brokers, and behind them the controllers that are no brokers.

@@ -27,8 +27,9 @@ type history struct {
 	// losses counts the permitted losses. Without rules C1 to C6, replicas may have compacted records below lostBelow for lost records.
 	losses    int
 	lostBelow int64
-	// dropped counts the replicas that reassignments have removed.
+	// dropped counts the replicas that reassignments have removed. removed has those that have not been in the ISR since.
 	dropped int
+	removed []int32
 	// compacted says that the topic has had cleanup.policy=compact at some time.
 	compacted bool
 	// inBucket is the end of the records that the bucket has as a part of the log. No replica needs to have them.

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"slices"
+
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/sim/internal/excuse"
 )
@@ -17,9 +19,10 @@ func (c *cluster) compactsByRules() bool {
 // judgeCatchingUp wants no replica to copy its partition again because of an absence, a throttle or a clean election.
 func (m *machine) judgeCatchingUp(h *history, startsOver bool) {
 	c := m.cluster
+	outdated := func(b *machine) bool { return b.outdated && (b == m || h.replacedAt[b.id].After(m.s.calmChanged)) }
 	if excuse.Check("C1 no replica starts over").Unless("old compaction", !c.compactsByRules()).Unless("loss", h.losses > 0).
-		Unless("disk errors", m.hadDiskErrors).Unless("removed replica", h.dropped > 0).
-		Unless("other disk", c.gotOtherDisk).Fails(startsOver) {
+		Unless("disk errors", m.hadDiskErrors).Unless("removed replica", slices.Contains(h.removed, m.id)).
+		Unless("outdated disk", slices.ContainsFunc(c.brokers(), outdated)).Fails(startsOver) {
 		m.s.failf("C1: %v has started over with %v, though nothing was lost", m, h)
 	}
 }

@@ -244,7 +244,7 @@ func (c *consumer) take(p *partition, from int64, resp kmsg.Response, rp *kmsg.F
 func (s *simulation) read(p *partition, from int64, committed bool, rp *kmsg.FetchResponseTopicPartition) judge.Reading {
 	s.judgeStart(p, rp.LogStartOffset)
 	reading := judge.Reading{Position: from, Committed: committed, Aborted: rp.AbortedTransactions, Now: time.Now()}
-	s.check(p, p.Read(&reading, rp.RecordBatches))
+	s.check(p, excuse.Check("fetches match the history").Filter(p.Read(&reading, rp.RecordBatches)))
 	limit := rp.HighWatermark
 	if committed {
 		limit = rp.LastStableOffset

@@ -23,6 +23,8 @@ type diskHistory struct {
 	accounted      int
 	// settledDamages counts those before the cluster last settled.
 	settledDamages int
+	// outdated says that a disk has gone back in time since then, or has outlasted the registration of its broker.
+	outdated bool
 	// registered is the process that registered last, and granted the last one that got a broker epoch.
 	registered, granted *world.Process
 	// shutDown are the processes that may have left the proof of a clean shutdown.
@@ -61,13 +63,13 @@ const powerCut = "a power cut"
 
 func (m *machine) damage(what string) {
 	m.s.tracef("%v suffers %s", m, what)
-	m.damages, m.cluster.gotOtherDisk = append(m.damages, what), m.cluster.gotOtherDisk || what != powerCut
+	m.damages = append(m.damages, what)
 }
 
 // forgetDiskFaults ends their excuses when the cluster has recovered.
 func (c *cluster) forgetDiskFaults() {
-	c.gotOtherDisk = false
 	for _, m := range c.machines {
+		m.outdated = false
 		m.settledDamages, m.hadDiskErrors = len(m.damages), m.hadDiskErrors && (!m.serves() || len(m.life.offlineDirs) > 0)
 	}
 }
@@ -90,7 +92,7 @@ func (m *machine) replaceDisks() {
 	} else {
 		m.damage("a replacement of its disks")
 	}
-	m.disk.Files, m.foreign, m.torn, m.snapshot = vfs.NewMem(), nil, nil, nil
+	m.disk.Files, m.foreign, m.torn, m.snapshot, m.outdated = vfs.NewMem(), nil, nil, nil, false
 }
 
 // loseLogs removes the segments of some partitions, or their whole directories.
@@ -124,7 +126,7 @@ func (m *machine) restoreSnapshot() {
 		return
 	}
 	m.damage("a restore of a snapshot")
-	m.disk.Files, m.foreign, m.torn = m.snapshot.files.KillClone(), slices.Clone(m.snapshot.foreign), nil
+	m.disk.Files, m.foreign, m.torn, m.outdated = m.snapshot.files.KillClone(), slices.Clone(m.snapshot.foreign), nil, true
 	if m.servedEpoch <= m.snapshot.epoch || oneIn(4) {
 		m.remove("its stamps", func(name string) bool { return path.Base(name) == "gregor.stamp" })
 	}
@@ -151,7 +153,7 @@ func unmountDisk(m *machine) func() {
 		restart, _ := m.stop()
 		defer restart()
 		m.damage("the return of its disk " + dir)
-		m.unmounted, m.foreign = "", nil
+		m.unmounted, m.foreign, m.outdated = "", nil, true
 		m.tamper(func(m *machine) {
 			m.s.check(m, m.disk.Files.RemoveAll(dir))
 			m.s.check(m, m.disk.Files.Rename(unmountedPrefix+dir, dir))

@@ -271,7 +271,7 @@ func (s *simulation) unregister(m *machine) {
 }
 
 func (s *simulation) askToUnregister(m *machine) {
-	s.gotOtherDisk = true
+	m.outdated = true
 	resp, err := ask[*kmsg.UnregisterBrokerResponse](s.inspector, s.runningBroker(), &kmsg.UnregisterBrokerRequest{BrokerID: m.id})
 	s.tracef("CHORE unregistering %v: error %v", m, errors.Join(err, kerr.ErrorForCode(resp.ErrorCode)))
 }

@@ -137,7 +137,7 @@ func (c *cluster) judgeTopic(d metadata.TopicDelta, before *metadata.Image, by *
 		if by != c.controller {
 			broken = "rule 1: a node that is not the controller has changed a partition"
 		}
-		if broken != "" {
+		if excuse.Check("partitions change by the rules").Fails(broken != "") {
 			c.sim.failf("%s: %s-%d went from %+v to %+v", broken, d.New.Name, n, *old, *next)
 		}
 		c.judgeMove(fmt.Sprint(d.New.Name, "-", n), before, old, next)
@@ -206,6 +206,7 @@ func (c *cluster) judgePartition(h *history, t *metadata.Topic, old, next *metad
 		h.ends = nil
 	}
 	h.changedAt, h.dropped = time.Now(), h.dropped+len(except(old.Replicas, next.Replicas))
+	h.removed = except(append(h.removed, except(old.Replicas, next.Replicas)...), next.ISR)
 	c.judgeRanks(h, t)
 	c.noteHandover(h, old, next)
 	if next.Leader != old.Leader && next.Leader != metadata.NoLeader {

@@ -214,10 +214,11 @@ func (c *client) watchShareOffsets() error {
 	return c.expect(resp, resp.Groups[0].ErrorCode)
 }
 
-// watchTransactions wants no transaction of a healthy cluster to be open for much longer than its timeout.
-func (c *client) watchTransactions() error {
-	broker := c.anyBroker()
-	list, err := ask[*kmsg.ListTransactionsResponse](c, broker, &kmsg.ListTransactionsRequest{Version: 1, DurationFilterMillis: -1})
+func (c *client) watchTransactions() error { return c.watchTransactionsAt(c.anyBroker()) }
+
+// watchTransactionsAt wants no transaction of a healthy cluster to be open for much longer than its timeout.
+func (c *client) watchTransactionsAt(broker int32, states ...string) error {
+	list, err := ask[*kmsg.ListTransactionsResponse](c, broker, &kmsg.ListTransactionsRequest{Version: 1, StateFilters: states, DurationFilterMillis: -1})
 	if err == nil {
 		err = c.expect(list, list.ErrorCode)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"reflect"
 	"sync/atomic"
@@ -39,6 +40,16 @@ func replicaManager(s server) *replication.Manager {
 // controllerOf is only for today's release.
 func controllerOf(s server) *controller.Controller {
 	return *field[*controller.Controller](s, "controller")
+}
+
+// unpinner stands for the balancer, whose type is internal to package node.
+type unpinner interface {
+	Unpin(ctx context.Context, topic string) error
+}
+
+func balancerOf(s server) unpinner {
+	v := reflect.ValueOf(s).Elem().FieldByName("balancer")
+	return reflect.NewAt(v.Type().Elem(), v.UnsafePointer()).Interface().(unpinner)
 }
 
 // replicaView is what a broker believes about one of its replicas.

@@ -81,6 +81,7 @@ func (p *progress) trustedUntil(asked time.Time) time.Time {
 func (s *simulation) eventually(goal func() error) { s.within(recoveryBound, "P16 recovery", goal) }
 
 func (s *simulation) within(bound time.Duration, property string, goal func() error) {
+	excuse.Check(property + " in time").Applies()
 	began := time.Now()
 	insist(func() error {
 		err := goal()

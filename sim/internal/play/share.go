@@ -174,9 +174,10 @@ func (g *shareGroup) lettersWritten() error {
 func (g *shareGroup) noteRejection(p *partition, d *judge.Delivery) {
 	r, fetched, inTime := p.At(d.Offset), d.Asked, time.Since(d.LockedSince) < g.Lock
 	if g.deadLetters != nil {
+		certain := g.queue(p).Certain(fetched) // a later reset does not stop the letter
 		time.AfterFunc(10*time.Second, func() {
 			if inTime && g.s.calmSince(fetched) &&
-				excuse.Check("P29 dead letters are written").Unless("reset", !g.queue(p).Changed().Before(fetched)).Applies() {
+				excuse.Check("P29 dead letters are written").Unless("reset", !certain && !g.queue(p).Changed().Before(fetched)).Applies() {
 				g.buried = append(g.buried, burial{p.Fingerprint(r), fetched})
 			}
 		})

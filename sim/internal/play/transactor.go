@@ -22,7 +22,8 @@ func (sc *scenario) abortDelay() time.Duration {
 	return 10*time.Second + sc.period("transaction.abort.timed.out.transaction.cleanup.interval.ms")
 }
 
-// mustHaveAborted tells whether a transaction that timed out at one time cannot be open at another.
+// mustHaveAborted tells whether a transaction that timed out at one time cannot be open at another. While the cluster
+// settles, the audit asks until the transaction has ended.
 func (s *simulation) mustHaveAborted(key coordinatorKey, due, at time.Time) bool {
 	img, since := s.image(), at.Add(-s.abortDelay())
 	t := img.Topic(metadata.TransactionsTopic)
@@ -30,8 +31,10 @@ func (s *simulation) mustHaveAborted(key coordinatorKey, due, at time.Time) bool
 		return false // a follower that has no coordinator yet
 	}
 	h, _ := s.historyOf(metadata.PartitionID{Topic: t.ID, Partition: img.ShardIn(t, key.name)})
-	return s.calmSince(since) && excuse.Check("P26 transactions time out").Unless("new coordinator", h == nil || !h.changedAt.Before(since)).Applies() &&
-		due.Add(s.mostSkew-s.leastSkew).Before(since)
+	skew := s.mostSkew - s.leastSkew
+	return s.calmSince(at) && (s.settling || due.Before(at)) && excuse.Check("P26 transactions time out").
+		Unless("new coordinator", h == nil || s.calmSince(h.changedAt) && !h.changedAt.Before(since)).
+		Unless("set clock", skew > 0 && !due.Add(skew).Before(since)).Applies() && s.calmSince(since) && due.Before(since)
 }
 
 // transactor commits, aborts and abandons transactions. Some also commit their number as the offset of a group. After a

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -51,16 +52,10 @@ func (p player) benchmark(ctx context.Context, faults []overlay.Fault) error {
 	mended, found := p, 0
 	mended.plant = ""
 	for _, f := range faults {
-		if pkg, test, ok := f.UnitTest(); ok {
-			verdict := "not found by"
-			if p.failsTest(ctx, pkg, test, f.Name) && !p.failsTest(ctx, pkg, test, "") {
-				verdict, found = "fails", found+1
-			}
-			fmt.Fprintf(os.Stdout, "| %s | %s | | | %s %s of %s |\n", f.Name, f.Mend, verdict, test, pkg)
-			continue
+		if p.plant, p.budget = f.Name, mended.budget; !f.IsJudged() {
+			p.budget = 0
 		}
-		p.plant = f.Name
-		verdict := "not found"
+		verdict := ""
 		sum := p.search(ctx, func(r result) bool {
 			if control := mended.play(ctx, r.seed); control.finding != "" {
 				fmt.Fprintf(os.Stderr, "seed %d fails without a planted fault: %s\n", r.seed, control.finding)
@@ -77,10 +72,13 @@ func (p player) benchmark(ctx context.Context, faults []overlay.Fault) error {
 			verdict = fmt.Sprintf("seed %d: %s", r.seed, strings.ReplaceAll(r.finding, "\n", "; "))
 			return true
 		})
+		if pkg, test, ok := f.UnitTest(); verdict == "" && ok && p.failsTest(ctx, pkg, test, f.Name) && !p.failsTest(ctx, pkg, test, "") {
+			verdict, found = fmt.Sprintf("no seed, but %s of %s fails", test, pkg), found+1
+		}
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		fmt.Fprintf(os.Stdout, "| %s | %s | %d | %.1f | %s |\n", f.Name, f.Mend, sum.seeds, sum.cpu.Seconds(), verdict)
+		fmt.Fprintf(os.Stdout, "| %s | %s | %d | %.1f | %s |\n", f.Name, f.Mend, sum.seeds, sum.cpu.Seconds(), cmp.Or(verdict, "not found"))
 	}
 	fmt.Fprintf(os.Stdout, "\n%d of %d found\n", found, len(faults))
 	return nil

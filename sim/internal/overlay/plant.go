@@ -17,9 +17,10 @@ type Fault struct {
 	Name string
 	// Mend is the commit that fixed the bug and describes it, or the public bug report.
 	Mend string
-	// symptom is a regular expression for the findings that it can cause. If no judge looks for the fault, symptom is the
-	// package and the name of the unit test that does, such as "./metadata TestAllDisksStall".
+	// symptom is a regular expression for the findings that it can cause. It is empty if no judge looks for the fault.
 	symptom string
+	// test is the package and the name of a unit test that fails with the fault, such as "./metadata TestAllDisksStall", or empty.
+	test string
 	// edits put it back. In their new text, PLANTED is true while the fault is on.
 	edits []edit
 }
@@ -29,14 +30,14 @@ func All() []Fault { return slices.Concat(Faults, Reported, Traps, Seams, Coordi
 
 // Explains tells whether the fault can cause a finding.
 func (f Fault) Explains(finding string) bool {
-	return regexp.MustCompile(f.symptom).MatchString(finding)
+	return f.IsJudged() && regexp.MustCompile(f.symptom).MatchString(finding)
 }
 
-// UnitTest names the test that finds the fault in place of the simulator, if there is one.
-func (f Fault) UnitTest() (pkg, name string, ok bool) {
-	pkg, name, _ = strings.Cut(f.symptom, " ")
-	return pkg, name, strings.HasPrefix(pkg, "./")
-}
+// IsJudged tells whether a search can find the fault.
+func (f Fault) IsJudged() bool { return f.symptom != "" }
+
+// UnitTest names a test that finds the fault, if one is known.
+func (f Fault) UnitTest() (pkg, name string, ok bool) { return strings.Cut(f.test, " ") }
 
 var packageClause = regexp.MustCompile(`(?m)^package \w+`)
 

@@ -2,61 +2,65 @@ package overlay
 
 // Rules each take away a rule of the manual.
 var Rules = []Fault{
-	{"degraded-follower-is-always-dropped", "rule 21", "./replication TestDegradedFollowerJoinsOnlyASmallISR", []edit{
+	{"degraded-follower-is-always-dropped", "rule 21", "", "./replication TestDegradedFollowerJoinsOnlyASmallISR", []edit{
 		after("metadata", "for _, member := range isr {\n\t\tif h.of(member).severity() < own.severity() {\n\t\t\trequired--\n\t\t}\n\t}", "return true"),
 	}},
-	{"leader-gives-way-to-an-equal", "rule 21", "./metadata TestAllDisksStall", []edit{
+	{"leader-gives-way-to-an-equal", "rule 21", "", "./metadata TestAllDisksStall", []edit{
 		{"metadata/degraded.go", "if h.of(best).severity() < own.severity() ||", "if PLANTED && own != Healthy && h.of(best) == own || h.of(best).severity() < own.severity() ||"},
 	}},
-	{"leader-is-replaced-unasked", "rule 21", "./metadata TestMaintenanceAndResumeWaitForTheLeader", []edit{
+	{"leader-is-replaced-unasked", "rule 21", "", "./metadata TestMaintenanceAndResumeWaitForTheLeader", []edit{
 		unless("metadata", "!r.drained && r.health.of(next.Leader).canHandOver()"),
 	}},
-	{"election-ignores-degradation", "rule 21", "./metadata TestLeastDegradedReplicaIsElected", []edit{
+	{"election-ignores-degradation", "rule 21", "", "./metadata TestLeastDegradedReplicaIsElected", []edit{
 		after("metadata", "next.Leader = r.health.best(inSync)", "next.Leader = inSync[0]"),
 	}},
 
-	{"handover-without-seal", "rule 22", "^P[123] ", []edit{after("replication", "func (l *leadership) isSealed() bool {", "return false")}},
+	{"handover-without-seal", "rule 22", "^P[123] ", "./replication TestSealLapsesWithoutAController", []edit{after("replication", "func (l *leadership) isSealed() bool {", "return false")}},
 
-	{"unlike-broker-gets-replicas", "docs/balancing.md", "^balancer: .*other topic defaults", []edit{
+	{"transactions-time-out-late", "P26", "^P26 ", "./coordinator/txn TestTimeoutAbortsAndFences", []edit{
+		{"coordinator/txn/transaction.go", "return now.Sub(tx.began) >", "return (!PLANTED || now.Sub(tx.began) > 2*time.Minute) && now.Sub(tx.began) >"},
+	}},
+
+	{"unlike-broker-gets-replicas", "docs/balancing.md", "^balancer: .*other topic defaults", "./metadata/balance TestWhoIsLikeAPartitionsBrokers", []edit{
 		after("metadata/balance", "func (l *Likeness) Suits(broker int32, replicas []int32) bool {", "return true"),
 	}},
-	{"missing-rack-is-a-rack", "docs/balancing.md", "^balancer: .*sake of racks", []edit{
+	{"missing-rack-is-a-rack", "docs/balancing.md", "^balancer: .*sake of racks", "./metadata/balance TestAFullBrokerWithoutARackStartsNoSpread", []edit{
 		after("metadata/balance", "func whyRacksAreUnknown(brokers []Broker) string {", `return ""`),
 	}},
 
-	{"snapshot-before-its-records-are-synced", "storage/doc.go", "^P20 lost on disk", []edit{
+	{"snapshot-before-its-records-are-synced", "storage/doc.go", "^P20 lost on disk", "./storage TestPowerCuts", []edit{
 		after("storage", "s.times.path, s.txns.path, tmp} {", "if name == s.name(logSuffix) { continue }"),
 	}},
-	{"snapshot-survives-a-truncation", "storage/doc.go", "^P20 snapshot", []edit{
+	{"snapshot-survives-a-truncation", "storage/doc.go", "^P20 snapshot", "", []edit{
 		after("storage", "func (l *Log) dropSnapshotsAbove(end int64) error {", "return l.removeSnapshots(func(o int64) bool { return o > end && !slices.Contains(l.innerSnapshots, o) })"),
 	}},
 
-	{"response-before-commit", "rule Q1", lost + "|OUT_OF_ORDER|^P17 ", []edit{without("broker/handler", "r.deferred.await(r, nil)")}},
-	{"responses-out-of-order", "rule Q2", "^rule Q2", []edit{after("broker", "waiting := p.queue", "waiting[0], waiting[len(waiting)-1] = waiting[len(waiting)-1], waiting[0]")}},
-	{"batch-overtakes-deferred-one", "rule Q5", "OUT_OF_ORDER", []edit{
+	{"response-before-commit", "rule Q1", lost + "|OUT_OF_ORDER|^P17 ", "./broker TestPipelinedRequestsKeepTheirOrder", []edit{without("broker/handler", "r.deferred.await(r, nil)")}},
+	{"responses-out-of-order", "rule Q2", "^rule Q2", "./broker TestPipelinedRequestsKeepTheirOrder", []edit{after("broker", "waiting := p.queue", "waiting[0], waiting[len(waiting)-1] = waiting[len(waiting)-1], waiting[0]")}},
+	{"batch-overtakes-deferred-one", "rule Q5", "OUT_OF_ORDER", "./broker TestNoBatchOvertakesADeferredOne", []edit{
 		without("broker/handler", "w.followsDeferred = r.followsDeferred()"),
 		after("broker/handler", "w.dropped, w.rec.Records = sequenceOf(w.rec.Records), nil", "w.dropped = batchSequence{}"),
 	}},
 
 	// Only seeds with zones meet these.
-	{"bucket-is-not-used-again", "rule B7", "^rule B7", []edit{after("broker/internal/relay", "r.clean(ctx)", "if !r.Usable() { return }")}},
-	{"bucket-is-not-cleaned", "rule B8", "^rule B8", []edit{without("broker/internal/relay", "r.clean(ctx)")}},
-	{"acks-1-does-not-wait-for-bucket", "rule B9", lost + "|^P17 ", []edit{unless("broker/handler", "w.acks == 1 && w.p.BucketDelay() > 0")}},
+	{"bucket-is-not-used-again", "rule B7", "^rule B7", "", []edit{after("broker/internal/relay", "r.clean(ctx)", "if !r.Usable() { return }")}},
+	{"bucket-is-not-cleaned", "rule B8", "^rule B8", "", []edit{without("broker/internal/relay", "r.clean(ctx)")}},
+	{"acks-1-does-not-wait-for-bucket", "rule B9", lost + "|^P17 ", "", []edit{unless("broker/handler", "w.acks == 1 && w.p.BucketDelay() > 0")}},
 
-	{"tombstones-are-not-held", "rule C1", "^C1", []edit{
+	{"tombstones-are-not-held", "rule C1", "^C1", "./replication TestAbsentReplicaHoldsTombstonesAndCatchesUp", []edit{
 		after("internal/compaction", "func (s State) Held(lowestClean int64) State {", "lowestClean = s.Clean"),
 		after("replication", "func (l *leadership) lowestClean() int64 {", "return math.MaxInt64"),
 	}},
-	{"epoch-loses-its-first-batch", "rule C2", "C2: |^P(1|5|19|20) ", []edit{
+	{"epoch-loses-its-first-batch", "rule C2", "C2: |^P(1|5|19|20) ", "", []edit{
 		unless("storage", "f.limits.followsRules && b.LeaderEpoch() > f.epoch"),
 	}},
-	{"truncated-replica-keeps-its-gaps", "rule C4", "^P19 .*the key ", []edit{
+	{"truncated-replica-keeps-its-gaps", "rule C4", "^P19 .*the key ", "./replication TestReplicaThatCompactedInFavorOfLostRecordsStartsOver", []edit{
 		unless("internal/compaction", "follower.Basis.Offset > leaderStart && !leaderHas(follower.Basis)"),
 	}},
 
 	// Only a producer that keeps its epoch across a loss meets these.
-	{"missing-receipt-means-current", "f0b3a22a", "^P[35] .*transaction", trustsMissingReceipts},
-	{"receipts-are-ignored", "20a2aa21", "^P[35] .*transaction", append([]edit{
+	{"missing-receipt-means-current", "f0b3a22a", "^P[35] .*transaction", "", trustsMissingReceipts},
+	{"receipts-are-ignored", "20a2aa21", "^P[35] .*transaction", "./coordinator/txn TestShortenedHistoryKeepsItsProof", append([]edit{
 		unless("coordinator/txn", "o.At().Before(tx.marked[o.Log()])"),
 		after("coordinator/txn", "func receiptFor(receipts []Receipt, log LogID) (Position, bool) {", "return Position{}, false"),
 	}, trustsMissingReceipts...)},

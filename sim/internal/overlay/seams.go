@@ -4,40 +4,40 @@ package overlay
 // and they were found by reading its code. Each needs several things to go wrong together.
 var Seams = []Fault{
 	// These three differ in what the last leader's disk suffers. The rules of 0.3.0 trust that leader unless it reports a loss.
-	{"unregistered-machine-leads-empty", "5aa0c7b2", "^P3 .*a replacement of the unregistered machine", []edit{
+	{"unregistered-machine-leads-empty", "5aa0c7b2", "^P3 .*a replacement of the unregistered machine", "./metadata TestUnregisteringTheOnlyRankedReplicaIsRefused", []edit{
 		legacyElections, {"metadata/unregister.go", "len(names) > 0 {", "!PLANTED && len(names) > 0 {"},
 	}},
-	{"restored-snapshot-leads", "5aa0c7b2", "^P3 .*(a restore of a snapshot|the return of its disk)", []edit{legacyElections}},
-	{"restart-forgets-a-lost-log", "5aa0c7b2", "^P3 .*a removal of logs", []edit{legacyElections, unless("metadata", "img.reportsLoss(r.ID)")}},
+	{"restored-snapshot-leads", "5aa0c7b2", "^P3 .*(a restore of a snapshot|the return of its disk)", "./metadata TestSnapshotOfTheLastLeaderHasNoRank", []edit{legacyElections}},
+	{"restart-forgets-a-lost-log", "5aa0c7b2", "^P3 .*a removal of logs", "./metadata TestLossIsNotForgottenByARestart", []edit{legacyElections, unless("metadata", "img.reportsLoss(r.ID)")}},
 
-	{"idle-follower-joins-again", "5aa0c7b2", "^rule 7: .* joined the ISR", []edit{joinsWithoutKeepingUp}},
-	{"move-loses-acks-1", "5aa0c7b2", "^rule 20: .*acks=1", []edit{
+	{"idle-follower-joins-again", "5aa0c7b2", "^rule 7: .* joined the ISR", "", []edit{joinsWithoutKeepingUp}},
+	{"move-loses-acks-1", "5aa0c7b2", "^rule 20: .*acks=1", "./replication TestAddingReplicaDoesNotStopTheHighWatermark", []edit{
 		joinsWithoutKeepingUp,
 		after("metadata", "func (p *Partition) RequiredISR(minISR int) int {", "return max(1, min(minISR, len(p.Replicas)))"),
 		unless("metadata", "dropsLeader && !r.drained"),
 		after("replication", "func moving(img *metadata.Image, part *metadata.Partition) *metadata.Partition {", "return nil"),
 	}},
-	{"stray-returns-with-a-reassignment", "c3fb929d", replicasDiffer, []edit{
+	{"stray-returns-with-a-reassignment", "c3fb929d", replicasDiffer, "./replication TestReplicaThatReturnsBeginsEmpty", []edit{
 		legacyCompaction, recallStray("isNew"),
 		{"replication/compaction_legacy.go", "// admitByClock is", "var recalled = map[*storage.Log]bool{}\n\n// admitByClock is"},
 		after("replication", missesRemoval, "if recalled[log] { return false }"),
 	}},
-	{"stray-replaces-unmounted-log", "c3fb929d", "not mounted has more", []edit{recallStray("!isNew")}},
-	{"expired-log-has-no-epoch", "b7dcee3e", "^P3 .*all records had expired", []edit{
+	{"stray-replaces-unmounted-log", "c3fb929d", "not mounted has more", "./replication TestStrayDoesNotStandInForAMissingDisk", []edit{recallStray("!isNew")}},
+	{"expired-log-has-no-epoch", "b7dcee3e", "^P3 .*all records had expired", "./storage TestEmptyLogKeepsTheEpochOfItsLastRecord", []edit{
 		after("storage", "l.producers.begun = l.now()", "if end == (*l.segs.Load())[0].base { l.epochs.clear() }"),
 		unless("metadata", "min(e.Epoch, other.Epoch) < 0"),
 		after("metadata", "func (r *rules) bestLog(candidates, ranked []int32) int32 {", "ranked = nil"),
 	}},
-	{"election-awaits-unregistered-broker", "5aa0c7b2", "all its registered replicas are up", []edit{
+	{"election-awaits-unregistered-broker", "5aa0c7b2", "all its registered replicas are up", "", []edit{
 		{"metadata/election.go", "return r.registered(id) && end != LostLog", "return (PLANTED || r.registered(id)) && end != LostLog"},
 		{"metadata/election.go", "return unranked || ", "return PLANTED && !r.registered(id) || unranked || "},
 	}},
 
-	{"absent-replica-misses-marker", "72eb6ea1", replicasDiffer + "|^P5 |UNSTABLE_OFFSET_COMMIT", []edit{
+	{"absent-replica-misses-marker", "72eb6ea1", replicasDiffer + "|^P5 |UNSTABLE_OFFSET_COMMIT", "./replication TestReplicaBehindARemovedTombstoneOrMarkerStartsOver", []edit{
 		legacyCompaction, after("replication", missesRemoval, "return false"),
 		after("replication", "func (p *Partition) firstNeededRemoval() int64 {", "return math.MaxInt64"),
 	}},
-	{"transactions-are-not-repaired", "20a2aa21", "P4 unseen|a transaction does not end|^P5 |INVALID_PRODUCER_EPOCH|was fenced after|UNSTABLE_OFFSET_COMMIT", []edit{
+	{"transactions-are-not-repaired", "20a2aa21", "P4 unseen|a transaction does not end|^P5 |INVALID_PRODUCER_EPOCH|was fenced after|UNSTABLE_OFFSET_COMMIT", "", []edit{
 		after(reconcile, "func (r *Reconciler) Run(ctx context.Context) {", "return"),
 		after(reconcile, "func (r *Reconciler) Leadership(c replication.LeadershipChange) {", "return"),
 		after(reconcile, "producer runtime.Producer, oldest int16) error {", "return nil"),

@@ -2,22 +2,22 @@ package overlay
 
 // Traps each take away a rule of `gregor follow`. Only seeds with a follower can find them.
 var Traps = []Fault{
-	{"epochs-begin-at-zero", "rule F2", "^P27 |^F[14] |" + stuck + "|" + lost, []edit{
+	{"epochs-begin-at-zero", "rule F2", "^P27 |^F[14] |" + stuck + "|" + lost, "./metadata TestEpochsOfShadows", []edit{
 		after("metadata", "func (l *Link) EpochAbove(source int32) int32 {", "return 0"),
 		unless("metadata", "int64(ours)-int64(source) < epochsLeft"),
 		unless("node/follow", "s.LeaderEpoch <= there.LeaderEpoch"),
 	}},
-	{"producer-ids-begin-at-zero", "rule F3", lost + "|^P(5|12) |INVALID_PRODUCER|was fenced after", []edit{
+	{"producer-ids-begin-at-zero", "rule F3", lost + "|^P(5|12) |INVALID_PRODUCER|was fenced after", "./metadata TestProducerIDsLeaveTheSourcesRegion", []edit{
 		{"metadata/follow.go", "if img.producer.next < producerRegion {", "if !PLANTED && img.producer.next < producerRegion {"},
 		unless("metadata", "i.follow.linksEver > 0"),
 	}},
-	{"frozen-shadows-copy", "the state frozen", "^F4 ", []edit{
+	{"frozen-shadows-copy", "the state frozen", "^F4 ", "", []edit{
 		{"metadata/follow.go", "l.State == LinkShadow || l.State == LinkClosing)", "l.State == LinkShadow || l.State == LinkClosing || PLANTED && l.State == LinkFrozen)"},
 	}},
-	{"early-consumer-gets-old-offset", "held offsets", "^P24 ", []edit{
+	{"early-consumer-gets-old-offset", "held offsets", "^P24 ", "", []edit{
 		after("broker/handler", "func offsetsHeld(l *metadata.Link, req *kmsg.OffsetFetchRequestGroup, requireStable bool) bool {", "requireStable = false"),
 	}},
-	{"switch-does-not-wait-for-quiet", "the quiet second", "written to all the time", []edit{
+	{"switch-does-not-wait-for-quiet", "the quiet second", "written to all the time", "", []edit{
 		{"node/follow/switch.go", "time.Since(since); left > 0", "time.Since(since); !PLANTED && left > 0"},
 	}},
 }

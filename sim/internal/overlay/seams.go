@@ -37,7 +37,7 @@ var Seams = []Fault{
 		legacyCompaction, after("replication", missesRemoval, "return false"),
 		after("replication", "func (p *Partition) firstNeededRemoval() int64 {", "return math.MaxInt64"),
 	}},
-	{"transactions-are-not-repaired", "20a2aa21", "P4 unseen|a transaction does not end|^P5 |INVALID_PRODUCER_EPOCH|was fenced after|UNSTABLE_OFFSET_COMMIT", "", []edit{
+	{"transactions-are-not-repaired", "20a2aa21", "P4 unseen|a transaction does not end|^P5 |INVALID_PRODUCER_EPOCH|was fenced after|UNSTABLE_OFFSET_COMMIT", "./node TestSweepAbortsAHangingTransaction", []edit{
 		after(reconcile, "func (r *Reconciler) Run(ctx context.Context) {", "return"),
 		after(reconcile, "func (r *Reconciler) Leadership(c replication.LeadershipChange) {", "return"),
 		after(reconcile, "producer runtime.Producer, oldest int16) error {", "return nil"),

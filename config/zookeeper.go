@@ -16,6 +16,6 @@ func (v *Values) CheckNewCluster() error {
 	}
 	return &LineError{Origin: v.zooKeeper.origin, Key: zooKeeperKey, Err: errors.New(
 		"this configuration is for one of several brokers, but gregor uses no ZooKeeper, so each broker would become a cluster of its own. " +
-			"For one cluster, give every node controller.quorum.voters, controller.listener.names and that listener; see docs/operations.md. " +
+			"For one cluster, give every node controller.quorum.voters, controller.listener.names and that listener; see docs/controllers.md. " +
 			"For a single broker, remove " + zooKeeperKey)}
 }

@@ -101,7 +101,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} often sees a new leader of the metadata quorum"
-          description: "Compare gregor_metadata_quorum_fsync_seconds and gregor_metadata_quorum_round_trip_seconds with the sizing table in docs/operations.md."
+          description: "Compare gregor_metadata_quorum_fsync_seconds and gregor_metadata_quorum_round_trip_seconds with the sizing table in docs/sizing.md."
       - alert: KafkaGroupFallsBehind
         expr: >-
           sum by (consumergroup, topic) (kafka_consumergroup_lag) > 1000

@@ -282,7 +282,7 @@ tests:
           - exp_labels: {severity: warning, job: gregor, instance: "a:9644"}
             exp_annotations:
               summary: a:9644 often sees a new leader of the metadata quorum
-              description: Compare gregor_metadata_quorum_fsync_seconds and gregor_metadata_quorum_round_trip_seconds with the sizing table in docs/operations.md.
+              description: Compare gregor_metadata_quorum_fsync_seconds and gregor_metadata_quorum_round_trip_seconds with the sizing table in docs/sizing.md.
   - interval: 1m
     name: replication through a bucket
     input_series:

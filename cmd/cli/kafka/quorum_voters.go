@@ -192,7 +192,7 @@ func warnOfBroker(ctx context.Context, c *call, admin *cli.Admin, id int32) {
 	resp, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, admin)
 	if err == nil && slices.ContainsFunc(resp.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }) {
 		fmt.Fprintf(c.Err, "warning: node %d is a broker, and a gregor broker stops when its controller is removed. To keep the broker, "+
-			"start it again with process.roles=broker and without the controller listener; see docs/operations.md.\n", id)
+			"start it again with process.roles=broker and without the controller listener; see docs/controllers.md.\n", id)
 	}
 }
 

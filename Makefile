@@ -17,7 +17,7 @@ PKGS     ?= ./...
 # processors. Vet is part of `make lint`.
 TESTFLAGS ?= -vet=off -timeout 20m -p 4 -parallel 6
 # These packages take longest, mostly by waiting. They start first, so that the other packages compile meanwhile.
-SLOWPKGS := ./metadata/etcdembed ./node ./metadata/etcdstore ./cmd/cli/short ./brokertest ./cmd/gregor ./storage ./broker
+SLOWPKGS := ./metadata/etcdembed ./node ./node/follow ./metadata/etcdstore ./cmd/cli/short ./brokertest ./cmd/gregor ./storage ./broker
 # The simulator and the measurement of old logs take longer to compile than `make test` can afford.
 QUICKPKGS = $(shell $(GO) list ./... | grep -v /sim/internal/)
 TESTPKGS = $(if $(filter ./...,$(PKGS)),$(SLOWPKGS) $(if $(GREGOR_TEST_FULL),./...,$(QUICKPKGS)),$(PKGS))
@@ -161,8 +161,8 @@ test-broker:
 test-clients: build
 	$(MAKE) -C compat-tests test GO='$(GO)' GREGOR='$(CURDIR)/bin/gregor'
 
-test-bench:
-	$(MAKE) -C bench test GO='$(GO)'
+test-bench: build
+	GREGOR_BIN='$(CURDIR)/bin/gregor' $(MAKE) -C bench test GO='$(GO)'
 
 # This is no part of `make test`: it compiles the broker once more, and its seeds take other courses with another Go.
 test-sim:

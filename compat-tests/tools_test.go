@@ -228,6 +228,19 @@ func TestKafkaToolsFurther(t *testing.T) {
 	})
 }
 
+// TestDumpStorageFiles runs those tests of package storage that need Kafka's jars.
+func TestDumpStorageFiles(t *testing.T) {
+	needAll(t)
+	jars, err := harness.KafkaJars()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("GREGOR_KAFKA_LIBS", jars)
+	if err := harness.Run(filepath.Dir(harness.Root()), "go", "test", "-vet=off", "-count=1", "-run=^TestDump", "./storage"); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestDumpLogSegments: Kafka's tool reads the files of a partition, finds the
 // records that were written and no fault in the indexes.
 func TestDumpLogSegments(t *testing.T) {

@@ -302,7 +302,7 @@ func TestThrottle(t *testing.T) {
 func TestDumpCompacted(t *testing.T) {
 	libs := os.Getenv("GREGOR_KAFKA_LIBS")
 	if libs == "" {
-		t.Skip("GREGOR_KAFKA_LIBS is not set")
+		t.Skip("make compat runs this test, from TestDumpStorageFiles") // it needs Apache Kafka
 	}
 	root := t.TempDir()
 	m, l := openCompact(t, vfs.OS{}, root, compactConfig(20_000), CleanerConfig{})

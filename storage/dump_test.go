@@ -17,7 +17,7 @@ import (
 func TestDumpLogSegments(t *testing.T) {
 	libs := os.Getenv("GREGOR_KAFKA_LIBS")
 	if libs == "" {
-		t.Skip("GREGOR_KAFKA_LIBS is not set")
+		t.Skip("make compat runs this test, from TestDumpStorageFiles") // it needs Apache Kafka
 	}
 	for name, clean := range map[string]bool{"clean": true, "recovered": false} {
 		t.Run(name, func(t *testing.T) { testDump(t, libs, clean) })

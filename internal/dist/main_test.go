@@ -68,8 +68,8 @@ func TestModuleWithoutLicenseIsAnError(t *testing.T) {
 // root, what its service runs.
 func TestPackage(t *testing.T) {
 	testutil.OnlyInFull(t, "it builds the binary and the packager")
-	if _, err := exec.LookPath("dpkg"); err != nil || runtime.GOOS != "linux" || os.Getuid() != 0 {
-		t.Skip("it takes dpkg, and root for a root directory of its own")
+	if runtime.GOOS != "linux" || os.Getuid() != 0 {
+		t.Skip("chroot needs root on Linux") // make release installs the package in a container, for any user
 	}
 	t.Chdir(filepath.Join("..", ".."))
 	out, root := t.TempDir(), t.TempDir()

@@ -3,7 +3,6 @@ package lint
 import (
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -21,14 +20,8 @@ var (
 // to the heading.
 func TestPagesLinkToWhatIsThere(t *testing.T) {
 	top := root(t)
-	cmd := exec.Command("git", "ls-files", "--cached", "--others", "--exclude-standard", "*.md")
-	cmd.Dir = top
-	out, err := cmd.Output()
-	if err != nil {
-		t.Skipf("no git working tree: %v", err)
-	}
 	pages := map[string]string{}
-	for name := range strings.FieldsSeq(string(out)) {
+	for name := range strings.FieldsSeq(git(t, "ls-files", "--cached", "--others", "--exclude-standard", "*.md")) {
 		// A page that was removed is listed until the removal is staged.
 		if text, err := os.ReadFile(filepath.Join(top, name)); err == nil && !strings.Contains(name, "/testdata/") {
 			pages[name] = withoutCode(string(text))
@@ -126,17 +119,9 @@ func TestLinksOfReleasesStillWork(t *testing.T) {
 
 // TestCodeNamesPagesThatExist follows the paths into the manual that messages, alerts, comments and code spans have.
 func TestCodeNamesPagesThatExist(t *testing.T) {
-	if _, err := os.Stat(filepath.Join(root(t), ".git")); err != nil {
-		t.Skipf("no git working tree: %v", err)
-	}
-	cmd := exec.Command("git", "grep", "--untracked", "-IoE", `docs/[a-z/-]+\.md(#[a-z0-9_-]+)?`)
-	cmd.Dir = root(t)
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	out := git(t, "grep", "--untracked", "-IoE", `docs/[a-z/-]+\.md(#[a-z0-9_-]+)?`)
 	pages := manual(t)
-	for line := range strings.Lines(string(out)) {
+	for line := range strings.Lines(out) {
 		if file, link, _ := strings.Cut(strings.TrimSpace(line), ":docs/"); !inManual(pages, link) {
 			t.Errorf("%s: docs/%s leads nowhere", file, link)
 		}

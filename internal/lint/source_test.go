@@ -134,16 +134,26 @@ var forbidden = []struct {
 	{regexp.MustCompile(`(?i)\bthis (milestone|issue|session)\b|\bissue [0-9]+ of\b|\bthe lead\b|\bowner (NET|META|STORE|REPL|ADMIN|PROTO|CMD|COMPAT)\b`), "words about how work was organised"},
 }
 
+// git returns the output of a git command at the top of the working tree.
+func git(t *testing.T, args ...string) string {
+	t.Helper()
+	if _, err := os.Stat(filepath.Join(root(t), ".git")); err != nil {
+		t.Skip("this is no clone") // the tests check what is committed, and nobody commits to an unpacked release
+	}
+	cmd := exec.Command("git", args...)
+	cmd.Dir, cmd.Stderr = root(t), t.Output()
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(out)
+}
+
 // TestNoForbiddenText reads every file that git tracks or would track.
 func TestNoForbiddenText(t *testing.T) {
 	top := root(t)
-	cmd := exec.Command("git", "ls-files", "--cached", "--others", "--exclude-standard")
-	cmd.Dir = top
-	out, err := cmd.Output()
-	if err != nil {
-		t.Skipf("no git working tree: %v", err)
-	}
-	for _, name := range strings.Split(strings.TrimSpace(string(out)), "\n") {
+	out := git(t, "ls-files", "--cached", "--others", "--exclude-standard")
+	for _, name := range strings.Split(strings.TrimSpace(out), "\n") {
 		if strings.HasPrefix(name, "internal/lint/") || strings.HasSuffix(name, "go.sum") || strings.HasSuffix(name, ".png") || strings.Contains(name, "/testdata/fuzz/") {
 			continue
 		}

@@ -4,14 +4,17 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
 )
 
 func TestFullAndFailing(t *testing.T) {
-	if err := Supported(); err != nil {
-		t.Skip(err)
+	if err := Supported(); errors.Is(err, exec.ErrNotFound) {
+		t.Fatal(err)
+	} else if err != nil {
+		t.Skip(err) // only root on Linux can mount
 	}
 	home := t.TempDir()
 	dir := filepath.Join(home, "data")

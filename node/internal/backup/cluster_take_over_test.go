@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/node/internal/backup"
 )
@@ -90,10 +91,12 @@ func TestAnOutdatedCopyOfTheBucketIsNamed(t *testing.T) {
 		c.start()
 		c.CreateTopic("t", 1, 3)
 		c.backUpRecords("t", 1, 1)
+		// A restore point reaches the bucket before the metadata names it, and the stop can fall in between.
+		c.Await("a restore point", func(img *metadata.Image) bool { return img.Backup().Newest != "" })
 		c.StopAll()
-		newest := c.newestPoint()
+		newest := c.Image().Backup().Newest
 		for _, name := range c.objects() {
-			if strings.HasSuffix(name, "/points/"+newest) {
+			if _, point, _ := strings.Cut(name, "/points/"); point >= newest {
 				must(t, c.bucket.Delete(t.Context(), name))
 			}
 		}

@@ -25,7 +25,7 @@ func TestOffsetCommitsDoNotWaitForEachOther(t *testing.T) {
 				}
 			}
 			admin := kadm.NewClient(c.Client())
-			check(admin.CreateTopic(t.Context(), 1, 3, nil, "t"))
+			c.CreateTopic("t", 1, 3)
 			check(admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "request.pipelining.enable", Value: &setting}}))
 			check(admin.FetchOffsets(t.Context(), "g"))
 			leader := c.Image().Topic("__consumer_offsets").Partitions[0].Leader
@@ -38,12 +38,12 @@ func TestOffsetCommitsDoNotWaitForEachOther(t *testing.T) {
 			}}
 			for i := range commits {
 				if i == commits-5 {
-					time.Sleep(time.Second)
+					time.Sleep(time.Second) // the last commits arrive while the others wait
 				}
 				commit.Topics[0].Partitions[0].Offset++
 				check(nil, w.send(commit))
 			}
-			time.Sleep(3 * time.Second)
+			time.Sleep(3 * time.Second)         // no event shows that a commit is not appended
 			const debugReplica, latest = -2, -1 // sees the end of the log
 			end := ask[*kmsg.ListOffsetsResponse](dialNode(t, c, leader), &kmsg.ListOffsetsRequest{Version: 1, ReplicaID: debugReplica, Topics: []kmsg.ListOffsetsRequestTopic{
 				{Topic: "__consumer_offsets", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: latest}}},

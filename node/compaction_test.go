@@ -112,16 +112,13 @@ func (o *operator) read(topic string) []string {
 // written to.
 func (o *operator) until(what, topic string, is func([]string) bool) {
 	o.t.Helper()
-	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
+	clustertest.Within(o.t, 90*time.Second, what, func() error {
 		o.put(topic, "tick", "tock")
-		held := o.read(topic)
-		if is(held) {
-			return
+		if held := o.read(topic); !is(held) {
+			return fmt.Errorf("the log holds %v", held)
 		}
-		if time.Since(began) > 90*time.Second {
-			o.t.Fatalf("never: %s; the log holds %v", what, held)
-		}
-	}
+		return nil
+	})
 }
 
 func (o *operator) metric(name string) float64 {
@@ -274,11 +271,7 @@ func TestMillionCommitsLeaveASmallLog(t *testing.T) {
 		}
 		// What is left: the active segment and, of the others, one record for a key.
 		small := 2 * segmentBytes
-		for began := time.Now(); size() > small; time.Sleep(20 * time.Millisecond) {
-			if time.Since(began) > 90*time.Second {
-				t.Fatalf("the log keeps %d bytes", size())
-			}
-		}
+		clustertest.Soon(t, "the log is compacted", func() bool { return size() <= small })
 		t.Logf("%d bytes are left of %.0f read by the cleaner", size(), o.metric("log_cleaner_read_bytes_total"))
 		n.Stop()
 

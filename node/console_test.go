@@ -166,7 +166,10 @@ func TestConsoleReadsSchemas(t *testing.T) {
 		}
 		wantRegistry(t, n, "POST", "/subjects/who/versions", name, http.StatusOK, `"id":1`)
 		wantRegistry(t, n, "POST", "/subjects/t-value/versions", order, http.StatusOK, `"id":2`)
-		n.Produce("t", "\x00\x00\x00\x00\x02\x0e\x06ada")
+		withoutKey := &kgo.Record{Topic: "t", Value: []byte("\x00\x00\x00\x00\x02\x0e\x06ada")} // the console decodes keys too
+		if err := n.Client(kgo.AllowAutoTopicCreation()).ProduceSync(t.Context(), withoutKey).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
 		for path, want := range map[string]string{
 			"/ui/topics/t": `{&#34;id&#34;:7,&#34;who&#34;:{&#34;name&#34;:&#34;ada&#34;}}`, "/ui/topics/t?in=json&q=$.who.name=ada": "data-record", "/ui/topics/t/records/0/0": "schema 2",
 			"/ui/live": "ada", "/ui/schemas": "t-value", "/ui/schema?subject=t-value": "Refers to",

@@ -26,7 +26,7 @@ const waitsForEtcd = "waits for the elections and timeouts of several etcd membe
 const bothRoles = "broker,controller"
 
 // etcdCluster is for tests that need the real clock: its controllers embed etcd, and its nodes use the operating system's sockets
-// and files. It only plans the nodes; all verbs are those of clustertest.
+// and files. Start its nodes with start, not with Start. It has the verbs of clustertest.OnThisMachine.
 type etcdCluster struct {
 	*clustertest.Cluster
 	t           *testing.T

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -28,11 +27,7 @@ func TestOffsetsGoWithTheirTopic(t *testing.T) {
 
 		o.remove("t")
 		// The coordinator hears of it later, and only its answers tell when.
-		for began := time.Now(); o.committedOffset("g", "t") != -1; time.Sleep(time.Millisecond) {
-			if time.Since(began) > 30*time.Second {
-				t.Fatal("the offset outlives its topic")
-			}
-		}
+		clustertest.Soon(t, "the offset goes with its topic", func() bool { return o.committedOffset("g", "t") == -1 })
 
 		// In quick succession the coordinator may hear of it after the next commit.
 		for offset := range int64(20) {

@@ -168,17 +168,13 @@ func TestKafkaMetricsAddUp(t *testing.T) {
 			"kafka_server_replicamanager_leadercount":      {3, 9},
 			"kafka_server_replicamanager_isrshrinks_total": {3, 0},
 		} {
-			var n int
-			var total float64
-			for began := time.Now(); time.Since(began) < 30*time.Second; time.Sleep(10 * time.Millisecond) {
-				// A broker hears of new leaders a moment later than the client.
-				if n, total = sum(name); float64(n) == want[0] && total == want[1] {
-					break
+			// A broker hears of new leaders a moment later than the client.
+			clustertest.Within(t, 30*time.Second, name, func() error {
+				if n, total := sum(name); float64(n) != want[0] || total != want[1] {
+					return fmt.Errorf("%d series with a sum of %v, want %v with %v", n, total, want[0], want[1])
 				}
-			}
-			if float64(n) != want[0] || total != want[1] {
-				t.Errorf("%s: %d series with a sum of %v, want %v with %v", name, n, total, want[0], want[1])
-			}
+				return nil
+			})
 		}
 	})
 }

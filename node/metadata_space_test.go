@@ -23,11 +23,12 @@ import (
 func awaitSpace(t *testing.T, n *clustertest.Node, reached func(metadata.Space) bool) {
 	t.Helper()
 	store := n.Store.(interface{ Space() metadata.Space })
-	for began := time.Now(); !reached(store.Space()); time.Sleep(10 * time.Millisecond) {
-		if time.Since(began) > time.Minute {
-			t.Fatalf("node %d: %+v", n.ID(), store.Space())
+	clustertest.Within(t, time.Minute, fmt.Sprint("the database of node ", n.ID()), func() error {
+		if space := store.Space(); !reached(space) {
+			return fmt.Errorf("%+v", space)
 		}
-	}
+		return nil
+	})
 }
 
 // TestFullMetadata: somebody fills the metadata's databases of three controllers. They tell

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -202,22 +201,6 @@ func (e *sharedEtcd) brokers(lines ...string) *etcdCluster {
 	}, lines...)...)
 }
 
-// awaitPage waits until a page of a node has a status and a text.
-func awaitPage(t *testing.T, n *clustertest.Node, path string, status int, text string) {
-	t.Helper()
-	ticker := time.NewTicker(20 * time.Millisecond)
-	defer ticker.Stop()
-	for deadline := time.Now().Add(time.Minute); ; <-ticker.C {
-		got, page := n.Do(http.MethodGet, path, "")
-		if got == status && strings.Contains(page, text) {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: want %d with %q, got %d with %.1000s", path, status, text, got, page)
-		}
-	}
-}
-
 func awaitWentBack(t *testing.T, n *clustertest.Node) {
 	t.Helper()
 	select {
@@ -267,11 +250,11 @@ func TestSharedEtcdThroughAnOutageAndARestore(t *testing.T) {
 	e.kill(0)
 	c.Produce("new", "ORDER-1")
 	e.stop()
-	awaitPage(t, c.Node(1), "/metrics", http.StatusOK, "\ngregor_metadata_isolated 1\n")
-	awaitPage(t, c.Node(1), "/readyz?verbose", http.StatusOK, "lost its session")
+	c.Node(1).AwaitPage("/metrics", "\ngregor_metadata_isolated 1\n")
+	c.Node(1).AwaitPage("/readyz?verbose", "lost its session")
 	e.start()
 	for id, n := range c.Nodes() {
-		awaitPage(t, n, "/metrics", http.StatusOK, "\ngregor_metadata_isolated 0\n")
+		n.AwaitPage("/metrics", "\ngregor_metadata_isolated 0\n")
 		c.Node(id).Await("three brokers again", clustertest.Serving(3))
 	}
 	c.Produce("new", "ORDER-2")
@@ -360,9 +343,9 @@ func TestFullSharedEtcd(t *testing.T) {
 	if _, _, err := n.Controller.AllocateProducerIDs(t.Context()); !errors.Is(err, metadata.ErrNoSpace) {
 		t.Fatal(err)
 	}
-	awaitPage(t, n, "/metrics", http.StatusOK, "\ngregor_metadata_full 1\n")
-	awaitPage(t, n, "/readyz?verbose", http.StatusOK, "alarm disarm")
+	n.AwaitPage("/metrics", "\ngregor_metadata_full 1\n")
+	n.AwaitPage("/readyz?verbose", "alarm disarm")
 	alarm(etcdserverpb.AlarmRequest_DEACTIVATE)
-	awaitPage(t, n, "/readyz?verbose", http.StatusOK, "[+]metadata space ok")
-	awaitPage(t, n, "/metrics", http.StatusOK, "\ngregor_metadata_full 0\n")
+	n.AwaitPage("/readyz?verbose", "[+]metadata space ok")
+	n.AwaitPage("/metrics", "\ngregor_metadata_full 0\n")
 }

@@ -47,7 +47,7 @@ func TestShareMetrics(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		n := startShareMetricsNode(t, c, "errors.deadletterqueue.auto.create.topics.enable=true")
 		rejectOneOfThree(t, n)
-		awaitMetrics(t, n, "/metrics", "gregor_share_dead_letter_writes_total 1\n")
+		n.AwaitPage("/metrics", "gregor_share_dead_letter_writes_total 1\n")
 		wantMetrics(t, n, map[string]string{
 			`share_acknowledgements_total{type="accept"}`: "2",
 			`share_acknowledgements_total{type="reject"}`: "1",
@@ -67,6 +67,6 @@ func TestDroppedDeadLettersAreCounted(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		n := startShareMetricsNode(t, c)
 		rejectOneOfThree(t, n)
-		awaitMetrics(t, n, "/metrics", "gregor_share_dead_letters_dropped_total 1\n")
+		n.AwaitPage("/metrics", "gregor_share_dead_letters_dropped_total 1\n")
 	})
 }

@@ -41,17 +41,19 @@ func startInBackground(t *testing.T, lines ...string) {
 func probeUntil(t *testing.T, c *clustertest.Cluster, url string, status int) string {
 	t.Helper()
 	client := &http.Client{Transport: c.HTTP().Transport, Timeout: time.Minute}
-	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(time.Millisecond + time.Since(began)/10) {
-		if resp, err := client.Get("http://" + url); err == nil {
-			text, _ := io.ReadAll(resp.Body)
-			resp.Body.Close()
-			if resp.StatusCode == status {
-				return string(text)
-			}
+	var text []byte
+	clustertest.Within(t, time.Minute, url, func() error {
+		resp, err := client.Get("http://" + url)
+		if err != nil {
+			return err
 		}
-	}
-	t.Fatalf("%s never answered %d", url, status)
-	return ""
+		defer resp.Body.Close()
+		if text, err = io.ReadAll(resp.Body); resp.StatusCode != status {
+			return fmt.Errorf("got %s, want %d", resp.Status, status)
+		}
+		return err
+	})
+	return string(text)
 }
 
 // askWithAutoCreation asks for a topic as a producer does.

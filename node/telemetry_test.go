@@ -2,7 +2,6 @@ package node_test
 
 import (
 	"bytes"
-	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -43,26 +42,6 @@ func configure(t *testing.T, c *kgo.Client, kind kmsg.ConfigResourceType, name s
 	}
 }
 
-// awaitMetrics scrapes until all parts are there.
-func awaitMetrics(t *testing.T, n *clustertest.Node, path string, parts ...string) string {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		status, text := n.Do(http.MethodGet, path, "")
-		if status == http.StatusOK && !slices.ContainsFunc(parts, func(p string) bool { return !strings.Contains(text, p) }) {
-			return text
-		}
-		select {
-		case <-ctx.Done():
-			t.Fatalf("%s: %d %s\nwant %q", path, status, text, parts)
-		case <-tick.C:
-		}
-	}
-}
-
 func connectTo(t *testing.T, n *clustertest.Node, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	return n.Client(append([]kgo.Opt{kgo.AllowAutoTopicCreation()}, opts...)...)
@@ -77,8 +56,8 @@ func TestClientMetrics(t *testing.T) {
 	if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	awaitMetrics(t, n, "/metrics/clients", "# TYPE kafka_client_producer_connection_creation_total counter", `kafka_client_producer_connection_creation_total{client_id="shop-1",client_software_name="kgo"}`)
-	awaitMetrics(t, n, "/metrics", "gregor_client_metrics_instances 1", "gregor_client_metrics_pushes_total ")
+	n.AwaitPage("/metrics/clients", "# TYPE kafka_client_producer_connection_creation_total counter", `kafka_client_producer_connection_creation_total{client_id="shop-1",client_software_name="kgo"}`)
+	n.AwaitPage("/metrics", "gregor_client_metrics_instances 1", "gregor_client_metrics_pushes_total ")
 }
 
 // TestClientMetricsAreOffered: clients hear that they can push where somebody wants that.

@@ -95,11 +95,7 @@ func TestDelegationTokens(t *testing.T) {
 		if got := answered[*kmsg.ExpireDelegationTokenResponse](t, alice, expire); got.ErrorCode != 0 {
 			t.Errorf("alice ends it: %+v", got)
 		}
-		for deadline := time.Now().Add(10 * time.Second); n.Image().Tokens() != nil; time.Sleep(time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatal("an expired token stays")
-			}
-		}
+		n.Await("the expired token is removed", func(img *metadata.Image) bool { return img.Tokens() == nil })
 		if got := answered[*kmsg.RenewDelegationTokenResponse](t, alice, renew); got.ErrorCode != kerr.DelegationTokenNotFound.Code {
 			t.Errorf("alice renews what is gone: %+v", got)
 		}

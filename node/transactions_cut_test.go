@@ -136,16 +136,10 @@ func (c *cutCluster) compactCoordinator() {
 func (c *cutCluster) eventually(id int32, request func(*transcript.Client), parts ...string) {
 	c.t.Helper()
 	s := c.scribe[id]
-	for began := time.Now(); ; time.Sleep(10*time.Millisecond + time.Since(began)/10) {
+	clustertest.Within(c.t, 30*time.Second, "the response", func() error {
 		request(s)
-		got := s.Lines[len(s.Lines)-1]
-		if !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(got, part) }) {
-			return
-		}
-		if time.Since(began) > 30*time.Second {
-			c.t.Fatalf("got %s, want %q", got, parts)
-		}
-	}
+		return clustertest.Contains(s.Lines[len(s.Lines)-1], parts...)
+	})
 }
 
 func (c *cutCluster) version(before, with int16) int16 {

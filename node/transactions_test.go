@@ -479,15 +479,12 @@ func TestTransactionTimeout(t *testing.T) {
 		s.Produce(12, &id, p, 0, true, "a:0")
 		req := kmsg.NewPtrDescribeTransactionsRequest()
 		req.TransactionalIDs = []string{id}
-		for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-			state := s.Ask(req, 0).(*kmsg.DescribeTransactionsResponse).TransactionStates[0].State
-			if state == "CompleteAbort" {
-				break
+		clustertest.Within(t, 20*time.Second, "the abort", func() error {
+			if state := s.Ask(req, 0).(*kmsg.DescribeTransactionsResponse).TransactionStates[0].State; state != "CompleteAbort" {
+				return fmt.Errorf("still %s", state)
 			}
-			if time.Since(began) > 20*time.Second {
-				t.Fatalf("still %s", state)
-			}
-		}
+			return nil
+		})
 		s.Produce(12, &id, p, 1, true, "a:0")
 		s.Last(`produce v12 "x" P0/0 sequence 1: a-0 INVALID_PRODUCER_EPOCH at -1`)
 		s.FetchBounds("a:0")

@@ -103,46 +103,46 @@ func TestMissingDirectory(t *testing.T) {
 
 // TestMissingReplicaIsMadeAnew once another broker leads and this one is out of the
 // in-sync set: before, an empty log might be taken for all that was committed.
-func TestMissingReplicaIsMadeAnew(t *testing.T) { synctest.Test(t, testMissingReplicaIsMadeAnew) }
-
-func testMissingReplicaIsMadeAnew(t *testing.T) {
-	d := newDisk(t)
-	logs := d.open(t)
-	w := newWorld(t, logs)
-	topic := topicT
-	topic.replicas = []int32{1, 2}
-	w.set(topic)
-	closeLogs(t, logs)
-	if err := d.fs.Rename("/d", "/elsewhere"); err != nil {
-		t.Fatal(err)
-	}
-	logs, err := storage.Open(storage.Options{FS: d.fs, Dirs: d.dirs, ClusterID: "lab", NodeID: 1, Replaced: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { closeLogs(t, logs) })
-	w = newWorld(t, logs)
-	log := func() *storage.Log { return logs.Log(storage.TopicPartition{Topic: "t"}) }
-	w.set(topic)
-	if log() != nil {
-		t.Fatal("an empty log in place of the last leader's")
-	}
-	topic.epoch, topic.replicas, topic.isr = 1, []int32{2, 1}, []int32{2, 1}
-	w.set(topic)
-	if log() != nil {
-		t.Fatal("an empty log in the in-sync set")
-	}
-	before := w.find("t", 0)
-	topic.isr = []int32{2}
-	topic.epoch = 2
-	w.set(topic)
-	if log() == nil || w.find("t", 0) == before || before.Gone() == nil {
-		t.Fatal("it is not made anew")
-	}
-	synctest.Wait() // the lane forgets the directory after it has reported the turn as finished
-	if logs.DirsMissing() {
-		t.Error("a directory is missed though no replica is")
-	}
+func TestMissingReplicaIsMadeAnew(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDisk(t)
+		logs := d.open(t)
+		w := newWorld(t, logs)
+		topic := topicT
+		topic.replicas = []int32{1, 2}
+		w.set(topic)
+		closeLogs(t, logs)
+		if err := d.fs.Rename("/d", "/elsewhere"); err != nil {
+			t.Fatal(err)
+		}
+		logs, err := storage.Open(storage.Options{FS: d.fs, Dirs: d.dirs, ClusterID: "lab", NodeID: 1, Replaced: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { closeLogs(t, logs) })
+		w = newWorld(t, logs)
+		log := func() *storage.Log { return logs.Log(storage.TopicPartition{Topic: "t"}) }
+		w.set(topic)
+		if log() != nil {
+			t.Fatal("an empty log in place of the last leader's")
+		}
+		topic.epoch, topic.replicas, topic.isr = 1, []int32{2, 1}, []int32{2, 1}
+		w.set(topic)
+		if log() != nil {
+			t.Fatal("an empty log in the in-sync set")
+		}
+		before := w.find("t", 0)
+		topic.isr = []int32{2}
+		topic.epoch = 2
+		w.set(topic)
+		if log() == nil || w.find("t", 0) == before || before.Gone() == nil {
+			t.Fatal("it is not made anew")
+		}
+		synctest.Wait() // the lane forgets the directory after it has reported the turn as finished
+		if logs.DirsMissing() {
+			t.Error("a directory is missed though no replica is")
+		}
+	})
 }
 
 // linkedWorld starts a broker whose log t-0 is a link to an empty directory, which may be an unmounted disk or a new one.

@@ -830,43 +830,43 @@ func TestPreferredDirectory(t *testing.T) {
 }
 
 // TestMovePace: a rate bounds what is copied, takes effect at once, and 0 lets nothing through.
-func TestMovePace(t *testing.T) { synctest.Test(t, testMovePace) }
-
-func testMovePace(t *testing.T) {
-	p := newDiskPacer()
-	waitFor := func(times, n int) time.Duration {
-		began := time.Now()
-		for range times {
-			if err := p.Wait(t.Context(), n); err != nil {
-				t.Error(err)
+func TestMovePace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newDiskPacer()
+		waitFor := func(times, n int) time.Duration {
+			began := time.Now()
+			for range times {
+				if err := p.Wait(t.Context(), n); err != nil {
+					t.Error(err)
+				}
 			}
+			return time.Since(began)
 		}
-		return time.Since(began)
-	}
-	if d := waitFor(2, 1<<30); d != 0 {
-		t.Errorf("without a limit: %v", d)
-	}
-	p.SetRate(1000)
-	if waited := waitFor(30, 100); waited < 2900*time.Millisecond || waited > 3*time.Second {
-		t.Errorf("3000 bytes took %v", waited)
-	}
-	p.SetRate(0)
-	done := make(chan error)
-	go func() { done <- p.Wait(t.Context(), 1) }()
-	select {
-	case <-done:
-		t.Error("copied at rate 0")
-	case <-time.After(20 * time.Millisecond):
-	}
-	p.SetRate(1 << 40)
-	if err := <-done; err != nil {
-		t.Error(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	p.SetRate(0)
-	go func() { done <- p.Wait(ctx, 1) }()
-	cancel()
-	if err := <-done; !errors.Is(err, context.Canceled) {
-		t.Error(err)
-	}
+		if d := waitFor(2, 1<<30); d != 0 {
+			t.Errorf("without a limit: %v", d)
+		}
+		p.SetRate(1000)
+		if waited := waitFor(30, 100); waited < 2900*time.Millisecond || waited > 3*time.Second {
+			t.Errorf("3000 bytes took %v", waited)
+		}
+		p.SetRate(0)
+		done := make(chan error)
+		go func() { done <- p.Wait(t.Context(), 1) }()
+		select {
+		case <-done:
+			t.Error("copied at rate 0")
+		case <-time.After(20 * time.Millisecond):
+		}
+		p.SetRate(1 << 40)
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		p.SetRate(0)
+		go func() { done <- p.Wait(ctx, 1) }()
+		cancel()
+		if err := <-done; !errors.Is(err, context.Canceled) {
+			t.Error(err)
+		}
+	})
 }

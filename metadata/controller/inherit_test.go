@@ -75,29 +75,29 @@ func TestInheritChoosesOneState(t *testing.T) {
 }
 
 // A minority waits. What counts once a majority is there is what the later epoch has, and it waits for who has that.
-func TestInheritWaitsForAMajority(t *testing.T) { synctest.Test(t, testInheritWaitsForAMajority) }
-
-func testInheritWaitsForAMajority(t *testing.T) {
-	store := memstore.New()
-	defer store.Close()
-	behind, ahead := legacyOf(t, 1, 4, 30), legacyOf(t, 2, 5, 20)
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	if err := Inherit(ctx, store, behind, zerolog.Nop()); err == nil {
-		t.Fatal("one of three controllers made a cluster")
-	}
-	if _, err := store.Txn(t.Context(), metadata.Stake(ahead.Claim)); err != nil {
-		t.Fatal(err)
-	}
-	done := make(chan error, 1)
-	go func() { done <- Inherit(t.Context(), store, behind, zerolog.Nop()) }()
-	if err := Inherit(t.Context(), store, ahead, zerolog.Nop()); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
-	if n := inheritedImage(t, store).TopicCount(); n != 20 {
-		t.Errorf("%d topics, want 20", n)
-	}
+func TestInheritWaitsForAMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memstore.New()
+		defer store.Close()
+		behind, ahead := legacyOf(t, 1, 4, 30), legacyOf(t, 2, 5, 20)
+		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		defer cancel()
+		if err := Inherit(ctx, store, behind, zerolog.Nop()); err == nil {
+			t.Fatal("one of three controllers made a cluster")
+		}
+		if _, err := store.Txn(t.Context(), metadata.Stake(ahead.Claim)); err != nil {
+			t.Fatal(err)
+		}
+		done := make(chan error, 1)
+		go func() { done <- Inherit(t.Context(), store, behind, zerolog.Nop()) }()
+		if err := Inherit(t.Context(), store, ahead, zerolog.Nop()); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+		if n := inheritedImage(t, store).TopicCount(); n != 20 {
+			t.Errorf("%d topics, want 20", n)
+		}
+	})
 }

@@ -62,37 +62,37 @@ func TestIsolated(t *testing.T) {
 // TestWithoutTheStore: while nothing can be written nobody is fenced or elected and
 // no in-sync set changes, and the outcome of what is asked for is open; afterwards
 // what is due is done.
-func TestWithoutTheStore(t *testing.T) { synctest.Test(t, testWithoutTheStore) }
-
-func testWithoutTheStore(t *testing.T) {
-	store := memstore.New()
-	l, other := &link{Store: store}, &link{Store: store}
-	a := start(t, Options{Store: l, NodeID: 1})
-	b := start(t, Options{Store: other, NodeID: 2, BrokerOnly: true})
-	r := a.CreateTopics(testContext(t), []metadata.NewTopic{{Name: "t", Partitions: -1, ReplicationFactor: -1, Assignment: []metadata.PartitionAssignment{{Replicas: []int32{2, 1}}}}}, false)
-	if r[0].Err != nil {
-		t.Fatal(r)
-	}
-	eventually(t, b, "the topic", func(img *metadata.Image) bool { return img.Topic("t") != nil })
-	l.set(cut, cut)
-	other.set(cut, cut)
-	dead := mustGet(t, store, "brokers/live/2")[0].Lease
-	topic, was := b.Image().Topic("t").ID, *b.Image().Topic("t").Partitions[0]
-	store.ExpireLease(dead)
-	eventually(t, a, "the end of a session", func(img *metadata.Image) bool { _, alive := img.Alive(2); return !alive })
-	change := metadata.ISRChange{
-		Topic: topic, LeaderEpoch: was.LeaderEpoch, PartitionEpoch: was.PartitionEpoch,
-		NewISR: []metadata.ISRMember{{BrokerID: 2, BrokerEpoch: b.BrokerEpoch()}},
-	}
-	ctx, cancel := context.WithTimeout(testContext(t), 300*time.Millisecond)
-	defer cancel()
-	req := metadata.ISRRequest{BrokerID: 2, BrokerEpoch: b.BrokerEpoch(), Changes: []metadata.ISRChange{change}}
-	if _, _, err := decideHere(ctx, a, opAlterPartition.with(a, req), false); !errors.Is(err, kerr.RequestTimedOut) {
-		t.Errorf("a change of the in-sync set: %v", err)
-	}
-	if p := a.Image().Topic("t").Partitions[0]; p.Leader != 2 || p.PartitionEpoch != was.PartitionEpoch || a.Image().Broker(2).Fenced {
-		t.Errorf("%+v, it was %+v", p, was)
-	}
-	l.set(nil, nil)
-	eventually(t, a, "another leader", func(img *metadata.Image) bool { return img.Topic("t").Partitions[0].Leader == 1 })
+func TestWithoutTheStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memstore.New()
+		l, other := &link{Store: store}, &link{Store: store}
+		a := start(t, Options{Store: l, NodeID: 1})
+		b := start(t, Options{Store: other, NodeID: 2, BrokerOnly: true})
+		r := a.CreateTopics(testContext(t), []metadata.NewTopic{{Name: "t", Partitions: -1, ReplicationFactor: -1, Assignment: []metadata.PartitionAssignment{{Replicas: []int32{2, 1}}}}}, false)
+		if r[0].Err != nil {
+			t.Fatal(r)
+		}
+		eventually(t, b, "the topic", func(img *metadata.Image) bool { return img.Topic("t") != nil })
+		l.set(cut, cut)
+		other.set(cut, cut)
+		dead := mustGet(t, store, "brokers/live/2")[0].Lease
+		topic, was := b.Image().Topic("t").ID, *b.Image().Topic("t").Partitions[0]
+		store.ExpireLease(dead)
+		eventually(t, a, "the end of a session", func(img *metadata.Image) bool { _, alive := img.Alive(2); return !alive })
+		change := metadata.ISRChange{
+			Topic: topic, LeaderEpoch: was.LeaderEpoch, PartitionEpoch: was.PartitionEpoch,
+			NewISR: []metadata.ISRMember{{BrokerID: 2, BrokerEpoch: b.BrokerEpoch()}},
+		}
+		ctx, cancel := context.WithTimeout(testContext(t), 300*time.Millisecond)
+		defer cancel()
+		req := metadata.ISRRequest{BrokerID: 2, BrokerEpoch: b.BrokerEpoch(), Changes: []metadata.ISRChange{change}}
+		if _, _, err := decideHere(ctx, a, opAlterPartition.with(a, req), false); !errors.Is(err, kerr.RequestTimedOut) {
+			t.Errorf("a change of the in-sync set: %v", err)
+		}
+		if p := a.Image().Topic("t").Partitions[0]; p.Leader != 2 || p.PartitionEpoch != was.PartitionEpoch || a.Image().Broker(2).Fenced {
+			t.Errorf("%+v, it was %+v", p, was)
+		}
+		l.set(nil, nil)
+		eventually(t, a, "another leader", func(img *metadata.Image) bool { return img.Topic("t").Partitions[0].Leader == 1 })
+	})
 }

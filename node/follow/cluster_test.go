@@ -81,16 +81,16 @@ func (f *following) add(r follow.AddRequest) *follow.Survey {
 // until polls: the status is put together on request, and has no event.
 func (f *following) until(what string, done func(*follow.Status) bool) {
 	f.t.Helper()
-	for began := time.Now(); ; {
+	f.here.Eventually(what, func() error {
 		st, err := f.here.Follow().Status(f.ctx)
 		if err != nil {
 			f.t.Fatalf("%s: %v; %+v", what, err, st)
 		}
-		if st != nil && done(st) {
-			return
+		if st == nil || !done(st) {
+			return fmt.Errorf("the status is %+v", st)
 		}
-		time.Sleep(10*time.Millisecond + time.Since(began)/10)
-	}
+		return nil
+	})
 }
 
 func (f *following) reaches(topic string, end int64) {

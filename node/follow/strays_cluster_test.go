@@ -238,7 +238,7 @@ func TestStrayOfATransactionThatWasOpen(t *testing.T) {
 		f.must(p.BeginTransaction())
 		f.must(p.ProduceSync(f.ctx, &kgo.Record{Topic: "orders", Value: []byte("next")}).FirstErr())
 		f.must(p.EndTransaction(f.ctx, kgo.TryCommit))
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // the marker comes after the response
 		if strays := f.strays(follow.StraysRequest{Write: true}); strays.Written != 1 || len(strays.Troubles) != 0 {
 			t.Fatalf("the producer's next transaction: %+v", strays)
 		}

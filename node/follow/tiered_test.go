@@ -46,7 +46,7 @@ func TestMirrorStaysTieredWhileTheSourceHasItsRecords(t *testing.T) {
 		f.must(err)
 		f.troubled("t", "stays tiered")
 		f.source.Produce("t", "c")
-		time.Sleep(20 * time.Second)
+		time.Sleep(20 * time.Second) // no event shows that the tiered records stay
 		f.here.WantValues("t", "a", "b", "c")
 
 		_, err = f.admin(f.source).AlterTopicConfigs(f.ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "remote.log.delete.on.disable"}}, "t")

@@ -55,9 +55,7 @@ func TestClientsReadATieredTopic(t *testing.T) {
 			resp := must(client.SeedBrokers()[0].Request(ctx, req)).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
 			return resp.Offset, kerr.ErrorForCode(resp.ErrorCode)
 		}
-		for must(listOffset(-4, 0)) < 9 {
-			time.Sleep(20 * time.Millisecond) // nothing announces that retention has run
-		}
+		clustertest.Soon(t, "the local retention", func() bool { return must(listOffset(-4, 0)) >= 9 })
 
 		loaded := make(chan struct{})
 		bucket.SetRule(func(remote.Call) remote.Fault {

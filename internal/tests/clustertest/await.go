@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -58,10 +60,32 @@ func (n *Node) AwaitLoaded() {
 	})
 }
 
+// AwaitPage waits until a page of the node's HTTP port has the status 200 and contains all parts.
+func (n *Node) AwaitPage(path string, parts ...string) {
+	n.t.Helper()
+	Within(n.t, patience, path, func() error {
+		status, page := n.Do(http.MethodGet, path, "")
+		if status != http.StatusOK {
+			return fmt.Errorf("status %d: %s", status, page)
+		}
+		return Contains(page, parts...)
+	})
+}
+
+// Contains returns an error that names the first part that a text lacks.
+func Contains(text string, parts ...string) error {
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			return fmt.Errorf("no %q in %s", part, text)
+		}
+	}
+	return nil
+}
+
 // Soon polls for a condition that has no event, and fails the test after 30 seconds.
 func Soon(t testing.TB, what string, met func() bool) {
 	t.Helper()
-	poll(t, what, 30*time.Second, time.Millisecond, func() error {
+	Within(t, 30*time.Second, what, func() error {
 		if !met() {
 			return errors.New("not within 30 seconds")
 		}
@@ -69,7 +93,13 @@ func Soon(t testing.TB, what string, met func() bool) {
 	})
 }
 
-// Eventually calls check until it returns nil, and fails the test with the last error after five minutes.
+// Within calls check until it returns nil, and fails the test with the last error after a time limit.
+func Within(t testing.TB, limit time.Duration, what string, check func() error) {
+	t.Helper()
+	poll(t, what, limit, time.Millisecond, check)
+}
+
+// Eventually is Within for slow work such as a backup: it waits for five minutes, and polls less often.
 func (m Machine) Eventually(what string, check func() error) {
 	m.t.Helper()
 	poll(m.t, what, 5*time.Minute, 50*time.Millisecond, check)

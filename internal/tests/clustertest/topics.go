@@ -114,13 +114,13 @@ func (c *Cluster) CreateTopicOn(name string, assignment [][]int32, configs ...st
 	c.brokers()[0].CreateTopicOn(name, assignment, configs...)
 }
 
-// Produce is Node.Produce with the first running broker as the seed.
+// Produce is Node.Produce on the first running broker.
 func (c *Cluster) Produce(topic string, values ...string) {
 	c.t.Helper()
 	c.brokers()[0].Produce(topic, values...)
 }
 
-// Read is Node.Read with the first running broker as the seed.
+// Read is Node.Read on the first running broker.
 func (c *Cluster) Read(topic string, count int) []string {
 	c.t.Helper()
 	return c.brokers()[0].Read(topic, count)

@@ -106,7 +106,7 @@ func TestFeatureTakesEffectOnAQuietCluster(t *testing.T) {
 			if resp, err := req.RequestWith(t.Context(), c.client); err != nil || resp.ErrorCode != 0 {
 				t.Fatalf("%+v, %v", resp, err)
 			}
-			time.Sleep(3 * time.Second)
+			time.Sleep(3 * time.Second) // no event shows that a file is not written
 			for _, id := range c.Running() {
 				if _, err := c.Disk(id).Stat(path.Join(clustertest.LogDir, "t-0", "gregor.compaction")); (err == nil) != (update.level == 1) {
 					t.Errorf("level %d, the state of broker %d: %v", update.level, id, err)

@@ -32,7 +32,7 @@ func editACLs(s *ACLSet, token *editToken) *aclEdit {
 		s = &ACLSet{prefixes: map[prefixLength]int{}}
 		s.byResource.cmp, s.byPrincipal.cmp = ACLResource.compare, compareByPrincipal
 	}
-	return &aclEdit{s.byResource.edit(token), s.byPrincipal.edit(token), maps.Clone(s.prefixes), s.split}
+	return &aclEdit{editSmap(s.byResource, token), editSmap(s.byPrincipal, token), maps.Clone(s.prefixes), s.split}
 }
 
 // setACLs replaces one part of the entries of a resource.

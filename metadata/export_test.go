@@ -65,14 +65,14 @@ func sorted(m map[string]string) (pairs []string) {
 type Smap struct{ m smap[string, *int] }
 
 // Packed is the map in full chunks.
-func (s Smap) Packed() Smap { return Smap{s.m.packed()} }
+func (s Smap) Packed() Smap { return Smap{packSmap(s.m)} }
 
 // NewSmap returns an empty one.
 func NewSmap() Smap { return Smap{smap[string, *int]{cmp: strings.Compare}} }
 
 // Edit makes several changes at once: nil deletes.
 func (s Smap) Edit(changes map[string]*int) Smap {
-	e := s.m.edit(&editToken{})
+	e := editSmap(s.m, &editToken{})
 	for _, k := range slices.Sorted(maps.Keys(changes)) {
 		if v := changes[k]; v != nil {
 			e.set(k, v)

@@ -27,7 +27,7 @@ type replicaMapEdit struct {
 }
 
 func editReplicas(m replicaMap, token *editToken) replicaMapEdit {
-	return replicaMapEdit{smapEdit: m.edit(token), sets: map[int32]*smapEdit[PartitionID, struct{}]{}}
+	return replicaMapEdit{smapEdit: editSmap(m, token), sets: map[int32]*smapEdit[PartitionID, struct{}]{}}
 }
 
 // on returns the replicas of a broker as they are now.
@@ -63,7 +63,7 @@ func (e *replicaMapEdit) edit(broker int32) *smapEdit[PartitionID, struct{}] {
 		if !ok {
 			old.cmp = comparePartition
 		}
-		edit := old.edit(e.token)
+		edit := editSmap(old, e.token)
 		s = &edit
 		e.sets[broker] = s
 	}
@@ -77,7 +77,7 @@ func (e *replicaMapEdit) done() replicaMap {
 		case s.n == 0:
 			e.del(id)
 		case first:
-			e.set(id, s.done().packed())
+			e.set(id, packSmap(s.done()))
 		default:
 			e.set(id, s.done())
 		}

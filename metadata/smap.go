@@ -13,6 +13,9 @@ const maxChunk = 128
 // ten thousand of them, and shares the rest; a smapEdit makes many changes with
 // one copy of each. Walking it in order needs no sort, and comparing two
 // versions skips the chunks they share.
+//
+// Only lookups are methods. Each package that uses an Image compiles the methods of its maps again, and those of the generic types that
+// these methods name. With smapEdit among them, that takes a second for each package.
 type smap[K, V any] struct {
 	cmp    func(a, b K) int
 	chunks []*chunk[K, V]
@@ -85,9 +88,9 @@ func (m *smap[K, V]) from(key K, yield func(K, V) bool) {
 	}
 }
 
-// packed returns the map in full chunks, without room between them. It is for maps that were
+// packSmap returns the map in full chunks, without room between them. It is for maps that were
 // filled in no order and change little afterwards.
-func (m smap[K, V]) packed() smap[K, V] {
+func packSmap[K, V any](m smap[K, V]) smap[K, V] {
 	p := smap[K, V]{cmp: m.cmp, n: m.n}
 	var c *chunk[K, V]
 	left := m.n
@@ -110,7 +113,7 @@ type smapEdit[K, V any] struct {
 	copied bool // chunks is our own slice
 }
 
-func (m smap[K, V]) edit(token *editToken) smapEdit[K, V] {
+func editSmap[K, V any](m smap[K, V], token *editToken) smapEdit[K, V] {
 	return smapEdit[K, V]{smap: m, token: token}
 }
 

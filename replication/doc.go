@@ -8,7 +8,7 @@
 //
 //	pure rules         isr.go watermark.go epoch.go have no clock and no lock
 //	applying metadata  manager.go, placement.go (which lane), lane.go, role.go (one partition); reopen.go retries logs
-//	a role's state     leadership.go following.go
+//	a role's state     leadership.go following.go atomic_role.go
 //	writes             partition.go append_group.go sync_background.go transactions.go delete.go
 //	reads              read.go follower_reads.go log_start.go; volume.go counts the traffic
 //	parked requests    waiters.go; wakeups.go wakes a fetch once for all partitions of a request

@@ -40,8 +40,8 @@ type Partition struct {
 
 	// leadership is not nil while this broker leads, and following while it does not. A replica that is offline or was never
 	// assigned has neither. They are stored under role and mu, so either lock keeps them current.
-	leadership atomic.Pointer[leadership]
-	following  atomic.Pointer[following]
+	leadership atomicRole[*leadership]
+	following  atomicRole[*following]
 
 	// mu guards the fields that change with appends and fetches, here and in leadership. It is taken after role and held
 	// briefly: no I/O happens under it.

@@ -44,8 +44,8 @@ func (m *Manager) watchDir(l *lane) *dirHealth {
 		},
 		stallChanged: func(stalled bool) {
 			if stalled {
+				m.stallBegan(l.health) // first, because the broker's log file may be on the same disk
 				log.Warn().Msg("the log directory is stalled; its replicas are degraded")
-				m.stallBegan(l.health)
 			} else {
 				log.Info().Msg("the stalled log directory responds again; while it is probed, its replicas lead only if no other replica can")
 				m.stallEnded(l.health)

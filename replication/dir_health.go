@@ -36,7 +36,7 @@ type dirHealth struct {
 	recovered  time.Time
 }
 
-// dirEvents connects a dirHealth with its manager. Only probe may block.
+// dirEvents connects a dirHealth with its manager. timeout and full must not block.
 type dirEvents struct {
 	// timeout is log.dir.stall.timeout.ms; 0 means that nothing is a stall.
 	timeout func() time.Duration

@@ -4,7 +4,7 @@
 //   - The directory is stalled while a call that the cluster depends on is older than the stall timeout. Other brokers then take over.
 //
 // The calls of the file system are not counted, because a background fsync is slow on sound disks too, and must not move leaders.
-// A Watch has no goroutine, and no timer while the directory is idle.
+// The Watch of an idle directory has neither a goroutine nor a timer.
 package diskwatch
 
 import (
@@ -56,6 +56,7 @@ type Watch struct {
 	mu           sync.Mutex
 	stallTimeout func() time.Duration
 	stallChanged func(stalled bool)
+	told         chan struct{} // closed when the latest call of stallChanged has returned
 	// Progress has been at lastProgress for the time quiet.
 	lastProgress          int64
 	quiet                 time.Duration
@@ -70,7 +71,7 @@ func New() *Watch {
 	return w
 }
 
-// OnStall has changed called when a stall begins, and when its calls have returned. A timeout of 0 finds no stalls. Neither function may block.
+// OnStall has changed called when a stall begins, and when its calls have returned. A timeout of 0 finds no stalls. Only changed may block.
 func (w *Watch) OnStall(timeout func() time.Duration, changed func(stalled bool)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -129,7 +130,7 @@ func (w *Watch) look() {
 		w.lastProgress, w.quiet = now, 0
 	}
 	age := max(w.calls[Request].age(), w.calls[Metadata].age(), min(w.calls[Long].age(), w.quiet), w.calls[Bulk].age()/bulkFactor)
-	timeout, tell := w.stallTimeout(), w.stallChanged
+	timeout := w.stallTimeout()
 	stalled := timeout > 0 && age >= timeout
 	changed := w.stalled.Swap(stalled) != stalled
 	if changed && stalled {
@@ -139,10 +140,10 @@ func (w *Watch) look() {
 	}
 	close(w.nextLook)
 	w.nextLook = make(chan struct{})
-	w.mu.Unlock()
 	if changed {
-		tell(stalled)
+		w.tell(stalled)
 	}
+	w.mu.Unlock()
 	w.watching.Store(false) // first, so that a call which the loop misses sets the timer itself
 	for kind := range kinds {
 		if stalled || !w.calls[kind].idle() {
@@ -150,6 +151,19 @@ func (w *Watch) look() {
 			return
 		}
 	}
+}
+
+// tell reports a change after the earlier ones. The looks must go on meanwhile, because the broker's log file may be on the disk that hangs.
+func (w *Watch) tell(stalled bool) {
+	changed, earlier, told := w.stallChanged, w.told, make(chan struct{})
+	w.told = told
+	go func() {
+		if earlier != nil {
+			<-earlier
+		}
+		changed(stalled)
+		close(told)
+	}()
 }
 
 // Stalled says that a call has exceeded the stall timeout, and was still in flight at the last look.

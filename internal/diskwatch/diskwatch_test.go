@@ -47,6 +47,21 @@ func TestOldestCallDecidesOnAStall(t *testing.T) {
 	}
 }
 
+func TestCallsAgeWhileTheReportOfAStallHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, reports, responds := New(), make(chan bool), make(chan struct{})
+		w.OnStall(func() time.Duration { return time.Second }, func(stalled bool) { reports <- stalled })
+		w.callFor(2 * time.Second)
+		if w.Try(Usage, func(*Call) { <-responds }) || w.Stalled() {
+			t.Error("the watch has stood still")
+		}
+		close(responds)
+		if first, second := <-reports, <-reports; !first || second {
+			t.Errorf("stalled: %v, and then %v", first, second)
+		}
+	})
+}
+
 func TestStallWatchCanBeDisabled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := stallingAfter(0)

@@ -330,6 +330,7 @@ func (l *Log) takeIn(records []byte, cfg *LogConfig, opts *AppendOptions) Append
 		}
 		records = rest
 	}
+	l.publishProducers()
 	s.size.Store(pos)
 	s.age.came(opts.Now, checked)
 	return res

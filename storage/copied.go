@@ -320,6 +320,7 @@ func (l *Log) ReplayProducers(end int64, batches []protocol.Batch) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.producers.byID = ps.byID // with all batches that a producer may have in flight
+	l.publishProducers()
 	return nil
 }
 

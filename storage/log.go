@@ -109,6 +109,8 @@ type Log struct {
 	txnsKnownFrom atomic.Int64 // producers.snapshotOffset; written under mu
 	txnsEnded     atomic.Bool  // producers.ended is not empty; written under mu
 
+	knownProducers, oldestTxnMs atomic.Int64 // see publishProducers
+
 	deletingOldest atomic.Bool // segs lacks segments whose files still exist
 
 	tailMu sync.RWMutex // innermost; guards tail, held for a few instructions
@@ -232,6 +234,7 @@ func (l *Log) publishTxns() {
 	l.txnsKnownFrom.Store(l.producers.snapshotOffset)
 	l.firstUnstable.Store(off)
 	l.txnsEnded.Store(len(l.producers.ended) > 0)
+	l.publishProducers()
 }
 
 // FirstUnstableOffset is the first offset of the earliest transaction that is open or whose end is not below the high
@@ -315,11 +318,15 @@ func (l *Log) ActiveProducers() []ProducerState {
 }
 
 // Producers returns how many producers are known, and when the one with the earliest open transaction wrote last, in ms;
-// -1 if no transaction is open.
+// -1 if no transaction is open. It waits for no append, because each scrape of the metrics asks all logs.
 func (l *Log) Producers() (known int, oldestTxnMs int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.producers.byID), l.producers.oldestTxnMs()
+	return int(l.knownProducers.Load()), l.oldestTxnMs.Load()
+}
+
+// publishProducers updates the results of Producers. Under mu.
+func (l *Log) publishProducers() {
+	l.knownProducers.Store(int64(len(l.producers.byID)))
+	l.oldestTxnMs.Store(l.producers.oldestTxnMs())
 }
 
 // usable says whether the log may be worked on. Under mu.

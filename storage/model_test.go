@@ -205,6 +205,9 @@ func (m *model) compareFacts(l *Log) error {
 	if got := l.ActiveProducers(); !slices.Equal(got, f.producers) {
 		return fmt.Errorf("producers\n%+v, model\n%+v", got, f.producers)
 	}
+	if known, oldestTxnMs := l.Producers(); known != len(f.producers) || oldestTxnMs != l.producers.oldestTxnMs() {
+		return fmt.Errorf("%d producers and a transaction of the time %d are published, model\n%+v", known, oldestTxnMs, f.producers)
+	}
 	l.SetHighWatermark(m.end) // forgets the transactions that have ended
 	unstable, ok := l.FirstUnstableOffset()
 	if !ok {

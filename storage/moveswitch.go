@@ -158,6 +158,7 @@ func (mv *Move) retireOld() {
 	defer l.mu.Unlock()
 	l.removed.Store(true)
 	mv.made.producers = l.producers
+	mv.made.publishProducers()
 	l.producers = newProducers()
 	l.shutLocked()
 }

@@ -84,6 +84,19 @@ func TestProducersExpireBySilence(t *testing.T) {
 	}
 }
 
+func TestProducersAreCountedDuringAnAppend(t *testing.T) {
+	_, l := openCompact(t, vfs.NewMem(), "d", DefaultLogConfig(), CleanerConfig{})
+	b := protocol.AppendBatch(nil, protocol.BatchParams{Producer: &protocol.Producer{ID: 7}}, []protocol.Record{{Value: []byte("v")}})
+	if _, err := l.AppendAsLeader(b, AppendOptions{Version: 9, Now: time.Now()}); err != nil {
+		t.Fatal(err)
+	}
+	l.mu.Lock() // as during a write to a slow disk
+	defer l.mu.Unlock()
+	if known, oldestTxnMs := l.Producers(); known != 1 || oldestTxnMs != -1 {
+		t.Errorf("%d producers, and a transaction of the time %d", known, oldestTxnMs)
+	}
+}
+
 // A write may wait for a slow coordinator for longer than a short producer.id.expiration.ms. Its guard has to last, because
 // clients do not recover from INVALID_TXN_STATE.
 func TestGuardOutlastsAShortExpiration(t *testing.T) {

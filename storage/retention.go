@@ -191,6 +191,7 @@ func (l *Log) expireProducers(now time.Time, expirationMs int64) {
 	defer l.mu.Unlock()
 	if !l.closed {
 		l.producers.expire(now, expirationMs)
+		l.publishProducers()
 	}
 }
 

@@ -27,6 +27,7 @@ func (l *Log) startAt(off int64) error {
 	l.firstUnstable.Store(-1)
 	l.setTail(s, 0, off)
 	l.producers.reset()
+	l.publishProducers()
 	l.epochs.clear()
 	l.lastFlush = l.now()
 	return nil

@@ -124,14 +124,26 @@ func afterFunction(file *ast.File) bool {
 // forbidden is what no committed file may contain: paths of one machine,
 // addresses of package mirrors, unfinished ends.
 var forbidden = []struct {
+	// Each match contains one of the hints, in lower case. The patterns alone need ten seconds for the whole tree.
+	hints   []string
 	pattern *regexp.Regexp
 	why     string
 }{
-	{regexp.MustCompile(`(^|[^\w.<>}*)-])/(work|farm|root)/[a-z.]`), "a path of one machine"},
-	{regexp.MustCompile(`/tmp/(suites|bash_jobs)`), "a path of one machine"},
-	{regexp.MustCompile(`(?i)\b(proxy\.golang\.org|registry\.npmjs\.org|repo1?\.maven\.(apache\.)?org|pypi\.org/simple|index\.crates\.io)\b`), "the host of a package registry: the clients know theirs"},
-	{regexp.MustCompile(`\b(TODO|FIXME|XXX)\b`), "an unfinished end"},
-	{regexp.MustCompile(`(?i)\bthis (milestone|issue|session)\b|\bissue [0-9]+ of\b|\bthe lead\b|\bowner (NET|META|STORE|REPL|ADMIN|PROTO|CMD|COMPAT)\b`), "words about how work was organised"},
+	{[]string{"/work", "/farm", "/root"}, regexp.MustCompile(`(^|[^\w.<>}*)-])/(work|farm|root)/[a-z.]`), "a path of one machine"},
+	{[]string{"/tmp"}, regexp.MustCompile(`/tmp/(suites|bash_jobs)`), "a path of one machine"},
+	{[]string{".org", ".io"}, regexp.MustCompile(`(?i)\b(proxy\.golang\.org|registry\.npmjs\.org|repo1?\.maven\.(apache\.)?org|pypi\.org/simple|index\.crates\.io)\b`), "the host of a package registry: the clients know theirs"},
+	{[]string{"todo", "fixme", "xxx"}, regexp.MustCompile(`\b(TODO|FIXME|XXX)\b`), "an unfinished end"},
+	{[]string{"this ", "issue", "the lead", "owner"}, regexp.MustCompile(`(?i)\bthis (milestone|issue|session)\b|\bissue [0-9]+ of\b|\bthe lead\b|\bowner (NET|META|STORE|REPL|ADMIN|PROTO|CMD|COMPAT)\b`), "words about how work was organised"},
+}
+
+func whyForbidden(line string) string {
+	lower := strings.ToLower(line)
+	for _, f := range forbidden {
+		if slices.ContainsFunc(f.hints, func(hint string) bool { return strings.Contains(lower, hint) }) && f.pattern.MatchString(line) {
+			return f.why
+		}
+	}
+	return ""
 }
 
 // git returns the output of a git command at the top of the working tree.
@@ -162,10 +174,8 @@ func TestNoForbiddenText(t *testing.T) {
 			continue // deleted in the working tree
 		}
 		for i, line := range strings.Split(string(data), "\n") {
-			for _, f := range forbidden {
-				if f.pattern.MatchString(line) {
-					t.Errorf("%s:%d: %s: %.120s", name, i+1, f.why, strings.TrimSpace(line))
-				}
+			if why := whyForbidden(line); why != "" {
+				t.Errorf("%s:%d: %s: %.120s", name, i+1, why, strings.TrimSpace(line))
 			}
 		}
 	}
@@ -181,14 +191,7 @@ func TestForbiddenTextIsFound(t *testing.T) {
 		"GOPROXY=https://proxy.go" + "lang.org": true,
 		"the working set":                       false,
 	} {
-		got := slices.ContainsFunc(forbidden, func(f struct {
-			pattern *regexp.Regexp
-			why     string
-		},
-		) bool {
-			return f.pattern.MatchString(line)
-		})
-		if got != want {
+		if got := whyForbidden(line) != ""; got != want {
 			t.Errorf("%q: found %v, want %v", line, got, want)
 		}
 	}

@@ -166,6 +166,7 @@ func TestConsoleReadsSchemas(t *testing.T) {
 		}
 		wantRegistry(t, n, "POST", "/subjects/who/versions", name, http.StatusOK, `"id":1`)
 		wantRegistry(t, n, "POST", "/subjects/t-value/versions", order, http.StatusOK, `"id":2`)
+		n.AwaitPage("/metrics", "\ngregor_schema_subjects 2\n", "\ngregor_schema_id_conflicts 0\n", "\ngregor_schema_requests_total{")
 		withoutKey := &kgo.Record{Topic: "t", Value: []byte("\x00\x00\x00\x00\x02\x0e\x06ada")} // the console decodes keys too
 		if err := n.Client(kgo.AllowAutoTopicCreation()).ProduceSync(t.Context(), withoutKey).FirstErr(); err != nil {
 			t.Fatal(err)

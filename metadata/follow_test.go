@@ -101,6 +101,17 @@ func TestEpochsOfShadows(t *testing.T) {
 	}
 }
 
+// A cutover compares the logs while the link is frozen, and a record that arrives later would outdate the comparison.
+func TestFrozenLinkDoesNotCopy(t *testing.T) {
+	s := threeBrokers(t, "1")
+	s.link("1", metadata.GroupsByLog)
+	for _, to := range []metadata.LinkState{metadata.LinkClosing, metadata.LinkFrozen, metadata.LinkClosing} {
+		if err := s.moveLink(to); err != nil || s.img.Link().Copies() != (to == metadata.LinkClosing) {
+			t.Errorf("%s: copies %t, %v", to, s.img.Link().Copies(), err)
+		}
+	}
+}
+
 func TestNoWayBackFromOwn(t *testing.T) {
 	s := threeBrokers(t, "1")
 	s.link("1", metadata.GroupsByLog)

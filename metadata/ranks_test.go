@@ -24,8 +24,12 @@ func newDay(t *testing.T, minISR string) *day {
 	d := &day{script: newScript(t), stamps: map[int32]int64{}, ends: map[int32]metadata.LogEnd{}}
 	d.commit(metadata.Form("lab", map[string]int16{metadata.ElectionFeature: 1}, 0))
 	d.boot(1, 2, 3)
+	configs := map[string]*string{}
+	if minISR != "" {
+		configs["min.insync.replicas"] = &minISR
+	}
 	for _, created := range metadata.CreateTopics(d.img, d.env, []metadata.NewTopic{{
-		Name: "t", Partitions: -1, ReplicationFactor: -1, ID: newTestID(99), Configs: map[string]*string{"min.insync.replicas": &minISR},
+		Name: "t", Partitions: -1, ReplicationFactor: -1, ID: newTestID(99), Configs: configs,
 		Assignment: []metadata.PartitionAssignment{{Replicas: []int32{1, 2, 3}}},
 	}}) {
 		d.commit(append(created.Plan.Stage, created.Plan.Commit...))
@@ -132,6 +136,28 @@ func TestUnregisteringTheOnlyRankedReplicaIsRefused(t *testing.T) {
 	if outcome := d.unregister(3); outcome.Err != nil {
 		t.Fatal(outcome)
 	}
+}
+
+func TestElectionDoesNotWaitForAnUnregisteredBroker(t *testing.T) {
+	d := newDay(t, "1")
+	d.kill(1, 2, 3)
+	d.ends[3] = metadata.LogEnd{Offset: 450}
+	d.boot(3, 2)
+	d.expect("leader -1 ISR [] ELR [] last known [3]")
+	if outcome := d.unregister(1); outcome.Err != nil {
+		t.Fatal(outcome)
+	}
+	d.expect("leader 2 ISR [2] ELR [] last known []")
+}
+
+// The leader's own min.insync.replicas may be 1, so the leader may commit records without the replica that has left the ISR.
+func TestControllersOwnMinISRMakesNoReplicaEligible(t *testing.T) {
+	d := newDay(t, "")
+	d.env.MinInsyncReplicas = 2
+	d.kill(1, 2)
+	d.expect("leader 3 ISR [3] ELR [] last known []")
+	d.kill(3)
+	d.expect("leader -1 ISR [] ELR [3] last known []")
 }
 
 func TestReassignmentCompletesByAnElection(t *testing.T) {

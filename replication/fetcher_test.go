@@ -262,6 +262,30 @@ func TestEpochWithoutRecords(t *testing.T) {
 	})
 }
 
+// The leader has an epoch that the follower lacks, so the records that the first truncation leaves may still differ from the leader's.
+func TestDivergingResponseDoesNotRaiseTheHighWatermark(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &scriptedLeader{asked: make(chan FetchRequest), answers: make(chan func(*FetchResponse) error)}
+		f := newFetcher(l, fetchConfig{maxBytes: 1 << 20, responseMaxBytes: 1 << 20}, func() int64 { return 7 }, zerolog.Nop())
+		p := ledBy1(t, 1, 2)
+		produce(t, p, 3)
+		mustAssign(t, p, 1, 3, 1, 2)
+		produce(t, p, 3)
+		mustAssign(t, p, 2, 4, 1, 2)
+		f.follow(p, 4)
+		go f.run(t.Context())
+		<-l.asked
+		l.answers <- func(r *FetchResponse) error {
+			r.Partitions = []Fetched{{PartitionID: PartitionID{Topic: p.id}, HighWatermark: 5, Diverging: &EpochEnd{Epoch: 2, EndOffset: 5}}}
+			return nil
+		}
+		<-l.asked
+		if s := p.Snapshot(); s.LogEnd != 3 || s.HighWatermark != 0 {
+			t.Errorf("log end %d and high watermark %d, want 3 and 0", s.LogEnd, s.HighWatermark)
+		}
+	})
+}
+
 // TestNoCommonPast: a leader that does not know an epoch of the follower's, as
 // after the metadata was restored from a backup, is asked again after a pause
 // that grows, and it is said once. What tells nothing new is no reason to hurry.

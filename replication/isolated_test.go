@@ -50,6 +50,18 @@ func TestIsolatedLeader(t *testing.T) {
 	}
 }
 
+func TestIsolatedLeaderTakesAcks1WhileItsFollowerKeepsUp(t *testing.T) {
+	p, elapsed := ledBy1(t, 1, 2), time.Duration(0)
+	p.env.elapsed, p.env.isolated = func() time.Duration { return elapsed }, func() bool { return true }
+	for ; elapsed <= 3*ConfirmWithin; elapsed += ConfirmWithin / 2 {
+		res, err := p.Append(batchOf(1, "v"), AppendOptions{Acks: 1, Version: 13})
+		if err != nil {
+			t.Fatalf("after %v: %v", elapsed, err)
+		}
+		mustFollow(t, p, 2, res.LastOffset+1)
+	}
+}
+
 // TestIsolatedLeaderSeesNoGap: its successor may have the batches that it lacks. A producer that is told of a gap gives
 // up, or writes again under a new epoch.
 func TestIsolatedLeaderSeesNoGap(t *testing.T) {

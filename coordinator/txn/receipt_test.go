@@ -129,6 +129,37 @@ func TestRecordsDoNotGrowWithEarlierTransactions(t *testing.T) {
 	}
 }
 
+// A partition has lost the marker of an earlier transaction, and compaction has left the coordinator only its last record.
+func TestEarlierRecordsDoNotJoinTheOngoingTransaction(t *testing.T) {
+	w := newWorld(t)
+	p := w.mustInit("x")
+	for i := range int32(200) {
+		w.commitIn(t, p, 10, i)
+	}
+	recent := TopicPartition{Topic: "a", Partition: 199}
+	want(t, w.add("x", p, 0, a0, recent), nil)
+	w.log, w.high = w.log[len(w.log)-1:], 1
+	w.load()
+	for tp, hasReceipt := range map[TopicPartition]bool{a0: false, recent: true} {
+		open := []Open{{Partition: tp, TopicID: [16]byte{'a'}, ProducerID: p.id, Epoch: p.epoch, LeaderEpoch: 1, FirstOffset: 8}}
+		e := Evidence{Open: open, History: History{p.id: nil}, Epochs: map[int64]int16{p.id: p.epoch}}
+		if !hasReceipt {
+			e.Truncated = open // the only sign of the loss
+		}
+		f := w.s.Examine(map[int64][]Open{p.id: open}, e.Epochs, false)
+		if disputed := len(f.Disputed) > 0; disputed != hasReceipt {
+			t.Errorf("%v, by the receipts alone: %+v", tp, f)
+		}
+		if f.Dispute(e.Truncated); len(f.Current) > 0 || !slices.Equal(f.Disputed, []int64{p.id}) {
+			t.Errorf("%v: the finding is %+v", tp, f)
+		}
+		e.History.Add(w.log[0].Value)
+		if r := e.Repair(); len(r.Current) > 0 {
+			t.Errorf("%v: the repair is %+v", tp, r)
+		}
+	}
+}
+
 // A producer with too many partitions for its records to carry has its proof further back in the log.
 func TestShortenedHistoryKeepsItsProof(t *testing.T) {
 	w := newWorld(t)

@@ -342,6 +342,27 @@ func TestNoSwitchWhileTheSourceIsWritten(t *testing.T) {
 	})
 }
 
+func TestNoSwitchBetweenTheRecordsOfASlowProducer(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+		f := newFollowing(t, c)
+		f.source.CreateTopic("orders", 1, -1)
+		f.add(follow.AddRequest{})
+		f.reaches("orders", 0)
+		producer := f.client(f.source)
+		var writing sync.WaitGroup
+		defer writing.Wait()
+		writing.Go(func() {
+			for range 6 {
+				if err := producer.ProduceSync(f.ctx, &kgo.Record{Topic: "orders"}).FirstErr(); err != nil {
+					t.Error(err)
+				}
+				time.Sleep(700 * time.Millisecond) // in simulated time; a switch needs a second without writes
+			}
+		})
+		f.switchExpires("still written to: orders-0")
+	})
+}
+
 func TestSwitchNowNamesWhatMayBeMissing(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		f := newFollowing(t, c)

@@ -104,6 +104,23 @@ func TestCleanupDeletesOnlyWhatNoKeptRestorePointNeeds(t *testing.T) {
 	})
 }
 
+func TestCleanupKeepsAnObjectThatOnlyAnOlderRestorePointNeeds(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.produce(0, "a")
+		l.copyOut(0, 0)
+		l.age()
+		older := l.point()
+		l.produce(0, "b")
+		must(t, l.log(0).SetLogStartOffset(1))
+		l.copyOut(0, 1)
+		l.point()
+		if l.cleanUp() == 0 {
+			t.Error("the cleanup has not deleted the expired restore point")
+		}
+		l.wantRestored(older, "a|")
+	})
+}
+
 // A wrong retention.ms has expired records. The operator notices it late, and goes back to the restore point before it.
 func TestCleanupRightAfterARestoreDeletesNothing(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {

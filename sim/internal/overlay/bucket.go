@@ -15,7 +15,7 @@ var Bucket = []Fault{
 		after("replication", "func continues(log *storage.Log, key *metadata.Tier) bool {",
 			"return log.LatestEpoch() > key.Epoch || log.LatestEpoch() == key.Epoch && log.LogEndOffset() >= key.End"),
 	}},
-	{"cleanup-spares-only-the-newest-point", "rule T4", "^T4: .*/topics/", "", []edit{
+	{"cleanup-spares-only-the-newest-point", "rule T4", "^T4: .*/topics/", "./node/internal/backup TestCleanupKeepsAnObjectThatOnlyAnOlderRestorePointNeeds", []edit{
 		after(backup, "for _, img := range []*metadata.Image{base.image, newest.image, now} {", "if img == base.image { continue }"),
 	}},
 	{"cleanup-takes-bundles-of-kept-points", "rule T4", "^T4: .*/bundles/", "", []edit{

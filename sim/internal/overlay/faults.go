@@ -24,7 +24,7 @@ var Faults = []Fault{
 	}},
 
 	{"lag-by-time-of-day", "c3b86f5", noWrites, "./replication TestClockSetBack", []edit{after("replication", "func (e *environment) clockMs() int64 {", "return e.now().UnixMilli()")}},
-	{"no-acks-1-without-controller", "a580553", noWrites, "", []edit{after("replication", "func (l *leadership) unconfirmed() bool {", "return true")}},
+	{"no-acks-1-without-controller", "a580553", noWrites, "./replication TestIsolatedLeaderTakesAcks1WhileItsFollowerKeepsUp", []edit{after("replication", "func (l *leadership) unconfirmed() bool {", "return true")}},
 	{"writers-wait-for-returning-replica", "699c288", "returned", "./replication TestWritersDoNotWaitForAReturningReplica", []edit{
 		after("replication", "func (r Replica) AwaitedUntil(maxLagMs int64) int64 {", "return r.CaughtUpMs + maxLagMs"),
 	}},
@@ -59,7 +59,7 @@ var Faults = []Fault{
 		after("coordinator/txn", "func (tx *transaction) timedOut(now time.Time) bool {", "return tx.startMs+int64(tx.timeoutMs) < now.UnixMilli()"),
 	}},
 
-	{"incomplete-replica-is-eligible", "af5efab", lost, "", []edit{{"metadata/election_rules.go", ", i.commonMinISR(t)\n", ", PLANTED || i.commonMinISR(t)\n"}}},
+	{"incomplete-replica-is-eligible", "af5efab", lost, "./metadata TestControllersOwnMinISRMakesNoReplicaEligible", []edit{{"metadata/election_rules.go", ", i.commonMinISR(t)\n", ", PLANTED || i.commonMinISR(t)\n"}}},
 	{"unclean-election-does-not-wait", "f2b1cd8", lost, "./metadata/controller TestNothingFailedNothingLost", []edit{after("metadata/controller", "func (c *Controller) patience(missing int32, up []int32) bool {", "return false")}},
 	{"healthy-broker-is-fenced", "c6a9ccc", "though it was well", "./metadata/controller TestSessionThatTheStoreEnded", []edit{after("metadata/controller", "func (c *Controller) awaitsReturn(img *metadata.Image, id int32) bool {", "return false")}},
 	{"controller-ignores-broker-settings", "7346c45", tooFewReplicas, "./node TestSettingsOfBrokersCount", []edit{after("metadata/controller", "func (c *Controller) envOf(asking Settings) *metadata.Env {", "asking = Settings{}")}},

@@ -17,7 +17,7 @@ var Reported = []Fault{
 		{"sim/internal/play/transactor.go", "risky := !t.v2", "risky := !PLANTED && !t.v2"},
 	}},
 	{"follower-ignores-older-epoch", "KAFKA-6361", lost, "./replication TestDiverges", []edit{unless("replication", "ends.Epoch < lastFetched")}},
-	{"watermark-before-truncation", "KAFKA-14704", lost + "|^P17 ", "", []edit{after("replication", "case got.Diverging != nil:",
+	{"watermark-before-truncation", "KAFKA-14704", lost + "|^P17 ", "./replication TestDivergingResponseDoesNotRaiseTheHighWatermark", []edit{after("replication", "case got.Diverging != nil:",
 		"n.p.mu.Lock(); n.p.moved(max(n.p.watermark.Load(), min(got.HighWatermark, n.p.logEnd))); n.p.mu.Unlock()")}},
 	{"static-member-skips-rebalance", "KAFKA-9801", stuck + "|assignment of", "./coordinator/group TestNextCoordinatorKnowsAStaticMembersNewID", []edit{{
 		"coordinator/group/join.go", "case stateCompleting, statePreparing:\n\t\tm.joining = r.ticket",

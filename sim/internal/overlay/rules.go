@@ -43,9 +43,9 @@ var Rules = []Fault{
 	}},
 
 	// Only seeds with zones meet these.
-	{"bucket-is-not-used-again", "rule B7", "^rule B7", "", []edit{after("broker/internal/relay", "r.clean(ctx)", "if !r.Usable() { return }")}},
+	{"bucket-is-not-used-again", "rule B7", "^rule B7", "./broker/internal/relay TestFailuresInARowStopTheUseOfTheBucket", []edit{after("broker/internal/relay", "r.clean(ctx)", "if !r.Usable() { return }")}},
 	{"bucket-is-not-cleaned", "rule B8", "^rule B8", "", []edit{without("broker/internal/relay", "r.clean(ctx)")}},
-	{"acks-1-does-not-wait-for-bucket", "rule B9", lost + "|^P17 ", "", []edit{unless("broker/handler", "w.acks == 1 && w.p.BucketDelay() > 0")}},
+	{"acks-1-does-not-wait-for-bucket", "rule B9", lost + "|^P17 ", "./broker/internal/relay TestRecordsTravelThroughTheBucket", []edit{unless("broker/handler", "w.acks == 1 && w.p.BucketDelay() > 0")}},
 
 	{"tombstones-are-not-held", "rule C1", "^C1", "./replication TestAbsentReplicaHoldsTombstonesAndCatchesUp", []edit{
 		after("internal/compaction", "func (s State) Held(lowestClean int64) State {", "lowestClean = s.Clean"),
@@ -59,7 +59,7 @@ var Rules = []Fault{
 	}},
 
 	// Only a producer that keeps its epoch across a loss meets these.
-	{"missing-receipt-means-current", "f0b3a22a", "^P[35] .*transaction", "", trustsMissingReceipts},
+	{"missing-receipt-means-current", "f0b3a22a", "^P[35] .*transaction", "./coordinator/txn TestEarlierRecordsDoNotJoinTheOngoingTransaction", trustsMissingReceipts},
 	{"receipts-are-ignored", "20a2aa21", "^P[35] .*transaction", "./coordinator/txn TestShortenedHistoryKeepsItsProof", append([]edit{
 		unless("coordinator/txn", "o.At().Before(tx.marked[o.Log()])"),
 		after("coordinator/txn", "func receiptFor(receipts []Receipt, log LogID) (Position, bool) {", "return Position{}, false"),

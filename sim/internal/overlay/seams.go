@@ -10,7 +10,7 @@ var Seams = []Fault{
 	{"restored-snapshot-leads", "5aa0c7b2", "^P3 .*(a restore of a snapshot|the return of its disk)", "./metadata TestSnapshotOfTheLastLeaderHasNoRank", []edit{legacyElections}},
 	{"restart-forgets-a-lost-log", "5aa0c7b2", "^P3 .*a removal of logs", "./metadata TestLossIsNotForgottenByARestart", []edit{legacyElections, unless("metadata", "img.reportsLoss(r.ID)")}},
 
-	{"idle-follower-joins-again", "5aa0c7b2", "^rule 7: .* joined the ISR", "", []edit{joinsWithoutKeepingUp}},
+	{"idle-follower-joins-again", "5aa0c7b2", "^rule 7: .* joined the ISR", "./replication TestStalledFollowerStaysOutOfTheISR", []edit{joinsWithoutKeepingUp}},
 	{"move-loses-acks-1", "5aa0c7b2", "^rule 20: .*acks=1", "./replication TestAddingReplicaDoesNotStopTheHighWatermark", []edit{
 		joinsWithoutKeepingUp,
 		after("metadata", "func (p *Partition) RequiredISR(minISR int) int {", "return max(1, min(minISR, len(p.Replicas)))"),
@@ -28,7 +28,7 @@ var Seams = []Fault{
 		unless("metadata", "min(e.Epoch, other.Epoch) < 0"),
 		after("metadata", "func (r *rules) bestLog(candidates, ranked []int32) int32 {", "ranked = nil"),
 	}},
-	{"election-awaits-unregistered-broker", "5aa0c7b2", "all its registered replicas are up", "", []edit{
+	{"election-awaits-unregistered-broker", "5aa0c7b2", "all its registered replicas are up", "./metadata TestElectionDoesNotWaitForAnUnregisteredBroker", []edit{
 		{"metadata/election.go", "return r.registered(id) && end != LostLog", "return (PLANTED || r.registered(id)) && end != LostLog"},
 		{"metadata/election.go", "return unranked || ", "return PLANTED && !r.registered(id) || unranked || "},
 	}},

@@ -11,13 +11,13 @@ var Traps = []Fault{
 		{"metadata/follow.go", "if img.producer.next < producerRegion {", "if !PLANTED && img.producer.next < producerRegion {"},
 		unless("metadata", "i.follow.linksEver > 0"),
 	}},
-	{"frozen-shadows-copy", "the state frozen", "^F4 ", "", []edit{
+	{"frozen-shadows-copy", "the state frozen", "^F4 ", "./metadata TestFrozenLinkDoesNotCopy", []edit{
 		{"metadata/follow.go", "l.State == LinkShadow || l.State == LinkClosing)", "l.State == LinkShadow || l.State == LinkClosing || PLANTED && l.State == LinkFrozen)"},
 	}},
-	{"early-consumer-gets-old-offset", "held offsets", "^P24 ", "", []edit{
+	{"early-consumer-gets-old-offset", "held offsets", "^P24 ", "./node/follow TestEarlyClientsWaitAndTransactionsGoOn", []edit{
 		after("broker/handler", "func offsetsHeld(l *metadata.Link, req *kmsg.OffsetFetchRequestGroup, requireStable bool) bool {", "requireStable = false"),
 	}},
-	{"switch-does-not-wait-for-quiet", "the quiet second", "written to all the time", "", []edit{
+	{"switch-does-not-wait-for-quiet", "the quiet second", "written to all the time", "./node/follow TestNoSwitchBetweenTheRecordsOfASlowProducer", []edit{
 		{"node/follow/switch.go", "time.Since(since); left > 0", "time.Since(since); !PLANTED && left > 0"},
 	}},
 }

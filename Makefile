@@ -62,7 +62,7 @@ run: build
 
 ## build: the static binary in ./bin
 build:
-	@test -e bin/gregor || echo "Building bin/gregor. The first build downloads about 400 MB of Go modules, then compiles for about two minutes on two cores."
+	@test -e bin/gregor || echo "Building bin/gregor. The first build downloads about 400 MB of Go modules, then compiles for two to four minutes on two cores."
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/gregor ./cmd/gregor
 
 ## size: build the binary, and fail if it is larger than 68 MB

@@ -2,6 +2,7 @@ package compat
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -442,8 +443,8 @@ func (g *group) drain(cl *kgo.Client) {
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		offsets, err := g.adm.FetchOffsets(g.t.Context(), g.name)
+	harness.Poll{Limit: 2 * time.Minute, Gap: 100 * time.Millisecond}.Await(g.t, "the commits", func(ctx context.Context) error {
+		offsets, err := g.adm.FetchOffsets(ctx, g.name)
 		behind := 0
 		ends.Each(func(o kadm.ListedOffset) {
 			if at, ok := offsets.Lookup(g.topic, o.Partition); !ok || at.At < o.Offset {
@@ -451,17 +452,15 @@ func (g *group) drain(cl *kgo.Client) {
 			}
 		})
 		if err == nil && behind == 0 {
-			break
-		}
-		if time.Now().After(deadline) {
-			g.t.Fatalf("%d partitions are not consumed to the end: %v, %v", behind, offsets, err)
+			return nil
 		}
 		for range churnPartitions {
 			if err := cl.ProduceSync(g.t.Context(), &kgo.Record{Topic: g.topic, Value: []byte("more")}).FirstErr(); err != nil {
 				g.t.Fatal(err)
 			}
 		}
-	}
+		return errors.Join(err, fmt.Errorf("%d partitions are not consumed to the end: %v", behind, offsets))
+	})
 	g.await("no partition has two owners", func() bool { return len(g.claims) == 0 })
 	g.mu.Lock()
 	defer g.mu.Unlock()

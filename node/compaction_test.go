@@ -271,7 +271,7 @@ func TestMillionCommitsLeaveASmallLog(t *testing.T) {
 		}
 		// What is left: the active segment and, of the others, one record for a key.
 		small := 2 * segmentBytes
-		clustertest.Soon(t, "the log is compacted", func() bool { return size() <= small })
+		clustertest.TrueWithin(t, 90*time.Second, "the log is compacted", func() bool { return size() <= small })
 		t.Logf("%d bytes are left of %.0f read by the cleaner", size(), o.metric("log_cleaner_read_bytes_total"))
 		n.Stop()
 

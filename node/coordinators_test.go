@@ -106,7 +106,7 @@ func TestCoordinatorMetrics(t *testing.T) {
 		q := s.Init(5, other, 60000, transcript.Nobody)
 		s.Produce(12, &other, q, 0, true, "a:0")
 		s.Produce(11, &unknown, q, 0, true, "a:1")
-		clustertest.Soon(t, "the markers are written", func() bool { return n.Parts().Markers.Pending() == 0 })
+		clustertest.TrueWithin(t, 20*time.Second, "the markers are written", func() bool { return n.Parts().Markers.Pending() == 0 })
 		wantMetrics(t, n, map[string]string{
 			`group_coordinator_partitions{state="active"}`:        "2",
 			`group_coordinator_partitions{state="loading"}`:       "0",

@@ -95,7 +95,7 @@ func TestDelegationTokens(t *testing.T) {
 		if got := answered[*kmsg.ExpireDelegationTokenResponse](t, alice, expire); got.ErrorCode != 0 {
 			t.Errorf("alice ends it: %+v", got)
 		}
-		n.Await("the expired token is removed", func(img *metadata.Image) bool { return img.Tokens() == nil })
+		clustertest.TrueWithin(t, 10*time.Second, "the expired token is removed", func() bool { return n.Image().Tokens() == nil })
 		if got := answered[*kmsg.RenewDelegationTokenResponse](t, alice, renew); got.ErrorCode != kerr.DelegationTokenNotFound.Code {
 			t.Errorf("alice renews what is gone: %+v", got)
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -221,13 +222,19 @@ func TestStrayOfATransactionThatWasOpen(t *testing.T) {
 		f := newFollowing(t, c)
 		f.source.CreateTopic("orders", 1, -1)
 		p := f.begins(f.source, "till", "orders", "first")
+		commit := func() {
+			f.must(p.EndTransaction(f.ctx, kgo.TryCommit))
+			f.cluster.Eventually("the markers, which follow the response", func() error {
+				described, err := kadm.NewClient(p).DescribeTransactions(f.ctx, "till")
+				return errors.Join(err, clustertest.Contains(described["till"].State, "CompleteCommit"))
+			})
+		}
 		f.source.CreateTopic("bills", 1, -1)
 		f.must(p.ProduceSync(f.ctx, &kgo.Record{Topic: "bills"}).FirstErr())
 		f.add(follow.AddRequest{})
 		f.mustSwitch()
 		f.must(p.ProduceSync(f.ctx, &kgo.Record{Topic: "orders", Value: []byte("second")}).FirstErr())
-		f.must(p.EndTransaction(f.ctx, kgo.TryCommit))
-		time.Sleep(time.Second) // the marker comes after the response
+		commit()
 		if strays := f.strays(follow.StraysRequest{Write: true}); strays.Written != 0 || len(strays.Troubles) != 2 {
 			t.Fatalf("while the transaction is open here: %+v", strays)
 		}
@@ -237,8 +244,7 @@ func TestStrayOfATransactionThatWasOpen(t *testing.T) {
 		}
 		f.must(p.BeginTransaction())
 		f.must(p.ProduceSync(f.ctx, &kgo.Record{Topic: "orders", Value: []byte("next")}).FirstErr())
-		f.must(p.EndTransaction(f.ctx, kgo.TryCommit))
-		time.Sleep(time.Second) // the marker comes after the response
+		commit()
 		if strays := f.strays(follow.StraysRequest{Write: true}); strays.Written != 1 || len(strays.Troubles) != 0 {
 			t.Fatalf("the producer's next transaction: %+v", strays)
 		}

@@ -2,7 +2,6 @@ package clustertest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -12,6 +11,8 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 )
+
+const shortWait = 30 * time.Second
 
 // Await waits for at most a minute until the metadata that the node serves from meets a condition.
 func (n *Node) Await(what string, done func(*metadata.Image) bool) {
@@ -63,7 +64,7 @@ func (n *Node) AwaitLoaded() {
 // AwaitPage waits until a page of the node's HTTP port has the status 200 and contains all parts.
 func (n *Node) AwaitPage(path string, parts ...string) {
 	n.t.Helper()
-	Within(n.t, patience, path, func() error {
+	Within(n.t, shortWait, path, func() error {
 		status, page := n.Do(http.MethodGet, path, "")
 		if status != http.StatusOK {
 			return fmt.Errorf("status %d: %s", status, page)
@@ -85,9 +86,15 @@ func Contains(text string, parts ...string) error {
 // Soon polls for a condition that has no event, and fails the test after 30 seconds.
 func Soon(t testing.TB, what string, met func() bool) {
 	t.Helper()
-	Within(t, 30*time.Second, what, func() error {
+	TrueWithin(t, shortWait, what, met)
+}
+
+// TrueWithin is Soon with a time limit of the test's choice.
+func TrueWithin(t testing.TB, limit time.Duration, what string, met func() bool) {
+	t.Helper()
+	Within(t, limit, what, func() error {
 		if !met() {
-			return errors.New("not within 30 seconds")
+			return fmt.Errorf("not within %v", limit)
 		}
 		return nil
 	})

@@ -1,0 +1,2 @@
+// Package oncluster tests replication through a bucket on whole clusters.
+package oncluster

@@ -1,0 +1,2 @@
+// Package oncluster tests tiered storage on whole clusters.
+package oncluster

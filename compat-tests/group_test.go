@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -391,10 +392,22 @@ func (g *group) await(what string, is func() bool) {
 		case done:
 			return
 		case wait.over(state):
-			g.t.Fatalf("never: %s; %s", what, state)
+			g.t.Fatalf("never: %s; %s\n%s", what, state, g.describe())
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
+}
+
+// describe returns the coordinator's view, which shows whether a client or the broker has left a partition without an owner.
+func (g *group) describe() string {
+	groups, err := g.adm.DescribeGroups(g.t.Context(), g.name)
+	lines := []string{fmt.Sprintf("the classic group is %s; error: %v", groups[g.name].State, err)}
+	for _, m := range groups[g.name].Members {
+		subscription, _ := m.Join.AsConsumer()
+		assignment, _ := m.Assigned.AsConsumer()
+		lines = append(lines, fmt.Sprintf("%s joined with %+v and got %+v", m.MemberID, subscription, assignment))
+	}
+	return strings.Join(lines, "\n")
 }
 
 func (g *group) produce(ctx context.Context, cl *kgo.Client) {

@@ -31,7 +31,9 @@ type groupKind struct {
 	// unordered commits: it has many under way, and those that a lost connection
 	// left without an answer it sends again after later ones.
 	unordered bool
-	command   func(addr, topic, group string) (harness.MemberCommand, error)
+	// stallOnlyWhenStable is for a client that keeps its partitions, and reports no loss, if its session expires during a rebalance.
+	stallOnlyWhenStable bool
+	command             func(addr, topic, group string) (harness.MemberCommand, error)
 }
 
 // groupKinds are the kinds of members that the group tests run.
@@ -54,7 +56,7 @@ var groupKinds = []groupKind{
 	{name: "kcat-range", forgets: true, command: kcatMember("partition.assignment.strategy=range")},
 	{name: "kcat-cooperative", forgets: true, command: kcatMember("partition.assignment.strategy=cooperative-sticky")},
 	{name: "kafka-python-range", command: pythonMember("kafka_python_member.py", "range")},
-	{name: "kafka-python-cooperative", command: pythonMember("kafka_python_member.py", "cooperative-sticky")},
+	{name: "kafka-python-cooperative", stallOnlyWhenStable: true, command: pythonMember("kafka_python_member.py", "cooperative-sticky")},
 	{name: "aiokafka-roundrobin", command: pythonMember("aiokafka_member.py", "roundrobin")},
 	{name: "kafkajs", tardy: true, command: nodeMember("kafkajs")},
 	{name: "confluent-js", unordered: true, command: nodeMember("confluent", "session.timeout.ms=10000")},
@@ -223,6 +225,8 @@ type group struct {
 	consumed [churnPartitions]map[int64]bool
 	count    map[*harness.Member]int // partitions owned
 	wrong    []string
+	// polls counts, for each partition, the polls that have returned its records since the last assignment to any member.
+	polls [churnPartitions]int
 }
 
 func churn(t *testing.T, b *harness.Broker, kind groupKind, kill *killOnce) {
@@ -262,6 +266,10 @@ func churn(t *testing.T, b *harness.Broker, kind groupKind, kill *killOnce) {
 	g.await("a new one gets its share after the broker was killed", func() bool {
 		return g.count[fourth] > 0 && g.count[second] > 0 && g.count[second]+g.count[third]+g.count[fourth] == churnPartitions
 	})
+	if kind.stallOnlyWhenStable {
+		// Such a client returns no records during a rebalance. The first reports may be older than another member's assignment.
+		g.await("all members have finished the rebalance", func() bool { return slices.Min(g.polls[:]) >= 3 })
+	}
 	g.lose(second)
 	signalTo(t, second, syscall.SIGSTOP)
 	g.await("two share what the stalled one had", func() bool { return g.count[third]+g.count[fourth] == churnPartitions })
@@ -310,6 +318,7 @@ func (g *group) heard(m *harness.Member, e harness.Event) {
 	defer g.mu.Unlock()
 	switch e.Name {
 	case "partitions_assigned":
+		clear(g.polls[:])
 		for _, p := range e.Partitions {
 			g.assigned(m, p.Partition, e.Timestamp)
 		}
@@ -319,6 +328,7 @@ func (g *group) heard(m *harness.Member, e harness.Event) {
 		}
 	case "records_consumed":
 		for _, p := range e.Partitions {
+			g.polls[p.Partition]++
 			for o := p.MinOffset; o <= p.MaxOffset; o++ {
 				g.consumed[p.Partition][o] = true
 			}

@@ -57,7 +57,7 @@ func TestOddOptions(t *testing.T) {
 					return &harness.Ran{Out: out, Err: errOut, Code: cmd.ProcessState.ExitCode()}, nil
 				})
 				if strings.Contains(gregor.Err, "warning: --command-config is empty") { // Kafka's tool fails, and gregor's does without the option
-					line = slices.DeleteFunc(line, func(option []string) bool { return option[0] == "--command-config" })
+					line = slices.DeleteFunc(line, func(option []string) bool { return option[0] == "--command-config" || option[0] == "--admin.config" })
 					kafka = cluster.try(line, inJVM)
 				}
 				if ran++; kafka.changes != "" {

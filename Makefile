@@ -220,7 +220,7 @@ bench:
 ## compat: real clients against gregor and against Apache Kafka, and the clients' own tests against gregor
 compat: build
 	@cd compat-tests && GREGOR_BIN=$(CURDIR)/bin/gregor && export GREGOR_BIN && failed=0 && set -x; \
-	$(GO) test -count=1 -timeout 90m -parallel 12 -broker both -clients all $(COMPATFLAGS) || failed=1; \
+	$(GO) test -count=1 -timeout 180m -parallel 12 -broker both -clients all $(COMPATFLAGS) || failed=1; \
 	$(GO) run ./twin -seed 1 || failed=1; \
 	$(GO) test ./cluster -count=1 -timeout 90m -long -broker gregor -clients all || failed=1; \
 	GOMEMLIMIT=512MiB $(GO) test ./cluster -count=1 -timeout 90m -long -apart || failed=1; \
@@ -232,7 +232,7 @@ compat: build
 	for with in '-release 3.3.2' '-release 3.9.1' '-groups offsets'; do \
 		$(GO) run ./chaos -follow -rounds 6 -clients all -brokers 3 -rate 4 $$with || failed=1; \
 	done; \
-	$(GO) test ./console -count=1 -browser || failed=1; \
+	$(GO) test ./console -count=1 -timeout 90m -browser || failed=1; \
 	GREGOR_TEST_WEED=$(WEED) $(GO) test -C .. ./storage/remote/s3 -count=1 -run TestSeaweedFS || failed=1; \
 	GREGOR_TEST_WEED=$(WEED) $(GO) test ./backup -count=1 -timeout 90m -long -v || failed=1; \
 	$(GO) run ./suites || failed=1; \

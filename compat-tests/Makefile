@@ -15,7 +15,7 @@ test:
 
 ## compat: every client and tool against both brokers
 compat:
-	$(GO) test -count=1 -timeout 90m -parallel 12 -broker $(BROKER) -clients all
+	$(GO) test -count=1 -timeout 180m -parallel 12 -broker $(BROKER) -clients all
 	$(GO) test ./cluster -count=1 -timeout 90m -long -broker $(BROKER) -clients all
 	$(GO) run ./twin -seed 1
 

@@ -261,10 +261,6 @@ var layers = map[string]layer{
 	},
 	"node/internal/datadir":  {ours: []string{"config", "metadata", "metadata/etcd", "node/internal/retry", "storage", "storage/vfs"}, third: []string{zerolog}},
 	"node/internal/shardlog": {ours: []string{"coordinator/runtime", "protocol", "replication", "storage"}},
-
-	// These hold only tests.
-	"broker/internal/relay/oncluster":     {},
-	"replication/tier/internal/oncluster": {},
 }
 
 // unboundPrefixes are trees of programs for measuring and trying, which stand

@@ -1,4 +1,4 @@
-package oncluster
+package tier_test
 
 import (
 	"context"

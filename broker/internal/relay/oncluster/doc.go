@@ -1,2 +1,0 @@
-// Package oncluster tests replication through a bucket on whole clusters.
-package oncluster

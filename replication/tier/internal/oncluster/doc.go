@@ -1,2 +1,0 @@
-// Package oncluster tests tiered storage on whole clusters.
-package oncluster

@@ -224,7 +224,7 @@ func TestStrayOfATransactionThatWasOpen(t *testing.T) {
 		p := f.begins(f.source, "till", "orders", "first")
 		commit := func() {
 			f.must(p.EndTransaction(f.ctx, kgo.TryCommit))
-			f.cluster.Eventually("the markers, which follow the response", func() error {
+			clustertest.Within(t, time.Second, "the markers, which follow the response", func() error {
 				described, err := kadm.NewClient(p).DescribeTransactions(f.ctx, "till")
 				return errors.Join(err, clustertest.Contains(described["till"].State, "CompleteCommit"))
 			})

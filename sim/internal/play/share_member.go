@@ -345,7 +345,7 @@ func (s *shareSession) acknowledge() error {
 // backlog counts the bytes that were free when a request was sent. Records from before the calm may be locked for an
 // answer that was lost. The limit of records in flight counts offsets, so a locked record before the gap of a restore uses it up.
 func (s *shareSession) backlog(p *partition, asked time.Time) (bytes int) {
-	const maxRecordLocks = 2000
+	maxRecordLocks := s.s.Tiny.Number("group.share.partition.max.record.locks")
 	locked := s.member.group.queue(p).OldestLocked(asked)
 	for offset := p.End() - 1; offset >= 0; offset-- {
 		r := p.At(offset)
@@ -378,8 +378,7 @@ func (s *shareSession) judgeService(asked time.Time, waited bool) {
 	if m.exact && m.version > 1 && got > int(m.maxRecords) {
 		m.s.failf("fetch limit: %s acquired %d records, and permits %d", m, got, m.maxRecords)
 	}
-	if len(g.members) > 1 || !s.calmSince(asked) || !excuse.Check("share fetches are not held back").Unless("quota", m.hasQuota()).
-		Unless("few locks", m.s.Tiny.Has("group.share.partition.max.record.locks")).Applies() {
+	if len(g.members) > 1 || !s.calmSince(asked) || !excuse.Check("share fetches are not held back").Unless("quota", m.hasQuota()).Applies() {
 		return
 	}
 	for p := range s.led {

@@ -12,9 +12,10 @@ var Reported = []Fault{
 		unless("storage", "p != nil && b.ProducerEpoch() < p.epoch"),
 		after("broker/handler", "ProducerID: -1, VerifyOnly: !bumps}", "verify = bumps"),
 	}},
-	// This flaw is in the protocol. The model stops avoiding it, and the broker stays as it is.
+	// This flaw is in the protocol. The broker stays as it is, and the client keeps its epoch while an EndTxn request is delayed.
 	{"version-1-keeps-its-epoch", "KAFKA-17754", "^P[35] |was fenced after", "", []edit{
 		{"sim/internal/play/transactor.go", "risky := !t.v2", "risky := !PLANTED && !t.v2"},
+		{"sim/internal/play/zombie.go", "if t.v2 {", "if PLANTED || t.v2 {"},
 	}},
 	{"follower-ignores-older-epoch", "KAFKA-6361", lost, "./replication TestDiverges", []edit{unless("replication", "ends.Epoch < lastFetched")}},
 	{"watermark-before-truncation", "KAFKA-14704", lost + "|^P17 ", "./replication TestDivergingResponseDoesNotRaiseTheHighWatermark", []edit{after("replication", "case got.Diverging != nil:",

@@ -42,8 +42,9 @@ func TestBucketReplicationClients(t *testing.T) {
 			mustDo(t, c, "create", topic, fmt.Sprint(partitions), "3", bucketReplication+"=true,max.message.bytes=4194304")
 			want := make([][]harness.Record, partitions)
 			z.downloaded.Store(0)
-			// After one slow call, the brokers replicate directly for a while.
-			for round := 0; round < 4 || round < 40 && z.downloaded.Load() == 0; round++ {
+			rounds := 0
+			// After a slow call, the brokers may replicate directly until their next test of the bucket, which comes every 30 s.
+			harness.Poll{Limit: 2 * time.Minute, Gap: 2 * time.Second}.Await(t, "records to take the bucket", func(context.Context) error {
 				var records []harness.Record
 				for i := range 600 {
 					p := i % len(want)
@@ -53,10 +54,9 @@ func TestBucketReplicationClients(t *testing.T) {
 				if _, err := harness.Produce(c, t.TempDir(), records, settings); err != nil {
 					t.Fatal(err)
 				}
-			}
-			if t.Logf("followers downloaded %d bytes", z.downloaded.Load()); z.downloaded.Load() == 0 {
-				t.Error("no records took the bucket")
-			}
+				rounds++
+				return harness.Unless(rounds >= 4 && z.downloaded.Load() > 0, "followers downloaded %d bytes in %d rounds", z.downloaded.Load(), rounds)
+			})
 			for p := range want {
 				got, err := harness.Consume(c, topic, int32(p), "earliest", len(want[p]), "-")
 				if err != nil {

@@ -54,7 +54,12 @@ type cluster struct {
 // start starts a cluster that ends with the test.
 func start(t *testing.T, name string, layout harness.Layout, more ...string) *cluster {
 	t.Helper()
-	prepared, err := harness.NewClusterOf(world.Binary(t, name), harness.SmallJVM, home(t), layout, append(slices.Clone(soon), more...)...)
+	settings := slices.Concat(soon, more)
+	if name == "kafka" {
+		// The JVMs start one after the other. By default, the first broker exits if the quorum takes more than a minute.
+		settings = append(settings, "initial.broker.registration.timeout.ms=600000")
+	}
+	prepared, err := harness.NewClusterOf(world.Binary(t, name), harness.SmallJVM, home(t), layout, settings...)
 	harness.Must(t, err)
 	c := &cluster{hasKilled: new(atomic.Bool), t: t, name: name, Cluster: prepared.With(clientOptions...)}
 	for i := range layout.Brokers {

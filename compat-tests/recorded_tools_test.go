@@ -125,7 +125,11 @@ var toolClasses = map[string]string{
 func play(t *testing.T, path string, like *harness.Broker, gregorsTools bool, run func(name string, args []string, in string) (*harness.Ran, error)) {
 	dir := t.TempDir()
 	b := recordingBroker(t, path, dir, like)
+	admin := recordingClient(t, b.Addr)
 	datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+		if b.Name == "kafka" {
+			awaitKafkasMetadata(t, admin)
+		}
 		if d.Cmd != "run" {
 			if err := prepareRecording(t, d, b.Addr, dir); err != nil {
 				d.Fatalf(t, "%v", err)
@@ -174,7 +178,11 @@ func prepareRecording(t *testing.T, d *datadriven.TestData, addr, dir string) er
 		client := recordingClient(t, addr, kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute))
 		return errors.Join(client.BeginTransaction(), client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte(id)}).FirstErr())
 	case "request":
-		return requestUntil(t, recordingClient(t, addr), d)
+		key, err := strconv.Atoi(d.CmdArgs[0].Key)
+		harness.Must(t, err)
+		body, want, _ := strings.Cut(d.Input, "\n")
+		requestUntil(t, recordingClient(t, addr), kmsg.Key(key), body, want)
+		return nil
 	}
 	return fmt.Errorf("no such directive: %s", d.Cmd)
 }
@@ -188,20 +196,28 @@ func recordingClient(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-func requestUntil(t *testing.T, client *kgo.Client, d *datadriven.TestData) error {
-	body, want, _ := strings.Cut(d.Input, "\n")
-	key, err := strconv.Atoi(d.CmdArgs[0].Key)
-	req := kmsg.RequestForKey(int16(key))
-	if err := errors.Join(err, json.Unmarshal([]byte(body), req)); err != nil {
-		return err
-	}
-	within(time.Minute).Await(t, d.Pos, func(ctx context.Context) error {
+func requestUntil(t *testing.T, client *kgo.Client, key kmsg.Key, body, want string) {
+	req := key.Request()
+	harness.Must(t, json.Unmarshal([]byte(body), req))
+	within(time.Minute).Await(t, key.Name()+" "+body, func(ctx context.Context) error {
 		resp, err := client.SeedBrokers()[0].Request(ctx, req)
 		harness.Must(t, err)
 		got, _ := json.Marshal(resp)
-		return harness.Unless(strings.Contains(string(got), want), "the answer is still %s", got)
+		return harness.Unless(strings.Contains(string(got), want), "the response is still %s", got)
 	})
-	return nil
+}
+
+// awaitKafkasMetadata waits until Kafka's broker has applied all changes that its controller has confirmed. Otherwise a tool may
+// miss a topic that the last command created. The broker applies changes in order, so the function sets and removes a quota.
+func awaitKafkasMetadata(t *testing.T, client *kgo.Client) {
+	const (
+		alter    = `{"Entries": [{"Entity": [{"Type": "client-id", "Name": "barrier"}], "Ops": [{"Key": "producer_byte_rate", "Value": 1, "Remove": %t}]}]}`
+		describe = `{"Components": [{"EntityType": "client-id", "Match": "barrier"}]}`
+	)
+	requestUntil(t, client, kmsg.AlterClientQuotas, fmt.Sprintf(alter, false), `"ErrorCode":0`)
+	requestUntil(t, client, kmsg.DescribeClientQuotas, describe, "producer_byte_rate")
+	requestUntil(t, client, kmsg.AlterClientQuotas, fmt.Sprintf(alter, true), `"ErrorCode":0`)
+	requestUntil(t, client, kmsg.DescribeClientQuotas, describe, `"Entries":[]`)
 }
 
 // asKafkaEnds handles "run fails": there gregor's tool has to end with 1, though Kafka's ends with 0.

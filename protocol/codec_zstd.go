@@ -37,7 +37,8 @@ func compressZstd(dst []byte, level int, src []byte) []byte {
 	if level == 0 {
 		level = zstdDefaultLevel
 	}
-	speed := zstd.EncoderLevelFromZstd(level)
+	// Above this speed, the library takes up to 100 MB for an encoder, and up to 40 times as long.
+	speed := min(zstd.EncoderLevelFromZstd(level), zstd.SpeedBestCompression)
 	pool := &zstdEncoders[speed]
 	e, ok := pool.Get().(*zstd.Encoder)
 	if !ok {

@@ -17,7 +17,7 @@ PKGS     ?= ./...
 # processors. Vet is part of `make lint`.
 TESTFLAGS ?= -vet=off -timeout 20m -p 4 -parallel 6
 # These packages take longest, mostly by waiting. They start first, so that the other packages compile meanwhile.
-SLOWPKGS := ./metadata/etcdembed ./node ./node/follow ./metadata/etcdstore ./cmd/cli/short ./brokertest ./cmd/gregor ./storage ./broker
+SLOWPKGS := ./metadata/etcdembed ./node ./node/follow/oncluster ./metadata/etcdstore ./cmd/cli/short ./brokertest ./cmd/gregor ./storage ./broker/oncluster
 # The simulator and the measurement of old logs take longer to compile than `make test` can afford.
 QUICKPKGS = $(shell $(GO) list ./... | grep -v /sim/internal/)
 TESTPKGS = $(if $(filter ./...,$(PKGS)),$(SLOWPKGS) $(if $(GREGOR_TEST_FULL),./...,$(QUICKPKGS)),$(PKGS))
@@ -39,7 +39,7 @@ IMAGE    ?= gregor
 RELEASE   = $(or $(VERSION),$(shell sed -n 's/^version: //p' charts/gregor/Chart.yaml))
 # These packages share memory between goroutines, and their tests need no etcd, which takes minutes to compile.
 # The tests of brokertest run whole nodes, and so cover the controller and the coordinators.
-CONCURRENT := ./broker ./broker/fetching ./broker/peer ./replication ./storage ./coordinator/runtime ./brokertest
+CONCURRENT := ./broker ./broker/oncluster ./broker/fetching ./broker/peer ./replication ./storage ./coordinator/runtime ./brokertest
 SBOM     := github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
 VULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.11.0
 # Without Maven, dist and sdk-build say that they leave out the packages for the JVM.

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/testutil"
 )
 
 // produceRequest is a request for one partition.
@@ -36,7 +38,7 @@ func plainBatch(n int) Batch {
 // TestHotPathAllocations guards the produce path: nothing is allocated per
 // record or per byte.
 func TestHotPathAllocations(t *testing.T) {
-	if raceEnabled {
+	if testutil.Race {
 		t.Skip("counts allocations")
 	}
 	batch := plainBatch(1000)

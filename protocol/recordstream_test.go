@@ -186,7 +186,7 @@ func TestRecordStreamLimits(t *testing.T) {
 
 // TestRecordStreamAllocations: memory is used again.
 func TestRecordStreamAllocations(t *testing.T) {
-	if raceEnabled {
+	if testutil.Race {
 		t.Skip("counts allocations")
 	}
 	for codec := None; codec <= Zstd; codec++ {

@@ -46,7 +46,7 @@ func randomBody(key, version int16, s *schema, seed uint64) []byte {
 // TestDecodeHostileCounts puts every lie at every place of a request of every
 // key and version: it must not panic, loop, or take memory for the lie.
 func TestDecodeHostileCounts(t *testing.T) {
-	if raceEnabled {
+	if testutil.Race {
 		t.Skip("counts allocations")
 	}
 	everyRequest(func(key, version int16, s *schema) {
@@ -71,7 +71,7 @@ func TestDecodeHostileCounts(t *testing.T) {
 // the smallest elements as a large request holds, and every tag section
 // with as many empty unknown tags.
 func TestDecodeAmplification(t *testing.T) {
-	if testing.Short() || raceEnabled {
+	if testing.Short() || testutil.Race {
 		t.Skip("walks some thousand large requests")
 	}
 	size := testutil.Size(32<<10, 256<<10)

@@ -71,7 +71,7 @@ import (
 // any number may.
 func TestSimulation(t *testing.T) {
 	schedules := testutil.Cases(80, 2000)
-	if testing.Short() || raceEnabled {
+	if testing.Short() || testutil.Race {
 		schedules = 200
 	}
 	if n, err := strconv.Atoi(os.Getenv("SCHEDULES")); err == nil {

@@ -81,7 +81,7 @@ func TestProduceWaitIsUsedAgain(t *testing.T) {
 		w.Add(p, 2)
 		w.Wait(context.Background(), time.Minute)
 		w.Reset()
-	}); got > 0 && !raceEnabled {
+	}); got > 0 && !testutil.Race {
 		t.Errorf("waiting for what is committed allocates %v times", got)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -32,7 +33,7 @@ func guardBatch(size int, p protocol.BatchParams) protocol.Batch {
 }
 
 func TestAppendAllocations(t *testing.T) {
-	if raceEnabled {
+	if testutil.Race {
 		t.Skip("counts allocations")
 	}
 	l := guardLog(t, vfs.OS{}, t.TempDir())
@@ -69,7 +70,7 @@ func TestAppendAllocations(t *testing.T) {
 }
 
 func TestIdempotentAppendAllocations(t *testing.T) {
-	if raceEnabled {
+	if testutil.Race {
 		t.Skip("counts allocations")
 	}
 	l := guardLog(t, vfs.OS{}, t.TempDir())
@@ -91,7 +92,7 @@ func TestIdempotentAppendAllocations(t *testing.T) {
 }
 
 func TestReadAllocations(t *testing.T) {
-	if raceEnabled {
+	if testutil.Race {
 		t.Skip("counts allocations")
 	}
 	l := guardLog(t, vfs.OS{}, t.TempDir())

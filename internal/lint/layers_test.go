@@ -350,6 +350,8 @@ func (p goPackage) rel() string {
 	return strings.TrimPrefix(strings.TrimPrefix(p.ImportPath, module), "/")
 }
 
+func (p goPackage) onlyTests() bool { return len(p.GoFiles) == 0 }
+
 func listPackages(t *testing.T) []goPackage {
 	t.Helper()
 	if knownPackages != nil {
@@ -398,6 +400,9 @@ func root(t *testing.T) string {
 
 func TestImportsFollowTheLayers(t *testing.T) {
 	for _, p := range listPackages(t) {
+		if p.onlyTests() {
+			continue
+		}
 		for _, problem := range checkImports(p) {
 			t.Error(problem)
 		}
@@ -517,7 +522,7 @@ func TestCheckImportsFindsFaults(t *testing.T) {
 
 func TestEveryPackageSaysWhatItIsFor(t *testing.T) {
 	for _, p := range listPackages(t) {
-		if len(p.GoFiles) == 0 {
+		if p.onlyTests() {
 			continue
 		}
 		if p.Doc == "" {
@@ -532,7 +537,7 @@ func TestArchitectureListsEveryPackage(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range listPackages(t) {
-		if !unbound(p.rel()) && !strings.Contains(string(page), "\n| `"+p.rel()+"` |") {
+		if !unbound(p.rel()) && !p.onlyTests() && !strings.Contains(string(page), "\n| `"+p.rel()+"` |") {
 			t.Errorf("the table of packages in docs/internals/packages.md lacks %s", p.rel())
 		}
 	}

@@ -45,7 +45,10 @@ func TestLostObjectCostsOnlyItsOwnRecords(t *testing.T) {
 	withColdLog(t, tiertest.Options{Log: &log}, func(t *testing.T, b *tiertest.Broker, p *tiertest.Partition) {
 		names := offloadPairs(b, p, objects)
 		for _, lost := range []int64{objects - 1, object.GroupSize - 1, object.GroupSize, 100, 0} {
-			content := must(remote.ReadAll(t.Context(), b.Objects, names[lost], 1<<20))
+			content, err := remote.ReadAll(t.Context(), b.Objects, names[lost], 1<<20)
+			if err != nil {
+				t.Fatal(err)
+			}
 			if err := b.Objects.Delete(t.Context(), names[lost]); err != nil {
 				t.Fatal(err)
 			}

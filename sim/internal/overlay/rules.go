@@ -45,7 +45,7 @@ var Rules = []Fault{
 	// Only seeds with zones meet these.
 	{"bucket-is-not-used-again", "rule B7", "^rule B7", "./broker/internal/relay TestFailuresInARowStopTheUseOfTheBucket", []edit{after("broker/internal/relay", "r.clean(ctx)", "if !r.Usable() { return }")}},
 	{"bucket-is-not-cleaned", "rule B8", "^rule B8", "", []edit{without("broker/internal/relay", "r.clean(ctx)")}},
-	{"acks-1-does-not-wait-for-bucket", "rule B9", lost + "|^P17 ", "./broker/internal/relay TestRecordsTravelThroughTheBucket", []edit{unless("broker/handler", "w.acks == 1 && w.p.BucketDelay() > 0")}},
+	{"acks-1-does-not-wait-for-bucket", "rule B9", lost + "|^P17 ", "./broker/internal/relay/oncluster TestRecordsTravelThroughTheBucket", []edit{unless("broker/handler", "w.acks == 1 && w.p.BucketDelay() > 0")}},
 
 	{"tombstones-are-not-held", "rule C1", "^C1", "./replication TestAbsentReplicaHoldsTombstonesAndCatchesUp", []edit{
 		after("internal/compaction", "func (s State) Held(lowestClean int64) State {", "lowestClean = s.Clean"),

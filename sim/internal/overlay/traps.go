@@ -14,10 +14,10 @@ var Traps = []Fault{
 	{"frozen-shadows-copy", "the state frozen", "^F4 ", "./metadata TestFrozenLinkDoesNotCopy", []edit{
 		{"metadata/follow.go", "l.State == LinkShadow || l.State == LinkClosing)", "l.State == LinkShadow || l.State == LinkClosing || PLANTED && l.State == LinkFrozen)"},
 	}},
-	{"early-consumer-gets-old-offset", "held offsets", "^P24 ", "./node/follow TestEarlyClientsWaitAndTransactionsGoOn", []edit{
+	{"early-consumer-gets-old-offset", "held offsets", "^P24 ", "./node/follow/oncluster TestEarlyClientsWaitAndTransactionsGoOn", []edit{
 		after("broker/handler", "func offsetsHeld(l *metadata.Link, req *kmsg.OffsetFetchRequestGroup, requireStable bool) bool {", "requireStable = false"),
 	}},
-	{"switch-does-not-wait-for-quiet", "the quiet second", "written to all the time", "./node/follow TestNoSwitchBetweenTheRecordsOfASlowProducer", []edit{
+	{"switch-does-not-wait-for-quiet", "the quiet second", "written to all the time", "./node/follow/oncluster TestNoSwitchBetweenTheRecordsOfASlowProducer", []edit{
 		{"node/follow/switch.go", "time.Since(since); left > 0", "time.Since(since); !PLANTED && left > 0"},
 	}},
 }

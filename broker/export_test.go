@@ -1,4 +1,0 @@
-package broker
-
-// RaceEnabled is for the tests outside the package.
-const RaceEnabled = raceEnabled

@@ -1,0 +1,102 @@
+package oncluster
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+)
+
+type cluster struct {
+	*clustertest.Cluster
+	t *testing.T
+}
+
+// simulate runs a test on a cluster in simulated time.
+func simulate(t *testing.T, o clustertest.Options, test func(*testing.T, cluster)) {
+	o.Settings = append(o.Settings, "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3")
+	clustertest.Run(t, o, func(t *testing.T, c *clustertest.Cluster) { test(t, cluster{c, t}) })
+}
+
+func nodes(n int32, settings ...string) clustertest.Options {
+	return clustertest.Options{Nodes: n, Settings: settings}
+}
+
+// pass lets simulated time go by.
+func pass(d time.Duration) { <-time.After(d) }
+
+func (c cluster) must(_ any, err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c cluster) admin() *kadm.Client { return kadm.NewClient(c.Client()) }
+
+func (c cluster) produce(client *kgo.Client, topic string, records int) {
+	c.t.Helper()
+	for range records {
+		c.must(client.ProduceSync(c.t.Context(), &kgo.Record{Topic: topic, Value: []byte("x")}).First())
+	}
+}
+
+// send does not wait for the record, which may never be written.
+func (c cluster) send(topic string, bytes int) {
+	c.Client(kgo.ClientID("shop"), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.UnknownTopicRetries(-1)).
+		Produce(context.Background(), &kgo.Record{Topic: topic, Value: make([]byte, bytes)}, nil)
+}
+
+// member joins the group billing, which reads the topic orders.
+func (c cluster) member(id string, opts ...kgo.Opt) *kgo.Client {
+	return c.Client(append(opts, kgo.ClientID(id), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())...)
+}
+
+func (c cluster) consume(member *kgo.Client, records int) {
+	c.t.Helper()
+	for range records {
+		c.must(nil, member.CommitRecords(c.t.Context(), member.PollRecords(c.t.Context(), 1).Records()...))
+	}
+}
+
+// report has a line for each finding of the first running broker.
+func (c cluster) report() string {
+	c.t.Helper()
+	var r diagnosis.Report
+	began := time.Now()
+	if c.Get(c.Running()[0], diagnosis.ReportPath, &r); time.Since(began) > 5*time.Second {
+		c.t.Errorf("the report took %v of simulated time", time.Since(began))
+	}
+	var text strings.Builder
+	for _, f := range append(r.Problems, r.Notes...) {
+		fmt.Fprintf(&text, "%s %s: %s | %s | %s\n", f.Severity, f.Check, f.Summary, f.Detail, f.Cure)
+		if !strings.Contains(f.Cure, "docs/") && !strings.Contains(strings.ToLower(f.Cure), "run: ") || strings.Contains(fmt.Sprint(f), "%!") {
+			c.t.Errorf("a finding is malformed, or has neither a command nor a page: %+v", f)
+		}
+	}
+	for _, what := range r.Unchecked {
+		fmt.Fprintln(&text, "unchecked:", what)
+	}
+	return text.String()
+}
+
+// finds waits for a report with lines that match, in this order. Without patterns, it waits for an empty report.
+func (c cluster) finds(lines ...string) {
+	c.t.Helper()
+	want := regexp.MustCompile(strings.Join(lines, `(?s:.*)`))
+	c.Eventually("a report like "+want.String(), func() error {
+		if got := c.report(); !want.MatchString(got) || lines == nil && got != "" {
+			pass(5 * time.Second)
+			return fmt.Errorf("got:\n%s", got)
+		}
+		return nil
+	})
+}

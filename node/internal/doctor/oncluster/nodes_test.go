@@ -1,0 +1,166 @@
+package oncluster
+
+import (
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+func TestHealthyClustersHaveNoFindingAndLogNothing(t *testing.T) {
+	for _, size := range []int32{1, 3} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			simulate(t, nodes(size, fmt.Sprint("default.replication.factor=", size)), func(t *testing.T, c cluster) {
+				// The marker of a transaction leaves the group with a lag of 1.
+				producer := c.Client(kgo.TransactionalID("shop"), kgo.AllowAutoTopicCreation())
+				c.must(nil, producer.BeginTransaction())
+				c.produce(producer, "orders", 3)
+				c.must(nil, producer.EndTransaction(t.Context(), kgo.TryCommit))
+				c.consume(c.member("reader"), 3)
+				pass(5 * time.Second)
+				lines, revision := len(c.Logged("")), c.Image().Revision
+				for range 6 {
+					if got := c.report(); got != "" {
+						t.Fatal(got)
+					}
+					if c.Image().Revision != revision {
+						t.Error("the doctor has changed the metadata")
+					}
+					pass(time.Minute)
+					revision = c.Image().Revision
+				}
+				if more := c.Logged("")[lines:]; len(more) > 0 {
+					t.Errorf("an idle cluster logs %q", more)
+				}
+			})
+		})
+	}
+}
+
+func TestBrokerThatIsDownComesBeforeItsSymptoms(t *testing.T) {
+	simulate(t, nodes(3), func(t *testing.T, c cluster) {
+		c.CreateTopic("single", 3, 1)
+		c.CreateTopic("strict", 1, 3, "min.insync.replicas=3")
+		c.CreateTopic("safe", 2, 3)
+		c.finds(`^warning one-replica: .* 3 partitions.*Topics: single\..*--replicas 3`, "note min-isr: .*strict")
+		c.Kill(3)
+		c.send("strict", 1)
+		c.finds("^error broker-down: Broker 3 is down", "error no-leader: No leader for 1 partition, waiting for broker 3 .*single",
+			"error min-isr: .* without broker 3 .*strict", "warning under-replicated: .*broker 3 .*safe", "client-error: .*NOT_ENOUGH_REPLICAS")
+		c.Start(3)
+		c.finds("^warning one-replica")
+	})
+}
+
+func TestNodeThatHangs(t *testing.T) {
+	simulate(t, nodes(3), func(t *testing.T, c cluster) {
+		c.finds()
+		defer c.Unplug(3)()
+		c.finds("^error node-unreachable: Node 3 does not respond", "unchecked: Node 3")
+		c.finds("^error broker-down: Broker 3")
+	})
+}
+
+func TestCopiedAdvertisedListeners(t *testing.T) {
+	simulate(t, nodes(2), func(t *testing.T, c cluster) {
+		c.Start(3, "advertised.listeners=PLAINTEXT://"+c.Node(2).Addr(""))
+		c.finds("error advertised-address: Brokers 2, 3 advertise the same address")
+		c.AwaitLine("two brokers advertise the same address")
+	})
+}
+
+func TestFullDisk(t *testing.T) {
+	simulate(t, nodes(0), func(t *testing.T, c cluster) {
+		disk := vfs.NewMem()
+		disk.SetCapacity(8 << 20)
+		c.Adjust = func(_ int32, o *node.Options) { o.FS = disk }
+		c.Start(1, "log.dir.min.free.bytes=1048576")
+		c.CreateTopic("orders", 1, 1)
+		c.finds()
+		for range 10 {
+			c.send("orders", 900_000)
+			pass(time.Second)
+		}
+		c.finds("^error disk: The disk of node 1 with /logs is full")
+	})
+}
+
+func TestStalledDisk(t *testing.T) {
+	simulate(t, nodes(3), func(t *testing.T, c cluster) {
+		c.finds()
+		responds := make(chan struct{})
+		defer close(responds)
+		c.Disk(2).SetRule(func(op vfs.Op) *vfs.Fault {
+			if strings.Contains(op.Name, "orders") {
+				return &vfs.Fault{Until: responds}
+			}
+			return nil
+		})
+		go c.admin().CreateTopic(t.Context(), 1, 3, nil, "orders")
+		c.finds("^error disk: The disk of node 2 with /logs is stalled")
+	})
+}
+
+func TestDescriptorsRunOut(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1, "segment.bytes=1048576")
+		c.Disk(1).SetRule(func(op vfs.Op) *vfs.Fault {
+			if op.Kind == vfs.OpCreate || op.Kind == vfs.OpOpen {
+				return &vfs.Fault{Err: syscall.EMFILE}
+			}
+			return nil
+		})
+		c.send("orders", 900_000)
+		c.send("orders", 900_000)
+		c.finds("^warning descriptors: .*broker 1.*LimitNOFILE")
+		c.AwaitLine(`"warn".*run out of file descriptors`)
+		c.Disk(1).SetRule(nil)
+	})
+}
+
+func TestNodesThatDiffer(t *testing.T) {
+	simulate(t, nodes(2), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 2, 2)
+		c.Adjust = func(_ int32, o *node.Options) {
+			o.Version, o.Now = "9.9", func() time.Time { return time.Now().Add(90 * time.Second) }
+		}
+		c.Start(3, "log.retention.hours=1")
+		c.finds("warning clock: The clock of node 3 is 1m30s ahead", "warning settings-differ: .*broker 3.*retention.ms", "warning upgrade: .*9.9 on node 3")
+	})
+}
+
+func TestFeatureThatWasNotEnabled(t *testing.T) {
+	simulate(t, nodes(2), func(t *testing.T, c cluster) {
+		req := kmsg.NewPtrUpdateFeaturesRequest()
+		req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: metadata.ElectionFeature, UpgradeType: 3}}
+		c.must(req.RequestWith(t.Context(), c.Client()))
+		c.finds("^warning upgrade: .*--feature gregor.election.version=1")
+		c.AwaitLine(`gregor.election.version: 1 -> .*changed features`)
+	})
+}
+
+func TestBackupAndTierAreBehind(t *testing.T) {
+	bucket := remote.NewFaulty(remote.NewMemory())
+	simulate(t, clustertest.Options{Nodes: 1, Bucket: bucket, Settings: []string{"remote.backup.enable=true"}}, func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1, "remote.storage.enable=true", "segment.bytes=1048576")
+		pass(time.Minute)
+		c.finds()
+		bucket.Fail(remote.Unavailable)
+		c.send("orders", 900_000)
+		c.send("orders", 900_000)
+		pass(16 * time.Minute)
+		c.finds("^error bucket: Broker 1 cannot read", "error backup: No restore point was written", "warning tier: Broker 1 is .* behind")
+		bucket.Fail(remote.NoFault)
+		c.finds()
+	})
+}

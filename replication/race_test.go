@@ -1,6 +1,0 @@
-//go:build race
-
-package replication
-
-// raceEnabled tells that the race detector is on, which allocates.
-const raceEnabled = true

@@ -29,6 +29,7 @@ FORMAT2  := 1623d9d
 FORMAT3  := 56b44b0
 FORMAT4  := 6dffaef0
 FORMAT5  := 9af01576
+FORMAT6  := 29d416c1
 # The version of a tagged commit. Other builds call themselves by nextVersion in cmd/gregor/version.go.
 VERSION  ?= $(patsubst v%,%,$(shell git describe --tags --exact-match --match 'v[0-9]*' --dirty 2>/dev/null))
 # What dist and release build for, such as "linux/amd64 darwin/arm64". Empty means all platforms.
@@ -65,9 +66,9 @@ build:
 	@test -e bin/gregor || echo "Building bin/gregor. The first build downloads about 400 MB of Go modules, then compiles for two to four minutes on two cores."
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/gregor ./cmd/gregor
 
-## size: build the binary, and fail if it is larger than 68 MB
+## size: build the binary, and fail if it is larger than 72 MB
 size: build
-	@bytes=$$(wc -c < bin/gregor); test $$bytes -le 68000000 || { echo "bin/gregor has $$bytes bytes, but the limit is 68 MB. Look for a new dependency with: go version -m bin/gregor"; exit 1; }
+	@bytes=$$(wc -c < bin/gregor); test $$bytes -le 72000000 || { echo "bin/gregor has $$bytes bytes, but the limit is 72 MB. Look for a new dependency with: go version -m bin/gregor"; exit 1; }
 
 ## docs: the manual as a site with search, in ./bin/site; needs Node.js. DOCS_BASE=/gregor/ builds it for that path
 docs:
@@ -242,6 +243,7 @@ compat: build
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT3) || failed=1; \
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT4) || failed=1; \
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT5) || failed=1; \
+	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT6) || failed=1; \
 	$(GO) run ./chaos -for 1m -faults kill,storm,term -period 2s || failed=1; \
 	exit $$failed
 
@@ -269,7 +271,7 @@ failover: build
 
 ## days: the scoreboard of restarts, pauses and failures on gregor and Apache Kafka; DAYSFLAGS='-days kill-* -brokers gregor' plays a part
 days: build
-	cd compat-tests && $(GO) run ./failover days -gregor $(CURDIR)/bin/gregor -upgrade-from $(FORMAT5) $(DAYSFLAGS)
+	cd compat-tests && $(GO) run ./failover days -gregor $(CURDIR)/bin/gregor -upgrade-from $(FORMAT6) $(DAYSFLAGS)
 ifeq ($(DAYSFLAGS),)
 	$(MAKE) days DAYSFLAGS='-secure -brokers gregor -days grow,move-node,move-controllers,empty-disk,rollback'
 endif

@@ -61,6 +61,7 @@ type Watch struct {
 	lastProgress          int64
 	quiet                 time.Duration
 	nextLook, stallBegins chan struct{}
+	delays                delayHistory
 }
 
 // New returns a Watch that finds no stalls until OnStall is called.
@@ -125,6 +126,7 @@ func (w *Watch) look() {
 	for kind := range kinds {
 		w.calls[kind].look()
 	}
+	w.delays.note(w.calls[Request].age())
 	w.quiet += LookEvery
 	if now := w.Progress.Load(); now != w.lastProgress {
 		w.lastProgress, w.quiet = now, 0

@@ -103,3 +103,27 @@ func TestTryWaitsOnlyForWorkThatMakesProgress(t *testing.T) {
 		}
 	})
 }
+
+func TestDelaysOfRequestsAreRememberedForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := New()
+		expect := func(total, longest time.Duration) {
+			t.Helper()
+			if got := w.Delays(); got != (Delays{total, longest}) {
+				t.Errorf("%+v, want %v and %v", got, total, longest)
+			}
+		}
+		cleaning := w.Begin(Cleaning)
+		for range 100 { // a busy directory is not a slow one
+			w.callFor(LookEvery / 2)
+		}
+		cleaning.End()
+		expect(0, 0)
+		w.callFor(3*time.Second + LookEvery)
+		pass(5 * time.Minute)
+		w.callFor(time.Second + LookEvery)
+		expect(4*time.Second, 3*time.Second)
+		pass(6 * time.Minute)
+		expect(time.Second, time.Second)
+	})
+}

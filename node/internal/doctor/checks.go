@@ -34,6 +34,7 @@ var (
 		{"The readiness", (*exam).checkReadiness},
 	}
 	brokerChecks = []check{
+		{"The speed of the disks", (*exam).checkSlowDisks},
 		{"The metrics", (*exam).checkMetrics},
 		{"The groups", (*exam).checkGroups},
 		{"The timestamps", (*exam).checkTimestamps},

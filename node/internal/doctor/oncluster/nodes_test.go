@@ -1,6 +1,7 @@
 package oncluster
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"syscall"
@@ -108,6 +109,30 @@ func TestStalledDisk(t *testing.T) {
 		})
 		go c.admin().CreateTopic(t.Context(), 1, 3, nil, "orders")
 		c.finds("^error disk: The disk of node 2 with /logs is stalled")
+	})
+}
+
+func TestSlowDisk(t *testing.T) {
+	options := nodes(1)
+	options.RealClock = true // a slow write holds its log's mutex
+	simulate(t, options, func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1)
+		c.Disk(1).SetRule(func(op vfs.Op) *vfs.Fault {
+			if op.Kind != vfs.OpWrite || !strings.Contains(op.Name, "orders") {
+				return nil
+			}
+			responds := make(chan struct{})
+			time.AfterFunc(2*time.Second, func() { close(responds) })
+			return &vfs.Fault{Until: responds}
+		})
+		defer c.Disk(1).SetRule(nil)
+		c.Eventually("a warning about the disk", func() error {
+			c.Produce("orders", "a")
+			if got := c.report(); !strings.Contains(got, "warning disk: The disk of node 1 with /logs is slow") {
+				return errors.New(got)
+			}
+			return nil
+		})
 	})
 }
 

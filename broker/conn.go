@@ -19,8 +19,9 @@ import (
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/handler"
 	"github.com/gregor-broker/gregor/broker/secure"
-	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/internal/incident"
+	"github.com/gregor-broker/gregor/internal/rpc"
+	"github.com/gregor-broker/gregor/internal/turns"
 )
 
 // conn is one client connection. Everything but nc, the pipeline and the atomic fields belongs to the goroutine in serve.
@@ -52,9 +53,13 @@ type conn struct {
 	request       *handler.Request
 	claim         claim
 	work, claimed int64
+	// expected is the size that the claim is expected to reach. It selects the shares, and only grows during a request.
+	expected int64
+	// turn is set while the request computes a large response.
+	turn *turns.Turn
 	// polled is how much of the claim is counted as a long poll. delay is how long the next request
 	// is left unread, because a long poll had no room.
-	polled int64
+	polled claim
 	delay  time.Duration
 	// trusted is set once a request was answered, or the client proved who it is: from then on
 	// frames may be as large as the configuration allows.
@@ -221,69 +226,6 @@ func (c *conn) release() {
 	c.settle()
 }
 
-const (
-	// freeWork is the memory that a request may use without reserving it. Most need no more.
-	freeWork = 64 << 10
-	// workUnit is how much memory is reserved at a time.
-	workUnit = 64 << 10
-)
-
-// Take implements handler.Memory.
-func (c *conn) Take(n int) error {
-	c.work += int64(n)
-	if c.work <= freeWork+c.claimed {
-		return nil
-	}
-	more := (c.work - freeWork - c.claimed + workUnit - 1) / workUnit * workUnit
-	from := &c.s.mem.clients
-	if c.s.o.Handler.FromNode(&c.info, c.clientID) {
-		from = &c.s.mem.nodes
-	}
-	if err := c.s.mem.grow(c.s.ctx, &c.claim, from, more); err != nil {
-		return err
-	}
-	if c.claimed == 0 {
-		background.Handover() // a request with that many elements takes long
-	}
-	c.claimed += more
-	return nil
-}
-
-// MayWait implements fetching.Polls. Requests within freeWork and requests of nodes always may.
-func (c *conn) MayWait(delay time.Duration) bool {
-	mem := c.s.mem
-	if c.claim.n == 0 || c.claim.share != &mem.clients {
-		return true
-	}
-	if !mem.polls.reserve(c.claim.n) {
-		c.delay = delay
-		return false
-	}
-	c.polled = c.claim.n
-	return true
-}
-
-// settle gives back what the request took beyond its frame.
-func (c *conn) settle() {
-	if c.polled > 0 { // most requests must not write a counter that all connections share
-		c.s.mem.polls.used.Add(-c.polled)
-		c.polled = 0
-	}
-	c.s.mem.shrink(&c.claim, c.claimed)
-	c.work, c.claimed = 0, 0
-}
-
-// shareOf returns the share of the budget that pays for the frame that begins with head.
-func (c *conn) shareOf(head []byte) *share {
-	if c.stranger() {
-		return &c.s.mem.strangers // whatever it calls itself
-	}
-	if c.s.o.Handler.FromNode(&c.info, clientIDOf(head)) {
-		return &c.s.mem.nodes
-	}
-	return &c.s.mem.clients
-}
-
 // clientIDOf reads the client id of a request's header, empty if there is none.
 func clientIDOf(head []byte) string {
 	const at = 2 + 2 + 4 // key, version and correlation id come before
@@ -378,6 +320,9 @@ func (c *conn) wakeIdle() {
 
 // busy reports whether the client waits for a response, or is sending a request. Other goroutines may call it.
 func (c *conn) busy() bool { return !c.idle.Load() || c.pipeline.Pending() }
+
+// HungUp implements handler.Client.
+func (c *conn) HungUp() bool { return rpc.HungUp(c.nc) }
 
 func (c *conn) draining() bool { return c.s.draining.Err() != nil }
 

@@ -45,6 +45,9 @@ func (c *conn) handle(frame []byte) error {
 	if h.ClientID != c.clientID {
 		c.clientID = h.ClientID
 		c.ofNode.Store(b.FromNode(&c.info, h.ClientID))
+		if c.session != nil && c.ofNode.Load() {
+			c.session.NoteNode()
+		}
 	}
 	h.ClientID = c.clientID
 
@@ -108,6 +111,9 @@ func (c *conn) answer(resp kmsg.Response, err error, start time.Time, frameBytes
 	c.pipeline.Drain()
 	h := r.Header
 	if err == nil && resp != nil {
+		if c.claimed > 0 {
+			c.awaitTurn() // for encoding the response
+		}
 		err = c.sender.send(h.CorrelationID, resp)
 	} else if err == nil {
 		c.sendsWithoutAcks = true

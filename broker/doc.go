@@ -25,6 +25,12 @@
 // of their own, because clients wait for the work of those nodes. Long polls that name all their
 // partitions hold at most half of the clients' share, so that producers do not wait for them.
 //
+// # Cheap work does not wait for expensive work
+//
+// Ordinary requests of producers and consumers fall back on two reserves of memory, which large requests and admin requests cannot
+// use. Large Metadata and admin responses take turns at computing (work.go), as do handshakes and logins (package secure). Records
+// go out in small pieces while slow consumers hold the memory for large pieces (send.go).
+//
 // # Many cores
 //
 // A produce or fetch request with small frames takes no lock and waits on no channel that all

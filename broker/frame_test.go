@@ -176,12 +176,12 @@ func TestVanishedClients(t *testing.T) {
 	}
 	await(t, func() bool {
 		used, _, _ := b.s.mem.claimed()
-		return used >= 8<<20
+		return used >= 7<<20 // all but the reserve for small requests
 	})
 	for _, c := range gone {
 		c.expectOpen()
 	}
-	b.dial().ask(largeApiVersions(100 << 10)) // within answerTime, which is as long as FrameTime
+	b.dial().ask(largeApiVersions(500 << 10)) // within answerTime, which is as long as FrameTime
 	if n := b.s.o.Metrics.closedSlow.Load(); n == 0 || n > int64(len(gone)) {
 		t.Errorf("%d clients were given up", n)
 	}

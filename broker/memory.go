@@ -27,9 +27,10 @@ type memory struct {
 	// them: it is never waited for. strangers is for those who have still to prove who
 	// they are, who must not hold up anybody else.
 	clients, nodes, parked, strangers share
-	// polls adds no memory. It counts the claims of long polls a second time, so that they hold
-	// only a part of clients: the records that they wait for need the rest. It is never waited for.
-	polls share
+	// writes and routine are reserves, which requests of an ordinary size use when clients has no room; see sharesFor.
+	writes, routine share
+	// sending is for the buffers through which records go to consumers. It is never waited for: without room, the buffers are small.
+	sending share
 	// deferred is for the requests in pipelines. It is never waited for: without room, a request is not deferred.
 	deferred share
 }
@@ -48,6 +49,9 @@ type share struct {
 	// overdraw finishes and makes room.
 	overdrawn bool
 	waiting   []chan struct{} // first in, first served
+	// polls adds no memory. It counts the claims of long polls a second time, so that they hold only a part of the share: the records
+	// that they wait for need the rest. It is never waited for, and nil if long polls have no limit.
+	polls *share
 }
 
 // claim is what one request holds of a share. The zero value holds nothing.
@@ -61,18 +65,24 @@ type claim struct {
 // they may send.
 const strangerMemory = 4 << 20
 
-// newMemory returns a budget with limit for clients, a sixth of that for nodes, a third for
-// what is parked, an eighth for deferred requests, and little for strangers. One request of a node may have half as much as
-// all clients: a follower names all partitions in one, and would ask for the same again.
+// newMemory returns a budget with limit for clients, of which each reserve has an eighth. It adds a sixth of limit for nodes, a third
+// for what is parked, a quarter for sending, an eighth for deferred requests, and little for strangers. One request of a node may have
+// half as much as all clients: a follower names all partitions in one, and would ask for the same again.
 func newMemory(limit int64) *memory {
 	strangers := max(limit/64, strangerMemory)
 	keep, caches := min(keepBytes, limit/4), int64(stripes())
 	perCache := min(cacheBytes, keep/4/caches)
+	reserve := limit / 8
 	m := &memory{
 		bufferPool: newBufferPool(keep - caches*perCache), caches: make([]bufferCache, caches),
-		clients: share{limit: limit, most: limit}, nodes: share{limit: limit / 6, most: limit / 2},
-		parked: share{limit: limit / 3, most: limit / 3}, strangers: share{limit: strangers, most: strangers},
-		polls: share{limit: limit / 2}, deferred: share{limit: limit / 8},
+		clients:   share{limit: limit - 2*reserve, most: limit, polls: &share{limit: limit / 2}},
+		writes:    share{limit: reserve, most: limit},
+		routine:   share{limit: reserve, most: limit, polls: &share{limit: reserve / 2}},
+		nodes:     share{limit: limit / 6, most: limit / 2},
+		parked:    share{limit: limit / 3, most: limit / 3},
+		strangers: share{limit: strangers, most: strangers},
+		sending:   share{limit: limit / 4},
+		deferred:  share{limit: limit / 8},
 	}
 	for i := range m.caches {
 		m.caches[i].pool, m.caches[i].keep = &m.bufferPool, perCache
@@ -80,27 +90,61 @@ func newMemory(limit int64) *memory {
 	return m
 }
 
-// grow adds n bytes to a claim, which takes from share if it holds nothing yet. It waits
-// while the share is spent, and fails at once if the claim became larger than it may.
-func (m *memory) grow(ctx context.Context, c *claim, from *share, n int64) error {
-	if c.n == 0 {
-		c.share = from
+// tryGrow adds n bytes to a claim, if the share has room at once and no request waits for it. What the claim holds of another
+// share moves too.
+func (m *memory) tryGrow(c *claim, s *share, n int64) bool {
+	if s.queued.Load() > 0 || !s.reserve(n+c.outside(s)) {
+		return false
 	}
-	s := c.share
-	if c.n+n > s.most {
-		return errMemory
-	}
-	if s.queued.Load() == 0 && s.reserve(n) {
+	if c.share == s {
 		c.n += n
-		return nil
+	} else {
+		m.replace(c, claim{share: s, n: c.n + n})
 	}
+	return true
+}
+
+// outside is what a claim holds of another share than s.
+func (c *claim) outside(s *share) int64 {
+	if c.share == s {
+		return 0
+	}
+	return c.n
+}
+
+func (m *memory) replace(c *claim, with claim) {
+	m.shrink(c, c.n)
+	*c = with
+}
+
+// grow is tryGrow that waits while the share is spent. It fails at once if the claim became larger than it may.
+func (m *memory) grow(ctx context.Context, c *claim, s *share, n int64) error {
+	switch {
+	case c.n+n > s.most:
+		return errMemory
+	case m.tryGrow(c, s, n):
+		return nil
+	case c.share == s:
+		return m.await(ctx, c, n, c.n > 0)
+	}
+	moved := claim{share: s}
+	if err := m.await(ctx, &moved, c.n+n, c.n > 0); err != nil {
+		return err
+	}
+	m.replace(c, moved)
+	return nil
+}
+
+// await adds n bytes of its share to a claim. begun says that the request holds memory already, of any share.
+func (m *memory) await(ctx context.Context, c *claim, n int64, begun bool) error {
+	s := c.share
 	m.budget.Lock()
 	defer m.budget.Unlock()
-	if (c.n > 0 || len(s.waiting) == 0) && s.grant(c, n) {
+	if (begun || len(s.waiting) == 0) && s.grant(c, n, begun) {
 		return nil
 	}
 	turn := make(chan struct{}, 1)
-	if c.n > 0 { // finish what has begun before admitting more
+	if begun { // finish what has begun before admitting more
 		s.waiting = append([]chan struct{}{turn}, s.waiting...)
 	} else {
 		s.waiting = append(s.waiting, turn)
@@ -120,7 +164,7 @@ func (m *memory) grow(ctx context.Context, c *claim, from *share, n int64) error
 		if err != nil {
 			return err
 		}
-		if s.grant(c, n) {
+		if s.grant(c, n, begun) {
 			return nil
 		}
 	}
@@ -137,10 +181,10 @@ func (s *share) reserve(n int64) bool {
 }
 
 // grant adds n bytes to a claim if the share allows it. The caller holds budget.
-func (s *share) grant(c *claim, n int64) bool {
+func (s *share) grant(c *claim, n int64, begun bool) bool {
 	switch {
 	case s.reserve(n):
-	case (c.n > 0 || n > s.limit) && (!s.overdrawn || c.overdraft):
+	case (begun || n > s.limit) && (!s.overdrawn || c.overdraft):
 		s.overdrawn, c.overdraft = true, true
 		s.used.Add(n)
 	default:
@@ -172,15 +216,9 @@ func (m *memory) shrink(c *claim, n int64) {
 // park moves a claim to the share of those who wait for other clients. It fails where
 // that is spent.
 func (m *memory) park(c *claim) error {
-	if c.n == 0 {
-		return nil
-	}
-	n := c.n
-	if !m.parked.reserve(n) {
+	if c.n > 0 && !m.tryGrow(c, &m.parked, 0) {
 		return errMemory
 	}
-	m.shrink(c, n)
-	c.share, c.n = &m.parked, n
 	return nil
 }
 
@@ -218,7 +256,7 @@ func (s *share) leave(turn chan struct{}) {
 func (m *memory) claimed() (used, limit int64, waiting int) {
 	m.budget.Lock()
 	defer m.budget.Unlock()
-	for _, s := range []*share{&m.clients, &m.nodes, &m.parked, &m.strangers, &m.deferred} {
+	for _, s := range []*share{&m.clients, &m.writes, &m.routine, &m.sending, &m.nodes, &m.parked, &m.strangers, &m.deferred} {
 		used += s.used.Load()
 		limit += s.limit
 		waiting += len(s.waiting)

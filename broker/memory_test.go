@@ -37,7 +37,7 @@ func TestMemoryWaits(t *testing.T) {
 		for i := range 3 {
 			go func() {
 				c := new(claim)
-				take(c, 1<<20)
+				take(c, m.clients.limit)
 				order = append(order, i)
 				got <- c
 			}()
@@ -164,12 +164,12 @@ func TestMemoryGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMemory(1 << 20)
 		var held, second claim
-		if err := m.grow(t.Context(), &held, &m.clients, 1<<20-10); err != nil {
+		if err := m.grow(t.Context(), &held, &m.clients, m.clients.limit-10); err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		gaveUp := make(chan error)
-		go func() { gaveUp <- m.grow(ctx, new(claim), &m.clients, 1<<20) }()
+		go func() { gaveUp <- m.grow(ctx, new(claim), &m.clients, m.clients.limit) }()
 		synctest.Wait()
 		got := make(chan error)
 		go func() { got <- m.grow(t.Context(), &second, &m.clients, 10) }()

@@ -183,7 +183,7 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	if m.buffers != nil {
 		gauge(m.buffers(), "buffer_bytes", "Bytes of buffers that requests and responses hold now.")
 		used, limit, waiting := m.claims()
-		gauge(used, "request_memory_bytes", "Bytes that requests hold of their budget, for their frames and for the work on them.")
+		gauge(used, "request_memory_bytes", "Bytes that requests hold of their budget, for their frames, for the work on them, and for sending records.")
 		gauge(limit, "request_memory_limit_bytes", "The limit of request_memory_bytes: the clients' budget (queued.max.request.bytes), plus smaller budgets such as the nodes'.")
 		gauge(int64(waiting), "requests_waiting_for_memory", "Requests that wait because the budget is spent.")
 	}

@@ -285,8 +285,8 @@ func (rd *reader) finish(total int) error {
 func (rd *reader) grow(clock *frameClock, total int) error {
 	mem := rd.c.s.mem
 	have := rd.w
-	from := rd.c.shareOf(rd.in.b[sizeBytes:have])
-	if int64(sizeOf(total)) > from.most {
+	from := rd.c.sharesOfFrame(rd.in.b[sizeBytes:have], total)
+	if int64(sizeOf(total)) > from.own.most {
 		return errMemory
 	}
 	for have < total {
@@ -300,7 +300,7 @@ func (rd *reader) grow(clock *frameClock, total int) error {
 			more -= int64(len(rd.big.b))
 		}
 		clock.pause()
-		if err := mem.grow(rd.c.s.ctx, &rd.c.claim, from, more); err != nil {
+		if err := rd.c.claimMore(from, more); err != nil {
 			return err
 		}
 		clock.resume()

@@ -25,6 +25,8 @@ const (
 	copyBelow = 64 << 10
 	// chunk bounds what is collected before it is written, and what one sendfile is asked for.
 	chunk = 256 << 10
+	// smallChunk replaces chunk while other consumers hold all memory for sending. It fills one TLS record.
+	smallChunk = 16 << 10
 	// sendfileMost bounds one call, so that a connection that is closed by force does not first
 	// have to send gigabytes.
 	sendfileMost = 4 << 20
@@ -39,6 +41,9 @@ type sender struct {
 
 	// out is the buffer that a response is built in, nil between responses.
 	out *buffer
+	// buffered is the claim for the buffers that records go through. frugal says that there was no room for that claim.
+	buffered claim
+	frugal   bool
 	// guess is the size of the last response, for the next buffer.
 	guess int
 	// patience is how long the client may read nothing of a response.
@@ -78,6 +83,7 @@ func (s *sender) send(correlationID int32, resp kmsg.Response) error {
 	s.begin(s.guess)
 	frame := protocol.AppendResponse(s.out.b[:0], correlationID, resp)
 	s.guess = min(max(512, len(frame)), largestGuess)
+	s.c.endTurn()
 	err := s.write(frame, false)
 	s.end()
 	return err
@@ -103,6 +109,8 @@ func (s *sender) holdsMemory() bool { return s == &s.c.sender && s.c.claimed > 0
 func (s *sender) end() {
 	s.c.buffers.put(s.out)
 	s.out = nil
+	s.c.s.mem.shrink(&s.buffered, s.buffered.n)
+	s.frugal = false
 }
 
 // sendRecords writes a response whose records are slices of logs.
@@ -141,7 +149,8 @@ func (s *sender) splice(frame []byte, splices []handler.Splice) error {
 			collected += sl.Len
 		}
 	}
-	tmp := s.c.buffers.get(min(collected, chunk))
+	s.frugal = !s.claimBuffers(min(collected, chunk))
+	tmp := s.c.buffers.get(min(collected, s.piece()))
 	defer s.c.buffers.put(tmp)
 	buf := tmp.b[:0]
 	at := 0
@@ -161,6 +170,26 @@ func (s *sender) splice(frame []byte, splices []handler.Splice) error {
 		return err
 	}
 	return s.write(buf, false)
+}
+
+// claimBuffers reports whether there is memory to send pieces of n bytes. A slow consumer holds that memory for as long as it likes.
+func (s *sender) claimBuffers(n int) bool {
+	if n <= smallChunk || s.c.ofNode.Load() {
+		return true
+	}
+	need := sizeOf(n)
+	if _, encrypts := s.c.nc.(*secure.Conn); encrypts {
+		need += sizeOf(secure.Grown(n))
+	}
+	return s.c.s.mem.tryGrow(&s.buffered, &s.c.s.mem.sending, int64(need))
+}
+
+// piece is the most that is copied for one write.
+func (s *sender) piece() int {
+	if s.frugal {
+		return smallChunk
+	}
+	return chunk
 }
 
 // collect appends p to buf, writing buf first if p does not fit.
@@ -375,11 +404,14 @@ func (s *sender) writeSome(p []byte) (int, error) {
 	}
 	s.c.s.o.Metrics.writes.add(s.c.stripe, 1)
 	switch {
-	case len(p) < chunk/2:
+	case len(p) < s.piece()/2:
 	case s.c.ofNode.Load():
 		s.work.YieldBriefly()
 	default:
 		s.work.Yield()
+	}
+	if s.frugal {
+		return t.Write(p)
 	}
 	room := s.c.buffers.get(secure.Grown(len(p)))
 	defer s.c.buffers.put(room)
@@ -395,7 +427,7 @@ func (s *sender) plainWrite(p []byte) error {
 			}
 		}
 		// Write in pieces, so that the deadline follows the progress.
-		n, err := s.writeSome(p[:min(len(p), chunk)])
+		n, err := s.writeSome(p[:min(len(p), s.piece())])
 		p = p[n:]
 		switch {
 		case isTimeout(err) && n == 0:

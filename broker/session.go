@@ -19,7 +19,7 @@ func (c *conn) open() error {
 	c.idle.Store(true)
 	err := c.nc.SetDeadline(time.Now().Add(secure.HandshakeTime))
 	if err == nil && !c.draining() {
-		err = c.session.Open(c.nc)
+		err = c.session.OpenContext(c.ownDraining, c.nc)
 	}
 	c.idle.Store(false)
 	if err == nil {

@@ -91,8 +91,8 @@ func TestCachesStayWithinThePoolsLimit(t *testing.T) {
 // and no waiting request is forgotten.
 func TestBudgetHoldsUnderContention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const limit = 1 << 20
-		m := newMemory(limit)
+		m := newMemory(1 << 20)
+		limit := m.clients.limit
 		var held atomic.Int64
 		var all sync.WaitGroup
 		for i := range int64(8) {

@@ -37,8 +37,8 @@ func serverOptions(options *Options, h *handler.Broker, log zerolog.Logger, m *b
 const leastRequestMemory = 16 << 20
 
 // requestMemory is what the requests of clients may take at a time: what is configured,
-// or else three sixteenths of what the process may have. The broker adds a half of it for
-// other requests, which makes little more than a quarter. The rest is for what lasts, for garbage until it
+// or else three sixteenths of what the process may have. The broker adds nearly as much for
+// other requests and for sending, which makes about a third. The rest is for what lasts, for garbage until it
 // is collected, and for the kernel's buffers and cached files. 0 is the broker's default.
 func requestMemory(configured, process int64) int64 {
 	switch {

@@ -62,9 +62,7 @@ func metadataRequest(b *Broker, r *Request) (kmsg.Response, error) {
 	m.brokers(b)
 	switch {
 	case all:
-		for _, t := range m.img.Topics() {
-			m.topic(t)
-		}
+		m.topics(m.img.Topics())
 	case len(ids) > 0:
 		m.byID(ids)
 	default:
@@ -233,27 +231,28 @@ func (b *Broker) clusterID(img *metadata.Image) string {
 
 // byID answers the ids that no topic has first, as Kafka does.
 func (m *metadataAnswer) byID(ids []metadata.ID) {
+	var found []*metadata.Topic
 	for _, id := range ids {
-		if m.img.TopicByID(id) == nil {
+		if t := m.img.TopicByID(id); t != nil {
+			found = append(found, t)
+		} else {
 			t := kmsg.NewMetadataResponseTopic()
 			t.ErrorCode, t.TopicID = kerr.UnknownTopicID.Code, id
 			m.resp.Topics = append(m.resp.Topics, t)
 		}
 	}
-	for _, id := range ids {
-		if t := m.img.TopicByID(id); t != nil {
-			m.topic(t)
-		}
-	}
+	m.topics(found)
 }
 
 // byName answers the topics that exist first, as Kafka does.
 func (m *metadataAnswer) byName(names []string, missed map[string]int16) {
+	var found []*metadata.Topic
 	for _, name := range names {
 		if t := m.img.Topic(name); t != nil && missed[name] == 0 {
-			m.topic(t)
+			found = append(found, t)
 		}
 	}
+	m.topics(found)
 	for _, name := range names {
 		if m.img.Topic(name) != nil && missed[name] == 0 {
 			continue
@@ -274,13 +273,22 @@ func (m *metadataAnswer) byName(names []string, missed map[string]int16) {
 	}
 }
 
-func (m *metadataAnswer) topic(t *metadata.Topic) {
-	if m.err == nil {
-		m.err = m.r.take((1 + len(t.Partitions)) * listedMemory)
+// topics takes the memory for all topics at once, so that a large response holds none while it waits.
+func (m *metadataAnswer) topics(all []*metadata.Topic) {
+	items := len(all)
+	for _, t := range all {
+		items += len(t.Partitions)
 	}
-	if m.err != nil {
+	if m.err = m.r.take(items * listedMemory); m.err != nil {
 		return
 	}
+	m.resp.Topics = slices.Grow(m.resp.Topics, len(all))
+	for _, t := range all {
+		m.topic(t)
+	}
+}
+
+func (m *metadataAnswer) topic(t *metadata.Topic) {
 	o := kmsg.NewMetadataResponseTopic()
 	o.Topic, o.TopicID, o.IsInternal = &t.Name, t.ID, t.Internal
 	o.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))

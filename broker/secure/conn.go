@@ -65,15 +65,25 @@ type collector struct {
 	room []byte
 	// heard says that the peer has sent something.
 	heard bool
+	// handshake is nil before and after the handshake.
+	handshake *handshake
 }
 
 func (c *collector) Read(p []byte) (int, error) {
+	c.handshake.pause()
 	n, err := c.Conn.Read(p)
 	c.heard = c.heard || n > 0
-	return n, err
+	if err != nil {
+		return n, err
+	}
+	if err := c.handshake.resume(); err != nil {
+		return 0, err
+	}
+	return n, nil
 }
 
 func (c *collector) Write(p []byte) (int, error) {
+	c.handshake.pause()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.room == nil {

@@ -51,7 +51,7 @@ func (p SharedPort) HTTPS() *tls.Config {
 	case 1:
 		return p[0].HTTPS()
 	}
-	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		// The trust stores may differ, so the handshake verifies no chain. Each listener does that for itself.
 		c := p[0].tls.now.Load().server.Clone()
 		c.ClientAuth = tls.NoClientCert
@@ -68,7 +68,7 @@ func (p SharedPort) HTTPS() *tls.Config {
 			}
 			return nil
 		}
-		return c, nil
+		return c, awaitFirstTurn(hello)
 	}}
 }
 

@@ -37,6 +37,7 @@ type Listener struct {
 	sasl     *saslSettings
 	// clearToo also lets in who skips TLS or SASL.
 	clearToo bool
+	arrivals arrivals
 
 	succeeded, failed atomic.Int64
 }

@@ -18,6 +18,7 @@ type scriptedConn struct {
 	sent io.Reader
 }
 
+func (c scriptedConn) RemoteAddr() net.Addr        { return nil }
 func (c scriptedConn) Read(p []byte) (int, error)  { return c.sent.Read(p) }
 func (c scriptedConn) Write(p []byte) (int, error) { return len(p), nil }
 

@@ -1,11 +1,13 @@
 package secure
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"syscall"
 	"time"
 
@@ -33,7 +35,8 @@ const (
 
 // Session is who is at the other end of one connection.
 type Session struct {
-	l *Listener
+	l       *Listener
+	address netip.Addr
 	// versions answers ApiVersions to a client that is not known yet.
 	versions func(h protocol.Header, body []byte) (kmsg.Response, error)
 
@@ -55,6 +58,9 @@ type Session struct {
 // before they authenticate.
 func (l *Listener) Begin(conn net.Conn, versions func(protocol.Header, []byte) (kmsg.Response, error)) (*Session, net.Conn) {
 	s := &Session{l: l, versions: versions, who: auth.Anonymous}
+	if conn != nil {
+		s.address = addressOf(conn)
+	}
 	if l.sasl == nil {
 		s.stage = known
 	}
@@ -76,12 +82,15 @@ var (
 )
 
 // Open does the TLS handshake, if there is one. conn is what Begin returned.
-func (s *Session) Open(conn net.Conn) error {
+func (s *Session) Open(conn net.Conn) error { return s.OpenContext(context.Background(), conn) }
+
+// OpenContext is Open with a context, which ends the wait for other connections' handshakes.
+func (s *Session) OpenContext(ctx context.Context, conn net.Conn) error {
 	c, ok := conn.(*Conn)
 	if !ok {
 		return nil
 	}
-	if err := c.Handshake(); err != nil && (!c.below.heard || hungUp(err)) {
+	if err := s.l.arrivals.from(s.address).run(ctx, c); err != nil && (!c.below.heard || hungUp(err)) {
 		return err // a port check, or a broken connection
 	} else if err != nil {
 		s.l.failed.Add(1)
@@ -303,7 +312,13 @@ func (s *Session) token(message []byte, now time.Time) ([]byte, error) {
 
 // step goes on with the conversation, and ends the stage with it.
 func (s *Session) step(message []byte, now time.Time) ([]byte, error) {
+	// A token's signature and the password of a delegation token cost as much as a TLS handshake.
+	turn, err := s.l.arrivals.from(s.address).later.Await(context.Background(), s.address)
+	if err != nil {
+		return nil, err
+	}
 	answer, done, err := s.server.Step(message)
+	turn.End()
 	if err != nil {
 		s.l.failed.Add(1)
 		return nil, err

@@ -248,8 +248,8 @@ func (t *TLS) trusts(state tls.ConnectionState, usage x509.ExtKeyUsage) bool {
 func (t *TLS) server() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-			return t.now.Load().server, nil
+		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			return t.now.Load().server, awaitFirstTurn(hello)
 		},
 	}
 }

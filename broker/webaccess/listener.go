@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
+
+	"github.com/gregor-broker/gregor/broker/secure"
 )
 
 // Serve serves HTTP on a listener until the server is shut down, and HTTPS on the same port
@@ -31,7 +33,7 @@ func (g *Gate) Serve(s *http.Server, l net.Listener, clear func(remote net.Addr)
 		}
 		next.ServeHTTP(w, r)
 	})
-	return s.Serve(&listener{l, config, clear})
+	return s.Serve(&listener{Listener: l, config: config, clear: clear})
 }
 
 // ServesHTTPS reports whether the gate has a certificate.
@@ -41,8 +43,9 @@ type connKey struct{}
 
 type listener struct {
 	net.Listener
-	config *tls.Config
-	clear  func(net.Addr) bool
+	config     *tls.Config
+	clear      func(net.Addr) bool
+	handshakes secure.Handshakes
 }
 
 func (l *listener) Accept() (net.Conn, error) {
@@ -92,7 +95,9 @@ func (c *conn) begin() error {
 	c.begun, c.first = true, first[:]
 	switch {
 	case first[0] == handshakeByte:
-		c.tls.Store(tls.Server(below{c}, c.l.config))
+		secured, err := c.l.handshakes.Accept(below{c}, c.l.config)
+		c.tls.Store(secured)
+		return err
 	case c.l.clear != nil && !c.l.clear(c.RemoteAddr()):
 		c.refuse()
 		return errClear
@@ -143,4 +148,5 @@ type below struct{ *conn }
 
 func (b below) Read(p []byte) (int, error)  { return b.readClear(p) }
 func (b below) Write(p []byte) (int, error) { return b.Conn.Write(p) }
+func (b below) NetConn() net.Conn           { return b.Conn }
 func (b below) Close() error                { return b.Conn.Close() }

@@ -163,7 +163,7 @@ var layers = map[string]layer{
 	"internal/diagnosis":     {},
 	"internal/incident":      {third: []string{zerolog}},
 	"internal/loglimit":      {third: []string{zerolog}},
-	"internal/rpc":           {third: []string{kerr}},
+	"internal/rpc":           {third: []string{kerr, xsys}},
 	"internal/compaction":    {},
 	"internal/uploadbody":    {},
 	"internal/aclcheck":      {third: []string{kmsg}},
@@ -178,6 +178,7 @@ var layers = map[string]layer{
 	"internal/offsetreset":   {third: []string{kerr, kmsg}},
 	"internal/recordjson":    {third: []string{"github.com/go-json-experiment/json"}},
 	"internal/pace":          {},
+	"internal/turns":         {},
 	"node/internal/nodeauth": {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}, third: []string{zerolog}},
 
 	// The parts of node.

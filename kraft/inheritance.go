@@ -13,6 +13,9 @@ import (
 // Inheritance is the state in the form in which a cluster of gregor takes it over. Its cluster id and features are the caller's
 // to fill in.
 func (s *State) Inheritance() (*metadata.Inheritance, error) {
+	if err := s.CheckFeatures(); err != nil {
+		return nil, err
+	}
 	h := &metadata.Inheritance{
 		Configs: s.Configs, Quotas: s.Quotas, Scram: s.Scram, NextProducerID: s.NextProducerID,
 	}

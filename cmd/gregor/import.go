@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/cmd/migrate"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/node"
@@ -121,7 +122,7 @@ func newTarget(a *importArgs, plan *migrate.Plan) (migrate.Target, error) {
 	b.WriteString("\n\n# Written by gregor import. These take the place of what is above.\n")
 	var overrides []string
 	line := func(key, value string) {
-		fmt.Fprintf(&b, "%s=%s\n", key, escapeProperty(value))
+		fmt.Fprintf(&b, "%s=%s\n", key, transfer.EscapeProperty(value))
 		overrides = append(overrides, key+"="+value)
 	}
 	for _, o := range a.overrides {
@@ -150,22 +151,6 @@ func newTarget(a *importArgs, plan *migrate.Plan) (migrate.Target, error) {
 	// The environment counts as it will at the start, but not what it says of the directories.
 	t.Config, _, err = buildConfig([]config.Source{src}, overrides, os.Environ())
 	return t, err
-}
-
-// escapeProperty writes a value so that parseProperties reads it again, whatever the encoding of the file.
-func escapeProperty(value string) string {
-	var b strings.Builder
-	for i, r := range value {
-		switch {
-		case r == '\\' || i == 0 && r == ' ':
-			b.WriteString(`\` + string(r))
-		case r < ' ' || r > '~' && r <= 0xffff:
-			fmt.Fprintf(&b, `\u%04x`, r)
-		default:
-			b.WriteRune(r)
-		}
-	}
-	return b.String()
 }
 
 // startLine is the command that starts gregor. The environment is stronger than the file: what it says has to be said otherwise.

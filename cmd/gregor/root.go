@@ -16,7 +16,8 @@ func newRootCommand() *cobra.Command {
 	root.SetVersionTemplate(versionLine())
 	addGroup(root, "run", "Run a broker:", newStartCommand(), newDevCommand())
 	addGroup(root, "node", "Prepare and maintain a node:",
-		newConfigCommand(), newFormatCommand(), newHealthCommand(), newImportCommand(), newMetadataCommand(), newRandomUUIDCommand(), newTierCommand())
+		newConfigCommand(), newExportCommand(), newFormatCommand(), newHealthCommand(),
+		newImportCommand(), newMetadataCommand(), newRandomUUIDCommand(), newTierCommand())
 	root.AddCommand(newVersionCommand(), newChartCheckCommand(), newChartRestoreCommand())
 	return root
 }

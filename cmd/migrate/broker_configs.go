@@ -5,13 +5,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/metadata"
 )
-
-// idleInKafka are keys of a listener that Kafka stores as dynamic settings and never applies. gregor does apply
-// them, so a forgotten one would open a listener, or shut its clients out.
-var idleInKafka = []string{"ssl.client.auth", "ssl.cipher.suites", "ssl.enabled.protocols"}
 
 func (p *Plan) dropIdle() {
 	for r, configs := range p.State.Configs {
@@ -19,7 +15,7 @@ func (p *Plan) dropIdle() {
 			continue
 		}
 		for key := range configs {
-			if k := config.BrokerKeyFor(key); k != nil && k.Name != key && slices.Contains(idleInKafka, k.Name) {
+			if transfer.IdleInKafka(key) {
 				delete(configs, key)
 				p.Idle = append(p.Idle, brokerSetting(r, key))
 			}

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 
+	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage"
@@ -46,19 +46,19 @@ func (p *Plan) Carry(ctx context.Context, target Target, progress func(copied in
 			from, to = append(from, m.Logs), append(to, m.To)
 		}
 	}
-	c := carrier{ctx: ctx, progress: progress}
+	c := &transfer.Copier{Progress: progress}
 	for i := range p.Moves {
 		if p.Moves[i].Logs == nil {
 			continue
 		}
 		for _, l := range p.Moves[i].Logs.Logs {
-			if err := c.log(&p.Moves[i], &l); err != nil {
+			if err := carryLog(ctx, c, &p.Moves[i], &l); err != nil {
 				return err
 			}
 		}
 	}
 	for _, dir := range to {
-		if err := syncAll(dir); err != nil {
+		if err := transfer.SyncAll(dir); err != nil {
 			return fmt.Errorf("sync %s: %w", dir, err)
 		}
 	}
@@ -80,20 +80,13 @@ func (p *Plan) Carry(ctx context.Context, target Target, progress func(copied in
 	return errors.Join(storage.FinishImport(vfs.OS{}, from, to, storage.Identity{ClusterID: p.ClusterID, NodeID: p.NodeID}, p.epoch), p.own())
 }
 
-// carrier brings files over, one after the other.
-type carrier struct {
-	ctx      context.Context //nolint:containedctx // of one import
-	progress func(copied int64)
-	copied   int64
-}
-
-func (c *carrier) log(m *Move, l *storage.ForeignLog) error {
+func carryLog(ctx context.Context, c *transfer.Copier, m *Move, l *storage.ForeignLog) error {
 	from, to := filepath.Join(m.From, l.String()), filepath.Join(m.To, l.String())
 	if err := os.Mkdir(to, 0o755); err != nil {
 		return err
 	}
 	for _, f := range l.Files {
-		if err := c.ctx.Err(); err != nil {
+		if err := ctx.Err(); err != nil {
 			return err
 		}
 		source, target := filepath.Join(from, f.Name), filepath.Join(to, f.Name)
@@ -104,66 +97,17 @@ func (c *carrier) log(m *Move, l *storage.ForeignLog) error {
 			}
 			return fmt.Errorf("%w. The file system or the user's permissions do not allow it; gregor import as the user of Kafka, or --to another file system, which copies", err)
 		}
-		if err := c.copy(source, target); err != nil {
+		if err := c.Copy(ctx, source, target); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// copyStep is how much is copied between two looks whether to go on.
-const copyStep = 64 << 20
-
-func (c *carrier) copy(source, target string) error {
-	from, err := os.Open(source)
-	if err != nil {
-		return err
-	}
-	defer from.Close()
-	info, err := from.Stat()
-	if err != nil {
-		return err
-	}
-	to, err := os.OpenFile(target, os.O_WRONLY|os.O_CREATE|os.O_EXCL, info.Mode().Perm()|0o600)
-	if err != nil {
-		return err
-	}
-	for done := false; !done && err == nil; {
-		var n int64
-		n, err = io.CopyN(to, from, copyStep)
-		if errors.Is(err, io.EOF) {
-			done, err = true, nil
-		}
-		c.copied += n
-		c.progress(c.copied)
-		if err == nil {
-			err = c.ctx.Err()
-		}
-	}
-	if err = errors.Join(err, to.Close()); err != nil {
-		return err
-	}
-	// How old a segment is counts for when the next one begins.
-	return os.Chtimes(target, info.ModTime(), info.ModTime())
-}
-
 // own gives what was made to the user whose Kafka's directories are, if this is root. Files that Kafka has too stay as they are.
 func (p *Plan) own() error {
-	if os.Geteuid() != 0 {
-		return nil
-	}
 	for _, m := range p.Moves {
-		err := filepath.WalkDir(m.To, func(path string, e os.DirEntry, err error) error {
-			if err != nil {
-				return err
-			}
-			info, err := e.Info()
-			if err != nil || linked(info) && !e.IsDir() {
-				return err
-			}
-			return ownAs(path, m.From)
-		})
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := transfer.Own(m.To, m.From); err != nil {
 			return err
 		}
 	}

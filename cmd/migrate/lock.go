@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 )
 
 // locks are held on Kafka's directories, in the way in which Java locks files. They are shared ones, so that the files are opened
@@ -24,7 +26,7 @@ func (l *locks) take(dir string) error {
 		return err
 	}
 	*l = append(*l, f)
-	switch held, err := lockShared(f); {
+	switch held, err := transfer.LockShared(f); {
 	case held:
 		return fmt.Errorf("%s is in use: %w", dir, errInUse)
 	case err != nil:

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -23,12 +24,12 @@ func (p *Plan) measure(chosen bool) error {
 		if m.Logs == nil {
 			continue
 		}
-		above := existing(m.To)
-		from, err := device(m.From)
+		above := transfer.Existing(m.To)
+		from, err := transfer.Device(m.From)
 		if err != nil {
 			return err
 		}
-		to, err := device(above)
+		to, err := transfer.Device(above)
 		if err != nil {
 			return err
 		}
@@ -41,7 +42,7 @@ func (p *Plan) measure(chosen bool) error {
 			return err
 		}
 		if len(m.apart) > 0 && !chosen {
-			problems = append(problems, fmt.Errorf("%s has links to replicas on another file system, which would be copied to %s: name that with --to if they shall, or move them back: %s", m.From, m.To, list(names(m.apart))))
+			problems = append(problems, fmt.Errorf("%s has links to replicas on another file system, which would be copied to %s: name that with --to if they shall, or move them back: %s", m.From, m.To, transfer.List(names(m.apart))))
 		}
 		for _, l := range m.Logs.Logs {
 			for _, f := range l.Files {
@@ -57,7 +58,7 @@ func (p *Plan) measure(chosen bool) error {
 		}
 		need[to] += m.Copied
 		if _, usable, err := (vfs.OS{}).Usage(above); err == nil && need[to] > usable {
-			problems = append(problems, fmt.Errorf("%s has room for %s, and %s would be copied there: a directory on the file system of %s needs hardly any", above, bytes(usable), bytes(need[to]), m.From))
+			problems = append(problems, fmt.Errorf("%s has room for %s, and %s would be copied there: a directory on the file system of %s needs hardly any", above, transfer.Bytes(usable), transfer.Bytes(need[to]), m.From))
 		}
 	}
 	return errors.Join(problems...)
@@ -94,7 +95,7 @@ func (m *Move) findApart(to uint64) error {
 		return nil
 	}
 	for _, l := range m.Logs.Logs {
-		on, err := device(filepath.Join(m.From, l.String()))
+		on, err := transfer.Device(filepath.Join(m.From, l.String()))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // Kafka is running, and has deleted it since
 		}
@@ -114,14 +115,4 @@ func names(logs map[storage.TopicPartition]bool) (out []string) {
 	}
 	slices.Sort(out)
 	return out
-}
-
-// existing is a directory, or the nearest one above it that is there.
-func existing(dir string) string {
-	for {
-		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
-			return dir
-		}
-		dir = filepath.Dir(dir)
-	}
 }

@@ -4,11 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 
+	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/kraft"
 	"github.com/gregor-broker/gregor/node"
@@ -92,7 +91,7 @@ func (p *Plan) look(o Options) error {
 			return err
 		}
 	}
-	to, err := targets(dirs, o.To)
+	to, err := transfer.Targets(dirs, o.To, "gregor")
 	if err != nil {
 		return err
 	}
@@ -142,38 +141,6 @@ func absolute(dir string) string {
 	return filepath.Clean(dir)
 }
 
-// targets are the directories that will be made.
-func targets(dirs, to []string) ([]string, error) {
-	out := make([]string, len(dirs))
-	for i, dir := range dirs {
-		switch {
-		case len(to) == 0:
-			out[i] = beside(dir)
-		case len(to) == len(dirs):
-			out[i] = to[i]
-		case len(to) == 1:
-			out[i] = filepath.Join(to[0], strconv.Itoa(i+1))
-		default:
-			return nil, fmt.Errorf("Kafka has %d directories, and %d were named for gregor: name one for each, or one for all", len(dirs), len(to))
-		}
-		var err error
-		if out[i], err = filepath.Abs(out[i]); err != nil {
-			return nil, err
-		}
-	}
-	return out, nil
-}
-
-// beside is where the new directory is made if nobody says otherwise. A link to a directory is not where its files are.
-func beside(dir string) string {
-	if info, err := os.Lstat(dir); err == nil && info.Mode()&os.ModeSymlink != 0 {
-		if real, err := filepath.EvalSymlinks(dir); err == nil {
-			dir = real
-		}
-	}
-	return dir + "-gregor"
-}
-
 // belongs checks that a directory is this node's.
 func (p *Plan) belongs(f *storage.Foreign) error {
 	switch {
@@ -211,11 +178,11 @@ func (p *Plan) refuse() error {
 	}
 	if len(old) > 0 {
 		slices.Sort(old)
-		problems = append(problems, fmt.Errorf("these topics have records in a format of before Kafka 0.11, which gregor does not read: %s. Copy them to new topics, or wait until retention has removed the records", list(old)))
+		problems = append(problems, fmt.Errorf("these topics have records in a format of before Kafka 0.11, which gregor does not read: %s. Copy them to new topics, or wait until retention has removed the records", transfer.List(old)))
 	}
 	problems = append(problems, p.refuseMetadata()...)
 	for i, m := range p.Moves {
-		if slices.ContainsFunc(p.Moves[:i], func(o Move) bool { return o.To == m.To }) || slices.ContainsFunc(p.Moves, func(o Move) bool { return inside(m.To, o.From) }) {
+		if slices.ContainsFunc(p.Moves[:i], func(o Move) bool { return o.To == m.To }) || slices.ContainsFunc(p.Moves, func(o Move) bool { return transfer.Inside(m.To, o.From) }) {
 			problems = append(problems, fmt.Errorf("%s is not a directory of its own", m.To))
 		}
 		if err := storage.CanImport(vfs.OS{}, m.To); err != nil {
@@ -223,12 +190,6 @@ func (p *Plan) refuse() error {
 		}
 	}
 	return errors.Join(problems...)
-}
-
-// inside says whether a path is a directory or below it.
-func inside(path, dir string) bool {
-	rel, err := filepath.Rel(dir, path)
-	return err == nil && filepath.IsLocal(rel)
 }
 
 // controls tells whether this node keeps the metadata of the cluster.
@@ -242,10 +203,13 @@ func (p *Plan) refuseMetadata() (problems []error) {
 		problems = append(problems, errors.New("the cluster is still on its way from ZooKeeper: finish that first"))
 	}
 	if tiered := p.tiered(); len(tiered) > 0 {
-		problems = append(problems, fmt.Errorf("these topics have records in tiered storage, which gregor import cannot read: %s. Copy them with gregor follow instead. Or set remote.log.copy.disable=true, which keeps new records here. When retention has removed the others, set remote.storage.enable=false with remote.log.delete.on.disable=true", list(tiered)))
+		problems = append(problems, fmt.Errorf("these topics have records in tiered storage, which gregor import cannot read: %s. Copy them with gregor follow instead. Or set remote.log.copy.disable=true, which keeps new records here. When retention has removed the others, set remote.storage.enable=false with remote.log.delete.on.disable=true", transfer.List(tiered)))
 	}
 	if settings := p.placeholders(); len(settings) > 0 {
-		problems = append(problems, fmt.Errorf("these dynamic settings have placeholders, which gregor resolves only in a node's file: %s. While Kafka runs, give them their values with kafka-configs.sh, or move them to the files", list(settings)))
+		problems = append(problems, fmt.Errorf("these dynamic settings have placeholders, which gregor resolves only in a node's file: %s. While Kafka runs, give them their values with kafka-configs.sh, or move them to the files", transfer.List(settings)))
+	}
+	if err := p.State.CheckFeatures(); err != nil {
+		return append(problems, err)
 	}
 	if p.controls() {
 		if err := node.CanInherit(p.config, p.ClusterID, p.State); err != nil {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -29,16 +30,16 @@ func (p *Plan) Report(w io.Writer) {
 			}
 			continue
 		}
-		say("%s -> %s: %s, %s with a second name, %s copied", m.From, m.To, count(len(m.Logs.Logs), "replica"), bytes(m.Linked), bytes(m.Copied))
+		say("%s -> %s: %s, %s with a second name, %s copied", m.From, m.To, transfer.Count(len(m.Logs.Logs), "replica"), transfer.Bytes(m.Linked), transfer.Bytes(m.Copied))
 		if len(m.Logs.Left) > 0 {
-			say("  stay behind, as they are deleted, set aside, unfinished copies or no logs: %s", list(m.Logs.Left))
+			say("  stay behind, as they are deleted, set aside, unfinished copies or no logs: %s", transfer.List(m.Logs.Left))
 		}
 	}
 	if len(p.Dropped) > 0 {
-		say("configurations of topics without any meaning, which are left out: %s", list(p.Dropped))
+		say("configurations of topics without any meaning, which are left out: %s", transfer.List(p.Dropped))
 	}
 	if len(p.Idle) > 0 {
-		say("dynamic settings that Kafka stores and does not apply, which are left out: %s", list(p.Idle))
+		say("dynamic settings that Kafka stores and does not apply, which are left out: %s", transfer.List(p.Idle))
 	}
 }
 
@@ -56,37 +57,7 @@ func (p *Plan) reportMetadata(say func(string, ...any)) {
 			configs++
 		}
 	}
-	say("  %s with %s, %s of brokers, groups and others", count(len(s.Topics), "topic"), count(partitions, "partition"), count(configs, "configuration"))
-	say("  %s, %s, %s, %s", count(len(s.Scram), "SCRAM credential"), count(len(s.ACLs), "ACL"), count(len(s.Quotas), "quota"), count(len(s.Tokens), "delegation token"))
+	say("  %s with %s, %s of brokers, groups and others", transfer.Count(len(s.Topics), "topic"), transfer.Count(partitions, "partition"), transfer.Count(configs, "configuration"))
+	say("  %s, %s, %s, %s", transfer.Count(len(s.Scram), "SCRAM credential"), transfer.Count(len(s.ACLs), "ACL"), transfer.Count(len(s.Quotas), "quota"), transfer.Count(len(s.Tokens), "delegation token"))
 	say("  the metadata ends at offset %d, epoch %d", s.Position.End, s.Position.Epoch)
-}
-
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
-}
-
-// mostListed is how many names a line has.
-const mostListed = 20
-
-func list(names []string) string {
-	if more := len(names) - mostListed; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:mostListed], ", "), more)
-	}
-	return strings.Join(names, ", ")
-}
-
-// bytes writes a size as people say it.
-func bytes(n int64) string {
-	for _, unit := range []struct {
-		size int64
-		name string
-	}{{1 << 40, "TiB"}, {1 << 30, "GiB"}, {1 << 20, "MiB"}, {1 << 10, "KiB"}} {
-		if n >= unit.size {
-			return fmt.Sprintf("%.1f %s", float64(n)/float64(unit.size), unit.name)
-		}
-	}
-	return fmt.Sprintf("%d bytes", n)
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+
+	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 )
 
 // rights says why this user cannot take the files over, before anything is written. A file that gets a second name must be one
@@ -14,7 +16,7 @@ func (p *Plan) rights() error {
 		if m.Logs == nil && !p.controls() {
 			continue
 		}
-		if above := existing(m.To); !mayWrite(above) {
+		if above := transfer.Existing(m.To); !transfer.MayWrite(above) {
 			return fmt.Errorf("%s cannot be made: %w", m.To, &fs.PathError{Op: "write", Path: above, Err: fs.ErrPermission})
 		}
 		if m.Logs == nil {
@@ -24,9 +26,9 @@ func (p *Plan) rights() error {
 			for _, f := range l.Files {
 				name := filepath.Join(m.From, l.String(), f.Name)
 				switch {
-				case !mayRead(name):
+				case !transfer.MayRead(name):
 					return &fs.PathError{Op: "read", Path: name, Err: fs.ErrPermission}
-				case f.Sealed && m.links && !mayLink(name):
+				case f.Sealed && m.links && !transfer.MayLink(name):
 					return &fs.PathError{Op: "link", Path: name, Err: fs.ErrPermission}
 				}
 			}

@@ -136,8 +136,8 @@ var layers = map[string]layer{
 	"node":             {all: true},
 	"node/follow":      {ours: []string{"node/internal/service", "broker/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
 	"node/kafkanames":  {ours: []string{"broker/lag", "coordinator/group", "metadata", "node/internal/backup", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
-	"kraft":            {ours: []string{"metadata", "protocol"}},
-	"cmd/migrate":      {ours: []string{"config", "kraft", "metadata", "node", "storage", "storage/vfs"}, third: []string{xsys}},
+	"kraft":            {ours: []string{"metadata", "protocol"}, third: []string{kbin}},
+	"cmd/migrate":      {ours: []string{"cmd/internal/transfer", "config", "kraft", "metadata", "node", "storage", "storage/vfs"}},
 	"brokertest":       {ours: []string{"node", "config", "metadata", "metadata/memstore", "broker/faults", "auth", "storage/vfs"}, third: []string{zerolog, kmsg}},
 	"cmd/gregor":       {all: true},
 	"internal/apiname": {third: []string{kmsg}},
@@ -147,6 +147,16 @@ var layers = map[string]layer{
 	},
 	"internal/lint": {},
 	"internal/dist": {},
+
+	// gregor export.
+	"cmd/internal/export": {
+		ours:  []string{"cmd/internal/...", "config", "kraft", "metadata", "metadata/backup", "node", "storage", "storage/vfs"},
+		third: []string{zerolog},
+	},
+	"cmd/internal/export/etcdlog":      {third: append([]string{"google.golang.org/protobuf"}, etcd...)},
+	"cmd/internal/export/coordinators": {ours: []string{"coordinator/records", "coordinator/share", "coordinator/txn", "metadata", "protocol"}, third: []string{kmsg, kbin}},
+	"cmd/internal/export/properties":   {ours: []string{"auth", "broker/secure", "cmd/internal/transfer", "config", "metadata"}},
+	"cmd/internal/transfer":            {ours: []string{"config"}, third: []string{xsys}},
 
 	// The bucket. Only cmd/gregor links the S3 driver.
 	"storage/remote":                  {ours: []string{"storage/vfs"}},

@@ -1,4 +1,4 @@
-package migrate
+package transfer
 
 import (
 	"os"
@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// syncAll makes durable what was written to the file system of a directory.
-func syncAll(dir string) error {
+// SyncAll makes durable what was written to the file system of a directory.
+func SyncAll(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
 		return err

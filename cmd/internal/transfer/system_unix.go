@@ -1,6 +1,6 @@
 //go:build unix
 
-package migrate
+package transfer
 
 import (
 	"errors"
@@ -12,17 +12,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockShared takes a shared lock as Java does; held says that somebody else has an exclusive one.
-func lockShared(f *os.File) (held bool, err error) {
+// LockShared takes a shared lock as Java does; held says that somebody else has an exclusive one.
+func LockShared(f *os.File) (held bool, err error) {
 	err = unix.FcntlFlock(f.Fd(), unix.F_SETLK, &unix.Flock_t{Type: unix.F_RDLCK})
 	return errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES), err
 }
 
-func mayRead(path string) bool  { return unix.Access(path, unix.R_OK) == nil }
-func mayWrite(path string) bool { return unix.Access(path, unix.W_OK) == nil }
+func MayRead(path string) bool  { return unix.Access(path, unix.R_OK) == nil }
+func MayWrite(path string) bool { return unix.Access(path, unix.W_OK) == nil }
 
-// mayLink says whether this user may give a file a second name.
-func mayLink(path string) bool {
+// MayLink says whether this user may give a file a second name.
+func MayLink(path string) bool {
 	var st unix.Stat_t
 	return unix.Access(path, unix.R_OK|unix.W_OK) == nil || unix.Stat(path, &st) == nil && int(st.Uid) == os.Geteuid()
 }
@@ -45,8 +45,8 @@ func ownAs(path, like string) error {
 	return nil
 }
 
-// device tells file systems apart.
-func device(dir string) (uint64, error) {
+// Device tells file systems apart.
+func Device(dir string) (uint64, error) {
 	info, err := os.Stat(dir)
 	if err != nil {
 		return 0, err
@@ -56,4 +56,10 @@ func device(dir string) (uint64, error) {
 		return 0, fmt.Errorf("%s: the system does not tell its file system", dir)
 	}
 	return uint64(st.Dev), nil //nolint:unconvert // of another type on other systems
+}
+
+// LockAsGregor takes the lock that vfs.OS.Lock takes, but does not write to the file.
+func LockAsGregor(f *os.File) (held bool, err error) {
+	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	return errors.Is(err, unix.EWOULDBLOCK), err
 }

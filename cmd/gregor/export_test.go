@@ -1,0 +1,142 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// storedNode unpacks a released format beside its server.properties.
+func storedNode(t *testing.T, archive string, settings ...string) (dir string) {
+	dir = t.TempDir()
+	unpack(t, archive, dir)
+	if err := os.WriteFile(filepath.Join(dir, "server.properties"), []byte(strings.Join(slices.Concat(storedOverrides, settings), "\n")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func fileSums(t *testing.T, dir string) map[string][sha256.Size]byte {
+	sums := map[string][sha256.Size]byte{}
+	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		data, err := os.ReadFile(path)
+		sums[path] = sha256.Sum256(data)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return sums
+}
+
+// TestExportSurvivesKills kills the export in each of its phases. The import then stands in for Apache Kafka.
+func TestExportSurvivesKills(t *testing.T) {
+	t.Parallel()
+	dir := storedNode(t, "testdata/format-1-killed.tar.gz")
+	before := fileSums(t, filepath.Join(dir, "data"))
+	for _, phase := range []string{"cloning", "recovering", "completing"} {
+		cmd := command(t.Context(), dir, "export", "server.properties")
+		out, err := cmd.StdoutPipe()
+		if err := errors.Join(err, cmd.Start()); err != nil {
+			t.Fatal(err)
+		}
+		for lines := bufio.NewScanner(out); lines.Scan(); {
+			if strings.HasPrefix(lines.Text(), phase) {
+				cmd.Process.Kill()
+			}
+		}
+		cmd.Wait()
+	}
+	if _, said, code := run(t, dir, nil, "export", "server.properties"); code != 0 && !strings.Contains(said, "has a finished export") {
+		t.Fatal(said)
+	}
+	if _, said, code := run(t, dir, nil, "import", "data-kafka/server.properties"); code != 0 {
+		t.Fatal(said)
+	}
+	p := start(t, dir, nil, append(storedArgs()[1:], "--override", "log.dirs=data-kafka-gregor", "--override", "log.cleaner.enable=false")...)
+	checkStored(t, p.addr)
+	p.stop()
+	if !maps.Equal(before, fileSums(t, filepath.Join(dir, "data"))) {
+		t.Error("gregor's files have changed")
+	}
+}
+
+func TestExportWritesKafkasConfiguration(t *testing.T) {
+	t.Parallel()
+	dir := storedNode(t, "testdata/format-1-stopped.tar.gz", "com.example.plugin=kept", "users.dir=users", "super.users=User:admin",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "delegation.token.secret.key=${env:SECRET}",
+		"config.providers=env", "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider")
+	to := filepath.Join(dir, `Käfka \ 🪲`)
+	out, said, code := run(t, dir, []string{"SECRET=hidden", "KAFKA_NUM_PARTITIONS=7"}, "export", "server.properties", "--to", to)
+	if code != 0 || !strings.Contains(out, "warning: users.dir no longer applies") {
+		t.Fatal(out, said)
+	}
+	got, err := loadProperties(filepath.Join(to, "server.properties"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for key, want := range map[string]string{
+		"log.dirs": regexp.QuoteMeta(to), "num.partitions": "7", "com.example.plugin": "kept", "users.dir": "", "process.roles": "broker,controller",
+		"delegation.token.secret.key": `\$\{env:SECRET\}`, "offsets.topic.replication.factor": "1", "super.users": `User:admin;User:node-\w+`,
+		"controller.quorum.voters": `1@127\.0\.0\.1:\d+`, "listener.security.protocol.map": "CONTROLLER:SASL_PLAINTEXT,LOOPBACK:SASL_PLAINTEXT,.*",
+	} {
+		if !regexp.MustCompile("^" + want + "$").MatchString(got[key]) {
+			t.Errorf("%s=%s, want %s", key, got[key], want)
+		}
+	}
+}
+
+// TestExportOfAVolume has the image's layout: the log directory is a mount, and a variable names it. Both mounts are of one file system.
+func TestExportOfAVolume(t *testing.T) {
+	t.Parallel()
+	dir := storedNode(t, "testdata/format-1-stopped.tar.gz")
+	inContainer := func(args ...string) ([]byte, error) {
+		const script = `mkdir -p export && mount --bind data data && mount --bind export export && exec "$@"`
+		cmd := exec.CommandContext(t.Context(), "unshare", append([]string{"--map-root-user", "--mount", "sh", "-c", script, "sh"}, args...)...)
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), asGregor+"=1", defaultPrefix+"LOG_DIR="+filepath.Join(dir, "data"))
+		return cmd.CombinedOutput()
+	}
+	if out, err := inContainer("true"); err != nil {
+		t.Skipf("needs a mount namespace: %v: %s", err, out)
+	}
+	if out, err := inContainer(os.Args[0], "export"); err == nil || !bytes.Contains(out, []byte("is a whole volume")) {
+		t.Errorf("without --to: %v: %s", err, out)
+	}
+	if out, err := inContainer(os.Args[0], "export", "--to", "export/kafka"); err != nil || !bytes.Contains(out, []byte("up to 0 bytes to link")) {
+		t.Errorf("with --to: %v: %s", err, out)
+	}
+}
+
+// TestExportHasTheLastChanges kills the node before etcd has moved the last topics from its log to its database.
+func TestExportHasTheLastChanges(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	p := start(t, dir, nil, storedArgs()[1:]...)
+	admin := kadm.NewClient(newClient(t, p.addr))
+	for n := range 5 {
+		if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, fmt.Sprint("topic", n)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p.cmd.Process.Kill()
+	p.cmd.Wait()
+	if out, said, code := run(t, dir, nil, "export"); code != 0 || !strings.Contains(out, " 5 topics") || strings.Contains(out, "etcd") {
+		t.Error(out, said)
+	}
+}

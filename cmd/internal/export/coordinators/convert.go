@@ -1,0 +1,171 @@
+package coordinators
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/coordinator/records"
+	"github.com/gregor-broker/gregor/coordinator/share"
+	"github.com/gregor-broker/gregor/coordinator/txn"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/protocol"
+)
+
+// Converted is the content of the coordinators' topics for Kafka.
+type Converted struct {
+	// Topics has the records of each partition, by topic.
+	Topics map[string][][]Record
+	// Unfinished has the producer ids of the transactions that Kafka will end.
+	Unfinished map[int64]bool
+	// Unsupported has the groups whose protocol Kafka lacks. Only their committed offsets are in Topics.
+	Unsupported map[string]bool
+
+	img      *metadata.Image
+	features map[string]int16
+}
+
+// Convert takes the live records of each partition, by topic. features are the highest levels that Kafka supports.
+func Convert(img *metadata.Image, live map[string][][]Record, features map[string]int16) (*Converted, error) {
+	c := &Converted{Topics: map[string][][]Record{}, Unfinished: map[int64]bool{}, Unsupported: map[string]bool{}, img: img, features: features}
+	for name, partitions := range live {
+		t := img.Topic(name)
+		c.Topics[name] = make([][]Record, t.Followed())
+		for n, partition := range partitions {
+			if name == metadata.OffsetsTopic {
+				partition = groupsBeforeOffsets(partition)
+			}
+			for _, record := range partition {
+				if err := c.add(t, int32(n), record); err != nil {
+					return nil, fmt.Errorf("%s-%d, offset %d: %w", name, n, record.Offset, err)
+				}
+			}
+		}
+	}
+	return c, nil
+}
+
+// groupsBeforeOffsets keeps Kafka from creating a classic group for an offset whose group has another protocol.
+func groupsBeforeOffsets(all []Record) []Record {
+	ordered := slices.DeleteFunc(slices.Clone(all), Record.isOffset)
+	for _, record := range all {
+		if record.isOffset() {
+			ordered = append(ordered, record)
+		}
+	}
+	return ordered
+}
+
+func (c *Converted) add(t *metadata.Topic, partition int32, record Record) (err error) {
+	key := record.id()
+	if t.Name == metadata.ShareStateTopic {
+		key, _ = share.CoordinatorKeyOf(record.Key)
+	}
+	if c.img.ShardIn(t, key) != partition {
+		return nil // no coordinator has served this record
+	}
+	if feature := neededFeature(t.Name, record); feature != "" && c.features[feature] == 0 {
+		c.Unsupported[record.id()] = true
+		return nil
+	}
+	switch {
+	case t.Name == metadata.TransactionsTopic:
+		record.Value, err = c.transaction(record)
+	case t.Name == metadata.OffsetsTopic && record.isOffset():
+		record.Value, err = c.committedOffset(record)
+	case t.Name == metadata.ShareStateTopic && record.kind() == records.TypeShareSnapshot:
+		record.Value, err = shareSnapshot(record)
+	}
+	to := metadata.HashShard(key, t.Followed(), false)
+	c.Topics[t.Name][to] = append(c.Topics[t.Name][to], record)
+	return err
+}
+
+func neededFeature(topic string, record Record) string {
+	switch kind := record.kind(); {
+	case topic == metadata.ShareStateTopic:
+		return "share.version"
+	case topic == metadata.TransactionsTopic, kind <= records.TypeGroupMetadata:
+		return ""
+	case kind >= records.TypeStreamsGroupMetadata:
+		return "streams.version"
+	case kind >= records.TypeShareGroupMemberMetadata && kind <= records.TypeShareGroupStatePartitionMetadata:
+		return "share.version"
+	}
+	return "group.version"
+}
+
+// firstOwnTag is the lowest of gregor's tagged fields in a transaction's record.
+const firstOwnTag = 29551
+
+// transaction gives a transaction all partitions of __consumer_offsets if it has one of them. The record does not name the group, whose
+// offsets may have moved, or may not have been sent yet. A marker in the other partitions has no effect.
+func (c *Converted) transaction(record Record) ([]byte, error) {
+	v := kmsg.NewTxnMetadataValue()
+	if err := v.ReadFrom(record.Value); err != nil {
+		return nil, err
+	}
+	if v.State == txn.Ongoing || v.State == txn.PrepareCommit || v.State == txn.PrepareAbort {
+		c.Unfinished[v.ProducerID] = true
+	}
+	offsets := c.img.Topic(metadata.OffsetsTopic)
+	for i := range v.Topics {
+		if t := &v.Topics[i]; t.Topic == metadata.OffsetsTopic && offsets != nil {
+			t.Partitions = nil
+			for n := range offsets.Followed() {
+				t.Partitions = append(t.Partitions, n)
+			}
+		}
+	}
+	// gregor's fields name positions in the old logs, and would mislead gregor after another import.
+	var kept kmsg.Tags
+	v.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag < firstOwnTag {
+			kept.Set(tag, value)
+		}
+	})
+	v.UnknownTags = kept
+	return v.AppendTo(nil), nil
+}
+
+// committedOffset stores the offset that gregor's OffsetFetch returns, which lies after the gap of a restore. Kafka knows no gaps.
+func (c *Converted) committedOffset(record Record) ([]byte, error) {
+	key, v := kmsg.NewOffsetCommitKey(), kmsg.NewOffsetCommitValue()
+	if err := errors.Join(key.ReadFrom(record.Key), v.ReadFrom(record.Value)); err != nil {
+		return nil, err
+	}
+	t := c.img.Topic(key.Topic)
+	if t == nil {
+		return record.Value, nil
+	}
+	const firstVersionWithEpoch = 3
+	after := c.img.AfterGaps(metadata.PartitionID{Topic: t.ID, Partition: key.Partition}, v.Offset, func(g metadata.Gap) bool {
+		if v.Version >= firstVersionWithEpoch && v.LeaderEpoch >= 0 {
+			return v.LeaderEpoch < g.Epoch
+		}
+		return v.CommitTimestamp <= g.MadeMs
+	})
+	if after == v.Offset {
+		return record.Value, nil
+	}
+	v.Offset, v.LeaderEpoch = after, -1
+	return v.AppendTo(nil), nil
+}
+
+// shareSnapshot resets the state epoch, which gregor takes from the clock. Kafka uses the group's epoch, which is far lower, and so
+// would fence every reset of the group's offsets.
+func shareSnapshot(record Record) ([]byte, error) {
+	v, err := records.Decode[records.ShareSnapshotValue](record.Value)
+	v.StateEpoch = 0
+	return records.Encode(v), err
+}
+
+// AppendBatch appends the record as a batch of its own.
+func (r Record) AppendBatch(dst []byte, offset int64, leaderEpoch int32) []byte {
+	params := protocol.BatchParams{
+		BaseOffset: offset, LeaderEpoch: leaderEpoch, BaseTimestamp: r.Timestamp, Transactional: r.Producer != nil, Producer: r.Producer,
+	}
+	return protocol.AppendBatch(dst, params, []protocol.Record{{Key: r.Key, Value: r.Value}})
+}

@@ -1,0 +1,17 @@
+// Package export turns the directories of a stopped or killed cluster into directories from which Apache Kafka starts. It never writes
+// to gregor's directories, and needs no quorum.
+//
+// Each node runs two steps (export.go):
+//
+//  1. Prepare clones the log directories (clone.go), and opens the clones with package storage, whose recovery settles a kill. It then
+//     writes a report (report.go) with the position of each log, the coordinators' live records, and a controller's metadata.
+//  2. Finish derives a plan from the reports of all nodes (plan.go, elect.go, obstacles.go), so all nodes reach the same plan. It
+//     completes the node's logs (logs.go), and writes a KRaft snapshot, server.properties and meta.properties (output.go).
+//
+// Three rules keep the data safe:
+//
+//   - Kafka truncates and appends in place. So a segment stays a hard link only if all its records are committed, and another segment
+//     follows it.
+//   - Kafka does not start without meta.properties, which is written when all else is durable.
+//   - An output has a marker file from its first write to its last. Only a marked output is replaced, and only if no broker has run on it.
+package export

@@ -1,0 +1,260 @@
+package export
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/gregor-broker/gregor/cmd/internal/transfer"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+const (
+	// markerFile is in an unfinished output. It names the node, and after Prepare also the report.
+	markerFile = "export-unfinished"
+	metaFile   = "meta.properties"
+	metaHeader = "#Written by gregor export\n"
+	kraftDir   = metadata.ClusterMetadataTopic + "-0"
+)
+
+// work is where package storage opens logs, so that the output itself never has gregor's lock or identity.
+func (d directory) work() string { return filepath.Join(d.To, "export-work") }
+
+func (e *exporter) configFile() string { return filepath.Join(e.dirs[0].To, "server.properties") }
+
+func (e *exporter) marker(reportID string) []byte {
+	return fmt.Appendf(nil, "node %d\n%s", e.Config.NodeID(), reportID)
+}
+
+type outputState int
+
+const (
+	outputEmpty outputState = iota
+	outputUnfinished
+	outputFinished
+	outputUsed // a broker has run on it
+	outputForeign
+)
+
+func (e *exporter) stateOf(dir string) (outputState, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return outputForeign, err
+	}
+	// These are missing in most states. Kafka removes its lock file when it stops, but its metadata log stays.
+	marker, _ := os.ReadFile(filepath.Join(dir, markerFile))
+	meta, _ := os.ReadFile(filepath.Join(dir, metaFile))
+	kraftFiles, _ := vfs.OS{}.List(filepath.Join(dir, kraftDir))
+	switch {
+	case len(entries) == 0, len(entries) == 1 && entries[0].Name() == markerFile+tmpSuffix:
+		return outputEmpty, nil
+	case exists(filepath.Join(dir, lockFile)), len(segmentsOf(kraftFiles)) > 0, len(meta) > 0 && !bytes.HasPrefix(meta, []byte(metaHeader)):
+		return outputUsed, nil
+	case bytes.HasPrefix(marker, e.marker("")):
+		return outputUnfinished, nil
+	case len(meta) > 0:
+		return outputFinished, nil
+	}
+	return outputForeign, nil
+}
+
+// checkReplaceable relies on the first output, which gets its marker first and loses it last.
+func (e *exporter) checkReplaceable() error {
+	unfinished := exists(filepath.Join(e.dirs[0].To, markerFile))
+	for _, d := range e.dirs {
+		switch state, err := e.stateOf(d.To); {
+		case err != nil:
+			return err
+		case state == outputUsed:
+			return fmt.Errorf("Kafka or gregor has run on %s, which may have newer records. Move it away, or name another directory with --to", d.To)
+		case state == outputForeign:
+			return fmt.Errorf("%s is not empty. Name a new directory with --to", d.To)
+		case state == outputFinished && !unfinished:
+			return fmt.Errorf("%s has a finished export. Start Kafka with %s, or remove the directory to export again", d.To, e.configFile())
+		}
+	}
+	return nil
+}
+
+// checkOutputs prints where the node's files go, and returns why they cannot go there.
+func (e *exporter) checkOutputs() error {
+	problems := []error{e.checkReplaceable()}
+	taken := e.sources()
+	needed := map[uint64]int64{} // by file system
+	for _, d := range e.dirs {
+		overlaps := func(other string) bool { return isInside(d.To, other) || isInside(other, d.To) }
+		switch above := transfer.Existing(d.To); {
+		case slices.ContainsFunc(taken, overlaps):
+			problems = append(problems, fmt.Errorf("%s overlaps another directory of the node. Name a separate directory with --to", d.To))
+		case strings.Contains(d.To, ","):
+			problems = append(problems, fmt.Errorf("%s has a comma, which log.dirs cannot express. Name another directory with --to", d.To))
+		case len(e.To) == 0 && !transfer.SameMount(d.From, d.To):
+			problems = append(problems, fmt.Errorf("%s is a whole volume, so %s would be outside of it. Name a directory on another volume with --to, "+
+				"or move gregor's files into a subdirectory, as docs/export.md shows", d.From, d.To))
+		case !transfer.MayWrite(above):
+			problems = append(problems, &fs.PathError{Op: "create", Path: d.To, Err: fs.ErrPermission})
+		default:
+			problems = append(problems, e.checkSpace(d, needed))
+		}
+		taken = append(taken, d.To)
+	}
+	return errors.Join(problems...)
+}
+
+func (e *exporter) checkSpace(d directory, needed map[uint64]int64) error {
+	var linked, copied int64
+	for tp, files := range d.logs {
+		links := e.links(filepath.Join(d.From, tp.String()), d.To)
+		for _, f := range files {
+			if links && linkable(f) {
+				linked += f.Size
+			} else {
+				copied += f.Size
+			}
+		}
+	}
+	e.say("%s -> %s: %s, up to %s to link, %s to copy", d.From, d.To, transfer.Count(len(d.logs), "replica"), transfer.Bytes(linked), transfer.Bytes(copied))
+	above := transfer.Existing(d.To)
+	device, err1 := transfer.Device(above)
+	_, usable, err2 := vfs.OS{}.Usage(above)
+	if err := errors.Join(err1, err2); err != nil {
+		return err
+	}
+	needed[device] += copied
+	if isRepeated := exists(filepath.Join(d.To, markerFile)); needed[device] > usable && !isRepeated { // a repetition frees its earlier copies
+		return fmt.Errorf("%s has room for %s, and the export needs %s. Free some space, or use --to", above, transfer.Bytes(usable), transfer.Bytes(needed[device]))
+	}
+	return nil
+}
+
+func (e *exporter) checkPrepared(own *report) error {
+	if err := e.checkReplaceable(); err != nil {
+		return err
+	}
+	for _, d := range e.dirs {
+		marker, err := os.ReadFile(filepath.Join(d.To, markerFile))
+		if finished := err != nil && exists(filepath.Join(d.To, metaFile)); !finished && !bytes.Equal(marker, e.marker(own.ID)) {
+			return fmt.Errorf("%s does not belong to this node's report. Run gregor export prepare again, and copy the new report to all nodes", d.To)
+		}
+	}
+	return nil
+}
+
+// mark makes the outputs unfinished, so that Kafka does not start on them.
+func (e *exporter) mark(id string) error {
+	for _, d := range e.dirs {
+		marker := filepath.Join(d.To, markerFile)
+		if err := writePrivate(marker, e.marker(id)); err != nil {
+			return err
+		}
+		if err := errors.Join(transfer.Own(marker, d.From), os.RemoveAll(filepath.Join(d.To, metaFile)), os.RemoveAll(d.work())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// create makes the output at least as private as gregor's directory.
+func (d directory) create() error {
+	if err := os.MkdirAll(d.To, 0o755); err != nil {
+		return err
+	}
+	from, err1 := os.Stat(transfer.Existing(d.From))
+	to, err2 := os.Stat(d.To)
+	if err := errors.Join(err1, err2); err != nil {
+		return err
+	}
+	denied := 0o077 &^ from.Mode()
+	if to.Mode()&denied == 0 {
+		return nil
+	}
+	return os.Chmod(d.To, to.Mode()&^denied)
+}
+
+// beginOutputs leaves only a marker in each output.
+func (e *exporter) beginOutputs() error {
+	for _, d := range e.dirs {
+		if err := d.create(); err != nil {
+			return err
+		}
+	}
+	if err := e.mark(""); err != nil {
+		return err
+	}
+	for _, d := range e.dirs {
+		if err := removeExcept(d.To, func(name string) bool { return name == markerFile }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (e *exporter) discardOutputs() error {
+	if err := e.beginOutputs(); err != nil {
+		return err
+	}
+	for _, d := range e.dirs {
+		if err := os.Remove(filepath.Join(d.To, markerFile)); err != nil {
+			return err
+		}
+		_ = os.Remove(d.To) // a mount point stays
+	}
+	return nil
+}
+
+// settleOutputs makes the outputs durable, and gives them to the owner of gregor's directories.
+func (e *exporter) settleOutputs() error {
+	for _, d := range e.dirs {
+		if err := errors.Join(os.RemoveAll(d.work()), transfer.Own(d.To, d.From), transfer.SyncAll(d.To)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// complete carries out the plan. Each step can be repeated.
+func (e *exporter) complete(ctx context.Context, p *plan, own *report) error {
+	if err := e.mark(own.ID); err != nil {
+		return err
+	}
+	if own.Broker {
+		if err := e.completeLogs(ctx, p, own); err != nil {
+			return err
+		}
+	}
+	if err := errors.Join(e.writeSnapshot(p), writePrivate(e.configFile(), p.config.Text()), e.settleOutputs()); err != nil {
+		return err
+	}
+	// Kafka adds a directory.id at its first start. That removes the header, so stateOf knows each directory that Kafka has used.
+	identity := fmt.Appendf(nil, "%sversion=1\nnode.id=%d\ncluster.id=%s\n", metaHeader, own.Node, transfer.EscapeProperty(p.img.ClusterID))
+	for _, d := range slices.Backward(e.dirs) {
+		meta := filepath.Join(d.To, metaFile)
+		if err := errors.Join(writePrivate(meta, identity), transfer.Own(meta, d.From)); err != nil {
+			return err
+		}
+		if err := errors.Join(os.Remove(filepath.Join(d.To, markerFile)), vfs.OS{}.SyncDir(d.To)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (e *exporter) metadataOutput() string {
+	return e.dirs[slices.IndexFunc(e.dirs, func(d directory) bool { return d.HasMetadata })].To
+}
+
+func (e *exporter) writeSnapshot(p *plan) error {
+	dir := filepath.Join(e.metadataOutput(), kraftDir)
+	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
+		return err
+	}
+	snapshot, at := p.state.Snapshot()
+	return writePrivate(filepath.Join(dir, fmt.Sprintf("%020d-%010d.checkpoint", at.End, at.Epoch)), snapshot)
+}

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package transfer
+
+func mountID(string) uint64 { return 0 }

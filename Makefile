@@ -227,6 +227,8 @@ compat: build
 	GOMEMLIMIT=512MiB $(GO) test ./cluster -count=1 -timeout 90m -long -apart || failed=1; \
 	$(GO) test ./cluster -count=1 -timeout 90m -long -broker kafka || failed=1; \
 	$(GO) test ./migration -count=1 -timeout 90m -kafka || failed=1; \
+	$(GO) test ./migration -count=1 -timeout 90m -kafka -run EarlierFormats -earlier $(FORMAT1),$(FORMAT2),$(FORMAT3),$(FORMAT4),$(FORMAT5),$(FORMAT6) || failed=1; \
+	$(GO) run ./chaos -export -brokers 3 -for 2m -rate 4 || failed=1; \
 	$(GO) run ./chaos -import -brokers 3 -for 2m -rate 4 || failed=1; \
 	$(GO) test ./follow -count=1 -timeout 90m -kafka || failed=1; \
 	$(GO) run ./chaos -follow -rounds 24 -clients all -brokers 3 -partitions 1000 -rate 4 || failed=1; \

@@ -8,6 +8,7 @@
 //	chaos -clients all                Java's clients and librdkafka's beside franz-go's
 //	chaos -upgrade-from 5c97413       nodes of an earlier version become today's one by one
 //	chaos -broker kafka -import       gregor takes over the data of Apache Kafka in the middle
+//	chaos -export                     at the end, Apache Kafka must serve what gregor served
 //	chaos -follow -rounds 100         gregor follows Apache Kafka, and the clients are switched over, again and again
 //
 // It prints how many operations of each kind ran, what the network did, and
@@ -57,6 +58,7 @@ type options struct {
 	upgradeFrom      string
 	verbose, secured bool
 	takesOver        bool
+	exports          bool
 	follow           following
 }
 
@@ -77,6 +79,7 @@ func main() {
 	flag.BoolVar(&o.isolate, "isolate", false, "brokers in network namespaces, which are cut off from each other too; needs root")
 	flag.StringVar(&o.upgradeFrom, "upgrade-from", "", "the commit whose gregor all nodes begin with, to be replaced one by one")
 	flag.BoolVar(&o.takesOver, "import", false, "begin with Apache Kafka, and let gregor take over its data in the middle; the other faults have to be chosen")
+	flag.BoolVar(&o.exports, "export", false, "end with gregor export: Apache Kafka rebuilds all indexes, and must serve what gregor served")
 	flag.StringVar(&o.dir, "dir", "", "directory for the broker, kept afterwards (default: a temporary one)")
 	flag.StringVar(&o.out, "history", "", "where to keep the history in any case")
 	flag.StringVar(&o.judge, "judge", "", "run nothing, judge a history that was kept")
@@ -342,9 +345,16 @@ func (c *chaos) play(ctx context.Context) (*check.Report, error) {
 		// and no reason to blame the others that they do not recover.
 		options.RecoverWithin = 0
 	}
+	var served []string
+	if err == nil && c.exports {
+		served, err = cluster.Served(ctx)
+	}
 	if err == nil {
 		options.Kept, options.Copies = w.Keys(), min(c.brokers, 3)
 		options.Replicas, err = c.disks(brokers, options.Kept)
+	}
+	if err == nil && c.exports {
+		err = c.export(ctx, cluster, served)
 	}
 	report := check.Run(c.rec.History(), options)
 	return report, errors.Join(err, c.left.untouched(), c.enough(report))

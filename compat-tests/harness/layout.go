@@ -216,8 +216,8 @@ func (b *Broker) asKafka(path string, jvm []string) error {
 	return b.asRelease(KafkaVersion, clusterID, path, jvm)
 }
 
-// asRelease is asKafka with another release, and for any cluster.
-func (b *Broker) asRelease(version, cluster, path string, jvm []string) error {
+// useRelease makes a release of Apache Kafka the program that the next Launch starts.
+func (b *Broker) useRelease(version, cluster, path string, jvm []string) error {
 	libs, err := ReleaseJars(version)
 	if err != nil {
 		return err
@@ -231,6 +231,14 @@ func (b *Broker) asRelease(version, cluster, path string, jvm []string) error {
 	b.Name, b.program, b.ready = "kafka", java, "Kafka Server started"
 	b.args = append(append([]string{}, common...), "kafka.Kafka", path)
 	b.format = append(append([]string{java}, common...), "kafka.tools.StorageTool", "format", "--ignore-formatted", "-t", cluster, "-c", path)
+	return nil
+}
+
+// asRelease is asKafka with another release, and for any cluster.
+func (b *Broker) asRelease(version, cluster, path string, jvm []string) error {
+	if err := b.useRelease(version, cluster, path, jvm); err != nil {
+		return err
+	}
 	if text, err := os.ReadFile(path); err != nil {
 		return err
 	} else if strings.Contains(string(text), "\ncontroller.quorum.bootstrap.servers=") {

@@ -3,6 +3,7 @@ package migration
 import (
 	"context"
 	"fmt"
+	"maps"
 	"strconv"
 	"testing"
 	"time"
@@ -25,11 +26,21 @@ func (c *contents) share() {
 	}
 	c.create("shared", 2)
 	c.set(kmsg.ConfigResourceTypeGroupConfig, sharers, "share.auto.offset.reset", "earliest")
+	// Only one batch has records that the member gives back. They would reach their delivery limit while it waited for other records.
+	var batches [2][]*kgo.Record
+	even := func(n int) bool { return n%2 == 0 }
 	for n := range mostShared {
-		c.produce(c.cl, &kgo.Record{Topic: "shared", Partition: int32(n / 2 % 2), Value: []byte(strconv.Itoa(n))})
+		partition := int32(1)
+		if even(n) && n < mostShared/2 {
+			partition = 0
+		}
+		batches[partition] = append(batches[partition], &kgo.Record{Topic: "shared", Partition: partition, Value: []byte(strconv.Itoa(n))})
 	}
-	done := c.sharedUntil(mostShared/2, func(n int) bool { return n%2 == 0 })
-	c.shared = done
+	c.shared = map[int]bool{}
+	for _, batch := range batches {
+		c.produce(c.cl, batch...)
+		maps.Copy(c.shared, c.sharedUntil(mostShared/4, even))
+	}
 }
 
 // sharedUntil has a member finish with so many records, which a function chooses; the others it gives back.
@@ -98,4 +109,15 @@ func (c *contents) shareOn(t *testing.T) {
 	for n := range c.sharedUntil(mostShared/2, func(int) bool { return true }) {
 		c.shared[n] = true
 	}
+}
+
+// rewindShares makes the share group get all records again.
+func (c *contents) rewindShares() {
+	if c.shared == nil {
+		return
+	}
+	must(c.t, harness.Run(world.Dir, world.Gregor(c.t), "kafka-share-groups", "--bootstrap-server", c.addr,
+		"--reset-offsets", "--group", sharers, "--topic", "shared", "--to-earliest", "--execute"))
+	c.shared = nil
+	c.sharedUntil(mostShared, func(int) bool { return true })
 }

@@ -2,7 +2,12 @@ package migration
 
 import (
 	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -52,5 +57,52 @@ func TestVolume(t *testing.T) {
 		began := time.Now()
 		must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "volume", Partition: n, Value: []byte("more")}).FirstErr())
 		t.Logf("first record in partition %d: %v", n, time.Since(began))
+	}
+}
+
+// TestExportVolume measures the export of 500 partitions with -gigabytes each, and of two million commits of their offsets.
+// The partitions share their files, so that they fit on the disk.
+func TestExportVolume(t *testing.T) {
+	if *volumeFlag == 0 {
+		t.Skip("needs -gigabytes")
+	}
+	const partitions, batchBytes, commits = 500, 16 << 10, 4000
+	w := newWayBack(t, harness.KafkaVersion, oneNode, "log.cleaner.enable=false")
+	must(t, w.CreateTopic(t.Context(), harness.Topic{Name: "volume", Partitions: partitions, Replicas: 1}))
+	cl := client(t, w.addr(), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(batchBytes))
+	value, produced := make([]byte, batchBytes-200), kgo.AbortingFirstErrPromise(cl)
+	for range *volumeFlag << 30 / batchBytes {
+		cl.Produce(t.Context(), &kgo.Record{Topic: "volume", Value: value}, produced.Promise())
+	}
+	must(t, produced.Err())
+	var offsets kadm.Offsets
+	for n := range int32(partitions) {
+		offsets.AddOffset("volume", n, 1, -1)
+	}
+	for range commits {
+		must(t, kadm.NewClient(cl).CommitAllOffsets(t.Context(), "busy", offsets))
+	}
+	stopAll(t, w.Nodes)
+	node := w.Nodes[0]
+	files, err := filepath.Glob(filepath.Join(node.DataDir, "volume-0", "*"))
+	must(t, err)
+	for n := 1; n < partitions; n++ {
+		for _, file := range files {
+			name := filepath.Join(node.DataDir, fmt.Sprint("volume-", n), filepath.Base(file))
+			must(t, errors.Join(os.RemoveAll(name), os.Link(file, name)))
+		}
+	}
+
+	cmd, began := exec.Command(world.Gregor(t), "export", node.File()), time.Now()
+	out, err := cmd.CombinedOutput()
+	t.Logf("%s", out)
+	must(t, err)
+	used := cmd.ProcessState
+	t.Logf("took %v, %v of CPU time, maxrss %d", time.Since(began), used.UserTime()+used.SystemTime(), used.SysUsage().(*syscall.Rusage).Maxrss)
+	for n := range partitions {
+		segment := fmt.Sprintf("/volume-%d/%020d.log", n, 0)
+		old, err1 := os.Stat(node.DataDir + segment)
+		exported, err2 := os.Stat(node.DataDir + "-kafka" + segment)
+		must(t, errors.Join(err1, err2, harness.Unless(os.SameFile(old, exported), "%s was copied", segment)))
 	}
 }

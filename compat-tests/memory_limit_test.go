@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -121,26 +120,13 @@ func controlGroup(t *testing.T, limit int) string {
 	return ""
 }
 
-// resident is the most memory of its own that the broker had in use at a time. The pages of its
-// binary are not its own: the kernel drops them before it ends a process.
 func resident(t *testing.T, b *harness.Broker) int {
 	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", b.Pid()))
+	bytes, err := b.PeakMemory()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, b.Log())
 	}
-	bytesOf := func(name string) int {
-		for line := range strings.Lines(string(status)) {
-			if f := strings.Fields(line); len(f) == 3 && f[0] == name {
-				if n, err := strconv.Atoi(f[1]); err == nil {
-					return n << 10
-				}
-			}
-		}
-		t.Fatalf("no %s in %s", name, status)
-		return 0
-	}
-	return bytesOf("VmHWM:") - bytesOf("RssFile:")
+	return bytes
 }
 
 // roundTrip writes a record and reads it back.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregor-broker/gregor/compat-tests/chaos/netns"
 	"github.com/gregor-broker/gregor/compat-tests/chaos/volume"
+	"github.com/gregor-broker/gregor/compat-tests/failover/internal/careless"
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
@@ -65,6 +66,8 @@ type cluster struct {
 	http      []string
 	firstHost int
 	volumes   map[int32]*volume.Volume
+	// targets has an entry for each node of a cluster from startSmall.
+	targets []careless.Target
 }
 
 func (l *lab) newCluster(size int, settings ...string) (*cluster, error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/compat-tests/failover/internal/careless"
 	"github.com/gregor-broker/gregor/compat-tests/failover/internal/score"
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
@@ -25,6 +26,8 @@ type day struct {
 	beginsAlone bool
 	// onlyGregor marks the days whose steps Apache Kafka does not support with static voters, and those with gregor's previous release.
 	onlyGregor bool
+	// containerMiB is gregor's memory limit on a day with a careless application. Such a day has a cluster of its own.
+	containerMiB int
 	// mayStick names the clients whose libraries give up on this day, on any broker.
 	mayStick []string
 }
@@ -64,6 +67,12 @@ var days = []day{
 	{name: "add-broker", promise: score.PlannedChange, steps: []step{
 		addBroker, reassign(4, 2, 3), wait(time.Second), reassign(1, 4, 3), wait(time.Second), reassign(1, 2, 4),
 	}},
+	{name: "app-large-records", promise: score.Undisturbed, containerMiB: 512, steps: []step{endure(careless.LargeRecords)}},
+	{name: "app-handshakes", promise: score.Undisturbed, containerMiB: 512, steps: []step{endure(careless.HandshakeStorm)}},
+	{name: "app-slow-consumers", promise: score.Undisturbed, containerMiB: 256, steps: []step{endure(careless.SlowConsumers)}},
+	{name: "app-new-producers", containerMiB: 256, steps: []step{endure(careless.NewProducers), reload}},
+	{name: "app-new-groups", containerMiB: 256, steps: []step{endure(careless.NewGroups), reload}},
+	{name: "app-commits", containerMiB: 256, steps: []step{endure(careless.ManyCommits), reload}},
 }
 
 func rollingRestart(ctx context.Context, t *dayTrial) error {

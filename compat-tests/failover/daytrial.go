@@ -36,6 +36,7 @@ type dayTrial struct {
 	fleet       *fleet
 	recreated   time.Time
 	firstEpochs int
+	pressure    score.Pressure
 }
 
 func (t *dayTrial) copied() string   { return t.consumed + "-copy" }
@@ -50,10 +51,10 @@ func (t *dayTrial) run(ctx context.Context) (row score.Row, err error) {
 		t.stopFeed()
 		err = errors.Join(err, t.fleet.close())
 	}()
-	if err := t.do(ctx, slices.Concat([]step{chooseVictim, createTopics, electPreferred, startClients}, t.day.steps, []step{awaitFullISRs})...); err != nil {
+	if err := t.do(ctx, slices.Concat([]step{chooseVictim, createTopics, createCarelessTopic, electPreferred, startClients}, t.day.steps, []step{awaitFullISRs})...); err != nil {
 		return row, err
 	}
-	row = score.Row{Day: t.day.name, Broker: t.Nodes[0].Name, Promise: t.day.promise}
+	row = score.Row{Day: t.day.name, Broker: t.Nodes[0].Name, Promise: t.day.promise, Pressure: t.pressure}
 	if row.Cells, err = t.watchRecovery(ctx); err != nil {
 		return row, err
 	}

@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gregor-broker/gregor/compat-tests/failover/internal/careless"
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
@@ -38,6 +39,7 @@ var measurements = []struct {
 }
 
 func main() {
+	careless.PlayIfChild()
 	for _, m := range measurements {
 		if len(os.Args) > 1 && os.Args[1] == m.name {
 			if err := run(m.name, m.define, os.Args[2:]); err != nil {

@@ -37,7 +37,7 @@ func scoreboard(flags *flag.FlagSet) func(context.Context, *lab) error {
 	choiceFlag(flags, &b.columns, "clients", columns, func(c column) string { return c.Name })
 	flags.DurationVar(&b.every, "every", 50*time.Millisecond, "the time between a producer's records on each of three partitions")
 	flags.DurationVar(&b.maxPause, "max-pause", time.Second,
-		"the longest pause of a default Java or librdkafka producer in a planned change; 0 judges no time")
+		"the longest pause of a default Java or librdkafka producer in a planned change or beside a careless application; 0 judges no time")
 	flags.StringVar(&b.upgradeFrom, "upgrade-from", "", "the commit or the binary of the previous release, for the days upgrade and rollback")
 	secure := flags.Bool("secure", false, "use SASL_SSL with SCRAM on all listeners, and an authorizer")
 	return func(ctx context.Context, l *lab) (err error) {
@@ -128,6 +128,7 @@ func (b *board) run(ctx context.Context) error {
 		}
 	}
 	fmt.Printf("\n%s\n%s\n\n", score.Table(slices.Concat(rowsByDay...)), score.Legend)
+	fmt.Print(score.PressureTable(slices.Concat(rowsByDay...)))
 	if len(failures) > 0 {
 		return errors.New(strings.Join(failures, "\nFAIL: "))
 	}
@@ -138,8 +139,10 @@ func (b *board) run(ctx context.Context) error {
 // Apache Kafka keeps its cluster, and so its warm JVMs.
 func (b *board) play(ctx context.Context, broker string, d day) (row score.Row, err error) {
 	c := b.kafka
-	if b.kafka = nil; c == nil {
+	if b.kafka = nil; c == nil || d.containerMiB > 0 {
 		switch {
+		case d.containerMiB > 0:
+			c, err = b.lab.startSmall(ctx, b.lab.binaryOf(broker), d.containerMiB)
 		case d.beginsAlone:
 			c, err = b.lab.startAlone(ctx)
 		case d.upgrades:
@@ -153,7 +156,7 @@ func (b *board) play(ctx context.Context, broker string, d day) (row score.Row, 
 	}
 	fmt.Printf("%s %s on %s in %s; load average %s\n", time.Now().Format(time.TimeOnly), d.name, broker, filepath.Base(c.dir), loadAverage())
 	t := dayTrial{cluster: c, board: b, day: d, produced: d.name + "-produced", consumed: d.name + "-consumed"}
-	if row, err = t.run(ctx); err == nil && broker == "kafka" && len(c.Nodes) == voters {
+	if row, err = t.run(ctx); err == nil && broker == "kafka" && len(c.Nodes) == voters && d.containerMiB == 0 {
 		b.kafka = c
 	}
 	return row, err

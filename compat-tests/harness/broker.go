@@ -27,6 +27,8 @@ type Broker struct {
 	ID         int
 	// DataDir holds the logs, empty for a broker that someone else runs.
 	DataDir string
+	// Env is added to the environment of the next start.
+	Env     []string
 	dir     string
 	file    string // of its properties
 	program string
@@ -267,6 +269,7 @@ func (b *Broker) Launch() error {
 	}
 	cmd := exec.Command(b.program, b.args...)
 	cmd.Dir = b.dir
+	cmd.Env = append(cmd.Environ(), b.Env...)
 	cmd.Stdout, cmd.Stderr = w, w
 	b.log = &tail{}
 	if err := cmd.Start(); err != nil {

@@ -104,5 +104,14 @@ func (c *Conn) read() ([]byte, error) {
 	return body, err
 }
 
+// Discard reads a response without keeping it, and returns its size.
+func (c *Conn) Discard() (int64, error) {
+	var size uint32
+	if err := binary.Read(c.c, binary.BigEndian, &size); err != nil {
+		return 0, err
+	}
+	return io.CopyN(io.Discard, c.c, int64(size))
+}
+
 // RemoteAddr is where the connection leads.
 func (c *Conn) RemoteAddr() string { return c.c.RemoteAddr().String() }

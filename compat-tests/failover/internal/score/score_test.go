@@ -138,6 +138,25 @@ func TestOtherPromises(t *testing.T) {
 	equal(t, "stuck clients", broken(Row{Cells: []Cell{{Stuck: true}, {Stuck: true, MayStick: true}}}, 0), "did not work again")
 }
 
+func TestPressure(t *testing.T) {
+	for want, p := range map[string]Pressure{
+		"":                                    {Done: 5, PeakMiB: 128, RestartMiB: 256, LimitMiB: 256},
+		"2 of the application's items failed": {Failed: 2},
+		"the broker needed 300 of 256 MiB":    {PeakMiB: 200, RestartMiB: 300, LimitMiB: 256},
+		"the broker ran in 31 MiB and restarted in 202": {PeakMiB: 31, RestartMiB: 202, LimitMiB: 256},
+	} {
+		equal(t, fmt.Sprintf("%+v", p), broken(Row{Pressure: p}, 0), want)
+	}
+	slow := []Cell{{Client: Client{Timed: true}, Pause: 2 * time.Second}}
+	equal(t, "a wait", broken(Row{Promise: Undisturbed, Pressure: Pressure{Wait: 6 * time.Second}}, time.Second), "a record of 20 KB waited for 6.00 s")
+	equal(t, "bystanders", broken(Row{Promise: Undisturbed, Cells: slow, Epochs: 1}, time.Second), "leaders changed, paused for 2.00 s")
+	equal(t, "the table", PressureTable([]Row{{Day: "freeze"}, {Day: "app", Broker: "gregor", Pressure: Pressure{Done: 3, Took: time.Minute, PeakMiB: 70}}}),
+		`| day | broker | items done | failed | seconds | longest wait of 20 KB | peak MiB | after a restart |
+|---|---|---|---|---|---|---|---|
+| app | gregor | 3 | 0 | 60 | 0.00 | 70 | - |
+`)
+}
+
 func TestTable(t *testing.T) {
 	equal(t, "the table", Table([]Row{{Day: "freeze", Broker: "gregor", Epochs: 6, Cells: []Cell{
 		{Client: Client{Name: "a"}, Pause: 120 * time.Millisecond},

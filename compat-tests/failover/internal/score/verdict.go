@@ -31,6 +31,8 @@ const (
 	PlannedChange
 	// ShortPause also promises that no leader changes, and that no record is reordered.
 	ShortPause
+	// Undisturbed also limits the pauses, as PlannedChange does.
+	Undisturbed
 )
 
 // Client is a column of the scoreboard.
@@ -60,11 +62,20 @@ type Row struct {
 	Cells       []Cell
 	// Epochs is by how much the leader epochs of the producers' topic have grown in total.
 	Epochs int
+	// Pressure is zero on a day without a careless application.
+	Pressure Pressure
 }
 
-// Broken lists the promises that the row breaks. maxPause limits the pauses of timed clients in a planned change, unless it is 0.
+// Broken lists the promises that the row breaks. maxPause limits the pauses of timed clients, unless it is 0.
 func (r Row) Broken(maxPause time.Duration) (broken []string) {
-	if r.Promise == ShortPause && r.Epochs > 0 {
+	for _, text := range r.Pressure.broken() {
+		broken = append(broken, r.Day+": "+text)
+	}
+	limitsPauses := maxPause > 0 && (r.Promise == PlannedChange || r.Promise == Undisturbed)
+	if limitsPauses && r.Pressure.Wait > maxPause {
+		broken = append(broken, fmt.Sprintf("%s: a record of 20 KB waited for %.2f s", r.Day, r.Pressure.Wait.Seconds()))
+	}
+	if r.Promise >= ShortPause && r.Epochs > 0 {
 		broken = append(broken, r.Day+": leaders changed")
 	}
 	for _, c := range r.Cells {
@@ -80,7 +91,7 @@ func (r Row) Broken(maxPause time.Duration) (broken []string) {
 		breaks(c.Duplicated > 0 && promised(ExactlyOnce, PlannedChange), "duplicated %d", c.Duplicated)
 		breaks(c.Reordered > 0 && promised(ExactlyOnce, ShortPause), "reordered %d", c.Reordered)
 		breaks(c.Stuck && !c.MayStick, "did not work again")
-		breaks(c.Timed && r.Promise == PlannedChange && maxPause > 0 && c.Pause > maxPause, "paused for %.2f s", c.Pause.Seconds())
+		breaks(c.Timed && limitsPauses && c.Pause > maxPause, "paused for %.2f s", c.Pause.Seconds())
 	}
 	return broken
 }

@@ -17,10 +17,7 @@ import (
 // end it as it ends a wait for a request.
 func (c *conn) open() error {
 	c.idle.Store(true)
-	err := c.nc.SetDeadline(time.Now().Add(secure.HandshakeTime))
-	if err == nil && !c.draining() {
-		err = c.session.OpenContext(c.ownDraining, c.nc)
-	}
+	err := c.session.OpenWithin(c.s.draining, c.nc, secure.HandshakeTime)
 	c.idle.Store(false)
 	if err == nil {
 		err = c.nc.SetDeadline(time.Time{})

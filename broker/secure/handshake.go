@@ -3,10 +3,10 @@ package secure
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"net"
 	"net/netip"
 	"sync"
+	"time"
 
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/internal/turns"
@@ -24,30 +24,43 @@ type Handshakes struct {
 // after an error too, and then returns that error from Read and Write.
 func (h *Handshakes) Accept(conn net.Conn, config *tls.Config) (*tls.Conn, error) {
 	c := newConn(conn, config)
-	return c.Conn, h.run(context.Background(), c)
-}
-
-func (h *Handshakes) run(ctx context.Context, c *Conn) error {
-	ctx, cancel := context.WithTimeout(ctx, HandshakeTime)
-	defer cancel()
-	c.below.handshake = &handshake{ctx: ctx, queues: h, socket: c.Below()}
-	err := c.Handshake()
-	c.below.handshake.pause()
-	c.below.handshake = nil
-	return err
+	return c.Conn, (&handshake{ctx: context.Background(), queues: h}).run(c)
 }
 
 // handshake has a turn while crypto/tls computes, and never while it reads or writes. So a slow client delays no other client.
 // On a nil handshake, pause and resume do nothing.
 type handshake struct {
-	ctx      context.Context
-	queues   *Handshakes
+	ctx    context.Context
+	queues *Handshakes
+	// limit is the time that the client gets before the first turn, and again after it. With 0, the caller sets the deadline.
+	limit time.Duration
+
 	socket   net.Conn
 	hasHello bool
 	turn     *turns.Turn
 }
 
-var errNoTurn = errors.New("the listener had too many new connections to begin the handshake in time")
+func (h *handshake) run(c *Conn) error {
+	h.socket = c.Below()
+	if err := h.setDeadline(); err != nil {
+		return err
+	}
+	c.below.handshake = h
+	err := c.Handshake()
+	h.pause()
+	c.below.handshake = nil
+	return err
+}
+
+func (h *handshake) setDeadline() error {
+	if h.limit == 0 {
+		return nil
+	}
+	if err := h.socket.SetDeadline(time.Now().Add(h.limit)); err != nil {
+		return err
+	}
+	return h.ctx.Err() // the deadline may have replaced that of a shutdown
+}
 
 // awaitFirstTurn is a part of each tls.Config.GetConfigForClient, which runs when the ClientHello is complete.
 func awaitFirstTurn(hello *tls.ClientHelloInfo) (err error) {
@@ -58,12 +71,12 @@ func awaitFirstTurn(hello *tls.ClientHelloInfo) (err error) {
 	h := below.handshake
 	h.hasHello = true
 	if h.turn, err = h.queues.first.Await(h.ctx, addressOf(h.socket)); err != nil {
-		return errNoTurn
+		return err
 	}
 	if rpc.HungUp(h.socket) { // otherwise clients that time out and try again would make the queue ever longer
 		return net.ErrClosed
 	}
-	return nil
+	return h.setDeadline() // the wait was not the client's fault
 }
 
 func (h *handshake) pause() {

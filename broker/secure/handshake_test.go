@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"os"
 	"runtime"
 	"testing"
 	"testing/synctest"
@@ -100,8 +101,24 @@ func TestShutdownEndsTheWaitForATurn(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), turns.Longest/2)
 		defer cancel()
 		s, conn := l.Begin(connect(t), nil)
-		if err := s.OpenContext(ctx, conn); !errors.Is(err, errNoTurn) {
+		if err := s.OpenWithin(ctx, conn, HandshakeTime); !errors.Is(err, context.DeadlineExceeded) || l.failed.Load() != 0 {
 			t.Error(err)
+		}
+	})
+}
+
+func TestOnlyTheClientsTimeIsLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := listenerWithTLS(t)
+		occupy(t, &l.arrivals.ofClients.first)
+		s, conn := l.Begin(connect(t), nil)
+		if err := s.OpenWithin(t.Context(), conn, turns.Longest/2); err != nil {
+			t.Errorf("after a long wait for a turn: %v", err)
+		}
+		_, silent := net.Pipe()
+		s, conn = l.Begin(silent, nil)
+		if err := s.OpenWithin(t.Context(), conn, HandshakeTime); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("a silent client: %v", err)
 		}
 	})
 }

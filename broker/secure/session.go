@@ -82,16 +82,18 @@ var (
 )
 
 // Open does the TLS handshake, if there is one. conn is what Begin returned.
-func (s *Session) Open(conn net.Conn) error { return s.OpenContext(context.Background(), conn) }
+func (s *Session) Open(conn net.Conn) error { return s.OpenWithin(context.Background(), conn, 0) }
 
-// OpenContext is Open with a context, which ends the wait for other connections' handshakes.
-func (s *Session) OpenContext(ctx context.Context, conn net.Conn) error {
+// OpenWithin is Open that sets the connection's deadline, unless limit is 0. The wait for other connections' handshakes does not count
+// against limit, and ends with ctx.
+func (s *Session) OpenWithin(ctx context.Context, conn net.Conn, limit time.Duration) error {
 	c, ok := conn.(*Conn)
 	if !ok {
 		return nil
 	}
-	if err := s.l.arrivals.from(s.address).run(ctx, c); err != nil && (!c.below.heard || hungUp(err)) {
-		return err // a port check, or a broken connection
+	h := &handshake{ctx: ctx, queues: s.l.arrivals.from(s.address), limit: limit}
+	if err := h.run(c); err != nil && (!c.below.heard || hungUp(err) || ctx.Err() != nil) {
+		return err // a port check, a broken connection, or a shutdown
 	} else if err != nil {
 		s.l.failed.Add(1)
 		return fmt.Errorf("%w: %w", ErrHandshake, err)

@@ -12,12 +12,15 @@ import (
 
 // AppendRequest appends the whole frame of a request: its size, header and
 // body. Key and version come from the request, not from the header.
+// A request with a string that is too long for the protocol gets no body, so the broker rejects the request.
 func AppendRequest(dst []byte, h Header, r kmsg.Request) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
 	h.Key, h.Version = r.Key(), r.GetVersion()
 	dst = appendHeader(dst, h)
-	dst = r.AppendTo(dst)
+	if with := r.AppendTo(dst); with != nil {
+		dst = with
+	}
 	putFrameSize(dst[start:])
 	return dst
 }

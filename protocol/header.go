@@ -60,7 +60,7 @@ func (s *scanner) readClientID(h *Header) {
 		s.fail("string is longer than what is left")
 	default:
 		h.HasClientID = true
-		h.ClientID = validString(string(s.body[s.at : s.at+int(n)]))
+		h.ClientID = shortString(validString(string(s.body[s.at : s.at+int(n)]))) // a replaced byte takes three
 		s.at += int(n)
 	}
 }

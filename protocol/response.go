@@ -21,7 +21,7 @@ func AppendResponse(dst []byte, correlationID int32, r kmsg.Response) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
 	dst = AppendResponseHeader(dst, correlationID, r.Key(), r.IsFlexible())
-	dst = r.AppendTo(dst)
+	dst = AppendResponseBody(dst, r)
 	putFrameSize(dst[start:])
 	return dst
 }

@@ -3,6 +3,8 @@ package handler
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/protocol"
 )
 
 // mostAnswered is how many bytes an answer may have before the next of the
@@ -32,7 +34,7 @@ const answerFactor = 4
 // full reports whether nothing more fits after part, a response that holds
 // nothing but what was answered last (see last).
 func (r *room) full(part kmsg.Response) bool {
-	r.scratch = part.AppendTo(r.scratch[:0])
+	r.scratch = protocol.AppendResponseBody(r.scratch[:0], part)
 	r.left -= len(r.scratch)
 	if r.left >= 0 && r.r.take(answerFactor*len(r.scratch)) != nil {
 		r.left = -1

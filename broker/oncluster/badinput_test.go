@@ -42,6 +42,7 @@ package oncluster
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"flag"
@@ -153,7 +154,8 @@ func liveHeap() uint64 {
 type wire struct {
 	t testing.TB
 	net.Conn
-	id int32
+	id       int32
+	clientID string
 }
 
 func (g *target) dial() *wire {
@@ -169,7 +171,7 @@ func (g *target) dial() *wire {
 
 func (w *wire) send(req kmsg.Request, trailing ...byte) error {
 	w.id++
-	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID("hostile")).AppendRequest(nil, req, w.id)
+	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(cmp.Or(w.clientID, "hostile"))).AppendRequest(nil, req, w.id)
 	frame = append(frame, trailing...)
 	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
 	_, err := w.Write(frame)
@@ -1216,7 +1218,7 @@ func residentBytes(t testing.TB) int64 {
 	t.Helper()
 	b, err := os.ReadFile("/proc/self/statm")
 	if err != nil {
-		t.Skip(err)
+		t.Skipf("only Linux reports the resident memory in /proc: %v", err)
 	}
 	pages, err := strconv.ParseInt(strings.Fields(string(b))[1], 10, 64)
 	if err != nil {

@@ -2,6 +2,8 @@ package group
 
 import (
 	"bytes"
+	"math"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -101,16 +103,25 @@ func (s *Shard) join(st *step, r *joinRequest) error {
 	return s.joinKnown(st, g, r, ps)
 }
 
+// newMemberID cuts a prefix with which the id would not fit into a response, or into the group's record.
+func (s *Shard) newMemberID(prefix string) string {
+	suffix := "-" + s.newID()
+	if room := math.MaxInt16 - len(suffix); len(prefix) > room {
+		prefix = strings.ToValidUTF8(prefix[:room], "")
+	}
+	return prefix + suffix
+}
+
 func (s *Shard) joinNew(st *step, g *classicGroup, r *joinRequest, ps []protocol) error {
 	if r.InstanceID != nil {
-		id := *r.InstanceID + "-" + s.newID()
+		id := s.newMemberID(*r.InstanceID)
 		if old, ok := g.static[*r.InstanceID]; ok {
 			return s.replaceStatic(st, g, g.members[old], id, r, ps)
 		}
 		s.addMember(st, g, id, r, ps)
 		return nil
 	}
-	id := r.client.ID + "-" + s.newID()
+	id := s.newMemberID(r.client.ID)
 	if r.Version >= 4 { // KIP-394: first learn the id, then join with it
 		g.pending[id] = true
 		st.setTimer(timerKey(timerSession, g.id, id), time.Duration(r.SessionTimeoutMillis)*time.Millisecond)

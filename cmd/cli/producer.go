@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strconv"
 	"sync"
@@ -26,7 +25,6 @@ type Producer struct {
 	batch        atomic.Int32
 	largestBatch int32
 	sized        sync.Once
-	deadlines    deadlines
 }
 
 const (
@@ -43,16 +41,15 @@ func NewProducer(props Properties, topic string, dial func(opts ...kgo.Opt) (*kg
 	opts, err := props.ProducerOptions()
 	whole, badLimit := props.MaxRequestSize()
 	batch, badBatch := props.Number("batch.size", 16<<10)
-	timeout, badTimeout := props.deliveryTimeout()
-	if err := cmp.Or(err, badLimit, badBatch, badTimeout); err != nil {
+	if err := cmp.Or(err, badLimit, badBatch); err != nil {
 		return nil, err
 	}
-	p := &Producer{topic: topic, deadlines: deadlines{timeout: timeout}}
+	p := &Producer{topic: topic}
 	p.batch.Store(int32(min(max(batch, smallestBatch), int64(whole))))
 	if p.largestBatch = p.batch.Load(); props["batch.size"] == "" {
 		p.largestBatch = min(bulkBatch, whole)
 	}
-	opts = slices.Clip(append(opts, kgo.DefaultProduceTopic(topic), kgo.RecordDeliveryTimeout(0), kgo.MaxBufferedBytes(max(bufferedBytes, int(whole)))))
+	opts = slices.Clip(append(opts, kgo.DefaultProduceTopic(topic), kgo.MaxBufferedBytes(max(bufferedBytes, int(whole)))))
 	if p.alone, err = dial(append(opts, kgo.ProducerBatchMaxBytes(whole))...); err != nil {
 		return nil, err
 	}
@@ -105,8 +102,7 @@ func sizeOf(r *kgo.Record) int {
 func (p *Producer) Send(ctx context.Context, r *kgo.Record, done func(*kgo.Record, error)) {
 	p.sized.Do(func() { p.fitBatches(ctx) })
 	if batch := int(p.batch.Load()); sizeOf(r) <= batch && batch >= smallestBatch {
-		r.Context = p.deadlines.next()
-		p.client.Produce(context.WithoutCancel(ctx), r, func(r *kgo.Record, err error) { done(r, timedOut(r, err)) })
+		p.client.Produce(context.WithoutCancel(ctx), r, done)
 		return
 	}
 	// Records keep their order.
@@ -114,16 +110,7 @@ func (p *Producer) Send(ctx context.Context, r *kgo.Record, done func(*kgo.Recor
 		done(r, err)
 		return
 	}
-	r.Context = p.deadlines.next()
-	done(r, timedOut(r, p.alone.ProduceSync(ctx, r).FirstErr()))
-}
-
-// timedOut names the error of a record whose deadline has passed.
-func timedOut(r *kgo.Record, err error) error {
-	if errors.Is(err, context.Canceled) && r.Context.Err() != nil {
-		return kgo.ErrRecordTimeout
-	}
-	return err
+	done(r, p.alone.ProduceSync(context.WithoutCancel(ctx), r).FirstErr())
 }
 
 // SendSync writes a record and waits for the response.

@@ -25,7 +25,8 @@ func (m *Manager) newLog(d *logDir, tp TopicPartition, cfg LogConfig) *Log {
 			strayName:          func() string { return m.strayName(d, tp) },
 			strayMade:          func(stray string) { m.noteStray(d, path.Base(stray)) },
 
-			producerExpirationMs: &m.producerExpirationMs,
+			producerExpirationMs:  &m.producerExpirationMs,
+			openFilesBlockRenames: m.opts.openFilesBlockRenames,
 		},
 		tp: tp, dir: d, path: path.Join(d.path, tp.String()), producers: newProducers(), lowestCut: math.MaxInt64,
 	}
@@ -266,30 +267,43 @@ func (m *Manager) takeOut(tp TopicPartition, suffix string, renamed func(l *Log,
 	}()
 	finish := func() error {
 		<-shut
-		defer m.freeName(tp)
-		if suffix == strayDirSuffix && l.dir.err() == nil {
-			l.dir.warnOfUnsavedOffsets(l.log, tp, l.offsetsToSave().writeToStray(l.files, l.path))
+		err := m.renameOut(l, suffix, seq, renamed)
+		if !errors.Is(err, errRenameBlocked) {
+			m.freeName(tp)
 		}
-		if l.dir.err() != nil {
-			return nil // nothing may be changed there; the next start finds a log that nobody knows
-		}
-		to := m.outName(l, suffix, seq)
-		if err := m.opts.FS.Rename(l.path, to); err != nil {
-			return l.dir.fail(err)
-		}
-		m.noteFreedName(l.dir, tp)
-		return renamed(l, to)
+		return err
 	}
 	defer l.dir.watch.Begin(diskwatch.Closing).End()
 	if l.dir.watch.Await(diskwatch.Closing, shut) {
-		return finish()
+		if err := finish(); !errors.Is(err, errRenameBlocked) {
+			return err
+		}
 	}
 	m.takingOut.Go(func() {
-		if err := finish(); err != nil {
+		if err := m.retryBlockedRename(tp, finish); err != nil {
 			m.opts.Log.Error().Err(err).Stringer("log", tp).Msg("cannot delete a log or set it aside")
 		}
 	})
 	return nil
+}
+
+// renameOut is the step of takeOut that follows the closing of the log's files.
+func (m *Manager) renameOut(l *Log, suffix string, seq int64, renamed func(l *Log, to string) error) error {
+	if suffix == strayDirSuffix && l.dir.err() == nil {
+		l.dir.warnOfUnsavedOffsets(l.log, l.tp, l.offsetsToSave().writeToStray(l.files, l.path))
+	}
+	if l.dir.err() != nil {
+		return nil // nothing may be changed there; the next start finds a log that nobody knows
+	}
+	to := m.outName(l, suffix, seq)
+	if err := m.opts.FS.Rename(l.path, to); err != nil {
+		if l.openFilesBlockRenames && !errors.Is(err, errNotExist) {
+			return fmt.Errorf("%w: %w", errRenameBlocked, err)
+		}
+		return l.dir.fail(err)
+	}
+	m.noteFreedName(l.dir, l.tp)
+	return renamed(l, to)
 }
 
 // freeName ends what release began.

@@ -20,6 +20,8 @@ type env struct {
 	cache *segmentCache
 	log   zerolog.Logger
 	now   func() time.Time
+	// openFilesBlockRenames is true on Windows; see open_files.go.
+	openFilesBlockRenames bool
 	// thresholds are those of Options.
 	thresholds thresholds
 	// inflater is shared by all logs.

@@ -51,12 +51,15 @@ type Options struct {
 	OnDirFailure func(dir string, err error)
 
 	thresholds thresholds // set only by tests
+	// openFilesBlockRenames is asked of FS before Open wraps FS.
+	openFilesBlockRenames bool
 }
 
 func (o *Options) setDefaults() {
 	if o.FS == nil {
 		o.FS = vfs.OS{}
 	}
+	o.openFilesBlockRenames = openFilesBlockRenames(o.FS)
 	if o.Now == nil {
 		o.Now = time.Now
 	}

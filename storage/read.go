@@ -16,7 +16,11 @@ import (
 //
 // The caller must Release the slice.
 func (l *Log) Read(offset int64, maxBytes int, upTo int64, minOneBatch bool) (Slice, error) {
-	return l.readFrom((*Log).LogStartOffset, offset, maxBytes, upTo, minOneBatch)
+	s, err := l.readFrom((*Log).LogStartOffset, offset, maxBytes, upTo, minOneBatch)
+	if err == nil && l.openFilesBlockRenames {
+		return inMemory(s)
+	}
+	return s, err
 }
 
 // ReadOnDisk is Read with minOneBatch, and also returns records below the log start for as long as their segment exists. A restore

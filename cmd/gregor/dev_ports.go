@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+
+	"github.com/gregor-broker/gregor/internal/defaultport"
 )
 
 // devPort is the value of a flag for a port. 0 stands for any free port.
@@ -46,7 +48,7 @@ const bindAttempts = 20
 // bind binds a port, or a free one in place of a default port that is in use. It returns the bound addresses.
 func (s *boundSockets) bind(ctx context.Context, host string, port devPort) (addresses []string, err error) {
 	for range bindAttempts {
-		if addresses, err = s.bindOnce(ctx, host, port.number); err == nil || port.required && port.number != 0 {
+		if addresses, err = s.bindOnce(ctx, host, port); err == nil || port.required && port.number != 0 {
 			break
 		}
 		port.number = 0
@@ -55,12 +57,16 @@ func (s *boundSockets) bind(ctx context.Context, host string, port devPort) (add
 }
 
 // bindOnce binds both loopback addresses for localhost, because some clients try only one of them.
-func (s *boundSockets) bindOnce(ctx context.Context, host string, port int) ([]string, error) {
+func (s *boundSockets) bindOnce(ctx context.Context, host string, port devPort) ([]string, error) {
+	listen := s.config.Listen
+	if port.number != 0 && !port.required {
+		listen = defaultport.Guard(listen)
+	}
 	both := host == "localhost"
 	if both {
 		host = "127.0.0.1"
 	}
-	first, err := s.config.Listen(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(port)))
+	first, err := listen(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(port.number)))
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +77,7 @@ func (s *boundSockets) bindOnce(ctx context.Context, host string, port int) ([]s
 	}
 	if both {
 		address := net.JoinHostPort("::1", bound)
-		if second, err := s.config.Listen(ctx, "tcp", address); err == nil {
+		if second, err := listen(ctx, "tcp", address); err == nil {
 			addresses, s.unused[address] = append(addresses, address), second
 		} else if s.hasIPv6(ctx) {
 			_ = first.Close()

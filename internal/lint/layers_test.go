@@ -180,6 +180,8 @@ var layers = map[string]layer{
 	"internal/admincall":     {},
 	"internal/firststart":    {},
 	"internal/keptport":      {},
+	"internal/defaultport":   {},
+	"internal/neterr":        {third: []string{xsys}},
 	"internal/overlap":       {},
 	"internal/background":    {},
 	"internal/diskwatch":     {},
@@ -193,7 +195,6 @@ var layers = map[string]layer{
 
 	// The parts of node.
 	"node/internal/retry":          {ours: []string{"metadata"}},
-	"node/internal/neterr":         {third: []string{xsys}},
 	"node/internal/reversedial":    {ours: []string{"broker/secure", "metadata", "node/internal/controllerport", "protocol"}, third: []string{kmsg, zerolog}},
 	"node/internal/controllerport": {ours: []string{"auth", "broker/handler", "broker/secure", "protocol"}, third: []string{kmsg}},
 	"node/internal/metrics": {
@@ -204,8 +205,8 @@ var layers = map[string]layer{
 		},
 		third: []string{prometheus},
 	},
-	"node/internal/liveness":  {ours: []string{"node/internal/service", "metadata", "metadata/controller", "node/internal/neterr"}, third: []string{prometheus, kerr, kmsg, zerolog}},
-	"node/internal/refresh":   {ours: []string{"metadata", "node/internal/neterr"}, third: []string{zerolog}},
+	"node/internal/liveness":  {ours: []string{"node/internal/service", "metadata", "metadata/controller"}, third: []string{prometheus, kerr, kmsg, zerolog}},
+	"node/internal/refresh":   {ours: []string{"metadata"}, third: []string{zerolog}},
 	"node/internal/users":     {ours: []string{"auth", "metadata", "metadata/controller", "node/internal/retry", "storage/vfs"}, third: []string{zerolog}},
 	"node/internal/firstacls": {ours: []string{"auth", "metadata"}, third: []string{kmsg}},
 	"node/internal/shardkeys": {ours: []string{"coordinator/records", "coordinator/share", "metadata", "protocol", "storage"}, third: []string{kbin}},
@@ -237,7 +238,7 @@ var layers = map[string]layer{
 	"node/internal/adminhttp": {
 		ours: []string{
 			"auth", "broker/webaccess",
-			"metadata", "node/internal/service", "node/internal/neterr",
+			"metadata", "node/internal/service",
 		},
 		third: []string{kerr, zerolog},
 	},

@@ -12,7 +12,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/broker/webaccess"
-	"github.com/gregor-broker/gregor/node/internal/neterr"
+	"github.com/gregor-broker/gregor/internal/defaultport"
+	"github.com/gregor-broker/gregor/internal/neterr"
 )
 
 // RegistryServer serves the schema registry, with a goroutine for each address.
@@ -63,6 +64,9 @@ func (r *RegistryServer) Close(ctx context.Context) error {
 // clients try only one of them. A port in use is an error if the operator configured that port;
 // otherwise any other port is used.
 func BindRegistry(ctx context.Context, listen Listen, address string, asked bool, log zerolog.Logger) ([]net.Listener, error) {
+	if !asked {
+		listen = defaultport.Guard(listen)
+	}
 	all, err := bindLocalhost(ctx, listen, address)
 	host, port, e := net.SplitHostPort(address)
 	if e == nil && !asked && port != "0" && errors.Is(err, neterr.InUse) {

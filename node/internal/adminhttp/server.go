@@ -14,7 +14,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/gregor-broker/gregor/node/internal/neterr"
+	"github.com/gregor-broker/gregor/internal/defaultport"
+	"github.com/gregor-broker/gregor/internal/neterr"
 	"github.com/gregor-broker/gregor/node/internal/service"
 )
 
@@ -34,6 +35,9 @@ type Listen = func(ctx context.Context, network, address string) (net.Listener, 
 // it, the node fails to start. If the default port is in use, another broker on this machine has it,
 // and any other port is used.
 func Bind(ctx context.Context, listen Listen, address string, asked bool, log zerolog.Logger) (net.Listener, error) {
+	if !asked {
+		listen = defaultport.Guard(listen)
+	}
 	l, err := listen(ctx, "tcp", address)
 	if host, _, e := net.SplitHostPort(address); e == nil && !asked && errors.Is(err, neterr.InUse) {
 		if l, err = listen(ctx, "tcp", net.JoinHostPort(host, "0")); err == nil {

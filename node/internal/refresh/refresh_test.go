@@ -11,8 +11,8 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/internal/neterr"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/neterr"
 )
 
 // cluster is the metadata of four brokers, as broker 1 sees it. Broker 2 leads a partition.

@@ -14,7 +14,7 @@ import (
 func TestLinkedPartitions(t *testing.T) {
 	shm, err := os.MkdirTemp("/dev/shm", "gregor-import-") //nolint:usetesting // t.TempDir is where everything else is
 	if err != nil {
-		t.Skip(err)
+		t.Skipf("needs Linux's /dev/shm as a second file system: %v", err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(shm) })
 	for name, disk := range map[string]string{"the same file system": t.TempDir(), "another one": shm} {

@@ -55,7 +55,7 @@ export GOFLAGS  := $(strip $(filter-out $(COMPILEFLAGS),$(shell $(GO) env GOFLAG
 # The linter and its hundreds of modules live in a module of their own.
 LINT     := $(GO) tool -modfile=internal/tools/go.mod golangci-lint
 
-.PHONY: run build size docs docs-serve sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-long test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint fmt fuzz bench compat containers chart k8s chaos failover days connect twin up down clean
+.PHONY: run build size docs docs-serve sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-root test-long test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint fmt fuzz bench compat containers chart k8s chaos failover days connect twin up down clean
 
 ## run: build gregor and start it on port 9092 with its data in ./data
 run: build
@@ -150,6 +150,13 @@ test: build
 ## test-full: all tests of all three modules, at full size, and the simulator
 test-full:
 	GREGOR_TEST_FULL=1 $(MAKE) -k test test-sim
+
+## test-root: the tests of test-full that need root on Linux, for chroot, loop devices and control groups
+test-root: export GREGOR_TEST_FULL := 1
+test-root: build
+	@test "$$(id -u)" = 0 || { echo "make test-root needs root"; exit 1; }
+	$(GO) test -vet=off -count=1 -run '^TestPackage$$' ./internal/dist
+	GREGOR_BIN='$(CURDIR)/bin/gregor' $(GO) -C compat-tests test -vet=off -count=1 -run '^(TestSmallContainer|TestFullAndFailing)$$' . ./chaos/volume
 
 ## test-long: the broker's tests at full size, with five times the seeds of test-full
 test-long:

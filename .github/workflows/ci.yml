@@ -39,3 +39,29 @@ jobs:
       - run: make ${{ matrix.target }}
         env:
           PLATFORMS: linux/amd64 # the nightly run rehearses the release for all platforms
+  macos:
+    name: make test on macOS
+    runs-on: macos-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+      - run: make test
+  windows:
+    name: the test broker on Windows
+    runs-on: windows-latest
+    timeout-minutes: 30
+    steps:
+      - run: git config --global core.autocrlf false # a test compares the manual's examples with the code
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+      - run: go test ./brokertest ./internal/defaultport

@@ -101,6 +101,9 @@ func (c *Conn) exchange(ctx context.Context, req kmsg.Request, buf []byte) ([]by
 	defer stop()
 	c.correlation++
 	c.request = c.format.AppendRequest(c.request[:0], req, c.correlation)
+	if c.request == nil {
+		return nil, errors.New("a field of the request is too long for the protocol")
+	}
 	if !c.answered && len(c.request) > firstRequest {
 		if err := c.introduce(); err != nil {
 			return nil, err

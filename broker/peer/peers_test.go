@@ -226,7 +226,7 @@ func TestFirstRequestMayBeLarge(t *testing.T) {
 	})
 	p := peersTo(t, func() string { return l.Addr().String() }, Options{})
 	large := heartbeat()
-	large.MemberID = strings.Repeat("x", most+1)
+	large.UnknownTags.Set(1, make([]byte, most+1))
 	for _, req := range []kmsg.Request{large, large, heartbeat()} {
 		if _, err := p.Request(t.Context(), 2, req); err != nil {
 			t.Fatal(err)
@@ -351,5 +351,15 @@ func TestRequestTimesOut(t *testing.T) {
 	defer cancel()
 	if _, err := p.Request(ctx, 2, heartbeat()); !errors.Is(err, os.ErrDeadlineExceeded) || ctx.Err() != nil {
 		t.Error(err)
+	}
+}
+
+func TestRequestThatCannotBeEncodedFailsAtOnce(t *testing.T) {
+	l := listen(t, healthy)
+	p := peersTo(t, func() string { return l.Addr().String() }, Options{})
+	req := heartbeat()
+	req.MemberID = strings.Repeat("x", 1<<15)
+	if _, err := p.Request(t.Context(), 2, req); err == nil || !strings.Contains(err.Error(), "too long") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -88,10 +88,18 @@ func TestShareConsumerVerdicts(t *testing.T) {
 	sh.expect(0, "kafka-share-groups SERVER --group console-share-consumer --topic jobs --reset-offsets --to-earliest --execute")
 	const take = "kafka-console-share-consumer SERVER --topic jobs --max-messages 1 --formatter-property print.delivery=true "
 	const unprintable = take + "--value-deserializer org.apache.kafka.common.serialization.LongDeserializer "
+	// Rarely, franz-go begins another fetch just before a poll returns, which costs a record one more delivery.
+	redelivers := func(command, value string) {
+		t.Helper()
+		out := sh.expect(0, command, "\t"+value+"\n")
+		if !strings.Contains(out, "Delivery:2\t") && !strings.Contains(out, "Delivery:3\t") {
+			t.Errorf("%s printed %q, want the second delivery", command, out)
+		}
+	}
 	sh.expect(0, take+"--release", "Delivery:1\ta\n")
-	sh.expect(0, take, "Delivery:2\ta\n")
+	redelivers(take, "a")
 	sh.expect(1, unprintable)
-	sh.expect(0, take+"--reject", "Delivery:2\tb\n")
+	redelivers(take+"--reject", "b")
 	sh.expect(0, unprintable+"--release --reject-message-on-error", "rejecting this message")
 	sh.expect(0, "kafka-share-groups SERVER --group console-share-consumer --topic jobs --reset-offsets --to-current --execute")
 	sh.expect(0, take, "Delivery:1\td\n")

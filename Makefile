@@ -162,9 +162,10 @@ test-root: build
 test-long:
 	GREGOR_TEST_FULL=long $(MAKE) test-broker
 
-# With the default GOGC, tests that allocate much spend a third of their time on garbage collection.
+# With the default GOGC, tests that allocate much spend a third of their time on garbage collection. GOMEMLIMIT keeps four
+# test binaries, and the tests of the clients beside them, within 6 GB.
 test-broker:
-	@GOGC=400 $(GO) test $(TESTFLAGS) $(TESTPKGS)
+	@GOGC=400 GOMEMLIMIT=1GiB $(GO) test $(TESTFLAGS) $(TESTPKGS)
 
 test-clients: build
 	$(MAKE) -C compat-tests test GO='$(GO)' GREGOR='$(CURDIR)/bin/gregor'

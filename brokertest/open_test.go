@@ -16,6 +16,7 @@ import (
 // restarted with its data and on its port, and leaves nothing.
 func TestOpen(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
+	t.Setenv("TMP", t.TempDir()) // for Windows
 	b, err := brokertest.Open()
 	if err != nil {
 		t.Fatal(err)

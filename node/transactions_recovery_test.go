@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/internal/tests/transcript"
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -336,7 +337,7 @@ func TestCoordinatorWithAShortenedLog(t *testing.T) {
 			c.holds("a:0", "a")
 		},
 	} {
-		for _, bumps := range []bool{false, true} {
+		for _, bumps := range testutil.Size([]bool{true}, []bool{false, true}) {
 			clustertest.RunCase(t, fmt.Sprintf("%s, version 2: %v", name, bumps), clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) { play(newCutCluster(t, cluster, bumps)) })
 		}
 	}

@@ -342,7 +342,7 @@ func TestFaults(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			for seed := range seedCount(4) {
-				for n := 0; ; n += fewer {
+				for n := 0; ; n += faultStride() {
 					hit, err := runFault(seed, n, fault, kinds)
 					if err != nil {
 						t.Fatalf("seed %d, operation %d: %v", seed, n, err)
@@ -544,6 +544,9 @@ func spoilFile(fs *vfs.Mem, name, how string, rng *rand.Rand) {
 
 // seedCount is how many of its seeds a simulation tries; `make test` tries an eighth.
 func seedCount(all int) uint64 { return uint64(max(1, min(all/fewer, testutil.Cases(all/8, all)))) }
+
+// faultStride is the distance between the operations that a test makes fail. In `make test-full`, every operation fails once.
+func faultStride() int { return max(fewer, testutil.Size(3, 1)) }
 
 func TestPowerCutLeavesPrunedRecordsOrTheirReplacements(t *testing.T) {
 	for seed := range uint64(20) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -175,7 +176,7 @@ var kafkaHabits = []habit{
 // and a broker that has less says so.
 func TestHabitsOfKafka(t *testing.T) {
 	for _, c := range kafkaHabits {
-		for _, compacted := range []bool{false, true} {
+		for _, compacted := range testutil.Size([]bool{true}, []bool{false, true}) {
 			for _, killed := range []bool{false, true} {
 				if killed && c.clean {
 					continue

@@ -373,7 +373,7 @@ func TestMoveFaults(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			failed := map[string]int{}
 			for seed := range seedCount(3) {
-				for n := 0; ; n += fewer {
+				for n := 0; ; n += faultStride() {
 					dir, err := runMoveFault(seed, n, fault)
 					if err != nil {
 						t.Fatalf("seed %d, operation %d: %v", seed, n, err)
@@ -385,7 +385,7 @@ func TestMoveFaults(t *testing.T) {
 				}
 			}
 			t.Logf("failed operations by directory: %v", failed)
-			if failed["a"] < 10/fewer || failed["b"] < 30/fewer {
+			if failed["a"] < 10/faultStride() || failed["b"] < 30/faultStride() {
 				t.Error("too few")
 			}
 		})

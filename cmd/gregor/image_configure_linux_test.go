@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/gregor-broker/gregor/internal/testutil"
 )
 
 func TestConfigureRenewsItsFileAndKeepsTheUsersSecurity(t *testing.T) {
@@ -36,7 +38,7 @@ func TestConfigureRenewsItsFileAndKeepsTheUsersSecurity(t *testing.T) {
 		"security is inserted before the checksum":  {added: secured + "\n# Generated at each start, checksum 0\n", protected: true},
 		"a file that was printed outside the image": {added: "# environment variable KAFKA_SSL_CLIENT_AUTH\n" + secured, protected: true},
 	} {
-		for _, singleMount := range []bool{false, true} {
+		for _, singleMount := range testutil.Size([]bool{false}, []bool{false, true}) {
 			t.Run(fmt.Sprint(name, ",", singleMount), func(t *testing.T) {
 				t.Parallel()
 				dir := t.TempDir()

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -127,6 +128,7 @@ func TestALostBundleIsReportedAndReplaced(t *testing.T) {
 
 // The objects end within runs of the bundles.
 func TestABacklogIsBundledOnce(t *testing.T) {
+	testutil.OnlyInFull(t, "it fills an object of the largest size")
 	inLab(t, func(t *testing.T, l *lab) {
 		const recordBytes = 400 << 10
 		l.produce(1, "a")

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
 	"github.com/gregor-broker/gregor/storage"
@@ -200,10 +201,10 @@ func TestAnOperatorsAssignmentStandsForAWeek(t *testing.T) {
 			t.Errorf("the balancer did not wait for a day: %+v", w.status())
 		}
 		w.plans, w.reports = 0, 0
-		const hours = 7 * 24
+		hours := testutil.Size(2, 7) * 24
 		for id := range int32(2) {
 			w.elect(101 - id)
-			w.pass(hours * time.Hour / 2)
+			w.pass(time.Duration(hours) * time.Hour / 2)
 		}
 		if w.plans > hours+10 || w.reports > 5*(hours*61+400) {
 			t.Errorf("%d plans and %d reports in %d hours", w.plans, w.reports, hours)

@@ -144,19 +144,24 @@ func (z *zones) verify() {
 	segment := func(id int32) []byte {
 		file := must(z.Disk(id).Open(clustertest.LogDir + "/t-0/00000000000000000000.log"))
 		defer file.Close()
-		return must(io.ReadAll(io.NewSectionReader(file, 0, 1<<30)))
+		content := make([]byte, must(file.Size()))
+		must(file.ReadAt(content, 0))
+		return content
 	}
 	if !bytes.Equal(segment(1), segment(2)) || !bytes.Equal(segment(1), segment(3)) {
 		z.t.Error("the replicas differ")
 	}
-	time.Sleep(3 * time.Minute) // the limit that the manual promises
-	if left := must(z.bucket.List(z.t.Context(), "", "", 10)); len(left) > 0 {
-		z.t.Errorf("the bucket still has %v", left)
-	}
+	const promised = 3 * time.Minute
+	clustertest.Within(z.t, promised, "the bucket becomes empty", func() error {
+		if left := must(z.bucket.List(z.t.Context(), "", "", 10)); len(left) > 0 {
+			return fmt.Errorf("the bucket still has %v", left)
+		}
+		return nil
+	})
 }
 
 func TestRecordsTravelThroughTheBucket(t *testing.T) {
-	for _, pipelining := range []string{"true", "false"} {
+	for _, pipelining := range testutil.Size([]string{"true"}, []string{"true", "false"}) {
 		for _, acks := range []kgo.Acks{kgo.AllISRAcks(), kgo.LeaderAck()} {
 			withZones(t, []string{"request.pipelining.enable=" + pipelining}, func(t *testing.T, z *zones) {
 				puts := z.bucket.Count(remote.OpPut)

@@ -120,7 +120,7 @@ func (r *trip) startClients() {
 	t.Cleanup(func() { _ = r.streams.Signal(syscall.SIGKILL) })
 }
 
-// do gives commands to both libraries. NAME stands for the library's producer, transactional id, topic and group.
+// do gives commands to both libraries. NAME stands for the library's producer, transactional id and topic.
 func (r *trip) do(commands ...string) {
 	r.t.Helper()
 	for i, c := range r.transactors {
@@ -173,7 +173,8 @@ func (r *trip) move(convert func()) {
 	send := func(value string) string {
 		return "send NAME NAME 0 " + base64.StdEncoding.EncodeToString([]byte(value))
 	}
-	r.do("begin NAME", send("aborted"), "abort NAME", "begin NAME", send("before"), fmt.Sprint("sendoffsets NAME NAME shop-orders 0 ", r.moves))
+	// Each move has new groups, because librdkafka 2.16 can hang on a cached group coordinator after any restart of that broker.
+	r.do("begin NAME", send("aborted"), "abort NAME", "begin NAME", send("before"), fmt.Sprintf("sendoffsets NAME NAME-%d shop-orders 0 %[1]d", r.moves))
 	stopAll(t, r.Nodes)
 	convert()
 	must(t, harness.StartAll(r.Nodes))
@@ -184,7 +185,7 @@ func (r *trip) move(convert func()) {
 		name := fmt.Sprint("shop-", i)
 		patiently.Await(t, "the transaction of "+c.Name(), func(ctx context.Context) error {
 			records, err1 := r.Read(ctx, harness.ReadOptions{Committed: true}, name)
-			offsets, err2 := admin.FetchOffsets(ctx, name)
+			offsets, err2 := admin.FetchOffsets(ctx, fmt.Sprint(name, "-", r.moves))
 			values, offset := harness.Values(records)[0], offsets["shop-orders"][0].At
 			exact := slices.Equal(values, slices.Repeat([]string{"before", "after"}, r.moves)) && offset == int64(r.moves)
 			return errors.Join(err1, err2, harness.Unless(exact, "records %q, offset %d", values, offset))

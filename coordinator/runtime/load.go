@@ -47,12 +47,16 @@ func (l *loop[S]) load() error {
 	return nil
 }
 
+// maxReadBytes bounds a read, because all shards of a broker load at the same time. Larger reads are no faster, and taking
+// turns would make small shards wait for large ones.
+const maxReadBytes = 128 << 10
+
 // replayTo replays the log from offset next on.
 func (l *loop[S]) replayTo(end int64) (records int64, err error) {
 	var buf []byte // as large as what there is to read: most shards are small
 	for l.next < end && !l.isStopped() {
 		l.release() // what waits since before the load
-		buf, err = l.log.Read(l.next, l.o.LoadBufferBytes, buf[:0])
+		buf, err = l.log.Read(l.next, min(l.o.LoadBufferBytes, maxReadBytes), buf[:0])
 		if err != nil {
 			return records, fmt.Errorf("load, read from offset %d: %w", l.next, err)
 		}

@@ -21,7 +21,7 @@ type Options[S Shard] struct {
 	// Now is the clock.
 	Now func() time.Time
 	Log zerolog.Logger
-	// LoadBufferBytes is how much of the log one read takes while loading.
+	// LoadBufferBytes is how much of the log one read takes while loading. Values above 128 KiB count as 128 KiB.
 	LoadBufferBytes int
 	// Shared tells that others write to the topic, too. The shard replays their records
 	// before it handles what came later. If one comes between a decision and its records,

@@ -179,6 +179,9 @@ func (l *Log) checkProducers(records []byte, opts *AppendOptions) (dup *producer
 				if dup := l.producers.findDuplicate(b); dup != nil {
 					return dup, nil
 				}
+				if !l.admitsProducer(b.ProducerID()) {
+					return nil, ErrNoMemoryForProducer
+				}
 			}
 			if err := l.producers.check(b, opts, l.mayHaveMissedBatches); err != nil {
 				return nil, err

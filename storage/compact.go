@@ -181,7 +181,7 @@ func (l *Log) lastOfProducers() map[int64]lastOfProducer {
 	defer l.mu.Unlock()
 	out := make(map[int64]lastOfProducer, len(l.producers.byID))
 	for id, p := range l.producers.byID {
-		out[id] = lastOfProducer{dataOffset: p.lastOffset(), epoch: p.epoch, timestamp: p.timestamp}
+		out[id] = lastOfProducer{dataOffset: p.lastOffset(), epoch: p.epoch, timestamp: p.timestamp()}
 	}
 	return out
 }

@@ -27,7 +27,7 @@ func (l *Log) closeSnapshotTxns(base int64) error {
 		return nil //nolint:nilerr // a replay removes a damaged snapshot
 	}
 	for _, t := range ps.open {
-		ps.byID[t.producerID].txnFirst = -1
+		ps.byID[t.producerID].setTxnFirst(-1)
 	}
 	return writeFileAtomic(l.fs, name, ps.snapshot())
 }
@@ -40,7 +40,7 @@ func (l *Log) restoreFlags(records []byte) {
 			return false
 		}
 		p := l.producers.byID[b.ProducerID()]
-		return p != nil && p.txnFirst >= 0
+		return p != nil && p.txnFirst() >= 0
 	}
 	if len(l.producers.open) == 0 || !hasBatch(records, lostFlag) {
 		return
@@ -49,7 +49,7 @@ func (l *Log) restoreFlags(records []byte) {
 	for b, rest, err := protocol.NextBatch(records); err == nil; b, rest, err = protocol.NextBatch(rest) {
 		switch id := b.ProducerID(); {
 		case slices.Contains(ended, id):
-		case b.IsControl() && l.producers.byID[id] != nil && l.producers.byID[id].txnFirst >= 0:
+		case b.IsControl() && l.producers.byID[id] != nil && l.producers.byID[id].txnFirst() >= 0:
 			ended = append(ended, id)
 		case lostFlag(b):
 			b.SetTransactional(true)

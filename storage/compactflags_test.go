@@ -19,7 +19,7 @@ func wantKafkaRecovers(t *testing.T, l *Log) {
 		}
 		for offset := first.base; offset < l.LogEndOffset(); {
 			b := readOneBatch(t, l, offset)
-			if p := ps.byID[b.ProducerID()]; p != nil && p.txnFirst >= 0 && !b.IsTransactional() || !b.ValidCRC() {
+			if p := ps.byID[b.ProducerID()]; p != nil && p.txnFirst() >= 0 && !b.IsTransactional() || !b.ValidCRC() {
 				t.Errorf("from the snapshot at %d, the batch at %d is damaged, or lacks the flag of its open transaction", first.base, b.BaseOffset())
 			}
 			ps.apply(b)

@@ -312,7 +312,7 @@ func (l *Log) ReplayProducers(end int64, batches []protocol.Batch) error {
 		ps.apply(b)
 	}
 	for _, p := range ps.byID {
-		p.txnFirst = -1 // only stable records are copied, so the transaction has ended, and no marker will come
+		p.setTxnFirst(-1) // only stable records are copied, so the transaction has ended, and no marker will come
 	}
 	if err := l.setProducers(ps.snapshot()); err != nil {
 		return err

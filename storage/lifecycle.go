@@ -27,6 +27,7 @@ func (m *Manager) newLog(d *logDir, tp TopicPartition, cfg LogConfig) *Log {
 
 			producerExpirationMs:  &m.producerExpirationMs,
 			openFilesBlockRenames: m.opts.openFilesBlockRenames,
+			producerGate:          m.opts.ProducerGate,
 		},
 		tp: tp, dir: d, path: path.Join(d.path, tp.String()), producers: newProducers(), lowestCut: math.MaxInt64,
 	}

@@ -30,6 +30,8 @@ type env struct {
 	stopped *atomic.Bool
 	// producerExpirationMs is producer.id.expiration.ms.
 	producerExpirationMs *atomic.Int64
+	// producerGate may be nil.
+	producerGate ProducerGate
 	// nudge asks the background loop to call Log.housekeep soon. It never blocks.
 	nudge func(*Log)
 	// remove asks for a file to be removed at a time.
@@ -327,7 +329,11 @@ func (l *Log) Producers() (known int, oldestTxnMs int64) {
 
 // publishProducers updates the results of Producers. Under mu.
 func (l *Log) publishProducers() {
-	l.knownProducers.Store(int64(len(l.producers.byID)))
+	known := int64(len(l.producers.byID))
+	added := known - l.knownProducers.Swap(known)
+	if added > 0 && l.producerGate != nil {
+		l.producerGate.NoteProducers(int(added))
+	}
 	l.oldestTxnMs.Store(l.producers.oldestTxnMs())
 }
 

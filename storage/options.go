@@ -42,6 +42,8 @@ type Options struct {
 
 	// MemoryLimit is the memory of the process, 0 if it is not known. It bounds the batches that are decompressed as a whole.
 	MemoryLimit int64
+	// ProducerGate may be nil, which admits all producers.
+	ProducerGate ProducerGate
 
 	Cleaner CleanerConfig // log.cleaner.*
 

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"runtime"
 	"testing"
 	"time"
@@ -9,10 +10,10 @@ import (
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
-// TestProducersTakeLittleMemory: clients may make up producer ids without end. Each takes a few hundred bytes until
+// TestProducersTakeLittleMemory: clients may make up producer ids without end. Each takes at most 90 bytes until
 // producer.id.expiration.ms have passed, and nothing after.
 func TestProducersTakeLittleMemory(t *testing.T) {
-	const n, most = 50_000, 512
+	const n, most = 61_000, 90 // the map has just doubled, so this is the worst case
 	now := time.Now()
 	m, err := Open(Options{FS: vfs.OS{}, Dirs: []string{t.TempDir()}, NodeID: 1, Now: func() time.Time { return now }})
 	if err != nil {
@@ -35,7 +36,9 @@ func TestProducersTakeLittleMemory(t *testing.T) {
 	for id := range int64(n) {
 		produce(id + 1)
 	}
-	if took := inUse() - before; took > n*most {
+	took := inUse() - before
+	t.Logf("%d bytes for each producer", took/n)
+	if took > n*most {
 		t.Errorf("%d bytes for each producer, at most %d may be", took/n, most)
 	}
 	now = now.Add(48 * time.Hour)
@@ -109,5 +112,51 @@ func TestGuardOutlastsAShortExpiration(t *testing.T) {
 	l.expireProducers(time.Now().Add(2*time.Hour), time.Second.Milliseconds())
 	if l.producers.checkGuard(7, 0, guard) == nil {
 		t.Error("a guard that no write has used is kept for ever")
+	}
+}
+
+type testGate struct {
+	closed bool
+	noted  int
+}
+
+func (g *testGate) AdmitsProducer(TopicPartition) bool { return !g.closed }
+func (g *testGate) NoteProducers(added int)            { g.noted += added }
+
+func TestClosedGateRejectsOnlyNewProducersOfClients(t *testing.T) {
+	gate, now := &testGate{}, time.Now()
+	m, err := Open(Options{FS: vfs.NewMem(), Dirs: []string{"/logs"}, NodeID: 1, Now: func() time.Time { return now }, ProducerGate: gate})
+	must(t, err)
+	t.Cleanup(func() { _ = m.Close(t.Context()) })
+	l, err := m.CreateLog(TopicPartition{Topic: "t"}, TopicID{1}, DefaultLogConfig())
+	must(t, err)
+	batch := func(offset int64, p *protocol.Producer) []byte {
+		params := protocol.BatchParams{BaseOffset: offset, BaseTimestamp: now.UnixMilli(), Producer: p}
+		return protocol.AppendBatch(nil, params, []protocol.Record{{Value: []byte("v")}})
+	}
+	produce := func(p *protocol.Producer) error {
+		_, err := l.AppendAsLeader(batch(0, p), AppendOptions{Version: 9})
+		return err
+	}
+	must(t, produce(&protocol.Producer{ID: 1}))
+	gate.closed = true
+	if err := produce(&protocol.Producer{ID: 2}); !errors.Is(err, ErrNoMemoryForProducer) {
+		t.Errorf("a new producer got %v", err)
+	}
+	must(t, produce(&protocol.Producer{ID: 1})) // a duplicate
+	must(t, produce(&protocol.Producer{ID: 1, BaseSequence: 1}))
+	must(t, produce(&protocol.Producer{ID: 1, Epoch: 1}))
+	must(t, produce(nil))
+	_, err = l.AppendAsFollower(batch(l.LogEndOffset(), &protocol.Producer{ID: 3}), 0)
+	must(t, err)
+	if l.LogEndOffset() != 5 || gate.noted != 2 {
+		t.Errorf("%d records and %d producers, want 5 and 2", l.LogEndOffset(), gate.noted)
+	}
+
+	now = now.Add(2 * time.Minute)
+	m.SetProducerIDExpiration(time.Minute.Milliseconds())
+	m.Tick(now)
+	if known, _ := l.Producers(); known != 0 {
+		t.Errorf("%d producers wait for the periodic check, although the expiration was lowered", known)
 	}
 }

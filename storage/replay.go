@@ -87,8 +87,8 @@ func (l *Log) closeCompactedTxns(ps *producers, at int64) error {
 	}
 	start := (*l.segs.Load())[0].base
 	for _, t := range slices.Clone(ps.open) {
-		if p := left.byID[t.producerID]; t.firstOffset >= start && (p == nil || p.txnFirst < 0) {
-			ps.byID[t.producerID].txnFirst = -1
+		if p := left.byID[t.producerID]; t.firstOffset >= start && (p == nil || p.txnFirst() < 0) {
+			ps.byID[t.producerID].setTxnFirst(-1)
 			ps.removeOpen(t)
 		}
 	}

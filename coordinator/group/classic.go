@@ -57,6 +57,7 @@ type classicGroup struct {
 	hasProtocol  bool
 	leader       string // member id, "" for none
 
+	// The maps are nil until they are needed; see shrink.
 	members map[string]*member
 	// order is the order in which members joined: the first becomes leader,
 	// and answers list members in it.
@@ -80,11 +81,7 @@ type classicGroup struct {
 }
 
 func newClassicGroup(id string, now time.Time) *classicGroup {
-	return &classicGroup{
-		id: id, state: stateEmpty, before: stateEmpty, since: now.UnixMilli(),
-		members: make(map[string]*member), static: make(map[string]string),
-		pending: make(map[string]bool), pendingSync: make(map[string]bool),
-	}
+	return &classicGroup{id: id, state: stateEmpty, before: stateEmpty, since: now.UnixMilli()}
 }
 
 func (g *classicGroup) to(s state, now time.Time) {
@@ -141,10 +138,10 @@ func (g *classicGroup) add(m *member, protocolType string) {
 	if g.leader == "" {
 		g.leader = m.id
 	}
-	g.members[m.id] = m
+	put(&g.members, m.id, m)
 	g.order = append(g.order, m.id)
 	if m.isStatic() {
-		g.static[*m.instanceID] = m.id
+		put(&g.static, *m.instanceID, m.id)
 	}
 	delete(g.pending, m.id)
 }
@@ -312,6 +309,7 @@ func (g *classicGroup) nextGeneration(now time.Time) {
 	if len(g.members) == 0 {
 		g.protocol, g.hasProtocol = "", false
 		g.to(stateEmpty, now)
+		g.shrink()
 		return
 	}
 	g.protocol, g.hasProtocol = g.selectProtocol(), true

@@ -42,6 +42,8 @@ type Config struct {
 	Share   ShareConfig
 	Streams StreamsConfig
 
+	// Gate may be nil, which admits all groups.
+	Gate Gate
 	// Count is told what happens, by all shards; it may be nil.
 	Count func(Event)
 	// ReportChanges adds each Change to the effects of its result. The runtime then needs an OnEffect.

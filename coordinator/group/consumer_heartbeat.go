@@ -141,6 +141,10 @@ func (s *Shard) consumerGroupFor(st *step, id, memberID string, instanceID *stri
 	case old != nil:
 		s.drop(st, id)
 		s.emit(st, groupTombstone(id))
+	default:
+		if err := s.admitGroup(id); err != nil {
+			return nil, err
+		}
 	}
 	// Nothing can keep the member out now, whose records make the group.
 	g := newConsumerGroup(id)

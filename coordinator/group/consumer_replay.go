@@ -115,4 +115,7 @@ func (s *Shard) replayConsumerTombstone(kind int16, key []string) {
 	case typeRegex:
 		delete(g.regexes, key[1])
 	}
+	if !s.changes.noting {
+		g.shrinkIfEmpty()
+	}
 }

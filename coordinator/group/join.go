@@ -59,6 +59,11 @@ func (s *Shard) join(st *step, r *joinRequest) error {
 		}
 		return nil
 	}
+	if r.MemberID == "" {
+		if err := s.admitGroup(r.Group); err != nil {
+			return err
+		}
+	}
 	// An empty group may change its protocol.
 	converts := cg != nil || sg != nil && sg.isEmpty()
 	if converts {
@@ -123,7 +128,7 @@ func (s *Shard) joinNew(st *step, g *classicGroup, r *joinRequest, ps []protocol
 	}
 	id := s.newMemberID(r.client.ID)
 	if r.Version >= 4 { // KIP-394: first learn the id, then join with it
-		g.pending[id] = true
+		put(&g.pending, id, true)
 		st.setTimer(timerKey(timerSession, g.id, id), time.Duration(r.SessionTimeoutMillis)*time.Millisecond)
 		st.reply(r.ticket, joinError(id, kerr.MemberIDRequired))
 		return nil
@@ -352,7 +357,7 @@ func (s *Shard) completeJoin(st *step, g *classicGroup) {
 		// A static member that has not come back has no call to answer.
 		st.reply(m.joining, g.joinResponse(m, false))
 		m.joining, m.isNew = 0, false
-		g.pendingSync[m.id] = true
+		put(&g.pendingSync, m.id, true)
 		s.watchSession(st, g, m)
 	}
 }

@@ -27,6 +27,9 @@ func (s *Shard) wholly(group string, handle func() runtime.Result) runtime.Resul
 	if !s.tooLarge(r.Records...) {
 		s.changes.forget()
 		s.reportSettled(&r, group)
+		if g := s.consumer(group); g != nil {
+			g.shrinkIfEmpty()
+		}
 		return r
 	}
 	s.changes.undo()

@@ -40,7 +40,7 @@ type Shard struct {
 	// topics has each name of a topic once, for the many offsets that have it.
 	topics map[string]string
 	// open are the offsets that unfinished transactions hold, by producer id.
-	open map[int64]map[string]map[topicPartition]offset
+	open map[int64]map[string]map[topicPartition]heldOffset
 
 	// partition is the shard's partition of the offsets topic, nil if it was not told.
 	partition *int32
@@ -59,7 +59,7 @@ func NewShard(cfg *Config, newID func() string, image func() *metadata.Image, wr
 		groups:  make(map[string]anyGroup),
 		offsets: make(map[string]*groupOffsets),
 		topics:  make(map[string]string),
-		open:    make(map[int64]map[string]map[topicPartition]offset),
+		open:    make(map[int64]map[string]map[topicPartition]heldOffset),
 	}
 }
 

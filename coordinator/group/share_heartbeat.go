@@ -136,6 +136,9 @@ func (s *Shard) admitShareMember(req *kmsg.ShareGroupHeartbeatRequest) (*shareGr
 	case req.MemberEpoch != 0:
 		return nil, nil, refuse(kerr.GroupIDNotFound, "Share group %s not found.", req.GroupID)
 	default:
+		if err := s.admitGroup(req.GroupID); err != nil {
+			return nil, nil, err
+		}
 		g = newShareGroup(req.GroupID)
 	}
 	m := g.members[req.MemberID]

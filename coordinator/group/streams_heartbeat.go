@@ -196,6 +196,9 @@ func (s *Shard) admitStreamsMember(now time.Time, b *streamsBeat) (*streamsGroup
 	case old != nil && (!joins || s.classic(b.Group) == nil || !old.isEmpty()):
 		return nil, nil, refuse(kerr.GroupIDNotFound, "Group %s is not a streams group.", b.Group)
 	default:
+		if err := s.admitGroup(b.Group); err != nil {
+			return nil, nil, err
+		}
 		g = newStreamsGroup(b.Group)
 	}
 	m, err := g.member(b)

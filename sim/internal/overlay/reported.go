@@ -7,7 +7,7 @@ var Reported = []Fault{
 		"storage/producers.go", "first, last := b.BaseSequence(), b.LastSequence()",
 		"first, last := b.BaseSequence(), b.LastSequence(); if pb := p.last(); PLANTED && pb != nil && pb.lastSeq == last { return pb }",
 	}}},
-	{"pending-offset-is-ignored", "Redpanda 9571", "^P[35] ", "./coordinator/group TestTransactionalOffsetsWaitForTheMarker", []edit{unless("coordinator/group", "requireStable && g.unstable[tp] > 0")}},
+	{"pending-offset-is-ignored", "Redpanda 9571", "^P[35] ", "./coordinator/group TestTransactionalOffsetsWaitForTheMarker", []edit{unless("coordinator/group", "requireStable && g.isUnstable(tp)")}},
 	{"late-write-opens-transaction", "KAFKA-14053", "P4 unseen|^P[235] ", "./storage TestSequencesLikeKafka", []edit{
 		unless("storage", "p != nil && b.ProducerEpoch() < p.epoch"),
 		after("broker/handler", "ProducerID: -1, VerifyOnly: !bumps}", "verify = bumps"),

@@ -38,6 +38,7 @@ func (n *Node) recordCurves(now func() time.Time) {
 	const margin = 100 * time.Millisecond
 	n.curves.Record(now(), n.trafficSample())
 	for pause := 0; backoff.Sleep(n.ctx, now().Truncate(curves.Step).Add(curves.Step+margin).Sub(now())) == nil; {
+		n.census.Tick()
 		if pause--; pause >= 0 {
 			n.curves.RecordTraffic(now(), n.trafficSample())
 		} else {

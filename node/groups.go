@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rs/zerolog"
-
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
@@ -79,11 +77,14 @@ func streamsGroupConfig(v *config.Values) group.StreamsConfig {
 
 // newGroups makes the group coordinator and lets it follow the leadership of
 // its topic's partitions and the deletion of topics.
-func newGroups(cfg *group.Config, v *config.Values, image func() *metadata.Image, changes *grouplog.Log, now func() time.Time, log zerolog.Logger) (*runtime.Runtime[*group.Shard], error) {
+func (n *Node) newGroups(v *config.Values, now func() time.Time) (*runtime.Runtime[*group.Shard], error) {
+	cfg := groupConfig(v)
+	cfg.Count = func(e group.Event) { n.groupEvents[e].Add(1) }
+	cfg.Gate = n.census
 	cfg.ReportChanges = true
 	cfg.MaxRecordBytes = func() int {
 		var own map[string]string
-		if t := image().Topic(metadata.OffsetsTopic); t != nil {
+		if t := n.image().Topic(metadata.OffsetsTopic); t != nil {
 			own = t.Configs
 		}
 		return max(1, int(v.Topic(own).MaxMessageBytes)-protocol.BatchHeaderLen)
@@ -91,15 +92,16 @@ func newGroups(cfg *group.Config, v *config.Values, image func() *metadata.Image
 	return runtime.New(runtime.Options[*group.Shard]{
 		Name: "group",
 		NewShard: func(partition int32, writable func() error) *group.Shard {
-			return group.NewShard(cfg, newUUID, image, writable).InPartition(partition)
+			return group.NewShard(cfg, newUUID, n.image, writable).InPartition(partition)
 		},
 		Now:             now,
-		Log:             log,
+		Log:             n.log,
 		LoadBufferBytes: v.Int("offsets.load.buffer.size"),
-		OnEffect:        func(_, _ int32, effect any) { changes.Record(effect.(group.Change)) },
+		OnEffect:        func(_, _ int32, effect any) { n.groupLog.Record(effect.(group.Change)) },
 		OnLoaded: func(partition int32, took time.Duration, records int64) {
 			if records > 0 {
-				log.Info().Int32("partition", partition).Int64("records", records).Dur("took", took).Msg("group coordinator loaded")
+				n.census.Recount()
+				n.log.Info().Int32("partition", partition).Int64("records", records).Dur("took", took).Msg("group coordinator loaded")
 			}
 		},
 	})

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"iter"
 	"net/http"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,16 +19,25 @@ func (n *Node) kafkaMetrics(o *Options, server *broker.Metrics) http.Handler {
 	return kafkanames.New(kafkanames.Source{
 		NodeID: n.id, Image: n.controller.Image, Partitions: n.partitions, Logs: n.logs,
 		Groups: n.groupProgress, GroupCounts: n.groupCounts, Ends: n.partitionEnds, Lag: n.lagMeter(),
+		OtherGroups: n.unwatchedGroups, Census: n.census.Report,
 		Requests: server.Requests, Latencies: server.Latencies, Connections: n.server.Connections,
 		UncleanElections: n.controller.UncleanElections, Copier: n.tier.copier, Reader: n.tier.reader, Backup: n.backup, Now: o.Now,
 	})
 }
 
-// groupProgress tells how far the groups are that this broker coordinates.
+// groupProgress tells how far the groups are that this broker coordinates, except the abandoned groups of large families.
 func (n *Node) groupProgress(context.Context) []group.Progress {
 	var all []group.Progress
-	metrics.AskShards(n.groups, (*group.Shard).Progress, func(of []group.Progress) { all = append(all, of...) })
+	metrics.AskShards(n.groups, group.ProgressOf(n.census.Report().Watches), func(of []group.Progress) { all = append(all, of...) })
 	return all
+}
+
+// unwatchedGroups yields the groups that groupProgress has left out.
+func (n *Node) unwatchedGroups(watched []group.Progress) iter.Seq[[]group.Progress] {
+	if n.census.Report().WatchesAll() {
+		return func(func([]group.Progress) bool) {}
+	}
+	return metrics.ProgressByShard(n.groups, watched)
 }
 
 func (n *Node) groupCounts() map[group.Kind]int {

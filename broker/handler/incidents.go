@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/faults"
 	"github.com/gregor-broker/gregor/broker/fetching"
 	"github.com/gregor-broker/gregor/internal/apiname"
+	"github.com/gregor-broker/gregor/internal/family"
 	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
@@ -36,6 +37,11 @@ var routineErrors = []*kerr.Error{
 	kerr.ConcurrentTransactions, kerr.UnstableOffsetCommit, kerr.OperationNotAttempted, kerr.UnknownSubscriptionID,
 	kerr.FetchSessionIDNotFound, kerr.InvalidFetchSessionEpoch, kerr.FetchSessionTopicIDError, kerr.ShareSessionNotFound, kerr.InvalidShareSessionEpoch,
 	kerr.TopicAlreadyExists, kerr.GroupIDNotFound, kerr.TransactionalIDNotFound, kerr.ResourceNotFound, kerr.ElectionNotNeeded, kerr.SecurityDisabled,
+}
+
+// groupCreators are the requests that group.Gate can reject.
+var groupCreators = []kmsg.Key{
+	kmsg.JoinGroup, kmsg.OffsetCommit, kmsg.TxnOffsetCommit, kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat, kmsg.StreamsGroupHeartbeat,
 }
 
 func isIncident(code int16) bool {
@@ -84,6 +90,12 @@ func (b *Broker) noteIncidents(r *Request, resp kmsg.Response) {
 		}
 		in := r.incident(f.Code)
 		in.Group, in.TransactionalID = sender.Group, sender.TransactionalID
+		if f.Code == kerr.PolicyViolation.Message && slices.Contains(groupCreators, kmsg.Key(r.Header.Key)) {
+			// Each rejected group has a new id, and these ids would displace all other incidents.
+			in.Group, in.TransactionalID = family.Pattern(family.Stem(in.Group)), ""
+			b.Incidents.Add(in, f.Text)
+			continue
+		}
 		resources := slices.Compact(f.Resources)
 		detail := incidentDetail(resp, &f)
 		if len(resources) == 0 {

@@ -84,6 +84,9 @@ func (c *produceCall) explain(b *Broker, w *partitionPlan) {
 	if full, ok := errors.AsType[*storage.FullError](err); ok {
 		out.ErrorMessage = kmsg.StringPtr(full.Error())
 	}
+	if errors.Is(err, storage.ErrNoMemoryForProducer) {
+		out.ErrorMessage = kmsg.StringPtr(storage.ErrNoMemoryForProducer.Error())
+	}
 	if errors.Is(err, replication.ErrShadow) {
 		out.ErrorMessage = shadowMessage(b.Cluster.Image().Link(), p.Topic())
 	}

@@ -42,6 +42,15 @@ func limitMemory(root string) memoryLimits {
 	return memoryLimits{process: limit, collector: collector}
 }
 
+// hardMemoryLimit is the memory above which the kernel ends the process, or 0 if that is not known. GOMEMLIMIT is only a target.
+func hardMemoryLimit(root string) int64 {
+	container, machine := cgroupLimit(root), machineMemory(root)
+	if container == 0 || machine == 0 {
+		return max(container, machine)
+	}
+	return min(container, machine)
+}
+
 // collectLessOften is for a command that passes gigabytes through a heap of a few megabytes, which Go would collect
 // every few thousand records. An explicit GOGC or GOMEMLIMIT wins.
 func collectLessOften() {

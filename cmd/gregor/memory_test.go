@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/fstest"
 )
 
 func TestCgroupLimit(t *testing.T) {
@@ -56,5 +57,19 @@ func TestMachineMemory(t *testing.T) {
 	}
 	if got := machineMemory(root); got != 24683520<<10 {
 		t.Errorf("got %d", got)
+	}
+}
+
+func TestHardMemoryLimitIgnoresTheTarget(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "100")
+	for container, want := range map[string]int64{"max": 2048, "1000": 1000, "5000": 2048} {
+		root := t.TempDir()
+		files := fstest.MapFS{"proc/meminfo": {Data: []byte("MemTotal: 2 kB\n")}, "sys/fs/cgroup/memory.max": {Data: []byte(container)}}
+		if err := os.CopyFS(root, files); err != nil {
+			t.Fatal(err)
+		}
+		if got := hardMemoryLimit(root); got != want {
+			t.Errorf("memory.max=%s: got %d, want %d", container, got, want)
+		}
 	}
 }

@@ -15,9 +15,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/internal/testutil/released"
+	"github.com/gregor-broker/gregor/protocol"
 )
 
 // TestPromisedMetrics scrapes running nodes that have every feature with metrics of its own.
@@ -82,7 +84,37 @@ func startNodesWithAllMetrics(t *testing.T) []*process {
 	if body := responseBody(t, resp, err); resp.StatusCode >= 300 {
 		t.Fatalf("the link was not added: %s", body)
 	}
-	return []*process{first, second, linked}
+	return []*process{first, second, linked, startNodeWithLargeFamily(t)}
+}
+
+// startNodeWithLargeFamily starts a node whose producers weigh more than half of its memory limit.
+func startNodeWithLargeFamily(t *testing.T) *process {
+	t.Helper()
+	const requests, producersEach = 100, 900
+	p := start(t, t.TempDir(), []string{"GOMEMLIMIT=32MiB"}, "--override", "http.address=127.0.0.1:0", "--override", "metadata.store=memory",
+		"--override", "listeners=PLAINTEXT://127.0.0.1:0")
+	client := newClient(t, p.addr)
+	created, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 1, nil, "clicks")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range int64(requests) {
+		topic := kmsg.ProduceRequestTopic{Topic: created.Topic, TopicID: created.ID}
+		for j := range int64(producersEach) {
+			params := protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli(), Producer: &protocol.Producer{ID: i*producersEach + j}}
+			topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Records: protocol.AppendBatch(nil, params, []protocol.Record{{}})})
+		}
+		if _, err := client.Request(t.Context(), &kmsg.ProduceRequest{Acks: 1, Topics: []kmsg.ProduceRequestTopic{topic}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for deadline := time.Now().Add(time.Minute); !strings.Contains(get(t, "http://"+p.http+"/metrics/kafka"), `family="clicks*"`); {
+		if time.Now().After(deadline) {
+			t.Fatal("the node does not report the family")
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	return p
 }
 
 // makeTraffic leaves a tiered topic, a transactional id, a group with an offset, and a replication throttle.

@@ -96,7 +96,7 @@ func runStart(ctx context.Context, logTo io.Writer, file string, overrides []str
 	context.AfterFunc(ctx, stop)
 	n, err := node.Start(ctx, node.Options{
 		Config: values, Log: log, LogLevel: gate, ClusterID: cluster, FirstUsers: users,
-		Version: buildVersion(), MemoryLimit: memory.process,
+		Version: buildVersion(), MemoryLimit: memory.process, HardMemoryLimit: hardMemoryLimit("/"),
 	})
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		log.Info().Msg("stopped before it was ready")

@@ -135,7 +135,7 @@ var layers = map[string]layer{
 	"web/console":      {ours: []string{"broker/failures", "broker/lag", "web/console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "web/registry", "web/registry/decimal", "web/registry/decode"}, third: []string{kmsg, kerr, kbin}},
 	"node":             {all: true},
 	"node/follow":      {ours: []string{"node/internal/service", "broker/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
-	"node/kafkanames":  {ours: []string{"broker/lag", "coordinator/group", "metadata", "node/internal/backup", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
+	"node/kafkanames":  {ours: []string{"broker/lag", "coordinator/group", "metadata", "node/internal/backup", "node/internal/census", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
 	"kraft":            {ours: []string{"metadata", "protocol"}, third: []string{kbin}},
 	"cmd/migrate":      {ours: []string{"cmd/internal/transfer", "config", "kraft", "metadata", "node", "storage", "storage/vfs"}},
 	"brokertest":       {ours: []string{"node", "config", "metadata", "metadata/memstore", "broker/faults", "auth", "storage/vfs"}, third: []string{zerolog, kmsg}},
@@ -171,6 +171,7 @@ var layers = map[string]layer{
 	"replication/tier/object": {ours: []string{"metadata", "protocol", "storage", "storage/remote"}, third: []string{kerr}},
 
 	"internal/diagnosis":     {},
+	"internal/family":        {},
 	"internal/incident":      {third: []string{zerolog}},
 	"internal/loglimit":      {third: []string{zerolog}},
 	"internal/rpc":           {third: []string{kerr, xsys}},
@@ -260,9 +261,13 @@ var layers = map[string]layer{
 	"node/internal/doctor": {
 		ours: []string{
 			"auth", "broker/handler", "broker/lag", "config", "coordinator/group", "coordinator/runtime", "coordinator/txn", "metadata", "metadata/balance",
-			"node/internal/adminhttp", "node/internal/grouplog", "node/internal/metrics", "node/internal/service", "replication", "storage", "storage/vfs", "web/console",
+			"node/internal/adminhttp", "node/internal/census", "node/internal/grouplog", "node/internal/metrics", "node/internal/service", "replication", "storage", "storage/vfs", "web/console",
 		},
 		third: []string{kerr, kmsg, prometheus, zerolog},
+	},
+	"node/internal/census": {
+		ours:  []string{"coordinator/group", "coordinator/runtime", "coordinator/txn", "metadata", "node/internal/service", "storage"},
+		third: []string{prometheus, zerolog},
 	},
 	"node/internal/holds": {
 		ours: []string{"metadata", "node/internal/service", "replication", "web/console"}, third: []string{prometheus},

@@ -20,6 +20,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/backup"
+	"github.com/gregor-broker/gregor/node/internal/census"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier"
 	"github.com/gregor-broker/gregor/storage"
@@ -33,7 +34,11 @@ type Source struct {
 	Logs       *storage.Manager
 	// Groups tells how far the groups are that this broker coordinates.
 	Groups func(ctx context.Context) []group.Progress
-	// GroupCounts counts those groups.
+	// OtherGroups yields the groups that Groups has left out to save memory, some at a time. It may be nil.
+	OtherGroups func(known []group.Progress) iter.Seq[[]group.Progress]
+	// Census may be nil.
+	Census func() *census.Report
+	// GroupCounts counts all groups.
 	GroupCounts func() map[group.Kind]int
 	Lag         lag.Meter
 	// Ends asks another broker for the high watermarks of partitions that it leads. Partitions for
@@ -90,6 +95,7 @@ func (c *Collector) collect(out *series) {
 	c.remoteReads(out)
 	c.remoteDeletes(out)
 	c.requestTimes(out)
+	c.families(out)
 	classicGroups(out, c.s.GroupCounts())
 	ends := c.partitions(out, img)
 	c.groups(out, img, ends)

@@ -2,6 +2,7 @@ package kafkanames
 
 import (
 	"context"
+	"iter"
 	"maps"
 	"slices"
 	"sync"
@@ -22,7 +23,57 @@ func (c *Collector) groups(out *series, img *metadata.Image, ends map[string]map
 	asking.Go(func() { c.askOthers(ctx, img, groups, ends) })
 	unread := c.s.Lag.Measure(ctx, positions(groups))
 	asking.Wait()
-	groupSeries(out, groups, ends, unread, c.s.Now())
+
+	all := groupSet{held: groups, unread: unread}
+	if c.s.OtherGroups != nil {
+		all.others = c.s.OtherGroups(groups)
+		left := timeBudget(patience)
+		for some := range all.others {
+			left.spend(func(ctx context.Context) { c.askOthers(ctx, img, some, ends) })
+		}
+		all.measure = func(some []group.Progress) (found map[lag.Position]lag.Unread) {
+			left.spend(func(ctx context.Context) { found = c.s.Lag.Measure(ctx, positions(some)) })
+			return found
+		}
+	}
+	groupSeries(out, all, ends, c.s.Now())
+}
+
+// timeBudget bounds the sum of several waits, between which the page is written.
+type timeBudget time.Duration
+
+func (b *timeBudget) spend(wait func(context.Context)) {
+	if *b <= 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(*b))
+	defer cancel()
+	began := time.Now()
+	wait(ctx)
+	*b -= timeBudget(time.Since(began))
+}
+
+// groupSet has the groups of a scrape. Usually all are held in memory, and others is nil or empty.
+type groupSet struct {
+	held []group.Progress
+	// unread belongs to the held groups.
+	unread map[lag.Position]lag.Unread
+	// others are read again for each name, and measure looks up their positions.
+	others  iter.Seq[[]group.Progress]
+	measure func([]group.Progress) map[lag.Position]lag.Unread
+}
+
+func (s groupSet) each(do func([]group.Progress)) {
+	do(s.held)
+	s.eachOther(do)
+}
+
+func (s groupSet) eachOther(do func([]group.Progress)) {
+	if s.others != nil {
+		for some := range s.others {
+			do(some)
+		}
+	}
 }
 
 // positions are the distinct offsets at which groups are.
@@ -38,14 +89,16 @@ func positions(groups []group.Progress) []lag.Position {
 
 // groupSeries walks the groups once for each name. There are three series for each committed offset,
 // which are too many to hold in memory.
-func groupSeries(out *series, groups []group.Progress, ends map[string]map[int32]int64, unread map[lag.Position]lag.Unread, now time.Time) {
+func groupSeries(out *series, all groupSet, ends map[string]map[int32]int64, now time.Time) {
 	out.byName()
 	labels := []string{"consumergroup", "topic", "partition"}
-	for _, g := range groups {
-		out.gauge("kafka_consumergroup_members", "Members of the group.", float64(g.Members), labels[:1], g.Group)
-	}
+	all.each(func(groups []group.Progress) {
+		for _, g := range groups {
+			out.gauge("kafka_consumergroup_members", "Members of the group.", float64(g.Members), labels[:1], g.Group)
+		}
+	})
 	values := make([]string, len(labels))
-	eachOffset := func(name, help string, of func(lag.Position) (float64, bool)) {
+	eachOffset := func(groups []group.Progress, name, help string, of func(lag.Position) (float64, bool)) {
 		for _, g := range groups {
 			for topic, committed := range g.Committed {
 				for p, offset := range committed {
@@ -58,7 +111,7 @@ func groupSeries(out *series, groups []group.Progress, ends map[string]map[int32
 		}
 	}
 	// eachTopic leaves out a sum of which a part is not known.
-	eachTopic := func(name, help string, of func(lag.Position) (float64, bool)) {
+	eachTopic := func(groups []group.Progress, name, help string, of func(lag.Position) (float64, bool)) {
 		for _, g := range groups {
 			for topic, committed := range g.Committed {
 				sum, whole := 0.0, true
@@ -77,15 +130,28 @@ func groupSeries(out *series, groups []group.Progress, ends map[string]map[int32
 		end, known := ends[at.Topic][at.Partition]
 		return float64(max(end-at.Offset, 0)), known // The watermark may have been read before the group went on.
 	}
-	eachOffset("kafka_consumergroup_current_offset", "Offset that the group committed.", offset)
-	eachTopic("kafka_consumergroup_current_offset_sum", "Sum of the offsets that the group committed.", offset)
-	eachOffset("kafka_consumergroup_lag", "Records that the group has not read.", behind)
-	eachTopic("kafka_consumergroup_lag_sum", "Records of the topic that the group has not read.", behind)
-	eachOffset("gregor_group_lag_seconds", "Age of the first record that the group has not read, 0 if it has read all.", func(at lag.Position) (float64, bool) {
-		first, answered := unread[at]
-		age, ok := first.Age(now)
-		return age.Seconds(), ok && answered
+	all.each(func(groups []group.Progress) {
+		eachOffset(groups, "kafka_consumergroup_current_offset", "Offset that the group committed.", offset)
 	})
+	all.each(func(groups []group.Progress) {
+		eachTopic(groups, "kafka_consumergroup_current_offset_sum", "Sum of the offsets that the group committed.", offset)
+	})
+	all.each(func(groups []group.Progress) {
+		eachOffset(groups, "kafka_consumergroup_lag", "Records that the group has not read.", behind)
+	})
+	all.each(func(groups []group.Progress) {
+		eachTopic(groups, "kafka_consumergroup_lag_sum", "Records of the topic that the group has not read.", behind)
+	})
+	ages := func(groups []group.Progress, unread map[lag.Position]lag.Unread) {
+		const help = "Age of the first record that the group has not read, 0 if it has read all."
+		eachOffset(groups, "gregor_group_lag_seconds", help, func(at lag.Position) (float64, bool) {
+			first, answered := unread[at]
+			age, ok := first.Age(now)
+			return age.Seconds(), ok && answered
+		})
+	}
+	ages(all.held, all.unread)
+	all.eachOther(func(groups []group.Progress) { ages(groups, all.measure(groups)) })
 }
 
 // askOthers adds to ends what the groups need of partitions that others lead.

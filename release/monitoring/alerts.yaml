@@ -142,6 +142,20 @@ groups:
         annotations:
           summary: "Replication from {{ $labels.instance }} bypasses the bucket"
           description: "The traffic between zones is billed. The console shows the reason, and docs/bucket-replication.md says what to do."
+      - alert: KafkaStateIsLarge
+        expr: gregor_state_family_weight_bytes > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.kind }} of {{ $labels.family }} take much of the memory of {{ $labels.instance }}"
+          description: "Make the application reuse them, and remove the abandoned ones. gregor doctor has the cure; see docs/emergencies/memory.md."
+      - alert: KafkaRejectsNewState
+        expr: gregor_state_family_closed > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} rejects new {{ $labels.kind }} of {{ $labels.family }}"
+          description: "Delete the abandoned groups, lower producer.id.expiration.ms, or add memory; see docs/emergencies/memory.md."
       - alert: KafkaBalancerIsBlocked
         expr: max by (job, reason) (gregor_balancer_blocked) > 0
         for: 30m

@@ -319,3 +319,27 @@ tests:
             exp_annotations:
               summary: The balancer cannot move 3 replicas (space)
               description: A drain may not finish, or a disk may fill. gregor balance status names the topics; see docs/balancing.md.
+  - interval: 1m
+    name: an application fills the memory with groups
+    input_series:
+      - series: gregor_state_family_weight_bytes{instance="a:9644",kind="groups",family="report*"}
+        values: 200000000x30
+      - series: gregor_state_family_closed{instance="a:9644",kind="groups",family="report*"}
+        values: 0x20 1x10
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: KafkaRejectsNewState
+      - eval_time: 25m
+        alertname: KafkaStateIsLarge
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a:9644", kind: groups, family: "report*"}
+            exp_annotations:
+              summary: The groups of report* take much of the memory of a:9644
+              description: Make the application reuse them, and remove the abandoned ones. gregor doctor has the cure; see docs/emergencies/memory.md.
+      - eval_time: 25m
+        alertname: KafkaRejectsNewState
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: "a:9644", kind: groups, family: "report*"}
+            exp_annotations:
+              summary: a:9644 rejects new groups of report*
+              description: Delete the abandoned groups, lower producer.id.expiration.ms, or add memory; see docs/emergencies/memory.md.

@@ -36,6 +36,7 @@ var (
 	brokerChecks = []check{
 		{"The speed of the disks", (*exam).checkSlowDisks},
 		{"The metrics", (*exam).checkMetrics},
+		{"The memory", (*exam).checkMemory},
 		{"The groups", (*exam).checkGroups},
 		{"The timestamps", (*exam).checkTimestamps},
 		{"The transactions", (*exam).checkTransactions},
@@ -45,7 +46,7 @@ var (
 // causesFirst orders the kinds of findings, so that each can only be the symptom of an earlier one. docs/doctor.md explains each kind.
 var causesFirst = []string{
 	"certificate", "quorum", "broker-down", "voter-down", "descriptors", "advertised-address", "disk", "node-unreachable", "node-warning", "clock",
-	"settings-differ", "upgrade", "maintenance",
+	"settings-differ", "upgrade", "maintenance", "memory",
 	"no-leader", "min-isr", "under-replicated", "one-replica", "balancer", "bucket", "backup", "tier", "link", "compaction",
 	"client-login", "client-denied", "client-throttled", "unknown-topic", "similar-topic", "client-error", "open-transaction",
 	"group-rebalancing", "group-subscriptions", "group-no-members", "group-stuck", "group-behind", "group-retention", "group-offsets", "group-idle-members",

@@ -29,6 +29,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
 	"github.com/gregor-broker/gregor/node/internal/adminhttp"
+	"github.com/gregor-broker/gregor/node/internal/census"
 	"github.com/gregor-broker/gregor/node/internal/grouplog"
 	"github.com/gregor-broker/gregor/node/internal/service"
 	"github.com/gregor-broker/gregor/replication"
@@ -66,6 +67,7 @@ type Broker struct {
 	GroupLog     *grouplog.Log
 	Incidents    *incident.Tally
 	Lag          lag.Meter
+	Census       func() *census.Report
 	// Metrics are read by metricRules.
 	Metrics        []prometheus.Collector
 	Balance        func(context.Context) (*balance.Status, error)

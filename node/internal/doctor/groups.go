@@ -36,7 +36,11 @@ func askShards[T any, S runtime.Shard](r *runtime.Runtime[S], ask runtime.Handle
 }
 
 func (e *exam) checkGroups(ctx context.Context) {
-	progress, complete := askShards[group.Progress](e.Groups, (*group.Shard).Progress)
+	state := e.Census()
+	if !state.WatchesAll() {
+		e.unchecked("Some groups without members on broker %d: there are too many. See docs/emergencies/memory.md#groups", e.NodeID)
+	}
+	progress, complete := askShards[group.Progress](e.Groups, group.ProgressOf(state.Watches))
 	rosters, allRosters := askShards[group.Roster](e.Groups, (*group.Shard).Rosters)
 	if !complete || !allRosters {
 		e.unchecked("Some groups: their coordinator on broker %d is loading or does not respond.", e.NodeID)

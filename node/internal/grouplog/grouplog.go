@@ -50,7 +50,7 @@ type Log struct {
 	groups map[string]*list.Element
 	byAge  list.List // of *history, the most recent last
 	bytes  int
-	// trends is replaced by each sample, and never changed.
+	// trends are replaced by each sample. A Trend is never changed.
 	trends map[string]*Trend
 }
 
@@ -68,7 +68,7 @@ type history struct {
 
 // New returns a Log without history.
 func New(now func() time.Time, log zerolog.Logger) *Log {
-	return &Log{now: now, log: loglimit.WithInfo(log), groups: map[string]*list.Element{}}
+	return &Log{now: now, log: loglimit.WithInfo(log), groups: map[string]*list.Element{}, trends: map[string]*Trend{}}
 }
 
 // Record takes a change that the coordinator has committed.

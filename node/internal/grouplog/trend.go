@@ -56,6 +56,9 @@ func (l *Log) Sample(groups []group.Progress, bounds map[lag.Position]lag.Unread
 	for _, g := range groups {
 		next, lost := l.Trend(g.Group).after(now, g, bounds)
 		trends[g.Group] = next
+		l.mu.Lock()
+		l.trends[g.Group] = next // frees the previous trend, so that the broker never holds two samples
+		l.mu.Unlock()
 		for _, topic := range slices.Sorted(maps.Keys(lost)) {
 			reason := "retention or DeleteRecords removed " + diagnosis.Count(lost[topic], "unread offset")
 			l.Record(group.Change{Kind: RecordsLost, Group: g.Group, Topic: topic, Reason: reason})

@@ -19,6 +19,9 @@ func (s *simulation) startGuests() {
 	if oneIn(2) {
 		s.startMonitor()
 	}
+	if s.HardMemoryLimit > 0 {
+		s.startCareless()
+	}
 	// A pipeline whose offsets expire, or stay at a source, hands records on again.
 	if s.Focus.pipeline && s.Link == nil && s.OffsetsRetention > time.Hour && !oneIn(4) {
 		s.pipeline = s.startPipeline(fmt.Sprint("pipeline-", s.era), s.topics[0])

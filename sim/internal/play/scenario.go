@@ -51,6 +51,8 @@ type scenario struct {
 	Balancer  string
 	HealAfter time.Duration
 	Reserve   int64
+	// HardMemoryLimit is 0 unless a careless application fills the brokers' memory.
+	HardMemoryLimit int64
 	// Tiny has the settings of the brokers that are far below their defaults.
 	Tiny thresholds.Values
 	// ControllerSettings are those of nodes that are no brokers.
@@ -112,6 +114,9 @@ func drawScenario(f *focus, follows, withBucket, withZones bool) scenario {
 	}
 	if withZones || sc.Link == nil && formerRelease == nil && oneIn(6) {
 		sc.addZones()
+	}
+	if sc.Link == nil && sc.Bucket == nil && !sc.Flush && formerRelease == nil && oneIn(8) {
+		sc.limitMemory()
 	}
 	return sc
 }
@@ -185,6 +190,9 @@ func (sc *scenario) properties(m *machine) []string {
 	}
 	if slices.Contains(sc.Chores, "manage-access") {
 		lines = append(lines, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
+	}
+	if sc.HardMemoryLimit > 0 { // see limitMemory
+		lines = append(lines, "replica.fetch.max.bytes=1048576", "replica.fetch.response.max.bytes=10485760")
 	}
 	if sc.Flush {
 		lines = append(lines, "log.flush.interval.messages=1")

@@ -36,7 +36,7 @@ func (k Kind) Cure() string {
 func (c *Census) logChanges(before, now *Report) {
 	const warning = "the state of applications weighs more than half of the memory limit"
 	line := func() *zerolog.Event {
-		return c.o.Log.Warn().Int64("total_bytes", now.Total).Int64("limit_bytes", now.Limit)
+		return c.o.Log.Warn().Int64("total_bytes", now.Total).Int64("limit_bytes", now.Limit) //nolint:zerologlint // the callers send it
 	}
 	about := func(f Family) *zerolog.Event {
 		return line().Str("kind", string(f.Kind)).Str("family", f.Name()).Int("items", f.Items).Str("cure", f.Kind.Cure())

@@ -64,8 +64,9 @@ func compressLZ4(dst []byte, level int, src []byte) ([]byte, error) {
 // appendLZ4Block appends a block, stored as is if compression does not pay.
 func appendLZ4Block(dst []byte, level int, block []byte) ([]byte, error) {
 	sizeAt := len(dst)
-	dst = slices.Grow(dst, 4+len(block)) // doubling: there are many blocks
-	room := dst[sizeAt+4 : sizeAt+4+len(block)]
+	bound := lz4.CompressBlockBound(len(block)) // with less room, the library may fail
+	dst = slices.Grow(dst, 4+bound)             // doubling: there are many blocks
+	room := dst[sizeAt+4 : sizeAt+4+bound]
 	n, err := compressLZ4Block(room, level, block)
 	if err != nil {
 		return dst, err
@@ -80,7 +81,6 @@ func appendLZ4Block(dst []byte, level int, block []byte) ([]byte, error) {
 	return dst, nil
 }
 
-// compressLZ4Block returns 0 if the block does not fit the room.
 func compressLZ4Block(room []byte, level int, block []byte) (int, error) {
 	if level <= 0 || level == lz4DefaultLevel {
 		return lz4.CompressBlock(block, room, nil)

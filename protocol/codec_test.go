@@ -328,3 +328,21 @@ func TestUnknownCodec(t *testing.T) {
 		t.Errorf("nonsense: %v", err)
 	}
 }
+
+// With too little room for a block that compresses only at its end, the library returns an error.
+func TestLZ4OfRandomBytesWithAShortTail(t *testing.T) {
+	random := make([]byte, 20_000)
+	rand.NewChaCha8([32]byte{1}).Read(random)
+	for _, level := range []int{lz4DefaultLevel, 3} {
+		for tail := 10; tail < 200; tail += 5 {
+			src := append(bytes.Clone(random), bytes.Repeat([]byte(" "), tail)...)
+			packed, err := compressLZ4(nil, level, src)
+			if err != nil {
+				t.Fatalf("level %d, tail %d: %v", level, tail, err)
+			}
+			if plain, err := decompressLZ4(nil, packed, len(src)); err != nil || !bytes.Equal(plain, src) {
+				t.Fatalf("level %d, tail %d: %d of %d bytes, %v", level, tail, len(plain), len(src), err)
+			}
+		}
+	}
+}

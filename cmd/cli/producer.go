@@ -25,6 +25,10 @@ type Producer struct {
 	batch        atomic.Int32
 	largestBatch int32
 	sized        sync.Once
+	// unfinished counts the records whose callback has not returned, and finished signals that the count has reached 0. The client's
+	// Flush does not wait for a record that the client rejects at once, for example because of its topic's name.
+	unfinished atomic.Int64
+	finished   chan struct{}
 }
 
 const (
@@ -44,7 +48,7 @@ func NewProducer(props Properties, topic string, dial func(opts ...kgo.Opt) (*kg
 	if err := cmp.Or(err, badLimit, badBatch); err != nil {
 		return nil, err
 	}
-	p := &Producer{topic: topic}
+	p := &Producer{topic: topic, finished: make(chan struct{}, 1)}
 	p.batch.Store(int32(min(max(batch, smallestBatch), int64(whole))))
 	if p.largestBatch = p.batch.Load(); props["batch.size"] == "" {
 		p.largestBatch = min(bulkBatch, whole)
@@ -102,7 +106,11 @@ func sizeOf(r *kgo.Record) int {
 func (p *Producer) Send(ctx context.Context, r *kgo.Record, done func(*kgo.Record, error)) {
 	p.sized.Do(func() { p.fitBatches(ctx) })
 	if batch := int(p.batch.Load()); sizeOf(r) <= batch && batch >= smallestBatch {
-		p.client.Produce(context.WithoutCancel(ctx), r, done)
+		p.unfinished.Add(1)
+		p.client.Produce(context.WithoutCancel(ctx), r, func(r *kgo.Record, err error) {
+			done(r, err)
+			p.finishOne()
+		})
 		return
 	}
 	// Records keep their order.
@@ -111,6 +119,16 @@ func (p *Producer) Send(ctx context.Context, r *kgo.Record, done func(*kgo.Recor
 		return
 	}
 	done(r, p.alone.ProduceSync(context.WithoutCancel(ctx), r).FirstErr())
+}
+
+func (p *Producer) finishOne() {
+	if p.unfinished.Add(-1) > 0 {
+		return
+	}
+	select {
+	case p.finished <- struct{}{}:
+	default:
+	}
 }
 
 // SendSync writes a record and waits for the response.
@@ -137,7 +155,15 @@ func Lingering(ctx context.Context) (context.Context, context.CancelFunc) {
 func (p *Producer) Flush(ctx context.Context) error {
 	ctx, cancel := Lingering(ctx)
 	defer cancel()
-	return p.client.Flush(ctx)
+	err := p.client.Flush(ctx)
+	for err == nil && p.unfinished.Load() > 0 {
+		select {
+		case <-p.finished:
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+	}
+	return err
 }
 
 // Close ends the producer. What was not flushed is lost.

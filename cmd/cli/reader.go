@@ -76,7 +76,7 @@ func NewReader(props Properties, dial func(opts ...kgo.Opt) (*kgo.Client, error)
 
 // Close ends the reader. A member leaves its group.
 func (r *Reader) Close() {
-	r.client.CloseAllowingRebalance()
+	leaveAndClose(r.client)
 	r.joined()
 }
 

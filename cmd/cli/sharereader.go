@@ -95,4 +95,4 @@ func (r *ShareReader) Commit(ctx context.Context, within time.Duration) error {
 }
 
 // Close leaves the group.
-func (r *ShareReader) Close() { r.client.Close() }
+func (r *ShareReader) Close() { leaveAndClose(r.client) }

@@ -145,7 +145,7 @@ func (f *Call) leaderOf(img *metadata.Image, e *entry) (leader, epoch int32) {
 }
 
 // sendBackToLeader names the leader as the preferred replica of a consumer that the leader has sent to this follower. An error alone
-// does not move franz-go, which stays with the follower for half an hour unless the leader epoch changes.
+// does not move franz-go before 1.22.4, which stays with the follower for half an hour unless the leader epoch changes.
 func (f *Call) sendBackToLeader(e *entry, res *result) {
 	if f.replicaID >= 0 || f.req.Rack == "" {
 		return

@@ -294,7 +294,7 @@ func (m *Manager) renameOut(l *Log, suffix string, seq int64, renamed func(l *Lo
 		l.dir.warnOfUnsavedOffsets(l.log, l.tp, l.offsetsToSave().writeToStray(l.files, l.path))
 	}
 	if l.dir.err() != nil {
-		return nil // nothing may be changed there; the next start finds a log that nobody knows
+		return nil //nolint:nilerr // nothing may be changed there; the next start finds a log that nobody knows
 	}
 	to := m.outName(l, suffix, seq)
 	if err := m.opts.FS.Rename(l.path, to); err != nil {

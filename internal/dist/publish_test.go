@@ -54,7 +54,7 @@ func TestOrderOfPublishing(t *testing.T) {
 	}
 }
 
-// The Go of go.mod has no patches, and is too old for some tools.
+// The Go of go.mod has no patches, and is too old for some tools. The jobs for other systems take the newest Go.
 func TestWorkflowsInstallTheCurrentGo(t *testing.T) {
 	workflows, err := readEntries("../../.github/workflows", "*.yml")
 	must(t, err)
@@ -65,7 +65,7 @@ func TestWorkflowsInstallTheCurrentGo(t *testing.T) {
 	want := `go-version: "` + version + `" check-latest: true`
 	for _, w := range workflows {
 		text := strings.Join(strings.Fields(string(w.data)), " ")
-		if strings.Count(text, "actions/setup-go@") != strings.Count(text, want) {
+		if strings.Count(text, "actions/setup-go@") != strings.Count(text, want)+strings.Count(text, "go-version: stable") {
 			t.Errorf("%s installs Go without %s", w.name, want)
 		}
 	}

@@ -183,7 +183,8 @@ func Orphans(img *Image) []Change {
 }
 
 func putPart(id ID, n int32, p *Partition, expect int64) Change {
-	return Change{Op: Op{Kind: OpPut, Key: partKey(id, n), Value: encode(p.record())}, Expect: expect}
+	record := new(p.record()) // the encoder of Go 1.27 would copy a value
+	return Change{Op: Op{Kind: OpPut, Key: partKey(id, n), Value: encode(record)}, Expect: expect}
 }
 
 func putTopic(t *Topic, partitions int32, configs map[string]string, expect int64) Change {

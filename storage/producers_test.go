@@ -160,3 +160,59 @@ func TestClosedGateRejectsOnlyNewProducersOfClients(t *testing.T) {
 		t.Errorf("%d producers wait for the periodic check, although the expiration was lowered", known)
 	}
 }
+
+// Operators lower the expiration to free memory, and then restore it. If the producers came back, the gate would close again.
+func TestExpiredProducersDoNotReturnAtTheNextStart(t *testing.T) {
+	for name, test := range map[string]struct{ restartsFirst, crashes bool }{
+		"crash":                       {crashes: true},
+		"crash without new records":   {restartsFirst: true, crashes: true},
+		"restart without new records": {restartsFirst: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			now, fs, tp := time.Now(), vfs.NewMem(), TopicPartition{Topic: "t"}
+			open := func() *Manager {
+				m, err := Open(Options{FS: fs, Dirs: []string{"/logs"}, NodeID: 1, Now: func() time.Time { return now }})
+				must(t, err)
+				t.Cleanup(func() { _ = m.Close(t.Context()) })
+				return m
+			}
+			m := open()
+			must(t, second(m.CreateLog(tp, TopicID{1}, DefaultLogConfig())))
+			produce := func(id int64) AppendResult {
+				params := protocol.BatchParams{BaseTimestamp: now.UnixMilli(), Producer: &protocol.Producer{ID: id}}
+				result, err := m.Logs()[0].AppendAsLeader(protocol.AppendBatch(nil, params, []protocol.Record{{}}), AppendOptions{Version: 9})
+				must(t, err)
+				return result
+			}
+			const idle, recent = 100, 1000
+			for id := range int64(idle) {
+				produce(id)
+			}
+			now = now.Add(2 * time.Hour)
+			produce(recent)
+			if test.restartsFirst {
+				must(t, m.Close(t.Context()))
+				m = open()
+			}
+
+			now = now.Add(2 * time.Hour)
+			m.SetProducerIDExpiration((3 * time.Hour).Milliseconds())
+			m.Tick(now)
+			must(t, m.Logs()[0].Flush())
+			if test.crashes {
+				must(t, fs.SyncDir(m.Logs()[0].path))
+				fs = fs.CrashClone(1)
+			} else {
+				must(t, m.Close(t.Context()))
+			}
+
+			m = open()
+			if known, _ := m.Logs()[0].Producers(); known != 1 {
+				t.Errorf("%d producers, want only the recent one", known)
+			}
+			if !produce(recent).Duplicate {
+				t.Error("the retry of the recent producer was written again")
+			}
+		})
+	}
+}

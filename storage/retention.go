@@ -185,16 +185,6 @@ func (l *Log) deleteOldest(n int) error {
 	return nil
 }
 
-// expireProducers forgets producers that were silent for too long.
-func (l *Log) expireProducers(now time.Time, expirationMs int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.closed {
-		l.producers.expire(now, expirationMs)
-		l.publishProducers()
-	}
-}
-
 // removeSnapshots removes the producer snapshots whose offset match says. Under hk.
 func (l *Log) removeSnapshots(match func(offset int64) bool) error {
 	infos, err := l.fs.List(l.path)

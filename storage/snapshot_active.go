@@ -44,10 +44,18 @@ func (l *Log) hasTailForSnapshot() bool {
 	return l.tail.size-l.active.snapshotPos >= l.thresholds.leastTailBytes*int64(1+len(l.producers.byID)/producersPerTail)
 }
 
-// snapshotActive makes the log durable up to its present end, and writes a snapshot there. Its fsyncs run without hk, so that neither
-// a truncation nor an append with flush.messages waits for them.
+// snapshotActive is snapshotTail for a tail that is worth a snapshot.
 func (l *Log) snapshotActive() error {
-	if !l.hasTailForSnapshot() || l.Full() != nil || !l.snapshotting.CompareAndSwap(false, true) {
+	if !l.hasTailForSnapshot() {
+		return nil
+	}
+	return l.snapshotTail()
+}
+
+// snapshotTail makes the log durable up to its present end, and writes a snapshot there. Its fsyncs run without hk, so that neither
+// a truncation nor an append with flush.messages waits for them.
+func (l *Log) snapshotTail() error {
+	if l.Full() != nil || !l.snapshotting.CompareAndSwap(false, true) {
 		return nil
 	}
 	defer l.snapshotting.Store(false)

@@ -79,7 +79,7 @@ func DryRun(ctx context.Context, o Options) error {
 			return err
 		}
 		p.describe(e.Out)
-		if err := errors.Join(e.checkOutputs(), p.check(e.Force)); err != nil {
+		if err := errors.Join(e.checkOutputs(r), p.check(e.Force)); err != nil {
 			return nothingWritten(err)
 		}
 		e.say("found no obstacle; nothing was written")
@@ -97,7 +97,7 @@ func Single(ctx context.Context, o Options) error {
 		if !e.Config.HasRole("controller") || len(preview.nodes) > 1 {
 			return nothingWritten(errors.New("the cluster has other nodes. Run gregor export prepare on all nodes, and then gregor export finish"))
 		}
-		if err := errors.Join(e.checkOutputs(), preview.check(e.Force)); err != nil {
+		if err := errors.Join(e.checkOutputs(r), preview.check(e.Force)); err != nil {
 			return nothingWritten(err)
 		}
 		if err := e.clone(ctx, r); err != nil {
@@ -118,7 +118,7 @@ func Prepare(ctx context.Context, o Options) error {
 		if err != nil {
 			return nothingWritten(err)
 		}
-		err = errors.Join(e.checkOutputs(), e.checkReportsDir())
+		err = errors.Join(e.checkOutputs(r), e.checkReportsDir())
 		if !e.Force { // this controller's metadata may be outdated, and Finish checks again
 			err = errors.Join(err, preview.check(false))
 		}
@@ -207,6 +207,7 @@ func (e *exporter) finish(ctx context.Context, p *plan, own *report) error {
 		e.say("fingerprint %s: start Kafka only if all nodes have printed this fingerprint", p.fingerprint())
 	}
 	e.say("done. Start Apache Kafka %s with\n  kafka-server-start.sh %s", e.Release.Name, e.configFile())
+	e.say("Keep gregor stopped, because this export lacks all that gregor writes from now on.")
 	if p.img.Features()[featureELR] > 0 && e.Release.Features[featureELR] > 0 {
 		e.say("When all brokers are in sync, enable eligible leader replicas again:")
 		e.say("  kafka-features.sh --bootstrap-server HOST:PORT upgrade --feature %s=1", featureELR)

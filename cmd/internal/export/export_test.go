@@ -202,6 +202,20 @@ func TestOnlyUnfinishedOutputIsReplaced(t *testing.T) {
 	}
 }
 
+func TestOutdatedExportIsNotRecommended(t *testing.T) {
+	s := newSingle(t)
+	o := s.options(1)
+	must(t, Single(t.Context(), o))
+	rejected(t, Single(t.Context(), o), "Start Kafka with")
+
+	s.open(1, func(m *storage.Manager) { must(t, m.StampBrokerEpoch(100)) })
+	for _, step := range []func(context.Context, Options) error{DryRun, Single, Prepare} {
+		rejected(t, step(t.Context(), o), "has an outdated export")
+	}
+	must(t, os.RemoveAll(s.path("1-kafka")))
+	must(t, Single(t.Context(), o))
+}
+
 func TestDestinationMustBeSeparate(t *testing.T) {
 	s := newSingle(t)
 	must(t, os.Symlink(s.path("1"), s.path("link")))

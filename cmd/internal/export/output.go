@@ -33,17 +33,21 @@ func (e *exporter) marker(reportID string) []byte {
 	return fmt.Appendf(nil, "node %d\n%s", e.Config.NodeID(), reportID)
 }
 
+// sourceComment records in meta.properties which state of gregor's files was exported.
+func sourceComment(r *report) []byte { return fmt.Appendf(nil, "#Source %s\n", r.Source) }
+
 type outputState int
 
 const (
 	outputEmpty outputState = iota
 	outputUnfinished
 	outputFinished
-	outputUsed // a broker has run on it
+	outputOutdated // it is finished, and gregor has run since
+	outputUsed     // a broker has run on it
 	outputForeign
 )
 
-func (e *exporter) stateOf(dir string) (outputState, error) {
+func (e *exporter) stateOf(dir string, own *report) (outputState, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return outputForeign, err
@@ -59,23 +63,28 @@ func (e *exporter) stateOf(dir string) (outputState, error) {
 		return outputUsed, nil
 	case bytes.HasPrefix(marker, e.marker("")):
 		return outputUnfinished, nil
-	case len(meta) > 0:
+	case bytes.Contains(meta, sourceComment(own)):
 		return outputFinished, nil
+	case len(meta) > 0:
+		return outputOutdated, nil
 	}
 	return outputForeign, nil
 }
 
 // checkReplaceable relies on the first output, which gets its marker first and loses it last.
-func (e *exporter) checkReplaceable() error {
+func (e *exporter) checkReplaceable(own *report) error {
 	unfinished := exists(filepath.Join(e.dirs[0].To, markerFile))
 	for _, d := range e.dirs {
-		switch state, err := e.stateOf(d.To); {
+		switch state, err := e.stateOf(d.To, own); {
 		case err != nil:
 			return err
 		case state == outputUsed:
 			return fmt.Errorf("Kafka or gregor has run on %s, which may have newer records. Move it away, or name another directory with --to", d.To)
 		case state == outputForeign:
 			return fmt.Errorf("%s is not empty. Name a new directory with --to", d.To)
+		case state == outputOutdated && !unfinished:
+			return fmt.Errorf("%s has an outdated export, because gregor's files have changed since. Do not start Kafka on it. "+
+				"Remove the directory, and export all nodes again", d.To)
 		case state == outputFinished && !unfinished:
 			return fmt.Errorf("%s has a finished export. Start Kafka with %s, or remove the directory to export again", d.To, e.configFile())
 		}
@@ -84,8 +93,8 @@ func (e *exporter) checkReplaceable() error {
 }
 
 // checkOutputs prints where the node's files go, and returns why they cannot go there.
-func (e *exporter) checkOutputs() error {
-	problems := []error{e.checkReplaceable()}
+func (e *exporter) checkOutputs(own *report) error {
+	problems := []error{e.checkReplaceable(own)}
 	taken := e.sources()
 	needed := map[uint64]int64{} // by file system
 	for _, d := range e.dirs {
@@ -135,7 +144,7 @@ func (e *exporter) checkSpace(d directory, needed map[uint64]int64) error {
 }
 
 func (e *exporter) checkPrepared(own *report) error {
-	if err := e.checkReplaceable(); err != nil {
+	if err := e.checkReplaceable(own); err != nil {
 		return err
 	}
 	for _, d := range e.dirs {
@@ -233,7 +242,7 @@ func (e *exporter) complete(ctx context.Context, p *plan, own *report) error {
 		return err
 	}
 	// Kafka adds a directory.id at its first start. That removes the header, so stateOf knows each directory that Kafka has used.
-	identity := fmt.Appendf(nil, "%sversion=1\nnode.id=%d\ncluster.id=%s\n", metaHeader, own.Node, transfer.EscapeProperty(p.img.ClusterID))
+	identity := fmt.Appendf(nil, "%s%sversion=1\nnode.id=%d\ncluster.id=%s\n", metaHeader, sourceComment(own), own.Node, transfer.EscapeProperty(p.img.ClusterID))
 	for _, d := range slices.Backward(e.dirs) {
 		meta := filepath.Join(d.To, metaFile)
 		if err := errors.Join(writePrivate(meta, identity), transfer.Own(meta, d.From)); err != nil {

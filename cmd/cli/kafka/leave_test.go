@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
@@ -32,4 +33,36 @@ func TestConsumerEndsSoonWithoutItsBroker(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A member that ends without leaving keeps its partitions until its session times out.
+func TestConsumerLeavesAfterALongRebalance(t *testing.T) {
+	clustertest.RunCase(t, "classic", clustertest.Options{Nodes: 1}, func(t *testing.T, c *clustertest.Cluster) {
+		c.CreateTopic("t", 2, 1)
+		dial := func(opts ...kgo.Opt) (*kgo.Client, error) { return kgo.NewClient(c.ClientOptions(opts...)...) }
+		// During a rebalance, automatic commits wait for a mutex, which would stop the simulated clock.
+		props := cli.Properties{"group.id": "g", "enable.auto.commit": "false"}
+		join := func() *cli.Reader {
+			// The first member learns of a rebalance only with its next heartbeat.
+			reader, err := cli.NewReader(props, dial, nil, kgo.ConsumeTopics("t"), kgo.HeartbeatInterval(15*time.Second))
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(5 * time.Second) // simulated time
+			return reader
+		}
+		first := join()
+		defer first.Close()
+		join().Close()
+
+		client, err := dial()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		groups, err := kadm.NewClient(client).DescribeGroups(t.Context(), "g")
+		if members := len(groups["g"].Members); err != nil || members != 1 {
+			t.Errorf("the group has %d members, want only the first: %v", members, err)
+		}
+	})
 }

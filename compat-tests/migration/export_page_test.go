@@ -1,6 +1,7 @@
 package migration
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -8,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/compat-tests/harness"
@@ -60,6 +63,50 @@ func TestExportPage(t *testing.T) {
 			play("After the start")
 		})
 	}
+}
+
+// TestExportAfterKafkaHadGregorsFile follows the known limit for brokers that have run on gregor's directories.
+func TestExportAfterKafkaHadGregorsFile(t *testing.T) {
+	w := newWayBack(t, harness.KafkaVersion, harness.Layout{Brokers: harness.Here(2), Controllers: harness.Here(1)})
+	must(t, w.CreateTopic(t.Context(), harness.Topic{Name: "orders", Partitions: 1, Replicas: 2}))
+	must(t, w.Produce(t.Context(), &kgo.Record{Topic: "orders"}))
+	const group = "analytics" // Kafka expects this group in another partition than gregor does
+	w.gregor("consume", "orders", "-b", w.addr(), "-g", group, "-n", "1")
+	hasOffset := func() bool {
+		w.picture()
+		offsets, err := kadm.NewClient(w.Client(t)).FetchOffsets(t.Context(), group)
+		if !errors.Is(err, kerr.GroupIDNotFound) {
+			must(t, err)
+		}
+		return offsets["orders"][0].At == 1
+	}
+	stopAll(t, w.Nodes)
+	var gregors []harness.Broker
+	for _, b := range w.Nodes {
+		gregors = append(gregors, *b)
+	}
+
+	must(t, w.Export(world.Gregor(t), w.release))
+	for i, b := range w.Nodes {
+		if isBroker := b.Addr != ""; isBroker {
+			must(t, b.UseExport(w.release, gregors[i].File()))
+		}
+	}
+	w.StartFor(t)
+	must(t, harness.Unless(!hasOffset(), "Kafka finds the group in gregor's directories"))
+	must(t, w.Produce(t.Context(), &kgo.Record{Topic: "orders"}))
+	stopAll(t, w.Nodes)
+
+	for i, b := range w.Nodes {
+		*b = gregors[i]
+		must(t, os.Rename(b.DataDir+"-kafka", b.DataDir+"-first-export"))
+	}
+	w.StartFor(t)
+	w.stopAndCompare()
+	must(t, harness.Unless(hasOffset(), "the second export lacks the group"))
+	ends, err := kadm.NewClient(w.Client(t)).ListEndOffsets(t.Context(), "orders")
+	must(t, err)
+	must(t, harness.Unless(ends["orders"][0].Offset == 2, "the second export lacks a record: %v", ends))
 }
 
 // TestExportPageInContainers runs the guide's export without Docker, in a root directory with the image's binary, variable and volume.

@@ -16,7 +16,7 @@ import (
 type abortLog struct{ said atomic.Bool }
 
 // abortMessage begins the message.
-const abortMessage = "no produce succeeded in this transaction but produces were attempted; issuing an abort"
+const abortMessage = "nothing was confirmed as added to this transaction, but Kafka may have begun the transaction; issuing an abort"
 
 func (*abortLog) Level() kgo.LogLevel { return kgo.LogLevelInfo }
 

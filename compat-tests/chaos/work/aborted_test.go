@@ -77,7 +77,7 @@ func TestAbortLogHearsNothingElse(t *testing.T) {
 	if l.took() {
 		t.Error("the end of a transaction")
 	}
-	l.Log(kgo.LogLevelInfo, abortMessage+" to clear any server-side partition registrations", "transactional_id", "a")
+	l.Log(kgo.LogLevelInfo, abortMessage, "transactional_id", "a")
 	if !l.took() || l.took() {
 		t.Error("it is said once")
 	}

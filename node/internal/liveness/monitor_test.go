@@ -30,8 +30,10 @@ func TestLostBroker(t *testing.T) {
 			c.between(800*ms, 1300*ms, "the return", not(c.fenced(3)))
 			c.between(0, 200*ms, "in touch again", not(c.anyCutOff(3)))
 		}
-		if _, declared := c.nodes[1].m.Figures(); declared["silent"] != 2 || locked(c, &c.nodes[3].conduct) != (Conduct{}) {
-			t.Errorf("declared %v, and broker 3 is %+v", declared, locked(c, &c.nodes[3].conduct))
+		// The monitor reports a new conduct at its next beat.
+		c.between(0, 300*ms, "writes need no confirmation", func() bool { return locked(c, &c.nodes[3].conduct) == Conduct{} })
+		if _, declared := c.nodes[1].m.Figures(); declared["silent"] != 2 {
+			t.Errorf("declared %v", declared)
 		}
 	})
 }

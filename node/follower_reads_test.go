@@ -15,7 +15,9 @@ import (
 
 func TestConsumerLeavesAFollowerThatStopsCopying(t *testing.T) {
 	for _, fault := range []string{"full", "stalled"} {
-		clustertest.RunCase(t, fault, clustertest.Options{Voters: 3}, func(t *testing.T, cluster *clustertest.Cluster) {
+		// Behind the hung disk, a change of the ISR waits for a mutex, which would stop a simulated clock.
+		options := clustertest.Options{Voters: 3, RealClock: fault == "stalled"}
+		clustertest.RunCase(t, fault, options, func(t *testing.T, cluster *clustertest.Cluster) {
 			for id := int32(1); id <= 3; id++ {
 				cluster.NodeSettings[id] = []string{fmt.Sprint("broker.rack=rack-", id), "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector"}
 			}

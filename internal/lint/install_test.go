@@ -2,16 +2,12 @@ package lint
 
 import (
 	"encoding/json"
-	"os/exec"
 	"testing"
 )
 
 // TestCanBeInstalled: go install PATH@VERSION refuses a module with such directives.
 func TestCanBeInstalled(t *testing.T) {
-	out, err := exec.Command("go", "mod", "edit", "-json", "../../go.mod").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	out := goOutput(t, "mod", "edit", "-json", "go.mod")
 	var mod struct{ Replace, Exclude []any }
 	if err := json.Unmarshal(out, &mod); err != nil {
 		t.Fatal(err)

@@ -1,7 +1,6 @@
 package lint
 
 import (
-	"os/exec"
 	"strings"
 	"testing"
 )
@@ -9,12 +8,7 @@ import (
 // TestBrokertestIsLean keeps etcd, gRPC and the clouds' clients out of other people's test binaries. They take
 // minutes to build at first, and a project with gRPC of its own would get our version.
 func TestBrokertestIsLean(t *testing.T) {
-	cmd := exec.Command("go", "list", "-deps", "./brokertest")
-	cmd.Dir = root(t)
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	out := goOutput(t, "list", "-deps", "./brokertest")
 	deps := strings.Fields(string(out))
 	if len(deps) < 100 {
 		t.Fatalf("go list found only %q", deps)

@@ -21,6 +21,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	grpcstatus "google.golang.org/grpc/status"
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/etcd"
@@ -236,11 +237,14 @@ func (s *Store) Revoke(ctx context.Context, lease metadata.LeaseID) error {
 	return s.wrap("revoke", err)
 }
 
-// unavailable are the errors that etcd's own clients try again on. One that
-// runs in the members' process (v3client) hands them on.
+// unavailable reports whether a member could not serve a request, or the connection to the member broke. etcd's client repeats
+// only reads after such errors, and the client in a member's own process (v3client) repeats nothing.
 func unavailable(err error) bool {
 	var e rpctypes.EtcdError
-	return errors.As(err, &e) && e.Code() == codes.Unavailable
+	if errors.As(err, &e) {
+		return e.Code() == codes.Unavailable
+	}
+	return grpcstatus.Code(err) == codes.Unavailable
 }
 
 // denied says that etcd's user lacks a permission.

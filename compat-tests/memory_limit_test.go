@@ -97,27 +97,27 @@ func small(t *testing.T, group string) *harness.Broker {
 	return b
 }
 
-// controlGroup makes a control group with a memory limit, "" where that is not allowed.
+// controlGroup makes a control group of version 2 with a memory limit, or returns "" where that is not possible.
+// Version 1 lets dirty pages fill a group, and ext4 can then deadlock in the kernel when it needs memory to write those pages.
 func controlGroup(t *testing.T, limit int) string {
 	t.Helper()
-	for parent, file := range map[string]string{"/sys/fs/cgroup/memory": "memory.limit_in_bytes", "/sys/fs/cgroup": "memory.max"} {
-		if _, err := os.Stat(filepath.Join(parent, "cgroup.procs")); err != nil {
-			continue // with version 1 the top is an ordinary directory, where a limit would be a mere file
-		}
-		dir := filepath.Join(parent, "gregor-test-"+strconv.Itoa(os.Getpid()))
-		if os.Mkdir(dir, 0o755) != nil {
-			continue
-		}
-		t.Cleanup(func() {
-			if err := os.Remove(dir); err != nil {
-				t.Error(err)
-			}
-		})
-		if os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(limit)), 0o644) == nil {
-			return dir
-		}
+	const top = "/sys/fs/cgroup"
+	if _, err := os.Stat(filepath.Join(top, "cgroup.procs")); err != nil {
+		return "" // with version 1 the top is an ordinary directory, where a limit would be a mere file
 	}
-	return ""
+	dir := filepath.Join(top, "gregor-test-"+strconv.Itoa(os.Getpid()))
+	if os.Mkdir(dir, 0o755) != nil {
+		return ""
+	}
+	t.Cleanup(func() {
+		if err := os.Remove(dir); err != nil {
+			t.Error(err)
+		}
+	})
+	if os.WriteFile(filepath.Join(dir, "memory.max"), []byte(strconv.Itoa(limit)), 0o644) != nil {
+		return ""
+	}
+	return dir
 }
 
 func resident(t *testing.T, b *harness.Broker) int {

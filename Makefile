@@ -16,6 +16,9 @@ PKGS     ?= ./...
 # Many tests wait for elections and timeouts, so more of them run at a time than a small machine has
 # processors. Vet is part of `make lint`.
 TESTFLAGS ?= -vet=off -timeout 20m -p 4 -parallel 6
+# With the default GOGC, tests that allocate much spend a third of their time on garbage collection. GOMEMLIMIT keeps four
+# test binaries, and the tests of the clients beside them, within 6 GB.
+FEWER_COLLECTIONS := GOGC=400 GOMEMLIMIT=1GiB
 # These packages take longest, mostly by waiting. They start first, so that the other packages compile meanwhile.
 SLOWPKGS := ./metadata/etcdembed ./node ./node/follow/oncluster ./metadata/etcdstore ./cmd/cli/short ./brokertest ./cmd/gregor ./storage ./broker/oncluster
 # The simulator and the measurement of old logs take longer to compile than `make test` can afford.
@@ -53,7 +56,7 @@ export CGO_ENABLED := 0
 COMPILEFLAGS := -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
 export GOFLAGS  := $(strip $(filter-out $(COMPILEFLAGS),$(shell $(GO) env GOFLAGS)) $(COMPILEFLAGS))
 # The linter and its hundreds of modules live in a module of their own.
-LINT     := $(GO) tool -modfile=internal/tools/go.mod golangci-lint
+LINT     := GOGC=400 GOMEMLIMIT=4GiB $(GO) tool -modfile=internal/tools/go.mod golangci-lint
 
 .PHONY: run build size docs docs-serve sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-root test-long test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint fmt fuzz bench compat containers chart k8s chaos failover days connect twin up down clean
 
@@ -162,10 +165,8 @@ test-root: build
 test-long:
 	GREGOR_TEST_FULL=long $(MAKE) test-broker
 
-# With the default GOGC, tests that allocate much spend a third of their time on garbage collection. GOMEMLIMIT keeps four
-# test binaries, and the tests of the clients beside them, within 6 GB.
 test-broker:
-	@GOGC=400 GOMEMLIMIT=1GiB $(GO) test $(TESTFLAGS) $(TESTPKGS)
+	@$(FEWER_COLLECTIONS) $(GO) test $(TESTFLAGS) $(TESTPKGS)
 
 test-clients: build
 	$(MAKE) -C compat-tests test GO='$(GO)' GREGOR='$(CURDIR)/bin/gregor'
@@ -203,7 +204,7 @@ explore:
 ## race-short: the short tests of the concurrent packages under the race detector
 race-short: export CGO_ENABLED := 1
 race-short:
-	$(GO) test -race -short -vet=off -timeout 20m -p 2 $(CONCURRENT)
+	$(FEWER_COLLECTIONS) $(GO) test -race -short -vet=off -timeout 20m -p 2 $(CONCURRENT)
 
 ## lint: golangci-lint with the rules of .golangci.yml, formatting and vet included
 lint:

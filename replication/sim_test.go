@@ -70,10 +70,8 @@ import (
 // one replica at a time may lose what it did not sync; with flush.messages=1
 // any number may.
 func TestSimulation(t *testing.T) {
+	skipUnderRaceDetector(t)
 	schedules := testutil.Cases(80, 2000)
-	if testing.Short() || testutil.Race {
-		schedules = 200
-	}
 	if n, err := strconv.Atoi(os.Getenv("SCHEDULES")); err == nil {
 		schedules = n
 	}
@@ -115,6 +113,7 @@ func TestSimulation(t *testing.T) {
 // have not, and rest on tests of their own: who joins without a fetch in this epoch, answers
 // of any leader epoch, NOT_CONTROLLER for newer epochs, the first flush after a clean stop.
 func TestSimulationFinds(t *testing.T) {
+	skipUnderRaceDetector(t)
 	for name, break_ := range map[string]func(*sim){
 		"acknowledged by the leader alone":                   func(s *sim) { s.acks = 1 },
 		"power failures of any number":                       func(s *sim) { s.flush, s.anyLoss = false, true },
@@ -1065,4 +1064,11 @@ func (s *sim) converged() bool {
 		end = snap.LogEnd
 	}
 	return true
+}
+
+func skipUnderRaceDetector(t *testing.T) {
+	t.Helper()
+	if testutil.Race {
+		t.Skip("the simulation runs on one goroutine, so the race detector only makes it slow")
+	}
 }

@@ -63,7 +63,7 @@ func (r *RegistryServer) Close(ctx context.Context) error {
 // BindRegistry binds an address. For localhost it binds both loopback addresses, because some
 // clients try only one of them. A port in use is an error if the operator configured that port;
 // otherwise any other port is used.
-func BindRegistry(ctx context.Context, listen Listen, address string, asked bool, log zerolog.Logger) ([]net.Listener, error) {
+func BindRegistry(ctx context.Context, listen defaultport.Listen, address string, asked bool, log zerolog.Logger) ([]net.Listener, error) {
 	if !asked {
 		listen = defaultport.Guard(listen)
 	}
@@ -77,7 +77,7 @@ func BindRegistry(ctx context.Context, listen Listen, address string, asked bool
 	return all, err
 }
 
-func bindLocalhost(ctx context.Context, listen Listen, address string) ([]net.Listener, error) {
+func bindLocalhost(ctx context.Context, listen defaultport.Listen, address string) ([]net.Listener, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil || host != "localhost" {
 		l, err := listen(ctx, "tcp", address)

@@ -28,13 +28,10 @@ type Server struct {
 	done     chan struct{}
 }
 
-// Listen binds an address, as net.ListenConfig.Listen does.
-type Listen = func(ctx context.Context, network, address string) (net.Listener, error)
-
 // Bind binds the address of the HTTP listener. If the port is in use and the operator configured
 // it, the node fails to start. If the default port is in use, another broker on this machine has it,
 // and any other port is used.
-func Bind(ctx context.Context, listen Listen, address string, asked bool, log zerolog.Logger) (net.Listener, error) {
+func Bind(ctx context.Context, listen defaultport.Listen, address string, asked bool, log zerolog.Logger) (net.Listener, error) {
 	if !asked {
 		listen = defaultport.Guard(listen)
 	}

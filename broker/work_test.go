@@ -92,7 +92,7 @@ func TestRequestsOfAllSizesFinish(t *testing.T) {
 					c := working(s, []kmsg.Key{kmsg.Produce, kmsg.OffsetCommit, kmsg.Metadata, kmsg.DescribeConfigs}[i%4])
 					defer c.settle()
 					for range 4 {
-						time.Sleep(time.Duration(random.IntN(10)) * time.Millisecond)
+						time.Sleep(time.Duration(random.IntN(10)) * time.Millisecond) // in simulated time, so the seed chooses the order
 						err := c.Take(workUnit << random.IntN(6))
 						if used, _, _ := s.mem.claimed(); err != nil || used > 2*limit+ordinaryWrite+ordinaryRoutine {
 							t.Errorf("seed %d: %v, with %d bytes claimed", seed, err, used)

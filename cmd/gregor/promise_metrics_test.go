@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/internal/testutil/released"
 	"github.com/gregor-broker/gregor/protocol"
@@ -108,12 +109,9 @@ func startNodeWithLargeFamily(t *testing.T) *process {
 			t.Fatal(err)
 		}
 	}
-	for deadline := time.Now().Add(time.Minute); !strings.Contains(get(t, "http://"+p.http+"/metrics/kafka"), `family="clicks*"`); {
-		if time.Now().After(deadline) {
-			t.Fatal("the node does not report the family")
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
+	clustertest.TrueWithin(t, time.Minute, "the node reports the family", func() bool {
+		return strings.Contains(get(t, "http://"+p.http+"/metrics/kafka"), `family="clicks*"`)
+	})
 	return p
 }
 

@@ -96,7 +96,7 @@ func TestACutWithoutTheNewestRecordsFollowsTheLogEnd(t *testing.T) {
 		"no backup": func(l *lab) {
 			l.changeKey(1, func(key *metadata.Tier) { key.Tiered = true })
 			for _, b := range l.brokers {
-				b.o.Config = Values(l.t, "remote.storage.url=memory://lab", "remote.backup.enable=false")
+				b.o.Config = configOf(l.t, "remote.storage.url=memory://lab", "remote.backup.enable=false")
 			}
 		},
 	} {
@@ -174,7 +174,7 @@ func TestADeputyCarriesOutATakeOver(t *testing.T) {
 
 func (l *lab) setBackup(enable bool) {
 	for _, b := range l.brokers {
-		b.o.Config = Values(l.t, "remote.storage.url=memory://lab", fmt.Sprint("remote.backup.enable=", enable))
+		b.o.Config = configOf(l.t, "remote.storage.url=memory://lab", fmt.Sprint("remote.backup.enable=", enable))
 	}
 }
 
@@ -186,7 +186,7 @@ func TestTheBackupEndsWhileABrokerWaitsForSpace(t *testing.T) {
 			}
 			return remote.NoFault
 		})
-		l.brokers[2].o.Config = Values(t, "remote.storage.url=memory://lab", "remote.backup.enable=false")
+		l.brokers[2].o.Config = configOf(t, "remote.storage.url=memory://lab", "remote.backup.enable=false")
 		l.produce(1, "x")
 		l.point()
 		l.brokers[1].o.Config = l.brokers[2].o.Config

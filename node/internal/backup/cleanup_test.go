@@ -232,7 +232,7 @@ func TestAFullBucketIsCleanedUpAndTakesRestorePointsAgain(t *testing.T) {
 
 func (l *lab) keepForAnHour() {
 	for _, b := range l.brokers {
-		b.o.Config = Values(l.t, "remote.storage.url=memory://lab", "remote.backup.enable=true", "remote.storage.keep.ms=3600000")
+		b.o.Config = configOf(l.t, "remote.storage.url=memory://lab", "remote.backup.enable=true", "remote.storage.keep.ms=3600000")
 	}
 }
 
@@ -392,8 +392,8 @@ func TestOnlyAllBrokersTogetherLowerTheKeepTime(t *testing.T) {
 			{hour, hour, false, time.Hour},
 			{missing, hour, false, time.Hour},
 		} {
-			l.brokers[1].o.Config = Values(t, "remote.storage.url=memory://lab", step.first)
-			l.brokers[2].o.Config = Values(t, "remote.storage.url=memory://lab", step.second)
+			l.brokers[1].o.Config = configOf(t, "remote.storage.url=memory://lab", step.first)
+			l.brokers[2].o.Config = configOf(t, "remote.storage.url=memory://lab", step.second)
 			l.put("brokers/reg/2", map[string]any{"incarnation": metadata.FormatID(metadata.ID{2}), "fenced": step.down})
 			if l.point(); l.term.keep() != step.want {
 				t.Errorf("%+v: the keep time is %v", step, l.term.keep())

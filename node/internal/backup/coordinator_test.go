@@ -346,8 +346,8 @@ func TestOnlyAnExplicitFalseOnAllBrokersEndsTheBackupOfRecords(t *testing.T) {
 			{"remote.backup.enable=false", "remote.backup.enable=false", false},
 			{missing, missing, false},
 		} {
-			l.brokers[1].o.Config = Values(t, "remote.storage.url=memory://lab", step.first)
-			l.brokers[2].o.Config = Values(t, "remote.storage.url=memory://lab", step.second)
+			l.brokers[1].o.Config = configOf(t, "remote.storage.url=memory://lab", step.first)
+			l.brokers[2].o.Config = configOf(t, "remote.storage.url=memory://lab", step.second)
 			p := l.point()
 			if p.Records != step.records || l.Image().Backup().Records != step.records || (len(p.Cuts) > 0) != step.records {
 				t.Fatalf("%+v: the restore point has the cuts %v, and the metadata %+v", step, p.Cuts, l.Image().Backup())
@@ -363,9 +363,9 @@ func TestABackupThatNoBrokerEnablesIsLoggedOnce(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		var logged strings.Builder
 		l.brokers[1].o.Log = zerolog.New(zerolog.SyncWriter(&logged))
-		l.brokers[1].o.Config = Values(t, "remote.storage.url=memory://lab")
+		l.brokers[1].o.Config = configOf(t, "remote.storage.url=memory://lab")
 		for warnings, second := range []string{"remote.backup.enable=true", "log.retention.hours=1"} {
-			l.brokers[2].o.Config = Values(t, "remote.storage.url=memory://lab", second)
+			l.brokers[2].o.Config = configOf(t, "remote.storage.url=memory://lab", second)
 			l.point()
 			l.point()
 			if strings.Count(logged.String(), "set remote.backup.enable=false") != warnings {
@@ -378,7 +378,7 @@ func TestABackupThatNoBrokerEnablesIsLoggedOnce(t *testing.T) {
 func TestTheBackupDoesNotEndWhileABrokerIsDown(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.point()
-		l.brokers[1].o.Config = Values(t, "remote.storage.url=memory://lab", "remote.backup.enable=false")
+		l.brokers[1].o.Config = configOf(t, "remote.storage.url=memory://lab", "remote.backup.enable=false")
 		l.put("brokers/reg/2", map[string]any{"incarnation": metadata.FormatID(metadata.ID{2}), "fenced": true})
 		if !l.point().Records {
 			t.Error("one broker has ended the backup")

@@ -50,8 +50,8 @@ type labBroker struct {
 	disk *vfs.Mem
 }
 
-// Values builds a configuration from lines of the form key=value.
-func Values(t testing.TB, lines ...string) *config.Values {
+// configOf builds a configuration from lines of the form key=value.
+func configOf(t testing.TB, lines ...string) *config.Values {
 	t.Helper()
 	src := config.Source{Name: "test.properties"}
 	for i, l := range lines {
@@ -82,7 +82,7 @@ func accept(context.Context) error { return nil }
 
 func newLab(t *testing.T, bucket remote.Store) *lab {
 	l := &lab{t: t, store: memstore.New(), bucket: flakystore.Retried(t, bucket), brokers: map[int32]*labBroker{}, applied: metadata.Empty()}
-	l.config = Values(t, "remote.storage.url=memory://lab", "remote.backup.enable=true")
+	l.config = configOf(t, "remote.storage.url=memory://lab", "remote.backup.enable=true")
 	t.Cleanup(func() { l.store.Close() })
 	for id := int32(1); id <= 2; id++ {
 		disk := vfs.NewMem()

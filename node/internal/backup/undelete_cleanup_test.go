@@ -96,7 +96,7 @@ func withDeletedReplicas(t *testing.T, replicas []int32, test func(t *testing.T,
 	inLab(t, func(t *testing.T, l *lab) {
 		l.markBucket()
 		u := &undeleteLab{lab: l, Store: l.bucket}
-		l.config = Values(t, "remote.storage.url=memory://lab", "remote.backup.enable=true", fmt.Sprint("remote.storage.keep.ms=", labKeep.Milliseconds()))
+		l.config = configOf(t, "remote.storage.url=memory://lab", "remote.backup.enable=true", fmt.Sprint("remote.storage.keep.ms=", labKeep.Milliseconds()))
 		var running sync.WaitGroup
 		t.Cleanup(running.Wait)
 		for _, b := range l.brokers {

@@ -36,7 +36,7 @@ func TestLastWithFindsEveryRangeThatIsRecentOrLongEnough(t *testing.T) {
 }
 
 func TestTheRecordsOfAnUndeletedTopicDoNotExpire(t *testing.T) {
-	v := Values(t, "remote.storage.url=memory://lab")
+	v := configOf(t, "remote.storage.url=memory://lab")
 	for _, c := range []struct{ old, want map[string]string }{
 		{nil, map[string]string{"retention.ms": "-1"}},
 		{map[string]string{"cleanup.policy": "compact"}, nil},

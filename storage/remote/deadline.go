@@ -46,6 +46,8 @@ func patience(size int64) time.Duration {
 type watchdog struct {
 	timer *time.Timer
 	limit time.Duration
+	// marker is where the latest page of a listing begins.
+	marker string
 }
 
 type watchdogKey struct{}
@@ -64,6 +66,15 @@ func Download(ctx context.Context, body io.Reader) io.Reader {
 		}
 		return n, err
 	})
+}
+
+// NextPage tells WithDeadlines that the List with the context ctx asks for the page at a marker. A new marker is progress even after
+// an empty page, which stores send while they scan deleted objects. It is for the implementations of Store.
+func NextPage(ctx context.Context, marker string) {
+	if w, watched := ctx.Value(watchdogKey{}).(*watchdog); watched && marker != w.marker && ctx.Err() == nil {
+		w.marker = marker
+		w.timer.Reset(w.limit)
+	}
 }
 
 // upload returns a reader of content that stops the clock of the call during each Read, and reads no more once the call has returned.
@@ -141,8 +152,8 @@ func (d *deadlines) Get(ctx context.Context, name string, offset, length int64) 
 }
 
 func (d *deadlines) List(ctx context.Context, prefix, after string, limit int) ([]Object, error) {
-	return within(ctx, d.others, "list", prefix, callTime, func(ctx context.Context, _ *watchdog) ([]Object, error) {
-		return d.store.List(ctx, prefix, after, limit)
+	return within(ctx, d.others, "list", prefix, callTime, func(ctx context.Context, w *watchdog) ([]Object, error) {
+		return d.store.List(context.WithValue(ctx, watchdogKey{}, w), prefix, after, limit)
 	})
 }
 

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -169,6 +171,29 @@ func TestTransferEndsOnlyWithoutProgress(t *testing.T) {
 				t.Errorf("a link that stalls at %d: %v, %v", stallsAt, getErr, putErr)
 			}
 			time.Sleep(time.Second) // until the link has noticed
+		})
+	}
+}
+
+// emptyPages lists nothing, in 100 pages of five seconds each. From the page repeatsAt on, it sends the same marker.
+type emptyPages struct {
+	remote.Store
+	repeatsAt int
+}
+
+func (e emptyPages) List(ctx context.Context, _, _ string, _ int) ([]remote.Object, error) {
+	for page := 0; page < 100 && backoff.Sleep(ctx, 5*time.Second) == nil; page++ {
+		remote.NextPage(ctx, strconv.Itoa(min(page, e.repeatsAt)))
+	}
+	return nil, ctx.Err()
+}
+
+func TestListingEndsOnlyWithoutProgress(t *testing.T) {
+	for repeatsAt, want := range map[int]error{100: nil, 50: remote.ErrUnavailable} {
+		synctest.Test(t, func(t *testing.T) {
+			if _, err := opened(t, emptyPages{repeatsAt: repeatsAt}).List(t.Context(), "", "", 1); !errors.Is(err, want) {
+				t.Errorf("a marker that repeats from page %d on: %v", repeatsAt, err)
+			}
 		})
 	}
 }

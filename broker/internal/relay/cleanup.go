@@ -52,7 +52,7 @@ func (r *Relay) judge(name string) (expired bool, after string) {
 }
 
 func (r *Relay) list(ctx context.Context, store remote.Store, after string, limit int) (page []remote.Object, err error) {
-	err = r.call(ctx, remote.OpList, backgroundTime, func(ctx context.Context) (err error) {
+	err = r.call(ctx, remote.OpList, listingTime, func(ctx context.Context) (err error) {
 		page, err = store.List(ctx, r.prefix, after, limit)
 		return err
 	})

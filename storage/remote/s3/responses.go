@@ -7,6 +7,8 @@ import (
 	"io"
 	"net/http"
 	"strings"
+
+	"github.com/gregor-broker/gregor/storage/remote"
 )
 
 // checkedResponses turns a response that does not come from the store into an outage. minio-go takes any 404 for NoSuchKey, and any XML
@@ -15,6 +17,9 @@ type checkedResponses struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
 func (c checkedResponses) RoundTrip(req *http.Request) (*http.Response, error) {
+	if token := req.URL.Query().Get("continuation-token"); token != "" { // minio-go does not show the pages of a listing
+		remote.NextPage(req.Context(), token)
+	}
 	resp, err := c.next.RoundTrip(req)
 	if err != nil {
 		return nil, err

@@ -63,6 +63,7 @@ func (s *store) List(ctx context.Context, prefix, after string, limit int) ([]re
 		if page.NextMarker == nil || *page.NextMarker == "" {
 			return found, nil
 		}
+		remote.NextPage(ctx, *page.NextMarker)
 		// An emulator may ignore startFrom, and must then be paged up to that name.
 		options.Marker, options.MaxResults = page.NextMarker, new(int32(largestPage))
 	}

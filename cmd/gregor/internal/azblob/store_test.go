@@ -4,12 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/tests/faultyhttp"
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/storage/remote/storetest"
@@ -126,4 +130,32 @@ func TestTheAccountOfAnEndpoint(t *testing.T) {
 			t.Errorf("%s: %s %s, %v", endpoint, account, address, err)
 		}
 	}
+}
+
+// scanningAzure takes five seconds for each of twenty empty pages, and then lists one blob.
+type scanningAzure struct{}
+
+func (scanningAzure) RoundTrip(r *http.Request) (*http.Response, error) {
+	marker, page := r.URL.Query().Get("marker"), httptest.NewRecorder()
+	if len(marker) < 20 {
+		page.WriteString(listing("", marker+"x"))
+	} else {
+		page.WriteString(listing(listed("a", 1, ""), ""))
+	}
+	return page.Result(), backoff.Sleep(r.Context(), 5*time.Second)
+}
+
+func TestListingPassesSlowEmptyPages(t *testing.T) {
+	setEnv(t, "AZURE_STORAGE_KEY="+testKey)
+	synctest.Test(t, func(t *testing.T) {
+		transport := &http.Transport{}
+		transport.RegisterProtocol("http", scanningAzure{})
+		s, err := open(remote.URL{Bucket: "backups", Endpoint: "http://127.0.0.1"}, transport)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if found, err := remote.WithDeadlines(s).List(t.Context(), "", "", 1); err != nil || len(found) != 1 {
+			t.Errorf("listed %v, %v", found, err)
+		}
+	})
 }

@@ -50,6 +50,7 @@ exits at once.`,
 
 func runStart(ctx context.Context, logTo io.Writer, file string, overrides []string) error {
 	began := time.Now()
+	signal.Ignore(syscall.SIGPIPE) // otherwise the next log line ends the process when its reader, such as tee, has ended
 	values, warnings, err := readConfig(file, overrides, os.Environ())
 	if err != nil {
 		return err

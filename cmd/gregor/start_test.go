@@ -72,6 +72,8 @@ type process struct {
 	logs []map[string]any // up to ready
 	// lines gets what it logs after ready and is closed when it has ended.
 	lines chan string
+	// log is the pipe from which they are read.
+	log io.Closer
 }
 
 func start(t *testing.T, dir string, env []string, args ...string) *process {
@@ -97,7 +99,7 @@ func startProcess(t *testing.T, cmd *exec.Cmd) *process {
 			_ = cmd.Wait()
 		}
 	})
-	p := &process{t: t, cmd: cmd, lines: make(chan string, 1000)}
+	p := &process{t: t, cmd: cmd, log: stderr, lines: make(chan string, 1000)}
 	lines := bufio.NewScanner(stderr)
 	for lines.Scan() {
 		var event map[string]any
@@ -411,4 +413,14 @@ func TestVersionAndUUID(t *testing.T) {
 	if out, _, code := run(t, t.TempDir(), nil, "random-uuid"); code != 0 || len(strings.TrimSpace(out)) != 22 {
 		t.Errorf("random-uuid: %d %q", code, out)
 	}
+}
+
+func TestBrokerOutlivesTheReaderOfItsLog(t *testing.T) {
+	t.Parallel()
+	p := start(t, t.TempDir(), nil, "--override", "listeners=PLAINTEXT://127.0.0.1:0", "--override", "http.address=", "--override", "schema.registry.address=")
+	p.log.Close()
+	if _, said, code := run(t, t.TempDir(), nil, "topic", "create", "logged", "-b", p.addr); code != 0 {
+		t.Error(said)
+	}
+	p.stop()
 }

@@ -4,8 +4,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -198,5 +200,23 @@ func TestAnyNodeTakesRequests(t *testing.T) {
 		if deleted[0].Err != nil || deleted[1].Err != nil || !errors.Is(deleted[2].Err, kerr.UnknownTopicOrPartition) {
 			t.Errorf("%+v", deleted)
 		}
+	})
+}
+
+func TestDescribeQuorumAwaitsAnElection(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{Nodes: 2, Voters: 1, SeparateRoles: true}, func(t *testing.T, c *clustertest.Cluster) {
+		c.Stop(1)
+		c.Node(2).Await("no controller", func(img *metadata.Image) bool { return img.ControllerID() < 0 })
+		req, client := kmsg.NewPtrDescribeQuorumRequest(), c.Node(2).Client()
+		req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: metadata.ClusterMetadataTopic, Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
+		var asking sync.WaitGroup
+		asking.Go(func() {
+			if resp, err := req.RequestWith(t.Context(), client.SeedBrokers()[0]); err != nil || resp.Topics[0].Partitions[0].LeaderID != 1 {
+				t.Errorf("%+v, %v", resp, err)
+			}
+		})
+		time.Sleep(time.Second) // simulated time, in which the request arrives
+		c.Start(1)
+		asking.Wait()
 	})
 }

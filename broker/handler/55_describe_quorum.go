@@ -1,7 +1,9 @@
 package handler
 
 import (
+	"context"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -48,12 +50,13 @@ func describeQuorum(b *Broker, r *Request) (kmsg.Response, error) {
 // describeQuorum fills in the one partition there is and returns the voters'
 // endpoints.
 func (b *Broker) describeQuorum(r *Request, p *kmsg.DescribeQuorumResponseTopicPartition) []kmsg.DescribeQuorumResponseNode {
+	b.awaitActiveController(r.Ctx)
 	v := b.view(r)
 	p.ErrorMessage = new(string)
-	p.LeaderID, p.LeaderEpoch, p.HighWatermark = v.img.ControllerID(), v.img.ControllerEpoch(), v.img.Revision
+	members := b.quorumMembers(r, v)
+	p.LeaderID, p.LeaderEpoch, p.HighWatermark = leadingVoter(members, v.img.ControllerID()), v.img.ControllerEpoch(), v.img.Revision
 	now := b.Now().UnixMilli()
 	var nodes []kmsg.DescribeQuorumResponseNode
-	members := b.quorumMembers(r, v)
 	for _, m := range members {
 		s := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
 		s.ReplicaID, s.LogEndOffset = m.ID, m.Revision
@@ -90,6 +93,24 @@ func (b *Broker) describeQuorum(r *Request, p *kmsg.DescribeQuorumResponseTopicP
 		p.Observers = append(p.Observers, s)
 	}
 	return nodes
+}
+
+// awaitActiveController lets an election end, because tools fail on a response without a leader.
+func (b *Broker) awaitActiveController(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	_ = b.Cluster.Await(ctx, func(img *metadata.Image) bool { return img.ControllerID() >= 0 }) // otherwise the response says that none leads
+}
+
+// leadingVoter is the active controller, or a voter that responds if the active controller has no vote. Kafka elects only voters,
+// so tools look for the leader among the voters.
+func leadingVoter(members []QuorumMember, active int32) int32 {
+	votes := slices.ContainsFunc(members, func(m QuorumMember) bool { return m.Voter && m.ID == active })
+	responding := slices.IndexFunc(members, func(m QuorumMember) bool { return m.Voter && m.Revision >= 0 })
+	if votes || active < 0 || responding < 0 {
+		return active
+	}
+	return members[responding].ID
 }
 
 // quorumMembers are the servers of the metadata; the controller alone where they

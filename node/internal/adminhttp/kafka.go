@@ -69,6 +69,9 @@ func (g Guards) needsSuperUser(r *http.Request, row *route) bool {
 	if !overKafka || row.likeKafkaAPI || row.action == auth.ReadLink || g.Gate.Policy().Authorizes {
 		return false
 	}
+	if row.harmless && !who.Principal.Is(auth.Anonymous) {
+		return false
+	}
 	return !who.Address.IsLoopback() && !slices.ContainsFunc(g.SuperUsers, who.Principal.Is)
 }
 

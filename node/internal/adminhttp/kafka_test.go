@@ -19,7 +19,7 @@ func TestAnonymousCallsOverKafka(t *testing.T) {
 	served := Guards{
 		Gate:      webaccess.New(webaccess.Options{Welcome: func() webaccess.Welcome { return webaccess.Welcome{Strangers: true, LocalStrangers: true} }}),
 		ClusterID: func() string { return "own" },
-	}.OverKafka(map[string]http.Handler{"POST /balance/pause": done, "POST /follow": done, "POST /tier/take-over": done, "/ui/": done})
+	}.OverKafka(map[string]http.Handler{"POST /balance/pause": done, "POST /follow": done, "POST /tier/take-over": done, "POST /tier/backup": done, "/ui/": done})
 	for _, c := range []struct {
 		from, cluster, path string
 		want                int
@@ -28,6 +28,7 @@ func TestAnonymousCallsOverKafka(t *testing.T) {
 		{"192.0.2.1", "other", "/balance/pause", 421},
 		{"192.0.2.1", "own", "/follow", 401},
 		{"192.0.2.1", "own", "/tier/take-over", 401},
+		{"192.0.2.1", "own", "/tier/backup", 401},
 		{"127.0.0.1", "own", "/follow", 204},
 		{"127.0.0.1", "own", "/ui/", 404},
 		{"127.0.0.1", "own", "%", 400},
@@ -57,7 +58,7 @@ func TestChangesOverKafkaWithoutAnAuthorizer(t *testing.T) {
 				user, from string
 				allowed    bool
 			}{
-				{"app", "192.0.2.1", method == http.MethodGet || strings.HasPrefix(path, "/balance/")},
+				{"app", "192.0.2.1", method == http.MethodGet || strings.HasPrefix(path, "/balance/") || path == "/tier/backup"},
 				{"admin", "192.0.2.1", true},
 				{"app", "127.0.0.1", true},
 				{"app", "::1", true},

@@ -39,7 +39,11 @@ var routes = []route{
 		guard:    command, action: auth.ChangeLink, needs: metadata.ACLAlter, audit: "Balance", likeKafkaAPI: true, logs: "received a gregor balance command",
 	},
 	{
-		patterns: []string{"POST /tier/backup", "POST /tier/pause", "POST /tier/repair", "POST /tier/resume", "POST /tier/take-over", "POST /tier/undelete"},
+		patterns: []string{"POST /tier/backup"},
+		guard:    command, action: auth.ChangeBucket, needs: metadata.ACLAlter, audit: "Tier", harmless: true, logs: "received a command about the bucket",
+	},
+	{
+		patterns: []string{"POST /tier/pause", "POST /tier/repair", "POST /tier/resume", "POST /tier/take-over", "POST /tier/undelete"},
 		guard:    command, action: auth.ChangeBucket, needs: metadata.ACLAlter, audit: "Tier", logs: "received a command about the bucket",
 	},
 	{
@@ -67,6 +71,8 @@ type route struct {
 	filters bool
 	// likeKafkaAPI says that Kafka's admin APIs can do as much, so that an anonymous client of a Kafka listener needs only the permission.
 	likeKafkaAPI bool
+	// harmless says that the change endangers no data, so that an authenticated client of a Kafka listener need not be a super user.
+	harmless bool
 	// audit is the name of the requests in the audit log.
 	audit string
 	// logs is the message with which each admitted request is logged, if any.

@@ -41,7 +41,7 @@ var layers = map[string]layer{
 	"metadata/balance":           {ours: []string{"metadata"}},
 	"metadata/etcd":              {ours: []string{"metadata"}, third: []string{zerolog}},
 	"metadata/etcdstore":         {ours: []string{"metadata", "metadata/etcd"}, third: append([]string{zerolog}, etcd...)},
-	"metadata/etcdembed":         {ours: []string{"metadata", "metadata/etcd", "metadata/etcdstore"}, third: append([]string{zerolog, "google.golang.org/protobuf"}, etcd...)},
+	"metadata/etcdembed":         {ours: []string{"metadata", "metadata/etcd", "metadata/etcdstore", "storage/vfs"}, third: append([]string{zerolog, "google.golang.org/protobuf"}, etcd...)},
 	"storage":                    {ours: []string{"protocol", "storage/vfs"}, third: []string{kerr, zerolog, xsys}},
 	"storage/...":                {ours: []string{"protocol", "storage", "storage/vfs"}, third: []string{kerr, zerolog, datadriven}},
 	"broker/peer":                {ours: []string{"broker/internal/relay", "protocol", "replication"}, third: []string{kmsg, kerr}},
@@ -190,6 +190,7 @@ var layers = map[string]layer{
 	"internal/offsetreset":   {third: []string{kerr, kmsg}},
 	"internal/recordjson":    {third: []string{"github.com/go-json-experiment/json"}},
 	"internal/pace":          {},
+	"internal/timetext":      {},
 	"internal/turns":         {},
 	"node/internal/nodeauth": {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}, third: []string{zerolog}},
 
@@ -285,7 +286,7 @@ var unboundPrefixes = []string{"bench", "compat-tests", "sim", "internal/tests",
 
 // pure packages hold decisions only. What happens at what time, in what order
 // and on which goroutine is their caller's, so a test can play every schedule.
-var pure = []string{"auth", "internal/compaction", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "web/registry", "web/registry/decode", "web/registry/jsonschema", "web/registry/protobuf"}
+var pure = []string{"auth", "internal/compaction", "internal/timetext", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "web/registry", "web/registry/decode", "web/registry/jsonschema", "web/registry/protobuf"}
 
 // pureForbidden are the standard packages that a pure package has no use for.
 // sync is allowed in protocol for pools of codecs only; see pureExceptions.
@@ -443,7 +444,7 @@ func checkImports(p goPackage) []string {
 			ours := strings.TrimPrefix(imp, module+"/")
 			allowed := slices.ContainsFunc(row.ours, func(name string) bool { return matches(name, ours) })
 			if under(ours, "internal") {
-				allowed = !slices.Contains(pure, rel)
+				allowed = !slices.Contains(pure, rel) || slices.Contains(pure, ours)
 			} else if under(rel, "internal") {
 				allowed = false
 			}

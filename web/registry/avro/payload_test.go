@@ -64,6 +64,18 @@ func TestPayloadOfWhatPeopleType(t *testing.T) {
 		{`{"type":"record","name":"R","fields":[{"name":"a","type":"double","default":"+Infinity"}]}`, `{}`, "000000000000f07f"},
 		{millisType, `"2026-01-01T01:00:00+01:00"`, "80a0d5edee66"},
 		{millisType, `"2026-01-01T00:00:00.0001Z"`, "the time cannot be written in steps of 1ms"},
+		{millisType, `"2026-01-01 00:00:00+0000"`, "80a0d5edee66"},
+		{millisType, `"2026-01-01 00:00:00"`, `a time such as "2026-01-31T13:45:00Z" is expected`},
+		{`[` + millisType + `,"string"]`, `"2026-01-01 00:00:00Z"`, "0228" + hex.EncodeToString([]byte("2026-01-01 00:00:00Z"))},
+		{`["null","long"]`, `1200.0`, "02e012"},
+		{`["long","double"]`, `1200.0`, "020000000000c09240"},
+		{`"long"`, `1200.5`, "a whole number of 64 bits is expected"},
+		{`"long"`, `1.7e+18`, "a whole number of 64 bits is expected"},
+		{`["null",` + amountType + `]`, `{"bytes":"09"}`, `the decimal "09" is ambiguous: ` + decimalAdvice},
+		{`[{"type":"fixed","name":"F","size":2,"logicalType":"decimal","precision":4}]`, `{"F":"09"}`, `the decimal "09" is ambiguous: ` + decimalAdvice},
+		{`["null",` + amountType + `]`, `{"bytes":"9.00"}`, "02040384"},
+		{`["null",` + amountType + `]`, `{"bytes":9}`, "02040384"},
+		{`["null",` + amountType + `]`, `"09"`, "02040384"},
 		{`["int","long"]`, `{"long":1}`, "0202"},
 		{chainType, `{"id":1,"next":{"n.Link":{"id":2}}}`, "02020400"},
 		{chainType, `{"id":1,"next":{"id":2147483648}}`, "$.next.id: a whole number of 32 bits is expected"},
@@ -74,6 +86,14 @@ func TestPayloadOfWhatPeopleType(t *testing.T) {
 		b, err := parse(t, p.schema).Payload([]byte(p.text), "")
 		if hex.EncodeToString(b) != p.want && fmt.Sprint(err) != p.want {
 			t.Errorf("%s: %x, %v; want %s", p.text, b, err, p.want)
+		}
+	}
+}
+
+func TestOnlyAQuotedDecimalWithoutAPointGetsAWarning(t *testing.T) {
+	for text, want := range map[string]bool{`"09"`: true, `"9.0"`: false, `9`: false, `"nine"`: false} {
+		if _, warning, err := parse(t, `[`+amountType+`,"string"]`).PayloadWithWarning([]byte(text)); err != nil || (warning != "") != want {
+			t.Errorf("%s: %q, %v", text, warning, err)
 		}
 	}
 }

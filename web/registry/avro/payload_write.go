@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregor-broker/gregor/internal/timetext"
 	"github.com/gregor-broker/gregor/web/registry"
 	"github.com/gregor-broker/gregor/web/registry/decimal"
 )
@@ -31,22 +32,28 @@ var errCostly = errors.New("the record is too large, or too many of its unions d
 // Payload writes JSON in Avro's binary form. It takes what JSON shows, and Avro's own JSON with the
 // names of branches. A missing field gets its default.
 func (s *Schema) Payload(text []byte, _ string) ([]byte, error) {
+	payload, _, err := s.PayloadWithWarning(text)
+	return payload, err
+}
+
+// PayloadWithWarning is Payload, and also warns of JSON that may mean something else than was written.
+func (s *Schema) PayloadWithWarning(text []byte) (payload []byte, warning string, _ error) {
 	if err := json.Unmarshal(text, new(json.RawMessage)); err != nil {
-		return nil, fmt.Errorf("this is not JSON: %w", err)
+		return nil, "", fmt.Errorf("this is not JSON: %w", err)
 	}
 	v, err := parseJSON(string(text))
 	if err != nil {
-		return nil, errDeepPayload
+		return nil, "", errDeepPayload
 	}
 	w := &payloadWriter{}
 	if err := w.value(s.layout(), v); err != nil {
-		return nil, cmp.Or(w.limit, err)
+		return nil, "", cmp.Or(w.limit, err)
 	}
 	if s.layout().kind == "bytes" { // Deserializers would take the length for data: see JSON.
 		_, lengthSize := binary.Varint(w.out)
-		return w.out[lengthSize:], nil
+		return w.out[lengthSize:], w.warning, nil
 	}
-	return w.out, nil
+	return w.out, w.warning, nil
 }
 
 type payloadWriter struct {
@@ -54,6 +61,9 @@ type payloadWriter struct {
 	steps, depth int
 	// inDefault is set inside a default, where bytes are always in Avro's own form.
 	inDefault bool
+	// exact rejects other spellings, such as 12.0 for a long, while a union looks for a branch that takes the value as it is.
+	exact   bool
+	warning string
 	// limit is the bound that was passed. No other branch is tried after that.
 	limit error
 }
@@ -145,6 +155,9 @@ func (w *payloadWriter) number(l *layout, text string) error {
 		return w.decimal(l, text)
 	case l.kind == "int", l.kind == "long":
 		n, err := strconv.ParseInt(text, 10, numberBits[l.kind])
+		if err != nil && !w.exact {
+			n, err = strconv.ParseInt(withoutFraction(text), 10, numberBits[l.kind])
+		}
 		if err != nil {
 			return fmt.Errorf("a whole number of %d bits is expected", numberBits[l.kind])
 		}
@@ -162,6 +175,21 @@ func (w *payloadWriter) number(l *layout, text string) error {
 	}
 	return nil
 }
+
+// withoutFraction turns 1200.0 into 1200. It leaves numbers from 2^53 on, which have probably been rounded to a double.
+func withoutFraction(text string) string {
+	n, ok := decimal.Parse(text)
+	whole, err := n.Rescale(0)
+	if f, _ := strconv.ParseFloat(text, 64); !ok || err != nil || math.Abs(f) >= 1<<53 {
+		return text
+	}
+	return whole.String()
+}
+
+// mayBeBytes says that a quoted decimal may be in Avro's own JSON encoding, in which "09" are the bytes of the number 12345.
+func mayBeBytes(quoted string) bool { return !strings.Contains(quoted, ".") }
+
+const decimalAdvice = "in Avro's JSON encoding it stands for bytes, and so for another amount; write decimals without quotes, or with a point"
 
 func (w *payloadWriter) decimal(l *layout, text string) error {
 	n, ok := decimal.Parse(text)
@@ -217,6 +245,9 @@ func (w *payloadWriter) text(l *layout, text string) error {
 	case "int", "long":
 		if t, ok := timeTypes[l.meaning]; ok {
 			count, err := t.parse(text)
+			if err != nil && !w.exact {
+				count, err = t.parse(timetext.Normalize(text))
+			}
 			if err != nil {
 				return err
 			}
@@ -230,6 +261,9 @@ func (w *payloadWriter) textAsBytes(l *layout, text string) error {
 	switch {
 	case w.inDefault:
 	case l.isDecimal(): // Taken as bytes, "12.50" would be a very different amount.
+		if mayBeBytes(text) {
+			w.warning = "a quoted decimal without a point is taken as a number, but " + decimalAdvice
+		}
 		return w.decimal(l, text)
 	case l.isUUID():
 		b, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
@@ -299,14 +333,30 @@ func (w *payloadWriter) block(l *layout, v *value) error {
 	return nil
 }
 
-// union writes the branch that the value names, or else the first one that it fits.
+// union prefers a branch that takes the value as it is spelled, so that 12.0 is a double even if a long comes first.
 func (w *payloadWriter) union(l *layout, v *value) error {
-	start := len(w.out)
+	if w.exact {
+		return w.branch(l, v)
+	}
+	w.exact = true
+	err := w.branch(l, v)
+	w.exact = false
+	if err != nil {
+		return w.branch(l, v)
+	}
+	return nil
+}
+
+// branch writes the branch that the value names, or else the first one that it fits. If it fails, it has written nothing.
+func (w *payloadWriter) branch(l *layout, v *value) error {
+	start, warning := len(w.out), w.warning
 	var first error
 	fits := func(branch int, v *value) bool {
-		w.out = w.out[:start]
 		w.long(branch)
 		err := w.value(l.branches[branch], v)
+		if err != nil {
+			w.out, w.warning = w.out[:start], warning
+		}
 		if l.branches[branch].kind != "null" { // "null is expected" helps nobody
 			first = cmp.Or(first, err)
 		}
@@ -314,6 +364,9 @@ func (w *payloadWriter) union(l *layout, v *value) error {
 	}
 	if len(v.members) == 1 && !w.inDefault {
 		named := slices.IndexFunc(l.branches, func(b *layout) bool { return b.name == v.members[0].name })
+		if text, quoted := v.members[0].value.scalar.(string); named >= 0 && quoted && l.branches[named].isDecimal() && mayBeBytes(text) {
+			return fmt.Errorf("the decimal %.40q is ambiguous: %s", text, decimalAdvice)
+		}
 		if named >= 0 && fits(named, v.members[0].value) {
 			return nil
 		}

@@ -248,3 +248,11 @@ func fieldType(line string) (string, bool) {
 	}
 	return before, true
 }
+
+func TestPayloadOfWhatDataFramesExport(t *testing.T) {
+	s := parseText(t, shown)
+	got, err := s.Payload([]byte(`{"long":1200.0,"at":"1970-01-01 01:00:01+0100"}`), "")
+	if err != nil || string(got) != "\x00\x08\xb0\x09\x32\x02\x08\x01" {
+		t.Errorf("%x, %v", got, err)
+	}
+}

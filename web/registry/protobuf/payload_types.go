@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/gregor-broker/gregor/internal/timetext"
 	"github.com/gregor-broker/gregor/web/registry/decimal"
 )
 
@@ -65,6 +66,8 @@ func fieldsOfReadable(message protoreflect.FullName, v any) (any, error) {
 			return nil, errors.New("a decimal number is expected")
 		}
 		return map[string]any{"value": n.Bytes(), "precision": n.Precision(), "scale": n.Scale}, nil
+	case ok && message == "google.protobuf.Timestamp":
+		return timetext.Normalize(text), nil
 	case ok && message == dateMessage:
 		at, err := time.Parse(time.DateOnly, text)
 		if err != nil {

@@ -294,8 +294,7 @@ func TestStandaloneControllerBeginsAlone(t *testing.T) {
 	c.start(bothRoles, 1)
 	c.awaitVoters(t, 1, "1")
 	c.Stop(1)
-	c.start(bothRoles, 1)
-	c.start(bothRoles, 2, 3)
+	c.startFirstNodeLast() // nodes 2 and 3 cannot know of the cluster, so as a majority they would form a second one
 	c.awaitVoters(t, 1, "1", "2", "3")
 }
 
@@ -359,4 +358,32 @@ func TestEmptyControllerReplacesOnlyASilentMember(t *testing.T) {
 	c.Stop(5)
 	second.start("controller", 5) // at another address
 	c.awaitVoters(t, 1, "1", "2", "3", "4", "5")
+}
+
+func TestNodeStartsWithADiskThatWasAway(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
+	t.Parallel()
+	c := newEtcdCluster(t, 3, "controller.quorum.auto.join.enable=true")
+	c.start(bothRoles, 1, 2, 3)
+	c.AwaitBrokers(3)
+	c.CreateTopicOn("t", [][]int32{{3}})
+	c.Produce("t", "kept")
+	c.Stop(3)
+	mounted, away := filepath.Join(c.dir, "3"), filepath.Join(c.dir, "away")
+	if err := os.Rename(mounted, away); err != nil {
+		t.Fatal(err)
+	}
+	c.start(bothRoles, 3)
+	for id := range c.Nodes() {
+		c.awaitVoters(t, id, "1", "2", "3")
+	}
+	c.Stop(3)
+	if err := errors.Join(os.RemoveAll(mounted), os.Rename(away, mounted)); err != nil {
+		t.Fatal(err)
+	}
+	c.start(bothRoles, 3)
+	c.awaitVoters(t, 1, "1", "2", "3")
+	if got := c.Read("t", 1); !slices.Equal(got, []string{"kept"}) {
+		t.Errorf("read %q", got)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -231,4 +232,23 @@ func TestControllerMoves(t *testing.T) {
 	c.start(bothRoles, 1)
 	c.Stop(3)
 	c.Node(2).Await("two brokers", clustertest.Serving(2))
+}
+
+// No node's file names an address at which another node runs, until that node has restarted too.
+func TestRollingRestartWithTheFinalAddresses(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux has the boot id that tells a directory from that of a cloned machine")
+	}
+	t.Parallel()
+	c := newEtcdCluster(t, 3)
+	c.start("controller", 1, 2, 3)
+	for id := range c.ports {
+		c.changePort(id)
+	}
+	for id := int32(1); id <= 3; id++ {
+		c.Stop(id)
+		c.start("controller", id)
+	}
+	c.awaitVoters(t, 1, "1", "2", "3")
 }

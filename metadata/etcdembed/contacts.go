@@ -36,7 +36,7 @@ func (c *contacts) ask(ctx context.Context, addresses []string) (ours []answer) 
 		case a.cluster == server.Cluster().ID().String() && a.status.ID != server.MemberID():
 			delete(c.foreign, address)
 			ours = append(ours, a)
-		case !c.foreign[address]:
+		case !c.foreign[address] && slices.Contains(c.routes.configured, address):
 			c.foreign[address] = true
 			c.o.Log.Error().Str("address", address).Str("hint", twoClustersHint).Msg("a controller that the configuration names belongs to another cluster")
 		}
@@ -47,9 +47,9 @@ func (c *contacts) ask(ctx context.Context, addresses []string) (ours []answer) 
 const twoClustersHint = "correct the address if it is wrong. Otherwise there are two clusters: stop the nodes of the cluster that you do not need, " +
 	"and start them on empty directories with metadata.etcd.form.with.all.voters=true and controller.quorum.auto.join.enable=true"
 
-// locate learns the members' addresses from the configured controllers, and from the members that are located already.
+// locate learns the members' addresses from the configured controllers, at the former addresses, and from the members that are located already.
 func (c *contacts) locate(ctx context.Context) {
-	addresses := append(c.routes.addresses(), c.routes.configured...)
+	addresses := slices.Concat(c.routes.addresses(), c.routes.configured, c.routes.former)
 	slices.Sort(addresses)
 	for _, a := range c.ask(ctx, slices.Compact(addresses)) {
 		c.routes.learn(a)
@@ -76,8 +76,8 @@ func (c *contacts) logWaiting() {
 	}
 	c.dialing = dialing
 	event := c.o.Log.Info().Str("member", c.o.Name).Interface("voters", dialing).Strs("configured", c.routes.configured)
-	if c.routes.moved.Load() {
-		event.Str("hint", "this node's address has changed, so it looks for the voters only through the configured controllers. "+
+	if c.routes.moved.Load() && c.routes.former == nil {
+		event.Str("hint", "this node's address has changed and its directory may be a copy, so it looks for the voters only through the configured controllers. "+
 			"List the others at the addresses where they run now. "+copyHint)
 	}
 	event.Msg("waiting for a majority of the controllers")
@@ -114,7 +114,7 @@ func checkCopy(ctx context.Context, o *Options, r *routes) error {
 	}
 	id, addresses := voters[own].ID, []string{o.Members[o.Name]}
 	if r.moved.Load() {
-		for _, a := range askAll(ctx, o, r.configured) {
+		for _, a := range askAll(ctx, o, slices.Concat(r.configured, r.former)) {
 			if address := addressOf(a.status.Peers[id]); address != "" && !slices.Contains(addresses, address) {
 				addresses = append(addresses, address)
 			}

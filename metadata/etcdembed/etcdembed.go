@@ -89,7 +89,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	walSegments.Do(func() { wal.SegmentSizeBytes = o.WALSegmentBytes })
 	outside := serve(o.PeerListener, o.ClientListener, !Started(o.Dir), o.Standalone)
 	yieldToOtherStandalones(ctx, &o, outside)
-	routes, err := plan(ctx, &o)
+	routes, err := plan(ctx, &o, outside)
 	if err != nil {
 		outside.close()
 		return nil, fmt.Errorf("etcd in %s: %w", o.Dir, err)
@@ -147,13 +147,18 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		return nil, errors.Join(fmt.Errorf("etcd in %s: %w", o.Dir, err), s.Close())
 	}
 	routes.trustStore()
+	noteLocation(&o)
 	outside.attachClients(server)
 	s.tended.Go(func() { others.watch(tending) })
 	return s, nil
 }
 
 // plan decides whether the server may start and whom it may dial, before etcd dials anybody.
-func plan(ctx context.Context, o *Options) (*routes, error) {
+func plan(ctx context.Context, o *Options, outside *served) (*routes, error) {
+	if err := discardReplaced(ctx, o); err != nil {
+		return nil, err
+	}
+	outside.isNew.Store(!Started(o.Dir)) // otherwise the voters would take this server for the member that it is to replace
 	if err := prepare(ctx, o); err != nil {
 		return nil, err
 	}

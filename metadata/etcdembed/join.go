@@ -87,12 +87,21 @@ func (a answer) getsVote(address string, autoJoin bool) bool {
 
 // askAll asks members at the same time, and waits for all.
 func askAll(ctx context.Context, o *Options, addresses []string) []answer {
+	return askUntil(ctx, o, addresses, func(answer) bool { return false })
+}
+
+// askUntil is askAll, but waits for no other member after an answer that is enough.
+func askUntil(ctx context.Context, o *Options, addresses []string, enough func(answer) bool) []answer {
 	answers := make([]answer, len(addresses))
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	for i, a := range addresses {
-		wg.Go(func() { answers[i] = ask(ctx, o, a) })
+		wg.Go(func() {
+			if answers[i] = ask(ctx, o, a); enough(answers[i]) {
+				cancel()
+			}
+		})
 	}
 	wg.Wait()
 	return answers

@@ -5,9 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/gregor-broker/gregor/metadata/etcd"
 )
 
 // replacePatience is how long a member must be silent before a server with its name and an empty directory takes its place.
@@ -77,4 +81,49 @@ func removeMember(ctx context.Context, o *Options, voters []remoteMember, m *rem
 		err = nil
 	}
 	return errors.Join(err, client.Close())
+}
+
+// discardReplaced sets the directory aside if a majority of its own voters has another member at this server's address. The node has
+// then run on an empty directory in between, as when its disk was not mounted, and now replaces that member in turn. A member that
+// an operator has removed has no such successor, and the members of a restored cluster are not among the directory's voters.
+func discardReplaced(ctx context.Context, o *Options) error {
+	if !o.AutoJoin || !Started(o.Dir) {
+		return nil
+	}
+	stored, err := checkDatabase(databaseFile(o.Dir))
+	voters := slices.DeleteFunc(stored.members, func(m remoteMember) bool { return m.IsLearner })
+	own := slices.IndexFunc(voters, func(m remoteMember) bool { return m.Name == o.Name && m.at(o.Members[o.Name]) })
+	if err != nil || own < 0 {
+		return err
+	}
+	var others []string // the configuration may name only one of them
+	for i, m := range voters {
+		if i != own && !strings.HasSuffix(m.address(), unknownHost) {
+			others = append(others, m.address())
+		}
+	}
+	knowsThisMember := func(a answer) bool { return listsID(a.members, voters[own].ID) }
+	if !wasReplaced(voters[own], voters, askUntil(ctx, o, others, knowsThisMember)) {
+		return nil
+	}
+	aside, err := etcd.SetAside(o.Dir)
+	if err == nil {
+		o.Former = true
+		o.Log.Warn().Str("set_aside", aside).Msg("this controller was replaced while its disk was away, and joins again")
+	}
+	return err
+}
+
+func wasReplaced(own remoteMember, voters []remoteMember, answers []answer) bool {
+	witnesses := map[types.ID]bool{}
+	for _, a := range withoutUnsettled(answers) {
+		if listsID(voters, a.status.ID) && !listsID(a.members, own.ID) && a.lists(own.address()) {
+			witnesses[a.status.ID] = true
+		}
+	}
+	return len(witnesses)*2 > len(voters)
+}
+
+func listsID(members []remoteMember, id types.ID) bool {
+	return slices.ContainsFunc(members, func(m remoteMember) bool { return m.ID == id })
 }

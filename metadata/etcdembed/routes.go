@@ -22,12 +22,15 @@ import (
 //  3. The stored address.
 //
 // A server whose own address has changed may run on a copy, whose stored addresses lead to the original cluster. It uses a
-// stored address only if its configuration names that address too, until settle has corrected the store.
+// stored address only if its configuration names that address too, until settle has corrected the store. If its directory
+// is known to be no copy (location.go), it also asks at the stored addresses who runs there.
 type routes struct {
 	// server is set before the first request.
 	server *etcdserver.EtcdServer
 	// configured has the addresses of the other controllers in the configuration.
 	configured []string
+	// former has the stored addresses of all members, if this server has moved and is no copy.
+	former []string
 	// atStart is what the database held before the server started.
 	atStart database
 	moved   atomic.Bool
@@ -43,6 +46,13 @@ func newRoutes(o *Options, stored database) *routes {
 	r.moved.Store(len(stored.members) > 0 && !slices.ContainsFunc(stored.members, func(m remoteMember) bool {
 		return m.at(cmp.Or(o.Members[o.Name], unusedAddress)) && (m.Name == o.Name || !m.hasWorked())
 	}))
+	if r.moved.Load() && isOriginal(o, stored) {
+		for _, m := range stored.members {
+			if !strings.HasSuffix(m.address(), unknownHost) && m.address() != unusedAddress {
+				r.former = append(r.former, m.address())
+			}
+		}
+	}
 	return r
 }
 

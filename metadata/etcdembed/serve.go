@@ -35,7 +35,7 @@ type served struct {
 	peers, clients net.Listener
 	handler        atomic.Pointer[http.Handler]
 	// isNew tells that the server has no data when it starts.
-	isNew bool
+	isNew atomic.Bool
 	// standalone is Options.Standalone, and yielded is set by yieldToOtherStandalones.
 	standalone bool
 	yielded    atomic.Bool
@@ -55,7 +55,8 @@ const (
 )
 
 func serve(peers, clients net.Listener, isNew, standalone bool) *served {
-	s := &served{peers: peers, clients: clients, isNew: isNew, standalone: standalone}
+	s := &served{peers: peers, clients: clients, standalone: standalone}
+	s.isNew.Store(isNew)
 	if peers == nil {
 		return s
 	}
@@ -72,7 +73,7 @@ func serve(peers, clients net.Listener, isNew, standalone bool) *served {
 
 func (s *served) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set(memberHeader, memberOld)
-	if s.isNew {
+	if s.isNew.Load() {
 		w.Header().Set(memberHeader, memberNew)
 	}
 	if s.yielded.Load() {

@@ -15,7 +15,7 @@ const (
 // yieldToOtherStandalones makes one quorum of controllers that were all formatted with --standalone. Each of them serves the header
 // before it asks. So of any two that reach each other, at least one sees the other, and then starts as an ordinary member.
 func yieldToOtherStandalones(ctx context.Context, o *Options, outside *served) {
-	if !o.Standalone || !outside.isNew {
+	if !o.Standalone || !outside.isNew.Load() {
 		return
 	}
 	if slices.ContainsFunc(askAll(ctx, o, o.others()), func(a answer) bool { return a.standalone != "" }) {

@@ -6,10 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/gregor-broker/gregor/internal/timetext"
 )
 
 // Next returns the next record, and io.EOF after the last record. The record shares no memory with the Reader.
@@ -22,12 +23,18 @@ func (r *Reader) Next() (Record, error) {
 		return Record{}, r.locate(err)
 	}
 	r.line = r.in.advance(r.decoder.InputOffset())
+	r.exporter, r.hasEscapedReplacement = byGregor, false
 	record := Record{Partition: -1, Offset: -1}
 	var key, value dataFields
 	if err := r.members(func(name []byte) error { return r.field(name, &record, &key, &value) }); err != nil {
 		return Record{}, r.locate(err)
 	}
 	r.in.advance(r.decoder.InputOffset())
+	if r.exporter != byGregor {
+		if err := r.checkForeign(&record, &key, &value); err != nil {
+			return Record{}, fmt.Errorf("line %d: %w", r.line, err)
+		}
+	}
 	if !value.present && value.binary == nil { // an accidental tombstone would delete data
 		return Record{}, fmt.Errorf(`line %d: value: the field is missing; a tombstone has "value":null`, r.line)
 	}
@@ -63,7 +70,7 @@ func (r *Reader) field(name []byte, record *Record, key, value *dataFields) (err
 	case "offset":
 		record.Offset, err = r.position(64)
 	case "time":
-		record.Time, err = r.time()
+		err = r.setTime(record)
 	case "headers":
 		record.Headers, err = r.headers()
 	case "transaction":
@@ -71,7 +78,7 @@ func (r *Reader) field(name []byte, record *Record, key, value *dataFields) (err
 	case "incomplete":
 		return errors.New("the console's download ends here, and records are missing or not decoded; this line says why, and where to continue")
 	default:
-		return errUnknownField
+		return r.foreignField(name, record, value)
 	}
 	return err
 }
@@ -102,7 +109,7 @@ func (r *Reader) members(read func(name []byte) error) error {
 
 // text reads a string, or null as nil. The result is valid until the next read.
 func (r *Reader) text() ([]byte, error) {
-	value, err := r.decoder.ReadValue()
+	value, err := r.readValue()
 	switch {
 	case err != nil || value.Kind() == 'n':
 		return nil, err
@@ -116,7 +123,7 @@ func (r *Reader) text() ([]byte, error) {
 
 // position reads a partition or an offset, and null as -1.
 func (r *Reader) position(bits int) (int64, error) {
-	value, err := r.decoder.ReadValue()
+	value, err := r.readValue()
 	if err != nil || value.Kind() == 'n' {
 		return -1, err
 	}
@@ -132,17 +139,27 @@ func wholeNumber(text []byte, bits int) (int64, error) {
 	return strconv.ParseInt(string(bytes.TrimSuffix(text, []byte(".0"))), 10, bits)
 }
 
+func (r *Reader) setTime(record *Record) (err error) {
+	if !record.Time.IsZero() {
+		return errors.New("the record has more than one of time, ts and timestamp")
+	}
+	record.Time, err = r.time()
+	return err
+}
+
 func (r *Reader) time() (time.Time, error) {
-	value, err := r.decoder.ReadValue()
+	value, err := r.readValue()
 	if err != nil || value.Kind() == 'n' {
 		return time.Time{}, err
 	}
 	if value.Kind() == '"' {
-		text := strings.Replace(string(value[1:len(value)-1]), " ", "T", 1)
-		for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05Z0700"} {
-			if t, err := time.Parse(layout, text); err == nil {
-				return t, nil
-			}
+		text := string(value[1 : len(value)-1])
+		t, err := time.Parse(time.RFC3339, text)
+		if err != nil {
+			t, err = time.Parse(time.RFC3339, timetext.Normalize(text))
+		}
+		if err == nil {
+			return t, nil
 		}
 	} else if millis, err := wholeNumber(value, 64); err == nil {
 		return time.UnixMilli(millis), nil
@@ -189,6 +206,9 @@ func (r *Reader) headers() (headers []Header, _ error) {
 }
 
 func (r *Reader) header() (Header, error) {
+	if r.exporter == byKcat && r.decoder.PeekKind() == '"' {
+		return r.flatHeader()
+	}
 	if err := r.open('{', `expected a header such as {"key":"a","value":"b"}`); err != nil {
 		return Header{}, err
 	}
@@ -247,7 +267,10 @@ func (r *Reader) dataField(suffix []byte, f *dataFields) error {
 }
 
 func (r *Reader) content(f *dataFields) error {
-	value, err := r.decoder.ReadValue()
+	if f.present {
+		return errors.New("the record has both value and payload")
+	}
+	value, err := r.readValue()
 	switch f.present = true; {
 	case err != nil || value.Kind() == 'n':
 	case value.Kind() == '"':
@@ -274,7 +297,10 @@ func unquote(value jsontext.Value) []byte {
 	if bytes.IndexByte(value, '\\') < 0 {
 		return bytes.Clone(value[1 : len(value)-1])
 	}
-	text, _ := jsontext.AppendUnquote(make([]byte, 0, len(value)), value)
+	text, err := jsontext.AppendUnquote(make([]byte, 0, len(value)), value)
+	if err != nil {
+		return unquoteBinary(value)
+	}
 	return text
 }
 

@@ -1,10 +1,11 @@
 // Package recordjson writes and reads Kafka records as JSON. It is the format of `gregor consume -o json`, of the
 // console's download and of `gregor produce --input json`. docs/reference/records.md lists the fields.
 //
-// Reading what was written gives the same bytes, and keeps null apart from empty.
+// Reading what was written gives the same bytes, and keeps null apart from empty. A Reader also takes the JSON of kcat and rpk.
 package recordjson
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
@@ -58,11 +59,18 @@ const (
 )
 
 // checksum lets a Reader notice that decoded JSON was edited, so that the original bytes never silently replace the edit.
-// It ignores what jq changes in passing: spaces, escapes, the order of members, and digits beyond a float64.
 func checksum(decoded []byte) string {
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(canonical(decoded)))
+}
+
+// SameJSON says whether two texts differ at most in what jq changes in passing.
+func SameJSON(a, b []byte) bool { return bytes.Equal(a, b) || bytes.Equal(canonical(a), canonical(b)) }
+
+// canonical removes what jq changes in passing: spaces, escapes, the order of members, and digits beyond a float64.
+func canonical(text []byte) []byte {
 	var value any
-	if json.Unmarshal(decoded, &value) == nil { // fails for a number beyond the range of a float64
-		decoded, _ = json.Marshal(value)
+	if json.Unmarshal(text, &value) == nil { // fails for a number beyond the range of a float64
+		text, _ = json.Marshal(value)
 	}
-	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(decoded))
+	return text
 }

@@ -16,17 +16,23 @@ var ErrTooLong = errors.New("the JSON of the record is too long")
 // Reader reads JSON in UTF-8 and holds one record at a time. The records may follow each other with any white space, or be
 // the elements of arrays. An error names its line, and ends the use of the Reader.
 type Reader struct {
+	// Warn is told each time that the export of another program may have lost data.
+	Warn func(text string)
+
 	in      *lineCounter
 	decoder *jsontext.Decoder
 	line    int
 	// topic is that of the previous record, which saves an allocation.
 	topic string
+	// exporter and hasEscapedReplacement are about the record that is being read.
+	exporter              exporter
+	hasEscapedReplacement bool
 }
 
 // NewReader reads records whose JSON has at most limit bytes.
 func NewReader(in io.Reader, limit int) *Reader {
 	counter := &lineCounter{in: in, limit: limit, line: 1}
-	return &Reader{in: counter, decoder: jsontext.NewDecoder(counter)}
+	return &Reader{Warn: func(string) {}, in: counter, decoder: jsontext.NewDecoder(counter, jsontext.AllowInvalidUTF8(true))}
 }
 
 // Line is the line on which the latest record begins.
@@ -40,7 +46,7 @@ func (r *Reader) NextValue(arrays bool) ([]byte, error) {
 			return nil, r.locate(err)
 		}
 	}
-	value, err := r.decoder.ReadValue()
+	value, err := r.readValue()
 	if err != nil {
 		return nil, r.locate(err)
 	}

@@ -66,25 +66,37 @@ func TestRecordsWithConfluentSerializers(t *testing.T) {
 	_, registry := withRegistry(t)
 	program, args, err := harness.RecordsPython(registry)
 	harness.Must(t, err)
+	_, otherRegistry := withRegistry(t)
+	_, otherArgs, err := harness.RecordsPython(otherRegistry)
+	harness.Must(t, err)
 	bin := gregorDirectory(t)
+	runPage(t, t.TempDir(), bin, `echo '"int"' > other.avsc; gregor schema register other other.avsc --registry `+otherRegistry) // shifts the ids
 	const fromPython, fromGregor = `{"id":-7,"city":"Bonn","prices":[1.5,2.25]}`, `{"id":300,"city":"Köln","prices":[0.1]}`
 	onAll(t, func(t *testing.T, b *harness.Broker) {
 		for language, flags := range map[string]string{"avro": "", "json": "", "protobuf": "--key-message Order --value-message Order"} {
 			t.Run(language, func(t *testing.T) {
 				topic := createTopic(t, b, 1)
-				python := func(action, record string) {
+				python := func(args []string, topic, action, record string) {
 					line := slices.Concat(args, []string{b.Addr, topic, language, action, record})
 					if out, err := exec.CommandContext(t.Context(), program, line...).CombinedOutput(); err != nil {
 						t.Fatalf("%s: %v\n%s", action, err, out)
 					}
 				}
 				target := fmt.Sprintf("%s -b %s --registry %s", topic, b.Addr, registry)
-				python("write", fromPython)
+				python(args, topic, "write", fromPython)
 				if got, want := runPage(t, t.TempDir(), bin, "gregor consume -k "+target), strings.Repeat(fromPython+"\t"+fromPython+"\n", 2); got != want {
 					t.Errorf("got\n%swant\n%s", got, want)
 				}
 				runPage(t, t.TempDir(), bin, fmt.Sprintf("gregor produce %s --encode %s -k '|' '%s|%[3]s'", target, flags, fromGregor))
-				python("read", fromGregor)
+				python(args, topic, "read", fromGregor)
+
+				// The third record of the copy is the one with GUIDs in its headers.
+				copied := createTopic(t, b, 1)
+				for _, selection := range []string{"-n 1", ""} {
+					runPage(t, t.TempDir(), bin, fmt.Sprintf("gregor consume -o json %s %s | gregor produce %s -i json -b %s --registry %s --copy-schemas-from %s",
+						target, selection, copied, b.Addr, otherRegistry, registry))
+				}
+				python(otherArgs, copied, "read", fromPython)
 			})
 		}
 	})

@@ -1,6 +1,9 @@
 package main
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"testing"
 
@@ -24,6 +27,17 @@ func TestLinksAreTools(t *testing.T) {
 	for _, name := range kafka.Names() {
 		if cmd, _, err := root.Find([]string{name, "--list"}); err != nil || cmd.Name() != name {
 			t.Errorf("gregor %s is %v (%v)", name, cmd, err)
+		}
+	}
+}
+
+func TestSchemaCheckTellsAFailureFromABadSchema(t *testing.T) {
+	t.Parallel()
+	for response, want := range map[string]int{`{"is_compatible":true}`: 0, `{"is_compatible":false}`: 1, `{}`: 2} {
+		registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, response) }))
+		defer registry.Close()
+		if _, said, code := run(t, "../cli/short/testdata/schemas", nil, "schema", "check", "s", "order.avsc", "--registry", registry.URL); code != want {
+			t.Errorf("%s: exit code %d, %s", response, code, said)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/signal"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/kafka"
+	"github.com/gregor-broker/gregor/cmd/cli/short"
 	"github.com/gregor-broker/gregor/node"
 )
 
@@ -129,6 +131,9 @@ func fail(err error) {
 		// Whoever read the output has enough.
 		os.Exit(0)
 	}
-	_, _ = os.Stderr.WriteString("gregor: " + err.Error() + permissionHint(err) + "\n")
+	fmt.Fprintf(cli.Standard(nil).Err, "gregor: %v%s\n", err, permissionHint(err)) // an error may quote records or a server
+	if errors.Is(err, short.ErrNotChecked) {
+		os.Exit(2)
+	}
 	os.Exit(1)
 }

@@ -3,8 +3,11 @@ package short
 import (
 	"bytes"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -32,6 +35,8 @@ func clientFiles(path string) (map[string]string, error) {
 		"prod":     {"client.id": "prod"},
 		"admin":    {"client.id": "admin"},
 		"full":     {"client.id": "full", "bootstrap.servers": "full:1"},
+		"app":      {"group.id": "billing"},
+		"token":    {"bearer.auth.token": "of-dev"},
 		"relative": {"ssl.truststore.location": "ca.pem"},
 	}[filepath.Base(path)]
 	if !ok {
@@ -204,5 +209,38 @@ func TestAnotherRegistrySetsTheCurrentClusterAside(t *testing.T) {
 	transcript(t, "cluster use prod")
 	if got := transcript(t, "schema register s testdata/schemas/order.avsc --registry "+b.SchemaRegistryURL()); !strings.HasPrefix(got, "SUBJECT") {
 		t.Error(got)
+	}
+}
+
+func TestGroupOfAClientFileIsNamed(t *testing.T) {
+	temporaryClusters(t)
+	b := brokertest.Start(t)
+	const warning = "joins the group billing and commits its offsets"
+	for _, step := range [][2]string{
+		{"cluster add prod --config app -b " + b.Addr(), warning},
+		{"produce t first second --cluster prod", "2 records written"},
+		{"consume t -n 1 --cluster prod", "^cluster: prod .*" + warning + ".* -X group.id= first$"},
+		{"consume t --cluster prod -X group.id=", "^first second$"},
+		{"consume t -n 1 -g billing --cluster prod", `^cluster: prod \S+ second$`},
+	} {
+		if got := transcript(t, step[0]); !regexp.MustCompile(step[1]).MatchString(got) {
+			t.Errorf("%s: %s", step[0], got)
+		}
+	}
+}
+
+func TestEachRegistryOfACopyGetsItsOwnCredentials(t *testing.T) {
+	temporaryClusters(t)
+	source := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(http.StatusForbidden)
+		fmt.Fprintf(w, `{"error_code":403,"message":"got [%s]"}`, r.Header.Get("Authorization"))
+	}))
+	defer source.Close()
+	transcript(t, "cluster add dev -b dev:1 --config token --registry "+source.URL)
+	for from, want := range map[string]string{"dev": "got [Bearer of-dev]", source.URL: "got []", "prod": "no cluster named"} {
+		got := transcript(t, `produce t -i json --dry-run {"valueBase64":"AAAAAAEC"} -X bearer.auth.token=of-target --registry `+source.URL+" --copy-schemas-from "+from)
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: %s", from, got)
+		}
 	}
 }

@@ -6,8 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -35,7 +37,9 @@ func newConsume(f *flags) *cobra.Command {
 				return err
 			}
 			props["isolation.level"] = cmp.Or(props["isolation.level"], "read_committed")
-			props["fetch.max.bytes"] = cmp.Or(props["fetch.max.bytes"], fetchBytes)
+			if group == "" && props["group.id"] != "" {
+				warnOfGroup(f.session.Err, props)
+			}
 			props["group.id"] = cmp.Or(group, props["group.id"])
 			if err := c.preparePrinter(cmd, props); err != nil {
 				return err
@@ -64,8 +68,15 @@ func newConsume(f *flags) *cobra.Command {
 	return cmd
 }
 
-// fetchBytes is the default of fetch.max.bytes. The client holds a decompressed response of each broker.
-const fetchBytes = "4194304"
+// warnOfGroup is for a group.id that may have come with an application's client file.
+func warnOfGroup(out io.Writer, props cli.Properties) {
+	effect := "commits its offsets, so that its applications miss the records"
+	if strings.EqualFold(props["enable.auto.commit"], "false") {
+		effect = "takes partitions from its applications"
+	}
+	fmt.Fprintf(out, "warning: because of group.id in the client properties, gregor consume joins the group %s and %s; "+
+		"to read without a group, remove group.id or give consume -X group.id=\n", props["group.id"], effect)
+}
 
 type consumer struct {
 	*flags
@@ -100,7 +111,7 @@ func (c *consumer) preparePrinter(cmd *cobra.Command, props cli.Properties) (err
 
 func (c *consumer) dial(ctx context.Context, props cli.Properties) func(...kgo.Opt) (*kgo.Client, error) {
 	return func(opts ...kgo.Opt) (_ *kgo.Client, err error) {
-		c.client, err = c.connect(ctx, props, opts...)
+		c.client, err = c.connect(ctx, props, append(opts, fetchSizeOptions(props)...)...)
 		return c.client, err
 	}
 }

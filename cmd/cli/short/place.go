@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/offsetreset"
+	"github.com/gregor-broker/gregor/internal/timetext"
 )
 
 // place is somewhere in a log, as people say it: start, end, 42 for an offset, -5 for the
@@ -38,7 +39,7 @@ func parsePlace(text string, now time.Time) (place, error) {
 		return place{Kind: offsetreset.Time, At: now.Add(-ago)}, nil
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02 15:04:05", "2006-01-02T15:04", "2006-01-02 15:04", time.DateOnly} {
-		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
+		if t, err := time.ParseInLocation(layout, timetext.Normalize(text), now.Location()); err == nil {
 			if zone := os.Getenv("TZ"); layout != time.RFC3339 && isUnknownZone(zone, now.Location()) {
 				return place{}, fmt.Errorf("TZ=%s is not a known time zone; use a name such as Asia/Shanghai, or a time such as 2006-01-02T15:04:05+08:00", zone)
 			}

@@ -18,7 +18,7 @@ import (
 )
 
 func newProduce(f *flags) *cobra.Command {
-	p := &producer{flags: f}
+	p := &producer{flags: f, warned: map[string]bool{}}
 	var compression string
 	var headers []string
 	cmd := &cobra.Command{
@@ -27,7 +27,8 @@ func newProduce(f *flags) *cobra.Command {
 		Example: `  gregor produce orders 'one coffee' 'two teas'
   gregor produce orders -k : < orders.txt             # lines are KEY:VALUE
   gregor produce orders --input json < orders.jsonl   # what consume -o json prints
-  gregor produce payments --encode '{"total":12.5}'   # with the schema of payments-value`,
+  gregor produce payments --encode '{"total":12.5}'   # with the schema of payments-value
+  gregor produce payments --input json --copy-schemas-from dev < payments.jsonl`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p.topic = args[0]
@@ -45,7 +46,7 @@ func newProduce(f *flags) *cobra.Command {
 			if f.given("timeout") { // otherwise records outlast the restart of a broker
 				props["delivery.timeout.ms"] = strconv.FormatInt(f.timeout.Milliseconds(), 10)
 			}
-			if p.encoders, err = p.schemas.encoders(cmd.Context(), p.topic, p.readsRecords() || p.separator != ""); err != nil {
+			if p.serializer, err = p.openSerializer(cmd.Context()); err != nil {
 				return err
 			}
 			return p.run(cmd.Context(), props, args[1:], cmd.OutOrStdout())
@@ -72,9 +73,10 @@ type producer struct {
 	keepPartitions, includeAborted, dryRun bool
 	headers                                []recordjson.Header
 	schemas                                *schemaFlags
-	encoders                               map[schemas.Part]*schemas.Encoder
+	serializer                             *serializer
 
-	order orderCheck
+	warned map[string]bool
+	order  orderCheck
 	// aborted counts the skipped records. After an interrupt, the summary reads it while the input may still be read.
 	aborted atomic.Int64
 }
@@ -89,6 +91,10 @@ func (p *producer) checkFlags() error {
 		return errors.New("-k does not go with --input json, whose records have the field key")
 	case !p.readsRecords() && (p.keepPartitions || p.includeAborted):
 		return errors.New("--keep-partitions and --include-aborted need --input json")
+	case p.schemas.copyFrom == "" && p.owner.Flags().Changed("copy-schemas-from"):
+		return errors.New("--copy-schemas-from is empty; name a cluster or a registry, or leave the option out")
+	case p.schemas.copyFrom != "" && !p.readsRecords():
+		return errors.New("--copy-schemas-from needs --input json")
 	case p.keepPartitions && p.partition >= 0:
 		return errors.New("choose either -p or --keep-partitions")
 	}
@@ -143,9 +149,16 @@ func (p *producer) run(ctx context.Context, props cli.Properties, values []strin
 	return to.summarize(p.session.Err, err)
 }
 
+func (p *producer) warnOnce(text string) {
+	if !p.warned[text] {
+		p.warned[text] = true
+		fmt.Fprintln(p.session.Err, "warning:", text)
+	}
+}
+
 func (p *producer) prompt() {
 	fmt.Fprintf(p.session.Err, "Each line becomes a record of %s. Ctrl-D ends.\n", p.topic)
-	if encoder := p.encoders[schemas.Value]; encoder != nil {
+	if encoder := p.serializer.encoders[schemas.Value]; encoder != nil {
 		fmt.Fprintf(p.session.Err, "A value of %s looks like this: %s\n", encoder.Name, encoder.Example())
 	}
 }
@@ -168,8 +181,9 @@ func (p *producer) sendAll(ctx context.Context, in input, to *delivery) error {
 		case r.Transaction == recordjson.Aborted && !p.includeAborted:
 			p.aborted.Add(1)
 		default:
-			if err = p.prepare(&r); err == nil {
-				err = to.send(ctx, toKafka(&r), in.Line())
+			from := origin{in.Line(), r.Partition}
+			if err = p.prepare(ctx, &r); err == nil {
+				err = to.send(ctx, toKafka(&r), from)
 			}
 			if err != nil {
 				return atLine(in.Line(), err)
@@ -183,7 +197,7 @@ func (p *producer) sendAll(ctx context.Context, in input, to *delivery) error {
 const firstYear, lastYear = 1678, 2261
 
 // prepare checks a record, and applies the flags to it.
-func (p *producer) prepare(r *recordjson.Record) error {
+func (p *producer) prepare(ctx context.Context, r *recordjson.Record) error {
 	switch year := r.Time.Year(); {
 	case r.Transaction == recordjson.Unknown && !p.includeAborted:
 		return errors.New("transaction: the record may have been aborted; export it with gregor consume and isolation.level=read_committed, or add --include-aborted")
@@ -198,13 +212,8 @@ func (p *producer) prepare(r *recordjson.Record) error {
 		r.Partition = p.partition
 	}
 	for _, part := range []schemas.Part{schemas.Key, schemas.Value} {
-		if encoder, data := p.encoders[part], part.Of(r); encoder != nil {
-			if err := encoder.Encode(r, part); err != nil {
-				return fmt.Errorf("%s: %w", part, err)
-			}
-		} else if data.Decoded != nil && data.Bytes == nil {
-			return fmt.Errorf("%[1]s: the decoded %[1]s was edited, or lacks its original bytes; encode it with --encode, --%[1]s-subject or --proto, "+
-				"or remove %[1]sSchema and %[1]sBase64 to write plain JSON", part)
+		if err := p.serializer.serialize(ctx, r, part); err != nil {
+			return fmt.Errorf("%s: %w", part, err)
 		}
 	}
 	r.Headers = append(r.Headers, p.headers...)

@@ -25,6 +25,8 @@ type delivery struct {
 	echo io.Writer
 	// namesLines adds the line of the input to a broker's error.
 	namesLines bool
+	// hashesKeys says that the keys decide the partitions.
+	hashesKeys bool
 	// partitions is how many the topic has, or 0 if that is unknown or does not matter.
 	partitions int32
 	progress   recordProgress
@@ -35,10 +37,19 @@ type delivery struct {
 	unconfirmed int64
 	// tombstones are reported because a filter that drops valueBase64 turns binary values into null.
 	tombstones int64
+	// moved counts the records whose key has led to another partition than they came from.
+	moved int64
+}
+
+// origin is where a record comes from. The partition is -1 if the input names none.
+type origin struct {
+	line      int
+	partition int32
 }
 
 // open connects. With manual, records go to the partitions that they name.
 func (d *delivery) open(ctx context.Context, f *flags, props cli.Properties, manual bool) (err error) {
+	d.hashesKeys = !manual
 	var client *kgo.Client
 	d.producer, err = cli.NewProducer(props, d.topic, func(opts ...kgo.Opt) (_ *kgo.Client, err error) {
 		if manual {
@@ -56,24 +67,27 @@ func (d *delivery) open(ctx context.Context, f *flags, props cli.Properties, man
 	return err
 }
 
-func (d *delivery) send(ctx context.Context, r *kgo.Record, line int) error {
+func (d *delivery) send(ctx context.Context, r *kgo.Record, from origin) error {
 	switch {
 	case d.producer == nil:
 		r.Topic, r.Offset = d.topic, -1
-		d.finish(r, line, nil)
+		d.finish(r, from, nil)
 	case d.partitions > 0 && r.Partition >= d.partitions:
 		return fmt.Errorf("partition: %s has no partition %d; its last partition is %d", d.topic, r.Partition, d.partitions-1)
 	default:
-		d.producer.Send(ctx, r, func(r *kgo.Record, err error) { d.finish(r, line, err) })
+		d.producer.Send(ctx, r, func(r *kgo.Record, err error) { d.finish(r, from, err) })
 	}
 	return nil
 }
 
-func (d *delivery) finish(r *kgo.Record, line int, err error) {
+func (d *delivery) finish(r *kgo.Record, from origin, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err == nil && r.Value == nil {
 		d.tombstones++
+	}
+	if err == nil && d.hashesKeys && r.Key != nil && from.partition >= 0 && r.Partition != from.partition {
+		d.moved++
 	}
 	if err != nil {
 		tooLarge := errors.Is(err, kerr.MessageTooLarge)
@@ -81,7 +95,7 @@ func (d *delivery) finish(r *kgo.Record, line int, err error) {
 			d.unconfirmed++
 		}
 		if err = cli.Refused(err); d.namesLines {
-			err = atLine(line, err)
+			err = atLine(from.line, err)
 		}
 		if tooLarge { // the client reports its own limit with the broker's error
 			err = fmt.Errorf("%w\nThe limits are -X max.request.size before compression (-z), and the topic's max.message.bytes after compression", err)
@@ -131,6 +145,10 @@ func (d *delivery) summarize(out io.Writer, err error) error {
 			summary += fmt.Sprintf(", including %d with a null value (tombstones)", d.tombstones)
 		}
 		fmt.Fprintln(out, summary)
+	}
+	if d.moved > 0 {
+		fmt.Fprintf(out, "warning: %s with a key went to another partition than the input names; --keep-partitions keeps the partitions, "+
+			"which a tombstone needs to delete its key\n", recordCount(d.moved))
 	}
 	if d.unconfirmed > 0 {
 		fmt.Fprintf(out, "%d more got no acknowledgment, and may have been written\n", d.unconfirmed)

@@ -34,9 +34,11 @@ func (p *producer) openInput(arguments []string, limit int) input {
 		widenPipe(p.session.In)
 		in = withoutBOM(p.session.In)
 	}
-	switch encoder := p.encoders[schemas.Value]; {
+	switch encoder := p.serializer.encoders[schemas.Value]; {
 	case p.readsRecords():
-		return recordjson.NewReader(in, jsonExpansion*limit)
+		records := recordjson.NewReader(in, jsonExpansion*limit)
+		records.Warn = p.warnOnce
+		return records
 	case encoder != nil && p.separator == "":
 		return valueInput{recordjson.NewReader(in, jsonExpansion*limit), encoder.TakesArrays()}
 	case len(arguments) > 0:

@@ -179,3 +179,20 @@ func TestAbortedRecordsAreNotReplayedSilently(t *testing.T) {
 		{line: "consume t", out: "yes\nvoid\n"},
 	}...)
 }
+
+func TestKeysThatChangeTheirPartitionAreCounted(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	b.CreateTopic("t", 3)
+	var in string
+	for partition := range 3 {
+		in += fmt.Sprintf(`{"partition":%d,"key":"a","value":null} {"partition":%[1]d,"value":1}`, partition)
+	}
+	const warning = "warning: 2 records with a key went to another partition than the input names; --keep-partitions"
+	for flags, want := range map[string]bool{"": true, "-o json": true, "--keep-partitions": false, "-p 1": false, "--dry-run": false} {
+		_, says, err := run(t, b.Addr(), in, "produce t -i json "+flags)
+		if err != nil || strings.Contains(says, "warning") != want || strings.Contains(says, warning) != want {
+			t.Errorf("%s: %s, %v", flags, says, err)
+		}
+	}
+}

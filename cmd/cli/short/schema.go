@@ -32,8 +32,11 @@ func (r *registryFlag) completeSubject(cmd *cobra.Command, args []string, prefix
 		return nil, cobra.ShellCompDirectiveDefault
 	}
 	return nameSource(func(cmd *cobra.Command) (names []string) {
-		if registry, err := (&registryFlag{r.forCompletion(), r.address}).open(cmd.Context()); err == nil {
-			names, _ = registry.SubjectNames(cmd.Context()) // the user is still typing
+		quiet := r.forCompletion()
+		ctx, cancel := context.WithTimeout(cmd.Context(), quiet.timeout)
+		defer cancel()
+		if registry, err := (&registryFlag{quiet, r.address}).open(ctx); err == nil {
+			names, _ = registry.SubjectNames(ctx) // the user is still typing
 		}
 		return names
 	}).complete(cmd, args, prefix)
@@ -129,36 +132,49 @@ func newSchemaGet(r *registryFlag) *cobra.Command {
 	return cmd
 }
 
+// ErrNotChecked says that schema check has got no verdict from the registry. Its exit code differs from that of a bad schema.
+var ErrNotChecked = errors.New("the schema was not checked")
+
 func newSchemaCheck(r *registryFlag) *cobra.Command {
 	var file schemaFile
 	return file.addFlags(&cobra.Command{
 		Use: "check SUBJECT FILE", SuggestFor: []string{"test", "validate"}, Args: cobra.ExactArgs(2),
-		Short:   "Check that a schema is valid and compatible with a subject; exit with 1 if it is not",
+		Short:   "Check that a schema is valid and compatible with a subject; exit with 1 if it is not, and with 2 if the registry fails",
 		Example: "  gregor schema check orders-value order.avsc",
-		RunE: r.run(func(ctx context.Context, registry *schemas.Registry, out io.Writer, args []string) error {
-			subject, path := args[0], args[1]
-			s, err := file.read(ctx, registry, path)
-			if err != nil {
-				return err
+		RunE: func(cmd *cobra.Command, args []string) error {
+			registry, err := r.open(cmd.Context())
+			if err == nil {
+				if err = r.check(cmd.Context(), registry, cmd.OutOrStdout(), &file, args[0], args[1]); !schemas.IsFailure(err) {
+					return err
+				}
 			}
-			result, isNew, err := registry.Check(ctx, subject, s)
-			if err != nil {
-				return fmt.Errorf("%s: %w", path, err)
-			}
-			switch {
-			case r.output == "json":
-				err = r.print(out, map[string]any{"compatible": result.Is, "newSubject": isNew, "reasons": append([]string{}, result.Messages...)}, nil)
-			case isNew:
-				_, err = fmt.Fprintf(out, "%s is valid, and %s has no versions yet\n", path, subject)
-			case result.Is:
-				_, err = fmt.Fprintf(out, "%s is compatible with %s\n", path, subject)
-			}
-			if !result.Is {
-				return errors.New(strings.Join(append([]string{path + " is not compatible with " + subject}, result.Messages...), "\n  "))
-			}
-			return err
-		}),
+			return fmt.Errorf("%w: %w", ErrNotChecked, err)
+		},
 	})
+}
+
+func (r *registryFlag) check(ctx context.Context, registry *schemas.Registry, out io.Writer, file *schemaFile, subject, path string) error {
+	s, err := file.read(ctx, registry, subject, path)
+	if err != nil {
+		return err
+	}
+	result, isNew, err := registry.Check(ctx, subject, s)
+	if err != nil {
+		return registry.WithReferenceHint(ctx, subject, s, fmt.Errorf("%s: %w", path, err))
+	}
+	switch {
+	case r.output == "json":
+		err = r.print(out, map[string]any{"compatible": result.Is, "newSubject": isNew, "reasons": append([]string{}, result.Messages...)}, nil)
+	case isNew:
+		_, err = fmt.Fprintf(out, "%s is valid, and %s has no versions yet\n", path, subject)
+	case result.Is:
+		_, err = fmt.Fprintf(out, "%s is compatible with %s\n", path, subject)
+	}
+	if !result.Is {
+		reasons := append([]string{path + " is not compatible with " + subject}, result.Messages...)
+		return registry.WithReferenceHint(ctx, subject, s, errors.New(strings.Join(reasons, "\n  ")))
+	}
+	return err
 }
 
 func newSchemaRegister(r *registryFlag) *cobra.Command {
@@ -169,13 +185,13 @@ func newSchemaRegister(r *registryFlag) *cobra.Command {
 		Example: `  gregor schema register orders-value order.avsc
   gregor schema register payments-value payment.proto --reference shop/money.proto=money`,
 		RunE: r.run(func(ctx context.Context, registry *schemas.Registry, out io.Writer, args []string) error {
-			s, err := file.read(ctx, registry, args[1])
+			s, err := file.read(ctx, registry, args[0], args[1])
 			if err != nil {
 				return err
 			}
 			registered, err := registry.Register(ctx, args[0], s)
 			if err != nil {
-				return fmt.Errorf("%s: %w", args[1], err)
+				return registry.WithReferenceHint(ctx, args[0], s, fmt.Errorf("%s: %w", args[1], err))
 			}
 			rows, lines := schemaRows(registered)
 			return r.print(out, rows[0], lines)
@@ -195,7 +211,7 @@ func (f *schemaFile) addFlags(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-func (f *schemaFile) read(ctx context.Context, registry *schemas.Registry, path string) (sr.Schema, error) {
+func (f *schemaFile) read(ctx context.Context, registry *schemas.Registry, parent, path string) (sr.Schema, error) {
 	s, err := schemas.ReadFile(path, f.typeName)
 	if err != nil {
 		return s, err
@@ -207,7 +223,7 @@ func (f *schemaFile) read(ctx context.Context, registry *schemas.Registry, path 
 		if !ok || err != nil {
 			return s, fmt.Errorf("--reference %s is not of the form NAME=SUBJECT or NAME=SUBJECT@VERSION", text)
 		}
-		referred, err := registry.Version(ctx, subject, version)
+		referred, err := registry.Version(ctx, schemas.InContextOf(parent, subject), version)
 		if err != nil {
 			return s, fmt.Errorf("--reference %s: %w", text, err)
 		}

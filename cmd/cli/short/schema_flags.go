@@ -72,6 +72,7 @@ type schemaFlags struct {
 	protoFiles, importPaths []string
 	key, value              partFlags
 	encode, ignoreRules     bool
+	copyFrom                string
 }
 
 // partFlags choose the schema of keys or of values.
@@ -94,6 +95,8 @@ func addSchemaFlags(f *flags, cmd *cobra.Command) *schemaFlags {
 
 func (s *schemaFlags) addEncodingFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&s.encode, "encode", "e", false, "encode JSON with the schema of the subject TOPIC-value, and of TOPIC-key if that exists")
+	cmd.Flags().StringVar(&s.copyFrom, "copy-schemas-from", "", "with --input json, copy each record's schemas from this named cluster or registry URL, and replace their ids")
+	_ = cmd.RegisterFlagCompletionFunc("copy-schemas-from", nameSource(clusterNames).complete) // the option exists
 	cmd.Flags().BoolVar(&s.ignoreRules, "ignore-rules", false, "encode although the schema has rules, such as encryption, which this command does not run")
 	for _, p := range s.parts() {
 		cmd.Flags().StringVar(&p.subject, string(p.part)+"-subject", "", fmt.Sprintf("encode the %ss with this subject", p.part))
@@ -142,54 +145,4 @@ func (s *schemaFlags) decoder(ctx context.Context, byRegistry bool) (*schemas.De
 
 func (s *schemaFlags) lazyRegistry(ctx context.Context) func() (*schemas.Registry, error) {
 	return sync.OnceValues(func() (*schemas.Registry, error) { return s.registry.open(ctx) })
-}
-
-// encoders has an entry for each part that is to be encoded.
-func (s *schemaFlags) encoders(ctx context.Context, topic string, hasKeys bool) (map[schemas.Part]*schemas.Encoder, error) {
-	messages, err := s.messages()
-	if err != nil {
-		return nil, err
-	}
-	encoders, registry := map[schemas.Part]*schemas.Encoder{}, s.lazyRegistry(ctx)
-	for _, p := range s.parts() {
-		named, isKey := p.subject+p.version+p.message != "", p.part == schemas.Key
-		switch {
-		case isKey && !hasKeys && named:
-			return nil, errors.New("the records have no keys to encode; add -k or --input json")
-		case isKey && !hasKeys:
-		case messages[p.part] != nil && p.subject+p.version != "":
-			return nil, fmt.Errorf("the %ss are encoded either with --proto or with a subject", p.part)
-		case messages[p.part] != nil:
-			encoders[p.part] = messages[p.part].Encoder()
-		case named || s.encode:
-			if encoder, err := s.registryEncoder(ctx, registry, p, topic); err == nil {
-				encoders[p.part] = encoder
-			} else if plainKeys := isKey && !named && schemas.IsNotFound(err); !plainKeys {
-				return nil, err
-			}
-		}
-	}
-	if len(encoders) == 0 && s.registry.address != "" {
-		return nil, errors.New("--registry has no effect without --encode")
-	}
-	return encoders, nil
-}
-
-func (s *schemaFlags) registryEncoder(ctx context.Context, open func() (*schemas.Registry, error), p *partFlags, topic string) (*schemas.Encoder, error) {
-	version, err := parseVersion(p.version)
-	if err != nil {
-		return nil, fmt.Errorf("--%s-version: %w", p.part, err)
-	}
-	registry, err := open()
-	if err != nil {
-		return nil, err
-	}
-	encoder, err := registry.Encoder(ctx, cmp.Or(p.subject, p.part.Subject(topic)), version, p.message)
-	switch {
-	case schemas.IsNotFound(err):
-		return nil, fmt.Errorf("%w\nAdd a schema with gregor schema register, or choose one of gregor schema list with --%s-subject", err, p.part)
-	case err == nil && encoder.HasRules && !s.ignoreRules:
-		return nil, fmt.Errorf("%s has rules, which this command does not run; --ignore-rules writes the records unchecked and unencrypted", encoder.Name)
-	}
-	return encoder, err
 }

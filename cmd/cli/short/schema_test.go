@@ -63,6 +63,9 @@ func TestRecordsWithSchemas(t *testing.T) {
 		{line: "consume j -k -d", out: "k\t{\"name\":1}\n"},
 		{line: `produce p --value-message Payment {"total":{"cents":5}}`},
 		{line: "consume p -d", out: `{"total":{"cents":5}}` + "\n"},
+		{line: `produce p -e {"total":{}}`, err: "The default message is shop.Key; --value-message chooses one of shop.Payment"},
+		{line: "schema check p-value " + schemaFiles + "payment.proto", err: "has --reference shop/money.proto=money@1"},
+		{line: "schema register new " + schemaFiles + "payment.proto", err: "add --reference NAME=SUBJECT"},
 		{line: "produce list -e [1,2] []"},
 		{line: "consume list -d", out: "[1,2]\n[]\n"},
 		{line: `produce u -e {"long":1}`},
@@ -112,6 +115,7 @@ func TestProtobufWithoutARegistry(t *testing.T) {
 		{line: "produce t -k |" + file + imports + messages, in: strings.ReplaceAll(lines, "\t", "|")},
 		{line: "consume t -k", out: "\x08\x01\t\x0a\x02\x08\x05\n\t\n"},
 		{line: "consume t -k" + file + imports + messages, out: lines},
+		{line: "produce t --dry-run --proto shop/money.proto" + imports, in: `{"cents":5}`, says: "1 record"},
 	}...)
 }
 
@@ -128,6 +132,12 @@ func TestProduceDoesNotSkipRulesSilently(t *testing.T) {
 		runRecordSteps(t, b, []recordStep{
 			{line: "produce t 1 --value-subject " + kind, err: "has rules"},
 			{line: "produce t 1 --ignore-rules --value-subject " + kind, says: "1 record written"},
+		}...)
+		export, copying := must(t, b.Addr(), "", "consume t -o json --from -1"), "produce copy -i json --value-subject copy-"+kind+" --copy-schemas-from "+b.SchemaRegistryURL()
+		runRecordSteps(t, b, []recordStep{
+			{line: copying, in: export, err: "has rules"},
+			{line: copying + " --ignore-rules", in: export, says: "1 record written"},
+			{line: "produce copy 1 --value-subject copy-" + kind, err: "has rules"},
 		}...)
 	}
 }
@@ -157,4 +167,14 @@ func TestShellCompletesSubjects(t *testing.T) {
 	if got := outputOf(t, "__complete schema get --registry "+b.SchemaRegistryURL()+" or"); !strings.HasPrefix(got, "orders-value\n:") {
 		t.Error(got)
 	}
+}
+
+func TestQuotedDecimalsGetOneWarning(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	registerSchema(t, b, "t-value", avroRecord("Pay", `{"name":"sum","type":{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}}`))
+	if _, says, err := run(t, b.Addr(), `{"sum":"09"} {"sum":"12"}`, "produce t -e --registry "+b.SchemaRegistryURL()); err != nil || strings.Count(says, "warning: a quoted decimal") != 1 {
+		t.Error(says, err)
+	}
+	runRecordSteps(t, b, recordStep{line: "consume t -d", out: `{"sum":9.00}` + "\n" + `{"sum":12.00}` + "\n"})
 }

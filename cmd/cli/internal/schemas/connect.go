@@ -23,6 +23,9 @@ const propertyPrefix = "schema.registry."
 // URLProperty is the client property with the registry's address.
 const URLProperty = propertyPrefix + "url"
 
+// RetriesProperty is the client property that says how often a request to the registry is repeated.
+const RetriesProperty = "max.retries"
+
 // ParseURLs splits a list of addresses, each HOST:PORT or a URL. Its error never shows a password.
 func ParseURLs(list string) (urls []*url.URL, _ error) {
 	for address := range strings.SplitSeq(list, ",") {
@@ -33,6 +36,7 @@ func ParseURLs(list string) (urls []*url.URL, _ error) {
 		if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" || u.RawQuery != "" || u.Fragment != "" {
 			return nil, errors.New("the address of a schema registry is HOST:PORT, or a URL such as https://registry:8081")
 		}
+		u.Path = cmp.Or(u.Path, "/")
 		urls = append(urls, u)
 	}
 	return urls, nil
@@ -59,16 +63,23 @@ func Open(props cli.Properties, timeout time.Duration) (*Registry, error) {
 	if err != nil {
 		return nil, fmt.Errorf("TLS for the schema registry: %w", err)
 	}
-	var addresses []string
-	for _, u := range urls {
-		addresses = append(addresses, u.String())
+	retries, err := props.Number(RetriesProperty, defaultRetries)
+	if err != nil {
+		return nil, err
 	}
-	client, err := sr.NewClient(append(opts, sr.URLs(addresses...), sr.UserAgent("gregor-cli"), sr.HTTPClient(&http.Client{
+	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	transport := &failover{addresses: urls, retries: int(retries), client: &http.Client{
 		Timeout:       timeout,
 		Transport:     &http.Transport{DialTLSContext: dialTLS, DisableKeepAlives: true},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}))...)
-	return &Registry{client: client, host: urls[0].Host}, err
+		CheckRedirect: noRedirect,
+	}}
+	var hosts []string
+	for _, u := range urls {
+		hosts = append(hosts, u.Host)
+	}
+	opts = append(opts, sr.URLs(urls[0].Scheme+"://"+urls[0].Host), sr.UserAgent("gregor-cli"), sr.HTTPClient(&http.Client{Transport: transport, CheckRedirect: noRedirect}))
+	client, err := sr.NewClient(opts...)
+	return &Registry{client: client, host: strings.Join(hosts, ",")}, err
 }
 
 func credentials(props cli.Properties) ([]sr.ClientOpt, error) {
@@ -95,7 +106,7 @@ func credentials(props cli.Properties) ([]sr.ClientOpt, error) {
 // Discover tries an address that the user has not named, so it sends no credentials. The registry must say that it belongs
 // to the cluster, because the ids of another registry mean other schemas.
 func Discover(ctx context.Context, address, clusterID string, timeout time.Duration) (*Registry, error) {
-	r, err := Open(cli.Properties{URLProperty: address}, timeout)
+	r, err := Open(cli.Properties{URLProperty: address, RetriesProperty: "0"}, timeout) // most often, nothing listens there
 	if err != nil {
 		return nil, err
 	}
@@ -109,29 +120,5 @@ func Discover(ctx context.Context, address, clusterID string, timeout time.Durat
 	if identity.Scope.Clusters["kafka-cluster"] != clusterID {
 		return nil, fmt.Errorf("the schema registry at %s belongs to another cluster; %s", address, remedy)
 	}
-	return r, nil
-}
-
-// explain names the registry in an error of its client, and says what to do.
-func (r *Registry) explain(err error) error {
-	response, responded := errors.AsType[*sr.ResponseError](err)
-	if request, ok := errors.AsType[*url.Error](err); ok {
-		err = request.Err
-	}
-	switch {
-	case err == nil:
-		return nil
-	case secure.Refused(err):
-		return fmt.Errorf("the schema registry at %s: %w; its TLS settings begin with %sssl", r.host, err, propertyPrefix)
-	case responded && response.StatusCode == http.StatusUnauthorized:
-		return fmt.Errorf("the schema registry at %s needs valid credentials: name it with --registry, and set basic.auth.user.info=USER:PASSWORD in the client file", r.host)
-	case responded && response.ErrorCode == 0: // the body may be a whole web page
-		return fmt.Errorf("%s responds with %d %s, and not as a schema registry does", r.host, response.StatusCode, http.StatusText(response.StatusCode))
-	}
-	return fmt.Errorf("the schema registry at %s: %w", r.host, err)
-}
-
-func hasStatus(err error, status int) bool {
-	response, ok := errors.AsType[*sr.ResponseError](err)
-	return ok && response.StatusCode == status
+	return Open(cli.Properties{URLProperty: address}, timeout)
 }

@@ -7,13 +7,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
-	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/gregor-broker/gregor/internal/recordjson"
 	"github.com/gregor-broker/gregor/web/registry"
+	"github.com/gregor-broker/gregor/web/registry/avro"
 	"github.com/gregor-broker/gregor/web/registry/decode"
 )
 
@@ -23,6 +22,8 @@ type Encoder struct {
 	Name string
 	// HasRules says that a serializer would also check, change or encrypt the data.
 	HasRules bool
+	// Warn is told each time that input may not mean what it is taken for.
+	Warn func(text string)
 
 	schema  registry.Encoder
 	message string
@@ -33,11 +34,11 @@ type Encoder struct {
 // Encoder encodes with a version of a subject. Without a Protobuf message, each record may name its own, and the default
 // is the first message of the schema.
 func (r *Registry) Encoder(ctx context.Context, subject string, version int, message string) (*Encoder, error) {
-	s, err := r.Version(ctx, subject, version)
+	s, err := r.definition(ctx, subject, version)
 	if err != nil {
 		return nil, err
 	}
-	parsed, err := r.parse(ctx, s.Schema)
+	parsed, err := r.parse(ctx, s.Subject, s.Schema)
 	if err != nil {
 		return nil, err
 	}
@@ -50,19 +51,9 @@ func (r *Registry) Encoder(ctx context.Context, subject string, version int, mes
 			return nil, err
 		}
 	}
-	hasRules := s.SchemaRuleSet != nil
-	if hasRules { // the client's type lacks the encoding rules, and migration rules concern only consumers
-		var full struct {
-			RuleSet struct{ DomainRules, EncodingRules []json.RawMessage }
-		}
-		if err := r.client.Do(ctx, http.MethodGet, fmt.Sprintf("/subjects/%s/versions/%d", url.PathEscape(subject), s.Version), nil, &full); err != nil {
-			return nil, r.explain(err)
-		}
-		hasRules = len(full.RuleSet.DomainRules)+len(full.RuleSet.EncodingRules) > 0
-	}
 	return &Encoder{
 		Name:     fmt.Sprintf("version %d of %s", s.Version, subject),
-		HasRules: hasRules,
+		HasRules: s.hasRules(),
 		schema:   parsed.(registry.Encoder), message: message,
 		frame: func(payload []byte) ([]byte, error) { return decode.Join(int32(s.ID), payload), nil },
 	}, nil
@@ -92,12 +83,21 @@ func (e *Encoder) Encode(r *recordjson.Record, part Part) error {
 	}
 	payload, err := e.payload(data)
 	if err != nil {
-		return fmt.Errorf("does not fit %s: %w", e.Name, err)
+		return fmt.Errorf("does not fit %s: %w%s", e.Name, err, e.messageHint(data, part))
 	}
-	// Deserializers would prefer the old schema in this header to the new id.
-	r.Headers = slices.DeleteFunc(r.Headers, func(h recordjson.Header) bool { return h.Key == part.header() })
+	part.dropIDHeader(r)
 	data.Bytes, err = e.frame(payload)
 	return err
+}
+
+// messageHint names the other Protobuf messages, if the first one was taken only by default.
+func (e *Encoder) messageHint(data *recordjson.Data, part Part) string {
+	set, ok := e.schema.(registry.MessageSet)
+	if !ok || e.message+data.Type != "" || len(set.Messages()) < 2 {
+		return ""
+	}
+	names := set.Messages()
+	return fmt.Sprintf("\nThe default message is %s; --%s-message chooses one of %.300s", names[0], part, strings.Join(names[1:], ", "))
 }
 
 // namesBranch says whether JSON is an object whose only member is a branch of a union.
@@ -113,16 +113,28 @@ func (e *Encoder) payload(data *recordjson.Data) ([]byte, error) {
 	}
 	if union, ok := e.schema.(registry.Union); ok && data.Type != "" && !namesBranch(text, data.Type) { // as in the console's download
 		named := fmt.Appendf(nil, "{%s:%s}", registry.AppendText(nil, data.Type), text)
-		if payload, err := e.schema.Payload(named, ""); err == nil && union.BranchOf(payload) == data.Type {
+		if payload, err := e.write(named, ""); err == nil && union.BranchOf(payload) == data.Type {
 			return payload, nil
 		}
 	}
-	payload, err := e.schema.Payload(text, message)
+	payload, err := e.write(text, message)
 	if err != nil && data.Decoded == nil { // keys are often strings, which users type without quotes
 		quoted, _ := json.Marshal(string(text))
-		if payload, err := e.schema.Payload(quoted, message); err == nil {
+		if payload, err := e.write(quoted, message); err == nil {
 			return payload, nil
 		}
+	}
+	return payload, err
+}
+
+func (e *Encoder) write(text []byte, message string) ([]byte, error) {
+	s, ok := e.schema.(*avro.Schema)
+	if !ok {
+		return e.schema.Payload(text, message)
+	}
+	payload, warning, err := s.PayloadWithWarning(text)
+	if warning != "" {
+		e.Warn(warning)
 	}
 	return payload, err
 }

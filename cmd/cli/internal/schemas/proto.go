@@ -35,9 +35,11 @@ type Message struct {
 type Messages map[string]*Message
 
 // LoadProto compiles files. It looks for imports in importPaths, then beside each file, then in the working directory.
+// As with protoc, a file may also be named relative to one of importPaths.
 func LoadProto(files, importPaths []string) (Messages, error) {
 	messages := Messages{}
 	for _, file := range files {
+		file = findProto(file, importPaths)
 		loader := &protoLoader{directories: append(slices.Clone(importPaths), filepath.Dir(file), "."), seen: map[string]bool{}}
 		text, err := loader.read(file)
 		if err != nil {
@@ -56,6 +58,16 @@ func LoadProto(files, importPaths []string) (Messages, error) {
 		}
 	}
 	return messages, nil
+}
+
+func findProto(file string, importPaths []string) string {
+	for _, directory := range append([]string{""}, importPaths...) {
+		path := filepath.Join(directory, file)
+		if _, err := os.Stat(path); err == nil {
+			return path
+		}
+	}
+	return file
 }
 
 // Find returns a message by its name, with or without the package. An empty name finds the only top-level message.

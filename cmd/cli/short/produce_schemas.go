@@ -1,0 +1,169 @@
+package short
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/schemas"
+	"github.com/gregor-broker/gregor/internal/recordjson"
+)
+
+const copyHint = "To copy each record with its own schemas, use --copy-schemas-from CLUSTER|URL in place of --encode"
+
+// serializer gives the keys and values of produce their bytes.
+type serializer struct {
+	// copier takes the parts that name a schema, and may be nil. encoders take the other parts.
+	copier   *schemas.Copier
+	encoders map[schemas.Part]*schemas.Encoder
+	// target is nil unless the command uses a registry. topic has the context in which consumers look ids up there.
+	target *schemas.Registry
+	topic  string
+	warn   func(text string)
+}
+
+func (p *producer) openSerializer(ctx context.Context) (_ *serializer, err error) {
+	f := p.schemas
+	s := &serializer{topic: schemas.InContextOf(cmp.Or(f.value.subject, f.key.subject), p.topic), warn: p.warnOnce}
+	openTarget := func() (_ *schemas.Registry, err error) {
+		if s.target == nil {
+			s.target, err = f.registry.open(ctx)
+		}
+		return s.target, err
+	}
+	if f.copyFrom != "" {
+		if s.copier, err = p.openCopier(ctx, openTarget); err != nil || !f.encode {
+			return s, err
+		}
+	}
+	s.encoders, err = f.encoders(ctx, openTarget, p.topic, p.readsRecords() || p.separator != "")
+	for _, encoder := range s.encoders {
+		encoder.Warn = s.warn
+	}
+	return s, err
+}
+
+func (p *producer) openCopier(ctx context.Context, openTarget func() (*schemas.Registry, error)) (*schemas.Copier, error) {
+	f := p.schemas
+	if len(f.protoFiles)+len(f.importPaths) > 0 || f.key.version+f.key.message+f.value.version+f.value.message != "" {
+		return nil, errors.New("--copy-schemas-from keeps each record's own schema, so it does not go with --proto, a version or a message")
+	}
+	source, err := p.openSourceRegistry(ctx, f.copyFrom)
+	if err != nil {
+		return nil, fmt.Errorf("--copy-schemas-from: %w", err)
+	}
+	target, err := openTarget()
+	if err != nil {
+		return nil, err
+	}
+	return schemas.NewCopier(schemas.CopyOptions{
+		Source: source, Target: target, Topic: p.topic,
+		Subjects:    map[schemas.Part]string{schemas.Key: f.key.subject, schemas.Value: f.value.subject},
+		IgnoreRules: f.ignoreRules, DryRun: p.dryRun, Warn: p.warnOnce,
+		Registered: func(subject string, version, id int) {
+			fmt.Fprintf(p.session.Err, "registered version %d of %s with the id %d\n", version, subject, id)
+		},
+	}), nil
+}
+
+// openSourceRegistry opens an address, or the registry of a named cluster. Neither gets the credentials of the target.
+func (f *flags) openSourceRegistry(ctx context.Context, nameOrURL string) (*schemas.Registry, error) {
+	if strings.Contains(nameOrURL, ":") {
+		return schemas.Open(cli.Properties{schemas.URLProperty: nameOrURL}, f.timeout)
+	}
+	source := &flags{session: f.session, output: f.output, timeout: f.timeout, given: f.given, clusterName: nameOrURL}
+	var err error
+	if source.loaded, err = source.withNamedCluster(nil); err != nil {
+		return nil, err
+	}
+	return (&registryFlag{flags: source}).open(ctx)
+}
+
+func (s *serializer) serialize(ctx context.Context, r *recordjson.Record, part schemas.Part) error {
+	if s.copier != nil {
+		if copied, err := s.copier.Copy(ctx, r, part); copied || err != nil {
+			return err
+		}
+	}
+	switch encoder, data := s.encoders[part], part.Of(r); {
+	case encoder != nil:
+		err := encoder.Encode(r, part)
+		if isExported := r.Topic != ""; err != nil && isExported && s.target != nil {
+			return fmt.Errorf("%w\n%s", err, copyHint)
+		}
+		return err
+	case data.Decoded != nil && data.Bytes == nil:
+		return fmt.Errorf("the decoded %[1]s was edited, or lacks its original bytes; encode it with --encode, --%[1]s-subject or --proto, "+
+			"or remove %[1]sSchema and %[1]sBase64 to write plain JSON", part)
+	case data.Decoded != nil && s.target != nil && s.copier == nil:
+		return s.checkID(ctx, r, part)
+	}
+	return nil
+}
+
+// checkID is for a part that keeps its bytes, while the other part is encoded for the target registry.
+func (s *serializer) checkID(ctx context.Context, r *recordjson.Record, part schemas.Part) error {
+	err := s.target.CheckID(ctx, r, part, part.Subject(s.topic))
+	switch {
+	case errors.Is(err, schemas.ErrForeignID):
+		return fmt.Errorf("%w\n%s, or register the schema as %s", err, copyHint, part.Subject(s.topic))
+	case schemas.IsForbidden(err):
+		s.warn(fmt.Sprintf("the %ss keep schema ids that you may not read, which is right only if the records come from the same registry", part))
+		return nil
+	}
+	return err
+}
+
+// encoders has an entry for each part that is to be encoded.
+func (s *schemaFlags) encoders(ctx context.Context, registry func() (*schemas.Registry, error), topic string, hasKeys bool) (map[schemas.Part]*schemas.Encoder, error) {
+	messages, err := s.messages()
+	if err != nil {
+		return nil, err
+	}
+	encoders := map[schemas.Part]*schemas.Encoder{}
+	for _, p := range s.parts() {
+		named, isKey := p.subject+p.version+p.message != "", p.part == schemas.Key
+		switch {
+		case isKey && !hasKeys && named:
+			return nil, errors.New("the records have no keys to encode; add -k or --input json")
+		case isKey && !hasKeys:
+		case messages[p.part] != nil && p.subject+p.version != "":
+			return nil, fmt.Errorf("the %ss are encoded either with --proto or with a subject", p.part)
+		case messages[p.part] != nil:
+			encoders[p.part] = messages[p.part].Encoder()
+		case named || s.encode:
+			if encoder, err := s.registryEncoder(ctx, registry, p, topic); err == nil {
+				encoders[p.part] = encoder
+			} else if plainKeys := isKey && !named && schemas.IsNotFound(err); !plainKeys {
+				return nil, err
+			}
+		}
+	}
+	if len(encoders) == 0 && s.registry.address != "" {
+		return nil, errors.New("--registry has no effect without --encode or --copy-schemas-from")
+	}
+	return encoders, nil
+}
+
+func (s *schemaFlags) registryEncoder(ctx context.Context, open func() (*schemas.Registry, error), p *partFlags, topic string) (*schemas.Encoder, error) {
+	version, err := parseVersion(p.version)
+	if err != nil {
+		return nil, fmt.Errorf("--%s-version: %w", p.part, err)
+	}
+	registry, err := open()
+	if err != nil {
+		return nil, err
+	}
+	encoder, err := registry.Encoder(ctx, cmp.Or(p.subject, p.part.Subject(topic)), version, p.message)
+	switch {
+	case schemas.IsNotFound(err):
+		return nil, fmt.Errorf("%w\nAdd a schema with gregor schema register, or choose one of gregor schema list with --%s-subject. "+
+			"To copy exported records with their schemas, use --copy-schemas-from in place of --encode", err, p.part)
+	case err == nil && encoder.HasRules && !s.ignoreRules:
+		return nil, fmt.Errorf("%s has rules, which this command does not run; --ignore-rules writes the records unchecked and unencrypted", encoder.Name)
+	}
+	return encoder, err
+}

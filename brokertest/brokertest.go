@@ -38,17 +38,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/rs/zerolog"
 
-	"github.com/gregor-broker/gregor/broker/faults"
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/metadata/memstore"
-	"github.com/gregor-broker/gregor/node"
-	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/internal/launcher"
 )
 
 // timeout bounds what a broker is asked to do; a test that leaves a request
@@ -57,22 +53,15 @@ const timeout = 10 * time.Second
 
 // Broker is a running broker.
 type Broker struct {
-	tb      testing.TB // nil where no test owns it
-	cluster *cluster
-	log     zerolog.Logger
-	// lines are its settings; a restart finds the ports of the first start there.
-	lines []config.Line
-	node  *node.Node
+	tb       testing.TB // nil where no test owns it
+	cluster  *cluster
+	launched *launcher.Broker
 }
 
-// cluster is what its brokers share, and what outlives each of them.
+// cluster is what its brokers share.
 type cluster struct {
-	store  *memstore.Store
-	faults faults.Set
-	ports  ports
-	shared bool
-	// security is set by the first broker's start.
-	security *security
+	*launcher.Cluster
+	security *launcher.Security
 	// dir has the log directories of all brokers.
 	dir     string
 	brokers []*Broker
@@ -139,35 +128,36 @@ func OpenCluster(n int, opts ...Option) ([]*Broker, error) {
 }
 
 func openCluster(ctx context.Context, n int, out io.Writer, opts []Option) (*cluster, error) {
-	if strings.Contains(os.TempDir(), ",") {
-		return nil, fmt.Errorf("the temporary directory %q has a comma, which separates the entries of log.dirs; use another one", os.TempDir())
+	o := options{level: zerolog.WarnLevel}
+	for _, opt := range opts {
+		opt(&o)
 	}
-	dir, err := os.MkdirTemp("", "brokertest-") // not TB.TempDir, which keeps the commas of the test's name
+	if err := o.security.Prepare(); err != nil {
+		return nil, err
+	}
+	dir, err := launcher.MakeDir(os.TempDir(), "brokertest-") // not TB.TempDir, which keeps the commas of the test's name
 	if err != nil {
 		return nil, err
 	}
-	c := &cluster{store: memstore.New(), shared: n > 1, dir: dir}
+	c := &cluster{Cluster: launcher.New(n, "brokertest"), security: &o.security, dir: dir}
+	log := zerolog.New(zerolog.ConsoleWriter{Out: out, NoColor: true, TimeFormat: "15:04:05.000"}).Level(o.level).With().Timestamp().Logger()
 	for i := range n {
-		if err := c.start(ctx, i+1, out, opts); err != nil {
+		id := strconv.Itoa(i + 1)
+		lines := o.settings(filepath.Join(dir, id))
+		if n > 1 {
+			lines = append(lines, config.Line{Key: "node.id", Value: id})
+		}
+		if err := c.start(ctx, lines, log); err != nil {
 			return nil, errors.Join(err, c.close())
 		}
 	}
-	if err := c.await(ctx); err != nil {
+	if err := c.Await(ctx); err != nil {
 		return nil, errors.Join(err, c.close())
 	}
 	return c, nil
 }
 
-// await returns when the brokers of a cluster know each other and the topics of create.topics.
-func (c *cluster) await(ctx context.Context) error {
-	for _, b := range c.brokers {
-		if err := b.node.AwaitCluster(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
+// close stops one broker after the other, because each hands its partitions over to those that remain.
 func (c *cluster) close() error {
 	var errs []error
 	for _, b := range c.brokers {
@@ -178,74 +168,30 @@ func (c *cluster) close() error {
 
 // remove deletes the metadata and the logs of brokers that have stopped.
 func (c *cluster) remove() error {
-	return errors.Join(c.store.Close(), os.RemoveAll(c.dir), c.ports.release())
+	return errors.Join(c.Close(context.Background()), os.RemoveAll(c.dir))
 }
 
-// start runs the broker with an id, or the only one.
-func (c *cluster) start(ctx context.Context, id int, out io.Writer, opts []Option) error {
-	if c.security == nil {
-		s, err := secured(opts)
-		if err != nil {
-			return err
-		}
-		c.security = s
+func (c *cluster) start(ctx context.Context, lines []config.Line, log zerolog.Logger) error {
+	b := c.Add()
+	b.Log, b.Users = log, c.security.Credentials
+	b.Config = func() (*config.Values, error) {
+		values, _, err := config.Build(config.Source{Name: "brokertest", Lines: lines})
+		return values, err
 	}
-	o := options{level: zerolog.WarnLevel}
-	all := slices.Concat(defaults(filepath.Join(c.dir, strconv.Itoa(id))), c.security.options(), opts)
-	if c.shared {
-		all = append(all, With("node.id", strconv.Itoa(id)))
-	}
-	for _, opt := range all {
-		opt(&o)
-	}
-	b := &Broker{cluster: c, lines: o.lines}
-	b.log = zerolog.New(zerolog.ConsoleWriter{Out: out, NoColor: true, TimeFormat: "15:04:05.000"}).Level(o.level).With().Timestamp().Logger()
-	if err := b.run(ctx); err != nil {
-		return err
-	}
-	c.brokers = append(c.brokers, b)
-	return nil
-}
-
-func (b *Broker) run(ctx context.Context) error {
-	values, _, err := config.Build(config.Source{Name: "brokertest", Lines: b.lines})
-	if err != nil {
-		return err
-	}
-	started, err := node.Start(ctx, node.Options{
-		Config: values, Log: b.log, Store: b.cluster.store, Shared: b.cluster.shared, Faults: &b.cluster.faults, Version: "brokertest",
-		FS: vfs.Volatile{FS: vfs.OS{}}, FirstUsers: b.cluster.security.credentials, Network: &b.cluster.ports, ListenHTTP: b.cluster.ports.Listen,
-	})
-	if err != nil {
-		return err // after a failed restart, the clean-up still needs the stopped node
-	}
-	b.node = started
-	// Clients know the broker by these ports when it is started again.
-	listeners, err := values.Listeners()
-	if err != nil {
-		return err
-	}
-	bound := make([]string, len(listeners))
-	for i, l := range listeners {
-		bound[i] = l.Name + "://" + b.node.Addr(l.Name)
-	}
-	b.lines = append(b.lines, config.Line{Key: "listeners", Value: strings.Join(bound, ",")})
-	if _, address, ok := strings.Cut(b.SchemaRegistryURL(), "://"); ok {
-		b.lines = append(b.lines, config.Line{Key: "schema.registry.address", Value: address})
-	}
-	return nil
+	c.brokers = append(c.brokers, &Broker{cluster: c, launched: b})
+	return b.Start(ctx)
 }
 
 // Addr is the host:port that clients connect to.
-func (b *Broker) Addr() string { return b.node.Addr("") }
+func (b *Broker) Addr() string { return b.launched.Node().Addr("") }
 
 // SchemaRegistryURL returns the value for a serializer's schema.registry.url. With WithTLS, the URL uses
 // HTTPS, and clients need the configuration from Broker.TLS. With WithACLs, registry clients must authenticate
 // too.
-func (b *Broker) SchemaRegistryURL() string { return b.node.SchemaRegistryURL() }
+func (b *Broker) SchemaRegistryURL() string { return b.launched.Node().SchemaRegistryURL() }
 
 // ClusterID is the id of the broker's cluster.
-func (b *Broker) ClusterID() string { return b.node.ClusterID() }
+func (b *Broker) ClusterID() string { return b.launched.Node().ClusterID() }
 
 // Stop shuts the broker down gracefully, as SIGTERM would. A broker that is still running at the end of the
 // test is stopped automatically.
@@ -274,7 +220,7 @@ func (b *Broker) stop() error {
 	// The test's own context has ended when its clean-up runs.
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	return b.node.Close(ctx)
+	return b.launched.Stop(ctx)
 }
 
 // Restart stops the broker if it is running, and starts it again with the same data and ports.
@@ -285,7 +231,7 @@ func (b *Broker) Restart() {
 	if err := b.stop(); err != nil {
 		b.fail(err)
 	}
-	if err := b.run(context.Background()); err != nil {
+	if err := b.launched.Start(context.Background()); err != nil {
 		b.fail(err)
 	}
 }

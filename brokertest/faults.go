@@ -25,14 +25,14 @@ func (b *Broker) Inject(f Fault) *Injected {
 	if b.tb != nil {
 		b.tb.Helper()
 	}
-	added, err := b.cluster.faults.Add(f)
+	added, err := b.cluster.Faults.Add(f)
 	if err != nil {
 		b.fail(err)
 	}
 	if added.Warning != "" && b.tb != nil {
 		b.tb.Logf("brokertest: warning: %s", added.Warning)
 	}
-	return &Injected{set: &b.cluster.faults, id: added.ID}
+	return &Injected{set: &b.cluster.Faults, id: added.ID}
 }
 
 // Hits returns the number of requests that the fault has affected.
@@ -50,19 +50,19 @@ func (i *Injected) Remove() { i.set.Remove(i.id) }
 
 // MoveLeader transfers the leadership of a partition to the broker with the id to, which must have a replica.
 func (b *Broker) MoveLeader(topic string, partition, to int32) {
-	b.do(func(ctx context.Context) error { return b.node.MoveLeader(ctx, topic, partition, to) })
+	b.do(func(ctx context.Context) error { return b.launched.Node().MoveLeader(ctx, topic, partition, to) })
 }
 
 // ExpireMember removes a member from its group, as if the member's session had timed out.
 func (b *Broker) ExpireMember(group, memberID string) {
-	b.do(func(ctx context.Context) error { return b.node.ExpireMember(ctx, group, memberID) })
+	b.do(func(ctx context.Context) error { return b.launched.Node().ExpireMember(ctx, group, memberID) })
 }
 
 // Reset returns all brokers of the cluster to their initial state: topics, groups, transactions, quotas,
 // users, ACLs and faults are removed. The users of WithUser, the topics of create.topics and the ACLs
 // of create.acls are there as at the start. Reset takes about a millisecond.
 // Clients cache topic ids, so use new clients afterwards.
-func (b *Broker) Reset() { b.do(b.node.Reset) }
+func (b *Broker) Reset() { b.do(b.launched.Node().Reset) }
 
 func (b *Broker) do(f func(context.Context) error) {
 	if b.tb != nil {

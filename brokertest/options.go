@@ -1,16 +1,20 @@
 package brokertest
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/launcher"
 )
 
 type options struct {
 	lines []config.Line
 	level zerolog.Level
 
-	security security
+	security launcher.Security
 }
 
 // Option changes how a broker is configured.
@@ -28,22 +32,12 @@ func Verbose() Option {
 	return func(o *options) { o.level = zerolog.DebugLevel }
 }
 
-// defaults are the settings of a broker that a test uses. Start documents them.
-func defaults(dir string) []Option {
-	return []Option{
-		With("listeners", "PLAINTEXT://127.0.0.1:0"),
-		With("log.dirs", dir),
-		With("http.address", ""),
-		With("schema.registry.address", "127.0.0.1:0"),
-		With("metadata.store", "memory"),
-		With("log.dir.min.free.bytes", "0"),
-		With("log.dir.high.percent", "100"),
-		With("failure.detector.timeout.ms", "0"), // brokers in one process lose no machine
-		With("log.dir.stall.timeout.ms", "0"),    // a busy test machine must not move leaders
-		With("log.retention.hours", "-1"),        // tests use fixed timestamps; every other retention setting overrides this one
-		With("group.initial.rebalance.delay.ms", "0"),
-		With("group.consumer.assignment.interval.ms", "0"),
-		With("group.streams.initial.rebalance.delay.ms", "0"),
-		With("group.streams.assignment.interval.ms", "0"),
+// settings returns the defaults, which Start documents, and then the settings of the test.
+func (o *options) settings(logDir string) (lines []config.Line) {
+	own := []string{"listeners=PLAINTEXT://127.0.0.1:0", "http.address=", "schema.registry.address=127.0.0.1:0", launcher.NoRetention}
+	for _, setting := range slices.Concat(launcher.Defaults(logDir), own, securedSettings(&o.security)) {
+		key, value, _ := strings.Cut(setting, "=")
+		lines = append(lines, config.Line{Key: key, Value: value})
 	}
+	return append(lines, o.lines...)
 }

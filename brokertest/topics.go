@@ -27,5 +27,5 @@ func (b *Broker) CreateTopic(name string, partitions int, settings ...string) {
 		topic.Configs = append(topic.Configs, config)
 	}
 	req.Topics, req.TimeoutMillis = append(req.Topics, topic), int32(timeout.Milliseconds())
-	b.do(func(ctx context.Context) error { return b.node.CreateTopics(ctx, req) })
+	b.do(func(ctx context.Context) error { return b.launched.Node().CreateTopics(ctx, req) })
 }

@@ -58,6 +58,7 @@ func (n *Node) guards(v *config.Values) adminhttp.Guards {
 		Gate: n.gate, ClusterID: func() string { return cmp.Or(n.image().ClusterID, n.clusterID) }, TLSRequired: v.Bool(httpTLSRequired), Log: n.log,
 		Identity:             &adminhttp.Identity{Image: n.image, Incarnation: n.incarnation, Broker: n.quorum.broker, Bound: bound},
 		MetricsLoginRequired: v.Bool(metricsLoginRequired), SuperUsers: adminhttp.SuperUsers(v.String("super.users")),
+		LocalTests: n.launcher != nil,
 	}
 }
 
@@ -168,6 +169,10 @@ func (n *Node) openHTTP(ctx context.Context, v *config.Values) error {
 			return at(v, httpTLSRequired, errors.New("needs a listener for clients with SSL or SASL_SSL, whose certificate it serves"))
 		}
 		serve = func(s *http.Server, l net.Listener) error { return n.gate.Serve(s, l, nil) } // probes need no TLS
+	}
+	if n.launcher != nil {
+		n.attachToLauncher(serve)
+		return nil
 	}
 	l, err := adminhttp.Bind(ctx, n.listenHTTP, address, v.IsSet("http.address"), n.log)
 	if err != nil {

@@ -17,7 +17,7 @@ func (n *Node) testAPI() testapi.API {
 	return testapi.API{
 		Controller: n.controller, Faults: n.faults, ExpireMember: n.ExpireMember, Create: n.handler.CreateTopics,
 		IsFirstUser: func(ctx context.Context, id metadata.ScramID) (bool, error) { return users.IsFirst(ctx, n.store, id) },
-		Provision:   n.provision, Log: n.log,
+		Provision:   n.provision, Log: n.log, Launcher: n.launcher, Stopped: func() bool { return n.ctx.Err() != nil },
 	}
 }
 

@@ -1,15 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,10 +15,8 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/broker/faults"
-	"github.com/gregor-broker/gregor/metadata/memstore"
-	"github.com/gregor-broker/gregor/node"
-	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/launcher"
 )
 
 // devCluster is what gregor dev runs: brokers in one process, with metadata in memory
@@ -28,13 +24,17 @@ import (
 type devCluster struct {
 	nodes                        int
 	host                         string
-	port, httpPort, registryPort devPort
+	brokerPorts                  []int
+	port, httpPort, registryPort launcher.Port
 	verbose                      bool
 	json                         bool
 	exitOnStdinClose             bool
 	ignoreEnv                    bool
 	flags                        configFlags
-	users                        devUsers
+	security                     launcher.Security
+	firstID                      int
+	// brokerHost is the host that the brokers advertise.
+	brokerHost string
 	// command runs once the cluster is ready, and the cluster ends with it. It may be nil.
 	command *exec.Cmd
 
@@ -44,9 +44,13 @@ type devCluster struct {
 	// environ is the part of the environment that configures the brokers.
 	environ []string
 	dir     *devDir
-	store   *memstore.Store
-	faults  *faults.Set
-	up      []*node.Node
+	cluster *launcher.Cluster
+	// caFile and clientCertFile are empty without --tls.
+	caFile, clientCertFile string
+	// protocol is the security protocol of the first listener.
+	protocol string
+	// firstConfig reports what the first broker makes of the settings, which is the same for all brokers and starts.
+	firstConfig sync.Once
 }
 
 func newDevCommand() *cobra.Command {
@@ -56,7 +60,8 @@ func newDevCommand() *cobra.Command {
 		Short: "Start temporary brokers for development and tests, without any configuration",
 		Long: `Starts one broker, or several in this process, and prints where they are. Topics
 are created automatically, consumer groups rebalance without delay, and all data is
-deleted on exit. Tests can inject faults and reset the cluster over HTTP.
+deleted on exit. Tests can inject faults, stop and start brokers, and reset the
+cluster over HTTP.
 
 If a default port is in use, a free port is chosen. --port 0 chooses free ports for
 all listeners.
@@ -82,14 +87,17 @@ ports, stop when the command ends, and gregor exits with the command's status.`,
 	f.SetInterspersed(false) // so that "gregor dev pytest -x" gets the hint about --, and not an error about -x
 	f.IntVarP(&d.nodes, "nodes", "n", 1, "how many brokers")
 	f.StringVar(&d.host, "host", "localhost", "the advertised host name; set it for clients on other machines")
-	f.IntVarP(&d.port.number, "port", "p", 9092, "the port of the first broker; the others follow in steps of 100; 0 for free ports")
-	f.IntVar(&d.httpPort.number, "http-port", 9644, "the port of the console (/ui), /metrics, /readyz and /test")
-	f.IntVar(&d.registryPort.number, "registry-port", 8081, "the port of the schema registry")
+	f.IntVarP(&d.port.Number, "port", "p", 9092, "the port of the first broker; the others follow in steps of 100; 0 for free ports")
+	f.IntSliceVar(&d.brokerPorts, "broker-ports", nil, "one port for each broker, in place of the steps of 100; 0 for a free port")
+	f.IntVar(&d.httpPort.Number, "http-port", 9644, "the port of the console (/ui), /metrics, /readyz and /test")
+	f.IntVar(&d.registryPort.Number, "registry-port", 8081, "the port of the schema registry")
 	f.BoolVar(&d.json, "json", false, "print the addresses as one line of JSON, and nothing else, on standard output")
 	f.BoolVar(&d.exitOnStdinClose, "exit-on-stdin-close", false, "stop when standard input is closed, as it is when the parent process ends")
 	f.BoolVar(&d.ignoreEnv, "ignore-env", false, "do not read settings from KAFKA_... and GREGOR_... environment variables")
 	f.BoolVarP(&d.verbose, "verbose", "v", false, "log what the brokers do")
-	f.Var(&d.users, "user", "require SASL_PLAINTEXT, and create this user for PLAIN and SCRAM; may be repeated")
+	f.Var((*devUsers)(&d.security.Users), "user", "require SASL, and create this user for PLAIN and SCRAM; may be repeated")
+	f.BoolVar(&d.security.TLS, "tls", false, "require TLS, with generated certificates")
+	f.StringArrayVar(&d.security.SuperUsers, "acls", nil, "deny what no ACL allows, except to the super user with this `NAME`; may be repeated")
 	d.flags.register(cmd)
 	return cmd
 }
@@ -103,14 +111,25 @@ func (d *devCluster) configure(cmd *cobra.Command, command []string) (err error)
 	if d.nodes < 1 || d.nodes > mostDevNodes {
 		return fmt.Errorf("-n %d: from 1 to %d brokers", d.nodes, mostDevNodes)
 	}
-	freePorts := d.port.number == 0 || len(command) > 0
-	for flag, port := range map[string]*devPort{"port": &d.port, "http-port": &d.httpPort, "registry-port": &d.registryPort} {
-		if port.required = cmd.Flags().Changed(flag); !port.required && freePorts {
-			port.number = 0
+	if count := len(d.brokerPorts); count > 0 && count != d.nodes {
+		return fmt.Errorf("--broker-ports has %d ports, but -n is %d: name one for each broker", count, d.nodes)
+	}
+	if err := d.takeFirstID(); err != nil {
+		return err
+	}
+	d.security.ACLs = cmd.Flags().Changed("acls")
+	freePorts := d.port.Number == 0 || len(command) > 0
+	for flag, port := range map[string]*launcher.Port{"port": &d.port, "http-port": &d.httpPort, "registry-port": &d.registryPort} {
+		if port.Required = cmd.Flags().Changed(flag); !port.Required && freePorts {
+			port.Number = 0
 		}
 	}
 	if (d.json || len(command) > 0) && !cmd.Flags().Changed("host") {
 		d.host = "127.0.0.1" // programs need no name, and some are slow to resolve localhost
+	}
+	d.brokerHost = d.host
+	if !cmd.Flags().Changed("host") {
+		d.brokerHost = cmp.Or(d.listenerHost(), d.host)
 	}
 	if len(command) == 0 {
 		return nil
@@ -138,7 +157,7 @@ func (d *devCluster) run(ctx context.Context, in io.Reader, out io.Writer) (err 
 		return err
 	}
 	defer func() { err = errors.Join(err, d.dir.remove()) }()
-	d.store, d.faults = memstore.New(), &faults.Set{}
+	d.cluster = launcher.New(d.nodes, buildVersion())
 	defer func() {
 		if !stop.abandoned {
 			err = errors.Join(err, stop.run(context.WithoutCancel(ctx), d.close))
@@ -171,107 +190,64 @@ func (d *devCluster) run(ctx context.Context, in io.Reader, out io.Writer) (err 
 
 // awaitFailure returns the error of the first broker that fails, or nil when ctx ends.
 func (d *devCluster) awaitFailure(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	errs := make([]error, len(d.up))
-	var wg sync.WaitGroup
-	for i, n := range d.up {
-		wg.Go(func() {
-			select {
-			case <-n.Failed():
-				errs[i] = fmt.Errorf("broker %d: %w", n.ID(), n.Err())
-				cancel()
-			case <-ctx.Done():
-			}
-		})
+	select {
+	case err := <-d.cluster.Failed():
+		return err
+	case <-ctx.Done():
+		return nil
 	}
-	wg.Wait()
-	return errors.Join(errs...)
 }
 
-// close stops all brokers at once.
 func (d *devCluster) close(ctx context.Context) error {
-	ctx = context.WithoutCancel(ctx) // a signal asks for what is happening already
 	d.stopping.Store(true)
-	errs := make([]error, len(d.up))
-	var wg sync.WaitGroup
-	for i, n := range d.up {
-		wg.Go(func() { errs[i] = closeInTime(ctx, n.Close) })
-	}
-	wg.Wait()
-	return errors.Join(append(errs, d.store.Close())...)
+	return closeInTime(context.WithoutCancel(ctx), d.cluster.Close) // a signal asks for what is happening already
 }
 
 // startAll returns when every broker is ready and knows the topics of create.topics.
 func (d *devCluster) startAll(ctx context.Context) error {
+	if err := d.prepareSecurity(); err != nil {
+		return err
+	}
 	for i := range d.nodes {
 		if err := d.start(ctx, i); err != nil {
-			return fmt.Errorf("broker %d: %w", i+1, err)
+			return fmt.Errorf("broker %d: %w", d.firstID+i, err)
 		}
 	}
-	for _, n := range d.up {
-		if err := n.AwaitCluster(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
+	return d.cluster.Await(ctx)
 }
 
-// start starts broker i+1.
+// start starts the broker with the index i for the first time.
 func (d *devCluster) start(ctx context.Context, i int) error {
-	sockets := &boundSockets{}
-	defer sockets.closeUnused()
-	addresses, err := d.bind(ctx, sockets, i)
+	b := d.cluster.Add()
+	settings, err := d.settings(ctx, &b.Ports, i)
 	if err != nil {
 		return err
 	}
-	replicas := strconv.Itoa(min(d.nodes, 3))
-	settings := []string{
-		"node.id=" + strconv.Itoa(i+1),
-		"log.dirs=" + filepath.Join(d.dir.path, strconv.Itoa(i+1)),
-		"testing.enable=true", "metadata.store=memory", "controlled.shutdown.enable=false",
-		"log.dir.min.free.bytes=0", "log.dir.high.percent=100",
-		"failure.detector.timeout.ms=0", // brokers in one process lose no machine
-		"log.dir.stall.timeout.ms=0",    // a busy laptop must not move leaders
-		"default.replication.factor=" + replicas, "offsets.topic.replication.factor=" + replicas, "transaction.state.log.replication.factor=" + replicas,
-		"share.coordinator.state.topic.replication.factor=" + replicas,
-		"offsets.topic.num.partitions=4", "transaction.state.log.num.partitions=4",
-		"group.initial.rebalance.delay.ms=0", "group.consumer.assignment.interval.ms=0",
-		"group.streams.initial.rebalance.delay.ms=0", "group.streams.assignment.interval.ms=0",
-	}
-	settings = slices.Concat(settings, d.flags.overrides, addresses)
-	if settings, err = d.users.withLogins(settings); err != nil {
-		return err
-	}
-	log := d.logger(i + 1)
 	if i == 0 {
 		d.environ = d.environment(os.Environ(), settings)
 	}
-	users, err := firstUsers(d.environ, d.users...)
+	users, err := firstUsers(d.environ)
 	if err != nil {
 		return err
 	}
-	values, warnings, err := readConfig("", settings, d.environ)
-	if err == nil && !values.IsSet("log.retention.hours") {
-		// Tests use fixed timestamps. Every other retention setting overrides this one.
-		values, warnings, err = readConfig("", append(settings, "log.retention.hours=-1"), d.environ)
+	b.Users = append(users, d.security.Credentials...)
+	b.Log = d.logger(d.firstID + i)
+	b.Controllable = true
+	b.Config = func() (*config.Values, error) {
+		values, warnings, err := d.readConfig(settings)
+		if err != nil {
+			return nil, err
+		}
+		d.firstConfig.Do(func() {
+			listAppliedVariables(d.logTo, values, d.environ)
+			logWarnings(b.Log, aboutOverrides(warnings, d.flags.overrides))
+			if listeners, _ := values.Listeners(); len(listeners) > 0 { // otherwise the start fails
+				d.protocol = listeners[0].Protocol
+			}
+		})
+		return values, nil
 	}
-	if err != nil {
-		return err
-	}
-	if i == 0 {
-		listAppliedVariables(d.logTo, values, d.environ)
-		logWarnings(log, aboutOverrides(warnings, d.flags.overrides))
-	}
-	n, err := node.Start(ctx, node.Options{
-		Config: values, Log: log, Version: buildVersion(), Store: d.store, Shared: d.nodes > 1, Faults: d.faults,
-		FS: vfs.Volatile{FS: vfs.OS{}}, FirstUsers: users, Network: sockets, ListenHTTP: sockets.Listen,
-	})
-	if err != nil {
-		return err
-	}
-	d.up = append(d.up, n)
-	return nil
+	return b.Start(ctx)
 }
 
 func (d *devCluster) logger(id int) zerolog.Logger {

@@ -20,6 +20,9 @@ type devAddresses struct {
 	Brokers           []devBroker `json:"brokers"`
 	HTTPURL           string      `json:"http_url"`
 	SchemaRegistryURL string      `json:"schema_registry_url"`
+	SecurityProtocol  string      `json:"security_protocol"`
+	CAFile            string      `json:"ca_file"`
+	ClientCertFile    string      `json:"client_cert_file"`
 	ClusterID         string      `json:"cluster_id"`
 	DataDir           string      `json:"data_dir"`
 	PID               int         `json:"pid"`
@@ -33,16 +36,26 @@ type devBroker struct {
 }
 
 func (d *devCluster) addresses() *devAddresses {
-	a := &devAddresses{ClusterID: d.up[0].ClusterID(), DataDir: d.dir.path, PID: os.Getpid(), Version: buildVersion()}
+	brokers := d.cluster.Brokers()
+	first := brokers[0].Node()
+	a := &devAddresses{
+		ClusterID: first.ClusterID(), DataDir: d.dir.path, PID: os.Getpid(), Version: buildVersion(),
+		SecurityProtocol: d.protocol, CAFile: d.caFile, ClientCertFile: d.clientCertFile,
+	}
 	var servers []string
-	for _, n := range d.up {
+	for _, launched := range brokers {
+		n := launched.Node()
 		_, port, _ := net.SplitHostPort(n.Addr(""))
-		b := devBroker{ID: n.ID(), Address: net.JoinHostPort(d.host, port), HTTPURL: strings.TrimSuffix(n.ConsoleURL(), "/ui/")}
+		b := devBroker{ID: n.ID(), Address: net.JoinHostPort(d.brokerHost, port), HTTPURL: strings.TrimSuffix(n.ConsoleURL(), "/ui/")}
 		a.Brokers, servers = append(a.Brokers, b), append(servers, b.Address)
 	}
 	a.BootstrapServers, a.HTTPURL = strings.Join(servers, ","), a.Brokers[0].HTTPURL
-	if registry, err := url.Parse(d.up[0].SchemaRegistryURL()); err == nil && registry.Host != "" {
-		registry.Host = net.JoinHostPort(d.host, registry.Port())
+	if registry, err := url.Parse(first.SchemaRegistryURL()); err == nil && registry.Host != "" {
+		host := d.host
+		if d.brokerHost == "localhost" { // The registry serves the brokers' certificate, and listens on loopback unless --host is given.
+			host = d.brokerHost
+		}
+		registry.Host = net.JoinHostPort(host, registry.Port())
 		a.SchemaRegistryURL = registry.String()
 	}
 	return a
@@ -54,16 +67,26 @@ func (a *devAddresses) printJSON(out io.Writer) {
 
 // environment has the variables for a command.
 func (a *devAddresses) environment() []string {
-	return []string{
+	variables := []string{
 		"KAFKA_BOOTSTRAP_SERVERS=" + a.BootstrapServers, short.BrokersVariable + "=" + a.BootstrapServers,
 		"SCHEMA_REGISTRY_URL=" + a.SchemaRegistryURL, "GREGOR_HTTP_URL=" + a.HTTPURL,
 	}
+	if a.CAFile != "" {
+		variables = append(variables, "GREGOR_CA_FILE="+a.CAFile, "GREGOR_CLIENT_CERT_FILE="+a.ClientCertFile)
+	}
+	return variables
 }
 
 // greet prints what is needed to go on, to be copied.
 func (a *devAddresses) greet(out io.Writer, took time.Duration) {
 	var text strings.Builder
 	fmt.Fprintf(&text, "Ready after %d ms. Ctrl-C ends it, and nothing stays.\n\n  bootstrap.servers=%s\n", took.Milliseconds(), a.BootstrapServers)
+	if a.SecurityProtocol != "PLAINTEXT" {
+		fmt.Fprintf(&text, "  security.protocol=%s\n", a.SecurityProtocol)
+	}
+	if a.CAFile != "" {
+		fmt.Fprintf(&text, "  ssl.ca.location=%s\n", a.CAFile)
+	}
 	if a.SchemaRegistryURL != "" {
 		fmt.Fprintf(&text, "  schema.registry.url=%s\n", a.SchemaRegistryURL)
 	}

@@ -1,12 +1,12 @@
 package main
 
 import (
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/gregor-broker/gregor/internal/launcher"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -25,10 +25,7 @@ type devDir struct {
 
 // makeDevDir makes a directory in parent. In the background it deletes those that killed processes have left there.
 func makeDevDir(parent string) (*devDir, error) {
-	if strings.Contains(parent, ",") {
-		return nil, fmt.Errorf("the temporary directory %q has a comma, which separates the entries of log.dirs; use another one", parent)
-	}
-	path, err := os.MkdirTemp(parent, devDirPrefix)
+	path, err := launcher.MakeDir(parent, devDirPrefix)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,6 +28,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 	"golang.org/x/sys/unix"
 
+	"github.com/gregor-broker/gregor/internal/launcher"
 	"github.com/gregor-broker/gregor/internal/testutil"
 )
 
@@ -416,31 +418,36 @@ func TestDevRunsACommand(t *testing.T) {
 	expectEmpty(t, dir)
 }
 
-func TestBoundSockets(t *testing.T) {
+func TestBindHost(t *testing.T) {
 	t.Parallel()
-	for _, host := range []string{"127.0.0.1", "localhost"} {
-		sockets := &boundSockets{}
-		defer sockets.closeUnused()
-		first, err := sockets.bind(t.Context(), host, devPort{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		held := sockets.unused[first[0]]
-		taken := held.Addr().(*net.TCPAddr).Port
-		if _, err := sockets.bind(t.Context(), host, devPort{number: taken, required: true}); err == nil {
-			t.Error("a required port was replaced")
-		}
-		if other, err := sockets.bind(t.Context(), host, devPort{number: taken}); err != nil || other[0] == first[0] {
-			t.Errorf("in place of a default port that is in use: %v, %v", other, err)
-		}
-		if l, err := sockets.Listen(t.Context(), "tcp", first[0]); err != nil || l != held {
-			t.Errorf("the broker does not get the socket that was bound: %v", err)
-		}
-		held.Close()
-	}
 	for host, want := range map[string]string{"127.0.0.1": "127.0.0.1", "::1": "::1", "LocalHost": "localhost", "kafka": "0.0.0.0"} {
 		if got := bindHost(host); got != want {
 			t.Errorf("--host %s listens on %s, want %s", host, got, want)
 		}
+	}
+}
+
+func TestReserve(t *testing.T) {
+	t.Parallel()
+	cluster := launcher.New(2, "")
+	defer cluster.Close(t.Context())
+	for _, host := range []string{"127.0.0.1", "localhost"} {
+		ports := &cluster.Add().Ports
+		first, err := ports.Reserve(t.Context(), host, launcher.Port{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		taken := int(netip.MustParseAddrPort(first[0]).Port())
+		if _, err := ports.Reserve(t.Context(), host, launcher.Port{Number: taken, Required: true}); err == nil {
+			t.Error("a required port was replaced")
+		}
+		if other, err := ports.Reserve(t.Context(), host, launcher.Port{Number: taken}); err != nil || other[0] == first[0] {
+			t.Errorf("in place of a default port that is in use: %v, %v", other, err)
+		}
+		held, err := ports.Listen(t.Context(), "tcp", first[0])
+		if err != nil {
+			t.Fatalf("the broker does not get the socket that was bound: %v", err)
+		}
+		held.Close()
 	}
 }

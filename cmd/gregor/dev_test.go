@@ -140,11 +140,14 @@ func TestDevPrintsWhatIsThere(t *testing.T) {
 // TestDevRefuses has what nobody can mean.
 func TestDevRefuses(t *testing.T) {
 	for args, want := range map[string]string{
-		"-n 0":                                "from 1 to 20 brokers",
-		"-n 21":                               "from 1 to 20 brokers",
-		"--override num.partitons=3":          "num.partitions",
-		"--json -- true":                      "cannot be used with a command",
-		"pytest -x":                           "put -- before it",
+		"-n 0":                       "from 1 to 20 brokers",
+		"-n 21":                      "from 1 to 20 brokers",
+		"--override num.partitons=3": "num.partitions",
+		"--json -- true":             "cannot be used with a command",
+		"pytest -x":                  "put -- before it",
+		"-n 3 --broker-ports 0,0":    "one for each broker",
+		"--override node.id=first":   "must be a number",
+		"-p 0 --tls --override listeners=PLAINTEXT://:0": "--tls needs a listener",
 		"more":                                "unknown command",
 		"--override log.segment.bytes=little": "log.segment.bytes",
 	} {

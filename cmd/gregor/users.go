@@ -62,8 +62,8 @@ func readUsers(environ []string) (*envUsers, error) {
 
 func (u *envUsers) all() []account { return slices.Concat(u.own, u.clients, u.brokers, u.controllers) }
 
-// firstUsers are the SCRAM credentials of the environment's users, and of more.
-func firstUsers(environ []string, more ...account) (users []auth.ScramUser, _ error) {
+// firstUsers are the SCRAM credentials of the environment's users.
+func firstUsers(environ []string) (users []auth.ScramUser, _ error) {
 	environ, err := withFileVariables(environ)
 	if err != nil {
 		return nil, err
@@ -72,7 +72,7 @@ func firstUsers(environ []string, more ...account) (users []auth.ScramUser, _ er
 	if err != nil {
 		return nil, err
 	}
-	for _, a := range append(u.all(), more...) {
+	for _, a := range u.all() {
 		for _, mechanism := range []string{auth.ScramSHA256, auth.ScramSHA512} {
 			user := auth.ScramUser{Mechanism: mechanism, Name: a.name, Iterations: auth.MinScramIterations, Salt: []byte(rand.Text())}
 			if user.Salted, err = auth.SaltPassword(mechanism, a.password, user.Salt, user.Iterations); err != nil {

@@ -1,5 +1,4 @@
-// Package certify issues certificates for gregor's tests and for the tests of brokertest's
-// users. The certificates are valid for a day.
+// Package certify issues certificates for gregor's tests and for the test brokers of its users.
 package certify
 
 import (
@@ -17,28 +16,32 @@ import (
 
 // Authority is a CA that signs certificates. It is safe for concurrent use.
 type Authority struct {
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
+	cert     *x509.Certificate
+	key      *ecdsa.PrivateKey
+	lifetime time.Duration
 	// PEM is its own certificate.
 	PEM []byte
 }
 
-// New creates a CA that no client or server trusts yet.
-func New() (*Authority, error) {
-	c := template(pkix.Name{CommonName: "test authority"})
+// New creates a CA that no client or server trusts yet. Its certificates are valid for a day.
+func New() (*Authority, error) { return NewFor(24 * time.Hour) }
+
+// NewFor is New with another lifetime for the certificates.
+func NewFor(lifetime time.Duration) (*Authority, error) {
+	c := template(pkix.Name{CommonName: "test authority"}, lifetime)
 	c.IsCA, c.BasicConstraintsValid, c.KeyUsage = true, true, x509.KeyUsageCertSign
 	der, key, err := sign(c, c, nil)
 	if err != nil {
 		return nil, err
 	}
-	a := &Authority{key: key, PEM: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})}
+	a := &Authority{key: key, lifetime: lifetime, PEM: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})}
 	a.cert, err = x509.ParseCertificate(der)
 	return a, err
 }
 
-func template(subject pkix.Name) *x509.Certificate {
+func template(subject pkix.Name, lifetime time.Duration) *x509.Certificate {
 	return &x509.Certificate{
-		Subject: subject, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
+		Subject: subject, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(lifetime),
 	}
 }
 
@@ -65,7 +68,7 @@ func (a *Authority) Issue(subject pkix.Name, names ...string) (key, cert []byte,
 
 // IssueChanged is Issue with a change to the certificate before it is signed.
 func (a *Authority) IssueChanged(change func(*x509.Certificate), subject pkix.Name, names ...string) (key, cert []byte, err error) {
-	c := template(subject)
+	c := template(subject, a.lifetime)
 	c.KeyUsage = x509.KeyUsageDigitalSignature
 	c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	for _, n := range names {

@@ -137,7 +137,7 @@ var layers = map[string]layer{
 	"node/kafkanames":  {ours: []string{"broker/lag", "coordinator/group", "metadata", "node/internal/backup", "node/internal/census", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
 	"kraft":            {ours: []string{"metadata", "protocol"}, third: []string{kbin}},
 	"cmd/migrate":      {ours: []string{"cmd/internal/transfer", "config", "kraft", "metadata", "node", "storage", "storage/vfs"}},
-	"brokertest":       {ours: []string{"node", "config", "metadata", "metadata/memstore", "broker/faults", "auth", "storage/vfs"}, third: []string{zerolog, kmsg}},
+	"brokertest":       {ours: []string{"config", "broker/faults"}, third: []string{zerolog, kmsg}},
 	"cmd/gregor":       {all: true},
 	"internal/apiname": {third: []string{kmsg}},
 	"internal/certify": {},
@@ -146,6 +146,10 @@ var layers = map[string]layer{
 	},
 	"internal/lint": {},
 	"internal/dist": {},
+
+	// The launcher of test brokers stands above node. It is in internal because both brokertest and cmd/gregor import it.
+	"internal/launcher":       {all: true},
+	"internal/launcher/hooks": {},
 
 	// gregor export.
 	"cmd/internal/export": {

@@ -26,7 +26,9 @@ type Guards struct {
 	Identity  *Identity
 	// TLSRequired and MetricsLoginRequired are http.tls.required and http.metrics.login.required.
 	TLSRequired, MetricsLoginRequired bool
-	Log                               zerolog.Logger
+	// LocalTests lets local requests use the test routes without credentials, as under gregor dev.
+	LocalTests bool
+	Log        zerolog.Logger
 }
 
 func (g Guards) guard(row *route, next http.Handler) http.Handler {
@@ -77,7 +79,7 @@ func (g Guards) authorized(row *route, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "no-store")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
-		if p := g.Gate.Policy(); row.guard == loginIfSecured && !p.Authorizes && !p.Authenticates {
+		if row.guard == loginIfSecured && !g.securedAgainst(r) {
 			next.ServeHTTP(w, r) // a password would change nothing, so it is not checked
 			return
 		}
@@ -99,6 +101,15 @@ func (g Guards) authorized(row *route, next http.Handler) http.Handler {
 			Refuse(w, http.StatusForbidden, fmt.Errorf("%s lacks %s on the cluster", who.Principal, row.needs))
 		}
 	})
+}
+
+// securedAgainst reports whether a request to the test routes has its credentials and its permission checked.
+func (g Guards) securedAgainst(r *http.Request) bool {
+	if from := auth.OriginOf(r.RemoteAddr, r.Host, r.Header); g.LocalTests && from.Local && from.OwnHost {
+		return false
+	}
+	p := g.Gate.Policy()
+	return p.Authorizes || p.Authenticates
 }
 
 // sameOriginOnly keeps a page of another site from changing anything through somebody's browser.

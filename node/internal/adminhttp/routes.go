@@ -85,7 +85,8 @@ type guardKind int
 const (
 	// command checks the origin, the credentials and the permission. It is the zero value, so that a row cannot be open by mistake.
 	command guardKind = iota
-	// loginIfSecured is command, but ignores credentials on a node with neither authentication nor an authorizer.
+	// loginIfSecured is command, but ignores credentials on a node with neither authentication nor an authorizer,
+	// and those of local requests with Guards.LocalTests.
 	loginIfSecured
 	// loginIfConfigured checks the credentials and the permission only with http.metrics.login.required.
 	loginIfConfigured

@@ -20,8 +20,8 @@ var withoutCredentials = map[auth.HTTPAction]string{
 	auth.ReadLink:             "As for the console",
 	auth.ChangeLink:           "Local requests, if no listener requires authentication",
 	auth.ChangeBucket:         "Local requests, if no listener requires authentication",
-	auth.ControlTests: "These routes exist only with `testing.enable=true`. As for changing schemas, " +
-		"but `schema.registry.allow.anonymous.changes` does not apply",
+	auth.ControlTests: "These routes exist only in test brokers and with `testing.enable=true`. As for changing schemas, " +
+		"but `schema.registry.allow.anonymous.changes` does not apply. Under `gregor dev`, local requests need neither credentials nor the permission",
 }
 
 func (r route) manualRow() string {

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,10 +23,10 @@ import (
 // Server is the HTTP side of a node: metrics, health, and on loopback
 // profiles. One goroutine serves it; Close ends it.
 type Server struct {
-	listener net.Listener
-	server   *http.Server
-	routes   atomic.Pointer[http.Handler]
-	done     chan struct{}
+	addr    net.Addr
+	server  *http.Server
+	routes  atomic.Pointer[http.Handler]
+	serving sync.WaitGroup
 }
 
 // Bind binds the address of the HTTP listener. If the port is in use and the operator configured
@@ -50,7 +51,7 @@ func Bind(ctx context.Context, listen defaultport.Listen, address string, asked 
 // Route ends the start: from now on the server serves the routes and the checks of an offer. The offer's metrics are
 // served by whatever handler it has for /metrics.
 func (a *Server) Route(g Guards, offer service.Offer) {
-	a.routes.Store(new(adminHandler(a.listener.Addr(), g, offer)))
+	a.routes.Store(new(adminHandler(a.addr, g, offer)))
 }
 
 func (a *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -59,12 +60,12 @@ func (a *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 var errStarting = errors.New("the node is starting; its log says what it waits for")
 
-// Serve starts a server that says, until Route is called, that the node is alive and not ready. serve accepts the
-// connections, as http.Server.Serve does.
-func Serve(l net.Listener, serve func(*http.Server, net.Listener) error) *Server {
-	a := &Server{listener: l, done: make(chan struct{})}
+// New returns a server that says, until Route is called, that the node is alive and not ready. The server accepts no
+// connections: the caller passes the requests of addr to ServeHTTP.
+func New(addr net.Addr) *Server {
+	a := &Server{addr: addr}
 	a.server = &http.Server{Handler: a, ReadHeaderTimeout: 5 * time.Second, MaxHeaderBytes: 16 << 10}
-	probes := adminHandler(l.Addr(), Guards{}, service.Offer{Checks: []service.Check{{Name: "start", OK: func() error { return errStarting }}}})
+	probes := adminHandler(addr, Guards{}, service.Offer{Checks: []service.Check{{Name: "start", OK: func() error { return errStarting }}}})
 	starting := http.NewServeMux()
 	for _, pattern := range []string{"GET /livez", "GET /readyz", "/debug/pprof/"} {
 		starting.Handle(pattern, probes)
@@ -73,17 +74,22 @@ func Serve(l net.Listener, serve func(*http.Server, net.Listener) error) *Server
 		http.Error(w, errStarting.Error(), http.StatusServiceUnavailable)
 	})
 	a.routes.Store(new(http.Handler(starting)))
-	go func() {
-		defer close(a.done)
+	return a
+}
+
+// Serve starts a new server. serve accepts the connections, as http.Server.Serve does.
+func Serve(l net.Listener, serve func(*http.Server, net.Listener) error) *Server {
+	a := New(l.Addr())
+	a.serving.Go(func() {
 		// Serve returns an error in every case; other than that of
 		// Close it can only be the listener's, and then nobody is served.
 		_ = serve(a.server, l)
-	}()
+	})
 	return a
 }
 
 // Addr is the address that the server is bound to.
-func (a *Server) Addr() net.Addr { return a.listener.Addr() }
+func (a *Server) Addr() net.Addr { return a.addr }
 
 // OnShutdown registers a function that Close calls, to end requests that would last.
 func (a *Server) OnShutdown(f func()) { a.server.RegisterOnShutdown(f) }
@@ -97,7 +103,7 @@ func (a *Server) Close(ctx context.Context) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = a.server.Close()
 	}
-	<-a.done
+	a.serving.Wait()
 	return err
 }
 

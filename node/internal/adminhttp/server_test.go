@@ -27,7 +27,7 @@ func TestAdminServer(t *testing.T) {
 		Routes: map[string]http.Handler{"GET /metrics": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "gregor_up 1\n") })},
 		Checks: []service.Check{{Name: "metadata", OK: func() error { return nil }}, {Name: "logs", OK: func() error { return broken }}},
 	})
-	base := "http://" + a.listener.Addr().String()
+	base := "http://" + a.Addr().String()
 	client := &http.Client{}
 	get := func(path string) (int, string) {
 		t.Helper()
@@ -69,7 +69,7 @@ func TestAdminServer(t *testing.T) {
 	if err := a.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := net.Dial("tcp", a.listener.Addr().String()); err == nil {
+	if _, err := net.Dial("tcp", a.Addr().String()); err == nil {
 		t.Error("the port is still open")
 	}
 }

@@ -1,5 +1,6 @@
 // Package testapi has the operations that tests may request from a broker: inject faults, reset the cluster,
-// create a topic, move a leader, and expire a group member. A node serves them over HTTP only if testing.enable is set.
+// create a topic, move a leader, expire a group member, and stop or start a broker. A node serves them over HTTP only
+// if it is a test broker, or if testing.enable is set.
 package testapi
 
 import (
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/broker/faults"
+	"github.com/gregor-broker/gregor/internal/launcher/hooks"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/node/internal/adminhttp"
@@ -33,6 +35,9 @@ type API struct {
 	// Provision creates the topics, ACLs and users that the configuration names.
 	Provision func(context.Context) error
 	Log       zerolog.Logger
+	// Launcher is nil except under gregor dev. When all its brokers are stopped, it sends requests to a node that is Stopped.
+	Launcher *hooks.Launcher
+	Stopped  func() bool
 }
 
 // Offer returns the routes under /test.
@@ -66,9 +71,12 @@ func (api API) Offer() service.Offer {
 		}
 		w.WriteHeader(http.StatusNoContent)
 	})
-	mux.HandleFunc("POST /test/reset", func(w http.ResponseWriter, r *http.Request) { done(w, api.Reset(r.Context())) })
-	mux.HandleFunc("POST /test/topics", api.postTopic)
-	mux.HandleFunc("POST /test/leader", func(w http.ResponseWriter, r *http.Request) {
+	launcher := api.launcher()
+	mux.HandleFunc("POST /test/stop", withBroker(launcher.StopBroker))
+	mux.HandleFunc("POST /test/start", withBroker(launcher.StartBroker))
+	mux.HandleFunc("POST /test/reset", func(w http.ResponseWriter, r *http.Request) { done(w, launcher.Reset(r.Context())) })
+	mux.HandleFunc("POST /test/topics", api.whileRunning(api.postTopic))
+	mux.HandleFunc("POST /test/leader", api.whileRunning(func(w http.ResponseWriter, r *http.Request) {
 		var to struct {
 			Topic             string
 			Partition, Broker int32
@@ -76,8 +84,8 @@ func (api API) Offer() service.Offer {
 		if read(w, r, &to) {
 			done(w, api.MoveLeader(r.Context(), to.Topic, to.Partition, to.Broker))
 		}
-	})
-	mux.HandleFunc("POST /test/expire", func(w http.ResponseWriter, r *http.Request) {
+	}))
+	mux.HandleFunc("POST /test/expire", api.whileRunning(func(w http.ResponseWriter, r *http.Request) {
 		var who struct {
 			Group  string
 			Member string `json:"member_id"`
@@ -85,7 +93,7 @@ func (api API) Offer() service.Offer {
 		if read(w, r, &who) {
 			done(w, api.ExpireMember(r.Context(), who.Group, who.Member))
 		}
-	})
+	}))
 	return service.Offer{Routes: map[string]http.Handler{"/test/": toTheEnd(mux)}}
 }
 

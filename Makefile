@@ -97,6 +97,11 @@ sdk:
 sdk-python sdk-node sdk-jvm: sdk-%: sdk-build
 	sdk/$*/test.sh
 
+## sdk-spring: the Spring project of sdk-jvm with Spring Boot 3 and 4, on gregor and on Apache Kafka
+.PHONY: sdk-spring
+sdk-spring: sdk-build
+	sdk/jvm/test.sh spring
+
 ## dist-chart: the Helm chart of a release, in ./dist; needs helm
 dist-chart:
 	release/chart.sh '$(RELEASE)' '$(IMAGE)'
@@ -247,6 +252,7 @@ compat: build
 	$(GO) test ./console -count=1 -timeout 90m -browser || failed=1; \
 	GREGOR_TEST_WEED=$(WEED) $(GO) test -C .. ./storage/remote/s3 -count=1 -run TestSeaweedFS || failed=1; \
 	GREGOR_TEST_WEED=$(WEED) $(GO) test ./backup -count=1 -timeout 90m -long -v || failed=1; \
+	make -C .. sdk-spring || failed=1; \
 	$(GO) run ./suites || failed=1; \
 	GOMEMLIMIT=512MiB $(GO) run ./suites || failed=1; \
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT1) || failed=1; \

@@ -11,12 +11,12 @@ import (
 
 const mavenGroup = "io.github.gregor-broker"
 
-// compileJUnit compiles the JUnit extension below dir, and returns the directory of its classes.
-func compileJUnit(dir string) (classes string, _ error) {
+// compileJava compiles the JUnit extension and the adapter for Spring below dir, and returns the directory of their classes.
+func compileJava(dir string) (classes string, _ error) {
 	cmd := exec.Command("mvn", "--batch-mode", "--quiet", "--file", "sdk/jvm/pom.xml", "-Dgregor.target="+dir, "compiler:compile")
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("the JUnit extension needs Maven and a JDK: %w", err)
+		return "", fmt.Errorf("the packages for the JVM need Maven and JDK 17 or later: %w", err)
 	}
 	return filepath.Join(dir, "classes"), nil
 }
@@ -47,6 +47,15 @@ const (
       </dependencies>
     </profile>
 `
+	springDependencyFormat = `  <dependencies>
+    <dependency>
+      <groupId>` + mavenGroup + `</groupId>
+      <artifactId>gregor-junit</artifactId>
+      <version>%s</version>
+    </dependency>
+  </dependencies>
+`
+	springPackage = "io/github/gregorbroker/spring"
 )
 
 // writeJUnitJar declares no dependency on JUnit, so that the user's version is the only one.
@@ -55,11 +64,22 @@ func (s sdk) writeJUnitJar() error {
 	if err != nil {
 		return err
 	}
+	classes = slices.DeleteFunc(classes, func(e entry) bool { return strings.HasPrefix(e.name, springPackage+"/") })
 	var profiles strings.Builder
 	for _, b := range s.binaries {
 		fmt.Fprintf(&profiles, profileFormat, b.name(), b.mavenOS, b.mavenArch, s.version)
 	}
 	return s.writeJar("gregor-junit", "  <profiles>\n"+profiles.String()+"  </profiles>\n", classes)
+}
+
+// writeSpringJar declares no dependency on Spring either. JUnit finds the adapter as a service.
+func (s sdk) writeSpringJar() error {
+	classes, err := readEntries(filepath.Join(s.classes, springPackage), "*.class")
+	if err != nil {
+		return err
+	}
+	service := entry{name: "META-INF/services/org.junit.platform.launcher.LauncherSessionListener", data: []byte("io.github.gregorbroker.spring.Installer\n")}
+	return s.writeJar("gregor-spring", fmt.Sprintf(springDependencyFormat, s.version), append(below(springPackage, classes), service))
 }
 
 func (s sdk) writeBinaryJar(p platform, program entry) error {

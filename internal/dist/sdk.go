@@ -36,7 +36,7 @@ type sdk struct {
 	built    time.Time
 	binaries []platformBinary
 	licenses []entry
-	// classes is the directory with the compiled JUnit extension. If it is empty, no jars are written.
+	// classes is the directory with the compiled Java code. If it is empty, no jars are written.
 	classes string
 }
 
@@ -54,7 +54,7 @@ func newSDK(out, version, work string, jvm bool) (s sdk, err error) {
 		fmt.Fprintln(os.Stderr, "dist: leaving out the packages for the JVM, which need Maven and a JDK")
 		return s, nil
 	}
-	s.classes, err = compileJUnit(filepath.Join(work, "jvm"))
+	s.classes, err = compileJava(filepath.Join(work, "jvm"))
 	return s, err
 }
 
@@ -64,7 +64,7 @@ func (s sdk) write() error {
 	}
 	errs := []error{s.writeNpmMain()}
 	if s.classes != "" {
-		errs = append(errs, s.writeJUnitJar())
+		errs = append(errs, s.writeJUnitJar(), s.writeSpringJar())
 	}
 	for _, b := range s.binaries {
 		program, err := b.entry()

@@ -47,6 +47,8 @@ func standIns(t *testing.T, chosen []platform) (out string) {
 		s.licenses = append(s.licenses, entry{name: name, data: []byte(name)})
 	}
 	must(t, os.WriteFile(filepath.Join(s.classes, "Broker.class"), []byte("class"), 0o644))
+	must(t, os.MkdirAll(filepath.Join(s.classes, springPackage), 0o755))
+	must(t, os.WriteFile(filepath.Join(s.classes, springPackage, "Installer.class"), []byte("adapter"), 0o644))
 	for _, p := range chosen {
 		path := filepath.Join(t.TempDir(), "binary")
 		must(t, os.WriteFile(path, []byte("for "+p.name()), 0o644))
@@ -59,8 +61,8 @@ func standIns(t *testing.T, chosen []platform) (out string) {
 func TestPackagesForAllPlatforms(t *testing.T) {
 	t.Chdir(filepath.Join("..", ".."))
 	out := standIns(t, platforms)
-	if files, _ := os.ReadDir(out); len(files) != 17 {
-		t.Errorf("want three files for each platform, and two main packages: %v", files)
+	if files, _ := os.ReadDir(out); len(files) != 18 {
+		t.Errorf("want three files for each platform, and three main packages: %v", files)
 	}
 	main := openArchive(t, out, "gregor-broker-1.2.3-rc1.tgz", "package/")
 	main.has("package/cli.js", "#!/usr/bin/env node", 0o755)
@@ -68,6 +70,14 @@ func TestPackagesForAllPlatforms(t *testing.T) {
 	main.has("package/index.d.ts", "export function start", 0o644)
 	junit := openArchive(t, out, "gregor-junit-1.2.3-rc1.jar", "META-INF/")
 	junit.has("Broker.class", "class", 0o644)
+	spring := openArchive(t, out, "gregor-spring-1.2.3-rc1.jar", "META-INF/")
+	spring.has(springPackage+"/Installer.class", "adapter", 0o644)
+	if _, found := junit.files[springPackage+"/Installer.class"]; found {
+		t.Error("gregor-junit has the adapter for Spring")
+	}
+	if got := spring.pom("gregor-spring").Dependency; got != junit.pom("gregor-junit").coordinates {
+		t.Errorf("gregor-spring depends on %+v", got)
+	}
 
 	for _, want := range []struct{ name, program, wheelTags, npmOS, npmCPU, mavenOS string }{
 		{"linux-amd64", "gregor", "manylinux2014_x86_64.manylinux_2_17_x86_64.musllinux_1_1_x86_64", "linux", "x64", "linux amd64"},
@@ -202,7 +212,8 @@ type coordinates struct {
 
 type pom struct {
 	coordinates
-	Profiles []struct {
+	Dependency coordinates `xml:"dependencies>dependency"`
+	Profiles   []struct {
 		Name       string      `xml:"activation>os>name"`
 		Family     string      `xml:"activation>os>family"`
 		Arch       string      `xml:"activation>os>arch"`

@@ -11,6 +11,7 @@ example testing.md "In Python" sh | bash -e
 
 mkdir examples
 example testing.md "In Python" python > examples/test_orders.py
+example testing.md "Restarts, TLS and ACLs" python > examples/test_restarts.py
 example reference/test-packages.md Python python > examples/test_reference.py
 cp -R "$sources/tests" "$sources/pyproject.toml" .
 pytest --quiet

@@ -59,6 +59,7 @@
           <configLocation>${gregor.sources}/checkstyle.xml</configLocation>
           <sourceDirectories>
             <directory>${gregor.sources}/src</directory>
+            <directory>${gregor.sources}/spring/src</directory>
             <directory>${project.basedir}/src</directory>
           </sourceDirectories>
         </configuration>

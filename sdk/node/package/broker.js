@@ -1,6 +1,7 @@
 // The broker's addresses, and its routes under /test. index.d.ts documents the API, and tsc checks this file against it.
 "use strict";
 
+const { readFileSync } = require("node:fs");
 const http = require("node:http");
 const { GregorError, TIMEOUT_MS, binaryPath, launch } = require("./process.js");
 
@@ -11,14 +12,18 @@ if (!Symbol.asyncDispose) Reflect.set(Symbol, "asyncDispose", Symbol.for("nodejs
 
 /** @type {typeof API.start} */
 async function start(options = {}) {
-  checkOptions("start", options, ["brokers", "settings", "users"]);
-  const { brokers = 1, settings = {}, users = {} } = options;
-  if (typeof users !== "object" || Array.isArray(users) || Object.keys(users).some((name) => name.includes(":"))) {
-    throw new TypeError("users must be an object with passwords by user name, and a name cannot have a colon");
-  }
-  const logins = Object.entries(users).map(([name, password]) => `--user=${name}:${password}`);
+  checkOptions("start", options, ["brokers", "settings", "users", "tls", "acls"]);
+  const { brokers = 1, settings = {}, users = {}, tls = false, acls } = options;
   const overrides = Object.entries(settings).map(([key, value]) => `--override=${key}=${value}`);
-  const { ready, log, stop } = await launch([`--nodes=${brokers}`, ...overrides, ...logins]);
+  const { ready, log, stop } = await launch([`--nodes=${brokers}`, ...overrides, ...securityFlags(users, tls, acls)]);
+  const addresses = ready.brokers.map((broker) => broker.address);
+
+  /** @param {string | undefined} username */
+  function login(username = Object.keys(users)[0]) {
+    if (username === undefined) return undefined;
+    if (!Object.hasOwn(users, username)) throw new GregorError(`the broker was started without the user "${username}"`);
+    return { username, password: users[username] };
+  }
 
   /** @type {(method: string, route: string, body?: object) => Promise<string>} */
   async function request(method, route, body) {
@@ -55,7 +60,9 @@ async function start(options = {}) {
 
   return {
     bootstrapServers: ready.bootstrap_servers,
-    brokers: ready.brokers.map((broker) => broker.address),
+    brokers: addresses,
+    caFile: ready.ca_file,
+    clientCertFile: ready.client_cert_file,
     schemaRegistryUrl: ready.schema_registry_url ?? "",
     httpUrl: ready.http_url ?? "",
     clusterId: ready.cluster_id,
@@ -63,6 +70,43 @@ async function start(options = {}) {
     pid: ready.pid,
     get log() {
       return log();
+    },
+    kafkaJsConfig(user) {
+      /** @type {API.KafkaJsConfig} */
+      const config = { brokers: [...addresses] };
+      const account = login(user);
+      if (account) config.sasl = { mechanism: "plain", ...account };
+      if (tls) {
+        const pair = readFileSync(ready.client_cert_file, "utf8");
+        config.ssl = { ca: readFileSync(ready.ca_file, "utf8"), cert: pair, key: pair };
+      }
+      return config;
+    },
+    clientConfig(user) {
+      /** @type {Record<string, string>} */
+      const config = { "bootstrap.servers": ready.bootstrap_servers, "security.protocol": ready.security_protocol.toLowerCase() };
+      const account = login(user);
+      if (account) {
+        config["sasl.mechanism"] = "PLAIN";
+        config["sasl.username"] = account.username;
+        config["sasl.password"] = account.password;
+      }
+      if (tls) {
+        config["ssl.ca.location"] = ready.ca_file;
+        config["ssl.certificate.location"] = ready.client_cert_file;
+        config["ssl.key.location"] = ready.client_cert_file;
+      }
+      return config;
+    },
+    async stopBroker(broker) {
+      await request("POST", "stop", { broker });
+    },
+    async startBroker(broker) {
+      await request("POST", "start", { broker });
+    },
+    async restartBroker(broker) {
+      await request("POST", "stop", { broker });
+      await request("POST", "start", { broker });
     },
     async createTopic(name, options = {}) {
       checkOptions("createTopic", options, ["partitions", "replicationFactor", "configs"]);
@@ -87,6 +131,18 @@ async function start(options = {}) {
     stop,
     [Symbol.asyncDispose]: stop,
   };
+}
+
+/** @type {(users: Readonly<Record<string, string>>, tls: boolean, acls?: readonly string[]) => string[]} */
+function securityFlags(users, tls, acls) {
+  if (typeof users !== "object" || Array.isArray(users) || Object.keys(users).some((name) => name.includes(":"))) {
+    throw new TypeError("users must be an object with passwords by user name, and a name cannot have a colon");
+  }
+  const flags = Object.entries(users).map(([name, password]) => `--user=${name}:${password}`);
+  if (tls) flags.push("--tls");
+  if (acls === undefined) return flags;
+  if (!Array.isArray(acls)) throw new TypeError('acls must be an array of super users, such as ["admin"]');
+  return [...flags, "--acls=", ...acls.map((name) => `--acls=${name}`)];
 }
 
 /**

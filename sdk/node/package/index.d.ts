@@ -5,8 +5,19 @@ export interface StartOptions {
   /** How many brokers the cluster has. The default is 1. */
   brokers?: number;
   settings?: Settings;
-  /** Passwords by user name. With users, clients need SASL_PLAINTEXT, with PLAIN or SCRAM. */
+  /** Passwords by user name. With users, clients need SASL, with PLAIN or SCRAM. */
   users?: Readonly<Record<string, string>>;
+  /** Requires TLS, with generated certificates. */
+  tls?: boolean;
+  /** Names the super users, and denies all others what no ACL allows. */
+  acls?: readonly string[];
+}
+
+/** The argument of KafkaJS's `new Kafka(...)`. */
+export interface KafkaJsConfig {
+  brokers: string[];
+  ssl?: { ca: string; cert: string; key: string };
+  sasl?: { mechanism: "plain"; username: string; password: string };
 }
 
 /** What is left out comes from the broker's settings. */
@@ -68,8 +79,22 @@ export interface Broker extends AsyncDisposable {
   readonly pid: number;
   /** The broker's latest warnings and errors. */
   readonly log: string;
+  /** With `tls`, the PEM file with the certificate that clients must trust. */
+  readonly caFile: string;
+  /** With `tls`, the PEM file with the certificate and the key of `User:CN=client`. */
+  readonly clientCertFile: string;
+  /** The settings for KafkaJS. The client logs in as `user`, by default the first of `users`. */
+  kafkaJsConfig(user?: string): KafkaJsConfig;
+  /** The same for the clients that are built on librdkafka. */
+  clientConfig(user?: string): Record<string, string>;
+  /** Stops the broker with this id, and resolves when its partitions have other leaders. The broker keeps its data. */
+  stopBroker(broker: number): Promise<void>;
+  /** Starts a stopped broker on its port, and resolves when its replicas are in sync. */
+  startBroker(broker: number): Promise<void>;
+  /** Stops the broker with this id, and starts it again. */
+  restartBroker(broker: number): Promise<void>;
   createTopic(name: string, options?: TopicOptions): Promise<void>;
-  /** Removes all topics, groups, transactions and fault rules. Create new clients afterwards. */
+  /** Removes all topics, groups, transactions and fault rules, and starts stopped brokers. Create new clients afterwards. */
   reset(): Promise<void>;
   inject(rule: FaultRule): Promise<Fault>;
   /** Removes all fault rules. Requests that the rules were delaying continue. */

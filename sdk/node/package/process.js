@@ -18,6 +18,9 @@ const LAUNCH = ["dev", "--port", "0", "--json", "--exit-on-stdin-close", "--igno
  * @property {{ address: string }[]} brokers
  * @property {string} [schema_registry_url]
  * @property {string} [http_url]
+ * @property {string} security_protocol
+ * @property {string} ca_file
+ * @property {string} client_cert_file
  * @property {string} cluster_id
  * @property {string} data_dir
  * @property {number} pid

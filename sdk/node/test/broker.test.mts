@@ -12,8 +12,8 @@ import { setTimeout } from "node:timers/promises";
 import { type Broker, binaryPath, type FaultRule, GregorError, start } from "gregor-broker";
 import kafkajs, { type Admin } from "kafkajs";
 
-function client(broker: Broker) {
-  return new kafkajs.Kafka({ brokers: broker.brokers, logLevel: kafkajs.logLevel.NOTHING, connectionTimeout: 60_000 });
+function client(broker: Broker, user?: string) {
+  return new kafkajs.Kafka({ ...broker.kafkaJsConfig(user), logLevel: kafkajs.logLevel.NOTHING, connectionTimeout: 60_000 });
 }
 
 async function withAdmin<T>(broker: Broker, use: (admin: Admin) => Promise<T>): Promise<T> {
@@ -27,8 +27,8 @@ async function partitions(broker: Broker) {
   return topics[0].partitions;
 }
 
-async function produce(broker: Broker, value = "coffee") {
-  const producer = client(broker).producer();
+async function produce(broker: Broker, value = "coffee", user?: string) {
+  const producer = client(broker, user).producer();
   await producer.connect();
   await producer.send({ topic: "orders", messages: [{ value }] }).finally(() => producer.disconnect());
 }
@@ -68,6 +68,51 @@ test("a cluster", async () => {
     await broker.moveLeader("orders", 1, leader);
     await eventually(async () => (await partitions(broker)).some((p) => p.partitionId === 1 && p.leader === leader));
   }
+});
+
+test("a producer survives the stop of its leader", async (t) => {
+  await using broker = await start({ brokers: 3 });
+  await broker.createTopic("orders");
+  await broker.moveLeader("orders", 0, 1);
+  const producer = client(broker).producer();
+  await producer.connect();
+  t.after(() => producer.disconnect());
+  const send = async () => (await producer.send({ topic: "orders", messages: [{ value: "coffee" }] }))[0].baseOffset;
+  assert.equal(await send(), "0");
+  await broker.stopBroker(1);
+  assert.equal(await send(), "1");
+  assert.deepEqual((await partitions(broker))[0].isr.sort(), [2, 3]);
+  await broker.startBroker(1);
+  await broker.moveLeader("orders", 0, 1);
+  await broker.restartBroker(1);
+  const [{ leader, isr }] = await partitions(broker);
+  assert.ok(leader !== 1 && isr.length === 3);
+  assert.equal(await send(), "2");
+});
+
+test("SASL_SSL with ACLs", async () => {
+  await using broker = await start({ tls: true, users: { alice: "secret", bob: "other" }, acls: ["alice"] });
+  await broker.createTopic("orders");
+  await produce(broker);
+  await assert.rejects(produce(broker, "tea", "bob"), /Topic authorization failed/);
+  assert.deepEqual(broker.clientConfig("bob"), {
+    "bootstrap.servers": broker.bootstrapServers,
+    "security.protocol": "sasl_ssl",
+    "sasl.mechanism": "PLAIN",
+    "sasl.username": "bob",
+    "sasl.password": "other",
+    "ssl.ca.location": broker.caFile,
+    "ssl.certificate.location": broker.clientCertFile,
+    "ssl.key.location": broker.clientCertFile,
+  });
+  assert.throws(() => broker.kafkaJsConfig("carol"), /without the user/);
+  await assert.rejects(start({ acls: true } as never), /array of super users/);
+});
+
+test("a client certificate", async () => {
+  await using broker = await start({ tls: true, acls: ["CN=client"] });
+  await produce(broker);
+  assert.equal((await partitions(broker)).length, 1);
 });
 
 test("a fault lasts until it is removed", async () => {

@@ -8,7 +8,7 @@ from ._broker import Broker
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "gregor(brokers=1, settings={}, users={}): the size, settings and SASL users of the gregor fixture")
+    config.addinivalue_line("markers", "gregor(brokers=1, settings={}, users={}, tls=False, acls=None): the options of the gregor fixture")
 
 
 @pytest.fixture

@@ -1,5 +1,6 @@
 """Tests of the installed package, with librdkafka as the client."""
 
+import asyncio
 import json
 import multiprocessing
 import os
@@ -15,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from aiokafka import AIOKafkaProducer  # type: ignore[import-untyped]
 from confluent_kafka import Consumer, KafkaError, Producer
 from confluent_kafka.admin import AdminClient
 
@@ -34,10 +36,13 @@ def topics(broker: Broker) -> dict[str, Any]:
     return dict(admin.list_topics(timeout=TIMEOUT).topics)
 
 
-def produce(broker: Broker, value: bytes = b"coffee") -> int | None:
+def produce(broker: Broker, value: bytes = b"coffee", user: str | None = None) -> int | None:
+    return send(Producer(broker.client_config(user)), value)
+
+
+def send(producer: Producer, value: bytes = b"coffee") -> int | None:
     """Return the code of the error, if there is one."""
     errors: list[KafkaError | None] = []
-    producer = Producer({"bootstrap.servers": broker.bootstrap_servers})
     producer.produce("orders", value, on_delivery=lambda error, _: errors.append(error))
     assert producer.flush(TIMEOUT) == 0
     return None if errors[0] is None else errors[0].code()
@@ -79,6 +84,46 @@ def test_cluster(gregor: Broker) -> None:
     eventually(lambda: topics(gregor)["orders"].partitions[1].leader == 2)
     gregor.move_leader("orders", 1, 3)
     eventually(lambda: topics(gregor)["orders"].partitions[1].leader == 3)
+
+
+@pytest.mark.gregor(brokers=3)
+def test_producer_survives_the_stop_of_its_leader(gregor: Broker) -> None:
+    gregor.create_topic("orders")
+    gregor.move_leader("orders", 0, 1)
+    producer = Producer(gregor.client_config())
+    assert send(producer) is None
+    gregor.stop_broker(1)
+    assert send(producer) is None
+    assert sorted(topics(gregor)["orders"].partitions[0].isrs) == [2, 3]
+    gregor.start_broker(1)
+    gregor.move_leader("orders", 0, 1)
+    gregor.restart_broker(1)
+    partition = topics(gregor)["orders"].partitions[0]
+    assert (partition.leader != 1, len(partition.isrs)) == (True, 3)
+    assert send(producer) is None
+
+
+@pytest.mark.gregor(tls=True, users={"alice": "secret", "bob": "other"}, acls=["alice"])
+def test_sasl_ssl_with_acls(gregor: Broker) -> None:
+    gregor.create_topic("orders")
+    assert gregor.client_config()["security.protocol"] == "SASL_SSL"
+    assert produce(gregor) is None
+    assert produce(gregor, user="bob") == KafkaError.TOPIC_AUTHORIZATION_FAILED
+    with pytest.raises(GregorError, match="without the user"):
+        gregor.client_config("carol")
+    with pytest.raises(TypeError, match="list of super users"):
+        Broker(acls="alice")
+
+
+@pytest.mark.parametrize("options", [{"users": {"alice": "secret"}}, {"acls": ["CN=client"]}])
+def test_both_kinds_of_client_settings(options: dict[str, Any]) -> None:
+    async def with_aiokafka(broker: Broker) -> Any:
+        async with AIOKafkaProducer(**broker.client_kwargs()) as producer:
+            return await producer.send_and_wait("orders", b"tea")
+
+    with Broker(tls=True, **options) as broker:
+        assert produce(broker) is None
+        assert asyncio.run(with_aiokafka(broker)).offset == 1
 
 
 def test_fault_ends_with_its_block(gregor: Broker) -> None:

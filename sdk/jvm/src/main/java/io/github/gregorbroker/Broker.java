@@ -9,16 +9,17 @@ import java.net.HttpURLConnection;
 import java.net.Proxy;
 import java.net.URI;
 import java.nio.file.Path;
-import java.util.ArrayList;
-import java.util.List;
+import java.util.HashMap;
 import java.util.Map;
 import java.util.Objects;
 
 /** A running broker, or a cluster of several, on free loopback ports. It ends at {@link #close}, or with this JVM. */
 public final class Broker implements AutoCloseable {
     private final DevProcess process;
+    private final Map<String, String> users;
 
-    private Broker(DevProcess process) {
+    Broker(DevProcess process, Map<String, String> users) {
+        this.users = users;
         this.process = process;
     }
 
@@ -29,28 +30,46 @@ public final class Broker implements AutoCloseable {
 
     /** Starts a cluster whose brokers have the ids 1, 2 and so on. */
     public static Broker startCluster(int brokers, String... settings) {
-        return launch(brokers, List.of(), settings);
+        return startCluster(brokers, Map.of(), settings);
     }
 
     /** Starts a cluster whose clients need SASL_PLAINTEXT, with PLAIN or SCRAM. {@code users} has the passwords by user name. */
     public static Broker startCluster(int brokers, Map<String, String> users, String... settings) {
-        List<String> logins = new ArrayList<>();
-        users.forEach((name, password) -> {
-            if (name.contains(":")) {
-                throw new GregorException("the name of a user cannot have a colon");
-            }
-            logins.add(name + ":" + password);
-        });
-        return launch(brokers, logins, settings);
+        BrokerBuilder builder = builder().brokers(brokers).settings(settings);
+        users.forEach(builder::user);
+        return builder.start();
     }
 
-    static Broker launch(int brokers, List<String> logins, String... settings) {
-        List<String> arguments = new ArrayList<>(List.of("--nodes=" + brokers));
-        logins.forEach(login -> arguments.add("--user=" + login));
-        for (String setting : settings) {
-            arguments.add("--override=" + setting);
+    /** Offers all options, as in {@code Broker.builder().tls().user("alice", "secret").start()}. */
+    public static BrokerBuilder builder() {
+        return new BrokerBuilder();
+    }
+
+    /** A new map with the settings for a client of kafka-clients. If the broker has users, the client logs in as the first one. */
+    public Map<String, Object> clientConfig() {
+        return users.isEmpty() ? connectionConfig() : clientConfig(users.keySet().iterator().next());
+    }
+
+    /** A new map with the settings for a client that logs in as this user. */
+    public Map<String, Object> clientConfig(String user) {
+        if (!users.containsKey(user)) {
+            throw new GregorException("the broker was started without the user " + quote(user));
         }
-        return new Broker(new DevProcess(arguments));
+        Map<String, Object> config = connectionConfig();
+        config.put("sasl.mechanism", "PLAIN");
+        config.put("sasl.jaas.config", "org.apache.kafka.common.security.plain.PlainLoginModule required username=" + quote(user)
+                + " password=" + quote(users.get(user)) + ";");
+        return config;
+    }
+
+    /** With TLS, the PEM file with the certificate that clients must trust. Otherwise the name is empty. */
+    public String caFile() {
+        return ready("ca_file");
+    }
+
+    /** With TLS, the PEM file with the certificate and the key of {@code User:CN=client}. Otherwise the name is empty. */
+    public String clientCertFile() {
+        return ready("client_cert_file");
     }
 
     /** The value for a client's {@code bootstrap.servers}: the {@code host:port} of each broker, in the order of their ids. */
@@ -104,7 +123,7 @@ public final class Broker implements AutoCloseable {
                 Map.of("name", name, "partitions", partitions, "replication_factor", replicationFactor, "configs", configs));
     }
 
-    /** Removes all topics, groups, transactions and fault rules. Create new clients afterwards. */
+    /** Removes all topics, groups, transactions and fault rules, and starts stopped brokers. Create new clients afterwards. */
     public void reset() {
         request("POST", "reset", Map.of());
     }
@@ -127,6 +146,22 @@ public final class Broker implements AutoCloseable {
     /** Expires the session of a group member. */
     public void expireMember(String group, String memberId) {
         request("POST", "expire", Map.of("group", group, "member_id", memberId));
+    }
+
+    /** Stops the broker with this id, and returns when its partitions have other leaders. The broker keeps its data. */
+    public void stopBroker(int broker) {
+        request("POST", "stop", Map.of("broker", broker));
+    }
+
+    /** Starts a stopped broker on its port, and returns when its replicas are in sync. */
+    public void startBroker(int broker) {
+        request("POST", "start", Map.of("broker", broker));
+    }
+
+    /** Stops the broker with this id, and starts it again. */
+    public void restartBroker(int broker) {
+        stopBroker(broker);
+        startBroker(broker);
     }
 
     /** Stops the broker and deletes its data. Throws {@link GregorException} if the broker had crashed. */
@@ -162,6 +197,23 @@ public final class Broker implements AutoCloseable {
         } catch (IOException e) {
             throw new GregorException(what + "the broker does not respond: " + e.getMessage() + "\n" + log(), e);
         }
+    }
+
+    private Map<String, Object> connectionConfig() {
+        Map<String, Object> config = new HashMap<>();
+        config.put("bootstrap.servers", bootstrapServers());
+        config.put("security.protocol", ready("security_protocol"));
+        if (!caFile().isEmpty()) {
+            config.put("ssl.truststore.type", "PEM");
+            config.put("ssl.truststore.location", caFile());
+            config.put("ssl.keystore.type", "PEM");
+            config.put("ssl.keystore.location", clientCertFile());
+        }
+        return config;
+    }
+
+    private static String quote(String text) {
+        return '"' + text.replace("\\", "\\\\").replace("\"", "\\\"").replace("\n", "\\n").replace("\r", "\\r") + '"';
     }
 
     private String ready(String field) {

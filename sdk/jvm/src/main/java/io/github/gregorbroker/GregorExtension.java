@@ -1,7 +1,6 @@
 package io.github.gregorbroker;
 
 import java.lang.reflect.Constructor;
-import java.util.List;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.ParameterContext;
 import org.junit.jupiter.api.extension.ParameterResolutionException;
@@ -38,7 +37,18 @@ final class GregorExtension implements ParameterResolver {
         private final Broker broker;
 
         Running(WithGregor options) {
-            broker = Broker.launch(options.brokers(), List.of(options.users()), options.settings());
+            BrokerBuilder builder = Broker.builder().brokers(options.brokers()).settings(options.settings());
+            for (String login : options.users()) {
+                String[] parts = login.split(":", 2);
+                builder.user(parts[0], parts.length == 2 ? parts[1] : ""); // The broker rejects a missing password.
+            }
+            if (options.tls()) {
+                builder.tls();
+            }
+            if (options.acls().length > 0) {
+                builder.acls(options.acls());
+            }
+            broker = builder.start();
         }
 
         @Override

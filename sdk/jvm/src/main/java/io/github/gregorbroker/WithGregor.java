@@ -25,6 +25,12 @@ public @interface WithGregor {
     /** Broker settings, such as {@code "num.partitions=3"}. */
     String[] settings() default {};
 
-    /** Users, such as {@code "alice:secret"}. With users, clients need SASL_PLAINTEXT, with PLAIN or SCRAM. */
+    /** Users, such as {@code "alice:secret"}. With users, clients need SASL, with PLAIN or SCRAM. */
     String[] users() default {};
+
+    /** Whether clients need TLS. {@link Broker#clientConfig()} has the generated certificates. */
+    boolean tls() default false;
+
+    /** The super users, such as {@code "alice"}. If there is one, all other users may do only what ACLs allow. */
+    String[] acls() default {};
 }

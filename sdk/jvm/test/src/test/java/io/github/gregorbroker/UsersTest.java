@@ -1,6 +1,7 @@
 package io.github.gregorbroker;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import java.util.Map;
 import java.util.Set;
@@ -18,6 +19,30 @@ class UsersTest {
     void fromAMap() throws Exception {
         try (Broker broker = Broker.startCluster(1, Map.of("alice", "secret"))) {
             logIn(broker);
+        }
+    }
+
+    @Test
+    @WithGregor(tls = true, users = {"alice:a \"b\":\\c", "bob:other"}, acls = "alice")
+    void saslSslWithAcls(Broker broker) throws Exception {
+        broker.createTopic("orders", 1);
+        assertEquals("SASL_SSL", broker.clientConfig().get("security.protocol"));
+        assertEquals(Set.of("orders"), topics(broker.clientConfig()));
+        assertEquals(Set.of(), topics(broker.clientConfig("bob")));
+        assertThrows(GregorException.class, () -> broker.clientConfig("carol"));
+    }
+
+    @Test
+    void clientCertificate() throws Exception {
+        try (Broker broker = Broker.builder().tls().acls("CN=client").start()) {
+            broker.createTopic("orders", 1);
+            assertEquals(Set.of("orders"), topics(broker.clientConfig()));
+        }
+    }
+
+    private static Set<String> topics(Map<String, Object> config) throws Exception {
+        try (Admin admin = Admin.create(config)) {
+            return admin.listTopics().names().get();
         }
     }
 

@@ -1,0 +1,31 @@
+package embedded;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.util.Set;
+import org.junit.jupiter.api.Test;
+import org.springframework.context.annotation.AnnotationConfigApplicationContext;
+import org.springframework.context.annotation.Bean;
+import org.springframework.kafka.test.EmbeddedKafkaKraftBroker;
+
+class BeanTest {
+    static class Beans {
+        @Bean
+        EmbeddedKafkaKraftBroker broker() {
+            var broker = new EmbeddedKafkaKraftBroker(1, 2, "beans").kafkaPorts(0);
+            broker.brokerProperty("listeners", "EXTERNAL://localhost:0,CONTROLLER://localhost:0");
+            return broker;
+        }
+    }
+
+    @Test
+    void startsWithItsContext() throws Exception {
+        try (var context = new AnnotationConfigApplicationContext(Beans.class)) {
+            var broker = context.getBean(EmbeddedKafkaKraftBroker.class);
+            assertTrue(broker.getBrokersAsString().startsWith("localhost:"));
+            Clients.send(broker, "beans", "coffee");
+            assertEquals(Set.of("beans"), broker.doWithAdminFunction(admin -> admin.listTopics().names()).get());
+        }
+    }
+}

@@ -86,7 +86,10 @@ func (s *Security) Settings(saslListeners ...string) (settings []string) {
 	if s.TLS {
 		settings = append(settings,
 			"ssl.keystore.type=PEM", "ssl.keystore.key="+string(s.key), "ssl.keystore.certificate.chain="+string(s.cert),
-			"ssl.truststore.type=PEM", "ssl.truststore.certificates="+string(s.Authority.PEM), "ssl.client.auth=requested")
+			"ssl.truststore.type=PEM", "ssl.truststore.certificates="+string(s.Authority.PEM))
+	}
+	if s.Protocol() == "SSL" { // A listener with SASL ignores this setting, with a warning.
+		settings = append(settings, "ssl.client.auth=requested")
 	}
 	if len(s.Users) > 0 {
 		settings = append(settings, "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512")

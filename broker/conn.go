@@ -66,6 +66,9 @@ type conn struct {
 	trusted bool
 	// clientID is the client id of the last request, kept to reuse the string.
 	clientID string
+	// announcedID is the client id before the login, and origin is known from the first request on.
+	announcedID string
+	origin      origin
 	// quota caches the limits of clientID. It is nil if no quota is set.
 	quota *limits
 	// cpu measures requests whose client has a quota of processor time.
@@ -171,6 +174,7 @@ func (c *conn) serve() {
 	defer c.endCtx()
 	c.ownDraining, endDraining = context.WithCancel(c.s.draining)
 	defer endDraining()
+	c.info.Meter = c.s.o.Handler.Clients.Open(c.info.RemoteHost)
 	err := c.loop()
 	c.reader.stopReadingAhead()
 	if c.pipeline.Pending() {
@@ -179,6 +183,7 @@ func (c *conn) serve() {
 	err = cmp.Or(c.pipeline.close(), err)
 	// Count first, so that the metric has the cause when a client sees the effects.
 	c.s.o.Metrics.closed(err)
+	c.info.Meter.Close()
 	switch {
 	case errors.Is(err, handler.ErrSilent):
 		c.discardInput()

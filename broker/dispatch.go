@@ -50,6 +50,7 @@ func (c *conn) handle(frame []byte) error {
 		}
 	}
 	h.ClientID = c.clientID
+	c.countRequest(&h, len(frame))
 
 	r := b.NewRequest()
 	c.request = r

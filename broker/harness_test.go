@@ -16,6 +16,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/handler"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/metadata/memstore"
@@ -91,7 +92,7 @@ func startBrokerOn(t testing.TB, disk vfs.FS, opts func(*Options), settings ...c
 	}
 	b.h, err = handler.New(handler.Broker{
 		NodeID: 1, ClusterID: b.controller.Image().ClusterID, Cluster: b.controller, Partitions: b.partitions,
-		Logs: b.logs, Config: cfg, Now: time.Now, Log: log,
+		Logs: b.logs, Config: cfg, Now: time.Now, Log: log, Clients: clients.NewTable(clients.RowsFor(0), time.Now),
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -37,6 +37,7 @@ func (c *conn) know() {
 	if who := c.session.Principal(); who != c.principal {
 		c.principal, c.info.Principal = who, who.String()
 		c.trusted = true
+		c.info.Meter.Identify(c.info.Principal, c.announcedID) // a leaked connection may never send a request
 	}
 }
 
@@ -79,6 +80,10 @@ func (c *conn) rejected(err error) error {
 
 // strangerVersions answers ApiVersions to a client that is not known yet.
 func (c *conn) strangerVersions(h protocol.Header, body []byte) (kmsg.Response, error) {
+	if c.origin == originUnknown {
+		c.announcedID = h.ClientID
+		c.learnOrigin(&h)
+	}
 	b := c.s.o.Handler
 	api := b.API(keyApiVersions)
 	if !api.Serves(h.Version) {

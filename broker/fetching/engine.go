@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/broker/internal/relay"
+	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -65,6 +66,8 @@ type Origin struct {
 	StaleMetadata *bool
 	// ColdAsks belongs to the connection. If it is nil, no fetch waits for records that the consumer has missed.
 	ColdAsks *ColdAsks
+	// Meter counts the topics that a consumer reads. It may be nil.
+	Meter *clients.Meter
 }
 
 // Polls limits the memory of long polls that name all their partitions.
@@ -132,7 +135,7 @@ func (e *Engine) Serve(f *Call, from Origin) *Response {
 		f.resp.ErrorCode, f.resp.SessionID = protocol.Code(err), s.id
 	}
 	from.ColdAsks.settle(f.resp.results)
-	f.resp.count()
+	f.resp.count(from.Meter)
 	if f.wish != 0 {
 		f.sendThroughBucket()
 	}

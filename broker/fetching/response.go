@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/internal/leaders"
 	"github.com/gregor-broker/gregor/broker/internal/relay"
 	"github.com/gregor-broker/gregor/broker/internal/wire"
+	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
@@ -116,7 +117,7 @@ func (r *Response) addEndpoint(img *metadata.Image, id int32, listener string) {
 }
 
 // count counts what readers get, and what followers get against the throttle of replication.
-func (r *Response) count() {
+func (r *Response) count(meter *clients.Meter) {
 	for i := range r.results {
 		// Not of the entry: it belongs to the session, which may be closed by now.
 		switch res := &r.results[i]; {
@@ -125,6 +126,9 @@ func (r *Response) count() {
 			res.part.CountReplicated(&res.ReadResult)
 		default:
 			res.part.CountFetched(res.Slice.Len, res.code != 0)
+			if res.code == 0 {
+				meter.Add(clients.Reads, res.part.Topic(), res.Slice.Len)
+			}
 		}
 	}
 }

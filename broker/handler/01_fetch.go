@@ -52,7 +52,7 @@ func fetch(b *Broker, r *Request) (kmsg.Response, error) {
 	f.b, f.Request = b, r
 	from := fetching.Origin{
 		Client: f, Ctx: r.Ctx, Draining: r.Draining, Listener: r.Conn.Listener, Polls: r.Polls, StaleMetadata: &r.Conn.StaleMetadata,
-		ColdAsks: &r.Conn.coldAsks, IsLink: strings.HasPrefix(r.Header.ClientID, replication.LinkClientPrefix),
+		ColdAsks: &r.Conn.coldAsks, Meter: r.Conn.Meter, IsLink: strings.HasPrefix(r.Header.ClientID, replication.LinkClientPrefix),
 	}
 	return b.fetches.Serve(&f.call, from), nil
 }

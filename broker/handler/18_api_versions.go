@@ -45,6 +45,7 @@ func apiVersions(b *Broker, r *Request) (kmsg.Response, error) {
 			return resp, nil
 		}
 		r.Conn.SoftwareName, r.Conn.SoftwareVersion = req.ClientSoftwareName, req.ClientSoftwareVersion
+		r.Conn.Meter.SetSoftware(req.ClientSoftwareName + " " + req.ClientSoftwareVersion)
 	}
 	resp.ApiKeys = b.apiKeysFor(r)
 	if b.AdminCalls != nil && req.ClientSoftwareName == admincall.Name {

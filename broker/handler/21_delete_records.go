@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
@@ -39,6 +40,11 @@ func deleteRecords(b *Broker, r *Request) (kmsg.Response, error) {
 			rp.Partition = p.Partition
 			wait, err := b.deleteBelow(t.Topic, p.Partition, p.Offset)
 			rp.ErrorCode = protocol.Code(err)
+			if err == nil {
+				in := r.incident(incident.RecordsDeleted)
+				in.Topic = t.Topic
+				b.Incidents.Add(in, "")
+			}
 			waits = append(waits, wait)
 			rt.Partitions = append(rt.Partitions, rp)
 		}

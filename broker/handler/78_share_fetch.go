@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/leader"
+	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -180,6 +181,7 @@ func (b *Broker) fetchShared(r *Request, m sharer, req *kmsg.ShareFetchRequest, 
 			continue
 		}
 		valid = append(valid, id)
+		r.Conn.Meter.Add(clients.Reads, img.TopicByID(id.Topic).Name, 0) // the response omits idle partitions
 	}
 	if len(valid) == 0 {
 		if len(parts) == 0 {
@@ -198,6 +200,10 @@ func (b *Broker) fetchShared(r *Request, m sharer, req *kmsg.ShareFetchRequest, 
 	for i := range got {
 		row := resp.row(got[i].Partition)
 		row.err, row.records, row.got = got[i].Err, got[i].Records, got[i].Deliveries
+		if p, err := b.Partitions.PartitionByID(row.id.Topic, row.id.Partition); err == nil {
+			p.CountFetched(row.records.Len, row.err != nil)
+			r.Conn.Meter.Add(clients.Reads, p.Topic(), row.records.Len)
+		}
 	}
 	r.shared = resp // to let go of the records when they are sent
 }

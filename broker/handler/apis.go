@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/fetching"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/leader"
+	"github.com/gregor-broker/gregor/internal/clients"
 )
 
 // API is one row of the table of what this broker serves.
@@ -72,6 +73,8 @@ type ConnInfo struct {
 	Misdirected bool
 	// StaleMetadata means that another broker was lost, and that this client has not been told to refresh its metadata yet.
 	StaleMetadata bool
+	// Meter counts what the client does. It may be nil.
+	Meter *clients.Meter
 
 	coldAsks fetching.ColdAsks
 	onClose  []func()

@@ -22,6 +22,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/coordinator/txn/driver"
+	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
@@ -88,6 +89,8 @@ type Broker struct {
 	Failures *Failures
 	// Incidents counts and logs what goes wrong for clients. It may be nil.
 	Incidents *incident.Tally
+	// Clients counts what applications do. It may be nil.
+	Clients *clients.Table
 	// Access authorizes requests. If it is nil, every request is allowed.
 	Access *access.Authorizer
 	// NodeLogins has, for each listener with SASL, the principals as which this node would log

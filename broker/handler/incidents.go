@@ -17,7 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
-// observe passes a complete response to the console's journal, the tally of incidents and the log.
+// observe passes a complete response to the console's journal, the tally of incidents, the table of applications and the log.
 func (b *Broker) observe(r *Request, resp kmsg.Response) {
 	if resp == nil {
 		return
@@ -25,7 +25,11 @@ func (b *Broker) observe(r *Request, resp kmsg.Response) {
 	if b.Failures.Wanted() {
 		b.noteFailures(r, resp)
 	}
-	b.noteIncidents(r, resp)
+	if hasIncident(resp) {
+		b.noteIncidents(r, resp)
+	} else {
+		r.countUse()
+	}
 	b.logChange(r, resp)
 }
 
@@ -76,7 +80,7 @@ func (r *Request) incident(kind string) incident.Incident {
 }
 
 func (b *Broker) noteIncidents(r *Request, resp kmsg.Response) {
-	if !hasIncident(resp) || b.Incidents == nil || b.FromNode(r.Conn, r.Header.ClientID) {
+	if b.Incidents == nil || b.FromNode(r.Conn, r.Header.ClientID) {
 		return
 	}
 	if produced, ok := resp.(*produceResponse); ok && vfs.TooManyOpen(produced.failed) {
@@ -97,6 +101,9 @@ func (b *Broker) noteIncidents(r *Request, resp kmsg.Response) {
 			continue
 		}
 		resources := slices.Compact(f.Resources)
+		if req, ok := r.Body.(*kmsg.FindCoordinatorRequest); ok {
+			resources = deniedKeys(req, f.Code, resources)
+		}
 		detail := incidentDetail(resp, &f)
 		if len(resources) == 0 {
 			b.Incidents.Add(in, detail)
@@ -114,6 +121,23 @@ func (b *Broker) noteIncidents(r *Request, resp kmsg.Response) {
 			detail = "" // the message may name the first resource, which a reader of the next entry may not describe
 		}
 	}
+}
+
+// deniedKeys returns the groups or transactional ids for which FindCoordinator was denied. A client without an ACL fails there first.
+func deniedKeys(req *kmsg.FindCoordinatorRequest, code string, named []failures.Resource) (keys []failures.Resource) {
+	kind, denied := map[string]metadata.ACLResourceType{
+		kerr.GroupAuthorizationFailed.Message: metadata.ACLGroup, kerr.TransactionalIDAuthorizationFailed.Message: metadata.ACLTransactionalID,
+	}[code]
+	if !denied {
+		return nil
+	}
+	if len(named) == 0 { // older responses do not repeat the key
+		return []failures.Resource{{Type: kind, Name: req.CoordinatorKey}}
+	}
+	for _, key := range named {
+		keys = append(keys, failures.Resource{Type: kind, Name: key.Name})
+	}
+	return keys
 }
 
 func incidentDetail(resp kmsg.Response, f *Failure) string {

@@ -34,6 +34,7 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 		w := &c.plan[i]
 		if w.step == stepAppend { // refused before the check
 			c.route(b, r, w)
+			r.countWrite(w)
 			continue
 		}
 		// The batches of a partition that is named twice must stay in order.
@@ -159,6 +160,7 @@ func (c *produceCall) afterAppend(b *Broker, r *Request, w *partitionPlan, opts 
 		w.write(nil)
 	}
 	c.route(b, r, w)
+	r.countWrite(w)
 }
 
 // route chooses the step that follows the outcome of an append.

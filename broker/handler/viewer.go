@@ -35,7 +35,10 @@ func (b *Broker) AskFor(ctx context.Context, who Viewer, node int32, req kmsg.Re
 	r.Conn = &ConnInfo{Listener: b.interBroker, Address: who.Address, RemoteHost: who.Address.String(), Principal: who.Principal.String()}
 	r.Body, r.Principal, r.Ctx, r.Draining = req, who.Principal, ctx, ctx
 	r.change = b.changeOf(r)
-	defer func() { b.logChange(r, resp) }()
+	defer func() {
+		b.logChange(r, resp)
+		b.countViewersWrite(r.Conn, req, resp)
+	}()
 	gate, next := api.gate, api.handle
 	if node != b.NodeID {
 		if b.Peers == nil {

@@ -4,6 +4,7 @@ package incident
 
 import (
 	"container/list"
+	"strings"
 	"sync"
 	"time"
 
@@ -24,13 +25,35 @@ const (
 	TransactionTimeout = "TRANSACTION_TIMED_OUT"
 	// TopicCreated is an automatic creation, which may come from a mistyped name.
 	TopicCreated = "TOPIC_CREATED"
+	// RecordsDeleted is a DeleteRecords request, which explains why consumers miss records.
+	RecordsDeleted = "RECORDS_DELETED"
+
+	SchemaRejected = "SCHEMA_REJECTED"
+	SchemaNotFound = "SCHEMA_NOT_FOUND"
+	SchemaDenied   = "SCHEMA_AUTHORIZATION_FAILED"
 )
+
+// IsError is false for the kinds that only explain other incidents.
+func IsError(kind string) bool { return kind != TopicCreated && kind != RecordsDeleted }
 
 // Incident says what has happened to whom. Only Kind is required.
 type Incident struct {
 	Kind, Request                 string
 	Client, Principal, Host       string
 	Topic, Group, TransactionalID string
+	// Subject is one of the schema registry. Topic is then the registry's topic, whose ACLs a broker of release 0.6.0 checks instead.
+	Subject string
+}
+
+// About names the incident's resources, as in "topic orders, group billing".
+func (in Incident) About() string {
+	var parts []string
+	for _, part := range [][2]string{{"topic", in.Topic}, {"group", in.Group}, {"transactional.id", in.TransactionalID}, {"subject", in.Subject}} {
+		if part[1] != "" {
+			parts = append(parts, part[0]+" "+part[1])
+		}
+	}
+	return strings.Join(parts, ", ")
 }
 
 // Entry sums up equal incidents.
@@ -72,7 +95,7 @@ func (t *Tally) Add(in Incident, detail string) {
 	if t == nil {
 		return
 	}
-	for _, text := range []*string{&in.Client, &in.Principal, &in.Topic, &in.Group, &in.TransactionalID, &detail} {
+	for _, text := range []*string{&in.Client, &in.Principal, &in.Topic, &in.Group, &in.TransactionalID, &in.Subject, &detail} {
 		*text = diagnosis.Clip(*text)
 	}
 	times := t.count(in, detail)
@@ -86,6 +109,7 @@ func (t *Tally) Add(in Incident, detail string) {
 		{"topic", in.Topic},
 		{"group", in.Group},
 		{"transactional_id", in.TransactionalID},
+		{"subject", in.Subject},
 		{"client_id", in.Client},
 		{"principal", in.Principal},
 		{"from", in.Host},
@@ -139,7 +163,7 @@ func (e *Entry) Lasts() bool { return e.Count >= 3 && e.Last.Sub(e.First) >= 5*t
 func Transient(kind string) bool {
 	switch kind {
 	case "UNKNOWN_TOPIC_OR_PARTITION", "UNKNOWN_TOPIC_ID", "COORDINATOR_NOT_AVAILABLE", "OUT_OF_ORDER_SEQUENCE_NUMBER",
-		"UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "FENCED_MEMBER_EPOCH":
+		"UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "FENCED_MEMBER_EPOCH", SchemaNotFound:
 		return true
 	}
 	return false
@@ -148,7 +172,7 @@ func Transient(kind string) bool {
 func lineOf(kind string) (zerolog.Level, string) {
 	switch kind {
 	case LoginFailed, TopicCreated, "TOPIC_AUTHORIZATION_FAILED", "GROUP_AUTHORIZATION_FAILED", "CLUSTER_AUTHORIZATION_FAILED",
-		"TRANSACTIONAL_ID_AUTHORIZATION_FAILED":
+		"TRANSACTIONAL_ID_AUTHORIZATION_FAILED", SchemaDenied, RecordsDeleted:
 		return zerolog.Disabled, "" // these have lines of their own
 	case "KAFKA_STORAGE_ERROR", "UNKNOWN_SERVER_ERROR", "NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND", "REQUEST_TIMED_OUT",
 		"COORDINATOR_NOT_AVAILABLE":

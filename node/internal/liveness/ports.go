@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/neterr"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
@@ -207,7 +208,7 @@ func (d *PortWatch) hold(ctx context.Context, address string) bool {
 	defer func() { _ = conn.Close() }()
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
-	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID("gregor-sentinel"))
+	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID(clients.SentinelID))
 	hello := kmsg.NewPtrApiVersionsRequest()
 	if _, err := conn.Write(format.AppendRequest(nil, hello, 0)); err != nil {
 		return true

@@ -1,0 +1,206 @@
+package clients
+
+import (
+	"strings"
+	"sync"
+
+	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/family"
+)
+
+// ownCounters is the number of counters that every meter may have. Further counters come from Table.spareCounters.
+const ownCounters = 16
+
+// Meter counts for one connection. A nil Meter counts nothing. Any goroutine may call Add and Use. The other methods belong to the
+// connection's goroutine.
+type Meter struct {
+	table                    *Table
+	host, clientID, software string
+	// hasRequests says that the connection has sent a request under its present id.
+	hasRequests bool
+
+	mu sync.Mutex
+	id ID
+	// counters is nil when the meter is closed.
+	counters map[act]*counter
+	// lastRequest and lastObject spare most counts the lookup in counters.
+	lastRequest, lastObject *counter
+}
+
+type act struct {
+	verb   Verb
+	object string
+}
+
+// counter has what the table has not taken over yet.
+type counter struct {
+	act
+	example      string
+	count, bytes int64
+	// entry is nil until the table has seen the counter.
+	entry *entry
+}
+
+// Open begins to count a connection, under its address until Identify names it. A nil Table returns a nil Meter.
+func (t *Table) Open(host string) *Meter { return t.openAs(ID{Name: host}, host) }
+
+func (t *Table) openAs(id ID, host string) *Meter {
+	if t == nil {
+		return nil
+	}
+	m := &Meter{table: t, host: host}
+	m.begin(id)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.meters[m] = struct{}{}
+	return m
+}
+
+func (m *Meter) begin(id ID) {
+	m.id = id
+	m.hasRequests = false
+	m.counters = map[act]*counter{}
+	m.counter(act{Connects, m.host}).count++
+	if m.software != "" {
+		m.counter(act{Runs, m.software}).count++
+	}
+}
+
+// Identify says whose the following counts are.
+func (m *Meter) Identify(user, clientID string) {
+	if m == nil || user == m.id.User && clientID == m.clientID {
+		return
+	}
+	m.clientID = clientID
+	id := ID{NameAt(clientID, m.host), user}
+	if id == m.id {
+		return
+	}
+	defer m.lockWithTable()()
+	if m.counters != nil {
+		m.end(m.hasRequests)
+		m.begin(id)
+	}
+}
+
+// SetSoftware takes the first library that the client names.
+func (m *Meter) SetSoftware(nameAndVersion string) {
+	if m != nil && m.software == "" {
+		m.software = diagnosis.Clip(nameAndVersion)
+		m.Add(Runs, m.software, 0)
+	}
+}
+
+// Request counts a request.
+func (m *Meter) Request(api string, bytes int) {
+	if m == nil {
+		return
+	}
+	if m.software == "" && api != "ApiVersions" {
+		m.SetSoftware(softwareIn(m.clientID))
+	}
+	m.hasRequests = true
+	m.add(&m.lastRequest, act{Requests, api}, bytes)
+}
+
+// Add counts once. It keeps the object, which must not alias a buffer.
+func (m *Meter) Add(verb Verb, object string, bytes int) {
+	if m != nil {
+		m.add(&m.lastObject, act{verb, object}, bytes)
+	}
+}
+
+func (m *Meter) add(last **counter, a act, bytes int) {
+	m.mu.Lock()
+	if m.counters != nil {
+		if *last == nil || (*last).act != a {
+			*last = m.counter(a)
+		}
+		(*last).count++
+		(*last).bytes += int64(bytes)
+	}
+	m.mu.Unlock()
+}
+
+// Use counts a request with the id of a group or transaction.
+func (m *Meter) Use(verb Verb, id string) {
+	if m == nil || id == "" {
+		return
+	}
+	stem := family.Stem(id)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.counters == nil {
+		return
+	}
+	c := m.counters[act{verb, stem}]
+	if c == nil {
+		c = m.counter(act{verb, strings.Clone(stem)})
+		if c.object == stem {
+			c.example = diagnosis.Clip(id)
+		}
+	}
+	c.count++
+}
+
+func (m *Meter) counter(a act) *counter {
+	if c := m.counters[a]; c != nil {
+		return c
+	}
+	if len(m.counters) >= ownCounters {
+		if a.object != Other && m.table.spareCounters.Load() <= 0 {
+			return m.counter(act{a.verb, Other})
+		}
+		m.table.spareCounters.Add(-1)
+	}
+	m.counters[a] = &counter{act: a}
+	return m.counters[a]
+}
+
+// Close passes the last counts to the table, so that short connections count fully.
+func (m *Meter) Close() {
+	if m != nil {
+		m.close(true)
+	}
+}
+
+// Discard is Close for a connection that turns out to belong to no application. Without requests, it leaves no row.
+func (m *Meter) Discard() {
+	if m != nil {
+		m.close(m.hasRequests)
+	}
+}
+
+func (m *Meter) close(keepCounts bool) {
+	defer m.lockWithTable()()
+	m.end(keepCounts)
+	delete(m.table.meters, m)
+}
+
+func (m *Meter) lockWithTable() (unlock func()) {
+	m.table.mu.Lock()
+	m.mu.Lock()
+	return func() {
+		m.mu.Unlock()
+		m.table.mu.Unlock()
+	}
+}
+
+// end releases the meter's rows. A meter without requests has counted once in each row, which can be taken back.
+func (m *Meter) end(keepCounts bool) {
+	t := m.table
+	if keepCounts {
+		t.drain(m, t.now())
+	}
+	for _, c := range m.counters {
+		if c.entry == nil {
+			continue
+		}
+		if !keepCounts {
+			c.entry.Count--
+		}
+		t.release(c.entry)
+	}
+	t.spareCounters.Add(int64(max(0, len(m.counters)-ownCounters)))
+	m.counters, m.lastRequest, m.lastObject = nil, nil, nil
+}

@@ -19,6 +19,9 @@ func (s *Server) Ask(ctx context.Context, who webaccess.Client, method, path str
 	if refused != nil {
 		return refused.Status, refused.Body
 	}
+	if route.changes() { // pages also try reads that the viewer has not asked for
+		defer func() { s.observe(who, route, c, reply{Status: status, Body: answer}) }()
+	}
 	if err := s.authorize(who, route, c); err != nil {
 		return http.StatusForbidden, failed(err).Body
 	}

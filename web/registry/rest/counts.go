@@ -27,7 +27,7 @@ type tallies struct {
 func (t *tallies) add(r *route, status int, took time.Duration) {
 	o := Outcome{"unknown", status}
 	if r != nil {
-		o.Route = r.method + " /" + r.path
+		o.Route = r.String()
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/webaccess"
+	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/web/registry"
 )
 
@@ -37,6 +38,8 @@ type Options struct {
 	// MemoryLimit is the memory of the process, or 0 if it is not known.
 	MemoryLimit int64
 	Log         zerolog.Logger
+	// Incidents counts the rejected requests. It may be nil.
+	Incidents *incident.Tally
 }
 
 // Server takes the requests of clients. It is an http.Handler.
@@ -47,15 +50,16 @@ type Server struct {
 	// anonymousChanges is as in Options.
 	anonymousChanges bool
 	// written is for those who look at records.
-	written written
-	owners  owners
-	tallies tallies
+	written   written
+	owners    owners
+	tallies   tallies
+	incidents *incident.Tally
 }
 
 // New returns a Server.
 func New(o Options) *Server {
 	return &Server{
-		gate: o.Gate, anonymousChanges: o.AnonymousChanges, origin: http.NewCrossOriginProtection(),
+		gate: o.Gate, anonymousChanges: o.AnonymousChanges, origin: http.NewCrossOriginProtection(), incidents: o.Incidents,
 		calls: newCalls(o.Cluster, &api{
 			gate: o.Gate, parser: newParser(o.Formats), release: o.Version, level: o.DefaultLevel, clusterID: o.ClusterID, working: make(chan struct{}, goruntime.GOMAXPROCS(0)),
 			maxRecordBytes: o.MaxRecordBytes, memoryLimit: o.MemoryLimit,
@@ -123,6 +127,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, c *call, route *r
 		return refusal(webaccess.Refuse(w.Header(), err), err.Error())
 	}
 	out := s.serveClient(w, r, who, c, route)
+	s.observe(who, route, c, out)
 	if out.Status == http.StatusForbidden && who.Principal.Name == "ANONYMOUS" {
 		return refusal(webaccess.Refuse(w.Header(), webaccess.ErrLogin), webaccess.ErrLogin.Error())
 	}
@@ -215,7 +220,7 @@ func (r *route) action(anonymousChanges bool) auth.HTTPAction {
 	switch {
 	case r.endangersKeys():
 		return auth.ChangeEncryptionKeys
-	case (r.needs == write || r.needs == configure) && !anonymousChanges:
+	case r.changes() && !anonymousChanges:
 		return auth.ChangeSchemas
 	}
 	return auth.UseAPI

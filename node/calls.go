@@ -37,6 +37,7 @@ func (n *Node) registerCalls() {
 	unreadCall.Handle(n.calls, rpc.Infallible(n.lagMeter().Answer))
 	n.holds().Handle()
 	n.groupHistory().Handle()
+	n.applications.Handle()
 }
 
 func (n *Node) holds() holds.Service {

@@ -37,8 +37,10 @@ func (c consoleCluster) Curves(ctx context.Context, broker int32, q curves.Quest
 func (n *Node) recordCurves(now func() time.Time) {
 	const margin = 100 * time.Millisecond
 	n.curves.Record(now(), n.trafficSample())
+	n.applications.Tick()
 	for pause := 0; backoff.Sleep(n.ctx, now().Truncate(curves.Step).Add(curves.Step+margin).Sub(now())) == nil; {
 		n.census.Tick()
+		n.applications.Tick()
 		if pause--; pause >= 0 {
 			n.curves.RecordTraffic(now(), n.trafficSample())
 		} else {

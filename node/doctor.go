@@ -22,7 +22,7 @@ func (n *Node) newDoctor(o *Options) *doctor.Doctor {
 	collectors := slices.Concat(n.backup.Offer().Metrics, n.followAPI(n.follow).Offer(n.image, n.follow.Figures, n.partitions.SourceStats).Metrics)
 	d.Broker = &doctor.Broker{
 		MayDescribe: n.mayDescribe, Quorum: n.quorumServers(o.Config), Partitions: n.partitions, Groups: n.groups, Transactions: n.txns,
-		GroupLog: n.groupLog, Incidents: n.incidents, Lag: n.lagMeter(), Balance: n.BalanceStatus, Census: n.census.Report,
+		GroupLog: n.groupLog, Incidents: n.incidents, Lag: n.lagMeter(), Balance: n.BalanceStatus, Census: n.census.Report, Applications: n.applications,
 		BucketProblems: n.prober().Problems, RelayProblem: func() string { return n.relay.Report().Problem }, Holds: n.holds().InCluster,
 		Metrics: append(collectors, metrics.Tier{Reader: n.tier.reader, Image: n.image, Copier: n.tier.copier}),
 	}

@@ -57,7 +57,7 @@ func (n *Node) newRegistry(o Options) error {
 				return n.controller.Image(), err
 			},
 		},
-		MaxRecordBytes: func() int { return schemaRecordBytes(v, image()) }, MemoryLimit: o.MemoryLimit,
+		MaxRecordBytes: func() int { return schemaRecordBytes(v, image()) }, MemoryLimit: o.MemoryLimit, Incidents: n.incidents,
 		AnonymousChanges: v.Bool(anonymousChanges),
 		DefaultLevel:     registry.Level(strings.ToUpper(v.String("schema.compatibility.level"))),
 		Formats:          formats, Gate: n.gate, Version: o.Version, ClusterID: func() string { return n.clusterID }, Log: n.log,
@@ -112,7 +112,7 @@ func (n *Node) serveRegistry(ctx context.Context, v *config.Values) error {
 	if err != nil {
 		return at(v, registryAddress, err)
 	}
-	r := adminhttp.ServeRegistry(listeners, n.registry, n.gate, n.clearHTTP(v))
+	r := adminhttp.ServeRegistry(listeners, n.registry, n.gate, n.clearHTTP(v), n.clientTable)
 	n.registryServer = r
 	n.onShutdown(closeRegistryServer, "schema registry", r.Close)
 	return nil

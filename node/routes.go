@@ -66,7 +66,7 @@ func (n *Node) guards(v *config.Values) adminhttp.Guards {
 func (n *Node) commandOffers() []service.Offer {
 	return []service.Offer{
 		n.backup.Offer(), n.balanceAPI().Offer(), n.followAPI(n.follow).Offer(n.image, n.follow.Figures, n.partitions.SourceStats),
-		n.groupHistory().Offer(), n.doctor.Load().Offer(),
+		n.groupHistory().Offer(), n.doctor.Load().Offer(), n.applications.Offer(),
 		{Routes: map[string]http.Handler{"GET /transactions/coordinated": adminhttp.Coordinated(n.reconciler.InTransaction)}},
 	}
 }
@@ -168,7 +168,10 @@ func (n *Node) openHTTP(ctx context.Context, v *config.Values) error {
 		if v.Bool(httpTLSRequired) && !n.gate.ServesHTTPS() {
 			return at(v, httpTLSRequired, errors.New("needs a listener for clients with SSL or SASL_SSL, whose certificate it serves"))
 		}
-		serve = func(s *http.Server, l net.Listener) error { return n.gate.Serve(s, l, nil) } // probes need no TLS
+		serve = func(s *http.Server, l net.Listener) error {
+			s.ConnState = n.clientTable.CountHTTP()
+			return n.gate.Serve(s, l, nil) // probes need no TLS
+		}
 	}
 	if n.launcher != nil {
 		n.attachToLauncher(serve)

@@ -4,6 +4,7 @@ package diagnosis
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -35,6 +36,26 @@ const (
 	Note Severity = "note"
 )
 
+// Scope says whose problem a finding is.
+type Scope string
+
+const (
+	// OfCluster is about nodes, partitions, or the connection to them.
+	OfCluster Scope = "cluster"
+	// OfApplications is about clients, groups or transactions.
+	OfApplications Scope = "applications"
+)
+
+func scopeOf(check string) Scope {
+	if area, _, _ := strings.Cut(check, "-"); area == "client" || area == "group" || area == "schema" {
+		return OfApplications
+	}
+	if check == "unknown-topic" || check == "similar-topic" || check == "open-transaction" {
+		return OfApplications
+	}
+	return OfCluster
+}
+
 // Finding is one result of a check.
 type Finding struct {
 	// Check is a stable name for scripts, such as "broker-down".
@@ -43,6 +64,12 @@ type Finding struct {
 	Summary  string   `json:"summary"`
 	Detail   string   `json:"detail,omitempty"`
 	Cure     string   `json:"cure"`
+	// Scope follows from Check. Report.Add sets it.
+	Scope Scope `json:"scope"`
+	// Application, Group and Topics are set as far as the finding names them. Application is as in gregor client list.
+	Application string   `json:"application,omitempty"`
+	Group       string   `json:"group,omitempty"`
+	Topics      []string `json:"topics,omitempty"`
 }
 
 // Report lists causes before their symptoms.
@@ -58,11 +85,27 @@ func NewReport() *Report { return &Report{[]Finding{}, []Finding{}, []string{}} 
 
 // Add appends a finding to the problems or to the notes.
 func (r *Report) Add(f Finding) {
+	f.Scope = cmp.Or(f.Scope, scopeOf(f.Check))
 	if f.Severity == Note {
 		r.Notes = append(r.Notes, f)
 	} else {
 		r.Problems = append(r.Problems, f)
 	}
+}
+
+// Findings returns the problems, and then the notes.
+func (r *Report) Findings() []Finding { return slices.Concat(r.Problems, r.Notes) }
+
+// Only returns the report without the findings of other scopes.
+func (r *Report) Only(scope Scope) *Report {
+	part := NewReport()
+	part.Unchecked = r.Unchecked
+	for _, f := range r.Findings() {
+		if f.Scope == scope {
+			part.Add(f)
+		}
+	}
+	return part
 }
 
 // History has the recent events of a group, the oldest first.
@@ -129,4 +172,14 @@ func Clip(text string) string {
 		return strings.ToValidUTF8(text[:most], "") + "…"
 	}
 	return strings.Clone(text)
+}
+
+var plainWord = regexp.MustCompile(`^[\w/][\w.:@/=,+-]*$`)
+
+// ShellWord quotes a text unless a shell takes it as it is.
+func ShellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

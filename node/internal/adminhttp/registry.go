@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/broker/webaccess"
+	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/defaultport"
 	"github.com/gregor-broker/gregor/internal/neterr"
 )
@@ -24,7 +25,7 @@ type RegistryServer struct {
 }
 
 // ServeRegistry serves the schema registry at listeners. clear says which clients may do without TLS, as for gate.Serve.
-func ServeRegistry(listeners []net.Listener, registry http.Handler, gate *webaccess.Gate, clear func(remote net.Addr) bool) *RegistryServer {
+func ServeRegistry(listeners []net.Listener, registry http.Handler, gate *webaccess.Gate, clear func(remote net.Addr) bool, table *clients.Table) *RegistryServer {
 	scheme := "http://"
 	if clear != nil {
 		scheme = "https://"
@@ -34,6 +35,7 @@ func ServeRegistry(listeners []net.Listener, registry http.Handler, gate *webacc
 		// A server for each, as the gate prepares it for one listener.
 		s := &http.Server{
 			Handler: registry, ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, IdleTimeout: 3 * time.Minute, MaxHeaderBytes: 16 << 10,
+			ConnState: table.CountHTTP(),
 		}
 		r.servers = append(r.servers, s)
 		r.serving.Go(func() { _ = gate.Serve(s, l, clear) }) // ends with an error in every case

@@ -44,6 +44,18 @@ func adviceFor(kind string) advice {
 		return advice{"client-throttled", "A quota throttles a client", "If the client needs more, raise its quota, which may be a default for all clients. See docs/quotas.md", true}
 	case incident.UnservedVersion:
 		return advice{"client-error", "A client sends a request in a version that gregor does not serve", "Upgrade the client library. See docs/compatibility.md", true}
+	case incident.SchemaRejected:
+		return advice{
+			"schema-error", "The schema registry rejects a schema",
+			"Make the schema valid and compatible, for example with defaults for new fields, and try it with gregor schema check. See docs/schema-registry.md", false,
+		}
+	case incident.SchemaNotFound:
+		return advice{
+			"schema-error", "A client asks for a schema that the registry does not have",
+			"Register the schema, and check that producers and consumers use the same registry. See docs/schema-registry.md", false,
+		}
+	case incident.SchemaDenied:
+		return advice{"client-denied", "The schema registry denies a client", "Add an ACL for the subject. See docs/schema-security.md", false}
 	case incident.TransactionTimeout:
 		return fatal("The coordinator has aborted a transaction", "The producer died or was too slow. Commit sooner, or raise its transaction.timeout.ms.")
 	case "MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE":

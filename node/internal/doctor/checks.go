@@ -23,6 +23,7 @@ var clusterChecks = []check{
 	{"The partitions", (*exam).checkPartitions},
 	{"The bucket", (*exam).checkBucket},
 	{"Compaction", (*exam).checkHolds},
+	{"The load", (*exam).checkLoad},
 }
 
 // nodeChecks run on each node, and brokerChecks on each broker.
@@ -48,8 +49,9 @@ var causesFirst = []string{
 	"certificate", "quorum", "broker-down", "voter-down", "descriptors", "advertised-address", "disk", "node-unreachable", "node-warning", "clock",
 	"settings-differ", "upgrade", "maintenance", "memory",
 	"no-leader", "min-isr", "under-replicated", "one-replica", "balancer", "bucket", "backup", "tier", "link", "compaction",
-	"client-login", "client-denied", "client-throttled", "unknown-topic", "similar-topic", "client-error", "open-transaction",
-	"group-rebalancing", "group-subscriptions", "group-no-members", "group-stuck", "group-behind", "group-retention", "group-offsets", "group-idle-members",
+	"client-login", "client-denied", "client-throttled", "unknown-topic", "similar-topic", "schema-error", "client-error", "open-transaction", "client-connections", "client-load",
+	"group-rebalancing", "group-subscriptions", "group-unassigned", "group-no-members", "group-stuck", "group-behind",
+	"group-retention", "group-offsets", "group-idle-members",
 }
 
 func compareFindings(a, b *finding) int {

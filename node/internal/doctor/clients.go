@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/incident"
-	"github.com/gregor-broker/gregor/metadata"
 )
 
 // ongoing is how long an incident that repeats is a problem. It is a note afterwards.
@@ -20,24 +20,29 @@ const ongoing = 2 * time.Minute
 type incidentSum struct {
 	incident.Incident
 	clients, requests []string
+	applications      []string
 	brokers           []int32
 	count             int
 	detail            string
 	ago               time.Duration
-	lasts, harms      bool
-}
-
-func (e *exam) seesIncident(in incident.Incident) bool {
-	named := []resource{{metadata.ACLTopic, in.Topic}, {metadata.ACLGroup, in.Group}, {metadata.ACLTransactionalID, in.TransactionalID}}
-	return (in.Principal == e.who.Principal.String() || e.sees(theCluster)) && e.sees(slices.DeleteFunc(named, func(r resource) bool { return r.Name == "" })...)
+	// firstAgo is the age of the oldest incident.
+	firstAgo     time.Duration
+	lasts, harms bool
 }
 
 func (e *exam) checkClients(answers []answer) {
 	sums := map[incident.Incident]*incidentSum{}
+	var purged []string
+	viewer := e.Applications.Viewer(e.who)
 	for _, a := range answers {
+		purged = append(purged, a.Purged...)
 		for _, in := range a.Incidents {
-			if !e.seesIncident(in.Incident) {
+			in, visible := viewer.Incident(in)
+			if !visible {
 				continue
+			}
+			if in.Kind == incident.TooManyConnections && e.sees(theCluster) {
+				in.Detail += ". " + a.LargestHolder
 			}
 			key, ago := in.Incident, a.Ended.Sub(in.Last)
 			if key.Request, key.Client = "", ""; key.Kind != incident.LoginFailed { // the address is all that is known of such a client
@@ -50,14 +55,41 @@ func (e *exam) checkClients(answers []answer) {
 	similarTopic := e.similarTopics()
 	for _, sum := range sums {
 		meant := ""
-		if sum.Kind == incident.TopicCreated || sum.Topic != "" && e.img.Topic(sum.Topic) == nil {
+		if sum.Kind == incident.TopicCreated || sum.Topic != "" && sum.Topic != clients.Hidden && e.img.Topic(sum.Topic) == nil {
 			meant = similarTopic(sum.Topic)
 		}
-		e.reportIncidents(sum, meant)
+		if f := e.reportIncidents(sum, meant); f != nil {
+			e.nameSubjects(f, sum)
+		}
+	}
+	e.excusePurges(purged)
+}
+
+// excusePurges makes notes of the records that groups have missed because somebody deleted them on purpose.
+func (e *exam) excusePurges(purged []string) {
+	for _, f := range e.found.Findings {
+		if f.Check == "group-retention" && len(f.Topics) == 1 && slices.Contains(purged, f.Topics[0]) {
+			f.Severity = diagnosis.Note
+			f.Detail += " A client has deleted records of this topic with DeleteRecords, and the brokers' logs name that client."
+		}
+	}
+}
+
+func (e *exam) nameSubjects(f *finding, s *incidentSum) {
+	if s.Group != clients.Hidden {
+		f.Group = s.Group
+	}
+	if e.img.Topic(s.Topic) != nil {
+		f.Topics = []string{s.Topic}
+	}
+	// A group says more than an address does.
+	if id := (clients.ID{Name: slices.Min(s.applications)}); id.Name == slices.Max(s.applications) && (f.Group == "" || !id.Unnamed()) {
+		f.of(id.Name)
 	}
 }
 
 func (s *incidentSum) add(broker int32, in *incident.Entry, ago time.Duration) {
+	s.applications = append(s.applications, clients.NameAt(in.Client, in.Host))
 	if in.Client != "" {
 		s.clients = append(s.clients, clientAt(in.Client, in.Host))
 	} else if in.Host != "" {
@@ -66,12 +98,21 @@ func (s *incidentSum) add(broker int32, in *incident.Entry, ago time.Duration) {
 	if in.Request != "" {
 		s.requests = append(s.requests, in.Request)
 	}
+	s.firstAgo = max(s.firstAgo, ago+in.Last.Sub(in.First))
 	if ago <= s.ago {
 		s.ago, s.detail = ago, in.Detail
 	}
 	s.brokers, s.count, s.lasts = append(s.brokers, broker), s.count+in.Count, s.lasts || in.Lasts()
-	// A person who runs a command has seen its error.
-	s.harms = s.harms || !slices.Contains(commandClients, in.Client) && (in.Lasts() || in.Request == "Produce" || adviceFor(in.Kind).fatal)
+	// A person who runs a command has seen its error. In each rebalance of a deployment, a commit may come too late.
+	harmless := slices.Contains(commandClients, in.Client) || in.Kind == "ILLEGAL_GENERATION"
+	s.harms = s.harms || !harmless && (in.Lasts() || in.Request == "Produce" || adviceFor(in.Kind).fatal)
+}
+
+// isTakeover says that an instance was fenced only once, as by its successor in a deployment. Rivals fence each other again and again.
+func (s *incidentSum) isTakeover() bool {
+	const oneOccasion = 5 * time.Second
+	fenced := slices.Contains([]string{"PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "FENCED_INSTANCE_ID"}, s.Kind)
+	return fenced && s.firstAgo-s.ago < oneOccasion
 }
 
 // similarTopics returns a search for an older topic that the user may describe, and whose name may have been meant.
@@ -96,20 +137,21 @@ func (e *exam) similarTopics() func(name string) string {
 
 const cureUnknownTopic = "Correct the name in the application. If the topic was deleted, the brokers' logs say by whom. To create it, run: gregor topic create %s"
 
-func (e *exam) reportIncidents(s *incidentSum, meant string) {
+// reportIncidents returns nil if the incidents are no finding.
+func (e *exam) reportIncidents(s *incidentSum, meant string) *finding {
 	exists, a := e.img.Topic(s.Topic) != nil, adviceFor(s.Kind)
-	severity, facts := warningIf(s.harms && s.ago < ongoing), s.facts()
+	severity, facts := warningIf(s.harms && s.ago < ongoing && !s.isTakeover()), s.facts()
 	if meant != "" {
 		facts = "The topic " + meant + " has a similar name. " + facts
 	}
 	switch {
 	case s.Kind == incident.TopicCreated:
 		if exists && meant != "" {
-			e.report(diagnosis.Note, "similar-topic", "The topic %s was created automatically, perhaps from a mistyped name", s.Topic).filtered().detail("%s", facts).
+			return e.report(diagnosis.Note, "similar-topic", "The topic %s was created automatically, perhaps from a mistyped name", s.Topic).filtered().detail("%s", facts).
 				cure("Correct the name in the application, and consider auto.create.topics.enable=false. See docs/topics.md")
 		}
-	case s.Kind == "UNKNOWN_TOPIC_OR_PARTITION" && !exists && s.Topic != "":
-		e.report(severity, "unknown-topic", "Clients ask for the topic %s, which does not exist", quoted(s.Topic)).filtered().detail("%s", facts).
+	case s.Kind == "UNKNOWN_TOPIC_OR_PARTITION" && !exists && s.Topic != "" && s.Topic != clients.Hidden:
+		return e.report(severity, "unknown-topic", "Clients ask for the topic %s, which does not exist", quoted(s.Topic)).filtered().detail("%s", facts).
 			cure(cureUnknownTopic, argument(s.Topic))
 	case !incident.Transient(s.Kind) || s.lasts && s.ago < stillNoted:
 		if a.kind == "client-denied" && e.Config.Bool("allow.everyone.if.no.acl.found") {
@@ -120,21 +162,22 @@ func (e *exam) reportIncidents(s *incidentSum, meant string) {
 		if s.Kind == incident.LoginFailed && strings.Contains(s.detail, "tls: ") {
 			facts += ". A client that does not trust the broker also causes TLS errors: check its CA, and that the broker's key store has the intermediate certificates."
 		}
-		e.report(severity, a.kind, "%s%s", a.summary, s.subject()).filtered().detail("%s", facts).cure("%s", a.cure)
+		return e.report(severity, a.kind, "%s%s", a.summary, s.subject()).filtered().detail("%s", facts).cure("%s", a.cure)
 	}
+	return nil
 }
 
 func (s *incidentSum) subject() string {
-	var parts []string
-	for _, part := range [][2]string{{"topic", s.Topic}, {"group", s.Group}, {"transactional.id", s.TransactionalID}} {
-		if part[1] != "" {
-			parts = append(parts, part[0]+" "+quoted(part[1]))
+	in := s.Incident
+	for _, name := range []*string{&in.Topic, &in.Group, &in.TransactionalID, &in.Subject} {
+		if *name != "" && *name != clients.Hidden {
+			*name = quoted(*name)
 		}
 	}
-	if parts == nil {
+	if in.About() == "" {
 		return ""
 	}
-	return " (" + strings.Join(parts, ", ") + ")"
+	return " (" + in.About() + ")"
 }
 
 func (s *incidentSum) facts() string {

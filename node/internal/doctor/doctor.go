@@ -29,6 +29,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
 	"github.com/gregor-broker/gregor/node/internal/adminhttp"
+	"github.com/gregor-broker/gregor/node/internal/applications"
 	"github.com/gregor-broker/gregor/node/internal/census"
 	"github.com/gregor-broker/gregor/node/internal/grouplog"
 	"github.com/gregor-broker/gregor/node/internal/service"
@@ -68,6 +69,7 @@ type Broker struct {
 	Incidents    *incident.Tally
 	Lag          lag.Meter
 	Census       func() *census.Report
+	Applications *applications.Service
 	// Metrics are read by metricRules.
 	Metrics        []prometheus.Collector
 	Balance        func(context.Context) (*balance.Status, error)
@@ -93,7 +95,7 @@ func (d *Doctor) Diagnose(ctx context.Context, who auth.Requester) *diagnosis.Re
 	e.run(ctx, clusterTime, clusterChecks)
 	found := slices.DeleteFunc(e.found.Findings, func(f *finding) bool { return !e.sees(f.About...) })
 	slices.SortFunc(found, compareFindings)
-	found = slices.CompactFunc(found, func(a, b *finding) bool { return a.Finding == b.Finding }) // replicas find the same
+	found = slices.CompactFunc(found, func(a, b *finding) bool { return compareFindings(a, b) == 0 }) // replicas find the same
 
 	report, counts := diagnosis.NewReport(), map[string]int{}
 	for i, f := range found {

@@ -107,9 +107,21 @@ func (f *finding) cure(format string, args ...any) *finding {
 
 func (f *finding) about(kind metadata.ACLResourceType, name string, topics ...string) *finding {
 	f.About = []resource{{kind, name}}
+	switch f.Topics = topics; kind {
+	case metadata.ACLGroup:
+		f.Group = name
+	case metadata.ACLTopic:
+		f.Topics = []string{name}
+	}
 	for _, topic := range topics {
 		f.About = append(f.About, resource{metadata.ACLTopic, topic})
 	}
+	return f
+}
+
+// of names the application that causes a finding, or suffers from it.
+func (f *finding) of(application string) *finding {
+	f.Application = application
 	return f
 }
 

@@ -4,11 +4,13 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
+	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/metadata"
@@ -27,6 +29,8 @@ type groupExam struct {
 	now              time.Time
 	// behind has the partitions with lag, the largest lag first.
 	behind []backlog
+	// stoppedFetching asks the brokers at its first call, for all groups.
+	stoppedFetching func() map[string]bool
 }
 
 func askShards[T any, S runtime.Shard](r *runtime.Runtime[S], ask runtime.Handler[S]) (all []T, complete bool) {
@@ -50,11 +54,12 @@ func (e *exam) checkGroups(ctx context.Context) {
 		rosterOf[r.Group] = r
 	}
 	var groups []*groupExam
+	stoppedFetching := sync.OnceValue(func() map[string]bool { return e.stoppedFetching(ctx) })
 	for _, p := range progress {
 		if e.img.Link().Holds(p.Group) {
 			continue // its members are at the source cluster
 		}
-		g := &groupExam{exam: e, Progress: p, roster: rosterOf[p.Group], trend: e.GroupLog.Trend(p.Group), now: e.Now()}
+		g := &groupExam{exam: e, Progress: p, roster: rosterOf[p.Group], trend: e.GroupLog.Trend(p.Group), now: e.Now(), stoppedFetching: stoppedFetching}
 		g.events, g.rebalancingSince = e.GroupLog.Events(p.Group)
 		groups = append(groups, g)
 	}
@@ -70,7 +75,20 @@ func (e *exam) checkGroups(ctx context.Context) {
 
 // reportGroup adds a finding that names some topics, and whose summary continues "Group NAME".
 func (g *groupExam) reportGroup(severity diagnosis.Severity, kind string, topics []string, summary string, args ...any) *finding {
-	return g.report(severity, kind, "Group %s "+summary, append([]any{quoted(g.Group)}, args...)...).about(metadata.ACLGroup, g.Group, topics...)
+	return g.report(severity, kind, "Group %s "+summary, append([]any{quoted(g.Group)}, args...)...).
+		about(metadata.ACLGroup, g.Group, topics...).of(g.application())
+}
+
+// application is the name in the client ids of the members, or of the last member. It is empty if they have no common name.
+func (g *groupExam) application() string {
+	if len(g.roster.Members) == 0 {
+		return clients.Name(g.last(group.MemberJoined, group.MemberLeft, group.MemberEvicted).Client)
+	}
+	name := clients.Name(g.roster.Members[0].Client.ID)
+	if slices.ContainsFunc(g.roster.Members, func(m group.RosterMember) bool { return clients.Name(m.Client.ID) != name }) {
+		return ""
+	}
+	return name
 }
 
 // last returns the newest event of some kinds, or the zero event.
@@ -87,13 +105,13 @@ func (g *groupExam) recent(event diagnosis.GroupEvent) bool {
 	return g.now.Sub(event.Time) < incident.Kept
 }
 
-func (g *groupExam) members(matches func(group.RosterMember) bool) (clients []string) {
+func (g *groupExam) members(matches func(group.RosterMember) bool) (found []string) {
 	for _, m := range g.roster.Members {
 		if matches(m) {
-			clients = append(clients, clientAt(m.Client.ID, m.Client.Host))
+			found = append(found, clientAt(m.Client.ID, m.Client.Host))
 		}
 	}
-	return clients
+	return found
 }
 
 const ownGroups = "If these are different applications, give each its own group.id. See docs/consumer-groups.md"

@@ -54,16 +54,24 @@ func (e *exam) checkDisks(context.Context) {
 	}
 }
 
-const raiseDescriptors = "Raise the hard limit of open files (LimitNOFILE, ulimit -Hn), and restart the node. See docs/emergencies/open-files.md"
+const raiseDescriptors = "If an application leaks connections, restart it, and make it close its clients. " +
+	"Otherwise raise the hard limit of open files (LimitNOFILE, ulimit -Hn), and restart the node. See docs/emergencies/open-files.md"
 
 // checkDescriptors finds nothing on a system without /dev/fd.
 func (e *exam) checkDescriptors(context.Context) {
 	open, err := os.ReadDir("/dev/fd")
+	var f *finding
 	switch limit := vfs.MaxOpen(); {
 	case vfs.TooManyOpen(err):
-		e.report(diagnosis.Error, "descriptors", "Node %d uses all of its %d file descriptors", e.NodeID, limit).cure(raiseDescriptors)
+		f = e.report(diagnosis.Error, "descriptors", "Node %d uses all of its %d file descriptors", e.NodeID, limit)
 	case limit > 0 && uint64(len(open)) > limit/5*4:
-		e.report(diagnosis.Warning, "descriptors", "Node %d uses %d of its %d file descriptors", e.NodeID, len(open), limit).cure(raiseDescriptors)
+		f = e.report(diagnosis.Warning, "descriptors", "Node %d uses %d of its %d file descriptors", e.NodeID, len(open), limit)
+	default:
+		return
+	}
+	f.cure(raiseDescriptors)
+	if e.Broker != nil {
+		f.Application, f.Detail = e.Applications.Table.LargestHolder()
 	}
 }
 

@@ -1,11 +1,14 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
 
+	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/family"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/census"
 )
@@ -44,8 +47,47 @@ func (e *exam) checkMemory(context.Context) {
 		}
 		found := e.report(severity, "memory", "Broker %d keeps %d %s %s%s", e.NodeID, f.Items, kind.items, quoted(f.Name()), effect).
 			detail("%s This family weighs %d%%, and includes %s.", total, f.Weight*100/r.Limit, quoted(f.Example)).cure("%s", f.Kind.Cure())
+		if name := e.creatorOf(f); name != "" {
+			found.of(name).Detail += " It probably comes from the application " + quoted(name) + "."
+		}
 		if kind.resource != metadata.ACLCluster {
 			found.About = append(found.About, resource{kind.resource, f.Example})
 		}
 	}
+}
+
+// creatorOf returns the application that has most likely created a family, or "" if no client of this broker fits.
+func (e *exam) creatorOf(f census.Family) (name string) {
+	var highest int64
+	for _, a := range clients.Applications(clients.Merge(e.Applications.Table.Rows(clients.Filter{}))) {
+		if score := contribution(a, f); score > highest {
+			name, highest = a.Name, score
+		}
+	}
+	return name
+}
+
+// contribution ranks the applications that may have created a family.
+func contribution(a clients.Application, f census.Family) int64 {
+	count := func(verb clients.Verb, stem string) (sum int64) {
+		for _, r := range a.Of(verb) {
+			if family.Stem(cmp.Or(r.Example, r.Object)) == stem {
+				sum += r.Count
+			}
+		}
+		return sum
+	}
+	switch f.Kind {
+	case census.Producers:
+		return min(count(clients.Writes, f.Stem), count(clients.Requests, "InitProducerId"))
+	case census.Groups:
+		return count(clients.UsesGroup, f.Stem)
+	case census.TransactionalIDs:
+		return count(clients.UsesTransactionalID, f.Stem)
+	case census.Partitions:
+		return count(clients.Writes, f.Stem) + count(clients.Reads, f.Stem)
+	case census.Connections:
+		return int64(a.Sum(clients.Connects).Open)
+	}
+	return 0
 }

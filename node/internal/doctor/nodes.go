@@ -23,9 +23,23 @@ type nodeReport struct {
 	Node      int32
 	Results   results
 	Incidents []incident.Entry
-	Version   string
+	// Purged has the topics of recent DeleteRecords requests. Release 0.6.0 would take them for errors if they were among the incidents.
+	Purged []string
+	// LargestHolder is a sentence about the application with the most connections.
+	LargestHolder string
+	Version       string
 	// Began and Ended are times of the node's clock.
 	Began, Ended time.Time
+}
+
+func (r *nodeReport) addIncidents(all []incident.Entry) {
+	for _, in := range all {
+		if in.Kind == incident.RecordsDeleted {
+			r.Purged = append(r.Purged, in.Topic)
+		} else {
+			r.Incidents = append(r.Incidents, in)
+		}
+	}
 }
 
 var diagnoseCall = rpc.Define[struct{}, nodeReport]("diagnose")
@@ -39,7 +53,9 @@ func Handle(calls *rpc.Router, doctor func() *Doctor) {
 		}
 		r, e, checks := nodeReport{Node: d.NodeID, Version: d.Version, Began: d.Now()}, &exam{Doctor: d, img: d.Image()}, nodeChecks
 		if d.Broker != nil {
-			r.Incidents, checks = d.Incidents.Recent(), slices.Concat(nodeChecks, brokerChecks)
+			r.addIncidents(d.Incidents.Recent())
+			checks = slices.Concat(nodeChecks, brokerChecks)
+			_, r.LargestHolder = d.Applications.Table.LargestHolder()
 		}
 		e.run(ctx, nodeTime, checks)
 		r.Results, r.Ended = e.found, d.Now()

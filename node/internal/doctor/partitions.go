@@ -28,8 +28,10 @@ func (a *affected) add(t *metadata.Topic, n, minISR int, brokers []int32) {
 // report takes a summary with a place for the number of partitions.
 func (a *affected) report(e *exam, severity diagnosis.Severity, kind, summary, cure string) {
 	if len(a.topics) > 0 {
-		e.report(severity, kind, summary, diagnosis.Count(len(a.topics), "partition")).filtered().
+		f := e.report(severity, kind, summary, diagnosis.Count(len(a.topics), "partition")).filtered().
 			detail("Topics: %s. For example, %s.", diagnosis.List(a.topics), a.example).cure("%s", cure)
+		topics := slices.Compact(slices.Clone(a.topics))
+		f.Topics = topics[:min(len(topics), mostPerCheck)]
 	}
 }
 

@@ -1,8 +1,8 @@
 package doctor
 
 import (
-	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gregor-broker/gregor/coordinator/group"
@@ -12,9 +12,9 @@ import (
 const (
 	// rebalanceWindow has room for several rounds of a member that exceeds the default max.poll.interval.ms.
 	rebalanceWindow = 30 * time.Minute
-	// manyDisturbances by one client are a problem. A deployment restarts each client once.
-	manyDisturbances = 3
-	slowRebalance    = 15 * time.Second
+	// manyRestarts in a row are a problem.
+	manyRestarts  = 3
+	slowRebalance = 15 * time.Second
 
 	cureRebalances = "See docs/consumer-groups.md#a-group-keeps-rebalancing. For the history, run: gregor group describe %s"
 )
@@ -22,87 +22,91 @@ const (
 // commandClients join and leave whenever a person runs a command.
 var commandClients = []string{"gregor-cli", "console-consumer"}
 
-// disturbances returns, by client, the events with which a client has made a running group rebalance: it was evicted, left and came
-// back, replaced a static member, or asked for a rebalance again and again.
-func (g *groupExam) disturbances() map[string][]diagnosis.GroupEvent {
-	byClient, left := map[string][]diagnosis.GroupEvent{}, map[string]diagnosis.GroupEvent{}
+// failed reports whether a member went without being closed. The Java consumer leaves by itself after max.poll.interval.ms, and says so.
+func failed(departure diagnosis.GroupEvent) bool {
+	return departure.Event == string(group.MemberEvicted) || strings.Contains(departure.Reason, "poll timeout has expired")
+}
+
+// restarts returns the longest series of departures in which each member had joined after the previous one departed. A deployment
+// replaces each member once, so it adds one to the series, whatever the number and the client ids of the members.
+func (g *groupExam) restarts() (series []diagnosis.GroupEvent) {
+	// newcomers have joined since the last departure in the series.
+	newcomers := map[string]bool{}
 	// rejoins counts those since the members have changed. The first ones are the later rounds of a cooperative rebalance.
 	rejoins := 0
 	for _, event := range g.events {
 		if g.now.Sub(event.Time) > rebalanceWindow || slices.Contains(commandClients, event.Client) {
 			continue
 		}
-		client := clientAt(event.Client, event.Host)
-		switch group.ChangeKind(event.Event) {
-		case group.MemberEvicted, group.MemberReplaced:
-			byClient[client], rejoins = append(byClient[client], event), 0
-		case group.MemberLeft:
-			left[client], rejoins = event, 0
-		case group.MemberJoined:
-			if departure, returns := left[client]; returns {
-				byClient[client] = append(byClient[client], departure)
+		depart := func(member string) {
+			if rejoins = 0; series == nil || newcomers[member] {
+				series = append(series, event)
+				clear(newcomers)
 			}
-			delete(left, client)
-			rejoins = 0
+		}
+		switch group.ChangeKind(event.Event) {
+		case group.MemberJoined:
+			newcomers[event.Member], rejoins = true, 0
+		case group.MemberLeft, group.MemberEvicted:
+			depart(event.Member)
+		case group.MemberReplaced:
+			instance, _, _ := strings.Cut(event.Reason, " from ") // "took over group.instance.id ID from CLIENT"
+			depart(instance)
+			newcomers[instance] = true
 		case group.MemberRejoined:
-			if rejoins++; rejoins > manyDisturbances {
-				byClient[client] = append(byClient[client], event)
+			if rejoins++; rejoins > manyRestarts {
+				series = append(series, event)
 			}
 		}
 	}
-	return byClient
+	return series
 }
 
 func (g *groupExam) checkRebalances() {
-	var worst, all []diagnosis.GroupEvent
-	byClient := g.disturbances()
-	for _, client := range slices.Sorted(maps.Keys(byClient)) {
-		if all = append(all, byClient[client]...); len(byClient[client]) > len(worst) {
-			worst = byClient[client]
+	series := g.restarts()
+	if evicted := g.last(group.MemberEvicted); len(series) < 2 {
+		if !g.recent(evicted) || slices.Contains(commandClients, evicted.Client) {
+			return
 		}
+		series = []diagnosis.GroupEvent{evicted}
 	}
-	// Clients that get a new id or address at each start show only in the sum.
-	evictions := slices.DeleteFunc(all, func(e diagnosis.GroupEvent) bool { return e.Event != string(group.MemberEvicted) })
-	counted := "rebalance"
-	if len(worst) < manyDisturbances && len(evictions) >= len(worst) {
-		slices.SortStableFunc(evictions, func(a, b diagnosis.GroupEvent) int { return a.Time.Compare(b.Time) })
-		worst, counted = evictions, "eviction"
-	}
-	if len(worst) < 2 && len(evictions) == 0 {
-		g.checkChurn()
-		return
-	}
-	last := worst[len(worst)-1]
-	span := last.Time.Sub(worst[0].Time)
-	continues := len(worst) >= manyDisturbances && span > time.Second && g.now.Sub(last.Time) < time.Minute+2*span/time.Duration(len(worst)-1)
+	latest := series[max(0, len(series)-manyRestarts):]
+	last := latest[len(latest)-1]
+	span := last.Time.Sub(latest[0].Time)
+	continues := len(latest) == manyRestarts && g.now.Sub(last.Time) < time.Minute+span
 	summary := "keeps rebalancing through the member %s"
 	if !continues {
 		if summary = "has rebalanced through the member %s"; !g.recent(last) {
 			return
 		}
 	}
-	g.reportGroup(warningIf(continues), "group-rebalancing", nil, summary, clientAt(last.Client, last.Host)).
-		detail("%s in %v, the last %v ago (%s).", diagnosis.Count(len(worst), counted), rounded(g.now.Sub(worst[0].Time)), rounded(g.now.Sub(last.Time)), last.Cause()).
+	g.reportGroup(warningIf(continues && g.suffersFrom(latest)), "group-rebalancing", nil, summary, clientAt(last.Client, last.Host)).
+		detail("%s in %v, the last %v ago (%s).", diagnosis.Count(len(series), "time"), rounded(g.now.Sub(series[0].Time)), rounded(g.now.Sub(last.Time)), last.Cause()).
 		cure(cureRebalances, argument(g.Group))
 }
 
-// checkChurn finds members that come and go under ever new names.
-func (g *groupExam) checkChurn() {
-	joined, brief := map[string]bool{}, 0
+// suffersFrom tells a crash loop from the runs of a batch job, from repeated deployments, and from autoscaling.
+func (g *groupExam) suffersFrom(restarts []diagnosis.GroupEvent) bool {
+	const quickSeries = 5 * time.Minute
+	first, last := restarts[0], restarts[len(restarts)-1]
+	interruptsOthers := last.Time.Sub(first.Time) < quickSeries && g.Members > g.membersSince(first.Time)
+	fallsBehind := g.Members > 0 && slices.ContainsFunc(g.behind, func(b backlog) bool { return min(b.age, g.activeFor()) > stillLong })
+	return failed(last) || interruptsOthers || fallsBehind
+}
+
+// membersSince counts the present members that have joined or were replaced since a time.
+func (g *groupExam) membersSince(since time.Time) int {
+	present := map[string]bool{}
 	for _, event := range g.events {
-		if !g.recent(event) || slices.Contains(commandClients, event.Client) {
-			continue
-		}
-		if event.Event == string(group.MemberJoined) {
-			joined[event.Member] = true
-		} else if event.Event == string(group.MemberLeft) && joined[event.Member] {
-			brief++
+		switch kind := group.ChangeKind(event.Event); {
+		case event.Time.Before(since):
+		case kind == group.MemberJoined || kind == group.MemberReplaced:
+			present[event.Member] = true
+		case kind == group.MemberLeft || kind == group.MemberEvicted:
+			delete(present, event.Member)
 		}
 	}
-	if last := g.last(group.MemberLeft); brief >= manyDisturbances && g.now.Sub(last.Time) < time.Minute {
-		g.reportGroup(warningIf(g.Members > 0 && brief > 2*g.Members), "group-rebalancing", nil, "keeps rebalancing through members that join and soon leave").
-			detail("The last of %d was %s (%s).", brief, clientAt(last.Client, last.Host), last.Cause()).cure(cureRebalances, argument(g.Group))
-	}
+	return len(present)
 }
 
 func (g *groupExam) checkSlowRebalance() {

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -10,15 +9,8 @@ import (
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 )
 
-var plainWord = regexp.MustCompile(`^\w[\w.:@/=,+-]*$`)
-
 // quoted makes one word of a user's name for something, also for a shell.
-func quoted(name string) string {
-	if name = diagnosis.Clip(name); plainWord.MatchString(name) {
-		return name
-	}
-	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
-}
+func quoted(name string) string { return diagnosis.ShellWord(diagnosis.Clip(name)) }
 
 // argument is quoted for the last argument of a command, where the name must not be taken for an option.
 func argument(name string) string {

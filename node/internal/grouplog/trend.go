@@ -20,6 +20,8 @@ type Trend struct {
 	Lags []int64
 	// Moved is the last sample in which an offset had changed, or the zero time.
 	Moved time.Time
+	// LastWait is the longest wait among those that ended last. It shows how rarely the group commits.
+	LastWait time.Duration
 	// Waiting has the committed offsets that are behind the end of their partition.
 	Waiting map[lag.Position]Wait
 
@@ -41,6 +43,11 @@ func (t Trend) Rises() (n int) {
 		}
 	}
 	return n
+}
+
+// Stagnates reports whether the lag has not fallen over all samples.
+func (t Trend) Stagnates() bool {
+	return len(t.Lags) == trendSamples && t.Lags[0] > 0 && t.Lags[trendSamples-1] >= t.Lags[0]
 }
 
 // Trend returns the zero Trend for a group that was not sampled yet.
@@ -75,7 +82,7 @@ func (l *Log) Sample(groups []group.Progress, bounds map[lag.Position]lag.Unread
 func Overtaken(offset, logStart int64) bool { return logStart > offset+1 }
 
 func (t Trend) after(now time.Time, g group.Progress, bounds map[lag.Position]lag.Unread) (next *Trend, lostByTopic map[string]int64) {
-	next, lostByTopic = &Trend{Moved: t.Moved, Waiting: map[lag.Position]Wait{}}, map[string]int64{}
+	next, lostByTopic = &Trend{Moved: t.Moved, LastWait: t.LastWait, Waiting: map[lag.Position]Wait{}}, map[string]int64{}
 	var total int64
 	for at := range lag.Positions(g.Committed) {
 		next.offsetSum += at.Offset
@@ -96,6 +103,12 @@ func (t Trend) after(now time.Time, g group.Progress, bounds map[lag.Position]la
 	}
 	if t.Lags != nil && next.offsetSum != t.offsetSum {
 		next.Moved = now
+		next.LastWait = 0
+		for at, wait := range t.Waiting {
+			if _, continues := next.Waiting[at]; !continues {
+				next.LastWait = max(next.LastWait, now.Sub(wait.Since))
+			}
+		}
 	}
 	next.Lags = append(slices.Clone(t.Lags[max(0, len(t.Lags)-trendSamples+1):]), total)
 	return next, lostByTopic

@@ -2,6 +2,7 @@ package oncluster
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"strings"
 	"testing"
@@ -30,6 +31,34 @@ func TestGroupKeepsRebalancing(t *testing.T) {
 		c.finds(`^warning group-rebalancing: Group billing keeps rebalancing through the member 'flap; rm '\\''x'\\''' at 192.0.2.200`)
 		pass(10 * time.Minute)
 		c.finds()
+	})
+}
+
+func TestMemberKeepsCrashing(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1)
+		for i := range 4 {
+			machine := c.Network.Host(fmt.Sprint("192.0.2.", 70+i))
+			c.member(fmt.Sprint("pod-", i), kgo.Dialer(machine.DialContext))
+			pass(10 * time.Second)
+			machine.Close()
+			pass(50 * time.Second)
+		}
+		c.finds("^warning group-rebalancing: .*keeps rebalancing through the member pod-3.*session timeout")
+	})
+}
+
+func TestOnePartitionIsStuck(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 2, 1)
+		producer := c.Client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+		member := c.keepPolling(c.member("reader"))
+		for offset := range int64(16) {
+			c.produce(producer, "orders", 2)
+			pass(10 * time.Second)
+			c.must(nil, member.CommitRecords(t.Context(), &kgo.Record{Topic: "orders", Offset: offset}, &kgo.Record{Topic: "orders", Partition: 1}))
+		}
+		c.finds("^warning group-stuck: .* at offset 1 of orders-1 for 2m")
 	})
 }
 
@@ -97,13 +126,17 @@ func TestOpenTransactionAndFencedProducer(t *testing.T) {
 			c.produce(producer, "orders", 1)
 			return producer
 		}
-		first := begin()
+		running := begin()
 		c.finds("^warning open-transaction: The transaction of shop .*Topics: orders")
-		begin()
-		if first.EndTransaction(t.Context(), kgo.TryCommit) == nil {
-			t.Error("the first producer was not fenced")
+		for _, severity := range []string{"note", "warning"} { // the first time may be a deployment
+			successor := begin()
+			if running.EndTransaction(t.Context(), kgo.TryCommit) == nil {
+				t.Error("the producer was not fenced")
+			}
+			c.finds("^" + severity + ` client-error: A producer was fenced.*transactional.id shop`)
+			running = successor
+			pass(10 * time.Second)
 		}
-		c.finds(`^warning client-error: A producer was fenced.*transactional.id shop`)
 		c.finds("TRANSACTION_TIMED_OUT.*3m0s")
 		c.AwaitLine(`"transactional_id":"shop".*timed out`)
 	})
@@ -178,12 +211,7 @@ func TestThrottledClient(t *testing.T) {
 }
 
 func TestDeniedClientAndWhatAUserMaySee(t *testing.T) {
-	authorizer := nodes(1, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
-	simulate(t, authorizer, func(t *testing.T, c cluster) {
-		// The first ACL of a resource closes it for all that no ACL allows.
-		allow := func(on *kadm.ACLBuilder, user string, operation kadm.ACLOperation) {
-			c.must(c.admin().CreateACLs(t.Context(), on.ResourcePatternType(kadm.ACLPatternLiteral).Allow(user).AllowHosts().Operations(operation)))
-		}
+	simulate(t, withAuthorizer(), func(t *testing.T, c cluster) {
 		hidden := func(word string) {
 			t.Helper()
 			if got := c.report(); strings.Contains(got, word) {
@@ -203,20 +231,20 @@ func TestDeniedClientAndWhatAUserMaySee(t *testing.T) {
 		c.consume(member, 1)
 		member.Close()
 		c.must(c.admin().AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.deletion.paused", Value: new("true")}}))
-		allow(kadm.NewACLs().Topics("payments"), "User:ANONYMOUS", kadm.OpDescribe)
+		c.allow(kadm.NewACLs().Topics("payments"), "User:ANONYMOUS", kadm.OpDescribe)
 		c.send("payments", 1)
 		c.send("salaries", 200)
 		const denied = `warning client-denied: .*TOPIC_AUTHORIZATION_FAILED \(topic payments\).*User:ANONYMOUS.*shop at.*Produce.*The first ACL`
 		c.finds("log.deletion.paused", denied, "salaries", "note group-no-members: Group billing")
 
-		allow(kadm.NewACLs().Topics("salaries"), "User:other", kadm.OpAll)
+		c.allow(kadm.NewACLs().Topics("salaries"), "User:other", kadm.OpAll)
 		hidden("salaries")
 		before := events()
-		allow(kadm.NewACLs().Groups("billing"), "User:other", kadm.OpAll)
+		c.allow(kadm.NewACLs().Groups("billing"), "User:other", kadm.OpAll)
 		if hidden("billing"); before == 0 || events() > 0 {
 			t.Errorf("the history had %d events, and has %d without the permission", before, events())
 		}
-		allow(kadm.NewACLs().Clusters(), "User:other", kadm.OpAll)
+		c.allow(kadm.NewACLs().Clusters(), "User:other", kadm.OpAll)
 		c.finds("^"+denied, "unchecked: .*lacks DESCRIBE on the cluster")
 	})
 }

@@ -30,6 +30,15 @@ func nodes(n int32, settings ...string) clustertest.Options {
 	return clustertest.Options{Nodes: n, Settings: settings}
 }
 
+func withAuthorizer() clustertest.Options {
+	return nodes(1, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
+}
+
+// allow also closes a resource for all that no ACL allows.
+func (c cluster) allow(on *kadm.ACLBuilder, user string, operation kadm.ACLOperation) {
+	c.must(c.admin().CreateACLs(c.t.Context(), on.ResourcePatternType(kadm.ACLPatternLiteral).Allow(user).AllowHosts().Operations(operation)))
+}
+
 // pass lets simulated time go by.
 func pass(d time.Duration) { <-time.After(d) }
 

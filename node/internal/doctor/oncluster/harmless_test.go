@@ -1,0 +1,97 @@
+package oncluster
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// quietFor writes to orders for some time, during which the doctor must not warn.
+func (c cluster) quietFor(d time.Duration) {
+	c.t.Helper()
+	producer := c.Client()
+	defer producer.Close()
+	for end := time.Now().Add(d); time.Now().Before(end); pass(10 * time.Second) {
+		c.produce(producer, "orders", 1)
+		if got := c.report(); strings.HasPrefix(got, "warning") {
+			c.t.Fatal(got)
+		}
+	}
+}
+
+// keepPolling reads without commits until the member is closed.
+func (c cluster) keepPolling(member *kgo.Client) *kgo.Client {
+	go func() {
+		for ctx := c.t.Context(); ctx.Err() == nil; {
+			if member.PollFetches(ctx).IsClientClosed() {
+				return
+			}
+		}
+	}()
+	return member
+}
+
+func TestBatchJobThatIsThenRetired(t *testing.T) {
+	simulate(t, nodes(3), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 3, "retention.ms=300000")
+		for range 5 {
+			c.quietFor(30 * time.Second)
+			job := c.member("job")
+			c.consume(job, 3)
+			job.Close()
+		}
+		c.quietFor(5 * time.Minute)
+		c.finds("note group-no-members", "note group-retention")
+	})
+}
+
+func TestDeploymentsOfMembersWithOneClientID(t *testing.T) {
+	for _, static := range []bool{false, true} {
+		t.Run(fmt.Sprint("static=", static), func(t *testing.T) {
+			simulate(t, nodes(1), func(t *testing.T, c cluster) {
+				c.CreateTopic("orders", 4, 1)
+				members := make([]*kgo.Client, 4)
+				for range 4 {
+					for i, old := range members {
+						if old != nil {
+							old.Close()
+						}
+						var opts []kgo.Opt
+						if static {
+							opts = append(opts, kgo.InstanceID(fmt.Sprint("pod-", i)))
+						}
+						members[i] = c.member("rdkafka", opts...)
+						c.quietFor(10 * time.Second)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestSinkThatCommitsRarely(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1)
+		c.Produce("orders", "first")
+		sink := c.member("sink")
+		c.consume(sink, 1)
+		c.keepPolling(sink)
+		c.quietFor(12 * time.Minute)
+		c.finds("^note group-stuck")
+		c.finds("^warning group-stuck: .* for 15m")
+	})
+}
+
+func TestReaderOfAPurgedTopic(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1)
+		c.produce(c.Client(), "orders", 5)
+		c.consume(c.member("reader"), 1)
+		c.must(c.admin().DeleteRecords(t.Context(), kadm.Offsets{"orders": {0: {At: 5}}}))
+		c.finds("^note group-retention: .*A client has deleted records")
+	})
+}

@@ -1,0 +1,126 @@
+package doctor
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/gregor-broker/gregor/coordinator/group"
+	"github.com/gregor-broker/gregor/internal/clients"
+	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/incident"
+	"github.com/gregor-broker/gregor/node/internal/grouplog"
+)
+
+// rareCommits is longer than sinks usually wait between two commits.
+const rareCommits = 15 * time.Minute
+
+// shouldRun is false for a group that was stopped on purpose, such as a batch job or a retired application.
+func (g *groupExam) shouldRun() bool {
+	departure := g.last(group.MemberLeft, group.MemberEvicted)
+	return g.Members > 0 || failed(departure) && !slices.Contains(commandClients, departure.Client)
+}
+
+// checkRetention names no value of a setting, because that needs another permission than DESCRIBE.
+func (g *groupExam) checkRetention() {
+	report := func(what, topic string, urgent bool) *finding {
+		return g.reportGroup(warningIf(urgent && g.shouldRun()), "group-retention", []string{topic}, "%s by retention in %s", what, topic).
+			cure("Start or speed up the consumers, and raise retention.ms or retention.bytes. To see these, run: gregor topic describe %s", argument(topic))
+	}
+	if lost := g.last(grouplog.RecordsLost); g.recent(lost) && !g.abandoned(lost.Topic) {
+		urgent := g.now.Sub(lost.Time) < incident.Kept-time.Minute // excusePurges must still know of a purge
+		report("was overtaken", lost.Topic, urgent).detail("%v ago, %s.", rounded(g.now.Sub(lost.Time)), lost.Reason)
+		return
+	}
+	for _, b := range g.behind {
+		switch c := g.Config.Topic(g.img.Topic(b.Topic).Configs); {
+		case grouplog.Overtaken(b.Offset, b.logStart):
+			report("was overtaken", b.Topic, true).detail("Its offset in %v is %d, and the log starts at %d.", b, b.Offset, b.logStart)
+			return
+		case c.Delete && c.RetentionMs > 0 && b.age.Milliseconds() > c.RetentionMs/5*4:
+			// A new group begins with the oldest records, and catches up.
+			report("is about to be overtaken", b.Topic, g.trend.Stagnates()).detail("The timestamp of its first unread record in %v is %v old.", b, rounded(b.age))
+			return
+		}
+	}
+}
+
+func (g *groupExam) checkProgress() {
+	if len(g.behind) == 0 {
+		return
+	}
+	var total int64
+	var topics []string
+	for _, b := range g.behind {
+		if total += b.records; !slices.Contains(topics, b.Topic) {
+			topics = append(topics, b.Topic)
+		}
+	}
+	departure, worst, lags := g.last(group.MemberLeft, group.MemberEvicted), g.behind[0], g.trend.Lags
+	const steadyRises = 3
+	growing := g.trend.Rises() >= steadyRises && lags[len(lags)-1] > lags[0]
+	// Consumers that assign their own partitions commit without being members.
+	assigns := g.now.Sub(g.trend.Moved) < stillLong && g.trend.Moved.Sub(departure.Time) > stillNoted
+	stuck := slices.IndexFunc(g.behind, func(b backlog) bool { return b.still > stillNoted })
+	// A consumer that crashes at one record is often between two starts.
+	restarts := g.now.Sub(g.last(group.MemberJoined).Time) < stillNoted
+	switch {
+	case stuck >= 0 && g.activeFor() > stillNoted && (g.Members > 0 || assigns || restarts):
+		b := g.behind[stuck]
+		still := min(b.still, g.activeFor())
+		g.reportGroup(warningIf(g.hangs(b, still)), "group-stuck", []string{b.Topic}, "has been stuck at offset %d of %v for %v", b.Offset, b, rounded(still)).
+			detail("The lag there is %d.%s The consumer may fail at this record, hang, wait for an open transaction, or commit rarely.", b.records, g.owner(b)).
+			cure("Read the consumer's log, and look at the record before you skip it (docs/consumer-groups.md#reset-offsets). Run: gregor consume -p %d --from %d -n 1 %s",
+				b.Partition, b.Offset, argument(b.Topic))
+	case g.Members == 0 && !assigns:
+		f := g.reportGroup(warningIf(g.shouldRun()), "group-no-members", topics,
+			"has no members, and a lag of %d in %s", total, diagnosis.List(topics)).
+			cure("Start the consumers. If the group is no longer needed, run: gregor group delete %s", argument(g.Group))
+		if departure.Event != "" {
+			f.detail("The last member was %s, until %v ago (%s).", clientAt(departure.Client, departure.Host), rounded(g.now.Sub(departure.Time)), departure.Cause())
+		}
+	case growing && worst.age > stillNoted:
+		g.reportGroup(warningIf(min(worst.age, g.activeFor()) > stillLong), "group-behind", topics, "reads more slowly than producers write: its lag has grown to %d", total).
+			detail("%v, one of %s, has %d%% of the lag, and is %v behind.%s", worst, diagnosis.Count(len(g.img.Topic(worst.Topic).Partitions), "partition"),
+				worst.records*100/max(total, 1), rounded(worst.age), g.owner(worst)).
+			cure("Unless a quota throttles the consumers, add some, or make them faster. If one partition has most of the lag, check the producers' keys. Run: gregor group lag %s", argument(g.Group))
+	}
+}
+
+func (g *groupExam) owner(b backlog) string {
+	owners := g.members(func(m group.RosterMember) bool { return slices.Contains(m.Assigned[b.Topic], b.Partition) })
+	if len(owners) == 0 {
+		return ""
+	}
+	return " The partition is assigned to " + owners[0] + "."
+}
+
+// hangs tells a consumer that does not advance from one that commits rarely. The latter keeps fetching, and commits all partitions at once.
+func (g *groupExam) hangs(b backlog, still time.Duration) bool {
+	if still <= max(stillLong, 2*g.trend.LastWait) {
+		return false
+	}
+	othersAdvance := g.now.Sub(g.trend.Moved) < still/2
+	restarts := g.restarts()
+	failsRepeatedly := len(restarts) >= 2 && g.now.Sub(restarts[len(restarts)-2].Time) < still
+	return still > rareCommits || othersAdvance || failsRepeatedly || slices.ContainsFunc(g.roster.Members, func(m group.RosterMember) bool {
+		return slices.Contains(m.Assigned[b.Topic], b.Partition) && g.stoppedFetching()[clients.NameAt(m.Client.ID, m.Client.Host)]
+	})
+}
+
+// stoppedFetching is true for the applications that have sent no Fetch request to any broker for a minute.
+func (e *exam) stoppedFetching(ctx context.Context) map[string]bool {
+	ctx, cancel := context.WithTimeout(ctx, stepTime/2)
+	defer cancel()
+	rows, missing := e.Applications.Rows(ctx, clients.Filter{Verbs: []clients.Verb{clients.Requests}, Object: "Fetch"})
+	if len(missing) > 0 {
+		return nil
+	}
+	stopped := map[string]bool{}
+	for _, r := range rows {
+		if elsewhere, known := stopped[r.Name]; elsewhere || !known {
+			stopped[r.Name] = r.Idle() > time.Minute
+		}
+	}
+	return stopped
+}

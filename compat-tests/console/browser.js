@@ -16,7 +16,8 @@ const pages = ["/", "/topics", "/topics/orders", "/topics/orders/partitions", "/
   "/topics/orders/write", "/topics/orders/records/0/0", "/topics/__consumer_offsets", "/live", "/groups", "/group?id=billing", "/group/reset?id=billing&to=start",
   "/brokers", "/brokers/1/", "/brokers/1/drain", "/partitions", "/transactions", "/access", "/schemas", "/topics/hostile", "/new-topic", "/login",
   "/new-schema?subject=invoices-value", "/schema?subject=invoices-value&since=1", "/topics/invoices", "/topics/invoices/write", "/topics/refunds/producers",
-  "/access/acl", "/access/user", "/access/quota"];
+  "/access/acl", "/access/user", "/access/quota", "/clients", "/client?name=shop", "/topics/orders/clients", "/topics/hostile/clients",
+  "/topics/orders?columns=order.id,total", "/docs/", "/docs/doctor.md"];
 const phone = { width: 390, height: 800 };
 const attack = '"><img src=x onerror="window.attacked=1">';
 const done = (what) => console.log("ok:", what);
@@ -308,7 +309,14 @@ async function main() {
     done("topics get curves");
 
     await page.goto(site + "/");
-    await reloadUntil(page, /Group billing has no members.*gregor group delete billing/s);
+    await reloadUntil(page, /Group billing has no members/);
+    await page.click("summary:has-text('Group billing has no members')");
+    assert.match(await page.innerText("main"), /gregor group delete billing/);
+    await page.click("details[open] >> text=Application billing");
+    await page.click("svg.flow a.topic");
+    await page.click("svg.flow a:has-text('shop')");
+    await page.waitForURL(/client\?name=shop/);
+    await page.goto(site + "/");
     await reloadUntil(page, /The transaction of .* blocks read_committed consumers/);
     await page.goto(site + "/groups");
     await page.locator("main a", { hasText: "onerror" }).first().click();

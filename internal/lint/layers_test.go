@@ -151,6 +151,10 @@ var layers = map[string]layer{
 	"internal/launcher":       {all: true},
 	"internal/launcher/hooks": {},
 
+	// The manual. Only cmd/gregor links its pages and their renderer.
+	"docs":                         {},
+	"cmd/gregor/internal/markdown": {ours: []string{"docs"}, third: []string{goldmark}},
+
 	// gregor export.
 	"cmd/internal/export": {
 		ours:  []string{"cmd/internal/...", "config", "kraft", "metadata", "metadata/backup", "node", "storage", "storage/vfs"},
@@ -174,6 +178,8 @@ var layers = map[string]layer{
 	"replication/tier/object": {ours: []string{"metadata", "protocol", "storage", "storage/remote"}, third: []string{kerr}},
 
 	"internal/diagnosis":     {},
+	"internal/clients":       {},
+	"internal/manual":        {},
 	"internal/family":        {},
 	"internal/incident":      {third: []string{zerolog}},
 	"internal/loglimit":      {third: []string{zerolog}},
@@ -265,9 +271,13 @@ var layers = map[string]layer{
 	"node/internal/doctor": {
 		ours: []string{
 			"auth", "broker/handler", "broker/lag", "config", "coordinator/group", "coordinator/runtime", "coordinator/txn", "metadata", "metadata/balance",
-			"node/internal/adminhttp", "node/internal/census", "node/internal/grouplog", "node/internal/metrics", "node/internal/service", "replication", "storage", "storage/vfs", "web/console",
+			"node/internal/adminhttp", "node/internal/applications", "node/internal/census", "node/internal/grouplog", "node/internal/metrics", "node/internal/service", "replication", "storage", "storage/vfs", "web/console",
 		},
 		third: []string{kerr, kmsg, prometheus, zerolog},
+	},
+	"node/internal/applications": {
+		ours:  []string{"auth", "broker/access", "coordinator/group", "coordinator/runtime", "metadata", "node/internal/adminhttp", "node/internal/metrics", "node/internal/service", "storage"},
+		third: []string{kerr},
 	},
 	"node/internal/census": {
 		ours:  []string{"coordinator/group", "coordinator/runtime", "coordinator/txn", "metadata", "node/internal/service", "storage"},
@@ -324,6 +334,7 @@ const (
 	prometheus = "github.com/prometheus/client_golang"
 	promModel  = "github.com/prometheus/client_model"
 	azure      = "github.com/Azure/azure-sdk-for-go"
+	goldmark   = "github.com/yuin/goldmark"
 	minio      = "github.com/minio/minio-go/v7"
 	jose       = "github.com/go-jose/go-jose/v4"
 	pkcs8      = "github.com/youmark/pkcs8"

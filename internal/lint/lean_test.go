@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestBrokertestIsLean keeps etcd, gRPC and the clouds' clients out of other people's test binaries. They take
+// TestBrokertestIsLean keeps etcd, gRPC, the clouds' clients and the manual out of other people's test binaries. They take
 // minutes to build at first, and a project with gRPC of its own would get our version.
 func TestBrokertestIsLean(t *testing.T) {
 	out := goOutput(t, "list", "-deps", "./brokertest")
@@ -14,7 +14,7 @@ func TestBrokertestIsLean(t *testing.T) {
 		t.Fatalf("go list found only %q", deps)
 	}
 	for _, dep := range deps {
-		for _, heavy := range append([]string{minio, azure}, etcd...) {
+		for _, heavy := range append([]string{minio, azure, goldmark, module + "/docs"}, etcd...) {
 			if under(dep, heavy) {
 				t.Errorf("brokertest is linked with %s", dep)
 			}

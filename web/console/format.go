@@ -18,6 +18,7 @@ import (
 var functions = template.FuncMap{
 	"asset": assetURL, "num": number[int64], "count": number[int], "bytes": byteSize, "date": date, "stamp": stamp, "ago": ago, "ids": ids,
 	"bar": newProgressBar, "plural": plural, "signed": signed, "percent": percent, "dict": dict, "words": words, "has": slices.Contains[[]string],
+	"byteRate": byteRate, "countRate": countRate, "lastSeen": lastSeen, "clientURL": clientURL, "hasManual": hasManual,
 }
 
 // number groups digits: 12,345,678.

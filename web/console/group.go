@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -21,6 +22,8 @@ type member struct {
 	// Partitions are those that it has. Tasks are a Streams member's.
 	Partitions []partition
 	Tasks      []string
+	// Subscribed is set in a classic group.
+	Subscribed []string
 }
 
 // described is what a coordinator says of a group.
@@ -34,8 +37,8 @@ type groupLine struct {
 	partition
 	At, End, Lag int64
 	Behind       waiting
-	// Committed and Known say whether the numbers mean anything.
-	Committed, Known bool
+	// Committed, Known and HasLag say whether At, End and Lag mean anything.
+	Committed, Known, HasLag bool
 	// Reader is the member that has the partition, nil if none has.
 	Reader *member
 }
@@ -73,10 +76,12 @@ func showGroup(v *visit) (*view, error) {
 		}
 		return lines[p]
 	}
-	places := v.committed([]groupRow{row}, nil)[name]
+	committed := v.committed([]groupRow{row}, nil)[name]
+	places := v.unassigned(d, committed)
+	maps.Copy(places, committed)
 	for p, at := range places {
 		l := line(p)
-		l.At, l.Lag, l.Committed = at.Offset, at.Lag, true
+		l.At, l.Lag, l.Committed = at.Offset, at.Lag, hasKey(committed, p)
 	}
 	for i := range d.Members {
 		for _, p := range d.Members[i].Partitions {
@@ -90,9 +95,9 @@ func showGroup(v *visit) (*view, error) {
 	ends = v.offsetsAt(ends)
 	for p, l := range lines {
 		l.End, l.Known = ends[p], hasKey(ends, p)
-		if l.Committed {
+		if hasKey(places, p) {
 			b.add(places[p], l.End, l.Known)
-			l.Lag, _ = places[p].behind(l.End, l.Known)
+			l.Lag, l.HasLag = places[p].behind(l.End, l.Known)
 		}
 		b.Lines = append(b.Lines, *l)
 	}
@@ -140,6 +145,10 @@ func (v *visit) describeClassic(g *groupRow) (described, error) {
 	d := described{State: of.State, Assignor: of.Protocol}
 	for _, m := range of.Members {
 		one := member{ID: m.MemberID, Client: m.ClientID, Host: host(m.ClientHost), Instance: text(m.InstanceID)}
+		var wants kmsg.ConsumerMemberMetadata
+		if of.ProtocolType == "consumer" && wants.ReadFrom(m.ProtocolMetadata) == nil {
+			one.Subscribed = wants.Topics
+		}
 		var has kmsg.ConsumerMemberAssignment
 		if of.ProtocolType == "consumer" && has.ReadFrom(m.MemberAssignment) == nil {
 			for _, t := range has.Topics {

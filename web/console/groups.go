@@ -3,8 +3,10 @@ package console
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -27,6 +29,7 @@ type groupRow struct {
 	Known      bool
 	Behind     waiting
 	Chart      *chart
+	verdict    status
 }
 
 // Active says that the group has members.
@@ -45,15 +48,20 @@ func (g groupRow) Special() bool {
 	return g.Kind == "classic" && g.Protocol != "" && g.Protocol != "consumer"
 }
 
-// Level is how the state looks.
-func (g groupRow) Level() string {
-	switch g.State {
-	case "Stable":
-		return "ok"
-	case "Empty", "Dead":
-		return "off"
+// Status is the doctor's verdict, or else the state.
+func (g groupRow) Status() status {
+	const farBehind = 2 * time.Minute
+	switch {
+	case g.verdict.Text != "":
+		return g.verdict
+	case g.State == "Stable" && g.Behind.age > farBehind: // the doctor lists only the first groups with each problem
+		return status{"Stable, behind", "off"}
+	case g.State == "Stable":
+		return status{g.State, "ok"}
+	case !g.Active():
+		return status{g.State, "off"}
 	}
-	return "warn"
+	return status{g.State, "warn"}
 }
 
 // groups lists those of all coordinators that the viewer may see, by name.
@@ -175,6 +183,7 @@ func (v *visit) fetchOffsets(groups []groupRow, topics []kmsg.OffsetFetchRequest
 // lags completes rows with what the groups have still to read.
 func (v *visit) lags(rows []groupRow) {
 	committed := v.committed(rows, nil)
+	v.addUnassigned(rows, committed)
 	ends := map[partition]int64{}
 	for _, offsets := range committed {
 		for p := range offsets {
@@ -219,6 +228,7 @@ func listGroups(v *visit) (*view, error) {
 	})
 	b.Rows, b.Pager = cut(v, all)
 	v.lags(b.Rows)
+	v.judgeGroups(b.Rows)
 	return &view{template: "groups", Title: "Groups", Section: "groups", Body: b}, nil
 }
 
@@ -249,18 +259,16 @@ func showReaders(v *visit) (*view, error) {
 	}
 	committed := v.committed(groups[:b.Asked], []kmsg.OffsetFetchRequestGroupTopic{of})
 	spans := v.spans(partitionsOf(head.Topic))
-	for _, g := range groups[:b.Asked] {
-		offsets := committed[g.Name]
-		if len(offsets) == 0 {
-			continue
+	b.Rows, b.Pager = cut(v, slices.DeleteFunc(groups[:b.Asked], func(g groupRow) bool { return len(committed[g.Name]) == 0 }))
+	v.addUnassigned(b.Rows, committed)
+	for i, g := range b.Rows {
+		maps.DeleteFunc(committed[g.Name], func(p partition, _ place) bool { return p.Topic != head.Name })
+		for p, at := range committed[g.Name] {
+			b.Rows[i].add(at, spans[p].End, hasKey(spans, p))
 		}
-		for p, at := range offsets {
-			g.add(at, spans[p].End, hasKey(spans, p))
-		}
-		b.Rows = append(b.Rows, g)
 	}
-	b.Rows, b.Pager = cut(v, b.Rows)
 	v.timeGroups(b.Rows, committed)
 	v.chartGroups(b.Rows, head.Name)
+	v.judgeGroups(b.Rows)
 	return &view{template: "readers", Title: head.Name + " groups", Section: "topics", Body: b}, nil
 }

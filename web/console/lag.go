@@ -59,6 +59,7 @@ func (v *visit) timeGroup(b *groupBody, places map[partition]place) {
 	rows := []groupRow{b.groupRow}
 	waits := v.timeGroups(rows, map[string]map[partition]place{b.Name: places})
 	v.chartGroups(rows, "")
+	v.judgeGroups(rows)
 	b.groupRow = rows[0]
 	for i, l := range b.Lines {
 		b.Lines[i].Behind = waits[l.at(l.At)]

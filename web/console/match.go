@@ -255,27 +255,33 @@ func parseStep(rest string) (step, string, error) {
 }
 
 func (q *query) matches(r *record) bool {
+	value, protobuf, ok := jsonValue(r)
+	return ok && anyAt(value, q.path, protobuf, q.holds)
+}
+
+// jsonValue parses a value that is JSON, or that its schema has turned into JSON.
+func jsonValue(r *record) (value any, protobuf, ok bool) {
 	if r.decodedValue.json == nil && !looksLikeJSON(r.Value) {
-		return false
+		return nil, false, false
 	}
 	d := json.NewDecoder(bytes.NewReader(r.value()))
 	d.UseNumber()
-	var v any
-	_, protobuf := r.decodedValue.by.(registry.MessageSet)
-	return d.Decode(&v) == nil && q.within(v, q.path, protobuf)
+	_, protobuf = r.decodedValue.by.(registry.MessageSet)
+	err := d.Decode(&value)
+	return value, protobuf, err == nil
 }
 
-// within follows a path, which may have many ends.
-func (q *query) within(v any, path []step, protobuf bool) bool {
+// anyAt follows a path, which may have many ends, until one end is accepted.
+func anyAt(v any, path []step, protobuf bool, accepts func(any) bool) bool {
 	if len(path) == 0 {
-		return q.holds(v)
+		return accepts(v)
 	}
 	s, rest := path[0], path[1:]
 	switch v := v.(type) {
 	case map[string]any:
 		if s.all {
 			for _, one := range v {
-				if q.within(one, rest, protobuf) {
+				if anyAt(one, rest, protobuf, accepts) {
 					return true
 				}
 			}
@@ -285,17 +291,17 @@ func (q *query) within(v any, path []step, protobuf bool) bool {
 		if !ok && protobuf {
 			one, ok = v[registry.DefaultJSONName(s.field)]
 		}
-		return ok && s.index == noIndex && q.within(one, rest, protobuf)
+		return ok && s.index == noIndex && anyAt(one, rest, protobuf, accepts)
 	case []any:
 		if s.all {
 			for _, one := range v {
-				if q.within(one, rest, protobuf) {
+				if anyAt(one, rest, protobuf, accepts) {
 					return true
 				}
 			}
 			return false
 		}
-		return s.index != noIndex && s.index < len(v) && q.within(v[s.index], rest, protobuf)
+		return s.index != noIndex && s.index < len(v) && anyAt(v[s.index], rest, protobuf, accepts)
 	}
 	return false
 }

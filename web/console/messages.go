@@ -23,6 +23,8 @@ type messageRow struct {
 	Key, Value content
 	Headers    []headerRow
 	Marker     string
+	// Fields has a cell for each chosen column.
+	Fields []content
 }
 
 type headerRow struct {
@@ -36,6 +38,9 @@ type messagesBody struct {
 	searchForm
 	Partitions int
 	Rows       []messageRow
+	// Columns are the fields that TypedColumns names.
+	Columns      []column
+	TypedColumns string
 	// Next is where to go on, Searching that there may be more of what was looked for.
 	Next      string
 	Searching bool
@@ -49,6 +54,12 @@ type messagesBody struct {
 	Download string
 	// Looked is how many records were read, of Bytes bytes; Percent how much of the topic.
 	Looked, Bytes, Percent int64
+}
+
+// Width is the number of the list's columns.
+func (b *messagesBody) Width() int {
+	const fixedColumns = 5
+	return fixedColumns + len(b.Columns)
 }
 
 // searchForm is what the form asks for, as it was typed.
@@ -81,6 +92,10 @@ func showMessages(v *visit) (*view, error) {
 	}
 	b := &messagesBody{Head: head, searchForm: v.searchForm(), Partitions: len(head.Partitions)}
 	shown := &view{template: "messages", Title: head.Name, Section: "topics", Body: b}
+	b.TypedColumns = v.trimmed("columns")
+	if b.Columns, err = parseColumns(b.TypedColumns); err != nil {
+		v.notice("The columns were not understood: %s.", err)
+	}
 	wanted, err := newMatch(b.In, b.Query)
 	if err != nil {
 		v.notice("The search was not understood: %s.", err)
@@ -109,7 +124,9 @@ func showMessages(v *visit) (*view, error) {
 		}
 		v.decode(r)
 		if wanted == nil || r.Marker == "" && wanted(r) {
-			b.Rows = append(b.Rows, v.messageRow(r, previewBytes))
+			row := v.messageRow(r, previewBytes)
+			row.Fields = fieldsOf(r, b.Columns)
+			b.Rows = append(b.Rows, row)
 		}
 	}
 	b.TooLarge = slices.ContainsFunc(s.streams, func(t *stream) bool { return len(t.tooLarge) > 0 })

@@ -12,7 +12,7 @@ import (
 )
 
 type overviewBody struct {
-	Report                     *diagnosis.Report
+	Report                     *findings
 	Brokers, Up, Degraded      int
 	Topics, Partitions, Groups int
 	Trouble                    []troubled
@@ -39,9 +39,9 @@ func overview(v *visit) (*view, error) {
 	topics := v.topics()
 	b := &overviewBody{Topics: len(topics), Trouble: v.trouble(topics)}
 	var probing sync.WaitGroup // A bucket that hangs must not use up the time of the other requests.
-	defer probing.Wait()
+	var report *diagnosis.Report
 	if diagnose := v.site.o.Diagnose; diagnose != nil {
-		probing.Go(func() { b.Report = diagnose(v.Context(), v.who) })
+		probing.Go(func() { report = diagnose(v.Context(), v.who) })
 	}
 	probing.Go(func() { b.Backup = v.backup(topics) })
 	probing.Go(func() { b.Replication, b.Bypassed = v.bucketReplication() })
@@ -72,6 +72,11 @@ func overview(v *visit) (*view, error) {
 	busy := slices.DeleteFunc(groups, func(g groupRow) bool { return !g.Active() })
 	b.Active = busy[:min(len(busy), shown)]
 	v.lags(b.Active)
+	probing.Wait()
+	if report != nil {
+		b.Report = v.findings(report)
+		applyVerdicts(b.Active, report)
+	}
 	return &view{template: "overview", Title: "Overview", Section: "overview", Body: b}, nil
 }
 

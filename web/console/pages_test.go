@@ -13,7 +13,7 @@ func TestOverview(t *testing.T) {
 	w.topic("orders", 4, 3)
 	shows(t, w.site(), "/ui/", "All is well", "3 <small>of 3", "75%")
 	w.stop(2)
-	shows(t, w.site(), "/ui/", "4 partitions are unhealthy", "orders</a>-0", "Under-replicated", "Down")
+	shows(t, w.site(), "/ui/", "4 partitions are unhealthy", "Down", "orders</a>-0", "Under-replicated")
 	shows(t, w.site(), "/ui/partitions", "orders</a>-3")
 	w.stop(0)
 	w.stop(1)

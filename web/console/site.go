@@ -19,6 +19,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/web/registry/decode"
 )
@@ -60,6 +61,8 @@ type Options struct {
 	Diagnose func(ctx context.Context, who Viewer) *diagnosis.Report
 	// GroupHistory returns the events of a group that a viewer may see. It may be nil.
 	GroupHistory func(ctx context.Context, who Viewer, group string) diagnosis.History
+	// Clients returns the rows of the table of applications that a viewer may see. It may be nil.
+	Clients func(ctx context.Context, who Viewer, f clients.Filter) *clients.Report
 	// Bucket is nil without remote.storage.url.
 	Bucket *Bucket
 	// Reads says whether a viewer may read a topic now, and writes no audit log. Nil stands for yes.

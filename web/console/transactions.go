@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -170,5 +171,6 @@ func showProducers(v *visit) (*view, error) {
 		return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.ID, b.ID))
 	})
 	rows, p := cut(v, rows)
-	return &view{template: "producers", Title: head.Name + " producers", Section: "topics", Body: map[string]any{"Head": head, "Rows": rows, "Pager": p}}, nil
+	writers := v.topicUsers("Applications", clients.Writes, head.Name, v.clientReport(clients.OfTopic(head.Name)).Rows)
+	return &view{template: "producers", Title: head.Name + " producers", Section: "topics", Body: map[string]any{"Head": head, "Rows": rows, "Writers": writers, "Pager": p}}, nil
 }

@@ -48,7 +48,7 @@ export default defineConfig({
   rewrites: { "README.md": "index.md" },
   ignoreDeadLinks: "localhostLinks",
   // VitePress copies the pictures that a page shows, but not those that it links to.
-  buildEnd: ({ srcDir, outDir }) => cpSync(srcDir, outDir, { recursive: true, filter: (file) => !file.endsWith(".md") }),
+  buildEnd: ({ srcDir, outDir }) => cpSync(srcDir, outDir, { recursive: true, filter: (file) => !/\.(md|go)$/.test(file) }),
   markdown: {
     // Anchors and braces mean the same as on GitHub.
     anchor: { slugify: (title) => slug(title) },

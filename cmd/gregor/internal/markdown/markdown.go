@@ -1,0 +1,93 @@
+// Package markdown renders the manual for the console. Importing the package sets manual.Render.
+package markdown
+
+import (
+	"fmt"
+	"io/fs"
+	"path"
+	"strings"
+	"unicode"
+
+	"github.com/yuin/goldmark"
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/extension"
+	"github.com/yuin/goldmark/parser"
+	"github.com/yuin/goldmark/text"
+
+	_ "github.com/gregor-broker/gregor/docs" // sets manual.Sources
+	"github.com/gregor-broker/gregor/internal/manual"
+)
+
+func init() { manual.Render = render }
+
+func render(name string) (manual.Page, error) {
+	source, err := fs.ReadFile(manual.Sources, name)
+	if err != nil {
+		return manual.Page{}, err
+	}
+	// The console's content policy allows no style attributes. By default, goldmark omits raw HTML.
+	tables := extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))
+	markdown := goldmark.New(goldmark.WithExtensions(tables), goldmark.WithParserOptions(parser.WithAutoHeadingID()))
+	root := markdown.Parser().Parse(text.NewReader(source), parser.WithContext(parser.NewContext(parser.WithIDs(anchors{}))))
+	adapt(root, name, source)
+	var html strings.Builder
+	err = markdown.Renderer().Render(&html, source, root)
+	title, _, _ := strings.Cut(string(source), "\n")
+	return manual.Page{Title: strings.ReplaceAll(strings.Trim(title, "# \r"), "`", ""), HTML: html.String()}, err
+}
+
+// adapt removes what the console does not have: pictures, diagrams, and links to the repository's other files.
+func adapt(parent ast.Node, page string, source []byte) {
+	for next := parent.FirstChild(); next != nil; {
+		node := next
+		next = node.NextSibling()
+		adapt(node, page, source)
+		switch node := node.(type) {
+		case *ast.Image:
+			parent.RemoveChild(parent, node)
+		case *ast.FencedCodeBlock:
+			if string(node.Language(source)) == "mermaid" {
+				parent.RemoveChild(parent, node)
+			}
+		case *ast.Link:
+			if !isServed(page, string(node.Destination)) {
+				for node.HasChildren() {
+					parent.InsertBefore(parent, node, node.FirstChild())
+				}
+				parent.RemoveChild(parent, node)
+			}
+		}
+	}
+}
+
+func isServed(page, link string) bool {
+	file, _, _ := strings.Cut(link, "#")
+	if file == "" || strings.Contains(file, "://") {
+		return true
+	}
+	info, err := fs.Stat(manual.Sources, path.Join(path.Dir(page), file))
+	return err == nil && !info.IsDir()
+}
+
+// anchors names headings as GitHub does, for which the manual's links are written. It counts each name.
+type anchors map[string]int
+
+// Generate implements parser.IDs.
+func (a anchors) Generate(heading []byte, _ ast.NodeKind) []byte {
+	id := strings.Map(func(r rune) rune {
+		switch {
+		case r == ' ':
+			return '-'
+		case r == '-' || r == '_' || unicode.IsLetter(r) || unicode.IsNumber(r):
+			return unicode.ToLower(r)
+		}
+		return -1
+	}, string(heading))
+	if a[id]++; a[id] > 1 {
+		return fmt.Appendf(nil, "%s-%d", id, a[id]-1)
+	}
+	return []byte(id)
+}
+
+// Put implements parser.IDs.
+func (a anchors) Put(id []byte) { a[string(id)]++ }

@@ -1,0 +1,190 @@
+package console
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gregor-broker/gregor/internal/clients"
+)
+
+// clientReport names on the page what the report lacks.
+func (v *visit) clientReport(f clients.Filter) *clients.Report {
+	if v.site.o.Clients == nil {
+		return &clients.Report{}
+	}
+	report := v.site.o.Clients(v.Context(), v.who, f)
+	for _, gap := range report.Gaps() {
+		v.notice("%s", gap)
+	}
+	return report
+}
+
+func clientURL(id clients.ID) string {
+	return "/ui/client?" + url.Values{"name": {id.Name}, "user": {id.User}}.Encode()
+}
+
+// objectLink leads to the page of a row's topic or group, if there is one.
+func (v *visit) objectLink(verb clients.Verb, object string) link {
+	switch {
+	case object == clients.Hidden || object == clients.Other:
+	case verb == clients.UsesGroup:
+		return link{object, groupLink(object)}
+	case (verb == clients.Writes || verb == clients.Reads) && v.img.Topic(object) != nil:
+		return link{object, topicURL(object, "/clients")}
+	}
+	return link{Text: object}
+}
+
+// listedClient is an application in a list.
+type listedClient struct {
+	clients.Application
+	v *visit
+}
+
+// Links returns the first objects of a verb.
+func (c listedClient) Links(verb clients.Verb) (links []link) {
+	const most = 3
+	objects := c.Objects(verb)
+	for _, object := range objects[:min(len(objects), most)] {
+		links = append(links, c.v.objectLink(verb, object))
+	}
+	if len(objects) > most {
+		links = append(links, link{number(len(objects)-most) + " more", clientURL(c.ID)})
+	}
+	return links
+}
+
+type clientsBody struct {
+	Query      string
+	Rows       []listedClient
+	Pager      pager
+	HasUnnamed bool
+}
+
+func listClients(v *visit) (*view, error) {
+	b := &clientsBody{Query: v.trimmed("q")}
+	all := slices.DeleteFunc(clients.Applications(v.clientReport(clients.Filter{}).Rows), func(a clients.Application) bool {
+		return !contains(a.Name, b.Query) && !contains(a.UserName(), b.Query) &&
+			!slices.ContainsFunc(a.Rows, func(r clients.Row) bool { return contains(r.Object, b.Query) })
+	})
+	clients.SortByLoad(all)
+	all, b.Pager = cut(v, all)
+	for _, a := range all {
+		b.Rows = append(b.Rows, listedClient{a, v})
+		b.HasUnnamed = b.HasUnnamed || a.Unnamed()
+	}
+	return &view{template: "clients", Title: "Clients", Section: "clients", Body: b}, nil
+}
+
+// usageTable lists the rows of one verb. Their names are those of the objects or of the applications.
+type usageTable struct {
+	Title, Column string
+	// Counts names what the rows count. If it is empty, the table shows bytes.
+	Counts string
+	Rows   []usageRow
+	Pager  pager
+}
+
+type usageRow struct {
+	clients.Usage
+	Name link
+	User string
+}
+
+var usageTables = map[clients.Verb]usageTable{
+	clients.Writes:              {Title: "Writes", Column: "Topic"},
+	clients.Reads:               {Title: "Reads", Column: "Topic"},
+	clients.UsesGroup:           {Title: "Groups", Column: "Group", Counts: "Requests"},
+	clients.UsesTransactionalID: {Title: "Transactions", Column: "Transactional id", Counts: "Requests"},
+	clients.Connects:            {Title: "Hosts", Column: "Address", Counts: "Connects"},
+	clients.Runs:                {Title: "Software", Column: "Library", Counts: "Connects"},
+	clients.Requests:            {Title: "Requests", Column: "API", Counts: "Requests"},
+}
+
+// busiestFirst orders rows by their rates, and idle rows by their last use.
+func busiestFirst(a, b clients.Row) int {
+	return cmp.Or(cmp.Compare(b.ByteRate, a.ByteRate), cmp.Compare(b.Rate, a.Rate), cmp.Compare(a.IdleMs, b.IdleMs))
+}
+
+type clientBody struct {
+	clients.Application
+	Flow   *flow
+	Tables []usageTable
+	Errors []clients.Error
+}
+
+func showClient(v *visit) (*view, error) {
+	id := clients.ID{Name: v.FormValue("name"), User: v.FormValue("user")}
+	var traffic *clients.Report
+	var asking sync.WaitGroup // side by side, so that a silent broker costs one timeout
+	asking.Go(func() { traffic = v.clientReport(clients.OfTopic("")) })
+	report := v.clientReport(clients.Filter{ID: id})
+	asking.Wait()
+	found := slices.DeleteFunc(clients.Applications(report.Rows), func(a clients.Application) bool { return v.Form.Has("user") && a.ID != id })
+	switch {
+	case len(found) == 0:
+		return nil, &failure{http.StatusNotFound, "The running brokers know no application of this name, or you may not see it."}
+	case len(found) > 1: // several principals use the name
+		return &view{redirect: "/ui/clients?q=" + url.QueryEscape(id.Name)}, nil
+	}
+	b := &clientBody{Application: found[0], Flow: v.flowAround(flowNode{application: found[0].ID}, traffic.Rows)}
+	b.Errors = report.Errors[:min(len(report.Errors), pageSize)]
+	for _, verb := range clients.Verbs {
+		table, rows := usageTables[verb], b.Of(verb)
+		slices.SortStableFunc(rows, busiestFirst)
+		rows, table.Pager = cutBy(v, string(verb), rows)
+		for _, r := range rows {
+			table.Rows = append(table.Rows, usageRow{Usage: r.Usage, Name: v.objectLink(verb, r.Object)})
+		}
+		if len(rows) > 0 {
+			b.Tables = append(b.Tables, table)
+		}
+	}
+	return &view{template: "client", Title: "Application " + b.Name, Section: "clients", Body: b}, nil
+}
+
+// topicUsers lists the applications that write or read a topic.
+func (v *visit) topicUsers(title string, verb clients.Verb, topic string, all []clients.Row) usageTable {
+	table := usageTable{Title: title, Column: "Application"}
+	rows := slices.DeleteFunc(slices.Clone(all), func(r clients.Row) bool { return r.Verb != verb || r.Object != topic })
+	slices.SortStableFunc(rows, busiestFirst)
+	rows, table.Pager = cutBy(v, string(verb), rows)
+	for _, r := range rows {
+		table.Rows = append(table.Rows, usageRow{r.Usage, link{r.Name, clientURL(r.ID)}, r.UserName()})
+	}
+	return table
+}
+
+func showTopicClients(v *visit) (*view, error) {
+	head, err := v.topicHead("clients")
+	if err != nil {
+		return nil, err
+	}
+	rows := v.clientReport(clients.OfTopic("")).Rows
+	return &view{template: "topicclients", Title: head.Name + " clients", Section: "topics", Body: map[string]any{
+		"Head": head, "Flow": v.flowAround(flowNode{topic: head.Name}, rows),
+		"Tables": []usageTable{v.topicUsers("Writers", clients.Writes, head.Name, rows), v.topicUsers("Readers", clients.Reads, head.Name, rows)},
+	}}, nil
+}
+
+func byteRate(rate float64) string { return byteSize(int64(rate)) + "/s" }
+
+func countRate(rate float64) string {
+	if rate >= 10 {
+		return number(int64(rate)) + "/s"
+	}
+	return strings.TrimSuffix(strconv.FormatFloat(rate, 'f', 1, 64), ".0") + "/s"
+}
+
+func lastSeen(idleMs int64) string {
+	if idleMs < clients.PrecisionMs {
+		return "now"
+	}
+	return ago(time.Duration(idleMs)*time.Millisecond) + " ago"
+}

@@ -74,7 +74,9 @@ func (s *Session) Diagnose(ctx context.Context, props Properties, limit time.Dur
 	if causes < 0 {
 		causes = len(inside.Problems)
 	}
-	c.report.Problems = append(c.report.Problems, inside.Problems[:causes]...)
+	for _, f := range inside.Problems[:causes] {
+		c.report.Add(f)
+	}
 	for i, p := range probes[len(seeds):] {
 		c.checkAdvertised(p, cluster.Brokers[i].NodeID, first)
 	}

@@ -50,6 +50,8 @@ type Group struct {
 	// Epoch and Target, that of the assignment, are known of groups with the protocol of
 	// KIP-848 only.
 	Epoch, Target *int32
+	// Subscribed has the topics to which the members subscribe by name, in order.
+	Subscribed []string
 }
 
 // Member is one of a group.
@@ -209,8 +211,15 @@ func (g *Group) modern(d *kmsg.ConsumerGroupDescribeResponseGroup) {
 			one.Upgraded = &upgraded
 		}
 		one.Assigned, one.Target = partitionsOf(m.Assignment), partitionsOf(m.TargetAssignment)
+		g.subscribe(m.SubscribedTopics)
 		g.Members = append(g.Members, one)
 	}
+}
+
+func (g *Group) subscribe(topics []string) {
+	g.Subscribed = append(g.Subscribed, topics...)
+	slices.Sort(g.Subscribed)
+	g.Subscribed = slices.Compact(g.Subscribed)
 }
 
 func partitionsOf(a kmsg.Assignment) (out []TopicPartition) {
@@ -235,6 +244,9 @@ func (g *Group) classic(d *kmsg.DescribeGroupsResponseGroup) error {
 		one := Member{ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost}
 		if m.InstanceID != nil {
 			one.Instance = *m.InstanceID
+		}
+		if subscription := kmsg.NewConsumerMemberMetadata(); subscription.ReadFrom(m.ProtocolMetadata) == nil { // empty during a rebalance
+			g.subscribe(subscription.Topics)
 		}
 		var a kmsg.ConsumerMemberAssignment
 		if len(m.MemberAssignment) > 0 {

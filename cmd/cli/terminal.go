@@ -42,6 +42,13 @@ func (t *terminal) SetStatus(line string) {
 	t.setStatus(line)
 }
 
+// Clear erases the screen.
+func (t *terminal) Clear() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	fmt.Fprint(t.out, "\x1b[H\x1b[J")
+}
+
 func (t *terminal) setStatus(line string) {
 	if t.status > 0 || line != "" {
 		fmt.Fprintf(t.out, "\r%-*s\r", t.status, line)

@@ -12,11 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/gregor-broker/gregor/brokertest"
-	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/cmd/cli/short"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/testutil"
 )
@@ -24,16 +20,8 @@ import (
 // wantDoctor runs gregor doctor with client properties. The command must fail unless it says that there is no problem.
 func wantDoctor(t *testing.T, want, servers string, properties ...string) {
 	t.Helper()
-	var out strings.Builder
-	root := &cobra.Command{Use: "gregor", SilenceUsage: true, SilenceErrors: true}
-	root.AddCommand(short.Commands(&cli.Session{Out: &out, Err: &out})...)
-	args := []string{"doctor", "-b", servers, "--timeout=2m"} // for a busy machine
-	for _, p := range properties {
-		args = append(args, "-X", p)
-	}
-	root.SetArgs(args)
-	err := root.ExecuteContext(t.Context())
-	if text := out.String(); !regexp.MustCompile(want).MatchString(text) || (err == nil) != strings.HasPrefix(text, "No problems") || strings.Contains(text, "hunter") {
+	text, err := runWith(t, servers, "doctor", properties)
+	if !regexp.MustCompile(want).MatchString(text) || (err == nil) != strings.HasPrefix(text, "No problems") || strings.Contains(text, "hunter") {
 		t.Errorf("want %s, got %v and:\n%s", want, err, text)
 	}
 }

@@ -46,7 +46,7 @@ type flags struct {
 	owner *cobra.Command
 }
 
-// Commands are topic, produce, consume, group, schema, broker, balance, doctor, follow and cluster.
+// Commands are topic, produce, consume, group, client, top, schema, broker, balance, doctor, follow and cluster.
 func Commands(s *cli.Session) []*cobra.Command {
 	s.Unreachable = func(node int32, address string) {
 		if node >= 0 {
@@ -57,7 +57,7 @@ func Commands(s *cli.Session) []*cobra.Command {
 		fmt.Fprintf(s.Err, "warning: the broker at %s stopped responding; retrying\n", address)
 	}
 	var all []*cobra.Command
-	for _, make := range []func(*flags) *cobra.Command{newTopic, newProduce, newConsume, newGroup, newSchema, newBroker, newBalance, newDoctor} {
+	for _, make := range []func(*flags) *cobra.Command{newTopic, newProduce, newConsume, newGroup, newClient, newTop, newSchema, newBroker, newBalance, newDoctor} {
 		f := &flags{session: s}
 		cmd := make(f)
 		p := cmd.PersistentFlags()

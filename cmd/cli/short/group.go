@@ -59,6 +59,15 @@ func lags(ctx context.Context, admin *cli.Admin, g *cli.Group, fetched cli.Resul
 		}
 	}
 	all := slices.AppendSeq(slices.Collect(maps.Keys(committed)), maps.Keys(owners))
+	if len(g.Subscribed) > 0 { // also the partitions that no member reads
+		subscribed, err := admin.Topics(ctx, g.Subscribed...)
+		if _, denied := errors.AsType[*kadm.AuthError](err); err != nil && !denied {
+			return nil, err
+		}
+		subscribed.EachPartition(func(p kadm.PartitionDetail) {
+			all = append(all, cli.TopicPartition{Topic: p.Topic, Partition: p.Partition})
+		})
+	}
 	slices.SortFunc(all, cli.TopicPartition.Compare)
 	all = slices.Compact(all)
 	starts, err := admin.OffsetsAt(ctx, all, cli.Earliest)

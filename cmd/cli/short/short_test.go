@@ -65,6 +65,7 @@ func TestFirstMinutes(t *testing.T) {
 	} {
 		out, errOut, err := run(t, b.Addr(), step.in, step.line)
 		out = regexp.MustCompile(`"time":"[^"]+"`).ReplaceAllString(withoutAges(out), `"time":"T"`)
+		out, _, _ = strings.Cut(out, "\nAPPLICATION") // TestWhoUsesTheCluster checks the writers and readers
 		got := ""
 		if err != nil {
 			got = err.Error()

@@ -60,13 +60,15 @@ func (t *table) write(out io.Writer) error {
 	return w.Flush()
 }
 
+var lineBreaks = strings.NewReplacer("\n", `\n`, "\t", `\t`)
+
 func text(cell any) string {
 	switch v := cell.(type) {
 	case int64:
 		return strconv.FormatInt(v, 10)
 	case string:
 		// A line break in a name would break the table, too.
-		return strings.NewReplacer("\n", `\n`, "\t", `\t`).Replace(v)
+		return lineBreaks.Replace(v)
 	}
 	return fmt.Sprint(cell)
 }

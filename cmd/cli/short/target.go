@@ -123,5 +123,5 @@ func onlyReads(cmd *cobra.Command) bool {
 	if cmd.CalledAs() == "" {
 		return slices.ContainsFunc(cmd.Commands(), onlyReads)
 	}
-	return slices.Contains([]string{"list", "describe", "lag", "status", "plan", "get", "check", "doctor"}, cmd.Name()) || cmd.Name() == "consume" && !cmd.Flags().Changed("group")
+	return slices.Contains([]string{"list", "describe", "lag", "status", "plan", "get", "check", "doctor", "top"}, cmd.Name()) || cmd.Name() == "consume" && !cmd.Flags().Changed("group")
 }

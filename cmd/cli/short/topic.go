@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/clients"
 )
 
 func newTopic(f *flags) *cobra.Command {
@@ -86,12 +87,16 @@ func newTopicCreate(f *flags) *cobra.Command {
 
 func newTopicList(f *flags) *cobra.Command {
 	var internal bool
+	var unused string
 	cmd := &cobra.Command{
 		Use:        "list",
 		SuggestFor: []string{"ls"},
 		Short:      "List topics with the number of their records",
 		Args:       cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("unused") {
+				return f.listUnused(cmd, unused)
+			}
 			return f.admin(cmd, func(ctx context.Context, admin *cli.Admin) error {
 				found, err := admin.ListTopicsWithInternal(ctx)
 				if err != nil {
@@ -127,6 +132,8 @@ func newTopicList(f *flags) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVarP(&internal, "all", "a", false, "internal topics, too")
+	cmd.Flags().StringVar(&unused, "unused", "", "only the topics without a record, an offset commit or a reader in this period, such as 7d")
+	cmd.MarkFlagsMutuallyExclusive("all", "unused")
 	return cmd
 }
 
@@ -159,7 +166,7 @@ type partitionRow struct {
 func newTopicDescribe(f *flags) *cobra.Command {
 	return &cobra.Command{
 		Use:   "describe TOPIC...",
-		Short: "Show partitions, replicas, offsets and what was configured",
+		Short: "Show partitions, replicas, offsets, what was configured, and who writes and reads",
 		Args:  cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return f.admin(cmd, func(ctx context.Context, admin *cli.Admin) error {
@@ -185,10 +192,12 @@ func newTopicDescribe(f *flags) *cobra.Command {
 					ID         string            `json:"id"`
 					Configs    map[string]string `json:"configs"`
 					Partitions []partitionRow    `json:"partitions"`
+					Clients    []clients.Row     `json:"clients,omitempty"`
 				}
 				all := []description{}
+				users := f.topicClients(ctx, names)
 				for i, t := range found.Sorted() {
-					d := description{t.Topic, t.ID.String(), map[string]string{}, nil}
+					d := description{t.Topic, t.ID.String(), map[string]string{}, nil, users[t.Topic]}
 					own, err := configs.On(t.Topic, nil)
 					if err != nil {
 						return err
@@ -212,7 +221,7 @@ func newTopicDescribe(f *flags) *cobra.Command {
 					if f.output == "json" {
 						continue
 					}
-					if err := printTopic(cmd.OutOrStdout(), i > 0, t.Topic, d.Configs, lines); err != nil {
+					if err := printTopic(cmd.OutOrStdout(), i > 0, t.Topic, d.Configs, lines, d.Clients); err != nil {
 						return err
 					}
 				}
@@ -225,7 +234,7 @@ func newTopicDescribe(f *flags) *cobra.Command {
 	}
 }
 
-func printTopic(out io.Writer, again bool, topic string, configs map[string]string, lines *table) error {
+func printTopic(out io.Writer, again bool, topic string, configs map[string]string, lines *table, users []clients.Row) error {
 	if again {
 		fmt.Fprintln(out)
 	}
@@ -234,7 +243,11 @@ func printTopic(out io.Writer, again bool, topic string, configs map[string]stri
 		title += "  " + key + "=" + configs[key]
 	}
 	fmt.Fprintln(out, title)
-	return lines.write(out)
+	if err := lines.write(out); err != nil || len(users) == 0 {
+		return err
+	}
+	fmt.Fprintln(out)
+	return topicClientsTable(users).write(out)
 }
 
 func newTopicDelete(f *flags) *cobra.Command {

@@ -14,7 +14,8 @@ import (
 func locationFile(dir string) string { return filepath.Join(etcd.MemberDir(dir), "location") }
 
 // location names a directory during this boot of this machine, because a cloned machine looks like a rebooted one. The member's
-// address is a part of it, because another cluster's files may be copied into the directory. It is empty except on Linux.
+// address is a part of it, because another cluster's files may be copied into the directory. So is the path, because the member
+// may go on with a copy of a directory that was renamed. The result is empty except on Linux.
 func location(dir, address string) string {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
@@ -24,7 +25,11 @@ func location(dir, address string) string {
 	if err != nil {
 		return ""
 	}
-	return fmt.Sprintf("%s %d:%d %s", address, info.File.Device, info.File.Inode, boot)
+	path, err := filepath.Abs(dir)
+	if err != nil {
+		return ""
+	}
+	return fmt.Sprintf("%s %q %d:%d %s", address, path, info.File.Device, info.File.Inode, boot)
 }
 
 // noteLocation is called when the stored addresses are known to be those of this cluster. The file needs no fsync, because it is

@@ -29,4 +29,11 @@ func TestOnlyTheDirectoryThatHasRunIsTheOriginal(t *testing.T) {
 	if isOriginal(o, storedAt("production:1")) {
 		t.Error("another cluster's database in the same directory is the original")
 	}
+	renamed := &Options{Dir: t.TempDir(), Name: "1"}
+	if err := os.Rename(etcd.MemberDir(o.Dir), etcd.MemberDir(renamed.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	if isOriginal(renamed, storedAt("old:1")) {
+		t.Error("a directory that was moved out of the way is the original")
+	}
 }

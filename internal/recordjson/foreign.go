@@ -27,6 +27,7 @@ func (r *Reader) foreignField(name []byte, record *Record, value *dataFields) (e
 		r.exporter = byKcat
 		return r.decoder.SkipValue()
 	case "payload":
+		r.exporter = byKcat // a filter may have dropped the other fields
 		return r.content(value)
 	case "ts":
 		return r.setTime(record)

@@ -162,3 +162,81 @@ func TestCopyTellsSchemaIDsFromOtherData(t *testing.T) {
 		{line: "consume t -d -n 1", out: `{"id":7}` + "\n"},
 	}...)
 }
+
+func TestCopyWarnsOfEachDoubt(t *testing.T) {
+	t.Parallel()
+	source, target := brokertest.Start(t), startWithSchemas(t, "other string.avsc")
+	registerSchema(t, source, "customers-key", avroRecord("Key", "id"))
+	const id, newID, window = "\x00\x00\x00\x00\x01", "\x00\x00\x00\x00\x02", "\x00\x00\x01\x9b\x76\xda\xa8\x00"
+	const threeBytes = "\x80\x88\x01" // an Avro long, or the end of a binary long
+	for _, c := range []struct{ topic, flags, key, value, want, warning string }{
+		{topic: "customers", key: id + threeBytes, want: newID + threeBytes + "\t"},
+		{topic: "dead-letters", key: id + "\x0e", want: newID + "\x0e\t"},
+		{topic: "windowed-longs", key: id + threeBytes + window, want: id + threeBytes + window + "\t", warning: "copied unchanged"},
+		{topic: "windowed-avro", flags: "--key-subject k", key: id + "\x0e" + window, want: newID + "\x0e" + window + "\t", warning: "do not fit"},
+		{topic: "ambiguous", key: id + threeBytes, want: newID + threeBytes + "\t", warning: "--raw-keys"},
+		{topic: "longs", flags: "--raw-keys", key: id + threeBytes, value: id + "\x0e", want: id + threeBytes + "\t" + newID + "\x0e"},
+		{topic: "wrong-source", value: id + "other", want: "\t" + newID + "other", warning: "do not fit schema 1"},
+		{topic: "filtered", value: `{"id":7}`, want: "\t" + `{"id":7}`, warning: "no schema id"},
+	} {
+		encode := base64.StdEncoding.EncodeToString
+		in := fmt.Sprintf(`{"keyBase64":%q,"valueBase64":%q}`, encode([]byte(c.key)), encode([]byte(c.value)))
+		if warning := copyWarnings(t, source, target, in, c.topic+" "+c.flags); !strings.Contains(warning, c.warning) || c.warning == "" && warning != "" {
+			t.Errorf("%s: warned %q, want %q", c.topic, warning, c.warning)
+		}
+		runRecordSteps(t, target, recordStep{line: "consume -k " + c.topic, out: c.want + "\n"})
+	}
+
+	// consume has decoded the long by chance.
+	must(t, source.Addr(), id+threeBytes+"|a", "produce t -k |")
+	export := withRegistry(t, source, "", "consume t -d -o json")
+	runRecordSteps(t, target, []recordStep{
+		{line: "produce t -i json --value-subject other", in: export, err: "--raw-keys"},
+		{line: "produce t -i json --value-subject other --raw-keys", in: export},
+		{line: "consume t -k", out: id + threeBytes + "\t" + id + "\x02a\n"},
+		{line: "produce customers -i json -e --value-subject other --raw-keys", in: export},
+		{line: "consume customers -k --from 1", out: id + threeBytes + "\t" + id + "\x02a\n"},
+		{line: "produce t -i json --value-subject other", in: `{"keyBase64":"AAAAAAAAAAc=","value":"an unmistakable long"}` + export},
+		{line: "produce t -i json --key-subject other --raw-keys", err: "does not go with"},
+	}...)
+}
+
+// copyWarnings copies an export, and returns the standard error from the first warning on.
+func copyWarnings(t *testing.T, source, target *brokertest.Broker, export, arguments string) string {
+	t.Helper()
+	line := fmt.Sprintf("produce -i json --copy-schemas-from %s --registry %s %s", source.SchemaRegistryURL(), target.SchemaRegistryURL(), arguments)
+	_, says, err := run(t, target.Addr(), export, line)
+	if err != nil {
+		t.Errorf("%s: %v", arguments, err)
+	}
+	_, warnings, _ := strings.Cut(says, "warning: ")
+	return warnings
+}
+
+func TestCopyWarnsIfItDisplacesTheLatestSchema(t *testing.T) {
+	t.Parallel()
+	source, target := brokertest.Start(t), brokertest.Start(t)
+	var newest sr.Schema
+	var records []string
+	for _, field := range []string{"a", "b", "c"} {
+		newest = avroRecord("Value", fmt.Sprintf(`{"name":%q,"type":"long","default":0}`, field))
+		id := registerSchema(t, source, "t-value", newest).ID
+		records = append(records, fmt.Sprintf(`{"topic":"t","value":{},"valueSchema":"%d"}`, id))
+	}
+	if err := registryClient(t, source).DeleteSchema(t.Context(), "t-value", 2, sr.SoftDelete); err != nil {
+		t.Fatal(err)
+	}
+	registerSchema(t, target, "prepared-value", newest)
+	for _, c := range []struct{ topic, export, warning string }{
+		{"ordered", strings.Join(records, ""), ""},
+		{"resumed", records[0], ""},
+		{"resumed", records[2], ""},
+		{"reversed", records[2] + records[0], ""},
+		{"prepared", records[0], "version 1 of prepared-value is no longer the latest"},
+		{"deleted", records[2] + records[1], "version 2 of deleted-value is no longer the latest"},
+	} {
+		if warning := copyWarnings(t, source, target, c.export, c.topic); !strings.Contains(warning, c.warning) || c.warning == "" && warning != "" {
+			t.Errorf("%s: warned %q, want %q", c.topic, warning, c.warning)
+		}
+	}
+}

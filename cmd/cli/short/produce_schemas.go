@@ -23,11 +23,16 @@ type serializer struct {
 	target *schemas.Registry
 	topic  string
 	warn   func(text string)
+	// rawKeys says that the keys have no schema. hasLongKeys says that the export has had a long that no schema had decoded.
+	rawKeys, hasLongKeys bool
 }
 
 func (p *producer) openSerializer(ctx context.Context) (_ *serializer, err error) {
 	f := p.schemas
-	s := &serializer{topic: schemas.InContextOf(cmp.Or(f.value.subject, f.key.subject), p.topic), warn: p.warnOnce}
+	if f.rawKeys && f.key.subject+f.key.version+f.key.message != "" {
+		return nil, errors.New("--raw-keys does not go with a subject, version or message for the keys")
+	}
+	s := &serializer{topic: schemas.InContextOf(cmp.Or(f.value.subject, f.key.subject), p.topic), warn: p.warnOnce, rawKeys: f.rawKeys}
 	openTarget := func() (_ *schemas.Registry, err error) {
 		if s.target == nil {
 			s.target, err = f.registry.open(ctx)
@@ -39,7 +44,7 @@ func (p *producer) openSerializer(ctx context.Context) (_ *serializer, err error
 			return s, err
 		}
 	}
-	s.encoders, err = f.encoders(ctx, openTarget, p.topic, p.readsRecords() || p.separator != "")
+	s.encoders, err = f.encoders(ctx, openTarget, p.topic, !f.rawKeys && (p.readsRecords() || p.separator != ""))
 	for _, encoder := range s.encoders {
 		encoder.Warn = s.warn
 	}
@@ -83,7 +88,8 @@ func (f *flags) openSourceRegistry(ctx context.Context, nameOrURL string) (*sche
 }
 
 func (s *serializer) serialize(ctx context.Context, r *recordjson.Record, part schemas.Part) error {
-	if s.copier != nil {
+	mayHaveID := part == schemas.Value || !s.rawKeys
+	if s.copier != nil && mayHaveID {
 		if copied, err := s.copier.Copy(ctx, r, part); copied || err != nil {
 			return err
 		}
@@ -98,7 +104,9 @@ func (s *serializer) serialize(ctx context.Context, r *recordjson.Record, part s
 	case data.Decoded != nil && data.Bytes == nil:
 		return fmt.Errorf("the decoded %[1]s was edited, or lacks its original bytes; encode it with --encode, --%[1]s-subject or --proto, "+
 			"or remove %[1]sSchema and %[1]sBase64 to write plain JSON", part)
-	case data.Decoded != nil && s.target != nil && s.copier == nil:
+	case s.copier != nil && part == schemas.Value && len(data.Bytes) > 0:
+		s.warn("some values have no schema id, and are written as they are; if they are decoded records, keep their field valueSchema, or add --encode")
+	case s.copier == nil && s.target != nil && mayHaveID:
 		return s.checkID(ctx, r, part)
 	}
 	return nil
@@ -106,8 +114,15 @@ func (s *serializer) serialize(ctx context.Context, r *recordjson.Record, part s
 
 // checkID is for a part that keeps its bytes, while the other part is encoded for the target registry.
 func (s *serializer) checkID(ctx context.Context, r *recordjson.Record, part schemas.Part) error {
+	mayBeLong := part == schemas.Key && part.MayBeLong(r)
+	if mayBeLong && (s.hasLongKeys || r.Key.Decoded == nil) { // consume decodes some longs by chance
+		s.hasLongKeys = true
+		return nil
+	}
 	err := s.target.CheckID(ctx, r, part, part.Subject(s.topic))
 	switch {
+	case errors.Is(err, schemas.ErrForeignID) && mayBeLong:
+		return fmt.Errorf("%w\n%s. If the keys are longs, add --raw-keys", err, copyHint)
 	case errors.Is(err, schemas.ErrForeignID):
 		return fmt.Errorf("%w\n%s, or register the schema as %s", err, copyHint, part.Subject(s.topic))
 	case schemas.IsForbidden(err):

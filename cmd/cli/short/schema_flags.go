@@ -72,6 +72,7 @@ type schemaFlags struct {
 	protoFiles, importPaths []string
 	key, value              partFlags
 	encode, ignoreRules     bool
+	rawKeys                 bool
 	copyFrom                string
 }
 
@@ -97,6 +98,7 @@ func (s *schemaFlags) addEncodingFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&s.encode, "encode", "e", false, "encode JSON with the schema of the subject TOPIC-value, and of TOPIC-key if that exists")
 	cmd.Flags().StringVar(&s.copyFrom, "copy-schemas-from", "", "with --input json, copy each record's schemas from this named cluster or registry URL, and replace their ids")
 	_ = cmd.RegisterFlagCompletionFunc("copy-schemas-from", nameSource(clusterNames).complete) // the option exists
+	cmd.Flags().BoolVar(&s.rawKeys, "raw-keys", false, "the keys have no schema: keep their bytes, even if they begin like a schema id")
 	cmd.Flags().BoolVar(&s.ignoreRules, "ignore-rules", false, "encode although the schema has rules, such as encryption, which this command does not run")
 	for _, p := range s.parts() {
 		cmd.Flags().StringVar(&p.subject, string(p.part)+"-subject", "", fmt.Sprintf("encode the %ss with this subject", p.part))

@@ -124,10 +124,11 @@ func (c *Copier) encodeEdit(ctx context.Context, r *recordjson.Record, part Part
 // read returns nil for a part without a schema.
 func (c *Copier) read(ctx context.Context, r *recordjson.Record, part Part) (*serialized, error) {
 	data, header := part.Of(r), part.idHeader(r)
-	mayBeLong := header == nil && len(data.Bytes) == longSize
+	mayBeLong := part.MayBeLong(r)
+	mayBeBinary := mayBeLong || part == Key && header == nil
 	id, payload, ok := decode.Split(data.Bytes, header)
 	if !ok || data.Bytes == nil {
-		c.hasLongs[part] = c.hasLongs[part] || mayBeLong && data.Bytes[0] == 0
+		c.hasLongs[part] = c.hasLongs[part] || mayBeLong
 		return nil, nil
 	}
 	id.Subject = c.sourceSubject(r, part)
@@ -145,11 +146,17 @@ func (c *Copier) read(ctx context.Context, r *recordjson.Record, part Part) (*se
 		return nil, fmt.Errorf("the export was not decoded with schema %s of the registry at %s; name the registry of the source cluster", id, c.Source.host)
 	case schema == nil:
 		c.hasLongs[part] = c.hasLongs[part] || mayBeLong
-		return nil, c.checkBinary(ctx, id, header == nil && (part == Key || mayBeLong))
-	case mayBeLong && !isOfTopic && (s.json == nil || c.hasLongs[part]):
-		c.hasLongs[part] = true
-		c.Warn(fmt.Sprintf("some %ss of eight bytes begin like a schema id, but are copied unchanged as longs; if they have a schema, add --%[1]s-subject", part))
+		return nil, c.checkBinary(ctx, id, mayBeBinary)
+	case mayBeBinary && !isOfTopic && (s.json == nil || mayBeLong && c.hasLongs[part]):
+		c.hasLongs[part] = c.hasLongs[part] || mayBeLong
+		c.Warn(fmt.Sprintf("some %ss begin like a schema id, but are copied unchanged as binary data; if they have a schema, add --%[1]s-subject", part))
 		return nil, nil
+	case mayBeLong && !isOfTopic && part == Key:
+		c.Warn(fmt.Sprintf("some keys of eight bytes fit schema %s, and get its new id; if the keys are longs, copy them again with --raw-keys", id))
+	case mayBeLong && !isOfTopic:
+		c.Warn(fmt.Sprintf("some values of eight bytes fit schema %s, and get its new id; if the values are longs, this changes them", id))
+	case s.json == nil:
+		c.Warn(fmt.Sprintf("some %ss do not fit schema %s, but get its new id; check that %s is the registry of the source cluster", part, id, c.Source.host))
 	}
 	return s, nil
 }

@@ -27,14 +27,19 @@ func (c *Copier) copyVersion(ctx context.Context, v versionCopy, depth int) (def
 	if err != nil {
 		return d, err
 	}
-	if d, err = c.copyDefinition(ctx, d, v.to, depth+1); err == nil {
-		c.versions[v] = d
-	}
-	return d, err
+	return c.copyDefinition(ctx, d, v.to, depth+1)
 }
 
 // copyDefinition returns a schema as a subject of the target has it, and registers the schema there if necessary.
 func (c *Copier) copyDefinition(ctx context.Context, d definition, subject string, depth int) (definition, error) {
+	copied, err := c.findOrRegister(ctx, d, subject, depth)
+	if err == nil {
+		c.versions[versionCopy{sr.SubjectVersion{Subject: d.Subject, Version: d.Version}, subject}] = copied
+	}
+	return copied, err
+}
+
+func (c *Copier) findOrRegister(ctx context.Context, d definition, subject string, depth int) (definition, error) {
 	draft := d.draft()
 	var err error
 	if draft.References, err = c.copyReferences(ctx, d, subject, depth); err != nil {
@@ -58,7 +63,7 @@ func (c *Copier) copyDefinition(ctx context.Context, d definition, subject strin
 			return definition{}, err
 		}
 	}
-	return c.register(ctx, subject, draft)
+	return c.register(ctx, d, subject, draft)
 }
 
 // copyReferences returns the references of a schema with the versions that they have in the target.
@@ -95,12 +100,32 @@ func (r *Registry) placeInHistory(ctx context.Context, d definition) (previous i
 	return previous, !slices.Contains(versions, d.Version), nil
 }
 
-func (c *Copier) register(ctx context.Context, subject string, draft definition) (definition, error) {
+// register adds the draft of a schema of the source to a subject of the target.
+func (c *Copier) register(ctx context.Context, original definition, subject string, draft definition) (definition, error) {
+	latest, err := c.Target.definition(ctx, subject, Latest)
+	if err != nil && !isUnreadable(err) {
+		return definition{}, err
+	}
 	registered, err := c.Target.register(ctx, subject, draft)
 	if hasStatus(err, http.StatusConflict) {
-		err = fmt.Errorf("%w\nTo copy the records all the same, set the compatibility level of %s to NONE in the target registry", err, subject)
-	} else if err == nil {
-		c.Registered(subject, registered.Version, registered.ID)
+		return definition{}, fmt.Errorf("%w\nTo copy the records all the same, set the compatibility level of %s to NONE in the target registry", err, subject)
+	} else if err != nil {
+		return definition{}, err
 	}
-	return registered, err
+	c.Registered(subject, registered.Version, registered.ID)
+	if latest.Version > 0 && !c.isEarlierVersion(original, subject, latest.Version) {
+		c.Warn(fmt.Sprintf("version %d of %s is no longer the latest, although the copied schema may be older; "+
+			"to make it the latest again, soft-delete the later versions after the copy", latest.Version, subject))
+	}
+	return registered, nil
+}
+
+// isEarlierVersion says that a version in the target is known to come before a schema in the source's history.
+func (c *Copier) isEarlierVersion(original definition, subject string, version int) bool {
+	for v, copied := range c.versions {
+		if v.to == subject && copied.Version == version && v.from.Subject == original.Subject && v.from.Version < original.Version {
+			return true
+		}
+	}
+	return false
 }

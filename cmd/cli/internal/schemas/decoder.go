@@ -57,7 +57,7 @@ func (d *Decoder) byRegistry(ctx context.Context, r *recordjson.Record, part Par
 		return err
 	}
 	if err != nil {
-		if mayBeLong := part == Key && header == nil && len(data.Bytes) == longSize; !mayBeLong {
+		if part == Value || !part.MayBeLong(r) {
 			d.Undecoded(r, part, fmt.Errorf("schema %s: %w", id, err))
 		}
 		return nil

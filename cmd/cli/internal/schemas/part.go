@@ -10,9 +10,6 @@ import (
 	"github.com/gregor-broker/gregor/web/registry/decode"
 )
 
-// longSize is the size of what Kafka's LongSerializer writes. A long from 2^24 on begins like a schema id.
-const longSize = 8
-
 // Part is the key or the value of a record.
 type Part string
 
@@ -32,6 +29,12 @@ func (p Part) Of(r *recordjson.Record) *recordjson.Data {
 
 // Subject is the subject that serializers use by default.
 func (p Part) Subject(topic string) string { return topic + "-" + string(p) }
+
+// MayBeLong says that Kafka's LongSerializer may have written this part. A long from 2^24 on begins like a schema id.
+func (p Part) MayBeLong(r *recordjson.Record) bool {
+	data := p.Of(r).Bytes
+	return len(data) == 8 && data[0] == 0 && p.idHeader(r) == nil
+}
 
 func (p Part) header() string {
 	if p == Key {

@@ -4,7 +4,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-broker/gregor/internal/apiname"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -25,7 +26,7 @@ func (c *conn) countRequest(h *protocol.Header, bytes int) {
 	}
 	if c.origin != originNode {
 		c.info.Meter.Identify(c.info.Principal, h.ClientID)
-		c.info.Meter.Request(apiname.Of(h.Key), bytes)
+		c.info.Meter.Request(kmsg.Key(h.Key), bytes)
 	}
 }
 

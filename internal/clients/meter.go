@@ -4,6 +4,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/apiname"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/family"
 )
@@ -23,8 +26,13 @@ type Meter struct {
 	id ID
 	// counters is nil when the meter is closed.
 	counters map[act]*counter
-	// lastRequest and lastObject spare most counts the lookup in counters.
-	lastRequest, lastObject *counter
+	last     recentCounters
+}
+
+// recentCounters spare produce and fetch requests the lookup in Meter.counters, which costs more than the count.
+type recentCounters struct {
+	requests    [kmsg.Fetch + 1]*counter
+	write, read *counter
 }
 
 type act struct {
@@ -92,34 +100,55 @@ func (m *Meter) SetSoftware(nameAndVersion string) {
 }
 
 // Request counts a request.
-func (m *Meter) Request(api string, bytes int) {
+func (m *Meter) Request(key kmsg.Key, bytes int) {
 	if m == nil {
 		return
 	}
-	if m.software == "" && api != "ApiVersions" {
+	if m.software == "" && key != kmsg.ApiVersions {
 		m.SetSoftware(softwareIn(m.clientID))
 	}
 	m.hasRequests = true
-	m.add(&m.lastRequest, act{Requests, api}, bytes)
+	if key != kmsg.Produce && key != kmsg.Fetch {
+		m.Add(Requests, apiname.Of(key.Int16()), bytes)
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.counters == nil {
+		return
+	}
+	if m.last.requests[key] == nil {
+		m.last.requests[key] = m.counter(act{Requests, key.Name()})
+	}
+	m.last.requests[key].add(bytes)
 }
 
 // Add counts once. It keeps the object, which must not alias a buffer.
 func (m *Meter) Add(verb Verb, object string, bytes int) {
-	if m != nil {
-		m.add(&m.lastObject, act{verb, object}, bytes)
+	if m == nil {
+		return
 	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.counters == nil {
+		return
+	}
+	last := new(*counter)
+	switch verb {
+	case Writes:
+		last = &m.last.write
+	case Reads:
+		last = &m.last.read
+	}
+	if *last == nil || (*last).object != object {
+		*last = m.counter(act{verb, object})
+	}
+	(*last).add(bytes)
 }
 
-func (m *Meter) add(last **counter, a act, bytes int) {
-	m.mu.Lock()
-	if m.counters != nil {
-		if *last == nil || (*last).act != a {
-			*last = m.counter(a)
-		}
-		(*last).count++
-		(*last).bytes += int64(bytes)
-	}
-	m.mu.Unlock()
+func (c *counter) add(bytes int) {
+	c.count++
+	c.bytes += int64(bytes)
 }
 
 // Use counts a request with the id of a group or transaction.
@@ -202,5 +231,5 @@ func (m *Meter) end(keepCounts bool) {
 		t.release(c.entry)
 	}
 	t.spareCounters.Add(int64(max(0, len(m.counters)-ownCounters)))
-	m.counters, m.lastRequest, m.lastObject = nil, nil, nil
+	m.counters, m.last = nil, recentCounters{}
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregor-broker/gregor/internal/testutil"
 )
 
@@ -54,7 +56,7 @@ func letters(n int) string {
 func connect(t *Table, clientID string) *Meter {
 	m := t.Open("10.0.0.1")
 	m.Identify("User:ann", clientID)
-	m.Request("Produce", 10)
+	m.Request(kmsg.Produce, 10)
 	return m
 }
 
@@ -78,7 +80,7 @@ func TestRowsOfAConnection(t *testing.T) {
 	node.Discard()
 	m.SetSoftware("lib 1")
 	m.Identify("User:ann", "shop-1")
-	m.Request("Fetch", 50)
+	m.Request(kmsg.Fetch, 50)
 	m.Use(UsesGroup, "job-1")
 	m.Use(UsesGroup, "job-2")
 	want("shop connects h 1/1, shop requests Fetch 1/1, shop runs lib 1 1/1, shop uses-group job* 1/2")
@@ -182,7 +184,7 @@ func TestCountingAllocatesNothing(t *testing.T) {
 	m := connect(NewTable(100, time.Now), "shop")
 	allocations := testing.AllocsPerRun(100, func() {
 		m.Identify("User:ann", "shop")
-		m.Request("Produce", 1)
+		m.Request(kmsg.Produce, 1)
 		m.Add(Writes, "orders", 1)
 		m.Add(Writes, "payments", 1)
 		m.Use(UsesGroup, "job-7")

@@ -178,7 +178,7 @@ var layers = map[string]layer{
 	"replication/tier/object": {ours: []string{"metadata", "protocol", "storage", "storage/remote"}, third: []string{kerr}},
 
 	"internal/diagnosis":     {},
-	"internal/clients":       {},
+	"internal/clients":       {third: []string{kmsg}},
 	"internal/manual":        {},
 	"internal/family":        {},
 	"internal/incident":      {third: []string{zerolog}},

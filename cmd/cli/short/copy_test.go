@@ -176,6 +176,11 @@ func TestCopyWarnsOfEachDoubt(t *testing.T) {
 		{topic: "windowed-avro", flags: "--key-subject k", key: id + "\x0e" + window, want: newID + "\x0e" + window + "\t", warning: "do not fit"},
 		{topic: "ambiguous", key: id + threeBytes, want: newID + threeBytes + "\t", warning: "--raw-keys"},
 		{topic: "longs", flags: "--raw-keys", key: id + threeBytes, value: id + "\x0e", want: id + threeBytes + "\t" + newID + "\x0e"},
+		{topic: "other-longs", key: id + "abc", want: id + "abc\t"},
+		{topic: "timestamps", key: window, want: window + "\t"},
+		{topic: "uuids", key: "\x00the UUID's rest", want: "\x00the UUID's rest\t"},
+		{topic: "counts", value: "\x00\x00\x00" + id, want: "\t\x00\x00\x00" + id},
+		{topic: "unknown-id", value: window, want: "\t" + window, warning: "does not have"},
 		{topic: "wrong-source", value: id + "other", want: "\t" + newID + "other", warning: "do not fit schema 1"},
 		{topic: "filtered", value: `{"id":7}`, want: "\t" + `{"id":7}`, warning: "no schema id"},
 	} {
@@ -191,14 +196,40 @@ func TestCopyWarnsOfEachDoubt(t *testing.T) {
 	must(t, source.Addr(), id+threeBytes+"|a", "produce t -k |")
 	export := withRegistry(t, source, "", "consume t -d -o json")
 	runRecordSteps(t, target, []recordStep{
-		{line: "produce t -i json --value-subject other", in: export, err: "--raw-keys"},
-		{line: "produce t -i json --value-subject other --raw-keys", in: export},
+		{line: "produce t -i json --value-subject other", in: export, says: "warning: some keys keep"},
 		{line: "consume t -k", out: id + threeBytes + "\t" + id + "\x02a\n"},
 		{line: "produce customers -i json -e --value-subject other --raw-keys", in: export},
 		{line: "consume customers -k --from 1", out: id + threeBytes + "\t" + id + "\x02a\n"},
-		{line: "produce t -i json --value-subject other", in: `{"keyBase64":"AAAAAAAAAAc=","value":"an unmistakable long"}` + export},
 		{line: "produce t -i json --key-subject other --raw-keys", err: "does not go with"},
 	}...)
+}
+
+func TestCopyJudgesAKeyByTheEarlierKeys(t *testing.T) {
+	t.Parallel()
+	source, target := brokertest.Start(t), startWithSchemas(t, "other string.avsc")
+	registerSchema(t, source, "shop.Key", avroRecord("Key", `{"name":"id","type":"string"}`))
+	const id, newID = "\x00\x00\x00\x00\x01", "\x00\x00\x00\x00\x02"
+	exportOf := func(topic string, keys ...string) string {
+		must(t, source.Addr(), strings.Join(keys, "|\n")+"|", "produce -k | "+topic)
+		return withRegistry(t, source, "", "consume -d -o json "+topic)
+	}
+
+	if warning := copyWarnings(t, source, target, exportOf("encoded", id+"\x02a", id+"\x04ab"), "encoded"); warning != "" {
+		t.Errorf("encoded keys got the warning %q", warning)
+	}
+	runRecordSteps(t, target, recordStep{line: "consume -k encoded", out: newID + "\x02a\t\n" + newID + "\x04ab\t\n"})
+
+	const window = "\x00\x00\x01\x7b\x76\x5a\x28\x00"
+	for topic, suffix := range map[string]string{"windows": window, "changelog": window + "\x00\x00\x00\x00", "sessions": window + window} {
+		length := string(binary.AppendVarint(nil, int64(len("ab"+suffix))))
+		unfit, fitting := id+"\x7fab"+suffix, id+length+"ab"+suffix
+		export := exportOf(topic, unfit, fitting)
+		runRecordSteps(t, target, []recordStep{
+			{line: "produce -i json --copy-schemas-from " + source.SchemaRegistryURL() + " " + topic, in: export, says: "copied unchanged"},
+			{line: "consume -k " + topic, out: unfit + "\t\n" + fitting + "\t\n"},
+			{line: "produce -i json --value-subject other " + topic, in: export, says: "warning: some keys keep"},
+		}...)
+	}
 }
 
 // copyWarnings copies an export, and returns the standard error from the first warning on.

@@ -23,8 +23,8 @@ type serializer struct {
 	target *schemas.Registry
 	topic  string
 	warn   func(text string)
-	// rawKeys says that the keys have no schema. hasLongKeys says that the export has had a long that no schema had decoded.
-	rawKeys, hasLongKeys bool
+	// rawKeys says that the keys have no schema.
+	rawKeys bool
 }
 
 func (p *producer) openSerializer(ctx context.Context) (_ *serializer, err error) {
@@ -104,7 +104,7 @@ func (s *serializer) serialize(ctx context.Context, r *recordjson.Record, part s
 	case data.Decoded != nil && data.Bytes == nil:
 		return fmt.Errorf("the decoded %[1]s was edited, or lacks its original bytes; encode it with --encode, --%[1]s-subject or --proto, "+
 			"or remove %[1]sSchema and %[1]sBase64 to write plain JSON", part)
-	case s.copier != nil && part == schemas.Value && len(data.Bytes) > 0:
+	case s.copier != nil && part == schemas.Value && len(data.Bytes) > 0 && !part.MayBeLong(r):
 		s.warn("some values have no schema id, and are written as they are; if they are decoded records, keep their field valueSchema, or add --encode")
 	case s.copier == nil && s.target != nil && mayHaveID:
 		return s.checkID(ctx, r, part)
@@ -114,15 +114,13 @@ func (s *serializer) serialize(ctx context.Context, r *recordjson.Record, part s
 
 // checkID is for a part that keeps its bytes, while the other part is encoded for the target registry.
 func (s *serializer) checkID(ctx context.Context, r *recordjson.Record, part schemas.Part) error {
-	mayBeLong := part == schemas.Key && part.MayBeLong(r)
-	if mayBeLong && (s.hasLongKeys || r.Key.Decoded == nil) { // consume decodes some longs by chance
-		s.hasLongKeys = true
-		return nil
-	}
 	err := s.target.CheckID(ctx, r, part, part.Subject(s.topic))
 	switch {
-	case errors.Is(err, schemas.ErrForeignID) && mayBeLong:
-		return fmt.Errorf("%w\n%s. If the keys are longs, add --raw-keys", err, copyHint)
+	case errors.Is(err, schemas.ErrForeignID) && part.MayBeginWithLong(r):
+		// consume decodes some longs by chance, and nothing in an export tells them from encoded data.
+		s.warn(fmt.Sprintf("some %ss keep a schema id that does not mean the same in the target registry, "+
+			"which is right only if the %[1]ss are binary longs. %s", part, copyHint))
+		return nil
 	case errors.Is(err, schemas.ErrForeignID):
 		return fmt.Errorf("%w\n%s, or register the schema as %s", err, copyHint, part.Subject(s.topic))
 	case schemas.IsForbidden(err):

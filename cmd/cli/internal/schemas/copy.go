@@ -35,7 +35,7 @@ type Copier struct {
 	versions map[versionCopy]definition
 	// absent has the subjects that the source is known to lack.
 	absent map[string]bool
-	// hasLongs has the parts in which a record had eight bytes that no schema explains.
+	// hasLongs has the parts in which a record had a long that no schema explains.
 	hasLongs map[Part]bool
 }
 
@@ -124,7 +124,7 @@ func (c *Copier) encodeEdit(ctx context.Context, r *recordjson.Record, part Part
 // read returns nil for a part without a schema.
 func (c *Copier) read(ctx context.Context, r *recordjson.Record, part Part) (*serialized, error) {
 	data, header := part.Of(r), part.idHeader(r)
-	mayBeLong := part.MayBeLong(r)
+	mayBeLong := part.MayBeginWithLong(r)
 	mayBeBinary := mayBeLong || part == Key && header == nil
 	id, payload, ok := decode.Split(data.Bytes, header)
 	if !ok || data.Bytes == nil {
@@ -146,24 +146,36 @@ func (c *Copier) read(ctx context.Context, r *recordjson.Record, part Part) (*se
 		return nil, fmt.Errorf("the export was not decoded with schema %s of the registry at %s; name the registry of the source cluster", id, c.Source.host)
 	case schema == nil:
 		c.hasLongs[part] = c.hasLongs[part] || mayBeLong
-		return nil, c.checkBinary(ctx, id, mayBeBinary)
+		return nil, c.checkBinary(ctx, id, part, mayBeBinary)
 	case mayBeBinary && !isOfTopic && (s.json == nil || mayBeLong && c.hasLongs[part]):
 		c.hasLongs[part] = c.hasLongs[part] || mayBeLong
-		c.Warn(fmt.Sprintf("some %ss begin like a schema id, but are copied unchanged as binary data; if they have a schema, add --%[1]s-subject", part))
+		if isLongKey := part == Key && part.MayBeLong(r) && s.json == nil; !isLongKey {
+			c.Warn(fmt.Sprintf("some %ss begin like a schema id, but are copied unchanged as binary data; if they have a schema, add --%[1]s-subject", part))
+		}
 		return nil, nil
-	case mayBeLong && !isOfTopic && part == Key:
-		c.Warn(fmt.Sprintf("some keys of eight bytes fit schema %s, and get its new id; if the keys are longs, copy them again with --raw-keys", id))
 	case mayBeLong && !isOfTopic:
-		c.Warn(fmt.Sprintf("some values of eight bytes fit schema %s, and get its new id; if the values are longs, this changes them", id))
+		c.warnOfLong(id, part)
 	case s.json == nil:
 		c.Warn(fmt.Sprintf("some %ss do not fit schema %s, but get its new id; check that %s is the registry of the source cluster", part, id, c.Source.host))
 	}
 	return s, nil
 }
 
+// warnOfLong is for data that gets a new id, although it may be a long. Only the first record with a schema raises that doubt.
+func (c *Copier) warnOfLong(id decode.ID, part Part) {
+	if _, isCopied := c.ids[id]; isCopied {
+		return
+	}
+	advice := "this changes them"
+	if part == Key {
+		advice = "copy them again with --raw-keys"
+	}
+	c.Warn(fmt.Sprintf("some %ss fit schema %s, and get its new id; if the %[1]ss are longs, %[3]s", part, id, advice))
+}
+
 // checkBinary accepts an id that the source does not know as the chance beginning of binary data, such as a UUID, unless the topic has
 // a subject for that part.
-func (c *Copier) checkBinary(ctx context.Context, id decode.ID, mayBeBinary bool) error {
+func (c *Copier) checkBinary(ctx context.Context, id decode.ID, part Part, mayBeBinary bool) error {
 	if mayBeBinary && !c.absent[id.Subject] {
 		_, err := c.Source.Version(ctx, id.Subject, Latest)
 		if IsFailure(err) {
@@ -172,7 +184,9 @@ func (c *Copier) checkBinary(ctx context.Context, id decode.ID, mayBeBinary bool
 		c.absent[id.Subject] = IsNotFound(err)
 	}
 	if mayBeBinary && c.absent[id.Subject] {
-		c.Warn("some keys or values begin like a schema id that the source registry does not have, and are copied unchanged")
+		if part == Value { // binary keys are common, and the values reveal a wrong registry
+			c.Warn("some values begin like a schema id that the source registry does not have, and are copied unchanged")
+		}
 		return nil
 	}
 	return fmt.Errorf("the registry at %s has no schema %s; name the registry of the source cluster, or leave this record out", c.Source.host, id)

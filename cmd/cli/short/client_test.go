@@ -54,7 +54,8 @@ func TestWhoUsesTheCluster(t *testing.T) {
 		{"client list --by user", `\n\* +ANONYMOUS .* orders +orders +job\*`},
 		{"client list --by host", "failed: .*application or user"},
 		{"client list -t orders", `shop +ANONYMOUS +writes +\d+ B.*\n.*evil +ANONYMOUS +reads`},
-		{"topic describe orders legacy", `\norders\n.*\n.*\n\nAPPLICATION(?s:.*)shop +ANONYMOUS +writes`},
+		{"topic describe orders legacy", `\norders\nPARTITION.*\n.*\n$`},
+		{"topic describe orders -o json", `"clients": (?s:.*)"application": "shop"`},
 		{"client describe shop", `^shop  User:ANONYMOUS\n.*\nwrites +orders(?s:.*)requests +Produce`},
 		{"client describe nobody", `failed: no application "nobody"`},
 		{"top", `^APPLICATION .* MOSTLY\ngregor-cli `},
@@ -70,6 +71,10 @@ func TestWhoUsesTheCluster(t *testing.T) {
 		{"doctor --scope cluster", `^No problems found(?s:.*)\n$`},
 	} {
 		wantPrinted(t, addr, step[0], step[1])
+	}
+	screen, err := runOnTerminal(t, "topic", "describe", "orders", "legacy", "-b", addr, "--timeout=2m")
+	if err != nil || !regexp.MustCompile(`\norders\n.*\n.*\n\nAPPLICATION(?s:.*)shop +ANONYMOUS +writes`).MatchString(screen) {
+		t.Errorf("topic describe on a terminal: %v\n%s", err, screen)
 	}
 }
 

@@ -146,17 +146,23 @@ type fakeTerminal struct{ strings.Builder }
 
 func (*fakeTerminal) SetStatus(string) {}
 
+func runOnTerminal(t *testing.T, args ...string) (string, error) {
+	var screen fakeTerminal
+	root := &cobra.Command{Use: "gregor"}
+	root.AddCommand(short.Commands(&cli.Session{Out: &screen, Err: &screen})...)
+	root.SetArgs(args)
+	err := root.ExecuteContext(t.Context())
+	return screen.String(), err
+}
+
 func TestTerminalDecodesIfItCan(t *testing.T) {
 	t.Parallel()
 	b := startWithSchemas(t, "t-value order.avsc")
 	runRecordSteps(t, b, recordStep{line: `produce t -e {"id":1}`})
 	for registry, want := range map[string]string{b.SchemaRegistryURL(): `{"id":1}`, "ftp://": "but are not decoded"} {
-		var screen fakeTerminal
-		root := &cobra.Command{Use: "gregor"}
-		root.AddCommand(short.Commands(&cli.Session{Out: &screen, Err: &screen})...)
-		root.SetArgs([]string{"consume", "t", "-b", b.Addr(), "-X", "schema.registry.url=" + registry})
-		if err := root.ExecuteContext(t.Context()); err != nil || !strings.Contains(screen.String(), want) {
-			t.Errorf("%s: %q, %v", registry, screen.String(), err)
+		screen, err := runOnTerminal(t, "consume", "t", "-b", b.Addr(), "-X", "schema.registry.url="+registry)
+		if err != nil || !strings.Contains(screen, want) {
+			t.Errorf("%s: %q, %v", registry, screen, err)
 		}
 	}
 }

@@ -195,7 +195,10 @@ func newTopicDescribe(f *flags) *cobra.Command {
 					Clients    []clients.Row     `json:"clients,omitempty"`
 				}
 				all := []description{}
-				users := f.topicClients(ctx, names)
+				var users map[string][]clients.Row
+				if f.output == "json" || isTerminal(cmd.OutOrStdout()) { // scripts take each line of the table for a partition
+					users = f.topicClients(ctx, names)
+				}
 				for i, t := range found.Sorted() {
 					d := description{t.Topic, t.ID.String(), map[string]string{}, nil, users[t.Topic]}
 					own, err := configs.On(t.Topic, nil)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/coordinator/group"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
 )
 
 // A group that does not advance gets a note first, because some applications commit only once a minute.
@@ -60,6 +59,8 @@ func (e *exam) measureLag(ctx context.Context, groups []*groupExam) {
 	for _, g := range groups {
 		g.findBacklogs(bounds, unread)
 		g.checkCommits(bounds)
+		g.checkRewind()
+		g.checkBeyondEnd(bounds)
 		g.checkUnassigned(bounds, unread)
 	}
 }
@@ -87,9 +88,12 @@ func (g *groupExam) findBacklogs(bounds, unread map[lag.Position]lag.Unread) {
 			g.behind = append(g.behind, b)
 		}
 	}
-	slices.SortFunc(g.behind, func(a, b backlog) int {
-		return cmp.Or(cmp.Compare(b.records, a.records), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
+	slices.SortFunc(g.behind, compareBacklogs)
+}
+
+// compareBacklogs puts the largest first, and equal ones in the order of their partitions.
+func compareBacklogs(a, b backlog) int {
+	return cmp.Or(cmp.Compare(b.records, a.records), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
 // uncommitted returns the ends of the assigned partitions of the topics for which the group has no offset.
@@ -122,22 +126,4 @@ func (g *groupExam) activeFor() time.Duration {
 		}
 	}
 	return g.now.Sub(since)
-}
-
-func (g *groupExam) checkCommits(bounds map[lag.Position]lag.Unread) {
-	if expired := g.last(group.OffsetsExpired); g.recent(expired) {
-		g.reportGroup(diagnosis.Note, "group-offsets", []string{expired.Topic}, "lost its committed offsets for %s %v ago", expired.Topic, rounded(g.now.Sub(expired.Time))).
-			detail("Reason: %s. Consumers then start where auto.offset.reset says.", expired.Reason).cure(noValidOffset)
-	}
-	var topics []string
-	for _, end := range g.uncommitted() {
-		if bounds[end].End > bounds[end].Start && !slices.Contains(topics, end.Topic) {
-			topics = append(topics, end.Topic)
-		}
-	}
-	if topics != nil && g.activeFor() > stillNoted {
-		g.reportGroup(diagnosis.Note, "group-offsets", topics, "has committed no offset for %s, although there are records", diagnosis.List(topics)).
-			detail("The application does not commit, fails at its first records, or has skipped the records with auto.offset.reset=latest.").
-			cure("Check enable.auto.commit and auto.offset.reset. " + noValidOffset)
-	}
 }

@@ -20,12 +20,14 @@ type Trend struct {
 	Lags []int64
 	// Moved is the last sample in which an offset had changed, or the zero time.
 	Moved time.Time
+	// Rewound is the last sample in which the sum of the offsets had fallen, or the zero time.
+	Rewound time.Time
 	// LastWait is the longest wait among those that ended last. It shows how rarely the group commits.
 	LastWait time.Duration
 	// Waiting has the committed offsets that are behind the end of their partition.
 	Waiting map[lag.Position]Wait
 
-	offsetSum int64
+	offsetSum, offsetCount int64
 }
 
 // Wait is the time that a group spends at one offset.
@@ -82,10 +84,11 @@ func (l *Log) Sample(groups []group.Progress, bounds map[lag.Position]lag.Unread
 func Overtaken(offset, logStart int64) bool { return logStart > offset+1 }
 
 func (t Trend) after(now time.Time, g group.Progress, bounds map[lag.Position]lag.Unread) (next *Trend, lostByTopic map[string]int64) {
-	next, lostByTopic = &Trend{Moved: t.Moved, LastWait: t.LastWait, Waiting: map[lag.Position]Wait{}}, map[string]int64{}
+	next, lostByTopic = &Trend{Moved: t.Moved, Rewound: t.Rewound, LastWait: t.LastWait, Waiting: map[lag.Position]Wait{}}, map[string]int64{}
 	var total int64
 	for at := range lag.Positions(g.Committed) {
 		next.offsetSum += at.Offset
+		next.offsetCount++
 		wait, waited := t.Waiting[at]
 		log, known := bounds[lag.EndOf(at.Topic, at.Partition)]
 		if log.End <= at.Offset && (known || !waited) {
@@ -100,6 +103,9 @@ func (t Trend) after(now time.Time, g group.Progress, bounds map[lag.Position]la
 		}
 		next.Waiting[at] = wait
 		total += max(0, log.End-at.Offset)
+	}
+	if next.offsetSum < t.offsetSum && next.offsetCount == t.offsetCount { // the sum also falls when offsets are deleted
+		next.Rewound = now
 	}
 	if t.Lags != nil && next.offsetSum != t.offsetSum {
 		next.Moved = now

@@ -105,6 +105,34 @@ func TestGroupFallsBehind(t *testing.T) {
 	})
 }
 
+func TestGroupCommitsWrongOffsets(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		admin := c.admin()
+		commit := func(topic string, offset int64) {
+			c.must(nil, admin.CommitAllOffsets(t.Context(), "billing", kadm.Offsets{topic: {0: {At: offset}}}))
+			pass(30 * time.Second)
+		}
+		for _, topic := range []string{"orders", "legacy"} {
+			c.CreateTopic(topic, 1, 1)
+			producer := c.Client()
+			c.produce(producer, topic, 5)
+			producer.Close()
+			commit(topic, 5)
+		}
+		c.must(admin.DeleteTopic(t.Context(), "legacy"))
+		pass(30 * time.Second)
+		if got := c.report(); strings.Contains(got, "group-offsets") {
+			t.Errorf("after the offsets of a topic were deleted: %s", got)
+		}
+		commit("orders", 900)
+		c.finds("note group-offsets: Group billing has committed offsets beyond the end of orders-0 .*is 900, and the log ends at 5")
+		commit("orders", 5)
+		c.finds("note group-offsets: Group billing moved its committed offsets back")
+		pass(10 * time.Minute)
+		c.finds()
+	})
+}
+
 func TestRetentionOvertakesAGroup(t *testing.T) {
 	simulate(t, nodes(1), func(t *testing.T, c cluster) {
 		c.CreateTopic("orders", 1, 1, "retention.ms=200000")

@@ -107,8 +107,11 @@ func (d *devCluster) bindListeners(ctx context.Context, ports *launcher.Ports, i
 	if d.needsPrivateListener(l) {
 		l.add(launcher.PrivateListener, launcher.PrivateListener)
 		l.protocols = append(l.protocols, launcher.PrivateProtocol)
-		superUsers, _ := d.override("super.users")
-		settings = append(d.security.PrivateSettings(), strings.TrimSuffix(d.security.SuperUsersSetting()+";"+superUsers, ";"))
+		settings = d.security.PrivateSettings()
+		if d.security.ACLs || d.userSets("authorizer.class.name") { // Without an authorizer, the broker warns about super.users.
+			superUsers, _ := d.override("super.users")
+			settings = append(settings, strings.TrimSuffix(d.security.SuperUsersSetting()+";"+superUsers, ";"))
+		}
 	}
 	if len(l.protocols) > 0 {
 		settings = append(settings, d.protocolMapWith(l.protocols))
@@ -118,8 +121,7 @@ func (d *devCluster) bindListeners(ctx context.Context, ports *launcher.Ports, i
 
 func (d *devCluster) clientListeners(ctx context.Context, ports *launcher.Ports, i int) (devListeners, error) {
 	if listeners, own := d.override("listeners"); own {
-		name, _, _ := strings.Cut(listeners, "://")
-		return devListeners{bound: listeners, advertised: name + "://" + net.JoinHostPort(d.brokerHost, "0")}, nil // 0 is the port that the broker binds
+		return devListeners{bound: listeners, advertised: d.advertise(listeners)}, nil
 	}
 	bound, err := ports.Reserve(ctx, bindHost(d.host), d.brokerPort(i))
 	if err != nil {
@@ -138,6 +140,15 @@ func (d *devCluster) clientListeners(ctx context.Context, ports *launcher.Ports,
 		l.add(open, open)
 	}
 	return l, nil
+}
+
+// advertise returns advertised.listeners for the listeners of --override. All but the first get Kafka's default: their own host,
+// or the machine's name in place of a wildcard address.
+func (d *devCluster) advertise(listeners string) string {
+	entries := strings.Split(strings.NewReplacer("//0.0.0.0:", "//:", "//[::]:", "//:").Replace(listeners), ",")
+	name, _, _ := strings.Cut(entries[0], "://")
+	entries[0] = name + "://" + net.JoinHostPort(d.brokerHost, "0") // 0 is the port that the broker binds
+	return strings.Join(entries, ",")
 }
 
 // needsPrivateListener reports whether the brokers lack a way to each other. They use the listener PLAINTEXT unless the user has

@@ -45,10 +45,11 @@ func TestDevSecured(t *testing.T) {
 		{"--user alice:secret --user bob:secret --acls= --override super.users=User:alice", "SASL_PLAINTEXT", "127.0.0.1"},
 		{"--tls --user alice:secret --override listeners=SASL_SSL://127.0.0.1:0", "SASL_SSL", "127.0.0.1"},
 		{"--tls --override listeners=SSL://localhost:0 --override ssl.client.auth=required", "SSL", "localhost"},
+		{"--tls --override listeners=SSL://127.0.0.1:0,PLAINTEXT://127.0.0.1:0 --override inter.broker.listener.name=PLAINTEXT", "SSL", "127.0.0.1"},
 	} {
+		dir := t.TempDir() // that of the subtest would have the commas of its name
 		t.Run(c.flags, func(t *testing.T) {
-			l := launch(t, t.TempDir(), nil, strings.Fields(c.flags+" -n 2 --override min.insync.replicas=2")...)
-			defer l.stop()
+			l := launch(t, dir, nil, strings.Fields(c.flags+" -n 2 --override min.insync.replicas=2")...)
 			l.post("reset", "", 204, "")
 			l.post("topics", `{"name":"orders"}`, 201, "")
 			l.post("stop", `{"broker":1}`, 204, "")
@@ -62,6 +63,10 @@ func TestDevSecured(t *testing.T) {
 				if _, err := l.admin(l.clientOptions("bob")...).DeleteTopic(t.Context(), "orders"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 					t.Errorf("a user without ACLs deletes a topic: %v", err)
 				}
+			}
+			l.stop()
+			if log := l.stderr.String(); strings.Contains(log, "from=--override") {
+				t.Errorf("a warning about correct settings:\n%s", log)
 			}
 		})
 	}

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import java.io.IOException;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.common.acl.AclBindingFilter;
 import org.junit.jupiter.api.Test;
 import org.springframework.kafka.test.EmbeddedKafkaBroker;
 import org.springframework.kafka.test.EmbeddedKafkaZKBroker;
@@ -24,6 +25,23 @@ class ZooKeeperBrokerTest {
         broker.restart(1);
         try (Admin admin = Clients.admin(broker.getBrokerAddress(1).toString())) {
             assertNotNull(admin.describeCluster().clusterId().get());
+        }
+    }
+
+    @Test
+    void handsOutThePlaintextListenerOfASecuredBroker() throws Exception {
+        var broker = new EmbeddedKafkaZKBroker(1);
+        broker.brokerProperty("listeners", "SASL_PLAINTEXT://localhost:0,PLAINTEXT://localhost:0");
+        broker.brokerProperty("sasl.enabled.mechanisms", "PLAIN");
+        broker.brokerProperty("listener.name.sasl_plaintext.plain.sasl.jaas.config",
+                "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"secret\";");
+        broker.brokerProperty("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer");
+        broker.brokerProperty("super.users", "User:ANONYMOUS");
+        broker.afterPropertiesSet();
+        try (Admin admin = Clients.admin(broker.getBrokersAsString())) {
+            assertEquals(0, admin.describeAcls(AclBindingFilter.ANY).values().get().size()); // fails without an authorizer
+        } finally {
+            broker.destroy();
         }
     }
 }

@@ -3,6 +3,7 @@ package io.github.gregorbroker.spring;
 import io.github.gregorbroker.Broker;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
@@ -57,6 +58,17 @@ public abstract class EmbeddedGregor implements EmbeddedKafkaBroker {
     /** Returns the port for a broker that asks for this one, or 0 for a free port. */
     abstract int choosePort(int port);
 
+    /** Changes the test's settings, so that they mean to gregor what they mean to Spring's class. */
+    abstract void translate(Map<String, String> settings);
+
+    /** Spring hands out the address of the listener with a certain name, and gregor that of the first listener. */
+    static void moveListenerFirst(Map<String, String> settings, String name) {
+        settings.computeIfPresent("listeners", (key, listeners) -> Stream.of(listeners.split(","))
+                .map(String::strip)
+                .sorted(Comparator.comparing(listener -> !listener.startsWith(name + "://")))
+                .collect(Collectors.joining(",")));
+    }
+
     final Broker running() {
         Assert.notNull(gregor, BROKER_NEEDED);
         return gregor;
@@ -73,13 +85,16 @@ public abstract class EmbeddedGregor implements EmbeddedKafkaBroker {
         if (gregor != null) {
             return;
         }
+        Map<String, String> settings = new LinkedHashMap<>();
+        brokerProperties.forEach((key, value) -> settings.put(key, value.toString().strip()));
+        translate(settings);
         gregor = Broker.builder()
                 .brokers(count)
                 .host(host)
                 .ports(Arrays.stream(kafkaPorts).map(this::choosePort).toArray())
                 .settings("node.id=" + idOf(0), "num.partitions=" + partitionsPerTopic)
                 .settings("testing.enable=false") // These tests were written for Kafka's response to Metadata.
-                .settings(brokerProperties.entrySet().stream().map(e -> e.getKey() + "=" + e.getValue()).toArray(String[]::new))
+                .settings(settings.entrySet().stream().map(e -> e.getKey() + "=" + e.getValue()).toArray(String[]::new))
                 .start();
         topics.forEach(name -> gregor.createTopic(name, partitionsPerTopic, count, Map.of()));
         String property = brokerListProperty == null ? System.getProperty(BROKER_LIST_PROPERTY) : brokerListProperty;

@@ -1,5 +1,6 @@
 package io.github.gregorbroker.spring;
 
+import java.util.Map;
 import java.util.stream.Stream;
 import org.springframework.kafka.test.EmbeddedKafkaBroker;
 import org.springframework.kafka.test.core.BrokerAddress;
@@ -21,6 +22,13 @@ public abstract class ZkBrokerBase extends EmbeddedGregor {
         super(LOOPBACK, count, partitions, topics);
         super.brokerProperty("default.replication.factor", count);
         super.brokerProperty("controlled.shutdown.enable", controlledShutdown);
+    }
+
+    @Override
+    void translate(Map<String, String> settings) {
+        settings.replace("authorizer.class.name",
+                "kafka.security.authorizer.AclAuthorizer", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+        moveListenerFirst(settings, "PLAINTEXT");
     }
 
     @Override

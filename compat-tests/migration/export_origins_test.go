@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -70,8 +71,20 @@ func TestExportAfterRestore(t *testing.T) {
 		must(t, w.Produce(t.Context(), &kgo.Record{Topic: p.Topic, Partition: p.Partition, Key: []byte("after the gap"), Value: []byte("0")}))
 	})
 	commit := w.openTransactions()
-	w.stopAndCompare()
+	before := withoutShareLags(w.picture())
+	stopAll(t, w.Nodes)
+	w.export()
+	same(t, "Kafka", before, withoutShareLags(w.picture()))
 	commit()
+}
+
+// withoutShareLags is for logs with a gap, which only Kafka counts as lag when a share group has finished the records before it.
+func withoutShareLags(lines []string) []string {
+	lag := regexp.MustCompile(`^(share group .*) lag \d+`)
+	for i, line := range lines {
+		lines[i] = lag.ReplaceAllString(line, "$1")
+	}
+	return lines
 }
 
 // TestExportGrownQuorum: the first nodes' files do not name the second controller.

@@ -20,8 +20,9 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 		AllowInternal: r.Header.ClientID == adminClientID, SyncInBackground: c.syncsDuringWait(r),
 	}
 	defer c.wakeups.Flush()
-	cost := c.checkCost(b)
-	if cost < background.BulkBytes && len(c.plan) > 1 {
+	cost, size := c.measure(b)
+	// Validation ends before the first write, so only the bytes to write can delay the wake-up.
+	if size < background.BulkBytes && len(c.plan) > 1 {
 		opts.Wakeups = &c.wakeups
 	}
 	// The appends that wait for an fsync are collected, and run at the same time.
@@ -29,6 +30,7 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 	checked := 0
 	for i := range c.plan {
 		if i == checked {
+			c.wakeups.Flush()
 			checked += c.checkSome(b, r, c.plan[i:], opts, cost)
 		}
 		w := &c.plan[i]
@@ -75,15 +77,16 @@ func (c *produceCall) checkSome(b *Broker, r *Request, plan []partitionPlan, opt
 	return n
 }
 
-// checkCost is the sum of storage.Log.CheckCost for the request's batches.
-func (c *produceCall) checkCost(b *Broker) (cost int) {
+// measure returns the sums of storage.Log.CheckCost and of the sizes of the request's batches.
+func (c *produceCall) measure(b *Broker) (cost, size int) {
 	for i := range c.plan {
 		w := &c.plan[i]
 		if p, err := producedPartition(b, c.req.Version, w.t, w.rec.Partition); err == nil {
 			cost += p.CheckCost(w.rec.Records)
+			size += len(w.rec.Records)
 		}
 	}
-	return cost
+	return cost, size
 }
 
 // appendTogether writes to different partitions at the same time, so that their fsyncs overlap.

@@ -1,6 +1,18 @@
 package main
 
-import "github.com/gregor-broker/gregor/compat-tests/failover/internal/score"
+import (
+	"time"
+
+	"github.com/gregor-broker/gregor/compat-tests/failover/internal/score"
+)
+
+// A consumer may pause for this much longer than a producer.
+const (
+	// shortBackoff covers a fetch's wait and a new connection.
+	shortBackoff = 2 * time.Second
+	// longBackoff covers sarama's 2 s after each error, and kafka-go's rebalance when its coordinator moves.
+	longBackoff = 9 * time.Second
+)
 
 // column is a client of the scoreboard. It has its library's defaults, except for the settings.
 type column struct {
@@ -20,12 +32,12 @@ var columns = []column{
 	producer("sarama", "-all", score.AtLeastOnce, "acks=all"),
 	producer("kafka-go", "-acks0", score.Unacknowledged),
 	producer("kafka-go", "-acks1", score.AcksOne, "acks=1"),
-	consumer("java", "-group"),
-	consumer("java", "-848-group", "group.protocol=consumer"),
-	consumer("librdkafka", "-group"),
-	consumer("franz-go", "-group"),
-	consumer("sarama", "-group"),
-	consumer("kafka-go", "-group"),
+	consumer("java", "-group", shortBackoff),
+	consumer("java", "-848-group", shortBackoff, "group.protocol=consumer"),
+	consumer("librdkafka", "-group", shortBackoff),
+	consumer("franz-go", "-group", shortBackoff),
+	consumer("sarama", "-group", longBackoff),
+	consumer("kafka-go", "-group", longBackoff),
 	{Client: score.Client{Name: "java-copy", Guarantee: score.ExactlyOnce}, library: "java", command: "copy"},
 }
 
@@ -33,8 +45,9 @@ func producer(library, suffix string, guarantee score.Guarantee, settings ...str
 	return column{score.Client{Name: library + suffix, Guarantee: guarantee}, library, "produce", settings}
 }
 
-func consumer(library, suffix string, settings ...string) column {
-	return column{score.Client{Name: library + suffix, Guarantee: score.AtLeastOnce, Consumer: true}, library, "consume", settings}
+func consumer(library, suffix string, backoff time.Duration, settings ...string) column {
+	client := score.Client{Name: library + suffix, Guarantee: score.AtLeastOnce, Consumer: true, Timed: true, Backoff: backoff}
+	return column{client, library, "consume", settings}
 }
 
 func (c column) timed() column {

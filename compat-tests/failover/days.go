@@ -28,6 +28,8 @@ type day struct {
 	onlyGregor bool
 	// containerMiB is gregor's memory limit on a day with a careless application. Such a day has a cluster of its own.
 	containerMiB int
+	// idlePartitions is the size of one more topic. The brokers then take longer to apply new leaders, and disagree for a moment.
+	idlePartitions int
 	// mayStick names the clients whose libraries give up on this day, on any broker.
 	mayStick []string
 }
@@ -42,6 +44,7 @@ var days = []day{
 		reassign(2, 3, 1), electPreferred, wait(time.Second), reassign(1, 2, 3), electPreferred, wait(time.Second),
 	}, 3)},
 	{name: "rolling-restart", promise: score.PlannedChange, steps: []step{rollingRestart, electPreferred}},
+	{name: "rolling-restart-600", promise: score.PlannedChange, idlePartitions: 600, steps: []step{rollingRestart, electPreferred}},
 	// The nodes that stop run the previous release, so they keep only that release's promises.
 	{name: "upgrade", upgrades: true, onlyGregor: true, steps: []step{installGregor, rollingRestart}},
 	{name: "rollback", upgrades: true, onlyGregor: true, steps: []step{

@@ -76,6 +76,9 @@ func createTopics(ctx context.Context, t *dayTrial) (err error) {
 	for _, topic := range t.topics() {
 		err = errors.Join(err, t.CreateTopic(ctx, harness.Topic{Name: topic, Assignment: slices.Repeat(rotations(t.ids()), voters)[:voters]}))
 	}
+	if idle := t.day.idlePartitions; idle > 0 {
+		err = errors.Join(err, t.CreateTopic(ctx, harness.Topic{Name: "idle", Assignment: slices.Repeat(rotations(t.ids()), idle/voters)}))
+	}
 	return err
 }
 
@@ -146,7 +149,7 @@ func (t *dayTrial) watchRecovery(ctx context.Context) (cells []score.Cell, err e
 	for i, c := range t.fleet.clients {
 		cell := score.Cell{
 			Client: t.board.columns[i].Client, Pause: c.journal.LongestPause(now), Rebalances: c.journal.Rebalances,
-			Stuck: !c.journal.WorksSince(healed), MayStick: mayStick(c),
+			Notices: c.journal.Notices, Stuck: !c.journal.WorksSince(healed), MayStick: mayStick(c),
 		}
 		for _, count := range c.journal.Errors {
 			cell.Errors += count

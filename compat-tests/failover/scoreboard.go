@@ -37,7 +37,8 @@ func scoreboard(flags *flag.FlagSet) func(context.Context, *lab) error {
 	choiceFlag(flags, &b.columns, "clients", columns, func(c column) string { return c.Name })
 	flags.DurationVar(&b.every, "every", 50*time.Millisecond, "the time between a producer's records on each of three partitions")
 	flags.DurationVar(&b.maxPause, "max-pause", time.Second,
-		"the longest pause of a default Java or librdkafka producer in a planned change or beside a careless application; 0 judges no time")
+		"the longest pause of a default Java or librdkafka producer in a planned change or beside a careless application; "+
+			"consumers get their library's backoff in addition; 0 judges no time")
 	flags.StringVar(&b.upgradeFrom, "upgrade-from", "", "the commit or the binary of the previous release, for the days upgrade and rollback")
 	secure := flags.Bool("secure", false, "use SASL_SSL with SCRAM on all listeners, and an authorizer")
 	return func(ctx context.Context, l *lab) (err error) {
@@ -156,7 +157,7 @@ func (b *board) play(ctx context.Context, broker string, d day) (row score.Row, 
 	}
 	fmt.Printf("%s %s on %s in %s; load average %s\n", time.Now().Format(time.TimeOnly), d.name, broker, filepath.Base(c.dir), loadAverage())
 	t := dayTrial{cluster: c, board: b, day: d, produced: d.name + "-produced", consumed: d.name + "-consumed"}
-	if row, err = t.run(ctx); err == nil && broker == "kafka" && len(c.Nodes) == voters && d.containerMiB == 0 {
+	if row, err = t.run(ctx); err == nil && broker == "kafka" && len(c.Nodes) == voters && d.containerMiB == 0 && d.idlePartitions == 0 {
 		b.kafka = c
 	}
 	return row, err

@@ -48,7 +48,9 @@ func ParseEvent(fields []string) (e Event, err error) {
 type Journal struct {
 	Partitions map[int]*Progress
 	// Errors counts the errors that reached the application, by their messages.
-	Errors     map[string]int
+	Errors map[string]int
+	// Notices counts those of the Errors that are no failed sends.
+	Notices    int
 	Rebalances int
 	Stopped    bool
 }
@@ -85,7 +87,10 @@ func (j *Journal) Add(e Event) {
 		j.Rebalances++
 	case Stopped:
 		j.Stopped = true
-	case Error, Failed:
+	case Error:
+		j.Errors[e.Text]++
+		j.Notices++
+	case Failed:
 		j.Errors[e.Text]++
 	}
 	if p := j.Partitions[e.Partition]; p != nil {
@@ -133,7 +138,7 @@ func (p *Progress) Pauses(now time.Time) (longest, current time.Duration) {
 
 // Reset forgets the pauses, errors and rebalances of the client's start. The records still count.
 func (j *Journal) Reset() {
-	j.Errors, j.Rebalances = map[string]int{}, 0
+	j.Errors, j.Notices, j.Rebalances = map[string]int{}, 0, 0
 	for _, p := range j.Partitions {
 		p.longest = 0
 	}

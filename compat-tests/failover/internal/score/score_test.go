@@ -124,7 +124,7 @@ func TestPromisesAboutRecords(t *testing.T) {
 		{Guarantee: ExactlyOnce}:                 {all, all, all},
 	} {
 		for promise := range want {
-			r := Row{Promise: Promise(promise), Cells: []Cell{{Client: client, Harm: Harm{1, 2, 3}}, {Client: client, Errors: 1, Rebalances: 1}}}
+			r := Row{Promise: Promise(promise), Cells: []Cell{{Client: client, Harm: Harm{1, 2, 3}}, {Client: client, Errors: 1, Notices: 1, Rebalances: 1}}}
 			equal(t, fmt.Sprintf("%+v, promise %d", client, promise), broken(r, 0), want[promise])
 		}
 	}
@@ -135,6 +135,12 @@ func TestOtherPromises(t *testing.T) {
 	equal(t, "a planned change", broken(Row{Promise: PlannedChange, Cells: slow, Epochs: 1}, time.Second), "paused for 2.00 s")
 	equal(t, "no limit", broken(Row{Promise: PlannedChange, Cells: slow}, 0), "")
 	equal(t, "a pause", broken(Row{Promise: ShortPause, Cells: slow, Epochs: 1}, time.Second), "leaders changed")
+	patient := Client{Consumer: true, Timed: true, Backoff: 2 * time.Second}
+	groups := []Cell{{Client: patient, Pause: 3 * time.Second}, {Client: patient, Pause: 5 * time.Second}}
+	equal(t, "consumers", broken(Row{Promise: PlannedChange, Cells: groups}, time.Second), "paused for 5.00 s")
+	failing := []Cell{{Client: Client{Guarantee: AcksOne}, Errors: 602, Notices: 2}, {Client: Client{Guarantee: Unacknowledged}, Errors: 9}}
+	equal(t, "failed sends", broken(Row{Promise: PlannedChange, Cells: failing}, 0), "failed to send 600")
+	equal(t, "failed sends after a failure", broken(Row{Cells: failing}, 0), "")
 	equal(t, "stuck clients", broken(Row{Cells: []Cell{{Stuck: true}, {Stuck: true, MayStick: true}}}, 0), "did not work again")
 }
 

@@ -27,7 +27,7 @@ type Promise int
 const (
 	// AnyDay promises that clients get their Guarantee, and work again afterwards.
 	AnyDay Promise = iota
-	// PlannedChange also promises that no acknowledged record is lost, and that no producer writes a duplicate.
+	// PlannedChange also promises that no acknowledged record is lost, that no producer writes a duplicate, and that no send fails.
 	PlannedChange
 	// ShortPause also promises that no leader changes, and that no record is reordered.
 	ShortPause
@@ -43,6 +43,8 @@ type Client struct {
 	Consumer bool
 	// Timed is set for a client whose pause in a planned change has a limit.
 	Timed bool
+	// Backoff is added to that limit. The library waits so long by itself, on any broker.
+	Backoff time.Duration
 }
 
 // Cell is what a day has cost a client.
@@ -50,7 +52,9 @@ type Cell struct {
 	Client
 	Harm
 	Errors, Rebalances int
-	Pause              time.Duration
+	// Notices counts those of the Errors that belong to no record, such as librdkafka's report of a closed connection.
+	Notices int
+	Pause   time.Duration
 	// Stuck means that the client did not work again. MayStick means that its library is known to give up on this day, on any broker.
 	Stuck, MayStick bool
 }
@@ -84,14 +88,14 @@ func (r Row) Broken(maxPause time.Duration) (broken []string) {
 				broken = append(broken, r.Day+": "+c.Name+" "+fmt.Sprintf(format, args...))
 			}
 		}
-		promised := func(always Guarantee, on Promise) bool {
-			return c.Guarantee >= always || r.Promise >= on && c.Guarantee >= AcksOne && !c.Consumer
-		}
+		promisedFrom := func(on Promise) bool { return r.Promise >= on && c.Guarantee >= AcksOne && !c.Consumer }
+		promised := func(always Guarantee, on Promise) bool { return c.Guarantee >= always || promisedFrom(on) }
 		breaks(c.Lost > 0 && promised(AtLeastOnce, PlannedChange), "lost %d", c.Lost)
 		breaks(c.Duplicated > 0 && promised(ExactlyOnce, PlannedChange), "duplicated %d", c.Duplicated)
 		breaks(c.Reordered > 0 && promised(ExactlyOnce, ShortPause), "reordered %d", c.Reordered)
+		breaks(c.Errors > c.Notices && promisedFrom(PlannedChange), "failed to send %d", c.Errors-c.Notices)
 		breaks(c.Stuck && !c.MayStick, "did not work again")
-		breaks(c.Timed && limitsPauses && c.Pause > maxPause, "paused for %.2f s", c.Pause.Seconds())
+		breaks(c.Timed && limitsPauses && c.Pause > maxPause+c.Backoff, "paused for %.2f s", c.Pause.Seconds())
 	}
 	return broken
 }

@@ -26,6 +26,11 @@ const (
 	// its backoff, then asks for metadata, then backs off longer: with librdkafka and
 	// franz-go it takes a second or two.
 	farewell = 200 * time.Millisecond
+	// A producer counts as gone after producerSilence. kafka-go sends, or tries again, once a second.
+	producerSilence = 1500 * time.Millisecond
+	// longestStay counts from the beginning of the handover. It covers kafka-go's refresh, and leaves time to flush the logs within
+	// the ten seconds that a container usually gets.
+	longestStay = 6500 * time.Millisecond
 )
 
 // HandOver transfers the leadership of this broker's partitions to other brokers, while this broker still
@@ -41,6 +46,8 @@ func (n *Node) handOver(ctx context.Context) {
 	if n.server == nil || n.controller == nil || !n.handsOver {
 		return // it did not serve, or is not to
 	}
+	staying, leave := context.WithTimeout(ctx, longestStay)
+	defer leave()
 	n.backup.BeforeStop(ctx)
 	others := slices.ContainsFunc(n.controller.Image().Brokers(), func(b *metadata.Broker) bool { return b.ID != n.id && b.Active() })
 	if !others {
@@ -58,6 +65,18 @@ func (n *Node) handOver(ctx context.Context) {
 		return
 	}
 	_ = backoff.Sleep(ctx, farewell)
+	n.awaitUnhintedProducers(staying)
+}
+
+// awaitUnhintedProducers returns when the producers that cannot be told the new leaders have found them. kafka-go refreshes its metadata
+// only on a timer of up to six seconds. If that request goes to a broker that is gone, its retries run out before the next refresh.
+func (n *Node) awaitUnhintedProducers(ctx context.Context) {
+	for {
+		left := n.handler.LastUnhintedProduce().Add(producerSilence).Sub(n.handler.Now())
+		if left <= 0 || backoff.Sleep(ctx, left) != nil {
+			return
+		}
+	}
 }
 
 type stopNotice struct {

@@ -134,6 +134,11 @@ func (f *Call) nameLeader(e *entry, res *result) {
 	img := f.engine.Image()
 	res.leader, res.leaderEpoch = f.leaderOf(img, e)
 	f.resp.addEndpoint(img, res.leader, f.from.Listener)
+	// Kafka keeps FENCED_LEADER_EPOCH here, after which franz-go ignores the hint. It may then get outdated metadata from another
+	// broker, and waits five seconds before it asks again.
+	if isConsumer := f.replicaID < 0; isConsumer && res.leader >= 0 && res.leader != f.engine.NodeID {
+		res.code = kerr.NotLeaderForPartition.Code
+	}
 }
 
 func (f *Call) leaderOf(img *metadata.Image, e *entry) (leader, epoch int32) {

@@ -45,6 +45,9 @@ func produce(b *Broker, r *Request) (kmsg.Response, error) {
 		return c.finish()
 	}
 	now := b.Now()
+	if c.req.Version < firstHintedProduce {
+		b.noteUnhintedProduce(now)
+	}
 	c.appendAll(b, r, now)
 	if c.awaitReplicas(b, r) {
 		return &c.resp, nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -127,6 +128,8 @@ type Broker struct {
 
 	producerIDs *driver.ProducerIDs
 	requests    *sync.Pool // of *Request
+
+	lastUnhintedMs *atomic.Int64
 }
 
 // Cluster is the view of the cluster and the operations that change it. *controller.Controller
@@ -253,6 +256,7 @@ func complete(b Broker) (*Broker, error) {
 	}
 	b.producerIDs = &driver.ProducerIDs{}
 	b.requests = &sync.Pool{}
+	b.lastUnhintedMs = &atomic.Int64{}
 	b.fetchMaxBytes = b.Config.Int32("fetch.max.bytes")
 	b.mostAnswered = mostAnswered
 	b.interBroker = b.Config.InterBrokerListener()

@@ -100,9 +100,9 @@ func TestExportAfterKafkaHadGregorsFile(t *testing.T) {
 	for i, b := range w.Nodes {
 		*b = gregors[i]
 		must(t, os.Rename(b.DataDir+"-kafka", b.DataDir+"-first-export"))
+		must(t, os.RemoveAll(filepath.Join(b.DataDir, "__cluster_metadata-0")))
 	}
-	w.StartFor(t)
-	w.stopAndCompare()
+	w.export()
 	must(t, harness.Unless(hasOffset(), "the second export lacks the group"))
 	ends, err := kadm.NewClient(w.Client(t)).ListEndOffsets(t.Context(), "orders")
 	must(t, err)

@@ -41,8 +41,10 @@ func TestApplicationsWithDefaultIDs(t *testing.T) {
 		harness.Must(t, cluster.CreateTopic(t.Context(), harness.Topic{Name: topic, Partitions: 1}))
 	}
 	gregor := func(args ...string) string {
-		out, err := exec.CommandContext(t.Context(), world.Gregor(t), append(args, "-b", b.Addr)...).Output()
-		harness.Must(t, err)
+		out, err := exec.CommandContext(t.Context(), world.Gregor(t), append(args, "-b", b.Addr)...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("gregor %v: %v\n%s", args, err, out)
+		}
 		return string(out)
 	}
 	gregor("produce", "shop-customers", "-k", ":", "ada:north")

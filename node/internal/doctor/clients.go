@@ -38,7 +38,7 @@ func (e *exam) checkClients(answers []answer) {
 		purged = append(purged, a.Purged...)
 		for _, in := range a.Incidents {
 			in, visible := viewer.Incident(in)
-			if !visible {
+			if !visible || e.topicWasCreatedSince(in.Incident) {
 				continue
 			}
 			if in.Kind == incident.TooManyConnections && e.sees(theCluster) {
@@ -63,6 +63,13 @@ func (e *exam) checkClients(answers []answer) {
 		}
 	}
 	e.excusePurges(purged)
+}
+
+// topicWasCreatedSince reports whether a client has looked up a topic that exists by now. Other requests can get the same error for a
+// partition that is still missing.
+func (e *exam) topicWasCreatedSince(in incident.Incident) bool {
+	isLookup := in.Request == "Metadata" || in.Request == "DescribeTopicPartitions"
+	return in.Kind == "UNKNOWN_TOPIC_OR_PARTITION" && isLookup && e.img.Topic(in.Topic) != nil
 }
 
 // excusePurges makes notes of the records that groups have missed because somebody deleted them on purpose.

@@ -35,6 +35,16 @@ func (c cluster) keepPolling(member *kgo.Client) *kgo.Client {
 	return member
 }
 
+// Kafka Streams subscribes to its repartition topics, and creates them only during its first rebalance.
+func TestTopicThatIsCreatedAfterItsConsumerStarts(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.keepPolling(c.member("shop"))
+		c.finds("^warning unknown-topic")
+		c.CreateTopic("orders", 1, 1)
+		c.quietFor(30 * time.Second)
+	})
+}
+
 func TestBatchJobThatIsThenRetired(t *testing.T) {
 	simulate(t, nodes(3), func(t *testing.T, c cluster) {
 		c.CreateTopic("orders", 1, 3, "retention.ms=300000")

@@ -142,7 +142,8 @@ func (e *exam) similarTopics() func(name string) string {
 	}
 }
 
-const cureUnknownTopic = "Correct the name in the application. If the topic was deleted, the brokers' logs say by whom. To create it, run: gregor topic create %s"
+const cureUnknownTopic = "Correct the name in the application. If the topic was deleted (the brokers' logs say by whom), " +
+	"restart the clients that no longer need it. To create it, run: gregor topic create %s"
 
 // reportIncidents returns nil if the incidents are no finding.
 func (e *exam) reportIncidents(s *incidentSum, meant string) *finding {

@@ -276,3 +276,16 @@ func TestDeniedClientAndWhatAUserMaySee(t *testing.T) {
 		c.finds("^"+denied, "unchecked: .*lacks DESCRIBE on the cluster")
 	})
 }
+
+func TestIdleProducerOfADeletedTopic(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("legacy", 1, 1)
+		producer := c.Client()
+		c.produce(producer, "legacy", 1)
+		c.must(c.admin().DeleteTopic(t.Context(), "legacy"))
+		pass(5 * time.Minute) // until the producer refreshes its metadata
+		c.finds("^warning unknown-topic: .*legacy.*restart the clients")
+		producer.Close()
+		c.finds("^note unknown-topic")
+	})
+}

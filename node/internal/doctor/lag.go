@@ -25,9 +25,14 @@ type backlog struct {
 	records, logStart int64
 	// age is that of the first unread record, and still is how long the group has had lag at this offset. Each is 0 if it is unknown.
 	age, still time.Duration
+	// atLastOffset is the part of still with a lag of 1.
+	atLastOffset time.Duration
 }
 
 func (b backlog) String() string { return fmt.Sprint(b.Topic, "-", b.Partition) }
+
+// mayBeRead says that the lag is 1, or was until recently, so the group may have had nothing to read.
+func (b backlog) mayBeRead() bool { return b.atLastOffset > 0 && b.still-b.atLastOffset < stillLong }
 
 // measureLag reads records only where a group is behind.
 func (e *exam) measureLag(ctx context.Context, groups []*groupExam) {
@@ -78,6 +83,7 @@ func (g *groupExam) backlogAt(at lag.Position, bounds, unread map[lag.Position]l
 	}
 	if wait, waits := g.trend.Waiting[at]; waits {
 		b.still = g.now.Sub(wait.Since)
+		b.atLastOffset = wait.AtLastOffset
 	}
 	return b, first.Timestamp != nil // without a timestamp, at most transaction markers are left
 }

@@ -39,7 +39,8 @@ func (g *groupExam) checkRetention() {
 			return
 		case c.Delete && c.RetentionMs > 0 && b.age.Milliseconds() > c.RetentionMs/5*4:
 			// A new group begins with the oldest records, and catches up.
-			report("is about to be overtaken", b.Topic, g.trend.Stagnates()).detail("The timestamp of its first unread record in %v is %v old.", b, rounded(b.age))
+			urgent := g.trend.Stagnates() && !b.mayBeRead()
+			report("is about to be overtaken", b.Topic, urgent).detail("The timestamp of its first unread record in %v is %v old.", b, rounded(b.age))
 			return
 		}
 	}
@@ -101,9 +102,10 @@ func (g *groupExam) hangs(b backlog, still time.Duration) bool {
 		return false
 	}
 	othersAdvance := g.now.Sub(g.trend.Moved) < still/2
+	overdue := !b.mayBeRead() && (still > rareCommits || othersAdvance)
 	restarts := g.restarts()
 	failsRepeatedly := len(restarts) >= 2 && g.now.Sub(restarts[len(restarts)-2].Time) < still
-	return still > rareCommits || othersAdvance || failsRepeatedly || slices.ContainsFunc(g.roster.Members, func(m group.RosterMember) bool {
+	return overdue || failsRepeatedly || slices.ContainsFunc(g.roster.Members, func(m group.RosterMember) bool {
 		return slices.Contains(m.Assigned[b.Topic], b.Partition) && g.stoppedFetching()[clients.NameAt(m.Client.ID, m.Client.Host)]
 	})
 }

@@ -33,6 +33,9 @@ type Trend struct {
 // Wait is the time that a group spends at one offset.
 type Wait struct {
 	Since time.Time
+	// AtLastOffset is the part of the wait with a lag of 1. A group that has read everything can have that lag,
+	// because a transaction marker follows, or because its library commits the offset of the last processed record.
+	AtLastOffset time.Duration
 	// lostUpTo is the log start offset that was last reported.
 	lostUpTo int64
 }
@@ -96,6 +99,9 @@ func (t Trend) after(now time.Time, g group.Progress, bounds map[lag.Position]la
 		}
 		if !waited {
 			wait = Wait{Since: now, lostUpTo: at.Offset}
+		}
+		if log.End == at.Offset+1 {
+			wait.AtLastOffset = now.Sub(wait.Since)
 		}
 		if Overtaken(at.Offset, log.Start) && log.Start > wait.lostUpTo {
 			lostByTopic[at.Topic] += log.Start - wait.lostUpTo

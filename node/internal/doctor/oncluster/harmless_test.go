@@ -105,3 +105,32 @@ func TestReaderOfAPurgedTopic(t *testing.T) {
 		c.finds("^note group-retention: .*A client has deleted records")
 	})
 }
+
+// Some libraries commit the offset of the last processed record instead of the next one, so their lag never falls below 1.
+func TestConsumerThatCommitsOneOffsetLess(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 2, 1, "retention.ms=600000")
+		producer := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		member := c.keepPolling(c.member("reader"))
+		write := func(partition int32) *kgo.Record {
+			record := &kgo.Record{Topic: "orders", Partition: partition}
+			c.must(producer.ProduceSync(t.Context(), record).First())
+			pass(20 * time.Second)
+			return record
+		}
+		process := func(partition int32) {
+			record := write(partition)
+			if got := c.report(); strings.HasPrefix(got, "warning") {
+				t.Fatal(got)
+			}
+			record.Offset--
+			c.must(nil, member.CommitRecords(t.Context(), record))
+		}
+		const busy, quiet = 0, 1
+		process(quiet)
+		for range 25 { // beyond 80% of retention.ms
+			process(busy)
+		}
+		process(quiet)
+	})
+}

@@ -187,7 +187,7 @@ func controllerOptions(o Options, n *Node, endpoints []metadata.Endpoint) contro
 		// A store that another process can reach may know a former process of
 		// this node that still runs.
 		Exclusive:             n.quorum.alone() && !o.Shared,
-		Address:               n.quorum.address,
+		Address:               n.controllerAddress(),
 		Listener:              v.InterBrokerListener(),
 		Certificate:           &n.security.certificate,
 		Call:                  n.call,

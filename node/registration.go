@@ -12,11 +12,21 @@ import (
 // registrationPause is the time before another attempt to register as a controller.
 const registrationPause = 5 * time.Second
 
+// controllerAddress returns where other nodes reach the controller listener, with the bound port in place of the port 0.
+func (n *Node) controllerAddress() string {
+	host, port, _ := net.SplitHostPort(n.quorum.address) // empty without a controller listener
+	if port != "0" {
+		return n.quorum.address
+	}
+	_, port, _ = net.SplitHostPort(n.port.Addr().String())
+	return net.JoinHostPort(host, port)
+}
+
 // stayRegistered tells the cluster where this controller is reached, again whenever that
 // is forgotten. Until the node that decides is of a version that knows of it, that fails.
 func (n *Node) stayRegistered() {
 	l := n.quorum.listener
-	host, text, err := net.SplitHostPort(n.quorum.address)
+	host, text, err := net.SplitHostPort(n.controllerAddress())
 	if err != nil {
 		n.log.Error().Err(err).Msg("this controller does not know its own address")
 		return
@@ -25,9 +35,6 @@ func (n *Node) stayRegistered() {
 	if err != nil {
 		n.log.Error().Err(err).Msg("this controller does not know its own port")
 		return
-	}
-	if bound, ok := n.port.Addr().(*net.TCPAddr); ok && port == 0 {
-		port = int64(bound.Port)
 	}
 	own := metadata.ControllerNode{ID: n.id, Endpoint: metadata.Endpoint{Listener: l.Name, Host: host, Port: int32(port), Security: l.Protocol}}
 	missing := func(img *metadata.Image) bool {

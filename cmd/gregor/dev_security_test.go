@@ -46,6 +46,7 @@ func TestDevSecured(t *testing.T) {
 		{"--tls --user alice:secret --override listeners=SASL_SSL://127.0.0.1:0", "SASL_SSL", "127.0.0.1"},
 		{"--tls --override listeners=SSL://localhost:0 --override ssl.client.auth=required", "SSL", "localhost"},
 		{"--tls --override listeners=SSL://127.0.0.1:0,PLAINTEXT://127.0.0.1:0 --override inter.broker.listener.name=PLAINTEXT", "SSL", "127.0.0.1"},
+		{"--tls --override listeners=SSL://127.0.0.1:0,CONTROLLER://127.0.0.1:0 --override listener.security.protocol.map=SSL:SSL,CONTROLLER:PLAINTEXT", "SSL", "127.0.0.1"},
 	} {
 		dir := t.TempDir() // that of the subtest would have the commas of its name
 		t.Run(c.flags, func(t *testing.T) {

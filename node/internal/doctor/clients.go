@@ -16,6 +16,9 @@ import (
 // ongoing is how long an incident that repeats is a problem. It is a note afterwards.
 const ongoing = 2 * time.Minute
 
+// retriedWrites are the errors by which a broker asks a producer to send its records again, for example while a coordinator moves.
+var retriedWrites = []string{"NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND", "REQUEST_TIMED_OUT", "KAFKA_STORAGE_ERROR"}
+
 // incidentSum sums up the incidents that have one kind and subject, of all clients on all brokers.
 type incidentSum struct {
 	incident.Incident
@@ -112,7 +115,8 @@ func (s *incidentSum) add(broker int32, in *incident.Entry, ago time.Duration) {
 	s.brokers, s.count, s.lasts = append(s.brokers, broker), s.count+in.Count, s.lasts || in.Lasts()
 	// A person who runs a command has seen its error. In each rebalance of a deployment, a commit may come too late.
 	harmless := slices.Contains(commandClients, in.Client) || in.Kind == "ILLEGAL_GENERATION"
-	s.harms = s.harms || !harmless && (in.Lasts() || in.Request == "Produce" || adviceFor(in.Kind).fatal)
+	losesRecords := in.Request == "Produce" && !slices.Contains(retriedWrites, in.Kind)
+	s.harms = s.harms || !harmless && (in.Lasts() || losesRecords || adviceFor(in.Kind).fatal)
 }
 
 // isTakeover says that an instance was fenced only once, as by its successor in a deployment. Rivals fence each other again and again.

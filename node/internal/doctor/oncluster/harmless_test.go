@@ -2,6 +2,7 @@ package oncluster
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -132,5 +133,22 @@ func TestConsumerThatCommitsOneOffsetLess(t *testing.T) {
 			process(busy)
 		}
 		process(quiet)
+	})
+}
+
+func TestProducerWhoseRetrySucceeds(t *testing.T) {
+	simulate(t, nodes(1, "testing.enable=true"), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1)
+		const fault = `{"api":"Produce","error":"NOT_ENOUGH_REPLICAS","times":1}`
+		for _, severity := range []string{"note", "note", "warning"} {
+			if status, text := c.Node(1).Do(http.MethodPost, "/test/faults", fault); status != http.StatusCreated {
+				t.Fatal(status, text)
+			}
+			c.produce(c.Client(), "orders", 1)
+			if got := c.report(); !strings.Contains(got, severity+" client-error: Requests fail with NOT_ENOUGH_REPLICAS") {
+				t.Fatalf("want a %s, got: %s", severity, got)
+			}
+			pass(5 * time.Second)
+		}
 	})
 }

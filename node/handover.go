@@ -36,7 +36,8 @@ const (
 // HandOver transfers the leadership of this broker's partitions to other brokers, while this broker still
 // serves requests. It transfers nothing if no other broker is running. HandOver gives up after ten seconds without
 // progress, or five minutes in all, and only its first call has an effect. In a cluster with a backup, it first
-// waits up to three seconds for a new restore point.
+// waits up to three seconds for a new restore point. While producers without KIP-951 still write to this broker,
+// HandOver waits for them, until at most 6.5 seconds after its call.
 //
 // Close calls HandOver too, but allows it only ten seconds, to leave time for flushing the logs. For a broker
 // with many partitions or lagging followers, call HandOver before Close.

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/protocol"
 )
 
 const (
@@ -49,15 +50,14 @@ func (s *fetchSizer) OnNewClient(client *kgo.Client) {
 
 // OnFetchBatchRead implements kgo.HookFetchBatchRead.
 func (s *fetchSizer) OnFetchBatchRead(broker kgo.BrokerMetadata, _ string, _ int32, batch kgo.FetchBatchMetrics) {
-	const batchHeader = 61
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.brokers[broker.NodeID] = true
 	if s.expanded > fetchMemory {
 		s.fetched, s.expanded = s.fetched/2, s.expanded/2
 	}
-	s.fetched += int64(batchHeader + batch.CompressedBytes)
-	s.expanded += int64(batchHeader + batch.UncompressedBytes + batch.NumRecords*recordOverhead)
+	s.fetched += int64(protocol.BatchHeaderLen + batch.CompressedBytes)
+	s.expanded += int64(protocol.BatchHeaderLen + batch.UncompressedBytes + batch.NumRecords*recordOverhead)
 	size := int32(min(fetchMemory*s.fetched/s.expanded/int64(len(s.brokers))+1, largestFetch))
 	s.client.UpdateFetchMaxBytes(size, min(size, partitionFetch))
 }

@@ -34,6 +34,8 @@ func (g *groupExam) restarts() (series []diagnosis.GroupEvent) {
 	newcomers := map[string]bool{}
 	// rejoins counts those since the members have changed. The first ones are the later rounds of a cooperative rebalance.
 	rejoins := 0
+	// In other groups, a rejoin is routine. For example, a Kafka Connect worker rejoins for each change of a connector.
+	readsTopics := len(g.roster.Topics) > 0
 	for _, event := range g.events {
 		if g.now.Sub(event.Time) > rebalanceWindow || slices.Contains(commandClients, event.Client) {
 			continue
@@ -54,7 +56,8 @@ func (g *groupExam) restarts() (series []diagnosis.GroupEvent) {
 			depart(instance)
 			newcomers[instance] = true
 		case group.MemberRejoined:
-			if rejoins++; rejoins > manyRestarts {
+			rejoins++
+			if readsTopics && rejoins > manyRestarts {
 				series = append(series, event)
 			}
 		}

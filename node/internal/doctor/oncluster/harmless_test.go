@@ -180,3 +180,22 @@ func TestProducerWhoseRetrySucceeds(t *testing.T) {
 		}
 	})
 }
+
+// A Kafka Connect worker rejoins its group for each change of a connector.
+func TestWorkerThatRejoins(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1)
+		keepRejoining := func(member *kgo.Client) {
+			for range 8 {
+				pass(10 * time.Second)
+				member.ForceRebalance()
+			}
+		}
+		keepRejoining(c.Client(kgo.ConsumerGroup("workers"), kgo.GroupProtocol("connect"), kgo.ConsumeTopics("orders")))
+		if got := c.report(); got != "" {
+			t.Errorf("with a worker: %s", got)
+		}
+		keepRejoining(c.member("consumer"))
+		c.finds("^warning group-rebalancing: Group billing keeps rebalancing")
+	})
+}

@@ -81,7 +81,8 @@ func TestExportWritesKafkasConfiguration(t *testing.T) {
 	t.Parallel()
 	dir := storedNode(t, "testdata/format-1-stopped.tar.gz", "com.example.plugin=kept", "users.dir=users", "super.users=User:admin",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "delegation.token.secret.key=${env:SECRET}",
-		"config.providers=env", "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider")
+		"config.providers=env", "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider",
+		"topic.rule.max.partitions=12", "topic.rule.keep=topics:* deny:delete")
 	to := filepath.Join(dir, `Käfka \ 🪲`)
 	out, said, code := run(t, dir, []string{"SECRET=hidden", "KAFKA_NUM_PARTITIONS=7"}, "export", "server.properties", "--to", to)
 	if code != 0 || !strings.Contains(out, "warning: users.dir no longer applies") {
@@ -95,6 +96,7 @@ func TestExportWritesKafkasConfiguration(t *testing.T) {
 		"log.dirs": regexp.QuoteMeta(to), "num.partitions": "7", "com.example.plugin": "kept", "users.dir": "", "process.roles": "broker,controller",
 		"delegation.token.secret.key": `\$\{env:SECRET\}`, "offsets.topic.replication.factor": "1", "super.users": `User:admin;User:node-\w+`,
 		"controller.quorum.voters": `1@127\.0\.0\.1:\d+`, "listener.security.protocol.map": "CONTROLLER:SASL_PLAINTEXT,LOOPBACK:SASL_PLAINTEXT,.*",
+		"topic.rule.max.partitions": "12", "topic.rule.keep": "",
 	} {
 		if !regexp.MustCompile("^" + want + "$").MatchString(got[key]) {
 			t.Errorf("%s=%s, want %s", key, got[key], want)
@@ -134,7 +136,9 @@ func TestExportHasTheLastChanges(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "topic.rule.keep", Value: new("topics:* deny:delete")}}); err != nil {
+	rule := kadm.AlterConfig{Name: "topic.rule.keep", Value: new("topics:* deny:delete")}
+	ofPlugIn := kadm.AlterConfig{Name: "topic.rule.max.partitions", Value: new("12")}
+	if _, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{rule, ofPlugIn}); err != nil {
 		t.Fatal(err)
 	}
 	p.cmd.Process.Kill()
@@ -145,5 +149,8 @@ func TestExportHasTheLastChanges(t *testing.T) {
 	}
 	if !strings.Contains(out, "warning: topic.rule.keep will be lost") {
 		t.Errorf("no warning of the topic rule in:\n%s", out)
+	}
+	if strings.Contains(out, ofPlugIn.Name) {
+		t.Errorf("a plug-in's setting is left out in:\n%s", out)
 	}
 }

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/gregor-broker/gregor/brokertest"
 )
 
@@ -41,4 +44,23 @@ func TestTopicProtect(t *testing.T) {
 	b.Reset() // removes the rules, and then the topics
 	expect("topic create both", "<nil>")
 	expect("topic delete both", "<nil>")
+}
+
+func TestResetKeepsTheSettingOfAPlugIn(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(b.Addr()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer admin.Close()
+	const key = "topic.rule.max.partitions"
+	if _, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: key, Value: new("12")}}); err != nil {
+		t.Fatal(err)
+	}
+	b.Reset()
+	left, err := admin.DescribeBrokerConfigs(t.Context())
+	if err != nil || !strings.Contains(fmt.Sprint(left), key) {
+		t.Errorf("after the reset: %v, %v", left, err)
+	}
 }

@@ -34,7 +34,9 @@ func (p *plan) convertConfigs() {
 		})
 	}
 	for _, r := range p.img.ConfigResources(metadata.ConfigBroker) {
-		p.convertConfig(r, "broker", func(name string) bool { return properties.LeavesOut(config.BrokerKeyFor(name)) })
+		p.convertConfig(r, "broker", func(name string) bool {
+			return properties.LeavesOut(properties.BrokerKey(name, p.img.Config(r)[name]))
+		})
 	}
 	for _, r := range p.img.ConfigResources(metadata.ConfigGroup) {
 		p.convertConfig(r, "group", func(string) bool { return p.release.Features[featureGroup] == 0 })

@@ -61,8 +61,8 @@ func (e *exam) checkStoredRules() {
 			continue
 		}
 		if _, err := topicrule.Parse(key, text, config.ValidateTopicConfig); err != nil {
-			e.report(diagnosis.Warning, "topic-rule", "The setting %s is not a valid topic rule", quoted(key)).
-				detail("%s.", diagnosis.Clip(err.Error())).cure("Correct or delete the setting. See docs/topic-rules.md")
+			e.report(warningIf(topicrule.IsMeant(key, text)), "topic-rule", "The setting %s is not a valid topic rule", quoted(key)).
+				detail("%s.", diagnosis.Clip(err.Error())).cure("If the setting is meant as a rule, correct it. See docs/topic-rules.md")
 		}
 	}
 }

@@ -68,8 +68,8 @@ func (api API) DeleteTopics(ctx context.Context, topics ...*metadata.Topic) erro
 
 func (api API) removeTopicRules(ctx context.Context, img *metadata.Image) error {
 	removal := metadata.ConfigAlteration{Resource: metadata.ConfigResource{Type: metadata.ConfigBroker}}
-	for key := range img.Config(removal.Resource) {
-		if topicrule.IsKey(key) {
+	for key, text := range img.Config(removal.Resource) {
+		if topicrule.IsMeant(key, text) {
 			removal.Ops = append(removal.Ops, metadata.ConfigOp{Key: key, Kind: metadata.ConfigDelete})
 		}
 	}

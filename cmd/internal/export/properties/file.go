@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/topicrule"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -79,12 +80,20 @@ func LeavesOut(k *config.Key) bool {
 	return k.Own
 }
 
+// BrokerKey returns the key of a broker setting, or nil if the setting is unknown and so may belong to a plug-in of Kafka.
+func BrokerKey(name, value string) *config.Key {
+	if topicrule.IsKey(name) && !topicrule.IsMeant(name, value) {
+		return nil
+	}
+	return config.BrokerKeyFor(name)
+}
+
 func (f *File) copySettings() (err error) {
 	if !f.node.Config.HasRole("broker") {
 		maps.Copy(f.values, f.node.TopicDefaults)
 	}
 	for name, value := range f.node.Written {
-		if config.BrokerKeyFor(name) == nil {
+		if BrokerKey(name, value) == nil {
 			f.values[name] = value
 		}
 	}

@@ -34,7 +34,7 @@ var protections = map[string]string{
 
 // LostProtection returns a warning for a setting that is left out, or "" if the setting protects nothing.
 func LostProtection(name, value string) string {
-	if topicrule.IsKey(name) {
+	if topicrule.IsMeant(name, value) {
 		return fmt.Sprintf("%s will be lost: Kafka has no topic rules, so use ACLs or a policy plug-in in place of %q.", name, value)
 	}
 	if protections[name] == "" || slices.Contains([]string{"", "false", "off", "normal"}, strings.ToLower(value)) {

@@ -30,3 +30,10 @@ func TestTopicsThatBreakARule(t *testing.T) {
 		c.finds(`client-error: .*POLICY_VIOLATION \(topic typo\).*Clients: shop.*The rule topic.rule.names does not allow you to create`)
 	})
 }
+
+func TestSettingOfAPlugInIsOnlyANote(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.must(c.admin().AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "topic.rule.max.partitions", Value: new("12")}}))
+		c.finds("^note topic-rule: The setting topic.rule.max.partitions is not")
+	})
+}

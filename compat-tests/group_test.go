@@ -31,7 +31,8 @@ type groupKind struct {
 	// unordered commits: it has many under way, and those that a lost connection
 	// left without an answer it sends again after later ones.
 	unordered bool
-	// stallOnlyWhenStable is for a client that keeps its partitions, and reports no loss, if its session expires during a rebalance.
+	// stallOnlyWhenStable is for a client that fails if its session expires during a rebalance. kafka-python then keeps its partitions
+	// and reports no loss. The Java consumer with KIP-848 throws UnknownMemberIdException if it has yet to fetch its offsets.
 	stallOnlyWhenStable bool
 	command             func(addr, topic, group string) (harness.MemberCommand, error)
 }
@@ -42,8 +43,8 @@ var groupKinds = []groupKind{
 	{name: "java-roundrobin", command: javaMember("--group-protocol", "classic", "--session-timeout", "10000", "--assignment-strategy", "org.apache.kafka.clients.consumer.RoundRobinAssignor")},
 	{name: "java-sticky", command: javaMember("--group-protocol", "classic", "--session-timeout", "10000", "--assignment-strategy", "org.apache.kafka.clients.consumer.StickyAssignor")},
 	{name: "java-cooperative", command: javaMember("--group-protocol", "classic", "--session-timeout", "10000", "--assignment-strategy", "org.apache.kafka.clients.consumer.CooperativeStickyAssignor")},
-	{name: "java-consumer-uniform", command: javaMember("--group-protocol", "consumer", "--group-remote-assignor", "uniform")},
-	{name: "java-consumer-range", command: javaMember("--group-protocol", "consumer", "--group-remote-assignor", "range")},
+	{name: "java-consumer-uniform", stallOnlyWhenStable: true, command: javaMember("--group-protocol", "consumer", "--group-remote-assignor", "uniform")},
+	{name: "java-consumer-range", stallOnlyWhenStable: true, command: javaMember("--group-protocol", "consumer", "--group-remote-assignor", "range")},
 	{name: "franz-range", command: franzMember("range")},
 	{name: "franz-roundrobin", command: franzMember("roundrobin")},
 	{name: "franz-sticky", command: franzMember("sticky")},
@@ -267,7 +268,7 @@ func churn(t *testing.T, b *harness.Broker, kind groupKind, kill *killOnce) {
 		return g.count[fourth] > 0 && g.count[second] > 0 && g.count[second]+g.count[third]+g.count[fourth] == churnPartitions
 	})
 	if kind.stallOnlyWhenStable {
-		// Such a client returns no records during a rebalance. The first reports may be older than another member's assignment.
+		// Records show that a rebalance has ended. The first reports may be older than another member's assignment.
 		g.await("all members have finished the rebalance", func() bool { return slices.Min(g.polls[:]) >= 3 })
 	}
 	g.lose(second)

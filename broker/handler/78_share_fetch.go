@@ -86,8 +86,13 @@ func shareFetch(b *Broker, r *Request) (kmsg.Response, error) {
 	}
 	resp.AcquisitionLockTimeoutMillis = b.shareLock(m.group)
 	answers := b.acknowledge(r, m, acks, req.IsRenewAck)
-	if req.ShareSessionEpoch != leader.EpochClose && !req.IsRenewAck {
+	switch {
+	case req.ShareSessionEpoch == leader.EpochClose || req.IsRenewAck:
+	case len(parts) > 0:
 		b.fetchShared(r, m, req, session, parts, resp)
+	case len(change.Forget) == 0:
+		// A client that polls an empty session must not spin. A client that has just emptied its session may want to add a partition.
+		b.waitOut(r, req.MaxWaitMillis)
 	}
 	for _, a := range answers {
 		row := resp.row(a.id)
@@ -184,9 +189,6 @@ func (b *Broker) fetchShared(r *Request, m sharer, req *kmsg.ShareFetchRequest, 
 		r.Conn.Meter.Add(clients.Reads, img.TopicByID(id.Topic).Name, 0) // the response omits idle partitions
 	}
 	if len(valid) == 0 {
-		if len(parts) == 0 {
-			b.waitOut(r, req.MaxWaitMillis)
-		}
 		return
 	}
 	const exact = 1 // of ShareAcquireMode

@@ -2,6 +2,8 @@ package handler
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,9 +31,39 @@ func TestShareSessionCannotGrowForEver(t *testing.T) {
 	if resp := fetch(2, 800, 400); resp.ErrorCode != kerr.ShareSessionLimitReached.Code {
 		t.Fatalf("1,200 unknown partitions: %v", kerr.ErrorForCode(resp.ErrorCode))
 	}
-	if resp := fetch(2, 0, 1, 0, 1, 2); resp.ErrorCode != 0 || len(resp.Topics[0].Partitions) != 798 {
+	if resp := fetch(2, 0, 1, 0, 1, 2); resp.ErrorCode != 0 || len(resp.Topics[0].Partitions) != 797 {
 		t.Errorf("the rejected request has changed the session: %v", kerr.ErrorForCode(resp.ErrorCode))
 	}
+}
+
+// TestForgettingTheLastPartitionDoesNotWait: the member's next request may add a partition again. Only a request that asks an
+// empty session for records waits, so that its client does not spin.
+func TestForgettingTheLastPartitionDoesNotWait(t *testing.T) {
+	b := newTestBroker(t)
+	b.Shares = &Shares{Leader: leader.New(leader.Options{MaxSessions: 1})}
+	defer b.Shares.Leader.Close()
+	if _, _, err := b.Shares.Leader.Open(leader.Change{Group: "g", Member: "m", Add: []leader.PartitionID{{}}}); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		waitOf := func(epoch int32, forget ...int32) time.Duration {
+			start := time.Now()
+			resp := b.play(t, &kmsg.ShareFetchRequest{
+				Version: 2, GroupID: new("g"), MemberID: new("m"), ShareSessionEpoch: epoch, MaxWaitMillis: 500,
+				ForgottenTopicsData: []kmsg.ShareFetchRequestForgottenTopicsData{{Partitions: forget}},
+			}).(*kmsg.ShareFetchResponse)
+			if resp.ErrorCode != 0 {
+				t.Fatal(kerr.ErrorForCode(resp.ErrorCode))
+			}
+			return time.Since(start)
+		}
+		if wait := waitOf(1, 0); wait != 0 {
+			t.Errorf("the request that forgets the partition waited for %v", wait)
+		}
+		if wait := waitOf(2); wait != 500*time.Millisecond {
+			t.Errorf("the next request waited for %v", wait)
+		}
+	})
 }
 
 func TestConnectionForgetsEndedShareSessions(t *testing.T) {

@@ -54,28 +54,27 @@ const maxUnknownPartitions = 1000
 
 var errUnknownPartitions = fmt.Errorf("%w: the session has more than %d partitions that do not exist", kerr.ShareSessionLimitReached, maxUnknownPartitions)
 
-// applyTo returns the partitions of a session after the change.
+// applyTo returns the partitions of a session after the change. As on Kafka, Forget wins over Add, because a member also names a
+// partition in order to acknowledge its last records. A request that opens a session has nothing to forget.
 func (c *Change) applyTo(before []PartitionID) ([]PartitionID, error) {
-	has := make(map[PartitionID]bool, len(before))
-	for _, id := range before {
-		has[id] = true
-	}
-	for _, id := range c.Forget {
-		delete(has, id)
-	}
-	parts := make([]PartitionID, 0, len(has))
-	for _, id := range before {
-		if has[id] {
-			parts = append(parts, id)
+	skip := make(map[PartitionID]bool, len(before))
+	if c.Epoch != EpochOpen {
+		for _, id := range c.Forget {
+			skip[id] = true
 		}
 	}
+	parts := make([]PartitionID, 0, len(before))
+	include := func(ids []PartitionID) {
+		for _, id := range ids {
+			if !skip[id] {
+				skip[id] = true
+				parts = append(parts, id)
+			}
+		}
+	}
+	include(before)
 	kept := len(parts)
-	for _, id := range c.Add {
-		if !has[id] {
-			has[id] = true
-			parts = append(parts, id)
-		}
-	}
+	include(c.Add)
 	if len(parts) == kept || c.Exists == nil {
 		return parts, nil
 	}

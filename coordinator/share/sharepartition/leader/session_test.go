@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
@@ -40,5 +41,27 @@ func TestEachPartitionIsFirstInTurn(t *testing.T) {
 			}
 			m.Close()
 		}
+	}
+}
+
+// TestForgettingWins: a member names a partition in order to acknowledge its last records, and forgets it in the same request.
+func TestForgettingWins(t *testing.T) {
+	a, b, c := PartitionID{Partition: 0}, PartitionID{Partition: 1}, PartitionID{Partition: 2}
+	for name, tc := range map[string]struct {
+		change Change
+		want   []PartitionID
+	}{
+		"a partition of the session": {Change{Epoch: 1, Add: []PartitionID{a}, Forget: []PartitionID{a}}, []PartitionID{b}},
+		"a new partition":            {Change{Epoch: 1, Add: []PartitionID{c}, Forget: []PartitionID{c}}, []PartitionID{a, b}},
+		"not in a new session":       {Change{Epoch: EpochOpen, Add: []PartitionID{a, c}, Forget: []PartitionID{a}}, []PartitionID{a, c}},
+	} {
+		m := New(Options{MaxSessions: 1})
+		if _, _, err := m.Open(Change{Add: []PartitionID{a, b}}); err != nil {
+			t.Fatal(err)
+		}
+		if _, got, err := m.Open(tc.change); err != nil || !slices.Equal(got, tc.want) {
+			t.Errorf("%s: the session has %v, want %v (%v)", name, got, tc.want, err)
+		}
+		m.Close()
 	}
 }

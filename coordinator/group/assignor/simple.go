@@ -2,13 +2,14 @@ package assignor
 
 import (
 	"container/heap"
+	"encoding/binary"
 	"maps"
 	"slices"
 )
 
-// Simple is the assignor of share groups (KIP-932), whose members may share a partition. It
-// gives each member as many partitions as the others, and each partition as many members. What
-// a member has already it keeps as far as that allows.
+// Simple is the assignor of share groups (KIP-932), whose members may share a partition. All
+// partitions of a topic get the same number of members, so that none falls behind. Each member gets
+// about as many partitions as the others, and keeps its partitions as far as that allows.
 //
 // Its topics have the partitions that may be assigned.
 func Simple(members []Member, topics map[TopicID][]int32) map[string]Assignment {
@@ -37,11 +38,12 @@ type simpleTopic struct {
 	id          TopicID
 	partitions  []simplePartition // ordered by number
 	subscribers []*simpleMember
+	// sharing is the number of members that each partition gets.
+	sharing int
 }
 
 type simplePartition struct {
 	number int32
-	// holders begins with the member that counts for balancing.
 	holders []*simpleMember
 }
 
@@ -81,11 +83,11 @@ func (p *simplePartition) give(m *simpleMember) {
 }
 
 func (s *simple) assign() map[string]Assignment {
+	s.chooseSharing()
 	s.keep()
 	s.fill()
 	for s.even() {
 	}
-	s.double()
 	out := make(map[string]Assignment, len(s.members))
 	for _, m := range s.members {
 		out[m.ID] = Assignment{}
@@ -100,18 +102,38 @@ func (s *simple) assign() map[string]Assignment {
 	return out
 }
 
-// keep leaves partitions with a member that has them, up to an equal part.
+// chooseSharing gives each topic the lowest sharing that leaves no subscriber idle. Topics with the same subscribers count
+// together, so with one subscription the sharing is Kafka's: the members for each partition, rounded up.
+func (s *simple) chooseSharing() {
+	subscribers := make([]string, len(s.topics))
+	partitions := make(map[string]int) // by subscribers
+	for i, t := range s.topics {
+		var ranks []byte
+		for _, m := range t.subscribers {
+			ranks = binary.AppendUvarint(ranks, uint64(m.rank))
+		}
+		subscribers[i] = string(ranks)
+		partitions[subscribers[i]] += len(t.partitions)
+	}
+	for i, t := range s.topics {
+		if n := partitions[subscribers[i]]; n > 0 {
+			t.sharing = (len(t.subscribers) + n - 1) / n
+		}
+	}
+}
+
+// keep leaves partitions with the members that have them, up to an equal part for each member.
 func (s *simple) keep() {
 	total := 0
 	for _, t := range s.topics {
-		total += len(t.partitions)
+		total += t.sharing * len(t.partitions)
 	}
 	for _, m := range s.members {
 		part := (total + len(s.members) - 1) / len(s.members)
 		for _, t := range m.subscribed {
 			for _, number := range m.Current[t.id] {
 				i, found := slices.BinarySearchFunc(t.partitions, number, func(p simplePartition, n int32) int { return int(p.number) - int(n) })
-				if found && m.load < part && len(t.partitions[i].holders) == 0 {
+				if found && m.load < part && len(t.partitions[i].holders) < t.sharing {
 					t.partitions[i].give(m)
 				}
 			}
@@ -119,14 +141,15 @@ func (s *simple) keep() {
 	}
 }
 
-// fill gives each partition without a member to the subscriber that has the fewest.
+// fill gives each partition that lacks members to the subscribers that have the fewest partitions.
 func (s *simple) fill() {
 	for _, t := range s.topics {
 		h := s.byLoad(t)
 		for i := range t.partitions {
-			if p := &t.partitions[i]; len(p.holders) == 0 {
-				p.give(h.members[0])
-				heap.Fix(h, 0)
+			for p := &t.partitions[i]; len(p.holders) < t.sharing; {
+				m := h.leastLoaded(0, p)
+				p.give(m)
+				heap.Fix(h, m.heapIndex)
 			}
 		}
 	}
@@ -138,40 +161,18 @@ func (s *simple) even() (moved bool) {
 	for _, t := range s.topics {
 		h := s.byLoad(t)
 		for _, p := range t.partitions {
-			if from, to := p.holders[0], h.members[0]; from.load > to.load+1 {
-				p.holders[0], moved = to, true
-				to.load++
-				heap.Fix(h, 0)
-				from.load--
-				heap.Fix(h, from.heapIndex)
+			for i, from := range p.holders {
+				if to := h.members[0]; from.load > to.load+1 && !slices.Contains(p.holders, to) {
+					p.holders[i], moved = to, true
+					to.load++
+					heap.Fix(h, 0)
+					from.load--
+					heap.Fix(h, from.heapIndex)
+				}
 			}
 		}
 	}
 	return moved
-}
-
-// double gives each member without a partition the one that has the fewest members, and prefers a
-// partition that the member had. Such a member subscribes to fewer partitions than there are members.
-func (s *simple) double() {
-	for _, m := range s.members {
-		if m.load > 0 {
-			continue
-		}
-		var best *simplePartition
-		hadBest := false
-		for _, t := range m.subscribed {
-			for i := range t.partitions {
-				p := &t.partitions[i]
-				had := slices.Contains(m.Current[t.id], p.number)
-				if best == nil || len(p.holders) < len(best.holders) || len(p.holders) == len(best.holders) && had && !hadBest {
-					best, hadBest = p, had
-				}
-			}
-		}
-		if best != nil {
-			best.give(m)
-		}
-	}
 }
 
 // subscriberHeap has the subscribers of one topic, the one with the fewest partitions first.
@@ -188,6 +189,22 @@ func (s *simple) byLoad(t *simpleTopic) *subscriberHeap {
 	}
 	heap.Init(h)
 	return h
+}
+
+// leastLoaded returns the member with the fewest partitions that does not have p, among the heap's element i and its descendants.
+// It returns nil if there is none.
+func (h *subscriberHeap) leastLoaded(i int, p *simplePartition) *simpleMember {
+	if i >= len(h.members) {
+		return nil
+	}
+	if !slices.Contains(p.holders, h.members[i]) {
+		return h.members[i]
+	}
+	left, right := h.leastLoaded(2*i+1, p), h.leastLoaded(2*i+2, p)
+	if left == nil || right != nil && h.Less(right.heapIndex, left.heapIndex) {
+		return right
+	}
+	return left
 }
 
 func (h *subscriberHeap) Len() int { return len(h.members) }

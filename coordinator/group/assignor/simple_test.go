@@ -3,11 +3,12 @@ package assignor
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
-// TestSimple: each partition that somebody wants has a member, members that want the same have
-// about as much, and a second run changes nothing.
+// TestSimple: each partition that somebody wants has a member, the partitions of a topic have equally many, members that want
+// the same have about as much, and a second run changes nothing.
 func TestSimple(t *testing.T) {
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -37,8 +38,34 @@ func TestSimple(t *testing.T) {
 		if again := Simple(members, topics); same && fmt.Sprint(again) != fmt.Sprint(got) {
 			t.Errorf("seed %d: %v became %v", seed, got, again)
 		}
+		joined := append(slices.Clone(members), Member{ID: "new", Topics: all})
+		check(t, seed, joined, topics, Simple(joined, topics), same)
 		members = members[:len(members)-len(members)/3]
 		check(t, seed, members, topics, Simple(members, topics), same)
+	}
+}
+
+// TestSimpleJoinMovesLittle: the members give up only what the new member gets. The fifth member of four partitions takes nothing
+// away, because each partition then gets a second member.
+func TestSimpleJoinMovesLittle(t *testing.T) {
+	id := TopicID{1}
+	topics := map[TopicID][]int32{id: {0, 1, 2, 3}}
+	var members []Member
+	for size := 1; size <= 8; size++ {
+		members = append(members, Member{ID: fmt.Sprint(size), Topics: []TopicID{id}})
+		got := Simple(members, topics)
+		lost := 0
+		for i, m := range members {
+			for _, p := range m.Current[id] {
+				if !slices.Contains(got[m.ID][id], p) {
+					lost++
+				}
+			}
+			members[i].Current = got[m.ID]
+		}
+		if newcomer := len(got[fmt.Sprint(size)][id]); lost > newcomer || size == 5 && lost > 0 {
+			t.Errorf("member %d got %d partitions, and the others lost %d: %v", size, newcomer, lost, got)
+		}
 	}
 }
 
@@ -54,6 +81,9 @@ func check(t *testing.T, seed uint64, members []Member, topics map[TopicID][]int
 				holders[place{id, p}]++
 				n++
 			}
+			if !slices.Contains(m.Topics, id) || len(slices.Compact(slices.Clone(ps))) != len(ps) {
+				t.Errorf("seed %d: %s has %v of %v", seed, m.ID, ps, id)
+			}
 		}
 		least, most = min(least, n), max(most, n)
 		if n == 0 {
@@ -68,18 +98,20 @@ func check(t *testing.T, seed uint64, members []Member, topics map[TopicID][]int
 			if wanted[id] && holders[place{id, p}] == 0 {
 				t.Errorf("seed %d: nobody has %v-%d of %v", seed, id, p, got)
 			}
+			if holders[place{id, p}] != holders[place{id, ps[0]}] {
+				t.Errorf("seed %d: the partitions of %v differ in their number of members: %v", seed, id, got)
+			}
 		}
 	}
 	if same && most > least+1 {
 		t.Errorf("seed %d: from %d to %d partitions: %v", seed, least, most, got)
 	}
 	if same {
-		few, many := 1<<30, 0
-		for _, n := range holders {
-			few, many = min(few, n), max(many, n)
-		}
-		if many > few+1 {
-			t.Errorf("seed %d: from %d to %d members: %v", seed, few, many, got)
+		asKafka := (len(members) + len(holders) - 1) / len(holders)
+		for at, n := range holders {
+			if n != asKafka {
+				t.Errorf("seed %d: %v has %d members, want %d: %v", seed, at, n, asKafka, got)
+			}
 		}
 	}
 }

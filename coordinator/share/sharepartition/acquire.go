@@ -18,7 +18,7 @@ type Batch struct{ First, Last int64 }
 // Demand is what a member asks for.
 type Demand struct {
 	Member string
-	// Most is how many records it wants. Unless Exact is set, whole batches are handed out.
+	// Most is how many records it wants. Unless Exact is set, whole batches are handed out, except of a persisted state.
 	Most  int
 	Exact bool
 	// Size is about how many records it wants to acknowledge together.
@@ -93,7 +93,7 @@ func (w *Window) again(now time.Time, first, last int64, d Demand, l Limits) (ou
 			throttled = true
 			most = max(1, (batch.last-batch.first+1)>>(n-slow+1))
 		}
-		if d.Exact {
+		if d.Exact || at < w.loadedEnd {
 			most = min(most, int64(d.Most-got))
 		}
 		taken := w.take(now, at, end, most, d.Member, l)

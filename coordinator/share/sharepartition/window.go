@@ -90,6 +90,8 @@ type Window struct {
 	start, end int64
 	runs       []run
 	changes    uint64
+	// loadedEnd is the end of the persisted ranges. A persisted range, or the gap before one, may join the batches of many members.
+	loadedEnd int64
 }
 
 // New returns the window as it was persisted. Between the ranges lie records that were acquired
@@ -108,6 +110,7 @@ func New(start int64, ranges []Range) *Window {
 		})
 		w.end = r.Last + 1
 	}
+	w.loadedEnd = w.end
 	w.advance()
 	return w
 }

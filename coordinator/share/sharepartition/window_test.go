@@ -127,3 +127,21 @@ func TestCheckAcknowledgements(t *testing.T) {
 		}
 	}
 }
+
+// TestLoadedRangesAreDeliveredInParts: twenty members had five records each, and only the last has acknowledged.
+func TestLoadedRangesAreDeliveredInParts(t *testing.T) {
+	finished := Range{First: 95, Last: 99, State: Acknowledged, Deliveries: 1}
+	for name, ranges := range map[string][]Range{
+		"the gap before a range": {finished},
+		"a range":                {{First: 0, Last: 94, State: Available}, finished},
+	} {
+		w := New(0, ranges)
+		for from := int64(0); from < 95; from += 5 {
+			read := Read{From: from, Batches: []Batch{{from, from + 4}, {from + 5, 99}}}
+			got := w.Acquire(now, read, Demand{Member: "m", Most: 5, Size: 5}, defaults)
+			if want := []Delivery{{from, from + 4, 1}}; !reflect.DeepEqual(got, want) {
+				t.Fatalf("%s: got %v, want %v", name, got, want)
+			}
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -82,7 +83,7 @@ func shareFetch(b *Broker, r *Request) (kmsg.Response, error) {
 		return resp, nil
 	}
 	if req.ShareSessionEpoch == leader.EpochOpen {
-		b.endWithConnection(r.Conn, session)
+		b.endWithConnection(r.Draining, r.Conn, session)
 	}
 	resp.AcquisitionLockTimeoutMillis = b.shareLock(m.group)
 	answers := b.acknowledge(r, m, acks, req.IsRenewAck)
@@ -107,9 +108,14 @@ func shareFetch(b *Broker, r *Request) (kmsg.Response, error) {
 
 // endWithConnection has a session end when its connection does. A connection remembers only the sessions that
 // still exist, however often its client opens a new one.
-func (b *Broker) endWithConnection(c *ConnInfo, session *leader.Session) {
+//
+// A broker that shuts down ends no session, because the release of each record would use up one of its delivery attempts.
+func (b *Broker) endWithConnection(draining context.Context, c *ConnInfo, session *leader.Session) {
 	if c.shareSessions == nil {
 		c.OnClose(func() {
+			if draining.Err() != nil {
+				return
+			}
 			for _, s := range c.shareSessions {
 				b.Shares.Leader.End(s)
 			}

@@ -75,7 +75,7 @@ func TestConnectionForgetsEndedShareSessions(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b.endWithConnection(conn, s)
+		b.endWithConnection(t.Context(), conn, s)
 	}
 	if len(conn.shareSessions) != 2 || len(conn.onClose) != 1 {
 		t.Errorf("the connection holds %d sessions and %d functions", len(conn.shareSessions), len(conn.onClose))

@@ -19,7 +19,8 @@
 //
 // The partition is dropped with its locks. The new leader reads the persisted state, and from then
 // on the share coordinator rejects writes of the old leader. If the new leader's log lacks records
-// that the state refers to, the state is lowered first.
+// that the state refers to, the state is lowered first. If the same broker leads the next leader
+// epoch, the partition keeps its locks, and registers that epoch before its next write.
 //
 // # When an administrator resets or deletes the state
 //

@@ -56,6 +56,34 @@ func TestDeadLettersAreSavedAfterTheLastMemberHasLeft(t *testing.T) {
 	})
 }
 
+// TestDeadLetterOutlivesALeaderEpoch: the writer of dead letters may give up when the epoch changes, but the partition stays loaded.
+func TestDeadLetterOutlivesALeaderEpoch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, state := tiertest.New(t, tiertest.Options{}), new(archiving)
+		b.Partition(0).Fill(1, 10)
+		var attempts atomic.Int32
+		m := New(Options{
+			Partitions: b.Partitions, Persister: state, Patience: time.Minute, Log: zerolog.Nop(), Now: time.Now,
+			Settings: func(string) Settings { return Settings{} },
+			Bury: func(context.Context, share.Key, *replication.Partition, sharepartition.Letter) {
+				attempts.Add(1)
+				time.Sleep(time.Second)
+			},
+		})
+		defer m.Close()
+		b.Partitions.OnLeadership(m.Leadership)
+		if _, err := m.partition(share.Key{Group: "group", Topic: tiertest.TopicID}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		b.Partition(0).Elect(b.Partition(0).LeaderEpoch() + 1)
+		time.Sleep(3 * time.Second)
+		if !state.archived.Load() || attempts.Load() != 2 {
+			t.Errorf("saved as archived: %v, after %d attempts", state.archived.Load(), attempts.Load())
+		}
+	})
+}
+
 func TestGapsAmongBatches(t *testing.T) {
 	type span = sharepartition.Batch
 	got := gapsAmong([]header{{Batch: span{First: 2, Last: 4}}, {Batch: span{First: 9, Last: 9}, empty: true}, {Batch: span{First: 10, Last: 11}}})

@@ -128,12 +128,18 @@ func (m *Manager) start(do func()) bool {
 	return true
 }
 
-// Leadership listens to replication.Manager.OnLeadership: in a new epoch the state is read again.
+// Leadership listens to replication.Manager.OnLeadership. A window outlives its leader epoch only if this broker also leads the
+// next epoch, as after the removal of a follower. No other leader can then have delivered a record or changed the log.
 func (m *Manager) Leadership(c replication.LeadershipChange) {
 	m.mu.Lock()
-	var gone []*partition
+	var kept, gone []*partition
 	for _, p := range m.logs[c.Partition] {
-		if !c.Leader || p.epoch != c.Epoch {
+		switch epoch := p.epoch.Load(); {
+		case c.Leader && c.Epoch == epoch:
+		case c.Leader && c.Epoch == epoch+1 && !c.Recovering:
+			p.epoch.Store(c.Epoch)
+			kept = append(kept, p)
+		default:
 			gone = append(gone, p)
 		}
 	}
@@ -141,6 +147,9 @@ func (m *Manager) Leadership(c replication.LeadershipChange) {
 		m.forget(p)
 	}
 	m.mu.Unlock()
+	for _, p := range kept {
+		p.wake() // the log has rejected reads with the old epoch
+	}
 	for _, p := range gone {
 		p.end(errResigned)
 	}

@@ -25,10 +25,11 @@ var (
 
 // partition is what one group has in work of a partition that this broker leads.
 type partition struct {
-	m     *Manager
-	key   share.Key
-	log   *replication.Partition
-	epoch int32
+	m   *Manager
+	key share.Key
+	log *replication.Partition
+	// epoch is the leader epoch. Only Manager.Leadership raises it.
+	epoch atomic.Int32
 	// unused tells that the group has no session here. It is under Manager.mu.
 	unused bool
 	// ended says why nothing counts any more.
@@ -38,6 +39,9 @@ type partition struct {
 	// window is nil until the state is loaded.
 	window     *sharepartition.Window
 	stateEpoch int32
+	// registeredEpoch is the leader epoch with which the state was last read, and so the one that the share coordinator has.
+	// After the load, only the goroutine that writes uses it.
+	registeredEpoch int32
 	// loadErr says why there is no window, after loading has failed.
 	loadErr error
 	// savedProgress is the window's progress as the share coordinator has it, or Unknown while the
@@ -67,7 +71,9 @@ type waitingAck struct {
 }
 
 func newPartition(m *Manager, k share.Key, log *replication.Partition, epoch int32) *partition {
-	return &partition{m: m, key: k, log: log, epoch: epoch, sleepers: map[*sleeper]struct{}{}}
+	p := &partition{m: m, key: k, log: log, sleepers: map[*sleeper]struct{}{}}
+	p.epoch.Store(epoch)
+	return p
 }
 
 // end makes the partition useless for everybody who has it.
@@ -155,7 +161,7 @@ func (p *partition) logEnds(ctx context.Context, storedEpoch int32) (share.LogEn
 	defer cancel()
 	var end replication.EpochEnd
 	err := replication.Await(ctx, func() (err error) {
-		end, err = p.log.EpochEnd(p.epoch, storedEpoch)
+		end, err = p.log.EpochEnd(p.epoch.Load(), storedEpoch)
 		return err
 	})
 	if end.EndOffset >= 0 {
@@ -164,17 +170,19 @@ func (p *partition) logEnds(ctx context.Context, storedEpoch int32) (share.LogEn
 	return ends, err
 }
 
-func (p *partition) storedState(ctx context.Context) (*share.State, error) {
+// storedState reads the state, which also registers the leader epoch with the share coordinator.
+func (p *partition) storedState(ctx context.Context, epoch int32) (*share.State, error) {
 	if p.m.o.Load == nil {
-		return p.m.o.Persister.Read(ctx, p.key, p.epoch)
+		return p.m.o.Persister.Read(ctx, p.key, epoch)
 	}
-	return p.m.o.Load(ctx, p.key, p.epoch, func(storedEpoch int32) (share.LogEnds, error) { return p.logEnds(ctx, storedEpoch) })
+	return p.m.o.Load(ctx, p.key, epoch, func(storedEpoch int32) (share.LogEnds, error) { return p.logEnds(ctx, storedEpoch) })
 }
 
 func (p *partition) read() error {
 	ctx, cancel := context.WithTimeout(p.m.ctx, p.m.o.Patience)
 	defer cancel()
-	state, err := p.storedState(ctx)
+	epoch := p.epoch.Load()
+	state, err := p.storedState(ctx, epoch)
 	if err != nil {
 		return err
 	}
@@ -197,7 +205,7 @@ func (p *partition) read() error {
 	if err := p.over(); err != nil {
 		return err
 	}
-	p.window, p.stateEpoch, p.savedProgress = window, state.StateEpoch, stored
+	p.window, p.stateEpoch, p.registeredEpoch, p.savedProgress = window, state.StateEpoch, epoch, stored
 	ignoreWatermark, ignoreArrivals := p.log.OnHighWatermark(func(int64) { p.wake() }), p.log.OnArrival(p.wake)
 	p.unlisten = func() {
 		ignoreWatermark()
@@ -233,7 +241,7 @@ func (p *partition) firstOffset(ctx context.Context) (int64, error) {
 }
 
 func (p *partition) resetOffset(now time.Time) (int64, error) {
-	list := replication.ListOptions{ReplicaID: -1, CurrentLeaderEpoch: p.epoch}
+	list := replication.ListOptions{ReplicaID: -1, CurrentLeaderEpoch: p.epoch.Load()}
 	switch ago := p.m.o.Settings(p.key.Group).Reset; ago {
 	case ResetEarliest:
 		found, err := p.log.ListOffset(replication.TimestampEarliest, list)
@@ -282,19 +290,31 @@ func (p *partition) write() {
 			p.dropIfIdle()
 			return
 		}
-		u := &share.Update{LeaderEpoch: p.epoch, StateEpoch: p.stateEpoch, Start: p.window.Start(), Complete: p.window.Complete()}
+		u := &share.Update{LeaderEpoch: p.epoch.Load(), StateEpoch: p.stateEpoch, Start: p.window.Start(), Complete: p.window.Complete()}
 		for _, r := range ranges {
 			u.Batches = append(u.Batches, share.Batch{First: r.First, Last: r.Last, State: int8(r.State), Count: r.Deliveries})
 		}
 		p.mu.Unlock()
 
-		ctx, cancel := context.WithTimeout(p.m.ctx, p.m.o.Patience)
-		err := p.m.o.Persister.Write(ctx, p.key, u)
-		cancel()
-		if !p.written(u, change, err) {
+		if !p.written(u, change, p.send(u)) {
 			return
 		}
 	}
+}
+
+// send sends an update to the share coordinator, which accepts only the leader epoch that has read the state. An update must not
+// use the earlier epoch instead, because the next leader forgets what the state has beyond the end of the state's epoch.
+func (p *partition) send(u *share.Update) error {
+	ctx, cancel := context.WithTimeout(p.m.ctx, p.m.o.Patience)
+	defer cancel()
+	if p.registeredEpoch != u.LeaderEpoch {
+		// The window is newer than what is read. If the state was reset meanwhile, the write fails by its state epoch.
+		if _, err := p.storedState(ctx, u.LeaderEpoch); err != nil {
+			return err
+		}
+		p.registeredEpoch = u.LeaderEpoch
+	}
+	return p.m.o.Persister.Write(ctx, p.key, u)
 }
 
 // written takes over how a write ended. It tells whether to go on.
@@ -389,10 +409,7 @@ func (p *partition) bury() {
 		done := p.keepLoaded()
 		p.m.start(func() {
 			defer done()
-			if p.m.o.Bury != nil {
-				p.m.o.Bury(p.m.ctx, p.key, p.log, l)
-			}
-			if p.m.ctx.Err() != nil || p.log.Snapshot().LeaderEpoch != p.epoch {
+			if !p.writeLetter(l) {
 				return // the next leader does it
 			}
 			p.m.counts.Buried.Add(l.Last - l.First + 1)
@@ -402,6 +419,27 @@ func (p *partition) bury() {
 			p.save()
 		})
 	}
+}
+
+// writeLetter reports whether the letter is done. Options.Bury may give up when the leader epoch changes, so the letter is written
+// again if the window outlives that epoch.
+func (p *partition) writeLetter(l sharepartition.Letter) bool {
+	for before := p.log.Snapshot(); before.IsLeader; {
+		if p.m.o.Bury != nil {
+			p.m.o.Bury(p.m.ctx, p.key, p.log, l)
+		}
+		after := p.log.Snapshot()
+		switch {
+		case p.m.ctx.Err() != nil:
+			return false
+		case after.LeaderEpoch == before.LeaderEpoch:
+			return true
+		case p.over() != nil:
+			return false
+		}
+		before = after
+	}
+	return false
 }
 
 // keepLoaded lets a partition without sessions save that a letter was written. Otherwise the next load would write the letter again. A

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
 	"github.com/gregor-broker/gregor/internal/tests/tiertest"
+	"github.com/gregor-broker/gregor/replication"
 )
 
 // heldWrites is a share coordinator whose writes wait until released is closed.
@@ -66,4 +67,34 @@ func TestAcknowledgementOfDeletedRecordsGetsAResponse(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// TestWindowOutlivesOnlyTheNextEpoch: in an epoch between, another leader may have delivered records, or cut the log.
+func TestWindowOutlivesOnlyTheNextEpoch(t *testing.T) {
+	for name, c := range map[string]struct {
+		change replication.LeadershipChange
+		kept   bool
+	}{
+		"the next epoch":      {replication.LeadershipChange{Epoch: 1, Leader: true}, true},
+		"a later epoch":       {replication.LeadershipChange{Epoch: 2, Leader: true}, false},
+		"another leader":      {replication.LeadershipChange{Epoch: 1}, false},
+		"an unclean election": {replication.LeadershipChange{Epoch: 1, Leader: true, Recovering: true}, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := tiertest.New(t, tiertest.Options{})
+			m := New(Options{Partitions: b.Partitions, Persister: startsAt(0), Patience: time.Minute, Log: zerolog.Nop(), Now: time.Now})
+			defer m.Close()
+			p, err := m.partition(share.Key{Group: "group", Topic: tiertest.TopicID})
+			if err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			c.change.Partition = p.log
+			c.change.Epoch += p.log.LeaderEpoch()
+			m.Leadership(c.change)
+			if kept := p.over() == nil; kept != c.kept {
+				t.Errorf("%s: the window is kept: %v", name, kept)
+			}
+		})
+	}
 }

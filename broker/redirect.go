@@ -3,7 +3,6 @@ package broker
 import (
 	"errors"
 	"net"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -96,8 +95,8 @@ func (c *conn) heed(notices uint64, api *handler.API, body []byte) error {
 		}
 		return nil
 	case notices%oneRepeat == c.noticed%oneRepeat: // only a repeat
-		c.closesForRefresh = api.Key == keyProduce && isLibrdkafka(&c.info)
-	case !isLibrdkafka(&c.info):
+		c.closesForRefresh = api.Key == keyProduce && c.info.IsLibrdkafka()
+	case !c.info.IsLibrdkafka():
 		c.info.StaleMetadata = true
 	case api.Key == keyFetch && !c.sendsWithoutAcks:
 		return errRefresh // a long poll would only delay the refresh
@@ -122,11 +121,6 @@ func (c *conn) isAdminRequest(api *handler.API, body []byte) bool {
 	// A null list, and in version 0 an empty one, asks for the leaders of all topics.
 	req := c.request.Body.(*kmsg.MetadataRequest)
 	return req.Version > 0 && req.Topics != nil && len(req.Topics) == 0
-}
-
-// isLibrdkafka recognizes librdkafka and the clients that are built on it, such as confluent-kafka-go and rust-rdkafka.
-func isLibrdkafka(c *handler.ConnInfo) bool {
-	return strings.Contains(c.SoftwareName, "rdkafka") || strings.HasPrefix(c.SoftwareName, "confluent-kafka-")
 }
 
 // closeGently ends the connection so that the client gets all responses that were sent. Closing a socket with unread

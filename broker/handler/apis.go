@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/broker/fetching"
+	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/leader"
 	"github.com/gregor-broker/gregor/internal/clients"
 )
@@ -85,6 +86,8 @@ type ConnInfo struct {
 	unverifiedSince time.Time
 	// catchesUpUntil belongs to Stall.
 	catchesUpUntil time.Time
+	// ofMembers belongs to groupConnection.
+	ofMembers *group.Connection
 	// shareSessions were opened on this connection.
 	shareSessions []*leader.Session
 }

@@ -56,11 +56,11 @@ func (c *Config) consumerSession(own map[string]string) time.Duration {
 	return bounded(own["consumer.session.timeout.ms"], c.ConsumerSessionTimeout, c.ConsumerMinSessionTimeout, c.ConsumerMaxSessionTimeout)
 }
 
-// consumerHeartbeat is how long a member waits until its next heartbeat.
-func (c *Config) consumerHeartbeat(now time.Time, g *consumerGroup, own map[string]string) time.Duration {
+// consumerHeartbeat is how long a member waits until its next heartbeat. conn may be nil.
+func (c *Config) consumerHeartbeat(now time.Time, g *consumerGroup, conn *Connection, own map[string]string) time.Duration {
 	const key = "consumer.heartbeat.interval.ms"
 	most := bounded(own[key], c.ConsumerHeartbeatInterval, c.ConsumerMinHeartbeatInterval, c.ConsumerMaxHeartbeatInterval)
-	if _, chosen := own[key]; chosen || c.Pace == nil {
+	if _, chosen := own[key]; chosen || c.Pace == nil || conn != nil && conn.NeedsConfiguredInterval {
 		return most
 	}
 	return c.Pace.Interval(now, &g.heard, len(g.members), most)

@@ -63,7 +63,7 @@ func (s *Shard) consumerHeartbeat(st *step, req *kmsg.ConsumerGroupHeartbeatRequ
 
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	resp.MemberID, resp.MemberEpoch = &after.id, after.epoch
-	resp.HeartbeatIntervalMillis = int32(s.cfg.consumerHeartbeat(st.now, g, s.groupConfig(g.id)).Milliseconds())
+	resp.HeartbeatIntervalMillis = int32(s.cfg.consumerHeartbeat(st.now, g, s.conn, s.groupConfig(g.id)).Milliseconds())
 	full := req.MemberEpoch == 0 ||
 		(req.RebalanceTimeoutMillis != -1 && (req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil) && saidOwned)
 	if full || !equal(before.assigned, after.assigned) {

@@ -80,14 +80,17 @@ func TestHeartbeatIntervalThatWasSet(t *testing.T) {
 	c := testConfig()
 	c.Pace = &runtime.Pace{}
 	g := newConsumerGroup("g")
-	if got := c.consumerHeartbeat(time.UnixMilli(0), g, nil); got != runtime.QuickBeat {
+	if got := c.consumerHeartbeat(time.UnixMilli(0), g, nil, nil); got != runtime.QuickBeat {
 		t.Errorf("nobody set it: %v", got)
 	}
-	if got := c.consumerHeartbeat(time.UnixMilli(0), g, map[string]string{"consumer.heartbeat.interval.ms": "7000"}); got != 7*time.Second {
+	if got := c.consumerHeartbeat(time.UnixMilli(0), g, nil, map[string]string{"consumer.heartbeat.interval.ms": "7000"}); got != 7*time.Second {
 		t.Errorf("the group's own: %v", got)
 	}
+	if got := c.consumerHeartbeat(time.UnixMilli(0), g, &Connection{NeedsConfiguredInterval: true}, nil); got != c.ConsumerHeartbeatInterval {
+		t.Errorf("a client that needs the configured interval: %v", got)
+	}
 	c.Pace = nil
-	if got := c.consumerHeartbeat(time.UnixMilli(0), g, nil); got != c.ConsumerHeartbeatInterval {
+	if got := c.consumerHeartbeat(time.UnixMilli(0), g, nil, nil); got != c.ConsumerHeartbeatInterval {
 		t.Errorf("the broker's: %v", got)
 	}
 }

@@ -30,6 +30,8 @@ type Shard struct {
 
 	// sees says which topics the client may see whose request is handled; nil for all.
 	sees func(topic string) bool
+	// conn is the connection of the request that is handled, or nil.
+	conn *Connection
 
 	// matched are the topics that patterns match at the revision matchedAt of the metadata.
 	matched   map[string][]string

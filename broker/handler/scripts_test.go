@@ -613,6 +613,12 @@ var differs = map[string]map[string]string{
 		"a gave some back": missedAnswer,
 		"describe":         "Kafka tells the numbers of partitions a heartbeat later",
 	},
+	"groups_consumer": {
+		"a is there":       repeatedAssignment,
+		"b hears of it":    repeatedAssignment,
+		"b wants the same": repeatedAssignment,
+		"b changes back":   repeatedAssignment,
+	},
 	"groups_migration": {
 		"describe downgraded": "Kafka shows what was meant for the member, gregor what it has",
 	},
@@ -620,5 +626,7 @@ var differs = map[string]map[string]string{
 		"v12 collision with creation": "creation is tried before the answer, so its error is known",
 	},
 }
+
+const repeatedAssignment = "gregor repeats an assignment until the member has acknowledged it"
 
 const aclsOneByOne = "Kafka answers UNKNOWN_SERVER_ERROR for all entries of the request, gregor what is wrong with the one"

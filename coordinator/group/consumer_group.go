@@ -55,6 +55,8 @@ type consumerMember struct {
 	// toldToJoin: a member that speaks the classic protocol knows that it must
 	// join again. Soft: a new coordinator tells it anew.
 	toldToJoin bool
+	// unacknowledged says that the member has not reported its assigned partitions since they changed. Soft.
+	unacknowledged bool
 }
 
 // classicMember is what a member that speaks the classic protocol brought.

@@ -66,10 +66,22 @@ func (s *Shard) consumerHeartbeat(st *step, req *kmsg.ConsumerGroupHeartbeatRequ
 	resp.HeartbeatIntervalMillis = int32(s.cfg.consumerHeartbeat(st.now, g, s.conn, s.groupConfig(g.id)).Milliseconds())
 	full := req.MemberEpoch == 0 ||
 		(req.RebalanceTimeoutMillis != -1 && (req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil) && saidOwned)
-	if full || !equal(before.assigned, after.assigned) {
+	changed := !equal(before.assigned, after.assigned)
+	if saidOwned {
+		after.unacknowledged = !equal(owned, after.assigned)
+	} else if changed {
+		after.unacknowledged = true
+	}
+	if full || changed || after.mayLackAssignment() {
 		resp.Assignment = assignmentOf(after.assigned)
 	}
 	return resp, nil
+}
+
+// mayLackAssignment says that the response with the member's assignment may have been lost. Kafka sends an assignment once, and
+// librdkafka does not ask again after a timeout. A client ignores the assignment that it is working on already.
+func (m *consumerMember) mayLackAssignment() bool {
+	return m.unacknowledged || m.state == memberUnrevoked // a new coordinator knows only the state
 }
 
 // advance takes what a member now says about itself, moves the group on if that

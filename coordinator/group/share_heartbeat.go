@@ -104,7 +104,8 @@ func (s *Shard) shareHeartbeat(st *step, req *kmsg.ShareGroupHeartbeatRequest, c
 	resp := &ShareHeartbeat{ShareGroupHeartbeatResponse: kmsg.NewPtrShareGroupHeartbeatResponse()}
 	resp.MemberID, resp.MemberEpoch = &after.id, after.epoch
 	resp.HeartbeatIntervalMillis = int32(s.nextShareHeartbeat(st.now, g).Milliseconds())
-	if req.MemberEpoch == 0 || req.SubscribedTopicNames != nil || !equal(before.assigned, after.assigned) {
+	missedResponse := req.MemberEpoch < before.epoch
+	if req.MemberEpoch == 0 || req.SubscribedTopicNames != nil || missedResponse || !equal(before.assigned, after.assigned) {
 		resp.Assignment = shareAssignment(after.assigned)
 	}
 	s.planShareStates(st, g, img, missing, resp)

@@ -35,6 +35,7 @@ import (
 func apiVersions(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.ApiVersionsRequest)
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
+	r.Conn.sentApiVersionsV0 = req.Version == 0
 	if req.Version >= 3 {
 		if !validSoftwareName(req.ClientSoftwareName) || !validSoftwareName(req.ClientSoftwareVersion) {
 			resp.ErrorCode = kerr.InvalidRequest.Code

@@ -14,16 +14,16 @@ import "time"
 // With acks=0 the Writer does not wait, so a batch that it sends to the new leader can overtake a batch that is being handed on.
 
 const (
-	// kafkaGoProduce is the latest version of Produce that kafka-go knows. Other libraries that know this version also send their
-	// name (KIP-511), because both came with Kafka 2.4.
+	// kafkaGoProduce is the latest version of Produce that kafka-go knows.
 	kafkaGoProduce = 8
 	// kafkaGoFindsLeader is the longest time until the second refresh of a Writer from kafka.NewWriter, whose timer is the slower one.
 	kafkaGoFindsLeader = 30 * time.Second
 )
 
 // isFromKafkaGo reports whether the request looks like those of kafka-go's Writer, which sends neither its name nor a default client id.
+// kafka-go begins each connection with ApiVersions v0. Other libraries that know Produce v8 send a later version of ApiVersions, or none.
 func (c *produceCall) isFromKafkaGo(r *Request) bool {
-	return c.req.Version == kafkaGoProduce && r.Conn.SoftwareName == "" && len(c.plan) == 1 && !sequenceOf(c.plan[0].rec.Records).idempotent
+	return c.req.Version == kafkaGoProduce && r.Conn.sentApiVersionsV0 && len(c.plan) == 1 && !sequenceOf(c.plan[0].rec.Records).idempotent
 }
 
 // LastKafkaGoProduce returns about when this broker last served a Produce request of kafka-go.

@@ -14,6 +14,13 @@ import (
 
 // These tests send the requests of kafka-go's Writer. compat-tests/cluster runs the library itself.
 
+// dialAsKafkaGo begins a connection as kafka-go does.
+func dialAsKafkaGo(t *testing.T, c *clustertest.Cluster, node int32) *wire {
+	w := dialNode(t, c, node)
+	ask[*kmsg.ApiVersionsResponse](w, &kmsg.ApiVersionsRequest{Version: 0})
+	return w
+}
+
 func (c *ledBy1) kafkaGoRequest(acks int16) *kmsg.ProduceRequest {
 	req := produceToAll(c.Image().Topic("t"), protocol.None, make([]byte, 1000))
 	req.Version, req.Acks, req.TimeoutMillis = 8, acks, 5000
@@ -38,7 +45,7 @@ func TestFormerLeaderForwardsForKafkaGoUntilItsSecondRefresh(t *testing.T) {
 	withLedBy1(t, func(t *testing.T, c *ledBy1) {
 		c.check(nil, c.elect2())
 		time.Sleep(29 * time.Second) // simulated time; kafka.NewWriter refreshes within 15 seconds
-		w := dialNode(t, c.Cluster, 1)
+		w := dialAsKafkaGo(t, c.Cluster, 1)
 		c.wantWrittenAt(0, w, c.kafkaGoRequest(1))
 		c.check(nil, w.send(c.kafkaGoRequest(0)))
 		c.wantWrittenAt(2, w, c.kafkaGoRequest(-1))
@@ -55,9 +62,12 @@ func TestFormerLeaderRejectsOtherProducersOfKafkaGosVersion(t *testing.T) {
 		ask[*kmsg.ApiVersionsResponse](named, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "sarama", ClientSoftwareVersion: "1"})
 		c.wantRejected(kerr.NotLeaderForPartition, named, c.kafkaGoRequest(1))
 
+		// kafka-python 2.3 sends ApiVersions only on its bootstrap connection.
+		c.wantRejected(kerr.NotLeaderForPartition, dialNode(t, c.Cluster, 1), c.kafkaGoRequest(1))
+
 		idempotent := c.kafkaGoRequest(-1)
 		idempotent.Topics[0].Partitions[0].Records = batchOf(protocol.BatchParams{Producer: &protocol.Producer{ID: 7}}, 1, 1)
-		c.wantRejected(kerr.NotLeaderForPartition, dialNode(t, c.Cluster, 1), idempotent)
+		c.wantRejected(kerr.NotLeaderForPartition, dialAsKafkaGo(t, c.Cluster, 1), idempotent)
 	})
 }
 
@@ -66,7 +76,7 @@ func TestForwardedBatchOfKafkaGoWaitsForASlowCommit(t *testing.T) {
 	withLedBy1(t, func(t *testing.T, c *ledBy1) {
 		c.check(nil, c.elect2())
 		time.AfterFunc(2*time.Second, c.Network.Cut(clustertest.IP(2), clustertest.IP(3)))
-		c.wantWrittenAt(0, dialNode(t, c.Cluster, 1), c.kafkaGoRequest(-1))
+		c.wantWrittenAt(0, dialAsKafkaGo(t, c.Cluster, 1), c.kafkaGoRequest(-1))
 	})
 }
 
@@ -80,7 +90,7 @@ func withAuthorizerAndQuota(t *testing.T, test func(*testing.T, *ledBy1, *wire))
 			Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("limited")}},
 			Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 10}},
 		}}))
-		limited := dialNode(t, cluster, 1)
+		limited := dialAsKafkaGo(t, cluster, 1)
 		limited.clientID = "limited"
 		test(t, c, limited)
 	})
@@ -99,7 +109,7 @@ func TestForwardedBatchOfKafkaGoObeysQuotasAndACLs(t *testing.T) {
 		}
 
 		c.allowOnlyDescribe(kadm.NewACLs().Topics("t"))
-		c.wantRejected(kerr.TopicAuthorizationFailed, dialNode(t, c.Cluster, 1), c.kafkaGoRequest(1))
+		c.wantRejected(kerr.TopicAuthorizationFailed, dialAsKafkaGo(t, c.Cluster, 1), c.kafkaGoRequest(1))
 	})
 }
 
@@ -118,7 +128,7 @@ func TestStoppingBrokerStaysAndForwardsForKafkaGo(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withLedBy1(t, func(t *testing.T, c *ledBy1) {
-				w := dialNode(t, c.Cluster, 1)
+				w := dialAsKafkaGo(t, c.Cluster, 1)
 				req := c.kafkaGoRequest(-1)
 				req.Version = tc.version
 				c.wantWrittenAt(0, w, req)
@@ -138,7 +148,7 @@ func TestStoppingBrokerStaysAndForwardsForKafkaGo(t *testing.T) {
 					t.Errorf("the stop took %v, want at most %v", took, tc.most)
 				}
 				<-ended
-				c.wantWrittenAt(1+tc.forwarded, dialNode(t, c.Cluster, 2), req)
+				c.wantWrittenAt(1+tc.forwarded, dialAsKafkaGo(t, c.Cluster, 2), req)
 			})
 		})
 	}

@@ -40,10 +40,10 @@ type conn struct {
 	// stripe selects the buffer cache and the counters that the connection uses.
 	stripe  int
 	buffers *bufferCache
-	// ownCtx and ownDraining end with the server's ctx and draining, or else with the connection.
+	// ownCtx and ownDraining stand for the server's ctx and draining. They end in a shutdown, or else with the connection.
 	// A select locks each of its channels, so frequent waits must not use the server's.
 	ownCtx, ownDraining context.Context
-	endCtx              context.CancelFunc
+	endCtx, endDraining context.CancelFunc
 
 	reader   reader
 	sender   sender
@@ -96,6 +96,9 @@ type conn struct {
 	sendsWithoutAcks bool
 	// ofNode is set while the client is another node. Other goroutines read it.
 	ofNode atomic.Bool
+	// ofFollower is set once such a node has fetched. outlastsClients is its value when the shutdown began; the server's mutex guards it.
+	ofFollower      atomic.Bool
+	outlastsClients bool
 }
 
 func newConn(s *Server, nc net.Conn, listener string, addr netip.Addr) *conn {
@@ -169,11 +172,8 @@ var (
 
 // serve answers requests until the connection ends.
 func (c *conn) serve() {
-	var endDraining context.CancelFunc
-	c.ownCtx, c.endCtx = context.WithCancel(c.s.ctx)
 	defer c.endCtx()
-	c.ownDraining, endDraining = context.WithCancel(c.s.draining)
-	defer endDraining()
+	defer c.endDraining()
 	c.info.Meter = c.s.o.Handler.Clients.Open(c.info.RemoteHost)
 	err := c.loop()
 	c.reader.stopReadingAhead()
@@ -192,6 +192,9 @@ func (c *conn) serve() {
 	case errors.Is(err, errRefresh), errors.Is(err, errTurnedAway):
 		c.release()
 		c.closeGently()
+	case errors.Is(err, errDraining):
+		c.release()
+		c.letClientRead()
 	}
 	_ = c.nc.Close()
 	c.release()
@@ -294,6 +297,10 @@ func (c *conn) loop() (err error) {
 			c.mute(c.delay)
 			c.delay = 0
 		}
+		// A producer with acks=0 repeats nothing, so the requests that have arrived from that producer are still handled.
+		if c.draining() && !c.sendsWithoutAcks {
+			return errDraining
+		}
 	}
 	return nil
 }
@@ -315,21 +322,11 @@ func (c *conn) maxFrame(key int16) int {
 	return min(limit, maxOtherBytes)
 }
 
-// wakeIdle ends the connection if it waits for a request. The server sets closing first, so a
-// connection that begins to wait later sees it.
-func (c *conn) wakeIdle() {
-	if c.idle.Load() {
-		_ = c.nc.SetReadDeadline(time.Unix(1, 0))
-	}
-}
-
 // busy reports whether the client waits for a response, or is sending a request. Other goroutines may call it.
 func (c *conn) busy() bool { return !c.idle.Load() || c.pipeline.Pending() }
 
 // HungUp implements handler.Client.
 func (c *conn) HungUp() bool { return rpc.HungUp(c.nc) }
-
-func (c *conn) draining() bool { return c.s.draining.Err() != nil }
 
 // isTimeout reports whether a deadline passed.
 func isTimeout(err error) bool { return errors.Is(err, os.ErrDeadlineExceeded) }

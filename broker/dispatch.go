@@ -58,6 +58,9 @@ func (c *conn) handle(frame []byte) error {
 	if key == keyProduce || key == keyFetch { // other requests may start work that outlives the connection
 		r.Ctx, r.Draining = c.ownCtx, c.ownDraining
 	}
+	if key == keyFetch && c.ofNode.Load() && !c.ofFollower.Load() {
+		c.ofFollower.Store(true)
+	}
 	r.Memory, r.Polls, r.Client = c, c, c
 	if c.pipeline.mayDefer(key) {
 		r.Pipeline = &c.pipeline

@@ -139,7 +139,7 @@ func (rd *reader) awaitFirst() error {
 	rd.c.idle.Store(true)
 	defer rd.c.idle.Store(false)
 	for {
-		// The server first marks itself as draining, then wakes the idle connections.
+		// The server first marks a connection as draining, then wakes the connection if it is idle.
 		if rd.c.draining() {
 			return errDraining
 		}

@@ -127,12 +127,17 @@ func (c *conn) isAdminRequest(api *handler.API, body []byte) bool {
 // requests would reset the connection, and a reset discards the responses that are under way. The client would then
 // repeat requests that took effect. The unread requests take no effect.
 func (c *conn) closeGently() {
+	if c.closeSending(closingTime) {
+		c.discardInput()
+	}
+}
+
+// closeSending tells the client that no further response follows, and gives the client some time to close its side.
+func (c *conn) closeSending(patience time.Duration) (ok bool) {
 	if t, ok := c.nc.(*secure.Conn); ok {
 		_ = t.CloseWrite() // TLS has an end of its own
 	}
-	if closeWrite(c.socket()) == nil && c.nc.SetReadDeadline(time.Now().Add(closingTime)) == nil {
-		c.discardInput()
-	}
+	return closeWrite(c.socket()) == nil && c.nc.SetReadDeadline(time.Now().Add(patience)) == nil
 }
 
 // reset ends a connection that has no response to lose. franz-go takes an orderly end before the first response for

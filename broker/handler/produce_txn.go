@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -114,6 +115,9 @@ func (c *produceCall) startVerification(b *Broker, r *Request, w *partitionPlan,
 // knows how to handle it. What will pass is NOT_ENOUGH_REPLICAS: all producers
 // try that again, and without asking for metadata.
 func produceEntryError(err error, version int16) error {
+	if errors.Is(err, context.Canceled) { // the broker shuts down
+		err = kerr.CoordinatorNotAvailable
+	}
 	err = errorForVersion(kmsg.Produce, version, err)
 	retried := []*kerr.Error{
 		kerr.NetworkException, kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator,

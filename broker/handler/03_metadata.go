@@ -138,6 +138,12 @@ func (b *Broker) autoCreate(r *Request, names []string) map[string]int16 {
 		case code == 0:
 			missed[res.Name] = kerr.UnknownTopicOrPartition.Code
 		case exists:
+		case code == kerr.InvalidTopicException.Code:
+			// The name collides with another topic. This error would stop a Java consumer that also reads other topics.
+			missed[res.Name] = kerr.UnknownTopicOrPartition.Code
+			in := r.incident(kerr.InvalidTopicException.Message)
+			in.Topic = res.Name
+			b.Incidents.Add(in, res.Message)
 		default:
 			if failed++; failed == 1 {
 				first = res

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/storage"
@@ -88,8 +89,15 @@ func TestAutomaticTopicsAreAsTheBrokerSays(t *testing.T) {
 func TestAutomaticCreationThatFails(t *testing.T) {
 	b := newTestBroker(t)
 	b.create(t, newTopic("a.b", 1, 1))
-	if code := b.metadata(t, 9, true, "a_b").Topics[0].ErrorCode; code != kerr.InvalidTopicException.Code {
+	b.Incidents = incident.NewTally(time.Now, zerolog.Nop())
+	if code := b.metadata(t, 9, true, "a_b").Topics[0].ErrorCode; code != kerr.UnknownTopicOrPartition.Code {
 		t.Errorf("colliding name: %d", code)
+	}
+	namesCollision := func(e incident.Entry) bool {
+		return e.Topic == "a_b" && strings.Contains(e.Detail, "collides with existing topic: a.b")
+	}
+	if recent := b.Incidents.Recent(); !slices.ContainsFunc(recent, namesCollision) {
+		t.Errorf("no incident names the collision: %+v", recent)
 	}
 }
 

@@ -53,16 +53,19 @@ func (n *Node) commits() (committed int64, waiting bool) {
 	return n.partitions.Commits()
 }
 
-// guard starts both parts of the failure detector.
+// guard starts both parts of the failure detector, and the prompts that follow a failure.
 func (n *Node) guard(v *config.Values) {
 	listener, address := v.InterBrokerListener(), n.orOffered(watchedAddress)
 	ports := &liveness.PortWatch{
-		Controller: n.controller, NodeID: n.id, Candidate: n.quorum.controller, Log: n.log,
+		Controller: n.controller, NodeID: n.id, Candidate: n.quorum.controller, Broker: n.quorum.broker, Log: n.log,
 		Address: func(img *metadata.Image, id int32) (string, bool) { return address(img, id, listener) },
 		Gone:    n.memberGone, Dial: n.spares.DialBriefly, Probe: n.spares.Probe,
 	}
 	n.background.Go(func() { ports.Run(n.ctx, func(f func()) { n.background.Go(f) }) })
 	n.background.Go(func() { n.monitor.Run(n.ctx) })
+	if n.quorum.broker {
+		n.background.Go(func() { n.promptClients(v, ports) })
+	}
 }
 
 func (n *Node) conduct() liveness.Conduct {

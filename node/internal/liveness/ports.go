@@ -3,6 +3,7 @@ package liveness
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"sync"
 	"time"
@@ -25,12 +26,16 @@ import (
 // (a flaky connection, a host that does not respond, a process that hangs) is left
 // to the Monitor and the session timeout.
 //
+// Each broker also keeps a connection to every other broker, only to learn how a lost broker has ended; see HasClosedConnections.
+//
 // One goroutine watches the metadata, and one watches each process. All of them end with ctx.
 type PortWatch struct {
 	Controller *controller.Controller
 	NodeID     int32
 	// Candidate says that this node may become controller.
 	Candidate bool
+	// Broker says that this node is a broker.
+	Broker bool
 	// Address is where a node accepts connections of others.
 	Address func(img *metadata.Image, id int32) (string, bool)
 	// Gone is told of a process that is gone before it is declared dead: the
@@ -49,6 +54,8 @@ type PortWatch struct {
 	mu sync.Mutex
 	// declared are the processes that were declared dead.
 	declared map[metadata.ID]bool
+	// closed has the process of each node that has closed its connection, or rejected one, and has not responded since.
+	closed map[int32]metadata.ID
 }
 
 // process is one life of a node.
@@ -56,6 +63,8 @@ type process struct {
 	id          int32
 	incarnation metadata.ID
 	address     string
+	// onlyObserved says that another node declares this process dead.
+	onlyObserved bool
 }
 
 const (
@@ -88,7 +97,11 @@ func (d *PortWatch) Run(ctx context.Context, spawn func(func())) {
 			}
 			watch, stop := context.WithCancel(ctx)
 			d.watched[p] = stop
-			spawn(func() { d.watch(watch, p) })
+			if p.onlyObserved {
+				spawn(func() { d.observe(watch, p) })
+			} else {
+				spawn(func() { d.watch(watch, p) })
+			}
 		}
 		brokers := img.Brokers()
 		err := d.Controller.Await(ctx, func(now *metadata.Image) bool {
@@ -119,20 +132,27 @@ func sameBrokers(a, b []*metadata.Broker) bool {
 // processes are those that this node has to watch.
 func (d *PortWatch) processes(img *metadata.Image) map[process]bool {
 	out := map[process]bool{}
-	add := func(id int32, incarnation metadata.ID) {
-		if address, ok := d.Address(img, id); ok && id != d.NodeID {
-			out[process{id, incarnation, address}] = true
+	added := map[int32]bool{d.NodeID: true}
+	add := func(p process) {
+		if address, ok := d.Address(img, p.id); ok && !added[p.id] {
+			p.address = address
+			out[p], added[p.id] = true, true
 		}
 	}
 	switch {
 	case img.ControllerID() == d.NodeID:
 		for _, b := range img.Brokers() {
 			if b.Active() {
-				add(b.ID, b.Incarnation)
+				add(process{id: b.ID, incarnation: b.Incarnation})
 			}
 		}
 	case d.Candidate && img.ControllerID() >= 0:
-		add(img.ControllerID(), img.ControllerIncarnation())
+		add(process{id: img.ControllerID(), incarnation: img.ControllerIncarnation()})
+	}
+	for _, b := range img.Brokers() {
+		if d.Broker && !b.Fenced {
+			add(process{id: b.ID, incarnation: b.Incarnation, onlyObserved: true})
+		}
 	}
 	return out
 }
@@ -148,7 +168,7 @@ func (d *PortWatch) watch(ctx context.Context, p process) {
 	// port when it likes: it stays one that was reached.
 	reached := false
 	for ctx.Err() == nil {
-		reached = d.hold(ctx, p.address) || reached
+		reached = d.hold(ctx, p) || reached
 		if ctx.Err() != nil {
 			return
 		}
@@ -176,6 +196,38 @@ func (d *PortWatch) watch(ctx context.Context, p process) {
 	}
 }
 
+// observe holds a connection to a process, and declares nothing.
+func (d *PortWatch) observe(ctx context.Context, p process) {
+	for ctx.Err() == nil {
+		d.hold(ctx, p)
+		_ = d.sleep(ctx, retryPause)
+	}
+}
+
+// HasClosedConnections reports whether a lost process has closed its connections, as a killed process or container does. A frozen
+// process and a lost machine fall silent instead.
+func (d *PortWatch) HasClosedConnections(id int32, incarnation metadata.ID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	closed, ok := d.closed[id]
+	return ok && closed == incarnation
+}
+
+func (d *PortWatch) noteClosed(p process) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.closed == nil {
+		d.closed = map[int32]metadata.ID{}
+	}
+	d.closed[p.id] = p.incarnation
+}
+
+func (d *PortWatch) noteResponse(p process) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.closed, p.id)
+}
+
 func (d *PortWatch) isDeclared(incarnation metadata.ID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -191,13 +243,15 @@ func (d *PortWatch) declare(incarnation metadata.ID) {
 	d.declared[incarnation] = true
 }
 
-// hold connects, says a request, so that the other side knows what kind of
-// connection this is, and returns when the connection has ended; false if it was
-// not made.
-func (d *PortWatch) hold(ctx context.Context, address string) bool {
+// hold connects, sends a request so that the other side knows what kind of connection this is, and returns when the connection has
+// ended. It returns false if it could not connect.
+func (d *PortWatch) hold(ctx context.Context, p process) bool {
 	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
-	conn, err := d.Dial(dialing, "tcp", address)
+	conn, err := d.Dial(dialing, "tcp", p.address)
 	cancel()
+	if errors.Is(err, neterr.Refused) {
+		d.noteClosed(p)
+	}
 	if err != nil {
 		var unreached *net.OpError
 		if !errors.As(err, &unreached) || unreached.Op != "dial" {
@@ -215,9 +269,15 @@ func (d *PortWatch) hold(ctx context.Context, address string) bool {
 	}
 	var buf [512]byte
 	for {
-		if _, err := conn.Read(buf[:]); err != nil {
-			return true
+		_, err := conn.Read(buf[:])
+		if err == nil {
+			d.noteResponse(p)
+			continue
 		}
+		if errors.Is(err, io.EOF) || errors.Is(err, neterr.Reset) {
+			d.noteClosed(p)
+		}
+		return true
 	}
 }
 

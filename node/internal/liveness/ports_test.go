@@ -4,10 +4,12 @@ import (
 	"context"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
@@ -64,5 +66,50 @@ func TestDyingProcess(t *testing.T) {
 			t.Errorf("slept %v", slept)
 			break
 		}
+	}
+}
+
+func TestHasClosedConnections(t *testing.T) {
+	// Each case is what the process does with its connections, one after the other. Later connections get no response.
+	respond := func(conn net.Conn) { _, _ = conn.Write([]byte("versions")) }
+	respondAndClose := func(conn net.Conn) {
+		respond(conn)
+		_ = conn.Close()
+	}
+	for name, tc := range map[string]struct {
+		connections []func(net.Conn)
+		want        bool
+	}{
+		"falls silent":                     {[]func(net.Conn){respond}, false},
+		"never responds":                   {nil, false},
+		"ends, and its address is silent":  {[]func(net.Conn){respondAndClose}, true},
+		"closes an idle connection before": {[]func(net.Conn){respondAndClose, respond}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				left := tc.connections
+				ports := &PortWatch{sleep: backoff.Sleep, Dial: func(context.Context, string, string) (net.Conn, error) {
+					here, there := net.Pipe()
+					serve := func(net.Conn) {}
+					if len(left) > 0 {
+						serve, left = left[0], left[1:]
+					}
+					go func() {
+						_, _ = there.Read(make([]byte, 100))
+						serve(there)
+					}()
+					return here, nil
+				}}
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				ports.observe(ctx, process{id: 2, incarnation: metadata.ID{1}})
+				if got := ports.HasClosedConnections(2, metadata.ID{1}); got != tc.want {
+					t.Errorf("got %v", got)
+				}
+				if ports.HasClosedConnections(2, metadata.ID{2}) {
+					t.Error("the broker's next process counts as closed")
+				}
+			})
+		})
 	}
 }

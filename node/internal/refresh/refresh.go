@@ -7,9 +7,7 @@ package refresh
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,7 +15,6 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
-	"github.com/gregor-broker/gregor/internal/neterr"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -47,9 +44,9 @@ type Prompter struct {
 	NodeID   int32
 	// Enabled is failure.detector.metadata.refresh.enable.
 	Enabled func() bool
-	// Address is where this node reaches a broker. Dial only opens a connection, without TLS or a login.
-	Address func(img *metadata.Image, id int32) (string, bool)
-	Dial    func(ctx context.Context, network, address string) (net.Conn, error)
+	// HasClosedConnections reports whether a lost process has closed its connections. Its clients then know of the loss. A prompt would
+	// close their remaining connections, and librdkafka would conclude that all brokers are down.
+	HasClosedConnections func(id int32, incarnation metadata.ID) bool
 	// Refresh prompts the clients. It must not block.
 	Refresh func()
 	// Repeat prompts the clients that may have asked the lost broker. It must not block, and may be nil.
@@ -115,10 +112,10 @@ func (p *Prompter) follow(ctx context.Context, l *loss) {
 		return
 	}
 	elected := time.Now()
-	if !p.Enabled() || p.portIsClosed(ctx, l.id) {
+	if backoff.Sleep(ctx, spreadTime) != nil || !p.Enabled() || p.HasClosedConnections(l.id, l.incarnation) {
 		return
 	}
-	for wait := spreadTime - time.Since(elected); backoff.Sleep(ctx, wait) == nil && l.lasts(p.Metadata.Image()); {
+	for wait := time.Duration(0); backoff.Sleep(ctx, wait) == nil && l.lasts(p.Metadata.Image()); {
 		if wait = p.refresh(l, elected.Add(spreadTime)); wait <= 0 {
 			p.repeat(ctx, l)
 			return
@@ -138,22 +135,6 @@ func (p *Prompter) repeat(ctx context.Context, l *loss) {
 		}
 		p.Repeat()
 	}
-}
-
-// portIsClosed reports whether the broker's machine rejects connections. Then only the process has ended,
-// and the machine has closed the connections of its clients, which therefore need no prompt.
-func (p *Prompter) portIsClosed(ctx context.Context, id int32) bool {
-	address, ok := p.Address(p.Metadata.Image(), id)
-	if !ok {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, spreadTime)
-	defer cancel()
-	c, err := p.Dial(ctx, "tcp", address)
-	if err == nil {
-		_ = c.Close()
-	}
-	return errors.Is(err, neterr.Refused)
 }
 
 // refresh prompts the clients, unless that has happened since due. If it is too early for another

@@ -2,7 +2,6 @@ package refresh
 
 import (
 	"context"
-	"net"
 	"slices"
 	"sync"
 	"testing"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/gregor-broker/gregor/internal/neterr"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -25,9 +23,8 @@ type cluster struct {
 	changed chan struct{}
 	// refreshes are the times since began.
 	refreshes []time.Duration
-	// disabled turns the refresh off. dialErr is the result of connecting to a lost broker; nil is no response.
-	disabled bool
-	dialErr  error
+	// disabled turns the refresh off. hasClosed says that a lost broker has closed its connections.
+	disabled, hasClosed bool
 }
 
 func (c *cluster) Image() *metadata.Image {
@@ -90,14 +87,6 @@ func (c *cluster) lose(id int32) {
 	c.elect()
 }
 
-func (c *cluster) dial(ctx context.Context, _, _ string) (net.Conn, error) {
-	if c.dialErr != nil {
-		return nil, c.dialErr
-	}
-	<-ctx.Done()
-	return nil, ctx.Err()
-}
-
 func (c *cluster) form() {
 	c.apply(metadata.Form("cluster", nil, 0))
 	for id := int32(1); id <= 4; id++ {
@@ -129,8 +118,8 @@ func TestWhenClientsArePrompted(t *testing.T) {
 		}, []time.Duration{3100 * ms}},
 		"not if disabled":   {func(c *cluster) { c.disabled = true; c.lose(2) }, nil},
 		"not for this node": {func(c *cluster) { c.lose(1) }, nil},
-		"not if the machine has closed the connections": {func(c *cluster) {
-			c.dialErr = &net.OpError{Op: "dial", Err: neterr.Refused}
+		"not if the broker has closed the connections": {func(c *cluster) {
+			c.hasClosed = true
 			c.lose(2)
 		}, nil},
 		"not after a controlled shutdown": {func(c *cluster) {
@@ -172,10 +161,10 @@ func TestWhenClientsArePrompted(t *testing.T) {
 				c := &cluster{t: t, began: time.Now(), img: metadata.Empty(), changed: make(chan struct{})}
 				c.form()
 				p := &Prompter{
-					Metadata: c, NodeID: 1, Dial: c.dial, Log: zerolog.Nop(),
-					Enabled: func() bool { return !c.disabled },
-					Address: func(*metadata.Image, int32) (string, bool) { return "lost:9092", true },
-					Refresh: func() { c.refreshes = append(c.refreshes, time.Since(c.began)) },
+					Metadata: c, NodeID: 1, Log: zerolog.Nop(),
+					Enabled:              func() bool { return !c.disabled },
+					HasClosedConnections: func(int32, metadata.ID) bool { return c.hasClosed },
+					Refresh:              func() { c.refreshes = append(c.refreshes, time.Since(c.began)) },
 				}
 				ctx, stop := context.WithCancel(t.Context())
 				var running sync.WaitGroup

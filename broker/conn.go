@@ -176,6 +176,7 @@ func (c *conn) serve() {
 	defer c.endDraining()
 	c.info.Meter = c.s.o.Handler.Clients.Open(c.info.RemoteHost)
 	err := c.loop()
+	c.noteUnreadable(err)
 	c.reader.stopReadingAhead()
 	if c.pipeline.Pending() {
 		c.release() // others may wait for the memory of a frame that stopped halfway

@@ -6,6 +6,9 @@ import (
 	"io"
 	"net"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/internal/apiname"
 	"github.com/gregor-broker/gregor/internal/incident"
 )
 
@@ -22,6 +25,20 @@ func (c *conn) noteIncident(kind, request, detail string) {
 func (c *conn) noteFailedLogin(err error) {
 	if op, ok := errors.AsType[*net.OpError](err); !errors.Is(err, io.EOF) && (!ok || op.Op != "read") {
 		c.noteIncident(incident.LoginFailed, "", fmt.Sprintf("listener %s: %v", c.info.Listener, err))
+	}
+}
+
+// noteUnreadable reports the end of a connection whose request could not be read. The client sees only a closed connection.
+func (c *conn) noteUnreadable(err error) {
+	request := ""
+	if c.request != nil {
+		request = apiname.Of(c.request.Header.Key)
+	}
+	switch {
+	case errors.Is(err, kerr.UnsupportedVersion):
+		c.noteIncident(incident.UnservedVersion, request, err.Error())
+	case errors.Is(err, kerr.InvalidRequest), errors.Is(err, errMemory), errors.Is(err, errSlow):
+		c.noteIncident(incident.UnreadableRequest, request, err.Error())
 	}
 }
 

@@ -74,7 +74,7 @@ func (rd *reader) next() ([]byte, error) {
 	size := int(int32(binary.BigEndian.Uint32(rd.in.b[rd.r:])))
 	if rd.c.session != nil && rd.c.session.Bare() {
 		if size < 0 || size > rd.c.maxFrame(0) {
-			return nil, errFrameSize
+			return nil, rd.c.rejectSize(size)
 		}
 	} else if err := rd.checkSize(size); err != nil {
 		return nil, err

@@ -2,8 +2,9 @@ package handler
 
 import (
 	"encoding/binary"
-	"errors"
+	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/broker/internal/wire"
@@ -12,15 +13,21 @@ import (
 
 var be = binary.BigEndian
 
-// errOldProduce closes the connection, as Kafka does.
-var errOldProduce = errors.New("produce versions 0 to 2 are not supported")
+// oldProduceError is a version of Produce that is advertised but not served. The error closes the connection, as Kafka does.
+type oldProduceError int16
+
+func (version oldProduceError) Error() string {
+	return fmt.Sprintf("the client sent version %d, and gregor serves version 3 and later, which came with Kafka 0.11", int16(version))
+}
+
+func (oldProduceError) Unwrap() error { return kerr.UnsupportedVersion }
 
 // decodeProduce is kmsg's decoding into memory that is used again.
 func decodeProduce(r *Request, body []byte) (kmsg.Request, error) {
 	req := &r.produce.req
 	req.Version = r.Header.Version
 	if req.Version < 3 {
-		return nil, errOldProduce
+		return nil, oldProduceError(req.Version)
 	}
 	w := protocol.NewWireReader(body, req.Version >= 9)
 	req.TransactionID = nil

@@ -5,7 +5,9 @@ package wire
 
 import (
 	"encoding/binary"
-	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/storage"
 )
@@ -13,7 +15,7 @@ import (
 var be = binary.BigEndian
 
 // ErrMalformed is a body that ends early or counts more than it holds.
-var ErrMalformed = errors.New("malformed request body")
+var ErrMalformed = fmt.Errorf("malformed request body: %w", kerr.InvalidRequest)
 
 // AppendCount appends the length of an array.
 func AppendCount(dst []byte, flexible bool, n int) []byte {

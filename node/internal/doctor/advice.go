@@ -33,7 +33,7 @@ func adviceFor(kind string) advice {
 		}
 	case incident.UnreadableRequest:
 		return advice{
-			"client-login", "A client uses another protocol, or sends requests that are too large",
+			"client-login", "A client uses another protocol, or sends requests that are too large or malformed",
 			"Check the client's port, security.protocol and max.request.size. " + cannotConnect, false,
 		}
 	case "ILLEGAL_SASL_STATE":

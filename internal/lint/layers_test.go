@@ -90,7 +90,7 @@ var layers = map[string]layer{
 	},
 	"broker/internal/nodeauth": {ours: []string{"broker/access", "metadata"}},
 	"broker/internal/relay":    {ours: []string{"storage/remote"}, third: []string{zerolog, prometheus}},
-	"broker/internal/wire":     {ours: []string{"storage"}},
+	"broker/internal/wire":     {ours: []string{"storage"}, third: []string{kerr}},
 	"broker/internal/leaders":  {ours: []string{"metadata", "replication"}, third: []string{kerr}},
 	"broker/internal/refusal":  {ours: []string{"broker/faults"}, third: []string{kmsg, kerr}},
 	"broker/failures":          {ours: []string{"metadata"}, third: []string{kmsg, kerr}},

@@ -41,6 +41,8 @@ type fetcher struct {
 	throttle *throttle
 	// source is not nil if the leader is a broker of another cluster. The throttle is for all partitions then.
 	source *fromSource
+	// onLoad is called on the fetcher's goroutine, between two exchanges. It is nil if no fetcher can be added.
+	onLoad func(loadLevel)
 
 	mu    sync.Mutex
 	parts map[PartitionID]*followed
@@ -87,6 +89,9 @@ type fetcher struct {
 	confirmed time.Time
 	// collected is about when the leader stopped collecting records for the last response.
 	collected time.Time
+	// window is the number of the window that load measures.
+	load   fetchLoad
+	window uint64
 }
 
 // followed is one partition that a fetcher copies, in one leader epoch. All but
@@ -113,6 +118,7 @@ type followed struct {
 	early int
 	// lastBytes is the size of the records in the last response, and 0 after a pause.
 	lastBytes int
+	received  windowBytes
 }
 
 // fetchConfig is the replica.fetch.* keys.
@@ -173,24 +179,36 @@ func (f *fetcher) follow(p *Partition, epoch int32) {
 	if f.source != nil {
 		p.catchUp.unbroken.Store(nil) // another broker of the source may have compacted further
 	}
-	n := &followed{p: p, id: id, epoch: epoch, leadersMark: math.MaxInt64}
-	f.parts[id] = n
-	if following := p.following.Load(); following != nil {
+	f.add(&followed{p: p, id: id, epoch: epoch, leadersMark: math.MaxInt64})
+}
+
+// adopt continues where another fetcher of the same leader has stopped.
+func (f *fetcher) adopt(n *followed) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.add(&followed{p: n.p, id: n.id, epoch: n.epoch, leadersMark: n.leadersMark, failures: n.failures, err: n.err})
+}
+
+// add makes the next request name the partition. The caller holds mu.
+func (f *fetcher) add(n *followed) {
+	f.parts[n.id] = n
+	if following := n.p.following.Load(); following != nil {
 		following.resendPosition.Store(new(func() { f.resend(n) }))
 	}
 	f.enqueue(n)
 	f.signal()
 }
 
-// unfollow removes a partition. What an exchange under way brings for it is
-// ignored by the partition itself.
-func (f *fetcher) unfollow(id PartitionID) {
+// unfollow removes a partition, and returns its state or nil. The partition itself ignores what an exchange under way brings.
+func (f *fetcher) unfollow(id PartitionID) *followed {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if old := f.parts[id]; old != nil {
+	old := f.parts[id]
+	if old != nil {
 		f.forget(old)
 		delete(f.parts, id)
 	}
+	return old
 }
 
 // forget takes n out of the session. The caller holds mu.
@@ -290,6 +308,7 @@ func (f *fetcher) run(ctx context.Context) {
 		case err == nil:
 			f.failures = 0
 			f.noteExchange(nil)
+			f.noteLoad(began, began.Add(took))
 		case ctx.Err() != nil:
 		case interrupted,
 			errors.Is(err, kerr.FetchSessionIDNotFound), errors.Is(err, kerr.InvalidFetchSessionEpoch), errors.Is(err, kerr.FetchSessionTopicIDError):
@@ -319,6 +338,9 @@ func (f *fetcher) backOff(ctx context.Context, err error) {
 	f.log.WithLevel(level).Err(err).Msg("cannot fetch from the leader")
 	f.noteExchange(err)
 	f.noteFailedExchange()
+	if f.onLoad != nil {
+		f.onLoad(loadNeedless) // the leader may admit no further connection
+	}
 	f.sleep(ctx, f.cfg.pause(f.failures))
 	f.failures++
 }
@@ -655,6 +677,7 @@ func (f *fetcher) apply(ctx context.Context, n *followed, got *Fetched) {
 		f.delay(n)
 	default:
 		n.failures, n.early, n.lastBytes = 0, 0, len(got.Records)
+		n.received.add(f.window, len(got.Records))
 		if got.Err == nil && got.Diverging == nil && got.StartOver == compaction.None {
 			n.leadersMark = got.HighWatermark
 		}

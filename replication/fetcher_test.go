@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // scriptedLeader answers each fetch with what the test says.
@@ -341,44 +339,6 @@ func TestNoCommonPast(t *testing.T) {
 				}
 			})
 		})
-	}
-}
-
-func TestFetchersGrowWithTheCores(t *testing.T) {
-	for _, c := range []struct {
-		cores int
-		dirs  []string
-		set   []config.Line
-		want  int
-	}{
-		{0, []string{"/a"}, nil, 1},
-		{2, []string{"/a"}, nil, 1},
-		{16, []string{"/a"}, nil, 4},
-		{128, []string{"/a"}, nil, 8},
-		{16, []string{"/a", "/b", "/c", "/d"}, nil, 4}, // one for each directory
-		{16, []string{"/a"}, []config.Line{{Key: "num.replica.fetchers", Value: "1"}}, 1},
-	} {
-		v, _, err := config.Build(config.Source{Name: "test", Lines: c.set})
-		if err != nil {
-			t.Fatal(err)
-		}
-		var connections atomic.Int32
-		logs := disk{fs: vfs.NewMem(), dirs: c.dirs}.open(t)
-		m := New(Options{
-			Logs: logs, NodeID: 1, Config: v, Now: time.Now, Log: zerolog.Nop(), Cores: c.cores,
-			Connect: func(int32, string) Leader {
-				connections.Add(1)
-				return &scriptedLeader{asked: make(chan FetchRequest), answers: make(chan func(*FetchResponse) error)}
-			},
-		})
-		topic := topicT
-		topic.partitions, topic.replicas = 16, []int32{2, 1}
-		(&world{tb: t, img: metadata.Empty(), m: m}).set(topic)
-		m.Close()
-		closeLogs(t, logs)
-		if got := int(connections.Load()); got != c.want {
-			t.Errorf("%+v: %d fetchers", c, got)
-		}
 	}
 }
 

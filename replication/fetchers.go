@@ -12,11 +12,8 @@ import (
 	"github.com/gregor-broker/gregor/config"
 )
 
-// fetchers are all the fetchers of a lane: num.replica.fetchers for each
-// leader that it follows, made when they are needed and ended when they follow
-// nothing. A fetcher that writes to a directory which hangs copies nothing
-// meanwhile, so that none serves two. Its methods are called on the goroutine that
-// applies metadata, and by close.
+// fetchers are all the fetchers of one log directory: for each leader, either num.replica.fetchers or as many as the load needs
+// (fetch_load.go). A fetcher ends with its last partition. No fetcher serves two directories, because a directory that hangs stops it.
 type fetchers struct {
 	node int32
 	// client is how the fetchers' names begin.
@@ -28,8 +25,9 @@ type fetchers struct {
 	log         zerolog.Logger
 	// source is not nil where the leaders are brokers of another cluster.
 	source *fromSource
-	// byDefault is the number of fetchers for each leader if num.replica.fetchers is not set.
-	byDefault int
+	// most is how many fetchers may share the partitions of one fetcher, and memory is the budget for the added ones.
+	most   int32
+	memory *fetcherMemory
 
 	ctx     context.Context //nolint:containedctx // the life of the fetchers, not a call's
 	cancel  context.CancelFunc
@@ -43,7 +41,11 @@ type fetchers struct {
 	done  bool
 }
 
-type fetcherID struct{ leader, n int32 }
+type fetcherID struct {
+	leader, n int32
+	// added is above 0 for a fetcher that has taken a part of the load of fetcher n.
+	added int32
+}
 
 // firstBacklogFetcher is the lowest number of the fetchers for replicas outside the ISR. In a shared fetcher, each write with
 // acks=all would wait for whole responses of their backlog.
@@ -72,7 +74,7 @@ type runningFetcher struct {
 func newFetchers(o *Options, client string, throttle *throttle, brokerEpoch func() int64) *fetchers {
 	fs := &fetchers{
 		node: o.NodeID, client: client, config: o.Config, connect: o.Connect, brokerEpoch: brokerEpoch, throttle: throttle, log: o.Log,
-		all: map[fetcherID]*runningFetcher{}, of: map[PartitionID]fetcherChoice{}, turns: map[int32]uint32{}, byDefault: 1,
+		all: map[fetcherID]*runningFetcher{}, of: map[PartitionID]fetcherChoice{}, turns: map[int32]uint32{}, most: 1,
 	}
 	fs.ctx, fs.cancel = context.WithCancel(context.Background())
 	return fs
@@ -102,7 +104,11 @@ func (fs *fetchers) follow(p *Partition, leader, epoch int32, wantsBucket bool) 
 	} else if wantsBucket {
 		to.n = bucketFetcher
 	}
-	if from, ok := fs.of[id]; ok && from != to {
+	from, hadFetcher := fs.of[id]
+	if hadFetcher && from.leader == to.leader && from.n == to.n && !fs.config.IsSet("num.replica.fetchers") {
+		to.added = from.added
+	}
+	if hadFetcher && from != to {
 		fs.leave(id, from.fetcherID)
 	}
 	f := fs.all[to.fetcherID]
@@ -110,7 +116,7 @@ func (fs *fetchers) follow(p *Partition, leader, epoch int32, wantsBucket bool) 
 		if fs.done {
 			return
 		}
-		f = fs.start(to.fetcherID)
+		f = fs.start(to.fetcherID, 0)
 	}
 	if _, has := fs.of[id]; !has {
 		f.given++
@@ -129,19 +135,20 @@ func (fs *fetchers) unfollow(p *Partition) {
 	}
 }
 
-// leave takes a partition from its fetcher, and ends that if it was the last.
-// The caller holds mu.
-func (fs *fetchers) leave(id PartitionID, from fetcherID) {
+// leave takes a partition from its fetcher, and ends the fetcher if that partition was its last. It returns the partition's state, or nil
+// if the fetcher had dropped the partition. The caller holds mu.
+func (fs *fetchers) leave(id PartitionID, from fetcherID) *followed {
 	delete(fs.of, id)
 	f := fs.all[from]
-	f.unfollow(id)
+	n := f.unfollow(id)
 	if f.given--; f.given == 0 {
 		delete(fs.all, from)
 		f.stop()
 	}
+	return n
 }
 
-// choose gives the partitions of a leader to its fetchers in turn. A partition keeps its fetcher
+// choose gives the partitions of a leader to its num.replica.fetchers in turn. A partition keeps its fetcher
 // while the leader and the number of fetchers stay the same. The caller holds mu.
 //
 // The partition's index would be a bad choice. Brokers lead the partitions of a topic in turn, so
@@ -152,33 +159,18 @@ func (fs *fetchers) choose(id PartitionID, leader int32) fetcherChoice {
 		choice.leader, choice.turn = leader, fs.turns[leader]
 		fs.turns[leader]++
 	}
-	n := fs.byDefault
-	if fs.config.IsSet("num.replica.fetchers") {
-		n = max(fs.config.Int("num.replica.fetchers"), 1)
-	}
-	choice.n = int32(choice.turn % uint32(n))
+	configured := max(fs.config.Int("num.replica.fetchers"), 1)
+	choice.n, choice.added = int32(choice.turn%uint32(configured)), 0
 	return choice
 }
 
-// With three replicas, following takes about a third of a broker's CPU time, and a fetcher can use
-// one core. Each further fetcher costs a connection, a response buffer and smaller fetches.
-const (
-	coresPerFetcher     = 4
-	mostDefaultFetchers = 8
-)
-
-// defaultFetchers is the number of fetchers for each leader and log directory.
-func defaultFetchers(cores, dirs int) int {
-	return min(max(cores/coresPerFetcher/dirs, 1), mostDefaultFetchers)
-}
-
-// start runs a new fetcher. The caller holds mu.
-func (fs *fetchers) start(id fetcherID) *runningFetcher {
+// start runs a new fetcher, which gives the reserved memory back when it ends. The caller holds mu.
+func (fs *fetchers) start(id fetcherID, reserved int32) *runningFetcher {
 	v := fs.config
 	cfg := fetchConfig{
 		maxBytes: v.Int32("replica.fetch.max.bytes"), responseMaxBytes: v.Int32("replica.fetch.response.max.bytes"),
 		minBytes: v.Int32("replica.fetch.min.bytes"), maxWait: v.Duration("replica.fetch.wait.max.ms"),
-		backoff: v.Duration("replica.fetch.backoff.ms"), grows: fs.source == nil && !v.IsSet("replica.fetch.max.bytes"),
+		backoff: v.Duration("replica.fetch.backoff.ms"), grows: !v.IsSet("replica.fetch.max.bytes"),
 		backlog: fs.source != nil || id.n >= firstBacklogFetcher && id.n != bucketFetcher,
 	}
 	if id.n == bucketFetcher {
@@ -186,15 +178,22 @@ func (fs *fetchers) start(id fetcherID) *runningFetcher {
 		cfg.interval = func() time.Duration { return bucketInterval(v) }
 	}
 	log := fs.log.With().Int32("leader", id.leader).Int32("fetcher", id.n).Logger()
+	// An added fetcher keeps the client id, so that a source's quota for that id still limits the link.
 	connect := func() Leader { return fs.connect(id.leader, fmt.Sprintf("%s-fetcher-%d", fs.client, id.n)) }
 	f := &runningFetcher{fetcher: newFetcher(connect(), cfg, fs.brokerEpoch, log)}
 	if fs.source == nil { // Kafka does not end a long poll for the session's next request
 		f.joining.connect = connect
 	}
 	f.req.ReplicaID, f.throttle, f.source = fs.node, fs.throttle, fs.source
+	if id.n != bucketFetcher && fs.most > 1 {
+		f.onLoad = func(level loadLevel) { fs.followLoad(id, f, level) }
+	}
 	var ctx context.Context
 	ctx, f.stop = context.WithCancel(fs.ctx)
 	fs.all[id] = f
-	fs.running.Go(func() { f.run(ctx) })
+	fs.running.Go(func() {
+		defer fs.memory.giveBack(reserved)
+		f.run(ctx)
+	})
 	return f
 }

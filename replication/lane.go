@@ -90,7 +90,7 @@ func newLane(m *Manager, dir string, number int) *lane {
 		client += fmt.Sprintf("-dir-%d", number)
 	}
 	l.fetchers = newFetchers(&m.opts, client, m.env.followerThrottle, m.epoch.Load)
-	l.fetchers.byDefault = defaultFetchers(m.opts.Cores, len(m.opts.Logs.DirPaths()))
+	l.fetchers.most, l.fetchers.memory = mostFetchers(m.opts.Cores, len(m.opts.Logs.DirPaths())), m.fetcherMemory
 	if m.opts.AlterPartition != nil {
 		l.inSync = newInSync(&l.env, m.opts.AlterPartition, l.all, m.opts.Log)
 		l.env.mayGrow = l.inSync.mayGrow

@@ -45,9 +45,10 @@ type Options struct {
 	Connect func(leader int32, clientID string) Leader
 	// Cold reads the records that only the bucket has. It is nil without a bucket. A node sets it to a tier.Reader.
 	Cold Cold
-	// Cores is how many cores the process may use, or 0 if that is not known. It decides the
-	// number of fetchers unless num.replica.fetchers is set.
-	Cores int
+	// Cores is how many cores the process may use, or 0 if that is not known. MemoryLimit is how many bytes it may use, or 0 if no limit
+	// is known. Both limit the number of fetchers unless num.replica.fetchers is set.
+	Cores       int
+	MemoryLimit int64
 	// AlterPartition asks the controller to change ISRs. If it is nil, this broker
 	// changes none. A node sets it to Controller.AlterPartition.
 	AlterPartition AlterPartition
@@ -68,8 +69,11 @@ type Options struct {
 // Manager holds the partitions of this broker and keeps them as metadata says.
 // Lookups may come from any goroutine; Apply comes from the controller's.
 type Manager struct {
-	opts  Options
-	env   environment
+	opts Options
+	env  environment
+	// fetcherMemory is shared by the followers' and the link's fetchers.
+	fetcherMemory *fetcherMemory
+
 	image atomic.Pointer[metadata.Image] // applied last; nil before the first
 
 	// index has each *hosted under its name and under its id, so that requests find partitions
@@ -193,6 +197,7 @@ func New(o Options) *Manager {
 		m.env.elapsed = func() time.Duration { return o.Now().Sub(began) }
 	}
 	windows, size := o.Config.Int("replication.quota.window.num"), time.Duration(o.Config.Int("replication.quota.window.size.seconds"))*time.Second
+	m.fetcherMemory = newFetcherMemory(o.MemoryLimit)
 	m.env.leaderThrottle, m.env.followerThrottle = newThrottle(windows, size, o.Now), newThrottle(windows, size, o.Now)
 	m.env.movesOut, m.env.movesIn = newMoveThrottle(m.env.elapsed), newMoveThrottle(m.env.elapsed)
 	m.env.source = &fromSource{throttle: newThrottle(windows, size, o.Now), news: make(chan struct{}, 1)}

@@ -53,8 +53,8 @@ func (m *Manager) SourceStats() SourceStats {
 	return SourceStats{Bytes: s.throttle.total.Load(), Errors: s.errors.Load(), CutBack: s.cutBack.Load(), Missed: s.missed.Load()}
 }
 
-// Copier has the shadows that this broker leads copy from a source. Like followers, they share a
-// fetcher for each log directory and broker. Its methods may be called from any goroutine.
+// Copier has the shadows that this broker leads copy from a source. Like followers, they share the
+// fetchers for each log directory and broker. Its methods may be called from any goroutine.
 type Copier struct {
 	m        *Manager
 	fetchers map[*lane]*fetchers
@@ -74,7 +74,7 @@ func (m *Manager) NewCopier(connect func(broker int32, clientID string) Leader) 
 	o.Connect, o.Log = connect, o.Log.With().Str("of", "source").Logger()
 	for n, l := range m.lanes {
 		fs := newFetchers(&o, fmt.Sprintf("%s%d-%d", LinkClientPrefix, o.NodeID, n), m.env.source.throttle, m.epoch.Load)
-		fs.source = m.env.source
+		fs.source, fs.most, fs.memory = m.env.source, mostLinkFetchers, m.fetcherMemory
 		c.fetchers[l] = fs
 	}
 	return c

@@ -143,6 +143,9 @@ func (c *Conn) introduce() error {
 // minAnswer is the length of a response's shortest header.
 const minAnswer = 4
 
+// spareFraction divides the size of a new buffer. The spare bytes keep a slightly larger response from replacing the buffer again.
+const spareFraction = 16
+
 // read reads the answer to the request with a correlation id.
 func (c *Conn) read(buf []byte, correlation int32) ([]byte, error) {
 	// Nothing follows the response, so one read can take the size and all of a small response.
@@ -161,7 +164,7 @@ func (c *Conn) read(buf []byte, correlation int32) ([]byte, error) {
 		return nil, fmt.Errorf("further bytes follow a response of %d bytes", size)
 	}
 	if int64(cap(buf)) < size {
-		buf = make([]byte, size+sizeBytes)
+		buf = make([]byte, size+sizeBytes+size/spareFraction)
 	}
 	buf = buf[:size]
 	if _, err := io.ReadFull((*progressReader)(c), buf[copy(buf, head[sizeBytes:n]):]); err != nil {

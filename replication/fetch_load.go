@@ -1,0 +1,247 @@
+package replication
+
+import (
+	"cmp"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// Unless num.replica.fetchers is set, the number of fetchers follows the load. All partitions of a leader begin in one fetcher, because
+// each further fetcher makes the fetches smaller and more frequent. A fetcher that is saturated gives half of its partitions to an added
+// fetcher, which returns them when it has been quiet for a while.
+//
+// A fetcher gives partitions away only on its own goroutine, between two exchanges. So two fetchers never append to one partition at once.
+
+const (
+	// loadWindow is the least time over which a fetcher's load is measured.
+	loadWindow = time.Second
+	// A fetcher is saturated if it was busy for half of a window, and quiet if it was busy for less than an eighth.
+	saturatedPart = 2
+	quietPart     = 8
+	// quietTime is how long an added fetcher must be quiet to end.
+	quietTime = time.Minute
+
+	// With three replicas, following takes about a third of a broker's CPU time, and a fetcher can use one core.
+	coresPerFetcher      = 4
+	mostFollowerFetchers = 8
+	// mostLinkFetchers does not depend on the cores, because a link waits for the network: Kafka's default send buffer lets each
+	// connection carry 200 kB in a round trip.
+	mostLinkFetchers = 16
+	// fetcherMemoryPart divides the memory limit. The buffers of all added fetchers stay within that part.
+	fetcherMemoryPart = 8
+)
+
+// mostFetchers is how many fetchers a follower may use for each leader and log directory.
+func mostFetchers(cores, dirs int) int32 {
+	return int32(min(max(cores/coresPerFetcher/dirs, 1), mostFollowerFetchers))
+}
+
+// fetcherMemory is the budget of a broker's added fetchers. A nil budget has no limit.
+type fetcherMemory struct{ free atomic.Int64 }
+
+func newFetcherMemory(memoryLimit int64) *fetcherMemory {
+	if memoryLimit <= 0 {
+		return nil
+	}
+	m := new(fetcherMemory)
+	m.free.Store(memoryLimit / fetcherMemoryPart)
+	return m
+}
+
+func (m *fetcherMemory) take(bytes int32) bool {
+	if m == nil || m.free.Add(-int64(bytes)) >= 0 {
+		return true
+	}
+	m.giveBack(bytes)
+	return false
+}
+
+func (m *fetcherMemory) giveBack(bytes int32) {
+	if m != nil {
+		m.free.Add(int64(bytes))
+	}
+}
+
+// loadLevel is what a window says about a fetcher.
+type loadLevel uint8
+
+const (
+	loadOrdinary loadLevel = iota
+	loadSaturated
+	// loadNeedless is a fetcher that has been quiet for quietTime, or whose connection fails.
+	loadNeedless
+)
+
+// fetchLoad belongs to the fetcher's goroutine. A fetcher is busy while it appends, and while it waits for a full response.
+type fetchLoad struct {
+	windowBegan time.Time
+	busy        time.Duration
+	quiet       time.Duration
+}
+
+// note counts one exchange and its appends. It reports whether they have ended a window.
+func (l *fetchLoad) note(began, ended time.Time, busy time.Duration) (level loadLevel, windowEnded bool) {
+	if l.windowBegan.IsZero() {
+		l.windowBegan = began
+	}
+	l.busy += busy
+	window := ended.Sub(l.windowBegan)
+	if window < loadWindow {
+		return loadOrdinary, false
+	}
+	busy, l.busy, l.windowBegan = l.busy, 0, ended
+	if busy >= window/quietPart {
+		l.quiet = 0
+	} else {
+		l.quiet += window
+	}
+	switch {
+	case busy >= window/saturatedPart:
+		return loadSaturated, true
+	case l.quiet >= quietTime:
+		return loadNeedless, true
+	}
+	return loadOrdinary, true
+}
+
+// noteLoad is called after an exchange and its appends. received is when the response had arrived.
+func (f *fetcher) noteLoad(began, received time.Time) {
+	if f.onLoad == nil {
+		return
+	}
+	ended := time.Now()
+	busy := ended.Sub(received)
+	if f.wasFull() {
+		busy = ended.Sub(began)
+	}
+	level, windowEnded := f.load.note(began, ended, busy)
+	if level != loadOrdinary {
+		f.onLoad(level)
+	}
+	if windowEnded {
+		f.window++
+	}
+}
+
+// wasFull reports whether a size limit has ended the last response, and not the end of the leader's logs.
+func (f *fetcher) wasFull() bool {
+	bytes := f.resp.recordBytes()
+	if bytes >= int(f.cfg.responseMaxBytes/2) {
+		return true
+	}
+	if bytes < int(f.cfg.maxBytes/2) {
+		return false
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.ContainsFunc(f.resp.Partitions, func(got Fetched) bool {
+		n := f.parts[got.PartitionID]
+		if n == nil || len(got.Records) == 0 {
+			return false
+		}
+		at, err := n.p.position(n.epoch)
+		return err == nil && at.Offset < got.HighWatermark
+	})
+}
+
+// windowBytes counts the records that a partition got in one of its fetcher's windows.
+type windowBytes struct {
+	window uint64
+	bytes  int
+}
+
+func (w *windowBytes) add(window uint64, bytes int) {
+	*w = windowBytes{window, w.in(window) + bytes}
+}
+
+func (w *windowBytes) in(window uint64) int {
+	if w.window != window {
+		return 0
+	}
+	return w.bytes
+}
+
+// everySecondPartition returns half of the partitions, with about half of the load. It returns none if one partition has all of the load.
+func (f *fetcher) everySecondPartition() (half []PartitionID) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	all := make([]*followed, 0, len(f.parts))
+	for _, n := range f.parts {
+		all = append(all, n)
+	}
+	slices.SortFunc(all, func(a, b *followed) int {
+		return cmp.Or(cmp.Compare(b.received.in(f.window), a.received.in(f.window)), byTopic(a.id, b.id))
+	})
+	if len(all) < 2 || all[1].received.in(f.window) == 0 {
+		return nil
+	}
+	for i := 1; i < len(all); i += 2 {
+		half = append(half, all[i].id)
+	}
+	return half
+}
+
+// followLoad is called on the goroutine of the fetcher f.
+func (fs *fetchers) followLoad(id fetcherID, f *runningFetcher, level loadLevel) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	switch {
+	case fs.done || fs.all[id] != f:
+	case level == loadSaturated && !fs.config.IsSet("num.replica.fetchers"):
+		fs.split(id, f)
+	case level == loadNeedless && id.added > 0:
+		fs.dissolve(id)
+	}
+}
+
+// split gives half of a fetcher's partitions to an added fetcher, if the limits allow one. The caller holds mu.
+func (fs *fetchers) split(from fetcherID, f *runningFetcher) {
+	to := fetcherID{leader: from.leader, n: from.n, added: 1}
+	for fs.all[to] != nil {
+		to.added++
+	}
+	if to.added >= fs.most {
+		return
+	}
+	half := f.everySecondPartition()
+	if len(half) == 0 || !fs.memory.take(f.cfg.responseMaxBytes) {
+		return
+	}
+	fs.start(to, f.cfg.responseMaxBytes)
+	for _, id := range half {
+		fs.move(id, to)
+	}
+	f.log.Debug().Int("partitions", len(half)).Msg("the fetcher is saturated, and gives partitions to another fetcher")
+}
+
+// dissolve returns the partitions of an added fetcher to the first fetcher. The caller holds mu.
+func (fs *fetchers) dissolve(from fetcherID) {
+	first := fetcherID{leader: from.leader, n: from.n}
+	if fs.all[first] == nil {
+		fs.start(first, 0)
+	}
+	var all []PartitionID
+	for id, choice := range fs.of {
+		if choice.fetcherID == from {
+			all = append(all, id)
+		}
+	}
+	slices.SortFunc(all, byTopic)
+	for _, id := range all {
+		fs.move(id, first)
+	}
+}
+
+// move gives a partition to another running fetcher of the same leader. The caller holds mu.
+func (fs *fetchers) move(id PartitionID, to fetcherID) {
+	choice := fs.of[id]
+	n := fs.leave(id, choice.fetcherID)
+	choice.fetcherID = to
+	fs.of[id] = choice
+	f := fs.all[to]
+	f.given++
+	if n != nil {
+		f.adopt(n)
+	}
+}

@@ -1,0 +1,218 @@
+package replication
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/protocol"
+)
+
+const (
+	distantRoundTrip = 100 * time.Millisecond
+	// The limits of a partition and of a response, and the size of a batch.
+	distantPartitionBytes = 1000
+	distantResponseBytes  = 8000
+)
+
+// distantLeader has logs without an end. It keeps no sessions, so each request names all partitions of its fetcher.
+type distantLeader struct {
+	tb testing.TB
+
+	mu sync.Mutex
+	// busy is the number of partitions that have records, and batchBytes the size of their batches.
+	busy, batchBytes int
+	// isAhead says that the leader has committed more than it sends.
+	isAhead bool
+	// admits limits the connections.
+	admits, open int
+	// asking has the connection that waits for each partition.
+	asking map[int32]*distantConnection
+}
+
+type distantConnection struct {
+	scriptedLeader
+	leader   *distantLeader
+	admitted bool
+}
+
+func (l *distantLeader) set(change func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	change()
+}
+
+func (c *distantConnection) Close() {
+	if c.admitted {
+		c.leader.set(func() { c.leader.open-- })
+	}
+}
+
+func (c *distantConnection) Fetch(ctx context.Context, req *FetchRequest, resp *FetchResponse) error {
+	l := c.leader
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !c.admitted {
+		if l.open >= l.admits {
+			return errors.New("too many connections")
+		}
+		c.admitted, l.open = true, l.open+1
+	}
+	for _, p := range req.Partitions {
+		if l.asking[p.Partition] != nil {
+			l.tb.Errorf("two fetchers ask for partition %d", p.Partition)
+		}
+		l.asking[p.Partition] = c
+	}
+	l.mu.Unlock()
+	err := backoff.Sleep(ctx, distantRoundTrip)
+	l.mu.Lock()
+	*resp = FetchResponse{}
+	for _, p := range req.Partitions {
+		delete(l.asking, p.Partition)
+		if int(p.Partition) < l.busy && resp.recordBytes() < distantResponseBytes {
+			resp.Partitions = append(resp.Partitions, l.batchAt(p))
+		}
+	}
+	return err
+}
+
+func (l *distantLeader) batchAt(p FetchPosition) Fetched {
+	batch := protocol.Batch(protocol.AppendBatch(nil, protocol.BatchParams{LeaderEpoch: 2}, []protocol.Record{{Value: make([]byte, l.batchBytes)}}))
+	batch.SetBaseOffset(p.Offset)
+	got := Fetched{PartitionID: p.PartitionID, HighWatermark: p.Offset, Records: batch}
+	if l.isAhead {
+		got.HighWatermark += 1000
+	}
+	return got
+}
+
+// followDistantLeader has a lane's fetchers copy 32 partitions until the end of the test.
+func followDistantLeader(t *testing.T, l *distantLeader, memoryLimit int64, settings ...config.Line) (*fetchers, []*Partition) {
+	settings = append(settings,
+		config.Line{Key: "replica.fetch.max.bytes", Value: strconv.Itoa(distantPartitionBytes)},
+		config.Line{Key: "replica.fetch.response.max.bytes", Value: strconv.Itoa(distantResponseBytes)})
+	values, _, err := config.Build(config.Source{Name: "test", Lines: settings})
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.tb, l.asking, l.admits = t, map[int32]*distantConnection{}, cmp.Or(l.admits, 100)
+	connect := func(int32, string) Leader { return &distantConnection{leader: l} }
+	fs := newFetchers(&Options{NodeID: 1, Config: values, Connect: connect, Log: zerolog.Nop()}, "test", nil, func() int64 { return 7 })
+	fs.most, fs.memory = 4, newFetcherMemory(memoryLimit)
+	var partitions []*Partition
+	for index := range int32(32) {
+		partitions = append(partitions, follower(t, index))
+	}
+	for _, p := range partitions {
+		fs.follow(p, 2, 2, false)
+	}
+	t.Cleanup(fs.close)
+	return fs, partitions
+}
+
+func fetchersAfter(fs *fetchers, d time.Duration) int {
+	time.Sleep(d) // simulated time
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return len(fs.all)
+}
+
+func TestFetchersFollowTheLoad(t *testing.T) {
+	const large, small = distantPartitionBytes, 1
+	for name, tc := range map[string]struct {
+		leader      *distantLeader
+		memoryLimit int64
+		settings    []config.Line
+		want        int
+	}{
+		"no records":                        {leader: &distantLeader{}, want: 1},
+		"small batches":                     {leader: &distantLeader{busy: 32, batchBytes: small}, want: 1},
+		"large batches, but no backlog":     {leader: &distantLeader{busy: 2, batchBytes: large}, want: 1},
+		"the backlog of a single partition": {leader: &distantLeader{busy: 1, batchBytes: large, isAhead: true}, want: 1},
+		"the backlogs of two partitions":    {leader: &distantLeader{busy: 2, batchBytes: large, isAhead: true}, want: 2},
+		"full responses":                    {leader: &distantLeader{busy: 32, batchBytes: large}, want: 4},
+		"memory for one more response": {
+			leader: &distantLeader{busy: 32, batchBytes: large}, memoryLimit: fetcherMemoryPart * distantResponseBytes, want: 2,
+		},
+		"a configured number": {
+			leader: &distantLeader{busy: 32, batchBytes: large}, settings: []config.Line{{Key: "num.replica.fetchers", Value: "1"}}, want: 1,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				fs, _ := followDistantLeader(t, tc.leader, tc.memoryLimit, tc.settings...)
+				if got := fetchersAfter(fs, 5*loadWindow); got != tc.want {
+					t.Errorf("%d fetchers, want %d", got, tc.want)
+				}
+			})
+		})
+	}
+}
+
+func TestQuietFetchersEndAndReturnTheirMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &distantLeader{}
+		fs, partitions := followDistantLeader(t, l, fetcherMemoryPart*distantResponseBytes)
+		for range 2 {
+			l.set(func() { l.busy, l.batchBytes = 32, distantPartitionBytes })
+			if got := fetchersAfter(fs, 3*loadWindow); got != 2 {
+				t.Fatalf("%d fetchers under load", got)
+			}
+			l.set(func() { l.batchBytes = 1 })
+			for _, p := range partitions {
+				fs.follow(p, 2, 2, false) // as after a change of the ISR
+			}
+			if got := fetchersAfter(fs, quietTime/2); got != 2 {
+				t.Fatalf("%d fetchers soon after the load", got)
+			}
+			if got := fetchersAfter(fs, quietTime); got != 1 {
+				t.Fatalf("%d fetchers long after the load", got)
+			}
+		}
+		expectAllAreCopied(t, partitions)
+	})
+}
+
+func TestAddedFetcherWithoutAConnectionReturnsItsPartitions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &distantLeader{busy: 4, batchBytes: distantPartitionBytes, isAhead: true, admits: 1}
+		fs, partitions := followDistantLeader(t, l, 0)
+		fetchersAfter(fs, 5*loadWindow)
+		expectAllAreCopied(t, partitions[:l.busy])
+	})
+}
+
+func expectAllAreCopied(t *testing.T, partitions []*Partition) {
+	t.Helper()
+	var before []int64
+	for _, p := range partitions {
+		before = append(before, p.Snapshot().LogEnd)
+	}
+	time.Sleep(loadWindow) // simulated time
+	for i, p := range partitions {
+		if p.Snapshot().LogEnd == before[i] {
+			t.Errorf("partition %d is not copied", i)
+		}
+	}
+}
+
+func TestMostFetchers(t *testing.T) {
+	for _, tc := range []struct {
+		cores, dirs int
+		want        int32
+	}{{0, 1, 1}, {2, 1, 1}, {16, 1, 4}, {128, 1, 8}, {16, 4, 1}} {
+		if got := mostFetchers(tc.cores, tc.dirs); got != tc.want {
+			t.Errorf("%+v: got %d", tc, got)
+		}
+	}
+}

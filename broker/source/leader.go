@@ -26,6 +26,10 @@ type leader struct {
 	throttledUntil time.Time
 	// mayFollow are the partitions that the broker was not known to lead when it was last asked for them.
 	mayFollow map[metadata.PartitionID]bool
+	// outside are the partitions that the last response found out of range, as most are at the beginning of a first copy. Bounds asks for
+	// all of them at once, and keeps their ends until the next fetch.
+	outside []metadata.PartitionID
+	ends    map[metadata.PartitionID]End
 }
 
 // Leader returns the connection of one fetcher to a broker of the source, as a consumer that reads
@@ -109,6 +113,7 @@ func (l *leader) failed(ctx context.Context, err error) error {
 }
 
 func (l *leader) Fetch(ctx context.Context, req *replication.FetchRequest, resp *replication.FetchResponse) error {
+	l.outside, l.ends = nil, nil
 	if err := l.ready(ctx); err != nil {
 		return l.failed(ctx, err)
 	}
@@ -129,6 +134,7 @@ func (l *leader) Fetch(ctx context.Context, req *replication.FetchRequest, resp 
 		case f.Err == nil:
 		case errors.Is(f.Err, kerr.OffsetOutOfRange):
 			l.source.noteOutOfRange(f.PartitionID)
+			l.outside = append(l.outside, f.PartitionID)
 		case outdated(f.Err):
 			l.source.markStale()
 		}
@@ -229,13 +235,27 @@ func (l *leader) Bounds(ctx context.Context, req replication.BoundsRequest) (sta
 		l.source.markStale()
 		return 0, 0, kerr.UnknownTopicOrPartition
 	}
-	ends, err := l.conn.ends(ctx, v, []metadata.PartitionID{id}, consumerID)
-	if err != nil {
-		return 0, 0, l.failed(ctx, err)
+	if _, known := l.ends[id]; !known {
+		if l.ends, err = l.conn.ends(ctx, v, l.takeOutside(v, id), consumerID); err != nil {
+			return 0, 0, l.failed(ctx, err)
+		}
 	}
-	got := ends[id]
+	got := l.ends[id]
+	delete(l.ends, id)
 	if outdated(got.Err) {
 		l.source.markStale()
 	}
 	return got.Start, got.End, got.Err
+}
+
+// takeOutside returns a partition, and the other partitions that are out of range and that the source still has.
+func (l *leader) takeOutside(v *View, id metadata.PartitionID) []metadata.PartitionID {
+	ids := []metadata.PartitionID{id}
+	for _, other := range l.outside {
+		if _, _, exists := v.partition(other); exists && other != id {
+			ids = append(ids, other)
+		}
+	}
+	l.outside = nil
+	return ids
 }

@@ -3,6 +3,7 @@ package follow
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gregor-broker/gregor/broker/source"
 )
@@ -45,5 +46,18 @@ func TestCopyDisabled(t *testing.T) {
 	}, true)
 	if len(got) != 2 || !strings.Contains(got[0], ": archive. From the cutover on, retention.ms") || !strings.Contains(got[1], ": secret.") {
 		t.Errorf("%q", got)
+	}
+}
+
+func TestSlowConnections(t *testing.T) {
+	const kafkasDefault = 102400
+	for _, harmless := range []source.Distance{{RoundTrip: time.Millisecond, SendBuffer: kafkasDefault}, {RoundTrip: time.Second}} {
+		if got := slowConnections(harmless); len(got) > 0 {
+			t.Errorf("%+v: %q", harmless, got)
+		}
+	}
+	got := slowConnections(source.Distance{RoundTrip: 60 * time.Millisecond, SendBuffer: kafkasDefault})
+	if len(got) != 1 || !strings.Contains(got[0], "60ms away") || !strings.Contains(got[0], "3.4 MB/s") {
+		t.Errorf("got %q", got)
 	}
 }

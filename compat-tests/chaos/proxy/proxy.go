@@ -119,6 +119,8 @@ type Set struct {
 	refusing map[int]bool
 	slow     map[int]bool
 	bar      map[int]func(clientID string) bool
+	// path is nil unless the set is from NewDistant.
+	path *path
 
 	closed chan struct{}
 	work   sync.WaitGroup
@@ -137,11 +139,13 @@ const maxFrame = 100 << 20
 
 // New listens for each of the brokers' addresses. The seed chooses which
 // requests suffer.
-func New(seed uint64, upstream ...string) (*Set, error) {
+func New(seed uint64, upstream ...string) (*Set, error) { return listen(seed, nil, upstream) }
+
+func listen(seed uint64, p *path, upstream []string) (*Set, error) {
 	s := &Set{
 		addrs: map[string]string{}, rng: rand.New(rand.NewPCG(seed, 0x70)), done: map[string]int{},
 		conns: map[net.Conn]int{}, cut: map[int]bool{}, refusing: map[int]bool{}, slow: map[int]bool{}, bar: map[int]func(string) bool{},
-		closed: make(chan struct{}),
+		path: p, closed: make(chan struct{}),
 	}
 	for i, addr := range upstream {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -395,7 +399,11 @@ func (s *Set) accept(b *broker, l net.Listener) {
 		}
 		s.work.Go(func() {
 			defer s.forget(c)
-			s.serve(b, c)
+			if s.path != nil {
+				s.serveDistant(b, c)
+			} else {
+				s.serve(b, c)
+			}
 		})
 	}
 }
@@ -700,7 +708,7 @@ func (r *Request) Body() (kmsg.Request, error) {
 // rewrite puts the proxies' addresses where an answer names brokers.
 func (s *Set) rewrite(key, version int16, frame []byte) ([]byte, error) {
 	switch kmsg.Key(key) {
-	case kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeCluster, kmsg.Produce, kmsg.Fetch:
+	case kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeCluster, kmsg.Produce, kmsg.Fetch, kmsg.ShareFetch, kmsg.ShareAcknowledge:
 	default:
 		return frame, nil
 	}
@@ -760,6 +768,14 @@ func (s *Set) readdress(resp kmsg.Response) bool {
 	case *kmsg.FetchResponse:
 		for i := range resp.Brokers {
 			put(&resp.Brokers[i].Host, &resp.Brokers[i].Port)
+		}
+	case *kmsg.ShareFetchResponse:
+		for i := range resp.NodeEndpoints {
+			put(&resp.NodeEndpoints[i].Host, &resp.NodeEndpoints[i].Port)
+		}
+	case *kmsg.ShareAcknowledgeResponse:
+		for i := range resp.NodeEndpoints {
+			put(&resp.NodeEndpoints[i].Host, &resp.NodeEndpoints[i].Port)
 		}
 	}
 	return any

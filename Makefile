@@ -63,7 +63,7 @@ export GOFLAGS  := $(strip $(filter-out $(COMPILEFLAGS),$(shell $(GO) env GOFLAG
 # The linter and its hundreds of modules live in a module of their own.
 LINT     := GOGC=400 GOMEMLIMIT=4GiB $(GO) tool -modfile=internal/tools/go.mod golangci-lint
 
-.PHONY: run build size docs docs-serve sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-root test-long test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint fmt fuzz bench compat containers chart k8s chaos failover days connect twin up down clean
+.PHONY: run build size docs docs-serve sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-root test-long test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint fmt fuzz bench compat containers chart k8s chaos failover days matrix connect twin up down clean
 
 ## run: build gregor and start it on port 9092 with its data in ./data
 run: build
@@ -303,7 +303,12 @@ days: build
 	cd compat-tests && $(GO) run ./failover days -gregor $(CURDIR)/bin/gregor -upgrade-from $(RELEASE_0_7_0) $(DAYSFLAGS)
 ifeq ($(DAYSFLAGS),)
 	$(MAKE) days DAYSFLAGS='-secure -brokers gregor -days grow,move-node,move-controllers,empty-disk,rollback'
+	$(MAKE) matrix
 endif
+
+## matrix: ten client libraries under conditions of a real network, on gregor and Apache Kafka; MATRIXFLAGS='-conditions reset -clients java*' plays a part
+matrix: build
+	cd compat-tests && $(GO) run ./failover matrix -gregor $(CURDIR)/bin/gregor $(MATRIXFLAGS)
 
 ## connect: stop the Kafka Connect worker of an exactly-once source twenty times on a busy machine, on gregor and Apache Kafka
 connect: build

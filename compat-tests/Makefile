@@ -5,7 +5,7 @@ GREGOR ?=
 BROKER ?= both
 export GREGOR_BIN := $(GREGOR)
 # Clusters of processes, most tests of the test programs, and sarama are left to `make test-full`.
-TESTS := $(if $(GREGOR_TEST_FULL),./...,-tags nosarama . ./failover/internal/score)
+TESTS := $(if $(GREGOR_TEST_FULL),./...,-tags nosarama . ./failover/internal/score ./failover/internal/matrix/judge)
 
 .PHONY: test compat suites
 

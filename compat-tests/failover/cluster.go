@@ -178,16 +178,16 @@ func (l *lab) binaryOf(broker string) string {
 }
 
 // prepareDefault ends the lab's other clusters, and prepares three nodes with default timeouts.
-func (l *lab) prepareDefault(binary string, spares int) (*cluster, error) {
+func (l *lab) prepareDefault(binary string, spares int, settings ...string) (*cluster, error) {
 	for _, c := range l.clusters {
 		c.Kill()
 	}
-	return l.newClusterOf(binary, voters+spares, append([]string{fmt.Sprint("num.partitions=", voters)}, l.settings...))
+	return l.newClusterOf(binary, voters+spares, slices.Concat([]string{fmt.Sprint("num.partitions=", voters)}, settings, l.settings))
 }
 
 // startDefault starts the nodes of prepareDefault, except for the spares.
-func (l *lab) startDefault(ctx context.Context, binary string, spares int) (*cluster, error) {
-	c, err := l.prepareDefault(binary, spares)
+func (l *lab) startDefault(ctx context.Context, binary string, spares int, settings ...string) (*cluster, error) {
+	c, err := l.prepareDefault(binary, spares, settings...)
 	if err != nil {
 		return nil, err
 	}

@@ -9,22 +9,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-broker/gregor/compat-tests/failover/internal/goclients"
+	"github.com/gregor-broker/gregor/compat-tests/failover/internal/probes"
 	"github.com/gregor-broker/gregor/compat-tests/failover/internal/score"
-	"github.com/gregor-broker/gregor/compat-tests/harness"
-	"github.com/gregor-broker/gregor/compat-tests/login"
 )
 
 const allLibraries = "java,librdkafka,franz-go"
 
-// probe runs the clients of one library; see harness.FailoverProbe.
-type probe interface {
-	Do(ctx context.Context, client, command string, args ...string) ([][]string, error)
-	Close() error
-}
-
 // sharedJVM is a Java probe that outlives a fleet. A new JVM takes seconds to start, and causes pauses of its own.
-type sharedJVM struct{ probe }
+type sharedJVM struct{ probes.Probe }
 
 func (j sharedJVM) Close() error {
 	_, err := j.Do(context.Background(), "", "clear")
@@ -33,7 +25,7 @@ func (j sharedJVM) Close() error {
 
 // client is a producer or a consumer in a probe.
 type client struct {
-	probe probe
+	probe probes.Probe
 	// name is unique. library and kind are the client's row in the result.
 	name, library, kind string
 	produces            bool
@@ -44,28 +36,18 @@ type client struct {
 // fleet is the clients of one trial.
 type fleet struct {
 	bootstrap string
-	probes    map[string]probe
+	probes    map[string]probes.Probe
 	clients   []client
 }
 
 func (c *cluster) newFleet(ids []int32) *fleet {
-	return &fleet{bootstrap: strings.Join(c.addresses(ids), ","), probes: map[string]probe{}}
-}
-
-func newProbe(library string) (probe, error) {
-	if library == "java" || library == "librdkafka" {
-		return harness.FailoverProbe(library)
-	}
-	if p := goclients.New(library); p != nil {
-		return p, nil
-	}
-	return nil, fmt.Errorf("%q is not one of %s", library, allLibraries)
+	return &fleet{bootstrap: strings.Join(c.addresses(ids), ","), probes: map[string]probes.Probe{}}
 }
 
 // add starts a client. args are those of the command that follow the bootstrap servers.
 func (f *fleet) add(ctx context.Context, library, kind, command string, args ...string) error {
 	if f.probes[library] == nil {
-		p, err := newProbe(library)
+		p, err := probes.Start(library)
 		if err != nil {
 			return err
 		}
@@ -84,18 +66,8 @@ func (f *fleet) add(ctx context.Context, library, kind, command string, args ...
 		produces: command == "produce", journal: score.NewJournal(partitions...),
 	}
 	f.clients = append(f.clients, c)
-	_, err := c.probe.Do(ctx, c.name, command, slices.Concat([]string{f.bootstrap}, args, loginSettings(library))...)
+	_, err := c.probe.Do(ctx, c.name, command, slices.Concat([]string{f.bootstrap}, args, probes.LoginSettings(library))...)
 	return err
-}
-
-// loginSettings are those of a secured run. The Go clients find the login by themselves.
-func loginSettings(library string) (settings []string) {
-	if l := login.Current(); l != nil {
-		for key, value := range map[string]map[string]string{"java": l.Java(), "librdkafka": l.Librdkafka()}[library] {
-			settings = append(settings, key+"="+value)
-		}
-	}
-	return settings
 }
 
 func (f *fleet) close() (err error) {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-broker/gregor/compat-tests/failover/internal/probes"
 	"github.com/gregor-broker/gregor/compat-tests/failover/internal/score"
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
@@ -25,7 +26,7 @@ type board struct {
 	every, maxPause time.Duration
 	upgradeFrom     string
 	// jvm runs the Java clients of all days, if there are any.
-	jvm probe
+	jvm probes.Probe
 	// kafka is a healthy cluster that the previous day has left, or nil.
 	kafka *cluster
 }
@@ -55,7 +56,7 @@ func scoreboard(flags *flag.FlagSet) func(context.Context, *lab) error {
 			return err
 		}
 		if slices.ContainsFunc(b.columns, func(c column) bool { return c.library == "java" }) {
-			if b.jvm, err = newProbe("java"); err != nil {
+			if b.jvm, err = probes.Start("java"); err != nil {
 				return err
 			}
 			defer func() { err = errors.Join(err, b.jvm.Close()) }()
@@ -66,10 +67,7 @@ func scoreboard(flags *flag.FlagSet) func(context.Context, *lab) error {
 
 // choiceFlag defines a flag that chooses items by their names, or by patterns such as kill-*. The default is all items.
 func choiceFlag[T any](flags *flag.FlagSet, chosen *[]T, flagName string, all []T, nameOf func(T) string) {
-	var names []string
-	for _, item := range all {
-		names = append(names, nameOf(item))
-	}
+	names := namesIn(all, nameOf)
 	*chosen = all
 	flags.Func(flagName, "`names` or patterns, separated by commas (default: "+strings.Join(names, ",")+")", func(list string) error {
 		wanted := map[string]bool{}
@@ -87,6 +85,13 @@ func choiceFlag[T any](flags *flag.FlagSet, chosen *[]T, flagName string, all []
 		*chosen = slices.DeleteFunc(slices.Clone(all), func(item T) bool { return !wanted[nameOf(item)] })
 		return nil
 	})
+}
+
+func namesIn[T any](items []T, nameOf func(T) string) (names []string) {
+	for _, item := range items {
+		names = append(names, nameOf(item))
+	}
+	return names
 }
 
 // findPreviousRelease turns upgradeFrom into the path of a binary, if a day needs one.

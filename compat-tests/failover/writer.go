@@ -131,13 +131,18 @@ func (w *writer) write(ctx context.Context, value string) error {
 // writeSteadily writes ten records a second to each partition of a topic, through some brokers, until stop is called.
 // It gives up on a response after a second. No two records of a partition have the same value.
 func (c *cluster) writeSteadily(ctx context.Context, topic string, partitions int, brokers []int32) (stop func()) {
+	return c.writeEvery(ctx, 100*time.Millisecond, topic, partitions, brokers)
+}
+
+// writeEvery is writeSteadily at any rate. A record's value is the time of its write, in Unix nanoseconds.
+func (c *cluster) writeEvery(ctx context.Context, every time.Duration, topic string, partitions int, brokers []int32) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	for partition := range partitions {
 		running.Go(func() {
 			w := c.newWriter(topic, partition, brokers)
 			defer w.close()
-			for w.timeout = time.Second; ctx.Err() == nil; _ = sleep(ctx, 100*time.Millisecond) {
+			for w.timeout = time.Second; ctx.Err() == nil; _ = sleep(ctx, every) {
 				_ = w.write(ctx, strconv.FormatInt(time.Now().UnixNano(), 10)) // the next record follows in any case
 			}
 		})

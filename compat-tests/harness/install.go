@@ -139,6 +139,11 @@ var JavaFlags = []string{"-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=
 // javaProgram compiles sources with a line of the Java client. It returns java
 // and the class path to run them with.
 func javaProgram(name, version string, sources ...string) (java, classPath string, err error) {
+	return compileJava(name, func() (string, error) { return ClientJars(version) }, sources...)
+}
+
+// compileJava is javaProgram with any directory of jars.
+func compileJava(name string, installJars func() (string, error), sources ...string) (java, classPath string, err error) {
 	if java, err = Need("java", "the Java client"); err != nil {
 		return "", "", err
 	}
@@ -146,7 +151,7 @@ func javaProgram(name, version string, sources ...string) (java, classPath strin
 	if err != nil {
 		return "", "", err
 	}
-	libs, err := ClientJars(version)
+	libs, err := installJars()
 	if err != nil {
 		return "", "", err
 	}

@@ -9,9 +9,15 @@ import java.util.List;
 import java.util.Map;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.logging.Handler;
+import java.util.logging.Level;
+import java.util.logging.LogManager;
+import java.util.logging.LogRecord;
+import java.util.logging.Logger;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
@@ -21,6 +27,23 @@ import org.apache.kafka.common.serialization.StringSerializer;
 /** Producers and consumers that report what they see. harness/failover.go describes the commands. */
 public class Failover {
     static final Duration POLL = Duration.ofMillis(500);
+    /** The library's threads inherit the client from the thread that created the producer or the consumer. */
+    static final InheritableThreadLocal<Client> OWNER = new InheritableThreadLocal<>();
+
+    /** Passes each line of the library's log to the client that caused the line. */
+    static class Warnings extends Handler {
+        @Override
+        public void publish(LogRecord line) {
+            String cause = line.getThrown() == null ? "" : ": " + line.getThrown();
+            if (OWNER.get() != null) OWNER.get().note("logged", -1, 0, line.getMessage() + cause);
+        }
+
+        @Override
+        public void flush() {}
+
+        @Override
+        public void close() {}
+    }
 
     static class Client implements ConsumerRebalanceListener {
         final Queue<String> events = new ConcurrentLinkedQueue<>();
@@ -28,6 +51,8 @@ public class Failover {
         final List<Integer> partitions;
         final String name, topic;
         volatile boolean stopped;
+        volatile long workMillis;
+        volatile int pausedPartition = -1;
 
         Client(String name, List<String> args) {
             this.name = name;
@@ -35,6 +60,17 @@ public class Failover {
             settings.put("bootstrap.servers", args.get(0));
             partitions = Arrays.stream(args.get(2).split(",")).map(Integer::valueOf).toList();
             for (String setting : args.subList(4, args.size())) settings.put(setting.split("=")[0], setting.split("=", 2)[1]);
+        }
+
+        void start(Runnable work) {
+            new Thread(() -> {
+                OWNER.set(this);
+                try {
+                    work.run();
+                } catch (RuntimeException error) {
+                    note("exited", -1, 0, error.toString());
+                }
+            }).start();
         }
 
         void note(String kind, int partition, long number, String text) {
@@ -46,11 +82,14 @@ public class Failover {
         }
 
         void noteRecords(ConsumerRecords<String, String> records) {
-            for (var record : records) note("read", record.partition(), record.offset(), record.value());
+            for (var record : records) {
+                note("read", record.partition(), record.offset(), record.value());
+                if (workMillis > 0) sleep(workMillis);
+            }
         }
 
         void backOff(RuntimeException error) {
-            note("error", -1, 0, error.toString());
+            note("fatal", -1, 0, error.toString());
             sleep(500);
         }
 
@@ -98,6 +137,31 @@ public class Failover {
             try (var consumer = newConsumer(group)) {
                 while (!stopped) {
                     try {
+                        applyPause(consumer);
+                        noteRecords(consumer.poll(POLL));
+                    } catch (RuntimeException error) {
+                        backOff(error);
+                    }
+                }
+            }
+        }
+
+        /** Only the thread that polls may use a consumer. */
+        void applyPause(KafkaConsumer<String, String> consumer) {
+            for (var partition : consumer.assignment()) {
+                boolean wanted = partition.partition() == pausedPartition;
+                if (wanted == consumer.paused().contains(partition)) continue;
+                if (wanted) consumer.pause(List.of(partition));
+                else consumer.resume(List.of(partition));
+            }
+        }
+
+        void share(String group) {
+            settings.put("group.id", group);
+            try (var consumer = new KafkaShareConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
+                consumer.subscribe(List.of(topic));
+                while (!stopped) {
+                    try {
                         noteRecords(consumer.poll(POLL));
                     } catch (RuntimeException error) {
                         backOff(error);
@@ -143,18 +207,26 @@ public class Failover {
     }
 
     public static void main(String[] unused) throws Exception {
+        LogManager.getLogManager().reset();
+        Logger.getLogger("").setLevel(Level.WARNING);
+        Logger.getLogger("").addHandler(new Warnings());
         Map<String, Client> clients = new HashMap<>();
         var in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line; (line = in.readLine()) != null; ) {
             List<String> words = Arrays.asList(line.split("\t"));
             String number = words.get(0), name = words.get(1), command = words.get(2);
             List<String> args = words.subList(3, words.size());
-            Client client = args.isEmpty() ? clients.get(name) : clients.computeIfAbsent(name, n -> new Client(n, args));
+            if (List.of("produce", "consume", "share", "copy").contains(command)) clients.put(name, new Client(name, args));
+            Client client = clients.get(name);
             var response = new StringBuilder();
             switch (command) {
-                case "produce" -> new Thread(() -> client.produce(Long.parseLong(args.get(3)))).start();
-                case "consume" -> new Thread(() -> client.consume(args.get(3))).start();
-                case "copy" -> new Thread(() -> client.copy(args.get(3))).start();
+                case "produce" -> client.start(() -> client.produce(Long.parseLong(args.get(3))));
+                case "consume" -> client.start(() -> client.consume(args.get(3)));
+                case "share" -> client.start(() -> client.share(args.get(3)));
+                case "copy" -> client.start(() -> client.copy(args.get(3)));
+                case "work" -> client.workMillis = Long.parseLong(args.get(0));
+                case "pause" -> client.pausedPartition = Integer.parseInt(args.get(0));
+                case "resume" -> client.pausedPartition = -1;
                 case "stop" -> client.stopped = true;
                 case "clear" -> {
                     clients.values().forEach(each -> each.stopped = true);

@@ -2,12 +2,12 @@ package goclients
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/segmentio/kafka-go"
 	"github.com/segmentio/kafka-go/sasl/scram"
 
-	"github.com/gregor-broker/gregor/compat-tests/failover/internal/score"
 	"github.com/gregor-broker/gregor/compat-tests/login"
 )
 
@@ -22,6 +22,10 @@ func kafkaGoDialer() (dialer kafka.Dialer, err error) {
 	return dialer, err
 }
 
+func kafkaGoWarnings(c *client) kafka.LoggerFunc {
+	return func(format string, args ...any) { c.noteWarning(fmt.Sprintf(format, args...)) }
+}
+
 func produceKafkaGo(ctx context.Context, c *client) error {
 	dialer, err := kafkaGoDialer()
 	if err != nil {
@@ -31,7 +35,7 @@ func produceKafkaGo(ctx context.Context, c *client) error {
 	transport := &kafka.Transport{Dial: kafka.DefaultTransport.(*kafka.Transport).Dial, TLS: dialer.TLS, SASL: dialer.SASLMechanism}
 	defer transport.CloseIdleConnections()
 	w := &kafka.Writer{
-		Addr: kafka.TCP(c.brokers...), Topic: c.topic, Transport: transport,
+		Addr: kafka.TCP(c.brokers...), Topic: c.topic, Transport: transport, ErrorLogger: kafkaGoWarnings(c),
 		Balancer: kafka.BalancerFunc(func(m kafka.Message, _ ...int) int { return m.Partition }),
 		Async:    true, // otherwise each call would wait a second for its batch to fill
 		Completion: func(messages []kafka.Message, err error) {
@@ -60,7 +64,7 @@ func consumeKafkaGo(ctx context.Context, c *client) error {
 		return err
 	}
 	r := kafka.NewReader(kafka.ReaderConfig{
-		Brokers: c.brokers, Topic: c.topic, GroupID: c.argument, Dialer: &dialer,
+		Brokers: c.brokers, Topic: c.topic, GroupID: c.argument, Dialer: &dialer, ErrorLogger: kafkaGoWarnings(c),
 		Logger: kafka.LoggerFunc(func(format string, _ ...any) { // a Reader has no callback for assignments
 			if strings.HasPrefix(format, "subscribed to topics and partitions") {
 				c.noteAssignment()
@@ -71,7 +75,7 @@ func consumeKafkaGo(ctx context.Context, c *client) error {
 		// ReadMessage would drop a record whose commit fails.
 		m, err := r.FetchMessage(ctx)
 		if err == nil {
-			c.note(score.Read, m.Partition, m.Offset, string(m.Value))
+			c.process(m.Partition, m.Offset, m.Value)
 			err = r.CommitMessages(ctx, m)
 		}
 		if err != nil {

@@ -1,4 +1,5 @@
-// Package goclients is harness.FailoverProbe for franz-go, sarama and kafka-go. Each client has a goroutine in the caller's process.
+// Package goclients is harness.FailoverProbe for franz-go, sarama, kafka-go and kcat. Each client has a goroutine in the caller's process.
+// kcat's goroutine feeds and watches a process of kcat.
 package goclients
 
 import (
@@ -7,20 +8,21 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregor-broker/gregor/compat-tests/failover/internal/score"
 )
 
-// library has a producer, which calls sendSteadily, and a consumer. Both close their connections when the context ends.
-type library struct {
-	produce, consume func(context.Context, *client) error
-}
+// library has the functions of the commands that start a client. A producer calls sendSteadily.
+// Each function closes its connections when the context ends.
+type library map[string]func(context.Context, *client) error
 
 var libraries = map[string]library{
-	"franz-go": {produceFranz, consumeFranz},
-	"sarama":   {produceSarama, consumeSarama},
-	"kafka-go": {produceKafkaGo, consumeKafkaGo},
+	"franz-go": {"produce": produceFranz, "consume": consumeFranz, "share": shareFranz},
+	"sarama":   {"produce": produceSarama, "consume": consumeSarama},
+	"kafka-go": {"produce": produceKafkaGo, "consume": consumeKafkaGo},
+	"kcat":     {"produce": produceKcat, "consume": consumeKcat},
 }
 
 // Probe runs the clients of one library. One goroutine at a time gives it commands.
@@ -31,7 +33,7 @@ type Probe struct {
 	clients map[string]*client
 }
 
-// New returns nil if the library is not written in Go.
+// New returns nil if this package does not run the library.
 func New(name string) *Probe {
 	l, ok := libraries[name]
 	if !ok {
@@ -50,12 +52,26 @@ func (p *Probe) Close() error {
 
 // Do runs a command.
 func (p *Probe) Do(_ context.Context, name, command string, args ...string) (lines [][]string, err error) {
+	if run := p.library[command]; run != nil {
+		return nil, p.start(name, run, args)
+	}
 	c := p.clients[name]
 	switch command {
-	case "produce":
-		return nil, p.start(name, p.library.produce, args)
-	case "consume":
-		return nil, p.start(name, p.library.consume, args)
+	case "work":
+		millis, err := strconv.ParseInt(args[0], 10, 64)
+		c.workMillis.Store(millis)
+		return nil, err
+	case "pause":
+		partition, err := strconv.ParseInt(args[0], 10, 32)
+		if consumer := c.pausable.Load(); consumer != nil && err == nil {
+			consumer.pause(map[string][]int32{c.topic: {int32(partition)}})
+		}
+		return nil, err
+	case "resume":
+		if consumer := c.pausable.Load(); consumer != nil {
+			consumer.resumeAll()
+		}
+		return nil, nil
 	case "stop":
 		close(c.stop)
 		return nil, nil
@@ -94,11 +110,21 @@ type client struct {
 	// argument is a producer's EVERY_MS, or a consumer's GROUP.
 	argument string
 	stop     chan struct{}
+	// workMillis is a consumer's time for each record.
+	workMillis atomic.Int64
+	// pausable is nil until a consumer that can pause has started.
+	pausable atomic.Pointer[pausable]
 
 	mu     sync.Mutex
 	events [][]string
-	// err is why the client could not start.
+	// err is why the client could not start, or has exited.
 	err error
+}
+
+// pausable is a consumer that can pause partitions.
+type pausable struct {
+	pause     func(map[string][]int32)
+	resumeAll func()
 }
 
 func (c *client) note(kind string, partition int, number int64, text string) {
@@ -108,6 +134,14 @@ func (c *client) note(kind string, partition int, number int64, text string) {
 }
 
 func (c *client) noteAssignment() { c.note(score.Assigned, -1, 0, "") }
+
+func (c *client) noteWarning(text string) { c.note(score.Logged, -1, 0, text) }
+
+// process notes a record that a consumer has read, and takes the time for the record.
+func (c *client) process(partition int, offset int64, value []byte) {
+	c.note(score.Read, partition, offset, string(value))
+	<-time.After(time.Duration(c.workMillis.Load()) * time.Millisecond)
+}
 
 // backOff notes an error of a consumer, and waits as an application does before it tries again.
 func (c *client) backOff(ctx context.Context, err error) {
@@ -150,5 +184,8 @@ func (c *client) sendSteadily(ctx context.Context, send func(partition int, valu
 		}
 	}
 }
+
+// fromEarliest is the default of franz-go and kafka-go.
+const fromEarliest = "auto.offset.reset=earliest"
 
 func unknownSetting(setting string) error { return fmt.Errorf("unknown setting %s", setting) }

@@ -2,11 +2,11 @@ package goclients
 
 import (
 	"context"
+	"slices"
 
 	"github.com/IBM/sarama"
 	"github.com/xdg-go/scram"
 
-	"github.com/gregor-broker/gregor/compat-tests/failover/internal/score"
 	"github.com/gregor-broker/gregor/compat-tests/login"
 )
 
@@ -72,10 +72,21 @@ func consumeSarama(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
+	if slices.Contains(c.settings, fromEarliest) {
+		config.Consumer.Offsets.Initial = sarama.OffsetOldest
+	}
+	// By default, a consumer writes these errors to sarama's log, which has no levels and is shared by all clients of a process.
+	config.Consumer.Return.Errors = true
 	group, err := sarama.NewConsumerGroup(c.brokers, c.argument, config)
 	if err != nil {
 		return err
 	}
+	go func() {
+		for err := range group.Errors() {
+			c.noteWarning(err.Error())
+		}
+	}()
+	c.pausable.Store(&pausable{pause: group.Pause, resumeAll: group.ResumeAll})
 	for ctx.Err() == nil { // Consume returns at each rebalance
 		if err := group.Consume(ctx, []string{c.topic}, saramaHandler{c}); err != nil {
 			c.backOff(ctx, err)
@@ -95,7 +106,7 @@ func (saramaHandler) Cleanup(sarama.ConsumerGroupSession) error { return nil }
 
 func (h saramaHandler) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
 	for m := range claim.Messages() {
-		h.note(score.Read, int(m.Partition), m.Offset, string(m.Value))
+		h.process(int(m.Partition), m.Offset, m.Value)
 		session.MarkMessage(m, "")
 	}
 	return nil

@@ -16,6 +16,9 @@ const (
 	Read     = "read"
 	Assigned = "assigned"
 	Error    = "error"
+	Fatal    = "fatal"
+	Logged   = "logged"
+	Exited   = "exited"
 	Stopped  = "stopped"
 )
 
@@ -87,7 +90,7 @@ func (j *Journal) Add(e Event) {
 		j.Rebalances++
 	case Stopped:
 		j.Stopped = true
-	case Error:
+	case Error, Fatal, Exited:
 		j.Errors[e.Text]++
 		j.Notices++
 	case Failed:

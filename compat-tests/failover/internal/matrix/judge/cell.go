@@ -1,0 +1,71 @@
+// Package judge counts what a condition of the matrix has cost a client, compares gregor's counts with Apache Kafka's, and prints
+// the matrix. It has no clock and no connection: its inputs are the clients' events and the saved results.
+package judge
+
+import (
+	"time"
+
+	"github.com/gregor-broker/gregor/compat-tests/failover/internal/score"
+)
+
+// Place is a cell's position in the matrix.
+type Place struct{ Condition, Client string }
+
+// Cell is what a condition has cost a producer, or all members of a consumer's group.
+type Cell struct {
+	Place
+	// These four fields decide how many records chance can cost the client; see Cell.chance.
+	Guarantee        score.Guarantee
+	Consumer, Abrupt bool
+	RecordsPerSecond float64
+
+	Pause          time.Duration
+	Lost, Repeated int
+	// Failed counts the sends that the library gave up.
+	Failed int
+	// Unread counts the added partitions of which a consumer read nothing.
+	Unread int
+	Fatal  int
+	// Exited means that the client could not start, or has ended. Stuck means that the client runs, but does not work.
+	Exited, Stuck bool
+	// Warnings has one example for each kind of the client's warnings and errors.
+	Warnings map[string]string `json:",omitempty"`
+}
+
+// Note counts an event that reports trouble, and ignores other events.
+func (c *Cell) Note(e score.Event) {
+	switch e.Kind {
+	case score.Failed:
+		c.Failed++
+	case score.Fatal:
+		c.Fatal++
+	case score.Exited:
+		c.Exited = true
+	case score.Error, score.Logged:
+	default:
+		return
+	}
+	if c.Warnings == nil {
+		c.Warnings = map[string]string{}
+	}
+	c.Warnings[e.Kind+": "+kindOf(e.Text)] = e.Text
+}
+
+// Replace replaces the cells at the places of newer cells, and adds the other newer cells.
+func Replace(cells, newer []Cell) (all []Cell) {
+	replaced := byPlace(newer)
+	for _, c := range cells {
+		if _, ok := replaced[c.Place]; !ok {
+			all = append(all, c)
+		}
+	}
+	return append(all, newer...)
+}
+
+func byPlace(cells []Cell) map[Place]Cell {
+	index := map[Place]Cell{}
+	for _, c := range cells {
+		index[c.Place] = c
+	}
+	return index
+}

@@ -1,0 +1,147 @@
+package judge
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gregor-broker/gregor/compat-tests/failover/internal/score"
+)
+
+// A figure is clearly worse than Kafka's if it exceeds twice Kafka's figure by more than chance explains.
+const (
+	factor = 2
+	// pauseByChance covers a rebalance that waits for two heartbeats of 5 s.
+	pauseByChance = 10 * time.Second
+	// uncommitted covers the records that a consumer has read, but not committed, when it loses its partitions: two automatic commits.
+	uncommitted = 10 * time.Second
+	// inFlight covers the records that a producer has sent, or is about to send, when its connection breaks.
+	inFlight = 3 * time.Second
+	// unnoticed covers the records that a producer with acks=0 sends to a previous leader, until its timer refreshes the metadata.
+	unnoticed = 6 * time.Second
+)
+
+// chance returns how many records the client may lose, repeat, and fail to send on any broker, just by bad timing.
+func (c Cell) chance() (lost, repeated, failed int) {
+	recordsOf := func(d time.Duration) int { return int(d.Seconds() * c.RecordsPerSecond) }
+	if c.Consumer {
+		return 0, recordsOf(uncommitted), 0
+	}
+	if c.Guarantee == score.Unacknowledged {
+		lost = recordsOf(unnoticed)
+	}
+	if !c.Abrupt {
+		return lost, 0, 0
+	}
+	if c.Guarantee < score.AtLeastOnce {
+		lost += recordsOf(inFlight)
+	}
+	if c.Guarantee < score.ExactlyOnce {
+		repeated = recordsOf(inFlight)
+	}
+	return lost, repeated, recordsOf(inFlight)
+}
+
+// worse lists in what a cell is clearly worse than Kafka's. harmsData is set if the list has a lost record, or a record that is stored twice.
+func worse(c, kafka Cell) (reasons []string, harmsData bool) {
+	check := func(is bool, format string, args ...any) {
+		if is {
+			reasons = append(reasons, fmt.Sprintf(format, args...))
+		}
+	}
+	count := func(what string, own, kafkas, chance int) {
+		check(own > factor*kafkas+chance, "%s: %d, on Kafka %d", what, own, kafkas)
+	}
+	// A client that does not work on Kafka has no figures there to compare with.
+	if kafka.Exited || kafka.Stuck {
+		check(c.Exited && !kafka.Exited, "exited")
+		return reasons, false
+	}
+	lost, repeated, failed := c.chance()
+	count("lost records", c.Lost, kafka.Lost, lost)
+	if !c.Consumer {
+		count("records stored twice", c.Repeated, kafka.Repeated, repeated)
+	}
+	harmsData = len(reasons) > 0
+	if c.Consumer {
+		count("repeated records", c.Repeated, kafka.Repeated, repeated)
+	}
+	count("failed sends", c.Failed, kafka.Failed, failed)
+	count("unread new partitions", c.Unread, kafka.Unread, 0)
+	check(c.Fatal > 0 && kafka.Fatal == 0, "fatal errors: %d, on Kafka 0", c.Fatal)
+	check(c.Exited, "exited")
+	check(c.Stuck, "stuck")
+	check(c.Pause > factor*kafka.Pause+pauseByChance, "pause: %.1f s, on Kafka %.1f s", c.Pause.Seconds(), kafka.Pause.Seconds())
+	return reasons, harmsData
+}
+
+// Doubtful returns the places of those cells that are clearly worse than Kafka's, but harm no data. A busy machine can cause
+// such a cell, so the cell is a fault only if a second trial confirms it.
+func Doubtful(cells, kafka []Cell) (places []Place) {
+	references := byPlace(kafka)
+	for _, c := range cells {
+		if reference, ok := references[c.Place]; ok {
+			if reasons, harmsData := worse(c, reference); len(reasons) > 0 && !harmsData {
+				places = append(places, c.Place)
+			}
+		}
+	}
+	return places
+}
+
+// Verdict is the result of a comparison.
+type Verdict struct {
+	// Faults fail the run. Leads are worth a look.
+	Faults, Leads []string
+	faulty        map[Place]bool
+}
+
+// Compare judges gregor's cells. A doubtful cell is a fault unless its second trial was no worse than Kafka's cell.
+func Compare(gregor Results, kafka []Cell) Verdict {
+	v := Verdict{faulty: map[Place]bool{}}
+	references, secondTrials := byPlace(kafka), byPlace(gregor.SecondTrials)
+	for _, c := range gregor.Cells {
+		name := c.Condition + ", " + c.Client + ": "
+		reference, ok := references[c.Place]
+		if !ok {
+			v.Faults = append(v.Faults, name+"Kafka has no result to compare with")
+			continue
+		}
+		reasons, harmsData := worse(c, reference)
+		if len(reasons) == 0 {
+			continue
+		}
+		text := name + strings.Join(reasons, "; ")
+		if second, ok := secondTrials[c.Place]; ok && !harmsData {
+			again, _ := worse(second, reference)
+			if len(again) == 0 {
+				v.Leads = append(v.Leads, text+" (not in a second trial)")
+				continue
+			}
+			text += " (second trial: " + strings.Join(again, "; ") + ")"
+		}
+		v.Faults, v.faulty[c.Place] = append(v.Faults, text), true
+	}
+	v.Leads = append(v.Leads, newWarnings(gregor.Cells, references)...)
+	return v
+}
+
+// newWarnings has a line for each kind of warning that a client gives only on gregor, with the conditions in which that is so.
+func newWarnings(cells []Cell, references map[Place]Cell) (lines []string) {
+	conditions := map[string][]string{}
+	for _, c := range cells {
+		reference, ok := references[c.Place]
+		for kind := range c.Warnings {
+			if _, known := reference.Warnings[kind]; ok && !known {
+				key := c.Client + ", " + kind
+				conditions[key] = append(conditions[key], c.Condition)
+			}
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(conditions)) {
+		lines = append(lines, key+" (in "+strings.Join(conditions[key], ", ")+")")
+	}
+	return lines
+}

@@ -1,0 +1,56 @@
+package judge
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Legend explains a cell of the table.
+const Legend = "A cell has gregor's result, then Kafka's: the longest pause in seconds, the lost (L) and repeated (D) records, the failed sends (E),\n" +
+	"the fatal errors (F), and the new partitions that were not read (P). A bold cell is clearly worse on gregor."
+
+// Table returns the matrix in Markdown, with a row for each client. Either broker may lack cells.
+func Table(conditions, clients []string, gregor, kafka []Cell, v Verdict) string {
+	var table strings.Builder
+	fmt.Fprintf(&table, "| client | %s |\n%s|\n", strings.Join(conditions, " | "), strings.Repeat("|---", 1+len(conditions)))
+	brokers := []map[Place]Cell{byPlace(gregor), byPlace(kafka)}
+	for _, client := range clients {
+		table.WriteString("| " + client + " |")
+		for _, condition := range conditions {
+			place := Place{condition, client}
+			var results []string
+			for _, cells := range brokers {
+				if c, ok := cells[place]; ok {
+					results = append(results, c.String())
+				}
+			}
+			text := strings.Join(results, " / ")
+			if v.faulty[place] {
+				text = "**" + text + "**"
+			}
+			table.WriteString(" " + text + " |")
+		}
+		table.WriteString("\n")
+	}
+	return table.String()
+}
+
+func (c Cell) String() string {
+	text := fmt.Sprintf("%.0f", c.Pause.Seconds())
+	if c.Exited {
+		text = "exited"
+	} else if c.Stuck {
+		text = "stuck"
+	}
+	add := func(letter string, count int) {
+		if count > 0 {
+			text += fmt.Sprint(" ", letter, count)
+		}
+	}
+	add("L", c.Lost)
+	add("D", c.Repeated)
+	add("E", c.Failed)
+	add("F", c.Fatal)
+	add("P", c.Unread)
+	return text
+}

@@ -55,9 +55,11 @@ func (i *Image) Gaps(id PartitionID) (gaps []Gap) {
 // AfterGaps returns the end of the gap in which an offset lies, or else the offset. It considers the gaps that are not Lost, and
 // for which applies is true.
 func (i *Image) AfterGaps(id PartitionID, offset int64, applies func(Gap) bool) int64 {
-	for _, g := range i.Gaps(id) {
-		if !g.Lost && g.From <= offset && offset < g.To && applies(g) {
-			offset = g.To
+	for _, set := range i.gaps { // not Gaps, because a commit must not allocate here
+		for _, g := range set.gaps[id] {
+			if !g.Lost && g.From <= offset && offset < g.To && applies(g) {
+				return i.AfterGaps(id, g.To, applies) // another gap may follow directly
+			}
 		}
 	}
 	return offset

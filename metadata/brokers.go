@@ -143,7 +143,8 @@ func (r Replicas) Has(topic ID, partition int32) bool {
 func (r Replicas) Equal(o Replicas) bool { return maps.EqualFunc(r, o, slices.Equal[[]int32]) }
 
 func (l Liveness) record() liveRecord {
-	r := liveRecord{V: 1, Incarnation: textID(l.Incarnation), Ready: l.Ready, Stopping: l.Stopping, Cordoned: l.Cordoned, ACLParts: true, Follows: true, Tiers: true, Offers: true, Listener: l.Listener}
+	r := liveRecord{V: 1, Incarnation: textID(l.Incarnation), Ready: l.Ready, Stopping: l.Stopping, Cordoned: l.Cordoned, Listener: l.Listener}
+	r.ACLParts, r.Follows, r.Tiers, r.Offers, r.DropsEpochZero = true, true, true, true, true
 	r.Offline, r.Degraded = l.Offline.record(), l.Degraded.record()
 	r.Serves, r.TopicDefaults, r.CommonSettings = levelsOf(l.Serves), l.TopicDefaults, l.CommonSettings
 	return r

@@ -162,6 +162,8 @@ type liveRecord struct {
 	Tiers bool `json:"tiers,omitempty"`
 	// Offers says that the broker opens the connections on which separate controllers call it.
 	Offers bool `json:"offers,omitempty"`
+	// DropsEpochZero says that the broker stores no leader epoch for a commit that names epoch 0 in a later epoch.
+	DropsEpochZero bool `json:"dropsEpochZero,omitempty"`
 	// Listener is the one at which it reaches brokers. Earlier versions say nothing of it.
 	Listener string `json:"listener,omitempty"`
 	// TopicDefaults and CommonSettings are those of Liveness. Version 0.4 says nothing of them.

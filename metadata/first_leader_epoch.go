@@ -1,7 +1,11 @@
 package metadata
 
 // Many clients remember leader epochs by topic name, and ignore metadata with a lower epoch. They would hang if a topic that is deleted
-// and created again began at epoch 0. So new partitions begin at the highest leader epoch of all deleted partitions.
+// and created again began at epoch 0. With an equal epoch, consumers would not notice the new topic, and would keep their old offsets.
+// So new partitions begin above the highest leader epoch of all deleted partitions.
+//
+// Epoch 0 is the exception. Clients then meet what they meet on Kafka, and a broker that has seen no election, such as a test broker,
+// keeps all its partitions at the epoch that tests and tools expect.
 
 // keyFirstLeaderEpoch is absent until a partition with an epoch above 0 is deleted. Nodes of version 0.5 ignore the key.
 const keyFirstLeaderEpoch = "first_leader_epoch"
@@ -19,7 +23,7 @@ func (i *Image) FirstLeaderEpoch() int32 { return i.firstLeaderEpoch }
 // raiseFirstLeaderEpoch adds one write for all deletions to the first of them, because a transaction can write a key only once.
 func raiseFirstLeaderEpoch(img *Image, deletions []TopicDecision) []TopicDecision {
 	var first *Plan
-	highest := img.firstLeaderEpoch
+	highest := int32(0)
 	for i := range deletions {
 		d := &deletions[i]
 		if d.Plan.Empty() {
@@ -32,9 +36,24 @@ func raiseFirstLeaderEpoch(img *Image, deletions []TopicDecision) []TopicDecisio
 			highest = max(highest, p.LeaderEpoch)
 		}
 	}
-	if highest > img.firstLeaderEpoch {
-		value := encode(firstLeaderEpochRecord{V: 1, Epoch: highest})
+	next := highest
+	if highest > 0 && img.brokersDropEpochZero() {
+		next++
+	}
+	if next > img.firstLeaderEpoch {
+		value := encode(firstLeaderEpochRecord{V: 1, Epoch: next})
 		first.Commit = append(first.Commit, Change{Op: Op{Kind: OpPut, Key: keyFirstLeaderEpoch, Value: value}, Expect: Unchecked})
 	}
 	return deletions
+}
+
+// brokersDropEpochZero reports whether no running broker is of version 0.7 or earlier. Such a broker believes a committed
+// epoch 0, so epochs must not rise faster than in its version.
+func (i *Image) brokersDropEpochZero() bool {
+	for _, b := range i.regs {
+		if b.liveRev != 0 && !b.live.DropsEpochZero {
+			return false
+		}
+	}
+	return true
 }

@@ -80,8 +80,8 @@ func (n *Node) awaitKafkaGo(ctx context.Context) {
 }
 
 type stopNotice struct {
-	Broker int32
-	Epoch  int64
+	Broker int32 `json:"Broker"`
+	Epoch  int64 `json:"Epoch"`
 }
 
 var stopCall = rpc.Define[stopNotice, struct{}]("prepareStop")

@@ -142,8 +142,8 @@ func (n *Node) newShares(o Options) error {
 
 // shareInvalidation names the states that were reset or deleted.
 type shareInvalidation struct {
-	Group      []byte // not a string, because JSON would change a name that is not UTF-8
-	Partitions []metadata.PartitionID
+	Group      []byte                 `json:"Group"` // not a string, because JSON would change a name that is not UTF-8
+	Partitions []metadata.PartitionID `json:"Partitions"`
 }
 
 func (n *Node) invalidateShareStates(ctx context.Context, broker int32, group string, partitions []metadata.PartitionID) error {

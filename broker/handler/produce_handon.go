@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/tagged"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 )
@@ -45,7 +46,7 @@ const (
 	leastHandedOn = 256 << 10
 	// handedOnTag is a tagged field of gregor's own. It marks a request that was handed on, so that
 	// no broker hands it on again.
-	handedOnTag = 29_551
+	handedOnTag = tagged.HandedOn
 )
 
 // HandedOn counts what a broker handed on to the new leader.

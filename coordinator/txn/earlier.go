@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/tagged"
 )
 
 // earlierReceipts has, for each partition, the last receipt of the transactions that came before a record's own
@@ -22,7 +24,7 @@ var noEarlierTransaction = earlierReceipts{all: true}
 const (
 	// earlierReceiptsTag is the tagged field of TxnMetadataValue that holds earlierReceipts: a byte that is 1 for all, and
 	// the encoded receipts. Kafka and older releases skip the field, and leave it out of the records that they write.
-	earlierReceiptsTag = 29_552
+	earlierReceiptsTag = tagged.EarlierReceipts
 	// mostEarlierBytes bounds what the field adds to a record, and is enough for about 80 partitions. It is small because
 	// every transaction pays for it, and a repair reads only the end of the log, which all producers share.
 	mostEarlierBytes = 512

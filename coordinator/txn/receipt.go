@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/tagged"
 )
 
 // LogID names a partition by its topic's id, so that a topic which was created again is another one.
@@ -40,7 +42,7 @@ type Receipt struct {
 
 // receiptsTag is the tagged field that holds receipts, in TxnMetadataValue and for each partition of a
 // WriteTxnMarkers response. Kafka and older releases skip it.
-const receiptsTag = 29_551
+const receiptsTag = tagged.Receipts
 
 // EncodeReceipts sorts receipts and encodes them. Each topic has its id and a count, and then the
 // partition, leader epoch and offset of each receipt. All numbers are unsigned varints.

@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/tagged"
 )
 
 // A log that has lost its end may lack epochs and partitions of any producer id from before the recovery. So two rules
@@ -18,7 +20,7 @@ import (
 
 // recoveryEpochTag is the tagged field of TxnMetadataValue that holds transaction.recoveryEpoch as an int32. Kafka and older
 // releases leave the field out of the records that they write, so epochs are skipped once more.
-const recoveryEpochTag = 29_554
+const recoveryEpochTag = tagged.RecoveryEpoch
 
 // SetEpochs tells a new shard its leader epoch, and the last leader epoch whose coordinator had to [Shard.Recover], or 0.
 func (s *Shard) SetEpochs(leader, recovery int32) { s.leaderEpoch, s.recoveryEpoch = leader, recovery }

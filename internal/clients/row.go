@@ -102,10 +102,10 @@ func Merge(rows []Row) []Row {
 // Filter selects rows. An empty field matches every row.
 type Filter struct {
 	ID
-	Verbs  []Verb
-	Object string
+	Verbs  []Verb `json:"Verbs"`
+	Object string `json:"Object"`
 	// Busy selects the rows that counted in the last tick, or that have many connections.
-	Busy bool
+	Busy bool `json:"Busy"`
 }
 
 // OfTopic selects the writers and readers of a topic, or of all topics if the name is empty.

@@ -1,10 +1,14 @@
 package compaction
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/gregor-broker/gregor/internal/tagged"
+)
 
 // FetchTag is the tagged field of a partition, in Fetch requests and responses between gregor's brokers, that carries a state and
 // a reason. The field is absent if both are zero. Apache Kafka counts its tags from 0, and ignores those that it does not know.
-const FetchTag = 20_000
+const FetchTag = tagged.Compaction
 
 // fieldSize is the size of the field's body. A later release may append to the body.
 const fieldSize = 5*8 + 4 + 1

@@ -38,11 +38,16 @@ func IsError(kind string) bool { return kind != TopicCreated && kind != RecordsD
 
 // Incident says what has happened to whom. Only Kind is required.
 type Incident struct {
-	Kind, Request                 string
-	Client, Principal, Host       string
-	Topic, Group, TransactionalID string
+	Kind            string `json:"Kind"`
+	Request         string `json:"Request"`
+	Client          string `json:"Client"`
+	Principal       string `json:"Principal"`
+	Host            string `json:"Host"`
+	Topic           string `json:"Topic"`
+	Group           string `json:"Group"`
+	TransactionalID string `json:"TransactionalID"`
 	// Subject is one of the schema registry. Topic is then the registry's topic, whose ACLs a broker of release 0.6.0 checks instead.
-	Subject string
+	Subject string `json:"Subject"`
 }
 
 // About names the incident's resources, as in "topic orders, group billing".
@@ -60,9 +65,10 @@ func (in Incident) About() string {
 type Entry struct {
 	Incident
 	// Detail is that of the last incident.
-	Detail      string
-	Count       int
-	First, Last time.Time
+	Detail string    `json:"Detail"`
+	Count  int       `json:"Count"`
+	First  time.Time `json:"First"`
+	Last   time.Time `json:"Last"`
 
 	logged   time.Time
 	unlogged int

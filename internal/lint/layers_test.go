@@ -185,7 +185,8 @@ var layers = map[string]layer{
 	"internal/incident":      {third: []string{zerolog}},
 	"internal/loglimit":      {third: []string{zerolog}},
 	"internal/rpc":           {third: []string{kerr, xsys}},
-	"internal/compaction":    {},
+	"internal/compaction":    {ours: []string{"internal/tagged"}},
+	"internal/tagged":        {},
 	"internal/uploadbody":    {},
 	"internal/aclcheck":      {third: []string{kmsg}},
 	"internal/admincall":     {},
@@ -302,7 +303,7 @@ var unboundPrefixes = []string{"bench", "compat-tests", "sim", "internal/tests",
 
 // pure packages hold decisions only. What happens at what time, in what order
 // and on which goroutine is their caller's, so a test can play every schedule.
-var pure = []string{"auth", "internal/compaction", "internal/timetext", "internal/topicrule", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "web/registry", "web/registry/decode", "web/registry/jsonschema", "web/registry/protobuf"}
+var pure = []string{"auth", "internal/compaction", "internal/tagged", "internal/timetext", "internal/topicrule", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "web/registry", "web/registry/decode", "web/registry/jsonschema", "web/registry/protobuf"}
 
 // pureForbidden are the standard packages that a pure package has no use for.
 // sync is allowed in protocol for pools of codecs only; see pureExceptions.

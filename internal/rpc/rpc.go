@@ -11,8 +11,8 @@
 // by the text. Whether the handler runs on this node or on another one, the caller sees the same code and the same text.
 //
 // Nodes of different releases call each other during an upgrade. Therefore the name, the layout and the JSON fields of a
-// released call must not change, and a new field must be one that older nodes may ignore. older.go has everything that
-// exists only for older releases.
+// released call must not change, and a new field must be one that older nodes may ignore. release/promise/calls.txt lists
+// the released calls. older.go has everything that exists only for older releases.
 package rpc
 
 import (
@@ -20,6 +20,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"sync"
 
@@ -32,14 +33,17 @@ type Call[Request, Response any] struct {
 	layout Layout
 }
 
-// Define declares a call. The name must be unique among all calls, and consist of letters only.
+// Define declares a call, in a package variable. The name must be unique among all calls, and consist of letters only.
 func Define[Request, Response any](name string) Call[Request, Response] {
 	return DefineAs[Request, Response](standard, name)
 }
 
 // DefineAs declares a call that was released with another layout than that of Define.
 func DefineAs[Request, Response any](layout Layout, name string) Call[Request, Response] {
-	return Call[Request, Response]{name, layout}
+	c := Call[Request, Response]{name, layout}
+	c.declare("request", reflect.TypeFor[Request]())
+	c.declare("response", reflect.TypeFor[Response]())
+	return c
 }
 
 // Handle registers the handler of a call. The handler's context ends at the caller's deadline. All handlers must be

@@ -14,9 +14,9 @@ import (
 )
 
 type createTopicsArgs struct {
-	Topics       []metadata.NewTopic
-	ValidateOnly bool
-	Asking       Settings
+	Topics       []metadata.NewTopic `json:"Topics"`
+	ValidateOnly bool                `json:"ValidateOnly"`
+	Asking       Settings            `json:"Asking"`
 	// usedIDs collects the topic ids of all attempts, on the node that asks.
 	usedIDs map[metadata.ID]bool
 }
@@ -71,8 +71,8 @@ var opDeleteTopics = define("DeleteTopics", func(s state, refs []metadata.TopicR
 })
 
 type createPartitionsArgs struct {
-	Topics       []metadata.NewPartitions
-	ValidateOnly bool
+	Topics       []metadata.NewPartitions `json:"Topics"`
+	ValidateOnly bool                     `json:"ValidateOnly"`
 }
 
 // CreatePartitions adds partitions to topics, or with validateOnly says what
@@ -139,8 +139,8 @@ func unavailable(ctx context.Context, err error) error {
 }
 
 type electLeadersArgs struct {
-	Kind   metadata.ElectionType
-	Topics []metadata.TopicPartitions
+	Kind   metadata.ElectionType      `json:"Kind"`
+	Topics []metadata.TopicPartitions `json:"Topics"`
 	// withLogs is the environment of an unclean election.
 	withLogs *metadata.Env
 }
@@ -193,8 +193,8 @@ var opElectLeaders = define("ElectLeaders", func(s state, a electLeadersArgs) ([
 })
 
 type reassignArgs struct {
-	Asked         []metadata.Reassignment
-	AllowRFChange bool
+	Asked         []metadata.Reassignment `json:"Asked"`
+	AllowRFChange bool                    `json:"AllowRFChange"`
 }
 
 // Reassign begins, changes and undoes reassignments. See metadata.Reassign.
@@ -234,11 +234,11 @@ var opAlterPartition = define("AlterPartition", func(s state, req metadata.ISRRe
 }, same)
 
 type alterQuotasArgs struct {
-	Alterations []metadata.QuotaAlteration
+	Alterations []metadata.QuotaAlteration `json:"Alterations"`
 	// Resolved are the host names among them that the asking node could look
 	// up.
-	Resolved     []string
-	ValidateOnly bool
+	Resolved     []string `json:"Resolved"`
+	ValidateOnly bool     `json:"ValidateOnly"`
 }
 
 // AlterQuotas changes the quotas of users, client ids and addresses, or with
@@ -268,9 +268,9 @@ var opAlterQuotas = define("AlterQuotas", func(s state, a alterQuotasArgs) ([]me
 }, same)
 
 type alterScramArgs struct {
-	Deletions  []metadata.ScramID
-	Upsertions []metadata.ScramUpsertion
-	undone     map[string]bool // see Options.UndoneByUsersDir
+	Deletions  []metadata.ScramID        `json:"Deletions"`
+	Upsertions []metadata.ScramUpsertion `json:"Upsertions"`
+	undone     map[string]bool           // see Options.UndoneByUsersDir
 }
 
 // AlterScram stores and deletes SCRAM credentials. See metadata.AlterScram.
@@ -287,9 +287,9 @@ var opAlterScram = define("AlterScram", func(s state, a alterScramArgs) ([]metad
 })
 
 type updateFeaturesArgs struct {
-	Updates      []metadata.FeatureUpdate
-	ValidateOnly bool
-	Asking       Settings
+	Updates      []metadata.FeatureUpdate `json:"Updates"`
+	ValidateOnly bool                     `json:"ValidateOnly"`
+	Asking       Settings                 `json:"Asking"`
 }
 
 // UpdateFeatures finalizes levels of features, all that are asked for or none, or
@@ -306,7 +306,9 @@ var opUpdateFeatures = define("UpdateFeatures", func(s state, a updateFeaturesAr
 	return results, plans
 }, same).electing(always)
 
-type unregisterArgs struct{ ID int32 }
+type unregisterArgs struct {
+	ID int32 `json:"ID"`
+}
 
 // UnregisterBroker forgets a broker. See metadata.Unregister.
 func (c *Controller) UnregisterBroker(ctx context.Context, id int32) (metadata.Outcome, error) {

@@ -11,10 +11,10 @@ import (
 )
 
 type alterConfigsArgs struct {
-	Alterations  []metadata.ConfigAlteration
-	ValidateOnly bool
+	Alterations  []metadata.ConfigAlteration `json:"Alterations"`
+	ValidateOnly bool                        `json:"ValidateOnly"`
 	// Validated says that the asking node has validated what is validatedByAsker.
-	Validated bool `json:",omitempty"`
+	Validated bool `json:"Validated,omitempty"`
 }
 
 // validatedByAsker says whether the configs of a resource have to fit a broker's other

@@ -7,9 +7,9 @@ import (
 )
 
 type markDegradedArgs struct {
-	ID          int32
-	Incarnation metadata.ID
-	Reason      metadata.Degradation
+	ID          int32                `json:"ID"`
+	Incarnation metadata.ID          `json:"Incarnation"`
+	Reason      metadata.Degradation `json:"Reason"`
 }
 
 // MarkDegraded marks all replicas of a broker's process as degraded, or with metadata.Healthy removes

@@ -17,8 +17,8 @@ var opAddLink = define("AddLink", func(s state, l metadata.Link) ([]metadata.Out
 }, same)
 
 type changeLinkArgs struct {
-	Link metadata.Link
-	Cuts []metadata.Cut
+	Link metadata.Link  `json:"Link"`
+	Cuts []metadata.Cut `json:"Cuts"`
 }
 
 // ChangeLink replaces the link. See metadata.ChangeLink.
@@ -31,8 +31,8 @@ var opChangeLink = define("ChangeLink", func(s state, a changeLinkArgs) ([]metad
 }, same)
 
 type removeLinkArgs struct {
-	ID    string
-	State metadata.LinkState
+	ID    string             `json:"ID"`
+	State metadata.LinkState `json:"State"`
 }
 
 // RemoveLink ends the link. See metadata.RemoveLink.
@@ -45,9 +45,9 @@ var opRemoveLink = define("RemoveLink", func(s state, a removeLinkArgs) ([]metad
 }, same)
 
 type syncShadowsArgs struct {
-	Link   string
-	Topics []metadata.SourceTopic
-	Asking Settings
+	Link   string                 `json:"Link"`
+	Topics []metadata.SourceTopic `json:"Topics"`
+	Asking Settings               `json:"Asking"`
 }
 
 // SyncShadows makes shadows what the source's topics are. See metadata.SyncShadows.
@@ -70,8 +70,8 @@ var opRaiseEpochs = define("RaiseEpochs", func(s state, raises []metadata.EpochR
 }, same)
 
 type syncAccessArgs struct {
-	Link   string
-	Source metadata.SourceAccess
+	Link   string                `json:"Link"`
+	Source metadata.SourceAccess `json:"Source"`
 }
 
 // SyncAccess copies the source's ACLs and quotas. See metadata.SyncAccess.

@@ -29,7 +29,9 @@ const (
 	appliedLimit = 3 * time.Second
 )
 
-type appliedArgs struct{ Revision int64 }
+type appliedArgs struct {
+	Revision int64 `json:"Revision"`
+}
 
 // answerApplied answers once this node's subscribers have applied a revision.
 func (c *Controller) answerApplied(ctx context.Context, a appliedArgs) (bool, error) {
@@ -88,7 +90,9 @@ type ReplicaEnd struct {
 	Epochs []metadata.EpochStart `json:",omitempty"`
 }
 
-type logEndsArgs struct{ Partitions []metadata.PartitionID }
+type logEndsArgs struct {
+	Partitions []metadata.PartitionID `json:"Partitions"`
+}
 
 // answerLogEnds says how far the logs of this node go, in the order asked for.
 func (c *Controller) answerLogEnds(_ context.Context, a logEndsArgs) ([]ReplicaEnd, error) {

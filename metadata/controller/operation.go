@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -12,6 +13,7 @@ import (
 // these must stay compatible. Unexported fields of A stay on their node. R has its error in a field Err.
 type definition[A, R any] struct {
 	name     string
+	call     rpc.Call[opRequest, opResponse[R]]
 	decide   func(state, A) ([]R, []metadata.Plan)
 	onRepeat func(*operation[A, R])
 	errField []int
@@ -35,7 +37,8 @@ var handlers []func(*Controller)
 // same, removal, or a function that applies the rules of retried.go.
 func define[A, R any](name string, decide func(state, A) ([]R, []metadata.Plan), onRepeat func(*operation[A, R])) *definition[A, R] {
 	d := defineLocal(decide, onRepeat)
-	d.name, handlers = name, append(handlers, d.handle)
+	d.name, d.call = name, defineCall[A, R](name)
+	handlers = append(handlers, d.handle)
 	return d
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -32,8 +33,11 @@ type opResponse[R any] struct {
 	Revision int64 `json:"revision,omitempty"`
 }
 
-func opCall[R any](name string) rpc.Call[opRequest, opResponse[R]] {
-	return rpc.DefineAs[opRequest, opResponse[R]](rpc.Flat, name)
+// defineCall declares the call of an operation with the arguments A and the results R.
+func defineCall[A, R any](name string) rpc.Call[opRequest, opResponse[R]] {
+	call := rpc.DefineAs[opRequest, opResponse[R]](rpc.Flat, name)
+	call.DeclareRaw("args", reflect.TypeFor[A]())
+	return call
 }
 
 // callResult is one result without its error, and that.
@@ -144,7 +148,7 @@ func ask[A, R any](ctx context.Context, c *Controller, op operation[A, R], img *
 	})
 	defer stop()
 	// With the flag, a controller of 0.4.0 reports success for whatever it does not find, before recognize can judge that.
-	resp, err := opCall[R](op.name).Ask(ctx, c.calls, img.ControllerID(), opRequest{args, retried && op.recognize == nil})
+	resp, err := op.call.Ask(ctx, c.calls, img.ControllerID(), opRequest{args, retried && op.recognize == nil})
 	if err != nil {
 		return nil, 0, err
 	}
@@ -191,7 +195,7 @@ func (c *Controller) handleCalls() {
 }
 
 func (d *definition[A, R]) handle(c *Controller) {
-	opCall[R](d.name).Handle(c.calls, func(ctx context.Context, req opRequest) (none opResponse[R], _ error) {
+	d.call.Handle(c.calls, func(ctx context.Context, req opRequest) (none opResponse[R], _ error) {
 		var args A
 		if err := json.Unmarshal(req.Args, &args); err != nil {
 			return none, kerr.InvalidRequest

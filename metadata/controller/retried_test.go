@@ -189,7 +189,7 @@ func TestRemovalThatAnOlderNodeRepeatsSucceeds(t *testing.T) {
 		controller, broker, _ := lossy(t)
 		args := []byte(`[{"Name":"gone"}]`)
 		for retried, want := range map[bool]int16{true: 0, false: kerr.UnknownTopicOrPartition.Code} {
-			resp, err := opCall[metadata.TopicResult](opDeleteTopics.name).Ask(t.Context(), broker.calls, controller.opts.NodeID, opRequest{args, retried})
+			resp, err := opDeleteTopics.call.Ask(t.Context(), broker.calls, controller.opts.NodeID, opRequest{args, retried})
 			if err != nil || resp.Results[0].Code != want || resp.Results[0].Result.Name != "gone" {
 				t.Errorf("retried %v: %+v, %v", retried, resp, err)
 			}

@@ -7,8 +7,8 @@ import (
 )
 
 type undeleteArgs struct {
-	Undeletion metadata.Undeletion
-	Asking     Settings
+	Undeletion metadata.Undeletion `json:"Undeletion"`
+	Asking     Settings            `json:"Asking"`
 }
 
 // Undelete creates a topic whose logs the brokers have built. See metadata.Undelete.

@@ -14,11 +14,11 @@ import (
 // batchAnswer is what this cluster has before a resumption.
 type batchAnswer struct {
 	// End is this log's last leader epoch up to the resumption's, and where that epoch ends.
-	End replication.EpochEnd
+	End replication.EpochEnd `json:"End"`
 	// Summary is that of the batch before the resumption, or before End if that is lower. It is zero if the log no longer has the batch.
-	Summary batchSummary
+	Summary batchSummary `json:"Summary"`
 	// Unreadable is the error of the disk or the bucket.
-	Unreadable string `json:",omitempty"`
+	Unreadable string `json:"Unreadable,omitempty"`
 }
 
 // askBatchBefore asks the partition's present leader.

@@ -9,25 +9,27 @@ import (
 // batchSummary is what two copies of a batch are compared by, although either cluster may have compacted its copy.
 type batchSummary struct {
 	batchIdentity
-	Size int
+	Size int `json:"Size"`
 	// Comparable is false for a batch that is damaged, or has no records.
-	Comparable bool
+	Comparable bool `json:"Comparable"`
 	// Content is the zero value if compaction has rewritten the batch.
-	Content batchContent
+	Content batchContent `json:"Content"`
 }
 
 // batchIdentity is what compaction keeps of a batch that still has records. The base sequence is not among that: it means nothing
 // without a producer id, and then differs between clients and cleaners.
 type batchIdentity struct {
-	BaseOffset, LastOffset, ProducerID int64
-	Epoch                              int32
+	BaseOffset int64 `json:"BaseOffset"`
+	LastOffset int64 `json:"LastOffset"`
+	ProducerID int64 `json:"ProducerID"`
+	Epoch      int32 `json:"Epoch"`
 }
 
 type batchContent struct {
-	Known        bool
-	MaxTimestamp int64
+	Known        bool  `json:"Known"`
+	MaxTimestamp int64 `json:"MaxTimestamp"`
 	// Checksum is not the batch's CRC, which changes when gregor's compaction clears the transactional flag.
-	Checksum uint32
+	Checksum uint32 `json:"Checksum"`
 }
 
 func summarize(b protocol.Batch) batchSummary {

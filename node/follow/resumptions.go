@@ -15,8 +15,8 @@ import (
 type resumption struct {
 	metadata.PartitionID
 	// Offset follows the last batch that this cluster has from the source, and Epoch is the leader epoch of that batch.
-	Offset int64
-	Epoch  int32
+	Offset int64 `json:"Offset"`
+	Epoch  int32 `json:"Epoch"`
 }
 
 // comparison is an open resumption.

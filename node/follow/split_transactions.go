@@ -20,16 +20,17 @@ import (
 // epochs (rule F2), so it ends here at the cutover. The cut does not tell that offset, because it moves as strays are written.
 type splitQuestion struct {
 	metadata.PartitionID
-	SourceEpoch int32
+	SourceEpoch int32 `json:"SourceEpoch"`
 }
 
 // splitTransactions are the transactions of a partition that were open at the offset Cutover, and are not committed here.
 type splitTransactions struct {
-	Cutover int64
+	Cutover int64 `json:"Cutover"`
 	// Open and Aborted map producer ids to first offsets.
-	Open, Aborted map[int64]int64
+	Open    map[int64]int64 `json:"Open"`
+	Aborted map[int64]int64 `json:"Aborted"`
 	// Incomplete says that compaction may have removed transactions from Aborted.
-	Incomplete bool `json:",omitempty"`
+	Incomplete bool `json:"Incomplete,omitempty"`
 }
 
 // findSplit returns nil if the log no longer tells.

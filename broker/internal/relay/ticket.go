@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/tagged"
 )
 
 // FetchTag is a tagged field of gregor's own, which older brokers ignore. In a Fetch request it has a Wish, and in an otherwise
 // empty response a Ticket.
-const FetchTag = 29_553
+const FetchTag = tagged.Relay
 
 // Wish is what a follower says about the bucket. Zero means that the fetch has nothing to do with the bucket.
 type Wish int8

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/share"
+	"github.com/gregor-broker/gregor/internal/tagged"
 )
 
 // conditionTag is the tagged field of a partition in which gregor's brokers add a condition to
@@ -19,7 +20,7 @@ import (
 //	ReadShareGroupState        share.LogEnds
 //	DeleteShareGroupState      the share.Version of the state to delete
 //	ReadShareGroupStateSummary empty: the response has the version's claim in the same field
-const conditionTag = 10_000
+const conditionTag = tagged.ShareCondition
 
 func conditionOf(tags *kmsg.Tags) (value []byte, found bool) {
 	tags.Each(func(tag uint32, v []byte) {

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/coordinator/txn"
+	"github.com/gregor-broker/gregor/internal/tagged"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -26,7 +27,7 @@ import (
 // previous coordinator served nobody who knew more.
 
 // sinceTag holds the revision of metadata, 8 bytes, that a request is meant with.
-const sinceTag = 29_550
+const sinceTag = tagged.TopicsSince
 
 // topicsSince is the revision from which on metadata has the topics that an image has
 // under these names.

@@ -45,9 +45,9 @@ type Service struct {
 
 // brokerRows is one broker's part of a report.
 type brokerRows struct {
-	Rows      []clients.Row
-	Incidents []incident.Entry
-	Now       time.Time
+	Rows      []clients.Row    `json:"Rows"`
+	Incidents []incident.Entry `json:"Incidents"`
+	Now       time.Time        `json:"Now"`
 }
 
 var rowsCall = rpc.Define[clients.Filter, brokerRows]("clients")

@@ -17,8 +17,8 @@ import (
 
 // brokerTopics is what one broker knows about the use of topics.
 type brokerTopics struct {
-	Uses     map[string]clients.TopicUse
-	UptimeMs int64
+	Uses     map[string]clients.TopicUse `json:"Uses"`
+	UptimeMs int64                       `json:"UptimeMs"`
 }
 
 var topicsCall = rpc.Define[struct{}, brokerTopics]("topicUses")

@@ -37,8 +37,8 @@ func (c *Census) NoteProducers(added int) { c.grow(int64(added) * producerWeight
 
 // announcement lists the stems of the topics for whose new producers a broker has no memory.
 type announcement struct {
-	Broker int32
-	Stems  []string
+	Broker int32    `json:"Broker"`
+	Stems  []string `json:"Stems"`
 	// at is when this broker sent or received the announcement.
 	at time.Time
 }

@@ -21,7 +21,7 @@ const offsetsAtOnce = 20_000
 
 type copyQuestion struct {
 	linkAt
-	Groups []follow.GroupOffsets
+	Groups []follow.GroupOffsets `json:"Groups"`
 }
 
 // CopyOffsets implements follow.Coordinators.
@@ -141,8 +141,10 @@ func (c *Coordinators) movedShares(ctx context.Context, shard int32, g follow.Gr
 
 type lowerQuestion struct {
 	linkAt
-	Groups, Shares []int32
-	Starts, Ends   shadowEnds
+	Groups []int32    `json:"Groups"`
+	Shares []int32    `json:"Shares"`
+	Starts shadowEnds `json:"Starts"`
+	Ends   shadowEnds `json:"Ends"`
 }
 
 // lowerOffsets has all coordinators lower what lies beyond the ends, and counts that. They also raise what lies below the starts.

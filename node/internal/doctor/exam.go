@@ -22,8 +22,8 @@ type exam struct {
 }
 
 type results struct {
-	Findings  []*finding
-	Unchecked []string
+	Findings  []*finding `json:"Findings"`
+	Unchecked []string   `json:"Unchecked"`
 }
 
 func (r *results) add(more results) {
@@ -33,12 +33,12 @@ func (r *results) add(more results) {
 type finding struct {
 	diagnosis.Finding
 	// About has all that a user must be allowed to describe in order to see the finding.
-	About []resource
+	About []resource `json:"About"`
 }
 
 type resource struct {
-	Type metadata.ACLResourceType
-	Name string
+	Type metadata.ACLResourceType `json:"Type"`
+	Name string                   `json:"Name"`
 }
 
 var theCluster = resource{metadata.ACLCluster, metadata.ACLClusterName}

@@ -20,16 +20,17 @@ import (
 
 // nodeReport is what a node has found out about itself.
 type nodeReport struct {
-	Node      int32
-	Results   results
-	Incidents []incident.Entry
+	Node      int32            `json:"Node"`
+	Results   results          `json:"Results"`
+	Incidents []incident.Entry `json:"Incidents"`
 	// Purged has the topics of recent DeleteRecords requests. Release 0.6.0 would take them for errors if they were among the incidents.
-	Purged []string
+	Purged []string `json:"Purged"`
 	// LargestHolder is a sentence about the application with the most connections.
-	LargestHolder string
-	Version       string
+	LargestHolder string `json:"LargestHolder"`
+	Version       string `json:"Version"`
 	// Began and Ended are times of the node's clock.
-	Began, Ended time.Time
+	Began time.Time `json:"Began"`
+	Ended time.Time `json:"Ended"`
 }
 
 func (r *nodeReport) addIncidents(all []incident.Entry) {

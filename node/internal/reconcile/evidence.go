@@ -29,27 +29,27 @@ const (
 type partitionsQuestion struct {
 	Scope
 	// Cuts has the partitions that are asked about.
-	Cuts map[string]map[int32]int64
+	Cuts map[string]map[int32]int64 `json:"Cuts"`
 	// Producers are those whose markers are wanted.
-	Producers map[int64]horizon `json:",omitempty"`
+	Producers map[int64]horizon `json:"Producers,omitempty"`
 	// Only names the producers that are asked about; nil for all.
-	Only []int64 `json:",omitempty"`
+	Only []int64 `json:"Only,omitempty"`
 	// Doubt has the leader make an inquiry about each open transaction, whose producer a coordinator may have lost.
-	Doubt bool `json:",omitempty"`
+	Doubt bool `json:"Doubt,omitempty"`
 	// Strict makes the call fail if a partition cannot be asked, also in a running cluster.
-	Strict bool `json:",omitempty"`
+	Strict bool `json:"Strict,omitempty"`
 }
 
 // horizon says how far back a producer's markers matter: to one that is older than both.
 type horizon struct {
-	Epoch int16
-	Ms    int64
+	Epoch int16 `json:"Epoch"`
+	Ms    int64 `json:"Ms"`
 	// QuietMs spares the partitions where nothing is open and the producer's last marker is older.
-	QuietMs int64 `json:",omitempty"`
+	QuietMs int64 `json:"QuietMs,omitempty"`
 	// LaterEpochs says that only markers of epochs above Epoch matter.
-	LaterEpochs bool `json:",omitempty"`
+	LaterEpochs bool `json:"LaterEpochs,omitempty"`
 	// Receipts are positions before which no marker matters.
-	Receipts []txn.Receipt `json:",omitempty"`
+	Receipts []txn.Receipt `json:"Receipts,omitempty"`
 }
 
 func widen(all map[int64]horizon, producer int64, h horizon) {
@@ -155,7 +155,7 @@ func eachPartition[T any](ctx context.Context, r *Reconciler, q partitionsQuesti
 type observed struct {
 	txn.Evidence
 	// Incomplete says that some partitions could not be asked.
-	Incomplete bool `json:",omitempty"`
+	Incomplete bool `json:"Incomplete,omitempty"`
 	// unreached says that some of those have a leader.
 	unreached bool
 	// silent are the brokers that have not responded in time.
@@ -278,10 +278,10 @@ func fittingStep(p *replication.Partition, end, step int64) int64 {
 
 type historyQuestion struct {
 	Scope
-	Shards    []int32
-	Producers []int64
+	Shards    []int32 `json:"Shards"`
+	Producers []int64 `json:"Producers"`
 	// Open are the transactions that a running cluster is repairing; see txn.History.Shorten.
-	Open []txn.Open `json:",omitempty"`
+	Open []txn.Open `json:"Open,omitempty"`
 }
 
 // historyHere has at least one transaction of each producer that it names. In a running cluster it leaves out

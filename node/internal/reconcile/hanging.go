@@ -15,14 +15,14 @@ import (
 
 // transactionQuestion asks whether one of some shards has a partition in a producer's transaction.
 type transactionQuestion struct {
-	Shards    []int32
-	Producer  int64
-	Topic     string
-	Partition int32
+	Shards    []int32 `json:"Shards"`
+	Producer  int64   `json:"Producer"`
+	Topic     string  `json:"Topic"`
+	Partition int32   `json:"Partition"`
 }
 
 type transactionAnswer struct {
-	Found bool
+	Found bool `json:"Found"`
 }
 
 // InTransaction reports whether a coordinator has a partition in a producer's transaction. It fails unless all

@@ -225,19 +225,19 @@ func (r *Reconciler) askCoordinators(ctx context.Context, img *metadata.Image, q
 
 type examineQuestion struct {
 	Scope
-	Shards []int32
-	Open   []txn.Open
+	Shards []int32    `json:"Shards"`
+	Open   []txn.Open `json:"Open"`
 	// Terms has the leader epoch in which each of Open was observed.
-	Terms  []int32
-	Epochs map[int64]int16
+	Terms  []int32         `json:"Terms"`
+	Epochs map[int64]int16 `json:"Epochs"`
 	// Truncated is as in txn.Evidence.
-	Truncated []txn.Open `json:",omitempty"`
+	Truncated []txn.Open `json:"Truncated,omitempty"`
 }
 
 type examined struct {
 	txn.Finding
 	// Complete says that all shards have answered.
-	Complete bool
+	Complete bool `json:"Complete"`
 	// disputedBy has Disputed for each shard of this broker that has answered.
 	disputedBy map[int32][]int64
 }

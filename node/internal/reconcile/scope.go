@@ -26,8 +26,8 @@ const ShardTimeout = 10 * time.Second
 // the request concerns the running cluster, whose transactions are left alone while a link copies the
 // coordinators' logs.
 type Scope struct {
-	Link     string
-	Revision int64
+	Link     string `json:"Link"`
+	Revision int64  `json:"Revision"`
 }
 
 // OfLink is the scope of the image's link.

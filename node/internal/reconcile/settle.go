@@ -17,7 +17,7 @@ import (
 
 type endQuestion struct {
 	Scope
-	Endings []txn.Ending
+	Endings []txn.Ending `json:"Endings"`
 }
 
 // EndAll has the leaders write the markers that end transactions.
@@ -159,8 +159,8 @@ func (r *Reconciler) report(scope Scope, t *tally) {
 
 type verdictQuestion struct {
 	Scope
-	Shards  []int32
-	Verdict txn.Verdict
+	Shards  []int32     `json:"Shards"`
+	Verdict txn.Verdict `json:"Verdict"`
 }
 
 func verdictQuestions(scope Scope, byLeader map[int32][]int32, verdict txn.Verdict) map[int32]verdictQuestion {
@@ -191,8 +191,8 @@ func (r *Reconciler) takeVerdict(ctx context.Context, q verdictQuestion) (done b
 
 // settled lists the producers whose verdict is committed.
 type settled struct {
-	Producers []int64
-	Complete  bool
+	Producers []int64 `json:"Producers"`
+	Complete  bool    `json:"Complete"`
 }
 
 // takeRepair is takeVerdict for a running cluster, where some shards may be unavailable.

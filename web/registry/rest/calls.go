@@ -54,18 +54,18 @@ var ErrNotSent = rpc.ErrNotSent
 
 // call is a request as brokers hand it to each other.
 type call struct {
-	Method string
+	Method string `json:"Method"`
 	// Path has the parts of the path, each as users wrote it.
-	Path  []string
-	Query url.Values `json:",omitempty"`
-	Body  []byte     `json:",omitempty"`
+	Path  []string   `json:"Path"`
+	Query url.Values `json:"Query,omitempty"`
+	Body  []byte     `json:"Body,omitempty"`
 	// Again says that a broker may have done what is asked, and died.
-	Again bool `json:",omitempty"`
+	Again bool `json:"Again,omitempty"`
 	// Client is set if the leader has to check the ACLs of single subjects.
-	Client *webaccess.Client `json:",omitempty"`
+	Client *webaccess.Client `json:"Client,omitempty"`
 	// InParts permits a reply that has a Remainder. The next call names that Remainder to get the next part.
-	InParts   bool       `json:",omitempty"`
-	Remainder *remainder `json:",omitempty"`
+	InParts   bool       `json:"InParts,omitempty"`
+	Remainder *remainder `json:"Remainder,omitempty"`
 	clientTraits
 	// bySubjectOnly says that the ACLs of the topic alone would deny the request.
 	bySubjectOnly bool
@@ -76,10 +76,10 @@ type call struct {
 
 // reply is an answer for the client.
 type reply struct {
-	Status int
-	Body   []byte `json:",omitempty"`
+	Status int    `json:"Status"`
+	Body   []byte `json:"Body,omitempty"`
 	// Remainder is set if Body has only a part of a list.
-	Remainder *remainder `json:",omitempty"`
+	Remainder *remainder `json:"Remainder,omitempty"`
 }
 
 // calls has requests answered by the leader.

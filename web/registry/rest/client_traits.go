@@ -9,9 +9,9 @@ import (
 // The zero value has to be safe for every client, because an older broker forwards none.
 type clientTraits struct {
 	// These are as in registry.Draft.
-	CountsMapEntries     bool `json:",omitempty"`
-	SkipsMapEntries      bool `json:",omitempty"`
-	IgnoresReturnedRules bool `json:",omitempty"`
+	CountsMapEntries     bool `json:"CountsMapEntries,omitempty"`
+	SkipsMapEntries      bool `json:"SkipsMapEntries,omitempty"`
+	IgnoresReturnedRules bool `json:"IgnoresReturnedRules,omitempty"`
 }
 
 // traitsOf recognizes a client by its own header or by its HTTP library.

@@ -21,9 +21,9 @@ const partBytes = 2 << 20
 // remainder says what a list still lacks. It names the last version that was sent and not an offset,
 // so that a change between two parts neither repeats nor skips another version.
 type remainder struct {
-	AfterSubject string
-	AfterVersion int32
-	Count        int
+	AfterSubject string `json:"AfterSubject"`
+	AfterVersion int32  `json:"AfterVersion"`
+	Count        int    `json:"Count"`
 }
 
 // of returns the remainder among versions that are sorted by subject and number.

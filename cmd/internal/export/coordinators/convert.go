@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/records"
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/coordinator/txn"
+	"github.com/gregor-broker/gregor/internal/tagged"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -98,7 +99,7 @@ func neededFeature(topic string, record Record) string {
 }
 
 // firstOwnTag is the lowest of gregor's tagged fields in a transaction's record.
-const firstOwnTag = 29551
+const firstOwnTag = tagged.Receipts
 
 // transaction gives a transaction all partitions of __consumer_offsets if it has one of them. The record does not name the group, whose
 // offsets may have moved, or may not have been sent yet. A marker in the other partitions has no effect.

@@ -1,0 +1,45 @@
+// Package tagged has the numbers of the tagged fields that gregor adds to Kafka's messages and records. Kafka counts its tags
+// from 0, and skips those that it does not know, as older releases of gregor do. The package that uses a field describes its content.
+//
+// Nodes of different releases read each other's fields, so a released number must not change.
+package tagged
+
+// A new field also needs its rows in Fields.
+const (
+	ShareCondition  = 10_000
+	Compaction      = 20_000
+	TopicsSince     = 29_550
+	HandedOn        = 29_551
+	Receipts        = 29_551
+	EarlierReceipts = 29_552
+	Relay           = 29_553
+	RecoveryEpoch   = 29_554
+)
+
+// Field is the use of a tag in one place of a message.
+type Field struct {
+	Message, Name string
+	Tag           uint32
+}
+
+// Fields lists the fields for release/promise/calls.txt.
+func Fields() []Field {
+	return []Field{
+		{"InitializeShareGroupState request partition", "condition", ShareCondition},
+		{"ReadShareGroupState request partition", "condition", ShareCondition},
+		{"DeleteShareGroupState request partition", "condition", ShareCondition},
+		{"ReadShareGroupStateSummary request partition", "condition", ShareCondition},
+		{"ReadShareGroupStateSummary response partition", "claim", ShareCondition},
+		{"Fetch request partition", "compaction", Compaction},
+		{"Fetch response partition", "compaction", Compaction},
+		{"Fetch request", "relay wish", Relay},
+		{"Fetch response", "relay ticket", Relay},
+		{"Produce request", "handed on", HandedOn},
+		{"AddPartitionsToTxn request", "topics since", TopicsSince},
+		{"WriteTxnMarkers request", "topics since", TopicsSince},
+		{"WriteTxnMarkers response partition", "receipts", Receipts},
+		{"TxnMetadataValue", "receipts", Receipts},
+		{"TxnMetadataValue", "earlier receipts", EarlierReceipts},
+		{"TxnMetadataValue", "recovery epoch", RecoveryEpoch},
+	}
+}

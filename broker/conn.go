@@ -82,6 +82,7 @@ type conn struct {
 	// has to make room for another; the server's mutex guards it.
 	used   atomic.Int64
 	ousted bool
+	closer closer
 
 	// noticed is the value of Server.notices that the connection has acted on; see redirect.go.
 	noticed uint64
@@ -109,6 +110,7 @@ func newConn(s *Server, nc net.Conn, listener string, addr netip.Addr) *conn {
 	c.stripe = int(s.begun.Add(1) % uint32(len(s.mem.caches)))
 	c.buffers = &s.mem.caches[c.stripe]
 	c.info = handler.ConnInfo{Listener: listener, FromNodes: s.o.Handler.ForNodes(listener), Address: addr, Principal: c.principal.String()}
+	c.info.ClosedByPeer = c.closedByPeer
 	if addr.IsValid() {
 		c.info.RemoteHost = addr.String()
 	} else if a := nc.RemoteAddr(); a != nil {
@@ -176,6 +178,7 @@ func (c *conn) serve() {
 	defer c.endDraining()
 	c.info.Meter = c.s.o.Handler.Clients.Open(c.info.RemoteHost)
 	err := c.loop()
+	c.closer.noteEnd(err)
 	c.noteUnreadable(err)
 	c.reader.stopReadingAhead()
 	if c.pipeline.Pending() {

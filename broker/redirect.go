@@ -78,7 +78,11 @@ func (s *Server) CloseHanging() {
 				return
 			}
 			// The goroutine of the connection may hang in sendfile, and Close would wait for it.
-			if c.busy() && c.used.Load() == used && !c.ofNode.Load() && closeWrite(c.socket()) == nil {
+			if !c.busy() || c.used.Load() != used || c.ofNode.Load() {
+				return
+			}
+			c.closer.noteBroker()
+			if closeWrite(c.socket()) == nil {
 				s.o.Metrics.hanging.Add(1)
 			}
 		})

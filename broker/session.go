@@ -124,7 +124,10 @@ func (c *conn) maxIdle() time.Duration {
 }
 
 // cut ends the connection from another goroutine, whatever it does.
-func (c *conn) cut() { _ = c.socket().Close() }
+func (c *conn) cut() {
+	c.closer.noteBroker()
+	_ = c.socket().Close()
+}
 
 // socket is the connection below TLS. Other goroutines may close it.
 func (c *conn) socket() net.Conn {

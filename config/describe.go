@@ -146,14 +146,15 @@ func (v *Values) DescribeTopic(overrides map[string]string) []Entry {
 }
 
 // DescribeGroup describes the settings of a group with the given overrides. A setting without an override has
-// the value of the corresponding broker key, if there is one. As in Kafka, internal keys are left out.
+// the value of the corresponding broker key, if there is one. As in Kafka, internal keys are left out. Keys that Kafka does
+// not have are included only if they are set, as for a topic.
 func (v *Values) DescribeGroup(overrides map[string]string) []Entry {
 	l := v.cur.Load()
 	keys := EntityKeys("group")
 	out := make([]Entry, 0, len(keys))
 	for i := range keys {
 		k := &keys[i]
-		if k.Internal {
+		if _, set := overrides[k.Name]; k.Internal || k.Own && !set {
 			continue
 		}
 		val, own := v.groupValue(k, overrides)

@@ -44,6 +44,9 @@ func groupConfig(v *config.Values) *group.Config {
 		Streams:                       streamsGroupConfig(v),
 		MigrationPolicy:               strings.ToLower(v.String("group.consumer.migration.policy")),
 	}
+	c.DisconnectTimeout = func(own map[string]string) time.Duration {
+		return time.Duration(v.GroupInt("disconnect.timeout.ms", own)) * time.Millisecond
+	}
 	pace := &runtime.Pace{} // for groups of all kinds
 	if !v.IsSet("group.consumer.heartbeat.interval.ms") && !v.IsSet("group.consumer.min.heartbeat.interval.ms") {
 		c.Pace = pace

@@ -93,8 +93,12 @@ func (c *offsetCommitCall) start(b *Broker, r *Request, req *kmsg.OffsetCommitRe
 	if c.ctx, c.cancel = b.commitTimeout(r.Ctx); c.refused != nil {
 		return
 	}
+	var conn *group.Connection
+	if req.MemberID != "" {
+		conn = b.groupConnection(r, req.Group)
+	}
 	commit := func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-		return s.OffsetCommit(now, t, req)
+		return s.Over(conn, func() runtime.Result { return s.OffsetCommit(now, t, req) })
 	}
 	c.started = runtime.Start(c.ctx, b.Groups, b.groupPartition(img, req.Group), runtime.About(req.Group, commit))
 }

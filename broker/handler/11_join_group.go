@@ -16,10 +16,12 @@ import (
 // that it belongs to is over.
 func joinGroup(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.JoinGroupRequest)
-	client, sees := groupClient(r), r.seesTopics()
+	client, conn, sees := groupClient(r), b.groupConnection(r, req.Group), r.seesTopics()
 	r.Pause()
 	resp, err := awaitGroup[*kmsg.JoinGroupResponse](r.Draining, b, req.Group, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-		return s.SeenBy(sees, func() runtime.Result { return s.JoinGroup(now, t, req, client) })
+		return s.Over(conn, func() runtime.Result {
+			return s.SeenBy(sees, func() runtime.Result { return s.JoinGroup(now, t, req, client) })
+		})
 	})
 	r.Resume()
 	if err != nil {

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/broker/fetching"
-	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/leader"
 	"github.com/gregor-broker/gregor/internal/clients"
 )
@@ -76,6 +75,9 @@ type ConnInfo struct {
 	Misdirected bool
 	// StaleMetadata means that another broker was lost, and that this client has not been told to refresh its metadata yet.
 	StaleMetadata bool
+	// ClosedByPeer reports whether the other end has closed or reset the connection before the broker began to close it.
+	// It may be nil. It does not block, and any goroutine may call it, also after the connection's end.
+	ClosedByPeer func() bool
 	// Meter counts what the client does. It may be nil.
 	Meter *clients.Meter
 
@@ -89,7 +91,7 @@ type ConnInfo struct {
 	// catchesUpUntil belongs to Stall.
 	catchesUpUntil time.Time
 	// ofMembers belongs to groupConnection.
-	ofMembers *group.Connection
+	ofMembers *memberConnection
 	// shareSessions were opened on this connection.
 	shareSessions []*leader.Session
 }

@@ -27,9 +27,15 @@ func topicKeys() (keys []resourceKey) {
 }
 
 func groupKeys() (keys []resourceKey) {
-	for _, e := range config.Defaults().DescribeGroup(nil) {
+	own := map[string]string{} // the keys that Kafka lacks are described only if they are set
+	for _, k := range config.EntityKeys("group") {
+		if k.Own {
+			own[k.Name] = k.Default
+		}
+	}
+	for _, e := range config.Defaults().DescribeGroup(own) {
 		k := resourceKey{Key: config.EntityKey("group", e.Name), effect: true}
-		if from := config.BrokerKey(e.Synonyms[0].Name); from != nil && from.Tier == 1 {
+		if from := config.BrokerKey(e.Synonyms[len(e.Synonyms)-1].Name); from != nil && from.Tier == 1 {
 			k.brokerKeys = []string{from.Name}
 		}
 		keys = append(keys, k)

@@ -7,6 +7,7 @@ import (
 
 // admitCommit checks the committer and, as a commit is a sign of life, keeps its session.
 func (g *classicGroup) admitCommit(s *Shard, st *step, c committer) (func(topicIDPartition) error, error) {
+	s.hear(st, g.id, c.memberID)
 	if err := g.checkCommit(c.memberID, c.instanceID, c.generation, false); err != nil {
 		return nil, err
 	}

@@ -17,6 +17,9 @@ type Config struct {
 	OffsetsRetention      time.Duration // offsets.retention.minutes
 	OffsetsCheckInterval  time.Duration // offsets.retention.check.interval.ms
 
+	// DisconnectTimeout returns the disconnect.timeout.ms of a group with these settings. If it is nil, groups ignore connections.
+	DisconnectTimeout func(own map[string]string) time.Duration
+
 	// MaxRecordBytes returns what one append takes of records, which can change
 	// while the broker runs; nil: no bound.
 	MaxRecordBytes func() int

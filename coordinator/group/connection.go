@@ -1,12 +1,23 @@
 package group
 
-import "github.com/gregor-broker/gregor/coordinator/runtime"
+import (
+	"slices"
+	"time"
+
+	"github.com/gregor-broker/gregor/coordinator/runtime"
+)
 
 // Connection is a client's connection to this broker. The shards only read its fields.
 type Connection struct {
+	Principal string
 	// NeedsConfiguredInterval is set for a client that uses a consumer group's heartbeat interval as the timeout of its
 	// heartbeats, as librdkafka does. With a shorter interval, such a client loses responses on a slow network.
 	NeedsConfiguredInterval bool
+	// Watched promises that the group will get [Shard.ConnectionClosed] for this connection.
+	Watched bool
+	// ClosedByPeer reports a close that the broker has not read yet, because the connection waits in a request. It must not
+	// block, and may be nil.
+	ClosedByPeer func() bool
 }
 
 // Over handles a request that has arrived over a connection. conn may be nil.
@@ -14,4 +25,77 @@ func (s *Shard) Over(conn *Connection, handle func() runtime.Result) runtime.Res
 	s.conn = conn
 	defer func() { s.conn = nil }()
 	return handle()
+}
+
+// moment orders joins, disconnections and returns, which may have the same time. 0 is before all of them.
+type moment uint64
+
+func (s *Shard) nextMoment() moment {
+	s.lastMoment++
+	return s.lastMoment
+}
+
+// presence is what the coordinator knows about a member's connections. It is soft state, so a new coordinator regards a member
+// as neither connected nor disconnected until that member sends a request.
+type presence struct {
+	// conns are open, and have carried a request of the member. The slice is replaced, and never changed.
+	conns     []*Connection
+	principal string
+	// joined is set for a member that may be the successor of another.
+	joined moment
+	// closed is set while the member is disconnected, and returned is when a disconnection last ended.
+	closed, returned moment
+}
+
+func (p *presence) isConnected() bool    { return len(p.conns) > 0 }
+func (p *presence) isDisconnected() bool { return p.closed != 0 }
+
+// hasUnreadClose says that the member is about to be disconnected. A process can restart before its last request has ended.
+func (p *presence) hasUnreadClose() bool {
+	isOpen := func(c *Connection) bool { return c.ClosedByPeer == nil || !c.ClosedByPeer() }
+	return p.isConnected() && !slices.ContainsFunc(p.conns, isOpen)
+}
+
+// hear notes that the request that is handled comes from a member. A commit counts too, because some clients send no heartbeat
+// while the application is busy.
+func (s *Shard) hear(st *step, group, memberID string) {
+	m, found := s.groups[group].watchedMember(memberID)
+	if !found || slices.Contains(m.conns, s.conn) {
+		return
+	}
+	if m.isDisconnected() {
+		m.closed, m.returned = 0, s.nextMoment()
+	}
+	if s.conn != nil && s.conn.Watched {
+		m.conns, m.principal = append(slices.Clip(m.conns), s.conn), s.conn.Principal
+	} else {
+		m.conns = nil // the end of the others would prove nothing
+	}
+	if len(s.disconnections[group]) > 0 {
+		st.setTimer(timerKey(timerDisconnected, group, ""), 0)
+	}
+}
+
+// ConnectionClosed tells a group that a watched connection has ended. byPeer says that the client, or a proxy, has closed or reset
+// the connection. The response is struct{}{}.
+func (s *Shard) ConnectionClosed(now time.Time, t runtime.Ticket, group string, conn *Connection, byPeer bool) runtime.Result {
+	st := &step{now: now}
+	st.reply(t, struct{}{})
+	g := s.groups[group]
+	if g == nil {
+		return st.Result
+	}
+	for m := range g.watchedMembers() {
+		i := slices.Index(m.conns, conn)
+		switch {
+		case i < 0:
+		case !byPeer:
+			m.conns = nil // the client may close its other connections before it connects again
+		case len(m.conns) > 1:
+			m.conns = slices.Delete(slices.Clone(m.conns), i, i+1)
+		default:
+			s.disconnect(st, group, m)
+		}
+	}
+	return st.Result
 }

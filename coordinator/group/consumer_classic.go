@@ -214,6 +214,7 @@ func (s *Shard) syncConsumer(st *step, t runtime.Ticket, g *consumerGroup, req *
 	if err != nil {
 		return err
 	}
+	s.hear(st, g.id, m.id)
 	name := m.classic.protocols[0].name
 	if req.ProtocolType != nil && *req.ProtocolType != consumerProtocol || req.Protocol != nil && *req.Protocol != name {
 		return kerr.InconsistentGroupProtocol
@@ -255,6 +256,7 @@ func (s *Shard) heartbeatConsumer(st *step, g *consumerGroup, req *kmsg.Heartbea
 	if err != nil {
 		return err
 	}
+	s.hear(st, g.id, m.id)
 	s.watchConsumer(st, g, m)
 	if s.hasNewTarget(st, g, m) || m.state == memberUnrevoked || m.state == memberUnreleased && !g.awaitsRelease(m) {
 		s.awaitJoin(st, g, m)

@@ -57,6 +57,7 @@ type consumerMember struct {
 	toldToJoin bool
 	// unacknowledged says that the member has not reported its assigned partitions since they changed. Soft.
 	unacknowledged bool
+	presence       presence
 }
 
 // classicMember is what a member that speaks the classic protocol brought.

@@ -88,8 +88,17 @@ func (m *consumerMember) mayLackAssignment() bool {
 // changes who should have what, and the member towards its part of it. It
 // returns the member as it was before the last step, and after.
 func (s *Shard) advance(st *step, g *consumerGroup, was, now *consumerMember, owned assignor.Assignment, saidOwned bool) (before, after *consumerMember) {
-	img := s.image()
-	s.moveEpoch(st, g, img, s.saveSubscription(st, g, was, now, img))
+	img, isNew := s.image(), g.members[now.id] == nil
+	bump := s.saveSubscription(st, g, was, now, img)
+	switch {
+	case !isNew:
+		s.hear(st, g.id, now.id)
+	case now.classic != nil:
+		s.hearJoin(st, g.id, now.id) // a timer evicts, because the group may become a classic one
+	default:
+		s.hearSuccessor(st, g.id, now.id)
+	}
+	s.moveEpoch(st, g, img, bump)
 	m := *g.members[now.id]
 	s.saveMember(st, g, g.reconcile(&m, owned, saidOwned))
 	return &m, g.members[now.id]
@@ -207,10 +216,15 @@ func (s *Shard) admitStatic(st *step, g *consumerGroup, req *kmsg.ConsumerGroupH
 		return &consumerMember{id: req.MemberID}, nil
 	case id == req.MemberID:
 		return g.members[id], nil
-	case g.members[id].classic == nil && g.members[id].epoch != epochLeaveStatic:
-		return nil, refuse(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", req.MemberID, instance, id)
 	}
-	return s.replaceConsumer(st, g, g.members[id], req.MemberID), nil
+	holder := g.members[id]
+	if holder.classic == nil && holder.epoch != epochLeaveStatic {
+		if !s.mayTakeInstanceID(g.id, &holder.presence) {
+			return nil, refuse(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", req.MemberID, instance, id)
+		}
+		s.report(st, MemberCrashed, g.id, id, holder.client, reasonStaticRestarted)
+	}
+	return s.replaceConsumer(st, g, holder, req.MemberID), nil
 }
 
 // replaceConsumer hands a static member's place, with its assignment, to the

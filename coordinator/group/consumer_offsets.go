@@ -5,7 +5,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func (g *consumerGroup) admitCommit(_ *Shard, _ *step, c committer) (func(topicIDPartition) error, error) {
+func (g *consumerGroup) admitCommit(s *Shard, st *step, c committer) (func(topicIDPartition) error, error) {
+	s.hear(st, g.id, c.memberID)
 	return g.checkCommit(c.memberID, c.generation, c.knowsMemberEpochs)
 }
 

@@ -38,7 +38,8 @@
 //
 // Between the end of a join and the leader's SyncGroup, a classic group's new generation is only in
 // memory, as in Kafka. After a failover the group's members find an older generation and rejoin.
-// Timers and waiting callers are not in the log either.
+// Timers and waiting callers are not in the log either, nor are the members' connections (connection.go),
+// from which a shard learns that a restarted process replaces a member (disconnected.go).
 //
 // The shard has already applied the state that its records describe, so the records are not replayed
 // (runtime.Result.SkipReplay). Offsets and tombstones are the exception.

@@ -1,6 +1,8 @@
 package group
 
 import (
+	"iter"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
@@ -35,6 +37,12 @@ type anyGroup interface {
 	timeout(s *Shard, st *step, what byte, memberID string)
 	// end cancels the timers of a group that is about to go.
 	end(st *step)
+
+	// watchedMembers are the members whose connections count, in no order. watchedMember finds one of them.
+	watchedMembers() iter.Seq[watchedMember]
+	watchedMember(id string) (_ watchedMember, found bool)
+	// evict removes members, and lets the others rebalance.
+	evict(s *Shard, st *step, memberIDs []string)
 
 	// admitCommit tells whether offsets may be committed. If it returns a check, that
 	// decides for each partition.

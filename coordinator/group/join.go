@@ -149,6 +149,7 @@ func (s *Shard) joinKnown(st *step, g *classicGroup, r *joinRequest, ps []protoc
 	if err != nil {
 		return err
 	}
+	s.hear(st, g.id, m.id)
 	switch g.state {
 	case statePreparing:
 		s.updateMember(st, g, m, r, ps)
@@ -202,6 +203,7 @@ func (s *Shard) addMember(st *step, g *classicGroup, id string, r *joinRequest, 
 	}
 	g.add(m, r.ProtocolType)
 	s.report(st, MemberJoined, g.id, id, r.client, st.reason)
+	s.hearJoin(st, g.id, id)
 	if g.state == statePreparing && g.before == stateEmpty {
 		g.added = true
 	}
@@ -234,7 +236,8 @@ func (s *Shard) replaceStatic(st *step, g *classicGroup, m *member, id string, r
 	s.report(st, MemberReplaced, g.id, id, r.client, reasonReplaced(m.instanceID, m.client))
 	m.protocols = ps
 	m.rebalanceTimeoutMs, m.sessionTimeoutMs = r.RebalanceTimeoutMillis, r.SessionTimeoutMillis
-	m.client = r.client
+	m.client, m.presence = r.client, presence{}
+	s.hear(st, g.id, m.id)
 	s.watchSession(st, g, m)
 
 	switch g.state {

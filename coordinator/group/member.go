@@ -34,6 +34,8 @@ type member struct {
 
 	// isNew until the first rebalance that includes the member is over.
 	isNew bool
+
+	presence presence
 }
 
 func (m *member) isStatic() bool { return m.instanceID != nil }

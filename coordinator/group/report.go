@@ -33,6 +33,8 @@ const (
 	// MemberAway is a static member that has left and keeps its partitions. MemberReplaced is one that takes over an instance id.
 	MemberAway     ChangeKind = "away"
 	MemberReplaced ChangeKind = "replaced"
+	// MemberCrashed is a disconnected member whose place a restarted process has taken. The successor has a Change of its own.
+	MemberCrashed ChangeKind = "replaced after a crash"
 	// Settled says that the group is stable or empty after a change. The group may have been so before.
 	Settled        ChangeKind = "rebalanced"
 	OffsetsExpired ChangeKind = "offsets expired"
@@ -42,6 +44,9 @@ const (
 	reasonTopics       = "subscribed topics were created, deleted or given more partitions"
 	reasonSubscription = "the member's subscription or settings changed"
 	reasonAway         = "the static member keeps its partitions until its session expires"
+
+	reasonRestarted       = "its connections were closed, and its application has joined again from the same host"
+	reasonStaticRestarted = "its connections were closed, and another process has its group.instance.id"
 )
 
 func (s *Shard) report(st *step, kind ChangeKind, group, member string, client Client, reason string) {
@@ -99,6 +104,10 @@ func reasonOr(given *string, fallback string) string {
 
 func reasonSilent(session time.Duration) string {
 	return fmt.Sprintf("no heartbeat within the session timeout (%v)", session)
+}
+
+func reasonDisconnected(timeout time.Duration) string {
+	return fmt.Sprintf("its connections were closed for disconnect.timeout.ms (%v)", timeout)
 }
 
 func reasonSlow(rebalanceTimeoutMs int32) string {

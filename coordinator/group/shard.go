@@ -32,6 +32,9 @@ type Shard struct {
 	sees func(topic string) bool
 	// conn is the connection of the request that is handled, or nil.
 	conn *Connection
+	// disconnections are soft state, by group and in the order of their moments; see disconnected.go.
+	disconnections map[string][]disconnection
+	lastMoment     moment
 
 	// matched are the topics that patterns match at the revision matchedAt of the metadata.
 	matched   map[string][]string
@@ -106,6 +109,8 @@ const (
 	timerJoin    = 'j'
 	timerSync    = 'y'
 	timerOffsets = 'o'
+	// Of all kinds of groups.
+	timerDisconnected = 'd'
 	// Of consumer groups.
 	timerConsumerSession = 'S'
 	timerRevoke          = 'r'
@@ -213,10 +218,15 @@ func (s *Shard) Timeout(now time.Time, key string) runtime.Result {
 	}
 	g := s.groups[group]
 	if g == nil {
+		delete(s.disconnections, group)
 		return st.Result
 	}
 	r := s.wholly(group, func() runtime.Result {
-		g.timeout(s, st, what, memberID)
+		if what == timerDisconnected {
+			s.evictDisconnected(st, group)
+		} else {
+			g.timeout(s, st, what, memberID)
+		}
 		return st.Result
 	})
 	if r.Refused != nil {

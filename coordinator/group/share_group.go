@@ -23,6 +23,7 @@ type shareMember struct {
 
 	epoch, previousEpoch int32
 	assigned             assignor.Assignment
+	presence             presence
 }
 
 // shareGroup is a group whose members share partitions (KIP-932).

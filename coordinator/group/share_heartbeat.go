@@ -92,6 +92,11 @@ func (s *Shard) shareHeartbeat(st *step, req *kmsg.ShareGroupHeartbeatRequest, c
 	if bump || m.client != was.client || !samePtr(m.rackID, was.rackID) {
 		s.emit(st, shareMemberRecord(g.id, &m))
 	}
+	if isMember {
+		s.hear(st, g.id, m.id)
+	} else {
+		s.hearSuccessor(st, g.id, m.id)
+	}
 	img := s.image()
 	var missing map[assignor.TopicID]topicPartitions
 	if g.settled != img.Revision {

@@ -83,6 +83,7 @@ type streamsMember struct {
 	stop string
 	// spoke is when it last sent a heartbeat, due until when it is not late with the next one.
 	spoke, due time.Time
+	presence   presence
 }
 
 // runs tells whether the member runs a task, or has yet to say that it stopped.

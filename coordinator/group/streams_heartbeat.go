@@ -79,6 +79,9 @@ func (s *Shard) streamsHeartbeat(st *step, req *kmsg.StreamsGroupHeartbeatReques
 		s.emit(st, streamsTopologyRecord(g.id, b.topology)) // before those that need it
 	}
 	if m.id != req.MemberID {
+		if m.epoch != epochLeaveStatic {
+			s.report(st, MemberCrashed, g.id, m.id, m.client, reasonStaticRestarted)
+		}
 		s.report(st, MemberReplaced, g.id, req.MemberID, c, reasonReplaced(m.instanceID, m.client))
 		m = s.replaceStreamsMember(st, g, m, req.MemberID)
 	}
@@ -86,6 +89,11 @@ func (s *Shard) streamsHeartbeat(st *step, req *kmsg.StreamsGroupHeartbeatReques
 	_, wasMember := g.members[m.id]
 	bump := s.saveStreamsMember(st, g, &was, b)
 	s.reportSubscription(st, g.id, m.id, c, wasMember, bump)
+	if wasMember {
+		s.hear(st, g.id, m.id)
+	} else {
+		s.hearSuccessor(st, g.id, m.id)
+	}
 	s.moveStreamsEpoch(st, g, bump)
 	s.reconcileStreams(st, g, g.members[req.MemberID], b.owned)
 	s.watchStreams(st, g, g.members[req.MemberID])
@@ -201,7 +209,7 @@ func (s *Shard) admitStreamsMember(now time.Time, b *streamsBeat) (*streamsGroup
 		}
 		g = newStreamsGroup(b.Group)
 	}
-	m, err := g.member(b)
+	m, err := s.streamsSender(g, b)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -293,8 +301,8 @@ func (g *streamsGroup) takes(t *streams.Topology) bool {
 	return g.topology == nil || len(g.members) == 0 && !t.Equal(g.topology)
 }
 
-// member finds who sends a heartbeat; nil if it is new.
-func (g *streamsGroup) member(b *streamsBeat) (*streamsMember, error) {
+// streamsSender finds who sends a heartbeat; nil if it is new.
+func (s *Shard) streamsSender(g *streamsGroup, b *streamsBeat) (*streamsMember, error) {
 	m := g.members[b.MemberID]
 	if b.InstanceID != nil {
 		id, known := g.static[*b.InstanceID]
@@ -304,7 +312,7 @@ func (g *streamsGroup) member(b *streamsBeat) (*streamsMember, error) {
 		case !known || id == b.MemberID:
 		case b.MemberEpoch != 0:
 			return nil, refuse(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", b.MemberID, *b.InstanceID, id)
-		case g.members[id].epoch != epochLeaveStatic:
+		case g.members[id].epoch != epochLeaveStatic && !s.mayTakeInstanceID(g.id, &g.members[id].presence):
 			return nil, refuse(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", b.MemberID, *b.InstanceID, id)
 		default:
 			return g.members[id], nil
@@ -434,7 +442,7 @@ func (s *Shard) streamsLeave(st *step, b *streamsBeat) (*StreamsHeartbeat, error
 		}
 		return nil, refuse(kerr.GroupIDNotFound, "Group %s not found.", b.Group)
 	}
-	m, err := g.member(b)
+	m, err := s.streamsSender(g, b)
 	if err != nil {
 		return nil, err
 	}

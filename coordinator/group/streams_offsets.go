@@ -9,7 +9,8 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/group/streams"
 )
 
-func (g *streamsGroup) admitCommit(s *Shard, _ *step, c committer) (func(topicIDPartition) error, error) {
+func (g *streamsGroup) admitCommit(s *Shard, st *step, c committer) (func(topicIDPartition) error, error) {
+	s.hear(st, g.id, c.memberID)
 	return g.checkCommit(s, c.memberID, c.generation, c.knowsMemberEpochs)
 }
 

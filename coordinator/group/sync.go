@@ -44,6 +44,7 @@ func (s *Shard) sync(st *step, t runtime.Ticket, req *kmsg.SyncGroupRequest) err
 	if err != nil {
 		return err
 	}
+	s.hear(st, g.id, m.id)
 	switch {
 	case req.Generation != g.generation:
 		return kerr.IllegalGeneration
@@ -166,6 +167,7 @@ func (s *Shard) heartbeat(st *step, req *kmsg.HeartbeatRequest) error {
 	if err != nil {
 		return err
 	}
+	s.hear(st, g.id, m.id)
 	if req.Generation != g.generation {
 		return kerr.IllegalGeneration
 	}

@@ -277,6 +277,16 @@ func TestDryRunListsAllObstacles(t *testing.T) {
 	})
 }
 
+func TestGroupSettingsThatKafkaLacksAreLeftOut(t *testing.T) {
+	s := newSingle(t)
+	s.put("features/"+featureGroup, `{"v":1,"level":1}`)
+	s.put("configs/groups/billing", `{"v":1,"configs":{"disconnect.timeout.ms":"10000","consumer.session.timeout.ms":"50000"}}`)
+	must(t, DryRun(t.Context(), s.options(1)))
+	if out := s.out.String(); !strings.Contains(out, `disconnect.timeout.ms (group "billing")`) || strings.Contains(out, "consumer.session.timeout.ms") {
+		t.Error(out)
+	}
+}
+
 func TestFinishChecksTheReports(t *testing.T) {
 	s := newStopped(t, metadata.Partition{Leader: 1, ISR: []int32{1, 2}}, testLog{}, testLog{})
 	ctx, first := t.Context(), s.options(1)

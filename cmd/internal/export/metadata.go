@@ -39,7 +39,9 @@ func (p *plan) convertConfigs() {
 		})
 	}
 	for _, r := range p.img.ConfigResources(metadata.ConfigGroup) {
-		p.convertConfig(r, "group", func(string) bool { return p.release.Features[featureGroup] == 0 })
+		p.convertConfig(r, "group", func(name string) bool {
+			return p.release.Features[featureGroup] == 0 || properties.LeavesOut(config.EntityKey("group", name))
+		})
 	}
 	for _, r := range p.img.ConfigResources(metadata.ConfigClientMetrics) {
 		p.state.Configs[r] = p.img.Config(r)

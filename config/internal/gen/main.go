@@ -54,7 +54,7 @@ func generate(dir string) ([]byte, error) {
 	}{
 		{"brokerKeys", "brokerKeys are all broker keys, by name.", []string{"broker.tsv", "gregor.tsv"}},
 		{"topicKeys", "topicKeys are all topic keys, by name.", []string{"topic.tsv", "gregor-topic.tsv"}},
-		{"entityKeys", "entityKeys are the keys of the other resources, by name.", []string{"group.tsv", "entity.tsv"}},
+		{"entityKeys", "entityKeys are the keys of the other resources, by name.", []string{"group.tsv", "gregor-group.tsv", "entity.tsv"}},
 	}
 	for _, l := range lists {
 		var keys []string
@@ -64,7 +64,7 @@ func generate(dir string) ([]byte, error) {
 				return nil, err
 			}
 			for _, r := range rows {
-				if f == "group.tsv" {
+				if strings.HasSuffix(f, "group.tsv") {
 					r["entity"] = "group"
 				}
 				r["description"] = descriptions[r["name"]]

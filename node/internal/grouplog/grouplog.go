@@ -35,6 +35,7 @@ var messages = map[group.ChangeKind]string{
 	group.MemberEvicted:  "evicted a member from a group",
 	group.MemberAway:     "a static member left a group for a restart",
 	group.MemberReplaced: "a static member replaced its predecessor",
+	group.MemberCrashed:  "a member was replaced after a crash",
 	group.TopicsChanged:  "the topics of a group changed",
 	group.Settled:        "a group rebalanced",
 	group.OffsetsExpired: "the committed offsets of a group expired",

@@ -1,0 +1,199 @@
+package group
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// A member is disconnected when the peer has closed all its connections. Its process may have died, or a proxy may be restarting,
+// and the coordinator cannot tell which. So a disconnection alone evicts nobody. It takes a second sign:
+//
+//   - Replacement: for each disconnected member with one identity, another member with that identity has joined since.
+//   - disconnect.timeout.ms, if the group has one, has passed, and another member has had no such trouble since.
+//
+// A static member keeps its whole session. But while it is disconnected, a successor may take its instance id.
+
+const (
+	// departedFor is how long after its disconnection a member that has left or expired still needs a successor. Its own client may
+	// join again under a new id, as after the outage of a proxy, and must not replace the other members behind that proxy.
+	departedFor = time.Minute
+	// mostProbes limits the members that one join checks for an unread close, because each check is a system call.
+	mostProbes = 64
+)
+
+// identity is what a restarted process has in common with its predecessor.
+type identity struct {
+	client    Client
+	principal string
+}
+
+// disconnection is about a dynamic member that is disconnected, or was so when it left the group.
+type disconnection struct {
+	memberID       string
+	identity       identity
+	joined, closed moment
+	closedAt       time.Time
+}
+
+// disconnectTimeout is 0 if only replacement applies, and negative if the group ignores connections.
+func (s *Shard) disconnectTimeout(group string) time.Duration {
+	if s.cfg.DisconnectTimeout == nil {
+		return -1
+	}
+	return s.cfg.DisconnectTimeout(s.groupConfig(group))
+}
+
+// disconnect notes that the peer has closed the last connection of a member.
+func (s *Shard) disconnect(st *step, group string, m watchedMember) {
+	m.conns = nil
+	if s.disconnectTimeout(group) < 0 {
+		return
+	}
+	s.pruneDisconnections(st.now, group)
+	m.closed = s.nextMoment()
+	if !m.isStatic {
+		put(&s.disconnections, group, append(s.disconnections[group], disconnection{m.id, m.identity(), m.joined, m.closed, st.now}))
+		st.setTimer(timerKey(timerDisconnected, group, ""), 0)
+	}
+}
+
+// pruneDisconnections forgets the members that have returned, and the departed members that no longer matter.
+func (s *Shard) pruneDisconnections(now time.Time, group string) {
+	g, all := s.groups[group], s.disconnections[group]
+	if s.disconnectTimeout(group) < 0 {
+		all = nil
+	}
+	awaited := map[identity]bool{}
+	all = slices.DeleteFunc(all, func(d disconnection) bool {
+		m, isMember := g.watchedMember(d.memberID)
+		if isMember && m.closed == d.closed {
+			awaited[d.identity] = true
+			return false
+		}
+		return isMember || now.Sub(d.closedAt) >= departedFor
+	})
+	all = slices.DeleteFunc(all, func(d disconnection) bool { return !awaited[d.identity] })
+	restore(s.disconnections, group, all, len(all) > 0)
+}
+
+// hearJoin is hear for a member that has just been added to its group.
+func (s *Shard) hearJoin(st *step, group, memberID string) {
+	g := s.groups[group]
+	m, isWatched := g.watchedMember(memberID)
+	if !isWatched {
+		return
+	}
+	s.hear(st, group, memberID)
+	isBack := slices.ContainsFunc(s.disconnections[group], func(d disconnection) bool { return d.memberID == memberID })
+	if isBack || m.isStatic || !m.isConnected() || s.disconnectTimeout(group) < 0 {
+		return
+	}
+	probes := 0
+	for other := range g.watchedMembers() {
+		if other.id == m.id || other.isStatic || other.identity() != m.identity() {
+			continue
+		}
+		if other.hasUnreadClose() {
+			s.disconnect(st, group, other)
+		}
+		if probes++; probes == mostProbes {
+			break
+		}
+	}
+	m.joined = s.nextMoment()
+}
+
+// hearSuccessor is hearJoin for a group whose assignment the broker computes. The predecessor goes before that computation, so that
+// the new member gets the free partitions in its first response, and the other members keep theirs.
+func (s *Shard) hearSuccessor(st *step, group, memberID string) {
+	s.hearJoin(st, group, memberID)
+	s.evictDisconnected(st, group)
+}
+
+// evictDisconnected applies both rules to a group.
+func (s *Shard) evictDisconnected(st *step, group string) {
+	if len(s.disconnections[group]) == 0 {
+		return
+	}
+	s.pruneDisconnections(st.now, group)
+	all := s.disconnections[group]
+	if len(all) == 0 {
+		return
+	}
+	g, timeout := s.groups[group], s.disconnectTimeout(group)
+	replaced := replacedIdentities(g, all)
+	undisturbedSince, anyConnected := longestConnected(g)
+	var evicted []string
+	next := departedFor // to prune
+	for _, d := range all {
+		m, isMember := g.watchedMember(d.memberID)
+		left := d.closedAt.Add(timeout).Sub(st.now)
+		switch {
+		case !isMember:
+		case replaced[d.identity]:
+			s.report(st, MemberCrashed, group, m.id, m.client, reasonRestarted)
+			evicted = append(evicted, m.id)
+		case timeout == 0 || !anyConnected || undisturbedSince > d.closed: // a proxy of all members may have restarted
+		case left <= 0:
+			s.report(st, MemberEvicted, group, m.id, m.client, reasonDisconnected(timeout))
+			evicted = append(evicted, m.id)
+		default:
+			next = min(next, left)
+		}
+	}
+	st.setTimer(timerKey(timerDisconnected, group, ""), next)
+	if len(evicted) > 0 {
+		g.evict(s, st, evicted)
+	}
+}
+
+// replacedIdentities returns the identities for which each disconnection is followed by a join of its own.
+func replacedIdentities(g anyGroup, all []disconnection) map[identity]bool {
+	closes, joins := map[identity][]moment{}, map[identity][]moment{}
+	for _, d := range all {
+		closes[d.identity] = append(closes[d.identity], d.closed)
+		joins[d.identity] = append(joins[d.identity], d.joined) // a successor may have crashed too
+	}
+	for m := range g.watchedMembers() {
+		if who := m.identity(); closes[who] != nil && !m.isDisconnected() {
+			joins[who] = append(joins[who], m.joined)
+		}
+	}
+	replaced := map[identity]bool{}
+	for who := range closes {
+		replaced[who] = eachIsFollowed(closes[who], joins[who])
+	}
+	return replaced
+}
+
+// eachIsFollowed pairs the latest close with the latest join, and so on. There are at least as many joins as closes.
+func eachIsFollowed(closes, joins []moment) bool {
+	latestFirst := func(a, b moment) int { return cmp.Compare(b, a) }
+	slices.SortFunc(closes, latestFirst)
+	slices.SortFunc(joins, latestFirst)
+	for i, closed := range closes {
+		if joins[i] < closed {
+			return false
+		}
+	}
+	return true
+}
+
+// longestConnected returns the earliest moment since which one of the members has been connected without a break.
+func longestConnected(g anyGroup) (since moment, found bool) {
+	for m := range g.watchedMembers() {
+		if m.isConnected() && (!found || m.returned < since) {
+			since, found = m.returned, true
+		}
+	}
+	return since, found
+}
+
+// mayTakeInstanceID says whether the sender of the request may replace a static member that has not left.
+func (s *Shard) mayTakeInstanceID(group string, holder *presence) bool {
+	if s.conn == nil || s.conn.Principal != holder.principal || s.disconnectTimeout(group) < 0 {
+		return false
+	}
+	return holder.isDisconnected() || holder.hasUnreadClose()
+}

@@ -23,10 +23,12 @@ import (
 // client is what all models have in common: connections, and what they have heard of leaders and coordinators. Several
 // goroutines may use it.
 type client struct {
-	s       *simulation
-	name    string
-	process *world.Process
-	timeout time.Duration
+	s    *simulation
+	name string
+	// clientID is the name, unless the client shares its id with others.
+	clientID string
+	process  *world.Process
+	timeout  time.Duration
 	// pinned is nil for a client that goes where clients are sent.
 	pinned *cluster
 	era    int
@@ -50,6 +52,8 @@ type client struct {
 	// silent is the broker that last gave no answer, at silentAt.
 	silent   int32
 	silentAt time.Time
+	// closedAt is when the client last closed one of its connections.
+	closedAt time.Time
 	// lastError explains a client that makes no progress.
 	lastError error
 }
@@ -73,7 +77,7 @@ const (
 
 func (s *simulation) newClient(name string) *client {
 	return &client{
-		s: s, name: name, process: s.clientHost.Spawn(), timeout: pick(2*time.Second, 5*time.Second, 15*time.Second),
+		s: s, name: name, clientID: name, process: s.clientHost.Spawn(), timeout: pick(2*time.Second, 5*time.Second, 15*time.Second),
 		era: s.era, idle: map[*machine][]idleConn{}, leaders: map[*partition]leadership{}, coordinators: map[coordinatorKey]int32{},
 		throttled: map[int32]time.Time{},
 	}
@@ -214,7 +218,7 @@ func (c *client) exchange(broker int32, reqs []kmsg.Request) ([][]byte, error) {
 	}
 	frames, err := c.roundTrip(conn, reqs)
 	if err != nil {
-		return frames, errors.Join(err, conn.Close())
+		return frames, errors.Join(err, c.close(conn))
 	}
 	c.idle[to] = append(c.idle[to], idleConn{conn, time.Now()})
 	return frames, nil
@@ -227,11 +231,28 @@ func (c *client) connect(to *machine) (net.Conn, error) {
 		if time.Since(conn.since) < c.s.period("connections.max.idle.ms")-time.Second {
 			return conn.Conn, nil
 		}
-		conn.Close() // a real client would have noticed that the broker closed it
+		_ = c.close(conn) // a real client would have noticed that the broker closed it
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
 	defer cancel()
 	return c.process.DialContext(ctx, "tcp", to.address())
+}
+
+func (c *client) close(conn net.Conn) error {
+	c.closedAt = time.Now()
+	return conn.Close()
+}
+
+// kill closes the client's connections, as the death of its process does. A request that is under way counts as delayed.
+func (c *client) kill() {
+	c.s.tracef("    %s: is killed", c)
+	idle := c.idle
+	c.idle = map[*machine][]idleConn{}
+	for _, conns := range idle {
+		for _, conn := range conns {
+			_ = c.close(conn) // nobody is left to see an error
+		}
+	}
 }
 
 func (c *client) roundTrip(conn net.Conn, reqs []kmsg.Request) (frames [][]byte, err error) {
@@ -250,7 +271,7 @@ func (c *client) roundTrip(conn net.Conn, reqs []kmsg.Request) (frames [][]byte,
 				return nil, err
 			}
 		}
-		if _, err := conn.Write(protocol.AppendRequest(nil, protocol.Header{CorrelationID: int32(i), ClientID: c.name, HasClientID: true}, req)); err != nil {
+		if _, err := conn.Write(protocol.AppendRequest(nil, protocol.Header{CorrelationID: int32(i), ClientID: c.clientID, HasClientID: true}, req)); err != nil {
 			return nil, err
 		}
 	}

@@ -60,7 +60,7 @@ var (
 		topics:      [][]topicKind{{plain}},
 		transactors: []int{0, 0, 1}, consumers: []int{0}, groups: []int{5, 6}, shareGroups: []int{0},
 		chores:     []string{"redeploy-group", "redeploy-group", "redeploy-group", "reset-group", "move-leaders"},
-		thresholds: []string{"offsets.topic.segment.bytes", "offsets.load.buffer.size"},
+		thresholds: []string{"offsets.topic.segment.bytes", "offsets.load.buffer.size", "group.disconnect.timeout.ms"},
 		calm:       2 * time.Minute, disasters: 15, uncleanElections: 30,
 	}
 	onShareGroups = &focus{

@@ -40,6 +40,8 @@ type group struct {
 	// steady says that all members are static and restart within their sessions, and that no operator stops them. Each
 	// rebalance would hide what the coordinator has failed to store.
 	steady bool
+	// sharesClientID says that the coordinator cannot tell a restart of one member from the start of another.
+	sharesClientID bool
 	// redeploying says that an operator is restarting its members.
 	redeploying bool
 	// grants has the latest assignment of each partition.
@@ -126,8 +128,12 @@ func (s *simulation) newGroup(name string, t *topic) *group {
 func (g *group) start() {
 	protocol := pick(g.protocols...)
 	g.s.tracef("%s reads %s by %#v", g.name, g.topic.name, protocol)
+	g.sharesClientID = oneIn(2)
 	for i := range pick(1, 2, 2, 3) {
 		m := &member{client: g.s.newClient(fmt.Sprint(g.name, "-", i)), group: g, committed: map[int32]int64{}, wanted: protocol}
+		if g.sharesClientID {
+			m.clientID = g.name
+		}
 		if g.steady || oneIn(2) {
 			m.instance = &m.name
 		}
@@ -211,19 +217,21 @@ func (m *member) run() {
 		}
 		m.stop()
 		if !m.group.steady {
-			m.rest(world.UpTo(2 * memberSession))
+			m.rest(world.UpTo(pick(time.Second, 2*memberSession)))
 		}
 	}
 }
 
-// stop leaves the group, or dies without a word.
+// stop leaves the group, is killed, or falls silent as a lost machine does.
 func (m *member) stop() {
 	if m.id != "" {
 		m.stoppedAs = &member{id: m.id, epoch: m.epoch, owned: m.owned}
 	}
 	m.owned, m.heardAt = nil, time.Time{}
-	if m.id != "" && !oneIn(3) {
+	if m.id != "" && oneIn(2) {
 		m.protocol.leave(m)
+	} else if !oneIn(3) {
+		m.kill()
 	}
 	m.forget()
 }
@@ -241,8 +249,15 @@ func (m *member) loseAll() {
 
 // isSafe tells whether the coordinator can have had no reason to remove the member.
 func (m *member) isSafe() bool {
-	return m.owned != nil && !m.mayBeReplaced && !m.mayHaveExpired && time.Since(m.heardAt) < memberSession &&
+	return m.owned != nil && !m.mayBeReplaced && !m.mayHaveExpired && !m.maySeemDead() && time.Since(m.heardAt) < memberSession &&
 		m.s.calmSince(m.heardAt.Add(-rebalanceTimeout)) && (m.revokingSince.IsZero() || time.Since(m.revokingSince) < rebalanceTimeout)
+}
+
+// maySeemDead says that the member has closed a connection since its last heartbeat, and that a second sign may follow: another
+// member joins with its client id, or disconnect.timeout.ms passes.
+func (m *member) maySeemDead() bool {
+	mayFollow := m.group.sharesClientID || m.s.Tiny.Has("group.disconnect.timeout.ms")
+	return m.instance == nil && mayFollow && !m.closedAt.Before(m.heardAt)
 }
 
 // process does what the member does with its partitions.

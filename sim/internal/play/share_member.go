@@ -67,6 +67,9 @@ func (g *shareGroup) startMember(name string) {
 		var b backoff
 		for {
 			m.followDeployment(m.leave)
+			if !m.s.settling && oneIn(50) {
+				m.restart()
+			}
 			if !b.after(m.heartbeat()) {
 				m.rest(memberBeat)
 			}
@@ -118,6 +121,13 @@ func (c *client) shareHeartbeat(group, id string, epoch int32, topic string) (*k
 func (m *shareMember) leave() {
 	m.epoch, m.assigned, m.lives = 0, nil, m.lives+1
 	_, _ = m.shareHeartbeat(m.group.name, m.id, -1, m.group.topic.name) // else its session runs out
+}
+
+// restart kills the member, and lets it join under a new id.
+func (m *shareMember) restart() {
+	m.kill()
+	m.id, m.epoch, m.assigned, m.lives = rand.Text(), 0, nil, m.lives+1
+	m.rest(world.UpTo(time.Second))
 }
 
 func (m *shareMember) follow(as *client, broker int32) {

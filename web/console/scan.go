@@ -5,6 +5,7 @@ import (
 	"container/heap"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -144,12 +145,22 @@ func (s *scan) over() bool {
 	return s.v.Context().Err() != nil || s.bytes >= s.mostBytes || !s.v.site.o.Now().Before(s.until)
 }
 
+// readFirstWindows reads from every partition, which each page has to do before it knows the next record. That does not count against
+// the page's time and bytes, or a page of a topic with many partitions would advance by one record.
+func (s *scan) readFirstWindows() error {
+	began, before := s.v.site.o.Now(), s.bytes
+	err := s.fill(s.streams)
+	s.until = s.until.Add(s.v.site.o.Now().Sub(began))
+	s.mostBytes += min(s.bytes-before, math.MaxInt64-s.mostBytes)
+	return err
+}
+
 // next returns the next record, nil at the end of all partitions or when the budget is
 // spent. more says which.
 func (s *scan) next() (r *record, more bool, err error) {
 	if !s.started {
 		s.started, s.ready.back = true, s.back
-		if err := s.fill(s.streams); err != nil {
+		if err := s.readFirstWindows(); err != nil {
 			return nil, true, err
 		}
 	}

@@ -184,3 +184,24 @@ func FuzzInternalRecord(f *testing.F) {
 		read(value, "", shownBytes)
 	})
 }
+
+func TestScanAdvancesThoughItsFirstBatchesExceedThePage(t *testing.T) {
+	const partitions, each = 8, 50
+	w := newWorld(t, 2)
+	w.logs = map[partition][]protocol.Batch{}
+	w.topic("t", partitions, 1)
+	for id := range int32(partitions) {
+		w.write(partition{"t", id}, 0, began, protocol.None, slices.Repeat([]protocol.Record{{Value: make([]byte, 1000)}}, each)...)
+	}
+	v := w.visitor("/ui/topics/t")
+	s, err := v.scan(w.img.Topic("t"), v.searchForm())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.mostBytes = each * 1000
+	for seen := range partitions * each {
+		if r, _, err := s.next(); r == nil {
+			t.Fatalf("the page ended after %d records: %v", seen, err)
+		}
+	}
+}

@@ -202,6 +202,7 @@ var layers = map[string]layer{
 	"internal/offsetreset":   {third: []string{kerr, kmsg}},
 	"internal/recordjson":    {third: []string{"github.com/go-json-experiment/json"}},
 	"internal/pace":          {},
+	"internal/timeleft":      {},
 	"internal/timetext":      {},
 	"internal/topicrule":     {},
 	"internal/turns":         {},

@@ -75,6 +75,8 @@ type Status struct {
 	Differences []Difference `json:"differences,omitempty"`
 	// Throttle is balancer.throttle.bytes.per.second.
 	Throttle int64 `json:"throttleBytesPerSecond"`
+	// ThrottleIsTheLimit says that the moves would end sooner with a higher throttle.
+	ThrottleIsTheLimit bool `json:"throttleIsTheLimit,omitempty"`
 	// Progress covers the running and the planned moves.
 	Progress
 	Running int            `json:"runningMoves"`

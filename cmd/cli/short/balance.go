@@ -106,6 +106,9 @@ func printBalance(out io.Writer, s *balance.Status) error {
 	if s.Running+s.Planned > 0 {
 		fmt.Fprintf(w, "%s running, %d planned; %s\n", counted(s.Running, "move"), s.Planned, progress(s.Progress))
 	}
+	if s.ThrottleIsTheLimit && s.SecondsLeft > int64(time.Hour.Seconds()) {
+		fmt.Fprintf(w, "to move faster, raise balancer.throttle.bytes.per.second, which is %s/s\n", byteSize(s.Throttle))
+	}
 	if len(s.Factors) > 0 {
 		fmt.Fprintf(w, "the replication factor of %s is changing\n", counted(len(s.Factors), "topic"))
 	}

@@ -107,6 +107,20 @@ func TestBalanceStatusSaysWhatIsWrong(t *testing.T) {
 	}
 }
 
+func TestBalanceStatusNamesTheThrottleOfLongMoves(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		seconds           int64
+		isTheLimit, named bool
+	}{{7200, true, true}, {600, true, false}, {7200, false, false}} {
+		status := balance.Status{Running: 1, Throttle: 40 << 20, ThrottleIsTheLimit: tc.isTheLimit, Progress: balance.Progress{BytesLeft: 1, SecondsLeft: tc.seconds}}
+		out, _, err := run(t, "", "", "balance status"+playRoutes(t, map[string][]any{"/balance": {status}}))
+		if err != nil || strings.Contains(out, "raise balancer.throttle.bytes.per.second") != tc.named {
+			t.Errorf("%+v: %v\n%s", tc, err, out)
+		}
+	}
+}
+
 // TestBrokerCommands runs real brokers, and plays the balancer.
 func TestBrokerCommands(t *testing.T) {
 	t.Parallel()

@@ -34,6 +34,7 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/rpc"
+	"github.com/gregor-broker/gregor/internal/timeleft"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
 	"github.com/gregor-broker/gregor/replication"
@@ -79,6 +80,8 @@ type Balancer struct {
 	warnings map[int32]warning
 	// nextLinkTest belongs to testLinks.
 	nextLinkTest time.Time
+	// meter has the rate of all moves together.
+	meter timeleft.Meter
 }
 
 // plan is what is left of the last balance.Result.
@@ -240,6 +243,7 @@ func (b *Balancer) refresh(ctx context.Context, sizes bool) {
 	}
 	if b.observe() {
 		b.history.noteProgress(b.survey, time.Now())
+		b.noteRate(time.Now())
 	}
 }
 

@@ -119,6 +119,7 @@ func (b *Balancer) status(now time.Time) *balance.Status {
 			}
 		}
 	}
+	b.correctByRate(s)
 	for _, o := range b.plan.obstacles {
 		if broker := brokers[o.Broker]; broker != nil {
 			broker.Blocked++

@@ -83,7 +83,7 @@ func storageOptions(o Options, dirs *datadir.Directories, onDirFailure func(stri
 		HighWatermarkInterval:      v.Duration("replica.high.watermark.checkpoint.interval.ms"),
 		ProducerIDExpirationMs:     v.Int64("producer.id.expiration.ms"),
 		ProducerIDExpirationCheck:  v.Duration("producer.id.expiration.check.interval.ms"),
-		Cleaner:                    cleanerConfig(v),
+		Cleaner:                    cleanerConfig(v, o.MemoryLimit),
 		Space:                      spaceLimits(v),
 		OnDirFailure:               onDirFailure,
 	}
@@ -100,11 +100,21 @@ func initialTaskDelay(v *config.Values) time.Duration {
 	return min(delay, v.Duration("log.retention.check.interval.ms"))
 }
 
+// dedupeBufferBytes follows the memory limit unless the buffer is set, because the cleaner rewrites a log once for each full buffer of
+// keys. The buffer exists only during a cleaning. A small node gets less than Kafka's default, which would take half of its memory.
+func dedupeBufferBytes(v *config.Values, memoryLimit int64) int64 {
+	const key = "log.cleaner.dedupe.buffer.size"
+	if v.IsSet(key) || memoryLimit <= 0 {
+		return v.Int64(key)
+	}
+	return max(memoryLimit/16, min(v.Int64(key), memoryLimit/4))
+}
+
 // cleanerConfig takes the keys of log compaction as they are now.
-func cleanerConfig(v *config.Values) storage.CleanerConfig {
+func cleanerConfig(v *config.Values, memoryLimit int64) storage.CleanerConfig {
 	c := storage.CleanerConfig{
 		Disabled: !v.Bool("log.cleaner.enable"), Threads: v.Int("log.cleaner.threads"),
-		DedupeBufferBytes: v.Int64("log.cleaner.dedupe.buffer.size"),
+		DedupeBufferBytes: dedupeBufferBytes(v, memoryLimit),
 		LoadFactor:        v.Float("log.cleaner.io.buffer.load.factor"),
 		IOBufferBytes:     int64(v.Int("log.cleaner.io.buffer.size")),
 		MaxBytesPerSecond: v.Float("log.cleaner.io.max.bytes.per.second"),
@@ -121,10 +131,10 @@ func spaceLimits(v *config.Values) storage.SpaceLimits {
 }
 
 // followCleaner gives the logs the keys of compaction and of disk space when the cluster changes them.
-func (n *Node) followCleaner(v *config.Values) func(*metadata.Delta, *metadata.Image) {
+func (n *Node) followCleaner(v *config.Values, memoryLimit int64) func(*metadata.Delta, *metadata.Image) {
 	return func(d *metadata.Delta, _ *metadata.Image) {
 		if len(d.Configs) > 0 {
-			n.logs.SetCleaner(cleanerConfig(v))
+			n.logs.SetCleaner(cleanerConfig(v, memoryLimit))
 			n.logs.SetSpaceLimits(spaceLimits(v))
 		}
 	}

@@ -60,3 +60,21 @@ func TestHeartbeatIntervalOfTheFile(t *testing.T) {
 		}
 	}
 }
+
+func TestDedupeBufferFollowsTheMemoryLimit(t *testing.T) {
+	const mib = 1 << 20
+	for _, tc := range []struct {
+		set          []string
+		memory, want int64
+	}{
+		{nil, 0, 128 * mib},
+		{nil, 256 * mib, 64 * mib},
+		{nil, 1024 * mib, 128 * mib},
+		{nil, 32 * 1024 * mib, 2048 * mib},
+		{[]string{"log.cleaner.dedupe.buffer.size=134217728"}, 32 * 1024 * mib, 128 * mib},
+	} {
+		if got := cleanerConfig(values(t, tc.set...), tc.memory).DedupeBufferBytes; got != tc.want {
+			t.Errorf("%+v: %d MiB", tc, got/mib)
+		}
+	}
+}

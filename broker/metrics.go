@@ -107,6 +107,12 @@ func (m *Metrics) closed(err error) {
 // Open is the number of connections open now.
 func (m *Metrics) Open() int64 { return m.open.Load() }
 
+// ProduceTimes returns how many Produce requests the server has completed, and how long they took together.
+func (s *Server) ProduceTimes() (requests int64, took time.Duration) {
+	sum := s.o.Metrics.api(keyProduce)
+	return sum.requests, time.Duration(sum.nanos)
+}
+
 // SendfileBytes is the number of bytes that went from files to sockets without
 // a copy.
 func (m *Metrics) SendfileBytes() int64 { return m.sendfileBytes.Load() }

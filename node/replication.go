@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/gregor-broker/gregor/broker/peer"
 	"github.com/gregor-broker/gregor/config"
@@ -53,7 +54,7 @@ func (n *Node) replicationOptions(o Options) replication.Options {
 		Isolated: n.writesAt(liveness.Confirm), Alone: n.writesAt(liveness.Reject),
 		Logs: n.logs, NodeID: n.id, Config: o.Config, Now: o.Now, Log: n.log, Incarnation: n.incarnation,
 		Cores: runtime.GOMAXPROCS(0), MemoryLimit: o.MemoryLimit,
-		Stalled: n.closeHanging,
+		Stalled: n.closeHanging, ProduceTimes: n.produceTimes,
 		Connect: func(leader int32, clientID string) replication.Leader { return n.peers.Leader(leader, clientID) },
 		AlterPartition: func(ctx context.Context, changes []metadata.ISRChange) []metadata.ISRResult {
 			return n.controller.AlterPartition(ctx, changes)
@@ -77,4 +78,11 @@ func (n *Node) logEnds(ids []metadata.PartitionID) []controller.ReplicaEnd {
 		}
 	}
 	return ends
+}
+
+func (n *Node) produceTimes() (requests int64, took time.Duration) {
+	if !n.serverMade.Load() {
+		return 0, 0
+	}
+	return n.server.ProduceTimes()
 }

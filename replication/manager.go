@@ -49,6 +49,8 @@ type Options struct {
 	// is known. Both limit the number of fetchers unless num.replica.fetchers is set.
 	Cores       int
 	MemoryLimit int64
+	// ProduceTimes lets healing exceed the balancer's default throttle while producers do not slow down. It may be nil.
+	ProduceTimes ProduceTimes
 	// AlterPartition asks the controller to change ISRs. If it is nil, this broker
 	// changes none. A node sets it to Controller.AlterPartition.
 	AlterPartition AlterPartition
@@ -200,6 +202,10 @@ func New(o Options) *Manager {
 	m.fetcherMemory = newFetcherMemory(o.MemoryLimit)
 	m.env.leaderThrottle, m.env.followerThrottle = newThrottle(windows, size, o.Now), newThrottle(windows, size, o.Now)
 	m.env.movesOut, m.env.movesIn = newMoveThrottle(m.env.elapsed), newMoveThrottle(m.env.elapsed)
+	if o.ProduceTimes != nil {
+		m.env.movesOut.healing = newHealingRate(m.env.elapsed, o.ProduceTimes)
+		m.env.movesIn.healing = newHealingRate(m.env.elapsed, o.ProduceTimes)
+	}
 	m.env.source = &fromSource{throttle: newThrottle(windows, size, o.Now), news: make(chan struct{}, 1)}
 	if o.Config.String("replica.selector.class") == rackAwareSelector {
 		m.env.rackOf = m.rackOf
@@ -398,9 +404,11 @@ func (m *Manager) Apply(delta *metadata.Delta, img *metadata.Image) {
 	}
 	m.env.leaderThrottle.limit.Store(m.opts.Config.Throttle("leader.replication.throttled.rate"))
 	m.env.followerThrottle.limit.Store(m.opts.Config.Throttle("follower.replication.throttled.rate"))
-	moveRate := m.opts.Config.Int64("balancer.throttle.bytes.per.second")
-	m.env.movesOut.setLimit(moveRate)
-	m.env.movesIn.setLimit(moveRate)
+	for _, moves := range [...]*moveThrottle{m.env.movesOut, m.env.movesIn} {
+		const key = "balancer.throttle.bytes.per.second"
+		moves.setLimit(m.opts.Config.Int64(key))
+		moves.letHealingExceed(!m.opts.Config.IsSet(key))
+	}
 	m.env.source.limitTo(img.Link())
 	m.opts.Logs.SetMoveRate(m.opts.Config.Throttle("replica.alter.log.dirs.io.max.bytes.per.second"))
 	for _, d := range delta.Topics {

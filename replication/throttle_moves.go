@@ -22,6 +22,8 @@ type moveThrottle struct {
 	pacer *pace.Pacer
 	// limit is in bytes per second, and total counts the bytes that were charged.
 	limit, total atomic.Int64
+	// healing is nil if the broker cannot tell whether its producers slow down.
+	healing *healingRate
 }
 
 const (
@@ -39,6 +41,17 @@ func newMoveThrottle(elapsed func() time.Duration) *moveThrottle {
 func (t *moveThrottle) setLimit(bytesPerSecond int64) {
 	t.limit.Store(bytesPerSecond)
 	t.pacer.SetRate(float64(max(bytesPerSecond, 1)))
+}
+
+// letHealingExceed sets whether healing may copy faster than the limit.
+func (t *moveThrottle) letHealingExceed(may bool) {
+	switch {
+	case t.healing == nil:
+	case may:
+		t.healing.allow(t.limit.Load())
+	default:
+		t.healing.allow(0)
+	}
 }
 
 // charge counts bytes, and returns how long nothing more may be copied.
@@ -61,6 +74,8 @@ func (m *Manager) MoveThrottles() (asLeader, asFollower ThrottleStats) {
 type movingCopy struct {
 	replica, leaderEpoch int32
 	throttle             *moveThrottle
+	// heals says that the copy replaces a lost replica.
+	heals bool
 
 	mu sync.Mutex
 	// written is how far producers had written at the last look, or Unknown. credit is what of that has not been copied.
@@ -90,8 +105,14 @@ func (c *movingCopy) pause(units int64) time.Duration {
 	if covered {
 		return 0
 	}
-	return c.throttle.pause()
+	pause := c.throttle.pause()
+	if c.mayExceed() {
+		return c.throttle.healing.shorten(pause)
+	}
+	return pause
 }
+
+func (c *movingCopy) mayExceed() bool { return c.heals && c.throttle.healing != nil }
 
 // copied charges the part of a response that the credit does not cover.
 func (c *movingCopy) copied(units, bytes int64) {
@@ -102,7 +123,12 @@ func (c *movingCopy) copied(units, bytes int64) {
 	covered := min(c.credit, units)
 	c.credit, c.lastUnits = c.credit-covered, units
 	c.mu.Unlock()
-	c.throttle.charge(int64(float64(bytes) * float64(units-covered) / float64(units)))
+	backlog := int64(float64(bytes) * float64(units-covered) / float64(units))
+	if c.mayExceed() && c.throttle.pause() > 0 && c.throttle.healing.charge(backlog) {
+		c.throttle.total.Add(backlog)
+		return
+	}
+	c.throttle.charge(backlog)
 }
 
 // followMove notes which copies of the partition this broker throttles: as leader those to all new replicas that are not
@@ -121,7 +147,8 @@ func (p *Partition) followMove(part *metadata.Partition) {
 		}
 		c := p.copyTo(id)
 		if c == nil || c.leaderEpoch != part.LeaderEpoch {
-			c = &movingCopy{replica: id, leaderEpoch: part.LeaderEpoch, throttle: throttle, written: Unknown}
+			heals := part.MoveReason == healingReason
+			c = &movingCopy{replica: id, leaderEpoch: part.LeaderEpoch, throttle: throttle, heals: heals, written: Unknown}
 		}
 		copies = append(copies, c)
 	}

@@ -42,12 +42,12 @@ func TestLeaderEpochsNeverGoBack(t *testing.T) {
 
 		check(admin.CreateTopic(t.Context(), 1, 1, nil, "old"))
 		check(admin.CreatePartitions(t.Context(), 1, "old"))
-		if created, added := epochOf("old", 0), epochOf("old", 1); created != highest || added != highest {
-			t.Errorf("the partitions begin at the epochs %d and %d, want %d", created, added, highest)
+		if created, added := epochOf("old", 0), epochOf("old", 1); created != highest+1 || added != highest+1 {
+			t.Errorf("the partitions begin at the epochs %d and %d, want %d", created, added, highest+1)
 		}
 		client := c.Client(kgo.ConsumeTopics("old"))
 		check(client.ProduceSync(t.Context(), &kgo.Record{Topic: "old"}).First())
-		if got := client.PollRecords(t.Context(), 1).Records(); len(got) != 1 || got[0].Offset != 0 || got[0].LeaderEpoch != highest {
+		if got := client.PollRecords(t.Context(), 1).Records(); len(got) != 1 || got[0].Offset != 0 || got[0].LeaderEpoch != highest+1 {
 			t.Errorf("the new topic has %+v", got)
 		}
 	})

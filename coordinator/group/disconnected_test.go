@@ -517,3 +517,26 @@ func TestInstanceIDAfterACrash(t *testing.T) {
 		}
 	}
 }
+
+func TestDeadMemberIsReportedWithItsOffsets(t *testing.T) {
+	for _, kind := range []string{"consumer", "streams"} {
+		w := newCrashes(t, kind, 0)
+		w.pass(2*time.Second, "a", "b", "c")
+		a := w.processes["a"]
+		for partition := range int32(6) {
+			req := commitRequest(a.memberID, a.epoch, partition, 100+int64(partition))
+			w.call(a, func(t runtime.Ticket) runtime.Result { return w.s.OffsetCommit(w.now, t, req) })
+		}
+		w.cut("a")
+		w.start("d")
+		crash := w.changes[slices.IndexFunc(w.changes, func(c Change) bool { return c.Kind == MemberCrashed })]
+		if crash.Progress == nil || len(crash.Progress.Committed["t"]) != 2 {
+			t.Fatalf("%s: the member had 2 partitions, and is reported with %+v", kind, crash.Progress)
+		}
+		for partition, offset := range crash.Progress.Committed["t"] {
+			if offset != 100+int64(partition) {
+				t.Errorf("%s: partition %d has offset %d", kind, partition, offset)
+			}
+		}
+	}
+}

@@ -18,6 +18,8 @@ type Change struct {
 	// Topic is set for OffsetsExpired, and Members for Settled.
 	Topic   string
 	Members int
+	// Progress has the committed offsets of the member's partitions, for MemberEvicted and MemberCrashed. It may be nil.
+	Progress *Progress
 }
 
 // ChangeKind says what has happened, in the words of a group's history.
@@ -49,10 +51,16 @@ const (
 	reasonStaticRestarted = "its connections were closed, and another process has its group.instance.id"
 )
 
+// report comes before the removal of a member that is evicted or has crashed.
 func (s *Shard) report(st *step, kind ChangeKind, group, member string, client Client, reason string) {
-	if s.cfg.ReportChanges {
-		st.Effects = append(st.Effects, Change{Kind: kind, Group: group, Member: member, Client: client, Reason: reason})
+	if !s.cfg.ReportChanges {
+		return
 	}
+	c := Change{Kind: kind, Group: group, Member: member, Client: client, Reason: reason}
+	if kind == MemberEvicted || kind == MemberCrashed {
+		c.Progress = s.memberProgress(group, member)
+	}
+	st.Effects = append(st.Effects, c)
 }
 
 // reportSubscription reports a heartbeat that adds a member or begins a new epoch.

@@ -102,7 +102,10 @@ func linkPages(text string) (parts []link) {
 }
 
 // groupVerdicts replace the state of a group, which is Stable even if the group reads nothing.
-var groupVerdicts = map[string]string{"group-stuck": "Stuck", "group-behind": "Falling behind", "group-unassigned": "Unassigned partitions"}
+var groupVerdicts = map[string]string{
+	"group-poison-record": "Probable poison record", "group-crashing": "Crashing",
+	"group-stuck": "Stuck", "group-behind": "Falling behind", "group-unassigned": "Unassigned partitions",
+}
 
 // judgeGroups asks the doctor only if a group with members has records waiting.
 func (v *visit) judgeGroups(rows []groupRow) {

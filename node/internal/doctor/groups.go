@@ -65,6 +65,7 @@ func (e *exam) checkGroups(ctx context.Context) {
 	}
 	e.measureLag(ctx, groups)
 	for _, g := range groups {
+		g.checkPoisonRecord()
 		g.checkRebalances()
 		g.checkSlowRebalance()
 		g.checkSubscriptions()

@@ -24,7 +24,7 @@ var commandClients = []string{"gregor-cli", "console-consumer"}
 
 // failed reports whether a member went without being closed. The Java consumer leaves by itself after max.poll.interval.ms, and says so.
 func failed(departure diagnosis.GroupEvent) bool {
-	return departure.Event == string(group.MemberEvicted) || strings.Contains(departure.Reason, "poll timeout has expired")
+	return departure.Event == string(group.MemberEvicted) || crashed(departure) || strings.Contains(departure.Reason, "poll timeout has expired")
 }
 
 // restarts returns the longest series of departures in which each member had joined after the previous one departed. A deployment
@@ -32,6 +32,8 @@ func failed(departure diagnosis.GroupEvent) bool {
 func (g *groupExam) restarts() (series []diagnosis.GroupEvent) {
 	// newcomers have joined since the last departure in the series.
 	newcomers := map[string]bool{}
+	// lastJoined has the newest member of each client id and host. A successor joins before its crashed predecessor departs.
+	lastJoined := map[string]string{}
 	// rejoins counts those since the members have changed. The first ones are the later rounds of a cooperative rebalance.
 	rejoins := 0
 	// In other groups, a rejoin is routine. For example, a Kafka Connect worker rejoins for each change of a connector.
@@ -49,12 +51,16 @@ func (g *groupExam) restarts() (series []diagnosis.GroupEvent) {
 		switch group.ChangeKind(event.Event) {
 		case group.MemberJoined:
 			newcomers[event.Member], rejoins = true, 0
+			lastJoined[clientAt(event.Client, event.Host)] = event.Member
+		case group.MemberCrashed:
+			depart(event.Member)
+			newcomers[lastJoined[clientAt(event.Client, event.Host)]] = true
 		case group.MemberLeft, group.MemberEvicted:
 			depart(event.Member)
 		case group.MemberReplaced:
 			instance, _, _ := strings.Cut(event.Reason, " from ") // "took over group.instance.id ID from CLIENT"
 			depart(instance)
-			newcomers[instance] = true
+			newcomers[instance], newcomers[event.Member] = true, true
 		case group.MemberRejoined:
 			rejoins++
 			if readsTopics && rejoins > manyRestarts {
@@ -77,11 +83,18 @@ func (g *groupExam) checkRebalances() {
 	last := latest[len(latest)-1]
 	span := last.Time.Sub(latest[0].Time)
 	continues := len(latest) == manyRestarts && g.now.Sub(last.Time) < time.Minute+span
-	summary := "keeps rebalancing through the member %s"
-	if !continues {
-		if summary = "has rebalanced through the member %s"; !g.recent(last) {
-			return
+	if !continues && !g.recent(last) {
+		return
+	}
+	if !slices.ContainsFunc(latest, func(e diagnosis.GroupEvent) bool { return !crashed(e) }) {
+		if len(latest) == manyRestarts {
+			g.reportCrashes(series, continues)
 		}
+		return
+	}
+	summary := "has rebalanced through the member %s"
+	if continues {
+		summary = "keeps rebalancing through the member %s"
 	}
 	g.reportGroup(warningIf(continues && g.suffersFrom(latest)), "group-rebalancing", nil, summary, clientAt(last.Client, last.Host)).
 		detail("%s in %v, the last %v ago (%s).", diagnosis.Count(len(series), "time"), rounded(g.now.Sub(series[0].Time)), rounded(g.now.Sub(last.Time)), last.Cause()).
@@ -105,7 +118,7 @@ func (g *groupExam) membersSince(since time.Time) int {
 		case event.Time.Before(since):
 		case kind == group.MemberJoined || kind == group.MemberReplaced:
 			present[event.Member] = true
-		case kind == group.MemberLeft || kind == group.MemberEvicted:
+		case kind == group.MemberLeft || kind == group.MemberEvicted || kind == group.MemberCrashed:
 			delete(present, event.Member)
 		}
 	}

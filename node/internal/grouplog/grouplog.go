@@ -61,6 +61,9 @@ type history struct {
 	bytes  int
 	// cause began the rebalance that is under way, if any.
 	cause *diagnosis.GroupEvent
+	// deathBytes is the part of bytes that deaths takes.
+	deaths     map[partition]Deaths
+	deathBytes int
 
 	windowStart     time.Time
 	lines           int
@@ -109,6 +112,9 @@ func (l *Log) keep(c group.Change, e *diagnosis.GroupEvent) bool {
 	}
 	l.byAge.MoveToBack(l.groups[c.Group])
 	l.bytes -= h.bytes
+	if c.Progress != nil {
+		h.noteDeath(e.Time, c.Progress)
+	}
 	h.add(*e)
 	for l.bytes += h.bytes; l.bytes > mostBytes; {
 		oldest := l.byAge.Remove(l.byAge.Front()).(*history)
@@ -141,7 +147,7 @@ func (h *history) add(e diagnosis.GroupEvent) {
 	if len(h.events) == eventsPerGroup {
 		h.events = slices.Delete(h.events, 0, 1)
 	}
-	h.events, h.bytes = append(h.events, e), groupOverhead+len(h.group)
+	h.events, h.bytes = append(h.events, e), groupOverhead+len(h.group)+h.deathBytes
 	for _, e := range h.events {
 		h.bytes += eventOverhead + len(e.Member) + len(e.Client) + len(e.Reason) + len(e.Topic)
 	}

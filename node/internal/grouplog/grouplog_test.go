@@ -42,3 +42,29 @@ func TestMemoryIsBounded(t *testing.T) {
 		t.Errorf("%d bytes, the oldest group has %d events, and the newest %d", l.bytes, len(oldest), len(newest))
 	}
 }
+
+func TestDeathsCountAtOneOffset(t *testing.T) {
+	l := New(time.Now, zerolog.Nop())
+	die := func(committed map[int32]int64) {
+		l.Record(group.Change{Kind: group.MemberCrashed, Group: "g", Progress: &group.Progress{Committed: map[string]map[int32]int64{"t": committed}}})
+	}
+	die(map[int32]int64{0: 7, 1: 1})
+	die(map[int32]int64{0: 7, 1: 1})
+	die(map[int32]int64{2: 5})
+	if got := l.RepeatedDeaths("g"); len(got) > 0 {
+		t.Errorf("after two deaths: %+v", got)
+	}
+	die(map[int32]int64{0: 7, 1: 2})
+	if got := l.RepeatedDeaths("g"); len(got) != 1 || got[0].Partition != 0 || got[0].Offset != 7 || got[0].Count != 3 {
+		t.Errorf("after three deaths: %+v", got)
+	}
+
+	many := map[int32]int64{}
+	for partition := range int32(100_000) {
+		many[partition] = 1
+	}
+	die(many)
+	if l.bytes < mostDeathPartitions*deathsOverhead || l.bytes > mostBytes/10 {
+		t.Errorf("the history counts %d bytes", l.bytes)
+	}
+}

@@ -3,6 +3,7 @@ package oncluster
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -109,7 +110,10 @@ func TestRestartedMemberReplacesItsPredecessor(t *testing.T) {
 			first.Close()
 		}, timedOut},
 	} {
-		options := clustertest.Options{Nodes: 3, Settings: []string{"offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1"}}
+		options := clustertest.Options{Nodes: 3, Settings: []string{
+			"offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1",
+			"testing.enable=true", // the console then needs no login
+		}}
 		if tc.setting != "" {
 			options.Settings = append(options.Settings, tc.setting)
 		}
@@ -119,6 +123,8 @@ func TestRestartedMemberReplacesItsPredecessor(t *testing.T) {
 			if got := awaitDeparture(c); got.Cause() != tc.want || got.Client != "app" || got.Host == "" {
 				t.Errorf("the first member went by %+v", got)
 			}
+			event, _, _ := strings.Cut(tc.want, ":")
+			c.Node(1).AwaitPage("/ui/group?id=g", ">"+event+"<")
 		})
 	}
 }

@@ -43,7 +43,7 @@ type simpleTopic struct {
 }
 
 type simplePartition struct {
-	number int32
+	number  int32
 	holders []*simpleMember
 }
 

@@ -36,7 +36,7 @@ func clientMatrix(flags *flag.FlagSet) func(context.Context, *lab) error {
 	choiceFlag(flags, &m.brokers, "brokers", brokers, func(name string) string { return name })
 	choiceFlag(flags, &m.conditions, "conditions", matrix.Conditions, conditionName)
 	choiceFlag(flags, &m.clients, "clients", matrix.Clients, clientName)
-	flags.IntVar(&m.parallel, "parallel", 3, "how many conditions run at a time")
+	flags.IntVar(&m.parallel, "parallel", 2, "how many conditions run at a time")
 	flags.BoolVar(&m.secure, "secure", false, "use SASL_SSL with SCRAM on all listeners, and an authorizer")
 	flags.StringVar(&m.resultsDir, "results", "",
 		"a `directory` that keeps each broker's results; with -brokers gregor, gregor is compared with Kafka's results from there")

@@ -15,8 +15,12 @@ import (
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
-// refill is how many records each partition of a topic gets that is created again. No consumer was that far in the old topic.
-const refill = 200
+const (
+	// refill is how many records each partition of a topic gets that is created again. No consumer was that far in the old topic.
+	refill = 150
+	// headStart records make a consumer's position in the old topic nearly the same in each run, however long the clients take to start.
+	headStart = 60
+)
 
 func chooseVictim(ctx context.Context, t *trial) error {
 	return retry(ctx, "finding the controller", func(ctx context.Context) error {
@@ -141,12 +145,19 @@ func recreateTopics(ctx context.Context, t *trial) error {
 		return err
 	}
 	t.topic.Recreated, t.topic.From = time.Now(), new(int64(0))
-	var records []*kgo.Record
-	for i := range refill * partitions {
-		records = append(records, &kgo.Record{Topic: t.consumed(), Partition: int32(i % partitions), Value: fmt.Append(nil, time.Now().UnixNano())})
+	return t.do(ctx, fill(refill))
+}
+
+// fill writes so many records to each partition of the consumers' topic.
+func fill(count int) step {
+	return func(ctx context.Context, t *trial) error {
+		var records []*kgo.Record
+		for i := range count * partitions {
+			records = append(records, &kgo.Record{Topic: t.consumed(), Partition: int32(i % partitions), Value: fmt.Append(nil, time.Now().UnixNano())})
+		}
+		// By default, the Python libraries and KafkaJS lack franz-go's codec.
+		return t.cluster.With(kgo.ProducerBatchCompression(kgo.NoCompression())).Produce(ctx, records...)
 	}
-	// By default, the Python libraries and KafkaJS lack franz-go's codec.
-	return t.cluster.With(kgo.ProducerBatchCompression(kgo.NoCompression())).Produce(ctx, records...)
 }
 
 func deleteTopics(ctx context.Context, t *trial) error {

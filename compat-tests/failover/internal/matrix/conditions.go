@@ -59,7 +59,7 @@ var Conditions = []Condition{
 	// Consumers notice a new topic by its leader epoch, so the old topic gets an epoch above 0.
 	{
 		Name: "topic-recreated", proxied: true, abrupt: true, earliest: true,
-		before: []step{reassign(rotated(1, 2, 0))}, steps: []step{whileStalled(recreateTopics), wait(10 * time.Second)},
+		before: []step{reassign(rotated(1, 2, 0)), fill(headStart)}, steps: []step{whileStalled(recreateTopics), wait(10 * time.Second)},
 	},
 	{Name: "topic-grows", steps: []step{addPartition, wait(20 * time.Second)}},
 	// gregor's new topics begin at a leader epoch above 0 once a topic with such an epoch was deleted.
@@ -92,6 +92,9 @@ var Conditions = []Condition{
 	{Name: "broker-disappears", hitsBrokers: true, abrupt: true, steps: []step{disappear, wait(20 * time.Second)}},
 	{Name: "rolling-restart", hitsBrokers: true, fast: Client.resemblesKafkaGo, steps: []step{restartEachBroker}},
 }
+
+// warmUp precedes the conditions, and its cells are dropped. On a small machine, a JVM pauses for seconds when it first runs some code.
+var warmUp = Condition{Name: "warm-up"}
 
 // distant clients start, and then each group gets a second member.
 func distant(name string, roundTrip time.Duration) Condition {

@@ -59,14 +59,20 @@ func Places(conditions []Condition, clients []Client) (places []judge.Place) {
 
 // Play plays each condition whatever became of the others, and returns the cells that it has.
 func (p *Player) Play(ctx context.Context, places []judge.Place) (cells []judge.Cell, err error) {
-	trials := p.plan(places)
-	jvm, err := startJVM(trials)
-	if err != nil {
-		return nil, err
-	}
-	if jvm != nil {
+	clients := slices.DeleteFunc(slices.Clone(Clients), func(c Client) bool {
+		return !slices.ContainsFunc(places, func(place judge.Place) bool { return place.Client == c.Name })
+	})
+	var jvm probes.Probe
+	if slices.ContainsFunc(clients, func(c Client) bool { return c.library == "java" }) {
+		if jvm, err = probes.Start("java"); err != nil {
+			return nil, err
+		}
 		defer func() { err = errors.Join(err, jvm.Close()) }()
 	}
+	if _, err := p.play(ctx, p.newTrial(warmUp, clients), jvm); err != nil {
+		return nil, err
+	}
+	trials := p.plan(places)
 	results, errs := make([][]judge.Cell, len(trials)), make([]error, len(trials))
 	var running sync.WaitGroup
 	slots := make(chan struct{}, p.Parallel)
@@ -94,8 +100,7 @@ func (p *Player) plan(places []judge.Place) []*trial {
 		if len(clients) == 0 {
 			continue
 		}
-		p.trials++
-		if t := newTrial(p.Cluster, condition, clients, p.trials); condition.hitsBrokers {
+		if t := p.newTrial(condition, clients); condition.hitsBrokers {
 			last = append(last, t)
 		} else {
 			first = append(first, t)
@@ -104,14 +109,9 @@ func (p *Player) plan(places []judge.Place) []*trial {
 	return append(first, last...)
 }
 
-// startJVM returns nil if no trial has a Java client.
-func startJVM(trials []*trial) (probes.Probe, error) {
-	for _, t := range trials {
-		if slices.ContainsFunc(t.rows, func(r *row) bool { return r.library == "java" }) {
-			return probes.Start("java")
-		}
-	}
-	return nil, nil
+func (p *Player) newTrial(condition Condition, clients []Client) *trial {
+	p.trials++
+	return newTrial(p.Cluster, condition, clients, p.trials)
 }
 
 func (p *Player) play(ctx context.Context, t *trial, jvm probes.Probe) ([]judge.Cell, error) {

@@ -54,17 +54,17 @@ func worse(c, kafka Cell) (reasons []string, harmsData bool) {
 	count := func(what string, own, kafkas, chance int) {
 		check(own > factor*kafkas+chance, "%s: %d, on Kafka %d", what, own, kafkas)
 	}
-	// A client that does not work on Kafka has no figures there to compare with.
-	if kafka.Exited || kafka.Stuck {
-		check(c.Exited && !kafka.Exited, "exited")
-		return reasons, false
-	}
 	lost, repeated, failed := c.chance()
 	count("lost records", c.Lost, kafka.Lost, lost)
 	if !c.Consumer {
 		count("records stored twice", c.Repeated, kafka.Repeated, repeated)
 	}
 	harmsData = len(reasons) > 0
+	// If the client does not work on Kafka, only harm to data and an exit are worse.
+	if kafka.Exited || kafka.Stuck {
+		check(c.Exited && !kafka.Exited, "exited")
+		return reasons, harmsData
+	}
 	if c.Consumer {
 		count("repeated records", c.Repeated, kafka.Repeated, repeated)
 	}

@@ -55,6 +55,7 @@ func TestOnlyClearlyWorseCellsAreFaults(t *testing.T) {
 		{"a new partition", consumer, Cell{Unread: 1}, Cell{}, "unread new partitions: 1, on Kafka 0"},
 		{"stuck", consumer, Cell{Stuck: true}, Cell{}, "stuck"},
 		{"stuck on Kafka, and so without repeats", consumer, Cell{Repeated: 100}, Cell{Stuck: true}, ""},
+		{"stuck on Kafka, but without a loss", consumer, Cell{Lost: 1}, Cell{Stuck: true}, "lost records: 1, on Kafka 0"},
 		{"stuck on Kafka, and gone on gregor", consumer, Cell{Exited: true}, Cell{Stuck: true}, "exited"},
 		{"gone on both", consumer, Cell{Exited: true}, Cell{Exited: true}, ""},
 	} {

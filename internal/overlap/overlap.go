@@ -1,4 +1,4 @@
-// Package overlap runs calls that wait for a disk at the same time, so that the caller waits about
+// Package overlap runs calls that wait for a disk or a bucket at the same time, so that the caller waits about
 // once instead of once for each call.
 package overlap
 

@@ -141,6 +141,6 @@ func (n *Node) newBackup(o Options) {
 	n.backup = backup.New(backup.Options{
 		NodeID: n.id, Config: o.Config, Bucket: n.tier.store, Verify: n.tier.bucket.Check, Mark: n.tier.bucket.Mark, Metadata: n.store,
 		Cluster: n.controller, Partitions: n.partitions, Logs: n.logs, Calls: n.calls, IsOwnTopic: isOwnTopic, Now: o.Now, Log: n.log,
-		Copied: func() int64 { return n.tier.copier.Stats().All.CopiedBytes }, Pace: n.tier.copier.Pace,
+		Copied: func() int64 { return n.tier.copier.Stats().All.CopiedBytes }, Pace: n.tier.copier.Pace, MemoryLimit: o.MemoryLimit,
 	})
 }

@@ -45,6 +45,7 @@ func (n *Node) openTier(o Options, replicas *replication.Options) error {
 	n.tier.bucket = tier.NewBucket(n.tier.store, n.image)
 	n.tier.copier = tier.NewCopier(tier.CopierOptions{
 		Store: n.tier.store, Bucket: n.tier.bucket, URL: url.String(), Dirs: n.logs.DirPaths(), Config: o.Config, Image: n.image, Now: o.Now, Log: n.log,
+		MemoryLimit: o.MemoryLimit,
 		AlterTier: func(ctx context.Context, changes []metadata.TierChange) ([]metadata.TierResult, error) {
 			return n.controller.AlterTier(ctx, changes)
 		},
@@ -56,6 +57,7 @@ func (n *Node) openTier(o Options, replicas *replication.Options) error {
 	n.tier.reader = tier.NewReader(tier.ReaderOptions{
 		Store: n.tier.store, ClusterID: func() string { return n.image().ClusterID }, CacheBytes: o.Config.Int64("remote.storage.cache.bytes"),
 		BytesPerSecond: func() int64 { return o.Config.Int64("remote.log.manager.fetch.max.bytes.per.second") }, Image: n.image, Log: n.log,
+		Threads: func() int { return o.Config.Int("remote.log.reader.threads") },
 		Lost: func(topic string, partition int32, end int64) {
 			if p, err := n.partitions.Partition(topic, partition); err == nil {
 				n.tier.copier.NoteLoss(p, end)

@@ -240,6 +240,13 @@ groups:
         annotations:
           summary: "The newest restore point is {{ $value | humanizeDuration }} old"
           description: "A restore would lose all that was written since. gregor tier backup says why; see docs/backup.md."
+      - alert: KafkaBackupFallsBehind
+        expr: min by (job) (max_over_time(gregor_backup_age_seconds[10m])) > clamp_min(3 * max by (job) (gregor_backup_interval_seconds), 180)
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "Restore points get up to {{ $value | humanizeDuration }} old"
+          description: "The uploads take longer than remote.backup.interval.ms, so a restore would lose more than usual; see docs/backup.md."
       - alert: KafkaBackupIsIncomplete
         expr: max by (job) (gregor_backup_partitions_behind) > 0
         for: 15m

@@ -224,6 +224,23 @@ tests:
               summary: The newest restore point is 20m 0s old
               description: A restore would lose all that was written since. gregor tier backup says why; see docs/backup.md.
   - interval: 1m
+    name: restore points take longer than their interval
+    input_series:
+      - series: gregor_backup_age_seconds{job="gregor",instance="a:9644"}
+        values: 30x9 300x30
+      - series: gregor_backup_interval_seconds{job="gregor",instance="a:9644"}
+        values: 60x40
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: KafkaBackupFallsBehind
+      - eval_time: 35m
+        alertname: KafkaBackupFallsBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gregor}
+            exp_annotations:
+              summary: Restore points get up to 5m 0s old
+              description: The uploads take longer than remote.backup.interval.ms, so a restore would lose more than usual; see docs/backup.md.
+  - interval: 1m
     name: the backup ends, and the bucket fills
     input_series:
       - series: gregor_backup_records{job="gregor",instance="a:9644"}

@@ -21,8 +21,10 @@ import (
 //   - A request loads about as much as its response can take (replication.ColdWait), and read-ahead takes at most half of the cache.
 
 const (
-	// mostChunkLoads is how many chunks are loaded at once, without those that take longer than longestTurn.
-	mostChunkLoads = 32
+	// mostChunkLoads is how many chunks are loaded at once, without those that take longer than longestTurn. ReaderOptions.Threads can
+	// raise that to mostRaisedChunkLoads.
+	mostChunkLoads       = 32
+	mostRaisedChunkLoads = 256
 	// chunkOverhead stands for the bookkeeping of a chunk, so that tiny chunks cannot exceed the limit.
 	chunkOverhead = 1 << 10
 )
@@ -235,10 +237,18 @@ func (r *Reader) enqueue(c *chunk) {
 	r.admit()
 }
 
+// chunkLoads is how many chunks are loaded at once.
+func (r *Reader) chunkLoads() int {
+	if r.o.Threads == nil {
+		return mostChunkLoads
+	}
+	return min(max(r.o.Threads(), mostChunkLoads), mostRaisedChunkLoads)
+}
+
 // admit starts the loads that there is memory for, in the order of the queue. The caller holds mu.
 func (r *Reader) admit() {
 	cache := &r.chunks
-	for len(cache.queue) > 0 && cache.loading < mostChunkLoads {
+	for len(cache.queue) > 0 && cache.loading < r.chunkLoads() {
 		c, by := cache.queue[0], awaited
 		if c.left {
 			by = asked

@@ -19,8 +19,9 @@ const (
 	// remainsKeepTime is how long the result of a listing stands in for a lost footer. An operator may put objects back.
 	remainsKeepTime = time.Minute
 	// Footers are loaded in three queues, so that a scrape of thousands of partitions, or the listings for a bucket that has lost
-	// thousands of objects, delay no consumer. These are the numbers of loads that run at once.
-	mostFooterLoadsForReads, mostFooterLoadsForSearches, mostListings = 16, 12, 4
+	// thousands of objects, delay no consumer. These are the numbers of loads that run at once. Together with the chunks, they fit into
+	// the connections that the S3 driver keeps open.
+	mostFooterLoadsForReads, mostFooterLoadsForSearches, mostListings = 16, 76, 4
 )
 
 // footerCache keeps the footers that were used last. Reader.mu guards it.

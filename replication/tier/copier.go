@@ -18,7 +18,7 @@ import (
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
-// CopierOptions is what a Copier needs. All fields are required.
+// CopierOptions is what a Copier needs. All fields but MemoryLimit are required.
 type CopierOptions struct {
 	Store  remote.Store
 	Bucket *Bucket
@@ -33,6 +33,8 @@ type CopierOptions struct {
 	AskProducers func(ctx context.Context, leader int32, req replication.ProducersRequest) ([]byte, error)
 	Now          func() time.Time
 	Log          zerolog.Logger
+	// MemoryLimit is how many bytes the process may use. A large broker uploads more objects at once.
+	MemoryLimit int64
 }
 
 // Copier copies the partitions that this broker leads to the bucket, and keeps their tier keys. It implements replication.Tiering.
@@ -80,12 +82,32 @@ func NewCopier(o CopierOptions) *Copier {
 		c.dirs[path] = &directory{
 			path: path, wake: make(chan struct{}, 1), putting: make(chan struct{}, max(remote.Slots/2/len(o.Dirs), 1)),
 			// A trim has its object in memory, and an upload only one chunk.
-			uploads: newQueue(c.copyNext, 3), expiries: newQueue(c.expire, 0), trims: newQueue(c.trim, 0),
+			uploads: newQueue(c.copyNext, leastUploadsOfDirectory-1), expiries: newQueue(c.expire, 0), trims: newQueue(c.trim, 0),
 			recoveries: newQueue(c.recoverProducers, 3),
 		}
 		c.dirs[path].uploads.mostStalled = cap(c.dirs[path].putting)
+		c.dirs[path].uploads.wantedObjects = c.uploadsByBacklog
 	}
 	return c
+}
+
+// A store limits each connection, but hardly their sum. These decide how many objects of the largest size are uploaded at once.
+const (
+	leastUploadsOfDirectory = 4
+	mostDefaultUploads      = 12
+	memoryPerUpload         = 128 << 20
+)
+
+// uploadsByBacklog is the budget by backlog of each directory's uploads, in objects. Kafka's setting can only raise it, because files
+// that come from Kafka have numbers that were chosen for whole segments.
+func (c *Copier) uploadsByBacklog() int64 {
+	const key = "remote.log.manager.copier.thread.pool.size"
+	uploads := min(c.o.MemoryLimit/memoryPerUpload, mostDefaultUploads)
+	if c.o.Config.IsSet(key) {
+		uploads = max(uploads, min(int64(c.o.Config.Int(key)), remote.Slots/2))
+	}
+	dirs := int64(len(c.o.Dirs))
+	return max((uploads+dirs-1)/dirs, leastUploadsOfDirectory) - 1 // one object is in the other budget
 }
 
 // Run works until ctx ends.

@@ -42,7 +42,10 @@ type queue struct {
 	// The bytes in flight have two budgets, and each is a number of free bytes. inTurn goes to the task that has waited longest, and
 	// byBacklog to the task with the largest backlog. So neither many small tasks nor a few large ones can hold up the others.
 	inTurn, byBacklog int64
-	running           int
+	// objects is the size of byBacklog. It follows wantedObjects, unless that is nil.
+	objects       int64
+	wantedObjects func() int64
+	running       int
 	// stalled counts the running tasks that take no budget; see holdBudget.
 	stalled, mostStalled int
 	// While the whole bucket fails, one task at a time tries it, after a pause. outages counts the attempts that have failed in a row.
@@ -57,7 +60,15 @@ type queued struct {
 
 // newQueue returns a queue whose budget by backlog has room for so many objects of the largest size. The other budget has room for one.
 func newQueue(do func(context.Context, *partition) (bool, error), objects int64) *queue {
-	return &queue{do: do, ready: make(chan struct{}, 1), inTurn: object.MaxBytes, byBacklog: objects * object.MaxBytes}
+	return &queue{do: do, ready: make(chan struct{}, 1), inTurn: object.MaxBytes, byBacklog: objects * object.MaxBytes, objects: objects}
+}
+
+// resize applies a changed setting. A budget that shrinks below the running tasks is negative until they end.
+func (q *queue) resize() {
+	if q.wantedObjects != nil {
+		wanted := q.wantedObjects()
+		q.byBacklog, q.objects = q.byBacklog+(wanted-q.objects)*object.MaxBytes, wanted
+	}
 }
 
 // offer queues a task unless it is busy or pausing.
@@ -93,6 +104,7 @@ func (c *Copier) serve(ctx context.Context, q *queue) {
 	for ctx.Err() == nil {
 		now := c.o.Now()
 		c.mu.Lock()
+		q.resize()
 		next, budget := q.take(now)
 		if budget != nil {
 			weight := next.task.weight()

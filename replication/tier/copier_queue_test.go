@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
@@ -257,5 +258,35 @@ func TestTheFirstUploadHasAKeyAndEndsWithItsTopic(t *testing.T) {
 				t.Errorf("the folder has %v after %d uploads: %v", stored, puts, err)
 			}
 		})
+	}
+}
+
+func TestUploadsFollowTheMemoryAndKafkasSetting(t *testing.T) {
+	for _, tc := range []struct {
+		memory  int64
+		threads string
+		dirs    []string
+		want    int
+	}{
+		{256 << 20, "", []string{"/a"}, 4},
+		{32 << 30, "", []string{"/a"}, 12},
+		{32 << 30, "", []string{"/a", "/b", "/c", "/d"}, 4},
+		{32 << 30, "2", []string{"/a"}, 12},
+		{256 << 20, "20", []string{"/a"}, 20},
+		{32 << 30, "100", []string{"/a", "/b"}, 16},
+	} {
+		var lines []config.Line
+		if tc.threads != "" {
+			lines = append(lines, config.Line{Key: "remote.log.manager.copier.thread.pool.size", Value: tc.threads})
+		}
+		values, _, err := config.Build(config.Source{Name: "test", Lines: lines})
+		if err != nil {
+			t.Fatal(err)
+		}
+		q := NewCopier(CopierOptions{Config: values, Dirs: tc.dirs, MemoryLimit: tc.memory}).dirs["/a"].uploads
+		q.resize()
+		if got := int((q.inTurn + q.byBacklog) / object.MaxBytes); got != tc.want {
+			t.Errorf("%+v: a directory uploads %d objects at once", tc, got)
+		}
 	}
 }

@@ -31,6 +31,8 @@ type ReaderOptions struct {
 	// BytesPerSecond returns remote.log.manager.fetch.max.bytes.per.second.
 	BytesPerSecond func() int64
 	Log            zerolog.Logger
+	// Threads is optional. It returns remote.log.reader.threads.
+	Threads func() int
 	// Lost is optional. It is told where an object ends that the store lacks or has damaged; see Copier.NoteLoss.
 	Lost func(topic string, partition int32, end int64)
 	// Image is optional. With it, an object counts as lost only after CheckNewestPoint.

@@ -69,7 +69,7 @@ func (s search) locateAhead(offset, chunks int64, run int) {
 // reader. The caller holds mu.
 func (r *Reader) loadAhead(p *coldPartition, of *layout, index int) *chunk {
 	cache, bytes := &r.chunks, remote.BufferBytes(int64(of.Chunks[index].Bytes))+chunkOverhead
-	if len(cache.queue) > 0 || cache.loading >= mostChunkLoads {
+	if len(cache.queue) > 0 || cache.loading >= r.chunkLoads() {
 		return nil
 	}
 	for cache.reservedAhead+bytes > cache.capacity/2 {

@@ -17,8 +17,8 @@ const (
 	// drain, above all after its last byte. Up to bufferedMiB may be in those buffers, and get timePerBufferedMiB each.
 	bufferedMiB        = 8
 	timePerBufferedMiB = 8 * time.Second
-	// Slots is how many calls other than reads (Get) a store from WithDeadlines runs at once. Callers also keep their reads within
-	// that number, but the store runs up to readSlots, so that a caller can go on beside the reads of objects that hang.
+	// Slots is how many calls other than reads (Get) a store from WithDeadlines runs at once. Callers usually keep their reads within
+	// twice that number, but the store runs up to readSlots, so that a caller can go on beside the reads of objects that hang.
 	Slots     = 64
 	readSlots = 8 * Slots
 )

@@ -19,7 +19,7 @@ import (
 const (
 	bundleMagic   = "GRB1"
 	runEntryBytes = 44
-	// bundleBytes is the size at which a broker begins its next bundle. A broker has one bundle in memory.
+	// bundleBytes is the size at which a broker begins its next bundle.
 	bundleBytes = 16 << 20
 	maxRuns     = 1 << 16
 	// maxRunBytes is above the largest batch that a broker can hold.
@@ -82,42 +82,6 @@ func parseIndex(b []byte) ([]run, error) {
 		runs, position = append(runs, r), position+int64(r.size)
 	}
 	return runs, nil
-}
-
-// bundleWriter writes the bundles of one broker for one restore point.
-type bundleWriter struct {
-	// put stores a bundle.
-	put func(ctx context.Context, b Bundle, index, batches []byte) error
-	// next is the bundle that is being filled.
-	next    Bundle
-	runs    []run
-	batches []byte
-	written []Bundle
-}
-
-// add copies a run into the bundle, and stores the bundle when it is full.
-func (w *bundleWriter) add(ctx context.Context, id metadata.PartitionID, from, to int64, batches []byte) error {
-	w.runs = append(w.runs, run{id: id, from: from, to: to, size: uint32(len(batches)), crc: crc32.Checksum(batches, castagnoli)})
-	w.batches = append(w.batches, batches...)
-	if len(w.batches) < bundleBytes && len(w.runs) < maxRuns {
-		return nil
-	}
-	return w.flush(ctx)
-}
-
-func (w *bundleWriter) flush(ctx context.Context) error {
-	if len(w.runs) == 0 {
-		return nil
-	}
-	w.next.Runs = len(w.runs)
-	w.next.Bytes = w.next.indexBytes() + int64(len(w.batches))
-	if err := w.put(ctx, w.next, encodeIndex(w.runs), w.batches); err != nil {
-		return err
-	}
-	w.written = append(w.written, w.next)
-	w.next.Part++
-	w.runs, w.batches = w.runs[:0], w.batches[:0]
-	return nil
 }
 
 // lookUp returns an error unless the bucket has all these bundles. It lists the folder of each restore point once.

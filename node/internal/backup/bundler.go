@@ -37,6 +37,7 @@ const (
 	behindNewLeader   = "its leader changed, or its log directory did not respond"
 	behindUncommitted = "its leader did not know yet which records were committed"
 	behindCopier      = "more than 256 MiB were not copied yet"
+	behindBacklog     = "more than 64 MiB of its older records were not copied yet"
 	behindCompacted   = "its log was compacted while the restore point was written"
 	behindTiered      = "its records were moved to the bucket while the restore point was written"
 	behindDeleted     = "its records were deleted while the restore point was written"
@@ -81,9 +82,11 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 		return a, err
 	}
 	job.previous = sync.OnceValue(func() previousPoint { return b.readPrevious(ctx, job.Previous) })
-	w := &bundleWriter{next: Bundle{Point: job.Point, Broker: b.o.NodeID}, put: func(ctx context.Context, bundle Bundle, index, batches []byte) error {
+	put := func(ctx context.Context, bundle Bundle, index, batches []byte) error {
 		return b.putUntilStored(ctx, job, bundlesFolder(img.ClusterID)+bundle.name(), index, batches)
-	}}
+	}
+	w := newBundleWriter(ctx, Bundle{Point: job.Point, Broker: b.o.NodeID}, b.o.MemoryLimit, put)
+	defer w.close()
 	chains, latest, now := map[metadata.PartitionID]chain{}, map[metadata.PartitionID]int64{}, b.o.Now()
 	spans := map[Span]bool{}
 	var work background.Work
@@ -120,7 +123,7 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 		}
 		a.Reports = append(a.Reports, r)
 	}
-	if err := w.flush(ctx); err != nil {
+	if err := w.finish(); err != nil {
 		return answer{}, err
 	}
 	for _, bundle := range w.written {
@@ -248,6 +251,10 @@ func (b *bundler) extend(ctx context.Context, w *bundleWriter, job *bundleJob, p
 		if r.Behind = p.measure(ctx, c.end); r.Behind != "" {
 			return chain{}, nil
 		}
+		if len(c.spans) == 0 && b.hasOldBacklog(ctx, job, p, c.end) {
+			r.Behind = behindBacklog
+			return chain{}, nil
+		}
 		gaps, err := p.copyTo(ctx, w, c.end)
 		var unread unreadable
 		if err != nil && !errors.As(err, &unread) {
@@ -271,6 +278,18 @@ func (b *bundler) extend(ctx context.Context, w *bundleWriter, job *bundleJob, p
 	c.describe(&r.Cut)
 	r.setKey(p.key)
 	return c, nil
+}
+
+// hasOldBacklog says whether a partition has more than an object of records, from an offset on, that are older than the previous restore
+// point. The copier is about to upload these records, so a bundle would send them twice. That is the state of all partitions towards the
+// end of a first backup. Newer records do not count, because the copier never catches up with a busy partition.
+func (b *bundler) hasOldBacklog(ctx context.Context, job *bundleJob, p partitionCut, from int64) bool {
+	oldEnd, known := b.latest[p.id]
+	if !known && job.Previous == "" {
+		oldEnd = p.Offset
+	}
+	exceeds, err := p.exceeds(ctx, from, min(oldEnd, p.Offset), object.MaxBytes)
+	return err == nil && exceeds // reading the records meets the error again
 }
 
 // continuesKey says whether the objects of the tier key and the log's records above them make up the log. They do not while the
@@ -363,7 +382,7 @@ func (p *partitionCut) copyTo(ctx context.Context, w *bundleWriter, from int64) 
 		if len(batches) == 0 {
 			to, gap = p.Offset, true
 		}
-		if err := w.add(ctx, p.id, from, to, batches); err != nil {
+		if err := w.add(p.id, from, to, batches); err != nil {
 			return false, err
 		}
 		from, gaps, buffer = to, gaps || gap, batches

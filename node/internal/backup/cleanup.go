@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/retry"
@@ -131,24 +132,42 @@ var (
 func (t *term) deleteIn(ctx context.Context, prefixes []string, g *garbage, img *metadata.Image) (deleted int, _ error) {
 	d := &deletion{term: t, began: img, topics: foldersOf(img)}
 	var readErr error
+	searches := overlap.NewWindow(ctx, overlap.NewBudget(readers-1), func(found foundGarbage) error {
+		d.waiting, readErr = append(d.waiting, found.names...), cmp.Or(readErr, found.err)
+		if len(d.waiting) < remote.MaxList {
+			return nil
+		}
+		return d.flush(ctx)
+	})
+	defer searches.Close()
 	for _, prefix := range prefixes {
-		for objects, err := range byFolder(ctx, t.o.Bucket, prefix) {
-			if err == nil {
-				d.waiting, err = g.appendFound(ctx, t.o.Bucket, d.waiting, objects)
-			}
-			if readErr = cmp.Or(readErr, err); len(d.waiting) < remote.MaxList {
-				continue
-			}
-			if err := d.flush(ctx); err != nil {
+		for objects, listErr := range byFolder(ctx, t.o.Bucket, prefix) {
+			err := searches.Start(1, func(ctx context.Context) (found foundGarbage) {
+				if found.err = listErr; listErr == nil {
+					found.names, found.err = g.appendFound(ctx, t.o.Bucket, nil, objects)
+				}
+				return found
+			})
+			if err != nil {
 				return int(d.deleted.Load()), err
 			}
 		}
 	}
-	err := d.flush(ctx)
+	err := searches.Finish()
+	if err != nil {
+		return int(d.deleted.Load()), err
+	}
+	err = d.flush(ctx)
 	if failure := d.failure.Load(); err == nil && failure != nil {
 		err = *failure
 	}
 	return int(d.deleted.Load()), errors.Join(err, readErr)
+}
+
+// foundGarbage is the result of searching one folder.
+type foundGarbage struct {
+	names []string
+	err   error
 }
 
 // byFolder lists the objects below a prefix, those of one folder at a time. An error is the last item.

@@ -144,6 +144,9 @@ func (t *term) watchTakeOvers(ctx context.Context) {
 	}
 }
 
+// leastLateness keeps a very short interval from causing warnings.
+const leastLateness = 15 * time.Second
+
 func (t *term) writePoint(ctx context.Context) error {
 	state, name, err := t.begin(ctx)
 	if err != nil {
@@ -183,6 +186,10 @@ func (t *term) writePoint(ctx context.Context) error {
 	if state.Records && !p.Records {
 		t.o.Log.Error().Msg("the backup of records has ended, because all brokers have remote.backup.enable=false; " +
 			"the backed-up records leave the bucket after remote.storage.keep.ms")
+	}
+	if took := t.o.Now().Sub(p.taken()); took > max(t.interval, leastLateness) {
+		t.o.Log.Warn().Str("restore_point", name).Dur("took", took).Dur("interval", t.interval).
+			Msg("restore points fall behind, because the uploads take longer than remote.backup.interval.ms; see docs/backup.md")
 	}
 	if behind := p.Behind(); len(behind) > 0 {
 		t.o.Log.Warn().Str("restore_point", name).Int("partitions", len(behind)).Strs("first", behind[:min(len(behind), 5)]).

@@ -2,41 +2,34 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"iter"
-	"sync"
 
+	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 )
 
-// footerLoad is an item of a chain with its footer. footer and err are set before done is closed.
+// footerLoad is an item of a chain with its footer.
 type footerLoad struct {
 	object.Item
-	done   chan struct{}
 	footer *object.Footer
 	// err is the item's Lost, or the error of reading its footer.
 	err error
 }
 
+var errWalkEnded = errors.New("the caller wants no further footer")
+
 // walkFooters yields the items of a chain that end above an offset, in order, and loads the footers of the next items meanwhile. An error
 // of the walk comes last.
-func walkFooters(ctx context.Context, chain object.Chain, above int64, ahead readAhead) iter.Seq2[*footerLoad, error] {
+func walkFooters(ctx context.Context, chain object.Chain, above int64, ahead *overlap.Budget) iter.Seq2[*footerLoad, error] {
 	return func(yield func(*footerLoad, error) bool) {
-		ctx, stop := context.WithCancel(ctx)
-		var loading sync.WaitGroup
-		var loads []*footerLoad // all but the first have reserved a place in ahead
-		defer func() {
-			stop()
-			loading.Wait()
-			ahead.release(max(len(loads)-1, 0))
-		}()
-		yieldOldest := func() bool {
-			oldest := loads[0]
-			<-oldest.done
-			if loads[0], loads = nil, loads[1:]; len(loads) > 0 {
-				ahead.release(1)
+		loads := overlap.NewWindow(ctx, ahead, func(l *footerLoad) error {
+			if !yield(l, nil) {
+				return errWalkEnded
 			}
-			return yield(oldest, nil)
-		}
+			return nil
+		})
+		defer loads.Close()
 		// The walk reads the footer of the last object of each group, so a partition with one object needs one request.
 		read := object.FootersIn(chain.Store, chain.Folder)
 		var ofWalk *object.Footer
@@ -49,26 +42,18 @@ func walkFooters(ctx context.Context, chain object.Chain, above int64, ahead rea
 			if walkErr = err; err != nil {
 				break
 			}
-			for len(loads) > 0 && !ahead.reserve(1) {
-				if !yieldOldest() {
-					return
-				}
-			}
-			l := &footerLoad{Item: item, done: make(chan struct{}), footer: ofWalk, err: item.Lost}
-			loads = append(loads, l)
-			loading.Go(func() {
-				defer close(l.done)
+			l := &footerLoad{Item: item, footer: ofWalk, err: item.Lost}
+			err = loads.Start(1, func(ctx context.Context) *footerLoad {
 				if l.err == nil && (l.footer == nil || l.footer.Self().Ref != l.Ref) {
 					l.footer, l.err = read(ctx, l.Ref)
 				}
+				return l
 			})
-		}
-		for len(loads) > 0 {
-			if !yieldOldest() {
+			if err != nil {
 				return
 			}
 		}
-		if walkErr != nil {
+		if loads.Finish() == nil && walkErr != nil {
 			yield(nil, walkErr)
 		}
 	}

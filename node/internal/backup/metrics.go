@@ -17,9 +17,10 @@ type collector struct {
 }
 
 var (
-	backupAge     = service.Desc("backup_age_seconds", "Age of the newest restore point, or the time since this broker started if there is none.")
-	backupBehind  = service.Desc("backup_partitions_behind", "Partitions that the newest restore point has in an older state than the others.")
-	backupDamaged = service.Desc("backup_partitions_damaged",
+	backupAge      = service.Desc("backup_age_seconds", "Age of the newest restore point, or the time since this broker started if there is none.")
+	backupInterval = service.Desc("backup_interval_seconds", "The time between two restore points that remote.backup.interval.ms asks for.")
+	backupBehind   = service.Desc("backup_partitions_behind", "Partitions that the newest restore point has in an older state than the others.")
+	backupDamaged  = service.Desc("backup_partitions_damaged",
 		"Partitions of which the last verification of the bucket found an object missing or damaged. Brokers other than the backup coordinator report 0.")
 	backupHold  = service.Desc("backup_hold_seconds", "How long the last attempt to write a restore point delayed commits on this broker.")
 	backupOther = service.Desc("backup_other_cluster", "1 if another cluster writes to the bucket, so that this cluster has stopped writing there.")
@@ -38,7 +39,8 @@ var (
 // Describe implements prometheus.Collector.
 func (collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, desc := range []*prometheus.Desc{
-		backupAge, backupBehind, backupDamaged, backupHold, backupOther, backupRecords, bucketBytes, bucketExpiring, bucketUnknown, bucketFree, bucketTotal,
+		backupAge, backupInterval, backupBehind, backupDamaged, backupHold, backupOther, backupRecords,
+		bucketBytes, bucketExpiring, bucketUnknown, bucketFree, bucketTotal,
 	} {
 		ch <- desc
 	}
@@ -54,6 +56,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		taken = time.UnixMilli(s.TakenMs)
 	}
 	ch <- prometheus.MustNewConstMetric(backupAge, prometheus.GaugeValue, max(c.o.Now().Sub(taken).Seconds(), 0))
+	ch <- prometheus.MustNewConstMetric(backupInterval, prometheus.GaugeValue, c.o.Config.Duration("remote.backup.interval.ms").Seconds())
 	ch <- prometheus.MustNewConstMetric(backupBehind, prometheus.GaugeValue, float64(s.Behind))
 	ch <- prometheus.MustNewConstMetric(backupDamaged, prometheus.GaugeValue, float64(c.DamagedPartitions()))
 	ch <- prometheus.MustNewConstMetric(backupHold, prometheus.GaugeValue, c.o.Partitions.LastHold().Seconds())

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -43,7 +44,7 @@ func TestRangesAreLoadedAheadAndTakenInOrder(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		// reserved is how much of the read-ahead other partitions have.
-		reserved, roundTrips int
+		reserved, roundTrips int64
 		missing              int64
 		taken                []byte
 		err                  error
@@ -55,8 +56,7 @@ func TestRangesAreLoadedAheadAndTakenInOrder(t *testing.T) {
 		"a footer fails": {0, 1, -1, []byte{0, 1, 2, 3}, errDamaged},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			ahead, began := newReadAhead(), time.Now()
-			ahead.reserve(c.reserved)
+			ahead, began := overlap.NewBudget(placesAhead-c.reserved), time.Now()
 			var taken []byte
 			objects := func(yield func(objectChunks, error) bool) {
 				if yield(objectChunks{"first", chunks[:1]}, nil) && yield(objectChunks{"second", chunks[1:]}, nil) && errors.Is(c.err, errDamaged) {
@@ -72,8 +72,8 @@ func TestRangesAreLoadedAheadAndTakenInOrder(t *testing.T) {
 			if !errors.Is(err, c.err) || !slices.Equal(taken, c.taken) {
 				t.Errorf("%s: got the ranges %v and the error %v", name, taken, err)
 			}
-			if got := int(time.Since(began) / time.Second); got != c.roundTrips || len(ahead) != c.reserved {
-				t.Errorf("%s: took %d round trips, and left %d places reserved", name, got, len(ahead))
+			if got := int64(time.Since(began) / time.Second); got != c.roundTrips || ahead.Free() != placesAhead-c.reserved {
+				t.Errorf("%s: took %d round trips, and left %d places free", name, got, ahead.Free())
 			}
 		})
 	}
@@ -107,7 +107,7 @@ func TestAWalkThatEndsEarlyReleasesItsPlaces(t *testing.T) {
 		}
 		chain := object.Chain{Store: l.bucket, Folder: object.Folder(labCluster, labTopic, 0), Key: l.Image().Tier(labTopic, 0)}
 		for last := int64(1); last <= 4; last++ {
-			ahead, end := make(readAhead, 2), int64(0)
+			ahead, end := overlap.NewBudget(2), int64(0)
 			for item, err := range walkFooters(t.Context(), chain, 0, ahead) {
 				if must(t, errors.Join(err, item.err)); item.footer.Start != end {
 					t.Errorf("the object from offset %d on follows offset %d", item.footer.Start, end)
@@ -116,8 +116,8 @@ func TestAWalkThatEndsEarlyReleasesItsPlaces(t *testing.T) {
 					break
 				}
 			}
-			if end != last || len(ahead) > 0 {
-				t.Errorf("the walk up to offset %d ends at %d, with %d places reserved", last, end, len(ahead))
+			if end != last || ahead.Free() != 2 {
+				t.Errorf("the walk up to offset %d ends at %d, with %d places free", last, end, ahead.Free())
 			}
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -77,7 +78,7 @@ func (p *Point) readRecords(ctx context.Context, store remote.Store, all []*read
 		r.lacks(r.End)
 		return done(r)
 	}
-	ranges, footers := newReadAhead(), newReadAhead()
+	ranges, footers := overlap.NewBudget(placesAhead), overlap.NewBudget(placesAhead)
 	err := inParallel(ctx, all, func(ctx context.Context, r *reading) error {
 		if err := r.note(r.readObjects(ctx, store, ranges, footers, p.image.ClusterID)); err != nil || r.First > 0 {
 			return err
@@ -94,7 +95,7 @@ func (p *Point) readRecords(ctx context.Context, store remote.Store, all []*read
 	return inParallel(ctx, bundled, func(_ context.Context, r *reading) error { return finish(r) })
 }
 
-func (r *reading) readObjects(ctx context.Context, store remote.Store, ranges, footers readAhead, cluster string) error {
+func (r *reading) readObjects(ctx context.Context, store remote.Store, ranges, footers *overlap.Budget, cluster string) error {
 	if _, found := object.Head(r.key); !found || r.from >= min(r.key.End, r.End) {
 		return nil
 	}
@@ -116,7 +117,7 @@ func (r *reading) readObjects(ctx context.Context, store remote.Store, ranges, f
 }
 
 // intactObjects yields the wanted chunks of the objects whose footers can be read, and notes the other offsets of the key as lost.
-func (r *reading) intactObjects(ctx context.Context, chain object.Chain, ahead readAhead) iter.Seq2[objectChunks, error] {
+func (r *reading) intactObjects(ctx context.Context, chain object.Chain, ahead *overlap.Budget) iter.Seq2[objectChunks, error] {
 	return func(yield func(objectChunks, error) bool) {
 		listed := r.from
 		for item, err := range walkFooters(ctx, chain, r.from, ahead) {
@@ -152,30 +153,45 @@ var errNoObject = errors.New("no object has them")
 // readBundles passes the runs of all bundles to their readings. It loads several bundles at a time, and uses them in order.
 func (p *Point) readBundles(ctx context.Context, store remote.Store, all []*reading) error {
 	byID := readingsByID(all)
-	for bundles := range slices.Chunk(p.bundlesOf(all), bundlesAhead) {
-		runs, errs := make([][]loadedRun, len(bundles)), make([]error, len(bundles))
-		var loading sync.WaitGroup
-		for i, b := range bundles {
-			loading.Go(func() {
-				runs[i], errs[i] = loadRuns(ctx, store, p.image.ClusterID, b, func(r run) bool { return byID[r.id].wants(b, r) })
-			})
+	// The loads run while the readings advance, so they choose their runs by a copy.
+	wanting := make(map[metadata.PartitionID]*reading, len(all))
+	for id, r := range byID {
+		wanting[id] = new(*r)
+	}
+	loads := overlap.NewWindow(ctx, overlap.NewBudget(bundlesAhead-1), func(l loadedBundle) error { return l.pass(all, byID) })
+	defer loads.Close()
+	for _, b := range p.bundlesOf(all) {
+		err := loads.Start(1, func(ctx context.Context) loadedBundle {
+			runs, err := loadRuns(ctx, store, p.image.ClusterID, b, func(r run) bool { return wanting[r.id].wants(b, r) })
+			return loadedBundle{b, runs, err}
+		})
+		if err != nil {
+			return err
 		}
-		loading.Wait()
-		for i, b := range bundles {
-			if errs[i] != nil && !isDamage(errs[i]) {
-				return errs[i]
-			}
-			// Without its index, nothing tells which partitions a bundle has. These partitions find that a run is missing.
-			for _, r := range all {
-				if errs[i] != nil && r.needs(b) && r.suspect == nil {
-					r.suspect = errs[i]
-				}
-			}
-			for _, run := range runs[i] {
-				if err := byID[run.id].takeRun(run); err != nil {
-					return err
-				}
-			}
+	}
+	return loads.Finish()
+}
+
+// loadedBundle is the result of loadRuns.
+type loadedBundle struct {
+	Bundle
+	runs []loadedRun
+	err  error
+}
+
+func (l loadedBundle) pass(all []*reading, byID map[metadata.PartitionID]*reading) error {
+	if l.err != nil && !isDamage(l.err) {
+		return l.err
+	}
+	// Without its index, nothing tells which partitions a bundle has. These partitions find that a run is missing.
+	for _, r := range all {
+		if l.err != nil && r.needs(l.Bundle) && r.suspect == nil {
+			r.suspect = l.err
+		}
+	}
+	for _, run := range l.runs {
+		if err := byID[run.id].takeRun(run); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -47,6 +47,8 @@ type Options struct {
 	Copied func() int64
 	// Pace waits until the broker's upload limit lets some more bytes pass.
 	Pace func(ctx context.Context, bytes int) error
+	// MemoryLimit decides how many bundles are stored at once. With 0, that is one.
+	MemoryLimit int64
 	// IsOwnTopic says that a topic belongs to the brokers.
 	IsOwnTopic func(topic string) bool
 	Now        func() time.Time

@@ -7,8 +7,11 @@ import (
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 )
 
-// overdueAfter is the age at which the alerting rules report a restore point as too old.
-const overdueAfter = 10 * time.Minute
+// The ages at which the alerting rules report a restore point as late, and as too old.
+const (
+	lateAfter    = 3 * time.Minute
+	overdueAfter = 10 * time.Minute
+)
 
 func (e *exam) checkBucket(ctx context.Context) {
 	if !e.Config.HasBucket() || !e.sees(theCluster) {
@@ -38,6 +41,10 @@ func (e *exam) checkBucket(ctx context.Context) {
 		e.report(diagnosis.Warning, "backup", "Writes to the bucket are paused").detail("New records are neither backed up nor tiered.").cure("Run: gregor tier resume")
 	case age > max(overdueAfter, 2*e.Config.Duration("remote.backup.interval.ms")):
 		e.report(diagnosis.Error, "backup", "No restore point was written for %v", rounded(age)).cure("For the reason, run: gregor tier backup")
+	case age > max(lateAfter, 3*e.Config.Duration("remote.backup.interval.ms")):
+		e.report(diagnosis.Warning, "backup", "Restore points fall behind: the newest is %v old", rounded(age)).
+			detail("A restore would lose all that was written since. The uploads fail, or take longer than remote.backup.interval.ms.").
+			cure("For the reason, run: gregor tier backup")
 	case state.Behind > 0:
 		e.report(diagnosis.Warning, "backup", "The newest restore point has an older state of %s", diagnosis.Count(state.Behind, "partition")).
 			cure("To list them, run: gregor tier ls")

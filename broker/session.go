@@ -22,7 +22,7 @@ func (c *conn) open() error {
 	if err == nil {
 		err = c.nc.SetDeadline(time.Time{})
 	}
-	if c.draining() {
+	if c.s.draining.Err() != nil {
 		return errDraining
 	}
 	if err != nil {

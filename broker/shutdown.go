@@ -47,6 +47,7 @@ func (s *Server) drain() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closing = true
+	s.drainer() // first, so that a connection that ends can tell a shutdown from a client that has left
 	for c := range s.conns {
 		if c.ofFollower.Load() {
 			c.outlastsClients = true
@@ -54,7 +55,6 @@ func (s *Server) drain() {
 			c.drain()
 		}
 	}
-	s.drainer()
 	for l := range s.listeners {
 		_ = l.Close() // Serve sees the failed accept
 	}
@@ -134,7 +134,8 @@ func (c *conn) draining() bool { return c.ownDraining.Err() != nil }
 // letClientRead delays the end of a connection whose last response is recent. The requests that arrive meanwhile take no effect.
 // Closing a socket with such requests would reset the connection, and a reset discards the responses that are under way.
 func (c *conn) letClientRead() {
-	if c.ofNode.Load() || !c.trusted {
+	// A producer with acks=0 waits for no response, and would lose what it sends meanwhile.
+	if c.ofNode.Load() || !c.trusted || c.sendsWithoutAcks {
 		return
 	}
 	readBy := time.Unix(0, c.used.Load()).Add(readingTime)

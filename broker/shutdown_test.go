@@ -101,3 +101,25 @@ func TestShutdownLeavesTimeToReadTheLastResponse(t *testing.T) {
 		t.Errorf("the connection ended %v after the request", open)
 	}
 }
+
+// Such a producer learns of the shutdown only from the end of its connection, and loses what it sends until then.
+func TestShutdownDiscardsNothingOfAProducerWithoutAcks(t *testing.T) {
+	b := startBroker(t, nil)
+	b.createTopic("t", 1, nil)
+	p := &pipelined{b: b, client: newClient(t, b.mem.dial(t))}
+	req := addRecords(produceRequest(12, 0), "t", [16]byte{}, 0, records(protocol.BatchParams{}, 1, 10))
+	p.send(p.frame(req))
+	await(t, func() bool { return p.logEnd("t") == 1 })
+	b.beginShutdown()
+	// A write to a connection in memory succeeds only if the broker reads it.
+	sent := int64(1)
+	for {
+		if _, err := p.Write(p.frame(req)); err != nil {
+			break
+		}
+		sent++
+	}
+	if end := p.logEnd("t"); end != sent {
+		t.Errorf("the broker has read %d records, and appended %d", sent, end)
+	}
+}

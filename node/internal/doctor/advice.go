@@ -33,8 +33,8 @@ func adviceFor(kind string) advice {
 		}
 	case incident.UnreadableRequest:
 		return advice{
-			"client-login", "A client uses another protocol, or sends requests that are too large or malformed",
-			"Check the client's port, security.protocol and max.request.size. " + cannotConnect, false,
+			"client-login", "A client uses another protocol, or sends requests that are too large, malformed or incomplete",
+			"Check the client's port, security.protocol and max.request.size, and for an incomplete request its network. " + cannotConnect, false,
 		}
 	case "ILLEGAL_SASL_STATE":
 		return advice{"client-login", "A client uses SASL at a listener without SASL", "Check the client's port and security.protocol. " + cannotConnect, false}

@@ -170,8 +170,11 @@ func (e *exam) reportIncidents(s *incidentSum, meant string) *finding {
 				cure("Correct the name in the application, and consider auto.create.topics.enable=false. See docs/topics.md")
 		}
 	case s.Kind == "UNKNOWN_TOPIC_OR_PARTITION" && !exists && s.Topic != "" && s.Topic != clients.Hidden:
-		return e.report(severity, "unknown-topic", "Clients ask for the topic %s, which does not exist", quoted(s.Topic)).filtered().detail("%s", facts).
-			cure(cureUnknownTopic, argument(s.Topic))
+		unknown := e.report(severity, "unknown-topic", "Clients ask for the topic %s, which does not exist", quoted(s.Topic)).filtered().detail("%s", facts)
+		if other := e.img.Collision(s.Topic); other != "" && e.seesTopic(other) {
+			return unknown.cure("Correct the name in the application. The topic cannot be created, because its name collides with %s. See docs/topics.md", quoted(other))
+		}
+		return unknown.cure(cureUnknownTopic, argument(s.Topic))
 	case !incident.Transient(s.Kind) || s.lasts && s.ago < stillNoted:
 		if a.kind == "client-denied" && e.Config.Bool("allow.everyone.if.no.acl.found") {
 			facts += " The first ACL that matches a resource also ends the access through allow.everyone.if.no.acl.found."

@@ -198,6 +198,14 @@ func TestMistakesOfClients(t *testing.T) {
 	})
 }
 
+func TestTopicWhoseNameCollides(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders.eu", 1, 1)
+		c.send("orders_eu", 1)
+		c.finds("unknown-topic: .*orders_eu.*cannot be created, because its name collides with orders.eu")
+	})
+}
+
 func TestTimestampsInSeconds(t *testing.T) {
 	simulate(t, nodes(3), func(t *testing.T, c cluster) {
 		c.CreateTopic("orders", 1, 3)

@@ -39,7 +39,14 @@ var (
 // A consumer's fetch session gets an error, and librdkafka's connections for records are closed between two requests.
 // Other clients' producers are left alone. Java's producer gives up a request only together with all its connections, which can
 // stop its partitions on healthy brokers for 30 s. franz-go's would need new leader epochs for healthy partitions.
-func (s *Server) RefreshMetadata() {
+func (s *Server) RefreshMetadata() { s.refresh(true) }
+
+// RefreshFetchSessions is RefreshMetadata for a lost broker that has closed its connections. It closes no connection, because librdkafka
+// would then have none left, and report that all brokers are down.
+func (s *Server) RefreshFetchSessions() { s.refresh(false) }
+
+func (s *Server) refresh(closesConnections bool) {
+	s.refreshCloses.Store(closesConnections)
 	s.notices.Add(oneRefresh)
 	s.o.Metrics.refreshes.Add(1)
 }
@@ -102,6 +109,7 @@ func (c *conn) heed(notices uint64, api *handler.API, body []byte) error {
 		c.closesForRefresh = api.Key == keyProduce && c.info.IsLibrdkafka()
 	case !c.info.IsLibrdkafka():
 		c.info.StaleMetadata = true
+	case !c.s.refreshCloses.Load():
 	case api.Key == keyFetch && !c.sendsWithoutAcks:
 		return errRefresh // a long poll would only delay the refresh
 	case api.Key == keyProduce:

@@ -122,6 +122,22 @@ func TestRefreshClosesLibrdkafkaWithoutLosingAResponse(t *testing.T) {
 	}
 }
 
+func TestRefreshOfFetchSessionsClosesNoConnection(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, nil)
+	topic := b.createTopic("t", 1, nil)
+	java, librdkafka := fetchSession(b.dialAs("apache-kafka-java").ask, 18, topic), b.dialAs("librdkafka")
+	java()
+	b.s.RefreshFetchSessions()
+	if got := java(); got != kerr.FetchSessionTopicIDError.Code {
+		t.Errorf("the Java consumer got the error %d", got)
+	}
+	for range 2 {
+		librdkafka.produce(10, 1, "t", topic, 0, records(protocol.BatchParams{}, 1, 10))
+		librdkafka.fetch(fetchRequest(16))
+	}
+}
+
 func TestARepeatClosesOnlyLibrdkafkasProducers(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, nil)

@@ -1,5 +1,5 @@
 // Package refresh decides when a broker prompts its clients to refresh their metadata: after another
-// broker was lost without closing its connections. Clients that wait for the lost broker would
+// broker was lost, and its address rejects no connections. Clients that wait for the lost broker would
 // otherwise learn of the new leaders only after their own timeouts.
 //
 // Run follows the metadata, and starts one goroutine for each lost broker process.
@@ -7,7 +7,9 @@ package refresh
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/neterr"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -44,11 +47,13 @@ type Prompter struct {
 	NodeID   int32
 	// Enabled is failure.detector.metadata.refresh.enable.
 	Enabled func() bool
-	// HasClosedConnections reports whether a lost process has closed its connections. Its clients then know of the loss. A prompt would
-	// close their remaining connections, and librdkafka would conclude that all brokers are down.
+	// Address is where this node reaches a broker. Dial only opens a connection, without TLS or a login.
+	Address func(img *metadata.Image, id int32) (string, bool)
+	Dial    func(ctx context.Context, network, address string) (net.Conn, error)
+	// HasClosedConnections reports whether a lost process has closed its connections.
 	HasClosedConnections func(id int32, incarnation metadata.ID) bool
-	// Refresh prompts the clients. It must not block.
-	Refresh func()
+	// Refresh prompts all clients, and RefreshFetchSessions those that need no closed connection for that. Neither may block.
+	Refresh, RefreshFetchSessions func()
 	// Repeat prompts the clients that may have asked the lost broker. It must not block, and may be nil.
 	Repeat func()
 	Log    zerolog.Logger
@@ -112,15 +117,34 @@ func (p *Prompter) follow(ctx context.Context, l *loss) {
 		return
 	}
 	elected := time.Now()
-	if backoff.Sleep(ctx, spreadTime) != nil || !p.Enabled() || p.HasClosedConnections(l.id, l.incarnation) {
+	if !p.Enabled() || p.portIsClosed(ctx, l.id) {
 		return
 	}
-	for wait := time.Duration(0); backoff.Sleep(ctx, wait) == nil && l.lasts(p.Metadata.Image()); {
-		if wait = p.refresh(l, elected.Add(spreadTime)); wait <= 0 {
-			p.repeat(ctx, l)
-			return
+	for wait := spreadTime - time.Since(elected); backoff.Sleep(ctx, wait) == nil && l.lasts(p.Metadata.Image()); {
+		isSilent := !p.HasClosedConnections(l.id, l.incarnation)
+		if wait = p.refresh(l, elected.Add(spreadTime), isSilent); wait > 0 {
+			continue
 		}
+		if isSilent {
+			p.repeat(ctx, l)
+		}
+		return
 	}
+}
+
+// portIsClosed reports whether the broker's machine rejects connections. No client waits for such a broker, so none needs a prompt.
+func (p *Prompter) portIsClosed(ctx context.Context, id int32) bool {
+	address, ok := p.Address(p.Metadata.Image(), id)
+	if !ok {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, spreadTime)
+	defer cancel()
+	c, err := p.Dial(ctx, "tcp", address)
+	if err == nil {
+		_ = c.Close()
+	}
+	return errors.Is(err, neterr.Refused)
 }
 
 // repeat follows a refresh, unless the refresh for another lost broker is being repeated.
@@ -139,7 +163,7 @@ func (p *Prompter) repeat(ctx context.Context, l *loss) {
 
 // refresh prompts the clients, unless that has happened since due. If it is too early for another
 // refresh, it returns how long to wait.
-func (p *Prompter) refresh(l *loss, due time.Time) (wait time.Duration) {
+func (p *Prompter) refresh(l *loss, due time.Time, isSilent bool) (wait time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.last.Before(due) {
@@ -151,7 +175,11 @@ func (p *Prompter) refresh(l *loss, due time.Time) (wait time.Duration) {
 	}
 	p.last = time.Now()
 	l.refreshed = p.last
-	p.Refresh()
+	if isSilent {
+		p.Refresh()
+	} else {
+		p.RefreshFetchSessions()
+	}
 	p.Log.Info().Int32("broker", l.id).Msg("prompting clients to refresh their metadata, because a broker was lost")
 	return 0
 }

@@ -2,6 +2,7 @@ package refresh
 
 import (
 	"context"
+	"net"
 	"slices"
 	"sync"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/internal/neterr"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -23,8 +25,12 @@ type cluster struct {
 	changed chan struct{}
 	// refreshes are the times since began.
 	refreshes []time.Duration
-	// disabled turns the refresh off. hasClosed says that a lost broker has closed its connections.
-	disabled, hasClosed bool
+	// disabled turns the refresh off. dialErr is the result of connecting to a lost broker; nil is no response.
+	disabled bool
+	dialErr  error
+	// hasClosed says that a lost broker has closed its connections. sessionRefreshes counts the prompts that close none.
+	hasClosed        bool
+	sessionRefreshes int
 }
 
 func (c *cluster) Image() *metadata.Image {
@@ -87,6 +93,14 @@ func (c *cluster) lose(id int32) {
 	c.elect()
 }
 
+func (c *cluster) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	if c.dialErr != nil {
+		return nil, c.dialErr
+	}
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
 func (c *cluster) form() {
 	c.apply(metadata.Form("cluster", nil, 0))
 	for id := int32(1); id <= 4; id++ {
@@ -118,7 +132,11 @@ func TestWhenClientsArePrompted(t *testing.T) {
 		}, []time.Duration{3100 * ms}},
 		"not if disabled":   {func(c *cluster) { c.disabled = true; c.lose(2) }, nil},
 		"not for this node": {func(c *cluster) { c.lose(1) }, nil},
-		"not if the broker has closed the connections": {func(c *cluster) {
+		"not if the machine rejects connections": {func(c *cluster) {
+			c.dialErr = &net.OpError{Op: "dial", Err: neterr.Refused}
+			c.lose(2)
+		}, nil},
+		"only fetch sessions if the broker has closed its connections": {func(c *cluster) {
 			c.hasClosed = true
 			c.lose(2)
 		}, nil},
@@ -161,9 +179,11 @@ func TestWhenClientsArePrompted(t *testing.T) {
 				c := &cluster{t: t, began: time.Now(), img: metadata.Empty(), changed: make(chan struct{})}
 				c.form()
 				p := &Prompter{
-					Metadata: c, NodeID: 1, Log: zerolog.Nop(),
+					Metadata: c, NodeID: 1, Dial: c.dial, Log: zerolog.Nop(),
 					Enabled:              func() bool { return !c.disabled },
+					Address:              func(*metadata.Image, int32) (string, bool) { return "lost:9092", true },
 					HasClosedConnections: func(int32, metadata.ID) bool { return c.hasClosed },
+					RefreshFetchSessions: func() { c.sessionRefreshes++ },
 					Refresh:              func() { c.refreshes = append(c.refreshes, time.Since(c.began)) },
 				}
 				ctx, stop := context.WithCancel(t.Context())
@@ -176,6 +196,9 @@ func TestWhenClientsArePrompted(t *testing.T) {
 				running.Wait()
 				if !slices.Equal(c.refreshes, test.want) {
 					t.Errorf("refreshes after %v, want %v", c.refreshes, test.want)
+				}
+				if c.hasClosed != (c.sessionRefreshes == 1) {
+					t.Errorf("%d refreshes of fetch sessions", c.sessionRefreshes)
 				}
 			})
 		})

@@ -56,7 +56,7 @@ public class StreamsApp {
         return names.toString();
     }
 
-    static Topology shop(String prefix) {
+    static Topology shop(String prefix, Properties settings) {
         Serde<String> s = Serdes.String();
         StreamsBuilder b = new StreamsBuilder();
         KTable<String, String> customers = b.table(prefix + "-customers", Consumed.with(s, s), Materialized.<String, String, KeyValueStore<Bytes, byte[]>>as("customers").withKeySerde(s).withValueSerde(s).withCachingDisabled());
@@ -80,7 +80,7 @@ public class StreamsApp {
                 Materialized.<String, String, WindowStore<Bytes, byte[]>>as("windows").withKeySerde(s).withValueSerde(s).withCachingDisabled())
             .toStream().map((w, total) -> KeyValue.pair(w.key() + "@" + w.window().start(), total))
             .to(prefix + "-windows", Produced.with(s, s));
-        return b.build();
+        return b.build(settings);
     }
 
     public static void main(String[] args) {
@@ -106,7 +106,7 @@ public class StreamsApp {
             p.put(setting[0], setting[1]);
         }
 
-        KafkaStreams app = new KafkaStreams(shop(args[1]), p);
+        KafkaStreams app = new KafkaStreams(shop(args[1], p), p);
         app.setStateListener((now, before) -> say("state", now.name(), 0));
         app.setUncaughtExceptionHandler(e -> {
             e.printStackTrace();

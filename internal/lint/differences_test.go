@@ -1,0 +1,123 @@
+package lint
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const testsColumn = "tested with clients by"
+
+// differenceSections has the heading above each page's tables of deliberate differences.
+var differenceSections = map[string]string{
+	"compatibility.md":          "## Deliberate differences",
+	"reference/share-groups.md": "## Different from Kafka on purpose",
+}
+
+// clientTests has the source text in which the names of each kind of test are defined.
+type clientTests struct {
+	functions, suites, days, conditions string
+	// programs has the string literals of each program in compat-tests. They include its subcommands, flags and choices.
+	programs map[string]string
+}
+
+var testReference = regexp.MustCompile("^(day |condition |)`([^`]+)`$")
+
+func (c clientTests) has(reference string) bool {
+	m := testReference.FindStringSubmatch(reference)
+	if m == nil {
+		return false
+	}
+	kind, name := m[1], m[2]
+	program, arguments, isCommand := strings.Cut(name, " ")
+	switch {
+	case kind == "day ":
+		return strings.Contains(c.days, `name: "`+name+`"`)
+	case kind == "condition ":
+		return strings.Contains(c.conditions, `Name: "`+name+`"`) || strings.Contains(c.conditions, `distant("`+name+`"`)
+	case isCommand:
+		return !slices.ContainsFunc(strings.Fields(arguments), func(word string) bool {
+			return !strings.Contains(c.programs[program], `"`+strings.TrimPrefix(word, "-")+`"`)
+		})
+	}
+	// A suite's list has a test's name, and then what the test needs. A test that needs "never" does not run.
+	listed := regexp.MustCompile(`(?m)(?:^|#)` + regexp.QuoteMeta(name) + `(?:\(\))?\t(\S+)`).FindStringSubmatch(c.suites)
+	return strings.Contains(c.functions, "func "+name+"(") || listed != nil && listed[1] != "never"
+}
+
+// problemsIn describes each row of the tables that lacks its last cell, or names a test that does not exist.
+func (c clientTests) problemsIn(section string) (problems []string) {
+	var header []string
+	for line := range strings.Lines(section) {
+		if !strings.HasPrefix(line, "|") {
+			header = nil
+			continue
+		}
+		cells := strings.Split(strings.Trim(line, "| \n"), " | ")
+		last := cells[len(cells)-1]
+		switch {
+		case header == nil:
+			if header = cells; last != testsColumn {
+				problems = append(problems, fmt.Sprintf("a table ends with the column %q, not with %q", last, testsColumn))
+			}
+		case strings.HasPrefix(line, "|---"):
+		case len(cells) != len(header):
+			problems = append(problems, fmt.Sprintf("the row %q needs a dash or its tests in the column %q", cells[0], testsColumn))
+		case last != "–" && last != "no test yet":
+			for reference := range strings.SplitSeq(last, ", ") {
+				if !c.has(reference) {
+					problems = append(problems, fmt.Sprintf("the row %q names %s, which is no test, day or condition", cells[0], reference))
+				}
+			}
+		}
+	}
+	return problems
+}
+
+func TestDifferencesNameTestsThatExist(t *testing.T) {
+	matches := func(pattern, files string) string { return git(t, "grep", "--untracked", "-hoE", pattern, "--", files) }
+	tests := clientTests{
+		functions:  matches(`^func Test[A-Za-z0-9_]+\(`, "*_test.go"),
+		suites:     matches(`.+`, "compat-tests/suites/*.list"),
+		days:       matches(`.+`, "compat-tests/failover/days.go"),
+		conditions: matches(`.+`, "compat-tests/failover/internal/matrix/conditions.go"),
+		programs:   map[string]string{},
+	}
+	for _, program := range []string{"chaos", "failover"} {
+		tests.programs[program] = matches(`"[a-z0-9-]+"`, "compat-tests/"+program+"/*.go")
+	}
+	pages := manual(t)
+	for name, heading := range differenceSections {
+		_, section, _ := strings.Cut(pages[name], "\n"+heading+"\n")
+		section, _, _ = strings.Cut(section, "\n## ")
+		if !strings.Contains(section, "\n|") {
+			t.Errorf("docs/%s has no table below %q", name, heading)
+		}
+		for _, problem := range tests.problemsIn(section) {
+			t.Errorf("docs/%s: %s", name, problem)
+		}
+	}
+}
+
+func TestRowsWithoutTestsAreFound(t *testing.T) {
+	tests := clientTests{
+		functions: "func TestA(\n", suites: "Class#testB()\tgroup\nTestC\tnever\n", days: `{name: "d"}`, conditions: `{Name: "e"}`,
+		programs: map[string]string{"chaos": `"follow"`},
+	}
+	for cell, want := range map[string]int{
+		"`TestA`, `testB`, day `d`, condition `e`, `chaos -follow` |": 0,
+		"– |":                      0,
+		"":                         1,
+		" |":                       1,
+		"TestA |":                  1,
+		"`Test`, `TestC` |":        2,
+		"day `e`, condition `d` |": 2,
+		"`chaos -gone` |":          1,
+	} {
+		if got := tests.problemsIn("| situation | " + testsColumn + " |\n|---|---|\n| row | " + cell + "\n"); len(got) != want {
+			t.Errorf("the cell %q has the problems %q, want %d", cell, got, want)
+		}
+	}
+}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/timeleft"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/retry"
 	"github.com/gregor-broker/gregor/protocol"
@@ -181,11 +182,19 @@ func (p *Point) buildAll(ctx context.Context, bucket *patientStore, builds map[*
 	for _, r := range readings {
 		size += builds[r].objectBytesLeft()
 	}
+	most := size
+	for _, b := range p.bundlesOf(readings) {
+		most += b.Bytes // only its index says how much of a bundle is needed
+	}
 	during, stop := context.WithCancel(ctx)
 	var telling sync.WaitGroup
 	telling.Go(func() {
+		var meter timeleft.Meter
 		for ok := true; ok; ok = backoff.Sleep(during, progressInterval) == nil {
-			bucket.log.Info().Func(progress).Int64("bytes_at_least", max(size, bucket.loaded.Load())).Msg("building logs from the bucket")
+			loaded := bucket.loaded.Load()
+			meter.Note(time.Now(), loaded)
+			bucket.log.Info().Func(progress).Int64("bytes_at_least", max(size, loaded)).Int64("bytes_at_most", max(most, loaded)).
+				Int64("seconds_left", meter.SecondsFor(most-loaded)).Msg("building logs from the bucket")
 		}
 	})
 	err := p.readRecords(ctx, bucket, readings, func(r *reading) error {

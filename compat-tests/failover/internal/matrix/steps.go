@@ -39,7 +39,7 @@ func wait(d time.Duration) step {
 func join(ctx context.Context, t *trial) error { return t.addMembers(ctx, t.bootstrap()) }
 
 // joinDirectly is join without the proxy.
-func joinDirectly(ctx context.Context, t *trial) error { return t.addMembers(ctx, t.cluster.Addrs()) }
+func joinDirectly(ctx context.Context, t *trial) error { return t.addMembers(ctx, t.directly()) }
 
 func (t *trial) addMembers(ctx context.Context, bootstrap []string) (err error) {
 	for _, r := range t.rows {

@@ -25,8 +25,6 @@ const (
 	brokers = 3
 	// partitions is how many partitions each topic begins with.
 	partitions = 3
-	// patience is how long clients may take to start, and to work again. Many libraries wait 30 s for a response or for a lock.
-	patience = 45 * time.Second
 	// firstCommit is the age at which a consumer has committed, and franz-go may fetch metadata again.
 	firstCommit = 6 * time.Second
 	// aftermath is how long clients are watched once they work.
@@ -155,7 +153,13 @@ func (t *trial) bootstrap() []string {
 	if t.proxy != nil {
 		return t.proxy.Addrs()
 	}
-	return t.cluster.Addrs()
+	return t.directly()
+}
+
+// directly returns the brokers' own addresses. The victim comes last on both brokers, because some libraries always ask the first address.
+func (t *trial) directly() []string {
+	addresses := t.cluster.Addrs()
+	return slices.Concat(addresses[t.victim:], addresses[:t.victim])
 }
 
 // start gives a row one more producer or consumer.
@@ -198,7 +202,7 @@ func watchRecovery(ctx context.Context, t *trial) error {
 
 // awaitWork waits until all rows have settled or the patience is over, and then for some more time. It updates the cells.
 func (t *trial) awaitWork(ctx context.Context, more time.Duration) error {
-	for limit := time.Now().Add(patience); time.Now().Before(limit); {
+	for limit := time.Now().Add(judge.Patience); time.Now().Before(limit); {
 		if err := t.do(ctx, wait(pollGap), updateCells); err != nil {
 			return err
 		}

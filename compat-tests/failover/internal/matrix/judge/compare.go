@@ -10,6 +10,9 @@ import (
 	"github.com/gregor-broker/gregor/compat-tests/failover/internal/score"
 )
 
+// Patience is how long clients may take to start, and to work again. Many libraries wait 30 s for a response or for a lock.
+const Patience = 45 * time.Second
+
 // A figure is clearly worse than Kafka's if it exceeds twice Kafka's figure by more than chance explains.
 const (
 	factor = 2
@@ -72,7 +75,7 @@ func worse(c, kafka Cell) (reasons []string, harmsData bool) {
 	count("unread new partitions", c.Unread, kafka.Unread, 0)
 	check(c.Fatal > 0 && kafka.Fatal == 0, "fatal errors: %d, on Kafka 0", c.Fatal)
 	check(c.Exited, "exited")
-	check(c.Stuck, "stuck")
+	check(c.Stuck && kafka.Pause < Patience, "stuck") // otherwise the client was nearly stuck on Kafka too
 	check(c.Pause > factor*kafka.Pause+pauseByChance, "pause: %.1f s, on Kafka %.1f s", c.Pause.Seconds(), kafka.Pause.Seconds())
 	return reasons, harmsData
 }

@@ -10,22 +10,48 @@ import (
 )
 
 var (
-	// cureCommand finds the command with which a cure ends. Users' names come only after its beginning.
+	// cureCommand finds the first command of a cure, with all that follows. Users' names come only after its beginning.
 	cureCommand       = regexp.MustCompile(`(?s)^(.*?\b[Rr]un: )(gregor .*)$`)
+	nextSentence      = regexp.MustCompile(`^\. [A-Z]`)
 	serverPlaceholder = regexp.MustCompile(`^(gregor kafka-\S+ --bootstrap-server) HOST(:PORT)?`)
 )
 
-// aimCure makes the command in a cure reach the cluster that the doctor has examined. It repeats no -X, which may have a password.
+// aimCure makes the commands in a cure reach the cluster that the doctor has examined.
 func (f *flags) aimCure(cure string) string {
 	parts := cureCommand.FindStringSubmatch(cure)
-	if parts == nil || strings.HasPrefix(parts[2], "gregor tier ls") { // which reads the bucket, and not the cluster
+	if parts == nil {
 		return cure
 	}
-	advice, command := parts[1], parts[2]
+	command, rest := cutCommand(parts[2])
+	return parts[1] + f.aimCommand(command) + f.aimCure(rest)
+}
+
+// cutCommand ends a command before the next sentence, which begins outside of quotes.
+func cutCommand(text string) (command, rest string) {
+	quoted := false
+	for i := 0; i < len(text); i++ {
+		switch {
+		case text[i] == '\'':
+			quoted = !quoted
+		case quoted:
+		case text[i] == '\\':
+			i++
+		case nextSentence.MatchString(text[i:]):
+			return text[:i], text[i:]
+		}
+	}
+	return text, ""
+}
+
+// aimCommand repeats no -X, which may have a password.
+func (f *flags) aimCommand(command string) string {
+	if strings.HasPrefix(command, "gregor tier ls") { // which reads the bucket, and not the cluster
+		return command
+	}
 	servers := f.loaded["bootstrap.servers"]
 	if tool := serverPlaceholder.FindStringSubmatch(command); tool != nil {
 		target := " " + diagnosis.ShellWord(servers) + option("--command-config", cmp.Or(f.config, f.cluster.Config))
-		return advice + tool[1] + target + command[len(tool[0]):]
+		return tool[1] + target + command[len(tool[0]):]
 	}
 	target := option("--cluster", f.clusterName)
 	if f.given("brokers") || f.clusterName == "" && f.serversSource != cli.DefaultServers {
@@ -33,9 +59,9 @@ func (f *flags) aimCure(cure string) string {
 	}
 	target += option("--config", f.config)
 	if options, name, ends := strings.Cut(command, " -- "); ends && !strings.Contains(options, "'") {
-		return advice + options + target + " -- " + name
+		return options + target + " -- " + name
 	}
-	return advice + command + target
+	return command + target
 }
 
 func option(name, value string) string {

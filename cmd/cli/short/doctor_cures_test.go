@@ -12,6 +12,11 @@ func TestCuresNameTheCluster(t *testing.T) {
 		{"prod", "", "Else, run: gregor group delete -- '-x'", "Else, run: gregor group delete --cluster prod -- '-x'"},
 		{"", "my file", "Run: gregor group lag 'a -- run: gregor b'", "Run: gregor group lag 'a -- run: gregor b' -b k:1 --config 'my file'"},
 		{"prod", "/a", "Run: gregor kafka-features --bootstrap-server HOST:PORT upgrade", "Run: gregor kafka-features --bootstrap-server k:1 --command-config /a upgrade"},
+		{
+			"", "", "Look, and run: gregor consume orders.. If so, run: gregor kafka-consumer-groups --bootstrap-server HOST:PORT --execute",
+			"Look, and run: gregor consume orders. -b k:1. If so, run: gregor kafka-consumer-groups --bootstrap-server k:1 --execute",
+		},
+		{"", "", `Run: gregor group lag 'a'\''s. Run: gregor b'`, `Run: gregor group lag 'a'\''s. Run: gregor b' -b k:1`},
 		{"prod", "", "To list them, run: gregor tier ls", "To list them, run: gregor tier ls"},
 	} {
 		f := &flags{

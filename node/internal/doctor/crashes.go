@@ -38,25 +38,35 @@ func (g *groupExam) checkPoisonRecord() {
 	slices.SortFunc(suspects, func(a, b grouplog.Deaths) int {
 		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	worst, topics := suspects[0], []string{suspects[0].Topic}
-	var others []string
-	for _, d := range suspects[1:] {
-		others = append(others, fmt.Sprintf("%d of %s-%d", d.Offset, d.Topic, d.Partition))
+	var topics, places []string
+	for _, d := range suspects {
+		places = append(places, fmt.Sprintf("%d of %s-%d", d.Offset, d.Topic, d.Partition))
 		if !slices.Contains(topics, d.Topic) {
 			topics = append(topics, d.Topic)
 		}
 	}
-	alternatives := ""
-	if others != nil {
-		alternatives = fmt.Sprintf(" The same holds for the offsets %s, so look at those too.", diagnosis.List(others))
+	first := suspects[0]
+	if len(suspects) == 1 {
+		g.reportGroup(diagnosis.Warning, "group-poison-record", topics, "has a probable poison record at offset %s", places[0]).
+			detail("%d owners of the partition in a row have crashed or were evicted at this committed offset. "+causeMayBeLater, first.Count).
+			cure(cureShowRecords+". If the first one is the cause, "+cureSkipRecord, first.Partition, first.Offset, argument(first.Topic),
+				quoted(g.Group), quoted(fmt.Sprint(first.Topic, ":", first.Partition)), first.Offset+1)
+		return
 	}
-	g.reportGroup(diagnosis.Warning, "group-poison-record", topics, "has a probable poison record at offset %d of %s-%d", worst.Offset, worst.Topic, worst.Partition).
-		detail("%d owners of the partition in a row have crashed or were evicted at this committed offset. The cause may also be one of the next records, or no record at all.%s",
-			worst.Count, alternatives).
-		cure("To see the record, run: gregor consume -p %d --from %d -n 1 %s. To skip the record, stop the consumers, wait until the group is empty, and run: "+
-			"gregor kafka-consumer-groups --bootstrap-server HOST:PORT --group %s --topic %s --reset-offsets --to-offset %d --execute",
-			worst.Partition, worst.Offset, argument(worst.Topic), argument(g.Group), argument(fmt.Sprint(worst.Topic, ":", worst.Partition)), worst.Offset+1)
+	// A command that is ready to run would probably skip a healthy record.
+	g.reportGroup(diagnosis.Warning, "group-poison-record", topics, "has a probable poison record in one of %d partitions", len(suspects)).
+		detail("At least %d owners in a row have crashed or were evicted at the committed offsets %s. "+causeMayBeLater,
+			suspects[len(suspects)-1].Count, diagnosis.List(places)).
+		cure(cureShowRecords+". Do the same for the other partitions. When you have found the record, "+cureSkipRecord,
+			first.Partition, first.Offset, argument(first.Topic), quoted(g.Group), "TOPIC:PARTITION", "NEXT_OFFSET")
 }
+
+const (
+	causeMayBeLater = "The cause may also be a later record that was read before the next commit, or no record at all."
+	cureShowRecords = "To see the next records, run: gregor consume -p %d --from %d -n 10 -o json %s"
+	cureSkipRecord  = "stop the consumers, wait until the group is empty, and run: " +
+		"gregor kafka-consumer-groups --bootstrap-server HOST:PORT --group %s --topic %s --reset-offsets --to-offset %v --execute"
+)
 
 // stillWaitsAt says that the group has not moved since recent deaths, and that the dead members could have read the record there.
 func (g *groupExam) stillWaitsAt(d grouplog.Deaths) bool {

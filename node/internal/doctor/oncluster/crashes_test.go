@@ -61,12 +61,38 @@ func TestPoisonRecord(t *testing.T) {
 				c.runUntilKilled("192.0.2.71", 0, opts...)
 				c.findsNo("group-poison-record")
 				c.finds("^warning group-poison-record: Group billing has a probable poison record at offset 2 of orders-0 . 3 owners " +
-					".*gregor consume -p 0 --from 2 -n 1 orders.*--group billing --topic orders:0 --reset-offsets --to-offset 3 --execute")
+					".*gregor consume -p 0 --from 2 -n 10 -o json orders.*--group billing --topic orders:0 --reset-offsets --to-offset 3 --execute")
 				c.consume(c.member("repaired", opts...), 1)
 				c.findsNo("group-poison-record")
 			})
 		})
 	}
+}
+
+func TestPoisonRecordOfAClassicStaticMember(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1)
+		c.produce(c.Client(), "orders", 5)
+		for _, records := range []int{2, 0, 0, 0} {
+			c.runUntilKilled("192.0.2.70", records, kgo.InstanceID("pod"))
+		}
+		c.finds("warning group-poison-record: Group billing has a probable poison record at offset 2 of orders-0")
+	})
+}
+
+func TestSeveralSuspectsGetNoCommandThatSkipsARecord(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 2, 1)
+		producer := c.Client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+		c.produce(producer, "orders", 4)
+		c.runUntilKilled("192.0.2.70", 4)
+		c.produce(producer, "orders", 4)
+		for range 4 {
+			c.runUntilKilled("192.0.2.70", 0)
+		}
+		c.finds("group-poison-record: Group billing has a probable poison record in one of 2 partitions .* 2 of orders-0.* 2 of orders-1" +
+			".*--topic TOPIC:PARTITION --reset-offsets --to-offset NEXT_OFFSET")
+	})
 }
 
 func TestCrashesBeforeTheRecordArrived(t *testing.T) {

@@ -41,6 +41,8 @@ type presence struct {
 	// conns are open, and have carried a request of the member. The slice is replaced, and never changed.
 	conns     []*Connection
 	principal string
+	// heardAt is the time of the member's last request over a watched connection.
+	heardAt time.Time
 	// joined is set for a member that may be the successor of another.
 	joined moment
 	// closed is set while the member is disconnected, and returned is when a disconnection last ended.
@@ -60,13 +62,20 @@ func (p *presence) hasUnreadClose() bool {
 // while the application is busy.
 func (s *Shard) hear(st *step, group, memberID string) {
 	m, found := s.groups[group].watchedMember(memberID)
-	if !found || slices.Contains(m.conns, s.conn) {
+	if !found {
+		return
+	}
+	isWatched := s.conn != nil && s.conn.Watched
+	if isWatched {
+		m.heardAt = st.now
+	}
+	if slices.Contains(m.conns, s.conn) {
 		return
 	}
 	if m.isDisconnected() {
 		m.closed, m.returned = 0, s.nextMoment()
 	}
-	if s.conn != nil && s.conn.Watched {
+	if isWatched {
 		m.conns, m.principal = append(slices.Clip(m.conns), s.conn), s.conn.Principal
 	} else {
 		m.conns = nil // the end of the others would prove nothing

@@ -15,9 +15,12 @@ import (
 // A static member keeps its whole session. But while it is disconnected, a successor may take its instance id.
 
 const (
-	// departedFor is how long after its disconnection a member that has left or expired still needs a successor. Its own client may
-	// join again under a new id, as after the outage of a proxy, and must not replace the other members behind that proxy.
+	// A member that has left or expired still needs a successor, for the sake of the members that were disconnected before it or up to
+	// departedFor after it. Its own client may join again under a new id, as after the outage of a proxy, and must not replace them.
 	departedFor = time.Minute
+	// idleAfter is the silence after which a close is no sign of a crash. Load balancers close idle connections, and some clients send
+	// nothing while a handler runs.
+	idleAfter = 20 * time.Second
 	// mostProbes limits the members that one join checks for an unread close, because each check is a system call.
 	mostProbes = 64
 )
@@ -34,6 +37,8 @@ type disconnection struct {
 	identity       identity
 	joined, closed moment
 	closedAt       time.Time
+	// wasIdle says that the member keeps its whole session, although it still needs a successor.
+	wasIdle bool
 }
 
 // disconnectTimeout is 0 if only replacement applies, and negative if the group ignores connections.
@@ -50,30 +55,36 @@ func (s *Shard) disconnect(st *step, group string, m watchedMember) {
 	if s.disconnectTimeout(group) < 0 {
 		return
 	}
-	s.pruneDisconnections(st.now, group)
+	s.pruneDisconnections(group)
 	m.closed = s.nextMoment()
 	if !m.isStatic {
-		put(&s.disconnections, group, append(s.disconnections[group], disconnection{m.id, m.identity(), m.joined, m.closed, st.now}))
+		d := disconnection{memberID: m.id, identity: m.identity(), joined: m.joined, closed: m.closed, closedAt: st.now}
+		d.wasIdle = st.now.Sub(m.heardAt) >= idleAfter
+		put(&s.disconnections, group, append(s.disconnections[group], d))
 		st.setTimer(timerKey(timerDisconnected, group, ""), 0)
 	}
 }
 
 // pruneDisconnections forgets the members that have returned, and the departed members that no longer matter.
-func (s *Shard) pruneDisconnections(now time.Time, group string) {
+func (s *Shard) pruneDisconnections(group string) {
 	g, all := s.groups[group], s.disconnections[group]
 	if s.disconnectTimeout(group) < 0 {
 		all = nil
 	}
-	awaited := map[identity]bool{}
+	// awaitedSince has the oldest close of a member that is still disconnected. all is in the order of the closes.
+	awaitedSince := map[identity]time.Time{}
 	all = slices.DeleteFunc(all, func(d disconnection) bool {
 		m, isMember := g.watchedMember(d.memberID)
-		if isMember && m.closed == d.closed {
-			awaited[d.identity] = true
-			return false
+		hasReturned := isMember && m.closed != d.closed
+		if _, known := awaitedSince[d.identity]; isMember && !hasReturned && !known {
+			awaitedSince[d.identity] = d.closedAt
 		}
-		return isMember || now.Sub(d.closedAt) >= departedFor
+		return hasReturned
 	})
-	all = slices.DeleteFunc(all, func(d disconnection) bool { return !awaited[d.identity] })
+	all = slices.DeleteFunc(all, func(d disconnection) bool {
+		since, isAwaited := awaitedSince[d.identity]
+		return !isAwaited || since.Sub(d.closedAt) >= departedFor
+	})
 	restore(s.disconnections, group, all, len(all) > 0)
 }
 
@@ -116,7 +127,7 @@ func (s *Shard) evictDisconnected(st *step, group string) {
 	if len(s.disconnections[group]) == 0 {
 		return
 	}
-	s.pruneDisconnections(st.now, group)
+	s.pruneDisconnections(group)
 	all := s.disconnections[group]
 	if len(all) == 0 {
 		return
@@ -130,7 +141,7 @@ func (s *Shard) evictDisconnected(st *step, group string) {
 		m, isMember := g.watchedMember(d.memberID)
 		left := d.closedAt.Add(timeout).Sub(st.now)
 		switch {
-		case !isMember:
+		case !isMember || d.wasIdle:
 		case replaced[d.identity]:
 			s.report(st, MemberCrashed, group, m.id, m.client, reasonRestarted)
 			evicted = append(evicted, m.id)

@@ -238,6 +238,19 @@ func (w *crashes) wantGone(replaced, evicted string) {
 	}
 }
 
+// The proxy of two members with long sessions restarts. One member leaves and joins anew, while the other runs a slow handler.
+func TestMemberThatJoinedAnewNeverReplacesItsNeighbor(t *testing.T) {
+	w := newCrashes(t, "classic", 0)
+	w.s.classic("g").members[w.processes["b"].memberID].sessionTimeoutMs = 120_000
+	w.beat("b")
+	w.cut("a", "b")
+	w.processes["a"].conn = newConnection()
+	_ = w.send(w.processes["a"], epochLeave)
+	w.start("d")
+	w.pass(departedFor+time.Second, "c")
+	w.wantGone("", "")
+}
+
 func TestDisconnectedMembers(t *testing.T) {
 	const timeout = 10 * time.Second
 	elsewhere := func(p *process) { p.client.Host = "/other" }
@@ -303,6 +316,12 @@ func TestDisconnectedMembers(t *testing.T) {
 			w.cut("a", "b")
 			w.pass(43*time.Second, "c")
 			w.start("d")
+		}},
+		"a load balancer closes an idle connection": {timeout: timeout, play: func(w *crashes) {
+			w.pass(idleAfter, "b", "c")
+			w.cut("a")
+			w.start("d")
+			w.pass(timeout, "b", "c", "d")
 		}},
 		"an earlier crash without a restart": {evicted: "a", replaced: "b", play: func(w *crashes) {
 			w.cut("a")

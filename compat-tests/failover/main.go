@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/compat-tests/failover/internal/careless"
+	"github.com/gregor-broker/gregor/compat-tests/failover/internal/probes"
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
@@ -41,6 +42,7 @@ var measurements = []struct {
 
 func main() {
 	careless.PlayIfChild()
+	probes.ServeIfChild()
 	for _, m := range measurements {
 		if len(os.Args) > 1 && os.Args[1] == m.name {
 			if err := run(m.name, m.define, os.Args[2:]); err != nil {

@@ -135,6 +135,11 @@ func (m *matrixRun) newPlayer(ctx context.Context, broker string) (*matrix.Playe
 			return c.coordinatedBy(ctx, id, groupCoordinator, prefix)
 		},
 	}
+	if broker == "gregor" {
+		for _, id := range c.ids() {
+			cluster.GregorLogs = append(cluster.GregorLogs, c.logFile(id))
+		}
+	}
 	report := func(text string) {
 		fmt.Printf("%s %s: %s; load average %s\n", time.Now().Format(time.TimeOnly), broker, text, loadAverage())
 	}

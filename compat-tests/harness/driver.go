@@ -177,6 +177,15 @@ func (d *Driver) Close() error {
 	return d.cmd.Wait()
 }
 
+// Kill ends the program with SIGKILL, and returns once the program is gone.
+func (d *Driver) Kill() error {
+	if err := d.cmd.Process.Kill(); err != nil {
+		return err
+	}
+	_ = d.cmd.Wait() // reports the signal
+	return nil
+}
+
 // JavaDriver has clients of the newest Java line.
 func JavaDriver() (*Driver, error) {
 	version := JavaLines[0]

@@ -12,12 +12,14 @@ type Client struct {
 	guarantee score.Guarantee
 	// alone is set for a consumer without a group.
 	alone bool
+	// static is set for members with a group.instance.id.
+	static bool
 }
 
 // Clients are all rows of the matrix.
 var Clients = []Client{
-	producer("java", score.ExactlyOnce), classic("java"), kip848("java"), share("java"),
-	producer("librdkafka", score.AtLeastOnce), classic("librdkafka"), kip848("librdkafka"), share("librdkafka"),
+	producer("java", score.ExactlyOnce), classic("java"), kip848("java"), static848("java"), share("java"),
+	producer("librdkafka", score.AtLeastOnce), classic("librdkafka"), kip848("librdkafka"), static848("librdkafka"), share("librdkafka"),
 	producer("franz-go", score.ExactlyOnce), classic("franz-go"), kip848("franz-go"), share("franz-go"),
 	producer("sarama", score.AcksOne), classic("sarama"),
 	producer("kafka-go", score.Unacknowledged), classic("kafka-go"),
@@ -41,6 +43,12 @@ func kip848(library string) Client {
 	return Client{Name: library + "-848", library: library, command: "consume", settings: []string{"group.protocol=consumer"}}
 }
 
+func static848(library string) Client {
+	c := kip848(library)
+	c.Name, c.static = c.Name+"-static", true
+	return c
+}
+
 func share(library string) Client {
 	return Client{Name: library + "-share", library: library, command: "share"}
 }
@@ -60,6 +68,9 @@ func (c Client) canPause() bool {
 	}
 	return c.canBeSlow() && c.library != "kafka-go"
 }
+
+// abandonsIDs chooses the consumers that join under a new member id after a lost connection.
+func (c Client) abandonsIDs() bool { return c.library == "kafka-go" || c.library == "kafkajs" }
 
 // resemblesKafkaGo chooses the producer whose requests are most like those of kafka-go, which a stopping gregor hands on.
 func (c Client) resemblesKafkaGo() bool { return !c.consumes() && c.library == "kafka-python-2" }

@@ -7,6 +7,8 @@ type Condition struct {
 	Name string
 	// only chooses the clients, if the condition does not concern all of them.
 	only func(Client) bool
+	// withStatic adds the static members, which other conditions leave out.
+	withStatic bool
 	// proxied clients reach the brokers through a proxy of their own, which is roundTrip away. Other clients connect directly.
 	proxied   bool
 	roundTrip time.Duration
@@ -89,6 +91,12 @@ var Conditions = []Condition{
 		Name: "member-is-slow", only: Client.canBeSlow,
 		steps: []step{work(time.Second), wait(5 * time.Second), join, wait(12 * time.Second), work(0), wait(3 * time.Second)},
 	},
+	{Name: "proxy-restarts", only: Client.inGroup, proxied: true, abrupt: true, steps: []step{join, settle, restartProxy, wait(10 * time.Second)}},
+	// The last wait and the patience together outlast a session of 45 s.
+	{
+		Name: "member-crashes", only: Client.inGroup, withStatic: true, every: 200 * time.Millisecond,
+		steps: []step{joinAsProcess, settle, crashSecondMembers, wait(5 * time.Second)},
+	},
 	{Name: "broker-disappears", hitsBrokers: true, abrupt: true, steps: []step{disappear, wait(20 * time.Second)}},
 	{Name: "rolling-restart", hitsBrokers: true, fast: Client.resemblesKafkaGo, steps: []step{restartEachBroker}},
 }
@@ -101,7 +109,9 @@ func distant(name string, roundTrip time.Duration) Condition {
 	return Condition{Name: name, proxied: true, roundTrip: roundTrip, steps: []step{join, wait(15 * time.Second)}}
 }
 
-func (c Condition) concerns(client Client) bool { return c.only == nil || c.only(client) }
+func (c Condition) concerns(client Client) bool {
+	return (c.only == nil || c.only(client)) && (c.withStatic || !client.static)
+}
 
 // everyOf returns the time between two records of a partition that a client writes or reads.
 func (c Condition) everyOf(client Client) time.Duration {

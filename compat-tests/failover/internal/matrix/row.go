@@ -24,9 +24,12 @@ type row struct {
 // instance is a producer or a consumer in a probe.
 type instance struct {
 	name string
+	// probe is the row's probe, unless the instance has a process of its own.
+	probe   probes.Probe
+	process probes.Process
 	judge.Member
 	events []score.Event
-	// lost is set once the probe has failed to report on the instance.
+	// lost is set once the probe has failed to report on the instance, or was killed.
 	lost bool
 }
 
@@ -37,7 +40,7 @@ func (r *row) tell(ctx context.Context, to *instance, command string, args ...st
 	}
 	ctx, cancel := context.WithTimeout(ctx, stepLimit)
 	defer cancel()
-	lines, failure := r.probe.Do(ctx, to.name, command, args...)
+	lines, failure := to.probe.Do(ctx, to.name, command, args...)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

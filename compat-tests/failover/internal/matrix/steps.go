@@ -87,6 +87,18 @@ func resetConnections(ctx context.Context, t *trial) error {
 	return nil
 }
 
+// restartProxy closes all connections at once, and refuses new connections for five seconds.
+func restartProxy(ctx context.Context, t *trial) error {
+	for broker := range t.cluster.Nodes {
+		t.proxy.Refuse(broker)
+	}
+	err := t.do(ctx, wait(5*time.Second))
+	for broker := range t.cluster.Nodes {
+		err = errors.Join(err, t.proxy.Admit(broker))
+	}
+	return err
+}
+
 // disappear ends the victim as a killed container ends: its connections close, and then its addresses neither respond nor reject.
 // The victim stays away until the clients have ended.
 func disappear(_ context.Context, t *trial) error {

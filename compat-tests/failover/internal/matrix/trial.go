@@ -88,6 +88,9 @@ func (t *trial) run(ctx context.Context, jvm probes.Probe) (cells []judge.Cell, 
 	if err := errors.Join(err, t.do(ctx, t.repairs...)); err != nil {
 		return nil, err
 	}
+	if err := t.countEvictions(); err != nil {
+		return nil, err
+	}
 	records, err := t.cluster.Read(ctx, harness.ReadOptions{}, t.produced())
 	if err != nil {
 		return nil, err
@@ -137,7 +140,9 @@ func (t *trial) endClients(ctx context.Context, started map[string]probes.Probe)
 	}
 	for _, r := range t.rows {
 		for _, each := range r.instances {
-			if r.library == "java" {
+			if each.process != nil {
+				_ = each.process.Close()
+			} else if r.library == "java" {
 				_, _ = r.probe.Do(ctx, each.name, "stop")
 			}
 		}
@@ -164,8 +169,18 @@ func (t *trial) directly() []string {
 
 // start gives a row one more producer or consumer.
 func (t *trial) start(ctx context.Context, r *row, bootstrap []string) error {
-	added := &instance{name: fmt.Sprint(t.id, "-", r.Name, "-", len(r.instances)+1), Member: judge.Member{Started: time.Now()}}
+	added := t.addInstance(r, r.probe)
+	return r.tell(ctx, added, r.command, t.arguments(r, bootstrap, added.name)...)
+}
+
+func (t *trial) addInstance(r *row, probe probes.Probe) *instance {
+	added := &instance{name: fmt.Sprint(t.id, "-", r.Name, "-", len(r.instances)+1), probe: probe, Member: judge.Member{Started: time.Now()}}
 	r.instances = append(r.instances, added)
+	return added
+}
+
+// arguments returns the arguments of the command that starts a client. Only a static member uses the instance id.
+func (t *trial) arguments(r *row, bootstrap []string, instanceID string) []string {
 	topic := t.produced()
 	if r.consumes() {
 		topic = t.consumed()
@@ -174,17 +189,25 @@ func (t *trial) start(ctx context.Context, r *row, bootstrap []string) error {
 	if t.earliest && r.consumes() && !r.shares() {
 		args = append(args, "auto.offset.reset=earliest")
 	}
-	return r.tell(ctx, added, r.command, args...)
+	if r.static {
+		args = append(args, "group.instance.id="+instanceID)
+	}
+	return args
 }
 
-// startClients goes on without the clients that do not start, because their cells say so. The pauses of the start do not count.
+// startClients goes on without the clients that do not start, because their cells say so.
 func startClients(ctx context.Context, t *trial) error {
-	t.period.Healed = time.Now()
 	for _, r := range t.rows {
 		if err := t.start(ctx, r, t.bootstrap()); err != nil {
 			return err
 		}
 	}
+	return settle(ctx, t)
+}
+
+// settle waits until the clients work and have committed. The pauses until then do not count.
+func settle(ctx context.Context, t *trial) error {
+	t.period.Healed = time.Now()
 	if err := t.awaitWork(ctx, firstCommit); err != nil {
 		return err
 	}

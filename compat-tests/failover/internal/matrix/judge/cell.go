@@ -26,6 +26,10 @@ type Cell struct {
 	// Unread counts the added partitions of which a consumer read nothing.
 	Unread int
 	Fatal  int
+	// Crash is set if a member was killed and restarted.
+	Crash *Crash `json:",omitempty"`
+	// Replaced counts the member ids that gregor has replaced after a crash, and Evicted counts the live members among them.
+	Replaced, Evicted int `json:",omitempty"`
 	// Exited means that the client could not start, or has ended. Stuck means that the client runs, but does not work.
 	Exited, Stuck bool
 	// Warnings has one example for each kind of the client's warnings and errors.

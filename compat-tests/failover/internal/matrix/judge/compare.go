@@ -24,13 +24,18 @@ const (
 	inFlight = 3 * time.Second
 	// unnoticed covers the records that a producer with acks=0 sends to a previous leader, until its timer refreshes the metadata.
 	unnoticed = 6 * time.Second
+	// unreported covers the records that a member has read and committed between its last report and its kill.
+	unreported = time.Second
 )
 
 // chance returns how many records the client may lose, repeat, and fail to send on any broker, just by bad timing.
 func (c Cell) chance() (lost, repeated, failed int) {
 	recordsOf := func(d time.Duration) int { return int(d.Seconds() * c.RecordsPerSecond) }
 	if c.Consumer {
-		return 0, recordsOf(uncommitted), 0
+		if c.Crash != nil {
+			lost = recordsOf(unreported)
+		}
+		return lost, recordsOf(uncommitted), 0
 	}
 	if c.Guarantee == score.Unacknowledged {
 		lost = recordsOf(unnoticed)
@@ -47,7 +52,8 @@ func (c Cell) chance() (lost, repeated, failed int) {
 	return lost, repeated, recordsOf(inFlight)
 }
 
-// worse lists in what a cell is clearly worse than Kafka's. harmsData is set if the list has a lost record, or a record that is stored twice.
+// worse lists in what a cell is clearly worse than Kafka's. harmsData is set if the list has a lost record, a record that is stored twice,
+// or an evicted live member, whose records another member repeats.
 func worse(c, kafka Cell) (reasons []string, harmsData bool) {
 	check := func(is bool, format string, args ...any) {
 		if is {
@@ -62,6 +68,7 @@ func worse(c, kafka Cell) (reasons []string, harmsData bool) {
 	if !c.Consumer {
 		count("records stored twice", c.Repeated, kafka.Repeated, repeated)
 	}
+	check(c.Evicted > 0, "live members evicted early: %d", c.Evicted)
 	harmsData = len(reasons) > 0
 	// If the client does not work on Kafka, only harm to data and an exit are worse.
 	if kafka.Exited || kafka.Stuck {

@@ -22,6 +22,8 @@ type Topic struct {
 // Member is one consumer of a group.
 type Member struct {
 	Started time.Time
+	// Killed is zero for a live member. Only the second member of a group is killed, and the third is its successor.
+	Killed time.Time
 	// Reads are the member's events of the kind score.Read, in order.
 	Reads []score.Event
 }
@@ -45,7 +47,11 @@ func (c *Cell) CountReads(t Topic, period Period, members []Member) {
 		if !m.Started.Before(period.Began) {
 			c.Pause = max(c.Pause, first.Sub(m.Started))
 		}
-		c.Stuck = c.Stuck || !last.After(period.Healed)
+		c.Stuck = c.Stuck || m.Killed.IsZero() && !last.After(period.Healed)
+	}
+	if len(members) == 3 && !members[1].Killed.IsZero() {
+		c.Crash = measureCrash(period, members[0], members[1], members[2])
+		c.Stuck = c.Stuck || c.Crash == nil
 	}
 	slices.SortStableFunc(reads, func(a, b score.Event) int { return a.At.Compare(b.At) })
 	for partition := range t.Partitions + t.Added {

@@ -61,8 +61,9 @@ type Prompter struct {
 	repeating atomic.Bool
 
 	mu sync.Mutex
-	// last is the time of the latest refresh.
-	last time.Time
+	// last is the time of the latest refresh, and lastPromptedAll says that it was for a silent broker.
+	last            time.Time
+	lastPromptedAll bool
 }
 
 // loss is a broker process that was lost at least once. The Prompter's mutex guards it.
@@ -166,14 +167,14 @@ func (p *Prompter) repeat(ctx context.Context, l *loss) {
 func (p *Prompter) refresh(l *loss, due time.Time, isSilent bool) (wait time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.last.Before(due) {
+	if !p.last.Before(due) && (p.lastPromptedAll || !isSilent) {
 		l.refreshed = p.last
 		return 0
 	}
 	if wait = max(time.Until(p.last.Add(anyInterval)), time.Until(l.refreshed.Add(processInterval))); wait > 0 {
 		return wait
 	}
-	p.last = time.Now()
+	p.last, p.lastPromptedAll = time.Now(), isSilent
 	l.refreshed = p.last
 	if isSilent {
 		p.Refresh()

@@ -28,7 +28,7 @@ type cluster struct {
 	// disabled turns the refresh off. dialErr is the result of connecting to a lost broker; nil is no response.
 	disabled bool
 	dialErr  error
-	// hasClosed says that a lost broker has closed its connections. sessionRefreshes counts the prompts that close none.
+	// hasClosed says that broker 2 has closed its connections. sessionRefreshes counts the prompts that close none.
 	hasClosed        bool
 	sessionRefreshes int
 }
@@ -140,6 +140,12 @@ func TestWhenClientsArePrompted(t *testing.T) {
 			c.hasClosed = true
 			c.lose(2)
 		}, nil},
+		"also for a silent broker just after that": {func(c *cluster) {
+			c.hasClosed = true
+			c.lose(2)
+			time.Sleep(ms)
+			c.lose(3)
+		}, []time.Duration{1100 * ms}},
 		"not after a controlled shutdown": {func(c *cluster) {
 			c.lives(2, true)
 			c.elect()
@@ -182,7 +188,7 @@ func TestWhenClientsArePrompted(t *testing.T) {
 					Metadata: c, NodeID: 1, Dial: c.dial, Log: zerolog.Nop(),
 					Enabled:              func() bool { return !c.disabled },
 					Address:              func(*metadata.Image, int32) (string, bool) { return "lost:9092", true },
-					HasClosedConnections: func(int32, metadata.ID) bool { return c.hasClosed },
+					HasClosedConnections: func(id int32, _ metadata.ID) bool { return c.hasClosed && id == 2 },
 					RefreshFetchSessions: func() { c.sessionRefreshes++ },
 					Refresh:              func() { c.refreshes = append(c.refreshes, time.Since(c.began)) },
 				}

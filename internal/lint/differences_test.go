@@ -65,7 +65,7 @@ func (c clientTests) problemsIn(section string) (problems []string) {
 		case strings.HasPrefix(line, "|---"):
 		case len(cells) != len(header):
 			problems = append(problems, fmt.Sprintf("the row %q needs a dash or its tests in the column %q", cells[0], testsColumn))
-		case last != "–" && last != "no test yet":
+		case last != "–":
 			for reference := range strings.SplitSeq(last, ", ") {
 				if !c.has(reference) {
 					problems = append(problems, fmt.Sprintf("the row %q names %s, which is no test, day or condition", cells[0], reference))

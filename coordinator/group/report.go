@@ -18,8 +18,7 @@ type Change struct {
 	// Topic is set for OffsetsExpired, and Members for Settled.
 	Topic   string
 	Members int
-	// Progress has the committed offsets of the member's partitions, for MemberEvicted and MemberCrashed, and for MemberReplaced
-	// after closed connections. It may be nil.
+	// Progress has the committed offsets of the member's partitions, for MemberEvicted and MemberCrashed. It may be nil.
 	Progress *Progress
 }
 
@@ -60,19 +59,6 @@ func (s *Shard) report(st *step, kind ChangeKind, group, member string, client C
 	c := Change{Kind: kind, Group: group, Member: member, Client: client, Reason: reason}
 	if kind == MemberEvicted || kind == MemberCrashed {
 		c.Progress = s.memberProgress(group, member)
-	}
-	st.Effects = append(st.Effects, c)
-}
-
-// reportReplacedStatic reports the successor of a classic static member. Such a member does not leave at a clean close either, so its
-// closed connections prove no crash. But the same offsets at each such end still point to a poison record.
-func (s *Shard) reportReplacedStatic(st *step, g *classicGroup, m *member, successor Client) {
-	if !s.cfg.ReportChanges {
-		return
-	}
-	c := Change{Kind: MemberReplaced, Group: g.id, Member: m.id, Client: successor, Reason: reasonReplaced(m.instanceID, m.client)}
-	if m.presence.isDisconnected() || m.presence.hasUnreadClose() {
-		c.Progress = s.memberProgress(g.id, m.id)
 	}
 	st.Effects = append(st.Effects, c)
 }

@@ -69,14 +69,16 @@ func TestPoisonRecord(t *testing.T) {
 	}
 }
 
-func TestPoisonRecordOfAClassicStaticMember(t *testing.T) {
+// A classic static member ends in the same way in each deployment, and an application that commits rarely stays at one offset.
+func TestRestartsOfAClassicStaticMemberAreNoPoisonRecord(t *testing.T) {
 	simulate(t, nodes(1), func(t *testing.T, c cluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.produce(c.Client(), "orders", 5)
 		for _, records := range []int{2, 0, 0, 0} {
 			c.runUntilKilled("192.0.2.70", records, kgo.InstanceID("pod"))
 		}
-		c.finds("warning group-poison-record: Group billing has a probable poison record at offset 2 of orders-0")
+		c.finds("group-rebalancing")
+		c.findsNo("group-poison-record")
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 // The steps in this file kill members of groups.
 
 // betweenCrashes keeps the new processes from starting all at once, which would measure only the machine.
+// Before the first crash, the member's reads in this time show which partitions the member has.
 const betweenCrashes = 2 * time.Second
 
 // joinAsProcess gives each group a second member, in a process of its own.
@@ -38,6 +39,9 @@ func (t *trial) startProcess(ctx context.Context, r *row) error {
 // crashSecondMembers kills the second member of one group after the other, and restarts each at once.
 func crashSecondMembers(ctx context.Context, t *trial) error {
 	for _, r := range t.rows {
+		if err := t.do(ctx, wait(betweenCrashes)); err != nil {
+			return err
+		}
 		second := r.instances[1]
 		if err := r.tell(ctx, second, "events"); err != nil {
 			return err
@@ -47,9 +51,6 @@ func crashSecondMembers(ctx context.Context, t *trial) error {
 		}
 		second.Killed, second.lost = time.Now(), true
 		if err := t.startProcess(ctx, r); err != nil {
-			return err
-		}
-		if err := t.do(ctx, wait(betweenCrashes)); err != nil {
 			return err
 		}
 	}

@@ -131,6 +131,7 @@ func TestABacklogIsBundledOnce(t *testing.T) {
 	testutil.OnlyInFull(t, "it fills an object of the largest size")
 	inLab(t, func(t *testing.T, l *lab) {
 		const recordBytes = 400 << 10
+		l.point() // a first backup would leave the backlog to the copier
 		l.produce(1, "a")
 		l.produce(1, slices.Repeat([]string{strings.Repeat("x", recordBytes)}, object.MaxBytes/recordBytes+6)...)
 		first := l.point()

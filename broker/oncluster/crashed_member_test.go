@@ -83,7 +83,7 @@ func TestRestartedMemberReplacesItsPredecessor(t *testing.T) {
 	type play func(t *testing.T, c *clustertest.Cluster, join func(memberID string) *kgo.Client)
 	restart := func(_ *testing.T, _ *clustertest.Cluster, join func(string) *kgo.Client) {
 		join("first").Close()
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // simulated time, in which the process starts again
 		join("second")
 	}
 	for _, tc := range []struct {
@@ -98,9 +98,9 @@ func TestRestartedMemberReplacesItsPredecessor(t *testing.T) {
 		{"switched off", "consumer", "group.disconnect.timeout.ms=-1", restart, expired},
 		{"the broker closes an idle connection", "consumer", "connections.max.idle.ms=2000", func(_ *testing.T, _ *clustertest.Cluster, join func(string) *kgo.Client) {
 			first := join("first")
-			time.Sleep(5 * time.Second)
+			time.Sleep(5 * time.Second) // simulated time, in which the connection becomes idle
 			first.Close()
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // simulated time, in which the process starts again
 			join("second")
 		}, expired},
 		{"the group's timeout", "consumer", "", func(t *testing.T, c *clustertest.Cluster, join func(string) *kgo.Client) {

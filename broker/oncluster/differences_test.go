@@ -116,7 +116,7 @@ func TestConsumerResumesAtAnOldCommitAfterAShortStop(t *testing.T) {
 		first.commit()
 		time.Sleep(2 * time.Minute) // simulated time, in which the commit becomes older than the retention
 		first.Close()
-		time.Sleep(30 * time.Second)
+		time.Sleep(30 * time.Second) // simulated time, in which the group is empty
 		c.Produce("t", "b")
 		startMember(t, c, kgo.ServerSideBalancer()).wantValues(time.Minute, "b")
 	})
@@ -193,7 +193,7 @@ func TestShareConsumerThatJoinsRightAfterAnotherStartsEarly(t *testing.T) {
 		// The first member makes the group initialize its partition. The assignment for the second member begins the assignment interval.
 		for _, id := range []string{"first", "second"} {
 			joinAs(t, c, "share", id)
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // simulated time
 		}
 		startShareMember(t, c, "orders").wantValues(beforeNextHeartbeat, "a")
 	})

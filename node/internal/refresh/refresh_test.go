@@ -143,7 +143,7 @@ func TestWhenClientsArePrompted(t *testing.T) {
 		"also for a silent broker just after that": {func(c *cluster) {
 			c.hasClosed = true
 			c.lose(2)
-			time.Sleep(ms)
+			time.Sleep(ms) // simulated time
 			c.lose(3)
 		}, []time.Duration{1100 * ms}},
 		"not after a controlled shutdown": {func(c *cluster) {

@@ -67,7 +67,7 @@ func TestDeadLetterOutlivesALeaderEpoch(t *testing.T) {
 			Settings: func(string) Settings { return Settings{} },
 			Bury: func(context.Context, share.Key, *replication.Partition, sharepartition.Letter) {
 				attempts.Add(1)
-				time.Sleep(time.Second)
+				time.Sleep(time.Second) // simulated time, in which the leader epoch changes
 			},
 		})
 		defer m.Close()
@@ -77,7 +77,7 @@ func TestDeadLetterOutlivesALeaderEpoch(t *testing.T) {
 		}
 		synctest.Wait()
 		b.Partition(0).Elect(b.Partition(0).LeaderEpoch() + 1)
-		time.Sleep(3 * time.Second)
+		time.Sleep(3 * time.Second) // simulated time, enough for two attempts
 		if !state.archived.Load() || attempts.Load() != 2 {
 			t.Errorf("saved as archived: %v, after %d attempts", state.archived.Load(), attempts.Load())
 		}

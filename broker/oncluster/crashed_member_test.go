@@ -1,6 +1,7 @@
 package oncluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -35,15 +37,23 @@ func joinAs(t *testing.T, c *clustertest.Cluster, kind, memberID string) *kgo.Cl
 			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: topics}},
 		}}
 	}
-	coordinator := client.Broker(int(kadm.NewClient(client).FindGroupCoordinators(t.Context(), "g")["g"].NodeID))
-	resp, err := coordinator.RetriableRequest(t.Context(), req)
-	if joined, ok := resp.(*kmsg.JoinGroupResponse); ok && err == nil {
-		req.(*kmsg.JoinGroupRequest).MemberID = joined.MemberID
-		_, err = coordinator.Request(t.Context(), req)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	// A coordinator that is still loading rejects the first attempts.
+	c.Eventually("the join of "+memberID, func() error {
+		coordinator := client.Broker(int(kadm.NewClient(client).FindGroupCoordinators(t.Context(), "g")["g"].NodeID))
+		resp, err := coordinator.Request(t.Context(), req)
+		switch resp := resp.(type) {
+		case *kmsg.JoinGroupResponse:
+			req.(*kmsg.JoinGroupRequest).MemberID = resp.MemberID // for the attempt after MEMBER_ID_REQUIRED
+			return cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
+		case *kmsg.ConsumerGroupHeartbeatResponse:
+			return cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
+		case *kmsg.ShareGroupHeartbeatResponse:
+			return cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
+		case *kmsg.StreamsGroupHeartbeatResponse:
+			return cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
+		}
+		return err
+	})
 	return client
 }
 

@@ -141,6 +141,7 @@ func TestCollectorIsAway(t *testing.T) {
 			if err := f.Push(pushOf(1, payload(t, nil, gauge("a", number(1))))); err != nil {
 				t.Fatal(err)
 			}
+			synctest.Wait() // otherwise Run may take pushes as fast as they come, and the queue overflows less
 		}
 		time.Sleep(10 * time.Minute) // the clock is played
 		c := counted(f)

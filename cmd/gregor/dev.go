@@ -144,7 +144,6 @@ func (d *devCluster) configure(cmd *cobra.Command, command []string) (err error)
 func (d *devCluster) run(ctx context.Context, in io.Reader, out io.Writer) (err error) {
 	began := time.Now()
 	stop := newDevStop()
-	defer stop.release()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if d.exitOnStdinClose {

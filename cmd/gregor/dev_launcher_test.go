@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -224,6 +225,25 @@ func TestDevCleansUp(t *testing.T) {
 			t.Errorf("%v are there, want only %s", left, living.DataDir)
 		}
 	})
+}
+
+// A launcher may close standard input and send a signal too, which can arrive at any step of the exit.
+func TestDevHandlesSignalsUntilItExits(t *testing.T) {
+	t.Parallel()
+	for range 5 {
+		l := launch(t, t.TempDir(), nil)
+		var signalling sync.WaitGroup
+		signalling.Go(func() {
+			for l.cmd.Process.Signal(syscall.SIGTERM) == nil {
+				runtime.Gosched()
+			}
+		})
+		l.cmd.Wait()
+		signalling.Wait()
+		if !l.cmd.ProcessState.Exited() {
+			t.Fatalf("%v, want an exit status", l.cmd.ProcessState)
+		}
+	}
 }
 
 func TestDevGivesUpAStartThatHangs(t *testing.T) {

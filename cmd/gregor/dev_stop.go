@@ -19,6 +19,7 @@ type devStop struct {
 }
 
 // newDevStop catches SIGPIPE too: a closed standard output or standard error must not end a process that has data to delete.
+// The signals stay caught until the process exits. Otherwise a signal that arrives after the cleanup would replace the exit status.
 func newDevStop() *devStop {
 	s := &devStop{signals: make(chan os.Signal, 4), pipe: make(chan os.Signal, 1)}
 	signal.Notify(s.signals, syscall.SIGINT, syscall.SIGTERM)
@@ -27,11 +28,6 @@ func newDevStop() *devStop {
 	}
 	signal.Notify(s.pipe, syscall.SIGPIPE) // not signal.Ignore, which a command would inherit
 	return s
-}
-
-func (s *devStop) release() {
-	signal.Stop(s.signals)
-	signal.Stop(s.pipe)
 }
 
 // run runs f with a context that the first signal ends.

@@ -27,7 +27,7 @@ type (
 		values   map[string]string
 		revision int64
 		// topicRules has the parsed rules among the values of all brokers.
-		topicRules topicrule.Set
+		topicRules topicrule.Index
 	}
 	producerState struct {
 		next     int64
@@ -317,7 +317,7 @@ func (e *editor) putConfig(kv KV) error {
 	}
 	state := &configState{values: record.Configs, revision: kv.ModRevision}
 	if r == allBrokers() {
-		state.topicRules = topicrule.Stored(record.Configs)
+		state.topicRules = topicrule.NewIndex(topicrule.Stored(record.Configs))
 	}
 	e.configs.set(r, state)
 	e.brokersChanged = e.brokersChanged || r.Type == ConfigBroker // by their modes

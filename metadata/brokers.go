@@ -147,6 +147,7 @@ func (l Liveness) record() liveRecord {
 	r.ACLParts, r.Follows, r.Tiers, r.Offers, r.DropsEpochZero = true, true, true, true, true
 	r.Offline, r.Degraded = l.Offline.record(), l.Degraded.record()
 	r.Serves, r.TopicDefaults, r.CommonSettings = levelsOf(l.Serves), l.TopicDefaults, l.CommonSettings
+	r.Release08 = true
 	return r
 }
 
@@ -241,7 +242,7 @@ func (c Candidate) Elect(img *Image, lease LeaseID) []Change {
 	}
 	return []Change{
 		{Op: Op{Kind: OpPut, Key: keyController, Lease: lease, Value: encode(controllerRecord{
-			V: 1, ID: c.ID, Incarnation: textID(c.Incarnation), Address: c.Address, Listener: c.Listener, TakesOffers: true,
+			V: 1, ID: c.ID, Incarnation: textID(c.Incarnation), Address: c.Address, Listener: c.Listener, TakesOffers: true, Release08: true,
 		})}},
 		{
 			Op:     Op{Kind: OpPut, Key: keyControllerEpoch, Value: encode(controllerEpochRecord{V: 1, Epoch: img.controller.epoch.Epoch + 1})},

@@ -28,6 +28,8 @@ type ConfigRules struct {
 	Default func(t ConfigType, key string) string
 	// SchemasMinISR is the min.insync.replicas that SchemasTopic must have if it has enough replicas.
 	SchemasMinISR int
+	// IsOwnBrokerKey reports whether gregor has a broker key that Kafka lacks. If it is nil, there is no such key.
+	IsOwnBrokerKey func(key string) bool
 }
 
 func (rules ConfigRules) checkChange(old, next map[string]string) error {
@@ -97,8 +99,9 @@ func alterConfig(img *Image, env *Env, a ConfigAlteration, d *ConfigDecision) {
 	}
 	old := img.Config(a.Resource)
 	next := map[string]string{}
-	if !a.Replace {
-		maps.Copy(next, old)
+	maps.Copy(next, old)
+	if a.Replace {
+		maps.DeleteFunc(next, removedByReplacement(img, env.Rules, a))
 	}
 	var changed []string
 	for _, op := range a.Ops {

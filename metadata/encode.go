@@ -28,6 +28,8 @@ type controllerRecord struct {
 	Listener string `json:"listener,omitempty"`
 	// TakesOffers says that a separate controller uses Listener only for brokers without liveRecord.Offers.
 	TakesOffers bool `json:"takesOffers,omitempty"`
+	// Release08 is as in liveRecord.
+	Release08 bool `json:"release08,omitempty"`
 }
 
 type controllerEpochRecord struct {
@@ -154,6 +156,8 @@ type liveRecord struct {
 	// versions say nothing of it. It is here because only the broker itself writes this
 	// record: an earlier controller would leave it out of the registration.
 	Serves map[string][2]int16 `json:"serves,omitempty"`
+	// Release08 says that the node runs release 0.8.0 or later.
+	Release08 bool `json:"release08,omitempty"`
 	// ACLParts says that the broker reads all parts of a resource's ACLs, and not only the first.
 	ACLParts bool `json:"aclParts,omitempty"`
 	// Follows says that the broker knows links and shadows.

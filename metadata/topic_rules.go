@@ -56,8 +56,16 @@ func (i *Image) changeRuleProblem(topic string, keys ConfigRules, old, next map[
 		old = map[string]string{} // a topic without settings is not a new topic
 	}
 	rules := i.TopicRules(topic)
+	if len(rules) == 0 {
+		return ""
+	}
 	if problem := rejection(topic, i.violations(rules, keys, old, next)); problem != "" {
 		return problem
+	}
+	for _, defaults := range i.allTopicDefaults() {
+		if denial := rules.ShorteningDenial(topic, effectiveValues(old, defaults, keys), effectiveValues(next, defaults, keys)); denial != "" {
+			return denial
+		}
 	}
 	return rules.RemovalDenial(topic, old, next)
 }

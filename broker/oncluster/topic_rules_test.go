@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/metadata"
 )
 
 // ruledCluster has the separate controller 1, and the brokers 2 to 4. Its methods return the error and the message of a response.
@@ -235,5 +236,31 @@ func TestTopicRulesKeepTheOwnRetentionOfAProtectedTopic(t *testing.T) {
 
 		c.allows(c.setRule("keep=topics:shop.a retention.ms:604800000.."))
 		c.allows(c.alter(topic, "retention.ms"))
+	})
+}
+
+func TestTopicRulesDenyShortening(t *testing.T) {
+	runWithRules(t, func(t *testing.T, c ruledCluster) {
+		c.CreateTopic("shop.history", 1, 3, "cleanup.policy=compact", "min.compaction.lag.ms=1000")
+		c.CreateTopic("shop.plain", 1, 3)
+		c.allows(c.setRule("keep=topics:shop.history|shop.plain deny:shorten"))
+		c.allows(c.alter("shop.history", "min.compaction.lag.ms=2000"))
+		c.allows(c.altered(c.admin.AlterTopicConfigsState(t.Context(), configChange("max.message.bytes=3000000"), "shop.history")))
+		c.rejects(c.alter("shop.history", "min.compaction.lag.ms=1000"), "change min.compaction.lag.ms from 2000 to 1000")
+		c.rejects(c.altered(c.admin.AlterTopicConfigsState(t.Context(), configChange("cleanup.policy=delete"), "shop.history")), "from compact to delete")
+		c.rejects(c.alter("shop.plain", "retention.ms=700000000"), "from 7776000000") // the default of broker 4 alone
+	})
+}
+
+func TestOlderAlterConfigsKeepsGregorsOwnDefaults(t *testing.T) {
+	runWithRules(t, func(t *testing.T, c ruledCluster) {
+		for _, change := range []string{"balancer.mode=heal", "log.deletion.paused=true", "balancer.paused=true", "log.retention.ms=700000000"} {
+			c.allows(c.altered(c.admin.AlterBrokerConfigs(t.Context(), configChange(change))))
+		}
+		c.allows(c.altered(c.admin.AlterBrokerConfigsState(t.Context(), append(configChange("min.insync.replicas=2"), configChange("balancer.paused=false")...))))
+		c.Await("gregor's settings without Kafka's", func(img *metadata.Image) bool {
+			got := img.Config(metadata.ConfigResource{Type: metadata.ConfigBroker})
+			return got["balancer.mode"] == "heal" && got["log.deletion.paused"] == "true" && got["balancer.paused"] == "false" && got["log.retention.ms"] == ""
+		})
 	})
 }

@@ -35,6 +35,10 @@ func Rules(v *config.Values) metadata.ConfigRules {
 			return nil
 		},
 		ValidateChange: func(old, next map[string]string) error { return config.CheckTieredChange(v.Topic(old), v.Topic(next)) },
+		IsOwnBrokerKey: func(key string) bool {
+			k := config.BrokerKey(key)
+			return k != nil && k.Own
+		},
 		IsList: func(t metadata.ConfigType, key string) bool {
 			k := configKey(t, key)
 			return k != nil && k.Type == config.TypeList

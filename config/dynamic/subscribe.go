@@ -2,7 +2,6 @@ package dynamic
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,15 +18,13 @@ import (
 func Follow(v *config.Values, nodeID int32, log zerolog.Logger) func(*metadata.Delta, *metadata.Image) {
 	all := metadata.ConfigResource{Type: metadata.ConfigBroker}
 	own := metadata.ConfigResource{Type: metadata.ConfigBroker, Name: strconv.Itoa(int(nodeID))}
-	set := false
+	var lastOfAll, lastOwn map[string]string
 	return func(d *metadata.Delta, img *metadata.Image) {
 		v.SetClusterBacksUp(img.Backup().Records)
 		if !slices.Contains(d.Configs, all) && !slices.Contains(d.Configs, own) {
 			return
 		}
-		was := set
-		set = len(img.Config(all))+len(img.Config(own)) > 0
-		if !set && !was {
+		if len(img.Config(all))+len(img.Config(own))+len(lastOfAll)+len(lastOwn) == 0 {
 			return // the first image of a cluster names its resources
 		}
 		for _, left := range leftOut(v.SetDynamic(img.Config(all), img.Config(own))) {
@@ -38,12 +35,29 @@ func Follow(v *config.Values, nodeID int32, log zerolog.Logger) func(*metadata.D
 		warnOfPlaceholders(v, img.Config(own), log)
 		warnOfUnknownListeners(v, img.Config(own), log)
 		// Only the keys: a value may be a password.
-		keys := slices.AppendSeq(slices.Collect(maps.Keys(img.Config(all))), maps.Keys(img.Config(own)))
+		keys := append(changedKeys(lastOfAll, img.Config(all)), changedKeys(lastOwn, img.Config(own))...)
+		lastOfAll, lastOwn = img.Config(all), img.Config(own)
 		slices.Sort(keys)
 		keys = slices.Compact(keys)
 		warnOfCapitals(v, keys, log)
-		log.Info().Int64("revision", img.Revision).Strs("keys", keys).Msg("dynamic configuration changed")
+		const maxLoggedKeys = 100 // one request can set thousands of topic rules
+		log.Info().Int64("revision", img.Revision).Int("count", len(keys)).Strs("keys", keys[:min(len(keys), maxLoggedKeys)]).Msg("dynamic configuration changed")
 	}
+}
+
+// changedKeys returns the keys that were added, changed or removed.
+func changedKeys(old, next map[string]string) (keys []string) {
+	for key, value := range next {
+		if before, had := old[key]; !had || before != value {
+			keys = append(keys, key)
+		}
+	}
+	for key := range old {
+		if _, kept := next[key]; !kept {
+			keys = append(keys, key)
+		}
+	}
+	return keys
 }
 
 // warnOfPlaceholders tells of what an earlier version took, or an import brought.

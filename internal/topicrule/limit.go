@@ -112,3 +112,11 @@ func (s Set) Violations(old, next Values) (violations []Violation) {
 	}
 	return violations
 }
+
+// CapsOnlyRetention reports whether the rule has a maximum for the retention and says nothing of the cleanup policy. A topic without
+// the policy delete then keeps its records beyond that maximum.
+func (r *Rule) CapsOnlyRetention() bool {
+	caps := func(l limit) bool { return (l.key == retentionMs || l.key == retentionBytes) && !l.allows("-1") }
+	limitsPolicy := func(l limit) bool { return l.key == cleanupPolicy }
+	return slices.ContainsFunc(r.limits, caps) && !slices.ContainsFunc(r.limits, limitsPolicy)
+}

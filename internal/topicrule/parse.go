@@ -104,8 +104,8 @@ func checkPatterns(patterns []string) error {
 
 func (p *parser) deny(names []string) error {
 	for _, name := range names {
-		if !slices.Contains([]Action{Create, Delete, Purge}, Action(name)) {
-			return errors.New("deny takes create, delete and purge")
+		if !slices.Contains([]Action{Create, Delete, Purge, Shorten}, Action(name)) {
+			return errors.New("deny takes create, delete, purge and shorten")
 		}
 		p.rule.deny = append(p.rule.deny, Action(name))
 	}

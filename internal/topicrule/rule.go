@@ -39,6 +39,8 @@ const (
 	Create Action = "create"
 	Delete Action = "delete"
 	Purge  Action = "purge"
+	// Shorten is a change of settings after which a topic keeps fewer records. Release 0.7.0 drops a rule that names it.
+	Shorten Action = "shorten"
 )
 
 // Rule is a parsed rule. It must not be changed.
@@ -99,18 +101,36 @@ func (s Set) Denial(action Action, topic string) string {
 	return ""
 }
 
-// RemovalDenial says which rule keeps a setting that a change would remove from a topic. It returns "" if the change is allowed.
-// A rule that denies purges keeps each setting that it limits, because a lower default could otherwise remove the records.
+// pinnedSettings are the settings whose own value the rule's topics cannot lose, because a lower default could then remove records.
+func (r *Rule) pinnedSettings() (keys []string) {
+	if r.Denies(Purge) {
+		for _, l := range r.limits {
+			keys = append(keys, l.key)
+		}
+	}
+	if r.Denies(Shorten) {
+		keys = append(keys, RetentionSettings...)
+		keys = append(keys, CompactionSettings...)
+	}
+	return keys
+}
+
+// KeepsOmitted reports whether a topic keeps its own value for a setting that the older AlterConfigs leaves out. That needs deny:shorten:
+// under the rules of release 0.7.0 alone, such a request is still rejected.
+func (s Set) KeepsOmitted(key string) bool {
+	deniesShorten := func(r *Rule) bool { return r.Denies(Shorten) }
+	pins := func(r *Rule) bool { return slices.Contains(r.pinnedSettings(), key) }
+	return slices.ContainsFunc(s, deniesShorten) && slices.ContainsFunc(s, pins)
+}
+
+// RemovalDenial says which rule pins a setting that a change would remove from a topic. It returns "" if the change is allowed.
 func (s Set) RemovalDenial(topic string, old, next map[string]string) string {
 	for _, r := range s {
-		if !r.Denies(Purge) {
-			continue
-		}
-		for _, l := range r.limits {
-			_, had := old[l.key]
-			_, keeps := next[l.key]
+		for _, key := range r.pinnedSettings() {
+			_, had := old[key]
+			_, keeps := next[key]
 			if had && !keeps {
-				return fmt.Sprintf("The rule %s does not allow you to remove the setting %s from the topic %s.", r.Key, l.key, topic)
+				return fmt.Sprintf("The rule %s does not allow you to remove the setting %s from the topic %s.", r.Key, key, topic)
 			}
 		}
 	}

@@ -10,7 +10,7 @@ var invalidRules = map[string]string{
 	"":                                 "character 1: the term topics is missing",
 	"deny:delete":                      "character 1: the term topics is missing",
 	"topics:*":                         "character 9: deny or a limit is missing",
-	"topics:* deny:drop":               `character 10: "deny:drop": deny takes create, delete and purge`,
+	"topics:* deny:drop":               `character 10: "deny:drop": deny takes create, delete, purge and shorten`,
 	"topics:*\u00a0 deny:":             `character 11: "deny:": a term is KEY:VALUE`,
 	"topics:* partitions=3":            "a term is KEY:VALUE",
 	"topics:a||b deny:delete":          "a term is KEY:VALUE",

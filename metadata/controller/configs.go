@@ -79,7 +79,7 @@ var opAlterConfigs = define("AlterConfigs", func(s state, a alterConfigsArgs) (r
 			return validate(r, configs, changed)
 		}
 	}
-	for _, d := range metadata.AlterConfigs(s.img, &env, keepingTopicRules(s.img, a.Alterations)) {
+	for _, d := range metadata.AlterConfigs(s.img, &env, a.Alterations) {
 		results = append(results, d.Result)
 		if !a.ValidateOnly {
 			plans = append(plans, d.Plan)

@@ -37,29 +37,19 @@ func setsRule(op metadata.ConfigOp) bool {
 	return op.Kind != metadata.ConfigDelete && op.Value != nil && topicrule.IsMeant(op.Key, *op.Value)
 }
 
-// keepingTopicRules adds the stored rules to a request that replaces the settings of all brokers and names no rule. Applications send
-// such a request to set one default, and would remove every protection without knowing of it.
-func keepingTopicRules(img *metadata.Image, alterations []metadata.ConfigAlteration) []metadata.ConfigAlteration {
-	at := slices.IndexFunc(alterations, func(a metadata.ConfigAlteration) bool { return a.Replace && a.Resource == allBrokers })
-	if at < 0 || slices.ContainsFunc(alterations[at].Ops, setsRule) {
-		return alterations
-	}
-	ops := slices.Clone(alterations[at].Ops)
-	for key, text := range img.Config(allBrokers) {
-		if topicrule.IsMeant(key, text) {
-			ops = append(ops, metadata.ConfigOp{Key: key, Value: &text})
-		}
-	}
-	kept := slices.Clone(alterations) // the decision may be repeated with a later image
-	kept[at].Ops = ops
-	return kept
+func deniesShorten(op metadata.ConfigOp) bool {
+	rule, err := topicrule.Parse(op.Key, *op.Value, nil)
+	return err == nil && rule.Denies(topicrule.Shorten)
 }
 
 // mixedVersionProblem says which nodes would ignore a rule that the operations add or change. Removing a rule is always possible.
 func (c *Controller) mixedVersionProblem(ctx context.Context, ops []metadata.ConfigOp) string {
 	stored := c.Image().Config(allBrokers)
-	changesRule := slices.ContainsFunc(ops, func(op metadata.ConfigOp) bool { return setsRule(op) && *op.Value != stored[op.Key] })
-	if !changesRule || c.opts.Call == nil {
+	changes := slices.DeleteFunc(slices.Clone(ops), func(op metadata.ConfigOp) bool { return !setsRule(op) || *op.Value == stored[op.Key] })
+	if older := c.Image().NodesBefore08(); len(older) > 0 && slices.ContainsFunc(changes, deniesShorten) {
+		return fmt.Sprintf("deny:shorten needs gregor 0.8.0 or later on all nodes. Upgrade these nodes first: %v", older)
+	}
+	if len(changes) == 0 || c.opts.Call == nil {
 		return ""
 	}
 	if older := c.nodesWithoutRules(ctx); len(older) > 0 {

@@ -23,19 +23,21 @@ func TestTopicProtect(t *testing.T) {
 	}
 	const effect = "deny:delete|purge cleanup.policy:delete retention.bytes:-1 retention.ms:5000000.."
 	expect("topic create orders", "<nil>")
-	expect("topic protect typo orders", "orders  topic.rule.protect.orders  "+effect+"\nthere is no topic typo")
-	expect("topic protect orders", "<nil>")
-	expect("topic describe orders", "orders  cleanup.policy=delete  retention.bytes=-1  retention.ms=5000000  rules=topic.rule.protect.orders\n")
+	expect("topic protect typo orders", "orders  topic.rule.protect.orders          "+effect+"\nthere is no topic typo")
+	expect("topic protect orders orders", "<nil>")
+	expect("topic describe orders", "orders  cleanup.policy=delete  retention.bytes=-1  retention.ms=5000000  rules=topic.rule.protect-records.orders,topic.rule.protect.orders\n")
 	expect("topic describe orders -o json", `"topic.rule.protect.orders": "`+effect)
 	expect("topic delete orders", "does not allow you to delete")
 	expect("topic alter orders -c retention.ms=4999999 --dry-run", "allows at least 5000000")
 	expect("topic alter orders -c retention.ms=-1", "<nil>")
+	expect("topic alter orders -c retention.ms=5000000", "would keep fewer records")
 	expect("topic unprotect typo", "there is no topic typo")
 	expect("topic unprotect orders", "no rule applies\n<nil>")
 	expect("topic delete orders", "<nil>")
 
 	expect("topic create both -c cleanup.policy=compact,delete", "<nil>")
 	expect("topic protect both", "cleanup.policy:compact|delete ")
+	expect("topic describe both", "delete.retention.ms=86400000  min.compaction.lag.ms=0")
 	expect("topic create neither -c cleanup.policy=", "<nil>")
 	expect("topic protect neither", `cleanup.policy:"" `)
 	expect("topic create _schemas --if-not-exists -p 1", "<nil>")
@@ -44,6 +46,21 @@ func TestTopicProtect(t *testing.T) {
 	b.Reset() // removes the rules, and then the topics
 	expect("topic create both", "<nil>")
 	expect("topic delete both", "<nil>")
+}
+
+func TestTopicProtectSendsAllRulesAtOnce(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	const topics = " a b c d e f g h"
+	changes := b.Inject(brokertest.Fault{API: "IncrementalAlterConfigs", Delay: 1})
+	for _, command := range []string{"topic create", "topic protect"} {
+		if _, _, err := run(t, b.Addr(), "", command+topics); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := changes.Hits(); got != 3 {
+		t.Errorf("%d requests, want a dry run, the topics' settings and the rules", got)
+	}
 }
 
 func TestResetKeepsTheSettingOfAPlugIn(t *testing.T) {

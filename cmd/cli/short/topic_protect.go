@@ -1,0 +1,250 @@
+package short
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/topicrule"
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// A protected topic has two rules, because release 0.7.0 drops a whole rule that has deny:shorten.
+const (
+	protectRulePrefix = topicrule.Prefix + "protect."
+	shortenRulePrefix = topicrule.Prefix + "protect-records."
+	denyShorten       = "deny:" + string(topicrule.Shorten)
+)
+
+func newTopicProtect(f *flags) *cobra.Command {
+	return &cobra.Command{
+		Use:   "protect TOPIC...",
+		Short: "Reject the deletion of topics, their purge, and settings that keep fewer records",
+		Long: "Stores each topic's present retention and cleanup policy on the topic, and adds the rules topic.rule.protect.TOPIC\n" +
+			"and topic.rule.protect-records.TOPIC. Records still expire with that retention. See docs/topic-rules.md.",
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, names []string) error {
+			return f.changeProtection(cmd, names, (*protection).add)
+		},
+	}
+}
+
+func newTopicUnprotect(f *flags) *cobra.Command {
+	return &cobra.Command{
+		Use:   "unprotect TOPIC...",
+		Short: "Remove the rules of gregor topic protect, and show the rules that remain",
+		Args:  cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, names []string) error {
+			return f.changeProtection(cmd, names, (*protection).remove)
+		},
+	}
+}
+
+// protection changes the rules of many topics. Each step is one request for all topics, because the cluster stores all rules in one value.
+type protection struct {
+	// broker gets all requests, because during an upgrade another broker might store a rule that it does not know.
+	broker   kmsg.Requestor
+	warnings io.Writer
+	// topics are those for which no step has failed.
+	topics []string
+	failed []error
+}
+
+type configChange = kmsg.IncrementalAlterConfigsRequestResourceConfig
+
+// changeProtection changes the topics, and prints the rules that apply afterwards.
+func (f *flags) changeProtection(cmd *cobra.Command, names []string, change func(*protection, context.Context) error) error {
+	return f.admin(cmd, func(ctx context.Context, admin *cli.Admin) error {
+		cluster, err := admin.BrokerMetadata(ctx)
+		if err != nil {
+			return err
+		}
+		if len(cluster.Brokers) == 0 {
+			return kerr.BrokerNotAvailable
+		}
+		p := &protection{broker: admin.Broker(cluster.Brokers[0].NodeID), warnings: f.session.Err, topics: withoutRepeats(names)}
+		var described map[string]describedSettings
+		if err = change(p, ctx); err == nil {
+			described, err = p.describe(ctx, topicrule.DescribeKey)
+		}
+		if err != nil {
+			p.failAll(err)
+		}
+		type result struct {
+			Topic string            `json:"topic"`
+			Rules map[string]string `json:"rules"`
+		}
+		done, lines := []result{}, &table{head: []string{"TOPIC", "RULE", "EFFECT"}, empty: "no rule applies"}
+		for _, topic := range p.topics {
+			rules := topicrule.Effects(described[topic].values[topicrule.DescribeKey])
+			done = append(done, result{topic, rules})
+			for _, key := range sortedKeys(rules) {
+				lines.add(topic, key, rules[key])
+			}
+		}
+		if len(done) > 0 || f.output == "json" {
+			p.failed = append(p.failed, f.print(cmd.OutOrStdout(), done, lines))
+		}
+		return errors.Join(p.failed...)
+	})
+}
+
+func withoutRepeats(names []string) (distinct []string) {
+	seen := map[string]bool{}
+	for _, name := range names {
+		if !seen[name] {
+			seen[name] = true
+			distinct = append(distinct, name)
+		}
+	}
+	return distinct
+}
+
+// dropFailed records the errors of single topics, so that the other topics continue.
+func (p *protection) dropFailed(errorOf func(topic string) error) {
+	var rest []string
+	for _, topic := range p.topics {
+		if err := errorOf(topic); err != nil {
+			p.failed = append(p.failed, of(topic, err))
+		} else {
+			rest = append(rest, topic)
+		}
+	}
+	p.topics = rest
+}
+
+func (p *protection) failAll(err error) {
+	subject := fmt.Sprintf("%d topics", len(p.topics))
+	if len(p.topics) == 1 {
+		subject = p.topics[0]
+	}
+	p.failed = append(p.failed, of(subject, err))
+	p.topics = nil
+}
+
+func (p *protection) describe(ctx context.Context, keys ...string) (map[string]describedSettings, error) {
+	described, err := topicSettings(ctx, p.broker, p.topics, keys)
+	p.dropFailed(func(topic string) error { return described[topic].err })
+	return described, err
+}
+
+func (p *protection) add(ctx context.Context) error {
+	keys := slices.Concat([]string{topicrule.DescribeKey, topicrule.TieredSetting}, topicrule.RetentionSettings, topicrule.CompactionSettings)
+	described, err := p.describe(ctx, keys...)
+	if err != nil || len(p.topics) == 0 {
+		return err
+	}
+	if _, knowsRules := described[p.topics[0]].values[topicrule.DescribeKey]; !knowsRules {
+		return errors.New("this cluster would ignore the rule, because topic rules need gregor 0.7.0 or later on all nodes")
+	}
+	// The dry run comes first, so that rejected rules leave the topics unchanged.
+	err = p.alterRules(ctx, p.rules(described, true), true)
+	lacksShorten := errors.Is(err, kerr.InvalidRequest) // if the cause is another one, the second dry run fails too
+	if lacksShorten {
+		err = p.alterRules(ctx, p.rules(described, false), true)
+	}
+	if err != nil {
+		return err
+	}
+	if err := p.pinSettings(ctx, described); err != nil {
+		return err
+	}
+	if lacksShorten {
+		fmt.Fprintln(p.warnings, "warning: changes of compaction and tiered storage can still remove records; "+
+			"run this command again when all nodes run gregor 0.8.0 or later")
+	}
+	return p.alterRules(ctx, p.rules(described, !lacksShorten), false)
+}
+
+func (p *protection) rules(described map[string]describedSettings, withShorten bool) (rules []configChange) {
+	for _, topic := range p.topics {
+		text := "topics:" + topic + " deny:delete|purge"
+		if takesLimits(topic) {
+			text += " " + protectingLimits(described[topic].values)
+		}
+		rules = append(rules, configChange{Name: protectRulePrefix + topic, Value: &text})
+		if withShorten {
+			rules = append(rules, configChange{Name: shortenRulePrefix + topic, Value: new("topics:" + topic + " " + denyShorten)})
+		}
+	}
+	return rules
+}
+
+func takesLimits(topic string) bool {
+	return !metadata.IsInternal(topic) && topic != metadata.SchemasTopic
+}
+
+// protectingLimits allows the values that keep at least the records that the present values keep.
+func protectingLimits(values map[string]string) string {
+	terms := []string{"cleanup.policy:" + cmp.Or(strings.ReplaceAll(values["cleanup.policy"], ",", "|"), topicrule.Empty)}
+	for _, key := range []string{"retention.bytes", "retention.ms"} {
+		if strings.HasPrefix(values[key], "-") {
+			terms = append(terms, key+":-1")
+		} else {
+			terms = append(terms, fmt.Sprintf("%s:%s..", key, values[key]))
+		}
+	}
+	if values[topicrule.TieredSetting] == "true" { // turning it off deletes the records in the bucket
+		terms = append(terms, topicrule.TieredSetting+":true")
+	}
+	return strings.Join(terms, " ")
+}
+
+// pinSettings gives the topics their own values, because a change of the brokers' defaults passes no rule.
+func (p *protection) pinSettings(ctx context.Context, described map[string]describedSettings) error {
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	errs := map[string]error{}
+	for _, topic := range p.topics {
+		if !takesLimits(topic) {
+			continue
+		}
+		values := described[topic].values
+		keys := topicrule.RetentionSettings
+		if strings.Contains(values["cleanup.policy"], "compact") {
+			keys = slices.Concat(keys, topicrule.CompactionSettings)
+		}
+		pins := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}
+		for _, key := range keys {
+			pins.Configs = append(pins.Configs, configChange{Name: key, Value: new(values[key])})
+		}
+		req.Resources = append(req.Resources, pins)
+		errs[topic] = cli.ErrUnanswered
+	}
+	resp, err := req.RequestWith(ctx, p.broker)
+	if err != nil {
+		return err
+	}
+	for _, r := range resp.Resources {
+		errs[r.ResourceName] = cli.Refusal(r.ErrorCode, r.ErrorMessage)
+	}
+	p.dropFailed(func(topic string) error { return errs[topic] })
+	return nil
+}
+
+func (p *protection) remove(ctx context.Context) error {
+	var removals []configChange
+	for _, topic := range p.topics {
+		for _, prefix := range []string{protectRulePrefix, shortenRulePrefix} {
+			removals = append(removals, configChange{Name: prefix + topic, Op: kmsg.IncrementalAlterConfigOpDelete})
+		}
+	}
+	return p.alterRules(ctx, removals, false)
+}
+
+func (p *protection) alterRules(ctx context.Context, changes []configChange, validateOnly bool) error {
+	allBrokers := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker, Configs: changes}
+	err := alterSettings(ctx, p.broker, allBrokers, validateOnly)
+	if errors.Is(err, kerr.PolicyViolation) {
+		return fmt.Errorf("the cluster has no room for these rules, so use one rule with a pattern, such as topics:shop.* deny:delete|purge|shorten (%s)", err.Error())
+	}
+	return err
+}

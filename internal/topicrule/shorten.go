@@ -1,0 +1,77 @@
+package topicrule
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+)
+
+const (
+	cleanupPolicy     = "cleanup.policy"
+	retentionBytes    = "retention.bytes"
+	retentionMs       = "retention.ms"
+	deleteRetentionMs = "delete.retention.ms"
+	minCompactionLag  = "min.compaction.lag.ms"
+
+	// TieredSetting deletes the records in the bucket when it is turned off.
+	TieredSetting = "remote.storage.enable"
+)
+
+// These settings decide which records a topic keeps, and have defaults that the brokers can lower.
+var (
+	RetentionSettings  = []string{cleanupPolicy, retentionBytes, retentionMs}
+	CompactionSettings = []string{deleteRetentionMs, minCompactionLag}
+)
+
+// bound is an age or a size beyond which a cleanup policy may remove records. Other settings, such as segment.ms, only decide how soon
+// the records beyond a bound are removed.
+type bound struct{ policy, key string }
+
+var bounds = []bound{{"delete", retentionBytes}, {"delete", retentionMs}, {"compact", minCompactionLag}, {"compact", deleteRetentionMs}}
+
+// of is infinite for a topic without the bound's policy.
+func (b bound) of(v Values) float64 {
+	if !v.has(cleanupPolicy, b.policy) {
+		return math.Inf(1)
+	}
+	value, _ := v(b.key)
+	return number(b.key, value)
+}
+
+func (v Values) has(key, element string) bool {
+	value, _ := v(key)
+	return slices.Contains(elements(value), element)
+}
+
+// shorteningSetting returns the setting because of which next keeps fewer records than old, or "" if next keeps them all.
+func shorteningSetting(old, next Values) string {
+	if old.has(TieredSetting, "true") && !next.has(TieredSetting, "true") {
+		return TieredSetting
+	}
+	for _, b := range bounds {
+		if b.of(next) < b.of(old) {
+			if !old.has(cleanupPolicy, b.policy) {
+				return cleanupPolicy
+			}
+			return b.key
+		}
+	}
+	return ""
+}
+
+// ShorteningDenial says which rule rejects a change after which a topic would keep fewer records. It returns "" if the change is allowed.
+func (s Set) ShorteningDenial(topic string, old, next Values) string {
+	at := slices.IndexFunc(s, func(r *Rule) bool { return r.Denies(Shorten) })
+	if at < 0 {
+		return ""
+	}
+	key := shorteningSetting(old, next)
+	if key == "" {
+		return ""
+	}
+	from, _ := old(key)
+	to, _ := next(key)
+	return fmt.Sprintf("The rule %s does not allow you to change %s from %s to %s, because the topic %s would keep fewer records.",
+		s[at].Key, key, cmp.Or(from, Empty), cmp.Or(to, Empty), topic)
+}

@@ -80,7 +80,7 @@ func (g Guards) authorized(row *route, next http.Handler) http.Handler {
 		w.Header().Set("Cache-Control", "no-store")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		if row.guard == loginIfSecured && !g.securedAgainst(r) {
-			next.ServeHTTP(w, r) // a password would change nothing, so it is not checked
+			ownHostOnly(next).ServeHTTP(w, r) // a password would change nothing, so it is not checked
 			return
 		}
 		who, err := g.authenticate(r, row)
@@ -119,6 +119,18 @@ func sameOriginOnly(next http.Handler) http.Handler {
 		Refuse(w, http.StatusForbidden, errors.New("a page of another site may not ask this"))
 	}))
 	return protection.Handler(next)
+}
+
+// ownHostOnly rejects a page of another site that has pointed its own name at this machine (DNS rebinding). Browsers send Origin with
+// each change, and scripts may use any host name.
+func ownHostOnly(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Origin") != "" && !auth.OwnHost(r.Host) {
+			Refuse(w, http.StatusForbidden, errors.New("a browser may use the test routes only at localhost, an IP address, or a host name without a dot"))
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // requireTLS serves next over HTTPS, and over HTTP only to clients on this machine.

@@ -34,7 +34,7 @@ func ServeRegistry(listeners []net.Listener, registry http.Handler, gate *webacc
 	for _, l := range listeners {
 		// A server for each, as the gate prepares it for one listener.
 		s := &http.Server{
-			Handler: registry, ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, IdleTimeout: 3 * time.Minute, MaxHeaderBytes: 16 << 10,
+			Handler: registry, ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, IdleTimeout: 3 * time.Minute, MaxHeaderBytes: maxHeaderBytes,
 			ConnState: table.CountHTTP(),
 		}
 		r.servers = append(r.servers, s)

@@ -21,7 +21,8 @@ var withoutCredentials = map[auth.HTTPAction]string{
 	auth.ChangeLink:           "Local requests, if no listener requires authentication",
 	auth.ChangeBucket:         "Local requests, if no listener requires authentication",
 	auth.ControlTests: "These routes exist only in test brokers and with `testing.enable=true`. As for changing schemas, " +
-		"but `schema.registry.allow.anonymous.changes` does not apply. Under `gregor dev`, local requests need neither credentials nor the permission",
+		"but `schema.registry.allow.anonymous.changes` does not apply. Under `gregor dev`, local requests need neither credentials nor the permission. " +
+		"An unsecured broker rejects a browser's request (with `Origin`) for a public host name",
 }
 
 func (r route) manualRow() string {

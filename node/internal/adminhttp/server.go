@@ -20,6 +20,9 @@ import (
 	"github.com/gregor-broker/gregor/node/internal/service"
 )
 
+// maxHeaderBytes has room for a token and a proxy's cookies. Behind oauth2-proxy, they take 49 kB for a person in 200 groups.
+const maxHeaderBytes = 128 << 10
+
 // Server is the HTTP side of a node: metrics, health, and on loopback
 // profiles. One goroutine serves it; Close ends it.
 type Server struct {
@@ -64,7 +67,7 @@ var errStarting = errors.New("the node is starting; its log says what it waits f
 // connections: the caller passes the requests of addr to ServeHTTP.
 func New(addr net.Addr) *Server {
 	a := &Server{addr: addr}
-	a.server = &http.Server{Handler: a, ReadHeaderTimeout: 5 * time.Second, MaxHeaderBytes: 16 << 10}
+	a.server = &http.Server{Handler: a, ReadHeaderTimeout: 5 * time.Second, MaxHeaderBytes: maxHeaderBytes}
 	probes := adminHandler(addr, Guards{}, service.Offer{Checks: []service.Check{{Name: "start", OK: func() error { return errStarting }}}})
 	starting := http.NewServeMux()
 	for _, pattern := range []string{"GET /livez", "GET /readyz", "/debug/pprof/"} {

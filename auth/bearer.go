@@ -25,6 +25,8 @@ func ParseClaims(payload []byte) (Claims, error) {
 type BearerRules struct {
 	// Subject and Scope are the names of the claims that contain the subject and the scope.
 	Subject, Scope string
+	// Groups is the name of the claim that contains the groups. If it is empty, no token has groups.
+	Groups string
 	// Skew is how far the issuer's clock may be off.
 	Skew time.Duration
 	// A token must name one of the Audiences, and must come from the Issuer. An empty field is not checked.
@@ -60,12 +62,13 @@ func (r *BearerRules) Check(c Claims, now time.Time) (Identity, error) {
 		return Identity{}, fmt.Errorf("the token has no %s", r.Subject)
 	}
 	if issuer, _ := c["iss"].(string); r.Issuer != "" && issuer != r.Issuer {
-		return Identity{}, errors.New("the token is of another issuer")
+		return Identity{}, fmt.Errorf("the token is of another issuer: it has %.120q, and the broker expects %q", issuer, r.Issuer)
 	}
-	if audiences, _ := c.texts("aud"); len(r.Audiences) > 0 && !slices.ContainsFunc(audiences, func(a string) bool { return slices.Contains(r.Audiences, a) }) {
-		return Identity{}, errors.New("the token is for another audience")
+	if audiences, _ := texts(c["aud"]); len(r.Audiences) > 0 && !slices.ContainsFunc(audiences, func(a string) bool { return slices.Contains(r.Audiences, a) }) {
+		return Identity{}, fmt.Errorf("the token is for another audience: it has %.120q, and the broker expects %q",
+			strings.Join(audiences, ","), strings.Join(r.Audiences, ","))
 	}
-	scopes, ok := c.texts(r.Scope)
+	scopes, ok := texts(c[r.Scope])
 	if !ok {
 		return Identity{}, errors.New("the token's scope is malformed")
 	}
@@ -90,7 +93,11 @@ func (r *BearerRules) Check(c Claims, now time.Time) (Identity, error) {
 	if !now.Before(expires) {
 		expires = expires.Add(r.Skew) // by the issuer's clock there is time left
 	}
-	return Identity{Principal: User(subject), Expires: expires}, nil
+	groups, err := c.groups(r.Groups)
+	if err != nil {
+		return Identity{}, err
+	}
+	return Identity{Principal: User(subject), Groups: groups, Expires: expires}, nil
 }
 
 // time reads a claim that is a number of seconds since 1970.
@@ -105,8 +112,8 @@ func (c Claims) time(name string) (time.Time, bool) {
 
 // texts reads a claim that is a text or a list of texts; one that is not there is an
 // empty list.
-func (c Claims) texts(name string) ([]string, bool) {
-	switch v := c[name].(type) {
+func texts(claim any) ([]string, bool) {
+	switch v := claim.(type) {
 	case nil:
 		return nil, true
 	case string:
@@ -132,6 +139,8 @@ type bearerServer struct {
 	who    Identity
 	// refused is what the client was told of its token.
 	refused string
+	// cause is why the token was rejected. The client is not told.
+	cause error
 }
 
 // NewBearerServer starts the server side of an OAUTHBEARER exchange. verify validates a token and returns its
@@ -141,6 +150,9 @@ func NewBearerServer(verify func(token string) (Identity, error), scope string) 
 }
 
 func (s *bearerServer) Identity() Identity { return s.who }
+
+// Rejection says why the token was rejected, or is nil. It is known one step before the exchange fails.
+func (s *bearerServer) Rejection() error { return s.cause }
 
 func (s *bearerServer) Step(message []byte) ([]byte, bool, error) {
 	if s.refused != "" {
@@ -152,6 +164,7 @@ func (s *bearerServer) Step(message []byte) ([]byte, bool, error) {
 	}
 	who, err := s.verify(token)
 	if err != nil {
+		s.cause = err
 		// The client has a say before the end (section 3.2.3).
 		s.refused = `{"status":"invalid_token"}`
 		if errors.Is(err, errScope) {

@@ -41,9 +41,11 @@ func ParsePrincipal(text string) (Principal, error) {
 	return Principal{Type: kind, Name: name}, nil
 }
 
-// Requester is the principal and the address of a request's sender.
+// Requester is the principal, the address and the groups of a request's sender.
 type Requester struct {
 	// Principal is Anonymous for a client that did not log in.
 	Principal Principal
 	Address   netip.Addr
+	// Groups are those of the sender's OAuth token.
+	Groups Groups `json:"Groups,omitzero"`
 }

@@ -26,6 +26,8 @@ type Server interface {
 // Identity is the result of a successful authentication.
 type Identity struct {
 	Principal Principal
+	// Groups is empty unless the client has authenticated with an OAuth token.
+	Groups Groups
 	// Expires is when the credentials expire. It is zero if they never expire.
 	Expires time.Time
 }

@@ -278,6 +278,7 @@ func (c *conn) loop() (err error) {
 	for !c.info.Misdirected {
 		frame, err := c.reader.next()
 		if err != nil {
+			c.noteAbandonedLogin()
 			return c.heldBack(err)
 		}
 		if c.pipeline.Pending() && int16(binary.BigEndian.Uint16(frame)) != c.pipeline.key {

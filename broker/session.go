@@ -34,6 +34,7 @@ func (c *conn) open() error {
 
 // know takes over who the client is. Who proved that is trusted with large frames.
 func (c *conn) know() {
+	c.info.Groups = c.session.Groups() // a new token of the same principal may have other groups
 	if who := c.session.Principal(); who != c.principal {
 		c.principal, c.info.Principal = who, who.String()
 		c.trusted = true
@@ -76,6 +77,13 @@ func (c *conn) rejected(err error) error {
 		c.noteFailedLogin(err)
 	}
 	return err
+}
+
+// noteAbandonedLogin reports a client that has hung up on hearing that its token is invalid, before the end of the exchange.
+func (c *conn) noteAbandonedLogin() {
+	if c.session != nil {
+		_ = c.rejected(c.session.TokenRejection()) // returns its argument
+	}
 }
 
 // strangerVersions answers ApiVersions to a client that is not known yet.

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"sort"
+
+	"github.com/gregor-broker/gregor/internal/usergroup"
 )
 
 // ACLSet is all ACLs of a cluster. It never changes, and shares what it can with the set before it.
@@ -101,6 +103,8 @@ type ACLQuestion struct {
 	Name      string
 	// Personally leaves out the entries for User:*.
 	Personally bool
+	// Groups are the groups of the principal. Their entries count as the principal's own.
+	Groups usergroup.Set
 }
 
 // ACLAnswer says what the entries say to a question.
@@ -125,18 +129,34 @@ func (s *ACLSet) Decide(q ACLQuestion) ACLAnswer {
 	for r, of := range s.about(q.Type, q.Name) {
 		answer.Found = true
 		for _, entries := range of.candidates(q.Principal) {
-			for i := range entries {
-				e := &entries[i]
-				if (answer.Rule == nil || e.Permission == ACLDeny) && e.meets(q) {
-					answer.Rule = &ACL{r, e.ACLEntry}
-					if e.Permission == ACLDeny {
-						return answer
-					}
-				}
+			if answer.apply(r, entries, &q) {
+				return answer
+			}
+		}
+		if q.Groups.IsZero() {
+			continue
+		}
+		for entries := range of.namingGroups(q.Groups) {
+			if answer.apply(r, entries, &q) {
+				return answer
 			}
 		}
 	}
 	return answer
+}
+
+// apply records the deciding entry among entries whose principal applies, and reports whether that entry denies.
+func (a *ACLAnswer) apply(r ACLResource, entries []aclEntry, q *ACLQuestion) (denied bool) {
+	for i := range entries {
+		e := &entries[i]
+		if (a.Rule == nil || e.Permission == ACLDeny) && e.meets(q) {
+			a.Rule = &ACL{r, e.ACLEntry}
+			if e.Permission == ACLDeny {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // about yields the resources with entries that decide about a name: the name
@@ -159,11 +179,13 @@ func (s *ACLSet) about(t ACLResourceType, name string) iter.Seq2[ACLResource, *r
 	}
 }
 
-func (e *aclEntry) isFor(q ACLQuestion) bool {
-	return (e.Principal == q.Principal || e.Principal == "User:*" && !q.Personally) && e.host.matches(q.Host)
+// isFor checks an entry that names the question's principal, one of its groups, or User:*.
+func (e *aclEntry) isFor(q *ACLQuestion) bool {
+	leftOut := q.Personally && e.Principal == "User:*" && e.Principal != q.Principal
+	return !leftOut && e.host.matches(q.Host)
 }
 
-func (e *aclEntry) meets(q ACLQuestion) bool {
+func (e *aclEntry) meets(q *ACLQuestion) bool {
 	if !e.isFor(q) {
 		return false
 	}
@@ -184,13 +206,13 @@ func (s *ACLSet) AllowedSomewhere(q ACLQuestion) (allowed, found bool) {
 		found = r.Type == q.Type
 		return false
 	})
-	for _, principal := range []string{q.Principal, "User:*"} {
+	for _, principal := range slices.AppendSeq([]string{q.Principal, "User:*"}, q.Groups.Principals()) {
 		for a := range s.ofPrincipal(principal) {
 			if a.Type != q.Type || a.Operation != q.Operation && a.Operation != ACLAll {
 				continue
 			}
 			switch e := (aclEntry{a.ACLEntry, parseACLHost(a.Host)}); {
-			case !e.isFor(q):
+			case !e.isFor(&q):
 			case a.Permission == ACLDeny:
 				denied[a.ACLResource] = true
 			default:

@@ -41,10 +41,13 @@ func (n *Node) configure(o *Options) error {
 	if n.access, err = access.New(v, acls, n.log); err != nil {
 		return err
 	}
+	if n.access != nil {
+		n.access.GroupsSuspended = n.security.groupsSuspended
+	}
 	if n.access != nil && o.LogLevel != nil {
 		n.access.Level = o.LogLevel.Level
 	}
-	if n.firstACLs, err = firstacls.Read(v.String("create.acls"), n.access != nil, func(text string) { n.log.Warn().Msg("create.acls: " + text) }); err != nil {
+	if n.firstACLs, err = firstacls.Read(v.String("create.acls"), n.access != nil, readsGroups(v), func(text string) { n.log.Warn().Msg("create.acls: " + text) }); err != nil {
 		return at(v, "create.acls", err)
 	}
 	if err := n.secureListeners(v); err != nil {

@@ -40,7 +40,8 @@ func (n *Node) console(o *Options) *console.Site {
 		Policy: policy, Decodes: n.registry.MayDecode, Bucket: n.consoleBucket(o.Config), BalancerControl: consoleCluster{n}, BucketReplication: n.bucketReplication,
 		Diagnose: n.doctor.Load().Diagnose, GroupHistory: n.groupHistory().History, Clients: n.applications.Report,
 		Logins: console.Logins{
-			Check: n.gate.Login, Token: n.gate.TokenHolder, Mechanisms: n.gate.Mechanisms(), Stamp: n.gate.Stamp, Operator: n.operator(o.Config),
+			Check: n.gate.Login, Mechanisms: n.gate.Mechanisms(), Stamp: n.gate.Stamp, Operator: n.operator(o.Config),
+			TokenIdentity: n.gate.TokenIdentity, ReadsGroups: readsGroups(o.Config),
 			Tell: func(path string) {
 				n.log.Info().Str("path", path).Msg("who opens this path of the console within ten minutes is logged in")
 			},
@@ -58,6 +59,11 @@ func (n *Node) describesCluster(who console.Viewer) bool {
 // mayDescribe writes no audit log.
 func (n *Node) mayDescribe(who auth.Requester, kind metadata.ACLResourceType, name string) bool {
 	describe := access.Question{Operation: metadata.ACLDescribe, Type: kind, Name: name}
+	return n.access == nil || n.access.Foresee(access.ClientOf(who), describe).Allowed
+}
+
+func (n *Node) mayDescribeConfigs(who auth.Requester, topic string) bool {
+	describe := access.Question{Operation: metadata.ACLDescribeConfigs, Type: metadata.ACLTopic, Name: topic}
 	return n.access == nil || n.access.Foresee(access.ClientOf(who), describe).Allowed
 }
 

@@ -14,6 +14,7 @@ func (n *Node) newDoctor(o *Options) *doctor.Doctor {
 	d := &doctor.Doctor{
 		NodeID: n.id, Version: o.Version, Config: o.Config, Now: o.Now, Started: o.Now(), Image: n.image, Isolated: n.controller.Isolated,
 		Log: n.log, Calls: n.calls, Logs: n.logs, Certificates: n.security.watcher.Certificates, Readiness: []service.Check{{OK: n.metadataSpace}},
+		Tokens: n.security.watcher.TokenStatuses,
 	}
 	if !n.quorum.broker {
 		return d
@@ -21,7 +22,8 @@ func (n *Node) newDoctor(o *Options) *doctor.Doctor {
 	d.Readiness = append(d.Readiness, backup.OfferWithoutBucket(o.Config, n.image, o.Now).Checks...)
 	collectors := slices.Concat(n.backup.Offer().Metrics, n.followAPI(n.follow).Offer(n.image, n.follow.Figures, n.partitions.SourceStats).Metrics)
 	d.Broker = &doctor.Broker{
-		MayDescribe: n.mayDescribe, Quorum: n.quorumServers(o.Config), Partitions: n.partitions, Groups: n.groups, Transactions: n.txns,
+		MayDescribeConfigs: n.mayDescribeConfigs,
+		MayDescribe:        n.mayDescribe, Quorum: n.quorumServers(o.Config), Partitions: n.partitions, Groups: n.groups, Transactions: n.txns,
 		GroupLog: n.groupLog, Incidents: n.incidents, Lag: n.lagMeter(), Balance: n.BalanceStatus, Census: n.census.Report, Applications: n.applications,
 		BucketProblems: n.prober().Problems, RelayProblem: func() string { return n.relay.Report().Problem }, Holds: n.holds().InCluster,
 		Metrics: append(collectors, metrics.Tier{Reader: n.tier.reader, Image: n.image, Copier: n.tier.copier}),

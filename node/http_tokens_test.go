@@ -31,6 +31,7 @@ type tokenIssuer struct {
 	url     string
 	key     ed25519.PrivateKey
 	fetches atomic.Int32
+	down    atomic.Bool
 }
 
 func startIssuer(t *testing.T) *tokenIssuer {
@@ -42,6 +43,10 @@ func startIssuer(t *testing.T) *tokenIssuer {
 	i := &tokenIssuer{key: private}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		i.fetches.Add(1)
+		if i.down.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
 		fmt.Fprintf(w, `{"keys":[{"kty":"OKP","crv":"Ed25519","kid":%q,"x":%q}]}`, "http://"+r.Host, base64.RawURLEncoding.EncodeToString(public))
 	}))
 	t.Cleanup(server.Close)

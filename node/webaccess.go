@@ -5,9 +5,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
-
-	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/webaccess"
@@ -22,11 +19,7 @@ func (n *Node) newGate(v *config.Values) *webaccess.Gate {
 	o.Failed = func(from netip.Addr) { // without the name, which may be a password in the wrong field
 		n.log.Info().Str("error", "wrong user name or password over HTTP").Stringer("client", from).Msg("failed authentication")
 	}
-	// A proxy repeats a token with every request.
-	sampled := n.log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Second})
-	o.TokenRejected = func(from netip.Addr, reason string) {
-		sampled.Info().Str("error", "rejected a bearer token over HTTP: "+reason).Stringer("client", from).Msg("failed authentication")
-	}
+	o.TokenRejected = n.reportRejectedTokens()
 	mechanisms, sasl := map[string]bool{}, false
 	for _, l := range n.forClients(v) {
 		secured := n.security.listeners[l.Name]
@@ -52,6 +45,10 @@ func (n *Node) newGate(v *config.Values) *webaccess.Gate {
 		if mechanisms[m] || !sasl {
 			o.Mechanisms = append(o.Mechanisms, m)
 		}
+	}
+	if len(o.Tokens) == 0 && n.takesSignedTokens() {
+		n.log.Warn().Str("listener", v.InterBrokerListener()).Msg("the console and the schema registry accept no tokens, because only the " +
+			"inter-broker listener does; for single sign-on, enable OAUTHBEARER on another listener: see docs/single-sign-on.md")
 	}
 	return webaccess.New(o)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/internal/apiname"
+	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -61,6 +62,9 @@ func (a *Authorizer) Audit(c Client, request string, q Question, d Decision, cou
 	line := a.log.Log().Stringer(zerolog.LevelFieldName, level).Str("logger", AuditLogger)
 	if other := apiname.InMetrics(request); other != "" { // filters that were written for 0.3.0 look for this spelling
 		line.Str("api", other)
+	}
+	if !d.Allowed && !c.Groups.IsZero() { // shows how the provider spells the groups
+		line.Str("groups", OneLine(diagnosis.Clip(strings.Join(c.Groups.Names(), ", "))))
 	}
 	line.Msg(OneLine(fmt.Sprintf(
 		"Principal = %s is %s operation = %s from host = %s on resource = %s:LITERAL:%s for request = %s with resourceRefCount = %d based on rule %s",

@@ -31,10 +31,11 @@ func (a *Authorizer) ForeseeSubject(c Client, operation metadata.ACLOperation, s
 		return Decision{Allowed: true, rule: superUserRule}
 	}
 	acls := a.acls()
+	groups := a.groupsOf(c)
 	var allowedBy *metadata.ACL
 	found := false
 	for _, name := range [...]string{SchemasTopic, SubjectPrefix + subject} {
-		answer := acls.Decide(metadata.ACLQuestion{Principal: c.Principal, Host: c.Host, Operation: operation, Type: metadata.ACLTopic, Name: name})
+		answer := acls.Decide(metadata.ACLQuestion{Principal: c.Principal, Groups: groups, Host: c.Host, Operation: operation, Type: metadata.ACLTopic, Name: name})
 		found = found || answer.Found
 		if answer.Allowed() {
 			allowedBy = answer.Rule
@@ -62,6 +63,11 @@ func (a *Authorizer) DistinguishesSubjects(c Client) bool {
 func (a *Authorizer) AllowsSomeSubject(c Client, operation metadata.ACLOperation) bool {
 	names := a.subjectNames()
 	allows := func(subject string) bool { return a.ForeseeSubject(c, operation, subject).Allowed }
+	for group := range a.groupsOf(c).Principals() {
+		if slices.ContainsFunc(names[group], allows) {
+			return true
+		}
+	}
 	return slices.ContainsFunc(names[c.Principal], allows) || slices.ContainsFunc(names["User:*"], allows)
 }
 

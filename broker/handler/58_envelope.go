@@ -49,7 +49,7 @@ func (b *Broker) adminCall(r *Request, call []byte) ([]byte, error) {
 	}
 	r.Pause()
 	defer r.Resume()
-	return b.AdminCalls(ctx, auth.Requester{Principal: r.Principal, Address: r.Conn.Address.Unmap().WithZone("")}, call)
+	return b.AdminCalls(ctx, auth.Requester{Principal: r.Principal, Address: r.Conn.Address.Unmap().WithZone(""), Groups: r.Conn.Groups}, call)
 }
 
 // gateEnvelope lets nodes in that the controllers' listener knows as such. An admin call needs the permission of its route.

@@ -61,7 +61,7 @@ type gate func(b *Broker, r *Request, next Func) (kmsg.Response, error)
 func open(b *Broker, r *Request, next Func) (kmsg.Response, error) { return next(b, r) }
 
 func (r *Request) beginAccess(a *access.Authorizer) {
-	r.access.Begin(a, access.Client{Principal: r.Conn.Principal, Host: r.Conn.Address.WithZone("")})
+	r.access.Begin(a, r.Conn.client())
 }
 
 func (r *Request) endAccess() { r.access.End(apiname.Of(r.Header.Key)) }

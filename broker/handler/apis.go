@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/fetching"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/leader"
 	"github.com/gregor-broker/gregor/internal/clients"
@@ -65,6 +66,8 @@ type ConnInfo struct {
 	Port uint16
 	// Principal is "User:ANONYMOUS" if the client did not authenticate.
 	Principal string
+	// Groups are those of the OAuth token with which the client has authenticated last.
+	Groups auth.Groups
 	// SoftwareName and SoftwareVersion are what ApiVersions v3 told (KIP-511).
 	SoftwareName, SoftwareVersion string
 	// sentApiVersionsV0 says that the connection's latest ApiVersions request had version 0.

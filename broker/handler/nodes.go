@@ -22,7 +22,7 @@ func (b *Broker) FromNode(c *ConnInfo, clientID string) bool {
 }
 
 func (c *ConnInfo) client() access.Client {
-	return access.Client{Principal: c.Principal, Host: c.Address.WithZone("")}
+	return access.Client{Principal: c.Principal, Host: c.Address.WithZone(""), Groups: c.Groups}
 }
 
 // isNodeClientID reports whether a client calls itself as nodes do: "broker-1", "node-1".

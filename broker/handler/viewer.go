@@ -32,7 +32,7 @@ func (b *Broker) AskFor(ctx context.Context, who Viewer, node int32, req kmsg.Re
 	r := b.NewRequest()
 	defer r.Release()
 	r.Header.Key, r.Header.Version, r.Header.ClientID = req.Key(), req.GetVersion(), viewerClientID
-	r.Conn = &ConnInfo{Listener: b.interBroker, Address: who.Address, RemoteHost: who.Address.String(), Principal: who.Principal.String()}
+	r.Conn = &ConnInfo{Listener: b.interBroker, Address: who.Address, RemoteHost: who.Address.String(), Principal: who.Principal.String(), Groups: who.Groups}
 	r.Body, r.Principal, r.Ctx, r.Draining = req, who.Principal, ctx, ctx
 	r.change = b.changeOf(r)
 	defer func() {

@@ -74,6 +74,14 @@ func (a *Admitted) Expired() bool {
 	return a.session != nil && !a.session.until.IsZero() && time.Now().After(a.session.until)
 }
 
+// Groups are those of the other end's latest OAuth token.
+func (a *Admitted) Groups() auth.Groups {
+	if a.session == nil {
+		return auth.Groups{}
+	}
+	return a.session.groups
+}
+
 // ForStore says that the other end speaks HTTP. Kafka's requests begin with the upper byte of a length.
 func (a *Admitted) ForStore() bool { return a.First[0] != 0 }
 

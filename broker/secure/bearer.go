@@ -20,6 +20,8 @@ import (
 // refused.
 const allowUnsecured = "sasl.oauthbearer.allow.unsecured.tokens"
 
+const groupsClaim = "sasl.oauthbearer.groups.claim.name"
+
 // validatorClass is the last part of the class that asks for signed tokens.
 const validatorClass = "OAuthBearerValidatorCallbackHandler"
 
@@ -32,15 +34,18 @@ type bearer struct {
 	log  zerolog.Logger
 }
 
+// bearerSetting is a key's value for OAUTHBEARER on a listener, or else for the listener, or else for all listeners.
+func bearerSetting(v *config.Values, listener, key string) string {
+	text, ok := v.OfListener(listener, auth.OAuthBearer, key)
+	if !ok {
+		text, _ = v.ForListener(listener, key)
+	}
+	return strings.TrimSpace(text)
+}
+
 // newBearer reads the sasl.oauthbearer.* keys of a listener.
 func newBearer(v *config.Values, listener string, entry *auth.LoginEntry, log zerolog.Logger) (*bearer, error) {
-	get := func(key string) string {
-		text, ok := v.OfListener(listener, auth.OAuthBearer, key)
-		if !ok {
-			text, _ = v.ForListener(listener, key)
-		}
-		return strings.TrimSpace(text)
-	}
+	get := func(key string) string { return bearerSetting(v, listener, key) }
 	class, _ := v.OfListener(listener, auth.OAuthBearer, "sasl.server.callback.handler.class")
 	switch {
 	case class == "":
@@ -51,6 +56,7 @@ func newBearer(v *config.Values, listener string, entry *auth.LoginEntry, log ze
 	b := &bearer{now: time.Now, rules: auth.BearerRules{
 		Subject: get("sasl.oauthbearer.sub.claim.name"), Scope: get("sasl.oauthbearer.scope.claim.name"), Issued: true,
 		Audiences: split(get("sasl.oauthbearer.expected.audience")), Issuer: get("sasl.oauthbearer.expected.issuer"),
+		Groups: get(groupsClaim),
 	}}
 	seconds, err := strconv.Atoi(get("sasl.oauthbearer.clock.skew.seconds"))
 	if err != nil {
@@ -95,6 +101,7 @@ func newUnsecured(get func(string) string, listener string, entry *auth.LoginEnt
 	}
 	b := &bearer{now: time.Now, rules: auth.BearerRules{
 		Subject: option("PrincipalClaimName", "sub"), Scope: option("ScopeClaimName", "scope"), RequiredScope: strings.Fields(option("RequiredScope", "")),
+		Groups: get(groupsClaim),
 	}}
 	ms, err := strconv.Atoi(option("AllowableClockSkewMs", "0"))
 	if err != nil || ms < 0 {
@@ -113,7 +120,7 @@ func (b *bearer) begin() (auth.Server, error) {
 func (b *bearer) verifyAndLog(token string) (auth.Identity, error) {
 	who, err := b.verify(token)
 	if err != nil {
-		b.log.Info().Str("reason", fmt.Sprintf("%.200s", err)).Msg("rejected an OAUTHBEARER token")
+		b.log.Info().Str("reason", fmt.Sprintf("%.400s", err)).Msg("rejected an OAUTHBEARER token")
 	}
 	return who, err
 }
@@ -123,6 +130,11 @@ func (b *bearer) verify(token string) (auth.Identity, error) {
 	payload, err := unsigned(token)
 	if b.keys != nil {
 		payload, err = b.keys.verify(token, b.now())
+	}
+	if errors.Is(err, errUnknownKey) { // most often, the token is of another issuer
+		if cause := b.checkUnverified(token); cause != nil {
+			err = fmt.Errorf("%w, and %w", err, cause)
+		}
 	}
 	if err != nil {
 		return auth.Identity{}, err

@@ -9,6 +9,8 @@ import (
 	"net"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/sasl"
+
 	"github.com/gregor-broker/gregor/config"
 )
 
@@ -19,6 +21,12 @@ type DialFunc = func(ctx context.Context, network, address string) (net.Conn, er
 // what brokers are to each other, so the keys are read as those of a listener that only
 // exists here. below makes the connections that are then secured.
 func ClientDialer(props map[string]string, below DialFunc) (DialFunc, error) {
+	return ClientDialerWithTokens(props, nil, below)
+}
+
+// ClientDialerWithTokens is ClientDialer for dialers that share their OAuth tokens. If the properties ask for OAUTHBEARER and tokens is
+// nil, the dialer gets its own tokens.
+func ClientDialerWithTokens(props map[string]string, tokens sasl.Mechanism, below DialFunc) (DialFunc, error) {
 	const (
 		listener  = "CLIENT"
 		mechanism = "sasl.mechanism.inter.broker.protocol"
@@ -36,6 +44,9 @@ func ClientDialer(props map[string]string, below DialFunc) (DialFunc, error) {
 		if strings.HasPrefix(key, "ssl.") {
 			source.Lines = append(source.Lines, config.Line{Key: key, Value: value})
 		}
+	}
+	if UsesTokens(props) { // nodes have no tokens, so NewDialer sets up only TLS
+		protocol = strings.TrimPrefix(protocol, "SASL_")
 	}
 	ownKey := ""
 	if strings.HasPrefix(protocol, "SASL") {
@@ -68,6 +79,11 @@ func ClientDialer(props map[string]string, below DialFunc) (DialFunc, error) {
 			return nil, fmt.Errorf("sasl.jaas.config: %w", cause)
 		default:
 			return nil, fmt.Errorf("%s: %w", key, cause)
+		}
+	}
+	if UsesTokens(props) {
+		if err := d.useTokens(props, tokens); err != nil {
+			return nil, err
 		}
 	}
 	d.below = below

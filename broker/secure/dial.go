@@ -19,6 +19,7 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/tokensource"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -34,7 +35,7 @@ type Dialer struct {
 	// warned has, by address, when a refusal was logged last.
 	warned    sync.Map
 	mechanism string
-	login     func() auth.Client
+	login     func(context.Context) (auth.Client, error)
 }
 
 // NewDialer reads how nodes connect to a listener. own is this node's listener of
@@ -57,7 +58,7 @@ func NewDialer(v *config.Values, listener, protocol, mechanismKey string, own *L
 		return nil, wrong(mechanismKey, fmt.Errorf("%s is not among the mechanisms that listener %s enables: %s", d.mechanism, listener, strings.Join(own.sasl.names, ",")))
 	}
 	if d.mechanism == auth.OAuthBearer {
-		return nil, wrong(mechanismKey, errors.New("gregor's commands and nodes cannot log in with OAUTHBEARER: use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, or a client certificate"))
+		return nil, wrong(mechanismKey, errors.New("nodes cannot log in to each other with OAUTHBEARER: use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, or a client certificate"))
 	}
 	entry, err := loginEntry(v, listener, d.mechanism)
 	if err != nil {
@@ -72,14 +73,14 @@ func NewDialer(v *config.Values, listener, protocol, mechanismKey string, own *L
 		return nil, wrong("listener.name."+strings.ToLower(listener)+"."+strings.ToLower(d.mechanism)+"."+jaasKey,
 			errors.New("needs username and password, by which this node is known to the others"))
 	}
-	d.login = func() auth.Client {
+	d.login = func(context.Context) (auth.Client, error) {
 		if d.mechanism == auth.Plain {
-			return auth.NewPlainClient(user, password)
+			return auth.NewPlainClient(user, password), nil
 		}
 		if strings.EqualFold(entry.Option("tokenauth"), "true") {
-			return auth.NewScramTokenClient(d.mechanism, user, password, rand.Text())
+			return auth.NewScramTokenClient(d.mechanism, user, password, rand.Text()), nil
 		}
-		return auth.NewScramClient(d.mechanism, user, password, rand.Text())
+		return auth.NewScramClient(d.mechanism, user, password, rand.Text()), nil
 	}
 	return d, nil
 }
@@ -169,7 +170,7 @@ func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.
 			}
 			return (&Dialer{tls: d.tls, below: below, Log: d.Log}).DialContext(ctx, network, address)
 		}
-		if ctx.Err() != nil {
+		if ctx.Err() != nil && !errors.Is(err, tokensource.ErrNoToken) {
 			err = ctx.Err()
 		}
 		d.warnOfRefusal(address, err)
@@ -199,7 +200,7 @@ func (d *Dialer) secure(ctx context.Context, conn net.Conn, address string) (net
 	var lifetime time.Duration
 	if d.login != nil {
 		var err error
-		if lifetime, err = d.authenticate(conn); err != nil {
+		if lifetime, err = d.authenticate(ctx, conn); err != nil {
 			return nil, err
 		}
 	}
@@ -215,7 +216,7 @@ func (d *Dialer) secure(ctx context.Context, conn net.Conn, address string) (net
 }
 
 // authenticate says who this node is, and returns for how long that holds.
-func (d *Dialer) authenticate(conn net.Conn) (time.Duration, error) {
+func (d *Dialer) authenticate(ctx context.Context, conn net.Conn) (time.Duration, error) {
 	hello := kmsg.NewPtrSASLHandshakeRequest()
 	hello.Version, hello.Mechanism = 1, d.mechanism
 	answer := hello.ResponseKind().(*kmsg.SASLHandshakeResponse)
@@ -225,7 +226,10 @@ func (d *Dialer) authenticate(conn net.Conn) (time.Duration, error) {
 	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
 		return 0, fmt.Errorf("mechanism %s: %w; enabled are %s", d.mechanism, err, strings.Join(answer.SupportedMechanisms, ","))
 	}
-	client := d.login()
+	client, err := d.login(ctx)
+	if err != nil {
+		return 0, err
+	}
 	var challenge []byte
 	var lifetime time.Duration
 	for {
@@ -244,6 +248,9 @@ func (d *Dialer) authenticate(conn net.Conn) (time.Duration, error) {
 			text := ""
 			if resp.ErrorMessage != nil {
 				text = *resp.ErrorMessage
+			}
+			if d.mechanism == auth.OAuthBearer {
+				err = fmt.Errorf("%w: %w", tokensource.ErrRejected, err)
 			}
 			return 0, fmt.Errorf("%w: %s", err, text)
 		}

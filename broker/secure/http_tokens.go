@@ -5,8 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/go-jose/go-jose/v4"
-
 	"github.com/gregor-broker/gregor/auth"
 )
 
@@ -19,21 +17,26 @@ func (l *Listener) TakesSignedTokens() bool {
 	return m != nil && m.bearer.keys != nil
 }
 
-// TokenHolder returns the principal of a signed token, if the listener would accept the token on a connection like the one
-// on which it came. state is nil for a connection without TLS.
+// TokenHolder returns the principal of TokenIdentity.
 func (l *Listener) TokenHolder(token string, state *tls.ConnectionState) (auth.Principal, error) {
+	who, err := l.TokenIdentity(token, state)
+	return who.Principal, err
+}
+
+// TokenIdentity returns the holder of a signed token, if the listener would accept the token on a connection like the one
+// on which it came. state is nil for a connection without TLS.
+func (l *Listener) TokenIdentity(token string, state *tls.ConnectionState) (auth.Identity, error) {
 	if !l.TakesSignedTokens() {
-		return auth.Principal{}, errors.New("the listener accepts no signed tokens")
+		return auth.Identity{}, errors.New("the listener accepts no signed tokens")
 	}
 	if err := l.checkConnection(state); err != nil {
-		return auth.Principal{}, err
+		return auth.Identity{}, err
 	}
 	b := l.sasl.find(auth.OAuthBearer).bearer
 	if err := b.checkUnverified(token); err != nil {
-		return auth.Principal{}, err
+		return auth.Identity{}, err
 	}
-	who, err := b.verify(token)
-	return who.Principal, err
+	return b.verify(token)
 }
 
 // checkConnection applies the listener's TLS requirements to a connection whose handshake may have followed another listener's.
@@ -58,9 +61,9 @@ func (l *Listener) checkConnection(state *tls.ConnectionState) error {
 // checkUnverified rejects a token by its claims alone. An HTTP port also gets the tokens of other issuers, with every request,
 // and those requests must not wait while verify asks this issuer for an unknown key.
 func (b *bearer) checkUnverified(token string) error {
-	signed, err := jose.ParseSignedCompact(token, signatures)
+	signed, err := parseSigned(token)
 	if err != nil {
-		return errors.New("the token is not a JWT that is signed with a private key") // err may quote the token
+		return err
 	}
 	_, err = b.checkClaims(signed.UnsafePayloadWithoutVerification())
 	return err

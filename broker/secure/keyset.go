@@ -36,6 +36,10 @@ const (
 	// keysBytes bounds a key set, keysTime the wait for it.
 	keysBytes = 1 << 20
 	keysTime  = 10 * time.Second
+	// firstFetchTime bounds how long an issuer that hangs delays a node's start.
+	firstFetchTime = 3 * time.Second
+	// retryPause follows a failed refresh, while the previous keys still work.
+	retryPause = 30 * time.Second
 	// A token with a key that is not known makes the keys be fetched again: for each
 	// key once a minute, and for so many keys.
 	missesKept  = 16
@@ -61,6 +65,8 @@ type keySet struct {
 	misses map[string]miss
 	// nextFetch is closed when the fetch that begins next has ended.
 	nextFetch chan struct{}
+	// failure is the error of the latest fetch.
+	failure error
 }
 
 // miss is when a token first named an unknown key, and the fetch that looks for the key.
@@ -69,7 +75,7 @@ type miss struct {
 	fetched chan struct{}
 }
 
-// newKeySet fetches the keys: a listener that could let nobody in does not start.
+// newKeySet fetches the keys. A file must be readable, but an issuer may be down: the node's other clients and its vote do not need it.
 func newKeySet(get func(string) string, entry *auth.LoginEntry, log zerolog.Logger) (*keySet, error) {
 	address := get(keysURL)
 	if address == "" {
@@ -100,12 +106,46 @@ func newKeySet(get func(string) string, entry *auth.LoginEntry, log zerolog.Logg
 	if _, err := keysClient(entry); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), keysTime)
-	defer cancel()
-	if err := s.fetchUntil(ctx); err != nil {
-		return nil, wrong(keysURL, fmt.Errorf("%s: %w", s.url.Redacted(), err))
+	if s.isFile() {
+		ctx, cancel := context.WithTimeout(context.Background(), keysTime)
+		defer cancel()
+		if err := s.fetchUntil(ctx); err != nil {
+			return nil, wrong(keysURL, fmt.Errorf("%s: %w", s.url.Redacted(), err))
+		}
+		return s, nil
 	}
+	ctx, cancel := context.WithTimeout(context.Background(), firstFetchTime)
+	defer cancel()
+	s.noteResult(s.fetch(ctx))
 	return s, nil
+}
+
+func (s *keySet) isFile() bool { return s.url.Scheme == "file" || s.url.Scheme == "" }
+
+func (s *keySet) isEmpty() bool { return s.keys.Load() == nil }
+
+func (s *keySet) lastFailure() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.failure
+}
+
+// noteResult keeps the result of a fetch for the doctor, and logs the beginning and the end of an outage.
+func (s *keySet) noteResult(err error) {
+	s.mu.Lock()
+	wasFailing := s.failure != nil
+	s.failure = err
+	s.mu.Unlock()
+	log := s.log.With().Str("url", s.url.Redacted()).Logger()
+	switch {
+	case wasFailing == (err != nil):
+	case err == nil:
+		log.Info().Msg("fetched the keys for tokens after an outage")
+	case s.isEmpty():
+		log.Warn().Err(err).Msg("cannot fetch the keys for tokens; the node rejects all tokens, and keeps trying")
+	default:
+		log.Warn().Err(err).Msg("cannot refresh the keys for tokens; keeping the previous keys")
+	}
 }
 
 // keysClient trusts what the ssl.truststore options of the login entry say, as Kafka's
@@ -196,7 +236,7 @@ func parseKey(fields map[string]any) (key jose.JSONWebKey, _ error) {
 }
 
 func (s *keySet) read(ctx context.Context) ([]byte, error) {
-	if s.url.Scheme == "file" || s.url.Scheme == "" {
+	if s.isFile() {
 		f, err := os.Open(s.url.Path)
 		if err != nil {
 			return nil, err
@@ -233,17 +273,25 @@ func limited(r io.Reader) ([]byte, error) {
 
 // run fetches the keys again when it is time, and when a token had an unknown one.
 func (s *keySet) run(ctx context.Context) {
-	t := time.NewTicker(s.refresh)
-	defer t.Stop()
 	for {
 		select {
-		case <-t.C:
+		case <-time.After(s.untilNextFetch()):
 		case <-s.missed:
 		case <-ctx.Done():
 			return
 		}
 		s.fetchAgain(ctx)
 	}
+}
+
+func (s *keySet) untilNextFetch() time.Duration {
+	switch {
+	case s.isEmpty():
+		return s.pause
+	case s.lastFailure() != nil:
+		return min(s.refresh, retryPause)
+	}
+	return s.refresh
 }
 
 // fetchAgain fetches the keys and wakes the authentications that wait for them.
@@ -255,8 +303,12 @@ func (s *keySet) fetchAgain(ctx context.Context) {
 	defer close(fetched)
 	trying, cancel := context.WithTimeout(ctx, keysTime)
 	defer cancel()
-	if err := s.fetchUntil(trying); err != nil && ctx.Err() == nil {
-		s.log.Warn().Err(err).Str("url", s.url.Redacted()).Msg("cannot refresh the keys for tokens; keeping the previous keys")
+	err := s.fetchUntil(trying)
+	if ctx.Err() != nil {
+		return
+	}
+	s.noteResult(err)
+	if err != nil {
 		// The provider has not denied these keys, so the next token may ask for them again.
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -264,14 +316,20 @@ func (s *keySet) fetchAgain(ctx context.Context) {
 	}
 }
 
-var errUnknownKey = errors.New("the token's key is not known")
+var (
+	errUnknownKey = errors.New("the token's key is not known")
+	errNoKeys     = errors.New("the node could not fetch the issuer's keys yet")
+)
 
 // verify returns the payload of a token that one of the keys signed. If the key is unknown, it waits
 // until the keys are fetched again: providers such as Keycloak sign with a new key at once.
 func (s *keySet) verify(token string, now time.Time) ([]byte, error) {
-	signed, err := jose.ParseSignedCompact(token, signatures)
+	signed, err := parseSigned(token)
 	if err != nil {
 		return nil, err
+	}
+	if s.isEmpty() { // a wait would hold up the clients with passwords, which share the queue of authentications
+		return nil, errNoKeys
 	}
 	payload, err := s.verifySigned(signed)
 	if !errors.Is(err, errUnknownKey) {
@@ -286,6 +344,14 @@ func (s *keySet) verify(token string, now time.Time) ([]byte, error) {
 	case <-time.After(missWait):
 	}
 	return s.verifySigned(signed)
+}
+
+func parseSigned(token string) (*jose.JSONWebSignature, error) {
+	signed, err := jose.ParseSignedCompact(token, signatures)
+	if err != nil {
+		return nil, errors.New("the token is not a JWT that is signed with a private key") // err may quote the token
+	}
+	return signed, nil
 }
 
 func (s *keySet) verifySigned(signed *jose.JSONWebSignature) ([]byte, error) {

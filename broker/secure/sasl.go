@@ -131,7 +131,7 @@ func newSASL(v *config.Values, listener string, o *Options) (*saslSettings, erro
 
 // fixedTexts are the settings that a request may name, and that only the start reads.
 func (s *saslSettings) fixedTexts(v *config.Values, listener string) map[string]string {
-	texts := map[string]string{}
+	texts := map[string]string{groupsClaim: bearerSetting(v, listener, groupsClaim)}
 	for _, key := range []string{"sasl.enabled.mechanisms", "sasl.mechanism.inter.broker.protocol"} {
 		texts[key], _ = v.ForListener(listener, key)
 	}

@@ -32,7 +32,7 @@ func TestDialerLogsInByToken(t *testing.T) {
 	const key = "sasl.mechanism.inter.broker.protocol"
 	v := valuesOf(t, key+"=SCRAM-SHA-256",
 		"listener.name.x.scram-sha-256.sasl.jaas.config="+modules[auth.ScramSHA256]+` required username="id" password="mac" tokenauth="true";`)
-	first, _, err := must(NewDialer(v, "X", "SASL_PLAINTEXT", key, nil)).login().Step(nil)
+	first, _, err := must(must(NewDialer(v, "X", "SASL_PLAINTEXT", key, nil)).login(t.Context())).Step(nil)
 	if err != nil || !bytes.HasSuffix(first, []byte(",tokenauth=true")) {
 		t.Errorf("%s, %v", first, err)
 	}
@@ -110,9 +110,9 @@ func TestCallbackHandlerWithoutAMechanismIsRefused(t *testing.T) {
 	}
 }
 
-func TestACommandIsToldWhatReplacesOAuth(t *testing.T) {
+func TestACommandIsToldWhatOAuthNeeds(t *testing.T) {
 	_, err := ClientDialer(map[string]string{"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": auth.OAuthBearer}, nil)
-	if got := fmt.Sprint(err); !strings.HasPrefix(got, "sasl.mechanism: ") || !strings.Contains(got, "use PLAIN, SCRAM") {
+	if got := fmt.Sprint(err); !strings.Contains(got, "needs sasl.oauthbearer.token.endpoint.url") {
 		t.Error(got)
 	}
 }

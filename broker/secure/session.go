@@ -1,6 +1,7 @@
 package secure
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -44,6 +45,7 @@ type Session struct {
 	mechanism *mechanism
 	server    auth.Server
 	who       auth.Principal
+	groups    auth.Groups
 	// since is when the client last proved who it is, until when it has to do so
 	// again; zero for never. again says that it did before, switched that it then
 	// chose another mechanism.
@@ -117,6 +119,22 @@ func hungUp(err error) bool {
 
 // Principal is who the client proved to be, Anonymous until then.
 func (s *Session) Principal() auth.Principal { return s.who }
+
+// Groups are those of the client's latest OAuth token.
+func (s *Session) Groups() auth.Groups { return s.groups }
+
+// TokenRejection returns ErrRefused with the cause if the current exchange has rejected an OAuth token, or else nil.
+func (s *Session) TokenRejection() error {
+	if bearer, ok := s.server.(interface{ Rejection() error }); ok && bearer.Rejection() != nil {
+		return fmt.Errorf("%w: invalid_token: %.280s", ErrRefused, bearer.Rejection().Error())
+	}
+	return nil
+}
+
+// failure is the error that ends the connection after a failed step.
+func (s *Session) failure(err error) error {
+	return cmp.Or(s.TokenRejection(), fmt.Errorf("%w: %w", ErrRefused, err))
+}
 
 // Delay is how long the response to a failed authentication is delayed.
 func (s *Session) Delay() time.Duration {
@@ -282,7 +300,7 @@ func (s *Session) authenticate(req *kmsg.SASLAuthenticateRequest, now time.Time)
 	if err != nil {
 		text := s.refusal(err)
 		resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, &text
-		return resp, fmt.Errorf("%w: %w", ErrRefused, err)
+		return resp, s.failure(err)
 	}
 	resp.SASLAuthBytes = answer
 	if answer == nil {
@@ -307,7 +325,7 @@ func (s *Session) refusal(err error) string {
 func (s *Session) token(message []byte, now time.Time) ([]byte, error) {
 	answer, err := s.step(message, now)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrRefused, err)
+		return nil, s.failure(err)
 	}
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(answer))), answer...), nil
 }
@@ -334,6 +352,7 @@ func (s *Session) step(message []byte, now time.Time) ([]byte, error) {
 		return nil, &auth.Refusal{Text: fmt.Sprintf("Cannot change principals during re-authentication from %s.%s: %s.%s", s.who.Type, s.who.Name, who.Principal.Type, who.Principal.Name)}
 	}
 	s.who, s.since, s.until = who.Principal, now, who.Expires
+	s.groups = who.Groups
 	if age := s.mechanism.maxAge; age > 0 && (s.until.IsZero() || now.Add(age).Before(s.until)) {
 		s.until = now.Add(age)
 	}

@@ -9,9 +9,10 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/broker/secure"
+	"github.com/gregor-broker/gregor/internal/tokensource"
 )
 
-// The client keys that a source takes. None of them names a file, a URL or a class.
+// The client keys that a source takes. Only the token endpoint names a file or a URL, and checkTokenEndpoint restricts it.
 var (
 	saslKeys  = []string{"sasl.mechanism", "sasl.jaas.config"}
 	tlsKeys   = []string{"ssl.enabled.protocols", "ssl.cipher.suites", "ssl.endpoint.identification.algorithm"}
@@ -19,7 +20,7 @@ var (
 		"ssl.keystore.type", "ssl.keystore.key", "ssl.keystore.certificate.chain", "ssl.key.password",
 		"ssl.truststore.type", "ssl.truststore.certificates",
 	}
-	inlineKeys = slices.Concat([]string{protocolKey}, saslKeys, tlsKeys, storeKeys)
+	inlineKeys = slices.Concat([]string{protocolKey}, saslKeys, tlsKeys, storeKeys, tokensource.Keys)
 )
 
 const protocolKey = "security.protocol"
@@ -38,7 +39,14 @@ func Inline(properties map[string]string) (map[string]string, error) {
 	}
 	keep(protocolKey)
 	protocol := word(properties[protocolKey])
-	if strings.HasPrefix(protocol, "SASL_") {
+	if secure.UsesTokens(properties) {
+		keep("sasl.mechanism")
+		tokens, err := secure.TokenProperties(properties)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(inline, tokens)
+	} else if strings.HasPrefix(protocol, "SASL_") {
 		keep(saslKeys...)
 	}
 	if strings.HasSuffix(protocol, "SSL") {
@@ -55,7 +63,20 @@ func Inline(properties map[string]string) (map[string]string, error) {
 	return inline, nil
 }
 
+// HasLogin reports whether inline properties make a connection present a password or a token.
+func HasLogin(properties map[string]string) bool {
+	return properties["sasl.jaas.config"] != "" || secure.UsesTokens(properties)
+}
+
 func word(value string) string { return strings.ToUpper(strings.TrimSpace(value)) }
+
+// checkTokenEndpoint keeps the author of a link from making a broker read any file or request any URL (CVE-2025-27817).
+func checkTokenEndpoint(properties map[string]string, allowed []string) error {
+	if endpoint, named := properties[tokensource.URLKey]; named && !slices.Contains(allowed, endpoint) {
+		return fmt.Errorf("the key %q is refused, because this broker's follow.token.endpoint.urls does not list its value", tokensource.URLKey)
+	}
+	return nil
+}
 
 // dialer connects as inline properties say.
 func dialer(properties map[string]string, below secure.DialFunc) (secure.DialFunc, error) {
@@ -65,14 +86,16 @@ func dialer(properties map[string]string, below secure.DialFunc) (secure.DialFun
 		}
 	}
 	if strings.HasPrefix(word(properties[protocolKey]), "SASL_") {
-		const choices = " is not supported for a source: use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, or a client certificate"
+		const choices = " is not supported for a source: use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, or a client certificate"
 		switch word(properties["sasl.mechanism"]) {
 		case "", "GSSAPI":
 			return nil, errors.New("sasl.mechanism: Kerberos (GSSAPI, the default)" + choices)
 		case "AWS_MSK_IAM":
 			return nil, errors.New("sasl.mechanism: MSK's IAM (AWS_MSK_IAM)" + choices)
 		case "OAUTHBEARER":
-			return nil, errors.New("sasl.mechanism: OAUTHBEARER" + choices)
+			if properties["sasl.jaas.config"] != "" { // its options can name files
+				return nil, fmt.Errorf("with OAUTHBEARER, a source takes these keys instead of sasl.jaas.config: %s", strings.Join(tokensource.Keys, ", "))
+			}
 		}
 	}
 	if below == nil {

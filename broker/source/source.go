@@ -35,6 +35,8 @@ type Options struct {
 	Servers []string
 	// Properties are Kafka's client keys, as Inline returns them.
 	Properties map[string]string
+	// TokenEndpoints are the values that sasl.oauthbearer.token.endpoint.url may have in Properties.
+	TokenEndpoints []string
 	// Cluster is the id that the source must have. If it is empty, the first cluster that responds is the source.
 	Cluster string
 	// ClientID is what questions say who they are.
@@ -77,7 +79,8 @@ type namedPartition struct {
 	partition int32
 }
 
-// New returns a source to which nothing is connected yet. It opens no file, whatever the properties say.
+// New returns a source to which nothing is connected yet. Whatever the properties say, the source opens no file
+// that TokenEndpoints does not list.
 func New(o Options) (*Source, error) {
 	if len(o.Servers) == 0 {
 		return nil, errors.New("the source needs the address of a broker")
@@ -86,6 +89,9 @@ func New(o Options) (*Source, error) {
 		if _, port, err := net.SplitHostPort(server); err != nil || port == "" {
 			return nil, fmt.Errorf("the address %q is not HOST:PORT", server)
 		}
+	}
+	if err := checkTokenEndpoint(o.Properties, o.TokenEndpoints); err != nil {
+		return nil, err
 	}
 	dial, err := dialer(o.Properties, o.Dial)
 	if err != nil {

@@ -140,7 +140,8 @@ func (g *Gate) Authenticate(r *http.Request, action auth.HTTPAction) (Client, er
 	c := Client{Principal: auth.Anonymous, Address: hostOf(r)}
 	var err error
 	if r.Header.Get("Authorization") != "" {
-		c.Principal, err = g.credentialsHolder(r)
+		who, err := g.credentialsHolder(r)
+		c.Principal, c.Groups = who.Principal, who.Groups
 		return c, err
 	}
 	policy, from := g.Policy(), originOf(r)
@@ -161,12 +162,13 @@ func (g *Gate) Authenticate(r *http.Request, action auth.HTTPAction) (Client, er
 }
 
 // credentialsHolder checks a request's Authorization header.
-func (g *Gate) credentialsHolder(r *http.Request) (auth.Principal, error) {
+func (g *Gate) credentialsHolder(r *http.Request) (auth.Identity, error) {
 	if user, password, ok := r.BasicAuth(); ok {
-		return g.Login(r.Context(), hostOf(r), user, password)
+		principal, err := g.Login(r.Context(), hostOf(r), user, password)
+		return auth.Identity{Principal: principal}, err
 	}
-	who, err := g.TokenHolder(r)
-	if err == nil && who.Is(auth.Anonymous) {
+	who, err := g.TokenIdentity(r)
+	if err == nil && who.Principal.Is(auth.Anonymous) {
 		return who, ErrLogin
 	}
 	return who, err

@@ -35,12 +35,23 @@ func BearerToken(r *http.Request) (token string, ok bool) {
 	return strings.TrimSpace(token), true
 }
 
-// TokenHolder returns the principal of a request's bearer token, as the first listener that accepts the token names it.
-// The principal is Anonymous if the request has no token, if no listener takes signed tokens, or with an error.
+// TokenHolder returns the principal of TokenIdentity.
 func (g *Gate) TokenHolder(r *http.Request) (auth.Principal, error) {
+	who, err := g.TokenIdentity(r)
+	return who.Principal, err
+}
+
+// TokenIdentity returns the holder of a request's bearer token, according to the first listener that accepts the token.
+// The principal is Anonymous if the request has no token, if no listener takes signed tokens, or with an error.
+func (g *Gate) TokenIdentity(r *http.Request) (auth.Identity, error) {
+	anonymous := auth.Identity{Principal: auth.Anonymous}
 	token, ok := BearerToken(r)
-	if !ok || len(g.o.Tokens) == 0 {
-		return auth.Anonymous, nil
+	if !ok {
+		return anonymous, nil
+	}
+	if len(g.o.Tokens) == 0 {
+		g.noteRejectedToken(r, "no listener for clients accepts signed tokens, and the inter-broker listener counts only if it is the only listener")
+		return anonymous, nil
 	}
 	var reasons []string
 	for _, l := range g.o.Tokens {
@@ -50,15 +61,19 @@ func (g *Gate) TokenHolder(r *http.Request) (auth.Principal, error) {
 		}
 		reasons = append(reasons, fmt.Sprintf("%s: %v", l.Listener.Name, err))
 	}
-	if g.o.TokenRejected != nil {
-		g.o.TokenRejected(hostOf(r), strings.Join(reasons, "; "))
-	}
-	return auth.Anonymous, rejectedTokenError{}
+	g.noteRejectedToken(r, strings.Join(reasons, "; "))
+	return anonymous, rejectedTokenError{}
 }
 
-func (l TokenListener) holder(token string, r *http.Request) (auth.Principal, error) {
-	if l.OnLoopback && !hostOf(r).IsLoopback() {
-		return auth.Principal{}, errors.New("the listener is on loopback, and the client is on another machine")
+func (g *Gate) noteRejectedToken(r *http.Request, reason string) {
+	if g.o.TokenRejected != nil {
+		g.o.TokenRejected(hostOf(r), reason)
 	}
-	return l.Listener.TokenHolder(token, r.TLS)
+}
+
+func (l TokenListener) holder(token string, r *http.Request) (auth.Identity, error) {
+	if l.OnLoopback && !hostOf(r).IsLoopback() {
+		return auth.Identity{}, errors.New("the listener is on loopback, and the client is on another machine")
+	}
+	return l.Listener.TokenIdentity(token, r.TLS)
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/secure"
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/tokensource"
 )
 
 // Connect creates a client from Kafka client properties, and waits until a broker
@@ -33,13 +34,12 @@ func (s *Session) Connect(ctx context.Context, props Properties, more ...kgo.Opt
 	if props, err = s.withLogin(props); err != nil {
 		return nil, err
 	}
-	dial, err := secure.ClientDialer(props, (&net.Dialer{Timeout: 10 * time.Second}).DialContext)
+	security, err := s.securityOptions(ctx, props)
 	if err != nil {
 		return nil, err
 	}
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(seeds...),
-		kgo.Dialer(dial),
 		kgo.WithHooks(&unreachable{session: s, told: map[string]bool{}, reached: map[string]bool{}}, &lostResponses{out: s.Err}),
 		kgo.SoftwareNameAndVersion("gregor", "cli"),
 		// The first answer comes sooner without pushing telemetry on the way out.
@@ -48,7 +48,7 @@ func (s *Session) Connect(ctx context.Context, props Properties, more ...kgo.Opt
 	if id := props["client.id"]; id != "" {
 		opts = append(opts, kgo.ClientID(id))
 	}
-	client, err := kgo.NewClient(append(opts, more...)...)
+	client, err := kgo.NewClient(slices.Concat(opts, security, more)...)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func controllerAnswers(ctx context.Context, client *kgo.Client) bool {
 }
 
 // final says that another attempt will not do better.
-func final(err error) bool { return secure.Refused(err) }
+func final(err error) bool { return secure.Refused(err) || errors.Is(err, tokensource.ErrNoToken) }
 
 // addresses splits bootstrap.servers.
 func addresses(list string) ([]string, error) {

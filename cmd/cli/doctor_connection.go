@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/tokensource"
 )
 
 const seeCannotConnect = "See docs/emergencies/cannot-connect.md"
@@ -68,6 +69,7 @@ func (c *checkup) mechanisms(ctx context.Context, dial func(context.Context, str
 // connectionFinding names the cause for which a client cannot use an address.
 func connectionFinding(subject string, err error) diagnosis.Finding {
 	const seeSecurity, setProtocol = " See docs/emergencies/access-denied.md", "Correct security.protocol in the file of --config, or use the port of another listener."
+	const seeTokens = " See docs/single-sign-on.md#when-a-login-fails"
 	finding := func(check, what, cure string) diagnosis.Finding {
 		f := diagnosis.Finding{Check: check, Severity: diagnosis.Error, Summary: subject + " " + what, Cure: cure}
 		if err.Error() != what {
@@ -82,6 +84,10 @@ func connectionFinding(subject string, err error) diagnosis.Finding {
 		timeout  net.Error
 	)
 	switch {
+	case errors.Is(err, tokensource.ErrNoToken):
+		return finding("login", "needs a token, which this client cannot get", "Check the token endpoint, the client id and the secret."+seeTokens)
+	case errors.Is(err, tokensource.ErrRejected):
+		return finding("login", "rejects the token", "Find the reason in the broker's log."+seeTokens)
 	case errors.As(err, &protocol):
 		return finding("protocol", string(protocol), setProtocol+seeSecurity)
 	case errors.Is(err, kerr.IllegalSaslState):

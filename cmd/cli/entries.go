@@ -11,7 +11,7 @@ import (
 // WarnOfPrincipal prints a warning if the principal of an ACL cannot match any client. Brokers store
 // such an ACL, as Kafka does.
 func (s *Session) WarnOfPrincipal(principal string) {
-	s.warnOfACL(aclcheck.Principal(strings.TrimSpace(principal), auth.MisspeltName))
+	s.warnOfACL(aclcheck.Principal(strings.TrimSpace(principal), auth.MisspeltName, false))
 }
 
 // WarnOfHost prints a warning if the host of an ACL cannot match any client. Brokers check ranges themselves.

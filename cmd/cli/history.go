@@ -31,7 +31,7 @@ func (s *Session) transport(props Properties) (*kafkaTransport, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newKafkaTransport(props)
+	return s.newKafkaTransport(props)
 }
 
 // get reads a route of this very broker.

@@ -56,8 +56,8 @@ var (
 		auto.commit.interval.ms auto.offset.reset enable.auto.commit fetch.max.bytes fetch.max.wait.ms fetch.min.bytes
 		group.id group.instance.id group.protocol group.remote.assignor heartbeat.interval.ms isolation.level
 		max.partition.fetch.bytes partition.assignment.strategy session.timeout.ms
-		schema.registry.url basic.auth.credentials.source basic.auth.user.info bearer.auth.token max.retries`)
-	effectivePrefixes = []string{"ssl.", "sasl.", "schema.registry.ssl.", "schema.registry.basic.auth."}
+		schema.registry.url basic.auth.credentials.source basic.auth.user.info max.retries`)
+	effectivePrefixes = []string{"ssl.", "sasl.", "schema.registry.ssl.", "schema.registry.basic.auth.", "https.ca.", "bearer.auth.", "schema.registry.bearer.auth."}
 )
 
 // HasEffect says whether connections, producers or readers look at a property.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -23,6 +24,9 @@ type Session struct {
 	Lost func(node int32, address string)
 	// Storage is for kafka-storage, nil where there is no broker to start.
 	Storage Storage
+
+	// tokens has the latest *sharedTokens.
+	tokens atomic.Value
 }
 
 // Standard is the session of this process. What users wrote cannot harm the terminal

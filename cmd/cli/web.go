@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/secure"
 	"github.com/gregor-broker/gregor/internal/admincall"
+	"github.com/gregor-broker/gregor/internal/tokensource"
 )
 
 // Web sends JSON to a broker's administrative routes, at its http.address or over a Kafka listener. It uses no proxy and follows no
@@ -25,6 +26,8 @@ type Web struct {
 	base           *url.URL
 	user, password string
 	transport      http.RoundTripper
+	// tokens is nil unless requests have a bearer token.
+	tokens *tokensource.Source
 	// clusterID is the only cluster that may get requests, unless it is empty.
 	clusterID string
 	// guessed says that the user has not named this HTTP address.
@@ -57,8 +60,8 @@ func (s *Session) LoadWithLogin(path string) (Properties, error) {
 	return s.withLogin(props)
 }
 
-// NewWeb takes HOST:PORT or a URL. It logs in with the user and password of sasl.jaas.config. An
-// https URL is trusted as the keys ssl.* say.
+// NewWeb takes HOST:PORT or a URL. It logs in with the user and password of sasl.jaas.config, or with an
+// OAuth token. An https URL is trusted as the keys ssl.* say.
 func NewWeb(address string, props Properties) (*Web, error) {
 	if !strings.Contains(address, "://") {
 		address = "http://" + address
@@ -69,7 +72,11 @@ func NewWeb(address string, props Properties) (*Web, error) {
 	}
 	transport := &http.Transport{DisableKeepAlives: true}
 	w := &Web{base: base, transport: transport}
-	if jaas := props["sasl.jaas.config"]; jaas != "" {
+	if secure.UsesTokens(props) && props[tokensource.URLKey] != "" {
+		if w.tokens, err = new(Session).tokenSource(props); err != nil {
+			return nil, err
+		}
+	} else if jaas := props["sasl.jaas.config"]; jaas != "" {
 		entry, err := auth.ParseLoginEntry(jaas)
 		if err != nil {
 			return nil, fmt.Errorf("sasl.jaas.config: %w", err)
@@ -113,9 +120,12 @@ func (w *Web) OverKafka() bool {
 // LogsIn says whether requests have a password.
 func (w *Web) LogsIn() bool { return w.user != "" }
 
+// SendsToken says whether requests have a bearer token.
+func (w *Web) SendsToken() bool { return w.tokens != nil }
+
 // Exposed says that requests leave this machine without TLS.
 func (w *Web) Exposed() bool {
-	return w.base.Scheme == "http" && !isLoopback(w.base.Hostname())
+	return tokensource.Exposed(w.base)
 }
 
 func isLoopback(host string) bool {
@@ -147,6 +157,11 @@ func (w *Web) Do(ctx context.Context, method, path string, body, answer any) err
 	}
 	if w.LogsIn() {
 		req.SetBasicAuth(w.user, w.password)
+	}
+	if w.tokens != nil {
+		if err := w.tokens.Authorize(req); err != nil {
+			return fmt.Errorf("%w: %w", ErrNotSent, err)
+		}
 	}
 	resp, err := w.transport.RoundTrip(req)
 	if err != nil {

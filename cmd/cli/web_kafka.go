@@ -46,12 +46,12 @@ type brokerConn struct {
 	servesCalls       bool
 }
 
-func newKafkaTransport(props Properties) (*kafkaTransport, error) {
+func (s *Session) newKafkaTransport(props Properties) (*kafkaTransport, error) {
 	seeds, err := addresses(props["bootstrap.servers"])
 	if err != nil {
 		return nil, err
 	}
-	dial, err := secure.ClientDialer(props, new(net.Dialer).DialContext)
+	dial, err := s.dialer(props)
 	return &kafkaTransport{dial: dial, clientID: props["client.id"], addresses: seeds}, err
 }
 

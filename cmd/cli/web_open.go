@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/broker/secure"
 )
 
 const defaultHTTPPort = "9644"
@@ -52,7 +53,7 @@ func (s *Session) OpenWeb(ctx context.Context, target WebTarget) (*Web, error) {
 	if err != nil {
 		return nil, err
 	}
-	servers, named := &bootstrap{props: props}, props["bootstrap.servers"]
+	servers, named := &bootstrap{session: s, props: props}, props["bootstrap.servers"]
 	if facts.serversMatter() {
 		if facts.servers = servers.ask(ctx); facts.serversRespond() {
 			defer servers.conn.Close()
@@ -104,6 +105,7 @@ func (f routeFacts) ambiguity(servers, port, portCluster string) error {
 
 // bootstrap is the result of asking the bootstrap servers: either conn and clusterID, or err.
 type bootstrap struct {
+	session   *Session
 	props     Properties
 	kafka     *kafkaTransport
 	conn      *brokerConn
@@ -114,7 +116,7 @@ type bootstrap struct {
 func (b *bootstrap) ask(ctx context.Context) serversState {
 	ctx, cancel := withHalfTheTime(ctx)
 	defer cancel()
-	if b.kafka, b.err = newKafkaTransport(b.props); b.err == nil {
+	if b.kafka, b.err = b.session.newKafkaTransport(b.props); b.err == nil {
 		b.conn, b.err = b.kafka.connect(ctx, func(*brokerConn) error { return nil })
 	}
 	switch {
@@ -143,7 +145,7 @@ func (s *Session) OpenWebOverKafka(ctx context.Context, props Properties) (*Web,
 	if props, err = s.withLogin(props); err != nil {
 		return nil, nil, err
 	}
-	servers := &bootstrap{props: props}
+	servers := &bootstrap{session: s, props: props}
 	switch servers.ask(ctx) {
 	case serversUnknown:
 		return nil, nil, servers.err
@@ -186,6 +188,9 @@ func (s *Session) serversWeb(ctx context.Context, b *bootstrap) (*Web, error) {
 
 // logsInOnlyOverKafka says that the credentials are not a user's password, but a certificate or a token.
 func logsInOnlyOverKafka(props Properties) bool {
+	if secure.UsesTokens(props) { // the HTTP port accepts the tokens of only some listeners
+		return true
+	}
 	if props["sasl.jaas.config"] == "" {
 		return schemeFor(props) == "https" && props["ssl.keystore.location"]+props["ssl.keystore.key"] != ""
 	}

@@ -129,7 +129,7 @@ func TestExportOfAVolume(t *testing.T) {
 func TestExportHasTheLastChanges(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	p := start(t, dir, nil, storedArgs()[1:]...)
+	p := start(t, dir, []string{"KAFKA_CREATE_ACLS=Deny Group:guests Read Topic:LITERAL:wages"}, storedArgs()[1:]...)
 	admin := kadm.NewClient(newClient(t, p.addr))
 	for n := range 5 {
 		if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, fmt.Sprint("topic", n)); err != nil {
@@ -149,6 +149,9 @@ func TestExportHasTheLastChanges(t *testing.T) {
 	}
 	if !strings.Contains(out, "warning: topic.rule.keep will be lost") {
 		t.Errorf("no warning of the topic rule in:\n%s", out)
+	}
+	if !strings.Contains(out, `can open their resources: READ on TOPIC "wages" for "Group:guests"`) {
+		t.Errorf("no warning of the ACL for a group in:\n%s", out)
 	}
 	if strings.Contains(out, ofPlugIn.Name) {
 		t.Errorf("a plug-in's setting is left out in:\n%s", out)

@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/internal/tagged"
 	"github.com/gregor-broker/gregor/internal/testutil/released"
+	"github.com/gregor-broker/gregor/internal/usergroup"
 )
 
 // TestPromisedCalls lists what nodes send each other, by the names and types in the JSON. The names in Go may change.
@@ -44,7 +45,10 @@ var encodingExamples = map[reflect.Type]any{
 	reflect.TypeFor[netip.Addr]():            netip.MustParseAddr("192.0.2.1"),
 	reflect.TypeFor[kmsg.TransactionState](): []kmsg.TransactionState{0, 1, 2, 3, 4, 5, 6, 7},
 	reflect.TypeFor[json.RawMessage]():       json.RawMessage(`{"any":"JSON"}`),
+	reflect.TypeFor[usergroup.Set]():         exampleGroups,
 }
+
+var exampleGroups, _ = usergroup.New("a", "b")
 
 // jsonWalk describes types as encoding/json encodes them, with one fact for each value.
 type jsonWalk struct{ facts, problems []string }

@@ -5,7 +5,7 @@
 //     FOLLOWING=Copying node browser.js ...                  looks only at the page of a link, which must match
 //     BUCKET=DIRECTORY node browser.js ...                   only drains a broker and takes the bucket away
 //     PROXIED=1 node browser.js ...                          only logs in and works below the path prefix of a proxy
-//     SIGN_ON=1 node browser.js ...                          only logs in at an identity provider, and works with its token
+//     SIGN_ON=member|outsider node browser.js ...            only logs in at an identity provider, and works with its token
 "use strict";
 const assert = require("node:assert/strict");
 const fs = require("node:fs");
@@ -283,6 +283,11 @@ async function signOn(open) {
   await page.keyboard.press("Enter");
   await page.waitForURL(site + "/topics");
   assert.equal(await page.innerText("footer strong"), "alice");
+  if (process.env.SIGN_ON === "outsider") {
+    assert.doesNotMatch(await page.innerText("main"), /wages/);
+    assert.equal(await page.locator('a[href*="/topics/orders"]').count(), 0);
+    return done("outside of the group, alice sees no topic");
+  }
   assert.match(await page.innerText("main"), /orders/);
   assert.doesNotMatch(await page.innerText("body"), /wages|Log in|Log out/);
   done("the provider's login leads to the topics that alice may see");
@@ -293,6 +298,11 @@ async function signOn(open) {
   await submit(page, "/topics/orders/write", { "#value": '"one coffee"' }, "Write", /one coffee/);
   await live.locator("tr", { hasText: "one coffee" }).first().waitFor();
   done("a form and the live list work with the token");
+
+  await live.route(/\/live\/events/, (route) => route.fulfill({ status: 401 }));
+  await live.reload();
+  await live.locator("#live-state", { hasText: "Reload the page" }).waitFor();
+  done("the live list asks for a reload when the proxy rejects its stream");
 
   // Another port of the proxy's host is another origin, whose forms still get the proxy's cookie, and so the token.
   const write = site + "/topics/orders/write";

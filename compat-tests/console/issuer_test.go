@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,7 +19,8 @@ import (
 )
 
 // startIssuer serves an OpenID Connect provider on loopback. The provider asks visitors only for a name, and checks no secret.
-func startIssuer(t *testing.T) (address string) {
+// All users are in the group that team names at the moment, and in 199 other groups.
+func startIssuer(t *testing.T, team *atomic.Value) (address string) {
 	t.Helper()
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	harness.Must(t, err)
@@ -50,7 +53,12 @@ func startIssuer(t *testing.T) (address string) {
 		}
 		const seconds = 3600
 		now := time.Now().Unix()
-		claims := fmt.Appendf(nil, `{"iss":%q,"aud":%q,"sub":%q,"email":%q,"iat":%d,"exp":%d}`, server.URL, audience, subject, subject+"@example.com", now, now+seconds)
+		groups := []string{fmt.Sprintf("%q", team.Load())}
+		for range 199 {
+			groups = append(groups, fmt.Sprintf("%.36q", rand.Text()+rand.Text()))
+		}
+		claims := fmt.Appendf(nil, `{"iss":%q,"aud":%q,"sub":%q,"email":%q,"iat":%d,"exp":%d,"groups":[%s]}`,
+			server.URL, audience, subject, subject+"@example.com", now, now+seconds, strings.Join(groups, ","))
 		content := encode([]byte(`{"alg":"RS256","kid":"1"}`)) + "." + encode(claims)
 		digest := sha256.Sum256([]byte(content))
 		signature, err := rsa.SignPKCS1v15(nil, key, crypto.SHA256, digest[:])

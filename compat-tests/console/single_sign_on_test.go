@@ -8,13 +8,14 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
 // TestSingleSignOnPage runs the examples of docs/single-sign-on.md: a broker with SASL_SSL, Confluent's Python client at the
-// registry, and a browser behind oauth2-proxy.
+// registry, and a browser behind oauth2-proxy. In each client, a user gains and loses a topic by a change of groups alone.
 func TestSingleSignOnPage(t *testing.T) {
 	use, bin, dir := browser(t), build(t), t.TempDir()
 	ports, err := harness.FreePorts(5)
@@ -23,7 +24,10 @@ func TestSingleSignOnPage(t *testing.T) {
 	clients, brokers, console, registry, proxy := local(0), local(1), local(2), local(3), local(4)
 	page, err := os.ReadFile(filepath.Join(harness.Root(), "..", "docs", "single-sign-on.md"))
 	harness.Must(t, err)
-	onLoopback := strings.NewReplacer("https://login.example.com", startIssuer(t), "localhost:9092", brokers, "localhost:9644", console,
+	var team atomic.Value
+	team.Store("shop-team")
+	issuer := startIssuer(t, &team)
+	onLoopback := strings.NewReplacer("https://login.example.com", issuer, "localhost:9092", brokers, "localhost:9644", console,
 		"localhost:8081", registry, "kafka.example.com", proxy, ":443", proxy)
 	blocks := map[string][]string{}
 	for _, m := range regexp.MustCompile("(?s)\n```(\\w+)\n(.*?)\n```").FindAllStringSubmatch(onLoopback.Replace(string(page)), -1) {
@@ -74,5 +78,14 @@ func TestSingleSignOnPage(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "bash", "-ec", strings.ReplaceAll(startProxy, "oauth2-proxy --", "exec oauth2-proxy --"))
 	cmd.Dir = dir
 	runProxy(t, cmd, proxy)
-	use("https://"+proxy+"/ui", "SIGN_ON=1")
+
+	programs := tokenClients(t, bin, dir, clients, issuer, "https://"+registry, blocks)
+	for _, group := range []string{"guests", "shop-team", "former-staff"} {
+		team.Store(group)
+		member := group == "shop-team"
+		use("https://"+proxy+"/ui", fmt.Sprint("SIGN_ON=", map[bool]string{true: "member", false: "outsider"}[member]))
+		for _, program := range programs {
+			program.check(t, dir, member)
+		}
+	}
 }

@@ -12,6 +12,8 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/usergroup"
 )
 
 // Problem says why an ACL matches nothing. It is zero for a sound ACL.
@@ -22,8 +24,9 @@ type Problem struct {
 }
 
 // Check returns the worst problem of an ACL. misspelt is auth.MisspeltName, which is in a higher layer.
-func Check(acl kmsg.CreateACLsRequestCreation, misspelt func(string) bool) Problem {
-	all := []Problem{Principal(acl.Principal, misspelt), Host(acl.Host), resource(acl), operation(acl)}
+// readsGroups says that the brokers are known to read groups from tokens.
+func Check(acl kmsg.CreateACLsRequestCreation, misspelt func(string) bool, readsGroups bool) Problem {
+	all := []Problem{Principal(acl.Principal, misspelt, readsGroups), Host(acl.Host), resource(acl), operation(acl)}
 	if i := slices.IndexFunc(all, func(p Problem) bool { return p.Certain }); i >= 0 {
 		return all[i]
 	}
@@ -31,7 +34,7 @@ func Check(acl kmsg.CreateACLsRequestCreation, misspelt func(string) bool) Probl
 }
 
 // Principal is the part of Check for the principal.
-func Principal(principal string, misspelt func(string) bool) Problem {
+func Principal(principal string, misspelt func(string) bool, readsGroups bool) Problem {
 	certain := func(why string) Problem {
 		return Problem{fmt.Sprintf("%q matches no client: %s", principal, why), true}
 	}
@@ -39,13 +42,19 @@ func Principal(principal string, misspelt func(string) bool) Problem {
 		return Problem{Text: fmt.Sprintf("%q probably matches no client: %s", principal, why)}
 	}
 	switch kind, name, _ := strings.Cut(principal, ":"); {
-	case kind != "User":
-		return certain("a principal begins with User: in just this spelling")
+	case kind != "User" && kind != "Group":
+		return certain("a principal begins with User: in just this spelling, or with Group:")
 	case name == "" || name[0] == ' ':
-		return certain("the name must follow User: directly")
+		return certain("the name must follow " + kind + ": directly")
+	case kind == "Group" && !readsGroups:
+		return Problem{fmt.Sprintf("%q matches no client unless the brokers set %s", principal, usergroup.ClaimSetting), true}
+	case kind == "Group" && name == "*":
+		return certain("only User:* is a wildcard")
+	case strings.Contains(name, ",Group:"):
+		return certain("write one ACL for each group")
 	case strings.Contains(name, ",User:"):
 		return certain("write one ACL for each user")
-	case misspelt(name):
+	case kind == "User" && misspelt(name):
 		return certain("write a certificate's name as the audit log does, without quotes or blanks between its parts")
 	case strings.Contains(name, "User:"), strings.ContainsAny(name, ",;") && !strings.Contains(name, "="):
 		return likely("write one ACL for each user")

@@ -109,11 +109,11 @@ var layers = map[string]layer{
 	},
 	"broker/secure": {
 		ours:  []string{"auth", "config", "protocol"},
-		third: []string{kmsg, kerr, zerolog, prometheus, pkcs8, pkcs12, jose},
+		third: []string{"github.com/twmb/franz-go/pkg/sasl", kmsg, kerr, zerolog, prometheus, pkcs8, pkcs12, jose},
 	},
 	"cmd/cli": {
 		ours:  []string{"protocol", "auth", "broker/secure", "config", "cmd/cli/internal/reason"},
-		third: []string{kgo, kadm, kmsg, kerr, "golang.org/x/text"},
+		third: []string{"github.com/twmb/franz-go/pkg/sasl", kgo, kadm, kmsg, kerr, "golang.org/x/text"},
 	},
 	"cmd/cli/short": {
 		ours:  []string{"cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "broker/source", "coordinator/records", "metadata", "metadata/balance", "node/follow", "protocol"},
@@ -205,6 +205,8 @@ var layers = map[string]layer{
 	"internal/timeleft":      {},
 	"internal/timetext":      {},
 	"internal/topicrule":     {},
+	"internal/usergroup":     {},
+	"internal/tokensource":   {third: []string{"golang.org/x/oauth2", "github.com/twmb/franz-go/pkg/sasl"}},
 	"internal/turns":         {},
 	"node/internal/nodeauth": {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}, third: []string{zerolog}},
 
@@ -275,7 +277,7 @@ var layers = map[string]layer{
 	"node/internal/doctor": {
 		ours: []string{
 			"auth", "broker/handler", "broker/lag", "config", "config/dynamic", "coordinator/group", "coordinator/runtime", "coordinator/txn", "metadata", "metadata/balance",
-			"node/internal/adminhttp", "node/internal/applications", "node/internal/census", "node/internal/grouplog", "node/internal/metrics", "node/internal/service", "replication", "storage", "storage/vfs", "web/console",
+			"broker/secure", "node/internal/adminhttp", "node/internal/applications", "node/internal/census", "node/internal/grouplog", "node/internal/metrics", "node/internal/service", "replication", "storage", "storage/vfs", "web/console",
 		},
 		third: []string{kerr, kmsg, prometheus, zerolog},
 	},
@@ -304,7 +306,7 @@ var unboundPrefixes = []string{"bench", "compat-tests", "sim", "internal/tests",
 
 // pure packages hold decisions only. What happens at what time, in what order
 // and on which goroutine is their caller's, so a test can play every schedule.
-var pure = []string{"auth", "internal/compaction", "internal/tagged", "internal/timetext", "internal/topicrule", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "web/registry", "web/registry/decode", "web/registry/jsonschema", "web/registry/protobuf"}
+var pure = []string{"auth", "internal/compaction", "internal/tagged", "internal/timetext", "internal/topicrule", "internal/usergroup", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "web/registry", "web/registry/decode", "web/registry/jsonschema", "web/registry/protobuf"}
 
 // pureForbidden are the standard packages that a pure package has no use for.
 // sync is allowed in protocol for pools of codecs only; see pureExceptions.

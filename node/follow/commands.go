@@ -223,7 +223,7 @@ func (s *Service) Change(ctx context.Context, name string, c Change) error {
 	}
 	if c.Properties != nil {
 		next.Properties = *c.Properties
-	} else if link.Properties["sasl.jaas.config"] != "" && slices.ContainsFunc(c.Servers, func(a string) bool { return !slices.Contains(link.Servers, a) }) {
+	} else if source.HasLogin(link.Properties) && slices.ContainsFunc(c.Servers, func(a string) bool { return !slices.Contains(link.Servers, a) }) {
 		// Whoever listens there would learn the password before the cluster's id can be asked for.
 		return refuse(kerr.PolicyViolation, "The stored password is sent to no new address. Give the credentials again with --source-config.")
 	}

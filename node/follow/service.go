@@ -112,6 +112,7 @@ func (s *Service) connect(link *metadata.Link) (*source.Source, error) {
 	return source.New(source.Options{
 		Servers: link.Servers, Properties: link.Properties, Cluster: link.Cluster,
 		ClientID: fmt.Sprintf("gregor-follow-%d", s.o.NodeID), Dial: s.o.Dial, Log: s.o.Log,
+		TokenEndpoints: s.o.Config.List("follow.token.endpoint.urls"),
 	})
 }
 

@@ -103,7 +103,7 @@ func createACLs(v *visit) (string, error) {
 		if acl.ResourceType == kmsg.ACLResourceTypeCluster {
 			acl.ResourceName = cmp.Or(acl.ResourceName, metadata.ACLClusterName)
 		}
-		if p := aclcheck.Check(acl, auth.MisspeltName); p.Text != "" && !v.Form.Has("unchecked") {
+		if p := aclcheck.Check(acl, auth.MisspeltName, v.site.o.Logins.ReadsGroups); p.Text != "" && !v.Form.Has("unchecked") {
 			return "", fmt.Errorf("Check this ACL: %s.", p.Text)
 		}
 		req.Creations = append(req.Creations, acl)

@@ -27,6 +27,10 @@ type Logins struct {
 	Check func(ctx context.Context, from netip.Addr, user, password string) (auth.Principal, error)
 	// Token returns the principal of a request's bearer token, or auth.Anonymous without a usable token. It may be nil.
 	Token func(r *http.Request) (auth.Principal, error)
+	// TokenIdentity replaces Token if it is set, and also returns the token's groups.
+	TokenIdentity func(r *http.Request) (auth.Identity, error)
+	// ReadsGroups says that the broker reads groups from tokens, so that ACLs for groups can match.
+	ReadsGroups bool
 	// Mechanisms are the SCRAM mechanisms whose passwords Check and the clients' listeners accept.
 	Mechanisms []string
 	// Stamp changes when a user's password does, which ends the sessions of the old password.
@@ -83,8 +87,8 @@ func (s *Site) admit(r *http.Request) (Viewer, error) {
 		return who, nil
 	}
 	// An unusable token is ignored, because a proxy may add one that is meant for other applications.
-	if holder, err := s.tokenHolder(r); err == nil && !holder.Is(auth.Anonymous) {
-		who.Principal = holder
+	if holder, err := s.tokenHolder(r); err == nil && !holder.Principal.Is(auth.Anonymous) {
+		who.Principal, who.Groups = holder.Principal, holder.Groups
 		return who, nil
 	}
 	if !s.o.Policy().NeedsLogin(auth.UseConsole, originOf(r)) {
@@ -93,11 +97,15 @@ func (s *Site) admit(r *http.Request) (Viewer, error) {
 	return who, errLogin
 }
 
-func (s *Site) tokenHolder(r *http.Request) (auth.Principal, error) {
-	if s.o.Logins.Token == nil {
-		return auth.Anonymous, nil
+func (s *Site) tokenHolder(r *http.Request) (auth.Identity, error) {
+	switch logins := &s.o.Logins; {
+	case logins.TokenIdentity != nil:
+		return logins.TokenIdentity(r)
+	case logins.Token != nil:
+		principal, err := logins.Token(r)
+		return auth.Identity{Principal: principal}, err
 	}
-	return s.o.Logins.Token(r)
+	return auth.Identity{Principal: auth.Anonymous}, nil
 }
 
 // session finds a login whose password has not changed since.

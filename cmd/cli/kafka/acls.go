@@ -107,7 +107,7 @@ func runACLs(ctx context.Context, c *call) error {
 	defer end()
 	switch {
 	case c.has("add"):
-		warnOfIdleEntries(c, wanted)
+		warnOfIdleEntries(c, wanted, namesGroup(wanted) && readsGroups(ctx, admin))
 		return addACLs(ctx, c, admin, wanted)
 	case c.has("remove"):
 		return removeACLs(ctx, c, admin, wanted)
@@ -377,7 +377,7 @@ func printACLs(c *call, all []rules, principal string) {
 
 // warnOfIdleEntries tells of options that are taken and then apply to nobody. A denial of that kind leaves
 // open what was to be shut.
-func warnOfIdleEntries(c *call, wanted []rules) {
+func warnOfIdleEntries(c *call, wanted []rules, readsGroups bool) {
 	for _, side := range []string{"allow", "deny"} {
 		if c.has(side+"-host") && !c.has(side+"-principal") {
 			fmt.Fprintf(c.Err, "warning: --%s-host has no effect without --%[1]s-principal\n", side)
@@ -386,7 +386,7 @@ func warnOfIdleEntries(c *call, wanted []rules) {
 	warned := map[aclcheck.Problem]bool{}
 	for _, w := range wanted {
 		for _, one := range w.all {
-			if p := aclcheck.Check(one.on(w.of), auth.MisspeltName); p.Text != "" && !warned[p] {
+			if p := aclcheck.Check(one.on(w.of), auth.MisspeltName, readsGroups); p.Text != "" && !warned[p] {
 				warned[p] = true
 				fmt.Fprintln(c.Err, "warning:", p.Text)
 			}

@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/reason"
+	"github.com/gregor-broker/gregor/internal/tokensource"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/follow"
 )
@@ -96,7 +97,11 @@ func (f *following) readSource(s sourceFlags) (servers []string, inline map[stri
 	if err != nil {
 		return nil, nil, fmt.Errorf("--source-config: %w", err)
 	}
-	if inline["sasl.jaas.config"] != "" || inline["ssl.keystore.key"] != "" {
+	hasClientSecret := inline[tokensource.ClientSecretKey] != ""
+	if hasClientSecret && f.web.Exposed() && !f.web.OverKafka() {
+		return nil, nil, fmt.Errorf("the client secret of --source-config would go to %s without TLS: use https, or -b instead of --http", f.web.Host())
+	}
+	if hasClientSecret || inline["sasl.jaas.config"] != "" || inline["ssl.keystore.key"] != "" {
 		f.warnOfExposure("the secrets of --source-config go")
 	}
 	return servers, inline, nil

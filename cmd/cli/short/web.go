@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/tokensource"
 )
 
 // webClient is the part of a command that uses a broker's administrative routes.
@@ -63,12 +64,17 @@ func (f *webClient) open(ctx context.Context) error {
 		Properties: props, Source: f.serversSource, Command: f.command, HTTPAddress: f.httpAddress, LocalHTTPAddress: localHTTPAddress,
 	})
 	switch {
+	case errors.Is(err, tokensource.ErrNoToken):
+		return errors.New(plain(err.Error()))
 	case errors.Is(err, cli.ErrNotSent) && f.command == cli.BrokerCommand:
 		return fmt.Errorf("%s (%s)", plain(err.Error()), whereBrokersAre)
 	case errors.Is(err, cli.ErrNotSent):
 		return fmt.Errorf(`%s (%s). To use only an HTTP port, name it as in --http %s`, plain(err.Error()), whereBrokersAre, localHTTPAddress)
 	case err != nil:
 		return errors.New(plain(err.Error()))
+	}
+	if f.web.SendsToken() && f.web.Exposed() {
+		return fmt.Errorf("your token would go to %s without TLS: use https, or -b instead of --http", f.web.Host())
 	}
 	if f.web.LogsIn() {
 		f.warnOfExposure("your password goes")
@@ -100,7 +106,7 @@ func (f *webClient) askWithin(ctx context.Context, limit time.Duration, method, 
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, cli.ErrNotSent) && f.web.OverKafka():
+	case errors.Is(err, cli.ErrNotSent) && f.web.OverKafka(), errors.Is(err, tokensource.ErrNoToken):
 		return &explained{plain(err.Error()), err}
 	case errors.Is(err, cli.ErrNotSent):
 		return &explained{fmt.Sprintf("no broker responds at %s (--http says where a broker's http.address is): %s", host, plain(err.Error())), err}
@@ -127,6 +133,8 @@ func (f *webClient) explain(refusal *cli.WebError) string {
 	case refusal.Status == http.StatusUnauthorized && f.web.OverKafka():
 		return host + " does not allow this to an anonymous client: name a listener that authenticates with -b, and your credentials with --config. " +
 			"If no listener authenticates, run this on the broker's machine with -b localhost:PORT, or use --http"
+	case refusal.Status == http.StatusUnauthorized && f.web.SendsToken():
+		return host + " rejects the token of --config; the broker's log has the reason"
 	case refusal.Status == http.StatusUnauthorized && f.web.LogsIn():
 		return host + " does not take the user name and password of --config"
 	case refusal.Status == http.StatusUnauthorized:

@@ -61,6 +61,7 @@ func (p *plan) checkMetadata() error {
 		p.warn("The schemas and their ids stay in the topic %s. Start another schema registry on that topic, as docs/export.md shows. "+
 			"Kafka's users and ACLs do not protect that registry's HTTP port.", metadata.SchemasTopic)
 	}
+	p.warnOfGroupACLs()
 	p.checkReassignments()
 	p.checkRelease()
 	return err

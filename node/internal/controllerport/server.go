@@ -92,6 +92,7 @@ func (c *controllerClient) logsInAgain(frame []byte) (taken bool, err error) {
 	if c.admitted != nil {
 		taken, err = c.admitted.LogsInAgain(frame)
 		c.who = c.admitted.Who
+		c.info.Groups = c.admitted.Groups()
 	}
 	return taken, err
 }
@@ -101,6 +102,7 @@ func (s *Server) client(c net.Conn) *controllerClient {
 	o.info = handler.ConnInfo{Listener: s.name, FromNodes: !s.secured}
 	if a, ok := c.(*secure.Admitted); ok {
 		o.who, o.admitted = a.Who, a
+		o.info.Groups = a.Groups()
 		o.info.FromNodes = o.info.FromNodes || a.Node
 	}
 	o.info.Principal = o.who.String()

@@ -33,6 +33,7 @@ var (
 		{"The disks", (*exam).checkDisks},
 		{"The file descriptors", (*exam).checkDescriptors},
 		{"The certificates", (*exam).checkCertificates},
+		{"The identity provider", (*exam).checkTokens},
 		{"The readiness", (*exam).checkReadiness},
 	}
 	brokerChecks = []check{
@@ -48,7 +49,7 @@ var (
 // causesFirst orders the kinds of findings, so that each can only be the symptom of an earlier one. docs/doctor.md explains each kind.
 var causesFirst = []string{
 	"certificate", "quorum", "broker-down", "voter-down", "descriptors", "advertised-address", "disk", "node-unreachable", "node-warning", "clock",
-	"settings-differ", "upgrade", "maintenance", "memory",
+	"settings-differ", "upgrade", "maintenance", "memory", "token-keys", "acl-groups",
 	"no-leader", "min-isr", "under-replicated", "one-replica", "balancer", "bucket", "backup", "tier", "link", "compaction", "topic-rule",
 	"client-login", "client-denied", "client-throttled", "unknown-topic", "similar-topic", "schema-error", "client-error", "open-transaction", "client-connections", "client-load",
 	"group-poison-record", "group-crashing", "group-rebalancing", "group-subscriptions", "group-unassigned", "group-no-members", "group-stuck", "group-behind",

@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/handler"
 	"github.com/gregor-broker/gregor/broker/lag"
+	"github.com/gregor-broker/gregor/broker/secure"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
@@ -51,6 +52,7 @@ type Doctor struct {
 	Calls        *rpc.Router
 	Logs         *storage.Manager
 	Certificates func() map[string]*x509.Certificate
+	Tokens       func() []secure.TokenStatus
 	// Readiness has the checks of /readyz whose texts name their cure.
 	Readiness []service.Check
 	// Broker is nil on a node that is only a controller.
@@ -60,6 +62,8 @@ type Doctor struct {
 // Broker has the parts that only a broker has.
 type Broker struct {
 	MayDescribe func(who auth.Requester, kind metadata.ACLResourceType, name string) bool
+	// MayDescribeConfigs decides who sees a topic's values and rules.
+	MayDescribeConfigs func(who auth.Requester, topic string) bool
 	// Quorum is nil unless several controllers embed etcd.
 	Quorum       handler.Quorum
 	Partitions   *replication.Manager

@@ -16,16 +16,19 @@ import (
 func (e *exam) checkTopicRules(context.Context) {
 	e.checkStoredRules()
 	keys := dynamic.Rules(e.Config)
-	beyondLimit, misnamed := map[string][]string{}, map[string][]string{} // the topics, by rule
+	beyondLimit, misnamed, uncapped := map[string][]string{}, map[string][]string{}, map[string][]string{} // the topics, by rule
 	examples := map[string]string{}
 	for _, t := range e.img.Topics() {
 		rules := e.img.TopicRules(t.Name)
-		if len(rules) == 0 || !e.seesTopic(t.Name) {
+		if len(rules) == 0 || !e.seesTopic(t.Name) || !e.MayDescribeConfigs(e.who, t.Name) {
 			continue
 		}
 		for _, r := range rules {
 			if r.Denies(topicrule.Create) {
 				misnamed[r.Key] = append(misnamed[r.Key], t.Name)
+			}
+			if r.CapsOnlyRetention() && !e.Config.Topic(t.Configs).Delete {
+				uncapped[r.Key] = append(uncapped[r.Key], t.Name)
 			}
 		}
 		for _, v := range e.img.RuleViolations(t, keys) {
@@ -41,6 +44,11 @@ func (e *exam) checkTopicRules(context.Context) {
 			detail("Topics: %s. For example, %s.", diagnosis.List(topics), examples[rule]).
 			cure("Change these topics with gregor topic alter, or add them to the rule's term except. See docs/topic-rules.md")
 	}
+	for rule, topics := range uncapped {
+		e.reportRule(diagnosis.Note, "The retention in the rule %s has no effect on %s", rule, topics).
+			detail("Topics: %s. Their cleanup.policy lacks delete, so their records never expire.", diagnosis.List(topics)).
+			cure("Add cleanup.policy:delete to the rule, or cleanup.policy:delete|compact if compacted topics are intended. See docs/topic-rules.md")
+	}
 	for rule, topics := range misnamed {
 		e.reportRule(diagnosis.Note, "The rule %s does not allow the names of %s", rule, topics).
 			detail("Topics: %s. They keep working, but could not be created again.", diagnosis.List(topics)).
@@ -54,15 +62,39 @@ func (e *exam) reportRule(severity diagnosis.Severity, summary, rule string, top
 	return f
 }
 
-// checkStoredRules finds the invalid rules that an older release or an import has stored.
+// checkStoredRules finds the settings that look like rules and do nothing. An older release or an import can store invalid rules.
 func (e *exam) checkStoredRules() {
-	for key, text := range e.img.Config(metadata.ConfigResource{Type: metadata.ConfigBroker}) {
+	const correctIt = "If the setting is meant as a rule, correct it. See docs/topic-rules.md"
+	settings := e.img.Config(metadata.ConfigResource{Type: metadata.ConfigBroker})
+	matching := e.rulesWithTopics(settings)
+	for key, text := range settings {
 		if !topicrule.IsKey(key) {
+			if _, err := topicrule.Parse(topicrule.Prefix+"any", text, nil); err == nil {
+				e.report(diagnosis.Note, "topic-rule", "The setting %s looks like a topic rule, but has no effect", quoted(key)).
+					detail("The key of a rule is %sNAME.", topicrule.Prefix).cure(correctIt)
+			}
 			continue
 		}
-		if _, err := topicrule.Parse(key, text, config.ValidateTopicConfig); err != nil {
+		switch rule, err := topicrule.Parse(key, text, config.ValidateTopicConfig); {
+		case err != nil:
 			e.report(warningIf(topicrule.IsMeant(key, text)), "topic-rule", "The setting %s is not a valid topic rule", quoted(key)).
-				detail("%s.", diagnosis.Clip(err.Error())).cure("If the setting is meant as a rule, correct it. See docs/topic-rules.md")
+				detail("%s.", diagnosis.Clip(err.Error())).cure(correctIt)
+		case !matching[key] && !rule.Denies(topicrule.Create): // a naming convention matches no topic while all topics follow it
+			e.report(diagnosis.Note, "topic-rule", "The rule %s matches no topic", key).
+				detail("A pattern must match the whole name, so a prefix ends with *, as in topics:shop.*").
+				cure("Unless the rule is for future topics, correct its term topics. See docs/topic-rules.md")
 		}
 	}
+}
+
+// rulesWithTopics returns the keys of the rules that match at least one topic.
+func (e *exam) rulesWithTopics(settings map[string]string) map[string]bool {
+	index := topicrule.NewIndex(topicrule.Stored(settings))
+	keys := map[string]bool{}
+	for _, t := range e.img.Topics() {
+		for _, r := range index.For(t.Name) {
+			keys[r.Key] = true
+		}
+	}
+	return keys
 }

@@ -14,13 +14,13 @@ import (
 
 // Read is Parse, and warns of the ACLs that can match no request. If ACLs are enforced, such a Deny is an error, because access would be
 // wider than its author intends.
-func Read(text string, enforced bool, warn func(string)) ([]metadata.ACL, error) {
+func Read(text string, enforced, readsGroups bool, warn func(string)) ([]metadata.ACL, error) {
 	acls, err := Parse(text)
 	for _, acl := range acls {
 		p := aclcheck.Check(kmsg.CreateACLsRequestCreation{
 			ResourceType: kmsg.ACLResourceType(acl.Type), ResourceName: acl.Name, ResourcePatternType: kmsg.ACLResourcePatternType(acl.Pattern),
 			Principal: acl.Principal, Host: acl.Host, Operation: kmsg.ACLOperation(acl.Operation),
-		}, auth.MisspeltName)
+		}, auth.MisspeltName, readsGroups)
 		if advice := adviceOnSurplusWords(acl.Principal); advice != "" {
 			p = aclcheck.Problem{Text: advice, Certain: true}
 		}

@@ -35,7 +35,7 @@ func TestAnACLThatMatchesNothingIsReported(t *testing.T) {
 			enforced, fails bool
 		}{{"Allow", true, false}, {"Deny", false, false}, {"Deny", true, want != ""}} {
 			var said string
-			_, err := Read(c.permission+" "+entry, c.enforced, func(warning string) { said = warning })
+			_, err := Read(c.permission+" "+entry, c.enforced, false, func(warning string) { said = warning })
 			if err != nil {
 				said = err.Error()
 			}
@@ -52,7 +52,7 @@ func TestADenyThatCouldBeIntendedOnlyWarns(t *testing.T) {
 		"bob Read Group:LITERAL:a,b",
 	} {
 		warned := false
-		if _, err := Read("Deny User:"+entry, true, func(string) { warned = true }); err != nil || !warned {
+		if _, err := Read("Deny User:"+entry, true, false, func(string) { warned = true }); err != nil || !warned {
 			t.Errorf("%s: warned %v, error %v", entry, warned, err)
 		}
 	}

@@ -35,6 +35,7 @@ type Controller struct {
 // Kafka's protocol are authorized one by one later. A connection ends when it loses the permission that admitted it.
 func (c Controller) Authorize(ctx context.Context, a *secure.Admitted) error {
 	client := clientAt(a.Who, a.RemoteAddr())
+	client.Groups = a.Groups()
 	switch {
 	case a.LoginMissing:
 		// Clients often get the nodes' key together with the CA certificate, as in a Kubernetes Secret.
@@ -56,9 +57,13 @@ func (c Controller) isSuperUser(principal string) bool {
 	return c.Authorizer == nil || c.Authorizer.IsSuperUser(principal)
 }
 
-// hasClusterAction is false until the ACLs are known.
+// hasClusterAction is false until the ACLs are known. A group can deny this permission but not grant it, because a connection to the
+// metadata store outlasts its token.
 func (c Controller) hasClusterAction(client access.Client) bool {
-	return c.Image() != nil && c.Authorizer.Foresee(client, access.ClusterAction).Allowed
+	if c.Image() == nil || !c.Authorizer.Foresee(client, access.ClusterAction).Allowed {
+		return false
+	}
+	return client.Groups.IsZero() || c.hasClusterAction(access.Client{Principal: client.Principal, Host: client.Host})
 }
 
 func clientAt(who auth.Principal, from net.Addr) access.Client {

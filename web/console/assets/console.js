@@ -31,7 +31,8 @@ document.addEventListener("click", async (event) => {
     link.setAttribute("aria-expanded", "false");
     return;
   }
-  const record = (await fetched(link.href)).querySelector("#record");
+  // After a login has expired, a proxy redirects to the provider, which only a navigation can follow.
+  const record = (await fetched(link.href).catch(() => null))?.querySelector("#record");
   if (!record) return location.assign(link.href);
   record.querySelectorAll("[id]").forEach((e) => e.removeAttribute("id"));
   record.removeAttribute("id");
@@ -121,7 +122,11 @@ if (live) {
     skipped += news.skipped;
     add(lines);
   });
-  events.addEventListener("error", () => { state.textContent = "The broker does not answer. Trying again."; });
+  events.addEventListener("error", () => {
+    // A browser reconnects after a lost connection, but not after a rejection or a redirect to a login page.
+    const stopped = events.readyState === EventSource.CLOSED;
+    state.textContent = stopped ? "The list has stopped, perhaps because your login has expired. Reload the page." : "The broker does not answer. Trying again.";
+  });
   pause.addEventListener("click", () => {
     paused = !paused;
     if (!paused) show();

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -16,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/secure"
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/tokensource"
 )
 
 const propertyPrefix = "schema.registry."
@@ -49,7 +51,7 @@ func Open(props cli.Properties, timeout time.Duration) (*Registry, error) {
 	if err != nil {
 		return nil, err
 	}
-	opts, err := credentials(props)
+	opts, err := credentials(props, urls)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +84,7 @@ func Open(props cli.Properties, timeout time.Duration) (*Registry, error) {
 	return &Registry{client: client, host: strings.Join(hosts, ",")}, err
 }
 
-func credentials(props cli.Properties) ([]sr.ClientOpt, error) {
+func credentials(props cli.Properties, urls []*url.URL) ([]sr.ClientOpt, error) {
 	get := func(key string) string { return strings.TrimSpace(cmp.Or(props[propertyPrefix+key], props[key])) }
 	switch token, userInfo := get("bearer.auth.token"), get("basic.auth.user.info"); {
 	case token != "":
@@ -100,7 +102,41 @@ func credentials(props cli.Properties) ([]sr.ClientOpt, error) {
 		}
 		return []sr.ClientOpt{sr.BasicAuth(user, password)}, nil
 	}
+	switch strings.ToUpper(get("bearer.auth.credentials.source")) {
+	case "SASL_OAUTHBEARER_INHERIT":
+		return renewedTokens(maps.Clone(props), get, urls)
+	case "OAUTHBEARER":
+		return renewedTokens(cli.Properties{"https.ca.location": props["https.ca.location"], tokensource.CAKey: props[tokensource.CAKey]}, get, urls)
+	}
 	return nil, nil
+}
+
+// renewedTokens authenticates with the tokens of an endpoint. The registry's own properties overwrite the inherited properties.
+func renewedTokens(inherited cli.Properties, get func(key string) string, urls []*url.URL) ([]sr.ClientOpt, error) {
+	for _, address := range urls {
+		if err := tokensource.CheckRecipient(address); err != nil {
+			return nil, err
+		}
+	}
+	const endpointKey = "bearer.auth.issuer.endpoint.url"
+	for key, own := range map[string]string{
+		tokensource.URLKey: endpointKey, tokensource.ScopeKey: "bearer.auth.scope",
+		tokensource.ClientIDKey: "bearer.auth.client.id", tokensource.ClientSecretKey: "bearer.auth.client.secret",
+	} {
+		inherited[key] = cmp.Or(get(own), inherited[key])
+	}
+	if inherited[tokensource.URLKey] == "" {
+		return nil, errors.New("bearer.auth.credentials.source needs " + endpointKey)
+	}
+	settings, err := secure.TokenProperties(inherited)
+	if err != nil {
+		return nil, err
+	}
+	tokens, err := tokensource.New(settings)
+	if err != nil {
+		return nil, fmt.Errorf("the properties bearer.auth.* of the schema registry: %w", err)
+	}
+	return []sr.ClientOpt{sr.PreReq(tokens.Authorize)}, nil
 }
 
 // Discover tries an address that the user has not named, so it sends no credentials. The registry must say that it belongs

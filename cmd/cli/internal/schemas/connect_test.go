@@ -72,3 +72,25 @@ func TestDiscoverWantsTheRegistryOfTheCluster(t *testing.T) {
 		}
 	}
 }
+
+func TestTokensFromAnEndpoint(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { // both the provider and the registry
+		client, _, _ := r.BasicAuth()
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprintf(w, `{"access_token":%q,"schema":%q}`, client, r.Header.Get("Authorization"))
+	}))
+	defer server.Close()
+	for source, props := range map[string]cli.Properties{
+		"OAUTHBEARER":              {"bearer.auth.issuer.endpoint.url": server.URL, "bearer.auth.client.id": "shop", "bearer.auth.client.secret": "s"},
+		"SASL_OAUTHBEARER_INHERIT": {"sasl.oauthbearer.token.endpoint.url": server.URL, "sasl.oauthbearer.client.id": "shop", "sasl.oauthbearer.client.secret": "s"},
+	} {
+		props[URLProperty], props["bearer.auth.credentials.source"] = server.URL, source
+		if got, err := fetchSchema(t, props); err != nil || got != "Bearer shop" {
+			t.Errorf("%s: %q, %v", source, got, err)
+		}
+		props[URLProperty] += ",http://registry.invalid"
+		if _, err := Open(props, time.Minute); err == nil {
+			t.Errorf("%s: a token may go to the second address without TLS", source)
+		}
+	}
+}

@@ -37,3 +37,23 @@ func TestSettingOfAPlugInIsOnlyANote(t *testing.T) {
 		c.finds("^note topic-rule: The setting topic.rule.max.partitions is not")
 	})
 }
+
+func TestRulesWithoutEffect(t *testing.T) {
+	simulate(t, withAuthorizer(), func(t *testing.T, c cluster) {
+		set := func(key, value string) {
+			c.must(c.admin().AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: key, Value: &value}}))
+		}
+		c.CreateTopic("logs.web", 1, 1, "cleanup.policy=compact")
+		c.CreateTopic("logs.wages", 2, 1)
+		c.allow(kadm.NewACLs().Topics("logs.wages"), "User:ANONYMOUS", kadm.OpDescribe) // but not DescribeConfigs
+		set("topic.rule.names", "topics:* except:logs.* deny:create")
+		set("topic.rule.small", "topics:logs.wages partitions:1")
+		c.finds()
+
+		set("topic.rule.week", "topics:logs.* retention.ms:..604800000")
+		set("topic.rule.prefix", "topics:logs. deny:delete")
+		set("topic.rules.keep", "topics:logs.* deny:delete")
+		c.finds(`^note topic-rule: The retention in the rule topic.rule.week has no effect on 1 topic \| Topics: logs.web`,
+			"note topic-rule: The rule topic.rule.prefix matches no topic", "note topic-rule: The setting topic.rules.keep looks like a topic rule")
+	})
+}

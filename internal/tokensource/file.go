@@ -1,0 +1,38 @@
+package tokensource
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+)
+
+// maxFileBytes is the default of sasl.server.max.receive.size.
+const maxFileBytes = 512 << 10
+
+// tokenFile is the path of a file that another program keeps current, so each authentication reads the file again.
+type tokenFile string
+
+func (path tokenFile) read(context.Context) (string, error) {
+	file, err := os.Open(string(path))
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	data, err := io.ReadAll(io.LimitReader(file, maxFileBytes+1))
+	if err != nil {
+		return "", err
+	}
+	token := strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff"))
+	switch {
+	case len(data) > maxFileBytes:
+		return "", fmt.Errorf("the file is larger than %d bytes", maxFileBytes)
+	case token == "":
+		return "", errors.New("the file is empty")
+	case strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' || r == '"' }):
+		return "", errors.New("the file must contain only the token: on one line, in UTF-8, and without JSON, quotes or the word Bearer")
+	}
+	return token, nil
+}

@@ -1,0 +1,115 @@
+package node_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/broker/source"
+	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/node/follow"
+)
+
+func TestOAuthIssuerMayBeDown(t *testing.T) {
+	issuer := startIssuer(t)
+	issuer.down.Store(true)
+	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+		n := issuer.startBroker(t, c, "sasl.oauthbearer.jwks.endpoint.refresh.ms=60000")
+		accepts := func() bool { return presentToken(newTranscript(t, n), issuer.token("ada")) == "" }
+		if accepts() {
+			t.Error("a token is accepted without keys")
+		}
+		awaitFinding(n, "token-keys", "rejects all tokens", "503")
+		issuer.down.Store(false)
+		clustertest.TrueWithin(t, 10*time.Second, "a token is accepted", accepts)
+
+		issuer.down.Store(true)
+		<-time.After(time.Minute)
+		awaitFinding(n, "token-keys", "previous keys still work")
+		if !accepts() {
+			t.Error("the previous keys are gone")
+		}
+	})
+}
+
+func TestOAuthRejectionsReachTheDoctor(t *testing.T) {
+	issuer, other := startIssuer(t), startIssuer(t)
+	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+		n := issuer.startBroker(t, c)
+		registerWithToken(n, issuer.sign(issuer.content("EdDSA", "ada", auth.Claims{"aud": "mail"})), "s")
+		awaitFinding(n, `it has "mail", and the broker expects "kafka"`)
+
+		client := newTranscript(t, n)
+		if told := presentToken(client, other.token("ada")); told != `{"status":"invalid_token"}` {
+			t.Errorf("the client is told %s", told)
+		}
+		client.Conn.Close() // before the end of the exchange
+		awaitFinding(n, `it has "`+other.url+`", and the broker expects "`+issuer.url)
+	})
+}
+
+func TestOAuthOnTheInterBrokerListenerAloneIsLogged(t *testing.T) {
+	issuer := startIssuer(t)
+	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+		n := issuer.startBroker(t, c, twoClientListeners)
+		c.AwaitLine("accept no tokens, because only the inter-broker listener does")
+		registerWithToken(n, issuer.token("ada"), "s")
+		c.AwaitLine("no listener for clients accepts signed tokens")
+	})
+}
+
+func TestOAuthHeadersMayBeLarge(t *testing.T) {
+	issuer := startIssuer(t)
+	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+		n := issuer.startBroker(t, c)
+		for _, address := range []string{n.ConsoleURL() + "topics", n.SchemaRegistryURL() + "/subjects"} {
+			if status, _ := n.Request("GET", address, "", "Authorization", "Bearer "+issuer.token("ada"), "Cookie", "a="+strings.Repeat("b", 100_000)); status != 200 {
+				t.Errorf("%s: %d", address, status)
+			}
+		}
+	})
+}
+
+func TestOAuthForALink(t *testing.T) {
+	issuer := startIssuer(t)
+	path := filepath.Join(t.TempDir(), "token")
+	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+		to := c.Standalone("follow.token.endpoint.urls=file:" + path)
+		from := issuer.startBroker(t, c, "listeners=LOCAL://127.0.0.1:0,CLIENTS://127.0.0.1:0", "inter.broker.listener.name=LOCAL")
+		from.CreateTopic("orders", 1, 1)
+		renewToken := func() {
+			if err := os.WriteFile(path, []byte(issuer.token("link")), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		add := func(endpoint string) error {
+			properties, err := source.Inline(map[string]string{
+				"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url": endpoint,
+			})
+			if err == nil {
+				_, err = to.Follow().Add(t.Context(), follow.AddRequest{Name: "old", Servers: []string{from.Addr("CLIENTS")}, Properties: properties})
+			}
+			return err
+		}
+		renewToken()
+		if err := add("file:" + path + "2"); err == nil || !strings.Contains(err.Error(), "follow.token.endpoint.urls") {
+			t.Errorf("a file that is not listed: %v", err)
+		}
+		if err := add("file:" + path); err != nil {
+			t.Fatal(err)
+		}
+		for range 4 { // beyond the first token's lifetime and the clock skew
+			<-time.After(30 * time.Second)
+			renewToken()
+		}
+		from.Produce("orders", "a")
+		to.WantValues("orders", "a")
+		err := to.Follow().Change(t.Context(), "old", follow.Change{Servers: []string{from.Addr("LOCAL")}})
+		if err == nil || !strings.Contains(err.Error(), "no new address") {
+			t.Errorf("sending the token to another address: %v", err)
+		}
+	})
+}

@@ -51,6 +51,18 @@ func (v *Values) AdvertisedListeners() ([]Listener, error) {
 	return out, nil
 }
 
+// AdvertisedHost returns the host that clients get for a listener that advertises host, or "" for this machine's name. A broker
+// without any listener settings is for local trials, so it advertises localhost.
+func (v *Values) AdvertisedHost(host string) string {
+	switch {
+	case host != "" && host != "0.0.0.0" && host != "::":
+		return host
+	case !v.IsSet("listeners") && !v.IsSet("advertised.listeners"):
+		return "localhost"
+	}
+	return ""
+}
+
 func (v *Values) isControllerListener(name string) bool {
 	for _, c := range v.List("controller.listener.names") {
 		if strings.EqualFold(c, name) {

@@ -53,17 +53,10 @@ func clientListeners(v *config.Values, hostname func() (string, error)) ([]liste
 	return out, nil
 }
 
-// reachable decides on the host that clients are told of: the advertised one,
-// or else this machine's name. With no listener configured at all the broker is
-// one to try things with, and localhost is where its clients are.
+// reachable returns the host that clients get for a listener.
 func reachable(v *config.Values, l listener, hostname func() (string, error)) (string, error) {
-	switch l.advertisedHost {
-	case "", "0.0.0.0", "::":
-	default:
-		return l.advertisedHost, nil
-	}
-	if !v.IsSet("listeners") && !v.IsSet("advertised.listeners") {
-		return "localhost", nil
+	if host := v.AdvertisedHost(l.advertisedHost); host != "" {
+		return host, nil
 	}
 	host, err := hostname()
 	if err != nil {

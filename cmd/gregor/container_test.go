@@ -84,6 +84,9 @@ func TestPermissionHint(t *testing.T) {
 	if got, want := permissionHint(err), fmt.Sprintf("runs as user %d, and %s belongs to user %[1]d", os.Geteuid(), dir); !strings.Contains(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
+	if got := permissionHint(&os.PathError{Op: "remove", Path: dir, Err: os.ErrPermission}); !strings.Contains(got, filepath.Dir(dir)+" belongs") {
+		t.Errorf("a removal needs the parent directory: %q", got)
+	}
 }
 
 func TestVersionFlag(t *testing.T) {

@@ -18,6 +18,9 @@ func permissionHint(err error) string {
 		return ""
 	}
 	path := denied.Path
+	if denied.Op == "remove" || denied.Op == "unlinkat" { // that needs write permission on the directory, whoever owns the file
+		path = filepath.Dir(path)
+	}
 	info, err := os.Stat(path)
 	for err != nil && path != filepath.Dir(path) {
 		path = filepath.Dir(path)

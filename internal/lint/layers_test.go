@@ -158,7 +158,7 @@ var layers = map[string]layer{
 
 	// gregor export.
 	"cmd/internal/export": {
-		ours:  []string{"cmd/internal/...", "config", "kraft", "metadata", "metadata/backup", "node", "storage", "storage/vfs"},
+		ours:  []string{"cmd/internal/...", "config", "kraft", "metadata", "metadata/backup", "node", "protocol", "storage", "storage/vfs"},
 		third: []string{zerolog},
 	},
 	"cmd/internal/export/etcdlog":      {third: append([]string{"google.golang.org/protobuf"}, etcd...)},

@@ -26,7 +26,7 @@ func (e *exporter) clone(ctx context.Context, r *report) error {
 	}
 	if r.Broker {
 		if err := e.cloneLogs(ctx, r); err != nil {
-			return err
+			return errors.Join(err, e.discardOutputs()) // a repetition begins again anyway
 		}
 	}
 	if err := e.settleOutputs(); err != nil {
@@ -142,7 +142,7 @@ func (e *exporter) takeLog(l *replica) (err error) {
 	d := e.dirs[l.Dir]
 	if metadata.IsInternal(l.Topic) {
 		l.Coordinator, err = readCoordinator(filepath.Join(d.work(), l.String()), l.Topic)
-		return err
+		return l.noteDamage(err)
 	}
 	return os.Rename(filepath.Join(d.work(), l.String()), filepath.Join(d.To, l.String()))
 }

@@ -10,8 +10,8 @@
 //
 // Three rules keep the data safe:
 //
-//   - Kafka truncates and appends in place. So a segment stays a hard link only if all its records are committed, and another segment
-//     follows it.
+//   - Kafka truncates and appends in place. So a segment stays a hard link only if no clean election can truncate it, and another
+//     segment follows it.
 //   - Kafka does not start without meta.properties, which is written when all else is durable.
 //   - An output has a marker file from its first write to its last. Only a marked output is replaced, and only if no broker has run on it.
 package export

@@ -77,7 +77,7 @@ func elect(p *metadata.Partition, logs map[int32]*replica) *election {
 	return e
 }
 
-// settled returns a node's log with the offsets that Kafka gets. Kafka will not truncate the log below that high watermark.
+// settled returns a node's log with the offsets that Kafka gets.
 func (e *election) settled(node int32) replica {
 	l := *e.logs[node]
 	last := l.HighWatermark - 1
@@ -87,6 +87,12 @@ func (e *election) settled(node int32) replica {
 		l.HighWatermark = max(e.best.HighWatermark, l.Start)
 	case last >= e.best.End || l.epochAt(last) != e.best.epochAt(last):
 		l.HighWatermark = 0 // the replica may have missed an unclean election
+	}
+	l.keptBelow = l.HighWatermark
+	// Kafka's first ISR has only copies of the best log, and a replica joins it only with all of these records. So each prefix of the
+	// best log stays whole. Without leader epochs, a follower would truncate to its high watermark.
+	if l.lastEpoch() >= 0 && l.End <= e.best.End && l.lastEpoch() == e.best.epochAt(l.End-1) {
+		l.keptBelow = l.End
 	}
 	return l
 }

@@ -73,7 +73,9 @@ func DryRun(ctx context.Context, o Options) error {
 		if err != nil {
 			return err
 		}
-		e.previewCoordinators(r)
+		if err := e.previewCoordinators(r); err != nil {
+			return err
+		}
 		p, err := e.preview(r)
 		if err != nil {
 			return err
@@ -200,6 +202,9 @@ func (e *exporter) resume(reports []*report) (*report, error) {
 
 func (e *exporter) finish(ctx context.Context, p *plan, own *report) error {
 	p.describe(e.Out)
+	if err := e.checkFinishSpace(p, own); err != nil {
+		return interrupted(err)
+	}
 	if err := e.complete(ctx, p, own); err != nil {
 		return interrupted(err)
 	}

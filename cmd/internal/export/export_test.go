@@ -27,6 +27,9 @@ const testCluster = "MkU3OEVBNTcwNTJENDM2Qg"
 
 var ordersID = metadata.ID{7}
 
+// groupKey is the key of the metadata of the classic group g.
+var groupKey = []byte{0, 2, 0, 1, 'g'}
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -46,6 +49,7 @@ type stopped struct {
 	t     *testing.T
 	root  string
 	nodes int
+	topic string
 	kvs   []metadata.KV
 	out   bytes.Buffer
 }
@@ -57,9 +61,13 @@ type testLog struct {
 }
 
 func newStopped(t *testing.T, p metadata.Partition, logs ...testLog) *stopped {
-	s := &stopped{t: t, root: t.TempDir(), nodes: len(logs)}
+	return newStoppedWith(t, "orders", p, logs...)
+}
+
+func newStoppedWith(t *testing.T, topic string, p metadata.Partition, logs ...testLog) *stopped {
+	s := &stopped{t: t, root: t.TempDir(), nodes: len(logs), topic: topic}
 	h := metadata.Inheritance{ClusterID: testCluster, Features: map[string]int16{featureMetadata: 33, featureELR: 1}}
-	h.Topics = []*metadata.Topic{{Name: "orders", ID: ordersID, Partitions: []*metadata.Partition{&p}}}
+	h.Topics = []*metadata.Topic{{Name: topic, ID: ordersID, Partitions: []*metadata.Partition{&p}}}
 	for i, l := range logs {
 		p.Replicas = append(p.Replicas, int32(i+1))
 		h.Brokers = append(h.Brokers, metadata.Heir{ID: int32(i + 1)})
@@ -91,11 +99,11 @@ func (s *stopped) open(node int, use func(*storage.Manager)) {
 func (s *stopped) writeLog(m *storage.Manager, content testLog) {
 	cfg := storage.DefaultLogConfig()
 	cfg.SegmentBytes = 1000
-	l, err := m.CreateLogIn(m.DirPaths()[0], storage.TopicPartition{Topic: "orders"}, storage.TopicID(ordersID), cfg)
+	l, err := m.CreateLogIn(m.DirPaths()[0], storage.TopicPartition{Topic: s.topic}, storage.TopicID(ordersID), cfg)
 	must(s.t, err)
 	must(s.t, l.TruncateFullyAndStartAt(content.start))
 	for _, epoch := range content.epochs {
-		_, err := l.AppendAsFollower(coordinators.Record{Value: make([]byte, 800)}.AppendBatch(nil, l.LogEndOffset(), epoch), epoch)
+		_, err := l.AppendAsFollower(coordinators.Record{Key: groupKey, Value: make([]byte, 800)}.AppendBatch(nil, l.LogEndOffset(), epoch), epoch)
 		must(s.t, err)
 	}
 	l.SetHighWatermark(content.committed)
@@ -142,17 +150,20 @@ func (s *stopped) segments(node int) (kinds string) {
 	return kinds
 }
 
-func TestOnlyCommittedSegmentsStayLinked(t *testing.T) {
+func TestOnlyDivergedSegmentsAreCopied(t *testing.T) {
 	s := newStopped(t, metadata.Partition{Leader: 1, LeaderEpoch: 2, ISR: []int32{1, 2}},
 		testLog{epochs: []int32{0, 2, 2, 2}, committed: 2},
-		testLog{epochs: []int32{0, 2}, committed: 2},
+		testLog{epochs: []int32{0, 2}, committed: 1},
 		testLog{epochs: []int32{0, 0, 0}, committed: 3}) // it has missed an unclean election
 	s.onAll(Prepare)
 	s.onAll(Finish)
-	for i, want := range []string{"LLcc", "LLc", "ccc"} {
+	for i, want := range []string{"LLLLc", "LLc", "ccc"} {
 		if got := s.segments(i + 1); got != want {
 			t.Errorf("node %d has the segments %s, want %s", i+1, got, want)
 		}
+	}
+	if announced := strings.Count(s.out.String(), "more to copy, because Kafka may truncate these replicas: orders-0"); announced != 1 {
+		t.Errorf("%d nodes have announced copies:\n%s", announced, &s.out)
 	}
 	if found := regexp.MustCompile(`fingerprint \w+:`).FindAllString(s.out.String(), -1); len(found) != 3 || len(slices.Compact(found)) != 1 {
 		t.Errorf("fingerprints %q", found)
@@ -325,7 +336,7 @@ func (c *countdown) Err() error {
 }
 
 func TestInterruptedFinishIsRepeated(t *testing.T) {
-	s := newStopped(t, metadata.Partition{Leader: 1, ISR: []int32{1, 2}}, testLog{epochs: []int32{0, 0, 0, 0}, committed: 1}, testLog{epochs: []int32{0}})
+	s := newStopped(t, metadata.Partition{Leader: 2, LeaderEpoch: 1, ISR: []int32{2}}, testLog{epochs: []int32{0, 0, 0, 0}, committed: 1}, testLog{epochs: []int32{0, 1}})
 	s.onAll(Prepare)
 	for checks := int32(0); ; checks++ {
 		ctx := &countdown{Context: t.Context()}
@@ -337,8 +348,73 @@ func TestInterruptedFinishIsRepeated(t *testing.T) {
 		if !errors.Is(err, context.Canceled) || exists(s.path("1-kafka/%s", metaFile)) {
 			t.Fatalf("after %d checks, Kafka could start, or the error is another: %v", checks, err)
 		}
+		if left, _ := filepath.Glob(s.path("1-kafka/*/*%s", tmpSuffix)); len(left) > 0 || exists(s.path("1-kafka/export-work")) {
+			t.Fatalf("after %d checks, temporary files are left: %v", checks, left)
+		}
 	}
 	if got := s.segments(1); got != "Lccc" {
 		t.Errorf("the segments are %s", got)
+	}
+}
+
+func TestFailedPrepareLeavesNothing(t *testing.T) {
+	s := newSingle(t)
+	o := s.options(1)
+	o.Copy = true
+	ctx := &countdown{Context: t.Context()}
+	ctx.left.Store(3)
+	if rejected(t, Prepare(ctx, o), "run it again"); exists(s.path("1-kafka")) {
+		t.Error("the output exists")
+	}
+}
+
+func TestSpaceIsAddedUpByFileSystem(t *testing.T) {
+	dir, needed := t.TempDir(), spaceNeeds{}
+	_, usable, err := vfs.OS{}.Usage(dir)
+	must(t, errors.Join(err, needed.add(filepath.Join(dir, "a"), usable/3*2)))
+	rejected(t, needed.add(filepath.Join(dir, "b"), usable/3*2), "has room for")
+}
+
+func TestDamagedReplicaOfACoordinator(t *testing.T) {
+	const firstSegment = "__consumer_offsets-0/00000000000000000000.log"
+	log := testLog{epochs: []int32{0, 0}, committed: 2}
+	write := func(name string, at int64) {
+		f, err := os.OpenFile(name, os.O_WRONLY, 0)
+		must(t, err)
+		_, err = f.WriteAt([]byte("??"), at)
+		must(t, errors.Join(err, f.Close()))
+	}
+
+	s := newStoppedWith(t, metadata.OffsetsTopic, metadata.Partition{Leader: 1, ISR: []int32{1, 2}}, log, log)
+	write(s.path("1/%s", firstSegment), 100)
+	must(t, DryRun(t.Context(), s.options(1)))
+	if !strings.Contains(s.out.String(), "on node 1 is damaged") {
+		t.Errorf("the dry run printed:\n%s", &s.out)
+	}
+	s.onAll(Prepare)
+	s.onAll(Finish)
+	if state, err := readCoordinator(s.path("1-kafka/__consumer_offsets-0"), metadata.OffsetsTopic); err != nil || len(state.Records) != 1 {
+		t.Errorf("the damaged node has %d records: %v", len(state.Records), err)
+	}
+
+	s = newStoppedWith(t, metadata.OffsetsTopic, metadata.Partition{Leader: 1, ISR: []int32{1}}, log)
+	o, last := s.options(1), s.path("1/__consumer_offsets-0/00000000000000000001.log")
+	info, err := os.Stat(last)
+	must(t, err)
+	for _, size := range []int64{info.Size() + 5, info.Size() + 1000, info.Size()} { // an append in progress, and preallocation
+		must(t, errors.Join(os.Truncate(last, size), DryRun(t.Context(), o)))
+	}
+	write(s.path("1/%s", firstSegment), 100)
+	rejected(t, DryRun(t.Context(), o), "checksum is wrong")
+	rejected(t, Single(t.Context(), o), "checksum is wrong")
+	o.Force = true
+	must(t, Single(t.Context(), o))
+}
+
+func TestIgnoredPluginsAreNamed(t *testing.T) {
+	s := newSingle(t)
+	must(t, DryRun(t.Context(), s.options(1, "metric.reporters=org.apache.kafka.common.metrics.JmxReporter, com.example.Reporter")))
+	if !strings.Contains(s.out.String(), "ignores metric.reporters, but Kafka fails to start unless its class path has com.example.Reporter.") {
+		t.Error(&s.out)
 	}
 }

@@ -103,12 +103,8 @@ func (e *exporter) completeLog(ctx context.Context, dir string, l replica) error
 	segments := segmentsOf(files)
 	appendable := false // whether the last segment is the output's own, and has records
 	for i, s := range segments {
-		end := l.End
-		if i+1 < len(segments) {
-			end = segments[i+1].base
-		}
 		linked := s.Links > 1
-		if linked && end > l.HighWatermark {
+		if needsCopy(segments, i, l) {
 			if err := e.replaceByCopy(ctx, filepath.Join(dir, s.Name)); err != nil {
 				return err
 			}
@@ -122,7 +118,17 @@ func (e *exporter) completeLog(ctx context.Context, dir string, l replica) error
 	return beginSegment(dir, l.End)
 }
 
+// needsCopy reports whether a segment of a log is a hard link that Kafka may truncate.
+func needsCopy(segments []segment, i int, l replica) bool {
+	end := l.End
+	if i+1 < len(segments) {
+		end = segments[i+1].base
+	}
+	return segments[i].Links > 1 && end > l.keptBelow
+}
+
 func (e *exporter) replaceByCopy(ctx context.Context, name string) error {
+	defer os.Remove(name + tmpSuffix) // after an error, it may hold the disk's last free bytes
 	if err := e.copier.Copy(ctx, name, name+tmpSuffix); err != nil {
 		return err
 	}

@@ -96,8 +96,8 @@ func (e *exporter) checkReplaceable(own *report) error {
 func (e *exporter) checkOutputs(own *report) error {
 	problems := []error{e.checkReplaceable(own)}
 	taken := e.sources()
-	needed := map[uint64]int64{} // by file system
-	for _, d := range e.dirs {
+	needed := spaceNeeds{}
+	for i, d := range e.dirs {
 		overlaps := func(other string) bool { return isInside(d.To, other) || isInside(other, d.To) }
 		switch above := transfer.Existing(d.To); {
 		case slices.ContainsFunc(taken, overlaps):
@@ -110,37 +110,11 @@ func (e *exporter) checkOutputs(own *report) error {
 		case !transfer.MayWrite(above):
 			problems = append(problems, &fs.PathError{Op: "create", Path: d.To, Err: fs.ErrPermission})
 		default:
-			problems = append(problems, e.checkSpace(d, needed))
+			problems = append(problems, e.checkCloneSpace(own, i, needed))
 		}
 		taken = append(taken, d.To)
 	}
 	return errors.Join(problems...)
-}
-
-func (e *exporter) checkSpace(d directory, needed map[uint64]int64) error {
-	var linked, copied int64
-	for tp, files := range d.logs {
-		links := e.links(filepath.Join(d.From, tp.String()), d.To)
-		for _, f := range files {
-			if links && linkable(f) {
-				linked += f.Size
-			} else {
-				copied += f.Size
-			}
-		}
-	}
-	e.say("%s -> %s: %s, up to %s to link, %s to copy", d.From, d.To, transfer.Count(len(d.logs), "replica"), transfer.Bytes(linked), transfer.Bytes(copied))
-	above := transfer.Existing(d.To)
-	device, err1 := transfer.Device(above)
-	_, usable, err2 := vfs.OS{}.Usage(above)
-	if err := errors.Join(err1, err2); err != nil {
-		return err
-	}
-	needed[device] += copied
-	if isRepeated := exists(filepath.Join(d.To, markerFile)); needed[device] > usable && !isRepeated { // a repetition frees its earlier copies
-		return fmt.Errorf("%s has room for %s, and the export needs %s. Free some space, or use --to", above, transfer.Bytes(usable), transfer.Bytes(needed[device]))
-	}
-	return nil
 }
 
 func (e *exporter) checkPrepared(own *report) error {
@@ -205,11 +179,12 @@ func (e *exporter) beginOutputs() error {
 	return nil
 }
 
+// discardOutputs removes unfinished outputs. It writes nothing, because the disk may be full.
 func (e *exporter) discardOutputs() error {
-	if err := e.beginOutputs(); err != nil {
-		return err
-	}
-	for _, d := range e.dirs {
+	for _, d := range slices.Backward(e.dirs) {
+		if err := removeExcept(d.To, func(name string) bool { return name == markerFile }); err != nil {
+			return err
+		}
 		if err := os.Remove(filepath.Join(d.To, markerFile)); err != nil {
 			return err
 		}
@@ -235,6 +210,9 @@ func (e *exporter) complete(ctx context.Context, p *plan, own *report) error {
 	}
 	if own.Broker {
 		if err := e.completeLogs(ctx, p, own); err != nil {
+			for _, d := range e.dirs {
+				err = errors.Join(err, os.RemoveAll(d.work()))
+			}
 			return err
 		}
 	}

@@ -53,6 +53,7 @@ func (e *exporter) newPlan(reports []*report) (p *plan, err error) {
 	p.convertConfigs()
 	p.convertClients()
 	p.checkTiers()
+	p.checkDamage()
 	p.checkDeletionPaused(e.Config)
 	return p, errors.Join(p.checkCluster(), p.checkMetadata())
 }
@@ -200,6 +201,7 @@ func (p *plan) assignedLogs() map[storage.TopicPartition]map[int32]*replica {
 			case !p.img.HasPartition(l.Topic, l.Partition) || t.ID != l.TopicID:
 				unknown = append(unknown, fmt.Sprintf("%s on node %d", l, r.Node))
 			case !slices.Contains(t.Partitions[l.Partition].Replicas, r.Node): // a reassignment has replaced this replica
+			case l.Damage != "":
 			case logs[l.TopicPartition] == nil:
 				logs[l.TopicPartition] = map[int32]*replica{r.Node: l}
 			default:

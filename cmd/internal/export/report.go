@@ -59,6 +59,11 @@ type replica struct {
 	// OpenProducers have a transaction without a marker.
 	OpenProducers []int64
 	Coordinator   coordinators.State
+	// Damage says why a coordinator's log cannot be read. The plan leaves such a replica out.
+	Damage string
+
+	// keptBelow is the offset below which no clean election in Kafka truncates the log. Only the plan knows it.
+	keptBelow int64
 }
 
 // A report's file is a gob inside gzip, whose checksum shows an incomplete copy.

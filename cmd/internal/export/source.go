@@ -14,10 +14,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregor-broker/gregor/cmd/internal/export/coordinators"
 	"github.com/gregor-broker/gregor/cmd/internal/export/properties"
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
-	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -180,28 +178,4 @@ func (e *exporter) listLogs(r *report, index int) error {
 		r.Replicas = append(r.Replicas, l)
 	}
 	return err
-}
-
-// previewCoordinators reads the coordinators' logs without recovery. Their ends may be torn or growing, so it keeps what it can read.
-func (e *exporter) previewCoordinators(r *report) {
-	for _, l := range r.Replicas {
-		if metadata.IsInternal(l.Topic) {
-			l.Coordinator, _ = readCoordinator(filepath.Join(e.dirs[l.Dir].From, l.String()), l.Topic)
-		}
-	}
-}
-
-func readCoordinator(dir, topic string) (coordinators.State, error) {
-	replay := coordinators.NewReplay(topic)
-	files, err := vfs.OS{}.List(dir)
-	for _, s := range segmentsOf(files) {
-		f, err := os.Open(filepath.Join(dir, s.Name))
-		if err != nil {
-			return replay.State(), err
-		}
-		if err := errors.Join(replay.ReadSegment(f), f.Close()); err != nil {
-			return replay.State(), fmt.Errorf("%s: %w", f.Name(), err)
-		}
-	}
-	return replay.State(), err
 }

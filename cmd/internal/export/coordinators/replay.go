@@ -64,10 +64,16 @@ func (r *Replay) ReadSegment(segment io.Reader) error {
 	return batches.Err()
 }
 
+// ErrUnfinished is the error of a segment that ends with a part of a batch, or with preallocated zeros.
+var ErrUnfinished = errors.New("the segment ends within a batch")
+
 func splitBatch(data []byte, atEOF bool) (advance int, batch []byte, err error) {
 	batch, _, err = protocol.NextBatch(data)
 	if len(data) == 0 || protocol.IsBatchShort(err) && !atEOF {
 		return 0, nil, nil
+	}
+	if err != nil && (protocol.IsBatchShort(err) || len(bytes.TrimLeft(data, "\x00")) == 0) {
+		return 0, nil, ErrUnfinished
 	}
 	return len(batch), batch, err
 }

@@ -57,6 +57,7 @@ func Build(n Node) (*File, error) {
 	f.fitInternalTopics()
 	f.keepDynamicTLS()
 	f.warnOfSecurity()
+	f.warnOfPlugins()
 	return f, f.connectNodes()
 }
 

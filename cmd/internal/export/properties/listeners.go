@@ -56,6 +56,9 @@ func (f *File) connectNodes() error {
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
+	for i := range advertised {
+		advertised[i].Host = v.AdvertisedHost(advertised[i].Host)
+	}
 	n := &network{bound: bound, advertised: advertised, protocols: protocols, user: "node-" + rand.Text()}
 	controller := strings.ToUpper(cmp.Or(cmp.Or(v.List("controller.listener.names")...), "CONTROLLER"))
 	voters := f.node.Voters

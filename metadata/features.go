@@ -196,6 +196,8 @@ func (i *Image) TooOld(id int32) string {
 		return "the cluster has more than 1 MiB of ACLs for one resource"
 	case i.Link() != nil && !s.live.Follows:
 		return "the cluster follows another one"
+	case i.Link().MigratesInSteps() && !s.live.Release08:
+		return "the cluster's link forwards writes, or has moved groups"
 	case !s.live.Tiers && i.hasTieredPartition():
 		return "the cluster has tiered topics"
 	}

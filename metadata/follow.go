@@ -97,6 +97,14 @@ type Link struct {
 	AcceptedHidden string `json:"acceptedHidden,omitempty"`
 	// Acknowledgements counts how often the operator has acknowledged the reports of missed and truncated records.
 	Acknowledgements int `json:"acknowledgements,omitempty"`
+	// Forward says that producers' batches for mirror topics are written to the source.
+	Forward bool `json:"forward,omitempty"`
+	// AcceptedRisks names the risks of forwarding that the operator has confirmed.
+	AcceptedRisks []string `json:"acceptedRisks,omitempty"`
+	// LowProducerIDs is Image.GaveLowProducerIDs as it was before the link.
+	LowProducerIDs bool `json:"lowProducerIds,omitempty"`
+	// MovedGroups is sorted by name.
+	MovedGroups []MovedGroup `json:"movedGroups,omitempty"`
 
 	State LinkState `json:"state"`
 	// Switch is the last one that was asked for.
@@ -170,8 +178,16 @@ func (l *Link) Copies() bool {
 // HoldsGroups says whether groups and transactions wait for the switch. l may be nil.
 func (l *Link) HoldsGroups() bool { return l != nil && l.State != LinkOwn && l.Groups != GroupsNone }
 
-// Holds says whether a group or a transactional id waits for the switch. l may be nil.
-func (l *Link) Holds(id string) bool { return l.HoldsGroups() && !strings.HasPrefix(id, TrialPrefix) }
+// Holds says whether a group waits for the switch. l may be nil.
+func (l *Link) Holds(id string) bool {
+	return l.HoldsGroups() && !strings.HasPrefix(id, TrialPrefix) && l.Group(id).Place != GroupMoved
+}
+
+// HoldsTransaction says whether a transactional id waits for the switch. A copy of the source's transaction log has no partition for
+// the ids of TrialPrefix. l may be nil.
+func (l *Link) HoldsTransaction(id string) bool {
+	return l.HoldsLogs() || l.HoldsGroups() && !strings.HasPrefix(id, TrialPrefix)
+}
 
 // Matcher returns a function that says whether the link follows a topic of the source.
 func (l *Link) Matcher() (func(topic string) bool, error) {
@@ -270,6 +286,8 @@ func (l *Link) Problem() string {
 		return "The coordinators' logs are about all topics. With a choice of topics, follow groups by offsets."
 	case l.Rate < 0:
 		return "The rate is negative."
+	case len(encode(l.MovedGroups)) > maxLinkBytes/2:
+		return fmt.Sprintf("The list of moved groups may take %d KiB. Move the remaining groups with the cutover.", maxLinkBytes/2>>10)
 	case len(encodeLink(*l)) > maxLinkBytes:
 		return fmt.Sprintf("A link with its certificates may take %d KiB. Remove the CA certificates that the source does not use.", maxLinkBytes>>10)
 	}

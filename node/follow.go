@@ -24,12 +24,14 @@ func (n *Node) newFollow(o Options) {
 		},
 		EnsureTopic: func(ctx context.Context, name string) error { return n.handler.EnsureCoordinatorTopic(ctx, name) }, // the handler is made later
 	})
+	listeners := n.welcome(o.Config)
 	n.follow = follow.New(follow.Options{
 		NodeID: n.id, Config: o.Config, Cluster: n.controller, Partitions: n.partitions, Coordinators: n.cutover,
 		Ask: func(ctx context.Context, broker int32, q follow.Question) (follow.Answer, error) {
 			return followCall.Ask(ctx, n.calls, broker, q)
 		},
 		Dial: n.network.DialContext, Authorizes: n.access != nil, SchemasTopic: rest.Topic, Now: o.Now, Log: n.log,
+		Authenticates: func() bool { return !listeners().LocalStrangers }, OlderNodes: n.controller.NodesWithoutForwarding, LocalGroup: n.cutover.LocalGroup,
 	})
 }
 

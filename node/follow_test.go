@@ -42,13 +42,22 @@ func (p *playedLink) Add(context.Context, follow.AddRequest) (*follow.Survey, er
 func (p *playedLink) Status(context.Context) (*follow.Status, error) {
 	return &follow.Status{
 		Name: "old", Topics: []follow.TopicStatus{{Name: "mine"}, {Name: "theirs"}},
-		Troubles: append([]follow.Trouble{{What: "theirs has no settings"}}, playedTroubles...), Parts: []follow.Part{{Note: "not of theirs"}},
+		Migration: &follow.Migration{TopicsWrittenAtSource: []string{"theirs"}, ForwardedProducers: []follow.ForwardedProducer{{Topic: "theirs"}}},
+		Troubles:  append([]follow.Trouble{{What: "theirs has no settings"}}, playedTroubles...), Parts: []follow.Part{{Note: "not of theirs"}},
 		Awaited: "theirs-0 grows", Switch: metadata.LinkSwitch{Failure: "theirs-0 grew"},
 	}, p.called()
 }
 
 func (p *playedLink) Change(context.Context, string, follow.Change) error { return p.called() }
 func (p *playedLink) Remove(context.Context, string, bool) error          { return p.called() }
+
+func (p *playedLink) SetForwarding(context.Context, string, follow.ForwardingRequest) (*follow.ForwardingResult, error) {
+	return &follow.ForwardingResult{}, p.called()
+}
+
+func (p *playedLink) MoveGroup(context.Context, string, follow.MoveGroupRequest) (*follow.GroupMove, error) {
+	return &follow.GroupMove{}, p.called()
+}
 
 func (p *playedLink) Switch(context.Context, string, follow.SwitchRequest) (*follow.SwitchResult, error) {
 	return &follow.SwitchResult{}, p.called()
@@ -114,6 +123,7 @@ func TestWhoMayFollow(t *testing.T) {
 			for line, want := range map[string]int{
 				"GET /follow": c.look, "GET /follow/old/strays": c.look, "POST /follow": c.change, "PATCH /follow/old": c.change,
 				"DELETE /follow/old": c.change, "POST /follow/old/switch": c.change, "POST /follow/old/strays": c.change,
+				"POST /follow/old/forwarding": c.change, "POST /follow/old/move-group": c.change,
 			} {
 				link := &playedLink{}
 				status, text := askFollow(followRoutes(c.n, link), line, "", c.shape)

@@ -34,7 +34,7 @@ type copying struct {
 	// caughtUp is when the log last had all that the source had told of, by environment.elapsed.
 	caughtUp time.Duration
 	// firstEnd is the first sourceEnd. A batch beyond it was written since this broker leads: written is when
-	// the last such came, and writer its producer id.
+	// the last such came, and writer its producer id. Forwarded batches do not count.
 	firstEnd, writer int64
 	written          time.Duration
 	// watchedFrom is when the source told firstEnd. Nothing is known about earlier writes.
@@ -53,6 +53,10 @@ type copying struct {
 	startsOver bool
 	// wasWhole says that the log has caught up with the source since it was last empty.
 	wasWhole bool
+	// firstCatchUp is closed, and becomes nil, when the log catches up for the first time.
+	firstCatchUp chan struct{}
+	// forwarded counts the batches that were forwarded to the source, and have no outcome yet.
+	forwarded map[forwardedKey]int
 	// acknowledgements is that of the link. The counts start again when it changes.
 	acknowledgements int
 }
@@ -80,6 +84,7 @@ func (l *leadership) followLink() {
 	}
 	if l.copying == nil {
 		l.copying = &copying{sourceEnd: Unknown, firstEnd: Unknown, written: Unknown, cutAt: Unknown, caughtUp: l.env.elapsed()}
+		l.copying.firstCatchUp = make(chan struct{})
 	}
 	if c := l.copying; c.acknowledgements != link.Acknowledgements {
 		c.acknowledgements, c.cutBack, c.missed, c.returned, c.recopies = link.Acknowledgements, 0, 0, 0, 0
@@ -140,8 +145,7 @@ func (p *Partition) copiesIn() (epoch int32, ok bool) {
 
 // takeFromSource is take for the leader of a shadow. The caller holds role.
 func (l *leadership) takeFromSource(log *storage.Log, f *Fetched, realigned bool) error {
-	highest, lastData := glanceAt(f.Records)
-	if err := l.staysAbove(highest); err != nil {
+	if err := l.staysAbove(highestEpoch(f.Records)); err != nil {
 		return err
 	}
 	if _, _, err := protocol.NextBatch(f.Records); !protocol.IsBatchShort(err) && len(f.Records) > 0 {
@@ -159,6 +163,9 @@ func (l *leadership) takeFromSource(log *storage.Log, f *Fetched, realigned bool
 		}
 		l.env.source.throttle.record(len(f.Records))
 		l.mu.Lock()
+		if l.copying.firstEnd != Unknown { // before the commit, which ends the forwarded batches
+			l.copying.noteWriters(f.Records, l.env.elapsed())
+		}
 		l.appended(res.LastOffset+1, int64(len(f.Records)))
 		l.mu.Unlock()
 	}
@@ -179,25 +186,20 @@ func (l *leadership) takeFromSource(log *storage.Log, f *Fetched, realigned bool
 	if c.firstEnd == Unknown {
 		c.firstEnd, c.watchedFrom = c.sourceEnd, l.env.elapsed()
 	}
-	if lastData != nil && lastData.LastOffset() >= c.firstEnd {
-		c.written, c.writer = l.env.elapsed(), lastData.ProducerID()
-	}
 	if l.logEnd >= c.sourceEnd {
-		c.caughtUp, c.wasWhole = l.env.elapsed(), true
+		c.noteCaughtUp(l.env.elapsed())
 	}
 	l.mu.Unlock()
 	return l.followSourceStart(log)
 }
 
-// glanceAt returns the highest leader epoch of some batches, and the last one that is no marker.
-func glanceAt(records []byte) (highest int32, lastData protocol.Batch) {
+// highestEpoch returns the highest leader epoch of some batches.
+func highestEpoch(records []byte) (highest int32) {
 	highest = NoEpoch
 	for b, rest, err := protocol.NextBatch(records); err == nil; b, rest, err = protocol.NextBatch(rest) {
-		if highest = max(highest, b.LeaderEpoch()); !b.IsControl() && b.Count() > 0 {
-			lastData = b
-		}
+		highest = max(highest, b.LeaderEpoch())
 	}
-	return highest, lastData
+	return highest
 }
 
 // staysAbove fails while our leader epoch has to be raised before a batch of that epoch is appended. The caller holds role.

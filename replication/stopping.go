@@ -84,10 +84,10 @@ func (p *Partition) isAffectedByStop() bool {
 	return err == nil && (p.env.stops.own.Load() || l.losesMinISR())
 }
 
-// beginDrain returns the end of the records that a stop has to wait for.
+// beginDrain returns the end of the records that a stop has to wait for, or Unknown if the stop does not affect the partition.
 func (p *Partition) beginDrain() (end int64) {
 	if !p.isAffectedByStop() {
-		return 0
+		return Unknown
 	}
 	p.role.Lock() // waits for the appends that began before the stop was announced
 	end = p.log.Load().LogEndOffset()
@@ -116,9 +116,9 @@ func awaitDrained(ctx context.Context, ends map[*Partition]int64) int64 {
 	}
 }
 
-// undrained counts the records below end that a stop still has to wait for.
-func (p *Partition) undrained(end int64) int64 {
-	if p.watermark.Load() >= end {
+// undrained counts the records below end that a stop still has to wait for. Forwarded batches in flight count as one more record.
+func (p *Partition) undrained(end int64) (records int64) {
+	if end == Unknown {
 		return 0
 	}
 	p.role.RLock()
@@ -129,5 +129,11 @@ func (p *Partition) undrained(end int64) int64 {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return max(end-l.drainedTo(), 0)
+	if p.watermark.Load() < end {
+		records = max(end-l.drainedTo(), 0)
+	}
+	if l.hasForwarded() {
+		records++
+	}
+	return records
 }

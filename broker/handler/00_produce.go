@@ -33,6 +33,7 @@ import (
 //   - A request to a replica that does not lead yet waits a moment for the leadership. A request that
 //     meets a handover waits for its end, unwritten. The previous leader hands idempotent batches on,
 //     and those of kafka-go.
+//   - A link may forward the batches for mirror topics to its source; see produce_forward.go.
 //   - A batch does not overtake one that failed on the same connection; see awaitedRetries.
 //   - The records alias the frame and are stamped in place. They are not copied on their way to the
 //     log. A request of a size seen before allocates next to nothing: decoded request and response
@@ -48,6 +49,7 @@ func produce(b *Broker, r *Request) (kmsg.Response, error) {
 	now := b.Now()
 	c.fromKafkaGo = c.isFromKafkaGo(r)
 	c.appendAll(b, r, now)
+	c.forward(b, r, now)
 	if c.fromKafkaGo {
 		b.noteKafkaGoProduce() // only now, because a handover may have held the request for seconds
 	}
@@ -61,6 +63,7 @@ func produce(b *Broker, r *Request) (kmsg.Response, error) {
 
 // conclude writes the outcomes into the response, and remembers the batches that will be sent again.
 func (c *produceCall) conclude(b *Broker, r *Request, now time.Time) {
+	c.takeForwarded()
 	c.report(b, r)
 	for i := range c.plan {
 		r.Conn.retries.note(&c.plan[i], c.req.Version, now)
@@ -72,12 +75,13 @@ func (c *produceCall) conclude(b *Broker, r *Request, now time.Time) {
 type produceStep uint8
 
 const (
-	stepAppend produceStep = iota
-	stepWrite              // checked, with or without success
-	stepAwait              // appended; the answer waits for the high watermark
-	stepHandOn             // the leadership has just moved, and the new leader appends
-	stepRefuse             // not appended
-	stepAnswer             // the outcome is known, and needs no explanation
+	stepAppend  produceStep = iota
+	stepWrite               // checked, with or without success
+	stepAwait               // appended; the answer waits for the high watermark
+	stepHandOn              // the leadership has just moved, and the new leader appends
+	stepForward             // the partition is a mirror, and its source appends
+	stepRefuse              // not appended
+	stepAnswer              // the outcome is known, and needs no explanation
 )
 
 // partitionPlan is one partition of a request on its way through the stages.
@@ -103,7 +107,7 @@ type partitionPlan struct {
 	checked replication.Checked
 	// appended is for the wait, which begins only when the request's other appends have ended. These may hang on another disk.
 	appended replication.Appended
-	// wait is the partition's place in produceCall.waiter.
+	// wait is the partition's place in produceCall.waiter, or in produceCall.forwarded.
 	wait int
 }
 
@@ -185,6 +189,8 @@ type produceCall struct {
 	plan    []partitionPlan
 	waiter  replication.ProduceWait
 	wakeups replication.Wakeups
+	// forwarded has the batches for the source of a link.
+	forwarded forwardWait
 	// waitsSince is when the timeout of waiter began.
 	waitsSince time.Time
 	// heldSince is when the request first met a handover.
@@ -217,6 +223,7 @@ func (c *produceCall) reset() {
 	clear(c.plan)
 	c.plan = c.plan[:0]
 	c.waiter.Reset()
+	c.forwarded = forwardWait{}
 	c.resp.failed, c.bucketDelay, c.heldSince = nil, 0, time.Time{}
 }
 

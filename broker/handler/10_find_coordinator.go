@@ -43,6 +43,11 @@ func findCoordinator(b *Broker, r *Request) (kmsg.Response, error) {
 func (b *Broker) coordinator(r *Request, kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {
 	c := kmsg.NewFindCoordinatorResponseCoordinator()
 	c.Key, c.NodeID, c.Port = key, -1, -1
+	if l := b.Cluster.Image().Link(); kind == transactionCoordinator && l.HoldsTransaction(key) && rejectsTransactions(l) {
+		// InitProducerId has no error message. This is the only code with which both Java and librdkafka stop and show the message.
+		c.ErrorCode, c.ErrorMessage = failure(kerr.ClusterAuthorizationFailed, transactionsStayMessage)
+		return c
+	}
 	broker, endpoint, err := b.findCoordinator(r, kind, key)
 	if b.needsUnknownCoordinator(r, kind, key) {
 		r.Conn.Misdirected = true // this may be the connection to the bootstrap address

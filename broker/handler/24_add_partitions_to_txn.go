@@ -96,7 +96,7 @@ func (b *Broker) addToTransaction(r *Request, img *metadata.Image, t *kmsg.AddPa
 // addPartitions adds partitions that all exist and, for a client, are not the brokers'
 // own.
 func (b *Broker) addPartitions(r *Request, img *metadata.Image, add txn.AddPartitions, client bool) []error {
-	if holdsTransaction(img.Link(), add.TransactionalID) { // its topics may not have come yet
+	if img.Link().HoldsTransaction(add.TransactionalID) { // its topics may not have come yet
 		return slices.Repeat([]error{kerr.CoordinatorLoadInProgress}, len(add.Partitions))
 	}
 	errs := make([]error, len(add.Partitions))

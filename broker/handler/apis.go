@@ -91,6 +91,8 @@ type ConnInfo struct {
 	waitedInVain time.Time
 	// unverifiedSince belongs to noteUnverified.
 	unverifiedSince time.Time
+	// unawaitedBytes belongs to maySkipWait.
+	unawaitedBytes int
 	// catchesUpUntil belongs to Stall.
 	catchesUpUntil time.Time
 	// ofMembers belongs to groupConnection.

@@ -82,6 +82,8 @@ type Broker struct {
 
 	// SourceClients remembers which clients are sent back to a link's source after a failed switch. It may be nil.
 	SourceClients SourceClients
+	// Forwarder may be nil. Mirror topics then reject all records.
+	Forwarder Forwarder
 
 	// Faults are what a test wants to go wrong; nil where none may ask for that.
 	Faults *faults.Set

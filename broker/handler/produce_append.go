@@ -34,6 +34,9 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 			checked += c.checkSome(b, r, c.plan[i:], opts, cost)
 		}
 		w := &c.plan[i]
+		if w.step == stepForward {
+			continue
+		}
 		if w.step == stepAppend { // refused before the check
 			c.route(b, r, w)
 			r.countWrite(w)
@@ -65,7 +68,7 @@ func (c *produceCall) checkSome(b *Broker, r *Request, plan []partitionPlan, opt
 	job := background.Job{Cost: cost}
 	defer job.End()
 	for size := 0; n < len(plan) && size < mostCheckedBytes; n++ {
-		if w := &plan[n]; w.err == nil {
+		if w := &plan[n]; w.err == nil && w.step != stepForward {
 			if cost >= background.BulkBytes {
 				job.Step()
 			}

@@ -20,10 +20,6 @@ import (
 // sessions and requests.
 const switchPatience = 3 * time.Second
 
-// holdsTransaction says whether a transactional id waits for the switch. A source's log of
-// transactions has no partition for trying out.
-func holdsTransaction(l *metadata.Link, id string) bool { return l.Holds(id) || l.HoldsLogs() }
-
 // heldByLink says whether a request is about a group or a transaction that waits for the switch.
 func heldByLink(l *metadata.Link, body kmsg.Request) bool {
 	switch req := body.(type) {
@@ -73,20 +69,20 @@ func sharesHeld(l *metadata.Link, body kmsg.Request) bool {
 func transactionHeld(l *metadata.Link, body kmsg.Request) bool {
 	switch req := body.(type) {
 	case *kmsg.InitProducerIDRequest:
-		return req.TransactionalID != nil && holdsTransaction(l, *req.TransactionalID)
+		return req.TransactionalID != nil && l.HoldsTransaction(*req.TransactionalID)
 	case *kmsg.AddPartitionsToTxnRequest:
 		if req.Version < 4 {
-			return holdsTransaction(l, req.TransactionalID)
+			return l.HoldsTransaction(req.TransactionalID)
 		}
 		return slices.ContainsFunc(req.Transactions, func(t kmsg.AddPartitionsToTxnRequestTransaction) bool {
-			return holdsTransaction(l, t.TransactionalID)
+			return l.HoldsTransaction(t.TransactionalID)
 		})
 	case *kmsg.AddOffsetsToTxnRequest:
-		return holdsTransaction(l, req.TransactionalID)
+		return l.HoldsTransaction(req.TransactionalID)
 	case *kmsg.EndTxnRequest:
-		return holdsTransaction(l, req.TransactionalID)
+		return l.HoldsTransaction(req.TransactionalID)
 	case *kmsg.TxnOffsetCommitRequest:
-		return l.Holds(req.Group) || holdsTransaction(l, req.TransactionalID)
+		return l.Holds(req.Group) || l.HoldsTransaction(req.TransactionalID)
 	}
 	return false
 }
@@ -122,7 +118,7 @@ func (r *Request) holdFor(most time.Duration) (_ context.Context, done func()) {
 	}
 }
 
-// awaitSwitch waits for the switch if the request is for shadows, and refuses those that still are.
+// awaitSwitch waits for the switch if the request is for shadows, and refuses those that still are, unless the link forwards.
 // That comes first, so that no transaction learns of a partition that takes nothing.
 func (c *produceCall) awaitSwitch(b *Broker, r *Request) {
 	img := b.Cluster.Image()
@@ -138,7 +134,11 @@ func (c *produceCall) awaitSwitch(b *Broker, r *Request) {
 		if err != nil {
 			continue // the append says that
 		}
-		if leader, _ := p.Leader(); leader == b.NodeID && !p.AwaitSwitch(ctx) {
+		leader, _ := p.Leader()
+		if leader == b.NodeID && p.AwaitSwitch(ctx) {
+			continue
+		}
+		if !c.planForwarding(b, r, w, p) && leader == b.NodeID {
 			w.p, w.err = p, fmt.Errorf("%w: %s follows the link %s: %w", kerr.NotEnoughReplicas, p.Topic(), img.Link().Name, replication.ErrShadow)
 			b.disconnectSourceClient(r)
 		}
@@ -149,6 +149,9 @@ func (c *produceCall) awaitSwitch(b *Broker, r *Request) {
 func shadowMessage(l *metadata.Link, topic string) *string {
 	if l == nil {
 		return nil
+	}
+	if l.Forwards() {
+		return new(fmt.Sprintf("The link %s forwards neither transactions nor writes to internal topics. Write to '%s' in the source cluster until the cutover.", l.Name, topic))
 	}
 	return new(fmt.Sprintf("Topic '%s' follows the link %s, and takes records after the switch.", topic, l.Name))
 }

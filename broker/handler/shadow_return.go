@@ -67,7 +67,7 @@ const unknownBroker = math.MaxInt32
 // its request for a whole session timeout without asking for metadata, unless the coordinator is a broker that it does not know.
 func (b *Broker) needsUnknownCoordinator(r *Request, kind int8, key string) bool {
 	l := b.Cluster.Image().Link()
-	held := kind == groupCoordinator && l.Holds(key) || kind == transactionCoordinator && holdsTransaction(l, key)
+	held := kind == groupCoordinator && l.Holds(key) || kind == transactionCoordinator && l.HoldsTransaction(key)
 	return held && l.GaveUp() && r.Conn.SoftwareName == franzGo && b.isSourceClient(r)
 }
 

@@ -33,7 +33,7 @@ func (b *Broker) txnCoordinator(img *metadata.Image, id string) int32 {
 // answered its ticket. The error is a *kerr.Error that a transactional producer
 // knows.
 func callTxn[T any](ctx context.Context, b *Broker, id string, h runtime.Handler[*txn.Shard]) (none T, _ error) {
-	if holdsTransaction(b.Cluster.Image().Link(), id) {
+	if b.Cluster.Image().Link().HoldsTransaction(id) {
 		return none, kerr.CoordinatorLoadInProgress
 	}
 	return askTxn[T](ctx, b, id, h, changing[*txn.Shard])

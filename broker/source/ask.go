@@ -134,7 +134,8 @@ func askFirst[T any](ctx context.Context, s *Source, endpoints []endpoint, quest
 
 // final says that every broker would answer the same.
 func final(err error) bool {
-	return errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, ErrNoAuthorizer) || errors.Is(err, ErrClosed)
+	return errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed) ||
+		errors.Is(err, ErrNoAuthorizer) || errors.Is(err, ErrClosed)
 }
 
 // askEach puts a question to brokers side by side. It returns the error of each, in their order.

@@ -3,6 +3,7 @@
 //	Source   what is known about the cluster, and the queries that can be sent to it
 //	View     the cluster's topics and leaders at one point in time
 //	Leader   the connection of one fetcher to one of the cluster's brokers
+//	Producer the connections on which other clients' batches are forwarded
 //
 // Every connection first requests the API versions and the cluster id, so nothing is read from a
 // different cluster that has taken over an address. Each query has its own connections and timeout, so

@@ -27,12 +27,18 @@ type described struct {
 type describedTopic struct {
 	*Topic
 	err error
+	// operations has a bit for each operation that the client may perform, if the request asked for them.
+	operations int32
 }
 
 // metadata asks for topics, and for all if there is nil. It never creates one.
 func (c *conn) metadata(ctx context.Context, topics []kmsg.MetadataRequestTopic) (*described, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics, req.AllowAutoTopicCreation = topics, false
+	return c.askMetadata(ctx, req)
+}
+
+func (c *conn) askMetadata(ctx context.Context, req *kmsg.MetadataRequest) (*described, error) {
 	m := &described{brokers: map[int32]string{}}
 	return m, c.ask(ctx, req, func(w *protocol.WireReader) {
 		each(w, 11, func() {
@@ -66,7 +72,7 @@ func readTopic(w *protocol.WireReader) describedTopic {
 		}
 		t.Partitions[index], seen[index] = p, true
 	}
-	w.Int32() // authorized operations
+	t.operations = w.Int32()
 	return t
 }
 

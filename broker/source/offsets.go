@@ -19,6 +19,8 @@ type GroupOffsets struct {
 	Group   string
 	Share   bool
 	Offsets []Offset
+	// HasMembers does not count consumers that assign their partitions themselves.
+	HasMembers bool
 }
 
 // Offset is the position at which a consumer group continues in one partition.
@@ -140,27 +142,18 @@ func (c *conn) haveOffsets(ctx context.Context, names []string) (map[string]bool
 
 // offsets asks a broker for the groups that it coordinates.
 func (c *conn) offsets(ctx context.Context) (found []GroupOffsets, refused []error, err error) {
-	var groups, shareGroups []string
-	var incomplete error
-	req := kmsg.NewPtrListGroupsRequest()
-	err = c.ask(ctx, req, func(w *protocol.WireReader) {
-		incomplete = code(w)
-		each(w, 4, func() {
-			name, kind := w.Str(""), w.Str("")
-			text(w) // state
-			if req.Version >= 5 {
-				kind = text(w) // a classic group may call its protocol anything
-			}
-			if strings.EqualFold(kind, "share") && req.Version >= 5 {
-				shareGroups = append(shareGroups, name)
-			} else {
-				groups = append(groups, name)
-			}
-			w.Require(len(groups)+len(shareGroups) <= maxEntries)
-		})
-	})
+	listed, incomplete, err := c.listGroups(ctx)
 	if err != nil {
 		return nil, nil, err
+	}
+	var groups, shareGroups []string
+	hasMembers := map[string]bool{}
+	for _, g := range listed {
+		if hasMembers[g.Group] = g.HasMembers; g.Share {
+			shareGroups = append(shareGroups, g.Group)
+		} else {
+			groups = append(groups, g.Group)
+		}
 	}
 	for _, kind := range []struct {
 		names []string
@@ -180,6 +173,7 @@ func (c *conn) offsets(ctx context.Context) (found []GroupOffsets, refused []err
 					slices.SortFunc(a.Offsets, func(a, b Offset) int {
 						return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 					})
+					a.HasMembers = hasMembers[name]
 					found = append(found, a.GroupOffsets)
 				}
 			}
@@ -201,7 +195,12 @@ func (a *groupAnswer) add(o Offset, err error) {
 }
 
 func (c *conn) committed(ctx context.Context, groups []string) (map[string]groupAnswer, error) {
+	return c.fetchOffsets(ctx, groups, false)
+}
+
+func (c *conn) fetchOffsets(ctx context.Context, groups []string, requireStable bool) (map[string]groupAnswer, error) {
 	req := kmsg.NewPtrOffsetFetchRequest()
+	req.RequireStable = requireStable
 	for _, name := range groups {
 		req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: name, MemberEpoch: -1})
 	}

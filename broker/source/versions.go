@@ -18,6 +18,9 @@ type versions map[kmsg.Key]versionRange
 
 // spoken are the versions whose answers this package reads. All of them are flexible.
 var spoken = versions{
+	kmsg.Produce:                      {9, producesByID},
+	kmsg.FindCoordinator:              {4, 4},
+	kmsg.OffsetCommit:                 {8, 9},
 	kmsg.Fetch:                        {13, peer.FetchVersion},
 	kmsg.ListOffsets:                  {6, 9},
 	kmsg.Metadata:                     {12, 12},

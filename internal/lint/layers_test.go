@@ -133,7 +133,7 @@ var layers = map[string]layer{
 	},
 	"web/console":      {ours: []string{"broker/failures", "broker/lag", "web/console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "web/registry", "web/registry/decimal", "web/registry/decode"}, third: []string{kmsg, kerr, kbin}},
 	"node":             {all: true},
-	"node/follow":      {ours: []string{"node/internal/service", "broker/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
+	"node/follow":      {ours: []string{"node/internal/forward", "node/internal/service", "broker/handler", "broker/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
 	"node/kafkanames":  {ours: []string{"broker/lag", "coordinator/group", "metadata", "node/internal/backup", "node/internal/census", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
 	"kraft":            {ours: []string{"metadata", "protocol"}, third: []string{kbin}},
 	"cmd/migrate":      {ours: []string{"cmd/internal/transfer", "config", "kraft", "metadata", "node", "storage", "storage/vfs"}},
@@ -291,6 +291,10 @@ var layers = map[string]layer{
 	},
 	"node/internal/holds": {
 		ours: []string{"metadata", "node/internal/service", "replication", "web/console"}, third: []string{prometheus},
+	},
+	"node/internal/forward": {
+		ours:  []string{"broker/handler", "broker/source", "metadata", "protocol", "replication", "storage"},
+		third: []string{kerr, "golang.org/x/sync"},
 	},
 	"node/internal/followhttp": {
 		ours:  []string{"auth", "broker/webaccess", "metadata", "node/follow", "node/internal/adminhttp", "node/internal/service", "replication", "web/console"},

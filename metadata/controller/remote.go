@@ -188,6 +188,7 @@ func (c *Controller) handleCalls() {
 	for _, handle := range handlers {
 		handle(c)
 	}
+	forwardsCall.Handle(c.calls, rpc.Infallible(func(context.Context, struct{}) bool { return true }))
 	appliedCall.Handle(c.calls, c.answerApplied)
 	decidingCall.Handle(c.calls, c.answerDeciding)
 	logEndsCall.Handle(c.calls, c.answerLogEnds)

@@ -52,14 +52,14 @@ func (c *Controller) mixedVersionProblem(ctx context.Context, ops []metadata.Con
 	if len(changes) == 0 || c.opts.Call == nil {
 		return ""
 	}
-	if older := c.nodesWithoutRules(ctx); len(older) > 0 {
+	if older := c.nodesWithout(ctx, enforcesRulesCall); len(older) > 0 {
 		return fmt.Sprintf("Topic rules need gregor 0.7.0 or later on all nodes. Upgrade these nodes first: %v", older)
 	}
 	return ""
 }
 
-// nodesWithoutRules returns the nodes that run an older release. A node that does not respond is not among them.
-func (c *Controller) nodesWithoutRules(ctx context.Context) (older []int32) {
+// nodesWithout returns the nodes whose release does not know a call. A node that does not respond is not among them.
+func (c *Controller) nodesWithout(ctx context.Context, call rpc.Call[struct{}, bool]) (older []int32) {
 	ctx, cancel := context.WithTimeout(ctx, enforcesRulesTimeout)
 	defer cancel()
 	img := c.Image()
@@ -76,7 +76,7 @@ func (c *Controller) nodesWithoutRules(ctx context.Context) (older []int32) {
 	errs := make([]error, len(ids))
 	var calls sync.WaitGroup
 	for i, id := range ids {
-		calls.Go(func() { _, errs[i] = enforcesRulesCall.Ask(ctx, c.calls, id, struct{}{}) })
+		calls.Go(func() { _, errs[i] = call.Ask(ctx, c.calls, id, struct{}{}) })
 	}
 	calls.Wait()
 	for i, id := range ids {

@@ -27,6 +27,9 @@ type AddRequest struct {
 	NoAccess bool `json:"noAccess,omitempty"`
 	// Rate is in bytes a second for each broker; 0 is no limit.
 	Rate int64 `json:"rate,omitempty"`
+	// Forward and AcceptedRisks are as in ForwardingRequest. With Forward, Groups defaults to metadata.GroupsByOffsets.
+	Forward       bool     `json:"forward,omitempty"`
+	AcceptedRisks []string `json:"acceptedRisks,omitempty"`
 	// DryRun only looks.
 	DryRun bool `json:"dryRun,omitempty"`
 }
@@ -90,6 +93,10 @@ type Status struct {
 	MoreStrays bool `json:"moreStrays,omitempty"`
 	// StraysUnknown says why the source may have more strays than were counted.
 	StraysUnknown string `json:"straysUnknown,omitempty"`
+	// FirstCopy is nil once every mirror partition has caught up.
+	FirstCopy *FirstCopy `json:"firstCopy,omitempty"`
+	// Migration is nil unless the link forwards, or has moved groups.
+	Migration *Migration `json:"migration,omitempty"`
 }
 
 // Lag is how far some partitions are behind the source.
@@ -209,4 +216,6 @@ type Figures struct {
 	Troubles int
 	// Strays is 0 but on the broker that has the duty.
 	Strays int
+	// ForwardedBatches and ForwardedBytes count what was acknowledged, and ForwardErrors the batches that the link or the source has failed.
+	ForwardedBatches, ForwardedBytes, ForwardErrors int64
 }

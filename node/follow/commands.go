@@ -21,6 +21,10 @@ func (s *Service) Add(ctx context.Context, r AddRequest) (*Survey, error) {
 	link := metadata.Link{
 		Name: r.Name, State: metadata.LinkShadow, Servers: r.Servers, Properties: r.Properties, Topics: r.Topics,
 		Groups: cmp.Or(r.Groups, metadata.GroupsByOffsets), Deletes: r.Deletes, Access: !r.NoAccess, Rate: r.Rate,
+		Forward: r.Forward, AcceptedRisks: r.AcceptedRisks,
+	}
+	if err := checkRiskNames(r.Forward, r.AcceptedRisks); err != nil {
+		return nil, err
 	}
 	if problem := link.Problem(); problem != "" {
 		return nil, refuse(kerr.InvalidRequest, "%s", problem)
@@ -35,6 +39,7 @@ func (s *Service) Add(ctx context.Context, r AddRequest) (*Survey, error) {
 	defer from.Close()
 	link.Cluster = view.Cluster
 	img := s.o.Cluster.Image()
+	link.LowProducerIDs = img.GaveLowProducerIDs()
 	if problem := img.LinkProblem(link); problem != "" {
 		return nil, refuse(kerr.PolicyViolation, "%s", problem)
 	}
@@ -42,7 +47,7 @@ func (s *Service) Add(ctx context.Context, r AddRequest) (*Survey, error) {
 	if survey.Release, err = from.Release(ctx); err != nil {
 		return nil, refuse(kerr.InvalidRequest, "The source cannot be followed: %v", err)
 	}
-	if r.Topics == "" && (r.Groups == "" || r.Groups == metadata.GroupsByLog) {
+	if r.Topics == "" && (r.Groups == "" && !r.Forward || r.Groups == metadata.GroupsByLog) {
 		if err := preferLog(ctx, from, view, &link, survey); err != nil {
 			return nil, err
 		}
@@ -60,6 +65,13 @@ func (s *Service) Add(ctx context.Context, r AddRequest) (*Survey, error) {
 	survey.Groups, survey.Parts = link.Groups, in.parts
 	survey.count(in.topics)
 	survey.Warnings = append(survey.Warnings, s.warnings(ctx, img, from, in, &link)...)
+	if r.Forward {
+		warnings, err := s.checkForwarding(ctx, &link, from, in, r.DryRun)
+		if err != nil {
+			return nil, err
+		}
+		survey.Warnings = append(survey.Warnings, warnings...)
+	}
 	if r.DryRun {
 		return survey, nil
 	}
@@ -198,7 +210,7 @@ func (s *Service) named(ctx context.Context, name string) (*metadata.Image, *met
 
 // Change alters the link, unless it is switching.
 func (s *Service) Change(ctx context.Context, name string, c Change) error {
-	_, link, err := s.named(ctx, name)
+	img, link, err := s.named(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -237,6 +249,9 @@ func (s *Service) Change(ctx context.Context, name string, c Change) error {
 		}
 		from.Close()
 	}
+	if link.Forwards() && (next.Paused || !sameSource(link, &next)) {
+		s.drainAll(ctx, img)
+	}
 	if err := meanwhile(decided(s.o.Cluster.ChangeLink(ctx, next, nil))); err != nil {
 		return err
 	}
@@ -263,6 +278,9 @@ func (s *Service) Remove(ctx context.Context, name string, force bool) error {
 		return err
 	}
 	if link.State == metadata.LinkShadow && !force {
+		if err := checkNoApplicationMoved(link); err != nil {
+			return err
+		}
 		if err := s.sourceHasAll(ctx, img, link); err != nil {
 			return refuse(kerr.PolicyViolation, "Removing a link before the cutover deletes its topics here, and they may be the last copies: %v "+
 				"Keep them with `gregor follow switch %s --now`, or add --force.", err, name)

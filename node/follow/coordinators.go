@@ -54,6 +54,8 @@ type GroupOffsets struct {
 	Offsets []Offset
 	// Deleted says that the source no longer has the group, whatever its type was.
 	Deleted bool `json:",omitempty"`
+	// Arriving marks the last copy of a group that moves here.
+	Arriving bool `json:"Arriving,omitempty"`
 }
 
 // Offset is a group's place in one partition.

@@ -27,8 +27,9 @@ const (
 
 // led is the shadows that a broker leads.
 type led struct {
-	shadows        []replication.Shadow
-	bytesPerSecond int64
+	shadows          []replication.Shadow
+	bytesPerSecond   int64
+	firstCopySeconds int64
 }
 
 func (n *session) watchImage(ctx context.Context) {
@@ -103,6 +104,7 @@ func (n *session) survey(ctx context.Context) {
 		bytes int64
 	}
 	var samples []sample
+	var firstCopy firstCopyMeter
 	due := time.NewTicker(surveyEvery)
 	defer due.Stop()
 	stood := map[metadata.PartitionID]int64{}
@@ -116,6 +118,7 @@ func (n *session) survey(ctx context.Context) {
 			return
 		}
 		now := &led{shadows: n.copier.Shadows()}
+		now.firstCopySeconds = firstCopy.secondsLeft(time.Now(), now.shadows)
 		if len(samples) > 1 {
 			first, last := samples[0], samples[len(samples)-1]
 			now.bytesPerSecond = int64(float64(last.bytes-first.bytes) / max(last.at.Sub(first.at), surveyEvery).Seconds())

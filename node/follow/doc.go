@@ -20,5 +20,9 @@
 // If the source was restored or emptied, the link pauses before it discards its copy (source_loss.go). After a restore,
 // the mirror topics are verified (source_restore.go).
 //
+// Applications may move before the cutover. Package forward writes their batches to the source (forward.go), as far as
+// the access rules allow (forward_risks.go, forward_acls.go). move_group.go moves their consumer groups, and migration.go
+// reports who has moved.
+//
 // commands.go implements the operator's commands, which work on any broker. api.go defines their types.
 package follow

@@ -34,6 +34,9 @@ type Findings struct {
 	// MoreStrays and StraysUnknown are as in Status.
 	MoreStrays    bool   `json:",omitempty"`
 	StraysUnknown string `json:",omitempty"`
+	// ActiveGroups and IdleGroups are still at the source; see Migration.
+	ActiveGroups []string `json:"ActiveGroups,omitempty"`
+	IdleGroups   []string `json:"IdleGroups,omitempty"`
 }
 
 func (f *Findings) obstacle(topic string, format string, args ...any) {
@@ -63,6 +66,8 @@ type duty struct {
 	compared map[metadata.PartitionID]resumption
 	// sourceTopics are all topics that the source showed last, including those that the link does not copy.
 	sourceTopics map[metadata.ID]*source.Topic
+	// sourceGroups are the groups that the source showed last.
+	sourceGroups []source.GroupOffsets
 	// acceptedAt is when the duty first saw metadata.Link.AcceptsLoss.
 	acceptedAt time.Time
 	// mirroredAt is when every record of the source last had a shadow to be copied to.
@@ -137,6 +142,7 @@ func (d *duty) look(ctx context.Context, link *metadata.Link) Findings {
 	}
 	f.Obstacles = append(f.Obstacles, d.ofLastSync...)
 	f.reportRestored(d.o.Cluster.Image())
+	f.reportGroups(link, d.sourceGroups)
 	return f
 }
 
@@ -164,9 +170,11 @@ func (d *duty) lookAtSource(ctx context.Context, link *metadata.Link, f *Finding
 
 // sync copies the source's ACLs, topics, settings and offsets.
 func (d *duty) sync(ctx context.Context, link *metadata.Link, view *source.View) (f Findings) {
+	began := time.Now()
 	in := d.inspect(ctx, link, d.source, view)
 	f.Parts = in.parts
 	d.syncAccess(ctx, link, in, &f) // first: a topic may be open to all until its ACLs are here
+	d.publishACLs(link, in, began)
 	d.syncTopics(ctx, link, in, &f)
 	in.checkClosed(d.o.Cluster.Image())
 	f.Obstacles = append(f.Obstacles, in.obstacles...)

@@ -15,6 +15,9 @@ import (
 // synced is the source's metadata to which the mirror topics were last adapted.
 func (d *duty) copyOffsets(ctx context.Context, synced *source.View) error {
 	there, unread := d.source.Offsets(ctx)
+	if unread == nil || len(there) > len(d.sourceGroups) {
+		d.sourceGroups = there
+	}
 	if err := d.checkNoTopicVanished(ctx, synced); err != nil {
 		return err
 	}
@@ -23,11 +26,7 @@ func (d *duty) copyOffsets(ctx context.Context, synced *source.View) error {
 		if len(g.Offsets) == 0 {
 			continue // a group without offsets counts as deleted, whether or not the source still lists the group
 		}
-		offsets := make([]Offset, 0, len(g.Offsets))
-		for _, o := range g.Offsets {
-			offsets = append(offsets, Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata})
-		}
-		groups = append(groups, GroupOffsets{Group: g.Group, Share: g.Share, Offsets: offsets})
+		groups = append(groups, GroupOffsets{Group: g.Group, Share: g.Share, Offsets: offsetsOf(g)})
 	}
 	var deleted []GroupOffsets
 	var unknown error
@@ -40,6 +39,14 @@ func (d *duty) copyOffsets(ctx context.Context, synced *source.View) error {
 		return fmt.Errorf("The offsets of groups cannot be stored: %w", err)
 	}
 	return cmp.Or(unknown, d.checkReservedNames(groups))
+}
+
+func offsetsOf(g source.GroupOffsets) []Offset {
+	offsets := make([]Offset, len(g.Offsets))
+	for i, o := range g.Offsets {
+		offsets[i] = Offset(o)
+	}
+	return offsets
 }
 
 // checkNoTopicVanished fails if the source may have deleted a topic, and so its offsets, just before it listed the offsets.
@@ -83,6 +90,11 @@ func (d *duty) deletedGroups(ctx context.Context, listed []GroupOffsets) (delete
 	accounted := make(map[string]bool, len(listed))
 	for _, g := range listed {
 		accounted[g.Group] = true
+	}
+	if _, link := d.link(); link != nil {
+		for _, g := range link.MovedGroups {
+			accounted[g.Name] = true
+		}
 	}
 	unlisted := slices.DeleteFunc(here.Groups, func(name string) bool { return accounted[name] })
 	if len(unlisted) == 0 {

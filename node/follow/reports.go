@@ -28,6 +28,12 @@ type Question struct {
 	BatchBefore *resumption `json:",omitempty"`
 	// Clients only announces the digests of clients that are to be sent back to the source.
 	Clients []uint64 `json:",omitempty"`
+	// Risks asks only for the risks of forwarding in the broker's settings.
+	Risks bool `json:"Risks,omitempty"`
+	// ACLsOfLink asks only for the last comparison of the ACLs. It is the link's id.
+	ACLsOfLink string `json:"ACLsOfLink,omitempty"`
+	// DrainLink asks only to finish the forwarded batches, and to forward no more while the link has this revision.
+	DrainLink int64 `json:"DrainLink,omitempty"`
 }
 
 // Answer is the report that a broker sends in response to a Question.
@@ -40,9 +46,14 @@ type Answer struct {
 	Unverified   string `json:",omitempty"`
 	SlowToVerify bool   `json:",omitempty"`
 	// Findings come from the broker that has the duty.
-	Findings *Findings          `json:",omitempty"`
-	Split    *splitTransactions `json:",omitempty"`
-	Batch    *batchAnswer       `json:",omitempty"`
+	Findings   *Findings          `json:",omitempty"`
+	Split      *splitTransactions `json:",omitempty"`
+	Batch      *batchAnswer       `json:",omitempty"`
+	Risks      []risk             `json:"Risks,omitempty"`
+	ACLs       *aclComparison     `json:"ACLs,omitempty"`
+	Forwarding forwardingReport   `json:"Forwarding,omitzero"`
+	// FirstCopySeconds is the result of firstCopyMeter.
+	FirstCopySeconds int64 `json:"FirstCopySeconds,omitempty"`
 }
 
 // Answer handles a request that another broker sent with Options.Ask.
@@ -76,11 +87,22 @@ func (s *Service) Answer(ctx context.Context, q Question) Answer {
 		}
 		return Answer{Batch: batch}
 	}
+	if q.Risks {
+		return Answer{Risks: s.brokerRisks(nil)}
+	}
 	n := s.session.Load()
-	if n == nil {
+	if n == nil || q.ACLsOfLink != "" && q.ACLsOfLink != n.id {
 		return Answer{Err: "it has not taken up the link; its log may say why"}
 	}
+	if q.ACLsOfLink != "" {
+		return Answer{ACLs: n.lastComparison()}
+	}
+	if q.DrainLink != 0 {
+		n.drainForwarded(ctx, q.DrainLink)
+		return Answer{}
+	}
 	a := Answer{Shadows: n.copier.Shadows(), BytesPerSecond: n.led.Load().bytesPerSecond, Findings: n.findings.Load()}
+	a.Forwarding, a.FirstCopySeconds = n.reportForwarding(), n.led.Load().firstCopySeconds
 	a.Unverified, a.SlowToVerify = n.resumed.unverified(s.o.Cluster.Image())
 	if q.Sleepers {
 		a.Sleepers = s.o.Coordinators.Sleepers(ctx)
@@ -119,11 +141,13 @@ func (s *Service) askSelf(ctx context.Context, q Question) (Answer, error) {
 
 // reports are the answers of all brokers. Only the word of a partition's leader in its epoch is among them.
 type reports struct {
-	shadows        map[metadata.PartitionID]replication.Shadow
-	sleepers       map[metadata.PartitionID]Sleeper
-	bytesPerSecond int64
-	findings       Findings
-	silent         []error
+	shadows          map[metadata.PartitionID]replication.Shadow
+	sleepers         map[metadata.PartitionID]Sleeper
+	bytesPerSecond   int64
+	findings         Findings
+	silent           []error
+	forwarding       forwardingReport
+	firstCopySeconds int64
 	// unverified is any broker's Answer.Unverified, and slowToVerify one that has lasted.
 	unverified, slowToVerify string
 }
@@ -154,6 +178,8 @@ func (s *Service) gather(ctx context.Context, img *metadata.Image, sleepers bool
 
 func (r *reports) add(img *metadata.Image, broker int32, a *Answer) {
 	r.bytesPerSecond += a.BytesPerSecond
+	r.forwarding.add(a.Forwarding)
+	r.firstCopySeconds = slowerOf(r.firstCopySeconds, a.FirstCopySeconds)
 	if r.unverified = cmp.Or(r.unverified, a.Unverified); a.SlowToVerify {
 		r.slowToVerify = a.Unverified
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/forward"
 	"github.com/gregor-broker/gregor/node/internal/service"
 	"github.com/gregor-broker/gregor/replication"
 )
@@ -35,7 +36,7 @@ type Cluster interface {
 	SyncAccess(ctx context.Context, link string, source metadata.SourceAccess) (metadata.Outcome, error)
 }
 
-// Options is what a Service works with. All are required.
+// Options is what a Service works with. All are required, unless they say what nil means.
 type Options struct {
 	NodeID       int32
 	Config       *config.Values
@@ -48,6 +49,12 @@ type Options struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Authorizes says that this cluster enforces ACLs.
 	Authorizes bool
+	// Authenticates reports whether all client listeners require authentication. Nil stands for false.
+	Authenticates func() bool
+	// OlderNodes lists the nodes that know neither forwarding nor moved groups. Nil stands for none.
+	OlderNodes func(ctx context.Context) []int32
+	// LocalGroup asks this cluster's coordinator for a group. If it is nil, groups cannot move before the cutover.
+	LocalGroup func(ctx context.Context, name string) (LocalGroup, error)
 	// SchemasTopic is compacted even if the source does not tell its settings.
 	SchemasTopic string
 	Now          func() time.Time
@@ -60,8 +67,9 @@ type Service struct {
 	// session is nil while there is no link.
 	session atomic.Pointer[session]
 	// writing lets one caller at a time write strays here. Link.StrayWriter does that among brokers.
-	writing sync.Mutex
-	clients sourceClients
+	writing   sync.Mutex
+	clients   sourceClients
+	forwarded forward.Activity
 }
 
 // New returns a service that does nothing before Run.
@@ -106,6 +114,11 @@ type session struct {
 	led      atomic.Pointer[led]
 	findings atomic.Pointer[Findings]
 	resumed  *resumptions
+
+	forwarder *forward.Forwarder
+	drain     atomic.Pointer[drain]
+	// comparedACLs is this broker's last comparison as the link coordinator, and knownACLs the newest that any coordinator has reported.
+	comparedACLs, knownACLs atomic.Pointer[aclComparison]
 }
 
 func (s *Service) connect(link *metadata.Link) (*source.Source, error) {
@@ -145,11 +158,12 @@ func (s *Service) follow(ctx context.Context, link *metadata.Link, resumed *resu
 	defer n.source.Close()
 	n.copier = s.o.Partitions.NewCopier(n.connectLeader)
 	defer n.copier.Close()
+	n.forwarder = n.newForwarder()
 	n.led.Store(&led{})
 	s.session.Store(n)
 	defer s.session.Store(nil)
 	var running sync.WaitGroup
-	for _, loop := range []func(context.Context){n.watchImage, n.watchSource, n.copy, n.compareResumptions, n.awaitDuty, n.announceClients} {
+	for _, loop := range []func(context.Context){n.watchImage, n.watchSource, n.copy, n.compareResumptions, n.awaitDuty, n.announceClients, n.watchACLs, n.closeForwarder} {
 		running.Go(func() { loop(ctx) })
 	}
 	running.Wait()

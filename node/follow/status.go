@@ -51,6 +51,8 @@ func statusOf(img *metadata.Image, r *reports) *Status {
 		BytesPerSecond: r.bytesPerSecond, Strays: r.findings.Strays, MoreStrays: r.findings.MoreStrays,
 		Topics: []TopicStatus{}, Parts: append([]Part{}, r.findings.Parts...), Troubles: slices.Concat([]Trouble{}, r.findings.Obstacles, r.findings.Troubles),
 	}
+	st.FirstCopy, st.Migration = firstCopyOf(img, r), migrationOf(img, r)
+	st.Troubles = slices.Concat(st.Troubles, unfinishedMoves(l), r.forwarding.Troubles)
 	if l.Switching() {
 		st.Awaited = r.findings.Awaited
 	}
@@ -167,6 +169,7 @@ func troublesOf(t *metadata.Topic, s replication.Shadow) (troubles []Trouble) {
 
 // Figures returns this broker's share of the link as it was within the last second.
 func (s *Service) Figures() (f Figures) {
+	f.ForwardedBatches, f.ForwardedBytes, f.ForwardErrors = s.forwarded.Totals()
 	n := s.session.Load()
 	if n == nil {
 		return f
@@ -177,6 +180,11 @@ func (s *Service) Figures() (f Figures) {
 			f.add(lagOf(shadow, replication.Unknown))
 			f.Partitions++
 			f.Troubles += len(troublesOf(t, shadow))
+		}
+	}
+	if link := img.Link(); link.Forwards() {
+		if _, stopped := n.stoppingRisk(link); stopped {
+			f.Troubles++
 		}
 	}
 	found := cmp.Or(n.findings.Load(), &Findings{})

@@ -300,6 +300,9 @@ func matches(img *metadata.Image, view *source.View, ends map[metadata.Partition
 			return fmt.Errorf("%s-%d: %w", t.Name, id.Partition, err)
 		}
 	}
+	if r.forwarding.Busy { // such a batch could become a late write
+		return errors.New("Forwarded batches are still waiting for the source.")
+	}
 	if r.unverified != "" {
 		return errors.New(r.unverified)
 	}

@@ -210,6 +210,8 @@ func reasonAgainst(img *metadata.Image, r *reports, request SwitchRequest) *Swit
 		return &SwitchResult{Refusal: img.Link().SourceLoss + " The link has paused itself: see `gregor follow status`."}
 	case img.Link().Paused:
 		return &SwitchResult{Refusal: "The link is paused. Resume it, and let it catch up."}
+	case len(unfinishedMoves(img.Link())) > 0:
+		return &SwitchResult{Refusal: unfinishedMoves(img.Link())[0].What}
 	case request.Wait:
 		return nil
 	case len(r.findings.Obstacles) > 0:

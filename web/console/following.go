@@ -35,6 +35,8 @@ type LinkStatus struct {
 	Switch   metadata.LinkSwitch
 	Awaited  string
 	Strays   int
+	// Migration is nil unless applications move one at a time.
+	Migration *LinkMigration
 }
 
 // LinkLag is how far some partitions are behind the source.
@@ -88,6 +90,8 @@ type followingBody struct {
 	Pager  pager
 	// StrayRows are the first that the viewer may read.
 	StrayRows []strayRow
+	// Sides are the applications at the source, and those that have moved.
+	Sides []migrationSide
 }
 
 // switchStep is one line of the switch. At is zero where the time is not kept.
@@ -124,6 +128,9 @@ func showFollowing(v *visit) (*view, error) {
 	b.Rows, b.Pager = cut(v, matching)
 	if !b.Own {
 		b.Chart = v.curves(curves.Question{Topics: []string{""}}).chart(curves.Key{Measure: curves.LinkLag})
+	}
+	if s.Migration != nil {
+		b.Sides = migrationSides(s.Migration)
 	}
 	if s.Strays > 0 {
 		v.addStrays(b)

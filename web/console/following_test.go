@@ -89,6 +89,9 @@ func TestFollowing(t *testing.T) {
 	look(0, false, "Copying, with errors", "3,120", "3 s", "Up to 8,400", "212 MB/s", "orders-7", "given up", "gregor follow switch old --wait",
 		"quotas", "needs", ">t9999<", "Gone at the source", "1 to 50 of 10,000")
 	shows(t, s, "/ui/following?q=t1234", ">t1234<")
+	status.Migration = &LinkMigration{Forward: true, ActiveGroupsAtSource: []string{"fraud", attack}, MovedGroups: []string{"billing"}}
+	status.Migration.ForwardedProducers = []LinkProducer{{Principal: "User:shop", ClientID: attack, Topic: "orders"}}
+	look(0, false, "Forwarding", "Still at the source", "fraud", "Has members", "Moved to gregor", "billing", "Writes to orders as User:shop")
 	status.State, status.Awaited = metadata.LinkFrozen, attack
 	look(2, true, "Switching", "Waiting:", "Close", "1970-01-01 00:00:01", "Compare", "Under way", "To come")
 	status.State, status.Strays = metadata.LinkOwn, 1

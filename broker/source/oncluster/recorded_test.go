@@ -115,7 +115,11 @@ func survey(ctx context.Context, s *source.Source, ids []metadata.ID) (lines []s
 	quotas, err := s.Quotas(ctx)
 	say("quotas: %s, %v", must(json.Marshal(quotas)), err)
 	groups, err := s.Offsets(ctx)
-	say("offsets: %v, %v", groups, err)
+	var offsets []string
+	for _, g := range groups {
+		offsets = append(offsets, fmt.Sprintf("{%s %v %v}", g.Group, g.Share, g.Offsets))
+	}
+	say("offsets: %v, %v", offsets, err)
 	return lines
 }
 

@@ -38,7 +38,8 @@ func newFollow(s *cli.Session) *cobra.Command {
 	f.addConnectionFlags(cmd)
 	f.addHTTPFlag(cmd)
 	cmd.PersistentFlags().DurationVar(&f.timeout, "timeout", 2*time.Minute, "how long to wait for a response; a cutover adds its --patience")
-	cmd.AddCommand(f.newAdd(), f.newStatus(), f.newPause("pause", true), f.newPause("resume", false), f.newRate(), f.newUpdate(), f.newAcknowledge(), f.newSwitch(), f.newStrays(), f.newRemove())
+	cmd.AddCommand(f.newAdd(), f.newStatus(), f.newPause("pause", true), f.newPause("resume", false), f.newRate(), f.newUpdate(), f.newMoveGroup(),
+		f.newAcknowledge(), f.newSwitch(), f.newStrays(), f.newRemove())
 	for _, sub := range cmd.Commands() {
 		sub.PreRunE = func(cmd *cobra.Command, _ []string) error { return f.open(cmd.Context()) }
 	}
@@ -139,9 +140,10 @@ func (f *following) newAdd() *cobra.Command {
 		},
 	}
 	from.register(cmd)
+	addForwardFlags(cmd, &req.Forward, &req.AcceptedRisks)
 	p := cmd.Flags()
 	p.StringVar(&req.Topics, "topics", "", "follow only topics whose whole name matches this regular expression")
-	p.StringVar(&groups, "groups", "", "how groups and transactions are followed: log, offsets or none (default: the best that the source allows)")
+	p.StringVar(&groups, "groups", "", "how groups and transactions are followed: log, offsets or none (default: offsets with --forward, else the best that the source allows)")
 	p.BoolVar(&req.ReplaceGroups, "replace-groups", false, "delete the groups and transactional ids that this cluster has")
 	p.BoolVar(&req.Deletes, "deletes", false, "delete topics here that are deleted at the source")
 	p.BoolVar(&req.NoAccess, "no-access", false, "copy neither ACLs nor quotas")
@@ -220,25 +222,44 @@ func parseRate(text string) (int64, error) {
 
 func (f *following) newUpdate() *cobra.Command {
 	var from sourceFlags
+	var forwarding follow.ForwardingRequest
 	cmd := &cobra.Command{
-		Use: "update NAME", Short: "Change a link's addresses or credentials for the same source", Args: linkName(0),
+		Use: "update NAME", Short: "Change a link's addresses or credentials for the same source, or switch forwarding on or off", Args: linkName(0),
+		Example: "  gregor follow update old --source-config new.properties\n  gregor follow update old --forward --dry-run\n  gregor follow update old --forward=false",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(from.servers) == 0 && from.config == "" {
-				return errors.New("--source or --source-config is needed")
+			setsSource, setsForwarding := len(from.servers) > 0 || from.config != "", cmd.Flags().Changed("forward")
+			switch {
+			case len(forwarding.AcceptedRisks) > 0 && !forwarding.Forward:
+				return errors.New("--accept-risks needs --forward")
+			case !setsSource && !setsForwarding:
+				return errors.New("--forward, --source or --source-config is needed")
+			case setsSource && forwarding.DryRun:
+				return errors.New("--dry-run is only for --forward, so change the source with a separate command")
 			}
-			servers, inline, err := f.readSource(from)
-			if err != nil {
-				return err
+			if setsSource {
+				if err := f.updateSource(cmd, args[0], from); err != nil || !setsForwarding {
+					return err
+				}
 			}
-			change := follow.Change{Servers: servers}
-			if from.config != "" {
-				change.Properties = &inline
-			}
-			return f.change(cmd, args[0], change, "is updated")
+			return f.setForwarding(cmd, args[0], forwarding)
 		},
 	}
 	from.register(cmd)
+	addForwardFlags(cmd, &forwarding.Forward, &forwarding.AcceptedRisks)
+	cmd.Flags().BoolVar(&forwarding.DryRun, "dry-run", false, "only show the risks of --forward, and the permissions that it lacks")
 	return cmd
+}
+
+func (f *following) updateSource(cmd *cobra.Command, name string, from sourceFlags) error {
+	servers, inline, err := f.readSource(from)
+	if err != nil {
+		return err
+	}
+	change := follow.Change{Servers: servers}
+	if from.config != "" {
+		change.Properties = &inline
+	}
+	return f.change(cmd, name, change, "is updated")
 }
 
 func (f *following) newAcknowledge() *cobra.Command {
@@ -275,6 +296,6 @@ func (f *following) newRemove() *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "delete the mirror topics even if they may be the last copies, or the source's clients are still connected here")
+	cmd.Flags().BoolVar(&force, "force", false, "delete the mirror topics even if they may be the last copies, or applications still use them here")
 	return cmd
 }

@@ -68,9 +68,7 @@ func printSurvey(out io.Writer, s *follow.Survey, dry bool) error {
 		fmt.Fprintln(w, strings.Join(whole, ", ")+": yes")
 	}
 	printLacking(w, s.Parts)
-	for _, warning := range s.Warnings {
-		fmt.Fprintln(w, "warning:", plain(warning))
-	}
+	printWarnings(w, s.Warnings)
 	if dry {
 		fmt.Fprintln(w, "Nothing was changed. Leave --dry-run out to begin.")
 	}
@@ -111,6 +109,7 @@ func printStatus(out io.Writer, all []follow.Status, withTopics bool) error {
 		for _, t := range s.Troubles[min(1, len(s.Troubles)):] {
 			fmt.Fprintln(w, "trouble:", trouble(t))
 		}
+		printFirstCopy(w, s.FirstCopy)
 		if s.State != metadata.LinkOwn {
 			printLacking(w, s.Parts)
 		}
@@ -134,6 +133,7 @@ func printStatus(out io.Writer, all []follow.Status, withTopics bool) error {
 		if s.StraysUnknown != "" {
 			fmt.Fprintln(w, "the number of strays is unknown:", plain(s.StraysUnknown))
 		}
+		printMigration(w, &s)
 		if withTopics && err == nil {
 			fmt.Fprintln(w)
 			err = topicLines(&s).write(w)
@@ -143,6 +143,19 @@ func printStatus(out io.Writer, all []follow.Status, withTopics bool) error {
 		return err
 	}
 	return w.Flush()
+}
+
+// printFirstCopy prints nothing for nil.
+func printFirstCopy(w io.Writer, c *follow.FirstCopy) {
+	if c == nil {
+		return
+	}
+	total := max(c.RecordsDone+c.RecordsLeft, 1)
+	left := "the time left is unknown"
+	if c.SecondsLeft > 0 {
+		left = "about " + roughly(c.SecondsLeft) + " left"
+	}
+	fmt.Fprintf(w, "first copy: %d%% of %s, %s\n", int(100*float64(c.RecordsDone)/float64(total)), counted(total, "record"), left)
 }
 
 func topicLines(s *follow.Status) *table {

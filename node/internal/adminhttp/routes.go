@@ -23,7 +23,7 @@ var routes = []route{
 		guard:    command, action: auth.ReadLink, needs: metadata.ACLDescribe, audit: "Follow",
 	},
 	{
-		patterns: []string{"POST /follow", "PATCH /follow/{name}", "DELETE /follow/{name}", "POST /follow/{name}/switch"},
+		patterns: []string{"POST /follow", "PATCH /follow/{name}", "DELETE /follow/{name}", "POST /follow/{name}/switch", "POST /follow/{name}/forwarding", "POST /follow/{name}/move-group"},
 		guard:    command, action: auth.ChangeLink, needs: metadata.ACLAlter, audit: "Follow", logs: "received a gregor follow command",
 	},
 	{

@@ -37,6 +37,7 @@ var (
 	ownTransactionsCall = rpc.DefineAs[[]int32, follow.Own](rpc.WrappedResult, "ownTransactions")
 	copyOffsetsCall     = rpc.DefineAs[copyQuestion, bool](rpc.WrappedResult, "copyOffsets")
 	lowerOffsetsCall    = rpc.DefineAs[lowerQuestion, int](rpc.WrappedResult, "lowerOffsets")
+	localGroupCall      = rpc.Define[localGroupRequest, follow.LocalGroup]("localGroup")
 )
 
 // shardTimeout bounds how long one shard holds up the others.
@@ -74,6 +75,7 @@ func New(o Options) *Coordinators {
 	ownTransactionsCall.Handle(c.Calls, c.ownTransactions)
 	copyOffsetsCall.Handle(c.Calls, c.copyOffsets)
 	lowerOffsetsCall.Handle(c.Calls, c.lowerOffsetsHere)
+	localGroupCall.Handle(c.Calls, c.localGroup)
 	return c
 }
 

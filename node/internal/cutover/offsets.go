@@ -30,7 +30,7 @@ func (c *Coordinators) CopyOffsets(ctx context.Context, groups []follow.GroupOff
 	if !link.HoldsGroups() || link.Groups != metadata.GroupsByOffsets {
 		return errors.New("the cluster has no link that copies offsets")
 	}
-	groups = slices.DeleteFunc(slices.Clone(groups), func(g follow.GroupOffsets) bool { return !link.Holds(g.Group) })
+	groups = slices.DeleteFunc(slices.Clone(groups), func(g follow.GroupOffsets) bool { return !g.MayBeCopied(link) })
 	if len(groups) == 0 {
 		return nil
 	}
@@ -64,28 +64,37 @@ func (c *Coordinators) copyOffsets(ctx context.Context, q copyQuestion) (done bo
 	}
 	kept, err := c.deleteOutdated(ctx, q, img, topic)
 	errs := []error{err}
-	byShard := map[int32]map[string][]group.Copied{}
+	byShard := map[int32][]follow.GroupOffsets{}
 	for _, g := range kept {
 		shard := img.ShardIn(topic, g.Group)
 		if g.Share {
 			errs = append(errs, c.deleteUnlistedShares(ctx, q.linkAt, shard, g), c.copyShareOffsets(ctx, q.linkAt, shard, g))
 			continue
 		}
-		if byShard[shard] == nil {
-			byShard[shard] = map[string][]group.Copied{}
+		byShard[shard] = append(byShard[shard], g)
+	}
+	_, err = changeShards(ctx, c, q.linkAt, c.Groups, slices.Sorted(maps.Keys(byShard)), func(shard int32) runtime.Handler[*group.Shard] {
+		return func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
+			return s.CopyOffsets(now, t, offsetsToCopy(c.Controller.Image().Link(), byShard[shard]))
+		}
+	})
+	return true, errors.Join(append(errs, err)...)
+}
+
+// offsetsToCopy runs on a shard's goroutine, and leaves out the groups that have begun to move since their offsets were read.
+func offsetsToCopy(link *metadata.Link, groups []follow.GroupOffsets) map[string][]group.Copied {
+	all := make(map[string][]group.Copied, len(groups))
+	for _, g := range groups {
+		if !g.MayBeCopied(link) {
+			continue
 		}
 		offsets := make([]group.Copied, len(g.Offsets))
 		for i, o := range g.Offsets {
 			offsets[i] = group.Copied(o)
 		}
-		byShard[shard][g.Group] = offsets
+		all[g.Group] = offsets
 	}
-	_, err = changeShards(ctx, c, q.linkAt, c.Groups, slices.Sorted(maps.Keys(byShard)), func(shard int32) runtime.Handler[*group.Shard] {
-		return func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-			return s.CopyOffsets(now, t, byShard[shard])
-		}
-	})
-	return true, errors.Join(append(errs, err)...)
+	return all
 }
 
 // copyShareOffsets has a share group begin where it stands at the source, as an administrator would.

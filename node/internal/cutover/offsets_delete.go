@@ -73,23 +73,26 @@ func (c *Coordinators) deleteOutdated(ctx context.Context, q copyQuestion, img *
 	}
 	return kept, reconcile.SideBySide(len(outdated), func(i int) error {
 		id := outdated[i].Group
-		if err := c.deleteGroup(ctx, q.linkAt, img.ShardIn(topic, id), id, here.isShare[id]); err != nil {
+		if err := c.deleteGroup(ctx, q.linkAt, img.ShardIn(topic, id), outdated[i], here.isShare[id]); err != nil {
 			return fmt.Errorf("deleting the group %q: %w", id, err)
 		}
 		return nil
 	})
 }
 
-func (c *Coordinators) deleteGroup(ctx context.Context, at linkAt, shard int32, id string, isShare bool) error {
+func (c *Coordinators) deleteGroup(ctx context.Context, at linkAt, shard int32, g follow.GroupOffsets, isShare bool) error {
 	ctx, cancel := context.WithTimeout(ctx, shardTimeout)
 	defer cancel()
 	if isShare {
-		if err := c.deleteShares(ctx, at, shard, id, nil); err != nil {
+		if err := c.deleteShares(ctx, at, shard, g.Group, nil); err != nil {
 			return err
 		}
 	}
 	v, err := c.Groups.Call(ctx, shard, whileHeld(c, at, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-		return s.DeleteGroup(now, t, id)
+		if !g.MayBeCopied(c.Controller.Image().Link()) {
+			return runtime.Result{Refused: errNotHeld}
+		}
+		return s.DeleteGroup(now, t, g.Group)
 	}))
 	if err != nil {
 		return err

@@ -25,9 +25,21 @@ func (f Follow) LinkStatus(ctx context.Context, who console.Viewer) (*console.Li
 		Topics: converted(s.Topics, func(t follow.TopicStatus) console.LinkTopic {
 			return console.LinkTopic{Name: t.Name, LinkLag: console.LinkLag(t.Lag), Gone: t.Gone}
 		}),
-		Parts:    converted(s.Parts, func(p follow.Part) console.LinkPart { return console.LinkPart(p) }),
-		Troubles: converted(s.Troubles, consoleTrouble),
+		Parts:     converted(s.Parts, func(p follow.Part) console.LinkPart { return console.LinkPart(p) }),
+		Troubles:  converted(s.Troubles, consoleTrouble),
+		Migration: consoleMigration(s.Migration),
 	}, nil
+}
+
+func consoleMigration(m *follow.Migration) *console.LinkMigration {
+	if m == nil {
+		return nil
+	}
+	return &console.LinkMigration{
+		Forward: m.Forward, AcceptedRisks: m.AcceptedRisks, TopicsWrittenAtSource: m.TopicsWrittenAtSource,
+		ActiveGroupsAtSource: m.ActiveGroupsAtSource, IdleGroupsAtSource: m.IdleGroupsAtSource, MovedGroups: m.MovedGroups,
+		ForwardedProducers: converted(m.ForwardedProducers, func(p follow.ForwardedProducer) console.LinkProducer { return console.LinkProducer(p) }),
+	}
 }
 
 // Strays implements console.Links.

@@ -38,6 +38,9 @@ func collect(ch chan<- prometheus.Metric, link *metadata.Link, f follow.Figures,
 	gauge("stray_records", "Late writes: records that the source received after the cutover. One broker counts them up to about 1,000, and the others report 0.", float64(f.Strays))
 
 	counter("bytes_total", "Bytes of records that this broker has copied from the source.", s.Bytes)
+	counter("forwarded_batches_total", "Batches that this broker has forwarded to the source and acknowledged.", f.ForwardedBatches)
+	counter("forwarded_bytes_total", "Bytes of the batches that this broker has forwarded to the source and acknowledged.", f.ForwardedBytes)
+	counter("forward_errors_total", "Batches that got a retriable error because this broker could not forward them to the source, or could not confirm them.", f.ForwardErrors)
 	counter("errors_total", "Failures of this broker's fetches from the source.", s.Errors)
 	counter("cut_records_total", "Copied records that were removed because the source truncated them, for example after an unclean election.", s.CutBack)
 	counter("missed_records_total", "Records that the source deleted before this broker had copied them.", s.Missed)

@@ -25,6 +25,8 @@ type Follower interface {
 	Add(ctx context.Context, req follow.AddRequest) (*follow.Survey, error)
 	Status(ctx context.Context) (*follow.Status, error)
 	Change(ctx context.Context, name string, change follow.Change) error
+	SetForwarding(ctx context.Context, name string, req follow.ForwardingRequest) (*follow.ForwardingResult, error)
+	MoveGroup(ctx context.Context, name string, req follow.MoveGroupRequest) (*follow.GroupMove, error)
 	Switch(ctx context.Context, name string, req follow.SwitchRequest) (*follow.SwitchResult, error)
 	Strays(ctx context.Context, name string, req follow.StraysRequest) (*follow.Strays, error)
 	Remove(ctx context.Context, name string, force bool) error
@@ -43,13 +45,15 @@ type Follow struct {
 // Routes returns the routes under /follow. The response to a cutover request is sent only when the cutover has ended.
 func (f Follow) Routes() map[string]http.Handler {
 	return map[string]http.Handler{
-		"GET /follow":                adminhttp.Command(f.status),
-		"POST /follow":               adminhttp.Command(f.add),
-		"PATCH /follow/{name}":       adminhttp.Command(f.change),
-		"DELETE /follow/{name}":      adminhttp.Command(f.remove),
-		"POST /follow/{name}/switch": adminhttp.Command(f.switchOver),
-		"GET /follow/{name}/strays":  adminhttp.Command(f.strays),
-		"POST /follow/{name}/strays": adminhttp.Command(f.strays),
+		"GET /follow":                    adminhttp.Command(f.status),
+		"POST /follow":                   adminhttp.Command(f.add),
+		"PATCH /follow/{name}":           adminhttp.Command(f.change),
+		"DELETE /follow/{name}":          adminhttp.Command(f.remove),
+		"POST /follow/{name}/switch":     adminhttp.Command(f.switchOver),
+		"POST /follow/{name}/forwarding": adminhttp.Command(f.setForwarding),
+		"POST /follow/{name}/move-group": adminhttp.Command(f.moveGroup),
+		"GET /follow/{name}/strays":      adminhttp.Command(f.strays),
+		"POST /follow/{name}/strays":     adminhttp.Command(f.strays),
 	}
 }
 
@@ -93,6 +97,7 @@ func statusSeen(s follow.Status, sees func(topic string) bool) follow.Status {
 	if sees == nil {
 		return s
 	}
+	s.Migration = migrationSeen(s.Migration, sees)
 	topics, troubles := len(s.Topics), len(s.Troubles)
 	s.Topics = slices.DeleteFunc(slices.Clone(s.Topics), func(t follow.TopicStatus) bool { return !sees(t.Name) })
 	s.Troubles = troublesSeen(s.Troubles, sees)
@@ -118,6 +123,17 @@ func statusSeen(s follow.Status, sees func(topic string) bool) follow.Status {
 	return s
 }
 
+// migrationSeen keeps all groups, because DESCRIBE on the cluster also lists them. m may be nil.
+func migrationSeen(m *follow.Migration, sees func(topic string) bool) *follow.Migration {
+	if m == nil {
+		return nil
+	}
+	seen := *m
+	seen.TopicsWrittenAtSource = slices.DeleteFunc(slices.Clone(m.TopicsWrittenAtSource), func(topic string) bool { return !sees(topic) })
+	seen.ForwardedProducers = slices.DeleteFunc(slices.Clone(m.ForwardedProducers), func(p follow.ForwardedProducer) bool { return !sees(p.Topic) })
+	return &seen
+}
+
 func troublesSeen(all []follow.Trouble, sees func(topic string) bool) []follow.Trouble {
 	return slices.DeleteFunc(slices.Clone(all), func(t follow.Trouble) bool { return sees != nil && t.Topic != "" && !sees(t.Topic) })
 }
@@ -136,6 +152,22 @@ func (f Follow) change(r *http.Request, _ auth.Requester) (any, error) {
 		return nil, err
 	}
 	return nil, f.Service.Change(r.Context(), r.PathValue("name"), change)
+}
+
+func (f Follow) setForwarding(r *http.Request, _ auth.Requester) (any, error) {
+	var req follow.ForwardingRequest
+	if err := readFollow(r, &req); err != nil {
+		return nil, err
+	}
+	return f.Service.SetForwarding(r.Context(), r.PathValue("name"), req)
+}
+
+func (f Follow) moveGroup(r *http.Request, _ auth.Requester) (any, error) {
+	var req follow.MoveGroupRequest
+	if err := readFollow(r, &req); err != nil {
+		return nil, err
+	}
+	return f.Service.MoveGroup(r.Context(), r.PathValue("name"), req)
 }
 
 func (f Follow) remove(r *http.Request, _ auth.Requester) (any, error) {

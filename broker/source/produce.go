@@ -1,0 +1,116 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/protocol"
+)
+
+// ErrNotSent is in the error of a Write that the source has certainly not received.
+var ErrNotSent = errors.New("the batch was not sent")
+
+// Write is a record batch for the source, and its outcome.
+type Write struct {
+	metadata.PartitionID
+	Records []byte
+
+	// LeaderEpoch is that of the source's leader, as it was known before the batch was sent.
+	LeaderEpoch                               int32
+	BaseOffset, LogAppendTime, LogStartOffset int64
+	// Err is a *Rejection if the source has responded with an error.
+	Err error
+
+	topic string
+}
+
+// Rejection is a partition's error in a Produce response.
+type Rejection struct {
+	Code    *kerr.Error
+	Message string
+	Records []kmsg.ProduceResponseTopicPartitionErrorRecord
+}
+
+func (r *Rejection) Error() string { return r.Code.Message }
+func (r *Rejection) Unwrap() error { return r.Code }
+
+// producesByID is the first version of Produce that names topics by their ids.
+const producesByID = 13
+
+func newProduceRequest(version int16, writes []*Write, timeout time.Duration) *kmsg.ProduceRequest {
+	req := &kmsg.ProduceRequest{Version: version, Acks: -1, TimeoutMillis: int32(timeout.Milliseconds())}
+	for i, w := range writes {
+		if i == 0 || w.Topic != writes[i-1].Topic {
+			req.Topics = append(req.Topics, kmsg.ProduceRequestTopic{Topic: w.topic, TopicID: w.Topic})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: w.Partition, Records: w.Records})
+	}
+	return req
+}
+
+// readProduceResponse gives each write its outcome. The writes are sorted by byTopic.
+func readProduceResponse(body []byte, version int16, writes []*Write) error {
+	ids := map[string]metadata.ID{}
+	for _, write := range writes {
+		write.Err, ids[write.topic] = errLeftOut, write.Topic
+	}
+	w := new(protocol.NewWireReader(body, true))
+	each(w, 3, func() {
+		var id metadata.PartitionID
+		if version >= producesByID {
+			id.Topic = w.UUID()
+		} else {
+			id.Topic = ids[w.Str("")]
+		}
+		each(w, 33, func() {
+			id.Partition = w.Int32()
+			i, sent := slices.BinarySearchFunc(writes, id, func(write *Write, id metadata.PartitionID) int { return byTopic(write.PartitionID, id) })
+			if w.Require(sent); sent {
+				writes[i].readOutcome(w)
+			}
+		})
+	})
+	w.Int32() // A broker that throttles delays the next request by itself.
+	if w.SkipTags(); w.Failed() {
+		return fmt.Errorf("Produce: %w", errMalformed)
+	}
+	return nil
+}
+
+func (write *Write) readOutcome(w *protocol.WireReader) {
+	rejection := Rejection{Code: kerr.TypedErrorForCode(w.Int16())}
+	write.BaseOffset, write.LogAppendTime, write.LogStartOffset = w.Int64(), w.Int64(), w.Int64()
+	each(w, 6, func() {
+		rejection.Records = append(rejection.Records, kmsg.ProduceResponseTopicPartitionErrorRecord{RelativeOffset: w.Int32(), ErrorMessage: new(text(w))})
+	})
+	rejection.Message = text(w)
+	if write.Err = nil; rejection.Code != nil {
+		write.Err = new(rejection)
+	}
+	w.Require(write.Err != nil || write.BaseOffset >= 0)
+}
+
+// Unwritable lists the topics that the client may describe, and on which it lacks WRITE.
+func (s *Source) Unwritable(ctx context.Context) ([]string, error) {
+	return askAny(ctx, s, func(ctx context.Context, c *conn) (denied []string, _ error) {
+		m, err := c.askMetadata(ctx, &kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true})
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range m.topics {
+			// A negative value says that the broker does not report operations.
+			if t.err == nil && t.operations >= 0 && t.operations&(1<<kmsg.ACLOperationWrite) == 0 {
+				denied = append(denied, t.Name)
+			}
+		}
+		return denied, nil
+	})
+}

@@ -1,0 +1,243 @@
+package source
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/protocol"
+)
+
+const (
+	// produceIdleTime closes a connection before a firewall or the source forgets it.
+	produceIdleTime = 2 * time.Minute
+	// maxProduceResponseBytes leaves room for an error message about each record of a large batch.
+	maxProduceResponseBytes = 32 << 20
+	// keptRequestBytes is the largest buffer that a connection keeps between requests.
+	keptRequestBytes = 128 << 10
+)
+
+var (
+	errSessionExpires = errors.New("the SASL session is about to expire")
+	errNoResponse     = errors.New("the source did not respond in time")
+)
+
+// produceConn is a Producer's connection to one broker. One goroutine writes the requests without waiting for responses, and another
+// reads the responses. Any error ends the connection, and fails all of its requests.
+type produceConn struct {
+	producer *Producer
+	broker   int32
+	abort    context.CancelCauseFunc
+	// wake holds a token when a queue has changed.
+	wake chan struct{}
+	// unsent and sent are under producer.mu.
+	unsent, sent []*produceCall
+}
+
+// load counts the requests without an outcome. The caller holds producer.mu.
+func (c *produceConn) load() int { return len(c.unsent) + len(c.sent) }
+
+// enqueue needs producer.mu.
+func (c *produceConn) enqueue(call *produceCall) {
+	call.timeout = time.AfterFunc(time.Until(call.deadline), func() { c.abort(errNoResponse) })
+	c.unsent = append(c.unsent, call)
+	c.wakeWriter()
+}
+
+func (c *produceConn) wakeWriter() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (c *produceConn) run(ctx context.Context) {
+	defer c.abort(nil)
+	err := c.serve(ctx)
+	for errors.Is(err, errSessionExpires) {
+		err = c.serve(ctx)
+	}
+	if err != nil {
+		c.failAll(fmt.Errorf("broker %d: %w", c.broker, cmp.Or(context.Cause(ctx), err)))
+	}
+}
+
+func (c *produceConn) failAll(err error) {
+	p := c.producer
+	p.source.markStale()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.retire(c)
+	for _, call := range c.sent {
+		failWrites(call.writes, err)
+		p.finish(call)
+	}
+	for _, call := range c.unsent {
+		failWrites(call.writes, fmt.Errorf("%w: %w", ErrNotSent, err))
+		p.finish(call)
+	}
+}
+
+// serve uses one socket. It returns nil if the connection was idle, and is retired.
+func (c *produceConn) serve(ctx context.Context) error {
+	source := c.producer.source
+	to, err := source.broker(c.broker)
+	if err != nil {
+		return err
+	}
+	conn, err := source.connect(ctx, to, c.producer.clientID)
+	if err != nil {
+		return err
+	}
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	defer conn.close()
+	version, err := conn.versions.common(kmsg.Produce)
+	if err != nil {
+		return err
+	}
+	if err := conn.socket.SetDeadline(time.Time{}); err != nil {
+		return err
+	}
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	defer context.AfterFunc(ctx, conn.close)() // ends a write that blocks
+	reading.Go(func() { end(c.readResponses(bufio.NewReader(conn.socket), version)) })
+	return c.writeRequests(ctx, conn, version)
+}
+
+func (c *produceConn) writeRequests(ctx context.Context, conn *conn, version int16) error {
+	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID(c.producer.clientID))
+	var frame []byte
+	for correlation := int32(0); ; correlation++ {
+		if busy, err := c.awaitRequest(ctx); !busy {
+			return err
+		}
+		if correlation != 0 && conn.expires() {
+			return cmp.Or(c.awaitResponses(ctx), errSessionExpires)
+		}
+		// The source's timeout is a little shorter, so that a slow partition does not cost the connection.
+		call := c.oldestUnsent()
+		frame = format.AppendRequest(frame[:0], newProduceRequest(version, call.writes, time.Until(call.deadline)*9/10), correlation)
+		c.markSent()
+		if _, err := conn.socket.Write(frame); err != nil {
+			return err
+		}
+		if cap(frame) > keptRequestBytes {
+			frame = nil
+		}
+	}
+}
+
+// awaitRequest returns true when there is a request to send. It retires a connection that has been idle.
+func (c *produceConn) awaitRequest(ctx context.Context) (busy bool, _ error) {
+	for ctx.Err() == nil {
+		if c.oldestUnsent() != nil {
+			return true, nil
+		}
+		select {
+		case <-c.wake:
+		case <-ctx.Done():
+		case <-time.After(produceIdleTime):
+			if c.retireIfIdle() {
+				return false, nil
+			}
+		}
+	}
+	return false, context.Cause(ctx)
+}
+
+// awaitResponses keeps the requests on the next socket from overtaking those on this socket.
+func (c *produceConn) awaitResponses(ctx context.Context) error {
+	for c.oldestSent() != nil {
+		select {
+		case <-c.wake:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+func (c *produceConn) readResponses(socket io.Reader, version int16) error {
+	for correlation := int32(0); ; correlation++ {
+		frame, err := readFrame(socket, maxProduceResponseBytes)
+		if err != nil {
+			return err
+		}
+		call := c.oldestSent()
+		respondsTo, body, err := protocol.ReadResponseHeader(frame, kmsg.Produce.Int16(), true)
+		if err != nil || call == nil || respondsTo != correlation {
+			return fmt.Errorf("Produce: %w", errMalformed)
+		}
+		if err := readProduceResponse(body, version, call.writes); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(call.writes, func(w *Write) bool { return kerr.IsRetriable(w.Err) }) {
+			c.producer.source.markStale()
+		}
+		c.finishOldest()
+	}
+}
+
+func readFrame(r io.Reader, limit uint32) ([]byte, error) {
+	var size uint32
+	if err := binary.Read(r, binary.BigEndian, &size); err != nil {
+		return nil, err
+	}
+	if size > limit {
+		return nil, fmt.Errorf("a response has %d bytes, and at most %d are allowed", size, limit)
+	}
+	frame := make([]byte, size)
+	_, err := io.ReadFull(r, frame)
+	return frame, err
+}
+
+func (c *produceConn) oldestUnsent() *produceCall { return c.oldestOf(&c.unsent) }
+func (c *produceConn) oldestSent() *produceCall   { return c.oldestOf(&c.sent) }
+
+func (c *produceConn) oldestOf(queue *[]*produceCall) *produceCall {
+	c.producer.mu.Lock()
+	defer c.producer.mu.Unlock()
+	if len(*queue) == 0 {
+		return nil
+	}
+	return (*queue)[0]
+}
+
+func (c *produceConn) markSent() {
+	c.producer.mu.Lock()
+	defer c.producer.mu.Unlock()
+	c.sent = append(c.sent, c.unsent[0])
+	c.unsent = slices.Delete(c.unsent, 0, 1)
+}
+
+func (c *produceConn) finishOldest() {
+	c.producer.mu.Lock()
+	defer c.producer.mu.Unlock()
+	c.producer.finish(c.sent[0])
+	c.sent = slices.Delete(c.sent, 0, 1)
+	if len(c.unsent) > 0 {
+		c.wakeWriter()
+	}
+}
+
+func (c *produceConn) retireIfIdle() bool {
+	c.producer.mu.Lock()
+	defer c.producer.mu.Unlock()
+	if c.load() > 0 {
+		return false
+	}
+	c.producer.retire(c)
+	return true
+}

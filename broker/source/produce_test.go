@@ -1,0 +1,58 @@
+package source
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+func threeWrites() (writes []*Write) {
+	for partition := range int32(3) {
+		writes = append(writes, &Write{PartitionID: metadata.PartitionID{Topic: metadata.ID{1}, Partition: partition}, topic: "orders"})
+	}
+	return writes
+}
+
+// responseToTwo rejects partition 1, acknowledges partition 0, and leaves partition 2 out.
+func responseToTwo(version int16) []byte {
+	resp := kmsg.ProduceResponse{Version: version, Topics: []kmsg.ProduceResponseTopic{{Topic: "orders", TopicID: metadata.ID{1}, Partitions: []kmsg.ProduceResponseTopicPartition{
+		{Partition: 1, ErrorCode: kerr.InvalidRecord.Code, ErrorMessage: new("no key"), ErrorRecords: []kmsg.ProduceResponseTopicPartitionErrorRecord{{RelativeOffset: 4}}},
+		{Partition: 0, BaseOffset: 7, LogAppendTime: 8, LogStartOffset: 2},
+	}}}}
+	return resp.AppendTo(nil)
+}
+
+func TestReadProduceResponse(t *testing.T) {
+	for version := spoken[kmsg.Produce].min; version <= spoken[kmsg.Produce].max; version++ {
+		writes := threeWrites()
+		if err := readProduceResponse(responseToTwo(version), version, writes); err != nil {
+			t.Fatal(version, err)
+		}
+		if w := writes[0]; w.Err != nil || w.BaseOffset != 7 || w.LogAppendTime != 8 || w.LogStartOffset != 2 {
+			t.Errorf("v%d: %+v", version, w)
+		}
+		if r, ok := errors.AsType[*Rejection](writes[1].Err); !ok || r.Message != "no key" || r.Records[0].RelativeOffset != 4 || writes[2].Err == nil {
+			t.Errorf("v%d: %+v and %v", version, r, writes[2].Err)
+		}
+	}
+}
+
+func FuzzReadProduceResponse(f *testing.F) {
+	f.Add(responseToTwo(9), int16(9))
+	f.Add(responseToTwo(producesByID), int16(producesByID))
+	f.Fuzz(func(t *testing.T, body []byte, version int16) {
+		writes := threeWrites()
+		if readProduceResponse(body, version, writes) != nil {
+			return
+		}
+		for _, w := range writes {
+			if w.Err == nil && w.BaseOffset < 0 {
+				t.Errorf("%+v is acknowledged without an offset", w)
+			}
+		}
+	})
+}

@@ -1,0 +1,151 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gregor-broker/gregor/broker/source"
+	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/service"
+)
+
+// The link coordinator compares the ACLs of both clusters after each copy, and every broker asks for the result. So a broker also stops
+// forwarding if it is cut off from the coordinator or from the metadata.
+
+const (
+	// aclsStaleAfter outlasts the failure of a broker in either cluster, which delays a copy of the ACLs.
+	aclsStaleAfter = time.Minute
+	// A broker asks for the comparison every askACLsEvery, and every askACLsSoon while it cannot forward without one.
+	askACLsEvery = time.Second
+	askACLsSoon  = 100 * time.Millisecond
+)
+
+// aclComparison says whether this cluster's ACLs admit writers that the source's ACLs do not.
+type aclComparison struct {
+	// NotCopied says why the link does not have the source's ACLs at all.
+	NotCopied string `json:"NotCopied,omitempty"`
+	// Differences are the ALLOW ACLs for WRITE that only this cluster has, and the DENY ACLs that only the source has.
+	Differences []metadata.ACL `json:"Differences,omitempty"`
+	// Revision is that of the metadata that was compared.
+	Revision int64 `json:"Revision"`
+	// Age stands for readAt between brokers, whose clocks may differ.
+	Age time.Duration `json:"Age"`
+
+	readAt time.Time
+}
+
+// problem says why nothing may be forwarded, or returns "". c may be nil.
+func (c *aclComparison) problem() string {
+	switch {
+	case c == nil:
+		return "The link has not compared the ACLs of both clusters yet"
+	case time.Since(c.readAt) > aclsStaleAfter:
+		return "The copied ACLs may be out of date, because the source's ACLs were last read more than a minute ago"
+	}
+	return c.NotCopied
+}
+
+// compareACLs returns nil if the source has not responded.
+func compareACLs(link *metadata.Link, in *inspection, here []metadata.ACL) *aclComparison {
+	switch {
+	case errors.Is(in.aclsErr, source.ErrNoAuthorizer):
+		return &aclComparison{}
+	case !link.Access:
+		return &aclComparison{NotCopied: "The link copies no ACLs, because it was added with --no-access"}
+	case lacksRight(in.aclsErr):
+		return &aclComparison{NotCopied: "The link cannot copy the ACLs, because its user lacks DESCRIBE on the source cluster"}
+	case in.aclsErr != nil:
+		return nil
+	}
+	return &aclComparison{Differences: slices.Concat(writeACLsOnlyIn(here, in.acls, metadata.ACLAllow), writeACLsOnlyIn(in.acls, here, metadata.ACLDeny))}
+}
+
+func writeACLsOnlyIn(acls, others []metadata.ACL, permission metadata.ACLPermission) (only []metadata.ACL) {
+	inOthers := setOf(others)
+	for _, a := range acls {
+		onWrites := a.Type == metadata.ACLTopic && (a.Operation == metadata.ACLWrite || a.Operation == metadata.ACLAll)
+		if onWrites && a.Permission == permission && !inOthers[a] {
+			only = append(only, a)
+		}
+	}
+	return only
+}
+
+// mayApplyTo is true for every principal unless the ACL names a single user.
+func mayApplyTo(a metadata.ACL, principal string) bool {
+	return a.Principal == principal || a.Principal == "User:*" || !strings.HasPrefix(a.Principal, "User:")
+}
+
+func coversTopic(a metadata.ACL, topic string) bool {
+	if a.Pattern == metadata.ACLPatternPrefixed {
+		return strings.HasPrefix(topic, a.Name)
+	}
+	return a.Name == topic || a.Name == "*"
+}
+
+// publishACLs follows a copy of the ACLs, which were requested from the source at readAt.
+func (d *duty) publishACLs(link *metadata.Link, in *inspection, readAt time.Time) {
+	if !link.Forward {
+		return
+	}
+	img := d.o.Cluster.Image()
+	if c := compareACLs(link, in, img.ACLs().All()); c != nil {
+		c.Revision, c.readAt = img.ChangedAt(), readAt
+		d.comparedACLs.Store(c)
+	}
+}
+
+// lastComparison is nil unless this broker has been the link coordinator.
+func (n *session) lastComparison() *aclComparison {
+	stored := n.comparedACLs.Load()
+	if stored == nil {
+		return nil
+	}
+	c := *stored
+	c.Age = time.Since(c.readAt)
+	return &c
+}
+
+// watchACLs keeps knownACLs up to date while forwarding depends on them.
+func (n *session) watchACLs(ctx context.Context) {
+	needed := func(img *metadata.Image) bool { return img.Link().Forwards() && n.enforcesSourceACLs(img.Link()) }
+	service.RunWhile(ctx, n.o.Cluster, needed, func(ctx context.Context) {
+		for ctx.Err() == nil {
+			if err := n.fetchComparison(ctx); err != nil {
+				n.log.Debug().Err(err).Msg("the link coordinator has not reported whether the copied ACLs are up to date")
+			}
+			pause := askACLsEvery
+			if n.knownACLs.Load().problem() != "" {
+				pause = askACLsSoon
+			}
+			_ = backoff.Sleep(ctx, pause)
+		}
+	})
+}
+
+func (n *session) fetchComparison(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	askedAt := time.Now()
+	img, link := n.link()
+	if link == nil {
+		return nil
+	}
+	response, err := n.ask(ctx, dutyHolder(img), Question{ACLsOfLink: link.ID})
+	c := response.ACLs
+	if err != nil || c == nil {
+		return err
+	}
+	if err := n.o.Cluster.Await(ctx, func(img *metadata.Image) bool { return img.Revision >= c.Revision }); err != nil {
+		return err
+	}
+	c.readAt = askedAt.Add(-c.Age)
+	if known := n.knownACLs.Load(); known == nil || !c.readAt.Before(known.readAt) {
+		n.knownACLs.Store(c)
+	}
+	return nil
+}

@@ -1,0 +1,100 @@
+package follow
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/gregor-broker/gregor/broker/source"
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// This file has the part of the status that says which applications have moved.
+
+func offsetSum(g source.GroupOffsets) (sum int64) {
+	for _, o := range g.Offsets {
+		sum += o.Offset
+	}
+	return sum
+}
+
+// reportGroups lists the groups that are still at the source, and warns of moved groups that are in use there.
+func (f *Findings) reportGroups(link *metadata.Link, atSource []source.GroupOffsets) {
+	if !link.MigratesInSteps() {
+		return
+	}
+	for _, g := range atSource {
+		entry := link.Group(g.Group)
+		switch moved := entry.Place == metadata.GroupMoved; {
+		case moved && g.HasMembers:
+			f.trouble("", "The moved group %q has members at the source, so its records are processed twice. Stop the consumers there.", g.Group)
+		case moved && offsetSum(g) > entry.SourceOffsetSum:
+			f.trouble("", "The moved group %q has committed at the source, so records may have been processed twice. "+
+				"Stop the consumers there, and repeat `gregor follow move-group` to clear this warning.", g.Group)
+		case moved:
+		case g.HasMembers:
+			f.ActiveGroups = append(f.ActiveGroups, g.Group)
+		case len(g.Offsets) > 0:
+			f.IdleGroups = append(f.IdleGroups, g.Group)
+		}
+	}
+}
+
+// unfinishedMoves stop a cutover, because the link does not keep the offsets of these groups up to date.
+func unfinishedMoves(link *metadata.Link) []Trouble {
+	var f Findings
+	for _, g := range link.MovedGroups {
+		switch {
+		case link.State == metadata.LinkOwn:
+		case g.Place == metadata.GroupArriving:
+			f.obstacle("", "The group %q has not finished moving here. Repeat `gregor follow move-group`, or undo it with --back.", g.Name)
+		case g.Place == metadata.GroupReturning:
+			f.obstacle("", "The group %q has not finished moving back. Repeat `gregor follow move-group --back`, or undo it without --back.", g.Name)
+		}
+	}
+	return f.Obstacles
+}
+
+func migrationOf(img *metadata.Image, r *reports) *Migration {
+	link := img.Link()
+	if !link.MigratesInSteps() {
+		return nil
+	}
+	// The findings may be older than the last move.
+	stillAtSource := func(groups []string) []string {
+		return slices.DeleteFunc(append([]string{}, groups...), func(name string) bool { return link.Group(name).Place == metadata.GroupMoved })
+	}
+	m := &Migration{
+		Forward: link.Forward, AcceptedRisks: link.AcceptedRisks, TopicsWrittenAtSource: []string{}, MovedGroups: []string{},
+		ActiveGroupsAtSource: stillAtSource(r.findings.ActiveGroups), IdleGroupsAtSource: stillAtSource(r.findings.IdleGroups),
+		ForwardedProducers: append([]ForwardedProducer{}, r.forwarding.Producers...),
+	}
+	slices.SortFunc(m.ForwardedProducers, func(a, b ForwardedProducer) int {
+		return cmp.Or(strings.Compare(a.Principal, b.Principal), strings.Compare(a.ClientID, b.ClientID), strings.Compare(a.Topic, b.Topic))
+	})
+	m.ForwardedProducers = slices.Compact(m.ForwardedProducers)
+	for _, g := range link.MovedGroups {
+		if g.Place == metadata.GroupMoved {
+			m.MovedGroups = append(m.MovedGroups, g.Name)
+		}
+	}
+	for t, id := range eachShadow(img) {
+		if s, reported := r.shadows[id]; reported && activityOf(s) == activityWritten {
+			m.TopicsWrittenAtSource = append(m.TopicsWrittenAtSource, t.Name)
+		}
+	}
+	slices.Sort(m.TopicsWrittenAtSource)
+	m.TopicsWrittenAtSource = slices.Compact(m.TopicsWrittenAtSource)
+	return m
+}
+
+// add merges the report of another broker.
+func (r *forwardingReport) add(other forwardingReport) {
+	r.Busy = r.Busy || other.Busy
+	r.Producers = append(r.Producers, other.Producers...)
+	for _, t := range other.Troubles {
+		if len(r.Troubles) < maxTroubles && !slices.Contains(r.Troubles, t) {
+			r.Troubles = append(r.Troubles, t)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package oncluster
+
+import (
+	"encoding/binary"
+	"io"
+	"net"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/protocol"
+)
+
+const tappedAddress = clustertest.ClientIP + ":19092"
+
+// wiretap is the address that a source advertises. It changes only the link's traffic.
+type wiretap struct {
+	// fetchDelay and produceDelay hold the responses back, in nanoseconds.
+	fetchDelay, produceDelay atomic.Int64
+	// produces counts the Produce requests.
+	produces atomic.Int32
+	// onProduced may change the next response. The connection breaks if it returns false.
+	onProduced atomic.Pointer[func(*kmsg.ProduceResponseTopicPartition) bool]
+}
+
+// tapSource replaces the source.
+func (f *following) tapSource(settings ...string) *wiretap {
+	w, l := &wiretap{}, listen(f.t, f.cluster)
+	f.source = inMemory(f.t, f.cluster, append(settings, "listeners=PLAINTEXT://"+tappedAddress, "advertised.listeners=PLAINTEXT://"+l.Addr().String())...)
+	network := f.cluster.Network.Host(clustertest.ClientIP)
+	go func() {
+		for client, err := l.Accept(); err == nil; client, err = l.Accept() {
+			server, err := network.DialContext(f.ctx, "tcp", tappedAddress)
+			if err != nil {
+				_ = client.Close()
+				continue
+			}
+			requests := make(chan protocol.Header, 1000)
+			go w.passRequests(client, server, requests)
+			go w.passResponses(f, server, client, requests)
+		}
+	}()
+	return w
+}
+
+func readFrame(from net.Conn) []byte {
+	frame := make([]byte, 4)
+	if _, err := io.ReadFull(from, frame); err != nil {
+		return nil
+	}
+	frame = append(frame, make([]byte, binary.BigEndian.Uint32(frame))...)
+	if _, err := io.ReadFull(from, frame[4:]); err != nil {
+		return nil
+	}
+	return frame
+}
+
+func isOfLink(h protocol.Header, key kmsg.Key) bool {
+	return h.Key == key.Int16() && strings.HasPrefix(h.ClientID, "gregor-fo")
+}
+
+func (w *wiretap) passRequests(client, server net.Conn, requests chan<- protocol.Header) {
+	defer server.Close()
+	for frame := readFrame(client); frame != nil; frame = readFrame(client) {
+		h, _, _ := protocol.ReadHeader(frame[4:])
+		if requests <- h; isOfLink(h, kmsg.Produce) {
+			w.produces.Add(1)
+		}
+		_, _ = server.Write(frame)
+	}
+}
+
+func (w *wiretap) passResponses(f *following, server, client net.Conn, requests <-chan protocol.Header) {
+	defer client.Close()
+	for frame := readFrame(server); frame != nil; frame = readFrame(server) {
+		var delay int64
+		switch h := <-requests; {
+		case isOfLink(h, kmsg.Fetch):
+			delay = w.fetchDelay.Load()
+		case isOfLink(h, kmsg.Produce):
+			resp := &kmsg.ProduceResponse{Version: h.Version}
+			_, _ = protocol.ReadResponse(frame[4:], resp)
+			if change := w.onProduced.Swap(nil); change != nil && !(*change)(&resp.Topics[0].Partitions[0]) {
+				return
+			}
+			frame, delay = protocol.AppendResponse(nil, h.CorrelationID, resp), w.produceDelay.Load()
+		}
+		select {
+		case <-time.After(time.Duration(delay)):
+		case <-f.ctx.Done():
+		}
+		_, _ = client.Write(frame)
+	}
+}

@@ -1,0 +1,51 @@
+package console
+
+// LinkMigration says which applications still use a link's source, and which have moved. Writes count for a minute.
+type LinkMigration struct {
+	Forward               bool
+	AcceptedRisks         []string
+	TopicsWrittenAtSource []string
+	ForwardedProducers    []LinkProducer
+	// ActiveGroupsAtSource have members there, and IdleGroupsAtSource only offsets.
+	ActiveGroupsAtSource, IdleGroupsAtSource, MovedGroups []string
+}
+
+// LinkProducer is a client whose batches for a topic the link forwards.
+type LinkProducer struct {
+	Principal, ClientID, Topic string
+}
+
+// migrationSide lists the applications of one cluster.
+type migrationSide struct {
+	ID, Title, Empty string
+	Rows             []migrationRow
+	// More counts the rows that did not fit.
+	More int
+}
+
+type migrationRow struct{ Kind, Name, Detail string }
+
+const maxMigrationRows = 200
+
+func (s *migrationSide) add(kind, detail string, names ...string) {
+	for _, name := range names {
+		if len(s.Rows) < maxMigrationRows {
+			s.Rows = append(s.Rows, migrationRow{kind, name, detail})
+		} else {
+			s.More++
+		}
+	}
+}
+
+func migrationSides(m *LinkMigration) []migrationSide {
+	source := migrationSide{ID: "at-source", Title: "Still at the source", Empty: "The link sees no application at the source."}
+	source.add("Topic", "Written at the source in the last minute", m.TopicsWrittenAtSource...)
+	source.add("Group", "Has members", m.ActiveGroupsAtSource...)
+	source.add("Group", "Has no members", m.IdleGroupsAtSource...)
+	moved := migrationSide{ID: "moved", Title: "Moved to gregor", Empty: "No group has moved, and no batch was forwarded in the last minute."}
+	moved.add("Group", "Commits its offsets here", m.MovedGroups...)
+	for _, p := range m.ForwardedProducers {
+		moved.add("Producer", "Writes to "+p.Topic+" as "+p.Principal, p.ClientID)
+	}
+	return []migrationSide{source, moved}
+}

@@ -1,0 +1,294 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/compat-tests/chaos/proxy"
+	"github.com/gregor-broker/gregor/compat-tests/harness"
+)
+
+var withoutForwardingFlag = flag.String("without-forwarding", "a73dbd51", "the commit or the binary of release 0.7.0")
+
+// company has three Kafka brokers that are 20 ms away from three gregor nodes and from all applications.
+type company struct {
+	t             *testing.T
+	kafka, gregor side
+	// distance leads to Kafka's SASL listeners, and atGregor are gregor's.
+	distance *proxy.Set
+	atGregor []string
+	teams    []*team
+}
+
+// addLoginListener gives each node a SASL listener beside the listener of the brokers and the test.
+func addLoginListener(t *testing.T, c harness.Cluster) (addrs []string) {
+	users := "org.apache.kafka.common.security.plain.PlainLoginModule required"
+	for _, user := range []string{"admin", "follow", "franzgo", "java", "librdkafka"} {
+		users += fmt.Sprintf(" user_%s=%q", user, teamPassword)
+	}
+	for _, b := range c.Nodes {
+		port, err := harness.FreePort()
+		must(t, err)
+		addrs = append(addrs, fmt.Sprint("127.0.0.1:", port))
+		both := fmt.Sprintf("PLAINTEXT://%s,CLIENT://127.0.0.1:%d", b.Addr, port)
+		must(t, b.Configure("listeners="+both+",CONTROLLER://"+b.Controller, "advertised.listeners="+both, "inter.broker.listener.name=PLAINTEXT",
+			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CLIENT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "sasl.enabled.mechanisms=PLAIN",
+			"listener.name.client.plain.sasl.jaas.config="+users+";"))
+	}
+	return addrs
+}
+
+func newCompany(t *testing.T) *company {
+	m := &company{t: t}
+	kafka := prepareKafka(t, harness.Layout{Brokers: harness.Here(3)}, append(guarded, "broker.session.timeout.ms=9000")...)
+	gregor, err := harness.NewCluster(world.Gregor(t), home(t, "gregor"), 3, append(guarded, "super.users=User:ANONYMOUS;User:admin", "schema.registry.address=", "http.address=")...)
+	must(t, err)
+	m.distance, err = proxy.NewDistant(20*time.Millisecond, addLoginListener(t, kafka)...)
+	must(t, err)
+	t.Cleanup(m.distance.Close)
+	m.atGregor = addLoginListener(t, gregor)
+	m.kafka, m.gregor = start(t, kafka), start(t, gregor)
+
+	m.kafka.create(sharedTopic, sharedPartitions)
+	m.kafka.create("bulk", 3)
+	m.kafka.create("rewritten", 1, "compression.type=zstd", "message.timestamp.type=LogAppendTime", "cleanup.policy=compact")
+	m.kafka.create("recompressed", 1, "compression.type=gzip")
+	m.kafka.allow(grant("follow", kadm.OpRead, kadm.OpDescribeConfigs).Topics("*"))
+	m.kafka.allow(grant("follow", kadm.OpDescribe, kadm.OpDescribeConfigs).Groups("*").Clusters())
+	for _, l := range startLibraries(t) {
+		a := &team{library: l, t: t, read: map[string]int{}}
+		m.kafka.allow(grant(a.user(), kadm.OpAll).Topics("*").Groups(a.user()).TransactionalIDs(a.user()))
+		m.teams = append(m.teams, a)
+	}
+	return m
+}
+
+func grant(user string, operations ...kadm.ACLOperation) *kadm.ACLBuilder {
+	return kadm.NewACLs().ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:" + user).AllowHosts("*").Operations(operations...)
+}
+
+func (m *company) propertiesOf(user string) string {
+	name := filepath.Join(home(m.t, "logins"), user+".properties")
+	must(m.t, os.WriteFile(name, []byte(strings.Join(plainLogin(user), "\n")), 0o600))
+	return name
+}
+
+// followPrints runs gregor follow, and fails unless the output has some words.
+func followPrints(t *testing.T, gregor harness.Cluster, words string, args ...string) error {
+	args = slices.Insert(slices.Clone(args), 1, harness.LinkName)
+	out, err := exec.CommandContext(limited(t), world.Gregor(t), slices.Concat([]string{"follow", "-b", strings.Join(gregor.Addrs(), ",")}, args)...).CombinedOutput()
+	if !strings.Contains(string(out), words) {
+		return errors.Join(err, fmt.Errorf("gregor follow %v does not print %q:\n%s", args, words, out))
+	}
+	t.Logf("gregor follow %s\n%s", strings.Join(args, " "), out)
+	return nil
+}
+
+func (m *company) prints(words string, args ...string) error {
+	return followPrints(m.t, harness.At(m.atGregor...), words, slices.Concat(args, []string{"--config", m.propertiesOf("admin")})...)
+}
+
+func (m *company) follow(words string, args ...string) {
+	m.t.Helper()
+	must(m.t, m.prints(words, args...))
+}
+
+func (m *company) awaitStatus(words string) {
+	m.t.Helper()
+	await(m.t, "the status", func(context.Context) error { return m.prints(words, "status") })
+}
+
+func (m *company) written() (total int) {
+	for _, a := range m.teams {
+		total += int(a.written.Load())
+	}
+	return total
+}
+
+// awaitProgress waits until each team has written more records, and has read all records up to then.
+func (m *company) awaitProgress(step string) {
+	m.t.Helper()
+	for _, a := range m.teams {
+		before := a.written.Load()
+		poll.AwaitTrue(m.t, step+": "+a.name+" writes", func() bool { return a.written.Load() > before+100 })
+	}
+	m.awaitReaders(step)
+}
+
+func (m *company) awaitReaders(step string) {
+	m.t.Helper()
+	total := m.written()
+	for _, a := range m.teams {
+		await(m.t, step+": "+a.name+" reads", func(context.Context) error {
+			read, _ := a.counts()
+			return unless(read >= total, "%d of %d records", read, total)
+		})
+	}
+}
+
+func (m *company) move(a *team, to []string, flags ...string) {
+	m.t.Helper()
+	command := append([]string{"move-group", a.user()}, flags...)
+	m.follow("has members", command...)
+	a.stopProducer()
+	a.stopConsumer()
+	m.follow("Done.", command...)
+	a.startProducer(to)
+	a.startConsumer(to)
+	m.awaitProgress("the move of " + a.name)
+	_, repeated := a.counts()
+	must(m.t, unless(repeated == 0, "%s has read %d records again after its move", a.name, repeated))
+}
+
+// TestTeamsMoveOneAtATime follows docs/move-applications.md.
+func TestTeamsMoveOneAtATime(t *testing.T) {
+	m := newCompany(t)
+	atKafka := m.distance.Addrs()
+	add := []string{"add", "--source", strings.Join(atKafka, ","), "--source-config", m.propertiesOf("follow"), "--forward"}
+	m.follow("lacks WRITE at the source on bulk, orders", append(add, "--dry-run")...)
+	m.kafka.allow(grant("follow", kadm.OpWrite).Topics("*"))
+	m.follow("ACLs: yes", add...)
+	m.awaitStatus("/s  -\n")
+	m.writeToRewritingTopics()
+	m.rejectTransactions()
+	m.compareThroughput()
+
+	for _, a := range m.teams {
+		a.startProducer(atKafka)
+		a.startConsumer(atKafka)
+	}
+	m.awaitProgress("at Kafka")
+	for _, a := range m.teams {
+		m.move(a, m.atGregor)
+	}
+	returning := m.teams[1]
+	m.move(returning, atKafka, "--back", "--source-config", m.propertiesOf(returning.user()))
+	m.awaitStatus("groups with members: " + returning.user() + "\n")
+
+	m.follow("is paused", "pause")
+	m.awaitStatus("cannot write while the link is paused")
+	m.follow("no longer paused", "resume")
+	m.awaitProgress("a pause")
+	m.distance.Refuse(1)
+	m.kafka.Nodes[1].Kill()
+	m.awaitProgress("a kill of Kafka")
+	m.gregor.Nodes[0].Kill() // the link coordinator
+	m.awaitProgress("a kill of gregor")
+
+	returning.stopProducer()
+	returning.stopConsumer()
+	m.follow("this cluster's own", "switch", "--wait")
+	returning.startProducer(m.atGregor)
+	returning.startConsumer(m.atGregor)
+	m.awaitProgress("the cutover")
+	m.follow(`"records": []`, "strays", "--json")
+
+	for _, a := range m.teams {
+		a.stopProducer()
+	}
+	m.awaitReaders("the end")
+	records, err := harness.At(m.gregor.Addrs()[1:]...).Read(limited(t), harness.ReadOptions{}, sharedTopic)
+	must(t, err)
+	for _, a := range m.teams {
+		a.checkWritten(harness.Values(records))
+		read, repeated := a.counts()
+		t.Logf("%s wrote %d records, and read %d of %d, %d of them again", a.name, a.written.Load(), read, len(records), repeated)
+	}
+}
+
+// writeToRewritingTopics has no idempotence, so gregor must compare the records themselves. A mismatch would cause a duplicate.
+func (m *company) writeToRewritingTopics() {
+	cl := m.teams[0].franz(m.atGregor, kgo.DisableIdempotentWrite())
+	values := numbered(strings.Repeat("value", 20), 0, 20)
+	for _, topic := range []string{"rewritten", "recompressed"} {
+		var records []*kgo.Record
+		for i, v := range values {
+			records = append(records, &kgo.Record{
+				Topic: topic, Key: []byte(v), Value: []byte(v), Headers: []kgo.RecordHeader{{Key: "h"}}, Timestamp: time.Now().Add(-time.Duration(i) * time.Second),
+			})
+		}
+		must(m.t, cl.ProduceSync(limited(m.t), records...).FirstErr())
+		equal(m.t, topic, m.kafka.committed(topic), values)
+	}
+}
+
+func (m *company) rejectTransactions() {
+	for _, a := range m.teams[1:] {
+		_, err := a.drive("producer", m.atGregor, "transactional.id="+a.user())(limited(m.t), "init")
+		if m.t.Logf("%s: %v", a.name, err); err == nil || !strings.Contains(err.Error(), "on the source cluster until the cutover") {
+			m.t.Errorf("%s is not told to stay on the source", a.name)
+		}
+	}
+}
+
+// compareThroughput logs what one producer reaches with the default batch size of Java, and with that of franz-go and librdkafka.
+func (m *company) compareThroughput() {
+	for _, run := range []struct{ batchBytes, records int32 }{{16 << 10, 15_000}, {1_000_000, 90_000}} {
+		measure := func(addrs []string) (megabytesPerSecond float64) {
+			cl := m.teams[0].franz(addrs, kgo.ProducerBatchMaxBytes(run.batchBytes), kgo.ProducerBatchCompression(kgo.NoCompression()))
+			defer cl.Close()
+			value := make([]byte, 1000)
+			for range 3 { // the best round, because the first also warms the JVMs up
+				var records []*kgo.Record
+				for n := range run.records {
+					records = append(records, &kgo.Record{Topic: "bulk", Partition: n % 3, Value: value})
+				}
+				began := time.Now()
+				must(m.t, cl.ProduceSync(limited(m.t), records...).FirstErr())
+				megabytesPerSecond = max(megabytesPerSecond, float64(run.records)/1000/time.Since(began).Seconds())
+			}
+			return megabytesPerSecond
+		}
+		direct, forwarded := measure(m.distance.Addrs()), measure(m.atGregor)
+		m.t.Logf("batches of %d bytes: %.1f MB/s at Kafka, %.1f MB/s through gregor, ratio %.2f", run.batchBytes, direct, forwarded, forwarded/direct)
+	}
+}
+
+func TestForwardingWaitsForTheUpgrade(t *testing.T) {
+	older := *withoutForwardingFlag
+	if _, err := os.Stat(older); err != nil {
+		older, err = harness.BuildGregorOf(older, home(t, "older"))
+		must(t, err)
+	}
+	source, err := harness.Gregor(world.Gregor(t), home(t, "source"), "schema.registry.address=", "http.address=")
+	must(t, err)
+	t.Cleanup(source.Kill)
+	layout := harness.Layout{Brokers: harness.Here(2), Controllers: harness.Here(1)}
+	c, err := harness.NewClusterOf(world.Gregor(t), nil, home(t, "gregor"), layout, "schema.registry.address=", "http.address=")
+	must(t, err)
+	var upgraded harness.Cluster
+	var waiting []*harness.Broker
+	for _, b := range c.Nodes {
+		if b.ID == 1 {
+			upgraded = harness.At(b.Addr)
+		} else {
+			b.Use(older)
+			waiting = append(waiting, b)
+		}
+	}
+	c.StartFor(t)
+	forward := []string{"--forward", "--accept-risks", "no-authentication,no-authorizer"}
+	must(t, followPrints(t, upgraded, "Upgrade these nodes first: [2 101]", append([]string{"add", "--source", source.Addr}, forward...)...))
+	must(t, followPrints(t, upgraded, "records", "add", "--source", source.Addr, "--groups", "offsets"))
+	update := append([]string{"update"}, forward...)
+	for _, b := range waiting {
+		must(t, followPrints(t, upgraded, "Upgrade these nodes first", update...))
+		must(t, followPrints(t, upgraded, "Upgrade these nodes first", "move-group", "billing"))
+		must(t, b.Stop())
+		b.Use(world.Gregor(t))
+		must(t, b.Start())
+	}
+	await(t, "forwarding", func(context.Context) error { return followPrints(t, upgraded, "forwards writes", update...) })
+}

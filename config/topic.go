@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -56,6 +55,8 @@ type TopicConfig struct {
 
 	// BucketReplication is bucket.replication.enable.
 	BucketReplication bool
+	// SchemaValidation is nil unless the topic validates its keys or values.
+	SchemaValidation *SchemaValidation
 	// Strict is true for batch.validation=strict, which validates batches as thoroughly as Kafka does.
 	Strict bool
 	// DeletionPaused is the broker's log.deletion.paused, which no topic can override.
@@ -110,6 +111,7 @@ func (v *Values) Topic(overrides map[string]string) TopicConfig {
 		RemoteCopyLagBytes:        num("remote.copy.lag.bytes"),
 		Backup:                    v.HasBucket() && (v.Bool("remote.backup.enable") || v.clusterBacksUp.Load()),
 		BucketReplication:         get("bucket.replication.enable").flag,
+		SchemaValidation:          schemaValidation(get),
 		Strict:                    get("batch.validation").Raw == "strict",
 		DeletionPaused:            v.Bool("log.deletion.paused"),
 	}
@@ -229,7 +231,7 @@ func TopicDefaults(v *Values) TopicConfig { return v.Topic(nil) }
 func ValidateTopicConfig(name, value string) error {
 	k := TopicKey(name)
 	if k == nil {
-		return fmt.Errorf("Unknown topic config name: %s", name)
+		return unknownTopicKey(name)
 	}
 	_, err := k.Parse(value)
 	return err

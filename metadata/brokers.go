@@ -145,6 +145,7 @@ func (r Replicas) Equal(o Replicas) bool { return maps.EqualFunc(r, o, slices.Eq
 func (l Liveness) record() liveRecord {
 	r := liveRecord{V: 1, Incarnation: textID(l.Incarnation), Ready: l.Ready, Stopping: l.Stopping, Cordoned: l.Cordoned, Listener: l.Listener}
 	r.ACLParts, r.Follows, r.Tiers, r.Offers, r.DropsEpochZero = true, true, true, true, true
+	r.ValidatesSchemas = true
 	r.Offline, r.Degraded = l.Offline.record(), l.Degraded.record()
 	r.Serves, r.TopicDefaults, r.CommonSettings = levelsOf(l.Serves), l.TopicDefaults, l.CommonSettings
 	r.Release08 = true

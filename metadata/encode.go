@@ -168,6 +168,8 @@ type liveRecord struct {
 	Offers bool `json:"offers,omitempty"`
 	// DropsEpochZero says that the broker stores no leader epoch for a commit that names epoch 0 in a later epoch.
 	DropsEpochZero bool `json:"dropsEpochZero,omitempty"`
+	// ValidatesSchemas says that the broker knows the topic settings for schema validation.
+	ValidatesSchemas bool `json:"validatesSchemas,omitempty"`
 	// Listener is the one at which it reaches brokers. Earlier versions say nothing of it.
 	Listener string `json:"listener,omitempty"`
 	// TopicDefaults and CommonSettings are those of Liveness. Version 0.4 says nothing of them.

@@ -38,7 +38,7 @@ func (n *Node) console(o *Options) *console.Site {
 		Memory: o.MemoryLimit, Cluster: consoleCluster{n}, Schemas: n.registry, BrokerID: n.id, Version: o.Version, Now: o.Now, ReadOnly: o.Config.Bool("console.read.only"),
 		RegistryOff: o.Config.String(registryAddress) == "", Links: n.followAPI(n.follow), Balancer: n.balanceAPI(), Reads: n.mayRead,
 		Policy: policy, Decodes: n.registry.MayDecode, Bucket: n.consoleBucket(o.Config), BalancerControl: consoleCluster{n}, BucketReplication: n.bucketReplication,
-		Diagnose: n.doctor.Load().Diagnose, GroupHistory: n.groupHistory().History, Clients: n.applications.Report,
+		Diagnose: n.doctor.Load().Diagnose, GroupHistory: n.groupHistory().History, Clients: n.applications.Report, Validation: n.applications.Validation,
 		Logins: console.Logins{
 			Check: n.gate.Login, Mechanisms: n.gate.Mechanisms(), Stamp: n.gate.Stamp, Operator: n.operator(o.Config),
 			TokenIdentity: n.gate.TokenIdentity, ReadsGroups: readsGroups(o.Config),

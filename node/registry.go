@@ -62,7 +62,9 @@ func (n *Node) newRegistry(o Options) error {
 		DefaultLevel:     registry.Level(strings.ToUpper(v.String("schema.compatibility.level"))),
 		Formats:          formats, Gate: n.gate, Version: o.Version, ClusterID: func() string { return n.clusterID }, Log: n.log,
 	})
+	n.validation = n.newValidation(&o)
 	n.onClose(closeSchemas, func() {
+		n.validation.Close()
 		n.registry.Close()
 		shards.Close()
 	})

@@ -64,6 +64,8 @@ type RecordReader struct {
 	index   int32
 	headers []RecordHeader
 	err     error
+	// lastHeaders is where the headers of the record before at begin.
+	lastHeaders int
 }
 
 // NewRecordReader returns a reader over count records.
@@ -100,6 +102,19 @@ func (r *RecordReader) AppendLast(dst []byte, timestampDelta int64, offsetDelta 
 	return append(dst, contents...)
 }
 
+// LastHeaders iterates over the headers of the record that Next or Skim has just returned, without allocating.
+func (r *RecordReader) LastHeaders(yield func(RecordHeader) bool) {
+	count, at := varintAt(r.payload, r.lastHeaders)
+	for range count {
+		var h RecordHeader
+		h.Key, at = bytesAt(r.payload, at)
+		h.Value, at = bytesAt(r.payload, at)
+		if !yield(h) {
+			return
+		}
+	}
+}
+
 // Err is why reading ended: nil after the last record.
 func (r *RecordReader) Err() error { return r.err }
 
@@ -124,6 +139,7 @@ func (r *RecordReader) next(withHeaders bool) (rec Record, ok bool) {
 	rec.OffsetDelta, at = varintAt(p, at)
 	rec.Key, at = bytesAt(p, at)
 	rec.Value, at = bytesAt(p, at)
+	r.lastHeaders = at
 	headers, at := varintAt(p, at)
 	if headers != 0 {
 		rec.Headers, at = r.headersAt(p, at, headers, withHeaders)

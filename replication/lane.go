@@ -623,6 +623,7 @@ func (l *lane) configure(t *metadata.Topic, img *metadata.Image) {
 func (l *lane) setConfig(p *Partition, cfg *config.TopicConfig) {
 	p.setMinISR(cfg.MinInsyncReplicas)
 	l.setBucketDelay(p, cfg)
+	p.schemaValidation.Store(cfg.SchemaValidation)
 	p.throttledAsLeader.Store(throttledOn(cfg.LeaderThrottledReplicas, l.m.opts.NodeID).has(p.index))
 	p.throttledAsFollower.Store(throttledOn(cfg.FollowerThrottledReplicas, l.m.opts.NodeID).has(p.index))
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
 )
@@ -89,6 +90,8 @@ type Partition struct {
 	movingCopies atomic.Pointer[[]*movingCopy]
 	// bucketDelay is BucketDelay.
 	bucketDelay atomic.Int64
+	// schemaValidation is set before the replica can lead, so that no batch of a new topic escapes validation.
+	schemaValidation atomic.Pointer[config.SchemaValidation]
 }
 
 // environment is what a partition needs from its manager.
@@ -354,6 +357,8 @@ type AppendOptions struct {
 	SyncInBackground bool
 	// Wakeups takes the fetches that the append would wake. It may be nil.
 	Wakeups *Wakeups
+	// Inspector is as in storage.AppendOptions.
+	Inspector storage.Inspector
 }
 
 // Append stamps records in place and writes them as leader. It does not wait. The records are
@@ -420,6 +425,9 @@ func (a Appended) FollowersKeepUp(within time.Duration) bool {
 	return l != nil && len(l.countedISR().OutOfSync(p.env.nodeID, l.followers, p.logEnd, l.nowForLag(), within.Milliseconds())) == 0
 }
 
+// SchemaValidation returns the topic's settings for schema validation, or nil if the topic has none.
+func (p *Partition) SchemaValidation() *config.SchemaValidation { return p.schemaValidation.Load() }
+
 // Check is the first half of Append. It validates the records, which is most of the work for the
 // CPU, and writes nothing.
 func (p *Partition) Check(records []byte, o AppendOptions) (Checked, error) {
@@ -436,6 +444,7 @@ func (p *Partition) Check(records []byte, o AppendOptions) (Checked, error) {
 	checked, err := log.Check(records, storage.AppendOptions{
 		Origin: o.Origin, Version: o.Version, Now: o.Now,
 		Verify: o.Verify, Guard: o.Guard, TxnVersion: o.TxnVersion, StrictSequence: o.StrictSequence, CallerSyncs: o.SyncInBackground,
+		Inspector: o.Inspector,
 	})
 	return Checked{records: checked, bytes: len(records), opts: o}, err
 }

@@ -163,11 +163,14 @@ func checkRecords(b protocol.Batch, tp *TopicPartition, cfg *LogConfig, opts *Ap
 		return nil, clientErrorf(kerr.UnsupportedCompressionType, "unknown compression type %d", int8(codec))
 	}
 	target := targetCodec(cfg, codec)
+	w := recordWalk{tp: tp, cfg: cfg, nowMs: nowMs}
+	if opts.Inspector != nil {
+		return w.inspected(b, target, opts, in)
+	}
 	if codec != protocol.None && !mustOpen(b, cfg, target, nowMs) {
 		opts.unopened = true
 		return finish(b, cfg, opts, b.MaxTimestamp()), nil
 	}
-	w := recordWalk{tp: tp, cfg: cfg, nowMs: nowMs}
 	if target != codec {
 		return w.rebuilt(b, target, in)
 	}

@@ -41,6 +41,9 @@ type inflater struct {
 	// small and large hold a token for each batch that is being decompressed. A batch is large once it has turned out to
 	// exceed freelyDecompressed. It then starts over, so that it holds neither memory nor a token while it waits.
 	small, large chan struct{}
+	// inspected has half as many tokens as small, and a batch with an Inspector takes one first. An inspection can keep its buffer
+	// for long, and must leave buffers for the batches of other topics.
+	inspected chan struct{}
 	// produced bounds what a producer's batch may decompress to, if the batch has to be in memory as a whole.
 	produced int
 }
@@ -50,9 +53,10 @@ func newInflater(memory int64) *inflater {
 	if memory > 0 {
 		together = memory / 8
 	}
+	buffers := max(together/freelyDecompressed, 2)
 	return &inflater{
 		buffers: sync.Pool{New: func() any { return new([]byte) }}, produced: WholeBatchLimit(memory),
-		small: make(chan struct{}, max(together/freelyDecompressed, 2)), large: make(chan struct{}, 1),
+		small: make(chan struct{}, buffers), large: make(chan struct{}, 1), inspected: make(chan struct{}, buffers/2),
 	}
 }
 

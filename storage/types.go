@@ -48,6 +48,8 @@ type AppendOptions struct {
 	StrictSequence bool
 	// CallerSyncs leaves the fsync of flush.messages to the caller; see Log.AwaitsSync.
 	CallerSyncs bool
+	// Inspector, if set, sees the records of a client's batch that has passed the other checks of its contents.
+	Inspector Inspector
 
 	// What Check found out.
 	unopened  bool // nobody looked into the batch: its header may claim what its records do not say

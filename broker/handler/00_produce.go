@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/internal/leaders"
 	"github.com/gregor-broker/gregor/broker/internal/refusal"
 	"github.com/gregor-broker/gregor/broker/internal/wire"
+	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -35,6 +36,7 @@ import (
 //     and those of kafka-go.
 //   - A link may forward the batches for mirror topics to its source; see produce_forward.go.
 //   - A batch does not overtake one that failed on the same connection; see awaitedRetries.
+//   - On a topic with schema validation, a batch may wait for the registry; see produce_validate.go.
 //   - The records alias the frame and are stamped in place. They are not copied on their way to the
 //     log. A request of a size seen before allocates next to nothing: decoded request and response
 //     are kept with the Request.
@@ -103,6 +105,9 @@ type partitionPlan struct {
 	acks int16
 	// dropped stands for the records of a deferred request.
 	dropped batchSequence
+	// inspection is nil without schema validation, and after the append. failsValidation says that it has rejected the batch.
+	inspection      Inspection
+	failsValidation bool
 	// checked has the records between their validation and their write.
 	checked replication.Checked
 	// appended is for the wait, which begins only when the request's other appends have ended. These may hang on another disk.
@@ -195,6 +200,10 @@ type produceCall struct {
 	waitsSince time.Time
 	// heldSince is when the request first met a handover.
 	heldSince time.Time
+	// needsRegistrySince is when the request first waited for the schema registry.
+	needsRegistrySince time.Time
+	// job is the turn of bulk work in which batches are checked.
+	job background.Job
 	// bucketDelay is Request.BucketDelay.
 	bucketDelay time.Duration
 	// handedOn says that the request comes from the previous leader.
@@ -225,6 +234,7 @@ func (c *produceCall) reset() {
 	c.waiter.Reset()
 	c.forwarded = forwardWait{}
 	c.resp.failed, c.bucketDelay, c.heldSince = nil, 0, time.Time{}
+	c.needsRegistrySince = time.Time{}
 }
 
 // gateProduce checks every batch for transactions, whatever the request claims (CVE-2018-17196). It

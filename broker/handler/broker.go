@@ -85,6 +85,9 @@ type Broker struct {
 	// Forwarder may be nil. Mirror topics then reject all records.
 	Forwarder Forwarder
 
+	// Inspect begins the schema validation of a batch. If it is nil, no batch is validated.
+	Inspect func(ProducedBatch) Inspection
+
 	// Faults are what a test wants to go wrong; nil where none may ask for that.
 	Faults *faults.Set
 	// Failures keeps the errors that were returned to clients, while a reader is watching.

@@ -129,7 +129,9 @@ func (b *Broker) noteIncidents(r *Request, resp kmsg.Response) {
 			case metadata.ACLTransactionalID:
 				in.TransactionalID = resource.Name
 			}
-			b.Incidents.Add(in, detail)
+			if !r.produce.countedByValidation(in) {
+				b.Incidents.Add(in, detail)
+			}
 			detail = "" // the message may name the first resource, which a reader of the next entry may not describe
 		}
 	}

@@ -65,15 +65,15 @@ const mostCheckedBytes = 4 << 20
 // checkSome validates the first batches of plan, and returns their number. The writes come afterwards, because a turn of
 // bulk work that waited for one disk would delay the producers of all disks.
 func (c *produceCall) checkSome(b *Broker, r *Request, plan []partitionPlan, opts replication.AppendOptions, cost int) (n int) {
-	job := background.Job{Cost: cost}
-	defer job.End()
+	c.job = background.Job{Cost: cost}
+	defer c.job.End()
 	for size := 0; n < len(plan) && size < mostCheckedBytes; n++ {
 		if w := &plan[n]; w.err == nil && w.step != stepForward {
 			if cost >= background.BulkBytes {
-				job.Step()
+				c.job.Step()
 			}
 			c.guardOrder(r, w, opts.Now)
-			w.check(b, opts)
+			c.check(b, r, w, opts)
 			size += w.checked.Len()
 		}
 	}
@@ -85,7 +85,8 @@ func (c *produceCall) measure(b *Broker) (cost, size int) {
 	for i := range c.plan {
 		w := &c.plan[i]
 		if p, err := producedPartition(b, c.req.Version, w.t, w.rec.Partition); err == nil {
-			cost += p.CheckCost(w.rec.Records)
+			checkCost := p.CheckCost(w.rec.Records)
+			cost += checkCost + validationCost(p.SchemaValidation(), checkCost)
 			size += len(w.rec.Records)
 		}
 	}
@@ -110,7 +111,7 @@ func (c *produceCall) appendTogether(b *Broker, r *Request, all []*partitionPlan
 
 // check looks up this broker's replica and validates the records, or sets the partition's error.
 // It runs on the request's goroutine, whose CPU time counts for the client's quota.
-func (w *partitionPlan) check(b *Broker, opts replication.AppendOptions) {
+func (c *produceCall) check(b *Broker, r *Request, w *partitionPlan, opts replication.AppendOptions) {
 	w.step = stepWrite
 	if w.p, w.err = producedPartition(b, opts.Version, w.t, w.rec.Partition); w.err != nil {
 		return
@@ -122,6 +123,7 @@ func (w *partitionPlan) check(b *Broker, opts replication.AppendOptions) {
 		w.acks = -1
 	}
 	opts.Acks, opts.Verify, opts.Guard, opts.StrictSequence = w.acks, w.verify, w.guard, w.strict
+	opts.Inspector = c.inspectorFor(b, r, w)
 	w.checked, w.err = w.p.Check(w.rec.Records, opts)
 }
 
@@ -144,29 +146,39 @@ func (w *partitionPlan) write(group *replication.AppendGroup) {
 	w.p.CountProduced(res.LastOffset+1-res.FirstOffset, len(w.rec.Records))
 }
 
-// afterAppend repeats an append that came during a handover, before the outcome of the producer's earlier batches, or just before
-// this broker's leadership. It then moves the partition to its next step.
+// afterAppend repeats an append that needed the schema registry, or that came during a handover, before the outcome of the producer's
+// earlier batches, or just before this broker's leadership. It then moves the partition to its next step.
 func (c *produceCall) afterAppend(b *Broker, r *Request, w *partitionPlan, opts replication.AppendOptions) {
 	if w.err != nil {
 		c.wakeups.Flush()
 	}
+	c.awaitRegistry(b, r, w, opts)
 	if errors.Is(w.err, replication.ErrHandover) {
 		c.awaitHandover(r, w.p)
-		w.check(b, opts)
-		w.write(nil)
+		c.appendAgain(b, r, w, opts)
 	}
 	if c.awaitLeadership(r, w.p, w.err) {
-		w.check(b, opts)
-		w.write(nil)
+		c.appendAgain(b, r, w, opts)
 	}
 	if w.followsDeferred && errors.Is(w.err, kerr.OutOfOrderSequenceNumber) {
 		r.leavePipeline()
 		c.guardOrder(r, w, opts.Now)
-		w.check(b, opts)
-		w.write(nil)
+		c.appendAgain(b, r, w, opts)
 	}
+	c.endInspection(w)
 	c.route(b, r, w)
 	r.countWrite(w)
+}
+
+func (c *produceCall) appendAgain(b *Broker, r *Request, w *partitionPlan, opts replication.AppendOptions) {
+	c.checkAndWrite(b, r, w, opts)
+	c.awaitRegistry(b, r, w, opts)
+}
+
+func (c *produceCall) checkAndWrite(b *Broker, r *Request, w *partitionPlan, opts replication.AppendOptions) {
+	c.check(b, r, w, opts)
+	c.job.End() // An inspection may have taken a turn, which must not wait for the disk.
+	w.write(nil)
 }
 
 // route chooses the step that follows the outcome of an append.

@@ -34,7 +34,7 @@ func (s *Session) Connect(ctx context.Context, props Properties, more ...kgo.Opt
 	if props, err = s.withLogin(props); err != nil {
 		return nil, err
 	}
-	security, err := s.securityOptions(ctx, props)
+	security, err := s.securityOptions(ctx, props, more...)
 	if err != nil {
 		return nil, err
 	}

@@ -43,10 +43,13 @@ func Refusal(code int16, message *string) error {
 // Refused converts a franz-go error to the wording of Kafka's clients.
 func Refused(err error) error {
 	var known *kerr.Error
-	if errors.As(err, &known) {
-		return Refusal(known.Code, nil)
+	if !errors.As(err, &known) {
+		return err
 	}
-	return err
+	if rejected, ok := errors.AsType[*rejectedRecord](err); ok {
+		return Refusal(known.Code, &rejected.reason)
+	}
+	return Refusal(known.Code, nil)
 }
 
 // Class is the name of the exception that Kafka's Java client throws for the error.

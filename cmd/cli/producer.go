@@ -21,6 +21,7 @@ type Producer struct {
 	topic string
 	// client writes batches, and alone the records that are too large for one.
 	client, alone *kgo.Client
+	rejections    *rejections
 	// batch is the size of a batch. The first Send sets it to what the topic takes, up to largestBatch.
 	batch        atomic.Int32
 	largestBatch int32
@@ -48,12 +49,12 @@ func NewProducer(props Properties, topic string, dial func(opts ...kgo.Opt) (*kg
 	if err := cmp.Or(err, badLimit, badBatch); err != nil {
 		return nil, err
 	}
-	p := &Producer{topic: topic, finished: make(chan struct{}, 1)}
+	p := &Producer{topic: topic, rejections: newRejections(), finished: make(chan struct{}, 1)}
 	p.batch.Store(int32(min(max(batch, smallestBatch), int64(whole))))
 	if p.largestBatch = p.batch.Load(); props["batch.size"] == "" {
 		p.largestBatch = min(bulkBatch, whole)
 	}
-	opts = slices.Clip(append(opts, kgo.DefaultProduceTopic(topic), kgo.MaxBufferedBytes(max(bufferedBytes, int(whole)))))
+	opts = slices.Clip(append(opts, p.rejections, kgo.DefaultProduceTopic(topic), kgo.MaxBufferedBytes(max(bufferedBytes, int(whole)))))
 	if p.alone, err = dial(append(opts, kgo.ProducerBatchMaxBytes(whole))...); err != nil {
 		return nil, err
 	}
@@ -108,7 +109,7 @@ func (p *Producer) Send(ctx context.Context, r *kgo.Record, done func(*kgo.Recor
 	if batch := int(p.batch.Load()); sizeOf(r) <= batch && batch >= smallestBatch {
 		p.unfinished.Add(1)
 		p.client.Produce(context.WithoutCancel(ctx), r, func(r *kgo.Record, err error) {
-			done(r, err)
+			done(r, p.rejections.explain(r, err))
 			p.finishOne()
 		})
 		return
@@ -118,7 +119,8 @@ func (p *Producer) Send(ctx context.Context, r *kgo.Record, done func(*kgo.Recor
 		done(r, err)
 		return
 	}
-	done(r, p.alone.ProduceSync(context.WithoutCancel(ctx), r).FirstErr())
+	err := p.alone.ProduceSync(context.WithoutCancel(ctx), r).FirstErr()
+	done(r, p.rejections.explain(r, err))
 }
 
 func (p *Producer) finishOne() {

@@ -63,8 +63,8 @@ func (s *Session) dialer(props Properties) (secure.DialFunc, error) {
 	return secure.ClientDialerWithTokens(props, tokens.Mechanism(), new(net.Dialer).DialContext)
 }
 
-// securityOptions makes a client connect with the TLS and SASL of the properties.
-func (s *Session) securityOptions(ctx context.Context, props Properties) ([]kgo.Opt, error) {
+// securityOptions makes a client connect with the TLS and SASL of the properties. others are the client's other options.
+func (s *Session) securityOptions(ctx context.Context, props Properties, others ...kgo.Opt) ([]kgo.Opt, error) {
 	var opts []kgo.Opt
 	// kgo authenticates with tokens itself, because it can then present the next token on a connection that is in use (KIP-368).
 	if secure.UsesTokens(props) {
@@ -80,7 +80,7 @@ func (s *Session) securityOptions(ctx context.Context, props Properties) ([]kgo.
 		props["security.protocol"] = strings.Replace(strings.ToUpper(props["security.protocol"]), "SASL_", "", 1)
 	}
 	dial, err := secure.ClientDialer(props, (&net.Dialer{Timeout: connectTime}).DialContext)
-	return append(opts, kgo.Dialer(dial)), err
+	return append(opts, kgo.Dialer(watchRejections(dial, others))), err
 }
 
 // warningMechanism warns once for each outage of the provider, because kgo retries in silence.

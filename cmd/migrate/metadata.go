@@ -80,7 +80,11 @@ func (p *Plan) dropUnknown() {
 		for key := range configs {
 			if config.TopicKey(key) == nil {
 				delete(configs, key)
-				p.Dropped = append(p.Dropped, r.Name+": "+key)
+				dropped := r.Name + ": " + key
+				if ours := config.ValidationKeyFor(key); ours != "" {
+					dropped += " (gregor's setting is " + ours + ")"
+				}
+				p.Dropped = append(p.Dropped, dropped)
 			}
 		}
 	}

@@ -21,6 +21,9 @@ func Rules(v *config.Values) metadata.ConfigRules {
 		Validate: func(r metadata.ConfigResource, configs map[string]string, changed []string) error {
 			switch r.Type {
 			case metadata.ConfigTopic:
+				if err := checkSchemaValidation(v, r.Name, configs); err != nil {
+					return err
+				}
 				if err := checkTopicConfigs(v, configs); err != nil || !slices.Contains(changed, "bucket.replication.enable") {
 					return err
 				}
@@ -96,7 +99,7 @@ func checkTopicConfigs(v *config.Values, configs map[string]string) error {
 	keys := sortedConfigs(configs)
 	for _, k := range keys {
 		if config.TopicKey(k) == nil {
-			return fmt.Errorf("Unknown topic config name: %s", k)
+			return config.ValidateTopicConfig(k, configs[k]) // Kafka reports unknown names before invalid values
 		}
 	}
 	for _, k := range keys {
@@ -113,6 +116,14 @@ func checkTopicConfigs(v *config.Values, configs map[string]string) error {
 	}
 	if c.RemoteStorage {
 		return v.CheckTiered(c)
+	}
+	return nil
+}
+
+func checkSchemaValidation(v *config.Values, topic string, configs map[string]string) error {
+	isInternal := metadata.IsInternal(topic) || topic == metadata.SchemasTopic
+	if isInternal && v.Topic(configs).SchemaValidation != nil {
+		return fmt.Errorf("Schema validation is not allowed for the internal topic %s, whose records have no schema in the registry.", topic)
 	}
 	return nil
 }

@@ -31,10 +31,22 @@ const (
 	SchemaRejected = "SCHEMA_REJECTED"
 	SchemaNotFound = "SCHEMA_NOT_FOUND"
 	SchemaDenied   = "SCHEMA_AUTHORIZATION_FAILED"
+
+	// The outcomes of schema validation. These kinds count records, and not requests.
+	RecordsRejected = "SCHEMA_VALIDATION_REJECTED"
+	RecordsReported = "SCHEMA_VALIDATION_REPORTED"
+	RecordsInDoubt  = "SCHEMA_VALIDATION_IN_DOUBT"
 )
 
-// IsError is false for the kinds that only explain other incidents.
-func IsError(kind string) bool { return kind != TopicCreated && kind != RecordsDeleted }
+// IsError is false for the kinds that only explain other incidents, or that are no fault of the client.
+func IsError(kind string) bool {
+	return kind != TopicCreated && kind != RecordsDeleted && kind != RecordsInDoubt
+}
+
+// IsValidation reports whether a kind is an outcome of schema validation.
+func IsValidation(kind string) bool {
+	return kind == RecordsRejected || kind == RecordsReported || kind == RecordsInDoubt
+}
 
 // Incident says what has happened to whom. Only Kind is required.
 type Incident struct {
@@ -97,14 +109,17 @@ func NewTally(now func() time.Time, log zerolog.Logger) *Tally {
 }
 
 // Add counts an incident. It logs the first one of an entry, and then at most one a minute.
-func (t *Tally) Add(in Incident, detail string) {
+func (t *Tally) Add(in Incident, detail string) { t.AddMany(in, detail, 1) }
+
+// AddMany is Add for n equal incidents.
+func (t *Tally) AddMany(in Incident, detail string, n int) {
 	if t == nil {
 		return
 	}
 	for _, text := range []*string{&in.Client, &in.Principal, &in.Topic, &in.Group, &in.TransactionalID, &in.Subject, &detail} {
 		*text = diagnosis.Clip(*text)
 	}
-	times := t.count(in, detail)
+	times := t.count(in, detail, n)
 	if times == 0 {
 		return
 	}
@@ -128,7 +143,7 @@ func (t *Tally) Add(in Incident, detail string) {
 	line.Int("times", times).Msg(message)
 }
 
-func (t *Tally) count(in Incident, detail string) (timesToLog int) {
+func (t *Tally) count(in Incident, detail string, n int) (timesToLog int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.now()
@@ -138,7 +153,7 @@ func (t *Tally) count(in Incident, detail string) (timesToLog int) {
 	}
 	t.byAge.MoveToBack(t.entries[in])
 	e := t.byAge.Back().Value.(*Entry)
-	e.Detail, e.Last, e.Count, e.unlogged = detail, now, e.Count+1, e.unlogged+1
+	e.Detail, e.Last, e.Count, e.unlogged = detail, now, e.Count+n, e.unlogged+n
 	if now.Sub(e.logged) >= logInterval && (e.Lasts() || !Transient(in.Kind)) {
 		timesToLog, e.unlogged, e.logged = e.unlogged, 0, now
 	}
@@ -189,6 +204,12 @@ func lineOf(kind string) (zerolog.Level, string) {
 		return zerolog.WarnLevel, "the broker has run out of file descriptors, and rejects writes or connections; raise its limit of open files"
 	case TooManyConnections:
 		return zerolog.WarnLevel, "a limit keeps a connection out"
+	case RecordsRejected:
+		return zerolog.InfoLevel, "rejected records that fail schema validation"
+	case RecordsReported:
+		return zerolog.InfoLevel, "accepted records that fail schema validation, because schema.validation.action is report"
+	case RecordsInDoubt:
+		return zerolog.InfoLevel, "accepted records that schema validation cannot judge"
 	case Throttled:
 		return zerolog.InfoLevel, "a quota throttles a client"
 	case TransactionTimeout:

@@ -82,8 +82,17 @@ var layers = map[string]layer{
 	"broker/lag":              {ours: []string{"metadata", "protocol", "replication", "storage"}},
 	"web/registry/decimal":    {},
 	"web/registry/decode":     {ours: []string{"web/registry"}},
-	"web/registry/jsonschema": {ours: []string{"web/registry"}, third: []string{santhosh, xtext}},
-	"web/registry/protobuf":   {ours: []string{"web/registry", "web/registry/decimal"}, third: []string{protocompile, protobuf}},
+	"web/registry/jsonschema": {ours: []string{"internal/schemacheck", "web/registry", "web/registry/jsonschema/internal/jsoncheck"}, third: []string{santhosh, xtext}},
+	"web/registry/protobuf":   {ours: []string{"internal/schemacheck", "web/registry", "web/registry/decimal"}, third: []string{protocompile, protobuf}},
+
+	// Schema validation.
+	"internal/schemacheck":                       {third: []string{jsontext}},
+	"web/registry/jsonschema/internal/jsoncheck": {ours: []string{"internal/schemacheck"}, third: []string{santhosh, jsontext}},
+	"node/internal/validation": {
+		ours:  []string{"broker/access", "broker/handler", "config", "metadata", "node/internal/service", "protocol", "storage", "web/registry", "web/registry/decode"},
+		third: []string{kerr, prometheus, zerolog},
+	},
+
 	"broker/telemetry": {
 		ours:  []string{"config", "metadata", "protocol"},
 		third: []string{kerr, zerolog, prometheus, promModel, protobuf, xnet},
@@ -310,7 +319,7 @@ var unboundPrefixes = []string{"bench", "compat-tests", "sim", "internal/tests",
 
 // pure packages hold decisions only. What happens at what time, in what order
 // and on which goroutine is their caller's, so a test can play every schedule.
-var pure = []string{"auth", "internal/compaction", "internal/tagged", "internal/timetext", "internal/topicrule", "internal/usergroup", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "web/registry", "web/registry/decode", "web/registry/jsonschema", "web/registry/protobuf"}
+var pure = []string{"auth", "internal/compaction", "internal/tagged", "internal/timetext", "internal/topicrule", "internal/usergroup", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "web/registry", "web/registry/decode", "web/registry/jsonschema", "web/registry/protobuf", "internal/schemacheck", "web/registry/jsonschema/internal/jsoncheck"}
 
 // pureForbidden are the standard packages that a pure package has no use for.
 // sync is allowed in protocol for pools of codecs only; see pureExceptions.
@@ -355,6 +364,7 @@ const (
 const (
 	protocompile = "github.com/bufbuild/protocompile"
 	santhosh     = "github.com/santhosh-tekuri/jsonschema/v6"
+	jsontext     = "github.com/go-json-experiment/json/jsontext"
 	xtext        = "golang.org/x/text"
 	protobuf     = "google.golang.org/protobuf"
 )

@@ -36,6 +36,10 @@ func settingsOf(ours *config.Values, source source.Configs) (settings map[string
 		switch {
 		case slices.Contains(obsoleteKeys, key):
 		case ours.LacksBucketFor(key):
+		case config.ValidationKeyFor(key) != "":
+			if c.Value == "true" { // The user must learn that validation ends with the cutover.
+				refused = append(refused, key+"=true (gregor's setting is "+config.ValidationKeyFor(key)+")")
+			}
 		// A topic that is not tiered needs only the key that lets its shadow stop being tiered too.
 		case isTieredKey(key) && (!ours.AllowsTieredTopics() || !tiered && key != deleteOnDisableKey):
 		case key == tieredKey:

@@ -40,6 +40,19 @@ func TestSettingsOfAShadow(t *testing.T) {
 	}
 }
 
+func TestForeignValidationIsLeftOutAndNamed(t *testing.T) {
+	ours, _, err := config.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, leftOut := settingsOf(ours, source.Configs{Values: map[string]source.Config{
+		"confluent.value.schema.validation": {Value: "true", Origin: source.OfTopic}, "confluent.key.schema.validation": {Value: "false"},
+	}})
+	if len(got) > 0 || !slices.Equal(leftOut, []string{"confluent.value.schema.validation=true (gregor's setting is value.schema.validation)"}) {
+		t.Errorf("%v, and left out: %v", got, leftOut)
+	}
+}
+
 func TestSettingsOfATieredShadow(t *testing.T) {
 	ours, _, err := config.Build(config.Source{Lines: []config.Line{{Key: "remote.storage.url", Value: "file:///bucket"}}})
 	if err != nil {

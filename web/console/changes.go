@@ -234,12 +234,20 @@ func setSetting(v *visit) (string, error) {
 
 // alterSetting sets a dynamic setting, or deletes it if the value is nil.
 func (v *visit) alterSetting(kind kmsg.ConfigResourceType, name, key string, value *string) error {
+	return v.alterSettings(kind, name, settingChange(key, value))
+}
+
+func settingChange(key string, value *string) kmsg.IncrementalAlterConfigsRequestResourceConfig {
 	c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: value}
 	if value == nil {
 		c.Op = kmsg.IncrementalAlterConfigOpDelete
 	}
+	return c
+}
+
+func (v *visit) alterSettings(kind kmsg.ConfigResourceType, name string, changes ...kmsg.IncrementalAlterConfigsRequestResourceConfig) error {
 	r := kmsg.NewIncrementalAlterConfigsRequestResource()
-	r.ResourceType, r.ResourceName, r.Configs = kind, name, append(r.Configs, c)
+	r.ResourceType, r.ResourceName, r.Configs = kind, name, changes
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version, req.Resources = 1, append(req.Resources, r)
 	resp, err := ask[*kmsg.IncrementalAlterConfigsResponse](v, v.site.o.BrokerID, req)

@@ -64,6 +64,8 @@ type Options struct {
 	GroupHistory func(ctx context.Context, who Viewer, group string) diagnosis.History
 	// Clients returns the rows of the table of applications that a viewer may see. It may be nil.
 	Clients func(ctx context.Context, who Viewer, f clients.Filter) *clients.Report
+	// Validation returns what schema validation has flagged in a topic, as far as a viewer may see it. It may be nil.
+	Validation func(ctx context.Context, who Viewer, topic string) *clients.Validation
 	// Bucket is nil without remote.storage.url.
 	Bucket *Bucket
 	// Reads says whether a viewer may read a topic now, and writes no audit log. Nil stands for yes.

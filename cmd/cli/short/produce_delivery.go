@@ -33,6 +33,8 @@ type delivery struct {
 
 	mu     sync.Mutex
 	failed error
+	// namesCause says that failed belongs to an invalid record, and not to another record of its batch.
+	namesCause bool
 	// unconfirmed counts the records that failed without a refusal.
 	unconfirmed int64
 	// tombstones are reported because a filter that drops valueBase64 turns binary values into null.
@@ -91,11 +93,15 @@ func (d *delivery) finish(r *kgo.Record, from origin, err error) {
 	}
 	if err != nil {
 		tooLarge := errors.Is(err, kerr.MessageTooLarge)
+		isCause := cli.CausedRejection(err)
 		if errors.Is(err, kgo.ErrRecordTimeout) || outcome.Of(err) == outcome.Unknown {
 			d.unconfirmed++
 		}
-		if err = cli.Refused(err); d.namesLines {
+		if err = cli.Refused(err); d.namesLines || isCause {
 			err = atLine(from.line, err)
+		}
+		if isCause && !d.namesCause {
+			d.failed, d.namesCause = err, true
 		}
 		if tooLarge { // the client reports its own limit with the broker's error
 			err = fmt.Errorf("%w\nThe limits are -X max.request.size before compression (-z), and the topic's max.message.bytes after compression", err)

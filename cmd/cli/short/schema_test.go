@@ -89,6 +89,19 @@ func TestRecordsWithSchemas(t *testing.T) {
 	}...)
 }
 
+func TestProduceSaysWhyARecordWasRejected(t *testing.T) {
+	t.Parallel()
+	b := startWithSchemas(t, "people-value person.json")
+	must(t, b.Addr(), "", "topic create people -c value.schema.validation=json")
+	must(t, b.Addr(), "", "topic create accounts -c cleanup.policy=compact")
+	const valid, reason = `{"name":1}` + "\n", "The value does not fit version 1 of people-value: /name is required."
+	runRecordSteps(t, b, []recordStep{
+		{line: "produce accounts hello", err: "cannot accept message without key"},
+		{line: "produce people", in: valid + valid + "{}\n" + valid, err: "line 3: " + reason},
+		{line: "produce people -X batch.size=0", in: valid + "{}\n", err: "line 2: " + reason},
+	}...)
+}
+
 func TestEncodingAgainKeepsTheBranchesOfUnions(t *testing.T) {
 	t.Parallel()
 	b := startWithSchemas(t, "t-value events.avsc", "top-value union.avsc")

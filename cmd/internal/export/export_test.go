@@ -298,6 +298,15 @@ func TestGroupSettingsThatKafkaLacksAreLeftOut(t *testing.T) {
 	}
 }
 
+func TestSchemaValidationIsLeftOut(t *testing.T) {
+	s := newSingle(t)
+	s.put("topics/orders", `{"v":1,"id":"`+metadata.FormatID(ordersID)+`","partitions":1,"configs":{"value.schema.validation":"record"}}`)
+	must(t, DryRun(t.Context(), s.options(1)))
+	if out := s.out.String(); !strings.Contains(out, `value.schema.validation (topic "orders")`) {
+		t.Error(out)
+	}
+}
+
 func TestFinishChecksTheReports(t *testing.T) {
 	s := newStopped(t, metadata.Partition{Leader: 1, ISR: []int32{1, 2}}, testLog{}, testLog{})
 	ctx, first := t.Context(), s.options(1)

@@ -56,6 +56,7 @@ var rowsCall = rpc.Define[clients.Filter, brokerRows]("clients")
 func (s *Service) Handle() {
 	rowsCall.Handle(s.Calls, rpc.Infallible(s.rowsHere))
 	topicsCall.Handle(s.Calls, s.topicsHere)
+	validationCall.Handle(s.Calls, rpc.Infallible(s.validationHere))
 }
 
 // Offer has the routes of the commands.

@@ -14,8 +14,9 @@ type advice struct {
 }
 
 const (
-	clientErrors  = "See docs/emergencies/client-errors.md"
-	cannotConnect = "See docs/emergencies/cannot-connect.md"
+	clientErrors     = "See docs/emergencies/client-errors.md"
+	cannotConnect    = "See docs/emergencies/cannot-connect.md"
+	schemaValidation = "See docs/schema-validation.md"
 )
 
 // adviceFor has a general text for the errors whose name and message say enough.
@@ -44,6 +45,21 @@ func adviceFor(kind string) advice {
 		return advice{"client-throttled", "A quota throttles a client", "If the client needs more, raise its quota, which may be a default for all clients. See docs/quotas.md", true}
 	case incident.UnservedVersion:
 		return advice{"client-error", "A client sends a request in a version that gregor does not serve", "Upgrade the client library. See docs/compatibility.md", true}
+	case incident.RecordsRejected:
+		return advice{
+			"schema-validation", "Schema validation rejects a producer's records",
+			"The valid records of the same batches fail too. Correct the producer, or set schema.validation.action=report on the topic. " + schemaValidation, true,
+		}
+	case incident.RecordsReported:
+		return advice{
+			"schema-validation", "A producer writes records that schema validation would reject",
+			"These records are in the topic. Correct the producer before you set schema.validation.action=reject. " + schemaValidation, true,
+		}
+	case incident.RecordsInDoubt:
+		return advice{
+			"schema-validation", "Schema validation has accepted records in doubt",
+			"These records may be valid. See docs/reference/schema-validation.md#accepted-in-doubt", false,
+		}
 	case incident.SchemaRejected:
 		return advice{
 			"schema-error", "The schema registry rejects a schema",

@@ -51,7 +51,7 @@ var causesFirst = []string{
 	"certificate", "quorum", "broker-down", "voter-down", "descriptors", "advertised-address", "disk", "node-unreachable", "node-warning", "clock",
 	"settings-differ", "upgrade", "maintenance", "memory", "token-keys", "acl-groups",
 	"no-leader", "min-isr", "under-replicated", "one-replica", "balancer", "bucket", "backup", "tier", "link", "compaction", "topic-rule",
-	"client-login", "client-denied", "client-throttled", "unknown-topic", "similar-topic", "schema-error", "client-error", "open-transaction", "client-connections", "client-load",
+	"client-login", "client-denied", "client-throttled", "unknown-topic", "similar-topic", "schema-error", "schema-validation", "client-error", "open-transaction", "client-connections", "client-load",
 	"group-poison-record", "group-crashing", "group-rebalancing", "group-subscriptions", "group-unassigned", "group-no-members", "group-stuck", "group-behind",
 	"group-retention", "group-offsets", "group-idle-members",
 }

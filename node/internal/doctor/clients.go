@@ -52,6 +52,9 @@ func (e *exam) checkClients(answers []answer) {
 			if key.Request, key.Client = "", ""; key.Kind != incident.LoginFailed { // the address is all that is known of such a client
 				key.Host = ""
 			}
+			if incident.IsValidation(in.Kind) { // each application has its own count and reason
+				key.Client = clients.NameAt(in.Client, in.Host)
+			}
 			sums[key] = cmp.Or(sums[key], &incidentSum{Incident: key, ago: ago})
 			sums[key].add(a.id, &in, ago)
 		}
@@ -121,7 +124,7 @@ func (s *incidentSum) add(broker int32, in *incident.Entry, ago time.Duration) {
 	}
 	s.brokers, s.count, s.lasts = append(s.brokers, broker), s.count+in.Count, s.lasts || in.Lasts()
 	// A person who runs a command has seen its error. In each rebalance of a deployment, a commit may come too late.
-	harmless := slices.Contains(commandClients, in.Client) || in.Kind == "ILLEGAL_GENERATION"
+	harmless := slices.Contains(commandClients, in.Client) || in.Kind == "ILLEGAL_GENERATION" || in.Kind == incident.RecordsInDoubt
 	losesRecords := in.Request == "Produce" && !slices.Contains(retriedWrites, in.Kind)
 	s.harms = s.harms || !harmless && (in.Lasts() || losesRecords || adviceFor(in.Kind).fatal)
 }
@@ -206,7 +209,11 @@ func (s *incidentSum) subject() string {
 }
 
 func (s *incidentSum) facts() string {
-	text := fmt.Sprintf("%s on %s, last %v ago.", diagnosis.Count(s.count, "time"), numbered("broker", s.brokers), rounded(s.ago))
+	unit := "time"
+	if incident.IsValidation(s.Kind) {
+		unit = "record"
+	}
+	text := fmt.Sprintf("%s on %s, last %v ago.", diagnosis.Count(s.count, unit), numbered("broker", s.brokers), rounded(s.ago))
 	for _, part := range [][2]string{{"Principal", s.Principal}, {"Clients", diagnosis.List(s.clients)}, {"Requests", diagnosis.List(s.requests)}} {
 		if part[1] != "" {
 			text += " " + part[0] + ": " + part[1] + "."

@@ -39,6 +39,8 @@ type schema struct {
 	whole string
 	// hasLaterKeywords says that the schema, or one that it refers to, may have a keyword that draft 7 ignores.
 	hasLaterKeywords bool
+	// hasNullable says the same of nullableKeyword.
+	hasNullable bool
 	// asLatest parses the schema again, as validators do that assume the latest draft without a $schema, as Python's does.
 	asLatest func() *schema
 }
@@ -87,6 +89,7 @@ func parseAs(defaultDraft *js.Draft, text string, references []registry.Referenc
 	}
 	learnFacts(dropBesideRefs(root))
 	s := &schema{root: root, hasLaterKeywords: laterKeywords.MatchString(text) || slices.ContainsFunc(sources.loaded, laterKeywords.MatchString)}
+	s.hasNullable = nullableKeyword.MatchString(text) || slices.ContainsFunc(sources.loaded, nullableKeyword.MatchString)
 	var canonical, normalized strings.Builder
 	write(&canonical, tree, false)
 	write(&normalized, tree, true)

@@ -155,6 +155,9 @@ func splitContext(path []string) (context string, rest []string, err error) {
 
 // answer has the function of the path called.
 func (a *api) answer(ctx context.Context, c *call, run func(context.Context, change) (any, error)) (any, error) {
+	if c.Validation != nil {
+		return serveValidation(ctx, &request{call: c, run: run})
+	}
 	context, path, err := splitContext(c.Path)
 	if err != nil {
 		return nil, err

@@ -66,6 +66,8 @@ type call struct {
 	// InParts permits a reply that has a Remainder. The next call names that Remainder to get the next part.
 	InParts   bool       `json:"InParts,omitempty"`
 	Remainder *remainder `json:"Remainder,omitempty"`
+	// Validation replaces the path in a broker's own request for schema validation.
+	Validation *validationRequest `json:"Validation,omitempty"`
 	clientTraits
 	// bySubjectOnly says that the ACLs of the topic alone would deny the request.
 	bySubjectOnly bool

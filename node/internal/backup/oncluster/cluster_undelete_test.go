@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/node/internal/backup"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/web/registry/decode"
 )
 
 // The producer's first batch for the new topic has the same sequence number as its batch among the undeleted records.
@@ -93,6 +95,26 @@ func TestARestorePointFollowsTheUndeleteAndTheDeletionOfTieredRecords(t *testing
 		deleted, err := kadm.NewClient(c.client()).DeleteRecords(c.deadline(), offsets)
 		must(t, errors.Join(err, deleted.Error()))
 		c.awaitPoint("the log start", func(contents map[string]backup.Content) bool { return contents["jobs-0"].Start == 1 })
+	})
+}
+
+func TestRestoresKeepInvalidRecordsAndTheValidation(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		c.start()
+		valid := string(decode.Join(int32(c.register("Job")), []byte("x")))
+		c.CreateTopic("jobs", 1, 3, "value.schema.subjects=Job")
+		c.Produce("jobs", "from before")
+		_, err := kadm.NewClient(c.client()).AlterTopicConfigs(c.deadline(), []kadm.AlterConfig{{Name: "value.schema.validation", Value: new("record")}}, "jobs")
+		must(t, err)
+		want := []string{"from before"}
+		for _, restore := range []func(*cluster, string) *cluster{(*cluster).deletedAndUndeleted, (*cluster).lostAndRestored} {
+			c = restore(c, c.nextPoint())
+			if err := c.Node(1).TryProduce("jobs", []string{valid, "text"}); !errors.Is(err, kerr.InvalidRecord) {
+				t.Errorf("an invalid record after the restore: %v", err)
+			}
+			want = append(want, valid)
+			c.Node(1).WantValues("jobs", want...)
+		}
 	})
 }
 

@@ -1,0 +1,116 @@
+package node_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/protocol"
+)
+
+func TestValidationWithoutTheRegistry(t *testing.T) {
+	withValidation(t, func(t *testing.T, c *clustertest.Cluster, v validating) {
+		v.create("warm", validatesRecords)
+		v.create("cold", validatesRecords)
+		v.create("watched", validatesRecords, onlyReports)
+		v.create("plain")
+		s := v.register("warm-value", "AVRO", `{"type":"fixed","name":"F","size":2}`)
+		v.register("cold-value", "AVRO", `{"type":"fixed","name":"F","size":2}`)
+		bystander := validatingAt(t, v.leader, "bystander")
+		bystander.expect("warm", s.value("ok"), "")
+		v.expect("plain", "text", "")
+		time.Sleep(time.Minute)
+		c.Kill(3)
+
+		const roundTrips = 100 * time.Millisecond
+		began, done := time.Now(), make(chan struct{})
+		go func() {
+			defer close(done)
+			for range 3 {
+				if got := v.send("cold", protocol.Record{Value: []byte(s.value("ok"))}); got.ErrorCode != kerr.NotEnoughReplicas.Code {
+					t.Errorf("a topic without a snapshot: %+v", got)
+				}
+				v.expect("plain", "text", "")
+			}
+		}()
+		time.Sleep(roundTrips)
+		bystander.expect("warm", s.value("ok"), "")
+		bystander.expect("warm", s.value("x"), "is cut off")
+		bystander.expect("watched", s.value("ok"), "")
+		if took := time.Since(began); took > 2*roundTrips {
+			t.Errorf("another producer has waited %v", took)
+		}
+		if <-done; time.Since(began) > time.Second+roundTrips {
+			t.Errorf("the producer's other topic has waited %v", time.Since(began))
+		}
+
+		var want []string
+		for i := range 20 {
+			want = append(want, s.value(fmt.Sprintf("%02d", i)))
+			v.client.Produce(t.Context(), &kgo.Record{Topic: "cold", Value: []byte(want[i])}, nil)
+			time.Sleep(roundTrips)
+		}
+		c.Start(3)
+		v.leader.WantValues("cold", want...)
+	})
+}
+
+func TestValidRecordsSurviveRestartsAndAKill(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{Nodes: 3}, func(t *testing.T, c *clustertest.Cluster) {
+		c.CreateTopicOn("_schemas", [][]int32{{1, 2, 3}}, "cleanup.policy=compact")
+		c.CreateTopicOn("t", [][]int32{{1, 3, 2}}, validatesRecords, "min.insync.replicas=2")
+		producer := c.Client(kgo.DefaultProduceTopic("t"))
+		var want []string
+		during := func(id int32, end func(int32)) {
+			s := validating{t: t, leader: c.Node(id)}.register("t-value", "JSON", fmt.Sprintf(`{"type":"integer","title":"%d"}`, len(want)))
+			done := make(chan struct{})
+			go func() {
+				defer close(done)
+				for range 50 {
+					want = append(want, s.value(fmt.Sprint(len(want))))
+					producer.Produce(t.Context(), kgo.StringRecord(want[len(want)-1]), nil)
+					time.Sleep(20 * time.Millisecond)
+				}
+			}()
+			end(id)
+			<-done
+			c.Start(id)
+			c.AwaitISR("t", 3)
+			c.AwaitISR("_schemas", 3)
+		}
+		during(1, c.Kill)
+		for _, id := range []int32{3, 2, 1} {
+			during(id, c.Stop)
+		}
+		c.Node(1).WantValues("t", want...)
+		if lines := c.Logged("SCHEMA_VALIDATION"); lines != nil {
+			t.Errorf("valid records were flagged: %q", lines)
+		}
+	})
+}
+
+func TestDeadLetterWritesAreNotValidated(t *testing.T) {
+	withValidation(t, func(t *testing.T, c *clustertest.Cluster, v validating) {
+		v.create("dlq.jobs", validatesRecords, "errors.deadletterqueue.group.enable=true")
+		v.create("ordinary", validatesRecords)
+		v.expect("dlq.jobs", "from a client", "no schema id")
+		validatingAt(t, v.leader, "node-1").expect("ordinary", "from a client with the name of a node", "no schema id")
+
+		c.CreateTopicOn("jobs", [][]int32{{1}})
+		c.Produce("jobs", "poison")
+		groupConfig(t, v.client, "workers", "share.auto.offset.reset", "earliest")
+		groupConfig(t, v.client, "workers", "errors.deadletterqueue.topic.name", "dlq.jobs")
+		groupConfig(t, v.client, "workers", "errors.deadletterqueue.copy.record.enable", "true")
+		worker := c.Client(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
+		defer worker.Close()
+		poll(t, worker, 1)["poison"].Ack(kgo.AckReject)
+		if err := worker.FlushAcks(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		v.leader.WantValues("dlq.jobs", "poison")
+	})
+}

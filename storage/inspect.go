@@ -1,0 +1,47 @@
+package storage
+
+import "github.com/gregor-broker/gregor/protocol"
+
+// Inspector checks the contents of a client's records for a higher layer.
+type Inspector interface {
+	// Inspect gets the decompressed records of a well-formed batch, and must not keep them. Its error rejects the batch.
+	// Inspect may let other work go first, but must not wait for the network.
+	Inspect(records []byte, count int32) error
+	// Idle calls wait, which blocks until another inspection has ended. The inspector must let other inspections run meanwhile.
+	Idle(wait func())
+}
+
+// inspected is checkRecords for a batch with an Inspector. It decompresses the batch once, as a whole.
+func (w *recordWalk) inspected(b protocol.Batch, target protocol.Codec, opts *AppendOptions, in *inflater) ([]byte, error) {
+	if b.Codec() != protocol.None {
+		in.admit(opts.Inspector)
+		defer func() { <-in.inspected }()
+	}
+	payload, err := in.payload(b, in.produced)
+	if err != nil {
+		return nil, errPayload(err, in.produced)
+	}
+	defer in.done(&payload)
+
+	r := protocol.OpenUnpacked(payload.plain, b.Count())
+	defer r.Close()
+	if err := w.run(b, r); err != nil {
+		return nil, err
+	}
+	if err := opts.Inspector.Inspect(payload.plain, b.Count()); err != nil {
+		return nil, err
+	}
+	if w.gaps || target != b.Codec() {
+		return rebuild(b, &payload, w.cfg, target, w.nowMs)
+	}
+	return finish(b, w.cfg, opts, w.maxTimestamp), nil
+}
+
+// admit takes a token of inflater.inspected.
+func (in *inflater) admit(inspector Inspector) {
+	select {
+	case in.inspected <- struct{}{}:
+	default:
+		inspector.Idle(func() { in.inspected <- struct{}{} })
+	}
+}

@@ -1,0 +1,141 @@
+package jsoncheck
+
+import (
+	"bytes"
+	"io"
+	"regexp"
+	"regexp/syntax"
+	"slices"
+	"unicode/utf8"
+
+	js "github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/gregor-broker/gregor/internal/schemacheck"
+)
+
+type pattern struct {
+	source string
+	// re is nil if Go cannot match the pattern.
+	re *regexp.Regexp
+	// costPerByte is for the worst text.
+	costPerByte                  int
+	hasClasses, hasForeignSyntax bool
+}
+
+var (
+	// classes are ASCII in Go and Java, but Unicode in Python and .NET.
+	classes = regexp.MustCompile(`\\[wdsbWDSB]`)
+	// foreignSyntax is literal text in Go: Java's intersection of classes, and Python's {,n}.
+	foreignSyntax = regexp.MustCompile(`&&|\{,\d`)
+)
+
+func (c *compiler) pattern(re js.Regexp) *pattern {
+	const instructionCost, instructionBytes, runeBytes = 8, 128, 8
+	source := re.String()
+	if p := c.patterns[source]; p != nil {
+		return p
+	}
+	p := &pattern{source: source, re: c.Regexp(re), hasClasses: classes.MatchString(source), hasForeignSyntax: foreignSyntax.MatchString(source)}
+	c.patterns[source] = p
+	c.size += nodeBytes + len(source)
+	if p.re == nil {
+		return p
+	}
+	// The package regexp has taken the same two steps without an error.
+	tree, _ := syntax.Parse(source, syntax.Perl)
+	program, _ := syntax.Compile(tree.Simplify())
+	p.costPerByte = instructionCost * width(program)
+	for _, instruction := range program.Inst {
+		c.size += instructionBytes + runeBytes*len(instruction.Rune)
+	}
+	return p
+}
+
+// width bounds the instructions that a match can visit at one position of a text. That is far less than the whole program for
+// usual patterns, such as ^[a-z]{1,255}$.
+func width(program *syntax.Prog) (widest int) {
+	const worthCounting = 64
+	isAnchored := program.StartCond()&syntax.EmptyBeginText != 0
+	entries := []uint32{uint32(program.Start)}
+	earlier := map[string]bool{}
+	for range 2 * len(program.Inst) {
+		var visited []rune
+		var following []uint32
+		for ; len(entries) > 0 && len(visited) <= worthCounting; entries = entries[1:] {
+			if slices.Contains(visited, rune(entries[0])) {
+				continue
+			}
+			visited = append(visited, rune(entries[0]))
+			switch instruction := &program.Inst[entries[0]]; instruction.Op {
+			case syntax.InstMatch, syntax.InstFail:
+			case syntax.InstAlt, syntax.InstAltMatch:
+				entries = append(entries, instruction.Out, instruction.Arg)
+			case syntax.InstCapture, syntax.InstEmptyWidth, syntax.InstNop:
+				entries = append(entries, instruction.Out)
+			default: // consumes a character
+				following = append(following, instruction.Out)
+			}
+		}
+		if len(visited) > worthCounting {
+			break
+		}
+		slices.Sort(visited)
+		if earlier[string(visited)] { // All later positions repeat earlier ones.
+			return widest
+		}
+		earlier[string(visited)] = true
+		widest = max(widest, len(visited))
+		entries = following
+		if !isAnchored {
+			entries = append(entries, uint32(program.Start))
+		}
+	}
+	return len(program.Inst)
+}
+
+func (w *walk) match(p *pattern, content []byte) outcome {
+	w.budget.Spend(2*schemacheck.StepCost + len(content))
+	if p.re == nil {
+		return w.unsure(errPattern)
+	}
+	matches := p.run(content, w.budget)
+	isDisputed := p.hasForeignSyntax || p.hasClasses && slices.ContainsFunc(content, hasDisputedClass)
+	if line, hasNewline := bytes.CutSuffix(content, []byte("\n")); hasNewline && !matches {
+		isDisputed = isDisputed || p.run(line, w.budget) // In Java and Python, $ also matches before a final newline.
+	}
+	switch {
+	case matches && isDisputed:
+		return assumed
+	case matches:
+		return valid
+	case isDisputed:
+		return w.unsure(errPatternDialect)
+	}
+	return w.fail("violates pattern")
+}
+
+// hasDisputedClass is true beyond ASCII, and for the control characters that are white space in some languages.
+func hasDisputedClass(c byte) bool { return c >= utf8.RuneSelf || c == '\v' || c >= 0x1c && c <= 0x1f }
+
+func (p *pattern) run(content []byte, budget *schemacheck.Budget) bool {
+	if len(content) < schemacheck.TurnCost/p.costPerByte {
+		return budget.Spend(p.costPerByte*(len(content)+1)) && p.re.Match(content)
+	}
+	return p.re.MatchReader(&meteredReader{rest: content, cost: p.costPerByte, budget: budget})
+}
+
+// meteredReader lets a long match yield, and ends the text when the budget is exhausted.
+type meteredReader struct {
+	rest   []byte
+	cost   int
+	budget *schemacheck.Budget
+}
+
+func (m *meteredReader) ReadRune() (r rune, size int, _ error) {
+	if len(m.rest) == 0 || !m.budget.Spend(m.cost) {
+		return 0, 0, io.EOF
+	}
+	r, size = utf8.DecodeRune(m.rest)
+	m.rest = m.rest[size:]
+	return r, size, nil
+}

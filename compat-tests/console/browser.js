@@ -13,7 +13,7 @@ const path = require("node:path");
 const { chromium } = require("playwright-core");
 
 const [site, shots] = process.argv.slice(2);
-const pages = ["/", "/topics", "/topics/orders", "/topics/orders/partitions", "/topics/orders/groups", "/topics/orders/producers", "/topics/orders/settings",
+const pages = ["/", "/topics", "/topics/orders", "/topics/orders/partitions", "/topics/orders/groups", "/topics/orders/producers", "/topics/orders/validation", "/topics/orders/settings",
   "/topics/orders/write", "/topics/orders/records/0/0", "/topics/__consumer_offsets", "/live", "/groups", "/group?id=billing", "/group/reset?id=billing&to=start",
   "/brokers", "/brokers/1/", "/brokers/1/drain", "/partitions", "/transactions", "/access", "/schemas", "/topics/hostile", "/new-topic", "/login",
   "/new-schema?subject=invoices-value", "/schema?subject=invoices-value&since=1", "/topics/invoices", "/topics/invoices/write", "/topics/refunds/producers",

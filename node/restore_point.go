@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/timeleft"
 	"github.com/gregor-broker/gregor/metadata"
 	snapshot "github.com/gregor-broker/gregor/metadata/backup"
 	"github.com/gregor-broker/gregor/node/internal/backup"
@@ -126,7 +127,7 @@ func (n *Node) newRestorer(ctx context.Context, o Options, r metadata.Restore, i
 		return nil, err
 	}
 	return backup.NewRestorer(ctx, backup.RestoreOptions{
-		NodeID: n.id, ClusterID: n.clusterID, Config: o.Config, Bucket: bucket, Metadata: n.store, Logs: n.logs, Log: n.log,
+		NodeID: n.id, ClusterID: n.clusterID, Config: o.Config, Bucket: bucket, Metadata: n.store, Logs: n.logs, Log: n.log, MemoryLimit: o.MemoryLimit,
 	}, r)
 }
 
@@ -142,5 +143,6 @@ func (n *Node) newBackup(o Options) {
 		NodeID: n.id, Config: o.Config, Bucket: n.tier.store, Verify: n.tier.bucket.Check, Mark: n.tier.bucket.Mark, Metadata: n.store,
 		Cluster: n.controller, Partitions: n.partitions, Logs: n.logs, Calls: n.calls, IsOwnTopic: isOwnTopic, Now: o.Now, Log: n.log,
 		Copied: func() int64 { return n.tier.copier.Stats().All.CopiedBytes }, Pace: n.tier.copier.Pace, MemoryLimit: o.MemoryLimit,
+		Progress: func(ctx context.Context) timeleft.Operations { return n.progress.InCluster(ctx) },
 	})
 }

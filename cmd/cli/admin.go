@@ -22,6 +22,8 @@ type Admin struct {
 	skipped error
 	// timeout bounds each request; 0 leaves that to the context.
 	timeout time.Duration
+	// searchTimeout replaces timeout for a search by time, unless it is 0.
+	searchTimeout time.Duration
 	// known is nil until Remember.
 	known *knownLogs
 }

@@ -101,7 +101,7 @@ func (a *Admin) OffsetAnswers(ctx context.Context, partitions []TopicPartition, 
 	// If the caller has a deadline of its own, a leader that hangs must leave time for the caller's other requests.
 	asking, cancel := halfOf(ctx)
 	defer cancel()
-	for _, shard := range a.RequestSharded(asking, req) {
+	for _, shard := range a.listOffsets(asking, req, time) {
 		if ctx.Err() != nil {
 			return nil, cmp.Or(shard.Err, ctx.Err())
 		}

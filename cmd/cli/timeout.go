@@ -13,6 +13,20 @@ import (
 // because the number of its requests grows with the cluster.
 func (a *Admin) SetRequestTimeout(timeout time.Duration) { a.timeout = timeout }
 
+// SetSearchTimeout gives a search by time a timeout of its own, because a broker may have to search its bucket.
+func (a *Admin) SetSearchTimeout(timeout time.Duration) { a.searchTimeout = timeout }
+
+// listOffsets is RequestSharded with the timeout that fits the timestamp.
+func (a *Admin) listOffsets(ctx context.Context, req *kmsg.ListOffsetsRequest, timestamp int64) []kgo.ResponseShard {
+	if timestamp < 0 || a.searchTimeout == 0 {
+		return a.RequestSharded(ctx, req)
+	}
+	req.TimeoutMillis = int32(a.searchTimeout.Milliseconds())
+	ctx, cancel := context.WithTimeout(ctx, a.searchTimeout)
+	defer cancel()
+	return a.wire.RequestSharded(ctx, req)
+}
+
 // RequestContext is the context for one request, or for a loop that retries one request.
 func (a *Admin) RequestContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	if a.timeout == 0 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/short"
+	"github.com/gregor-broker/gregor/internal/timeleft"
 )
 
 // These commands of gregor tier need a running cluster.
@@ -31,10 +32,11 @@ records, or has an older state of some partitions. With --verify, the records of
 the tiered topics are enough.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var written struct {
-				Name    string    `json:"name"`
-				Time    time.Time `json:"time"`
-				Records bool      `json:"records"`
-				Behind  int       `json:"behind"`
+				Name    string              `json:"name"`
+				Time    time.Time           `json:"time"`
+				Records bool                `json:"records"`
+				Behind  int                 `json:"behind"`
+				Uploads *timeleft.Operation `json:"uploads"`
 			}
 			if err := post(fmt.Sprint("/tier/backup?verify=", verify), &written); err != nil {
 				return err
@@ -42,6 +44,9 @@ the tiered topics are enough.`,
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "Wrote the restore point %s of %s.\n", quotedIfOdd(written.Name), timeOfPoint(written.Time))
 			if verify {
 				fmt.Fprintln(cmd.OutOrStdout(), "The backup coordinator now verifies the bucket, and logs what is missing.")
+			}
+			if written.Uploads != nil {
+				fmt.Fprintf(cmd.ErrOrStderr(), "The brokers are uploading older records: %v.\n", written.Uploads)
 			}
 			switch {
 			case !written.Records && !verify:

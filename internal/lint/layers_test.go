@@ -298,6 +298,9 @@ var layers = map[string]layer{
 		ours:  []string{"coordinator/group", "coordinator/runtime", "coordinator/txn", "metadata", "node/internal/service", "storage"},
 		third: []string{prometheus, zerolog},
 	},
+	"node/internal/progress": {
+		ours: []string{"auth", "metadata", "node/internal/adminhttp", "node/internal/service", "replication"}, third: []string{zerolog},
+	},
 	"node/internal/holds": {
 		ours: []string{"metadata", "node/internal/service", "replication", "web/console"}, third: []string{prometheus},
 	},

@@ -25,11 +25,20 @@ type reading struct {
 
 // Note says how much of the operation is done, in any unit. A count that goes back begins a new measurement.
 func (m *Meter) Note(now time.Time, done int64) {
-	newest := reading{now, done}
+	m.add(reading{now, done}, done < m.last.done)
+}
+
+// NoteLeft replaces Note for a backlog that may grow too. The rate is then that at which the backlog shrinks. A backlog that exceeds
+// its size at the start of the measurement begins a new measurement.
+func (m *Meter) NoteLeft(now time.Time, left int64) {
+	m.add(reading{now, -left}, -left < m.first.done)
+}
+
+func (m *Meter) add(newest reading, restarts bool) {
 	switch {
-	case m.last.at.IsZero() || done < m.last.done:
+	case m.last.at.IsZero() || restarts:
 		m.first, m.next = newest, newest
-	case now.Sub(m.next.at) >= window/2:
+	case newest.at.Sub(m.next.at) >= window/2:
 		m.first, m.next = m.next, newest
 	}
 	m.last = newest

@@ -35,3 +35,26 @@ func TestMeter(t *testing.T) {
 		}
 	}
 }
+
+func TestABacklogEndsByItsNetRate(t *testing.T) {
+	var m Meter
+	now := time.Now()
+	for _, c := range []struct{ left, want int64 }{{50, Unknown}, {100, Unknown}, {80, 4}, {90, 18}, {70, 7}, {200, Unknown}} {
+		now = now.Add(time.Second)
+		m.NoteLeft(now, c.left)
+		if got := m.SecondsFor(c.left); got != c.want {
+			t.Errorf("%d left take %d s, want %d", c.left, got, c.want)
+		}
+	}
+}
+
+func TestAnOperationTakesAsLongAsItsSlowestPart(t *testing.T) {
+	name := Name{Kind: Backup}
+	all := Operations{}.Add(Operation{name, 1e12, 0, 0}).Add(Operation{name, 2e11, 18e11, 1800}).Add(Operation{Name{CatchUp, "2"}, 0, 1, 9000})
+	if got := all.Find(name).String(); got != "40% of 3 TB, about 30 min left" {
+		t.Error(got)
+	}
+	if got := all.Add(Operation{name, 0, 1e12, Unknown}).Find(name).String(); got != "30% of 4 TB" {
+		t.Errorf("with a part that does not advance: %s", got)
+	}
+}

@@ -201,7 +201,9 @@ type partition struct {
 	// wantsSeries says why the partition needs a new series although its key continues the log, or is empty.
 	wantsSeries string
 	// series is a whole copy that is under way. An upload that is running owns its content.
-	series    *series
+	series *series
+	// dueBytes is what the uploads had left at the last look.
+	dueBytes  int64
 	gauges    TopicCopies
 	retention RetentionUse
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,6 +24,8 @@ type series struct {
 	// target is the last stable offset when the series began.
 	target  int64
 	release func()
+	// storedBytes is key.Bytes for other goroutines than the upload.
+	storedBytes atomic.Int64
 }
 
 // dropSeries ends the series that is under way. The caller holds Copier.mu, and no other upload is running.
@@ -83,6 +86,7 @@ func (c *Copier) continueSeries(ctx context.Context, part *partition, led replic
 			return err
 		}
 		s.key, part.stored = with(s.key, f.Self()), nil
+		s.storedBytes.Store(s.key.Bytes)
 		s.release = part.p.KeepRemovalsForCopy(s.key.End)
 		if s.key.End < max(s.target, led.Log.CleanedBelow()) {
 			return nil

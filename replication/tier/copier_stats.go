@@ -126,3 +126,15 @@ func (c *Copier) Stats() CopyStats {
 	}
 	return CopyStats{All: sums.all, Topics: sums.topics, Uncopied: uncopied, Retention: retention}
 }
+
+// DueBytes returns the bytes of the partitions whose copy is due that the bucket lacks, as of the last scans.
+func (c *Copier) DueBytes() (bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, part := range c.partitions {
+		if !part.dueSince.IsZero() {
+			bytes += part.dueBytes
+		}
+	}
+	return bytes
+}

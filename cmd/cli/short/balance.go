@@ -16,6 +16,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/timeleft"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
 )
@@ -260,15 +261,7 @@ func obstacleLines(blocked int, listed []balance.Obstacle) string {
 }
 
 func progress(p balance.Progress) string {
-	total := p.BytesDone + p.BytesLeft
-	if total <= 0 {
-		return "nothing to copy"
-	}
-	text := fmt.Sprintf("%d%% of %s", int(100*float64(p.BytesDone)/float64(total)), byteSize(total))
-	if p.SecondsLeft > 0 {
-		text += ", about " + roughly(p.SecondsLeft) + " left"
-	}
-	return text
+	return timeleft.Describe(p.BytesDone, p.BytesLeft, p.SecondsLeft)
 }
 
 func within(seconds int64) string {
@@ -278,16 +271,7 @@ func within(seconds int64) string {
 	return " in about " + roughly(seconds)
 }
 
-// roughly writes an estimate in one unit.
-func roughly(seconds int64) string {
-	switch {
-	case seconds < 120:
-		return fmt.Sprintf("%d s", seconds)
-	case seconds < 2*3600:
-		return fmt.Sprintf("%d min", (seconds+30)/60)
-	}
-	return fmt.Sprintf("%.1f h", float64(seconds)/3600)
-}
+func roughly(seconds int64) string { return timeleft.Roughly(seconds) }
 
 func idList(ids []int32) string {
 	texts := make([]string, len(ids))

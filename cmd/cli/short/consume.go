@@ -135,9 +135,7 @@ func (c *consumer) alone(ctx context.Context, props cli.Properties, topics []str
 	if props["isolation.level"] != "read_committed" {
 		end = cli.Latest
 	}
-	asking, cancel := context.WithTimeout(ctx, c.timeout)
-	starts, ends, err := selected.offsets(asking, admin, topics, end)
-	cancel()
+	starts, ends, err := c.findOffsets(ctx, admin, selected, topics, end)
 	client.Close()
 	if err != nil {
 		return cli.Refused(err)

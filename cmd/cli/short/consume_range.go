@@ -46,6 +46,18 @@ func (p place) warnIfTimestamp(warnings io.Writer, flag string) {
 	}
 }
 
+// findOffsets is selection.offsets within the command's timeout.
+func (c *consumer) findOffsets(ctx context.Context, admin *cli.Admin, s selection, topics []string, logEnd int64) (starts, ends map[cli.TopicPartition]int64, _ error) {
+	if c.awaitsSearch(s.from, s.to) {
+		admin.SetRequestTimeout(c.timeout)
+		admin.SetSearchTimeout(searchTimeout)
+		return s.offsets(ctx, admin, topics, logEnd)
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	return s.offsets(ctx, admin, topics, logEnd)
+}
+
 // offsets returns the first offset to read in each partition, and the offset to stop before. logEnd is cli.Latest or cli.LastStable.
 func (s selection) offsets(ctx context.Context, admin *cli.Admin, topics []string, logEnd int64) (starts, ends map[cli.TopicPartition]int64, _ error) {
 	chosen, err := s.partitionsOf(ctx, admin, topics)

@@ -287,6 +287,9 @@ func newGroupReset(f *flags) *cobra.Command {
 				fmt.Fprintf(f.session.Err, "--to %s is %s\n", to, at.At.Format(time.RFC3339))
 			}
 			return f.admin(cmd, func(ctx context.Context, admin *cli.Admin) error {
+				if f.awaitsSearch(at) {
+					admin.SetSearchTimeout(searchTimeout)
+				}
 				return f.reset(ctx, cmd, admin, names[0], topics, at, dry)
 			})
 		},

@@ -55,6 +55,14 @@ func isUnknownZone(zone string, local *time.Location) bool {
 	return !meansUTC && local != time.UTC && local.String() == "UTC"
 }
 
+// searchTimeout is how long a broker searches tiered records for a time, by default.
+const searchTimeout = 30 * time.Second
+
+// awaitsSearch says that a command waits for searchTimeout instead of the default of --timeout.
+func (f *flags) awaitsSearch(at ...place) bool {
+	return !f.given("timeout") && slices.ContainsFunc(at, func(p place) bool { return p.Kind == offsetreset.Time })
+}
+
 // find is the place's offset in each partition, never beyond either end.
 func (p place) find(ctx context.Context, admin *cli.Admin, partitions []cli.TopicPartition) (map[cli.TopicPartition]int64, error) {
 	starts, err := admin.OffsetsAt(ctx, partitions, cli.Earliest)

@@ -53,4 +53,10 @@ func TestCommandsWaitForTheBucket(t *testing.T) {
 	if out := must(t, b.Addr(), "", "consume t --timeout 5m"); !strings.Contains(out, "cold") {
 		t.Errorf("consume printed %q", out)
 	}
+	bucket.SetLatency(0)
+	b.Restart()
+	bucket.SetLatency(3 * time.Second) // the search then takes more than half of the default timeout
+	if out := must(t, b.Addr(), "", "consume t --from 6h"); !strings.Contains(out, "cold") {
+		t.Errorf("after a search by time, consume printed %q", out)
+	}
 }

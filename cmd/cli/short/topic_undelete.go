@@ -1,6 +1,7 @@
 package short
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/gregor-broker/gregor/internal/timeleft"
 )
 
 func newTopicUndelete(f *flags) *cobra.Command {
@@ -18,7 +21,7 @@ func newTopicUndelete(f *flags) *cobra.Command {
 		Use:   "undelete TOPIC",
 		Short: "Bring a deleted topic back from the backup",
 		Long: "Creates a topic with the settings and records of the last restore point that has the deleted topic.\n" +
-			"The command waits until the brokers have loaded the records.",
+			"The command waits until the brokers have loaded the records, and shows the time left.",
 		Example:           "  gregor topic undelete orders\n  gregor topic undelete orders --at 2026-12-24T17:30:00Z --as orders-before",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -36,7 +39,7 @@ func newTopicUndelete(f *flags) *cobra.Command {
 			if skipMissing {
 				req["skipMissing"] = true
 			}
-			return f.undelete(cmd, req)
+			return f.undelete(cmd, cmp.Or(as, args[0]), req)
 		},
 	}
 	f.addHTTPFlag(cmd)
@@ -48,7 +51,7 @@ func newTopicUndelete(f *flags) *cobra.Command {
 	return cmd
 }
 
-func (f *flags) undelete(cmd *cobra.Command, req map[string]any) error {
+func (f *flags) undelete(cmd *cobra.Command, newTopic string, req map[string]any) error {
 	w := &webClient{flags: f, afterSilence: "gregor topic list shows whether the topic was created"}
 	if err := w.open(cmd.Context()); err != nil {
 		return err
@@ -58,7 +61,9 @@ func (f *flags) undelete(cmd *cobra.Command, req map[string]any) error {
 		limit = f.timeout
 	}
 	var done undeleted
+	stop := w.showOperation(cmd.Context(), timeleft.Name{Kind: timeleft.Undelete, Subject: newTopic}, "Downloading the replicas")
 	err := w.askWithin(cmd.Context(), limit, http.MethodPost, "/tier/undelete", req, &done)
+	stop()
 	if err != nil {
 		return err
 	}

@@ -47,6 +47,10 @@ var routes = []route{
 		guard:    command, action: auth.ChangeBucket, needs: metadata.ACLAlter, audit: "Tier", logs: "received a command about the bucket",
 	},
 	{
+		patterns: []string{"GET /progress"},
+		guard:    command, action: auth.ReadLink, needs: metadata.ACLDescribe, audit: "Progress", likeKafkaAPI: true,
+	},
+	{
 		patterns: []string{"GET /transactions/coordinated"},
 		guard:    command, action: auth.ReadLink, needs: metadata.ACLDescribe, audit: "Transactions", likeKafkaAPI: true,
 	},

@@ -52,7 +52,7 @@ func TestDeletedRecordsOfAPartitionThatIsBehindLeaveTheBucket(t *testing.T) {
 				t.Errorf("log start %d: the bucket has %q", start, l.names(""))
 			}
 			l.wantRestored(l.point(), want)
-			missing, _, err := complete.findMissing(t.Context(), l.bucket, complete.Cuts, true)
+			missing, _, err := complete.findMissing(t.Context(), l.bucket, fullReadBudget, complete.Cuts, true)
 			if must(t, err); len(missing) != 1 || missing[0].To > start {
 				t.Errorf("log start %d: the last complete restore point lacks %v", start, missing)
 			}

@@ -38,6 +38,8 @@ type RestoreOptions struct {
 	Metadata  metadata.Store
 	Logs      *storage.Manager
 	Log       zerolog.Logger
+	// MemoryLimit bounds the downloads in flight, unless it is 0.
+	MemoryLimit int64
 }
 
 // Restorer does a broker's part of a restore from a restore point. It works on the logs before anything else uses them. Every step
@@ -124,7 +126,7 @@ func (r *Restorer) build(ctx context.Context, builds map[*reading]*build) error 
 		err = r.point.place(ctx, r.bucket, builds, usableDirs(r.o.Logs, r.o.Config.Cordoned))
 	}
 	if err == nil {
-		err = r.point.buildAll(ctx, r.bucket, builds, r.end)
+		err = r.point.buildAll(ctx, r.bucket, readBudgetOf(r.o.MemoryLimit), builds, r.end)
 	}
 	for _, b := range builds {
 		if b.damage != nil || errors.Is(err, kerr.KafkaStorageError) { // after a full disk, the next start places the logs anew
@@ -172,7 +174,7 @@ func (r *Restorer) resume(ctx context.Context, builds map[*reading]*build) error
 }
 
 // buildAll reads the records of some builds, passes each build to end, and logs the progress.
-func (p *Point) buildAll(ctx context.Context, bucket *patientStore, builds map[*reading]*build, end func(*build) error) error {
+func (p *Point) buildAll(ctx context.Context, bucket *patientStore, budget readBudget, builds map[*reading]*build, end func(*build) error) error {
 	var built atomic.Int64
 	progress := func(e *zerolog.Event) {
 		e.Str("restore_point", p.Name).Int64("logs_built", built.Load()).Int("logs", len(builds)).Int64("bytes_loaded", bucket.loaded.Load())
@@ -186,6 +188,8 @@ func (p *Point) buildAll(ctx context.Context, bucket *patientStore, builds map[*
 	for _, b := range p.bundlesOf(readings) {
 		most += b.Bytes // only its index says how much of a bundle is needed
 	}
+	bucket.expected.Store(most)
+	defer bucket.expected.Store(0)
 	during, stop := context.WithCancel(ctx)
 	var telling sync.WaitGroup
 	telling.Go(func() {
@@ -197,7 +201,7 @@ func (p *Point) buildAll(ctx context.Context, bucket *patientStore, builds map[*
 				Int64("seconds_left", meter.SecondsFor(most-loaded)).Msg("building logs from the bucket")
 		}
 	})
-	err := p.readRecords(ctx, bucket, readings, func(r *reading) error {
+	err := p.readRecords(ctx, bucket, budget, readings, func(r *reading) error {
 		if r.damage == nil {
 			defer built.Add(1)
 		}

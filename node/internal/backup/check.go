@@ -62,6 +62,6 @@ func (p *Point) cutsOf(topic string) (cuts []Cut) {
 // bucket at a restore. It reads the bundles and the footers of all objects, and with records also their records. The result has one
 // line for each range of missing offsets.
 func (p *Point) Check(ctx context.Context, store remote.Store, topic string, records bool) (findings []string, err error) {
-	_, findings, err = p.findMissing(ctx, forCommand(store), p.cutsOf(topic), records)
+	_, findings, err = p.findMissing(ctx, forCommand(store), fullReadBudget, p.cutsOf(topic), records)
 	return findings, err
 }

@@ -47,7 +47,7 @@ func (r *Restorer) completeSurvivors(ctx context.Context, missing map[metadata.P
 		return nil
 	}
 	r.o.Log.Info().Int("logs", len(readings)).Msg("completing the logs that have survived from the bucket")
-	return r.point.readRecords(ctx, r.bucket, readings, func(done *reading) error { return completions[done].log.Flush() })
+	return r.point.readRecords(ctx, r.bucket, readBudgetOf(r.o.MemoryLimit), readings, func(done *reading) error { return completions[done].log.Flush() })
 }
 
 // append passes over the batches that the log has, and appends the others.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/internal/rpc"
+	"github.com/gregor-broker/gregor/internal/timeleft"
 	"github.com/gregor-broker/gregor/node/internal/adminhttp"
 	"github.com/gregor-broker/gregor/node/internal/service"
 )
@@ -84,6 +85,9 @@ func (s *Service) serveBackup(r *http.Request) (any, error) {
 	written, err := s.WritePoint(r.Context(), r.URL.Query().Get("verify") == "true")
 	if err != nil {
 		return nil, rpc.Errorf(kerr.BrokerNotAvailable, "%v", err) // the status is 503, whatever the cause
+	}
+	if written.Behind > 0 {
+		written.Uploads = s.o.Progress(r.Context()).Find(timeleft.Name{Kind: timeleft.Backup})
 	}
 	return written, nil
 }

@@ -53,11 +53,11 @@ func (r *reading) lose(l lostRange) bool {
 }
 
 // survey finds the losses of some readings, and describes each in a line.
-func (p *Point) survey(ctx context.Context, store remote.Store, readings []*reading) (missing []metadata.MissingOffsets, lines []string, _ error) {
+func (p *Point) survey(ctx context.Context, store remote.Store, budget readBudget, readings []*reading) (missing []metadata.MissingOffsets, lines []string, _ error) {
 	for _, r := range readings {
 		r.surveys, r.take = true, func([]byte) error { return nil }
 	}
-	err := p.readRecords(ctx, store, readings, func(*reading) error { return nil })
+	err := p.readRecords(ctx, store, budget, readings, func(*reading) error { return nil })
 	for _, r := range readings {
 		slices.SortStableFunc(r.losses, func(a, b lostRange) int { return cmp.Compare(a.from, b.from) })
 		for i, l := range r.losses {
@@ -74,14 +74,14 @@ func (p *Point) survey(ctx context.Context, store remote.Store, readings []*read
 
 // findMissing finds the losses of some cuts, including those of the tiered records that stay in the bucket. It reads the bundles and the
 // footers of all objects, and with records also their records.
-func (p *Point) findMissing(ctx context.Context, store remote.Store, cuts []Cut, records bool) ([]metadata.MissingOffsets, []string, error) {
+func (p *Point) findMissing(ctx context.Context, store remote.Store, budget readBudget, cuts []Cut, records bool) ([]metadata.MissingOffsets, []string, error) {
 	var readings []*reading
 	for _, c := range cuts {
 		r := p.newReading(c, nil)
 		r.from, r.footersOnly = p.firstOffset(c), !records
 		readings = append(readings, r)
 	}
-	return p.survey(ctx, store, readings)
+	return p.survey(ctx, store, budget, readings)
 }
 
 // SkipMissing lets the restore go on without the records that the bucket has lost of some topics. The name "*" stands for all topics.
@@ -95,7 +95,7 @@ func (c *Chosen) SkipMissing(ctx context.Context, store remote.Store, topics []s
 	cuts := slices.DeleteFunc(slices.Clone(c.Cuts), func(cut Cut) bool {
 		return !slices.Contains(topics, "*") && !slices.Contains(topics, c.image.TopicByID(cut.Topic).Name)
 	})
-	c.missing, lines, err = c.findMissing(ctx, forCommand(store), cuts, true)
+	c.missing, lines, err = c.findMissing(ctx, forCommand(store), fullReadBudget, cuts, true)
 	return lines, err
 }
 

@@ -52,7 +52,7 @@ func TestADamagedObjectCostsOnlyItsOwnRecords(t *testing.T) {
 				l.commit(metadata.Op{Kind: metadata.OpDeletePrefix, Key: metadata.MissingPrefix})
 				l.wantRestored(p, "?|")
 
-				missing, _, err := p.findMissing(t.Context(), l.bucket, p.Cuts, true)
+				missing, _, err := p.findMissing(t.Context(), l.bucket, fullReadBudget, p.Cuts, true)
 				must(t, err)
 				l.commit(metadata.PutMissing(missing)...)
 				want := letters[:offset] + letters[offset+1:]

@@ -40,6 +40,8 @@ type Listed struct {
 	Name string
 	// Time is when the restore point was stored, by the store's clock. In a copy of a bucket, that is the time of the copy.
 	Time time.Time
+	// bytes is the compressed size, or 0 if that is not known.
+	bytes int64
 }
 
 // listPoints returns the restore points from a number on, the oldest first. It leaves out files with other names.
@@ -50,7 +52,7 @@ func listPoints(ctx context.Context, store remote.Store, cluster string, from in
 			return nil, err
 		}
 		if name := strings.TrimPrefix(o.Name, folder); numberOf(name) > 0 {
-			points = append(points, Listed{name, o.Modified})
+			points = append(points, Listed{name, o.Modified, o.Size})
 		}
 	}
 	return points, nil

@@ -30,8 +30,9 @@ type patientStore struct {
 	remote.Store
 	log zerolog.Logger
 	// limit is for how long one read is repeated. Zero means no limit.
-	limit  time.Duration
-	loaded atomic.Int64
+	limit time.Duration
+	// loaded counts the bytes of all reads. While logs are built, expected is about what loaded will reach at most.
+	loaded, expected atomic.Int64
 	// unreadable has the names of the objects that have used up objectPatience.
 	unreadable sync.Map
 	// denies says that one of those was denied. Further denials then count at once, because a permission may concern thousands of objects.

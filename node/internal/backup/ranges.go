@@ -10,14 +10,6 @@ import (
 	"github.com/gregor-broker/gregor/replication/tier/object"
 )
 
-const (
-	// rangeBytes is how much of an object one request loads.
-	rangeBytes = 8 << 20
-	// placesAhead is the budget that all partitions share, in chunks. It lets a partition that is read alone load a whole object at once,
-	// or that many small objects.
-	placesAhead = object.MaxBytes / object.ChunkBytes
-)
-
 // objectChunks is some chunks of an object that follow each other.
 type objectChunks struct {
 	name   string
@@ -25,9 +17,9 @@ type objectChunks struct {
 }
 
 // cutRange returns the chunks that the next request loads, and their size. It removes these chunks from o.
-func (o *objectChunks) cutRange() (first objectChunks, size int64) {
+func (o *objectChunks) cutRange(enough int64) (first objectChunks, size int64) {
 	n := 0
-	for ; n < len(o.chunks) && size < rangeBytes; n++ {
+	for ; n < len(o.chunks) && size < enough; n++ {
 		size += int64(o.chunks[n].Bytes)
 	}
 	first, o.chunks = objectChunks{o.name, o.chunks[:n]}, o.chunks[n:]
@@ -46,17 +38,17 @@ type takeChunk func(c object.Chunk, batches []byte, why error) error
 
 // readChunks passes the chunks of some objects to take, in order. It reads ahead into the next object, so that the download does not
 // pause between objects. An error of objects is returned after the chunks before it have been taken.
-func readChunks(ctx context.Context, store object.Getter, ahead *overlap.Budget, objects iter.Seq2[objectChunks, error], take takeChunk) error {
-	loads := overlap.NewWindow(ctx, ahead, func(l loadedRange) error { return l.pass(take) })
+func readChunks(ctx context.Context, store object.Getter, limits rangeLimits, objects iter.Seq2[objectChunks, error], take takeChunk) error {
+	loads := overlap.NewWindow(ctx, limits.ahead, func(l loadedRange) error { return l.pass(take) })
 	defer loads.Close()
 	for rest, listErr := range objects {
 		if listErr != nil {
 			return cmp.Or(loads.Finish(), listErr)
 		}
 		for len(rest.chunks) > 0 {
-			next, size := rest.cutRange()
-			places := max(min(size, rangeBytes)/object.ChunkBytes, 1)
-			err := loads.Start(places, func(ctx context.Context) loadedRange {
+			next, size := rest.cutRange(limits.bytes)
+			weight := max(min(size, limits.bytes), limits.bytes*rangesAhead/footersAhead) // as many small objects as footers
+			err := loads.Start(weight, func(ctx context.Context) loadedRange {
 				data, err := store.Get(ctx, next.name, next.chunks[0].Position, size)
 				return loadedRange{next, data, err}
 			})

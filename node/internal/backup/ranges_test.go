@@ -50,20 +50,20 @@ func TestRangesAreLoadedAheadAndTakenInOrder(t *testing.T) {
 		err                  error
 	}{
 		"alone":          {0, 1, -1, []byte{0, 1, 2, 3}, nil},
-		"room for one":   {placesAhead - rangeBytes/object.ChunkBytes, 2, -1, []byte{0, 1, 2, 3}, nil},
-		"no room":        {placesAhead - 1, 4, -1, []byte{0, 1, 2, 3}, nil},
+		"room for one":   {object.MaxBytes - rangeBytes, 2, -1, []byte{0, 1, 2, 3}, nil},
+		"no room":        {object.MaxBytes - 1, 4, -1, []byte{0, 1, 2, 3}, nil},
 		"a range fails":  {0, 1, rangeBytes, []byte{0}, remote.ErrNotFound},
 		"a footer fails": {0, 1, -1, []byte{0, 1, 2, 3}, errDamaged},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			ahead, began := overlap.NewBudget(placesAhead-c.reserved), time.Now()
+			ahead, began := overlap.NewBudget(object.MaxBytes-c.reserved), time.Now()
 			var taken []byte
 			objects := func(yield func(objectChunks, error) bool) {
 				if yield(objectChunks{"first", chunks[:1]}, nil) && yield(objectChunks{"second", chunks[1:]}, nil) && errors.Is(c.err, errDamaged) {
 					yield(objectChunks{}, c.err)
 				}
 			}
-			err := readChunks(t.Context(), slowRanges{content, c.missing}, ahead, objects, func(_ object.Chunk, batches []byte, why error) error {
+			err := readChunks(t.Context(), slowRanges{content, c.missing}, rangeLimits{rangeBytes, ahead}, objects, func(_ object.Chunk, batches []byte, why error) error {
 				if why == nil {
 					taken = append(taken, batches[0])
 				}
@@ -72,8 +72,8 @@ func TestRangesAreLoadedAheadAndTakenInOrder(t *testing.T) {
 			if !errors.Is(err, c.err) || !slices.Equal(taken, c.taken) {
 				t.Errorf("%s: got the ranges %v and the error %v", name, taken, err)
 			}
-			if got := int64(time.Since(began) / time.Second); got != c.roundTrips || ahead.Free() != placesAhead-c.reserved {
-				t.Errorf("%s: took %d round trips, and left %d places free", name, got, ahead.Free())
+			if got := int64(time.Since(began) / time.Second); got != c.roundTrips || ahead.Free() != object.MaxBytes-c.reserved {
+				t.Errorf("%s: took %d round trips, and left %d bytes free", name, got, ahead.Free())
 			}
 		})
 	}
@@ -81,7 +81,7 @@ func TestRangesAreLoadedAheadAndTakenInOrder(t *testing.T) {
 
 func TestSmallObjectsAreReadManyAtATime(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
-		const objects = 2 * placesAhead
+		const objects = 2 * footersAhead
 		for range objects {
 			l.produce(0, "a")
 			l.copyOut(0, 0)

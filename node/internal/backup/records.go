@@ -15,12 +15,6 @@ import (
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
-const (
-	// readers is how many partitions are read at a time, and bundlesAhead how many bundles.
-	readers      = 16
-	bundlesAhead = 8
-)
-
 // reading is the records of one cut on their way out of the bucket.
 type reading struct {
 	Cut
@@ -73,12 +67,12 @@ func (r *reading) note(err error) error {
 
 // readRecords reads the records of some cuts: first the objects of each, and then the bundles that they share. done is called once
 // for each reading, for several at a time. Damage ends only the readings that it concerns.
-func (p *Point) readRecords(ctx context.Context, store remote.Store, all []*reading, done func(*reading) error) error {
+func (p *Point) readRecords(ctx context.Context, store remote.Store, budget readBudget, all []*reading, done func(*reading) error) error {
 	finish := func(r *reading) error {
 		r.lacks(r.End)
 		return done(r)
 	}
-	ranges, footers := overlap.NewBudget(placesAhead), overlap.NewBudget(placesAhead)
+	ranges, footers := budget.ranges(), overlap.NewBudget(footersAhead)
 	err := inParallel(ctx, all, func(ctx context.Context, r *reading) error {
 		if err := r.note(r.readObjects(ctx, store, ranges, footers, p.image.ClusterID)); err != nil || r.First > 0 {
 			return err
@@ -87,7 +81,7 @@ func (p *Point) readRecords(ctx context.Context, store remote.Store, all []*read
 	})
 	bundled := slices.DeleteFunc(slices.Clone(all), func(r *reading) bool { return r.First == 0 })
 	if err == nil {
-		err = p.readBundles(ctx, store, bundled)
+		err = p.readBundles(ctx, store, budget, bundled)
 	}
 	if err != nil {
 		return err
@@ -95,7 +89,7 @@ func (p *Point) readRecords(ctx context.Context, store remote.Store, all []*read
 	return inParallel(ctx, bundled, func(_ context.Context, r *reading) error { return finish(r) })
 }
 
-func (r *reading) readObjects(ctx context.Context, store remote.Store, ranges, footers *overlap.Budget, cluster string) error {
+func (r *reading) readObjects(ctx context.Context, store remote.Store, ranges rangeLimits, footers *overlap.Budget, cluster string) error {
 	if _, found := object.Head(r.key); !found || r.from >= min(r.key.End, r.End) {
 		return nil
 	}
@@ -151,17 +145,17 @@ func (r *reading) intactObjects(ctx context.Context, chain object.Chain, ahead *
 var errNoObject = errors.New("no object has them")
 
 // readBundles passes the runs of all bundles to their readings. It loads several bundles at a time, and uses them in order.
-func (p *Point) readBundles(ctx context.Context, store remote.Store, all []*reading) error {
+func (p *Point) readBundles(ctx context.Context, store remote.Store, budget readBudget, all []*reading) error {
 	byID := readingsByID(all)
 	// The loads run while the readings advance, so they choose their runs by a copy.
 	wanting := make(map[metadata.PartitionID]*reading, len(all))
 	for id, r := range byID {
 		wanting[id] = new(*r)
 	}
-	loads := overlap.NewWindow(ctx, overlap.NewBudget(bundlesAhead-1), func(l loadedBundle) error { return l.pass(all, byID) })
+	loads := overlap.NewWindow(ctx, overlap.NewBudget(int64(budget)), func(l loadedBundle) error { return l.pass(all, byID) })
 	defer loads.Close()
 	for _, b := range p.bundlesOf(all) {
-		err := loads.Start(1, func(ctx context.Context) loadedBundle {
+		err := loads.Start(budget.weightOf(b.Bytes, bundlesAhead), func(ctx context.Context) loadedBundle {
 			runs, err := loadRuns(ctx, store, p.image.ClusterID, b, func(r run) bool { return wanting[r.id].wants(b, r) })
 			return loadedBundle{b, runs, err}
 		})

@@ -49,7 +49,7 @@ func TestAChunkThatARepairHasReplacedIsNotRead(t *testing.T) {
 		}
 		chunks := 0
 		r := &reading{Cut: Cut{End: key.End}, key: &key, take: func([]byte) error { chunks++; return nil }}
-		if err := r.readObjects(t.Context(), l.bucket, nil, nil, labCluster); err != nil || r.damage != nil || chunks != 2 {
+		if err := r.readObjects(t.Context(), l.bucket, rangeLimits{bytes: rangeBytes}, nil, labCluster); err != nil || r.damage != nil || chunks != 2 {
 			t.Errorf("%d chunks: %v, %v", chunks, err, r.damage)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/rpc"
+	"github.com/gregor-broker/gregor/internal/timeleft"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -52,6 +53,8 @@ type Written struct {
 	// Records and Behind are those of metadata.BackupState.
 	Records bool `json:"records"`
 	Behind  int  `json:"behind"`
+	// Uploads is set if partitions are behind while the brokers upload a backlog.
+	Uploads *timeleft.Operation `json:"uploads,omitempty"`
 }
 
 // WritePoint returns when a restore point exists that was begun after the call. verify also has the coordinator clean the bucket up and

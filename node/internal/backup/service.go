@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/rpc"
+	"github.com/gregor-broker/gregor/internal/timeleft"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
@@ -47,8 +48,10 @@ type Options struct {
 	Copied func() int64
 	// Pace waits until the broker's upload limit lets some more bytes pass.
 	Pace func(ctx context.Context, bytes int) error
-	// MemoryLimit decides how many bundles are stored at once. With 0, that is one.
+	// MemoryLimit bounds the uploads and downloads in flight. With 0, one bundle is stored at a time.
 	MemoryLimit int64
+	// Progress returns the long operations of the cluster.
+	Progress func(context.Context) timeleft.Operations
 	// IsOwnTopic says that a topic belongs to the brokers.
 	IsOwnTopic func(topic string) bool
 	Now        func() time.Time

@@ -115,7 +115,7 @@ func (p *Point) endOfTieredRecords(ctx context.Context, store remote.Store, c Cu
 			return nil
 		})
 		r.from = low - 1
-		if err := cmp.Or(r.readObjects(ctx, store, nil, nil, p.image.ClusterID), r.damage); err != nil {
+		if err := cmp.Or(r.readObjects(ctx, store, rangeLimits{bytes: rangeBytes}, nil, p.image.ClusterID), r.damage); err != nil {
 			return localStart, err
 		}
 	}

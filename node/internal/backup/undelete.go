@@ -107,7 +107,7 @@ func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted
 		u.Gaps = append(u.Gaps, g)
 	}
 	order.ForgetProducers = s.allUpgraded(ctx)
-	commits, all, err := p.findCommits(ctx, &patientStore{Store: s.o.Bucket, log: s.o.Log}, old)
+	commits, all, err := p.findCommits(ctx, &patientStore{Store: s.o.Bucket, log: s.o.Log}, s.readBudget(), old)
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (s *Service) findMissing(ctx context.Context, p *Point, req UndeleteRequest
 			cuts = append(cuts, Cut{PartitionID: c.PartitionID, End: key.End})
 		}
 	}
-	missing, lines, err := p.findMissing(ctx, &patientStore{Store: s.o.Bucket, log: s.o.Log}, cuts, req.SkipMissing)
+	missing, lines, err := p.findMissing(ctx, &patientStore{Store: s.o.Bucket, log: s.o.Log}, s.readBudget(), cuts, req.SkipMissing)
 	if err == nil && len(lines) > 0 && !req.SkipMissing {
 		err = fmt.Errorf("the bucket has lost records: %s; --skip-missing brings back the intact records", lines[0])
 	}

@@ -66,6 +66,7 @@ type buildQuestion struct {
 // buildJob is this broker's part of one undelete.
 type buildJob struct {
 	buildOrder
+	bucket *patientStore
 	// expired ends when the lease does.
 	lease   *time.Timer
 	expired context.Context //nolint:containedctx // the job's life, not a call's
@@ -109,6 +110,7 @@ func (s *Service) buildJob(order buildOrder) (_ *buildJob, isNew bool) {
 	}
 	expired, expire := context.WithCancel(context.Background())
 	job := &buildJob{buildOrder: order, lease: time.AfterFunc(buildLease, expire), expired: expired, done: make(chan struct{})}
+	job.bucket = &patientStore{Store: s.o.Bucket, log: s.o.Log}
 	s.building[order.Topic.ID] = job
 	return job, true
 }
@@ -135,6 +137,17 @@ func (s *Service) buildsBelow(number int64) bool {
 	return false
 }
 
+// UndeleteBacklogs returns how many bytes this broker may still have to download, by the name of each topic that is being undeleted.
+func (s *Service) UndeleteBacklogs() map[string]int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	left := map[string]int64{}
+	for _, job := range s.building {
+		left[job.Topic.Name] += max(job.bucket.expected.Load()-job.bucket.loaded.Load(), 0)
+	}
+	return left
+}
+
 func (s *Service) forgetBuild(job *buildJob) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,7 +162,7 @@ func (s *Service) runBuild(ctx context.Context, job *buildJob) {
 	leased, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(job.expired, cancel)()
-	builds, err := s.buildUndeleted(leased, job.buildOrder)
+	builds, err := s.buildUndeleted(leased, job.bucket, job.buildOrder)
 	job.err = err
 	close(job.done)
 	exists := func(img *metadata.Image) bool { return img.TopicByID(job.Topic.ID) != nil }
@@ -161,8 +174,7 @@ func (s *Service) runBuild(ctx context.Context, job *buildJob) {
 	}
 }
 
-func (s *Service) buildUndeleted(ctx context.Context, order buildOrder) (map[*reading]*build, error) {
-	bucket := &patientStore{Store: s.o.Bucket, log: s.o.Log}
+func (s *Service) buildUndeleted(ctx context.Context, bucket *patientStore, order buildOrder) (map[*reading]*build, error) {
 	p, err := readPoint(ctx, bucket, s.o.Cluster.Image().ClusterID, order.Point)
 	if errors.Is(err, remote.ErrNotFound) {
 		err = cmp.Or(s.o.Verify(ctx), err) // this broker may lack its mount
@@ -195,7 +207,7 @@ func (s *Service) buildUndeleted(ctx context.Context, order buildOrder) (map[*re
 		return nil, err
 	}
 	defer s.space.release(builds)
-	return builds, p.buildAll(ctx, bucket, builds, func(b *build) error {
+	return builds, p.buildAll(ctx, bucket, s.readBudget(), builds, func(b *build) error {
 		if b.damage != nil {
 			return fmt.Errorf("%s cannot be restored: %w; --skip-missing brings back the intact records", p.partitionName(b.PartitionID), b.damage)
 		}

@@ -3,11 +3,14 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"sort"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -17,6 +20,9 @@ const (
 	singleSteps   = 60
 	longestStride = 16
 )
+
+// pointExpansion allows for the memory that a restore point takes, for each of its compressed bytes.
+const pointExpansion = 200
 
 // sighting is what one restore point has of the topic with a name.
 type sighting struct {
@@ -36,6 +42,7 @@ type topicSearch struct {
 	store         remote.Store
 	cluster, name string
 	listed        []Listed
+	budget        readBudget
 	// seen has nil for a restore point that lacks the name or is damaged.
 	seen map[int]*sighting
 	// err ends the search. damage is the error of the first damaged restore point.
@@ -52,33 +59,78 @@ func (s *Service) newTopicSearch(ctx context.Context, img *metadata.Image, name 
 	if kept := oldestKept(img.Backup(), listed, s.keep()); kept >= 0 && img.Backup().OwnFrom <= numberOf(listed[kept].Name) {
 		listed = listed[max(kept-1, 0):]
 	}
-	return &topicSearch{store: s.o.Bucket, cluster: img.ClusterID, name: name, listed: listed, seen: map[int]*sighting{}}, nil
+	return &topicSearch{store: s.o.Bucket, cluster: img.ClusterID, name: name, listed: listed, budget: s.readBudget(), seen: map[int]*sighting{}}, nil
+}
+
+// searchedPoint is the result of reading the restore point with an index.
+type searchedPoint struct {
+	index int
+	found *sighting
+	err   error
+}
+
+// read changes nothing, so that several calls can run at once.
+func (s *topicSearch) read(ctx context.Context, i int) searchedPoint {
+	p, err := s.listed[i].read(ctx, s.store, s.cluster)
+	if err != nil || p.image.Topic(s.name) == nil {
+		return searchedPoint{index: i, err: err}
+	}
+	t, cuts := p.image.Topic(s.name), p.cutsOf(s.name)
+	found := &sighting{p.Name, p.taken(), t.ID, map[int32]Cut{}, len(t.Partitions), p.countRecords(cuts, nil), nil}
+	for _, c := range cuts {
+		found.cuts[c.Partition] = c
+		found.gaps = append(found.gaps, slices.DeleteFunc(p.image.Gaps(c.PartitionID), func(g metadata.Gap) bool { return g.To > c.End })...)
+	}
+	return searchedPoint{index: i, found: found}
+}
+
+func (s *topicSearch) note(p searchedPoint) {
+	s.seen[p.index] = p.found
+	if isDamage(p.err) {
+		s.damage = cmp.Or(s.damage, p.err)
+	} else {
+		s.err = cmp.Or(s.err, p.err)
+	}
 }
 
 func (s *topicSearch) at(ctx context.Context, i int) *sighting {
-	if found, known := s.seen[i]; known || s.err != nil {
-		return found
-	}
-	s.seen[i] = nil
-	p, err := s.listed[i].read(ctx, s.store, s.cluster)
-	switch {
-	case isDamage(err):
-		s.damage = cmp.Or(s.damage, err)
-	case err != nil:
-		s.err = err
-	case p.image.Topic(s.name) != nil:
-		t, cuts := p.image.Topic(s.name), p.cutsOf(s.name)
-		s.seen[i] = &sighting{p.Name, p.taken(), t.ID, map[int32]Cut{}, len(t.Partitions), p.countRecords(cuts, nil), nil}
-		for _, c := range cuts {
-			s.seen[i].cuts[c.Partition] = c
-			s.seen[i].gaps = append(s.seen[i].gaps, slices.DeleteFunc(p.image.Gaps(c.PartitionID), func(g metadata.Gap) bool { return g.To > c.End })...)
-		}
+	if _, known := s.seen[i]; !known && s.err == nil {
+		s.note(s.read(ctx, i))
 	}
 	return s.seen[i]
 }
 
+var errSearchEnded = errors.New("the search needs no further restore point")
+
+// readAhead reads several restore points at a time, in the order in which lastWith asks for them, until one has a wanted topic.
+func (s *topicSearch) readAhead(ctx context.Context, n int, wanted func(metadata.ID) bool) {
+	ends := func(i int) bool { return s.err != nil || s.seen[i] != nil && wanted(s.seen[i].id) }
+	loads := overlap.NewWindow(ctx, overlap.NewBudget(int64(s.budget)), func(p searchedPoint) error {
+		s.note(p)
+		if ends(p.index) {
+			return errSearchEnded
+		}
+		return nil
+	})
+	defer loads.Close()
+	for i := range stepsBack(n) {
+		if ends(i) {
+			break
+		}
+		if _, known := s.seen[i]; known {
+			continue
+		}
+		weight := s.budget.weightOf(s.listed[i].bytes*pointExpansion, readers)
+		if loads.Start(weight, func(ctx context.Context) searchedPoint { return s.read(ctx, i) }) != nil {
+			return
+		}
+	}
+	_ = loads.Finish() // it can only return errSearchEnded
+}
+
 // last returns the index of the last of the first n restore points that has a wanted topic, or -1.
 func (s *topicSearch) last(ctx context.Context, n int, wanted func(metadata.ID) bool) int {
+	s.readAhead(ctx, n, wanted)
 	index := -1
 	lastWith(n, func(i int) bool {
 		if found := s.at(ctx, i); found != nil && wanted(found.id) {
@@ -132,16 +184,29 @@ func (s *topicSearch) lives(ctx context.Context) (lives []*sighting, _ error) {
 // lastWith looks for the last of n items that has a property, which holds for one range of the items. It goes back in single steps, then
 // in strides, and then bisects, so the last call of has that returns true is for the result. It may miss a range within a stride.
 func lastWith(n int, has func(i int) bool) {
-	for lacks := n; lacks > 0; {
-		i := lacks - 1
-		if n-lacks >= singleSteps {
-			i = max(lacks-longestStride, 0)
-		}
+	lacks := n
+	for i := range stepsBack(n) {
 		if has(i) {
 			sort.Search(lacks-i-1, func(later int) bool { return !has(i + 1 + later) })
 			return
 		}
 		lacks = i
+	}
+}
+
+// stepsBack yields indexes from n-1 down to 0, first in single steps and then in strides.
+func stepsBack(n int) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for i := n; i > 0; {
+			if n-i < singleSteps {
+				i--
+			} else {
+				i = max(i-longestStride, 0)
+			}
+			if !yield(i) {
+				return
+			}
+		}
 	}
 }
 

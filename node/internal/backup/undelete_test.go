@@ -35,6 +35,22 @@ func TestLastWithFindsEveryRangeThatIsRecentOrLongEnough(t *testing.T) {
 	}
 }
 
+func TestTheSearchReadsSeveralRestorePointsAtATime(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		for range 2 * readers {
+			l.point()
+		}
+		search, err := l.brokers[1].newTopicSearch(t.Context(), l.Image(), "unknown")
+		must(t, err)
+		l.bucket.SetLatency(time.Second)
+		began := time.Now()
+		lives, err := search.lives(t.Context())
+		if took := time.Since(began); err != nil || len(lives) > 0 || len(search.seen) != 2*readers || took > 4*time.Second {
+			t.Errorf("%d restore points took %v, and gave %v, %v", len(search.seen), took, lives, err)
+		}
+	})
+}
+
 func TestTheRecordsOfAnUndeletedTopicDoNotExpire(t *testing.T) {
 	v := configOf(t, "remote.storage.url=memory://lab")
 	for _, c := range []struct{ old, want map[string]string }{
@@ -82,7 +98,7 @@ func TestTheOutcomesInAPartitionThatIsBehindAreUnknown(t *testing.T) {
 		l.apply()
 		for _, want := range []bool{true, false} {
 			p := l.point()
-			if _, all, err := p.findCommits(t.Context(), l.bucket, p.image.Topic("t")); err != nil || all != want {
+			if _, all, err := p.findCommits(t.Context(), l.bucket, fullReadBudget, p.image.Topic("t")); err != nil || all != want {
 				t.Errorf("with %q behind: %t, %v", p.Behind(), all, err)
 			}
 			l.failBundles()
@@ -100,7 +116,7 @@ func TestAGapDoesNotCountAsRecordsThatArePassedOver(t *testing.T) {
 func TestABuildNamesAMissingMount(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.brokers[2].o.Verify = func(context.Context) error { return tier.ErrWrongBucket }
-		if _, err := l.brokers[2].buildUndeleted(t.Context(), buildOrder{Point: pointName(1, 1)}); !errors.Is(err, tier.ErrWrongBucket) {
+		if _, err := l.brokers[2].buildUndeleted(t.Context(), &patientStore{Store: l.brokers[2].o.Bucket}, buildOrder{Point: pointName(1, 1)}); !errors.Is(err, tier.ErrWrongBucket) {
 			t.Errorf("the build ended with %v", err)
 		}
 	})

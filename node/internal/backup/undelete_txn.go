@@ -23,7 +23,7 @@ type preparedCommits map[string]kmsg.TxnMetadataValue
 
 // findCommits returns, by partition, the producers whose open transaction in a topic was committed. A decision counts only if its cut and the
 // partition's cut are of one moment, because it may otherwise belong to another transaction. all is false if some decisions are unknown.
-func (p *Point) findCommits(ctx context.Context, store remote.Store, t *metadata.Topic) (commits map[int32][]int64, all bool, _ error) {
+func (p *Point) findCommits(ctx context.Context, store remote.Store, budget readBudget, t *metadata.Topic) (commits map[int32][]int64, all bool, _ error) {
 	if p.image.IsShadow(t) {
 		return nil, true, nil // a link copies each partition at its own pace
 	}
@@ -33,7 +33,7 @@ func (p *Point) findCommits(ctx context.Context, store remote.Store, t *metadata
 		shard := preparedCommits{}
 		readings, shards = append(readings, p.newReading(c, shard.replay)), append(shards, shard)
 	}
-	if err := p.readRecords(ctx, store, readings, func(*reading) error { return nil }); err != nil {
+	if err := p.readRecords(ctx, store, budget, readings, func(*reading) error { return nil }); err != nil {
 		return nil, false, err
 	}
 	commits, all = map[int32][]int64{}, true

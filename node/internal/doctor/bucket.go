@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/timeleft"
 )
 
 // The ages at which the alerting rules report a restore point as late, and as too old.
@@ -46,7 +47,10 @@ func (e *exam) checkBucket(ctx context.Context) {
 			detail("A restore would lose all that was written since. The uploads fail, or take longer than remote.backup.interval.ms.").
 			cure("For the reason, run: gregor tier backup")
 	case state.Behind > 0:
-		e.report(diagnosis.Warning, "backup", "The newest restore point has an older state of %s", diagnosis.Count(state.Behind, "partition")).
+		f := e.report(diagnosis.Warning, "backup", "The newest restore point has an older state of %s", diagnosis.Count(state.Behind, "partition")).
 			cure("To list them, run: gregor tier ls")
+		if uploads := e.Progress(ctx).Find(timeleft.Name{Kind: timeleft.Backup}); uploads != nil {
+			f.detail("The brokers are uploading older records: %v.", uploads)
+		}
 	}
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/internal/rpc"
+	"github.com/gregor-broker/gregor/internal/timeleft"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
 	"github.com/gregor-broker/gregor/node/internal/adminhttp"
@@ -80,6 +81,7 @@ type Broker struct {
 	BucketProblems func(context.Context) map[int32]string
 	RelayProblem   func() string
 	Holds          func(context.Context) []console.CompactionHold
+	Progress       func(context.Context) timeleft.Operations
 }
 
 // Each step ends before the step that waits for it, and all end before a page of the console gives up.

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/timeleft"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -15,6 +17,8 @@ type affected struct {
 	topics  []string
 	brokers []int32
 	example string
+	// progress has a sentence for each of the brokers that is catching up.
+	progress string
 }
 
 func (a *affected) add(t *metadata.Topic, n, minISR int, brokers []int32) {
@@ -29,13 +33,13 @@ func (a *affected) add(t *metadata.Topic, n, minISR int, brokers []int32) {
 func (a *affected) report(e *exam, severity diagnosis.Severity, kind, summary, cure string) {
 	if len(a.topics) > 0 {
 		f := e.report(severity, kind, summary, diagnosis.Count(len(a.topics), "partition")).filtered().
-			detail("Topics: %s. For example, %s.", diagnosis.List(a.topics), a.example).cure("%s", cure)
+			detail("Topics: %s. For example, %s.%s", diagnosis.List(a.topics), a.example, a.progress).cure("%s", cure)
 		topics := slices.Compact(slices.Clone(a.topics))
 		f.Topics = topics[:min(len(topics), mostPerCheck)]
 	}
 }
 
-func (e *exam) checkPartitions(context.Context) {
+func (e *exam) checkPartitions(ctx context.Context) {
 	var belowMin, outOfSync, single, strict, unrestored, moving, throttled affected
 	leaderless := map[string]*affected{}
 	for _, t := range e.img.Topics() {
@@ -74,6 +78,7 @@ func (e *exam) checkPartitions(context.Context) {
 		a.report(e, diagnosis.Error, "no-leader", "No leader for %s, waiting for "+whom,
 			"Start these brokers, or repair their disks. If that is impossible, see docs/emergencies/no-leader.md")
 	}
+	e.addProgress(ctx, &belowMin, &outOfSync)
 	const catchUp = "Bring these brokers back, and let them catch up. See docs/emergencies/under-replicated.md"
 	unrestored.report(e, diagnosis.Error, "no-leader", "No leader for %s, whose logs a restore did not find", "See docs/emergencies/lost-metadata.md#after-a-restore")
 	belowMin.report(e, diagnosis.Error, "min-isr", "Writes with acks=all fail in %s, below the minimum ISR without "+numbered("broker", belowMin.brokers), catchUp)
@@ -86,6 +91,21 @@ func (e *exam) checkPartitions(context.Context) {
 		"Use three replicas with min.insync.replicas=2. See docs/topics.md")
 	moving.report(e, diagnosis.Note, "balancer", "Replicas of %s are being reassigned",
 		"If the moves take too long, check their throttle. See docs/replicas.md#reassign-partitions")
+}
+
+// addProgress says how far the missing brokers have caught up. The figures cover all topics, so they need DESCRIBE on the cluster.
+func (e *exam) addProgress(ctx context.Context, all ...*affected) {
+	running := sync.OnceValue(func() timeleft.Operations { return e.Progress(ctx) })
+	for _, a := range all {
+		for _, b := range e.img.Brokers() {
+			if !b.Active() || !slices.Contains(a.brokers, b.ID) || !e.sees(theCluster) {
+				continue
+			}
+			if o := running().Find(timeleft.Name{Kind: timeleft.CatchUp, Subject: fmt.Sprint(b.ID)}); o != nil {
+				a.progress += fmt.Sprintf(" Broker %d is catching up: %v.", b.ID, o)
+			}
+		}
+	}
 }
 
 // awaited names the brokers that can give a partition a leader. If no replica is known to be complete, all logs are compared.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -60,6 +61,24 @@ func TestBrokerThatIsDownComesBeforeItsSymptoms(t *testing.T) {
 			"error min-isr: .* without broker 3 .*strict", "warning under-replicated: .*broker 3 .*safe", "client-error: .*NOT_ENOUGH_REPLICAS")
 		c.Start(3)
 		c.finds("^warning one-replica")
+	})
+}
+
+func TestBrokerThatCatchesUp(t *testing.T) {
+	simulate(t, nodes(3, "replica.fetch.max.bytes=100000", "replica.fetch.response.max.bytes=100000"), func(t *testing.T, c cluster) {
+		c.CreateTopicOn("orders", [][]int32{{1, 2, 3}}, "leader.replication.throttled.replicas=*")
+		producer := c.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		throttle := []kadm.AlterConfig{{Name: "leader.replication.throttled.rate", Value: new("20000")}}
+		c.must(kadm.NewClient(producer).AlterBrokerConfigs(t.Context(), throttle, 1))
+		c.Stop(3)
+		for range 100 {
+			c.must(nil, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: make([]byte, 50_000)}).FirstErr())
+		}
+		pass(time.Minute) // the throttle forgets what broker 2 has fetched
+		c.Start(3)
+		pass(70 * time.Second)
+		c.finds(`warning under-replicated: .*Broker 3 is catching up: [23]\d% of [45].* MB, about [34] min left`)
+		c.AwaitLine(`seconds_left.*a follower is catching up|a follower is catching up.*seconds_left`)
 	})
 }
 

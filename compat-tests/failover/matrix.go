@@ -82,6 +82,10 @@ func (m *matrixRun) run(ctx context.Context) (err error) {
 	if slices.Contains(m.brokers, "gregor") && ctx.Err() == nil {
 		err = errors.Join(err, m.playGregor(ctx, places))
 	}
+	// Kafka's cell can have been lucky: KafkaJS's producer leaves a silent broker only if some other error makes it fetch metadata.
+	if worseTwice := judge.Doubtful(m.gregor.SecondTrials, m.kafka.Cells); len(worseTwice) > 0 && slices.Contains(m.brokers, "kafka") {
+		err = errors.Join(err, m.playKafka(ctx, worseTwice))
+	}
 	verdict := judge.Compare(m.gregor, m.kafka.Cells)
 	table := judge.Table(namesIn(m.conditions, conditionName), namesIn(m.clients, clientName), m.gregor.Cells, m.kafka.Cells, verdict)
 	fmt.Printf("\n%s\n%s\n\n", table, judge.Legend)

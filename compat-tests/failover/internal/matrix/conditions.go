@@ -16,6 +16,8 @@ type Condition struct {
 	hitsBrokers bool
 	// abrupt is set if connections break with requests in flight.
 	abrupt bool
+	// refusesAll is set if all addresses refuse connections for a while.
+	refusesAll bool
 	// replicas has the brokers of each partition. If it is nil, each broker leads one partition and follows the others.
 	replicas [][]int32
 	// every is the time between two records of a partition, and defaultEvery if it is 0.
@@ -91,7 +93,10 @@ var Conditions = []Condition{
 		Name: "member-is-slow", only: Client.canBeSlow,
 		steps: []step{work(time.Second), wait(5 * time.Second), join, wait(12 * time.Second), work(0), wait(3 * time.Second)},
 	},
-	{Name: "proxy-restarts", only: Client.inGroup, proxied: true, abrupt: true, steps: []step{join, settle, restartProxy, wait(10 * time.Second)}},
+	{
+		Name: "proxy-restarts", only: Client.inGroup, proxied: true, abrupt: true, refusesAll: true,
+		steps: []step{join, settle, restartProxy, wait(10 * time.Second)},
+	},
 	// The last wait and the patience together outlast a session of 45 s.
 	{
 		Name: "member-crashes", only: Client.inGroup, withStatic: true, every: 200 * time.Millisecond,

@@ -3,6 +3,7 @@
 package judge
 
 import (
+	"strings"
 	"time"
 
 	"github.com/gregor-broker/gregor/compat-tests/failover/internal/score"
@@ -18,6 +19,8 @@ type Cell struct {
 	Guarantee        score.Guarantee
 	Consumer, Abrupt bool
 	RecordsPerSecond float64
+	// RefusesAll says that the client could reach no broker for a while.
+	RefusesAll bool `json:",omitempty"`
 
 	Pause          time.Duration
 	Lost, Repeated int
@@ -42,7 +45,10 @@ func (c *Cell) Note(e score.Event) {
 	case score.Failed:
 		c.Failed++
 	case score.Fatal:
-		c.Fatal++
+		// On any broker, kafka-python 3 raises the refusal from a poll if a heartbeat or a commit is due early in the outage.
+		if !c.RefusesAll || !strings.Contains(e.Text, "ECONNREFUSED") {
+			c.Fatal++
+		}
 	case score.Exited:
 		c.Exited = true
 	case score.Error, score.Logged:

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -97,6 +98,31 @@ func TestOnlyOldBacklogsAreLeftToTheCopier(t *testing.T) {
 		l.megabytes(3)
 		if p := l.point(); len(p.Behind()) > 0 {
 			t.Errorf("new records have kept %v behind", p.Behind())
+		}
+	})
+}
+
+// A broker that has just started knows from the previous restore point which records are old.
+func TestOldBacklogsAfterARestart(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		const records = object.MaxBytes/1_000_000 + 1
+		l.megabytes(records)
+		partition, err := l.brokers[1].o.Partitions.Partition("t", 0)
+		must(t, err)
+		cut := partitionCut{Cut: replication.Cut{Partition: partition, Offset: records}, log: l.log(0)}
+		for name, c := range map[string]struct {
+			previous previousPoint
+			isOld    bool
+		}{
+			"the backup was off":            {previousPoint{lacksRecords: true}, true},
+			"the first backup is under way": {previousPoint{cuts: map[metadata.PartitionID]Cut{cut.id: {Latest: records}}}, true},
+			"the records came since":        {previousPoint{cuts: map[metadata.PartitionID]Cut{cut.id: {Latest: 1}}}, false},
+			"the topic is new":              {previousPoint{}, false},
+		} {
+			job := &bundleJob{question: question{Previous: "1"}, previous: func() previousPoint { return c.previous }}
+			if got := new(bundler).hasOldBacklog(t.Context(), job, cut, 0); got != c.isOld {
+				t.Errorf("%s: the backlog is old: %v", name, got)
+			}
 		}
 	})
 }

@@ -144,7 +144,7 @@ func (b *bundler) readPrevious(ctx context.Context, name string) previousPoint {
 		b.o.Log.Warn().Err(err).Msg("cannot read the previous restore point; the newest records are uploaded again")
 		return previousPoint{}
 	}
-	return previousPoint{image: p.image, cuts: p.cutsByID(), bundles: p.Bundles}
+	return previousPoint{image: p.image, cuts: p.cutsByID(), bundles: p.Bundles, lacksRecords: !p.Records}
 }
 
 // putUntilStored stores a bundle, for as long as the cluster may write to the bucket and backs up records.
@@ -285,8 +285,12 @@ func (b *bundler) extend(ctx context.Context, w *bundleWriter, job *bundleJob, p
 // end of a first backup. Newer records do not count, because the copier never catches up with a busy partition.
 func (b *bundler) hasOldBacklog(ctx context.Context, job *bundleJob, p partitionCut, from int64) bool {
 	oldEnd, known := b.latest[p.id]
-	if !known && job.Previous == "" {
+	switch {
+	case known:
+	case job.Previous == "" || job.previous().lacksRecords:
 		oldEnd = p.Offset
+	default: // this broker has become the leader since, or has restarted
+		oldEnd = job.previous().cuts[p.id].Latest
 	}
 	exceeds, err := p.exceeds(ctx, from, min(oldEnd, p.Offset), object.MaxBytes)
 	return err == nil && exceeds // reading the records meets the error again

@@ -128,4 +128,6 @@ type previousPoint struct {
 	image   *metadata.Image
 	cuts    map[metadata.PartitionID]Cut
 	bundles []Bundle
+	// lacksRecords says that remote.backup.enable was not set yet.
+	lacksRecords bool
 }

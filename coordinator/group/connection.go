@@ -43,6 +43,8 @@ type presence struct {
 	principal string
 	// heardAt is the time of the member's last request over a watched connection.
 	heardAt time.Time
+	// probedAt is when a join last checked the member for an unread close.
+	probedAt time.Time
 	// joined is set for a member that may be the successor of another.
 	joined moment
 	// closed is set while the member is disconnected, and returned is when a disconnection last ended.

@@ -21,8 +21,11 @@ const (
 	// idleAfter is the silence after which a close is no sign of a crash. Load balancers close idle connections, and some clients send
 	// nothing while a handler runs.
 	idleAfter = 20 * time.Second
-	// mostProbes limits the members that one join checks for an unread close, because each check is a system call.
-	mostProbes = 64
+	// A join checks up to mostProbes members for an unread close, each with a system call. Hundreds of members may join together, so
+	// beyond leastProbes it skips the members that another join has checked within probeInterval. No process restarts that fast.
+	leastProbes   = 4
+	mostProbes    = 64
+	probeInterval = 50 * time.Millisecond
 )
 
 // identity is what a restarted process has in common with its predecessor.
@@ -100,19 +103,29 @@ func (s *Shard) hearJoin(st *step, group, memberID string) {
 	if isBack || m.isStatic || !m.isConnected() || s.disconnectTimeout(group) < 0 {
 		return
 	}
-	probes := 0
-	for other := range g.watchedMembers() {
-		if other.id == m.id || other.isStatic || other.identity() != m.identity() {
+	s.findUnreadCloses(st, group, m)
+	m.joined = s.nextMoment()
+}
+
+// findUnreadCloses disconnects those possible predecessors of a new member whose connections still wait in a request.
+func (s *Shard) findUnreadCloses(st *step, group string, successor watchedMember) {
+	candidates := 0
+	for m := range s.groups[group].watchedMembers() {
+		if m.id == successor.id || m.isStatic || m.identity() != successor.identity() {
 			continue
 		}
-		if other.hasUnreadClose() {
-			s.disconnect(st, group, other)
+		candidates++
+		if candidates > mostProbes {
+			return
 		}
-		if probes++; probes == mostProbes {
-			break
+		if candidates > leastProbes && st.now.Sub(m.probedAt) < probeInterval {
+			continue
+		}
+		m.probedAt = st.now
+		if m.hasUnreadClose() {
+			s.disconnect(st, group, m)
 		}
 	}
-	m.joined = s.nextMoment()
 }
 
 // hearSuccessor is hearJoin for a group whose assignment the broker computes. The predecessor goes before that computation, so that

@@ -559,3 +559,25 @@ func TestDeadMemberIsReportedWithItsOffsets(t *testing.T) {
 		}
 	}
 }
+
+func TestMembersThatJoinTogetherCheckFewSockets(t *testing.T) {
+	const members = 100
+	w, probes, isDead := newCrashes(t, "consumer", 0), 0, false
+	for i := range members {
+		w.start(fmt.Sprint("new", i), func(p *process) {
+			p.conn.ClosedByPeer = func() bool {
+				probes++
+				return isDead
+			}
+		})
+	}
+	if probes > members*(leastProbes+1) {
+		t.Errorf("%d joins checked %d sockets", members, probes)
+	}
+	isDead = true
+	w.advance(probeInterval)
+	w.start("successor")
+	if found := len(w.s.disconnections["g"]); found < mostProbes-3 { // a, b and c are alive
+		t.Errorf("a later join found %d closes", found)
+	}
+}

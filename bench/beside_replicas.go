@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,6 +20,39 @@ func (b *bench) besideMove() error {
 
 func (b *bench) besideCatchUp() error {
 	return b.besideReplication("26.2", "a broker that catches up", true, b.catchUpOnce)
+}
+
+// besideHealing measures only gregor, because Kafka does not replace lost replicas.
+func (b *bench) besideHealing() error {
+	c, err := b.tools.with("balancer.mode=heal", "balancer.heal.after.ms=1000").newCluster("gregor", b.dir)
+	if err != nil {
+		return err
+	}
+	defer c.stop()
+	if err := c.createTopic("steady", [][]int32{{1, 3}}); err != nil {
+		return err
+	}
+	load := func(measure measureFunc) (float64, error) { return b.healOnce(c, measure) }
+	leader := c.subject()
+	leader.nodes = nil // broker 2 has no CPU clock while it is down
+	if err := b.compareBeside("26.12", "healing", "MB/s", &besideRow{s: leader, load: load, deletes: true}); err != nil {
+		return err
+	}
+	b.report.note("Broker 2 is down, and broker 3 rebuilds its %d MiB from broker 1. No throttle is set, so the rate begins at 40 MiB/s and "+
+		"rises. The small writes go to the brokers 1 and 3.", 2*b.size/megabyte)
+	return nil
+}
+
+func (b *bench) healOnce(c *cluster, measure measureFunc) (float64, error) {
+	topic, lost := b.nextTopic("healed"), c.Nodes[1]
+	if err := c.createTopic(topic, slices.Repeat([][]int32{{1, 2}}, backlogShape.partitions), "min.insync.replicas=1"); err != nil {
+		return 0, err
+	}
+	measureAndRestart := func(work func() error) (time.Duration, error) {
+		took, err := measure(work)
+		return took, errors.Join(err, onAnyCPU(lost.Start))
+	}
+	return b.copyBacklog(c, topic, measureAndRestart, lost.Stop)
 }
 
 func (b *bench) besideReplication(number, what string, restarts bool, once func(*cluster, measureFunc) (float64, error)) error {

@@ -43,8 +43,7 @@ type bucket struct {
 	loaded  map[byteRange]bool
 	// running requests have arrived, and have no response yet.
 	running int
-	// uploadsFree is when the uploads have used up the rate that they got so far.
-	uploadsFree time.Time
+	uploads streamLimit
 }
 
 type storedObject struct {
@@ -60,8 +59,8 @@ type byteRange struct {
 // bucketFaults say how the bucket differs from a fast one.
 type bucketFaults struct {
 	delay time.Duration
-	// uploadRate limits all uploads together, in bytes per second. 0 is no limit.
-	uploadRate int
+	// uploadRate limits all uploads together, and streamRate each upload, in bytes per second. 0 is no limit.
+	uploadRate, streamRate int
 	// hangs keeps all requests waiting, and pointsHang the uploads of restore points.
 	hangs, pointsHang bool
 	// hangingMethod keeps the requests with this HTTP method waiting.
@@ -92,6 +91,9 @@ type bucketCounts struct {
 	chunks, footers, loadedAgain int
 	// sent and received are the bytes of partitions' objects.
 	sent, received int64
+	// uploaded are the bytes of all uploads, and mostRunning the most requests at a time.
+	uploaded    int64
+	mostRunning int
 	// firstRecords is when the first GET of a partition's object or of a bundle arrived.
 	firstRecords time.Time
 	// points are the restore points that were stored, and hung the requests that a fault kept waiting.
@@ -178,6 +180,7 @@ func (k *bucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := strings.TrimPrefix(r.URL.Path, "/"+bucketName+"/")
 	k.mu.Lock()
 	k.running++
+	k.counts.mostRunning = max(k.counts.mostRunning, k.running)
 	if r.Method == http.MethodPut || name == "" {
 		k.counts.putsAndLists++
 	}
@@ -239,12 +242,13 @@ func s3Error(w http.ResponseWriter, status int, code string) {
 
 func (k *bucket) put(w http.ResponseWriter, r *http.Request, name string) {
 	content := make([]byte, max(r.ContentLength, 0))
+	var stream streamLimit
 	for part := range slices.Chunk(content, 64<<10) {
 		if _, err := io.ReadFull(r.Body, part); err != nil {
 			s3Error(w, http.StatusBadRequest, "IncompleteBody")
 			return
 		}
-		time.Sleep(k.received(name, len(part)))
+		time.Sleep(k.received(name, len(part), &stream))
 	}
 	faults := k.currentFaults()
 	faults.upload.sleep(len(content))
@@ -266,21 +270,14 @@ func (k *bucket) delete(name string) {
 }
 
 // received counts a part of an upload, and returns how long the upload must pause.
-func (k *bucket) received(name string, bytes int) time.Duration {
+func (k *bucket) received(name string, bytes int, own *streamLimit) time.Duration {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if isPartitionObject(name) {
 		k.counts.received += int64(bytes)
 	}
-	if k.faults.uploadRate == 0 {
-		return 0
-	}
-	// An upload may make up for a pause that took too long, but not for a time without uploads.
-	if oldest := time.Now().Add(-20 * time.Millisecond); k.uploadsFree.Before(oldest) {
-		k.uploadsFree = oldest
-	}
-	k.uploadsFree = k.uploadsFree.Add(time.Duration(bytes) * time.Second / time.Duration(k.faults.uploadRate))
-	return time.Until(k.uploadsFree)
+	k.counts.uploaded += int64(bytes)
+	return max(k.uploads.pause(bytes, k.faults.uploadRate), own.pause(bytes, k.faults.streamRate))
 }
 
 func (k *bucket) get(w http.ResponseWriter, r *http.Request, name string) {

@@ -113,6 +113,17 @@ func memory(pid int) (resident, anonymous int64, err error) {
 	return resident, anonymous, nil
 }
 
+// peakPrivateMemory is the most that a process has had resident, without the files that it has mapped now.
+func peakPrivateMemory(pid int) (int64, error) {
+	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	var peak, files int64
+	for line := range strings.Lines(string(data)) {
+		_, _ = fmt.Sscanf(line, "VmHWM: %d", &peak) // the other lines do not match
+		_, _ = fmt.Sscanf(line, "RssFile: %d", &files)
+	}
+	return (peak - files) << 10, err
+}
+
 // bytesRead is what the read calls of a process have returned, from the disk, the page cache or sockets.
 func bytesRead(pid int) (n int64, err error) {
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))

@@ -24,6 +24,8 @@
 //	bucket.go     an S3 server; tiered.go: brokers and topics that use it
 //	beside.go     small writes (writer.go) beside bulk loads (beside_*.go)
 //	proxy.go      delays between brokers; realproducer.go: real clients
+//	streams.go    backups and links with a limit for each connection
+//	largehost.go  the defaults for 64 cores
 //	zones.go      replication through a bucket; zones_cluster.go: its brokers
 //	full.go       a broker with full segments, for the scenarios in full_*.go
 //	machine.go    CPU, memory, load; profile.go: CPU profiles of gregor

@@ -131,6 +131,8 @@ func (b *bench) compressedProduce(number string, codec protocol.Codec, records i
 	b.report.table(fmt.Sprintf("%s Compressed produce: %s, %.1f to 1", number, name,
 		float64(probe.plainBytes)/float64(probe.wireBytes)), "uncompressed GB", all)
 	b.report.note("Unpacking these batches, and nothing else, takes %s CPU-s per GB with the decoder that gregor uses.", alone.format("%.3f"))
+	least := find(all, "floor").cpuPerGB().median + alone.median
+	b.report.aim("compressed produce against the floor and the decoder, "+name, find(all, "gregor").cpuPerGB().median/least, 1.15)
 	if codec == protocol.LZ4 || codec == protocol.Snappy {
 		b.report.ratioAim("compressed produce against Kafka, "+name, all, "gregor", "kafka", (*series).cpuPerGB, 0.6)
 	}

@@ -17,6 +17,8 @@ const proxyThreads = 32
 // does not show the limits of TCP's windows.
 type delayProxy struct {
 	roundTrip atomic.Int64
+	// streamRate limits each direction of each connection, in bytes per second. 0 is no limit.
+	streamRate int
 	// forwarded counts the bytes of both directions.
 	forwarded atomic.Int64
 	listeners []net.Listener
@@ -81,6 +83,7 @@ func (p *delayProxy) forward(to, from net.Conn) {
 	queue := make(chan *delayedChunk, 1024)
 	go func() {
 		defer close(queue)
+		var stream streamLimit
 		for {
 			chunk := delayedChunks.Get().(*delayedChunk)
 			n, err := from.Read(chunk.bytes[:])
@@ -90,6 +93,7 @@ func (p *delayProxy) forward(to, from net.Conn) {
 			chunk.size, chunk.due = n, time.Now().Add(time.Duration(p.roundTrip.Load()/2))
 			p.forwarded.Add(int64(n))
 			queue <- chunk
+			time.Sleep(stream.pause(n, p.streamRate))
 		}
 	}()
 	for chunk := range queue {

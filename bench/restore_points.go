@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -178,19 +178,23 @@ func (b *bench) holds() (spread, error) {
 	return spreadOf(holds), errors.Join(err, produceErr)
 }
 
-var holdMetric = regexp.MustCompile(`(?m)^gregor_backup_hold_seconds (\S+)$`)
+// metric returns the value of a metric without labels, from a broker's HTTP address.
+func metric(addr, name string) (float64, error) {
+	page, err := get("http://" + addr + "/metrics")
+	if err != nil {
+		return 0, err
+	}
+	_, rest, found := strings.Cut(string(page), "\n"+name+" ")
+	if !found {
+		return 0, errors.New("/metrics lacks " + name)
+	}
+	value, _, _ := strings.Cut(rest, "\n")
+	return strconv.ParseFloat(value, 64)
+}
 
 func (c *cluster) longestHold() (seconds float64, err error) {
 	for _, addr := range c.http {
-		page, err := get("http://" + addr + "/metrics")
-		if err != nil {
-			return 0, err
-		}
-		found := holdMetric.FindSubmatch(page)
-		if found == nil {
-			return 0, errors.New("/metrics lacks gregor_backup_hold_seconds")
-		}
-		hold, err := strconv.ParseFloat(string(found[1]), 64)
+		hold, err := metric(addr, "gregor_backup_hold_seconds")
 		if err != nil {
 			return 0, err
 		}

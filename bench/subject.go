@@ -296,6 +296,10 @@ func (s *subject) fill(l *load, n int) error {
 	if err := s.createTopic(l.topic, int32(l.partitions)); err != nil {
 		return err
 	}
+	return s.produce(l, n)
+}
+
+func (s *subject) produce(l *load, n int) error {
 	p, err := newProducer(s, l)
 	if err != nil {
 		return err

@@ -31,6 +31,14 @@ func TestSmallContainer(t *testing.T) {
 	if !harness.Full() && *clientsFlag != "all" {
 		t.Skip("it keeps all processors busy for half a minute: make test-full runs it")
 	}
+	t.Run("this host", floodSmallContainer)
+	t.Run("64 cores", func(t *testing.T) {
+		t.Setenv("GOMAXPROCS", "64") // as with a memory limit, but no CPU limit
+		floodSmallContainer(t)
+	})
+}
+
+func floodSmallContainer(t *testing.T) {
 	const limit = 256 << 20
 	// Where the test may make a control group, the kernel ends a process that takes more.
 	inside := controlGroup(t, limit)

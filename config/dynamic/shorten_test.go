@@ -22,6 +22,11 @@ func mayRemove(c config.TopicConfig) (removable []bool) {
 			c.Compact && n > c.DeleteRetentionMs,                      // a tombstone of age n
 		)
 	}
+	age := int64(1 << 41) // of a record that arrived a moment ago, with an ancient timestamp
+	if c.LogAppendTime {
+		age = 1
+	}
+	removable = append(removable, c.Delete && c.RetentionMs >= 0 && age > c.RetentionMs, c.Compact && age > c.MinCompactionLagMs)
 	return append(removable, !c.RemoteStorage) // a record that only the bucket has
 }
 

@@ -111,6 +111,7 @@ func (r *Rule) pinnedSettings() (keys []string) {
 	if r.Denies(Shorten) {
 		keys = append(keys, RetentionSettings...)
 		keys = append(keys, CompactionSettings...)
+		keys = append(keys, TimestampSetting)
 	}
 	return keys
 }

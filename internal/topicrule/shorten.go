@@ -16,6 +16,8 @@ const (
 
 	// TieredSetting deletes the records in the bucket when it is turned off.
 	TieredSetting = "remote.storage.enable"
+	// TimestampSetting decides from when the age of a record counts.
+	TimestampSetting = "message.timestamp.type"
 )
 
 // These settings decide which records a topic keeps, and have defaults that the brokers can lower.
@@ -44,6 +46,13 @@ func (v Values) has(key, element string) bool {
 	return slices.Contains(elements(value), element)
 }
 
+// keepsByAge reports whether old keeps records for some time, and next removes records by their age.
+func keepsByAge(old, next Values) bool {
+	return slices.ContainsFunc([]bound{{"delete", retentionMs}, {"compact", minCompactionLag}}, func(b bound) bool {
+		return 0 < b.of(old) && b.of(next) < math.Inf(1)
+	})
+}
+
 // shorteningSetting returns the setting because of which next keeps fewer records than old, or "" if next keeps them all.
 func shorteningSetting(old, next Values) string {
 	if old.has(TieredSetting, "true") && !next.has(TieredSetting, "true") {
@@ -56,6 +65,10 @@ func shorteningSetting(old, next Values) string {
 			}
 			return b.key
 		}
+	}
+	// With the producers' timestamps, a record can be too old as soon as it arrives.
+	if old.has(TimestampSetting, "logappendtime") && !next.has(TimestampSetting, "logappendtime") && keepsByAge(old, next) {
+		return TimestampSetting
 	}
 	return ""
 }

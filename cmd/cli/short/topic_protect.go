@@ -138,7 +138,8 @@ func (p *protection) describe(ctx context.Context, keys ...string) (map[string]d
 }
 
 func (p *protection) add(ctx context.Context) error {
-	keys := slices.Concat([]string{topicrule.DescribeKey, topicrule.TieredSetting}, topicrule.RetentionSettings, topicrule.CompactionSettings)
+	keys := slices.Concat([]string{topicrule.DescribeKey, topicrule.TieredSetting, topicrule.TimestampSetting},
+		topicrule.RetentionSettings, topicrule.CompactionSettings)
 	described, err := p.describe(ctx, keys...)
 	if err != nil || len(p.topics) == 0 {
 		return err
@@ -211,6 +212,9 @@ func (p *protection) pinSettings(ctx context.Context, described map[string]descr
 		keys := topicrule.RetentionSettings
 		if strings.Contains(values["cleanup.policy"], "compact") {
 			keys = slices.Concat(keys, topicrule.CompactionSettings)
+		}
+		if values[topicrule.TimestampSetting] == "LogAppendTime" {
+			keys = append(slices.Clip(keys), topicrule.TimestampSetting)
 		}
 		pins := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}
 		for _, key := range keys {

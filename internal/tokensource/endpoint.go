@@ -88,6 +88,9 @@ func (e *endpoint) renew(ctx context.Context) {
 		}
 		return
 	}
+	if token.Expiry.IsZero() { // expires_in is optional
+		token.Expiry = expiryOf(token.AccessToken)
+	}
 	e.current, e.lastError = *token, nil
 	// Round drops the monotonic clock, which stands still while a laptop sleeps.
 	e.nextRequest = time.Now().Round(0).Add(max(time.Until(token.Expiry)/2, pauseAfterRequest))

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 )
 
 // maxFileBytes is the default of sasl.server.max.receive.size.
@@ -33,6 +34,9 @@ func (path tokenFile) read(context.Context) (string, error) {
 		return "", errors.New("the file is empty")
 	case strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' || r == '"' }):
 		return "", errors.New("the file must contain only the token: on one line, in UTF-8, and without JSON, quotes or the word Bearer")
+	}
+	if expiry := expiryOf(token); !expiry.IsZero() && !time.Now().Before(expiry) { // a broker would not tell the reason
+		return "", fmt.Errorf("the token expired at %s, so save a new token in the file", expiry.UTC().Format(time.RFC3339))
 	}
 	return token, nil
 }

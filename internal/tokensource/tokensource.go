@@ -11,9 +11,12 @@ import (
 	"net/netip"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
+
+	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
 // The client properties that New reads. secure.TokenProperties translates the other spellings.
@@ -91,9 +94,16 @@ func Exposed(address *url.URL) bool {
 	return address.Scheme != "https" && !strings.EqualFold(address.Hostname(), "localhost") && !ip.Unmap().IsLoopback()
 }
 
+// minLifetime is what a token must have left, or Token waits for its successor. With less, kgo would authenticate again at once, and
+// brokers reject a second authentication within a second with ILLEGAL_SASL_STATE, which ends a command.
+const minLifetime = 2 * time.Second
+
 // Token returns a token, and renews the token before it expires.
 func (s *Source) Token(ctx context.Context) (string, error) {
 	token, err := s.fetch(ctx)
+	if left := time.Until(expiryOf(token)); 0 < left && left < minLifetime && backoff.Sleep(ctx, left) == nil {
+		token, err = s.fetch(ctx)
+	}
 	if err != nil {
 		return "", fmt.Errorf("%w from %s: %w", ErrNoToken, s.origin, err)
 	}

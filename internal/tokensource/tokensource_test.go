@@ -1,6 +1,7 @@
 package tokensource
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -57,6 +58,39 @@ func TestTokensAreRenewedEarlyAndOutlastAnOutage(t *testing.T) {
 	})
 }
 
+func expiringAt(second int64) string {
+	return "a." + base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"exp":%d}`, second)) + ".c"
+}
+
+func TestTheTokenTellsItsLifetimeIfTheProviderDoesNot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		requests := 0
+		e := endpointOf(t, func(w http.ResponseWriter, _ *http.Request) {
+			requests++
+			fmt.Fprintf(w, `{"access_token":%q}`, expiringAt(time.Now().Add(time.Hour).Unix()))
+		})
+		for range 60 {
+			e.token(t.Context())
+			<-time.After(time.Minute)
+		}
+		if requests != 2 {
+			t.Errorf("%d requests in the lifetime of one token", requests)
+		}
+	})
+}
+
+func TestATokenInItsLastSecondIsNotUsed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		endOfMinute := func() string { return expiringAt(time.Now().Truncate(time.Minute).Add(time.Minute).Unix()) }
+		e := endpointOf(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, `{"access_token":%q}`, endOfMinute()) })
+		<-time.After(59 * time.Second)
+		token, err := (&Source{fetch: e.token}).Token(t.Context())
+		if left := time.Until(expiryOf(token)); err != nil || left != time.Minute {
+			t.Errorf("the token has %v left: %v", left, err)
+		}
+	})
+}
+
 func TestSecretReachesNoErrorAndNoOtherAddress(t *testing.T) {
 	for status, body := range map[int]string{401: `{"error":"invalid_client","error_description":"%s"}`, 500: "<html>%s", 307: "%s"} {
 		e := endpointOf(t, func(w http.ResponseWriter, r *http.Request) {
@@ -100,6 +134,7 @@ func TestTokenFile(t *testing.T) {
 	}
 	for content, want := range map[string]string{
 		"a.b.c": "a.b.c<nil>", "\ufeffd.e.f\r\n": "d.e.f<nil>", "\n": "is empty", `{"access_token":"hunter2"}`: "only the token",
+		expiringAt(60): "expired at 1970-01-01T00:01:00Z", expiringAt(1 << 35): "<nil>",
 		"Bearer hunter2": "only the token", "\xff\xfea\x00": "UTF-8", strings.Repeat("a", maxFileBytes+1): "larger than",
 	} {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
@@ -117,6 +152,15 @@ func FuzzNew(f *testing.F) {
 		_, err := New(map[string]string{URLKey: address, ExtensionsKey: extensions, ClientIDKey: "shop", ClientSecretKey: secret})
 		if parsed, _ := url.Parse(address); err == nil && parsed.Scheme != "file" && Exposed(parsed) {
 			t.Errorf("%q is accepted", address)
+		}
+	})
+}
+
+func FuzzExpiry(f *testing.F) {
+	f.Add(expiringAt(60))
+	f.Fuzz(func(t *testing.T, token string) {
+		if expiry := expiryOf(token); !expiry.IsZero() && expiry.Unix() < 0 {
+			t.Errorf("%q expires at %v", token, expiry)
 		}
 	})
 }

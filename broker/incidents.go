@@ -17,6 +17,8 @@ func (c *conn) noteIncident(kind, request, detail string) {
 	in := incident.Incident{Kind: kind, Request: request, Client: c.clientID, Host: c.info.RemoteHost}
 	if kind != incident.LoginFailed {
 		in.Principal = c.info.Principal
+	} else if c.session != nil && c.session.TokenRejection() != nil {
+		in.TokenCause = incident.TokenCauseOf(detail)
 	}
 	c.s.o.Handler.Incidents.Add(in, detail)
 }

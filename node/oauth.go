@@ -8,6 +8,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/broker/secure"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/internal/usergroup"
@@ -29,6 +30,11 @@ func (s *security) groupsSuspended() bool {
 	return img == nil || len(img.NodesBefore08()) > 0
 }
 
+// ignoresGroups is follow.Options' IgnoresGroups.
+func (s *security) ignoresGroups() bool {
+	return slices.ContainsFunc(s.watcher.TokenStatuses(), func(l secure.TokenStatus) bool { return l.GroupsClaim == "" || s.groupsSuspended() })
+}
+
 func (n *Node) takesSignedTokens() bool {
 	return slices.ContainsFunc(n.clients, func(l listener) bool { return n.security.listeners[l.Name].TakesSignedTokens() })
 }
@@ -46,7 +52,7 @@ func (n *Node) reportRejectedTokens() func(from netip.Addr, reason string) {
 		reason = "rejected a bearer token over HTTP: " + reason
 		sampled.Info().Str("error", reason).Stringer("client", from).Msg("failed authentication")
 		if usesOAuth {
-			n.incidents.Add(incident.Incident{Kind: incident.LoginFailed, Request: "HTTP", Host: from.String()}, reason)
+			n.incidents.Add(incident.Incident{Kind: incident.LoginFailed, Request: "HTTP", Host: from.String(), TokenCause: incident.TokenCauseOf(reason)}, reason)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package node_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -47,7 +48,7 @@ func TestOAuthRejectionsReachTheDoctor(t *testing.T) {
 			t.Errorf("the client is told %s", told)
 		}
 		client.Conn.Close() // before the end of the exchange
-		awaitFinding(n, `it has "`+other.url+`", and the broker expects "`+issuer.url)
+		awaitFinding(n, `it has "mail"`, `it has "`+other.url+`", and the broker expects "`+issuer.url)
 	})
 }
 
@@ -112,4 +113,31 @@ func TestOAuthForALink(t *testing.T) {
 			t.Errorf("sending the token to another address: %v", err)
 		}
 	})
+}
+
+func TestOAuthListenersWithConflictingClaims(t *testing.T) {
+	issuer := startIssuer(t)
+	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+		lines := append(slices.Concat(withGroups, issuer.trustedBy("more")), twoClientListeners, "listener.name.more.sasl.oauthbearer.groups.claim.name=roles")
+		awaitFinding(issuer.startBroker(t, c, lines...), "The listeners CLIENTS and MORE of node 1 read different groups")
+	})
+}
+
+func TestOAuthLinkOpensNothingThatAGroupIsDenied(t *testing.T) {
+	issuer := startIssuer(t)
+	for claim, enforced := range map[string]bool{"": false, "groups": true} {
+		clustertest.RunCase(t, "claim="+claim, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+			from := c.Standalone(append(slices.Clone(withGroups), "create.topics=orders,wages", "create.acls=Deny Group:guests All Topic:LITERAL:wages")...)
+			to := issuer.startForMember(t, c, "sasl.oauthbearer.groups.claim.name="+claim).node
+			survey, err := to.Follow().Add(t.Context(), follow.AddRequest{Name: "old", Servers: []string{from.Addr("")}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			<-time.After(time.Minute)
+			warned := strings.Contains(strings.Join(survey.Warnings, " "), "DENY ACLs for Group:guests")
+			if mirrored := to.Image().Topic("wages") != nil; mirrored != enforced || warned == enforced || to.Image().Topic("orders") == nil {
+				t.Errorf("wages has a mirror: %t; warnings: %q", mirrored, survey.Warnings)
+			}
+		})
+	}
 }

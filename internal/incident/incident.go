@@ -4,6 +4,7 @@ package incident
 
 import (
 	"container/list"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -60,6 +61,15 @@ type Incident struct {
 	TransactionalID string `json:"TransactionalID"`
 	// Subject is one of the schema registry. Topic is then the registry's topic, whose ACLs a broker of release 0.6.0 checks instead.
 	Subject string `json:"Subject"`
+	// TokenCause is set for a rejected OAuth token, so that one expired token does not hide a wrong audience. See TokenCauseOf.
+	TokenCause string `json:"TokenCause,omitempty"`
+}
+
+var quotedValue = regexp.MustCompile(`"(\\.|[^"\\])*"?`)
+
+// TokenCauseOf returns the reason for a token's rejection without the quoted values, with which a client could make any number of entries.
+func TokenCauseOf(reason string) string {
+	return diagnosis.Clip(quotedValue.ReplaceAllString(reason, ""))
 }
 
 // About names the incident's resources, as in "topic orders, group billing".

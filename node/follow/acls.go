@@ -46,6 +46,9 @@ func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source
 	if len(left) > 0 {
 		notes = slices.Insert(notes, 0, fmt.Sprintf("except %d on the cluster resource, for %s", len(left), principalsOf(left)))
 	}
+	if ignored, _ := s.ignoredGroupACLs(in.access.ACLs); len(ignored) > 0 {
+		notes = append(notes, fmt.Sprintf("those for %s are stored but NOT enforced: see gregor doctor", principalsOf(ignored)))
+	}
 	if part.Note = strings.Join(notes, "; "); !s.o.Authorizes {
 		part.Note = "stored but NOT enforced: this cluster has no authorizer.class.name"
 	}
@@ -54,7 +57,10 @@ func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source
 
 // lacksACLs says that a new mirror topic must wait, because it could be open to users who may not read it at the source.
 func (s *Service) lacksACLs(in *inspection, topic string) bool {
-	return s.o.Authorizes && !metadata.IsInternal(topic) && (in.aclsUnknown || len(in.uncopied) > 0 && hasACL(in.uncopied, topic))
+	among := func(resources map[metadata.ACLResource]bool) bool {
+		return len(resources) > 0 && hasACL(resources, topic)
+	}
+	return s.o.Authorizes && !metadata.IsInternal(topic) && (in.aclsUnknown || among(in.uncopied) || among(in.unenforced))
 }
 
 // aclChanges says what a sync would do with this cluster's ACLs. If the source's ACLs are unknown, all are kept.
@@ -164,15 +170,18 @@ func aclsToCopy(all, allowedHere []metadata.ACL, opensByDefault bool) (copied, l
 	runsCluster := func(a metadata.ACL) bool {
 		return a.Operation == metadata.ACLAll || a.Operation == metadata.ACLClusterAction || a.Operation == metadata.ACLAlter
 	}
-	protected := map[string]bool{"User:*": true, "User:ANONYMOUS": true}
-	for _, a := range allowedHere {
-		protected[a.Principal] = protected[a.Principal] || runsCluster(a)
+	mayLockOut := func(denial metadata.ACL) bool {
+		return denial.Principal == "User:*" || denial.Principal == "User:ANONYMOUS" || slices.ContainsFunc(allowedHere, func(a metadata.ACL) bool {
+			// The members of a group are unknown, so a group may overlap with any named principal.
+			mayOverlap := a.Principal == denial.Principal || a.Principal != "User:*" && (isForGroup(a) || isForGroup(denial))
+			return runsCluster(a) && mayOverlap
+		})
 	}
 	// The first ACL would close an open cluster to all who rely on the default.
 	open := opensByDefault && len(allowedHere) == 0
 	copied = []metadata.ACL{}
 	for _, a := range all {
-		if a.Type != metadata.ACLCluster || a.Permission == metadata.ACLDeny && !open && (!runsCluster(a) || !protected[a.Principal]) {
+		if a.Type != metadata.ACLCluster || a.Permission == metadata.ACLDeny && !open && (!runsCluster(a) || !mayLockOut(a)) {
 			copied = append(copied, a)
 		} else {
 			left = append(left, a)

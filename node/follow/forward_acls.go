@@ -61,6 +61,9 @@ func compareACLs(link *metadata.Link, in *inspection, here []metadata.ACL) *aclC
 	case in.aclsErr != nil:
 		return nil
 	}
+	if len(in.unenforced) > 0 { // a DENY without effect counts as missing
+		here = slices.DeleteFunc(slices.Clone(here), func(a metadata.ACL) bool { return isForGroup(a) && a.Permission == metadata.ACLDeny })
+	}
 	return &aclComparison{Differences: slices.Concat(writeACLsOnlyIn(here, in.acls, metadata.ACLAllow), writeACLsOnlyIn(in.acls, here, metadata.ACLDeny))}
 }
 

@@ -42,6 +42,8 @@ func TestClusterACLsThatAreCopied(t *testing.T) {
 		acl(metadata.ACLDeny, "User:*", metadata.ACLCreate):      true,
 		acl(metadata.ACLDeny, "User:*", metadata.ACLAlter):       false,
 		acl(metadata.ACLDeny, "User:ANONYMOUS", metadata.ACLAll): false,
+		acl(metadata.ACLDeny, "Group:devs", metadata.ACLAlter):   false,
+		acl(metadata.ACLDeny, "Group:devs", metadata.ACLCreate):  true,
 		acl(metadata.ACLDeny, "User:node", metadata.ACLAll):      false,
 	} {
 		if copied, left := aclsToCopy([]metadata.ACL{a}, here, true); len(copied)+len(left) != 1 || (len(copied) == 1) != want {
@@ -50,6 +52,10 @@ func TestClusterACLsThatAreCopied(t *testing.T) {
 		if copied, _ := aclsToCopy([]metadata.ACL{a}, nil, true); len(copied) > 0 {
 			t.Errorf("%v would close a cluster whose nodes rely on the default", a)
 		}
+	}
+	here = []metadata.ACL{acl(metadata.ACLAllow, "Group:ops", metadata.ACLAll)}
+	if copied, _ := aclsToCopy([]metadata.ACL{acl(metadata.ACLDeny, "User:op", metadata.ACLAlter)}, here, false); len(copied) > 0 {
+		t.Error("a member of the administrators' group may be locked out")
 	}
 }
 

@@ -187,7 +187,7 @@ func (e *exam) reportIncidents(s *incidentSum, meant string) *finding {
 		if s.Kind == incident.LoginFailed && strings.Contains(s.detail, "tls: ") {
 			facts += ". A client that does not trust the broker also causes TLS errors: check its CA, and that the broker's key store has the intermediate certificates."
 		}
-		if s.Kind == incident.LoginFailed && (strings.Contains(s.detail, "invalid_token") || strings.Contains(s.detail, "bearer token")) {
+		if s.TokenCause != "" {
 			a.cure = "Compare the token with the brokers' sasl.oauthbearer settings. See docs/single-sign-on.md#when-a-login-fails"
 		}
 		return e.report(severity, a.kind, "%s%s", a.summary, s.subject()).filtered().detail("%s", facts).cure("%s", a.cure)

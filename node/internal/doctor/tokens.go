@@ -34,6 +34,11 @@ func (e *exam) checkTokenKeys(s secure.TokenStatus) {
 // checkGroupACLs says why ACLs for groups have no effect on a listener.
 func (e *exam) checkGroupACLs(s secure.TokenStatus) {
 	const guide = "See docs/single-sign-on.md#permissions-for-groups"
+	if s.ConflictsWith != "" {
+		e.report(diagnosis.Warning, "acl-groups", "The listeners %s and %s of node %d read different groups from the same tokens", s.ConflictsWith, s.Listener, e.NodeID).
+			detail("A client can escape a group's DENY on the other listener, and the console and the registry use the first listener's groups.").
+			cure("Give the listeners the same %s, or audiences that do not overlap. %s", usergroup.ClaimSetting, guide)
+	}
 	if s.GroupsClaim != "" {
 		if older := e.img.NodesBefore08(); len(older) > 0 {
 			e.report(diagnosis.Warning, "acl-groups", "ACLs for groups have no effect until all nodes run gregor 0.8.0 or later").

@@ -88,8 +88,9 @@ func (e *endpoint) renew(ctx context.Context) {
 		}
 		return
 	}
-	if token.Expiry.IsZero() { // expires_in is optional
-		token.Expiry = expiryOf(token.AccessToken)
+	// expires_in is optional and rounded, whereas brokers go by exp. An exp in the past only shows that this machine's clock is wrong.
+	if exp := expiryOf(token.AccessToken); exp.After(time.Now()) && (token.Expiry.IsZero() || exp.Before(token.Expiry)) {
+		token.Expiry = exp
 	}
 	e.current, e.lastError = *token, nil
 	// Round drops the monotonic clock, which stands still while a laptop sleeps.

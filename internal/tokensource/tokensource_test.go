@@ -82,7 +82,9 @@ func TestTheTokenTellsItsLifetimeIfTheProviderDoesNot(t *testing.T) {
 func TestATokenInItsLastSecondIsNotUsed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		endOfMinute := func() string { return expiringAt(time.Now().Truncate(time.Minute).Add(time.Minute).Unix()) }
-		e := endpointOf(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, `{"access_token":%q}`, endOfMinute()) })
+		e := endpointOf(t, func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"access_token":%q,"expires_in":60}`, endOfMinute())
+		})
 		<-time.After(59 * time.Second)
 		token, err := (&Source{fetch: e.token}).Token(t.Context())
 		if left := time.Until(expiryOf(token)); err != nil || left != time.Minute {

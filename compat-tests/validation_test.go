@@ -101,7 +101,7 @@ func TestDamagedRecords(t *testing.T) {
 	var outcomes map[string]int
 	harness.Must(t, errors.Join(err, json.Unmarshal(out, &outcomes)))
 	t.Logf("%s", out)
-	// The deserializers also read some invalid records: they ignore extra bytes, and fields with the wrong wire type.
+	// The deserializers also read some invalid records: they ignore a negative block size in Avro, and a wrong wire type in Protobuf.
 	if outcomes["the consumer fails, and the broker accepts"] > 0 || outcomes["the consumer reads, and the broker accepts"] < 1000 {
 		t.Error("the verdicts differ")
 	}

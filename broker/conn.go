@@ -122,6 +122,9 @@ func newConn(s *Server, nc net.Conn, listener string, addr netip.Addr) *conn {
 	var raw syscall.RawConn
 	if tcp, ok := nc.(*net.TCPConn); ok {
 		raw = rawConn(tcp)
+		if socket := raw; socket != nil {
+			c.info.Backlog.Received = func() (read, arrived uint64) { return receivedBytes(socket) }
+		}
 		if n := sendBuffer(s.o.SendBuffer, nc, addr); n > 0 {
 			_ = tcp.SetWriteBuffer(n)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -90,6 +91,24 @@ func TestValidRecordsSurviveRestartsAndAKill(t *testing.T) {
 		if lines := c.Logged("SCHEMA_VALIDATION"); lines != nil {
 			t.Errorf("valid records were flagged: %q", lines)
 		}
+	})
+}
+
+func TestValidationAcceptsTheRetryOfAStoredBatch(t *testing.T) {
+	withValidation(t, func(t *testing.T, _ *clustertest.Cluster, v validating) {
+		v.create("t", validatesRecords, onlyReports)
+		v.producer = &protocol.Producer{ID: 7}
+		v.expect("t", "stored", "")
+		v.expect("t", "stored", "")
+		v.leader.Controller.AlterConfigs(t.Context(), []metadata.ConfigAlteration{{
+			Resource: metadata.ConfigResource{Type: metadata.ConfigTopic, Name: "t"},
+			Ops:      []metadata.ConfigOp{{Key: "schema.validation.action", Value: new("reject")}},
+		}}, false)
+		v.expect("t", "stored", "")
+		v.producer.BaseSequence++
+		v.expect("t", "new", "no schema id")
+		v.leader.WantValues("t", "stored")
+		v.leader.AwaitPage("/metrics", `"reported",reason="no_schema_id",topic="t"} 1`, `"rejected",reason="no_schema_id",topic="t"} 1`)
 	})
 }
 

@@ -35,10 +35,12 @@ type validating struct {
 	t      *testing.T
 	leader *clustertest.Node
 	client *kgo.Client
+	// producer is nil for batches without idempotence.
+	producer *protocol.Producer
 }
 
 func validatingAt(t *testing.T, n *clustertest.Node, application string) validating {
-	return validating{t, n, n.Client(kgo.ClientID(application))}
+	return validating{t: t, leader: n, client: n.Client(kgo.ClientID(application))}
 }
 
 // withValidation has broker 3 lead the registry alone, and broker 2 the topics.
@@ -80,7 +82,7 @@ func (s registeredSchema) header(indexes string) string {
 
 func (v validating) send(topic string, records ...protocol.Record) kmsg.ProduceResponseTopicPartition {
 	v.t.Helper()
-	batch := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli(), Codec: protocol.LZ4}, records)
+	batch := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli(), Codec: protocol.LZ4, Producer: v.producer}, records)
 	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
 		Topic: topic, TopicID: v.leader.Image().Topic(topic).ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}},
 	}}}
@@ -298,19 +300,25 @@ func TestValidationNamesTheApplications(t *testing.T) {
 func TestValidationPageAndItsPermissions(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		const page = "/ui/topics/t/validation"
+		const hidden = ", or there is no such schema. For details, the producer needs READ"
 		u := startConsoleUser(t, c)
 		v := validatingAt(t, u.node, "shop")
 		u.grant(topicRight(metadata.ACLWrite, "_schemas"))
 		own, foreign := v.register("t-value", "JSON", `{"required":["cents"]}`), v.register("payroll-value", "JSON", `{"required":["salary"]}`)
+		v.register(":.hr:t-value", "JSON", `{"required":["salary"]}`)
 		u.clear()
 		u.grant(topicRight(metadata.ACLAll, "t"))
 		u.sees(page, "This topic has no schema validation", `value="report" selected`)
 		u.needs(topicRight(metadata.ACLAlterConfigs, "t"), page, onlyReports+"&"+validatesRecords, `value="report" selected`, `value="record" selected`)
 		v.expect("t", "text", "")
 
+		for _, subjects := range []string{":.hr:t-value", ":.absent:t-value", "pay*", "absent*"} {
+			u.sends(page, "value.schema.validation=json&value.schema.subjects="+subjects, "The setting was applied")
+			v.expect("t", "{}", hidden)
+		}
 		u.sends(page, "schema.validation.action=reject&value.schema.subjects=*&"+validatesRecords, `value="reject" selected`)
 		v.expect("t", own.value("{}"), "/cents is required")
-		v.expect("t", foreign.value("{}"), "The value does not fit its schema: the details need READ on the schema's subject.")
+		v.expect("t", foreign.value("{}"), hidden)
 		u.grant(topicRight(metadata.ACLRead, "_schemas/payroll-value"))
 		v.expect("t", foreign.value("{}"), "version 1 of payroll-value: /salary is required")
 

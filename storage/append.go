@@ -18,7 +18,7 @@ type Checked struct {
 // Len is the size of the records as they will be written.
 func (c *Checked) Len() int { return len(c.records) }
 
-// Check validates records, one batch for a client. It takes no lock, because its time grows with
+// Check validates records, one batch for a client. It holds no lock for that, because its time grows with
 // their size. Errors wrap a *kerr.Error: see the table in check.go. InvalidRecordError names single
 // records.
 func (l *Log) Check(records []byte, opts AppendOptions) (Checked, error) {
@@ -26,8 +26,12 @@ func (l *Log) Check(records []byte, opts AppendOptions) (Checked, error) {
 		opts.Now = l.now()
 	}
 	cfg := l.cfg.Load()
-	records, err := checkProduced(records, &l.tp, cfg, &opts, l.inflater)
-	return Checked{records, cfg, opts}, err
+	checked, err := checkProduced(records, &l.tp, cfg, &opts, l.inflater)
+	if err != nil && opts.Inspector != nil && l.isStored(records, opts.Inspector) {
+		opts.Inspector = nil
+		checked, err = checkProduced(records, &l.tp, cfg, &opts, l.inflater)
+	}
+	return Checked{checked, cfg, opts}, err
 }
 
 // AppendChecked stamps base offset and leader epoch into the records IN PLACE, and writes them. The

@@ -7,7 +7,7 @@ type Inspector interface {
 	// Inspect gets the decompressed records of a well-formed batch, and must not keep them. Its error rejects the batch.
 	// Inspect may let other work go first, but must not wait for the network.
 	Inspect(records []byte, count int32) error
-	// Idle calls wait, which blocks until another inspection has ended. The inspector must let other inspections run meanwhile.
+	// Idle calls wait, which may block on another inspection or on a disk. The inspector must let other work run meanwhile.
 	Idle(wait func())
 }
 
@@ -35,6 +35,21 @@ func (w *recordWalk) inspected(b protocol.Batch, target protocol.Codec, opts *Ap
 		return rebuild(b, &payload, w.cfg, target, w.nowMs)
 	}
 	return finish(b, w.cfg, opts, w.maxTimestamp), nil
+}
+
+// isStored reports whether a batch is the retry of a batch in the log. An inspector that has become stricter must not reject such a batch:
+// KafkaJS would give its sequence number to the next batch, which the log would then acknowledge as a duplicate and drop.
+func (l *Log) isStored(records []byte, inspector Inspector) (stored bool) {
+	b, _, err := protocol.NextBatch(records)
+	if err != nil || b.ProducerID() < 0 {
+		return false
+	}
+	inspector.Idle(func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		stored = l.usable() == nil && l.producers.findDuplicate(b) != nil
+	})
+	return stored
 }
 
 // admit takes a token of inflater.inspected.

@@ -108,6 +108,8 @@ type partitionPlan struct {
 	// inspection is nil without schema validation, and after the append. failsValidation says that it has rejected the batch.
 	inspection      Inspection
 	failsValidation bool
+	// isDuplicate says that the batch was in the log already.
+	isDuplicate bool
 	// checked has the records between their validation and their write.
 	checked replication.Checked
 	// appended is for the wait, which begins only when the request's other appends have ended. These may hang on another disk.

@@ -83,6 +83,8 @@ type ConnInfo struct {
 	ClosedByPeer func() bool
 	// Meter counts what the client does. It may be nil.
 	Meter *clients.Meter
+	// Backlog belongs to the goroutine that handles the requests.
+	Backlog Backlog
 
 	coldAsks fetching.ColdAsks
 	onClose  []func()

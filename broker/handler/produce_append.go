@@ -143,6 +143,7 @@ func (w *partitionPlan) write(group *replication.AppendGroup) {
 	}
 	w.out.BaseOffset, w.out.LogAppendTime, w.out.LogStartOffset = res.FirstOffset, res.LogAppendTimeMs, res.LogStartOffset
 	w.appended = w.checked.Appended(w.p, res)
+	w.isDuplicate = res.Duplicate
 	w.p.CountProduced(res.LastOffset+1-res.FirstOffset, len(w.rec.Records))
 }
 

@@ -23,8 +23,9 @@ type ProducedBatch struct {
 	// Sender has the topic and the client, and no kind. Its strings may alias the request.
 	Sender incident.Incident
 	Client access.Client
-	// Job is the request's turn of bulk work. It may be used only inside the methods of storage.Inspector.
-	Job *background.Job
+	// Job is the request's turn of bulk work. Job and Backlog may be used only inside the methods of storage.Inspector.
+	Job     *background.Job
+	Backlog *Backlog
 }
 
 // Inspection is the schema validation of one batch. Inspect may be called several times, and the last call counts.
@@ -34,7 +35,7 @@ type Inspection interface {
 	Await(ctx context.Context) error
 	// Rejected reports whether Inspect has failed because of invalid records.
 	Rejected() bool
-	// End must be the last call. With isFinal it counts the verdicts, because the producer will not send the batch again.
+	// End must be the last call. With isFinal it counts the verdicts, because no other inspection counts the same batch.
 	End(isFinal bool)
 }
 
@@ -67,7 +68,7 @@ func (c *produceCall) inspectorFor(b *Broker, r *Request, w *partitionPlan) stor
 	}
 	sender := r.incident("")
 	sender.Topic = w.p.Topic()
-	w.inspection = b.Inspect(ProducedBatch{Settings: settings, Sender: sender, Client: r.Conn.client(), Job: &c.job})
+	w.inspection = b.Inspect(ProducedBatch{Settings: settings, Sender: sender, Client: r.Conn.client(), Job: &c.job, Backlog: &r.Conn.Backlog})
 	return w.inspection
 }
 
@@ -102,9 +103,9 @@ func (c *produceCall) endInspection(w *partitionPlan) {
 	if w.inspection == nil {
 		return
 	}
-	w.failsValidation = w.inspection.Rejected()
+	w.failsValidation = errors.Is(w.err, kerr.InvalidRecord) && w.inspection.Rejected()
 	// If a forwarded batch fails, the previous leader makes the producer send the batch here.
-	w.inspection.End(w.err == nil || w.failsValidation && !c.handedOn)
+	w.inspection.End(w.err == nil && !w.isDuplicate || w.failsValidation && !c.handedOn)
 	w.inspection = nil
 }
 

@@ -10,12 +10,12 @@ import (
 // lenientJSON allows what common parsers read: repeated names, and an escaped half of a surrogate pair.
 var lenientJSON = []jsontext.Options{jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)}
 
-// WellFormedJSON checks only the syntax of a payload. It returns what Validator.Validate returns.
+// WellFormedJSON checks only the syntax of a payload. It returns nil or an *Invalid. Its work is linear, so it also runs
+// when the budget is exhausted.
 func WellFormedJSON(payload []byte, budget *Budget) error {
 	const costPerByte = 3
+	budget.Spend(costPerByte * len(payload))
 	switch {
-	case !budget.Spend(costPerByte * len(payload)):
-		return ErrBudget
 	case bytes.HasPrefix(payload, []byte{0}):
 		return &Invalid{Problem: "is not JSON, and seems to begin with a schema id"}
 	case bytes.HasPrefix(payload, []byte("\ufeff")):

@@ -10,7 +10,8 @@
 // # Rules
 //
 //  1. Any snapshot can accept a record. Only a snapshot that was requested after the batch arrived can reject a record for what the
-//     snapshot lacks. So there is no negative cache, and a new schema works at once.
+//     snapshot lacks. So there is no negative cache, and a new schema works at once. A batch arrives when it reaches the socket,
+//     so one snapshot serves all requests that a connection has pipelined (handler.Backlog).
 //  2. Schemas that a broker has used work without the registry. Any other batch waits at most handler.RegistryTimeout, and gets a
 //     retriable error. No batch waits while the registry has been silent for that long.
 //  3. A topic that only reports never waits. Its batch is copied, and judged when the registry has responded.

@@ -25,7 +25,9 @@ type inspection struct {
 	key, value part
 	// arrivedAfter is the number of the last request to the registry that began before the batch arrived.
 	arrivedAfter uint64
-	pinned       pinnedVersions
+	// isBackdated says that arrivedAfter accounts for the batch's time in the socket.
+	isBackdated bool
+	pinned      pinnedVersions
 	// yield lets other work go first.
 	yield func()
 
@@ -187,6 +189,7 @@ func (in *inspection) keepExplanation(index int32, p *part, v verdict) {
 func (in *inspection) Await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, handler.RegistryTimeout-in.snapshots.silentFor())
 	defer cancel()
+	signal(in.snapshots.awaited)
 	return in.awaitRegistry(ctx)
 }
 

@@ -104,6 +104,10 @@ func (in *inspection) judgePlainJSON(p *part, data []byte) verdict {
 
 // ifSnapshotIsNew holds back a verdict that a version which the snapshot lacks could change.
 func (in *inspection) ifSnapshotIsNew(p *part, v verdict) verdict {
+	if !in.isBackdated && !in.batch.Settings.ReportOnly { // only now, because it takes system calls
+		in.isBackdated = true
+		in.arrivedAfter = min(in.arrivedAfter, in.batch.Backlog.ArrivedBy(in.snapshots.requests.Load))
+	}
 	if p.snapshot.request > in.arrivedAfter {
 		return v
 	}

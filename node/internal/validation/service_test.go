@@ -2,6 +2,7 @@ package validation
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -36,6 +37,7 @@ type lab struct {
 	t        *testing.T
 	settings config.SchemaValidation
 	client   string
+	backlog  *handler.Backlog
 
 	mu              sync.Mutex
 	versions        []schemacheck.Version
@@ -115,7 +117,7 @@ func record(id int32, payload string) protocol.Record {
 // produce does what the handler does.
 func (l *lab) produce(topic string, records ...protocol.Record) error {
 	payload := protocol.Batch(protocol.AppendBatch(nil, protocol.BatchParams{}, records)).Payload()
-	in := l.Inspect(handler.ProducedBatch{Settings: &l.settings, Sender: incident.Incident{Topic: topic, Client: l.client}, Job: &background.Job{}})
+	in := l.Inspect(handler.ProducedBatch{Settings: &l.settings, Sender: incident.Incident{Topic: topic, Client: l.client}, Job: &background.Job{}, Backlog: l.backlog})
 	err := in.Inspect(payload, int32(len(records)))
 	for err == handler.ErrNeedsRegistry && in.Await(l.t.Context()) == nil {
 		err = in.Inspect(payload, int32(len(records)))
@@ -160,9 +162,32 @@ func TestUnknownIDsOfManyTopicsShareFewRequests(t *testing.T) {
 		}
 		producers.Wait()
 		l.Close()
-		if took := time.Since(began); l.listings > 1+int(took/leastPause) || took > 2*time.Second {
+		if took := time.Since(began); l.listings > 1+int(took/(leastPause+responseTime)) || took > 2*time.Second {
 			t.Errorf("%d requests in %v", l.listings, took)
 		}
+	})
+}
+
+func TestPipelinedInvalidBatchesShareTheirWait(t *testing.T) {
+	withLab(t, func(t *testing.T, l *lab) {
+		const interval, requests = time.Millisecond, 1000 // much faster than the registry responds
+		began, read := time.Now(), uint64(0)
+		l.backlog = &handler.Backlog{Received: func() (uint64, uint64) { return read, max(read, min(uint64(time.Since(began)/interval), requests)) }}
+		for read = 1; read <= requests; read++ {
+			arrival := began.Add(time.Duration(read) * interval)
+			time.Sleep(time.Until(arrival))
+			l.expect("schema id 1", record(1, "ok"))
+			if delay := time.Since(arrival); delay > 10*responseTime {
+				t.Fatalf("request %d is delayed by %v", read, delay)
+			}
+		}
+		l.expect("", record(l.register(), "ok"))
+	})
+}
+
+func TestAReasonHidesALongThatLooksLikeAnID(t *testing.T) {
+	withLab(t, func(_ *testing.T, l *lab) {
+		l.expect("has an implausible schema id, which", protocol.Record{Value: binary.BigEndian.AppendUint64(nil, 4111111111111111)})
 	})
 }
 

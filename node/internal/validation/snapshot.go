@@ -15,8 +15,9 @@ type snapshot struct {
 	request uint64
 	digest  uint64
 	// byID has several versions for an id that stands for different schemas in different contexts.
-	byID   map[int32][]*schemacheck.Version
-	byGUID map[[guidSize]byte][]*schemacheck.Version
+	byID      map[int32][]*schemacheck.Version
+	byGUID    map[[guidSize]byte][]*schemacheck.Version
+	highestID int32
 	// newestJSON has each subject's newest version that is not deleted, if that is a JSON Schema.
 	newestJSON []*schemacheck.Version
 }
@@ -35,6 +36,7 @@ func (s *snapshot) updated(request uint64, listing schemacheck.Listing) *snapsho
 	hasNewest := map[string]bool{}
 	for i := range slices.Backward(listing.Versions) {
 		v := &listing.Versions[i]
+		next.highestID = max(next.highestID, v.ID)
 		next.byID[v.ID] = appendDistinct(next.byID[v.ID], v)
 		if decoded, _ := hex.DecodeString(strings.ReplaceAll(v.GUID, "-", "")); len(decoded) == guidSize {
 			guid := [guidSize]byte(decoded)

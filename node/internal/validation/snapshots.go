@@ -20,8 +20,10 @@ import (
 const (
 	// refreshAfter is the age at which the use of a snapshot requests the next one.
 	refreshAfter = 5 * time.Second
-	// leastPause between requests protects the registry from a producer that sends unknown ids.
-	leastPause = 50 * time.Millisecond
+	// The pause between requests protects the registry from a producer that sends unknown ids. It is short while a producer waits,
+	// because that producer's other topics wait too.
+	usualPause = 50 * time.Millisecond
+	leastPause = 5 * time.Millisecond
 	// mostQueries bounds one request.
 	mostQueries = 500
 )
@@ -56,7 +58,8 @@ type snapshots struct {
 	// requests counts the requests that have begun. It orders batches and snapshots without a clock.
 	requests atomic.Uint64
 	started  sync.Once
-	wake     chan struct{}
+	// wake signals a queued list, and awaited a waiting producer.
+	wake, awaited chan struct{}
 
 	mu sync.Mutex
 	// schemasTopic is the id of the topic that the lists come from. Schema ids begin again in a new topic.
@@ -70,7 +73,10 @@ type snapshots struct {
 }
 
 func newSnapshots(r Registry, t *tasks, log zerolog.Logger) *snapshots {
-	return &snapshots{registry: r, tasks: t, log: log, wake: make(chan struct{}, 1), lists: map[string]*subjectList{}, responded: make(chan struct{})}
+	return &snapshots{
+		registry: r, tasks: t, log: log, lists: map[string]*subjectList{},
+		wake: make(chan struct{}, 1), awaited: make(chan struct{}, 1), responded: make(chan struct{}),
+	}
 }
 
 // use returns the list of some subjects, and requests a snapshot if the list has no recent one.
@@ -109,8 +115,12 @@ func (s *snapshots) enqueue(l *subjectList) {
 	l.queued = true
 	s.queue = append(s.queue, l)
 	s.started.Do(func() { s.tasks.start(s.run) })
+	signal(s.wake)
+}
+
+func signal(c chan struct{}) {
 	select {
-	case s.wake <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
@@ -152,8 +162,19 @@ func (s *snapshots) run(ctx context.Context) {
 			s.discardUnused()
 		case <-s.wake:
 			s.requestQueued(ctx)
-			_ = backoff.Sleep(ctx, leastPause) // the loop ends with ctx
+			s.pause(ctx)
 		}
+	}
+}
+
+func (s *snapshots) pause(ctx context.Context) {
+	if backoff.Sleep(ctx, leastPause) != nil {
+		return
+	}
+	select {
+	case <-ctx.Done():
+	case <-s.awaited:
+	case <-time.After(usualPause - leastPause):
 	}
 }
 
@@ -186,7 +207,7 @@ func (s *snapshots) requestUntilResponse(ctx context.Context, lists []*subjectLi
 	if err != nil && ctx.Err() == nil {
 		s.log.Warn().Err(err).Msg("the schema registry does not respond; validated topics accept only the schemas that this broker has used before")
 	}
-	pause := backoff.Backoff{First: 2 * leastPause, Longest: time.Second}
+	pause := backoff.Backoff{First: 2 * usualPause, Longest: time.Second}
 	for err != nil && pause.Wait(ctx) == nil {
 		err = s.request(ctx, lists)
 	}

@@ -2,11 +2,11 @@ package validation
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/schemacheck"
-	"github.com/gregor-broker/gregor/web/registry"
 )
 
 // reason is the class of a verdict. A record gets the greater reason of its key and its value, and a payload with several possible
@@ -60,8 +60,11 @@ func (in *inspection) explain(p *part, v verdict) string {
 	case invalidHeader:
 		return fmt.Sprintf("The header %s has no schema id, or is there twice with different values.", p.header)
 	case unknownID:
-		return fmt.Sprintf("%s has %s, which is not in %s.", subject, describeID(v.id), p.subjects.describe())
+		return fmt.Sprintf("%s has %s, which is not in %s.", subject, p.snapshot.describeID(v.id), p.subjects.describe())
 	case noJSONSchema:
+		if slices.ContainsFunc(p.subjects.names, func(name string) bool { return strings.HasSuffix(name, "*") || !in.mayName(p, name) }) {
+			return p.explainHidden()
+		}
 		return fmt.Sprintf("%s needs a JSON Schema as the newest version of %s, and there is none.", subject, p.subjects.describe())
 	case awaitsRegistry:
 		return subject + " was not checked, because the schema registry has not responded in time."
@@ -69,29 +72,41 @@ func (in *inspection) explain(p *part, v verdict) string {
 	if v.version == nil {
 		return fmt.Sprintf("%s is invalid: %v.", subject, v.err)
 	}
-	schema, cause := "its schema", "the details need READ on the schema's subject"
-	if in.mayName(p, v.version.Subject) {
-		schema = fmt.Sprintf("version %d of %s", v.version.Number, diagnosis.Clip(v.version.Subject))
-		cause = v.err.Error()
+	if !in.mayName(p, v.version.Subject) {
+		if v.reason.isDoubt() {
+			return subject + " was not fully checked against its schema. " + needsRead
+		}
+		return p.explainHidden()
 	}
+	schema := fmt.Sprintf("version %d of %s", v.version.Number, diagnosis.Clip(v.version.Subject))
 	if v.reason.isDoubt() {
-		return fmt.Sprintf("%s was not fully checked against %s: %s.", subject, schema, cause)
+		return fmt.Sprintf("%s was not fully checked against %s: %v.", subject, schema, v.err)
 	}
-	return fmt.Sprintf("%s does not fit %s: %s.", subject, schema, cause)
+	return fmt.Sprintf("%s does not fit %s: %v.", subject, schema, v.err)
+}
+
+const needsRead = "For details, the producer needs READ on the schema's subject."
+
+// explainHidden does not reveal whether a subject exists.
+func (p *part) explainHidden() string {
+	return fmt.Sprintf("The %s does not fit its schema in %s, or there is no such schema. %s", p.name, p.subjects.describe(), needsRead)
 }
 
 // mayName keeps the owner of a topic from learning the fields of other teams' schemas by listing their subjects in the topic's setting.
 func (in *inspection) mayName(p *part, subject string) bool {
-	_, name := registry.SplitSubject(subject)
-	return name == in.ownSubject(p) || in.o.MayReadSubject(in.batch.Client, subject)
+	return subject == in.ownSubject(p) || in.o.MayReadSubject(in.batch.Client, subject)
 }
 
-// describeID does not show a GUID, because 16 bytes that only look like one would be data of the record.
-func describeID(id []byte) string {
+// describeID shows only a plausible number, because bytes that merely look like an id are data of the record, such as half of a long.
+func (s *snapshot) describeID(id []byte) string {
+	const plausibleDistance = 1 << 20
 	if id[0] == byGUID {
 		return "a schema GUID"
 	}
-	return fmt.Sprint("the schema id ", numberOf(id))
+	if number := numberOf(id); number >= 0 && number-s.highestID < plausibleDistance {
+		return fmt.Sprint("the schema id ", number)
+	}
+	return "an implausible schema id"
 }
 
 func (l *subjectList) describe() string {

@@ -42,6 +42,9 @@ func (l *loader) forCompiler(tree any) any {
 			fromDraft3(tree, out, keywords)
 		}
 	}
+	if l.obeysNullable {
+		obeyNullable(out, keywords)
+	}
 	l.pinLinks(out, keywords, false)
 	return out
 }

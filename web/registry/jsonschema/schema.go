@@ -39,8 +39,8 @@ type schema struct {
 	whole string
 	// hasLaterKeywords says that the schema, or one that it refers to, may have a keyword that draft 7 ignores.
 	hasLaterKeywords bool
-	// hasNullable says the same of nullableKeyword.
-	hasNullable bool
+	// withNullable parses the schema again, and obeys nullableKeyword. It is nil if the schema does not have that keyword.
+	withNullable func() (*schema, error)
 	// asLatest parses the schema again, as validators do that assume the latest draft without a $schema, as Python's does.
 	asLatest func() *schema
 }
@@ -48,13 +48,13 @@ type schema struct {
 // Parse takes a schema of any draft or dialect. One that does not say its draft is of draft 7, as
 // in other registries.
 func (Format) Parse(text string, references []registry.Reference) (registry.Schema, error) {
-	s, err := parseAs(js.Draft7, text, references)
+	s, err := parseAs(reading{defaultDraft: js.Draft7}, text, references)
 	if err != nil {
 		return nil, err
 	}
 	s.asLatest = func() *schema {
 		if s.root.DraftVersion == 7 {
-			if latest, err := parseAs(js.Draft2020, text, references); err == nil {
+			if latest, err := parseAs(reading{defaultDraft: js.Draft2020}, text, references); err == nil {
 				return latest
 			}
 		}
@@ -67,7 +67,13 @@ func (Format) Parse(text string, references []registry.Reference) (registry.Sche
 // A false match only costs a second comparison.
 var laterKeywords = regexp.MustCompile(`,\s*"\$ref"|"\$ref"\s*:\s*"[^"]*"\s*,|"(prefixItems|dependent(Required|Schemas)|unevaluated(Items|Properties)|(min|max)Contains)"`)
 
-func parseAs(defaultDraft *js.Draft, text string, references []registry.Reference) (*schema, error) {
+// reading is how a serializer understands a schema.
+type reading struct {
+	defaultDraft  *js.Draft
+	obeysNullable bool
+}
+
+func parseAs(how reading, text string, references []registry.Reference) (*schema, error) {
 	tree, err := parseTree(text)
 	if err != nil {
 		return nil, err
@@ -76,8 +82,9 @@ func parseAs(defaultDraft *js.Draft, text string, references []registry.Referenc
 	if err != nil {
 		return nil, err
 	}
+	sources.obeysNullable = how.obeysNullable
 	compiler := js.NewCompiler()
-	compiler.DefaultDraft(defaultDraft)
+	compiler.DefaultDraft(how.defaultDraft)
 	compiler.UseLoader(sources)
 	compiler.UseRegexpEngine(new(patterns).parse)
 	if err := compiler.AddResource(base+"this", sources.forCompiler(tree)); err != nil {
@@ -89,7 +96,9 @@ func parseAs(defaultDraft *js.Draft, text string, references []registry.Referenc
 	}
 	learnFacts(dropBesideRefs(root))
 	s := &schema{root: root, hasLaterKeywords: laterKeywords.MatchString(text) || slices.ContainsFunc(sources.loaded, laterKeywords.MatchString)}
-	s.hasNullable = nullableKeyword.MatchString(text) || slices.ContainsFunc(sources.loaded, nullableKeyword.MatchString)
+	if nullableKeyword.MatchString(text) || slices.ContainsFunc(sources.loaded, nullableKeyword.MatchString) {
+		s.withNullable = func() (*schema, error) { return parseAs(reading{how.defaultDraft, true}, text, references) }
+	}
 	var canonical, normalized strings.Builder
 	write(&canonical, tree, false)
 	write(&normalized, tree, true)
@@ -110,6 +119,8 @@ type loader struct {
 	// loaded are the texts that were asked for, and anchors those in them.
 	loaded  []string
 	anchors anchors
+	// obeysNullable is as in reading.
+	obeysNullable bool
 }
 
 func newLoader(references []registry.Reference, size int) (*loader, error) {

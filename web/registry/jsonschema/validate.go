@@ -14,24 +14,26 @@ import (
 
 var _ schemacheck.Compiler = (*schema)(nil)
 
-// nullableKeyword is OpenAPI's, which the compiler drops and JavaScript's serializer obeys.
-var nullableKeyword = regexp.MustCompile(`"nullable"\s*:\s*true`)
-
 // Validator implements schemacheck.Compiler.
 func (s *schema) Validator() schemacheck.Validator {
+	all := anyReading{s.compileValidator()}
 	if s.hasLaterKeywords {
 		if latest := s.asLatest(); latest.root.DraftVersion != s.root.DraftVersion {
-			return eitherDraft{s.compileValidator(), latest.compileValidator()}
+			all = append(all, latest.compileValidator())
 		}
 	}
-	return s.compileValidator()
+	if s.withNullable != nil {
+		if nullable, err := s.withNullable(); err == nil {
+			all = append(all, nullable.compileValidator())
+		}
+	}
+	return all
 }
 
 func (s *schema) compileValidator() schemacheck.Validator {
 	return jsoncheck.Compile(s.root, jsoncheck.Options{
 		Regexp:           func(re js.Regexp) *regexp.Regexp { return re.(*pattern).re },
 		AmbiguousAnchors: s.whole != "",
-		HasNullable:      s.hasNullable,
 		CustomDialect:    s.hasCustomDialect(),
 	})
 }
@@ -47,15 +49,23 @@ func (s *schema) hasCustomDialect() bool {
 	return !strings.Contains(root.Dialect, "json-schema.org") && draftOf(root.Dialect) == js.Draft7.String()
 }
 
-// eitherDraft is for a schema without $schema. Java's serializer reads such a schema as draft 7, and Python's as the latest draft.
-type eitherDraft struct{ draft7, latest schemacheck.Validator }
+// anyReading accepts what one of the serializers accepts. Without $schema, Java's assumes draft 7 and Python's the latest draft, and
+// only JavaScript's knows nullable.
+type anyReading []schemacheck.Validator
 
-func (e eitherDraft) Validate(payload []byte, budget *schemacheck.Budget) error {
-	err := e.draft7.Validate(payload, budget)
-	if _, violates := errors.AsType[*schemacheck.Invalid](err); violates {
-		return e.latest.Validate(payload, budget)
+func (all anyReading) Validate(payload []byte, budget *schemacheck.Budget) (err error) {
+	for _, validator := range all {
+		err = validator.Validate(payload, budget)
+		if _, violates := errors.AsType[*schemacheck.Invalid](err); !violates {
+			break
+		}
 	}
 	return err
 }
 
-func (e eitherDraft) Size() int { return e.draft7.Size() + e.latest.Size() }
+func (all anyReading) Size() (bytes int) {
+	for _, validator := range all {
+		bytes += validator.Size()
+	}
+	return bytes
+}

@@ -65,6 +65,8 @@ func drawJSON(t *rapid.T, depth int) string {
 	return "{ " + strings.Join(parts, " ,\n") + "}"
 }
 
+const discriminated = `[{"properties":{"a":{"const":V},"b":S}},{"allOf":[S,{"properties":{"a":{"enum":[V,V]}}}]},{"properties":{"a":{"const":V}}}]`
+
 // keywordValues has the values of each keyword, in which S stands for a schema and V for any value.
 var keywordValues = map[string]string{
 	"type": `"integer" "number" "object" "array" "null" ["string","boolean"]`, "const": `V`, "enum": `[V,V,V]`,
@@ -75,7 +77,8 @@ var keywordValues = map[string]string{
 	"dependencies": `{"a":["b"],"c":S}`, "dependentRequired": `{"a":["c"]}`, "dependentSchemas": `{"a":S}`,
 	"items": `S {"$ref":"#"}`, "prefixItems": `[S] [S,S]`, "contains": `S`, "minContains": `0 2`, "maxContains": `1`,
 	"minItems": `1 2`, "maxItems": `1 2`, "uniqueItems": `true`, "unevaluatedItems": `false S`,
-	"allOf": `[S,S]`, "anyOf": `[S,S]`, "oneOf": `[S,S] [S,S,S] [{"type":"null"},S]`, "not": `S`, "if": `S S,"then":S S,"then":S,"else":S`,
+	"allOf": `[S,S]`, "anyOf": `[S,S] ` + discriminated, "oneOf": `[S,S] [S,S,S] [{"type":"null"},S] ` + discriminated,
+	"not": `S`, "if": `S S,"then":S S,"then":S,"else":S`,
 }
 
 // drawKeywords draws the members of a schema. Unlike randomSchema, it has all keywords, and few at a time, so that many records fit.

@@ -54,7 +54,7 @@ func TestOfficialSuite(t *testing.T) {
 }
 
 func (g *suiteGroup) run(t *testing.T, file string, draft *js.Draft, remotes []registry.Reference, outcomes map[string]int) {
-	s, err := parseAs(draft, string(g.Schema), remotes)
+	s, err := parseAs(reading{defaultDraft: draft}, string(g.Schema), remotes)
 	if err != nil {
 		outcomes["the registry rejects the schema: "+err.Error()] += len(g.Tests)
 		return

@@ -29,6 +29,9 @@ var verdictCases = []struct{ schema, record, want string }{
 	{`{"uniqueItems":true}`, `[9007199254740992,9007199254740993,"1",1,-1,true,[],{}]`, ""},
 	{`{"uniqueItems":true}`, `[{"a":1,"b":2},{"b":2.0,"a":1}]`, "the payload violates uniqueItems"},
 	{`{"multipleOf":0.01}`, `19.99`, ""},
+	{`{"properties":{"a":{"type":"string","nullable":true},"b":{"type":"string"}}}`, `{"a":null,"b":null}`, "/b violates type"},
+	{`{"oneOf":[{"properties":{"kind":{"const":1}}},{"properties":{"kind":{"enum":[2,3]}},"required":["a"]}]}`, `{"b":[],"kind":3.0}`, "/a is required"},
+	{`{"oneOf":[{"properties":{"kind":{"const":1}}},{"properties":{"kind":{"const":2}}}]}`, `{"kind":"secret"}`, "/kind violates oneOf"},
 	{`{"exclusiveMaximum":9223372036854775808}`, `9223372036854775807`, ""},
 
 	// A name that is not in the schema is data.
@@ -45,7 +48,8 @@ var verdictCases = []struct{ schema, record, want string }{
 	{`{"pattern":"^a$"}`, `"a\n"`, "doubt: programming languages disagree"},
 	{`{"pattern":"^(?!b)"}`, `"a"`, "doubt: the schema has a pattern"},
 	{`{"oneOf":[{"format":"date"},{"format":"email"}]}`, `"2027-01-03"`, "doubt: a format or a pattern"},
-	{`{"type":"string","nullable":true}`, `null`, "doubt: a null violates type"},
+	{`{"type":"string","nullable":true}`, `null`, ""},
+	{`{"oneOf":[{"type":"null"},{"type":"string","nullable":true}]}`, `null`, ""},
 	{`{"maximum":0.1}`, `0.10000000000000001`, "doubt: the verdict depends on how a number is rounded"},
 	{`{"properties":{"a":{"type":"integer"}}}`, `{"a":"x","a":1}`, "doubt: an object has the same property twice"},
 	{`{` + latestDraft + `"dependencies":{"a":["b"]}}`, `{"a":1}`, "doubt: the record violates dependencies"},
@@ -72,7 +76,15 @@ func TestValidatorDoesNotAllocate(t *testing.T) {
 }
 
 func TestUsualSchemasFitTheBudget(t *testing.T) {
+	const label = `[a-zA-Z0-9](?:[a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?`
+	eventTypes := joined(200, func(i int) string {
+		return fmt.Sprintf(`{"allOf":[{"properties":{"at":{"enum":["web"]},"total":{"multipleOf":0.01},"type":{"const":"event-%d"}}}]}`, i)
+	})
 	for item, value := range map[string]string{
+		`{"oneOf":[` + eventTypes + `]}`: `{"at":"web","total":19.99,"type":"event-150"}`,
+
+		`{"pattern":"^[a-zA-Z0-9.!#$%&'*+/=?^_{|}~-]+@` + label + `(?:\\.` + label + `)*$"}`: `"orders@mail.example.org"`,
+
 		`{"pattern":"^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$"}`: `"123e4567-e89b-12d3-a456-426614174000"`,
 
 		`{"pattern":"^[a-zA-Z0-9._%+-]+@[a-zA-Z0-9.-]+\\.[a-zA-Z]{2,}$"}`: `"orders@example.org"`,
@@ -83,6 +95,14 @@ func TestUsualSchemasFitTheBudget(t *testing.T) {
 		if got := verdicts.Text(parseText(t, `{"items":`+item+`}`).Validator(), record); got != "" {
 			t.Errorf("%s: %s", item, got)
 		}
+	}
+}
+
+func TestAnExhaustedBudgetStillChecksTheSyntax(t *testing.T) {
+	budget := schemacheck.NewBudget(0, nil)
+	budget.Spend(1 << 30)
+	if err := parseText(t, `{}`).Validator().Validate([]byte("text"), &budget); verdicts.Problem(err) != "is not JSON" {
+		t.Error(err)
 	}
 }
 

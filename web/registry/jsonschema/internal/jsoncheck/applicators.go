@@ -10,8 +10,9 @@ import (
 // applicators are the keywords that apply other schemas to the same value, and those that depend on what these schemas evaluate.
 type applicators struct {
 	// allOf includes the targets of references.
-	allOf, anyOf, oneOf                     []*node
-	not, condition, then, otherwise         *node
+	allOf                                   []*node
+	anyOf, oneOf, not                       *alternatives
+	condition, then, otherwise              *node
 	unevaluatedProperties, unevaluatedItems *node
 	// unresolved says that the schema has a reference whose target is not known.
 	unresolved bool
@@ -19,8 +20,8 @@ type applicators struct {
 
 func (c *compiler) applicators(s *js.Schema) *applicators {
 	a := &applicators{
-		allOf: c.each(s.AllOf), anyOf: c.each(s.AnyOf), oneOf: c.each(s.OneOf),
-		not: c.node(s.Not), condition: c.node(s.If), then: c.node(s.Then), otherwise: c.node(s.Else),
+		allOf: c.each(s.AllOf), anyOf: c.alternatives(s.AnyOf...), oneOf: c.alternatives(s.OneOf...), not: c.alternatives(s.Not),
+		condition: c.node(s.If), then: c.node(s.Then), otherwise: c.node(s.Else),
 		unevaluatedProperties: c.node(s.UnevaluatedProperties), unevaluatedItems: c.node(s.UnevaluatedItems),
 	}
 	refer := func(target *js.Schema, isDynamic bool) {
@@ -40,7 +41,7 @@ func (c *compiler) applicators(s *js.Schema) *applicators {
 	if s.DynamicRef != nil {
 		refer(s.DynamicRef.Ref, s.DynamicRef.Ref.DynamicAnchor != "")
 	}
-	hasLists := len(a.allOf)+len(a.anyOf)+len(a.oneOf) > 0
+	hasLists := a.allOf != nil || a.anyOf != nil || a.oneOf != nil
 	if !hasLists && !a.unresolved && a.not == nil && a.condition == nil && a.unevaluatedProperties == nil && a.unevaluatedItems == nil {
 		return nil
 	}
@@ -75,7 +76,7 @@ func (w *walk) checkWithApplicators(n *node, at int, seen *evaluated) (end int, 
 		and(w.checkAlternatives(a.oneOf, span{1, 1}, "violates oneOf", at, seen))
 	}
 	if a.not != nil && result != invalid {
-		and(w.checkAlternatives([]*node{a.not}, span{0, 0}, "violates not", at, nil))
+		and(w.checkAlternatives(a.not, span{0, 0}, "violates not", at, nil))
 	}
 	if a.condition != nil && result != invalid {
 		and(w.checkConditional(a, at, seen))
@@ -122,9 +123,15 @@ func (w *walk) judge(t tally, allowed span, problem string) outcome {
 	return w.unsure(errAlternatives)
 }
 
-func (w *walk) checkAlternatives(all []*node, allowed span, problem string, at int, seen *evaluated) (end int, _ outcome) {
-	if only := w.onlyCandidate(all, at); only != nil && allowed.least == 1 {
-		return w.check(only, at, seen)
+func (w *walk) checkAlternatives(a *alternatives, allowed span, problem string, at int, seen *evaluated) (end int, _ outcome) {
+	all := w.candidates(a, at)
+	switch {
+	case allowed.least == 0:
+	case len(all) == 0:
+		w.fail(problem)
+		return unknownEnd, w.failInside(a.discriminator)
+	case len(all) == 1: // A violation can then name the place inside the value.
+		return w.check(all[0], at, seen)
 	}
 	var outcomes tally
 	for _, alternative := range all {
@@ -137,20 +144,6 @@ func (w *walk) checkAlternatives(all []*node, allowed span, problem string, at i
 		}
 	}
 	return end, w.judge(outcomes, allowed, problem)
-}
-
-// onlyCandidate returns the schema of an optional value that is not null. Generators write such a value as two alternatives, and a
-// violation should name the field inside the value.
-func (w *walk) onlyCandidate(all []*node, at int) *node {
-	switch {
-	case len(all) != 2 || kindAt[w.text[at]] == null:
-		return nil
-	case all[0].types == null:
-		return all[1]
-	case all[1].types == null:
-		return all[0]
-	}
-	return nil
 }
 
 func (w *walk) checkConditional(a *applicators, at int, seen *evaluated) (end int, _ outcome) {

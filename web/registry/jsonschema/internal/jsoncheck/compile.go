@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	js "github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/gregor-broker/gregor/internal/schemacheck"
 )
 
 // Options say what the library's compiled schema does not show.
@@ -14,8 +16,6 @@ type Options struct {
 	Regexp func(js.Regexp) *regexp.Regexp
 	// AmbiguousAnchors says that the target of a $dynamicRef or $recursiveRef depends on the way to the reference.
 	AmbiguousAnchors bool
-	// HasNullable says that the schema has "nullable": true somewhere.
-	HasNullable bool
 	// CustomDialect says that the schema has a meta-schema of its own.
 	CustomDialect bool
 }
@@ -44,9 +44,13 @@ const (
 	entryBytes = 64
 )
 
+// effortBytes gives the compiler the budget of a batch of this size.
+const effortBytes = 32 << 10
+
 // Compile builds a validator.
 func Compile(root *js.Schema, o Options) *Validator {
 	c := &compiler{Options: o, nodes: map[*js.Schema]*node{}, patterns: map[string]*pattern{}}
+	c.effort = schemacheck.NewBudget(effortBytes, nil)
 	compiled := c.node(root)
 	return &Validator{root: compiled, options: o, size: c.size}
 }
@@ -56,6 +60,8 @@ type compiler struct {
 	nodes    map[*js.Schema]*node
 	patterns map[string]*pattern
 	size     int
+	// effort bounds the analyses that only make validation cheaper.
+	effort schemacheck.Budget
 }
 
 func (c *compiler) node(s *js.Schema) *node {
@@ -72,7 +78,7 @@ func (c *compiler) node(s *js.Schema) *node {
 	n := &node{types: anything}
 	c.nodes[s] = n
 	c.size += nodeBytes
-	if s.Ref != nil && s.DraftVersion < 2019 { // These drafts ignore the keywords beside a $ref.
+	if ignoresBesideRef(s) {
 		n.applicators = &applicators{allOf: []*node{c.node(s.Ref)}}
 		return n
 	}
@@ -87,6 +93,8 @@ func (c *compiler) node(s *js.Schema) *node {
 	n.applicators = c.applicators(s)
 	return n
 }
+
+func ignoresBesideRef(s *js.Schema) bool { return s.Ref != nil && s.DraftVersion < 2019 }
 
 func (n *node) setTypes(names []string) {
 	n.types = 0

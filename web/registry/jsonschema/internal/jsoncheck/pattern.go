@@ -44,53 +44,11 @@ func (c *compiler) pattern(re js.Regexp) *pattern {
 	// The package regexp has taken the same two steps without an error.
 	tree, _ := syntax.Parse(source, syntax.Perl)
 	program, _ := syntax.Compile(tree.Simplify())
-	p.costPerByte = instructionCost * width(program)
+	p.costPerByte = instructionCost*c.width(program) + len(program.Inst)/64 // A match also clears a bit for each instruction and byte.
 	for _, instruction := range program.Inst {
 		c.size += instructionBytes + runeBytes*len(instruction.Rune)
 	}
 	return p
-}
-
-// width bounds the instructions that a match can visit at one position of a text. That is far less than the whole program for
-// usual patterns, such as ^[a-z]{1,255}$.
-func width(program *syntax.Prog) (widest int) {
-	const worthCounting = 64
-	isAnchored := program.StartCond()&syntax.EmptyBeginText != 0
-	entries := []uint32{uint32(program.Start)}
-	earlier := map[string]bool{}
-	for range 2 * len(program.Inst) {
-		var visited []rune
-		var following []uint32
-		for ; len(entries) > 0 && len(visited) <= worthCounting; entries = entries[1:] {
-			if slices.Contains(visited, rune(entries[0])) {
-				continue
-			}
-			visited = append(visited, rune(entries[0]))
-			switch instruction := &program.Inst[entries[0]]; instruction.Op {
-			case syntax.InstMatch, syntax.InstFail:
-			case syntax.InstAlt, syntax.InstAltMatch:
-				entries = append(entries, instruction.Out, instruction.Arg)
-			case syntax.InstCapture, syntax.InstEmptyWidth, syntax.InstNop:
-				entries = append(entries, instruction.Out)
-			default: // consumes a character
-				following = append(following, instruction.Out)
-			}
-		}
-		if len(visited) > worthCounting {
-			break
-		}
-		slices.Sort(visited)
-		if earlier[string(visited)] { // All later positions repeat earlier ones.
-			return widest
-		}
-		earlier[string(visited)] = true
-		widest = max(widest, len(visited))
-		entries = following
-		if !isAnchored {
-			entries = append(entries, uint32(program.Start))
-		}
-	}
-	return len(program.Inst)
 }
 
 func (w *walk) match(p *pattern, content []byte) outcome {

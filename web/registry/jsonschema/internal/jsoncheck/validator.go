@@ -29,7 +29,6 @@ const (
 	errDynamicRef     schemacheck.Doubt = "a $dynamicRef or $recursiveRef has several possible targets"
 	errDialect        schemacheck.Doubt = "the record violates a keyword that the schema's custom meta-schema may switch off"
 	errDependencies   schemacheck.Doubt = "the record violates dependencies, which the schema's draft no longer has"
-	errNullable       schemacheck.Doubt = "a null violates type, and the schema uses OpenAPI's nullable"
 	errRepeatedName   schemacheck.Doubt = "an object has the same property twice"
 	errNumber         schemacheck.Doubt = "the verdict depends on how a number is rounded"
 	errManyItems      schemacheck.Doubt = "an array has too many items to check uniqueItems"
@@ -53,7 +52,7 @@ func (v *Validator) Validate(payload []byte, budget *schemacheck.Budget) error {
 	if err := schemacheck.WellFormedJSON(payload, budget); err != nil {
 		return err
 	}
-	w := walk{text: payload, budget: budget, hasNullable: v.options.HasNullable}
+	w := walk{text: payload, budget: budget}
 	_, result := w.check(v.root, w.next(0), nil)
 	switch {
 	case budget.Exhausted():
@@ -85,10 +84,9 @@ func (v *Validator) confirm(violation schemacheck.Invalid, payload []byte, budge
 //
 // When the budget is exhausted, checks return invalid, because that ends the walk soonest. Validate then ignores the outcome.
 type walk struct {
-	text        []byte
-	budget      *schemacheck.Budget
-	hasNullable bool
-	depth       int
+	text   []byte
+	budget *schemacheck.Budget
+	depth  int
 	// trying is above 0 inside a subschema that may fail, where paths are not worth their allocations.
 	trying int
 	// violation and doubt explain the latest outcome of their kind.
@@ -144,8 +142,6 @@ func (w *walk) checkOwn(n *node, at int, seen *evaluated) (end int, result outco
 	switch {
 	case n.types == 0:
 		return unknownEnd, w.fail("is not allowed by the schema")
-	case n.types&kind == 0 && kind == null && w.hasNullable:
-		return unknownEnd, w.unsure(errNullable)
 	case n.types&kind == 0:
 		return unknownEnd, w.fail(n.typeProblem)
 	case kind == number:

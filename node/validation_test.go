@@ -322,6 +322,11 @@ func TestValidationPageAndItsPermissions(t *testing.T) {
 		u.grant(topicRight(metadata.ACLRead, "_schemas/payroll-value"))
 		v.expect("t", foreign.value("{}"), "version 1 of payroll-value: /salary is required")
 
+		u.grant(topicRight(metadata.ACLRead, "_schemas/t-value"))
+		u.sends(page, "value.schema.validation=json", "The setting was applied")
+		u.sends("/ui/topics/t/write", `value={"cents":1}`, "The record was written")
+		u.sends("/ui/topics/t/write", "value={}&value-as=text", "/cents is required")
+
 		u.sends(page, onlyReports+"&value.schema.validation=none", "The setting was applied")
 		if left := u.node.Image().Topic("t").Configs; len(left) > 0 {
 			t.Errorf("the topic still has %v", left)

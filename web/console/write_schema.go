@@ -32,12 +32,17 @@ type recordPart struct {
 	Messages []string
 	Err      error
 	encoder  registry.Encoder
+	// plainJSON says that the topic's schema validation wants no schema id.
+	plainJSON bool
 }
 
 func (v *visit) recordPart(topic, field string) *recordPart {
 	p := &recordPart{
 		Field: field, Text: v.typed(field), AsText: v.FormValue(field+"-as") == "text", DefaultSubject: topic + "-" + field,
 		Subject: v.trimmed(field + "-subject"), Version: v.trimmed(field + "-version"), Message: v.FormValue(field + "-message"),
+	}
+	if t := v.img.Topic(topic); t != nil {
+		p.plainJSON = strings.EqualFold(strings.TrimSpace(t.Configs[field+".schema.validation"]), "json")
 	}
 	if !p.AsText && v.site.o.Schemas != nil {
 		p.Err = v.findSchema(p)
@@ -97,6 +102,9 @@ func (p *recordPart) bytes(withoutRules bool) ([]byte, error) {
 	payload, err := p.encoder.Payload([]byte(strings.TrimPrefix(p.Text, "\ufeff")), p.Message)
 	if err != nil {
 		return nil, fmt.Errorf("The %s does not fit version %d of %s: %w", p.Field, p.Schema.Version, p.Schema.Subject, err)
+	}
+	if p.plainJSON {
+		return payload, nil
 	}
 	return decode.Join(p.Schema.ID, payload), nil
 }

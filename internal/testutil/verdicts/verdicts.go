@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/gregor-broker/gregor/internal/schemacheck"
+	"github.com/gregor-broker/gregor/internal/testutil"
 )
 
 // Of validates a payload as the only record of a batch.
@@ -55,7 +56,7 @@ func WantNoAllocations(t *testing.T, v schemacheck.Validator, payload []byte) {
 			t.Fatal(err)
 		}
 	})
-	if allocations > 0 {
+	if allocations > 0 && !testutil.Race { // The race detector empties pools.
 		t.Errorf("%v allocations for a valid payload", allocations)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/internal/schemacheck"
+	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/web/registry/decode"
@@ -339,7 +340,7 @@ func TestAllocationsDoNotGrowWithRecords(t *testing.T) {
 			in := l.Inspect(batch)
 			in.End(in.Inspect(payload, 100) == nil)
 		})
-		if allocations > 2 {
+		if allocations > 2 && !testutil.Race {
 			t.Errorf("%v allocations for a batch", allocations)
 		}
 	})

@@ -17,6 +17,9 @@ var Traps = []Fault{
 	{"early-consumer-gets-old-offset", "held offsets", "^P24 ", "./node/follow/oncluster TestEarlyClientsWaitAndTransactionsGoOn", []edit{
 		after("broker/handler", "func offsetsHeld(l *metadata.Link, req *kmsg.OffsetFetchRequestGroup, requireStable bool) bool {", "requireStable = false"),
 	}},
+	{"forwarded-batch-is-acknowledged-by-offset", "rule F8", "^F8 ", "./node/follow/oncluster TestForwarding", []edit{
+		after("node/internal/forward", "func compare(sent protocol.Batch, baseOffset int64, stored protocol.Batch) comparison {", "return sameBatch"),
+	}},
 	{"switch-does-not-wait-for-quiet", "the quiet second", "written to all the time", "./node/follow/oncluster TestNoSwitchBetweenTheRecordsOfASlowProducer", []edit{
 		{"node/follow/switch.go", "time.Since(since); left > 0", "time.Since(since); !PLANTED && left > 0"},
 	}},

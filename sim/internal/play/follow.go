@@ -22,6 +22,8 @@ type linkPlan struct {
 	Rate    int64
 	// SourceDies has the switch made with --now. Straggler leaves a writer at the source when all others are cut off.
 	SourceDies, Straggler bool
+	// Forward has some producers write through the follower.
+	Forward bool
 }
 
 func drawLink() *linkPlan {
@@ -30,6 +32,7 @@ func drawLink() *linkPlan {
 		Deletes: oneIn(2), Rate: pick[int64](0, 0, 20_000), SourceDies: oneIn(4),
 	}
 	l.Straggler = !l.SourceDies && oneIn(3)
+	l.Forward = oneIn(2)
 	return l
 }
 
@@ -57,6 +60,9 @@ func (s *simulation) migrate(length time.Duration) {
 	s.eventually(m.addLink)
 	s.migration = m
 	m.side.startReaders()
+	if s.Link.Forward {
+		m.startMovedProducers()
+	}
 	s.startConsumer(m.follower.newClient("shadow-consumer"))
 	s.doChores(slices.DeleteFunc(slices.Clone(chores), func(ch chore) bool { return !ch.local }), func(name string) *client {
 		return m.follower.newClient("follower-" + name)
@@ -80,6 +86,9 @@ func (s *simulation) migrate(length time.Duration) {
 func (m *migration) addLink() error {
 	plan := m.s.Link
 	request := follow.AddRequest{Name: linkName, Groups: plan.Groups, Deletes: plan.Deletes, Rate: plan.Rate}
+	if plan.Forward {
+		request.Forward, request.AcceptedRisks = true, forwardingRisks
+	}
 	for _, b := range shuffled(m.source.brokers())[:2] { // one of them may be lost
 		request.Servers = append(request.Servers, b.address())
 	}
@@ -138,6 +147,8 @@ func (m *migration) troubleFollower() {
 	}})
 	world.Sleep(world.UpTo(20 * time.Second))
 	switch f := pick(enabled...); {
+	case m.s.Link.Forward && oneIn(6):
+		m.pauseLink()
 	case oneIn(6):
 		defer m.cutApart()()
 		world.Sleep(faultLength())

@@ -28,6 +28,8 @@ type sideTopic struct {
 	*migration
 	id     metadata.ID
 	writer *client
+	// movedWriter writes through the follower.
+	movedWriter *client
 	// resting stops the writer's own pace.
 	resting bool
 	// sent has each record by its number. The offset is -1 unless it was acknowledged.
@@ -45,7 +47,7 @@ type sideRecord struct {
 }
 
 func newSideTopic(m *migration) *sideTopic {
-	t := &sideTopic{migration: m, writer: m.source.newClient("side-writer")}
+	t := &sideTopic{migration: m, writer: m.source.newClient("side-writer"), movedWriter: m.follower.newClient("side-moved-writer")}
 	model := &topic{name: sideName, replicas: replicas, partitions: make([]*partition, 1), settings: []string{uncleanKey + "=true", "min.insync.replicas=1"}}
 	m.s.eventually(func() error { return m.source.inspector.createUnknown(model) })
 	t.id = model.id
@@ -71,6 +73,8 @@ func (t *sideTopic) act() {
 		_, _ = ask[*kmsg.CreatePartitionsResponse](t.writer, t.writer.anyBroker(), &kmsg.CreatePartitionsRequest{ // the audit goes by the metadata
 			Version: 3, TimeoutMillis: millis(t.writer.timeout), Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: sideName, Count: int32(count + 1)}},
 		})
+	case t.s.Link.Forward && !t.s.choresRest && oneIn(2): // its records would be missing at the source after the cutover
+		_ = t.writeThroughFollower(rand.N(count))
 	default:
 		_ = t.write(rand.N(count)) // it may be written or not
 	}
@@ -82,20 +86,24 @@ func (t *sideTopic) write(index int) error {
 	if leader < 0 {
 		return kerr.LeaderNotAvailable
 	}
+	return t.writeAt(t.writer, leader, index)
+}
+
+func (t *sideTopic) writeAt(writer *client, leader int32, index int) error {
 	number := len(t.sent)
 	t.sent = append(t.sent, place{int32(index), -1})
 	wire := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, []protocol.Record{{Value: []byte(strconv.Itoa(number))}})
-	resp, err := ask[*kmsg.ProduceResponse](t.writer, leader, &kmsg.ProduceRequest{
-		Version: produceByID, Acks: acksAll, TimeoutMillis: millis(t.writer.timeout / 2),
+	resp, err := ask[*kmsg.ProduceResponse](writer, leader, &kmsg.ProduceRequest{
+		Version: produceByID, Acks: acksAll, TimeoutMillis: millis(writer.timeout / 2),
 		Topics: []kmsg.ProduceRequestTopic{{TopicID: t.id, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: int32(index), Records: wire}}}},
 	})
 	if err != nil {
 		return err
 	}
 	result := resp.Topics[0].Partitions[0]
-	if err = t.writer.expect(resp, result.ErrorCode); err == nil {
+	if err = writer.expect(resp, result.ErrorCode); err == nil {
 		t.sent[number].offset = result.BaseOffset
-		t.s.tracef("    %s: wrote %d to %s-%d at %d", t.writer, number, sideName, index, result.BaseOffset)
+		t.s.tracef("    %s: wrote %d to %s-%d at %d", writer, number, sideName, index, result.BaseOffset)
 	}
 	return err
 }
@@ -123,12 +131,15 @@ func (t *sideTopic) electUncleanly() {
 			taken++
 		}
 	}
+	stopForwarding := t.forwardSteadily(index)
 	world.Sleep(world.UpTo(5 * time.Second))
 	defer t.source.machines[before.Leader-1].kill()()
 	inTurn(restarts...)()
 	if awaitUpTo(2*time.Minute, func() bool { return state().Leader >= 0 && state().Leader != before.Leader }) && taken > 0 {
 		t.s.count("unclean elections that lost records of the source")
 	}
+	world.Sleep(world.UpTo(2 * time.Second))
+	stopForwarding()
 	t.resting = oneIn(2) // a log that is only cut back is no news to a long poll
 	world.Sleep(faultLength())
 }
@@ -213,6 +224,9 @@ func (t *sideTopic) poll(reader *client, index int) error {
 // audit wants the consumers to end with exactly the source's records. They notice a truncation with the next record.
 func (t *sideTopic) audit() {
 	for index := range t.partitions() {
+		if t.s.Link.Forward {
+			t.auditForwarding(index)
+		}
 		t.s.eventually(func() error { return t.write(index) })
 		t.within(func() error {
 			there, err := t.stored(t.source, index)

@@ -38,9 +38,13 @@ type ForwardedBatch struct {
 
 // forwardWait is a ForwardRequest in flight. The zero value stands for none.
 type forwardWait struct {
-	req  *ForwardRequest
-	done <-chan struct{}
+	req   *ForwardRequest
+	done  <-chan struct{}
+	bytes int
 }
+
+// ForwardedBytes is the size of the request's records that a link forwards.
+func (r *Request) ForwardedBytes() int { return r.produce.forwarded.bytes }
 
 const (
 	// maxUnawaitedBytes is how much a connection forwards with acks=0 before it waits for a request.
@@ -103,7 +107,7 @@ func (c *produceCall) forward(b *Broker, r *Request, now time.Time) {
 	if len(req.Batches) == 0 {
 		return
 	}
-	c.forwarded = forwardWait{req, b.Forwarder.Forward(r.Ctx, req)}
+	c.forwarded = forwardWait{req, b.Forwarder.Forward(r.Ctx, req), size}
 	if c.req.Acks == 0 && !c.forwarded.decided() && r.Conn.maySkipWait(size) {
 		c.skipForwardWait()
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -245,6 +246,7 @@ func (m *company) compareThroughput() {
 				for n := range run.records {
 					records = append(records, &kgo.Record{Topic: "bulk", Partition: n % 3, Value: value})
 				}
+				await(m.t, "an idle link", func(ctx context.Context) error { return m.mirrorsAll(ctx, "bulk") })
 				began := time.Now()
 				must(m.t, cl.ProduceSync(limited(m.t), records...).FirstErr())
 				megabytesPerSecond = max(megabytesPerSecond, float64(run.records)/1000/time.Since(began).Seconds())
@@ -254,6 +256,13 @@ func (m *company) compareThroughput() {
 		direct, forwarded := measure(m.distance.Addrs()), measure(m.atGregor)
 		m.t.Logf("batches of %d bytes: %.1f MB/s at Kafka, %.1f MB/s through gregor, ratio %.2f", run.batchBytes, direct, forwarded, forwarded/direct)
 	}
+}
+
+func (m *company) mirrorsAll(ctx context.Context, topic string) error {
+	there, err1 := m.kafka.adm.ListEndOffsets(ctx, topic)
+	here, err2 := m.gregor.adm.ListEndOffsets(ctx, topic)
+	equal := maps.EqualFunc(there[topic], here[topic], func(a, b kadm.ListedOffset) bool { return a.Offset == b.Offset })
+	return errors.Join(err1, err2, unless(equal, "the mirror ends at %v, and the source at %v", here, there))
 }
 
 func TestForwardingWaitsForTheUpgrade(t *testing.T) {

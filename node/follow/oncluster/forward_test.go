@@ -142,10 +142,13 @@ func TestForwarding(t *testing.T) {
 			f.send(batchOf(0, "a"))
 			f.wantOffsets(0)
 			f.fetchDelay.Store(int64(300 * time.Millisecond))
-			f.send(batchOf(1, "b"), batchOf(2, "c"), batchOf(3, "d"), batchOf(4, "e"), batchOf(5, "f"))
-			f.wantOffsets(1)
-			f.wantSent(6)
-			if f.wantOffsets(2, 3, 4, 5); f.offsets("orders").HighWatermark != 6 {
+			for sequence := range int32(5) {
+				f.send(batchOf(1+sequence, strings.Repeat("x", 1_000_000))) // the clients' default limit
+			}
+			if f.awaitSent(6); f.offsets("orders").HighWatermark > 1 {
+				f.t.Error("a request has waited for the response to an earlier request")
+			}
+			if f.wantOffsets(1, 2, 3, 4, 5); f.offsets("orders").HighWatermark != 6 {
 				f.t.Error("a batch was acknowledged before the mirror had it")
 			}
 		},

@@ -29,10 +29,11 @@ func (m *migration) startMovedProducers() {
 	}
 }
 
-// toldToStay is the error for a transactional producer that arrives before the cutover. Its application fails, and is started again.
-func (s *simulation) toldToStay(key coordinatorKey) []*kerr.Error {
-	if key.kind == ofTransaction && s.migration != nil && s.Link.Forward && s.Link.Groups == metadata.GroupsByOffsets {
-		return []*kerr.Error{kerr.ClusterAuthorizationFailed}
+// toldToStay permits the error for a transactional producer that arrives before the cutover. A real application would restart. The
+// model repeats its request, until the cutover fences it.
+func (s *simulation) toldToStay(transactional bool, code *kerr.Error) []*kerr.Error {
+	if transactional && s.migration != nil && s.Link.Forward && s.Link.Groups == metadata.GroupsByOffsets {
+		return []*kerr.Error{code}
 	}
 	return nil
 }

@@ -15,3 +15,12 @@ func TestLinkHoldsAllButItsMovedGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestForwardingLinkReservesTheTopicsThatItDoesNotCopy(t *testing.T) {
+	for _, forward := range []bool{false, true} {
+		reserves := (&Link{State: LinkShadow, Groups: GroupsByOffsets, Topics: "orders", Forward: forward}).Reserves()
+		if !reserves("orders") || reserves("payments") != forward || reserves("here-test") || reserves(OffsetsTopic) {
+			t.Errorf("with forwarding %v, other names are reserved", forward)
+		}
+	}
+}

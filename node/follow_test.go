@@ -42,7 +42,7 @@ func (p *playedLink) Add(context.Context, follow.AddRequest) (*follow.Survey, er
 func (p *playedLink) Status(context.Context) (*follow.Status, error) {
 	return &follow.Status{
 		Name: "old", Topics: []follow.TopicStatus{{Name: "mine"}, {Name: "theirs"}},
-		Migration: &follow.Migration{TopicsWrittenAtSource: []string{"theirs"}, ForwardedProducers: []follow.ForwardedProducer{{Topic: "theirs"}}},
+		Migration: &follow.Migration{TopicsOnlyHere: []string{"theirs"}, TopicsWrittenAtSource: []string{"theirs"}, ForwardedProducers: []follow.ForwardedProducer{{Topic: "theirs"}}},
 		Troubles:  append([]follow.Trouble{{What: "theirs has no settings"}}, playedTroubles...), Parts: []follow.Part{{Note: "not of theirs"}},
 		Awaited: "theirs-0 grows", Switch: metadata.LinkSwitch{Failure: "theirs-0 grew"},
 	}, p.called()

@@ -49,6 +49,8 @@ type Migration struct {
 	// TopicsWrittenAtSource have producers that do not use this cluster. The link cannot see who these producers are.
 	TopicsWrittenAtSource []string            `json:"topicsWrittenAtSource"`
 	ForwardedProducers    []ForwardedProducer `json:"forwardedProducers"`
+	// TopicsOnlyHere are not mirror topics, so the source does not get their records.
+	TopicsOnlyHere []string `json:"topicsOnlyHere"`
 	// ActiveGroupsAtSource have members there, and IdleGroupsAtSource only offsets. Only a link that copies offsets lists groups.
 	ActiveGroupsAtSource []string `json:"activeGroupsAtSource"`
 	IdleGroupsAtSource   []string `json:"idleGroupsAtSource"`

@@ -71,6 +71,7 @@ func (s *Service) Add(ctx context.Context, r AddRequest) (*Survey, error) {
 			return nil, err
 		}
 		survey.Warnings = append(survey.Warnings, warnings...)
+		survey.Parts = append(survey.Parts, Part{Name: "forwarding", Followed: true})
 	}
 	if r.DryRun {
 		return survey, nil

@@ -113,7 +113,7 @@ func (n *session) reportForwarding() forwardingReport {
 		return report
 	}
 	for topic, failure := range failures {
-		report.Troubles = append(report.Troubles, Trouble{Topic: topic, Partition: -1, What: "A producer had to retry in the last minute: " + failure})
+		report.Troubles = append(report.Troubles, Trouble{Topic: topic, Partition: -1, What: "A write has failed in the last minute: " + failure})
 	}
 	return report
 }

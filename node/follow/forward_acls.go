@@ -28,8 +28,13 @@ const (
 type aclComparison struct {
 	// NotCopied says why the link does not have the source's ACLs at all.
 	NotCopied string `json:"NotCopied,omitempty"`
-	// Differences are the ALLOW ACLs for WRITE that only this cluster has, and the DENY ACLs that only the source has.
-	Differences []metadata.ACL `json:"Differences,omitempty"`
+	// Unrestricted says that the source has no authorizer.
+	Unrestricted bool `json:"Unrestricted,omitempty"`
+	// These lists have only ACLs on writes to topics. AllowedOnlyHere are the ALLOW ACLs that the source lacks. AllowedInBoth are those
+	// that administrators have added in both clusters, so that the link did not copy them.
+	AllowedOnlyHere []metadata.ACL `json:"AllowedOnlyHere,omitempty"`
+	AllowedInBoth   []metadata.ACL `json:"AllowedInBoth,omitempty"`
+	DeniedAtSource  []metadata.ACL `json:"DeniedAtSource,omitempty"`
 	// Revision is that of the metadata that was compared.
 	Revision int64 `json:"Revision"`
 	// Age stands for readAt between brokers, whose clocks may differ.
@@ -50,10 +55,10 @@ func (c *aclComparison) problem() string {
 }
 
 // compareACLs returns nil if the source has not responded.
-func compareACLs(link *metadata.Link, in *inspection, here []metadata.ACL) *aclComparison {
+func compareACLs(img *metadata.Image, link *metadata.Link, in *inspection, here []metadata.ACL) *aclComparison {
 	switch {
 	case errors.Is(in.aclsErr, source.ErrNoAuthorizer):
-		return &aclComparison{}
+		return &aclComparison{Unrestricted: true}
 	case !link.Access:
 		return &aclComparison{NotCopied: "The link copies no ACLs, because it was added with --no-access"}
 	case lacksRight(in.aclsErr):
@@ -61,21 +66,62 @@ func compareACLs(link *metadata.Link, in *inspection, here []metadata.ACL) *aclC
 	case in.aclsErr != nil:
 		return nil
 	}
-	if len(in.unenforced) > 0 { // a DENY without effect counts as missing
-		here = slices.DeleteFunc(slices.Clone(here), func(a metadata.ACL) bool { return isForGroup(a) && a.Permission == metadata.ACLDeny })
-	}
-	return &aclComparison{Differences: slices.Concat(writeACLsOnlyIn(here, in.acls, metadata.ACLAllow), writeACLsOnlyIn(in.acls, here, metadata.ACLDeny))}
-}
-
-func writeACLsOnlyIn(acls, others []metadata.ACL, permission metadata.ACLPermission) (only []metadata.ACL) {
-	inOthers := setOf(others)
-	for _, a := range acls {
-		onWrites := a.Type == metadata.ACLTopic && (a.Operation == metadata.ACLWrite || a.Operation == metadata.ACLAll)
-		if onWrites && a.Permission == permission && !inOthers[a] {
-			only = append(only, a)
+	c, atSource := &aclComparison{DeniedAtSource: writeACLs(in.acls, metadata.ACLDeny)}, setOf(in.acls)
+	for _, a := range writeACLs(here, metadata.ACLAllow) {
+		if !atSource[a] {
+			c.AllowedOnlyHere = append(c.AllowedOnlyHere, a)
+		} else if !img.IsCopiedACL(a) {
+			c.AllowedInBoth = append(c.AllowedInBoth, a)
 		}
 	}
-	return only
+	return c
+}
+
+func writeACLs(all []metadata.ACL, permission metadata.ACLPermission) (acls []metadata.ACL) {
+	for _, a := range all {
+		if a.Type == metadata.ACLTopic && a.Permission == permission && (a.Operation == metadata.ACLWrite || a.Operation == metadata.ACLAll) {
+			acls = append(acls, a)
+		}
+	}
+	return acls
+}
+
+// localACLs are this cluster's current ACLs on writes. A change here must count at once, and not only with the next comparison.
+type localACLs struct {
+	of *metadata.ACLSet
+	// uncopied are the ALLOW ACLs that an administrator has added.
+	uncopied []metadata.ACL
+	denied   map[metadata.ACL]bool
+}
+
+// currentACLs does its work once for each change of the ACLs.
+func (n *session) currentACLs() *localACLs {
+	n.localACLsMu.Lock()
+	defer n.localACLsMu.Unlock()
+	if img := n.o.Cluster.Image(); n.localACLs == nil || n.localACLs.of != img.ACLs() {
+		all := img.ACLs().All()
+		n.localACLs = &localACLs{img.ACLs(), slices.DeleteFunc(writeACLs(all, metadata.ACLAllow), img.IsCopiedACL), setOf(writeACLs(all, metadata.ACLDeny))}
+	}
+	return n.localACLs
+}
+
+// difference finds an ACL because of which this cluster could admit a write that the source would deny.
+func (c *aclComparison) difference(here *localACLs, principal, topic string) (_ metadata.ACL, found bool) {
+	applies := func(a metadata.ACL) bool { return !c.Unrestricted && mayApplyTo(a, principal) && coversTopic(a, topic) }
+	if i := slices.IndexFunc(c.AllowedOnlyHere, applies); i >= 0 {
+		return c.AllowedOnlyHere[i], true
+	}
+	for _, a := range here.uncopied {
+		if applies(a) && !slices.Contains(c.AllowedInBoth, a) {
+			return a, true
+		}
+	}
+	for _, a := range c.DeniedAtSource {
+		if applies(a) && !here.denied[a] {
+			return a, true
+		}
+	}
+	return metadata.ACL{}, false
 }
 
 // mayApplyTo is true for every principal unless the ACL names a single user.
@@ -96,7 +142,7 @@ func (d *duty) publishACLs(link *metadata.Link, in *inspection, readAt time.Time
 		return
 	}
 	img := d.o.Cluster.Image()
-	if c := compareACLs(link, in, img.ACLs().All()); c != nil {
+	if c := compareACLs(img, link, in, img.ACLs().All()); c != nil {
 		c.Revision, c.readAt = img.ChangedAt(), readAt
 		d.comparedACLs.Store(c)
 	}

@@ -24,6 +24,9 @@ func (s *Service) SetForwarding(ctx context.Context, name string, r ForwardingRe
 	}
 	set := func(_ *metadata.Image, l *metadata.Link) error {
 		l.Forward, l.AcceptedRisks = r.Forward, r.AcceptedRisks
+		if r.Forward {
+			l.Switch.Failure = "" // the migration continues in steps, so clients are no longer sent back to the source
+		}
 		return checkBeforeCutover(l)
 	}
 	next, result := *link, &ForwardingResult{}
@@ -91,14 +94,14 @@ func (s *Service) checkForwarding(ctx context.Context, link *metadata.Link, from
 	}
 	if s.enforcesSourceACLs(link) {
 		added, kept, _ := aclChanges(img, in.access)
-		acls := compareACLs(link, in, slices.Concat(added, kept))
+		acls := compareACLs(img, link, in, slices.Concat(added, kept))
 		if acls == nil {
 			return nil, refuse(kerr.InvalidRequest, "The source's ACLs cannot be read: %v", in.aclsErr)
 		}
 		if acls.NotCopied != "" {
 			risks = append(risks, risk{riskDifferentACLs, acls.NotCopied})
 		}
-		warnings = differenceWarnings(acls.Differences, in.topics)
+		warnings = differenceWarnings(acls.AllowedOnlyHere, in.topics)
 	}
 	if link.LowProducerIDs && !accepts(link, riskOldProducerIDs) {
 		risks = append(risks, risk{riskOldProducerIDs, "Producers that used this cluster before it had a link may have the ids of the source's producers, so restart them first"})

@@ -69,10 +69,8 @@ func (n *session) riskOfClient(link *metadata.Link, principal, topic string) (_ 
 	if !n.enforcesSourceACLs(link) {
 		return risk{}, false
 	}
-	for _, a := range n.knownACLs.Load().Differences {
-		if mayApplyTo(a, principal) && coversTopic(a, topic) {
-			return risk{riskDifferentACLs, fmt.Sprintf("An ACL for %s on the topic exists in only one of the two clusters", a.Principal)}, true
-		}
+	if a, differs := n.knownACLs.Load().difference(n.currentACLs(), principal, topic); differs {
+		return risk{riskDifferentACLs, fmt.Sprintf("An ACL for %s on the topic exists in only one of the two clusters", a.Principal)}, true
 	}
 	return risk{}, false
 }

@@ -18,7 +18,11 @@ func offsetSum(g source.GroupOffsets) (sum int64) {
 	return sum
 }
 
-// reportGroups lists the groups that are still at the source, and warns of moved groups that are in use there.
+const chooseOffsets = "Records may be processed twice. Stop its consumers there. Then run `gregor follow move-group` with --back to keep " +
+	"its progress at the source, or without --back to ignore that progress."
+
+// reportGroups lists the groups that are still at the source. A moved group that is in use there stops the cutover, which would
+// discard its commits.
 func (f *Findings) reportGroups(link *metadata.Link, atSource []source.GroupOffsets) {
 	if !link.MigratesInSteps() {
 		return
@@ -27,10 +31,9 @@ func (f *Findings) reportGroups(link *metadata.Link, atSource []source.GroupOffs
 		entry := link.Group(g.Group)
 		switch moved := entry.Place == metadata.GroupMoved; {
 		case moved && g.HasMembers:
-			f.trouble("", "The moved group %q has members at the source, so its records are processed twice. Stop the consumers there.", g.Group)
+			f.obstacle("", "The moved group %q has members at the source. %s", g.Group, chooseOffsets)
 		case moved && offsetSum(g) > entry.SourceOffsetSum:
-			f.trouble("", "The moved group %q has committed at the source, so records may have been processed twice. "+
-				"Stop the consumers there, and repeat `gregor follow move-group` to clear this warning.", g.Group)
+			f.obstacle("", "The moved group %q has committed at the source. %s", g.Group, chooseOffsets)
 		case moved:
 		case g.HasMembers:
 			f.ActiveGroups = append(f.ActiveGroups, g.Group)
@@ -65,7 +68,7 @@ func migrationOf(img *metadata.Image, r *reports) *Migration {
 		return slices.DeleteFunc(append([]string{}, groups...), func(name string) bool { return link.Group(name).Place == metadata.GroupMoved })
 	}
 	m := &Migration{
-		Forward: link.Forward, AcceptedRisks: link.AcceptedRisks, TopicsWrittenAtSource: []string{}, MovedGroups: []string{},
+		Forward: link.Forward, AcceptedRisks: link.AcceptedRisks, TopicsWrittenAtSource: []string{}, MovedGroups: []string{}, TopicsOnlyHere: []string{},
 		ActiveGroupsAtSource: stillAtSource(r.findings.ActiveGroups), IdleGroupsAtSource: stillAtSource(r.findings.IdleGroups),
 		ForwardedProducers: append([]ForwardedProducer{}, r.forwarding.Producers...),
 	}
@@ -81,6 +84,11 @@ func migrationOf(img *metadata.Image, r *reports) *Migration {
 	for t, id := range eachShadow(img) {
 		if s, reported := r.shadows[id]; reported && activityOf(s) == activityWritten {
 			m.TopicsWrittenAtSource = append(m.TopicsWrittenAtSource, t.Name)
+		}
+	}
+	for _, t := range img.Topics() {
+		if !img.IsShadow(t) && metadata.IsForwardable(t.Name) {
+			m.TopicsOnlyHere = append(m.TopicsOnlyHere, t.Name)
 		}
 	}
 	slices.Sort(m.TopicsWrittenAtSource)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/storage"
 )
 
 // A group moves in three steps, in either direction: the link freezes the group here, its offsets are read and copied, and the link
@@ -230,8 +231,8 @@ func (m *groupMove) planReturn(ctx context.Context) (*movePlan, error) {
 	if others := plan.takeMirrored(m.o.Cluster.Image(), here.Offsets); len(others) > 0 {
 		plan.warn("The source does not have %s, so the group's offsets in these topics stay here.", some(others))
 	}
-	if entry := m.link.Group(m.group); entry.Place == metadata.GroupMoved && offsetSum(there) > entry.SourceOffsetSum {
-		plan.warn("The group has committed at the source since it moved. Its offsets from this cluster replace these commits.")
+	if offsetSum(there) > m.link.Group(m.group).SourceOffsetSum && plan.keepHigher(offsetsOf(there)) {
+		plan.warn("The group has read further at the source since it moved, so each partition keeps the higher of its two offsets.")
 	}
 	return plan, nil
 }
@@ -274,6 +275,20 @@ func (p *movePlan) takeMirrored(img *metadata.Image, offsets []Offset) (others [
 		}
 	}
 	return slices.Sorted(maps.Keys(skipped))
+}
+
+// keepHigher replaces the offsets that are lower than those of the destination, and reports whether there were any.
+func (p *movePlan) keepHigher(atDestination []Offset) (replaced bool) {
+	byPartition := make(map[storage.TopicPartition]Offset, len(atDestination))
+	for _, o := range atDestination {
+		byPartition[storage.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = o
+	}
+	for i, o := range p.offsets {
+		if there, found := byPartition[storage.TopicPartition{Topic: o.Topic, Partition: o.Partition}]; found && there.Offset > o.Offset {
+			p.offsets[i], replaced = there, true
+		}
+	}
+	return replaced
 }
 
 func (p *movePlan) warn(format string, args ...any) {

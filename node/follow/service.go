@@ -121,6 +121,8 @@ type session struct {
 	drain     atomic.Pointer[drain]
 	// comparedACLs is this broker's last comparison as the link coordinator, and knownACLs the newest that any coordinator has reported.
 	comparedACLs, knownACLs atomic.Pointer[aclComparison]
+	localACLsMu             sync.Mutex
+	localACLs               *localACLs
 }
 
 func (s *Service) connect(link *metadata.Link) (*source.Source, error) {

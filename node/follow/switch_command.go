@@ -52,7 +52,11 @@ func (s *Service) Switch(ctx context.Context, name string, r SwitchRequest) (*Sw
 				return nil, err
 			}
 		}
-		if refused := reasonAgainst(img, before, r); refused != nil {
+		refused := reasonAgainst(img, before, r)
+		if refused == nil && link.Forwards() && r.Wait && !r.Now {
+			refused = s.awaitReadiness(ctx, link, time.Duration(r.PatienceMs)*time.Millisecond)
+		}
+		if refused != nil {
 			refused.GaveUp = link.GaveUp()
 			return refused, nil
 		}
@@ -125,6 +129,8 @@ func (s *Service) cancelSwitch(ctx context.Context, link string) (*SwitchResult,
 		}
 		if !l.GaveUp() {
 			l.State, l.Switch.Failure, l.Switch.FrozenMs = metadata.LinkShadow, "The cutover was cancelled.", 0
+		} else if l.Forward {
+			l.Switch.AskedMs++ // any change of the link ends a command in awaitReadiness
 		}
 		return nil
 	})

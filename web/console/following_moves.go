@@ -5,6 +5,7 @@ type LinkMigration struct {
 	Forward               bool
 	AcceptedRisks         []string
 	TopicsWrittenAtSource []string
+	TopicsOnlyHere        []string
 	ForwardedProducers    []LinkProducer
 	// ActiveGroupsAtSource have members there, and IdleGroupsAtSource only offsets.
 	ActiveGroupsAtSource, IdleGroupsAtSource, MovedGroups []string
@@ -47,5 +48,6 @@ func migrationSides(m *LinkMigration) []migrationSide {
 	for _, p := range m.ForwardedProducers {
 		moved.add("Producer", "Writes to "+p.Topic+" as "+p.Principal, p.ClientID)
 	}
+	moved.add("Topic", "Only in gregor: the source does not get its records", m.TopicsOnlyHere...)
 	return []migrationSide{source, moved}
 }

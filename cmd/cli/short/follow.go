@@ -131,6 +131,9 @@ func (f *following) newAdd() *cobra.Command {
 			}
 			var survey follow.Survey
 			err = f.ask(cmd.Context(), http.MethodPost, "", req, &survey)
+			if err != nil && reason.ForwardUnknown.In(err.Error()) {
+				return errors.New("--forward needs gregor 0.8.0 or later on all nodes, so upgrade them first")
+			}
 			if err != nil && from.config == "" && reason.SourceUnreachable.In(err.Error()) {
 				return fmt.Errorf("%w\nIf the source requires TLS or SASL, name a client's properties with --source-config", err)
 			} else if err != nil {

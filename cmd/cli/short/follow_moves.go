@@ -145,6 +145,12 @@ func printMigration(w io.Writer, s *follow.Status) {
 	if listsGroups {
 		fmt.Fprintln(w, "  groups:", nameList(m.MovedGroups))
 	}
+	if len(m.TopicsOnlyHere) > 0 {
+		fmt.Fprintln(w, "topics whose records the source does not get:", nameList(m.TopicsOnlyHere))
+	}
+	if m.Forward && s.Switch.Failure != "" {
+		fmt.Fprintf(w, "moved applications keep working; to stop sending other clients back, repeat gregor follow update %s --forward\n", plain(s.Name))
+	}
 }
 
 func nameList(names []string) string {

@@ -80,7 +80,8 @@ func (f *following) switchWhenWatched(ctx context.Context, name string, req foll
 }
 
 const howClientsReturn = "Clients of the source that have moved here are sent back to their bootstrap address until the next cutover.\n" +
-	"To return them to the source, open the source to them and point the bootstrap address to it."
+	"To return them to the source, open the source to them and point the bootstrap address to it.\n" +
+	"Forwarded producers, and groups that move-group has moved, keep working here."
 
 func (f *following) cancelSwitch(cmd *cobra.Command, name string, req follow.SwitchRequest) error {
 	var result follow.SwitchResult

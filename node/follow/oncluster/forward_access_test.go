@@ -38,6 +38,15 @@ func (f *following) writes(user, words string) {
 	})
 }
 
+// neverWrites is writes, and no attempt may reach the source.
+func (f *following) neverWrites(user, words string) {
+	f.t.Helper()
+	before := f.offsets("orders").LogEnd
+	if f.writes(user, words); f.offsets("orders").LogEnd != before {
+		f.t.Fatalf("%s has written to the source", user)
+	}
+}
+
 const acknowledged = "error <nil>"
 
 func TestForwardIsRejectedUntilItsRisksAreAccepted(t *testing.T) {
@@ -106,13 +115,21 @@ func TestForwardingAdmitsOnlyTheSourcesWriters(t *testing.T) {
 		// An ACL that only this cluster has stops only its principal.
 		_, err := kadm.NewClient(f.clientOf("admin")).CreateACLs(f.ctx, mayWrite("bob"))
 		f.must(err)
-		f.writes("bob", "only one of the two clusters")
+		f.neverWrites("bob", "only one of the two clusters")
 		f.writes("ann", acknowledged)
 		f.addACLs(f.source, mayWrite("bob"))
 		f.writes("bob", acknowledged)
 		_, err = f.admin(f.source).DeleteACLs(f.ctx, mayWrite("bob"))
 		f.must(err)
 		f.writes("bob", "only one of the two clusters")
+
+		denied := kadm.NewACLs().ResourcePatternType(kadm.ACLPatternLiteral).Deny("User:bob").DenyHosts().Operations(kadm.OpWrite).Topics("orders")
+		f.addACLs(f.source, denied)
+		f.addACLs(f.source, mayWrite("bob"))
+		time.Sleep(twoCopies + time.Second)
+		_, err = kadm.NewClient(f.clientOf("admin")).DeleteACLs(f.ctx, denied)
+		f.must(err)
+		f.neverWrites("bob", "only one of the two clusters")
 
 		f.addACLs(f.source, allowing("User:admin", kadm.OpAll).Clusters())
 		f.writes("ann", "lacks DESCRIBE on the source cluster")

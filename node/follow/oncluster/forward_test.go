@@ -243,6 +243,24 @@ func TestForwarding(t *testing.T) {
 			f.wantOffsets(0, 0, 1)
 			f.wantSent(1)
 		},
+		"a forgotten producer at the source does not stop the moved producers": func(f *forwarding) {
+			f.source.Produce("orders", "direct")
+			f.send(batchOf(-1, "moved"))
+			f.wantOffsets(1)
+			revision, results := f.here.Image().Link().Revision, make(chan *follow.SwitchResult, 1)
+			go func() { results <- f.switchOver(follow.SwitchRequest{Wait: true, PatienceMs: 3000}) }()
+			for ; len(results) == 0; time.Sleep(300 * time.Millisecond) {
+				f.source.Produce("orders", "direct")
+			}
+			if r := <-results; !strings.Contains(r.Refusal, "write directly to the source: orders-0") || f.here.Image().Link().Revision != revision {
+				f.t.Errorf("%+v", r)
+			}
+			f.switchOver(follow.SwitchRequest{Cancel: true})
+			if f.must(f.setForwarding(openRisks...)); f.here.Image().Link().GaveUp() {
+				f.t.Error("clients are still sent back")
+			}
+			f.mustSwitch()
+		},
 		"a transactional producer is told to stay": func(f *forwarding) {
 			resp, err := f.client(f.here).SeedBrokers()[0].Request(f.ctx, &kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKeys: []string{"pay"}})
 			f.must(err)
@@ -265,6 +283,9 @@ func TestForwarding(t *testing.T) {
 			}
 			f.source.Produce("orders", "c")
 			f.until("the direct write", func(st *follow.Status) bool { return slices.Contains(st.Migration.TopicsWrittenAtSource, "orders") })
+			if f.here.CreateTopic("own", 1, 1); !slices.Equal(f.migration().TopicsOnlyHere, []string{"own"}) {
+				f.t.Errorf("%+v", f.migration())
+			}
 			f.rejected(f.here.Follow().Remove(f.ctx, "old", false), "--forward=false")
 		},
 	} {

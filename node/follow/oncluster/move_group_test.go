@@ -150,3 +150,18 @@ func TestGroupStaysIfItMayNotCommitAtTheSource(t *testing.T) {
 		f.billingReads(f.here, "b").Close()
 	})
 }
+
+// A team has returned to the source without the command, because this cluster was down.
+func TestGroupThatHasFledKeepsItsProgress(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+		f := withOffsetsLink(t, c)
+		f.commit(f.source, "billing", "orders", 1)
+		f.mustMove("billing", toGregor)
+		f.commit(f.here, "billing", "orders", 2)
+		f.commit(f.source, "billing", "orders", 4)
+		f.blocked("has committed at the source")
+		f.mustMove("billing", toSource)
+		f.mustSwitch()
+		f.billingReads(f.here, "e").Close()
+	})
+}

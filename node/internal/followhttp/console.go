@@ -36,7 +36,7 @@ func consoleMigration(m *follow.Migration) *console.LinkMigration {
 		return nil
 	}
 	return &console.LinkMigration{
-		Forward: m.Forward, AcceptedRisks: m.AcceptedRisks, TopicsWrittenAtSource: m.TopicsWrittenAtSource,
+		Forward: m.Forward, AcceptedRisks: m.AcceptedRisks, TopicsWrittenAtSource: m.TopicsWrittenAtSource, TopicsOnlyHere: m.TopicsOnlyHere,
 		ActiveGroupsAtSource: m.ActiveGroupsAtSource, IdleGroupsAtSource: m.IdleGroupsAtSource, MovedGroups: m.MovedGroups,
 		ForwardedProducers: converted(m.ForwardedProducers, func(p follow.ForwardedProducer) console.LinkProducer { return console.LinkProducer(p) }),
 	}

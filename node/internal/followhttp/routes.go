@@ -130,6 +130,7 @@ func migrationSeen(m *follow.Migration, sees func(topic string) bool) *follow.Mi
 	}
 	seen := *m
 	seen.TopicsWrittenAtSource = slices.DeleteFunc(slices.Clone(m.TopicsWrittenAtSource), func(topic string) bool { return !sees(topic) })
+	seen.TopicsOnlyHere = slices.DeleteFunc(slices.Clone(m.TopicsOnlyHere), func(topic string) bool { return !sees(topic) })
 	seen.ForwardedProducers = slices.DeleteFunc(slices.Clone(m.ForwardedProducers), func(p follow.ForwardedProducer) bool { return !sees(p.Topic) })
 	return &seen
 }

@@ -14,6 +14,8 @@ import (
 const (
 	// remembered is how long a producer or a failure stays in the report.
 	remembered = time.Minute
+	// recoveredAfter ends a failure sooner if the topic's batches succeed again, as after a leader election at the source.
+	recoveredAfter = 2 * time.Second
 	// maxProducers and maxClientIDBytes bound what clients can add to the report.
 	maxProducers     = 1000
 	maxClientIDBytes = 200
@@ -71,6 +73,9 @@ func (a *Activity) note(client Producer, batches []handler.ForwardedBatch) {
 			continue
 		}
 		a.batches.Add(1)
+		if last, failed := a.failed[client.Topic]; failed && now.Sub(last.at) > recoveredAfter {
+			delete(a.failed, client.Topic)
+		}
 		if _, known := a.producers[client]; known || len(a.producers) < maxProducers {
 			a.producers[client] = now
 		}
@@ -90,7 +95,7 @@ func (a *Activity) sweep(now time.Time) {
 	maps.DeleteFunc(a.failed, func(_ string, f failure) bool { return now.Sub(f.at) > remembered })
 }
 
-// Recent returns the producers of the last minute, and each topic's last failure in that time.
+// Recent returns the producers of the last minute, and each topic's last failure in that time, unless the topic has recovered.
 func (a *Activity) Recent() (producers []Producer, failures map[string]string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

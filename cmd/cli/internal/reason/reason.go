@@ -16,6 +16,8 @@ const (
 	NotShareGroup Reason = " is not a share group."
 	// SourceUnreachable is a status 400 of POST /follow.
 	SourceUnreachable Reason = " cannot reach the source"
+	// ForwardUnknown is a status 400 of POST /follow, from release 0.7.0 or earlier.
+	ForwardUnknown Reason = `unknown field "forward"`
 )
 
 // In reports whether a broker's error message gives this reason.

@@ -234,6 +234,20 @@ func (g *consumerGroup) subscriptions() map[string]bool {
 	return names
 }
 
+// hasSubscription says that a member already subscribes to the topics of m. It is false in a group with regular expressions, because
+// each join may resolve those to other topics.
+func (g *consumerGroup) hasSubscription(m *consumerMember) bool {
+	if m.regex != "" || len(g.regexes) > 0 {
+		return false
+	}
+	for _, other := range g.members {
+		if slices.Equal(other.topics, m.topics) {
+			return true
+		}
+	}
+	return false
+}
+
 // subscriptionHash sums up the subscribed topics that exist: ids, partitions
 // and racks. Another value means that the group has to be assigned anew.
 func (g *consumerGroup) subscriptionHash(img *metadata.Image) int64 {

@@ -89,6 +89,7 @@ func (m *consumerMember) mayLackAssignment() bool {
 // returns the member as it was before the last step, and after.
 func (s *Shard) advance(st *step, g *consumerGroup, was, now *consumerMember, owned assignor.Assignment, saidOwned bool) (before, after *consumerMember) {
 	img, isNew := s.image(), g.members[now.id] == nil
+	addsNoTopic := isNew && g.hasSubscription(now)
 	bump := s.saveSubscription(st, g, was, now, img)
 	switch {
 	case !isNew:
@@ -98,7 +99,7 @@ func (s *Shard) advance(st *step, g *consumerGroup, was, now *consumerMember, ow
 	default:
 		s.hearSuccessor(st, g.id, now.id)
 	}
-	s.moveEpoch(st, g, img, bump)
+	s.moveEpoch(st, g, img, bump, addsNoTopic)
 	m := *g.members[now.id]
 	s.saveMember(st, g, g.reconcile(&m, owned, saidOwned))
 	return &m, g.members[now.id]
@@ -410,14 +411,17 @@ func (s *Shard) dropUnusedRegex(st *step, g *consumerGroup, expression string) {
 // computes the target assignment of the newest epoch, but not sooner than the
 // assignment interval after the last: members that come together get theirs
 // together, with the first heartbeat after it. No timer waits for
-// that; until then they go on with the last one.
-func (s *Shard) moveEpoch(st *step, g *consumerGroup, img *metadata.Image, bump bool) {
+// that; until then they go on with the last one. sameTopics says that the group subscribes to the same topics as before.
+func (s *Shard) moveEpoch(st *step, g *consumerGroup, img *metadata.Image, bump, sameTopics bool) {
 	if bump || g.checked != img.Revision {
 		for _, e := range sortedKeys(g.regexes) {
 			bump = s.resolveRegex(st, g, e, img) || bump
 		}
+		hash := g.hash
+		if !sameTopics || g.checked != img.Revision {
+			hash = g.subscriptionHash(img) // visits all members, and with racks all partitions
+		}
 		g.checked = img.Revision
-		hash := g.subscriptionHash(img)
 		if bump || hash != g.hash {
 			s.emit(st, consumerGroupRecord(g.id, g.epoch+1, hash))
 			s.cfg.count(ConsumerRebalance)

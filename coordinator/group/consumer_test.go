@@ -591,3 +591,20 @@ func TestLargeConsumerGroup(t *testing.T) {
 		settle(w, clients...)
 	}
 }
+
+// A wrong hash would rebalance the group at the next unrelated change of the metadata.
+func TestTheHashOfTheTopicsFollowsEachJoin(t *testing.T) {
+	w := newWorld(t)
+	w.img = testTopics(t, 1, map[string]int{"t": 2, "u": 2})
+	for i, topic := range []string{"t", "t", "u", "t"} {
+		if i == 3 {
+			w.img = testTopics(t, 2, map[string]int{"t": 3, "u": 2})
+		}
+		if err := newClient(fmt.Sprint(i), topic).heartbeat(w); err != nil {
+			t.Fatal(err)
+		}
+		if g := w.s.consumer("g"); g.hash != g.subscriptionHash(w.img) {
+			t.Errorf("the hash is out of date after join %d", i)
+		}
+	}
+}

@@ -1,10 +1,21 @@
 package vfs
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 
 	"golang.org/x/sys/unix"
 )
+
+// openFile turns the access time off. With the usual mount option relatime, each read that follows an append would write the inode.
+func openFile(name string, flag int) (*os.File, error) {
+	f, err := os.OpenFile(name, flag|unix.O_NOATIME, 0o644)
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EINVAL) { // only a file's owner may do that
+		return os.OpenFile(name, flag, 0o644)
+	}
+	return f, err
+}
 
 // syncFile uses fdatasync: it writes the size with the data and leaves only times behind.
 func syncFile(fd uintptr) error {

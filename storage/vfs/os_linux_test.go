@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 // A path that is too long makes lstat fail for root too, as ESTALE or EIO would.
@@ -25,4 +27,20 @@ func TestListFailsIfItCannotDescribeAnEntry(t *testing.T) {
 	if entries, err := (OS{}).List(dir); !errors.Is(err, syscall.ENAMETOOLONG) {
 		t.Errorf("%d entries, %v", len(entries), err)
 	}
+}
+
+func TestReadsKeepTheAccessTime(t *testing.T) {
+	f, err := openFile(filepath.Join(t.TempDir(), "log"), os.O_RDWR|os.O_CREATE)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if flags, err := unix.FcntlInt(f.Fd(), unix.F_GETFL, 0); err != nil || flags&unix.O_NOATIME == 0 {
+		t.Errorf("the file has the flags %#x, %v", flags, err)
+	}
+	ofRoot, err := openFile(os.DevNull, os.O_RDONLY)
+	if err != nil {
+		t.Fatalf("a file of another user: %v", err)
+	}
+	ofRoot.Close()
 }

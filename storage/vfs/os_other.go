@@ -2,7 +2,13 @@
 
 package vfs
 
-import "golang.org/x/sys/unix"
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+func openFile(name string, flag int) (*os.File, error) { return os.OpenFile(name, flag, 0o644) }
 
 func syncFile(fd uintptr) error { return unix.Fsync(int(fd)) }
 

@@ -31,6 +31,8 @@ func decodeCost(codec protocol.Codec) int {
 		return 2
 	case protocol.Zstd:
 		return 4
+	case protocol.Gzip:
+		return 6
 	default:
 		return codecCost(codec)
 	}

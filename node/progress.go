@@ -6,11 +6,13 @@ import (
 )
 
 // newProgress comes after newBackup, and before other brokers can call.
-func (n *Node) newProgress() {
+func (n *Node) newProgress(o Options) {
 	sources := map[timeleft.Kind]progress.Backlogs{timeleft.CatchUp: progress.OfFollowers(n.image, n.partitions)}
 	if n.backup != nil {
-		sources[timeleft.Backup] = progress.OfBackup(n.image, n.tier.copier.DueBytes)
 		sources[timeleft.Undelete] = n.backup.UndeleteBacklogs
+	}
+	if n.backup != nil && o.Config.Bool("remote.backup.enable") {
+		sources[timeleft.Backup] = progress.OfBackup(n.image, n.tier.copier.UncopiedBytes, n.backup.BundledBytes)
 	}
 	n.progress = &progress.Tracker{Sources: sources, Image: n.image, Calls: n.calls, Log: n.log}
 	n.progress.Handle()

@@ -26,6 +26,7 @@ func newTierBackup() *cobra.Command {
 	var verify bool
 	cmd := &cobra.Command{
 		Use: "backup", Short: "Make a running cluster write a restore point now", Args: cobra.NoArgs,
+		Annotations: map[string]string{short.AwaitsBackup: "true"},
 		Long: `The command returns when the bucket has a restore point with all records that
 were committed before the command began. It fails if the restore point lacks the
 records, or has an older state of some partitions. With --verify, the records of

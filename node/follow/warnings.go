@@ -51,20 +51,24 @@ func (s *Service) warnings(ctx context.Context, img *metadata.Image, from *sourc
 		all = append(all, "Producers that have written to this cluster so far may have the ids of the source's. Restart them before the cutover.")
 	}
 	if distance, err := from.Distance(ctx, in.view.Brokers[0]); err == nil { // the first warning names a broker that does not respond
-		all = append(all, slowConnections(distance)...)
+		all = append(all, slowConnections(distance, s.o.Config.IsSet("num.replica.fetchers"))...)
 	}
 	return append(all, fewerReplicas(in.topics, len(img.Brokers()))...)
 }
 
 // slowConnections warns of a source whose send buffer is too small for its distance.
-func slowConnections(d source.Distance) []string {
+func slowConnections(d source.Distance, fixedFetchers bool) []string {
 	const megabyte, slow = 1e6, 40e6
 	rate := d.BytesPerSecond()
 	if rate == 0 || rate >= slow {
 		return nil
 	}
-	return []string{fmt.Sprintf("The source is %v away, and its socket.send.buffer.bytes=%d limits each connection, and so each partition, to about %.1f MB/s. "+
-		"To copy faster, set socket.send.buffer.bytes=-1 at the source, and restart its brokers.", d.RoundTrip.Round(time.Millisecond), d.SendBuffer, rate/megabyte)}
+	text := fmt.Sprintf("The source is %v away, and its socket.send.buffer.bytes=%d limits each connection, and so each partition, to about %.1f MB/s. "+
+		"To copy faster, set socket.send.buffer.bytes=-1 at the source, and restart its brokers.", d.RoundTrip.Round(time.Millisecond), d.SendBuffer, rate/megabyte)
+	if fixedFetchers {
+		text += " Without num.replica.fetchers in gregor's configuration, the link would open up to 16 connections to each broker."
+	}
+	return []string{text}
 }
 
 // fewerReplicas warns of topics that would bear fewer failures here. Brokers that come later get no replicas of them.

@@ -52,12 +52,12 @@ func TestCopyDisabled(t *testing.T) {
 func TestSlowConnections(t *testing.T) {
 	const kafkasDefault = 102400
 	for _, harmless := range []source.Distance{{RoundTrip: time.Millisecond, SendBuffer: kafkasDefault}, {RoundTrip: time.Second}} {
-		if got := slowConnections(harmless); len(got) > 0 {
+		if got := slowConnections(harmless, true); len(got) > 0 {
 			t.Errorf("%+v: %q", harmless, got)
 		}
 	}
-	got := slowConnections(source.Distance{RoundTrip: 60 * time.Millisecond, SendBuffer: kafkasDefault})
-	if len(got) != 1 || !strings.Contains(got[0], "60ms away") || !strings.Contains(got[0], "3.4 MB/s") {
+	got := slowConnections(source.Distance{RoundTrip: 60 * time.Millisecond, SendBuffer: kafkasDefault}, true)
+	if len(got) != 1 || !strings.Contains(got[0], "num.replica.fetchers") || !strings.Contains(got[0], "60ms away") || !strings.Contains(got[0], "3.4 MB/s") {
 		t.Errorf("got %q", got)
 	}
 }

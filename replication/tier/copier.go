@@ -202,10 +202,10 @@ type partition struct {
 	wantsSeries string
 	// series is a whole copy that is under way. An upload that is running owns its content.
 	series *series
-	// dueBytes is what the uploads had left at the last look.
-	dueBytes  int64
-	gauges    TopicCopies
-	retention RetentionUse
+	// uncopiedBytes is what the uploads had left at the last look.
+	uncopiedBytes int64
+	gauges        TopicCopies
+	retention     RetentionUse
 }
 
 // startWriting waits until no other task stores objects of the partition. The cleanup relies on that; see object.Chain.Leftovers.

@@ -232,10 +232,7 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 	if part.series != nil || part.wantsSeries != "" || part.needsMending(led) {
 		backlog = led.Log.Size()
 	}
-	part.dueBytes = backlog
-	if part.series != nil {
-		part.dueBytes = max(backlog-part.series.storedBytes.Load(), 0)
-	}
+	part.noteBacklog(led, backlog)
 	switch {
 	case due || aged || wantsSeries != "" || !part.dueSince.IsZero() && uncopied(led):
 		if part.dueSince.IsZero() {

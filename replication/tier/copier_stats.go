@@ -127,14 +127,29 @@ func (c *Copier) Stats() CopyStats {
 	return CopyStats{All: sums.all, Topics: sums.topics, Uncopied: uncopied, Retention: retention}
 }
 
-// DueBytes returns the bytes of the partitions whose copy is due that the bucket lacks, as of the last scans.
-func (c *Copier) DueBytes() (bytes int64) {
+// noteBacklog sets uncopiedBytes. The caller holds Copier.mu.
+func (part *partition) noteBacklog(led replication.Led, backlog int64) {
+	switch {
+	case !copies(led.Log.Config().Remote):
+		part.uncopiedBytes = 0
+	case part.series != nil:
+		part.uncopiedBytes = max(backlog-part.series.storedBytes.Load(), 0)
+	default:
+		part.uncopiedBytes = backlog
+	}
+}
+
+// UncopiedBytes returns the bytes that are in no object yet, as of the last scans: those of the partitions whose copy is due, and those
+// of the partitions that wait for more records.
+func (c *Copier) UncopiedBytes() (due, waiting int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, part := range c.partitions {
-		if !part.dueSince.IsZero() {
-			bytes += part.dueBytes
+		if part.dueSince.IsZero() {
+			waiting += part.uncopiedBytes
+		} else {
+			due += part.uncopiedBytes
 		}
 	}
-	return bytes
+	return due, waiting
 }

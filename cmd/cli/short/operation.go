@@ -11,6 +11,9 @@ import (
 	"github.com/gregor-broker/gregor/internal/timeleft"
 )
 
+// AwaitsBackup is the annotation of a command whose Poster shows the progress of a first backup while it waits.
+const AwaitsBackup = "awaits-backup"
+
 // The times between two reports of an operation's progress.
 const (
 	statusInterval = 2 * time.Second

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/timeleft"
 	"github.com/gregor-broker/gregor/internal/tokensource"
 )
 
@@ -41,6 +42,9 @@ func Poster(s *cli.Session, cmd *cobra.Command, kind cli.WebCommand, timeout tim
 	return func(path string, result any) error {
 		if err := f.open(cmd.Context()); err != nil {
 			return err
+		}
+		if cmd.Annotations[AwaitsBackup] != "" {
+			defer f.showOperation(cmd.Context(), timeleft.Name{Kind: timeleft.Backup}, "Uploading")()
 		}
 		return f.ask(cmd.Context(), http.MethodPost, path, nil, result)
 	}

@@ -9,25 +9,18 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/internal/backoff"
-	"github.com/gregor-broker/gregor/internal/timeleft"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/retry"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
-
-// progressInterval is the time between two log lines about the progress of a restore.
-const progressInterval = 5 * time.Second
 
 // RestoreOptions are the parts of a starting broker that its Restorer works with.
 type RestoreOptions struct {
@@ -184,23 +177,7 @@ func (p *Point) buildAll(ctx context.Context, bucket *patientStore, budget readB
 	for _, r := range readings {
 		size += builds[r].objectBytesLeft()
 	}
-	most := size
-	for _, b := range p.bundlesOf(readings) {
-		most += b.Bytes // only its index says how much of a bundle is needed
-	}
-	bucket.expected.Store(most)
-	defer bucket.expected.Store(0)
-	during, stop := context.WithCancel(ctx)
-	var telling sync.WaitGroup
-	telling.Go(func() {
-		var meter timeleft.Meter
-		for ok := true; ok; ok = backoff.Sleep(during, progressInterval) == nil {
-			loaded := bucket.loaded.Load()
-			meter.Note(time.Now(), loaded)
-			bucket.log.Info().Func(progress).Int64("bytes_at_least", max(size, loaded)).Int64("bytes_at_most", max(most, loaded)).
-				Int64("seconds_left", meter.SecondsFor(most-loaded)).Msg("building logs from the bucket")
-		}
-	})
+	stop := p.logProgress(ctx, bucket, readings, size, progress)
 	err := p.readRecords(ctx, bucket, budget, readings, func(r *reading) error {
 		if r.damage == nil {
 			defer built.Add(1)
@@ -208,7 +185,6 @@ func (p *Point) buildAll(ctx context.Context, bucket *patientStore, budget readB
 		return end(builds[r])
 	})
 	stop()
-	telling.Wait()
 	if err == nil {
 		bucket.log.Info().Func(progress).Msg("finished building logs from the bucket")
 	}

@@ -127,28 +127,53 @@ func loadIndex(ctx context.Context, store remote.Store, cluster string, b Bundle
 	return runs, nil
 }
 
-// loadRuns loads the wanted runs of a bundle. An error is about the whole bundle.
-func loadRuns(ctx context.Context, store remote.Store, cluster string, b Bundle, wanted func(run) bool) ([]loadedRun, error) {
-	name := bundlesFolder(cluster) + b.name()
+// loadedBundle has the wanted runs of a bundle, or an error about the whole bundle.
+type loadedBundle struct {
+	Bundle
+	runs []loadedRun
+	err  error
+}
+
+// selectRuns reads the index of a bundle. The runs have no batches before loadBatches.
+func selectRuns(ctx context.Context, store remote.Store, cluster string, b Bundle, wanted func(Bundle, run) bool) loadedBundle {
 	all, err := loadIndex(ctx, store, cluster, b)
-	if err != nil {
-		return nil, err
-	}
-	var runs []loadedRun
+	l := loadedBundle{Bundle: b, err: err}
 	for _, r := range all {
-		if wanted(r) {
-			runs = append(runs, loadedRun{run: r})
+		if wanted(b, r) {
+			l.runs = append(l.runs, loadedRun{run: r})
 		}
 	}
-	for rest := runs; len(rest) > 0; {
-		n, begin, end := 0, rest[0].position, rest[0].position
-		for ; n < len(rest) && rest[n].position <= end+rangeGap; n++ {
-			end = rest[n].position + int64(rest[n].size)
-		}
+	return l
+}
+
+// firstRange returns how many of the runs one request loads, and its range of the bundle.
+func firstRange(runs []loadedRun) (n int, begin, end int64) {
+	begin, end = runs[0].position, runs[0].position
+	for ; n < len(runs) && runs[n].position <= end+rangeGap; n++ {
+		end = runs[n].position + int64(runs[n].size)
+	}
+	return n, begin, end
+}
+
+// downloadBytes is how much loadBatches loads.
+func (l loadedBundle) downloadBytes() (bytes int64) {
+	for rest := l.runs; len(rest) > 0; {
+		n, begin, end := firstRange(rest)
+		bytes += end - begin
+		rest = rest[n:]
+	}
+	return bytes
+}
+
+func (l loadedBundle) loadBatches(ctx context.Context, store remote.Store, cluster string) loadedBundle {
+	name := bundlesFolder(cluster) + l.name()
+	for rest := l.runs; len(rest) > 0; {
+		n, begin, end := firstRange(rest)
 		var data []byte
 		if end > begin {
+			var err error
 			if data, err = getWhatIsLeft(ctx, store, name, begin, end); err != nil {
-				return nil, err
+				return loadedBundle{Bundle: l.Bundle, err: err}
 			}
 		}
 		for i := range rest[:n] {
@@ -161,7 +186,7 @@ func loadRuns(ctx context.Context, store remote.Store, cluster string, b Bundle,
 		}
 		rest = rest[n:]
 	}
-	return runs, nil
+	return l
 }
 
 // getWhatIsLeft loads a range of a bundle, or as much of it as a truncated bundle has. So it does not depend on the other wanted runs

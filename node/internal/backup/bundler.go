@@ -59,10 +59,10 @@ type report struct {
 
 // bundler writes the bundles of this broker.
 type bundler struct {
-	o       *Options
-	stored  *atomic.Int64
-	chains  map[metadata.PartitionID]chain
-	bundles []Bundle
+	o               *Options
+	stored, bundled *atomic.Int64
+	chains          map[metadata.PartitionID]chain
+	bundles         []Bundle
 	// latest has the log ends at the time latestAt, for the rates.
 	latest   map[metadata.PartitionID]int64
 	latestAt time.Time
@@ -83,8 +83,13 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 	}
 	job.previous = sync.OnceValue(func() previousPoint { return b.readPrevious(ctx, job.Previous) })
 	put := func(ctx context.Context, bundle Bundle, index, batches []byte) error {
-		return b.putUntilStored(ctx, job, bundlesFolder(img.ClusterID)+bundle.name(), index, batches)
+		err := b.putUntilStored(ctx, job, bundlesFolder(img.ClusterID)+bundle.name(), index, batches)
+		if err == nil {
+			b.bundled.Add(bundle.Bytes)
+		}
+		return err
 	}
+	defer b.countBundled()
 	w := newBundleWriter(ctx, Bundle{Point: job.Point, Broker: b.o.NodeID}, b.o.MemoryLimit, put)
 	defer w.close()
 	chains, latest, now := map[metadata.PartitionID]chain{}, map[metadata.PartitionID]int64{}, b.o.Now()
@@ -132,6 +137,14 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 	a.Bundles = bundlesIn(spans, job.inherited, b.bundles, w.written)
 	b.chains, b.bundles, b.latest, b.latestAt = chains, a.Bundles, latest, now
 	return a, nil
+}
+
+func (b *bundler) countBundled() {
+	var bytes int64
+	for _, bundle := range b.bundles {
+		bytes += bundle.Bytes
+	}
+	b.bundled.Store(bytes)
 }
 
 // readPrevious returns no cuts if the restore point cannot be read. The records are then bundled again.

@@ -73,7 +73,8 @@ func FuzzBundle(f *testing.F) {
 		}
 		store := remote.NewMemory()
 		must(t, putChecked(t.Context(), store, bundlesFolder(labCluster)+b.name(), data))
-		runs, err := loadRuns(t.Context(), store, labCluster, b, func(run) bool { return true })
+		loaded := selectRuns(t.Context(), store, labCluster, b, func(Bundle, run) bool { return true }).loadBatches(t.Context(), store, labCluster)
+		runs, err := loaded.runs, loaded.err
 		if err != nil && !isDamage(err) {
 			t.Errorf("%v is not reported as damage", err)
 		}

@@ -31,7 +31,7 @@ type patientStore struct {
 	log zerolog.Logger
 	// limit is for how long one read is repeated. Zero means no limit.
 	limit time.Duration
-	// loaded counts the bytes of all reads. While logs are built, expected is about what loaded will reach at most.
+	// loaded counts the bytes of all reads. While logs are built, expected is about what loaded will reach, or 0 if that is not known.
 	loaded, expected atomic.Int64
 	// unreadable has the names of the objects that have used up objectPatience.
 	unreadable sync.Map

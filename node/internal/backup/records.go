@@ -146,31 +146,34 @@ var errNoObject = errors.New("no object has them")
 
 // readBundles passes the runs of all bundles to their readings. It loads several bundles at a time, and uses them in order.
 func (p *Point) readBundles(ctx context.Context, store remote.Store, budget readBudget, all []*reading) error {
-	byID := readingsByID(all)
-	// The loads run while the readings advance, so they choose their runs by a copy.
-	wanting := make(map[metadata.PartitionID]*reading, len(all))
-	for id, r := range byID {
-		wanting[id] = new(*r)
-	}
-	loads := overlap.NewWindow(ctx, overlap.NewBudget(int64(budget)), func(l loadedBundle) error { return l.pass(all, byID) })
-	defer loads.Close()
+	byID, wanted, cluster := readingsByID(all), wantedBy(all), p.image.ClusterID
+	batches := overlap.NewWindow(ctx, overlap.NewBudget(int64(budget)), func(l loadedBundle) error { return l.pass(all, byID) })
+	defer batches.Close()
+	// Only its index says how much of a bundle is wanted, and so how much memory the download needs.
+	indexes := overlap.NewWindow(ctx, overlap.NewBudget(bundlesAhead-1), func(l loadedBundle) error {
+		weight := budget.weightOf(l.downloadBytes(), bundlesAhead)
+		return batches.Start(weight, func(ctx context.Context) loadedBundle { return l.loadBatches(ctx, store, cluster) })
+	})
+	defer indexes.Close()
 	for _, b := range p.bundlesOf(all) {
-		err := loads.Start(budget.weightOf(b.Bytes, bundlesAhead), func(ctx context.Context) loadedBundle {
-			runs, err := loadRuns(ctx, store, p.image.ClusterID, b, func(r run) bool { return wanting[r.id].wants(b, r) })
-			return loadedBundle{b, runs, err}
-		})
+		err := indexes.Start(1, func(ctx context.Context) loadedBundle { return selectRuns(ctx, store, cluster, b, wanted) })
 		if err != nil {
 			return err
 		}
 	}
-	return loads.Finish()
+	if err := indexes.Finish(); err != nil {
+		return err
+	}
+	return batches.Finish()
 }
 
-// loadedBundle is the result of loadRuns.
-type loadedBundle struct {
-	Bundle
-	runs []loadedRun
-	err  error
+// wantedBy returns a function that says whether one of the readings needs a run. It uses copies, so the readings may advance meanwhile.
+func wantedBy(all []*reading) func(Bundle, run) bool {
+	copies := make(map[metadata.PartitionID]*reading, len(all))
+	for _, r := range all {
+		copies[r.PartitionID] = new(*r)
+	}
+	return func(b Bundle, r run) bool { return copies[r.id].wants(b, r) }
 }
 
 func (l loadedBundle) pass(all []*reading, byID map[metadata.PartitionID]*reading) error {

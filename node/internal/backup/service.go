@@ -79,6 +79,8 @@ type Service struct {
 	space   buildSpace
 	// stored counts the bytes of the bundles and restore points that this broker has stored.
 	stored atomic.Int64
+	// bundled is BundledBytes.
+	bundled atomic.Int64
 
 	mu sync.Mutex
 	// hold is the last hold of the high watermarks, for the restore point with the name heldFor.
@@ -127,7 +129,7 @@ func (s *Service) Run(ctx context.Context) {
 }
 
 func (s *Service) writeBundles(ctx context.Context) {
-	b := &bundler{o: &s.o, stored: &s.stored}
+	b := &bundler{o: &s.o, stored: &s.stored, bundled: &s.bundled}
 	for {
 		select {
 		case job := <-s.jobs:
@@ -138,6 +140,9 @@ func (s *Service) writeBundles(ctx context.Context) {
 		}
 	}
 }
+
+// BundledBytes is the size of this broker's bundles that its partitions use, including those of a restore point that is being written.
+func (s *Service) BundledBytes() int64 { return s.bundled.Load() }
 
 var stepCall = rpc.DefineAs[question, answer](rpc.WrappedResult, "backup")
 

@@ -137,7 +137,7 @@ func (s *Service) buildsBelow(number int64) bool {
 	return false
 }
 
-// UndeleteBacklogs returns how many bytes this broker may still have to download, by the name of each topic that is being undeleted.
+// UndeleteBacklogs returns how many bytes this broker has yet to download, by the name of each topic that is being undeleted.
 func (s *Service) UndeleteBacklogs() map[string]int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,15 +9,16 @@ import (
 )
 
 // OfBackup has the bytes that wait for their upload, unless the newest restore point is complete. A busy broker always has some
-// bytes to upload, which is no long operation.
-func OfBackup(image func() *metadata.Image, dueBytes func() int64) Backlogs {
+// bytes to upload, which is no long operation. The records that are too few for an object go into bundles.
+func OfBackup(image func() *metadata.Image, uncopied func() (due, waiting int64), bundled func() int64) Backlogs {
 	return func() map[string]int64 {
 		img := image()
-		isComplete := img.Backup().Newest != "" && img.Backup().Behind == 0
+		isComplete := img.Backup().Records && img.Backup().Behind == 0
 		if isComplete || img.BucketReadOnly() {
 			return nil
 		}
-		return map[string]int64{"": dueBytes()}
+		due, waiting := uncopied()
+		return map[string]int64{"": due + max(waiting-bundled(), 0)}
 	}
 }
 

@@ -33,19 +33,24 @@ func (c *cluster) awaitEstimate(name timeleft.Name) {
 	})
 }
 
+// beginBackupOf writes records of 0.9 MB, and then turns the backup on.
+func (c *cluster) beginBackupOf(records int) {
+	c.CreateTopic("t", 1, 1)
+	producer := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for range records {
+		must(c.t, producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "t", Value: make([]byte, 900_000)}).FirstErr())
+	}
+	c.Stop(1)
+	c.Start(1, "remote.backup.enable=true")
+}
+
 func TestAFirstBackupShowsTheTimeLeft(t *testing.T) {
 	bucket := remote.NewMemory()
 	clustertest.Run(t, clustertest.Options{Nodes: 1, Bucket: bucket, Settings: []string{
 		"http.address=127.0.0.1:9644", "log.segment.bytes=4000000", "remote.log.manager.copy.max.bytes.per.second=500000",
 	}}, func(t *testing.T, inner *clustertest.Cluster) {
 		c := &cluster{inner, t, bucket}
-		c.CreateTopic("t", 1, 1)
-		producer := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
-		for range 160 { // two objects and a little more
-			must(t, producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "t", Value: make([]byte, 900_000)}).FirstErr())
-		}
-		c.Stop(1)
-		c.Start(1, "remote.backup.enable=true")
+		c.beginBackupOf(160) // two objects and a little more
 		name := timeleft.Name{Kind: timeleft.Backup}
 		c.awaitEstimate(name)
 		text, err := c.admin(1, http.MethodPost, "/tier/backup", "")
@@ -54,8 +59,21 @@ func TestAFirstBackupShowsTheTimeLeft(t *testing.T) {
 		if must(t, json.Unmarshal([]byte(text), &written)); written.Uploads == nil {
 			t.Errorf("gregor tier backup gets %s", text)
 		}
-		c.Node(1).AwaitPage("/doctor", "The brokers are uploading older records", " left")
+		c.Node(1).AwaitPage("/doctor", "The backup is incomplete", " left")
 		clustertest.TrueWithin(t, 10*time.Minute, "the end", func() bool { return c.operation(name) == nil })
+	})
+}
+
+// No partition has enough records for an object.
+func TestAFirstRestorePointShowsTheTimeLeft(t *testing.T) {
+	bucket := remote.NewMemory()
+	clustertest.Run(t, clustertest.Options{Nodes: 1, Bucket: bucket, Settings: []string{
+		"http.address=127.0.0.1:9644", "remote.log.manager.copy.max.bytes.per.second=500000",
+	}}, func(t *testing.T, inner *clustertest.Cluster) {
+		c := &cluster{inner, t, bucket}
+		c.beginBackupOf(40)
+		c.awaitEstimate(timeleft.Name{Kind: timeleft.Backup})
+		c.Node(1).AwaitPage("/doctor", "The backup is incomplete", "of 36 MB")
 	})
 }
 
@@ -68,7 +86,7 @@ func TestAnUndeleteShowsTheTimeLeft(t *testing.T) {
 		c := &cluster{inner, t, memory}
 		c.CreateTopic("t", 1, 1)
 		producer := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
-		for range 32 { // bundles
+		for range 96 { // bundles
 			must(t, producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "t", Value: make([]byte, 10_000)}).FirstErr())
 			_, err := c.admin(1, http.MethodPost, "/tier/backup", "")
 			must(t, err)

@@ -118,13 +118,10 @@ func (c *produceCall) prepareForward(ctx context.Context, b *Broker, r *Request,
 	if err := refuseRecords(w.rec.Records, c.req.Acks); err != nil {
 		return err
 	}
-	w.p.AwaitForwarding(ctx)
-	if leader, _ := w.p.Leader(); leader != b.NodeID {
-		if !c.awaitLeadership(r, w.p, kerr.NotLeaderForPartition) {
-			return kerr.NotLeaderForPartition
-		}
-		w.p.AwaitForwarding(ctx)
+	if leader, _ := w.p.Leader(); leader != b.NodeID && !c.awaitLeadership(r, w.p, kerr.NotLeaderForPartition) {
+		return kerr.NotLeaderForPartition
 	}
+	w.p.AwaitForwarding(ctx)
 	// The source accepts any sequence number from a producer that it does not know; see awaitedRetries.
 	batch := sequenceOf(w.rec.Records)
 	if !batch.idempotent || batch.sequence == 0 || w.p.HasProducer(batch.producer, batch.epoch) {

@@ -300,4 +300,10 @@ func TestForwardingWaitsForTheUpgrade(t *testing.T) {
 		must(t, b.Start())
 	}
 	await(t, "forwarding", func(context.Context) error { return followPrints(t, upgraded, "forwards writes", update...) })
+
+	downgraded, controller := waiting[0], waiting[1]
+	must(t, downgraded.Stop())
+	downgraded.Use(older)
+	must(t, downgraded.Launch())
+	poll.AwaitTrue(t, "the older broker stays fenced", func() bool { return strings.Contains(controller.Log(), "the cluster's link forwards writes") })
 }

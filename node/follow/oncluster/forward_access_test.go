@@ -1,6 +1,7 @@
 package oncluster
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -162,5 +163,26 @@ func TestWhatALinkNeverForwards(t *testing.T) {
 		f.wantOffsets(0)
 		_, err := f.move("billing", toGregor)
 		f.rejected(err, "--groups offsets")
+	})
+}
+
+func TestForwardingOutlastsItsConnections(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+		f := &forwarding{following: newFollowing(t, c, append([]string{"connections.max.reauth.ms=3000"}, withLogin...)...)}
+		admin := kadm.NewClient(f.client(f.source, kgo.SASL(plain.Auth{User: "admin", Pass: "pw"}.AsMechanism())))
+		_, err := admin.CreateTopic(f.ctx, 1, 1, nil, "orders")
+		f.must(err)
+		f.add(follow.AddRequest{Forward: true, AcceptedRisks: openRisks, Properties: map[string]string{
+			"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
+			"sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="pw";`,
+		}})
+		f.reaches("orders", 0)
+		// The SASL session expires several times, and then the connection is closed because it is idle.
+		for n, pause := range append(slices.Repeat([]time.Duration{500 * time.Millisecond}, 20), 121*time.Second) {
+			time.Sleep(pause)
+			f.conn = c.Dial(f.here.Addr(""))
+			f.send(oneRecord(), oneRecord())
+			f.wantOffsets(int64(2*n), int64(2*n+1))
+		}
 	})
 }

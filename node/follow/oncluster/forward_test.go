@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -38,6 +39,7 @@ func newForwarding(t *testing.T, c *clustertest.Cluster, topicSettings ...string
 	f.source.CreateTopic("orders", 1, 1, topicSettings...)
 	f.add(follow.AddRequest{Forward: true, AcceptedRisks: openRisks})
 	f.reaches("orders", 0)
+	synctest.Wait() // for the other brokers to apply the link and the topic
 	f.conn = c.Dial(f.here.Addr(""))
 	return f
 }

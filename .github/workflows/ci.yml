@@ -15,19 +15,19 @@ jobs:
       matrix:
         target: [ci, portable, chart, docs, release]
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # upgrade tests build earlier versions, and the version comes from a tag
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.26"
           check-latest: true
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         if: matrix.target == 'ci' || matrix.target == 'release'
         with:
           python-version: "3.11"
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         if: matrix.target == 'ci' || matrix.target == 'docs' || matrix.target == 'release'
         with:
           node-version: "20"
@@ -39,16 +39,34 @@ jobs:
       - run: make ${{ matrix.target }}
         env:
           PLATFORMS: linux/amd64 # the nightly run rehearses the release for all platforms
+  arm:
+    name: make ${{ matrix.target }} on Arm
+    runs-on: ubuntu-24.04-arm # an emulator would not show Arm's memory order
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [test, race-short]
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v7
+        with:
+          go-version: "1.26"
+          check-latest: true
+      - run: make ${{ matrix.target }}
   macos:
     name: make test on macOS
     runs-on: macos-latest
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: stable
       - run: make test
@@ -58,10 +76,10 @@ jobs:
     timeout-minutes: 30
     steps:
       - run: git config --global core.autocrlf false # a test compares the manual's examples with the code
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: stable
       - run: go test ./brokertest ./internal/defaultport

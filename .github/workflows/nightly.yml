@@ -15,11 +15,11 @@ jobs:
       matrix:
         target: [race, test-long, fuzz, explore, simulate, compat, days, connect, twin, vulncheck, release]
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # upgrade tests build earlier versions, and the version comes from a tag
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.26"
           check-latest: true
@@ -28,15 +28,15 @@ jobs:
         with:
           distribution: temurin
           java-version: "17"
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         if: matrix.target == 'release'
         with:
           python-version: "3.11"
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         if: matrix.target == 'release'
         with:
           node-version: "20"
-      - uses: docker/setup-qemu-action@v3 # to start what is built for arm64
+      - uses: docker/setup-qemu-action@v4 # to start what is built for arm64
         if: matrix.target == 'release'
       - name: Install SeaweedFS
         if: matrix.target == 'compat'
@@ -46,7 +46,7 @@ jobs:
       - run: make ${{ matrix.target }}
       - name: Keep the logs of the nodes and the workers
         if: failure() && (matrix.target == 'days' || matrix.target == 'connect')
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.target }}-logs
           path: |

@@ -2,16 +2,21 @@ package embedded;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import java.io.IOException;
+import java.time.Duration;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.acl.AclBindingFilter;
 import org.junit.jupiter.api.Test;
 import org.springframework.kafka.test.EmbeddedKafkaBroker;
 import org.springframework.kafka.test.EmbeddedKafkaZKBroker;
 import org.springframework.kafka.test.context.EmbeddedKafka;
 import org.springframework.kafka.test.core.BrokerAddress;
+import org.springframework.kafka.test.utils.KafkaTestUtils;
 
 @EmbeddedKafka(count = 2, ports = {19192, 19193}, topics = "orders", controlledShutdown = true, adminTimeout = 60)
 class ZooKeeperBrokerTest {
@@ -26,6 +31,23 @@ class ZooKeeperBrokerTest {
         try (Admin admin = Clients.admin(broker.getBrokerAddress(1).toString())) {
             assertNotNull(admin.describeCluster().clusterId().get());
         }
+    }
+
+    @Test
+    void acceptsAFutureTimestamp(EmbeddedKafkaBroker broker) throws Exception {
+        long later = System.currentTimeMillis() + Duration.ofHours(2).toMillis();
+        try (var producer = new KafkaProducer<Integer, String>(KafkaTestUtils.producerProps(broker))) {
+            assertEquals(later, producer.send(new ProducerRecord<>("orders", 0, later, 1, "tea")).get().timestamp());
+        }
+    }
+
+    @Test
+    void leavesNoAddressBehind() {
+        var broker = new EmbeddedKafkaZKBroker(1);
+        broker.afterPropertiesSet();
+        assertEquals(broker.getBrokersAsString(), System.getProperty("spring.kafka.bootstrap-servers"));
+        broker.destroy();
+        assertNull(System.getProperty("spring.kafka.bootstrap-servers"));
     }
 
     @Test

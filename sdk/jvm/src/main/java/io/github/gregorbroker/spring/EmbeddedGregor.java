@@ -87,6 +87,11 @@ public abstract class EmbeddedGregor implements EmbeddedKafkaBroker {
         }
         Map<String, String> settings = new LinkedHashMap<>();
         brokerProperties.forEach((key, value) -> settings.put(key, value.toString().strip()));
+        if (replacesKafka3()) {
+            // Kafka 4 rejects a timestamp that is more than an hour ahead. Kafka 3 has no limit, unless the older setting gives one.
+            String limit = settings.getOrDefault("log.message.timestamp.difference.max.ms", String.valueOf(Long.MAX_VALUE));
+            settings.putIfAbsent("log.message.timestamp.after.max.ms", limit);
+        }
         translate(settings);
         gregor = Broker.builder()
                 .brokers(count)
@@ -97,12 +102,29 @@ public abstract class EmbeddedGregor implements EmbeddedKafkaBroker {
                 .settings(settings.entrySet().stream().map(e -> e.getKey() + "=" + e.getValue()).toArray(String[]::new))
                 .start();
         topics.forEach(name -> gregor.createTopic(name, partitionsPerTopic, count, Map.of()));
-        String property = brokerListProperty == null ? System.getProperty(BROKER_LIST_PROPERTY) : brokerListProperty;
+        String property = addressProperty();
         if (property != null) {
             System.setProperty(property, getBrokersAsString());
         }
         System.setProperty(SPRING_EMBEDDED_KAFKA_BROKERS, getBrokersAsString());
         System.setProperty(SCHEMA_REGISTRY_PROPERTY, gregor.schemaRegistryUrl());
+    }
+
+    /** Only spring-kafka 3, which embeds Kafka 3, has a broker with ZooKeeper. */
+    private static boolean replacesKafka3() {
+        return EmbeddedKafkaBroker.class.getResource("EmbeddedKafkaZKBroker.class") != null;
+    }
+
+    private String addressProperty() {
+        return brokerListProperty == null ? System.getProperty(BROKER_LIST_PROPERTY) : brokerListProperty;
+    }
+
+    /** Removes the system property with this broker's addresses, unless another broker has set the property since. */
+    final void withdrawAddresses() {
+        String property = addressProperty();
+        if (gregor != null && property != null) {
+            System.getProperties().remove(property, getBrokersAsString());
+        }
     }
 
     @Override

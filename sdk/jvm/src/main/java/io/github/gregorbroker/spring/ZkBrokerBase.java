@@ -36,6 +36,13 @@ public abstract class ZkBrokerBase extends EmbeddedGregor {
         return port;
     }
 
+    /** Like Spring's class, and unlike its class for KRaft, this broker does not leave its addresses to later tests. */
+    @Override
+    public synchronized void destroy() {
+        withdrawAddresses();
+        super.destroy();
+    }
+
     /** The addresses of the brokers, in the order of their ids. */
     public BrokerAddress[] getBrokerAddresses() {
         return Stream.of(getBrokersAsString().split(",")).map(BrokerAddress::fromAddress).toArray(BrokerAddress[]::new);

@@ -33,6 +33,8 @@ type Meter struct {
 type recentCounters struct {
 	requests    [kmsg.Fetch + 1]*counter
 	write, read *counter
+	// clientID is nil before the first request, and for a client without an id.
+	clientID *counter
 }
 
 type act struct {
@@ -82,6 +84,9 @@ func (m *Meter) Identify(user, clientID string) {
 	m.clientID = clientID
 	id := ID{NameAt(clientID, m.host), user}
 	if id == m.id {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.last.clientID = nil
 		return
 	}
 	defer m.lockWithTable()()
@@ -108,13 +113,14 @@ func (m *Meter) Request(key kmsg.Key, bytes int) {
 		m.SetSoftware(softwareIn(m.clientID))
 	}
 	m.hasRequests = true
-	if key != kmsg.Produce && key != kmsg.Fetch {
-		m.Add(Requests, apiname.Of(key.Int16()), bytes)
-		return
-	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.counters == nil {
+		return
+	}
+	m.countClientID()
+	if key != kmsg.Produce && key != kmsg.Fetch {
+		m.counter(act{Requests, apiname.Of(key.Int16())}).add(bytes)
 		return
 	}
 	if m.last.requests[key] == nil {
@@ -144,6 +150,9 @@ func (m *Meter) Add(verb Verb, object string, bytes int) {
 		*last = m.counter(act{verb, object})
 	}
 	(*last).add(bytes)
+	if m.last.clientID != nil && (verb == Writes || verb == Reads) {
+		m.last.clientID.bytes += int64(bytes)
+	}
 }
 
 func (c *counter) add(bytes int) {

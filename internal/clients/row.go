@@ -27,12 +27,14 @@ const (
 	// UsesGroup and UsesTransactionalID count the requests with an id. Generated ids share a row, such as "job*".
 	UsesGroup           Verb = "uses-group"
 	UsesTransactionalID Verb = "uses-transactional-id"
+	// UsesClientID counts the requests with a whole client id, which a quota needs, and the bytes of the records written and read.
+	UsesClientID Verb = "uses-client-id"
 	// Requests counts the requests of an API, and their bytes.
 	Requests Verb = "requests"
 )
 
 // Verbs has the order in which an application is described.
-var Verbs = []Verb{Writes, Reads, UsesGroup, UsesTransactionalID, Connects, Runs, Requests}
+var Verbs = []Verb{Writes, Reads, UsesGroup, UsesTransactionalID, UsesClientID, Connects, Runs, Requests}
 
 // PrecisionMs is that of ages, because a count gets its time at the next tick.
 const PrecisionMs = 10_000

@@ -22,6 +22,8 @@ type Table struct {
 	entries map[Key]*entry
 	// others has a row for each verb, which takes the counts that have no room in entries.
 	others map[Verb]*entry
+	// clientIDs has the entries with the client ids of each application, the oldest first.
+	clientIDs map[ID][]*entry
 	// closed has the entries without a connection, the oldest first.
 	closed        list.List
 	topics        map[string]*topicTimes
@@ -51,6 +53,7 @@ func NewTable(rows int, now func() time.Time) *Table {
 	t := &Table{
 		now: now, mostRows: rows, ticked: now(),
 		meters: map[*Meter]struct{}{}, entries: map[Key]*entry{}, others: map[Verb]*entry{}, topics: map[string]*topicTimes{},
+		clientIDs: map[ID][]*entry{},
 	}
 	t.spareCounters.Store(spareCountersPerRow * int64(rows))
 	return t
@@ -134,7 +137,7 @@ func (t *Table) drain(m *Meter, now time.Time) {
 		if c.entry == nil {
 			c.entry = t.hold(Key{m.id, c.verb, c.object}, c.example, now)
 		}
-		if c.count > 0 {
+		if c.count > 0 || c.bytes > 0 {
 			c.entry.absorb(&entry{Row: Row{Usage: Usage{Count: c.count, Bytes: c.bytes}}, newCount: c.count, newBytes: c.bytes, last: now})
 			c.count, c.bytes = 0, 0
 		}
@@ -154,18 +157,24 @@ func (t *Table) hasRoom() bool { return len(t.entries) < t.mostRows || t.closed.
 
 // hold returns the entry in which a connection counts. A new entry displaces no entry that has a connection.
 func (t *Table) hold(k Key, example string, now time.Time) *entry {
+	if k.isClientID() && t.entries[k] == nil && !t.admitsClientID(k.ID) {
+		k.Object = Other
+	}
 	e := t.entries[k]
 	switch {
 	case e == nil && !t.hasRoom():
 		e = t.other(k.Verb)
 	case e == nil:
 		if len(t.entries) == t.mostRows {
-			oldest := t.closed.Remove(t.closed.Front()).(*entry)
-			delete(t.entries, oldest.Key)
+			oldest := t.closed.Front().Value.(*entry)
+			t.remove(oldest)
 			t.other(oldest.Verb).absorb(oldest)
 		}
 		e = &entry{Row: Row{Key: k, Example: example}, last: now}
 		t.entries[k] = e
+		if k.isClientID() {
+			t.clientIDs[k.ID] = append(t.clientIDs[k.ID], e)
+		}
 	case e.inClosed != nil:
 		t.closed.Remove(e.inClosed)
 		e.inClosed = nil
@@ -179,9 +188,20 @@ func (t *Table) release(e *entry) {
 	switch {
 	case e.Open > 0 || e.Name == Other:
 	case e.Count <= 0:
-		delete(t.entries, e.Key)
+		t.remove(e)
 	default:
 		e.inClosed = t.closed.PushBack(e)
+	}
+}
+
+// remove deletes an entry that has no connection.
+func (t *Table) remove(e *entry) {
+	delete(t.entries, e.Key)
+	if e.inClosed != nil {
+		t.closed.Remove(e.inClosed)
+	}
+	if e.isClientID() {
+		t.forgetClientID(e)
 	}
 }
 

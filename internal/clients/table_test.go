@@ -83,9 +83,9 @@ func TestRowsOfAConnection(t *testing.T) {
 	m.Request(kmsg.Fetch, 50)
 	m.Use(UsesGroup, "job-1")
 	m.Use(UsesGroup, "job-2")
-	want("shop connects h 1/1, shop requests Fetch 1/1, shop runs lib 1 1/1, shop uses-group job* 1/2")
+	want("shop connects h 1/1, shop requests Fetch 1/1, shop runs lib 1 1/1, shop uses-client-id shop-1 1/1, shop uses-group job* 1/2")
 	m.Identify("User:ann", "crm")
-	want("crm connects h 1/1, crm runs lib 1 1/1, shop connects h 0/1, shop requests Fetch 0/1, shop runs lib 1 0/1, shop uses-group job* 0/2")
+	want("crm connects h 1/1, crm runs lib 1 1/1, shop connects h 0/1, shop requests Fetch 0/1, shop runs lib 1 0/1, shop uses-client-id shop-1 0/1, shop uses-group job* 0/2")
 	for _, rate := range []float64{5, 0} {
 		now = now.Add(10 * time.Second)
 		table.Tick()
@@ -191,5 +191,28 @@ func TestCountingAllocatesNothing(t *testing.T) {
 	})
 	if allocations > 0 {
 		t.Errorf("%v allocations", allocations)
+	}
+}
+
+func TestClientIDsAreBoundedForEachApplication(t *testing.T) {
+	table := NewTable(2*mostClientIDs, time.Now)
+	usage := func(id string) Usage {
+		return Application{Rows: table.Rows(Filter{Object: id})}.Sum(UsesClientID)
+	}
+	connect(table, "nightly").Close()
+	busy := connect(table, "eu-west-1-billing")
+	table.Tick()
+	busy.Add(Reads, "orders", 700) // the response to a long poll
+	for i := range 1000 {
+		connect(table, fmt.Sprint("eu-west-", i)).Close()
+	}
+	if usage("eu-west-1-billing").Bytes != 700 || usage("nightly").Count != 1 || usage("eu-west-999").Count != 1 || usage("eu-west-0").Count != 0 {
+		t.Errorf("after many short connections: %+v", table.Rows(Filter{}))
+	}
+	for i := range mostClientIDs + 4 {
+		connect(table, fmt.Sprint("eu-west-2-", i))
+	}
+	if got := usage(Other); got.Open != 5 {
+		t.Errorf("the connections beyond the limit: %+v", got)
 	}
 }

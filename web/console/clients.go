@@ -102,6 +102,7 @@ var usageTables = map[clients.Verb]usageTable{
 	clients.Reads:               {Title: "Reads", Column: "Topic"},
 	clients.UsesGroup:           {Title: "Groups", Column: "Group", Counts: "Requests"},
 	clients.UsesTransactionalID: {Title: "Transactions", Column: "Transactional id", Counts: "Requests"},
+	clients.UsesClientID:        {Title: "Client ids", Column: "Client id", Counts: "Requests"},
 	clients.Connects:            {Title: "Hosts", Column: "Address", Counts: "Connects"},
 	clients.Runs:                {Title: "Software", Column: "Library", Counts: "Connects"},
 	clients.Requests:            {Title: "Requests", Column: "API", Counts: "Requests"},

@@ -28,7 +28,7 @@ func (v Viewer) sees(principal string) bool { return v.seesOthers || principal =
 func (v Viewer) row(r clients.Row) (_ clients.Row, visible bool) {
 	var kind metadata.ACLResourceType
 	switch r.Verb {
-	case clients.Connects, clients.Runs, clients.Requests:
+	case clients.Connects, clients.Runs, clients.Requests, clients.UsesClientID:
 		return r, v.sees(r.User)
 	case clients.Writes, clients.Reads:
 		kind = metadata.ACLTopic

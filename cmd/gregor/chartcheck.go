@@ -183,8 +183,12 @@ type clusterView struct {
 
 // awaitView asks until a controller tells the duties, so that an election or a restart does not pass for a cluster that is down.
 func awaitView(ctx context.Context, addresses []string, timeout time.Duration) clusterView {
+	eachAttempt := chartAskTimeout
+	if timeout > 0 { // 0 asks once
+		eachAttempt = min(eachAttempt, timeout)
+	}
 	for began, ready := time.Now(), false; ; cli.Pause(ctx, chartAskPause) {
-		view := askControllers(ctx, addresses)
+		view := askControllers(ctx, addresses, eachAttempt)
 		ready = ready || view.ready
 		if view.ready = ready; len(view.duties) > 0 || time.Since(began) >= timeout || ctx.Err() != nil {
 			return view
@@ -192,14 +196,14 @@ func awaitView(ctx context.Context, addresses []string, timeout time.Duration) c
 	}
 }
 
-func askControllers(ctx context.Context, addresses []string) (view clusterView) {
-	ctx, cancel := context.WithTimeout(ctx, chartAskTimeout)
+func askControllers(ctx context.Context, addresses []string, timeout time.Duration) (view clusterView) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for _, address := range addresses {
 		all.Go(func() {
-			_, unready := askReady(ctx, address)
+			_, unready := askHealth(ctx, address, stateReady)
 			duties, err := askDuties(ctx, address)
 			mu.Lock()
 			defer mu.Unlock()

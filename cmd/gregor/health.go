@@ -17,6 +17,7 @@ import (
 func newHealthCommand() *cobra.Command {
 	var flags configFlags
 	var timeout time.Duration
+	var live bool
 	cmd := &cobra.Command{
 		Use:   "health [server.properties]",
 		Short: "Check whether the broker is ready",
@@ -29,17 +30,30 @@ func newHealthCommand() *cobra.Command {
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
-			report, err := askReady(ctx, values.String("http.address"))
+			state := stateReady
+			if live {
+				state = stateLive
+			}
+			report, err := askHealth(ctx, values.String("http.address"), state)
 			fmt.Fprint(cmd.OutOrStdout(), report)
 			return err
 		},
 	}
 	flags.register(cmd)
 	cmd.Flags().DurationVar(&timeout, "timeout", 2*time.Second, "how long to wait for a response")
+	cmd.Flags().BoolVar(&live, "live", false, "ask /livez, which also passes while the node waits for a quorum; for Docker Swarm")
 	return cmd
 }
 
-func askReady(ctx context.Context, address string) (string, error) {
+// healthState is what a health check asks about.
+type healthState struct{ name, route string }
+
+var (
+	stateReady = healthState{"ready", "/readyz"}
+	stateLive  = healthState{"live", "/livez"}
+)
+
+func askHealth(ctx context.Context, address string, state healthState) (string, error) {
 	if address == "" {
 		return "", errors.New("http.address is empty: the broker serves no health checks")
 	}
@@ -50,7 +64,7 @@ func askReady(ctx context.Context, address string) (string, error) {
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(host, port)+"/readyz?verbose", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(host, port)+state.route+"?verbose", nil)
 	if err != nil {
 		return "", err
 	}
@@ -65,7 +79,7 @@ func askReady(ctx context.Context, address string) (string, error) {
 		return "", err
 	}
 	if resp.StatusCode != http.StatusOK {
-		return string(body), errors.New("not ready: " + strings.TrimSpace(resp.Status))
+		return string(body), fmt.Errorf("not %s: %s", state.name, strings.TrimSpace(resp.Status))
 	}
 	return string(body), nil
 }

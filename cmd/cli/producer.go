@@ -3,8 +3,9 @@ package cli
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
-	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,6 +27,9 @@ type Producer struct {
 	batch        atomic.Int32
 	largestBatch int32
 	sized        sync.Once
+	// retention is 0 if it is unknown, or if the topic deletes no record for its timestamp.
+	retention time.Duration
+	deadlines deadlines
 	// unfinished counts the records whose callback has not returned, and finished signals that the count has reached 0. The client's
 	// Flush does not wait for a record that the client rejects at once, for example because of its topic's name.
 	unfinished atomic.Int64
@@ -46,10 +50,11 @@ func NewProducer(props Properties, topic string, dial func(opts ...kgo.Opt) (*kg
 	opts, err := props.ProducerOptions()
 	whole, badLimit := props.MaxRequestSize()
 	batch, badBatch := props.Number("batch.size", 16<<10)
-	if err := cmp.Or(err, badLimit, badBatch); err != nil {
+	timeout, badTimeout := props.deliveryTimeout()
+	if err := cmp.Or(err, badLimit, badBatch, badTimeout); err != nil {
 		return nil, err
 	}
-	p := &Producer{topic: topic, rejections: newRejections(), finished: make(chan struct{}, 1)}
+	p := &Producer{topic: topic, deadlines: deadlines{timeout: timeout}, rejections: newRejections(), finished: make(chan struct{}, 1)}
 	p.batch.Store(int32(min(max(batch, smallestBatch), int64(whole))))
 	if p.largestBatch = p.batch.Load(); props["batch.size"] == "" {
 		p.largestBatch = min(bulkBatch, whole)
@@ -64,10 +69,10 @@ func NewProducer(props Properties, topic string, dial func(opts ...kgo.Opt) (*kg
 	return p, err
 }
 
-// fitBatches keeps batches within the topic's max.message.bytes, because the client cannot split
+// readSettings notes the retention, and keeps batches within the topic's max.message.bytes, because the client cannot split
 // one that was refused. If the broker does not tell, batch.size stays.
-func (p *Producer) fitBatches(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+func (p *Producer) readSettings(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, min(5*time.Second, p.deadlines.timeout))
 	defer cancel()
 	// This creates the topic where the first record would.
 	req := kmsg.NewPtrMetadataRequest()
@@ -83,13 +88,25 @@ func (p *Producer) fitBatches(ctx context.Context) {
 		return // asking would leave a denial in the audit log
 	}
 	topics, _ := kadm.NewClient(p.alone).DescribeTopicConfigs(ctx, p.topic)
+	settings := Properties{}
 	for _, topic := range topics {
 		for _, c := range topic.Configs {
-			if limit, err := strconv.ParseInt(c.MaybeValue(), 10, 32); c.Key == "max.message.bytes" && err == nil {
-				p.batch.Store(min(p.largestBatch, int32(limit)))
-			}
+			settings[c.Key] = c.MaybeValue()
 		}
 	}
+	if limit, err := settings.Number("max.message.bytes", -1); err == nil && limit >= 0 {
+		p.batch.Store(int32(min(int64(p.largestBatch), limit)))
+	}
+	expires := strings.Contains(settings["cleanup.policy"], "delete") && settings["message.timestamp.type"] != "LogAppendTime"
+	if ms, err := settings.Number("retention.ms", -1); err == nil && expires && ms > 0 && ms < math.MaxInt64/int64(time.Millisecond) {
+		p.retention = time.Duration(ms) * time.Millisecond
+	}
+}
+
+// Retention is the age of a timestamp from which the topic may delete its record. It is 0 if there is no such age, or if it is unknown.
+func (p *Producer) Retention(ctx context.Context) time.Duration {
+	p.sized.Do(func() { p.readSettings(ctx) })
+	return p.retention
 }
 
 // sizeOf is at least what a record takes in a batch that has no other.
@@ -105,11 +122,11 @@ func sizeOf(r *kgo.Record) int {
 // Send writes a record, and has done called when it is written or lost. Records that were
 // sent are not taken back when ctx ends.
 func (p *Producer) Send(ctx context.Context, r *kgo.Record, done func(*kgo.Record, error)) {
-	p.sized.Do(func() { p.fitBatches(ctx) })
+	p.sized.Do(func() { p.readSettings(ctx) })
 	if batch := int(p.batch.Load()); sizeOf(r) <= batch && batch >= smallestBatch {
 		p.unfinished.Add(1)
-		p.client.Produce(context.WithoutCancel(ctx), r, func(r *kgo.Record, err error) {
-			done(r, p.rejections.explain(r, err))
+		p.client.Produce(p.deadlines.next(), r, func(r *kgo.Record, err error) {
+			done(r, p.rejections.explain(r, asTimeout(err)))
 			p.finishOne()
 		})
 		return
@@ -119,8 +136,8 @@ func (p *Producer) Send(ctx context.Context, r *kgo.Record, done func(*kgo.Recor
 		done(r, err)
 		return
 	}
-	err := p.alone.ProduceSync(context.WithoutCancel(ctx), r).FirstErr()
-	done(r, p.rejections.explain(r, err))
+	err := p.alone.ProduceSync(p.deadlines.next(), r).FirstErr()
+	done(r, p.rejections.explain(r, asTimeout(err)))
 }
 
 func (p *Producer) finishOne() {

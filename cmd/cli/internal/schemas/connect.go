@@ -75,6 +75,9 @@ func Open(props cli.Properties, timeout time.Duration) (*Registry, error) {
 		Transport:     &http.Transport{DialTLSContext: dialTLS, DisableKeepAlives: true},
 		CheckRedirect: noRedirect,
 	}}
+	if props[RetriesProperty] == "" { // a user who names a number of retries gets all of them
+		transport.retryFor = timeout
+	}
 	var hosts []string
 	for _, u := range urls {
 		hosts = append(hosts, u.Host)

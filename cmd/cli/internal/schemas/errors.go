@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -39,6 +40,8 @@ func (e *requestError) Error() string {
 	switch response, responded := errors.AsType[*sr.ResponseError](e.cause); {
 	case secure.Refused(e.cause):
 		return fmt.Sprintf("the schema registry at %s: %v; its TLS settings begin with %sssl", e.host, e.cause, propertyPrefix)
+	case errors.Is(e.cause, context.DeadlineExceeded):
+		return fmt.Sprintf("the schema registry at %s did not respond in time (--timeout)", e.host)
 	case responded && response.StatusCode == http.StatusUnauthorized:
 		return fmt.Sprintf("the schema registry at %s needs valid credentials: name it with --registry, and set basic.auth.user.info=USER:PASSWORD in the client file", e.host)
 	case responded && response.ErrorCode == 0: // the body may be a whole web page

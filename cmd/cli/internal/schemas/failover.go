@@ -29,6 +29,8 @@ type failover struct {
 	client    *http.Client
 	addresses []*url.URL
 	retries   int
+	// retryFor is the time after which no further round begins, or 0 for no limit.
+	retryFor time.Duration
 	// working is the index of the address that responded last, so that a lost machine costs only one timeout.
 	working atomic.Int32
 }
@@ -38,6 +40,7 @@ func (f *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 	pause := backoff.Backoff{First: firstPause, Longest: longestPause}
 	first, count := int(f.working.Load()), len(f.addresses)
 	mayRecover := false
+	began := time.Now()
 	for attempt := 0; ; attempt++ {
 		index := (first + attempt) % count
 		resp, err := f.send(req, f.addresses[index])
@@ -46,15 +49,19 @@ func (f *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 			return resp, nil
 		}
 		mayRecover = mayRecover || !secure.Refused(err)
-		endsRound := attempt%count == count-1
-		if endsRound && (attempt/count >= f.retries || !mayRecover) {
-			return resp, err
+		var wait time.Duration
+		if endsRound := attempt%count == count-1; endsRound {
+			wait = pause.Next()
+			outOfTime := f.retryFor > 0 && time.Since(began)+wait >= f.retryFor
+			if attempt/count >= f.retries || !mayRecover || outOfTime {
+				return resp, err
+			}
 		}
 		if err == nil {
 			_ = resp.Body.Close() // only the last response is reported
 		}
-		if endsRound && pause.Wait(req.Context()) != nil {
-			return nil, req.Context().Err()
+		if err := backoff.Sleep(req.Context(), wait); err != nil {
+			return nil, err
 		}
 	}
 }

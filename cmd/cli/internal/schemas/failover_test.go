@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // scriptedRegistry responds with one status after the other. 0 is a broken connection.
@@ -47,6 +48,27 @@ func TestRequestsAreRepeatedAtAllAddresses(t *testing.T) {
 			if err != nil || resp.StatusCode != step.statuses[len(step.statuses)-1] || registry.hosts != step.hosts {
 				t.Errorf("%v: asked %s, and got %v, %v", step.statuses, registry.hosts, resp, err)
 			}
+		}
+	})
+}
+
+// hungRegistry counts its requests, and responds to none.
+type hungRegistry struct{ requests int }
+
+func (h *hungRegistry) RoundTrip(req *http.Request) (*http.Response, error) {
+	h.requests++
+	<-req.Context().Done()
+	return nil, req.Context().Err()
+}
+
+func TestRetriesEndWithTheTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		addresses, _ := ParseURLs("a,b")
+		registry := &hungRegistry{}
+		f := &failover{addresses: addresses, retries: defaultRetries, retryFor: time.Second, client: &http.Client{Transport: registry, Timeout: time.Second}}
+		began := time.Now()
+		if _, err := (&http.Client{Transport: f}).Get("http://a/subjects"); err == nil || registry.requests != 2 || time.Since(began) != 2*time.Second {
+			t.Errorf("%d requests in %v: %v", registry.requests, time.Since(began), err)
 		}
 	})
 }

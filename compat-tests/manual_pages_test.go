@@ -61,14 +61,14 @@ func TestTaskPages(t *testing.T) {
 	for _, page := range []string{"topics.md", "consumer-groups.md", "quotas.md", "log.md", "emergencies/cannot-connect.md"} {
 		script += strings.Join(fencedBlocks(t, page, "sh"), "")
 	}
-	script = regexp.MustCompile(`gregor (produce|consume|group|topic) .*`).ReplaceAllString(script, "$0 -b localhost:9092")
+	script = regexp.MustCompile(`gregor (produce|consume|group|topic|quota) .*`).ReplaceAllString(script, "$0 -b localhost:9092")
 	out := runPage(t, t.TempDir(), gregorDirectory(t), strings.ReplaceAll(script, "9092", port))
 	for _, want := range []string{
 		`retention\.ms .*259200000`,
 		`billing +invoices +0 +3 +5 +2 `,
 		`\ninvoices +0 +3 +0\n`,
 		`billing +invoices +0 +1\b`,
-		`'alice'.*consumer_byte_rate=2000000`,
+		`alice .*consumer_byte_rate +2 MB/s`,
 		`\n1 +localhost +` + port,
 	} {
 		if !regexp.MustCompile(want).MatchString(out) {

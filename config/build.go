@@ -3,11 +3,10 @@ package config
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"sort"
 	"strings"
-	"unicode"
 
+	"github.com/gregor-broker/gregor/internal/spelling"
 	"github.com/gregor-broker/gregor/internal/topicrule"
 )
 
@@ -358,7 +357,7 @@ func (b *builder) unknown(s Source, o Origin, name string) {
 // nearest is the known key that was meant, "" where none is near. The shorter the
 // name, the fewer letters may be wrong.
 func nearest(name string) string {
-	plain, prefix := plainName(name), ""
+	plain, prefix := spelling.Plain(name), ""
 	if parts := strings.SplitN(plain, ".", 4); len(parts) == 4 && strings.HasPrefix(plain, "listener.name.") {
 		prefix, plain = strings.Join(parts[:3], ".")+".", parts[3]
 	}
@@ -367,7 +366,7 @@ func nearest(name string) string {
 		if lowest := strings.ReplaceAll(brokerKeys[i].Name, ".max.", ".min."); lowest == plain && lowest != brokerKeys[i].Name {
 			continue // nobody confuses these by a slip; consumers have such a key
 		}
-		if d := distance(plain, brokerKeys[i].Name, dist); d < dist {
+		if d := spelling.Distance(plain, brokerKeys[i].Name, dist); d < dist {
 			best, dist = brokerKeys[i].Name, d
 		}
 	}
@@ -375,47 +374,6 @@ func nearest(name string) string {
 		best = prefix + best
 	}
 	return best
-}
-
-// plainName is a name without what people add to it: capital letters, and other
-// signs between the words.
-func plainName(name string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case r == '_' || r == '-' || unicode.IsSpace(r):
-			return '.'
-		case !unicode.IsPrint(r):
-			return -1
-		}
-		return unicode.ToLower(r)
-	}, name)
-}
-
-// distance is the edit distance of two names, or at least limit.
-func distance(a, b string, limit int) int {
-	if d := len(a) - len(b); d >= limit || -d >= limit {
-		return limit
-	}
-	prev := make([]int, len(b)+1)
-	for j := range prev {
-		prev[j] = j
-	}
-	for i := 1; i <= len(a); i++ {
-		cur := make([]int, len(b)+1)
-		cur[0] = i
-		for j := 1; j <= len(b); j++ {
-			cost := 1
-			if a[i-1] == b[j-1] {
-				cost = 0
-			}
-			cur[j] = min(prev[j]+1, cur[j-1]+1, prev[j-1]+cost)
-		}
-		if slices.Min(cur) >= limit {
-			return limit
-		}
-		prev = cur
-	}
-	return prev[len(b)]
 }
 
 func sortedKeys[V any](m map[string]V) []string {

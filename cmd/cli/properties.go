@@ -12,12 +12,14 @@ import (
 // Properties are those of Kafka's clients.
 type Properties map[string]string
 
-// Load reads a file of properties and resolves its config.providers; none for an empty path.
+// Load reads a file of properties and resolves its config.providers; none for an empty path. It trims the values of client
+// properties other than passwords, and warns of keys that seem misspelt.
 func (s *Session) Load(path string) (Properties, error) {
 	props, err := s.LoadVerbatim(path)
 	if err != nil {
 		return nil, err
 	}
+	s.tidy(path, props)
 	return s.resolve(props)
 }
 
@@ -51,7 +53,7 @@ func (p Properties) Number(key string, otherwise int64) (int64, error) {
 
 // effectiveKeys are the properties that the commands read, beside those under effectivePrefixes.
 var (
-	effectiveKeys = strings.Fields(`bootstrap.servers client.id client.rack security.protocol
+	effectiveKeys = strings.Fields(`bootstrap.servers metadata.broker.list client.id client.rack security.protocol
 		acks batch.size compression.type delivery.timeout.ms enable.idempotence linger.ms max.request.size partitioner.class
 		auto.commit.interval.ms auto.offset.reset enable.auto.commit fetch.max.bytes fetch.max.wait.ms fetch.min.bytes
 		group.id group.instance.id group.protocol group.remote.assignor heartbeat.interval.ms isolation.level

@@ -125,15 +125,15 @@ var layers = map[string]layer{
 		third: []string{"github.com/twmb/franz-go/pkg/sasl", kgo, kadm, kmsg, kerr, "golang.org/x/text"},
 	},
 	"cmd/cli/short": {
-		ours:  []string{"cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "broker/source", "coordinator/records", "metadata", "metadata/balance", "node/follow", "protocol"},
-		third: []string{kgo, kadm, kmsg, kerr, cobra, sr, xsys, xtext},
+		ours:  []string{"cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "cmd/cli/internal/requests", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "broker/source", "coordinator/records", "metadata", "metadata/balance", "node/follow", "protocol"},
+		third: []string{kgo, kadm, kmsg, kerr, cobra, sr, xsys, xtext, "golang.org/x/term"},
 	},
 	"cmd/cli/internal/schemas": {
-		ours:  []string{"auth", "broker/secure", "cmd/cli", "web/registry", "web/registry/avro", "web/registry/decode", "web/registry/jsonschema", "web/registry/protobuf"},
+		ours:  []string{"auth", "broker/secure", "cmd/cli", "cmd/cli/internal/jsonfile", "web/registry", "web/registry/avro", "web/registry/decode", "web/registry/jsonschema", "web/registry/protobuf"},
 		third: []string{sr, protocompile},
 	},
 	"cmd/cli/...": {
-		ours:  []string{"auth", "cmd/cli", "cmd/cli/internal/reset", "coordinator/records", "metadata", "protocol"},
+		ours:  []string{"auth", "cmd/cli", "cmd/cli/internal/jsonfile", "cmd/cli/internal/requests", "cmd/cli/internal/reset", "coordinator/records", "metadata", "protocol"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra},
 	},
 	"broker": {
@@ -209,6 +209,8 @@ var layers = map[string]layer{
 	"internal/backoff":       {},
 	"internal/outcome":       {third: []string{kerr}},
 	"internal/offsetreset":   {third: []string{kerr, kmsg}},
+	"internal/notation":      {ours: []string{"internal/offsetreset"}},
+	"internal/spelling":      {},
 	"internal/recordjson":    {third: []string{"github.com/go-json-experiment/json"}},
 	"internal/pace":          {},
 	"internal/timeleft":      {},

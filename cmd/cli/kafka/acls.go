@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 	"github.com/gregor-broker/gregor/internal/aclcheck"
 )
 
@@ -107,7 +107,7 @@ func runACLs(ctx context.Context, c *call) error {
 	defer end()
 	switch {
 	case c.has("add"):
-		warnOfIdleEntries(c, wanted, namesGroup(wanted) && readsGroups(ctx, admin))
+		warnOfIdleEntries(ctx, c, admin, wanted)
 		return addACLs(ctx, c, admin, wanted)
 	case c.has("remove"):
 		return removeACLs(ctx, c, admin, wanted)
@@ -216,17 +216,18 @@ func (c *call) rules() ([]rules, error) {
 	}
 	var operations []kmsg.ACLOperation
 	for _, text := range given {
-		o, err := parseOperation(strings.TrimSpace(text))
+		o, err := requests.ParseOperation(strings.TrimSpace(text))
 		if err != nil {
 			return nil, wrongArgument("Unknown operation: %s", text)
 		}
 		operations = append(operations, o)
 	}
+	role := requests.Role{Producer: c.has("producer"), Idempotent: c.has("idempotent"), Consumer: c.has("consumer")}
 	var out []rules
 	for _, r := range all {
 		may := operations
 		if c.given("producer", "consumer") > 0 {
-			if may = c.needed(r.kind); may == nil {
+			if may = role.Operations(r.kind); may == nil {
 				continue
 			}
 		}
@@ -242,39 +243,6 @@ func (c *call) rules() ([]rules, error) {
 		out = append(out, one)
 	}
 	return out, nil
-}
-
-// needed are the operations of a producer, a consumer or both.
-func (c *call) needed(kind kmsg.ACLResourceType) (out []kmsg.ACLOperation) {
-	if c.has("producer") {
-		switch kind {
-		case kmsg.ACLResourceTypeTopic:
-			out = append(out, kmsg.ACLOperationCreate, kmsg.ACLOperationDescribe, kmsg.ACLOperationWrite)
-		case kmsg.ACLResourceTypeTransactionalId:
-			out = append(out, kmsg.ACLOperationDescribe, kmsg.ACLOperationWrite)
-		case kmsg.ACLResourceTypeCluster:
-			if c.has("idempotent") {
-				out = append(out, kmsg.ACLOperationIdempotentWrite)
-			}
-		}
-	}
-	if c.has("consumer") {
-		switch kind {
-		case kmsg.ACLResourceTypeTopic:
-			out = append(out, kmsg.ACLOperationDescribe, kmsg.ACLOperationRead)
-		case kmsg.ACLResourceTypeGroup:
-			out = append(out, kmsg.ACLOperationRead)
-		}
-	}
-	slices.Sort(out)
-	return slices.Compact(out)
-}
-
-func parseOperation(name string) (kmsg.ACLOperation, error) {
-	if strings.EqualFold(strings.ReplaceAll(name, "_", ""), "TwoPhaseCommit") {
-		return aclcheck.TwoPhaseCommit, nil
-	}
-	return kmsg.ParseACLOperation(name)
 }
 
 // entries are the rules for everybody whom the options name, from everywhere they say.
@@ -312,21 +280,12 @@ func texts[T fmt.Stringer](all []T) (out []string) {
 
 // found asks for the rules that a resource has. The type "any" stands for all resources.
 func found(ctx context.Context, admin *cli.Admin, r resource) ([]rules, error) {
-	req := kmsg.NewPtrDescribeACLsRequest()
-	req.ResourceType, req.ResourcePatternType = r.kind, r.pattern
-	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	if r.kind != kmsg.ACLResourceTypeAny {
-		req.ResourceName = &r.name
-	}
-	resp, err := req.RequestWith(ctx, admin)
-	if err == nil {
-		err = cli.Refusal(resp.ErrorCode, resp.ErrorMessage)
-	}
+	resources, err := requests.FindACLs(ctx, admin, r.kind, r.name, r.pattern)
 	if err != nil {
 		return nil, executionFailed(err)
 	}
 	var out []rules
-	for _, one := range resp.Resources {
+	for _, one := range resources {
 		of := rules{of: resource{one.ResourceType, one.ResourceName, one.ResourcePatternType}}
 		for _, a := range one.ACLs {
 			of.all = append(of.all, rule{a.Principal, a.Host, a.Operation, a.PermissionType})
@@ -377,21 +336,26 @@ func printACLs(c *call, all []rules, principal string) {
 
 // warnOfIdleEntries tells of options that are taken and then apply to nobody. A denial of that kind leaves
 // open what was to be shut.
-func warnOfIdleEntries(c *call, wanted []rules, readsGroups bool) {
+func warnOfIdleEntries(ctx context.Context, c *call, admin *cli.Admin, wanted []rules) {
 	for _, side := range []string{"allow", "deny"} {
 		if c.has(side+"-host") && !c.has(side+"-principal") {
 			fmt.Fprintf(c.Err, "warning: --%s-host has no effect without --%[1]s-principal\n", side)
 		}
 	}
-	warned := map[aclcheck.Problem]bool{}
+	var acls []requests.ACL
 	for _, w := range wanted {
-		for _, one := range w.all {
-			if p := aclcheck.Check(one.on(w.of), auth.MisspeltName, readsGroups); p.Text != "" && !warned[p] {
-				warned[p] = true
-				fmt.Fprintln(c.Err, "warning:", p.Text)
-			}
-		}
+		acls = append(acls, w.acls()...)
 	}
+	for _, problem := range requests.ACLProblems(ctx, admin, acls) {
+		fmt.Fprintln(c.Err, "warning:", problem.Text)
+	}
+}
+
+func (r rules) acls() (acls []requests.ACL) {
+	for _, one := range r.all {
+		acls = append(acls, one.on(r.of))
+	}
+	return acls
 }
 
 func (r rule) on(of resource) kmsg.CreateACLsRequestCreation {
@@ -407,7 +371,7 @@ func addACLs(ctx context.Context, c *call, admin *cli.Admin, wanted []rules) err
 		if err != nil {
 			return err
 		}
-		req := kmsg.NewPtrCreateACLsRequest()
+		var creations []requests.ACL
 		var fresh []rule
 		for _, one := range w.all {
 			if slices.ContainsFunc(there, func(r rules) bool { return slices.Contains(r.all, one) }) {
@@ -415,20 +379,14 @@ func addACLs(ctx context.Context, c *call, admin *cli.Admin, wanted []rules) err
 				continue
 			}
 			fresh = append(fresh, one)
-			req.Creations = append(req.Creations, one.on(w.of))
+			creations = append(creations, one.on(w.of))
 		}
 		if len(fresh) == 0 {
 			continue
 		}
 		fmt.Fprintf(c.Out, "Adding ACLs for resource `%s`: \n \t%s\n\n", w.of, strings.Join(texts(fresh), "\n\t"))
-		resp, err := req.RequestWith(ctx, admin)
-		if err != nil {
-			return err
-		}
-		for _, r := range resp.Results {
-			if err := cli.Refusal(r.ErrorCode, r.ErrorMessage); err != nil {
-				return executionFailed(err)
-			}
+		if _, err := requests.AddACLs(ctx, admin, creations); err != nil {
+			return executionFailed(err)
 		}
 	}
 	return nil
@@ -451,26 +409,14 @@ func removeACLs(ctx context.Context, c *call, admin *cli.Admin, wanted []rules) 
 				continue
 			}
 		}
-		req := kmsg.NewPtrDeleteACLsRequest()
-		for _, one := range append(slices.Clip(w.all), rule{operation: kmsg.ACLOperationAny, permission: kmsg.ACLPermissionTypeAny})[:max(len(w.all), 1)] {
-			f := kmsg.NewDeleteACLsRequestFilter()
-			f.ResourceType, f.ResourceName, f.ResourcePatternType = w.of.kind, &w.of.name, w.of.pattern
-			f.Operation, f.PermissionType = one.operation, one.permission
-			if one.principal != "" {
-				f.Principal, f.Host = &one.principal, &one.host
-			}
-			req.Filters = append(req.Filters, f)
+		if len(w.all) == 0 {
+			w.all = []rule{{operation: kmsg.ACLOperationAny, permission: kmsg.ACLPermissionTypeAny}}
 		}
-		resp, err := req.RequestWith(ctx, admin)
+		matched, err := requests.RemoveACLs(ctx, admin, w.acls())
 		if err != nil {
-			return err
+			return executionFailed(err)
 		}
-		for _, r := range resp.Results {
-			if err := cli.Refusal(r.ErrorCode, r.ErrorMessage); err != nil {
-				return executionFailed(err)
-			}
-		}
-		if !slices.ContainsFunc(resp.Results, func(r kmsg.DeleteACLsResponseResult) bool { return len(r.MatchingACLs) > 0 }) {
+		if len(matched) == 0 {
 			fmt.Fprintf(c.Err, "warning: nothing was removed from `%s`; the principal, host and operation must be as --list shows them\n", w.of)
 		}
 	}

@@ -15,12 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
-)
-
-var (
-	clientQuotas = []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate"}
-	ipQuotas     = []string{"connection_creation_rate"}
-	mechanisms   = map[string]kadm.ScramMechanism{"SCRAM-SHA-256": kadm.ScramSha256, "SCRAM-SHA-512": kadm.ScramSha512}
+	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 )
 
 // quotaKinds are what the protocol calls users, clients and addresses.
@@ -29,15 +24,15 @@ var quotaKinds = map[string]string{"users": "user", "clients": "client-id", "ips
 // alterQuotas changes the quotas of users, clients and addresses, or users' passwords.
 func alterQuotas(ctx context.Context, admin *cli.Admin, t *target, add map[string]string, remove []string) error {
 	ofUser := len(t.kinds) == 1 && t.kinds[0] == "users"
-	known := clientQuotas
+	known := requests.ClientQuotas
 	if t.kinds[0] == "ips" {
-		known = ipQuotas
+		known = requests.IPQuotas
 	}
 	quota, password := false, false
 	for verb, keys := range map[string][]string{"added": slices.Sorted(maps.Keys(add)), "deleted": remove} {
 		var unknown []string
 		for _, key := range keys {
-			switch _, scram := mechanisms[key]; {
+			switch _, scram := requests.Mechanisms[key]; {
 			case slices.Contains(known, key):
 				quota = true
 			case scram && ofUser:
@@ -100,25 +95,7 @@ func setQuotas(ctx context.Context, admin *cli.Admin, t *target, add map[string]
 		}
 		entry.Entity = append(entry.Entity, part)
 	}
-	done, err := admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{entry})
-	if err != nil {
-		return cli.Refused(err)
-	}
-	for _, d := range done {
-		if d.Err != nil {
-			return said(d.Err, d.ErrMessage)
-		}
-	}
-	return nil
-}
-
-// said is an error of kadm with the broker's words, if it had any.
-func said(err error, text string) error {
-	var known *cli.Error
-	if errors.As(cli.Refused(err), &known) && text != "" {
-		return cli.Refusal(known.Code, &text)
-	}
-	return cli.Refused(err)
+	return requests.AlterQuotas(ctx, admin, entry)
 }
 
 // warnOfUserMistakes names input that Kafka accepts, but with another meaning than its author is likely to have in mind.
@@ -138,7 +115,7 @@ var credential = regexp.MustCompile(`^(?:iterations=(-?[0-9]*),)?password=(.*)$`
 func setPasswords(ctx context.Context, admin *cli.Admin, user string, add map[string]string, remove []string) error {
 	var gone []kadm.DeleteSCRAM
 	for _, name := range remove {
-		gone = append(gone, kadm.DeleteSCRAM{User: user, Mechanism: mechanisms[name]})
+		gone = append(gone, kadm.DeleteSCRAM{User: user, Mechanism: requests.Mechanisms[name]})
 	}
 	var set []kadm.UpsertSCRAM
 	for _, name := range slices.Sorted(maps.Keys(add)) {
@@ -156,18 +133,9 @@ func setPasswords(ctx context.Context, admin *cli.Admin, user string, add map[st
 		if iterations < 4096 {
 			return wrongArgument("Iterations %d is less than the minimum 4096 required for %s", iterations, name)
 		}
-		set = append(set, kadm.UpsertSCRAM{User: user, Mechanism: mechanisms[name], Iterations: int32(iterations), Password: m[2]})
+		set = append(set, kadm.UpsertSCRAM{User: user, Mechanism: requests.Mechanisms[name], Iterations: int32(iterations), Password: m[2]})
 	}
-	done, err := admin.AlterUserSCRAMs(ctx, gone, set)
-	if err != nil {
-		return cli.Refused(err)
-	}
-	for _, d := range done.Sorted() {
-		if d.Err != nil {
-			return said(d.Err, d.ErrMessage)
-		}
-	}
-	return nil
+	return requests.AlterCredentials(ctx, admin, gone, set)
 }
 
 // quotasOf are the quotas of exactly these entities; of all of the kinds where none is
@@ -236,7 +204,7 @@ func describeQuotas(ctx context.Context, c *call, admin *cli.Admin, t *target) e
 			continue
 		}
 		if u.Err != nil {
-			err := said(u.Err, u.ErrMessage)
+			err := requests.WithMessage(u.Err, u.ErrMessage)
 			fmt.Fprintf(c.Out, "Error retrieving SCRAM credential configs for user-principal '%s': ExecutionException: %s\n", u.User, thrown(err))
 			continue
 		}

@@ -1,15 +1,14 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"time"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/jsonfile"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 )
 
 var deleteRecordsTool = tool{
@@ -48,43 +47,23 @@ func runDeleteRecords(ctx context.Context, c *call) error {
 		return err
 	}
 	defer end()
-	req := kmsg.NewPtrDeleteRecordsRequest()
-	req.TimeoutMillis = 30_000
+	before := map[cli.TopicPartition]int64{}
 	for _, o := range offsets {
-		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != o.Topic {
-			t := kmsg.NewDeleteRecordsRequestTopic()
-			t.Topic = o.Topic
-			req.Topics = append(req.Topics, t)
-		}
-		p := kmsg.NewDeleteRecordsRequestTopicPartition()
-		p.Partition, p.Offset = o.Partition, o.offset
-		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, p)
+		before[o.TopicPartition] = o.offset
 	}
 	fmt.Fprintln(c.Out, "Executing records delete operation")
-	resp, err := req.RequestWith(ctx, admin)
-	if resp == nil {
+	deletions, err := requests.Purge(ctx, admin, before, 30*time.Second)
+	if err != nil {
 		return err
 	}
-	// The other leaders have deleted their records even if one could not be asked.
-	answers := map[cli.TopicPartition]kmsg.DeleteRecordsResponseTopicPartition{}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			answers[topicPartition(t.Topic, p.Partition)] = p
-		}
-	}
 	fmt.Fprintln(c.Out, "Records delete operation completed:")
-	for _, o := range offsets {
-		p, answered := answers[o.TopicPartition]
-		result, failed := fmt.Sprintf("low_watermark: %d", p.LowWatermark), cli.Refusal(p.ErrorCode, nil)
-		if !answered {
-			failed = cmp.Or(cli.Refused(err), cli.ErrUnanswered)
-		}
-		if failed != nil {
-			result = "error: " + thrown(failed)
+	for _, d := range deletions {
+		result := fmt.Sprintf("low_watermark: %d", d.Start)
+		if d.Err != nil {
+			result = "error: " + thrown(d.Err)
 			c.incomplete.Store(true)
 		}
-		fmt.Fprintf(c.Out, "partition: %s\t%s\n", o.TopicPartition, result)
+		fmt.Fprintf(c.Out, "partition: %s\t%s\n", d.TopicPartition, result)
 	}
 	return nil
 }
@@ -103,8 +82,8 @@ func readOffsets(text []byte) ([]offsetOf, error) {
 			Offset    *int64
 		}
 	}
-	if err := json.Unmarshal(text, &file); err != nil {
-		return nil, &exception{operationFailed, "The input string is not a valid JSON: " + err.Error()}
+	if err := jsonfile.Decode(text, &file); err != nil {
+		return nil, &invalidJSON{err}
 	}
 	switch {
 	case file.Version != nil && *file.Version != 1:

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 )
 
 // groupKind has what the tools for consumer groups, share groups and Streams groups do alike.
@@ -150,7 +151,7 @@ func (k groupKind) undeletable(ctx context.Context, admin *cli.Admin, ids []stri
 		case !strings.EqualFold(g.GroupType, k.name): // Kafka's text, but the group does not count as gone
 			refused[id] = &exception{class(k.stranger(id)), message(k.stranger(id))}
 		case g.GroupState != "Empty":
-			refused[id] = said(kerr.NonEmptyGroup, fmt.Sprintf("%s group '%s' is not EMPTY.", capitalized(k.name), id))
+			refused[id] = requests.WithMessage(kerr.NonEmptyGroup, fmt.Sprintf("%s group '%s' is not EMPTY.", capitalized(k.name), id))
 		}
 	}
 	// The list lacks the groups that the user may not describe.

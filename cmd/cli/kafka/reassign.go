@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 )
 
 var reassignTool = tool{
@@ -168,7 +169,7 @@ func (r *reassigner) existingReplicas(ctx context.Context, topics []string) (rep
 	found, err := r.replicasOf(ctx, topics)
 	for _, topic := range topics {
 		if err == nil && found[topicPartition(topic, 0)] == nil {
-			err = said(kerr.UnknownTopicOrPartition, "Topic "+topic+" not found.")
+			err = requests.WithMessage(kerr.UnknownTopicOrPartition, "Topic "+topic+" not found.")
 		}
 	}
 	return found, err
@@ -246,7 +247,7 @@ func (r *reassigner) rollback(ctx context.Context) (before placement, _ error) {
 		return before, err
 	}
 	if unknown := slices.DeleteFunc(planned, func(tp cli.TopicPartition) bool { return before.replicas[tp] != nil }); len(unknown) > 0 {
-		return before, said(kerr.UnknownTopicOrPartition, "Unable to find partition: "+separated(unknown, ", "))
+		return before, requests.WithMessage(kerr.UnknownTopicOrPartition, "Unable to find partition: "+separated(unknown, ", "))
 	}
 	maps.DeleteFunc(before.replicas, func(tp cli.TopicPartition, _ []int32) bool { return r.plan.replicas[tp] == nil })
 	before.dirs = r.currentDirs(ctx, live, before.replicas)

@@ -2,13 +2,13 @@ package kafka
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/jsonfile"
 )
 
 // anyDir leaves the choice of a log directory to the broker.
@@ -31,8 +31,8 @@ type partitionEntry struct {
 
 func readPartitionFile(text []byte) (*partitionFile, error) {
 	file := &partitionFile{Version: 1}
-	if err := json.Unmarshal(text, file); err != nil {
-		return nil, &exception{operationFailed, "The input string is not a valid JSON: " + err.Error()}
+	if err := jsonfile.Decode(text, file); err != nil {
+		return nil, &invalidJSON{err}
 	}
 	if file.Version != 1 {
 		return nil, &exception{operationFailed, fmt.Sprintf("Not supported version field value %d", file.Version)}

@@ -274,6 +274,9 @@ func (c *call) admin(ctx context.Context, wait time.Duration) (_ *cli.Admin, end
 
 // thrown is an error as Java prints an exception: its class and its text.
 func thrown(err error) string {
+	if errors.As(err, new(*invalidJSON)) { // the tools have printed the cause in the line before
+		return operationFailed + ": " + invalidJSONText
+	}
 	return class(err) + ": " + message(err)
 }
 
@@ -306,6 +309,13 @@ func message(err error) string {
 type exception struct{ class, text string }
 
 func (e *exception) Error() string { return e.text }
+
+// invalidJSON is Kafka's exception for a JSON file, with the cause that Kafka's tools omit.
+type invalidJSON struct{ cause error }
+
+const invalidJSONText = "The input string is not a valid JSON"
+
+func (e *invalidJSON) Error() string { return invalidJSONText + ": " + e.cause.Error() }
 
 const illegalArgument = "java.lang.IllegalArgumentException"
 

@@ -12,12 +12,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/reset"
 )
 
 var shareGroups = groupKind{
 	name: "share", states: []string{"Stable", "Dead", "Empty"},
-	stranger: func(id string) error { return said(kerr.GroupIDNotFound, "Group '"+id+"' is not a share group.") },
+	stranger: func(id string) error {
+		return requests.WithMessage(kerr.GroupIDNotFound, "Group '"+id+"' is not a share group.")
+	},
 }
 
 var shareGroupsTool = tool{

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 )
 
 // sharePartitions are where a share group stands. With a partition's error it returns the others.
@@ -20,7 +21,7 @@ func sharePartitions(offsets cli.Result[cli.ShareOffsets]) (map[cli.TopicPartiti
 		for _, p := range t.Partitions {
 			tp := topicPartition(t.Topic, p.Partition)
 			if refused := cli.Refusal(p.ErrorCode, p.ErrorMessage); refused != nil {
-				err = cmp.Or(err, said(refused, tp.String()+": "+refused.Error()))
+				err = cmp.Or(err, requests.WithMessage(refused, tp.String()+": "+refused.Error()))
 				continue
 			}
 			out[tp] = p

@@ -151,6 +151,7 @@ func (f *flags) printApplications(out io.Writer, report *clients.Report) error {
 		lines.add(plain(l.Name), userCell(l.ID), int64(len(l.Hosts)), int64(l.Connections),
 			firstNames(l.Writes), firstNames(l.Reads), firstNames(l.Groups), firstNames(l.Software), lastSeen(l.IdleMs))
 	}
+	lines.fit(out, "WRITES", "READS", "GROUPS", "SOFTWARE", "USER")
 	err := f.print(out, applicationList[listedApplication]{all, report.Coverage}, lines)
 	if f.output != "json" && slices.ContainsFunc(all, listedApplication.Unnamed) {
 		fmt.Fprintln(f.session.Err, "Clients with a default client.id are listed by their address. Set client.id to the name of the application.")
@@ -191,11 +192,14 @@ func (f *flags) topicClients(ctx context.Context, topics []string) map[string][]
 func newClientDescribe(f *flags) *cobra.Command {
 	return &cobra.Command{
 		Use:               "describe APPLICATION",
-		Short:             "Show an application's hosts, libraries, topics, groups, requests and recent errors",
+		Short:             "Show an application's client ids, hosts, libraries, topics, groups, requests and recent errors",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: nameSource(f.applicationNames).arguments(false),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			report, err := f.clientReport(cmd.Context(), url.Values{"application": names})
+			if name := clients.Name(names[0]); err == nil && len(report.Rows) == 0 && name != "" && slices.Contains(f.clientIDsOf(cmd.Context(), name), names[0]) {
+				report, err = f.clientReport(cmd.Context(), url.Values{"application": {name}}) // the argument is a client id
+			}
 			switch {
 			case err != nil:
 				return err
@@ -227,6 +231,9 @@ func (f *flags) applicationNames(cmd *cobra.Command) (names []string) {
 
 func writeApplication(out io.Writer, a clients.Application) error {
 	fmt.Fprintln(out, strings.TrimSpace(plain(a.Name+"  "+a.User)))
+	if isTerminal(out) { // scripts rely on the single table
+		return writeSections(out, a)
+	}
 	lines := &table{head: []string{"DOES", "WHAT", "TIMES", "TIMES/S", "BYTES", "BYTES/S", "CONNS", "SEEN"}}
 	for _, verb := range clients.Verbs {
 		for _, r := range a.Of(verb) {

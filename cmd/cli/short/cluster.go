@@ -93,7 +93,7 @@ func prepareCluster(s *cli.Session, cluster *clusters.Cluster) error {
 	if props["group.id"] != "" {
 		warnOfGroup(s.Err, props)
 	}
-	servers := cmp.Or(cluster.Brokers, props["bootstrap.servers"])
+	servers := cmp.Or(cluster.Brokers, props["bootstrap.servers"], kcatServers(props))
 	if servers == "" {
 		return errors.New("name the bootstrap servers with -b HOST:PORT, or with bootstrap.servers in the file of --config")
 	}

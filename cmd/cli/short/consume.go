@@ -20,13 +20,15 @@ import (
 
 func newConsume(f *flags) *cobra.Command {
 	c := &consumer{flags: f}
-	var group string
+	var group, key string
+	var latest bool
 	cmd := &cobra.Command{
 		Use:   "consume TOPIC...",
 		Short: "Print the records of topics; with -f, keep waiting for new records",
 		Example: `  gregor consume orders                  # all existing records
   gregor consume orders --from -10 -f    # the last ten of each partition, then new ones
   gregor consume orders -p 0 --from 2h --to 1h
+  gregor consume orders --key ada        # the records of one key; --latest for the last one
   gregor consume orders -g clerks -f     # in a consumer group, which commits its offsets
   gregor consume orders -o json | jq .value
   gregor consume payments --decode       # Avro, Protobuf or JSON Schema as JSON`,
@@ -41,6 +43,9 @@ func newConsume(f *flags) *cobra.Command {
 				warnOfGroup(f.session.Err, props)
 			}
 			props["group.id"] = cmp.Or(group, props["group.id"])
+			if err := c.prepareSearch(cmd, key, latest, props["group.id"]); err != nil {
+				return err
+			}
 			if err := c.preparePrinter(cmd, props); err != nil {
 				return err
 			}
@@ -61,6 +66,8 @@ func newConsume(f *flags) *cobra.Command {
 	cmd.Flags().BoolVarP(&c.follow, "follow", "f", false, "wait for new records")
 	cmd.Flags().Int64VarP(&c.most, "count", "n", -1, "exit after this many records")
 	cmd.Flags().BoolVarP(&c.printer.keys, "keys", "k", false, "print keys, too, before a tab")
+	cmd.Flags().StringVar(&key, "key", "", "print only the records with this key; with --decode, a key with a schema is given as JSON")
+	cmd.Flags().BoolVar(&latest, "latest", false, "with --key, print only the latest record of each topic")
 	cmd.Flags().StringVarP(&group, "group", "g", "", "join this consumer group; --from start or end says where a new group begins")
 	cmd.Flags().BoolVarP(&c.decode, "decode", "d", false, "print keys and values that have a schema as JSON; the default on a terminal and with --registry")
 	cmd.Flags().BoolVar(&c.showProgress, "progress", false, "show progress on the terminal; the default if the output is a file")
@@ -86,6 +93,8 @@ type consumer struct {
 	follow, decode, showProgress bool
 	schemas                      *schemaFlags
 
+	// search is nil without --key.
+	search   *keySearch
 	printer  printer
 	progress recordProgress
 	// client is that of the reader.
@@ -144,7 +153,11 @@ func (c *consumer) alone(ctx context.Context, props cli.Properties, topics []str
 	if unread != nil && c.follow {
 		fmt.Fprintf(c.session.Err, "warning: reading only the other partitions, because %v\n", unread)
 	}
-	return errors.Join(c.between(ctx, props, starts, ends), unread)
+	err = c.between(ctx, props, starts, ends)
+	if err == nil && c.search != nil {
+		err = c.search.finish(ctx, &c.printer)
+	}
+	return errors.Join(err, unread)
 }
 
 func (c *consumer) between(ctx context.Context, props cli.Properties, starts, ends map[cli.TopicPartition]int64) error {
@@ -246,7 +259,7 @@ func (c *consumer) read(ctx context.Context, r *cli.Reader, ends map[cli.TopicPa
 	for c.most != 0 && (ends == nil || len(ends) > 0) {
 		joining := c.joining != nil && c.joining.Err() == nil
 		waiting, cancel := c.patience(ctx, joining)
-		records, err := r.Poll(waiting, batch(c.most))
+		records, err := r.Poll(waiting, c.pollSize())
 		over := done(waiting)
 		cancel()
 		if err != nil {
@@ -305,11 +318,11 @@ func (c *consumer) show(ctx context.Context, records []*kgo.Record, ends map[cli
 		tp := cli.TopicPartition{Topic: r.Topic, Partition: r.Partition}
 		end, bounded := ends[tp]
 		if !r.Attrs.IsControl() && (ends == nil || bounded && r.Offset < end) {
-			if err := c.printer.print(ctx, r); err != nil {
+			if err := c.printSelected(ctx, r); err != nil {
 				return cmp.Or(c.printer.out.Flush(), err)
 			}
 			c.progress.add(r)
-			if c.most--; c.most == 0 {
+			if c.most == 0 {
 				break
 			}
 		}
@@ -319,6 +332,14 @@ func (c *consumer) show(ctx context.Context, records []*kgo.Record, ends map[cli
 		}
 	}
 	return c.printer.out.Flush()
+}
+
+func (c *consumer) printSelected(ctx context.Context, r *kgo.Record) error {
+	if selected, err := c.search.selects(ctx, &c.printer, r); !selected {
+		return err
+	}
+	c.most--
+	return c.printer.print(ctx, r)
 }
 
 // patience is how long a poll may take. The silence of a reader in a group
@@ -337,12 +358,13 @@ func (c *consumer) patience(ctx context.Context, joining bool) (context.Context,
 	}
 }
 
-func batch(most int64) int {
+// pollSize takes no more records than will be printed, because a consumer group commits what was polled.
+func (c *consumer) pollSize() int {
 	const usual = 10_000
-	if most < 0 {
+	if c.most < 0 || c.search != nil {
 		return usual
 	}
-	return int(min(most, usual))
+	return int(min(c.most, usual))
 }
 
 // unread names the topic that cannot be read.

@@ -46,7 +46,7 @@ type flags struct {
 	owner *cobra.Command
 }
 
-// Commands are topic, produce, consume, group, client, top, schema, broker, balance, doctor, follow and cluster.
+// Commands are topic, produce, consume, group, client, top, user, acl, quota, schema, broker, balance, doctor, follow and cluster.
 func Commands(s *cli.Session) []*cobra.Command {
 	s.Unreachable = func(node int32, address string) {
 		if node >= 0 {
@@ -57,7 +57,7 @@ func Commands(s *cli.Session) []*cobra.Command {
 		fmt.Fprintf(s.Err, "warning: the broker at %s stopped responding; retrying\n", address)
 	}
 	var all []*cobra.Command
-	for _, make := range []func(*flags) *cobra.Command{newTopic, newProduce, newConsume, newGroup, newClient, newTop, newSchema, newBroker, newBalance, newDoctor} {
+	for _, make := range []func(*flags) *cobra.Command{newTopic, newProduce, newConsume, newGroup, newClient, newTop, newUser, newACL, newQuota, newSchema, newBroker, newBalance, newDoctor} {
 		f := &flags{session: s}
 		cmd := make(f)
 		p := cmd.PersistentFlags()
@@ -92,6 +92,8 @@ func withHint(_ *cobra.Command, err error) error {
 	hint := map[string]string{
 		"--bootstrap-server": "-b", "--bootstrap-servers": "-b", "--broker-list": "-b", "--command-config": "--config",
 		"--from-beginning": "--from start", "--max-messages": "-n", "--replication-factor": "-r",
+		"--allow-principal": "an argument", "--deny-principal": "an argument, with --deny", "--allow-host": "--host",
+		"--resource-pattern-type": "a * at the end of a prefix", "--entity-name": "--user, --client-id or --ip",
 	}[strings.TrimPrefix(err.Error(), "unknown flag: ")]
 	if hint == "" {
 		return err

@@ -211,7 +211,7 @@ func newGroupDescribe(f *flags) *cobra.Command {
 							partitions = append(partitions, p.String())
 						}
 						d.Members = append(d.Members, member{m.ID, m.Instance, m.Client, m.Host, partitions})
-						lines.add(m.ID, m.Client, m.Host, cmp.Or(strings.Join(partitions, " "), "-"))
+						lines.add(m.ID, m.Client, hostCell(cmd.OutOrStdout(), m.Host), cmp.Or(strings.Join(partitions, " "), "-"))
 					}
 					out = append(out, d)
 					if f.output == "json" {

@@ -77,6 +77,8 @@ type producer struct {
 
 	warned map[string]bool
 	order  orderCheck
+	// warnedOfAge says that a record was too old.
+	warnedOfAge bool
 	// aborted counts the skipped records. After an interrupt, the summary reads it while the input may still be read.
 	aborted atomic.Int64
 }
@@ -183,6 +185,7 @@ func (p *producer) sendAll(ctx context.Context, in input, to *delivery) error {
 		default:
 			from := origin{in.Line(), r.Partition}
 			if err = p.prepare(ctx, &r); err == nil {
+				p.warnIfExpired(ctx, to, r.Time, in.Line())
 				err = to.send(ctx, toKafka(&r), from)
 			}
 			if err != nil {

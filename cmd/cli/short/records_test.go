@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -75,7 +76,7 @@ func TestRoundTripKeepsRecords(t *testing.T) {
 			rt.Fatal(err)
 		}
 		exported := must(t, b.Addr(), "", "consume -o json "+source)
-		if _, says, err := run(t, b.Addr(), exported, "produce --input json --keep-partitions "+target); err != nil || !strings.HasPrefix(says, fmt.Sprint(len(written), " record")) {
+		if _, says, err := run(t, b.Addr(), exported, "produce --input json --keep-partitions "+target); err != nil || !strings.HasPrefix(secondsWarning.ReplaceAllString(says, ""), fmt.Sprint(len(written), " record")) {
 			rt.Fatal(says, err)
 		}
 		var copied []*kgo.Record
@@ -196,3 +197,6 @@ func TestKeysThatChangeTheirPartitionAreCounted(t *testing.T) {
 		}
 	}
 }
+
+// secondsWarning is what a random timestamp with ten digits causes.
+var secondsWarning = regexp.MustCompile(`^warning: .* not seconds\n`)

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -25,15 +26,7 @@ func (t *table) write(out io.Writer) error {
 		fmt.Fprintln(w, t.empty)
 		return w.Flush()
 	}
-	widths, right := make([]int, len(t.head)), make([]bool, len(t.head))
-	for i, h := range t.head {
-		widths[i] = len(h)
-		for _, row := range t.rows {
-			_, number := row[i].(int64)
-			right[i] = right[i] || number
-			widths[i] = max(widths[i], utf8.RuneCountInString(text(row[i])))
-		}
-	}
+	widths, right := t.measure()
 	line := func(cells []string) {
 		var b strings.Builder
 		for i, cell := range cells {
@@ -58,6 +51,58 @@ func (t *table) write(out io.Writer) error {
 		line(cells)
 	}
 	return w.Flush()
+}
+
+// measure returns the width of each column, and whether the column has numbers.
+func (t *table) measure() (widths []int, right []bool) {
+	widths, right = make([]int, len(t.head)), make([]bool, len(t.head))
+	for i, h := range t.head {
+		widths[i] = len(h)
+		for _, row := range t.rows {
+			_, number := row[i].(int64)
+			right[i] = right[i] || number
+			widths[i] = max(widths[i], utf8.RuneCountInString(text(row[i])))
+		}
+	}
+	return widths, right
+}
+
+// fit shortens the widest of the named columns until the table fits a terminal. A cell loses its middle, because its end may be a
+// version or a count.
+func (t *table) fit(out io.Writer, flexible ...string) {
+	const gap, narrowest = 2, 9
+	screen, ok := out.(interface{ Width() int })
+	if !ok {
+		return
+	}
+	widths, _ := t.measure()
+	excess := -gap - screen.Width()
+	var columns []int
+	for i, width := range widths {
+		excess += width + gap
+		if slices.Contains(flexible, t.head[i]) {
+			columns = append(columns, i)
+		}
+	}
+	for range excess {
+		widest := slices.MaxFunc(columns, func(a, b int) int { return widths[a] - widths[b] })
+		widths[widest] = max(narrowest, widths[widest]-1)
+	}
+	for _, row := range t.rows {
+		for _, i := range columns {
+			if cell, width := []rune(text(row[i])), widths[i]; len(cell) > width {
+				row[i] = string(cell[:width/2]) + "…" + string(cell[len(cell)-(width-1)/2:])
+			}
+		}
+	}
+}
+
+// hostCell drops the slash with which Kafka's responses begin an address. Scripts still get the slash.
+func hostCell(out io.Writer, host string) string {
+	if isTerminal(out) {
+		return strings.TrimPrefix(host, "/")
+	}
+	return host
 }
 
 var lineBreaks = strings.NewReplacer("\n", `\n`, "\t", `\t`)

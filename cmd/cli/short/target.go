@@ -34,7 +34,8 @@ func (f *flags) properties() (cli.Properties, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch _, hasServers := typed["bootstrap.servers"]; {
+	_, hasServers := typed["bootstrap.servers"]
+	switch {
 	case hasServers:
 		f.serversSource = cli.TypedServers
 	case props["bootstrap.servers"] != "":
@@ -44,11 +45,15 @@ func (f *flags) properties() (cli.Properties, error) {
 	default:
 		f.serversSource, props["bootstrap.servers"] = cli.DefaultServers, defaultServers
 	}
+	ofKcat := cmp.Or(kcatServers(typed), kcatServers(props))
 	// Any other address sets the whole current cluster aside, so that its credentials go nowhere else.
 	if f.given("cluster") || f.usesDefaultAddress() {
 		if props, err = f.withNamedCluster(props); err != nil {
 			return nil, err
 		}
+	}
+	if ofKcat != "" && !hasServers {
+		f.applyKcatServers(props, ofKcat)
 	}
 	props["client.id"] = cmp.Or(props["client.id"], "gregor-cli")
 	maps.Copy(props, typed)
@@ -114,7 +119,7 @@ func (f *flags) withNamedCluster(props cli.Properties) (cli.Properties, error) {
 		props[schemas.URLProperty] = cmp.Or(f.cluster.Registry, saved[schemas.URLProperty])
 	}
 	// Like -b, a name never means the HTTP port on this machine.
-	f.serversSource, props["bootstrap.servers"] = cli.TypedServers, cmp.Or(f.cluster.Brokers, saved["bootstrap.servers"])
+	f.serversSource, props["bootstrap.servers"] = cli.TypedServers, cmp.Or(f.cluster.Brokers, saved["bootstrap.servers"], kcatServers(saved))
 	return props, nil
 }
 

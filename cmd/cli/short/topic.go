@@ -18,8 +18,8 @@ import (
 )
 
 func newTopic(f *flags) *cobra.Command {
-	cmd := &cobra.Command{Use: "topic", Short: "Create, list, describe, alter, protect and delete topics", Args: oneOf, RunE: help}
-	cmd.AddCommand(newTopicCreate(f), newTopicList(f), newTopicDescribe(f), newTopicAlter(f), newTopicDelete(f), newTopicUndelete(f))
+	cmd := &cobra.Command{Use: "topic", Short: "Create, list, describe, alter, protect, purge and delete topics", Args: oneOf, RunE: help}
+	cmd.AddCommand(newTopicCreate(f), newTopicList(f), newTopicDescribe(f), newTopicAlter(f), newTopicPurge(f), newTopicDelete(f), newTopicUndelete(f))
 	cmd.AddCommand(newTopicProtect(f), newTopicUnprotect(f))
 	return cmd
 }
@@ -32,7 +32,7 @@ func newTopicCreate(f *flags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "create TOPIC...",
 		Short:             "Create topics",
-		Example:           "  gregor topic create orders -p 3 -c retention.ms=3600000",
+		Example:           "  gregor topic create orders -p 3 -c retention.ms=1h",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, names []string) error {
@@ -42,9 +42,9 @@ func newTopicCreate(f *flags) *cobra.Command {
 				t := kmsg.NewCreateTopicsRequestTopic()
 				t.Topic, t.NumPartitions, t.ReplicationFactor = name, partitions, replicas
 				for _, pair := range configs {
-					key, value, ok := strings.Cut(pair, "=")
-					if !ok {
-						return fmt.Errorf("-c %s is not of the form key=value", pair)
+					key, value, err := parseSetting(pair)
+					if err != nil {
+						return fmt.Errorf("-c %w", err)
 					}
 					c := kmsg.NewCreateTopicsRequestTopicConfig()
 					c.Name, c.Value = key, &value

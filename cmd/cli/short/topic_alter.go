@@ -48,7 +48,7 @@ func newTopicAlter(f *flags) *cobra.Command {
 		Use:        "alter TOPIC...",
 		SuggestFor: []string{"update", "edit", "set", "config"},
 		Short:      "Change the settings or the replication factor of topics, or add partitions",
-		Example: `  gregor topic alter orders -c retention.ms=86400000 --delete-config max.message.bytes
+		Example: `  gregor topic alter orders -c retention.ms=3d -c retention.bytes=10GB --delete-config max.message.bytes
   gregor topic alter orders -p 6 --dry-run
   gregor topic alter --all --replicas 3 --wait`,
 		Args: func(cmd *cobra.Command, names []string) error {
@@ -100,11 +100,11 @@ func newTopicAlter(f *flags) *cobra.Command {
 
 func configChanges(set, remove []string) (changes []kmsg.IncrementalAlterConfigsRequestResourceConfig, _ error) {
 	for _, pair := range set {
-		key, value, ok := strings.Cut(pair, "=")
-		if !ok {
-			return nil, fmt.Errorf("-c %s is not of the form key=value", pair)
+		key, value, err := parseSetting(pair)
+		if err != nil {
+			return nil, fmt.Errorf("-c %w", err)
 		}
-		changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: strings.TrimSpace(key), Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
+		changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
 	}
 	for _, key := range remove {
 		changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: strings.TrimSpace(key), Op: kmsg.IncrementalAlterConfigOpDelete})

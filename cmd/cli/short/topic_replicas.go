@@ -1,7 +1,6 @@
 package short
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"net/http"
@@ -88,29 +87,10 @@ func (t *factorTask) rows(change *balance.FactorChange) []topicChange {
 	return rows
 }
 
-// confirm asks only a person, because a script's standard input may stay open or be meant for another command.
 func (t *factorTask) confirm(change *balance.FactorChange) error {
-	removed := counted(change.Removed, "replica")
-	if !t.session.Interactive() {
-		return fmt.Errorf("this would remove %s, and nothing was changed; add --yes to remove them", removed)
-	}
-	if err := changesTable(t.rows(change)).write(t.session.Err); err != nil {
-		return err
-	}
-	fmt.Fprintf(t.session.Err, "Remove %s? [y/N] ", removed)
-	typed := make(chan string, 1)
-	go func() { // a read of the terminal cannot be interrupted
-		line, _ := bufio.NewReader(t.session.In).ReadString('\n')
-		typed <- strings.ToLower(strings.TrimSpace(line))
-	}()
-	select {
-	case line := <-typed:
-		if t.AllowRemoval = line == "y" || line == "yes"; t.AllowRemoval {
-			return nil
-		}
-	case <-t.cmd.Context().Done():
-	}
-	return errors.New("nothing was changed")
+	err := t.confirmChange(t.cmd.Context(), "Remove", counted(change.Removed, "replica"), changesTable(t.rows(change)))
+	t.AllowRemoval = err == nil
+	return err
 }
 
 func (t *factorTask) explainChange(change *balance.FactorChange) {

@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/jsonfile"
 )
 
 const (
@@ -70,7 +71,7 @@ func Load() (*File, error) {
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {
 		return file, err
 	}
-	if err := json.Unmarshal(text, file); err != nil {
+	if err := jsonfile.Decode(text, file); err != nil {
 		return nil, fmt.Errorf("cannot read the named clusters; correct or delete %s: %w", path, err)
 	}
 	return file, nil

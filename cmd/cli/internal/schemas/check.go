@@ -80,12 +80,16 @@ func (r *Registry) comparedVersions(ctx context.Context, subject string) ([]stri
 }
 
 // WithReferenceHint adds to the rejection of a schema how to name its references, if the schema cannot be parsed as it is.
+// For a syntax error, it adds the line instead.
 func (r *Registry) WithReferenceHint(ctx context.Context, subject string, s sr.Schema, rejection error) error {
 	if IsFailure(rejection) {
 		return rejection
 	}
 	if _, err := r.parse(ctx, subject, s); !isUnreadable(err) {
 		return rejection
+	}
+	if err := syntaxError(s); err != nil {
+		return fmt.Errorf("%w\nThe file is not valid JSON: %w", rejection, err)
 	}
 	hint := "If the schema refers to another schema, register that schema first, and add --reference NAME=SUBJECT"
 	if latest, err := r.Version(ctx, subject, Latest); err == nil && len(latest.References) > 0 {

@@ -1,17 +1,18 @@
 package schemas
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cmd/cli/internal/jsonfile"
 )
 
 // ReadFile reads a schema. If typeName is empty, the file's extension or content decides.
@@ -42,16 +43,33 @@ var typeNames = map[string]sr.SchemaType{"avro": sr.TypeAvro, "avsc": sr.TypeAvr
 // typeOf does not trust the extension .json, which Avro schemas have too. {"type":"string"} is valid in both languages.
 func typeOf(path string, text []byte) (string, error) {
 	var top map[string]any
-	syntax, invalid := errors.AsType[*json.SyntaxError](json.Unmarshal(text, &top))
+	err := jsonfile.Decode(text, &top)
+	_, invalid := errors.AsType[*json.SyntaxError](err)
 	switch extension := strings.ToLower(filepath.Ext(path)); {
 	case extension == ".avsc" || extension == ".avro" || extension == ".proto":
 		return extension[1:], nil
 	case extension == ".json" && invalid:
-		return "", fmt.Errorf("%s: line %d: %w", path, 1+bytes.Count(text[:syntax.Offset], []byte("\n")), syntax)
+		return "", fmt.Errorf("%s: %w", path, err)
 	case top["type"] == "record" || top["type"] == "enum":
 		return "avro", nil
 	case top["$schema"] != nil || top["properties"] != nil || top["type"] == "object":
 		return "json", nil
 	}
 	return "", nil
+}
+
+var stringOrComment = regexp.MustCompile(`(?s)"(?:[^"\\]|\\.)*"|//[^\n]*|/\*.*?\*/`)
+
+// syntaxError names the line at which a schema is not JSON. Avro's parser accepts comments, so they count as white space.
+func syntaxError(s sr.Schema) error {
+	if s.Type == sr.TypeProtobuf {
+		return nil
+	}
+	text := stringOrComment.ReplaceAllStringFunc(s.Schema, func(match string) string {
+		if match[0] == '"' || s.Type != sr.TypeAvro {
+			return match
+		}
+		return " " + strings.Repeat("\n", strings.Count(match, "\n"))
+	})
+	return jsonfile.Decode([]byte(text), new(json.RawMessage))
 }

@@ -2,6 +2,7 @@ package schemas
 
 import (
 	"fmt"
+	"github.com/twmb/franz-go/pkg/sr"
 	"os"
 	"path/filepath"
 	"strings"
@@ -24,5 +25,15 @@ func TestTypeOfAJSONFile(t *testing.T) {
 		if s, err := ReadFile(path, ""); !strings.Contains(fmt.Sprint(s.Type, err), want) {
 			t.Errorf("%q: %v, %v", text, s.Type, err)
 		}
+	}
+}
+
+func TestSyntaxErrorHasALine(t *testing.T) {
+	const start = "/* a\ncomment */ {\"doc\": \"http://x\", // another\n"
+	if err := syntaxError(sr.Schema{Schema: start + `"type": "shop.Money"}`}); err != nil {
+		t.Error(err)
+	}
+	if err := syntaxError(sr.Schema{Schema: start + "}"}); err == nil || !strings.HasPrefix(err.Error(), "line 3: ") {
+		t.Error(err)
 	}
 }

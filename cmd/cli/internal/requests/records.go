@@ -1,0 +1,55 @@
+package requests
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+)
+
+// Deletion is the result of Purge for one partition.
+type Deletion struct {
+	cli.TopicPartition
+	// Start is the partition's first offset afterwards.
+	Start int64
+	Err   error
+}
+
+// Purge deletes the records before an offset in each partition, and returns the results in the order of the partitions. It fails
+// only if no leader responds, because the other leaders delete their records even if one cannot be asked.
+func Purge(ctx context.Context, admin *cli.Admin, before map[cli.TopicPartition]int64, timeout time.Duration) (results []Deletion, _ error) {
+	partitions := slices.SortedFunc(maps.Keys(before), cli.TopicPartition.Compare)
+	req := kmsg.NewPtrDeleteRecordsRequest()
+	req.TimeoutMillis = int32(timeout.Milliseconds())
+	for _, tp := range partitions {
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {
+			req.Topics = append(req.Topics, kmsg.DeleteRecordsRequestTopic{Topic: tp.Topic})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: tp.Partition, Offset: before[tp]})
+	}
+	resp, err := req.RequestWith(ctx, admin)
+	if resp == nil {
+		return nil, err
+	}
+	responses := map[cli.TopicPartition]Deletion{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			tp := cli.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			responses[tp] = Deletion{tp, p.LowWatermark, cli.Refusal(p.ErrorCode, nil)}
+		}
+	}
+	for _, tp := range partitions {
+		result, responded := responses[tp]
+		if !responded {
+			result = Deletion{TopicPartition: tp, Err: cmp.Or(cli.Refused(err), cli.ErrUnanswered)}
+		}
+		results = append(results, result)
+	}
+	return results, nil
+}

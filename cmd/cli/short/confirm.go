@@ -1,0 +1,33 @@
+package short
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
+)
+
+// confirmChange shows a change that cannot be undone, and asks whether to make it, as in "Remove 3 replicas?". It asks only a person,
+// because a script's standard input may stay open or be meant for another command.
+func (f *flags) confirmChange(ctx context.Context, verb, objects string, details *table) error {
+	if !f.session.Interactive() {
+		return fmt.Errorf("this would %s %s, and nothing was changed; add --yes to %[1]s them", strings.ToLower(verb), objects)
+	}
+	if err := details.write(f.session.Err); err != nil {
+		return err
+	}
+	fmt.Fprintf(f.session.Err, "%s %s? [y/N] ", verb, objects)
+	var line string
+	err := cli.Until(ctx, func() (err error) {
+		line, err = bufio.NewReader(f.session.In).ReadString('\n')
+		return err
+	})
+	if err != nil || !slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(line))) {
+		return errors.New("nothing was changed")
+	}
+	return nil
+}

@@ -1,0 +1,34 @@
+package short
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/gregor-broker/gregor/internal/notation"
+)
+
+var numberWithUnit = regexp.MustCompile(`^[0-9][0-9a-zA-Z., ]*[a-zA-Z]$`)
+
+// parseSetting reads key=value, and converts a duration such as 3d or a size such as 10GB to the number that Kafka expects.
+func parseSetting(pair string) (key, value string, _ error) {
+	key, value, ok := strings.Cut(pair, "=")
+	if !ok {
+		return "", "", fmt.Errorf("%s is not of the form key=value", pair)
+	}
+	key = strings.TrimSpace(key)
+	var forms string
+	switch {
+	case notation.IsDuration(key):
+		forms = "milliseconds, or a duration such as 7d, 12h or 30min"
+	case notation.IsSize(key):
+		forms = "bytes, or a size such as 500MB or 1GiB"
+	default:
+		return key, value, nil
+	}
+	value = notation.PlainValue(key, value)
+	if numberWithUnit.MatchString(value) {
+		return "", "", fmt.Errorf("%s: write %s", pair, forms)
+	}
+	return key, value, nil
+}

@@ -3,6 +3,7 @@ package metadata
 import (
 	"iter"
 	"math"
+	"slices"
 	"sort"
 	"strings"
 
@@ -38,4 +39,9 @@ func (s *ACLSet) ForGroups() (acls []ACL) {
 		return true
 	})
 	return acls
+}
+
+// SomeBrokerIgnoresGroups reports whether a running broker accepts OAuth tokens without reading their groups.
+func (i *Image) SomeBrokerIgnoresGroups() bool {
+	return slices.ContainsFunc(i.regs, func(b *brokerState) bool { return b.liveRev != 0 && b.live.IgnoresGroups })
 }

@@ -112,6 +112,8 @@ type Liveness struct {
 	TopicDefaults map[string]string
 	// CommonSettings has the other settings that all brokers of a partition should share; see config.Values.CommonSettings.
 	CommonSettings map[string]string
+	// IgnoresGroups says that a listener accepts OAuth tokens without reading their groups. It is fixed for an incarnation.
+	IgnoresGroups bool
 }
 
 // TopicDefaults returns Liveness.TopicDefaults of a broker that is ready, and otherwise nil. The map must not be written.
@@ -149,6 +151,7 @@ func (l Liveness) record() liveRecord {
 	r.Offline, r.Degraded = l.Offline.record(), l.Degraded.record()
 	r.Serves, r.TopicDefaults, r.CommonSettings = levelsOf(l.Serves), l.TopicDefaults, l.CommonSettings
 	r.Release08 = true
+	r.IgnoresGroups = l.IgnoresGroups
 	return r
 }
 

@@ -158,6 +158,8 @@ type liveRecord struct {
 	Serves map[string][2]int16 `json:"serves,omitempty"`
 	// Release08 says that the node runs release 0.8.0 or later.
 	Release08 bool `json:"release08,omitempty"`
+	// IgnoresGroups is that of Liveness.
+	IgnoresGroups bool `json:"ignoresGroups,omitempty"`
 	// ACLParts says that the broker reads all parts of a resource's ACLs, and not only the first.
 	ACLParts bool `json:"aclParts,omitempty"`
 	// Follows says that the broker knows links and shadows.

@@ -31,7 +31,7 @@ func (n *Node) newFollow(o Options) {
 			return followCall.Ask(ctx, n.calls, broker, q)
 		},
 		Dial: n.network.DialContext, Authorizes: n.access != nil, SchemasTopic: rest.Topic, Now: o.Now, Log: n.log,
-		IgnoresGroups: n.security.ignoresGroups,
+		GroupsClaims:  n.security.groupsClaims(),
 		Authenticates: func() bool { return !listeners().LocalStrangers }, OlderNodes: n.controller.NodesWithoutForwarding, LocalGroup: n.cutover.LocalGroup,
 	})
 }

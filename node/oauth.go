@@ -8,7 +8,6 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/gregor-broker/gregor/broker/secure"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/internal/usergroup"
@@ -30,9 +29,12 @@ func (s *security) groupsSuspended() bool {
 	return img == nil || len(img.NodesBefore08()) > 0
 }
 
-// ignoresGroups is follow.Options' IgnoresGroups.
-func (s *security) ignoresGroups() bool {
-	return slices.ContainsFunc(s.watcher.TokenStatuses(), func(l secure.TokenStatus) bool { return l.GroupsClaim == "" || s.groupsSuspended() })
+// groupsClaims returns the claim with the groups for each listener with OAUTHBEARER, or "" for a listener that reads none.
+func (s *security) groupsClaims() (claims []string) {
+	for _, status := range s.watcher.TokenStatuses() {
+		claims = append(claims, status.GroupsClaim)
+	}
+	return claims
 }
 
 func (n *Node) takesSignedTokens() bool {

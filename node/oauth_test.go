@@ -1,6 +1,8 @@
 package node_test
 
 import (
+	"cmp"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,9 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/internal/tests/transcript"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/follow"
 )
 
@@ -134,10 +140,60 @@ func TestOAuthLinkOpensNothingThatAGroupIsDenied(t *testing.T) {
 				t.Fatal(err)
 			}
 			<-time.After(time.Minute)
-			warned := strings.Contains(strings.Join(survey.Warnings, " "), "DENY ACLs for Group:guests")
+			warned := strings.Contains(strings.Join(survey.Warnings, " "), "would enforce")
 			if mirrored := to.Image().Topic("wages") != nil; mirrored != enforced || warned == enforced || to.Image().Topic("orders") == nil {
 				t.Errorf("wages has a mirror: %t; warnings: %q", mirrored, survey.Warnings)
 			}
 		})
 	}
+}
+
+func TestOAuthForwardingGoesByTheClientsGroups(t *testing.T) {
+	issuer := startIssuer(t)
+	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+		from := c.Standalone(append(slices.Clone(withGroups), "listeners=PLAINTEXT://"+clustertest.ClientIP+":0", "create.topics=orders:2:1",
+			"create.acls=Allow User:* Write Topic:LITERAL:orders;Deny Group:devs Alter Cluster:LITERAL:kafka-cluster")...)
+		start := func(id int32, claim string) {
+			c.Start(id, append(slices.Concat(issuer.trustedBy("clients"), withGroups), "sasl.oauthbearer.groups.claim.name="+claim,
+				fmt.Sprintf("listeners=PLAINTEXT://%[1]s:9092,CLIENTS://%[1]s:9094", clustertest.IP(id)), "inter.broker.listener.name=PLAINTEXT",
+				"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CLIENTS:SASL_PLAINTEXT",
+				"create.acls=Allow Group:ops All Topic:LITERAL:*;Allow Group:ops All Cluster:LITERAL:kafka-cluster")...)
+		}
+		start(1, "groups")
+		start(2, "groups")
+		survey, err := c.Node(1).Follow().Add(t.Context(), follow.AddRequest{Name: "old", Servers: []string{from.Addr("")}, Forward: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := clustertest.Contains(fmt.Sprint(survey.Warnings), "from the claim groups", "on the cluster for Group:devs"); err != nil {
+			t.Error(err)
+		}
+		expectWrite := func(id int32, group, want string) {
+			t.Helper()
+			<-time.After(time.Minute) // the link copies and compares the ACLs
+			client := &transcript.Client{T: t, Conn: c.Dial(c.Node(id).Addr("CLIENTS"))}
+			presentToken(client, issuer.member(group))
+			led := slices.IndexFunc(c.Image().Topic("orders").Partitions, func(p *metadata.Partition) bool { return p.Leader == id })
+			req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
+				Topic: "orders", Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: int32(led), Records: records(false)}},
+			}}}
+			result := client.Ask(req, 12).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+			if got := transcript.ErrName(result.ErrorCode) + *cmp.Or(result.ErrorMessage, new("")); !strings.Contains(got, want) {
+				t.Errorf("%s at broker %d: got %s, want %s", group, id, got, want)
+			}
+		}
+		expectWrite(2, "shop", "NONE")
+		expectWrite(2, "ops", "Group:ops on the topic exists in only one")
+
+		(&guarded{newTranscript(t, from), from}).store(topicRight(metadata.ACLWrite, "orders").of("Group:guests", metadata.ACLDeny))
+		c.Stop(2)
+		start(2, "")
+		expectWrite(1, "shop", "NONE")
+		expectWrite(1, "guests", "TOPIC_AUTHORIZATION_FAILED")
+		expectWrite(2, "guests", "broker 2 ignores the groups")
+		_, status := c.Node(1).Do("GET", "/follow", "", "Authorization", "Bearer "+issuer.token("alice"))
+		if err := clustertest.Contains(status, "not all brokers here would enforce"); err != nil {
+			t.Error(err)
+		}
+	})
 }

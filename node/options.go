@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -187,6 +188,7 @@ func controllerOptions(o Options, n *Node, endpoints []metadata.Endpoint) contro
 		Cordoned:          v.AllCordoned,
 		TopicDefaults:     v.AllTopicDefaults,
 		CommonSettings:    v.CommonSettings(),
+		IgnoresGroups:     slices.Contains(n.security.groupsClaims(), ""),
 		RebalanceInterval: rebalance,
 		LogEnds:           logEnds,
 		Store:             n.store, NodeID: n.id, Rack: v.String("broker.rack"), Endpoints: endpoints,

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
@@ -23,6 +24,7 @@ type ForwardRequest struct {
 	// Conn only identifies the client's connection.
 	Conn                *ConnInfo
 	Principal, ClientID string
+	Groups              auth.Groups
 	Timeout             time.Duration
 	Batches             []ForwardedBatch
 }
@@ -88,7 +90,7 @@ func (c *produceCall) forward(b *Broker, r *Request, now time.Time) {
 	timeout := time.Duration(c.req.TimeoutMillis) * time.Millisecond
 	ctx, done := r.holdFor(max(timeout/2, time.Second))
 	defer done()
-	req := &ForwardRequest{Conn: r.Conn, Principal: r.Conn.Principal, ClientID: r.Header.ClientID, Timeout: timeout}
+	req := &ForwardRequest{Conn: r.Conn, Principal: r.Conn.Principal, Groups: r.Conn.Groups, ClientID: r.Header.ClientID, Timeout: timeout}
 	size := 0
 	for i := range c.plan {
 		w := &c.plan[i]

@@ -85,7 +85,7 @@ func connectionFinding(subject string, err error) diagnosis.Finding {
 	)
 	switch {
 	case errors.Is(err, tokensource.ErrNoToken):
-		return finding("login", "needs a token, which this client cannot get", "Check the token endpoint, the client id and the secret."+seeTokens)
+		return finding("login", "needs a token, which this client cannot get", "Check the token file, or the token endpoint, the client id and the secret."+seeTokens)
 	case errors.Is(err, tokensource.ErrRejected):
 		return finding("login", "rejects the token", "Find the reason in the broker's log."+seeTokens)
 	case errors.As(err, &protocol):

@@ -84,6 +84,12 @@ func (s Set) Seek(from string) (principal string, found bool) {
 	return principal, principal != ""
 }
 
+// Has reports whether a principal of the form Group:NAME is in the set.
+func (s Set) Has(principal string) bool {
+	first, found := s.Seek(principal)
+	return found && first == principal
+}
+
 // MarshalJSON writes the list of names.
 func (s Set) MarshalJSON() ([]byte, error) { return json.Marshal(s.Names()) }
 

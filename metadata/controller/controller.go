@@ -56,6 +56,8 @@ type Options struct {
 	TopicDefaults func() map[string]string
 	// CommonSettings is that of metadata.Liveness.
 	CommonSettings map[string]string
+	// IgnoresGroups is that of metadata.Liveness.
+	IgnoresGroups bool
 	// Stamp is nil where the metadata does not outlive the process.
 	Stamp Stamp
 	// StampEpoch makes a broker epoch durable in the log directories. The broker is not ready in

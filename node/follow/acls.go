@@ -164,24 +164,22 @@ var clusterAllows = metadata.ACLFilter{Type: metadata.ACLCluster, Pattern: metad
 
 func (s *Service) opensByDefault() bool { return s.o.Authorizes && s.o.Config.Bool(allowEveryoneKey) }
 
+func runsCluster(a metadata.ACL) bool {
+	return a.Operation == metadata.ACLAll || a.Operation == metadata.ACLClusterAction || a.Operation == metadata.ACLAlter
+}
+
 // aclsToCopy leaves out the ALLOW ACLs on the cluster, which would make the source's brokers and administrators
 // ours. It keeps the DENY ACLs on the cluster, unless they could lock out this cluster's nodes or administrators.
 func aclsToCopy(all, allowedHere []metadata.ACL, opensByDefault bool) (copied, left []metadata.ACL) {
-	runsCluster := func(a metadata.ACL) bool {
-		return a.Operation == metadata.ACLAll || a.Operation == metadata.ACLClusterAction || a.Operation == metadata.ACLAlter
-	}
-	mayLockOut := func(denial metadata.ACL) bool {
-		return denial.Principal == "User:*" || denial.Principal == "User:ANONYMOUS" || slices.ContainsFunc(allowedHere, func(a metadata.ACL) bool {
-			// The members of a group are unknown, so a group may overlap with any named principal.
-			mayOverlap := a.Principal == denial.Principal || a.Principal != "User:*" && (isForGroup(a) || isForGroup(denial))
-			return runsCluster(a) && mayOverlap
-		})
+	protected := map[string]bool{"User:*": true, "User:ANONYMOUS": true}
+	for _, a := range allowedHere {
+		protected[a.Principal] = protected[a.Principal] || runsCluster(a)
 	}
 	// The first ACL would close an open cluster to all who rely on the default.
 	open := opensByDefault && len(allowedHere) == 0
 	copied = []metadata.ACL{}
 	for _, a := range all {
-		if a.Type != metadata.ACLCluster || a.Permission == metadata.ACLDeny && !open && (!runsCluster(a) || !mayLockOut(a)) {
+		if a.Type != metadata.ACLCluster || a.Permission == metadata.ACLDeny && !open && (!runsCluster(a) || !protected[a.Principal]) {
 			copied = append(copied, a)
 		} else {
 			left = append(left, a)
@@ -209,6 +207,7 @@ func (s *Service) accessWarnings(link *metadata.Link, in *inspection) (all []str
 	if !s.o.Authorizes || !link.Access {
 		return all
 	}
+	all = append(all, s.groupWarnings(in)...)
 	var bare []string
 	covered := resourcesWith(in.acls, s.o.Cluster.Image().ACLs().All())
 	for _, t := range in.topics {

@@ -33,8 +33,8 @@ func (n *session) closeForwarder(ctx context.Context) {
 	})
 }
 
-// denial says why a principal's batches for a topic must not be forwarded now, or returns "".
-func (n *session) denial(principal, topic string) string {
+// denial says why a request's batches for a topic must not be forwarded now, or returns "".
+func (n *session) denial(req *handler.ForwardRequest, topic string) string {
 	img, link := n.link()
 	t := img.Topic(topic)
 	switch {
@@ -48,7 +48,7 @@ func (n *session) denial(principal, topic string) string {
 	if r, found := n.stoppingRisk(link); found {
 		return r.String()
 	}
-	if r, found := n.riskOfClient(link, principal, topic); found {
+	if r, found := n.riskOfClient(link, req, topic); found {
 		return r.String()
 	}
 	return ""

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-broker/gregor/broker/handler"
 	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
@@ -106,8 +107,8 @@ func (n *session) currentACLs() *localACLs {
 }
 
 // difference finds an ACL because of which this cluster could admit a write that the source would deny.
-func (c *aclComparison) difference(here *localACLs, principal, topic string) (_ metadata.ACL, found bool) {
-	applies := func(a metadata.ACL) bool { return !c.Unrestricted && mayApplyTo(a, principal) && coversTopic(a, topic) }
+func (c *aclComparison) difference(here *localACLs, req *handler.ForwardRequest, topic string) (_ metadata.ACL, found bool) {
+	applies := func(a metadata.ACL) bool { return !c.Unrestricted && mayApplyTo(a, req) && coversTopic(a, topic) }
 	if i := slices.IndexFunc(c.AllowedOnlyHere, applies); i >= 0 {
 		return c.AllowedOnlyHere[i], true
 	}
@@ -124,9 +125,12 @@ func (c *aclComparison) difference(here *localACLs, principal, topic string) (_ 
 	return metadata.ACL{}, false
 }
 
-// mayApplyTo is true for every principal unless the ACL names a single user.
-func mayApplyTo(a metadata.ACL, principal string) bool {
-	return a.Principal == principal || a.Principal == "User:*" || !strings.HasPrefix(a.Principal, "User:")
+// mayApplyTo is true for every client unless the ACL names a single user or group.
+func mayApplyTo(a metadata.ACL, req *handler.ForwardRequest) bool {
+	if isForGroup(a) {
+		return req.Groups.Has(a.Principal)
+	}
+	return a.Principal == req.Principal || a.Principal == "User:*" || !strings.HasPrefix(a.Principal, "User:")
 }
 
 func coversTopic(a metadata.ACL, topic string) bool {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gregor-broker/gregor/broker/handler"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -62,14 +63,18 @@ func (s *Service) enforcesSourceACLs(link *metadata.Link) bool {
 }
 
 // riskOfClient finds a risk that concerns only some principals or topics. The caller has found no stoppingRisk.
-func (n *session) riskOfClient(link *metadata.Link, principal, topic string) (_ risk, found bool) {
-	if principal == anonymousUser && !accepts(link, riskNoAuthentication) { // on the listener between the brokers
+func (n *session) riskOfClient(link *metadata.Link, req *handler.ForwardRequest, topic string) (_ risk, found bool) {
+	if req.Principal == anonymousUser && !accepts(link, riskNoAuthentication) { // on the listener between the brokers
 		return risk{riskNoAuthentication, "The client has not authenticated"}, true
 	}
 	if !n.enforcesSourceACLs(link) {
 		return risk{}, false
 	}
-	if a, differs := n.knownACLs.Load().difference(n.currentACLs(), principal, topic); differs {
+	deniesGroup := func(a metadata.ACL) bool { return isForGroup(a) && coversTopic(a, topic) }
+	if n.ignoresGroups() && slices.ContainsFunc(n.knownACLs.Load().DeniedAtSource, deniesGroup) {
+		return risk{riskDifferentACLs, fmt.Sprintf("The source has a DENY for a group on the topic, and broker %d ignores the groups in tokens", n.o.NodeID)}, true
+	}
+	if a, differs := n.knownACLs.Load().difference(n.currentACLs(), req, topic); differs {
 		return risk{riskDifferentACLs, fmt.Sprintf("An ACL for %s on the topic exists in only one of the two clusters", a.Principal)}, true
 	}
 	return risk{}, false

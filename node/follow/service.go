@@ -49,8 +49,8 @@ type Options struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Authorizes says that this cluster enforces ACLs.
 	Authorizes bool
-	// IgnoresGroups reports whether this broker accepts OAuth tokens without applying the ACLs of their groups. It may be nil.
-	IgnoresGroups func() bool
+	// GroupsClaims has sasl.oauthbearer.groups.claim.name, which may be "", for each listener with OAUTHBEARER.
+	GroupsClaims []string
 	// Authenticates reports whether all client listeners require authentication. Nil stands for false.
 	Authenticates func() bool
 	// OlderNodes lists the nodes that know neither forwarding nor moved groups. Nil stands for none.

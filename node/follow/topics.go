@@ -43,7 +43,7 @@ func (d *duty) syncTopics(ctx context.Context, link *metadata.Link, in *inspecti
 	for _, t := range in.topics {
 		here := img.TopicByID(t.ID)
 		if here == nil && d.lacksACLs(in, t.Name) {
-			f.obstacle(t.Name, "It is not copied until the link can copy its ACLs.")
+			f.obstacle(t.Name, "It is not copied until the link can copy its ACLs, and they take effect here.")
 			continue
 		}
 		want := d.wanted(t, here, in, f)

@@ -42,7 +42,7 @@ func TestClusterACLsThatAreCopied(t *testing.T) {
 		acl(metadata.ACLDeny, "User:*", metadata.ACLCreate):      true,
 		acl(metadata.ACLDeny, "User:*", metadata.ACLAlter):       false,
 		acl(metadata.ACLDeny, "User:ANONYMOUS", metadata.ACLAll): false,
-		acl(metadata.ACLDeny, "Group:devs", metadata.ACLAlter):   false,
+		acl(metadata.ACLDeny, "Group:devs", metadata.ACLAlter):   true,
 		acl(metadata.ACLDeny, "Group:devs", metadata.ACLCreate):  true,
 		acl(metadata.ACLDeny, "User:node", metadata.ACLAll):      false,
 	} {
@@ -54,8 +54,8 @@ func TestClusterACLsThatAreCopied(t *testing.T) {
 		}
 	}
 	here = []metadata.ACL{acl(metadata.ACLAllow, "Group:ops", metadata.ACLAll)}
-	if copied, _ := aclsToCopy([]metadata.ACL{acl(metadata.ACLDeny, "User:op", metadata.ACLAlter)}, here, false); len(copied) > 0 {
-		t.Error("a member of the administrators' group may be locked out")
+	if copied, _ := aclsToCopy([]metadata.ACL{acl(metadata.ACLDeny, "User:op", metadata.ACLAlter)}, here, false); len(copied) == 0 {
+		t.Error("a grant for a group lifts the DENY of a user who may be no member")
 	}
 }
 

@@ -41,8 +41,8 @@ const (
 type Options struct {
 	Source   *source.Source
 	ClientID string
-	// Denial returns a sentence that says why a principal's batches for a topic must not be forwarded now, or "".
-	Denial func(principal, topic string) string
+	// Denial returns a sentence that says why a request's batches for a topic must not be forwarded now, or "".
+	Denial func(req *handler.ForwardRequest, topic string) string
 	// Activity outlives the Forwarder.
 	Activity *Activity
 }
@@ -149,7 +149,7 @@ func (f *Forwarder) admitAll(req *handler.ForwardRequest) (writes []*write) {
 		}
 		seen[b.Partition] = true
 		w := &write{outcome: b}
-		if w.mirror, b.Err = f.admit(req.Principal, b.Partition, records); b.Err == nil {
+		if w.mirror, b.Err = f.admit(req, b.Partition, records); b.Err == nil {
 			w.PartitionID = metadata.PartitionID{Topic: metadata.ID(b.Partition.TopicID()), Partition: b.Partition.Index()}
 			w.Records = bytes.Clone(records)
 			writes = append(writes, w)
@@ -159,12 +159,12 @@ func (f *Forwarder) admitAll(req *handler.ForwardRequest) (writes []*write) {
 }
 
 // admit leaves the validation of the records to the source, which has the topic's current settings.
-func (f *Forwarder) admit(principal string, p *replication.Partition, records []byte) (*replication.Forwarded, error) {
+func (f *Forwarder) admit(req *handler.ForwardRequest, p *replication.Partition, records []byte) (*replication.Forwarded, error) {
 	batch, rest, err := protocol.NextBatch(records)
 	if err != nil || len(rest) > 0 || batch.IsControl() || batch.IsTransactional() || batch.LastOffsetDelta() < 0 {
 		return nil, clientError(kerr.InvalidRecord, "The records for a partition must be one batch of data records in format v2.")
 	}
-	if reason := f.o.Denial(principal, p.Topic()); reason != "" {
+	if reason := f.o.Denial(req, p.Topic()); reason != "" {
 		return nil, notForwarded(reason)
 	}
 	mirror, err := p.BeginForward(batch)

@@ -58,12 +58,14 @@ func TestTaskPages(t *testing.T) {
 	sideBySide(t)
 	port := harness.FreeStem() + "1"
 	script := "gregor start --override listeners=PLAINTEXT://localhost:9092 --override group.initial.rebalance.delay.ms=0 &\n"
-	for _, page := range []string{"topics.md", "consumer-groups.md", "quotas.md", "log.md", "emergencies/cannot-connect.md"} {
+	for _, page := range []string{"first-steps.md", "topics.md", "consumer-groups.md", "quotas.md", "log.md", "emergencies/cannot-connect.md"} {
 		script += strings.Join(fencedBlocks(t, page, "sh"), "")
 	}
 	script = regexp.MustCompile(`gregor (produce|consume|group|topic|quota) .*`).ReplaceAllString(script, "$0 -b localhost:9092")
 	out := runPage(t, t.TempDir(), gregorDirectory(t), strings.ReplaceAll(script, "9092", port))
 	for _, want := range []string{
+		`5 records written to numbers\n1\n2\n3\n4\n5\n`,
+		`tour +numbers +0 +3 +5 +2 `,
 		`retention\.ms .*259200000`,
 		`billing +invoices +0 +3 +5 +2 `,
 		`\ninvoices +0 +3 +0\n`,

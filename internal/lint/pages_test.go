@@ -88,24 +88,56 @@ func TestBrokenLinksAreFound(t *testing.T) {
 	}
 }
 
-// TestIndexListsEveryPage wants each page of the manual once in the lists of docs/README.md, which are also the site's navigation.
+var (
+	indexItem = regexp.MustCompile(`(?m)^- \[[^]]+\]\(([^)#]+)\)`)
+	// movedPage matches what stays at the released address of a page that has moved.
+	movedPage = regexp.MustCompile(`^# .*\n\nThis page has moved to \[.*\)\.\n$`)
+)
+
+// listedPages returns the pages in the lists of an index, whose links are relative to dir.
+func listedPages(index, dir string) (names []string) {
+	for _, item := range indexItem.FindAllStringSubmatch(index, -1) {
+		names = append(names, filepath.ToSlash(filepath.Join(dir, item[1])))
+	}
+	return names
+}
+
+// TestIndexListsEveryPage wants each page of the manual once in docs/README.md or in the index of an area. Every page is then two
+// clicks away, and in the site's navigation.
 func TestIndexListsEveryPage(t *testing.T) {
 	pages := manual(t)
-	for name := range pages {
-		item := regexp.MustCompile(`(?m)^- \[[^]]+\]\(` + regexp.QuoteMeta(name) + `\)`)
-		if n := len(item.FindAllString(pages["README.md"], -1)); n != 1 && name != "README.md" {
-			t.Errorf("docs/README.md has %d lines that begin with \"- [Title](%s)\", and needs one", n, name)
+	listed := listedPages(pages["README.md"], ".")
+	_, areas, _ := strings.Cut(pages["README.md"], "\n## Areas\n")
+	for _, area := range listedPages(areas, ".") {
+		listed = append(listed, listedPages(pages[area], filepath.Dir(area))...)
+	}
+	times := map[string]int{}
+	for _, name := range listed {
+		times[name]++
+	}
+	for name, text := range pages {
+		want := 1
+		if name == "README.md" || movedPage.MatchString(text) {
+			want = 0
+		}
+		if times[name] != want {
+			t.Errorf("docs/README.md and the indexes of its areas have %d lines \"- [Title](PAGE)\" for %s, want %d", times[name], name, want)
 		}
 	}
 }
 
-// releasedLinks are the pages and headings to which the messages, alerts and files of releases send their readers. If such a
-// subject moves, its old place needs a link to the new place.
+// releasedLinks are the headings to which the messages, alerts and files of releases send their readers. If such a subject moves,
+// its old place needs a link to the new place. release/promise/pages.txt lists the pages.
 var releasedLinks = []string{
-	"backup.md#go-back-in-time", "backup.md#move-to-another-bucket", "balancing.md", "bucket-replication.md", "commands.md",
-	"compatibility.md", "configuration.md", "console.md", "failures.md", "follow.md", "go-packages.md", "guarantees.md", "install.md",
-	"kubernetes.md", "metrics.md", "migration.md", "node-authorization.md", "operations.md", "production.md", "recovery.md", "rights.md",
-	"schema-registry.md", "security.md#a-forgotten-password", "testing.md#fault-rules", "tiered-storage.md", "upgrading.md",
+	"acls.md#granting-permissions", "backup.md#go-back-in-time", "backup.md#move-to-another-bucket", "buckets.md#test-a-bucket",
+	"consumer-groups.md#a-group-keeps-rebalancing", "consumer-groups.md#reset-offsets",
+	"consumer-groups.md#when-a-group-has-no-valid-offset", "controllers.md#brokers-and-controllers",
+	"emergencies/damaged-bucket.md#when-the-bucket-fails", "emergencies/failed-disk.md#a-disk-is-slow",
+	"emergencies/failed-disk.md#a-log-directory-fails", "emergencies/failed-disk.md#a-log-directory-hangs",
+	"emergencies/lost-metadata.md#after-a-restore", "emergencies/memory.md#groups", "emergencies/memory.md#producers",
+	"metrics.md#log-cleaner", "operations.md#graceful-shutdown", "reference/balancer.md#brokers-that-differ",
+	"replicas.md#reassign-partitions", "security.md#a-forgotten-password", "testing.md#fault-rules", "tls.md#renewal",
+	"upgrading.md#features-to-enable-after-an-upgrade",
 }
 
 func TestLinksOfReleasesStillWork(t *testing.T) {

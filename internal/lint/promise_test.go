@@ -3,6 +3,7 @@ package lint
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -37,6 +38,11 @@ func TestNewPublicPackageIsFound(t *testing.T) {
 	if got := unlistedPackages(list, []string{"package old", "old: func New()", "package old/young"}); !slices.Equal(got, []string{"old/young"}) {
 		t.Errorf("found %q", got)
 	}
+}
+
+// Bookmarks of the console and the messages of older binaries name the manual's pages.
+func TestPromisedPages(t *testing.T) {
+	released.Read(t, "pages").Check(t, slices.Collect(maps.Keys(manual(t))))
 }
 
 // The chart's schema rejects unknown values, so it names all of them.

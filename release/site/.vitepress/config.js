@@ -8,13 +8,21 @@ import { defineConfig } from "vitepress";
 const repository = "https://github.com/gregor-broker/gregor";
 const read = (path) => readFileSync(new URL(`../../../${path}`, import.meta.url), "utf8");
 
-// The navigation has the headings and lists of the manual's index. internal/lint checks that no page is missing there.
+// listedPages returns the pages in the lists of an index, whose links are relative to the directory dir.
+function listedPages(index, dir) {
+  return [...index.matchAll(/^- \[(.+?)\]\((.+?)\.md\)/gm)].map(([, text, page]) => ({ text, link: posix.join(dir, page) }));
+}
+
+// The navigation has the lists of the manual's index and of each area's index. internal/lint checks that no page is missing there.
 function sidebar() {
-  return read("docs/README.md").split("\n## ").slice(1).map((section) => ({
-    text: section.split("\n")[0],
-    collapsed: true,
-    items: [...section.matchAll(/^- \[(.+?)\]\((.+?)\.md\)/gm)].map(([, text, page]) => ({ text, link: `/${page}` })),
-  }));
+  return read("docs/README.md").split("\n## ").slice(1).flatMap((section) => {
+    const text = section.split("\n")[0];
+    const items = listedPages(section, "/");
+    if (text !== "Areas") {
+      return { text, collapsed: true, items };
+    }
+    return items.map((area) => ({ ...area, collapsed: true, items: listedPages(read(`docs${area.link}.md`), posix.dirname(area.link)) }));
+  });
 }
 
 // A link that leaves docs/ leads to the repository, and a link to the index leads to the site's home page.
@@ -60,7 +68,7 @@ export default defineConfig({
     outline: [2, 3],
     search: { provider: "local", options: { detailedView: true } },
     nav: [
-      { text: "Emergencies", link: "/#emergencies" },
+      { text: "Emergencies", link: "/troubleshooting" },
       { text: "Changelog", link: `${repository}/blob/HEAD/CHANGELOG.md` },
       { text: "Source", link: repository },
     ],

@@ -67,6 +67,11 @@ func (n *Node) mayDescribeConfigs(who auth.Requester, topic string) bool {
 	return n.access == nil || n.access.Foresee(access.ClientOf(who), describe).Allowed
 }
 
+func (n *Node) mayDescribeBrokerConfigs(who auth.Requester) bool {
+	describe := access.Question{Operation: metadata.ACLDescribeConfigs, Type: metadata.ACLCluster, Name: metadata.ACLClusterName}
+	return n.access == nil || n.access.Foresee(access.ClientOf(who), describe).Allowed
+}
+
 func (n *Node) mayRead(who console.Viewer, topic string) bool {
 	return n.access == nil || n.access.Foresee(access.ClientOf(who), access.Question{Operation: metadata.ACLRead, Type: metadata.ACLTopic, Name: topic}).Allowed
 }

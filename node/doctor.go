@@ -22,8 +22,8 @@ func (n *Node) newDoctor(o *Options) *doctor.Doctor {
 	d.Readiness = append(d.Readiness, backup.OfferWithoutBucket(o.Config, n.image, o.Now).Checks...)
 	collectors := slices.Concat(n.backup.Offer().Metrics, n.followAPI(n.follow).Offer(n.image, n.follow.Figures, n.partitions.SourceStats).Metrics)
 	d.Broker = &doctor.Broker{
-		MayDescribeConfigs: n.mayDescribeConfigs,
-		MayDescribe:        n.mayDescribe, Quorum: n.quorumServers(o.Config), Partitions: n.partitions, Groups: n.groups, Transactions: n.txns,
+		MayDescribeConfigs: n.mayDescribeConfigs, MayDescribeBrokerConfigs: n.mayDescribeBrokerConfigs,
+		MayDescribe: n.mayDescribe, Quorum: n.quorumServers(o.Config), Partitions: n.partitions, Groups: n.groups, Transactions: n.txns,
 		GroupLog: n.groupLog, Incidents: n.incidents, Lag: n.lagMeter(), Balance: n.BalanceStatus, Census: n.census.Report, Applications: n.applications,
 		BucketProblems: n.prober().Problems, RelayProblem: func() string { return n.relay.Report().Problem }, Holds: n.holds().InCluster,
 		Progress: n.progress.InCluster,

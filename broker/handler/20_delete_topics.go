@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/broker/internal/refusal"
+	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -43,6 +44,9 @@ func deleteTopics(b *Broker, r *Request) (kmsg.Response, error) {
 		defer cancel()
 		for i, res := range b.Cluster.DeleteTopics(ctx, d.refs) {
 			if res.Err == nil {
+				in := r.incident(incident.TopicDeleted)
+				in.Topic = res.Name
+				b.Incidents.Add(in, "")
 				res.Err = b.awaitReplicas(ctx, res.Name)
 			}
 			d.result(d.refs[i], res)

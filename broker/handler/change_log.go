@@ -223,7 +223,7 @@ func (b *Broker) logAutomaticCreation(r *Request, results []metadata.TopicResult
 			created = append(created, res.Name)
 			in := r.incident(incident.TopicCreated)
 			in.Topic = res.Name
-			b.Incidents.Add(in, "")
+			b.Incidents.Add(in, metadata.FormatID(res.ID))
 		}
 	}
 	if created != nil {

@@ -113,7 +113,7 @@ func (b *Broker) noteIncidents(r *Request, resp kmsg.Response) {
 		if req, ok := r.Body.(*kmsg.FindCoordinatorRequest); ok {
 			resources = deniedKeys(req, f.Code, resources)
 		}
-		detail := incidentDetail(resp, &f)
+		detail := incidentDetail(r, resp, &f)
 		if len(resources) == 0 {
 			b.Incidents.Add(in, detail)
 		}
@@ -152,17 +152,4 @@ func deniedKeys(req *kmsg.FindCoordinatorRequest, code string, named []failures.
 		keys = append(keys, failures.Resource{Type: kind, Name: key.Name})
 	}
 	return keys
-}
-
-func incidentDetail(resp kmsg.Response, f *Failure) string {
-	switch resp := resp.(type) {
-	case *kmsg.AlterConfigsResponse, *kmsg.IncrementalAlterConfigsResponse, *kmsg.DescribeConfigsResponse:
-		return "" // the message may repeat a password
-	case *produceResponse:
-		// The response has no message for most errors. That of a failed disk may name another topic's file.
-		if e := kerr.TypedErrorForCode(protocol.Code(resp.failed)); e != nil && e.Message == f.Code && len(resp.Topics) == 1 && e != kerr.KafkaStorageError {
-			return resp.failed.Error()
-		}
-	}
-	return f.Text
 }

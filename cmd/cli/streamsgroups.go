@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/grouplag"
 )
 
 // ReadingGroups lists the groups that read topics, in order of their names.
@@ -122,23 +124,9 @@ func (a *Admin) askStreamsCoordinators(ctx context.Context, ids []string, withTo
 
 // TaskInputs are the partitions that tasks read.
 func TaskInputs(t *kmsg.StreamsGroupDescribeResponseGroupTopology, tasks []kmsg.TaskIDs) (out []TopicPartition) {
-	if t == nil {
-		return nil
-	}
-	for _, ids := range tasks {
-		for _, sub := range t.Subtopologies {
-			if sub.SubtopologyID != ids.SubtopologyID {
-				continue
-			}
-			topics := slices.Clone(sub.SourceTopics)
-			for _, repartition := range sub.RepartitionSourceTopics {
-				topics = append(topics, repartition.Topic)
-			}
-			for _, topic := range topics {
-				for _, p := range ids.Partitions {
-					out = append(out, TopicPartition{Topic: topic, Partition: p})
-				}
-			}
+	for topic, partitions := range grouplag.TaskInputs(t, tasks) {
+		for _, p := range partitions {
+			out = append(out, TopicPartition{Topic: topic, Partition: p})
 		}
 	}
 	slices.SortFunc(out, TopicPartition.Compare)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -47,5 +48,18 @@ func TestFilesGetBytesAsTheyAre(t *testing.T) {
 	}
 	if got, err := os.ReadFile(f.Name()); err != nil || string(got) != "\x1b[2J\xff" {
 		t.Errorf("the file has %q (%v)", got, err)
+	}
+}
+
+func TestColorLeavesUsersTextEscaped(t *testing.T) {
+	t.Setenv("TERM", "xterm")
+	t.Setenv("WT_SESSION", "1")
+	for noColor, want := range map[string]string{"": "\x1b[1m\\x1b[2J\x1b[0m", "1": `\x1b[2J`} {
+		t.Setenv("NO_COLOR", noColor)
+		var out strings.Builder
+		(&terminal{out: &out}).Print("1", "\x1b[2J")
+		if out.String() != want {
+			t.Errorf("NO_COLOR=%s: %q", noColor, &out)
+		}
 	}
 }

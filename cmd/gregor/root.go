@@ -18,7 +18,7 @@ func newRootCommand() *cobra.Command {
 	addGroup(root, "node", "Prepare and maintain a node:",
 		newConfigCommand(), newExportCommand(), newFormatCommand(), newHealthCommand(),
 		newImportCommand(), newMetadataCommand(), newRandomUUIDCommand(), newTierCommand())
-	root.AddCommand(newVersionCommand(), newChartCheckCommand(), newChartRestoreCommand())
+	root.AddCommand(newDocsCommand(), newVersionCommand(), newChartCheckCommand(), newChartRestoreCommand())
 	return root
 }
 

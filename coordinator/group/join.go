@@ -407,7 +407,11 @@ func (s *Shard) sessionExpired(st *step, g *classicGroup, memberID string) {
 	if m.heartbeatSatisfied() && !m.isNew {
 		return
 	}
-	s.report(st, MemberEvicted, g.id, m.id, m.client, reasonSilent(milliseconds(m.sessionTimeoutMs)))
+	reason := reasonSilent(milliseconds(m.sessionTimeoutMs))
+	if m.isNew && m.joining != 0 {
+		reason = reasonKeptWaiting
+	}
+	s.report(st, MemberEvicted, g.id, m.id, m.client, reason)
 	s.removeMember(st, g, m)
 }
 

@@ -110,6 +110,9 @@ func reasonOr(given *string, fallback string) string {
 	return *given
 }
 
+// reasonKeptWaiting is no fault of the evicted member.
+var reasonKeptWaiting = fmt.Sprintf("the new member waited %v for other members to rejoin", newMemberJoinTimeout)
+
 func reasonSilent(session time.Duration) string {
 	return fmt.Sprintf("no heartbeat within the session timeout (%v)", session)
 }

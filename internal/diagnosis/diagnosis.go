@@ -36,6 +36,12 @@ const (
 	Note Severity = "note"
 )
 
+// Compare puts the more urgent severity first.
+func (s Severity) Compare(other Severity) int {
+	order := []Severity{Error, Warning, Note}
+	return slices.Index(order, s) - slices.Index(order, other)
+}
+
 // Scope says whose problem a finding is.
 type Scope string
 
@@ -50,7 +56,7 @@ func scopeOf(check string) Scope {
 	if area, _, _ := strings.Cut(check, "-"); area == "client" || area == "group" || area == "schema" {
 		return OfApplications
 	}
-	if check == "unknown-topic" || check == "similar-topic" || check == "open-transaction" {
+	if check == "unknown-topic" || check == "similar-topic" || check == "recreated-topic" || check == "open-transaction" {
 		return OfApplications
 	}
 	return OfCluster
@@ -66,10 +72,15 @@ type Finding struct {
 	Cure     string   `json:"cure"`
 	// Scope follows from Check. Report.Add sets it.
 	Scope Scope `json:"scope"`
-	// Application, Group and Topics are set as far as the finding names them. Application is as in gregor client list.
-	Application string   `json:"application,omitempty"`
-	Group       string   `json:"group,omitempty"`
-	Topics      []string `json:"topics,omitempty"`
+	// Application, Group, Topics and TransactionalID are set as far as the finding names them. Application is as in gregor client list.
+	Application     string   `json:"application,omitempty"`
+	Group           string   `json:"group,omitempty"`
+	Topics          []string `json:"topics,omitempty"`
+	TransactionalID string   `json:"transactionalId,omitempty"`
+	// Lag is the number of the group's unread records in Topics. It orders findings by their harm.
+	Lag int64 `json:"lag,omitempty"`
+	// Omitted counts the notes of the same Family that the report leaves out.
+	Omitted int `json:"omitted,omitempty"`
 }
 
 // Report lists causes before their symptoms.
@@ -98,10 +109,15 @@ func (r *Report) Findings() []Finding { return slices.Concat(r.Problems, r.Notes
 
 // Only returns the report without the findings of other scopes.
 func (r *Report) Only(scope Scope) *Report {
+	return r.Where(func(f Finding) bool { return f.Scope == scope })
+}
+
+// Where returns the report with only some of its findings.
+func (r *Report) Where(keeps func(Finding) bool) *Report {
 	part := NewReport()
 	part.Unchecked = r.Unchecked
 	for _, f := range r.Findings() {
-		if f.Scope == scope {
+		if keeps(f) {
 			part.Add(f)
 		}
 	}

@@ -24,10 +24,12 @@ const (
 	TooManyConnections = "TOO_MANY_CONNECTIONS"
 	NoDescriptors      = "NO_FILE_DESCRIPTORS"
 	TransactionTimeout = "TRANSACTION_TIMED_OUT"
-	// TopicCreated is an automatic creation, which may come from a mistyped name.
+	// TopicCreated is an automatic creation, which may come from a mistyped name. Its detail is the topic's id.
 	TopicCreated = "TOPIC_CREATED"
 	// RecordsDeleted is a DeleteRecords request, which explains why consumers miss records.
 	RecordsDeleted = "RECORDS_DELETED"
+	// TopicDeleted is a DeleteTopics request, which explains a later automatic creation.
+	TopicDeleted = "TOPIC_DELETED"
 
 	SchemaRejected = "SCHEMA_REJECTED"
 	SchemaNotFound = "SCHEMA_NOT_FOUND"
@@ -41,7 +43,7 @@ const (
 
 // IsError is false for the kinds that only explain other incidents, or that are no fault of the client.
 func IsError(kind string) bool {
-	return kind != TopicCreated && kind != RecordsDeleted && kind != RecordsInDoubt
+	return kind != TopicCreated && kind != TopicDeleted && kind != RecordsDeleted && kind != RecordsInDoubt
 }
 
 // IsValidation reports whether a kind is an outcome of schema validation.
@@ -203,7 +205,7 @@ func Transient(kind string) bool {
 func lineOf(kind string) (zerolog.Level, string) {
 	switch kind {
 	case LoginFailed, TopicCreated, "TOPIC_AUTHORIZATION_FAILED", "GROUP_AUTHORIZATION_FAILED", "CLUSTER_AUTHORIZATION_FAILED",
-		"TRANSACTIONAL_ID_AUTHORIZATION_FAILED", SchemaDenied, RecordsDeleted:
+		"TRANSACTIONAL_ID_AUTHORIZATION_FAILED", SchemaDenied, RecordsDeleted, TopicDeleted:
 		return zerolog.Disabled, "" // these have lines of their own
 	case "KAFKA_STORAGE_ERROR", "UNKNOWN_SERVER_ERROR", "NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND", "REQUEST_TIMED_OUT",
 		"COORDINATOR_NOT_AVAILABLE":

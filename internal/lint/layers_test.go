@@ -122,7 +122,7 @@ var layers = map[string]layer{
 	},
 	"cmd/cli": {
 		ours:  []string{"protocol", "auth", "broker/secure", "config", "cmd/cli/internal/reason"},
-		third: []string{"github.com/twmb/franz-go/pkg/sasl", kgo, kadm, kmsg, kerr, "golang.org/x/text"},
+		third: []string{"golang.org/x/term", "github.com/twmb/franz-go/pkg/sasl", kgo, kadm, kmsg, kerr, "golang.org/x/text"},
 	},
 	"cmd/cli/short": {
 		ours:  []string{"cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "cmd/cli/internal/requests", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "broker/source", "coordinator/records", "metadata", "metadata/balance", "node/follow", "protocol"},
@@ -190,6 +190,8 @@ var layers = map[string]layer{
 	"internal/diagnosis":     {},
 	"internal/clients":       {third: []string{kmsg}},
 	"internal/manual":        {},
+	"internal/grouplag":      {third: []string{kmsg}},
+	"internal/textwrap":      {},
 	"internal/family":        {},
 	"internal/incident":      {third: []string{zerolog}},
 	"internal/loglimit":      {third: []string{zerolog}},

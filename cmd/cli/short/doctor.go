@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,13 +14,15 @@ import (
 )
 
 func newDoctor(f *flags) *cobra.Command {
-	var scope string
+	var scope, about string
+	var verbose bool
 	cmd := &cobra.Command{
 		Use:        "doctor",
 		SuggestFor: []string{"diagnose", "status", "check"},
 		Short:      "Find the problems of a cluster and its applications, and say how to cure them",
 		Long: "Checks the connection from this machine, the nodes, the topics, the groups and the clients, and lists causes before symptoms.\n" +
-			"The command changes nothing, and ends within --timeout. It exits with 1 if it finds a problem. Notes are no problems.",
+			"The command changes nothing, and ends within --timeout. It exits with 1 if it finds a problem. Notes are no problems.\n" +
+			"A terminal shows one cause and one cure for each application, and a pipe gets every finding. gregor docs shows the pages that cures name.",
 		Example: "  gregor doctor -b kafka1:9092,kafka2:9092 --config admin.properties",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -37,6 +40,12 @@ func newDoctor(f *flags) *cobra.Command {
 			if scope != "all" {
 				report = report.Only(diagnosis.OfCluster)
 			}
+			if about != "" {
+				report = report.Where(func(f diagnosis.Finding) bool { return f.Scope == diagnosis.OfCluster || f.IsAbout(about) })
+				if !slices.ContainsFunc(report.Findings(), func(f diagnosis.Finding) bool { return f.IsAbout(about) }) {
+					fmt.Fprintf(f.session.Err, "warning: no finding names an application, a group, a topic or a transactional id %q\n", about)
+				}
+			}
 			for _, findings := range [][]diagnosis.Finding{report.Problems, report.Notes} {
 				for i := range findings {
 					findings[i].Cure = f.aimCure(findings[i].Cure)
@@ -44,6 +53,8 @@ func newDoctor(f *flags) *cobra.Command {
 			}
 			if f.output == "json" {
 				err = f.print(cmd.OutOrStdout(), report, nil)
+			} else if screen, ok := cmd.OutOrStdout().(styledTerminal); ok {
+				showReport(screen, report, verbose || about != "")
 			} else {
 				err = writeReport(cmd.OutOrStdout(), report)
 			}
@@ -54,16 +65,28 @@ func newDoctor(f *flags) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&scope, "scope", "all", "all, or cluster to leave out the findings about clients, groups and transactions")
+	cmd.Flags().StringVar(&about, "about", "", "show the details of one application, group, topic or transactional id, and leave out the others")
+	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show the details and the cure of every finding on a terminal")
 	return cmd
 }
 
+// verdict is empty if the cluster itself has a problem.
+func verdict(r *diagnosis.Report) string {
+	switch {
+	case len(r.Problems) == 0:
+		return "No problems found."
+	case len(r.Only(diagnosis.OfCluster).Problems) == 0:
+		return "The checks of the cluster itself found no problem."
+	}
+	return ""
+}
+
+// writeReport has the format that scripts read: one line for each summary, detail and cure.
 func writeReport(out io.Writer, r *diagnosis.Report) error {
 	var blocks []string
 	cluster, applications := r.Only(diagnosis.OfCluster), r.Only(diagnosis.OfApplications)
-	if len(r.Problems) == 0 {
-		blocks = append(blocks, "No problems found.\n")
-	} else if len(cluster.Problems) == 0 {
-		blocks = append(blocks, "The checks of the cluster itself found no problem.\n")
+	if text := verdict(r); text != "" {
+		blocks = append(blocks, text+"\n")
 	}
 	line := func(label, text string) string {
 		if text == "" {
@@ -74,6 +97,9 @@ func writeReport(out io.Writer, r *diagnosis.Report) error {
 	for i, f := range append(cluster.Findings(), applications.Findings()...) {
 		if i == len(cluster.Problems)+len(cluster.Notes) {
 			blocks = append(blocks, "Applications:\n")
+		}
+		if f.Omitted > 0 {
+			f.Detail = strings.TrimSpace(f.Detail + " Not listed: " + diagnosis.Count(f.Omitted, "similar note") + ".")
 		}
 		blocks = append(blocks, line(strings.ToUpper(string(f.Severity)), f.Summary)+line("", f.Detail)+line("", "-> "+f.Cure))
 	}

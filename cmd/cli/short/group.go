@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/reset"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/grouplag"
 	"github.com/gregor-broker/gregor/internal/offsetreset"
 )
 
@@ -43,10 +44,19 @@ type lagRow struct {
 	LagSeconds *float64 `json:"lagSeconds"`
 	// Incomplete says that End and Lag are not known.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// AtMost says that the group has no offset, so that Lag and LagSeconds count from the log's start.
+	AtMost bool `json:"atMost,omitempty"`
 }
 
-// lags are a group's, in order of the partitions. Where the group has no offset yet, it
-// has to read all records.
+// upperBound marks a cell that counts records which the group may have read or skipped.
+func upperBound(atMost bool, cell any) any {
+	if atMost && cell != "-" {
+		return fmt.Sprint("at most ", cell)
+	}
+	return cell
+}
+
+// lags has a row for each partition that a group has an offset for, is assigned, or subscribes to.
 func lags(ctx context.Context, admin *cli.Admin, g *cli.Group, fetched cli.Result[map[cli.TopicPartition]kadm.Offset]) ([]lagRow, error) {
 	committed := fetched.Value
 	if fetched.Err != nil {
@@ -81,11 +91,12 @@ func lags(ctx context.Context, admin *cli.Admin, g *cli.Group, fetched cli.Resul
 	rows := []lagRow{}
 	for _, p := range all {
 		row := lagRow{Group: g.ID, Topic: p.Topic, Partition: p.Partition, End: ends[p], Member: owners[p].ID, Host: owners[p].Host}
-		from := starts[p]
+		offset := int64(grouplag.NoOffset)
 		if o, ok := committed[p]; ok {
-			row.Offset, from = &o.At, max(o.At, from)
+			row.Offset, offset = &o.At, o.At
 		}
-		row.Lag, row.Incomplete = max(row.End-from, 0), admin.Missed(p)
+		lag := grouplag.Of(offset, starts[p], row.End)
+		row.Lag, row.AtMost, row.Incomplete = lag.Records, lag.AtMost, admin.Missed(p)
 		rows = append(rows, row)
 	}
 	return rows, nil
@@ -152,6 +163,7 @@ func newGroupList(f *flags) *cobra.Command {
 					Members    int    `json:"members"`
 					Lag        int64  `json:"lag"`
 					Incomplete bool   `json:"incomplete,omitempty"`
+					AtMost     bool   `json:"atMost,omitempty"`
 				}
 				rows, lines := []row{}, &table{head: []string{"GROUP", "STATE", "MEMBERS", "LAG"}, empty: "no groups"}
 				committed := admin.PrepareLag(ctx, all)
@@ -160,13 +172,14 @@ func newGroupList(f *flags) *cobra.Command {
 					if err != nil {
 						return err
 					}
-					r := row{g.ID, g.State, len(g.Members), 0, false}
+					r := row{Group: g.ID, State: g.State, Members: len(g.Members)}
 					for _, l := range behind {
 						r.Lag += l.Lag
+						r.AtMost = r.AtMost || l.AtMost
 						r.Incomplete = r.Incomplete || l.Incomplete
 					}
 					rows = append(rows, r)
-					lines.add(r.Group, r.State, int64(r.Members), unless(r.Incomplete, r.Lag))
+					lines.add(r.Group, r.State, int64(r.Members), unless(r.Incomplete, upperBound(r.AtMost, r.Lag)))
 				}
 				return f.print(cmd.OutOrStdout(), rows, lines)
 			})
@@ -260,7 +273,8 @@ func newGroupLag(f *flags) *cobra.Command {
 					if l.Offset != nil {
 						offset = strconv.FormatInt(*l.Offset, 10)
 					}
-					lines.add(l.Group, l.Topic, int64(l.Partition), offset, unless(l.Incomplete, l.End), unless(l.Incomplete, l.Lag), cmp.Or(l.Host, "-"), l.behind())
+					lines.add(l.Group, l.Topic, int64(l.Partition), offset, unless(l.Incomplete, l.End),
+						unless(l.Incomplete, upperBound(l.AtMost, l.Lag)), cmp.Or(l.Host, "-"), upperBound(l.AtMost, l.behind()))
 				}
 				return f.print(cmd.OutOrStdout(), rows, lines)
 			})

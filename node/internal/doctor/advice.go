@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/gregor-broker/gregor/internal/incident"
@@ -14,15 +15,28 @@ type advice struct {
 }
 
 const (
-	clientErrors     = "See docs/emergencies/client-errors.md"
-	cannotConnect    = "See docs/emergencies/cannot-connect.md"
-	schemaValidation = "See docs/schema-validation.md"
+	clientErrors         = "See docs/emergencies/client-errors.md"
+	rejectedRecords      = clientErrors + "#records"
+	rejectedConsumers    = clientErrors + "#groups"
+	rejectedTransactions = clientErrors + "#transactions"
+	otherErrors          = clientErrors + "#other-errors"
+	cannotConnect        = "See docs/emergencies/cannot-connect.md"
+	schemaValidation     = "See docs/schema-validation.md"
 )
 
+// unexplained begins the summary of an error that has no advice of its own.
+const unexplained = "Requests fail with "
+
+// isAdminRequest reports whether a person or a tool has probably sent a request, and has seen its error.
+func isAdminRequest(request string) bool {
+	verbs := []string{"Create", "Delete", "Alter", "IncrementalAlter", "Describe", "Elect", "Update", "List", "OffsetDelete"}
+	return request != "ListOffsets" && slices.ContainsFunc(verbs, func(verb string) bool { return strings.HasPrefix(request, verb) })
+}
+
 // adviceFor has a general text for the errors whose name and message say enough.
-func adviceFor(kind string) advice {
-	fatal := func(summary, cure string) advice {
-		return advice{"client-error", summary + ": " + kind, cure + " " + clientErrors, true}
+func adviceFor(kind, request string) advice {
+	fatal := func(link, summary, cure string) advice {
+		return advice{"client-error", summary + ": " + kind, cure + " " + link, true}
 	}
 	switch kind {
 	case incident.NoDescriptors:
@@ -42,7 +56,7 @@ func adviceFor(kind string) advice {
 	case incident.TooManyConnections:
 		return advice{"client-throttled", "A limit on connections keeps clients out", "Check that the application closes its clients, or raise the limit. See docs/quotas.md", true}
 	case incident.Throttled, "THROTTLING_QUOTA_EXCEEDED":
-		return advice{"client-throttled", "A quota throttles a client", "If the client needs more, raise its quota, which may be a default for all clients. See docs/quotas.md", true}
+		return advice{"client-throttled", "A quota throttles a client", "If the client needs more, raise its quota, which may be a default for all clients. See docs/quotas.md#throttling", true}
 	case incident.UnservedVersion:
 		return advice{"client-error", "A client sends a request in a version that gregor does not serve", "Upgrade the client library. See docs/compatibility.md", true}
 	case incident.RecordsRejected:
@@ -73,41 +87,47 @@ func adviceFor(kind string) advice {
 	case incident.SchemaDenied:
 		return advice{"client-denied", "The schema registry denies a client", "Add an ACL for the subject. See docs/schema-security.md", false}
 	case incident.TransactionTimeout:
-		return fatal("The coordinator has aborted a transaction", "The producer died or was too slow. Commit sooner, or raise its transaction.timeout.ms.")
+		return fatal(rejectedTransactions, "The coordinator has aborted a transaction", "The producer died or was too slow, and is fenced. Commit sooner, or raise its transaction.timeout.ms.")
 	case "MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE":
-		return fatal("A producer's records are too large", "Send smaller records, compress them, or raise the topic's max.message.bytes or the brokers' message.max.bytes.")
+		return fatal(rejectedRecords, "A producer's records are too large", "Send smaller records, compress them, or raise the topic's max.message.bytes or the brokers' message.max.bytes.")
 	case "PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH":
-		return fatal("A producer was fenced", "Give each instance its own transactional.id. A producer is also fenced when its transaction times out.")
+		return fatal(rejectedTransactions, "A producer was fenced", "Give each instance its own transactional.id. A producer is also fenced when its transaction times out.")
 	case "FENCED_INSTANCE_ID", "UNRELEASED_INSTANCE_ID":
-		return fatal("Two consumers use the same group.instance.id", "Give each consumer its own group.instance.id.")
+		return fatal(rejectedConsumers, "Two consumers use the same group.instance.id", "Give each consumer its own group.instance.id.")
 	case "INCONSISTENT_GROUP_PROTOCOL":
-		return fatal("A consumer shares no assignor with its group", "Give all members a common partition.assignment.strategy, and other applications their own group.id.")
+		return fatal(rejectedConsumers, "A consumer shares no assignor with its group", "Give all members a common partition.assignment.strategy, and other applications their own group.id.")
 	case "INVALID_SESSION_TIMEOUT":
-		return fatal("A consumer cannot join", "Keep session.timeout.ms between the brokers' group.min.session.timeout.ms and group.max.session.timeout.ms.")
+		return fatal(rejectedConsumers, "A consumer cannot join", "Keep session.timeout.ms between the brokers' group.min.session.timeout.ms and group.max.session.timeout.ms.")
 	case "GROUP_MAX_SIZE_REACHED":
-		return fatal("A consumer cannot join", "Start fewer consumers, or raise the brokers' group.max.size or group.consumer.max.size.")
+		return fatal(rejectedConsumers, "A consumer cannot join", "Start fewer consumers, or raise the brokers' group.max.size or group.consumer.max.size.")
 	case "INVALID_TRANSACTION_TIMEOUT":
-		return fatal("A producer cannot start", "Lower its transaction.timeout.ms, or raise the brokers' transaction.max.timeout.ms.")
+		return fatal(rejectedTransactions, "A producer cannot start", "Lower its transaction.timeout.ms, or raise the brokers' transaction.max.timeout.ms.")
 	case "INVALID_RECORD":
-		return fatal("A producer's records are not valid", "A compacted topic needs a key in each record. The message names any other cause.")
+		return fatal(rejectedRecords, "A producer's records are not valid", "A compacted topic needs a key in each record. The message names any other cause.")
 	case "INVALID_TIMESTAMP":
-		return fatal("A producer's timestamps are out of range", "Check the producer's clock, and that its timestamps are in milliseconds.")
+		return fatal(rejectedRecords, "A producer's timestamps are out of range", "Check the producer's clock, and that its timestamps are in milliseconds.")
 	case "OFFSET_OUT_OF_RANGE":
+		if isAdminRequest(request) {
+			return advice{
+				"client-error", "A purge was rejected: " + kind,
+				"Nothing was deleted from that partition. Use an offset up to the partition's end, or -1 for all records. " + rejectedRecords, false,
+			}
+		}
 		return advice{
 			"group-retention", "A consumer asked for an offset that the log does not have: " + kind,
-			"Retention has removed the records, or the topic was created again. " + noValidOffset, true,
+			"Retention has removed the records, or the topic was created again. " + latestSkipsTheRest + " " + noValidOffset, true,
 		}
 	case "UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "FENCED_MEMBER_EPOCH":
 		return advice{
 			"group-offsets", "A consumer commits or sends heartbeats although it is no current member: " + kind,
-			"It was removed from the group, or assigns its own partitions under a group.id that is in use. See docs/consumer-groups.md#a-group-keeps-rebalancing", false,
+			"If it uses assign(), give it its own group.id. Otherwise, let it poll within max.poll.interval.ms. " + rejectedConsumers, false,
 		}
 	}
 	if strings.HasSuffix(kind, "_AUTHORIZATION_FAILED") {
 		return advice{
 			"client-denied", "A client is denied: " + kind,
-			"Search the broker's log for \"is Denied\", which names the operation, and add an ACL. See docs/acls.md#granting-permissions", true,
+			"Search the broker's log for \"is Denied\", which names the operation, and add an ACL. " + clientErrors + "#permissions", true,
 		}
 	}
-	return advice{"client-error", "Requests fail with " + kind, clientErrors, false}
+	return advice{"client-error", unexplained + kind, otherErrors, false}
 }

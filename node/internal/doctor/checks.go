@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-
-	"github.com/gregor-broker/gregor/internal/diagnosis"
 )
 
 // check is a step that runs beside the others. subject names it if it does not finish.
@@ -51,14 +49,18 @@ var causesFirst = []string{
 	"certificate", "quorum", "broker-down", "voter-down", "descriptors", "advertised-address", "disk", "node-unreachable", "node-warning", "clock",
 	"settings-differ", "upgrade", "maintenance", "memory", "token-keys", "acl-groups",
 	"no-leader", "min-isr", "under-replicated", "one-replica", "balancer", "bucket", "backup", "tier", "link", "compaction", "topic-rule",
-	"client-login", "client-denied", "client-throttled", "unknown-topic", "similar-topic", "schema-error", "schema-validation", "client-error", "open-transaction", "client-connections", "client-load",
+	"client-login", "client-denied", "client-throttled", "unknown-topic", "similar-topic", "recreated-topic",
+	"schema-error", "schema-validation", "client-error", "open-transaction", "client-connections", "client-load",
 	"group-poison-record", "group-crashing", "group-rebalancing", "group-subscriptions", "group-unassigned", "group-no-members", "group-stuck", "group-behind",
 	"group-retention", "group-offsets", "group-idle-members",
 }
 
+// compareFindings puts the worst finding of each kind first. A group's finding tells more than the error that its consumer got.
 func compareFindings(a, b *finding) int {
-	severities := []diagnosis.Severity{diagnosis.Error, diagnosis.Warning, diagnosis.Note}
+	if a.Check != b.Check {
+		return cmp.Or(slices.Index(causesFirst, a.Check)-slices.Index(causesFirst, b.Check), cmp.Compare(a.Check, b.Check))
+	}
 	return cmp.Or(
-		slices.Index(causesFirst, a.Check)-slices.Index(causesFirst, b.Check), cmp.Compare(a.Check, b.Check),
-		slices.Index(severities, a.Severity)-slices.Index(severities, b.Severity), cmp.Compare(a.Summary, b.Summary), cmp.Compare(a.Detail, b.Detail))
+		a.Severity.Compare(b.Severity), cmp.Compare(b.Lag, a.Lag), cmp.Compare(min(len(b.Group), 1), min(len(a.Group), 1)),
+		cmp.Compare(a.Summary, b.Summary), cmp.Compare(a.Detail, b.Detail))
 }

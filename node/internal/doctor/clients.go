@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/incident"
@@ -20,7 +20,9 @@ const ongoing = 2 * time.Minute
 // retriedWrites are the errors by which a broker asks a producer to send its records again, for example while a coordinator moves.
 var retriedWrites = []string{"NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND", "REQUEST_TIMED_OUT", "KAFKA_STORAGE_ERROR"}
 
-// incidentSum sums up the incidents that have one kind and subject, of all clients on all brokers.
+var fencedErrors = []string{"PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "FENCED_INSTANCE_ID"}
+
+// incidentSum sums up the incidents that have one kind, subject and application, on all brokers.
 type incidentSum struct {
 	incident.Incident
 	clients, requests []string
@@ -36,10 +38,11 @@ type incidentSum struct {
 
 func (e *exam) checkClients(answers []answer) {
 	sums := map[incident.Incident]*incidentSum{}
-	var purged []string
+	var purged, deleted []string
 	viewer := e.Applications.Viewer(e.who)
 	for _, a := range answers {
 		purged = append(purged, a.Purged...)
+		deleted = append(deleted, a.Deleted...)
 		for _, in := range a.Incidents {
 			in, visible := viewer.Incident(in)
 			if !visible || isLeftToLink(in.Incident) || e.topicWasCreatedSince(in.Incident) {
@@ -52,24 +55,41 @@ func (e *exam) checkClients(answers []answer) {
 			if key.Request, key.Client = "", ""; key.Kind != incident.LoginFailed { // the address is all that is known of such a client
 				key.Host = ""
 			}
+			if in.Request == "DeleteRecords" { // its OFFSET_OUT_OF_RANGE is not a consumer's
+				key.Request = in.Request
+			}
 			if incident.IsValidation(in.Kind) { // each application has its own count and reason
 				key.Client = clients.NameAt(in.Client, in.Host)
+			} else if !isShared(in.Kind) {
+				key.Client = clients.Name(in.Client)
 			}
 			sums[key] = cmp.Or(sums[key], &incidentSum{Incident: key, ago: ago})
 			sums[key].add(a.id, &in, ago)
 		}
 	}
+	mergeIntoTimeouts(sums)
 	similarTopic := e.similarTopics()
 	for _, sum := range sums {
 		meant := ""
 		if sum.Kind == incident.TopicCreated || sum.Topic != "" && sum.Topic != clients.Hidden && e.img.Topic(sum.Topic) == nil {
 			meant = similarTopic(sum.Topic)
 		}
-		if f := e.reportIncidents(sum, meant); f != nil {
+		var f *finding
+		if sum.Kind == incident.TopicCreated {
+			f = e.reportCreation(sum, meant, slices.Contains(deleted, sum.Topic))
+		} else {
+			f = e.reportIncidents(sum, meant)
+		}
+		if f != nil {
 			e.nameSubjects(f, sum)
 		}
 	}
 	e.excusePurges(purged)
+}
+
+// isShared reports whether an error has one cause for all applications that get it: a broker's failure, or their rivalry.
+func isShared(kind string) bool {
+	return slices.Contains(retriedWrites, kind) || slices.Contains(fencedErrors, kind) || kind == "COORDINATOR_NOT_AVAILABLE"
 }
 
 // isLeftToLink reports whether an incident is an error in a response to another cluster's link. A link provokes errors to learn which
@@ -99,6 +119,9 @@ func (e *exam) nameSubjects(f *finding, s *incidentSum) {
 	if s.Group != clients.Hidden {
 		f.Group = s.Group
 	}
+	if s.TransactionalID != clients.Hidden {
+		f.TransactionalID = s.TransactionalID
+	}
 	if e.img.Topic(s.Topic) != nil {
 		f.Topics = []string{s.Topic}
 	}
@@ -126,34 +149,15 @@ func (s *incidentSum) add(broker int32, in *incident.Entry, ago time.Duration) {
 	// A person who runs a command has seen its error. In each rebalance of a deployment, a commit may come too late.
 	harmless := slices.Contains(commandClients, in.Client) || in.Kind == "ILLEGAL_GENERATION" || in.Kind == incident.RecordsInDoubt
 	losesRecords := in.Request == "Produce" && !slices.Contains(retriedWrites, in.Kind)
-	s.harms = s.harms || !harmless && (in.Lasts() || losesRecords || adviceFor(in.Kind).fatal)
+	// After an unserved version, a tool sees only a closed connection.
+	fatal := adviceFor(in.Kind, in.Request).fatal && (!isAdminRequest(in.Request) || in.Kind == incident.UnservedVersion)
+	s.harms = s.harms || !harmless && (in.Lasts() || losesRecords || fatal)
 }
 
 // isTakeover says that an instance was fenced only once, as by its successor in a deployment. Rivals fence each other again and again.
 func (s *incidentSum) isTakeover() bool {
 	const oneOccasion = 5 * time.Second
-	fenced := slices.Contains([]string{"PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "FENCED_INSTANCE_ID"}, s.Kind)
-	return fenced && s.firstAgo-s.ago < oneOccasion
-}
-
-// similarTopics returns a search for an older topic that the user may describe, and whose name may have been meant.
-func (e *exam) similarTopics() func(name string) string {
-	topics := e.img.Topics()
-	spellings := sync.OnceValue(func() (all []spelling) {
-		for _, t := range topics {
-			all = append(all, spellingOf(t.Name))
-		}
-		return all
-	})
-	return func(name string) string {
-		own, typed := e.img.Topic(name), spellingOf(name)
-		for i, other := range spellings() {
-			if t := topics[i]; typed.resembles(other) && (own == nil || t.Created < own.Created) && e.seesTopic(t.Name) {
-				return t.Name
-			}
-		}
-		return ""
-	}
+	return slices.Contains(fencedErrors, s.Kind) && s.firstAgo-s.ago < oneOccasion
 }
 
 const cureUnknownTopic = "Correct the name in the application. If the topic was deleted (the brokers' logs say by whom), " +
@@ -161,17 +165,12 @@ const cureUnknownTopic = "Correct the name in the application. If the topic was 
 
 // reportIncidents returns nil if the incidents are no finding.
 func (e *exam) reportIncidents(s *incidentSum, meant string) *finding {
-	exists, a := e.img.Topic(s.Topic) != nil, adviceFor(s.Kind)
+	exists, a := e.img.Topic(s.Topic) != nil, adviceFor(s.Kind, s.Request)
 	severity, facts := warningIf(s.harms && s.ago < ongoing && !s.isTakeover()), s.facts()
 	if meant != "" {
 		facts = "The topic " + meant + " has a similar name. " + facts
 	}
 	switch {
-	case s.Kind == incident.TopicCreated:
-		if exists && meant != "" {
-			return e.report(diagnosis.Note, "similar-topic", "The topic %s was created automatically, perhaps from a mistyped name", s.Topic).filtered().detail("%s", facts).
-				cure("Correct the name in the application, and consider auto.create.topics.enable=false. See docs/topics.md")
-		}
 	case s.Kind == "UNKNOWN_TOPIC_OR_PARTITION" && !exists && s.Topic != "" && s.Topic != clients.Hidden:
 		unknown := e.report(severity, "unknown-topic", "Clients ask for the topic %s, which does not exist", quoted(s.Topic)).filtered().detail("%s", facts)
 		if other := e.img.Collision(s.Topic); other != "" && e.seesTopic(other) {
@@ -181,8 +180,8 @@ func (e *exam) reportIncidents(s *incidentSum, meant string) *finding {
 	case !incident.Transient(s.Kind) || s.lasts && s.ago < stillNoted:
 		if a.kind == "client-denied" && e.Config.Bool("allow.everyone.if.no.acl.found") {
 			facts += " The first ACL that matches a resource also ends the access through allow.everyone.if.no.acl.found."
-		} else if s.detail != "" {
-			facts += " Message: " + s.detail
+		} else if message := e.messageOf(s, a); message != "" {
+			facts += " Message: " + message
 		}
 		if s.Kind == incident.LoginFailed && strings.Contains(s.detail, "tls: ") {
 			facts += ". A client that does not trust the broker also causes TLS errors: check its CA, and that the broker's key store has the intermediate certificates."
@@ -213,8 +212,16 @@ func (s *incidentSum) facts() string {
 	if incident.IsValidation(s.Kind) {
 		unit = "record"
 	}
-	text := fmt.Sprintf("%s on %s, last %v ago.", diagnosis.Count(s.count, unit), numbered("broker", s.brokers), rounded(s.ago))
-	for _, part := range [][2]string{{"Principal", s.Principal}, {"Clients", diagnosis.List(s.clients)}, {"Requests", diagnosis.List(s.requests)}} {
+	when := fmt.Sprintf("%v ago", rounded(s.ago))
+	if s.count > 1 {
+		when = "last " + when
+	}
+	text := fmt.Sprintf("%s on %s, %s.", diagnosis.Count(s.count, unit), numbered("broker", s.brokers), when)
+	principal := s.Principal
+	if principal == auth.Anonymous.String() && !strings.HasSuffix(s.Kind, "_AUTHORIZATION_FAILED") {
+		principal = ""
+	}
+	for _, part := range [][2]string{{"Principal", principal}, {"Clients", diagnosis.List(s.clients)}, {"Requests", diagnosis.List(s.requests)}} {
 		if part[1] != "" {
 			text += " " + part[0] + ": " + part[1] + "."
 		}

@@ -65,6 +65,8 @@ type Broker struct {
 	MayDescribe func(who auth.Requester, kind metadata.ACLResourceType, name string) bool
 	// MayDescribeConfigs decides who sees a topic's values and rules.
 	MayDescribeConfigs func(who auth.Requester, topic string) bool
+	// MayDescribeBrokerConfigs decides who sees the brokers' limits.
+	MayDescribeBrokerConfigs func(who auth.Requester) bool
 	// Quorum is nil unless several controllers embed etcd.
 	Quorum       handler.Quorum
 	Partitions   *replication.Manager
@@ -92,29 +94,11 @@ const (
 	clusterTime = 4 * time.Second
 )
 
-// mostPerCheck bounds the findings of one kind in a report.
-const mostPerCheck = 10
-
 // Diagnose examines the cluster for a user.
 func (d *Doctor) Diagnose(ctx context.Context, who auth.Requester) *diagnosis.Report {
 	e := &exam{Doctor: d, img: d.Image(), who: who}
 	e.run(ctx, clusterTime, clusterChecks)
-	found := slices.DeleteFunc(e.found.Findings, func(f *finding) bool { return !e.sees(f.About...) })
-	slices.SortFunc(found, compareFindings)
-	found = slices.CompactFunc(found, func(a, b *finding) bool { return compareFindings(a, b) == 0 }) // replicas find the same
-
-	report, counts := diagnosis.NewReport(), map[string]int{}
-	for i, f := range found {
-		if counts[f.Check]++; counts[f.Check] <= mostPerCheck {
-			report.Add(f.Finding)
-		} else if i == len(found)-1 || found[i+1].Check != f.Check {
-			more := counts[f.Check] - mostPerCheck
-			report.Add(diagnosis.Finding{
-				Check: f.Check, Severity: found[i+1-more].Severity, Summary: fmt.Sprintf("%d more of the kind %s", more, f.Check),
-				Cure: "Cure the first ones, and run gregor doctor again.",
-			})
-		}
-	}
+	report := reportOf(slices.DeleteFunc(e.found.Findings, func(f *finding) bool { return !e.sees(f.About...) }))
 	report.Unchecked = append(report.Unchecked, slices.Sorted(slices.Values(e.found.Unchecked))...)
 	if !e.sees(theCluster) {
 		report.Unchecked = append(report.Unchecked, fmt.Sprintf("Nodes and other users' clients: %s lacks DESCRIBE on the cluster.", who.Principal))

@@ -110,6 +110,8 @@ func (f *finding) about(kind metadata.ACLResourceType, name string, topics ...st
 	switch f.Topics = topics; kind {
 	case metadata.ACLGroup:
 		f.Group = name
+	case metadata.ACLTransactionalID:
+		f.TransactionalID = name
 	case metadata.ACLTopic:
 		f.Topics = []string{name}
 	}

@@ -66,8 +66,9 @@ func (e *exam) checkGroups(ctx context.Context) {
 	e.measureLag(ctx, groups)
 	for _, g := range groups {
 		g.checkPoisonRecord()
-		g.checkRebalances()
-		g.checkSlowRebalance()
+		if !g.checkSlowRebalance() { // the members that give up waiting are not to blame
+			g.checkRebalances()
+		}
 		g.checkSubscriptions()
 		g.checkRetention()
 		g.checkProgress()
@@ -76,8 +77,14 @@ func (e *exam) checkGroups(ctx context.Context) {
 
 // reportGroup adds a finding that names some topics, and whose summary continues "Group NAME".
 func (g *groupExam) reportGroup(severity diagnosis.Severity, kind string, topics []string, summary string, args ...any) *finding {
-	return g.report(severity, kind, "Group %s "+summary, append([]any{quoted(g.Group)}, args...)...).
+	f := g.report(severity, kind, "Group %s "+summary, append([]any{quoted(g.Group)}, args...)...).
 		about(metadata.ACLGroup, g.Group, topics...).of(g.application())
+	for _, b := range g.behind {
+		if slices.Contains(topics, b.Topic) {
+			f.Lag += b.records
+		}
+	}
+	return f
 }
 
 // application is the name in the client ids of the members, or of the last member. It is empty if they have no common name.
@@ -115,7 +122,7 @@ func (g *groupExam) members(matches func(group.RosterMember) bool) (found []stri
 	return found
 }
 
-const ownGroups = "If these are different applications, give each its own group.id. See docs/consumer-groups.md"
+const ownGroups = "If these are different applications, give each its own group.id. See docs/consumer-groups.md#a-consumer-receives-nothing"
 
 // firstWord is what the client ids of one application usually share, as in billing-1 and billing-7f9c.
 func firstWord(clientID string) string {
@@ -149,9 +156,13 @@ func (g *groupExam) checkSubscriptions() {
 			cure(ownGroups)
 	}
 	if idle := g.members(func(m group.RosterMember) bool { return len(m.Assigned) == 0 }); len(idle) > 0 {
+		topic := "TOPIC"
+		if len(g.roster.Topics) == 1 {
+			topic = argument(g.roster.Topics[0])
+		}
 		g.reportGroup(diagnosis.Note, "group-idle-members", g.roster.Topics, "has %s for %s, and assigns nothing to %s",
 			diagnosis.Count(g.Members, "member"), diagnosis.Count(partitions, "partition"), diagnosis.List(idle)).
 			detail("Only one member of a group reads each partition. Topics: %s.", diagnosis.List(g.roster.Topics)).
-			cure("Start fewer consumers. To add partitions instead, run: gregor topic alter TOPIC --partitions %d", g.Members)
+			cure("Idle members only stand by. To give each member a partition, run: gregor topic alter --partitions %d %s", g.Members, topic)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/coordinator/group"
+	"github.com/gregor-broker/gregor/internal/grouplag"
 )
 
 // A group that does not advance gets a note first, because some applications commit only once a minute.
@@ -77,7 +78,7 @@ func (g *groupExam) abandoned(topic string) bool {
 
 func (g *groupExam) backlogAt(at lag.Position, bounds, unread map[lag.Position]lag.Unread) (_ backlog, hasRecords bool) {
 	first, log := unread[at], bounds[lag.EndOf(at.Topic, at.Partition)]
-	b := backlog{Position: at, records: log.End - max(at.Offset, log.Start), logStart: log.Start}
+	b := backlog{Position: at, records: grouplag.Of(at.Offset, log.Start, log.End).Records, logStart: log.Start}
 	if age, known := first.Age(g.now); known {
 		b.age = age
 	}

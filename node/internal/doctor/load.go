@@ -17,6 +17,9 @@ const (
 	manyNewClients = 2
 	// manySideRequests count only if each connection sends several a second, so that a large application is no finding.
 	manySideRequests = 50
+	// Produce and Fetch requests are too small if each connection sends manyTinyRequests, with less than tinyRequestBytes of records each.
+	manyTinyRequests = 25
+	tinyRequestBytes = 1000
 	// An application above one of these rates is named if it also has a third of the load.
 	manyRequests = 200
 	manyBytes    = 5e6
@@ -28,6 +31,15 @@ var sideRequests = map[string]string{
 	"OffsetCommit":    "Commit once for many records.",
 	"FindCoordinator": "Reuse the clients, and check retry.backoff.ms.",
 	"ListOffsets":     "Ask for many partitions at once, and less often.",
+}
+
+// recordRequests have a cure if they are nearly empty.
+var recordRequests = map[string]struct {
+	verb       clients.Verb
+	sign, cure string
+}{
+	"Produce": {clients.Writes, "hardly batches", "Do not flush or wait for the result after each record, and raise linger.ms."},
+	"Fetch":   {clients.Reads, "hardly waits for records", "Raise fetch.max.wait.ms (fetch.wait.max.ms in librdkafka) and fetch.min.bytes."},
 }
 
 func describeClient(name string) string { return "gregor client describe " + argument(name) }
@@ -73,6 +85,15 @@ func (e *exam) checkRequests(a clients.Application, totalLoad float64) {
 	for _, r := range a.Of(clients.Requests) {
 		if cure := sideRequests[r.Object]; cure != "" && r.Rate >= manySideRequests && r.Rate >= 2*float64(r.Open) {
 			e.reportApplication(a, "client-load", cure, "sends %.0f %s requests a second", r.Rate, r.Object)
+			return
+		}
+		kind, hasRecords := recordRequests[r.Object]
+		if !hasRecords || r.Rate < manyRequests/2 || r.Rate < manyTinyRequests*float64(r.Open) {
+			continue
+		}
+		if size := a.Sum(kind.verb).ByteRate / r.Rate; size < tinyRequestBytes {
+			e.reportApplication(a, "client-load", kind.cure, "%s: it sends %.0f %s requests a second", kind.sign, r.Rate, r.Object).
+				detail("On average, each request moves %.0f bytes of records.", size)
 			return
 		}
 	}

@@ -25,6 +25,8 @@ type nodeReport struct {
 	Incidents []incident.Entry `json:"Incidents"`
 	// Purged has the topics of recent DeleteRecords requests. Release 0.6.0 would take them for errors if they were among the incidents.
 	Purged []string `json:"Purged"`
+	// Deleted has the topics of recent DeleteTopics requests, for the same reason.
+	Deleted []string `json:"Deleted"`
 	// LargestHolder is a sentence about the application with the most connections.
 	LargestHolder string `json:"LargestHolder"`
 	Version       string `json:"Version"`
@@ -35,9 +37,12 @@ type nodeReport struct {
 
 func (r *nodeReport) addIncidents(all []incident.Entry) {
 	for _, in := range all {
-		if in.Kind == incident.RecordsDeleted {
+		switch in.Kind {
+		case incident.RecordsDeleted:
 			r.Purged = append(r.Purged, in.Topic)
-		} else {
+		case incident.TopicDeleted:
+			r.Deleted = append(r.Deleted, in.Topic)
+		default:
 			r.Incidents = append(r.Incidents, in)
 		}
 	}

@@ -11,6 +11,9 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
+// mostTopics bounds the list of topics in a finding.
+const mostTopics = 10
+
 // affected are the partitions with one kind of problem, and the brokers that they miss.
 type affected struct {
 	// topics has an entry for each partition.
@@ -35,7 +38,7 @@ func (a *affected) report(e *exam, severity diagnosis.Severity, kind, summary, c
 		f := e.report(severity, kind, summary, diagnosis.Count(len(a.topics), "partition")).filtered().
 			detail("Topics: %s. For example, %s.%s", diagnosis.List(a.topics), a.example, a.progress).cure("%s", cure)
 		topics := slices.Compact(slices.Clone(a.topics))
-		f.Topics = topics[:min(len(topics), mostPerCheck)]
+		f.Topics = topics[:min(len(topics), mostTopics)]
 	}
 }
 

@@ -8,8 +8,6 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
-	"github.com/gregor-broker/gregor/internal/incident"
-	"github.com/gregor-broker/gregor/node/internal/grouplog"
 )
 
 // rareCommits is longer than sinks usually wait between two commits.
@@ -19,31 +17,6 @@ const rareCommits = 15 * time.Minute
 func (g *groupExam) shouldRun() bool {
 	departure := g.last(group.MemberLeft, group.MemberEvicted)
 	return g.Members > 0 || failed(departure) && !slices.Contains(commandClients, departure.Client)
-}
-
-// checkRetention names no value of a setting, because that needs another permission than DESCRIBE.
-func (g *groupExam) checkRetention() {
-	report := func(what, topic string, urgent bool) *finding {
-		return g.reportGroup(warningIf(urgent && g.shouldRun()), "group-retention", []string{topic}, "%s by retention in %s", what, topic).
-			cure("Start or speed up the consumers, and raise retention.ms or retention.bytes. To see these, run: gregor topic describe %s", argument(topic))
-	}
-	if lost := g.last(grouplog.RecordsLost); g.recent(lost) && !g.abandoned(lost.Topic) {
-		urgent := g.now.Sub(lost.Time) < incident.Kept-time.Minute // excusePurges must still know of a purge
-		report("was overtaken", lost.Topic, urgent).detail("%v ago, %s.", rounded(g.now.Sub(lost.Time)), lost.Reason)
-		return
-	}
-	for _, b := range g.behind {
-		switch c := g.Config.Topic(g.img.Topic(b.Topic).Configs); {
-		case grouplog.Overtaken(b.Offset, b.logStart):
-			report("was overtaken", b.Topic, true).detail("Its offset in %v is %d, and the log starts at %d.", b, b.Offset, b.logStart)
-			return
-		case c.Delete && c.RetentionMs > 0 && b.age.Milliseconds() > c.RetentionMs/5*4:
-			// A new group begins with the oldest records, and catches up.
-			urgent := g.trend.Stagnates() && !b.mayBeRead()
-			report("is about to be overtaken", b.Topic, urgent).detail("The timestamp of its first unread record in %v is %v old.", b, rounded(b.age))
-			return
-		}
-	}
 }
 
 func (g *groupExam) checkProgress() {
@@ -81,10 +54,27 @@ func (g *groupExam) checkProgress() {
 			f.detail("The last member was %s, until %v ago (%s).", clientAt(departure.Client, departure.Host), rounded(g.now.Sub(departure.Time)), departure.Cause())
 		}
 	case growing && worst.age > stillNoted:
-		g.reportGroup(warningIf(min(worst.age, g.activeFor()) > stillLong), "group-behind", topics, "reads more slowly than producers write: its lag has grown to %d", total).
-			detail("%v, one of %s, has %d%% of the lag, and is %v behind.%s", worst, diagnosis.Count(len(g.img.Topic(worst.Topic).Partitions), "partition"),
-				worst.records*100/max(total, 1), rounded(worst.age), g.owner(worst)).
-			cure("Unless a quota throttles the consumers, add some, or make them faster. If one partition has most of the lag, check the producers' keys. Run: gregor group lag %s", argument(g.Group))
+		g.reportBehind(topics, total)
+	}
+}
+
+// reportBehind advises more consumers only if they would get a part of the lag.
+func (g *groupExam) reportBehind(topics []string, total int64) {
+	const hotPercent = 80
+	worst := g.behind[0]
+	partitions, percent := len(g.img.Topic(worst.Topic).Partitions), worst.records*100/max(total, 1)
+	severity := warningIf(min(worst.age, g.activeFor()) > stillLong)
+	f := g.reportGroup(severity, "group-behind", topics, "reads more slowly than producers write: its lag has grown to %d", total).
+		detail("%v is %v behind.%s", worst, rounded(worst.age), g.owner(worst))
+	switch {
+	case partitions > 1 && percent >= hotPercent:
+		f.cure("One of %d partitions has %d%% of the lag. Check its consumer, and look for a frequent key. Run: gregor consume -p %d --from %d -n 10 -o json %s",
+			partitions, percent, worst.Partition, max(worst.Offset, worst.logStart), argument(worst.Topic))
+	case g.Members >= partitions:
+		f.cure("Make the consumers faster, or add partitions: %s has only %d, for %s. See docs/consumer-groups.md#consumer-lag",
+			worst.Topic, partitions, diagnosis.Count(g.Members, "consumer"))
+	default:
+		f.cure("Make the consumers faster, or run up to %d of them, one for each partition of %s. See docs/consumer-groups.md#consumer-lag", partitions, worst.Topic)
 	}
 }
 

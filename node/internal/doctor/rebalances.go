@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +17,7 @@ const (
 	manyRestarts  = 3
 	slowRebalance = 15 * time.Second
 
-	cureRebalances = "See docs/consumer-groups.md#a-group-keeps-rebalancing. For the history, run: gregor group describe %s"
+	seeRebalances = "See docs/consumer-groups.md#a-group-keeps-rebalancing"
 )
 
 // commandClients join and leave whenever a person runs a command.
@@ -92,13 +93,29 @@ func (g *groupExam) checkRebalances() {
 		}
 		return
 	}
-	summary := "has rebalanced through the member %s"
+	summary := "rebalanced because of the member %s"
 	if continues {
 		summary = "keeps rebalancing through the member %s"
 	}
+	when := fmt.Sprintf("%v ago", rounded(g.now.Sub(last.Time)))
+	if len(series) > 1 {
+		when = fmt.Sprintf("%d times in %v, the last %s", len(series), rounded(g.now.Sub(series[0].Time)), when)
+	}
 	g.reportGroup(warningIf(continues && g.suffersFrom(latest)), "group-rebalancing", nil, summary, clientAt(last.Client, last.Host)).
-		detail("%s in %v, the last %v ago (%s).", diagnosis.Count(len(series), "time"), rounded(g.now.Sub(series[0].Time)), rounded(g.now.Sub(last.Time)), last.Cause()).
-		cure(cureRebalances, argument(g.Group))
+		detail("%s (%s).", when, last.Cause()).
+		cure("%s %s", cureDeparture(last), seeRebalances)
+}
+
+func cureDeparture(last diagnosis.GroupEvent) string {
+	switch {
+	case failed(last) && strings.Contains(last.Reason, "poll"):
+		return "Lower max.poll.records, or raise max.poll.interval.ms."
+	case failed(last):
+		return "Check whether that process was killed, paused or cut off."
+	case last.Event == string(group.MemberRejoined):
+		return "Check why that member keeps changing its subscription, or asks for rebalances."
+	}
+	return "If that member is a health check or a short job, give it another group.id. Otherwise, keep it open, and let it poll more often."
 }
 
 // suffersFrom tells a crash loop from the runs of a batch job, from repeated deployments, and from autoscaling.
@@ -125,11 +142,14 @@ func (g *groupExam) membersSince(since time.Time) int {
 	return len(present)
 }
 
-func (g *groupExam) checkSlowRebalance() {
+func (g *groupExam) checkSlowRebalance() (isProblem bool) {
 	took := g.now.Sub(g.rebalancingSince)
 	awaited := g.members(func(m group.RosterMember) bool { return m.Awaited })
 	if !g.rebalancingSince.IsZero() && took > slowRebalance && len(awaited) > 0 {
-		g.reportGroup(warningIf(took > time.Minute), "group-rebalancing", nil, "has been rebalancing for %v, and waits for %s", rounded(took), diagnosis.List(awaited)).
-			detail("A member takes part in a rebalance only when the application polls. This member is busy, blocked or dead.").cure(cureRebalances, argument(g.Group))
+		isProblem = took > time.Minute
+		g.reportGroup(warningIf(isProblem), "group-rebalancing", nil, "has been rebalancing for %v, and waits for %s", rounded(took), diagnosis.List(awaited)).
+			detail("A member rejoins only when the application polls. This member is busy, blocked or dead.").
+			cure("Restart that member, or let it poll more often. " + seeRebalances)
 	}
+	return isProblem
 }

@@ -1,12 +1,18 @@
 package doctor
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/incident"
+	"github.com/gregor-broker/gregor/internal/manual"
 )
 
 func TestSimilarNames(t *testing.T) {
@@ -20,27 +26,83 @@ func TestSimilarNames(t *testing.T) {
 	}
 }
 
-func TestManualHasEachKindAndEachCure(t *testing.T) {
-	const root = "../../../"
-	read := func(path string) string {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(text)
+const root = "../../../"
+
+func read(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
 	}
+	return string(text)
+}
+
+// linked returns the page or the section that a reference names.
+func linked(t *testing.T, reference string) string {
+	t.Helper()
+	name, anchor := manual.Split(reference)
+	page := read(t, root+"docs/"+name+".md")
+	if anchor == "" {
+		return page
+	}
+	for _, section := range regexp.MustCompile(`(?m)^#+ `).Split(page, -1) {
+		if heading, _, _ := strings.Cut(section, "\n"); strings.ReplaceAll(strings.ToLower(heading), " ", "-") == anchor {
+			return section
+		}
+	}
+	t.Errorf("%s does not exist", reference)
+	return ""
+}
+
+func TestManualHasEachKindAndEachCure(t *testing.T) {
 	for _, kind := range causesFirst {
-		if !strings.Contains(read(root+"docs/doctor.md"), "`"+kind+"`") {
+		if !strings.Contains(linked(t, "doctor#checks"), "`"+kind+"`") {
 			t.Errorf("docs/doctor.md lacks %s", kind)
 		}
 	}
 	sources, _ := filepath.Glob("*.go")
 	for _, source := range append(sources, root+"cmd/cli/doctor.go", root+"cmd/cli/doctor_connection.go") {
-		for _, link := range regexp.MustCompile(`(docs/[\w/-]+\.md)#?([\w-]*)`).FindAllStringSubmatch(read(source), -1) {
-			headings := regexp.MustCompile(`(?m)^#+ (.*)`).FindAllStringSubmatch(read(root+link[1]), -1)
-			if link[2] != "" && !slices.ContainsFunc(headings, func(h []string) bool { return strings.ReplaceAll(strings.ToLower(h[1]), " ", "-") == link[2] }) {
-				t.Errorf("%s names %s, which does not exist", source, link[0])
+		for _, reference := range manual.Reference.FindAllString(read(t, source), -1) {
+			linked(t, reference)
+		}
+	}
+}
+
+func TestLinkedSectionMentionsTheError(t *testing.T) {
+	kinds := append(slices.Collect(maps.Keys(genericMessages())), incident.TransactionTimeout)
+	for _, kind := range kinds {
+		for _, request := range []string{"", "DeleteRecords"} {
+			a := adviceFor(kind, request)
+			reference := manual.Reference.FindString(a.cure)
+			if strings.HasSuffix(a.cure, otherErrors) {
+				if strings.Contains(linked(t, "emergencies/client-errors"), " "+kind) && !strings.Contains(linked(t, reference), kind) {
+					t.Errorf("the manual explains %s, but not in %s", kind, reference)
+				}
+			} else if strings.Contains(a.summary, kind) && !strings.Contains(linked(t, reference), kind) {
+				t.Errorf("%s does not mention %s", reference, kind)
 			}
 		}
+	}
+}
+
+func TestUnitOfARejectedTimestamp(t *testing.T) {
+	now := time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
+	for value, want := range map[int64]string{
+		now.Unix(): "like seconds", now.UnixMicro(): "like microseconds", now.UnixNano(): "like nanoseconds", now.UnixMilli() + 7_200_000: "is 2026-01-31T14:00:00Z",
+	} {
+		if got := explainTimestamp(value, now); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestLongReportKeepsTheWorst(t *testing.T) {
+	var e exam
+	for lag := range int64(findingsPerCheck + 3) {
+		e.report(diagnosis.Warning, "group-stuck", "Group %d is stuck", lag).Lag = lag
+	}
+	r := reportOf(e.found.Findings)
+	if len(r.Problems) != findingsPerCheck || r.Problems[0].Lag != findingsPerCheck+2 || !strings.HasPrefix(r.Unchecked[0], "3 more findings") {
+		t.Errorf("%d problems, first %+v, unchecked %q", len(r.Problems), r.Problems[0], r.Unchecked)
 	}
 }

@@ -21,7 +21,7 @@ func (e *exam) checkTimestamps(context.Context) {
 		if seen[topic] = hasRecords; hasRecords && time.UnixMilli(now.UnixMilli()-age).UTC().Year() == 1970 {
 			e.report(diagnosis.Warning, "client-error", "The newest records of %s have timestamps in 1970, so retention deletes them at its next check", topic).
 				about(metadata.ACLTopic, topic).
-				cure("Let the producer send milliseconds instead of seconds, or set message.timestamp.type=LogAppendTime. See docs/topics.md")
+				cure("Let the producer send milliseconds instead of seconds, or set message.timestamp.type=LogAppendTime. " + rejectedRecords)
 		}
 	}
 }

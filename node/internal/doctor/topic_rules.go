@@ -58,7 +58,7 @@ func (e *exam) checkTopicRules(context.Context) {
 
 func (e *exam) reportRule(severity diagnosis.Severity, summary, rule string, topics []string) *finding {
 	f := e.report(severity, "topic-rule", summary, rule, diagnosis.Count(len(topics), "topic")).filtered()
-	f.Topics = topics[:min(len(topics), mostPerCheck)]
+	f.Topics = topics[:min(len(topics), mostTopics)]
 	return f
 }
 

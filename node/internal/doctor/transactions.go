@@ -2,13 +2,16 @@ package doctor
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/txn"
+	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/metrics"
 )
@@ -54,5 +57,27 @@ func (e *exam) checkTransactions(context.Context) {
 	if late := e.Partitions.ProducerStats(e.Now(), e.Config.Duration("transaction.max.timeout.ms")+metrics.LateTransactionMargin).Late; late > 0 {
 		e.report(diagnosis.Warning, "open-transaction", "A transaction may hang in %s that broker %d leads", diagnosis.Count(late, "partition"), e.NodeID).
 			cure("Run: gregor kafka-transactions --bootstrap-server HOST:PORT find-hanging --broker-id %d", e.NodeID)
+	}
+}
+
+// afterTimeout are the errors that a producer gets once its transaction has timed out.
+var afterTimeout = []string{"PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "INVALID_TXN_STATE"}
+
+// mergeIntoTimeouts removes the errors that only follow from a timeout, because their advice is about rival producers.
+// The timeout gets their clients, which the coordinator does not know.
+func mergeIntoTimeouts(sums map[incident.Incident]*incidentSum) {
+	for key, symptom := range sums {
+		timeout := sums[incident.Incident{Kind: incident.TransactionTimeout, TransactionalID: key.TransactionalID}]
+		if timeout == nil || key.TransactionalID == clients.Hidden || !slices.Contains(afterTimeout, key.Kind) {
+			continue
+		}
+		cameAfter := symptom.ago <= timeout.firstAgo
+		// Rivals keep fencing each other without further timeouts.
+		outlasts := timeout.ago-symptom.ago > ongoing && !symptom.isTakeover()
+		if cameAfter && !outlasts {
+			timeout.clients = append(timeout.clients, symptom.clients...)
+			timeout.applications = append(slices.DeleteFunc(timeout.applications, func(name string) bool { return name == "" }), symptom.applications...)
+			delete(sums, key)
+		}
 	}
 }

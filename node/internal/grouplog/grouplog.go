@@ -25,8 +25,12 @@ const (
 	window         = time.Minute
 )
 
-// RecordsLost is the event that records were deleted before a group had read them.
-const RecordsLost group.ChangeKind = "records lost"
+const (
+	// RecordsLost is the event that records were deleted before a group had read them.
+	RecordsLost group.ChangeKind = "records lost"
+	// Resumed is the first commit after such a loss. A broker cannot tell whether the consumer has read up to there or has skipped.
+	Resumed group.ChangeKind = "resumed"
+)
 
 var messages = map[group.ChangeKind]string{
 	group.MemberJoined:   "a member joined a group",
@@ -40,6 +44,7 @@ var messages = map[group.ChangeKind]string{
 	group.Settled:        "a group rebalanced",
 	group.OffsetsExpired: "the committed offsets of a group expired",
 	RecordsLost:          "records were deleted before a group had read them",
+	Resumed:              "a group resumed after records were lost",
 }
 
 // Log is safe for concurrent use.

@@ -66,7 +66,8 @@ func (l *Log) Trend(id string) Trend {
 func (l *Log) Sample(groups []group.Progress, bounds map[lag.Position]lag.Unread) {
 	now, trends := l.now(), make(map[string]*Trend, len(groups))
 	for _, g := range groups {
-		next, lost := l.Trend(g.Group).after(now, g, bounds)
+		previous := l.Trend(g.Group)
+		next, lost := previous.after(now, g, bounds)
 		trends[g.Group] = next
 		l.mu.Lock()
 		l.trends[g.Group] = next // frees the previous trend, so that the broker never holds two samples
@@ -74,6 +75,11 @@ func (l *Log) Sample(groups []group.Progress, bounds map[lag.Position]lag.Unread
 		for _, topic := range slices.Sorted(maps.Keys(lost)) {
 			reason := "retention or DeleteRecords removed " + diagnosis.Count(lost[topic], "unread offset")
 			l.Record(group.Change{Kind: RecordsLost, Group: g.Group, Topic: topic, Reason: reason})
+		}
+		passed := previous.passedAfterLoss(g, bounds)
+		for _, topic := range slices.Sorted(maps.Keys(passed)) {
+			reason := "the group read or skipped " + diagnosis.Count(passed[topic], "offset") + " from the log's start to its next commit"
+			l.Record(group.Change{Kind: Resumed, Group: g.Group, Topic: topic, Reason: reason})
 		}
 	}
 	l.mu.Lock()
@@ -85,6 +91,21 @@ func (l *Log) Sample(groups []group.Progress, bounds map[lag.Position]lag.Unread
 // Overtaken says that records after an offset are gone. One offset does not count, because a group that has read a whole transaction
 // stands before its marker.
 func Overtaken(offset, logStart int64) bool { return logStart > offset+1 }
+
+// passedAfterLoss counts the offsets that the log still has before the new commits of overtaken partitions.
+func (t Trend) passedAfterLoss(g group.Progress, bounds map[lag.Position]lag.Unread) map[string]int64 {
+	byTopic := map[string]int64{}
+	for at, wait := range t.Waiting {
+		if wait.lostUpTo == at.Offset {
+			continue
+		}
+		logStart := max(wait.lostUpTo, bounds[lag.EndOf(at.Topic, at.Partition)].Start)
+		if committed := g.Committed[at.Topic][at.Partition]; committed > logStart {
+			byTopic[at.Topic] += committed - logStart
+		}
+	}
+	return byTopic
+}
 
 func (t Trend) after(now time.Time, g group.Progress, bounds map[lag.Position]lag.Unread) (next *Trend, lostByTopic map[string]int64) {
 	next, lostByTopic = &Trend{Moved: t.Moved, Rewound: t.Rewound, LastWait: t.LastWait, Waiting: map[lag.Position]Wait{}}, map[string]int64{}

@@ -1,4 +1,4 @@
-// Package markdown renders the manual for the console. Importing the package sets manual.Render.
+// Package markdown renders the manual for the console and for gregor docs. Importing the package sets manual.Render.
 package markdown
 
 import (
@@ -25,15 +25,26 @@ func render(name string) (manual.Page, error) {
 	if err != nil {
 		return manual.Page{}, err
 	}
+	var html strings.Builder
+	err = newMarkdown().Renderer().Render(&html, source, parse(name, source))
+	return manual.Page{Title: titleOf(source), HTML: html.String()}, err
+}
+
+func newMarkdown() goldmark.Markdown {
 	// The console's content policy allows no style attributes. By default, goldmark omits raw HTML.
 	tables := extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))
-	markdown := goldmark.New(goldmark.WithExtensions(tables), goldmark.WithParserOptions(parser.WithAutoHeadingID()))
-	root := markdown.Parser().Parse(text.NewReader(source), parser.WithContext(parser.NewContext(parser.WithIDs(anchors{}))))
+	return goldmark.New(goldmark.WithExtensions(tables), goldmark.WithParserOptions(parser.WithAutoHeadingID()))
+}
+
+func parse(name string, source []byte) ast.Node {
+	root := newMarkdown().Parser().Parse(text.NewReader(source), parser.WithContext(parser.NewContext(parser.WithIDs(anchors{}))))
 	adapt(root, name, source)
-	var html strings.Builder
-	err = markdown.Renderer().Render(&html, source, root)
+	return root
+}
+
+func titleOf(source []byte) string {
 	title, _, _ := strings.Cut(string(source), "\n")
-	return manual.Page{Title: strings.ReplaceAll(strings.Trim(title, "# \r"), "`", ""), HTML: html.String()}, err
+	return strings.ReplaceAll(strings.Trim(title, "# \r"), "`", "")
 }
 
 // adapt removes what the console does not have: pictures, diagrams, and links to the repository's other files.

@@ -39,3 +39,21 @@ func TestEveryPageRendersAndEveryLinkLeadsSomewhere(t *testing.T) {
 		}
 	}
 }
+
+func TestPagesAsText(t *testing.T) {
+	for line := range strings.Lines(Index()) {
+		name := strings.Fields(line)[0]
+		if text, err := Text(name, "", 80); err != nil || !strings.HasPrefix(text, "# ") || strings.Contains(text, "|---|") {
+			t.Errorf("%s: %v\n%s", name, err, text)
+		}
+	}
+	text, err := Text("client-errors", "records", 1000)
+	if err != nil || !strings.Contains(text, "    what to do: Raise both limits [gregor docs topics large-messages]") || strings.Count(text, "## ") != 1 {
+		t.Errorf("%v:\n%s", err, text)
+	}
+	for page, want := range map[string]string{"doctor": "checks, ", "../README": "no page"} {
+		if _, err := Text(page, "none", 80); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", page, err)
+		}
+	}
+}

@@ -72,7 +72,22 @@ func TestRebalanceWaitsForASlowMember(t *testing.T) {
 		pass(10 * time.Second)
 		c.member("new", kgo.Balancers(kgo.RangeBalancer()), kgo.RebalanceTimeout(2*time.Minute))
 		c.finds("^warning group-rebalancing: .* waits for slow at")
-		c.finds(`note group-rebalancing: .*through the member slow .*max.poll.interval.ms \(2m0s\)`)
+		c.finds(`note group-rebalancing: .*because of the member slow .*max.poll.interval.ms \(2m0s\)`)
+	})
+}
+
+func TestHistoryDoesNotBlameAWaitingMember(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 2, 1)
+		busy := make(chan struct{})
+		defer close(busy)
+		c.member("slow", kgo.Balancers(kgo.RangeBalancer()), kgo.RebalanceTimeout(8*time.Minute),
+			kgo.OnPartitionsRevoked(func(context.Context, *kgo.Client, map[string][]int32) { <-busy }))
+		pass(10 * time.Second)
+		c.member("new", kgo.Balancers(kgo.RangeBalancer()), kgo.RebalanceTimeout(8*time.Minute))
+		pass(6 * time.Minute)
+		c.AwaitLine(`"client_id":"new".*the new member waited 5m0s.*evicted a member`)
+		c.finds(`^warning group-rebalancing: .* waits for slow at.*\n$`)
 	})
 }
 
@@ -101,7 +116,7 @@ func TestGroupFallsBehind(t *testing.T) {
 			c.consume(member, 1)
 			pass(5 * time.Second)
 		}
-		c.finds("^warning group-behind: .*grown to 100")
+		c.finds("^warning group-behind: .*grown to 100.*add partitions: orders has only 1, for 1 consumer")
 	})
 }
 

@@ -1,0 +1,72 @@
+package short
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/gregor-broker/gregor/internal/diagnosis"
+)
+
+type narrowScreen struct{ strings.Builder }
+
+func (*narrowScreen) Width() int             { return 60 }
+func (s *narrowScreen) Print(_, text string) { s.WriteString(text) }
+
+func sampleReport() *diagnosis.Report {
+	r := diagnosis.NewReport()
+	for _, topic := range []string{"orders", "refunds"} {
+		r.Add(diagnosis.Finding{
+			Check: "client-denied", Severity: diagnosis.Warning, Application: "shop", Summary: "A client is denied (topic " + topic + ")",
+			Detail: "Clients: shop\nERROR", Cure: "Find the operation, and add an ACL. See docs/acls.md#granting-permissions",
+		})
+	}
+	r.Add(diagnosis.Finding{Check: "group-stuck", Severity: diagnosis.Warning, Application: "shop", Summary: "Group carts is stuck", Cure: "Skip the record."})
+	for i := range 3 {
+		group := fmt.Sprintf("cache-%d5b1c0de-aaa%[1]d-4bbb-8ccc-0123456789ab", i)
+		r.Add(diagnosis.Finding{Check: "group-no-members", Severity: diagnosis.Note, Group: group, Summary: "Group " + group + " has no members", Lag: 1, Omitted: i / 2 * 7})
+	}
+	r.Add(diagnosis.Finding{
+		Check: "group-no-members", Severity: diagnosis.Note, Group: "payments", Summary: "Group payments has no members", Lag: 50000,
+		Cure: "Run: gregor group delete payments -b kafka1:9092,kafka2:9092 --config admin.properties. Or start it.",
+	})
+	return r
+}
+
+func TestReportOnATerminal(t *testing.T) {
+	const want = `The checks of the cluster itself found no problem.
+
+WARNING shop: A client is denied (topic orders)
+  Clients: shop\nERROR
+  And 1 similar: topic refunds
+  → Find the operation, and add an ACL. See
+    gregor docs acls granting-permissions
+  Also: Group carts is stuck
+
+NOTE Group payments has no members
+NOTE Group cache-* has no members (+9 similar)
+
+For all details and cures, add --verbose, or --about and an
+application, a group or a topic.
+`
+	var short, verbose narrowScreen
+	showReport(&short, sampleReport(), false)
+	if short.String() != want {
+		t.Errorf("got:\n%s", &short)
+	}
+	showReport(&verbose, sampleReport(), true)
+	const command = "    gregor group delete payments -b \\\n      kafka1:9092,kafka2:9092 --config admin.properties\n    Or start it.\n"
+	if got := verbose.String(); strings.Count(got, "NOTE") != 4 || !strings.Contains(got, "Skip the record") || !strings.Contains(got, command) {
+		t.Errorf("with --verbose:\n%s", got)
+	}
+}
+
+func TestReportInAPipeHasEveryFinding(t *testing.T) {
+	var out strings.Builder
+	err := writeReport(&out, sampleReport())
+	for _, want := range []string{"Applications:\n", "WARNING  Group carts is stuck\n         -> Skip the record.\n", "(topic refunds)", "docs/acls.md", "7 similar notes"} {
+		if err != nil || !strings.Contains(out.String(), want) {
+			t.Errorf("%v, no %q in:\n%s", err, want, &out)
+		}
+	}
+}

@@ -1,0 +1,27 @@
+package diagnosis
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestBlocksKeepUnrelatedApplicationsApart(t *testing.T) {
+	stopped := func(group string, lag int64) Finding {
+		return Finding{Check: "group-no-members", Severity: Note, Group: group, Lag: lag, Summary: fmt.Sprintf("Group %s has a lag of %d for %[2]dm3s", group, lag)}
+	}
+	var got []string
+	for _, b := range Blocks([]Finding{
+		{Severity: Warning, Application: "10.0.0.1", Topics: []string{"images"}, Summary: "Too large (topic images)"},
+		{Severity: Warning, Application: "10.0.0.1", TransactionalID: "export", Summary: "Timed out (transactional.id export)"},
+		{Check: "group-retention", Severity: Warning, Application: "etl", Group: "etl", Topics: []string{"clicks"}, Summary: "Overtaken"},
+		{Check: "group-retention", Severity: Warning, Application: "etl", Topics: []string{"clicks"}, Summary: "Out of range"},
+		stopped("job-17", 2), stopped("job-18", 1), stopped("team-2-billing", 9), stopped("team-2-fraud", 8),
+		{Severity: Note, Summary: "No name"},
+		{Severity: Note, Summary: "No name either"},
+	}) {
+		got = append(got, fmt.Sprint(b.Name, "+", b.Cause().SimilarCount()))
+	}
+	if want := "[images+0 export+0 etl+1 team-2-billing+0 team-2-fraud+0 job-17+1 +0 +0]"; fmt.Sprint(got) != want {
+		t.Errorf("got %v, want %s", got, want)
+	}
+}

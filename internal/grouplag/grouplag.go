@@ -1,0 +1,25 @@
+// Package grouplag calculates a group's lag in records, for the commands, the console and the doctor.
+package grouplag
+
+// NoOffset stands for the committed offset of a partition that has none.
+const NoOffset = -1
+
+// Lag is what a group has still to read of one or more partitions.
+type Lag struct {
+	Records int64
+	// AtMost says that Records includes a partition without a committed offset. Its consumer may be anywhere in the log:
+	// with auto.offset.reset=latest, it begins at the end.
+	AtMost bool
+}
+
+// Of returns the lag in one partition. Deleted records do not count, because the group can no longer read them.
+func Of(committed, logStart, logEnd int64) Lag {
+	records := max(0, logEnd-max(committed, logStart))
+	return Lag{Records: records, AtMost: committed < 0 && records > 0}
+}
+
+// Add adds the lag of more partitions.
+func (l *Lag) Add(more Lag) {
+	l.Records += more.Records
+	l.AtMost = l.AtMost || more.AtMost
+}

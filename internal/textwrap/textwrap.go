@@ -1,0 +1,32 @@
+// Package textwrap fits text into the columns of a terminal. Each character counts as one column.
+package textwrap
+
+import (
+	"strings"
+	"unicode/utf8"
+)
+
+// Lines breaks a text at its spaces. A word that is longer than the width stays whole, so that it can be copied.
+func Lines(text string, width int) (lines []string) {
+	used := 0
+	for word := range strings.FieldsSeq(text) {
+		length := utf8.RuneCountInString(word)
+		if lines == nil || used+1+length > width {
+			lines = append(lines, word)
+			used = length
+		} else {
+			lines[len(lines)-1] += " " + word
+			used += 1 + length
+		}
+	}
+	return lines
+}
+
+// Shorten ends a text with "…" if it is longer than the width.
+func Shorten(text string, width int) string {
+	characters := []rune(text)
+	if len(characters) <= width {
+		return text
+	}
+	return string(characters[:max(0, width-1)]) + "…"
+}

@@ -1,0 +1,115 @@
+package oncluster
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/internal/diagnosis"
+)
+
+func TestAbandonedGroupsHideNoStoppedApplication(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1)
+		c.produce(c.Client(), "orders", 9)
+		admin := c.admin()
+		for i := range 25 {
+			c.must(nil, admin.CommitAllOffsets(t.Context(), fmt.Sprint("cache-", i), kadm.Offsets{"orders": {0: {At: 8}}}))
+		}
+		c.must(nil, admin.CommitAllOffsets(t.Context(), "payments", kadm.Offsets{"orders": {0: {At: 1}}}))
+		c.finds("^note group-no-members: Group payments has no members, and a lag of 8")
+		var r diagnosis.Report
+		c.Get(1, diagnosis.ReportPath, &r)
+		if blocks := diagnosis.Blocks(r.Findings()); len(r.Notes) != 11 || len(blocks) != 2 || blocks[1].Cause().SimilarCount() != 24 {
+			t.Errorf("%d notes in the blocks %+v", len(r.Notes), blocks)
+		}
+	})
+}
+
+func TestConsumerSkipsWhatRetentionHasLeft(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1)
+		c.produce(c.Client(), "orders", 20)
+		admin := c.admin()
+		c.must(nil, admin.CommitAllOffsets(t.Context(), "billing", kadm.Offsets{"orders": {0: {At: 1}}}))
+		c.must(admin.DeleteRecords(t.Context(), kadm.Offsets{"orders": {0: {At: 5}}}))
+		pass(15 * time.Minute)
+		c.must(nil, admin.CommitAllOffsets(t.Context(), "billing", kadm.Offsets{"orders": {0: {At: 20}}}))
+		c.finds("removed 4 unread offsets.*skipped 15 offsets.*auto.offset.reset=latest.*gregor group reset --to start --topic=orders billing")
+	})
+}
+
+func TestRejectedPurgeIsANote(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1)
+		c.must(c.admin().DeleteRecords(t.Context(), kadm.Offsets{"orders": {0: {At: 5}}}))
+		c.finds(`^note client-error: A purge was rejected: OFFSET_OUT_OF_RANGE \(topic orders\) \| 1 time on broker 1, 0s ago.*\n$`)
+	})
+}
+
+func TestDeletedTopicComesBack(t *testing.T) {
+	simulate(t, nodes(3, "default.replication.factor=3"), func(t *testing.T, c cluster) {
+		c.CreateTopic("prices", 12, 3, "cleanup.policy=compact")
+		c.must(c.admin().DeleteTopic(t.Context(), "prices"))
+		pass(time.Second) // until all brokers know
+		producer := c.Client(kgo.ClientID("shop"), kgo.AllowAutoTopicCreation())
+		c.produce(producer, "prices", 1)
+		c.produce(producer, "carts", 1)
+		c.finds(`note recreated-topic: A deleted topic came back .*prices.*1 partition.*shop at.*\n$`)
+		producer.Close()
+		c.must(c.admin().DeleteTopic(t.Context(), "prices"))
+		pass(time.Second) // until all brokers know
+		c.CreateTopic("prices", 12, 3, "cleanup.policy=compact")
+		if got := c.report(); got != "" {
+			t.Errorf("after the repair: %s", got)
+		}
+	})
+}
+
+func TestTimeoutExplainsAFencedProducer(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1)
+		for range 3 {
+			producer := c.Client(kgo.ClientID("exporter"), kgo.TransactionalID("export"), kgo.TransactionTimeout(3*time.Second))
+			c.must(nil, producer.BeginTransaction())
+			c.produce(producer, "orders", 1)
+			pass(30 * time.Second)
+			if producer.EndTransaction(t.Context(), kgo.TryCommit) == nil {
+				t.Fatal("the transaction did not time out")
+			}
+		}
+		c.finds(`^warning client-error: .*TRANSACTION_TIMED_OUT.*exporter at.*Commit sooner.*\n$`)
+	})
+}
+
+func TestFindingsNameTheRejectedValues(t *testing.T) {
+	simulate(t, withAuthorizer(), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1)
+		c.member("hasty", kgo.SessionTimeout(4*time.Second))
+		c.finds(`session.timeout.ms is 4000, and the brokers allow 6000 to 1800000 \|`)
+		if c.Client(kgo.TransactionalID("job"), kgo.TransactionTimeout(time.Hour)).BeginTransaction() == nil {
+			t.Error("the timeout was accepted")
+		}
+		c.finds(`transaction.timeout.ms is 3600000, and the brokers allow up to 900000 \|`)
+		c.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Timestamp: time.Now().Add(3 * time.Hour)})
+		c.finds(`Message: the timestamp \d+ is \S+, and arrived at`)
+
+		c.allow(kadm.NewACLs().Clusters(), "User:ANONYMOUS", kadm.OpDescribe)
+		c.finds(`session.timeout.ms is 4000 \|`, `transaction.timeout.ms is 3600000 \|`)
+	})
+}
+
+func TestProducerThatFlushesEachRecord(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1)
+		producer := c.Client(kgo.ClientID("shop"), kgo.ProducerLinger(0))
+		for range 2500 {
+			c.produce(producer, "orders", 1)
+			pass(8 * time.Millisecond)
+		}
+		c.finds("^note client-load: The application shop hardly batches.*Do not flush")
+	})
+}

@@ -1,0 +1,54 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gregor-broker/gregor/internal/diagnosis"
+)
+
+const (
+	// notesPerFamily keeps one application, such as one with a random group.id, from filling the report.
+	notesPerFamily = 10
+	// findingsPerCheck bounds the size of a report.
+	findingsPerCheck = 200
+)
+
+// reportOf sorts the findings, so that a limit leaves out only those with the least harm.
+func reportOf(found []*finding) *diagnosis.Report {
+	slices.SortFunc(found, compareFindings)
+	found = slices.CompactFunc(found, func(a, b *finding) bool { return compareFindings(a, b) == 0 }) // replicas find the same
+
+	report, counts := diagnosis.NewReport(), map[string]int{}
+	for _, f := range limitFamilies(found) {
+		counts[f.Check]++
+		if counts[f.Check] <= findingsPerCheck {
+			report.Add(f.Finding)
+		}
+	}
+	for _, check := range slices.Sorted(maps.Keys(counts)) {
+		if more := counts[check] - findingsPerCheck; more > 0 {
+			report.Unchecked = append(report.Unchecked,
+				fmt.Sprintf("%s of the check %s: a report lists only the worst %d.", diagnosis.Count(more, "more finding"), check, findingsPerCheck))
+		}
+	}
+	return report
+}
+
+// limitFamilies keeps the first notes of each family, and counts the rest in the last one that it keeps.
+func limitFamilies(found []*finding) (kept []*finding) {
+	families := map[diagnosis.Family][]*finding{}
+	for _, f := range found {
+		if f.Severity == diagnosis.Note {
+			key := f.Family()
+			if len(families[key]) == notesPerFamily {
+				families[key][notesPerFamily-1].Omitted++
+				continue
+			}
+			families[key] = append(families[key], f)
+		}
+		kept = append(kept, f)
+	}
+	return kept
+}

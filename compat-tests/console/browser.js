@@ -104,6 +104,27 @@ async function takeFinalSteps(page) {
   assert.doesNotMatch(await page.innerText("main"), /Delete all records/);
 }
 
+async function sortAndChooseZone(open) {
+  const page = await open({ timezoneId: "Asia/Kolkata" });
+  await page.goto(site + "/groups");
+  await page.click("thead >> text=Lag");
+  await page.locator("th[aria-sort=descending]", { hasText: "Lag" }).waitFor();
+
+  await page.goto(site + "/topics/orders");
+  await page.check("#local-time");
+  await page.reload();
+  const shown = page.locator("time").nth(3);
+  const [local, exact] = [await shown.innerText(), await shown.getAttribute("datetime")];
+  assert.equal(Date.parse(local.replace(" ", "T") + "+05:30"), Date.parse(exact));
+  await page.selectOption("#order", "oldest");
+  await page.fill("#at", local);
+  await Promise.all([page.waitForEvent("load"), page.keyboard.press("Enter")]);
+  await page.locator("a[data-record]").first().click();
+  await page.locator("tr.open", { hasText: local + " local" }).waitFor();
+  assert.deepEqual(page.faults, []);
+  done("a list sorts, and times are shown and typed in the browser's zone");
+}
+
 // operate needs four brokers, and their bucket in a directory.
 async function operate(open, bucket) {
   const page = await open();
@@ -368,6 +389,7 @@ async function main() {
     assert.equal(await page.evaluate(() => window.attacked), undefined);
     done("the overview lists findings, and a group shows its history");
 
+    await sortAndChooseZone(open);
     await lookAt(open, pages);
 
     await page.goto(site + "/topics/orders");
@@ -378,7 +400,7 @@ async function main() {
     const lines = page.locator("table.messages tbody tr:not(.open)");
     for (const text of await lines.allInnerTexts()) assert.match(text, /A-7/);
     await page.selectOption("#in", "json");
-    await page.fill("#q", "$.order.id == 1042");
+    await page.fill("#q", "$.order.id > 1041 && $.order.id < 1043");
     await page.click("form[role=search] button");
     await page.waitForURL(/in=json/);
     assert.equal(await lines.count(), 1);

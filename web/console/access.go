@@ -38,16 +38,31 @@ func why(err error) string {
 	return reason(err)
 }
 
+var aclKeys = []sortKey[aclRow]{
+	ascending("principal", func(r aclRow) string { return r.Principal }).byDefault(),
+	ascending("permission", func(r aclRow) string { return r.Permission + " " + r.Operation }),
+	ascending("resource", func(r aclRow) string { return r.Type + " " + r.Name }),
+	ascending("host", func(r aclRow) string { return r.Host }),
+}
+
+var userKeys = []sortKey[userRow]{
+	ascending("name", func(r userRow) string { return r.Name }).byDefault(),
+}
+
+var quotaRowKeys = []sortKey[quotaRow]{
+	ascending("name", func(r quotaRow) string { return r.Entity }).byDefault(),
+}
+
 func showAccess(v *visit) (*view, error) {
 	b := &accessBody{Query: strings.TrimSpace(v.FormValue("q"))}
 	acls, err := v.acls(b.Query)
-	b.ACLs, b.Pager = cut(v, acls)
+	b.ACLs, b.Pager = sortedPage(v, "from", acls, aclKeys)
 	b.ACLsWhy = why(err)
 	users, err := v.users()
-	b.Users, b.UsersPager = cutBy(v, "users", slices.DeleteFunc(users, func(u userRow) bool { return !contains(u.Name, b.Query) }))
+	b.Users, b.UsersPager = sortedPage(v, "users", slices.DeleteFunc(users, func(u userRow) bool { return !contains(u.Name, b.Query) }), userKeys)
 	b.UsersWhy = why(err)
 	quotas, err := v.quotas()
-	b.Quotas, b.QuotasPager = cutBy(v, "quotas", slices.DeleteFunc(quotas, func(q quotaRow) bool { return !contains(q.Entity, b.Query) }))
+	b.Quotas, b.QuotasPager = sortedPage(v, "quotas", slices.DeleteFunc(quotas, func(q quotaRow) bool { return !contains(q.Entity, b.Query) }), quotaRowKeys)
 	b.QuotasWhy = why(err)
 	return &view{template: "access", Title: "Access", Section: "access", Body: b}, nil
 }

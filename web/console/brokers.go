@@ -14,8 +14,10 @@ func hostPort(e metadata.Endpoint) string {
 
 func listBrokers(v *visit) (*view, error) {
 	b := v.balance()
+	all := v.brokerRows()
+	rows, p := sortedPage(v, "brokers", all, brokerKeys)
 	return &view{
-		template: "brokers", Title: "Brokers", Section: "brokers", Body: map[string]any{"Rows": v.brokerRows(), "Balance": b},
+		template: "brokers", Title: "Brokers", Section: "brokers", Body: map[string]any{"All": all, "Rows": rows, "Pager": p, "Balance": b},
 		Reloads: b != nil && b.Running > 0,
 	}, nil
 }

@@ -18,6 +18,15 @@ type chart struct {
 	Path string
 	// Now and Peak are values with their unit. Span is the time from the left edge to the right.
 	Now, Peak, Span string
+	last            float32
+}
+
+// newest is Now as a number.
+func (c *chart) newest() float32 {
+	if c == nil {
+		return curves.Unknown
+	}
+	return c.last
 }
 
 // glance is how long a page waits for curves and times. It is useful without them.
@@ -73,7 +82,7 @@ func (all clusterCurves) chart(of curves.Key) *chart {
 	}
 	return &chart{
 		Path: chartPath(points), Now: amountOf(of.Measure, points[len(points)-1]), Peak: amountOf(of.Measure, slices.Max(points)),
-		Span: ago(time.Duration(len(points)) * curves.Step),
+		Span: ago(time.Duration(len(points)) * curves.Step), last: points[len(points)-1],
 	}
 }
 
@@ -109,12 +118,12 @@ func amountOf(m curves.Measure, value float32) string {
 	return number(int64(value)) + "/s"
 }
 
-// traffic are the charts of one topic.
+// traffic has the charts of the sum of some topics.
 type traffic struct{ RecordsIn, BytesIn, BytesOut *chart }
 
-func (v *visit) traffic(topic string) traffic {
-	all := v.curves(curves.Question{Topics: []string{topic}})
-	of := func(m curves.Measure) *chart { return all.chart(curves.Key{Measure: m, Topic: topic}) }
+func (v *visit) traffic(topics ...string) traffic {
+	all := v.curves(curves.Question{Topics: topics, Sum: true})
+	of := func(m curves.Measure) *chart { return all.chart(curves.Key{Measure: m}) }
 	return traffic{of(curves.RecordsIn), of(curves.BytesIn), of(curves.BytesOut)}
 }
 
@@ -138,7 +147,7 @@ func (v *visit) chartGroups(rows []groupRow, topic string) {
 	}
 	all := v.curves(q)
 	for i := range rows {
-		if r := &rows[i]; r.Known && r.Kind != "share" { // A share group commits no offsets.
+		if r := &rows[i]; r.HasLag && !r.Lag.AtMost && r.Kind != "share" { // The curves follow committed offsets.
 			r.Chart = all.chart(curves.Key{Measure: curves.Lag, Topic: topic, Group: r.Name})
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/clients"
+	"github.com/gregor-broker/gregor/internal/diagnosis"
 )
 
 // clientReport names on the page what the report lacks.
@@ -44,7 +45,9 @@ func (v *visit) objectLink(verb clients.Verb, object string) link {
 // listedClient is an application in a list.
 type listedClient struct {
 	clients.Application
-	v *visit
+	// Problem is the cause among the application's problems, if it has any.
+	Problem *shownFinding
+	v       *visit
 }
 
 // Links returns the first objects of a verb.
@@ -67,19 +70,43 @@ type clientsBody struct {
 	HasUnnamed bool
 }
 
+var applicationKeys = []sortKey[clients.Application]{
+	ascending("name", func(r clients.Application) string { return r.Name }),
+	descending("in", func(r clients.Application) float64 { return r.Sum(clients.Writes).ByteRate }),
+	descending("out", func(r clients.Application) float64 { return r.Sum(clients.Reads).ByteRate }),
+	descending("requests", func(r clients.Application) float64 { return r.Sum(clients.Requests).Rate }),
+	descending("connections", func(r clients.Application) int { return r.Sum(clients.Connects).Open }),
+	ascending("software", func(r clients.Application) string { return strings.Join(r.Objects(clients.Runs), " ") }),
+	ascending("seen", func(r clients.Application) int64 { return r.IdleMs() }),
+}
+
+// findingsOf includes the findings about an application's groups that name no application, as with default client ids.
+func (v *visit) findingsOf(a clients.Application, report *diagnosis.Report) []shownFinding {
+	groups := a.Objects(clients.UsesGroup)
+	return v.findingsWhere(report, func(f diagnosis.Finding) bool {
+		return f.Application == a.Name || f.Application == "" && f.Group != "" && slices.Contains(groups, f.Group)
+	})
+}
+
 func listClients(v *visit) (*view, error) {
+	report := v.startDiagnosis()
 	b := &clientsBody{Query: v.trimmed("q")}
 	all := slices.DeleteFunc(clients.Applications(v.clientReport(clients.Filter{}).Rows), func(a clients.Application) bool {
 		return !contains(a.Name, b.Query) && !contains(a.UserName(), b.Query) &&
 			!slices.ContainsFunc(a.Rows, func(r clients.Row) bool { return contains(r.Object, b.Query) })
 	})
 	clients.SortByLoad(all)
-	all, b.Pager = cut(v, all)
+	all, b.Pager = sortedPage(v, "from", all, applicationKeys)
+	problems := &diagnosis.Report{Problems: report().Problems}
 	for _, a := range all {
-		b.Rows = append(b.Rows, listedClient{a, v})
+		row := listedClient{Application: a, v: v}
+		if found := v.findingsOf(a, problems); len(found) > 0 {
+			row.Problem = &found[0]
+		}
+		b.Rows = append(b.Rows, row)
 		b.HasUnnamed = b.HasUnnamed || a.Unnamed()
 	}
-	return &view{template: "clients", Title: "Clients", Section: "clients", Body: b}, nil
+	return &view{template: "clients", Title: "Applications", Section: "clients", Body: b}, nil
 }
 
 // usageTable lists the rows of one verb. Their names are those of the objects or of the applications.
@@ -108,6 +135,20 @@ var usageTables = map[clients.Verb]usageTable{
 	clients.Requests:            {Title: "Requests", Column: "API", Counts: "Requests"},
 }
 
+func (t usageTable) sortKeys() []sortKey[clients.Row] {
+	total, rate := func(r clients.Row) int64 { return r.Count }, func(r clients.Row) float64 { return r.Rate }
+	if t.Counts == "" {
+		total, rate = func(r clients.Row) int64 { return r.Bytes }, func(r clients.Row) float64 { return r.ByteRate }
+	}
+	return []sortKey[clients.Row]{
+		ascending("name", func(r clients.Row) string { return r.Name + " " + r.Object }), // one of the two is the same in all rows
+		descending("total", total),
+		descending("rate", rate).byDefault(),
+		descending("connections", func(r clients.Row) int { return r.Open }),
+		ascending("seen", func(r clients.Row) int64 { return r.IdleMs }),
+	}
+}
+
 // busiestFirst orders rows by their rates, and idle rows by their last use.
 func busiestFirst(a, b clients.Row) int {
 	return cmp.Or(cmp.Compare(b.ByteRate, a.ByteRate), cmp.Compare(b.Rate, a.Rate), cmp.Compare(a.IdleMs, b.IdleMs))
@@ -115,13 +156,15 @@ func busiestFirst(a, b clients.Row) int {
 
 type clientBody struct {
 	clients.Application
-	Flow   *flow
-	Tables []usageTable
-	Errors []clients.Error
+	Findings []shownFinding
+	Flow     *flow
+	Tables   []usageTable
+	Errors   []clients.Error
 }
 
 func showClient(v *visit) (*view, error) {
 	id := clients.ID{Name: v.FormValue("name"), User: v.FormValue("user")}
+	diagnosed := v.startDiagnosis()
 	var traffic *clients.Report
 	var asking sync.WaitGroup // side by side, so that a silent broker costs one timeout
 	asking.Go(func() { traffic = v.clientReport(clients.OfTopic("")) })
@@ -135,11 +178,12 @@ func showClient(v *visit) (*view, error) {
 		return &view{redirect: "/ui/clients?q=" + url.QueryEscape(id.Name)}, nil
 	}
 	b := &clientBody{Application: found[0], Flow: v.flowAround(flowNode{application: found[0].ID}, traffic.Rows)}
+	b.Findings = v.findingsOf(b.Application, diagnosed())
 	b.Errors = report.Errors[:min(len(report.Errors), pageSize)]
 	for _, verb := range clients.Verbs {
 		table, rows := usageTables[verb], b.Of(verb)
 		slices.SortStableFunc(rows, busiestFirst)
-		rows, table.Pager = cutBy(v, string(verb), rows)
+		rows, table.Pager = sortedPage(v, string(verb), rows, table.sortKeys())
 		for _, r := range rows {
 			table.Rows = append(table.Rows, usageRow{Usage: r.Usage, Name: v.objectLink(verb, r.Object)})
 		}
@@ -155,7 +199,7 @@ func (v *visit) topicUsers(title string, verb clients.Verb, topic string, all []
 	table := usageTable{Title: title, Column: "Application"}
 	rows := slices.DeleteFunc(slices.Clone(all), func(r clients.Row) bool { return r.Verb != verb || r.Object != topic })
 	slices.SortStableFunc(rows, busiestFirst)
-	rows, table.Pager = cutBy(v, string(verb), rows)
+	rows, table.Pager = sortedPage(v, string(verb), rows, table.sortKeys())
 	for _, r := range rows {
 		table.Rows = append(table.Rows, usageRow{r.Usage, link{r.Name, clientURL(r.ID)}, r.UserName()})
 	}

@@ -39,9 +39,8 @@ func TestClientsAndTheirDataFlow(t *testing.T) {
 	s := siteWithClients(t, "shop writes orders", "fraud reads orders", "fraud writes alerts", "fraud uses-group job*", "mailer reads alerts",
 		"fraud writes (hidden)", "stranger reads (hidden)")
 	shows(t, s, "/ui/clients", "broker 7 is down", ">fraud<", "/ui/topics/alerts/clients", "/ui/groups?q=job", "8.2 kB/s", ">shop<")
-	shows(t, s, "/ui/client?name=fraud", `class="flow"`, "4.1 kB/s", `href="/ui/topics/orders/clients"`, `href="/ui/client?name=shop`, `href="/ui/client?name=mailer`, "</svg>")
+	shows(t, s, "/ui/client?name=fraud", `class="flow"`, `href="/ui/topics/orders/clients"`, "4.1 kB/s", `href="/ui/client?name=shop`, `href="/ui/client?name=mailer`, "</svg>")
 	shows(t, s, "/ui/topics/orders/clients", "Topic alerts", "Writers", "shop", "Readers", "fraud")
-	shows(t, s, "/ui/topics/orders/producers", ">shop<")
 	for _, path := range []string{"/ui/client?name=fraud", "/ui/clients?q=ALERTS"} {
 		if strings.Contains(get(t, s, path).Body.String(), "stranger") {
 			t.Errorf("%s shows an unrelated application", path)
@@ -88,6 +87,30 @@ func TestOverviewHasALineForEachApplication(t *testing.T) {
 		"/ui/client?name=app9", "/ui/group?id=billing", "/ui/topics/orders", "app0", "3 more", `warn">Stuck`)
 	shows(t, s, "/ui/groups", `warn">Stuck`)
 	shows(t, s, "/ui/docs/doctor.md", "<h1>doctor.md")
+}
+
+func TestEveryApplicationWithAProblemIsMarked(t *testing.T) {
+	s, report := siteWithClients(t, "app8 writes orders"), diagnosis.NewReport()
+	for i := range 9 {
+		report.Add(diagnosis.Finding{Check: "client-error", Severity: diagnosis.Warning, Application: fmt.Sprint("app", i), Summary: "Too large", Cure: fmt.Sprint("Cure ", i)})
+	}
+	report.Add(diagnosis.Finding{Check: "client-load", Severity: diagnosis.Note, Application: "busy"})
+	s.o.Diagnose = func(context.Context, Viewer) *diagnosis.Report { return report }
+	shows(t, s, "/ui/", "9 have problems", "app8", "1 more with notes", "busy")
+	shows(t, s, "/ui/clients", ">app8<", `warn" title="Too large"`)
+	shows(t, s, "/ui/client?name=app8", "Too large", "Cure 8")
+}
+
+func TestFlowPrefersRunningApplications(t *testing.T) {
+	w := newWorld(t, 1)
+	w.topic("orders", 1, 1)
+	row := func(name string, verb clients.Verb, open int) clients.Row {
+		return clients.Row{Key: clients.Key{ID: clients.ID{Name: name}, Verb: verb, Object: "orders"}, Usage: clients.Usage{Open: open, IdleMs: 480_000}}
+	}
+	f := (&visit{img: w.Image()}).flowAround(flowNode{topic: "orders"}, []clients.Row{row("old", clients.Reads, 0), row("new", clients.Reads, 1), row("nightly", clients.Writes, 0)})
+	if len(f.Arrows) != 2 || f.Arrows[0].Name != "nightly" || f.Arrows[1].Name != "new" || f.Omitted != 1 {
+		t.Errorf("%+v", f)
+	}
 }
 
 func TestFieldsAsColumns(t *testing.T) {

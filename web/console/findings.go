@@ -1,11 +1,10 @@
 package console
 
 import (
-	"cmp"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/diagnosis"
@@ -17,13 +16,13 @@ type link struct{ Text, URL string }
 
 // shownFinding is a finding of the doctor, with links.
 type shownFinding struct {
-	diagnosis.Finding
+	diagnosis.Entry
 	Level     string
 	CureParts []link
 	Subjects  []link
 }
 
-// affectedApplication is one line of the overview. Its first finding is the most urgent.
+// affectedApplication is one line of the overview. Its first finding is the cause.
 type affectedApplication struct {
 	Name     string
 	Findings []shownFinding
@@ -32,7 +31,7 @@ type affectedApplication struct {
 // findings is the doctor's report as the overview shows it.
 type findings struct {
 	ClusterProblems, ClusterNotes []shownFinding
-	// Applications has the first lines, and More the rest.
+	// Applications has all that have a problem, and the first ones that have only notes. More has the rest.
 	Applications, More []affectedApplication
 	// Troubled counts the applications that have a problem.
 	Troubled  int
@@ -41,37 +40,60 @@ type findings struct {
 
 var findingLevels = map[diagnosis.Severity]string{diagnosis.Error: "bad", diagnosis.Warning: "warn", diagnosis.Note: "off"}
 
+// startDiagnosis runs the doctor beside the page's other requests. The result waits for the report, which is empty without a doctor.
+func (v *visit) startDiagnosis() func() *diagnosis.Report {
+	if v.site.o.Diagnose == nil {
+		return diagnosis.NewReport
+	}
+	ctx := v.Context()
+	report := sync.OnceValue(func() *diagnosis.Report { return v.site.o.Diagnose(ctx, v.who) })
+	go report()
+	return report
+}
+
 func (v *visit) findings(report *diagnosis.Report) *findings {
 	const firstLines = 7
 	out := &findings{Unchecked: report.Unchecked}
+	cluster := report.Only(diagnosis.OfCluster)
+	for _, f := range cluster.Problems {
+		out.ClusterProblems = append(out.ClusterProblems, v.showEntries(diagnosis.Entry{Finding: f})...)
+	}
+	for _, f := range cluster.Notes {
+		out.ClusterNotes = append(out.ClusterNotes, v.showEntries(diagnosis.Entry{Finding: f})...)
+	}
 	var all []affectedApplication
-	for _, f := range report.Findings() {
-		shown := shownFinding{f, findingLevels[f.Severity], linkPages(f.Cure), v.subjectsOf(f)}
-		name := cmp.Or(f.Application, f.Group, diagnosis.List(f.Topics), "Others")
-		switch known := slices.IndexFunc(all, func(a affectedApplication) bool { return a.Name == name }); {
-		case f.Scope != diagnosis.OfApplications && f.Severity == diagnosis.Note:
-			out.ClusterNotes = append(out.ClusterNotes, shown)
-		case f.Scope != diagnosis.OfApplications:
-			out.ClusterProblems = append(out.ClusterProblems, shown)
-		case known >= 0:
-			all[known].Findings = append(all[known].Findings, shown)
-		default:
-			all = append(all, affectedApplication{name, []shownFinding{shown}})
-			if f.Severity != diagnosis.Note {
-				out.Troubled++
-			}
+	for _, b := range diagnosis.Blocks(report.Only(diagnosis.OfApplications).Findings()) {
+		all = append(all, affectedApplication{b.Name, v.showEntries(b.Entries...)})
+		if b.Cause().Severity != diagnosis.Note {
+			out.Troubled++
 		}
 	}
-	out.Applications, out.More = all[:min(len(all), firstLines)], all[min(len(all), firstLines):]
+	shown := min(len(all), max(firstLines, out.Troubled))
+	out.Applications, out.More = all[:shown], all[shown:]
 	return out
+}
+
+// findingsWhere has the findings for the page of a group or an application, the cause first.
+func (v *visit) findingsWhere(report *diagnosis.Report, belongs func(diagnosis.Finding) bool) (shown []shownFinding) {
+	for _, b := range diagnosis.Blocks(report.Where(belongs).Findings()) {
+		shown = append(shown, v.showEntries(b.Entries...)...)
+	}
+	return shown
+}
+
+func (v *visit) showEntries(entries ...diagnosis.Entry) (shown []shownFinding) {
+	for _, e := range entries {
+		shown = append(shown, shownFinding{e, findingLevels[e.Severity], linkPages(e.Cure), v.subjectsOf(e.Finding)})
+	}
+	return shown
 }
 
 func (v *visit) subjectsOf(f diagnosis.Finding) (links []link) {
 	const mostTopics = 10
-	if f.Application != "" {
+	if f.Application != "" && v.URL.Path != "/ui/client" {
 		links = append(links, link{"Application " + f.Application, "/ui/client?name=" + url.QueryEscape(f.Application)})
 	}
-	if f.Group != "" {
+	if f.Group != "" && v.URL.Path != "/ui/group" {
 		links = append(links, link{"Group " + f.Group, groupLink(f.Group)})
 	}
 	for _, topic := range f.Topics[:min(len(f.Topics), mostTopics)] {
@@ -90,11 +112,9 @@ func groupLink(name string) string {
 	return "/ui/group?id=" + url.QueryEscape(name)
 }
 
-var pageName = regexp.MustCompile(`\bdocs/([\w/-]+\.md(?:#[\w-]+)?)`)
-
 // linkPages splits a text at the pages of the manual that it names.
 func linkPages(text string) (parts []link) {
-	for at := pageName.FindStringSubmatchIndex(text); at != nil && hasManual(); at = pageName.FindStringSubmatchIndex(text) {
+	for at := manual.Reference.FindStringSubmatchIndex(text); at != nil && hasManual(); at = manual.Reference.FindStringSubmatchIndex(text) {
 		parts = append(parts, link{Text: text[:at[0]]}, link{text[at[0]:at[1]], manual.Root + text[at[2]:at[3]]})
 		text = text[at[1]:]
 	}
@@ -110,7 +130,9 @@ var groupVerdicts = map[string]string{
 // judgeGroups asks the doctor only if a group with members has records waiting.
 func (v *visit) judgeGroups(rows []groupRow) {
 	const usualWait = 10 * time.Second
-	waits := func(g groupRow) bool { return g.Active() && g.Lag > 0 && (!g.Behind.known || g.Behind.age > usualWait) }
+	waits := func(g groupRow) bool {
+		return g.Active() && g.Lag.Records > 0 && (!g.Behind.known || g.Behind.age > usualWait)
+	}
 	if v.site.o.Diagnose != nil && slices.ContainsFunc(rows, waits) {
 		applyVerdicts(rows, v.site.o.Diagnose(v.Context(), v.who))
 	}

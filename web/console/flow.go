@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/gregor-broker/gregor/internal/clients"
 )
@@ -15,10 +16,10 @@ const (
 	flowSteps      = 2
 	arrowsPerStep  = 10
 	boxWidth       = 150
-	boxHeight      = 30
+	boxHeight      = 40
 	boxCharacters  = 18
-	flowColumnStep = boxWidth + 100
-	flowRowStep    = boxHeight + 16
+	flowColumnStep = boxWidth + 70
+	flowRowStep    = boxHeight + 10
 	flowMargin     = 4
 )
 
@@ -32,7 +33,7 @@ type flow struct {
 	Width, Height int
 	Boxes         []*flowBox
 	Arrows        []*flowArrow
-	// Omitted counts the arrows that had no room.
+	// Omitted counts the arrows that had no room, or whose application has ended.
 	Omitted int
 }
 
@@ -45,7 +46,23 @@ type flowBox struct {
 	node flowNode
 	// ins and outs count the arrows at each side.
 	ins, outs int
+	// usage is that of the busiest arrow towards the subject, with the rate of all those arrows.
+	usage clients.Usage
 }
+
+// Activity stands in the box, where no arrow can cross it.
+func (b *flowBox) Activity() string {
+	switch {
+	case b.usage.ByteRate > 0:
+		return byteRate(b.usage.ByteRate)
+	case b.usage.Open > 0:
+		return "idle"
+	}
+	return lastSeen(b.usage.IdleMs)
+}
+
+// hasEnded says that an application has been disconnected for longer than a restart takes.
+func hasEnded(r clients.Row) bool { return r.Open == 0 && r.Idle() > 2*time.Minute }
 
 type flowArrow struct {
 	clients.Row
@@ -65,6 +82,8 @@ func (v *visit) flowAround(subject flowNode, rows []clients.Row) *flow {
 	// Hidden topics share one name, which would connect applications that have nothing in common.
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r clients.Row) bool { return v.img.Topic(r.Object) == nil })
 	slices.SortStableFunc(rows, busiestFirst)
+	ended := slices.DeleteFunc(slices.Clone(rows), func(r clients.Row) bool { return !hasEnded(r) })
+	rows = append(slices.DeleteFunc(rows, hasEnded), ended...)
 	f := &flow{}
 	center := f.addBox(subject)
 	center.Subject = true
@@ -81,11 +100,13 @@ func (v *visit) flowAround(subject flowNode, rows []clients.Row) *flow {
 }
 
 // step adds the busiest arrows that lead to a column, or away from it. It returns the column at their other ends.
+// A box gets arrows that have ended only if it has no others on that side, as the input of a nightly job.
 func (f *flow) step(column []*flowBox, rows []clients.Row, upstream bool) (next []*flowBox) {
 	find := func(boxes []*flowBox, n flowNode) int {
 		return slices.IndexFunc(boxes, func(b *flowBox) bool { return b.node == n })
 	}
 	neighborSum := map[*flowBox]int{}
+	hasRunning := make([]bool, len(column))
 	full := len(f.Arrows) + arrowsPerStep
 	for _, r := range rows {
 		near, far := ends(r)
@@ -96,12 +117,17 @@ func (f *flow) step(column []*flowBox, rows []clients.Row, upstream bool) (next 
 		if i < 0 {
 			continue
 		}
-		if len(f.Arrows) == full {
+		if len(f.Arrows) == full || hasEnded(r) && hasRunning[i] {
 			f.Omitted++
 			continue
 		}
-		if find(next, far) < 0 {
-			next = append(next, f.addBox(far))
+		hasRunning[i] = !hasEnded(r)
+		if known := find(next, far); known >= 0 {
+			next[known].usage.ByteRate += r.ByteRate
+		} else {
+			box := f.addBox(far)
+			box.usage = r.Usage
+			next = append(next, box)
 		}
 		arrow := &flowArrow{r, column[i], next[find(next, far)]}
 		neighborSum[arrow.to] += i
@@ -158,23 +184,6 @@ func (a *flowArrow) Path() string {
 	start, end := a.points()
 	middle := (start.X + end.X) / 2
 	return fmt.Sprintf("M%d %dC%d %d %d %d %d %d", start.X, start.Y, middle, start.Y, middle, end.Y, end.X, end.Y)
-}
-
-// Label is the place of the rate, near the end that fewer arrows share, and outside of the curve.
-func (a *flowArrow) Label() point {
-	near, far := a.points()
-	if a.from.outs > a.to.ins {
-		near, far = far, near
-	}
-	const clearance = 10
-	y := near.Y - clearance
-	switch {
-	case min(a.from.outs, a.to.ins) > 1: // both ends are shared, so only the curve itself tells the arrows apart
-		y = near.Y + (far.Y-near.Y)/3
-	case far.Y < near.Y:
-		y = near.Y + clearance
-	}
-	return point{near.X + (far.X-near.X)*2/5, y}
 }
 
 // Thickness grows by one for each factor of a hundred in the rate.

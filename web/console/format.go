@@ -137,6 +137,9 @@ type pager struct {
 	From, To, Total int
 	// Previous and Next are links, empty at the ends.
 	Previous, Next string
+	// Sort is the request's order, which a search keeps.
+	Sort    string
+	headers map[string]columnHeader
 }
 
 // cut returns the part of a list that a request asks for.

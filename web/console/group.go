@@ -2,16 +2,17 @@ package console
 
 import (
 	"cmp"
-	"maps"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/grouplag"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -22,7 +23,7 @@ type member struct {
 	// Partitions are those that it has. Tasks are a Streams member's.
 	Partitions []partition
 	Tasks      []string
-	// Subscribed is set in a classic group.
+	// Subscribed has the topics that the member reads by name.
 	Subscribed []string
 }
 
@@ -32,22 +33,22 @@ type described struct {
 	Members         []member
 }
 
-// groupLine is one partition that a group reads.
-type groupLine struct {
-	partition
-	At, End, Lag int64
-	Behind       waiting
-	// Committed, Known and HasLag say whether At, End and Lag mean anything.
-	Committed, Known, HasLag bool
-	// Reader is the member that has the partition, nil if none has.
-	Reader *member
+var groupLineKeys = []sortKey[*groupLine]{
+	ascending("topic", func(r *groupLine) string { return r.Topic }).byDefault(),
+	ascending("partition", func(r *groupLine) int32 { return r.ID }),
+	descending("offset", func(r *groupLine) int64 { return r.Offset }),
+	descending("end", func(r *groupLine) int64 { return r.Span.End }),
+	descending("lag", func(r *groupLine) int64 { return r.Lag.Records }),
+	descending("behind", func(r *groupLine) time.Duration { return r.Behind.age }),
+	ascending("reader", func(r *groupLine) string { return cmp.Or(r.Reader, &member{}).Client }),
 }
 
 type groupBody struct {
 	groupRow
 	Assignor string
 	Members  []member
-	Lines    []groupLine
+	Lines    []*groupLine
+	Findings []shownFinding
 	Pager    pager
 	// History has the newest event first.
 	History diagnosis.History
@@ -64,63 +65,37 @@ func showGroup(v *visit) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &groupBody{groupRow: row, Assignor: d.Assignor, Members: d.Members}
+	report := v.startDiagnosis()
+	b := &groupBody{Assignor: d.Assignor, Members: d.Members}
 	if history := v.site.o.GroupHistory; history != nil {
 		b.History = history(v.Context(), v.who, name)
 		slices.Reverse(b.History.Events)
 	}
-	lines := map[partition]*groupLine{}
-	line := func(p partition) *groupLine {
-		if lines[p] == nil {
-			lines[p] = &groupLine{partition: p}
-		}
-		return lines[p]
-	}
-	committed := v.committed([]groupRow{row}, nil)[name]
-	places := v.unassigned(d, committed)
-	maps.Copy(places, committed)
-	for p, at := range places {
-		l := line(p)
-		l.At, l.Lag, l.Committed = at.Offset, at.Lag, hasKey(committed, p)
-	}
-	for i := range d.Members {
-		for _, p := range d.Members[i].Partitions {
-			line(p).Reader = &d.Members[i]
-		}
-	}
-	ends := map[partition]int64{}
-	for p := range lines {
-		ends[p] = atEnd
-	}
-	ends = v.offsetsAt(ends)
-	for p, l := range lines {
-		l.End, l.Known = ends[p], hasKey(ends, p)
-		if hasKey(places, p) {
-			b.add(places[p], l.End, l.Known)
-			l.Lag, l.HasLag = places[p].behind(l.End, l.Known)
-		}
-		b.Lines = append(b.Lines, *l)
-	}
-	slices.SortFunc(b.Lines, func(x, y groupLine) int { return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.ID, y.ID)) })
-	b.Lines, b.Pager = cut(v, b.Lines)
-	v.timeGroup(b, places)
+	rows := []groupRow{row}
+	rows[0].lines = v.linesOf(d, v.committed(rows, nil)[name])
+	v.countUnread(rows)
+	v.timeUnread(rows)
+	v.chartGroups(rows, "")
+	applyVerdicts(rows, report())
+	b.groupRow = rows[0]
+	b.Lines, b.Pager = sortedPage(v, "from", b.lines, groupLineKeys)
+	b.Findings = v.findingsWhere(report(), func(f diagnosis.Finding) bool { return f.Group == name && name != "" })
 	return &view{template: "group", Title: "Group " + name, Section: "groups", Body: b}, nil
+}
+
+var describers = map[string]func(*visit, *groupRow) (described, error){
+	"consumer": (*visit).describeConsumer, "share": (*visit).describeShare, "streams": (*visit).describeStreams, "classic": (*visit).describeClassic,
 }
 
 // describe asks the coordinator for a group, whose kind has to be found out first.
 func (v *visit) describe(g *groupRow) (described, error) {
-	for _, kind := range []struct {
-		name string
-		ask  func(*groupRow) (described, error)
-	}{
-		{"consumer", v.describeConsumer}, {"share", v.describeShare}, {"streams", v.describeStreams}, {"classic", v.describeClassic},
-	} {
-		d, err := kind.ask(g)
+	for _, kind := range []string{"consumer", "share", "streams", "classic"} {
+		d, err := describers[kind](v, g)
 		if err == nil {
-			g.Kind, g.State = kind.name, d.State
+			g.Kind, g.State = kind, d.State
 			return d, nil
 		}
-		if kind.name == "classic" || !otherKind(err) {
+		if kind == "classic" || !otherKind(err) {
 			return d, err
 		}
 	}
@@ -190,6 +165,7 @@ func (v *visit) describeConsumer(g *groupRow) (described, error) {
 	d := described{State: of.State, Assignor: of.AssignorName}
 	for _, m := range of.Members {
 		one := member{ID: m.MemberID, Client: m.ClientID, Host: host(m.ClientHost), Instance: text(m.InstanceID), Rack: text(m.RackID), Epoch: m.MemberEpoch}
+		one.Subscribed = m.SubscribedTopics
 		for _, t := range m.Assignment.TopicPartitions {
 			one.add(t.Topic, t.Partitions)
 		}
@@ -234,6 +210,9 @@ func (v *visit) describeStreams(g *groupRow) (described, error) {
 	d := described{State: of.State}
 	for _, m := range of.Members {
 		one := member{ID: m.MemberID, Client: m.ClientID, Host: host(m.ClientHost), Instance: text(m.InstanceID), Rack: text(m.RackID), Epoch: m.MemberEpoch}
+		for topic, partitions := range grouplag.TaskInputs(of.Topology, m.Assignment.ActiveTasks) {
+			one.add(topic, partitions)
+		}
 		for _, kind := range []struct {
 			name  string
 			tasks []kmsg.TaskIDs

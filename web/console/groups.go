@@ -3,13 +3,13 @@ package console
 import (
 	"cmp"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/grouplag"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -21,27 +21,21 @@ type groupRow struct {
 	// Protocol is what members of a classic group call what they do: "consumer", "connect".
 	Protocol    string
 	Coordinator int32
-	// Lag is the number of records that the group has still to read, of Partitions. Known
-	// says that somebody told.
-	Lag        int64
-	Partitions int
-	Topics     []string
-	Known      bool
-	Behind     waiting
-	Chart      *chart
-	verdict    status
+	MemberCount int
+	lines       []*groupLine
+	// Lag is the sum of the lines. HasLag says that a leader has responded.
+	Lag     grouplag.Lag
+	HasLag  bool
+	Behind  waiting
+	Chart   *chart
+	verdict status
 }
 
 // Active says that the group has members.
 func (g groupRow) Active() bool { return g.State != "Empty" && g.State != "Dead" }
 
-// add counts a partition that the group reads, which ends at end if that is known.
-func (g *groupRow) add(at place, end int64, known bool) {
-	g.Partitions++
-	if lag, ok := at.behind(end, known); ok {
-		g.Lag, g.Known = g.Lag+lag, true
-	}
-}
+// Partitions counts the partitions that the group reads.
+func (g groupRow) Partitions() int { return len(g.lines) }
 
 // Special says that members of a classic group do something else than to consume.
 func (g groupRow) Special() bool {
@@ -54,7 +48,7 @@ func (g groupRow) Status() status {
 	switch {
 	case g.verdict.Text != "":
 		return g.verdict
-	case g.State == "Stable" && g.Behind.age > farBehind: // the doctor lists only the first groups with each problem
+	case g.State == "Stable" && g.Behind.age > farBehind && !g.Behind.atMost: // the doctor reports no lag that shrinks
 		return status{"Stable, behind", "off"}
 	case g.State == "Stable":
 		return status{g.State, "ok"}
@@ -89,16 +83,8 @@ func (v *visit) groups() []groupRow {
 
 const offsetFetchVersion = 8
 
-// place is how far a group has come in a partition. Lag is -1 where the coordinator does not
-// tell it, as only that of share groups does.
-type place struct{ Offset, Lag int64 }
-
-func (p place) behind(end int64, known bool) (lag int64, ok bool) {
-	if p.Lag >= 0 {
-		return p.Lag, true
-	}
-	return max(0, end-p.Offset), known
-}
+// place is how far a group has come in a partition. Only a share group's coordinator tells the lag, so ShareLag is -1 for other groups.
+type place struct{ Offset, ShareLag int64 }
 
 // committed asks how far groups have come: in one topic, or with nil in all.
 func (v *visit) committed(groups []groupRow, topics []kmsg.OffsetFetchRequestGroupTopic) map[string]map[partition]place {
@@ -180,31 +166,25 @@ func (v *visit) fetchOffsets(groups []groupRow, topics []kmsg.OffsetFetchRequest
 	return found, err
 }
 
-// lags completes rows with what the groups have still to read.
-func (v *visit) lags(rows []groupRow) {
-	committed := v.committed(rows, nil)
-	v.addUnassigned(rows, committed)
-	ends := map[partition]int64{}
-	for _, offsets := range committed {
-		for p := range offsets {
-			ends[p] = atEnd
-		}
-	}
-	ends = v.offsetsAt(ends)
-	for i := range rows {
-		r := &rows[i]
-		topics := map[string]bool{}
-		for p, at := range committed[r.Name] {
-			r.add(at, ends[p], hasKey(ends, p))
-			topics[p.Topic] = true
-		}
-		for t := range topics {
-			r.Topics = append(r.Topics, t)
-		}
-		slices.Sort(r.Topics)
-	}
-	v.timeGroups(rows, committed)
-	v.chartGroups(rows, "")
+var groupKeys = []sortKey[groupRow]{
+	ascending("name", func(r groupRow) string { return r.Name }).byDefault(),
+	ascending("kind", func(r groupRow) string { return r.Kind }),
+	ascending("state", func(r groupRow) string { return r.Status().rank() }),
+	descending("members", func(r groupRow) int { return r.MemberCount }),
+	descending("lag", func(r groupRow) int64 { return r.Lag.Records }),
+	descending("behind", func(r groupRow) time.Duration { return r.Behind.age }),
+	descending("partitions", func(r groupRow) int { return r.Partitions() }),
+}
+
+// pageOfGroups completes groups with their lag in one topic, or with an empty name in all topics.
+func (v *visit) pageOfGroups(all []groupRow, topic string, offsets func([]groupRow) map[string]map[partition]place) ([]groupRow, pager) {
+	addLags := func(rows []groupRow) { v.addLags(rows, offsets(rows), topic) }
+	rows, p := sortedPage(v, "from", all, groupKeys,
+		lookup[groupRow]{addLags, []string{"state", "members", "lag", "behind", "partitions"}, mostSorted},
+		lookup[groupRow]{v.timeUnread, []string{"state", "behind"}, mostSorted},
+		lookup[groupRow]{v.judgeGroups, []string{"state"}, mostSorted})
+	v.chartGroups(rows, topic)
+	return rows, p
 }
 
 type groupsBody struct {
@@ -226,9 +206,7 @@ func listGroups(v *visit) (*view, error) {
 	all = slices.DeleteFunc(all, func(g groupRow) bool {
 		return !contains(g.Name, b.Query) || b.Kind != "" && g.Kind != b.Kind || b.State != "" && g.State != b.State
 	})
-	b.Rows, b.Pager = cut(v, all)
-	v.lags(b.Rows)
-	v.judgeGroups(b.Rows)
+	b.Rows, b.Pager = v.pageOfGroups(all, "", func(rows []groupRow) map[string]map[partition]place { return v.committed(rows, nil) })
 	return &view{template: "groups", Title: "Groups", Section: "groups", Body: b}, nil
 }
 
@@ -258,17 +236,7 @@ func showReaders(v *visit) (*view, error) {
 		of.Partitions = append(of.Partitions, int32(id))
 	}
 	committed := v.committed(groups[:b.Asked], []kmsg.OffsetFetchRequestGroupTopic{of})
-	spans := v.spans(partitionsOf(head.Topic))
-	b.Rows, b.Pager = cut(v, slices.DeleteFunc(groups[:b.Asked], func(g groupRow) bool { return len(committed[g.Name]) == 0 }))
-	v.addUnassigned(b.Rows, committed)
-	for i, g := range b.Rows {
-		maps.DeleteFunc(committed[g.Name], func(p partition, _ place) bool { return p.Topic != head.Name })
-		for p, at := range committed[g.Name] {
-			b.Rows[i].add(at, spans[p].End, hasKey(spans, p))
-		}
-	}
-	v.timeGroups(b.Rows, committed)
-	v.chartGroups(b.Rows, head.Name)
-	v.judgeGroups(b.Rows)
+	reading := slices.DeleteFunc(groups[:b.Asked], func(g groupRow) bool { return len(committed[g.Name]) == 0 })
+	b.Rows, b.Pager = v.pageOfGroups(reading, head.Name, func([]groupRow) map[string]map[partition]place { return committed })
 	return &view{template: "readers", Title: head.Name + " groups", Section: "topics", Body: b}, nil
 }

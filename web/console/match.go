@@ -39,11 +39,11 @@ func newMatch(in, text string) (match, error) {
 	case inHeader:
 		return matchHeader(text), nil
 	case inJSON:
-		q, err := parseQuery(text)
+		all, err := parseConditions(text)
 		if err != nil {
 			return nil, err
 		}
-		return q.matches, nil
+		return all.matches, nil
 	}
 	has := containing(text)
 	return func(r *record) bool { return has(r.value()) }, nil
@@ -151,16 +151,10 @@ type step struct {
 
 const noIndex = -1
 
-var errQuery = errors.New(`a query looks like this: $.order.id == 7, $.items[0].sku == "A-1", $.name contains ann, or $.order`)
+var errQuery = errors.New(`a query looks like this: $.order.id == 7, $.items[0].sku == "A-1", $.name contains ann, $.order, or $.paid == true && $.total > 100`)
 
-var (
-	errComparisons = errors.New("a query has one comparison, without && or ||; text that looks like a second one needs quotes")
-
-	secondComparison = regexp.MustCompile(`(?i)(&&|\|\||\s(and|or)\s)\s*\$[.\[]`)
-	oneQuotedText    = regexp.MustCompile(`^("(\\.|[^"\\])*"|'[^']*')$`)
-	// quotedField is the inside of ["name"] or ['name'], where the name may have a ].
-	quotedField = regexp.MustCompile(`^("(?:\\.|[^"\\])*"|'[^']*')\]`)
-)
+// quotedField is the inside of ["name"] or ['name'], where the name may have a ].
+var quotedField = regexp.MustCompile(`^("(?:\\.|[^"\\])*"|'[^']*')\]`)
 
 func parseQuery(text string) (*query, error) {
 	rest, ok := strings.CutPrefix(strings.TrimSpace(text), "$")
@@ -195,9 +189,6 @@ func (q *query) compare(op, want string) (*query, error) {
 	if want == "" {
 		return nil, errQuery
 	}
-	if secondComparison.MatchString(want) && !oneQuotedText.MatchString(want) {
-		return nil, errComparisons
-	}
 	if n := len(want); n >= 2 && want[0] == '\'' && want[n-1] == '\'' {
 		q.want, q.quoted = want[1:n-1], true
 	} else if want[0] == '"' {
@@ -208,7 +199,7 @@ func (q *query) compare(op, want string) (*query, error) {
 	} else if n, ok := decimal.Parse(want); ok {
 		q.number = &n
 	}
-	if at, ok := parseDate(q.want); ok {
+	if at, ok := parseDate(q.want, time.UTC); ok {
 		q.date = &at
 	} else if at, ok := parseTimeOfDay(q.want); ok {
 		q.timeOfDay = &at
@@ -252,11 +243,6 @@ func parseStep(rest string) (step, string, error) {
 	}
 	s.index = n
 	return s, after, nil
-}
-
-func (q *query) matches(r *record) bool {
-	value, protobuf, ok := jsonValue(r)
-	return ok && anyAt(value, q.path, protobuf, q.holds)
 }
 
 // jsonValue parses a value that is JSON, or that its schema has turned into JSON.
@@ -330,7 +316,7 @@ func (q *query) holds(v any) bool {
 			return compared(q.op, n.Compare(*q.number))
 		}
 	case q.date != nil:
-		if at, ok := parseDate(text); ok {
+		if at, ok := parseDate(text, time.UTC); ok {
 			return compared(q.op, at.Compare(*q.date))
 		}
 	case isText || !q.quoted:

@@ -64,7 +64,7 @@ func (b *messagesBody) Width() int {
 
 // searchForm is what the form asks for, as it was typed.
 type searchForm struct {
-	In, Query, Partition, From, Order string
+	In, Query, Partition, From, Zone, Order string
 }
 
 const (
@@ -79,6 +79,7 @@ var errNoSpan = errors.New("its offsets are unknown")
 
 func (v *visit) searchForm() searchForm {
 	f := searchForm{In: v.FormValue("in"), Query: v.FormValue("q"), Partition: v.FormValue("p"), From: strings.TrimSpace(v.FormValue("at")), Order: v.FormValue("order")}
+	f.Zone = v.FormValue("zone")
 	if !slices.Contains([]string{inValue, inKey, inJSON, inHeader}, f.In) {
 		f.In = inValue
 	}
@@ -102,7 +103,11 @@ func showMessages(v *visit) (*view, error) {
 		b.NotUnderstood = true
 		return shown, nil
 	}
-	b.Download = topicURL(head.Name, "/download?"+url.Values{"in": {b.In}, "q": {b.Query}, "p": {b.Partition}, "at": {b.From}, "order": {b.Order}}.Encode())
+	search := url.Values{"in": {b.In}, "q": {b.Query}, "p": {b.Partition}, "at": {b.From}, "order": {b.Order}}
+	if b.Zone != "" {
+		search.Set("zone", b.Zone)
+	}
+	b.Download = topicURL(head.Name, "/download?"+search.Encode())
 	free, err := v.site.search(v.Context())
 	if err != nil {
 		return nil, err
@@ -224,9 +229,13 @@ func (v *visit) begin(all []partition, from string, back bool) (map[partition]in
 		}
 		return found, nil
 	}
-	at, err := parseTime(from, v.site.o.Now())
+	now, err := inZone(v.site.o.Now(), v.FormValue("zone"))
 	if err != nil {
-		return nil, &failure{http.StatusBadRequest, "“" + from + "” is neither an offset nor a time. A time looks like 2026-01-31 13:45, 13:45 or 10m, which is ten minutes ago. Times are UTC."}
+		return nil, err
+	}
+	at, err := parseTime(from, now)
+	if err != nil {
+		return nil, &failure{http.StatusBadRequest, "“" + from + "” is neither an offset nor a time. A time looks like 2026-01-31 13:45, 13:45 or 10m, which is ten minutes ago. Times are " + now.Location().String() + "."}
 	}
 	times := map[partition]int64{}
 	for _, p := range all {
@@ -245,10 +254,10 @@ const leastTimestamp = 1e12
 
 var timeForms = []string{time.RFC3339Nano, "2006-01-02 15:04:05", "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02T15:04", "2006-01-02"}
 
-// parseDate reads a date, with or without a time of day. It is in UTC unless it names a zone.
-func parseDate(text string) (time.Time, bool) {
+// parseDate reads a date, with or without a time of day. A zone in the text overrides the argument.
+func parseDate(text string, zone *time.Location) (time.Time, bool) {
 	for _, form := range timeForms {
-		if t, err := time.Parse(form, text); err == nil {
+		if t, err := time.ParseInLocation(form, text, zone); err == nil {
 			return t, true
 		}
 	}
@@ -264,7 +273,16 @@ func parseTimeOfDay(text string) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// parseTime reads a time as people write it, in UTC: also one of today, or how long ago.
+// inZone takes the zone that a browser sends with a typed time, such as Europe/Prague. An empty name is UTC.
+func inZone(now time.Time, name string) (time.Time, error) {
+	zone, err := time.LoadLocation(name)
+	if err != nil {
+		return now, &failure{http.StatusBadRequest, "The broker does not know the time zone “" + name + "”. Turn off Local time, and type the time in UTC."}
+	}
+	return now.In(zone), nil
+}
+
+// parseTime reads a time as people write it, in the zone of now: also one of today, or how long ago.
 func parseTime(text string, now time.Time) (time.Time, error) {
 	text = strings.TrimSpace(text)
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
@@ -273,12 +291,11 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 	if d, ok := parseDuration(strings.TrimPrefix(text, "-")); ok {
 		return now.Add(-d), nil
 	}
-	if t, ok := parseDate(text); ok {
+	if t, ok := parseDate(text, now.Location()); ok {
 		return t, nil
 	}
 	if t, ok := parseTimeOfDay(text); ok {
-		now = now.UTC()
-		return time.Date(now.Year(), now.Month(), now.Day(), t.Hour(), t.Minute(), t.Second(), 0, time.UTC), nil
+		return time.Date(now.Year(), now.Month(), now.Day(), t.Hour(), t.Minute(), t.Second(), 0, now.Location()), nil
 	}
 	return time.Time{}, errQuery
 }

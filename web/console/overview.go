@@ -20,6 +20,9 @@ type overviewBody struct {
 	// Fullest is the broker whose disks are fullest, nil where nobody told.
 	Fullest *brokerRow
 	Rows    []brokerRow
+	// Pager stays empty, because the overview lists all brokers by their ids.
+	Pager   pager
+	Traffic traffic
 	Active  []groupRow
 	Backup  *backupBody
 	Holds   []CompactionHold
@@ -45,9 +48,14 @@ func overview(v *visit) (*view, error) {
 	}
 	probing.Go(func() { b.Backup = v.backup(topics) })
 	probing.Go(func() { b.Replication, b.Bypassed = v.bucketReplication() })
+	var ofUsers []string
 	for _, t := range topics {
 		b.Partitions += len(t.Partitions)
+		if !t.Internal {
+			ofUsers = append(ofUsers, t.Name)
+		}
 	}
+	probing.Go(func() { b.Traffic = v.traffic(ofUsers...) })
 	if holds := v.site.o.CompactionHolds; holds != nil {
 		b.Holds = holds(v.Context(), v.who)
 	}
@@ -71,7 +79,9 @@ func overview(v *visit) (*view, error) {
 	b.Groups = len(groups)
 	busy := slices.DeleteFunc(groups, func(g groupRow) bool { return !g.Active() })
 	b.Active = busy[:min(len(busy), shown)]
-	v.lags(b.Active)
+	v.addLags(b.Active, v.committed(b.Active, nil), "")
+	v.timeUnread(b.Active)
+	v.chartGroups(b.Active, "")
 	probing.Wait()
 	if report != nil {
 		b.Report = v.findings(report)
@@ -91,6 +101,15 @@ type brokerRow struct {
 	// nobody said.
 	Used, Size int64
 	Dirs       []dirRow
+}
+
+var brokerKeys = []sortKey[brokerRow]{
+	ascending("broker", func(r brokerRow) int32 { return r.ID }).byDefault(),
+	ascending("state", func(r brokerRow) string { return r.State.rank() }),
+	ascending("address", func(r brokerRow) string { return r.Address }),
+	descending("leads", func(r brokerRow) int { return r.Leads }),
+	descending("replicas", func(r brokerRow) int { return r.Replicas }),
+	descending("disks", func(r brokerRow) int64 { return percent(r.Used, r.Size) }),
 }
 
 type dirRow struct {

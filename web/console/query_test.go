@@ -1,14 +1,16 @@
 package console
 
 import (
-	"errors"
+	"strings"
 	"testing"
+	"time"
+	_ "time/tzdata"
 )
 
 func checkQueries(t *testing.T, value string, finds map[string]bool) {
 	t.Helper()
 	for text, want := range finds {
-		if q, err := parseQuery(text); err != nil || q.matches(&record{Value: []byte(value)}) != want {
+		if q, err := parseConditions(text); err != nil || q.matches(&record{Value: []byte(value)}) != want {
 			t.Errorf("%s: want %t, %v", text, want, err)
 		}
 	}
@@ -28,11 +30,32 @@ func TestQueriesNameAnyField(t *testing.T) {
 	})
 }
 
-// The second comparison would become a part of the text that the first one looks for.
-func TestQueriesHaveOneComparison(t *testing.T) {
-	for _, text := range []string{"$.a == 1 && $.b == 2", "$.a != 1 or $.b", `$.a == 'x' AND $['b'] == 'y'`, `$.a == "x"||$.b == "y"`} {
-		if _, err := parseQuery(text); !errors.Is(err, errComparisons) {
-			t.Errorf("%s: %v", text, err)
+func TestTypedTimesHaveAZone(t *testing.T) {
+	now, err := inZone(time.Date(2026, 7, 1, 23, 30, 0, 0, time.UTC), "Europe/Prague")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for typed, want := range map[string]string{
+		"01:00": "2026-07-01T23:00:00Z", "2026-01-31 13:45": "2026-01-31T12:45:00Z", "2026-01-31T13:45:00Z": "2026-01-31T13:45:00Z", "10m": "2026-07-01T23:20:00Z",
+	} {
+		if at, err := parseTime(typed, now); err != nil || stamp(at) != want {
+			t.Errorf("%s is %s, %v", typed, stamp(at), err)
+		}
+	}
+	if _, err := (resetForm{To: "time", Value: "13:45", Zone: "Nowhere/Town"}).target(now); err == nil {
+		t.Error("an unknown zone was accepted")
+	}
+}
+
+func TestSearchWithSeveralConditions(t *testing.T) {
+	checkQueries(t, `{"a":1,"name":"O'Brien","x && $.y":2}`, map[string]bool{
+		"$.a == 1 && $.name": true, "$.a == 1 && $.none": false, "$.a != 1 or $.name": true, `$.a==2||$.name=="x"`: false, "$.a&&$.name": true,
+		"$.a == 1 || $.a == 2 && $.none": true, "$.none && $.a == 2 || $.a == 1": true, "$.a > 0 AND $.a < 2 AND $.none": false,
+		"$.name == O'Brien && $.name contains O'B": true, `$.a == 1 && $["x && $.y"] == 2`: true, `$.name contains "O" and $.a`: true,
+	})
+	for _, text := range []string{"$.a == 1 && ($.b || $.c)", "($.a)", "$.a == 1 && b > 2", "$.a == && $.b", "$.a" + strings.Repeat(" && $.a", mostConditions)} {
+		if _, err := parseConditions(text); err == nil {
+			t.Errorf("%s was accepted", text)
 		}
 	}
 	checkQueries(t, `{"a":"x && $.b","b":"salt and pepper"}`, map[string]bool{

@@ -27,6 +27,8 @@ type resetForm struct {
 	PartitionList string
 	// To is start, end, time, offset or shift; Value is the time, the offset or by how many.
 	To, Value string
+	// Zone is that of a time in Value.
+	Zone string
 }
 
 // resetLine is one partition before and after.
@@ -62,7 +64,10 @@ func preview(lines []resetLine) string {
 }
 
 func (v *visit) resetForm() resetForm {
-	return resetForm{ID: v.FormValue("id"), Topic: v.trimmed("topic"), PartitionList: v.trimmed("partitions"), To: v.FormValue("to"), Value: v.trimmed("value")}
+	return resetForm{
+		ID: v.FormValue("id"), Topic: v.trimmed("topic"), PartitionList: v.trimmed("partitions"),
+		To: v.FormValue("to"), Value: v.trimmed("value"), Zone: v.FormValue("zone"),
+	}
 }
 
 // group finds a group by its name.
@@ -114,7 +119,7 @@ func (v *visit) plan(g groupRow, choose func(read []protocol.TopicPartition) (re
 		tp := protocol.TopicPartition{Topic: p.Topic, Partition: p.ID}
 		r.Committed[tp] = at.Offset
 		if g.Kind == "share" {
-			r.ShareLag[tp] = at.Lag
+			r.ShareLag[tp] = at.ShareLag
 		}
 	}
 	if r.Targets, err = choose(slices.Collect(maps.Keys(r.Committed))); err != nil {
@@ -165,9 +170,12 @@ var resetKinds = map[string]offsetreset.Kind{
 func (f resetForm) target(now time.Time) (offsetreset.Target, error) {
 	kind, ok := resetKinds[f.To]
 	n, numberErr := parseNumber(f.Value, 64)
+	now, zoneErr := inZone(now, f.Zone)
 	at, timeErr := parseTime(f.Value, now)
 	var err error
 	switch {
+	case kind == offsetreset.Time && zoneErr != nil:
+		err = zoneErr
 	case !ok:
 		err = errors.New("Choose the new offsets of the group.")
 	case kind == offsetreset.Shift && numberErr != nil:
@@ -175,7 +183,7 @@ func (f resetForm) target(now time.Time) (offsetreset.Target, error) {
 	case kind == offsetreset.Offset && (numberErr != nil || n < 0):
 		err = fmt.Errorf("“%s” is no offset.", f.Value)
 	case kind == offsetreset.Time && (timeErr != nil || numberErr == nil && n < leastTimestamp):
-		err = fmt.Errorf("“%s” is no time. It looks like 2026-01-31 13:45, 13:45 or 10m, which is ten minutes ago. Times are UTC.", f.Value)
+		err = fmt.Errorf("“%s” is no time. It looks like 2026-01-31 13:45, 13:45 or 10m, which is ten minutes ago. Times are %v.", f.Value, now.Location())
 	}
 	return offsetreset.Target{Kind: kind, N: n, At: at}, err
 }

@@ -134,7 +134,7 @@ func TestQueries(t *testing.T) {
 		"$.order.items[1].sku == B-2": true, "$.order.items[*].n >= 10": true, "$.order.items[*].n > 10": false, "$.order.tags[2]": false, "$.ok == true": true,
 		"$['odd key'] == null": true, "$.*.id == 7": true, "$.order.items.sku": false,
 	} {
-		q, err := parseQuery(query)
+		q, err := parseConditions(query)
 		if err != nil {
 			t.Errorf("%s: %v", query, err)
 		} else if got := q.matches(r); got != want {
@@ -142,7 +142,7 @@ func TestQueries(t *testing.T) {
 		}
 	}
 	for _, query := range []string{"", "order.id", "$.", "$.a ==", "$.a[", "$.a[x]", "$.a is 7", `$.a == "x`} {
-		if _, err := parseQuery(query); err == nil {
+		if _, err := parseConditions(query); err == nil {
 			t.Errorf("%q is understood", query)
 		}
 	}
@@ -152,7 +152,7 @@ func FuzzQuery(f *testing.F) {
 	f.Add(`$.a[0]['b'] == "c"`, `{"a":[{"b":"c"}]}`)
 	f.Add(`$["a\"]"] > 9:30`, `{"a\"]":"13:45:00"}`)
 	f.Fuzz(func(_ *testing.T, query, value string) {
-		if q, err := parseQuery(query); err == nil {
+		if q, err := parseConditions(query); err == nil {
 			q.matches(&record{Value: []byte(value)})
 		}
 	})

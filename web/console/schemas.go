@@ -111,21 +111,34 @@ func listSchemas(v *visit) (*view, error) {
 	}
 	query := strings.TrimSpace(v.FormValue("q"))
 	subjects = slices.DeleteFunc(subjects, func(name string) bool { return !contains(name, query) })
-	shown, p := cut(v, subjects)
-	rows := make([]*schemaVersion, len(shown))
-	limit := make(chan struct{}, readers)
-	var wg sync.WaitGroup
-	for i, name := range shown {
-		limit <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-limit }()
-			rows[i], _ = v.schemaVersion(name, "") // Only the name is left of one that was deleted just now.
-		})
+	rows := make([]*schemaVersion, len(subjects))
+	for i, name := range subjects {
+		rows[i] = &schemaVersion{Subject: name}
 	}
-	wg.Wait()
+	rows, p := sortedPage(v, "from", rows, schemaKeys, lookup[*schemaVersion]{v.addNewestVersions, []string{"language", "version", "id"}, mostSorted})
 	return &view{template: "schemas", Title: "Schemas", Section: "schemas", Body: map[string]any{
 		"Query": query, "Rows": rows, "Pager": p, "Level": v.level(""), "Levels": compatibilityLevels,
 	}}, nil
+}
+
+var schemaKeys = []sortKey[*schemaVersion]{
+	ascending("name", func(r *schemaVersion) string { return r.Subject }).byDefault(),
+	ascending("language", func(r *schemaVersion) string { return r.Kind() }),
+	descending("version", func(r *schemaVersion) int { return r.Version }),
+	descending("id", func(r *schemaVersion) int32 { return r.ID }),
+}
+
+func (v *visit) addNewestVersions(rows []*schemaVersion) {
+	limit := make(chan struct{}, readers)
+	var wg sync.WaitGroup
+	for i, row := range rows {
+		limit <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-limit }()
+			rows[i], _ = v.schemaVersion(row.Subject, "") // Only the name is left of one that was deleted just now.
+		})
+	}
+	wg.Wait()
 }
 
 type schemaBody struct {

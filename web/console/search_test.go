@@ -20,7 +20,7 @@ func TestQueriesCompareByKind(t *testing.T) {
 		"$.none > 100": false, "$.name > 100": false, "$.name != 100": true, "$.none > 2026-01-01": false,
 		"$.at > 2026-01-31T13:45:00Z": true, "$.at < 2026-01-31 13:46": true, "$.at == 2026-01-31T14:45:00.5+01:00": true,
 	} {
-		if q, err := parseQuery(text); err != nil || q.matches(r) != want {
+		if q, err := parseConditions(text); err != nil || q.matches(r) != want {
 			t.Errorf("%s: want %t, %v", text, want, err)
 		}
 	}

@@ -41,70 +41,81 @@ func (r topicRow) Deletes() bool {
 }
 
 type topicsBody struct {
-	Query string
-	// BySize has the largest first; BySizeURL and ByNameURL lead to the other order.
-	BySize               bool
-	BySizeURL, ByNameURL string
-	Internal             bool
-	Hidden               int
-	Rows                 []topicRow
-	Pager                pager
+	Query    string
+	Internal bool
+	Hidden   int
+	Rows     []topicRow
+	Pager    pager
 }
 
 func listTopics(v *visit) (*view, error) {
 	b := &topicsBody{Query: strings.TrimSpace(v.FormValue("q")), Internal: v.FormValue("internal") != ""}
-	var matching []*metadata.Topic
+	var matching []topicRow
 	for _, t := range v.topics() {
 		switch {
 		case !contains(t.Name, b.Query):
 		case t.Internal && !b.Internal:
 			b.Hidden++
 		default:
-			matching = append(matching, t)
+			matching = append(matching, v.topicRow(t))
 		}
 	}
-	b.BySize, b.BySizeURL, b.ByNameURL = v.FormValue("sort") == "size", v.with("sort", "size", "from", ""), v.with("sort", "", "from", "")
-	if b.BySize {
-		v.bySize(matching)
-	}
-	shown, p := cut(v, matching)
-	b.Pager = p
-	all := partitionsOf(shown...)
-	const most = 2000 // partitions whose offsets a list may ask for
-	var spans map[partition]span
-	if len(all) <= most {
-		spans = v.spans(all)
-	}
-	sizes, known := v.sizes(shown...)
-	seesBucket := v.seesBucket()
-	for _, t := range shown {
-		row := v.topicRow(t)
-		if seesBucket {
-			row.BucketBytes = v.bucketBytes(t)
-		}
-		for id := range t.Partitions {
-			tp := partition{t.Name, int32(id)}
-			if s, ok := spans[tp]; ok {
-				row.Records = max(row.Records, 0) + s.Count()
-			}
-			if n, ok := sizes[tp]; ok && known {
-				row.Bytes = max(row.Bytes, 0) + n
-			}
-		}
-		b.Rows = append(b.Rows, row)
-	}
-	v.chartTopics(b.Rows)
+	b.Rows, b.Pager = sortedPage(v, "from", matching, topicKeys,
+		lookup[topicRow]{v.countRecords, []string{"records"}, mostSorted},
+		lookup[topicRow]{v.addSizes, []string{"size", "bucket"}, 0},
+		lookup[topicRow]{v.chartTopics, []string{"written"}, mostSorted})
 	return &view{template: "topics", Title: "Topics", Section: "topics", Body: b}, nil
 }
 
-// bySize sorts topics, the largest first.
-func (v *visit) bySize(topics []*metadata.Topic) {
-	sizes, _ := v.sizes(topics...)
-	total := make(map[string]int64, len(topics))
-	for p, n := range sizes {
-		total[p.Topic] += n
+var topicKeys = []sortKey[topicRow]{
+	ascending("name", func(r topicRow) string { return r.Name }).byDefault(),
+	ascending("state", func(r topicRow) string { return r.State.rank() }),
+	descending("written", func(r topicRow) float32 { return r.Chart.newest() }),
+	descending("partitions", func(r topicRow) int { return len(r.Partitions) }),
+	descending("replicas", func(r topicRow) int { return r.Replicas }),
+	descending("records", func(r topicRow) int64 { return r.Records }),
+	descending("size", func(r topicRow) int64 { return r.Bytes }),
+	descending("bucket", func(r topicRow) int64 { return r.BucketBytes }),
+	ascending("cleanup", func(r topicRow) string { return r.Cleanup }),
+}
+
+func topicsOf(rows []topicRow) (topics []*metadata.Topic) {
+	for _, r := range rows {
+		topics = append(topics, r.Topic)
 	}
-	slices.SortStableFunc(topics, func(a, b *metadata.Topic) int { return cmp.Compare(total[b.Name], total[a.Name]) })
+	return topics
+}
+
+func (v *visit) countRecords(rows []topicRow) {
+	const mostPartitions = 20_000
+	all := partitionsOf(topicsOf(rows)...)
+	if len(all) > mostPartitions {
+		v.notice("Records are counted in up to %s partitions. Search for a part of the name first.", number(mostPartitions))
+		return
+	}
+	spans := v.spans(all)
+	for i := range rows {
+		for _, p := range partitionsOf(rows[i].Topic) {
+			if s, ok := spans[p]; ok {
+				rows[i].Records = max(rows[i].Records, 0) + s.Count()
+			}
+		}
+	}
+}
+
+func (v *visit) addSizes(rows []topicRow) {
+	sizes, known := v.sizes(topicsOf(rows)...)
+	seesBucket := v.seesBucket()
+	for i := range rows {
+		if seesBucket {
+			rows[i].BucketBytes = v.bucketBytes(rows[i].Topic)
+		}
+		for _, p := range partitionsOf(rows[i].Topic) {
+			if n, ok := sizes[p]; ok && known {
+				rows[i].Bytes = max(rows[i].Bytes, 0) + n
+			}
+		}
+	}
 }
 
 // topicHead is what all pages of one topic begin with.
@@ -147,24 +158,37 @@ func showPartitions(v *visit) (*view, error) {
 	for id, p := range head.Partitions {
 		rows = append(rows, partitionRow{ID: int32(id), Partition: p, State: statusOf(state(p, least)), Bytes: -1})
 	}
-	rows, p := cut(v, rows)
-	var all []partition
-	for _, r := range rows {
-		all = append(all, partition{head.Name, r.ID})
-	}
-	spans := v.spans(all)
-	sizes, known := v.sizes(head.Topic)
-	for i := range rows {
-		tp := all[i]
-		rows[i].Span, rows[i].Known = spans[tp], hasKey(spans, tp)
-		if n, ok := sizes[tp]; ok && known {
-			rows[i].Bytes = n
-		}
-	}
+	measure := func(rows []partitionRow) { v.measurePartitions(head.Topic, rows) }
+	rows, p := sortedPage(v, "from", rows, partitionKeys, lookup[partitionRow]{measure, []string{"first", "next", "records", "size"}, 0})
 	if v.site.o.Bucket != nil {
 		v.placeRecords(head.Topic, rows)
 	}
 	return &view{template: "topic", Title: head.Name, Section: "topics", Body: map[string]any{"Head": head, "Rows": rows, "Pager": p, "MinInSync": least}}, nil
+}
+
+var partitionKeys = []sortKey[partitionRow]{
+	ascending("partition", func(r partitionRow) int32 { return r.ID }).byDefault(),
+	ascending("state", func(r partitionRow) string { return r.State.rank() }),
+	ascending("leader", func(r partitionRow) int32 { return r.Leader }),
+	descending("first", func(r partitionRow) int64 { return r.Span.Start }),
+	descending("next", func(r partitionRow) int64 { return r.Span.End }),
+	descending("records", func(r partitionRow) int64 { return r.Span.Count() }),
+	descending("size", func(r partitionRow) int64 { return r.Bytes }),
+}
+
+func (v *visit) measurePartitions(t *metadata.Topic, rows []partitionRow) {
+	var all []partition
+	for _, r := range rows {
+		all = append(all, partition{t.Name, r.ID})
+	}
+	spans := v.spans(all)
+	sizes, known := v.sizes(t)
+	for i, p := range all {
+		rows[i].Span, rows[i].Known = spans[p]
+		if n, ok := sizes[p]; ok && known {
+			rows[i].Bytes = n
+		}
+	}
 }
 
 func hasKey[K comparable, V any](m map[K]V, k K) bool {

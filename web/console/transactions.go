@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -54,6 +53,14 @@ type transactionsBody struct {
 	Pager pager
 }
 
+var transactionKeys = []sortKey[transactionRow]{
+	ascending("name", func(r transactionRow) string { return r.ID }).byDefault(),
+	ascending("state", func(r transactionRow) string { return r.Status().rank() }),
+	descending("open", func(r transactionRow) time.Duration { return r.Lasts }),
+	descending("timeout", func(r transactionRow) time.Duration { return r.Timeout }),
+	ascending("producer", func(r transactionRow) int64 { return r.Producer }),
+}
+
 func listTransactions(v *visit) (*view, error) {
 	b := &transactionsBody{Query: strings.TrimSpace(v.FormValue("q")), All: v.FormValue("all") != ""}
 	var rows []transactionRow
@@ -75,8 +82,7 @@ func listTransactions(v *visit) (*view, error) {
 		})
 	}
 	slices.SortFunc(rows, func(a, b transactionRow) int { return cmp.Compare(a.ID, b.ID) })
-	b.Rows, b.Pager = cut(v, rows)
-	v.describeTransactions(b.Rows)
+	b.Rows, b.Pager = sortedPage(v, "from", rows, transactionKeys, lookup[transactionRow]{v.describeTransactions, []string{"state", "open", "timeout"}, mostSorted})
 	return &view{template: "transactions", Title: "Transactions", Section: "transactions", Body: b}, nil
 }
 
@@ -125,6 +131,13 @@ type producerRow struct {
 	Open int64
 }
 
+var producerKeys = []sortKey[producerRow]{
+	ascending("producer", func(r producerRow) int64 { return r.ID }),
+	ascending("partition", func(r producerRow) int32 { return r.Partition }),
+	descending("epoch", func(r producerRow) int32 { return r.Epoch }),
+	descending("sequence", func(r producerRow) int32 { return r.Sequence }),
+}
+
 // showProducers lists who writes to a topic, those first whose transactions are open.
 func showProducers(v *visit) (*view, error) {
 	head, err := v.topicHead("producers")
@@ -170,7 +183,6 @@ func showProducers(v *visit) (*view, error) {
 		}
 		return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.ID, b.ID))
 	})
-	rows, p := cut(v, rows)
-	writers := v.topicUsers("Applications", clients.Writes, head.Name, v.clientReport(clients.OfTopic(head.Name)).Rows)
-	return &view{template: "producers", Title: head.Name + " producers", Section: "topics", Body: map[string]any{"Head": head, "Rows": rows, "Writers": writers, "Pager": p}}, nil
+	rows, p := sortedPage(v, "from", rows, producerKeys)
+	return &view{template: "producers", Title: head.Name + " producers", Section: "topics", Body: map[string]any{"Head": head, "Rows": rows, "Pager": p}}, nil
 }

@@ -157,3 +157,36 @@ document.addEventListener("submit", (event) => {
   if (doubleClick || (question && !confirm(question))) event.preventDefault();
   else if (form.getAttribute("method") === "post") sentForms.set(form, event.timeStamp);
 });
+
+// Pages arrive with times in UTC. A viewer can choose the browser's zone, which then also applies to the times that the viewer types.
+const localZone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+const zoneChoice = document.querySelector("#local-time");
+function showTimes(root) {
+  const local = zoneChoice.checked;
+  for (const time of root.querySelectorAll("time[data-clock]")) {
+    const at = new Date(time.dateTime);
+    const shifted = new Date(at - (local ? at.getTimezoneOffset() * 60_000 : 0));
+    if (!isNaN(shifted)) time.textContent = shifted.toISOString().replace("T", " ").replace("Z", "");
+  }
+  const rename = (text) => text.replace(/\b(UTC|local)\b/, local ? "local" : "UTC");
+  for (const label of root.querySelectorAll("[data-zone]")) {
+    if (label.placeholder) label.placeholder = rename(label.placeholder);
+    else label.textContent = rename(label.textContent);
+  }
+}
+// A time that came with the page's address keeps its zone until it is edited.
+document.addEventListener("input", (event) => {
+  if (event.target.matches("[data-typed-time]")) event.target.form.elements.zone.value = zoneChoice.checked ? localZone : "";
+});
+zoneChoice.checked = localStorage.getItem("gregor-times") === "local";
+zoneChoice.parentElement.title = localZone;
+zoneChoice.addEventListener("change", () => {
+  localStorage.setItem("gregor-times", zoneChoice.checked ? "local" : "utc");
+  showTimes(document);
+});
+showTimes(document);
+new MutationObserver((changes) => {
+  for (const node of changes.flatMap((change) => [...change.addedNodes])) {
+    if (node instanceof Element) showTimes(node);
+  }
+}).observe(document.querySelector("main"), { childList: true, subtree: true });

@@ -135,6 +135,8 @@ func (r *Recorder) set(key Key, value float64) {
 type Question struct {
 	Until          int64
 	Topics, Groups []string
+	// Sum asks for one series without a topic for each measure of traffic. Releases before 0.8.0 ignore it.
+	Sum bool `json:"Sum,omitempty"`
 }
 
 // Answer is one broker's part of the graph data.
@@ -158,10 +160,23 @@ func (r *Recorder) Answer(q Question) *Answer {
 	defer r.mu.Unlock()
 	ticks := q.Until - Tick(r.last)
 	a := &Answer{Gaps: r.gaps.shifted(ticks, Unknown), Full: q.Until < r.fullUntil}
+	topics, groups := slices.Sorted(slices.Values(q.Topics)), slices.Sorted(slices.Values(q.Groups))
+	index := map[Key]int{}
 	for key, c := range r.series {
-		if key.Measure == Lag && slices.Contains(q.Groups, key.Group) || key.Measure != Lag && slices.Contains(q.Topics, key.Topic) {
-			a.Series = append(a.Series, Series{key, c.shifted(ticks, 0)})
+		_, wanted := slices.BinarySearch(topics, key.Topic)
+		if key.Measure == Lag {
+			_, wanted = slices.BinarySearch(groups, key.Group)
+		} else if q.Sum {
+			key.Topic = ""
 		}
+		if !wanted {
+			continue
+		}
+		if _, known := index[key]; !known {
+			index[key] = len(a.Series)
+			a.Series = append(a.Series, Series{Key: key})
+		}
+		a.Series[index[key]].Curve.Add(new(c.shifted(ticks, 0)))
 	}
 	return a
 }

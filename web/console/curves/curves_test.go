@@ -47,3 +47,14 @@ func TestLagStaysBetweenItsSamples(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestSumHasOnlyTheNamedTopics(t *testing.T) {
+	var r Recorder
+	now := time.Unix(1e9, 0)
+	r.Record(now.Add(-Step), map[Key]int64{})
+	r.Record(now, map[Key]int64{{Measure: BytesIn, Topic: "a"}: 10, {Measure: BytesIn, Topic: "b"}: 20, {Measure: BytesIn, Topic: "hidden"}: 40})
+	a := r.Answer(Question{Until: Tick(now), Topics: []string{"b", "a"}, Sum: true})
+	if len(a.Series) != 1 || a.Series[0].Curve[Points-1] != 3 {
+		t.Errorf("%+v", a.Series)
+	}
+}

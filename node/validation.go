@@ -8,7 +8,7 @@ import (
 
 // newValidation connects schema validation with the registry.
 func (n *Node) newValidation(o *Options) *validation.Service {
-	return validation.New(validation.Options{
+	options := validation.Options{
 		Registry: n.registry, Incidents: n.incidents, MemoryLimit: o.MemoryLimit, Log: n.log,
 		SchemasTopicID: func() (id metadata.ID) {
 			if t := n.image().Topic(metadata.SchemasTopic); t != nil {
@@ -16,8 +16,11 @@ func (n *Node) newValidation(o *Options) *validation.Service {
 			}
 			return id
 		},
-		MayReadSubject: func(client access.Client, subject string) bool {
-			return n.access == nil || n.access.ForeseeSubject(client, metadata.ACLRead, subject).Allowed
-		},
-	})
+	}
+	if n.access != nil {
+		options.MayReadSubject = func(client access.Client, subject string) bool {
+			return n.access.ForeseeSubject(client, metadata.ACLRead, subject).Allowed
+		}
+	}
+	return validation.New(options)
 }

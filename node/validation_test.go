@@ -196,7 +196,7 @@ func TestValidationAcceptsANewSchemaAtOnce(t *testing.T) {
 func TestValidationOfPlainJSON(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{Nodes: 1}, func(t *testing.T, c *clustertest.Cluster) {
 		v := validatingAt(t, c.Node(1), "shop")
-		v.create("t", "value.schema.validation=json")
+		v.create("t", "value.schema.validation=json", "value.schema.subjects=t-*")
 		v.expect("t", `{}`, "needs a JSON Schema") // before the registry has a topic
 		first := v.register("t-value", "JSON", `{"additionalProperties":false,"properties":{"a":{"type":"integer"}}}`)
 		v.expect("t", `{"a":1}`, "")
@@ -321,6 +321,7 @@ func TestValidationPageAndItsPermissions(t *testing.T) {
 		v.expect("t", foreign.value("{}"), hidden)
 		u.grant(topicRight(metadata.ACLRead, "_schemas/payroll-value"))
 		v.expect("t", foreign.value("{}"), "version 1 of payroll-value: /salary is required")
+		validatingAt(t, u.node, "gregor-forward-1").expect("t", foreign.value("{}"), hidden)
 
 		u.grant(topicRight(metadata.ACLRead, "_schemas/t-value"))
 		u.sends(page, "value.schema.validation=json", "The setting was applied")

@@ -2,6 +2,10 @@ package clients
 
 import "slices"
 
+// ForwarderPrefix begins the client id with which another cluster's link forwards the writes of its producers. Such a client passes
+// the reason of a rejection on to a principal that this cluster does not see.
+const ForwarderPrefix = "gregor-forward-"
+
 // Validation is what schema validation has recently flagged in one topic.
 type Validation struct {
 	Flagged []FlaggedRecords

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/broker/handler"
+	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/forward"
 )
@@ -21,7 +22,7 @@ func (s *Service) Forward(ctx context.Context, req *handler.ForwardRequest) <-ch
 
 func (n *session) newForwarder() *forward.Forwarder {
 	return forward.New(forward.Options{
-		Source: n.source, ClientID: fmt.Sprintf("gregor-forward-%d", n.o.NodeID), Denial: n.denial, Activity: &n.forwarded,
+		Source: n.source, ClientID: fmt.Sprint(clients.ForwarderPrefix, n.o.NodeID), Denial: n.denial, Activity: &n.forwarded,
 	})
 }
 

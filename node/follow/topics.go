@@ -22,6 +22,9 @@ func (d *duty) syncTopics(ctx context.Context, link *metadata.Link, in *inspecti
 	for _, err := range in.failed {
 		f.obstacle("", "%v", err)
 	}
+	for _, warning := range d.validationWithoutSchemas(in) {
+		f.trouble("", "%s", warning)
+	}
 	d.send(ctx, link, d.endedTopics(ctx, in.view, f), f) // first: one may be in the way of its successor
 	d.noteEpochs(ctx, link, in.view, f)
 	img := d.o.Cluster.Image()

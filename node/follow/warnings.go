@@ -41,6 +41,7 @@ func (s *Service) warnings(ctx context.Context, img *metadata.Image, from *sourc
 		all = append(all, t.String()+" There is no cutover until then.")
 	}
 	all = append(all, s.accessWarnings(link, in)...)
+	all = append(all, s.validationWithoutSchemas(in)...)
 	if !s.o.Config.AllowsTieredTopics() {
 		all = append(all, tieredTopics(in.configs)...)
 	}

@@ -93,11 +93,14 @@ func (in *inspection) judgePlainJSON(p *part, data []byte) verdict {
 	if versions := p.snapshot.newestJSON; versions != nil {
 		v = in.judgeByAny(p, versions, nil, data)
 	}
-	if !v.reason.isInvalid() {
+	if v.reason == fits {
 		return v
 	}
 	if syntax := verdictOf(nil, schemacheck.WellFormedJSON(data, &in.budget)); syntax.reason.isInvalid() {
 		return syntax // No newer version could accept it.
+	}
+	if v.reason.isDoubt() {
+		return v
 	}
 	return in.ifSnapshotIsNew(p, v)
 }

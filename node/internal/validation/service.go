@@ -24,6 +24,7 @@ type Options struct {
 	Registry Registry
 	// SchemasTopicID returns the zero id while the registry has no topic.
 	SchemasTopicID func() metadata.ID
+	// MayReadSubject is nil without an authorizer.
 	MayReadSubject func(client access.Client, subject string) bool
 	Incidents      *incident.Tally
 	// MemoryLimit is the memory of the process, or 0 if it is not known.

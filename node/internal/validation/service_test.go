@@ -313,6 +313,15 @@ func TestAnExhaustedBudgetStillChecksIDs(t *testing.T) {
 	})
 }
 
+func TestAnExhaustedBudgetStillChecksPlainJSON(t *testing.T) {
+	withLab(t, func(_ *testing.T, l *lab) {
+		l.settings.Value = config.ValidateJSON
+		l.versions = []schemacheck.Version{{Subject: "a", ID: 1, Type: "JSON"}, {Subject: "b", ID: 2, Type: "JSON"}}
+		l.expect("is not ok", protocol.Record{Value: []byte("{}")})
+		l.expect("is not JSON", protocol.Record{Value: []byte("costly")})
+	})
+}
+
 func TestClientsCannotFloodTheMetric(t *testing.T) {
 	withLab(t, func(t *testing.T, l *lab) {
 		for i := range 2 * mostNamedSeries {

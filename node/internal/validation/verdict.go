@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/schemacheck"
 )
@@ -62,7 +63,7 @@ func (in *inspection) explain(p *part, v verdict) string {
 	case unknownID:
 		return fmt.Sprintf("%s has %s, which is not in %s.", subject, p.snapshot.describeID(v.id), p.subjects.describe())
 	case noJSONSchema:
-		if slices.ContainsFunc(p.subjects.names, func(name string) bool { return strings.HasSuffix(name, "*") || !in.mayName(p, name) }) {
+		if slices.ContainsFunc(p.subjects.names, func(name string) bool { return !in.mayName(p, name) }) {
 			return p.explainHidden()
 		}
 		return fmt.Sprintf("%s needs a JSON Schema as the newest version of %s, and there is none.", subject, p.subjects.describe())
@@ -94,7 +95,15 @@ func (p *part) explainHidden() string {
 
 // mayName keeps the owner of a topic from learning the fields of other teams' schemas by listing their subjects in the topic's setting.
 func (in *inspection) mayName(p *part, subject string) bool {
-	return subject == in.ownSubject(p) || in.o.MayReadSubject(in.batch.Client, subject)
+	switch {
+	case in.o.MayReadSubject == nil || subject == in.ownSubject(p):
+		return true
+	case strings.HasSuffix(subject, "*"): // Some subjects with this prefix may be hidden.
+		return false
+	case strings.HasPrefix(in.batch.Sender.Client, clients.ForwarderPrefix):
+		return false
+	}
+	return in.o.MayReadSubject(in.batch.Client, subject)
 }
 
 // describeID shows only a plausible number, because bytes that merely look like an id are data of the record, such as half of a long.

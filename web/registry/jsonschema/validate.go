@@ -3,7 +3,6 @@ package jsonschema
 import (
 	"encoding/json"
 	"errors"
-	"regexp"
 	"strings"
 
 	js "github.com/santhosh-tekuri/jsonschema/v6"
@@ -32,7 +31,6 @@ func (s *schema) Validator() schemacheck.Validator {
 
 func (s *schema) compileValidator() schemacheck.Validator {
 	return jsoncheck.Compile(s.root, jsoncheck.Options{
-		Regexp:           func(re js.Regexp) *regexp.Regexp { return re.(*pattern).re },
 		AmbiguousAnchors: s.whole != "",
 		CustomDialect:    s.hasCustomDialect(),
 	})

@@ -32,7 +32,7 @@ func compareWithLibrary(t interface{ Fatalf(string, ...any) }, s *schema, record
 	}
 	value, _ := js.UnmarshalJSON(bytes.NewReader(record))
 	checks := &checkCounter{unmatched: map[string]bool{}}
-	if checks.add(s.root, value, 0); checks.count > maxChecks {
+	if checks.add(s.root, value, 0); checks.count > maxChecks || slices.ContainsFunc(dropBesideRefs(s.root), hasUnmatchedPattern) {
 		return ""
 	}
 	err := s.root.Validate(value)
@@ -44,6 +44,12 @@ func compareWithLibrary(t interface{ Fatalf(string, ...any) }, s *schema, record
 		return "invalid"
 	}
 	return "valid"
+}
+
+// hasUnmatchedPattern finds a pattern that the library does not match. The validator's limit on patterns is higher.
+func hasUnmatchedPattern(s *js.Schema) bool {
+	all := append(slices.Collect(maps.Keys(s.PatternProperties)), s.Pattern)
+	return slices.ContainsFunc(all, func(re js.Regexp) bool { return re != nil && re.(*pattern).re == nil })
 }
 
 func drawJSON(t *rapid.T, depth int) string {

@@ -29,6 +29,9 @@ var verdictCases = []struct{ schema, record, want string }{
 	{`{"uniqueItems":true}`, `[9007199254740992,9007199254740993,"1",1,-1,true,[],{}]`, ""},
 	{`{"uniqueItems":true}`, `[{"a":1,"b":2},{"b":2.0,"a":1}]`, "the payload violates uniqueItems"},
 	{`{"multipleOf":0.01}`, `19.99`, ""},
+	{`{"pattern":"^[a-zA-Z0-9_-]{1,1000}$"}`, `"!!"`, "the payload violates pattern"},
+	{`{"pattern":"^[\\p{L} ]{1,255}$"}`, `"!!"`, "the payload violates pattern"},
+	{`{"pattern":"^(abcdefghij){1000}$"}`, `"!!"`, "doubt: the schema has a pattern"},
 	{`{"properties":{"a":{"type":"string","nullable":true},"b":{"type":"string"}}}`, `{"a":null,"b":null}`, "/b violates type"},
 	{`{"oneOf":[{"properties":{"kind":{"const":1}}},{"properties":{"kind":{"enum":[2,3]}},"required":["a"]}]}`, `{"b":[],"kind":3.0}`, "/a is required"},
 	{`{"oneOf":[{"properties":{"kind":{"const":1}}},{"properties":{"kind":{"const":2}}}]}`, `{"kind":"secret"}`, "/kind violates oneOf"},
@@ -81,6 +84,8 @@ func TestUsualSchemasFitTheBudget(t *testing.T) {
 		return fmt.Sprintf(`{"allOf":[{"properties":{"at":{"enum":["web"]},"total":{"multipleOf":0.01},"type":{"const":"event-%d"}}}]}`, i)
 	})
 	for item, value := range map[string]string{
+		`{"properties":{"a":{"pattern":"[a-z0-9]{1,255}"},"b":{"pattern":"a[ab]{20}c"},"c":{"pattern":"^[a-z0-9-]{1,200}$"}}}`: `{"c":"after-costly-patterns"}`,
+
 		`{"oneOf":[` + eventTypes + `]}`: `{"at":"web","total":19.99,"type":"event-150"}`,
 
 		`{"pattern":"^[a-zA-Z0-9.!#$%&'*+/=?^_{|}~-]+@` + label + `(?:\\.` + label + `)*$"}`: `"orders@mail.example.org"`,

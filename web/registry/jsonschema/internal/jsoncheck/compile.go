@@ -1,8 +1,9 @@
 package jsoncheck
 
 import (
+	"maps"
 	"math"
-	"regexp"
+	"slices"
 	"strings"
 
 	js "github.com/santhosh-tekuri/jsonschema/v6"
@@ -12,8 +13,6 @@ import (
 
 // Options say what the library's compiled schema does not show.
 type Options struct {
-	// Regexp returns nil for a pattern that Go cannot match.
-	Regexp func(js.Regexp) *regexp.Regexp
 	// AmbiguousAnchors says that the target of a $dynamicRef or $recursiveRef depends on the way to the reference.
 	AmbiguousAnchors bool
 	// CustomDialect says that the schema has a meta-schema of its own.
@@ -45,7 +44,7 @@ const (
 )
 
 // effortBytes gives the compiler the budget of a batch of this size.
-const effortBytes = 32 << 10
+const effortBytes = 128 << 10
 
 // Compile builds a validator.
 func Compile(root *js.Schema, o Options) *Validator {
@@ -60,6 +59,8 @@ type compiler struct {
 	nodes    map[*js.Schema]*node
 	patterns map[string]*pattern
 	size     int
+	// programBytes is the part of size that patterns take.
+	programBytes int
 	// effort bounds the analyses that only make validation cheaper.
 	effort schemacheck.Budget
 }
@@ -122,6 +123,9 @@ func (c *compiler) each(all []*js.Schema) (nodes []*node) {
 	}
 	return nodes
 }
+
+// namesOf fixes the order of compilation, so that the compiler's limits have the same effect on all brokers.
+func namesOf[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 // span is the range that two keywords such as minItems and maxItems allow.
 type span struct{ least, most int }

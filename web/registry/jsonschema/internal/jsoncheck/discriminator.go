@@ -1,9 +1,6 @@
 package jsoncheck
 
 import (
-	"maps"
-	"slices"
-
 	js "github.com/santhosh-tekuri/jsonschema/v6"
 
 	"github.com/gregor-broker/gregor/internal/schemacheck"
@@ -29,7 +26,7 @@ func (c *compiler) alternatives(schemas ...*js.Schema) *alternatives {
 		c.collectFixed(s, fixed[i], 0)
 	}
 	largestGroup := len(schemas)
-	for _, name := range slices.Sorted(maps.Keys(fixed[0])) {
+	for _, name := range namesOf(fixed[0]) {
 		if groups, largest := c.groupBy(name, a.all, fixed); groups != nil && largest < largestGroup {
 			a.discriminator, a.byDiscriminator, largestGroup = name, groups, largest
 		}

@@ -2,6 +2,7 @@ package jsoncheck
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -48,8 +49,8 @@ func (c *compiler) objectRules(s *js.Schema) *objectRules {
 		named: map[string]*property{}, additional: c.nodeOrBool(s.AdditionalProperties), names: c.node(s.PropertyNames),
 		count: spanOf(s.MinProperties, s.MaxProperties),
 	}
-	for name, schema := range s.Properties {
-		c.property(r, name).schema = c.node(schema)
+	for _, name := range namesOf(s.Properties) {
+		c.property(r, name).schema = c.node(s.Properties[name])
 	}
 	for _, name := range s.Required {
 		if p := c.property(r, name); p.requiredAt < 0 {
@@ -57,10 +58,10 @@ func (c *compiler) objectRules(s *js.Schema) *objectRules {
 			r.required = append(r.required, name)
 		}
 	}
-	for re, schema := range s.PatternProperties {
-		r.patterns = append(r.patterns, patternProperty{c.pattern(re), c.node(schema)})
+	bySource := func(a, b js.Regexp) int { return cmp.Compare(a.String(), b.String()) }
+	for _, re := range slices.SortedFunc(maps.Keys(s.PatternProperties), bySource) {
+		r.patterns = append(r.patterns, patternProperty{c.pattern(re), c.node(s.PatternProperties[re])})
 	}
-	slices.SortFunc(r.patterns, func(a, b patternProperty) int { return cmp.Compare(a.pattern.source, b.pattern.source) })
 	c.addDependents(r, s)
 	if len(r.named)+len(r.patterns) == 0 && r.additional == nil && r.names == nil && r.count == unlimited {
 		return nil
@@ -84,14 +85,14 @@ func (c *compiler) addDependents(r *objectRules, s *js.Schema) {
 		p := c.property(r, name)
 		p.dependents = append(p.dependents, dependent{c.nodeOrBool(dependency), retired})
 	}
-	for name, dependency := range s.Dependencies {
-		add(name, dependency, s.DraftVersion >= 2019)
+	for _, name := range namesOf(s.Dependencies) {
+		add(name, s.Dependencies[name], s.DraftVersion >= 2019)
 	}
-	for name, names := range s.DependentRequired {
-		add(name, names, false)
+	for _, name := range namesOf(s.DependentRequired) {
+		add(name, s.DependentRequired[name], false)
 	}
-	for name, schema := range s.DependentSchemas {
-		add(name, schema, false)
+	for _, name := range namesOf(s.DependentSchemas) {
+		add(name, s.DependentSchemas[name], false)
 	}
 }
 

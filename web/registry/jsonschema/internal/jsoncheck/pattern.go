@@ -14,8 +14,7 @@ import (
 )
 
 type pattern struct {
-	source string
-	// re is nil if Go cannot match the pattern.
+	// re is nil if Go cannot match the pattern, or if the pattern is too large.
 	re *regexp.Regexp
 	// costPerByte is for the worst text.
 	costPerByte                  int
@@ -30,24 +29,28 @@ var (
 )
 
 func (c *compiler) pattern(re js.Regexp) *pattern {
-	const instructionCost, instructionBytes, runeBytes = 8, 128, 8
+	const instructionCost = 8
 	source := re.String()
 	if p := c.patterns[source]; p != nil {
 		return p
 	}
-	p := &pattern{source: source, re: c.Regexp(re), hasClasses: classes.MatchString(source), hasForeignSyntax: foreignSyntax.MatchString(source)}
+	p := &pattern{hasClasses: classes.MatchString(source), hasForeignSyntax: foreignSyntax.MatchString(source)}
 	c.patterns[source] = p
 	c.size += nodeBytes + len(source)
-	if p.re == nil {
+	tree, err := syntax.Parse(source, syntax.Perl)
+	if err != nil {
 		return p
 	}
-	// The package regexp has taken the same two steps without an error.
-	tree, _ := syntax.Parse(source, syntax.Perl)
+	instructions, memory := programSize(tree)
+	if instructions > mostInstructions || c.programBytes+memory > mostProgramBytes {
+		return p
+	}
+	c.programBytes += memory
+	c.size += memory
+	// Neither step fails for a pattern that can be parsed.
+	p.re, _ = regexp.Compile(source)
 	program, _ := syntax.Compile(tree.Simplify())
 	p.costPerByte = instructionCost*c.width(program) + len(program.Inst)/64 // A match also clears a bit for each instruction and byte.
-	for _, instruction := range program.Inst {
-		c.size += instructionBytes + runeBytes*len(instruction.Rune)
-	}
 	return p
 }
 

@@ -6,11 +6,40 @@ import (
 	"unicode/utf8"
 )
 
+const (
+	// mostInstructions bounds one pattern, and mostProgramBytes all patterns of a schema.
+	mostInstructions = 5000
+	mostProgramBytes = 8 << 20
+)
+
+// programSize estimates a pattern's program before it is compiled. Results beyond the limits are not exact.
+func programSize(tree *syntax.Regexp) (instructions, bytes int) {
+	const instructionBytes, boundBytes = 128, 6
+	instructions = 1
+	if tree.Op == syntax.OpLiteral {
+		instructions = len(tree.Rune)
+	}
+	bytes = instructionBytes*instructions + boundBytes*len(tree.Rune)
+	for _, sub := range tree.Sub {
+		subInstructions, subBytes := programSize(sub)
+		instructions += subInstructions
+		bytes += subBytes
+	}
+	if tree.Op == syntax.OpRepeat {
+		times := max(tree.Min, tree.Max, 1)
+		instructions *= times
+		bytes *= times
+	}
+	return min(instructions, mostInstructions+1), min(bytes, mostProgramBytes+1)
+}
+
 // width bounds the instructions that a match can visit at one position of any text. For usual patterns, such as that of an e-mail
 // address, this is far less than the whole program. width explores the sets of instructions that can be active together, and takes
 // assertions such as $ for true.
 func (c *compiler) width(program *syntax.Prog) (widest int) {
-	const mostSets = 5000
+	// One pattern must leave effort for the others.
+	const mostEffort, worthExploring = 1 << 20, 64
+	spent := 0
 	start := []uint32{uint32(program.Start)}
 	var restart []uint32
 	if program.StartCond()&syntax.EmptyBeginText == 0 {
@@ -32,7 +61,10 @@ func (c *compiler) width(program *syntax.Prog) (widest int) {
 				}
 			}
 			next := activeFrom(program, entries)
-			if len(known) > mostSets || !c.effort.Spend(len(open[0])+len(next)*len(next)) {
+			size := utf8.RuneCountInString(next)
+			effort := len(open[0]) + size*size
+			spent += effort
+			if size > worthExploring || spent > mostEffort || !c.effort.Spend(effort) {
 				return len(program.Inst)
 			}
 			if !known[next] {

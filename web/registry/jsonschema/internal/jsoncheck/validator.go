@@ -23,7 +23,7 @@ const (
 )
 
 const (
-	errPattern        schemacheck.Doubt = "the schema has a pattern that the broker cannot match, for example with a lookahead"
+	errPattern        schemacheck.Doubt = "the schema has a pattern that the broker cannot match, for example with a lookahead or a count above 1000"
 	errPatternDialect schemacheck.Doubt = "programming languages disagree on whether a pattern matches"
 	errAlternatives   schemacheck.Doubt = "a format or a pattern decides among alternatives"
 	errDynamicRef     schemacheck.Doubt = "a $dynamicRef or $recursiveRef has several possible targets"

@@ -45,8 +45,8 @@ func (c *Cell) Note(e score.Event) {
 	case score.Failed:
 		c.Failed++
 	case score.Fatal:
-		// On any broker, kafka-python 3 raises the refusal from a poll if a heartbeat or a commit is due early in the outage.
-		if !c.RefusesAll || !strings.Contains(e.Text, "ECONNREFUSED") {
+		// On any broker, kafka-python 3 raises the failed connection from a poll if a heartbeat or a commit is due early in the outage.
+		if !c.RefusesAll || !strings.Contains(e.Text, "KafkaConnectionError") {
 			c.Fatal++
 		}
 	case score.Exited:

@@ -22,8 +22,9 @@ const (
 	uncommitted = 10 * time.Second
 	// inFlight covers the records that a producer has sent, or is about to send, when its connection breaks.
 	inFlight = 3 * time.Second
-	// unnoticed covers the records that a producer with acks=0 sends to a previous leader, until its timer refreshes the metadata.
-	unnoticed = 6 * time.Second
+	// unnoticed covers the records that a producer with acks=0 sends to a previous leader, until its timer refreshes the metadata. kafka-go's
+	// timer takes up to 6 s, and its first batch has the records of the second before.
+	unnoticed = 7 * time.Second
 	// unreported covers the records that a member has read and committed between its last report and its kill.
 	unreported = time.Second
 )

@@ -94,10 +94,13 @@ func (h *healingRate) charge(bytes int64) bool {
 
 // step changes the rate by what has happened since the last step. The caller holds mu.
 func (h *healingRate) step(now time.Duration) {
-	if now-h.stepped >= healingGap {
-		h.rate, h.restUntil = 0, 0
-	}
 	mean, produced := h.meanProduceTime()
+	if h.stepped == 0 || now-h.stepped >= healingGap {
+		// Healing begins. The mean covers all the time before, so the next step measures what is usual now.
+		h.rate, h.restUntil, h.usual = 0, 0, 0
+		h.stepped, h.charged = now, 0
+		return
+	}
 	if produced && h.rate == 0 {
 		h.usual = mean
 	}

@@ -105,3 +105,13 @@ func TestSettingTheThrottleEndsFastHealingAtOnce(t *testing.T) {
 		t.Errorf("%d MB/s", rate/1e6)
 	}
 }
+
+func TestAnEarlierSlowPeriodExcusesNoSlowdown(t *testing.T) {
+	for _, age := range []time.Duration{2 * healingStep, time.Hour} {
+		b := (&healingBroker{hardware: 1e9, room: 400e6, hasProducers: true}).start(true)
+		b.now, b.requests, b.took = age, 100, time.Minute
+		if rate := b.copyFor(time.Minute, true)[0]; rate > b.room {
+			t.Errorf("%d MB/s", rate/1e6)
+		}
+	}
+}

@@ -10,9 +10,9 @@ func (n *Node) newProgress(o Options) {
 	sources := map[timeleft.Kind]progress.Backlogs{timeleft.CatchUp: progress.OfFollowers(n.image, n.partitions)}
 	if n.backup != nil {
 		sources[timeleft.Undelete] = n.backup.UndeleteBacklogs
-	}
-	if n.backup != nil && o.Config.Bool("remote.backup.enable") {
-		sources[timeleft.Backup] = progress.OfBackup(n.image, n.tier.copier.UncopiedBytes, n.backup.BundledBytes)
+		sources[timeleft.Backup] = progress.Uploads{
+			Image: n.image, Enabled: o.Config.Bool("remote.backup.enable"), Uncopied: n.tier.copier.UncopiedBytes, Bundled: n.backup.Bundled,
+		}.Backlogs
 	}
 	n.progress = &progress.Tracker{Sources: sources, Image: n.image, Calls: n.calls, Log: n.log}
 	n.progress.Handle()

@@ -59,10 +59,11 @@ type report struct {
 
 // bundler writes the bundles of this broker.
 type bundler struct {
-	o               *Options
-	stored, bundled *atomic.Int64
-	chains          map[metadata.PartitionID]chain
-	bundles         []Bundle
+	o       *Options
+	stored  *atomic.Int64
+	bundled *bundledRecords
+	chains  map[metadata.PartitionID]chain
+	bundles []Bundle
 	// latest has the log ends at the time latestAt, for the rates.
 	latest   map[metadata.PartitionID]int64
 	latestAt time.Time
@@ -85,7 +86,7 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 	put := func(ctx context.Context, bundle Bundle, index, batches []byte) error {
 		err := b.putUntilStored(ctx, job, bundlesFolder(img.ClusterID)+bundle.name(), index, batches)
 		if err == nil {
-			b.bundled.Add(bundle.Bytes)
+			b.bundled.bytes.Add(bundle.Bytes)
 		}
 		return err
 	}
@@ -134,6 +135,7 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 	for _, bundle := range w.written {
 		b.stored.Add(bundle.Bytes)
 	}
+	b.bundled.isComplete.Store(!slices.ContainsFunc(a.Reports, func(r report) bool { return r.Behind != "" }))
 	a.Bundles = bundlesIn(spans, job.inherited, b.bundles, w.written)
 	b.chains, b.bundles, b.latest, b.latestAt = chains, a.Bundles, latest, now
 	return a, nil
@@ -144,7 +146,7 @@ func (b *bundler) countBundled() {
 	for _, bundle := range b.bundles {
 		bytes += bundle.Bytes
 	}
-	b.bundled.Store(bytes)
+	b.bundled.bytes.Store(bytes)
 }
 
 // readPrevious returns no cuts if the restore point cannot be read. The records are then bundled again.

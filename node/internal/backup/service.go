@@ -78,9 +78,8 @@ type Service struct {
 	size    bucketSize
 	space   buildSpace
 	// stored counts the bytes of the bundles and restore points that this broker has stored.
-	stored atomic.Int64
-	// bundled is BundledBytes.
-	bundled atomic.Int64
+	stored  atomic.Int64
+	bundled bundledRecords
 
 	mu sync.Mutex
 	// hold is the last hold of the high watermarks, for the restore point with the name heldFor.
@@ -141,8 +140,18 @@ func (s *Service) writeBundles(ctx context.Context) {
 	}
 }
 
-// BundledBytes is the size of this broker's bundles that its partitions use, including those of a restore point that is being written.
-func (s *Service) BundledBytes() int64 { return s.bundled.Load() }
+// bundledRecords is what the bundler tells other goroutines.
+type bundledRecords struct {
+	// bytes is the size of the bundles that this broker's partitions use, including those of a restore point that is being written.
+	bytes atomic.Int64
+	// isComplete says that none of this broker's partitions was behind in its last restore point.
+	isComplete atomic.Bool
+}
+
+// Bundled returns the size of this broker's bundles, and whether its last restore point had all of its partitions.
+func (s *Service) Bundled() (bytes int64, isComplete bool) {
+	return s.bundled.bytes.Load(), s.bundled.isComplete.Load()
+}
 
 var stepCall = rpc.DefineAs[question, answer](rpc.WrappedResult, "backup")
 

@@ -31,10 +31,7 @@ func (e *exam) checkBucket(ctx context.Context) {
 	if state.Newest != "" {
 		since = time.UnixMilli(state.TakenMs)
 	}
-	var uploads *timeleft.Operation
-	if e.Config.Bool("remote.backup.enable") && (!state.Records || state.Behind > 0) {
-		uploads = e.Progress(ctx).Find(timeleft.Name{Kind: timeleft.Backup})
-	}
+	uploads := e.describeUploads(ctx)
 	switch age := e.Now().Sub(since); {
 	case state.Drill:
 		e.report(diagnosis.Note, "backup", "This cluster is a drill").detail("It was restored from the bucket, and never writes there.").
@@ -44,17 +41,32 @@ func (e *exam) checkBucket(ctx context.Context) {
 			cure("If this cluster is the real one, run: gregor tier take-over")
 	case state.Paused:
 		e.report(diagnosis.Warning, "backup", "Writes to the bucket are paused").detail("New records are neither backed up nor tiered.").cure("Run: gregor tier resume")
-	case uploads != nil && uploads.SecondsLeft > 0: // uploads that do not advance get one of the next findings
-		e.report(diagnosis.Warning, "backup", "The backup is incomplete, and the brokers are uploading: %v", uploads).
-			detail("A restore would lack some records until then.").cure("Wait for the uploads. See docs/sizing.md#how-long-a-terabyte-takes")
 	case age > max(overdueAfter, 2*e.Config.Duration("remote.backup.interval.ms")):
-		e.report(diagnosis.Error, "backup", "No restore point was written for %v", rounded(age)).cure("For the reason, run: gregor tier backup")
+		e.report(diagnosis.Error, "backup", "No restore point was written for %v", rounded(age)).
+			detail("%s", uploads).cure("For the reason, run: gregor tier backup")
+	case !state.Records && uploads != "":
+		e.report(warningIf(age > lateAfter), "backup", "The first restore point with records is not complete yet").
+			detail("%s", uploads).cure("If the uploads do not advance, run: gregor tier backup")
 	case age > max(lateAfter, 3*e.Config.Duration("remote.backup.interval.ms")):
 		e.report(diagnosis.Warning, "backup", "Restore points fall behind: the newest is %v old", rounded(age)).
 			detail("A restore would lose all that was written since. The uploads fail, or take longer than remote.backup.interval.ms.").
 			cure("For the reason, run: gregor tier backup")
 	case state.Behind > 0:
 		e.report(diagnosis.Warning, "backup", "The newest restore point has an older state of %s", diagnosis.Count(state.Behind, "partition")).
-			cure("To list them, run: gregor tier ls")
+			detail("%s", uploads).cure("To list them, run: gregor tier ls")
 	}
+}
+
+// describeUploads returns a sentence on the progress of a first backup, or "".
+func (e *exam) describeUploads(ctx context.Context) string {
+	state := e.img.Backup()
+	begins := !state.Records && e.Config.Bool("remote.backup.enable")
+	if !begins && state.Behind == 0 {
+		return ""
+	}
+	uploads := e.Progress(ctx).Find(timeleft.Name{Kind: timeleft.Backup})
+	if uploads == nil {
+		return ""
+	}
+	return "The brokers have uploaded " + uploads.String() + "."
 }

@@ -8,18 +8,31 @@ import (
 	"github.com/gregor-broker/gregor/replication"
 )
 
-// OfBackup has the bytes that wait for their upload, unless the newest restore point is complete. A busy broker always has some
-// bytes to upload, which is no long operation. The records that are too few for an object go into bundles.
-func OfBackup(image func() *metadata.Image, uncopied func() (due, waiting int64), bundled func() int64) Backlogs {
-	return func() map[string]int64 {
-		img := image()
-		isComplete := img.Backup().Records && img.Backup().Behind == 0
-		if isComplete || img.BucketReadOnly() {
-			return nil
-		}
-		due, waiting := uncopied()
-		return map[string]int64{"": due + max(waiting-bundled(), 0)}
+// Uploads are the parts of a broker that know what its backup lacks.
+type Uploads struct {
+	Image func() *metadata.Image
+	// Enabled is this broker's remote.backup.enable. Another broker's setting can begin the backup too.
+	Enabled bool
+	// Uncopied is tier.Copier.UncopiedBytes, and Bundled is backup.Service.Bundled.
+	Uncopied func() (due, waiting int64)
+	Bundled  func() (bytes int64, isComplete bool)
+}
+
+// Backlogs has the bytes that wait for their upload, until a restore point is complete. The records that are too few for an object go
+// into bundles.
+func (u Uploads) Backlogs() map[string]int64 {
+	img := u.Image()
+	begins := u.Enabled && !img.Backup().Records
+	isBehind := img.Backup().Records && img.Backup().Behind > 0
+	if img.BucketReadOnly() || (!begins && !isBehind) {
+		return nil
 	}
+	bundled, isComplete := u.Bundled()
+	if isComplete {
+		return map[string]int64{"": 0} // a busy broker always has some new bytes to upload, which is no long operation
+	}
+	due, waiting := u.Uncopied()
+	return map[string]int64{"": due + max(waiting-bundled, 0)}
 }
 
 // OfFollowers has the bytes that each running broker lacks in the partitions that this broker leads, as long as that broker is out of

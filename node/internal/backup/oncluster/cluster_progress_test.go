@@ -33,24 +33,27 @@ func (c *cluster) awaitEstimate(name timeleft.Name) {
 	})
 }
 
-// beginBackupOf writes records of 0.9 MB, and then turns the backup on.
-func (c *cluster) beginBackupOf(records int) {
-	c.CreateTopic("t", 1, 1)
+// beginBackupOf writes records of 0.9 MB to broker 1, and then turns the backup on in one broker.
+func (c *cluster) beginBackupOf(records int, broker int32) {
+	c.CreateTopicOn("t", [][]int32{{1}})
 	producer := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range records {
 		must(c.t, producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "t", Value: make([]byte, 900_000)}).FirstErr())
 	}
-	c.Stop(1)
-	c.Start(1, "remote.backup.enable=true")
+	c.Stop(broker)
+	c.Start(broker, "remote.backup.enable=true")
 }
 
+// Broker 1 has the backlog. Broker 2 has the setting, and gets a few new records meanwhile.
 func TestAFirstBackupShowsTheTimeLeft(t *testing.T) {
 	bucket := remote.NewMemory()
-	clustertest.Run(t, clustertest.Options{Nodes: 1, Bucket: bucket, Settings: []string{
+	clustertest.Run(t, clustertest.Options{Nodes: 2, Bucket: bucket, Settings: []string{
 		"http.address=127.0.0.1:9644", "log.segment.bytes=4000000", "remote.log.manager.copy.max.bytes.per.second=500000",
 	}}, func(t *testing.T, inner *clustertest.Cluster) {
 		c := &cluster{inner, t, bucket}
-		c.beginBackupOf(160) // two objects and a little more
+		c.beginBackupOf(160, 2) // two objects and a little more
+		c.CreateTopicOn("quiet", [][]int32{{2}})
+		c.Produce("quiet", "a")
 		name := timeleft.Name{Kind: timeleft.Backup}
 		c.awaitEstimate(name)
 		text, err := c.admin(1, http.MethodPost, "/tier/backup", "")
@@ -59,7 +62,7 @@ func TestAFirstBackupShowsTheTimeLeft(t *testing.T) {
 		if must(t, json.Unmarshal([]byte(text), &written)); written.Uploads == nil {
 			t.Errorf("gregor tier backup gets %s", text)
 		}
-		c.Node(1).AwaitPage("/doctor", "The backup is incomplete", " left")
+		c.Node(1).AwaitPage("/doctor", "older state of 1 partition", "The brokers have uploaded", " left")
 		clustertest.TrueWithin(t, 10*time.Minute, "the end", func() bool { return c.operation(name) == nil })
 	})
 }
@@ -71,9 +74,9 @@ func TestAFirstRestorePointShowsTheTimeLeft(t *testing.T) {
 		"http.address=127.0.0.1:9644", "remote.log.manager.copy.max.bytes.per.second=500000",
 	}}, func(t *testing.T, inner *clustertest.Cluster) {
 		c := &cluster{inner, t, bucket}
-		c.beginBackupOf(40)
+		c.beginBackupOf(40, 1)
 		c.awaitEstimate(timeleft.Name{Kind: timeleft.Backup})
-		c.Node(1).AwaitPage("/doctor", "The backup is incomplete", "of 36 MB")
+		c.Node(1).AwaitPage("/doctor", "is not complete yet", "of 36 MB")
 	})
 }
 

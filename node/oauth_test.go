@@ -131,9 +131,11 @@ func TestOAuthListenersWithConflictingClaims(t *testing.T) {
 
 func TestOAuthLinkOpensNothingThatAGroupIsDenied(t *testing.T) {
 	issuer := startIssuer(t)
-	for claim, enforced := range map[string]bool{"": false, "groups": true} {
-		clustertest.RunCase(t, "claim="+claim, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-			from := c.Standalone(append(slices.Clone(withGroups), "create.topics=orders,wages", "create.acls=Deny Group:guests All Topic:LITERAL:wages")...)
+	for claims, safe := range map[string]bool{"groups to ": false, "groups to groups": true, " to ": true} {
+		ofSource, claim, _ := strings.Cut(claims, " to ")
+		clustertest.RunCase(t, claims, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+			from := c.Standalone(append(slices.Clone(withGroups), "sasl.oauthbearer.groups.claim.name="+ofSource, "create.topics=orders,wages")...)
+			(&guarded{newTranscript(t, from), from}).store(topicRight(metadata.ACLAll, "wages").of("Group:guests", metadata.ACLDeny))
 			to := issuer.startForMember(t, c, "sasl.oauthbearer.groups.claim.name="+claim).node
 			survey, err := to.Follow().Add(t.Context(), follow.AddRequest{Name: "old", Servers: []string{from.Addr("")}})
 			if err != nil {
@@ -141,7 +143,7 @@ func TestOAuthLinkOpensNothingThatAGroupIsDenied(t *testing.T) {
 			}
 			<-time.After(time.Minute)
 			warned := strings.Contains(strings.Join(survey.Warnings, " "), "would enforce")
-			if mirrored := to.Image().Topic("wages") != nil; mirrored != enforced || warned == enforced || to.Image().Topic("orders") == nil {
+			if mirrored := to.Image().Topic("wages") != nil; mirrored != safe || warned == safe || to.Image().Topic("orders") == nil {
 				t.Errorf("wages has a mirror: %t; warnings: %q", mirrored, survey.Warnings)
 			}
 		})

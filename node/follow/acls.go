@@ -33,6 +33,7 @@ func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source
 		in.aclsUnknown = err != nil
 		return part, err
 	}
+	in.sourceIgnoresGroups = sourceIgnoresGroups(ctx, from, in)
 	var left []metadata.ACL
 	in.access.ACLs, left = aclsToCopy(in.acls, img.ACLs().Select(clusterAllows), s.opensByDefault())
 	notes := mergeEarlierLinks(img, link, in)

@@ -1,10 +1,12 @@
 package follow
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/internal/usergroup"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -38,10 +40,33 @@ func (s *Service) ignoredGroupACLs(acls []metadata.ACL) (ignored, denials []meta
 	return ignored, denials
 }
 
+// sourceIgnoresGroups reports whether the source's ACLs for groups are known to have no effect there, as in Apache Kafka.
+func sourceIgnoresGroups(ctx context.Context, from *source.Source, in *inspection) bool {
+	if !slices.ContainsFunc(in.acls, isForGroup) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout/3)
+	defer cancel()
+	for _, id := range in.view.Brokers {
+		if ignores, err := from.IgnoresGroupACLs(ctx, id); err == nil {
+			return ignores
+		}
+	}
+	return false
+}
+
+// effectiveACLs returns the source's ACLs without those that have no effect there.
+func (in *inspection) effectiveACLs() []metadata.ACL {
+	if in.sourceIgnoresGroups {
+		return slices.DeleteFunc(slices.Clone(in.acls), isForGroup)
+	}
+	return in.acls
+}
+
 // checkGroupDenials holds up new mirror topics and the cutover while the members of a group could use here what the source denies them.
 func (s *Service) checkGroupDenials(in *inspection) {
 	_, denials := s.ignoredGroupACLs(in.access.ACLs)
-	if len(denials) == 0 {
+	if len(denials) == 0 || in.sourceIgnoresGroups {
 		return
 	}
 	in.unenforced = resourcesWith(denials)
@@ -49,7 +74,7 @@ func (s *Service) checkGroupDenials(in *inspection) {
 		"Run gregor 0.8.0 or later with %s on all nodes, or remove those ACLs at the source.", principalsOf(denials), usergroup.ClaimSetting)
 }
 
-// groupWarnings names what the link cannot check, because it knows neither the source's claim nor the members of a group.
+// groupWarnings names what the link cannot check, because it does not know the members of a group in either cluster.
 func (s *Service) groupWarnings(in *inspection) (all []string) {
 	claims := s.groupsClaims()
 	if len(claims) == 0 {

@@ -67,7 +67,7 @@ func compareACLs(img *metadata.Image, link *metadata.Link, in *inspection, here 
 	case in.aclsErr != nil:
 		return nil
 	}
-	c, atSource := &aclComparison{DeniedAtSource: writeACLs(in.acls, metadata.ACLDeny)}, setOf(in.acls)
+	c, atSource := &aclComparison{DeniedAtSource: writeACLs(in.effectiveACLs(), metadata.ACLDeny)}, setOf(in.effectiveACLs())
 	for _, a := range writeACLs(here, metadata.ACLAllow) {
 		if !atSource[a] {
 			c.AllowedOnlyHere = append(c.AllowedOnlyHere, a)

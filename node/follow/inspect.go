@@ -33,6 +33,8 @@ type inspection struct {
 	// aclsUnknown says that the link is to copy ACLs, and could not learn them in this look. uncopied has the resources whose ACLs could not be stored.
 	aclsUnknown bool
 	uncopied    map[metadata.ACLResource]bool
+	// sourceIgnoresGroups is false if that is unknown.
+	sourceIgnoresGroups bool
 	// unenforced has the resources with a DENY for a group that has no effect here.
 	unenforced map[metadata.ACLResource]bool
 	// closed are the mirror topics for which access has denyReading.

@@ -2,11 +2,12 @@ package schemas
 
 import (
 	"fmt"
-	"github.com/twmb/franz-go/pkg/sr"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/sr"
 )
 
 func TestTypeOfAJSONFile(t *testing.T) {

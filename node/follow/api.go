@@ -147,6 +147,8 @@ type SwitchResult struct {
 	RetryAfterMs int64 `json:"retryAfterMs,omitempty"`
 	// GaveUp says that the source's clients are sent back to their bootstrap address until the next switch.
 	GaveUp bool `json:"gaveUp,omitempty"`
+	// StillForwards says that the cutover of a link that forwards has not begun, so the moved applications were not affected.
+	StillForwards bool `json:"stillForwards,omitempty"`
 	// Writers are the partitions that were written to lately, if that is the reason.
 	Writers []Writer            `json:"writers,omitempty"`
 	Switch  metadata.LinkSwitch `json:"switch,omitzero"`

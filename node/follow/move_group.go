@@ -231,7 +231,8 @@ func (m *groupMove) planReturn(ctx context.Context) (*movePlan, error) {
 	if others := plan.takeMirrored(m.o.Cluster.Image(), here.Offsets); len(others) > 0 {
 		plan.warn("The source does not have %s, so the group's offsets in these topics stay here.", some(others))
 	}
-	if offsetSum(there) > m.link.Group(m.group).SourceOffsetSum && plan.keepHigher(offsetsOf(there)) {
+	// The sum may also have fallen, if the old offsets had expired before the group returned.
+	if offsetSum(there) != m.link.Group(m.group).SourceOffsetSum && plan.keepHigher(offsetsOf(there)) {
 		plan.warn("The group has read further at the source since it moved, so each partition keeps the higher of its two offsets.")
 	}
 	return plan, nil

@@ -57,7 +57,7 @@ func (s *Service) Switch(ctx context.Context, name string, r SwitchRequest) (*Sw
 			refused = s.awaitReadiness(ctx, link, time.Duration(r.PatienceMs)*time.Millisecond)
 		}
 		if refused != nil {
-			refused.GaveUp = link.GaveUp()
+			refused.GaveUp, refused.StillForwards = link.GaveUp(), link.Forwards() && !link.Paused
 			return refused, nil
 		}
 		asked = max(s.o.Now().UnixMilli(), asked+1)

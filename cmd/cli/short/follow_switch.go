@@ -147,7 +147,7 @@ func notSwitched(name string, r *follow.SwitchResult, clientsMoved bool) error {
 	}
 	if r.GaveUp {
 		next += "\n" + howClientsReturn
-	} else if clientsMoved {
+	} else if clientsMoved && !r.StillForwards {
 		next += "\nTo send clients that have moved here back to their bootstrap address: gregor follow switch " + name + " --cancel"
 	}
 	return errors.New(strings.Join(append(lines, next), "\n"))

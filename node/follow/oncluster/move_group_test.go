@@ -165,3 +165,19 @@ func TestGroupThatHasFledKeepsItsProgress(t *testing.T) {
 		f.billingReads(f.here, "e").Close()
 	})
 }
+
+func TestGroupThatHasFledAfterItsOffsetsExpired(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+		f := withOffsetsLink(t, c)
+		f.source.CreateTopic("retired", 1, 1)
+		f.reaches("retired", 0)
+		f.commit(f.source, "billing", "retired", 80)
+		f.commit(f.source, "billing", "orders", 1)
+		f.mustMove("billing", toGregor)
+		_, err := f.admin(f.source).DeleteGroup(f.ctx, "billing")
+		f.must(err)
+		f.commit(f.source, "billing", "orders", 4)
+		f.mustMove("billing", toSource)
+		f.billingReads(f.source, "e").Close()
+	})
+}

@@ -103,7 +103,7 @@ func adviceFor(kind, request string) advice {
 	case "INVALID_TRANSACTION_TIMEOUT":
 		return fatal(rejectedTransactions, "A producer cannot start", "Lower its transaction.timeout.ms, or raise the brokers' transaction.max.timeout.ms.")
 	case "INVALID_RECORD":
-		return fatal(rejectedRecords, "A producer's records are not valid", "A compacted topic needs a key in each record. The message names any other cause.")
+		return fatal(rejectedRecords, "A producer's records are not valid", "The message names the cause. For example, a compacted topic needs a key in each record.")
 	case "INVALID_TIMESTAMP":
 		return fatal(rejectedRecords, "A producer's timestamps are out of range", "Check the producer's clock, and that its timestamps are in milliseconds.")
 	case "OFFSET_OUT_OF_RANGE":

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -17,7 +16,6 @@ import (
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/secure"
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/internal/tokensource"
 )
 
 const propertyPrefix = "schema.registry."
@@ -51,7 +49,7 @@ func Open(props cli.Properties, timeout time.Duration) (*Registry, error) {
 	if err != nil {
 		return nil, err
 	}
-	opts, err := credentials(props, urls)
+	opts, err := credentials(props)
 	if err != nil {
 		return nil, err
 	}
@@ -78,17 +76,26 @@ func Open(props cli.Properties, timeout time.Duration) (*Registry, error) {
 	if props[RetriesProperty] == "" { // a user who names a number of retries gets all of them
 		transport.retryFor = timeout
 	}
+	httpClient := &http.Client{Transport: transport, CheckRedirect: noRedirect}
+	if len(opts) == 0 { // a password or a static token comes first
+		httpClient.Transport = withTokens(transport, props, urls)
+	}
 	var hosts []string
 	for _, u := range urls {
 		hosts = append(hosts, u.Host)
 	}
-	opts = append(opts, sr.URLs(urls[0].Scheme+"://"+urls[0].Host), sr.UserAgent("gregor-cli"), sr.HTTPClient(&http.Client{Transport: transport, CheckRedirect: noRedirect}))
+	opts = append(opts, sr.URLs(urls[0].Scheme+"://"+urls[0].Host), sr.UserAgent("gregor-cli"), sr.HTTPClient(httpClient))
 	client, err := sr.NewClient(opts...)
 	return &Registry{client: client, host: strings.Join(hosts, ",")}, err
 }
 
-func credentials(props cli.Properties, urls []*url.URL) ([]sr.ClientOpt, error) {
-	get := func(key string) string { return strings.TrimSpace(cmp.Or(props[propertyPrefix+key], props[key])) }
+// property returns a property that may have the registry's prefix.
+func property(props cli.Properties, key string) string {
+	return strings.TrimSpace(cmp.Or(props[propertyPrefix+key], props[key]))
+}
+
+func credentials(props cli.Properties) ([]sr.ClientOpt, error) {
+	get := func(key string) string { return property(props, key) }
 	switch token, userInfo := get("bearer.auth.token"), get("basic.auth.user.info"); {
 	case token != "":
 		return []sr.ClientOpt{sr.BearerToken(token)}, nil
@@ -105,41 +112,7 @@ func credentials(props cli.Properties, urls []*url.URL) ([]sr.ClientOpt, error) 
 		}
 		return []sr.ClientOpt{sr.BasicAuth(user, password)}, nil
 	}
-	switch strings.ToUpper(get("bearer.auth.credentials.source")) {
-	case "SASL_OAUTHBEARER_INHERIT":
-		return renewedTokens(maps.Clone(props), get, urls)
-	case "OAUTHBEARER":
-		return renewedTokens(cli.Properties{"https.ca.location": props["https.ca.location"], tokensource.CAKey: props[tokensource.CAKey]}, get, urls)
-	}
 	return nil, nil
-}
-
-// renewedTokens authenticates with the tokens of an endpoint. The registry's own properties overwrite the inherited properties.
-func renewedTokens(inherited cli.Properties, get func(key string) string, urls []*url.URL) ([]sr.ClientOpt, error) {
-	for _, address := range urls {
-		if err := tokensource.CheckRecipient(address); err != nil {
-			return nil, err
-		}
-	}
-	const endpointKey = "bearer.auth.issuer.endpoint.url"
-	for key, own := range map[string]string{
-		tokensource.URLKey: endpointKey, tokensource.ScopeKey: "bearer.auth.scope",
-		tokensource.ClientIDKey: "bearer.auth.client.id", tokensource.ClientSecretKey: "bearer.auth.client.secret",
-	} {
-		inherited[key] = cmp.Or(get(own), inherited[key])
-	}
-	if inherited[tokensource.URLKey] == "" {
-		return nil, errors.New("bearer.auth.credentials.source needs " + endpointKey)
-	}
-	settings, err := secure.TokenProperties(inherited)
-	if err != nil {
-		return nil, err
-	}
-	tokens, err := tokensource.New(settings)
-	if err != nil {
-		return nil, fmt.Errorf("the properties bearer.auth.* of the schema registry: %w", err)
-	}
-	return []sr.ClientOpt{sr.PreReq(tokens.Authorize)}, nil
 }
 
 // Discover tries an address that the user has not named, so it sends no credentials. The registry must say that it belongs

@@ -89,8 +89,17 @@ func TestTokensFromAnEndpoint(t *testing.T) {
 			t.Errorf("%s: %q, %v", source, got, err)
 		}
 		props[URLProperty] += ",http://registry.invalid"
-		if _, err := Open(props, time.Minute); err == nil {
-			t.Errorf("%s: a token may go to the second address without TLS", source)
+		if got, err := fetchSchema(t, props); err != nil || got != "" {
+			t.Errorf("%s: with a second address without TLS, the registry got %q: %v", source, got, err)
 		}
+	}
+}
+
+func TestARejectionSaysWhyThereIsNoToken(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }))
+	defer server.Close()
+	_, err := fetchSchema(t, cli.Properties{URLProperty: server.URL, "bearer.auth.credentials.source": "OAUTHBEARER"})
+	if !strings.Contains(fmt.Sprint(err), "needs bearer.auth.issuer.endpoint.url") {
+		t.Error(err)
 	}
 }

@@ -240,7 +240,7 @@ async function pictures(open) {
   // Only the pictures that the manual shows.
   for (const [name, colorScheme, at] of [["records", "light", "/topics/orders"], ["live", "dark", "/live"], ["topics", "light", "/topics"],
     ["write", "light", "/topics/invoices/write"], ["schema", "dark", "/schema?subject=invoices-value&since=1"], ["access", "light", "/access"]]) {
-    const camera = await open({ colorScheme, viewport: { width: 1200, height: 640 } });
+    const camera = await open({ colorScheme, viewport: { width: 1200, height: name === "records" ? 820 : 640 } });
     await camera.goto(site + at);
     if (name === "records") {
       await camera.locator("a[data-record]").nth(2).click();

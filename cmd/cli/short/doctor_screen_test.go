@@ -8,10 +8,10 @@ import (
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 )
 
-type narrowScreen struct{ strings.Builder }
+type colorlessScreen struct{ strings.Builder }
 
-func (*narrowScreen) Width() int             { return 60 }
-func (s *narrowScreen) Print(_, text string) { s.WriteString(text) }
+func (*colorlessScreen) Width() int             { return 60 }
+func (s *colorlessScreen) Print(_, text string) { s.WriteString(text) }
 
 func sampleReport() *diagnosis.Report {
 	r := diagnosis.NewReport()
@@ -49,7 +49,7 @@ NOTE Group cache-* has no members (+9 similar)
 For all details and cures, add --verbose, or --about and an
 application, a group or a topic.
 `
-	var short, verbose narrowScreen
+	var short, verbose colorlessScreen
 	showReport(&short, sampleReport(), false)
 	if short.String() != want {
 		t.Errorf("got:\n%s", &short)

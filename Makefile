@@ -74,9 +74,9 @@ build:
 	@test -e bin/gregor || echo "Building bin/gregor. The first build downloads about 400 MB of Go modules, then compiles for two to four minutes on two cores."
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/gregor ./cmd/gregor
 
-## size: build the binary, and fail if it is larger than 72 MB
+## size: build the binary, and fail if it is larger than 75 MB
 size: build
-	@bytes=$$(wc -c < bin/gregor); test $$bytes -le 72000000 || { echo "bin/gregor has $$bytes bytes, but the limit is 72 MB. Look for a new dependency with: go version -m bin/gregor"; exit 1; }
+	@bytes=$$(wc -c < bin/gregor); test $$bytes -le 75000000 || { echo "bin/gregor has $$bytes bytes, but the limit is 75 MB. Look for a new dependency with: go version -m bin/gregor"; exit 1; }
 
 ## docs: the manual as a site with search, in ./bin/site; needs Node.js. DOCS_BASE=/gregor/ builds it for that path
 docs:

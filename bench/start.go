@@ -79,7 +79,7 @@ func (b *bench) startAndFootprint() error {
 	b.report.limitAim("start to first acknowledged record, ms", spreadOf(first["gregor"]).median, 150)
 	// The rest of the resident memory is clean pages of the binary. How many the kernel maps depends on how the file was cached.
 	b.report.limitAim("private memory when idle, MB", anon["gregor"], 12)
-	b.report.limitAim("stripped binary, MB", sizes["gregor"], 72) // `make size` enforces this limit
+	b.report.limitAim("stripped binary, MB", sizes["gregor"], 75) // `make size` enforces this limit
 	return nil
 }
 

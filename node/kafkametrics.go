@@ -19,7 +19,7 @@ func (n *Node) kafkaMetrics(o *Options, server *broker.Metrics) http.Handler {
 	return kafkanames.New(kafkanames.Source{
 		NodeID: n.id, Image: n.controller.Image, Partitions: n.partitions, Logs: n.logs,
 		Groups: n.groupProgress, GroupCounts: n.groupCounts, Ends: n.partitionEnds, Lag: n.lagMeter(),
-		OtherGroups: n.unwatchedGroups, Census: n.census.Report,
+		OtherGroups: n.unwatchedGroups, Census: n.census.Report, Counters: n.validation.Counters,
 		Requests: server.Requests, Latencies: server.Latencies, Connections: n.server.Connections,
 		UncleanElections: n.controller.UncleanElections, Copier: n.tier.copier, Reader: n.tier.reader, Backup: n.backup, Now: o.Now,
 	})

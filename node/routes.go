@@ -82,7 +82,7 @@ func (n *Node) offers(o *Options, server *broker.Metrics) []service.Offer {
 	}
 	if n.quorum.broker {
 		offers = append(offers, n.commandOffers()...)
-		offers = append(offers, n.reconciler.Offer(), n.census.Offer(), n.validation.Offer(),
+		offers = append(offers, n.reconciler.Offer(), n.census.Offer(),
 			backup.OfferWithoutBucket(o.Config, n.image, o.Now), n.holds().Offer(), n.telemetryOffer(), n.brokerOffer(o, server))
 	}
 	return offers

@@ -108,7 +108,7 @@ func TestValidationAcceptsTheRetryOfAStoredBatch(t *testing.T) {
 		v.producer.BaseSequence++
 		v.expect("t", "new", "no schema id")
 		v.leader.WantValues("t", "stored")
-		v.leader.AwaitPage("/metrics", `"reported",reason="no_schema_id",topic="t"} 1`, `"rejected",reason="no_schema_id",topic="t"} 1`)
+		v.leader.AwaitPage("/metrics/kafka", `"reported",reason="no_schema_id",topic="t"} 1`, `"rejected",reason="no_schema_id",topic="t"} 1`)
 	})
 }
 

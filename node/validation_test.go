@@ -270,7 +270,10 @@ func TestValidationNamesTheApplications(t *testing.T) {
 		if err := shop.leader.TryProduce("strict", []string{"text"}, kgo.ClientID("sensor"), kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.NoAck())); err != nil {
 			t.Fatal(err)
 		}
-		shop.leader.AwaitPage("/metrics", `gregor_schema_validation_valid_records_total{topic="watched"} 1`,
+		if _, open := shop.leader.Do("GET", "/metrics", ""); strings.Contains(open, `"watched"`) {
+			t.Error("/metrics names a topic")
+		}
+		shop.leader.AwaitPage("/metrics/kafka", `gregor_schema_validation_valid_records_total{topic="watched"} 1`,
 			`{application="shop",outcome="reported",reason="invalid_payload",topic="watched"} 2`,
 			`{application="shop",outcome="in_doubt",reason="undecidable",topic="watched"} 1`,
 			`{application="sensor",outcome="rejected",reason="no_schema_id",topic="strict"} 1`)

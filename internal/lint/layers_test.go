@@ -89,8 +89,8 @@ var layers = map[string]layer{
 	"internal/schemacheck":                       {third: []string{jsontext}},
 	"web/registry/jsonschema/internal/jsoncheck": {ours: []string{"internal/schemacheck"}, third: []string{santhosh, jsontext}},
 	"node/internal/validation": {
-		ours:  []string{"broker/access", "broker/handler", "config", "metadata", "node/internal/service", "protocol", "storage", "web/registry", "web/registry/decode"},
-		third: []string{kerr, prometheus, zerolog},
+		ours:  []string{"broker/access", "broker/handler", "config", "metadata", "protocol", "storage", "web/registry", "web/registry/decode"},
+		third: []string{kerr, zerolog},
 	},
 
 	"broker/telemetry": {

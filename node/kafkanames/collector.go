@@ -56,6 +56,8 @@ type Source struct {
 	Reader *tier.Reader
 	Backup *backup.Service
 	Now    func() time.Time
+	// Counters adds the series of other services whose labels name topics or clients. It may be nil.
+	Counters func(add func(name, help string, value int64, labels []string, values ...string))
 }
 
 // patience bounds how long a scrape waits for groups and for other brokers.
@@ -96,6 +98,9 @@ func (c *Collector) collect(out *series) {
 	c.remoteDeletes(out)
 	c.requestTimes(out)
 	c.families(out)
+	if c.s.Counters != nil {
+		c.s.Counters(out.counter)
+	}
 	classicGroups(out, c.s.GroupCounts())
 	ends := c.partitions(out, img)
 	c.groups(out, img, ends)

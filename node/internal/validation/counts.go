@@ -6,20 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/incident"
-	"github.com/gregor-broker/gregor/node/internal/service"
-)
-
-var (
-	validRecords = prometheus.NewDesc("gregor_schema_validation_valid_records_total",
-		"Records that have passed schema validation, and that this broker has appended.", []string{"topic"}, nil)
-	flaggedRecords = prometheus.NewDesc("gregor_schema_validation_flagged_records_total",
-		"Records that schema validation has rejected, reported or accepted in doubt. The valid records of a rejected batch are not counted.",
-		[]string{"topic", "application", "outcome", "reason"}, nil)
 )
 
 const (
@@ -90,17 +79,17 @@ func (c *counts) current() map[labels]int64 {
 	return all
 }
 
-// Offer has the metrics.
-func (s *Service) Offer() service.Offer {
-	return service.Offer{Metrics: []prometheus.Collector{service.Collector(s.collect)}}
-}
-
-func (s *Service) collect(ch chan<- prometheus.Metric) {
+// Counters passes each series of the metrics to add. They name topics and applications, so they do not belong on /metrics, which
+// needs no login.
+func (s *Service) Counters(add func(name, help string, value int64, labels []string, values ...string)) {
 	for l, records := range s.counts.current() {
 		if l.outcome == "" {
-			ch <- prometheus.MustNewConstMetric(validRecords, prometheus.CounterValue, float64(records), l.topic)
+			add("gregor_schema_validation_valid_records_total", "Records that have passed schema validation, and that this broker has appended.",
+				records, []string{"topic"}, l.topic)
 		} else {
-			ch <- prometheus.MustNewConstMetric(flaggedRecords, prometheus.CounterValue, float64(records), l.topic, l.application, l.outcome, l.reason)
+			add("gregor_schema_validation_flagged_records_total",
+				"Records that schema validation has rejected, reported or accepted in doubt. The valid records of a rejected batch are not counted.",
+				records, []string{"application", "outcome", "reason", "topic"}, l.application, l.outcome, l.reason, l.topic)
 		}
 	}
 }

@@ -109,6 +109,13 @@ type strayRow struct {
 
 var errNoLink = &failure{http.StatusNotFound, "This cluster follows no other. gregor follow add makes a link."}
 
+var linkTopicKeys = []sortKey[LinkTopic]{
+	ascending("name", func(r LinkTopic) string { return r.Name }),
+	descending("partitions", func(r LinkTopic) int { return r.Partitions }),
+	descending("behind", func(r LinkTopic) float64 { return r.SecondsBehind }),
+	descending("records", func(r LinkTopic) int64 { return r.RecordsBehind }).byDefault(),
+}
+
 func showFollowing(v *visit) (*view, error) {
 	if v.site.o.Links == nil {
 		return nil, errNoLink
@@ -125,7 +132,7 @@ func showFollowing(v *visit) (*view, error) {
 	slices.SortFunc(matching, func(a, b LinkTopic) int {
 		return cmp.Or(cmp.Compare(b.RecordsBehind, a.RecordsBehind), cmp.Compare(a.Name, b.Name))
 	})
-	b.Rows, b.Pager = cut(v, matching)
+	b.Rows, b.Pager = sortedPage(v, "from", matching, linkTopicKeys)
 	if !b.Own {
 		b.Chart = v.curves(curves.Question{Topics: []string{""}}).chart(curves.Key{Measure: curves.LinkLag})
 	}

@@ -4,24 +4,31 @@ import (
 	"cmp"
 	"net/http"
 	"slices"
+	"sort"
 	"strings"
 )
 
 // sortKey orders the rows of a list by one column.
 type sortKey[T any] struct {
-	name    string
-	compare func(a, b T) int
-	// descending says that compare puts the largest first.
+	sortColumn
+	less func(a, b *T) bool
+}
+
+type sortColumn struct {
+	name string
+	// descending says that the first click puts the largest first.
 	descending bool
 	isDefault  bool
 }
 
 func ascending[T any, V cmp.Ordered](name string, value func(T) V) sortKey[T] {
-	return sortKey[T]{name: name, compare: func(a, b T) int { return cmp.Compare(value(a), value(b)) }}
+	return sortKey[T]{sortColumn{name: name}, func(a, b *T) bool { return value(*a) < value(*b) }}
 }
 
 func descending[T any, V cmp.Ordered](name string, value func(T) V) sortKey[T] {
-	return sortKey[T]{name: name, compare: func(a, b T) int { return cmp.Compare(value(b), value(a)) }, descending: true}
+	key := ascending(name, value)
+	key.descending = true
+	return key
 }
 
 func (k sortKey[T]) byDefault() sortKey[T] {
@@ -46,55 +53,73 @@ type lookup[T any] struct {
 // mostSorted is the usual lookup.mostRows.
 const mostSorted = 5000
 
-// sortedPage sorts a list as the request asks, and returns a page of it as cutBy does. sort=lag names a key, and sort=-lag reverses it.
+// sortedPage sorts a list as the request asks, and returns a page of it as cutBy does.
 func sortedPage[T any](v *visit, parameter string, rows []T, keys []sortKey[T], lookups ...lookup[T]) ([]T, pager) {
-	sortParameter := strings.TrimPrefix(parameter+"-sort", "from-")
-	name, reversed := strings.CutPrefix(v.FormValue(sortParameter), "-")
+	order := v.listOrder(parameter)
 	var forPage []lookup[T]
 	for _, l := range lookups {
-		needed := slices.Contains(l.keys, name)
-		if needed && l.mostRows > 0 && len(rows) > l.mostRows {
-			v.notice("This column sorts up to %s rows. Search for a part of the name first.", number(l.mostRows))
-			name, reversed, needed = "", false, false
-		}
-		if needed {
+		if order.needs(l.keys, len(rows), l.mostRows) {
 			l.fill(rows)
 		} else {
 			forPage = append(forPage, l)
 		}
 	}
-	headers := map[string]columnHeader{}
 	for _, key := range keys {
-		header := columnHeader{URL: v.with(sortParameter, key.name, parameter, "")}
-		if key.name == name || key.isDefault && name == "" {
-			header.Order = key.sort(rows, reversed)
-			if !reversed {
-				header.URL = v.with(sortParameter, "-"+key.name, parameter, "")
-			}
-		}
-		headers[key.name] = header
+		order.addColumn(key.sortColumn, rows, func(i, j int) bool { return key.less(&rows[i], &rows[j]) })
 	}
-	rows, p := cutBy(v, parameter, rows)
+	page, p := cutBy(v, parameter, rows)
 	for _, l := range forPage {
-		l.fill(rows)
+		l.fill(page)
 	}
-	if v.Method == http.MethodGet { // the address of a rejected form has no page
-		p.headers, p.Sort = headers, v.FormValue(sortParameter)
-	}
-	return rows, p
+	p.headers, p.Sort = order.headers, v.FormValue(order.parameter)
+	return page, p
 }
 
-// sort returns the value for aria-sort.
-func (k sortKey[T]) sort(rows []T, reversed bool) (order string) {
-	compare := k.compare
-	if reversed {
-		compare = func(a, b T) int { return k.compare(b, a) }
+// listOrder is what a request asks of one list: sort=lag names a column, and sort=-lag reverses it.
+// It is not generic, because a copy of the sorting code for each type of row would enlarge the binary.
+type listOrder struct {
+	v                        *visit
+	parameter, pageParameter string
+	column                   string
+	reversed                 bool
+	headers                  map[string]columnHeader
+}
+
+func (v *visit) listOrder(pageParameter string) *listOrder {
+	o := &listOrder{v: v, parameter: strings.TrimPrefix(pageParameter+"-sort", "from-"), pageParameter: pageParameter, headers: map[string]columnHeader{}}
+	o.column, o.reversed = strings.CutPrefix(v.FormValue(o.parameter), "-")
+	return o
+}
+
+// needs reports whether the list is sorted by one of some columns. A list that is too long for them gets its default order.
+func (o *listOrder) needs(columns []string, rows, mostRows int) bool {
+	if slices.Contains(columns, o.column) && mostRows > 0 && rows > mostRows {
+		o.v.notice("This column sorts up to %s rows. Search for a part of the name first.", number(mostRows))
+		o.column, o.reversed = "", false
 	}
-	slices.SortStableFunc(rows, compare)
-	if k.descending != reversed {
-		return "descending"
+	return slices.Contains(columns, o.column)
+}
+
+// addColumn makes a column's header, and sorts the slice rows if the column is the chosen one.
+func (o *listOrder) addColumn(c sortColumn, rows any, less func(i, j int) bool) {
+	var header columnHeader
+	chosen := c.name == o.column || c.isDefault && o.column == ""
+	switch {
+	case chosen && c.descending == o.reversed:
+		header.Order = "ascending"
+		sort.SliceStable(rows, less)
+	case chosen:
+		header.Order = "descending"
+		sort.SliceStable(rows, func(i, j int) bool { return less(j, i) })
 	}
-	return "ascending"
+	next := c.name
+	if chosen && !o.reversed {
+		next = "-" + c.name
+	}
+	if o.v.Method == http.MethodGet { // the address of a rejected form has no page
+		header.URL = o.v.with(o.parameter, next, o.pageParameter, "")
+	}
+	o.headers[c.name] = header
 }
 
 // columnHeader has no URL if its column does not sort, and an Order if the list is sorted by its column.

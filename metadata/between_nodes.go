@@ -4,7 +4,7 @@ import "strings"
 
 // NodesUse reports whether a broker that is up, or an active controller before version 0.6.0, reaches brokers at a
 // listener. A node of an earlier version does not say which it uses, so it may be any. The node
-// that asks is left out.
+// that asks is left out. COMPAT(0.5)
 func (i *Image) NodesUse(listener string, asking int32) bool {
 	uses := func(id int32, own string) bool {
 		return id != asking && (own == "" || strings.EqualFold(own, listener))
@@ -32,7 +32,7 @@ func (i *Image) BrokersUse(listener string, asking int32) bool {
 func (i *Image) BrokersGoBy(name string) bool { return len(i.BrokersGoingBy(name)) > 0 }
 
 // BrokersGoingBy lists the registered brokers that are no controllers and show a distinguished name to
-// controllers. A registration that an import or an earlier version wrote may be of any name.
+// controllers. A registration that an import or an earlier version wrote may be of any name. COMPAT(0.2)
 func (i *Image) BrokersGoingBy(name string) (ids []int32) {
 	for _, b := range i.regs {
 		if b.regRevision == 0 || i.Controller(b.id) != nil {

@@ -10,7 +10,7 @@ import (
 // Under these rules LastKnownELR has three meanings: former members of the ELR while there is a
 // leader, the last leader while there is none, and all replicas if that leader has reported a loss.
 // The last leader is trusted unless it reports a loss, so a replaced or restored disk can cost
-// records. Nothing else depends on this file.
+// records. Nothing else depends on this file. COMPAT(0.3)
 
 // LegacyElections says that the cluster has not raised ElectionFeature.
 func (i *Image) LegacyElections() bool { return i.Features()[ElectionFeature] == 0 }

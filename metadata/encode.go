@@ -49,7 +49,7 @@ type topicRecord struct {
 	Unsigned bool   `json:"unsigned,omitempty"`
 	// Source may be ignored by older readers.
 	Source SourceHistory `json:"source,omitzero"`
-	// A controller of version 0.5 drops StrictSinceMs when it changes the topic, which only makes retention more careful.
+	// A controller of version 0.5 drops StrictSinceMs when it changes the topic, which only makes retention more careful. COMPAT(0.5)
 	StrictSinceMs int64 `json:"strictSinceMs,omitempty"`
 }
 
@@ -76,7 +76,7 @@ type partitionRecord struct {
 	Vacated        []int32 `json:"vacated,omitempty"`
 	Bypassed       []int32 `json:"bypassed,omitempty"`
 	GivingBack     bool    `json:"givingBack,omitempty"`
-	// A controller of version 0.4 drops StandIns, and the healed replicas then stay where they are.
+	// A controller of version 0.4 drops StandIns, and the healed replicas then stay where they are. COMPAT(0.4)
 	StandIns []StandIn `json:"standIns,omitempty"`
 	// It also drops MovedFrom, and a cancellation then leaves the replicas in the order of the move.
 	MovedFrom []int32 `json:"movedFrom,omitempty"`
@@ -96,7 +96,7 @@ type regRecord struct {
 	Incarnation textID           `json:"incarnation"`
 	Rack        string           `json:"rack,omitempty"`
 	Endpoints   []endpointRecord `json:"endpoints,omitempty"`
-	// Certificate is nil where an earlier version wrote the record; see Registration.
+	// Certificate is nil where an earlier version wrote the record; see Registration. COMPAT(0.2)
 	Certificate *string `json:"certificate,omitempty"`
 	// PreviousEpoch is the broker epoch in the marker of a clean shutdown:
 	// the proof that no acknowledged record of that epoch was lost.
@@ -106,12 +106,12 @@ type regRecord struct {
 	Cordoned bool `json:"cordoned,omitempty"`
 	// Degraded is Broker.Marked.
 	Degraded Degradation `json:"degraded,omitempty"`
-	// Failed is the mark of DeclareFailed. A controller of an earlier version drops it.
+	// Failed is the mark of DeclareFailed. A controller of an earlier version drops it. COMPAT(0.3)
 	Failed bool `json:"failed,omitempty"`
 	// Stamp is the lowest broker epoch in the stamps of the log directories.
 	Stamp int64 `json:"stamp,omitempty"`
 	// Stamped are the replicas whose own directory has a current stamp although Stamp is outdated. A controller of
-	// version 0.4.0 ignores or drops the list, and so takes the rank from these replicas too.
+	// version 0.4.0 ignores or drops the list, and so takes the rank from these replicas too. COMPAT(0.4)
 	Stamped map[textID][]int32 `json:"stamped,omitempty"`
 	// Pending registrations wait for the controller to take the former
 	// incarnation out of its partitions and to grant a broker epoch.
@@ -154,7 +154,7 @@ type liveRecord struct {
 	Degraded degradedRecord `json:"degraded,omitzero"`
 	// Serves has the lowest and highest levels of the features that it serves. Earlier
 	// versions say nothing of it. It is here because only the broker itself writes this
-	// record: an earlier controller would leave it out of the registration.
+	// record: an earlier controller would leave it out of the registration. COMPAT(0.2)
 	Serves map[string][2]int16 `json:"serves,omitempty"`
 	// Release08 says that the node runs release 0.8.0 or later.
 	Release08 bool `json:"release08,omitempty"`
@@ -172,9 +172,9 @@ type liveRecord struct {
 	DropsEpochZero bool `json:"dropsEpochZero,omitempty"`
 	// ValidatesSchemas says that the broker knows the topic settings for schema validation.
 	ValidatesSchemas bool `json:"validatesSchemas,omitempty"`
-	// Listener is the one at which it reaches brokers. Earlier versions say nothing of it.
+	// Listener is the one at which it reaches brokers. Earlier versions say nothing of it. COMPAT(0.2)
 	Listener string `json:"listener,omitempty"`
-	// TopicDefaults and CommonSettings are those of Liveness. Version 0.4 says nothing of them.
+	// TopicDefaults and CommonSettings are those of Liveness. Version 0.4 says nothing of them. COMPAT(0.4)
 	TopicDefaults  map[string]string `json:"topicDefaults,omitempty"`
 	CommonSettings map[string]string `json:"commonSettings,omitempty"`
 }

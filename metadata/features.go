@@ -24,7 +24,7 @@ const (
 	CompactionFeature = "gregor.compaction.version"
 )
 
-// LegacyCompaction says that the cluster has not raised CompactionFeature.
+// LegacyCompaction says that the cluster has not raised CompactionFeature. COMPAT(0.4)
 func (i *Image) LegacyCompaction() bool { return i.Features()[CompactionFeature] == 0 }
 
 // FeatureRange is the levels of a feature (KIP-584) that a node serves.
@@ -196,7 +196,7 @@ func (i *Image) TooOld(id int32) string {
 		return "the cluster has more than 1 MiB of ACLs for one resource"
 	case i.Link() != nil && !s.live.Follows:
 		return "the cluster follows another one"
-	case i.Link().MigratesInSteps() && !s.live.Release08:
+	case i.Link().MigratesInSteps() && !s.live.Release08: // COMPAT(0.7)
 		return "the cluster's link forwards writes, or has moved groups"
 	case !s.live.Tiers && i.hasTieredPartition():
 		return "the cluster has tiered topics"

@@ -7,7 +7,7 @@ package metadata
 // Epoch 0 is the exception. Clients then meet what they meet on Kafka, and a broker that has seen no election, such as a test broker,
 // keeps all its partitions at the epoch that tests and tools expect.
 
-// keyFirstLeaderEpoch is absent until a partition with an epoch above 0 is deleted. Nodes of version 0.5 ignore the key.
+// keyFirstLeaderEpoch is absent until a partition with an epoch above 0 is deleted. Nodes of version 0.5 ignore the key. COMPAT(0.5)
 const keyFirstLeaderEpoch = "first_leader_epoch"
 
 type firstLeaderEpochRecord struct {
@@ -48,7 +48,7 @@ func raiseFirstLeaderEpoch(img *Image, deletions []TopicDecision) []TopicDecisio
 }
 
 // brokersDropEpochZero reports whether no running broker is of version 0.7 or earlier. Such a broker believes a committed
-// epoch 0, so epochs must not rise faster than in its version.
+// epoch 0, so epochs must not rise faster than in its version. COMPAT(0.7)
 func (i *Image) brokersDropEpochZero() bool {
 	for _, b := range i.regs {
 		if b.liveRev != 0 && !b.live.DropsEpochZero {

@@ -3,7 +3,7 @@ package metadata
 import "slices"
 
 // NodesBefore08 returns the running brokers and the active controller whose release is older than 0.8.0. Such a node ignores ACLs
-// for groups, and topic rules with deny:shorten.
+// for groups, and topic rules with deny:shorten. COMPAT(0.7)
 func (i *Image) NodesBefore08() (ids []int32) {
 	for _, b := range i.regs {
 		if b.liveRev != 0 && !b.live.Release08 {

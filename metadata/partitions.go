@@ -275,7 +275,7 @@ func (p *Partition) reassign(target []int32, r rules) *Partition {
 // moveTo sets the target of a reassignment. An added replica that the target leaves out is in both
 // Adding and Removing until it is dropped, so that it never passes for an original replica, however
 // often the reassignment is changed or cancelled. A controller of version 0.3.0 would never finish
-// such a reassignment.
+// such a reassignment. COMPAT(0.3)
 func (next *Partition) moveTo(target []int32, r rules) {
 	original := without(next.Replicas, next.Adding)
 	next.Removing = without(next.Replicas, target)

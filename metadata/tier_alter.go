@@ -97,7 +97,7 @@ func (i *Image) checkTierChange(old *Tier, ch TierChange) error {
 		next.Series == old.Series && (next.Start < old.Start || next.End < old.End):
 		return kerr.InvalidRequest
 	case next.Tiered && !old.Tiered:
-		// An older broker would take the records that it has deleted from its disk for expired.
+		// An older broker would take the records that it has deleted from its disk for expired. COMPAT(0.3)
 		for _, b := range i.regs {
 			if b.liveRev != 0 && !b.live.Tiers {
 				return fmt.Errorf("%w: broker %d runs a version without tiered storage", kerr.UnsupportedVersion, b.id)

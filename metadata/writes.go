@@ -7,7 +7,7 @@ import "time"
 // does every other user of a shared etcd.
 //
 // The count of decrees has a key of its own, which a controller of an older version leaves alone.
-// So the number stands still during a rolling upgrade, and never falls.
+// So the number stands still during a rolling upgrade, and never falls. COMPAT(0.3)
 
 // DecreeCountKey is the key that counts decrees.
 const DecreeCountKey = "decree_count"

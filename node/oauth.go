@@ -26,7 +26,7 @@ func readsGroups(v *config.Values) bool {
 // groupsSuspended is access.Authorizer's GroupsSuspended.
 func (s *security) groupsSuspended() bool {
 	img := s.loadedImage()
-	return img == nil || len(img.NodesBefore08()) > 0
+	return img == nil || len(img.NodesBefore08()) > 0 // COMPAT(0.7)
 }
 
 // groupsClaims returns the claim with the groups for each listener with OAUTHBEARER, or "" for a listener that reads none.

@@ -17,7 +17,7 @@ func (n *Node) offerConnections() {
 	b.Run(n.ctx)
 }
 
-// orOffered makes a separate controller use the connections that brokers offer. It dials only brokers before version 0.6.0.
+// orOffered makes a separate controller use the connections that brokers offer. It dials only brokers before version 0.6.0. COMPAT(0.5)
 func (n *Node) orOffered(direct addressOf) addressOf {
 	if n.quorum.broker {
 		return direct

@@ -89,7 +89,7 @@ func (n *Node) secureListeners(v *config.Values) error {
 	switch d, err := n.dialer(v, v.InterBrokerListener(), "sasl.mechanism.inter.broker.protocol"); {
 	case err != nil && n.quorum.broker:
 		return err
-	case err != nil: // a separate controller dials only brokers before version 0.6.0
+	case err != nil: // COMPAT(0.5): a separate controller dials only brokers before version 0.6.0
 		s.toBrokers = func(context.Context, string, string) (net.Conn, error) { return nil, err }
 	case d != nil:
 		s.toBrokers = d.DialContext

@@ -70,7 +70,7 @@ func (n *Node) warnOfUnheeded(own map[string]string) {
 			return
 		}
 		if errors.Is(err, kerr.UnsupportedVersion) || backoff.Sleep(n.ctx, settingsPause) != nil {
-			return // the controller is of an earlier version
+			return // COMPAT(0.2): the controller is of an earlier version
 		}
 	}
 }

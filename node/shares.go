@@ -148,7 +148,7 @@ type shareInvalidation struct {
 
 func (n *Node) invalidateShareStates(ctx context.Context, broker int32, group string, partitions []metadata.PartitionID) error {
 	q := shareInvalidation{[]byte(group), partitions}
-	// An earlier release learns of the change when the share coordinator rejects its next write.
+	// An earlier release learns of the change when the share coordinator rejects its next write. COMPAT(0.3)
 	if _, err := invalidateCall.Ask(ctx, n.calls, broker, q); !errors.Is(err, rpc.ErrUnknownCall) {
 		return err
 	}

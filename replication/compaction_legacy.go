@@ -12,7 +12,7 @@ import (
 )
 
 // This file has the rules of version 0.4.0, which apply until the cluster raises metadata.CompactionFeature. The leader of a mirror
-// topic always follows the second rule, because its source sends no compaction state (shadow_removals.go).
+// topic always follows the second rule, because its source sends no compaction state (shadow_removals.go). COMPAT(0.4)
 //
 // Compaction removes tombstones and transaction markers after delete.retention.ms. A replica that has a record and never gets
 // the tombstone or the marker that cancels it would show a deleted key or an aborted record, or keep a transaction open for

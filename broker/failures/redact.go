@@ -19,7 +19,7 @@ func (f Failure) Redacted(mayDescribe func(Resource) bool) Failure {
 	about, resources := f.About, f.Resources
 	f.About, f.Resources = nil, nil
 	for i, text := range about {
-		// An older broker sends only the text, which may end with a partition.
+		// An older broker sends only the text, which may end with a partition. COMPAT(0.4)
 		candidates := []Resource{{Name: text}, {Name: strings.TrimSuffix(strings.TrimRight(text, "0123456789"), "-")}}
 		if i < len(resources) {
 			candidates = resources[i : i+1]

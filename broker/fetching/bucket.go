@@ -12,7 +12,7 @@ import (
 // This file is the leader's side of replication through a bucket: rules B4 to B6 of docs/internals/invariants.md.
 
 // heedWish collects records for the request's whole wait if an upload can follow. The follower does not ask for that with MinBytes,
-// because an older leader would then delay the records that it has acknowledged with acks=1.
+// because an older leader would then delay the records that it has acknowledged with acks=1. COMPAT(0.4)
 func (f *Call) heedWish() {
 	switch {
 	case f.wish == 0 || !f.resp.replica || f.engine.Relay == nil:

@@ -112,7 +112,7 @@ func (d *Dialer) Certificate() string {
 
 // DialMember connects one controller's metadata store to another's. If the password is
 // rejected it tries the certificate alone. Only a controller of version 0.3.0 accepts that, and needs it during
-// a rolling upgrade: until it has the metadata, it knows no SCRAM user but its own.
+// a rolling upgrade: until it has the metadata, it knows no SCRAM user but its own. COMPAT(0.3)
 func (d *Dialer) DialMember(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := d.DialContext(ctx, network, address)
 	if loginRefused(err) && d.tls != nil && d.tls.now.Load().own != nil {

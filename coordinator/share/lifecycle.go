@@ -66,7 +66,7 @@ func (s *Shard) Initialize(now time.Time, t runtime.Ticket, k Key, stateEpoch in
 	case old.stateEpoch == stateEpoch:
 		return s.claim(t, k)
 	case 0 < stateEpoch && stateEpoch < firstOwnEpoch && old.stateEpoch >= firstOwnEpoch:
-		// A reset by an earlier release, during a rolling upgrade.
+		// A reset by an earlier release, during a rolling upgrade. COMPAT(0.3)
 		return s.replace(now, t, k, s.nextEpoch(now, old), start)
 	}
 	return refused(t, kerr.FencedStateEpoch)

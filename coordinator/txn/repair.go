@@ -230,7 +230,7 @@ func (r *Repair) add(id int64, highest int16, open []Open, past []Past, trails [
 	}
 	r.Verdict.Seen[id], r.Verdict.Epochs[id], r.Verdict.Committed[id] = *last, highest, committed
 	for _, o := range current {
-		// An older release sends no trail for a partition without markers.
+		// An older release sends no trail for a partition without markers. COMPAT(0.4)
 		belongs := last.Bumps || !slices.ContainsFunc(trails, o.hasTrail) || o.isFirstSince(past, trails)
 		r.Endings = append(r.Endings, o.endedAs(last, committed && belongs || last.State == PrepareCommit))
 	}

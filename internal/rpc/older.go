@@ -10,7 +10,7 @@ import (
 
 // Layout says where a call's request and response stand in its messages. In every layout, a request begins with "name"
 // and "timeoutMs", and an error is {"code":CODE,"text":TEXT}. Releases up to 0.4.0 ignore "timeoutMs", "code" and "text"
-// in the layouts with "question".
+// in the layouts with "question". COMPAT(0.4)
 type Layout struct {
 	flat, question, wrapped bool
 	// errorField is the field of the result in which older releases write and read the text of an error.

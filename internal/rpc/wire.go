@@ -60,7 +60,7 @@ func (l Layout) decodeRequest(m *request, req any) error {
 	case !l.question:
 		return json.Unmarshal(m.Args, req)
 	case m.Question == nil:
-		return nil // older releases leave out a request that is all zero
+		return nil // COMPAT(0.4): older releases leave out a request that is all zero
 	}
 	return json.Unmarshal(m.Question, req)
 }

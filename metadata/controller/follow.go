@@ -88,7 +88,7 @@ var opSyncAccess = define("SyncAccess", func(s state, a syncAccessArgs) ([]metad
 var forwardsCall = rpc.Define[struct{}, bool]("ForwardsOverLinks")
 
 // NodesWithoutForwarding lists the running brokers and controllers of version 0.7 or earlier. Unlike Image.NodesBefore08, it also
-// finds a standby controller, which would drop the link's new fields once it is active.
+// finds a standby controller, which would drop the link's new fields once it is active. COMPAT(0.7)
 func (c *Controller) NodesWithoutForwarding(ctx context.Context) []int32 {
 	if c.opts.Call == nil {
 		return nil

@@ -72,7 +72,7 @@ func (c *Controller) awaitAppliedBy(ctx context.Context, b *metadata.Broker, rev
 		_, err := appliedCall.Ask(short, c.calls, b.ID, appliedArgs{revision})
 		done()
 		if err == nil || errors.Is(err, kerr.UnsupportedVersion) || errors.Is(err, kerr.ClusterAuthorizationFailed) {
-			break // an older version does not know the question
+			break // COMPAT(0.2): an older version does not know the question
 		}
 		c.log.Debug().Err(err).Int32("broker", b.ID).Msg("not known to have applied what was handed over")
 		_ = backoff.Sleep(ctx, appliedPause)

@@ -147,7 +147,7 @@ func ask[A, R any](ctx context.Context, c *Controller, op operation[A, R], img *
 		return now.Revision < img.Revision || now.ControllerFence() == img.ControllerFence()
 	})
 	defer stop()
-	// With the flag, a controller of 0.4.0 reports success for whatever it does not find, before recognize can judge that.
+	// With the flag, a controller of 0.4.0 reports success for whatever it does not find, before recognize can judge that. COMPAT(0.4)
 	resp, err := op.call.Ask(ctx, c.calls, img.ControllerID(), opRequest{args, retried && op.recognize == nil})
 	if err != nil {
 		return nil, 0, err

@@ -19,7 +19,7 @@ import (
 //     the request had something to do on first, and that has been done (operation.recognize).
 //
 // The node that repeats the request applies the rules, so they hold with a controller of any release. A node of 0.4.0 cannot
-// apply them. It flags its request as retried instead, and the controller then takes "not found" for a success.
+// apply them. It flags its request as retried instead, and the controller then takes "not found" for a success. COMPAT(0.4)
 
 // same is for an operation that can be sent again as it is: its decision is idempotent, or notices an earlier attempt by itself.
 func same[A, R any](*operation[A, R]) {}

@@ -46,7 +46,7 @@ func deniesShorten(op metadata.ConfigOp) bool {
 func (c *Controller) mixedVersionProblem(ctx context.Context, ops []metadata.ConfigOp) string {
 	stored := c.Image().Config(allBrokers)
 	changes := slices.DeleteFunc(slices.Clone(ops), func(op metadata.ConfigOp) bool { return !setsRule(op) || *op.Value == stored[op.Key] })
-	if older := c.Image().NodesBefore08(); len(older) > 0 && slices.ContainsFunc(changes, deniesShorten) {
+	if older := c.Image().NodesBefore08(); len(older) > 0 && slices.ContainsFunc(changes, deniesShorten) { // COMPAT(0.7)
 		return fmt.Sprintf("deny:shorten needs gregor 0.8.0 or later on all nodes. Upgrade these nodes first: %v", older)
 	}
 	if len(changes) == 0 || c.opts.Call == nil {
@@ -80,7 +80,7 @@ func (c *Controller) nodesWithout(ctx context.Context, call rpc.Call[struct{}, b
 	}
 	calls.Wait()
 	for i, id := range ids {
-		if errors.Is(errs[i], rpc.ErrUnknownCall) {
+		if errors.Is(errs[i], rpc.ErrUnknownCall) { // COMPAT(0.6)
 			older = append(older, id)
 		}
 	}

@@ -155,7 +155,7 @@ func (r *routes) learn(a answer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.Copy(r.reported, a.status.Peers)
-	if a.status.ID == 0 { // 0.5.0 and earlier dial the stored addresses
+	if a.status.ID == 0 { // COMPAT(0.5): 0.5.0 and earlier dial the stored addresses
 		for _, m := range a.members {
 			r.reported[m.ID] = cmp.Or(m.PeerURLs...)
 		}

@@ -11,7 +11,7 @@ import (
 const (
 	// clusterHeader has etcd's id of a cluster, which is not Kafka's cluster id.
 	clusterHeader = "X-Etcd-Cluster-ID"
-	// statusHeader adds a memberStatus to etcd's response to /members. 0.5.0 and earlier do not send it.
+	// statusHeader adds a memberStatus to etcd's response to /members. 0.5.0 and earlier do not send it. COMPAT(0.5)
 	statusHeader = "Gregor-Status"
 	// probeParameter of /members names a member that the server is to try to reach.
 	probeParameter = "probe"

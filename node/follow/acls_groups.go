@@ -15,7 +15,7 @@ func isForGroup(a metadata.ACL) bool { return strings.HasPrefix(a.Principal, use
 
 // ignoresGroups reports whether this broker accepts OAuth tokens without applying the ACLs of their groups.
 func (s *Service) ignoresGroups() bool {
-	return slices.Contains(s.o.GroupsClaims, "") || len(s.o.GroupsClaims) > 0 && len(s.o.Cluster.Image().NodesBefore08()) > 0
+	return slices.Contains(s.o.GroupsClaims, "") || len(s.o.GroupsClaims) > 0 && len(s.o.Cluster.Image().NodesBefore08()) > 0 // COMPAT(0.7)
 }
 
 // groupsClaims returns the distinct claims from which this broker reads groups.

@@ -256,7 +256,7 @@ func (s *Service) Change(ctx context.Context, name string, c Change) error {
 	if err := meanwhile(decided(s.o.Cluster.ChangeLink(ctx, next, nil))); err != nil {
 		return err
 	}
-	// A controller of version 0.3.0 drops these fields without an error.
+	// A controller of version 0.3.0 drops these fields without an error. COMPAT(0.3)
 	if now := s.o.Cluster.Image().Link(); c.Acknowledge && now != nil && now.Acknowledgements < next.Acknowledgements {
 		return refuse(kerr.PolicyViolation, "The controller's version cannot store an acknowledgement. Upgrade all nodes first.")
 	}

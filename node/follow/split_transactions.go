@@ -91,7 +91,7 @@ func abortedAt(ctx context.Context, part *replication.Partition, led replication
 	return got.Aborted, err
 }
 
-// askSplit returns nil if the leader cannot tell, as in version 0.4.
+// askSplit returns nil if the leader cannot tell, as in version 0.4. COMPAT(0.4)
 func (s *Service) askSplit(ctx context.Context, q splitQuestion) (*splitTransactions, error) {
 	img := s.o.Cluster.Image()
 	t := img.TopicByID(q.Topic)

@@ -61,7 +61,7 @@ func Partition(img *metadata.Image, k share.Key) int32 {
 func (p *Persister) Create(ctx context.Context, k share.Key, start int64) error {
 	err := p.initialize(ctx, k, 0, start, condition(nil))
 	if errors.Is(err, kerr.FencedStateEpoch) {
-		return nil // how an earlier release says that the state exists and was reset
+		return nil // COMPAT(0.3): how an earlier release says that the state exists and was reset
 	}
 	return err
 }

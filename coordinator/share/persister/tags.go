@@ -93,7 +93,7 @@ func SummaryTags(request kmsg.Tags, summary *share.Summary) kmsg.Tags {
 	return condition(binary.BigEndian.AppendUint64(nil, summary.Claim))
 }
 
-// claimOf reads what [SummaryTags] wrote. It returns 0 for the response of an earlier release.
+// claimOf reads what [SummaryTags] wrote. It returns 0 for the response of an earlier release. COMPAT(0.3)
 func claimOf(tags *kmsg.Tags) uint64 {
 	if b, _ := conditionOf(tags); len(b) >= 8 {
 		return binary.BigEndian.Uint64(b)

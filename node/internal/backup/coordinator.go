@@ -339,7 +339,7 @@ func (t *term) prepareAll(ctx context.Context, name string, hadRecords bool) (re
 		t.o.Log.Warn().Msg("records are still backed up, although no running broker sets remote.backup.enable; " +
 			"set remote.backup.enable=false on all brokers to end the backup, or true to keep it")
 	}
-	if errors.Is(err, rpc.ErrUnknownCall) {
+	if errors.Is(err, rpc.ErrUnknownCall) { // COMPAT(0.3)
 		err = fmt.Errorf("a broker has no remote.storage.url, or runs an older version: %w", err)
 	}
 	if err != nil && ctx.Err() == nil {
@@ -370,7 +370,7 @@ func (t *term) bundleAll(ctx context.Context, name string, ready map[int32]answe
 		// The bundles from before a take-over are not verified.
 		q.Verified = max(t.o.Cluster.Image().Backup().OwnFrom, t.intactFrom.Load())
 		q.Floor = max(t.previous.floor(), q.Verified)
-		// A broker of release 0.4.0 would drop the earlier spans of a cut when it became the coordinator.
+		// A broker of release 0.4.0 would drop the earlier spans of a cut when it became the coordinator. COMPAT(0.4)
 		if !slices.ContainsFunc(slices.Collect(maps.Values(ready)), func(a answer) bool { return !a.Spans }) {
 			q.Previous = t.previous.Name
 		}

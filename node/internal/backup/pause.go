@@ -66,7 +66,7 @@ func (s *Service) confirm(ctx context.Context, q pauseQuestion) error {
 		}
 	}
 	_, err := pauseCall.AskEach(ctx, s.o.Calls, questions)
-	if errors.Is(err, rpc.ErrUnknownCall) {
+	if errors.Is(err, rpc.ErrUnknownCall) { // COMPAT(0.5)
 		return fmt.Errorf("a broker has no remote.storage.url, or runs a version before 0.6: %w", err)
 	}
 	return err

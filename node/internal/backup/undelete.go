@@ -226,7 +226,7 @@ func describeUndelete(img *metadata.Image, p *Point, req UndeleteRequest, lives 
 			lacking += max(c.Latest-c.End, 0)
 		}
 		done.Missing = []string{"remote.backup.enable was not set, so the restore point lacks the records that were not tiered yet"}
-		if lacking > 0 { // a restore point of release 0.4.0 does not know the log ends
+		if lacking > 0 { // COMPAT(0.4): a restore point of release 0.4.0 does not know the log ends
 			done.Missing[0] += fmt.Sprintf(" (%d offsets)", lacking)
 		}
 	}
@@ -304,6 +304,7 @@ func suspendRetention(configs map[string]*string, old config.TopicConfig) *int64
 }
 
 // allUpgraded says that no broker is known to run release 0.4. The replicas must be equal, so all brokers build as that release does otherwise.
+// COMPAT(0.4)
 func (s *Service) allUpgraded(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -336,7 +337,7 @@ func (s *Service) awaitBuilds(ctx context.Context, order buildOrder) (map[int32]
 			}
 		}
 		done, err := order.call().AskEach(ctx, s.o.Calls, orders)
-		if errors.Is(err, rpc.ErrUnknownCall) {
+		if errors.Is(err, rpc.ErrUnknownCall) { // COMPAT(0.4)
 			return nil, fmt.Errorf("this undelete needs all brokers to be upgraded: %w", err)
 		}
 		if rpc.AllAre(err, rpc.ErrNoResponse) && s.awaitInactive(ctx, epochs) {

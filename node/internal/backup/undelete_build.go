@@ -18,6 +18,7 @@ import (
 var (
 	undeleteCall = rpc.DefineAs[buildQuestion, bool](rpc.WrappedResult, "undelete")
 	// undeleteSkippingCall carries the orders with the fields that a broker of release 0.4 would ignore. That broker would build another log.
+	// COMPAT(0.4)
 	undeleteSkippingCall = rpc.DefineAs[buildQuestion, bool](rpc.WrappedResult, "undeleteSkipping")
 	// cancelBuildCall ends the lease of the build for a new topic.
 	cancelBuildCall = rpc.Define[metadata.ID, struct{}]("undeleteCancel")

@@ -82,7 +82,7 @@ func (b *Balancer) reach(ctx context.Context, r reachRequest) reachResponse {
 	return reachResponse{Failed: !b.allReach(ctx, peers, func(int32) []int32 { return nil })}
 }
 
-// allReach says whether all of some brokers respond and reach their peers. Of a broker of version 0.4, any response has to do.
+// allReach says whether all of some brokers respond and reach their peers. Of a broker of version 0.4, any response has to do. COMPAT(0.4)
 func (b *Balancer) allReach(ctx context.Context, brokers []int32, peersOf func(int32) []int32) bool {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()

@@ -107,7 +107,7 @@ func (b *Balancer) sendOnce(ctx context.Context, c command) (r response, err err
 	ctx, stop := rpc.While(ctx, b.Cluster.Await, func(img *metadata.Image) bool { return img.ControllerID() == id })
 	defer stop()
 	switch r, err = commandCall.Ask(ctx, b.Calls, id, c); {
-	case rpc.AllAre(err, rpc.ErrUnknownCall):
+	case rpc.AllAre(err, rpc.ErrUnknownCall): // COMPAT(0.3)
 		err = rpc.Errorf(kerr.UnsupportedVersion, "the controller, node %d, is not upgraded yet, and its version has no balancer", id)
 	case rpc.AllAre(err, rpc.ErrNoResponse, rpc.ErrUnknownCall):
 		err = fmt.Errorf("ask the controller, node %d: %w", id, err)

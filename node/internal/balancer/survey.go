@@ -40,7 +40,7 @@ type Report struct {
 	// Logs has the partition, the size and the end offset of some logs, by topic id. Partitions that are being reassigned are always there.
 	Logs map[string][][3]int64 `json:"logs,omitempty"`
 	// Joining has the partition and the index in Disks of each log that a reassignment is adding, by topic id. Version 0.4 reports
-	// neither this nor FailedDirs.
+	// neither this nor FailedDirs. COMPAT(0.4)
 	Joining map[string][][2]int `json:"joining,omitempty"`
 	// FailedDirs counts the log directories that are offline.
 	FailedDirs int `json:"failedDirs,omitempty"`
@@ -50,7 +50,7 @@ type Report struct {
 	Behind   map[string][][3]int64 `json:"behind,omitempty"`
 	Promised map[int]int64         `json:"promised,omitempty"`
 	// DirExcess is how many bytes should leave a log directory above the high mark that the broker cannot relieve by itself, and
-	// InHighDir has the partitions in that directory, by topic id. Version 0.4 reports none of the fields from Behind on.
+	// InHighDir has the partitions in that directory, by topic id. Version 0.4 reports none of the fields from Behind on. COMPAT(0.4)
 	DirExcess int64            `json:"dirExcess,omitempty"`
 	InHighDir map[string][]int `json:"inHighDir,omitempty"`
 	// Throttle is the broker's balancer.throttle.bytes.per.second.
@@ -91,7 +91,7 @@ func (d Disk) limit(highPercent int, reason balance.Reason) int {
 // maxCapacity keeps sums of disks from overflowing. Elastic file systems report 8 EiB.
 const maxCapacity = 1 << 50
 
-// bounded returns the disk with at most maxCapacity. Version 0.4 reports negative free space for the largest volumes.
+// bounded returns the disk with at most maxCapacity. Version 0.4 reports negative free space for the largest volumes. COMPAT(0.4)
 func (d Disk) bounded() Disk {
 	if d.Capacity > maxCapacity {
 		used := min(d.Capacity-d.Free, maxCapacity)
@@ -217,7 +217,7 @@ func (s *survey) take(img *metadata.Image, answers map[int32]answer, now time.Ti
 	for _, b := range img.Brokers() {
 		switch a, answered := answers[b.ID]; {
 		case !isUp(b):
-		case errors.Is(a.err, rpc.ErrUnknownCall):
+		case errors.Is(a.err, rpc.ErrUnknownCall): // COMPAT(0.3)
 			s.old = append(s.old, b.ID)
 		case !answered || a.err != nil:
 			s.silent = append(s.silent, b.ID)

@@ -106,7 +106,7 @@ func (m *Monitor) newsFor(img *metadata.Image, other identity) news {
 	return n
 }
 
-// exchange sends a heartbeat. A node of an earlier version, or one that refuses the call, has responded too.
+// exchange sends a heartbeat. A node of an earlier version, or one that refuses the call, has responded too. COMPAT(0.3)
 func (m *Monitor) exchange(ctx context.Context, h heartbeat) (r heartbeatResponse, responded bool) {
 	r, err := heartbeatCall.Ask(ctx, m.o.Calls, h.To.ID, h)
 	var refusal *kerr.Error

@@ -198,7 +198,7 @@ func (r *Reconciler) resolve(ctx context.Context, img *metadata.Image, q *inquir
 }
 
 // askCoordinators confirms what a broker finds current without waiting for the other brokers. canTell is false
-// if a producer that nobody knows may still have a coordinator: one of an older release, or one without its topic.
+// if a producer that nobody knows may still have a coordinator: one of an older release, or one without its topic. COMPAT(0.3)
 func (r *Reconciler) askCoordinators(ctx context.Context, img *metadata.Image, q *inquiry) (all examined, canTell bool) {
 	ctx, cancel := context.WithTimeout(ctx, 4*examineTimeout)
 	defer cancel()

@@ -268,9 +268,9 @@ func (s *calls) here(ctx context.Context, c *call) (reply, error) {
 	s.settle(ctx)
 	s.protectIDs(ctx)
 	others, outdated := s.otherPartitions(ctx)
-	uncertain := outdated != nil && !errors.Is(outdated, kerr.InvalidRequest) // An older release rejects requests for other partitions.
+	uncertain := outdated != nil && !errors.Is(outdated, kerr.InvalidRequest) // COMPAT(0.4): an older release rejects requests for other partitions.
 	c = new(*c)
-	c.keepsMaps = s.Image().LegacyCompaction() // No broker of 0.4.0 can join once that feature is raised.
+	c.keepsMaps = s.Image().LegacyCompaction() // COMPAT(0.4): no broker of 0.4.0 can join once that feature is raised.
 	if uncertain && errors.Is(outdated, errNoCopy) {
 		c.incomplete = outdated
 	}

@@ -21,9 +21,9 @@ var forwardCall = rpc.DefineAs[envelope, enveloped](rpc.Flat, CallName)
 type envelope struct {
 	Args *call `json:"args"`
 	// CheckedArgs replaces Args for a call that only ACLs of subjects allow. A broker of version 0.3.0 would
-	// ignore call.Client and serve all subjects. It rejects an envelope without Args.
+	// ignore call.Client and serve all subjects. It rejects an envelope without Args. COMPAT(0.3)
 	CheckedArgs *call `json:"checkedArgs,omitempty"`
-	// Other replaces Args in a request to the leader of another partition than 0. Releases up to 0.4.0 reject it.
+	// Other replaces Args in a request to the leader of another partition than 0. Releases up to 0.4.0 reject it. COMPAT(0.4)
 	Other *partitionRequest `json:"other,omitempty"`
 }
 
@@ -38,7 +38,7 @@ func (s *calls) there(ctx context.Context, leader int32, c *call) (reply, error)
 	}
 	out, err := forwardCall.Ask(ctx, s.router, leader, m)
 	switch {
-	case errors.Is(err, rpc.ErrUnknownCall):
+	case errors.Is(err, rpc.ErrUnknownCall): // COMPAT(0.1)
 		return failed(&registry.Error{Code: 50003, Message: fmt.Sprintf("broker %d leads the schema registry and is of a release without one", leader)}), nil
 	case errors.Is(err, kerr.InvalidRequest) && c.bySubjectOnly:
 		return failed(&registry.Error{Code: 50003, Message: fmt.Sprintf("broker %d leads the schema registry and does not know ACLs of subjects: upgrade that broker", leader)}), nil

@@ -73,7 +73,7 @@ func TestOrdinaryRequestsDoNotWaitForMemory(t *testing.T) {
 
 // working returns a connection in the middle of a request.
 func working(s *Server, key kmsg.Key) *conn {
-	c := &conn{s: s, request: handler.NewRequest(), ownCtx: s.ctx}
+	c := &conn{s: s, request: new(handler.Request), ownCtx: s.ctx}
 	c.request.Header.Key = int16(key)
 	return c
 }

@@ -29,6 +29,8 @@ func (i *Image) BrokersUse(listener string, asking int32) bool {
 }
 
 // BrokersGoBy reports whether BrokersGoingBy lists any.
+//
+// Deprecated: use BrokersGoingBy.
 func (i *Image) BrokersGoBy(name string) bool { return len(i.BrokersGoingBy(name)) > 0 }
 
 // BrokersGoingBy lists the registered brokers that are no controllers and show a distinguished name to

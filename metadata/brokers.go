@@ -227,6 +227,8 @@ func Bury(img *Image, id int32) []Change {
 // controller. The create revision of the controller's key, which is the revision of
 // the transaction, is the controller's fence. address is where the node serves requests of
 // other nodes; empty means the address in its broker registration.
+//
+// Deprecated: use Candidate.Elect.
 func Elect(img *Image, id int32, incarnation ID, address string, lease LeaseID) []Change {
 	return Candidate{ID: id, Incarnation: incarnation, Address: address}.Elect(img, lease)
 }
@@ -255,7 +257,14 @@ func (c Candidate) Elect(img *Image, lease LeaseID) []Change {
 	}
 }
 
-// Decree builds a fenced write: the transaction by which a controller makes changes that it
+// Decree is NumberedDecree with the next number.
+//
+// Deprecated: use NumberedDecree.
+func Decree(img *Image, fence, last int64, guards []Compare, changes []Change) Txn {
+	return NumberedDecree(img, fence, last, img.DecreeCount()+1, guards, changes)
+}
+
+// NumberedDecree builds a fenced write: the transaction by which a controller makes changes that it
 // decided on img. In addition to the comparisons of TxnOf, the transaction compares two keys:
 //
 //   - the controller's key must be the key of this controller's election, fence, so that a
@@ -267,12 +276,8 @@ func (c Candidate) Elect(img *Image, lease LeaseID) []Change {
 // So the fenced writes of a cluster form a chain. A write whose response was lost is either in the
 // image on which the next write is decided, or will never take effect. A decision needs this guarantee
 // for what it concludes from keys that it does not write, such as that no topic names a partition.
-func Decree(img *Image, fence, last int64, guards []Compare, changes []Change) Txn {
-	return NumberedDecree(img, fence, last, img.DecreeCount()+1, guards, changes)
-}
-
-// NumberedDecree is a Decree with a given number. A decision that takes several decrees numbers
-// them itself, because img shows none of them.
+//
+// A decision that takes several fenced writes numbers them itself, because img shows none of them.
 func NumberedDecree(img *Image, fence, last, number int64, guards []Compare, changes []Change) Txn {
 	count := Change{Op: putDecreeCount(number), Expect: Unchecked} // the chain guards it
 	link := Change{
@@ -346,6 +351,8 @@ func NextBrokerChanges(img *Image, awaited func(id int32) bool) []Plan {
 }
 
 // NextBrokerChange returns the first of NextBrokerChanges, or an empty plan.
+//
+// Deprecated: use NextBrokerChanges.
 func NextBrokerChange(img *Image) Plan {
 	if plans := NextBrokerChanges(img, nil); len(plans) > 0 {
 		return plans[0]

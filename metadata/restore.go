@@ -110,16 +110,20 @@ func (i *Image) DeletionPaused() bool {
 	return strings.EqualFold(strings.TrimSpace(i.Config(allBrokers())[deletionPausedKey]), "true")
 }
 
-// Restoration returns the writes that restore a backup into an empty store, ordered so that each
-// write can be a separate transaction. Without brokers, the restore waits for the brokers of the backup.
+// Restoration is RestorationFrom without a restore point.
 //
-// Revisions and producer ids continue from the time in microseconds. No cluster uses them up faster,
-// and a backup that is restored twice does not issue the same revisions or ids twice.
+// Deprecated: use RestorationFrom.
 func Restoration(backup []KV, revision int64, node int32, brokers []int32, now time.Time) (Restore, []Op, error) {
 	return RestorationFrom(RestoreSource{}, backup, revision, node, brokers, now)
 }
 
-// RestorationFrom is Restoration for the metadata of a restore point.
+// RestorationFrom returns the writes that restore a backup into an empty store, ordered so that each
+// write can be a separate transaction. Without brokers, the restore waits for the brokers of the backup.
+//
+// Revisions and producer ids continue from the time in microseconds. No cluster uses them up faster,
+// and a backup that is restored twice does not issue the same revisions or ids twice.
+//
+// source is zero unless the metadata comes from a restore point.
 func RestorationFrom(source RestoreSource, backup []KV, revision int64, node int32, brokers []int32, now time.Time) (Restore, []Op, error) {
 	img, err := FromKVs(backup, revision)
 	if err != nil {

@@ -150,14 +150,18 @@ type ScramResult struct {
 	Message string
 }
 
-// AlterScram decides on changes of credentials (KIP-554). Each user may be named
-// once in a request and gets one result, which reports the first error found.
-// Errors and messages are Kafka's.
+// AlterScram is AlterScramExcept without exceptions.
+//
+// Deprecated: use AlterScramExcept.
 func AlterScram(img *Image, deletions []ScramID, upsertions []ScramUpsertion) ([]ScramResult, []Plan) {
 	return AlterScramExcept(img, deletions, upsertions, nil)
 }
 
-// AlterScramExcept is AlterScram that rejects the changes of some users, because their files in users.dir would undo them.
+// AlterScramExcept decides on changes of credentials (KIP-554). Each user may be named
+// once in a request and gets one result, which reports the first error found.
+// Errors and messages are Kafka's.
+//
+// Changes of the users in undone are rejected, because their files in users.dir would undo them.
 func AlterScramExcept(img *Image, deletions []ScramID, upsertions []ScramUpsertion, undone map[string]bool) ([]ScramResult, []Plan) {
 	a := scramAlteration{img: img, at: map[string]int{}}
 	for _, id := range deletions {

@@ -13,6 +13,8 @@ func Sweep(img *Image, env *Env) []Change { return SweepOn(img, env) }
 func SweepOn(img *Image, env *Env, brokers ...int32) []Change { return sweep(img, env, true, brokers) }
 
 // CleanSweep is Sweep without the partitions that would get a leader by an unclean election.
+//
+// Deprecated: the controller no longer calls this function.
 func CleanSweep(img *Image, env *Env) []Change { return sweep(img, env, false, nil) }
 
 func sweep(img *Image, env *Env, unclean bool, brokers []int32) []Change {

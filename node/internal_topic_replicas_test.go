@@ -45,7 +45,8 @@ func TestCoordinatorTopicsGrow(t *testing.T) {
 			p := img.Topic(metadata.OffsetsTopic).Partitions[5]
 			return len(p.Replicas) == 1 && p.Leader == 11
 		})
-		if moves := metadata.Completion(c.Node(11).Image(), metadata.OffsetsTopic, 11, 3, rand.New(rand.NewPCG(1, 0))); len(moves) > 0 {
+		seen := c.Node(11).Image()
+		if moves := metadata.CompletionAmong(seen.Brokers(), seen.Topic(metadata.OffsetsTopic), 11, 3, rand.New(rand.NewPCG(1, 0))); len(moves) > 0 {
 			t.Errorf("would be undone: %v", moves)
 		}
 

@@ -46,7 +46,7 @@ type Restored struct {
 // RestoreMetadata restores the metadata of a stopped cluster from path, which can be anything that
 // ReadMetadataAt reads. The controller with this configuration becomes the only voter. brokers lists all
 // brokers that have records, and defaults to the brokers in the backup. The restore completes when these
-// brokers have started; see metadata.Restoration.
+// brokers have started; see metadata.RestorationFrom.
 func RestoreMetadata(ctx context.Context, v *config.Values, path string, brokers []int32) (Restored, error) {
 	return restore(ctx, v, brokers, origin{name: path, path: path})
 }

@@ -414,7 +414,8 @@ func (a Appended) NeedsConfirmation() bool {
 }
 
 // FollowersKeepUp reports whether each follower in the ISR has had the whole log within the given time.
-// The broker does not call this method, which remains for other programs.
+//
+// Deprecated: the broker no longer calls this method.
 func (a Appended) FollowersKeepUp(within time.Duration) bool {
 	p := a.p
 	p.role.RLock()

@@ -104,7 +104,8 @@ func (s *sim) turn(b *simBroker) {
 		return
 	}
 	img := s.images[b.seen-1]
-	if changes := metadata.Elect(img, b.id, b.incarnation, "", 1); changes != nil {
+	candidate := metadata.Candidate{ID: b.id, Incarnation: b.incarnation}
+	if changes := candidate.Elect(img, 1); changes != nil {
 		s.write(b, simTxn{Txn: metadata.TxnOf(nil, changes)}, true, func(bool) {})
 		return
 	}
@@ -126,7 +127,8 @@ func (s *sim) decided(img *metadata.Image, guards []metadata.Compare, changes []
 	if !s.faults.standbys {
 		return simTxn{Txn: metadata.TxnOf(guards, changes), image: img}
 	}
-	t := simTxn{Txn: metadata.Decree(img, img.ControllerFence(), 0, guards, changes), image: img, fence: img.ControllerFence()}
+	write := metadata.NumberedDecree(img, img.ControllerFence(), 0, img.DecreeCount()+1, guards, changes)
+	t := simTxn{Txn: write, image: img, fence: img.ControllerFence()}
 	switch {
 	case s.unfenced:
 		t.Txn = metadata.TxnOf(guards, changes)

@@ -14,6 +14,8 @@ import (
 // OlderThanDeleteRetention says that the log has records, and that the leader may have got the newest at least delete.retention.ms
 // ago. Only then can another replica's cleaner have removed a tombstone or a marker that follows this log's end and cancels one of
 // its records.
+//
+// Deprecated: compare AgeOfEndMs with delete.retention.ms.
 func (l *Log) OlderThanDeleteRetention(now time.Time) bool {
 	cfg := l.cfg.Load()
 	age, hasRecords := l.AgeOfEndMs(now, cfg.TimestampAfterMaxMs)

@@ -273,7 +273,7 @@ type alterScramArgs struct {
 	undone     map[string]bool           // see Options.UndoneByUsersDir
 }
 
-// AlterScram stores and deletes SCRAM credentials. See metadata.AlterScram.
+// AlterScram stores and deletes SCRAM credentials. See metadata.AlterScramExcept.
 func (c *Controller) AlterScram(ctx context.Context, deletions []metadata.ScramID, upsertions []metadata.ScramUpsertion) ([]metadata.ScramResult, error) {
 	return opAlterScram.do(ctx, c, alterScramArgs{Deletions: deletions, Upsertions: upsertions})
 }

@@ -191,7 +191,7 @@ func TestRestoreContinuesAboveEveryStamp(t *testing.T) {
 	const stamped = 1 << 40
 	for _, now := range []time.Time{time.Now(), time.Unix(0, 0)} {
 		store := memstore.New()
-		_, ops, err := metadata.Restoration(mustList(t, old), c.Image().Revision, 1, nil, now)
+		_, ops, err := metadata.RestorationFrom(metadata.RestoreSource{}, mustList(t, old), c.Image().Revision, 1, nil, now)
 		commitOps(t, store, ops...)
 		pending, readErr := metadata.ReadRestore(mustList(t, store))
 		if now.Unix() == 0 { // with a right clock, nodes that take no part are covered too

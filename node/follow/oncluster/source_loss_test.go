@@ -74,7 +74,7 @@ func TestStandbyOutlivesARestoredSource(t *testing.T) {
 		f.addACLs(f.source, allowing("User:ANONYMOUS", kadm.OpAll).Topics("orders"))
 		f.add(follow.AddRequest{})
 		f.reaches("orders", 1)
-		_, ops, err := metadata.Restoration(kvs, revision, f.source.ID(), nil, time.Now())
+		_, ops, err := metadata.RestorationFrom(metadata.RestoreSource{}, kvs, revision, f.source.ID(), nil, time.Now())
 		f.must(err)
 		for _, txn := range metadata.Batches(ops, restored.Limits(), metadata.Unformed()) {
 			_, err := restored.Txn(f.ctx, txn)
@@ -99,7 +99,7 @@ func (f *following) restorePoint(restart func(node.Options), store *memstore.Sto
 	f.must(err)
 	files, restored := disk.KillClone(), memstore.New()
 	return func() {
-		_, ops, err := metadata.Restoration(kvs, revision, f.source.ID(), nil, time.Now())
+		_, ops, err := metadata.RestorationFrom(metadata.RestoreSource{}, kvs, revision, f.source.ID(), nil, time.Now())
 		f.must(err)
 		for _, txn := range metadata.Batches(ops, restored.Limits(), metadata.Unformed()) {
 			_, err := restored.Txn(f.ctx, txn)

@@ -434,7 +434,7 @@ func (w *world) newID() metadata.ID {
 func (w *world) elect(id int32) {
 	w.change(func() {
 		w.commit(metadata.Bury(w.img, w.img.ControllerID()))
-		w.commit(metadata.Elect(w.img, id, metadata.ID{}, "", 0))
+		w.commit(metadata.Candidate{ID: id}.Elect(w.img, 0))
 	})
 }
 

@@ -70,7 +70,8 @@ func (c *cluster) apply(changes []metadata.Change) {
 
 // decide makes the controller's changes to the brokers.
 func (c *cluster) decide() {
-	for plan := metadata.NextBrokerChange(c.Image()); !plan.Empty(); plan = metadata.NextBrokerChange(c.Image()) {
+	for plans := metadata.NextBrokerChanges(c.Image(), nil); len(plans) > 0; plans = metadata.NextBrokerChanges(c.Image(), nil) {
+		plan := plans[0]
 		c.apply(plan.Commit)
 	}
 }

@@ -104,7 +104,7 @@ func TestFetchVersions(t *testing.T) {
 	}
 	for kind, conn := range map[string]net.Conn{"tcp": c.Conn, "pipe": b.mem.dial(t)} {
 		c := newClient(t, conn)
-		for v := int16(4); v <= 18; v++ {
+		for v := int16(4); v <= b.h.API(kmsg.Fetch.Int16()).Max; v++ {
 			for isolation := range int8(2) {
 				r := fetchRequest(v)
 				r.IsolationLevel = isolation

@@ -19,7 +19,7 @@ func TestCurrentLeader(t *testing.T) {
 	b.register(2)
 	id := b.createTopicOn("there", 2)
 	c := b.dial()
-	for v := int16(9); v <= 13; v++ {
+	for v := int16(9); v <= b.h.API(kmsg.Produce.Int16()).Max; v++ {
 		resp := c.ask(addRecords(produceRequest(v, 1), "there", id, 0, records(protocol.BatchParams{}, 1, 10))).(*kmsg.ProduceResponse)
 		p := resp.Topics[0].Partitions[0]
 		if p.ErrorCode != kerr.NotLeaderForPartition.Code {
@@ -31,7 +31,7 @@ func TestCurrentLeader(t *testing.T) {
 			t.Errorf("produce v%d: leader %+v, brokers %+v", v, p.CurrentLeader, resp.Brokers)
 		}
 	}
-	for v := int16(12); v <= 18; v++ {
+	for v := int16(12); v <= b.h.API(kmsg.Fetch.Int16()).Max; v++ {
 		r := fetchRequest(v)
 		r.MaxWaitMillis = int32(time.Minute / time.Millisecond) // which it does not wait
 		addFetch(r, "there", id, 0, 0)

@@ -61,7 +61,7 @@ func TestProduceVersions(t *testing.T) {
 	id := b.createTopic("t", 1, nil)
 	c := b.dial()
 	offset := int64(0)
-	for v := int16(3); v <= 13; v++ {
+	for v := int16(3); v <= b.h.API(kmsg.Produce.Int16()).Max; v++ {
 		for _, acks := range []int16{1, -1} {
 			p := c.produce(v, acks, "t", id, 0, records(protocol.BatchParams{}, 3, 10))
 			if p.ErrorCode != 0 || p.BaseOffset != offset || p.LogAppendTime != -1 || p.ErrorMessage != nil || len(p.ErrorRecords) > 0 {

@@ -32,7 +32,7 @@ func genText(t *rapid.T) *string {
 
 func TestFetchResponseEncodesAsKmsg(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		v := rapid.Int16Range(4, 18).Draw(t, "version")
+		v := rapid.Int16Range(4, new(kmsg.FetchResponse).MaxVersion()).Draw(t, "version")
 		got, want := genFetchResponse(t, v)
 		w := protocol.AppendResponse(nil, 77, want)
 		if g := protocol.AppendResponse(nil, 77, got); !bytes.Equal(g, w) {

@@ -83,7 +83,7 @@ func TestWriteToTheLeaderOfBefore(t *testing.T) {
 	p := newPair(t)
 	p.createBoth("t", 2, nil)
 	p.move("t", 1)
-	for v := int16(10); v <= 13; v++ {
+	for v := int16(10); v <= new(kmsg.ProduceRequest).MaxVersion(); v++ {
 		req := p.writeTo("t", 1, 0, 1)
 		req.Topics[0].Partitions[1].Records = idempotentBatch(int32(v-10), 1)
 		resp := ask[*kmsg.ProduceResponse](p.first, req, v)

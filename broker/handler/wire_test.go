@@ -59,7 +59,7 @@ func genProduceRequest(t *rapid.T, version int16) *kmsg.ProduceRequest {
 func TestProduceDecodesAsKmsg(t *testing.T) {
 	var reused Request // as a connection does
 	rapid.Check(t, func(t *rapid.T) {
-		version := rapid.Int16Range(3, 13).Draw(t, "version")
+		version := rapid.Int16Range(3, newestVersion(kmsg.Produce)).Draw(t, "version")
 		body := genProduceRequest(t, version).AppendTo(nil)
 		compareDecode(t, &reused, 0, version, body, decodeProduce)
 	})
@@ -101,7 +101,7 @@ func genFetchRequest(t *rapid.T, version int16) *kmsg.FetchRequest {
 func TestFetchDecodesAsKmsg(t *testing.T) {
 	var reused Request
 	rapid.Check(t, func(t *rapid.T) {
-		version := rapid.Int16Range(4, 18).Draw(t, "version")
+		version := rapid.Int16Range(4, newestVersion(kmsg.Fetch)).Draw(t, "version")
 		body := genFetchRequest(t, version).AppendTo(nil)
 		compareDecode(t, &reused, 1, version, body, decodeFetch)
 	})
@@ -176,7 +176,7 @@ func clearTags(v reflect.Value) {
 }
 
 func FuzzDecodeProduce(f *testing.F) {
-	for v := int16(3); v <= 13; v++ {
+	for v := int16(3); v <= newestVersion(kmsg.Produce); v++ {
 		r := kmsg.NewPtrProduceRequest()
 		r.Version, r.Acks = v, 1
 		topic := kmsg.NewProduceRequestTopic()
@@ -191,7 +191,7 @@ func FuzzDecodeProduce(f *testing.F) {
 }
 
 func FuzzDecodeFetch(f *testing.F) {
-	for v := int16(4); v <= 18; v++ {
+	for v := int16(4); v <= newestVersion(kmsg.Fetch); v++ {
 		r := kmsg.NewPtrFetchRequest()
 		r.Version = v
 		topic := kmsg.NewFetchRequestTopic()
@@ -209,7 +209,7 @@ func FuzzDecodeFetch(f *testing.F) {
 func TestProduceResponseEncodesAsKmsg(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		i32, i64 := rapid.Int32(), rapid.Int64()
-		v := rapid.Int16Range(3, 13).Draw(t, "version")
+		v := rapid.Int16Range(3, newestVersion(kmsg.Produce)).Draw(t, "version")
 		var r produceResponse
 		r.Version, r.ThrottleMillis = v, i32.Draw(t, "throttle")
 		for range genCount.Draw(t, "topics") {
@@ -255,4 +255,14 @@ func TestSoftwareNames(t *testing.T) {
 			t.Errorf("%q: %v, want %v", name, got, want)
 		}
 	}
+}
+
+// newestVersion reads the table of APIs, so that the tests of the hand-written codecs cannot miss a new version.
+func newestVersion(key kmsg.Key) int16 {
+	for _, api := range apis() {
+		if api.Key == key.Int16() {
+			return api.Max
+		}
+	}
+	panic("the broker does not serve " + key.Name())
 }

@@ -68,7 +68,7 @@ func (s *Shard) joinConsumer(st *step, g *consumerGroup, r *joinRequest) error {
 		replaced = old
 	}
 	if old := g.staticMember(r.InstanceID); old != nil && isNew {
-		s.report(st, MemberReplaced, g.id, id, r.client, reasonReplaced(r.InstanceID, old.client))
+		s.reportReplaced(st, g.id, id, r.client, r.InstanceID, old.client)
 	}
 	was, err := s.admitClassic(st, g, id, isNew, r.InstanceID)
 	if err != nil {

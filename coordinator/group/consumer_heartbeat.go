@@ -55,7 +55,7 @@ func (s *Shard) consumerHeartbeat(st *step, req *kmsg.ConsumerGroupHeartbeatRequ
 		return nil, err
 	}
 	if former != nil && former.id != m.id {
-		s.report(st, MemberReplaced, g.id, m.id, c, reasonReplaced(req.InstanceID, former.client))
+		s.reportReplaced(st, g.id, m.id, c, req.InstanceID, former.client)
 	}
 	before, after := s.advance(st, g, m, updatedMember(m, req, c), owned, saidOwned)
 	s.cancelClassicTimers(st, g, after)

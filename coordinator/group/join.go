@@ -233,7 +233,7 @@ func (s *Shard) replaceStatic(st *step, g *classicGroup, m *member, id string, r
 	m.joining, m.syncing = 0, 0
 	st.cancelTimer(timerKey(timerSession, g.id, m.id))
 	g.replaceStatic(m, id)
-	s.report(st, MemberReplaced, g.id, id, r.client, reasonReplaced(m.instanceID, m.client))
+	s.reportReplaced(st, g.id, id, r.client, m.instanceID, m.client)
 	m.protocols = ps
 	m.rebalanceTimeoutMs, m.sessionTimeoutMs = r.RebalanceTimeoutMillis, r.SessionTimeoutMillis
 	m.client, m.presence = r.client, presence{}

@@ -20,6 +20,8 @@ type Change struct {
 	Members int
 	// Progress has the committed offsets of the member's partitions, for MemberEvicted and MemberCrashed. It may be nil.
 	Progress *Progress
+	// InstanceID is the group.instance.id, for MemberReplaced.
+	InstanceID string
 }
 
 // ChangeKind says what has happened, in the words of a group's history.
@@ -60,6 +62,16 @@ func (s *Shard) report(st *step, kind ChangeKind, group, member string, client C
 	if kind == MemberEvicted || kind == MemberCrashed {
 		c.Progress = s.memberProgress(group, member)
 	}
+	st.Effects = append(st.Effects, c)
+}
+
+// reportReplaced reports a static member that takes its instance id over from a former client.
+func (s *Shard) reportReplaced(st *step, group, member string, client Client, instanceID *string, former Client) {
+	if !s.cfg.ReportChanges {
+		return
+	}
+	c := Change{Kind: MemberReplaced, Group: group, Member: member, Client: client, InstanceID: reasonOr(instanceID, "")}
+	c.Reason = fmt.Sprintf("took over group.instance.id %s from %s at %s", c.InstanceID, former.ID, former.Host)
 	st.Effects = append(st.Effects, c)
 }
 
@@ -128,8 +140,4 @@ func reasonSlow(rebalanceTimeoutMs int32) string {
 // reasonLeft names both causes if the client names none, because a client sends the same request for both.
 func reasonLeft(given *string, rebalanceTimeoutMs int32) string {
 	return reasonOr(given, fmt.Sprintf("the consumer was closed, or did not poll within max.poll.interval.ms (%v)", milliseconds(rebalanceTimeoutMs)))
-}
-
-func reasonReplaced(instanceID *string, former Client) string {
-	return fmt.Sprintf("took over group.instance.id %s from %s at %s", reasonOr(instanceID, ""), former.ID, former.Host)
 }

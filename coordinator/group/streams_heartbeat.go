@@ -82,7 +82,7 @@ func (s *Shard) streamsHeartbeat(st *step, req *kmsg.StreamsGroupHeartbeatReques
 		if m.epoch != epochLeaveStatic {
 			s.report(st, MemberCrashed, g.id, m.id, m.client, reasonStaticRestarted)
 		}
-		s.report(st, MemberReplaced, g.id, req.MemberID, c, reasonReplaced(m.instanceID, m.client))
+		s.reportReplaced(st, g.id, req.MemberID, c, m.instanceID, m.client)
 		m = s.replaceStreamsMember(st, g, m, req.MemberID)
 	}
 	was := *m

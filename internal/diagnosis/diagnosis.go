@@ -140,6 +140,8 @@ type GroupEvent struct {
 	Host   string    `json:"host,omitempty"`
 	Reason string    `json:"reason,omitempty"`
 	Topic  string    `json:"topic,omitempty"`
+	// InstanceID is the group.instance.id of a static member that has replaced its predecessor.
+	InstanceID string `json:"instanceId,omitempty"`
 	// Members and DurationMs are set for a rebalance.
 	Members    int   `json:"members,omitempty"`
 	DurationMs int64 `json:"durationMs,omitempty"`

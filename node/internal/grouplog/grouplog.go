@@ -85,6 +85,7 @@ func (l *Log) Record(c group.Change) {
 	e := diagnosis.GroupEvent{
 		Time: l.now(), Event: string(c.Kind), Member: diagnosis.Clip(c.Member), Client: diagnosis.Clip(c.Client.ID),
 		Host: strings.TrimPrefix(c.Client.Host, "/"), Reason: diagnosis.Clip(c.Reason), Topic: c.Topic, Members: c.Members,
+		InstanceID: diagnosis.Clip(c.InstanceID),
 	}
 	if !l.keep(c, &e) {
 		return
@@ -154,7 +155,7 @@ func (h *history) add(e diagnosis.GroupEvent) {
 	}
 	h.events, h.bytes = append(h.events, e), groupOverhead+len(h.group)+h.deathBytes
 	for _, e := range h.events {
-		h.bytes += eventOverhead + len(e.Member) + len(e.Client) + len(e.Reason) + len(e.Topic)
+		h.bytes += eventOverhead + len(e.Member) + len(e.Client) + len(e.Reason) + len(e.Topic) + len(e.InstanceID)
 	}
 }
 

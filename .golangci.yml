@@ -88,6 +88,9 @@ linters:
       # Tests under synctest sleep in false time, and some play slow clients.
       - path: _test\.go
         linters: [forbidigo]
+      # These programs print reports, and play slow networks and pauses in real time.
+      - path: ^(bench|compat-tests)/
+        linters: [forbidigo]
       # Generators are programs of their own.
       - path: internal/gen/
         linters: [depguard, forbidigo]

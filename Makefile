@@ -60,10 +60,11 @@ export CGO_ENABLED := 0
 # No binary keeps its debug information. Without it, and with fewer garbage collections, compiling takes a third less CPU time.
 COMPILEFLAGS := -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
 export GOFLAGS  := $(strip $(filter-out $(COMPILEFLAGS),$(shell $(GO) env GOFLAGS)) $(COMPILEFLAGS))
+LINTMEMORY := GOGC=400 GOMEMLIMIT=4GiB
 # The linter and its hundreds of modules live in a module of their own.
-LINT     := GOGC=400 GOMEMLIMIT=4GiB $(GO) tool -modfile=internal/tools/go.mod golangci-lint
+LINT     := $(LINTMEMORY) $(GO) tool -modfile=internal/tools/go.mod golangci-lint
 
-.PHONY: run build size docs docs-serve sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-root test-long test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint fmt fuzz bench compat containers chart k8s chaos failover days matrix connect twin up down clean
+.PHONY: run build size docs docs-serve sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-root test-long test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint lint-changed fmt fuzz bench compat containers chart k8s chaos failover days matrix connect twin up down clean
 
 ## run: build gregor and start it on port 9092 with its data in ./data
 run: build
@@ -228,6 +229,20 @@ lint:
 	$(LINT) fmt --diff
 	$(GO) -C compat-tests vet ./...
 	GOOS=linux $(GO) -C bench vet ./...
+	@$(MAKE) --no-print-directory lint-changed
+
+# The code that compat-tests and bench had in 0.7.0 was written without the linter, so this commit stays when releases follow.
+# `go tool` would build the linter for GOOS, so the linter is called by its path.
+## lint-changed: golangci-lint on the lines of compat-tests and bench that have changed since 0.7.0; a part of lint
+lint-changed:
+	@if ! git cat-file -e '$(RELEASE_0_7_0)^{commit}' 2>/dev/null; then \
+		echo "Skipped golangci-lint in compat-tests and bench: it needs the git history back to $(RELEASE_0_7_0)."; \
+		exit 0; \
+	fi; \
+	linter=$$($(GO) tool -n -modfile=internal/tools/go.mod golangci-lint) || exit 1; \
+	for module in compat-tests bench; do \
+		(cd $$module && GOOS=linux $(LINTMEMORY) "$$linter" run --new-from-rev=$(RELEASE_0_7_0) ./...) || exit 1; \
+	done
 
 ## fmt: format all Go files as lint wants them
 fmt:

@@ -53,7 +53,7 @@ func runKcat(ctx context.Context, c *client, input io.ReadCloser, printed func(l
 	}
 	_ = input.Close() // Wait waits for the end of the input
 	if _ = cmd.Wait(); ctx.Err() != nil {
-		return nil
+		return nil //nolint:nilerr // kcat was told to stop
 	}
 	return fmt.Errorf("kcat ended (%s) after: %s", cmd.ProcessState, lastWarning)
 }

@@ -118,7 +118,7 @@ func (p *Player) newTrial(condition Condition, clients []Client) *trial {
 
 func (p *Player) play(ctx context.Context, t *trial, jvm probes.Probe) ([]judge.Cell, error) {
 	if ctx.Err() != nil {
-		return nil, nil // the caller knows of the interrupt
+		return nil, nil //nolint:nilerr // the caller knows of the interrupt
 	}
 	p.Report(t.Name + " begins")
 	cells, err := t.run(ctx, jvm)

@@ -129,6 +129,10 @@ func newACLDelete(f *flags) *cobra.Command {
 					}
 				}
 				acls, err = requests.RemoveACLs(ctx, admin, acls)
+				if err == nil && !confirmed && f.output != "json" { // the user has just seen the table
+					fmt.Fprintln(cmd.OutOrStdout(), counted(len(acls), "ACL"), "deleted")
+					return nil
+				}
 				return f.printACLs(cmd.OutOrStdout(), acls, err)
 			})
 		},

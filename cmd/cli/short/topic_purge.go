@@ -94,7 +94,10 @@ func (p *purge) run(ctx context.Context, admin *cli.Admin, topics []string, out 
 		why := explainFailedPurge(result.Err)
 		failed[why] = append(failed[why], result.TopicPartition)
 	}
-	if len(purged) > 0 {
+	switch {
+	case len(failed) == 0 && !p.confirmed && p.output != "json": // the user has just seen the table
+		fmt.Fprintln(out, counted(len(purged), "partition"), "purged")
+	case len(purged) > 0:
 		err = p.print(out, purged, purgeTable(purged))
 	}
 	for _, why := range sortedKeys(failed) {

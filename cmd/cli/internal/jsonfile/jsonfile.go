@@ -24,6 +24,14 @@ func Decode(text []byte, into any) error {
 	return err
 }
 
+// InvalidLine returns the line of the first syntax error, or 0 for valid JSON.
+func InvalidLine(text []byte) int {
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {
+		return lineBefore(text, syntax.Offset)
+	}
+	return 0
+}
+
 // lineBefore is the line of the last byte that the decoder has read.
 func lineBefore(text []byte, offset int64) int {
 	last := max(0, min(int(offset), len(text))-1)

@@ -88,8 +88,8 @@ func (r *Registry) WithReferenceHint(ctx context.Context, subject string, s sr.S
 	if _, err := r.parse(ctx, subject, s); !isUnreadable(err) {
 		return rejection
 	}
-	if err := syntaxError(s); err != nil {
-		return fmt.Errorf("%w\nThe file is not valid JSON: %w", rejection, err)
+	if line := invalidLine(s); line > 0 {
+		return fmt.Errorf("%w (line %d)", rejection, line)
 	}
 	hint := "If the schema refers to another schema, register that schema first, and add --reference NAME=SUBJECT"
 	if latest, err := r.Version(ctx, subject, Latest); err == nil && len(latest.References) > 0 {

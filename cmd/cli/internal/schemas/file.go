@@ -60,10 +60,10 @@ func typeOf(path string, text []byte) (string, error) {
 
 var stringOrComment = regexp.MustCompile(`(?s)"(?:[^"\\]|\\.)*"|//[^\n]*|/\*.*?\*/`)
 
-// syntaxError names the line at which a schema is not JSON. Avro's parser accepts comments, so they count as white space.
-func syntaxError(s sr.Schema) error {
+// invalidLine is the line at which a schema is not JSON, or 0. Avro's parser accepts comments, so they count as white space.
+func invalidLine(s sr.Schema) int {
 	if s.Type == sr.TypeProtobuf {
-		return nil
+		return 0
 	}
 	text := stringOrComment.ReplaceAllStringFunc(s.Schema, func(match string) string {
 		if match[0] == '"' || s.Type != sr.TypeAvro {
@@ -71,5 +71,5 @@ func syntaxError(s sr.Schema) error {
 		}
 		return " " + strings.Repeat("\n", strings.Count(match, "\n"))
 	})
-	return jsonfile.Decode([]byte(text), new(json.RawMessage))
+	return jsonfile.InvalidLine([]byte(text))
 }

@@ -31,10 +31,9 @@ func TestTypeOfAJSONFile(t *testing.T) {
 
 func TestSyntaxErrorHasALine(t *testing.T) {
 	const start = "/* a\ncomment */ {\"doc\": \"http://x\", // another\n"
-	if err := syntaxError(sr.Schema{Schema: start + `"type": "shop.Money"}`}); err != nil {
-		t.Error(err)
-	}
-	if err := syntaxError(sr.Schema{Schema: start + "}"}); err == nil || !strings.HasPrefix(err.Error(), "line 3: ") {
-		t.Error(err)
+	for end, want := range map[string]int{`"type": "shop.Money"}`: 0, "}": 3} {
+		if line := invalidLine(sr.Schema{Schema: start + end}); line != want {
+			t.Errorf("%s: line %d, want %d", end, line, want)
+		}
 	}
 }

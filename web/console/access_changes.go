@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/internal/aclcheck"
+	"github.com/gregor-broker/gregor/internal/notation"
 	"github.com/gregor-broker/gregor/internal/outcome"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -246,7 +247,7 @@ func setQuota(v *visit) (string, error) {
 	op, next := kmsg.AlterClientQuotasRequestEntryOp{Key: v.FormValue("key"), Remove: v.Form.Has("remove")}, "/ui/access?done=quota-removed"
 	if !op.Remove {
 		next = "/ui/access?done=quota-set"
-		if op.Value, err = strconv.ParseFloat(plainValue(op.Key, v.FormValue("value")), 64); err != nil || !(op.Value > 0) {
+		if op.Value, err = strconv.ParseFloat(notation.PlainValue(op.Key, v.FormValue("value")), 64); err != nil || !(op.Value > 0) {
 			return "", fmt.Errorf("“%s” is no number above 0.", v.trimmed("value"))
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/notation"
 	"github.com/gregor-broker/gregor/internal/outcome"
 	"github.com/gregor-broker/gregor/internal/topicrule"
 )
@@ -95,7 +96,7 @@ func amount(text, what string) (int32, error) {
 	if text = strings.TrimSpace(text); text == "" {
 		return -1, nil
 	}
-	n, err := parseNumber(text, 32)
+	n, err := notation.ParseNumber(text, 32)
 	if err != nil || n < 1 {
 		return 0, &failure{http.StatusBadRequest, "“" + text + "” is no number of " + what + "."}
 	}
@@ -124,7 +125,7 @@ func createTopic(v *visit) (string, error) {
 		}
 		c := kmsg.NewCreateTopicsRequestTopicConfig()
 		c.Name = strings.TrimSpace(key)
-		c.Value = new(plainValue(c.Name, value))
+		c.Value = new(notation.PlainValue(c.Name, value))
 		t.Configs = append(t.Configs, c)
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
@@ -227,7 +228,7 @@ func setSetting(v *visit) (string, error) {
 	key := v.FormValue("key")
 	var value *string
 	if v.FormValue("reset") == "" {
-		value = new(plainValue(key, v.FormValue("value")))
+		value = new(notation.PlainValue(key, v.FormValue("value")))
 	}
 	return topicURL(name, "/settings?done=set"), v.alterSetting(topicResource, name, key, value)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/notation"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -179,7 +180,7 @@ func TestPlainValue(t *testing.T) {
 		"some.list":       {"1,100": "", "1d": ""},
 	} {
 		for text, want := range values {
-			if got := plainValue(key, text); got != cmp.Or(want, text) {
+			if got := notation.PlainValue(key, text); got != cmp.Or(want, text) {
 				t.Errorf("%s=%s becomes %s", key, text, got)
 			}
 		}

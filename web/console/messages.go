@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/notation"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -222,7 +223,7 @@ func (v *visit) begin(all []partition, from string, back bool) (map[partition]in
 		past = 1 // A scan backwards reads what lies before its place.
 	}
 	found := map[partition]int64{}
-	offset, err := parseNumber(from, 64)
+	offset, err := notation.ParseNumber(from, 64)
 	if err == nil && offset < leastTimestamp {
 		for _, p := range all {
 			found[p] = offset + past
@@ -288,7 +289,7 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return time.UnixMilli(ms), nil
 	}
-	if d, ok := parseDuration(strings.TrimPrefix(text, "-")); ok {
+	if d, ok := notation.ParseDuration(strings.TrimPrefix(text, "-")); ok {
 		return now.Add(-d), nil
 	}
 	if t, ok := parseDate(text, now.Location()); ok {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/notation"
 	"github.com/gregor-broker/gregor/internal/offsetreset"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
@@ -169,7 +170,7 @@ var resetKinds = map[string]offsetreset.Kind{
 
 func (f resetForm) target(now time.Time) (offsetreset.Target, error) {
 	kind, ok := resetKinds[f.To]
-	n, numberErr := parseNumber(f.Value, 64)
+	n, numberErr := notation.ParseNumber(f.Value, 64)
 	now, zoneErr := inZone(now, f.Zone)
 	at, timeErr := parseTime(f.Value, now)
 	var err error

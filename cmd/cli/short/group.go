@@ -274,7 +274,7 @@ func newGroupLag(f *flags) *cobra.Command {
 						offset = strconv.FormatInt(*l.Offset, 10)
 					}
 					lines.add(l.Group, l.Topic, int64(l.Partition), offset, unless(l.Incomplete, l.End),
-						unless(l.Incomplete, upperBound(l.AtMost, l.Lag)), cmp.Or(l.Host, "-"), upperBound(l.AtMost, l.behind()))
+						unless(l.Incomplete, upperBound(l.AtMost, l.Lag)), cmp.Or(hostCell(cmd.OutOrStdout(), l.Host), "-"), upperBound(l.AtMost, l.behind()))
 				}
 				return f.print(cmd.OutOrStdout(), rows, lines)
 			})

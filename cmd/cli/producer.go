@@ -29,7 +29,7 @@ type Producer struct {
 	sized        sync.Once
 	// retention is 0 if it is unknown, or if the topic deletes no record for its timestamp.
 	retention time.Duration
-	deadlines deadlines
+	timeout   time.Duration
 	// unfinished counts the records whose callback has not returned, and finished signals that the count has reached 0. The client's
 	// Flush does not wait for a record that the client rejects at once, for example because of its topic's name.
 	unfinished atomic.Int64
@@ -54,11 +54,13 @@ func NewProducer(props Properties, topic string, dial func(opts ...kgo.Opt) (*kg
 	if err := cmp.Or(err, badLimit, badBatch, badTimeout); err != nil {
 		return nil, err
 	}
-	p := &Producer{topic: topic, deadlines: deadlines{timeout: timeout}, rejections: newRejections(), finished: make(chan struct{}, 1)}
+	p := &Producer{topic: topic, timeout: timeout, rejections: newRejections(), finished: make(chan struct{}, 1)}
 	p.batch.Store(int32(min(max(batch, smallestBatch), int64(whole))))
 	if p.largestBatch = p.batch.Load(); props["batch.size"] == "" {
 		p.largestBatch = min(bulkBatch, whole)
 	}
+	// A record waits for these pauses and retries of the client too. The constants are franz-go's defaults.
+	opts = append(opts, newResponseLimit(timeout), kgo.RetryTimeout(min(30*time.Second, timeout)), kgo.MetadataMinAge(min(5*time.Second, timeout/4)))
 	opts = slices.Clip(append(opts, p.rejections, kgo.DefaultProduceTopic(topic), kgo.MaxBufferedBytes(max(bufferedBytes, int(whole)))))
 	if p.alone, err = dial(append(opts, kgo.ProducerBatchMaxBytes(whole))...); err != nil {
 		return nil, err
@@ -72,7 +74,7 @@ func NewProducer(props Properties, topic string, dial func(opts ...kgo.Opt) (*kg
 // readSettings notes the retention, and keeps batches within the topic's max.message.bytes, because the client cannot split
 // one that was refused. If the broker does not tell, batch.size stays.
 func (p *Producer) readSettings(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, min(5*time.Second, p.deadlines.timeout))
+	ctx, cancel := context.WithTimeout(ctx, min(5*time.Second, p.timeout))
 	defer cancel()
 	// This creates the topic where the first record would.
 	req := kmsg.NewPtrMetadataRequest()
@@ -125,8 +127,8 @@ func (p *Producer) Send(ctx context.Context, r *kgo.Record, done func(*kgo.Recor
 	p.sized.Do(func() { p.readSettings(ctx) })
 	if batch := int(p.batch.Load()); sizeOf(r) <= batch && batch >= smallestBatch {
 		p.unfinished.Add(1)
-		p.client.Produce(p.deadlines.next(), r, func(r *kgo.Record, err error) {
-			done(r, p.rejections.explain(r, asTimeout(err)))
+		p.client.Produce(context.WithoutCancel(ctx), r, func(r *kgo.Record, err error) {
+			done(r, p.rejections.explain(r, err))
 			p.finishOne()
 		})
 		return
@@ -136,8 +138,8 @@ func (p *Producer) Send(ctx context.Context, r *kgo.Record, done func(*kgo.Recor
 		done(r, err)
 		return
 	}
-	err := p.alone.ProduceSync(p.deadlines.next(), r).FirstErr()
-	done(r, p.rejections.explain(r, asTimeout(err)))
+	err := p.alone.ProduceSync(context.WithoutCancel(ctx), r).FirstErr()
+	done(r, p.rejections.explain(r, err))
 }
 
 func (p *Producer) finishOne() {

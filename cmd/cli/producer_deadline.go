@@ -2,45 +2,75 @@ package cli
 
 import (
 	"context"
-	"errors"
+	"net"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/broker/secure"
 )
 
-// deadlines enforces delivery.timeout.ms while a request is in flight. franz-go checks its own timeout only between requests, so a broker
-// that hangs would hold a record for 20 s.
-type deadlines struct {
+// responseLimit ends a producer's wait for a response after delivery.timeout.ms. franz-go checks that timeout only between requests, so a
+// broker that hangs would hold a record for 20 s. A deadline for each record would also fail the records that wait in the buffer while
+// the broker works. responseLimit is an option for Session.Connect.
+type responseLimit struct {
+	kgo.Opt
 	timeout time.Duration
 
 	mu sync.Mutex
-	// current is shared by the records that are sent until renewAt, which saves a timer for each record.
-	current context.Context
-	renewAt time.Time
+	// throttledUntil extends the wait, because a broker reads nothing from a client that has exceeded its quota.
+	throttledUntil time.Time
 }
 
-// next returns a context that is canceled when a record that is sent now has timed out.
-func (d *deadlines) next() context.Context {
-	const (
-		shared = 100 * time.Millisecond
-		// grace lets franz-go's timeout come first, because its error can name the cause.
-		grace = 100 * time.Millisecond
-	)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if now := time.Now(); now.After(d.renewAt) {
-		ctx, cancel := context.WithCancel(context.Background())
-		time.AfterFunc(d.timeout+shared+grace, cancel)
-		d.current, d.renewAt = ctx, now.Add(shared)
-	}
-	return d.current
+func newResponseLimit(timeout time.Duration) *responseLimit {
+	l := &responseLimit{timeout: timeout}
+	l.Opt = kgo.WithHooks(l)
+	return l
 }
 
-// asTimeout names the error of a record whose deadline, or that of an earlier record of its partition, has passed.
-func asTimeout(err error) error {
-	if errors.Is(err, context.Canceled) {
-		return kgo.ErrRecordTimeout
+// OnBrokerThrottle implements kgo.HookBrokerThrottle.
+func (l *responseLimit) OnBrokerThrottle(_ kgo.BrokerMetadata, pause time.Duration, _ bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if until := time.Now().Add(pause); until.After(l.throttledUntil) {
+		l.throttledUntil = until
 	}
-	return err
+}
+
+func (l *responseLimit) deadline() time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Now().Add(max(0, time.Until(l.throttledUntil))).Add(l.timeout)
+}
+
+// limitResponses returns dial itself, unless the options are those of a Producer.
+func limitResponses(dial secure.DialFunc, opts []kgo.Opt) secure.DialFunc {
+	for _, opt := range opts {
+		if limit, ok := opt.(*responseLimit); ok {
+			return func(ctx context.Context, network, address string) (net.Conn, error) {
+				ctx, cancel := context.WithDeadline(ctx, limit.deadline())
+				defer cancel()
+				conn, err := dial(ctx, network, address)
+				if err != nil {
+					return nil, err
+				}
+				return &limitedConn{conn, limit}, nil
+			}
+		}
+	}
+	return dial
+}
+
+type limitedConn struct {
+	net.Conn
+	limit *responseLimit
+}
+
+// SetReadDeadline shortens the deadline that franz-go sets before it reads each response.
+func (c *limitedConn) SetReadDeadline(deadline time.Time) error {
+	if latest := c.limit.deadline(); deadline.After(latest) {
+		deadline = latest
+	}
+	return c.Conn.SetReadDeadline(deadline)
 }

@@ -80,7 +80,7 @@ func (s *Session) securityOptions(ctx context.Context, props Properties, others 
 		props["security.protocol"] = strings.Replace(strings.ToUpper(props["security.protocol"]), "SASL_", "", 1)
 	}
 	dial, err := secure.ClientDialer(props, (&net.Dialer{Timeout: connectTime}).DialContext)
-	return append(opts, kgo.Dialer(watchRejections(dial, others))), err
+	return append(opts, kgo.Dialer(watchRejections(limitResponses(dial, others), others))), err
 }
 
 // warningMechanism warns once for each outage of the provider, because kgo retries in silence.

@@ -39,9 +39,12 @@ func newACLCreate(f *flags) *cobra.Command {
 		SuggestFor: []string{"add", "grant", "allow", "deny"},
 		Short:      "Allow or deny operations on resources",
 		Example: `  gregor acl create shop --producer --topic orders
-  gregor acl create billing --consumer --topic 'orders.*' --group billing
+  gregor acl create billing --consumer --topic 'orders-*' --group billing
   gregor acl create Group:interns --deny --operation read --topic salaries`,
 		Args: func(_ *cobra.Command, args []string) error {
+			if strings.HasPrefix(f.clusterName, "-") {
+				return errors.New("--cluster takes a name from gregor cluster list; the cluster as a resource is --on-cluster")
+			}
 			if len(args) != 1 { // further names may be files that the shell has put in place of a *
 				return errors.New("name one principal, such as alice; repeat --topic for each topic, and put a * in quotes")
 			}
@@ -66,7 +69,9 @@ func newACLCreate(f *flags) *cobra.Command {
 				if a.role.Consumer && len(a.groups) == 0 {
 					fmt.Fprintln(f.session.Err, "warning: a consumer in a consumer group also needs an ACL for that group (--group)")
 				}
-				if !dryRun {
+				if dryRun {
+					defer f.noteDryRun()
+				} else {
 					acls, err = requests.AddACLs(ctx, admin, acls)
 				}
 				return f.printACLs(cmd.OutOrStdout(), acls, err)
@@ -84,7 +89,7 @@ func newACLList(f *flags) *cobra.Command {
 		Use:        "list [PRINCIPAL...]",
 		SuggestFor: []string{"ls", "describe"},
 		Short:      "List the ACLs that apply to principals or resources, including wildcards and prefixes",
-		Example:    "  gregor acl list\n  gregor acl list billing\n  gregor acl list --topic orders.eu",
+		Example:    "  gregor acl list\n  gregor acl list billing\n  gregor acl list --topic orders-eu",
 		RunE: func(cmd *cobra.Command, principals []string) error {
 			if err := a.parse(cmd, principals); err != nil {
 				return err
@@ -120,6 +125,9 @@ func newACLDelete(f *flags) *cobra.Command {
 			}
 			return f.admin(cmd, func(ctx context.Context, admin *cli.Admin) error {
 				acls, err := f.aclsToDelete(ctx, admin, &a)
+				if dryRun {
+					defer f.noteDryRun()
+				}
 				if err != nil || dryRun {
 					return f.printACLs(cmd.OutOrStdout(), acls, err)
 				}
@@ -129,8 +137,8 @@ func newACLDelete(f *flags) *cobra.Command {
 					}
 				}
 				acls, err = requests.RemoveACLs(ctx, admin, acls)
+				defer fmt.Fprintln(f.session.Err, counted(len(acls), "ACL"), "deleted")
 				if err == nil && !confirmed && f.output != "json" { // the user has just seen the table
-					fmt.Fprintln(cmd.OutOrStdout(), counted(len(acls), "ACL"), "deleted")
 					return nil
 				}
 				return f.printACLs(cmd.OutOrStdout(), acls, err)
@@ -139,6 +147,7 @@ func newACLDelete(f *flags) *cobra.Command {
 	}
 	a.addAllFlags(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the ACLs")
+	cmd.Flags().BoolVar(&a.literal, "literal", false, "a * at the end is part of the name, as in the ACLs that the list marks as literal")
 	cmd.Flags().BoolVarP(&confirmed, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }

@@ -16,7 +16,7 @@ import (
 // aclFlags describe the ACLs to create, or select existing ACLs.
 type aclFlags struct {
 	topics, groups, transactionalIDs []string
-	onCluster, deny                  bool
+	onCluster, deny, literal         bool
 	operationNames, hosts            []string
 	role                             requests.Role
 
@@ -26,33 +26,39 @@ type aclFlags struct {
 	operations []kmsg.ACLOperation
 }
 
-// aclResource is a resource as users write it: a prefix ends with *.
 type aclResource struct {
-	kind kmsg.ACLResourceType
-	name string
+	kind    kmsg.ACLResourceType
+	name    string
+	pattern kmsg.ACLResourcePatternType
 }
 
 func resourceOf(acl requests.ACL) aclResource {
-	if acl.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed {
-		return aclResource{acl.ResourceType, acl.ResourceName + "*"}
-	}
-	return aclResource{acl.ResourceType, acl.ResourceName}
-}
-
-func (r aclResource) pattern() (string, kmsg.ACLResourcePatternType) {
-	if prefix, ok := strings.CutSuffix(r.name, "*"); ok && prefix != "" {
-		return prefix, kmsg.ACLResourcePatternTypePrefixed
-	}
-	return r.name, kmsg.ACLResourcePatternTypeLiteral
+	return aclResource{acl.ResourceType, acl.ResourceName, acl.ResourcePatternType}
 }
 
 func (r aclResource) covers(other aclResource) bool {
-	prefix, isPattern := strings.CutSuffix(r.name, "*")
-	return r == other || r.kind == other.kind && isPattern && strings.HasPrefix(other.name, prefix)
+	if r.pattern == kmsg.ACLResourcePatternTypePrefixed {
+		return r.kind == other.kind && strings.HasPrefix(other.name, r.name)
+	}
+	return r == other || r.kind == other.kind && r.name == "*"
+}
+
+// checkWildcards rejects regular expressions and lists, with which a DENY would protect nothing.
+func (r aclResource) checkWildcards() error {
+	isPrefix := r.pattern == kmsg.ACLResourcePatternTypePrefixed
+	switch {
+	case isPrefix && r.name == ".":
+		return errors.New("'.*' is no regular expression here, but the names that begin with a dot; write '*' for all names")
+	case strings.Contains(r.name, "*") && (isPrefix || r.name != "*"):
+		return fmt.Errorf("%s: a * stands alone, or at the end of a prefix", r.name)
+	case r.kind == kmsg.ACLResourceTypeTopic && strings.Contains(r.name, ","):
+		return fmt.Errorf("--topic %s: repeat the option for each topic", r.name)
+	}
+	return nil
 }
 
 func (a *aclFlags) addResourceFlags(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVarP(&a.topics, "topic", "t", nil, "a topic, a prefix such as 'orders.*', or '*' for all; may be repeated")
+	cmd.Flags().StringArrayVarP(&a.topics, "topic", "t", nil, "a topic, a prefix such as 'orders-*', or '*' for all; may be repeated")
 	cmd.Flags().StringArrayVarP(&a.groups, "group", "g", nil, "a consumer group, in any form of --topic")
 	cmd.Flags().StringArrayVar(&a.transactionalIDs, "transactional-id", nil, "a transactional id, in any form of --topic")
 	cmd.Flags().BoolVar(&a.onCluster, "on-cluster", false, "the cluster as a resource")
@@ -102,7 +108,11 @@ func (a *aclFlags) parse(cmd *cobra.Command, principals []string) error {
 
 func (a *aclFlags) addResources(kind kmsg.ACLResourceType, names ...string) {
 	for _, name := range names {
-		a.resources = append(a.resources, aclResource{kind, name})
+		resource := aclResource{kind, name, kmsg.ACLResourcePatternTypeLiteral}
+		if prefix, ok := strings.CutSuffix(name, "*"); ok && prefix != "" && !a.literal {
+			resource = aclResource{kind, prefix, kmsg.ACLResourcePatternTypePrefixed}
+		}
+		a.resources = append(a.resources, resource)
 	}
 }
 
@@ -135,16 +145,14 @@ func (a *aclFlags) checkCreation() error {
 	if len(a.resources) == 0 {
 		return errors.New("name a resource with --topic, --group, --transactional-id or --on-cluster")
 	}
-	for _, name := range a.topics {
-		if strings.ContainsAny(strings.TrimSuffix(name, "*"), "*,") {
-			return fmt.Errorf("--topic %s: repeat the option for each topic, and write a * only at the end of a prefix", name)
-		}
-	}
 	if !a.namesOperations() {
 		return errors.New("name the operations with --producer, --consumer or --operation")
 	}
 	var used []kmsg.ACLOperation
 	for _, r := range a.resources {
+		if err := r.checkWildcards(); err != nil {
+			return err
+		}
 		operations := a.operationsFor(r.kind)
 		if len(operations) == 0 {
 			return fmt.Errorf("none of these operations applies to the %s %s, which has %s", strings.ToLower(r.kind.String()), r.name, operationsOn(r.kind))
@@ -166,8 +174,7 @@ func (a *aclFlags) creations() (acls []requests.ACL) {
 		hosts = []string{"*"}
 	}
 	for _, r := range a.resources {
-		acl := requests.ACL{ResourceType: r.kind, PermissionType: a.permission()}
-		acl.ResourceName, acl.ResourcePatternType = r.pattern()
+		acl := requests.ACL{ResourceType: r.kind, ResourceName: r.name, ResourcePatternType: r.pattern, PermissionType: a.permission()}
 		for _, acl.Operation = range a.operationsFor(r.kind) {
 			for _, acl.Principal = range a.principals {
 				for _, acl.Host = range hosts {

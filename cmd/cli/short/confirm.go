@@ -31,3 +31,5 @@ func (f *flags) confirmChange(ctx context.Context, verb, objects string, details
 	}
 	return nil
 }
+
+func (f *flags) noteDryRun() { fmt.Fprintln(f.session.Err, "dry run: nothing was changed") }

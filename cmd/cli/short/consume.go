@@ -20,7 +20,7 @@ import (
 
 func newConsume(f *flags) *cobra.Command {
 	c := &consumer{flags: f}
-	var group, key string
+	var group, key, keyFormat string
 	var latest bool
 	cmd := &cobra.Command{
 		Use:   "consume TOPIC...",
@@ -39,11 +39,11 @@ func newConsume(f *flags) *cobra.Command {
 				return err
 			}
 			props["isolation.level"] = cmp.Or(props["isolation.level"], "read_committed")
-			if group == "" && props["group.id"] != "" {
+			if group == "" && props["group.id"] != "" && !cmd.Flags().Changed("key") {
 				warnOfGroup(f.session.Err, props)
 			}
 			props["group.id"] = cmp.Or(group, props["group.id"])
-			if err := c.prepareSearch(cmd, key, latest, props["group.id"]); err != nil {
+			if err := c.prepareSearch(cmd, key, keyFormat, latest, props["group.id"]); err != nil {
 				return err
 			}
 			if err := c.preparePrinter(cmd, props); err != nil {
@@ -67,6 +67,7 @@ func newConsume(f *flags) *cobra.Command {
 	cmd.Flags().Int64VarP(&c.most, "count", "n", -1, "exit after this many records")
 	cmd.Flags().BoolVarP(&c.printer.keys, "keys", "k", false, "print keys, too, before a tab")
 	cmd.Flags().StringVar(&key, "key", "", "print only the records with this key; with --decode, a key with a schema is given as JSON")
+	cmd.Flags().StringVar(&keyFormat, "key-format", "text", "how --key is stored: text, long or int as by Kafka's serializers, or hex for any bytes")
 	cmd.Flags().BoolVar(&latest, "latest", false, "with --key, print only the latest record of each topic")
 	cmd.Flags().StringVarP(&group, "group", "g", "", "join this consumer group; --from start or end says where a new group begins")
 	cmd.Flags().BoolVarP(&c.decode, "decode", "d", false, "print keys and values that have a schema as JSON; the default on a terminal and with --registry")

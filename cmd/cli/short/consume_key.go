@@ -4,11 +4,15 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/binary"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,33 +24,63 @@ import (
 // keySearch selects the records of consume --key. It needs all partitions, because libraries hash keys differently, and added partitions
 // move keys.
 type keySearch struct {
-	key string
+	// key has the bytes that typed stands for.
+	typed, key string
 	// asJSON is nil unless the key is valid JSON.
 	asJSON any
 	// latest has the last match of each partition. It is nil without --latest.
 	latest map[cli.TopicPartition]*kgo.Record
 	found  bool
-	// sawEncoded says that a key began like a schema id, and was not decoded.
-	sawEncoded bool
+	// sawBinary says that a key was neither text nor decoded.
+	sawBinary bool
 }
 
 // prepareSearch checks --key and --latest against the other options.
-func (c *consumer) prepareSearch(cmd *cobra.Command, key string, latest bool, group string) error {
+func (c *consumer) prepareSearch(cmd *cobra.Command, typed, format string, latest bool, group string) error {
 	switch searches := cmd.Flags().Changed("key"); {
 	case !searches && latest:
 		return errors.New("--latest needs --key; --from -1 reads the last offset of each partition, and --from end -f the new records")
+	case !searches && cmd.Flags().Changed("key-format"):
+		return errors.New("--key-format needs --key")
 	case !searches:
 		return nil
 	case group != "":
-		return fmt.Errorf("--key does not work in the consumer group %s, which would miss the records of all other keys", group)
+		return fmt.Errorf("--key does not work in the consumer group %s, which would miss the records of all other keys; leave out -g, or add -X group.id=", group)
 	case latest && (c.follow || c.most >= 0):
 		return errors.New("--latest reads to the end and prints one record, so it does not go with -f or -n")
 	}
-	c.search = &keySearch{key: key, asJSON: jsonValue([]byte(key))}
+	key, err := keyBytes(typed, format)
+	if err != nil {
+		return err
+	}
+	c.search = &keySearch{typed: typed, key: string(key), asJSON: jsonValue(key)}
 	if latest {
 		c.search.latest = map[cli.TopicPartition]*kgo.Record{}
 	}
 	return nil
+}
+
+// keyBytes writes numbers as Kafka's LongSerializer and IntegerSerializer do.
+func keyBytes(typed, format string) (key []byte, err error) {
+	var number int64
+	switch format {
+	case "text":
+		key = []byte(typed)
+	case "hex":
+		key, err = hex.DecodeString(typed)
+	case "long":
+		number, err = strconv.ParseInt(typed, 10, 64)
+		key = binary.BigEndian.AppendUint64(nil, uint64(number))
+	case "int":
+		number, err = strconv.ParseInt(typed, 10, 32)
+		key = binary.BigEndian.AppendUint32(nil, uint32(number))
+	default:
+		return nil, fmt.Errorf("--key-format %s: the format is text, long, int or hex", format)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("--key %q is not valid in the format %s", typed, format)
+	}
+	return key, nil
 }
 
 // jsonValue returns nil for text that is not JSON. Numbers keep their digits, because ids may not fit into a float.
@@ -79,14 +113,14 @@ func (s *keySearch) matches(ctx context.Context, p *printer, r *kgo.Record) (boo
 	if r.Key == nil || string(r.Key) == s.key {
 		return r.Key != nil, nil
 	}
-	if p.decoder == nil {
-		s.sawEncoded = s.sawEncoded || len(r.Key) > 0 && r.Key[0] == 0
-		return false, nil
-	}
 	p.record = fromKafka(r)
 	p.record.Value = recordjson.Data{}
-	if err := p.decode(ctx, &p.record); err != nil || p.record.Key.Decoded == nil {
+	if err := p.decode(ctx, &p.record); err != nil {
 		return false, err
+	}
+	if p.record.Key.Decoded == nil {
+		s.sawBinary = s.sawBinary || bytes.IndexByte(r.Key, 0) >= 0 || !utf8.Valid(r.Key)
+		return false, nil
 	}
 	decoded := jsonValue(p.record.Key.Decoded)
 	return decoded == s.key || s.asJSON != nil && reflect.DeepEqual(decoded, s.asJSON), nil
@@ -96,10 +130,10 @@ func (s *keySearch) matches(ctx context.Context, p *printer, r *kgo.Record) (boo
 func (s *keySearch) finish(ctx context.Context, p *printer) error {
 	if !s.found {
 		hint := ""
-		if s.sawEncoded {
-			hint = "; some keys are binary, so add --decode if they have a schema"
+		if s.sawBinary {
+			hint = "; some keys are binary: add --decode if they have a schema, or give --key-format long, int or hex"
 		}
-		fmt.Fprintf(p.warnings, "found no record with the key %q%s\n", s.key, hint)
+		fmt.Fprintf(p.warnings, "found no record with the key %q%s\n", s.typed, hint)
 	}
 	byTopic := map[string][]*kgo.Record{}
 	for tp, r := range s.latest {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
@@ -79,7 +80,9 @@ func TestACLs(t *testing.T) {
 		{"acl create shop --producer -t a,b", "", "error: .*repeat the option"},
 		{"acl create user:shop --producer -t a", "", "error: .*matches no client"},
 		{"acl create shop --producer -t a --host=", "", "error: .*empty"},
-		{"acl create shop --producer -t a --dry-run", "", "create,describe,write;$"},
+		{"acl create shop --producer -t a --dry-run", "", "create,describe,write;dry run"},
+		{"acl create shop --deny --operation read -t .*", "", "error: .*no regular expression"},
+		{"acl create shop --deny --operation read -g *-x", "", "error: .*at the end of a prefix"},
 		{"acl list", "", "^no ACLs;$"},
 		{"acl create shop --consumer -t orders.* -g shop", "", `group shop \* read;User:shop allow topic orders.\* \* describe,read;$`},
 		{"acl create shop --deny --operation all -t orders.vip", "", "deny topic"},
@@ -90,10 +93,25 @@ func TestACLs(t *testing.T) {
 		{"acl delete shop -t orders.eu --yes", "", "error: no ACL has exactly"},
 		{"acl delete shop", "y\n", "error: this would delete 3 ACLs"},
 		{"acl delete shop --dry-run", "", "describe,read;"},
-		{"acl delete shop --operation describe --yes", "", `OPERATIONS;[^;]* describe;$`},
+		{"acl delete shop --operation describe --yes", "", `OPERATIONS;[^;]* describe;1 ACL deleted;$`},
 		{"acl delete shop --yes", "", "read;keeping 1 DENY ACL"},
 		{"acl delete --deny -t orders.vip --yes", "", "deny topic"},
 		{"acl list", "", `OPERATIONS;User:\* [^;]*;$`},
+	})
+
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	slip := kadm.NewACLs().Allow("User:bob").Topics("orders*").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
+	if _, err := kadm.NewClient(client).CreateACLs(t.Context(), slip); err != nil {
+		t.Fatal(err)
+	}
+	playExchanges(t, b.Addr(), "", []exchange{
+		{"acl list -t orders.eu", "", "^no ACLs"},
+		{"acl delete -t orders* --yes", "", "error: no ACL has exactly"},
+		{"acl delete -t orders* --literal --yes", "", `orders\* \(literal\)`},
 	})
 }
 
@@ -103,7 +121,7 @@ func TestQuotas(t *testing.T) {
 		{"quota set producer_byte_rate=1MB", "", "error: say whose"},
 		{"quota set --user= producer_byte_rate=1MB", "", "error: --user takes one name"},
 		{"quota set --user a producer_rate=1", "", "error: there is no quota producer_rate"},
-		{"quota set --user a producer_byte_rate=1MB/s consumer_byte_rate=1MiB", "", "1048576;a - - producer_byte_rate 1 MB/s;$"},
+		{"quota set --user a producer_byte_rate=1MB/s,consumer_byte_rate=1MiB", "", "1048576 B/s;a - - producer_byte_rate 1 MB/s;$"},
 		{"quota set --user a --default-client-id request_percentage=12.5", "", `a \(default\) - request_percentage 12.5;$`},
 		{"quota set --ip 192.0.2.7 connection_creation_rate=10", "", "10;$"},
 		{"quota delete --user a request_percentage", "", "error: no such quota"},
@@ -126,7 +144,7 @@ func TestPurge(t *testing.T) {
 		{"produce kept -p 1 e", "", ""},
 		{"topic protect kept", "", ""},
 		{"topic purge orders", "y\n", "error: this would delete up to 4 records"},
-		{"topic purge orders --dry-run", "", "orders 0 0 3;orders 1 0 1;$"},
+		{"topic purge orders --dry-run", "", "orders 0 0 3;orders 1 0 1;dry run"},
 		{"topic purge orders missing --yes", "", "error: there is no topic missing"},
 		{"topic purge orders --to= --yes", "", "error: --to"},
 		{"topic purge orders --to 1 --yes", "", "error: .*one partition"},
@@ -157,6 +175,11 @@ func TestRecordsOfAKey(t *testing.T) {
 		{"consume orders --key=", "", "^found no record"},
 		{"consume orders --key ada -g g", "", "error: --key does not work in the consumer group"},
 		{"consume orders --key ada --latest -f", "", "error: --latest reads to the end"},
+		{"produce orders -k :", "\x00\x00\x00\x00\x00\x00\x00*:long\n\xff\xff\xff\xfe:int\na:1\nb:1\nc:1\nd:1\ne:1\n", "^7 records written to orders;$"},
+		{"consume orders --key 42" + registry, "", "--key-format"},
+		{"consume orders --key 42 --key-format long", "", "^long;$"},
+		{"consume orders --key -2 --key-format int", "", "^int;$"},
+		{"consume orders --key fffffffe --key-format hex", "", "^int;$"},
 		{"schema register ids " + schema + registry, "", ""},
 		{`produce typed -k | --key-subject ids {"a":9007199254740993,"b":1}|odd {"a":9007199254740992,"b":1}|even` + registry, "", ""},
 		{`consume typed --key {"b":1,"a":9007199254740993}` + registry, "", "^odd;$"},
@@ -171,6 +194,7 @@ func TestRetentionWithUnitsAndOldRecords(t *testing.T) {
 		{"topic create orders -c retention.ms=1h", "", ""},
 		{"topic alter orders -c retention.ms=3d -c retention.bytes=10GB", "", "retention.ms 3600000 259200000;orders retention.bytes -1 10000000000;$"},
 		{"topic alter orders -c retention.ms=2w", "", "error: -c retention.ms=2w: write milliseconds, or a duration"},
+		{"topic alter orders -c retention.ms=6m", "", "error: .*6min"},
 		{"produce orders -i json", old + old, "^warning: line 1 .* for 3d[^;]*; raise[^;]*;2 records"},
 		{"produce orders -i json --dry-run", `{"value":"a","time":1700000000}`, "^warning: .*1970.* not seconds"},
 		{"topic alter orders -c message.timestamp.type=LogAppendTime", "", ""},

@@ -183,7 +183,10 @@ func (p *producer) sendAll(ctx context.Context, in input, to *delivery) error {
 		case r.Transaction == recordjson.Aborted && !p.includeAborted:
 			p.aborted.Add(1)
 		default:
-			from := origin{in.Line(), r.Partition}
+			from := origin{in.Line(), -1}
+			if p.readsRecords() {
+				from.partition = r.Partition
+			}
 			if err = p.prepare(ctx, &r); err == nil {
 				p.warnIfExpired(ctx, to, r.Time, in.Line())
 				err = to.send(ctx, toKafka(&r), from)

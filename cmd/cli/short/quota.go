@@ -136,6 +136,18 @@ func (e quotaEntity) parseQuota(pair string) (quotaRow, error) {
 	return quotaRow{e, key, value}, nil
 }
 
+// splitQuotas also accepts Kafka's form, a=1,b=2. The commas in 1,000 stay.
+func splitQuotas(arguments []string) (pairs []string) {
+	for _, argument := range arguments {
+		if strings.Count(argument, "=") > 1 {
+			pairs = append(pairs, strings.Split(argument, ",")...)
+		} else {
+			pairs = append(pairs, argument)
+		}
+	}
+	return pairs
+}
+
 func newQuotaSet(f *flags) *cobra.Command {
 	return &cobra.Command{
 		Use:        "set QUOTA=VALUE...",
@@ -153,7 +165,7 @@ func newQuotaSet(f *flags) *cobra.Command {
 			}
 			var rows []quotaRow
 			var changes []kadm.AlterClientQuotaOp
-			for _, pair := range pairs {
+			for _, pair := range splitQuotas(pairs) {
 				row, err := entity.parseQuota(pair)
 				if err != nil {
 					return err
@@ -249,6 +261,7 @@ func newQuotaDelete(f *flags) *cobra.Command {
 				if err := entity.alter(ctx, admin, changes); err != nil {
 					return err
 				}
+				defer fmt.Fprintln(f.session.Err, counted(len(rows), "quota"), "deleted")
 				return f.printQuotas(cmd.OutOrStdout(), rows)
 			})
 		},
@@ -263,9 +276,11 @@ func (f *flags) printQuotas(out io.Writer, rows []quotaRow) error {
 	for _, r := range rows {
 		value := strconv.FormatFloat(r.Value, 'f', -1, 64)
 		if notation.IsSize(r.Quota) && r.Value < math.MaxInt64 {
-			if size := byteSize(int64(r.Value)); notation.PlainValue(r.Quota, size) == value { // a rounded value could not be set again
-				value = size + "/s"
+			size := byteSize(int64(r.Value))
+			if notation.PlainValue(r.Quota, size) != value { // a rounded value could not be set again
+				size = value + " B"
 			}
+			value = size + "/s"
 		}
 		names := r.Entity.cells()
 		lines.add(names[0], names[1], names[2], r.Quota, value)

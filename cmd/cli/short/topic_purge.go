@@ -65,6 +65,9 @@ func (p *purge) run(ctx context.Context, admin *cli.Admin, topics []string, out 
 	if err != nil {
 		return err
 	}
+	if p.dryRun {
+		defer p.noteDryRun()
+	}
 	if p.dryRun || len(planned) == 0 {
 		return p.print(out, planned, purgeTable(planned))
 	}

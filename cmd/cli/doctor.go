@@ -168,7 +168,7 @@ func (c *checkup) checkOneCluster(seeds []*probe, examined string) {
 	}
 	c.report.Add(diagnosis.Finding{
 		Check: "two-clusters", Severity: diagnosis.Error, Summary: fmt.Sprintf("The bootstrap servers belong to %d different clusters", len(byCluster)),
-		Detail: strings.Join(parts, " "), Cure: "List the brokers of one cluster in bootstrap.servers. If they should be one cluster, see docs/emergencies/two-clusters.md",
+		Detail: strings.Join(parts, " "), Cure: "List the brokers of one cluster in bootstrap.servers. If they should be one cluster, see docs/emergencies/lost-quorum.md#two-clusters",
 	})
 	c.report.Unchecked = append(c.report.Unchecked, "The clusters other than "+examined+".")
 }

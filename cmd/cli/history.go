@@ -8,7 +8,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 )
 
-// GroupHistory asks a broker for the recent events of a group. It fails with Apache Kafka and with releases before 0.6.
+// GroupHistory asks a broker for the recent events of a group. It fails with Apache Kafka and with releases before 0.6. COMPAT(0.5)
 func (s *Session) GroupHistory(ctx context.Context, props Properties, broker, group string) (history diagnosis.History, _ error) {
 	t, err := s.transport(props)
 	if err != nil {

@@ -14,14 +14,14 @@ import (
 	"github.com/gregor-broker/gregor/internal/admincall"
 )
 
-// identity is what an HTTP port tells without a password. Release 0.4 tells only clusterID, and other servers tell nothing.
+// identity is what an HTTP port tells without a password. Release 0.4 tells only clusterID, and other servers tell nothing. COMPAT(0.4)
 type identity struct {
 	admincall.Node
 	clusterID string
 	starting  bool
 }
 
-// consoleFooter is the only place where release 0.4 tells its cluster id over HTTP.
+// consoleFooter is the only place where release 0.4 tells its cluster id over HTTP. COMPAT(0.4)
 var consoleFooter = regexp.MustCompile(`title="The cluster's id">([^<]+)<`)
 
 func (w *Web) identify(ctx context.Context) (id identity, _ error) {
@@ -82,7 +82,7 @@ func (b *bootstrap) compare(ctx context.Context, port *Web) (portState, string) 
 // machine, and the HTTP port may be a tunnel. So such an address counts only if it accepts connections, as a running node's listener does.
 func (id identity) hasOneOf(servers string, acceptsHere func(seed string) bool) bool {
 	own := id.Addresses
-	if len(own) == 0 { // release 0.4 is taken to have the default listener
+	if len(own) == 0 { // COMPAT(0.4): release 0.4 is taken to have the default listener
 		own = []string{":9092"}
 	}
 	seeds, _ := addresses(servers) // an invalid list matches nothing
@@ -119,6 +119,7 @@ func endsOnThisMachine(c net.Conn) bool {
 }
 
 // hasLocalBroker is the only evidence that release 0.4 offers: one of the cluster's brokers runs on this machine, with that HTTP port.
+// COMPAT(0.4)
 func (b *bootstrap) hasLocalBroker(ctx context.Context, httpPort string) bool {
 	c, err := b.kafka.connect(ctx, func(c *brokerConn) error {
 		if !endsOnThisMachine(c) || c.servesCalls || c.cluster.ClusterID != b.clusterID || c.httpPort(ctx) != httpPort {

@@ -136,7 +136,7 @@ func (b *bootstrap) web() *Web {
 }
 
 // OpenWebOverKafka returns a Web that sends its requests, one at a time, over one Kafka connection, which the caller must close.
-// It returns errors.ErrUnsupported for Apache Kafka and for release 0.4.
+// It returns errors.ErrUnsupported for Apache Kafka and for release 0.4. COMPAT(0.4)
 func (s *Session) OpenWebOverKafka(ctx context.Context, props Properties) (*Web, net.Conn, error) {
 	props, err := s.resolve(props)
 	if err != nil {
@@ -167,7 +167,7 @@ func withHalfTheTime(ctx context.Context) (context.Context, context.CancelFunc) 
 	return context.WithCancel(ctx)
 }
 
-// serversWeb uses the Kafka connection, or the HTTP port of a broker of release 0.4.
+// serversWeb uses the Kafka connection, or the HTTP port of a broker of release 0.4. COMPAT(0.4)
 func (s *Session) serversWeb(ctx context.Context, b *bootstrap) (*Web, error) {
 	if b.conn.servesCalls {
 		return b.web(), nil
@@ -276,7 +276,7 @@ func (c *brokerConn) httpPort(ctx context.Context) string {
 }
 
 // checkCluster comes before each HTTP request: a broker of release 0.4 ignores the request's cluster id, and no other cluster
-// should see the password. A named address need not identify itself, because a proxy may pass on only some routes.
+// should see the password. A named address need not identify itself, because a proxy may pass on only some routes. COMPAT(0.4)
 func (w *Web) checkCluster(ctx context.Context) error {
 	if w.OverKafka() || w.clusterID == "" {
 		return nil

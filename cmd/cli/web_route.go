@@ -1,6 +1,6 @@
 package cli
 
-// WebCommand says where release 0.4 sends a command without --http. Scripts rely on that.
+// WebCommand says where release 0.4 sends a command without --http. Scripts rely on that. COMPAT(0.4)
 type WebCommand int
 
 const (
@@ -12,7 +12,7 @@ const (
 	BalanceCommand
 	// BrokerCommand is a BalanceCommand that also sends Kafka requests to the bootstrap servers.
 	BrokerCommand
-	// ServersCommand is not in release 0.4, and has no default HTTP port.
+	// ServersCommand is not in release 0.4, and has no default HTTP port. COMPAT(0.4)
 	ServersCommand
 )
 
@@ -31,7 +31,7 @@ type serversState int
 const (
 	serversUnknown serversState = iota // not asked, unreachable, or they reject the client
 	serversNotGregor
-	serversWithoutCalls // release 0.4
+	serversWithoutCalls // COMPAT(0.4): release 0.4
 	serversWithCalls
 )
 

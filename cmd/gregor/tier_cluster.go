@@ -138,7 +138,7 @@ rejects a bucket to which a cluster with the same id has written.`,
 			var done struct {
 				Warnings []string `json:"warnings"`
 			}
-			// A broker of an earlier release responds without a body.
+			// A broker of an earlier release responds without a body. COMPAT(0.4)
 			err := post(path, &done)
 			if status, ok := errors.AsType[*cli.WebError](err); err != nil && (!ok || status.Status != http.StatusNoContent) {
 				return err

@@ -9,6 +9,8 @@ import (
 )
 
 // Door is the earlier form of Policy and Logins in one type. New uses it only if Options.Policy is nil.
+//
+// Deprecated: use Policy and Logins.
 type Door struct {
 	// Open serves every client that reaches the address.
 	Open bool
@@ -30,6 +32,8 @@ type Door struct {
 }
 
 // Welcomes says whether a request is served without a login.
+//
+// Deprecated: use Policy.NeedsLogin.
 func (d *Door) Welcomes(r *http.Request) bool {
 	return !d.policy().NeedsLogin(auth.UseConsole, originOf(r))
 }

@@ -43,6 +43,8 @@ type Options struct {
 	Policy func() Policy
 	Logins Logins
 	// Door stands in for Policy and Logins if Policy is nil.
+	//
+	// Deprecated: set Policy and Logins.
 	Door Door
 	// Decodes says whether a viewer may see a record decoded by a schema. Nil allows every schema.
 	Decodes func(ctx context.Context, who Viewer, id decode.ID) bool

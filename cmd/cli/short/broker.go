@@ -107,7 +107,7 @@ func (b *balancing) newMode(verb string, mode metadata.BrokerMode, short, done s
 	})
 }
 
-// hasLegacyElections says that the cluster is known to hand over no leaderships; see metadata.Image.LegacyElections.
+// hasLegacyElections says that the cluster is known to hand over no leaderships; see metadata.Image.LegacyElections. COMPAT(0.3)
 func (t *brokerTask) hasLegacyElections() bool {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "gregor", "1"

@@ -31,7 +31,7 @@ func splitServers(list string) (addresses []string) {
 }
 
 // applyKcatServers replaces only the default address. Up to 0.7.0, the key had no effect, and scripts that name their cluster in another
-// way must keep that cluster.
+// way must keep that cluster. COMPAT(0.7)
 func (f *flags) applyKcatServers(props cli.Properties, servers string) {
 	if f.serversSource == cli.DefaultServers {
 		f.serversSource, props["bootstrap.servers"] = cli.ServersFromFile, servers

@@ -18,7 +18,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// A protected topic has two rules, because release 0.7.0 drops a whole rule that has deny:shorten.
+// A protected topic has two rules, because release 0.7.0 drops a whole rule that has deny:shorten. COMPAT(0.7)
 const (
 	protectRulePrefix = topicrule.Prefix + "protect."
 	shortenRulePrefix = topicrule.Prefix + "protect-records."

@@ -78,7 +78,7 @@ func (f *flags) undelete(cmd *cobra.Command, newTopic string, req map[string]any
 	return err
 }
 
-// undeleted is the broker's response. A broker of release 0.4 sends neither Point nor Records.
+// undeleted is the broker's response. A broker of release 0.4 sends neither Point nor Records. COMPAT(0.4)
 type undeleted struct {
 	Topic      string    `json:"topic"`
 	Partitions int       `json:"partitions"`

@@ -55,7 +55,7 @@ func (e *exam) checkDisks(context.Context) {
 }
 
 const raiseDescriptors = "If an application leaks connections, restart it, and make it close its clients. " +
-	"Otherwise raise the hard limit of open files (LimitNOFILE, ulimit -Hn), and restart the node. See docs/emergencies/open-files.md"
+	"Otherwise raise the hard limit of open files (LimitNOFILE, ulimit -Hn), and restart the node. See docs/sizing.md#too-many-open-files"
 
 // checkDescriptors finds nothing on a system without /dev/fd.
 func (e *exam) checkDescriptors(context.Context) {

@@ -24,6 +24,7 @@ type nodeReport struct {
 	Results   results          `json:"Results"`
 	Incidents []incident.Entry `json:"Incidents"`
 	// Purged has the topics of recent DeleteRecords requests. Release 0.6.0 would take them for errors if they were among the incidents.
+	// COMPAT(0.6)
 	Purged []string `json:"Purged"`
 	// Deleted has the topics of recent DeleteTopics requests, for the same reason.
 	Deleted []string `json:"Deleted"`
@@ -122,7 +123,7 @@ func (e *exam) askNodes(ctx context.Context) {
 		case a.err == nil:
 			e.found.add(a.Results)
 			versions[a.Version] = append(versions[a.Version], a.id)
-		case errors.Is(a.err, rpc.ErrUnknownCall):
+		case errors.Is(a.err, rpc.ErrUnknownCall): // COMPAT(0.5)
 			const older = "a release before 0.6.0"
 			e.unchecked(rest, a.id, "the node runs "+older)
 			versions[older] = append(versions[older], a.id)

@@ -59,7 +59,7 @@ func (g *groupExam) restarts() (series []diagnosis.GroupEvent) {
 		case group.MemberLeft, group.MemberEvicted:
 			depart(event.Member)
 		case group.MemberReplaced:
-			instance, _, _ := strings.Cut(event.Reason, " from ") // "took over group.instance.id ID from CLIENT"
+			instance := "instance " + event.InstanceID // the prefix keeps it apart from member ids
 			depart(instance)
 			newcomers[instance], newcomers[event.Member] = true, true
 		case group.MemberRejoined:

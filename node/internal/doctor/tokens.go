@@ -40,7 +40,7 @@ func (e *exam) checkGroupACLs(s secure.TokenStatus) {
 			cure("Give the listeners the same %s, or audiences that do not overlap. %s", usergroup.ClaimSetting, guide)
 	}
 	if s.GroupsClaim != "" {
-		if older := e.img.NodesBefore08(); len(older) > 0 {
+		if older := e.img.NodesBefore08(); len(older) > 0 { // COMPAT(0.7)
 			e.report(diagnosis.Warning, "acl-groups", "ACLs for groups have no effect until all nodes run gregor 0.8.0 or later").
 				detail("%s is ignored on all nodes, so these ACLs neither allow nor deny.", usergroup.ClaimSetting).
 				cure("Upgrade %s. %s", numbered("node", older), guide)

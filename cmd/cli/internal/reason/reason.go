@@ -16,7 +16,7 @@ const (
 	NotShareGroup Reason = " is not a share group."
 	// SourceUnreachable is a status 400 of POST /follow.
 	SourceUnreachable Reason = " cannot reach the source"
-	// ForwardUnknown is a status 400 of POST /follow, from release 0.7.0 or earlier.
+	// ForwardUnknown is a status 400 of POST /follow, from release 0.7.0 or earlier. COMPAT(0.7)
 	ForwardUnknown Reason = `unknown field "forward"`
 )
 

@@ -191,11 +191,6 @@ func (v *visit) measurePartitions(t *metadata.Topic, rows []partitionRow) {
 	}
 }
 
-func hasKey[K comparable, V any](m map[K]V, k K) bool {
-	_, ok := m[k]
-	return ok
-}
-
 const (
 	topicResource  = kmsg.ConfigResourceTypeTopic
 	brokerResource = kmsg.ConfigResourceTypeBroker

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/gregor-broker/gregor/internal/family"
 )
@@ -97,7 +98,6 @@ func (f Finding) owner() string {
 // Family is equal for an application's findings that differ only in figures, in generated ids, or in the resources of one error.
 type Family struct {
 	check, application, summary string
-	severity                    Severity
 }
 
 var (
@@ -110,7 +110,7 @@ var (
 func (f Finding) Family() Family {
 	summary := resources.ReplaceAllString(f.Summary, "")
 	summary = duration.ReplaceAllString(summary, "*")
-	return Family{f.Check, f.Application, family.Mask(summary), f.Severity}
+	return Family{f.Check, f.Application, family.Mask(summary)}
 }
 
 // Resources names what tells a finding from the others of its family, such as "topic orders". It may be empty.
@@ -121,7 +121,9 @@ func (f Finding) Resources() string {
 	return cmp.Or(f.Group, f.TransactionalID, List(f.Topics))
 }
 
-// IsAbout reports whether a name is that of the finding's application, group or transactional id, or of one of its topics.
+// IsAbout reports whether a finding has a name in a field, or as a word of its texts, such as a client id or a user.
 func (f Finding) IsAbout(name string) bool {
-	return f.Application == name || f.Group == name || f.TransactionalID == name || slices.Contains(f.Topics, name)
+	words := strings.FieldsFunc(f.Summary+" "+f.Detail, func(r rune) bool { return strings.ContainsRune(` (),:"'`, r) })
+	names := slices.Concat(words, f.Topics, []string{f.Application, f.Group, f.TransactionalID})
+	return slices.Contains(names, name) || slices.Contains(words, name+".")
 }

@@ -16,12 +16,22 @@ func TestBlocksKeepUnrelatedApplicationsApart(t *testing.T) {
 		{Check: "group-retention", Severity: Warning, Application: "etl", Group: "etl", Topics: []string{"clicks"}, Summary: "Overtaken"},
 		{Check: "group-retention", Severity: Warning, Application: "etl", Topics: []string{"clicks"}, Summary: "Out of range"},
 		stopped("job-17", 2), stopped("job-18", 1), stopped("team-2-billing", 9), stopped("team-2-fraud", 8),
+		stopped("s3archiver", 7), stopped("neo4jsink", 6),
 		{Severity: Note, Summary: "No name"},
 		{Severity: Note, Summary: "No name either"},
 	}) {
 		got = append(got, fmt.Sprint(b.Name, "+", b.Cause().SimilarCount()))
 	}
-	if want := "[images+0 export+0 etl+1 team-2-billing+0 team-2-fraud+0 job-17+1 +0 +0]"; fmt.Sprint(got) != want {
+	if want := "[images+0 export+0 etl+1 team-2-billing+0 team-2-fraud+0 s3archiver+0 neo4jsink+0 job-17+1 +0 +0]"; fmt.Sprint(got) != want {
 		t.Errorf("got %v, want %s", got, want)
+	}
+}
+
+func TestFindingIsAboutTheNamesInItsTexts(t *testing.T) {
+	f := Finding{Group: "a b", Summary: "No topic emials, sorry", Detail: `Clients: crm-1. Message: wrong password of "User:ann"`}
+	for name, want := range map[string]bool{"a b": true, "emials": true, "crm-1": true, "ann": true, "an": false} {
+		if f.IsAbout(name) != want {
+			t.Errorf("%s: want %t", name, want)
+		}
 	}
 }

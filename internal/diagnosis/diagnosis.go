@@ -77,7 +77,7 @@ type Finding struct {
 	Group           string   `json:"group,omitempty"`
 	Topics          []string `json:"topics,omitempty"`
 	TransactionalID string   `json:"transactionalId,omitempty"`
-	// Lag is the number of the group's unread records in Topics. It orders findings by their harm.
+	// Lag is the number of the group's unread records in Topics, or for a transaction that of a group that waits. It orders findings by their harm.
 	Lag int64 `json:"lag,omitempty"`
 	// Omitted counts the notes of the same Family that the report leaves out.
 	Omitted int `json:"omitted,omitempty"`

@@ -30,3 +30,12 @@ func Shorten(text string, width int) string {
 	}
 	return string(characters[:max(0, width-1)]) + "…"
 }
+
+// Abbreviate is Shorten for a name. It removes the middle, because related names often differ only at their ends.
+func Abbreviate(name string, width int) string {
+	characters := []rune(name)
+	if len(characters) <= width {
+		return name
+	}
+	return string(characters[:(width-1)/2]) + "…" + string(characters[len(characters)-width/2:])
+}

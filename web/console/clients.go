@@ -84,6 +84,9 @@ var applicationKeys = []sortKey[clients.Application]{
 func (v *visit) findingsOf(a clients.Application, report *diagnosis.Report) []shownFinding {
 	groups := a.Objects(clients.UsesGroup)
 	return v.findingsWhere(report, func(f diagnosis.Finding) bool {
+		if f.Check == "client-login" && a.Unnamed() && a.User != "" { // another client at this address
+			return false
+		}
 		return f.Application == a.Name || f.Application == "" && f.Group != "" && slices.Contains(groups, f.Group)
 	})
 }

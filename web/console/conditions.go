@@ -15,10 +15,13 @@ const mostConditions = 20
 
 var (
 	// joiner is an operator before another path, or before a parenthesis or a comparison that lacks its "$.". Any other "and" is text.
-	joiner = regexp.MustCompile(`(?i)(&&|\|\||\sand\s|\sor\s)[\s(!]*(?:\$[.\[]|[\w.]+\s*(?:==|!=|<|>))`)
+	joiner = regexp.MustCompile(`(?i)(&&|\|\||\sand\s|\sor\s)[\s(!]*(?:\$[.\[]|[\w.]+\s*(?:=|!=|<|>|\scontains\s))`)
 	// quotedPart is a name or a value in quotes. An apostrophe within a word, as in O'Brien, begins none.
 	quotedPart = regexp.MustCompile(`(?:[\[=<>~]|contains\s)\s*(?:"(?:\\.|[^"\\])*"|'[^']*')`)
+	// strayJoiner is left in a condition by a slip, and would become a part of the text that is looked for.
+	strayJoiner = regexp.MustCompile(`&&|\|\||[\s,&|]\$[.\[]`)
 
+	errJoiner      = errors.New("conditions begin with $ and are joined with && or ||; a text with these characters needs quotes")
 	errParentheses = errors.New("conditions are joined with && and ||, without parentheses; && binds more tightly")
 )
 
@@ -45,6 +48,9 @@ func parseConditions(text string) (conditions, error) {
 func (c conditions) require(text string) error {
 	if strings.HasPrefix(strings.TrimSpace(text), "(") {
 		return errParentheses
+	}
+	if strayJoiner.MatchString(quotedPart.ReplaceAllString(strings.TrimSpace(text), "")) {
+		return errJoiner
 	}
 	q, err := parseQuery(text)
 	if err == nil {

@@ -18,7 +18,7 @@ type link struct{ Text, URL string }
 type shownFinding struct {
 	diagnosis.Entry
 	Level     string
-	CureParts []link
+	CureSteps []cureStep
 	Subjects  []link
 }
 
@@ -83,7 +83,7 @@ func (v *visit) findingsWhere(report *diagnosis.Report, belongs func(diagnosis.F
 
 func (v *visit) showEntries(entries ...diagnosis.Entry) (shown []shownFinding) {
 	for _, e := range entries {
-		shown = append(shown, shownFinding{e, findingLevels[e.Severity], linkPages(e.Cure), v.subjectsOf(e.Finding)})
+		shown = append(shown, shownFinding{e, findingLevels[e.Severity], cureSteps(e.Cure), v.subjectsOf(e.Finding)})
 	}
 	return shown
 }
@@ -110,6 +110,21 @@ func groupLink(name string) string {
 		return "/ui/groups?q=" + url.QueryEscape(stem)
 	}
 	return "/ui/group?id=" + url.QueryEscape(name)
+}
+
+// cureStep is a part of a cure, and the command that follows it, if any.
+type cureStep struct {
+	Parts   []link
+	Command string
+}
+
+func cureSteps(cure string) (steps []cureStep) {
+	for cure != "" {
+		before, command, after := diagnosis.CutCommand(cure)
+		steps = append(steps, cureStep{linkPages(before), command})
+		cure = strings.TrimPrefix(after, ". ")
+	}
+	return steps
 }
 
 // linkPages splits a text at the pages of the manual that it names.

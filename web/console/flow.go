@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/clients"
+	"github.com/gregor-broker/gregor/internal/textwrap"
 )
 
 // The picture of the data flow has up to five columns: its subject, and two steps to each side. Records move from left to right. A box
@@ -150,9 +151,7 @@ func (f *flow) addBox(n flowNode) *flowBox {
 	} else {
 		b.link, b.Title = link{n.application.Name, clientURL(n.application)}, "Application "+n.application.Name+" of "+n.application.User
 	}
-	if name := []rune(b.Text); len(name) > boxCharacters { // related names often differ only at their ends
-		b.Text = string(name[:boxCharacters/2-1]) + "…" + string(name[len(name)-boxCharacters/2:])
-	}
+	b.Text = textwrap.Abbreviate(b.Text, boxCharacters)
 	f.Boxes = append(f.Boxes, b)
 	return b
 }

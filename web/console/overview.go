@@ -78,8 +78,13 @@ func overview(v *visit) (*view, error) {
 	groups := v.groups()
 	b.Groups = len(groups)
 	busy := slices.DeleteFunc(groups, func(g groupRow) bool { return !g.Active() })
+	const mostMeasured = 200
+	busy = busy[:min(len(busy), mostMeasured)]
+	v.addLags(busy, v.committed(busy, nil), "")
+	slices.SortFunc(busy, func(a, b groupRow) int {
+		return cmp.Or(cmp.Compare(b.Lag.Records, a.Lag.Records), cmp.Compare(a.Name, b.Name))
+	})
 	b.Active = busy[:min(len(busy), shown)]
-	v.addLags(b.Active, v.committed(b.Active, nil), "")
 	v.timeUnread(b.Active)
 	v.chartGroups(b.Active, "")
 	probing.Wait()

@@ -53,7 +53,10 @@ func TestSearchWithSeveralConditions(t *testing.T) {
 		"$.a == 1 || $.a == 2 && $.none": true, "$.none && $.a == 2 || $.a == 1": true, "$.a > 0 AND $.a < 2 AND $.none": false,
 		"$.name == O'Brien && $.name contains O'B": true, `$.a == 1 && $["x && $.y"] == 2`: true, `$.name contains "O" and $.a`: true,
 	})
-	for _, text := range []string{"$.a == 1 && ($.b || $.c)", "($.a)", "$.a == 1 && b > 2", "$.a == && $.b", "$.a" + strings.Repeat(" && $.a", mostConditions)} {
+	for _, text := range []string{
+		"$.a == x && b = 2", "$.a == x and b contains p", "$.a == x & $.b", "$.a == x, $.b", "$.a == x &&",
+		"$.a == 1 && ($.b || $.c)", "($.a)", "$.a == 1 && b > 2", "$.a == && $.b", "$.a" + strings.Repeat(" && $.a", mostConditions),
+	} {
 		if _, err := parseConditions(text); err == nil {
 			t.Errorf("%s was accepted", text)
 		}

@@ -51,15 +51,17 @@ func newDoctor(f *flags) *cobra.Command {
 					findings[i].Cure = f.aimCure(findings[i].Cure)
 				}
 			}
+			problems := len(report.Problems)
 			if f.output == "json" {
 				err = f.print(cmd.OutOrStdout(), report, nil)
 			} else if screen, ok := cmd.OutOrStdout().(styledTerminal); ok {
 				showReport(screen, report, verbose || about != "")
+				problems = len(report.Only(diagnosis.OfCluster).Problems) + len(diagnosis.Blocks(report.Only(diagnosis.OfApplications).Problems))
 			} else {
 				err = writeReport(cmd.OutOrStdout(), report)
 			}
-			if len(report.Problems) > 0 {
-				return fmt.Errorf("found %s", diagnosis.Count(len(report.Problems), "problem"))
+			if problems > 0 {
+				return fmt.Errorf("found %s", diagnosis.Count(problems, "problem"))
 			}
 			return err
 		},

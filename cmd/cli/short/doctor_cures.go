@@ -9,38 +9,15 @@ import (
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 )
 
-var (
-	// cureCommand finds the first command of a cure, with all that follows. Users' names come only after its beginning.
-	cureCommand       = regexp.MustCompile(`(?s)^(.*?\b[Rr]un: )(gregor .*)$`)
-	nextSentence      = regexp.MustCompile(`^\. [A-Z]`)
-	serverPlaceholder = regexp.MustCompile(`^(gregor kafka-\S+ --bootstrap-server) HOST(:PORT)?`)
-)
+var serverPlaceholder = regexp.MustCompile(`^(gregor kafka-\S+ --bootstrap-server) HOST(:PORT)?`)
 
 // aimCure makes the commands in a cure reach the cluster that the doctor has examined.
 func (f *flags) aimCure(cure string) string {
-	parts := cureCommand.FindStringSubmatch(cure)
-	if parts == nil {
+	before, command, after := diagnosis.CutCommand(cure)
+	if command == "" {
 		return cure
 	}
-	command, rest := cutCommand(parts[2])
-	return parts[1] + f.aimCommand(command) + f.aimCure(rest)
-}
-
-// cutCommand ends a command before the next sentence, which begins outside of quotes.
-func cutCommand(text string) (command, rest string) {
-	quoted := false
-	for i := 0; i < len(text); i++ {
-		switch {
-		case text[i] == '\'':
-			quoted = !quoted
-		case quoted:
-		case text[i] == '\\':
-			i++
-		case nextSentence.MatchString(text[i:]):
-			return text[:i], text[i:]
-		}
-	}
-	return text, ""
+	return before + f.aimCommand(command) + f.aimCure(after)
 }
 
 // aimCommand repeats no -X, which may have a password.

@@ -116,8 +116,10 @@ func (s *reportScreen) showLine(label string, entry diagnosis.Entry, text string
 	}
 	if entry.Severity == diagnosis.Note {
 		room := s.width - len(label) - len(similar)
-		if len(text) > room && entry.Group != "" { // a generated id tells less than the end of the sentence
-			text = strings.ReplaceAll(text, entry.Group, family.Mask(entry.Group))
+		if len(text) > room && entry.Group != "" { // a long id tells less than the end of the sentence
+			const shortestID = 30
+			id := textwrap.Abbreviate(family.Mask(entry.Group), max(shortestID, len(entry.Group)+room-len(text)))
+			text = strings.ReplaceAll(text, entry.Group, id)
 		}
 		text = textwrap.Shorten(access.OneLine(text), room)
 	}
@@ -127,7 +129,7 @@ func (s *reportScreen) showLine(label string, entry diagnosis.Entry, text string
 func (s *reportScreen) showEntry(name string, entry diagnosis.Entry) {
 	s.separate(true)
 	s.wrap(strings.ToUpper(string(entry.Severity))+" ", severityStyles[entry.Severity], headline(name, entry.Summary), styleBold)
-	s.wrap("  ", stylePlain, entry.Detail, stylePlain)
+	s.wrap("  ", stylePlain, s.detail(entry.Detail), stylePlain)
 	if count := entry.SimilarCount(); count > 0 {
 		var names []string
 		for _, f := range entry.Similar {
@@ -139,6 +141,22 @@ func (s *reportScreen) showEntry(name string, entry diagnosis.Entry) {
 		s.wrap("  ", stylePlain, strings.TrimSuffix(fmt.Sprintf("And %d similar: %s", count, diagnosis.List(names)), ": "), stylePlain)
 	}
 	s.showCure(entry.Cure)
+}
+
+// incidentFacts matches the details of a client's error: how often, where, when and who, the requests, and the message.
+var incidentFacts = regexp.MustCompile(`(?s)^(\d+ \w+) on brokers? [\d, ]+(, (?:last )?\w+ ago\..*?)(?: Requests: [\w, ]+\.)?(?: Message: (.*))?$`)
+
+// detail begins with an error's message, and leaves the brokers and the requests to --verbose.
+func (s *reportScreen) detail(text string) string {
+	facts := incidentFacts.FindStringSubmatch(text)
+	if facts == nil || s.verbose {
+		return text
+	}
+	s.shortened = true
+	if message := facts[3]; message != "" {
+		return "Reason: " + strings.TrimSuffix(message, ".") + ". " + facts[1] + facts[2]
+	}
+	return facts[1] + facts[2]
 }
 
 // headline names the application, unless the summary does.
@@ -154,13 +172,11 @@ func headline(name, summary string) string {
 func (s *reportScreen) showCure(cure string) {
 	const indent = "    "
 	for label := "  → "; cure != ""; label = indent {
-		parts := cureCommand.FindStringSubmatch(cure)
-		if parts == nil {
-			s.wrap(label, styleGood, cure, stylePlain)
+		before, command, rest := diagnosis.CutCommand(cure)
+		s.wrap(label, styleGood, before, stylePlain)
+		if command == "" {
 			return
 		}
-		command, rest := cutCommand(parts[2])
-		s.wrap(label, styleGood, parts[1], stylePlain)
 		lines := []string{access.OneLine(command)}
 		if !strings.Contains(command, "'") { // a line cannot be continued inside of quotes
 			lines = textwrap.Lines(lines[0], s.width-len(indent+`   \`))

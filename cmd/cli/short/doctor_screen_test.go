@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 )
 
@@ -18,7 +20,7 @@ func sampleReport() *diagnosis.Report {
 	for _, topic := range []string{"orders", "refunds"} {
 		r.Add(diagnosis.Finding{
 			Check: "client-denied", Severity: diagnosis.Warning, Application: "shop", Summary: "A client is denied (topic " + topic + ")",
-			Detail: "Clients: shop\nERROR", Cure: "Find the operation, and add an ACL. See docs/acls.md#granting-permissions",
+			Detail: "3 times on brokers 1, 2, last 1s ago. Clients: shop\nERROR. Requests: Produce. Message: no ACL", Cure: "Find the operation, and add an ACL. See docs/acls.md#granting-permissions",
 		})
 	}
 	r.Add(diagnosis.Finding{Check: "group-stuck", Severity: diagnosis.Warning, Application: "shop", Summary: "Group carts is stuck", Cure: "Skip the record."})
@@ -37,7 +39,8 @@ func TestReportOnATerminal(t *testing.T) {
 	const want = `The checks of the cluster itself found no problem.
 
 WARNING shop: A client is denied (topic orders)
-  Clients: shop\nERROR
+  Reason: no ACL. 3 times, last 1s ago. Clients:
+  shop\nERROR.
   And 1 similar: topic refunds
   → Find the operation, and add an ACL. See
     gregor docs acls granting-permissions
@@ -68,5 +71,13 @@ func TestReportInAPipeHasEveryFinding(t *testing.T) {
 		if err != nil || !strings.Contains(out.String(), want) {
 			t.Errorf("%v, no %q in:\n%s", err, want, &out)
 		}
+	}
+}
+
+func TestLagWithoutAnOffsetOnATerminal(t *testing.T) {
+	var cmd cobra.Command
+	cmd.SetOut(&colorlessScreen{})
+	if got := upperBound(&cmd, true, int64(500), "?"); got != "at most 500" {
+		t.Errorf("got %v", got)
 	}
 }

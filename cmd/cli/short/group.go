@@ -48,10 +48,17 @@ type lagRow struct {
 	AtMost bool `json:"atMost,omitempty"`
 }
 
-// upperBound marks a cell that counts records which the group may have read or skipped.
-func upperBound(atMost bool, cell any) any {
-	if atMost && cell != "-" {
+// upperBound marks a cell that counts records which the group may have read or skipped. In a pipe, the cell stays one field that
+// begins with its number, and gets only a suffix.
+func upperBound(cmd *cobra.Command, atMost bool, cell any, suffix string) any {
+	_, onTerminal := cmd.OutOrStdout().(styledTerminal)
+	switch {
+	case !atMost || cell == "-":
+		return cell
+	case onTerminal:
 		return fmt.Sprint("at most ", cell)
+	case suffix != "":
+		return fmt.Sprint(cell, suffix)
 	}
 	return cell
 }
@@ -179,7 +186,7 @@ func newGroupList(f *flags) *cobra.Command {
 						r.Incomplete = r.Incomplete || l.Incomplete
 					}
 					rows = append(rows, r)
-					lines.add(r.Group, r.State, int64(r.Members), unless(r.Incomplete, upperBound(r.AtMost, r.Lag)))
+					lines.add(r.Group, r.State, int64(r.Members), unless(r.Incomplete, upperBound(cmd, r.AtMost, r.Lag, "")))
 				}
 				return f.print(cmd.OutOrStdout(), rows, lines)
 			})
@@ -274,7 +281,7 @@ func newGroupLag(f *flags) *cobra.Command {
 						offset = strconv.FormatInt(*l.Offset, 10)
 					}
 					lines.add(l.Group, l.Topic, int64(l.Partition), offset, unless(l.Incomplete, l.End),
-						unless(l.Incomplete, upperBound(l.AtMost, l.Lag)), cmp.Or(hostCell(cmd.OutOrStdout(), l.Host), "-"), upperBound(l.AtMost, l.behind()))
+						unless(l.Incomplete, upperBound(cmd, l.AtMost, l.Lag, "?")), cmp.Or(hostCell(cmd.OutOrStdout(), l.Host), "-"), upperBound(cmd, l.AtMost, l.behind(), ""))
 				}
 				return f.print(cmd.OutOrStdout(), rows, lines)
 			})

@@ -103,14 +103,14 @@ func TestStreamsApplication(t *testing.T) {
 		t.Fatalf("%+v, %v", joined, err)
 	}
 	for line, want := range map[string]string{
-		"group list":    "GROUP  STATE   MEMBERS  LAG\napp    Stable        1  at most 2\n",
-		"group lag app": "GROUP  TOPIC  PARTITION  OFFSET  END  LAG        HOST        BEHIND\napp    words          0  -         2  at most 2  /127.0.0.1  at most T\n",
+		"group list":    "GROUP  STATE   MEMBERS  LAG\napp    Stable        1    2\n",
+		"group lag app": "GROUP  TOPIC  PARTITION  OFFSET  END  LAG  HOST        BEHIND\napp    words          0  -         2  2?   /127.0.0.1  T\n",
 		"group describe app": "app  Stable  coordinator 1  sticky\nMEMBER  CLIENT  HOST        PARTITIONS\nthread  kgo     /127.0.0.1  words-0\n" +
 			"\nTIME                 EVENT           CLIENT  HOST       DETAILS\nT  joined          kgo     127.0.0.1\n" +
 			"T  topics changed  -       -          subscribed topics were created, deleted or given more partitions\n" +
 			"T  rebalanced      kgo     127.0.0.1  1 member T\n",
 	} {
-		times := regexp.MustCompile(`\d{4}-[\d-]+ [\d:]+|after \S+|\b\d[\dm]*s\b`)
+		times := regexp.MustCompile(`\d{4}-[\d-]+ [\d:]+|after \S+`)
 		if out, _, err := run(t, b.Addr(), "", line); err != nil || times.ReplaceAllString(withoutAges(out), "T") != want {
 			t.Errorf("%s: %v\n%q\n%q", line, err, out, want)
 		}

@@ -122,7 +122,7 @@ func (e *exam) nameSubjects(f *finding, s *incidentSum) {
 	if s.TransactionalID != clients.Hidden {
 		f.TransactionalID = s.TransactionalID
 	}
-	if e.img.Topic(s.Topic) != nil {
+	if s.Topic != "" && s.Topic != clients.Hidden {
 		f.Topics = []string{s.Topic}
 	}
 	// A group says more than an address does.
@@ -176,6 +176,9 @@ func (e *exam) reportIncidents(s *incidentSum, meant string) *finding {
 		if other := e.img.Collision(s.Topic); other != "" && e.seesTopic(other) {
 			return unknown.cure("Correct the name in the application. The topic cannot be created, because its name collides with %s. See docs/topics.md", quoted(other))
 		}
+		if meant != "" {
+			return unknown.cure("If the application means %s, correct the name there. Otherwise, create the topic. See docs/topics.md#create-and-change-a-topic", meant)
+		}
 		return unknown.cure(cureUnknownTopic, argument(s.Topic))
 	case !incident.Transient(s.Kind) || s.lasts && s.ago < stillNoted:
 		if a.kind == "client-denied" && e.Config.Bool("allow.everyone.if.no.acl.found") {
@@ -189,6 +192,7 @@ func (e *exam) reportIncidents(s *incidentSum, meant string) *finding {
 		if s.TokenCause != "" {
 			a.cure = "Compare the token with the brokers' sasl.oauthbearer settings. See docs/single-sign-on.md#when-a-login-fails"
 		}
+		a.cure = cmp.Or(s.cureDenial(), a.cure)
 		return e.report(severity, a.kind, "%s%s", a.summary, s.subject()).filtered().detail("%s", facts).cure("%s", a.cure)
 	}
 	return nil

@@ -98,7 +98,9 @@ const (
 func (d *Doctor) Diagnose(ctx context.Context, who auth.Requester) *diagnosis.Report {
 	e := &exam{Doctor: d, img: d.Image(), who: who}
 	e.run(ctx, clusterTime, clusterChecks)
-	report := reportOf(slices.DeleteFunc(e.found.Findings, func(f *finding) bool { return !e.sees(f.About...) }))
+	found := slices.DeleteFunc(e.found.Findings, func(f *finding) bool { return !e.sees(f.About...) })
+	e.connectTransactions(ctx, found)
+	report := reportOf(found)
 	report.Unchecked = append(report.Unchecked, slices.Sorted(slices.Values(e.found.Unchecked))...)
 	if !e.sees(theCluster) {
 		report.Unchecked = append(report.Unchecked, fmt.Sprintf("Nodes and other users' clients: %s lacks DESCRIBE on the cluster.", who.Principal))

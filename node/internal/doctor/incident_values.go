@@ -3,12 +3,15 @@ package doctor
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/internal/clients"
 )
 
 // genericMessages has the text of each error that stands in for a missing message.
@@ -52,4 +55,25 @@ func explainTimestamp(value int64, received time.Time) string {
 		}
 	}
 	return fmt.Sprintf("the timestamp %d is %s, and arrived at %s", value, time.UnixMilli(value).UTC().Format(time.RFC3339), received.UTC().Format(time.RFC3339))
+}
+
+// cureDenial has the command for the missing ACL. It is empty unless the requests show what the client needs.
+func (s *incidentSum) cureDenial() string {
+	var resource, name, operation string
+	switch {
+	case s.Kind == "TOPIC_AUTHORIZATION_FAILED" && slices.Contains(s.requests, "Produce"):
+		resource, name, operation = "topic", s.Topic, "write"
+	case s.Kind == "TOPIC_AUTHORIZATION_FAILED" && slices.Contains(s.requests, "Fetch"):
+		resource, name, operation = "topic", s.Topic, "read"
+	case s.Kind == "GROUP_AUTHORIZATION_FAILED" && !slices.ContainsFunc(s.requests, isAdminRequest):
+		resource, name, operation = "group", s.Group, "read"
+	case s.Kind == "TRANSACTIONAL_ID_AUTHORIZATION_FAILED" && !slices.ContainsFunc(s.requests, isAdminRequest):
+		resource, name, operation = "transactional-id", s.TransactionalID, "write"
+	}
+	// The denied client has chosen the name, so the command must not take it for a pattern.
+	if name == "" || name == clients.Hidden || s.Principal == "" || strings.Contains(name+s.Principal, "*") {
+		return ""
+	}
+	return fmt.Sprintf("If the client should have access, and no ACL denies it, run: gregor acl create --%s=%s --operation %s %s",
+		resource, quoted(name), operation, argument(s.Principal))
 }

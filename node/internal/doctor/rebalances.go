@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -103,19 +104,40 @@ func (g *groupExam) checkRebalances() {
 	}
 	g.reportGroup(warningIf(continues && g.suffersFrom(latest)), "group-rebalancing", nil, summary, clientAt(last.Client, last.Host)).
 		detail("%s (%s).", when, last.Cause()).
-		cure("%s %s", cureDeparture(last), seeRebalances)
+		cure("%s", g.cureRestarts(latest))
 }
 
-func cureDeparture(last diagnosis.GroupEvent) string {
+func (g *groupExam) cureRestarts(restarts []diagnosis.GroupEvent) string {
+	first, last := restarts[0], restarts[len(restarts)-1]
+	stuck := slices.IndexFunc(g.behind, func(b backlog) bool { return !b.mayBeRead() && b.still > max(stillNoted, g.now.Sub(first.Time)) })
 	switch {
-	case failed(last) && strings.Contains(last.Reason, "poll"):
-		return "Lower max.poll.records, or raise max.poll.interval.ms."
+	case g.mayHavePolledLate(last):
+		return "If processing takes longer than max.poll.interval.ms, raise that setting, or take fewer records at a time. " + seeRebalances
 	case failed(last):
-		return "Check whether that process was killed, paused or cut off."
+		return "Check whether that process was killed, paused or cut off. " + seeRebalances
 	case last.Event == string(group.MemberRejoined):
-		return "Check why that member keeps changing its subscription, or asks for rebalances."
+		return "Check why that member keeps changing its subscription, or asks for rebalances. " + seeRebalances
+	case g.Members > g.membersSince(first.Time):
+		return "If that member is a health check, give it another group.id. Otherwise, keep its consumer open. " + seeRebalances
+	case stuck >= 0: // the finding group-stuck names the topic, which needs a permission of its own
+		return "The consumer restarts at the same offset, so it probably fails at that record. Read its log. " +
+			"See docs/consumer-groups.md#a-record-that-crashes-each-consumer"
 	}
-	return "If that member is a health check or a short job, give it another group.id. Otherwise, keep it open, and let it poll more often."
+	return "Read that member's log to see why it closes its consumer. " + seeRebalances
+}
+
+var namedPollInterval = regexp.MustCompile(`max\.poll\.interval\.ms \(([\w.]+)\)`)
+
+// mayHavePolledLate is false for a member that left before its max.poll.interval.ms could have passed.
+func (g *groupExam) mayHavePolledLate(departure diagnosis.GroupEvent) bool {
+	named := namedPollInterval.FindStringSubmatch(departure.Reason)
+	if failed(departure) || named == nil {
+		return strings.Contains(departure.Reason, "poll")
+	}
+	interval, _ := time.ParseDuration(named[1]) // the coordinator has printed it
+	return !slices.ContainsFunc(g.events, func(e diagnosis.GroupEvent) bool {
+		return e.Event == string(group.MemberJoined) && e.Member == departure.Member && e.Time.Before(departure.Time) && departure.Time.Sub(e.Time) < interval
+	})
 }
 
 // suffersFrom tells a crash loop from the runs of a batch job, from repeated deployments, and from autoscaling.

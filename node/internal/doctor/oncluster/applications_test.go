@@ -28,7 +28,7 @@ func TestGroupKeepsRebalancing(t *testing.T) {
 			flapping.Close()
 			pass(10 * time.Second)
 		}
-		c.finds(`^warning group-rebalancing: Group billing keeps rebalancing through the member 'flap; rm '\\''x'\\''' at 192.0.2.200`)
+		c.finds(`^warning group-rebalancing: Group billing keeps rebalancing through the member 'flap; rm '\\''x'\\''' at 192.0.2.200.*health check`)
 		pass(10 * time.Minute)
 		c.finds()
 	})
@@ -285,7 +285,7 @@ func TestDeniedClientAndWhatAUserMaySee(t *testing.T) {
 		c.allow(kadm.NewACLs().Topics("payments"), "User:ANONYMOUS", kadm.OpDescribe)
 		c.send("payments", 1)
 		c.send("salaries", 200)
-		const denied = `warning client-denied: .*TOPIC_AUTHORIZATION_FAILED \(topic payments\).*User:ANONYMOUS.*shop at.*Produce.*The first ACL`
+		const denied = `warning client-denied: .*TOPIC_AUTHORIZATION_FAILED \(topic payments\).*User:ANONYMOUS.*shop at.*Produce.*The first ACL.*--topic=payments --operation write User:ANONYMOUS`
 		c.finds("log.deletion.paused", denied, "salaries", "note group-no-members: Group billing")
 
 		c.allow(kadm.NewACLs().Topics("salaries"), "User:other", kadm.OpAll)

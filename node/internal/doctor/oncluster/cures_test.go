@@ -113,3 +113,35 @@ func TestProducerThatFlushesEachRecord(t *testing.T) {
 		c.finds("^note client-load: The application shop hardly batches.*Do not flush")
 	})
 }
+
+func TestOnlyMemberRestartsAtOneRecord(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1)
+		c.produce(c.Client(), "orders", 5)
+		member := c.member("reader")
+		c.consume(member, 1)
+		for range 15 {
+			member.Close()
+			member = c.member("reader")
+			pass(12 * time.Second)
+		}
+		c.finds("^warning group-rebalancing: .*probably fails at that record", "stuck at offset 1 of orders-0")
+	})
+}
+
+func TestGroupWaitsForAnOpenTransaction(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1)
+		c.Produce("orders", "a")
+		c.consume(c.member("auditor", kgo.FetchIsolationLevel(kgo.ReadCommitted())), 1)
+		producer := c.Client(kgo.ClientID("ledger"), kgo.TransactionalID("tx-7"), kgo.TransactionTimeout(10*time.Minute))
+		c.must(nil, producer.BeginTransaction())
+		c.produce(producer, "orders", 3)
+		c.finds("group-stuck: .*tx-7 is open in this topic.*end the transaction first")
+		var r diagnosis.Report
+		c.Get(1, diagnosis.ReportPath, &r)
+		if first := diagnosis.Blocks(r.Findings())[0]; first.Name != "ledger" || first.Cause().Lag != 3 {
+			t.Errorf("the first block is %+v", first)
+		}
+	})
+}

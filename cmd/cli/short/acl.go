@@ -165,7 +165,7 @@ func (f *flags) aclsToDelete(ctx context.Context, admin *cli.Admin, a *aclFlags)
 		fmt.Fprintf(f.session.Err, "keeping %s; --deny selects such ACLs\n", counted(kept, "DENY ACL"))
 	}
 	if len(acls) == 0 {
-		return nil, errors.New("no ACL has exactly these values; gregor acl list also shows the wildcards and prefixes that apply")
+		return nil, errors.New("no ACL has exactly these values; gregor acl list shows the ACLs, and a name marked as literal needs --literal")
 	}
 	return acls, nil
 }

@@ -50,7 +50,7 @@ func (r aclResource) checkWildcards() error {
 	case isPrefix && r.name == ".":
 		return errors.New("'.*' is no regular expression here, but the names that begin with a dot; write '*' for all names")
 	case strings.Contains(r.name, "*") && (isPrefix || r.name != "*"):
-		return fmt.Errorf("%s: a * stands alone, or at the end of a prefix", r.name)
+		return fmt.Errorf("the name of a %s may have only one *, alone or at the end of a prefix", strings.ToLower(r.kind.String()))
 	case r.kind == kmsg.ACLResourceTypeTopic && strings.Contains(r.name, ","):
 		return fmt.Errorf("--topic %s: repeat the option for each topic", r.name)
 	}

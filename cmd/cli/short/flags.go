@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -48,8 +49,12 @@ type flags struct {
 
 // Commands are topic, produce, consume, group, client, top, user, acl, quota, schema, broker, balance, doctor, follow and cluster.
 func Commands(s *cli.Session) []*cobra.Command {
+	var warned sync.Map // a command may have several clients
 	s.Unreachable = func(node int32, address string) {
-		if node >= 0 {
+		if node < 0 {
+			return
+		}
+		if _, again := warned.LoadOrStore(address, true); !again {
 			fmt.Fprintf(s.Err, "warning: broker %d advertises %s, which is unreachable; see its advertised.listeners\n", node, address)
 		}
 	}

@@ -160,7 +160,7 @@ func (d *delivery) summarize(out io.Writer, err error) error {
 		fmt.Fprintf(out, "%d more got no acknowledgment, and may have been written\n", d.unconfirmed)
 	}
 	if errors.Is(d.failed, kgo.ErrRecordTimeout) { // the client does not pass the broker's message on
-		d.failed = fmt.Errorf("%w\nA topic accepts no records while its leader does not respond, while too few replicas are in sync, while a disk is full, or while it is a mirror topic: "+
+		d.failed = fmt.Errorf("%w\nA broker may hang, too few replicas may be in sync, a disk may be full, or the topic may be a mirror topic: "+
 			"see `gregor doctor`, `gregor topic describe` and `gregor follow status`", d.failed)
 	}
 	return errors.Join(d.failed, err)

@@ -41,7 +41,7 @@ func TestRecordsPage(t *testing.T) {
 			"staging.example.com:9092", staging.Addr, "http://staging.example.com:8081", stagingRegistry,
 		).Replace(strings.Join(fencedBlocks(t, "records.md", "sh"), "")))
 		for _, want := range []string{
-			"orders, including 1 with a null value (tombstones)\ntwo teas\ncluster: dev",
+			"orders, including 1 with a null value (tombstones)\ntwo teas\n" + "one coffee\ntwo teas\n" + "two teas\ncluster: dev", // by offset, --key and --latest
 			"4 records written to orders-restored", "cluster: staging", `{"total":12.5}`, `{"total":25}`, `{"page":"/cart"}`,
 		} {
 			if !strings.Contains(out, want) {

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/gregor-broker/gregor/internal/family"
 )
@@ -121,9 +120,8 @@ func (f Finding) Resources() string {
 	return cmp.Or(f.Group, f.TransactionalID, List(f.Topics))
 }
 
-// IsAbout reports whether a finding has a name in a field, or as a word of its texts, such as a client id or a user.
+// IsAbout reports whether a name is one of those in the finding's fields. A user's name may lack "User:".
 func (f Finding) IsAbout(name string) bool {
-	words := strings.FieldsFunc(f.Summary+" "+f.Detail, func(r rune) bool { return strings.ContainsRune(` (),:"'`, r) })
-	names := slices.Concat(words, f.Topics, []string{f.Application, f.Group, f.TransactionalID})
-	return slices.Contains(names, name) || slices.Contains(words, name+".")
+	names := slices.Concat(f.Topics, f.ClientIDs, []string{f.Application, f.Group, f.TransactionalID, f.Principal})
+	return slices.Contains(names, name) || f.Principal == "User:"+name
 }

@@ -27,9 +27,9 @@ func TestBlocksKeepUnrelatedApplicationsApart(t *testing.T) {
 	}
 }
 
-func TestFindingIsAboutTheNamesInItsTexts(t *testing.T) {
-	f := Finding{Group: "a b", Summary: "No topic emials, sorry", Detail: `Clients: crm-1. Message: wrong password of "User:ann"`}
-	for name, want := range map[string]bool{"a b": true, "emials": true, "crm-1": true, "ann": true, "an": false} {
+func TestFindingIsAboutTheNamesInItsFields(t *testing.T) {
+	f := Finding{Group: "a b", Topics: []string{"emials"}, ClientIDs: []string{"crm-1"}, Principal: "User:ann", Summary: "A consumer fails"}
+	for name, want := range map[string]bool{"a b": true, "emials": true, "crm-1": true, "ann": true, "User:ann": true, "consumer": false} {
 		if f.IsAbout(name) != want {
 			t.Errorf("%s: want %t", name, want)
 		}

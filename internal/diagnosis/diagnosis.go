@@ -77,6 +77,9 @@ type Finding struct {
 	Group           string   `json:"group,omitempty"`
 	Topics          []string `json:"topics,omitempty"`
 	TransactionalID string   `json:"transactionalId,omitempty"`
+	// Principal and ClientIDs name the clients that got an error, up to ten of them.
+	Principal string   `json:"principal,omitempty"`
+	ClientIDs []string `json:"clientIds,omitempty"`
 	// Lag is the number of the group's unread records in Topics, or for a transaction that of a group that waits. It orders findings by their harm.
 	Lag int64 `json:"lag,omitempty"`
 	// Omitted counts the notes of the same Family that the report leaves out.

@@ -14,14 +14,12 @@ type conditions [][]*query
 const mostConditions = 20
 
 var (
-	// joiner is an operator before another path, or before a parenthesis or a comparison that lacks its "$.". Any other "and" is text.
-	joiner = regexp.MustCompile(`(?i)(&&|\|\||\sand\s|\sor\s)[\s(!]*(?:\$[.\[]|[\w.]+\s*(?:=|!=|<|>|\scontains\s))`)
+	// joiner is an operator before another path. Any other "and" is text.
+	joiner = regexp.MustCompile(`(?i)(&&|\|\||\sand\s|\sor\s)[\s(]*\$[.\[]`)
 	// quotedPart is a name or a value in quotes. An apostrophe within a word, as in O'Brien, begins none.
-	quotedPart = regexp.MustCompile(`(?:[\[=<>~]|contains\s)\s*(?:"(?:\\.|[^"\\])*"|'[^']*')`)
-	// strayJoiner is left in a condition by a slip, and would become a part of the text that is looked for.
-	strayJoiner = regexp.MustCompile(`&&|\|\||[\s,&|]\$[.\[]`)
+	quotedPart  = regexp.MustCompile(`(?:[\[=<>~]|contains\s)\s*(?:"(?:\\.|[^"\\])*"|'[^']*')`)
+	strayJoiner = regexp.MustCompile(`(?i)&&|\|\||\s(and|or)\s|[\s,&|]\$[.\[]`)
 
-	errJoiner      = errors.New("conditions begin with $ and are joined with && or ||; a text with these characters needs quotes")
 	errParentheses = errors.New("conditions are joined with && and ||, without parentheses; && binds more tightly")
 )
 
@@ -49,9 +47,6 @@ func (c conditions) require(text string) error {
 	if strings.HasPrefix(strings.TrimSpace(text), "(") {
 		return errParentheses
 	}
-	if strayJoiner.MatchString(quotedPart.ReplaceAllString(strings.TrimSpace(text), "")) {
-		return errJoiner
-	}
 	q, err := parseQuery(text)
 	if err == nil {
 		c[len(c)-1] = append(c[len(c)-1], q)
@@ -63,4 +58,15 @@ func (c conditions) matches(r *record) bool {
 	value, protobuf, ok := jsonValue(r)
 	fails := func(q *query) bool { return !anyAt(value, q.path, protobuf, q.holds) }
 	return ok && slices.ContainsFunc(c, func(all []*query) bool { return !slices.ContainsFunc(all, fails) })
+}
+
+// probableSlip returns a value without quotes that looks as if it had another condition in it, or else an empty string.
+func probableSlip(search string) string {
+	all, _ := parseConditions(search) // an invalid search gets its own message
+	for _, q := range slices.Concat(all...) {
+		if !q.quoted && strayJoiner.MatchString(q.want) {
+			return q.want
+		}
+	}
+	return ""
 }

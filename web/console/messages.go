@@ -135,6 +135,9 @@ func showMessages(v *visit) (*view, error) {
 			b.Rows = append(b.Rows, row)
 		}
 	}
+	if slip := probableSlip(b.Query); b.In == inJSON && slip != "" {
+		v.notice("“%s” was taken as one value. To add a condition, write && or || and a path that begins with $.", slip)
+	}
 	b.TooLarge = slices.ContainsFunc(s.streams, func(t *stream) bool { return len(t.tooLarge) > 0 })
 	b.Looked, b.Bytes, b.Percent = s.records, s.bytes, s.progress()
 	if more && err == nil {

@@ -55,7 +55,13 @@ func TestSearchWithSeveralConditions(t *testing.T) {
 	})
 	for _, text := range []string{
 		"$.a == x && b = 2", "$.a == x and b contains p", "$.a == x & $.b", "$.a == x, $.b", "$.a == x &&",
-		"$.a == 1 && ($.b || $.c)", "($.a)", "$.a == 1 && b > 2", "$.a == && $.b", "$.a" + strings.Repeat(" && $.a", mostConditions),
+	} {
+		if _, err := parseConditions(text); err != nil || probableSlip(text) != strings.TrimPrefix(text, "$.a == ") {
+			t.Errorf("%s: %v, with a hint at %q", text, err, probableSlip(text))
+		}
+	}
+	for _, text := range []string{
+		"$.a == 1 && ($.b || $.c)", "($.a)", "$.a == && $.b", "$.a" + strings.Repeat(" && $.a", mostConditions),
 	} {
 		if _, err := parseConditions(text); err == nil {
 			t.Errorf("%s was accepted", text)

@@ -130,6 +130,10 @@ func (s *reportScreen) showEntry(name string, entry diagnosis.Entry) {
 	s.separate(true)
 	s.wrap(strings.ToUpper(string(entry.Severity))+" ", severityStyles[entry.Severity], headline(name, entry.Summary), styleBold)
 	s.wrap("  ", stylePlain, s.detail(entry.Detail), stylePlain)
+	inHeadline := func(f diagnosis.Finding) bool {
+		return f.Resources() != "" && strings.HasSuffix(", "+entry.Resources(), ", "+f.Resources())
+	}
+	entry.Similar = slices.DeleteFunc(slices.Clone(entry.Similar), inHeadline)
 	if count := entry.SimilarCount(); count > 0 {
 		var names []string
 		for _, f := range entry.Similar {

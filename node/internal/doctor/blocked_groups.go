@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/gregor-broker/gregor/internal/clients"
@@ -38,7 +39,8 @@ func (e *exam) connectTransactions(ctx context.Context, found []*finding) {
 		blocker := blockers[f.Topics[i]]
 		blocker.Lag = max(blocker.Lag, f.Lag)
 		f.Detail += " The transaction of " + quoted(blocker.TransactionalID) + " is open in this topic."
-		f.cure("With read_committed, the consumer waits for that transaction, so end the transaction first. See docs/transactions.md#a-consumer-stalls")
+		// The coordinator does not know the consumer's isolation level, so the other cure stays.
+		f.cure("If the consumer uses read_committed, end that transaction first. Otherwise, %s", strings.Replace(f.Cure, "Read", "read", 1))
 	}
 }
 

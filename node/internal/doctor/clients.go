@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +27,7 @@ var fencedErrors = []string{"PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "FENCED
 type incidentSum struct {
 	incident.Incident
 	clients, requests []string
+	clientIDs         []string
 	applications      []string
 	brokers           []int32
 	count             int
@@ -115,7 +117,16 @@ func (e *exam) excusePurges(purged []string) {
 	}
 }
 
+// claimedUser is in the message of a failed login, which has no principal.
+var claimedUser = regexp.MustCompile(`"(User:[^"]+)"`)
+
 func (e *exam) nameSubjects(f *finding, s *incidentSum) {
+	const mostClientIDs = 10
+	ids := slices.Compact(slices.Sorted(slices.Values(s.clientIDs)))
+	f.Principal, f.ClientIDs = s.Principal, ids[:min(len(ids), mostClientIDs)]
+	if user := claimedUser.FindStringSubmatch(s.detail); user != nil && s.Kind == incident.LoginFailed {
+		f.Principal = user[1]
+	}
 	if s.Group != clients.Hidden {
 		f.Group = s.Group
 	}
@@ -134,6 +145,7 @@ func (e *exam) nameSubjects(f *finding, s *incidentSum) {
 func (s *incidentSum) add(broker int32, in *incident.Entry, ago time.Duration) {
 	s.applications = append(s.applications, clients.NameAt(in.Client, in.Host))
 	if in.Client != "" {
+		s.clientIDs = append(s.clientIDs, in.Client)
 		s.clients = append(s.clients, clientAt(in.Client, in.Host))
 	} else if in.Host != "" {
 		s.clients = append(s.clients, in.Host)

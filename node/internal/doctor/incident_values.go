@@ -65,6 +65,8 @@ func (s *incidentSum) cureDenial() string {
 		resource, name, operation = "topic", s.Topic, "write"
 	case s.Kind == "TOPIC_AUTHORIZATION_FAILED" && slices.Contains(s.requests, "Fetch"):
 		resource, name, operation = "topic", s.Topic, "read"
+	case s.Kind == "TOPIC_AUTHORIZATION_FAILED" && slices.Contains(s.requests, "Metadata"): // producers and consumers both begin with it
+		resource, name, operation = "topic", s.Topic, "READ_OR_WRITE"
 	case s.Kind == "GROUP_AUTHORIZATION_FAILED" && !slices.ContainsFunc(s.requests, isAdminRequest):
 		resource, name, operation = "group", s.Group, "read"
 	case s.Kind == "TRANSACTIONAL_ID_AUTHORIZATION_FAILED" && !slices.ContainsFunc(s.requests, isAdminRequest):

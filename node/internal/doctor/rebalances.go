@@ -117,11 +117,13 @@ func (g *groupExam) cureRestarts(restarts []diagnosis.GroupEvent) string {
 		return "Check whether that process was killed, paused or cut off. " + seeRebalances
 	case last.Event == string(group.MemberRejoined):
 		return "Check why that member keeps changing its subscription, or asks for rebalances. " + seeRebalances
-	case g.Members > g.membersSince(first.Time):
-		return "If that member is a health check, give it another group.id. Otherwise, keep its consumer open. " + seeRebalances
+	case last.Event == string(group.MemberReplaced):
+		return "Unless that member keeps restarting, give each consumer its own group.instance.id. " + rejectedConsumers
 	case stuck >= 0: // the finding group-stuck names the topic, which needs a permission of its own
 		return "The consumer restarts at the same offset, so it probably fails at that record. Read its log. " +
 			"See docs/consumer-groups.md#a-record-that-crashes-each-consumer"
+	case g.Members > g.membersSince(first.Time):
+		return "Read that member's log to see why it leaves. If it is only a health check, keep it out of this group. " + seeRebalances
 	}
 	return "Read that member's log to see why it closes its consumer. " + seeRebalances
 }
@@ -145,7 +147,8 @@ func (g *groupExam) suffersFrom(restarts []diagnosis.GroupEvent) bool {
 	const quickSeries = 5 * time.Minute
 	first, last := restarts[0], restarts[len(restarts)-1]
 	interruptsOthers := last.Time.Sub(first.Time) < quickSeries && g.Members > g.membersSince(first.Time)
-	fallsBehind := g.Members > 0 && slices.ContainsFunc(g.behind, func(b backlog) bool { return min(b.age, g.activeFor()) > stillLong })
+	runs := g.Members > 0 || g.now.Sub(last.Time) < stillNoted // the only member may be between two starts
+	fallsBehind := runs && slices.ContainsFunc(g.behind, func(b backlog) bool { return min(b.age, g.activeFor()) > stillLong })
 	return failed(last) || interruptsOthers || fallsBehind
 }
 

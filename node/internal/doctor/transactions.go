@@ -75,6 +75,7 @@ func mergeIntoTimeouts(sums map[incident.Incident]*incidentSum) {
 		// Rivals keep fencing each other without further timeouts.
 		outlasts := timeout.ago-symptom.ago > ongoing && !symptom.isTakeover()
 		if cameAfter && !outlasts {
+			timeout.clientIDs = append(timeout.clientIDs, symptom.clientIDs...)
 			timeout.clients = append(timeout.clients, symptom.clients...)
 			timeout.applications = append(slices.DeleteFunc(timeout.applications, func(name string) bool { return name == "" }), symptom.applications...)
 			delete(sums, key)

@@ -2,6 +2,7 @@ package oncluster
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -126,6 +127,10 @@ func TestOnlyMemberRestartsAtOneRecord(t *testing.T) {
 			pass(12 * time.Second)
 		}
 		c.finds("^warning group-rebalancing: .*probably fails at that record", "stuck at offset 1 of orders-0")
+		member.Close()
+		if got := c.report(); !strings.HasPrefix(got, "warning group-rebalancing") {
+			t.Errorf("between two starts: %s", got)
+		}
 	})
 }
 
@@ -137,7 +142,7 @@ func TestGroupWaitsForAnOpenTransaction(t *testing.T) {
 		producer := c.Client(kgo.ClientID("ledger"), kgo.TransactionalID("tx-7"), kgo.TransactionTimeout(10*time.Minute))
 		c.must(nil, producer.BeginTransaction())
 		c.produce(producer, "orders", 3)
-		c.finds("group-stuck: .*tx-7 is open in this topic.*end the transaction first")
+		c.finds("group-stuck: .*tx-7 is open in this topic.*end that transaction first.*Otherwise, read the consumer")
 		var r diagnosis.Report
 		c.Get(1, diagnosis.ReportPath, &r)
 		if first := diagnosis.Blocks(r.Findings())[0]; first.Name != "ledger" || first.Cause().Lag != 3 {

@@ -115,6 +115,6 @@ func TestLagOfPartitionsThatNoMemberReads(t *testing.T) {
 	}
 	wantPrinted(t, addr, "topic alter orders -p 2", "orders")
 	wantPrinted(t, addr, "produce orders -p 1 a b c", "3 records")
-	wantPrinted(t, addr, "group lag billing", `billing +orders +1 +- +3 +3\? `)
+	wantPrinted(t, addr, "group lag billing", `billing +orders +1 +- +3 +3 `)
 	wantPrinted(t, addr, "group list -o json", `"lag": ?4,\s*"atMost": ?true`)
 }

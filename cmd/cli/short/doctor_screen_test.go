@@ -77,7 +77,7 @@ func TestReportInAPipeHasEveryFinding(t *testing.T) {
 func TestLagWithoutAnOffsetOnATerminal(t *testing.T) {
 	var cmd cobra.Command
 	cmd.SetOut(&colorlessScreen{})
-	if got := upperBound(&cmd, true, int64(500), "?"); got != "at most 500" {
+	if got := upperBound(&cmd, true, int64(500)); got != "at most 500" {
 		t.Errorf("got %v", got)
 	}
 }

@@ -48,17 +48,12 @@ type lagRow struct {
 	AtMost bool `json:"atMost,omitempty"`
 }
 
-// upperBound marks a cell that counts records which the group may have read or skipped. In a pipe, the cell stays one field that
-// begins with its number, and gets only a suffix.
-func upperBound(cmd *cobra.Command, atMost bool, cell any, suffix string) any {
+// upperBound marks a cell that counts records which the group may have read or skipped. In a pipe, the cell stays a plain number,
+// because scripts compare it.
+func upperBound(cmd *cobra.Command, atMost bool, cell any) any {
 	_, onTerminal := cmd.OutOrStdout().(styledTerminal)
-	switch {
-	case !atMost || cell == "-":
-		return cell
-	case onTerminal:
+	if atMost && onTerminal && cell != "-" {
 		return fmt.Sprint("at most ", cell)
-	case suffix != "":
-		return fmt.Sprint(cell, suffix)
 	}
 	return cell
 }
@@ -186,7 +181,7 @@ func newGroupList(f *flags) *cobra.Command {
 						r.Incomplete = r.Incomplete || l.Incomplete
 					}
 					rows = append(rows, r)
-					lines.add(r.Group, r.State, int64(r.Members), unless(r.Incomplete, upperBound(cmd, r.AtMost, r.Lag, "")))
+					lines.add(r.Group, r.State, int64(r.Members), unless(r.Incomplete, upperBound(cmd, r.AtMost, r.Lag)))
 				}
 				return f.print(cmd.OutOrStdout(), rows, lines)
 			})
@@ -281,7 +276,7 @@ func newGroupLag(f *flags) *cobra.Command {
 						offset = strconv.FormatInt(*l.Offset, 10)
 					}
 					lines.add(l.Group, l.Topic, int64(l.Partition), offset, unless(l.Incomplete, l.End),
-						unless(l.Incomplete, upperBound(cmd, l.AtMost, l.Lag, "?")), cmp.Or(hostCell(cmd.OutOrStdout(), l.Host), "-"), upperBound(cmd, l.AtMost, l.behind(), ""))
+						unless(l.Incomplete, upperBound(cmd, l.AtMost, l.Lag)), cmp.Or(hostCell(cmd.OutOrStdout(), l.Host), "-"), upperBound(cmd, l.AtMost, l.behind()))
 				}
 				return f.print(cmd.OutOrStdout(), rows, lines)
 			})

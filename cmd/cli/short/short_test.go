@@ -104,7 +104,7 @@ func TestStreamsApplication(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"group list":    "GROUP  STATE   MEMBERS  LAG\napp    Stable        1    2\n",
-		"group lag app": "GROUP  TOPIC  PARTITION  OFFSET  END  LAG  HOST        BEHIND\napp    words          0  -         2  2?   /127.0.0.1  T\n",
+		"group lag app": "GROUP  TOPIC  PARTITION  OFFSET  END  LAG  HOST        BEHIND\napp    words          0  -         2    2  /127.0.0.1  T\n",
 		"group describe app": "app  Stable  coordinator 1  sticky\nMEMBER  CLIENT  HOST        PARTITIONS\nthread  kgo     /127.0.0.1  words-0\n" +
 			"\nTIME                 EVENT           CLIENT  HOST       DETAILS\nT  joined          kgo     127.0.0.1\n" +
 			"T  topics changed  -       -          subscribed topics were created, deleted or given more partitions\n" +

@@ -125,6 +125,7 @@ func FuzzLineParser(f *testing.F) {
 }
 
 func FuzzReadOffsets(f *testing.F) {
+	f.Add([]byte("0"))
 	f.Add([]byte(`{"version": 1, "partitions": [{"topic": "a", "partition": 0, "offset": 1}]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		offsets, err := readOffsets(text)

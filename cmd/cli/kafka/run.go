@@ -317,6 +317,9 @@ const invalidJSONText = "The input string is not a valid JSON"
 
 func (e *invalidJSON) Error() string { return invalidJSONText + ": " + e.cause.Error() }
 
+// Unwrap gives the error its class.
+func (*invalidJSON) Unwrap() error { return &exception{operationFailed, invalidJSONText} }
+
 const illegalArgument = "java.lang.IllegalArgumentException"
 
 func wrongArgument(format string, args ...any) error {

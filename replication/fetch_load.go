@@ -27,7 +27,7 @@ const (
 	mostFollowerFetchers = 8
 	// mostLinkFetchers does not depend on the cores, because a link waits for the network: Kafka's default send buffer lets each
 	// connection carry 200 kB in a round trip.
-	mostLinkFetchers = 16
+	mostLinkFetchers = 32
 	// fetcherMemoryPart divides the memory limit. The buffers of all added fetchers stay within that part.
 	fetcherMemoryPart = 8
 )

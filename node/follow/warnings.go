@@ -67,7 +67,7 @@ func slowConnections(d source.Distance, fixedFetchers bool) []string {
 	text := fmt.Sprintf("The source is %v away, and its socket.send.buffer.bytes=%d limits each connection, and so each partition, to about %.1f MB/s. "+
 		"To copy faster, set socket.send.buffer.bytes=-1 at the source, and restart its brokers.", d.RoundTrip.Round(time.Millisecond), d.SendBuffer, rate/megabyte)
 	if fixedFetchers {
-		text += " Without num.replica.fetchers in gregor's configuration, the link would open up to 16 connections to each broker."
+		text += " Without num.replica.fetchers in gregor's configuration, the link would open up to 32 connections to each broker."
 	}
 	return []string{text}
 }

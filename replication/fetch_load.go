@@ -2,6 +2,7 @@ package replication
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -9,7 +10,8 @@ import (
 
 // Unless num.replica.fetchers is set, the number of fetchers follows the load. All partitions of a leader begin in one fetcher, because
 // each further fetcher makes the fetches smaller and more frequent. A fetcher that is saturated gives half of its partitions to an added
-// fetcher, which returns them when it has been quiet for a while.
+// fetcher, which returns them when it has been quiet for a while. One partition cannot be divided, so if one partition fills the
+// responses, the added fetcher gets that partition and asks for larger responses.
 //
 // A fetcher gives partitions away only on its own goroutine, between two exchanges. So two fetchers never append to one partition at once.
 
@@ -28,6 +30,9 @@ const (
 	// mostLinkFetchers does not depend on the cores, because a link waits for the network: Kafka's default send buffer lets each
 	// connection carry 200 kB in a round trip.
 	mostLinkFetchers = 32
+	// largeResponseBytes replaces an unset replica.fetch.response.max.bytes for a partition that fills the responses alone. Such a
+	// partition advances by one response in each round trip. The size is below Kafka's default fetch.max.bytes.
+	largeResponseBytes = 32 << 20
 	// fetcherMemoryPart divides the memory limit. The buffers of all added fetchers stay within that part.
 	fetcherMemoryPart = 8
 )
@@ -124,13 +129,17 @@ func (f *fetcher) noteLoad(began, received time.Time) {
 	}
 }
 
+// reachedResponseLimit reports whether the last response came close to its size limit. A response ends with a whole batch.
+func (f *fetcher) reachedResponseLimit() bool {
+	return f.resp.recordBytes() >= int(f.cfg.responseMaxBytes/2)
+}
+
 // wasFull reports whether a size limit has ended the last response, and not the end of the leader's logs.
 func (f *fetcher) wasFull() bool {
-	bytes := f.resp.recordBytes()
-	if bytes >= int(f.cfg.responseMaxBytes/2) {
+	if f.reachedResponseLimit() {
 		return true
 	}
-	if bytes < int(f.cfg.maxBytes/2) {
+	if f.resp.recordBytes() < int(f.cfg.maxBytes/2) {
 		return false
 	}
 	f.mu.Lock()
@@ -162,24 +171,35 @@ func (w *windowBytes) in(window uint64) int {
 	return w.bytes
 }
 
-// everySecondPartition returns half of the partitions, with about half of the load. It returns none if one partition has all of the load.
-func (f *fetcher) everySecondPartition() (half []PartitionID) {
+// partitionsByLoad returns the partitions with the busiest first, and how many of them have received records in this window.
+func (f *fetcher) partitionsByLoad() (ids []PartitionID, busy int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	all := make([]*followed, 0, len(f.parts))
-	for _, n := range f.parts {
-		all = append(all, n)
-	}
-	slices.SortFunc(all, func(a, b *followed) int {
+	all := slices.SortedFunc(maps.Values(f.parts), func(a, b *followed) int {
 		return cmp.Or(cmp.Compare(b.received.in(f.window), a.received.in(f.window)), byTopic(a.id, b.id))
 	})
-	if len(all) < 2 || all[1].received.in(f.window) == 0 {
-		return nil
+	for _, n := range all {
+		ids = append(ids, n.id)
+		if n.received.in(f.window) > 0 {
+			busy++
+		}
 	}
-	for i := 1; i < len(all); i += 2 {
-		half = append(half, all[i].id)
+	return ids, busy
+}
+
+// relief returns the partitions that a saturated fetcher should give away, and the size of the responses for them.
+func (f *fetcher) relief() (given []PartitionID, responseMaxBytes int32) {
+	ids, busy := f.partitionsByLoad()
+	switch {
+	case busy > 1:
+		for i := 1; i < len(ids); i += 2 { // about half of the load
+			given = append(given, ids[i])
+		}
+		return given, f.cfg.responseMaxBytes
+	case busy == 1 && f.cfg.responseMayGrow && f.reachedResponseLimit():
+		return ids[:1], largeResponseBytes
 	}
-	return half
+	return nil, 0
 }
 
 // followLoad is called on the goroutine of the fetcher f.
@@ -195,7 +215,7 @@ func (fs *fetchers) followLoad(id fetcherID, f *runningFetcher, level loadLevel)
 	}
 }
 
-// split gives half of a fetcher's partitions to an added fetcher, if the limits allow one. The caller holds mu.
+// split gives some of a fetcher's partitions to an added fetcher, if the limits allow one. The caller holds mu.
 func (fs *fetchers) split(from fetcherID, f *runningFetcher) {
 	to := fetcherID{leader: from.leader, n: from.n, added: 1}
 	for fs.all[to] != nil {
@@ -204,15 +224,15 @@ func (fs *fetchers) split(from fetcherID, f *runningFetcher) {
 	if to.added >= fs.most {
 		return
 	}
-	half := f.everySecondPartition()
-	if len(half) == 0 || !fs.memory.take(f.cfg.responseMaxBytes) {
+	given, responseMaxBytes := f.relief()
+	if len(given) == 0 || !fs.memory.take(responseMaxBytes) {
 		return
 	}
-	fs.start(to, f.cfg.responseMaxBytes)
-	for _, id := range half {
+	fs.start(to, responseMaxBytes)
+	for _, id := range given {
 		fs.move(id, to)
 	}
-	f.log.Debug().Int("partitions", len(half)).Msg("the fetcher is saturated, and gives partitions to another fetcher")
+	f.log.Debug().Int("partitions", len(given)).Msg("the fetcher is saturated, and gives partitions to another fetcher")
 }
 
 // dissolve returns the partitions of an added fetcher to the first fetcher. The caller holds mu.

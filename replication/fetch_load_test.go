@@ -37,6 +37,8 @@ type distantLeader struct {
 	admits, open int
 	// asking has the connection that waits for each partition.
 	asking map[int32]*distantConnection
+	// largestRequest is the highest MaxBytes of a request.
+	largestRequest int32
 }
 
 type distantConnection struct {
@@ -67,6 +69,7 @@ func (c *distantConnection) Fetch(ctx context.Context, req *FetchRequest, resp *
 		}
 		c.admitted, l.open = true, l.open+1
 	}
+	l.largestRequest = max(l.largestRequest, req.MaxBytes)
 	for _, p := range req.Partitions {
 		if l.asking[p.Partition] != nil {
 			l.tb.Errorf("two fetchers ask for partition %d", p.Partition)
@@ -96,11 +99,16 @@ func (l *distantLeader) batchAt(p FetchPosition) Fetched {
 	return got
 }
 
-// followDistantLeader has a lane's fetchers copy 32 partitions until the end of the test.
+// followDistantLeader is followWithSettings with small limits for the fetches.
 func followDistantLeader(t *testing.T, l *distantLeader, memoryLimit int64, settings ...config.Line) (*fetchers, []*Partition) {
 	settings = append(settings,
 		config.Line{Key: "replica.fetch.max.bytes", Value: strconv.Itoa(distantPartitionBytes)},
 		config.Line{Key: "replica.fetch.response.max.bytes", Value: strconv.Itoa(distantResponseBytes)})
+	return followWithSettings(t, l, memoryLimit, settings...)
+}
+
+// followWithSettings has the fetchers of a log directory copy 32 partitions until the end of the test.
+func followWithSettings(t *testing.T, l *distantLeader, memoryLimit int64, settings ...config.Line) (*fetchers, []*Partition) {
 	values, _, err := config.Build(config.Source{Name: "test", Lines: settings})
 	if err != nil {
 		t.Fatal(err)
@@ -153,6 +161,40 @@ func TestFetchersFollowTheLoad(t *testing.T) {
 				fs, _ := followDistantLeader(t, tc.leader, tc.memoryLimit, tc.settings...)
 				if got := fetchersAfter(fs, 5*loadWindow); got != tc.want {
 					t.Errorf("%d fetchers, want %d", got, tc.want)
+				}
+			})
+		})
+	}
+}
+
+func TestAPartitionThatFillsTheResponsesGetsLargerResponses(t *testing.T) {
+	const usual = 10 << 20
+	for name, tc := range map[string]struct {
+		batchBytes  int
+		memoryLimit int64
+		settings    []config.Line
+		want        int32
+	}{
+		"full responses":    {batchBytes: usual / 2, want: largeResponseBytes},
+		"smaller responses": {batchBytes: usual / 10, want: usual},
+		"too little memory": {batchBytes: usual / 2, memoryLimit: fetcherMemoryPart * usual, want: usual},
+		"a configured size": {
+			batchBytes: usual / 2, settings: []config.Line{{Key: "replica.fetch.response.max.bytes", Value: strconv.Itoa(usual)}}, want: usual,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := &distantLeader{busy: 1, batchBytes: tc.batchBytes, isAhead: true}
+				fs, _ := followWithSettings(t, l, tc.memoryLimit, tc.settings...)
+				fetchersAfter(fs, loadWindow+2*distantRoundTrip)
+				l.set(func() {
+					if l.largestRequest != tc.want {
+						t.Errorf("the largest request asked for %d bytes, want %d", l.largestRequest, tc.want)
+					}
+					l.busy = 0
+				})
+				if got := fetchersAfter(fs, 2*quietTime); got != 1 {
+					t.Errorf("%d fetchers long after the load", got)
 				}
 			})
 		})

@@ -127,6 +127,8 @@ type fetchConfig struct {
 	maxWait, backoff                     time.Duration
 	// grows lets a partition ask for more than maxBytes, which would limit it to that many bytes in a round trip.
 	grows bool
+	// responseMayGrow says that an added fetcher may ask for more than responseMaxBytes.
+	responseMayGrow bool
 	// backlog says that no producer waits for the fetcher.
 	backlog bool
 	// interval replaces maxWait in a fetcher that asks for the bucket, and is nil in any other.

@@ -164,7 +164,8 @@ func (fs *fetchers) choose(id PartitionID, leader int32) fetcherChoice {
 	return choice
 }
 
-// start runs a new fetcher, which gives the reserved memory back when it ends. The caller holds mu.
+// start runs a new fetcher. For an added fetcher, reserved is the size of its responses, which returns to the budget when the fetcher
+// ends. The caller holds mu.
 func (fs *fetchers) start(id fetcherID, reserved int32) *runningFetcher {
 	v := fs.config
 	cfg := fetchConfig{
@@ -173,6 +174,10 @@ func (fs *fetchers) start(id fetcherID, reserved int32) *runningFetcher {
 		backoff: v.Duration("replica.fetch.backoff.ms"), grows: !v.IsSet("replica.fetch.max.bytes"),
 		backlog: fs.source != nil || id.n >= firstBacklogFetcher && id.n != bucketFetcher,
 	}
+	if reserved > 0 {
+		cfg.responseMaxBytes = reserved
+	}
+	cfg.responseMayGrow = cfg.grows && !v.IsSet("replica.fetch.response.max.bytes") && cfg.responseMaxBytes < largeResponseBytes
 	if id.n == bucketFetcher {
 		cfg.maxBytes, cfg.responseMaxBytes, cfg.grows = bucketFetchBytes, bucketFetchBytes, false
 		cfg.interval = func() time.Duration { return bucketInterval(v) }

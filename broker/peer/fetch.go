@@ -115,10 +115,11 @@ func (l *Leader) encode(req *replication.FetchRequest) kmsg.Request {
 	r.SetVersion(FetchVersion)
 	r.ReplicaState.ID, r.ReplicaState.Epoch = req.ReplicaID, req.BrokerEpoch
 	r.MaxWaitMillis = int32(req.MaxWait.Milliseconds())
-	r.MinBytes, r.MaxBytes = req.MinBytes, req.MaxBytes
+	o := &l.conn.peers.opts
+	r.MinBytes = req.MinBytes
+	r.MaxBytes = int32(min(int(req.MaxBytes), o.MaxAnswerBytes/2)) // a response can exceed MaxBytes by a batch
 	if l.wish != 0 {
-		o := &l.conn.peers.opts
-		r.MaxBytes = int32(min(int(r.MaxBytes), int(o.Relay.ResponseBytes()), o.MaxAnswerBytes/2))
+		r.MaxBytes = int32(min(int(r.MaxBytes), int(o.Relay.ResponseBytes())))
 	}
 	r.SessionID, r.SessionEpoch = req.SessionID, req.SessionEpoch
 	for i := range req.Partitions {

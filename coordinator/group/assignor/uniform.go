@@ -135,46 +135,15 @@ func (u *uniform) fill() {
 	}
 	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Compare(len(a.to), len(b.to)) })
 	for _, j := range jobs {
-		h := newLoadHeap(j.to)
+		subscribers := newLoadQueue(j.to)
 		for n := range j.topic.Partitions {
 			p := partition{j.topic.ID, n}
 			if u.owner[p] != nil {
 				continue
 			}
-			u.give(p, h.take(func(l *load) bool { return inRack(j.topic, n, l.Rack) }))
+			u.give(p, subscribers.take(j.topic, n))
 		}
 	}
-}
-
-// loadHeap finds the least loaded of a topic's subscribers.
-type loadHeap struct {
-	loads []*load // by count
-}
-
-func newLoadHeap(loads []*load) *loadHeap {
-	h := &loadHeap{loads: slices.Clone(loads)}
-	slices.SortStableFunc(h.loads, func(a, b *load) int { return cmp.Compare(a.count, b.count) })
-	return h
-}
-
-// take returns one of the least loaded, if there is one a preferred one, and
-// puts it where it belongs with one partition more.
-func (h *loadHeap) take(prefer func(*load) bool) *load {
-	least := h.loads[0].count
-	i := 0
-	for k := 0; k < len(h.loads) && h.loads[k].count == least; k++ {
-		if prefer(h.loads[k]) {
-			i = k
-			break
-		}
-	}
-	l := h.loads[i]
-	// It gets one more partition: behind all that have as few as it has now,
-	// and behind those with one more, so that turns go round.
-	end, _ := slices.BinarySearchFunc(h.loads, least+2, func(l *load, want int) int { return cmp.Compare(l.count, want) })
-	copy(h.loads[i:end-1], h.loads[i+1:end])
-	h.loads[end-1] = l
-	return l
 }
 
 // balance moves partitions from members with many to members with at least

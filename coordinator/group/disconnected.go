@@ -22,10 +22,11 @@ const (
 	// nothing while a handler runs.
 	idleAfter = 20 * time.Second
 	// A join checks up to mostProbes members for an unread close, each with a system call. Hundreds of members may join together, so
-	// beyond leastProbes it skips the members that another join has checked within probeInterval. No process restarts that fast.
-	leastProbes   = 4
-	mostProbes    = 64
-	probeInterval = 50 * time.Millisecond
+	// in a group of more than smallGroupSize it skips the members that another join has checked within probeInterval. No process
+	// restarts that fast.
+	smallGroupSize = 8
+	mostProbes     = 64
+	probeInterval  = 50 * time.Millisecond
 )
 
 // identity is what a restarted process has in common with its predecessor.
@@ -109,8 +110,9 @@ func (s *Shard) hearJoin(st *step, group, memberID string) {
 
 // findUnreadCloses disconnects those possible predecessors of a new member whose connections still wait in a request.
 func (s *Shard) findUnreadCloses(st *step, group string, successor watchedMember) {
-	candidates := 0
-	for m := range s.groups[group].watchedMembers() {
+	g := s.groups[group]
+	isLarge, candidates := isLargeGroup(g), 0
+	for m := range g.watchedMembers() {
 		if m.id == successor.id || m.isStatic || m.identity() != successor.identity() {
 			continue
 		}
@@ -118,7 +120,7 @@ func (s *Shard) findUnreadCloses(st *step, group string, successor watchedMember
 		if candidates > mostProbes {
 			return
 		}
-		if candidates > leastProbes && st.now.Sub(m.probedAt) < probeInterval {
+		if isLarge && st.now.Sub(m.probedAt) < probeInterval {
 			continue
 		}
 		m.probedAt = st.now
@@ -126,6 +128,17 @@ func (s *Shard) findUnreadCloses(st *step, group string, successor watchedMember
 			s.disconnect(st, group, m)
 		}
 	}
+}
+
+func isLargeGroup(g anyGroup) bool {
+	members := 0
+	for range g.watchedMembers() {
+		members++
+		if members > smallGroupSize {
+			return true
+		}
+	}
+	return false
 }
 
 // hearSuccessor is hearJoin for a group whose assignment the broker computes. The predecessor goes before that computation, so that

@@ -571,7 +571,7 @@ func TestMembersThatJoinTogetherCheckFewSockets(t *testing.T) {
 			}
 		})
 	}
-	if probes > members*(leastProbes+1) {
+	if probes > members+smallGroupSize*smallGroupSize {
 		t.Errorf("%d joins checked %d sockets", members, probes)
 	}
 	isDead = true

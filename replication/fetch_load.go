@@ -3,9 +3,11 @@ package replication
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
-	"sync/atomic"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/overlap"
 )
 
 // Unless num.replica.fetchers is set, the number of fetchers follows the load. All partitions of a leader begin in one fetcher, because
@@ -42,30 +44,12 @@ func mostFetchers(cores, dirs int) int32 {
 	return int32(min(max(cores/coresPerFetcher/dirs, 1), mostFollowerFetchers))
 }
 
-// fetcherMemory is the budget of a broker's added fetchers. A nil budget has no limit.
-type fetcherMemory struct{ free atomic.Int64 }
-
-func newFetcherMemory(memoryLimit int64) *fetcherMemory {
+// newFetcherMemory returns the budget of a broker's added fetchers. A memory limit of 0 is unknown, and limits nothing.
+func newFetcherMemory(memoryLimit int64) *overlap.Budget {
 	if memoryLimit <= 0 {
-		return nil
+		return overlap.NewBudget(math.MaxInt64)
 	}
-	m := new(fetcherMemory)
-	m.free.Store(memoryLimit / fetcherMemoryPart)
-	return m
-}
-
-func (m *fetcherMemory) take(bytes int32) bool {
-	if m == nil || m.free.Add(-int64(bytes)) >= 0 {
-		return true
-	}
-	m.giveBack(bytes)
-	return false
-}
-
-func (m *fetcherMemory) giveBack(bytes int32) {
-	if m != nil {
-		m.free.Add(int64(bytes))
-	}
+	return overlap.NewBudget(memoryLimit / fetcherMemoryPart)
 }
 
 // loadLevel is what a window says about a fetcher.
@@ -225,7 +209,7 @@ func (fs *fetchers) split(from fetcherID, f *runningFetcher) {
 		return
 	}
 	given, responseMaxBytes := f.relief()
-	if len(given) == 0 || !fs.memory.take(responseMaxBytes) {
+	if len(given) == 0 || !fs.memory.Reserve(int64(responseMaxBytes)) {
 		return
 	}
 	fs.start(to, responseMaxBytes)

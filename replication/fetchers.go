@@ -10,6 +10,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/overlap"
 )
 
 // fetchers are all the fetchers of one log directory: for each leader, either num.replica.fetchers or as many as the load needs
@@ -27,7 +28,7 @@ type fetchers struct {
 	source *fromSource
 	// most is how many fetchers may share the partitions of one fetcher, and memory is the budget for the added ones.
 	most   int32
-	memory *fetcherMemory
+	memory *overlap.Budget
 
 	ctx     context.Context //nolint:containedctx // the life of the fetchers, not a call's
 	cancel  context.CancelFunc
@@ -197,7 +198,9 @@ func (fs *fetchers) start(id fetcherID, reserved int32) *runningFetcher {
 	ctx, f.stop = context.WithCancel(fs.ctx)
 	fs.all[id] = f
 	fs.running.Go(func() {
-		defer fs.memory.giveBack(reserved)
+		if reserved > 0 {
+			defer fs.memory.Release(int64(reserved))
+		}
 		f.run(ctx)
 	})
 	return f

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
 )
@@ -74,7 +75,7 @@ type Manager struct {
 	opts Options
 	env  environment
 	// fetcherMemory is shared by the followers' and the link's fetchers.
-	fetcherMemory *fetcherMemory
+	fetcherMemory *overlap.Budget
 
 	image atomic.Pointer[metadata.Image] // applied last; nil before the first
 

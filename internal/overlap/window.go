@@ -20,7 +20,11 @@ func NewBudget(size int64) *Budget {
 // Free is what no call has taken.
 func (b *Budget) Free() int64 { return b.free.Load() }
 
-func (b *Budget) reserve(weight int64) bool {
+// Release returns what Reserve has taken.
+func (b *Budget) Release(weight int64) { b.free.Add(weight) }
+
+// Reserve takes a weight if the budget has room for it. A Window reserves for its own calls.
+func (b *Budget) Reserve(weight int64) bool {
 	for b != nil {
 		free := b.free.Load()
 		if free < weight {
@@ -65,7 +69,7 @@ func NewWindow[R any](ctx context.Context, budget *Budget, take func(R) error) *
 func (w *Window[R]) Start(weight int64, do func(context.Context) R) error {
 	c := &call[R]{done: make(chan struct{})}
 	for w.err == nil && len(w.calls) > 0 {
-		if w.budget.reserve(weight) {
+		if w.budget.Reserve(weight) {
 			c.reserved = weight
 			break
 		}
@@ -104,7 +108,7 @@ func (w *Window[R]) oldest() R {
 	<-c.done
 	w.calls[0], w.calls = nil, w.calls[1:]
 	if len(w.calls) > 0 {
-		w.budget.free.Add(w.calls[0].reserved)
+		w.budget.Release(w.calls[0].reserved)
 	}
 	return c.result
 }

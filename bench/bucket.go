@@ -25,6 +25,8 @@ const (
 	bucketName = "bench"
 	// farDelay is what a request to a cloud's bucket takes before its first byte.
 	farDelay = 50 * time.Millisecond
+	// pacedBytes is how much of a transfer passes between two pauses.
+	pacedBytes = 64 << 10
 )
 
 // bucket is an S3 server in this process, with TLS and HTTP/1.1 like Amazon's. It has only what gregor uses, keeps its objects in
@@ -59,7 +61,7 @@ type byteRange struct {
 // bucketFaults say how the bucket differs from a fast one.
 type bucketFaults struct {
 	delay time.Duration
-	// uploadRate limits all uploads together, and streamRate each upload, in bytes per second. 0 is no limit.
+	// uploadRate limits all uploads together, and streamRate each upload and each download, in bytes per second. 0 is no limit.
 	uploadRate, streamRate int
 	// hangs keeps all requests waiting, and pointsHang the uploads of restore points.
 	hangs, pointsHang bool
@@ -243,7 +245,7 @@ func s3Error(w http.ResponseWriter, status int, code string) {
 func (k *bucket) put(w http.ResponseWriter, r *http.Request, name string) {
 	content := make([]byte, max(r.ContentLength, 0))
 	var stream streamLimit
-	for part := range slices.Chunk(content, 64<<10) {
+	for part := range slices.Chunk(content, pacedBytes) {
 		if _, err := io.ReadFull(r.Body, part); err != nil {
 			s3Error(w, http.StatusBadRequest, "IncompleteBody")
 			return
@@ -301,7 +303,22 @@ func (k *bucket) get(w http.ResponseWriter, r *http.Request, name string) {
 	w.Header().Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", wanted.from, wanted.to, len(o.content)))
 	w.Header().Set("Content-Length", strconv.Itoa(wanted.to+1-wanted.from))
 	w.WriteHeader(http.StatusPartialContent)
-	_, _ = w.Write(o.content[wanted.from : wanted.to+1]) // the broker notices a short response
+	sendAtRate(w, o.content[wanted.from:wanted.to+1], k.currentFaults().streamRate)
+}
+
+// sendAtRate ignores errors, because the broker notices a short response. A rate of 0 is no limit.
+func sendAtRate(w io.Writer, content []byte, bytesPerSecond int) {
+	if bytesPerSecond == 0 {
+		_, _ = w.Write(content)
+		return
+	}
+	var stream streamLimit
+	for part := range slices.Chunk(content, pacedBytes) {
+		time.Sleep(stream.pause(len(part), bytesPerSecond))
+		if _, err := w.Write(part); err != nil {
+			return
+		}
+	}
 }
 
 func (k *bucket) countGet(wanted byteRange, size int) {

@@ -45,19 +45,43 @@ func (b *bench) firstBackup() error {
 		return err
 	}
 	began := time.Now()
+	uploadRate, err := rateBetween("the uploads", f.bytes/4, f.bytes*3/4, func() int64 { return k.counted().uploaded })
+	if err != nil {
+		return err
+	}
 	if err := await("a complete restore point", func() (bool, error) {
 		return harness.Run(b.dir, b.tools.gregor, "tier", "backup", "-b", s.addr) == nil, nil
 	}); err != nil {
 		return err
 	}
-	streams, counts := streamsOf(f.bytes, time.Since(began), bucketStream), k.counted()
+	backup, counts := streamsOf(f.bytes, time.Since(began), bucketStream), k.counted()
 	repeated := float64(counts.uploaded) / float64(f.bytes)
+	s.stop()
+	restored, r, err := b.restore(k, b.dir, []string{f.topic}, f.partitions)
+	if err != nil {
+		return err
+	}
+	restored.stop()
+	uploads, restore := uploadRate/bucketStream, streamsOf(f.bytes, r.download, bucketStream)
 	b.report.section(fmt.Sprintf("34.1 A first backup of %d MB in %d partitions, with %d MB/s for each connection", f.bytes/1e6, f.partitions, bucketStream/1_000_000),
-		[]string{"", "speed, in connections", "most requests at once", "uploaded bytes for each byte of the logs"},
-		[]string{"gregor", fmt.Sprintf("%.1f", streams), fmt.Sprint(counts.mostRunning), fmt.Sprintf("%.2f", repeated)})
-	b.report.leastAim("speed of a first backup, in connections", streams, 10)
+		[]string{"", "uploads, in connections", "whole backup, in connections", "most requests at once", "uploaded bytes for each byte of the logs", "restore, in connections"},
+		[]string{"gregor", fmt.Sprintf("%.1f", uploads), fmt.Sprintf("%.1f", backup), fmt.Sprint(counts.mostRunning), fmt.Sprintf("%.2f", repeated), fmt.Sprintf("%.1f", restore)})
+	b.report.note("The speed of the uploads is that of the middle half. The whole backup includes the wait for a complete restore point.")
+	b.report.leastAim("speed of the uploads, in connections", uploads, 10)
+	b.report.leastAim("speed of a whole first backup, in connections", backup, 8)
 	b.report.aim("uploads of a first backup against the logs", repeated, 1.1)
+	b.report.leastAim("speed of a restore, in connections", restore, 10)
 	return nil
+}
+
+// rateBetween returns the bytes per second with which a count goes from one value to another.
+func rateBetween(what string, from, to int64, count func() int64) (float64, error) {
+	if err := await(what, func() (bool, error) { return count() >= from, nil }); err != nil {
+		return 0, err
+	}
+	began, before := time.Now(), count()
+	err := await(what, func() (bool, error) { return count() >= to, nil })
+	return float64(count()-before) / time.Since(began).Seconds(), err
 }
 
 func (b *bench) busyBackup() error {
@@ -158,13 +182,5 @@ func (b *bench) linkSpeed(sh shape, size int64, streamRate int) (float64, error)
 	if err := harness.Run(b.dir, b.tools.gregor, "follow", "add", "far", "--source", far, "-b", target.addr); err != nil {
 		return 0, err
 	}
-	awaitBytes := func(bytes int64) error {
-		return await("the link's copy", func() (bool, error) { return proxy.forwarded.Load() >= bytes, nil })
-	}
-	if err := awaitBytes(f.bytes / 4); err != nil {
-		return 0, err
-	}
-	began, before := time.Now(), proxy.forwarded.Load()
-	err = awaitBytes(f.bytes / 2)
-	return float64(proxy.forwarded.Load()-before) / time.Since(began).Seconds(), err
+	return rateBetween("the link's copy", f.bytes/4, f.bytes/2, proxy.forwarded.Load)
 }

@@ -43,6 +43,11 @@ func (n *Node) limitConnections(ctx context.Context, v *config.Values) error {
 	return nil
 }
 
+// limitsAddresses reports whether some address has a limit on its connections.
+func limitsAddresses(v *config.Values) bool {
+	return unlimited(v.Int("max.connections.per.ip")) != 0 || v.String("max.connections.per.ip.overrides") != ""
+}
+
 // lookupTime bounds how long the hosts in the configuration are looked up.
 const lookupTime = 5 * time.Second
 

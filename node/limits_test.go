@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -83,6 +84,34 @@ func TestLimitsAreDynamic(t *testing.T) {
 			_ = next.Close()
 		}
 	})
+}
+
+// Between two brokers, release 0.7.0 needed three connections with one replica fetcher.
+func TestReplicationWorksUnderATightLimitPerAddress(t *testing.T) {
+	limits := []string{"max.connections.per.ip.overrides=" + clustertest.ClientIP + ":100," + clustertest.IP(1) + ":100", "max.connections.per.ip=3"}
+	for name, settings := range map[string][]string{"from the start": limits, "set later": nil} {
+		options := clustertest.Options{Nodes: 4, Voters: 1, SeparateRoles: true, Settings: settings}
+		clustertest.RunCase(t, name, options, func(t *testing.T, c *clustertest.Cluster) {
+			c.AwaitBrokers(3)
+			if settings == nil {
+				change := metadata.ConfigAlteration{Resource: metadata.ConfigResource{Type: metadata.ConfigBroker}}
+				for _, line := range limits {
+					key, value, _ := strings.Cut(line, "=")
+					change.Ops = append(change.Ops, metadata.ConfigOp{Key: key, Value: &value})
+				}
+				if err := c.Node(2).Controller.AlterConfigs(t.Context(), []metadata.ConfigAlteration{change}, false)[0].Err; err != nil {
+					t.Fatal(err)
+				}
+			}
+			c.CreateTopicOn("orders", [][]int32{{4, 2, 3}}, "min.insync.replicas=2")
+			c.Produce("orders", "a")
+			c.AwaitISR("orders", 3)
+			c.Kill(4)
+			c.AwaitISR("orders", 2)
+			c.Produce("orders", "b")
+			c.Node(2).WantValues("orders", "a", "b")
+		})
+	}
 }
 
 // letsIn tells whether a new connection is served.

@@ -57,9 +57,11 @@ func (n *Node) commits() (committed int64, waiting bool) {
 func (n *Node) guard(v *config.Values) {
 	listener, address := v.InterBrokerListener(), n.orOffered(watchedAddress)
 	ports := &liveness.PortWatch{
-		Controller: n.controller, NodeID: n.id, Candidate: n.quorum.controller, Broker: n.quorum.broker, Log: n.log,
-		Address: func(img *metadata.Image, id int32) (string, bool) { return address(img, id, listener) },
-		Gone:    n.memberGone, Dial: n.spares.DialBriefly, Probe: n.spares.Probe,
+		Controller: n.controller, NodeID: n.id, Candidate: n.quorum.controller, Log: n.log,
+		// A limit may be sized for the connections that replication needs, and the brokers usually share it.
+		Observes: func() bool { return n.quorum.broker && !limitsAddresses(v) },
+		Address:  func(img *metadata.Image, id int32) (string, bool) { return address(img, id, listener) },
+		Gone:     n.memberGone, Dial: n.spares.DialBriefly, Probe: n.spares.Probe,
 	}
 	n.background.Go(func() { ports.Run(n.ctx, func(f func()) { n.background.Go(f) }) })
 	n.background.Go(func() { n.monitor.Run(n.ctx) })

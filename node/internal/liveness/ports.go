@@ -26,7 +26,7 @@ import (
 // (a flaky connection, a host that does not respond, a process that hangs) is left
 // to the Monitor and the session timeout.
 //
-// Each broker also keeps a connection to every other broker, only to learn how a lost broker has ended; see HasClosedConnections.
+// With Observes, a node also keeps a connection to every other broker, only to learn how a lost broker has ended; see HasClosedConnections.
 //
 // One goroutine watches the metadata, and one watches each process. All of them end with ctx.
 type PortWatch struct {
@@ -34,8 +34,8 @@ type PortWatch struct {
 	NodeID     int32
 	// Candidate says that this node may become controller.
 	Candidate bool
-	// Broker says that this node is a broker.
-	Broker bool
+	// Observes reports whether this node keeps a connection to every broker. Its result may change with the metadata.
+	Observes func() bool
 	// Address is where a node accepts connections of others.
 	Address func(img *metadata.Image, id int32) (string, bool)
 	// Gone is told of a process that is gone before it is declared dead: the
@@ -83,8 +83,8 @@ func (d *PortWatch) Run(ctx context.Context, spawn func(func())) {
 	d.sleep = backoff.Sleep
 	d.watched, d.declared = map[process]context.CancelFunc{}, map[metadata.ID]bool{}
 	for {
-		img := d.Controller.Image()
-		wanted := d.processes(img)
+		img, observes := d.Controller.Image(), d.Observes()
+		wanted := d.processes(img, observes)
 		for p, stop := range d.watched {
 			if !wanted[p] {
 				stop()
@@ -105,7 +105,7 @@ func (d *PortWatch) Run(ctx context.Context, spawn func(func())) {
 		}
 		brokers := img.Brokers()
 		err := d.Controller.Await(ctx, func(now *metadata.Image) bool {
-			return now.ControllerFence() != img.ControllerFence() || !sameBrokers(now.Brokers(), brokers)
+			return now.ControllerFence() != img.ControllerFence() || !sameBrokers(now.Brokers(), brokers) || d.Observes() != observes
 		})
 		if err != nil {
 			for _, stop := range d.watched {
@@ -130,7 +130,7 @@ func sameBrokers(a, b []*metadata.Broker) bool {
 }
 
 // processes are those that this node has to watch.
-func (d *PortWatch) processes(img *metadata.Image) map[process]bool {
+func (d *PortWatch) processes(img *metadata.Image, observes bool) map[process]bool {
 	out := map[process]bool{}
 	added := map[int32]bool{d.NodeID: true}
 	add := func(p process) {
@@ -150,7 +150,7 @@ func (d *PortWatch) processes(img *metadata.Image) map[process]bool {
 		add(process{id: img.ControllerID(), incarnation: img.ControllerIncarnation()})
 	}
 	for _, b := range img.Brokers() {
-		if d.Broker && !b.Fenced {
+		if observes && !b.Fenced {
 			add(process{id: b.ID, incarnation: b.Incarnation, onlyObserved: true})
 		}
 	}
@@ -268,13 +268,16 @@ func (d *PortWatch) hold(ctx context.Context, p process) bool {
 		return true
 	}
 	var buf [512]byte
+	responded := false
 	for {
 		_, err := conn.Read(buf[:])
 		if err == nil {
+			responded = true
 			d.noteResponse(p)
 			continue
 		}
-		if errors.Is(err, io.EOF) || errors.Is(err, neterr.Reset) {
+		// A running broker closes a connection without a response if the address has too many.
+		if responded && (errors.Is(err, io.EOF) || errors.Is(err, neterr.Reset)) {
 			d.noteClosed(p)
 		}
 		return true

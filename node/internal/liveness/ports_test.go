@@ -82,6 +82,7 @@ func TestHasClosedConnections(t *testing.T) {
 	}{
 		"falls silent":                     {[]func(net.Conn){respond}, false},
 		"never responds":                   {nil, false},
+		"rejects the connection":           {[]func(net.Conn){func(conn net.Conn) { _ = conn.Close() }}, false},
 		"ends, and its address is silent":  {[]func(net.Conn){respondAndClose}, true},
 		"closes an idle connection before": {[]func(net.Conn){respondAndClose, respond}, false},
 	} {

@@ -129,23 +129,99 @@ func TestOAuthListenersWithConflictingClaims(t *testing.T) {
 	})
 }
 
-func TestOAuthLinkOpensNothingThatAGroupIsDenied(t *testing.T) {
+// Release 0.7.0 copied such a source and cut over, so a DENY without effect is only a reason for a warning.
+func TestOAuthLinkWarnsOfAGroupsDenialWithoutEffect(t *testing.T) {
 	issuer := startIssuer(t)
-	for claims, safe := range map[string]bool{"groups to ": false, "groups to groups": true, " to ": true} {
+	for claims, warns := range map[string]bool{"groups to ": true, "groups to groups": false, " to ": false} {
 		ofSource, claim, _ := strings.Cut(claims, " to ")
 		clustertest.RunCase(t, claims, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-			from := c.Standalone(append(slices.Clone(withGroups), "sasl.oauthbearer.groups.claim.name="+ofSource, "create.topics=orders,wages")...)
+			from := c.Standalone(append(slices.Clone(withGroups), "sasl.oauthbearer.groups.claim.name="+ofSource, "create.topics=wages")...)
 			(&guarded{newTranscript(t, from), from}).store(topicRight(metadata.ACLAll, "wages").of("Group:guests", metadata.ACLDeny))
-			to := issuer.startForMember(t, c, "sasl.oauthbearer.groups.claim.name="+claim).node
-			survey, err := to.Follow().Add(t.Context(), follow.AddRequest{Name: "old", Servers: []string{from.Addr("")}})
-			if err != nil {
-				t.Fatal(err)
+			to := issuer.startBroker(t, c, append(slices.Clone(withGroups), "sasl.oauthbearer.groups.claim.name="+claim)...)
+			expectWarning := func(where string, output any) {
+				t.Helper()
+				if strings.Contains(fmt.Sprint(output), "DENY ACLs for Group:guests have NO effect here") != warns {
+					t.Errorf("%s: %v", where, output)
+				}
+			}
+			for _, dryRun := range []bool{true, false} {
+				survey, err := to.Follow().Add(t.Context(), follow.AddRequest{Name: "old", Servers: []string{from.Addr("")}, DryRun: dryRun})
+				if err != nil {
+					t.Fatal(err)
+				}
+				expectWarning("add", survey.Warnings)
 			}
 			<-time.After(time.Minute)
-			warned := strings.Contains(strings.Join(survey.Warnings, " "), "would enforce")
-			if mirrored := to.Image().Topic("wages") != nil; mirrored != safe || warned == safe || to.Image().Topic("orders") == nil {
-				t.Errorf("wages has a mirror: %t; warnings: %q", mirrored, survey.Warnings)
+			if to.Image().Topic("wages") == nil {
+				t.Error("wages has no mirror")
 			}
+			_, status := to.Do("GET", "/follow", "", "Authorization", "Bearer "+issuer.token("alice"))
+			expectWarning("status", status)
+			result, err := to.Follow().Switch(t.Context(), "old", follow.SwitchRequest{})
+			if err != nil || !result.Switched {
+				t.Fatalf("the cutover: %+v, %v", result, err)
+			}
+			expectWarning("the cutover", result.Warnings)
+		})
+	}
+}
+
+// forwardedWrite writes to a partition of the topic orders, and returns the name of the error code with the message.
+func forwardedWrite(client *transcript.Client, partition int32) string {
+	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
+		Topic: "orders", Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: records(false)}},
+	}}}
+	result := client.Ask(req, 12).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+	return transcript.ErrName(result.ErrorCode) + *cmp.Or(result.ErrorMessage, new(""))
+}
+
+func TestOAuthForwardingNeedsTheSourcesGroups(t *testing.T) {
+	const claim = "sasl.oauthbearer.groups.claim.name="
+	issuer := startIssuer(t)
+	allow := topicRight(metadata.ACLWrite, "orders").of("Group:team", metadata.ACLAllow)
+	deny := topicRight(metadata.ACLWrite, "orders").of("Group:guests", metadata.ACLDeny)
+	for name, tc := range map[string]struct {
+		source, here string
+		acl          metadata.ACL
+		// cause is empty if forwarding needs no confirmation.
+		cause string
+	}{
+		"the same claim":             {claim + "groups", "groups", deny, ""},
+		"another claim and a DENY":   {claim + "roles", "groups", deny, "from the claim groups, and the source from roles"},
+		"another claim and an ALLOW": {claim + "roles", "groups", allow, "from the claim groups, and the source from roles"},
+		"a claim for one listener":   {"listener.name.plaintext." + claim + "roles", "groups", deny, "and the source from groups, roles"},
+		"another claim for a read":   {claim + "roles", "groups", topicRight(metadata.ACLRead, "orders").of("Group:team", metadata.ACLAllow), ""},
+		"an unknown claim":           {"super.users=User:alice", "groups", deny, "the source does not tell"},
+		"no claim and a DENY":        {claim + "groups", "", deny, "ignores the groups"},
+		"no claim and an ALLOW":      {claim + "groups", "", allow, ""},
+	} {
+		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+			from := c.Standalone(append(slices.Clone(withGroups), tc.source, "create.topics=orders",
+				"create.acls=Allow User:* All Topic:LITERAL:*;Allow User:* All Group:LITERAL:*;Allow User:* Describe Cluster:LITERAL:kafka-cluster")...)
+			to := issuer.startBroker(t, c, append(slices.Clone(withGroups), claim+tc.here)...)
+			if _, err := to.Follow().Add(t.Context(), follow.AddRequest{Name: "old", Servers: []string{from.Addr("")}, Forward: true}); err != nil {
+				t.Fatal(err)
+			}
+			(&guarded{newTranscript(t, from), from}).store(tc.acl)
+			client := newTranscript(t, to)
+			presentToken(client, issuer.member("team"))
+			expectWrite := func(want string) {
+				t.Helper()
+				<-time.After(time.Minute) // the link copies and compares the ACLs
+				if got := forwardedWrite(client, 0); !strings.Contains(got, want) {
+					t.Errorf("got %s, want %s", got, want)
+				}
+			}
+			expectWrite(cmp.Or(tc.cause, "NONE"))
+
+			_, err := to.Follow().SetForwarding(t.Context(), "old", follow.ForwardingRequest{Forward: true})
+			if (err == nil) != (tc.cause == "") || err != nil && clustertest.Contains(err.Error(), tc.cause, "--accept-risks different-groups") != nil {
+				t.Errorf("--forward without a confirmation: %v", err)
+			}
+			if _, err := to.Follow().SetForwarding(t.Context(), "old", follow.ForwardingRequest{Forward: true, AcceptedRisks: []string{"different-groups"}}); err != nil {
+				t.Fatal(err)
+			}
+			expectWrite("NONE")
 		})
 	}
 }
@@ -167,7 +243,7 @@ func TestOAuthForwardingGoesByTheClientsGroups(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := clustertest.Contains(fmt.Sprint(survey.Warnings), "from the claim groups", "on the cluster for Group:devs"); err != nil {
+		if err := clustertest.Contains(fmt.Sprint(survey.Warnings), "on the cluster for Group:devs"); err != nil {
 			t.Error(err)
 		}
 		expectWrite := func(id int32, group, want string) {
@@ -176,11 +252,7 @@ func TestOAuthForwardingGoesByTheClientsGroups(t *testing.T) {
 			client := &transcript.Client{T: t, Conn: c.Dial(c.Node(id).Addr("CLIENTS"))}
 			presentToken(client, issuer.member(group))
 			led := slices.IndexFunc(c.Image().Topic("orders").Partitions, func(p *metadata.Partition) bool { return p.Leader == id })
-			req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
-				Topic: "orders", Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: int32(led), Records: records(false)}},
-			}}}
-			result := client.Ask(req, 12).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
-			if got := transcript.ErrName(result.ErrorCode) + *cmp.Or(result.ErrorMessage, new("")); !strings.Contains(got, want) {
+			if got := forwardedWrite(client, int32(led)); !strings.Contains(got, want) {
 				t.Errorf("%s at broker %d: got %s, want %s", group, id, got, want)
 			}
 		}
@@ -194,7 +266,7 @@ func TestOAuthForwardingGoesByTheClientsGroups(t *testing.T) {
 		expectWrite(1, "guests", "TOPIC_AUTHORIZATION_FAILED")
 		expectWrite(2, "guests", "broker 2 ignores the groups")
 		_, status := c.Node(1).Do("GET", "/follow", "", "Authorization", "Bearer "+issuer.token("alice"))
-		if err := clustertest.Contains(status, "not all brokers here would enforce"); err != nil {
+		if err := clustertest.Contains(status, "DENY ACLs for Group:devs, Group:guests have NO effect here"); err != nil {
 			t.Error(err)
 		}
 	})

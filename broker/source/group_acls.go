@@ -14,12 +14,20 @@ import (
 // kafkasAuthorizers match only users, unless the broker is gregor and has a claim for groups.
 var kafkasAuthorizers = []string{"org.apache.kafka.metadata.authorizer.StandardAuthorizer", "kafka.security.authorizer.AclAuthorizer"}
 
-// IgnoresGroupACLs reports whether a broker's settings show that ACLs for Group:NAME have no effect there. Without DESCRIBE_CONFIGS on
-// the cluster, the result is false.
-func (s *Source) IgnoresGroupACLs(ctx context.Context, broker int32) (bool, error) {
+// GroupSupport is what a broker's settings say about ACLs for Group:NAME. The zero value means that they say nothing, as with a custom
+// authorizer, or without DESCRIBE_CONFIGS on the cluster.
+type GroupSupport struct {
+	// Ignored says that such ACLs have no effect.
+	Ignored bool
+	// Claims are the sorted, distinct claims from which the broker reads groups.
+	Claims []string
+}
+
+// GroupSupport reads a broker's settings.
+func (s *Source) GroupSupport(ctx context.Context, broker int32) (GroupSupport, error) {
 	to, err := s.broker(broker)
 	if err != nil {
-		return false, err
+		return GroupSupport{}, err
 	}
 	ctx, cancel := s.limit(ctx, questionTime)
 	defer cancel()
@@ -30,10 +38,13 @@ func (s *Source) IgnoresGroupACLs(ctx context.Context, broker int32) (bool, erro
 		settings = configs[name].Values
 		return err
 	})
+	var claims []string
 	for key, setting := range settings {
-		if strings.HasSuffix(key, usergroup.ClaimSetting) && setting.Value != "" {
-			return false, err
+		if claim := strings.TrimSpace(setting.Value); claim != "" && strings.HasSuffix(key, usergroup.ClaimSetting) {
+			claims = append(claims, claim)
 		}
 	}
-	return slices.Contains(kafkasAuthorizers, settings["authorizer.class.name"].Value), err
+	slices.Sort(claims)
+	ignored := len(claims) == 0 && slices.Contains(kafkasAuthorizers, settings["authorizer.class.name"].Value)
+	return GroupSupport{Ignored: ignored, Claims: slices.Compact(claims)}, err
 }

@@ -33,7 +33,7 @@ func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source
 		in.aclsUnknown = err != nil
 		return part, err
 	}
-	in.sourceIgnoresGroups = sourceIgnoresGroups(ctx, from, in)
+	in.groupSupport, in.groupSupportErr = askGroupSupport(ctx, from, in)
 	var left []metadata.ACL
 	in.access.ACLs, left = aclsToCopy(in.acls, img.ACLs().Select(clusterAllows), s.opensByDefault())
 	notes := mergeEarlierLinks(img, link, in)
@@ -47,7 +47,7 @@ func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source
 	if len(left) > 0 {
 		notes = slices.Insert(notes, 0, fmt.Sprintf("except %d on the cluster resource, for %s", len(left), principalsOf(left)))
 	}
-	if ignored, _ := s.ignoredGroupACLs(in.access.ACLs); len(ignored) > 0 {
+	if ignored := s.ignoredGroupACLs(in.access.ACLs); len(ignored) > 0 {
 		notes = append(notes, fmt.Sprintf("those for %s are stored but NOT enforced: see gregor doctor", principalsOf(ignored)))
 	}
 	if part.Note = strings.Join(notes, "; "); !s.o.Authorizes {
@@ -58,10 +58,7 @@ func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source
 
 // lacksACLs says that a new mirror topic must wait, because it could be open to users who may not read it at the source.
 func (s *Service) lacksACLs(in *inspection, topic string) bool {
-	among := func(resources map[metadata.ACLResource]bool) bool {
-		return len(resources) > 0 && hasACL(resources, topic)
-	}
-	return s.o.Authorizes && !metadata.IsInternal(topic) && (in.aclsUnknown || among(in.uncopied) || among(in.unenforced))
+	return s.o.Authorizes && !metadata.IsInternal(topic) && (in.aclsUnknown || len(in.uncopied) > 0 && hasACL(in.uncopied, topic))
 }
 
 // aclChanges says what a sync would do with this cluster's ACLs. If the source's ACLs are unknown, all are kept.
@@ -207,6 +204,9 @@ func (s *Service) accessWarnings(link *metadata.Link, in *inspection) (all []str
 	}
 	if !s.o.Authorizes || !link.Access {
 		return all
+	}
+	if warning := s.ignoredDenials(in); warning != "" {
+		all = append(all, warning)
 	}
 	all = append(all, s.groupWarnings(in)...)
 	var bare []string

@@ -13,6 +13,10 @@ import (
 
 func isForGroup(a metadata.ACL) bool { return strings.HasPrefix(a.Principal, usergroup.Prefix) }
 
+func forGroups(acls []metadata.ACL) []metadata.ACL {
+	return slices.DeleteFunc(slices.Clone(acls), func(a metadata.ACL) bool { return !isForGroup(a) })
+}
+
 // ignoresGroups reports whether this broker accepts OAuth tokens without applying the ACLs of their groups.
 func (s *Service) ignoresGroups() bool {
 	return slices.Contains(s.o.GroupsClaims, "") || len(s.o.GroupsClaims) > 0 && len(s.o.Cluster.Image().NodesBefore08()) > 0 // COMPAT(0.7)
@@ -24,54 +28,71 @@ func (s *Service) groupsClaims() []string {
 }
 
 // ignoredGroupACLs returns the ACLs for groups if a client with a token would not be subject to them on some broker.
-func (s *Service) ignoredGroupACLs(acls []metadata.ACL) (ignored, denials []metadata.ACL) {
+func (s *Service) ignoredGroupACLs(acls []metadata.ACL) []metadata.ACL {
 	if !s.o.Authorizes || !s.ignoresGroups() && !s.o.Cluster.Image().SomeBrokerIgnoresGroups() {
-		return nil, nil
+		return nil
 	}
-	for _, a := range acls {
-		if !isForGroup(a) {
-			continue
-		}
-		ignored = append(ignored, a)
-		if a.Permission == metadata.ACLDeny {
-			denials = append(denials, a)
-		}
-	}
-	return ignored, denials
+	return forGroups(acls)
 }
 
-// sourceIgnoresGroups reports whether the source's ACLs for groups are known to have no effect there, as in Apache Kafka.
-func sourceIgnoresGroups(ctx context.Context, from *source.Source, in *inspection) bool {
+// askGroupSupport asks the first broker of the source that responds, if the source has ACLs for groups.
+func askGroupSupport(ctx context.Context, from *source.Source, in *inspection) (support source.GroupSupport, err error) {
 	if !slices.ContainsFunc(in.acls, isForGroup) {
-		return false
+		return support, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout/3)
 	defer cancel()
 	for _, id := range in.view.Brokers {
-		if ignores, err := from.IgnoresGroupACLs(ctx, id); err == nil {
-			return ignores
+		if support, err = from.GroupSupport(ctx, id); err == nil {
+			break
 		}
 	}
-	return false
+	return support, err
 }
 
 // effectiveACLs returns the source's ACLs without those that have no effect there.
 func (in *inspection) effectiveACLs() []metadata.ACL {
-	if in.sourceIgnoresGroups {
+	if in.groupSupport.Ignored {
 		return slices.DeleteFunc(slices.Clone(in.acls), isForGroup)
 	}
 	return in.acls
 }
 
-// checkGroupDenials holds up new mirror topics and the cutover while the members of a group could use here what the source denies them.
-func (s *Service) checkGroupDenials(in *inspection) {
-	_, denials := s.ignoredGroupACLs(in.access.ACLs)
-	if len(denials) == 0 || in.sourceIgnoresGroups {
-		return
+// ignoredDenials warns, unless it returns "", that the members of a group can use here what the source denies them. That holds back
+// neither topics nor the cutover, because release 0.7.0 followed such a source.
+func (s *Service) ignoredDenials(in *inspection) string {
+	denials := slices.DeleteFunc(s.ignoredGroupACLs(in.access.ACLs), func(a metadata.ACL) bool { return a.Permission != metadata.ACLDeny })
+	if len(denials) == 0 || in.groupSupport.Ignored {
+		return ""
 	}
-	in.unenforced = resourcesWith(denials)
-	in.obstacle("The source has DENY ACLs for %s, which not all brokers here would enforce, so their topics get no new mirror. "+
-		"Run gregor 0.8.0 or later with %s on all nodes, or remove those ACLs at the source.", principalsOf(denials), usergroup.ClaimSetting)
+	return fmt.Sprintf("The source's DENY ACLs for %s have NO effect here, so the members can use what their other ACLs allow. "+
+		"To enforce these ACLs, run gregor 0.8.0 or later with %s on all nodes.", principalsOf(denials), usergroup.ClaimSetting)
+}
+
+// groupsRisk finds a reason why one of the source's ACLs for groups could apply to other clients on this broker than at the source.
+// concerns selects the ACLs that matter to the caller.
+func (s *Service) groupsRisk(c *aclComparison, concerns func(metadata.ACL) bool) (_ risk, found bool) {
+	if len(c.ForGroups) == 0 || len(s.o.GroupsClaims) == 0 { // only tokens have groups
+		return risk{}, false
+	}
+	claims := s.groupsClaims()
+	for _, a := range c.ForGroups {
+		var cause string
+		switch {
+		case !concerns(a):
+			continue
+		case a.Permission == metadata.ACLDeny && s.ignoresGroups():
+			cause = "ignores the groups in tokens"
+		case len(claims) == 0 || slices.Equal(claims, c.GroupsClaims):
+			continue
+		case len(c.GroupsClaims) == 0:
+			cause = fmt.Sprintf("reads groups from the claim %s, and the source does not tell its claim", some(claims))
+		default:
+			cause = fmt.Sprintf("reads groups from the claim %s, and the source from %s", some(claims), some(c.GroupsClaims))
+		}
+		return risk{riskDifferentGroups, fmt.Sprintf("The source has an ACL on writes for %s, but broker %d %s", a.Principal, s.o.NodeID, cause)}, true
+	}
+	return risk{}, false
 }
 
 // groupWarnings names what the link cannot check, because it does not know the members of a group in either cluster.
@@ -80,9 +101,9 @@ func (s *Service) groupWarnings(in *inspection) (all []string) {
 	if len(claims) == 0 {
 		return nil
 	}
-	if slices.ContainsFunc(in.access.ACLs, isForGroup) {
+	if slices.ContainsFunc(in.access.ACLs, isForGroup) && !slices.Equal(claims, in.groupSupport.Claims) {
 		all = append(all, fmt.Sprintf("The source has ACLs for groups, and this cluster reads groups from the claim %s. Check that the source reads the "+
-			"same claim. Otherwise users can read, and with --forward write, what the source denies them.", some(claims)))
+			"same claim. Otherwise users can read what the source denies them.", some(claims)))
 	}
 	grants := s.o.Cluster.Image().ACLs().Select(clusterAllows)
 	var denials []metadata.ACL

@@ -23,6 +23,8 @@ type Findings struct {
 	Parts  []Part
 	// Obstacles are the errors that prevent a cutover. Troubles are all other errors and warnings.
 	Obstacles, Troubles []Trouble
+	// IgnoredDenials is a warning for the status and for the cutover, or "".
+	IgnoredDenials string `json:"IgnoredDenials,omitempty"`
 	// Ends are the source's, for shadows that do not hear them themselves.
 	Ends []metadata.Cut
 	// Unmirrored is the lag of the source's partitions that have no shadow.
@@ -135,6 +137,7 @@ func (d *duty) publish(f Findings) {
 // look makes this cluster what the source is, but for the records. A paused link only looks.
 func (d *duty) look(ctx context.Context, link *metadata.Link) Findings {
 	f := Findings{Looked: true, Parts: d.found.Parts, Ends: d.found.Ends, Unmirrored: d.found.Unmirrored, UnmirroredTopics: d.found.UnmirroredTopics}
+	f.IgnoredDenials = d.found.IgnoredDenials
 	f.reportLoss(link)
 	f.reportDivergence(link)
 	if err := d.lookAtSource(ctx, link, &f); err != nil {
@@ -160,7 +163,7 @@ func (d *duty) lookAtSource(ctx context.Context, link *metadata.Link, f *Finding
 		if f.Parts, f.Troubles = synced.Parts, append(f.Troubles, synced.Troubles...); ctx.Err() != nil {
 			return fmt.Errorf("The source does not respond: %w", ctx.Err())
 		}
-		d.ofLastSync = synced.Obstacles
+		d.ofLastSync, f.IgnoredDenials = synced.Obstacles, synced.IgnoredDenials
 	}
 	if !link.Switching() {
 		d.measureLag(ctx, view, f)
@@ -172,7 +175,7 @@ func (d *duty) lookAtSource(ctx context.Context, link *metadata.Link, f *Finding
 func (d *duty) sync(ctx context.Context, link *metadata.Link, view *source.View) (f Findings) {
 	began := time.Now()
 	in := d.inspect(ctx, link, d.source, view)
-	f.Parts = in.parts
+	f.Parts, f.IgnoredDenials = in.parts, d.ignoredDenials(in)
 	d.syncAccess(ctx, link, in, &f) // first: a topic may be open to all until its ACLs are here
 	d.publishACLs(link, in, began)
 	d.syncTopics(ctx, link, in, &f)

@@ -36,6 +36,9 @@ type aclComparison struct {
 	AllowedOnlyHere []metadata.ACL `json:"AllowedOnlyHere,omitempty"`
 	AllowedInBoth   []metadata.ACL `json:"AllowedInBoth,omitempty"`
 	DeniedAtSource  []metadata.ACL `json:"DeniedAtSource,omitempty"`
+	// ForGroups are the source's ACLs for groups, and GroupsClaims are the source's claims as far as they are known.
+	ForGroups    []metadata.ACL `json:"ForGroups,omitempty"`
+	GroupsClaims []string       `json:"GroupsClaims,omitempty"`
 	// Revision is that of the metadata that was compared.
 	Revision int64 `json:"Revision"`
 	// Age stands for readAt between brokers, whose clocks may differ.
@@ -64,10 +67,13 @@ func compareACLs(img *metadata.Image, link *metadata.Link, in *inspection, here 
 		return &aclComparison{NotCopied: "The link copies no ACLs, because it was added with --no-access"}
 	case lacksRight(in.aclsErr):
 		return &aclComparison{NotCopied: "The link cannot copy the ACLs, because its user lacks DESCRIBE on the source cluster"}
-	case in.aclsErr != nil:
+	case in.aclsErr != nil || in.groupSupportErr != nil:
 		return nil
 	}
-	c, atSource := &aclComparison{DeniedAtSource: writeACLs(in.effectiveACLs(), metadata.ACLDeny)}, setOf(in.effectiveACLs())
+	effective := in.effectiveACLs()
+	c := &aclComparison{DeniedAtSource: writeACLs(effective, metadata.ACLDeny), GroupsClaims: in.groupSupport.Claims}
+	c.ForGroups = forGroups(slices.Concat(c.DeniedAtSource, writeACLs(effective, metadata.ACLAllow)))
+	atSource := setOf(effective)
 	for _, a := range writeACLs(here, metadata.ACLAllow) {
 		if !atSource[a] {
 			c.AllowedOnlyHere = append(c.AllowedOnlyHere, a)

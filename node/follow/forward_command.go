@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,10 +97,13 @@ func (s *Service) checkForwarding(ctx context.Context, link *metadata.Link, from
 		added, kept, _ := aclChanges(img, in.access)
 		acls := compareACLs(img, link, in, slices.Concat(added, kept))
 		if acls == nil {
-			return nil, refuse(kerr.InvalidRequest, "The source's ACLs cannot be read: %v", in.aclsErr)
+			return nil, refuse(kerr.InvalidRequest, "The source's ACLs cannot be read: %v", cmp.Or(in.aclsErr, in.groupSupportErr))
 		}
 		if acls.NotCopied != "" {
 			risks = append(risks, risk{riskDifferentACLs, acls.NotCopied})
+		}
+		if r, found := s.groupsRisk(acls, func(a metadata.ACL) bool { return coversSomeTopic(a, in.topics) }); found && !accepts(link, r.Name) {
+			risks = append(risks, r)
 		}
 		warnings = differenceWarnings(acls.AllowedOnlyHere, in.topics)
 	}
@@ -147,10 +151,12 @@ func explainRisks(link *metadata.Link, risks []risk) string {
 		"Remove these risks, or confirm them with --accept-risks %s", strings.Join(causes, " "), strings.Join(names, ","))
 }
 
+func coversSomeTopic(a metadata.ACL, topics []*source.Topic) bool {
+	return slices.ContainsFunc(topics, func(t *source.Topic) bool { return coversTopic(a, t.Name) })
+}
+
 func differenceWarnings(differences []metadata.ACL, topics []*source.Topic) []string {
-	relevant := slices.DeleteFunc(slices.Clone(differences), func(a metadata.ACL) bool {
-		return !slices.ContainsFunc(topics, func(t *source.Topic) bool { return coversTopic(a, t.Name) })
-	})
+	relevant := slices.DeleteFunc(slices.Clone(differences), func(a metadata.ACL) bool { return !coversSomeTopic(a, topics) })
 	if len(relevant) == 0 {
 		return nil
 	}

@@ -15,10 +15,11 @@ const (
 	riskNoAuthorizer     = "no-authorizer"
 	riskAllowEveryone    = "allow-everyone"
 	riskDifferentACLs    = "different-acls"
+	riskDifferentGroups  = "different-groups"
 	riskOldProducerIDs   = "old-producer-ids"
 )
 
-var riskNames = []string{riskNoAuthentication, riskNoAuthorizer, riskAllowEveryone, riskDifferentACLs, riskOldProducerIDs}
+var riskNames = []string{riskNoAuthentication, riskNoAuthorizer, riskAllowEveryone, riskDifferentACLs, riskDifferentGroups, riskOldProducerIDs}
 
 const anonymousUser = "User:ANONYMOUS"
 
@@ -70,9 +71,12 @@ func (n *session) riskOfClient(link *metadata.Link, req *handler.ForwardRequest,
 	if !n.enforcesSourceACLs(link) {
 		return risk{}, false
 	}
-	deniesGroup := func(a metadata.ACL) bool { return isForGroup(a) && coversTopic(a, topic) }
-	if n.ignoresGroups() && slices.ContainsFunc(n.knownACLs.Load().DeniedAtSource, deniesGroup) {
-		return risk{riskDifferentACLs, fmt.Sprintf("The source has a DENY for a group on the topic, and broker %d ignores the groups in tokens", n.o.NodeID)}, true
+	// At the source, any client may be a member of a denied group.
+	concerns := func(a metadata.ACL) bool {
+		return coversTopic(a, topic) && (a.Permission == metadata.ACLDeny || req.Groups.Has(a.Principal))
+	}
+	if r, found := n.groupsRisk(n.knownACLs.Load(), concerns); found && !accepts(link, r.Name) {
+		return r, true
 	}
 	if a, differs := n.knownACLs.Load().difference(n.currentACLs(), req, topic); differs {
 		return risk{riskDifferentACLs, fmt.Sprintf("An ACL for %s on the topic exists in only one of the two clusters", a.Principal)}, true

@@ -33,10 +33,9 @@ type inspection struct {
 	// aclsUnknown says that the link is to copy ACLs, and could not learn them in this look. uncopied has the resources whose ACLs could not be stored.
 	aclsUnknown bool
 	uncopied    map[metadata.ACLResource]bool
-	// sourceIgnoresGroups is false if that is unknown.
-	sourceIgnoresGroups bool
-	// unenforced has the resources with a DENY for a group that has no effect here.
-	unenforced map[metadata.ACLResource]bool
+	// groupSupport is asked for only if the source has ACLs for groups. groupSupportErr says that no broker has responded.
+	groupSupport    source.GroupSupport
+	groupSupportErr error
 	// closed are the mirror topics for which access has denyReading.
 	closed []*metadata.Topic
 	// obstacles are what the source's access control puts in the way of a switch.
@@ -76,7 +75,6 @@ func (s *Service) inspect(ctx context.Context, link *metadata.Link, from *source
 	if problem, certain := s.openCluster(in); certain && link.Access {
 		in.obstacle("%s", problem)
 	}
-	s.checkGroupDenials(in)
 	in.parts = slices.Concat([]Part{records}, groupParts(link.Groups), parts)
 	in.failed = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	return in

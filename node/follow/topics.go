@@ -46,7 +46,7 @@ func (d *duty) syncTopics(ctx context.Context, link *metadata.Link, in *inspecti
 	for _, t := range in.topics {
 		here := img.TopicByID(t.ID)
 		if here == nil && d.lacksACLs(in, t.Name) {
-			f.obstacle(t.Name, "It is not copied until the link can copy its ACLs, and they take effect here.")
+			f.obstacle(t.Name, "It is not copied until the link can copy its ACLs.")
 			continue
 		}
 		want := d.wanted(t, here, in, f)

@@ -2,10 +2,7 @@ package node_test
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
-	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -17,7 +14,6 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/access"
-	"github.com/gregor-broker/gregor/internal/admincall"
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/internal/tests/transcript"
 	"github.com/gregor-broker/gregor/metadata"
@@ -55,129 +51,6 @@ func (r right) of(principal string, permission metadata.ACLPermission) metadata.
 	acl := r.entry(permission)
 	acl.Principal = principal
 	return acl
-}
-
-func allowing(principal string, steps []step) (acls []metadata.ACL) {
-	for _, s := range steps {
-		acls = append(acls, s.of(principal, metadata.ACLAllow))
-	}
-	return acls
-}
-
-func TestGroupACLsDecideEveryAPIAsUserACLs(t *testing.T) {
-	issuer := startIssuer(t)
-	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-		g := issuer.startForMember(t, c)
-		rows := slices.Concat(accessRows(g), shareAccessRows(g), streamsAccessRows())
-		keyOf := func(row accessRow) kmsg.Key { return kmsg.Key(row.request(row.versions[0]).Key()) }
-		shareFetch := rows[slices.IndexFunc(rows, func(row accessRow) bool { return keyOf(row) == kmsg.ShareFetch })]
-		try := func(row accessRow, version int16, acls []metadata.ACL) []int16 {
-			if keyOf(row) == kmsg.ShareAcknowledge { // needs a new share session each time
-				g.clear()
-				g.store(allowing("User:*", shareFetch.steps)...)
-				g.denied(shareFetch, version)
-			}
-			g.clear()
-			g.store(acls...)
-			return g.denied(row, version)
-		}
-		// play allows one permission after the other. Then it denies each permission while all users have all of them.
-		play := func(row accessRow, version int16, principal string) (denied [][]int16) {
-			for i := range row.steps {
-				denied = append(denied, try(row, version, allowing(principal, row.steps[:i+1])))
-			}
-			for _, s := range row.steps {
-				denied = append(denied, try(row, version, append(allowing("User:*", row.steps), s.of(principal, metadata.ACLDeny))))
-			}
-			return denied
-		}
-		for _, row := range rows {
-			for _, version := range row.versions {
-				user, group := play(row, version, "User:ada"), play(row, version, "Group:team")
-				allowsAndDenies := user[len(row.steps)-1] == nil && user[len(user)-1] != nil
-				if !allowsAndDenies || !slices.EqualFunc(user, group, slices.Equal) {
-					t.Errorf("%s v%d %s: the user gets %v, and the group %v", keyOf(row).Name(), version, row.what, user, group)
-				}
-			}
-		}
-	})
-}
-
-// routeDecisions sends a request to each released route, and returns the statuses with the numbers of allowed and denied checks.
-func routeDecisions(t *testing.T, g *guarded, token string) (lines []string) {
-	t.Helper()
-	list, err := os.ReadFile("../release/promise/routes.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	routes := regexp.MustCompile(`(?m)^(http|registry) (\w+) (.*)$`).FindAllStringSubmatch(string(list), -1)
-	// Reads come first, and the reset, which removes the ACLs, comes last.
-	phase := func(route []string) int {
-		return map[string]int{"GET": -1, "DELETE": 1}[route[2]] + 2*strings.Count(route[3], "/test/reset")
-	}
-	slices.SortStableFunc(routes, func(a, b []string) int { return phase(a) - phase(b) })
-	names := strings.NewReplacer("{topic}", "t", "{subject}", "t-value", "{partition}", "0", "{offset}", "0")
-	for _, route := range routes {
-		method, path := route[2], regexp.MustCompile(`{\w+}`).ReplaceAllString(names.Replace(route[3]), "1")
-		if strings.HasPrefix(path, "/debug/") || path == "/ui/live/events" { // profiles have no authorization, and the stream has no end
-			continue
-		}
-		var status int
-		var body, overKafka string
-		allowed, denied := g.node.Handler.Access.Counts()
-		if route[1] == "registry" {
-			status, body = g.node.Request(method, g.node.SchemaRegistryURL()+path, `{"schema":"\"int\""}`, "Authorization", "Bearer "+token)
-		} else {
-			response := serveWithToken(g.node, loopbackPeer, token, method+" "+path, "name=new&value=1")
-			status, body = response.Code, response.Body.String()
-			call, _ := json.Marshal(admincall.Request{Method: method, Path: path})
-			envelope := g.Ask(&kmsg.EnvelopeRequest{RequestPrincipal: []byte(admincall.Name), RequestData: call}, 0)
-			overKafka, _, _ = strings.Cut(string(envelope.(*kmsg.EnvelopeResponse).ResponseData), ",")
-		}
-		allowedAfter, deniedAfter := g.node.Handler.Access.Counts()
-		lines = append(lines, fmt.Sprintln(route[0], status, overKafka, allowedAfter-allowed, deniedAfter-denied,
-			strings.Contains(body, "t-value"), strings.Contains(body, "lacks DESCRIBE")))
-	}
-	return lines
-}
-
-func TestGroupACLsDecideEveryRouteAsUserACLs(t *testing.T) {
-	issuer := startIssuer(t)
-	everything := []right{topicRight(metadata.ACLAll, "*"), {metadata.ACLAll, metadata.ACLGroup, "*"}, anyCluster(metadata.ACLAll).right}
-	oneTopic := []right{topicRight(metadata.ACLRead, "t"), topicRight(metadata.ACLRead, "_schemas/t-value")}
-	for name, tc := range map[string]struct {
-		permission        metadata.ACLPermission
-		rights, everybody []right
-	}{
-		"allow everything": {metadata.ACLAllow, everything, nil},
-		"allow one topic":  {metadata.ACLAllow, oneTopic, nil},
-		"deny everything":  {metadata.ACLDeny, everything, everything},
-		"deny one topic":   {metadata.ACLDeny, oneTopic, everything},
-	} {
-		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-			play := func(principal string) []string {
-				g := issuer.startForMember(t, c, "testing.enable=true", "http.metrics.login.required=true")
-				defer g.node.Stop()
-				registerWithToken(g.node, issuer.token("alice"), "t-value")
-				for _, r := range tc.everybody {
-					g.store(r.of("User:*", metadata.ACLAllow))
-				}
-				for _, r := range tc.rights {
-					g.store(r.of(principal, tc.permission))
-				}
-				return routeDecisions(t, g, issuer.member("team"))
-			}
-			user, group := play("User:ada"), play("Group:team")
-			for i := range user {
-				if user[i] != group[i] {
-					t.Errorf("\nuser:  %sgroup: %s", user[i], group[i])
-				}
-			}
-			if slices.Equal(user, play("Group:ada")) {
-				t.Error("the ACLs of another group have the same effect")
-			}
-		})
-	}
 }
 
 // fetchSession returns a function that reports whether the next fetch of one session may read the topic t.

@@ -1,16 +1,8 @@
 package main
 
 import (
-	"cmp"
-	"go/ast"
-	"go/constant"
-	"go/parser"
-	"go/token"
-	"go/types"
 	"io"
-	"io/fs"
 	"net/http"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -30,9 +22,7 @@ func TestPromisedRoutes(t *testing.T) {
 	list := released.Read(t, "routes")
 	candidates := slices.Clone(list.Lines)
 	if released.Renewing() {
-		for _, route := range routesInSource(t) {
-			candidates = append(candidates, "http "+route, "registry "+route)
-		}
+		candidates = append(candidates, released.RoutesInSource(t)...) // only a guess that the node confirms enters the list
 	}
 	var facts []string
 	for _, line := range slices.Compact(slices.Sorted(slices.Values(candidates))) {
@@ -110,52 +100,4 @@ func serves(t *testing.T, address, route string) bool {
 		}
 	}
 	return true
-}
-
-// routesInSource guesses the routes of a new release from constants such as "GET /follow", or "GET" followed by a path.
-// Only a guess that the node confirms enters the list.
-func routesInSource(t *testing.T) (routes []string) {
-	t.Helper()
-	set, packages := token.NewFileSet(), map[string][]*ast.File{}
-	for _, dir := range []string{"../../node", "../../web"} {
-		err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
-			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
-				return err
-			}
-			file, err := parser.ParseFile(set, path, nil, 0)
-			packages[filepath.Dir(path)] = append(packages[filepath.Dir(path)], file)
-			return err
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	route := regexp.MustCompile(`^(?:(GET|POST|PUT|PATCH|DELETE) /?([\w/{}$.-]*)|/(debug/[\w/]*))$`)
-	for dir, files := range packages {
-		info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
-		_, _ = (&types.Config{Error: func(error) {}}).Check(dir, set, files, info) // constants need no imports
-		text := func(e ast.Expr) string {
-			if v := info.Types[e].Value; v != nil && v.Kind() == constant.String {
-				return constant.StringVal(v)
-			}
-			return "?"
-		}
-		for _, file := range files {
-			for node := range ast.Preorder(file) {
-				var guess string
-				switch node := node.(type) {
-				case *ast.BasicLit:
-					guess = strings.Trim(node.Value, `"`)
-				case *ast.CompositeLit:
-					if len(node.Elts) > 1 {
-						guess = text(node.Elts[0]) + " " + text(node.Elts[1])
-					}
-				}
-				if m := route.FindStringSubmatch(guess); m != nil {
-					routes = append(routes, cmp.Or(m[1], http.MethodGet)+" /"+strings.TrimSuffix(m[2]+m[3], "{$}"))
-				}
-			}
-		}
-	}
-	return routes
 }

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -138,6 +139,15 @@ func TestGroupACLsAndShortenWaitForOlderNodes(t *testing.T) {
 			expect(true)
 		})
 	}
+}
+
+func TestDoctorNamesAStandbyControllerThatIgnoresGroupACLs(t *testing.T) {
+	issuer := startIssuer(t)
+	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+		n := issuer.startBroker(t, c, withGroups...)
+		n.Parts().Doctor.OlderNodes = func(context.Context) []int32 { return []int32{3} }
+		awaitFinding(n, "no effect on standby controller 3", "Upgrade node 3")
+	})
 }
 
 func TestGroupACLsHoldAtTheRegistrysLeader(t *testing.T) {

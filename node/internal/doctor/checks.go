@@ -17,6 +17,7 @@ var clusterChecks = []check{
 	{"The quorum", (*exam).checkQuorum},
 	{"The brokers' registrations", (*exam).checkBrokers},
 	{"The nodes", (*exam).askNodes},
+	{"The controllers' versions", (*exam).checkOlderControllers},
 	{"The brokers' settings", (*exam).checkBalancer},
 	{"The partitions", (*exam).checkPartitions},
 	{"The topic rules", (*exam).checkTopicRules},

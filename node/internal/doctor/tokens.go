@@ -54,3 +54,17 @@ func (e *exam) checkGroupACLs(s secure.TokenStatus) {
 			cure("Set %s, and restart the node. %s", usergroup.ClaimSetting, guide)
 	}
 }
+
+// checkOlderControllers finds older standby controllers. The metadata does not have their version, so they do not suspend the ACLs for
+// groups, but each of them authorizes the admin requests at its own listener. COMPAT(0.7)
+func (e *exam) checkOlderControllers(ctx context.Context) {
+	readsGroups := slices.ContainsFunc(e.Tokens(), func(s secure.TokenStatus) bool { return s.GroupsClaim != "" })
+	if !readsGroups || len(e.img.NodesBefore08()) > 0 { // checkGroupACLs reports those nodes
+		return
+	}
+	if older := e.OlderNodes(ctx); len(older) > 0 {
+		e.report(diagnosis.Warning, "acl-groups", "ACLs for groups have no effect on standby %s, because of a release before 0.8.0", numbered("controller", older)).
+			detail("A group's DENY does not stop admin requests at such a controller's listener. If that controller becomes active, these ACLs stop working on all nodes.").
+			cure("Upgrade %s. See docs/single-sign-on.md#permissions-for-groups", numbered("node", older))
+	}
+}

@@ -185,6 +185,49 @@ func TestTimeoutBeginsAgainWhenAProducerMustWait(t *testing.T) {
 	}
 }
 
+func TestProducerEndsNoTransactionUntilTheSurveyIsComplete(t *testing.T) {
+	for _, version := range []int16{0, V2} {
+		w := newWorld(t)
+		p := w.begin("x", version)
+		asked := w.missPartitions()
+		_, err := w.end("x", p, version, true)
+		want(t, err, kerr.CoordinatorLoadInProgress)
+		w.call(func(t runtime.Ticket) runtime.Result { return w.s.Release(w.now, t, asked, true) })
+		w.mustEnd("x", p, version, true)
+	}
+}
+
+func TestProducerIDThatARecoveryReplacedIsFenced(t *testing.T) {
+	w := newWorld(t)
+	old := w.mustInit("x")
+	w.missPartitions()
+	w.mustInit("x")
+	want(t, w.add("x", old, 0, a0), kerr.ProducerFenced)
+}
+
+func TestIncompleteSurveyIsRepeated(t *testing.T) {
+	w := newWorld(t)
+	w.mustInit("x")
+	w.missPartitions()
+	if got := w.timers[timerSurvey]; !got.Equal(w.now.Add(surveyPause)) {
+		t.Errorf("the next survey is at %v, and now is %v", got, w.now)
+	}
+}
+
+func TestSurveyWaitsUntilItCanBeNoted(t *testing.T) {
+	w := newWorld(t)
+	w.mustInit("x")
+	w.s.Recover()
+	w.refused = kerr.NotEnoughReplicas
+	if r := w.s.Loaded(w.now); len(r.Records)+len(r.Effects) > 0 || len(r.Timers) != 1 {
+		t.Errorf("with a small ISR: %+v", r)
+	}
+	w.refused = nil
+	if r := w.s.Timeout(w.now, timerHeld); len(r.Records) != 1 || len(r.Effects) != 1 {
+		t.Errorf("once the ISR has grown: %+v", r)
+	}
+}
+
 func FuzzRecoveryEpoch(f *testing.F) {
 	f.Add([]byte{0, 0, 1, 2})
 	f.Add([]byte{0xff, 0, 0, 0})

@@ -581,3 +581,31 @@ func TestMembersThatJoinTogetherCheckFewSockets(t *testing.T) {
 		t.Errorf("a later join found %d closes", found)
 	}
 }
+
+func TestCloseIsForgottenWhileAGroupIgnoresConnections(t *testing.T) {
+	for _, timeout := range []func(map[string]string) time.Duration{nil, always(-1)} {
+		w := newCrashes(t, "consumer", 0)
+		w.start("d", static("i"))
+		w.cfg.DisconnectTimeout = timeout
+		w.cut("d")
+		w.cfg.DisconnectTimeout = always(0)
+		wantError(t, "a join with its instance id", w.tryStart("e", static("i")), kerr.UnreleasedInstanceID)
+	}
+}
+
+func TestJoinChecksABoundedNumberOfSocketsOfItsOwnIdentity(t *testing.T) {
+	w, checked := newCrashes(t, "share", 0), 0
+	counting := func(p *process) {
+		p.client.ID = "many"
+		p.conn.ClosedByPeer = func() bool { checked++; return false }
+	}
+	for i := range mostProbes + 5 {
+		w.start(fmt.Sprint("m", i), counting)
+	}
+	w.advance(probeInterval)
+	checked = 0
+	w.start("other")
+	wantEqual(t, "sockets that another application checks", checked, 0)
+	w.start("last", counting)
+	wantEqual(t, "sockets that the same application checks", checked, mostProbes)
+}

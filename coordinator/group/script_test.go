@@ -45,6 +45,8 @@ func TestScripts(t *testing.T) {
 			w.t = t
 			return s.run(d)
 		})
+		w.t = t
+		w.wantSameAfterCompaction(1)
 	})
 }
 

@@ -117,8 +117,10 @@ type usageTable struct {
 	Title, Column string
 	// Counts names what the rows count. If it is empty, the table shows bytes.
 	Counts string
-	Rows   []usageRow
-	Pager  pager
+	// HasRecords adds the rate of the records' bytes to a table of counts.
+	HasRecords bool
+	Rows       []usageRow
+	Pager      pager
 }
 
 type usageRow struct {
@@ -132,7 +134,7 @@ var usageTables = map[clients.Verb]usageTable{
 	clients.Reads:               {Title: "Reads", Column: "Topic"},
 	clients.UsesGroup:           {Title: "Groups", Column: "Group", Counts: "Requests"},
 	clients.UsesTransactionalID: {Title: "Transactions", Column: "Transactional id", Counts: "Requests"},
-	clients.UsesClientID:        {Title: "Client ids", Column: "Client id", Counts: "Requests"},
+	clients.UsesClientID:        {Title: "Client ids", Column: "Client id", Counts: "Requests", HasRecords: true},
 	clients.Connects:            {Title: "Hosts", Column: "Address", Counts: "Connects"},
 	clients.Runs:                {Title: "Software", Column: "Library", Counts: "Connects"},
 	clients.Requests:            {Title: "Requests", Column: "API", Counts: "Requests"},
@@ -143,13 +145,16 @@ func (t usageTable) sortKeys() []sortKey[clients.Row] {
 	if t.Counts == "" {
 		total, rate = func(r clients.Row) int64 { return r.Bytes }, func(r clients.Row) float64 { return r.ByteRate }
 	}
-	return []sortKey[clients.Row]{
+	keys := []sortKey[clients.Row]{
 		ascending("name", func(r clients.Row) string { return r.Name + " " + r.Object }), // one of the two is the same in all rows
 		descending("total", total),
-		descending("rate", rate).byDefault(),
 		descending("connections", func(r clients.Row) int { return r.Open }),
 		ascending("seen", func(r clients.Row) int64 { return r.IdleMs }),
 	}
+	if t.HasRecords {
+		return append(keys, descending("rate", rate), descending("records", func(r clients.Row) float64 { return r.ByteRate }).byDefault())
+	}
+	return append(keys, descending("rate", rate).byDefault())
 }
 
 // busiestFirst orders rows by their rates, and idle rows by their last use.
@@ -161,8 +166,10 @@ type clientBody struct {
 	clients.Application
 	Findings []shownFinding
 	Flow     *flow
-	Tables   []usageTable
-	Errors   []clients.Error
+	// ClientIDs needs the page's whole width, and Tables stand in pairs.
+	ClientIDs *usageTable
+	Tables    []usageTable
+	Errors    []clients.Error
 }
 
 func showClient(v *visit) (*view, error) {
@@ -190,7 +197,11 @@ func showClient(v *visit) (*view, error) {
 		for _, r := range rows {
 			table.Rows = append(table.Rows, usageRow{Usage: r.Usage, Name: v.objectLink(verb, r.Object)})
 		}
-		if len(rows) > 0 {
+		switch {
+		case len(rows) == 0:
+		case verb == clients.UsesClientID:
+			b.ClientIDs = &table
+		default:
 			b.Tables = append(b.Tables, table)
 		}
 	}

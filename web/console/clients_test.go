@@ -51,6 +51,11 @@ func TestClientsAndTheirDataFlow(t *testing.T) {
 	}
 }
 
+func TestClientIDsShowTheirShareOfTheRecords(t *testing.T) {
+	s := siteWithClients(t, "eu-west uses-client-id eu-west-1-billing")
+	shows(t, s, "/ui/client?name=eu-west", "Client ids", "Writes and reads", "eu-west-1-billing", "4.1 kB/s")
+}
+
 func TestHostileAndManyClients(t *testing.T) {
 	const name = `"></svg><script>`
 	lines := []string{name + " writes orders", name + " reads orders", name + " runs " + name, name + " uses-group " + name}

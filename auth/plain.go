@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"crypto/subtle"
+	"errors"
 	"fmt"
 )
 
@@ -20,12 +21,23 @@ func (u PlainUsers) check(user, password string) bool {
 
 // passwordFault is the log's reason for a refused password. A name that is nobody's is left out:
 // people type their password there.
-func passwordFault(mechanism string, user Principal, known bool) string {
+func passwordFault(mechanism string, user Principal, known bool) error {
 	if known {
-		return fmt.Sprintf("wrong password of %q", user)
+		return wrongSecret{"password", user}
 	}
-	return "no such user for " + mechanism
+	return errors.New("no such user for " + mechanism)
 }
+
+// wrongSecret is the failed login of a user that exists.
+type wrongSecret struct {
+	what string
+	user Principal
+}
+
+func (w wrongSecret) Error() string { return fmt.Sprintf("wrong %s of %q", w.what, w.user) }
+
+// ClaimedUser lets the broker attribute the failure to the user.
+func (w wrongSecret) ClaimedUser() Principal { return w.user }
 
 // plainServer speaks PLAIN (RFC 4616).
 type plainServer struct {
@@ -49,7 +61,7 @@ func (s *plainServer) Step(message []byte) ([]byte, bool, error) {
 		return nil, false, refuse("Authentication failed: password not specified")
 	case !s.users.check(user, password):
 		_, known := s.users[user]
-		return nil, false, fmt.Errorf("%w: %s", refuse("Authentication failed: Invalid username or password"), passwordFault(Plain, User(user), known))
+		return nil, false, fmt.Errorf("%w: %w", refuse("Authentication failed: Invalid username or password"), passwordFault(Plain, User(user), known))
 	case as != "" && as != user:
 		return nil, false, refuse(otherAuthorization)
 	}

@@ -208,18 +208,18 @@ func (s *scramServer) verify(message string) ([]byte, error) {
 		key[i] ^= proof[i]
 	}
 	if !hmac.Equal(hashed(s.newHash, key), s.credential.StoredKey) || !s.known {
-		return nil, fmt.Errorf("%w: %s", errScramProof, s.cause())
+		return nil, fmt.Errorf("%w: %w", errScramProof, s.cause())
 	}
 	return []byte("v=" + base64.StdEncoding.EncodeToString(keyed(s.newHash, s.credential.ServerKey, said))), nil
 }
 
 // cause says why a proof does not fit. It is for the log: the client is told none of it.
-func (s *scramServer) cause() string {
+func (s *scramServer) cause() error {
 	switch {
 	case s.token && s.known:
-		return fmt.Sprintf("wrong HMAC for a delegation token of %q", s.who.Principal)
+		return wrongSecret{"HMAC for a delegation token", s.who.Principal}
 	case s.token:
-		return "the delegation token is unknown or has expired"
+		return errors.New("the delegation token is unknown or has expired")
 	}
 	return passwordFault(s.mechanism, s.who.Principal, s.known)
 }

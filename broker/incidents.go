@@ -8,26 +8,37 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/internal/apiname"
 	"github.com/gregor-broker/gregor/internal/incident"
 )
 
 // noteIncident counts what happens to a client outside of a response.
 func (c *conn) noteIncident(kind, request, detail string) {
-	in := incident.Incident{Kind: kind, Request: request, Client: c.clientID, Host: c.info.RemoteHost}
-	if kind != incident.LoginFailed {
-		in.Principal = c.info.Principal
-	} else if c.session != nil && c.session.TokenRejection() != nil {
-		in.TokenCause = incident.TokenCauseOf(detail)
-	}
+	in := incident.Incident{Kind: kind, Request: request, Client: c.clientID, Principal: c.info.Principal, Host: c.info.RemoteHost}
 	c.s.o.Handler.Incidents.Add(in, detail)
 }
 
 // noteFailedLogin leaves out connections that just end, such as the probes of a load balancer.
 func (c *conn) noteFailedLogin(err error) {
-	if op, ok := errors.AsType[*net.OpError](err); !errors.Is(err, io.EOF) && (!ok || op.Op != "read") {
-		c.noteIncident(incident.LoginFailed, "", fmt.Sprintf("listener %s: %v", c.info.Listener, err))
+	if op, ok := errors.AsType[*net.OpError](err); errors.Is(err, io.EOF) || ok && op.Op == "read" {
+		return
 	}
+	in := incident.Incident{Kind: incident.LoginFailed, Client: c.clientID, Host: c.info.RemoteHost}
+	detail := fmt.Sprintf("listener %s: %v", c.info.Listener, err)
+	if c.session != nil && c.session.TokenRejection() != nil {
+		in.TokenCause = incident.TokenCauseOf(detail)
+	}
+	if wrong, ok := errors.AsType[wrongSecret](err); ok {
+		in.ClaimedUser = wrong.ClaimedUser().String()
+	}
+	c.s.o.Handler.Incidents.Add(in, detail)
+}
+
+// wrongSecret is the error for the failed login of a user that exists.
+type wrongSecret interface {
+	error
+	ClaimedUser() auth.Principal
 }
 
 // noteUnreadable reports the end of a connection whose request could not be read. The client sees only a closed connection.

@@ -232,6 +232,7 @@ type recordWalk struct {
 	maxTimestamp int64
 	gaps         bool // offset deltas are not 0, 1, 2, ...
 	badTime      bool // one of bad is about a timestamp
+	outOfRange   *int64
 	bad          []RecordError
 	badCount     int // of which bad names the first
 }
@@ -267,6 +268,9 @@ func (w *recordWalk) run(b protocol.Batch, r *protocol.RecordStream) error {
 			})
 		case !w.cfg.LogAppendTime && (tooLate(ts, w.cfg, w.nowMs) || tooEarly(ts, w.cfg, w.nowMs)):
 			w.badTime = true
+			if w.outOfRange == nil {
+				w.outOfRange = new(ts)
+			}
 			w.reject(index, func() string {
 				return fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
 					ts, index, w.nowMs-w.cfg.TimestampBeforeMaxMs, w.nowMs+w.cfg.TimestampAfterMaxMs)
@@ -292,7 +296,9 @@ func (w *recordWalk) reject(index int32, msg func() string) {
 // rejection is the error for the records rejected, in Kafka's words. One bad timestamp makes it INVALID_TIMESTAMP.
 func (w *recordWalk) rejection() error {
 	if w.badTime {
-		return &InvalidRecordError{Err: kerr.InvalidTimestamp, Records: w.bad, Message: "One or more records have been rejected due to invalid timestamp"}
+		return &InvalidRecordError{
+			Err: kerr.InvalidTimestamp, Records: w.bad, Message: "One or more records have been rejected due to invalid timestamp", Timestamp: w.outOfRange,
+		}
 	}
 	var some []string
 	for _, e := range w.bad[:min(len(w.bad), 3)] {

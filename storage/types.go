@@ -77,6 +77,8 @@ type InvalidRecordError struct {
 	Err     *kerr.Error
 	Records []RecordError
 	Message string
+	// Timestamp is the first one that was out of range, if any.
+	Timestamp *int64
 }
 
 func (e *InvalidRecordError) Error() string { return e.Err.Message + ": " + e.Message }

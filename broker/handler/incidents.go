@@ -113,7 +113,7 @@ func (b *Broker) noteIncidents(r *Request, resp kmsg.Response) {
 		if req, ok := r.Body.(*kmsg.FindCoordinatorRequest); ok {
 			resources = deniedKeys(req, f.Code, resources)
 		}
-		detail := incidentDetail(r, resp, &f)
+		detail := incidentDetail(r, resp, &f, b.Now())
 		if len(resources) == 0 {
 			b.Incidents.Add(in, detail)
 		}

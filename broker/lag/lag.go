@@ -47,6 +47,8 @@ type Unread struct {
 	// Timestamp is that of the first record from the position on. It is nil if there is no record, and
 	// negative if the time is not known.
 	Timestamp *int64 `json:"at,omitempty"`
+	// AtOpenTransaction says that this record is at the last stable offset, where read_committed consumers wait.
+	AtOpenTransaction bool `json:"atOpenTransaction,omitempty"`
 }
 
 // Age is not ok for a record without a time stamp.

@@ -120,6 +120,7 @@ func (r *timeReader) unread(p *replication.Partition, offset, end int64) *Unread
 		header, err := headerOf(&read.Slice)
 		if err == nil {
 			u.Timestamp, err = r.firstTime(header, &read.Slice, offset)
+			u.AtOpenTransaction = u.Timestamp != nil && offset == read.LastStableOffset
 		}
 		if read.Slice.Release(); err != nil {
 			return nil

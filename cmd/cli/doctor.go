@@ -138,6 +138,8 @@ func (c *checkup) ask(ctx context.Context, p *probe) *diagnosis.Report {
 			Cure: "Read that broker's log, and run gregor doctor with -b and the address of another broker.",
 		})
 		r.Unchecked = append(r.Unchecked, subject+"the broker did not respond.")
+	} else {
+		r.Each((*diagnosis.Finding).SplitOlderCure)
 	}
 	return r
 }

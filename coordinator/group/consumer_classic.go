@@ -308,7 +308,7 @@ func (s *Shard) leaveConsumer(st *step, g *consumerGroup, members []kmsg.LeaveGr
 		case who.InstanceID != nil && who.MemberID != "" && who.MemberID != m.id:
 			e.ErrorCode = kerr.FencedInstanceID.Code
 		default:
-			s.report(st, MemberLeft, g.id, m.id, m.client, reasonLeft(who.Reason, m.rebalanceTimeoutMs))
+			s.reportLeft(st, g.id, m.id, m.client, who.Reason, m.rebalanceTimeoutMs)
 			gone[m.id] = m
 		}
 		out = append(out, e)

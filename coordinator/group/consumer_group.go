@@ -156,11 +156,11 @@ func (g *consumerGroup) timeout(s *Shard, st *step, what byte, memberID string) 
 	case timerConsumerSession, timerRevoke, timerConsumerJoin, timerConsumerSync:
 		delete(g.pending, memberID)
 		if m := g.members[memberID]; m != nil {
-			reason := reasonSlow(m.rebalanceTimeoutMs)
 			if what == timerConsumerSession {
-				reason = reasonSilent(s.sessionOf(g, m))
+				s.report(st, MemberEvicted, g.id, m.id, m.client, reasonSilent(s.sessionOf(g, m)))
+			} else {
+				s.reportSlow(st, g.id, m.id, m.client, m.rebalanceTimeoutMs)
 			}
-			s.report(st, MemberEvicted, g.id, m.id, m.client, reason)
 			s.removeConsumers(st, g, m)
 		}
 	}

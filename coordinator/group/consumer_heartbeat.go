@@ -530,7 +530,7 @@ func (s *Shard) consumerLeave(st *step, req *kmsg.ConsumerGroupHeartbeatRequest)
 		s.cancelConsumer(st, g, m)
 		s.watchConsumer(st, g, m)
 	} else {
-		s.report(st, MemberLeft, g.id, m.id, m.client, reasonLeft(nil, m.rebalanceTimeoutMs))
+		s.reportLeft(st, g.id, m.id, m.client, nil, m.rebalanceTimeoutMs)
 		s.removeConsumers(st, g, m)
 	}
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()

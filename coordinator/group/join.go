@@ -382,7 +382,7 @@ func (s *Shard) storeMemberIDs(st *step, g *classicGroup) {
 func (s *Shard) expelAbsent(st *step, g *classicGroup) {
 	for _, m := range g.inOrder() {
 		if m.joining == 0 && !m.isStatic() {
-			s.report(st, MemberEvicted, g.id, m.id, m.client, reasonSlow(m.rebalanceTimeoutMs))
+			s.reportSlow(st, g.id, m.id, m.client, m.rebalanceTimeoutMs)
 			g.remove(m.id)
 			st.cancelTimer(timerKey(timerSession, g.id, m.id))
 		}

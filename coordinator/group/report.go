@@ -22,6 +22,8 @@ type Change struct {
 	Progress *Progress
 	// InstanceID is the group.instance.id, for MemberReplaced.
 	InstanceID string
+	// PollInterval is the member's max.poll.interval.ms, if exceeding it is or may be the reason for MemberEvicted or MemberLeft.
+	PollInterval time.Duration
 }
 
 // ChangeKind says what has happened, in the words of a group's history.
@@ -55,14 +57,34 @@ const (
 
 // report comes before the removal of a member that is evicted or has crashed.
 func (s *Shard) report(st *step, kind ChangeKind, group, member string, client Client, reason string) {
+	s.reportChange(st, Change{Kind: kind, Group: group, Member: member, Client: client, Reason: reason})
+}
+
+func (s *Shard) reportChange(st *step, c Change) {
 	if !s.cfg.ReportChanges {
 		return
 	}
-	c := Change{Kind: kind, Group: group, Member: member, Client: client, Reason: reason}
-	if kind == MemberEvicted || kind == MemberCrashed {
-		c.Progress = s.memberProgress(group, member)
+	if c.Kind == MemberEvicted || c.Kind == MemberCrashed {
+		c.Progress = s.memberProgress(c.Group, c.Member)
 	}
 	st.Effects = append(st.Effects, c)
+}
+
+// reportSlow reports the eviction of a member that has delayed a rebalance.
+func (s *Shard) reportSlow(st *step, group, member string, client Client, rebalanceTimeoutMs int32) {
+	c := Change{Kind: MemberEvicted, Group: group, Member: member, Client: client, PollInterval: milliseconds(rebalanceTimeoutMs)}
+	c.Reason = fmt.Sprintf("did not finish a rebalance within max.poll.interval.ms (%v)", c.PollInterval)
+	s.reportChange(st, c)
+}
+
+// reportLeft names both causes if the client names none, because a client sends the same request for both.
+func (s *Shard) reportLeft(st *step, group, member string, client Client, given *string, rebalanceTimeoutMs int32) {
+	c := Change{Kind: MemberLeft, Group: group, Member: member, Client: client, Reason: reasonOr(given, "")}
+	if c.Reason == "" {
+		c.PollInterval = milliseconds(rebalanceTimeoutMs)
+		c.Reason = fmt.Sprintf("the consumer was closed, or did not poll within max.poll.interval.ms (%v)", c.PollInterval)
+	}
+	s.reportChange(st, c)
 }
 
 // reportReplaced reports a static member that takes its instance id over from a former client.
@@ -131,13 +153,4 @@ func reasonSilent(session time.Duration) string {
 
 func reasonDisconnected(timeout time.Duration) string {
 	return fmt.Sprintf("its connections were closed for disconnect.timeout.ms (%v)", timeout)
-}
-
-func reasonSlow(rebalanceTimeoutMs int32) string {
-	return fmt.Sprintf("did not finish a rebalance within max.poll.interval.ms (%v)", milliseconds(rebalanceTimeoutMs))
-}
-
-// reasonLeft names both causes if the client names none, because a client sends the same request for both.
-func reasonLeft(given *string, rebalanceTimeoutMs int32) string {
-	return reasonOr(given, fmt.Sprintf("the consumer was closed, or did not poll within max.poll.interval.ms (%v)", milliseconds(rebalanceTimeoutMs)))
 }

@@ -192,11 +192,11 @@ func (g *streamsGroup) loaded(s *Shard, st *step) {
 // timeout removes a member that was silent for a session or did not give tasks back in time.
 func (g *streamsGroup) timeout(s *Shard, st *step, what byte, memberID string) {
 	if m := g.members[memberID]; m != nil && (what == timerStreamsSession || what == timerStreamsRevoke) {
-		reason := reasonSlow(m.rebalanceTimeoutMs)
 		if what == timerStreamsSession {
-			reason = reasonSilent(s.cfg.Streams.Session(s.groupConfig(g.id)))
+			s.report(st, MemberEvicted, g.id, m.id, m.client, reasonSilent(s.cfg.Streams.Session(s.groupConfig(g.id))))
+		} else {
+			s.reportSlow(st, g.id, m.id, m.client, m.rebalanceTimeoutMs)
 		}
-		s.report(st, MemberEvicted, g.id, m.id, m.client, reason)
 		s.removeStreamsMember(st, g, m)
 	}
 }

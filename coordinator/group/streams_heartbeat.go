@@ -458,7 +458,7 @@ func (s *Shard) streamsLeave(st *step, b *streamsBeat) (*StreamsHeartbeat, error
 		s.cancelStreams(st, g, m)
 		s.watchStreams(st, g, m)
 	} else {
-		s.report(st, MemberLeft, g.id, m.id, m.client, reasonLeft(nil, m.rebalanceTimeoutMs))
+		s.reportLeft(st, g.id, m.id, m.client, nil, m.rebalanceTimeoutMs)
 		s.removeStreamsMember(st, g, m)
 	}
 	resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()

@@ -134,7 +134,7 @@ func (s *Shard) syncTimeout(st *step, g *classicGroup) {
 	}
 	for _, m := range g.inOrder() {
 		if g.pendingSync[m.id] && m.syncing == 0 {
-			s.report(st, MemberEvicted, g.id, m.id, m.client, reasonSlow(m.rebalanceTimeoutMs))
+			s.reportSlow(st, g.id, m.id, m.client, m.rebalanceTimeoutMs)
 			g.remove(m.id)
 			st.cancelTimer(timerKey(timerSession, g.id, m.id))
 		}
@@ -231,7 +231,7 @@ func (s *Shard) leave(st *step, g *classicGroup, who kmsg.LeaveGroupRequestMembe
 			return kerr.FencedInstanceID
 		}
 		m := g.members[id]
-		s.report(st, MemberLeft, g.id, m.id, m.client, reasonLeft(who.Reason, m.rebalanceTimeoutMs))
+		s.reportLeft(st, g.id, m.id, m.client, who.Reason, m.rebalanceTimeoutMs)
 		s.removeMember(st, g, m)
 		return nil
 	}
@@ -245,7 +245,7 @@ func (s *Shard) leave(st *step, g *classicGroup, who kmsg.LeaveGroupRequestMembe
 	if m == nil {
 		return kerr.UnknownMemberID
 	}
-	s.report(st, MemberLeft, g.id, m.id, m.client, reasonLeft(who.Reason, m.rebalanceTimeoutMs))
+	s.reportLeft(st, g.id, m.id, m.client, who.Reason, m.rebalanceTimeoutMs)
 	s.removeMember(st, g, m)
 	return nil
 }

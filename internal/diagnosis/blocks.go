@@ -3,24 +3,23 @@ package diagnosis
 import (
 	"cmp"
 	"net/netip"
-	"regexp"
 	"slices"
 
 	"github.com/gregor-broker/gregor/internal/family"
 )
 
-// Block has the findings about one application, as the command and the console show them.
+// Block has the findings about one application, and their symptoms in other applications, as the command and the console show them.
 type Block struct {
 	// Name is that of the application, or else of its group, transactional id, topic or address. It is empty if the finding has none.
 	Name string
-	// Entries begins with the cause, whose cure comes first. The other entries may be its symptoms.
+	// Entries begins with the cause, whose cure comes first.
 	Entries []Entry
 }
 
 // Entry is the worst finding of a family.
 type Entry struct {
 	Finding
-	// Similar has the family's other findings.
+	// Similar has the family's other findings, and their symptoms of the same check.
 	Similar []Finding
 }
 
@@ -38,15 +37,28 @@ func (e Entry) SimilarCount() int {
 
 // Blocks groups findings that are in the order of a report. The block with the most harm comes first.
 func Blocks(findings []Finding) (blocks []Block) {
-	index := map[string]int{}
-	for _, entry := range foldFamilies(findings) {
-		name := entry.owner()
-		if i, known := index[name]; known && name != "" {
-			blocks[i].add(entry)
-		} else {
-			index[name] = len(blocks)
-			blocks = append(blocks, Block{name, []Entry{entry}})
+	causes := causesByID(findings)
+	byFamily, byName := map[Family]int{}, map[string]int{}
+	for _, f := range findings {
+		cause, isSymptom := causes[f.CausedBy]
+		if !isSymptom {
+			cause = f
 		}
+		key, name := cause.Family(), cause.owner()
+		i, known := byFamily[key]
+		if !known && name != "" {
+			i, known = byName[name]
+		}
+		if !known {
+			i = len(blocks)
+			byName[name] = i
+			blocks = append(blocks, Block{Name: name})
+		}
+		byFamily[key] = i
+		if f.Check != cause.Check { // otherwise the symptom only repeats its cause
+			key = f.Family()
+		}
+		blocks[i].add(f, key)
 	}
 	slices.SortStableFunc(blocks, func(a, b Block) int {
 		return cmp.Or(a.Cause().Severity.Compare(b.Cause().Severity), cmp.Compare(b.lag(), a.lag()))
@@ -54,15 +66,22 @@ func Blocks(findings []Finding) (blocks []Block) {
 	return blocks
 }
 
-// add folds a consumer's error into its group's finding of the same check, which tells the same with more details.
-func (b *Block) add(entry Entry) {
-	for i, known := range b.Entries {
-		if known.Check == entry.Check && known.Group != "" && entry.Group == "" && entry.Topics != nil && slices.Equal(known.Topics, entry.Topics) {
-			b.Entries[i].Similar = slices.Concat(known.Similar, []Finding{entry.Finding}, entry.Similar)
-			return
+func causesByID(findings []Finding) map[int]Finding {
+	causes := map[int]Finding{}
+	for _, f := range findings {
+		if f.ID != 0 {
+			causes[f.ID] = f
 		}
 	}
-	b.Entries = append(b.Entries, entry)
+	return causes
+}
+
+func (b *Block) add(f Finding, key Family) {
+	if i := slices.IndexFunc(b.Entries, func(e Entry) bool { return e.Family() == key }); i >= 0 {
+		b.Entries[i].Similar = append(b.Entries[i].Similar, f)
+	} else {
+		b.Entries = append(b.Entries, Entry{Finding: f})
+	}
 }
 
 func (b Block) lag() (largest int64) {
@@ -72,52 +91,53 @@ func (b Block) lag() (largest int64) {
 	return largest
 }
 
-func foldFamilies(findings []Finding) (entries []Entry) {
-	index := map[Family]int{}
-	for _, f := range findings {
-		key := f.Family()
-		if i, known := index[key]; known {
-			entries[i].Similar = append(entries[i].Similar, f)
-		} else {
-			index[key] = len(entries)
-			entries = append(entries, Entry{Finding: f})
-		}
+// ApplicationName is empty for an address, at which unrelated applications with default client ids may run.
+func (f Finding) ApplicationName() string {
+	if _, err := netip.ParseAddr(f.Application); err == nil {
+		return ""
 	}
-	return entries
+	return f.Application
 }
 
-// owner prefers any name to an address, at which unrelated applications with default client ids may run.
-func (f Finding) owner() string {
-	if _, err := netip.ParseAddr(f.Application); err != nil && f.Application != "" {
-		return f.Application
-	}
-	return cmp.Or(f.Group, f.TransactionalID, List(f.Topics), f.Application)
+func (f Finding) owner() string { return cmp.Or(f.ApplicationName(), f.resource(), f.Application) }
+
+// resource is the name that says most about where a finding belongs.
+func (f Finding) resource() string { return cmp.Or(f.Group, f.TransactionalID, List(f.Topics)) }
+
+// Introduces reports whether the summary names the owner of a block.
+func (f Finding) Introduces(name string) bool {
+	isAboutApplication := f.Check == "client-load" || f.Check == "client-connections"
+	return name == f.resource() || isAboutApplication && name == f.Application
 }
 
-// Family is equal for an application's findings that differ only in figures, in generated ids, or in the resources of one error.
+// Family is equal for an application's findings of one kind that differ only in figures, in generated ids, or in the resources of one error.
 type Family struct {
-	check, application, summary string
+	check, kind, application, resource string
 }
-
-var (
-	duration = regexp.MustCompile(`\b(\d+[hms])+\b`)
-	// resources ends the summary of a client's error, as in "(topic orders, group billing)".
-	resources = regexp.MustCompile(`(?s) \(((?:topic|group|transactional\.id|subject) .*)\)$`)
-)
 
 // Family returns the key by which similar findings are folded.
 func (f Finding) Family() Family {
-	summary := resources.ReplaceAllString(f.Summary, "")
-	summary = duration.ReplaceAllString(summary, "*")
-	return Family{f.Check, f.Application, family.Mask(summary)}
+	key := Family{check: f.Check, kind: f.Kind, application: f.Application}
+	if f.Kind == "" { // COMPAT(0.7)
+		key.kind = family.Mask(f.Summary)
+	}
+	if f.Occurrences == 0 {
+		key.resource = family.Mask(f.resource())
+	}
+	return key
 }
 
-// Resources names what tells a finding from the others of its family, such as "topic orders". It may be empty.
-func (f Finding) Resources() string {
-	if found := resources.FindStringSubmatch(f.Summary); found != nil {
-		return found[1]
+// Resources names what tells a finding from the others of its family, such as "topic orders".
+func (f Finding) Resources() (names []string) {
+	for _, topic := range f.Topics {
+		names = append(names, "topic "+topic)
 	}
-	return cmp.Or(f.Group, f.TransactionalID, List(f.Topics))
+	for _, part := range [][2]string{{"group", f.Group}, {"transactional.id", f.TransactionalID}, {"subject", f.Subject}} {
+		if part[1] != "" {
+			names = append(names, part[0]+" "+part[1])
+		}
+	}
+	return names
 }
 
 // IsAbout reports whether a name is one of those in the finding's fields. A user's name may lack "User:".

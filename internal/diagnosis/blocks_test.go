@@ -7,14 +7,14 @@ import (
 
 func TestBlocksKeepUnrelatedApplicationsApart(t *testing.T) {
 	stopped := func(group string, lag int64) Finding {
-		return Finding{Check: "group-no-members", Severity: Note, Group: group, Lag: lag, Summary: fmt.Sprintf("Group %s has a lag of %d for %[2]dm3s", group, lag)}
+		return Finding{Check: "group-no-members", Kind: "empty", Severity: Note, Group: group, Lag: lag, Summary: "Group " + group}
 	}
 	var got []string
 	for _, b := range Blocks([]Finding{
 		{Severity: Warning, Application: "10.0.0.1", Topics: []string{"images"}, Summary: "Too large (topic images)"},
 		{Severity: Warning, Application: "10.0.0.1", TransactionalID: "export", Summary: "Timed out (transactional.id export)"},
-		{Check: "group-retention", Severity: Warning, Application: "etl", Group: "etl", Topics: []string{"clicks"}, Summary: "Overtaken"},
-		{Check: "group-retention", Severity: Warning, Application: "etl", Topics: []string{"clicks"}, Summary: "Out of range"},
+		{Check: "group-retention", Severity: Warning, Application: "etl", Group: "etl", Topics: []string{"clicks"}, Summary: "Overtaken", ID: 3},
+		{Check: "group-retention", Severity: Warning, Application: "etl", Topics: []string{"clicks"}, Summary: "Out of range", CausedBy: 3},
 		stopped("job-17", 2), stopped("job-18", 1), stopped("team-2-billing", 9), stopped("team-2-fraud", 8),
 		stopped("s3archiver", 7), stopped("neo4jsink", 6),
 		{Severity: Note, Summary: "No name"},

@@ -1,30 +1,84 @@
 package diagnosis
 
-import "regexp"
-
-var (
-	// cureCommand finds the first command of a cure, with all that follows. Users' names come only after its beginning.
-	cureCommand  = regexp.MustCompile(`(?s)^(.*?\b[Rr]un: )(gregor .*)$`)
-	nextSentence = regexp.MustCompile(`^\. [A-Z]`)
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
 )
 
-// CutCommand splits a cure at its first command, if it has one. The command ends before the next sentence outside of quotes.
-func CutCommand(cure string) (before, command, after string) {
-	parts := cureCommand.FindStringSubmatch(cure)
-	if parts == nil {
-		return cure, "", ""
+// Step is a part of a cure: a text, and the command that follows it, if any.
+type Step struct {
+	Text    string   `json:"text"`
+	Command *Command `json:"command,omitempty"`
+}
+
+// Command is a command of gregor that a cure proposes.
+type Command struct {
+	// Name follows "gregor", as in "group delete".
+	Name string `json:"name"`
+	// Options are quoted for a shell.
+	Options string `json:"options,omitempty"`
+	// Operand is the name of a topic, a group or a user. It is not quoted.
+	Operand string `json:"operand,omitempty"`
+	// Target has the options that select the cluster. Only the reader of a report knows them.
+	Target string `json:"-"`
+}
+
+// IsKafkaTool reports whether the command takes the options of Kafka's tools.
+func (c *Command) IsKafkaTool() bool { return strings.HasPrefix(c.Name, "kafka-") }
+
+// String returns the command line, or "" for nil.
+func (c *Command) String() string {
+	var parts []string
+	switch {
+	case c == nil:
+		return ""
+	case c.IsKafkaTool():
+		parts = []string{cmp.Or(c.Target, "--bootstrap-server HOST:PORT"), c.Options}
+	case c.Operand == "":
+		parts = []string{c.Options, c.Target}
+	case strings.HasPrefix(c.Operand, "-"):
+		parts = []string{c.Options, c.Target, "--", ShellWord(c.Operand)}
+	default:
+		parts = []string{c.Options, ShellWord(c.Operand), c.Target}
 	}
-	text, quoted := parts[2], false
-	for i := 0; i < len(text); i++ {
-		switch {
-		case text[i] == '\'':
-			quoted = !quoted
-		case quoted:
-		case text[i] == '\\':
-			i++
-		case nextSentence.MatchString(text[i:]):
-			return parts[1], text[:i], text[i:]
+	parts = slices.DeleteFunc(parts, func(part string) bool { return part == "" })
+	return strings.Join(append([]string{"gregor", c.Name}, parts...), " ")
+}
+
+// Steps returns the cure, split at its commands.
+func (f Finding) Steps() []Step {
+	if f.CureSteps == nil {
+		return []Step{{Text: f.Cure}}
+	}
+	return f.CureSteps
+}
+
+// SetCure sets both forms of the cure.
+func (f *Finding) SetCure(steps ...Step) {
+	var sentences []string
+	f.CureSteps = nil
+	for _, step := range steps {
+		if step.Command == nil {
+			sentences = append(sentences, step.Text)
+		} else {
+			sentences = append(sentences, step.Text+" "+step.Command.String())
+			f.CureSteps = steps
 		}
 	}
-	return parts[1], text, ""
+	f.Cure = strings.Join(sentences, ". ")
+}
+
+var olderCure = regexp.MustCompile(`(?s)^(.*?\b[Rr]un:) gregor (tier ls|\S+)(?: --bootstrap-server HOST(?::PORT)?)? ?(?:([^']*?) ?-- '(.*)'|(.*))$`)
+
+// SplitOlderCure finds the command in the cure of an older node, which sends only the text. COMPAT(0.7)
+func (f *Finding) SplitOlderCure() {
+	if f.Kind != "" {
+		return
+	}
+	if parts := olderCure.FindStringSubmatch(f.Cure); parts != nil {
+		operand := strings.ReplaceAll(parts[4], `'\''`, "'") // only a name that begins with a dash
+		f.CureSteps = []Step{{parts[1], &Command{Name: parts[2], Options: parts[3] + parts[5], Operand: operand}}}
+	}
 }

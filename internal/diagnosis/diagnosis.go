@@ -80,10 +80,24 @@ type Finding struct {
 	// Principal and ClientIDs name the clients that got an error, up to ten of them.
 	Principal string   `json:"principal,omitempty"`
 	ClientIDs []string `json:"clientIds,omitempty"`
-	// Lag is the number of the group's unread records in Topics, or for a transaction that of a group that waits. It orders findings by their harm.
+	// Lag is the number of the group's unread records in Topics. It orders findings by their harm.
 	Lag int64 `json:"lag,omitempty"`
 	// Omitted counts the notes of the same Family that the report leaves out.
 	Omitted int `json:"omitted,omitempty"`
+	// CausedBy is the ID of the finding of which this one is a symptom. Only causes have an ID, which is unique in its report.
+	ID       int `json:"id,omitempty"`
+	CausedBy int `json:"causedBy,omitempty"`
+
+	// Kind tells the findings of one check apart. For a client's error, it is the error's name.
+	Kind string `json:"kind,omitempty"`
+	// Subject is one of the schema registry.
+	Subject string `json:"subject,omitempty"`
+	// Occurrences is set if the finding sums up an error of clients.
+	Occurrences int `json:"occurrences,omitempty"`
+	// Brief replaces Detail where space is short.
+	Brief string `json:"brief,omitempty"`
+	// CureSteps is set if Cure has a command. See Steps and SetCure.
+	CureSteps []Step `json:"cureSteps,omitempty"`
 }
 
 // Report lists causes before their symptoms.
@@ -110,17 +124,32 @@ func (r *Report) Add(f Finding) {
 // Findings returns the problems, and then the notes.
 func (r *Report) Findings() []Finding { return slices.Concat(r.Problems, r.Notes) }
 
+// Each lets a function change every finding.
+func (r *Report) Each(change func(*Finding)) {
+	for _, findings := range [][]Finding{r.Problems, r.Notes} {
+		for i := range findings {
+			change(&findings[i])
+		}
+	}
+}
+
 // Only returns the report without the findings of other scopes.
 func (r *Report) Only(scope Scope) *Report {
 	return r.Where(func(f Finding) bool { return f.Scope == scope })
 }
 
-// Where returns the report with only some of its findings.
+// Where returns the report with only some of its findings, and with their causes.
 func (r *Report) Where(keeps func(Finding) bool) *Report {
+	findings, needed := r.Findings(), map[int]bool{}
+	for _, f := range findings {
+		if f.CausedBy != 0 && keeps(f) {
+			needed[f.CausedBy] = true
+		}
+	}
 	part := NewReport()
 	part.Unchecked = r.Unchecked
-	for _, f := range r.Findings() {
-		if keeps(f) {
+	for _, f := range findings {
+		if keeps(f) || needed[f.ID] {
 			part.Add(f)
 		}
 	}
@@ -145,6 +174,8 @@ type GroupEvent struct {
 	Topic  string    `json:"topic,omitempty"`
 	// InstanceID is the group.instance.id of a static member that has replaced its predecessor.
 	InstanceID string `json:"instanceId,omitempty"`
+	// PollInterval is as in group.Change. Only the coordinator's own checks need it.
+	PollInterval time.Duration `json:"-"`
 	// Members and DurationMs are set for a rebalance.
 	Members    int   `json:"members,omitempty"`
 	DurationMs int64 `json:"durationMs,omitempty"`
@@ -184,6 +215,14 @@ func List[T cmp.Ordered](items []T) string {
 		return fmt.Sprintf("%s and %d more", strings.Join(texts, ", "), len(items)-most)
 	}
 	return strings.Join(texts, ", ")
+}
+
+// Sentences joins texts, of which the first may be empty or lack its period.
+func Sentences(first, second string) string {
+	if first == "" {
+		return second
+	}
+	return strings.TrimSuffix(first, ".") + ". " + second
 }
 
 // Clip returns a copy of a client's text that is short enough to keep and to log. Each topic name fits.

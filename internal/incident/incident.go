@@ -66,6 +66,8 @@ type Incident struct {
 	Subject string `json:"Subject"`
 	// TokenCause is set for a rejected OAuth token, so that one expired token does not hide a wrong audience. See TokenCauseOf.
 	TokenCause string `json:"TokenCause,omitempty"`
+	// ClaimedUser is the existing user whose password was wrong. Unlike Principal, it gives nobody the right to see the incident.
+	ClaimedUser string `json:"ClaimedUser,omitempty"`
 }
 
 var quotedValue = regexp.MustCompile(`"(\\.|[^"\\])*"?`)
@@ -129,7 +131,7 @@ func (t *Tally) AddMany(in Incident, detail string, n int) {
 	if t == nil {
 		return
 	}
-	for _, text := range []*string{&in.Client, &in.Principal, &in.Topic, &in.Group, &in.TransactionalID, &in.Subject, &detail} {
+	for _, text := range []*string{&in.Client, &in.Principal, &in.Topic, &in.Group, &in.TransactionalID, &in.Subject, &in.ClaimedUser, &detail} {
 		*text = diagnosis.Clip(*text)
 	}
 	times := t.count(in, detail, n)

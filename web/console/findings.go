@@ -17,9 +17,9 @@ type link struct{ Text, URL string }
 // shownFinding is a finding of the doctor, with links.
 type shownFinding struct {
 	diagnosis.Entry
-	Level     string
-	CureSteps []cureStep
-	Subjects  []link
+	Level    string
+	Steps    []cureStep
+	Subjects []link
 }
 
 // affectedApplication is one line of the overview. Its first finding is the cause.
@@ -83,17 +83,17 @@ func (v *visit) findingsWhere(report *diagnosis.Report, belongs func(diagnosis.F
 
 func (v *visit) showEntries(entries ...diagnosis.Entry) (shown []shownFinding) {
 	for _, e := range entries {
-		shown = append(shown, shownFinding{e, findingLevels[e.Severity], cureSteps(e.Cure), v.subjectsOf(e.Finding)})
+		shown = append(shown, shownFinding{e, findingLevels[e.Severity], cureSteps(e.Finding), v.subjectsOf(e.Finding)})
 	}
 	return shown
 }
 
 func (v *visit) subjectsOf(f diagnosis.Finding) (links []link) {
 	const mostTopics = 10
-	if f.Application != "" && v.URL.Path != "/ui/client" {
+	if f.Application != "" && !v.isAt("/ui/client", "name", f.Application) {
 		links = append(links, link{"Application " + f.Application, "/ui/client?name=" + url.QueryEscape(f.Application)})
 	}
-	if f.Group != "" && v.URL.Path != "/ui/group" {
+	if f.Group != "" && !v.isAt("/ui/group", "id", f.Group) {
 		links = append(links, link{"Group " + f.Group, groupLink(f.Group)})
 	}
 	for _, topic := range f.Topics[:min(len(f.Topics), mostTopics)] {
@@ -102,6 +102,10 @@ func (v *visit) subjectsOf(f diagnosis.Finding) (links []link) {
 		}
 	}
 	return links
+}
+
+func (v *visit) isAt(path, parameter, value string) bool {
+	return v.URL.Path == path && v.FormValue(parameter) == value
 }
 
 // groupLink leads to a group, or to a search for the groups of a pattern such as "job*".
@@ -118,11 +122,13 @@ type cureStep struct {
 	Command string
 }
 
-func cureSteps(cure string) (steps []cureStep) {
-	for cure != "" {
-		before, command, after := diagnosis.CutCommand(cure)
-		steps = append(steps, cureStep{linkPages(before), command})
-		cure = strings.TrimPrefix(after, ". ")
+// cureSteps has none for a symptom, because its cause comes before it with the same cure.
+func cureSteps(f diagnosis.Finding) (steps []cureStep) {
+	if f.CausedBy != 0 {
+		return nil
+	}
+	for _, step := range f.Steps() {
+		steps = append(steps, cureStep{linkPages(step.Text), step.Command.String()})
 	}
 	return steps
 }

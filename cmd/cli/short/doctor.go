@@ -46,11 +46,7 @@ func newDoctor(f *flags) *cobra.Command {
 					fmt.Fprintf(f.session.Err, "warning: no finding names an application, a group, a topic or a transactional id %q\n", about)
 				}
 			}
-			for _, findings := range [][]diagnosis.Finding{report.Problems, report.Notes} {
-				for i := range findings {
-					findings[i].Cure = f.aimCure(findings[i].Cure)
-				}
-			}
+			report.Each(f.aimCure)
 			problems := len(report.Problems)
 			if f.output == "json" {
 				err = f.print(cmd.OutOrStdout(), report, nil)

@@ -4,27 +4,59 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/diagnosis"
 )
 
+func aimedCure(cluster, config string, finding diagnosis.Finding) string {
+	f := &flags{
+		clusterName: cluster, config: config, serversSource: cli.TypedServers,
+		loaded: cli.Properties{"bootstrap.servers": "k:1"}, given: func(string) bool { return false },
+	}
+	f.aimCure(&finding)
+	return finding.Cure
+}
+
 func TestCuresNameTheCluster(t *testing.T) {
-	for _, c := range []struct{ cluster, config, cure, want string }{
-		{"", "", "Run: gregor tier resume", "Run: gregor tier resume -b k:1"},
-		{"prod", "", "Else, run: gregor group delete -- '-x'", "Else, run: gregor group delete --cluster prod -- '-x'"},
-		{"", "my file", "Run: gregor group lag 'a -- run: gregor b'", "Run: gregor group lag 'a -- run: gregor b' -b k:1 --config 'my file'"},
-		{"prod", "/a", "Run: gregor kafka-features --bootstrap-server HOST:PORT upgrade", "Run: gregor kafka-features --bootstrap-server k:1 --command-config /a upgrade"},
+	type commands = []diagnosis.Command
+	for _, c := range []struct {
+		cluster, config string
+		commands        commands
+		want            string
+	}{
+		{"", "", commands{{Name: "tier resume"}}, "Run: gregor tier resume -b k:1"},
+		{"prod", "", commands{{Name: "group delete", Operand: "-x"}}, "Run: gregor group delete --cluster prod -- '-x'"},
+		{"", "my file", commands{{Name: "group lag", Operand: "a -- run: gregor b"}}, "Run: gregor group lag 'a -- run: gregor b' -b k:1 --config 'my file'"},
+		{"prod", "/a", commands{{Name: "kafka-features", Options: "upgrade"}}, "Run: gregor kafka-features --bootstrap-server k:1 --command-config /a upgrade"},
 		{
-			"", "", "Look, and run: gregor consume orders.. If so, run: gregor kafka-consumer-groups --bootstrap-server HOST:PORT --execute",
-			"Look, and run: gregor consume orders. -b k:1. If so, run: gregor kafka-consumer-groups --bootstrap-server k:1 --execute",
+			"", "",
+			commands{{Name: "consume", Operand: "orders."}, {Name: "kafka-consumer-groups", Options: "--execute"}},
+			"Run: gregor consume orders. -b k:1. Run: gregor kafka-consumer-groups --bootstrap-server k:1 --execute",
 		},
-		{"", "", `Run: gregor group lag 'a'\''s. Run: gregor b'`, `Run: gregor group lag 'a'\''s. Run: gregor b' -b k:1`},
-		{"prod", "", "To list them, run: gregor tier ls", "To list them, run: gregor tier ls"},
+		{"", "", commands{{Name: "group lag", Operand: "a's. Run: gregor b"}}, `Run: gregor group lag 'a'\''s. Run: gregor b' -b k:1`},
+		{"prod", "", commands{{Name: "tier ls"}}, "Run: gregor tier ls"},
 	} {
-		f := &flags{
-			clusterName: c.cluster, config: c.config, serversSource: cli.TypedServers,
-			loaded: cli.Properties{"bootstrap.servers": "k:1"}, given: func(string) bool { return false },
+		var finding diagnosis.Finding
+		for _, command := range c.commands {
+			finding.SetCure(append(finding.CureSteps, diagnosis.Step{Text: "Run:", Command: &command})...)
 		}
-		if got := f.aimCure(c.cure); got != c.want {
+		if got := aimedCure(c.cluster, c.config, finding); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
+		}
+	}
+}
+
+func TestCuresOfOlderNodesNameTheCluster(t *testing.T) {
+	for cure, want := range map[string]string{
+		"See docs/topics.md":                                              "See docs/topics.md",
+		"To list them, run: gregor tier ls":                               "To list them, run: gregor tier ls",
+		"Run: gregor group delete -- '-x'":                                "Run: gregor group delete -b k:1 -- '-x'",
+		"Else, run: gregor group delete 'a run: gregor b'":                "Else, run: gregor group delete 'a run: gregor b' -b k:1",
+		"Run: gregor kafka-features --bootstrap-server HOST:PORT upgrade": "Run: gregor kafka-features --bootstrap-server k:1 upgrade",
+	} {
+		finding := diagnosis.Finding{Cure: cure}
+		finding.SplitOlderCure()
+		if got := aimedCure("", "", finding); got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}
 }

@@ -103,7 +103,7 @@ func (s *reportScreen) showNotes(b diagnosis.Block) {
 			continue
 		}
 		s.separate(false)
-		s.showLine("NOTE ", entry, headline(b.Name, entry.Summary))
+		s.showLine("NOTE ", entry, headline(b.Name, entry.Finding))
 	}
 }
 
@@ -128,58 +128,56 @@ func (s *reportScreen) showLine(label string, entry diagnosis.Entry, text string
 
 func (s *reportScreen) showEntry(name string, entry diagnosis.Entry) {
 	s.separate(true)
-	s.wrap(strings.ToUpper(string(entry.Severity))+" ", severityStyles[entry.Severity], headline(name, entry.Summary), styleBold)
-	s.wrap("  ", stylePlain, s.detail(entry.Detail), stylePlain)
-	inHeadline := func(f diagnosis.Finding) bool {
-		return f.Resources() != "" && strings.HasSuffix(", "+entry.Resources(), ", "+f.Resources())
+	s.wrap(strings.ToUpper(string(entry.Severity))+" ", severityStyles[entry.Severity], headline(name, entry.Finding), styleBold)
+	detail := entry.Detail
+	if entry.Brief != "" && !s.verbose {
+		detail, s.shortened = entry.Brief, true
 	}
-	entry.Similar = slices.DeleteFunc(slices.Clone(entry.Similar), inHeadline)
-	if count := entry.SimilarCount(); count > 0 {
-		var names []string
-		for _, f := range entry.Similar {
-			if name := f.Resources(); name != "" {
-				names = append(names, name)
-			}
-			s.shortened = true
-		}
-		s.wrap("  ", stylePlain, strings.TrimSuffix(fmt.Sprintf("And %d similar: %s", count, diagnosis.List(names)), ": "), stylePlain)
+	s.wrap("  ", stylePlain, detail, stylePlain)
+	s.showSimilar(entry)
+	if entry.CausedBy == 0 { // a symptom has the cure of its cause
+		s.showCure(entry.Steps())
 	}
-	s.showCure(entry.Cure)
 }
 
-// incidentFacts matches the details of a client's error: how often, where, when and who, the requests, and the message.
-var incidentFacts = regexp.MustCompile(`(?s)^(\d+ \w+) on brokers? [\d, ]+(, (?:last )?\w+ ago\..*?)(?: Requests: [\w, ]+\.)?(?: Message: (.*))?$`)
-
-// detail begins with an error's message, and leaves the brokers and the requests to --verbose.
-func (s *reportScreen) detail(text string) string {
-	facts := incidentFacts.FindStringSubmatch(text)
-	if facts == nil || s.verbose {
-		return text
+// showSimilar leaves out the findings that name only what the headline names.
+func (s *reportScreen) showSimilar(entry diagnosis.Entry) {
+	var names []string
+	shown, count := entry.Resources(), entry.Omitted
+	for _, f := range entry.Similar {
+		s.shortened = true
+		own := f.Resources()
+		others := slices.DeleteFunc(slices.Clone(own), func(name string) bool { return slices.Contains(shown, name) })
+		if len(own) == 0 || len(others) > 0 {
+			names, count = append(names, others...), count+1+f.Omitted
+		}
 	}
-	s.shortened = true
-	if message := facts[3]; message != "" {
-		return "Reason: " + strings.TrimSuffix(message, ".") + ". " + facts[1] + facts[2]
+	if count > 0 {
+		s.wrap("  ", stylePlain, strings.TrimSuffix(fmt.Sprintf("And %d similar: %s", count, diagnosis.List(names)), ": "), stylePlain)
 	}
-	return facts[1] + facts[2]
 }
 
 // headline names the application, unless the summary does.
-func headline(name, summary string) string {
-	words := strings.FieldsFunc(summary, func(r rune) bool { return strings.ContainsRune(" (),:", r) })
-	if name == "" || slices.Contains(words, name) {
-		return summary
+func headline(name string, f diagnosis.Finding) string {
+	if f.CausedBy != 0 { // the block may be another application's
+		name = f.ApplicationName()
 	}
-	return name + ": " + summary
+	if name == "" || f.Introduces(name) {
+		return f.Summary
+	}
+	return name + ": " + f.Summary
 }
 
 // showCure gives each command a line of its own, from which it can be copied.
-func (s *reportScreen) showCure(cure string) {
+func (s *reportScreen) showCure(steps []diagnosis.Step) {
 	const indent = "    "
-	for label := "  → "; cure != ""; label = indent {
-		before, command, rest := diagnosis.CutCommand(cure)
-		s.wrap(label, styleGood, before, stylePlain)
+	label := "  → "
+	for _, step := range steps {
+		s.wrap(label, styleGood, step.Text, stylePlain)
+		label = indent
+		command := step.Command.String()
 		if command == "" {
-			return
+			continue
 		}
 		lines := []string{access.OneLine(command)}
 		if !strings.Contains(command, "'") { // a line cannot be continued inside of quotes
@@ -187,7 +185,6 @@ func (s *reportScreen) showCure(cure string) {
 		}
 		s.out.Print(styleCommand, indent+strings.Join(lines, " \\\n  "+indent))
 		s.out.Print(stylePlain, "\n")
-		cure = strings.TrimPrefix(rest, ". ")
 	}
 }
 

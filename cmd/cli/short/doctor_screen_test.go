@@ -20,7 +20,9 @@ func sampleReport() *diagnosis.Report {
 	for _, topic := range []string{"orders", "refunds"} {
 		r.Add(diagnosis.Finding{
 			Check: "client-denied", Severity: diagnosis.Warning, Application: "shop", Summary: "A client is denied (topic " + topic + ")",
-			Detail: "3 times on brokers 1, 2, last 1s ago. Clients: shop\nERROR. Requests: Produce. Message: no ACL", Cure: "Find the operation, and add an ACL. See docs/acls.md#granting-permissions",
+			Detail: "3 times on brokers 1, 2, last 1s ago. Clients: shop\nERROR. Requests: Produce. Message: no ACL",
+			Brief:  "Reason: no ACL. 3 times, last 1s ago. Clients: shop\nERROR.", Kind: "TOPIC_AUTHORIZATION_FAILED", Topics: []string{topic}, Occurrences: 3,
+			Cure: "Find the operation, and add an ACL. See docs/acls.md#granting-permissions",
 		})
 	}
 	r.Add(diagnosis.Finding{Check: "group-stuck", Severity: diagnosis.Warning, Application: "shop", Summary: "Group carts is stuck", Cure: "Skip the record."})
@@ -28,10 +30,10 @@ func sampleReport() *diagnosis.Report {
 		group := fmt.Sprintf("cache-%d5b1c0de-aaa%[1]d-4bbb-8ccc-0123456789ab", i)
 		r.Add(diagnosis.Finding{Check: "group-no-members", Severity: diagnosis.Note, Group: group, Summary: "Group " + group + " has no members", Lag: 1, Omitted: i / 2 * 7})
 	}
-	r.Add(diagnosis.Finding{
-		Check: "group-no-members", Severity: diagnosis.Note, Group: "payments", Summary: "Group payments has no members", Lag: 50000,
-		Cure: "Run: gregor group delete payments -b kafka1:9092,kafka2:9092 --config admin.properties. Or start it.",
-	})
+	stopped := diagnosis.Finding{Check: "group-no-members", Severity: diagnosis.Note, Group: "payments", Summary: "Group payments has no members", Lag: 50000}
+	remove := diagnosis.Command{Name: "group delete", Operand: "payments", Target: "-b kafka1:9092,kafka2:9092 --config admin.properties"}
+	stopped.SetCure(diagnosis.Step{Text: "Run:", Command: &remove}, diagnosis.Step{Text: "Or start it."})
+	r.Add(stopped)
 	return r
 }
 
@@ -61,6 +63,20 @@ application, a group or a topic.
 	const command = "    gregor group delete payments -b \\\n      kafka1:9092,kafka2:9092 --config admin.properties\n    Or start it.\n"
 	if got := verbose.String(); strings.Count(got, "NOTE") != 4 || !strings.Contains(got, "Skip the record") || !strings.Contains(got, command) {
 		t.Errorf("with --verbose:\n%s", got)
+	}
+}
+
+func TestSymptomInAnotherApplicationHasNoCureOfItsOwn(t *testing.T) {
+	r := diagnosis.NewReport()
+	r.Add(diagnosis.Finding{Check: "open-transaction", Severity: diagnosis.Warning, Application: "ledger", Summary: "tx is open", Cure: "End it.", ID: 1})
+	r.Add(diagnosis.Finding{Check: "group-stuck", Severity: diagnosis.Warning, Application: "audit", Summary: "g is stuck", Cure: "End it.", CausedBy: 1})
+	r = r.Where(func(f diagnosis.Finding) bool { return f.IsAbout("audit") })
+	for verbose, want := range map[bool]string{false: "  Also: g is stuck\n", true: "\nWARNING audit: g is stuck\n"} {
+		var screen colorlessScreen
+		showReport(&screen, r, verbose)
+		if got := screen.String(); !strings.Contains(got, "WARNING ledger: tx is open\n  → End it.\n"+want) || strings.Count(got, "End it") != 1 {
+			t.Errorf("with verbose=%t:\n%s", verbose, got)
+		}
 	}
 }
 

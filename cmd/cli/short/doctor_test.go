@@ -57,6 +57,9 @@ func TestDoctorNamesWrongProtocolsAndPasswords(t *testing.T) {
 	wantDoctor(t, `^ERROR .* requires SASL \(.*SCRAM-SHA-512`, secured.Addr(), client("SSL", "")...)
 	wantDoctor(t, "^ERROR .* rejects the user name or the password", secured.Addr(), client("SASL_SSL", "hunter3")...)
 	wantDoctor(t, "A client fails to authenticate", secured.Addr(), client("SASL_SSL", "hunter2")...)
+	if text, _ := runWith(t, secured.Addr(), "doctor --about alice", client("SASL_SSL", "hunter2")); !strings.Contains(text, "wrong password of") {
+		t.Errorf("the failed login is not among the user's findings:\n%s", text)
+	}
 	wantDoctor(t, "^ERROR .* does not use TLS", plain, client("SSL", "")...)
 	wantDoctor(t, "^ERROR .* does not use SASL", plain, client("SASL_PLAINTEXT", "hunter2")...)
 	wantDoctor(t, "the client uses TLS, but the listener PLAINTEXT does not", plain)

@@ -9,7 +9,7 @@ import (
 
 // advice explains a kind of incident.
 type advice struct {
-	kind, summary, cure string
+	check, summary, cure string
 	// fatal says that a retry does not help, so that one incident is a problem.
 	fatal bool
 }
@@ -23,9 +23,6 @@ const (
 	cannotConnect        = "See docs/emergencies/cannot-connect.md"
 	schemaValidation     = "See docs/schema-validation.md"
 )
-
-// unexplained begins the summary of an error that has no advice of its own.
-const unexplained = "Requests fail with "
 
 // isAdminRequest reports whether a person or a tool has probably sent a request, and has seen its error.
 func isAdminRequest(request string) bool {
@@ -129,5 +126,5 @@ func adviceFor(kind, request string) advice {
 			"Search the broker's log for \"is Denied\", which names the operation, and add an ACL. " + clientErrors + "#permissions", true,
 		}
 	}
-	return advice{"client-error", unexplained + kind, otherErrors, false}
+	return advice{"client-error", "Requests fail with " + kind, otherErrors, false}
 }

@@ -38,22 +38,23 @@ func (e *exam) checkBucket(ctx context.Context) {
 			cure("Keep production clients away from it. See docs/rehearse-restore.md")
 	case state.Other != "":
 		e.report(diagnosis.Error, "backup", "Another cluster writes to the bucket").detail("This cluster has stopped copying.").
-			cure("If this cluster is the real one, run: gregor tier take-over")
+			cureBy("If this cluster is the real one, run:", command("tier take-over", ""))
 	case state.Paused:
-		e.report(diagnosis.Warning, "backup", "Writes to the bucket are paused").detail("New records are neither backed up nor tiered.").cure("Run: gregor tier resume")
+		e.report(diagnosis.Warning, "backup", "Writes to the bucket are paused").detail("New records are neither backed up nor tiered.").
+			cureBy("Run:", command("tier resume", ""))
 	case age > max(overdueAfter, 2*e.Config.Duration("remote.backup.interval.ms")):
 		e.report(diagnosis.Error, "backup", "No restore point was written for %v", rounded(age)).
-			detail("%s", uploads).cure("For the reason, run: gregor tier backup")
+			detail("%s", uploads).cureBy("For the reason, run:", command("tier backup", ""))
 	case !state.Records && uploads != "":
 		e.report(warningIf(age > lateAfter), "backup", "The first restore point with records is not complete yet").
-			detail("%s", uploads).cure("If the uploads do not advance, run: gregor tier backup")
+			detail("%s", uploads).cureBy("If the uploads do not advance, run:", command("tier backup", ""))
 	case age > max(lateAfter, 3*e.Config.Duration("remote.backup.interval.ms")):
 		e.report(diagnosis.Warning, "backup", "Restore points fall behind: the newest is %v old", rounded(age)).
 			detail("A restore would lose all that was written since. The uploads fail, or take longer than remote.backup.interval.ms.").
-			cure("For the reason, run: gregor tier backup")
+			cureBy("For the reason, run:", command("tier backup", ""))
 	case state.Behind > 0:
 		e.report(diagnosis.Warning, "backup", "The newest restore point has an older state of %s", diagnosis.Count(state.Behind, "partition")).
-			detail("%s", uploads).cure("To list them, run: gregor tier ls")
+			detail("%s", uploads).cureBy("To list them, run:", command("tier ls", ""))
 	}
 }
 

@@ -45,7 +45,7 @@ var (
 	}
 )
 
-// causesFirst orders the kinds of findings, so that each can only be the symptom of an earlier one. docs/doctor.md explains each kind.
+// causesFirst orders the checks in a report, the likelier cause first. docs/doctor.md explains each check.
 var causesFirst = []string{
 	"certificate", "quorum", "broker-down", "voter-down", "descriptors", "advertised-address", "disk", "node-unreachable", "node-warning", "clock",
 	"settings-differ", "upgrade", "maintenance", "memory", "token-keys", "acl-groups",
@@ -56,12 +56,10 @@ var causesFirst = []string{
 	"group-retention", "group-offsets", "group-idle-members",
 }
 
-// compareFindings puts the worst finding of each kind first. A group's finding tells more than the error that its consumer got.
+// compareFindings puts the worst finding of each check first.
 func compareFindings(a, b *finding) int {
 	if a.Check != b.Check {
 		return cmp.Or(slices.Index(causesFirst, a.Check)-slices.Index(causesFirst, b.Check), cmp.Compare(a.Check, b.Check))
 	}
-	return cmp.Or(
-		a.Severity.Compare(b.Severity), cmp.Compare(b.Lag, a.Lag), cmp.Compare(min(len(b.Group), 1), min(len(a.Group), 1)),
-		cmp.Compare(a.Summary, b.Summary), cmp.Compare(a.Detail, b.Detail))
+	return cmp.Or(a.Severity.Compare(b.Severity), cmp.Compare(b.Lag, a.Lag), cmp.Compare(a.Summary, b.Summary), cmp.Compare(a.Detail, b.Detail))
 }

@@ -3,7 +3,6 @@ package doctor
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -69,7 +68,6 @@ func (e *exam) checkClients(answers []answer) {
 			sums[key].add(a.id, &in, ago)
 		}
 	}
-	mergeIntoTimeouts(sums)
 	similarTopic := e.similarTopics()
 	for _, sum := range sums {
 		meant := ""
@@ -117,15 +115,12 @@ func (e *exam) excusePurges(purged []string) {
 	}
 }
 
-// claimedUser is in the message of a failed login, which has no principal.
-var claimedUser = regexp.MustCompile(`"(User:[^"]+)"`)
-
 func (e *exam) nameSubjects(f *finding, s *incidentSum) {
 	const mostClientIDs = 10
 	ids := slices.Compact(slices.Sorted(slices.Values(s.clientIDs)))
-	f.Principal, f.ClientIDs = s.Principal, ids[:min(len(ids), mostClientIDs)]
-	if user := claimedUser.FindStringSubmatch(s.detail); user != nil && s.Kind == incident.LoginFailed {
-		f.Principal = user[1]
+	f.Kind, f.Principal, f.ClientIDs = s.Kind, cmp.Or(s.Principal, s.ClaimedUser), ids[:min(len(ids), mostClientIDs)]
+	if s.Subject != clients.Hidden {
+		f.Subject = s.Subject
 	}
 	if s.Group != clients.Hidden {
 		f.Group = s.Group
@@ -173,41 +168,60 @@ func (s *incidentSum) isTakeover() bool {
 }
 
 const cureUnknownTopic = "Correct the name in the application. If the topic was deleted (the brokers' logs say by whom), " +
-	"restart the clients that no longer need it. To create it, run: gregor topic create %s"
+	"restart the clients that no longer need it. To create it, run:"
 
 // reportIncidents returns nil if the incidents are no finding.
-func (e *exam) reportIncidents(s *incidentSum, meant string) *finding {
-	exists, a := e.img.Topic(s.Topic) != nil, adviceFor(s.Kind, s.Request)
-	severity, facts := warningIf(s.harms && s.ago < ongoing && !s.isTakeover()), s.facts()
+func (e *exam) reportIncidents(s *incidentSum, meant string) (f *finding) {
+	severity, message := warningIf(s.harms && s.ago < ongoing && !s.isTakeover()), ""
+	var before, after string
 	if meant != "" {
-		facts = "The topic " + meant + " has a similar name. " + facts
+		before = "The topic " + meant + " has a similar name. "
 	}
-	switch {
-	case s.Kind == "UNKNOWN_TOPIC_OR_PARTITION" && !exists && s.Topic != "" && s.Topic != clients.Hidden:
-		unknown := e.report(severity, "unknown-topic", "Clients ask for the topic %s, which does not exist", quoted(s.Topic)).filtered().detail("%s", facts)
-		if other := e.img.Collision(s.Topic); other != "" && e.seesTopic(other) {
-			return unknown.cure("Correct the name in the application. The topic cannot be created, because its name collides with %s. See docs/topics.md", quoted(other))
-		}
-		if meant != "" {
-			return unknown.cure("If the application means %s, correct the name there. Otherwise, create the topic. See docs/topics.md#create-and-change-a-topic", meant)
-		}
-		return unknown.cure(cureUnknownTopic, argument(s.Topic))
+	switch a := adviceFor(s.Kind, s.Request); {
+	case s.Kind == "UNKNOWN_TOPIC_OR_PARTITION" && e.img.Topic(s.Topic) == nil && s.Topic != "" && s.Topic != clients.Hidden:
+		f = e.reportUnknownTopic(severity, s.Topic, meant)
 	case !incident.Transient(s.Kind) || s.lasts && s.ago < stillNoted:
-		if a.kind == "client-denied" && e.Config.Bool("allow.everyone.if.no.acl.found") {
-			facts += " The first ACL that matches a resource also ends the access through allow.everyone.if.no.acl.found."
-		} else if message := e.messageOf(s, a); message != "" {
-			facts += " Message: " + message
+		f = e.reportError(severity, s, a)
+		if a.check == "client-denied" && e.Config.Bool("allow.everyone.if.no.acl.found") {
+			after = " The first ACL that matches a resource also ends the access through allow.everyone.if.no.acl.found."
+		} else {
+			message = e.messageOf(s, a)
 		}
-		if s.Kind == incident.LoginFailed && strings.Contains(s.detail, "tls: ") {
-			facts += ". A client that does not trust the broker also causes TLS errors: check its CA, and that the broker's key store has the intermediate certificates."
-		}
-		if s.TokenCause != "" {
-			a.cure = "Compare the token with the brokers' sasl.oauthbearer settings. See docs/single-sign-on.md#when-a-login-fails"
-		}
-		a.cure = cmp.Or(s.cureDenial(), a.cure)
-		return e.report(severity, a.kind, "%s%s", a.summary, s.subject()).filtered().detail("%s", facts).cure("%s", a.cure)
+	default:
+		return nil
 	}
-	return nil
+	if s.Kind == incident.LoginFailed && strings.Contains(message, "tls: ") { // crypto/tls has no type for most of its errors
+		message += ". A client that does not trust the broker also causes TLS errors: check its CA, and that the broker's key store has the intermediate certificates."
+	}
+	f.Detail, f.Brief = before+s.facts()+after, before+s.briefFacts()+after
+	if message != "" {
+		f.Detail += " Message: " + message
+		f.Brief = diagnosis.Sentences("Reason: "+message, f.Brief)
+	}
+	return f
+}
+
+func (e *exam) reportUnknownTopic(severity diagnosis.Severity, topic, meant string) *finding {
+	f := e.report(severity, "unknown-topic", "Clients ask for the topic %s, which does not exist", quoted(topic)).filtered()
+	if other := e.img.Collision(topic); other != "" && e.seesTopic(other) {
+		return f.cure("Correct the name in the application. The topic cannot be created, because its name collides with %s. See docs/topics.md", quoted(other))
+	}
+	if meant != "" {
+		return f.cure("If the application means %s, correct the name there. Otherwise, create the topic. See docs/topics.md#create-and-change-a-topic", meant)
+	}
+	return f.cureBy(cureUnknownTopic, command("topic create", topic))
+}
+
+func (e *exam) reportError(severity diagnosis.Severity, s *incidentSum, a advice) *finding {
+	f := e.report(severity, a.check, "%s%s", a.summary, s.subject()).filtered()
+	f.Occurrences = s.count
+	if create := s.missingACL(); create != nil {
+		return f.cureBy("If the client should have access, and no ACL denies it, run:", *create)
+	}
+	if s.TokenCause != "" {
+		return f.cure("Compare the token with the brokers' sasl.oauthbearer settings. See docs/single-sign-on.md#when-a-login-fails")
+	}
+	return f.cure("%s", a.cure)
 }
 
 func (s *incidentSum) subject() string {
@@ -224,6 +238,13 @@ func (s *incidentSum) subject() string {
 }
 
 func (s *incidentSum) facts() string {
+	return s.howOften(" on "+numbered("broker", s.brokers)) + s.who() + labeled("Requests", diagnosis.List(s.requests))
+}
+
+// briefFacts leaves out the brokers and the requests.
+func (s *incidentSum) briefFacts() string { return s.howOften("") + s.who() }
+
+func (s *incidentSum) howOften(where string) string {
 	unit := "time"
 	if incident.IsValidation(s.Kind) {
 		unit = "record"
@@ -232,15 +253,20 @@ func (s *incidentSum) facts() string {
 	if s.count > 1 {
 		when = "last " + when
 	}
-	text := fmt.Sprintf("%s on %s, %s.", diagnosis.Count(s.count, unit), numbered("broker", s.brokers), when)
+	return fmt.Sprintf("%s%s, %s.", diagnosis.Count(s.count, unit), where, when)
+}
+
+func (s *incidentSum) who() string {
 	principal := s.Principal
 	if principal == auth.Anonymous.String() && !strings.HasSuffix(s.Kind, "_AUTHORIZATION_FAILED") {
 		principal = ""
 	}
-	for _, part := range [][2]string{{"Principal", principal}, {"Clients", diagnosis.List(s.clients)}, {"Requests", diagnosis.List(s.requests)}} {
-		if part[1] != "" {
-			text += " " + part[0] + ": " + part[1] + "."
-		}
+	return labeled("Principal", principal) + labeled("Clients", diagnosis.List(s.clients))
+}
+
+func labeled(label, text string) string {
+	if text == "" {
+		return ""
 	}
-	return text
+	return " " + label + ": " + text + "."
 }

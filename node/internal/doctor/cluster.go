@@ -50,7 +50,8 @@ func (e *exam) checkBrokers(context.Context) {
 			e.report(diagnosis.Warning, "node-unreachable", "Broker %d is degraded: %s", b.ID, b.Marked).
 				cure("Check the network between the nodes, and the broker's advertised.listeners. See docs/emergencies/unreachable-node.md")
 		case b.Mode == metadata.ModeMaintenance:
-			e.report(diagnosis.Warning, "maintenance", "Broker %d is in maintenance, and gives up leadership", b.ID).cure("When the work is done, run: gregor broker resume %d", b.ID)
+			e.report(diagnosis.Warning, "maintenance", "Broker %d is in maintenance, and gives up leadership", b.ID).
+				cureBy("When the work is done, run:", command("broker resume", fmt.Sprint(b.ID)))
 		}
 		for _, at := range b.Endpoints {
 			address := at.Listener + "://" + net.JoinHostPort(at.Host, fmt.Sprint(at.Port))
@@ -100,7 +101,7 @@ func (e *exam) checkBalancer(ctx context.Context) {
 		// Without a drain, the usual cause is a disk that fills up, which has its own finding.
 		drains := slices.ContainsFunc(e.img.Brokers(), func(b *metadata.Broker) bool { return b.Mode == metadata.ModeDrain })
 		e.report(warningIf(drains), "balancer", "The balancer cannot move %s", diagnosis.Count(status.Blocked, "replica")).
-			detail("%s", status.Obstacles[0].Message).cure("For all reasons, run: gregor balance status")
+			detail("%s", status.Obstacles[0].Message).cureBy("For all reasons, run:", command("balance status", ""))
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 func (g *groupExam) checkCommits(bounds map[lag.Position]lag.Unread) {
 	if expired := g.last(group.OffsetsExpired); g.recent(expired) {
 		g.reportGroup(diagnosis.Note, "group-offsets", []string{expired.Topic}, "lost its committed offsets for %s %v ago", expired.Topic, rounded(g.now.Sub(expired.Time))).
-			detail("Reason: %s. Consumers then start where auto.offset.reset says.", expired.Reason).cure(noValidOffset)
+			ofKind(kindOffsetsExpired).detail("Reason: %s. Consumers then start where auto.offset.reset says.", expired.Reason).cure(noValidOffset)
 	}
 	var topics []string
 	for _, end := range g.uncommitted() {
@@ -22,6 +22,7 @@ func (g *groupExam) checkCommits(bounds map[lag.Position]lag.Unread) {
 	}
 	if topics != nil && g.activeFor() > stillNoted {
 		g.reportGroup(diagnosis.Note, "group-offsets", topics, "has committed no offset for %s, although there are records", diagnosis.List(topics)).
+			ofKind(kindNoCommits).
 			detail("The application does not commit, fails at its first records, or has skipped the records with auto.offset.reset=latest.").
 			cure("Check enable.auto.commit and auto.offset.reset. " + noValidOffset)
 	}
@@ -30,6 +31,7 @@ func (g *groupExam) checkCommits(bounds map[lag.Position]lag.Unread) {
 func (g *groupExam) checkRewind() {
 	if ago := g.now.Sub(g.trend.Rewound); ago < incident.Kept {
 		g.reportGroup(diagnosis.Note, "group-offsets", nil, "moved its committed offsets back %v ago", rounded(ago)).
+			ofKind(kindRewound).
 			detail("The group may read records twice. Somebody has reset the offsets, or a consumer has gone back or committed an outdated offset.").
 			cure("If that was not intended, read the consumers' logs. See docs/consumer-groups.md#reset-offsets")
 	}
@@ -47,7 +49,7 @@ func (g *groupExam) checkBeyondEnd(bounds map[lag.Position]lag.Unread) {
 		return
 	}
 	b := slices.MinFunc(beyond, compareBacklogs)
-	g.reportGroup(diagnosis.Note, "group-offsets", []string{b.Topic}, "has committed offsets beyond the end of %v", b).
+	g.reportGroup(diagnosis.Note, "group-offsets", []string{b.Topic}, "has committed offsets beyond the end of %v", b).ofKind(kindBeyondEnd).
 		detail("Its offset there is %d, and the log ends at %d. The lag shows as 0, and after a restart or rebalance, consumers may skip or repeat records.",
 			b.Offset, bounds[lag.EndOf(b.Topic, b.Partition)].End).
 		cure("Check which offsets the application commits, and reset them. " + noValidOffset)

@@ -25,7 +25,7 @@ func (g *groupExam) reportCrashes(series []diagnosis.GroupEvent, continues bool)
 	g.reportGroup(warningIf(continues), "group-crashing", nil, summary, clientAt(last.Client, last.Host)).
 		detail("A member was replaced after a crash %s in %v, the last %v ago. Its process ended without leaving the group, as after an out-of-memory kill.",
 			diagnosis.Count(len(crashes), "time"), rounded(g.now.Sub(first.Time)), rounded(g.now.Sub(last.Time))).
-		cure("Read the application's log and exit status on that host. For the history, run: gregor group describe %s", argument(g.Group))
+		cureBy("Read the application's log and exit status on that host. For the history, run:", command("group describe", g.Group))
 }
 
 // checkPoisonRecord looks for a committed offset at which each new owner of the partition dies. An application that dies soon after
@@ -46,26 +46,30 @@ func (g *groupExam) checkPoisonRecord() {
 		}
 	}
 	first := suspects[0]
+	show := command("consume", first.Topic, "-p", first.Partition, "--from", first.Offset, "-n 10 -o json")
 	if len(suspects) == 1 {
 		g.reportGroup(diagnosis.Warning, "group-poison-record", topics, "has a probable poison record at offset %s", places[0]).
 			detail("%d owners of the partition in a row have crashed or were evicted at this committed offset. "+causeMayBeLater, first.Count).
-			cure(cureShowRecords+". If the first one is the cause, "+cureSkipRecord, first.Partition, first.Offset, argument(first.Topic),
-				quoted(g.Group), quoted(fmt.Sprint(first.Topic, ":", first.Partition)), first.Offset+1)
+			cureBy(cureShowRecords, show).
+			cureBy("If the first one is the cause, "+cureSkipRecord, g.skipTo(fmt.Sprint(first.Topic, ":", first.Partition), first.Offset+1))
 		return
 	}
 	// A command that is ready to run would probably skip a healthy record.
 	g.reportGroup(diagnosis.Warning, "group-poison-record", topics, "has a probable poison record in one of %d partitions", len(suspects)).
 		detail("At least %d owners in a row have crashed or were evicted at the committed offsets %s. "+causeMayBeLater,
 			suspects[len(suspects)-1].Count, diagnosis.List(places)).
-		cure(cureShowRecords+". Do the same for the other partitions. When you have found the record, "+cureSkipRecord,
-			first.Partition, first.Offset, argument(first.Topic), quoted(g.Group), "TOPIC:PARTITION", "NEXT_OFFSET")
+		cureBy(cureShowRecords, show).
+		cureBy("Do the same for the other partitions. When you have found the record, "+cureSkipRecord, g.skipTo("TOPIC:PARTITION", "NEXT_OFFSET"))
+}
+
+func (g *groupExam) skipTo(partition string, offset any) diagnosis.Command {
+	return command("kafka-consumer-groups", "", "--group", quoted(g.Group), "--topic", quoted(partition), "--reset-offsets --to-offset", offset, "--execute")
 }
 
 const (
 	causeMayBeLater = "The cause may also be a later record that was read before the next commit, or no record at all."
-	cureShowRecords = "To see the next records, run: gregor consume -p %d --from %d -n 10 -o json %s"
-	cureSkipRecord  = "stop the consumers, wait until the group is empty, and run: " +
-		"gregor kafka-consumer-groups --bootstrap-server HOST:PORT --group %s --topic %s --reset-offsets --to-offset %v --execute"
+	cureShowRecords = "To see the next records, run:"
+	cureSkipRecord  = "stop the consumers, wait until the group is empty, and run:"
 )
 
 // stillWaitsAt says that the group has not moved since recent deaths, and that the dead members could have read the record there.

@@ -16,9 +16,11 @@ func (e *exam) reportCreation(s *incidentSum, meant string, wasDeleted bool) *fi
 	}
 	switch {
 	case wasDeleted && s.detail == metadata.FormatID(t.ID): // with another id, the automatically created topic is the deleted one
-		return e.report(diagnosis.Note, "recreated-topic", "A deleted topic came back with default settings%s", s.subject()).filtered().
+		f := e.report(diagnosis.Note, "recreated-topic", "A deleted topic came back with default settings%s", s.subject()).filtered().
 			detail("A running client has created it automatically, with %s. %s", diagnosis.Count(len(t.Partitions), "partition"), s.facts()).
 			cure("Stop the clients before you delete the topic or create it again, and " + preventIt)
+		f.Occurrences = s.count
+		return f
 	case meant != "":
 		return e.report(diagnosis.Note, "similar-topic", "The topic %s was created automatically, perhaps from a mistyped name", s.Topic).filtered().
 			detail("The topic %s has a similar name. %s", meant, s.facts()).

@@ -1,8 +1,8 @@
 // Package doctor finds a cluster's problems, for gregor doctor and the console's overview.
 //
 // The broker that is asked has each node examine itself and the groups and transactions that it coordinates. It adds what the metadata
-// shows, drops what the user may not describe, and puts causes before symptoms. checks.go has the list. The package keeps no state,
-// changes nothing, and waits for no check beyond its deadline.
+// shows, drops what the user may not describe, and puts causes before symptoms. checks.go has the list. Each check reports alone, and
+// causes.go says which finding explains which. The package keeps no state, changes nothing, and waits for no check beyond its deadline.
 package doctor
 
 import (
@@ -101,7 +101,7 @@ func (d *Doctor) Diagnose(ctx context.Context, who auth.Requester) *diagnosis.Re
 	e := &exam{Doctor: d, img: d.Image(), who: who}
 	e.run(ctx, clusterTime, clusterChecks)
 	found := slices.DeleteFunc(e.found.Findings, func(f *finding) bool { return !e.sees(f.About...) })
-	e.connectTransactions(ctx, found)
+	e.nameProducers(ctx, found)
 	report := reportOf(found)
 	report.Unchecked = append(report.Unchecked, slices.Sorted(slices.Values(e.found.Unchecked))...)
 	if !e.sees(theCluster) {

@@ -89,8 +89,8 @@ func (e *exam) unchecked(format string, args ...any) {
 }
 
 // report adds a finding. It needs DESCRIBE on the cluster, unless about says otherwise.
-func (e *exam) report(severity diagnosis.Severity, kind, summary string, args ...any) *finding {
-	f := &finding{diagnosis.Finding{Check: kind, Severity: severity, Summary: fmt.Sprintf(summary, args...)}, []resource{theCluster}}
+func (e *exam) report(severity diagnosis.Severity, check, summary string, args ...any) *finding {
+	f := &finding{diagnosis.Finding{Check: check, Kind: check, Severity: severity, Summary: fmt.Sprintf(summary, args...)}, []resource{theCluster}}
 	e.found.Findings = append(e.found.Findings, f)
 	return f
 }
@@ -100,8 +100,19 @@ func (f *finding) detail(format string, args ...any) *finding {
 	return f
 }
 
+func (f *finding) ofKind(kind string) *finding {
+	f.Kind = kind
+	return f
+}
+
 func (f *finding) cure(format string, args ...any) *finding {
 	f.Cure = fmt.Sprintf(format, args...)
+	return f
+}
+
+// cureBy adds a step to a cure that consists of commands, each with the text that leads to it.
+func (f *finding) cureBy(text string, c diagnosis.Command) *finding {
+	f.SetCure(append(f.CureSteps, diagnosis.Step{Text: text, Command: &c})...)
 	return f
 }
 

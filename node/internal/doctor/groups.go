@@ -66,9 +66,8 @@ func (e *exam) checkGroups(ctx context.Context) {
 	e.measureLag(ctx, groups)
 	for _, g := range groups {
 		g.checkPoisonRecord()
-		if !g.checkSlowRebalance() { // the members that give up waiting are not to blame
-			g.checkRebalances()
-		}
+		g.checkSlowRebalance()
+		g.checkRebalances()
 		g.checkSubscriptions()
 		g.checkRetention()
 		g.checkProgress()
@@ -76,8 +75,8 @@ func (e *exam) checkGroups(ctx context.Context) {
 }
 
 // reportGroup adds a finding that names some topics, and whose summary continues "Group NAME".
-func (g *groupExam) reportGroup(severity diagnosis.Severity, kind string, topics []string, summary string, args ...any) *finding {
-	f := g.report(severity, kind, "Group %s "+summary, append([]any{quoted(g.Group)}, args...)...).
+func (g *groupExam) reportGroup(severity diagnosis.Severity, check string, topics []string, summary string, args ...any) *finding {
+	f := g.report(severity, check, "Group %s "+summary, append([]any{quoted(g.Group)}, args...)...).
 		about(metadata.ACLGroup, g.Group, topics...).of(g.application())
 	for _, b := range g.behind {
 		if slices.Contains(topics, b.Topic) {
@@ -136,7 +135,7 @@ func (g *groupExam) checkSubscriptions() {
 			partitions += len(t.Partitions)
 		} else {
 			g.reportGroup(diagnosis.Warning, "unknown-topic", []string{name}, "subscribes to the topic %s, which does not exist", quoted(name)).
-				cure(cureUnknownTopic, argument(name))
+				ofKind(kindSubscription).cureBy(cureUnknownTopic, command("topic create", name))
 		}
 	}
 	if g.roster.State != "Stable" || len(g.roster.Members) == 0 || partitions == 0 {
@@ -158,11 +157,11 @@ func (g *groupExam) checkSubscriptions() {
 	if idle := g.members(func(m group.RosterMember) bool { return len(m.Assigned) == 0 }); len(idle) > 0 {
 		topic := "TOPIC"
 		if len(g.roster.Topics) == 1 {
-			topic = argument(g.roster.Topics[0])
+			topic = g.roster.Topics[0]
 		}
 		g.reportGroup(diagnosis.Note, "group-idle-members", g.roster.Topics, "has %s for %s, and assigns nothing to %s",
 			diagnosis.Count(g.Members, "member"), diagnosis.Count(partitions, "partition"), diagnosis.List(idle)).
 			detail("Only one member of a group reads each partition. Topics: %s.", diagnosis.List(g.roster.Topics)).
-			cure("Idle members only stand by. To give each member a partition, run: gregor topic alter --partitions %d %s", g.Members, topic)
+			cureBy("Idle members only stand by. To give each member a partition, run:", command("topic alter", topic, "--partitions", g.Members))
 	}
 }

@@ -28,6 +28,8 @@ type backlog struct {
 	age, still time.Duration
 	// atLastOffset is the part of still with a lag of 1.
 	atLastOffset time.Duration
+	// atTransaction says that the first unread record is the first one that read_committed consumers do not get yet.
+	atTransaction bool
 }
 
 func (b backlog) String() string { return fmt.Sprint(b.Topic, "-", b.Partition) }
@@ -78,7 +80,7 @@ func (g *groupExam) abandoned(topic string) bool {
 
 func (g *groupExam) backlogAt(at lag.Position, bounds, unread map[lag.Position]lag.Unread) (_ backlog, hasRecords bool) {
 	first, log := unread[at], bounds[lag.EndOf(at.Topic, at.Partition)]
-	b := backlog{Position: at, records: grouplag.Of(at.Offset, log.Start, log.End).Records, logStart: log.Start}
+	b := backlog{Position: at, records: grouplag.Of(at.Offset, log.Start, log.End).Records, logStart: log.Start, atTransaction: first.AtOpenTransaction}
 	if age, known := first.Age(g.now); known {
 		b.age = age
 	}

@@ -42,8 +42,6 @@ var recordRequests = map[string]struct {
 	"Fetch":   {clients.Reads, "hardly waits for records", "Raise fetch.max.wait.ms (fetch.wait.max.ms in librdkafka) and fetch.min.bytes."},
 }
 
-func describeClient(name string) string { return "gregor client describe " + argument(name) }
-
 func (e *exam) checkLoad(ctx context.Context) {
 	// askNodes reports the brokers that are missing.
 	all := clients.Applications(e.Applications.Report(ctx, e.who, clients.Filter{Busy: true}).Rows)
@@ -58,9 +56,9 @@ func (e *exam) checkLoad(ctx context.Context) {
 }
 
 // reportApplication adds a note whose summary continues "The application NAME".
-func (e *exam) reportApplication(a clients.Application, kind, cure, summary string, args ...any) *finding {
-	return e.report(diagnosis.Note, kind, "The application %s %s", quoted(a.Name), fmt.Sprintf(summary, args...)).filtered().of(a.Name).
-		cure("%s For its hosts, libraries and requests, run: %s", cure, describeClient(a.Name))
+func (e *exam) reportApplication(a clients.Application, check, cure, summary string, args ...any) *finding {
+	return e.report(diagnosis.Note, check, "The application %s %s", quoted(a.Name), fmt.Sprintf(summary, args...)).filtered().of(a.Name).
+		cureBy(cure+" For its hosts, libraries and requests, run:", command("client describe", a.Name))
 }
 
 func (e *exam) checkConnections(a clients.Application) {
@@ -73,10 +71,11 @@ func (e *exam) checkConnections(a clients.Application) {
 	user := cmp.Or(a.User, "none")
 	if fullest.Open >= manyConnections*len(e.img.Brokers()) {
 		e.reportApplication(a, "client-connections", "Check that the application reuses or closes its clients.", "holds %d connections", a.Sum(clients.Connects).Open).
-			detail("%d of them are from %s. Principal: %s.", fullest.Open, fullest.Object, user)
+			ofKind(kindManyConnections).detail("%d of them are from %s. Principal: %s.", fullest.Open, fullest.Object, user)
 	}
 	if fastest := a.Mostly(clients.Connects); fastest.Rate >= manyNewClients && fastest.Count-int64(fastest.Open) >= manyConnections {
 		e.reportApplication(a, "client-connections", "Create one client, and reuse it.", "opens %.0f connections a second", a.Sum(clients.Connects).Rate).
+			ofKind(kindNewConnections).
 			detail("It may create a client for each record or request. It has opened %d connections from %s. Principal: %s.", fastest.Count, fastest.Object, user)
 	}
 }

@@ -99,19 +99,24 @@ func (e *exam) checkReadiness(context.Context) {
 
 // metricRule is an alerting rule on a gauge. summary takes the broker and the value.
 type metricRule struct {
-	gauge               string
-	above               float64
-	kind, summary, cure string
+	gauge          string
+	above          float64
+	check, summary string
+	cure           diagnosis.Step
 }
 
-const followStatus = "For the reason, run: gregor follow status"
+var followStatus = diagnosis.Step{Text: "For the reason, run:", Command: new(command("follow status", ""))}
 
 var metricRules = []metricRule{
 	{
 		"gregor_tier_uncopied_seconds", 900, "tier", "Broker %d is %.0f seconds behind with copying records to the bucket",
-		"Try the bucket with gregor tier test, and check remote.log.manager.copy.max.bytes.per.second. See docs/emergencies/damaged-bucket.md#when-the-bucket-fails",
+		diagnosis.Step{Text: "Try the bucket with gregor tier test, and check remote.log.manager.copy.max.bytes.per.second. " +
+			"See docs/emergencies/damaged-bucket.md#when-the-bucket-fails"},
 	},
-	{"gregor_backup_partitions_damaged", 0, "backup", "Broker %d has found that the bucket has lost objects (partitions: %.0f)", "See docs/emergencies/damaged-bucket.md"},
+	{
+		"gregor_backup_partitions_damaged", 0, "backup", "Broker %d has found that the bucket has lost objects (partitions: %.0f)",
+		diagnosis.Step{Text: "See docs/emergencies/damaged-bucket.md"},
+	},
 	{"gregor_follow_troubles", 0, "link", "Broker %d cannot copy everything from the source cluster (errors: %.0f)", followStatus},
 	{"gregor_follow_lag_seconds", 300, "link", "Broker %d is %.0f seconds behind the source cluster", followStatus},
 }
@@ -141,7 +146,7 @@ func (e *exam) checkMetrics(context.Context) {
 			highest = max(highest, series.GetGauge().GetValue())
 		}
 		if i >= 0 && highest > metricRules[i].above {
-			e.report(diagnosis.Warning, metricRules[i].kind, metricRules[i].summary, e.NodeID, highest).cure("%s", metricRules[i].cure)
+			e.report(diagnosis.Warning, metricRules[i].check, metricRules[i].summary, e.NodeID, highest).SetCure(metricRules[i].cure)
 		}
 	}
 }

@@ -121,6 +121,9 @@ func (e *exam) askNodes(ctx context.Context) {
 		const rest = "Node %d, with its clients, groups and transactions: %s."
 		switch {
 		case a.err == nil:
+			for _, f := range a.Results.Findings {
+				f.SplitOlderCure()
+			}
 			e.found.add(a.Results)
 			versions[a.Version] = append(versions[a.Version], a.id)
 		case errors.Is(a.err, rpc.ErrUnknownCall): // COMPAT(0.5)
@@ -154,7 +157,7 @@ func (e *exam) checkUpgrade(versions map[string][]int32) {
 	for _, feature := range []string{metadata.ElectionFeature, metadata.CompactionFeature} {
 		if e.img.Features()[feature] == 0 {
 			e.report(warningIf(len(e.img.Brokers()) > 1), "upgrade", "An upgrade is not finished: the feature %s is not enabled", feature).
-				cure("Read docs/upgrading.md#features-to-enable-after-an-upgrade, then run: gregor kafka-features --bootstrap-server HOST:PORT upgrade --feature %s=1", feature)
+				cureBy("Read docs/upgrading.md#features-to-enable-after-an-upgrade, then run:", command("kafka-features", "", "upgrade --feature", feature+"=1"))
 		}
 	}
 }

@@ -33,10 +33,15 @@ func (a *affected) add(t *metadata.Topic, n, minISR int, brokers []int32) {
 }
 
 // report takes a summary with a place for the number of partitions.
-func (a *affected) report(e *exam, severity diagnosis.Severity, kind, summary, cure string) {
+func (a *affected) report(e *exam, severity diagnosis.Severity, check, summary, cure string) {
+	a.reportWith(e, severity, check, summary, diagnosis.Step{Text: cure})
+}
+
+func (a *affected) reportWith(e *exam, severity diagnosis.Severity, check, summary string, cure diagnosis.Step) {
 	if len(a.topics) > 0 {
-		f := e.report(severity, kind, summary, diagnosis.Count(len(a.topics), "partition")).filtered().
-			detail("Topics: %s. For example, %s.%s", diagnosis.List(a.topics), a.example, a.progress).cure("%s", cure)
+		f := e.report(severity, check, summary, diagnosis.Count(len(a.topics), "partition")).filtered().
+			detail("Topics: %s. For example, %s.%s", diagnosis.List(a.topics), a.example, a.progress)
+		f.SetCure(cure)
 		topics := slices.Compact(slices.Clone(a.topics))
 		f.Topics = topics[:min(len(topics), mostTopics)]
 	}
@@ -86,10 +91,14 @@ func (e *exam) checkPartitions(ctx context.Context) {
 	unrestored.report(e, diagnosis.Error, "no-leader", "No leader for %s, whose logs a restore did not find", "See docs/emergencies/lost-metadata.md#after-a-restore")
 	belowMin.report(e, diagnosis.Error, "min-isr", "Writes with acks=all fail in %s, below the minimum ISR without "+numbered("broker", belowMin.brokers), catchUp)
 	outOfSync.report(e, diagnosis.Warning, "under-replicated", "Replicas of %s are out of sync on "+numbered("broker", outOfSync.brokers), catchUp)
-	single.report(e, diagnosis.Warning, "one-replica", "There is only one replica of %s, so one lost disk loses records",
-		"Set default.replication.factor=3 for new topics. For each of these topics, run: gregor topic alter TOPIC --replicas 3")
-	throttled.report(e, diagnosis.Note, "balancer", "The reassignment of %s is throttled, and never ends if producers write faster than the throttle",
-		"To see the brokers' replication.throttled.rate settings, run: gregor kafka-configs --bootstrap-server HOST --describe --entity-type brokers")
+	single.reportWith(e, diagnosis.Warning, "one-replica", "There is only one replica of %s, so one lost disk loses records", diagnosis.Step{
+		Text:    "Set default.replication.factor=3 for new topics. For each of these topics, run:",
+		Command: new(command("topic alter", "", "TOPIC --replicas 3")),
+	})
+	throttled.reportWith(e, diagnosis.Note, "balancer", "The reassignment of %s is throttled, and never ends if producers write faster than the throttle", diagnosis.Step{
+		Text:    "To see the brokers' replication.throttled.rate settings, run:",
+		Command: new(command("kafka-configs", "", "--describe --entity-type brokers")),
+	})
 	strict.report(e, diagnosis.Note, "min-isr", "min.insync.replicas needs every replica of %s, so each restart stops writes with acks=all",
 		"Use three replicas with min.insync.replicas=2. See docs/topics.md")
 	moving.report(e, diagnosis.Note, "balancer", "Replicas of %s are being reassigned",

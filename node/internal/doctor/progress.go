@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -40,22 +41,29 @@ func (g *groupExam) checkProgress() {
 	restarts := g.now.Sub(g.last(group.MemberJoined).Time) < stillNoted
 	switch {
 	case stuck >= 0 && g.activeFor() > stillNoted && (g.Members > 0 || assigns || restarts):
-		b := g.behind[stuck]
-		still := min(b.still, g.activeFor())
-		g.reportGroup(warningIf(g.hangs(b, still)), "group-stuck", []string{b.Topic}, "has been stuck at offset %d of %v for %v", b.Offset, b, rounded(still)).
-			detail("The lag there is %d.%s The consumer may fail at this record, hang, wait for an open transaction, or commit rarely.", b.records, g.owner(b)).
-			cure("Read the consumer's log, and look at the record before you skip it (docs/consumer-groups.md#reset-offsets). Run: gregor consume -p %d --from %d -n 1 %s",
-				b.Partition, b.Offset, argument(b.Topic))
+		g.reportStuck(g.behind[stuck])
 	case g.Members == 0 && !assigns:
 		f := g.reportGroup(warningIf(g.shouldRun()), "group-no-members", topics,
 			"has no members, and a lag of %d in %s", total, diagnosis.List(topics)).
-			cure("Start the consumers. If the group is no longer needed, run: gregor group delete %s", argument(g.Group))
+			cureBy("Start the consumers. If the group is no longer needed, run:", command("group delete", g.Group))
 		if departure.Event != "" {
 			f.detail("The last member was %s, until %v ago (%s).", clientAt(departure.Client, departure.Host), rounded(g.now.Sub(departure.Time)), departure.Cause())
 		}
 	case growing && worst.age > stillNoted:
 		g.reportBehind(topics, total)
 	}
+}
+
+func (g *groupExam) reportStuck(b backlog) {
+	still := min(b.still, g.activeFor())
+	f := g.reportGroup(warningIf(g.hangs(b, still)), "group-stuck", []string{b.Topic}, "has been stuck at offset %d of %v for %v", b.Offset, b, rounded(still)).
+		cureBy("Read the consumer's log, and look at the record before you skip it (docs/consumer-groups.md#reset-offsets). Run:",
+			command("consume", b.Topic, "-p", b.Partition, "--from", b.Offset, "-n 1"))
+	reason := "The consumer may fail at this record, hang, wait for an open transaction, or commit rarely."
+	if b.atTransaction {
+		f.Kind, reason = kindAtTransaction, "An open transaction begins at this record."
+	}
+	f.detail("The lag there is %d.%s %s", b.records, g.owner(b), reason)
 }
 
 // reportBehind advises more consumers only if they would get a part of the lag.
@@ -68,8 +76,8 @@ func (g *groupExam) reportBehind(topics []string, total int64) {
 		detail("%v is %v behind.%s", worst, rounded(worst.age), g.owner(worst))
 	switch {
 	case partitions > 1 && percent >= hotPercent:
-		f.cure("One of %d partitions has %d%% of the lag. Check its consumer, and look for a frequent key. Run: gregor consume -p %d --from %d -n 10 -o json %s",
-			partitions, percent, worst.Partition, max(worst.Offset, worst.logStart), argument(worst.Topic))
+		f.cureBy(fmt.Sprintf("One of %d partitions has %d%% of the lag. Check its consumer, and look for a frequent key. Run:", partitions, percent),
+			command("consume", worst.Topic, "-p", worst.Partition, "--from", max(worst.Offset, worst.logStart), "-n 10 -o json"))
 	case g.Members >= partitions:
 		f.cure("Make the consumers faster, or add partitions: %s has only %d, for %s. See docs/consumer-groups.md#consumer-lag",
 			worst.Topic, partitions, diagnosis.Count(g.Members, "consumer"))

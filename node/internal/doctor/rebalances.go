@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -24,9 +23,14 @@ const (
 // commandClients join and leave whenever a person runs a command.
 var commandClients = []string{"gregor-cli", "console-consumer"}
 
-// failed reports whether a member went without being closed. The Java consumer leaves by itself after max.poll.interval.ms, and says so.
+// failed reports whether a member went without being closed.
 func failed(departure diagnosis.GroupEvent) bool {
-	return departure.Event == string(group.MemberEvicted) || crashed(departure) || strings.Contains(departure.Reason, "poll timeout has expired")
+	return departure.Event == string(group.MemberEvicted) || crashed(departure) || reportsPollTimeout(departure)
+}
+
+// reportsPollTimeout recognizes the reason with which the Java consumer leaves by itself after max.poll.interval.ms.
+func reportsPollTimeout(departure diagnosis.GroupEvent) bool {
+	return strings.Contains(departure.Reason, "poll timeout has expired")
 }
 
 // restarts returns the longest series of departures in which each member had joined after the previous one departed. A deployment
@@ -102,14 +106,16 @@ func (g *groupExam) checkRebalances() {
 	if len(series) > 1 {
 		when = fmt.Sprintf("%d times in %v, the last %s", len(series), rounded(g.now.Sub(series[0].Time)), when)
 	}
-	g.reportGroup(warningIf(continues && g.suffersFrom(latest)), "group-rebalancing", nil, summary, clientAt(last.Client, last.Host)).
+	f := g.reportGroup(warningIf(continues && g.suffersFrom(latest)), "group-rebalancing", nil, summary, clientAt(last.Client, last.Host)).
 		detail("%s (%s).", when, last.Cause()).
 		cure("%s", g.cureRestarts(latest))
+	if continues && last.Event == string(group.MemberLeft) && !failed(last) && !g.mayHavePolledLate(last) {
+		f.Kind = kindKeepsClosing
+	}
 }
 
 func (g *groupExam) cureRestarts(restarts []diagnosis.GroupEvent) string {
 	first, last := restarts[0], restarts[len(restarts)-1]
-	stuck := slices.IndexFunc(g.behind, func(b backlog) bool { return !b.mayBeRead() && b.still > max(stillNoted, g.now.Sub(first.Time)) })
 	switch {
 	case g.mayHavePolledLate(last):
 		return "If processing takes longer than max.poll.interval.ms, raise that setting, or take fewer records at a time. " + seeRebalances
@@ -119,24 +125,18 @@ func (g *groupExam) cureRestarts(restarts []diagnosis.GroupEvent) string {
 		return "Check why that member keeps changing its subscription, or asks for rebalances. " + seeRebalances
 	case last.Event == string(group.MemberReplaced):
 		return "Unless that member keeps restarting, give each consumer its own group.instance.id. " + rejectedConsumers
-	case stuck >= 0: // the finding group-stuck names the topic, which needs a permission of its own
-		return "The consumer restarts at the same offset, so it probably fails at that record. Read its log. " +
-			"See docs/consumer-groups.md#a-record-that-crashes-each-consumer"
 	case g.Members > g.membersSince(first.Time):
 		return "Read that member's log to see why it leaves. If it is only a health check, keep it out of this group. " + seeRebalances
 	}
 	return "Read that member's log to see why it closes its consumer. " + seeRebalances
 }
 
-var namedPollInterval = regexp.MustCompile(`max\.poll\.interval\.ms \(([\w.]+)\)`)
-
 // mayHavePolledLate is false for a member that left before its max.poll.interval.ms could have passed.
 func (g *groupExam) mayHavePolledLate(departure diagnosis.GroupEvent) bool {
-	named := namedPollInterval.FindStringSubmatch(departure.Reason)
-	if failed(departure) || named == nil {
-		return strings.Contains(departure.Reason, "poll")
+	interval := departure.PollInterval
+	if interval == 0 || failed(departure) {
+		return interval > 0 || reportsPollTimeout(departure)
 	}
-	interval, _ := time.ParseDuration(named[1]) // the coordinator has printed it
 	return !slices.ContainsFunc(g.events, func(e diagnosis.GroupEvent) bool {
 		return e.Event == string(group.MemberJoined) && e.Member == departure.Member && e.Time.Before(departure.Time) && departure.Time.Sub(e.Time) < interval
 	})
@@ -167,14 +167,13 @@ func (g *groupExam) membersSince(since time.Time) int {
 	return len(present)
 }
 
-func (g *groupExam) checkSlowRebalance() (isProblem bool) {
+func (g *groupExam) checkSlowRebalance() {
 	took := g.now.Sub(g.rebalancingSince)
 	awaited := g.members(func(m group.RosterMember) bool { return m.Awaited })
 	if !g.rebalancingSince.IsZero() && took > slowRebalance && len(awaited) > 0 {
-		isProblem = took > time.Minute
-		g.reportGroup(warningIf(isProblem), "group-rebalancing", nil, "has been rebalancing for %v, and waits for %s", rounded(took), diagnosis.List(awaited)).
+		g.reportGroup(warningIf(took > time.Minute), "group-rebalancing", nil, "has been rebalancing for %v, and waits for %s", rounded(took), diagnosis.List(awaited)).
+			ofKind(kindSlowRebalance).
 			detail("A member rejoins only when the application polls. This member is busy, blocked or dead.").
 			cure("Restart that member, or let it poll more often. " + seeRebalances)
 	}
-	return isProblem
 }

@@ -21,11 +21,12 @@ func reportOf(found []*finding) *diagnosis.Report {
 	found = slices.CompactFunc(found, func(a, b *finding) bool { return compareFindings(a, b) == 0 }) // replicas find the same
 
 	report, counts := diagnosis.NewReport(), map[string]int{}
-	for _, f := range limitFamilies(found) {
+	found = slices.DeleteFunc(limitFamilies(found), func(f *finding) bool {
 		counts[f.Check]++
-		if counts[f.Check] <= findingsPerCheck {
-			report.Add(f.Finding)
-		}
+		return counts[f.Check] > findingsPerCheck
+	})
+	for _, f := range explain(found) {
+		report.Add(f.Finding)
 	}
 	for _, check := range slices.Sorted(maps.Keys(counts)) {
 		if more := counts[check] - findingsPerCheck; more > 0 {

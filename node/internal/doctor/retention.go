@@ -21,8 +21,9 @@ func (g *groupExam) checkRetention() {
 			// A new group begins with the oldest records, and catches up.
 			urgent := g.trend.Stagnates() && !b.mayBeRead() && g.shouldRun()
 			g.reportGroup(warningIf(urgent), "group-retention", []string{b.Topic}, "is about to be overtaken by retention in %s", b.Topic).
+				ofKind(kindNearRetention).
 				detail("The timestamp of its first unread record in %v is %v old.", b, rounded(b.age)).
-				cure("Start or speed up the consumers, and raise retention.ms or retention.bytes. To see these, run: gregor topic describe %s", argument(b.Topic))
+				cureBy("Start or speed up the consumers, and raise retention.ms or retention.bytes. To see these, run:", command("topic describe", b.Topic))
 			return
 		}
 	}
@@ -45,8 +46,9 @@ func (g *groupExam) checkRecentLoss() (found bool) {
 
 func (g *groupExam) reportOvertaken(topic string, urgent bool) *finding {
 	return g.reportGroup(warningIf(urgent && g.shouldRun()), "group-retention", []string{topic}, "was overtaken by retention in %s", topic).
-		cure("Raise the topic's retention. "+latestSkipsTheRest+" To read all partitions from their start, stop the consumers and run: "+
-			"gregor group reset --to start --topic=%s %s", topic, argument(g.Group))
+		ofKind(kindOvertaken).
+		cureBy("Raise the topic's retention. "+latestSkipsTheRest+" To read all partitions from their start, stop the consumers and run:",
+			command("group reset", g.Group, "--to start --topic="+topic))
 }
 
 const latestSkipsTheRest = "With auto.offset.reset=latest, consumers also skip the records that are left."

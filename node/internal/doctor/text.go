@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -12,12 +13,9 @@ import (
 // quoted makes one word of a user's name for something, also for a shell.
 func quoted(name string) string { return diagnosis.ShellWord(diagnosis.Clip(name)) }
 
-// argument is quoted for the last argument of a command, where the name must not be taken for an option.
-func argument(name string) string {
-	if strings.HasPrefix(name, "-") {
-		return "-- " + quoted(name)
-	}
-	return quoted(name)
+// command is a command of gregor. The operand is a user's name for something, and may be empty. The options must be quoted.
+func command(name, operand string, options ...any) diagnosis.Command {
+	return diagnosis.Command{Name: name, Operand: diagnosis.Clip(operand), Options: strings.TrimSpace(fmt.Sprintln(options...))}
 }
 
 func clientAt(id, host string) string { return quoted(id) + " at " + strings.TrimPrefix(host, "/") }

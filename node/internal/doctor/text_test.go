@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/incident"
@@ -81,17 +80,6 @@ func TestLinkedSectionMentionsTheError(t *testing.T) {
 			} else if strings.Contains(a.summary, kind) && !strings.Contains(linked(t, reference), kind) {
 				t.Errorf("%s does not mention %s", reference, kind)
 			}
-		}
-	}
-}
-
-func TestUnitOfARejectedTimestamp(t *testing.T) {
-	now := time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
-	for value, want := range map[int64]string{
-		now.Unix(): "like seconds", now.UnixMicro(): "like microseconds", now.UnixNano(): "like nanoseconds", now.UnixMilli() + 7_200_000: "is 2026-01-31T14:00:00Z",
-	} {
-		if got := explainTimestamp(value, now); !strings.Contains(got, want) {
-			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -20,7 +20,7 @@ func (e *exam) checkTimestamps(context.Context) {
 		age, hasRecords := log.AgeOfEndMs(now, 0)
 		if seen[topic] = hasRecords; hasRecords && time.UnixMilli(now.UnixMilli()-age).UTC().Year() == 1970 {
 			e.report(diagnosis.Warning, "client-error", "The newest records of %s have timestamps in 1970, so retention deletes them at its next check", topic).
-				about(metadata.ACLTopic, topic).
+				ofKind(kindOldTimestamps).about(metadata.ACLTopic, topic).
 				cure("Let the producer send milliseconds instead of seconds, or set message.timestamp.type=LogAppendTime. " + rejectedRecords)
 		}
 	}

@@ -1,8 +1,9 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
-	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,7 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
-	"github.com/gregor-broker/gregor/internal/incident"
+	"github.com/gregor-broker/gregor/internal/family"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/metrics"
 )
@@ -52,33 +53,34 @@ func (e *exam) checkTransactions(context.Context) {
 		e.report(warningIf(age > transactionLong), "open-transaction", "The transaction of %s has been open for %v, and blocks read_committed consumers", id, rounded(age)).
 			about(metadata.ACLTransactionalID, tx.TransactionalID, protected...).
 			detail("Topics: %s. Its state is %s, and its transaction.timeout.ms is %v.", diagnosis.List(topics), tx.State, time.Duration(tx.TimeoutMillis)*time.Millisecond).
-			cure("Restart the producer. To abort the transaction, run: gregor kafka-transactions --bootstrap-server HOST:PORT forceTerminateTransaction --transactionalId=%s", id)
+			cureBy("Restart the producer. To abort the transaction, run:", command("kafka-transactions", "", "forceTerminateTransaction --transactionalId="+id))
 	}
 	if late := e.Partitions.ProducerStats(e.Now(), e.Config.Duration("transaction.max.timeout.ms")+metrics.LateTransactionMargin).Late; late > 0 {
 		e.report(diagnosis.Warning, "open-transaction", "A transaction may hang in %s that broker %d leads", diagnosis.Count(late, "partition"), e.NodeID).
-			cure("Run: gregor kafka-transactions --bootstrap-server HOST:PORT find-hanging --broker-id %d", e.NodeID)
+			ofKind(kindLateTransactions).cureBy("Run:", command("kafka-transactions", "", "find-hanging --broker-id", e.NodeID))
 	}
 }
 
-// afterTimeout are the errors that a producer gets once its transaction has timed out.
-var afterTimeout = []string{"PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "INVALID_TXN_STATE"}
-
-// mergeIntoTimeouts removes the errors that only follow from a timeout, because their advice is about rival producers.
-// The timeout gets their clients, which the coordinator does not know.
-func mergeIntoTimeouts(sums map[incident.Incident]*incidentSum) {
-	for key, symptom := range sums {
-		timeout := sums[incident.Incident{Kind: incident.TransactionTimeout, TransactionalID: key.TransactionalID}]
-		if timeout == nil || key.TransactionalID == clients.Hidden || !slices.Contains(afterTimeout, key.Kind) {
-			continue
-		}
-		cameAfter := symptom.ago <= timeout.firstAgo
-		// Rivals keep fencing each other without further timeouts.
-		outlasts := timeout.ago-symptom.ago > ongoing && !symptom.isTakeover()
-		if cameAfter && !outlasts {
-			timeout.clientIDs = append(timeout.clientIDs, symptom.clientIDs...)
-			timeout.clients = append(timeout.clients, symptom.clients...)
-			timeout.applications = append(slices.DeleteFunc(timeout.applications, func(name string) bool { return name == "" }), symptom.applications...)
-			delete(sums, key)
+// nameProducers adds the application to the findings of transaction coordinators, which know only the transactional id.
+func (e *exam) nameProducers(ctx context.Context, found []*finding) {
+	ctx, cancel := context.WithTimeout(ctx, stepTime/2)
+	defer cancel()
+	users := sync.OnceValue(func() map[string]string { return e.usersOfTransactionalIDs(ctx) })
+	for _, f := range found {
+		if f.TransactionalID != "" && f.Application == "" && f.ClientIDs == nil {
+			f.Application = cmp.Or(users()[f.TransactionalID], users()[family.Pattern(family.Stem(f.TransactionalID))])
 		}
 	}
+}
+
+// usersOfTransactionalIDs has the application of each id or pattern of ids. The name is empty if several applications use it.
+func (e *exam) usersOfTransactionalIDs(ctx context.Context) map[string]string {
+	users := map[string]string{}
+	for _, r := range e.Applications.Report(ctx, e.who, clients.Filter{Verbs: []clients.Verb{clients.UsesTransactionalID}}).Rows {
+		if other, known := users[r.Object]; known && other != r.Name {
+			r.Name = ""
+		}
+		users[r.Object] = r.Name
+	}
+	return users
 }

@@ -61,5 +61,5 @@ func (g *groupExam) checkUnassigned(bounds, unread map[lag.Position]lag.Unread) 
 	g.reportGroup(severity, "group-unassigned", slices.Compact(topics), "assigns %s to no member, with a lag of %d", diagnosis.List(partitions), records).
 		detail("The group's leader assigns new partitions when it refreshes its metadata, by default within five minutes. "+
 			"Some libraries never do so for a topic to which the leader does not subscribe.").
-		cure("Restart one consumer, so that the group rebalances. To see the partitions, run: gregor group lag %s", argument(g.Group))
+		cureBy("Restart one consumer, so that the group rebalances. To see the partitions, run:", command("group lag", g.Group))
 }

@@ -85,7 +85,7 @@ func (l *Log) Record(c group.Change) {
 	e := diagnosis.GroupEvent{
 		Time: l.now(), Event: string(c.Kind), Member: diagnosis.Clip(c.Member), Client: diagnosis.Clip(c.Client.ID),
 		Host: strings.TrimPrefix(c.Client.Host, "/"), Reason: diagnosis.Clip(c.Reason), Topic: c.Topic, Members: c.Members,
-		InstanceID: diagnosis.Clip(c.InstanceID),
+		InstanceID: diagnosis.Clip(c.InstanceID), PollInterval: c.PollInterval,
 	}
 	if !l.keep(c, &e) {
 		return

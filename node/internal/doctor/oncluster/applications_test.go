@@ -87,7 +87,8 @@ func TestHistoryDoesNotBlameAWaitingMember(t *testing.T) {
 		c.member("new", kgo.Balancers(kgo.RangeBalancer()), kgo.RebalanceTimeout(8*time.Minute))
 		pass(6 * time.Minute)
 		c.AwaitLine(`"client_id":"new".*the new member waited 5m0s.*evicted a member`)
-		c.finds(`^warning group-rebalancing: .* waits for slow at.*\n$`)
+		c.finds(`^warning group-rebalancing: .* waits for slow at`)
+		c.showsOnly("billing", "slow-rebalance")
 	})
 }
 

@@ -82,7 +82,8 @@ func TestTimeoutExplainsAFencedProducer(t *testing.T) {
 				t.Fatal("the transaction did not time out")
 			}
 		}
-		c.finds(`^warning client-error: .*TRANSACTION_TIMED_OUT.*exporter at.*Commit sooner.*\n$`)
+		c.finds(`^warning client-error: .*TRANSACTION_TIMED_OUT.*Commit sooner`, `PRODUCER_FENCED.*exporter at.*Commit sooner.*\n$`)
+		c.showsOnly("exporter", "TRANSACTION_TIMED_OUT")
 	})
 }
 
@@ -126,27 +127,65 @@ func TestOnlyMemberRestartsAtOneRecord(t *testing.T) {
 			member = c.member("reader")
 			pass(12 * time.Second)
 		}
-		c.finds("^warning group-rebalancing: .*probably fails at that record", "stuck at offset 1 of orders-0")
+		c.finds("^warning group-stuck: .*at offset 1 of orders-0", "warning group-rebalancing: .*look at the record")
 		member.Close()
-		if got := c.report(); !strings.HasPrefix(got, "warning group-rebalancing") {
+		if got := c.report(); !strings.HasPrefix(got, "warning group-stuck") {
 			t.Errorf("between two starts: %s", got)
 		}
 	})
 }
 
+// blocks returns the findings as the command and the console group them.
+func (c cluster) blocks() []diagnosis.Block {
+	var r diagnosis.Report
+	c.Get(1, diagnosis.ReportPath, &r)
+	return diagnosis.Blocks(r.Findings())
+}
+
+// showsOnly expects one block with one entry.
+func (c cluster) showsOnly(application, kind string) {
+	c.t.Helper()
+	if blocks := c.blocks(); len(blocks) != 1 || len(blocks[0].Entries) != 1 || blocks[0].Name != application || blocks[0].Cause().Kind != kind {
+		c.t.Errorf("want only %s for %q, got %+v", kind, application, blocks)
+	}
+}
+
+func (c cluster) leaveTransactionOpen(topic string) {
+	producer := c.Client(kgo.ClientID("ledger"), kgo.TransactionalID("tx-7"), kgo.TransactionTimeout(10*time.Minute))
+	c.must(nil, producer.BeginTransaction())
+	c.produce(producer, topic, 3)
+}
+
 func TestGroupWaitsForAnOpenTransaction(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
-		c.CreateTopic("orders", 1, 1)
+	simulate(t, nodes(3), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 3)
 		c.Produce("orders", "a")
 		c.consume(c.member("auditor", kgo.FetchIsolationLevel(kgo.ReadCommitted())), 1)
-		producer := c.Client(kgo.ClientID("ledger"), kgo.TransactionalID("tx-7"), kgo.TransactionTimeout(10*time.Minute))
-		c.must(nil, producer.BeginTransaction())
-		c.produce(producer, "orders", 3)
-		c.finds("group-stuck: .*tx-7 is open in this topic.*end that transaction first.*Otherwise, read the consumer")
-		var r diagnosis.Report
-		c.Get(1, diagnosis.ReportPath, &r)
-		if first := diagnosis.Blocks(r.Findings())[0]; first.Name != "ledger" || first.Cause().Lag != 3 {
-			t.Errorf("the first block is %+v", first)
+		c.leaveTransactionOpen("orders")
+		c.finds("^warning open-transaction", "group-stuck")
+		blocks := c.blocks()
+		if len(blocks) != 1 || blocks[0].Name != "ledger" || len(blocks[0].Entries) != 2 {
+			t.Fatalf("want one block with both findings, got %+v", blocks)
+		}
+		if cause, stuck := blocks[0].Cause(), blocks[0].Entries[1]; cause.Check != "open-transaction" || stuck.Cure != cause.Cure {
+			t.Errorf("the cause is %+v, and the group's cure is %q", cause, stuck.Cure)
 		}
 	})
+}
+
+func TestOpenTransactionExplainsNoGroupThatIsStuckElsewhere(t *testing.T) {
+	for name, committed := range map[string]int{"before": 1, "after": 3} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, nodes(1), func(t *testing.T, c cluster) {
+				c.CreateTopic("orders", 1, 1)
+				c.Produce("orders", "a", "b")
+				c.leaveTransactionOpen("orders")
+				c.consume(c.member("auditor"), committed)
+				c.finds("^warning open-transaction", `group-stuck: .*\| Read the consumer's log`)
+				if blocks := c.blocks(); len(blocks) != 2 {
+					t.Errorf("want a block for each application, got %+v", blocks)
+				}
+			})
+		})
+	}
 }

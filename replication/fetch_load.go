@@ -58,7 +58,7 @@ type loadLevel uint8
 const (
 	loadOrdinary loadLevel = iota
 	loadSaturated
-	// loadNeedless is a fetcher that has been quiet for quietTime, or whose connection fails.
+	// loadNeedless is a fetcher that has been quiet for quietTime, whose connection fails, or whose leader limits connections.
 	loadNeedless
 )
 
@@ -105,6 +105,9 @@ func (f *fetcher) noteLoad(began, received time.Time) {
 		busy = ended.Sub(began)
 	}
 	level, windowEnded := f.load.note(began, ended, busy)
+	if f.resp.LimitsConnections {
+		level = loadNeedless
+	}
 	if level != loadOrdinary {
 		f.onLoad(level)
 	}

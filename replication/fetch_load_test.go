@@ -35,6 +35,8 @@ type distantLeader struct {
 	isAhead bool
 	// admits limits the connections.
 	admits, open int
+	// hasRejected is reported in each response.
+	hasRejected bool
 	// asking has the connection that waits for each partition.
 	asking map[int32]*distantConnection
 	// largestRequest is the highest MaxBytes of a request.
@@ -79,7 +81,7 @@ func (c *distantConnection) Fetch(ctx context.Context, req *FetchRequest, resp *
 	l.mu.Unlock()
 	err := backoff.Sleep(ctx, distantRoundTrip)
 	l.mu.Lock()
-	*resp = FetchResponse{}
+	*resp = FetchResponse{LimitsConnections: l.hasRejected}
 	for _, p := range req.Partitions {
 		delete(l.asking, p.Partition)
 		if int(p.Partition) < l.busy && resp.recordBytes() < distantResponseBytes {
@@ -230,6 +232,19 @@ func TestAddedFetcherWithoutAConnectionReturnsItsPartitions(t *testing.T) {
 		l := &distantLeader{busy: 4, batchBytes: distantPartitionBytes, isAhead: true, admits: 1}
 		fs, partitions := followDistantLeader(t, l, 0)
 		fetchersAfter(fs, 5*loadWindow)
+		expectAllAreCopied(t, partitions[:l.busy])
+	})
+}
+
+func TestAddedFetchersEndIfTheLeaderLimitsConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &distantLeader{busy: 4, batchBytes: distantPartitionBytes, isAhead: true}
+		fs, partitions := followDistantLeader(t, l, 0)
+		before := fetchersAfter(fs, 5*loadWindow)
+		l.set(func() { l.hasRejected = true })
+		if after := fetchersAfter(fs, 5*loadWindow); before == 1 || after != 1 {
+			t.Errorf("%d fetchers before the rejection, and %d after it", before, after)
+		}
 		expectAllAreCopied(t, partitions[:l.busy])
 	})
 }

@@ -79,6 +79,8 @@ type FetchResponse struct {
 	Partitions []Fetched
 	// Withheld says that a quota has emptied the response, so the absence of data means nothing.
 	Withheld bool
+	// LimitsConnections says that the leader has lately rejected a connection, so added fetchers must leave room for other requests.
+	LimitsConnections bool
 }
 
 // Fetched is the response for one partition.

@@ -50,10 +50,11 @@ type conn struct {
 }
 
 // connect returns a connection to the source, and to no other cluster.
-func (s *Source) connect(ctx context.Context, to endpoint, clientID string) (*conn, error) {
+func (s *Source) connect(ctx context.Context, to endpoint, clientID string) (_ *conn, err error) {
 	if s.open.Err() != nil {
 		return nil, ErrClosed
 	}
+	defer func() { s.noteRejection(err) }()
 	ctx, cancel := s.limit(ctx, connectTime)
 	defer cancel()
 	socket, err := s.dial(ctx, "tcp", to.address)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -59,6 +60,8 @@ type Source struct {
 	stale chan struct{}
 	// view is written under mu.
 	view atomic.Pointer[View]
+	// rejectedAt is when a broker has last closed a new connection.
+	rejectedAt atomic.Pointer[time.Time]
 
 	mu      sync.Mutex
 	cluster string

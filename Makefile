@@ -195,6 +195,7 @@ test-sim:
 	$(GO) run ./sim -seed 1 -count 2 -twice
 	$(GO) run ./sim -seed 3 -count 6
 	$(GO) run ./sim -seed 1 -count 2 -follow
+	$(GO) run ./sim -seed 7 -count 1 -follow # the link forwards
 	$(GO) run ./sim -seed 1 -count 1 -zones -twice
 
 ## model: search the large state spaces of the election model and the compaction model; takes some minutes and 2 GB

@@ -20,6 +20,18 @@ var Traps = []Fault{
 	{"forwarded-batch-is-acknowledged-by-offset", "rule F8", "^F8 ", "./node/follow/oncluster TestForwarding", []edit{
 		after("node/internal/forward", "func compare(sent protocol.Batch, baseOffset int64, stored protocol.Batch) comparison {", "return sameBatch"),
 	}},
+	{"forwarded-batch-is-acknowledged-before-the-mirror", "rule F8", "^F8 ", "./node/follow/oncluster TestForwarding", []edit{
+		after("node/internal/forward", "awaitSource()", "for _, w := range appendedOf(writes) { w.outcome.BaseOffset = w.BaseOffset }; return"),
+	}},
+	{"forwarded-batch-is-sent-again", "rule F10", "^F10 |^F1 shadow: the source never had", "./node/follow/oncluster TestForwarding", []edit{
+		after("node/internal/forward", "awaitSource()", "if toSource[0].Err != nil { f.producer.Send(req.Conn, toSource[:1], deadline)() }"),
+	}},
+	{"forwarded-batches-overtake", "rule F10", "^F10 |^P21 |OUT_OF_ORDER_SEQUENCE_NUMBER", "./node/follow/oncluster TestForwarding", []edit{
+		{"broker/source/producer.go", "p.newest[route]; previous != nil", "p.newest[route]; !PLANTED && previous != nil"},
+	}},
+	{"group-returns-without-its-offsets", "move-group --back", "^P24 ", "./node/follow/oncluster TestGroupMovesAndReturns", []edit{
+		after("node/follow", "func (m *groupMove) commitAtSource(ctx context.Context, offsets []Offset) error {", "return nil"),
+	}},
 	{"switch-does-not-wait-for-quiet", "the quiet second", "written to all the time", "./node/follow/oncluster TestNoSwitchBetweenTheRecordsOfASlowProducer", []edit{
 		{"node/follow/switch.go", "time.Since(since); left > 0", "time.Since(since); !PLANTED && left > 0"},
 	}},

@@ -28,12 +28,7 @@ func (s *simulation) audit() {
 	}
 	s.auditReplicaStates()
 	for _, g := range s.groups {
-		for _, p := range g.topic.partitions {
-			s.eventually(func() error {
-				_, err := g.committedOffset(s.inspector, p)
-				return err
-			})
-		}
+		g.auditOffsets()
 	}
 	for _, m := range s.brokers() {
 		s.eventually(func() error { return s.inspector.watchLag(m.id) })
@@ -42,6 +37,15 @@ func (s *simulation) audit() {
 				s.failf("foreign file: %v took away %s", m, name)
 			}
 		}
+	}
+}
+
+func (g *group) auditOffsets() {
+	for _, p := range g.topic.partitions {
+		g.s.eventually(func() error {
+			_, err := g.committedOffset(g.inspector(), p)
+			return err
+		})
 	}
 }
 

@@ -428,7 +428,7 @@ func (c *client) coordinator(key coordinatorKey) (int32, error) {
 	}
 	resp, err := ask[*kmsg.FindCoordinatorResponse](c, c.anyBroker(), &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: key.name, CoordinatorType: key.kind})
 	if err == nil {
-		err = c.expect(resp, resp.ErrorCode, c.s.toldToStay(key.kind == ofTransaction, kerr.ClusterAuthorizationFailed)...)
+		err = c.expect(resp, resp.ErrorCode, c.toldToStay(key.kind == ofTransaction, kerr.ClusterAuthorizationFailed)...)
 	}
 	if err == nil {
 		c.coordinators[key] = resp.NodeID

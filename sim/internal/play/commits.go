@@ -123,6 +123,7 @@ func (m *machine) watchReplicas(l *life) {
 		p.OnHighWatermark(func(mark int64) {
 			// A follower begins with the high watermark of its checkpoint, and has not compared its log yet.
 			if m.life == l && (moved || *r.leader == m.id) {
+				m.noteMirrorCommit(r, mark)
 				m.judgeCommit(r, mark)
 			}
 			moved = true

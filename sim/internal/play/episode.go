@@ -23,7 +23,7 @@ func (s *simulation) episode() {
 	if !s.upgraded() && !oneIn(3) {
 		s.rollAmid(slices.DeleteFunc(enabled, s.loses))
 	} else if s.migration != nil && oneIn(3) {
-		s.migration.side.electUncleanly()
+		s.migration.side.electUncleanly(s.migration.side.forwardSteadily)
 	} else if s.bucket != nil && s.readOnlySince.IsZero() && oneIn(8) {
 		pick(s.cutCoordinatorFromBucket, s.loseObject, s.loseObject)()
 	} else if s.Disasters && !oneIn(4) {

@@ -33,6 +33,9 @@ func drawLink() *linkPlan {
 	}
 	l.Straggler = !l.SourceDies && oneIn(3)
 	l.Forward = oneIn(2)
+	if l.Forward && oneIn(2) { // the default of --forward
+		l.Groups = metadata.GroupsByOffsets
+	}
 	return l
 }
 
@@ -68,6 +71,7 @@ func (s *simulation) migrate(length time.Duration) {
 		return m.follower.newClient("follower-" + name)
 	})
 	for until := length / pick[time.Duration](2, 5); ; {
+		m.mayMoveGroup()
 		s.episode()
 		if oneIn(3) {
 			m.switchTooEarly()
@@ -76,6 +80,10 @@ func (s *simulation) migrate(length time.Duration) {
 			break
 		}
 	}
+	if s.Link.Forward {
+		m.side.strikeForwardedBatches()
+	}
+	m.mayMoveGroup()
 	if s.Link.SourceDies {
 		m.loseSource()
 	} else {

@@ -28,8 +28,7 @@ type sideTopic struct {
 	*migration
 	id     metadata.ID
 	writer *client
-	// movedWriter writes through the follower.
-	movedWriter *client
+	sideForwarding
 	// resting stops the writer's own pace.
 	resting bool
 	// sent has each record by its number. The offset is -1 unless it was acknowledged.
@@ -47,7 +46,7 @@ type sideRecord struct {
 }
 
 func newSideTopic(m *migration) *sideTopic {
-	t := &sideTopic{migration: m, writer: m.source.newClient("side-writer"), movedWriter: m.follower.newClient("side-moved-writer")}
+	t := &sideTopic{migration: m, writer: m.source.newClient("side-writer"), sideForwarding: newSideForwarding(m.follower)}
 	model := &topic{name: sideName, replicas: replicas, partitions: make([]*partition, 1), settings: []string{uncleanKey + "=true", "min.insync.replicas=1"}}
 	m.s.eventually(func() error { return m.source.inspector.createUnknown(model) })
 	t.id = model.id
@@ -74,7 +73,7 @@ func (t *sideTopic) act() {
 			Version: 3, TimeoutMillis: millis(t.writer.timeout), Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: sideName, Count: int32(count + 1)}},
 		})
 	case t.s.Link.Forward && !t.s.choresRest && oneIn(2): // its records would be missing at the source after the cutover
-		_ = t.writeThroughFollower(rand.N(count))
+		_ = t.writeThroughFollower(t.movedWriter, rand.N(count), pick(1, 1, maxForwardedBurst))
 	default:
 		_ = t.write(rand.N(count)) // it may be written or not
 	}
@@ -86,30 +85,45 @@ func (t *sideTopic) write(index int) error {
 	if leader < 0 {
 		return kerr.LeaderNotAvailable
 	}
-	return t.writeAt(t.writer, leader, index)
-}
-
-func (t *sideTopic) writeAt(writer *client, leader int32, index int) error {
-	number := len(t.sent)
-	t.sent = append(t.sent, place{int32(index), -1})
-	wire := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, []protocol.Record{{Value: []byte(strconv.Itoa(number))}})
-	resp, err := ask[*kmsg.ProduceResponse](writer, leader, &kmsg.ProduceRequest{
-		Version: produceByID, Acks: acksAll, TimeoutMillis: millis(writer.timeout / 2),
-		Topics: []kmsg.ProduceRequestTopic{{TopicID: t.id, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: int32(index), Records: wire}}}},
-	})
-	if err != nil {
-		return err
-	}
-	result := resp.Topics[0].Partitions[0]
-	if err = writer.expect(resp, result.ErrorCode); err == nil {
-		t.sent[number].offset = result.BaseOffset
-		t.s.tracef("    %s: wrote %d to %s-%d at %d", writer, number, sideName, index, result.BaseOffset)
-	}
+	_, err := t.writeAt(t.writer, leader, index, 1)
 	return err
 }
 
+// writeAt sends new records on one connection, each in its own request, and returns the numbers of the acknowledged records.
+func (t *sideTopic) writeAt(writer *client, leader int32, index, count int) (acknowledged []int, _ error) {
+	first := len(t.sent)
+	var requests []kmsg.Request
+	for range count {
+		requests = append(requests, t.newRequest(index, writer.timeout/2))
+	}
+	responses, failure := askAll[*kmsg.ProduceResponse](writer, leader, requests...)
+	for i, resp := range responses {
+		number, result := first+i, resp.Topics[0].Partitions[0]
+		if err := writer.expect(resp, result.ErrorCode); err != nil {
+			failure = err
+			continue
+		}
+		t.sent[number].offset = result.BaseOffset
+		t.s.tracef("    %s: wrote %d to %s-%d at %d", writer, number, sideName, index, result.BaseOffset)
+		acknowledged = append(acknowledged, number)
+	}
+	return acknowledged, failure
+}
+
+// newRequest has the record with the next number.
+func (t *sideTopic) newRequest(index int, timeout time.Duration) *kmsg.ProduceRequest {
+	value := []byte(strconv.Itoa(len(t.sent)))
+	t.sent = append(t.sent, place{int32(index), -1})
+	wire := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, []protocol.Record{{Value: value}})
+	return &kmsg.ProduceRequest{
+		Version: produceByID, Acks: acksAll, TimeoutMillis: millis(timeout),
+		Topics: []kmsg.ProduceRequestTopic{{TopicID: t.id, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: int32(index), Records: wire}}}},
+	}
+}
+
 // electUncleanly has a leader take records alone, which the follower copies. Then a replica takes over that lacks them.
-func (t *sideTopic) electUncleanly() {
+// forward is called before the first leader is killed, and the function that it returns after the election.
+func (t *sideTopic) electUncleanly(forward func(index int) (stop func())) {
 	index := rand.N(len(t.partitions()))
 	state := func() *metadata.Partition { return t.partitions()[index] }
 	before := state()
@@ -131,7 +145,7 @@ func (t *sideTopic) electUncleanly() {
 			taken++
 		}
 	}
-	stopForwarding := t.forwardSteadily(index)
+	stopForwarding := forward(index)
 	world.Sleep(world.UpTo(5 * time.Second))
 	defer t.source.machines[before.Leader-1].kill()()
 	inTurn(restarts...)()

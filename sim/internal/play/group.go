@@ -37,13 +37,15 @@ type group struct {
 	width int
 	// settledWidth is the number of partitions that had owners when the cluster last settled.
 	settledWidth int
-	// steady says that all members are static and restart within their sessions, and that no operator stops them. Each
+	// steady says that all members are static and restart within their sessions, and that no chore stops them. Each
 	// rebalance would hide what the coordinator has failed to store.
 	steady bool
 	// sharesClientID says that the coordinator cannot tell a restart of one member from the start of another.
 	sharesClientID bool
 	// redeploying says that an operator is restarting its members.
 	redeploying bool
+	// movedTo is nil unless the group has moved to a follower before the cutover.
+	movedTo *cluster
 	// grants has the latest assignment of each partition.
 	grants map[int32]grant
 	// alive is when a member last was in the group for sure. Commits that were sent before mayExpire may have expired.
@@ -155,6 +157,16 @@ func (g *group) register(p *partition) *judge.Register {
 }
 
 func (g *group) key() coordinatorKey { return coordinatorKey{ofGroup, g.name} }
+
+// inspector is the judges' client for the cluster that coordinates the group.
+func (g *group) inspector() *client { return cmp.Or(g.movedTo, g.s.cluster).inspector }
+
+func (g *group) deployments() (all []*deployment) {
+	for _, m := range g.members {
+		all = append(all, &m.deployment)
+	}
+	return all
+}
 
 func (g *group) owners(p *partition) (n int) {
 	for _, m := range g.members {

@@ -58,12 +58,8 @@ func (c *client) resetGroup() error {
 	}
 	g := pick(c.s.groups...)
 	if !g.steady && !oneIn(4) {
-		var members []*deployment
-		for _, m := range g.members {
-			members = append(members, &m.deployment)
-		}
-		stopMembers(members)
-		c.s.restartMembers(members)
+		stopMembers(g.deployments())
+		c.s.restartMembers(g.deployments())
 	}
 	partitions, change := some(g.topic.partitions), pick(c.setOffsets, c.deleteOffsets, c.deleteGroupOffsets)
 	asked := time.Now()

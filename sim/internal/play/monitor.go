@@ -128,7 +128,7 @@ func (c *client) describeStreams(g *group) (map[string][]int32, error) {
 
 // describedRightly wants the coordinator and the members to agree.
 func (g *group) describedRightly() error {
-	assigned, err := g.s.inspector.describe(g)
+	assigned, err := g.inspector().describe(g)
 	if err != nil {
 		return err
 	}
@@ -155,6 +155,9 @@ func (c *client) watchGroups() error {
 		return nil
 	}
 	g := pick(c.s.groups...)
+	if g.inspector().cluster() != c.cluster() {
+		return nil
+	}
 	assigned, err := c.describe(g)
 	if err != nil {
 		return err

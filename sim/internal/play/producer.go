@@ -334,7 +334,7 @@ func (p *producer) resultOf(b batch, resp *kmsg.ProduceResponse) (none kmsg.Prod
 // take judges the answer to a batch.
 func (p *producer) take(b batch, resp *kmsg.ProduceResponse, acks int16, handled []*kerr.Error) error {
 	result := p.resultOf(b, resp)
-	handled = append(p.s.toldToStay(p.transactionalID != nil, kerr.PolicyViolation), handled...)
+	handled = append(p.toldToStay(p.transactionalID != nil, kerr.PolicyViolation), handled...)
 	if err := p.expect(resp, result.ErrorCode, handled...); err != nil || acks != acksAll && !b.to.topic.alwaysThroughBucket {
 		return err
 	}

@@ -353,6 +353,35 @@ func TestPlannedLeaderChangeWaitsForForwardedBatches(t *testing.T) {
 	}
 }
 
+// A direct producer needs one round trip for each window of requests. A forwarded batch may miss the mirror's fetch, and then needs two.
+func TestForwardingNeedsAtMostTwoRoundTrips(t *testing.T) {
+	const roundTrip, windows = 20 * time.Millisecond, 5
+	for _, c := range []struct {
+		inFlight, batchBytes int32
+		maxRoundTrips        float64
+	}{{1, 16 << 10, 1}, {5, 16 << 10, 2}, {5, 1_000_000, 2}} {
+		clustertest.RunCase(t, fmt.Sprint(c.inFlight, " of ", c.batchBytes), clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
+			f := newForwarding(t, cluster)
+			f.roundTrip.Store(int64(roundTrip))
+			value, sent := strings.Repeat("x", int(c.batchBytes)), int32(0)
+			var began time.Time
+			for acknowledged := range c.inFlight * 2 * windows {
+				if acknowledged == c.inFlight*windows { // the first half opens the connection, and lets the fetches grow
+					began = time.Now()
+				}
+				for ; sent < acknowledged+c.inFlight; sent++ {
+					f.send(batchOf(sent, value))
+				}
+				f.wantOffsets(int64(acknowledged))
+			}
+			roundTrips := float64(time.Since(began)) / float64(windows*roundTrip)
+			if t.Logf("%.2f round trips for each window", roundTrips); roundTrips > c.maxRoundTrips {
+				t.Errorf("want at most %v", c.maxRoundTrips)
+			}
+		})
+	}
+}
+
 func TestForwardingHasBoundedMemory(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		f := newForwarding(t, c, "max.message.bytes=100")

@@ -20,6 +20,8 @@ const tappedAddress = clustertest.ClientIP + ":19092"
 type wiretap struct {
 	// fetchDelay and produceDelay hold the responses back, in nanoseconds.
 	fetchDelay, produceDelay atomic.Int64
+	// roundTrip delays every response, in nanoseconds. Unlike the two delays, it does not add up for the responses of one connection.
+	roundTrip atomic.Int64
 	// produces counts the Produce requests.
 	produces atomic.Int32
 	// onProduced may change the next response. The connection breaks if it returns false.
@@ -38,9 +40,10 @@ func (f *following) tapSource(settings ...string) *wiretap {
 				_ = client.Close()
 				continue
 			}
-			requests := make(chan protocol.Header, 1000)
+			requests, responses := make(chan protocol.Header, 1000), make(chan delayedFrame, 1000)
 			go w.passRequests(client, server, requests)
-			go w.passResponses(f, server, client, requests)
+			go w.readResponses(server, responses)
+			go w.passResponses(f, responses, client, requests)
 		}
 	}()
 	return w
@@ -73,10 +76,22 @@ func (w *wiretap) passRequests(client, server net.Conn, requests chan<- protocol
 	}
 }
 
-func (w *wiretap) passResponses(f *following, server, client net.Conn, requests <-chan protocol.Header) {
-	defer client.Close()
+type delayedFrame struct {
+	frame []byte
+	due   time.Time
+}
+
+func (w *wiretap) readResponses(server net.Conn, responses chan<- delayedFrame) {
+	defer close(responses)
 	for frame := readFrame(server); frame != nil; frame = readFrame(server) {
-		var delay int64
+		responses <- delayedFrame{frame, time.Now().Add(time.Duration(w.roundTrip.Load()))}
+	}
+}
+
+func (w *wiretap) passResponses(f *following, responses <-chan delayedFrame, client net.Conn, requests <-chan protocol.Header) {
+	defer client.Close()
+	for response := range responses {
+		frame, delay := response.frame, int64(0)
 		switch h := <-requests; {
 		case isOfLink(h, kmsg.Fetch):
 			delay = w.fetchDelay.Load()
@@ -89,7 +104,7 @@ func (w *wiretap) passResponses(f *following, server, client net.Conn, requests 
 			frame, delay = protocol.AppendResponse(nil, h.CorrelationID, resp), w.produceDelay.Load()
 		}
 		select {
-		case <-time.After(time.Duration(delay)):
+		case <-time.After(max(time.Until(response.due), 0) + time.Duration(delay)):
 		case <-f.ctx.Done():
 		}
 		_, _ = client.Write(frame)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,16 +20,19 @@ import (
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
-var withoutForwardingFlag = flag.String("without-forwarding", "a73dbd51", "the commit or the binary of release 0.7.0")
+var (
+	withoutForwardingFlag = flag.String("without-forwarding", "a73dbd51", "the commit or the binary of release 0.7.0")
+	roundTripFlag         = flag.Duration("round-trip", 20*time.Millisecond, "the round trip between the clusters of a link that forwards")
+)
 
-// company has three Kafka brokers that are 20 ms away from three gregor nodes and from all applications.
+// company has three Kafka brokers that are a round trip away from three gregor nodes and from all applications.
 type company struct {
 	t             *testing.T
 	kafka, gregor side
-	// distance leads to Kafka's SASL listeners, and atGregor are gregor's.
-	distance *proxy.Set
-	atGregor []string
-	teams    []*team
+	// nearKafka and atGregor are the SASL listeners. distance leads to nearKafka.
+	nearKafka, atGregor []string
+	distance            *proxy.Set
+	teams               []*team
 }
 
 // addLoginListener gives each node a SASL listener beside the listener of the brokers and the test.
@@ -56,14 +58,14 @@ func newCompany(t *testing.T) *company {
 	kafka := prepareKafka(t, harness.Layout{Brokers: harness.Here(3)}, append(guarded, "broker.session.timeout.ms=9000")...)
 	gregor, err := harness.NewCluster(world.Gregor(t), home(t, "gregor"), 3, append(guarded, "super.users=User:ANONYMOUS;User:admin", "schema.registry.address=", "http.address=")...)
 	must(t, err)
-	m.distance, err = proxy.NewDistant(20*time.Millisecond, addLoginListener(t, kafka)...)
+	m.nearKafka = addLoginListener(t, kafka)
+	m.distance, err = proxy.NewDistant(*roundTripFlag, m.nearKafka...)
 	must(t, err)
 	t.Cleanup(m.distance.Close)
 	m.atGregor = addLoginListener(t, gregor)
 	m.kafka, m.gregor = start(t, kafka), start(t, gregor)
 
 	m.kafka.create(sharedTopic, sharedPartitions)
-	m.kafka.create("bulk", 3)
 	m.kafka.create("rewritten", 1, "compression.type=zstd", "message.timestamp.type=LogAppendTime", "cleanup.policy=compact")
 	m.kafka.create("recompressed", 1, "compression.type=gzip")
 	m.kafka.allow(grant("follow", kadm.OpRead, kadm.OpDescribeConfigs).Topics("*"))
@@ -109,6 +111,17 @@ func (m *company) follow(words string, args ...string) {
 func (m *company) awaitStatus(words string) {
 	m.t.Helper()
 	await(m.t, "the status", func(context.Context) error { return m.prints(words, "status") })
+}
+
+func (m *company) addCommand() []string {
+	return []string{"add", "--source", strings.Join(m.distance.Addrs(), ","), "--source-config", m.propertiesOf("follow"), "--forward"}
+}
+
+func (m *company) addLink() {
+	m.t.Helper()
+	m.kafka.allow(grant("follow", kadm.OpWrite).Topics("*"))
+	m.follow("ACLs: yes", m.addCommand()...)
+	m.awaitStatus("/s  -\n")
 }
 
 func (m *company) written() (total int) {
@@ -157,14 +170,10 @@ func (m *company) move(a *team, to []string, flags ...string) {
 func TestTeamsMoveOneAtATime(t *testing.T) {
 	m := newCompany(t)
 	atKafka := m.distance.Addrs()
-	add := []string{"add", "--source", strings.Join(atKafka, ","), "--source-config", m.propertiesOf("follow"), "--forward"}
-	m.follow("lacks WRITE at the source on bulk, orders", append(add, "--dry-run")...)
-	m.kafka.allow(grant("follow", kadm.OpWrite).Topics("*"))
-	m.follow("ACLs: yes", add...)
-	m.awaitStatus("/s  -\n")
+	m.follow("lacks WRITE at the source on orders", append(m.addCommand(), "--dry-run")...)
+	m.addLink()
 	m.writeToRewritingTopics()
 	m.rejectTransactions()
-	m.compareThroughput()
 
 	for _, a := range m.teams {
 		a.startProducer(atKafka)
@@ -232,37 +241,6 @@ func (m *company) rejectTransactions() {
 			m.t.Errorf("%s is not told to stay on the source", a.name)
 		}
 	}
-}
-
-// compareThroughput logs what one producer reaches with the default batch size of Java, and with that of franz-go and librdkafka.
-func (m *company) compareThroughput() {
-	for _, run := range []struct{ batchBytes, records int32 }{{16 << 10, 15_000}, {1_000_000, 90_000}} {
-		measure := func(addrs []string) (megabytesPerSecond float64) {
-			cl := m.teams[0].franz(addrs, kgo.ProducerBatchMaxBytes(run.batchBytes), kgo.ProducerBatchCompression(kgo.NoCompression()))
-			defer cl.Close()
-			value := make([]byte, 1000)
-			for range 3 { // the best round, because the first also warms the JVMs up
-				var records []*kgo.Record
-				for n := range run.records {
-					records = append(records, &kgo.Record{Topic: "bulk", Partition: n % 3, Value: value})
-				}
-				await(m.t, "an idle link", func(ctx context.Context) error { return m.mirrorsAll(ctx, "bulk") })
-				began := time.Now()
-				must(m.t, cl.ProduceSync(limited(m.t), records...).FirstErr())
-				megabytesPerSecond = max(megabytesPerSecond, float64(run.records)/1000/time.Since(began).Seconds())
-			}
-			return megabytesPerSecond
-		}
-		direct, forwarded := measure(m.distance.Addrs()), measure(m.atGregor)
-		m.t.Logf("batches of %d bytes: %.1f MB/s at Kafka, %.1f MB/s through gregor, ratio %.2f", run.batchBytes, direct, forwarded, forwarded/direct)
-	}
-}
-
-func (m *company) mirrorsAll(ctx context.Context, topic string) error {
-	there, err1 := m.kafka.adm.ListEndOffsets(ctx, topic)
-	here, err2 := m.gregor.adm.ListEndOffsets(ctx, topic)
-	equal := maps.EqualFunc(there[topic], here[topic], func(a, b kadm.ListedOffset) bool { return a.Offset == b.Offset })
-	return errors.Join(err1, err2, unless(equal, "the mirror ends at %v, and the source at %v", here, there))
 }
 
 func TestForwardingWaitsForTheUpgrade(t *testing.T) {

@@ -83,26 +83,30 @@ func (a *team) repeat(step, end func(context.Context) error) (stop func()) {
 	return stop
 }
 
-// startProducer writes bursts of small batches, so that each partition has several in flight.
-func (a *team) startProducer(addrs []string) {
-	var send func(context.Context, []*kgo.Record) error
+// sender starts a producer, and returns a function that waits until some records are acknowledged. franz-go takes the options, and
+// the other libraries take the settings.
+func (a *team) sender(addrs []string, options []kgo.Opt, settings ...string) func(context.Context, []*kgo.Record) error {
 	if a.driver == nil {
-		cl := a.franz(addrs, kgo.ProducerBatchMaxBytes(512))
-		send = func(ctx context.Context, records []*kgo.Record) error {
+		cl := a.franz(addrs, options...)
+		return func(ctx context.Context, records []*kgo.Record) error {
 			return cl.ProduceSync(ctx, records...).FirstErr()
 		}
-	} else {
-		do := a.drive("producer", addrs, "enable.idempotence=true", "batch.size=256")
-		send = func(ctx context.Context, records []*kgo.Record) error {
-			var args []string
-			for _, r := range records {
-				args = append(args, r.Topic, fmt.Sprint(r.Partition), string(r.Value))
-			}
-			lines, err := do(ctx, "send", args...)
-			_, errs := harness.Refused(lines)
-			return cmp.Or(append(errs, err)...)
-		}
 	}
+	do := a.drive("producer", addrs, settings...)
+	return func(ctx context.Context, records []*kgo.Record) error {
+		var args []string
+		for _, r := range records {
+			args = append(args, r.Topic, fmt.Sprint(r.Partition), string(r.Value))
+		}
+		lines, err := do(ctx, "send", args...)
+		_, errs := harness.Refused(lines)
+		return cmp.Or(append(errs, err)...)
+	}
+}
+
+// startProducer writes bursts of small batches, so that each partition has several in flight.
+func (a *team) startProducer(addrs []string) {
+	send := a.sender(addrs, []kgo.Opt{kgo.ProducerBatchMaxBytes(512)}, "enable.idempotence=true", "batch.size=256")
 	const burst = 90
 	a.stopProducer = a.repeat(func(ctx context.Context) error {
 		defer func(next <-chan time.Time) { <-next }(time.After(300 * time.Millisecond))

@@ -91,6 +91,8 @@ type Rule struct {
 	// Answered, where it is not nil, is given the answer's frame to what
 	// RepeatLater and Strand sent late, nil where there was none.
 	Answered func(frame []byte)
+	// Timed, where it is not nil, is told how long the broker took to respond, and must not block.
+	Timed func(took time.Duration)
 }
 
 // Keys matches the given API keys.
@@ -492,6 +494,7 @@ type inflight struct {
 	first        []byte // answer to the first copy
 	rule         *Rule
 	wait         time.Duration
+	received     time.Time
 }
 
 // link is one client connection with the one to the broker behind it.
@@ -546,7 +549,7 @@ func (l *link) requests() {
 			return
 		}
 		rule, wait := l.set.choose(r)
-		f := &inflight{key: r.Key, version: r.Version, copies: 1, rule: rule, wait: wait}
+		f := &inflight{key: r.Key, version: r.Version, copies: 1, rule: rule, wait: wait, received: time.Now()}
 		switch rule.Action {
 		case DropRequest:
 			return
@@ -613,6 +616,9 @@ func (l *link) answers() {
 		}
 		if f.copies > 0 {
 			continue
+		}
+		if f.rule.Timed != nil {
+			f.rule.Timed(time.Since(f.received))
 		}
 		switch f.rule.Action {
 		case DropAnswer:

@@ -120,14 +120,12 @@ func (b *bench) compressedProduce(number string, codec protocol.Codec, records i
 			cs = append(cs, b.producing("gregor relaxed", s, sh, size, "batch.validation=relaxed"))
 		}
 	}
-	all, err := b.interleave(cs, b.fewReps(), false)
+	cs = append(cs, probe.decoderAlone(size))
+	all, err := b.interleave(cs, b.reps, false)
 	if err != nil {
 		return err
 	}
-	alone, err := probe.unpackAlone(b.fewReps(), size/2)
-	if err != nil {
-		return err
-	}
+	all, alone := all[:len(all)-1], all[len(all)-1].cpuPerGB()
 	b.report.table(fmt.Sprintf("%s Compressed produce: %s, %.1f to 1", number, name,
 		float64(probe.plainBytes)/float64(probe.wireBytes)), "uncompressed GB", all)
 	b.report.note("Unpacking these batches, and nothing else, takes %s CPU-s per GB with the decoder that gregor uses.", alone.format("%.3f"))
@@ -143,33 +141,30 @@ func (b *bench) compressedProduce(number string, codec protocol.Codec, records i
 	return nil
 }
 
-// unpackAlone is the CPU time that the decoder takes for a GB of the load's records,
-// in this process.
-func (l *load) unpackAlone(reps int, amount int64) (spread, error) {
-	var took []float64
-	room := make([]byte, 0, 2*l.plainBytes/int64(l.shape.batches))
-	for range reps {
-		before, err := processCPU(os.Getpid())
-		if err != nil {
-			return spread{}, err
-		}
-		done := int64(0)
-		for done < amount {
-			for _, f := range l.frames {
-				for _, raw := range f.batches {
-					b := protocol.Batch(raw)
-					if _, err := protocol.Decompress(room, b.Codec(), b.Payload(), cap(room)); err != nil {
-						return spread{}, err
-					}
+// decoderAlone decompresses some bytes of the load's records in this process. It takes turns with the brokers and uses their CPU, because
+// the speed of a virtual CPU changes within seconds.
+func (l *load) decoderAlone(amount int64) contender {
+	self := &subject{name: "decoder", pid: os.Getpid()}
+	rounds := max(amount/(l.plainBytes*int64(len(l.frames))), 1)
+	return contender{self.name, self, func(timed func(int64, func() error) error) error {
+		return onBrokerCPU(func() error {
+			return timed(rounds*int64(len(l.frames))*l.plainBytes, func() error { return l.decompress(rounds) })
+		})
+	}}
+}
+
+// decompress decompresses each batch of the load in each round.
+func (l *load) decompress(rounds int64) error {
+	buffer := make([]byte, 0, 2*l.plainBytes/int64(l.shape.batches))
+	for range rounds {
+		for _, f := range l.frames {
+			for _, raw := range f.batches {
+				b := protocol.Batch(raw)
+				if _, err := protocol.Decompress(buffer, b.Codec(), b.Payload(), cap(buffer)); err != nil {
+					return err
 				}
-				done += l.plainBytes
 			}
 		}
-		after, err := processCPU(os.Getpid())
-		if err != nil {
-			return spread{}, err
-		}
-		took = append(took, (after-before).Seconds()/(float64(done)/1e9))
 	}
-	return spreadOf(took), nil
+	return nil
 }

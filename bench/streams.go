@@ -133,7 +133,7 @@ func (b *bench) busyBackup() error {
 func (b *bench) distantLink() error {
 	b.logf("scenario 34.3: a link to a distant source")
 	defer manyThreads(proxyThreads)()
-	alone, err := b.linkSpeed(coldShape, b.size, 0)
+	alone, err := b.linkSpeed(coldShape, 2*b.size, 0)
 	if err != nil {
 		return err
 	}

@@ -137,8 +137,8 @@ type bearerServer struct {
 	verify func(token string) (Identity, error)
 	scope  string
 	who    Identity
-	// refused is what the client was told of its token.
-	refused string
+	// rejection is the error message that the client got for its token.
+	rejection string
 	// cause is why the token was rejected. The client is not told.
 	cause error
 }
@@ -155,8 +155,8 @@ func (s *bearerServer) Identity() Identity { return s.who }
 func (s *bearerServer) Rejection() error { return s.cause }
 
 func (s *bearerServer) Step(message []byte) ([]byte, bool, error) {
-	if s.refused != "" {
-		return nil, false, refuse(s.refused)
+	if s.rejection != "" {
+		return nil, false, authenticationError(s.rejection)
 	}
 	as, token, err := parseBearer(string(message))
 	if err != nil {
@@ -166,15 +166,15 @@ func (s *bearerServer) Step(message []byte) ([]byte, bool, error) {
 	if err != nil {
 		s.cause = err
 		// The client has a say before the end (section 3.2.3).
-		s.refused = `{"status":"invalid_token"}`
+		s.rejection = `{"status":"invalid_token"}`
 		if errors.Is(err, errScope) {
 			text, _ := json.Marshal(s.scope) // a string never fails
-			s.refused = `{"status":"insufficient_scope", "scope":` + string(text) + `}`
+			s.rejection = `{"status":"insufficient_scope", "scope":` + string(text) + `}`
 		}
-		return []byte(s.refused), false, nil
+		return []byte(s.rejection), false, nil
 	}
 	if as != "" && as != who.Principal.Name {
-		return nil, false, refuse(fmt.Sprintf("Authentication failed: Client requested an authorization id (%s) that is different from the token's principal name (%s)", as, who.Principal.Name))
+		return nil, false, authenticationError(fmt.Sprintf("Authentication failed: Client requested an authorization id (%s) that is different from the token's principal name (%s)", as, who.Principal.Name))
 	}
 	s.who = who
 	return nil, true, nil

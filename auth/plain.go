@@ -51,19 +51,19 @@ func NewPlainServer(users PlainUsers) Server { return &plainServer{users: users}
 func (s *plainServer) Step(message []byte) ([]byte, bool, error) {
 	parts := bytes.SplitN(message, []byte{0}, 4)
 	if len(parts) != 3 {
-		return nil, false, refuse(fmt.Sprintf("Invalid SASL/PLAIN response: expected 3 tokens, got %d", len(parts)))
+		return nil, false, authenticationError(fmt.Sprintf("Invalid SASL/PLAIN response: expected 3 tokens, got %d", len(parts)))
 	}
 	as, user, password := string(parts[0]), string(parts[1]), string(parts[2])
 	switch {
 	case user == "":
-		return nil, false, refuse("Authentication failed: username not specified")
+		return nil, false, authenticationError("Authentication failed: username not specified")
 	case password == "":
-		return nil, false, refuse("Authentication failed: password not specified")
+		return nil, false, authenticationError("Authentication failed: password not specified")
 	case !s.users.check(user, password):
 		_, known := s.users[user]
-		return nil, false, fmt.Errorf("%w: %w", refuse("Authentication failed: Invalid username or password"), passwordFault(Plain, User(user), known))
+		return nil, false, fmt.Errorf("%w: %w", authenticationError("Authentication failed: Invalid username or password"), passwordFault(Plain, User(user), known))
 	case as != "" && as != user:
-		return nil, false, refuse(otherAuthorization)
+		return nil, false, authenticationError(otherAuthorization)
 	}
 	s.who.Principal = User(user)
 	return nil, true, nil

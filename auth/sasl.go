@@ -18,7 +18,7 @@ type Server interface {
 	// Step takes a message from the client and returns the response. If done is true,
 	// the client is authenticated. An error ends the exchange; the text of a Refusal
 	// is meant for the client.
-	Step(message []byte) (answer []byte, done bool, err error)
+	Step(message []byte) (response []byte, done bool, err error)
 	// Identity returns the client's identity, after Step has returned done.
 	Identity() Identity
 }
@@ -44,7 +44,7 @@ type Refusal struct{ Text string }
 
 func (r *Refusal) Error() string { return r.Text }
 
-func refuse(text string) error { return &Refusal{Text: text} }
+func authenticationError(text string) error { return &Refusal{Text: text} }
 
 // errConversation says that a conversation goes on behind its end.
 var errConversation = errors.New("the conversation has ended")

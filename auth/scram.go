@@ -109,11 +109,11 @@ func (s *scramServer) Step(message []byte) ([]byte, bool, error) {
 	s.step++
 	switch s.step {
 	case 1:
-		answer, err := s.offerSalt(string(message))
-		return answer, false, err
+		response, err := s.offerSalt(string(message))
+		return response, false, err
 	case 2:
-		answer, err := s.verify(string(message))
-		return answer, err == nil, err
+		response, err := s.verify(string(message))
+		return response, err == nil, err
 	}
 	return nil, false, errConversation
 }
@@ -143,7 +143,7 @@ func (s *scramServer) offerSalt(message string) ([]byte, error) {
 			return nil, errScram
 		}
 		if name != user {
-			return nil, refuse(otherAuthorization)
+			return nil, authenticationError(otherAuthorization)
 		}
 	}
 	for _, e := range fields[2:] {

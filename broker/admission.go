@@ -116,7 +116,7 @@ func (s *Server) Limit(limits ConnectionLimits) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.admission.limits = limits
-	s.room.Broadcast()
+	s.connEnded.Broadcast()
 }
 
 // awaitPace waits until the connection that was just accepted may go on.
@@ -149,7 +149,7 @@ func (s *Server) makeRoomLocked(listener string) {
 	if oldest != nil {
 		oldest.ousted = true
 		s.o.Metrics.ousted.Add(1)
-		oldest.cut()
+		oldest.abort()
 	}
 }
 

@@ -44,7 +44,7 @@ func TestWhoClosedAConnection(t *testing.T) {
 			e.client.expectClosed()
 			_ = e.client.Close()
 		}},
-		"the broker makes room": {end: func(e ends) { e.server.cut() }},
+		"the broker makes room": {end: func(e ends) { e.server.abort() }},
 		"the broker ends a hanging request before the client closes": {unread: true, end: func(e ends) {
 			longPoll(e)
 			e.b.s.CloseHanging()

@@ -73,9 +73,8 @@ type conn struct {
 	quota *limits
 	// cpu measures requests whose client has a quota of processor time.
 	cpu cpuClock
-	// refused is how long the connection is held up before it is closed, because its address opens
-	// too many connections.
-	refused time.Duration
+	// throttleDelay is how long the connection is held before it is closed, because its address opens too many connections.
+	throttleDelay time.Duration
 	// idle is set while the connection waits for a request, when Shutdown may end it.
 	idle atomic.Bool
 	// used is when the last request was answered, in nanoseconds. ousted is set once the connection
@@ -133,7 +132,7 @@ func newConn(s *Server, nc net.Conn, listener string, addr netip.Addr) *conn {
 		}
 	}
 	if l := s.o.Secured[listener]; l != nil {
-		if c.session, c.nc = l.Begin(nc, c.strangerVersions); c.nc != nc {
+		if c.session, c.nc = l.Begin(nc, c.unauthenticatedVersions); c.nc != nc {
 			raw = nil // what goes over the socket is not what is read and written here
 		}
 	}
@@ -165,14 +164,14 @@ func sendBuffer(configured int, nc net.Conn, peer netip.Addr) int {
 
 // Reasons to close a connection that are the client's doing.
 var (
-	errFrameSize   = errors.New("frame size out of range")
-	errIdle        = errors.New("idle for longer than connections.max.idle.ms")
-	errSlow        = errors.New("frame arrives too slowly")
-	errNotReading  = errors.New("client does not read its responses")
-	errUnserved    = errors.New("API key or version is not served")
-	errTooMany     = errors.New("address is above its connection_creation_rate")
-	errDraining    = errors.New("server is shutting down")
-	errWrongAnswer = errors.New("the handler's response cannot be sent")
+	errFrameSize          = errors.New("frame size out of range")
+	errIdle               = errors.New("idle for longer than connections.max.idle.ms")
+	errSlow               = errors.New("frame arrives too slowly")
+	errNotReading         = errors.New("client does not read its responses")
+	errUnserved           = errors.New("API key or version is not served")
+	errTooMany            = errors.New("address is above its connection_creation_rate")
+	errDraining           = errors.New("server is shutting down")
+	errUnsendableResponse = errors.New("the handler's response cannot be sent")
 )
 
 // serve answers requests until the connection ends.
@@ -223,7 +222,7 @@ func (c *conn) serve() {
 
 // discardInput reads until the client gives up, a deadline passes, or the server shuts down.
 func (c *conn) discardInput() {
-	defer context.AfterFunc(c.s.draining, c.cut)()
+	defer context.AfterFunc(c.s.draining, c.abort)()
 	_, _ = io.Copy(io.Discard, c.nc)
 }
 
@@ -238,7 +237,7 @@ func (c *conn) release() {
 		c.request.Release()
 		c.request = nil
 	}
-	c.settle()
+	c.releaseWorkMemory()
 }
 
 // clientIDOf reads the client id of a request's header, empty if there is none.
@@ -268,9 +267,9 @@ func (c *conn) loop() (err error) {
 			err = &panicError{value: v, stack: debug.Stack()}
 		}
 	}()
-	if c.refused > 0 {
+	if c.throttleDelay > 0 {
 		c.noteIncident(incident.Throttled, "", "the address exceeds its connection_creation_rate")
-		c.mute(c.refused)
+		c.mute(c.throttleDelay)
 		return errTooMany
 	}
 	if c.session != nil {

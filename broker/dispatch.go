@@ -83,7 +83,7 @@ func (c *conn) handle(frame []byte) error {
 		return err
 	}
 	resp, err := api.Handle(b, r)
-	return c.answer(resp, err, start, len(frame))
+	return c.respond(resp, err, start, len(frame))
 }
 
 // decode decodes a request, and releases the part of the budget that it does not need.
@@ -106,8 +106,8 @@ func (c *conn) decode(api *handler.API, r *handler.Request, body []byte) error {
 	return nil
 }
 
-// answer sends the response to the request in process and ends it, or leaves both to the pipeline.
-func (c *conn) answer(resp kmsg.Response, err error, start time.Time, frameBytes int) error {
+// respond sends the response to the current request and ends the request. For a deferred request, the pipeline does both.
+func (c *conn) respond(resp kmsg.Response, err error, start time.Time, frameBytes int) error {
 	r := c.request
 	if r.Deferred() {
 		return c.pipeline.add(start, frameBytes)
@@ -125,7 +125,7 @@ func (c *conn) answer(resp kmsg.Response, err error, start time.Time, frameBytes
 	c.served = c.served || h.Key != keyApiVersions
 	c.request = nil
 	r.Release()
-	c.settle()
+	c.releaseWorkMemory()
 	end := time.Now()
 	c.pipeline.noteUndeferred(h.Key, end.Sub(start))
 	c.reader.lastRequest = end
@@ -148,7 +148,7 @@ func (c *conn) handleMetered(api *handler.API, l *limits, body []byte, size int,
 	if err == nil {
 		throttle = l.charge(key, size+sizeBytes, resp, cpu)
 	}
-	if err := c.answer(resp, err, start, size); err != nil {
+	if err := c.respond(resp, err, start, size); err != nil {
 		return err
 	}
 	if throttle > 0 {

@@ -97,7 +97,7 @@ func startBrokerOn(t testing.TB, disk vfs.FS, opts func(*Options), settings ...c
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := Options{Handler: b.h, Log: log, pipelinePatience: time.Hour}
+	o := Options{Handler: b.h, Log: log, pipelineMaxWait: time.Hour}
 	if opts != nil {
 		opts(&o)
 	}

@@ -21,12 +21,11 @@ type memory struct {
 	// budget guards the queues and the overdrafts of the shares. A claim that fits while no request
 	// waits does not need it.
 	budget sync.Mutex
-	// clients is what requests of clients take from. nodes is for the other nodes of
-	// the cluster: what clients wait for must not wait for clients. parked is for
-	// requests that wait for other clients, as members of a group do for the last of
-	// them: it is never waited for. strangers is for those who have still to prove who
-	// they are, who must not hold up anybody else.
-	clients, nodes, parked, strangers share
+	// clients is the share for the requests of clients. nodes is the share for the other nodes of the cluster, because work
+	// that clients wait for must not wait for clients. parked is for requests that wait for other clients, as the members of
+	// a group wait for the last member. No request ever waits for this share. unauthenticated is for clients that have not
+	// authenticated yet, which must not delay any other client.
+	clients, nodes, parked, unauthenticated share
 	// writes and routine are reserves, which requests of an ordinary size use when clients has no room; see sharesFor.
 	writes, routine share
 	// sending is for the buffers through which records go to consumers. It is never waited for: without room, the buffers are small.
@@ -61,28 +60,29 @@ type claim struct {
 	overdraft bool
 }
 
-// strangerMemory is the least that strangers share: a few of the largest frames that
-// they may send.
-const strangerMemory = 4 << 20
+// unauthenticatedMemory is the least memory that unauthenticated clients share: a few of the largest frames that they may
+// send.
+const unauthenticatedMemory = 4 << 20
 
-// newMemory returns a budget with limit for clients, of which each reserve has an eighth. It adds a sixth of limit for nodes, a third
-// for what is parked, a quarter for sending, an eighth for deferred requests, and little for strangers. One request of a node may have
-// half as much as all clients: a follower names all partitions in one, and would ask for the same again.
+// newMemory returns a budget with limit for clients, of which each reserve has an eighth. It adds a sixth of limit for
+// nodes, a third for what is parked, a quarter for sending, an eighth for deferred requests, and a little for
+// unauthenticated clients. One request of a node may have half as much as all clients: a follower names all partitions in
+// one, and would ask for the same again.
 func newMemory(limit int64) *memory {
-	strangers := max(limit/64, strangerMemory)
+	unauthenticated := max(limit/64, unauthenticatedMemory)
 	keep, caches := min(keepBytes, limit/4), int64(stripes())
 	perCache := min(cacheBytes, keep/4/caches)
 	reserve := limit / 8
 	m := &memory{
 		bufferPool: newBufferPool(keep - caches*perCache), caches: make([]bufferCache, caches),
-		clients:   share{limit: limit - 2*reserve, most: limit, polls: &share{limit: limit / 2}},
-		writes:    share{limit: reserve, most: limit},
-		routine:   share{limit: reserve, most: limit, polls: &share{limit: reserve / 2}},
-		nodes:     share{limit: limit / 6, most: limit / 2},
-		parked:    share{limit: limit / 3, most: limit / 3},
-		strangers: share{limit: strangers, most: strangers},
-		sending:   share{limit: limit / 4},
-		deferred:  share{limit: limit / 8},
+		clients:         share{limit: limit - 2*reserve, most: limit, polls: &share{limit: limit / 2}},
+		writes:          share{limit: reserve, most: limit},
+		routine:         share{limit: reserve, most: limit, polls: &share{limit: reserve / 2}},
+		nodes:           share{limit: limit / 6, most: limit / 2},
+		parked:          share{limit: limit / 3, most: limit / 3},
+		unauthenticated: share{limit: unauthenticated, most: unauthenticated},
+		sending:         share{limit: limit / 4},
+		deferred:        share{limit: limit / 8},
 	}
 	for i := range m.caches {
 		m.caches[i].pool, m.caches[i].keep = &m.bufferPool, perCache
@@ -256,7 +256,7 @@ func (s *share) leave(turn chan struct{}) {
 func (m *memory) claimed() (used, limit int64, waiting int) {
 	m.budget.Lock()
 	defer m.budget.Unlock()
-	for _, s := range []*share{&m.clients, &m.writes, &m.routine, &m.sending, &m.nodes, &m.parked, &m.strangers, &m.deferred} {
+	for _, s := range []*share{&m.clients, &m.writes, &m.routine, &m.sending, &m.nodes, &m.parked, &m.unauthenticated, &m.deferred} {
 		used += s.used.Load()
 		limit += s.limit
 		waiting += len(s.waiting)

@@ -28,7 +28,7 @@ type Metrics struct {
 	bytesIn, bytesOut, sendfileBytes     stripedCounter
 	reads, writes, sendfiles             stripedCounter // system calls on sockets
 	deferred                             stripedCounter
-	accepted, refused, open, throttled   atomic.Int64
+	accepted, rejected, open, throttled  atomic.Int64
 	closedIdle, closedSlow, closedFaulty atomic.Int64
 	closedLarge, ousted, paused          atomic.Int64
 	closedRefresh, turnedAway, hanging   atomic.Int64
@@ -174,7 +174,7 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	counter(m.throttled.Load(), "throttled_total", "Responses after which a client was throttled because of a quota.")
 	counter(m.deferred.Load(), "pipelined_requests_total", "Produce and OffsetCommit requests that waited for replication while their connection read further requests.")
 	counter(m.paused.Load(), "connections_delayed_total", "Connections that had to wait because of max.connection.creation.rate.")
-	counter(m.refused.Load(), "connections_refused_total", "Connections closed at once because of a limit.")
+	counter(m.rejected.Load(), "connections_refused_total", "Connections closed at once because of a limit.")
 	const closedHelp = "Connections that the broker closed, by reason."
 	counter(m.closedIdle.Load(), "connections_closed_total", closedHelp, "reason", "idle")
 	counter(m.closedSlow.Load(), "connections_closed_total", closedHelp, "reason", "slow")

@@ -16,7 +16,7 @@ func TestTheBytesAtWhichAConnectionStopsReading(t *testing.T) {
 		"one of many":          {64, 0, 256 << 10},
 		"waiting for a bucket": {64, 1, 32 << 20},
 	} {
-		s := &Server{o: Options{pipelinePatience: time.Hour}}
+		s := &Server{o: Options{pipelineMaxWait: time.Hour}}
 		s.pipelines.Store(c.connections)
 		for bytes, want := range map[int]bool{c.limit - 1: false, c.limit: true} {
 			p := &pipeline{c: &conn{s: s}, queue: make([]deferredRequest, 10_000), bytes: bytes}

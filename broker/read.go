@@ -95,7 +95,7 @@ func (rd *reader) next() ([]byte, error) {
 
 // checkSize checks that a request may have this size.
 func (rd *reader) checkSize(size int) error {
-	if size < smallestFrame || size > rd.c.s.o.MaxRequestBytes || rd.c.stranger() && size > rd.c.session.Most() {
+	if size < smallestFrame || size > rd.c.s.o.MaxRequestBytes || rd.c.isUnauthenticated() && size > rd.c.session.Most() {
 		return rd.c.rejectSize(size)
 	}
 	if err := rd.fill(headBytes); err != nil {

@@ -145,11 +145,11 @@ func (c *conn) closeGently() {
 }
 
 // closeSending tells the client that no further response follows, and gives the client some time to close its side.
-func (c *conn) closeSending(patience time.Duration) (ok bool) {
+func (c *conn) closeSending(timeout time.Duration) (ok bool) {
 	if t, ok := c.nc.(*secure.Conn); ok {
 		_ = t.CloseWrite() // TLS has an end of its own
 	}
-	return closeWrite(c.socket()) == nil && c.nc.SetReadDeadline(time.Now().Add(patience)) == nil
+	return closeWrite(c.socket()) == nil && c.nc.SetReadDeadline(time.Now().Add(timeout)) == nil
 }
 
 // reset ends a connection that has no response to lose. franz-go takes an orderly end before the first response for
@@ -158,7 +158,7 @@ func (c *conn) reset() {
 	if tcp, ok := c.socket().(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0)
 	}
-	c.cut()
+	c.abort()
 }
 
 // closeWrite closes the sending side of a connection, or all of a connection that has no sides.

@@ -46,8 +46,8 @@ type sender struct {
 	frugal   bool
 	// guess is the size of the last response, for the next buffer.
 	guess int
-	// patience is how long the client may read nothing of a response.
-	patience time.Duration
+	// stallTimeout is how long the client may go without reading any bytes of a response.
+	stallTimeout time.Duration
 	// full is when the socket stopped accepting bytes. It is zero while the socket accepts them.
 	full time.Time
 
@@ -96,9 +96,9 @@ const largestGuess = 1 << 20
 // soon: others may wait for that.
 func (s *sender) begin(n int) {
 	s.out = s.c.buffers.get(n)
-	s.patience = s.c.s.o.MaxIdle
-	if s.holdsMemory() && (s.patience <= 0 || s.patience > s.c.s.o.FrameTime) {
-		s.patience = s.c.s.o.FrameTime
+	s.stallTimeout = s.c.s.o.MaxIdle
+	if s.holdsMemory() && (s.stallTimeout <= 0 || s.stallTimeout > s.c.s.o.FrameTime) {
+		s.stallTimeout = s.c.s.o.FrameTime
 	}
 }
 
@@ -124,15 +124,15 @@ func (s *sender) sendRecords(correlationID int32, resp handler.RecordsResponse) 
 		total += splices[i].Slice.Len
 	}
 	if total-4 > math.MaxInt32 {
-		return fmt.Errorf("%w: %d bytes", errWrongAnswer, total)
+		return fmt.Errorf("%w: %d bytes", errUnsendableResponse, total)
 	}
 	putSize(frame, total-4)
 	if len(splices) == 0 {
 		return s.write(frame, false)
 	}
 	// A consumer may work on records for long before it reads the next.
-	s.c.settle()
-	s.patience = s.c.s.o.MaxIdle
+	s.c.releaseWorkMemory()
+	s.stallTimeout = s.c.s.o.MaxIdle
 	return s.splice(frame, splices)
 }
 
@@ -376,10 +376,10 @@ func (s *sender) tryFile(sock uintptr) (int, error) {
 // arm sets the deadline for the socket to accept more, and returns false if it cannot. If the
 // answer holds memory, the deadline is the time to check whether others wait for that memory.
 func (s *sender) arm() bool {
-	if s.patience <= 0 {
+	if s.stallTimeout <= 0 {
 		return true
 	}
-	now, wait := time.Now(), s.patience
+	now, wait := time.Now(), s.stallTimeout
 	if s.full.IsZero() {
 		s.full = now
 	}
@@ -393,7 +393,7 @@ func (s *sender) arm() bool {
 
 // tolerated reports whether a client that has not read for a while may stay connected.
 func (s *sender) tolerated() bool {
-	return s.holdsMemory() && time.Since(s.full) < s.patience && !s.c.s.mem.awaited(&s.c.claim)
+	return s.holdsMemory() && time.Since(s.full) < s.stallTimeout && !s.c.s.mem.awaited(&s.c.claim)
 }
 
 // writeSome writes p. With TLS, it writes all the resulting TLS records at once.
@@ -413,16 +413,16 @@ func (s *sender) writeSome(p []byte) (int, error) {
 	if s.frugal {
 		return t.Write(p)
 	}
-	room := s.c.buffers.get(secure.Grown(len(p)))
-	defer s.c.buffers.put(room)
-	return t.WriteIn(p, room.b)
+	buf := s.c.buffers.get(secure.Grown(len(p)))
+	defer s.c.buffers.put(buf)
+	return t.WriteIn(p, buf.b)
 }
 
 // plainWrite is write for connections that are not sockets.
 func (s *sender) plainWrite(p []byte) error {
 	for len(p) > 0 {
-		if s.patience > 0 {
-			if err := s.c.nc.SetWriteDeadline(time.Now().Add(s.patience)); err != nil {
+		if s.stallTimeout > 0 {
+			if err := s.c.nc.SetWriteDeadline(time.Now().Add(s.stallTimeout)); err != nil {
 				return err
 			}
 		}

@@ -49,13 +49,13 @@ func (c *conn) authenticate(frame []byte) (done bool, err error) {
 	if done, err = c.session.Takes(frame, now); !done || err != nil {
 		return done, err
 	}
-	answer, err := c.session.Answer(frame, now)
+	response, err := c.session.Answer(frame, now)
 	if errors.Is(err, secure.ErrRefused) {
 		c.mute(c.session.Delay())
 	}
-	if answer != nil {
-		c.sender.begin(len(answer))
-		werr := c.sender.write(append(c.sender.out.b[:0], answer...), false)
+	if response != nil {
+		c.sender.begin(len(response))
+		werr := c.sender.write(append(c.sender.out.b[:0], response...), false)
 		c.sender.end()
 		if err == nil {
 			err = werr
@@ -86,8 +86,8 @@ func (c *conn) noteAbandonedLogin() {
 	}
 }
 
-// strangerVersions answers ApiVersions to a client that is not known yet.
-func (c *conn) strangerVersions(h protocol.Header, body []byte) (kmsg.Response, error) {
+// unauthenticatedVersions responds to ApiVersions for a client that has not authenticated yet.
+func (c *conn) unauthenticatedVersions(h protocol.Header, body []byte) (kmsg.Response, error) {
 	if c.origin == originUnknown {
 		c.announcedID = h.ClientID
 		c.learnOrigin(&h)
@@ -109,30 +109,30 @@ func (c *conn) strangerVersions(h protocol.Header, body []byte) (kmsg.Response, 
 // heldBack delays the end of a connection whose client sent too much before it was
 // known.
 func (c *conn) heldBack(err error) error {
-	if errors.Is(err, errFrameSize) && c.stranger() {
+	if errors.Is(err, errFrameSize) && c.isUnauthenticated() {
 		c.mute(c.session.Delay())
 	}
 	return err
 }
 
-// strangerIdle is how long a client may wait with saying who it is.
-const strangerIdle = 30 * time.Second
+// unauthenticatedIdle is how long a client may be idle before it has authenticated.
+const unauthenticatedIdle = 30 * time.Second
 
-// stranger says that the client has still to prove who it is.
-func (c *conn) stranger() bool { return c.session != nil && c.session.Most() > 0 }
+// isUnauthenticated reports whether the client has yet to authenticate.
+func (c *conn) isUnauthenticated() bool { return c.session != nil && c.session.Most() > 0 }
 
 // maxIdle is how long the connection may wait for the next request, 0 or less for
 // ever.
 func (c *conn) maxIdle() time.Duration {
 	idle := c.s.o.MaxIdle
-	if c.stranger() && (idle <= 0 || idle > strangerIdle) {
-		return strangerIdle
+	if c.isUnauthenticated() && (idle <= 0 || idle > unauthenticatedIdle) {
+		return unauthenticatedIdle
 	}
 	return idle
 }
 
-// cut ends the connection from another goroutine, whatever it does.
-func (c *conn) cut() {
+// abort closes the connection from another goroutine, whatever the connection is doing.
+func (c *conn) abort() {
 	c.closer.noteBroker()
 	_ = c.socket().Close()
 }

@@ -58,7 +58,7 @@ func (s *Server) drain() {
 	for l := range s.listeners {
 		_ = l.Close() // Serve sees the failed accept
 	}
-	s.room.Broadcast()
+	s.connEnded.Broadcast()
 }
 
 // awaitClients returns when only the connections of followers are left.
@@ -66,7 +66,7 @@ func (s *Server) awaitClients() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for s.hasClientsLocked() {
-		s.room.Wait()
+		s.connEnded.Wait()
 	}
 }
 
@@ -87,7 +87,7 @@ func (s *Server) drainFollowers() {
 		c.drain()
 	}
 	for len(s.conns) > 0 {
-		s.room.Wait()
+		s.connEnded.Wait()
 	}
 }
 
@@ -109,7 +109,7 @@ func (s *Server) Close() error {
 	s.stop()
 	s.mu.Lock()
 	for c := range s.conns {
-		c.cut()
+		c.abort()
 	}
 	s.mu.Unlock()
 	s.running.Wait()

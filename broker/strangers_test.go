@@ -111,8 +111,8 @@ func TestStrangersHaveLittleMemory(t *testing.T) {
 	mem := b.s.mem
 	mem.budget.Lock()
 	defer mem.budget.Unlock()
-	if mem.strangers.used.Load() == 0 || mem.clients.used.Load()+mem.nodes.used.Load() != 0 {
-		t.Errorf("strangers hold %d of their share, %d of the clients' and %d of the nodes'", mem.strangers.used.Load(), mem.clients.used.Load(), mem.nodes.used.Load())
+	if mem.unauthenticated.used.Load() == 0 || mem.clients.used.Load()+mem.nodes.used.Load() != 0 {
+		t.Errorf("strangers hold %d of their share, %d of the clients' and %d of the nodes'", mem.unauthenticated.used.Load(), mem.clients.used.Load(), mem.nodes.used.Load())
 	}
 }
 

@@ -56,8 +56,8 @@ func (s *Server) isRoutine(key int16) bool {
 
 // sharesOfFrame returns the shares that pay for a frame of total bytes that begins with head.
 func (c *conn) sharesOfFrame(head []byte, total int) shares {
-	if c.stranger() {
-		return shares{own: &c.s.mem.strangers} // whatever it calls itself
+	if c.isUnauthenticated() {
+		return shares{own: &c.s.mem.unauthenticated} // whatever it calls itself
 	}
 	if c.s.o.Handler.FromNode(&c.info, clientIDOf(head)) {
 		return shares{own: &c.s.mem.nodes}
@@ -145,8 +145,8 @@ func (c *conn) MayWait(delay time.Duration) bool {
 	return true
 }
 
-// settle gives back what the request took beyond its frame.
-func (c *conn) settle() {
+// releaseWorkMemory releases the memory that the request has claimed in addition to its frame.
+func (c *conn) releaseWorkMemory() {
 	c.endTurn()
 	c.s.mem.shrink(&c.polled, c.polled.n)
 	c.s.mem.shrink(&c.claim, c.claimed)

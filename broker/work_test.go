@@ -90,7 +90,7 @@ func TestRequestsOfAllSizesFinish(t *testing.T) {
 				requests.Go(func() {
 					random := rand.New(rand.NewPCG(uint64(seed), uint64(i)))
 					c := working(s, []kmsg.Key{kmsg.Produce, kmsg.OffsetCommit, kmsg.Metadata, kmsg.DescribeConfigs}[i%4])
-					defer c.settle()
+					defer c.releaseWorkMemory()
 					for range 4 {
 						time.Sleep(time.Duration(random.IntN(10)) * time.Millisecond) // in simulated time, so the seed chooses the order
 						err := c.Take(workUnit << random.IntN(6))

@@ -142,8 +142,8 @@ func (a *Authorizer) Foresee(c Client, q Question) Decision { return a.decide(c,
 // DeniesByName reports whether an ACL for exactly this principal denies the operation, regardless of
 // ACLs for the wildcard principal.
 func (a *Authorizer) DeniesByName(c Client, q Question) bool {
-	answer := a.acls().Decide(metadata.ACLQuestion{Principal: c.Principal, Host: c.Host, Operation: q.Operation, Type: q.Type, Name: q.Name, Personally: true})
-	return answer.Rule != nil && !answer.Allowed()
+	verdict := a.acls().Decide(metadata.ACLQuestion{Principal: c.Principal, Host: c.Host, Operation: q.Operation, Type: q.Type, Name: q.Name, Personally: true})
+	return verdict.Rule != nil && !verdict.Allowed()
 }
 
 // Decide runs an authorization check and counts the result.
@@ -171,11 +171,11 @@ func (a *Authorizer) decide(c Client, q Question) Decision {
 		allowed, _ := acls.AllowedSomewhere(asked)
 		return a.byDefault(allowed, acls.Decide(asked).Found)
 	}
-	answer := a.acls().Decide(asked)
-	if answer.Rule != nil {
-		return Decision{Allowed: answer.Allowed(), entry: answer.Rule}
+	verdict := a.acls().Decide(asked)
+	if verdict.Rule != nil {
+		return Decision{Allowed: verdict.Allowed(), entry: verdict.Rule}
 	}
-	return a.byDefault(false, answer.Found)
+	return a.byDefault(false, verdict.Found)
 }
 
 func (a *Authorizer) byDefault(allowed, found bool) Decision {

@@ -5,18 +5,18 @@ package access
 type Inquiry struct {
 	Authorizer *Authorizer
 	Client     Client
-	asked      map[Question]askedQuestion
+	asked      map[Question]cachedDecision
 }
 
-type askedQuestion struct {
+type cachedDecision struct {
 	decision Decision
 	count    int
 	direct   bool
 }
 
-// keptQuestions is the largest map that is kept for the next request. A map never shrinks, and
-// walking or clearing it costs as much as its largest size.
-const keptQuestions = 64
+// maxKeptDecisions is the size of the largest map that is kept for the next request. A map never shrinks, and iterating or
+// clearing it costs as much as at its largest size.
+const maxKeptDecisions = 64
 
 // Begin starts a request. The memory of the last one is used again, unless that request was large.
 func (i *Inquiry) Begin(a *Authorizer, c Client) {
@@ -25,7 +25,7 @@ func (i *Inquiry) Begin(a *Authorizer, c Client) {
 	}
 	i.Authorizer, i.Client = a, c
 	if i.asked == nil {
-		i.asked = map[Question]askedQuestion{}
+		i.asked = map[Question]cachedDecision{}
 	}
 }
 
@@ -50,7 +50,7 @@ func (i *Inquiry) End(api string) {
 	for q, asked := range i.asked {
 		i.Authorizer.Audit(i.Client, api, q, asked.decision, asked.count, asked.direct)
 	}
-	if len(i.asked) > keptQuestions {
+	if len(i.asked) > maxKeptDecisions {
 		i.asked = nil
 	}
 	clear(i.asked)

@@ -35,12 +35,12 @@ func (a *Authorizer) ForeseeSubject(c Client, operation metadata.ACLOperation, s
 	var allowedBy *metadata.ACL
 	found := false
 	for _, name := range [...]string{SchemasTopic, SubjectPrefix + subject} {
-		answer := acls.Decide(metadata.ACLQuestion{Principal: c.Principal, Groups: groups, Host: c.Host, Operation: operation, Type: metadata.ACLTopic, Name: name})
-		found = found || answer.Found
-		if answer.Allowed() {
-			allowedBy = answer.Rule
-		} else if answer.Rule != nil {
-			return Decision{entry: answer.Rule}
+		verdict := acls.Decide(metadata.ACLQuestion{Principal: c.Principal, Groups: groups, Host: c.Host, Operation: operation, Type: metadata.ACLTopic, Name: name})
+		found = found || verdict.Found
+		if verdict.Allowed() {
+			allowedBy = verdict.Rule
+		} else if verdict.Rule != nil {
+			return Decision{entry: verdict.Rule}
 		}
 	}
 	if allowedBy != nil {

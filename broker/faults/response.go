@@ -87,12 +87,12 @@ func asked(from reflect.Value, name string) reflect.Value {
 	return reflect.Value{}
 }
 
-func failEach(asked, answers reflect.Value, code int16, shallow bool) (told bool) {
+func failEach(asked, responses reflect.Value, code int16, shallow bool) (told bool) {
 	if !asked.IsValid() {
 		return false
 	}
 	for i := range asked.Len() {
-		part := reflect.New(answers.Type().Elem())
+		part := reflect.New(responses.Type().Elem())
 		if d, ok := part.Interface().(interface{ Default() }); ok {
 			d.Default()
 		}
@@ -106,7 +106,7 @@ func failEach(asked, answers reflect.Value, code int16, shallow bool) (told bool
 		default:
 			told = fail(one, part.Elem(), code, false) || told
 		}
-		answers.Set(reflect.Append(answers, part.Elem()))
+		responses.Set(reflect.Append(responses, part.Elem()))
 	}
 	return told
 }

@@ -11,14 +11,15 @@ import (
 
 // This file is the leader's side of replication through a bucket: rules B4 to B6 of docs/internals/invariants.md.
 
-// heedWish collects records for the request's whole wait if an upload can follow. The follower does not ask for that with MinBytes,
-// because an older leader would then delay the records that it has acknowledged with acks=1. COMPAT(0.4)
-func (f *Call) heedWish() {
+// applyRelayMode makes the request collect records for its whole wait if an upload to the bucket can follow. The follower
+// does not ask for that with MinBytes, because an older leader would then delay the records that it has acknowledged with
+// acks=1. COMPAT(0.4)
+func (f *Call) applyRelayMode() {
 	switch {
-	case f.wish == 0 || !f.resp.replica || f.engine.Relay == nil:
-		f.wish = 0
-	case f.wish != relay.Wanted || !f.engine.Relay.Usable():
-		f.wish = relay.Unavailable
+	case f.relayMode == 0 || !f.resp.replica || f.engine.Relay == nil:
+		f.relayMode = 0
+	case f.relayMode != relay.Wanted || !f.engine.Relay.Usable():
+		f.relayMode = relay.Unavailable
 	default:
 		f.minBytes = f.maxBytes / 2 // a full response would go directly
 	}
@@ -26,7 +27,7 @@ func (f *Call) heedWish() {
 
 // leavesRecords reports whether a follower that wants the bucket does not get all records with this response.
 func (f *Call) leavesRecords() bool {
-	return f.wish != 0 && (f.full || slices.ContainsFunc(f.resp.results, func(r result) bool { return r.Slice.More || r.Slice.There > int64(r.Slice.Len) }))
+	return f.relayMode != 0 && (f.full || slices.ContainsFunc(f.resp.results, func(r result) bool { return r.Slice.More || r.Slice.There > int64(r.Slice.Len) }))
 }
 
 // sendThroughBucket replaces the complete response with a ticket, unless the response has to go directly. It holds no lock.
@@ -39,7 +40,7 @@ func (f *Call) sendThroughBucket() {
 	}
 	var path relay.Path
 	switch {
-	case f.wish != relay.Wanted:
+	case f.relayMode != relay.Wanted:
 		path = relay.Failed
 	case urgent:
 		path = relay.Urgent

@@ -25,7 +25,7 @@ type Call struct {
 	turn               int64 // of a replica's fetch
 	maxBytes, minBytes int
 	maxWait            time.Duration
-	wish               relay.Wish
+	relayMode          relay.Wish
 
 	// ready are the watches of a session's partitions that have something, in the
 	// order in which they were looked at. entries and single are what a request
@@ -36,11 +36,11 @@ type Call struct {
 	named   map[Partition]*entry
 	timer   *time.Timer
 	// partitions is how many the request names.
-	partitions int
-	reports    reports
-	news       leaders.Wait
-	wakeups    replication.Wakeups
-	cold       replication.ColdWait
+	partitions   int
+	reports      reports
+	metadataWait leaders.Wait
+	wakeups      replication.Wakeups
+	cold         replication.ColdWait
 	// coldErrors has the partitions whose last load from the bucket has failed during this request.
 	coldErrors map[*entry]error
 
@@ -59,7 +59,7 @@ type Call struct {
 func (f *Call) Reset() {
 	f.resp.dropResults()
 	f.engine, f.from = nil, Origin{}
-	f.news.End()
+	f.metadataWait.End()
 	if f.partitions > wire.KeepElements || len(f.req.Topics) > wire.KeepElements || cap(f.ready) > wire.KeepElements || cap(f.resp.results) > wire.KeepElements {
 		*f = Call{timer: f.timer}
 		return

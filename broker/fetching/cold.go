@@ -38,8 +38,8 @@ func (a *ColdAsks) set(p *replication.Partition, ask replication.ColdAsk) {
 	a.byPartition[idOf(p)] = ask
 }
 
-// settle forgets the partitions that a response has records or an error for.
-func (a *ColdAsks) settle(results []result) {
+// forgetServed forgets the partitions for which a response has records or an error.
+func (a *ColdAsks) forgetServed(results []result) {
 	if a.empty() {
 		return
 	}

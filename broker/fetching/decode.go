@@ -67,7 +67,7 @@ func (f *Call) Decode(v int16, body []byte, take func(bytes int) error) (kmsg.Re
 	} else {
 		req.Rack = ""
 	}
-	f.wish = decodeFetchTags(&w, v, req)
+	f.relayMode = decodeFetchTags(&w, v, req)
 	if w.Failed() {
 		return nil, wire.ErrMalformed
 	}
@@ -123,7 +123,7 @@ func (r *reports) next(p *kmsg.FetchRequestTopicPartition) (state compaction.Sta
 
 // decodeFetchTags reads what stands in tags: who the replica is, and whether it wants the bucket. As protocol.Decode
 // it refuses a known tag that is malformed or of another version.
-func decodeFetchTags(w *protocol.WireReader, v int16, req *kmsg.FetchRequest) (wish relay.Wish) {
+func decodeFetchTags(w *protocol.WireReader, v int16, req *kmsg.FetchRequest) (relayMode relay.Wish) {
 	for n := w.TagCount(); n > 0 && !w.Failed(); n-- {
 		switch tag, body := w.Tag(); tag {
 		case 0: // the cluster's id
@@ -134,10 +134,10 @@ func decodeFetchTags(w *protocol.WireReader, v int16, req *kmsg.FetchRequest) (w
 			body.SkipTags()
 			w.Require(v >= 15 && body.Done())
 		case relay.FetchTag:
-			wish = relay.Wish(body.Int8())
+			relayMode = relay.Wish(body.Int8())
 		}
 	}
-	return wish
+	return relayMode
 }
 
 func decodeForgotten(take func(bytes int) error, w *protocol.WireReader, v int16, req *kmsg.FetchRequest) error {

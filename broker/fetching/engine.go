@@ -122,7 +122,7 @@ func (e *Engine) Serve(f *Call, from Origin) *Response {
 		f.resp.ErrorCode = kerr.FetchSessionTopicIDError.Code
 		return &f.resp
 	}
-	f.heedWish()
+	f.applyRelayMode()
 	s, err := e.sessions.open(f)
 	if err != nil {
 		f.resp.ErrorCode = protocol.Code(err)
@@ -134,9 +134,9 @@ func (e *Engine) Serve(f *Call, from Origin) *Response {
 		f.resp.dropResults()
 		f.resp.ErrorCode, f.resp.SessionID = protocol.Code(err), s.id
 	}
-	from.ColdAsks.settle(f.resp.results)
+	from.ColdAsks.forgetServed(f.resp.results)
 	f.resp.count(from.Meter)
-	if f.wish != 0 {
+	if f.relayMode != 0 {
 		f.sendThroughBucket()
 	}
 	return &f.resp

@@ -31,8 +31,8 @@ func TestFollowerGetsTheOffsetsForEachPosition(t *testing.T) {
 		r := result{ReadResult: replication.ReadResult{HighWatermark: 12, PreferredReplica: -1}, e: s.all[0]}
 		r.told()
 		s.update(c.next)
-		if r.news() != c.repeats {
-			t.Errorf("%s: the next response has the partition: %t", name, r.news())
+		if r.changed() != c.repeats {
+			t.Errorf("%s: the next response has the partition: %t", name, r.changed())
 		}
 	}
 }

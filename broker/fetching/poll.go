@@ -15,7 +15,7 @@ func (s *session) poll(f *Call) error {
 	if s.leftRecords {
 		f.minBytes = 1
 	}
-	if err := s.pollNews(f); err != nil {
+	if err := s.pollChanged(f); err != nil {
 		return err
 	}
 	f.resp.SessionID, s.leftRecords = s.id, f.leavesRecords()
@@ -92,9 +92,9 @@ func (s *session) watchAll(f *Call) {
 	}
 }
 
-// pollNews answers for the partitions that have something to tell. The caller
-// holds mu, which is let go while waiting.
-func (s *session) pollNews(f *Call) error {
+// pollChanged fills the response with the partitions that have changed. The caller holds mu, which is released during the
+// wait.
+func (s *session) pollChanged(f *Call) error {
 	mine := s.epoch
 	clock := false
 	for last := false; ; {

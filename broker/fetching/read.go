@@ -23,12 +23,12 @@ func (f *Call) begin() {
 	f.bytes, f.there, f.served, f.hurry, f.known, f.full = 0, 0, false, false, false, false
 }
 
-// read reads one partition into the response, and out of it again if onlyNews
-// is set and there is no news. It reports whether the response has it.
-func (f *Call) read(e *entry, onlyNews bool) bool {
+// read reads one partition into the response. With onlyChanged, it removes the partition again if nothing has changed. It
+// reports whether the response has the partition.
+func (f *Call) read(e *entry, onlyChanged bool) bool {
 	f.Looks++
 	e.told, e.stoodBack = false, false
-	room := f.maxBytes - f.bytes
+	bytesLeft := f.maxBytes - f.bytes
 	hurry := f.hurry
 	res := f.resp.add(e)
 	err := f.readPartition(e, res)
@@ -38,7 +38,7 @@ func (f *Call) read(e *entry, onlyNews bool) bool {
 		e.unwatch()
 		err = f.readPartition(e, res)
 	}
-	if f.news.ForEpoch(f.from.Ctx, e.part, f.replicaID, e.leaderEpoch, err) {
+	if f.metadataWait.ForEpoch(f.from.Ctx, e.part, f.replicaID, e.leaderEpoch, err) {
 		f.hurry = hurry
 		err = f.readPartition(e, res)
 	}
@@ -49,7 +49,7 @@ func (f *Call) read(e *entry, onlyNews bool) bool {
 	if f.req.IsolationLevel == 1 && res.Aborted == nil {
 		res.Aborted = []storage.AbortedTxn{} // none, but not null
 	}
-	exceedsLimits := res.Slice.Len > max(0, min(room, int(e.maxBytes)))
+	exceedsLimits := res.Slice.Len > max(0, min(bytesLeft, int(e.maxBytes)))
 	if exceedsLimits && !f.served && f.bytes > 0 {
 		f.dropHeldBatches()
 	}
@@ -64,8 +64,8 @@ func (f *Call) read(e *entry, onlyNews bool) bool {
 	}
 	f.bytes += res.Slice.Len
 	e.stoodBack = res.stoodBack()
-	f.full = f.full || f.served && f.bytes >= f.maxBytes || res.noRoom() && room < int(e.maxBytes)
-	if onlyNews && !res.news() {
+	f.full = f.full || f.served && f.bytes >= f.maxBytes || res.didNotFit() && bytesLeft < int(e.maxBytes)
+	if onlyChanged && !res.changed() {
 		f.resp.dropLast()
 		return false
 	}

@@ -48,8 +48,8 @@ type result struct {
 	leader, leaderEpoch int32
 }
 
-// news reports whether a session has to tell this.
-func (r *result) news() bool {
+// changed reports whether an incremental fetch response must include this result.
+func (r *result) changed() bool {
 	return r.code != 0 || r.Slice.Len > 0 || r.Diverging != nil || r.PreferredReplica >= 0 || r.StartOver != compaction.None ||
 		r.HighWatermark != r.e.toldHighWatermark || r.LogStartOffset != r.e.toldLogStart || r.Compaction.Removal != r.e.toldRemoval
 }
@@ -59,14 +59,14 @@ func (r *result) tellsCompaction() bool {
 	return r.Compaction != compaction.State{} || r.StartOver != compaction.None
 }
 
-// noRoom reports whether there are records that did not fit.
-func (r *result) noRoom() bool {
+// didNotFit reports whether the partition has records that did not fit into the response.
+func (r *result) didNotFit() bool {
 	return r.Slice.Len == 0 && (r.Slice.There > 0 || r.Slice.More)
 }
 
 // stoodBack reports whether there is something for the reader that the result has
 // not. No append will tell of it: it is to be looked at again.
-func (r *result) stoodBack() bool { return r.noRoom() || r.Throttled || r.Late || r.pending }
+func (r *result) stoodBack() bool { return r.didNotFit() || r.Throttled || r.Late || r.pending }
 
 // told notes what the client knows once it has the answer.
 func (r *result) told() {

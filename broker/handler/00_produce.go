@@ -45,7 +45,7 @@ func produce(b *Broker, r *Request) (kmsg.Response, error) {
 	c.makePlan()
 	c.awaitSwitch(b, r)
 	if err := c.enterTransaction(b, r); err != nil {
-		c.refuseAll(err)
+		c.rejectAll(err)
 		return c.finish()
 	}
 	now := b.Now()
@@ -58,7 +58,7 @@ func produce(b *Broker, r *Request) (kmsg.Response, error) {
 	if c.awaitReplicas(b, r) {
 		return &c.resp, nil
 	}
-	c.handOn(b, r)
+	c.forwardToNewLeaders(b, r)
 	c.conclude(b, r, now)
 	return c.finish()
 }
@@ -77,13 +77,13 @@ func (c *produceCall) conclude(b *Broker, r *Request, now time.Time) {
 type produceStep uint8
 
 const (
-	stepAppend  produceStep = iota
-	stepWrite               // checked, with or without success
-	stepAwait               // appended; the answer waits for the high watermark
-	stepHandOn              // the leadership has just moved, and the new leader appends
-	stepForward             // the partition is a mirror, and its source appends
-	stepRefuse              // not appended
-	stepAnswer              // the outcome is known, and needs no explanation
+	stepAppend          produceStep = iota
+	stepWrite                       // checked, with or without success
+	stepAwait                       // appended; the answer waits for the high watermark
+	stepForwardToLeader             // the leadership has just moved, and the new leader appends
+	stepForward                     // the partition is a mirror, and its source appends
+	stepReject                      // not appended
+	stepRespond                     // the outcome is known, and needs no explanation
 )
 
 // partitionPlan is one partition of a request on its way through the stages.
@@ -120,7 +120,7 @@ type partitionPlan struct {
 
 // makePlan prepares the response, and plans to append to every partition.
 func (c *produceCall) makePlan() {
-	resp := c.answer()
+	resp := c.prepareResponse()
 	c.plan = c.plan[:0]
 	for i := range c.req.Topics {
 		t := &c.req.Topics[i]
@@ -177,9 +177,9 @@ func producedPartition(b *Broker, version int16, t *kmsg.ProduceRequestTopic, pa
 	return b.Partitions.Partition(t.Topic, partition)
 }
 
-// refuseRecords returns the error for invalid acks. Kafka first checks that the records are one
-// batch, so that error wins.
-func refuseRecords(records []byte, acks int16) error {
+// checkAcks returns the error for invalid acks. Kafka first checks that the records are one batch, so that error takes
+// precedence.
+func checkAcks(records []byte, acks int16) error {
 	if !validAcks(acks) {
 		if !isOneBatch(records) {
 			return kerr.InvalidRecord
@@ -208,15 +208,15 @@ type produceCall struct {
 	job background.Job
 	// bucketDelay is Request.BucketDelay.
 	bucketDelay time.Duration
-	// handedOn says that the request comes from the previous leader.
-	handedOn bool
+	// fromPreviousLeader says that the partition's previous leader has forwarded the request.
+	fromPreviousLeader bool
 	// fromKafkaGo is the result of isFromKafkaGo.
-	fromKafkaGo bool
-	news        leaders.Wait
+	fromKafkaGo  bool
+	metadataWait leaders.Wait
 }
 
 func (c *produceCall) reset() {
-	c.news.End()
+	c.metadataWait.End()
 	if cap(c.req.Topics) > wire.KeepElements {
 		*c = produceCall{}
 		return
@@ -243,17 +243,17 @@ func (c *produceCall) reset() {
 // removes denied topics from the request before any partition can join a transaction.
 func gateProduce(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 	c := &r.produce
-	c.handedOn = c.handedOn && r.sees(toActForCluster, metadata.ACLClusterName) // or else any producer could escape its quota
-	if c.handedOn {
-		return next(b, r) // the broker that hands it on has checked the rights
+	c.fromPreviousLeader = c.fromPreviousLeader && r.sees(toActForCluster, metadata.ACLClusterName) // or else any producer could escape its quota
+	if c.fromPreviousLeader {
+		return next(b, r) // the broker that forwards the request has checked the permissions
 	}
 	if c.transactional() && (c.req.TransactionID == nil || !r.Allows(toWriteTransaction, *c.req.TransactionID)) {
-		c.answer()
-		c.refuseAll(kerr.TransactionalIDAuthorizationFailed)
+		c.prepareResponse()
+		c.rejectAll(kerr.TransactionalIDAuthorizationFailed)
 		return c.finish()
 	}
 	img := b.Cluster.Image()
-	refused := refusal.Take(&c.req, &c.req.Topics, func(t *kmsg.ProduceRequestTopic) *kerr.Error {
+	unauthorized := refusal.Take(&c.req, &c.req.Topics, func(t *kmsg.ProduceRequestTopic) *kerr.Error {
 		rejection := r.lacksProduce(img, c.req.Version >= 13, t.Topic, t.TopicID)
 		if rejection != nil {
 			r.leavePipeline()
@@ -263,10 +263,10 @@ func gateProduce(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 	})
 	resp, err := next(b, r)
 	switch {
-	case refused == nil || err != nil:
+	case unauthorized == nil || err != nil:
 		return resp, err
 	case c.req.Acks == 0:
 		return nil, errProduceFailed // the one way to tell a client that wants no answer
 	}
-	return refusal.Merge(resp, refused), nil
+	return refusal.Merge(resp, unauthorized), nil
 }

@@ -58,7 +58,7 @@ func metadataRequest(b *Broker, r *Request) (kmsg.Response, error) {
 		missed = b.autoCreate(r, names)
 	}
 
-	m := metadataAnswer{view: b.view(r), r: r, req: req, resp: resp}
+	m := metadataBuilder{view: b.view(r), r: r, req: req, resp: resp}
 	m.brokers(b)
 	switch {
 	case all:
@@ -209,16 +209,16 @@ func (b *Broker) newTopic(name string) metadata.NewTopic {
 	return t
 }
 
-// metadataAnswer fills in one response.
-type metadataAnswer struct {
+// metadataBuilder builds one Metadata response.
+type metadataBuilder struct {
 	view
 	r    *Request
-	err  error // there is no memory for the answer
+	err  error // there is no memory for the response
 	req  *kmsg.MetadataRequest
 	resp *kmsg.MetadataResponse
 }
 
-func (m *metadataAnswer) brokers(b *Broker) {
+func (m *metadataBuilder) brokers(b *Broker) {
 	for br, e := range m.alive {
 		o := kmsg.NewMetadataResponseBroker()
 		o.NodeID, o.Host, o.Port = br.ID, e.Host, e.Port
@@ -239,7 +239,7 @@ func (b *Broker) clusterID(img *metadata.Image) string {
 }
 
 // byID answers the ids that no topic has first, as Kafka does.
-func (m *metadataAnswer) byID(ids []metadata.ID) {
+func (m *metadataBuilder) byID(ids []metadata.ID) {
 	var found []*metadata.Topic
 	for _, id := range ids {
 		if t := m.img.TopicByID(id); t != nil {
@@ -254,7 +254,7 @@ func (m *metadataAnswer) byID(ids []metadata.ID) {
 }
 
 // byName answers the topics that exist first, as Kafka does.
-func (m *metadataAnswer) byName(names []string, missed map[string]int16) {
+func (m *metadataBuilder) byName(names []string, missed map[string]int16) {
 	var found []*metadata.Topic
 	for _, name := range names {
 		if t := m.img.Topic(name); t != nil && missed[name] == 0 {
@@ -283,7 +283,7 @@ func (m *metadataAnswer) byName(names []string, missed map[string]int16) {
 }
 
 // topics takes the memory for all topics at once, so that a large response holds none while it waits.
-func (m *metadataAnswer) topics(all []*metadata.Topic) {
+func (m *metadataBuilder) topics(all []*metadata.Topic) {
 	items := len(all)
 	for _, t := range all {
 		items += len(t.Partitions)
@@ -297,7 +297,7 @@ func (m *metadataAnswer) topics(all []*metadata.Topic) {
 	}
 }
 
-func (m *metadataAnswer) topic(t *metadata.Topic) {
+func (m *metadataBuilder) topic(t *metadata.Topic) {
 	o := kmsg.NewMetadataResponseTopic()
 	o.Topic, o.TopicID, o.IsInternal = &t.Name, t.ID, t.Internal
 	o.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
@@ -322,7 +322,7 @@ func gateMetadata(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 	img := b.Cluster.Image()
 	all := req.Topics == nil || req.Version == 0 && len(req.Topics) == 0
 	creates := (req.Version < 4 || req.AllowAutoTopicCreation) && b.Config.Bool("auto.create.topics.enable")
-	kept, refused := split(req.Topics, func(t *kmsg.MetadataRequestTopic) bool {
+	kept, unauthorized := split(req.Topics, func(t *kmsg.MetadataRequestTopic) bool {
 		// An id counts whatever name stands beside it. The handler refuses ids before version 12.
 		if t.Topic == nil || t.TopicID != (metadata.ID{}) {
 			name, known := topicName(img, true, "", t.TopicID)
@@ -337,17 +337,17 @@ func gateMetadata(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 		req.Topics = []kmsg.MetadataRequestTopic{} // none are left, which is not all
 	}
 	if !all && len(kept) == 0 && req.Version == 0 {
-		// Version 0 has no other way to ask for nothing: the answer is filtered.
+		// Version 0 has no other way to ask for nothing: the response is filtered.
 		all = true
 	}
-	answer, err := next(b, r)
+	response, err := next(b, r)
 	if err != nil {
 		return nil, err
 	}
-	resp := answer.(*kmsg.MetadataResponse)
+	resp := response.(*kmsg.MetadataResponse)
 	if all {
 		resp.Topics = slices.DeleteFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool {
-			return len(refused) > 0 || t.Topic != nil && !r.sees(toDescribeTopic, *t.Topic)
+			return len(unauthorized) > 0 || t.Topic != nil && !r.sees(toDescribeTopic, *t.Topic)
 		})
 	}
 	for i := range resp.Topics {
@@ -358,7 +358,7 @@ func gateMetadata(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 	if resp.AuthorizedOperations != notAsked {
 		resp.AuthorizedOperations = r.clusterOperations()
 	}
-	for _, t := range refused {
+	for _, t := range unauthorized {
 		rt := kmsg.NewMetadataResponseTopic()
 		rt.ErrorCode, rt.TopicID = kerr.TopicAuthorizationFailed.Code, t.TopicID
 		if t.TopicID == (metadata.ID{}) {

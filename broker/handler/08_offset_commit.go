@@ -83,14 +83,14 @@ type offsetCommitCall struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	started runtime.Started[*group.Shard]
-	// refused is why the shard was not asked.
-	refused error
+	// rejection is the reason why the request did not reach the shard.
+	rejection error
 }
 
 func (c *offsetCommitCall) start(b *Broker, r *Request, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse) {
 	img := b.Cluster.Image()
-	*c = offsetCommitCall{req: req, resp: resp, refused: b.groupUnavailable(img, req.Group)}
-	if c.ctx, c.cancel = b.commitTimeout(r.Ctx); c.refused != nil {
+	*c = offsetCommitCall{req: req, resp: resp, rejection: b.groupUnavailable(img, req.Group)}
+	if c.ctx, c.cancel = b.commitTimeout(r.Ctx); c.rejection != nil {
 		return
 	}
 	var conn *group.Connection
@@ -114,10 +114,10 @@ func (c *offsetCommitCall) respondDeferred(*Broker, *Request) kmsg.Response { re
 // complete adds the shard's reply to the response, and ends the call.
 func (c *offsetCommitCall) complete() kmsg.Response {
 	var done *kmsg.OffsetCommitResponse
-	resp, err := c.resp, c.refused
+	resp, err := c.resp, c.rejection
 	if err == nil {
 		reply, failure := c.started.Result()
-		done, err = groupAnswer[*kmsg.OffsetCommitResponse](c.ctx, reply, failure)
+		done, err = groupResponse[*kmsg.OffsetCommitResponse](c.ctx, reply, failure)
 	}
 	resp.Topics = mergeCommitted(resp.Topics, committedTopics(c.req, done, err), c.req.Version)
 	c.cancel()
@@ -143,9 +143,8 @@ func committedTopics(req *kmsg.OffsetCommitRequest, done *kmsg.OffsetCommitRespo
 	return topics
 }
 
-// mergeCommitted joins the refused partitions of a topic with the others, one
-// entry a topic.
-func mergeCommitted(refused, done []kmsg.OffsetCommitResponseTopic, version int16) []kmsg.OffsetCommitResponseTopic {
+// mergeCommitted merges the rejected partitions of each topic with its other partitions, into one entry for the topic.
+func mergeCommitted(rejected, done []kmsg.OffsetCommitResponseTopic, version int16) []kmsg.OffsetCommitResponseTopic {
 	type key struct {
 		name string
 		id   metadata.ID
@@ -156,11 +155,11 @@ func mergeCommitted(refused, done []kmsg.OffsetCommitResponseTopic, version int1
 		}
 		return key{name: t.Topic}
 	}
-	at := make(map[key]int, len(refused))
-	for i := len(refused) - 1; i >= 0; i-- { // the first of a topic that is named twice
-		at[keyOf(&refused[i])] = i
+	at := make(map[key]int, len(rejected))
+	for i := len(rejected) - 1; i >= 0; i-- { // the first of a topic that is named twice
+		at[keyOf(&rejected[i])] = i
 	}
-	out := refused
+	out := rejected
 	for i := range done {
 		if j, ok := at[keyOf(&done[i])]; ok {
 			out[j].Partitions = append(out[j].Partitions, done[i].Partitions...)

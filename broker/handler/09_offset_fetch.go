@@ -22,11 +22,11 @@ func offsetFetch(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.OffsetFetchRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
 	if req.Version >= 8 {
-		room := b.room(r)
+		budget := b.responseBudget(r)
 		for i := range req.Groups {
-			if room.full(&kmsg.OffsetFetchResponse{Version: req.Version, Groups: last(resp.Groups)}) {
+			if budget.full(&kmsg.OffsetFetchResponse{Version: req.Version, Groups: last(resp.Groups)}) {
 				g := kmsg.NewOffsetFetchResponseGroup()
-				g.Group, g.ErrorCode = req.Groups[i].Group, errNoRoom.Code
+				g.Group, g.ErrorCode = req.Groups[i].Group, errResponseFull.Code
 				resp.Groups = append(resp.Groups, g)
 				continue
 			}
@@ -144,13 +144,13 @@ func gateOffsetFetch(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 		return gateOffsetFetchOfOne(b, r, req, next)
 	}
 	img := b.Cluster.Image()
-	groups, refusedGroups := split(req.Groups, func(g *kmsg.OffsetFetchRequestGroup) bool { return r.Allows(toDescribeGroup, g.Group) })
-	refused := make([][]kmsg.OffsetFetchRequestGroupTopic, len(groups))
+	groups, unauthorizedGroups := split(req.Groups, func(g *kmsg.OffsetFetchRequestGroup) bool { return r.Allows(toDescribeGroup, g.Group) })
+	unauthorized := make([][]kmsg.OffsetFetchRequestGroupTopic, len(groups))
 	asked := slices.Clone(groups)
 	for i := range asked {
 		if g := &asked[i]; g.Topics != nil {
 			var kept []kmsg.OffsetFetchRequestGroupTopic
-			kept, refused[i] = split(g.Topics, func(t *kmsg.OffsetFetchRequestGroupTopic) bool {
+			kept, unauthorized[i] = split(g.Topics, func(t *kmsg.OffsetFetchRequestGroupTopic) bool {
 				name, known := topicName(img, req.Version >= 10, t.Topic, t.TopicID)
 				return !known || r.Allows(toDescribeTopic, name)
 			})
@@ -158,11 +158,11 @@ func gateOffsetFetch(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 		}
 	}
 	req.Groups = asked
-	answer, err := next(b, r)
+	response, err := next(b, r)
 	if err != nil {
 		return nil, err
 	}
-	resp := answer.(*kmsg.OffsetFetchResponse)
+	resp := response.(*kmsg.OffsetFetchResponse)
 	for i := range resp.Groups {
 		g := &resp.Groups[i]
 		if groups[i].Topics == nil {
@@ -172,10 +172,10 @@ func gateOffsetFetch(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 			})
 		}
 		if g.ErrorCode == 0 {
-			g.Topics = append(g.Topics, failedTopics(refused[i], kerr.TopicAuthorizationFailed.Code)...)
+			g.Topics = append(g.Topics, failedTopics(unauthorized[i], kerr.TopicAuthorizationFailed.Code)...)
 		}
 	}
-	for _, g := range refusedGroups {
+	for _, g := range unauthorizedGroups {
 		rg := kmsg.NewOffsetFetchResponseGroup()
 		rg.Group, rg.ErrorCode = g.Group, kerr.GroupAuthorizationFailed.Code
 		resp.Groups = append(resp.Groups, rg)
@@ -186,19 +186,19 @@ func gateOffsetFetch(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 // gateOffsetFetchOfOne is gateOffsetFetch for the versions that ask for one group.
 func gateOffsetFetchOfOne(b *Broker, r *Request, req *kmsg.OffsetFetchRequest, next Func) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
-	refused, code := req.Topics, kerr.GroupAuthorizationFailed.Code
+	unauthorized, code := req.Topics, kerr.GroupAuthorizationFailed.Code
 	if r.Allows(toDescribeGroup, req.Group) {
 		all := req.Topics == nil
 		var kept []kmsg.OffsetFetchRequestTopic
-		kept, refused = split(req.Topics, func(t *kmsg.OffsetFetchRequestTopic) bool { return r.Allows(toDescribeTopic, t.Topic) })
+		kept, unauthorized = split(req.Topics, func(t *kmsg.OffsetFetchRequestTopic) bool { return r.Allows(toDescribeTopic, t.Topic) })
 		if !all {
 			req.Topics = append([]kmsg.OffsetFetchRequestTopic{}, kept...)
 		}
-		answer, err := next(b, r)
+		response, err := next(b, r)
 		if err != nil {
 			return nil, err
 		}
-		resp, code = answer.(*kmsg.OffsetFetchResponse), kerr.TopicAuthorizationFailed.Code
+		resp, code = response.(*kmsg.OffsetFetchResponse), kerr.TopicAuthorizationFailed.Code
 		if all {
 			resp.Topics = slices.DeleteFunc(resp.Topics, func(t kmsg.OffsetFetchResponseTopic) bool { return !r.sees(toDescribeTopic, t.Topic) })
 		}
@@ -206,7 +206,7 @@ func gateOffsetFetchOfOne(b *Broker, r *Request, req *kmsg.OffsetFetchRequest, n
 		resp.ErrorCode = code
 		return resp, nil
 	}
-	for _, t := range refused {
+	for _, t := range unauthorized {
 		rt := kmsg.NewOffsetFetchResponseTopic()
 		rt.Topic = t.Topic
 		for _, p := range t.Partitions {

@@ -19,11 +19,11 @@ import (
 func describeGroups(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.DescribeGroupsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
-	room := b.room(r)
+	budget := b.responseBudget(r)
 	for _, id := range req.Groups {
-		if room.full(&kmsg.DescribeGroupsResponse{Version: req.Version, Groups: last(resp.Groups)}) {
+		if budget.full(&kmsg.DescribeGroupsResponse{Version: req.Version, Groups: last(resp.Groups)}) {
 			g := kmsg.NewDescribeGroupsResponseGroup()
-			g.Group, g.ErrorCode = id, errNoRoom.Code
+			g.Group, g.ErrorCode = id, errResponseFull.Code
 			resp.Groups = append(resp.Groups, g)
 			continue
 		}
@@ -51,13 +51,13 @@ const groupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 
 func gateDescribeGroups(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.DescribeGroupsRequest)
-	answer, err := serveAllowed(b, r, next, &req.Groups, func(g *string) *kerr.Error {
+	response, err := serveAllowed(b, r, next, &req.Groups, func(g *string) *kerr.Error {
 		return r.lacks(toDescribeGroup, *g)
 	})
 	if err != nil {
 		return nil, err
 	}
-	resp := answer.(*kmsg.DescribeGroupsResponse)
+	resp := response.(*kmsg.DescribeGroupsResponse)
 	for i := range resp.Groups {
 		if g := &resp.Groups[i]; g.AuthorizedOperations != notAsked {
 			g.AuthorizedOperations = r.operations(metadata.ACLGroup, g.Group, groupOperations)

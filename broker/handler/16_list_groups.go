@@ -49,11 +49,11 @@ func listGroups(b *Broker, r *Request) (kmsg.Response, error) {
 }
 
 func gateListGroups(b *Broker, r *Request, next Func) (kmsg.Response, error) {
-	answer, err := next(b, r)
+	response, err := next(b, r)
 	if err != nil || r.sees(toDescribeCluster, metadata.ACLClusterName) {
-		return answer, err
+		return response, err
 	}
-	resp := answer.(*kmsg.ListGroupsResponse)
+	resp := response.(*kmsg.ListGroupsResponse)
 	resp.Groups = slices.DeleteFunc(resp.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return !r.sees(toDescribeGroup, g.Group) })
 	return resp, nil
 }

@@ -28,9 +28,9 @@ func createTopics(b *Broker, r *Request) (kmsg.Response, error) {
 		t := requestedTopic(&req.Topics[i])
 		n := b.newPartitions(&t)
 		if !r.mutate(n, 6) {
-			refused := newCreateTopicsResult(req.Version, t.Name)
-			refused.ErrorCode, refused.ErrorMessage = failure(kerr.ThrottlingQuotaExceeded, throttledText)
-			resp.Topics = append(resp.Topics, refused)
+			rejected := newCreateTopicsResult(req.Version, t.Name)
+			rejected.ErrorCode, rejected.ErrorMessage = failure(kerr.ThrottlingQuotaExceeded, throttledText)
+			resp.Topics = append(resp.Topics, rejected)
 			continue
 		}
 		counted[t.Name] += n
@@ -115,13 +115,13 @@ func (b *Broker) createdConfigs(set map[string]string) []kmsg.CreateTopicsRespon
 
 func gateCreateTopics(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.CreateTopicsRequest)
-	kept, refused := split(req.Topics, func(t *kmsg.CreateTopicsRequestTopic) bool { return r.mayCreate(t.Topic) })
+	kept, unauthorized := split(req.Topics, func(t *kmsg.CreateTopicsRequestTopic) bool { return r.mayCreate(t.Topic) })
 	req.Topics = kept
-	answer, err := next(b, r)
+	response, err := next(b, r)
 	if err != nil {
 		return nil, err
 	}
-	resp := answer.(*kmsg.CreateTopicsResponse)
+	resp := response.(*kmsg.CreateTopicsResponse)
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		if t.ErrorCode == 0 && req.Version >= 5 && !r.sees(toDescribeTopicConfigs, t.Topic) {
@@ -129,12 +129,12 @@ func gateCreateTopics(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 			t.NumPartitions, t.ReplicationFactor = -1, -1
 		}
 	}
-	answered := map[string]bool{}
-	for _, t := range refused {
-		if answered[t.Topic] {
+	inResponse := map[string]bool{}
+	for _, t := range unauthorized {
+		if inResponse[t.Topic] {
 			continue
 		}
-		answered[t.Topic] = true
+		inResponse[t.Topic] = true
 		rt := newCreateTopicsResult(req.Version, t.Topic)
 		text := "Authorization failed."
 		rt.ErrorCode, rt.ErrorMessage = kerr.TopicAuthorizationFailed.Code, &text

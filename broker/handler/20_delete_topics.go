@@ -183,17 +183,17 @@ func gateDeleteTopics(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 		return next(b, r)
 	}
 	img := b.Cluster.Image()
-	refused := topicDeletion{img: img, resp: kmsg.NewPtrDeleteTopicsResponse()}
-	may := func(name *string, id metadata.ID) bool { return refused.permits(r, name, id) }
+	unauthorized := topicDeletion{img: img, resp: kmsg.NewPtrDeleteTopicsResponse()}
+	may := func(name *string, id metadata.ID) bool { return unauthorized.permits(r, name, id) }
 	req.Topics, _ = split(req.Topics, func(t *kmsg.DeleteTopicsRequestTopic) bool {
 		return (t.Topic != nil) == (t.TopicID != metadata.ID{}) || may(t.Topic, t.TopicID)
 	})
 	req.TopicNames, _ = split(req.TopicNames, func(name *string) bool { return may(name, metadata.ID{}) })
-	answer, err := next(b, r)
+	response, err := next(b, r)
 	if err != nil {
 		return nil, err
 	}
-	return refusal.Merge(answer, refused.resp), nil
+	return refusal.Merge(response, unauthorized.resp), nil
 }
 
 // permits reports whether the client may delete a topic, and answers for it if not. A topic that

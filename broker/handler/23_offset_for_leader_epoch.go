@@ -23,8 +23,8 @@ import (
 func offsetForLeaderEpoch(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.OffsetForLeaderEpochRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
-	var news leaders.Wait
-	defer news.End()
+	var metadataWait leaders.Wait
+	defer metadataWait.End()
 	var pending []func() error
 	for _, t := range req.Topics {
 		rt := kmsg.NewOffsetForLeaderEpochResponseTopic()
@@ -34,7 +34,7 @@ func offsetForLeaderEpoch(b *Broker, r *Request) (kmsg.Response, error) {
 			rp := &rt.Partitions[i]
 			*rp = kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			look := func() error {
-				end, err := b.epochEnd(r, &news, req.ReplicaID, t.Topic, q)
+				end, err := b.epochEnd(r, &metadataWait, req.ReplicaID, t.Topic, q)
 				rp.Partition, rp.ErrorCode, rp.LeaderEpoch, rp.EndOffset = q.Partition, protocol.Code(err), end.Epoch, end.EndOffset
 				return err
 			}
@@ -52,13 +52,13 @@ func offsetForLeaderEpoch(b *Broker, r *Request) (kmsg.Response, error) {
 // request, so that request waits for the bucket no longer than a fetch would.
 const epochLookupWait = 500 * time.Millisecond
 
-func (b *Broker) epochEnd(r *Request, news *leaders.Wait, replica int32, topic string, q kmsg.OffsetForLeaderEpochRequestTopicPartition) (replication.EpochEnd, error) {
+func (b *Broker) epochEnd(r *Request, metadataWait *leaders.Wait, replica int32, topic string, q kmsg.OffsetForLeaderEpochRequestTopicPartition) (replication.EpochEnd, error) {
 	p, err := b.Partitions.Partition(topic, q.Partition)
 	if err != nil {
 		return replication.EpochEnd{Epoch: -1, EndOffset: -1}, err
 	}
 	end, err := p.EpochEnd(q.CurrentLeaderEpoch, q.LeaderEpoch)
-	if news.ForEpoch(r.Ctx, p, replica, q.CurrentLeaderEpoch, err) {
+	if metadataWait.ForEpoch(r.Ctx, p, replica, q.CurrentLeaderEpoch, err) {
 		return p.EpochEnd(q.CurrentLeaderEpoch, q.LeaderEpoch)
 	}
 	return end, err

@@ -52,7 +52,7 @@ func addPartitionsToTxn(b *Broker, r *Request) (kmsg.Response, error) {
 		}
 		return resp, nil
 	}
-	until := b.Now().Add(b.markerPatience())
+	until := b.Now().Add(b.markerTimeout())
 	if !b.catchUp(r.Ctx, &req.UnknownTags) {
 		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 		return resp, nil
@@ -100,18 +100,18 @@ func (b *Broker) addPartitions(r *Request, img *metadata.Image, add txn.AddParti
 		return slices.Repeat([]error{kerr.CoordinatorLoadInProgress}, len(add.Partitions))
 	}
 	errs := make([]error, len(add.Partitions))
-	refused := false
+	rejected := false
 	for i, tp := range add.Partitions {
 		switch {
 		case client && metadata.IsInternal(tp.Topic):
-			errs[i], refused = kerr.TopicAuthorizationFailed, true
+			errs[i], rejected = kerr.TopicAuthorizationFailed, true
 		case !img.HasPartition(tp.Topic, tp.Partition):
-			errs[i], refused = kerr.UnknownTopicOrPartition, true
+			errs[i], rejected = kerr.UnknownTopicOrPartition, true
 		default:
 			errs[i] = kerr.OperationNotAttempted
 		}
 	}
-	if refused {
+	if rejected {
 		return errs
 	}
 	if add.TransactionalID == "" {

@@ -76,16 +76,16 @@ func txnOffsetCommit(b *Broker, r *Request) (kmsg.Response, error) {
 			done.Topics = append(done.Topics, rt)
 		}
 	}
-	refused := make(map[string]int, len(resp.Topics)) // where the topic's refused partitions are
+	rejected := make(map[string]int, len(resp.Topics)) // the index of the topic's rejected partitions
 	for i := len(resp.Topics) - 1; i >= 0; i-- {
-		refused[resp.Topics[i].Topic] = i // "" is an id that no topic has
+		rejected[resp.Topics[i].Topic] = i // "" is an id that no topic has
 	}
 	for _, t := range done.Topics {
-		if i, ok := refused[t.Topic]; ok {
+		if i, ok := rejected[t.Topic]; ok {
 			resp.Topics[i].Partitions = append(resp.Topics[i].Partitions, t.Partitions...)
 			continue
 		}
-		refused[t.Topic] = len(resp.Topics)
+		rejected[t.Topic] = len(resp.Topics)
 		resp.Topics = append(resp.Topics, t)
 	}
 	return resp, nil
@@ -140,7 +140,7 @@ func (b *Broker) enterWithOffsets(ctx context.Context, p *replication.Partition,
 		Partitions: []txn.TopicPartition{tp}, VerifyOnly: !bumps,
 	}
 	if bumps {
-		add.Version, add.Patience = txn.V2, b.markerPatience()
+		add.Version, add.Patience = txn.V2, b.markerTimeout()
 	}
 	err = errorForVersion(kmsg.TxnOffsetCommit, req.Version, b.enterTransaction(ctx, add)[0])
 	if err == nil && bumps {
@@ -152,9 +152,8 @@ func (b *Broker) enterWithOffsets(ctx context.Context, p *replication.Partition,
 	return guard, err
 }
 
-// entryPatience is how long a write waits for the producer's transaction before
-// to complete.
-func (b *Broker) entryPatience() time.Duration {
+// txnEntryTimeout is how long a write waits for the producer's previous transaction to complete.
+func (b *Broker) txnEntryTimeout() time.Duration {
 	return b.Config.Duration("add.partitions.to.txn.retry.backoff.max.ms")
 }
 

@@ -23,20 +23,20 @@ import (
 //     broker's loggers, groups (KIP-848) and client metrics (KIP-714).
 //   - Null keys or none mean all of them; a key that is not known is left out.
 //   - A topic's rules are an entry of gregor's own, which only a request that names it gets.
-//   - The answer is bounded, see room.
+//   - The answer is bounded, see responseBudget.
 //   - Values that must stay secret are null and marked as sensitive.
 func describeConfigs(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.DescribeConfigsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	img := b.Cluster.Image()
-	room := b.room(r)
+	budget := b.responseBudget(r)
 	for i := range req.Resources {
 		asked := &req.Resources[i]
 		o := kmsg.NewDescribeConfigsResponseResource()
 		o.ResourceType, o.ResourceName = asked.ResourceType, asked.ResourceName
-		if room.full(&kmsg.DescribeConfigsResponse{Version: req.Version, Resources: last(resp.Resources)}) {
+		if budget.full(&kmsg.DescribeConfigsResponse{Version: req.Version, Resources: last(resp.Resources)}) {
 			text := "The resources before it fill the answer."
-			o.ErrorCode, o.ErrorMessage = errNoRoom.Code, &text
+			o.ErrorCode, o.ErrorMessage = errResponseFull.Code, &text
 			resp.Resources = append(resp.Resources, o)
 			continue
 		}

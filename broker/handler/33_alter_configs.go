@@ -13,7 +13,7 @@ import (
 func alterConfigs(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.AlterConfigsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
-	answer := func(t kmsg.ConfigResourceType, name string, code int16, text *string) {
+	addResult := func(t kmsg.ConfigResourceType, name string, code int16, text *string) {
 		o := kmsg.NewAlterConfigsResponseResource()
 		o.ResourceType, o.ResourceName, o.ErrorCode, o.ErrorMessage = t, name, code, text
 		resp.Resources = append(resp.Resources, o)
@@ -29,7 +29,7 @@ func alterConfigs(b *Broker, r *Request) (kmsg.Response, error) {
 			err, text = kerr.InvalidRequest, "Unknown resource type 8"
 		}
 		if err != nil {
-			answer(res.ResourceType, res.ResourceName, err.Code, &text)
+			addResult(res.ResourceType, res.ResourceName, err.Code, &text)
 			continue
 		}
 		ops := make([]metadata.ConfigOp, len(res.Configs))
@@ -40,7 +40,7 @@ func alterConfigs(b *Broker, r *Request) (kmsg.Response, error) {
 	}
 	for _, res := range c.run(r, req.ValidateOnly) {
 		code, text := failure(res.Err, res.Message)
-		answer(kmsg.ConfigResourceType(res.Resource.Type), res.Resource.Name, code, text)
+		addResult(kmsg.ConfigResourceType(res.Resource.Type), res.Resource.Name, code, text)
 	}
 	return resp, nil
 }

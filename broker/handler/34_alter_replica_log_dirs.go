@@ -87,6 +87,6 @@ func gateAlterReplicaLogDirs(b *Broker, r *Request, next Func) (kmsg.Response, e
 		return next(b, r)
 	}
 	req := r.Body.(*kmsg.AlterReplicaLogDirsRequest)
-	refused := refusal.Take(req, &req.Dirs, func(*kmsg.AlterReplicaLogDirsRequestDir) *kerr.Error { return kerr.ClusterAuthorizationFailed })
-	return refusal.Merge(req.ResponseKind(), refused), nil
+	unauthorized := refusal.Take(req, &req.Dirs, func(*kmsg.AlterReplicaLogDirsRequestDir) *kerr.Error { return kerr.ClusterAuthorizationFailed })
+	return refusal.Merge(req.ResponseKind(), unauthorized), nil
 }

@@ -24,7 +24,7 @@ import (
 func incrementalAlterConfigs(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.IncrementalAlterConfigsRequest)
 	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
-	answer := func(t kmsg.ConfigResourceType, name string, code int16, text *string) {
+	addResult := func(t kmsg.ConfigResourceType, name string, code int16, text *string) {
 		o := kmsg.NewIncrementalAlterConfigsResponseResource()
 		o.ResourceType, o.ResourceName, o.ErrorCode, o.ErrorMessage = t, name, code, text
 		resp.Resources = append(resp.Resources, o)
@@ -37,14 +37,14 @@ func incrementalAlterConfigs(b *Broker, r *Request) (kmsg.Response, error) {
 		res := &req.Resources[i]
 		t, name := res.ResourceType, res.ResourceName
 		if err, text := c.problem(t, name); err != nil && !c.changesOnlyMode(res) {
-			answer(t, name, err.Code, &text)
+			addResult(t, name, err.Code, &text)
 			continue
 		}
 		if t == kmsg.ConfigResourceTypeBrokerLogger {
 			if err, text := b.alterLoggers(res, req.ValidateOnly); err != nil {
-				answer(t, name, err.Code, &text)
+				addResult(t, name, err.Code, &text)
 			} else {
-				answer(t, name, 0, nil)
+				addResult(t, name, 0, nil)
 			}
 			continue
 		}
@@ -56,14 +56,14 @@ func incrementalAlterConfigs(b *Broker, r *Request) (kmsg.Response, error) {
 			unknown = unknown || op.Op < kmsg.IncrementalAlterConfigOpSet || op.Op > kmsg.IncrementalAlterConfigOpSubtract
 		}
 		if unknown {
-			answer(t, name, kerr.UnknownServerError.Code, nil) // so says Kafka
+			addResult(t, name, kerr.UnknownServerError.Code, nil) // so says Kafka
 			continue
 		}
 		c.add(t, name, ops, false)
 	}
 	for _, res := range c.run(r, req.ValidateOnly) {
 		code, text := failure(res.Err, res.Message)
-		answer(kmsg.ConfigResourceType(res.Resource.Type), res.Resource.Name, code, text)
+		addResult(kmsg.ConfigResourceType(res.Resource.Type), res.Resource.Name, code, text)
 	}
 	return resp, nil
 }
@@ -73,7 +73,7 @@ type configChange struct {
 	b           *Broker
 	counts      map[metadata.ConfigResource]int
 	alterations []metadata.ConfigAlteration
-	refused     []metadata.ConfigResult
+	rejected    []metadata.ConfigResult
 }
 
 func newConfigChange(b *Broker) *configChange {
@@ -121,7 +121,7 @@ func (c *configChange) add(t kmsg.ConfigResourceType, name string, ops []metadat
 		if err := c.b.trySettings(ops, replace); err != nil {
 			var result metadata.ConfigResult
 			result.Resource, result.Err, result.Message = configResource(t, name), kerr.InvalidRequest, "Validation of dynamic config update failed: "+err.Error()
-			c.refused = append(c.refused, result)
+			c.rejected = append(c.rejected, result)
 			return
 		}
 	}
@@ -130,7 +130,7 @@ func (c *configChange) add(t kmsg.ConfigResourceType, name string, ops []metadat
 
 func (c *configChange) run(r *Request, validateOnly bool) []metadata.ConfigResult {
 	if len(c.alterations) == 0 {
-		return c.refused
+		return c.rejected
 	}
 	ctx, cancel := r.withTimeout(0)
 	defer cancel()
@@ -142,7 +142,7 @@ func (c *configChange) run(r *Request, validateOnly bool) []metadata.ConfigResul
 			res.Message = brokerListMessage(res.Message)
 		}
 	}
-	return append(results, c.refused...)
+	return append(results, c.rejected...)
 }
 
 // trySettings checks what the controller cannot: the files that settings name are on this node.

@@ -88,11 +88,11 @@ func gateDescribeCluster(b *Broker, r *Request, next Func) (kmsg.Response, error
 	if b.atControllers && !r.allowsCluster(toAlterCluster) {
 		return denied(r, toAlterCluster), nil
 	}
-	answer, err := next(b, r)
+	response, err := next(b, r)
 	if err != nil {
 		return nil, err
 	}
-	resp := answer.(*kmsg.DescribeClusterResponse)
+	resp := response.(*kmsg.DescribeClusterResponse)
 	if resp.ClusterAuthorizedOperations != notAsked {
 		resp.ClusterAuthorizedOperations = r.clusterOperations()
 	}

@@ -19,7 +19,7 @@ func describeProducers(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.DescribeProducersRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
 	img := b.Cluster.Image()
-	room := b.room(r)
+	budget := b.responseBudget(r)
 	for _, t := range req.Topics {
 		rt := kmsg.NewDescribeProducersResponseTopic()
 		rt.Topic = t.Topic
@@ -29,8 +29,8 @@ func describeProducers(b *Broker, r *Request) (kmsg.Response, error) {
 			rp.Partition = n
 			before := kmsg.DescribeProducersResponseTopic{Partitions: last(rt.Partitions)}
 			switch {
-			case room.full(&kmsg.DescribeProducersResponse{Topics: []kmsg.DescribeProducersResponseTopic{before}}):
-				rp.ErrorCode = errNoRoom.Code
+			case budget.full(&kmsg.DescribeProducersResponse{Topics: []kmsg.DescribeProducersResponseTopic{before}}):
+				rp.ErrorCode = errResponseFull.Code
 			case whole != nil:
 				rp.ErrorCode, rp.ErrorMessage = protocol.Code(whole), &message
 			default:

@@ -17,11 +17,11 @@ import (
 func describeTransactions(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.DescribeTransactionsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
-	room := b.room(r)
+	budget := b.responseBudget(r)
 	for _, id := range req.TransactionalIDs {
-		if room.full(&kmsg.DescribeTransactionsResponse{Version: req.Version, TransactionStates: last(resp.TransactionStates)}) {
+		if budget.full(&kmsg.DescribeTransactionsResponse{Version: req.Version, TransactionStates: last(resp.TransactionStates)}) {
 			d := kmsg.NewDescribeTransactionsResponseTransactionState()
-			d.TransactionalID, d.ErrorCode = id, errNoRoom.Code
+			d.TransactionalID, d.ErrorCode = id, errResponseFull.Code
 			resp.TransactionStates = append(resp.TransactionStates, d)
 			continue
 		}
@@ -44,13 +44,13 @@ func describeTransactions(b *Broker, r *Request) (kmsg.Response, error) {
 
 func gateDescribeTransactions(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.DescribeTransactionsRequest)
-	answer, err := serveAllowed(b, r, next, &req.TransactionalIDs, func(id *string) *kerr.Error {
+	response, err := serveAllowed(b, r, next, &req.TransactionalIDs, func(id *string) *kerr.Error {
 		return r.lacks(toDescribeTransaction, *id)
 	})
 	if err != nil {
 		return nil, err
 	}
-	resp := answer.(*kmsg.DescribeTransactionsResponse)
+	resp := response.(*kmsg.DescribeTransactionsResponse)
 	for i := range resp.TransactionStates {
 		s := &resp.TransactionStates[i]
 		s.Topics = slices.DeleteFunc(s.Topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {

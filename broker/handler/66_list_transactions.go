@@ -67,11 +67,11 @@ func listTransactions(b *Broker, r *Request) (kmsg.Response, error) {
 }
 
 func gateListTransactions(b *Broker, r *Request, next Func) (kmsg.Response, error) {
-	answer, err := next(b, r)
+	response, err := next(b, r)
 	if err != nil {
 		return nil, err
 	}
-	resp := answer.(*kmsg.ListTransactionsResponse)
+	resp := response.(*kmsg.ListTransactionsResponse)
 	resp.TransactionStates = slices.DeleteFunc(resp.TransactionStates, func(s kmsg.ListTransactionsResponseTransactionState) bool {
 		return !r.sees(toDescribeTransaction, s.TransactionalID)
 	})

@@ -19,7 +19,7 @@ import (
 func consumerGroupDescribe(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.ConsumerGroupDescribeRequest)
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
-	room := b.room(r)
+	budget := b.responseBudget(r)
 	for _, id := range req.Groups {
 		if !b.consumerProtocol() {
 			g := kmsg.NewConsumerGroupDescribeResponseGroup()
@@ -27,9 +27,9 @@ func consumerGroupDescribe(b *Broker, r *Request) (kmsg.Response, error) {
 			resp.Groups = append(resp.Groups, g)
 			continue
 		}
-		if room.full(&kmsg.ConsumerGroupDescribeResponse{Version: req.Version, Groups: last(resp.Groups)}) {
+		if budget.full(&kmsg.ConsumerGroupDescribeResponse{Version: req.Version, Groups: last(resp.Groups)}) {
 			g := kmsg.NewConsumerGroupDescribeResponseGroup()
-			g.Group, g.ErrorCode = id, errNoRoom.Code
+			g.Group, g.ErrorCode = id, errResponseFull.Code
 			resp.Groups = append(resp.Groups, g)
 			continue
 		}
@@ -55,13 +55,13 @@ func gateConsumerGroupDescribe(b *Broker, r *Request, next Func) (kmsg.Response,
 	if !b.consumerProtocol() {
 		return next(b, r)
 	}
-	answer, err := serveAllowed(b, r, next, &req.Groups, func(g *string) *kerr.Error {
+	response, err := serveAllowed(b, r, next, &req.Groups, func(g *string) *kerr.Error {
 		return r.lacks(toDescribeGroup, *g)
 	})
 	if err != nil {
 		return nil, err
 	}
-	resp := answer.(*kmsg.ConsumerGroupDescribeResponse)
+	resp := response.(*kmsg.ConsumerGroupDescribeResponse)
 	for i := range resp.Groups {
 		g := &resp.Groups[i]
 		if !r.seesAssigned(g) {

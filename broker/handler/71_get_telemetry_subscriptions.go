@@ -18,13 +18,13 @@ import (
 func getTelemetrySubscriptions(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.GetTelemetrySubscriptionsRequest)
 	resp := req.ResponseKind().(*kmsg.GetTelemetrySubscriptionsResponse)
-	answer, err := b.Telemetry.Ask(pusher(r), req.ClientInstanceID)
+	response, err := b.Telemetry.Ask(pusher(r), req.ClientInstanceID)
 	if err != nil {
 		resp.ErrorCode = protocol.Code(err)
 		return resp, nil
 	}
-	resp.ClientInstanceID, resp.SubscriptionID = answer.Instance, answer.Subscription
-	resp.RequestedMetrics, resp.PushIntervalMillis = answer.Metrics, int32(answer.Interval.Milliseconds())
+	resp.ClientInstanceID, resp.SubscriptionID = response.Instance, response.Subscription
+	resp.RequestedMetrics, resp.PushIntervalMillis = response.Metrics, int32(response.Interval.Milliseconds())
 	resp.TelemetryMaxBytes = int32(b.Telemetry.MaxBytes())
 	for _, c := range telemetry.Codecs {
 		resp.AcceptedCompressionTypes = append(resp.AcceptedCompressionTypes, int8(c))

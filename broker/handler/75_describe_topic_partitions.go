@@ -130,24 +130,24 @@ func notNull(ids []int32) []int32 {
 func gateDescribeTopicPartitions(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.DescribeTopicPartitionsRequest)
 	all := len(req.Topics) == 0
-	kept, refused := split(req.Topics, func(t *kmsg.DescribeTopicPartitionsRequestTopic) bool { return r.Allows(toDescribeTopic, t.Topic) })
+	kept, unauthorized := split(req.Topics, func(t *kmsg.DescribeTopicPartitionsRequestTopic) bool { return r.Allows(toDescribeTopic, t.Topic) })
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	if all || len(kept) > 0 {
 		req.Topics = kept
-		answer, err := next(b, r)
+		response, err := next(b, r)
 		if err != nil {
 			return nil, err
 		}
-		resp = answer.(*kmsg.DescribeTopicPartitionsResponse)
+		resp = response.(*kmsg.DescribeTopicPartitionsResponse)
 	}
 	for i := range resp.Topics {
 		if t := &resp.Topics[i]; t.Topic != nil {
 			t.AuthorizedOperations = r.operations(metadata.ACLTopic, *t.Topic, topicOperations)
 		}
 	}
-	for i := range refused {
+	for i := range unauthorized {
 		rt := kmsg.NewDescribeTopicPartitionsResponseTopic()
-		rt.ErrorCode, rt.Topic = kerr.TopicAuthorizationFailed.Code, &refused[i].Topic
+		rt.ErrorCode, rt.Topic = kerr.TopicAuthorizationFailed.Code, &unauthorized[i].Topic
 		resp.Topics = append(resp.Topics, rt)
 	}
 	return resp, nil

@@ -30,7 +30,7 @@ func shareGroupHeartbeat(b *Broker, r *Request) (kmsg.Response, error) {
 			return s.Over(conn, func() runtime.Result { return s.ShareGroupHeartbeat(now, t, req, client) })
 		})
 	}
-	answer, err := beat(req)
+	response, err := beat(req)
 	if err != nil {
 		resp.ErrorCode = protocol.Code(err)
 		if m := group.Message(err); m != "" {
@@ -38,46 +38,46 @@ func shareGroupHeartbeat(b *Broker, r *Request) (kmsg.Response, error) {
 		}
 		return resp, nil
 	}
-	if answer.HasWork() {
-		answer = b.prepareShareStates(r, req, answer, beat)
+	if response.HasWork() {
+		response = b.prepareShareStates(r, req, response, beat)
 	}
-	answer.Version = req.Version
-	return answer.ShareGroupHeartbeatResponse, nil
+	response.Version = req.Version
+	return response.ShareGroupHeartbeatResponse, nil
 }
 
 // prepareShareStates does the work that a heartbeat asks for, and repeats the heartbeat on the
 // member's behalf, so that the response has the partitions that became ready.
-func (b *Broker) prepareShareStates(r *Request, req *kmsg.ShareGroupHeartbeatRequest, answer *group.ShareHeartbeat,
+func (b *Broker) prepareShareStates(r *Request, req *kmsg.ShareGroupHeartbeatRequest, response *group.ShareHeartbeat,
 	beat func(*kmsg.ShareGroupHeartbeatRequest) (*group.ShareHeartbeat, error),
 ) *group.ShareHeartbeat {
 	_, err := b.ensureTopic(r.Ctx, metadata.ShareStateTopic)
-	ctx, cancel := context.WithTimeout(r.Ctx, shareStatePatience)
+	ctx, cancel := context.WithTimeout(r.Ctx, shareStateTimeout)
 	defer cancel()
-	for err == nil && ctx.Err() == nil && answer.HasWork() {
+	for err == nil && ctx.Err() == nil && response.HasWork() {
 		var progress bool
-		if progress, err = b.shareStates(r, req.GroupID).Prepare(ctx, answer); !progress {
+		if progress, err = b.shareStates(r, req.GroupID).Prepare(ctx, response); !progress {
 			break
 		}
 		again := *req
-		again.MemberEpoch = answer.MemberEpoch
+		again.MemberEpoch = response.MemberEpoch
 		next, err := beat(&again)
 		if err != nil || next.ErrorCode != 0 {
 			break
 		}
 		if next.Assignment == nil {
-			next.Assignment = answer.Assignment
+			next.Assignment = response.Assignment
 		}
-		answer = next
+		response = next
 	}
 	if err != nil {
 		b.Log.Info().Err(err).Str("group", req.GroupID).Msg("the states of some share partitions are not initialized yet")
 	}
-	return answer
+	return response
 }
 
-// shareStatePatience is how long a member of a share group waits for the states of partitions
-// to be made. Else it gets them with its next heartbeat.
-const shareStatePatience = 3 * time.Second
+// shareStateTimeout is how long a member of a share group waits for the states of its partitions to be initialized. After
+// that, the member gets these partitions with its next heartbeat.
+const shareStateTimeout = 3 * time.Second
 
 func gateShareGroupHeartbeat(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.ShareGroupHeartbeatRequest)

@@ -17,14 +17,14 @@ import (
 func shareGroupDescribe(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.ShareGroupDescribeRequest)
 	resp := req.ResponseKind().(*kmsg.ShareGroupDescribeResponse)
-	room := b.room(r)
+	budget := b.responseBudget(r)
 	for _, id := range req.GroupIDs {
 		g, err := &kmsg.ShareGroupDescribeResponseGroup{}, error(nil)
 		switch {
 		case !b.shareGroups():
 			err = kerr.UnsupportedVersion
-		case room.full(&kmsg.ShareGroupDescribeResponse{Version: req.Version, Groups: last(resp.Groups)}):
-			err = errNoRoom
+		case budget.full(&kmsg.ShareGroupDescribeResponse{Version: req.Version, Groups: last(resp.Groups)}):
+			err = errResponseFull
 		default:
 			g, err = readGroup[*kmsg.ShareGroupDescribeResponseGroup](r.Ctx, b, id, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
 				return s.DescribeShareGroup(now, t, id)
@@ -49,13 +49,13 @@ func gateShareGroupDescribe(b *Broker, r *Request, next Func) (kmsg.Response, er
 	if !b.shareGroups() {
 		return next(b, r)
 	}
-	answer, err := serveAllowed(b, r, next, &req.GroupIDs, func(g *string) *kerr.Error {
+	response, err := serveAllowed(b, r, next, &req.GroupIDs, func(g *string) *kerr.Error {
 		return r.lacks(toDescribeGroup, *g)
 	})
 	if err != nil {
 		return nil, err
 	}
-	resp := answer.(*kmsg.ShareGroupDescribeResponse)
+	resp := response.(*kmsg.ShareGroupDescribeResponse)
 	for i := range resp.Groups {
 		g := &resp.Groups[i]
 		if !r.seesShared(g) {

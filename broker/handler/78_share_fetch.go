@@ -86,7 +86,7 @@ func shareFetch(b *Broker, r *Request) (kmsg.Response, error) {
 		b.endWithConnection(r.Draining, r.Conn, session)
 	}
 	resp.AcquisitionLockTimeoutMillis = b.shareLock(m.group)
-	answers := b.acknowledge(r, m, acks, req.IsRenewAck)
+	ackResults := b.acknowledge(r, m, acks, req.IsRenewAck)
 	switch {
 	case req.ShareSessionEpoch == leader.EpochClose || req.IsRenewAck:
 	case len(parts) > 0:
@@ -95,7 +95,7 @@ func shareFetch(b *Broker, r *Request) (kmsg.Response, error) {
 		// A client that polls an empty session must not spin. A client that has just emptied its session may want to add a partition.
 		b.waitOut(r, req.MaxWaitMillis)
 	}
-	for _, a := range answers {
+	for _, a := range ackResults {
 		row := resp.row(a.id)
 		row.ackErr = a.pending.Wait(r.Ctx)
 	}

@@ -37,26 +37,26 @@ func streamsGroupHeartbeat(b *Broker, r *Request) (kmsg.Response, error) {
 			return s.Over(conn, func() runtime.Result { return s.StreamsGroupHeartbeat(now, t, req, client) })
 		})
 	}
-	answer, err := beat(req)
+	response, err := beat(req)
 	if err != nil {
 		resp.ErrorCode = protocol.Code(err)
 		return resp, nil
 	}
-	if answer.Waiting {
+	if response.Waiting {
 		delayRejoin(r)
 	}
-	if len(answer.Create) > 0 {
-		if failed := b.createInternalTopics(r, answer.Create); failed != "" {
-			addDetail(answer.Status, streams.MissingInternalTopics, failed)
-		} else if next, err := beat(nextStreamsHeartbeat(req, answer)); err == nil && next.ErrorCode == 0 {
+	if len(response.Create) > 0 {
+		if failed := b.createInternalTopics(r, response.Create); failed != "" {
+			addDetail(response.Status, streams.MissingInternalTopics, failed)
+		} else if next, err := beat(nextStreamsHeartbeat(req, response)); err == nil && next.ErrorCode == 0 {
 			if next.ActiveTasks == nil {
-				next.ActiveTasks, next.StandbyTasks, next.WarmupTasks = answer.ActiveTasks, answer.StandbyTasks, answer.WarmupTasks
+				next.ActiveTasks, next.StandbyTasks, next.WarmupTasks = response.ActiveTasks, response.StandbyTasks, response.WarmupTasks
 			}
-			answer = next
+			response = next
 		}
 	}
-	answer.Version = req.Version
-	return answer.StreamsGroupHeartbeatResponse, nil
+	response.Version = req.Version
+	return response.StreamsGroupHeartbeatResponse, nil
 }
 
 // rejoinDelay paces a client that waits to join: Kafka Streams has no backoff while it joins.
@@ -68,10 +68,10 @@ func delayRejoin(r *Request) {
 	_ = backoff.Sleep(r.Draining, rejoinDelay)
 }
 
-// nextStreamsHeartbeat is what the client would send next, had it got the answer.
-func nextStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest, answer *group.StreamsHeartbeat) *kmsg.StreamsGroupHeartbeatRequest {
+// nextStreamsHeartbeat is what the client would send next, after this response.
+func nextStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest, response *group.StreamsHeartbeat) *kmsg.StreamsGroupHeartbeatRequest {
 	next := *req
-	next.MemberEpoch, next.Topology = answer.MemberEpoch, nil
+	next.MemberEpoch, next.Topology = response.MemberEpoch, nil
 	return &next
 }
 
@@ -84,18 +84,18 @@ func addDetail(all []kmsg.StreamsGroupHeartbeatResponseStatus, status streams.St
 	}
 }
 
-// internalTopicsPatience is how long a heartbeat waits for internal topics to be created.
-const internalTopicsPatience = 3 * time.Second
+// internalTopicsTimeout is how long a heartbeat waits for internal topics to be created.
+const internalTopicsTimeout = 3 * time.Second
 
 // createInternalTopics creates topics as if the client had asked for them, and returns what went
 // wrong, for the client to read.
 func (b *Broker) createInternalTopics(r *Request, topics []streams.InternalTopic) (failed string) {
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version, req.TimeoutMillis = 7, int32(internalTopicsPatience.Milliseconds())
-	var refused []string
+	req.Version, req.TimeoutMillis = 7, int32(internalTopicsTimeout.Milliseconds())
+	var rejected []string
 	for _, t := range topics {
 		if !r.mayCreate(t.Name) {
-			refused = append(refused, t.Name)
+			rejected = append(rejected, t.Name)
 			continue
 		}
 		rt := kmsg.NewCreateTopicsRequestTopic()
@@ -107,20 +107,20 @@ func (b *Broker) createInternalTopics(r *Request, topics []streams.InternalTopic
 		}
 		req.Topics = append(req.Topics, rt)
 	}
-	if len(refused) > 0 {
-		return "Unauthorized to CREATE on topics " + strings.Join(refused, ", ") + "."
+	if len(rejected) > 0 {
+		return "Unauthorized to CREATE on topics " + strings.Join(rejected, ", ") + "."
 	}
-	ctx, cancel := context.WithTimeout(r.Ctx, internalTopicsPatience)
+	ctx, cancel := context.WithTimeout(r.Ctx, internalTopicsTimeout)
 	defer cancel()
 	asked := &Request{Body: req, Conn: r.Conn, Principal: r.Principal, Ctx: ctx, Draining: r.Draining, Mutations: r.Mutations, Memory: r.Memory}
 	asked.Header = r.Header
 	asked.Header.Version = req.Version
-	answer, err := createTopics(b, asked)
+	response, err := createTopics(b, asked)
 	if err != nil {
 		return "Creation failed: " + err.Error() + "."
 	}
 	var errs []string
-	for _, t := range answer.(*kmsg.CreateTopicsResponse).Topics {
+	for _, t := range response.(*kmsg.CreateTopicsResponse).Topics {
 		if t.ErrorCode == 0 || t.ErrorCode == kerr.TopicAlreadyExists.Code { // by another member
 			continue
 		}

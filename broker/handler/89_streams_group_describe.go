@@ -18,14 +18,14 @@ import (
 func streamsGroupDescribe(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.StreamsGroupDescribeRequest)
 	resp := req.ResponseKind().(*kmsg.StreamsGroupDescribeResponse)
-	room := b.room(r)
+	budget := b.responseBudget(r)
 	for _, id := range req.Groups {
 		g, err := &kmsg.StreamsGroupDescribeResponseGroup{}, error(nil)
 		switch {
 		case !b.streamsGroups():
 			err = kerr.UnsupportedVersion
-		case room.full(&kmsg.StreamsGroupDescribeResponse{Version: req.Version, Groups: last(resp.Groups)}):
-			err = errNoRoom
+		case budget.full(&kmsg.StreamsGroupDescribeResponse{Version: req.Version, Groups: last(resp.Groups)}):
+			err = errResponseFull
 		default:
 			g, err = readGroup[*kmsg.StreamsGroupDescribeResponseGroup](r.Ctx, b, id, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
 				return s.DescribeStreamsGroup(now, t, id)
@@ -58,13 +58,13 @@ func gateStreamsGroupDescribe(b *Broker, r *Request, next Func) (kmsg.Response, 
 	if !b.streamsGroups() {
 		return next(b, r)
 	}
-	answer, err := serveAllowed(b, r, next, &req.Groups, func(g *string) *kerr.Error {
+	response, err := serveAllowed(b, r, next, &req.Groups, func(g *string) *kerr.Error {
 		return r.lacks(toDescribeGroup, *g)
 	})
 	if err != nil {
 		return nil, err
 	}
-	resp := answer.(*kmsg.StreamsGroupDescribeResponse)
+	resp := response.(*kmsg.StreamsGroupDescribeResponse)
 	for i := range resp.Groups {
 		g := &resp.Groups[i]
 		if !r.seesTopology(g.Topology) {

@@ -116,26 +116,26 @@ func gateDescribeShareGroupOffsets(b *Broker, r *Request, next Func) (kmsg.Respo
 	if !b.shareGroups() {
 		return next(b, r)
 	}
-	groups, refusedGroups := split(req.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) bool {
+	groups, unauthorizedGroups := split(req.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) bool {
 		return r.Allows(toDescribeGroup, g.GroupID)
 	})
 	asked := slices.Clone(groups)
-	refused := make([][]kmsg.DescribeShareGroupOffsetsRequestGroupTopic, len(groups))
+	unauthorized := make([][]kmsg.DescribeShareGroupOffsetsRequestGroupTopic, len(groups))
 	for i := range asked {
 		if g := &asked[i]; g.Topics != nil {
 			var kept []kmsg.DescribeShareGroupOffsetsRequestGroupTopic
-			kept, refused[i] = split(g.Topics, func(t *kmsg.DescribeShareGroupOffsetsRequestGroupTopic) bool {
+			kept, unauthorized[i] = split(g.Topics, func(t *kmsg.DescribeShareGroupOffsetsRequestGroupTopic) bool {
 				return r.Allows(toDescribeTopic, t.Topic)
 			})
 			g.Topics = append([]kmsg.DescribeShareGroupOffsetsRequestGroupTopic{}, kept...) // null would mean all
 		}
 	}
 	req.Groups = asked
-	answer, err := next(b, r)
+	response, err := next(b, r)
 	if err != nil {
 		return nil, err
 	}
-	resp := answer.(*kmsg.DescribeShareGroupOffsetsResponse)
+	resp := response.(*kmsg.DescribeShareGroupOffsetsResponse)
 	for i := range resp.Groups {
 		g := &resp.Groups[i]
 		if groups[i].Topics == nil {
@@ -143,7 +143,7 @@ func gateDescribeShareGroupOffsets(b *Broker, r *Request, next Func) (kmsg.Respo
 				return !r.sees(toDescribeTopic, t.Topic)
 			})
 		}
-		for _, t := range refused[i] {
+		for _, t := range unauthorized[i] {
 			rt := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopic()
 			rt.Topic = t.Topic
 			for _, p := range t.Partitions {
@@ -155,7 +155,7 @@ func gateDescribeShareGroupOffsets(b *Broker, r *Request, next Func) (kmsg.Respo
 			g.Topics = append(g.Topics, rt)
 		}
 	}
-	for _, g := range refusedGroups {
+	for _, g := range unauthorizedGroups {
 		rg := kmsg.NewDescribeShareGroupOffsetsResponseGroup()
 		rg.GroupID, rg.ErrorCode, rg.ErrorMessage = g.GroupID, kerr.GroupAuthorizationFailed.Code, refusal.Text(kerr.GroupAuthorizationFailed)
 		resp.Groups = append(resp.Groups, rg)

@@ -170,15 +170,15 @@ func topicName(img *metadata.Image, byID bool, name string, id metadata.ID) (str
 // serveAllowed gives the handler those elements of a list of the request that judge allows, and
 // answers for the others.
 func serveAllowed[T any](b *Broker, r *Request, next Func, list *[]T, judge func(*T) *kerr.Error) (kmsg.Response, error) {
-	refused := refusal.Take(r.Body, list, judge)
-	if refused != nil {
+	unauthorized := refusal.Take(r.Body, list, judge)
+	if unauthorized != nil {
 		r.leavePipeline() // the merge needs the complete response
 	}
 	resp, err := next(b, r)
 	if err != nil {
 		return nil, err
 	}
-	return refusal.Merge(resp, refused), nil
+	return refusal.Merge(resp, unauthorized), nil
 }
 
 // needsForEach is the gate of requests that need one right in the cluster, and answer a denial
@@ -224,18 +224,18 @@ func needsGroup(n need, group func(kmsg.Request) string) gate {
 }
 
 // split sorts out what is denied, in order. It is for gates whose answers have rules of their own.
-func split[T any](all []T, allowed func(*T) bool) (kept, refused []T) {
+func split[T any](all []T, allowed func(*T) bool) (kept, unauthorized []T) {
 	for i := range all {
 		if allowed(&all[i]) {
 			kept = append(kept, all[i])
 		} else {
-			refused = append(refused, all[i])
+			unauthorized = append(unauthorized, all[i])
 		}
 	}
-	if refused == nil {
+	if unauthorized == nil {
 		return all, nil
 	}
-	return kept, refused
+	return kept, unauthorized
 }
 
 // checkGates refuses a table with a row that says nothing of access: silence would be an

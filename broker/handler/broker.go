@@ -125,9 +125,9 @@ type Broker struct {
 	// atControllers says that this is what the controllers' listener serves.
 	atControllers bool
 
-	fetches       *fetching.Engine
-	fetchMaxBytes int32
-	mostAnswered  int // see room
+	fetches          *fetching.Engine
+	fetchMaxBytes    int32
+	maxResponseBytes int // see responseBudget
 	// interBroker is the name of the listener between brokers.
 	interBroker string
 
@@ -263,7 +263,7 @@ func complete(b Broker) (*Broker, error) {
 	b.requests = &sync.Pool{}
 	b.lastKafkaGoMs = &atomic.Int64{}
 	b.fetchMaxBytes = b.Config.Int32("fetch.max.bytes")
-	b.mostAnswered = mostAnswered
+	b.maxResponseBytes = maxResponseBytes
 	b.interBroker = b.Config.InterBrokerListener()
 	b.fetches = fetching.New(fetching.Options{
 		Image: b.Cluster.Image, Partitions: b.Partitions, NodeID: b.NodeID, MaxBytes: b.fetchMaxBytes, Now: b.Now, Log: b.Log,

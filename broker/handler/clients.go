@@ -31,9 +31,9 @@ func (r *Request) countUse() {
 	}
 }
 
-// countWrite counts records after their first routing. Records that are handed on count here, because the new leader sees only a node.
+// countWrite counts records after their first routing. Records that are forwarded count here, because the new leader sees only a node.
 func (r *Request) countWrite(w *partitionPlan) {
-	if w.step != stepRefuse {
+	if w.step != stepReject {
 		r.Conn.Meter.Add(clients.Writes, w.p.Topic(), len(w.rec.Records))
 	}
 }

@@ -66,8 +66,8 @@ type faulted struct {
 	b   *Broker
 	r   *Request
 	key kmsg.Key
-	// answer is what parts that were taken out of the request are answered with.
-	answer      kmsg.Response
+	// response is the response for the parts that were removed from the request.
+	response    kmsg.Response
 	nothingLeft bool
 	// later are the rules whose effect comes after the request was served.
 	later []laterFault
@@ -148,11 +148,11 @@ func (f *faulted) before(rule *faults.Rule) error {
 			hit, left = topics.Carve(f.r.Body)
 		}
 		left = left || takesTurn
-		answer, _ := faults.Answer(hit, f.code(rule), parts)
-		if f.answer != nil {
-			faults.Merge(answer, f.answer)
+		response, _ := faults.Answer(hit, f.code(rule), parts)
+		if f.response != nil {
+			faults.Merge(response, f.response)
 		}
-		f.answer, f.nothingLeft = answer, !left
+		f.response, f.nothingLeft = response, !left
 	}
 	return nil
 }
@@ -160,12 +160,12 @@ func (f *faulted) before(rule *faults.Rule) error {
 // after makes the answer of one that was served, if any part of it was.
 func (f *faulted) after(resp kmsg.Response) (kmsg.Response, error) {
 	switch {
-	case f.answer != nil && f.wantsNone():
+	case f.response != nil && f.wantsNone():
 		return nil, errProduceFailed
-	case f.answer != nil && f.nothingLeft:
-		resp = f.answer
-	case f.answer != nil:
-		faults.Merge(resp, f.answer)
+	case f.response != nil && f.nothingLeft:
+		resp = f.response
+	case f.response != nil:
+		faults.Merge(resp, f.response)
 	}
 	for _, fault := range f.later {
 		rule := fault.rule
@@ -183,7 +183,7 @@ func (f *faulted) after(resp kmsg.Response) (kmsg.Response, error) {
 		}
 	}
 	if meta, ok := resp.(*kmsg.MetadataResponse); ok && len(meta.Brokers) == 0 { // clients discard a response without brokers
-		(&metadataAnswer{view: f.b.view(f.r), r: f.r, resp: meta}).brokers(f.b)
+		(&metadataBuilder{view: f.b.view(f.r), r: f.r, resp: meta}).brokers(f.b)
 	}
 	return resp, nil
 }

@@ -39,7 +39,7 @@ func awaitGroup[T any](ctx context.Context, b *Broker, groupID string, h runtime
 		return none, err
 	}
 	v, err := b.Groups.Call(ctx, b.groupPartition(img, groupID), runtime.About(groupID, h))
-	return groupAnswer[T](ctx, v, err)
+	return groupResponse[T](ctx, v, err)
 }
 
 // groupUnavailable returns why no shard may change a group now, or nil.
@@ -61,10 +61,10 @@ func readGroup[T any](ctx context.Context, b *Broker, groupID string, h runtime.
 	ctx, cancel := b.commitTimeout(ctx)
 	defer cancel()
 	v, err := runtime.Read(ctx, b.Groups, b.groupPartition(b.Cluster.Image(), groupID), runtime.About(groupID, h))
-	return groupAnswer[T](ctx, v, err)
+	return groupResponse[T](ctx, v, err)
 }
 
-func groupAnswer[T any](ctx context.Context, v any, err error) (none T, _ error) {
+func groupResponse[T any](ctx context.Context, v any, err error) (none T, _ error) {
 	err = runtime.InTime(ctx, err)
 	if errors.Is(err, kerr.MessageTooLarge) {
 		return none, kerr.InvalidCommitOffsetSize

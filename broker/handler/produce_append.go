@@ -116,7 +116,7 @@ func (c *produceCall) check(b *Broker, r *Request, w *partitionPlan, opts replic
 	if w.p, w.err = producedPartition(b, opts.Version, w.t, w.rec.Partition); w.err != nil {
 		return
 	}
-	if w.err = refuseRecords(w.rec.Records, opts.Acks); w.err != nil {
+	if w.err = checkAcks(w.rec.Records, opts.Acks); w.err != nil {
 		return
 	}
 	if w.acks = opts.Acks; w.acks == 1 && w.p.BucketDelay() > 0 {
@@ -189,10 +189,10 @@ func (c *produceCall) route(b *Broker, r *Request, w *partitionPlan) {
 		w.step, w.wait = stepAwait, c.waiter.AddAppended(w.appended)
 		c.bucketDelay = max(c.bucketDelay, w.p.BucketDelay())
 	case w.err == nil:
-		w.step = stepAnswer
-	case (c.fromKafkaGo || sequenceOf(w.rec.Records).idempotent) && c.toHandOn(b, r, w.p, w.err):
-		w.step = stepHandOn
+		w.step = stepRespond
+	case (c.fromKafkaGo || sequenceOf(w.rec.Records).idempotent) && c.shouldForwardToLeader(b, r, w.p, w.err):
+		w.step = stepForwardToLeader
 	default:
-		w.step = stepRefuse
+		w.step = stepReject
 	}
 }

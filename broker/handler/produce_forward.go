@@ -57,15 +57,16 @@ const (
 	transactionsStayMessage = "gregor does not forward transactions. Keep this transactional producer on the source cluster until the cutover."
 )
 
-// planForwarding decides on a batch for a mirror partition, and reports false if the link has nothing to do with the batch. The source
-// sees only the link's user, so a request that another broker has handed on, without its client's principal, is never forwarded.
+// planForwarding decides on a batch for a mirror partition, and reports false if the link has nothing to do with the batch.
+// The source sees only the link's user, so a request from the previous leader, which lacks its client's principal, is never
+// forwarded to the source.
 func (c *produceCall) planForwarding(b *Broker, r *Request, w *partitionPlan, p *replication.Partition) bool {
 	img := b.Cluster.Image()
 	if !img.Link().Forwards() || b.Forwarder == nil || !img.IsShadow(img.Topic(p.Topic())) || !metadata.IsForwardable(p.Topic()) {
 		return false
 	}
 	switch {
-	case c.handedOn || b.FromNode(r.Conn, r.Header.ClientID):
+	case c.fromPreviousLeader || b.FromNode(r.Conn, r.Header.ClientID):
 		return false
 	case !isTransactional(w.rec.Records):
 		w.p, w.step = p, stepForward
@@ -98,7 +99,7 @@ func (c *produceCall) forward(b *Broker, r *Request, now time.Time) {
 			continue
 		}
 		if w.err = c.prepareForward(ctx, b, r, w, now); w.err != nil {
-			w.step = stepRefuse
+			w.step = stepReject
 			continue
 		}
 		w.wait = len(req.Batches)
@@ -117,7 +118,7 @@ func (c *produceCall) forward(b *Broker, r *Request, now time.Time) {
 
 // prepareForward waits until a batch may be forwarded, or returns its error.
 func (c *produceCall) prepareForward(ctx context.Context, b *Broker, r *Request, w *partitionPlan, now time.Time) error {
-	if err := refuseRecords(w.rec.Records, c.req.Acks); err != nil {
+	if err := checkAcks(w.rec.Records, c.req.Acks); err != nil {
 		return err
 	}
 	if leader, _ := w.p.Leader(); leader != b.NodeID && !c.awaitLeadership(r, w.p, kerr.NotLeaderForPartition) {
@@ -152,7 +153,7 @@ func (c *produceCall) skipForwardWait() {
 	c.forwarded = forwardWait{}
 	for i := range c.plan {
 		if w := &c.plan[i]; w.step == stepForward {
-			w.step = stepAnswer
+			w.step = stepRespond
 		}
 	}
 }
@@ -195,15 +196,15 @@ func (c *produceCall) takeForwarded() {
 			continue
 		}
 		if !decided { // the connection has ended
-			w.step, w.err = stepAnswer, kerr.RequestTimedOut
+			w.step, w.err = stepRespond, kerr.RequestTimedOut
 			continue
 		}
 		batch := &c.forwarded.req.Batches[w.wait]
 		if batch.Err != nil {
-			w.step, w.err = stepRefuse, batch.Err
+			w.step, w.err = stepReject, batch.Err
 			continue
 		}
-		w.step = stepAnswer
+		w.step = stepRespond
 		w.out.BaseOffset, w.out.LogAppendTime, w.out.LogStartOffset = batch.BaseOffset, batch.LogAppendTime, batch.LogStartOffset
 	}
 }

@@ -82,7 +82,7 @@ func TestIsolatedLeaderDisconnectsAProducerThatItCannotVerify(t *testing.T) {
 			if code := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode; code != kerr.NotEnoughReplicas.Code || conn.Misdirected != (i == 5) {
 				t.Errorf("write %d: error %d, disconnected: %v", i, code, conn.Misdirected)
 			}
-			time.Sleep(10 * time.Second) // simulated time, longer than unverifiedPatience
+			time.Sleep(10 * time.Second) // simulated time, longer than unverifiedTimeout
 		}
 	})
 }

@@ -6,12 +6,12 @@ import "time"
 // timer of up to 6 seconds does, or 15 with kafka.NewWriter. A refresh on a connection to a broker that has stopped since is lost. So the
 // Writer can need twice that time, but gives a batch up after 7.4 seconds of errors, and with acks=0 loses every batch meanwhile.
 //
-// The previous leader therefore hands the Writer's batches on, although they are not idempotent. That is as safe as a direct write:
-//   - Only a batch that was not appended here is handed on.
+// The previous leader therefore forwards the Writer's batches, although they are not idempotent. That is as safe as a direct write:
+//   - Only a batch that was not appended here is forwarded.
 //   - This broker waits for the new leader as long as the Writer waits, so a slow response causes no additional retry.
 //   - The Writer has one batch in flight for each partition, so no batch can overtake a retry.
 //
-// With acks=0 the Writer does not wait, so a batch that it sends to the new leader can overtake a batch that is being handed on.
+// With acks=0 the Writer does not wait, so a batch that it sends to the new leader can overtake a batch that is being forwarded.
 
 const (
 	// kafkaGoProduce is the latest version of Produce that kafka-go knows.

@@ -55,7 +55,7 @@ var errOvertakes = fmt.Errorf("%w: an earlier batch of the producer has failed, 
 func (c *produceCall) guardOrder(r *Request, w *partitionPlan, now time.Time) {
 	w.followsDeferred = r.followsDeferred()
 	w.overtakes = !w.followsDeferred && r.Conn.retries.overtakenBy(w, c.req.Version, now)
-	w.strict = c.handedOn || w.overtakes || w.followsDeferred
+	w.strict = c.fromPreviousLeader || w.overtakes || w.followsDeferred
 }
 
 // batchSequence is a batch's place among the batches of its producer.

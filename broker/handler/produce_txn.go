@@ -34,7 +34,7 @@ func (c *produceCall) enterTransaction(b *Broker, r *Request) error {
 	verify := bumps || b.Config.Bool("transaction.partition.verification.enable")
 	add := txn.AddPartitions{TransactionalID: *c.req.TransactionID, ProducerID: -1, VerifyOnly: !bumps}
 	if bumps {
-		add.Version, add.Patience = txn.V2, b.markerPatience()
+		add.Version, add.Patience = txn.V2, b.markerTimeout()
 	}
 	var asked []*partitionPlan // in the order of add.Partitions
 	for i := range c.plan {
@@ -69,8 +69,8 @@ func (c *produceCall) enterTransaction(b *Broker, r *Request) error {
 	return nil
 }
 
-// unverifiedPatience is far longer than the end of a transaction or the load of a coordinator usually takes.
-const unverifiedPatience = 9 * time.Second
+// unverifiedTimeout is far longer than the end of a transaction or the load of a coordinator usually takes.
+const unverifiedTimeout = 9 * time.Second
 
 // noteUnverified closes the connection if a leader that may have been replaced keeps failing to verify its writes. The producer would
 // retry them here for ever, because these errors make no client ask for metadata.
@@ -81,7 +81,7 @@ func (c *produceCall) noteUnverified(conn *ConnInfo, began time.Time) {
 			if conn.unverifiedSince.IsZero() {
 				conn.unverifiedSince = began
 			}
-			conn.Misdirected = conn.Misdirected || time.Since(conn.unverifiedSince) >= unverifiedPatience
+			conn.Misdirected = conn.Misdirected || time.Since(conn.unverifiedSince) >= unverifiedTimeout
 			return
 		}
 	}

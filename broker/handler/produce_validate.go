@@ -74,7 +74,7 @@ func (c *produceCall) inspectorFor(b *Broker, r *Request, w *partitionPlan) stor
 
 // isDeadLetterWrite reports whether another broker writes what a share group could not process. Such records are often invalid.
 func (c *produceCall) isDeadLetterWrite(b *Broker, r *Request, topic string) bool {
-	if c.handedOn || !b.FromNode(r.Conn, r.Header.ClientID) {
+	if c.fromPreviousLeader || !b.FromNode(r.Conn, r.Header.ClientID) {
 		return false
 	}
 	t := b.Cluster.Image().Topic(topic)
@@ -105,7 +105,7 @@ func (c *produceCall) endInspection(w *partitionPlan) {
 	}
 	w.failsValidation = errors.Is(w.err, kerr.InvalidRecord) && w.inspection.Rejected()
 	// If a forwarded batch fails, the previous leader makes the producer send the batch here.
-	w.inspection.End(w.err == nil && !w.isDuplicate || w.failsValidation && !c.handedOn)
+	w.inspection.End(w.err == nil && !w.isDuplicate || w.failsValidation && !c.fromPreviousLeader)
 	w.inspection = nil
 }
 

@@ -66,10 +66,10 @@ func decodeProduce(r *Request, body []byte) (kmsg.Request, error) {
 		}
 		w.SkipTags()
 	}
-	r.produce.handedOn = false
+	r.produce.fromPreviousLeader = false
 	for n := w.TagCount(); n > 0 && !w.Failed(); n-- {
-		if tag, _ := w.Tag(); tag == handedOnTag {
-			r.produce.handedOn = true
+		if tag, _ := w.Tag(); tag == forwardedTag {
+			r.produce.fromPreviousLeader = true
 		}
 	}
 	if w.Failed() {
@@ -83,13 +83,13 @@ type produceResponse struct {
 	kmsg.ProduceResponse
 	// failed is the error of one of the partitions.
 	failed error
-	// handedOn tells that it goes to the previous leader.
-	handedOn bool
+	// toPreviousLeader says that the response goes to the previous leader, which has forwarded the request.
+	toPreviousLeader bool
 }
 
 // Unmetered reports that no client's quota counts the request: the previous leader
 // did, and is not to be held up when it has something else to ask.
-func (r *produceResponse) Unmetered() bool { return r.handedOn }
+func (r *produceResponse) Unmetered() bool { return r.toPreviousLeader }
 
 // AppendTo encodes the response; the tests compare it with kmsg's.
 func (r *produceResponse) AppendTo(dst []byte) []byte {

@@ -99,12 +99,12 @@ func (r *Request) Resume() {
 	}
 }
 
-// answerMemory is what an element of a request takes at most while it is worked on and
-// answered, unless there is much to its answer.
-const answerMemory = 1 << 10
+// elementMemory is the most memory that one element of a request takes while it is processed and its response is built,
+// unless that response is large.
+const elementMemory = 1 << 10
 
 // Admit implements protocol.Admission.
-func (r *Request) Admit(memory, things int) error { return r.take(memory + things*answerMemory) }
+func (r *Request) Admit(memory, things int) error { return r.take(memory + things*elementMemory) }
 
 // listedMemory is what it takes to answer with a thing that the request did not name.
 const listedMemory = wire.ListedMemory

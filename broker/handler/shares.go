@@ -115,20 +115,20 @@ func (b *Broker) latestOffset(ctx context.Context, topic string, partition int32
 	rt.Partitions = append(rt.Partitions, rp)
 	req.Topics = append(req.Topics, rt)
 	at, _ := b.Cluster.Image().Topic(topic).LeaderOf(partition)
-	var answer kmsg.Response
+	var response kmsg.Response
 	var err error
 	switch {
 	case at == b.NodeID:
-		answer, err = listOffsets(b, &Request{Body: req, Ctx: ctx})
+		response, err = listOffsets(b, &Request{Body: req, Ctx: ctx})
 	case at < 0 || b.Peers == nil:
 		return 0, kerr.LeaderNotAvailable
 	default:
-		answer, err = b.Peers.Request(ctx, at, req)
+		response, err = b.Peers.Request(ctx, at, req)
 	}
 	if err != nil {
 		return 0, err
 	}
-	resp, ok := answer.(*kmsg.ListOffsetsResponse)
+	resp, ok := response.(*kmsg.ListOffsetsResponse)
 	if !ok || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return 0, kerr.NetworkException
 	}

@@ -122,13 +122,13 @@ func (b *Broker) enterTransaction(ctx context.Context, req txn.AddPartitions) []
 	return errs
 }
 
-// markerPatience is entryPatience for the markers of the previous transaction. These may travel through a bucket, whatever topics the
-// present request names.
-func (b *Broker) markerPatience() time.Duration {
+// markerTimeout is txnEntryTimeout for the markers of the previous transaction. These markers may travel through a bucket,
+// whatever topics the current request names.
+func (b *Broker) markerTimeout() time.Duration {
 	if b.Config.String("bucket.replication.url") == "" {
-		return b.entryPatience()
+		return b.txnEntryTimeout()
 	}
-	return max(b.entryPatience(), replication.LongestBucketDelay(b.Config))
+	return max(b.txnEntryTimeout(), replication.LongestBucketDelay(b.Config))
 }
 
 // admitBatch keeps a batch from joining an earlier transaction that is still open; see [driver.Gate]. With

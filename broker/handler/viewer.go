@@ -62,18 +62,18 @@ func (b *Broker) AskFor(ctx context.Context, who Viewer, node int32, req kmsg.Re
 
 // gateRecords refuses a viewer's Produce or Fetch as a whole where one of its topics is denied.
 func gateRecords(b *Broker, r *Request, next Func) (kmsg.Response, error) {
-	refused := false
+	unauthorized := false
 	switch req := r.Body.(type) {
 	case *kmsg.ProduceRequest:
 		for _, t := range req.Topics {
-			refused = refused || !r.mayProduce(t.Topic)
+			unauthorized = unauthorized || !r.mayProduce(t.Topic)
 		}
 	case *kmsg.FetchRequest:
 		for _, t := range req.Topics {
-			refused = refused || !r.Allows(toReadTopic, t.Topic)
+			unauthorized = unauthorized || !r.Allows(toReadTopic, t.Topic)
 		}
 	}
-	if refused {
+	if unauthorized {
 		return nil, kerr.TopicAuthorizationFailed
 	}
 	return next(b, r)

@@ -17,7 +17,7 @@ func (b *Broker) catchUp(ctx context.Context, tags *kmsg.Tags) bool {
 	if b.Cluster.Image().Revision >= since {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, b.entryPatience())
+	ctx, cancel := context.WithTimeout(ctx, b.txnEntryTimeout())
 	defer cancel()
 	return b.Cluster.Await(ctx, func(img *metadata.Image) bool { return img.Revision >= since }) == nil
 }

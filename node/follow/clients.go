@@ -21,7 +21,7 @@ const (
 )
 
 // sourceClients are the source's clients that wait at this cluster after a failed switch, by their digests.
-// The handlers send them back to their bootstrap address; see broker/handler/shadow_return.go.
+// The handlers send them back to their bootstrap address; see broker/handler/mirror_return.go.
 type sourceClients struct {
 	// news holds a token when unannounced has entries.
 	news chan struct{}

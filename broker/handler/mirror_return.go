@@ -47,11 +47,11 @@ func (b *Broker) sendBack(img *metadata.Image, r *Request, handle Func) (kmsg.Re
 	const firstWithErrorCode = 13
 	switch {
 	case r.Conn.SoftwareName == franzGo:
-		answer, err := handle(b, r)
-		if resp, ok := answer.(*kmsg.MetadataResponse); ok {
+		response, err := handle(b, r)
+		if resp, ok := response.(*kmsg.MetadataResponse); ok {
 			resp.Brokers = nil
 		}
-		return answer, err
+		return response, err
 	case req.Version < firstWithErrorCode:
 		return nil, errSentBack
 	}

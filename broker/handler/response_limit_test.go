@@ -44,7 +44,7 @@ func TestAnswersAreBounded(t *testing.T) {
 	transactions := kmsg.NewPtrDescribeTransactionsRequest()
 	transactions.TransactionalIDs = names
 
-	b.mostAnswered = limit
+	b.maxResponseBytes = limit
 	for _, test := range []struct {
 		req   kmsg.Request
 		codes func(kmsg.Response) []int16
@@ -79,11 +79,11 @@ func TestAnswersAreBounded(t *testing.T) {
 		for answered < n && got[answered] == got[0] {
 			answered++
 		}
-		if got[0] == errNoRoom.Code || answered < test.least || answered > n/2 {
+		if got[0] == errResponseFull.Code || answered < test.least || answered > n/2 {
 			t.Errorf("%s: %d are answered with %d", what, answered, got[0])
 		}
 		for _, code := range got[answered:] {
-			if code != errNoRoom.Code {
+			if code != errResponseFull.Code {
 				t.Fatalf("%s: code %d after there was no room", what, code)
 			}
 		}

@@ -16,9 +16,8 @@ import (
 // While the cluster follows another one, clients that come too early get errors that they try
 // again after. During the switch their requests wait first, so that no back-off adds to the pause.
 
-// switchPatience is how long a request waits for the switch. It is well below the timeouts of
-// sessions and requests.
-const switchPatience = 3 * time.Second
+// cutoverTimeout is how long a request waits for the cutover. It is well below the timeouts of sessions and requests.
+const cutoverTimeout = 3 * time.Second
 
 // heldByLink says whether a request is about a group or a transaction that waits for the switch.
 func heldByLink(l *metadata.Link, body kmsg.Request) bool {
@@ -92,7 +91,7 @@ func transactionHeld(l *metadata.Link, body kmsg.Request) bool {
 func afterSwitch(handle Func) Func {
 	return func(b *Broker, r *Request) (kmsg.Response, error) {
 		if l := b.Cluster.Image().Link(); l.Switching() && heldByLink(l, r.Body) {
-			ctx, done := r.holdFor(switchPatience)
+			ctx, done := r.holdFor(cutoverTimeout)
 			// The handler refuses the request if the wait was in vain.
 			_ = b.Cluster.Await(ctx, func(img *metadata.Image) bool { return !img.Link().Switching() })
 			done()
@@ -126,7 +125,7 @@ func (c *produceCall) awaitSwitch(b *Broker, r *Request) {
 		return
 	}
 	// Half of the client's time is left for the replicas.
-	ctx, done := r.holdFor(min(switchPatience, time.Duration(c.req.TimeoutMillis)*time.Millisecond/2))
+	ctx, done := r.holdFor(min(cutoverTimeout, time.Duration(c.req.TimeoutMillis)*time.Millisecond/2))
 	defer done()
 	for i := range c.plan {
 		w := &c.plan[i]
@@ -145,8 +144,8 @@ func (c *produceCall) awaitSwitch(b *Broker, r *Request) {
 	}
 }
 
-// shadowMessage tells a producer why a topic takes nothing.
-func shadowMessage(l *metadata.Link, topic string) *string {
+// mirrorMessage tells a producer why a mirror topic rejects its records.
+func mirrorMessage(l *metadata.Link, topic string) *string {
 	if l == nil {
 		return nil
 	}

@@ -14,12 +14,12 @@ import (
 	"github.com/gregor-broker/gregor/storage"
 )
 
-// answer prepares a response with an entry for each partition asked for.
-func (c *produceCall) answer() *produceResponse {
+// prepareResponse prepares a response with an entry for each partition of the request.
+func (c *produceCall) prepareResponse() *produceResponse {
 	resp := &c.resp
 	resp.Version = c.req.Version
 	resp.ThrottleMillis, resp.Brokers, resp.failed = 0, nil, nil
-	resp.handedOn = c.handedOn
+	resp.toPreviousLeader = c.fromPreviousLeader
 	resp.Topics = wire.Resize(resp.Topics, len(c.req.Topics))
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
@@ -36,8 +36,8 @@ func (c *produceCall) answer() *produceResponse {
 	return resp
 }
 
-// refuseAll answers every partition with the same error.
-func (c *produceCall) refuseAll(err error) {
+// rejectAll sets the same error for every partition.
+func (c *produceCall) rejectAll(err error) {
 	for i := range c.resp.Topics {
 		for j := range c.resp.Topics[i].Partitions {
 			c.resp.Topics[i].Partitions[j].ErrorCode = protocol.Code(err)
@@ -53,10 +53,10 @@ func (c *produceCall) report(b *Broker, r *Request) {
 		if w.err != nil {
 			w.out.ErrorCode, c.resp.failed = protocol.Code(w.err), w.err
 		}
-		if w.step == stepRefuse {
+		if w.step == stepReject {
 			c.explain(b, w)
 		}
-		if w.step == stepHandOn || w.out.ErrorCode == kerr.NotLeaderForPartition.Code {
+		if w.step == stepForwardToLeader || w.out.ErrorCode == kerr.NotLeaderForPartition.Code {
 			c.redirect(b, r, w)
 		}
 	}
@@ -88,7 +88,7 @@ func (c *produceCall) explain(b *Broker, w *partitionPlan) {
 		out.ErrorMessage = kmsg.StringPtr(storage.ErrNoMemoryForProducer.Error())
 	}
 	if errors.Is(err, replication.ErrShadow) {
-		out.ErrorMessage = shadowMessage(b.Cluster.Image().Link(), p.Topic())
+		out.ErrorMessage = mirrorMessage(b.Cluster.Image().Link(), p.Topic())
 	}
 	if errors.Is(err, protocol.ErrBatchMagic) {
 		out.ErrorMessage = kmsg.StringPtr(fmt.Sprintf("Invalid magic found in record: %d", protocol.Batch(w.rec.Records).Magic()))

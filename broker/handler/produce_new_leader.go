@@ -24,7 +24,7 @@ import (
 // They get one when the moment is over, and try again at once.
 //
 // The brokers use Kafka's Produce. The batches of idempotent producers
-// are handed on, also if they were appended here but not committed. The new leader recognises their
+// are forwarded, also if they were appended here but not committed. The new leader recognises their
 // duplicates. Any other batch would be written twice if the new leader's response came too late.
 // produce_kafkago.go explains the one exception.
 //
@@ -32,24 +32,22 @@ import (
 // producer only from its first sequence on. And once one client was sent away, all are.
 
 const (
-	// handOnFor is how long a broker hands requests on after it resigned. It is half the time for
-	// which a stopping broker keeps serving. In the second half, clients that have not moved get an
+	// forwardWindow is how long a broker forwards requests to the new leader after it has resigned. It is half the time for
+	// which a stopping broker keeps serving. In the second half, clients that have not moved get an error.
+	forwardWindow = 100 * time.Millisecond
+	// forwardTimeout limits the wait of one request for the new leaders. After that, the client gets an error.
+	forwardTimeout = time.Second
+	// maxForwardedBytes limits the bytes that are being forwarded to new leaders at a time, because they are copied. A
+	// request counts as at least minForwardedBytes, which limits the connections too. Requests beyond the limit get an
 	// error.
-	handOnFor = 100 * time.Millisecond
-	// handOnPatience bounds the wait of one request for the new leaders. After that the client is
-	// sent away with an error.
-	handOnPatience = time.Second
-	// mostHandedOn bounds the bytes that are handed on at a time, because they are copied. A
-	// request counts as at least leastHandedOn, which bounds the connections too. Requests beyond
-	// the limit are sent away.
-	mostHandedOn  = 32 << 20
-	leastHandedOn = 256 << 10
-	// handedOnTag is a tagged field of gregor's own. It marks a request that was handed on, so that
-	// no broker hands it on again.
-	handedOnTag = tagged.HandedOn
+	maxForwardedBytes = 32 << 20
+	minForwardedBytes = 256 << 10
+	// forwardedTag is a tagged field of gregor's own. It marks a request that the previous leader has forwarded, so that no
+	// broker forwards it again.
+	forwardedTag = tagged.HandedOn
 )
 
-// HandedOn counts what a broker handed on to the new leader.
+// HandedOn counts what a broker has forwarded to the new leader.
 type HandedOn struct {
 	// Partitions counts the partitions of all requests. Failed counts the partitions for which the
 	// new leader sent no response.
@@ -58,9 +56,9 @@ type HandedOn struct {
 	bytes atomic.Int64
 }
 
-// toHandOn reports whether another broker should write the records that were refused with err.
-func (c *produceCall) toHandOn(b *Broker, r *Request, p *replication.Partition, err error) bool {
-	if p == nil || b.Peers == nil || c.handedOn || r.Header.ClientID == adminClientID || !errors.Is(err, kerr.NotLeaderForPartition) {
+// shouldForwardToLeader reports whether the new leader should write the records that were rejected with err.
+func (c *produceCall) shouldForwardToLeader(b *Broker, r *Request, p *replication.Partition, err error) bool {
+	if p == nil || b.Peers == nil || c.fromPreviousLeader || r.Header.ClientID == adminClientID || !errors.Is(err, kerr.NotLeaderForPartition) {
 		return false
 	}
 	if canBeTold := c.req.Acks != 0 && c.req.Version >= leaderTold; !canBeTold && !c.fromKafkaGo {
@@ -70,11 +68,11 @@ func (c *produceCall) toHandOn(b *Broker, r *Request, p *replication.Partition, 
 		p.SendAway() // the new leader would need longer than the client's retry
 		return false
 	}
-	_, ok := c.successor(p, handOnFor)
+	_, ok := c.successor(p, forwardWindow)
 	return ok
 }
 
-// successor returns the broker to which a batch may be handed on. within applies to the clients that can be told the new leader.
+// successor returns the broker to which a batch may be forwarded. within applies to the clients that can be told the new leader.
 func (c *produceCall) successor(p *replication.Partition, within time.Duration) (leader int32, ok bool) {
 	if c.fromKafkaGo {
 		return p.LeaderAfterResignation(kafkaGoFindsLeader)
@@ -82,12 +80,12 @@ func (c *produceCall) successor(p *replication.Partition, within time.Duration) 
 	return p.Successor(within)
 }
 
-// patience returns how long the request waits for the new leaders.
-func (c *produceCall) patience() time.Duration {
+// newLeaderTimeout returns how long the request waits for the new leaders.
+func (c *produceCall) newLeaderTimeout() time.Duration {
 	if c.fromKafkaGo { // its requests name half of the time that it waits
-		return max(handOnPatience, 2*time.Duration(c.req.TimeoutMillis)*time.Millisecond)
+		return max(forwardTimeout, 2*time.Duration(c.req.TimeoutMillis)*time.Millisecond)
 	}
-	return handOnPatience
+	return forwardTimeout
 }
 
 // resendable restores a batch that was appended here to what the client sent, and reports whether
@@ -99,65 +97,66 @@ func resendable(records []byte) bool {
 	return b.ProducerID() >= 0 && !b.LogAppendTime()
 }
 
-// handOn has the new leaders append. If one refuses or is late, the client has to ask it itself.
-func (c *produceCall) handOn(b *Broker, r *Request) {
-	if !c.has(stepHandOn) {
+// forwardToNewLeaders has the new leaders append the batches. If a leader rejects a batch or is late, the client has to send
+// the batch to that leader itself.
+func (c *produceCall) forwardToNewLeaders(b *Broker, r *Request) {
+	if !c.has(stepForwardToLeader) {
 		return
 	}
 	byLeader := map[int32][]*partitionPlan{}
 	for i := range c.plan {
 		w := &c.plan[i]
-		if w.step != stepHandOn {
+		if w.step != stepForwardToLeader {
 			continue
 		}
-		leader, ok := c.successor(w.p, handOnPatience)
+		leader, ok := c.successor(w.p, forwardTimeout)
 		if !ok {
 			w.sendAway()
 			continue
 		}
 		byLeader[leader] = append(byLeader[leader], w)
 	}
-	ctx, cancel := context.WithTimeout(r.Ctx, c.patience())
+	ctx, cancel := context.WithTimeout(r.Ctx, c.newLeaderTimeout())
 	defer cancel()
 	r.Pause() // a running clock would keep a thread for the whole wait
 	defer r.Resume()
 	for leader, ws := range byLeader {
 		b.HandedOn.Partitions.Add(int64(len(ws)))
-		answers, err := c.askLeader(ctx, b, leader, ws)
+		responses, err := c.askLeader(ctx, b, leader, ws)
 		if err != nil {
 			b.HandedOn.Failed.Add(int64(len(ws)))
 			b.Log.Debug().Err(err).Int32("broker", leader).Msg("the new leader did not answer for what was handed on to it")
 		}
 		for i, w := range ws {
-			if err != nil || answers[i].ErrorCode != 0 {
+			if err != nil || responses[i].ErrorCode != 0 {
 				w.sendAway()
 				continue
 			}
-			*w.out, w.err = *answers[i], nil
+			*w.out, w.err = *responses[i], nil
 		}
 	}
 }
 
-// sendAway refuses records that were to be handed on. From then on the partition hands on nothing:
-// a later batch must not overtake one that its producer has to send again.
+// sendAway rejects records that were to be forwarded to the new leader. From then on the partition forwards nothing, because
+// a later batch must not overtake a batch that its producer has to send again.
 func (w *partitionPlan) sendAway() {
 	w.p.SendAway()
-	w.step, w.err = stepRefuse, kerr.NotLeaderForPartition
+	w.step, w.err = stepReject, kerr.NotLeaderForPartition
 }
 
 var (
-	errTooMuchHandedOn = errors.New("too much is being handed on already")
-	errOtherAnswer     = errors.New("the answer is to other partitions")
+	errTooMuchForwarded   = errors.New("too much is being handed on already")
+	errMismatchedResponse = errors.New("the answer is to other partitions")
 )
 
-// askLeader has one broker write some partitions and returns its answer for each.
+// askLeader has one broker write some partitions and returns its response for each.
 func (c *produceCall) askLeader(ctx context.Context, b *Broker, leader int32, ws []*partitionPlan) ([]*kmsg.ProduceResponseTopicPartition, error) {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version = max(c.req.Version, leaderTold) // kafka-go's version has no tagged fields
 	req.Acks = cmp.Or(c.req.Acks, 1)             // this broker needs a response, even if the client does not
 	req.TransactionID = c.req.TransactionID
-	req.TimeoutMillis = int32(min(int64(c.req.TimeoutMillis), c.patience().Milliseconds()))
-	req.UnknownTags.Set(handedOnTag, nil)
+	req.TimeoutMillis = int32(min(int64(c.req.TimeoutMillis), c.newLeaderTimeout().Milliseconds()))
+	req.UnknownTags.Set(forwardedTag, nil)
 	size := int64(0)
 	for i, w := range ws {
 		if i == 0 || ws[i-1].t != w.t {
@@ -169,31 +168,31 @@ func (c *produceCall) askLeader(ctx context.Context, b *Broker, leader int32, ws
 		t.Partitions = append(t.Partitions, *w.rec)
 		size += int64(len(w.rec.Records))
 	}
-	size = max(size, leastHandedOn)
+	size = max(size, minForwardedBytes)
 	defer b.HandedOn.bytes.Add(-size)
-	if b.HandedOn.bytes.Add(size) > mostHandedOn {
-		return nil, errTooMuchHandedOn
+	if b.HandedOn.bytes.Add(size) > maxForwardedBytes {
+		return nil, errTooMuchForwarded
 	}
-	answer, err := b.Peers.Request(ctx, leader, req)
+	response, err := b.Peers.Request(ctx, leader, req)
 	if err != nil {
 		return nil, err
 	}
-	resp, ok := answer.(*kmsg.ProduceResponse)
+	resp, ok := response.(*kmsg.ProduceResponse)
 	if !ok {
-		return nil, errOtherAnswer
+		return nil, errMismatchedResponse
 	}
 	var out []*kmsg.ProduceResponseTopicPartition
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
 			p := &resp.Topics[i].Partitions[j]
 			if len(out) == len(ws) || p.Partition != ws[len(out)].rec.Partition {
-				return nil, errOtherAnswer
+				return nil, errMismatchedResponse
 			}
 			out = append(out, p)
 		}
 	}
 	if len(out) != len(ws) {
-		return nil, errOtherAnswer
+		return nil, errMismatchedResponse
 	}
 	return out, nil
 }

@@ -62,7 +62,7 @@ func (p *pair) writeTo(topic string, acks int16, partitions ...int32) *kmsg.Prod
 	return req
 }
 
-// idempotentBatch is a batch that may be handed on.
+// idempotentBatch is a batch that may be forwarded.
 func idempotentBatch(sequence int32, size int) []byte {
 	return protocol.AppendBatch(nil, protocol.BatchParams{
 		BaseTimestamp: time.Now().UnixMilli(), Producer: &protocol.Producer{ID: 7, BaseSequence: sequence},
@@ -212,7 +212,7 @@ func TestWithoutAnswerNothingIsHandedOn(t *testing.T) {
 	}
 }
 
-// Once a producer was sent away, nothing that it sent after that is handed on: the new
+// Once a producer was sent away, nothing that it sent after that is forwarded: the new
 // leader, which may not know the producer, would take it, and then not what the producer
 // sends again.
 func TestNothingOvertakesWhatWasSentAway(t *testing.T) {
@@ -303,7 +303,7 @@ func (p *pair) uncommitted(ctx context.Context, node int32, req kmsg.Request) (k
 	return p.Request(ctx, node, req)
 }
 
-// What the leader of before had appended and could not commit is handed on as it was
+// What the leader of before had appended and could not commit is forwarded as it was
 // sent, though this broker wrote its offset into it; not where it wrote its time, which
 // no leader takes from a client, and not without a producer.
 func TestUncommittedIsHandedOn(t *testing.T) {

@@ -10,9 +10,8 @@ import (
 	"github.com/gregor-broker/gregor/replication"
 )
 
-// patience bounds how long one request waits. Brokers hear of a change within milliseconds
-// of each other.
-const patience = 50 * time.Millisecond
+// maxWait limits how long one request waits. Brokers learn of a change within milliseconds of each other.
+const maxWait = 50 * time.Millisecond
 
 // Wait lets a request wait until this broker has the metadata that the client got from
 // another one. All partitions of the request share one deadline. The zero value is ready
@@ -25,21 +24,21 @@ type Wait struct {
 // deadline starts with the first wait.
 func (w *Wait) deadline(ctx context.Context) context.Context {
 	if w.ctx == nil {
-		w.ctx, w.cancel = context.WithTimeout(ctx, patience)
+		w.ctx, w.cancel = context.WithTimeout(ctx, maxWait)
 	}
 	return w.ctx
 }
 
 // ForEpoch waits for a leader epoch that a partition rejected as unknown, and reports whether
 // the epoch is known now. Followers do not wait, because they retry by themselves.
-func (w *Wait) ForEpoch(ctx context.Context, p *replication.Partition, replica, epoch int32, refused error) bool {
-	return errors.Is(refused, kerr.UnknownLeaderEpoch) && replica < 0 && p != nil && p.AwaitEpoch(w.deadline(ctx), epoch)
+func (w *Wait) ForEpoch(ctx context.Context, p *replication.Partition, replica, epoch int32, rejection error) bool {
+	return errors.Is(rejection, kerr.UnknownLeaderEpoch) && replica < 0 && p != nil && p.AwaitEpoch(w.deadline(ctx), epoch)
 }
 
 // ForLeadership waits if a partition rejected a write because this broker is not its leader, and
 // reports whether this broker is the leader now.
-func (w *Wait) ForLeadership(ctx context.Context, p *replication.Partition, refused error) bool {
-	return errors.Is(refused, kerr.NotLeaderForPartition) && p != nil && p.AwaitLeadership(w.deadline(ctx))
+func (w *Wait) ForLeadership(ctx context.Context, p *replication.Partition, rejection error) bool {
+	return errors.Is(rejection, kerr.NotLeaderForPartition) && p != nil && p.AwaitLeadership(w.deadline(ctx))
 }
 
 // Expired reports whether the request has used up its time.

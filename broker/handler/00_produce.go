@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/broker/internal/denial"
 	"github.com/gregor-broker/gregor/broker/internal/leaders"
-	"github.com/gregor-broker/gregor/broker/internal/refusal"
 	"github.com/gregor-broker/gregor/broker/internal/wire"
 	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/metadata"
@@ -253,7 +253,7 @@ func gateProduce(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 		return c.finish()
 	}
 	img := b.Cluster.Image()
-	unauthorized := refusal.Take(&c.req, &c.req.Topics, func(t *kmsg.ProduceRequestTopic) *kerr.Error {
+	unauthorized := denial.Take(&c.req, &c.req.Topics, func(t *kmsg.ProduceRequestTopic) *kerr.Error {
 		rejection := r.lacksProduce(img, c.req.Version >= 13, t.Topic, t.TopicID)
 		if rejection != nil {
 			r.leavePipeline()
@@ -268,5 +268,5 @@ func gateProduce(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 	case c.req.Acks == 0:
 		return nil, errProduceFailed // the one way to tell a client that wants no answer
 	}
-	return refusal.Merge(resp, unauthorized), nil
+	return denial.Merge(resp, unauthorized), nil
 }

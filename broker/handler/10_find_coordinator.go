@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/broker/internal/denial"
 	"github.com/gregor-broker/gregor/broker/internal/leaders"
-	"github.com/gregor-broker/gregor/broker/internal/refusal"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -170,7 +170,7 @@ func gateFindCoordinator(b *Broker, r *Request, next Func) (kmsg.Response, error
 		return serveAllowed(b, r, next, &req.CoordinatorKeys, judge)
 	}
 	if err := judge(&req.CoordinatorKey); err != nil {
-		return refusal.Whole(req, err), nil
+		return denial.Whole(req, err), nil
 	}
 	return next(b, r)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/broker/internal/refusal"
+	"github.com/gregor-broker/gregor/broker/internal/denial"
 	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
@@ -193,25 +193,25 @@ func gateDeleteTopics(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return refusal.Merge(response, unauthorized.resp), nil
+	return denial.Merge(response, unauthorized.resp), nil
 }
 
 // permits reports whether the client may delete a topic, and answers for it if not. A topic that
 // the image lacks needs the right as well: the controller may know it.
 func (d *topicDeletion) permits(r *Request, name *string, id metadata.ID) bool {
 	topic, known := topicName(d.img, name == nil, *cmp.Or(name, new("")), id)
-	denial := kerr.TopicAuthorizationFailed
+	deniedErr := kerr.TopicAuthorizationFailed
 	switch {
 	case !known:
 		d.fail(nil, id, kerr.UnknownTopicID, unknownIDText)
 	case !r.Allows(toDescribeTopic, topic):
-		d.fail(name, id, denial, *refusal.Text(denial))
+		d.fail(name, id, deniedErr, *denial.Text(deniedErr))
 	case r.Allows(toDeleteTopic, topic):
 		return true
 	case d.img.Topic(topic) == nil:
 		d.fail(name, id, kerr.UnknownTopicOrPartition, unknownTopicText)
 	default:
-		d.fail(&topic, id, denial, *refusal.Text(denial))
+		d.fail(&topic, id, deniedErr, *denial.Text(deniedErr))
 	}
 	return false
 }

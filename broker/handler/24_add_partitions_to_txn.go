@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/broker/internal/refusal"
+	"github.com/gregor-broker/gregor/broker/internal/denial"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/metadata"
@@ -138,12 +138,12 @@ func gateAddPartitionsToTxn(b *Broker, r *Request, next Func) (kmsg.Response, er
 		return needs(toActForCluster)(b, r, next)
 	}
 	if err := r.lacks(toWriteTransaction, req.TransactionalID); err != nil {
-		return refusal.Parts(req, err), nil
+		return denial.Parts(req, err), nil
 	}
 	if !slices.ContainsFunc(req.Topics, func(t kmsg.AddPartitionsToTxnRequestTopic) bool { return !r.Allows(toWriteTopic, t.Topic) }) {
 		return next(b, r)
 	}
-	return refusal.Take(req, &req.Topics, func(t *kmsg.AddPartitionsToTxnRequestTopic) *kerr.Error {
+	return denial.Take(req, &req.Topics, func(t *kmsg.AddPartitionsToTxnRequestTopic) *kerr.Error {
 		return cmp.Or(r.lacks(toWriteTopic, t.Topic), kerr.OperationNotAttempted)
 	}), nil
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/broker/internal/refusal"
+	"github.com/gregor-broker/gregor/broker/internal/denial"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/coordinator/txn/driver"
@@ -87,5 +87,5 @@ func gateWriteTxnMarkers(b *Broker, r *Request, next Func) (kmsg.Response, error
 	if r.sees(toAlterCluster, metadata.ACLClusterName) || r.allowsCluster(toActForCluster) {
 		return next(b, r)
 	}
-	return refusal.Parts(r.Body, kerr.ClusterAuthorizationFailed), nil
+	return denial.Parts(r.Body, kerr.ClusterAuthorizationFailed), nil
 }

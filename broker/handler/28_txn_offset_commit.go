@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/broker/internal/refusal"
+	"github.com/gregor-broker/gregor/broker/internal/denial"
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/txn"
@@ -160,10 +160,10 @@ func (b *Broker) txnEntryTimeout() time.Duration {
 func gateTxnOffsetCommit(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.TxnOffsetCommitRequest)
 	if err := r.lacks(toWriteTransaction, req.TransactionalID); err != nil {
-		return refusal.Parts(req, err), nil
+		return denial.Parts(req, err), nil
 	}
 	if err := r.lacks(toReadGroup, req.Group); err != nil {
-		return refusal.Parts(req, err), nil
+		return denial.Parts(req, err), nil
 	}
 	img := b.Cluster.Image()
 	return serveAllowed(b, r, next, &req.Topics, func(t *kmsg.TxnOffsetCommitRequestTopic) *kerr.Error {

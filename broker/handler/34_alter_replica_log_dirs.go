@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/broker/internal/refusal"
+	"github.com/gregor-broker/gregor/broker/internal/denial"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
 )
@@ -87,6 +87,6 @@ func gateAlterReplicaLogDirs(b *Broker, r *Request, next Func) (kmsg.Response, e
 		return next(b, r)
 	}
 	req := r.Body.(*kmsg.AlterReplicaLogDirsRequest)
-	unauthorized := refusal.Take(req, &req.Dirs, func(*kmsg.AlterReplicaLogDirsRequestDir) *kerr.Error { return kerr.ClusterAuthorizationFailed })
-	return refusal.Merge(req.ResponseKind(), unauthorized), nil
+	unauthorized := denial.Take(req, &req.Dirs, func(*kmsg.AlterReplicaLogDirsRequestDir) *kerr.Error { return kerr.ClusterAuthorizationFailed })
+	return denial.Merge(req.ResponseKind(), unauthorized), nil
 }

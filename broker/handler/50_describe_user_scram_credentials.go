@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/broker/internal/refusal"
+	"github.com/gregor-broker/gregor/broker/internal/denial"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -66,7 +66,7 @@ func gateDescribeScram(b *Broker, r *Request, next Func) (kmsg.Response, error) 
 	resp := denied(r, toDescribeCluster).(*kmsg.DescribeUserSCRAMCredentialsResponse)
 	for _, u := range r.Body.(*kmsg.DescribeUserSCRAMCredentialsRequest).Users {
 		res := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
-		res.User, res.ErrorCode, res.ErrorMessage = u.Name, kerr.ClusterAuthorizationFailed.Code, refusal.Text(kerr.ClusterAuthorizationFailed)
+		res.User, res.ErrorCode, res.ErrorMessage = u.Name, kerr.ClusterAuthorizationFailed.Code, denial.Text(kerr.ClusterAuthorizationFailed)
 		resp.Results = append(resp.Results, res)
 	}
 	return resp, nil

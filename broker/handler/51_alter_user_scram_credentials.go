@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/broker/internal/refusal"
+	"github.com/gregor-broker/gregor/broker/internal/denial"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -79,7 +79,7 @@ func gateAlterScram(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
 	for _, user := range slices.Compact(users) {
 		res := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
-		res.User, res.ErrorCode, res.ErrorMessage = user, kerr.ClusterAuthorizationFailed.Code, refusal.Text(kerr.ClusterAuthorizationFailed)
+		res.User, res.ErrorCode, res.ErrorMessage = user, kerr.ClusterAuthorizationFailed.Code, denial.Text(kerr.ClusterAuthorizationFailed)
 		resp.Results = append(resp.Results, res)
 	}
 	return resp, nil

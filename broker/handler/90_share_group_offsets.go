@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/broker/internal/refusal"
+	"github.com/gregor-broker/gregor/broker/internal/denial"
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/share"
@@ -149,7 +149,7 @@ func gateDescribeShareGroupOffsets(b *Broker, r *Request, next Func) (kmsg.Respo
 			for _, p := range t.Partitions {
 				rp := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
 				rp.Partition, rp.StartOffset, rp.Lag = p, -1, -1
-				rp.ErrorCode, rp.ErrorMessage = kerr.TopicAuthorizationFailed.Code, refusal.Text(kerr.TopicAuthorizationFailed)
+				rp.ErrorCode, rp.ErrorMessage = kerr.TopicAuthorizationFailed.Code, denial.Text(kerr.TopicAuthorizationFailed)
 				rt.Partitions = append(rt.Partitions, rp)
 			}
 			g.Topics = append(g.Topics, rt)
@@ -157,7 +157,7 @@ func gateDescribeShareGroupOffsets(b *Broker, r *Request, next Func) (kmsg.Respo
 	}
 	for _, g := range unauthorizedGroups {
 		rg := kmsg.NewDescribeShareGroupOffsetsResponseGroup()
-		rg.GroupID, rg.ErrorCode, rg.ErrorMessage = g.GroupID, kerr.GroupAuthorizationFailed.Code, refusal.Text(kerr.GroupAuthorizationFailed)
+		rg.GroupID, rg.ErrorCode, rg.ErrorMessage = g.GroupID, kerr.GroupAuthorizationFailed.Code, denial.Text(kerr.GroupAuthorizationFailed)
 		resp.Groups = append(resp.Groups, rg)
 	}
 	return resp, nil

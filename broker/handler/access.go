@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/broker/access"
-	"github.com/gregor-broker/gregor/broker/internal/refusal"
+	"github.com/gregor-broker/gregor/broker/internal/denial"
 	"github.com/gregor-broker/gregor/internal/apiname"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -119,7 +119,7 @@ var denials = map[metadata.ACLResourceType]*kerr.Error{
 }
 
 // denied is a response that carries the error for the request as a whole.
-func denied(r *Request, n need) kmsg.Response { return refusal.Whole(r.Body, denials[n.on]) }
+func denied(r *Request, n need) kmsg.Response { return denial.Whole(r.Body, denials[n.on]) }
 
 // lacks is the error for a right that the client does not have, else nil.
 func (r *Request) lacks(n need, name string) *kerr.Error {
@@ -170,7 +170,7 @@ func topicName(img *metadata.Image, byID bool, name string, id metadata.ID) (str
 // serveAllowed gives the handler those elements of a list of the request that judge allows, and
 // answers for the others.
 func serveAllowed[T any](b *Broker, r *Request, next Func, list *[]T, judge func(*T) *kerr.Error) (kmsg.Response, error) {
-	unauthorized := refusal.Take(r.Body, list, judge)
+	unauthorized := denial.Take(r.Body, list, judge)
 	if unauthorized != nil {
 		r.leavePipeline() // the merge needs the complete response
 	}
@@ -178,7 +178,7 @@ func serveAllowed[T any](b *Broker, r *Request, next Func, list *[]T, judge func
 	if err != nil {
 		return nil, err
 	}
-	return refusal.Merge(resp, unauthorized), nil
+	return denial.Merge(resp, unauthorized), nil
 }
 
 // needsForEach is the gate of requests that need one right in the cluster, and answer a denial
@@ -186,7 +186,7 @@ func serveAllowed[T any](b *Broker, r *Request, next Func, list *[]T, judge func
 func needsForEach(n need) gate {
 	return func(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 		if !r.allowsCluster(n) {
-			return refusal.Parts(r.Body, denials[n.on]), nil
+			return denial.Parts(r.Body, denials[n.on]), nil
 		}
 		return next(b, r)
 	}
@@ -196,7 +196,7 @@ func needsForEach(n need) gate {
 func needsForAll(n need) gate {
 	return func(b *Broker, r *Request, next Func) (kmsg.Response, error) {
 		if !r.allowsCluster(n) {
-			return refusal.Merge(denied(r, n), refusal.Parts(r.Body, denials[n.on])), nil
+			return denial.Merge(denied(r, n), denial.Parts(r.Body, denials[n.on])), nil
 		}
 		return next(b, r)
 	}

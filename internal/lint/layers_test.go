@@ -101,7 +101,7 @@ var layers = map[string]layer{
 	"broker/internal/relay":    {ours: []string{"storage/remote"}, third: []string{zerolog, prometheus}},
 	"broker/internal/wire":     {ours: []string{"storage"}, third: []string{kerr}},
 	"broker/internal/leaders":  {ours: []string{"metadata", "replication"}, third: []string{kerr}},
-	"broker/internal/refusal":  {ours: []string{"broker/faults"}, third: []string{kmsg, kerr}},
+	"broker/internal/denial":   {ours: []string{"broker/faults"}, third: []string{kmsg, kerr}},
 	"broker/failures":          {ours: []string{"metadata"}, third: []string{kmsg, kerr}},
 	"broker/fetching": {
 		ours:  []string{"broker/access", "broker/internal/...", "metadata", "protocol", "replication", "storage"},

@@ -1,6 +1,6 @@
-// Package refusal builds the responses to requests, or parts of requests, for which a client has no
+// Package denial builds the responses to requests, or parts of requests, for which a client has no
 // permission. It is the only place where such responses are built, for every API.
-package refusal
+package denial
 
 import (
 	"cmp"
@@ -50,31 +50,31 @@ func Parts(req kmsg.Request, err *kerr.Error) kmsg.Response {
 
 // Take removes the elements that judge rejects from a list in the request, and returns the
 // response for those elements. It returns nil and allocates nothing if all elements are allowed.
-func Take[T any](req kmsg.Request, list *[]T, judge func(*T) *kerr.Error) (refused kmsg.Response) {
+func Take[T any](req kmsg.Request, list *[]T, judge func(*T) *kerr.Error) (denied kmsg.Response) {
 	all := *list
 	kept := all
 	for i := range all {
 		switch err := judge(&all[i]); {
 		case err != nil:
-			if refused == nil {
-				refused, kept = req.ResponseKind(), slices.Clone(all[:i])
+			if denied == nil {
+				denied, kept = req.ResponseKind(), slices.Clone(all[:i])
 			}
 			*list = all[i : i+1]
-			Merge(refused, Parts(req, err))
-		case refused != nil:
+			Merge(denied, Parts(req, err))
+		case denied != nil:
 			kept = append(kept, all[i])
 		}
 	}
 	*list = kept
-	return refused
+	return denied
 }
 
-// Merge appends the lists of refused, which may be nil, to those of resp, and returns resp.
-func Merge(resp, refused kmsg.Response) kmsg.Response {
-	if refused == nil {
+// Merge appends the lists of denied, which may be nil, to those of resp, and returns resp.
+func Merge(resp, denied kmsg.Response) kmsg.Response {
+	if denied == nil {
 		return resp
 	}
-	for field, list := range reflect.ValueOf(refused).Elem().Fields() {
+	for field, list := range reflect.ValueOf(denied).Elem().Fields() {
 		if isListOfStructs(list) && list.Len() > 0 {
 			to := reflect.ValueOf(resp).Elem().FieldByName(field.Name)
 			to.Set(reflect.AppendSlice(to, list))

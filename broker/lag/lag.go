@@ -68,32 +68,32 @@ type Meter struct {
 	Ask func(ctx context.Context, leader int32, positions []Position) ([]*Unread, error)
 }
 
-// questionSize is how many positions a leader is asked for at a time.
-const questionSize = 2000
+// positionsPerRequest is the largest number of positions in one request to a leader.
+const positionsPerRequest = 2000
 
 // Measure queries the leaders concurrently, once for each position. Positions for which no leader has
 // responded when ctx ends are missing from the result.
 func (m Meter) Measure(ctx context.Context, positions []Position) map[Position]Unread {
-	type answer struct {
+	type leaderResponse struct {
 		to     []Position
 		unread []*Unread
 	}
 	byLeader := m.byLeader(positions)
-	// The channel has room for all answers, because a disk that hangs answers after this has returned.
-	answers, open := make(chan answer, len(byLeader)+len(positions)/questionSize), 0
+	// The channel has space for all responses, because a disk that hangs responds after this function has returned.
+	responses, open := make(chan leaderResponse, len(byLeader)+len(positions)/positionsPerRequest), 0
 	for leader, led := range byLeader {
-		questions := slices.Collect(slices.Chunk(led, questionSize))
-		open += len(questions)
+		requests := slices.Collect(slices.Chunk(led, positionsPerRequest))
+		open += len(requests)
 		go func() {
-			for _, q := range questions {
-				answers <- answer{q, m.ask(ctx, leader, q)}
+			for _, q := range requests {
+				responses <- leaderResponse{q, m.ask(ctx, leader, q)}
 			}
 		}()
 	}
 	found := map[Position]Unread{}
 	for range open {
 		select {
-		case a := <-answers:
+		case a := <-responses:
 			for i, u := range a.unread {
 				if u != nil {
 					found[a.to[i]] = *u

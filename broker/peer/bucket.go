@@ -17,8 +17,8 @@ type (
 // OpenRelay returns a relay whose Run the caller must call.
 func OpenRelay(o RelayOptions) (*Relay, error) { return relay.Open(o) }
 
-// wishFor says what a request tells the leader about the bucket.
-func (l *Leader) wishFor(req *replication.FetchRequest) relay.Wish {
+// relayModeFor returns what a request tells the leader about replication through the bucket.
+func (l *Leader) relayModeFor(req *replication.FetchRequest) relay.Wish {
 	switch bucket := l.conn.peers.opts.Relay; {
 	case !req.ThroughBucket || bucket == nil:
 		return 0

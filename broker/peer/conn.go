@@ -26,8 +26,8 @@ type Conn struct {
 	address     string
 	correlation int32
 	request     []byte // scratch
-	// answered says that the other broker has answered on this connection.
-	answered bool
+	// responded says that the other broker has responded on this connection.
+	responded bool
 	// used is when a request on it ended last, if it is one of Peers.
 	used time.Time
 	// owed is only kept for a fetcher; see silent.go.
@@ -80,7 +80,7 @@ func (c *Conn) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.net, c.address, c.answered = conn, address, false
+	c.net, c.address, c.responded = conn, address, false
 	return nil
 }
 
@@ -104,7 +104,7 @@ func (c *Conn) exchange(ctx context.Context, req kmsg.Request, buf []byte) ([]by
 	if c.request == nil {
 		return nil, errors.New("a field of the request is too long for the protocol")
 	}
-	if !c.answered && len(c.request) > firstRequest {
+	if !c.responded && len(c.request) > firstRequest {
 		if err := c.introduce(); err != nil {
 			return nil, err
 		}
@@ -119,7 +119,7 @@ func (c *Conn) exchange(ctx context.Context, req kmsg.Request, buf []byte) ([]by
 	if err != nil {
 		return nil, err
 	}
-	c.answered = true
+	c.responded = true
 	if !stop() {
 		return nil, ctx.Err() // the deadline may hit the next request
 	}
@@ -140,8 +140,8 @@ func (c *Conn) introduce() error {
 	return err
 }
 
-// minAnswer is the length of a response's shortest header.
-const minAnswer = 4
+// minResponseBytes is the length of the shortest response header.
+const minResponseBytes = 4
 
 // spareFraction divides the size of a new buffer. The spare bytes keep a slightly larger response from replacing the buffer again.
 const spareFraction = 16
@@ -157,7 +157,7 @@ func (c *Conn) read(buf []byte, correlation int32) ([]byte, error) {
 		return nil, err
 	}
 	size := int64(int32(binary.BigEndian.Uint32(head)))
-	if size < minAnswer || size > int64(c.peers.opts.MaxAnswerBytes) {
+	if size < minResponseBytes || size > int64(c.peers.opts.MaxAnswerBytes) {
 		return nil, fmt.Errorf("a response of %d bytes, at most %d are allowed", size, c.peers.opts.MaxAnswerBytes)
 	}
 	if int64(n-sizeBytes) > size {

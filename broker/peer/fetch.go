@@ -21,11 +21,11 @@ import (
 type Leader struct {
 	conn *Conn
 	req  kmsg.FetchRequest
-	// tagged wraps req when a partition has a compaction state, or the request has a wish.
+	// tagged wraps req when a partition has a compaction state, or the request has a relay mode.
 	tagged taggedFetch
-	// wish is that of the last request, and ticket that of its response or nil.
-	wish   relay.Wish
-	ticket *relay.Ticket
+	// relayMode is the mode of the last request. ticket is the ticket of its response, or nil.
+	relayMode relay.Wish
+	ticket    *relay.Ticket
 	// buf holds the last answer; small counts the answers in a row that would
 	// have fitted into much less.
 	buf   []byte
@@ -50,7 +50,7 @@ func (p *Peers) Leader(id int32, clientID string) *Leader {
 func (l *Leader) Connect(ctx context.Context) error {
 	l.conn.expect(0)
 	err := l.conn.connect(ctx)
-	l.conn.settle(ctx, err)
+	l.conn.noteOutcome(ctx, err)
 	return err
 }
 
@@ -64,12 +64,12 @@ func (l *Leader) Close() {
 // nothing per partition once its memory has grown to fit the responses.
 func (l *Leader) Fetch(ctx context.Context, req *replication.FetchRequest, resp *replication.FetchResponse) error {
 	wait := req.MaxWait
-	if l.wish = l.wishFor(req); l.wish == relay.Wanted {
+	if l.relayMode = l.relayModeFor(req); l.relayMode == relay.Wanted {
 		wait += relay.TransferTime // a slow upload is no broken link
 	}
 	l.conn.expect(wait)
 	frame, err := l.conn.Do(ctx, l.encode(req), l.buf[:0])
-	l.conn.settle(ctx, err)
+	l.conn.noteOutcome(ctx, err)
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (l *Leader) Fetch(ctx context.Context, req *replication.FetchRequest, resp 
 }
 
 const (
-	keepAnswer    = 1 << 20
+	maxKeptBuffer = 1 << 20
 	smallInARow   = 100
 	smallFraction = 8
 )
@@ -98,7 +98,7 @@ const (
 // far too large.
 func (l *Leader) keep(frame []byte) {
 	l.buf = frame
-	if cap(frame) <= keepAnswer || len(frame) > cap(frame)/smallFraction {
+	if cap(frame) <= maxKeptBuffer || len(frame) > cap(frame)/smallFraction {
 		l.small = 0
 		return
 	}
@@ -118,7 +118,7 @@ func (l *Leader) encode(req *replication.FetchRequest) kmsg.Request {
 	o := &l.conn.peers.opts
 	r.MinBytes = req.MinBytes
 	r.MaxBytes = int32(min(int(req.MaxBytes), o.MaxAnswerBytes/2)) // a response can exceed MaxBytes by a batch
-	if l.wish != 0 {
+	if l.relayMode != 0 {
 		r.MaxBytes = int32(min(int(r.MaxBytes), int(o.Relay.ResponseBytes())))
 	}
 	r.SessionID, r.SessionEpoch = req.SessionID, req.SessionEpoch
@@ -148,8 +148,8 @@ func (l *Leader) encode(req *replication.FetchRequest) kmsg.Request {
 	r.Topics, r.ForgottenTopics = topics, forgotten
 	if l.consumer != nil {
 		l.consumer.adapt(r)
-	} else if l.wish != 0 || slices.ContainsFunc(req.Partitions, hasCompactionState) {
-		l.tagged = taggedFetch{r, req.Partitions, l.wish}
+	} else if l.relayMode != 0 || slices.ContainsFunc(req.Partitions, hasCompactionState) {
+		l.tagged = taggedFetch{r, req.Partitions, l.relayMode}
 		return &l.tagged
 	}
 	return r
@@ -199,7 +199,7 @@ func (l *Leader) decode(body []byte, resp *replication.FetchResponse) error {
 		if tag, body := w.Tag(); tag == relay.FetchTag {
 			var ok bool
 			l.ticket, ok = relay.ParseTicket(body.Rest())
-			w.Require(ok && l.wish == relay.Wanted)
+			w.Require(ok && l.relayMode == relay.Wanted)
 		}
 	}
 	if w.Failed() {

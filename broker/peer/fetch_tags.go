@@ -16,7 +16,7 @@ type taggedFetch struct {
 	*kmsg.FetchRequest
 	// positions are in the order of the request's partitions.
 	positions []replication.FetchPosition
-	wish      relay.Wish
+	relayMode relay.Wish
 }
 
 func hasCompactionState(p replication.FetchPosition) bool { return p.Compaction != compaction.State{} }
@@ -52,9 +52,9 @@ func (r *taggedFetch) AppendTo(dst []byte) []byte {
 	tagCount := len(dst)
 	dst = appendInt32s(append(dst, 1, replicaStateTag, replicaStateSize), r.ReplicaState.ID)
 	dst = append(be.AppendUint64(dst, uint64(r.ReplicaState.Epoch)), noTags)
-	if r.wish != 0 {
+	if r.relayMode != 0 {
 		dst[tagCount]++
-		dst = append(binary.AppendUvarint(dst, relay.FetchTag), 1, byte(r.wish))
+		dst = append(binary.AppendUvarint(dst, relay.FetchTag), 1, byte(r.relayMode))
 	}
 	return dst
 }

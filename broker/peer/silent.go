@@ -69,8 +69,9 @@ func (c *Conn) expect(wait time.Duration) {
 	}
 }
 
-// settle ends the debt if the leader has responded, or the fetcher no longer waits.
-func (c *Conn) settle(ctx context.Context, err error) {
+// noteOutcome records that no response is outstanding if the leader has responded, or if the fetcher no longer waits.
+// Otherwise it records the time of the failure.
+func (c *Conn) noteOutcome(ctx context.Context, err error) {
 	if err == nil || ctx.Err() != nil {
 		c.owed.since.Store(0)
 	} else {

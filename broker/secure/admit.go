@@ -97,7 +97,7 @@ func (a *Admitted) LogsInAgain(frame []byte) (taken bool, err error) {
 	if taken, err = a.session.Takes(frame, time.Now()); !taken {
 		return false, err
 	}
-	err = a.answer(a.session, frame)
+	err = a.stepSASL(a.session, frame)
 	a.Who = a.session.who // the same principal, but it may have come by a token
 	return true, err
 }
@@ -188,21 +188,21 @@ func (a *Admitted) converse(s *Session) error {
 			a.First, a.left = head, append(head[:], frame...)
 			return nil
 		}
-		if err := a.answer(s, frame); err != nil {
+		if err := a.stepSASL(s, frame); err != nil {
 			return err
 		}
 	}
 	return a.peek()
 }
 
-// answer does one step of SASL.
-func (a *Admitted) answer(s *Session, frame []byte) error {
-	answer, err := s.Answer(frame, time.Now())
+// stepSASL performs one step of the SASL exchange.
+func (a *Admitted) stepSASL(s *Session, frame []byte) error {
+	response, err := s.Answer(frame, time.Now())
 	if errors.Is(err, ErrRefused) {
 		time.Sleep(s.Delay()) //nolint:forbidigo // guessing takes time
 	}
-	if len(answer) > 0 {
-		if _, werr := a.Write(answer); err == nil {
+	if len(response) > 0 {
+		if _, werr := a.Write(response); err == nil {
 			err = werr
 		}
 	}

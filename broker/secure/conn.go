@@ -37,17 +37,16 @@ const (
 // Grown is how much room a write of n bytes needs at most.
 func Grown(n int) int { return n + (n/recordBytes+1)*recordOverhead }
 
-// WriteIn writes p with one system call, if the socket takes it at once. room has
-// Grown(len(p)) bytes.
-func (c *Conn) WriteIn(p, room []byte) (int, error) {
+// WriteIn writes p with one system call, if the socket takes it at once. scratch has Grown(len(p)) bytes.
+func (c *Conn) WriteIn(p, scratch []byte) (int, error) {
 	c.below.mu.Lock()
-	c.below.room = room[:0]
+	c.below.scratch = scratch[:0]
 	c.below.mu.Unlock()
 	n, err := c.Conn.Write(p)
 	c.below.mu.Lock()
 	defer c.below.mu.Unlock()
-	collected := c.below.room
-	c.below.room = nil
+	collected := c.below.scratch
+	c.below.scratch = nil
 	if err != nil {
 		return 0, err
 	}
@@ -61,8 +60,8 @@ func (c *Conn) WriteIn(p, room []byte) (int, error) {
 type collector struct {
 	net.Conn
 	// mu keeps the TLS records in order, because a Read writes too: alerts, and the response to a key update.
-	mu   sync.Mutex
-	room []byte
+	mu      sync.Mutex
+	scratch []byte
 	// heard says that the peer has sent something.
 	heard bool
 	// handshake is nil before and after the handshake.
@@ -86,9 +85,9 @@ func (c *collector) Write(p []byte) (int, error) {
 	c.handshake.pause()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.room == nil {
+	if c.scratch == nil {
 		return c.Conn.Write(p)
 	}
-	c.room = append(c.room, p...)
+	c.scratch = append(c.scratch, p...)
 	return len(p), nil
 }

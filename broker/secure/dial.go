@@ -115,13 +115,13 @@ func (d *Dialer) Certificate() string {
 // a rolling upgrade: until it has the metadata, it knows no SCRAM user but its own. COMPAT(0.3)
 func (d *Dialer) DialMember(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := d.DialContext(ctx, network, address)
-	if loginRefused(err) && d.tls != nil && d.tls.now.Load().own != nil {
+	if loginRejected(err) && d.tls != nil && d.tls.now.Load().own != nil {
 		return (&Dialer{tls: d.tls}).DialContext(ctx, network, address)
 	}
 	return conn, err
 }
 
-func loginRefused(err error) bool {
+func loginRejected(err error) bool {
 	return errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
 }
 
@@ -134,11 +134,11 @@ func Refused(err error) bool {
 		op          *net.OpError
 	)
 	alert := errors.As(err, &op) && op.Op == "remote error" // crypto/tls has no type for it
-	return alert || errors.As(err, &certificate) || errors.As(err, &noTLS) || loginRefused(err) || errors.Is(err, kerr.IllegalSaslState)
+	return alert || errors.As(err, &certificate) || errors.As(err, &noTLS) || loginRejected(err) || errors.Is(err, kerr.IllegalSaslState)
 }
 
-// warnOfRefusal logs once a minute for each address.
-func (d *Dialer) warnOfRefusal(address string, err error) {
+// warnOfRejection logs a failed authentication, at most once a minute for each address.
+func (d *Dialer) warnOfRejection(address string, err error) {
 	if last, ok := d.warned.Load(address); !Refused(err) || ok && time.Since(last.(time.Time)) < time.Minute {
 		return
 	}
@@ -166,14 +166,14 @@ func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.
 		}
 		if d.ClearToo && d.login != nil && ctx.Err() == nil {
 			if errors.Is(err, kerr.SaslAuthenticationFailed) { // this would lock the node out once the change is over
-				d.warnOfRefusal(address, err)
+				d.warnOfRejection(address, err)
 			}
 			return (&Dialer{tls: d.tls, below: below, Log: d.Log}).DialContext(ctx, network, address)
 		}
 		if ctx.Err() != nil && !errors.Is(err, tokensource.ErrNoToken) {
 			err = ctx.Err()
 		}
-		d.warnOfRefusal(address, err)
+		d.warnOfRejection(address, err)
 		return nil, fmt.Errorf("%s: %w", address, err)
 	}
 	return secured, nil
@@ -219,12 +219,12 @@ func (d *Dialer) secure(ctx context.Context, conn net.Conn, address string) (net
 func (d *Dialer) authenticate(ctx context.Context, conn net.Conn) (time.Duration, error) {
 	hello := kmsg.NewPtrSASLHandshakeRequest()
 	hello.Version, hello.Mechanism = 1, d.mechanism
-	answer := hello.ResponseKind().(*kmsg.SASLHandshakeResponse)
-	if err := exchange(conn, hello, answer); err != nil {
+	response := hello.ResponseKind().(*kmsg.SASLHandshakeResponse)
+	if err := exchange(conn, hello, response); err != nil {
 		return 0, err
 	}
-	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
-		return 0, fmt.Errorf("mechanism %s: %w; enabled are %s", d.mechanism, err, strings.Join(answer.SupportedMechanisms, ","))
+	if err := kerr.ErrorForCode(response.ErrorCode); err != nil {
+		return 0, fmt.Errorf("mechanism %s: %w; enabled are %s", d.mechanism, err, strings.Join(response.SupportedMechanisms, ","))
 	}
 	client, err := d.login(ctx)
 	if err != nil {
@@ -261,8 +261,8 @@ func (d *Dialer) authenticate(ctx context.Context, conn net.Conn) (time.Duration
 	}
 }
 
-// maxAnswer bounds what the other side may say before it is known.
-const maxAnswer = 1 << 20
+// maxResponseBytes limits the responses of the other side before it is authenticated.
+const maxResponseBytes = 1 << 20
 
 func exchange(conn net.Conn, req kmsg.Request, resp kmsg.Response) error {
 	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID("gregor"))
@@ -274,7 +274,7 @@ func exchange(conn net.Conn, req kmsg.Request, resp kmsg.Response) error {
 		return err
 	}
 	size := binary.BigEndian.Uint32(head[:])
-	if size > maxAnswer {
+	if size > maxResponseBytes {
 		return fmt.Errorf("a response of %d bytes", size)
 	}
 	frame := make([]byte, size)

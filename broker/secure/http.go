@@ -75,7 +75,7 @@ func (p SharedPort) HTTPS() *tls.Config {
 // Holder names a client as the first listener would that knows it by its certificate, or is Anonymous. On a
 // listener with SASL a certificate is no login.
 func (p SharedPort) Holder(state tls.ConnectionState) (auth.Principal, error) {
-	var refused error
+	var rejection error
 	for _, l := range p {
 		if l.sasl != nil || l.clientAuth() == tls.NoClientCert {
 			continue
@@ -84,9 +84,9 @@ func (p SharedPort) Holder(state tls.ConnectionState) (auth.Principal, error) {
 		if err == nil && !who.Is(auth.Anonymous) {
 			return who, nil
 		}
-		refused = cmp.Or(refused, err)
+		rejection = cmp.Or(rejection, err)
 	}
-	return auth.Anonymous, refused
+	return auth.Anonymous, rejection
 }
 
 // Passwords says whom the listener knows by a password: the users of PLAIN, and the

@@ -115,14 +115,14 @@ func (n *NodeCertificates) isServed(ctx context.Context, shown []*x509.Certifica
 	defer asking.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers := make(chan bool, len(controllers))
+	results := make(chan bool, len(controllers))
 	for _, served := range controllers {
 		asking.Go(func() {
-			answers <- c.verifyHost(chain, served.host) == nil && bytes.Equal(served.get(ctx, c), chain[0].RawSubjectPublicKeyInfo)
+			results <- c.verifyHost(chain, served.host) == nil && bytes.Equal(served.get(ctx, c), chain[0].RawSubjectPublicKeyInfo)
 		})
 	}
 	for range controllers {
-		if <-answers {
+		if <-results {
 			return true
 		}
 	}

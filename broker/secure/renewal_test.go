@@ -61,7 +61,7 @@ func TestRefusedStoreIsTriedAgain(t *testing.T) {
 			<-time.After(time.Minute)
 			l.tls.renew(zerolog.Nop())
 		}
-		if refused, taken := l.tls.refused.Load(), l.tls.renewed.Load(); refused != 1 || taken != 1 {
+		if refused, taken := l.tls.rejected.Load(), l.tls.renewed.Load(); refused != 1 || taken != 1 {
 			t.Errorf("%d refused and %d taken up, want one each", refused, taken)
 		}
 	})

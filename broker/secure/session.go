@@ -200,7 +200,7 @@ func (s *Session) Answer(frame []byte, now time.Time) ([]byte, error) {
 		return nil, err
 	}
 	if h.Key == keyVersions && (s.stage == fresh || s.stage == chosen) {
-		return s.answerVersions(h, body)
+		return s.respondToApiVersions(h, body)
 	}
 	if (h.Key != keyHandshake || h.Version < 0 || h.Version > 1) && (h.Key != keyAuthenticate || h.Version < 0 || h.Version > 2) {
 		return nil, s.outOfOrder(h.Key)
@@ -232,7 +232,7 @@ func (s *Session) outOfOrder(key int16) error {
 	return fmt.Errorf("%w: the client sent %s without SASL authentication", ErrRefused, apiname.Of(key))
 }
 
-func (s *Session) answerVersions(h protocol.Header, body []byte) ([]byte, error) {
+func (s *Session) respondToApiVersions(h protocol.Header, body []byte) ([]byte, error) {
 	resp, err := s.versions(h, body)
 	if err != nil {
 		return nil, err
@@ -296,14 +296,14 @@ func (s *Session) authenticate(req *kmsg.SASLAuthenticateRequest, now time.Time)
 	default:
 		return nil, errOrder
 	}
-	answer, err := s.step(req.SASLAuthBytes, now)
+	response, err := s.step(req.SASLAuthBytes, now)
 	if err != nil {
-		text := s.refusal(err)
+		text := s.failureMessage(err)
 		resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, &text
 		return resp, s.failure(err)
 	}
-	resp.SASLAuthBytes = answer
-	if answer == nil {
+	resp.SASLAuthBytes = response
+	if response == nil {
 		resp.SASLAuthBytes = []byte{}
 	}
 	if s.stage == known && !s.until.IsZero() {
@@ -312,8 +312,8 @@ func (s *Session) authenticate(req *kmsg.SASLAuthenticateRequest, now time.Time)
 	return resp, nil
 }
 
-// refusal is what a client is told. Most of it is the same for everybody.
-func (s *Session) refusal(err error) string {
+// failureMessage returns the message for a client whose authentication has failed. Most failures get the same message.
+func (s *Session) failureMessage(err error) string {
 	var r *auth.Refusal
 	if errors.As(err, &r) {
 		return r.Text
@@ -323,11 +323,11 @@ func (s *Session) refusal(err error) string {
 
 // token answers a bare message. A client that fails is told nothing.
 func (s *Session) token(message []byte, now time.Time) ([]byte, error) {
-	answer, err := s.step(message, now)
+	response, err := s.step(message, now)
 	if err != nil {
 		return nil, s.failure(err)
 	}
-	return append(binary.BigEndian.AppendUint32(nil, uint32(len(answer))), answer...), nil
+	return append(binary.BigEndian.AppendUint32(nil, uint32(len(response))), response...), nil
 }
 
 // step goes on with the conversation, and ends the stage with it.
@@ -337,14 +337,14 @@ func (s *Session) step(message []byte, now time.Time) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	answer, done, err := s.server.Step(message)
+	response, done, err := s.server.Step(message)
 	turn.End()
 	if err != nil {
 		s.l.failed.Add(1)
 		return nil, err
 	}
 	if !done {
-		return answer, nil
+		return response, nil
 	}
 	who := s.server.Identity()
 	if s.again && !who.Principal.Is(s.who) {
@@ -358,5 +358,5 @@ func (s *Session) step(message []byte, now time.Time) ([]byte, error) {
 	}
 	s.stage, s.server = known, nil
 	s.l.succeeded.Add(1)
-	return answer, nil
+	return response, nil
 }

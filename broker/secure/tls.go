@@ -34,11 +34,11 @@ func load(s tlsSettings, serves bool) (*credentials, error) {
 	if err != nil {
 		return nil, err
 	}
-	authorities, err := s.trustStore()
+	cas, err := s.trustStore()
 	if err != nil {
 		return nil, err
 	}
-	trusted := poolOf(authorities)
+	trusted := poolOf(cas)
 	var served *tls.Certificate
 	if serves {
 		served = own
@@ -47,7 +47,7 @@ func load(s tlsSettings, serves bool) (*credentials, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &credentials{settings: s, own: own, trusted: authorities, cautions: cautions, server: base, client: base.Clone()}
+	c := &credentials{settings: s, own: own, trusted: cas, cautions: cautions, server: base, client: base.Clone()}
 	if own != nil {
 		c.server.Certificates = []tls.Certificate{*own}
 		c.client.Certificates = c.server.Certificates
@@ -128,8 +128,8 @@ type TLS struct {
 	retryAt time.Time
 	// renewing guards tried and retryAt.
 	renewing sync.Mutex
-	// Changes of settings and files that were taken up, and those that were not.
-	renewed, refused atomic.Int64
+	// These count the changes of settings and files that were applied, and the changes that were rejected.
+	renewed, rejected atomic.Int64
 	// toldExpired is the last certificate that tellOfExpiry logged.
 	toldExpired atomic.Pointer[x509.Certificate]
 }
@@ -209,7 +209,7 @@ func (t *TLS) renew(log zerolog.Logger) {
 	if err != nil {
 		t.retryAt = time.Now().Add(watchEvery)
 		if changed {
-			t.refused.Add(1)
+			t.rejected.Add(1)
 			log.Error().Err(err).Str("listener", t.listener).Msg("cannot load the new certificate; connections continue with the old one")
 		}
 		return

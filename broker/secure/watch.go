@@ -138,7 +138,7 @@ func (w *Watcher) Collect(ch chan<- prometheus.Metric) {
 			continue
 		}
 		counter(renewalsDesc, l.tls.renewed.Load(), l.Name, "success")
-		counter(renewalsDesc, l.tls.refused.Load(), l.Name, "refused")
+		counter(renewalsDesc, l.tls.rejected.Load(), l.Name, "refused")
 		expires := l.tls.now.Load().own.Leaf.NotAfter
 		ch <- prometheus.MustNewConstMetric(expiryDesc, prometheus.GaugeValue, float64(expires.Unix()), l.Name)
 	}

@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// questionTime bounds a question, with all brokers that it is put to.
-	questionTime = 30 * time.Second
+	// queryTimeout limits one query, including all brokers that it is sent to.
+	queryTimeout = 30 * time.Second
 	// headStart is how long a broker has a question for itself before the next one is asked too.
 	// One that is paused or cut off does not say so.
 	headStart = 500 * time.Millisecond
-	// answerStart is the same for a broker that has answered the greeting.
-	answerStart = 5 * time.Second
+	// headStartAfterGreeting is headStart for a broker that has responded to the greeting.
+	headStartAfterGreeting = 5 * time.Second
 	// beforeServers is how many known brokers are asked before the bootstrap servers.
 	beforeServers = 3
 	// namedErrors is how many errors of brokers or groups a message names.
@@ -75,21 +75,21 @@ func (s *Source) endpoints(turn int) []endpoint {
 	return all
 }
 
-// askAny puts a question that any broker can answer. The one with the lowest id comes first, so
-// that answers do not change with the brokers' own settings.
-func askAny[T any](ctx context.Context, s *Source, question func(context.Context, *conn) (T, error)) (T, error) {
-	return askFirst(ctx, s, s.endpoints(0), question)
+// askAny sends a query that any broker can serve. The broker with the lowest id comes first, so that the response does not
+// change with the brokers' own settings.
+func askAny[T any](ctx context.Context, s *Source, query func(context.Context, *conn) (T, error)) (T, error) {
+	return askFirst(ctx, s, s.endpoints(0), query)
 }
 
-// askFirst returns the first answer of one of the endpoints. A refusal of rights is an answer.
-func askFirst[T any](ctx context.Context, s *Source, endpoints []endpoint, question func(context.Context, *conn) (T, error)) (T, error) {
+// askFirst returns the first response from one of the endpoints. An authorization error counts as a response.
+func askFirst[T any](ctx context.Context, s *Source, endpoints []endpoint, query func(context.Context, *conn) (T, error)) (T, error) {
 	type outcome struct {
-		answer T
-		err    error
+		response T
+		err      error
 	}
 	var asking sync.WaitGroup
 	defer asking.Wait()
-	ctx, cancel := s.limit(ctx, questionTime)
+	ctx, cancel := s.limit(ctx, queryTimeout)
 	defer cancel()
 	outcomes := make(chan outcome, len(endpoints))
 	// greeted has no room, so that it never comes after the outcome of its connection.
@@ -113,16 +113,16 @@ func askFirst[T any](ctx context.Context, s *Source, endpoints []endpoint, quest
 					case greeted <- struct{}{}:
 					case <-ctx.Done():
 					}
-					o.answer, err = question(ctx, c)
+					o.response, err = query(ctx, c)
 					return err
 				})
 				outcomes <- o
 			})
 		case <-greeted:
-			next.Reset(answerStart)
+			next.Reset(headStartAfterGreeting)
 		case o := <-outcomes:
 			if o.err == nil || final(o.err) {
-				return o.answer, o.err
+				return o.response, o.err
 			}
 			failures = append(failures, o.err)
 			next.Reset(0)
@@ -138,9 +138,9 @@ func final(err error) bool {
 		errors.Is(err, ErrNoAuthorizer) || errors.Is(err, ErrClosed)
 }
 
-// askEach puts a question to brokers side by side. It returns the error of each, in their order.
-func (s *Source) askEach(ctx context.Context, brokers []int32, question func(ctx context.Context, i int, c *conn) error) []error {
-	ctx, cancel := s.limit(ctx, questionTime)
+// askEach sends a query to brokers concurrently. It returns the error of each broker, in their order.
+func (s *Source) askEach(ctx context.Context, brokers []int32, query func(ctx context.Context, i int, c *conn) error) []error {
+	ctx, cancel := s.limit(ctx, queryTimeout)
 	defer cancel()
 	errs := make([]error, len(brokers))
 	var asking sync.WaitGroup
@@ -148,7 +148,7 @@ func (s *Source) askEach(ctx context.Context, brokers []int32, question func(ctx
 		asking.Go(func() {
 			to, err := s.broker(id)
 			if err == nil {
-				err = s.with(ctx, to, func(c *conn) error { return question(ctx, i, c) })
+				err = s.with(ctx, to, func(c *conn) error { return query(ctx, i, c) })
 			}
 			if errs[i] = err; err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 				s.markStale()

@@ -55,16 +55,16 @@ func (s *Source) GroupConfigs(ctx context.Context) (map[string]Configs, error) {
 		req := kmsg.NewPtrListConfigResourcesRequest()
 		req.ResourceTypes = []int8{int8(kmsg.ConfigResourceTypeGroupConfig)}
 		var groups []string
-		var refused error
+		var rejection error
 		err := c.ask(ctx, req, func(w *protocol.WireReader) {
-			refused = code(w)
+			rejection = code(w)
 			each(w, 3, func() {
 				groups = append(groups, w.Str(""))
 				w.Int8() // the type of the resource
 				w.Require(len(groups) <= maxEntries)
 			})
 		})
-		if err := cmp.Or(err, refused); err != nil {
+		if err := cmp.Or(err, rejection); err != nil {
 			return nil, err
 		}
 		return c.configs(ctx, kmsg.ConfigResourceTypeGroupConfig, groups)

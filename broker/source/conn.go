@@ -18,10 +18,10 @@ import (
 const (
 	// connectTime bounds the way from the first packet to a known cluster.
 	connectTime = 10 * time.Second
-	// answerTime bounds one request.
-	answerTime = 30 * time.Second
-	// maxAnswerBytes leaves room for the largest batch that a Kafka takes by default, behind a full answer.
-	maxAnswerBytes = 256 << 20
+	// requestTimeout limits one request.
+	requestTimeout = 30 * time.Second
+	// maxResponseBytes allows for a full response, followed by the largest batch that Kafka accepts by default.
+	maxResponseBytes = 256 << 20
 	// maxEntries bounds a list of ACLs, users, quotas or groups.
 	maxEntries = 1 << 21
 	// maxKeys bounds the settings of one topic, and the parts of one quota.
@@ -75,7 +75,7 @@ func (s *Source) connect(ctx context.Context, to endpoint, clientID string) (_ *
 			unused = false
 			return struct{ net.Conn }{socket}, nil
 		},
-		RequestTimeout: answerTime, MaxAnswerBytes: maxAnswerBytes,
+		RequestTimeout: requestTimeout, MaxAnswerBytes: maxResponseBytes,
 	}).Conn(to.id, clientID)
 	if err := s.greet(ctx, c); err != nil {
 		c.close()

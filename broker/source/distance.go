@@ -29,7 +29,7 @@ func (s *Source) Distance(ctx context.Context, broker int32) (d Distance, err er
 	if err != nil {
 		return d, err
 	}
-	ctx, cancel := s.limit(ctx, questionTime)
+	ctx, cancel := s.limit(ctx, queryTimeout)
 	defer cancel()
 	err = s.with(ctx, to, func(c *conn) error {
 		name := strconv.Itoa(int(broker))

@@ -46,10 +46,10 @@ func (s *Source) ends(ctx context.Context, ids []metadata.PartitionID, asker int
 	})
 }
 
-// leaderQuestion asks a broker about the partitions that it leads in a View.
-type leaderQuestion func(ctx context.Context, c *conn, v *View, led []metadata.PartitionID) (map[metadata.PartitionID]End, error)
+// leaderQuery asks a broker about the partitions that it leads in a View.
+type leaderQuery func(ctx context.Context, c *conn, v *View, led []metadata.PartitionID) (map[metadata.PartitionID]End, error)
 
-func (s *Source) askLeaders(ctx context.Context, ids []metadata.PartitionID, question leaderQuestion) map[metadata.PartitionID]End {
+func (s *Source) askLeaders(ctx context.Context, ids []metadata.PartitionID, query leaderQuery) map[metadata.PartitionID]End {
 	ends := make(map[metadata.PartitionID]End, len(ids))
 	v, unknown := s.known(ctx)
 	led := map[int32][]metadata.PartitionID{}
@@ -63,14 +63,14 @@ func (s *Source) askLeaders(ctx context.Context, ids []metadata.PartitionID, que
 		}
 	}
 	leaders := slices.Sorted(maps.Keys(led))
-	answers := make([]map[metadata.PartitionID]End, len(leaders))
+	responses := make([]map[metadata.PartitionID]End, len(leaders))
 	errs := s.askEach(ctx, leaders, func(ctx context.Context, i int, c *conn) (err error) {
-		answers[i], err = question(ctx, c, v, led[leaders[i]])
+		responses[i], err = query(ctx, c, v, led[leaders[i]])
 		return err
 	})
 	for i, leader := range leaders {
 		for _, id := range led[leader] {
-			if ends[id] = answers[i][id]; errs[i] != nil {
+			if ends[id] = responses[i][id]; errs[i] != nil {
 				ends[id] = End{Err: errs[i]}
 			}
 		}

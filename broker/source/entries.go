@@ -20,13 +20,13 @@ func (s *Source) ACLs(ctx context.Context) ([]metadata.ACL, error) {
 }
 
 // acls asks for the entries of a principal, or of all for nil.
-func (c *conn) acls(ctx context.Context, principal *string) (acls []metadata.ACL, refusal error) {
+func (c *conn) acls(ctx context.Context, principal *string) (acls []metadata.ACL, rejection error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.Principal = principal
 	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
 	err := c.ask(ctx, req, func(w *protocol.WireReader) {
-		refusal = explained(w)
+		rejection = explained(w)
 		each(w, 5, func() {
 			on := metadata.ACLResource{Type: metadata.ACLResourceType(w.Int8()), Name: w.Str(""), Pattern: metadata.ACLPattern(w.Int8())}
 			each(w, 5, func() {
@@ -38,10 +38,10 @@ func (c *conn) acls(ctx context.Context, principal *string) (acls []metadata.ACL
 			})
 		})
 	})
-	if errors.Is(refusal, kerr.SecurityDisabled) {
-		refusal = ErrNoAuthorizer
+	if errors.Is(rejection, kerr.SecurityDisabled) {
+		rejection = ErrNoAuthorizer
 	}
-	if err := cmp.Or(err, refusal); err != nil {
+	if err := cmp.Or(err, rejection); err != nil {
 		return nil, err
 	}
 	slices.SortFunc(acls, metadata.ACL.Compare)
@@ -59,13 +59,13 @@ func (s *Source) Users(ctx context.Context) (users []string, _ error) {
 
 // Credentials returns each SCRAM user with each of its mechanisms, sorted by user. It needs DESCRIBE on the cluster.
 func (s *Source) Credentials(ctx context.Context) ([]metadata.ScramID, error) {
-	return askAny(ctx, s, func(ctx context.Context, c *conn) (credentials []metadata.ScramID, refusal error) {
+	return askAny(ctx, s, func(ctx context.Context, c *conn) (credentials []metadata.ScramID, rejection error) {
 		// Kafka 4.4 never answers who lacks the right. ACLs need the same one, and there it does.
 		if _, err := c.acls(ctx, new("User:")); errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			return nil, err
 		}
 		err := c.ask(ctx, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest(), func(w *protocol.WireReader) {
-			refusal = explained(w)
+			rejection = explained(w)
 			each(w, 6, func() {
 				name, err := w.Str(""), explained(w)
 				each(w, 6, func() {
@@ -73,10 +73,10 @@ func (s *Source) Credentials(ctx context.Context) ([]metadata.ScramID, error) {
 					w.Skip(4) // iterations
 					w.Require(len(credentials) <= maxEntries)
 				})
-				refusal = cmp.Or(refusal, err)
+				rejection = cmp.Or(rejection, err)
 			})
 		})
-		if err := cmp.Or(err, refusal); err != nil {
+		if err := cmp.Or(err, rejection); err != nil {
 			return nil, err
 		}
 		slices.SortStableFunc(credentials, func(a, b metadata.ScramID) int { return cmp.Compare(a.User, b.User) })
@@ -86,15 +86,15 @@ func (s *Source) Credentials(ctx context.Context) ([]metadata.ScramID, error) {
 
 // Quotas returns what would set all quotas. It needs DESCRIBE_CONFIGS on the cluster.
 func (s *Source) Quotas(ctx context.Context) ([]metadata.QuotaAlteration, error) {
-	return askAny(ctx, s, func(ctx context.Context, c *conn) (quotas []metadata.QuotaAlteration, refusal error) {
+	return askAny(ctx, s, func(ctx context.Context, c *conn) (quotas []metadata.QuotaAlteration, rejection error) {
 		err := c.ask(ctx, kmsg.NewPtrDescribeClientQuotasRequest(), func(w *protocol.WireReader) {
-			refusal = explained(w)
+			rejection = explained(w)
 			each(w, 3, func() {
 				quotas = append(quotas, readQuota(w))
 				w.Require(len(quotas) <= maxEntries)
 			})
 		})
-		if err := cmp.Or(err, refusal); err != nil {
+		if err := cmp.Or(err, rejection); err != nil {
 			return nil, err
 		}
 		return quotas, nil

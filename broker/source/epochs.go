@@ -70,12 +70,12 @@ func (c *conn) epochEnd(ctx context.Context, topic string, p kmsg.OffsetForLeade
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.ReplicaID = consumerID
 	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{p}}}
-	refused := errLeftOut
-	err := c.askEpochEnds(ctx, req, func(_ string, _ int32, at End) { epoch, end, refused = at.Epoch, at.End, at.Err })
+	rejection := errLeftOut
+	err := c.askEpochEnds(ctx, req, func(_ string, _ int32, at End) { epoch, end, rejection = at.Epoch, at.End, at.Err })
 	if err != nil {
 		return 0, 0, err
 	}
-	return epoch, end, refused
+	return epoch, end, rejection
 }
 
 // askEpochEnds sends a request, and calls take for each partition of the response.

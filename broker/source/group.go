@@ -82,7 +82,7 @@ func (s *Source) Commit(ctx context.Context, group string, offsets []Offset) err
 
 // askCoordinator repeats a query for some seconds while the group's coordinator is loading or moving.
 func (s *Source) askCoordinator(ctx context.Context, group string, query func(context.Context, *conn) error) error {
-	ctx, cancel := s.limit(ctx, questionTime)
+	ctx, cancel := s.limit(ctx, queryTimeout)
 	defer cancel()
 	pause := backoff.Backoff{First: 100 * time.Millisecond, Longest: time.Second}
 	for began := time.Now(); ; {

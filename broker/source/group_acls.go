@@ -29,7 +29,7 @@ func (s *Source) GroupSupport(ctx context.Context, broker int32) (GroupSupport, 
 	if err != nil {
 		return GroupSupport{}, err
 	}
-	ctx, cancel := s.limit(ctx, questionTime)
+	ctx, cancel := s.limit(ctx, queryTimeout)
 	defer cancel()
 	var settings map[string]Config
 	err = s.with(ctx, to, func(c *conn) error {

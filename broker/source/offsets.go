@@ -43,9 +43,9 @@ func (s *Source) Offsets(ctx context.Context) ([]GroupOffsets, error) {
 		return nil, err
 	}
 	found := make([][]GroupOffsets, len(v.Brokers))
-	refused := make([][]error, len(v.Brokers))
+	rejected := make([][]error, len(v.Brokers))
 	errs := s.askEach(ctx, v.Brokers, func(ctx context.Context, i int, c *conn) (err error) {
-		found[i], refused[i], err = c.offsets(ctx)
+		found[i], rejected[i], err = c.offsets(ctx)
 		return err
 	})
 	// Nobody lists the groups of a coordinator that is away.
@@ -54,7 +54,7 @@ func (s *Source) Offsets(ctx context.Context) ([]GroupOffsets, error) {
 			errs = append(errs, fmt.Errorf("%w: %s-%d has no leader", kerr.CoordinatorNotAvailable, t.Name, i))
 		}
 	}
-	errs = append(errs, slices.Concat(refused...)...)
+	errs = append(errs, slices.Concat(rejected...)...)
 	groups := slices.Concat(found...)
 	slices.SortStableFunc(groups, func(a, b GroupOffsets) int { return strings.Compare(a.Group, b.Group) })
 	// Of two brokers that answer for a group one is deposed, and nothing tells which.
@@ -78,12 +78,12 @@ func (s *Source) HidesGroup(ctx context.Context, name string) (bool, error) {
 func (s *Source) HiddenGroups(ctx context.Context, names []string) ([]string, error) {
 	return askAny(ctx, s, func(ctx context.Context, c *conn) (hidden []string, _ error) {
 		for some := range slices.Chunk(names, groupsAtOnce) {
-			answers, err := c.committed(ctx, some) // any broker looks at the right first
+			responses, err := c.committed(ctx, some) // any broker checks the permission first
 			if err != nil {
 				return nil, err
 			}
 			hidden = append(hidden, slices.DeleteFunc(slices.Clone(some), func(name string) bool {
-				return !errors.Is(answers[name].err, kerr.GroupAuthorizationFailed)
+				return !errors.Is(responses[name].err, kerr.GroupAuthorizationFailed)
 			})...)
 		}
 		return hidden, nil
@@ -124,7 +124,7 @@ func (c *conn) haveOffsets(ctx context.Context, names []string) (map[string]bool
 	_, noShareGroups := c.versions.common(kmsg.DescribeShareGroupOffsets)
 	for some := range slices.Chunk(names, groupsAtOnce) {
 		committed, err := c.committed(ctx, some)
-		var starts map[string]groupAnswer
+		var starts map[string]groupResult
 		if err == nil && noShareGroups == nil {
 			starts, err = c.shareStarts(ctx, some)
 		}
@@ -141,7 +141,7 @@ func (c *conn) haveOffsets(ctx context.Context, names []string) (map[string]bool
 }
 
 // offsets asks a broker for the groups that it coordinates.
-func (c *conn) offsets(ctx context.Context) (found []GroupOffsets, refused []error, err error) {
+func (c *conn) offsets(ctx context.Context) (found []GroupOffsets, rejected []error, err error) {
 	listed, incomplete, err := c.listGroups(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -157,18 +157,18 @@ func (c *conn) offsets(ctx context.Context) (found []GroupOffsets, refused []err
 	}
 	for _, kind := range []struct {
 		names []string
-		ask   func(context.Context, []string) (map[string]groupAnswer, error)
+		ask   func(context.Context, []string) (map[string]groupResult, error)
 	}{{groups, c.committed}, {shareGroups, c.shareStarts}} {
 		for some := range slices.Chunk(kind.names, groupsAtOnce) {
-			answers, err := kind.ask(ctx, some)
+			responses, err := kind.ask(ctx, some)
 			if err != nil {
-				return found, refused, err
+				return found, rejected, err
 			}
 			for _, name := range some {
-				switch a, ok := answers[name]; {
+				switch a, ok := responses[name]; {
 				case errors.Is(a.err, kerr.GroupIDNotFound): // it was deleted meanwhile
 				case !ok || a.err != nil:
-					refused = append(refused, fmt.Errorf("group %.200q: %w", name, cmp.Or(a.err, errLeftOut)))
+					rejected = append(rejected, fmt.Errorf("group %.200q: %w", name, cmp.Or(a.err, errLeftOut)))
 				default:
 					slices.SortFunc(a.Offsets, func(a, b Offset) int {
 						return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
@@ -179,35 +179,35 @@ func (c *conn) offsets(ctx context.Context) (found []GroupOffsets, refused []err
 			}
 		}
 	}
-	return found, refused, incomplete
+	return found, rejected, incomplete
 }
 
-type groupAnswer struct {
+type groupResult struct {
 	GroupOffsets
 	err error
 }
 
 // add takes the answer for one partition.
-func (a *groupAnswer) add(o Offset, err error) {
+func (a *groupResult) add(o Offset, err error) {
 	if a.err = cmp.Or(a.err, err); err == nil && o.Offset >= 0 {
 		a.Offsets = append(a.Offsets, o)
 	}
 }
 
-func (c *conn) committed(ctx context.Context, groups []string) (map[string]groupAnswer, error) {
+func (c *conn) committed(ctx context.Context, groups []string) (map[string]groupResult, error) {
 	return c.fetchOffsets(ctx, groups, false)
 }
 
-func (c *conn) fetchOffsets(ctx context.Context, groups []string, requireStable bool) (map[string]groupAnswer, error) {
+func (c *conn) fetchOffsets(ctx context.Context, groups []string, requireStable bool) (map[string]groupResult, error) {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.RequireStable = requireStable
 	for _, name := range groups {
 		req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: name, MemberEpoch: -1})
 	}
-	answers := map[string]groupAnswer{}
-	return answers, c.ask(ctx, req, func(w *protocol.WireReader) {
+	responses := map[string]groupResult{}
+	return responses, c.ask(ctx, req, func(w *protocol.WireReader) {
 		each(w, 5, func() {
-			a := groupAnswer{GroupOffsets: GroupOffsets{Group: w.Str("")}}
+			a := groupResult{GroupOffsets: GroupOffsets{Group: w.Str("")}}
 			each(w, 3, func() {
 				topic := w.Str("")
 				each(w, 20, func() {
@@ -215,21 +215,21 @@ func (c *conn) fetchOffsets(ctx context.Context, groups []string, requireStable 
 				})
 			})
 			a.err = cmp.Or(code(w), a.err)
-			answers[a.Group] = a
-			w.Require(len(answers) <= len(groups))
+			responses[a.Group] = a
+			w.Require(len(responses) <= len(groups))
 		})
 	})
 }
 
-func (c *conn) shareStarts(ctx context.Context, groups []string) (map[string]groupAnswer, error) {
+func (c *conn) shareStarts(ctx context.Context, groups []string) (map[string]groupResult, error) {
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	for _, name := range groups {
 		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
 	}
-	answers := map[string]groupAnswer{}
-	return answers, c.ask(ctx, req, func(w *protocol.WireReader) {
+	responses := map[string]groupResult{}
+	return responses, c.ask(ctx, req, func(w *protocol.WireReader) {
 		each(w, 6, func() {
-			a := groupAnswer{GroupOffsets: GroupOffsets{Group: w.Str(""), Share: true}}
+			a := groupResult{GroupOffsets: GroupOffsets{Group: w.Str(""), Share: true}}
 			each(w, 19, func() {
 				topic := w.Str("")
 				w.UUID()
@@ -242,8 +242,8 @@ func (c *conn) shareStarts(ctx context.Context, groups []string) (map[string]gro
 				})
 			})
 			a.err = cmp.Or(explained(w), a.err)
-			answers[a.Group] = a
-			w.Require(len(answers) <= len(groups))
+			responses[a.Group] = a
+			w.Require(len(responses) <= len(groups))
 		})
 	})
 }

@@ -67,7 +67,7 @@ func (s *Source) read(ctx context.Context, id metadata.PartitionID, offset int64
 	}
 	l := &leader{source: s, broker: broker, clientID: s.clientID, consumer: peer.Consumer{Committed: committed, LeaderEpoch: s.leaderEpoch}}
 	defer l.Close()
-	ctx, cancel := s.limit(ctx, questionTime)
+	ctx, cancel := s.limit(ctx, queryTimeout)
 	defer cancel()
 	req := replication.FetchRequest{SessionEpoch: noSession, MaxBytes: maxBytes, Partitions: []replication.FetchPosition{
 		{PartitionID: id, LastEpoch: replication.NoEpoch, Offset: offset, MaxBytes: maxBytes},
@@ -126,7 +126,7 @@ func (s *Source) Readable(ctx context.Context, ids []metadata.ID) map[metadata.I
 	if len(ids) == 0 {
 		return verdicts
 	}
-	answers, err := askAny(ctx, s, func(ctx context.Context, c *conn) ([]replication.Fetched, error) {
+	responses, err := askAny(ctx, s, func(ctx context.Context, c *conn) ([]replication.Fetched, error) {
 		var resp replication.FetchResponse
 		if err := s.fetch(ctx, c, &peer.Consumer{LeaderEpoch: s.leaderEpoch}, &req, &resp); err != nil {
 			return nil, err
@@ -141,19 +141,19 @@ func (s *Source) Readable(ctx context.Context, ids []metadata.ID) map[metadata.I
 			verdicts[id] = err
 		}
 	}
-	for _, f := range answers {
+	for _, f := range responses {
 		if _, asked := verdicts[f.Topic]; !asked {
 			continue
 		}
-		if verdicts[f.Topic] = f.Err; slices.ContainsFunc(pastRights, func(e error) bool { return errors.Is(f.Err, e) }) {
+		if verdicts[f.Topic] = f.Err; slices.ContainsFunc(errorsAfterAuthorization, func(e error) bool { return errors.Is(f.Err, e) }) {
 			verdicts[f.Topic] = nil
 		}
 	}
 	return verdicts
 }
 
-// pastRights are the errors of a fetch that was allowed.
-var pastRights = []error{
+// errorsAfterAuthorization are the errors that only an authorized fetch can get.
+var errorsAfterAuthorization = []error{
 	kerr.OffsetOutOfRange, kerr.OffsetNotAvailable, kerr.NotLeaderForPartition, kerr.LeaderNotAvailable,
 	kerr.ReplicaNotAvailable, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch, kerr.KafkaStorageError,
 }

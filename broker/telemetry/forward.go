@@ -27,8 +27,8 @@ const (
 	batchBytes = 1 << 20
 	// requestTimeout is how long the collector may take for a request.
 	requestTimeout = 10 * time.Second
-	// patience is how long the same metrics are tried again. After that newer ones say more.
-	patience              = time.Minute
+	// retryTimeout is how long the same metrics are retried. After that, newer metrics are more useful.
+	retryTimeout          = time.Minute
 	firstPause, lastPause = time.Second, 15 * time.Second
 )
 
@@ -42,9 +42,9 @@ type Forwarder struct {
 
 	queue   chan []byte
 	waiting atomic.Int64 // bytes in queue
-	// sent, dropped and refused count pushes.
-	sent, dropped, refused atomic.Int64
-	down                   bool // the last request failed; Run's own
+	// sent, dropped and rejected count pushes.
+	sent, dropped, rejected atomic.Int64
+	down                    bool // the last request failed; Run's own
 }
 
 // NewForwarder returns a Forwarder to a collector's address, to which /v1/metrics is added
@@ -157,13 +157,13 @@ func (f *Forwarder) deliver(ctx context.Context, batch [][]byte) {
 				f.deliver(ctx, [][]byte{one})
 			}
 			return
-		case wait < 0 || time.Since(began) > patience:
-			f.refused.Add(int64(len(batch)))
+		case wait < 0 || time.Since(began) > retryTimeout:
+			f.rejected.Add(int64(len(batch)))
 			f.note(err)
 			return
 		}
 		f.note(err)
-		if backoff.Sleep(ctx, max(pause.Next(), min(wait, patience))) != nil {
+		if backoff.Sleep(ctx, max(pause.Next(), min(wait, retryTimeout))) != nil {
 			return
 		}
 	}
@@ -212,5 +212,5 @@ func (f *Forwarder) collect(ch chan<- prometheus.Metric) {
 	const help = "Pushes of clients for the collector of client.metrics.otlp.endpoint, by what became of them."
 	send(ch, prometheus.CounterValue, "forwarded_total", help, float64(f.sent.Load()), "result", "sent")
 	send(ch, prometheus.CounterValue, "forwarded_total", help, float64(f.dropped.Load()), "result", "dropped")
-	send(ch, prometheus.CounterValue, "forwarded_total", help, float64(f.refused.Load()), "result", "refused")
+	send(ch, prometheus.CounterValue, "forwarded_total", help, float64(f.rejected.Load()), "result", "refused")
 }

@@ -110,7 +110,7 @@ func forwarder(t *testing.T, play answers) *Forwarder {
 }
 
 func counted(f *Forwarder) [3]int64 {
-	return [3]int64{f.sent.Load(), f.dropped.Load(), f.refused.Load()}
+	return [3]int64{f.sent.Load(), f.dropped.Load(), f.rejected.Load()}
 }
 
 func TestCollectorIsAway(t *testing.T) {

@@ -103,12 +103,12 @@ type instance struct {
 	version      int
 	// asked and pushed are when it last did so with success.
 	asked, pushed time.Time
-	// again says that it was told to ask at once for the subscription, answered that it was
-	// told one and has not pushed since.
-	again, answered bool
-	terminated      bool
-	connection      any
-	expires         time.Time
+	// again says that the client was told to ask for its subscription at once. subscriptionSent says that the client got a
+	// subscription, and has not pushed since.
+	again, subscriptionSent bool
+	terminated              bool
+	connection              any
+	expires                 time.Time
 }
 
 // New returns a Service without subscriptions.
@@ -182,7 +182,7 @@ func (s *Service) Ask(c *Client, id metadata.ID) (Answer, error) {
 		s.counts.throttled.Add(1)
 		return Answer{}, kerr.ThrottlingQuotaExceeded
 	}
-	i.asked, i.again, i.answered, i.told = now, false, true, i.wanted
+	i.asked, i.again, i.subscriptionSent, i.told = now, false, true, i.wanted
 	return Answer{Instance: id, Subscription: i.wanted.id, Metrics: i.wanted.metrics, Interval: i.wanted.interval}, nil
 }
 
@@ -317,12 +317,12 @@ func (s *Service) admit(c *Client, r *Pushed) (*Push, error) {
 	i.terminated = r.Terminating
 	// The first push after an answer may come sooner than after an interval: clients
 	// choose its time by chance, so that not all push at once.
-	early := !i.answered && now.Sub(i.pushed) < i.wanted.interval
+	early := !i.subscriptionSent && now.Sub(i.pushed) < i.wanted.interval
 	if early && !r.Terminating {
 		s.counts.throttled.Add(1)
 		return nil, kerr.ThrottlingQuotaExceeded
 	}
-	i.pushed, i.answered = now, false
+	i.pushed, i.subscriptionSent = now, false
 	asked, outdated := i.wanted, r.Subscription != i.wanted.id
 	if outdated {
 		i.again = true

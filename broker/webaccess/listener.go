@@ -99,25 +99,25 @@ func (c *conn) begin() error {
 		c.tls.Store(secured)
 		return err
 	case c.l.clear != nil && !c.l.clear(c.RemoteAddr()):
-		c.refuse()
+		c.rejectPlainHTTP()
 		return errClear
 	}
 	return nil
 }
 
-// refuse tells a client what to do instead. It reads on for a moment: with unread bytes left,
-// closing the connection would take the answer back.
-func (c *conn) refuse() {
+// rejectPlainHTTP tells a client to use HTTPS. It then keeps reading for a moment, because closing a connection with unread
+// bytes would discard the response.
+func (c *conn) rejectPlainHTTP() {
 	_, _ = io.WriteString(c.Conn, "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis port speaks HTTPS: the address begins with https://\n")
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
-		_ = c.SetReadDeadline(time.Now().Add(refusalTime))
-		_, _ = io.CopyN(io.Discard, c.Conn, refusalBytes)
+		_ = c.SetReadDeadline(time.Now().Add(drainTimeout))
+		_, _ = io.CopyN(io.Discard, c.Conn, drainBytes)
 	}
 }
 
 const (
-	refusalTime  = time.Second
-	refusalBytes = 1 << 20
+	drainTimeout = time.Second
+	drainBytes   = 1 << 20
 )
 
 func (c *conn) readClear(p []byte) (int, error) {

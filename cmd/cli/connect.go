@@ -73,7 +73,7 @@ func await(ctx context.Context, client *kgo.Client) error {
 		if err == nil || final(err) {
 			return err
 		}
-		if controllerAnswers(ctx, client) {
+		if isController(ctx, client) {
 			return nil
 		}
 		if pause.Wait(ctx) != nil {
@@ -82,9 +82,9 @@ func await(ctx context.Context, client *kgo.Client) error {
 	}
 }
 
-// controllerAnswers says whether an address is that of a controller. A ping does not tell: it
-// asks for Metadata, which controllers do not serve.
-func controllerAnswers(ctx context.Context, client *kgo.Client) bool {
+// isController reports whether the address belongs to a controller. A ping cannot tell, because it sends Metadata, which
+// controllers do not serve.
+func isController(ctx context.Context, client *kgo.Client) bool {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "gregor", "cli"
 	return slices.ContainsFunc(client.SeedBrokers(), func(seed *kgo.Broker) bool {

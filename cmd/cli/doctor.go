@@ -102,7 +102,7 @@ func (c *checkup) probeAll(ctx context.Context, addresses []string) []*probe {
 				return
 			}
 			err := p.conn.get(ctx, diagnosis.NodePath, &p.node)
-			if refusal, ok := errors.AsType[*WebError](err); err != nil && (!ok || refusal.Status != http.StatusNotFound) {
+			if rejection, ok := errors.AsType[*WebError](err); err != nil && (!ok || rejection.Status != http.StatusNotFound) {
 				p.err = err
 			}
 		})

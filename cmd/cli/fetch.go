@@ -54,15 +54,15 @@ func (a *Admin) Fetch(ctx context.Context, f Fetch) (map[TopicPartition]*kmsg.Fe
 // FetchOrFail is Fetch from a leader, for callers that take a response without records to mean that there are none. A leader also
 // sends no records while it loads them from tiered storage, and such a partition gets the error REQUEST_TIMED_OUT here.
 func (a *Admin) FetchOrFail(ctx context.Context, f Fetch) (map[TopicPartition]*kmsg.FetchResponseTopicPartition, error) {
-	answers, err := a.Fetch(ctx, f)
+	responses, err := a.Fetch(ctx, f)
 	var empty []TopicPartition
-	for tp, answer := range answers {
-		if answer.ErrorCode == 0 && len(answer.RecordBatches) == 0 && f.Offsets[tp] < answer.HighWatermark {
+	for tp, response := range responses {
+		if response.ErrorCode == 0 && len(response.RecordBatches) == 0 && f.Offsets[tp] < response.HighWatermark {
 			empty = append(empty, tp)
 		}
 	}
 	if err != nil || len(empty) == 0 {
-		return answers, err
+		return responses, err
 	}
 	localStarts, err := a.OffsetAnswers(ctx, empty, earliestLocal)
 	if err != nil {
@@ -71,8 +71,8 @@ func (a *Admin) FetchOrFail(ctx context.Context, f Fetch) (map[TopicPartition]*k
 	for _, start := range localStarts {
 		// A broker that is too old for this question has no tiered storage.
 		if tp := (TopicPartition{Topic: start.Topic, Partition: start.Partition}); start.ErrorCode == 0 && f.Offsets[tp] < start.Offset {
-			answers[tp].ErrorCode = kerr.RequestTimedOut.Code
+			responses[tp].ErrorCode = kerr.RequestTimedOut.Code
 		}
 	}
-	return answers, nil
+	return responses, nil
 }

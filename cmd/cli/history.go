@@ -35,9 +35,9 @@ func (s *Session) transport(props Properties) (*kafkaTransport, error) {
 }
 
 // get reads a route of this very broker.
-func (c *brokerConn) get(ctx context.Context, path string, answer any) error {
+func (c *brokerConn) get(ctx context.Context, path string, response any) error {
 	if !c.servesCalls {
 		return &WebError{Status: http.StatusNotFound}
 	}
-	return (&Web{base: &url.URL{Scheme: "kafka", Host: c.address}, transport: c}).Do(ctx, http.MethodGet, path, nil, answer)
+	return (&Web{base: &url.URL{Scheme: "kafka", Host: c.address}, transport: c}).Do(ctx, http.MethodGet, path, nil, response)
 }

@@ -30,12 +30,12 @@ const (
 )
 
 func (a *Admin) askOffsetsAt(ctx context.Context, partitions []TopicPartition, time int64) (map[TopicPartition]int64, error) {
-	answers, err := a.OffsetAnswers(ctx, slices.DeleteFunc(slices.Clone(partitions), a.Missed), time)
+	responses, err := a.OffsetAnswers(ctx, slices.DeleteFunc(slices.Clone(partitions), a.Missed), time)
 	if err != nil {
 		return nil, err
 	}
 	out := map[TopicPartition]int64{}
-	for _, one := range answers {
+	for _, one := range responses {
 		tp := TopicPartition{Topic: one.Topic, Partition: one.Partition}
 		switch err := Refusal(one.ErrorCode, nil); {
 		case err == nil && one.Offset >= 0:
@@ -117,13 +117,13 @@ func (a *Admin) OffsetAnswers(ctx context.Context, partitions []TopicPartition, 
 		if !ok {
 			return nil, shard.Err
 		}
-		out = append(out, unanswered(asked, shard.Err)...)
+		out = append(out, failedOffsets(asked, shard.Err)...)
 	}
 	return out, nil
 }
 
-// unanswered are the partitions of a request that failed.
-func unanswered(req *kmsg.ListOffsetsRequest, err error) (out []OffsetAnswer) {
+// failedOffsets returns an error result for each partition of a request that has failed.
+func failedOffsets(req *kmsg.ListOffsetsRequest, err error) (out []OffsetAnswer) {
 	code := kerr.LeaderNotAvailable.Code
 	if known := (*kerr.Error)(nil); errors.As(err, &known) {
 		code = known.Code

@@ -37,11 +37,11 @@ type Reader struct {
 	deleted []string
 
 	mu sync.Mutex
-	// assigned are the partitions of a member, heard is when each broker last answered a fetch,
-	// and anew has the topics that were made anew and are read from their start.
-	assigned map[TopicPartition]bool
-	heard    map[int32]time.Time
-	anew     map[string]bool
+	// assigned are the partitions of a member. heard is when each broker last responded to a fetch. recreated has the topics
+	// that were created again, and are read from their start.
+	assigned  map[TopicPartition]bool
+	heard     map[int32]time.Time
+	recreated map[string]bool
 	// next are the offsets from which partitions go on, where that is known.
 	next map[TopicPartition]int64
 }
@@ -55,7 +55,7 @@ func NewReader(props Properties, dial func(opts ...kgo.Opt) (*kgo.Client, error)
 	}
 	r := &Reader{
 		made: make(chan struct{}), group: props["group.id"] != "", only: only,
-		assigned: map[TopicPartition]bool{}, heard: map[int32]time.Time{}, anew: map[string]bool{},
+		assigned: map[TopicPartition]bool{}, heard: map[int32]time.Time{}, recreated: map[string]bool{},
 		next: map[TopicPartition]int64{}, committed: props["isolation.level"] == "read_committed",
 	}
 	r.joining, r.joined = context.WithCancel(context.Background())
@@ -150,7 +150,7 @@ func (r *Reader) begin(ctx context.Context, offsets map[string]map[int32]kgo.Off
 			if at != r.reset || r.reset == kgo.NoResetOffset() {
 				continue
 			}
-			if r.isAnew(topic) {
+			if r.isRecreated(topic) {
 				at = kgo.NewOffset().AtStart()
 				parts[id] = at
 			}
@@ -253,7 +253,7 @@ func (r *Reader) poll(ctx context.Context, most int) ([]*kgo.Record, error) {
 		}
 	}
 	for topic := range gone {
-		r.readAnew(topic)
+		r.readRecreated(topic)
 	}
 	return fetches.Records(), failed
 }
@@ -285,17 +285,16 @@ func passes(err error) bool {
 	return !slices.ContainsFunc(forGood, func(final error) bool { return errors.Is(session.Err, final) })
 }
 
-func (r *Reader) isAnew(topic string) bool {
+func (r *Reader) isRecreated(topic string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.anew[topic]
+	return r.recreated[topic]
 }
 
-// readAnew goes on with a topic that was deleted and made anew: the client holds on to the
-// old one.
-func (r *Reader) readAnew(topic string) {
+// readRecreated continues with a topic that was deleted and created again. Otherwise the client would keep the old topic.
+func (r *Reader) readRecreated(topic string) {
 	r.mu.Lock()
-	r.anew[topic] = true
+	r.recreated[topic] = true
 	r.mu.Unlock()
 	r.client.PurgeTopicsFromConsuming(topic)
 	if r.group {

@@ -38,10 +38,10 @@ func (r *Reader) Undrained(ctx context.Context, since time.Time, of []TopicParti
 	}
 	drained := map[TopicPartition]bool{}
 	for leader, offsets := range r.positions(topics, of) {
-		// A leader that fails has no answers, so its partitions stay undrained.
-		answers, _ := admin.FetchOrFail(ctx, Fetch{Broker: leader, Topics: topics, Offsets: offsets, PartitionBytes: 1 << 20, Committed: r.committed})
-		for tp, answer := range answers {
-			drained[tp] = r.hasNothing(answer, offsets[tp])
+		// A leader that fails has no responses, so its partitions stay undrained.
+		responses, _ := admin.FetchOrFail(ctx, Fetch{Broker: leader, Topics: topics, Offsets: offsets, PartitionBytes: 1 << 20, Committed: r.committed})
+		for tp, response := range responses {
+			drained[tp] = r.hasNothing(response, offsets[tp])
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(of), func(tp TopicPartition) bool { return drained[tp] })
@@ -66,13 +66,13 @@ func (r *Reader) positions(topics kadm.TopicDetails, of []TopicPartition) map[in
 	return out
 }
 
-// hasNothing judges an answer. The client itself deals with an offset that is out of range.
-func (r *Reader) hasNothing(answer *kmsg.FetchResponseTopicPartition, offset int64) bool {
+// hasNothing judges a response. The client itself deals with an offset that is out of range.
+func (r *Reader) hasNothing(response *kmsg.FetchResponseTopicPartition, offset int64) bool {
 	opts := kgo.ProcessFetchPartitionOpts{Offset: offset}
 	if r.committed {
 		opts.IsolationLevel = kgo.ReadCommitted()
 	}
-	got, _ := kgo.ProcessFetchPartition(opts, answer, kgo.DefaultDecompressor(), nil)
+	got, _ := kgo.ProcessFetchPartition(opts, response, kgo.DefaultDecompressor(), nil)
 	return len(got.Records) == 0 && (got.Err == nil || errors.Is(got.Err, kerr.OffsetOutOfRange))
 }
 

@@ -18,8 +18,8 @@ import (
 type ShareReader struct {
 	client  *kgo.Client
 	verdict kgo.AckStatus
-	// refused is the first acknowledgement that a broker did not take.
-	refused atomic.Pointer[error]
+	// ackErr is the error of the first acknowledgement that a broker has rejected.
+	ackErr atomic.Pointer[error]
 }
 
 // NewShareReader joins the group of group.id. MarkRead acknowledges with the verdict. A reader
@@ -36,7 +36,7 @@ func NewShareReader(props Properties, dial func(opts ...kgo.Opt) (*kgo.Client, e
 		kgo.ShareGroup(props["group.id"]), kgo.ConsumeTopics(topic), kgo.FetchMaxWait(wait), kgo.Rack(props["client.rack"]), kgo.AllowAutoTopicCreation(),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			if err := results.Error(); err != nil {
-				r.refused.CompareAndSwap(nil, &err)
+				r.ackErr.CompareAndSwap(nil, &err)
 			}
 		}),
 	}
@@ -91,7 +91,7 @@ func (r *ShareReader) Commit(ctx context.Context, within time.Duration) error {
 	defer cancel()
 	r.client.MarkAcks(kgo.AckRelease)
 	err := r.client.FlushAcks(ctx)
-	return Refused(*cmp.Or(r.refused.Load(), &err))
+	return Refused(*cmp.Or(r.ackErr.Load(), &err))
 }
 
 // Close leaves the group.

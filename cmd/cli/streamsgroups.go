@@ -31,7 +31,7 @@ func (a *Admin) DescribeReadingGroups(ctx context.Context, ids []string) map[str
 	groups := a.DescribeConsumerGroups(ctx, ids)
 	var others []string
 	for id, r := range groups {
-		if refused := (*Error)(nil); errors.As(r.Err, &refused) && refused.Code == kerr.GroupIDNotFound.Code {
+		if rejection := (*Error)(nil); errors.As(r.Err, &rejection) && rejection.Code == kerr.GroupIDNotFound.Code {
 			others = append(others, id)
 		}
 	}
@@ -75,12 +75,12 @@ func (a *Admin) DescribeStreamsGroup(ctx context.Context, id string, withTopolog
 // DescribeStreamsGroups has a result for each id. It waits for coordinators that are moving or loading.
 func (a *Admin) DescribeStreamsGroups(ctx context.Context, ids []string, withTopology bool) map[string]Result[*StreamsGroup] {
 	out := map[string]Result[*StreamsGroup]{}
-	settled := func(id string) bool { return !coordinatorIsAway(out[id].Err) }
+	hasResult := func(id string) bool { return !coordinatorIsAway(out[id].Err) }
 	for left := range inChunks(ids, groupsPerRequest) {
 		retrying, cancel := a.RequestContext(ctx)
 		for {
 			a.askStreamsCoordinators(retrying, left, withTopology, out)
-			if left = slices.DeleteFunc(left, settled); len(left) == 0 || !Pause(retrying, coordinatorPause) {
+			if left = slices.DeleteFunc(left, hasResult); len(left) == 0 || !Pause(retrying, coordinatorPause) {
 				break
 			}
 		}

@@ -133,11 +133,11 @@ func isLoopback(host string) bool {
 	return strings.EqualFold(host, "localhost") || ip.Unmap().IsLoopback()
 }
 
-// maxWebAnswer has room for the status of several hundred thousand topics.
-const maxWebAnswer = 128 << 20
+// maxWebResponseBytes is enough for the status of several hundred thousand topics.
+const maxWebResponseBytes = 128 << 20
 
-// Do sends body unless body is nil, and decodes the response unless answer is nil. path is escaped.
-func (w *Web) Do(ctx context.Context, method, path string, body, answer any) error {
+// Do sends body unless body is nil, and decodes the response unless response is nil. path is escaped.
+func (w *Web) Do(ctx context.Context, method, path string, body, response any) error {
 	if err := w.checkCluster(ctx); err != nil {
 		return err
 	}
@@ -168,14 +168,14 @@ func (w *Web) Do(ctx context.Context, method, path string, body, answer any) err
 		return err
 	}
 	defer resp.Body.Close()
-	d := json.NewDecoder(io.LimitReader(resp.Body, maxWebAnswer))
+	d := json.NewDecoder(io.LimitReader(resp.Body, maxWebResponseBytes))
 	switch {
-	case answer == nil && resp.StatusCode == http.StatusNoContent:
+	case response == nil && resp.StatusCode == http.StatusNoContent:
 		return nil
-	case answer != nil && resp.StatusCode == http.StatusOK:
-		return d.Decode(answer)
+	case response != nil && resp.StatusCode == http.StatusOK:
+		return d.Decode(response)
 	}
-	var refusal struct{ Error string }
-	_ = d.Decode(&refusal) // the status says enough where there is no JSON
-	return &WebError{resp.StatusCode, refusal.Error}
+	var rejection struct{ Error string }
+	_ = d.Decode(&rejection) // the status says enough where there is no JSON
+	return &WebError{resp.StatusCode, rejection.Error}
 }

@@ -143,7 +143,7 @@ func (c *brokerConn) Request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 	if err := binary.Read(c, binary.BigEndian, &size); err != nil {
 		return nil, err
 	}
-	if size > maxWebAnswer {
+	if size > maxWebResponseBytes {
 		return nil, errors.New("the response is not in Kafka's protocol, or too large")
 	}
 	frame := make([]byte, size)

@@ -393,19 +393,19 @@ func addACLs(ctx context.Context, c *call, admin *cli.Admin, wanted []rules) err
 }
 
 func removeACLs(ctx context.Context, c *call, admin *cli.Admin, wanted []rules) error {
-	answers := bufio.NewReader(c.In)
+	input := bufio.NewReader(c.In)
 	for _, w := range wanted {
-		question := fmt.Sprintf("Are you sure you want to delete all ACLs for resource filter `%s`? (y/n)", w.of)
+		prompt := fmt.Sprintf("Are you sure you want to delete all ACLs for resource filter `%s`? (y/n)", w.of)
 		if len(w.all) > 0 {
-			question = fmt.Sprintf("Are you sure you want to remove ACLs: \n \t%s\n from resource filter `%s`? (y/n)", strings.Join(texts(w.all), "\n\t"), w.of)
+			prompt = fmt.Sprintf("Are you sure you want to remove ACLs: \n \t%s\n from resource filter `%s`? (y/n)", strings.Join(texts(w.all), "\n\t"), w.of)
 		}
 		if !c.has("force") {
-			fmt.Fprintln(c.Out, question)
-			answer, err := answers.ReadString('\n')
-			if err != nil && strings.TrimSpace(answer) == "" {
+			fmt.Fprintln(c.Out, prompt)
+			reply, err := input.ReadString('\n')
+			if err != nil && strings.TrimSpace(reply) == "" {
 				return wrongArgument("The input ended without a confirmation, so these ACLs were not removed. In a script, use --force.")
 			}
-			if !strings.EqualFold(strings.TrimSpace(answer), "y") {
+			if !strings.EqualFold(strings.TrimSpace(reply), "y") {
 				continue
 			}
 		}

@@ -165,12 +165,12 @@ func updateFeatures(ctx context.Context, c *call, controller kmsg.Requestor) err
 	if err != nil {
 		return err
 	}
-	refusals, failed := map[string]error{}, 0
+	rejections, failed := map[string]error{}, 0
 	for _, one := range resp.Results {
-		refusals[one.Feature] = cli.Refusal(one.ErrorCode, one.ErrorMessage)
+		rejections[one.Feature] = cli.Refusal(one.ErrorCode, one.ErrorMessage)
 	}
 	for _, u := range req.FeatureUpdates {
-		err := cmp.Or(cli.Refusal(resp.ErrorCode, resp.ErrorMessage), refusals[u.Feature])
+		err := cmp.Or(cli.Refusal(resp.ErrorCode, resp.ErrorMessage), rejections[u.Feature])
 		if err != nil {
 			failed++
 		}

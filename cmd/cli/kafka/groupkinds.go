@@ -21,8 +21,8 @@ import (
 type groupKind struct {
 	name   string
 	states []string
-	// stranger is why a group that is not of this kind cannot be deleted.
-	stranger func(id string) error
+	// wrongKindError returns the reason why a group of another kind cannot be deleted.
+	wrongKindError func(id string) error
 }
 
 type groupAction = func(context.Context, *call, *cli.Admin) error
@@ -139,7 +139,7 @@ func (k groupKind) report(c *call, err error) {
 // undeletable says why groups may not be deleted. The request itself takes groups of any kind.
 func (k groupKind) undeletable(ctx context.Context, admin *cli.Admin, ids []string) (map[string]error, error) {
 	groups, err := admin.Groups(ctx, nil, nil)
-	listed, refused := map[string]kmsg.ListGroupsResponseGroup{}, map[string]error{}
+	listed, rejected := map[string]kmsg.ListGroupsResponseGroup{}, map[string]error{}
 	for _, g := range groups {
 		listed[g.Group] = g
 	}
@@ -147,20 +147,20 @@ func (k groupKind) undeletable(ctx context.Context, admin *cli.Admin, ids []stri
 	for _, id := range ids {
 		switch g, ok := listed[id]; {
 		case !ok:
-			refused[id], unlisted = k.stranger(id), append(unlisted, id)
+			rejected[id], unlisted = k.wrongKindError(id), append(unlisted, id)
 		case !strings.EqualFold(g.GroupType, k.name): // Kafka's text, but the group does not count as gone
-			refused[id] = &exception{class(k.stranger(id)), message(k.stranger(id))}
+			rejected[id] = &exception{class(k.wrongKindError(id)), message(k.wrongKindError(id))}
 		case g.GroupState != "Empty":
-			refused[id] = requests.WithMessage(kerr.NonEmptyGroup, fmt.Sprintf("%s group '%s' is not EMPTY.", capitalized(k.name), id))
+			rejected[id] = requests.WithMessage(kerr.NonEmptyGroup, fmt.Sprintf("%s group '%s' is not EMPTY.", capitalized(k.name), id))
 		}
 	}
 	// The list lacks the groups that the user may not describe.
 	for id, g := range admin.DescribeConsumerGroups(ctx, unlisted) {
 		if g.Err != nil && !errors.Is(g.Err, kerr.GroupIDNotFound) {
-			refused[id] = g.Err
+			rejected[id] = g.Err
 		}
 	}
-	return refused, err
+	return rejected, err
 }
 
 // delete deletes the groups that have not failed yet, adds its own failures, and prints the outcome.
@@ -172,8 +172,8 @@ func (k groupKind) delete(ctx context.Context, c *call, admin *cli.Admin, ids []
 	for chunk := range slices.Chunk(wanted, groupsPerRequest) {
 		deleted, err := admin.DeleteGroups(ctx, distinct(chunk)...)
 		for _, id := range chunk {
-			switch r, answered := deleted[id]; {
-			case !answered:
+			switch r, responded := deleted[id]; {
+			case !responded:
 				failed[id] = cli.Refused(cmp.Or(err, cli.ErrUnanswered))
 			case r.Err != nil:
 				failed[id] = cli.Refused(r.Err)

@@ -98,8 +98,8 @@ func (c *call) printError(text string) { fmt.Fprintf(c.Out, "\nError: %s\n", tex
 
 // executionFailed is an error as Java's futures wrap it, and so as the tool shows it.
 func executionFailed(err error) error {
-	var refusal *cli.Error
-	if !errors.As(err, &refusal) {
+	var rejection *cli.Error
+	if !errors.As(err, &rejection) {
 		return err
 	}
 	return &exception{"java.util.concurrent.ExecutionException", thrown(err)}
@@ -305,16 +305,16 @@ func deleteOffsets(ctx context.Context, c *call, admin *cli.Admin) error {
 	}
 	whole := cli.Refusal(resp.ErrorCode, nil)
 	first := whole
-	answers := map[cli.TopicPartition]error{}
+	responses := map[cli.TopicPartition]error{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			err := cli.Refusal(p.ErrorCode, nil)
-			answers[cli.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = err
+			responses[cli.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = err
 			first = cmp.Or(first, err)
 		}
 	}
 	for _, s := range wanted {
-		rows = append(rows, row{s, cmp.Or(whole, answers[s])})
+		rows = append(rows, row{s, cmp.Or(whole, responses[s])})
 	}
 	c.failUnlessGone(first)
 	switch {

@@ -70,10 +70,10 @@ func runLogDirs(ctx context.Context, c *call) error {
 		}
 		fmt.Fprintln(c.Out, "Querying brokers for log directories information")
 		dirs := c.logDirs(ctx, admin, brokers, nil)
-		answered := slices.Sorted(maps.Keys(dirs))
-		fmt.Fprintf(c.Out, "Received log directory information from brokers %s\n", join(answered))
+		responded := slices.Sorted(maps.Keys(dirs))
+		fmt.Fprintf(c.Out, "Received log directory information from brokers %s\n", join(responded))
 		report := logDirsReport{Version: 1, Brokers: []brokerReport{}}
-		for _, id := range answered {
+		for _, id := range responded {
 			report.Brokers = append(report.Brokers, brokerReport{id, reportDirs(dirs[id], topics)})
 		}
 		return printJSON(c.Out, report)

@@ -25,7 +25,7 @@ func (c *call) withAdmin(ctx context.Context, run func(context.Context, *cli.Adm
 // Metadata, by which the client finds its way, so they are asked at the addresses that were given.
 func (c *call) controlPlane(admin *cli.Admin) kmsg.Requestor {
 	if c.has("bootstrap-controller") {
-		var nodes firstToAnswer
+		var nodes firstToRespond
 		for _, seed := range admin.Wire().SeedBrokers() {
 			nodes = append(nodes, admin.Limited(seed))
 		}
@@ -34,10 +34,10 @@ func (c *call) controlPlane(admin *cli.Admin) kmsg.Requestor {
 	return admin
 }
 
-type firstToAnswer []kmsg.Requestor
+type firstToRespond []kmsg.Requestor
 
 // Request implements kmsg.Requestor.
-func (nodes firstToAnswer) Request(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
+func (nodes firstToRespond) Request(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
 	for _, node := range nodes {
 		if resp, err = node.Request(ctx, req); err == nil {
 			break
@@ -79,10 +79,10 @@ func liveBrokers(ctx context.Context, admin *cli.Admin) ([]int32, error) {
 // askEach asks brokers side by side, so that one that hangs does not use up the time of the
 // others. A broker that fails is reported and left out.
 func askEach[T any](c *call, brokers []int32, what string, ask func(broker int32) (T, error)) map[int32]T {
-	answers, errs := make([]T, len(brokers)), make([]error, len(brokers))
+	responses, errs := make([]T, len(brokers)), make([]error, len(brokers))
 	var asking sync.WaitGroup
 	for i, id := range brokers {
-		asking.Go(func() { answers[i], errs[i] = ask(id) })
+		asking.Go(func() { responses[i], errs[i] = ask(id) })
 	}
 	asking.Wait()
 	out := map[int32]T{}
@@ -91,7 +91,7 @@ func askEach[T any](c *call, brokers []int32, what string, ask func(broker int32
 			c.complain("Failed to %s on broker %d: %s", what, id, message(errs[i]))
 			continue
 		}
-		out[id] = answers[i]
+		out[id] = responses[i]
 	}
 	return out
 }

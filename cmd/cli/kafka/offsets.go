@@ -176,12 +176,12 @@ func spotRule(rule string) (func(cli.TopicPartition) bool, error) {
 }
 
 func printOffsetsAt(ctx context.Context, c *call, admin *cli.Admin, spots []cli.TopicPartition, at int64) error {
-	answers, err := admin.OffsetAnswers(ctx, spots, at)
+	responses, err := admin.OffsetAnswers(ctx, spots, at)
 	if err != nil {
 		return err
 	}
 	var lines []string
-	for _, a := range answers {
+	for _, a := range responses {
 		switch err := cli.Refusal(a.ErrorCode, nil); {
 		case err != nil:
 			c.complain("Skip getting offsets for topic-partition %s-%d due to error: %s", a.Topic, a.Partition, thrown(err))

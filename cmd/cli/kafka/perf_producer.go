@@ -177,7 +177,7 @@ func (p *producerPerf) write(ctx context.Context, client *kgo.Client) error {
 			begun = time.Now()
 		}
 		r, sent := p.record(i), time.Now()
-		client.Produce(ctx, r, func(r *kgo.Record, err error) { p.answered(i, sent, len(r.Value), err) })
+		client.Produce(ctx, r, func(r *kgo.Record, err error) { p.recordResult(i, sent, len(r.Value), err) })
 		if p.transaction > 0 && sent.Sub(begun) >= p.transaction {
 			if err := p.flush(ctx, client); err != nil {
 				return err
@@ -202,7 +202,7 @@ func (p *producerPerf) flush(ctx context.Context, client *kgo.Client) error {
 	return cmp.Or(failure, client.EndTransaction(ctx, failure == nil))
 }
 
-func (p *producerPerf) answered(i int64, sent time.Time, size int, err error) {
+func (p *producerPerf) recordResult(i int64, sent time.Time, size int, err error) {
 	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -33,12 +33,12 @@ var (
 	}}
 )
 
-func voterRefused(format string, args ...any) error {
+func voterError(format string, args ...any) error {
 	return &exception{terse, fmt.Sprintf(format, args...)}
 }
 
 func notAController(why string) error {
-	return voterRefused("%s. Is this a valid controller configuration file?", why)
+	return voterError("%s. Is this a valid controller configuration file?", why)
 }
 
 func addController(ctx context.Context, c *call) error {
@@ -73,7 +73,7 @@ func addController(ctx context.Context, c *call) error {
 // voterOfFile describes the controller whose configuration is --command-config.
 func voterOfFile(c *call) (*kmsg.AddRaftVoterRequest, error) {
 	if !c.has("command-config") {
-		return nil, voterRefused("You must supply the configuration file of the controller you are adding when using add-controller.")
+		return nil, voterError("You must supply the configuration file of the controller you are adding when using add-controller.")
 	}
 	file, err := c.text("command-config")
 	if err != nil {
@@ -137,7 +137,7 @@ func voterListeners(props map[string]string) (listeners []kmsg.AddRaftVoterReque
 		host, text, err1 := net.SplitHostPort(addresses[name])
 		port, err2 := strconv.ParseUint(text, 10, 16)
 		if err1 != nil || err2 != nil {
-			return nil, voterRefused("Cannot find information about controller listener name: %s", name)
+			return nil, voterError("Cannot find information about controller listener name: %s", name)
 		}
 		listeners = append(listeners, kmsg.AddRaftVoterRequestListener{Name: name, Host: cmp.Or(host, "localhost"), Port: uint16(port)})
 	}
@@ -204,15 +204,15 @@ func voterOfOptions(c *call) (*kmsg.RemoveRaftVoterRequest, error) {
 	}
 	id, err := strconv.ParseInt(number, 10, 32)
 	if err != nil {
-		return nil, voterRefused("argument --controller-id/-i: could not convert '%s' to integer (32 bits)", number)
+		return nil, voterError("argument --controller-id/-i: could not convert '%s' to integer (32 bits)", number)
 	}
 	if id < 0 {
-		return nil, voterRefused("Invalid negative --controller-id: %d", id)
+		return nil, voterError("Invalid negative --controller-id: %d", id)
 	}
 	req := kmsg.NewPtrRemoveRaftVoterRequest()
 	req.VoterID = int32(id)
 	if req.VoterDirectoryID, err = parseDirectoryID(dir); err != nil {
-		return nil, voterRefused("Failed to parse --controller-directory-id: %v", err)
+		return nil, voterError("Failed to parse --controller-directory-id: %v", err)
 	}
 	return req, nil
 }
@@ -242,5 +242,5 @@ func requestUnregistration(ctx context.Context, c *call, admin *cli.Admin, id in
 }
 
 func stillRegistered(failed string, id int32, err error) error {
-	return voterRefused("Failed to %s %d: %s. To unregister the controller from the cluster, run `kafka-cluster.sh unregister-controller --id %[2]d`.", failed, id, message(err))
+	return voterError("Failed to %s %d: %s. To unregister the controller from the cluster, run `kafka-cluster.sh unregister-controller --id %[2]d`.", failed, id, message(err))
 }

@@ -76,8 +76,8 @@ func reassignFailed(c *call, err error) int {
 	return 1
 }
 
-// refuse ends the tool with a message on its output, where Kafka's prints it.
-func (r *reassigner) refuse(format string, args ...any) error {
+// fail ends the tool with a message on the standard output, where Kafka's tool prints it.
+func (r *reassigner) fail(format string, args ...any) error {
 	fmt.Fprintf(r.Out, format+"\n", args...)
 	return status(1)
 }
@@ -210,7 +210,7 @@ func (r *reassigner) execute(ctx context.Context) error {
 		return err
 	}
 	if len(moving) > 0 && !r.has("additional") {
-		return r.refuse("Cannot execute because there is an existing partition assignment.  Use --additional to override this and create a new partition assignment in addition to the existing one. The --additional flag can also be used to change the throttle by resubmitting the current reassignment.")
+		return r.fail("Cannot execute because there is an existing partition assignment.  Use --additional to override this and create a new partition assignment in addition to the existing one. The --additional flag can also be used to change the throttle by resubmitting the current reassignment.")
 	}
 	before, err := r.rollback(ctx)
 	if err != nil {
@@ -224,10 +224,10 @@ func (r *reassigner) execute(ctx context.Context) error {
 	if err := r.throttle(ctx, before.replicas, moving); err != nil {
 		return err
 	}
-	if refused, err := r.alter(ctx, r.plan.replicas); err != nil {
+	if rejected, err := r.alter(ctx, r.plan.replicas); err != nil {
 		return err
-	} else if len(refused) > 0 {
-		return r.refuse("Error reassigning partition(s):\n%s", strings.Join(refused, "\n"))
+	} else if len(rejected) > 0 {
+		return r.fail("Error reassigning partition(s):\n%s", strings.Join(rejected, "\n"))
 	}
 	fmt.Fprintf(r.Out, "Successfully started partition reassignment%s for %s\n", plural(len(r.plan.replicas)), separated(partitionsIn(r.plan.replicas), ","))
 	return r.moveDirs(ctx, r.plan.dirs)
@@ -255,7 +255,7 @@ func (r *reassigner) rollback(ctx context.Context) (before placement, _ error) {
 }
 
 // alter sets the replicas of partitions; nil cancels a move. It returns a line for each refusal.
-func (r *reassigner) alter(ctx context.Context, targets replicaLists) (refused []string, _ error) {
+func (r *reassigner) alter(ctx context.Context, targets replicaLists) (rejected []string, _ error) {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.AllowReplicationFactorChange = !r.has("disallow-replication-factor-change")
 	for topic, ids := range byTopic(partitionsIn(targets)) {
@@ -272,11 +272,11 @@ func (r *reassigner) alter(ctx context.Context, targets replicaLists) (refused [
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if err := cli.Refusal(p.ErrorCode, p.ErrorMessage); err != nil {
-				refused = append(refused, fmt.Sprintf("%s-%d: %s", t.Topic, p.Partition, err))
+				rejected = append(rejected, fmt.Sprintf("%s-%d: %s", t.Topic, p.Partition, err))
 			}
 		}
 	}
-	return distinct(refused), cli.Refusal(resp.ErrorCode, resp.ErrorMessage)
+	return distinct(rejected), cli.Refusal(resp.ErrorCode, resp.ErrorMessage)
 }
 
 func (r *reassigner) verify(ctx context.Context) error {
@@ -301,7 +301,7 @@ func (r *reassigner) verify(ctx context.Context) error {
 		}
 	}
 	// The rates of brokers hold for the moves of other plans, too.
-	if settled := r.verifyDirs(ctx); !settled || len(moving) > 0 {
+	if complete := r.verifyDirs(ctx); !complete || len(moving) > 0 {
 		return nil
 	}
 	return r.unthrottle(ctx)
@@ -321,12 +321,12 @@ func (r *reassigner) cancel(ctx context.Context) error {
 	if len(stopped) == 0 {
 		fmt.Fprintln(r.Out, "None of the specified partition reassignments are active.")
 	} else {
-		refused, err := r.alter(ctx, stopped)
+		rejected, err := r.alter(ctx, stopped)
 		if err != nil {
 			return err
 		}
-		if len(refused) > 0 {
-			return r.refuse("Error cancelling partition reassignment%s for:\n%s", plural(len(refused)), strings.Join(refused, "\n"))
+		if len(rejected) > 0 {
+			return r.fail("Error cancelling partition reassignment%s for:\n%s", plural(len(rejected)), strings.Join(rejected, "\n"))
 		}
 		fmt.Fprintf(r.Out, "Successfully cancelled partition reassignment%s for: %s\n", plural(len(stopped)), separated(partitionsIn(stopped), ","))
 	}

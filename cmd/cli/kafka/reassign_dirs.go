@@ -41,16 +41,16 @@ func (r *reassigner) currentDirs(ctx context.Context, live []int32, of replicaLi
 }
 
 // verifyDirs prints how far the moves between log directories are, and says whether all are over.
-func (r *reassigner) verifyDirs(ctx context.Context) (settled bool) {
+func (r *reassigner) verifyDirs(ctx context.Context) (complete bool) {
 	current, future := r.locate(ctx, r.plan.dirs.brokers(), r.plan.replicas)
-	settled = true
+	complete = true
 	var lines []string
 	for _, one := range r.plan.dirs.replicas() {
 		lines = append(lines, moveState(one, current[one], future[one], r.plan.dirs[one]))
-		settled = settled && current[one] != "" && future[one] == ""
+		complete = complete && current[one] != "" && future[one] == ""
 	}
 	fmt.Fprintln(r.Out, strings.Join(lines, "\n"))
-	return settled
+	return complete
 }
 
 func moveState(r brokerReplica, current, future, target string) string {
@@ -95,7 +95,7 @@ func (r *reassigner) moveDirs(ctx context.Context, targets replicaDirs) error {
 			return nil
 		}
 		if time.Now().After(deadline) || !cli.Pause(ctx, 100*time.Millisecond) {
-			return r.refuse("Timed out before log directory move%s could be started for: %s", plural(len(pending)), separated(pending.replicas(), ","))
+			return r.fail("Timed out before log directory move%s could be started for: %s", plural(len(pending)), separated(pending.replicas(), ","))
 		}
 	}
 }

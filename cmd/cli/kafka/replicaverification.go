@@ -42,8 +42,8 @@ type verifier struct {
 	unread map[brokerReplica]bool
 }
 
-// replicaAnswer is what one replica has from the offset on that is compared next.
-type replicaAnswer struct {
+// replicaResponse is what one replica has from the next offset to compare.
+type replicaResponse struct {
 	broker    int32
 	watermark int64
 	batches   []byte
@@ -96,17 +96,17 @@ func (v *verifier) start(ctx context.Context, wanted func(string) bool, from int
 
 func (v *verifier) run(ctx context.Context, interval time.Duration) error {
 	for reported := time.Now(); ctx.Err() == nil; {
-		answers, moved, aligned := v.ask(ctx), false, true
-		for _, tp := range partitionsIn(answers) {
+		responses, moved, aligned := v.ask(ctx), false, true
+		for _, tp := range partitionsIn(responses) {
 			before := v.fetch.Offsets[tp]
-			aligned = v.compare(tp, answers[tp]) && aligned
+			aligned = v.compare(tp, responses[tp]) && aligned
 			moved = moved || v.fetch.Offsets[tp] != before
 		}
 		if !aligned {
 			return status(1)
 		}
-		if time.Since(reported) >= interval && len(answers) > 0 {
-			v.reportLag(answers)
+		if time.Since(reported) >= interval && len(responses) > 0 {
+			v.reportLag(responses)
 			reported = time.Now()
 		}
 		if !moved {
@@ -117,7 +117,7 @@ func (v *verifier) run(ctx context.Context, interval time.Duration) error {
 }
 
 // ask fetches from all replicas. One that fails is reported once and left out until it answers again.
-func (v *verifier) ask(ctx context.Context) map[cli.TopicPartition][]replicaAnswer {
+func (v *verifier) ask(ctx context.Context) map[cli.TopicPartition][]replicaResponse {
 	type result struct {
 		partitions map[cli.TopicPartition]*kmsg.FetchResponseTopicPartition
 		err        error
@@ -133,7 +133,7 @@ func (v *verifier) ask(ctx context.Context) map[cli.TopicPartition][]replicaAnsw
 	if ctx.Err() != nil {
 		return nil
 	}
-	out := map[cli.TopicPartition][]replicaAnswer{}
+	out := map[cli.TopicPartition][]replicaResponse{}
 	for _, broker := range brokers {
 		for _, tp := range partitionsIn(hosted[broker]) {
 			p, err := results[broker].partitions[tp], cmp.Or(results[broker].err, cli.ErrUnanswered)
@@ -141,7 +141,7 @@ func (v *verifier) ask(ctx context.Context) map[cli.TopicPartition][]replicaAnsw
 				err = cli.Refusal(p.ErrorCode, nil)
 			}
 			if err == nil {
-				out[tp] = append(out[tp], replicaAnswer{broker, p.HighWatermark, p.RecordBatches})
+				out[tp] = append(out[tp], replicaResponse{broker, p.HighWatermark, p.RecordBatches})
 			} else if !v.unread[brokerReplica{tp, broker}] {
 				v.complain("partition %s: replica %d is not compared from offset %d on: %s", tp, broker, hosted[broker][tp], message(err))
 			}
@@ -166,7 +166,7 @@ func (v *verifier) offsetsByBroker() map[int32]map[cli.TopicPartition]int64 {
 
 // compare goes through the batches that all replicas have sent. It returns false if they
 // cannot be read in step any further.
-func (v *verifier) compare(tp cli.TopicPartition, replicas []replicaAnswer) bool {
+func (v *verifier) compare(tp cli.TopicPartition, replicas []replicaResponse) bool {
 	for batches := make([]protocol.Batch, len(replicas)); ; {
 		for i, r := range replicas {
 			var err error
@@ -193,11 +193,11 @@ func (v *verifier) compare(tp cli.TopicPartition, replicas []replicaAnswer) bool
 	}
 }
 
-func (v *verifier) reportLag(answers map[cli.TopicPartition][]replicaAnswer) {
-	byWatermark := func(a, b replicaAnswer) int { return cmp.Compare(a.watermark, b.watermark) }
+func (v *verifier) reportLag(responses map[cli.TopicPartition][]replicaResponse) {
+	byWatermark := func(a, b replicaResponse) int { return cmp.Compare(a.watermark, b.watermark) }
 	lag := func(tp cli.TopicPartition) int64 {
-		return slices.MaxFunc(answers[tp], byWatermark).watermark - slices.MinFunc(answers[tp], byWatermark).watermark
+		return slices.MaxFunc(responses[tp], byWatermark).watermark - slices.MinFunc(responses[tp], byWatermark).watermark
 	}
-	worst := slices.MaxFunc(partitionsIn(answers), func(a, b cli.TopicPartition) int { return cmp.Compare(lag(a), lag(b)) })
-	v.say("max lag is %d for partition %s at offset %d among %d partitions", lag(worst), worst, v.fetch.Offsets[worst], len(answers))
+	worst := slices.MaxFunc(partitionsIn(responses), func(a, b cli.TopicPartition) int { return cmp.Compare(lag(a), lag(b)) })
+	v.say("max lag is %d for partition %s at offset %d among %d partitions", lag(worst), worst, v.fetch.Offsets[worst], len(responses))
 }

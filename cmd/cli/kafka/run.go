@@ -282,12 +282,12 @@ func thrown(err error) string {
 
 func class(err error) string {
 	var (
-		refusal *cli.Error
-		own     *exception
+		rejection *cli.Error
+		own       *exception
 	)
 	switch {
-	case errors.As(err, &refusal):
-		return refusal.Class()
+	case errors.As(err, &rejection):
+		return rejection.Class()
 	case errors.As(err, &own):
 		return own.class
 	case errors.Is(err, cli.ErrNoAnswer), errors.Is(err, context.DeadlineExceeded):
@@ -298,9 +298,9 @@ func class(err error) string {
 
 // message is what an error says, in the broker's words where they are its.
 func message(err error) string {
-	var refusal *cli.Error
-	if errors.As(err, &refusal) {
-		return refusal.Message
+	var rejection *cli.Error
+	if errors.As(err, &rejection) {
+		return rejection.Message
 	}
 	return err.Error()
 }

@@ -18,7 +18,7 @@ import (
 
 var shareGroups = groupKind{
 	name: "share", states: []string{"Stable", "Dead", "Empty"},
-	stranger: func(id string) error {
+	wrongKindError: func(id string) error {
 		return requests.WithMessage(kerr.GroupIDNotFound, "Group '"+id+"' is not a share group.")
 	},
 }

@@ -20,8 +20,8 @@ func sharePartitions(offsets cli.Result[cli.ShareOffsets]) (map[cli.TopicPartiti
 	for _, t := range offsets.Value {
 		for _, p := range t.Partitions {
 			tp := topicPartition(t.Topic, p.Partition)
-			if refused := cli.Refusal(p.ErrorCode, p.ErrorMessage); refused != nil {
-				err = cmp.Or(err, requests.WithMessage(refused, tp.String()+": "+refused.Error()))
+			if rejection := cli.Refusal(p.ErrorCode, p.ErrorMessage); rejection != nil {
+				err = cmp.Or(err, requests.WithMessage(rejection, tp.String()+": "+rejection.Error()))
 				continue
 			}
 			out[tp] = p

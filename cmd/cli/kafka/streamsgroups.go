@@ -21,7 +21,7 @@ import (
 
 var streamsGroups = groupKind{
 	name: "streams", states: []string{"Stable", "Dead", "Empty", "Assigning", "Reconciling", "NotReady"},
-	stranger: func(id string) error {
+	wrongKindError: func(id string) error {
 		return missingGroup{wrongArgument("Group '%s' does not exist or is not a streams group.", id)}
 	},
 }

@@ -37,7 +37,7 @@ var tokensTool = tool{
 
 var tokenActions = []struct {
 	name           string
-	needs, refuses []string
+	needs, rejects []string
 	run            func(context.Context, *call, *cli.Admin) error
 }{
 	{"create", []string{"max-life-time-period"}, []string{"hmac", "renew-time-period", "expiry-time-period"}, createToken},
@@ -51,7 +51,7 @@ func runTokens(ctx context.Context, c *call) error {
 		if !c.has(action.name) || c.given("create", "renew", "expire", "describe") != 1 {
 			continue
 		}
-		if err := cmp.Or(c.required("bootstrap-server", "command-config"), c.required(action.needs...), c.excluded(action.name, action.refuses...)); err != nil {
+		if err := cmp.Or(c.required("bootstrap-server", "command-config"), c.required(action.needs...), c.excluded(action.name, action.rejects...)); err != nil {
 			return err
 		}
 		return executionFailed(c.withAdmin(ctx, func(ctx context.Context, admin *cli.Admin) error { return action.run(ctx, c, admin) }))

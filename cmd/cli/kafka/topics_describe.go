@@ -147,11 +147,11 @@ func describe(ctx context.Context, admin *cli.Admin, topics []kadm.TopicDetail, 
 	if err := eligible(ctx, admin, byName, limit); err != nil {
 		return nil, err
 	}
-	answered, err := configs.RequestWith(ctx, admin)
+	described, err := configs.RequestWith(ctx, admin)
 	if err != nil {
 		return nil, err
 	}
-	for _, r := range answered.Resources {
+	for _, r := range described.Resources {
 		if err := cli.Refusal(r.ErrorCode, r.ErrorMessage); err != nil {
 			return nil, err
 		}
@@ -219,9 +219,9 @@ func eligible(ctx context.Context, admin *cli.Admin, topics map[string]*descript
 			if err := cli.Refusal(t.ErrorCode, nil); err != nil {
 				return err
 			}
-			for _, answered := range t.Partitions {
-				if p := topics[*t.Topic].partition(answered.Partition); p != nil {
-					p.elr, p.last, p.known = answered.EligibleLeaderReplicas, answered.LastKnownELR, true
+			for _, described := range t.Partitions {
+				if p := topics[*t.Topic].partition(described.Partition); p != nil {
+					p.elr, p.last, p.known = described.EligibleLeaderReplicas, described.LastKnownELR, true
 				}
 			}
 		}

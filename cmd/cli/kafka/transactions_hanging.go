@@ -70,7 +70,7 @@ func askIfCoordinated(ctx context.Context, admin *cli.Admin, web *cli.Web, p act
 	defer cancel()
 	path := fmt.Sprintf("%s?producer=%d&topic=%s&partition=%d", admincall.CoordinatedPath, p.ProducerID, url.QueryEscape(p.Topic), p.Partition)
 	err := web.Do(ctx, http.MethodGet, path, nil, &live)
-	if refusal, ok := errors.AsType[*cli.WebError](err); ok && (refusal.Status == http.StatusForbidden || refusal.Status == http.StatusUnauthorized) {
+	if rejection, ok := errors.AsType[*cli.WebError](err); ok && (rejection.Status == http.StatusForbidden || rejection.Status == http.StatusUnauthorized) {
 		return false, errors.ErrUnsupported
 	}
 	return live, err

@@ -34,11 +34,11 @@ func (c *call) producersOf(ctx context.Context, admin *cli.Admin, partitions []c
 		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: ids})
 	}
 	resp, err := req.RequestWith(ctx, node)
-	answered := map[cli.TopicPartition]bool{}
+	responded := map[cli.TopicPartition]bool{}
 	for _, t := range cmp.Or(resp, new(kmsg.DescribeProducersResponse)).Topics {
 		for _, p := range t.Partitions {
 			tp := topicPartition(t.Topic, p.Partition)
-			answered[tp], err = p.ErrorCode == 0, cmp.Or(err, cli.Refusal(p.ErrorCode, p.ErrorMessage))
+			responded[tp], err = p.ErrorCode == 0, cmp.Or(err, cli.Refusal(p.ErrorCode, p.ErrorMessage))
 			for _, producer := range p.ActiveProducers {
 				out = append(out, activeProducer{tp, producer})
 			}
@@ -47,7 +47,7 @@ func (c *call) producersOf(ctx context.Context, admin *cli.Admin, partitions []c
 	slices.SortFunc(out, func(a, b activeProducer) int {
 		return cmp.Or(a.Compare(b.TopicPartition), cmp.Compare(a.ProducerID, b.ProducerID))
 	})
-	missed := slices.DeleteFunc(slices.Clone(partitions), func(tp cli.TopicPartition) bool { return answered[tp] })
+	missed := slices.DeleteFunc(slices.Clone(partitions), func(tp cli.TopicPartition) bool { return responded[tp] })
 	return out, failedTo(err, "describe producers for partition%s %s on %s", plural(len(missed)), cli.Names(missed), where)
 }
 

@@ -110,8 +110,8 @@ func (c *call) readVerifiably(ctx context.Context, from *cli.Reader, log *events
 		}
 		if c.has("enable-autocommit") {
 			from.MarkRead(records...)
-		} else if refused := from.CommitRecords(ctx, records); refused != nil {
-			log.print("offsets_committed", "offsets", offsets, "error", message(refused), "success", false)
+		} else if commitErr := from.CommitRecords(ctx, records); commitErr != nil {
+			log.print("offsets_committed", "offsets", offsets, "error", message(commitErr), "success", false)
 		} else {
 			log.print("offsets_committed", "offsets", offsets, "success", true)
 		}

@@ -116,13 +116,13 @@ func runVerifiableProducer(ctx context.Context, c *call) error {
 func sendVerifiably(ctx context.Context, client *kgo.Client, log *events, numbers iter.Seq[int64], record func(int64) *kgo.Record) (sent, acked int64) {
 	ctx, cancel := cli.Lingering(ctx)
 	defer cancel()
-	var answers sync.WaitGroup
+	var inFlight sync.WaitGroup
 	var good atomic.Int64
 	for i := range numbers {
 		sent++
-		answers.Add(1)
+		inFlight.Add(1)
 		client.Produce(ctx, record(i), func(r *kgo.Record, err error) {
-			defer answers.Done()
+			defer inFlight.Done()
 			if err = cli.Refused(err); err != nil {
 				log.print("producer_send_error", "key", nullableText(r.Key), "value", string(r.Value), "topic", r.Topic, "exception", "class "+class(err), "message", message(err))
 				return
@@ -133,6 +133,6 @@ func sendVerifiably(ctx context.Context, client *kgo.Client, log *events, number
 	}
 	_ = client.Flush(ctx) // Close fails the records that are left, each with its event
 	client.Close()
-	answers.Wait()
+	inFlight.Wait()
 	return sent, good.Load()
 }

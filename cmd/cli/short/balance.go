@@ -36,12 +36,12 @@ func (b *balancing) openWeb(ctx context.Context) (*webClient, error) {
 }
 
 // ask sends one request to a route of the balancer.
-func (b *balancing) ask(cmd *cobra.Command, method, path string, answer any) error {
+func (b *balancing) ask(cmd *cobra.Command, method, path string, response any) error {
 	w, err := b.openWeb(cmd.Context())
 	if err != nil {
 		return err
 	}
-	return w.ask(cmd.Context(), method, path, nil, answer)
+	return w.ask(cmd.Context(), method, path, nil, response)
 }
 
 func newBalance(f *flags) *cobra.Command {
@@ -298,7 +298,7 @@ func (f *webClient) watchBalancer(cmd *cobra.Command, out io.Writer, continues s
 	for p, heard := new(poller), time.Now(); p.wait(cmd); {
 		var s balance.Status
 		if err := f.ask(cmd.Context(), http.MethodGet, "/balance", nil, &s); err != nil {
-			if refusal, ok := errors.AsType[*cli.WebError](err); ok && refusal.Status < 500 || time.Since(heard) > outlasted {
+			if rejection, ok := errors.AsType[*cli.WebError](err); ok && rejection.Status < 500 || time.Since(heard) > outlasted {
 				return fmt.Errorf("%w\n%s", err, continues)
 			}
 			continue

@@ -125,8 +125,9 @@ func drainStateOf(s *balance.Status, ids []int32) (d drainState) {
 	return d
 }
 
-// settling is for how many responses in a row a drain must look stopped, because a response can be older than the command's change.
-const settling = 6
+// stoppedResponses is the number of consecutive responses in which a drain must look stopped, because a response can be
+// older than the command's change.
+const stoppedResponses = 6
 
 func (t *brokerTask) awaitDrain(w *webClient, ids []int32) error {
 	stopped := 0
@@ -141,13 +142,13 @@ func (t *brokerTask) awaitDrain(w *webClient, ids []int32) error {
 		case d.replicas == 0:
 			_, err := fmt.Fprintf(t.out, "broker %s has no replicas\n", idList(ids))
 			return "", "", err
-		case stopped >= settling && d.hopeless:
+		case stopped >= stoppedResponses && d.hopeless:
 			advice := "delete these topics"
 			if d.electable {
 				advice += ", or run an unclean leader election for the partitions that have another replica"
 			}
 			return "", "", fmt.Errorf("some partitions have no leader. Start broker %s, or give up the records: %s.\n%s", idList(ids), advice, drainContinues(ids))
-		case stopped >= settling:
+		case stopped >= stoppedResponses:
 			return "", "", errResumed(d.resumed)
 		}
 		return fmt.Sprintf("%s left; %s", counted(d.replicas, "replica"), progress(d.progress)), d.notes, nil
@@ -212,7 +213,7 @@ func (b *balancing) newRemove() *cobra.Command {
 // first, the mode counts as unchanged, because --http may name the broker that has just been stopped.
 func (t *brokerTask) awaitDrainMode(w *webClient, id int32) error {
 	resumed := false
-	for p, n := new(poller), 0; n < settling; n++ {
+	for p, n := new(poller), 0; n < stoppedResponses; n++ {
 		var s balance.Status
 		if err := w.ask(t.cmd.Context(), http.MethodGet, "/balance", nil, &s); err == nil {
 			resumed = slices.ContainsFunc(s.Brokers, func(b balance.BrokerStatus) bool { return b.ID == id && b.Mode != string(metadata.ModeDrain) })
@@ -240,7 +241,7 @@ func (t *brokerTask) unregister(w *webClient, id int32) error {
 		if r, ok := resp.(*kmsg.UnregisterBrokerResponse); ok && err == nil {
 			err = cli.Refusal(r.ErrorCode, r.ErrorMessage)
 		}
-		refusal, refused := errors.AsType[*cli.Error](err)
+		rejection, rejected := errors.AsType[*cli.Error](err)
 		switch {
 		case err == nil, errors.Is(err, kerr.BrokerIDNotRegistered):
 			if err := t.setMode([]int32{id}, metadata.ModeNormal); err != nil {
@@ -248,12 +249,12 @@ func (t *brokerTask) unregister(w *webClient, id int32) error {
 			}
 			_, err := fmt.Fprintf(t.out, "broker %d is removed\n", id)
 			return err
-		case refused && reason.BrokerIsUp.In(refusal.Message):
+		case rejected && reason.BrokerIsUp.In(rejection.Message):
 			if heard = time.Now(); !asked {
 				fmt.Fprintf(t.out, "stop broker %d now; waiting until it is down\n", id)
 			}
 			asked = true
-		case refused && !kerr.IsRetriable(kerr.ErrorForCode(refusal.Code)), time.Since(heard) > outlasted:
+		case rejected && !kerr.IsRetriable(kerr.ErrorForCode(rejection.Code)), time.Since(heard) > outlasted:
 			return fmt.Errorf("broker %d: %s", id, plain(err.Error()))
 		}
 		if !p.wait(t.cmd) {

@@ -27,7 +27,7 @@ func newClient(f *flags) *cobra.Command {
 var errNoClientTable = errors.New("the broker does not track its clients: that needs gregor 0.7.0 or later")
 
 // askAboutClients reads a route below clients.Path.
-func (f *flags) askAboutClients(ctx context.Context, path string, query url.Values, answer any) error {
+func (f *flags) askAboutClients(ctx context.Context, path string, query url.Values, response any) error {
 	props, err := f.properties()
 	if err != nil {
 		return err
@@ -41,8 +41,8 @@ func (f *flags) askAboutClients(ctx context.Context, path string, query url.Valu
 		return fmt.Errorf("%s (%s)", plain(err.Error()), whereBrokersAre)
 	}
 	defer conn.Close()
-	err = web.Do(ctx, http.MethodGet, path+"?"+query.Encode(), nil, answer)
-	if refusal, ok := errors.AsType[*cli.WebError](err); ok && refusal.Status == http.StatusNotFound {
+	err = web.Do(ctx, http.MethodGet, path+"?"+query.Encode(), nil, response)
+	if rejection, ok := errors.AsType[*cli.WebError](err); ok && rejection.Status == http.StatusNotFound {
 		return errNoClientTable
 	}
 	return err

@@ -259,7 +259,7 @@ func (c *consumer) read(ctx context.Context, r *cli.Reader, ends map[cli.TopicPa
 	last := time.Now() // when records came last, or the member its partitions
 	for c.most != 0 && (ends == nil || len(ends) > 0) {
 		joining := c.joining != nil && c.joining.Err() == nil
-		waiting, cancel := c.patience(ctx, joining)
+		waiting, cancel := c.pollContext(ctx, joining)
 		records, err := r.Poll(waiting, c.pollSize())
 		over := done(waiting)
 		cancel()
@@ -343,10 +343,9 @@ func (c *consumer) printSelected(ctx context.Context, r *kgo.Record) error {
 	return c.printer.print(ctx, r)
 }
 
-// patience is how long a poll may take. The silence of a reader in a group
-// begins when it has its partitions: a broker lets the first members of a group
-// wait for others (group.initial.rebalance.delay.ms).
-func (c *consumer) patience(ctx context.Context, joining bool) (context.Context, context.CancelFunc) {
+// pollContext limits how long a poll may take. For a reader in a group, the idle timeout begins when the reader has its
+// partitions, because a broker makes the first members of a group wait for others (group.initial.rebalance.delay.ms).
+func (c *consumer) pollContext(ctx context.Context, joining bool) (context.Context, context.CancelFunc) {
 	switch {
 	case c.follow:
 		return context.WithCancel(ctx)

@@ -115,13 +115,13 @@ func (s *reportScreen) showLine(label string, entry diagnosis.Entry, text string
 		similar = fmt.Sprintf(" (+%d similar)", count)
 	}
 	if entry.Severity == diagnosis.Note {
-		room := s.width - len(label) - len(similar)
-		if len(text) > room && entry.Group != "" { // a long id tells less than the end of the sentence
+		width := s.width - len(label) - len(similar)
+		if len(text) > width && entry.Group != "" { // a long id tells less than the end of the sentence
 			const shortestID = 30
-			id := textwrap.Abbreviate(family.Mask(entry.Group), max(shortestID, len(entry.Group)+room-len(text)))
+			id := textwrap.Abbreviate(family.Mask(entry.Group), max(shortestID, len(entry.Group)+width-len(text)))
 			text = strings.ReplaceAll(text, entry.Group, id)
 		}
-		text = textwrap.Shorten(access.OneLine(text), room)
+		text = textwrap.Shorten(access.OneLine(text), width)
 	}
 	s.wrap(label, severityStyles[entry.Severity], text+similar, stylePlain)
 }

@@ -39,7 +39,7 @@ func newFollow(s *cli.Session) *cobra.Command {
 	f.addHTTPFlag(cmd)
 	cmd.PersistentFlags().DurationVar(&f.timeout, "timeout", 2*time.Minute, "how long to wait for a response; a cutover adds its --patience")
 	cmd.AddCommand(f.newAdd(), f.newStatus(), f.newPause("pause", true), f.newPause("resume", false), f.newRate(), f.newUpdate(), f.newMoveGroup(),
-		f.newAcknowledge(), f.newSwitch(), f.newStrays(), f.newRemove())
+		f.newAcknowledge(), f.newSwitch(), f.newLateWrites(), f.newRemove())
 	for _, sub := range cmd.Commands() {
 		sub.PreRunE = func(cmd *cobra.Command, _ []string) error { return f.open(cmd.Context()) }
 	}
@@ -129,8 +129,8 @@ func (f *following) newAdd() *cobra.Command {
 			if req.Servers, req.Properties, err = f.readSource(from); err != nil {
 				return err
 			}
-			var survey follow.Survey
-			err = f.ask(cmd.Context(), http.MethodPost, "", req, &survey)
+			var inspection follow.Survey
+			err = f.ask(cmd.Context(), http.MethodPost, "", req, &inspection)
 			if err != nil && reason.ForwardUnknown.In(err.Error()) {
 				return errors.New("--forward needs gregor 0.8.0 or later on all nodes, so upgrade them first")
 			}
@@ -139,7 +139,7 @@ func (f *following) newAdd() *cobra.Command {
 			} else if err != nil {
 				return err
 			}
-			return printSurvey(cmd.OutOrStdout(), &survey, req.DryRun)
+			return printInspection(cmd.OutOrStdout(), &inspection, req.DryRun)
 		},
 	}
 	from.register(cmd)

@@ -55,7 +55,7 @@ func printJSON(out io.Writer, value any) error {
 	return enc.Encode(value)
 }
 
-func printSurvey(out io.Writer, s *follow.Survey, dry bool) error {
+func printInspection(out io.Writer, s *follow.Survey, dry bool) error {
 	w := bufio.NewWriter(out)
 	fmt.Fprintf(w, "%s, %s, %s, %s\n", plain(s.Release), counted(s.Brokers, "broker"), counted(s.Topics, "topic"), counted(s.Partitions, "partition"))
 	var whole []string
@@ -100,14 +100,14 @@ func printStatus(out io.Writer, all []follow.Status, withTopics bool) error {
 			state += ", paused"
 		}
 		if len(s.Troubles) > 0 {
-			first = trouble(s.Troubles[0])
+			first = describeProblem(s.Troubles[0])
 		}
 		lines.add(plain(s.Name), plain(state), int64(s.Partitions), tenths(s.SecondsBehind), s.RecordsBehind, perSecond(s.BytesPerSecond), first)
 	}
 	err := lines.write(w)
 	for _, s := range all {
 		for _, t := range s.Troubles[min(1, len(s.Troubles)):] {
-			fmt.Fprintln(w, "trouble:", trouble(t))
+			fmt.Fprintln(w, "trouble:", describeProblem(t))
 		}
 		printFirstCopy(w, s.FirstCopy)
 		if s.State != metadata.LinkOwn {
@@ -171,7 +171,7 @@ func topicLines(s *follow.Status) *table {
 	return lines
 }
 
-func trouble(t follow.Trouble) string {
+func describeProblem(t follow.Trouble) string {
 	switch {
 	case t.Topic == "":
 		return plain(t.What)

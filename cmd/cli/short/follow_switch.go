@@ -19,7 +19,7 @@ import (
 
 func (f *following) newSwitch() *cobra.Command {
 	var req follow.SwitchRequest
-	var patience time.Duration
+	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "switch NAME",
 		Short: "Cut over from the source to this cluster. A finished cutover cannot be undone",
@@ -28,15 +28,15 @@ func (f *following) newSwitch() *cobra.Command {
 			"copying, and the source's clients are sent back to their bootstrap address.",
 		Args: linkName(0),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if req.PatienceMs = patience.Milliseconds(); req.PatienceMs <= 0 {
+			if req.PatienceMs = timeout.Milliseconds(); req.PatienceMs <= 0 {
 				return errors.New("--patience must be a time such as 30s")
 			}
 			if req.Cancel {
 				return f.cancelSwitch(cmd, args[0], req)
 			}
-			result, err := f.switchWhenWatched(cmd.Context(), args[0], req, patience)
+			result, err := f.switchWhenWatched(cmd.Context(), args[0], req, timeout)
 			switch {
-			case errors.Is(err, errUnanswered):
+			case errors.Is(err, errNoResponse):
 				return fmt.Errorf("%w\nA cutover that has started continues without this command, until it completes or times out.\n"+
 					"To stop it: gregor follow switch %s --cancel", err, args[0])
 			case err != nil:
@@ -49,7 +49,7 @@ func (f *following) newSwitch() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&req.Wait, "wait", false, "begin although the source was written to in the last minute: you have disconnected its clients")
 	cmd.Flags().BoolVar(&req.Now, "now", false, "cut over although the source is down; records that were not mirrored are lost")
-	cmd.Flags().DurationVar(&patience, "patience", follow.DefaultPatience, "the timeout: how long clients may wait before the cutover is cancelled")
+	cmd.Flags().DurationVar(&timeout, "patience", follow.DefaultPatience, "the timeout: how long clients may wait before the cutover is cancelled")
 	cmd.Flags().BoolVar(&req.Cancel, "cancel", false, "stop the cutover that is in progress, and send the source's clients back")
 	cmd.MarkFlagsMutuallyExclusive("cancel", "wait")
 	cmd.MarkFlagsMutuallyExclusive("cancel", "now")
@@ -58,13 +58,13 @@ func (f *following) newSwitch() *cobra.Command {
 
 // switchWhenWatched requests the cutover. If the link cannot know yet whether the source is idle, the request is repeated
 // when it can know, provided that this is within --timeout.
-func (f *following) switchWhenWatched(ctx context.Context, name string, req follow.SwitchRequest, patience time.Duration) (follow.SwitchResult, error) {
+func (f *following) switchWhenWatched(ctx context.Context, name string, req follow.SwitchRequest, timeout time.Duration) (follow.SwitchResult, error) {
 	deadline := time.Now().Add(f.timeout)
 	var previous *follow.SwitchResult
 	for {
 		var result follow.SwitchResult
 		stop := f.tellAwaited(ctx)
-		err := f.askWithin(ctx, patience+f.timeout, http.MethodPost, linkPath(name)+"/switch", req, &result)
+		err := f.askWithin(ctx, timeout+f.timeout, http.MethodPost, linkPath(name)+"/switch", req, &result)
 		stop()
 		wait := time.Duration(result.RetryAfterMs) * time.Millisecond
 		cancelled := previous != nil && result.GaveUp && !previous.GaveUp
@@ -187,7 +187,7 @@ func moment(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format(time.RFC3339)
 }
 
-func (f *following) newStrays() *cobra.Command {
+func (f *following) newLateWrites() *cobra.Command {
 	var write, asJSON bool
 	var req follow.StraysRequest
 	cmd := &cobra.Command{
@@ -203,18 +203,18 @@ func (f *following) newStrays() *cobra.Command {
 			if req.Topics != "" {
 				body = req
 			}
-			var strays follow.Strays
-			err := f.ask(cmd.Context(), method, linkPath(args[0])+"/strays", body, &strays)
+			var lateWrites follow.Strays
+			err := f.ask(cmd.Context(), method, linkPath(args[0])+"/strays", body, &lateWrites)
 			switch {
 			case err != nil:
 			case asJSON:
-				err = printJSON(cmd.OutOrStdout(), strays)
+				err = printJSON(cmd.OutOrStdout(), lateWrites)
 			default:
-				err = printStrays(cmd.OutOrStdout(), args[0], &strays, write, req.Topics != "")
+				err = printLateWrites(cmd.OutOrStdout(), args[0], &lateWrites, write, req.Topics != "")
 			}
 			errs := []error{err}
-			for _, t := range strays.Troubles {
-				errs = append(errs, errors.New(trouble(t)))
+			for _, t := range lateWrites.Troubles {
+				errs = append(errs, errors.New(describeProblem(t)))
 			}
 			return errors.Join(errs...)
 		},
@@ -225,7 +225,7 @@ func (f *following) newStrays() *cobra.Command {
 	return cmd
 }
 
-func printStrays(out io.Writer, name string, s *follow.Strays, written, filtered bool) error {
+func printLateWrites(out io.Writer, name string, s *follow.Strays, written, filtered bool) error {
 	w := bufio.NewWriter(out)
 	lines := &table{head: []string{"PARTITION", "OFFSET", "TIME", "KEY", "VALUE"}, empty: "no strays"}
 	if len(s.Troubles) > 0 {

@@ -137,7 +137,7 @@ var errShareGroup = errors.New("a share group: use gregor kafka-share-groups")
 
 // explainShareGroup replaces the error that a group was not found if the name belongs to a share group.
 func explainShareGroup(ctx context.Context, admin *cli.Admin, name string, err error) error {
-	if refused, ok := errors.AsType[*cli.Error](err); !ok || refused.Code != kerr.GroupIDNotFound.Code {
+	if rejection, ok := errors.AsType[*cli.Error](err); !ok || rejection.Code != kerr.GroupIDNotFound.Code {
 		return err
 	}
 	shareGroups, _ := admin.Groups(ctx, []string{"Share"}, nil) // without the list, the original error stands

@@ -111,13 +111,13 @@ func fetchFrom(ctx context.Context, admin *cli.Admin, topic kadm.TopicDetail, pa
 		Broker: topic.Partitions[partition].Leader, Topics: kadm.TopicDetails{topic.Topic: topic},
 		Offsets: map[cli.TopicPartition]int64{tp: offset}, PartitionBytes: 4 << 10,
 	}
-	answers, err := admin.FetchOrFail(ctx, fetch)
-	if answers[tp] != nil && answers[tp].ErrorCode == kerr.RequestTimedOut.Code {
+	responses, err := admin.FetchOrFail(ctx, fetch)
+	if responses[tp] != nil && responses[tp].ErrorCode == kerr.RequestTimedOut.Code {
 		fetch.Wait = bucketWait
-		answers, err = admin.FetchOrFail(ctx, fetch)
+		responses, err = admin.FetchOrFail(ctx, fetch)
 	}
-	if answers[tp] == nil {
+	if responses[tp] == nil {
 		return nil, cmp.Or(err, cli.ErrUnanswered)
 	}
-	return answers[tp], nil
+	return responses[tp], nil
 }

@@ -92,20 +92,20 @@ func (f *webClient) warnOfExposure(what string) {
 	}
 }
 
-// ask waits for an answer no longer than --timeout.
-func (f *webClient) ask(ctx context.Context, method, path string, body, answer any) error {
-	return f.askWithin(ctx, f.timeout, method, path, body, answer)
+// ask waits for a response no longer than --timeout.
+func (f *webClient) ask(ctx context.Context, method, path string, body, response any) error {
+	return f.askWithin(ctx, f.timeout, method, path, body, response)
 }
 
-// errUnanswered says that the broker may or may not have done what was asked.
-var errUnanswered = errors.New("no response")
+// errNoResponse says that the broker may or may not have carried out the request.
+var errNoResponse = errors.New("no response")
 
 // askWithin's errors say what to do next.
-func (f *webClient) askWithin(ctx context.Context, limit time.Duration, method, path string, body, answer any) error {
+func (f *webClient) askWithin(ctx context.Context, limit time.Duration, method, path string, body, response any) error {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	err := f.web.Do(limited, method, f.root+path, body, answer)
-	refusal, refused := errors.AsType[*cli.WebError](err)
+	err := f.web.Do(limited, method, f.root+path, body, response)
+	rejection, rejected := errors.AsType[*cli.WebError](err)
 	host := f.web.Host()
 	switch {
 	case err == nil:
@@ -114,16 +114,16 @@ func (f *webClient) askWithin(ctx context.Context, limit time.Duration, method, 
 		return &explained{plain(err.Error()), err}
 	case errors.Is(err, cli.ErrNotSent):
 		return &explained{fmt.Sprintf("no broker responds at %s (--http says where a broker's http.address is): %s", host, plain(err.Error())), err}
-	case refused:
-		return &explained{f.explain(refusal), err}
+	case rejected:
+		return &explained{f.explain(rejection), err}
 	case ctx.Err() != nil:
-		err = fmt.Errorf("%w: interrupted", errUnanswered)
+		err = fmt.Errorf("%w: interrupted", errNoResponse)
 	case limited.Err() != nil:
-		err = fmt.Errorf("%w from %s within %v (--timeout)", errUnanswered, host, limit)
+		err = fmt.Errorf("%w from %s within %v (--timeout)", errNoResponse, host, limit)
 	case f.web.OverKafka():
-		err = fmt.Errorf("%w from %s: %s", errUnanswered, host, plain(err.Error()))
+		err = fmt.Errorf("%w from %s: %s", errNoResponse, host, plain(err.Error()))
 	default:
-		err = fmt.Errorf("%w from %s; is that a broker's http.address, and not its port for Kafka's clients? (%s)", errUnanswered, host, plain(err.Error()))
+		err = fmt.Errorf("%w from %s; is that a broker's http.address, and not its port for Kafka's clients? (%s)", errNoResponse, host, plain(err.Error()))
 	}
 	if method == http.MethodGet {
 		return err
@@ -131,24 +131,24 @@ func (f *webClient) askWithin(ctx context.Context, limit time.Duration, method, 
 	return fmt.Errorf("%w\n%s", err, f.afterSilence)
 }
 
-func (f *webClient) explain(refusal *cli.WebError) string {
-	text, host := plain(refusal.Error()), f.web.Host()
+func (f *webClient) explain(rejection *cli.WebError) string {
+	text, host := plain(rejection.Error()), f.web.Host()
 	switch {
-	case refusal.Status == http.StatusUnauthorized && f.web.OverKafka():
+	case rejection.Status == http.StatusUnauthorized && f.web.OverKafka():
 		return host + " does not allow this to an anonymous client: name a listener that authenticates with -b, and your credentials with --config. " +
 			"If no listener authenticates, run this on the broker's machine with -b localhost:PORT, or use --http"
-	case refusal.Status == http.StatusUnauthorized && f.web.SendsToken():
+	case rejection.Status == http.StatusUnauthorized && f.web.SendsToken():
 		return host + " rejects the token of --config; the broker's log has the reason"
-	case refusal.Status == http.StatusUnauthorized && f.web.LogsIn():
+	case rejection.Status == http.StatusUnauthorized && f.web.LogsIn():
 		return host + " does not take the user name and password of --config"
-	case refusal.Status == http.StatusUnauthorized:
+	case rejection.Status == http.StatusUnauthorized:
 		return host + " requires authentication: --config names a file whose sasl.jaas.config has a user of the broker. " +
 			"A client certificate needs -b instead of --http, or HTTPS (http.tls.required). If no listener authenticates, run this on the broker's machine"
-	case refusal.Text == "" && refusal.Status == http.StatusServiceUnavailable:
+	case rejection.Text == "" && rejection.Status == http.StatusServiceUnavailable:
 		return host + " is not ready, and may be starting; try again in a moment"
-	case refusal.Text == "" && f.web.OverKafka():
+	case rejection.Text == "" && f.web.OverKafka():
 		return fmt.Sprintf("%s responds with %s; its release may lack this command", host, text)
-	case refusal.Text == "":
+	case rejection.Text == "":
 		return fmt.Sprintf("%s responds with %s; --http must be the http.address of a gregor that is a broker, in a release that has this command", host, text)
 	}
 	return text

@@ -34,12 +34,12 @@ type chartShape struct {
 }
 
 const (
-	chartFirstDedicatedID = 1000
-	chartHTTPPort         = "9644"
-	chartAskTimeout       = 4 * time.Second
-	chartAskPause         = time.Second
-	maxDutiesAnswer       = 1 << 20
-	chartCheckAdvice      = `Nothing was changed. After a refused "helm rollback", roll back to the revision that runs, or Helm takes no further upgrade.
+	chartFirstDedicatedID  = 1000
+	chartHTTPPort          = "9644"
+	chartAskTimeout        = 4 * time.Second
+	chartAskPause          = time.Second
+	maxDutiesResponseBytes = 1 << 20
+	chartCheckAdvice       = `Nothing was changed. After a refused "helm rollback", roll back to the revision that runs, or Helm takes no further upgrade.
 To continue all the same, use Helm's --no-hooks or the value changeCheck.enabled=false`
 )
 
@@ -230,7 +230,7 @@ func askDuties(ctx context.Context, address string) (duties node.Duties, _ error
 	if resp.StatusCode != http.StatusOK {
 		return duties, fmt.Errorf("%s: %s", req.URL, resp.Status)
 	}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxDutiesAnswer)).Decode(&duties); err != nil {
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxDutiesResponseBytes)).Decode(&duties); err != nil {
 		return duties, fmt.Errorf("%s: %w", req.URL, err)
 	}
 	if duties.Replicas == nil {

@@ -103,9 +103,9 @@ func abandonedVolume(v *config.Values, environ []string) string {
 	return own
 }
 
-// refuseAboveImport keeps an empty cluster from starting in a volume whose data was imported
+// checkNoImportBelow keeps an empty cluster from starting in a volume whose data was imported
 // into a directory below.
-func refuseAboveImport(logDirs []string) error {
+func checkNoImportBelow(logDirs []string) error {
 	for _, dir := range logDirs {
 		entries, _ := os.ReadDir(dir) // the node says what is wrong with the directory itself
 		for _, e := range entries {

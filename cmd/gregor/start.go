@@ -55,7 +55,7 @@ func runStart(ctx context.Context, logTo io.Writer, file string, overrides []str
 	if err != nil {
 		return err
 	}
-	if err := refuseAboveImport(values.LogDirs()); err != nil {
+	if err := checkNoImportBelow(values.LogDirs()); err != nil {
 		return err
 	}
 	users, err := firstUsers(os.Environ())

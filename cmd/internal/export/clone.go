@@ -29,7 +29,7 @@ func (e *exporter) clone(ctx context.Context, r *report) error {
 			return errors.Join(err, e.discardOutputs()) // a repetition begins again anyway
 		}
 	}
-	if err := e.settleOutputs(); err != nil {
+	if err := e.finishOutputs(); err != nil {
 		return err
 	}
 	return e.mark(r.ID)
@@ -107,7 +107,7 @@ func linkable(f vfs.Info) bool {
 	return strings.HasSuffix(f.Name, ".log") && f.Size > 0 && !f.Link && f.Links > 0
 }
 
-// openLogs does not sync, because settleOutputs syncs all files at once.
+// openLogs does not sync, because finishOutputs syncs all files at once.
 func (e *exporter) openLogs(cluster string, dirs ...string) (*storage.Manager, error) {
 	console := zerolog.ConsoleWriter{Out: zerolog.SyncWriter(e.Out), NoColor: true, PartsExclude: []string{zerolog.TimestampFieldName}}
 	return storage.Open(storage.Options{

@@ -77,8 +77,8 @@ func elect(p *metadata.Partition, logs map[int32]*replica) *election {
 	return e
 }
 
-// settled returns a node's log with the offsets that Kafka gets.
-func (e *election) settled(node int32) replica {
+// exportedLog returns a node's log with the offsets that Kafka gets.
+func (e *election) exportedLog(node int32) replica {
 	l := *e.logs[node]
 	last := l.HighWatermark - 1
 	switch {

@@ -96,7 +96,7 @@ func (p *plan) convertTopics() {
 			e := p.elections[storage.TopicPartition{Topic: t.Name, Partition: int32(n)}]
 			next := &metadata.Partition{Replicas: old.Replicas, ISR: e.isr, Leader: metadata.NoLeader, LeaderEpoch: e.epoch + 1}
 			if len(e.isr) == 0 || metadata.IsInternal(t.Name) {
-				beginAnew(next, brokers)
+				resetISR(next, brokers)
 			}
 			topic.Partitions[int32(n)] = next
 		}
@@ -108,8 +108,9 @@ func (p *plan) convertTopics() {
 	}
 }
 
-// beginAnew is for a partition whose logs are rewritten or lost. All its exported replicas are equal, and it needs at least one.
-func beginAnew(p *metadata.Partition, brokers []int32) {
+// resetISR is for a partition whose logs are rewritten or lost. All its exported replicas are equal, and it needs at least
+// one replica.
+func resetISR(p *metadata.Partition, brokers []int32) {
 	p.ISR = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !slices.Contains(brokers, id) })
 	if len(p.ISR) == 0 {
 		p.Replicas, p.ISR = brokers[:1], brokers[:1]

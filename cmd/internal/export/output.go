@@ -193,8 +193,8 @@ func (e *exporter) discardOutputs() error {
 	return nil
 }
 
-// settleOutputs makes the outputs durable, and gives them to the owner of gregor's directories.
-func (e *exporter) settleOutputs() error {
+// finishOutputs makes the outputs durable, and gives them to the owner of gregor's directories.
+func (e *exporter) finishOutputs() error {
 	for _, d := range e.dirs {
 		if err := errors.Join(os.RemoveAll(d.work()), transfer.Own(d.To, d.From), transfer.SyncAll(d.To)); err != nil {
 			return err
@@ -216,7 +216,7 @@ func (e *exporter) complete(ctx context.Context, p *plan, own *report) error {
 			return err
 		}
 	}
-	if err := errors.Join(e.writeSnapshot(p), writePrivate(e.configFile(), p.config.Text()), e.settleOutputs()); err != nil {
+	if err := errors.Join(e.writeSnapshot(p), writePrivate(e.configFile(), p.config.Text()), e.finishOutputs()); err != nil {
 		return err
 	}
 	// Kafka adds a directory.id at its first start. That removes the header, so stateOf knows each directory that Kafka has used.

@@ -250,7 +250,7 @@ func (p *plan) logsOf(r *report) (logs []replica) {
 				}
 				logs = append(logs, l)
 			case old != nil:
-				logs = append(logs, p.elections[tp].settled(r.Node))
+				logs = append(logs, p.elections[tp].exportedLog(r.Node))
 			}
 		}
 	}

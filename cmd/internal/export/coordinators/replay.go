@@ -118,7 +118,7 @@ func (r *Replay) apply(record Record) {
 		for _, offsets := range r.undecided {
 			delete(offsets, key)
 		}
-		r.noteSurvey(record)
+		r.noteRecoveryCheck(record)
 	case record.Producer != nil:
 		if r.undecided[record.Producer.ID] == nil {
 			r.undecided[record.Producer.ID] = map[string]Record{}
@@ -139,8 +139,8 @@ func (r *Replay) identity(record Record) string {
 	return string(record.Key)
 }
 
-// noteSurvey reads the tombstones of coordinator/txn/survey.go.
-func (r *Replay) noteSurvey(tombstone Record) {
+// noteRecoveryCheck reads the tombstones of coordinator/txn/survey.go.
+func (r *Replay) noteRecoveryCheck(tombstone Record) {
 	if r.topic != metadata.TransactionsTopic {
 		return
 	}

@@ -125,13 +125,13 @@ func (p *Plan) look(o Options) error {
 	if err := p.readMetadata(metadataDir); err != nil {
 		return err
 	}
-	if err := p.refuse(); err != nil {
+	if err := p.checkImportable(); err != nil {
 		return err
 	}
 	if err := p.measure(len(o.To) > 0); err != nil || p.Running {
 		return err // files of a Kafka that runs come and go
 	}
-	return p.rights()
+	return p.checkPermissions()
 }
 
 func absolute(dir string) string {
@@ -159,8 +159,8 @@ func (p *Plan) belongs(f *storage.Foreign) error {
 	return nil
 }
 
-// refuse says what cannot be taken over.
-func (p *Plan) refuse() error {
+// checkImportable returns an error that lists what cannot be imported.
+func (p *Plan) checkImportable() error {
 	var problems []error
 	var old []string
 	for _, m := range p.Moves {
@@ -180,7 +180,7 @@ func (p *Plan) refuse() error {
 		slices.Sort(old)
 		problems = append(problems, fmt.Errorf("these topics have records in a format of before Kafka 0.11, which gregor does not read: %s. Copy them to new topics, or wait until retention has removed the records", transfer.List(old)))
 	}
-	problems = append(problems, p.refuseMetadata()...)
+	problems = append(problems, p.metadataProblems()...)
 	for i, m := range p.Moves {
 		if slices.ContainsFunc(p.Moves[:i], func(o Move) bool { return o.To == m.To }) || slices.ContainsFunc(p.Moves, func(o Move) bool { return transfer.Inside(m.To, o.From) }) {
 			problems = append(problems, fmt.Errorf("%s is not a directory of its own", m.To))
@@ -195,7 +195,7 @@ func (p *Plan) refuse() error {
 // controls tells whether this node keeps the metadata of the cluster.
 func (p *Plan) controls() bool { return p.config.HasRole("controller") }
 
-func (p *Plan) refuseMetadata() (problems []error) {
+func (p *Plan) metadataProblems() (problems []error) {
 	if p.State == nil {
 		return nil
 	}

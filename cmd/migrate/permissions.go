@@ -9,9 +9,9 @@ import (
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 )
 
-// rights says why this user cannot take the files over, before anything is written. A file that gets a second name must be one
-// that the user may write: Linux allows no other, since the new name would outlive the rights.
-func (p *Plan) rights() error {
+// checkPermissions returns the reason why this user cannot import the files, before anything is written. The user needs
+// write permission for each file that gets a hard link. Linux demands that, because the link would outlive the permissions.
+func (p *Plan) checkPermissions() error {
 	for _, m := range p.Moves {
 		if m.Logs == nil && !p.controls() {
 			continue

@@ -12,7 +12,7 @@ import (
 func checkClientMetrics(configs map[string]string) error {
 	for _, name := range sortedConfigs(configs) {
 		if config.EntityKey("client-metrics", name) == nil {
-			return refuse("Unknown client metrics configuration: %s", name)
+			return invalidRequest("Unknown client metrics configuration: %s", name)
 		}
 	}
 	for _, name := range sortedConfigs(configs) {
@@ -23,7 +23,7 @@ func checkClientMetrics(configs map[string]string) error {
 		switch name {
 		case "interval.ms":
 			if n := val.Int64(); n < 100 || n > 3_600_000 {
-				return refuse("Invalid value %d for interval.ms, interval must be between 100 and 3600000 (1 hour)", n)
+				return invalidRequest("Invalid value %d for interval.ms, interval must be between 100 and 3600000 (1 hour)", n)
 			}
 		case "match":
 			for _, pattern := range val.List() {

@@ -81,7 +81,7 @@ type configError struct {
 func (e *configError) Error() string { return e.text }
 func (e *configError) Unwrap() error { return e.code }
 
-func refuse(format string, args ...any) error {
+func invalidRequest(format string, args ...any) error {
 	return &configError{kerr.InvalidRequest, fmt.Sprintf(format, args...)}
 }
 
@@ -148,16 +148,16 @@ func checkBrokerConfigs(v *config.Values, allBrokers bool, configs map[string]st
 	}
 	for _, name := range changed {
 		if v.HasPlaceholder(name, configs[name]) {
-			return refuse("%s has a placeholder, and configuration providers work only in a node's own configuration: set it there, or give the value itself", name)
+			return invalidRequest("%s has a placeholder, and configuration providers work only in a node's own configuration: set it there, or give the value itself", name)
 		}
 		if err := checkTopicRule(name, configs[name], allBrokers); err != nil {
-			return refuse("%s", err)
+			return invalidRequest("%s", err)
 		}
 		if config.BrokerKeyFor(name) == nil {
 			continue
 		}
 		if _, err := config.ParseBroker(name, configs[name]); err != nil {
-			return refuse("%s", err)
+			return invalidRequest("%s", err)
 		}
 	}
 	if slices.Equal(changed, []string{metadata.BrokerModeKey}) {
@@ -170,9 +170,9 @@ func checkBrokerConfigs(v *config.Values, allBrokers bool, configs map[string]st
 	if err := v.TryDynamic(level, configs, changed); err != nil {
 		var at *config.LineError
 		if errors.As(err, &at) {
-			return refuse("requirement failed: %s", at.Err)
+			return invalidRequest("requirement failed: %s", at.Err)
 		}
-		return refuse("%s", err)
+		return invalidRequest("%s", err)
 	}
 	return nil
 }
@@ -217,7 +217,7 @@ func checkWhere(v *config.Values, allBrokers bool, configs map[string]string, ch
 		{perBroker, "Cannot update these configs at default cluster level, broker id must be specified"},
 	} {
 		if len(c.names) > 0 {
-			return refuse("%s: [%s]", c.text, strings.Join(c.names, ", "))
+			return invalidRequest("%s: [%s]", c.text, strings.Join(c.names, ", "))
 		}
 	}
 	return nil
